@@ -32,6 +32,7 @@
     X(UNKNOWN, "stop", "warn")                                                 \
     X(QUORUM, "sloppy", "strict")                                              \
     X(CONFLICT, "lww", "siblings")                                             \
+    X(CONDITIONAL, "auto", "safe", "available")                                \
     X(SCOPE, "local", "each")                                                  \
     X(SPANNING, "run", "refuse")                                               \
     X(ORDER, "loose", "strict")
@@ -77,6 +78,13 @@ enum quorum_choice { QUORUM_SLOPPY, QUORUM_STRICT };
 
 /* conflict-policy */
 enum conflict_choice { CONFLICT_LWW, CONFLICT_SIBLINGS };
+
+/* conditional-writes: whether they need a full tenure in sloppy mode. */
+enum conditional_choice {
+    CONDITIONAL_AUTO,
+    CONDITIONAL_SAFE,
+    CONDITIONAL_AVAILABLE,
+};
 
 /* scope: where R and W are counted */
 enum scope_choice { SCOPE_LOCAL, SCOPE_EACH };

@@ -191,6 +191,7 @@ X(BUSY_REPLY_THRESHOLD, "busy-reply-threshold", INT, KEPT, 0, "5000", 0, LONG_TO
 #define DIRECTIVES_RING(X) \
 X(RING_NAME, "ring-name", NAME, WORKS, F_FIXED, "kula", 1, 0, NONE, NONE) \
 X(RING_SEEDS, "ring-seeds", SEEDS, WORKS, F_FIXED, "", 0, 64, NONE, NONE) \
+X(BOOTSTRAP_EXPECT, "bootstrap-expect", INT, WORKS, F_FIXED, "0", 0, 64, NONE, NONE) \
 X(RING_SECRET, "ring-secret", TEXT, WORKS, F_FIXED, "", 0, 0, NONE, NONE) \
 X(RING_SECRET_FILE, "ring-secret-file", TEXT, WORKS, F_FIXED, "", 0, 0, NONE, NONE) \
 X(BUS_PORT, "bus-port", INT, WORKS, F_FIXED, "0", 0, 65535, NONE, NONE) \
@@ -213,6 +214,7 @@ X(WRITE_QUORUM, "write-quorum", INT, WORKS, 0, "2", 1, 8, NONE, NONE) \
 X(QUORUM_MODE, "quorum-mode", ENUM, WORKS, 0, "sloppy", 0, 0, QUORUM, NONE) \
 X(QUORUM_TIMEOUT_MS, "quorum-timeout-ms", INT, WORKS, 0, "1000", 10, 60000, NONE, NONE) \
 X(CONFLICT_POLICY, "conflict-policy", ENUM, WORKS, 0, "lww", 0, 0, CONFLICT, NONE) \
+X(CONDITIONAL_WRITES, "conditional-writes", ENUM, WORKS, 0, "auto", 0, 0, CONDITIONAL, NONE) \
 X(SCOPE, "scope", ENUM, LATER, F_FIXED, "local", 0, 0, SCOPE, NOT_YET) \
 X(EXEC_SPANNING, "exec-spanning", ENUM, WORKS, 0, "run", 0, 0, SPANNING, NONE) \
 X(PIPELINE_ORDER, "pipeline-order", ENUM, WORKS, 0, "loose", 0, 0, ORDER, NONE)

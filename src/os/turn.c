@@ -11,7 +11,6 @@
 #include "os/signals.h"
 
 #include <errno.h>
-#include <sched.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <unistd.h>
@@ -347,15 +346,9 @@ turn_run(struct loop *loop)
     bool may_hold = loop->peers != NULL && !loop->is_held;
     int count, served = 0;
 
-    /* Workers seldom have a core each, nor have nodes of one machine: whoever
-     * waits for this one, clients perhaps, may run first, so that a wait brings
-     * more at once. With a core of its own it is a call for nothing. */
-    if (loop->is_busy && !loop->is_held &&
-        (loop->all->worker_count > 1 || loop->peers != NULL)) {
-        (void)sched_yield();
-    }
+    /* Never yield here to gather a larger batch: a busy process on this core
+     * would keep it for a whole time slice while requests wait. */
     count = epoll_wait(loop->epoll_fd, events, LOOP_EVENTS_MAX, wait_ms(loop));
-    loop->is_busy = count > 0;
     loop->now_ms = clock_mono_ms();
     worker_turn(loop->worker, loop->now_ms, clock_wall_us());
     if (loop->has_failed_peers) peer_close_failed(loop);

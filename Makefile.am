@@ -102,6 +102,7 @@ include tests/unit/os/local.mk
 include tests/sim/local.mk
 include tests/fuzz/local.mk
 include tests/process/local.mk
+include tests/system/local.mk
 include utils/bench/local.mk
 include redis-compat/local.mk
 

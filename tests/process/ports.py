@@ -1,13 +1,21 @@
-"""Free ports for servers. A library.
+"""Reserve loopback ports for test servers.
 
-Tests run side by side, and the kernel gives ports to clients as it likes: what
-is handed out here is drawn from below those, with the port of the bus above."""
+Ports come from below the kernel's ephemeral range, or from
+KULA_TEST_PORTS=FIRST-LAST. Each has its bus port free as well. A reservation
+keeps concurrent tests off a port while its server starts or restarts."""
 
+import collections
+import os
 import random
 import socket
 
 BUS_ABOVE = 10000
-FIRST, LAST = 13000, 19999  # 23000 to 29999 for the bus
+FIRST, LAST = map(int, os.environ.get("KULA_TEST_PORTS",
+                                      "13000-19999").split("-"))
+# Abstract Unix sockets, which vanish with the process. The oldest lapse.
+reservations = collections.deque()
+MAX_RESERVATIONS = 64
+dice = random.Random()
 
 
 def is_free(port):
@@ -20,10 +28,24 @@ def is_free(port):
     return True
 
 
+def reserve(port):
+    lock = socket.socket(socket.AF_UNIX)
+    try:
+        lock.bind(f"\0kula-test-port-{port}")
+    except OSError:
+        lock.close()
+        return False
+    reservations.append(lock)
+    if len(reservations) > MAX_RESERVATIONS:
+        reservations.popleft().close()
+    return True
+
+
 def free_port(count=1):
-    """The first of so many in a row."""
-    while True:
-        first = random.randint(FIRST, LAST - count + 1)
-        if all(is_free(port) and is_free(port + BUS_ABOVE)
+    """Reserve `count` consecutive ports and return the first."""
+    for _ in range(10000):
+        first = dice.randint(FIRST, LAST - count + 1)
+        if all(reserve(port) and is_free(port) and is_free(port + BUS_ABOVE)
                for port in range(first, first + count)):
             return first
+    raise OSError(f"no free port between {FIRST} and {LAST}")

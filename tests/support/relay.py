@@ -67,7 +67,7 @@ def caller_of(hello):
 class Connection:
     def __init__(self, client, server, answerer):
         self.sockets = (client, server)
-        self.caller, self.answerer = None, answerer
+        self.caller_id, self.answerer = None, answerer
         self.is_known = threading.Event()
         self.tape = None
         with changed:  # each listener has its thread: one tape for each
@@ -82,6 +82,10 @@ class Connection:
                 threading.Thread(target=work, daemon=True, args=(
                     source if work == self.read else target, pieces,
                     is_forward)).start()
+
+    @property
+    def caller(self):
+        return ids.get(self.caller_id)
 
     def rule(self, is_forward):
         pair = (self.caller, self.answerer)
@@ -99,7 +103,7 @@ class Connection:
                     seen += piece
                     who = caller_of(seen)
                     if who is not None:
-                        self.caller = ids.get(who)
+                        self.caller_id = who
                         self.is_known.set()
                 carried[is_forward] += len(piece)
                 if self.tape:

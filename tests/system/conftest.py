@@ -1,0 +1,62 @@
+"""Fixtures that start servers and remove them after each test."""
+
+import os
+import shutil
+
+import pytest
+
+from harness import CRASH, SERVER, Node, Ring
+
+
+def pytest_collection_modifyitems(config, items):
+    """Leave out `full` tests unless KULA_FULL=1 or -m selects tests."""
+    if os.environ.get("KULA_FULL") == "1" or config.option.markexpr:
+        return
+    long = [item for item in items if item.get_closest_marker("full")]
+    config.hook.pytest_deselected(items=long)
+    items[:] = [item for item in items if item not in long]
+
+
+@pytest.fixture
+def make_node(tmp_path):
+    """make_node(*options) returns a Node that is not started yet."""
+    nodes = []
+
+    def make(*options, server=SERVER):
+        nodes.append(Node(tmp_path / f"node{len(nodes)}", options, server))
+        return nodes[-1]
+
+    yield make
+    for node in nodes:
+        node.close()
+        shutil.rmtree(node.dir, ignore_errors=True)
+        print(f"--- {node.log_path}", *node.log().splitlines()[-20:], sep="\n")
+    for node in nodes:
+        assert not CRASH.search(node.log()), node.log()
+
+
+@pytest.fixture
+def start_node(make_node):
+    """start_node(*options) returns a single Node that serves requests."""
+    return lambda *options, **more: make_node(*options, **more).start()
+
+
+@pytest.fixture
+def make_ring(make_node):
+    """make_ring(count, *options, relay=False) returns an unstarted Ring."""
+    rings = []
+
+    def make(count, *options, relay=False):
+        rings.append(Ring(make_node, options, relay))
+        rings[-1].add(count)
+        return rings[-1]
+
+    yield make
+    for ring in rings:
+        ring.close()
+
+
+@pytest.fixture
+def start_ring(make_ring):
+    """start_ring(count, *options, relay=False) returns a healthy Ring."""
+    return lambda *arguments, **more: make_ring(*arguments, **more).start()

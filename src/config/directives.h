@@ -37,7 +37,7 @@
 /* clang-format off */
 #define DIRECTIVES_NET(X) \
 X(BIND, "bind", WORDS, WORKS, F_FIXED, "* -::*", 0, 16, NONE, NONE) \
-X(BIND_SOURCE_ADDR, "bind-source-addr", TEXT, KEPT, 0, "", 0, 0, NONE, NO_OUTGOING) \
+X(BIND_SOURCE_ADDR, "bind-source-addr", TEXT, WORKS, 0, "", 0, 0, NONE, NONE) \
 X(PORT, "port", INT, WORKS, F_FIXED, "6379", 0, 65535, NONE, NONE) \
 X(TCP_BACKLOG, "tcp-backlog", INT, WORKS, F_FIXED, "511", 0, INT_TOP, NONE, NONE) \
 X(TCP_KEEPALIVE, "tcp-keepalive", INT, WORKS, 0, "300", 0, INT_TOP, NONE, NONE) \
@@ -141,8 +141,8 @@ X(AOF_DISABLE_AUTO_GC, "aof-disable-auto-gc", BOOL, KEPT, 0, "no", 0, 1, NONE, O
 
 #define DIRECTIVES_REPLICA(X) \
 X(REPLICAOF, "replicaof", HOST_PORT, REFUSED, F_FIXED, "", 0, 0, NONE, NO_REPLICAOF) \
-X(MASTERAUTH, "masterauth", TEXT, REFUSED, 0, "", 0, 0, NONE, NO_MASTERAUTH) \
-X(MASTERUSER, "masteruser", TEXT, REFUSED, 0, "", 0, 0, NONE, NO_MASTERAUTH) \
+X(MASTERAUTH, "masterauth", TEXT, KEPT, 0, "", 0, 0, NONE, NO_REPLICAS) \
+X(MASTERUSER, "masteruser", TEXT, KEPT, 0, "", 0, 0, NONE, NO_REPLICAS) \
 X(REPLICA_SERVE_STALE_DATA, "replica-serve-stale-data", BOOL, KEPT, 0, "yes", 0, 1, NONE, NO_REPLICAS) \
 X(REPLICA_READ_ONLY, "replica-read-only", BOOL, KEPT, 0, "yes", 0, 1, NONE, NO_REPLICAS) \
 X(REPLICA_IGNORE_MAXMEMORY, "replica-ignore-maxmemory", BOOL, KEPT, 0, "yes", 0, 1, NONE, NO_REPLICAS) \
@@ -308,6 +308,18 @@ X(RDMA_PORT, "rdma-port", INT, LATER, F_HIDDEN, "0", 0, 65535, NONE, NOT_YET) \
 X(RDMA_BIND, "rdma-bind", OTHER, LATER, F_HIDDEN, "", 0, 0, NONE, NOT_YET) \
 X(LOG_FORMAT, "log-format", ENUM, LATER, F_HIDDEN, "legacy", 0, 0, LOG_FORMAT, NOT_YET) \
 X(LOG_TIMESTAMP_FORMAT, "log-timestamp-format", ENUM, LATER, F_HIDDEN, "legacy", 0, 0, LOG_TIME, NOT_YET) \
+X(ARRAY_SLICE_SIZE, "array-slice-size", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_TYPE) \
+X(ARRAY_SPARSE_KMAX, "array-sparse-kmax", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_TYPE) \
+X(ARRAY_SPARSE_KMIN, "array-sparse-kmin", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_TYPE) \
+X(STREAM_IDMP_DURATION, "stream-idmp-duration", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_TYPE) \
+X(STREAM_IDMP_MAXSIZE, "stream-idmp-maxsize", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_TYPE) \
+X(KEY_MEMORY_HISTOGRAMS, "key-memory-histograms", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, OTHER_SERVER) \
+X(AOF_LOAD_CORRUPT_TAIL_MAX_SIZE, "aof-load-corrupt-tail-max-size", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, OWN_FILES) \
+X(LAZYEXPIRE_NESTED_ARBITRARY_KEYS, "lazyexpire-nested-arbitrary-keys", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, OWN_EXPIRY) \
+X(SLOWLOG_ENTRY_MAX_ARGC, "slowlog-entry-max-argc", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, OTHER_SERVER) \
+X(SLOWLOG_ENTRY_MAX_STRING_LEN, "slowlog-entry-max-string-len", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, OTHER_SERVER) \
+X(CLUSTER_DATABASES, "cluster-databases", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_CLUSTER) \
+X(REPLICA_WEIGHTING_FACTOR, "replica-weighting-factor", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_REPLICAS) \
 X(HASH_SEED, "hash-seed", TEXT, KEPT, F_HIDDEN | F_FIXED, "", 0, 0, NONE, OWN_TABLES) \
 X(MAXMEMORY_SOFT_SCALE, "maxmemory-soft-scale", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, OWN_EVICTION)
 

@@ -24,8 +24,6 @@ SETTING_CHOICES(CHOICES_ARRAY)
 #define REASON_NO_REPLICAS "there are no masters and replicas here"
 #define REASON_NO_REPLICAOF "replication from a master is not supported: remove the " \
     "line, and let clients write to Kula"
-#define REASON_NO_MASTERAUTH "there is no master to log in to: remove the line; " \
-    "requirepass sets the password of this server"
 #define REASON_NO_CLUSTER "cluster mode is not supported yet"
 #define REASON_NO_ACL "users other than the default one are not supported yet"
 #define REASON_NO_MODULES "modules are not supported"
@@ -34,7 +32,6 @@ SETTING_CHOICES(CHOICES_ARRAY)
 #define REASON_NO_COMMANDLOG "only the slow log is kept"
 #define REASON_NO_TLS "TLS is not supported yet"
 #define REASON_NO_TYPE "its type is not there yet"
-#define REASON_NO_OUTGOING "the server opens no connections"
 #define REASON_NO_TITLE "the process keeps its name"
 #define REASON_NO_MEMCHECK "the crash report does not test the memory"
 #define REASON_NO_LOGO "there is no logo"

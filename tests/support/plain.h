@@ -30,6 +30,25 @@ struct plain {
         }                                                                      \
     } while (0)
 
+/* Report one case to tests/run. It failed if the tally's failures grew. */
+static inline void
+plain_report(const struct plain *tally, uint64_t failed_before,
+             const char *name)
+{
+    printf("case %s: %s\n", tally->failed > failed_before ? "failed" : "passed",
+           name);
+    (void)fflush(stdout);
+}
+
+/* Run `call` as one case, named by its source text. */
+#define PLAIN_CASE(tally, call)                                                \
+    do {                                                                       \
+        uint64_t failed_before = (tally)->failed;                              \
+                                                                               \
+        call;                                                                  \
+        plain_report(tally, failed_before, #call);                             \
+    } while (0)
+
 static inline int
 plain_end(const struct plain *tally)
 {

@@ -171,10 +171,10 @@ counts_of_memory_add_up_over_threads(void)
 int
 main(void)
 {
-    a_taken_lock_is_not_given_twice();
-    one_thread_at_a_time(take_turns);
-    one_thread_at_a_time(try_turns);
-    a_sleeper_is_woken();
-    counts_of_memory_add_up_over_threads();
+    PLAIN_CASE(&tally, a_taken_lock_is_not_given_twice());
+    PLAIN_CASE(&tally, one_thread_at_a_time(take_turns));
+    PLAIN_CASE(&tally, one_thread_at_a_time(try_turns));
+    PLAIN_CASE(&tally, a_sleeper_is_woken());
+    PLAIN_CASE(&tally, counts_of_memory_add_up_over_threads());
     return plain_end(&tally);
 }

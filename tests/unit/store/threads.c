@@ -271,10 +271,10 @@ main(void)
 {
     struct plain tally = {0};
 
-    run(&tally, 16 * UNIT, POLICY_ALLKEYS_LRU, false);
-    run(&tally, 8 * UNIT, POLICY_ALLKEYS_RANDOM, false);
-    run(&tally, 20 * UNIT, POLICY_VOLATILE_LRU, false);
-    run(&tally, 16 * UNIT, POLICY_ALLKEYS_LRU, true);
-    run(&tally, 20 * UNIT, POLICY_VOLATILE_LRU, true);
+    PLAIN_CASE(&tally, run(&tally, 16 * UNIT, POLICY_ALLKEYS_LRU, false));
+    PLAIN_CASE(&tally, run(&tally, 8 * UNIT, POLICY_ALLKEYS_RANDOM, false));
+    PLAIN_CASE(&tally, run(&tally, 20 * UNIT, POLICY_VOLATILE_LRU, false));
+    PLAIN_CASE(&tally, run(&tally, 16 * UNIT, POLICY_ALLKEYS_LRU, true));
+    PLAIN_CASE(&tally, run(&tally, 20 * UNIT, POLICY_VOLATILE_LRU, true));
     return plain_end(&tally);
 }

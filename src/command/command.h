@@ -23,6 +23,7 @@
 #include "command/error_stats.h"
 #include "command/prefix.h"
 #include "command/rates.h"
+#include "command/write_class.h"
 #include "config/settings.h"
 #include "log/log.h"
 #include "resp/reply.h"
@@ -83,6 +84,7 @@ struct cmd_spec {
     uint32_t flags;    /* enum cmd_flag */
     int32_t key_first, key_last, key_step; /* as COMMAND INFO; 0: no keys */
     void (*run)(struct cmd_call *call);
+    write_classifier *classify; /* of a write; NULL: conditional */
     /* for keys that key_first.. can't describe (CMD_MOVABLEKEYS), else NULL:
      * writes argument indexes to `at` (room for arg_count), returns how many,
      * -1 if the arguments make no sense */

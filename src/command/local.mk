@@ -59,4 +59,6 @@ src_libkula_a_SOURCES += \
 	src/command/string_inside.h \
 	src/command/syntax.c \
 	src/command/syntax.h \
-	src/command/table.c
+	src/command/table.c \
+	src/command/write_class.c \
+	src/command/write_class.h

@@ -536,6 +536,7 @@ const struct cmd_spec cmd_multi_table[] = {
      .key_first = 1,
      .key_last = -1,
      .key_step = 1,
+     .classify = packed_classify,
      .run = packed_run,
      .find_keys = packed_find_keys,
      .acl = "write slow",

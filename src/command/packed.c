@@ -88,6 +88,27 @@ packed_find_keys(const struct bytes *args, uint32_t arg_count, uint32_t *at)
     return count;
 }
 
+enum write_class
+packed_classify(const struct bytes *args, uint32_t count)
+{
+    struct cursor cursor = {args, count, 0};
+    int64_t watched, commands;
+    struct inner inner;
+
+    if (!skip_watched(&cursor, &watched) || watched > 0 ||
+        !next_number(&cursor, &commands)) {
+        return WRITE_CONDITIONAL;
+    }
+    while (commands-- > 0 && next_command(&cursor, &inner)) {
+        if ((inner.spec->flags & CMD_WRITE) &&
+            write_class_of(inner.spec, inner.args, inner.arg_count) ==
+                WRITE_CONDITIONAL) {
+            return WRITE_CONDITIONAL;
+        }
+    }
+    return WRITE_UPDATE;
+}
+
 /* ---- running ---- */
 
 static bool

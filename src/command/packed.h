@@ -38,6 +38,9 @@ void packed_run(struct cmd_call *call);
 int32_t packed_find_keys(const struct bytes *args, uint32_t arg_count,
                          uint32_t *at);
 
+/* A transaction is mergeable if it watches no key and all its writes are. */
+write_classifier packed_classify;
+
 /* Databases, as a mask, that the keys a command with CMD_OTHER_DB names may be
  * changed in. */
 uint32_t packed_dbs(const struct cmd_call *call);

@@ -421,6 +421,7 @@ struct place {
     enum place_kind kind;
     uint32_t number; /* THERE */
     bool may_hedge;  /* THERE: any owner will do */
+    bool is_standin; /* the node is no owner, and takes one key at a time */
 };
 /* call->key or call->keys are filled. */
 struct place route_place(struct coord *coord, const struct cmd_call *call,

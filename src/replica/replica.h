@@ -133,8 +133,9 @@ struct replica {
     struct ring_map *_Atomic map;         /* replaced by worker 0; see node.h */
     _Atomic uint8_t health[RING_NUMBERS]; /* enum peer_health; self's too */
     _Atomic uint32_t read_quorum,
-        write_quorum;        /* R, W before the cut to N_eff */
-    _Atomic bool is_strict;  /* quorum-mode strict */
+        write_quorum;                 /* R, W before the cut to N_eff */
+    _Atomic bool is_strict;           /* quorum-mode strict */
+    _Atomic bool is_conditional_safe; /* conditional-writes, as in effect */
     _Atomic bool is_lean;    /* of some keys not all owners keep the values */
     uint32_t lean_least;     /* bytes of such a value; set before the start */
     _Atomic bool is_alone;   /* a ring of one: nothing of all this */

@@ -316,6 +316,7 @@ struct cmd_recent {
 
 /* One per worker. */
 struct cmd_env {
+    bool marks_absent_deletes; /* see data_delete(); set by the coordinator */
     _Alignas(64) struct cmd_shared *shared;
     const struct cmd_router *router; /* NULL: alone */
     uint32_t worker;

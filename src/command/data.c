@@ -1,5 +1,7 @@
 #include "command/data.h"
 
+#include "store/replicate.h"
+
 #include "base/number.h"
 
 enum { SCRATCH_KEPT = 1024 * 1024 /* bytes a scratch buffer may keep */ };
@@ -166,4 +168,19 @@ void
 data_trim_scratch(struct cmd_call *call)
 {
     if (call->env->scratch.room > SCRATCH_KEPT) buf_deinit(&call->env->scratch);
+}
+
+bool
+data_delete(struct cmd_call *call, const struct store_key *key)
+{
+    struct record tombstone;
+
+    if (store_delete(call->store, key, call->wall_ms)) return true;
+    if (call->env->marks_absent_deletes &&
+        store_version(call->store, key) == 0) {
+        record_begin(&tombstone, RECORD_TOMBSTONE, key->db, key->name,
+                     store_mint(call->store, key->slot, call->wall_ms));
+        (void)store_merge(call->store, key, &tombstone, call->wall_ms, NULL);
+    }
+    return false;
 }

@@ -58,4 +58,9 @@ bool data_clip_range(int64_t *first, int64_t *last, int64_t size);
 /* Gives a scratch buffer's memory back if a call made it huge. */
 void data_trim_scratch(struct cmd_call *call);
 
+/* Delete the key and return true if it existed. With marks_absent_deletes an
+ * absent key gets a tombstone too, because the other side of a network
+ * partition may hold a value. */
+bool data_delete(struct cmd_call *call, const struct store_key *key);
+
 #endif

@@ -57,6 +57,17 @@ struct ring_replicas {
     } dcs[RING_DCS_MAX];
 };
 
+/* N, summed over all data centres. */
+static inline uint32_t
+ring_replicas_total(const struct ring_replicas *replicas)
+{
+    uint32_t count = replicas->dc_count == 0 ? replicas->count : 0, i;
+
+    for (i = 0; i < replicas->dc_count; i++)
+        count += replicas->dcs[i].count;
+    return count;
+}
+
 /* The owners of one slot, most preferred first. */
 struct ring_list {
     uint16_t owners[RING_OWNERS_MAX]; /* node numbers; all serve the slot */

@@ -1,6 +1,8 @@
 src_libkula_a_SOURCES += \
 	src/coord/acks.c \
 	src/coord/acting.c \
+	src/coord/assign.c \
+	src/coord/assign.h \
 	src/coord/await.c \
 	src/coord/coord.c \
 	src/coord/coord.h \

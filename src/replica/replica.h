@@ -156,6 +156,8 @@ struct replica {
     _Atomic uint64_t evict_each[RING_NUMBERS]; /* this member asks for so many
                                                 * bytes of each slot that both
                                                 * own; taken by node/ */
+    /* Set after evict_each has changed; cleared by node/. */
+    _Atomic bool has_evict_requests;
     _Atomic uint32_t unsettled;  /* owned slots that are not settled */
     _Atomic uint32_t lacking;    /* and those with values that should be here */
     _Atomic uint64_t loans;      /* numbers of loans drawn so far */

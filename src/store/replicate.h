@@ -169,6 +169,7 @@ void store_forget_slot(struct store *store, uint32_t slot);
  * store_make_room evicts in slots for which it says true (called with the slot
  * locked), and tells what it evicted. A volatile policy leaves tombstones, as
  * other keys of the slot may never go: all others raise evicted-through.
+ * `newest` is STAMP_NEVER for a key that has left a tombstone.
  * No lock is held; set once, whoever uses the store meanwhile.
  */
 struct store_evict_hooks {

@@ -278,6 +278,8 @@ struct cmd_shared {
     _Atomic bool is_loading; /* not yet one of its ring: LOADING */
     _Atomic bool passes_on;  /* but others of it run commands with keys */
     _Atomic bool is_twin;    /* and never will be: another has its id */
+    /* No key can be served here: INFO does not report role:master. */
+    _Atomic bool is_unavailable;
     struct load_facts loading;
     struct log *_Atomic log; /* NULL: none; stays valid once it was here */
     struct log_facts log_facts;
@@ -316,12 +318,12 @@ struct cmd_recent {
 
 /* One per worker. */
 struct cmd_env {
-    bool marks_absent_deletes; /* see data_delete(); set by the coordinator */
     _Alignas(64) struct cmd_shared *shared;
     const struct cmd_router *router; /* NULL: alone */
     uint32_t worker;
-    int64_t now_ms;         /* monotonic, of this turn */
-    int64_t wall_ms;        /* Unix milliseconds, of this turn */
+    bool marks_absent_deletes; /* see data_delete(); set by the coordinator */
+    int64_t now_ms;            /* monotonic, of this turn */
+    int64_t wall_ms;           /* Unix milliseconds, of this turn */
     uint64_t wall_us;       /* Unix microseconds, of this turn: TIME, MONITOR */
     struct metrics metrics; /* base/metrics.h */
     struct cmd_stats stats[CMD_SPECS_MAX]; /* by spec->index */

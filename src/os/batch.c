@@ -10,11 +10,15 @@
  * used again by the next session; what is too large for a slice is sent
  * directly. Nothing here waits: all operations are non-blocking, so they are
  * complete when the submit returns.
+ *
+ * If the kernel refuses a submit (seccomp, no memory), the operations that it
+ * did not take count as EAGAIN, and the worker goes on with plain calls.
  */
 #include "os/batch.h"
 
 #ifdef KULA_LIBURING
 
+#include "base/log_line.h"
 #include "base/memory.h"
 
 #include <errno.h>
@@ -38,6 +42,7 @@ struct job {
 
 struct batch {
     struct io_uring ring;
+    int error; /* errno of a refused submit; nothing is submitted after it */
     uint32_t count;
     struct job jobs[BATCH_MAX];
     char *input, *output; /* BATCH_MAX slices each */
@@ -55,10 +60,17 @@ bool
 batch_is_possible(void)
 {
     struct io_uring ring;
+    struct io_uring_sqe *sqe;
+    bool can_submit;
 
     if (!open_ring(&ring)) return false;
+    /* A sandbox may allow io_uring_setup and forbid io_uring_enter. */
+    sqe = io_uring_get_sqe(&ring);
+    ASSERT(sqe != NULL);
+    io_uring_prep_nop(sqe);
+    can_submit = io_uring_submit(&ring) == 1;
     io_uring_queue_exit(&ring);
-    return true;
+    return can_submit;
 }
 
 struct batch *
@@ -106,13 +118,13 @@ carry_out(struct batch *batch, uint32_t wanted)
 {
     uint32_t done = 0;
 
-    while (done < wanted) {
+    while (done < wanted && batch->error == 0) {
         struct io_uring_cqe *cqe;
         unsigned head, seen = 0;
         int code = io_uring_submit_and_wait(&batch->ring, wanted - done);
 
-        ASSERT(code >= 0 || code == -EINTR || code == -EAGAIN ||
-               code == -EBUSY);
+        if (code < 0 && code != -EINTR && code != -EAGAIN && code != -EBUSY)
+            batch->error = -code;
         io_uring_for_each_cqe(&batch->ring, head, cqe)
         {
             batch->jobs[io_uring_cqe_get_data64(cqe)].result = cqe->res;
@@ -132,6 +144,7 @@ receive_all(struct batch *batch)
         struct io_uring_sqe *sqe = io_uring_get_sqe(&batch->ring);
 
         ASSERT(sqe != NULL); /* the ring has BATCH_MAX */
+        batch->jobs[i].result = -EAGAIN;
         io_uring_prep_recv(sqe, batch->jobs[i].conn->source.fd,
                            slice(batch->input, i), SLICE_BYTES, MSG_DONTWAIT);
         io_uring_sqe_set_data64(sqe, i);
@@ -208,6 +221,8 @@ send_all(struct batch *batch)
         struct io_uring_sqe *sqe;
 
         if (job->conn == NULL || job->to_send == 0) continue;
+        job->result = -EAGAIN;
+        if (batch->error != 0) continue;
         sqe = io_uring_get_sqe(&batch->ring);
         ASSERT(sqe != NULL);
         io_uring_prep_send(sqe, job->conn->source.fd, slice(batch->output, i),
@@ -251,6 +266,17 @@ finish_all(struct loop *loop, struct batch *batch)
     batch->count = 0;
 }
 
+static void
+drop_if_failed(struct loop *loop)
+{
+    if (LIKELY(loop->batch->error == 0)) return;
+    log_line(LOG_LEVEL_WARNING,
+             "io_uring failed (%s); worker %u continues with epoll",
+             strerror(loop->batch->error), loop->index);
+    batch_free(loop->batch);
+    loop->batch = NULL;
+}
+
 void
 batch_run(struct loop *loop)
 {
@@ -270,6 +296,7 @@ batch_run(struct loop *loop)
     for (i = 0; i < batch->count; i++)
         run_one(loop, batch, i);
     finish_all(loop, batch);
+    drop_if_failed(loop);
 }
 
 void
@@ -300,6 +327,7 @@ batch_run_woken(struct loop *loop, struct conn *first)
         batch->count++;
     }
     finish_all(loop, batch);
+    drop_if_failed(loop);
 }
 
 #else

@@ -19,7 +19,8 @@ struct batch *batch_new(void);
 void batch_free(struct batch *batch); /* NULL is fine */
 /* A readable connection for this turn; false: full, run first. */
 bool batch_add(struct batch *batch, struct conn *conn);
-/* Serves those that were added; on the worker's own thread. */
+/* Serves those that were added; on the worker's own thread. If io_uring fails,
+ * loop->batch is NULL afterwards. */
 void batch_run(struct loop *loop);
 
 /* The same for sessions that have something to say without having been read:

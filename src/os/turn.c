@@ -67,19 +67,35 @@ open_arrival(struct loop *loop, const struct arrival *arrival)
     }
 }
 
+/* Return true for errors that concern one connection, not the listener. */
+static bool
+is_transient(int error)
+{
+    static const int errors[] = {ECONNABORTED, ECONNRESET,  EHOSTDOWN,
+                                 EHOSTUNREACH, ENETDOWN,    ENETUNREACH,
+                                 ENONET,       ENOPROTOOPT, EOPNOTSUPP,
+                                 EPERM,        EPROTO,      ETIMEDOUT};
+    size_t i;
+
+    for (i = 0; i < ARRAY_LEN(errors); i++)
+        if (errors[i] == error) return true;
+    return false;
+}
+
 static void
 accept_some(struct loop *loop, const struct listening *listening)
 {
     struct arrival arrival = {.listener = &listening->listener};
-    bool is_bus = listening->listener.is_bus;
+    bool is_bus = listening->listener.is_bus, has_accepted = false;
     uint32_t i;
 
     for (i = 0; i < LOOP_ACCEPTS_MAX; i++) {
         struct loop *target;
 
         arrival.fd = socket_accept(listening->source.fd, &arrival.peer);
-        if (arrival.fd < 0 && errno == ECONNABORTED) continue;
+        if (arrival.fd < 0 && is_transient(errno)) continue;
         if (arrival.fd < 0) break;
+        has_accepted = true;
         target = pick_worker(loop, is_bus);
         atomic_fetch_add(counter(target, is_bus), 1);
         if (target != loop && inbox_put_arrival(&target->inbox, &arrival)) {
@@ -91,9 +107,10 @@ accept_some(struct loop *loop, const struct listening *listening)
         }
         open_arrival(loop, &arrival);
     }
-    if (i == LOOP_ACCEPTS_MAX || errno == EAGAIN || errno == EINTR) return;
-    /* Out of descriptors or memory: the listener stays readable, so look away
-     * until the next tick instead of spinning. */
+    if (i == LOOP_ACCEPTS_MAX && has_accepted) return;
+    if (errno == EAGAIN || errno == EINTR) return;
+    /* Out of descriptors or memory, or every attempt failed. The listener stays
+     * readable, so ignore it until the next tick instead of spinning. */
     if (loop->complained_ms == 0 ||
         loop->now_ms - loop->complained_ms >= LOOP_COMPLAINT_MS) {
         loop->complained_ms = loop->now_ms;

@@ -181,7 +181,6 @@ enum option {
     OPTION_NODES,
     OPTION_KEY,
     OPTION_KEYS,
-    OPTION_BASE,
     OPTION_HELP,
     OPTION_VERSION,
 };
@@ -210,7 +209,7 @@ static const struct {
     {"--wait", OPTION_WAIT, PERHAPS},
     {"--nodes", OPTION_NODES, VALUE},
     {"--key", OPTION_KEY, VALUE},
-    {"--port", OPTION_BASE, VALUE},
+    {"--port", OPTION_PORT, VALUE},
     {"--keys", OPTION_KEYS, NOTHING},
     {"--help", OPTION_HELP, NOTHING},
     {"--version", OPTION_VERSION, NOTHING},
@@ -232,7 +231,10 @@ apply(struct parse *parse, enum option option, const char *value)
 
     switch (option) {
     case OPTION_HOST: return read_host(ctl, value, strlen(value));
-    case OPTION_PORT: return read_port(ctl, value);
+    case OPTION_PORT:
+        if (!read_port(ctl, value)) return false;
+        ctl->base_port = ctl->port;
+        return true;
     case OPTION_SOCKET: ctl->socket_path = value; return value[0] != '\0';
     case OPTION_URL: return read_url(ctl, value);
     case OPTION_USER: set_text(&ctl->user, value, strlen(value)); return true;
@@ -250,11 +252,6 @@ apply(struct parse *parse, enum option option, const char *value)
     case OPTION_NODES: return read_number(value, 1, 4000, &ctl->nodes);
     case OPTION_KEY: ctl->key = value; return true;
     case OPTION_KEYS: ctl->wants_keys = true; return true;
-    case OPTION_BASE:
-        /* of a node to ask, too: --port is what people try */
-        ctl->base_port = 0;
-        return read_port(ctl, value) &&
-               read_number(value, 1, UINT16_MAX, &ctl->base_port);
     case OPTION_HELP: parse->wants_help = true; return true;
     case OPTION_VERSION: parse->wants_version = true; return true;
     }

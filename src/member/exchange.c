@@ -322,7 +322,8 @@ ask_a_seed(struct members *members)
     for (i = 0; i < members->seed_count; i++) {
         uint32_t seed = (at + i) % members->seed_count;
 
-        if (members->seeds[seed].is_self) continue;
+        if (members->seeds[seed].is_self || members->seeds[seed].is_unused)
+            continue;
         if (members->seeds[seed].has_id &&
             node_id_equal(&members->seeds[seed].id, &members->self->id))
             continue;

@@ -12,6 +12,10 @@
  *     after node-timeout-ms, has heard so many that they are more than half of
  *     all its seeds, itself included if it knows that it is one.
  *
+ * Every address of a seed name is a seed (seeds.c). DNS may show each node a
+ * different part of them, so bootstrap-expect N also requires the founder to
+ * hear N nodes without a ring, itself included.
+ *
  * Two groups that don't hear each other can't both have more than half of one
  * list of seeds, and a node that has heard all has missed nobody; so two rings
  * of one name need two lists of seeds that don't overlap, or a seed that lost
@@ -56,7 +60,7 @@ is_complete(const struct members *members)
     uint32_t i;
 
     for (i = 0; i < members->seed_count; i++)
-        if (!members->seeds[i].is_self &&
+        if (seeds_is_counted(members, &members->seeds[i]) &&
             (!is_alive(members, &members->seeds[i]) ||
              !members->seeds[i].was_fresh))
             return false;
@@ -138,6 +142,7 @@ found_head(struct members *members, const struct node_id *from,
         frame->request_id > members->seed_count)
         return;
     seed = (uint32_t)frame->request_id - 1;
+    if (members->seeds[seed].is_unused) return;
     members->seeds[seed].has_id = true;
     members->seeds[seed].id = *from;
     members->seeds[seed].was_fresh = head->flags & HEAD_FRESH;
@@ -194,7 +199,8 @@ is_repeated(const struct members *members, uint32_t seed)
 
     for (i = 0; i < seed; i++)
         if (members->seeds[i].has_id && members->seeds[seed].has_id &&
-            node_id_equal(&members->seeds[i].id, &members->seeds[seed].id))
+            node_id_equal(&members->seeds[i].id, &members->seeds[seed].id) &&
+            seeds_is_counted(members, &members->seeds[i]))
             return true;
     return false;
 }
@@ -206,7 +212,9 @@ has_most_seeds(const struct members *members)
     uint32_t all = is_seed_self(members), heard = all, i;
 
     for (i = 0; i < members->seed_count; i++) {
-        if (members->seeds[i].is_self || is_repeated(members, i)) continue;
+        if (!seeds_is_counted(members, &members->seeds[i]) ||
+            is_repeated(members, i))
+            continue;
         all++;
         if (is_alive(members, &members->seeds[i]) &&
             members->seeds[i].was_fresh)
@@ -215,24 +223,73 @@ has_most_seeds(const struct members *members)
     return heard * 2 > all;
 }
 
+/* Count the nodes without a ring that are heard directly, and this one. */
+static uint32_t
+fresh_count(const struct members *members)
+{
+    uint32_t count = 1, i;
+
+    for (i = 0; i < members->founding.peer_count; i++) {
+        const struct fresh_peer *peer = &members->founding.peers[i];
+
+        count +=
+            peer->is_direct && members->now_ms - peer->heard_ms < ANSWER_MS;
+    }
+    return count;
+}
+
+static bool
+is_candidate(const struct members *members)
+{
+    return (members->founding.is_asked_seed || is_seed_self(members)) &&
+           is_first(members) &&
+           fresh_count(members) >= members->bootstrap_expect;
+}
+
+/* A DNS change or a new node can make this node the candidate just as another
+ * one founds a ring. So every live seed must answer again first. */
+static bool
+is_confirmed(struct members *members)
+{
+    struct founding *founding = &members->founding;
+    uint32_t i;
+
+    if (founding->candidate_ms == 0)
+        founding->candidate_ms = founding->next_ask_ms = members->now_ms;
+    for (i = 0; i < members->seed_count; i++) {
+        const struct seed *seed = &members->seeds[i];
+
+        if (is_alive(members, seed) &&
+            seed->answered_ms < founding->candidate_ms + ASK_MS)
+            return false;
+    }
+    return members->now_ms - founding->candidate_ms >= COMPLETE_MS;
+}
+
 static bool
 may_found(struct members *members)
 {
     struct founding *founding = &members->founding;
+    bool is_dynamic = members->bootstrap_expect > 1 ||
+                      members->seed_count > members->configured_seeds;
     uint32_t i, others = 0;
 
     for (i = 0; i < members->seed_count; i++)
-        if (!members->seeds[i].is_self) others++;
+        if (seeds_is_counted(members, &members->seeds[i])) others++;
     /* the ring that it gave up another for is about to answer */
-    if (others == 0)
-        return members->gave_up_ms == 0 ||
-               members->now_ms - members->gave_up_ms >= members->timeout_ms;
+    if (others == 0 && members->gave_up_ms != 0 &&
+        members->now_ms - members->gave_up_ms < members->timeout_ms)
+        return false;
+    if (others == 0 && !is_dynamic) return true;
     if (!is_complete(members))
         founding->complete_ms = 0;
     else if (founding->complete_ms == 0)
         founding->complete_ms = members->now_ms;
-    if (!founding->is_asked_seed && !is_seed_self(members)) return false;
-    if (!is_first(members)) return false;
+    if (!is_candidate(members)) {
+        founding->candidate_ms = 0;
+        return false;
+    }
+    if (is_dynamic && !is_confirmed(members)) return false;
     if (founding->complete_ms != 0 &&
         members->now_ms - founding->complete_ms >= COMPLETE_MS)
         return true;
@@ -284,10 +341,15 @@ log_waiting(struct members *members)
 {
     uint32_t i, answering = 0, others = 0;
 
-    /* at the start there is nothing to complain of yet */
-    if (members->founding.next_log_ms != 0) {
+    /* Silent seeds are normal at the start. */
+    if (fresh_count(members) < members->bootstrap_expect) {
+        members_log(members,
+                    "members: no ring yet: found %u of the %u nodes that "
+                    "bootstrap-expect requires",
+                    fresh_count(members), members->bootstrap_expect);
+    } else if (members->founding.next_log_ms != 0) {
         for (i = 0; i < members->seed_count; i++) {
-            if (members->seeds[i].is_self) continue;
+            if (!seeds_is_counted(members, &members->seeds[i])) continue;
             others++;
             if (is_alive(members, &members->seeds[i])) answering++;
         }
@@ -317,7 +379,8 @@ found_tick(struct members *members)
              ? ASK_MS
              : ASK_SLOWLY_MS);
     for (i = 0; i < members->seed_count; i++)
-        if (!members->seeds[i].is_self) exchange_seed(members, i);
+        if (!members->seeds[i].is_self && !members->seeds[i].is_unused)
+            exchange_seed(members, i);
 }
 
 void

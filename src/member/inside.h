@@ -100,6 +100,9 @@ struct member {
 };
 
 struct seed {
+    struct member_ip address; /* "" unless it comes from a lookup */
+    uint32_t name;            /* the configured seed with that address */
+    bool is_unused;
     bool is_self;
     bool has_id;
     struct node_id id;   /* who answered there last */
@@ -120,9 +123,10 @@ struct fresh_peer {
 
 struct founding {
     int64_t started_ms, next_ask_ms, next_log_ms;
-    int64_t complete_ms; /* all seeds answered since; 0: not */
-    int64_t asked_at_ms; /* an answer of a numbered member was asked for */
-    bool is_asked_seed;  /* somebody has this node among its seeds */
+    int64_t complete_ms;  /* all seeds answered since; 0: not */
+    int64_t candidate_ms; /* first in line to found since; 0: not */
+    int64_t asked_at_ms;  /* an answer of a numbered member was asked for */
+    bool is_asked_seed;   /* somebody has this node among its seeds */
     struct fresh_peer peers[FRESH_MAX];
     uint32_t peer_count;
 };
@@ -184,8 +188,8 @@ struct members {
     uint32_t down_count, suspect_count, unnumbered_count;
     uint64_t hash; /* XOR of the rows' digests */
 
-    struct seed seeds[MEMBER_SEEDS_MAX];
-    uint32_t seed_count;
+    struct seed seeds[MEMBER_SEED_TABLE_MAX];
+    uint32_t seed_count, configured_seeds, bootstrap_expect;
     struct founding founding;
     struct claim claim;
     struct probation probation;
@@ -422,5 +426,8 @@ node_id_is_zero(const struct node_id *id)
 
     return node_id_equal(id, &zero);
 }
+
+/* seeds.c: return true if the seed is another node that counts for founding. */
+bool seeds_is_counted(const struct members *members, const struct seed *seed);
 
 #endif

@@ -14,4 +14,5 @@ src_libkula_a_SOURCES += \
 	src/member/rows.c \
 	src/member/rumour.c \
 	src/member/saved.c \
+	src/member/seeds.c \
 	src/member/views.c

@@ -34,6 +34,7 @@ enum {
     MEMBER_NAME_MAX = 64,     /* data centre, rack */
     MEMBER_ADDRESS_MAX = 255, /* a host name or an IP address */
     MEMBER_SEEDS_MAX = 64,
+    MEMBER_SEED_TABLE_MAX = 256, /* seeds plus the addresses of their names */
     MEMBER_TICK_MS = 100,
     MEMBER_GOSSIP_MS = 1000, /* a heartbeat, and three exchanges */
     MEMBER_SETTINGS_MAX = 64 * 1024,
@@ -96,9 +97,10 @@ struct member_config {
         char host[MEMBER_ADDRESS_MAX + 1];
         uint16_t port;
     } seeds[MEMBER_SEEDS_MAX];
-    uint32_t seed_count;     /* those that turn out to be this node itself
-                              * don't count */
-    int64_t node_timeout_ms; /* node-timeout-ms */
+    uint32_t seed_count;       /* those that turn out to be this node itself
+                                * don't count */
+    uint32_t bootstrap_expect; /* nodes needed to found a ring; 0: any */
+    int64_t node_timeout_ms;   /* node-timeout-ms */
     uint64_t rng_seed;
     struct bytes saved; /* what `save` was given last; may be empty */
 };
@@ -141,6 +143,18 @@ void members_tick(struct members *members, int64_t now_ms, int64_t wall_ms);
  * dropped. */
 void members_frame(struct members *members, const struct node_id *from,
                    const struct frame *frame, int64_t now_ms, int64_t wall_ms);
+/* A numeric IPv4 or IPv6 address. */
+struct member_ip {
+    char text[64];
+};
+/* Replace the addresses of configured seed `name`. Each becomes a seed, with an
+ * index above the configured ones. Count 0, a failed lookup, has no effect. */
+void members_seed_resolved(struct members *members, uint32_t name,
+                           const struct member_ip *addresses, uint32_t count);
+/* Get the resolved address of a seed ("" if it has none) and the configured
+ * seed that it came from. Returns false past the last seed. */
+bool members_seed_address(const struct members *members, uint32_t seed,
+                          uint32_t *name, struct member_ip *address);
 /* A seed turned out to be this node. */
 void members_seed_is_self(struct members *members, uint32_t seed);
 /* A peer with other facts (another list hash) was met: exchange at once. */

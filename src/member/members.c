@@ -86,7 +86,8 @@ members_new(const struct member_config *config,
     members->slot_count = config->slot_count;
     members->replicas = config->replicas;
     members->timeout_ms = config->node_timeout_ms;
-    members->seed_count = config->seed_count;
+    members->seed_count = members->configured_seeds = config->seed_count;
+    members->bootstrap_expect = config->bootstrap_expect;
     memcpy(members->hash_seed, config->hash_seed, 32);
     members->now_ms = members->started_ms = members->ticked_ms = now_ms;
     members->wall_ms = wall_ms;

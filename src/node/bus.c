@@ -241,15 +241,24 @@ common_link(const struct bus_peer *peer)
 }
 
 struct link *
+bus_data_link(const struct bus_peer *peer)
+{
+    if (common_link(peer) != NULL) return &peer->answered->link;
+    if (bus_is_open(peer->dial.link) && peer->dial.link->number == peer->number)
+        return &peer->dial.link->link;
+    return NULL;
+}
+
+struct link *
 bus_link_to(struct worker *worker, uint32_t number)
 {
     struct bus_peer *peer =
         number < RING_NUMBERS ? worker->bus->by_number[number] : NULL;
+    struct link *link;
 
     if (peer == NULL) return NULL;
-    if (common_link(peer) != NULL) return &peer->answered->link;
-    if (bus_is_open(peer->dial.link) && peer->dial.link->number == number)
-        return &peer->dial.link->link;
+    link = bus_data_link(peer);
+    if (link != NULL) return link;
     if (!peer->is_wanted) {
         peer->is_wanted = true;
         worker->bus->wake_ms = worker->env->now_ms; /* dial in this turn */
@@ -713,6 +722,8 @@ bus_tick(struct worker *worker)
         link_tick(&link->link, env->now_ms, env->wall_ms);
         look_at(worker, link);
     }
+    if (worker->index == 0 && !inside_is_reading(worker))
+        discovery_tick(worker);
 }
 
 /* With `appendfsync always` a copy is acknowledged when it is on disk: first

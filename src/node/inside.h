@@ -231,12 +231,18 @@ struct bus_peer {
     bool is_doubted;      /* another link broke: nothing was heard since */
     int64_t gossip_ms;    /* it said last what it thinks of this node; 0 */
     uint32_t seen_health; /* what the keeper was told of */
+    /* when to log that other workers have no link to it; 0: they have */
+    int64_t log_unlinked_ms;
 };
 
 struct bus_seed {
     struct bus_dial dial;
     bool is_self, is_known; /* it is this node; `id` is its */
     struct node_id id;
+    bool is_resolving;
+    /* as members_seed_address() gives them */
+    uint32_t name;
+    struct member_ip address;
 };
 
 struct bus_link {
@@ -265,6 +271,7 @@ struct bus {
     struct bus_peer *by_number[RING_NUMBERS];
     struct bus_seed *seeds; /* worker 0; owned array */
     uint32_t seed_count;
+    int64_t lookup_ms; /* seed names were last looked up; 0: never */
     struct bus_link *links;
     uint32_t greeting_count; /* of those, is_greeting */
     struct buf scratch;
@@ -331,6 +338,9 @@ struct ring {
     _Atomic uint64_t ceiling_mark; /* above this it is to be saved anew */
     struct lock ceiling_lock;      /* while it is */
     _Atomic bool is_save_asked;    /* node_save() is to come */
+    /* health.c: a bit per worker that has its link, or needs none */
+    _Atomic uint64_t linked_workers[RING_NUMBERS];
+    _Atomic bool is_seed[RING_NUMBERS]; /* reached through a seed address */
     /* worker 0 */
     struct evictions *evictions;
     struct keeper *keeper;
@@ -382,8 +392,24 @@ bool bus_send(struct worker *worker, const struct node_id *to, uint32_t seed,
 void bus_keep(struct bus_kept *kept, const struct frame *frame);
 void bus_send_kept(struct worker *worker, struct bus_link *link,
                    struct bus_kept *kept);
+/* Return true if this worker keeps a link to the member. */
+bool bus_needs_link(const struct worker *worker, const struct bus_peer *peer);
+
+/* discovery.c: seed names; worker 0. */
+void discovery_tick(struct worker *worker);
+/* Return the host to dial for a seed, or NULL if there is none. */
+const char *discovery_address(const struct worker *worker, uint32_t index,
+                              uint16_t *port);
+
+/* health.c */
+/* Publish this worker's links; on worker 0 also cmd_shared.is_unavailable. */
+void health_update(struct worker *worker);
+/* Return true if no worker lacks its link to the member; any thread. */
+bool health_is_linked(const struct ring *ring, uint32_t number);
 
 /* bus.c: the links of one worker. */
+/* Return the link that carries requests to the member, or NULL. */
+struct link *bus_data_link(const struct bus_peer *peer);
 struct bus_link *bus_link_new(struct worker *worker, bool is_caller,
                               const struct node_id *expected,
                               const char *address);

@@ -2,6 +2,7 @@ src_libkula_a_SOURCES += \
 	src/node/agreed.c \
 	src/node/bus.c \
 	src/node/clients.c \
+	src/node/discovery.c \
 	src/node/disk_limit.c \
 	src/node/evict.c \
 	src/node/fetch.c \

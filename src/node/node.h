@@ -76,6 +76,9 @@ struct node_effects {
     void (*read)(void *self, uint32_t worker, struct value_read *read);
     /* log_wants_thread(): the log's thread is to look again; may be NULL */
     void (*log_kick)(void *self);
+    /* Worker 0: look up a seed's name. If it returns true, worker_seed_resolved
+     * follows in a later turn. NULL: names go to bus_connect unresolved. */
+    bool (*resolve_seed)(void *self, uint32_t seed, const char *host);
     void *self;
 };
 
@@ -169,6 +172,9 @@ struct session *worker_next_backlog(struct worker *worker);
  * loopback without a secret, or not yet); close it. */
 struct link *worker_bus_accept(struct worker *worker, const char *address,
                                bool is_loopback);
+/* The result of resolve_seed; count is 0 if the lookup failed. */
+void worker_seed_resolved(struct worker *worker, uint32_t seed,
+                          const struct member_ip *addresses, uint32_t count);
 /* The connection that bus_connect asked for stands. */
 void worker_bus_connected(struct worker *worker, struct link *link);
 void worker_bus_input(struct worker *worker, struct link *link,

@@ -341,16 +341,17 @@ dial_peer(struct worker *worker, struct bus_peer *peer)
 static void
 dial_seed(struct worker *worker, uint32_t number)
 {
-    struct ring *ring = worker->node->ring;
     struct bus_seed *seed = &worker->bus->seeds[number];
     char address[BUS_ADDRESS_MAX];
     struct bus_link *link;
+    uint16_t port;
+    const char *host = discovery_address(worker, number, &port);
 
-    format_address(address, ring->seeds[number].host, ring->seeds[number].port);
+    if (host == NULL) return;
+    format_address(address, host, port);
     link = bus_link_new(worker, true, NULL, address);
     link->seed = seed;
-    dial(worker, &seed->dial, link, ring->seeds[number].host,
-         ring->seeds[number].port);
+    dial(worker, &seed->dial, link, host, port);
 }
 
 static bool
@@ -364,6 +365,17 @@ wants_seed(const struct bus *bus, const struct bus_seed *seed)
     return peer == NULL || !bus_is_open(peer->dial.link);
 }
 
+bool
+bus_needs_link(const struct worker *worker, const struct bus_peer *peer)
+{
+    if (worker->index == 0 || peer->is_wanted ||
+        worker->bus->peer_count <= BUS_ALL_PEERS)
+        return true;
+    /* Test the announced address, which worker 0 may never have dialled. */
+    return worker->index == 1 &&
+           atomic_load(&worker->node->ring->is_seed[peer->number]);
+}
+
 static bool
 wants_peer(const struct worker *worker, const struct bus_peer *peer)
 {
@@ -373,7 +385,7 @@ wants_peer(const struct worker *worker, const struct bus_peer *peer)
         return false;
     if (worker->index == 0) return true;
     if (peer->number == 0 || !bus->is_active) return false;
-    return bus->peer_count <= BUS_ALL_PEERS || peer->is_wanted;
+    return bus_needs_link(worker, peer);
 }
 
 /* True: now; otherwise the worker wakes for it. */
@@ -438,7 +450,7 @@ bus_new(const struct worker *worker)
     bus->wake_ms = INT64_MAX;
     if (worker->index == 0 && ring->seed_count > 0) {
         bus->seed_count = ring->seed_count;
-        bus->seeds = mem_must_zero(bus->seed_count * sizeof(*bus->seeds));
+        bus->seeds = mem_must_zero(MEMBER_SEED_TABLE_MAX * sizeof(*bus->seeds));
     }
     return bus;
 }

@@ -46,6 +46,9 @@ WARN_UNUSED int loops_run(struct loops *loops, struct node *node,
 void loops_stop(struct loops *loops);
 /* tcp-keepalive of connections to come, both ways; any thread. */
 void loops_keepalive(struct loops *loops, int64_t seconds);
+/* Set the source address of future bus connections; "" lets the kernel choose.
+ * Logs a warning if it is unusable. Any thread; blocks to resolve a name. */
+void loops_set_source(struct loops *loops, const char *host);
 
 /* Values are read from these files; before loops_run. */
 void loops_read_from(struct loops *loops, struct log_reads *files);
@@ -58,5 +61,6 @@ void loops_wake(struct loops *loops, uint32_t worker, struct session *session);
 void loops_bus_connect(struct loops *loops, uint32_t worker, struct link *link,
                        const char *host, uint16_t port);
 void loops_bus_wake(struct loops *loops, uint32_t worker, struct link *link);
+bool loops_resolve_seed(struct loops *loops, uint32_t seed, const char *host);
 
 #endif

@@ -10,6 +10,7 @@
 #ifndef OS_LOOP_INSIDE_H
 #define OS_LOOP_INSIDE_H
 
+#include "base/lock.h"
 #include "os/inbox.h"
 #include "os/loop.h"
 #include "os/resolver.h"
@@ -24,6 +25,7 @@ enum {
     LOOP_ROUNDS_MAX = 4,          /* receives of one large value in a turn */
     LOOP_ACCEPTS_MAX = 64,        /* connections accepted in a row */
     LOOP_PEER_BYTES = 256 * 1024, /* one receive from another node */
+    LOOP_ENDS_MAX = 4,            /* addresses tried for one node */
     LOOP_CONNECT_MS = 1000,       /* for each address of a node */
     LOOP_LOOKUP_MS = 10 * 1000,   /* for its name */
     LOOP_KEEPALIVE_S = 300,       /* until loops_keepalive says otherwise */
@@ -76,7 +78,7 @@ struct peer {
     bool is_full;    /* the socket took less than it was given */
     int64_t late_ms; /* not yet OPEN by then: the next address, or failed */
     uint64_t ticket; /* of its look-up */
-    union socket_end ends[RESOLVER_ENDS_MAX];
+    union socket_end ends[LOOP_ENDS_MAX];
     uint32_t end_count, end_at;
 };
 
@@ -127,6 +129,9 @@ struct loops {
     struct node *node;
     struct resolver *resolver;
     struct log_reads *log_files; /* where values are read; NULL: nowhere */
+    struct lock source_lock;     /* guards the next two */
+    union socket_end sources[LOOP_ENDS_MAX]; /* bind-source-addr */
+    uint32_t source_count;
     _Atomic int64_t keepalive_s;
     _Atomic bool is_stopping;
     _Atomic uint64_t rss_bytes;

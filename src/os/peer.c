@@ -28,6 +28,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+/* Marks the ticket of a seed lookup; the other bits are the seed's index. */
+#define SEED_TICKET (UINT64_C(1) << 63)
+
 static struct peer *
 peer_new(struct loop *loop, struct link *link, int fd)
 {
@@ -135,16 +138,56 @@ fail(struct loop *loop, struct peer *peer)
     loop->has_failed_peers = true;
 }
 
+void
+loops_set_source(struct loops *all, const char *host)
+{
+    union socket_end ends[LOOP_ENDS_MAX];
+    uint32_t count = 0, usable = 0, i;
+    char why[256] = "";
+
+    if (host[0] != '\0')
+        count = socket_resolve(host, 0, false, ends, LOOP_ENDS_MAX, why);
+    for (i = 0; i < count; i++)
+        if (socket_can_bind(&ends[i])) ends[usable++] = ends[i];
+    if (host[0] != '\0' && usable == 0) {
+        log_line(LOG_LEVEL_WARNING,
+                 "cannot use bind-source-addr (%s); connections to other nodes "
+                 "use the default source address",
+                 count == 0 ? why : strerror(errno));
+    }
+    lock_take(&all->source_lock);
+    memcpy(all->sources, ends, usable * sizeof(*ends));
+    all->source_count = usable;
+    lock_drop(&all->source_lock);
+}
+
+/* A loopback source cannot reach another machine, and a bus without a secret
+ * accepts only loopback sources. So the source must match the destination. */
+static int
+connect_to(struct loops *all, const union socket_end *end)
+{
+    union socket_end source;
+    bool has_source = false;
+    uint32_t i;
+
+    lock_take(&all->source_lock);
+    for (i = 0; i < all->source_count && !has_source; i++) {
+        source = all->sources[i];
+        has_source = source.any.sa_family == end->any.sa_family &&
+                     socket_is_loopback(&source) == socket_is_loopback(end);
+    }
+    lock_drop(&all->source_lock);
+    return socket_connect(end, has_source ? &source : NULL,
+                          atomic_load(&all->keepalive_s));
+}
+
 /* The next of its addresses that can be tried at all. */
 static void
 try_next(struct loop *loop, struct peer *peer)
 {
-    int64_t keepalive_s = atomic_load(&loop->all->keepalive_s);
-
     close_socket(peer);
     while (peer->end_at < peer->end_count) {
-        peer->source.fd =
-            socket_connect(&peer->ends[peer->end_at++], keepalive_s);
+        peer->source.fd = connect_to(loop->all, &peer->ends[peer->end_at++]);
         if (peer->source.fd < 0) continue;
         peer->state = PEER_CONNECTING;
         peer->late_ms = loop->now_ms + LOOP_CONNECT_MS;
@@ -166,7 +209,7 @@ loops_bus_connect(struct loops *all, uint32_t worker, struct link *link,
     if (loop->is_over) return;
     peer = peer_new(loop, link, -1);
     peer->end_count =
-        socket_resolve(host, port, true, peer->ends, RESOLVER_ENDS_MAX, why);
+        socket_resolve(host, port, true, peer->ends, LOOP_ENDS_MAX, why);
     if (loop->is_stopping) {
         fail(loop, peer);
     } else if (peer->end_count > 0) {
@@ -181,7 +224,7 @@ loops_bus_connect(struct loops *all, uint32_t worker, struct link *link,
 }
 
 static void
-complain(struct loop *loop, const char *why)
+complain(struct loop *loop, const struct resolver_answer *answer)
 {
     if (loop->resolver_complained_ms != 0 &&
         loop->now_ms - loop->resolver_complained_ms < LOOP_COMPLAINT_MS) {
@@ -189,7 +232,27 @@ complain(struct loop *loop, const char *why)
     }
     loop->resolver_complained_ms = loop->now_ms;
     log_line(LOG_LEVEL_WARNING,
-             "the name of another node cannot be looked up: %s", why);
+             "cannot resolve node address '%s': %s; will retry", answer->host,
+             answer->why);
+}
+
+bool
+loops_resolve_seed(struct loops *all, uint32_t seed, const char *host)
+{
+    return resolver_ask(all->resolver, 0, SEED_TICKET | seed, host, 0);
+}
+
+static void
+deliver_seed(struct loop *loop, const struct resolver_answer *answer)
+{
+    struct member_ip addresses[RESOLVER_ENDS_MAX] = {0};
+    uint32_t i;
+
+    for (i = 0; i < answer->count; i++)
+        socket_host(&answer->ends[i], addresses[i].text,
+                    sizeof(addresses[i].text));
+    worker_seed_resolved(loop->worker, (uint32_t)answer->ticket, addresses,
+                         answer->count);
 }
 
 void
@@ -201,15 +264,16 @@ peer_answers(struct loop *loop)
     answer = resolver_take(loop->all->resolver, loop->index);
     for (; answer != NULL; answer = next) {
         next = answer->next;
+        if (answer->count == 0) complain(loop, answer);
+        if (answer->ticket & SEED_TICKET) deliver_seed(loop, answer);
         peer = loop->peers;
         while (peer != NULL && (peer->state != PEER_LOOKING ||
                                 peer->ticket != answer->ticket)) {
             peer = peer->next;
         }
         if (peer != NULL) {
-            if (answer->count == 0) complain(loop, answer->why);
             memcpy(peer->ends, answer->ends, sizeof(peer->ends));
-            peer->end_count = answer->count;
+            peer->end_count = (uint32_t)min_u64(answer->count, LOOP_ENDS_MAX);
             try_next(loop, peer);
         }
         mem_free(answer);

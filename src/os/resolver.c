@@ -162,6 +162,7 @@ give(struct resolver *resolver, const struct question *question,
     struct resolver_answer *answer = mem_must(sizeof(*answer));
 
     *answer = *found;
+    memcpy(answer->host, question->host, sizeof(answer->host));
     answer->ticket = question->ticket;
     answer->next = resolver->answers[question->worker].first;
     resolver->answers[question->worker].first = answer;

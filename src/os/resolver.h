@@ -15,7 +15,7 @@
 
 enum {
     RESOLVER_HOST_ROOM = 256,
-    RESOLVER_ENDS_MAX = 4, /* addresses of a name that are tried */
+    RESOLVER_ENDS_MAX = 64, /* addresses kept of a name */
     RESOLVER_THREADS = 8,
     RESOLVER_QUEUE_MAX = 256,
     RESOLVER_FRESH_MS = 3000,
@@ -26,6 +26,7 @@ struct resolver_answer {
     uint64_t ticket; /* the asker's */
     uint32_t count;  /* of ends; 0: none found, `why` says why */
     union socket_end ends[RESOLVER_ENDS_MAX];
+    char host[RESOLVER_HOST_ROOM];
     char why[256];
     struct resolver_answer *next;
 };

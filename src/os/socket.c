@@ -47,9 +47,34 @@ socket_keepalive(int fd, int64_t seconds)
     set_flag(fd, IPPROTO_TCP, TCP_KEEPCNT, 3);
 }
 
-/* The first address of a name; `*family` says of which kind. */
-static int
-resolve(const char *host, uint16_t port, union socket_end *end, char why[256])
+static socklen_t
+end_size(const union socket_end *end)
+{
+    return end->any.sa_family == AF_INET6 ? sizeof(end->v6) : sizeof(end->v4);
+}
+
+/* Copy and free the result of getaddrinfo. */
+static uint32_t
+take_addresses(struct addrinfo *found, union socket_end *ends, uint32_t room,
+               char why[256])
+{
+    const struct addrinfo *at;
+    uint32_t count = 0;
+
+    for (at = found; at != NULL && count < room; at = at->ai_next) {
+        if (at->ai_addrlen > sizeof(*ends)) continue;
+        memset(&ends[count], 0, sizeof(*ends));
+        memcpy(&ends[count++], at->ai_addr, at->ai_addrlen);
+    }
+    freeaddrinfo(found);
+    if (count == 0) (void)snprintf(why, 256, "no address");
+    return count;
+}
+
+uint32_t
+socket_prepare_listener(struct socket_listener *listener, const char *host,
+                        uint16_t port, union socket_end *ends, uint32_t room,
+                        char why[256])
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM,
                              .ai_flags = AI_PASSIVE | AI_NUMERICSERV};
@@ -59,6 +84,11 @@ resolve(const char *host, uint16_t port, union socket_end *end, char why[256])
     char service[8];
     int code;
 
+    *listener = (struct socket_listener){.fd = -1};
+    (void)snprintf(listener->host, sizeof(listener->host), "%s", host);
+    (void)snprintf(listener->name, sizeof(listener->name),
+                   is_v6 && !is_any ? "[%s]:%u" : "%s:%u", host,
+                   (unsigned)port);
     hints.ai_family = is_v6 ? AF_INET6 : is_any ? AF_INET : AF_UNSPEC;
     (void)snprintf(service, sizeof(service), "%u", (unsigned)port);
     code = getaddrinfo(is_any ? NULL : host, service, &hints, &found);
@@ -68,35 +98,28 @@ resolve(const char *host, uint16_t port, union socket_end *end, char why[256])
                 : code == EAI_SYSTEM                         ? errno
                                                              : EINVAL;
         (void)snprintf(why, 256, "%s", gai_strerror(code));
-        return ERR_SYSTEM;
+        return 0;
     }
-    if (found->ai_addrlen > sizeof(*end)) found->ai_addrlen = sizeof(*end);
-    memset(end, 0, sizeof(*end));
-    memcpy(end, found->ai_addr, found->ai_addrlen);
-    freeaddrinfo(found);
-    return ERR_OK;
+    return take_addresses(found, ends, room, why);
 }
 
 int
 socket_listen_tcp(struct socket_listener *listener, const char *host,
                   uint16_t port, int backlog, char why[256])
 {
-    union socket_end end;
-    socklen_t size;
-    int fd, err;
+    if (socket_prepare_listener(listener, host, port, &listener->end, 1, why) ==
+        0)
+        return ERR_SYSTEM;
+    return socket_listen_at(listener, backlog, why);
+}
 
-    (void)snprintf(listener->name, sizeof(listener->name),
-                   strchr(host, ':') != NULL && strcmp(host, "::*") != 0
-                       ? "[%s]:%u"
-                       : "%s:%u",
-                   host, (unsigned)port);
-    listener->is_unix = false;
-    listener->is_bus = false;
-    err = resolve(host, port, &end, why);
-    if (err != ERR_OK) return err;
+int
+socket_listen_at(struct socket_listener *listener, int backlog, char why[256])
+{
+    union socket_end end = listener->end;
+    socklen_t size = end_size(&end);
+    int fd = socket(end.any.sa_family, SYSTEM_SOCKET, 0);
 
-    size = end.any.sa_family == AF_INET6 ? sizeof(end.v6) : sizeof(end.v4);
-    fd = socket(end.any.sa_family, SYSTEM_SOCKET, 0);
     if (fd < 0) return fail(why, "socket", fd);
     set_flag(fd, SOL_SOCKET, SO_REUSEADDR, 1);
     set_flag(fd, IPPROTO_TCP, TCP_NODELAY, 1);
@@ -171,14 +194,29 @@ socket_accept(int fd, union socket_end *peer)
     return accept4(fd, &peer->any, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
 }
 
-static socklen_t
-end_size(const union socket_end *end)
+static bool
+bind_source(int fd, const union socket_end *source)
 {
-    return end->any.sa_family == AF_INET6 ? sizeof(end->v6) : sizeof(end->v4);
+    /* Let connect choose the port, so that destinations can share ports. */
+    set_flag(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1);
+    return bind(fd, &source->any, end_size(source)) == 0;
+}
+
+bool
+socket_can_bind(const union socket_end *end)
+{
+    int fd = socket(end->any.sa_family, SYSTEM_SOCKET, 0);
+    bool can = fd >= 0 && bind_source(fd, end);
+    int kept = errno;
+
+    if (fd >= 0) (void)close(fd);
+    errno = kept;
+    return can;
 }
 
 int
-socket_connect(const union socket_end *peer, int64_t keepalive_s)
+socket_connect(const union socket_end *peer, const union socket_end *source,
+               int64_t keepalive_s)
 {
     int fd = socket(peer->any.sa_family, SYSTEM_SOCKET, 0);
     int kept;
@@ -186,6 +224,7 @@ socket_connect(const union socket_end *peer, int64_t keepalive_s)
     if (fd < 0) return -1;
     set_flag(fd, IPPROTO_TCP, TCP_NODELAY, 1);
     socket_keepalive(fd, keepalive_s);
+    if (source != NULL) (void)bind_source(fd, source);
     if (connect(fd, &peer->any, end_size(peer)) == 0) return fd;
     if (errno == EINPROGRESS) return fd;
     kept = errno;
@@ -224,8 +263,7 @@ socket_resolve(const char *host, uint16_t port, bool only_numbers,
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM,
                              .ai_family = AF_UNSPEC};
-    struct addrinfo *found = NULL, *at;
-    uint32_t count = 0;
+    struct addrinfo *found = NULL;
     char service[8];
     int code;
 
@@ -236,14 +274,42 @@ socket_resolve(const char *host, uint16_t port, bool only_numbers,
         (void)snprintf(why, 256, "%s", gai_strerror(code));
         return 0;
     }
-    for (at = found; at != NULL && count < room; at = at->ai_next) {
-        if (at->ai_addrlen > sizeof(*ends)) continue;
-        memset(&ends[count], 0, sizeof(*ends));
-        memcpy(&ends[count++], at->ai_addr, at->ai_addrlen);
-    }
-    freeaddrinfo(found);
-    if (count == 0) (void)snprintf(why, 256, "no address");
-    return count;
+    return take_addresses(found, ends, room, why);
+}
+
+bool
+socket_parse(const char *host, union socket_end *end)
+{
+    char why[256];
+
+    return socket_resolve(host, 0, true, end, 1, why) == 1;
+}
+
+void
+socket_host(const union socket_end *end, char *out, size_t room)
+{
+    if (getnameinfo(&end->any, end_size(end), out, (socklen_t)room, NULL, 0,
+                    NI_NUMERICHOST) != 0)
+        out[0] = '\0';
+}
+
+bool
+socket_is_wildcard(const union socket_end *end)
+{
+    if (end->any.sa_family == AF_INET)
+        return end->v4.sin_addr.s_addr == htonl(INADDR_ANY);
+    return IN6_IS_ADDR_UNSPECIFIED(&end->v6.sin6_addr);
+}
+
+bool
+socket_covers(const union socket_end *bound, const union socket_end *end)
+{
+    if (bound->any.sa_family != end->any.sa_family) return false;
+    if (socket_is_wildcard(bound)) return true;
+    if (end->any.sa_family == AF_INET)
+        return bound->v4.sin_addr.s_addr == end->v4.sin_addr.s_addr;
+    return IN6_ARE_ADDR_EQUAL(&bound->v6.sin6_addr, &end->v6.sin6_addr) &&
+           bound->v6.sin6_scope_id == end->v6.sin6_scope_id;
 }
 
 /* How good an interface's address is to be reached by others; 0: not. */
@@ -282,6 +348,23 @@ socket_own_address(char out[SOCKET_NAME_ROOM])
         }
     }
     freeifaddrs(all);
+}
+
+bool
+socket_interface_address(int family, union socket_end *end)
+{
+    struct ifaddrs *all = NULL, *at;
+    bool is_found = false;
+
+    if (getifaddrs(&all) != 0) return false;
+    for (at = all; at != NULL && !is_found; at = at->ifa_next) {
+        if (reach(at) == 0 || at->ifa_addr->sa_family != family) continue;
+        end->any.sa_family = (sa_family_t)family;
+        memcpy(end, at->ifa_addr, end_size(end));
+        is_found = true;
+    }
+    freeifaddrs(all);
+    return is_found;
 }
 
 bool

@@ -13,7 +13,11 @@
 
 #include <netinet/in.h>
 
-enum { SOCKET_NAME_ROOM = 112, SOCKET_LISTENERS_MAX = 64 };
+enum {
+    SOCKET_NAME_ROOM = 112,
+    SOCKET_HOST_ROOM = 256,
+    SOCKET_LISTENERS_MAX = 64
+};
 
 /* One end of a connection as the kernel names it. */
 union socket_end {
@@ -27,6 +31,8 @@ struct socket_listener {
     bool is_unix;
     bool is_bus;                 /* of other nodes, not of clients */
     char name[SOCKET_NAME_ROOM]; /* "127.0.0.1:6379", or the path */
+    char host[SOCKET_HOST_ROOM]; /* TCP: as configured */
+    union socket_end end;        /* TCP: the bound address */
 };
 
 /*
@@ -37,6 +43,15 @@ struct socket_listener {
 WARN_UNUSED int socket_listen_tcp(struct socket_listener *listener,
                                   const char *host, uint16_t port, int backlog,
                                   char why[256]);
+/* The two steps of socket_listen_tcp, for callers that want more than a name's
+ * first address. The first returns the number of addresses, or 0 with errno and
+ * `why`. The second listens on listener->end. */
+uint32_t socket_prepare_listener(struct socket_listener *listener,
+                                 const char *host, uint16_t port,
+                                 union socket_end *ends, uint32_t room,
+                                 char why[256]);
+WARN_UNUSED int socket_listen_at(struct socket_listener *listener, int backlog,
+                                 char why[256]);
 /* A stale socket file is replaced, one that a server still answers on is not.
  * `mode` 0: as the umask has it. */
 WARN_UNUSED int socket_listen_unix(struct socket_listener *listener,
@@ -49,8 +64,10 @@ void socket_keepalive(int fd, int64_t seconds);
 /* A new connection, non-blocking; -1 and errno. */
 int socket_accept(int fd, union socket_end *peer);
 /* A connection under way, non-blocking: writable when it stands or has failed,
- * which socket_connect_error tells. -1 and errno. */
-int socket_connect(const union socket_end *peer, int64_t keepalive_s);
+ * which socket_connect_error tells. -1 and errno. It originates from `source`
+ * if that is not NULL and can be bound. */
+int socket_connect(const union socket_end *peer, const union socket_end *source,
+                   int64_t keepalive_s);
 /* 0: it stands; else an errno. */
 int socket_connect_error(int fd);
 /* The addresses of a host, at most `room`; returns how many. An address is
@@ -60,6 +77,18 @@ uint32_t socket_resolve(const char *host, uint16_t port, bool only_numbers,
                         union socket_end *ends, uint32_t room, char why[256]);
 /* An address of this machine that others may reach, or "127.0.0.1". */
 void socket_own_address(char out[SOCKET_NAME_ROOM]);
+/* Find an interface address of this family that other machines may reach. */
+bool socket_interface_address(int family, union socket_end *end);
+/* Return true if the address belongs to this machine; otherwise set errno. */
+bool socket_can_bind(const union socket_end *end);
+/* Parse a numeric address. Returns false for anything else. */
+bool socket_parse(const char *host, union socket_end *end);
+/* Format an address without its port. */
+void socket_host(const union socket_end *end, char *out, size_t room);
+bool socket_is_wildcard(const union socket_end *end);
+/* Return true if a listener on `bound` accepts connections to the address of
+ * `end`. Ports are ignored. */
+bool socket_covers(const union socket_end *bound, const union socket_end *end);
 bool socket_is_loopback(const union socket_end *end);
 /* "ip:port" or "[v6]:port". */
 void socket_name(const union socket_end *end, char out[SOCKET_NAME_ROOM]);

@@ -397,6 +397,8 @@ fill_members(struct ring_setup *setup, const struct settings *settings,
     member->vnodes = (uint32_t)settings_int(settings, SETTING_VNODES);
     member->slot_count = SLOT_COUNT;
     member->node_timeout_ms = settings_int(settings, SETTING_NODE_TIMEOUT_MS);
+    member->bootstrap_expect =
+        (uint32_t)settings_int(settings, SETTING_BOOTSTRAP_EXPECT);
     member->saved = buf_bytes(&setup->saved);
     process_random(&member->rng_seed, sizeof(member->rng_seed));
     show(settings, SETTING_RING_SEEDS, &text);
@@ -435,6 +437,15 @@ check_secret(const struct ring_setup *setup, const struct bus *bus)
     return ERR_STATE;
 }
 
+void
+ring_setup_source(const struct settings *settings, struct loops *loops)
+{
+    char *host = settings_text(settings, SETTING_BIND_SOURCE_ADDR);
+
+    loops_set_source(loops, host);
+    mem_free(host);
+}
+
 int
 ring_setup_init(struct ring_setup *setup, const struct settings *settings,
                 const struct identity *identity, struct loops *loops)
@@ -447,6 +458,7 @@ ring_setup_init(struct ring_setup *setup, const struct settings *settings,
     setup->dir_fd = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (setup->dir_fd < 0) return refuse("cannot open the data directory");
     if (bus.port == 0) return ERR_OK;
+    ring_setup_source(settings, loops);
     err = listen_all(&bus, settings, loops);
     if (err == ERR_OK) err = load_secret(link, settings);
     if (err == ERR_OK) err = check_secret(setup, &bus);

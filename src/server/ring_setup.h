@@ -33,6 +33,8 @@ WARN_UNUSED int ring_setup_init(struct ring_setup *setup,
                                 const struct identity *identity,
                                 struct loops *loops);
 void ring_setup_deinit(struct ring_setup *setup);
+/* Apply bind-source-addr to future bus connections; any thread. */
+void ring_setup_source(const struct settings *settings, struct loops *loops);
 /* node_effects.save; any thread. */
 bool ring_setup_save(struct ring_setup *setup, enum node_file file,
                      struct bytes bytes);

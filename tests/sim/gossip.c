@@ -777,6 +777,7 @@ main(int count, char **arguments)
         if (!is_wanted(stories[i].name, count, arguments)) continue;
         stories[i].run();
         PLAIN_CHECK(&world_tally, mem_live_count() == before, "blocks left");
+        plain_report(&world_tally, failed, stories[i].name);
         if (world_tally.failed > failed)
             printf("story %s failed: tests/sim/gossip --seed %llu %s\n",
                    stories[i].name, (unsigned long long)world_seed,

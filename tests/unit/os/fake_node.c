@@ -139,6 +139,15 @@ worker_bus_closed(struct worker *worker, struct link *link)
 }
 
 void
+worker_seed_resolved(struct worker *worker, uint32_t seed,
+                     const struct member_ip *addresses, uint32_t count)
+{
+    (void)worker;
+    (void)addresses;
+    cr_expect(false, "unrequested answer: seed %u, %u addresses", seed, count);
+}
+
+void
 worker_turn_end(struct worker *worker)
 {
     worker->turn_count++;

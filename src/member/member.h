@@ -246,6 +246,9 @@ struct ring_map *members_map(const struct members *members,
 /* More than half of all members that are not REMOVED. */
 uint32_t members_majority(const struct members *members);
 
+/* Save now what would otherwise be saved within a second. */
+void members_flush(struct members *members);
+
 /* node-timeout-ms is another one now. */
 void members_set_timeout(struct members *members, int64_t timeout_ms);
 /* Ring-wide settings: opaque to this module; the larger version wins, then the

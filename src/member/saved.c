@@ -69,6 +69,12 @@ saved_soon(struct members *members)
     if (members->save_ms == 0) members->save_ms = members->now_ms + 1000;
 }
 
+void
+members_flush(struct members *members)
+{
+    if (members->save_ms != 0) (void)saved_write(members);
+}
+
 /* Who was JOINING goes on with that: RETURNING, it would own all that it was
  * still to be given. */
 static void

@@ -195,8 +195,9 @@ enum {
     BUS_ADDRESS_MAX = MEMBER_ADDRESS_MAX + 8,
     RING_LETTERS_MAX = 256, /* messages that wait for worker 0 */
     AGREED_COUNT = 6,       /* settings of the whole ring */
-    AGREED_BYTES = 24,      /* of a value, and its end */
-    RING_LOGGED_MAX = 64,   /* refusals that are remembered as logged */
+    AGREED_COUNT_MAX = 32,
+    AGREED_BYTES = 24,    /* of a value, and its end */
+    RING_LOGGED_MAX = 64, /* refusals that are remembered as logged */
 };
 
 /* A message of members that waits for its link: the newest alone. */
@@ -301,7 +302,7 @@ struct ring_retired {
 
 /* As CONFIG GET shows them. */
 struct agreed_values {
-    char text[AGREED_COUNT][AGREED_BYTES];
+    char text[AGREED_COUNT_MAX][AGREED_BYTES];
 };
 
 /* What the workers share. */
@@ -344,6 +345,9 @@ struct ring {
     /* worker 0 */
     struct evictions *evictions;
     struct keeper *keeper;
+    bool is_first_run;     /* this process started without a ring */
+    bool has_safe_default; /* the ring was founded with safe conditional writes
+                            */
     bool keeper_is_due, is_stale, is_joined;
     bool is_quieting;         /* LOADING, but a command may still be running: */
     uint64_t quiet_turns[64]; /* of each worker, when that began */

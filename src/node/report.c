@@ -337,14 +337,8 @@ put_nodes(struct report *report)
 static uint32_t
 copies(const struct report *report)
 {
-    uint32_t count = 0, i;
-
     if (report->ring == NULL) return 1;
-    if (report->ring->replicas.dc_count == 0)
-        return report->ring->replicas.count;
-    for (i = 0; i < report->ring->replicas.dc_count; i++)
-        count += report->ring->replicas.dcs[i].count;
-    return count;
+    return ring_replicas_total(&report->ring->replicas);
 }
 
 static const char *
@@ -853,6 +847,8 @@ info_replica(struct report *report)
          replica != NULL ? load_64(&replica->stale_writes) : 0);
     line(report, "short_tenures",
          replica != NULL ? load_64(&replica->short_tenures) : 0);
+    line(report, "conditional_writes_safe",
+         replica != NULL && atomic_load(&replica->is_conditional_safe));
 }
 
 static void

@@ -5,6 +5,7 @@
 #define CONFIG_INSIDE_H
 
 #include "base/lock.h"
+#include "config/renames.h"
 #include "config/table.h"
 #include "config/value.h"
 
@@ -23,6 +24,7 @@ struct settings {
     /* client-output-buffer-limit: hard, soft, seconds */
     _Atomic int64_t limits[OUTPUT_CLASSES][3];
     struct entry entries[SETTING_COUNT];
+    struct renames renames;
 };
 
 /* A copy of the present value; the caller deinits it. */

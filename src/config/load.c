@@ -11,15 +11,17 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "config/line.h"
+#include "config/renames.h"
 #include "config/table.h"
+#include "config/text_file.h"
 
 enum { SHOWN_BYTES_MAX = 120 }; /* of a bad line in a message */
 
 static const struct {
     const char *name, *why;
 } refused[] = {
-    {"user", "not supported yet: requirepass sets the one password"},
-    {"rename-command", "not supported yet"},
+    {"user", "ACL rules are not supported yet: remove the line and set the "
+             "password with requirepass"},
     {"loadmodule", "modules are not supported: remove the line"},
     {"loadmodule-ex", "modules are not supported: remove the line"},
     {"sentinel", "this is not a sentinel: remove the line"},
@@ -35,6 +37,20 @@ struct loading {
     struct buf *problems;
     char *unquoted; /* room for the longest line's words */
 };
+
+/* Point out a likely cause that is easy to overlook. */
+static void
+add_hint(struct buf *out, struct bytes line)
+{
+    const char *confusable = text_file_confusable(line);
+
+    if (confusable != NULL) {
+        buf_must_printf(out, " (the line contains %s)", confusable);
+    } else if (memmem(line.data, line.size, " # ", 3) != NULL ||
+               memmem(line.data, line.size, "\t#", 2) != NULL) {
+        buf_must_printf(out, " (a comment needs a line of its own)");
+    }
+}
 
 static uint32_t
 problem(struct loading *load, struct bytes line, const char *why,
@@ -55,6 +71,7 @@ problem(struct loading *load, struct bytes line, const char *why,
     if (meant != NULL) {
         buf_must_printf(load->problems, " (did you mean '%s'?)", meant);
     }
+    add_hint(load->problems, line);
     buf_must_add(load->problems, "\n", 1);
     return 1;
 }
@@ -73,6 +90,49 @@ load_include(struct loading *load, struct bytes line, const struct bytes *args,
     }
     return load->include(load->context, args[0], load->settings, load->problems,
                          load->depth + 1);
+}
+
+static uint32_t
+load_rename(struct loading *load, struct bytes line, const struct bytes *args,
+            uint32_t count)
+{
+    const char *why = count == 2 ? renames_add(load->settings, args[0], args[1])
+                                 : "wrong number of arguments";
+
+    return why != NULL ? problem(load, line, why, NULL) : 0;
+}
+
+/* Redis's CONFIG REWRITE adds "user default on nopass ~* &* +@all" to a file.
+ * That line restricts nothing, so it is safe to ignore. */
+static bool
+is_unrestricted_user(const struct bytes *words, int count)
+{
+    static const char *const rules[] = {
+        "on", "nopass", "~*", "+@all", "&*", "sanitize-payload", "alldbs"};
+    const uint32_t required = 0xf; /* the first four */
+    uint32_t seen = 0;
+    int i;
+
+    if (count < 2 || !bytes_is_nocase(words[0], "user") ||
+        !bytes_equal(words[1], BYTES_LIT("default")))
+        return false;
+    for (i = 2; i < count; i++) {
+        size_t rule = 0;
+
+        while (!bytes_is_nocase(words[i], rules[rule])) {
+            if (++rule == ARRAY_LEN(rules)) return false;
+        }
+        seen |= 1u << rule;
+    }
+    return (seen & required) == required;
+}
+
+/* Quotes that no shell removed, as in ["--save", "''"] in a container spec. */
+static bool
+is_empty_quotes(struct bytes word)
+{
+    return bytes_equal(word, BYTES_LIT("\"\"")) ||
+           bytes_equal(word, BYTES_LIT("''"));
 }
 
 static uint32_t
@@ -101,7 +161,7 @@ load_line(struct loading *load, struct bytes line)
     char why[SETTING_WHY_BYTES];
     int count, id;
 
-    line = line_trim(line);
+    line = text_file_trim(line);
     if (line.size == 0 || line.data[0] == '#') return 0;
     count = line_split(line, load->unquoted, words, LINE_WORDS_MAX);
     if (count == LINE_UNBALANCED) {
@@ -115,11 +175,21 @@ load_line(struct loading *load, struct bytes line)
     if (bytes_is_nocase(words[0], "include")) {
         return load_include(load, line, words + 1, (uint32_t)count - 1);
     }
+    if (bytes_is_nocase(words[0], "rename-command"))
+        return load_rename(load, line, words + 1, (uint32_t)count - 1);
+    if (is_unrestricted_user(words, count)) return 0;
     id = settings_find(words[0]);
     if (id < 0) return load_unknown(load, line, words[0]);
+    if (id == SETTING_SAVE && count == 2 && is_empty_quotes(words[1]))
+        words[1].size = 0;
     if (settings_set(load->settings, (enum setting)id, words + 1,
                      (uint32_t)count - 1, why) != ERR_OK) {
         return problem(load, line, why, NULL);
+    }
+    if (text_file_confusable(line) != NULL) {
+        log_line(LOG_LEVEL_WARNING, "%s:%u: the value of %s contains %s",
+                 load->file_name, load->line_number,
+                 settings_name((enum setting)id), text_file_confusable(line));
     }
     return 0;
 }
@@ -139,53 +209,20 @@ settings_load(struct settings *settings, const char *file_name,
         .unquoted = mem_must(text.size + 1),
     };
     uint32_t count = 0;
-    size_t at = 0;
 
     ASSERT(depth < SETTINGS_DEPTH_MAX);
-    while (at < text.size) {
-        const char *start = text.data + at;
-        const char *end = memchr(start, '\n', text.size - at);
-        size_t size = end != NULL ? (size_t)(end - start) : text.size - at;
-
-        load.line_number++;
-        count += load_line(&load, bytes_of(start, size));
-        at += size + 1;
+    if (text_file_is_wide(text)) {
+        buf_must_printf(
+            problems,
+            "%s: the file is encoded as UTF-16 or UTF-32; save it as UTF-8\n",
+            file_name);
+        count = 1;
+    } else {
+        while (text.size > 0) {
+            load.line_number++;
+            count += load_line(&load, text_file_next_line(&text));
+        }
     }
     mem_free(load.unquoted);
     return count;
-}
-
-/* "--save" alone means: none. Others alone lack something. */
-static void
-end_words(const char *name, uint32_t values, struct buf *lines)
-{
-    if (values == 0 && bytes_is_nocase(bytes_str(name), "save"))
-        buf_must_printf(lines, " \"\"");
-    buf_must_printf(lines, "\n");
-}
-
-int
-settings_from_arguments(const char *const *args, uint32_t count,
-                        struct buf *lines)
-{
-    const char *name = NULL;
-    uint32_t values = 0, i;
-
-    for (i = 0; i < count; i++) {
-        bool is_name = strncmp(args[i], "--", 2) == 0 && args[i][2] != '\0';
-
-        if (i == 0 && !is_name) return ERR_SYNTAX;
-        if (is_name) {
-            if (name != NULL) end_words(name, values, lines);
-            name = args[i] + 2;
-            line_quote(lines, bytes_str(name));
-            values = 0;
-        } else {
-            buf_must_printf(lines, " ");
-            line_quote(lines, bytes_str(args[i]));
-            values++;
-        }
-    }
-    if (name != NULL) end_words(name, values, lines);
-    return ERR_OK;
 }

@@ -1,4 +1,5 @@
 src_libkula_a_SOURCES += \
+	src/config/arguments.c \
 	src/config/check.c \
 	src/config/check.h \
 	src/config/choices.h \
@@ -8,10 +9,14 @@ src_libkula_a_SOURCES += \
 	src/config/line.h \
 	src/config/load.c \
 	src/config/names.c \
+	src/config/renames.c \
+	src/config/renames.h \
 	src/config/rewrite.c \
 	src/config/settings.c \
 	src/config/settings.h \
 	src/config/table.c \
 	src/config/table.h \
+	src/config/text_file.c \
+	src/config/text_file.h \
 	src/config/value.c \
 	src/config/value.h

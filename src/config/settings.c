@@ -37,6 +37,7 @@ settings_free(struct settings *settings)
     if (settings == NULL) return;
     for (i = 0; i < SETTING_COUNT; i++)
         mem_free(settings->entries[i].text);
+    renames_deinit(&settings->renames);
     mem_free(settings);
 }
 

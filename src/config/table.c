@@ -75,8 +75,12 @@ SETTING_CHOICES(CHOICES_ARRAY)
     X(NODE_TIMEOUT_MS, "cluster-node-timeout") \
     X(ANNOUNCE_ADDRESS, "cluster-announce-ip")
 
-/* Names that Valkey has added: known, and not shown by CONFIG GET. */
+/* Names added after Redis 7.0: known, and not shown by CONFIG GET. */
 #define SETTING_NEWER_NAMES(X) \
+    X(SERVER_CPULIST, "server-cpulist") \
+    X(BIO_CPULIST, "bio-cpulist") \
+    X(AOF_REWRITE_CPULIST, "aof-rewrite-cpulist") \
+    X(BGSAVE_CPULIST, "bgsave-cpulist") \
     X(MASTERAUTH, "primaryauth") \
     X(MASTERUSER, "primaryuser") \
     X(SLOWLOG_LOG_SLOWER_THAN, "commandlog-execution-slower-than") \

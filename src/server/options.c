@@ -1,6 +1,7 @@
 #include "server/options.h"
 
 #include "base/memory.h"
+#include "config/settings.h"
 
 #include <string.h>
 
@@ -26,6 +27,18 @@ take_task(struct options *options, const char *arg)
     return true;
 }
 
+/* As in Redis, a final "-" is standard input, unless it is the only value of
+ * the directive before it. */
+static bool
+is_final_stdin(int argc, char **argv, int at)
+{
+    const char *before = argv[at - 1];
+
+    return at == argc - 1 && strcmp(argv[at], "-") == 0 &&
+           (strncmp(before, "--", 2) != 0 ||
+            settings_find(bytes_str(before + 2)) < 0);
+}
+
 void
 options_parse(struct options *options, int argc, char **argv)
 {
@@ -43,7 +56,7 @@ options_parse(struct options *options, int argc, char **argv)
          * long names are tasks. */
         if ((in_files || is_long) && take_task(options, argv[i])) continue;
         if (is_long) in_files = false;
-        if (in_files) {
+        if (in_files || is_final_stdin(argc, argv, i)) {
             options->files[options->file_count++] = argv[i];
         } else {
             options->directives[options->directive_count++] = argv[i];

@@ -2,8 +2,10 @@
  * A file of directives with anything in it: it loads or tells its problems,
  * and what was loaded can be rewritten into a file that loads to the same.
  */
+#include "base/memory.h"
 #include "config/line.h"
 #include "config/settings.h"
+#include "config/text_file.h"
 
 #include <stdint.h>
 #include <stdlib.h>
@@ -39,6 +41,27 @@ check_equal(const struct settings *a, const struct settings *b)
     }
 }
 
+/* The same bytes as a command line, split at line feeds, and as a secret. */
+static void
+check_other_forms(struct bytes text)
+{
+    char *copy = mem_must_text(text.data, text.size), *rest = copy;
+    const char *args[16];
+    struct buf lines = {0};
+    uint32_t count = 1, line_count = 0;
+
+    args[0] = "--save";
+    while (rest != NULL && count < ARRAY_LEN(args))
+        args[count++] = strsep(&rest, "\n");
+    if (settings_from_arguments(args, count, &lines) != 0) abort();
+    for (struct bytes left = buf_bytes(&lines); left.size > 0; line_count++)
+        (void)text_file_next_line(&left);
+    if (line_count > count) abort();
+    if (text_file_normalize(text, copy).size > text.size) abort();
+    buf_deinit(&lines);
+    mem_free(copy);
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -55,6 +78,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         abort();
     }
     check_equal(settings, again);
+    check_other_forms(text);
     buf_deinit(&problems);
     buf_deinit(&from_old);
     buf_deinit(&from_none);

@@ -207,3 +207,20 @@ CASE(load, seeds_on_several_lines_add_up_each_of_them_once)
     expect_problem("ring-seeds a\n", "k.conf:1: 'ring-seeds a': 'a' is not "
                                      "host:port\n");
 }
+
+CASE(load, a_rewrite_keeps_the_line_endings)
+{
+    struct settings *settings = settings_new();
+    struct buf problems = {0}, out = {0};
+
+    cr_assert(eq(u32, load(settings, "port 2\rhz 3", &problems, NULL), 0));
+    settings_rewrite(settings, BYTES_LIT("\xef\xbb\xbfport 1\r# a\rhz 3\r"),
+                     &out);
+    settings_rewrite(settings, BYTES_LIT("port 1\r\nhz 3"), &out);
+    buf_must_add(&out, "", 1);
+    cr_expect(
+        eq(str, out.data, (char *)"port 2\r# a\rhz 3\rport 2\r\nhz 3\r\n"));
+    buf_deinit(&out);
+    buf_deinit(&problems);
+    settings_free(settings);
+}

@@ -1,6 +1,8 @@
 src_libkulaos_a_SOURCES += \
 	src/os/batch.c \
 	src/os/batch.h \
+	src/os/cgroup.c \
+	src/os/cgroup.h \
 	src/os/chore.c \
 	src/os/chore.h \
 	src/os/clock.c \

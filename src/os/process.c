@@ -1,6 +1,7 @@
 #include "os/process.h"
 
 #include "base/err.h"
+#include "os/cgroup.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,7 +20,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { FILE_ROOM = 4096 }; /* of a container, /proc/self/cgroup is long */
+enum { FILE_ROOM = 4096 };
 
 /* The beginning of a small file as text; false if there is none. */
 static bool
@@ -80,58 +81,16 @@ process_memory_total(void)
     return pages > 0 && size > 0 ? (uint64_t)pages * (uint64_t)size : 0;
 }
 
-/* The limit in one control group file; "max" and nonsense are no limit. */
-static uint64_t
-group_limit(const char *path)
+static struct cgroup_limits
+own_cgroup(void)
 {
-    char text[FILE_ROOM];
-    unsigned long long limit;
-
-    if (!read_small(path, text)) return UINT64_MAX;
-    if (sscanf(text, "%llu", &limit) != 1 || limit == 0) return UINT64_MAX;
-    return limit;
-}
-
-/* The least limit of the group `path` and of all above it. */
-static uint64_t
-group_tree_limit(const char *root, char *path, const char *file)
-{
-    uint64_t least = UINT64_MAX;
-    char name[FILE_ROOM * 2];
-
-    for (;;) {
-        char *slash = strrchr(path, '/');
-
-        (void)snprintf(name, sizeof(name), "%s%s/%s", root, path, file);
-        least = min_u64(least, group_limit(name));
-        if (slash == NULL) return least;
-        *slash = '\0';
-    }
+    return cgroup_read("/proc/self/cgroup", "/sys/fs/cgroup");
 }
 
 uint64_t
 process_memory_limit(void)
 {
-    uint64_t least = process_memory_total();
-    char text[FILE_ROOM], *line, *rest = NULL;
-
-    if (!read_small("/proc/self/cgroup", text)) return least;
-    for (line = strtok_r(text, "\n", &rest); line != NULL;
-         line = strtok_r(NULL, "\n", &rest)) {
-        char *path = strchr(line, ':'); /* number:controllers:path */
-
-        if (path != NULL) path = strchr(path + 1, ':');
-        if (path == NULL) continue;
-        if (!strncmp(line, "0::", 3)) {
-            least = min_u64(least, group_tree_limit("/sys/fs/cgroup", path + 1,
-                                                    "memory.max"));
-        } else if (strstr(line, ":memory:") != NULL) {
-            least = min_u64(least,
-                            group_tree_limit("/sys/fs/cgroup/memory", path + 1,
-                                             "memory.limit_in_bytes"));
-        }
-    }
-    return least;
+    return min_u64(process_memory_total(), own_cgroup().memory_bytes);
 }
 
 uint32_t
@@ -142,7 +101,8 @@ process_core_count(void)
 
     if (sched_getaffinity(0, sizeof(set), &set) != 0) return 1;
     count = CPU_COUNT(&set);
-    return count > 0 ? (uint32_t)count : 1;
+    return count > 0 ? (uint32_t)min_u64((uint64_t)count, own_cgroup().cores)
+                     : 1;
 }
 
 void
@@ -265,6 +225,20 @@ process_daemonize(void)
     (void)close(ends[0]);
     (void)setsid();
     return ends[1];
+}
+
+int
+process_init(void)
+{
+    int fd;
+
+    (void)signal(SIGXFSZ, SIG_IGN);
+    for (fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
+        /* open() returns the lowest free descriptor. */
+        if (fcntl(fd, F_GETFD) < 0 && open("/dev/null", O_RDWR) != fd)
+            return ERR_SYSTEM;
+    }
+    return ERR_OK;
 }
 
 void

@@ -13,12 +13,19 @@ struct process_use {
     uint64_t user_us, sys_us;
 };
 
+/*
+ * Call first in main(). Opens /dev/null on closed standard descriptors, so that
+ * messages cannot end up in a data file or socket. Ignores SIGXFSZ, so that a
+ * write beyond `ulimit -f` fails with EFBIG and can be reported.
+ */
+WARN_UNUSED int process_init(void);
+
 /* Resident memory and CPU time so far. */
 void process_use(struct process_use *use);
 /* The smaller of RAM and this control group's limit. */
 uint64_t process_memory_limit(void);
 uint64_t process_memory_total(void);          /* RAM */
-uint32_t process_core_count(void);            /* that this process may run on */
+uint32_t process_core_count(void);            /* by affinity and CPU quota */
 void process_os_name(char *out, size_t room); /* "Linux 6.1.0 x86_64" */
 /* Fills `out` from the kernel's generator; aborts if there is none. */
 void process_random(void *out, size_t size);

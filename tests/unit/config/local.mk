@@ -1,5 +1,6 @@
 check_PROGRAMS += tests/unit/config/test_config
 tests_unit_config_test_config_SOURCES = \
+	tests/unit/config/test_cgroup.c \
 	tests/unit/config/test_line.c \
 	tests/unit/config/test_load.c \
 	tests/unit/config/test_rewrite.c \

@@ -215,6 +215,15 @@ is_over(const struct loop *loop, const struct conn *conn)
     return session->is_closing || (conn->is_ended && session_is_done(session));
 }
 
+/* Lingering close: after the error for a refused request, close only the
+ * sending side. Return true if the connection stays to be drained. */
+static bool
+linger(const struct loop *loop, const struct conn *conn)
+{
+    return conn->session->is_draining && !conn->is_ended &&
+           !loop->is_stopping && shutdown(conn->source.fd, SHUT_WR) == 0;
+}
+
 bool
 conn_settle(struct loop *loop, struct conn *conn)
 {
@@ -223,7 +232,7 @@ conn_settle(struct loop *loop, struct conn *conn)
 
     if ((session->client.flags & CLIENT_KILLED) ||
         (session->is_paused && conn->is_ended) ||
-        (!conn->is_full && is_over(loop, conn))) {
+        (!conn->is_full && is_over(loop, conn) && !linger(loop, conn))) {
         conn_close(loop, conn);
         return false;
     }

@@ -19,6 +19,8 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "base/ticks.h"
+#include "config/renames.h"
+#include "resp/reply_limit.h"
 
 struct parsed {
     const struct cmd_spec *spec;
@@ -52,6 +54,7 @@ session_init(struct session *session, struct cmd_env *env)
     memset(session, 0, sizeof(*session));
     client_init(&session->client, id, env->now_ms);
     resp_parser_init(&session->parser, bulk_max);
+    session->renames = renames_of(env->shared->settings);
 }
 
 void
@@ -115,6 +118,7 @@ may_run(const struct session *session)
 bool
 session_may_read(const struct session *session)
 {
+    if (UNLIKELY(session->is_draining)) return true;
     if (UNLIKELY(unsent(session) >= SESSION_OUT_PAUSE)) {
         return session->may_read_ahead && !session->is_closing &&
                !(session->client.flags & (CLIENT_KILLED | CLIENT_CLOSE));
@@ -157,6 +161,9 @@ add_parsed(struct session *session, struct cmd_env *env, struct batch *batch)
 {
     const struct resp_parser *parser = &session->parser;
     struct parsed *to = &batch->commands[batch->count++];
+    /* Handlers and other nodes only ever see a command's built-in name. */
+    bool is_enabled = LIKELY(session->renames == NULL) ||
+                      renames_resolve(session->renames, &parser->args[0]);
     uint32_t i;
 
     to->arg_count = parser->arg_count;
@@ -172,7 +179,7 @@ add_parsed(struct session *session, struct cmd_env *env, struct batch *batch)
         batch->args_used = SESSION_BATCH_ARGS_MAX;
     }
     to->end = batch->size;
-    to->spec = cmd_find(to->args, to->arg_count);
+    to->spec = is_enabled ? cmd_find(to->args, to->arg_count) : NULL;
     /* while loading the store's hash key may change: not read, not kept */
     to->has_key = to->spec != NULL && to->spec->key_shape == CMD_KEYS_ONE &&
                   (uint32_t)to->spec->key_first < to->arg_count &&
@@ -345,6 +352,29 @@ is_http(const struct bytes *args)
            bytes_is_nocase(args[0], "host:");
 }
 
+static void
+send_error(struct cmd_env *env, struct reply *reply, const char *text)
+{
+    reply_error(reply, text);
+    error_stats_note(&env->errors, bytes_str(text));
+    metric_add(&env->metrics.error_replies, 1);
+}
+
+/* Replace a reply that outgrew the output limit with an error. None of it has
+ * been sent, so the connection stays usable. */
+static NOINLINE void
+refuse_reply(const struct cmd_spec *spec, struct cmd_env *env,
+             struct reply *reply, size_t start)
+{
+    bool may_have_written = spec != NULL && ((spec->flags & CMD_WRITE) ||
+                                             strcmp(spec->name, "exec") == 0);
+
+    if (reply->out.used <= reply->most) return; /* out of memory instead */
+    reply->is_broken = false;
+    reply->out.used = start;
+    send_error(env, reply, reply_limit_error(may_have_written));
+}
+
 static NOINLINE enum outcome
 after_unusual(struct session *session, struct cmd_env *env, struct reply *reply,
               size_t start, uint64_t turn_ends)
@@ -460,6 +490,8 @@ run_batch(struct session *session, struct cmd_env *env, struct reply *reply,
         }
         if (UNLIKELY(session->fetch_tries > 0)) session->fetch_tries = 0;
         *at = next->end;
+        if (UNLIKELY(reply->is_broken))
+            refuse_reply(next->spec, env, reply, start);
         if (UNLIKELY(client->ops != NULL)) {
             if (reply->out.used > start) put_behind(client, env, reply, start);
             if (is_wait(next->spec)) {
@@ -479,15 +511,17 @@ run_batch(struct session *session, struct cmd_env *env, struct reply *reply,
     return WENT_ON;
 }
 
+/* Answer with an error and end the session. The client may still be sending,
+ * and closing now would reset the connection before it reads the error. */
 static void
-protocol_error(struct session *session, struct cmd_env *env,
-               struct reply *reply)
+refuse_request(struct session *session, struct cmd_env *env,
+               struct reply *reply, const char *error)
 {
     size_t start = reply->out.used;
 
-    reply_error(reply, session->parser.error);
-    error_stats_note(&env->errors, bytes_str(session->parser.error));
-    metric_add(&env->metrics.error_replies, 1);
+    send_error(env, reply, error);
+    session->is_draining = true;
+    session->client.last_ms = env->now_ms;
     if (session->client.ops != NULL) { /* which are answered first */
         put_behind(&session->client, env, reply, start);
         session->client.flags |= CLIENT_CLOSE;
@@ -525,7 +559,7 @@ run_bytes(struct session *session, struct cmd_env *env, struct reply *reply,
         }
         done += at;
         if (batch.result == RESP_BAD) {
-            protocol_error(session, env, reply);
+            refuse_request(session, env, reply, session->parser.error);
             return size;
         }
         if (batch.result == RESP_MORE || done == size) return done;
@@ -552,15 +586,22 @@ trim_query(struct session *session)
 }
 
 static void
-keep(struct session *session, struct cmd_env *env, const char *data,
-     size_t size)
+keep(struct session *session, struct cmd_env *env, struct reply *reply,
+     const char *data, size_t size)
 {
     size_t total = session->query.used - session->query_at + size;
 
     if (size == 0) return;
     if (total > env->limits.query_bytes) {
         metric_add(&env->metrics.query_limit_disconnections, 1);
-        kill_now(session);
+        if (session->client.flags & CLIENT_WAITING) {
+            kill_now(session); /* the error would answer the wrong command */
+        } else {
+            refuse_request(
+                session, env, reply,
+                "ERR the request is larger than client-query-buffer-limit; "
+                "send less at once or raise the limit");
+        }
     } else if (session->query.used < session->query.room &&
                data == session->query.data + session->query.used) {
         /* received right there, see session_room; behind a full buffer there
@@ -598,7 +639,9 @@ session_input(struct session *session, struct cmd_env *env, struct reply *reply,
     struct client *client = &session->client;
 
     session->wants_more = false;
-    if (session->is_closing || (client->flags & CLIENT_KILLED)) return;
+    if (session->is_closing || session->is_draining ||
+        (client->flags & CLIENT_KILLED))
+        return;
     if (size > 0) {
         client->last_ms = env->now_ms;
         client->net_in += size;
@@ -611,9 +654,9 @@ session_input(struct session *session, struct cmd_env *env, struct reply *reply,
     if (session->query.used == 0 && size > 0 && may_run(session)) {
         size_t done = run_bytes(session, env, reply, data, size);
 
-        if (done < size) keep(session, env, data + done, size - done);
+        if (done < size) keep(session, env, reply, data + done, size - done);
     } else {
-        keep(session, env, data, size);
+        keep(session, env, reply, data, size);
         if (session->query.used == session->query_at) {
             session->is_stalled = false;
         } else if (may_run(session)) {
@@ -625,7 +668,7 @@ session_input(struct session *session, struct cmd_env *env, struct reply *reply,
             session->is_stalled = true;
         }
     }
-    if (session->is_closing) {
+    if (session->is_closing || session->is_draining) {
         buf_deinit(&session->query);
         session->query_at = 0;
         session->is_stalled = false;
@@ -776,6 +819,9 @@ session_is_due(const struct session *session)
 void
 session_rest(struct session *session, struct cmd_env *env)
 {
+    if (session->is_draining && !session_is_awaiting(session) &&
+        env->now_ms - session->client.last_ms > SESSION_DRAIN_MS)
+        kill_now(session);
     if (session->query.used == 0) buf_deinit(&session->query);
     if (session->query.used == 0) resp_parser_rest(&session->parser);
     if (session->out.used == 0) buf_deinit(&session->out);

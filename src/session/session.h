@@ -15,7 +15,7 @@
  * What bounds a client's memory: the query buffer by its limit; the unsent
  * replies by SESSION_OUT_PAUSE, at which its commands stop, plus one turn's; a
  * reply of many values, and what others push to it, by
- * client-output-buffer-limit, which kills (README).
+ * client-output-buffer-limit (README).
  */
 #ifndef SESSION_SESSION_H
 #define SESSION_SESSION_H
@@ -24,18 +24,19 @@
 #include "resp/parse.h"
 
 enum {
-    SESSION_BATCH_MAX = 64,             /* commands parsed ahead */
-    SESSION_BATCH_ARGS_MAX = 1024,      /* arguments copied for a batch */
-    SESSION_OUT_PAUSE = 1024 * 1024,    /* unsent bytes that stop reading */
-    SESSION_STUCK_MS = 10 * 1000,       /* without reading any of them */
-    SESSION_TURN_MAX = 1024 * 1024,     /* reply bytes before others' turn */
-    SESSION_TURN_US = 2000,             /* time before others' turn */
-    SESSION_QUERY_KEEP = 32 * 1024,     /* a larger empty query is freed */
-    SESSION_ROOM_LEAST = 64 * 1024,     /* of a bulk: worth its own receive */
-    SESSION_ROOM_MAX = 256 * 1024,      /* bytes of it in one receive */
-    SESSION_TAKE_LEAST = 64 * 1024,     /* unsent: worth taking the buffer */
-    SESSION_OUT_KEEP = 256,             /* of that, once all is sent */
-    SESSION_UNDER_WAY_MAX = 1024,       /* commands under way in the ring, */
+    SESSION_BATCH_MAX = 64,          /* commands parsed ahead */
+    SESSION_BATCH_ARGS_MAX = 1024,   /* arguments copied for a batch */
+    SESSION_OUT_PAUSE = 1024 * 1024, /* unsent bytes that stop reading */
+    SESSION_STUCK_MS = 10 * 1000,    /* without reading any of them */
+    SESSION_DRAIN_MS = 30 * 1000,    /* to finish sending a refused request */
+    SESSION_TURN_MAX = 1024 * 1024,  /* reply bytes before others' turn */
+    SESSION_TURN_US = 2000,          /* time before others' turn */
+    SESSION_QUERY_KEEP = 32 * 1024,  /* a larger empty query is freed */
+    SESSION_ROOM_LEAST = 64 * 1024,  /* of a bulk: worth its own receive */
+    SESSION_ROOM_MAX = 256 * 1024,   /* bytes of it in one receive */
+    SESSION_TAKE_LEAST = 64 * 1024,  /* unsent: worth taking the buffer */
+    SESSION_OUT_KEEP = 256,          /* of that, once all is sent */
+    SESSION_UNDER_WAY_MAX = 1024,    /* commands under way in the ring, */
     SESSION_UNDER_WAY_BYTES = 16 << 20, /* and what they may take */
 };
 
@@ -49,6 +50,7 @@ enum session_hold {
 struct session {
     struct client client; /* what commands see */
     struct resp_parser parser;
+    const struct renames *renames; /* NULL: no rename-command */
     /* The next input's first key, looked at ahead: worker_expect(). */
     struct store_key ahead;
     struct buf query;   /* bytes not yet executed, owned; empty when idle */
@@ -60,6 +62,7 @@ struct session {
     struct buf held;           /* what a WAITING command has already replied */
     int64_t sleep_until_ms;    /* monotonic, of a WAITING sleeper; 0: none */
     bool is_closing;           /* flush, then close */
+    bool is_draining;          /* a request was refused: input is discarded */
     bool wants_more;     /* has whole commands left: give it another turn */
     bool is_stalled;     /* query may begin with a whole command */
     bool may_read_ahead; /* there is room for requests that can't run yet */
@@ -108,7 +111,8 @@ bool session_is_awaiting(const struct session *session);
 bool session_is_done(const struct session *session);
 
 /* True if more input may be read: not waiting, not closing; nor, while replies
- * wait to be read, above the query buffer's limit. */
+ * wait to be read, above the query buffer's limit. Always true while draining.
+ */
 bool session_may_read(const struct session *session);
 
 /* After the loop sent `sent` bytes of out followed by `fresh` (NULL: nothing):

@@ -239,7 +239,7 @@ CASE(session, one_large_value_reaches_a_slow_reader)
 }
 
 /* However fast the client reads: this much is never gathered for one. */
-CASE(session, a_reply_of_too_many_values_kills)
+CASE(session, a_reply_of_too_many_values_becomes_an_error)
 {
     struct talk talk;
     struct talk_peer *peer;
@@ -253,23 +253,43 @@ CASE(session, a_reply_of_too_many_values_kills)
     SAYS(peer, "MULTI\r\n", "+OK\r\n");
     for (int i = 0; i < 20; i++)
         SAYS(peer, "MGET big big big big big\r\n", "+QUEUED\r\n");
-    talk_bytes(peer, "EXEC\r\n", 6);
-    cr_expect(peer->session == NULL);
-    cr_expect(peer->heard.used == 0);
+    SAYS(peer, "EXEC\r\n",
+         "-UNCERTAIN the command was executed, but its reply is larger than "
+         "client-output-buffer-limit\r\n");
 
-    peer = talk_open(&talk, 0);
     talk_bytes(peer, "MGET big big big big big\r\n", 26);
     cr_expect(peer->session != NULL);
     peer->heard.used = 0;
     talk_bytes(peer, "MGET", 4);
     talk_bytes(peer, text, size);
-    talk_bytes(peer, "\r\n", 2);
-    cr_expect(peer->session == NULL);
-    cr_expect(
-        eq(u64,
-           metric_get(&peer->worker->env->metrics.output_limit_disconnections),
-           2));
+    SAYS(peer, "\r\nPING\r\n",
+         "-ERR the reply is larger than "
+         "client-output-buffer-limit\r\n+PONG\r\n");
     mem_free(text);
+    talk_end(&talk);
+}
+
+CASE(session, draining_discards_input_and_ends_at_its_deadline)
+{
+    struct talk talk;
+    struct talk_peer *peer;
+
+    talk_start(&talk, 1);
+    talk_time(&talk, 1000);
+    peer = talk_open(&talk, 0);
+    peer->takes = 0;
+    talk_bytes(peer, "*x\r\n", 4);
+    talk_time(&talk, SESSION_DRAIN_MS);
+    talk_bytes(peer, "PING\r\n", 6);
+    worker_tick(peer->worker, 0);
+    talk_settle(&talk);
+    cr_assert(peer->session != NULL && session_may_read(peer->session));
+    cr_expect(eq(u64, peer->session->client.commands, 0));
+    cr_expect(eq(sz, peer->session->query.room, 0));
+    talk_time(&talk, SESSION_DRAIN_MS + 2000);
+    worker_tick(peer->worker, 0);
+    talk_settle(&talk);
+    cr_expect(peer->session == NULL);
     talk_end(&talk);
 }
 

@@ -3,10 +3,12 @@
  */
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/log_line.h"
 #include "base/memory.h"
 #include "config/settings.h"
+#include "os/process.h"
 #include "server/options.h"
-#include "server/prepare.h"
+#include "server/preflight.h"
 #include "server/server.h"
 
 #include <stdio.h>
@@ -16,6 +18,14 @@ print_version(void)
 {
     printf("Kula server v=%s malloc=%s bits=%u\n", KULA_VERSION,
            mem_allocator_name(), (unsigned)(sizeof(void *) * 8));
+}
+
+/* The sink for warnings until the configured log is open. */
+static void
+log_to_stderr(enum log_level level, const char *text)
+{
+    (void)level;
+    fprintf(stderr, "warning: %s\n", text);
 }
 
 static int
@@ -32,10 +42,11 @@ configure_and_serve(const struct options *options)
                 count, count == 1 ? "" : "s");
         code = SERVER_BAD_CONFIG;
     } else if (options->task == OPTIONS_CHECK) {
-        if (prepare_directory(settings) == ERR_OK) {
+        if (preflight_listeners(settings, &problems) == 0) {
             printf("the configuration is fine\n");
         } else {
-            code = SERVER_BAD_CONFIG;
+            fprintf(stderr, "%.*s", (int)problems.used, problems.data);
+            code = SERVER_FAILED;
         }
     } else {
         code = server_run(settings, options);
@@ -51,6 +62,11 @@ main(int argc, char **argv)
     struct options options;
     int code = SERVER_OK;
 
+    if (process_init() != ERR_OK) {
+        perror("cannot open /dev/null for a closed standard descriptor");
+        return SERVER_FAILED;
+    }
+    log_set_sink(log_to_stderr);
     options_parse(&options, argc, argv);
     switch (options.task) {
     case OPTIONS_VERSION: print_version(); break;

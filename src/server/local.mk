@@ -9,10 +9,14 @@ src_libkulaos_a_SOURCES += \
 	src/server/log_setup.h \
 	src/server/options.c \
 	src/server/options.h \
+	src/server/preflight.c \
+	src/server/preflight.h \
 	src/server/prepare.c \
 	src/server/prepare.h \
 	src/server/ring_setup.c \
 	src/server/ring_setup.h \
+	src/server/secret.c \
+	src/server/secret.h \
 	src/server/seeds.c \
 	src/server/seeds.h \
 	src/server/server.c \

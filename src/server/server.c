@@ -25,6 +25,7 @@
 #include "server/config_file.h"
 #include "server/identity.h"
 #include "server/log_setup.h"
+#include "server/preflight.h"
 #include "server/prepare.h"
 #include "server/ring_setup.h"
 
@@ -70,7 +71,8 @@ server_configure(struct settings *settings, const struct options *options,
         count += config_file_load_arguments(settings, options->directives,
                                             options->directive_count, problems);
     }
-    return count;
+    /* After a rejected line, further checks would judge the wrong values. */
+    return count > 0 ? count : preflight_config(settings, problems);
 }
 
 /* Before the directory changes. */
@@ -640,8 +642,8 @@ server_run(struct settings *settings, const struct options *options)
     prepare_defaults(settings);
     server.worker_count = (uint32_t)min_u64(
         (uint64_t)settings_int(settings, SETTING_IO_THREADS), LOOP_WORKERS_MAX);
-    if (prepare_directory(settings) != ERR_OK) return SERVER_FAILED;
-    if (prepare_log(settings) != ERR_OK) return SERVER_FAILED;
+    if (prepare_directory(settings) != ERR_OK) return SERVER_BAD_CONFIG;
+    if (prepare_log(settings) != ERR_OK) return SERVER_BAD_CONFIG;
     if (settings_int(settings, SETTING_DAEMONIZE) &&
         supervised == SUPERVISED_NO) {
         server.daemon_fd = process_daemonize();

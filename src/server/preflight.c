@@ -1,0 +1,294 @@
+#include "server/preflight.h"
+
+#include "base/log_line.h"
+#include "base/memory.h"
+#include "command/command.h"
+#include "config/renames.h"
+#include "os/socket.h"
+#include "server/secret.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <netdb.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+enum { BUS_PORT_OFFSET = 10000 };
+
+struct preflight {
+    const struct settings *settings;
+    struct buf *problems;
+    uint32_t count;
+    int dir_fd; /* where relative paths start; -1 if `dir` is unusable */
+};
+
+/* What listening on a list of addresses would give. */
+struct reach {
+    bool has_any, has_external;
+    const char *failure; /* of a required address, or NULL */
+};
+
+static void
+report(struct preflight *check, enum setting id, const char *cause)
+{
+    buf_must_printf(check->problems, "%s '", settings_name(id));
+    settings_show(check->settings, id, check->problems);
+    buf_must_printf(check->problems, "': %s\n", cause);
+    check->count++;
+}
+
+static bool
+is_empty(const struct preflight *check, enum setting id)
+{
+    return settings_text_is(check->settings, id, BYTES_LIT(""));
+}
+
+static struct preflight
+begin(const struct settings *settings, struct buf *problems)
+{
+    struct preflight check = {.settings = settings, .problems = problems};
+    char *dir = settings_text(settings, SETTING_DIR);
+
+    check.dir_fd =
+        open(dir[0] != '\0' ? dir : ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (check.dir_fd < 0 || faccessat(check.dir_fd, ".", X_OK, 0) != 0)
+        report(&check, SETTING_DIR, strerror(errno));
+    mem_free(dir);
+    return check;
+}
+
+static uint32_t
+finish(struct preflight *check)
+{
+    if (check->dir_fd >= 0) (void)close(check->dir_fd);
+    return check->count;
+}
+
+/* ---- files ---- */
+
+/* Return 0 if `path` can be written or created as a file of `type`, or else an
+ * errno value. Modifies `path`. */
+static int
+write_error(int dir_fd, char *path, mode_t type)
+{
+    struct stat status;
+
+    if (type == S_IFSOCK &&
+        strlen(path) >= sizeof((struct sockaddr_un){0}.sun_path))
+        return ENAMETOOLONG;
+    /* A socket is always created afresh. */
+    if (type != S_IFSOCK && fstatat(dir_fd, path, &status, 0) == 0) {
+        if (S_ISDIR(status.st_mode) != (type == S_IFDIR))
+            return type == S_IFDIR ? ENOTDIR : EISDIR;
+        /* A commit log that is read-only can still be loaded. */
+        if (type == S_IFDIR) return 0;
+    } else if (type == S_IFSOCK || errno == ENOENT) {
+        path = dirname(path);
+    }
+    return faccessat(dir_fd, path, W_OK, AT_EACCESS) == 0 ? 0 : errno;
+}
+
+static void
+check_writable(struct preflight *check, enum setting id, mode_t type)
+{
+    char *path = settings_text(check->settings, id);
+    int code = path[0] != '\0' ? write_error(check->dir_fd, path, type) : 0;
+
+    if (code != 0) report(check, id, strerror(code));
+    mem_free(path);
+}
+
+/* ---- addresses ---- */
+
+/* Bind to any free port without listening. Return 0 or an errno value. */
+static int
+bind_error(const struct addrinfo *address)
+{
+    int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0), code;
+
+    if (fd < 0) return errno;
+    code = bind(fd, address->ai_addr, address->ai_addrlen) == 0 ? 0 : errno;
+    (void)close(fd);
+    return code;
+}
+
+static void
+probe_host(struct reach *reach, const char *host)
+{
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found, *at;
+    bool is_optional = host[0] == '-', is_bound = false;
+    int code;
+
+    if (is_optional) host++;
+    if (strcmp(host, "*") == 0) host = "0.0.0.0";
+    if (strcmp(host, "::*") == 0) host = "::";
+    code = getaddrinfo(host, NULL, &hints, &found);
+    if (code != 0) {
+        reach->failure = gai_strerror(code);
+        return;
+    }
+    for (at = found; at != NULL; at = at->ai_next) {
+        union socket_end end = {0};
+
+        code = bind_error(at);
+        if (code != 0) continue;
+        memcpy(&end, at->ai_addr, min_u64(at->ai_addrlen, sizeof(end)));
+        is_bound = reach->has_any = true;
+        if (!socket_is_loopback(&end)) reach->has_external = true;
+    }
+    freeaddrinfo(found);
+    if (!is_bound && !is_optional && code != EAFNOSUPPORT)
+        reach->failure = strerror(code);
+}
+
+static struct reach
+probe(const struct preflight *check, enum setting id)
+{
+    char *hosts = settings_text(check->settings, id), *rest = hosts, *host;
+    struct reach reach = {0};
+
+    while ((host = strtok_r(rest, " ", &rest)) != NULL)
+        probe_host(&reach, host);
+    mem_free(hosts);
+    return reach;
+}
+
+static void
+check_addresses(struct preflight *check, enum setting id)
+{
+    struct reach reach = probe(check, id);
+
+    if (reach.failure != NULL) {
+        report(check, id, reach.failure);
+    } else if (!reach.has_any) {
+        report(check, id, "this machine has none of these addresses");
+    }
+}
+
+/* Return true if bind and bus-bind plainly name a common address. */
+static bool
+binds_overlap(const struct settings *settings)
+{
+    char *hosts = settings_text(settings, SETTING_BIND), *rest = hosts, *host;
+    bool overlap = false;
+
+    while ((host = strtok_r(rest, " ", &rest)) != NULL) {
+        overlap |=
+            strcmp(host, "*") == 0 || strcmp(host, "0.0.0.0") == 0 ||
+            settings_text_is(settings, SETTING_BUS_BIND, bytes_str(host));
+    }
+    mem_free(hosts);
+    return overlap;
+}
+
+static bool
+has_bus(const struct settings *settings)
+{
+    int64_t port = settings_int(settings, SETTING_PORT);
+
+    return settings_int(settings, SETTING_BUS_PORT) != 0 ||
+           (port != 0 && port + BUS_PORT_OFFSET <= UINT16_MAX);
+}
+
+static void
+check_bus(struct preflight *check)
+{
+    const struct settings *settings = check->settings;
+    char why[SECRET_WHY_BYTES];
+
+    if (is_empty(check, SETTING_BUS_BIND))
+        report(check, SETTING_BUS_BIND, "give at least one address");
+    if (settings_int(settings, SETTING_BUS_PORT) ==
+            settings_int(settings, SETTING_PORT) &&
+        binds_overlap(settings))
+        report(check, SETTING_BUS_PORT, "must differ from port");
+    if (is_empty(check, SETTING_RING_SECRET) &&
+        is_empty(check, SETTING_RING_SECRET_FILE) &&
+        probe(check, SETTING_BUS_BIND).has_external) {
+        report(check, SETTING_BUS_BIND,
+               "other machines can reach the bus and there is no secret; set "
+               "the same ring-secret or ring-secret-file on all nodes, or set "
+               "bus-bind to 127.0.0.1");
+    }
+    if (check->dir_fd >= 0 && !secret_check(settings, check->dir_fd, why)) {
+        buf_must_printf(check->problems, "%s\n", why);
+        check->count++;
+    }
+}
+
+/* ---- rename-command ---- */
+
+static bool
+is_command(const struct renames *renames, const char *text)
+{
+    struct bytes name = bytes_str(text);
+
+    return renames_resolve(renames, &name) && cmd_find(&name, 1) != NULL;
+}
+
+static void
+check_renames(struct preflight *check, const struct renames *all)
+{
+    struct renames earlier = {.list = all->list};
+
+    cmd_table_init();
+    for (; earlier.count < all->count; earlier.count++) {
+        const struct rename *step = &all->list[earlier.count];
+
+        /* Only a warning: hardened files list commands that Kula lacks. */
+        if (!is_command(&earlier, step->from)) {
+            log_line(LOG_LEVEL_WARNING,
+                     "rename-command '%s' has no effect: no such command",
+                     step->from);
+        }
+        if (strcmp(step->from, step->to) != 0 &&
+            is_command(&earlier, step->to)) {
+            buf_must_printf(
+                check->problems,
+                "rename-command '%s': Target command name already exists\n",
+                step->from);
+            check->count++;
+        }
+    }
+}
+
+uint32_t
+preflight_config(const struct settings *settings, struct buf *problems)
+{
+    struct preflight check = begin(settings, problems);
+
+    if (check.count == 0) {
+        check_writable(&check, SETTING_LOGFILE, S_IFREG);
+        check_writable(&check, SETTING_UNIXSOCKET, S_IFSOCK);
+        if (settings_int(settings, SETTING_APPENDONLY) != 0 ||
+            settings_int(settings, SETTING_DISK_MAX_BYTES) != 0)
+            check_writable(&check, SETTING_APPENDDIRNAME, S_IFDIR);
+    }
+    if (settings_int(settings, SETTING_PORT) != 0 &&
+        is_empty(&check, SETTING_BIND))
+        report(&check, SETTING_BIND,
+               "give at least one address, or set port 0");
+    if (has_bus(settings)) check_bus(&check);
+    if (renames_of(settings) != NULL)
+        check_renames(&check, renames_of(settings));
+    return finish(&check);
+}
+
+uint32_t
+preflight_listeners(const struct settings *settings, struct buf *problems)
+{
+    struct preflight check = begin(settings, problems);
+    char *path = settings_text(settings, SETTING_UNIXSOCKET);
+    struct stat status;
+
+    if (settings_int(settings, SETTING_PORT) != 0)
+        check_addresses(&check, SETTING_BIND);
+    if (has_bus(settings)) check_addresses(&check, SETTING_BUS_BIND);
+    if (fstatat(check.dir_fd, path, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
+        !S_ISSOCK(status.st_mode))
+        report(&check, SETTING_UNIXSOCKET, "File exists and is not a socket");
+    mem_free(path);
+    return finish(&check);
+}

@@ -1,0 +1,24 @@
+/*
+ * secret.h - load the ring secret from ring-secret or ring-secret-file.
+ *
+ * Only a file's final line endings are removed here. The bus handshake ignores
+ * a BOM and blanks, but needs them for peers that speak its version 1.
+ */
+#ifndef SERVER_SECRET_H
+#define SERVER_SECRET_H
+
+#include "bus/link.h"
+#include "config/settings.h"
+
+enum { SECRET_WHY_BYTES = 512 };
+
+/* Check the secret without logging, and without consuming it if it comes from
+ * a pipe. A relative path starts at `dir_fd`. On false, `why` has the cause. */
+bool secret_check(const struct settings *settings, int dir_fd,
+                  char why[SECRET_WHY_BYTES]);
+/* Fill link->secret, which stays empty if neither directive is set. Errors and
+ * warnings are logged. */
+WARN_UNUSED int secret_load(struct link_ring *link,
+                            const struct settings *settings);
+
+#endif

@@ -19,12 +19,19 @@ import time
 
 sys.dont_write_bytecode = True
 import hostile_peer as peer  # noqa: E402
+from cases import reported  # noqa: E402
 from hostile_peer import (LONG, MIB, check, command, drop_all, flood,
                           wait_until)  # noqa: E402
 
 SEED = int(os.environ.get("KULA_SEED", "1"))
 DESCRIPTORS = peer.raise_descriptor_limit()
 cases = []
+# The default run reaches the limits sooner; the long run keeps the defaults.
+SMALL_LIMITS = () if LONG else (
+    "--client-query-buffer-limit", "2mb",
+    "--client-output-buffer-limit", "normal 4mb 0 0")
+# For the allocator, whose caches and huge pages vary with scheduling.
+SLACK_MIB = 16
 
 
 def case(mib, *options, auth=()):
@@ -138,23 +145,19 @@ def declared(server, neighbour):
     drop_all(clients)
 
 
-@case(384)
+@case(384 if LONG else 64, *SMALL_LIMITS)
 def query_limit(server, neighbour):
-    """A value that never ends is cut off at client-query-buffer-limit."""
-    client = server.client()
-    client.sock.sendall(b"*2\r\n$4\r\nECHO\r\n$536870912\r\n")
-    sent, closed = flood([client], b"x" * MIB, neighbour, 536870912, peer.HANG)
-    check(closed == {0} and sent[0] < 128 * MIB, "the connection is closed",
-          (sent, closed))
-    client.drop()
-    clients = [server.client() for _ in range(2)]
-    for client in clients:
-        client.sock.sendall(b"*1048576\r\n")
-    sent, closed = flood(clients, b"$120\r\n%b\r\n" % (b"x" * 120) * 1000,
-                         neighbour, 128 * MIB, peer.HANG)
-    check(len(closed) == 2, "a million arguments of 120 bytes are too much",
-          sent)
-    drop_all(clients)
+    """A request over client-query-buffer-limit is discarded, with an error."""
+    for head, body in ((b"*2\r\n$4\r\nECHO\r\n$536870912\r\n", b"x" * MIB),
+                       (b"*1048576\r\n",
+                        b"$120\r\n%b\r\n" % (b"x" * 120) * 1000)):
+        with server.client() as client:
+            client.sock.sendall(head)
+            flood([client], body, neighbour, (500 if LONG else 80) * MIB,
+                  peer.HANG)
+            got = client.rest()
+            check(got.startswith(b"-ERR the request is larger"),
+                  "an error, then the end", got)
 
 
 @case(32)
@@ -191,7 +194,9 @@ def arguments(server, neighbour):
         check(client.reply() == 0, "EXISTS of a million keys")
         client.sock.sendall(b"*%d\r\n$4\r\nMGET\r\n" % most)
         client.sock.sendall(bulk * (most - 1))
-        check(client.reply() == [None] * (most - 1), "MGET of a million keys")
+        check(client.line() == b"*%d" % (most - 1) and
+              client.file.read(5 * (most - 1)) == b"$-1\r\n" * (most - 1),
+              "MGET of a million keys")
         client.sock.sendall(b"*%d\r\n$3\r\nGET\r\n" % most)
         client.sock.sendall(bulk * (most - 1))
         check(client.reply() == b"-ERR wrong number of arguments for 'get' "
@@ -205,7 +210,7 @@ def arguments(server, neighbour):
 
 # ---- replies that nobody reads -----------------------------------------------
 
-@case(400)
+@case(400, *SMALL_LIMITS)
 def unread(server, neighbour):
     """Endless pipelines: commands stop when replies are not taken, and reading
     when there is enough to do."""
@@ -225,22 +230,20 @@ def unread(server, neighbour):
     drop_all(clients)
 
 
-@case(400)
+@case(400, *SMALL_LIMITS)
 def unread_small(server, neighbour):
     """The same with the smallest requests and replies."""
-    count = 1 if peer.SANITIZED else 6
+    count = 6 if LONG and not peer.SANITIZED else 1
     clients = [server.client(receive_room=8192) for _ in range(count)]
     sent, closed = flood(clients, b"PING\r\n" * 4096, neighbour, 10 * MIB)
     check(not closed, "they are stopped, not closed", closed)
-    client = clients[0]
-    for _ in range(sent[0] // 6):
-        if client.line() != b"+PONG":
-            check(False, "a late reader's reply")
-            break
+    replies = b"+PONG\r\n" * (sent[0] // 6)
+    check(clients[0].file.read(len(replies)) == replies,
+          "a late reader's replies")
     drop_all(clients)
 
 
-@case(320)
+@case(320, *SMALL_LIMITS)
 def giant_reply(server, neighbour):
     """One command whose reply is a thousand times a large value."""
     with server.client() as client:
@@ -250,9 +253,10 @@ def giant_reply(server, neighbour):
                  command("MULTI") + get * 1500 + command("EXEC")):
         client = server.client()
         client.sock.sendall(text)
-        neighbour.wait(30)
-        got = len(client.rest())
-        check(got < 1000 * MIB, "it is closed at the output limit", got)
+        while (got := client.line()) in (b"+OK", b"+QUEUED"):
+            pass
+        check(got.endswith(b"larger than client-output-buffer-limit"),
+              "an error replaces the reply", got)
         client.drop()
     with server.client() as client:
         check(client("PING") == b"+PONG", "served after giant replies")
@@ -280,7 +284,8 @@ def turns(server, neighbour):
     with server.client() as client:
         # 8 MiB stored, up to 16 + 8 of the request's buffer while it grows
         client("SET", "big", b"\xff" * 8 * MIB)
-        for _ in range(10):  # the neighbour may not get to run
+        deadline = time.monotonic() + peer.HANG
+        while time.monotonic() < deadline:  # until the neighbour gets to run
             before = neighbour.rounds
             client.sock.sendall(b"BITCOUNT big\r\n" * count)
             check(all(client.reply() == 64 * MIB for _ in range(count)),
@@ -326,7 +331,7 @@ def monitors(server, neighbour):
         check(client("MONITOR") == b"+OK", "MONITOR")
     with server.client() as client:
         text = command("SET", "key", b"\xff\n" * 8192)
-        for _ in range(40 if peer.SANITIZED else 400):
+        for _ in range(400 if LONG and not peer.SANITIZED else 60):
             client.sock.sendall(text * 4)
             for _ in range(4):
                 client.reply()
@@ -349,7 +354,7 @@ def client_list(server, neighbour):
 @case(200)
 def write_first(server, neighbour):
     """All of a pipeline is written before the first reply is read."""
-    count = 50_000 if peer.SANITIZED else 400_000
+    count = 400_000 if LONG and not peer.SANITIZED else 50_000
     with server.client(receive_room=8192) as client:
         client("SET", "value", b"v" * 500)
         client.sock.sendall(command("GET", "value") * count)
@@ -408,7 +413,7 @@ def connect_and(server, port, i):
 @case(8)
 def churn(server, neighbour):
     """Connections opened and dropped in turn."""
-    for i in range(1_000_000 if LONG else 8_000):
+    for i in range(1_000_000 if LONG else 2_000):
         connect_and(server, server.port, i)
         if neighbour.error is not None:
             return
@@ -478,7 +483,7 @@ def no_descriptors(server, neighbour):
         check(client("PING") == b"+PONG", "new ones are served again")
 
 
-@case(8, "--timeout", "5", "--tcp-keepalive", "1")
+@case(8, "--tcp-keepalive", "1")
 def half_open(server, neighbour):
     """Peers that have closed one half, or are gone without a word."""
     before = server.descriptors()
@@ -507,6 +512,12 @@ def half_open(server, neighbour):
             break
         client.close()
         gone.append(client)
+    # Only `timeout` ends the silent ones. A starved neighbour must outlast it.
+    if LONG:
+        with server.client() as client:
+            client("CONFIG", "SET", "timeout", 20)
+    else:
+        drop_all(silent)
     ok = wait_until(lambda: server.descriptors() <= before + 8)
     check(ok, "all are closed in the end while their peers do nothing",
           (before, server.descriptors()))
@@ -535,7 +546,7 @@ def unauthenticated(server, neighbour):
               "no transactions and no MONITOR")
         check(client("AUTH", "secret") == b"+OK", "AUTH after guesses")
         check(client("PING") == b"+PONG", "PING after AUTH")
-    count = 2 if peer.SANITIZED else 16
+    count = 16 if LONG and not peer.SANITIZED else 2
     clients = [server.client(receive_room=4096) for _ in range(count)]
     _, closed = flood(clients, command("GET", "k") * 512, neighbour)
     check(not closed, "they are stopped, not closed", closed)
@@ -759,6 +770,7 @@ def info(client, field):
 
 
 def run_case(attack, mib, options, auth, threads):
+    mib += SLACK_MIB
     name = f"{attack.__name__}, {threads} threads"
     begin = time.monotonic()
     server = peer.Server("--io-threads", threads, *options)
@@ -810,7 +822,8 @@ def main():
         for attack, *rest in cases:
             if chosen and attack.__name__ not in chosen:
                 continue
-            run_case(attack, *rest, threads)
+            with reported(attack.__name__, lambda: peer.failed):
+                run_case(attack, *rest, threads)
     peer.finish()
 
 

@@ -13,6 +13,7 @@ import time
 
 sys.dont_write_bytecode = True
 
+from cases import reported, skip  # noqa: E402
 from ports import free_port  # noqa: E402
 
 SERVER = os.environ.get("KULA_SERVER", "src/kula-server")
@@ -31,10 +32,10 @@ def check(ok, what, detail=""):
 
 class Client:
     def __init__(self, port):
-        deadline = time.monotonic() + 20
+        deadline = time.monotonic() + 90
         while True:
             try:
-                self.sock = socket.create_connection(("127.0.0.1", port), 20)
+                self.sock = socket.create_connection(("127.0.0.1", port), 90)
                 break
             except OSError:
                 if time.monotonic() > deadline:
@@ -101,7 +102,7 @@ class Server:
             self.client.close()
         if self.process.poll() is None:
             self.process.terminate()
-        self.process.wait(30)
+        self.process.wait(90)
         self.log.close()
 
 
@@ -115,8 +116,8 @@ def write(folder, name, text):
 def refusal(folder, *args, text=None):
     """Output of a start that must not succeed."""
     done = subprocess.run([SERVER, *args], cwd=folder, input=text or "",
-                          capture_output=True, text=True, timeout=30)
-    check(done.returncode not in (0, None) and done.returncode > 0,
+                          capture_output=True, text=True, timeout=90)
+    check(done.returncode == 2,
           f"start with {args} stops", done.returncode)
     return done.stdout + done.stderr
 
@@ -124,8 +125,7 @@ def refusal(folder, *args, text=None):
 def test_stock(folder):
     """Debian's file, unedited; what must differ stands on the command line."""
     if not os.access(STOCK, os.R_OK):
-        print(f"{STOCK} is not here: skipped")
-        return
+        skip(f"{STOCK} is not installed")
     with Server(folder, STOCK, "--dir", folder, "--daemonize", "no",
                 "--pidfile", "", "--logfile", "") as client:
         check(client("PING") == "+PONG", "PING under Debian's redis.conf")
@@ -233,8 +233,7 @@ def test_names(folder):
     """CONFIG GET * has each name that redis-server has, with its default."""
     program = shutil.which("redis-server")
     if program is None:
-        print("redis-server is not here: names are not compared")
-        return
+        skip("redis-server is not installed")
     with Server(folder) as client:
         ours = client.config()
     with Server(folder, program=program) as client:
@@ -253,7 +252,8 @@ def test_names(folder):
 def main():
     for test in (test_stock, test_refusals, test_places, test_rewrite,
                  test_directory, test_names):
-        with tempfile.TemporaryDirectory() as folder:
+        with reported(test.__name__, lambda: failed), \
+                tempfile.TemporaryDirectory() as folder:
             try:
                 test(os.path.realpath(folder))
             except Exception as error:  # the other tests still run

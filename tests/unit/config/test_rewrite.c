@@ -138,6 +138,7 @@ change(struct settings *settings, enum setting id)
         "strict",
         "refuse",
         "siblings",
+        "safe",
     };
     char why[SETTING_WHY_BYTES];
     uint32_t i;

@@ -14,6 +14,8 @@ src_libkulaos_a_SOURCES += \
 	src/os/file_memory.h \
 	src/os/inbox.c \
 	src/os/inbox.h \
+	src/os/listeners.c \
+	src/os/listeners.h \
 	src/os/log_disk.c \
 	src/os/log_disk.h \
 	src/os/log_reads.c \

@@ -4,6 +4,7 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "config/choices.h"
+#include "os/listeners.h"
 #include "os/log_file.h"
 #include "os/log_reads.h"
 #include "os/process.h"
@@ -165,46 +166,11 @@ prepare_limits(struct settings *settings)
     prepare_oom_score(settings);
 }
 
-/* What a system without one of the protocols says: no reason to stop. */
-static bool
-is_unsupported(int code)
-{
-    return code == ENOPROTOOPT || code == EPROTONOSUPPORT ||
-           code == ESOCKTNOSUPPORT || code == EPFNOSUPPORT ||
-           code == EAFNOSUPPORT;
-}
-
-/* One word of `bind`; a leading '-': the address may be missing. */
-static int
-listen_on(const struct settings *settings, struct loops *loops,
-          const char *host, uint32_t *count)
-{
-    uint16_t port = (uint16_t)settings_int(settings, SETTING_PORT);
-    int backlog = (int)settings_int(settings, SETTING_TCP_BACKLOG);
-    bool is_optional = host[0] == '-';
-    struct socket_listener listener;
-    char why[256];
-    int err;
-
-    if (is_optional) host++;
-    err = socket_listen_tcp(&listener, host, port, backlog, why);
-    if (err != ERR_OK) {
-        bool may_lack =
-            is_unsupported(errno) || (is_optional && errno == EADDRNOTAVAIL);
-
-        log_line(may_lack ? LOG_LEVEL_NOTICE : LOG_LEVEL_WARNING,
-                 "cannot listen on %s: %s", listener.name, why);
-        return may_lack ? ERR_OK : err;
-    }
-    socket_keepalive(listener.fd,
-                     settings_int(settings, SETTING_TCP_KEEPALIVE));
-    ++*count;
-    return loops_listen(loops, &listener);
-}
-
 static int
 listen_tcp(const struct settings *settings, struct loops *loops)
 {
+    uint16_t port = (uint16_t)settings_int(settings, SETTING_PORT);
+    int backlog = (int)settings_int(settings, SETTING_TCP_BACKLOG);
     struct buf words = {0};
     char *word, *rest = NULL;
     uint32_t count = 0;
@@ -214,7 +180,7 @@ listen_tcp(const struct settings *settings, struct loops *loops)
     buf_must_add(&words, "", 1);
     for (word = strtok_r(words.data, " ", &rest); word != NULL && err == ERR_OK;
          word = strtok_r(NULL, " ", &rest)) {
-        err = listen_on(settings, loops, word, &count);
+        err = listeners_open(loops, word, port, backlog, false, &count);
     }
     buf_deinit(&words);
     if (err == ERR_OK && count == 0) {

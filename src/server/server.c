@@ -179,6 +179,8 @@ on_config_changed(void *self, enum setting id)
                      "descriptors; connections above the limit will fail",
                      wanted);
         }
+    } else if (id == SETTING_BIND_SOURCE_ADDR) {
+        ring_setup_source(settings, server->loops);
     } else if (id == SETTING_TCP_KEEPALIVE) {
         loops_keepalive(server->loops, settings_int(settings, id));
     } else if (id == SETTING_OOM_SCORE_ADJ ||
@@ -200,6 +202,14 @@ on_bus_connect(void *self, uint32_t worker, struct link *link, const char *host,
     struct server *server = self;
 
     loops_bus_connect(server->loops, worker, link, host, port);
+}
+
+static bool
+on_resolve_seed(void *self, uint32_t seed, const char *host)
+{
+    struct server *server = self;
+
+    return loops_resolve_seed(server->loops, seed, host);
 }
 
 static void
@@ -419,6 +429,7 @@ make_node(struct server *server)
                     .config_changed = on_config_changed,
                     .bus_connect = on_bus_connect,
                     .bus_wake = on_bus_wake,
+                    .resolve_seed = on_resolve_seed,
                     .save = on_save,
                     .save_soon = on_save_soon,
                     .random = on_random,

@@ -17,7 +17,7 @@ run_del(struct cmd_call *call)
     for (i = 1; i < call->arg_count; i++) {
         struct store_key key = cmd_key(call, i);
 
-        if (store_delete(call->store, &key, call->wall_ms)) deleted++;
+        if (data_delete(call, &key)) deleted++;
     }
     reply_int(call->reply, deleted);
 }
@@ -513,6 +513,7 @@ const struct cmd_spec cmd_keys_table[] = {
      .args_min = 2, .args_max = CMD_ARGS_ANY,
      .flags = CMD_HEAD | CMD_WRITE,
      .key_first = 1, .key_last = -1, .key_step = 1,
+     .classify = write_class_delete,
      .run = run_del, .acl = "keyspace write slow",
      .tips = "request_policy:multi_shard,response_policy:agg_sum",
      .key_spec = "RM delete", .since = "1.0.0",
@@ -523,6 +524,7 @@ const struct cmd_spec cmd_keys_table[] = {
      .args_min = 2, .args_max = CMD_ARGS_ANY,
      .flags = CMD_HEAD | CMD_WRITE | CMD_FAST,
      .key_first = 1, .key_last = -1, .key_step = 1,
+     .classify = write_class_delete,
      .run = run_del, .acl = "keyspace write fast",
      .tips = "request_policy:multi_shard,response_policy:agg_sum",
      .key_spec = "RM delete", .since = "4.0.0",
@@ -651,6 +653,7 @@ const struct cmd_spec cmd_keys_table[] = {
     {.name = "kula.flush", .group = "server",
      .args_min = 2, .args_max = 4,
      .flags = CMD_WRITE | CMD_INTERNAL,
+     .classify = write_class_overwrite,
      .run = run_between_nodes, .acl = "write slow",
      .since = "1.0.0", .complexity = "O(slots)",
      .summary = "FLUSHALL and FLUSHDB on their way to a primary.",

@@ -124,7 +124,8 @@ add_part(struct parts *parts, uint32_t number)
     return part;
 }
 
-/* A read is compared with other owners: its keys must have the same ones. */
+/* A read is compared with other owners: its keys must have the same ones.
+ * A key without a list gets a part of its own. */
 static struct part *
 part_for(struct parts *parts, const struct cmd_call *call, uint32_t number,
          const struct ring_list *list)
@@ -135,7 +136,7 @@ part_for(struct parts *parts, const struct cmd_call *call, uint32_t number,
 
     for (i = 0; i < parts->count; i++) {
         part = &parts->part[i];
-        if (part->number == number &&
+        if (part->number == number && list != NULL && part->list != NULL &&
             (is_write || ring_list_same_owners(part->list, list))) {
             return part;
         }
@@ -181,7 +182,8 @@ split(struct coord *coord, const struct cmd_call *call, enum join join)
         part = place.kind == PLACE_NOWHERE || place.kind == PLACE_BEHIND
                    ? NULL
                    : part_for(parts, call, place.number,
-                              ring_map_list(map, key.slot));
+                              place.is_standin ? NULL
+                                               : ring_map_list(map, key.slot));
         if (part == NULL) {
             parts_free(parts);
             return NULL;

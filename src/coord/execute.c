@@ -15,6 +15,7 @@
 
 #include "base/memory.h"
 #include "command/packed.h"
+#include "resp/reply_limit.h"
 
 /* ---- the keys of the execution ---- */
 
@@ -379,21 +380,16 @@ execute_is_blind(const struct cmd_spec *spec, const struct bytes *args,
     return false;
 }
 
-/* It was larger than a client may have, or than memory; a session sees to its
- * own. */
+/* It was larger than a client may have, or than memory. */
 static void
-mend_reply(const struct coord *coord, const struct cmd_call *call, size_t start)
+mend_reply(const struct cmd_call *call, size_t start)
 {
     struct reply *reply = call->reply;
 
-    if (LIKELY(!reply->is_broken) || reply != &coord->reply) return;
+    if (LIKELY(!reply->is_broken)) return;
     reply->is_broken = false;
     reply->out.used = start;
-    reply_error(
-        reply, call->spec->flags & CMD_WRITE
-                   ? "UNCERTAIN the command was executed, but its reply is "
-                     "larger than client-output-buffer-limit"
-                   : "ERR the reply is larger than client-output-buffer-limit");
+    reply_error(reply, reply_limit_error(call->spec->flags & CMD_WRITE));
 }
 
 void
@@ -412,7 +408,7 @@ execute_finish(struct coord *coord, struct cmd_call *call, struct op *op,
     struct reply *reply = call->reply;
     struct bytes text;
 
-    mend_reply(coord, call, start);
+    mend_reply(call, start);
     text = buf_rest(&reply->out, start);
     if (op != NULL) {
         execute_take_reply(op, reply, start);
@@ -511,7 +507,7 @@ ask_others(struct coord *coord, struct cmd_call *call, struct op *op,
             return;
         }
     }
-    mend_reply(coord, call, start);
+    mend_reply(call, start);
     execute_take_reply(op, call->reply, start);
     execute_keep_touched(coord, op);
     op->run++;
@@ -582,7 +578,7 @@ execute_keep(struct coord *coord, struct cmd_call *call, struct op *op,
     op->asked_count = 0;
     op->quorum = coord->quorum;
     op->is_short = coord->is_short;
-    mend_reply(coord, call, start);
+    mend_reply(call, start);
     execute_take_reply(op, call->reply, start);
     execute_keep_touched(coord, op);
     await_note(op, NULL, false, coord_wall(coord));

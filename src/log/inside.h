@@ -93,6 +93,11 @@ struct log {
     int large_error; /* why there is none, until large_ms; 0: it may come */
     int64_t large_ms;
 
+    log_writer *writer;
+    void *writer_self;
+    int write_error;  /* nothing is appended until a trial write succeeds */
+    int64_t write_ms; /* time of the next trial */
+
     struct hold missed_hold; /* until all missed slots are written again */
     struct hold lost_hold;   /* until all is: a sync has failed */
     uint64_t missed_slots[SLOT_COUNT / 64];
@@ -125,6 +130,7 @@ struct log {
 
     _Alignas(64) _Atomic uint64_t published; /* log_position */
     _Atomic uint64_t synced;                 /* log_synced */
+    _Atomic uint64_t failed_at;              /* log_failed_at */
     _Atomic uint32_t policy;
     _Atomic int error;
     _Atomic bool is_refusing, wants_thread, makes_room;
@@ -165,8 +171,12 @@ log_is_replaceable(const struct log *log)
 /* log_append; drops the lock while a large frame is copied. */
 uint64_t log_put(struct log *log, const struct log_frame *frame, uint32_t check,
                  const uint16_t *slots, uint32_t slot_count);
-/* Writes END behind the last frame. */
-void log_end_segment(struct log *log, struct segment *segment);
+/* Append a frame to a segment that has space for it; false: the write failed.
+ */
+bool log_put_in(struct log *log, struct segment *segment,
+                const struct log_frame *frame);
+/* Writes END behind the last frame; false: the write failed. */
+bool log_end_segment(struct log *log, struct segment *segment);
 /* True if it has frames that were never synced. */
 static inline bool
 log_is_unsynced(const struct segment *segment)

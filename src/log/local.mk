@@ -7,3 +7,6 @@ src_libkula_a_SOURCES += \
 	src/log/log.h \
 	src/log/room.c \
 	src/log/thread.c
+src_libkulaos_a_SOURCES += \
+	src/os/mapped_file.c \
+	src/os/mapped_file.h

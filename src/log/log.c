@@ -11,6 +11,18 @@
 #include <errno.h>
 #include <string.h>
 
+static int
+copy_to_memory(void *self, uint64_t id, char *memory, uint64_t at,
+               const struct bytes *head, const struct bytes *body)
+{
+    (void)self;
+    (void)id;
+    if (body->size > 0)
+        memcpy(memory + at + head->size, body->data, body->size);
+    memcpy(memory + at, head->data, head->size);
+    return 0;
+}
+
 struct log *
 log_new(const struct log_config *config)
 {
@@ -21,6 +33,8 @@ log_new(const struct log_config *config)
     memset(log, 0, sizeof(*log));
     log->next_id = config->next_id;
     log->segment_bytes = config->segment_bytes;
+    log->writer = copy_to_memory;
+    atomic_init(&log->failed_at, LOG_NO_FAILURE);
     log->ahead = AHEAD_LEAST;
     log->disk_free = UINT64_MAX;
     log->wait_bytes = config->wait_bytes;
@@ -86,6 +100,61 @@ log_set_policy(struct log *log, enum log_policy policy)
     atomic_store(&log->wants_thread, true);
 }
 
+void
+log_set_writer(struct log *log, log_writer *writer, void *self)
+{
+    log->writer = writer;
+    log->writer_self = self;
+}
+
+/* ---- writing to a segment ---- */
+
+static NOINLINE void
+fail_write(struct log *log, int error)
+{
+    log->write_error = error;
+    atomic_store(&log->error, error);
+    if (log_failed_at(log) == LOG_NO_FAILURE)
+        atomic_store(&log->failed_at, log_position(log));
+    atomic_store(&log->wants_thread, true);
+    log_judge(log);
+}
+
+static inline bool
+write_bytes(struct log *log, const struct segment *segment, uint64_t at,
+            struct bytes head, struct bytes body)
+{
+    int error = log->writer(log->writer_self, segment->id, segment->memory, at,
+                            &head, &body);
+
+    if (UNLIKELY(error != 0)) fail_write(log, error);
+    return error == 0;
+}
+
+/* Append the frame's head and `body`, and reserve the rest of its payload. */
+static inline bool
+write_frame(struct log *log, struct segment *segment,
+            const struct log_frame *frame, uint32_t check, struct bytes body)
+{
+    char head[LOG_FRAME_BYTES];
+
+    frame_put(head, segment->salt, segment->used, frame, check);
+    if (!write_bytes(log, segment, segment->used, bytes_of(head, sizeof(head)),
+                     body))
+        return false;
+    segment->used += LOG_FRAME_BYTES + frame->payload.size;
+    log->position += LOG_FRAME_BYTES + frame->payload.size;
+    return true;
+}
+
+bool
+log_put_in(struct log *log, struct segment *segment,
+           const struct log_frame *frame)
+{
+    return write_frame(log, segment, frame, frame_check(frame->payload),
+                       frame->payload);
+}
+
 /* ---- appending ---- */
 
 struct segment *
@@ -99,34 +168,35 @@ log_spare(const struct log *log)
     return first;
 }
 
-void
+bool
 log_end_segment(struct log *log, struct segment *segment)
 {
     const struct log_frame end = {.kind = LOG_KIND_END};
 
-    frame_put(segment->memory + segment->used, segment->salt, segment->used,
-              &end, frame_check(end.payload));
-    segment->used += LOG_FRAME_BYTES;
-    segment->has_end = true;
-    log->position += LOG_FRAME_BYTES;
+    segment->has_end = log_put_in(log, segment, &end);
+    return segment->has_end;
 }
 
 bool
 log_switch(struct log *log, uint64_t size)
 {
     struct segment *next = log_spare(log);
+    char head[LOG_HEAD_BYTES];
 
-    if (next == NULL || log->is_closing) return false;
+    if (next == NULL || log->is_closing || log->write_error != 0) return false;
     if (next->size - LOG_HEAD_BYTES - LOG_FRAME_BYTES < size) {
         if (size > log->wanted) log->wanted = size;
         return false;
     }
+    next->salt = rng_next(&log->rng) | 1;
+    frame_put_head(head, next->id, next->salt);
+    if (!write_bytes(log, next, 0, bytes_of(head, sizeof(head)),
+                     bytes_of(NULL, 0)))
+        return false;
     if (log->current != NULL) {
-        log_end_segment(log, log->current);
+        if (!log_end_segment(log, log->current)) return false;
         log->current->state = FULL;
     }
-    next->salt = rng_next(&log->rng) | 1;
-    frame_put_head(next->memory, next->id, next->salt);
     next->used = LOG_HEAD_BYTES;
     next->base = log->position;
     next->state = CURRENT;
@@ -166,28 +236,47 @@ miss(struct log *log, const uint16_t *slots, uint32_t count)
 }
 
 /*
- * Copies a large frame, which begins at `position`, without the lock, which the
+ * Copies a large frame without the lock, which the
  * caller holds and gets back. Others append behind it meanwhile, so a process
  * that ends now leaves a hole: its head says so until the rest is there.
  */
-static void
-copy_outside(struct log *log, const struct segment *segment, uint64_t at,
-             const struct log_frame *frame, uint64_t position)
+static bool
+copy_outside(struct log *log, struct segment *segment,
+             const struct log_frame *frame, uint32_t check)
 {
     const struct log_frame open = {.kind = LOG_KIND_OPEN,
                                    .payload = frame->payload};
-    struct bytes payload = frame->payload;
-    char *to = segment->memory + at + LOG_FRAME_BYTES;
+    uint64_t at = segment->used, position = log->position;
+    char encoded[LOG_FRAME_BYTES];
+    const struct bytes head = {encoded, sizeof(encoded)};
     uint32_t i;
+    int error;
 
-    frame_put(segment->memory + at, segment->salt, at, &open, 0);
+    if (!write_frame(log, segment, &open, 0, bytes_of(NULL, 0))) return false;
+    atomic_store_explicit(&log->published, log->position, memory_order_release);
+    frame_put(encoded, segment->salt, at, frame, check);
     log->copying[log->copy_count++] = position;
     lock_drop(&log->lock);
-    memcpy(to, payload.data, payload.size);
+    error = log->writer(log->writer_self, segment->id, segment->memory, at,
+                        &head, &frame->payload);
     lock_take(&log->lock);
     for (i = 0; log->copying[i] != position; i++)
         ;
     log->copying[i] = log->copying[--log->copy_count];
+    if (error != 0) fail_write(log, error);
+    return error == 0;
+}
+
+static inline bool
+copy_frame(struct log *log, struct segment *segment,
+           const struct log_frame *frame, uint32_t check)
+{
+    if (UNLIKELY(frame->payload.size > COPY_UNDER_LOCK &&
+                 log->copy_count < COPIES_MAX))
+        return copy_outside(log, segment, frame, check);
+    if (!write_frame(log, segment, frame, check, frame->payload)) return false;
+    atomic_store_explicit(&log->published, log->position, memory_order_release);
+    return true;
 }
 
 /* The thread sleeps while all is synced, or while memory ahead is ready. */
@@ -207,6 +296,7 @@ is_to_wake(const struct log *log, const struct segment *segment)
 static struct segment *
 find_room(struct log *log, uint64_t size)
 {
+    if (UNLIKELY(log->write_error != 0)) return NULL;
     if (UNLIKELY(!has_room(log->current, size)) && !log_switch(log, size))
         return NULL;
     if (UNLIKELY(is_to_wake(log, log->current)))
@@ -218,31 +308,15 @@ uint64_t
 log_put(struct log *log, const struct log_frame *frame, uint32_t check,
         const uint16_t *slots, uint32_t slot_count)
 {
-    uint64_t size = LOG_FRAME_BYTES + frame->payload.size, at, position;
-    struct segment *segment = find_room(log, size);
-    char *to;
+    struct segment *segment =
+        find_room(log, LOG_FRAME_BYTES + frame->payload.size);
+    uint64_t at = segment != NULL ? segment->used : 0;
 
-    if (UNLIKELY(segment == NULL)) {
+    if (UNLIKELY(segment == NULL || !copy_frame(log, segment, frame, check))) {
         miss(log, slots, slot_count);
         log_judge(log);
         return 0;
     }
-    at = segment->used;
-    position = log->position;
-    segment->used += size;
-    log->position += size;
-    atomic_store_explicit(&log->published, log->position, memory_order_release);
-    to = segment->memory + at;
-    if (LIKELY(frame->payload.size <= COPY_UNDER_LOCK ||
-               log->copy_count == COPIES_MAX)) {
-        if (frame->payload.size > 0) {
-            memcpy(to + LOG_FRAME_BYTES, frame->payload.data,
-                   frame->payload.size);
-        }
-    } else {
-        copy_outside(log, segment, at, frame, position);
-    }
-    frame_put(to, segment->salt, at, frame, check); /* last: now it is there */
     if (UNLIKELY(log->has_failed_make)) log_judge(log);
     if (UNLIKELY(segment->size - segment->used <
                  log->segment_bytes / LATE_SHARE)) {
@@ -285,6 +359,12 @@ log_may_write(const struct log *log)
     return !atomic_load_explicit(&log->is_refusing, memory_order_relaxed);
 }
 
+uint64_t
+log_failed_at(const struct log *log)
+{
+    return atomic_load_explicit(&log->failed_at, memory_order_acquire);
+}
+
 bool
 log_may_grow(const struct log *log)
 {
@@ -321,7 +401,7 @@ log_error_text(const struct log *log)
     case EACCES: return "Permission denied";
     case ENOENT: return "No such file or directory";
     case EFBIG: return "File too large";
-    default: return "the disk refuses, see the log file";
+    default: return "disk error, see the server log";
     }
 }
 

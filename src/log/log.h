@@ -29,12 +29,19 @@ enum {
 };
 
 #define LOG_NO_SLOT UINT32_MAX
+#define LOG_NO_FAILURE UINT64_MAX
 
 enum log_policy { /* appendfsync; the order of the setting's names in config/ */
                   LOG_SYNC_ALWAYS,
                   LOG_SYNC_EVERYSEC,
                   LOG_SYNC_NO,
 };
+
+/* Store `head` and then `body` at offset `at` of segment `id`, which is mapped
+ * at `memory`. The head must become visible last. Return 0 or an errno. Called
+ * by any thread that appends. */
+typedef int log_writer(void *self, uint64_t id, char *memory, uint64_t at,
+                       const struct bytes *head, const struct bytes *body);
 
 struct log_config {
     uint32_t segment_bytes; /* of a new segment */
@@ -66,6 +73,9 @@ uint64_t log_next_id(const struct log *log);
 void log_adopt(struct log *log, uint64_t id, uint64_t bytes, bool has_end);
 void log_set_policy(struct log *log, enum log_policy policy);
 
+/* Replace the default writer, a plain copy. Call it before the first task. */
+void log_set_writer(struct log *log, log_writer *writer, void *self);
+
 /* ---- any thread ---- */
 
 /*
@@ -84,6 +94,9 @@ uint64_t log_synced(const struct log *log);
 /* False: a write that begins now might find no room, since the disk is full or
  * refuses; log_error() says why. */
 bool log_may_write(const struct log *log);
+/* The position at which the writer failed, or LOG_NO_FAILURE. Later changes may
+ * exist only in memory. It is reset once they have all been appended again. */
+uint64_t log_failed_at(const struct log *log);
 enum log_room {
     LOG_ROOM_NOW,
     LOG_ROOM_SOON, /* it is being made */
@@ -201,6 +214,7 @@ struct log_task {
     char *memory;
     uint64_t bytes, from, to;
     int64_t until_ms;
+    bool has_end; /* CLOSE: its END frame could be written */
 };
 
 /* What to do next; one task at a time. now_ms: monotonic. */

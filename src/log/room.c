@@ -83,7 +83,8 @@ log_judge(struct log *log)
 
     log->stats.lacks_room = left < least;
     atomic_store_explicit(&log->is_refusing,
-                          left < least || log->has_failed_sync,
+                          left < least || log->has_failed_sync ||
+                              log_failed_at(log) != LOG_NO_FAILURE,
                           memory_order_relaxed);
     atomic_store_explicit(&log->refuses_growth,
                           left < least + reserve ||
@@ -114,6 +115,6 @@ log_look_behind(struct log *log)
     /* a disk that refuses is another matter: log_judge */
     atomic_store_explicit(&log->is_behind,
                           (is_late || is_long || may_be_the_last(log)) &&
-                              !log->has_failed_make,
+                              !log->has_failed_make && log->write_error == 0,
                           memory_order_relaxed);
 }

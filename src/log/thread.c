@@ -10,6 +10,8 @@
 
 #include <errno.h>
 
+static const char zeros[PAGE];
+
 static void
 take_out(struct log *log, uint32_t at)
 {
@@ -119,20 +121,16 @@ whole_until(const struct log *log, const struct segment *segment)
 static void
 turn_page(struct log *log, struct segment *segment)
 {
-    static const char zeros[PAGE];
     uint64_t into = segment->used % PAGE;
     struct log_frame pad = {.kind = LOG_KIND_PAD};
     uint64_t size;
 
-    if (into == 0) return;
+    if (into == 0 || log->write_error != 0) return;
     size = PAGE - into;
     if (size < LOG_FRAME_BYTES) size += PAGE;
     if (segment->size - segment->used < size + LOG_FRAME_BYTES) return;
     pad.payload = bytes_of(zeros, size - LOG_FRAME_BYTES);
-    frame_put(segment->memory + segment->used, segment->salt, segment->used,
-              &pad, frame_check(pad.payload));
-    segment->used += size;
-    log->position += size;
+    (void)log_put_in(log, segment, &pad);
 }
 
 /* Now, or when; INT64_MAX: not by itself. */
@@ -303,6 +301,7 @@ next_close(const struct log *log, struct log_task *task)
         task->memory = segment->memory;
         task->bytes = segment->size;
         task->to = segment->used;
+        task->has_end = segment->has_end;
         return true;
     }
     return false;
@@ -386,6 +385,50 @@ next_but_sync(struct log *log, int64_t now_ms, struct log_task *task)
     return next_make(log, now_ms, task) || next_to_tidy(log, now_ms, task);
 }
 
+/* Clear the reported error unless one of its causes remains. */
+static void
+clear_error(struct log *log)
+{
+    if (!log->has_failed_make && !log->has_failed_sync &&
+        log_failed_at(log) == LOG_NO_FAILURE)
+        atomic_store(&log->error, 0);
+}
+
+/* Accept writes again once every change since a failed write is in the log. */
+static void
+end_write_failure(struct log *log)
+{
+    if (log_failed_at(log) == LOG_NO_FAILURE || log->write_error != 0 ||
+        log_is_missing(log))
+        return;
+    atomic_store(&log->failed_at, LOG_NO_FAILURE);
+    clear_error(log);
+    log_judge(log);
+}
+
+/* Test the disk with a page of padding, which also overwrites what a failed
+ * write left behind. Another failure sets write_error again. */
+static void
+retry_write(struct log *log, int64_t now_ms, struct log_task *task)
+{
+    const struct log_frame pad = {.kind = LOG_KIND_PAD,
+                                  .payload = bytes_of(zeros, PAGE)};
+    struct segment *current = log->current;
+
+    if (now_ms >= log->write_ms) {
+        log->write_ms = now_ms + RETRY_MS;
+        log->write_error = 0;
+        if (current != NULL &&
+            current->size - current->used >= PAGE + 2 * LOG_FRAME_BYTES) {
+            (void)log_put_in(log, current, &pad);
+        } else {
+            (void)log_switch(log, 0);
+        }
+        end_write_failure(log);
+    }
+    wake_at(task, log->write_ms);
+}
+
 void
 log_next(struct log *log, int64_t now_ms, struct log_task *task)
 {
@@ -402,6 +445,7 @@ log_next(struct log *log, int64_t now_ms, struct log_task *task)
     }
     if (now_ms >= log->large_ms)
         log->large_error = 0; /* it may be tried again */
+    if (log->write_error != 0) retry_write(log, now_ms, task);
     is_found =
         log->was_sync
             ? next_but_sync(log, now_ms, task) || next_sync(log, now_ms, task)
@@ -465,7 +509,7 @@ made(struct log *log, const struct log_task *task, int error, int64_t now_ms)
     log->freed -= min_u64(log->freed, task->bytes);
     log->disk_free = task->to;
     if (task->bytes > log->segment_bytes) let_go_of_spares(log);
-    if (!log->has_failed_sync) atomic_store(&log->error, 0);
+    clear_error(log);
     log->next_id++;
     segment = log_add_segment(log, task->id);
     segment->memory = task->memory;
@@ -512,7 +556,7 @@ synced(struct log *log, struct segment *segment, const struct log_task *task,
         lost(log, segment, error, now_ms);
     } else {
         log->stats.synced_ms = now_ms;
-        if (!log->has_failed_make) atomic_store(&log->error, 0);
+        clear_error(log);
     }
     segment->synced = task->to;
 }
@@ -629,11 +673,12 @@ log_take_missed(struct log *log)
     lock_take(&log->lock);
     if (log->missed_count > 0) {
         /* on a full disk there may be room for it in the present segment */
-        if (log->wanted == 0 &&
+        if (log->wanted == 0 && log->write_error == 0 &&
             (log_spare(log) != NULL || log->has_failed_make))
             slot = take_slot(log);
-    } else if (log_is_missing(log)) {
+    } else if (log_is_missing(log) && log->write_error == 0) {
         end_hold(log, &log->missed_hold);
+        end_write_failure(log);
         log_judge(log);
     }
     lock_drop(&log->lock);
@@ -698,8 +743,10 @@ log_room_for(struct log *log, uint64_t bytes)
     lock_take(&log->lock);
     current = log->current;
     ahead = log_spare(log);
-    if ((current != NULL && current->size - current->used >= size) ||
-        (ahead != NULL && ahead->size - LOG_HEAD_BYTES >= size)) {
+    if (log->write_error != 0) {
+        room = LOG_ROOM_NONE;
+    } else if ((current != NULL && current->size - current->used >= size) ||
+               (ahead != NULL && ahead->size - LOG_HEAD_BYTES >= size)) {
         room = LOG_ROOM_NOW;
     } else if (is_large ? log->large_error != 0 : log->has_failed_make) {
         room = LOG_ROOM_NONE;
@@ -811,7 +858,7 @@ log_close(struct log *log)
     lock_take(&log->lock);
     log->is_closing = true;
     if (log->current != NULL) { /* now, so that a sync of it is due */
-        log_end_segment(log, log->current);
+        (void)log_end_segment(log, log->current);
         log->current->state = FULL;
         log->current = NULL;
     }

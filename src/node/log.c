@@ -71,6 +71,20 @@ hold(struct worker *worker, struct session *session, uint64_t position)
     if (worker->has_ended_turn) kick(worker, worker->strict_log);
 }
 
+/* Return true if replies made at `position` may be sent. After a failed append,
+ * a single node answers writes with MISCONF, so its replies wait only for what
+ * preceded the failure. */
+static bool
+may_reply(const struct worker *worker, const struct log *log, uint64_t position)
+{
+    uint64_t synced = log_synced(log);
+
+    return position <= synced ||
+           (log_failed_at(log) <= synced && worker->env->router == NULL &&
+            settings_int(worker->node->shared.settings,
+                         SETTING_STOP_WRITES_ON_BGSAVE_ERROR) != 0);
+}
+
 bool
 hold_output(struct worker *worker, struct session *session)
 {
@@ -83,12 +97,12 @@ hold_output(struct worker *worker, struct session *session)
         return session->hold == HOLD_WAITING;
     session->is_unsynced = false;
     position = log_position(log);
-    if (position <= log_synced(log)) return session->hold == HOLD_WAITING;
+    if (may_reply(worker, log, position)) return session->hold == HOLD_WAITING;
     /* what came now may show more than what waits, or is just being sent */
     hold_forget(worker, session);
     hold(worker, session, position);
     /* the log's thread may have looked for who waits just before */
-    if (position > log_synced(log)) return true;
+    if (!may_reply(worker, log, position)) return true;
     hold_forget(worker, session);
     return false;
 }
@@ -123,7 +137,7 @@ hold_release(struct worker *worker)
     const struct log *log = worker->strict_log;
 
     while (worker->held != NULL &&
-           (log == NULL || worker->held->held_until <= log_synced(log))) {
+           (log == NULL || may_reply(worker, log, worker->held->held_until))) {
         struct session *session = worker->held;
 
         hold_forget(worker, session);

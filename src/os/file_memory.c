@@ -1,9 +1,11 @@
 #include "os/file_memory.h"
 
 #include "base/memory.h"
+#include "os/mapped_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdatomic.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -12,8 +14,41 @@ static const char name[] = "kula.heads";
 struct file_memory {
     int fd;
     char *first;
-    size_t most_bytes, bytes, page_bytes; /* addresses; that can be used */
+    size_t most_bytes, page_bytes;
+    _Atomic size_t bytes;      /* that can be used */
+    _Atomic bool is_remapping; /* spin lock for private_bytes */
+    size_t private_bytes;      /* changes below this offset stay in memory */
 };
+
+/* The file system has no block for a changed page. Map the file privately: the
+ * contents stay, and further changes use anonymous memory. A second fault at
+ * the same address is a read error, which this cannot repair. */
+static bool
+remap_privately(void *self, const char *address)
+{
+    static _Thread_local const char *retried;
+    struct file_memory *memory = self;
+    size_t from, to = memory->bytes;
+    bool is_mapped = true;
+
+    if ((uintptr_t)address - (uintptr_t)memory->first >= to ||
+        address == retried)
+        return false;
+    retried = address;
+    while (atomic_exchange(&memory->is_remapping, true)) {
+    }
+    from = memory->private_bytes;
+    if (from < to) {
+        is_mapped =
+            mmap(memory->first + from, to - from, PROT_READ | PROT_WRITE,
+                 MAP_PRIVATE | MAP_FIXED | MAP_NORESERVE, memory->fd,
+                 (off_t)from) != MAP_FAILED;
+        (void)madvise(memory->first + from, to - from, MADV_RANDOM);
+        memory->private_bytes = to;
+    }
+    atomic_store(&memory->is_remapping, false);
+    return is_mapped;
+}
 
 /* Not every file system has files without a name from the start. */
 static int
@@ -41,6 +76,8 @@ file_memory_new(int dir_fd, uint64_t most_bytes)
         file_memory_free(memory);
         return NULL;
     }
+    mapped_file_prepare(memory->fd);
+    mapped_file_on_fault(remap_privately, memory);
     return memory;
 }
 
@@ -50,6 +87,7 @@ file_memory_free(struct file_memory *memory)
     int kept = errno;
 
     if (memory == NULL) return;
+    mapped_file_on_fault(NULL, NULL);
     if (memory->first != MAP_FAILED)
         (void)munmap(memory->first, memory->most_bytes);
     if (memory->fd >= 0) (void)close(memory->fd);
@@ -63,7 +101,7 @@ file_memory_first(const struct file_memory *memory)
     return memory->first;
 }
 
-/* Room on the disk first: a page that has none would end the process. */
+/* Room on the disk first: a page that has none would have to stay in memory. */
 bool
 file_memory_grow(struct file_memory *memory, size_t bytes)
 {

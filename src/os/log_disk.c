@@ -14,6 +14,7 @@
 #include "os/clock.h"
 #include "os/crash.h"
 #include "os/log_reads.h"
+#include "os/mapped_file.h"
 #include "os/signals.h"
 
 #include <dirent.h>
@@ -427,8 +428,8 @@ log_disk_remove(const struct log_disk *disk, const struct log_disk_file *files,
 
 /* ---- tasks: each returns an errno, or 0 ---- */
 
-/* Room is taken on the disk here, so that a full one is an error now and not a
- * SIGBUS for who writes to the memory later. */
+/* Room is taken on the disk here, so that a full one is an error now and not
+ * when a frame is appended. */
 static int
 reserve(int fd, uint64_t bytes)
 {
@@ -454,6 +455,7 @@ make(const struct log_disk *disk, struct log_task *task)
     (void)unlinkat(disk->dir_fd, name, 0);
     fd = open_segment(disk, task->id, O_RDWR | O_CREAT | O_EXCL);
     if (fd < 0) return errno;
+    mapped_file_prepare(fd);
     error = reserve(fd, task->bytes);
     if (error == 0) {
         memory =
@@ -466,6 +468,9 @@ make(const struct log_disk *disk, struct log_task *task)
                    : UINT64_MAX;
     (void)close(fd);
     if (error == 0) {
+        /* Readahead would create large folios, which every sync writes whole.
+         */
+        (void)madvise(memory, task->bytes, MADV_RANDOM);
         task->memory = memory;
         return 0;
     }
@@ -478,16 +483,12 @@ make(const struct log_disk *disk, struct log_task *task)
 static int
 touch(const struct log_disk *disk, const struct log_task *task)
 {
-    uint64_t from = task->from / disk->page * disk->page, at;
+    uint64_t from = task->from / disk->page * disk->page;
 
+    (void)madvise(task->memory + from, task->to - from, MADV_WILLNEED);
     if (madvise(task->memory + from, task->to - from, MADV_POPULATE_WRITE) == 0)
         return 0;
-    if (errno != EINVAL) return errno;
-    for (at = from; at < task->to; at += disk->page) {
-        /* others may be writing to the same byte */
-        (void)__atomic_fetch_or(task->memory + at, 0, __ATOMIC_RELAXED);
-    }
-    return 0;
+    return errno;
 }
 
 static void
@@ -531,6 +532,24 @@ write_at(void *self, uint64_t at, struct bytes bytes)
         bytes = bytes_of(bytes.data + count, bytes.size - (size_t)count);
     }
     return true;
+}
+
+/* After a bus error, pwrite() either reports the cause or succeeds: some
+ * kernels let it use preallocated blocks that a page fault cannot use. */
+static int
+write_segment(void *self, uint64_t id, char *memory, uint64_t at,
+              const struct bytes *head, const struct bytes *body)
+{
+    int fd, error = 0;
+
+    if (LIKELY(mapped_file_copy(memory + at, *head, *body))) return 0;
+    fd = open_segment(self, id, O_WRONLY);
+    if (fd < 0) return errno;
+    errno = EIO;
+    if (!write_at(&fd, at + head->size, *body) || !write_at(&fd, at, *head))
+        error = errno;
+    (void)close(fd);
+    return error;
 }
 
 /* One that finds no room is not missed: settle() cuts off what there is. */
@@ -754,6 +773,7 @@ work(struct log_disk *disk, struct log_task *task)
         int error;
 
         log_next(disk->log, clock_mono_ms(), task);
+        tell_error(disk);
         if (task->kind == LOG_TASK_WAIT || task->kind == LOG_TASK_DONE) return;
         error = carry_out(disk, task);
         if (error != 0 &&
@@ -808,6 +828,7 @@ log_disk_start(struct log_disk *disk, struct log *log,
 
     ASSERT(!disk->has_thread);
     disk->log = log;
+    log_set_writer(log, write_segment, disk);
     disk->moved = moved;
     disk->self = self;
     if (log_disk_has(disk, LOG_DISK_UNSAFE))

@@ -1,0 +1,27 @@
+/*
+ * mapped_file.h - write to shared file mappings without dying of SIGBUS.
+ *
+ * A store to a mapping raises SIGBUS if the file system cannot back the page.
+ * Preallocation does not prevent that on a copy-on-write file system, where
+ * overwriting a block needs a new one.
+ */
+#ifndef OS_MAPPED_FILE_H
+#define OS_MAPPED_FILE_H
+
+#include "base/bytes.h"
+
+/* Prepare an empty file: ask the file system to overwrite its blocks in place,
+ * and install the SIGBUS handler. Call it after crash_install(), whose handler
+ * receives all other bus errors. */
+void mapped_file_prepare(int fd);
+
+/* Copy `head` and `body` to consecutive addresses, storing the head last.
+ * Return false on a bus error; any part may have been copied. Any thread. */
+bool mapped_file_copy(char *to, struct bytes head, struct bytes body);
+
+/* Set the process's callback for bus errors outside mapped_file_copy(), or
+ * NULL. It runs in the signal handler and returns true to retry the access. */
+void mapped_file_on_fault(bool (*recover)(void *self, const char *address),
+                          void *self);
+
+#endif

@@ -353,6 +353,8 @@ info_log(struct info *info, struct log *log)
         info, "log_live_bytes",
         (int64_t)min_u64(info_live_bytes(info->shared->store), stats.bytes));
     put_int(info, "log_segments", stats.segments);
+    put_int(info, "log_lost_segments", stats.damage.lost_segments);
+    put_int(info, "log_damaged_bytes", (int64_t)stats.damage.bytes);
     put_int(info, "log_syncs", (int64_t)stats.syncs);
     put_int(info, "log_last_sync_age_ms",
             stats.synced_ms != 0 ? info->call->env->now_ms - stats.synced_ms

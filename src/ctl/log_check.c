@@ -8,6 +8,8 @@
 
 #include "base/memory.h"
 #include "ctl/ctl.h"
+#include "os/log_disk.h"
+#include "os/log_manifest.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -34,10 +36,18 @@ struct file {
     struct segment segment;
 };
 
+/* A file that the manifest check found wrong. */
+struct loss {
+    char *path; /* owned */
+    const char *state, *effect;
+};
+
 struct check {
     struct ctl *ctl;
     struct file *files; /* owned */
     uint32_t count;
+    struct loss *losses; /* owned */
+    uint32_t loss_count;
     struct key_set keys; /* of all */
     uint64_t senseless;
     uint64_t damages;
@@ -86,10 +96,46 @@ by_id(const void *left, const void *right)
     return a->id < b->id ? -1 : a->id > b->id;
 }
 
+static void
+add_loss(struct check *check, const char *folder, const char *name,
+         const char *state, const char *effect)
+{
+    struct buf path = {0};
+
+    buf_must_printf(&path, "%s/%s", folder, name);
+    check->losses = mem_must_array(check->losses, check->loss_count + 1,
+                                   sizeof(*check->losses));
+    check->losses[check->loss_count++] =
+        (struct loss){mem_must_text(path.data, path.used), state, effect};
+    check->damages++;
+    buf_deinit(&path);
+}
+
+static void
+find_losses(struct check *check, const char *folder, int dir_fd)
+{
+    char name[LOG_DISK_NAME_ROOM];
+    struct manifest manifest;
+    uint32_t i;
+
+    if (!log_manifest_check(dir_fd, &manifest))
+        add_loss(check, folder, LOG_MANIFEST_FILE, "unreadable",
+                 "missing segments cannot be detected");
+    for (i = 0; i < manifest.count; i++) {
+        const struct manifest_entry *entry = &manifest.entries[i];
+
+        if (entry->state == MANIFEST_PRESENT) continue;
+        log_disk_name(entry->id, name);
+        add_loss(check, folder, name, manifest_state_name(entry->state),
+                 "writes and deletions are lost");
+    }
+    manifest_deinit(&manifest);
+}
+
 static int
 add_folder(struct check *check, const char *name)
 {
-    uint32_t before = check->count;
+    uint32_t before = check->count, losses = check->loss_count;
     const struct dirent *entry;
     DIR *dir = opendir(name);
 
@@ -99,7 +145,9 @@ add_folder(struct check *check, const char *name)
     while ((entry = readdir(dir)) != NULL) {
         if (id_of(entry->d_name) != 0) add_file(check, name, entry->d_name);
     }
+    find_losses(check, name, dirfd(dir));
     (void)closedir(dir);
+    if (check->count == before && check->loss_count > losses) return CTL_OK;
     if (check->count == before)
         return ctl_fail(check->ctl, CTL_NO_FILE,
                         "%s: no log is there (it is in appendonlydir or "
@@ -344,6 +392,14 @@ write_json(const struct check *check, struct buf *out)
         json_close(&json, '}');
     }
     json_close(&json, ']');
+    json_open(&json, "lost", '[');
+    for (i = 0; i < check->loss_count; i++) {
+        json_open(&json, NULL, '{');
+        json_text(&json, "file", check->losses[i].path);
+        json_text(&json, "state", check->losses[i].state);
+        json_close(&json, '}');
+    }
+    json_close(&json, ']');
     if (check->ctl->wants_keys) {
         json_open(&json, "key_list", '[');
         buf_must_add(out, check->listed.data, check->listed.used);
@@ -377,6 +433,21 @@ put_damages(const struct file *file, struct buf *out)
                         "%s: %" PRIu64 " entries are whole and make no sense "
                         "to this version\n",
                         file->path, segment->senseless);
+}
+
+static void
+put_problems(const struct check *check, struct buf *out)
+{
+    uint32_t i;
+
+    for (i = 0; i < check->loss_count; i++) {
+        const struct loss *loss = &check->losses[i];
+
+        buf_must_printf(out, "%s is %s: %s\n", loss->path, loss->state,
+                        loss->effect);
+    }
+    for (i = 0; i < check->count; i++)
+        put_damages(&check->files[i], out);
 }
 
 static void
@@ -454,8 +525,7 @@ write_text(const struct check *check, struct buf *out)
                     check->damages > 0 ? "DAMAGED" : "WHOLE", check->count,
                     table_size((int64_t)bytes).text, check->keys.count);
     write_kinds(check, out);
-    for (i = 0; i < check->count; i++)
-        put_damages(&check->files[i], out);
+    put_problems(check, out);
     buf_must_add(out, "\n", 1);
     table_init(&table, heads, ARRAY_LEN(heads), check->ctl->has_color);
     for (i = 0; i < check->count; i++)
@@ -469,7 +539,6 @@ static void
 tell(struct check *check)
 {
     struct buf out = {0};
-    uint32_t i;
 
     if (check->ctl->is_json) {
         write_json(check, &out);
@@ -479,8 +548,7 @@ tell(struct check *check)
         ctl_print(&out);
     } else {
         ctl_print(&check->listed);
-        for (i = 0; i < check->count; i++)
-            put_damages(&check->files[i], &out);
+        put_problems(check, &out);
         if (out.used > 0) (void)fwrite(out.data, 1, out.used, stderr);
         buf_deinit(&out);
     }
@@ -509,6 +577,9 @@ log_run(struct ctl *ctl)
         mem_free(check.files[i].path);
     }
     mem_free(check.files);
+    for (i = 0; i < check.loss_count; i++)
+        mem_free(check.losses[i].path);
+    mem_free(check.losses);
     key_set_deinit(&check.keys);
     buf_deinit(&check.listed);
     return code;

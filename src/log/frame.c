@@ -11,6 +11,7 @@ enum {
     AT_ID = 16,
     AT_SALT = 24,
     SALTS = 3,
+    AT_TRACKED = 48,
     AT_CHECK = 56,
     AT_FOOTER_ID = 8,
     ORDER = 0x01020304,
@@ -33,6 +34,19 @@ frame_put_head(char out[LOG_HEAD_BYTES], uint64_t id, uint64_t salt)
     for (i = 0; i < SALTS; i++)
         bytes_put_little(out + AT_SALT + 8 * i, salt, 8);
     bytes_put_little(out + AT_CHECK, hash_plain(bytes_of(out, AT_CHECK)), 8);
+}
+
+void
+frame_track_head(char head[LOG_HEAD_BYTES])
+{
+    head[AT_TRACKED] = 1;
+    bytes_put_little(head + AT_CHECK, hash_plain(bytes_of(head, AT_CHECK)), 8);
+}
+
+bool
+frame_head_is_tracked(const char head[LOG_HEAD_BYTES])
+{
+    return (head[AT_TRACKED] & 1) != 0;
 }
 
 /* Odd, so that zeros are no mark. */

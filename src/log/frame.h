@@ -5,7 +5,7 @@
  *   8    u32 version (1)        12  u32 0x01020304, as the machine writes it
  *   16   u64 number of the segment
  *   24   u64 salt               32  salt again     40  and again
- *   48   u64 nothing yet        56  u64 XXH3 of the bytes before
+ *   48   u64 1: tracked         56  u64 XXH3 of the bytes before
  *   64   frames, one behind the other; what follows the last is zero, or
  *        behind an END: a footer
  *
@@ -54,6 +54,10 @@ struct log_frame {
 };
 
 void frame_put_head(char out[LOG_HEAD_BYTES], uint64_t id, uint64_t salt);
+/* Mark a head as written by a version that maintains a manifest (manifest.h).
+ * Older versions write zero there and ignore the field. */
+void frame_track_head(char head[LOG_HEAD_BYTES]);
+bool frame_head_is_tracked(const char head[LOG_HEAD_BYTES]);
 
 uint32_t frame_check(struct bytes payload);
 /* Head of a frame at `at` of its segment; the payload follows. */

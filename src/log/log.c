@@ -35,6 +35,7 @@ log_new(const struct log_config *config)
     log->segment_bytes = config->segment_bytes;
     log->writer = copy_to_memory;
     atomic_init(&log->failed_at, LOG_NO_FAILURE);
+    log->stats.damage = config->damage;
     log->ahead = AHEAD_LEAST;
     log->disk_free = UINT64_MAX;
     log->wait_bytes = config->wait_bytes;
@@ -190,6 +191,7 @@ log_switch(struct log *log, uint64_t size)
     }
     next->salt = rng_next(&log->rng) | 1;
     frame_put_head(head, next->id, next->salt);
+    frame_track_head(head);
     if (!write_bytes(log, next, 0, bytes_of(head, sizeof(head)),
                      bytes_of(NULL, 0)))
         return false;

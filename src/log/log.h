@@ -43,6 +43,12 @@ enum log_policy { /* appendfsync; the order of the setting's names in config/ */
 typedef int log_writer(void *self, uint64_t id, char *memory, uint64_t at,
                        const struct bytes *head, const struct bytes *body);
 
+/* What recovery found when the process started. */
+struct log_damage {
+    uint32_t lost_segments; /* missing, empty or truncated */
+    uint64_t bytes;         /* in corrupt or partly written frames */
+};
+
 struct log_config {
     uint32_t segment_bytes; /* of a new segment */
     uint64_t next_id;       /* above all segments that are there; > 0 */
@@ -52,6 +58,7 @@ struct log_config {
     enum log_policy policy;
     uint64_t wait_bytes; /* while its files are larger, writers are to wait for
                           * cleaning: log_is_behind(); 0: never */
+    struct log_damage damage; /* for log_stats */
 };
 
 struct log;
@@ -239,6 +246,7 @@ struct log_stats {
     bool lacks_room;              /* all that is left is for cleaning */
     uint64_t rewrites, snapshots; /* that came to their end */
     int snapshot_error;           /* of the last one, an errno */
+    struct log_damage damage;
 };
 void log_stats(struct log *log, struct log_stats *stats);
 

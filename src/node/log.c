@@ -15,13 +15,14 @@
  * all entries are appended again, for a log that has just been opened, or has
  * lost something.
  */
-#include "node/inside.h"
+#include "node/log.h"
 
 #include "base/err.h"
 #include "base/memory.h"
 #include "command/info.h"
 #include "command/save.h"
 #include "coord/coord.h"
+#include "node/inside.h"
 #include "store/tier.h"
 
 #include <inttypes.h>
@@ -699,6 +700,18 @@ log_tick(struct worker *worker)
 }
 
 /* ---- the start ---- */
+
+bool
+node_has_replicas(const struct node *node)
+{
+    const struct ring *ring = node->ring;
+    struct ring_map *map =
+        ring != NULL ? members_map(ring->members, &ring->replicas) : NULL;
+    bool has_replicas = map != NULL && ring_map_copies(map) > 1;
+
+    ring_map_free(map);
+    return has_replicas;
+}
 
 void
 node_begin_load(struct node *node)

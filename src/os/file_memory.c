@@ -76,7 +76,7 @@ file_memory_new(int dir_fd, uint64_t most_bytes)
         file_memory_free(memory);
         return NULL;
     }
-    mapped_file_prepare(memory->fd);
+    mapped_file_init();
     mapped_file_on_fault(remap_privately, memory);
     return memory;
 }

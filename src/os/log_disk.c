@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "os/clock.h"
 #include "os/crash.h"
+#include "os/log_manifest.h"
 #include "os/log_reads.h"
 #include "os/mapped_file.h"
 #include "os/signals.h"
@@ -45,10 +46,12 @@
 enum { RELEASE_BYTES = 1024 * 1024 }; /* so many synced pages at a time */
 
 struct log_disk {
-    int data_fd;             /* the data directory; borrowed */
-    int dir_fd;              /* the log's */
-    int event_fd;            /* readable: there is something to do */
-    struct log_reads *reads; /* owned */
+    int data_fd;               /* the data directory; borrowed */
+    int dir_fd;                /* the log's */
+    int event_fd;              /* readable: there is something to do */
+    struct log_reads *reads;   /* owned */
+    struct manifest *manifest; /* owned */
+    uint64_t linked_id;        /* last segment of the snapshot being made */
     struct log *log;
     log_disk_footer *footer; /* NULL: none */
     void (*moved)(void *self);
@@ -124,6 +127,7 @@ log_disk_open(struct log_disk **out, int dir_fd, const char *name)
     disk->dir_fd = fd;
     disk->event_fd = event_fd;
     disk->reads = log_reads_new(fd);
+    disk->manifest = mem_must_zero(sizeof(*disk->manifest));
     disk->page = (uint64_t)sysconf(_SC_PAGESIZE);
     disk->is_snapshot = strcmp(name, SNAPSHOT) == 0 ||
                         strcmp(name, SNAPSHOT_NEW) == 0 ||
@@ -134,17 +138,13 @@ log_disk_open(struct log_disk **out, int dir_fd, const char *name)
     return ERR_OK;
 }
 
-bool
-log_disk_is_there(int dir_fd, const char *name)
-{
-    return faccessat(dir_fd, name, F_OK, 0) == 0;
-}
-
 void
 log_disk_free(struct log_disk *disk)
 {
     if (disk == NULL) return;
     ASSERT(!disk->has_thread);
+    manifest_deinit(disk->manifest);
+    mem_free(disk->manifest);
     log_reads_free(disk->reads);
     (void)close(disk->event_fd);
     (void)close(disk->dir_fd);
@@ -187,7 +187,13 @@ int
 log_disk_list(const struct log_disk *disk, struct log_disk_file **files,
               uint32_t *count)
 {
-    int fd = openat(disk->dir_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return log_disk_list_at(disk->dir_fd, files, count);
+}
+
+int
+log_disk_list_at(int dir_fd, struct log_disk_file **files, uint32_t *count)
+{
+    int fd = openat(dir_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
     const struct dirent *entry;
     int err = ERR_OK, kept;
@@ -213,6 +219,64 @@ log_disk_list(const struct log_disk *disk, struct log_disk_file **files,
         qsort(*files, *count, sizeof(**files), compare_files);
     }
     return err;
+}
+
+/* ---- the manifest ---- */
+
+const struct manifest *
+log_disk_check(struct log_disk *disk, bool *is_valid)
+{
+    manifest_deinit(disk->manifest);
+    *is_valid = log_manifest_check(disk->dir_fd, disk->manifest);
+    /* An outdated one must go before the files that show it is outdated. */
+    (void)log_manifest_save(disk->dir_fd, disk->manifest);
+    return disk->manifest;
+}
+
+void
+log_disk_track(const struct log_disk *disk, const struct log_disk_file *files,
+               uint32_t count)
+{
+    uint32_t i;
+
+    for (i = 0; i < count; i++)
+        log_manifest_add(disk->dir_fd, disk->manifest, files[i].id,
+                         files[i].frames_end, files[i].has_end);
+    (void)log_manifest_save(disk->dir_fd, disk->manifest);
+}
+
+static int
+untrack(const struct log_disk *disk, uint64_t first_id, uint64_t last_id)
+{
+    manifest_remove(disk->manifest, first_id, last_id);
+    errno = log_manifest_save(disk->dir_fd, disk->manifest);
+    return errno == 0 ? ERR_OK : ERR_SYSTEM;
+}
+
+int
+log_disk_untrack(const struct log_disk *disk, uint64_t last_id)
+{
+    return untrack(disk, 0, last_id);
+}
+
+/* The manifest changes last, so an interrupted attempt is repeated. */
+int
+log_disk_retire(const struct log_disk *disk, uint64_t last_id)
+{
+    char name[LOG_DISK_NAME_ROOM], stale[LOG_DISK_NAME_ROOM + 8];
+    struct log_disk_file *files;
+    uint32_t count, i;
+    int err = log_disk_list(disk, &files, &count);
+
+    for (i = 0; err == ERR_OK && i < count && files[i].id <= last_id; i++) {
+        log_disk_name(files[i].id, name);
+        (void)snprintf(stale, sizeof(stale), "%s%s", name, LOG_DISK_STALE);
+        if (renameat(disk->dir_fd, name, disk->dir_fd, stale) < 0)
+            err = ERR_SYSTEM;
+    }
+    mem_free(files);
+    if (err != ERR_OK || fsync(disk->dir_fd) < 0) return ERR_SYSTEM;
+    return log_disk_untrack(disk, last_id);
 }
 
 /* ---- notes ---- */
@@ -417,6 +481,13 @@ log_disk_remove(const struct log_disk *disk, const struct log_disk_file *files,
     uint32_t i;
 
     for (i = 0; i < count; i++) {
+        const struct manifest_entry *entry =
+            manifest_find(disk->manifest, files[i].id);
+
+        /* A lost segment stays listed until compaction passes it. */
+        if (entry != NULL && entry->state == MANIFEST_PRESENT &&
+            untrack(disk, files[i].id, files[i].id) != ERR_OK)
+            return ERR_SYSTEM;
         log_disk_name(files[i].id, name);
         if (unlinkat(disk->dir_fd, name, 0) < 0 && errno != ENOENT)
             return ERR_SYSTEM;
@@ -455,7 +526,6 @@ make(const struct log_disk *disk, struct log_task *task)
     (void)unlinkat(disk->dir_fd, name, 0);
     fd = open_segment(disk, task->id, O_RDWR | O_CREAT | O_EXCL);
     if (fd < 0) return errno;
-    mapped_file_prepare(fd);
     error = reserve(fd, task->bytes);
     if (error == 0) {
         memory =
@@ -515,6 +585,8 @@ sync_part(struct log_disk *disk, const struct log_task *task)
 
     if (msync(task->memory + from, task->to - from, MS_SYNC) < 0) return errno;
     release(disk, task);
+    if (task->from == 0)
+        log_disk_track(disk, &(struct log_disk_file){.id = task->id}, 1);
     return 0;
 }
 
@@ -572,9 +644,17 @@ add_footer(const struct log_disk *disk, struct log_task *task)
 static int
 close_segment(const struct log_disk *disk, struct log_task *task)
 {
+    const struct log_disk_file file = {.id = task->id,
+                                       .has_end = task->has_end,
+                                       .frames_end =
+                                           task->has_end ? task->to : 0};
+    int error;
+
     add_footer(disk, task);
     if (munmap(task->memory, task->bytes) < 0) return errno;
-    return settle(disk, task->id, task->to);
+    error = settle(disk, task->id, task->to);
+    if (error == 0) log_disk_track(disk, &file, 1);
+    return error;
 }
 
 static int
@@ -582,7 +662,11 @@ remove_segment(const struct log_disk *disk, const struct log_task *task)
 {
     char name[LOG_DISK_NAME_ROOM];
 
-    if (task->memory != NULL) (void)munmap(task->memory, task->bytes);
+    if (task->memory != NULL) { /* a spare, which was never listed */
+        (void)munmap(task->memory, task->bytes);
+    } else if (log_disk_untrack(disk, task->id) != ERR_OK) {
+        return errno;
+    }
     log_disk_name(task->id, name);
     /* one that is gone may be gone in memory only */
     if (unlinkat(disk->dir_fd, name, 0) < 0 && errno != ENOENT) return errno;
@@ -638,7 +722,9 @@ remove_snapshot(int data_fd, const char *name)
         return ENOMEM;
     }
     while ((entry = readdir(dir)) != NULL) {
-        if ((id_of(entry->d_name) != 0 || is_note(entry->d_name)) &&
+        if ((id_of(entry->d_name) != 0 || is_note(entry->d_name) ||
+             strncmp(entry->d_name, LOG_MANIFEST_FILE,
+                     strlen(LOG_MANIFEST_FILE)) == 0) &&
             unlinkat(fd, entry->d_name, 0) < 0)
             error = errno;
     }
@@ -648,7 +734,7 @@ remove_snapshot(int data_fd, const char *name)
 }
 
 static int
-link_segment(const struct log_disk *disk, const struct log_task *task)
+link_segment(struct log_disk *disk, const struct log_task *task)
 {
     char name[LOG_DISK_NAME_ROOM];
     int error = 0, fd;
@@ -665,9 +751,22 @@ link_segment(const struct log_disk *disk, const struct log_task *task)
     if (fd < 0) return errno;
     log_disk_name(task->id, name);
     if (linkat(disk->dir_fd, name, fd, name, 0) < 0) error = errno;
+    disk->linked_id = task->id;
     if (error == 0) error = note_in_snapshot(disk, fd);
     (void)close(fd);
     return error;
+}
+
+/* Also syncs the snapshot's directory. */
+static int
+save_snapshot_manifest(const struct log_disk *disk, int dir_fd)
+{
+    struct manifest linked = *disk->manifest;
+
+    while (linked.count > 0 &&
+           linked.entries[linked.count - 1].id > disk->linked_id)
+        linked.count--;
+    return log_manifest_save(dir_fd, &linked);
 }
 
 /* 1. the new one is on disk, 2. the old one aside, 3. the new one in its place,
@@ -679,7 +778,7 @@ publish(const struct log_disk *disk)
     int fd = openat(data_fd, SNAPSHOT_NEW, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
     if (fd < 0) return errno;
-    error = fsync(fd) < 0 ? errno : 0;
+    error = save_snapshot_manifest(disk, fd);
     (void)close(fd);
     if (error == 0) error = remove_snapshot(data_fd, SNAPSHOT_OLD);
     if (error != 0) return error;
@@ -739,9 +838,10 @@ tell_stays(struct log_disk *disk, uint64_t id, int error)
     if (disk->told_stays == id) return;
     disk->told_stays = id;
     log_disk_name(id, name);
-    log_line(LOG_LEVEL_WARNING,
-             "%s cannot be removed, nor can any younger one: %s", name,
-             strerror(error));
+    log_line(
+        LOG_LEVEL_WARNING,
+        "Cannot remove %s: %s; compaction frees no space until this is fixed",
+        name, strerror(error));
 }
 
 /* The segment could not be synced. A disk that takes no note of it either may
@@ -828,6 +928,7 @@ log_disk_start(struct log_disk *disk, struct log *log,
 
     ASSERT(!disk->has_thread);
     disk->log = log;
+    mapped_file_init();
     log_set_writer(log, write_segment, disk);
     disk->moved = moved;
     disk->self = self;

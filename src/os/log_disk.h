@@ -5,6 +5,7 @@
  *   <directory>/kula.<16 hex digits>.log    one segment each; other files there
  *                                           are not touched
  *   <directory>/kept, unsafe, tier          enum log_disk_note
+ *   <directory>/kula.manifest               log_manifest.h
  *   <directory>/../snapshot/                links to all segments, when asked
  */
 #ifndef OS_LOG_DISK_H
@@ -14,10 +15,12 @@
 
 struct log_disk;
 struct log_reads;
+struct manifest;
 
 struct log_disk_file {
     uint64_t id, bytes;
-    bool has_end; /* of log_load.h: see log_adopt() */
+    bool has_end;        /* of log_load.h: see log_adopt() */
+    uint64_t frames_end; /* of log_load.h: offset behind its last frame */
 };
 
 enum { LOG_DISK_NAME_ROOM = 32 };
@@ -29,7 +32,6 @@ void log_disk_name(uint64_t id, char out[LOG_DISK_NAME_ROOM]);
  * ERR_SYSTEM: errno. */
 WARN_UNUSED int log_disk_open(struct log_disk **disk, int dir_fd,
                               const char *name);
-bool log_disk_is_there(int dir_fd, const char *name);
 void log_disk_free(struct log_disk *disk); /* stopped; NULL is fine */
 /* What is known of the log as a whole, over restarts: an empty file each. */
 enum log_disk_note {
@@ -55,6 +57,20 @@ struct log_reads *log_disk_reads(struct log_disk *disk);
  * NULL if there are none. ERR_SYSTEM: errno. */
 WARN_UNUSED int log_disk_list(const struct log_disk *disk,
                               struct log_disk_file **files, uint32_t *count);
+WARN_UNUSED int log_disk_list_at(int dir_fd, struct log_disk_file **files,
+                                 uint32_t *count);
+/* Load and check the manifest, as log_manifest_check(). The result is borrowed.
+ */
+const struct manifest *log_disk_check(struct log_disk *disk, bool *is_valid);
+/* List segments that have been loaded and synced in the manifest. */
+void log_disk_track(const struct log_disk *disk,
+                    const struct log_disk_file *files, uint32_t count);
+/* Unlist all segments up to `last_id`. ERR_SYSTEM: errno. */
+WARN_UNUSED int log_disk_untrack(const struct log_disk *disk, uint64_t last_id);
+/* Take all segments up to `last_id` out of the log by appending LOG_DISK_STALE
+ * to their names. ERR_SYSTEM: errno. */
+#define LOG_DISK_STALE ".stale"
+WARN_UNUSED int log_disk_retire(const struct log_disk *disk, uint64_t last_id);
 /* A segment's bytes, to be read, without the room behind them that was never
  * written to. ERR_SYSTEM: errno. */
 WARN_UNUSED int log_disk_map(const struct log_disk *disk,

@@ -1,13 +1,11 @@
 #include "os/mapped_file.h"
 
 #include <errno.h>
-#include <linux/fs.h>
 #include <pthread.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <string.h>
-#include <sys/ioctl.h>
 
 struct copy {
     sigjmp_buf failed;
@@ -55,15 +53,11 @@ install_handler(void)
 }
 
 void
-mapped_file_prepare(int fd)
+mapped_file_init(void)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
-    int flags = 0;
 
     (void)pthread_once(&once, install_handler);
-    if (ioctl(fd, FS_IOC_GETFLAGS, &flags) < 0) return;
-    flags |= FS_NOCOW_FL; /* for btrfs; others refuse or ignore it */
-    (void)ioctl(fd, FS_IOC_SETFLAGS, &flags);
 }
 
 bool

@@ -10,10 +10,9 @@
 
 #include "base/bytes.h"
 
-/* Prepare an empty file: ask the file system to overwrite its blocks in place,
- * and install the SIGBUS handler. Call it after crash_install(), whose handler
- * receives all other bus errors. */
-void mapped_file_prepare(int fd);
+/* Install the SIGBUS handler; further calls do nothing. Call it after
+ * crash_install(), whose handler receives all other bus errors. */
+void mapped_file_init(void);
 
 /* Copy `head` and `body` to consecutive addresses, storing the head last.
  * Return false on a bus error; any part may have been copied. Any thread. */

@@ -202,6 +202,12 @@ log_load_files(const struct log_load *load, uint32_t *count, bool *is_kept)
 
 /* ---- damage ---- */
 
+uint64_t
+log_load_damaged_bytes(const struct log_load *load)
+{
+    return atomic_load(&load->lost_bytes);
+}
+
 static void
 report(struct log_load *load, uint32_t at, struct log_range range,
        enum log_read what)
@@ -554,9 +560,11 @@ tidy(struct log_load *load)
             file->bytes = segment->end;
         if (log_disk_settle(load->disk, file) != ERR_OK) error = errno;
         file->has_end = segment->has_end;
+        file->frames_end = min_u64(segment->end, segment->bytes.size);
         load->files[kept++] = *file;
     }
     load->count = kept;
+    if (error == 0) log_disk_track(load->disk, load->files, kept);
     if (error != 0) {
         /* the next start's sync may succeed and say nothing of this one */
         (void)log_disk_note(load->disk, LOG_DISK_UNSAFE, true);

@@ -37,5 +37,7 @@ void log_load_stop(struct log_load *load); /* any thread */
  * the disk does not keep them, so all is to be written anew. */
 const struct log_disk_file *log_load_files(const struct log_load *load,
                                            uint32_t *count, bool *is_kept);
+/* After log_load_run: the bytes skipped as corrupt or partly written. */
+uint64_t log_load_damaged_bytes(const struct log_load *load);
 
 #endif

@@ -9,6 +9,7 @@
 #include "base/err.h"
 #include "base/log_line.h"
 #include "base/memory.h"
+#include "node/log.h"
 #include "os/clock.h"
 #include "os/crash.h"
 #include "os/file_memory.h"
@@ -16,6 +17,7 @@
 #include "os/loop.h"
 #include "os/process.h"
 #include "os/signals.h"
+#include "server/log_survey.h"
 #include "store/journal.h"
 #include "store/tier.h"
 
@@ -126,6 +128,7 @@ open_log(struct log_setup *setup, const struct log_disk_file *files,
          uint32_t count, bool is_new)
 {
     struct log_config config = {.position = setup->position,
+                                .damage = setup->damage,
                                 .policy = policy(setup)};
     uint32_t i;
 
@@ -173,6 +176,7 @@ begin_anew(struct log_setup *setup)
 
     if (err != ERR_OK) return err;
     err = log_disk_list(setup->disk, &files, &count);
+    if (err == ERR_OK) err = log_disk_untrack(setup->disk, UINT64_MAX);
     if (err == ERR_OK) err = log_disk_remove(setup->disk, files, count);
     if (err == ERR_OK) err = log_disk_note(setup->disk, LOG_DISK_UNSAFE, false);
     mem_free(files);
@@ -224,7 +228,8 @@ tell_ignored(const struct log_setup *setup)
 {
     char *name = settings_text(setup->settings, SETTING_APPENDDIRNAME);
 
-    if (log_disk_is_there(setup->dir_fd, name)) {
+    (void)log_survey_directory(setup->dir_fd, ".");
+    if (log_survey_directory(setup->dir_fd, name) && !is_wanted(setup)) {
         log_line(LOG_LEVEL_WARNING,
                  "appendonly is no: what the log in '%s' has is not read, and "
                  "goes when appendonly becomes yes; to have it back, start "
@@ -307,13 +312,12 @@ int
 log_setup_begin(struct log_setup *setup)
 {
     char why[LOG_LOAD_WHY];
+    struct log_survey survey;
     int err;
 
     setup->next_id = 1;
-    if (!is_wanted(setup)) {
-        tell_ignored(setup);
-        return ERR_OK;
-    }
+    tell_ignored(setup);
+    if (!is_wanted(setup)) return ERR_OK;
     err = open_disk(setup);
     if (err != ERR_OK) return err;
     if (has_tier(setup)) begin_tier(setup);
@@ -324,6 +328,11 @@ log_setup_begin(struct log_setup *setup)
         return ERR_STATE;
     }
     if (!is_kept(setup)) return begin_anew(setup);
+    err = log_survey_segments(setup->disk, node_has_replicas(setup->node),
+                              &survey);
+    if (err != ERR_OK) return err;
+    setup->damage.lost_segments = survey.lost_segments;
+    setup->next_id = survey.last_id + 1;
     err = log_load_new(&setup->load, setup->disk, why);
     if (err != ERR_OK) {
         log_line(LOG_LEVEL_WARNING, "cannot start: the log: %s", why);
@@ -390,6 +399,7 @@ loader_main(void *argument)
     if (err == ERR_OK) {
         files = log_load_files(setup->load, &count, &is_kept);
         count_on(setup, files, count);
+        setup->damage.bytes = log_load_damaged_bytes(setup->load);
         /* CONFIG SET appendonly no may have come meanwhile */
         if (is_wanted(setup)) err = open_log(setup, files, count, !is_kept);
     }

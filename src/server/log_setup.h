@@ -33,6 +33,7 @@ struct log_setup {
     struct log **old_logs;     /* owned array: workers may still look at them */
     uint32_t old_count;
     struct log_load *load; /* NULL: nothing is being read */
+    struct log_damage damage;
     pthread_t loader;
     bool has_loader;
 };

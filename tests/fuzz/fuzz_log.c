@@ -8,6 +8,8 @@
  * which one is made, with the checksums that no fuzzer guesses; bit 3: the rows
  * are a footer's, and there is a disk tier.
  */
+#include "base/hash.h"
+#include "log/manifest.h"
 #include "store/journal.h"
 
 #include "base/buf.h"
@@ -153,6 +155,27 @@ load_rows(struct store *store, struct bytes input)
     }
 }
 
+/* Random entries with a valid checksum are rejected or encode to themselves. */
+static void
+decode_manifest(struct bytes entries)
+{
+    struct buf file = {0}, again = {0};
+    struct manifest manifest;
+
+    (void)manifest_decode(&manifest, entries);
+    manifest_deinit(&manifest);
+    wire_put_raw(&file, BYTES_LIT("KULALST1"));
+    wire_put_raw(&file, entries);
+    wire_put_u64(&file, hash_plain(buf_bytes(&file)));
+    if (manifest_decode(&manifest, buf_bytes(&file))) {
+        manifest_encode(&manifest, &again);
+        check(bytes_equal(buf_bytes(&file), buf_bytes(&again)));
+    }
+    manifest_deinit(&manifest);
+    buf_deinit(&file);
+    buf_deinit(&again);
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -164,6 +187,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size == 0) return 0;
     store = make_store(data[0]);
     segment = bytes_of(data + 1, size - 1);
+    decode_manifest(segment);
     if (data[0] & 8) {
         load_rows(store, segment);
     } else if (data[0] & 4) {

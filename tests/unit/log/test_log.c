@@ -106,6 +106,64 @@ disk_says(struct disk *disk, const char *wanted)
     return is_right;
 }
 
+/* ---- failed writes ---- */
+
+/* Fails once `*self` writes have succeeded. */
+static int
+limited_writer(void *self, uint64_t id, char *memory, uint64_t at,
+               const struct bytes *head, const struct bytes *body)
+{
+    int *left = self;
+
+    (void)id;
+    if (*left == 0) return ENOSPC;
+    --*left;
+    if (body->size > 0)
+        memcpy(memory + at + head->size, body->data, body->size);
+    memcpy(memory + at, head->data, head->size);
+    return 0;
+}
+
+/* The failure hits small frames, large frames, segment heads and END frames. */
+CASE(log, a_failed_write_is_not_synced_and_the_log_recovers)
+{
+    int limit;
+
+    for (limit = 0; limit < 20; limit++) {
+        struct world world = make_world(LOG_SYNC_ALWAYS);
+        struct buf slots = {0};
+        uint64_t position = 0;
+        uint16_t slot = 0;
+        int left = limit;
+
+        log_set_writer(world.log, limited_writer, &left);
+        while (log_may_write(world.log)) {
+            slot++;
+            position = say(&world, slot, slot % 2 ? 100 : SEGMENT / 3);
+            buf_must_printf(&slots, "%u ", slot);
+            (void)work(&world);
+        }
+        cr_expect(log_error(world.log) == ENOSPC);
+        cr_expect(log_synced(world.log) < position);
+        cr_expect(log_synced(world.log) >= log_failed_at(world.log));
+        cr_expect(log_take_missed(world.log) == LOG_NO_SLOT);
+        left = 100;
+        world.now_ms = work(&world);
+        (void)work(&world);
+        cr_expect(log_may_write(world.log) == false);
+        cr_expect(log_take_missed(world.log) == slot);
+        position = say(&world, slot, 100);
+        cr_expect(log_take_missed(world.log) == LOG_NO_SLOT);
+        (void)work(&world);
+        cr_expect(log_may_write(world.log) && log_error(world.log) == 0);
+        cr_expect(log_synced(world.log) >= position);
+        buf_must_add(&slots, "", 1);
+        cr_expect(disk_says(world.disk, slots.data));
+        buf_deinit(&slots);
+        drop_world(&world);
+    }
+}
+
 /* ---- syncs ---- */
 
 CASE(log, a_sync_takes_all_that_came_during_the_one_before)

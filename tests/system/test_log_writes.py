@@ -1,0 +1,132 @@
+"""The commit log on real file systems: bytes per sync, and a full btrfs."""
+
+import contextlib
+import os
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+import redis
+
+from harness import run, wait_for
+
+VALUE = "v" * 1000
+
+
+def bytes_written(node):
+    counters = Path(f"/proc/{node.process.pid}/io").read_text()
+    return int(re.search(r"^write_bytes: (\d+)", counters, re.M)[1])
+
+
+def test_small_sync_writes_few_pages(start_node):
+    node = start_node("--appendonly", "yes", "--appendfsync", "always")
+    client = node.client()
+    for i in range(30):
+        client.set(i, os.urandom(500_000))
+    before = bytes_written(node)
+    if before == 0:
+        pytest.skip("this file system does not count written bytes")
+    for i in range(200):
+        client.set(i, "small")
+    per_sync = (bytes_written(node) - before) / 200
+    assert per_sync < 16 * os.sysconf("SC_PAGESIZE")
+
+
+def test_bus_error_falls_back_to_plain_writes(start_node):
+    node = start_node("--appendonly", "yes")
+    # A store beyond the end of the file raises SIGBUS on any file system.
+    os.truncate(min(node.dir.glob("appendonlydir/*.log")), 4096)
+    values = [os.urandom(size).hex() for size in [500, 9000] * 5]
+    for key, value in enumerate(values):
+        node.call("SET", key, value)
+    node.kill()
+    assert node.start().call("MGET", *range(len(values))) == values
+
+
+@pytest.fixture
+def btrfs_node(make_node, tmp_path):
+    """An unstarted node whose directory is a small btrfs."""
+    if not shutil.which("mkfs.btrfs"):
+        pytest.skip("needs mkfs.btrfs")
+    node, image = make_node("--appendonly", "yes"), tmp_path / "image"
+    with contextlib.ExitStack() as cleanup:
+        image.touch()
+        cleanup.callback(image.unlink)
+        os.truncate(image, 500 << 20)
+        run("mkfs.btrfs", image, check=True)
+        if run("mount", "-o", "loop", image, node.dir).returncode:
+            pytest.skip("cannot mount btrfs")
+        cleanup.callback(run, "umount", "-l", node.dir)
+        cleanup.callback(node.close)
+        yield node
+
+
+def fill_disk(directory):
+    with open(directory / "ballast", "ab") as ballast:
+        for size in 1 << 24, 1 << 20, 1 << 12:
+            with contextlib.suppress(OSError):
+                while True:
+                    os.posix_fallocate(ballast.fileno(),
+                                       ballast.seek(0, os.SEEK_END), size)
+
+
+def take_snapshot(directory):
+    """Share all blocks, so that no preallocated one can be written."""
+    run("btrfs", "subvolume", "snapshot", directory, directory / "shared",
+        check=True)
+
+
+def write_until_refused(client, value):
+    """Return the keys that were acknowledged."""
+    keys = []
+    with pytest.raises(redis.ResponseError, match="^MISCONF.*No space left"):
+        for key in range(20_000):
+            client.set(key, value)
+            keys.append(key)
+    return keys
+
+
+@pytest.mark.parametrize("policy, shared, recover", [
+    ("always", True, True),
+    ("everysec", True, False),
+    pytest.param("always", False, True, marks=pytest.mark.full)])
+def test_full_copy_on_write_disk(btrfs_node, policy, shared, recover):
+    node = btrfs_node
+    node.options += ["--appendfsync", policy]
+    client = node.start().client()
+    client.set("first", VALUE)
+    if shared:
+        take_snapshot(node.dir)
+    fill_disk(node.dir)
+    value = VALUE if shared else os.urandom(200_000)
+    keys = write_until_refused(client, value)
+    assert client.get("first") == VALUE
+    assert node.info()["aof_last_write_status"] == "err"
+    if not recover:
+        node.kill()
+    (node.dir / "ballast").unlink()
+    run("btrfs", "filesystem", "sync", node.dir)
+    if recover:
+        wait_for(lambda: client.set("last", VALUE))
+        keys.append("last")
+        node.kill()
+    assert node.start().call("EXISTS", "first", *keys) == 1 + len(keys)
+    assert node.info()["log_lost_segments"] == 0
+
+
+@pytest.mark.full
+def test_paged_keys_on_a_full_copy_on_write_disk(btrfs_node):
+    node = btrfs_node
+    node.options += ["--maxmemory", "34mb", "--disk-max-bytes", "1gb",
+                     "--stop-writes-on-bgsave-error", "no"]
+    client = node.start().client()
+    batches = [range(i, i + 1000) for i in range(0, 300_000, 1000)]
+    for batch in batches:
+        client.mset({key: VALUE[:100] for key in batch})
+    assert node.info()["disk_only_paged_keys"] > 0
+    take_snapshot(node.dir)
+    fill_disk(node.dir)
+    for batch in batches:
+        assert client.delete(*batch[1:]) == len(batch) - 1
+        assert client.get(batch[0]) == VALUE[:100]

@@ -1,8 +1,10 @@
 #include "os/value_reads.h"
 
+#include "base/log_line.h"
 #include "base/memory.h"
 
 #include <errno.h>
+#include <string.h>
 
 #ifdef KULA_LIBURING
 
@@ -18,6 +20,8 @@ struct value_reads {
     uint32_t under_way;
     struct value_read *first, *last; /* not yet submitted */
     struct value_read *lost;         /* their segments are gone */
+    /* After io_uring_enter has failed, plain reads serve the queue. */
+    struct log_reads *fallback;
 };
 
 /* Not before Linux 5.6. */
@@ -89,15 +93,21 @@ value_reads_add(struct value_reads *reads, struct value_read *read)
 }
 
 /* The kernel may take a part of them only, and their files are closed next. */
-static void
+static bool
 submit_all(struct io_uring *ring)
 {
     while (io_uring_sq_ready(ring) > 0) {
         int code = io_uring_submit(ring);
 
-        ASSERT(code >= 0 || code == -EINTR || code == -EAGAIN ||
-               code == -EBUSY);
+        if (code >= 0 || code == -EINTR || code == -EAGAIN || code == -EBUSY)
+            continue;
+        log_line(LOG_LEVEL_WARNING,
+                 "io_uring failed (%s); this worker now reads values from "
+                 "disk with blocking calls",
+                 strerror(-code));
+        return false;
     }
+    return true;
 }
 
 /* Its file is in use until it is given back; NULL: there is none, and `read`
@@ -128,17 +138,25 @@ void
 value_reads_submit(struct value_reads *reads, struct log_reads *files)
 {
     struct log_file *used[DEPTH];
+    struct value_read *prepared[DEPTH];
     uint32_t count = 0, i;
 
+    if (reads->fallback != NULL) return;
     while (reads->first != NULL && reads->under_way < DEPTH) {
         struct value_read *read = reads->first;
 
         reads->first = read->next;
         if (reads->first == NULL) reads->last = NULL;
         used[count] = prepare(reads, files, read);
-        if (used[count] != NULL) count++;
+        if (used[count] != NULL) prepared[count++] = read;
     }
-    submit_all(&reads->ring);
+    if (!submit_all(&reads->ring)) {
+        reads->fallback = files;
+        for (i = count - io_uring_sq_ready(&reads->ring); i < count; i++) {
+            value_reads_add(reads, prepared[i]);
+            reads->under_way--;
+        }
+    }
     for (i = 0; i < count; i++) /* the kernel has them, as long as it reads */
         log_reads_give(files, used[i]);
 }
@@ -158,6 +176,14 @@ value_reads_next(struct value_reads *reads, size_t *got)
     if (read != NULL) {
         reads->lost = read->next;
         *got = 0;
+        return read;
+    }
+    if (reads->fallback != NULL && reads->first != NULL) {
+        read = reads->first;
+        reads->first = read->next;
+        if (reads->first == NULL) reads->last = NULL;
+        *got =
+            log_reads_now(reads->fallback, read->place, read->out, read->bytes);
         return read;
     }
     if (reads->under_way == 0 || io_uring_peek_cqe(&reads->ring, &cqe) != 0)

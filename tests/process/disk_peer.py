@@ -9,6 +9,7 @@ import tempfile
 sys.dont_write_bytecode = True
 
 import hostile_peer as peer
+from cases import reported
 from hostile_peer import check
 from ports import free_port
 
@@ -71,7 +72,8 @@ def run(tests):
             continue
         folder = tempfile.mkdtemp(prefix="kula-disk-")
         try:
-            test(folder)
+            with reported(test.__name__, lambda: peer.failed):
+                test(folder)
         except (RuntimeError, EOFError, OSError,
                 subprocess.TimeoutExpired) as problem:
             check(False, test.__name__, repr(problem))

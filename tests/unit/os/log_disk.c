@@ -499,16 +499,16 @@ a_removed_segment_holds_up_no_other_read(void)
 int
 main(void)
 {
-    what_is_appended_is_read_back();
-    other_files_are_not_listed();
-    notes_outlive_the_log();
-    one_descriptor_is_enough_to_read_from_two_segments();
-    what_cannot_be_read_is_zeros();
-    a_file_that_cannot_be_made_is_an_error_until_it_can();
-    a_snapshot_takes_the_place_of_the_one_before();
-    a_snapshot_is_whole_whatever_else_fails();
-    values_are_read_from_many_segments();
-    a_removed_segment_holds_up_no_other_read();
+    PLAIN_CASE(&tally, what_is_appended_is_read_back());
+    PLAIN_CASE(&tally, other_files_are_not_listed());
+    PLAIN_CASE(&tally, notes_outlive_the_log());
+    PLAIN_CASE(&tally, one_descriptor_is_enough_to_read_from_two_segments());
+    PLAIN_CASE(&tally, what_cannot_be_read_is_zeros());
+    PLAIN_CASE(&tally, a_file_that_cannot_be_made_is_an_error_until_it_can());
+    PLAIN_CASE(&tally, a_snapshot_takes_the_place_of_the_one_before());
+    PLAIN_CASE(&tally, a_snapshot_is_whole_whatever_else_fails());
+    PLAIN_CASE(&tally, values_are_read_from_many_segments());
+    PLAIN_CASE(&tally, a_removed_segment_holds_up_no_other_read());
     PLAIN_CHECK(&tally, mem_live_count() == 0, "memory is left");
     return plain_end(&tally);
 }

@@ -505,7 +505,10 @@ info_stats(struct info *info)
 static void
 info_replication(struct info *info)
 {
-    put_fixed(info, "role:master\r\nconnected_slaves:0\r\n"
+    /* Proxies route to the nodes that report role:master. */
+    put(info, "role",
+        atomic_load(&info->shared->is_unavailable) ? "unavailable" : "master");
+    put_fixed(info, "connected_slaves:0\r\n"
                     "master_failover_state:no-failover\r\n");
     put(info, "master_replid", info->shared->facts.run_id);
     put_fixed(info, "master_replid2:"

@@ -119,15 +119,30 @@ def test_no_false_alarm(start_node):
     assert "Commit log segment" not in node.log()
 
 
-@pytest.mark.parametrize("stopped", [
-    3, pytest.param(1, marks=pytest.mark.full)])
-def test_ring_repairs_without_reviving(start_ring, stopped):
-    ring = start_ring(3, *LOGGED, "--write-quorum", 3)
-    segment = write_history(ring[0])[1]
-    # Leave no trace of the deletion on the other owners.
+def delete_before_joining(ring):
+    """A single node keeps no tombstones, so the others never see one."""
+    segment = write_history(ring.start()[0])[1]
+    ring.add(2)
+    ring.start()
+    return segment
+
+
+def delete_and_purge(ring):
+    ring.add(2)
+    segment = write_history(ring.start()[0])[1]
     for node in ring[1:]:
         wait_for(lambda: node.call("KULA.LOCAL", "deleted") is None)
         compact(node)
+    return segment
+
+
+@pytest.mark.parametrize("history, stopped", [
+    (delete_before_joining, 3),
+    pytest.param(delete_and_purge, 3, marks=pytest.mark.full),
+    pytest.param(delete_and_purge, 1, marks=pytest.mark.full)])
+def test_ring_repairs_without_reviving(make_ring, history, stopped):
+    ring = make_ring(1, *LOGGED, "--write-quorum", 3)
+    segment = history(ring)
     for node in ring[:stopped]:
         node.kill()
     segment.unlink()

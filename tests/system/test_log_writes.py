@@ -37,7 +37,7 @@ def test_bus_error_falls_back_to_plain_writes(start_node):
     node = start_node("--appendonly", "yes")
     # A store beyond the end of the file raises SIGBUS on any file system.
     os.truncate(min(node.dir.glob("appendonlydir/*.log")), 4096)
-    values = [os.urandom(size).hex() for size in [500, 9000] * 5]
+    values = [os.urandom(70_000).hex() for _ in range(5)]
     for key, value in enumerate(values):
         node.call("SET", key, value)
     node.kill()

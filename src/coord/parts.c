@@ -21,6 +21,7 @@
 #include "base/hash.h"
 #include "base/number.h"
 #include "bus/wire.h"
+#include "coord/assign.h"
 
 enum join {
     JOIN_SUM,      /* of integers */
@@ -60,6 +61,7 @@ struct parts {
     uint32_t key_count;
     uint8_t proto;
     bool is_direct;  /* each to its own node, whoever owns what */
+    bool is_legacy;  /* an older node takes part: no slots are assigned */
     bool is_looping; /* go_on() is starting them: what ends at once waits */
     uint32_t here;   /* of steps: have ended at once */
     uint32_t until;  /* JOIN_ALL: of the slots below that */
@@ -349,7 +351,7 @@ join_wrapped(const struct coord *coord, struct op *op)
         if (op->asker.deadline_ms < coord_now(coord) + coord->timeout_ms)
             op->asker.deadline_ms = coord_now(coord) + coord->timeout_ms;
     }
-    if (all_slots < coord->replica->slot_count) return false;
+    if (all_slots != coord->replica->slot_count) return false;
     if (parts->join == JOIN_ALL) {
         buf_must_printf(out, "+OK\r\n");
     } else if (parts->join == JOIN_COUNT) {
@@ -460,6 +462,11 @@ join(struct coord *coord, struct op *op)
     }
 
     op->reply.used = 0;
+    if (failed != NULL && assign_is_unsupported(buf_bytes(&failed->reply))) {
+        parts->is_legacy = true;
+        op_wait(coord, op, coord_now(coord));
+        return;
+    }
     if (failed != NULL && op->is_write &&
         (op->has_run || may_have_run(parts))) {
         op->has_run = true; /* in part: nobody is to be told "nothing" */
@@ -858,25 +865,33 @@ run_all(struct coord *coord, struct cmd_call *call, enum join_all how,
     const struct ring_map *map = replica_map(coord->replica);
     struct op *op = coord->op;
     struct parts *parts = mem_must_zero(sizeof(*parts));
-    uint32_t slot, i;
+    uint32_t slots = coord->replica->slot_count, slot, i;
+    bool assigns;
 
     parts->join = joins[how];
     parts->proto = call->client->proto;
     parts->is_direct = true;
     parts->until = until;
-    for (slot = 0; slot < coord->replica->slot_count; slot++) {
+    parts->is_legacy = op != NULL && op->parts != NULL && op->parts->is_legacy;
+    assigns = how != ALL_OK && !parts->is_legacy;
+    for (slot = 0; slot < slots; slot++) {
         uint32_t number =
-            replica_primary(coord->replica, ring_map_list(map, slot));
+            assigns ? assign_reader(coord, slot)
+                    : replica_primary(coord->replica, ring_map_list(map, slot));
 
         if (number == RING_NOBODY) continue;
         for (i = 0; i < parts->count && parts->part[i].number != number; i++)
             ;
-        if (i == parts->count) (void)add_part(parts, number);
+        if (i == parts->count) {
+            (void)add_part(parts, number);
+            if (assigns) assign_begin(&parts->part[i].args, slots);
+        }
+        if (assigns) assign_add(&parts->part[i].args, slots, slot);
     }
     for (i = 0; i < parts->count; i++) {
         uint32_t k;
 
-        parts->part[i].arg_count = arg_count;
+        parts->part[i].arg_count = arg_count + (assigns ? ASSIGN_ARGS : 0);
         parts->part[i].db = (uint8_t)call->client->db;
         for (k = 0; k < arg_count; k++)
             wire_put_bytes(&parts->part[i].args, args[k]);

@@ -10,7 +10,7 @@
  *   FLUSHDB    until all slots have been served; of many keys some slots at a
  *              time, and others go on in between
  *   KEYS DBSIZE  here if this node owns all slots and all are settled; else
- *   RANDOMKEY    each acting primary speaks for its slots
+ *   RANDOMKEY    each slot is assigned to one owner (assign.h)
  *   SCAN         a step is of slots that one node owns: here, or at the
  * primary; another follows as long as nothing was found
  */
@@ -22,6 +22,7 @@
 #include "command/multi.h"
 #include "command/packed.h"
 #include "config/settings.h"
+#include "coord/assign.h"
 
 static void
 fail_now(struct coord *coord, struct cmd_call *call, const char *text)
@@ -306,7 +307,7 @@ serve_flush(struct coord *coord, struct cmd_call *call)
         (has_range && (!number_parse_int(call->args[2], &from) ||
                        !number_parse_int(call->args[3], &until) || from < 0 ||
                        until > coord->replica->slot_count))) {
-        fail_now(coord, call, "ERR a damaged request");
+        fail_now(coord, call, "ERR malformed request from another node");
         return;
     }
     if (op == NULL) {
@@ -373,6 +374,8 @@ struct found_keys {
     struct buf out; /* bulk strings */
     size_t most;    /* bytes of it, and one key */
     struct bytes pattern;
+    struct bytes assigned; /* bitmap; empty: the slots that this node leads */
+    bool is_partial;       /* a requested slot is not in sync here */
     uint64_t count;
     uint64_t pick; /* ALL_ANY: the one to be kept */
     bool is_only;  /* the other databases are empty */
@@ -384,7 +387,8 @@ add_key(void *context, struct bytes name)
     struct found_keys *found = context;
 
     if (found->out.used > found->most ||
-        (found->pattern.size > 0 && !glob_match(found->pattern, name, false))) {
+        (!bytes_equal(found->pattern, BYTES_LIT("*")) &&
+         !glob_match(found->pattern, name, false))) {
         return;
     }
     found->count++;
@@ -453,11 +457,11 @@ look_how_many(struct coord *coord, const struct cmd_call *call, uint32_t slot,
     return true;
 }
 
-/* All slots whose acting primary is this node, settled, from one on; returns
- * how many. */
+/* Visit the requested slots, starting at `from`, until one is not in sync here.
+ * Returns how many were visited. */
 static uint32_t
-visit_primaries(struct coord *coord, const struct cmd_call *call, uint32_t from,
-                look_at *look, struct found_keys *found)
+visit_slots(struct coord *coord, const struct cmd_call *call, uint32_t from,
+            look_at *look, struct found_keys *found)
 {
     const struct replica *replica = coord->replica;
     uint32_t i, count = 0;
@@ -468,11 +472,17 @@ visit_primaries(struct coord *coord, const struct cmd_call *call, uint32_t from,
             ring_map_list(replica_map(replica), slot);
         bool is_settled;
 
-        if (replica_primary(replica, list) != replica->self) continue;
+        if (found->assigned.size > 0
+                ? !assign_has(found->assigned, slot)
+                : replica_primary(replica, list) != replica->self)
+            continue;
         store_lock(coord->store, slot);
         is_settled = replica_is_settled(replica, slot);
         store_unlock(coord->store, slot);
-        if (!is_settled) continue;
+        if (!is_settled || !ring_list_owns(list, replica->self)) {
+            found->is_partial = true;
+            break;
+        }
         count++;
         if (!look(coord, call, slot, found)) break;
     }
@@ -490,9 +500,10 @@ is_only_db(const struct store *store, uint32_t db)
     return true;
 }
 
-/* Between nodes: kula.count, kula.keys pattern, kula.random. */
+/* Between nodes: kula.count, kula.keys pattern, kula.random. The command
+ * starts at word `at`: 0, or ASSIGN_ARGS after an assignment. */
 static void
-serve_keys(struct coord *coord, struct cmd_call *call)
+serve_keys(struct coord *coord, struct cmd_call *call, uint32_t at)
 {
     struct reply *reply = call->reply;
     struct found_keys found = {.pick = (uint64_t)coord_wall(coord),
@@ -502,24 +513,31 @@ serve_keys(struct coord *coord, struct cmd_call *call)
     size_t start = reply->out.used;
     uint32_t slots;
 
-    if (strcmp(call->spec->name, "kula.count") == 0) {
-        slots = visit_primaries(coord, call, 0, look_how_many, &found);
+    if (at > 0) found.assigned = call->args[at - 1];
+    if (cmd_arg_is(call, at, "kula.count")) {
+        slots = visit_slots(coord, call, 0, look_how_many, &found);
         reply_array(reply, 2);
         reply_int(reply, slots);
         reply_int(reply, (int64_t)found.count);
-    } else if (strcmp(call->spec->name, "kula.keys") == 0) {
-        found.pattern = call->args[1];
-        slots = visit_primaries(coord, call, 0, look_for_keys, &found);
+    } else if (cmd_arg_is(call, at, "kula.keys") && call->arg_count > at + 1) {
+        found.pattern = call->args[at + 1];
+        slots = visit_slots(coord, call, 0, look_for_keys, &found);
         reply_array(reply, 2);
         reply_int(reply, slots);
         reply_array(reply, (int64_t)found.count);
         reply_raw(reply, buf_bytes(&found.out));
         if (found.out.used > found.most) reply->is_broken = true;
+    } else if (!cmd_arg_is(call, at, "kula.random")) {
+        reply_error(reply, "ERR malformed request from another node");
     } else {
-        (void)visit_primaries(coord, call, (uint32_t)hash_mix(found.pick, 1),
-                              look_for_any, &found);
+        (void)visit_slots(coord, call, (uint32_t)hash_mix(found.pick, 1),
+                          look_for_any, &found);
         if (found.count > 0) {
             reply_raw(reply, buf_bytes(&found.out));
+        } else if (found.is_partial) { /* no slots served: ask again */
+            reply_array(reply, 2);
+            reply_int(reply, 0);
+            reply_int(reply, 0);
         } else {
             reply_null(reply);
         }
@@ -580,6 +598,10 @@ run_scan(struct coord *coord, struct cmd_call *call)
     uint32_t slot, number;
     int64_t cursor;
 
+    if (assign_is_request(coord, call)) {
+        serve_keys(coord, call, ASSIGN_ARGS);
+        return true;
+    }
     call->scan_end = 0;
     if (owns_all(coord)) return false;
     if (!number_parse_int(call->args[1], &cursor)) return false;
@@ -655,7 +677,7 @@ whole_run(struct coord *coord, struct cmd_call *call)
         return true;
     }
     if (strncmp(name, "kula.", 5) == 0 && (call->spec->flags & CMD_INTERNAL)) {
-        serve_keys(coord, call);
+        serve_keys(coord, call, 0);
         return true;
     }
     if (strcmp(name, "dbsize") == 0) return run_keys(coord, call);

@@ -87,6 +87,111 @@ CASE(ring_whole, a_scan_through_who_returns_names_all_keys)
     sim_free(sim);
 }
 
+/* Return true if the reply is right, false if the node refused to answer. */
+static bool
+is_exact(const char *reply, const char *prefix)
+{
+    if (reply[0] == '-') return false;
+    cr_assert(strncmp(reply, prefix, strlen(prefix)) == 0, "%.20s", reply);
+    return true;
+}
+
+/* Database 0 has KEYS keys and database 1 has one. False: some were refused. */
+static bool
+sees_each_key_once(struct sim *sim, uint32_t node)
+{
+    const char *reply = sim_call(sim, node, "KEYS *");
+    char name[32];
+    uint32_t i;
+
+    if (!is_exact(reply, "*200\r\n")) return false;
+    for (i = 0; i < KEYS; i++) {
+        (void)snprintf(name, sizeof(name), "\r\nkey:%u\r\n", i);
+        cr_assert(strstr(reply, name) != NULL, "key:%u is missing", i);
+    }
+    return is_exact(sim_call(sim, node, "DBSIZE"), ":200\r\n") &&
+           is_exact(sim_call_on(sim, node, 0, "SELECT 1"), "+OK") &&
+           is_exact(sim_call_on(sim, node, 0, "RANDOMKEY"), "$4\r\nonly");
+}
+
+static struct sim *
+five_nodes_with_keys(const struct sim_log *log, uint64_t seed)
+{
+    struct sim *sim = ring_with_logs(&SLOPPY, 5, seed, log);
+
+    set_keys(sim, 0, KEYS, "v");
+    sim_say(sim, 0, 0, "SELECT 1\r\nSET only v\r\n");
+    cr_assert(is_exact(sim_hear(sim, 0, 0, 2), "+OK\r\n+OK\r\n"));
+    becomes_quiet(sim, 5, QUIET_MS);
+    return sim;
+}
+
+CASE(ring_whole, each_key_is_seen_once_during_a_rolling_restart)
+{
+    uint32_t run, node, i, calls;
+
+    for (run = 0; run < 4; run++) {
+        struct sim *sim =
+            five_nodes_with_keys(run % 2 ? &QUICK : NULL, 360 + run);
+
+        for (node = 0; node < 5; node++) {
+            uint32_t answered = 0;
+
+            sim_crash(sim, node, false);
+            (void)sim_run_for(sim, 500);
+            sim_start(sim, node);
+            for (i = 0; i < 60; i++) {
+                uint32_t asked = (node + i % 2) % 5;
+
+                if (!sees_each_key_once(sim, asked)) continue;
+                answered++;
+                if (run >= 2 && i % 5 == 0)
+                    cr_assert(eq(u32, scan_all(sim, asked, &calls), KEYS));
+            }
+            cr_expect(gt(u32, answered, 30));
+            becomes_quiet(sim, 5, QUIET_MS);
+        }
+        sim_free(sim);
+    }
+}
+
+CASE(ring_whole, each_key_is_seen_once_while_nodes_disagree_about_primaries)
+{
+    struct sim *sim = five_nodes_with_keys(NULL, 365);
+    uint32_t node, calls;
+
+    sim_partition(sim, 1u << 1, 1u << 2);
+    (void)sim_run_for(sim, 10000);
+    for (node = 0; node < 5; node++) {
+        cr_expect(sees_each_key_once(sim, node), "node %u", node);
+        cr_expect(eq(u32, scan_all(sim, node, &calls), KEYS));
+    }
+    sim_free(sim);
+}
+
+CASE(ring_whole, an_empty_pattern_matches_only_the_empty_key)
+{
+    struct sim *sim = five_nodes_with_keys(NULL, 366);
+
+    SAYS(sim, 0, "SET \"\" v", "+OK\r\n");
+    SAYS(sim, 0, "KEYS \"\"", "*1\r\n$0\r\n\r\n");
+    cr_expect(is_exact(sim_call(sim, 0, "KEYS *"), "*201\r\n"));
+    sim_free(sim);
+}
+
+/* Older nodes give the same error, which the coordinator relies on. */
+CASE(ring_whole, clients_cannot_assign_slots)
+{
+    struct sim *sim = ring_of(&SLOPPY, 5, 367);
+
+    SAYS(sim, 0, "SCAN slots 12345678 kula.count", "-ERR invalid cursor\r\n");
+    SAYS(sim, 0, "MULTI", "+OK\r\n");
+    SAYS(sim, 0, "SCAN slots 12345678 kula.count", "+QUEUED\r\n");
+    SAYS(sim, 0, "DBSIZE", "+QUEUED\r\n");
+    SAYS(sim, 0, "EXEC", "*2\r\n-ERR invalid cursor\r\n:0\r\n");
+    sim_free(sim);
+}
+
 /* Some slots have no primary yet when it begins. */
 CASE(ring_whole, what_is_written_behind_flushall_stays)
 {

@@ -21,7 +21,9 @@ import time
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 KEY_BYTES = 16
-PORTS = range(7600, 7700)
+FIRST_PORT, LAST_PORT = map(
+    int, os.environ.get("KULA_TEST_PORTS", "7600-7699").split("-"))
+PORTS = range(FIRST_PORT, LAST_PORT + 1)
 BUS_ABOVE = 10000
 START_SECONDS = 20
 
@@ -30,6 +32,7 @@ environment:
   KULA_LOAD, KULA_SERVER     our binaries (default: in the folder the script is
                              called from, in ./build, or in the source tree)
   REDIS_SERVER, MEMCACHED    the peers' binaries (default: from PATH)
+  KULA_TEST_PORTS            FIRST-LAST, the ports to use (default: 7600-7699)
 """
 
 
@@ -238,10 +241,11 @@ def free_pairs(count):
     return ports
 
 
-def start_ring(stack, read, write, address_of=None):
-    """Three nodes on core 0, healthy, that end with the stack. address_of gives
+def start_ring(stack, read, write, address_of=None, count=3, options=(),
+               cores=(0,)):
+    """`count` nodes, healthy, that end with the stack. address_of gives
     each, by its number and bus port, an address that others know it by."""
-    ports = free_pairs(3)
+    ports = free_pairs(count)
     hosts = [address_of(number, port + BUS_ABOVE) if address_of
              else "127.0.0.1" for number, port in enumerate(ports)]
     seeds = [f"{host}:{port + BUS_ABOVE}" for host, port in zip(hosts, ports)]
@@ -253,12 +257,13 @@ def start_ring(stack, read, write, address_of=None):
                    "--bus-bind", "127.0.0.1", "--announce-address", host,
                    "--dir", folder, "--io-threads", "1", "--maxmemory", "2gb",
                    "--ring-seeds", *seeds, "--replicas", "3",
-                   "--read-quorum", str(read), "--write-quorum", str(write)]
-        nodes.append(Server("kula", command, port, folder))
+                   "--read-quorum", str(read), "--write-quorum", str(write),
+                   *options]
+        nodes.append(Server("kula", command, port, folder, cores))
         stack.callback(nodes[-1].__exit__)
     done = subprocess.run(
         [find_binary("KULA_CTL", "src/kula-ctl"), "-p", str(ports[0]), "status",
-         "--nodes", "3", "--wait=30"], capture_output=True, text=True,
+         "--nodes", str(count), "--wait=30"], capture_output=True, text=True,
         check=False)
     if done.returncode != 0:
         raise Failure("the ring did not come up: " + done.stdout)

@@ -16,6 +16,7 @@ EXTRA_DIST += \
 	utils/bench/check \
 	utils/bench/distance \
 	utils/bench/exercise \
+	utils/bench/full-ring \
 	utils/bench/hitratio \
 	utils/bench/limit \
 	utils/bench/memory \

@@ -9,24 +9,37 @@
  * What the queue or a link has no room for is found by comparing the copies:
  * src/replica/evict.c.
  *
- * A node may be short where others are not: it has less memory. Once a second
- * it tells its fellow owners what it evicted, and lacks, per slot; who evicted
- * less in the slots that both own makes up for it, a step in each tick. So all
- * evict alike, and the least memory of a slot's owners is what the slot has.
+ * Volatile policies leave tombstones, which are sent in RANGE frames instead.
+ *
+ * One node always reaches its limit first. If it evicted alone, its own slots
+ * would drain while copies filled its memory. So it asks the other primaries to
+ * evict the same fraction of their keys in the slots that it shares with them.
+ * They subtract what they have just evicted for other reasons. All primaries
+ * thus evict at the pace of the owner with the least memory.
  */
 #include "node/inside.h"
 
 #include "base/memory.h"
 #include "bus/wire.h"
+#include "replica/range.h"
+#include "store/pressure.h"
 
 enum {
-    QUEUE_MAX = 64 * 1024,        /* keys */
-    FRAME_KEYS = 2000,            /* of one EVICT */
-    DEBT_MOST = 64 * 1024 * 1024, /* owed to one member */
-    DEBT_STEP = 4 * 1024 * 1024,  /* evicted for others in one tick */
-    UNEVEN_MOST = 4,
-    DEBT_LEAST = 64 * 1024, /* less is not worth it */
+    QUEUE_KEPT = 16 * 1024, /* keys; a larger queue is freed after use */
+    QUEUE_MAX = 512 * 1024,
+    FRAME_KEYS = 2000,               /* of one EVICT */
+    UNSENT_MOST = LINK_OUT_HARD / 2, /* above any backlog of copies */
+    STEP_KEYS = 1024,                /* evicted for one member in one turn */
+    ASK_SHARE = 256,         /* ask once this part of maxmemory is due ... */
+    ASK_BYTES = 1024 * 1024, /* ... or this much */
+    ASK_AGAIN_MS = 20,       /* while a shortage lasts */
+    DEBT_SHARE = 8,   /* at most this part of the data is owed to one member */
+    DEFER_SHARE = 16, /* a node that leads less of its keys defers eviction */
+    CENSUS_MS = 250,
 };
+
+/* The keeper never uses this request id, so it ignores the answers. */
+#define UNTRACKED_REQUEST UINT64_MAX
 
 struct gone {
     uint64_t hash;
@@ -34,25 +47,42 @@ struct gone {
     uint32_t slot;
 };
 
-/* One member that is told. */
+struct queue {
+    struct gone *keys; /* owned */
+    uint32_t count, room;
+};
+
+/* A frame being built for one member. */
 struct told {
     uint16_t number;
+    uint8_t type;   /* FRAME_EVICT or FRAME_RANGE */
     uint32_t count; /* of keys in `keys` */
     struct buf keys;
 };
 
+/* A member that owns slots together with this node, or this node itself. */
+struct fellow {
+    uint32_t shared; /* slots that it owns and this node leads */
+    uint32_t led;    /* slots that it leads and this node owns */
+    uint64_t keys;   /* in the slots that it leads */
+    uint64_t debt;   /* bytes to evict for it */
+    uint64_t credit; /* bytes recently evicted in `shared` without its asking */
+};
+
 struct evictions {
-    struct lock lock;           /* of the queue */
-    struct gone *queue, *taken; /* QUEUE_MAX each, once there are any */
-    _Atomic uint32_t count;
-    _Atomic uint64_t evicted; /* keys, ever */
+    struct lock lock; /* of the queue */
+    struct queue queue;
+    _Atomic bool has_queued, has_debt;
     /* worker 0 */
-    uint64_t seen, asked; /* keys: of `evicted`, as of the last second; those
-                           * evicted for others since */
+    struct queue spare;
     struct told told[RING_OWNERS_MAX * 8];
     uint32_t told_count;
-    uint64_t debt[RING_NUMBERS]; /* bytes to evict for this member */
-    bool has_debt;
+    struct fellow fellows[RING_NUMBERS]; /* by member number */
+    uint32_t fellow_end;                 /* above the highest number in use */
+    uint64_t keys;                       /* the sum over all fellows */
+    int64_t census_due_ms, ask_due_ms;
+    uint64_t unmatched_bytes; /* evicted here since the others were asked */
+    uint64_t short_bytes;     /* the shortage that they were asked to cover */
 };
 
 /* ---- the store's hooks: any worker, the slot is locked ---- */
@@ -69,30 +99,31 @@ static void
 evicted(void *self, uint32_t slot, uint64_t hash, struct stamp newest)
 {
     struct evictions *evictions = ((struct ring *)self)->evictions;
-    uint32_t count;
+    struct queue *queue = &evictions->queue;
 
-    atomic_fetch_add_explicit(&evictions->evicted, 1, memory_order_relaxed);
     lock_take(&evictions->lock);
-    count = atomic_load(&evictions->count);
-    if (evictions->queue == NULL) {
-        evictions->queue = mem_must_array(NULL, QUEUE_MAX, sizeof(struct gone));
+    if (queue->count == queue->room && queue->room < QUEUE_MAX) {
+        queue->room = queue->room > 0 ? queue->room * 2 : STEP_KEYS;
+        queue->keys =
+            mem_must_array(queue->keys, queue->room, sizeof(struct gone));
     }
-    if (count < QUEUE_MAX) {
-        evictions->queue[count] = (struct gone){hash, newest, slot};
-        atomic_store(&evictions->count, count + 1);
-    }
+    if (queue->count < queue->room)
+        queue->keys[queue->count++] = (struct gone){hash, newest, slot};
+    if (queue->count == 1) atomic_store(&evictions->has_queued, true);
     lock_drop(&evictions->lock);
 }
 
 /* ---- telling the others ---- */
 
 static void
-send_evict(struct worker *worker, uint32_t number, struct bytes payload)
+send_frame(struct worker *worker, uint32_t number, uint8_t type,
+           struct bytes payload)
 {
-    struct frame frame = {.type = FRAME_EVICT, .payload = payload};
+    struct frame frame = {.type = type, .payload = payload};
     struct link *link = bus_link_to(worker, number);
 
-    if (link == NULL || link_unsent(link) > LINK_OUT_SOFT) return;
+    if (link == NULL || link_unsent(link) > UNSENT_MOST) return;
+    if (type == FRAME_RANGE) frame.request_id = UNTRACKED_REQUEST;
     bus_write(worker, (struct bus_link *)(void *)link, &frame, false);
 }
 
@@ -104,7 +135,7 @@ flush_told(struct worker *worker, struct told *told)
     out->used = 0;
     wire_put_varint(out, told->count);
     wire_put_raw(out, buf_bytes(&told->keys));
-    send_evict(worker, told->number, buf_bytes(out));
+    send_frame(worker, told->number, told->type, buf_bytes(out));
     told->keys.used = 0;
     told->count = 0;
 }
@@ -130,53 +161,80 @@ place_for(struct worker *worker, struct evictions *evictions, uint32_t number)
 }
 
 static void
+put_evicted(struct buf *out, const struct gone *gone)
+{
+    wire_put_u16(out, (uint16_t)gone->slot);
+    wire_put_u64(out, gone->hash);
+    wire_put_u64(out, gone->newest.bits);
+}
+
+/* Append a RANGE section that carries one record and compares nothing. */
+static void
+put_tombstone(struct worker *worker, struct buf *out, const struct gone *gone,
+              uint32_t list_hash)
+{
+    struct replica *replica = worker->node->ring->replica;
+    struct buf *record = &worker->bus->scratch;
+
+    record->used = 0;
+    (void)range_put_record(replica, gone->slot, gone->hash,
+                           worker->env->wall_ms, record);
+    wire_put_u16(out, (uint16_t)gone->slot);
+    wire_put_u32(out, list_hash);
+    wire_put_u64(out, 0); /* forgotten-through */
+    wire_put_u64(out, 0); /* evicted-through */
+    wire_put_u64(out, 0); /* known-through */
+    range_put_floors(replica, gone->slot, out);
+    wire_put_bytes(out, buf_bytes(record));
+    wire_put_u8(out, RANGE_NOTHING);
+}
+
+static void
 tell(struct worker *worker, const struct gone *gone)
 {
     struct ring *ring = worker->node->ring;
     const struct ring_list *list =
         ring_map_list(replica_map(ring->replica), gone->slot);
-    uint32_t i;
+    uint8_t type = gone->newest.bits != 0 ? FRAME_EVICT : FRAME_RANGE;
+    uint32_t most = type == FRAME_EVICT ? FRAME_KEYS : RANGE_SECTIONS, i;
 
     for (i = 0; i < list->count; i++) {
         struct told *told;
 
         if (list->owners[i] == ring->replica->self) continue;
         told = place_for(worker, ring->evictions, list->owners[i]);
-        wire_put_u16(&told->keys, (uint16_t)gone->slot);
-        wire_put_u64(&told->keys, gone->hash);
-        wire_put_u64(&told->keys, gone->newest.bits);
-        if (++told->count == FRAME_KEYS) flush_told(worker, told);
+        if (told->count > 0 && told->type != type) flush_told(worker, told);
+        told->type = type;
+        if (type == FRAME_EVICT) {
+            put_evicted(&told->keys, gone);
+        } else {
+            put_tombstone(worker, &told->keys, gone, list->hash);
+        }
+        if (++told->count == most || told->keys.used >= RANGE_FRAME_BYTES)
+            flush_told(worker, told);
     }
 }
 
-bool
-evict_is_waiting(const struct ring *ring)
+static void
+tell_queued(struct worker *worker)
 {
-    return atomic_load_explicit(&ring->evictions->count, memory_order_relaxed) >
-           0;
-}
+    struct evictions *evictions = worker->node->ring->evictions;
+    struct queue taken;
+    uint32_t i;
 
-void
-evict_ship(struct worker *worker)
-{
-    struct ring *ring = worker->node->ring;
-    struct evictions *evictions = ring->evictions;
-    struct gone *taken;
-    uint32_t count, i;
-
-    if (!evict_is_waiting(ring) || replica_map(ring->replica) == NULL) return;
-    if (evictions->taken == NULL) {
-        evictions->taken = mem_must_array(NULL, QUEUE_MAX, sizeof(struct gone));
-    }
     lock_take(&evictions->lock);
     taken = evictions->queue;
-    count = atomic_load(&evictions->count);
-    evictions->queue = evictions->taken;
-    atomic_store(&evictions->count, 0);
+    evictions->queue = evictions->spare;
+    atomic_store(&evictions->has_queued, false);
     lock_drop(&evictions->lock);
-    evictions->taken = taken;
-    for (i = 0; i < count; i++)
-        tell(worker, &taken[i]);
+    for (i = 0; i < taken.count; i++)
+        tell(worker, &taken.keys[i]);
+    if (taken.room > QUEUE_KEPT) {
+        mem_free(taken.keys);
+        taken = (struct queue){0};
+    }
+    taken.count = 0;
+    evictions->spare = taken;
     for (i = 0; i < evictions->told_count; i++)
         if (evictions->told[i].count > 0)
             flush_told(worker, &evictions->told[i]);
@@ -198,143 +256,238 @@ is_shared(void *self, uint32_t slot)
         ring_map_list(replica_map(share->ring->replica), slot), share->number);
 }
 
-/* Of a member, in the slots that this node owns, too. */
-struct fellow {
-    uint32_t shared;  /* of the slots that this node is the primary of */
-    uint32_t primary; /* it is their primary */
-    uint32_t entries; /* in these */
-};
-
-/* Returns the slots that this node owns. */
-static uint32_t
-count_slots(const struct ring *ring, struct fellow *fellows)
+/* bytes * part / whole, without overflow. */
+static uint64_t
+scaled(uint64_t bytes, uint64_t part, uint64_t whole)
 {
-    const struct replica *replica = ring->replica;
-    const struct ring_map *map = replica_map(replica);
-    uint32_t owned = 0, slot, i;
-
-    for (slot = 0; slot < replica->slot_count; slot++) {
-        const struct ring_list *list = ring_map_list(map, slot);
-        uint32_t primary = replica_primary(replica, list);
-
-        if (!ring_list_owns(list, replica->self)) continue;
-        owned++;
-        fellows[primary].primary++;
-        store_lock(replica->store, slot);
-        fellows[primary].entries += store_slot_entries(replica->store, slot);
-        store_unlock(replica->store, slot);
-        if (primary != replica->self) continue;
-        for (i = 0; i < list->count; i++)
-            fellows[list->owners[i]].shared++;
-    }
-    return owned;
+    if (whole == 0) return 0;
+    return (uint64_t)((double)bytes * (double)part / (double)whole);
 }
 
 static void
-take_debts(struct ring *ring, uint64_t evicted_bytes,
-           const struct fellow *fellows)
+count_slot(struct ring *ring, uint32_t slot, const struct ring_list *list)
 {
     struct evictions *evictions = ring->evictions;
-    uint32_t own = fellows[ring->replica->self].primary, i;
+    const struct replica *replica = ring->replica;
+    uint32_t primary, keys, i;
+    bool is_led;
 
-    evictions->has_debt = false;
-    for (i = 1; i < RING_NUMBERS; i++) {
-        _Atomic uint64_t *asked = &ring->replica->evict_each[i];
-        uint64_t each = atomic_load(asked) > 0 ? atomic_exchange(asked, 0) : 0;
-        uint64_t due = each * fellows[i].shared, done;
-
-        evictions->debt[i] = 0;
-        if (each == 0 || own == 0) continue;
-        done = evicted_bytes / own * fellows[i].shared;
-        if (due < done + done / 4 + DEBT_LEAST) continue;
-        evictions->debt[i] = min_u64(due - done, DEBT_MOST);
-        evictions->has_debt = true;
+    store_lock(replica->store, slot);
+    is_led = may_evict(ring, slot);
+    keys = store_slot_entries(replica->store, slot) -
+           store_slot_tombstones(replica->store, slot);
+    store_unlock(replica->store, slot);
+    primary = is_led ? replica->self : replica_primary(replica, list);
+    if (primary == replica->self && !is_led) return;
+    evictions->fellows[primary].led++;
+    evictions->fellows[primary].keys += keys;
+    evictions->keys += keys;
+    for (i = 0; i < list->count; i++) {
+        evictions->fellows[list->owners[i]].shared += is_led;
+        if (list->owners[i] >= evictions->fellow_end)
+            evictions->fellow_end = list->owners[i] + 1u;
     }
 }
 
-/* Who holds more in a slot is to evict more, so that in time all hold alike. */
-static uint64_t
-bytes_for(const struct fellow *self, const struct fellow *other, uint64_t bytes)
+/* Count who leads how many of this node's keys, unless that was just done. */
+static void
+take_census(struct worker *worker)
 {
-    uint64_t own = self->primary > 0 ? self->entries / self->primary + 1 : 1;
-    uint64_t its = other->primary > 0 ? other->entries / other->primary + 1 : 1;
+    struct ring *ring = worker->node->ring;
+    struct evictions *evictions = ring->evictions;
+    const struct replica *replica = ring->replica;
+    const struct ring_map *map = replica_map(replica);
+    uint32_t i;
 
-    if (self->primary == 0) return bytes;
-    if (its > own * UNEVEN_MOST) its = own * UNEVEN_MOST;
-    return bytes / own * its;
+    if (worker->env->now_ms < evictions->census_due_ms) return;
+    evictions->census_due_ms = worker->env->now_ms + CENSUS_MS;
+    evictions->keys = 0;
+    for (i = 0; i < evictions->fellow_end; i++) {
+        evictions->fellows[i].shared = evictions->fellows[i].led = 0;
+        evictions->fellows[i].keys = 0;
+    }
+    for (i = 0; i < replica->slot_count; i++) {
+        const struct ring_list *list = ring_map_list(map, i);
+
+        if (ring_list_owns(list, replica->self)) count_slot(ring, i, list);
+    }
+    store_defer_eviction(replica->store,
+                         evictions->fellows[replica->self].keys * DEFER_SHARE <
+                             evictions->keys);
+}
+
+/* Evicting for one member also frees memory on the slots' other owners. */
+static void
+credit_others(struct ring *ring, uint32_t number, uint64_t bytes)
+{
+    struct evictions *evictions = ring->evictions;
+    uint32_t self = ring->replica->self, i;
+
+    for (i = 1; i < evictions->fellow_end; i++) {
+        struct fellow *fellow = &evictions->fellows[i];
+
+        if (i == number || i == self) continue;
+        fellow->credit +=
+            scaled(bytes, fellow->shared, evictions->fellows[self].led);
+    }
+}
+
+/* Ask each other primary to evict `bytes` for every `keys` that it leads. */
+static void
+ask_others(struct worker *worker, uint64_t bytes, uint64_t keys)
+{
+    const struct ring *ring = worker->node->ring;
+    struct buf *out = &worker->bus->scratch;
+    uint32_t i;
+
+    for (i = 1; i < ring->evictions->fellow_end; i++) {
+        const struct fellow *fellow = &ring->evictions->fellows[i];
+
+        if (fellow->keys == 0 || i == ring->replica->self) continue;
+        out->used = 0;
+        wire_put_varint(out, 0);
+        wire_put_varint(out, scaled(bytes, fellow->keys, keys));
+        wire_put_varint(out, fellow->led);
+        send_frame(worker, i, FRAME_EVICT, buf_bytes(out));
+    }
+}
+
+/* Have the other primaries match what this node evicted for itself. */
+static void
+share_evictions(struct worker *worker, const struct store_pressure *pressure)
+{
+    struct ring *ring = worker->node->ring;
+    struct evictions *evictions = ring->evictions;
+    uint32_t self = ring->replica->self;
+    uint64_t own;
+
+    take_census(worker);
+    own = max_u64(evictions->fellows[self].keys, evictions->keys / DEFER_SHARE);
+    credit_others(ring, self, pressure->evicted_bytes);
+    evictions->unmatched_bytes += pressure->evicted_bytes;
+    if (scaled(evictions->unmatched_bytes, evictions->keys, own) <
+        min_u64(pressure->max_bytes / ASK_SHARE, ASK_BYTES))
+        return;
+    ask_others(worker, evictions->unmatched_bytes, own);
+    evictions->unmatched_bytes = 0;
+}
+
+/* Divide a shortage among all primaries, this node included. Between repeated
+ * requests, only its growth is asked for. */
+static void
+share_shortage(struct worker *worker, uint64_t short_bytes)
+{
+    struct ring *ring = worker->node->ring;
+    struct evictions *evictions = ring->evictions;
+    struct fellow *own = &evictions->fellows[ring->replica->self];
+    uint64_t bytes = short_bytes;
+
+    if (worker->env->now_ms < evictions->ask_due_ms) {
+        bytes -= min_u64(bytes, evictions->short_bytes);
+    } else if (bytes > 0) {
+        evictions->ask_due_ms = worker->env->now_ms + ASK_AGAIN_MS;
+    }
+    evictions->short_bytes = short_bytes;
+    if (bytes == 0) return;
+    take_census(worker);
+    ask_others(worker, bytes, evictions->keys);
+    own->debt += scaled(bytes, own->keys, evictions->keys);
+    atomic_store(&evictions->has_debt, true);
+}
+
+/* Evict one step of what a member has asked for. */
+static void
+pay_debt(struct worker *worker, uint32_t number, uint64_t data_bytes)
+{
+    struct ring *ring = worker->node->ring;
+    struct evictions *evictions = ring->evictions;
+    struct fellow *fellow = &evictions->fellows[number];
+    struct share share = {ring, number};
+    uint64_t each = atomic_exchange(&ring->replica->evict_each[number], 0);
+    uint64_t due = fellow->debt + each * fellow->shared;
+    uint64_t covered = min_u64(due, fellow->credit), step, done;
+
+    fellow->credit -= covered;
+    due = min_u64(due - covered, data_bytes / DEBT_SHARE);
+    step = min_u64(due, scaled(data_bytes, STEP_KEYS, evictions->keys));
+    fellow->debt = 0;
+    if (step == 0) return;
+    done = store_evict_bytes(ring->replica->store, step, is_shared, &share,
+                             worker->env->wall_ms);
+    credit_others(ring, number, done);
+    if (done >= due) {
+        fellow->credit += done - due;
+    } else if (done >= step) { /* otherwise nothing is left to evict */
+        fellow->debt = due - done;
+        atomic_store(&evictions->has_debt, true);
+    }
 }
 
 static void
-ask_others(struct worker *worker, uint64_t bytes, uint32_t slots,
-           const struct fellow *fellows)
+pay_debts(struct worker *worker)
 {
-    uint32_t self = worker->node->ring->replica->self, i;
-    struct buf *out = &worker->bus->scratch;
+    struct ring *ring = worker->node->ring;
+    struct store_stats stats;
+    uint32_t i;
 
-    for (i = 1; i < RING_NUMBERS; i++) {
-        if (fellows[i].primary == 0 || i == self) continue;
-        out->used = 0;
-        wire_put_varint(out, 0);
-        wire_put_varint(out, bytes_for(&fellows[self], &fellows[i], bytes));
-        wire_put_varint(out, slots);
-        send_evict(worker, i, buf_bytes(out));
-    }
+    atomic_store(&ring->replica->has_evict_requests, false);
+    atomic_store(&ring->evictions->has_debt, false);
+    take_census(worker);
+    store_stats(ring->replica->store, &stats);
+    for (i = 1; i < ring->evictions->fellow_end; i++)
+        pay_debt(worker, i, stats.object_bytes);
+}
+
+/* ---- events ---- */
+
+static bool
+has_debts(const struct ring *ring)
+{
+    return atomic_load(&ring->evictions->has_debt) ||
+           atomic_load(&ring->replica->has_evict_requests);
+}
+
+bool
+evict_is_waiting(const struct ring *ring)
+{
+    return atomic_load(&ring->evictions->has_queued) || has_debts(ring);
+}
+
+void
+evict_ship(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    struct store_pressure pressure;
+
+    if (!ring->is_joined || replica_map(ring->replica) == NULL) return;
+    pressure = store_relieve(ring->replica->store, worker->env->wall_ms);
+    if (pressure.evicted_bytes > 0) share_evictions(worker, &pressure);
+    share_shortage(worker, pressure.short_bytes);
+    if (has_debts(ring)) pay_debts(worker);
+    if (atomic_load(&ring->evictions->has_queued)) tell_queued(worker);
 }
 
 void
 evict_second(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
-    struct evictions *evictions = ring->evictions;
-    struct store *store = ring->node->shared.store;
-    uint64_t keys = atomic_load(&evictions->evicted) - evictions->seen;
-    uint64_t own_keys = keys - min_u64(keys, evictions->asked);
-    uint64_t count = upkeep_key_count(ring), size = 0, bytes, lacks;
-    struct fellow *fellows;
-    struct store_stats stats;
-    uint32_t own, owned;
+    struct store *store = ring->replica->store;
 
     if (!ring->is_joined || replica_map(ring->replica) == NULL) return;
-    evictions->seen += keys;
-    evictions->asked = 0;
-    store_stats(store, &stats);
-    if (count > 0) size = stats.object_bytes / count;
-    fellows = mem_must_zero(RING_NUMBERS * sizeof(*fellows));
-    owned = count_slots(ring, fellows);
-    own = fellows[ring->replica->self].primary;
-    take_debts(ring, keys * size, fellows);
-    lacks = store_short_bytes(store);
-    bytes = own_keys * size;
-    if (owned > 0) bytes += own > 0 ? lacks * own / owned : lacks;
-    if (bytes > DEBT_LEAST)
-        ask_others(worker, bytes, own > 0 ? own : owned, fellows);
-    mem_free(fellows);
+    take_census(worker);
+    /* Disk space only returns with compaction, so it is requested slowly. */
+    if (store_is_disk_full(store))
+        ask_others(worker, store_short_bytes(store), ring->evictions->keys);
 }
 
 void
 evict_tick(struct worker *worker)
 {
-    struct ring *ring = worker->node->ring;
-    struct evictions *evictions = ring->evictions;
-    uint64_t before = atomic_load(&evictions->evicted);
-    uint64_t left = DEBT_STEP;
+    struct evictions *evictions = worker->node->ring->evictions;
     uint32_t i;
 
-    if (!evictions->has_debt) return;
-    evictions->has_debt = false;
-    for (i = 1; i < RING_NUMBERS && left > 0; i++) {
-        struct share share = {ring, i};
-        uint64_t step = min_u64(evictions->debt[i], left);
-
-        if (step == 0) continue;
-        (void)store_evict_bytes(ring->node->shared.store, step, is_shared,
-                                &share, worker->env->wall_ms);
-        evictions->debt[i] -= step;
-        left -= step;
-        evictions->has_debt = evictions->has_debt || evictions->debt[i] > 0;
-    }
-    evictions->has_debt = evictions->has_debt || left == 0;
-    evictions->asked += atomic_load(&evictions->evicted) - before;
+    for (i = 1; i < evictions->fellow_end; i++)
+        evictions->fellows[i].credit /= 2;
 }
 
 /* ---- life ---- */
@@ -360,7 +513,7 @@ evict_free(struct evictions *evictions)
 
     for (i = 0; i < evictions->told_count; i++)
         buf_deinit(&evictions->told[i].keys);
-    mem_free(evictions->queue);
-    mem_free(evictions->taken);
+    mem_free(evictions->queue.keys);
+    mem_free(evictions->spare.keys);
     mem_free(evictions);
 }

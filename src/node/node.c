@@ -827,6 +827,9 @@ worker_deadline_ms(const struct worker *worker)
         int64_t ring_ms = ring_deadline_ms(worker);
 
         if (ring_ms < deadline) deadline = ring_ms;
+        if (worker->index == 0 && evict_is_waiting(worker->node->ring) &&
+            deadline > worker->env->now_ms)
+            deadline = worker->env->now_ms + 1;
     }
     if (log_deadline_ms(worker) < deadline) deadline = log_deadline_ms(worker);
     return deadline;

@@ -64,6 +64,19 @@ replica_learn_evicted(struct replica *replica, uint32_t slot,
     store_raise_evicted(replica->store, slot, evicted);
 }
 
+/* A tenure can pass between two other owners without this node's promise. It
+ * only hears of that with the slot's next write. The slot is locked. */
+static bool
+is_led_by(const struct replica *replica, uint32_t slot, uint32_t number)
+{
+    const struct slot_state *state = &replica->slots[slot];
+    const struct ring_map *map = replica_map(replica);
+
+    return state->promised_to == number ||
+           (state->tenure == TENURE_NONE && map != NULL &&
+            replica_primary(replica, ring_map_list(map, slot)) == number);
+}
+
 static bool
 take_keys(struct replica *replica, uint32_t from, struct wire_reader *reader,
           int64_t wall_ms)
@@ -78,7 +91,7 @@ take_keys(struct replica *replica, uint32_t from, struct wire_reader *reader,
         if (reader->is_bad || slot >= replica->slot_count) return false;
         if (stamp_wall_ms(newest) > wall_ms + FAR_AHEAD_MS) continue;
         store_lock(replica->store, slot);
-        if (replica->slots[slot].promised_to == from) {
+        if (is_led_by(replica, slot, from)) {
             (void)store_evict(replica->store, slot, hash, newest, wall_ms);
         }
         store_unlock(replica->store, slot);
@@ -98,7 +111,10 @@ replica_take_evict(struct replica *replica, uint32_t from, struct bytes payload,
 
         if (reader.is_bad || slots == 0 || slots > replica->slot_count)
             return false;
-        atomic_store(&replica->evict_each[from], bytes / slots);
+        bytes = min_u64(bytes, UINT32_MAX);
+        atomic_fetch_add(&replica->evict_each[from],
+                         (bytes + slots - 1) / slots);
+        atomic_store(&replica->has_evict_requests, true);
     }
     return wire_is_done(&reader);
 }

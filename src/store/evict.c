@@ -1,24 +1,8 @@
 /*
- * Memory: what is used, what may go, and moving objects out of sparse slabs.
- * inside.h has the picture of heat and hands.
- *
- * used     = other (resident, neither heap nor tables; learnt with each tick)
- *            + heap slabs and large objects + tables
- * resident = used + idle slabs; grows by whole chunks (huge pages)
- *            + large objects released, as long as the allocator keeps pages
- * aim      = what used may be: maxmemory less some room for clients' buffers
- *
- * Room is kept ahead: a command starts only when there are RESERVE bytes in
- * idle memory or free cells, so no command has to evict while it holds a lock.
- * Free cells serve only their own size class. When whole slabs run short, the
- * sparsest slab of the class with most free cells is emptied by moving its
- * objects; only when no class could lose a slab is more evicted for it.
- *
- * One call's work is bounded, so no client waits for a whole turn of a hand:
- * a search that has judged many entries in vain takes warmer ones, too, and
- * far above the limit (maxmemory was lowered) each call goes down a step.
+ * Choose the entries to evict or move to disk. inside.h describes heat and the
+ * two hands; maxmemory.c decides when and how much to evict.
  */
-#include "store/inside.h"
+#include "store/evict.h"
 
 #include "base/buf.h"
 #include "base/err.h"
@@ -27,30 +11,18 @@
 #include <string.h>
 
 enum {
-    RESERVE_MOST = 4 * 1024 * 1024,
-    RESERVE_SHARE = 64, /* at most this part of maxmemory */
-    BUFFERS_MOST = 8 * 1024 * 1024,
-    BUFFERS_SHARE = 64,       /* at most this part of maxmemory */
-    STEP_BYTES = 1024 * 1024, /* a call that freed so much has done its part */
-    DISK_STEP_BYTES = 4 * 1024 * 1024, /* asked of others while it is full */
-    PURGE_TIMES = 10, /* as many entries: only tombstones are looked at */
-    TICK_STEPS = 16,
-    EVICT_BATCH = 16,
-    EVICT_EACH = 1024,        /* one more in a batch for so many bytes wanted */
-    EVICT_BATCH_MOST = 512,   /* evictions between two looks at what is free */
-    BATCH_BYTES = 256 * 1024, /* or so many bytes more than what is wanted */
-    HAND_BUCKETS = 8,         /* buckets looked at under one lock */
-    PATIENCE = 8192,          /* entries judged until warmer ones go, too */
-    PATIENCE_EACH = 64,       /* and for each that went so many more */
-    DISK_TURNS = 8,           /* so many sweeps for each slot, and ... */
-    DISK_SWEEPS = 4096,       /* ... at least, for what can go to disk */
-    SWEEPS_MS = 1024,    /* in vain: a pause of a millisecond for so many */
-    VAIN_MOST_MS = 2000, /* the longest */
-    LOOK_AGAIN = 16,     /* sweeps until it is asked whether any are left */
-    FRESH_SHARE = 10,    /* one in so many entries may be FRESH or AGED */
-    ROUNDS_MAX = 100000, /* if others take what one call frees */
-    IDLE_MUCH = 8 * 1024 * 1024,
-    TRIM_SLABS = 64, /* each tick */
+    HAND_BUCKETS = 8,   /* buckets looked at under one lock */
+    PATIENCE = 8192,    /* entries judged until warmer ones go, too */
+    PATIENCE_EACH = 64, /* and for each that went so many more */
+    DISK_TURNS = 8,     /* so many sweeps for each slot, and ... */
+    DISK_SWEEPS = 4096, /* ... at least, for what can go to disk */
+    LOOK_AGAIN = 16,    /* sweeps until it is asked whether any are left */
+    FRESH_SHARE = 10,   /* one in so many entries may be FRESH or AGED */
+    SAMPLE_LEAST = 32,  /* candidates from which that share is estimated */
+    SAMPLE_MOST = 4096,
+    SAMPLE_SHARE = 16, /* between those bounds, this part of all keys */
+    LAPS_SWITCH = 2,   /* laps without a victim until the hands alternate */
+    LAPS_MOST = 16,    /* enough for alternating hands to cool any entry */
     GHOST_BITS_LEAST = 10,
     GHOST_BITS_MOST = 28,
 };
@@ -142,6 +114,15 @@ inside_warm_up(struct store *store, struct place place, uint64_t hash)
     }
 }
 
+bool
+inside_is_worth_memory(const struct store *store, uint64_t hash, uint64_t bytes)
+{
+    bool is_first = atomic_load_explicit(&store->evictor.ghosts,
+                                         memory_order_relaxed) == NULL;
+
+    return is_first || is_ghost(store, hash) || !store_tier_lacks(store, bytes);
+}
+
 /* ---- hands ---- */
 
 static bool
@@ -149,24 +130,6 @@ is_volatile_policy(uint32_t policy)
 {
     return policy >= POLICY_VOLATILE_LRU;
 }
-
-/* One call's search for what may go. */
-struct search {
-    uint32_t policy;
-    int64_t wall_ms;
-    uint64_t seen, evicted; /* entries, by this call */
-    uint64_t bytes;         /* of what it evicted */
-    uint64_t disk_bytes;    /* the same, with what was on disk alone */
-    uint64_t sweeps;        /* of both hands */
-    uint32_t barren;        /* looks in a row that saw nothing to judge */
-    bool (*may)(void *self, uint32_t slot); /* besides the hooks'; or NULL */
-    void *self;
-    bool is_to_disk;   /* values leave memory, and nothing goes for good */
-    bool spares_stubs; /* what is away is with other owners, and little here */
-    /* what lies there stays, as it takes no memory; NULL: nothing */
-    const struct heads *spares;
-    uint64_t enough; /* a batch ends when `bytes` are as many; 0: by number */
-};
 
 /* A few large values may be all that is wanted. */
 static bool
@@ -209,6 +172,7 @@ send_away(struct store *store, struct found *found, struct search *search)
     }
     if (!inside_send_away(store, found)) return false;
     object = place_object(found->place);
+    search->passed = 0;
     search->bytes += bytes;
     if (!heads_has(store->heads, object)) search->bytes -= object_bytes(object);
     return true;
@@ -225,6 +189,11 @@ evict(struct store *store, struct found *found, struct search *search)
 
     search->bytes += object_bytes(object);
     search->disk_bytes += object_bytes(object) + inside_away_bytes(object);
+    search->passed = 0;
+    if (has_copies && !search->is_requested) {
+        atomic_fetch_add_explicit(&store->evictor.pressure_bytes,
+                                  object_bytes(object), memory_order_relaxed);
+    }
     if (is_told) {
         store->hooks.evicted(store->hooks.self, slot, hash,
                              object_newest(object));
@@ -235,7 +204,9 @@ evict(struct store *store, struct found *found, struct search *search)
         is_buried =
             leave_tombstone(store, found, object, hash, search->wall_ms);
     }
-    if (!is_buried) {
+    if (is_buried) {
+        store->hooks.evicted(store->hooks.self, slot, hash, STAMP_NEVER);
+    } else {
         journal_gone(store, slot, object, is_told);
         inside_take_out(store, found, object, hash, search->wall_ms);
     }
@@ -246,6 +217,7 @@ evict(struct store *store, struct found *found, struct search *search)
 static bool
 may_evict(const struct store *store, const struct search *search, uint32_t slot)
 {
+    if (store->slots[slot].used == 0) return false;
     if (search->is_to_disk) return true;
     if (search->may != NULL && !search->may(search->self, slot)) return false;
     return store->hooks.may_evict == NULL ||
@@ -442,6 +414,8 @@ sweep(struct store *store, struct hand *hand, bool is_fresh_hand,
             if (heat_of(found.place) == HEAT_TOMBSTONE) continue;
             search->seen++;
             if (is_volatile && !place_has_expiry(found.place)) continue;
+            store->evictor.sampled++;
+            store->evictor.sampled_fresh += heat_of(found.place) < HEAT_MAIN;
             if (!judge(search, found.place, is_fresh_hand)) continue;
             if (!search->is_to_disk) {
                 evict(store, &found, search);
@@ -455,8 +429,10 @@ sweep(struct store *store, struct hand *hand, bool is_fresh_hand,
     if (search->evicted > before && !search->is_to_disk)
         inside_shrink(store, table);
     if (table != NULL && search->is_to_disk) expect_next(table, hand);
-    if (table == NULL || inside_hand_table(slot, hand) == NULL)
+    if (table == NULL || inside_hand_table(slot, hand) == NULL) {
         inside_hand_next(store, hand);
+        search->passed++;
+    }
     search->barren = search->seen > seen ? 0 : search->barren + 1;
     store_unlock(store, at);
 }
@@ -530,13 +506,40 @@ is_nothing_left(const struct store *store, uint32_t policy)
                                       : total_keys(store) == 0;
 }
 
-/* True if the FRESH and AGED entries are more than their share. */
-static bool
-is_fresh_turn(const struct store *store, uint64_t total)
+bool
+evict_has_candidates(const struct store *store, uint32_t policy)
 {
-    int64_t fresh =
-        atomic_load_explicit(&store->evictor.fresh_count, memory_order_relaxed);
+    return policy != POLICY_NOEVICTION && !is_nothing_left(store, policy);
+}
 
+/* Return true if the search may only take from the slots this node leads. */
+static bool
+is_restricted(const struct store *store, const struct search *search)
+{
+    return store->hooks.may_evict != NULL && !search->is_to_disk;
+}
+
+/*
+ * Return true if FRESH and AGED entries exceed their share of the candidates.
+ * In a ring the store's totals say nothing about that, because most entries are
+ * copies that another node evicts. A sample taken by the hands is used there.
+ */
+static bool
+is_fresh_turn(struct store *store, const struct search *search, uint64_t total)
+{
+    struct evictor *evictor = &store->evictor;
+    int64_t fresh =
+        atomic_load_explicit(&evictor->fresh_count, memory_order_relaxed);
+
+    if (evictor->sampled >
+        min_u64(SAMPLE_LEAST + total / SAMPLE_SHARE, SAMPLE_MOST)) {
+        evictor->sampled /= 2;
+        evictor->sampled_fresh /= 2;
+    }
+    if (search->passed > (uint64_t)store->slot_count * LAPS_SWITCH)
+        return search->passed / store->slot_count % 2 != 0;
+    if (is_restricted(store, search))
+        return evictor->sampled_fresh * FRESH_SHARE >= evictor->sampled;
     return fresh * FRESH_SHARE >= (int64_t)total;
 }
 
@@ -551,9 +554,7 @@ barren_most(const struct store *store)
                                           memory_order_relaxed);
 }
 
-/* Evicts `wanted` or a few more, or enough; returns how many, at least `wanted`
- * if they were enough; 0: nothing that may be evicted was found. */
-static uint32_t
+uint32_t
 evict_batch(struct store *store, struct search *search, uint32_t wanted)
 {
     struct evictor *evictor = &store->evictor;
@@ -571,7 +572,8 @@ evict_batch(struct store *store, struct search *search, uint32_t wanted)
         ghosts_make(store);
     if (search->is_to_disk) total -= min_u64(total, store_away_count(store));
     /* two turns at least: patience has run out by then, and all may go */
-    left = (store->slot_count + total) * 2 + (uint64_t)PATIENCE * HEAT_TOP;
+    left = (uint64_t)store->slot_count * LAPS_MOST + total * 2 +
+           (uint64_t)PATIENCE * HEAT_TOP;
     if (search->is_to_disk) {
         uint64_t most = (uint64_t)store->slot_count * DISK_TURNS;
 
@@ -579,7 +581,7 @@ evict_batch(struct store *store, struct search *search, uint32_t wanted)
     }
     left -= left % LOOK_AGAIN; /* beginning with a look */
     for (; search->evicted < goal && !has_enough(search) && left > 0; left--) {
-        bool is_fresh = is_fresh_turn(store, total);
+        bool is_fresh = is_fresh_turn(store, search, total);
 
         search->sweeps++;
 
@@ -590,403 +592,12 @@ evict_batch(struct store *store, struct search *search, uint32_t wanted)
             continue;
         }
         /* volatile entries may all be on the other side */
-        if (is_volatile_policy(policy) && (left & 64)) is_fresh = !is_fresh;
+        if (is_volatile_policy(policy) && !is_restricted(store, search) &&
+            (left & 64))
+            is_fresh = !is_fresh;
         sweep(store, is_fresh ? &evictor->fresh : &evictor->main, is_fresh,
               search);
     }
     if (has_enough(search)) return wanted;
     return (uint32_t)(search->evicted + wanted - goal);
-}
-
-/* ---- moving ---- */
-
-/* Moves the object in a cell elsewhere; its slot is locked. */
-static bool
-move_object(struct store *store, struct slot *slot, uint32_t slot_at,
-            struct object *object)
-{
-    uint64_t hash = inside_hash(store, object_db(object), object_key(object));
-    struct table *table = slot_table_of(slot, hash);
-    uint32_t tag = hash_tag(hash, table->depth);
-    struct place place = table_find_object(table, tag, object);
-    size_t bytes = object_bytes(object);
-    void *cell;
-
-    ASSERT(place.bucket != NULL);
-    cell = heap_take(store->heap, bytes, slot_at);
-    if (cell == NULL) return false;
-    memcpy(cell, object, bytes);
-    place.bucket->entry[place.at] = entry_make(tag, cell);
-    heap_give(store->heap, object, bytes);
-    return true;
-}
-
-/* Empties the sparsest slab; false if that gained nothing. */
-static bool
-empty_a_slab(struct store *store)
-{
-    uint64_t before = heap_taken_bytes(store->heap);
-    struct heap_slab *slab = heap_drain_begin(store->heap);
-    uint32_t cells, i;
-
-    if (slab == NULL) return false;
-    cells = heap_slab_cells(slab);
-    for (i = 0; i < cells; i++) {
-        uint32_t at = heap_slab_owner(slab, i);
-
-        if (at == HEAP_OWNER_FREE) continue;
-        store_lock(store, at);
-        /* it may have gone, even to another slot, before the lock was ours */
-        if (heap_slab_owner(slab, i) == at &&
-            move_object(store, &store->slots[at], at,
-                        heap_slab_cell(slab, i))) {
-            atomic_fetch_add_explicit(&store->relocations, 1,
-                                      memory_order_relaxed);
-        }
-        store_unlock(store, at);
-    }
-    heap_drain_end(store->heap, slab);
-    return heap_taken_bytes(store->heap) < before;
-}
-
-/* ---- room ---- */
-
-static int64_t
-used_bytes(const struct store *store)
-{
-    return atomic_load_explicit(&store->evictor.other_bytes,
-                                memory_order_relaxed) +
-           (int64_t)heap_taken_bytes(store->heap) +
-           atomic_load_explicit(&store->table_bytes, memory_order_relaxed);
-}
-
-/* What may be used: clients' buffers grow before anything can go for them, and
- * before a tick has seen it. */
-static int64_t
-aim_bytes(uint64_t max_bytes)
-{
-    return (int64_t)(max_bytes -
-                     min_u64(max_bytes / BUFFERS_SHARE, BUFFERS_MOST));
-}
-
-static int64_t
-reserve_bytes(uint64_t max_bytes)
-{
-    uint64_t share = max_bytes / RESERVE_SHARE;
-
-    return (int64_t)(share < RESERVE_MOST ? share : RESERVE_MOST);
-}
-
-struct room {
-    bool is_enough; /* a command may start */
-    bool has_slabs; /* whole slabs (and large objects) fit, too */
-    bool can_purge; /* pages of released objects are worth a call */
-    bool must_trim; /* idle slabs are in the way of a large object */
-};
-
-/* By how much the heap's slabs may still grow the process, given that it may
- * grow by `headroom`. */
-static int64_t
-growth(const struct store *store, int64_t headroom)
-{
-    int64_t away = (int64_t)heap_away_bytes(store->heap);
-
-    if (headroom <= away) return headroom;
-    return away + (headroom - away) / HEAP_CHUNK_BYTES * HEAP_CHUNK_BYTES;
-}
-
-static struct room
-look_at_room(const struct store *store, uint64_t max_bytes, size_t bytes)
-{
-    int64_t reserve = reserve_bytes(max_bytes);
-    int64_t idle = (int64_t)heap_idle_bytes(store->heap);
-    int64_t released = (int64_t)heap_released_bytes(store->heap);
-    int64_t headroom =
-        aim_bytes(max_bytes) - used_bytes(store) - idle - released;
-    int64_t slack = idle + growth(store, headroom);
-    int64_t cells = (int64_t)heap_free_cell_bytes(store->heap);
-    bool is_large = bytes > HEAP_CELL_MAX;
-    struct room room;
-
-    room.can_purge = released >= reserve / 2 && released > 0;
-    room.must_trim = is_large && headroom < (int64_t)bytes && idle > 0;
-    room.has_slabs = slack >= reserve / 2 && !room.must_trim &&
-                     (!is_large || headroom >= (int64_t)bytes);
-    room.is_enough =
-        room.has_slabs && slack + cells >= reserve + (int64_t)bytes;
-    return room;
-}
-
-/* Values leave memory. False: none is left that can, or so few that looking for
- * them takes too long: then nobody looks for a while, longer each time. */
-static bool
-send_batch(struct store *store, struct search *search, uint32_t wanted)
-{
-    struct evictor *evictor = &store->evictor;
-    int64_t waited_ms = search->wall_ms - evictor->vain_ms;
-    uint64_t before = search->sweeps;
-    uint32_t sent;
-
-    if (store->tier.read == NULL) return false;
-    if (waited_ms >= 0 && waited_ms < evictor->vain_pause_ms) return false;
-    sent = evict_batch(store, search, wanted);
-    atomic_store_explicit(&store->is_tier_spent, sent < wanted,
-                          memory_order_relaxed);
-    if (sent >= wanted) {
-        evictor->vain_pause_ms = 0;
-    } else {
-        evictor->vain_ms = search->wall_ms;
-        evictor->vain_pause_ms = evictor->vain_pause_ms * 2 +
-                                 (int64_t)(search->sweeps - before) / SWEEPS_MS;
-        if (evictor->vain_pause_ms > VAIN_MOST_MS)
-            evictor->vain_pause_ms = VAIN_MOST_MS;
-    }
-    return sent > 0;
-}
-
-static NOINLINE int
-find_room(struct store *store, uint64_t max_bytes, size_t bytes,
-          int64_t wall_ms)
-{
-    uint32_t policy =
-        atomic_load_explicit(&store->evictor.policy, memory_order_relaxed);
-    bool has_tier = store->tier.read != NULL;
-    uint32_t round, batch = (uint32_t)min_u64(EVICT_BATCH + bytes / EVICT_EACH,
-                                              EVICT_BATCH_MOST);
-    struct search search = {
-        .policy = policy, .wall_ms = wall_ms, .spares = store->heads};
-    struct search to_disk = {
-        .policy = POLICY_ALLKEYS_LRU, .wall_ms = wall_ms, .is_to_disk = true};
-    int64_t step_end = used_bytes(store) - (int64_t)bytes - STEP_BYTES;
-    /* if all keys went */
-    int64_t most =
-        aim_bytes(max_bytes) -
-        atomic_load_explicit(&store->evictor.other_bytes, memory_order_relaxed);
-
-    if (most > 0 && (int64_t)bytes > most) return ERR_MEMORY;
-    for (round = 0; round < ROUNDS_MAX; round++) {
-        struct room room = look_at_room(store, max_bytes, bytes);
-
-        if (room.is_enough) return ERR_OK;
-        if ((policy != POLICY_NOEVICTION || has_tier) &&
-            used_bytes(store) < step_end) {
-            return ERR_OK; /* on the way down */
-        }
-        if (room.can_purge) {
-            heap_purge(store->heap);
-            continue;
-        }
-        if (room.must_trim) {
-            heap_trim(store->heap, UINT32_MAX);
-            continue;
-        }
-        if (!room.has_slabs && empty_a_slab(store)) continue;
-        to_disk.enough = to_disk.bytes + bytes + BATCH_BYTES;
-        search.enough = search.bytes + bytes + BATCH_BYTES;
-        if (send_batch(store, &to_disk, batch)) continue;
-        if (inside_page_out_some(store, wall_ms)) continue;
-        if (evict_batch(store, &search, batch) == 0) break;
-    }
-    if (used_bytes(store) + (int64_t)bytes <= aim_bytes(max_bytes))
-        return ERR_OK;
-    return ERR_MEMORY;
-}
-
-int
-store_make_room(struct store *store, size_t bytes, int64_t wall_ms)
-{
-    uint64_t max_bytes =
-        atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
-    int err;
-
-    if (max_bytes == 0) return ERR_OK;
-    if (LIKELY(look_at_room(store, max_bytes, bytes).is_enough)) return ERR_OK;
-    lock_take(&store->evictor.lock);
-    err = find_room(store, max_bytes, bytes, wall_ms);
-    lock_drop(&store->evictor.lock);
-    return err;
-}
-
-bool
-store_tier_lacks(const struct store *store, uint64_t bytes)
-{
-    uint64_t max_bytes =
-        atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
-    int64_t room =
-        aim_bytes(max_bytes) - used_bytes(store) - 2 * reserve_bytes(max_bytes);
-
-    return store->tier.read != NULL && max_bytes > 0 && room < (int64_t)bytes;
-}
-
-void
-store_tier_room(struct store *store, int64_t wall_ms)
-{
-    uint64_t max_bytes =
-        atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
-    struct search search = {
-        .policy = POLICY_ALLKEYS_LRU, .wall_ms = wall_ms, .is_to_disk = true};
-
-    if (store->tier.read == NULL || max_bytes == 0) return;
-    if (LIKELY(look_at_room(store, max_bytes, 0).is_enough)) return;
-    lock_take(&store->evictor.lock);
-    while (!look_at_room(store, max_bytes, 0).is_enough) {
-        if (look_at_room(store, max_bytes, 0).can_purge) {
-            heap_purge(store->heap);
-            continue;
-        }
-        if (!look_at_room(store, max_bytes, 0).has_slabs && empty_a_slab(store))
-            continue;
-        if (!send_batch(store, &search, EVICT_BATCH_MOST)) break;
-    }
-    lock_drop(&store->evictor.lock);
-}
-
-bool
-inside_is_worth_memory(const struct store *store, uint64_t hash, uint64_t bytes)
-{
-    bool is_first = atomic_load_explicit(&store->evictor.ghosts,
-                                         memory_order_relaxed) == NULL;
-
-    return is_first || is_ghost(store, hash) || !store_tier_lacks(store, bytes);
-}
-
-uint64_t
-store_evict_bytes(struct store *store, uint64_t bytes,
-                  bool (*may)(void *self, uint32_t slot), void *self,
-                  int64_t wall_ms)
-{
-    struct search search = {.policy = atomic_load_explicit(
-                                &store->evictor.policy, memory_order_relaxed),
-                            .wall_ms = wall_ms,
-                            .may = may,
-                            .self = self,
-                            .spares = store->heads};
-
-    lock_take(&store->evictor.lock);
-    while (search.bytes < bytes &&
-           evict_batch(store, &search, EVICT_BATCH) > 0) {
-    }
-    lock_drop(&store->evictor.lock);
-    return search.bytes;
-}
-
-uint64_t
-store_evict_from_disk(struct store *store, uint64_t bytes, int64_t wall_ms)
-{
-    struct search search = {.policy = atomic_load_explicit(
-                                &store->evictor.policy, memory_order_relaxed),
-                            .wall_ms = wall_ms};
-
-    lock_take(&store->evictor.lock);
-    while (search.disk_bytes < bytes &&
-           evict_batch(store, &search, EVICT_BATCH) > 0) {
-    }
-    lock_drop(&store->evictor.lock);
-    return search.disk_bytes;
-}
-
-uint64_t
-store_short_bytes(const struct store *store)
-{
-    uint64_t max_bytes =
-        atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
-    int64_t over;
-
-    if (store_is_disk_full(store)) return DISK_STEP_BYTES;
-    if (store->tier.read != NULL &&
-        !atomic_load_explicit(&store->is_tier_spent, memory_order_relaxed)) {
-        return 0; /* values go to disk: nobody has to lose a key for that */
-    }
-    if (max_bytes == 0 || look_at_room(store, max_bytes, 0).is_enough) return 0;
-    over = used_bytes(store) + reserve_bytes(max_bytes) - aim_bytes(max_bytes);
-    return over > 0 ? (uint64_t)over : (uint64_t)reserve_bytes(max_bytes);
-}
-
-void
-store_limit(struct store *store, uint64_t max_bytes, enum store_policy policy)
-{
-    atomic_store_explicit(&store->evictor.policy, (uint32_t)policy,
-                          memory_order_relaxed);
-    heap_set_limit(store->heap, max_bytes);
-    atomic_store_explicit(&store->evictor.max_bytes, max_bytes,
-                          memory_order_relaxed);
-}
-
-/* Idle memory goes back at once above maxmemory, else little by little while
- * there is much of it. */
-static void
-give_back(struct store *store, uint64_t rss_bytes, uint64_t max_bytes)
-{
-    uint64_t idle = heap_idle_bytes(store->heap);
-
-    if (max_bytes > 0 && rss_bytes > max_bytes) {
-        heap_trim(store->heap, UINT32_MAX);
-        heap_purge(store->heap);
-    } else if (idle > IDLE_MUCH + heap_taken_bytes(store->heap) / 8) {
-        heap_trim(store->heap, TRIM_SLABS);
-    }
-}
-
-void
-store_measure(struct store *store, uint64_t rss_bytes)
-{
-    int64_t known =
-        (int64_t)heap_taken_bytes(store->heap) +
-        (int64_t)heap_idle_bytes(store->heap) +
-        (int64_t)heap_released_bytes(store->heap) +
-        atomic_load_explicit(&store->table_bytes, memory_order_relaxed);
-    int64_t other = (int64_t)rss_bytes - known;
-    int64_t before =
-        atomic_load_explicit(&store->evictor.other_bytes, memory_order_relaxed);
-
-    /* clients' buffers come and go within a tick: a peak is remembered */
-    if (other < before - before / 16) other = before - before / 16;
-    if (other < 0 || rss_bytes == 0) other = 0;
-    atomic_store_explicit(&store->evictor.other_bytes, other,
-                          memory_order_relaxed);
-}
-
-bool
-store_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
-           int64_t wall_ms)
-{
-    uint64_t max_bytes =
-        atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
-    bool has_more;
-    uint32_t i;
-
-    store_measure(store, rss_bytes);
-    heap_age_released(store->heap);
-    has_more = store_expire(store, budget, wall_ms);
-    if (store->ring != NULL) inside_purge(store, budget * PURGE_TIMES, wall_ms);
-    if (store->tier.read == NULL) inside_pack_some(store);
-    give_back(store, rss_bytes, max_bytes);
-    for (i = 0; max_bytes > 0 && i < TICK_STEPS; i++) {
-        if (store_make_room(store, 0, wall_ms) != ERR_OK) break; /* as it is */
-        if (used_bytes(store) <= aim_bytes(max_bytes)) break;
-    }
-    return has_more;
-}
-
-void
-store_stats(const struct store *store, struct store_stats *stats)
-{
-    stats->expired = atomic_load(&store->expired);
-    stats->evicted = atomic_load(&store->evicted);
-    stats->heap_bytes = heap_taken_bytes(store->heap);
-    stats->spare_bytes = heap_free_cell_bytes(store->heap);
-    stats->object_bytes = stats->heap_bytes - stats->spare_bytes;
-    stats->spare_bytes +=
-        heap_idle_bytes(store->heap) + heap_away_bytes(store->heap);
-    stats->table_bytes = (uint64_t)atomic_load(&store->table_bytes) +
-                         store->slot_count * sizeof(struct slot);
-    stats->used_bytes = (uint64_t)used_bytes(store);
-    stats->relocations = atomic_load(&store->relocations);
-}
-
-void
-store_stats_reset(struct store *store)
-{
-    atomic_store(&store->expired, 0);
-    atomic_store(&store->evicted, 0);
 }

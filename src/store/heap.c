@@ -32,6 +32,7 @@ enum {
     COARSEST_BELOW = 24 * 1024 * 1024, /* an eighth */
     DRAIN_LOOK = 32,                   /* slabs looked at for the sparsest */
     IDLE_KEEP = CHUNK_SLABS, /* idle slabs kept when a chunk could go */
+    LARGE_CLASSES = 4 * 64,  /* four for each power of two */
     STOCK_CELLS = 64,        /* taken at once, at most ... */
     STOCK_PART = 4,          /* ... and that part of a slab */
 };
@@ -83,7 +84,8 @@ struct heap {
     size_t chunk_count, chunk_room;
     size_t chunk_hint; /* no chunk below this has an idle slab */
     _Atomic uint64_t taken_bytes, idle_bytes, away_bytes, free_cell_bytes;
-    _Atomic uint64_t released_bytes;
+    _Atomic uint64_t released_bytes;  /* the sum of `released` */
+    uint64_t released[LARGE_CLASSES]; /* bytes; under the chunk lock */
     _Atomic uint32_t coarse; /* class indices are taken with these bits set */
     bool is_shared;
     struct stock *stocks; /* owned; NULL: nobody fills it */
@@ -455,6 +457,24 @@ stock_take(struct heap *heap, uint32_t class_at, uint32_t slot)
 
 /* ---- taking and giving ---- */
 
+/* Account for a large block. The allocator serves a request from released pages
+ * of the same size class first, so those stop counting as released. */
+static void
+count_large(struct heap *heap, uint64_t bytes, bool is_taken)
+{
+    uint64_t power = 63 - (uint64_t)__builtin_clzll(bytes);
+    uint64_t *released =
+        &heap->released[power * 4 + (bytes >> (power - 2) & 3)];
+    uint64_t delta;
+
+    enter(heap, &heap->lock);
+    delta = is_taken ? -min_u64(bytes, *released) : bytes;
+    *released += delta;
+    tally(heap, &heap->released_bytes, delta);
+    tally(heap, &heap->taken_bytes, is_taken ? bytes : -bytes);
+    leave(heap, &heap->lock);
+}
+
 void *
 heap_take(struct heap *heap, size_t size, uint32_t slot)
 {
@@ -465,7 +485,7 @@ heap_take(struct heap *heap, size_t size, uint32_t slot)
     ASSERT(size > 0);
     if (UNLIKELY(size > HEAP_CELL_MAX)) {
         cell = mem_try(size);
-        if (cell != NULL) tally(heap, &heap->taken_bytes, mem_room(cell));
+        if (cell != NULL) count_large(heap, mem_room(cell), true);
         return cell;
     }
     class_at = class_of(size) |
@@ -490,8 +510,7 @@ heap_give(struct heap *heap, void *cell, size_t size)
     bool is_idle = false;
 
     if (UNLIKELY(size > HEAP_CELL_MAX)) {
-        tally(heap, &heap->taken_bytes, -(uint64_t)mem_room(cell));
-        tally(heap, &heap->released_bytes, mem_room(cell));
+        count_large(heap, mem_room(cell), false);
         mem_free(cell);
         return;
     }
@@ -579,16 +598,33 @@ heap_released_bytes(const struct heap *heap)
     return atomic_load_explicit(&heap->released_bytes, memory_order_relaxed);
 }
 
+/* Stop counting one part in `parts` of the released bytes. */
+static void
+reduce_released(struct heap *heap, uint32_t parts)
+{
+    uint64_t total = 0;
+    uint32_t i;
+
+    if (heap_released_bytes(heap) == 0) return;
+    enter(heap, &heap->lock);
+    for (i = 0; i < LARGE_CLASSES; i++) {
+        heap->released[i] -= heap->released[i] / parts;
+        total += heap->released[i];
+    }
+    atomic_store_explicit(&heap->released_bytes, total, memory_order_relaxed);
+    leave(heap, &heap->lock);
+}
+
 void
 heap_age_released(struct heap *heap)
 {
-    tally(heap, &heap->released_bytes, -(heap_released_bytes(heap) / 8));
+    reduce_released(heap, 8);
 }
 
 void
 heap_purge(struct heap *heap)
 {
-    atomic_store_explicit(&heap->released_bytes, 0, memory_order_relaxed);
+    reduce_released(heap, 1);
     mem_purge();
 }
 

@@ -68,8 +68,8 @@ uint64_t heap_idle_bytes(const struct heap *heap);
 /* Slabs in use by nobody and not resident either: taking one makes the process
  * larger by a slab, while a new chunk makes it larger by a whole one. */
 uint64_t heap_away_bytes(const struct heap *heap);
-/* Large objects given back since the last heap_purge: the allocator may keep
- * their pages for a while, so they count as resident. */
+/* Large objects given back since the last heap_purge, and not reused: the
+ * allocator may keep their pages for a while, so they count as resident. */
 uint64_t heap_released_bytes(const struct heap *heap);
 /* Every 100 ms: the allocator lets such pages go within a second (mem_decay).
  */

@@ -84,6 +84,10 @@ struct evictor {
     /* when too little was found that can go to disk, and for how long nobody
      * looks for more */
     int64_t vain_ms, vain_pause_ms;
+    /* Candidates that the hands saw recently, and the FRESH or AGED of them. */
+    uint32_t sampled, sampled_fresh;
+    _Atomic uint64_t pressure_bytes; /* see pressure.h */
+    _Atomic bool is_deferred;
 };
 
 /* A slot's part of being in a ring; under its lock, but for the atomics, which

@@ -5,6 +5,7 @@ src_libkula_a_SOURCES += \
 	src/store/clean.c \
 	src/store/entries.c \
 	src/store/evict.c \
+	src/store/evict.h \
 	src/store/expire.c \
 	src/store/footer.c \
 	src/store/heads.c \
@@ -18,10 +19,12 @@ src_libkula_a_SOURCES += \
 	src/store/lean.c \
 	src/store/load.c \
 	src/store/look.c \
+	src/store/maxmemory.c \
 	src/store/merge.c \
 	src/store/object.c \
 	src/store/object.h \
 	src/store/packed.c \
+	src/store/pressure.h \
 	src/store/record.c \
 	src/store/record.h \
 	src/store/replicate.h \

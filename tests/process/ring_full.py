@@ -14,12 +14,12 @@ sys.dont_write_bytecode = True
 import ring as rings  # noqa: E402
 from ring import base, check, wait_until  # noqa: E402
 
-SECONDS = float(os.environ.get("KULA_SECONDS", rings.scaled(20, 3600)))
+SECONDS = float(os.environ.get("KULA_SECONDS", rings.scaled(0, 3600)))
 MIB = 1024 * 1024
 LIMITS = (96, 64, 96)
 KEYS, VALUE = 400_000, 700  # 300 MB of them
 BATCH = 300
-TURNS_MIN = 400  # so many batches until the hot keys are known
+TURNS_MIN = 900  # so many batches until the hot keys are known
 
 
 def key_of(rng):
@@ -29,7 +29,7 @@ def key_of(rng):
 
 def cache(ring, seconds):
     """What a cache does: read; what is not there is set. Hits and reads of the
-    last third of the time."""
+    last third of the run."""
     rng = random.Random(1)
     blob = rng.randbytes(64 * 1024)
     clients = [node.client() for node in ring.nodes]
@@ -40,7 +40,8 @@ def cache(ring, seconds):
         turn += 1
         keys = [key_of(rng) for _ in range(BATCH)]
         found = client.sure([("GET", key) for key in keys])
-        if time.monotonic() > begin + seconds * 2 / 3:
+        if (time.monotonic() > begin + seconds * 2 / 3
+                and turn > TURNS_MIN * 2 / 3):
             hits += sum(value is not None for value in found)
             reads += BATCH
         missing = [key for key, value in zip(keys, found) if value is None]
@@ -71,9 +72,12 @@ def test_full_ring():
         print(f"{reads} reads at the end, {ratio:.1%} hits, "
               f"{[m // MIB for m in largest]} MiB at most")
         check(not refused, "no write is refused", (len(refused), refused[:3]))
-        for limit, most in zip(LIMITS, largest):
-            check(most <= limit * MIB * 1.03, f"{limit} MiB are kept",
+        for node, limit, most in zip(ring.nodes, LIMITS, largest):
+            # Buffers grow for a moment when a peer is not scheduled.
+            check(most <= limit * MIB * 1.25, f"the peak is near {limit} MiB",
                   most / MIB)
+            check(wait_until(lambda: node.memory() <= limit * MIB, 60),
+                  f"memory returns to {limit} MiB", node.memory() / MIB)
         check(ratio > 0.45, "what is hot stays", ratio)
 
         def counts():

@@ -1,0 +1,38 @@
+/*
+ * evict.h - the search for entries to evict. For files of src/store only.
+ */
+#ifndef STORE_EVICT_H
+#define STORE_EVICT_H
+
+#include "store/inside.h"
+
+/* One call's search for what may go. */
+struct search {
+    uint32_t policy;
+    int64_t wall_ms;
+    uint64_t seen, evicted; /* entries, by this call */
+    uint64_t bytes;         /* of what it evicted */
+    uint64_t disk_bytes;    /* the same, with what was on disk alone */
+    uint64_t sweeps;        /* of both hands */
+    uint32_t barren;        /* looks in a row that saw nothing to judge */
+    bool (*may)(void *self, uint32_t slot); /* besides the hooks'; or NULL */
+    void *self;
+    uint64_t passed; /* slots that the hands have left since the last victim */
+    bool is_requested; /* by store_evict_bytes, not by a local shortage */
+    bool is_to_disk;   /* values leave memory, and nothing goes for good */
+    bool spares_stubs; /* what is away is with other owners, and little here */
+    /* what lies there stays, as it takes no memory; NULL: nothing */
+    const struct heads *spares;
+    uint64_t enough; /* a batch ends when `bytes` are as many; 0: by number */
+};
+
+/* Evict about `wanted` entries, or search->enough bytes. Returns the number
+ * evicted, or `wanted` if the bytes were reached; 0 if nothing may be evicted.
+ * The caller holds the evictor's lock. */
+uint32_t evict_batch(struct store *store, struct search *search,
+                     uint32_t wanted);
+/* Return true if the policy allows evicting some key, whoever leads its slot.
+ */
+bool evict_has_candidates(const struct store *store, uint32_t policy);
+
+#endif

@@ -1,0 +1,215 @@
+/*
+ * Rings at maxmemory under a stream of writes. Node 0 has the least memory, so
+ * it depends on the other primaries to evict.
+ */
+#include "sim/story.h"
+
+#include "base/memory.h"
+
+#include <stdio.h>
+
+enum {
+    MIB = 1024 * 1024,
+    LIMIT = 8 * MIB,
+    BATCH_BYTES = 128 * 1024,
+    HOT_KEYS = 20,
+};
+
+struct cache {
+    struct sim *sim;
+    uint32_t nodes, written;
+    const char *prefix; /* of the keys */
+};
+
+static void
+set_limit(struct cache *cache, uint64_t bytes, enum store_policy policy)
+{
+    uint32_t i;
+
+    for (i = 0; i < cache->nodes; i++)
+        store_limit(sim_store(cache->sim, i), i == 0 ? bytes : bytes * 3 / 2,
+                    policy);
+}
+
+static struct cache
+cache_of(uint32_t nodes, enum store_policy policy)
+{
+    struct cache cache = {ring_of(&SLOPPY, nodes, 900 + policy), nodes, 0,
+                          "page"};
+
+    set_limit(&cache, LIMIT, policy);
+    return cache;
+}
+
+static struct store_stats
+stats_of(struct cache *cache, uint32_t node)
+{
+    struct store_stats stats;
+
+    store_stats(sim_store(cache->sim, node), &stats);
+    return stats;
+}
+
+/* Pipeline SETs through node 0; return the first error, or NULL. Some keys are
+ * written twice, which warms them on their primary but not on other owners. */
+static const char *
+write_batch(struct cache *cache, uint32_t size)
+{
+    uint32_t count = BATCH_BYTES / (size + 50) + 1, i;
+    char *value = memset(mem_must(size), 'v', size);
+    struct buf out = {0};
+    const char *replies;
+
+    for (i = 0; i < count; i++) {
+        struct bytes args[] = {BYTES_LIT("SET"),
+                               {0},
+                               bytes_of(value, size),
+                               BYTES_LIT("EX"),
+                               BYTES_LIT("9999")};
+        char key[32];
+
+        (void)snprintf(key, sizeof(key), "%s:%u", cache->prefix,
+                       cache->written++ * 7 / 8);
+        args[1] = bytes_str(key);
+        sim_command(&out, args, ARRAY_LEN(args));
+    }
+    buf_must_add(&out, "", 1);
+    sim_say(cache->sim, 0, 0, out.data);
+    buf_deinit(&out);
+    mem_free(value);
+    replies = sim_hear(cache->sim, 0, 0, count);
+    cr_assert(strlen(replies) >= count * strlen("+OK\r\n"));
+    return strchr(replies, '-');
+}
+
+static void
+accepts(struct cache *cache, uint32_t size, uint32_t total_bytes)
+{
+    uint32_t end = cache->written + total_bytes / (size + 50);
+
+    while (cache->written < end) {
+        const char *error = write_batch(cache, size);
+
+        cr_assert(error == NULL, "%u nodes, write %u of %u bytes: %.60s",
+                  cache->nodes, cache->written, size, error);
+    }
+}
+
+/* Node 0 is within its limit without having been emptied, and copies agree. */
+static void
+finish(struct cache *cache)
+{
+    (void)sim_run_for(cache->sim, 500);
+    cr_expect(le(u64, stats_of(cache, 0).used_bytes, LIMIT));
+    cr_expect(gt(u64, stats_of(cache, 0).object_bytes, LIMIT / 3));
+    is_equal(cache->sim, cache->nodes);
+    sim_free(cache->sim);
+}
+
+static void
+keeps_accepting(enum store_policy policy)
+{
+    uint32_t nodes;
+
+    for (nodes = 3; nodes <= 5; nodes += 2) {
+        struct cache cache = cache_of(nodes, policy);
+
+        set_keys(cache.sim, 0, HOT_KEYS, "no-expiry");
+        accepts(&cache, 100000, 3 * LIMIT);
+        accepts(&cache, 20000, 2 * LIMIT);
+        accepts(&cache, 2000, LIMIT);
+        accepts(&cache, 100, LIMIT / 16);
+        if (policy >= POLICY_VOLATILE_LRU)
+            has_keys(cache.sim, 1, HOT_KEYS, "no-expiry");
+        finish(&cache);
+    }
+}
+
+CASE(ring_evict, allkeys_lru_keeps_accepting_writes)
+{
+    keeps_accepting(POLICY_ALLKEYS_LRU);
+}
+
+CASE(ring_evict, allkeys_lfu_keeps_accepting_writes)
+{
+    keeps_accepting(POLICY_ALLKEYS_LFU);
+}
+
+CASE(ring_evict, allkeys_random_keeps_accepting_writes)
+{
+    keeps_accepting(POLICY_ALLKEYS_RANDOM);
+}
+
+CASE(ring_evict, volatile_lru_keeps_accepting_writes)
+{
+    keeps_accepting(POLICY_VOLATILE_LRU);
+}
+
+CASE(ring_evict, volatile_lfu_keeps_accepting_writes)
+{
+    keeps_accepting(POLICY_VOLATILE_LFU);
+}
+
+CASE(ring_evict, volatile_random_keeps_accepting_writes)
+{
+    keeps_accepting(POLICY_VOLATILE_RANDOM);
+}
+
+CASE(ring_evict, volatile_ttl_keeps_accepting_writes)
+{
+    keeps_accepting(POLICY_VOLATILE_TTL);
+}
+
+CASE(ring_evict, hot_keys_survive_on_every_primary)
+{
+    struct cache cache = cache_of(3, POLICY_ALLKEYS_LRU);
+    uint32_t i;
+
+    set_keys(cache.sim, 0, HOT_KEYS, "hot");
+    for (i = 0; i < 20; i++) {
+        has_keys(cache.sim, i % 3, HOT_KEYS, "hot");
+        accepts(&cache, 4000, LIMIT / 5);
+    }
+    finish(&cache);
+}
+
+CASE(ring_evict, a_node_that_leads_none_of_its_keys_accepts_writes)
+{
+    struct cache cache = cache_of(3, POLICY_ALLKEYS_LRU);
+    char tag[] = "{a}";
+
+    while (primary_of(cache.sim, 0, 3, tag) == 0)
+        tag[1]++;
+    cache.prefix = tag;
+    accepts(&cache, 20000, 4 * LIMIT);
+    finish(&cache);
+}
+
+CASE(ring_evict, eviction_continues_through_a_restart)
+{
+    struct cache cache = cache_of(3, POLICY_ALLKEYS_LRU);
+
+    accepts(&cache, 20000, 2 * LIMIT);
+    sim_crash(cache.sim, 1, false);
+    (void)sim_run_for(cache.sim, 5000);
+    accepts(&cache, 20000, 2 * LIMIT);
+    sim_start(cache.sim, 1);
+    set_limit(&cache, LIMIT, POLICY_ALLKEYS_LRU);
+    accepts(&cache, 20000, 6 * LIMIT);
+    finish(&cache);
+}
+
+CASE(ring_evict, a_ring_full_under_noeviction_recovers_with_a_new_policy)
+{
+    struct cache cache = cache_of(3, POLICY_NOEVICTION);
+    const char *error = NULL;
+
+    set_limit(&cache, LIMIT + LIMIT, POLICY_NOEVICTION);
+    while (error == NULL && cache.written < 50000)
+        error = write_batch(&cache, 2000);
+    cr_assert(error != NULL && strncmp(error, "-OOM", 4) == 0);
+    cr_expect(eq(u64, stats_of(&cache, 0).evicted, 0));
+    set_limit(&cache, LIMIT, POLICY_ALLKEYS_LRU);
+    accepts(&cache, 2000, 2 * LIMIT);
+    finish(&cache);
+}

@@ -1,0 +1,40 @@
+"""Rings of real processes keep accepting writes at maxmemory."""
+
+import pytest
+
+from harness import run, wait_for
+
+LIMIT = 64 * 1024 * 1024
+
+
+def write(node, size, total_bytes):
+    """Run redis-benchmark, which fails at the first error reply."""
+    return run("redis-benchmark", "-h", node.host, "-p", node.port, "--csv",
+               "-c", 10, "-P", 1 + 16000 // size, "-n", total_bytes // size,
+               "-r", 5 * LIMIT // size,
+               "SETEX", "key:__rand_int__", 9999, "x" * size)
+
+
+def assert_evicts(ring, size):
+    done = write(ring[0], size, 4 * LIMIT)
+    assert done.returncode == 0, done.stderr
+    for node in ring:
+        assert node.info()["evicted_keys"] > 0
+        wait_for(lambda: node.info()["used_memory"] <= LIMIT, "eviction")
+
+
+@pytest.mark.parametrize("policy", ["allkeys-lru", "volatile-lru"])
+@pytest.mark.parametrize("count", [3, pytest.param(5, marks=pytest.mark.full)])
+def test_large_values_are_evicted(start_ring, count, policy):
+    ring = start_ring(count, "--maxmemory", LIMIT,
+                      "--maxmemory-policy", policy)
+    assert_evicts(ring, 50000)
+
+
+def test_a_full_ring_can_start_evicting(start_ring):
+    ring = start_ring(3, "--maxmemory", LIMIT,
+                      "--maxmemory-policy", "noeviction")
+    assert "OOM" in write(ring[0], 4000, 4 * LIMIT).stderr
+    for node in ring:
+        node.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+    assert_evicts(ring, 4000)

@@ -16,7 +16,7 @@ def write(node, size, total_bytes):
 
 
 def assert_evicts(ring, size):
-    done = write(ring[0], size, 4 * LIMIT)
+    done = write(ring[0], size, 2 * LIMIT)
     assert done.returncode == 0, done.stderr
     for node in ring:
         assert node.info()["evicted_keys"] > 0

@@ -312,42 +312,19 @@ socket_covers(const union socket_end *bound, const union socket_end *end)
            bound->v6.sin6_scope_id == end->v6.sin6_scope_id;
 }
 
-/* How good an interface's address is to be reached by others; 0: not. */
-static int
-reach(const struct ifaddrs *interface)
+/* Return true if other machines may reach the interface's address. */
+static bool
+is_routable(const struct ifaddrs *interface)
 {
     const struct sockaddr *end = interface->ifa_addr;
     struct sockaddr_in6 v6;
 
-    if (end == NULL || (interface->ifa_flags & IFF_LOOPBACK)) return 0;
-    if (!(interface->ifa_flags & IFF_UP)) return 0;
-    if (end->sa_family == AF_INET) return 2;
-    if (end->sa_family != AF_INET6) return 0;
+    if (end == NULL || (interface->ifa_flags & IFF_LOOPBACK)) return false;
+    if (!(interface->ifa_flags & IFF_UP)) return false;
+    if (end->sa_family == AF_INET) return true;
+    if (end->sa_family != AF_INET6) return false;
     memcpy(&v6, end, sizeof(v6));
-    return IN6_IS_ADDR_LINKLOCAL(&v6.sin6_addr) ? 0 : 1;
-}
-
-void
-socket_own_address(char out[SOCKET_NAME_ROOM])
-{
-    struct ifaddrs *all = NULL, *at;
-    int best = 0;
-
-    (void)snprintf(out, SOCKET_NAME_ROOM, "127.0.0.1");
-    if (getifaddrs(&all) != 0) return;
-    for (at = all; at != NULL; at = at->ifa_next) {
-        bool is_v4;
-
-        if (reach(at) <= best) continue;
-        is_v4 = at->ifa_addr->sa_family == AF_INET;
-        if (getnameinfo(at->ifa_addr,
-                        is_v4 ? sizeof(struct sockaddr_in)
-                              : sizeof(struct sockaddr_in6),
-                        out, SOCKET_NAME_ROOM, NULL, 0, NI_NUMERICHOST) == 0) {
-            best = reach(at);
-        }
-    }
-    freeifaddrs(all);
+    return !IN6_IS_ADDR_LINKLOCAL(&v6.sin6_addr);
 }
 
 bool
@@ -358,7 +335,7 @@ socket_interface_address(int family, union socket_end *end)
 
     if (getifaddrs(&all) != 0) return false;
     for (at = all; at != NULL && !is_found; at = at->ifa_next) {
-        if (reach(at) == 0 || at->ifa_addr->sa_family != family) continue;
+        if (!is_routable(at) || at->ifa_addr->sa_family != family) continue;
         end->any.sa_family = (sa_family_t)family;
         memcpy(end, at->ifa_addr, end_size(end));
         is_found = true;

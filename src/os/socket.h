@@ -75,8 +75,6 @@ int socket_connect_error(int fd);
  * none. 0: `why` says why. */
 uint32_t socket_resolve(const char *host, uint16_t port, bool only_numbers,
                         union socket_end *ends, uint32_t room, char why[256]);
-/* An address of this machine that others may reach, or "127.0.0.1". */
-void socket_own_address(char out[SOCKET_NAME_ROOM]);
 /* Find an interface address of this family that other machines may reach. */
 bool socket_interface_address(int family, union socket_end *end);
 /* Return true if the address belongs to this machine; otherwise set errno. */

@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "bus/wire.h"
 #include "os/clock.h"
+#include "os/listeners.h"
 #include "os/process.h"
 #include "os/small_file.h"
 #include "server/seeds.h"
@@ -118,52 +119,14 @@ bus_port(const struct settings *settings)
 
 struct bus {
     uint16_t port;
-    uint32_t count;                    /* listeners */
-    bool is_reachable;                 /* from other machines */
-    char host[MEMBER_ADDRESS_MAX + 1]; /* first such address; "": none */
+    struct loops *loops;
 };
 
-/* One word of `bus-bind`; a leading '-': the address may be missing. */
 static int
-listen_on(struct bus *bus, const struct settings *settings, struct loops *loops,
-          const char *host)
+listen_all(const struct bus *bus, const struct settings *settings)
 {
     int backlog = (int)settings_int(settings, SETTING_TCP_BACKLOG);
-    bool is_optional = host[0] == '-';
-    struct socket_listener listener;
-    char why[256];
-    int err;
-
-    if (is_optional) host++;
-    err = socket_listen_tcp(&listener, host, bus->port, backlog, why);
-    if (err != ERR_OK) {
-        bool may_lack = errno == EAFNOSUPPORT || errno == EPROTONOSUPPORT ||
-                        (is_optional && errno == EADDRNOTAVAIL);
-
-        log_line(may_lack ? LOG_LEVEL_NOTICE : LOG_LEVEL_WARNING,
-                 "cannot listen on %s for other nodes (bus-port, bus-bind): %s",
-                 listener.name, why);
-        return may_lack ? ERR_OK : err;
-    }
-    listener.is_bus = true;
-    bus->count++;
-    if (!socket_listens_on_loopback(&listener)) {
-        if (!bus->is_reachable)
-            (void)snprintf(bus->host, sizeof(bus->host), "%s", host);
-        bus->is_reachable = true;
-    }
-    err = loops_listen(loops, &listener);
-    if (err != ERR_OK) {
-        (void)close(listener.fd);
-        return refuse("too many addresses in bind and bus-bind");
-    }
-    return ERR_OK;
-}
-
-static int
-listen_all(struct bus *bus, const struct settings *settings,
-           struct loops *loops)
-{
+    uint32_t count = 0;
     struct buf words = {0};
     char *word, *rest = NULL;
     int err = ERR_OK;
@@ -171,10 +134,11 @@ listen_all(struct bus *bus, const struct settings *settings,
     show(settings, SETTING_BUS_BIND, &words);
     for (word = strtok_r(words.data, " ", &rest); word != NULL && err == ERR_OK;
          word = strtok_r(NULL, " ", &rest)) {
-        err = listen_on(bus, settings, loops, word);
+        err =
+            listeners_open(bus->loops, word, bus->port, backlog, true, &count);
     }
     buf_deinit(&words);
-    if (err == ERR_OK && bus->count == 0)
+    if (err == ERR_OK && count == 0)
         err = refuse("no address of 'bus-bind' can be had");
     return err;
 }
@@ -272,22 +236,26 @@ weight(const struct settings *settings)
         (uint32_t)settings_int(settings, SETTING_IO_THREADS));
 }
 
-/* Wildcards are no address for others. */
+/* An address without a listener is no error, because NAT may forward it. */
 static void
 announce(struct member_facts *facts, const struct bus *bus)
 {
-    const char *host = bus->host;
-    char own[SOCKET_NAME_ROOM];
+    union socket_end end;
 
-    if (facts->host[0] != '\0') return; /* announce-address */
-    if (!strcmp(host, "*") || !strcmp(host, "::*") || !strcmp(host, "::") ||
-        !strcmp(host, "0.0.0.0")) {
-        socket_own_address(own);
-        host = own;
-    } else if (host[0] == '\0') {
-        host = "127.0.0.1";
+    if (facts->host[0] == '\0') listeners_choose_host(bus->loops, facts->host);
+    if (!socket_parse(facts->host, &end)) return;
+    if (!listeners_cover(bus->loops, facts->host, true)) {
+        log_line(LOG_LEVEL_WARNING,
+                 "bus-bind does not include the announced address %s; other "
+                 "nodes cannot connect unless it is forwarded",
+                 facts->host);
     }
-    (void)snprintf(facts->host, sizeof(facts->host), "%s", host);
+    if (!listeners_cover(bus->loops, facts->host, false)) {
+        log_line(LOG_LEVEL_NOTICE,
+                 "bind does not include the announced address %s; kula-ctl "
+                 "cannot query this node there unless it is forwarded",
+                 facts->host);
+    }
 }
 
 static int
@@ -418,8 +386,9 @@ static int
 check_secret(const struct ring_setup *setup, const struct bus *bus)
 {
     enum { SECRET_LEAST = 16 };
+    const struct socket_listener *exposed = listeners_public_bus(bus->loops);
 
-    if (!bus->is_reachable) return ERR_OK;
+    if (exposed == NULL) return ERR_OK;
     if (setup->ring.link.secret_bytes > 0) {
         if (setup->ring.link.secret_bytes < SECRET_LEAST)
             log_line(LOG_LEVEL_WARNING,
@@ -433,7 +402,7 @@ check_secret(const struct ring_setup *setup, const struct bus *bus)
              "there is no secret that keeps strangers out: set ring-secret or "
              "ring-secret-file to the same on all nodes, or bus-bind to "
              "127.0.0.1",
-             bus->host);
+             exposed->host);
     return ERR_STATE;
 }
 
@@ -451,7 +420,7 @@ ring_setup_init(struct ring_setup *setup, const struct settings *settings,
                 const struct identity *identity, struct loops *loops)
 {
     struct link_ring *link = &setup->ring.link;
-    struct bus bus = {.port = bus_port(settings)};
+    struct bus bus = {.port = bus_port(settings), .loops = loops};
     int err;
 
     memset(setup, 0, sizeof(*setup));
@@ -459,7 +428,7 @@ ring_setup_init(struct ring_setup *setup, const struct settings *settings,
     if (setup->dir_fd < 0) return refuse("cannot open the data directory");
     if (bus.port == 0) return ERR_OK;
     ring_setup_source(settings, loops);
-    err = listen_all(&bus, settings, loops);
+    err = listen_all(&bus, settings);
     if (err == ERR_OK) err = load_secret(link, settings);
     if (err == ERR_OK) err = check_secret(setup, &bus);
     if (err == ERR_OK) take_password(link, settings);

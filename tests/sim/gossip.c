@@ -132,6 +132,99 @@ one_of_three_waits(void)
     world_free(world);
 }
 
+static void
+start_with_name(struct world *world, uint32_t node, uint32_t expect)
+{
+    world->nodes[node].bootstrap_expect = expect;
+    world_seeds(world, node, 1, &node);
+    world_start(world, node);
+}
+
+/* Run for a while; return a bit for each node that was a founder meanwhile. */
+static uint32_t
+watch_founders(struct world *world, uint32_t ms)
+{
+    uint32_t founders = 0, elapsed, i;
+
+    for (elapsed = 0; elapsed < ms; elapsed += 10) {
+        world_run_ms(world, 10);
+        for (i = 0; i < world->node_count; i++) {
+            const struct members *members = world->nodes[i].members;
+
+            if (members != NULL && members->is_founder) founders |= 1u << i;
+        }
+    }
+    return founders;
+}
+
+/* Nodes start at random times and see only their own address at first. Each
+ * learns of the others at its own pace, and some lookups fail. */
+static void
+seed_name_variant(uint32_t variant)
+{
+    struct world *world = world_new(variant % 2 ? 5 : 3);
+    uint32_t started = 0, founders = 0, i;
+
+    world->rng.state += variant * UINT64_C(1000003);
+    world->loss_percent = variant % 3 == 0 ? 10 : 0;
+    for (i = 0; i < 40; i++) {
+        uint32_t node = (uint32_t)rng_below(&world->rng, world->node_count);
+        uint32_t listed = i % 5 == 0 ? 0 : started;
+
+        if (i >= 30) node = i % world->node_count;
+        if (world->nodes[node].members == NULL) {
+            start_with_name(world, node, 3);
+            listed = 1u << node;
+            started |= listed;
+        }
+        world_resolve(world, node, i >= 35 ? started : listed, false);
+        founders |=
+            watch_founders(world, (uint32_t)rng_below(&world->rng, 900));
+        PLAIN_CHECK(&world_tally,
+                    founders == 0 || __builtin_popcount(started) >= 3,
+                    "variant %u: founded too early", variant);
+    }
+    founders |= watch_founders(world, 5000);
+    PLAIN_CHECK(&world_tally, __builtin_popcount(founders) == 1,
+                "variant %u: founders %#x", variant, founders);
+    PLAIN_CHECK(&world_tally,
+                world_wait_for(world, world_are_numbered, 30000) >= 0 &&
+                    world_is_one_ring(world),
+                "variant %u: one ring", variant);
+    world_free(world);
+}
+
+static void
+seed_name(void)
+{
+    uint32_t variant;
+
+    for (variant = 0; variant < (is_long ? 3000 : 60); variant++)
+        seed_name_variant(variant);
+}
+
+/* The majority is taken over the current addresses of one family. */
+static void
+dual_stack(void)
+{
+    struct world *world = world_new(5);
+    uint32_t i;
+
+    for (i = 0; i < 2; i++) {
+        start_with_name(world, i, 0);
+        world_resolve(world, i, 0x1f, true);
+    }
+    PLAIN_CHECK(&world_tally, watch_founders(world, 20000) == 0,
+                "two of five wait");
+    for (i = 0; i < 2; i++)
+        world_resolve(world, i, 0x07, true);
+    PLAIN_CHECK(&world_tally,
+                world_wait_for(world, world_are_numbered, 10000) >= 0 &&
+                    world_is_one_ring(world),
+                "two of three found a ring");
+    world_free(world);
+}
+
 /* Two rings of one, made before they knew each other. */
 static void
 two_rings_of_one(bool has_one_written, bool have_both_written)
@@ -726,6 +819,8 @@ static const struct story {
     {"together", starting_together},
     {"list", founding_by_list},
     {"waits", one_of_three_waits},
+    {"seed-name", seed_name},
+    {"dual-stack", dual_stack},
     {"rings-of-one", run_rings_of_one},
     {"numbers", numbers},
     {"halves", numbers_in_two_halves},

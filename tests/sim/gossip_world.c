@@ -65,6 +65,16 @@ find_node(struct world *world, const struct node_id *id)
     return index < world->node_count ? &world->nodes[index] : NULL;
 }
 
+static struct host *
+find_seed(const struct host *node, uint32_t seed)
+{
+    const char *dot = strrchr(node->members->seeds[seed].address.text, '.');
+
+    if (dot != NULL) return &node->world->nodes[dot[1] - '0'];
+    if (seed >= node->seed_count) return NULL;
+    return &node->world->nodes[node->seeds[seed]];
+}
+
 static void
 on_send(void *self, const struct node_id *to, uint32_t seed,
         const struct frame *frame)
@@ -73,7 +83,7 @@ on_send(void *self, const struct node_id *to, uint32_t seed,
     struct world *world = node->world;
     struct event event = {.kind = EVENT_FRAME, .frame = *frame};
 
-    target = to ? find_node(world, to) : &world->nodes[node->seeds[seed]];
+    target = to ? find_node(world, to) : find_seed(node, seed);
     if (target == NULL) return;
     event.at_us = world->now_us + 100 +
                   (int64_t)rng_below(&world->rng, (uint64_t)world->delay_us);
@@ -180,6 +190,7 @@ world_start(struct world *world, uint32_t index)
     config->seed_count = node->seed_count;
     for (i = 0; i < node->seed_count; i++)
         config->seeds[i].port = 16379;
+    config->bootstrap_expect = node->bootstrap_expect;
     config->node_timeout_ms = 3000;
     config->rng_seed = rng_next(&world->rng);
     config->saved = buf_bytes(&node->saved);
@@ -324,6 +335,24 @@ world_seeds(struct world *world, uint32_t node, uint32_t count,
 {
     memcpy(world->nodes[node].seeds, list, count * sizeof(*list));
     world->nodes[node].seed_count = count;
+}
+
+void
+world_resolve(struct world *world, uint32_t node, uint32_t listed,
+              bool is_dual_stack)
+{
+    struct member_ip addresses[16];
+    uint32_t count = 0, i;
+
+    for (i = 0; i < 8; i++) {
+        if (!(listed & (1u << i))) continue;
+        if (is_dual_stack)
+            (void)snprintf(addresses[count++].text, sizeof(addresses->text),
+                           "fd00::%u", i);
+        (void)snprintf(addresses[count++].text, sizeof(addresses->text),
+                       "10.0.0.%u", i);
+    }
+    members_seed_resolved(world->nodes[node].members, 0, addresses, count);
 }
 
 /* ---- what is looked at ---- */

@@ -31,6 +31,7 @@ struct host {
     uint32_t index, life, place; /* place: its address */
     struct members *members;     /* NULL: not running */
     uint32_t seeds[8], seed_count;
+    uint32_t bootstrap_expect;
     char rack[16];
     uint32_t part; /* nodes of different parts don't hear each other */
     bool is_starved, is_mute;
@@ -73,6 +74,10 @@ void world_free(struct world *world);
 /* The addresses that a node is configured with. */
 void world_seeds(struct world *world, uint32_t node, uint32_t count,
                  const uint32_t *list);
+/* Resolve a node's first seed to the nodes in the bit mask `listed`. If
+ * is_dual_stack, each also has an IPv6 address on which nobody listens. */
+void world_resolve(struct world *world, uint32_t node, uint32_t listed,
+                   bool is_dual_stack);
 uint32_t world_number_of(const struct world *world, uint32_t index);
 bool world_are_numbered(const struct world *world);
 /* Running nodes that hold `index` to be of this health. */

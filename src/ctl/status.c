@@ -171,8 +171,11 @@ check_view(struct status *status, const struct gathered *node)
                     (long long)node->number, other, value_text(row, "health"));
         } else if (is_text(row, "health", "up") &&
                    !value_bool(row, "reachable")) {
-            problem(status, "node %lld can't reach node %lld",
-                    (long long)node->number, other);
+            problem(
+                status,
+                "node %lld can't reach node %lld (bus address %s port %lld)",
+                (long long)node->number, other, value_text(row, "host"),
+                (long long)value_int(row, "bus_port"));
         }
     }
     if (node->answer != NULL && strcmp(value_text(node->answer, "map_hash"),

@@ -708,6 +708,7 @@ bus_check(struct worker *worker)
         for (i = 0; i < bus->peer_count; i++)
             judge(worker, bus->peers[i]);
     }
+    health_update(worker);
     bus_dial_due(worker);
 }
 
@@ -722,7 +723,9 @@ bus_tick(struct worker *worker)
         link_tick(&link->link, env->now_ms, env->wall_ms);
         look_at(worker, link);
     }
-    if (worker->index == 0 && !inside_is_reading(worker))
+    if (inside_is_reading(worker))
+        health_update(worker); /* bus_check may not run meanwhile */
+    else if (worker->index == 0)
         discovery_tick(worker);
 }
 

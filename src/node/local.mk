@@ -6,6 +6,7 @@ src_libkula_a_SOURCES += \
 	src/node/disk_limit.c \
 	src/node/evict.c \
 	src/node/fetch.c \
+	src/node/health.c \
 	src/node/inside.h \
 	src/node/flush.c \
 	src/node/log.c \

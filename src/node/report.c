@@ -200,6 +200,7 @@ is_reachable(const struct report *report, const struct member_view *view)
 {
     if (view->is_self) return true;
     return view->number != RING_NOBODY &&
+           health_is_linked(report->ring, view->number) &&
            (replica_health(report->replica, view->number) & PEER_REACHABLE);
 }
 

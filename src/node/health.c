@@ -1,0 +1,143 @@
+/*
+ * What health checks see: whether every worker has its link to a member, and
+ * whether this node can serve any key. Routing does not depend on either.
+ *
+ * Worker 0 may reach a member through a seed address, while the other workers
+ * dial the address that the member announces. Gossip therefore proves nothing
+ * about the links that carry data.
+ */
+#include "node/inside.h"
+
+#include <stdio.h>
+
+enum { UNLINKED_LOG_MS = 5000 };
+
+/* ---- data links ---- */
+
+bool
+health_is_linked(const struct ring *ring, uint32_t number)
+{
+    uint64_t all = UINT64_MAX >> (64 - ring->node->worker_count);
+
+    return atomic_load(&ring->linked_workers[number]) == all;
+}
+
+static void
+publish_link(struct worker *worker, const struct bus_peer *peer)
+{
+    _Atomic uint64_t *mask = &worker->node->ring->linked_workers[peer->number];
+    uint64_t bit = UINT64_C(1) << worker->index;
+    bool is_linked =
+        !bus_needs_link(worker, peer) || bus_data_link(peer) != NULL;
+
+    if (is_linked != ((atomic_load(mask) & bit) != 0))
+        atomic_fetch_xor(mask, bit);
+}
+
+static void
+log_unlinked(struct worker *worker, const struct bus_peer *peer)
+{
+    struct ring *ring = worker->node->ring;
+    char line[MEMBER_ADDRESS_MAX + 200] = "";
+    struct member_view view;
+
+    ring_enter(worker, NULL);
+    if (members_find(ring->members, &peer->id, &view)) {
+        (void)snprintf(line, sizeof(line),
+                       "bus: node %u is up, but connections to its announced "
+                       "address %s port %u fail; check its announce-address "
+                       "and bus-bind",
+                       peer->number, view.facts->host, view.facts->bus_port);
+    }
+    ring_leave(worker);
+    if (line[0] != '\0') ring_log(ring, line);
+}
+
+/* Worker 0. Logs once per outage. */
+static void
+watch_links(struct worker *worker, struct bus_peer *peer)
+{
+    struct ring *ring = worker->node->ring;
+    int64_t now_ms = worker->env->now_ms;
+
+    if (bus_is_open(peer->dial.link) && peer->dial.link->seed != NULL)
+        atomic_store(&ring->is_seed[peer->number], true);
+    if (!peer->is_up || health_is_linked(ring, peer->number)) {
+        peer->log_unlinked_ms = 0;
+    } else if (peer->log_unlinked_ms == 0) {
+        peer->log_unlinked_ms = now_ms + UNLINKED_LOG_MS;
+    } else if (now_ms >= peer->log_unlinked_ms) {
+        peer->log_unlinked_ms = INT64_MAX;
+        log_unlinked(worker, peer);
+    }
+}
+
+/* ---- availability ---- */
+
+/* Return true if the ring's quorums allow a read or a write on these owners.
+ * `members_up` includes this node. */
+static bool
+has_quorum(const struct replica *replica, const struct ring_list *list,
+           uint32_t members_up)
+{
+    uint32_t r = replica_cut(atomic_load(&replica->read_quorum), list);
+    uint32_t w = replica_cut(atomic_load(&replica->write_quorum), list);
+    uint32_t owners_up = 0, i;
+
+    if (list->count == 0) return false;
+    for (i = 0; i < list->count; i++) {
+        owners_up +=
+            list->owners[i] == replica->self ||
+            (replica_health(replica, list->owners[i]) & PEER_REACHABLE);
+    }
+    if (owners_up >= r) return true;
+    if (!atomic_load(&replica->is_strict)) return members_up >= w;
+    return owners_up >= w && owners_up + w > list->count;
+}
+
+static bool
+is_available(const struct worker *worker, uint32_t members_up)
+{
+    const struct cmd_shared *shared = &worker->node->shared;
+    const struct cmd_router *router = worker->env->router;
+    const struct ring *ring = worker->node->ring;
+    const struct ring_map *map = replica_map(ring->replica);
+    const struct ring_list *previous = NULL;
+    uint32_t slot_count, slot;
+
+    if (atomic_load(&ring->is_twin)) return false;
+    if (atomic_load(&shared->is_loading) || map == NULL) {
+        if (atomic_load(&shared->passes_on))
+            return router != NULL && router->reaches_any(router->self);
+        /* A standalone node stays a master while it loads, as Redis does. */
+        return ring->seed_count == 0;
+    }
+    slot_count = ring_map_slot_count(map);
+    for (slot = 0; slot < slot_count; slot++) {
+        const struct ring_list *list = ring_map_list(map, slot);
+
+        if (list != previous && has_quorum(ring->replica, list, members_up))
+            return true;
+        previous = list;
+    }
+    return false;
+}
+
+void
+health_update(struct worker *worker)
+{
+    const struct bus *bus = worker->bus;
+    uint32_t members_up = 1, i;
+
+    for (i = 0; i < bus->peer_count; i++) {
+        struct bus_peer *peer = bus->peers[i];
+
+        if (bus->by_number[peer->number] != peer) continue;
+        publish_link(worker, peer);
+        if (worker->index == 0) watch_links(worker, peer);
+        members_up += peer->is_up;
+    }
+    if (worker->index != 0) return;
+    atomic_store(&worker->node->shared.is_unavailable,
+                 !is_available(worker, members_up));
+}

@@ -585,7 +585,7 @@ def test_datacenters():
 def test_demo():
     port = free_port()
     env = dict(os.environ, TMPDIR=base.root)
-    demo = subprocess.Popen([CTL, "--json", "demo", "3", "--port", str(port)],
+    demo = subprocess.Popen([CTL, "--json", "demo", "3", "-p", str(port)],
                             env=env, stdout=subprocess.PIPE,
                             stderr=subprocess.PIPE)
     line = demo.stdout.readline().decode()
@@ -594,6 +594,7 @@ def test_demo():
         check(len(report["nodes"]) == 3 and os.path.isdir(report["dir"]),
               "three nodes", report)
         first, last = (report["nodes"][i]["port"] for i in (0, 2))
+        check(first == port, "-p chooses the first port", report)
         check(base.Client(first)("SET", "hello", "world") == "+OK", "SET")
         check(base.Client(last)("GET", "hello") == b"world", "GET elsewhere")
     except (ValueError, KeyError) as problem:

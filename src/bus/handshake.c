@@ -21,10 +21,12 @@
 
 #include "bus/proof.h"
 #include "bus/wire.h"
+#include "config/text_file.h"
 
 #include <stdio.h>
 
-enum { VERSION_LOWEST = 1, VERSION_HIGHEST = FRAME_VERSION };
+/* Handshake versions. Both use the same frames. */
+enum { VERSION_LOWEST = 1, VERSION_NORMAL_SECRET = 2, VERSION_HIGHEST = 2 };
 enum role { ROLE_CALLER = 1, ROLE_ANSWERER = 2 };
 
 static const char proof_label[] = "kula bus";
@@ -116,6 +118,19 @@ put_life(struct buf *out, const struct node_life *life)
     wire_put_u64(out, life->nonce);
 }
 
+/* Version 2 ignores what editors add to a secret. Version 1 uses the exact
+ * bytes, so an existing ring can be upgraded node by node. */
+static struct bytes
+proof_key(const struct link *link, char buffer[LINK_SECRET_MAX])
+{
+    struct bytes exact = bytes_of(link->ring->secret, link->ring->secret_bytes);
+    struct bytes normal = text_file_normalize(exact, buffer);
+
+    /* A secret of blanks must not match a node that has no secret. */
+    return link->version >= VERSION_NORMAL_SECRET && normal.size > 0 ? normal
+                                                                     : exact;
+}
+
 /* The proof of the side with `role` in this link's handshake. */
 static bool
 make_proof(const struct link *link, enum role role, uint8_t proof[PROOF_BYTES])
@@ -123,6 +138,7 @@ make_proof(const struct link *link, enum role role, uint8_t proof[PROOF_BYTES])
     const struct link_ring *ring = link->ring;
     bool is_caller = link->is_caller;
     struct buf text = {0};
+    char key[LINK_SECRET_MAX];
     bool is_made;
 
     wire_put_raw(&text, bytes_str(proof_label));
@@ -137,8 +153,7 @@ make_proof(const struct link *link, enum role role, uint8_t proof[PROOF_BYTES])
     put_nonce(&text, is_caller ? link->peer_nonce : link->own_nonce);
     put_life(&text, is_caller ? &ring->life : &link->peer_life);
     put_life(&text, is_caller ? &link->peer_life : &ring->life);
-    is_made = proof_make(bytes_of(ring->secret, ring->secret_bytes),
-                         buf_bytes(&text), proof);
+    is_made = proof_make(proof_key(link, key), buf_bytes(&text), proof);
     buf_deinit(&text);
     return is_made;
 }

@@ -14,6 +14,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "command/client_line.h"
+#include "resp/reply_limit.h"
 
 #include <stdlib.h>
 
@@ -196,7 +197,9 @@ sort_lines(struct clients_job *job, uint64_t most)
 static void
 answer(const struct clients_job *job, struct reply *reply)
 {
-    if (!job->query.is_kill) {
+    if (job->is_too_much) {
+        reply_error(reply, reply_limit_error(false));
+    } else if (!job->query.is_kill) {
         reply_verbatim(reply, "txt", buf_bytes(&job->lines));
     } else if (!job->query.is_old_style) {
         reply_int(reply, (int64_t)job->killed);
@@ -205,13 +208,6 @@ answer(const struct clients_job *job, struct reply *reply)
     } else {
         reply_error(reply, "ERR No such client");
     }
-}
-
-static void
-hang_up(struct worker *worker, struct client *client)
-{
-    metric_add(&worker->env->metrics.output_limit_disconnections, 1);
-    client->flags |= CLIENT_KILLED;
 }
 
 /* Copies what the query borrows from the call. */
@@ -254,11 +250,7 @@ clients_ask(struct cmd_call *call, const struct client_query *query)
 
         visit(worker, &job);
         sort_lines(&job, lines_most(worker));
-        if (job.is_too_much) {
-            hang_up(worker, call->client);
-        } else {
-            answer(&job, call->reply);
-        }
+        answer(&job, call->reply);
         if (job.kills_asker) call->client->flags |= CLIENT_CLOSE;
         clients_job_deinit(&job);
         return;
@@ -288,11 +280,7 @@ finish(struct worker *worker, struct clients_job *job)
     if (job->kills_asker) session->client.flags |= CLIENT_CLOSE;
     reply_init(&reply);
     reply.proto = session->client.proto;
-    if (job->is_too_much) {
-        hang_up(worker, &session->client);
-    } else {
-        answer(job, &reply);
-    }
+    answer(job, &reply);
     session_finish(session, worker->env, buf_bytes(&reply.out));
     reply_deinit(&reply);
     inside_wake(worker, session);

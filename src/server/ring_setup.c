@@ -13,6 +13,7 @@
 #include "os/listeners.h"
 #include "os/process.h"
 #include "os/small_file.h"
+#include "server/secret.h"
 #include "server/seeds.h"
 
 #include <errno.h>
@@ -144,59 +145,6 @@ listen_all(const struct bus *bus, const struct settings *settings)
 }
 
 /* ---- the secret ---- */
-
-static int
-read_secret(struct link_ring *link, const char *path)
-{
-    struct stat status;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    char text[LINK_SECRET_MAX + 3];
-    ssize_t size = fd < 0 ? -1 : read(fd, text, sizeof(text));
-
-    if (size >= 0 && fstat(fd, &status) == 0 && (status.st_mode & 077) != 0) {
-        log_line(LOG_LEVEL_WARNING,
-                 "ring-secret-file '%s' can be read by others (mode %03o): "
-                 "chmod 600 it",
-                 path, (unsigned)(status.st_mode & 0777));
-    }
-    if (fd >= 0) (void)close(fd);
-    if (size < 0) {
-        log_line(LOG_LEVEL_WARNING, "cannot start: ring-secret-file '%s': %s",
-                 path, strerror(errno));
-        return ERR_SYSTEM;
-    }
-    while (size > 0 && (text[size - 1] == '\n' || text[size - 1] == '\r'))
-        size--;
-    if (size == 0) return refuse("ring-secret-file is empty");
-    if (size > LINK_SECRET_MAX)
-        return refuse("ring-secret-file has more than 1024 bytes");
-    memcpy(link->secret, text, (size_t)size);
-    link->secret_bytes = (uint32_t)size;
-    return ERR_OK;
-}
-
-static int
-load_secret(struct link_ring *link, const struct settings *settings)
-{
-    char *secret = settings_text(settings, SETTING_RING_SECRET);
-    char *path = settings_text(settings, SETTING_RING_SECRET_FILE);
-    size_t size = strlen(secret);
-    int err = ERR_OK;
-
-    if (secret[0] != '\0' && path[0] != '\0') {
-        err = refuse("ring-secret and ring-secret-file are both set");
-    } else if (path[0] != '\0') {
-        err = read_secret(link, path);
-    } else if (size > LINK_SECRET_MAX) {
-        err = refuse("ring-secret has more than 1024 bytes");
-    } else {
-        memcpy(link->secret, secret, size);
-        link->secret_bytes = (uint32_t)size;
-    }
-    mem_free(secret);
-    mem_free(path);
-    return err;
-}
 
 /* A bus that only this machine reaches needs no secret; but who may not read
  * the keys as a client is not to join the ring for them. */
@@ -429,7 +377,7 @@ ring_setup_init(struct ring_setup *setup, const struct settings *settings,
     if (bus.port == 0) return ERR_OK;
     ring_setup_source(settings, loops);
     err = listen_all(&bus, settings);
-    if (err == ERR_OK) err = load_secret(link, settings);
+    if (err == ERR_OK) err = secret_load(link, settings);
     if (err == ERR_OK) err = check_secret(setup, &bus);
     if (err == ERR_OK) take_password(link, settings);
     if (err == ERR_OK && !copy_setting(settings, SETTING_RING_NAME, link->name,

@@ -21,9 +21,8 @@ output_copy(struct link *link)
 }
 
 static void
-record(struct pair *pair, struct recording *recording)
+record_started(struct pair *pair, struct recording *recording)
 {
-    link_start(&pair->caller, 0, PAIR_WALL_MS);
     recording->hello = output_copy(&pair->caller);
     pair_carry_to(pair, &pair->answerer);
     recording->challenge = output_copy(&pair->answerer);
@@ -32,6 +31,13 @@ record(struct pair *pair, struct recording *recording)
     pair_carry_to(pair, &pair->answerer);
     recording->welcome = output_copy(&pair->answerer);
     pair_carry_to(pair, &pair->caller);
+}
+
+static void
+record(struct pair *pair, struct recording *recording)
+{
+    link_start(&pair->caller, 0, PAIR_WALL_MS);
+    record_started(pair, recording);
 }
 
 static void
@@ -73,8 +79,8 @@ CASE(handshake, both_sides_open_once_and_know_each_other)
     cr_expect(eq(u32, pair.answerer_seen.opened, 1));
     cr_expect(node_id_equal(&pair.caller.peer, &pair.answerer_ring.self));
     cr_expect(node_id_equal(&pair.answerer.peer, &pair.caller_ring.self));
-    cr_expect(eq(u8, pair.caller.version, 1));
-    cr_expect(eq(u8, pair.answerer.version, 1));
+    cr_expect(eq(u8, pair.caller.version, 2));
+    cr_expect(eq(u8, pair.answerer.version, 2));
     cr_expect(eq(str, pair.caller.reason, ""));
     pair_deinit(&pair);
 }
@@ -118,13 +124,18 @@ CASE(handshake, an_empty_secret_is_a_secret_too)
     pair_deinit(&pair);
 }
 
+/* The files are a handshake of version 1, so the caller offers only that. */
 CASE(handshake, its_frames_are_golden)
 {
     struct recording recording;
     struct pair pair;
 
     pair_init(&pair);
-    record(&pair, &recording);
+    link_start(&pair.caller, 0, PAIR_WALL_MS);
+    pair.caller.versions[1] = 1;
+    pair.caller.out.data[FRAME_HEAD_BYTES + 1] = 1;
+    frame_end(&pair.caller.out, 0);
+    record_started(&pair, &recording);
     cr_expect(golden_is("handshake-hello", buf_bytes(&recording.hello)));
     cr_expect(
         golden_is("handshake-challenge", buf_bytes(&recording.challenge)));
@@ -323,7 +334,7 @@ CASE(handshake, a_caller_checks_who_answers)
     } rows[] = {
         {1, 1, LINK_REFUSED_ID},     {3, 1, LINK_REFUSED_ID},
         {2, 1, LINK_REFUSED_SECRET}, {0, 1, LINK_REFUSED_FORMAT},
-        {2, 0, LINK_REFUSED_FORMAT}, {2, 2, LINK_REFUSED_FORMAT},
+        {2, 0, LINK_REFUSED_FORMAT}, {2, 3, LINK_REFUSED_FORMAT},
     };
     uint32_t i;
 
@@ -447,7 +458,7 @@ CASE(handshake, the_highest_version_in_common_is_taken)
         enum link_refusal refusal;
     } rows[] = {
         {1, 1, LINK_REFUSED_NONE},    {1, 9, LINK_REFUSED_NONE},
-        {2, 9, LINK_REFUSED_VERSION}, {255, 255, LINK_REFUSED_VERSION},
+        {3, 9, LINK_REFUSED_VERSION}, {255, 255, LINK_REFUSED_VERSION},
         {0, 1, LINK_REFUSED_FORMAT},  {2, 1, LINK_REFUSED_FORMAT},
         {0, 0, LINK_REFUSED_FORMAT},
     };
@@ -463,9 +474,31 @@ CASE(handshake, the_highest_version_in_common_is_taken)
         cr_expect(eq(int, (int)pair.answerer.refusal, (int)rows[i].refusal),
                   "row %u", i);
         if (rows[i].refusal == LINK_REFUSED_NONE)
-            cr_expect(eq(u8, pair.answerer.version, 1));
+            cr_expect(
+                eq(u8, pair.answerer.version, rows[i].highest > 1 ? 2 : 1));
         buf_deinit(&hello);
         pair_deinit(&pair);
+    }
+}
+
+CASE(handshake, only_version_1_proves_the_blanks_of_a_secret)
+{
+    for (uint8_t version = 1; version <= 2; version++) {
+        struct buf hello = {0};
+        struct pair plain, padded;
+        struct link_ring *ring = &padded.answerer_ring;
+
+        pair_init(&plain);
+        pair_init(&padded);
+        ring->secret[ring->secret_bytes++] = ' ';
+        hello_of(&hello, 1, version, "");
+        pair_feed(&plain, &plain.answerer, buf_bytes(&hello));
+        pair_feed(&padded, &padded.answerer, buf_bytes(&hello));
+        cr_expect(bytes_equal(link_output(&plain.answerer),
+                              link_output(&padded.answerer)) == (version == 2));
+        buf_deinit(&hello);
+        pair_deinit(&plain);
+        pair_deinit(&padded);
     }
 }
 
@@ -492,7 +525,7 @@ CASE(handshake, a_hello_of_a_newer_format_is_answered_in_ours)
     size_t used;
 
     pair_init(&pair);
-    hello_of(&hello, 2, 3, "");
+    hello_of(&hello, 3, 4, "");
     hello.data[2] = 2;
     frame_end(&hello, 0);
     pair_feed(&pair, &pair.answerer, buf_bytes(&hello));

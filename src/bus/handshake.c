@@ -295,8 +295,8 @@ refuse_version(struct link *link, const struct hello *hello, int64_t wall_ms)
     char reason[LINK_REASON_MAX + 1];
 
     (void)snprintf(reason, sizeof(reason),
-                   "no version in common: %u to %u are offered, %u to %u are "
-                   "spoken here",
+                   "no version in common: the caller supports %u to %u, the "
+                   "receiver %u to %u",
                    hello->lowest, hello->highest, (unsigned)VERSION_LOWEST,
                    (unsigned)VERSION_HIGHEST);
     handshake_refuse(link, LINK_REFUSED_VERSION, reason, wall_ms);

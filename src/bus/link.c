@@ -80,11 +80,12 @@ link_refusal_text(enum link_refusal refusal)
     case LINK_REFUSED_SECRET: return "a wrong secret";
     case LINK_REFUSED_VERSION: return "no version in common";
     case LINK_REFUSED_SELF: return "both nodes have the same id";
-    case LINK_REFUSED_ID: return "another node than the one looked for";
-    case LINK_REFUSED_FORMAT: return "bytes that do not belong there";
+    case LINK_REFUSED_ID: return "unexpected node at this address";
+    case LINK_REFUSED_FORMAT: return "protocol error";
     case LINK_REFUSED_TIME: return "the handshake took too long";
     case LINK_REFUSED_TWIN: return "another node has this id";
-    case LINK_REFUSED_YIELDS: return "it gives its id up to another node";
+    case LINK_REFUSED_YIELDS:
+        return "the node is withdrawing because its id is in use";
     case LINK_REFUSED_REPLICAS: return "another setting of replicas";
     }
     return "refused";
@@ -207,7 +208,7 @@ link_begin(struct link *link, struct frame *frame, int64_t wall_ms)
 {
     ASSERT(link->state == LINK_OPEN || link->state == LINK_BROKEN);
     if (link_unsent(link) > LINK_OUT_HARD + link->out_largest)
-        link_break(link, "too much is unsent: the peer does not read");
+        link_break(link, "send buffer limit reached: the peer is not reading");
     frame->wall_ms = (uint64_t)wall_ms;
     if (!frame_is_batched(frame->type)) {
         end_batch(link);
@@ -422,7 +423,7 @@ on_batch(struct link *link, const struct link_events *events,
         events->on_frame(events->self, link, &parts[i]);
     }
     if (rest.size > 0 && link->state == LINK_OPEN)
-        bad_frame(link, "a batch without sense", wall_ms);
+        bad_frame(link, "malformed batch", wall_ms);
     events->on_batch(events->self, link, NULL, 0);
 }
 
@@ -455,7 +456,7 @@ on_open_frame(struct link *link, const struct link_events *events,
         break;
     default:
         if (frame_is_batched(frame->type))
-            bad_frame(link, "a frame that belongs into a batch", wall_ms);
+            bad_frame(link, "frame type is only valid in a batch", wall_ms);
         else if (frame_is_known(frame->type))
             events->on_frame(events->self, link, frame);
         break;

@@ -51,26 +51,27 @@ struct ctl {
  */
 #define CTL_VERBS(X)                                                           \
     X(STATUS, "status", "[--wait[=SECONDS]] [--nodes N]", status_run,          \
-      "Is the ring healthy? A verdict, then its nodes.")                       \
+      "Check the ring's health and list its nodes.")                           \
     X(RING, "ring", "[--key KEY]", ring_run,                                   \
-      "Which nodes have which slots; or which copies of KEY agree.")           \
+      "Show slot ownership, or compare the replicas of KEY.")                  \
     X(NODES, "nodes", "", nodes_run,                                           \
-      "All that is known of each node, as the asked one sees it.")             \
+      "Show each member as the queried node sees it.")                         \
     X(HINTS, "hints", "", hints_run,                                           \
-      "Copies that nodes keep for others that could not be reached.")          \
+      "Show writes waiting for hinted handoff.")                               \
     X(REPAIR, "repair", "status", repair_run,                                  \
-      "How comparing and mending copies goes, on each node.")                  \
+      "Show anti-entropy progress on each node.")                              \
     X(PREFIXES, "prefixes", "", prefixes_run,                                  \
-      "Keys that begin alike and have quorums of their own.")                  \
+      "List the rules for key prefixes.")                                      \
     X(DISK, "disk", "", disk_run,                                              \
-      "The log on each node's disk, and the values that are only there.")      \
+      "Show commit log and disk tier usage on each node.")                     \
     X(LOG, "log", "check [--keys] FILE|DIR ...", log_run,                      \
-      "What a log holds and what of it is damaged; needs no server.")          \
+      "Check a commit log for damage. Needs no server.")                       \
     X(DEMO, "demo", "[N] [--port PORT]", demo_run,                             \
-      "Starts N throw-away nodes here (3), until Ctrl-C.")                     \
+      "Run a temporary local ring of N nodes (default 3).")                    \
     X(VERSION, "version", "", version_run,                                     \
-      "The version of this program, and of the node that answers.")            \
-    X(HELP, "help", "[VERB]", help_run, "This text, or that of a verb.")
+      "Show the versions of kula-ctl and the server.")                         \
+    X(HELP, "help", "[VERB]", help_run,                                        \
+      "Show general help, or help for a verb.")
 
 struct ctl_verb {
     const char *name, *words;

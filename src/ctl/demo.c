@@ -323,14 +323,14 @@ wait_until_ready(struct demo *demo)
                 return ctl_fail(demo->ctl, CTL_NEGATIVE, "cannot run %s",
                                 demo->server);
             }
-            return ctl_fail(demo->ctl, CTL_NEGATIVE, "node %u ended at once",
-                            ended);
+            return ctl_fail(demo->ctl, CTL_NEGATIVE,
+                            "node %u exited during startup", ended);
         }
         if (is_ready(demo)) return CTL_OK;
         pause_ms(100);
     }
     return ctl_fail(demo->ctl, CTL_TIMED_OUT,
-                    "the nodes have not found each other in %d s",
+                    "the nodes did not form a ring within %d s",
                     READY_MS / 1000);
 }
 
@@ -375,12 +375,13 @@ tell(const struct demo *demo)
         printf("  127.0.0.1:%u   pid %d\n", demo->nodes[i].port,
                (int)demo->nodes[i].pid);
     }
-    printf("\nAny node answers for all keys:\n"
+    printf("\n"
+           "Any node answers for all keys:\n"
            "  redis-cli -p %u SET hello world\n"
            "  redis-cli -p %u GET hello\n"
            "  kula-ctl -p %u status\n"
            "Kill one and try again: kill -9 %d\n"
-           "Ctrl-C ends them all and removes what they wrote.\n",
+           "Ctrl-C stops all nodes and deletes their data.\n",
            first, last, first, (int)demo->nodes[demo->count - 1].pid);
     (void)fflush(stdout);
 }
@@ -422,11 +423,12 @@ run(struct demo *demo)
     find_server(demo);
     if (!find_ports(demo)) {
         return ctl_fail(demo->ctl, CTL_NEGATIVE,
-                        "there are no %u free ports up to %d", demo->count,
+                        "cannot find %u free ports up to %d", demo->count,
                         PORT_END);
     }
     if (!make_dir(demo)) {
-        return ctl_fail(demo->ctl, CTL_NEGATIVE, "no temporary folder: %s",
+        return ctl_fail(demo->ctl, CTL_NEGATIVE,
+                        "cannot create a temporary directory: %s",
                         strerror(errno));
     }
     for (i = 0; i < demo->count; i++) {
@@ -453,7 +455,7 @@ demo_run(struct ctl *ctl)
         (ctl->word_count == 1 &&
          (!number_parse_int(bytes_str(ctl->words[0]), &count) || count < 1 ||
           count > NODES_MAX))) {
-        return ctl_fail(ctl, CTL_USAGE, "demo of how many nodes? (1 to %d)",
+        return ctl_fail(ctl, CTL_USAGE, "demo takes a node count from 1 to %d",
                         NODES_MAX);
     }
     demo = mem_must_zero(sizeof(*demo));

@@ -40,7 +40,7 @@ ask(struct gathered *node, const struct ctl *ctl, int count, const char **words)
     if (port <= 0 || port > UINT16_MAX) {
         node->code = CTL_NO_CONNECTION;
         (void)snprintf(node->error, sizeof(node->error),
-                       "it has no port for clients");
+                       "it has no client port");
         return;
     }
     if (peer_open(&peer, ctl, host_of(ctl, node->row), (uint16_t)port,

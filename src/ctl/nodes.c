@@ -338,7 +338,7 @@ int
 repair_run(struct ctl *ctl)
 {
     if (ctl->word_count != 1 || strcmp(ctl->words[0], "status") != 0)
-        return ctl_fail(ctl, CTL_USAGE, "repair what? (repair status)");
+        return ctl_fail(ctl, CTL_USAGE, "usage: repair status");
     return gather_tell(ctl, 2, (const char *[]){"KULA.REPAIR", "STATUS"},
                        write_repair);
 }

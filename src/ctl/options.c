@@ -287,7 +287,7 @@ take_option(struct parse *parse)
         value = parse->argv[++parse->at];
     }
     if (!apply(parse, rows[i].option, value))
-        return usage(parse->ctl, "cannot use this value", arg);
+        return usage(parse->ctl, "invalid value for option", arg);
     return CTL_OK;
 }
 
@@ -320,7 +320,7 @@ take_environment(struct ctl *ctl)
     if (password[0] != '\0')
         set_text(&ctl->password, password, strlen(password));
     if (url[0] != '\0' && !read_url(ctl, url))
-        return usage(ctl, "cannot use this URL", "KULA_URL");
+        return usage(ctl, "invalid URL", "KULA_URL");
     return CTL_OK;
 }
 
@@ -354,11 +354,11 @@ find_verb(struct parse *parse)
         return CTL_OK;
     }
     if (parse->verb == NULL)
-        return ctl_fail(ctl, CTL_USAGE, "which verb? (try --help)");
+        return ctl_fail(ctl, CTL_USAGE, "missing verb (try --help)");
     ctl->verb = ctl_find_verb(parse->verb);
     if (ctl->verb == NULL) return usage(ctl, "no such verb", parse->verb);
     if (ctl->word_count > 0 && takes_no_words(ctl->verb))
-        return usage(ctl, "one word too many", ctl->words[0]);
+        return usage(ctl, "unexpected argument", ctl->words[0]);
     return CTL_OK;
 }
 

@@ -63,7 +63,7 @@ peer_call(struct peer *peer, int count, const char **words)
     }
     if (reply->type != REDIS_REPLY_ERROR) return reply;
     if (starts_with(reply->str, "ERR unknown command")) {
-        (void)fails(peer, CTL_NO_CONNECTION, "not a node of Kula", reply->str);
+        (void)fails(peer, CTL_NO_CONNECTION, "not a Kula server", reply->str);
     } else {
         (void)fails(peer, code_of(reply->str), "", reply->str);
     }
@@ -111,7 +111,8 @@ take(struct peer *peer, const struct ctl *ctl, redisContext *context,
     if (context->err != 0) {
         char why[256];
 
-        (void)snprintf(why, sizeof(why), "%s (-h and -p name another node)",
+        (void)snprintf(why, sizeof(why),
+                       "%s (use -h and -p to choose another node)",
                        context->errstr);
         (void)fails(peer, CTL_NO_CONNECTION, where, why);
         peer_close(peer);

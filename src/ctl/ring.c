@@ -84,7 +84,7 @@ write_ranges(const struct ctl *ctl, const redisReply *ring, struct buf *out)
         (long long)value_int(ring, "members"),
         (long long)value_int(ring, "replicas"), value_text(ring, "map_hash"));
     if (value_count(ranges) == 0) {
-        buf_must_printf(out, "this node has all slots to itself\n");
+        buf_must_printf(out, "this node owns all slots\n");
         return;
     }
     table_init(&table, heads, ARRAY_LEN(heads), ctl->has_color);

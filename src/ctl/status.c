@@ -98,13 +98,15 @@ check_state(struct status *status, const struct gathered *node)
     if (is_text(node->answer, "standing", "twin")) {
         problem(status,
                 "node %lld: another node has its id (a copied data "
-                "directory?); this one serves nobody",
+                "directory?); this one refuses requests",
                 number);
     } else if (value_bool(node->answer, "loading")) {
         problem(status, "node %lld is loading: it is not yet in a ring",
                 number);
     } else if (is_text(node->answer, "standing", "cut-off")) {
-        problem(status, "node %lld has heard nobody since its start", number);
+        problem(status,
+                "node %lld has not reached any other node since it started",
+                number);
     }
 }
 
@@ -127,7 +129,7 @@ check_figures(struct status *status, const struct gathered *node)
     } rows[] = {
         {"unsettled", "slots not settled"},
         {"dirty_slots", "dirty slots"},
-        {"hints", "hints kept for others"},
+        {"hints", "hints waiting for delivery"},
     };
     size_t i;
 
@@ -180,7 +182,7 @@ check_view(struct status *status, const struct gathered *node)
     }
     if (node->answer != NULL && strcmp(value_text(node->answer, "map_hash"),
                                        value_text(first, "map_hash")) != 0) {
-        problem(status, "node %lld has another map of the ring",
+        problem(status, "node %lld has a different ring map",
                 (long long)node->number);
     }
 }
@@ -198,7 +200,8 @@ check_ring(struct status *status)
         problem(status, "there are %lld nodes, not %lld", (long long)members,
                 (long long)status->ctl->nodes);
     }
-    if (pending > 0) problem(status, "%lld slots wait for a newcomer", pending);
+    if (pending > 0)
+        problem(status, "%lld slots are moving to a joining node", pending);
     if (least < wanted) {
         problem(status, "some slots have %lld copies, not %lld",
                 (long long)least, (long long)wanted);

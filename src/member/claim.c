@@ -392,8 +392,8 @@ void
 claim_lost(struct members *members)
 {
     members_log(members,
-                "members: number %u is another node's too, with a "
-                "lower id: this node takes a new one",
+                "members: number %u is also held by a node with a lower id; "
+                "claiming a new number",
                 members->self->number);
     rows_set_number(members, members->self, 0);
     members->claim.number = 0;

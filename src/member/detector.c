@@ -225,10 +225,10 @@ look_at_itself(struct members *members)
     if (is_mass == members->is_mass) return;
     members->is_mass = is_mass;
     members_log(members,
-                is_mass ? "members: %u of %u others are silent: this node "
-                          "suspects itself"
-                        : "members: %u of %u others are silent: this node "
-                          "trusts itself again",
+                is_mass ? "members: %u of %u other nodes are silent; this node "
+                          "may be isolated and will not declare nodes DOWN"
+                        : "members: %u of %u other nodes are silent; failure "
+                          "detection resumed",
                 suspects, living);
 }
 
@@ -275,11 +275,11 @@ refute(struct members *members, const struct news *news)
         members->self->incarnation = news->incarnation + 1;
         saved_write(members); /* no later life is to begin below it */
         members_own_changed(members);
-        probation_away(members, "was taken for DOWN");
-        members_log(members,
-                    "members: this node was taken for DOWN; its "
-                    "incarnation is now %llu",
-                    (unsigned long long)members->self->incarnation);
+        probation_away(members, "was declared DOWN");
+        members_log(
+            members,
+            "members: this node was declared DOWN; its incarnation is now %llu",
+            (unsigned long long)members->self->incarnation);
         return;
     }
     if (news->heartbeat >= members->self->pulse->heartbeat)

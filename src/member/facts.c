@@ -309,7 +309,7 @@ take_over(struct members *members, struct member *member,
         members_log(members, "members: node %u (%s:%u) is %s", member->number,
                     record->facts.host, record->facts.bus_port,
                     record->facts.is_on_probation
-                        ? "on probation, no primary: it comes and goes"
+                        ? "on probation and will not act as a primary"
                         : "no longer on probation");
     facts_deinit(&member->facts);
     member->facts = record->facts;

@@ -353,10 +353,11 @@ log_waiting(struct members *members)
             others++;
             if (is_alive(members, &members->seeds[i])) answering++;
         }
-        members_log(members,
-                    "members: no ring yet: %u of %u seeds answer, none of "
-                    "them is in a ring; this node founds none by itself",
-                    answering, others);
+        members_log(
+            members,
+            "members: no ring yet: %u of %u seeds answer, and none is in a "
+            "ring; check ring-seeds and start a majority of the seeds",
+            answering, others);
     }
     members->founding.next_log_ms = members->now_ms + LOG_MS;
 }
@@ -397,7 +398,7 @@ found_adopt(struct members *members, const struct head *head,
     members->claim = (struct claim){.round = rng_next(&members->rng) >> 1};
     saved_write(members);
     node_id_hex(&members->ring, hex);
-    members_log(members, "members: joins ring %s", hex);
+    members_log(members, "members: joining ring %s", hex);
     members->is_changed = true;
 }
 
@@ -456,9 +457,7 @@ found_foreign(struct members *members, const struct node_id *from,
     node_id_hex(&head->ring, theirs);
     if (is_mine_empty && (!is_theirs_empty ||
                           node_id_compare(&head->ring, &members->ring) < 0)) {
-        members_log(members,
-                    "members: gives up ring %s, which has nobody else and no "
-                    "writes, for ring %s",
+        members_log(members, "members: leaving empty ring %s to join ring %s",
                     mine, theirs);
         give_up_ring(members);
         exchange_member(members, from);

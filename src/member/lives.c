@@ -210,7 +210,7 @@ lives_meet_self(struct members *members, const struct facts_record *record)
     members->is_twin_logged = true;
     members_log(members,
                 "members: another node, at %s:%u, has this node's id (a copied "
-                "data directory?); it began later and is not believed",
+                "data directory?); it started later and is ignored",
                 record->facts.host, record->facts.bus_port);
 }
 
@@ -239,8 +239,8 @@ members_be_twin(struct members *members, const char *where)
     members->is_changed = true;
     members_log(members,
                 "members: THIS NODE'S ID IS IN USE by another node (a copied "
-                "data directory?), as %s shows: serves nobody from now on; end "
-                "one of the two, start the other with a directory of its own",
+                "data directory?), reported by %s. This node refuses requests; "
+                "restart it with its own data directory",
                 where);
     members_judge(members);
     members_step_end(members);

@@ -56,8 +56,8 @@ begin(struct members *members, const char *what)
 
     if (probation->level <= LEVEL_MAX) probation->level++;
     members_log(members,
-                "members: this node was away %u times in %lld s (now it %s): "
-                "on probation, no primary until it has been steady for %lld s",
+                "members: this node was unavailable %u times in %lld s (now it "
+                "%s): on probation, not a primary until stable for %lld s",
                 (unsigned)PROBATION_TIMES,
                 (long long)(members->now_ms - probation->times_ms[0]) / 1000,
                 what, (long long)term_ms(probation) / 1000);
@@ -112,8 +112,9 @@ members_hinder(struct members *members, bool is_hindered)
     probation->steady_ms = members->now_ms;
     if (is_hindered && !members->self->facts.is_on_probation) {
         if (probation->level == 0) probation->level = 1;
-        members_log(members, "members: this node can take no writes: on "
-                             "probation, no primary until it can");
+        members_log(members,
+                    "members: this node cannot accept writes: on probation, "
+                    "not a primary until it can; check its disk");
         set_probation(members, true);
     }
     members_step_end(members);
@@ -134,10 +135,10 @@ probation_tick(struct members *members)
     probation->is_cut = is_cut;
     if (!members->self->facts.is_on_probation) return;
     if (members->now_ms - probation->steady_ms < term_ms(probation)) return;
-    members_log(members,
-                "members: this node has been steady for %lld s: no "
-                "longer on probation",
-                (long long)term_ms(probation) / 1000);
+    members_log(
+        members,
+        "members: this node has been stable for %lld s: no longer on probation",
+        (long long)term_ms(probation) / 1000);
     set_probation(members, false);
 }
 

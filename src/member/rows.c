@@ -51,10 +51,10 @@ rows_add(struct members *members, const struct node_id *id)
         return members->rows[at];
     if (members->count == MEMBER_MAX) {
         if (!members->is_full_logged)
-            members_log(members,
-                        "members: the table is full (%d), others are "
-                        "not taken in",
-                        MEMBER_MAX);
+            members_log(
+                members,
+                "members: the member table is full (%d); new nodes cannot join",
+                MEMBER_MAX);
         members->is_full_logged = true;
         return NULL;
     }

@@ -335,7 +335,7 @@ bus_meet(struct worker *worker, struct bus_link *link)
     if (meeting == MEMBER_TWIN)
         refuse_twin(worker, link, LINK_REFUSED_TWIN);
     else
-        bus_break(worker, link, "another life of this node is known");
+        bus_break(worker, link, "another process with this node id is known");
     return false;
 }
 
@@ -458,7 +458,7 @@ on_replica_frame(struct worker *worker, struct bus_link *link,
     out->used = 0;
     if (!keeper_answer(ring->replica, link->number, frame, env->wall_ms, out,
                        &answer.type)) {
-        link_break(&link->link, "a frame without sense");
+        link_break(&link->link, "malformed frame");
         return;
     }
     answer.payload = buf_bytes(out);
@@ -540,7 +540,7 @@ break_oldest_greeting(struct worker *worker)
     for (link = worker->bus->links; link != NULL; link = link->next)
         if (link->is_greeting) oldest = link;
     ASSERT(oldest != NULL);
-    bus_break(worker, oldest, "too many that prove nothing");
+    bus_break(worker, oldest, "too many unauthenticated connections");
 }
 
 struct link *

@@ -113,7 +113,8 @@ bus_port(const struct settings *settings)
     if (port + BUS_PORT_ABOVE <= PORT_MAX)
         return (uint16_t)(port + BUS_PORT_ABOVE);
     log_line(LOG_LEVEL_NOTICE,
-             "no bus: port %" PRId64 " + %d is no port; bus-port can name one",
+             "no bus: port %" PRId64
+             " + %d exceeds 65535; set bus-port to join a ring",
              port, (int)BUS_PORT_ABOVE);
     return 0;
 }
@@ -140,7 +141,7 @@ listen_all(const struct bus *bus, const struct settings *settings)
     }
     buf_deinit(&words);
     if (err == ERR_OK && count == 0)
-        err = refuse("no address of 'bus-bind' can be had");
+        err = refuse("no address in bus-bind is available");
     return err;
 }
 
@@ -249,9 +250,8 @@ load_saved(struct ring_setup *setup)
     if (err != ERR_OK) return refuse(why);
     if (setup->saved.used > 0 &&
         !members_saved_is_whole(buf_bytes(&setup->saved))) {
-        return refuse(
-            "kula.members is damaged; without it this node would begin "
-            "a ring of its own. An empty directory joins anew");
+        return refuse("kula.members is damaged; restore it, or empty the data "
+                      "directory to join as a new node");
     }
     err = small_file_load(setup->dir_fd, file_names[NODE_FILE_CEILING],
                           CEILING_BYTES, &ceiling, why);
@@ -288,7 +288,8 @@ ring_setup_save(struct ring_setup *setup, enum node_file file,
                                    ignored);
     if (err != ERR_OK && !setup->cannot_save[file]) {
         log_line(LOG_LEVEL_WARNING,
-                 "%s: what this node must know after a restart is not kept",
+                 "%s: ring state was not saved and may be lost on restart; "
+                 "check the data directory",
                  why);
     }
     setup->cannot_save[file] = err != ERR_OK;
@@ -341,15 +342,14 @@ check_secret(const struct ring_setup *setup, const struct bus *bus)
         if (setup->ring.link.secret_bytes < SECRET_LEAST)
             log_line(LOG_LEVEL_WARNING,
                      "the ring's secret has %" PRIu32
-                     " bytes: strangers may guess it; better %d, random",
+                     " bytes and may be guessed; use at least %d random bytes",
                      setup->ring.link.secret_bytes, (int)SECRET_LEAST);
         return ERR_OK;
     }
     log_line(LOG_LEVEL_WARNING,
-             "cannot start: bus-bind %s lets other machines reach the bus, and "
-             "there is no secret that keeps strangers out: set ring-secret or "
-             "ring-secret-file to the same on all nodes, or bus-bind to "
-             "127.0.0.1",
+             "cannot start: bus-bind %s lets other machines reach the bus, but "
+             "no secret is set. Set the same ring-secret or ring-secret-file "
+             "on all nodes, or set bus-bind to 127.0.0.1",
              exposed->host);
     return ERR_STATE;
 }

@@ -108,7 +108,7 @@ CASE(detector, a_node_that_suspects_most_others_suspects_itself)
     live(&bench, 3500, 4);
     cr_expect(eq(int, bench_health(&bench, 5), MEMBER_SUSPECT));
     cr_expect(eq(int, bench_health(&bench, 6), MEMBER_SUSPECT));
-    cr_expect(bench_logged(&bench, "suspects itself"));
+    cr_expect(bench_logged(&bench, "may be isolated"));
     testify(&bench, 1);
     testify(&bench, 2);
     live(&bench, 3000, 4);

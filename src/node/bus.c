@@ -103,8 +103,10 @@ lose(struct worker *worker, struct bus_link *link)
         if (link->peer->answered == link) link->peer->answered = NULL;
         if (link->peer->dial.link == link)
             bus_dial_later(worker, &link->peer->dial, was_good);
-        if (link->open_ms > 0 && !link->is_surplus)
+        if (link->open_ms > 0 && !link->is_surplus) {
+            atomic_fetch_add(&worker->node->ring->links_lost, 1);
             ring_unreachable(worker, link->peer);
+        }
     }
     if (link->seed != NULL && link->seed->dial.link == link)
         bus_dial_later(worker, &link->seed->dial, was_good);
@@ -171,6 +173,7 @@ on_refused(struct worker *worker, struct bus_link *link)
         return;
     }
     ring_log_refusal(worker->node->ring, link);
+    atomic_fetch_add(&worker->node->ring->refusals, 1);
     /* whoever has not proved itself may say what it likes */
     if (base->refusal == LINK_REFUSED_TWIN && base->was_refused_by_peer &&
         link->open_ms > 0) {

@@ -339,6 +339,7 @@ struct ring {
     _Atomic uint64_t ceiling_mark; /* above this it is to be saved anew */
     struct lock ceiling_lock;      /* while it is */
     _Atomic bool is_save_asked;    /* node_save() is to come */
+    _Atomic uint64_t refusals, links_lost; /* counters for INFO */
     /* health.c: a bit per worker that has its link, or needs none */
     _Atomic uint64_t linked_workers[RING_NUMBERS];
     _Atomic bool is_seed[RING_NUMBERS]; /* reached through a seed address */

@@ -768,6 +768,10 @@ info_gossip(struct report *report)
     line(report, "gossip_suspicions", stats.suspicions);
     line(report, "gossip_downs", stats.downs);
     line(report, "gossip_refutations", stats.refutations);
+    line(report, "bus_refusals",
+         report->ring != NULL ? load_64(&report->ring->refusals) : 0);
+    line(report, "bus_links_lost",
+         report->ring != NULL ? load_64(&report->ring->links_lost) : 0);
 }
 
 /* Sums over the workers' coordinators. */

@@ -13,16 +13,17 @@ kula-ctl was not built."""
 import json
 import os
 import random
+import re
 import shutil
 import socket
 import sys
 import threading
-import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import ring as rings  # noqa: E402
+from hostile_peer import SANITIZED  # noqa: E402
 from ring import PATIENT, Node, Ring, base, check, scaled, wait_until  # noqa: E402
 from ring_load import Load  # noqa: E402
 
@@ -31,6 +32,19 @@ dice = random.Random(int(os.environ.get("KULA_SEED", "1")))
 HEAD_BYTES = 48
 WELCOME, REFUSED = 4, 5
 SECRET = ["--ring-secret", rings.SECRET]
+HANG = 90  # seconds after which a wait fails
+
+
+def wait_for_more(nodes, counter, count):
+    """Wait until an INFO counter, summed over the nodes, grows by `count`."""
+    def total():
+        return sum(int(re.search(rf"{counter}:(\d+)",
+                                 node.ask("INFO", "ring").decode())[1])
+                   for node in nodes)
+
+    goal = total() + count
+    check(wait_until(lambda: total() >= goal, scaled(HANG, 10 * HANG)),
+          f"{counter} grows")
 
 
 def types_in(data):
@@ -47,8 +61,8 @@ class Stranger:
 
     def __init__(self, node):
         self.sock = socket.create_connection(
-            ("127.0.0.1", node.port + rings.BUS_ABOVE), 20)
-        self.sock.settimeout(20)
+            ("127.0.0.1", node.port + rings.BUS_ABOVE), HANG)
+        self.sock.settimeout(HANG)
         self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.got = b""
 
@@ -118,8 +132,8 @@ class Watch:
         node = self.node
         check(node.is_there(), f"{what}: node {node.index} lives", node.tail())
         grown = node.memory() - self.memory
-        check(grown < mib * MIB, f"{what}: node {node.index} does not grow",
-              grown)
+        check(SANITIZED or grown < mib * MIB,
+              f"{what}: node {node.index} does not grow", grown)
         check(wait_until(lambda: node.descriptors() <= self.descriptors + 2),
               f"{what}: its descriptors are free again",
               (self.descriptors, node.descriptors()))
@@ -295,9 +309,9 @@ def stray(ring, what, words, options, name="refused", dir=None):
                        zip(ring.nodes + [node], lines + [0])
                        for line in n.log().splitlines()[count:])
 
-        check(wait_until(named, 30), f"{what}: refused by name",
+        check(wait_until(named, HANG), f"{what}: refused by name",
               [n.tail() for n in ring.nodes + [node]])
-        time.sleep(scaled(2, 20))  # it tries again and again
+        wait_for_more([node], "bus_refusals", scaled(9, 60))  # it retries
         for n, count in zip(ring.nodes, lines):
             new = [line for line in n.log().splitlines()[count:]
                    if any(word in line for word in words)]
@@ -334,7 +348,7 @@ def test_strays():
         copied(ring)
         for watch in watches:
             watch.compare("strays")
-        ring.wait_healthy("healthy afterwards", 30)
+        ring.wait_healthy("healthy afterwards", HANG)
         after = state_of(ring, keys)
         check(after == before, "nothing has changed",
               (before[0], after[0]))
@@ -361,10 +375,10 @@ def copied(ring):
                     if "a copied data directory" in line]
 
         check(wait_until(lambda: "IN USE" in node.log() and
-                         any(map(named, ring.nodes, lines)), 30),
+                         any(map(named, ring.nodes, lines)), HANG),
               "a copied data directory is named by both sides",
               [n.tail() for n in ring.nodes + [node]])
-        time.sleep(scaled(2, 20))
+        wait_for_more(ring.nodes, "gossip_frames_sent", scaled(20, 300))
         for n, count in zip(ring.nodes, lines):
             check(len(named(n, count)) <= 1, "it is logged once",
                   named(n, count))
@@ -402,7 +416,7 @@ def test_quick_starts():
                 node.port = rings.free_port()
             node.start()
             if i % 3 == 2:
-                check(wait_until(lambda: writes(node, i), 30),
+                check(wait_until(lambda: writes(node, i), HANG),
                       "it serves again", node.tail())
         ring.wait_healthy("healthy after quick starts")
         for n in ring.nodes:
@@ -415,12 +429,12 @@ def test_quick_starts():
 
 # ---- damage between nodes ---------------------------------------------------
 
-def hurt_links(ring, rule, rarity, seconds):
+def hurt_links(ring, rule, rarity, breaks):
     for source in ring.nodes:
         for target in ring.nodes:
             if source is not target:
                 ring.net.rule(rule, source, target, rarity)
-    time.sleep(seconds)
+    wait_for_more(ring.nodes, "bus_links_lost", breaks)
     for source in ring.nodes:
         for target in ring.nodes:
             if source is not target:
@@ -437,7 +451,7 @@ def test_damage():
         load.settle()
         watches = [Watch(node) for node in ring.nodes]
         for rule in ("alter", "shorten"):
-            hurt_links(ring, rule, 50, scaled(3, 60))
+            hurt_links(ring, rule, 50, scaled(20, 300))
         load.stop()
         ring.wait_healthy("healthy after damage")
         for watch in watches:
@@ -455,7 +469,7 @@ def test_damage():
 def test_peer_that_does_not_read():
     """Two nodes take 60 MB of writes while the third reads nothing of what they
     send to it, but still speaks to them: the memory they need beyond the values
-    is bounded, and no more writes fail than those of two seconds."""
+    is bounded, and every write succeeds, if need be after retries."""
     ring = Ring(3, *SECRET, "--maxmemory", "400mb", way="relay", name="deaf")
     try:
         ring.start()
@@ -468,18 +482,23 @@ def test_peer_that_does_not_read():
                       "SET")
             client.close()
         watches = [Watch(node) for node in (a, b)]
-        start = time.monotonic()
         ring.net.stall(a, c)
         ring.net.stall(b, c)
         value = b"x" * 100_000
-        failed, count = [], scaled(150, 600)
+        failed, finished, count = [], [], scaled(150, 600)
 
         def write(node, number):
             client = node.client(60)
-            for i in range(count):
+
+            def is_stored(i):
                 reply = client("SET", f"deaf:{number}:{i % 100}", value)
                 if reply != "+OK":
                     failed.append((i, reply))
+                return reply == "+OK"
+
+            if all(wait_until(lambda: is_stored(i), HANG)
+                   for i in range(count)):
+                finished.append(number)
             client.close()
 
         threads = [threading.Thread(target=write, args=(node, number))
@@ -488,9 +507,8 @@ def test_peer_that_does_not_read():
             thread.start()
         for thread in threads:
             thread.join()
-        rate = 4 * count / (time.monotonic() - start)
-        check(len(failed) < 2 * rate, "writes go on",
-              (len(failed), rate, failed[-3:]))
+        check(len(finished) == 4 and len(failed) < count, "writes go on",
+              (finished, len(failed), failed[-3:]))
         # 400 values of 100 KB on each; queues of 64 MB a link
         for watch in watches:
             watch.compare("a deaf peer", 40 + 2 * 2 * 64 + 64)

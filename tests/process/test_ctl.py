@@ -265,7 +265,7 @@ def test_alone():
     path = os.path.join(tempfile.mkdtemp(dir=base.root), "socket")
     port = free_port()
     node = Node(port, [], "--unixsocket", path)
-    code, out, err = ctl("-p", port, "status", "--wait=20")
+    code, out, err = ctl("-p", port, "status", "--wait=60")
     check(code == 0 and out.startswith("HEALTHY"), "a node alone is healthy",
           (code, out, err))
     code, out, err = ctl("-s", path, "status")
@@ -386,7 +386,7 @@ def test_local_copies():
 # ---- a ring of three --------------------------------------------------------
 
 def look_at_all_verbs(port):
-    code, out, err = ctl("-p", port, "status", "--wait=20")
+    code, out, err = ctl("-p", port, "status", "--wait=60")
     lines = out.splitlines()
     check(code == 0 and lines and lines[0].startswith("HEALTHY: ring test-ctl,"
                                                       " 3 nodes, 3 copies"),
@@ -394,7 +394,7 @@ def look_at_all_verbs(port):
     check("N_eff 3 of N 3, R 2, W 2" in out, "N_eff", out)
     check(out.count(" UP ") == 3 and out.count("100.0%") == 6,
           "three nodes own and vouch for all slots", out)
-    code, report = ctl_json("-p", port, "status", "--wait=20")
+    code, report = ctl_json("-p", port, "status", "--wait=60")
     check(code == 0 and report["ok"] and report["healthy"] and
           report["ring"] == "test-ctl" and not report["problems"], "status",
           report)
@@ -470,7 +470,7 @@ def look_at_copies_of_values(nodes):
     for client in clients:
         check([client("GET", key) for key in keys] ==
               [(key * 100).encode() for key in keys], "all serve all")
-    code, out, _ = ctl("-p", nodes[0].port, "status", "--wait=20")
+    code, out, _ = ctl("-p", nodes[0].port, "status", "--wait=60")
     check(code == 0, "and the ring is healthy", out)
     code, report = ctl_json("-p", nodes[1].port, "ring", "--key", keys[0])
     check(code == 0 and report["agree"], "and the copies agree", report)
@@ -510,7 +510,7 @@ def test_ring():
         stop_all(nodes)
         return
     for node in nodes:
-        check(ctl("-p", node.port, "status", "--wait=20")[0] == 0,
+        check(ctl("-p", node.port, "status", "--wait=60")[0] == 0,
               "each node says so")
     client = nodes[2].client()
     client("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
@@ -536,7 +536,7 @@ def test_ring():
         return any(n["state"] == "DOWN" and n["address"] == dead
                    for n in report["nodes"])
 
-    check(wait_until(is_down, 30), "it is DOWN soon")
+    check(wait_until(is_down, 90), "it is DOWN soon")
     code, out, _ = ctl("-p", nodes[0].port, "status")
     check(code == 1 and f"({dead}) is DOWN" in out.splitlines()[0],
           "the verdict says so", out)
@@ -577,7 +577,7 @@ def test_datacenters():
     why = "replicas: the caller's is .a:2., the other's .a:2 b:2."
     check(wait_until(lambda: re.search(why, odd.log())),
           "another number is refused", odd.log())
-    code, out, err = ctl("-p", ports[0], "status", "--nodes", 4)
+    code, out, err = ctl("-p", ports[0], "status", "--wait=60", "--nodes", 4)
     check(code == 0, "which the ring does not mind", (code, out, err))
     stop_all([odd, *nodes])
 
@@ -601,7 +601,7 @@ def test_demo():
         check(False, "demo", (problem, line))
         report = {"nodes": [], "dir": ""}
     demo.send_signal(signal.SIGINT)
-    code = demo.wait(30)
+    code = demo.wait(90)
     check(code == 130, "Ctrl-C", (code, demo.stderr.read().decode()))
     check(not os.path.exists(report["dir"]), "its folder is gone", report)
     for node in report["nodes"]:

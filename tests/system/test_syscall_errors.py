@@ -63,6 +63,7 @@ def test_io_uring_failure_loses_no_request(start_traced, fault):
     node.stop()
 
 
+@pytest.mark.full
 def test_disk_tier_reads_without_io_uring(start_traced):
     node = start_traced("io_uring_enter", "error=ENOMEM:when=2+",
                         "--appendonly", "yes", "--maxmemory", "32mb",

@@ -44,9 +44,9 @@ CASE(node, a_list_above_the_output_limit_is_not_made)
         for (uint32_t i = 0; i < 12; i++)
             (void)talk_open(&talk, i % workers);
         peer = talk_open(&talk, 0);
-        SAYS(peer, "CLIENT LIST\r\n", "");
-        cr_expect(peer->session == NULL);
-        cr_expect(eq(u64, node_client_count(talk.node), 12));
+        SAYS(peer, "CLIENT LIST\r\n",
+             "-ERR the reply is larger than client-output-buffer-limit\r\n");
+        cr_expect(eq(u64, node_client_count(talk.node), 13));
         talk_end(&talk);
     }
 }

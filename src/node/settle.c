@@ -27,6 +27,7 @@ health_of(const struct member_view *view)
 
     if (view->health == MEMBER_DOWN || view->health == MEMBER_REMOVED)
         health |= PEER_DOWN;
+    if (view->health != MEMBER_UP) health |= PEER_SILENT;
     if (view->facts != NULL && view->facts->phase == MEMBER_RETURNING)
         health |= PEER_RETURNING;
     if (view->facts != NULL && view->facts->is_on_probation)
@@ -62,13 +63,15 @@ set_health(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
     uint8_t health[RING_NUMBERS] = {0};
-    const uint8_t mask = PEER_PASSIVE | PEER_DOWN | PEER_JOINING;
+    const uint8_t mask = PEER_PASSIVE | PEER_DOWN | PEER_JOINING | PEER_SILENT;
     bool is_gone[RING_NUMBERS] = {false};
     int64_t began_ms[RING_NUMBERS] = {0};
     struct member_view view;
-    uint32_t count, i;
+    uint32_t self, count, i;
 
     ring_enter(worker, NULL);
+    /* replica->self is provisional until the ring has granted a number */
+    self = members_self_number(ring->members);
     count = members_count(ring->members);
     for (i = 0; i < count; i++) {
         if (!members_at(ring->members, i, &view) || view.number == 0 ||
@@ -93,7 +96,7 @@ set_health(struct worker *worker)
         if (is_gone[i]) pass_hints(worker, i);
         atomic_store_explicit(&ring->replica->began_ms[i], began_ms[i],
                               memory_order_relaxed);
-        if (i == ring->replica->self && !(now & PEER_REACHABLE))
+        if (i == self && !(now & PEER_REACHABLE))
             atomic_fetch_or(at, PEER_REACHABLE);
         if ((now & mask) == want) continue;
         atomic_fetch_or(at, want);
@@ -296,6 +299,9 @@ take_identity(struct worker *worker, const struct standing *now)
         retire(ring, atomic_exchange(&replica->map, NULL));
     }
     if (now->number != replica->self) {
+        /* the old number is another member's, whose link decides from now on */
+        atomic_fetch_and(&replica->health[replica->self],
+                         (uint8_t)~PEER_REACHABLE);
         store_set_node(store, now->number,
                        upkeep_life_ms(ring, worker->env->wall_ms));
         replica->self = now->number;
@@ -380,6 +386,10 @@ take_map(struct worker *worker, const struct standing *now)
     if (from == NULL) set_first_phase(worker, now->is_alone);
     ring_enter(worker, NULL);
     to = members_map(ring->members, &ring->replicas);
+    /* Others rely on this map once it is in use. A restart with an older one
+     * could reach quorums that do not overlap theirs. */
+    if (to != NULL && from != NULL && ring_map_hash(from) != ring_map_hash(to))
+        members_flush(ring->members);
     ring_leave(worker);
     if (to == NULL) return from != NULL;
     if (from == NULL || ring_map_hash(from) != ring_map_hash(to)) {

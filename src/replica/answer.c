@@ -50,7 +50,7 @@ promise_group(struct replica *replica, struct promise *promise,
 
         store_lock(replica->store, slot);
         clock = store_clock(replica->store, slot);
-        if (state->is_settled) mask_set(&settled, slot);
+        if (replica_is_whole(state)) mask_set(&settled, slot);
         if (clock.bits > promise->stamp.bits) {
             mask_set(&ahead, slot);
             promise->clock.bits = max_u64(promise->clock.bits, clock.bits);
@@ -128,6 +128,8 @@ inside_worth(const struct replica *replica, const struct ring_map *map,
 {
     const struct slot_state *state = &replica->slots[slot];
 
+    if (state->is_partial && (state->is_settled || state->is_kept))
+        return WORTH_PARTIAL;
     if (ring_list_owns(ring_map_list(map, slot), replica->self)) {
         return state->is_settled  ? WORTH_SETTLED
                : state->is_gained ? WORTH_FILLING
@@ -205,12 +207,17 @@ digests_group(struct replica *replica, const struct ring_map *map,
         switch (inside_worth(replica, map, slot)) {
         case WORTH_SETTLED: mask_set(&settled, slot); break;
         case WORTH_FILLING: mask_set(&filling, slot); break;
+        case WORTH_PARTIAL:
+            mask_set(&settled, slot);
+            mask_set(&filling, slot);
+            break;
         case WORTH_NONE: break;
         }
         store_unlock(replica->store, slot);
         fold ^= slots_mix(slot, digests[count++]);
     }
-    if (fold == digest && mask_equal(&settled, &group->mask)) {
+    if (fold == digest && mask_equal(&settled, &group->mask) &&
+        mask_count(&filling) == 0) {
         wire_put_u8(out, DIGESTS_EQUAL_SETTLED);
         return;
     }

@@ -500,10 +500,10 @@ take_group(struct keeper *keeper, struct peer *peer, const struct group *group,
             store_unlock(store, slot);
         }
         if (is_equal) {
-            finish_slot(keeper, peer, slot,
-                        mask_has(&settled, slot)   ? WORTH_SETTLED
-                        : mask_has(&filling, slot) ? WORTH_FILLING
-                                                   : WORTH_NONE);
+            finish_slot(
+                keeper, peer, slot,
+                (enum worth)((mask_has(&settled, slot) ? WORTH_SETTLED : 0) |
+                             (mask_has(&filling, slot) ? WORTH_FILLING : 0)));
         } else {
             peer->compare.slots[(*kept)++] = (uint16_t)slot;
         }

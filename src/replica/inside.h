@@ -71,6 +71,7 @@ enum worth {
     WORTH_SETTLED = 1, /* or that of an owner before, kept */
     WORTH_FILLING = 2, /* an owner's that has the slot from others, not settled
                         * yet */
+    WORTH_PARTIAL = WORTH_SETTLED | WORTH_FILLING, /* slot_state.is_partial */
 };
 
 /* Of this node's copy of the slot, which is locked. */

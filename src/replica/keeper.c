@@ -250,7 +250,8 @@ static void
 set_settled(const struct keeper *keeper, struct slot_state *state)
 {
     state->is_settled = true;
-    state->is_doubtful = state->is_complete = state->is_gained = false;
+    state->is_doubtful = state->is_complete = state->is_gained =
+        state->is_partial = false;
     state->compared = stamp_next(STAMP_NEVER, keeper->wall_ms, 0);
 }
 
@@ -267,10 +268,11 @@ become_owner(struct keeper *keeper, uint32_t slot, const struct ring_list *old,
     kept->is_served = true;
     state->is_kept = false;
     if (was_owner) {
-        if (state->is_settled) kept->before_count = 0;
+        if (replica_is_whole(state)) kept->before_count = 0;
         /* what it has forgotten, who leaves the list may have alone */
         set_partners(keeper, kept, list,
-                     state->is_settled || kept->before_count > 0 ? NULL : old);
+                     replica_is_whole(state) || kept->before_count > 0 ? NULL
+                                                                       : old);
         return;
     }
     kept->before_count = 0;
@@ -496,17 +498,19 @@ settle(struct keeper *keeper, uint32_t slot, enum filled filled)
 {
     struct replica *replica = keeper->replica;
     struct slot_state *state = &replica->slots[slot];
-    bool is_new = false, has_lost;
+    bool is_new = false, has_lost, is_partial;
 
     store_lock(replica->store, slot);
     has_lost = state->has_lost;
+    is_partial = filled == FILLED_SHORT && !state->is_complete;
     if (!state->is_settled && !has_lost) {
         set_settled(keeper, state);
         is_new = true;
     }
+    if (!has_lost) state->is_partial = is_partial;
     store_unlock(replica->store, slot);
     if (has_lost) return; /* meanwhile: all is compared anew */
-    keeper->slots[slot].before_count = 0;
+    if (!is_partial) keeper->slots[slot].before_count = 0;
     if (!is_new) return;
     if (atomic_fetch_sub(&replica->unsettled, 1) == 1) {
         inside_log(keeper, "replica: all %u owned slots are settled",
@@ -566,13 +570,13 @@ end_doubt(struct keeper *keeper, uint32_t slot)
 
 /* The slot has come to where it was to come, or not. */
 static void
-evaluate(struct keeper *keeper, uint32_t slot, bool is_settled)
+evaluate(struct keeper *keeper, uint32_t slot, bool is_whole)
 {
     struct kept_slot *kept = &keeper->slots[slot];
     const struct ring_list *list = keeper_list(keeper, slot);
     enum filled filled;
 
-    if (kept->role == ROLE_OWNER && !is_settled) {
+    if (kept->role == ROLE_OWNER && !is_whole) {
         filled = is_filled(keeper, kept, list, upkeep_doubts(keeper, slot));
         if (filled != FILLED_NO) settle(keeper, slot, filled);
     } else if (kept->role == ROLE_PENDING && !kept->is_served) {
@@ -622,7 +626,7 @@ inside_compared(struct keeper *keeper, struct peer *peer, uint32_t slot,
     struct kept_slot *kept = &keeper->slots[slot];
     uint32_t at = partner_index(kept, peer->number);
     uint64_t seq = peer->compare.seq;
-    bool is_settled = how == WORTH_SETTLED, was_settled;
+    bool is_settled = (how & WORTH_SETTLED) != 0, was_whole;
 
     inside_dirty_end(replica, peer->number, slot);
     tenure_compared(keeper, peer->number, slot, seq);
@@ -630,13 +634,14 @@ inside_compared(struct keeper *keeper, struct peer *peer, uint32_t slot,
     kept->done |= (uint16_t)(1u << at);
     kept->filling &= (uint16_t) ~(1u << at);
     if (how == WORTH_FILLING) kept->filling |= (uint16_t)(1u << at);
-    if (is_settled) kept->whole |= (uint16_t)(1u << at);
+    if (kept->role == ROLE_OWNER ? how == WORTH_SETTLED : is_settled)
+        kept->whole |= (uint16_t)(1u << at);
     if (at < kept->owner_count)
         round_compared(keeper, at, slot, seq, is_settled);
     store_lock(replica->store, slot);
-    was_settled = replica->slots[slot].is_settled;
+    was_whole = replica_is_whole(&replica->slots[slot]);
     store_unlock(replica->store, slot);
-    evaluate(keeper, slot, was_settled);
+    evaluate(keeper, slot, was_whole);
     if (is_settled) catch_up(keeper, peer->number, slot);
 }
 
@@ -719,7 +724,7 @@ struct plan {
 static bool
 is_at_rest(const struct slot_state *state, bool is_primary)
 {
-    if (!state->is_settled || state->is_borrowed) return false;
+    if (!replica_is_whole(state) || state->is_borrowed) return false;
     if (state->tenure == TENURE_HELD) return !state->is_lacking;
     return state->tenure == TENURE_NONE && !is_primary;
 }
@@ -743,7 +748,7 @@ plan_slot(struct keeper *keeper, uint32_t slot, struct plan *plan)
         !is_primary && replica->slots[slot].promised_to == replica->self;
     store_unlock(replica->store, slot);
     if (LIKELY(is_resting)) return;
-    evaluate(keeper, slot, state.is_settled);
+    evaluate(keeper, slot, replica_is_whole(&state));
     if (kept->role == ROLE_KEPT ||
         (kept->role == ROLE_PENDING && !kept->is_served)) {
         plan->unserved += kept->role == ROLE_PENDING;
@@ -754,8 +759,8 @@ plan_slot(struct keeper *keeper, uint32_t slot, struct plan *plan)
     state = replica->slots[slot];
     if (state.tenure == TENURE_OPEN) tenure_note_open(keeper, slot);
     store_unlock(replica->store, slot);
-    if (!state.is_settled) {
-        plan->unsettled++;
+    if (!replica_is_whole(&state)) {
+        plan->unsettled += !state.is_settled;
         want_partners(keeper, slot, plan->is_asking_again);
     }
     if (state.tenure == TENURE_OPEN) {
@@ -891,6 +896,7 @@ keeper_tick(struct keeper *keeper, int64_t now_ms, int64_t wall_ms)
         compare_tick(keeper, &keeper->peers[i]);
     }
     upkeep_scrub(keeper);
+    upkeep_partition(keeper);
     lean_tick(keeper);
     publish_served(keeper);
     publish_settled(keeper);

@@ -202,6 +202,8 @@ struct keeper {
     uint64_t seq, request;
     uint32_t wanted_seen;
     int64_t planned_ms, plan_ms, again_ms, publish_ms, settled_ms, scrub_ms;
+    int64_t connected_ms;   /* when all peers were last reachable */
+    int64_t partitioned_ms; /* until when may_be_partitioned holds */
     uint32_t scrub_slot;
     bool is_served_new, has_waited;
     struct ask asks[ASKS_MAX];
@@ -257,6 +259,8 @@ bool upkeep_wants(struct keeper *keeper, uint32_t slot,
 bool upkeep_may_fill(const struct keeper *keeper, uint32_t slot,
                      const struct slot_state *state);
 void upkeep_scrub(struct keeper *keeper);
+/* Maintain replica->may_be_partitioned. */
+void upkeep_partition(struct keeper *keeper);
 
 /* ---- give.c ---- */
 /* Gives tenures to the slots' primaries, if there are such slots; when to look

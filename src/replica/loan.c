@@ -109,7 +109,7 @@ replica_hand_over(struct replica *replica, uint32_t slot, uint32_t to,
     }
     top.bits = max_u64(top.bits, above.bits);
     handover.stamp = stamp_next(top, wall_ms, to);
-    handover.is_settled = state->is_settled;
+    handover.is_settled = replica_is_whole(state);
     handover.digest = store_digest(replica->store, slot);
     promise(replica, slot, handover.stamp, to);
     state->is_away = state->lent_to == to;
@@ -123,7 +123,7 @@ replica_take_over(struct replica *replica, uint32_t slot,
 {
     struct slot_state *state = &replica->slots[slot];
     uint32_t need = replica_overlap(list->count, replica_w(replica, list));
-    uint32_t have = (uint32_t)state->is_settled + handover->is_settled;
+    uint32_t have = (uint32_t)replica_is_whole(state) + handover->is_settled;
 
     ASSERT(slot < replica->slot_count);
     if (handover->stamp.bits <= replica_top(replica, slot).bits ||
@@ -136,7 +136,7 @@ replica_take_over(struct replica *replica, uint32_t slot,
     promise(replica, slot, handover->stamp, replica->self);
     if (have < need) return TAKEN_PART;
     state->tenure = TENURE_HELD;
-    if (!state->is_settled ||
+    if (!replica_is_whole(state) ||
         (need > 1 && store_digest(replica->store, slot) != handover->digest)) {
         state->tenure = TENURE_OPEN;
         state->promisers[state->promiser_count++] = (uint16_t)from;

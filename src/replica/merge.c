@@ -260,6 +260,24 @@ keeps_both(const struct replica *replica, const struct store_key *key)
            !atomic_load_explicit(&replica->is_strict, memory_order_relaxed);
 }
 
+/* Return true if a version belongs to a time after `ended`, the tenure of an
+ * out-of-tenure version. One of a short tenure is placed by its stamp. */
+static bool
+is_after(const struct slot_state *state, struct stamp stamp,
+         struct stamp tenure, struct stamp ended)
+{
+    uint32_t i;
+
+    if (tenure.bits != 0) return tenure.bits > ended.bits;
+    for (i = 0; i < TENURES_KEPT && state->full[i].bits > ended.bits; i++) {
+        if (state->full[i].bits < stamp.bits &&
+            stamp_node(state->full[i]) != stamp_node(ended)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* One of the two, the record and what is here, may be out of tenure. */
 static NOINLINE enum store_outcome
 merge_judged(struct replica *replica, const struct store_key *key,
@@ -284,12 +302,9 @@ merge_judged(struct replica *replica, const struct store_key *key,
         return store_merge(store, key, record, wall_ms, by);
     /* an out version loses to a later tenure's alone: what its own had
      * acknowledged before, its writer had seen, and it is part of it */
-    if (is_record_out &&
-        (local_tenure.bits == 0 || tenure.bits >= local_tenure.bits)) {
-        return store_merge(store, key, record, wall_ms, by);
-    }
-    if (is_local_out &&
-        (tenure.bits == 0 || local_tenure.bits >= tenure.bits)) {
+    if (is_record_out
+            ? !is_after(state, local.record.stamp, local_tenure, tenure)
+            : !is_after(state, record->stamp, tenure, local_tenure)) {
         return store_merge(store, key, record, wall_ms, by);
     }
     atomic_fetch_add_explicit(&replica->out_of_tenure, 1, memory_order_relaxed);
@@ -301,6 +316,19 @@ merge_judged(struct replica *replica, const struct store_key *key,
     return store_merge(store, key, record, wall_ms, by);
 }
 
+/* Repairs do not name the short tenure of a version. Without a note of it, the
+ * version would be attributed to its writer's earlier full tenure, and lose. */
+static NOINLINE void
+note_unfenced(struct replica *replica, uint32_t slot,
+              const struct record *record)
+{
+    if (is_plain(record) && !atomic_load(&replica->is_strict) &&
+        replica_is_out(replica, slot, record->stamp,
+                       replica_tenure_of(replica, slot, record->stamp))) {
+        replica_saw_short(replica, slot, record->stamp);
+    }
+}
+
 static inline enum store_outcome
 merge(struct replica *replica, const struct store_key *key,
       const struct record *record, struct stamp tenure, int64_t wall_ms,
@@ -309,7 +337,11 @@ merge(struct replica *replica, const struct store_key *key,
     const struct slot_state *state = &replica->slots[key->slot];
     enum store_outcome outcome;
 
-    if (tenure.bits != 0) replica_saw_tenure(replica, key->slot, tenure);
+    if (LIKELY(tenure.bits != 0)) {
+        replica_saw_tenure(replica, key->slot, tenure);
+    } else {
+        note_unfenced(replica, key->slot, record);
+    }
     if (UNLIKELY(state->tenure != TENURE_NONE) &&
         replica_was_evicted(replica, key, record)) {
         return STORE_COVERED;

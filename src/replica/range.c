@@ -445,7 +445,8 @@ put_section(struct replica *replica, const struct ring_map *map,
     store_unlock(replica->store, slot);
     wire_put_u16(out, (uint16_t)slot);
     wire_put_u8(out, (uint8_t)status);
-    wire_put_u8(out, (uint8_t)worth);
+    /* format 1 can express WORTH_PARTIAL only in DIGESTS_ANSWER */
+    wire_put_u8(out, (uint8_t)(worth == WORTH_PARTIAL ? WORTH_NONE : worth));
     if (status != RANGE_OK) return;
     range_put_floors(replica, slot, out);
     wire_put_u64(out, walk->upto);

@@ -176,6 +176,18 @@ replica_promise(struct replica *replica, uint32_t slot, struct stamp tenure,
 }
 
 void
+replica_shorten(struct replica *replica, uint32_t slot, int64_t wall_ms)
+{
+    struct slot_state *state = &replica->slots[slot];
+
+    if (state->is_lacking) return;
+    state->promised = store_mint(replica->store, slot, wall_ms);
+    state->is_short = state->is_lacking = true;
+    replica_saw_short(replica, slot, state->promised);
+    atomic_fetch_add_explicit(&replica->short_tenures, 1, memory_order_relaxed);
+}
+
+void
 replica_lose(struct replica *replica, uint32_t slot, struct stamp seen)
 {
     struct slot_state *state = &replica->slots[slot];
@@ -353,7 +365,7 @@ replica_doubt_all(struct replica *replica)
         if (state->is_settled) {
             end_tenure(replica, state);
             replica_unsettle(replica, slot);
-            state->is_complete = true;
+            state->is_complete = !state->is_partial;
         }
         state->has_lost = true; /* what it was compared with may be deleted */
         state->is_doubtful = true;

@@ -88,6 +88,8 @@ struct slot_state {
     uint16_t promisers[RING_OWNERS_MAX];
     struct stamp compared; /* a round up to this one asked about the copy, which
                             * was not in doubt then */
+    bool is_partial; /* settled without an owner that is DOWN, so it may lack
+                      * acknowledged writes: its promises do not count */
     bool is_lacking_values; /* it has stubs, perhaps of values that it should
                              * have: counted in replica->lacking */
 };
@@ -108,6 +110,7 @@ enum peer_health {
     PEER_DOWN = 4,      /* the ring says so (two witnesses) */
     PEER_JOINING = 8,
     PEER_PROBATION = 16, /* it says so: it comes and goes, no primary */
+    PEER_SILENT = 32,    /* no heartbeat by any route: SUSPECT or DOWN */
     PEER_PASSIVE = PEER_RETURNING | PEER_PROBATION,
 };
 
@@ -136,6 +139,7 @@ struct replica {
         write_quorum;                 /* R, W before the cut to N_eff */
     _Atomic bool is_strict;           /* quorum-mode strict */
     _Atomic bool is_conditional_safe; /* conditional-writes, as in effect */
+    _Atomic bool may_be_partitioned;  /* writes may have bypassed this node */
     _Atomic bool is_lean;    /* of some keys not all owners keep the values */
     uint32_t lean_least;     /* bytes of such a value; set before the start */
     _Atomic bool is_alone;   /* a ring of one: nothing of all this */
@@ -234,6 +238,15 @@ bool replica_is_lent(const struct replica *replica, uint32_t slot);
  * promise; an own tenure that was older ends. */
 bool replica_promise(struct replica *replica, uint32_t slot,
                      struct stamp tenure, uint32_t holder);
+/* Replace this node's tenure by a short one, unless it lacks promises already.
+ * Versions written from then on merge by stamp, whoever else holds a tenure. */
+void replica_shorten(struct replica *replica, uint32_t slot, int64_t wall_ms);
+/* The copy has every write that it acknowledged, so its promise counts. */
+static inline bool
+replica_is_whole(const struct slot_state *state)
+{
+    return state->is_settled && !state->is_partial;
+}
 /* A write came back refused: the own tenure ends. */
 void replica_lose(struct replica *replica, uint32_t slot, struct stamp seen);
 bool replica_is_settled(const struct replica *replica, uint32_t slot);

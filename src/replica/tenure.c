@@ -92,7 +92,7 @@ take_at_once(struct keeper *keeper, uint32_t slot)
         return false;
     }
     store_lock(replica->store, slot);
-    if (state->is_settled) {
+    if (replica_is_whole(state)) {
         stamp.bits = slot_top(keeper, slot);
         stamp = stamp_next(stamp, keeper->wall_ms, replica->self);
         (void)replica_promise(replica, slot, stamp, replica->self);
@@ -222,7 +222,7 @@ add_slot(struct keeper *keeper, struct ask *ask, uint32_t slot)
 
     store_lock(replica->store, slot);
     is_promised = replica_promise(replica, slot, ask->stamp, replica->self);
-    is_settled = replica->slots[slot].is_settled;
+    is_settled = replica_is_whole(&replica->slots[slot]);
     store_unlock(replica->store, slot);
     if (!is_promised) return; /* somebody was faster: the next plan sees it */
     *entry = (struct ask_slot){.slot = (uint16_t)slot,
@@ -544,7 +544,8 @@ may_be_short(const struct keeper *keeper, uint32_t slot)
     return is_fine;
 }
 
-/* An owner that can be reached has not answered, and has not had long. */
+/* An owner that can be reached has not answered, or not settled, and has not
+ * had long. */
 static bool
 is_awaited(const struct keeper *keeper, const struct ask *ask,
            const struct ask_slot *entry)
@@ -554,6 +555,7 @@ is_awaited(const struct keeper *keeper, const struct ask *ask,
 
     if (keeper->now_ms >= keeper->slots[entry->slot].asked_ms + ASK_LATE_MS)
         return false;
+    if (entry->answered == (1u << list->count) - 1) return true;
     for (i = 0; i < ask->peer_count; i++) {
         const struct ask_peer *peer = &ask->peers[i];
 
@@ -572,14 +574,13 @@ decide(struct keeper *keeper, struct ask *ask)
 
     for (i = 0; i < ask->count; i++) {
         struct ask_slot *entry = &ask->slots[i];
-        uint32_t all = (1u << keeper_list(keeper, entry->slot)->count) - 1;
 
         keeper->slots[entry->slot].is_asked = false;
         if (entry->is_refused || entry->is_differing) {
             ask_again(keeper, entry);
         } else if (has_enough(keeper, entry)) {
             win(keeper, ask, entry, false);
-        } else if (entry->answered != all && !is_awaited(keeper, ask, entry) &&
+        } else if (!is_awaited(keeper, ask, entry) &&
                    may_be_short(keeper, entry->slot)) {
             win(keeper, ask, entry, true); /* the rest can't be reached */
         } else {

@@ -19,9 +19,11 @@ enum {
                            * is his, to use it, */
     YIELD_WANTED_MS = 10, /* and so long if somebody waits for it here */
     FILL_MS = 200,        /* between two tries to make a short tenure full */
-    SCRUB_MS = 100,       /* between two pieces of the scrub */
-    SCRUB_PIECES = 512,   /* of all slots: it takes 50 s at least, */
-    SCRUB_BYTES = 2 * 1024 * 1024, /* and reads no more at a time */
+    PARTITION_AFTER_MS = 300, /* a link that is down for less is ignored */
+    PARTITION_LINGER_MS = 30 * 1000, /* for hinted handoff and repair */
+    SCRUB_MS = 100,                  /* between two pieces of the scrub */
+    SCRUB_PIECES = 512,              /* of all slots: it takes 50 s at least, */
+    SCRUB_BYTES = 2 * 1024 * 1024,   /* and reads no more at a time */
 };
 
 bool
@@ -120,4 +122,28 @@ upkeep_scrub(struct keeper *keeper)
         if (is_damaged)
             inside_log(keeper, "replica: slot %u had damaged values", slot);
     }
+}
+
+void
+upkeep_partition(struct keeper *keeper)
+{
+    struct replica *replica = keeper->replica;
+    const struct ring_list *list = keeper_list(keeper, 0);
+    uint32_t reached = 0, i;
+    /* two disjoint write quorums need stand-ins, or a W below a majority */
+    bool can_diverge = keeper->peer_count >= list->count ||
+                       2 * replica_w(replica, list) <= list->count;
+
+    for (i = 0; i < keeper->peer_count; i++)
+        reached +=
+            replica_health(replica, keeper->peers[i].number) & PEER_REACHABLE;
+    if (reached == keeper->peer_count || !can_diverge ||
+        keeper->connected_ms == 0) {
+        keeper->connected_ms = keeper->now_ms;
+    } else if (keeper->now_ms >= keeper->connected_ms + PARTITION_AFTER_MS) {
+        keeper->partitioned_ms = keeper->now_ms + PARTITION_LINGER_MS;
+    }
+    atomic_store_explicit(&replica->may_be_partitioned,
+                          keeper->now_ms < keeper->partitioned_ms,
+                          memory_order_relaxed);
 }

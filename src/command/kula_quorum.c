@@ -66,7 +66,8 @@ admin_kula_quorum(struct cmd_call *call)
     if (!prefix_rule_parse(&said, call->args + 1, call->arg_count - 1, why)) {
         reply_errorf(call->reply, "ERR %s", why);
     } else if (said.copies != 0 || said.conflict != PREFIX_CONFLICT_NOT_SAID ||
-               said.compression != PREFIX_COMPRESSION_NOT_SAID) {
+               said.compression != PREFIX_COMPRESSION_NOT_SAID ||
+               said.conditional != PREFIX_CONDITIONAL_UNSET) {
         reply_error(call->reply, "ERR a connection has r, w and mode alone");
     } else {
         call->client->quorum = quorum_over(said.quorum, call->client->quorum);
@@ -105,7 +106,9 @@ put_rule(struct reply *reply, const struct prefix_rule *rule)
     uint8_t mode = rule->quorum.mode, conflict = rule->conflict,
             compression = rule->compression;
 
-    reply_map(reply, 6);
+    /* Rules without conditional-writes keep their six fields, so that kula-ctl
+     * sees equal rules during a rolling upgrade. */
+    reply_map(reply, rule->conditional != PREFIX_CONDITIONAL_UNSET ? 7 : 6);
     put_count(reply, "n", rule->copies);
     put_count(reply, "r", rule->quorum.r);
     put_count(reply, "w", rule->quorum.w);
@@ -114,6 +117,10 @@ put_rule(struct reply *reply, const struct prefix_rule *rule)
              prefix_conflict_name((enum prefix_conflict)conflict));
     put_word(reply, "compression", compression,
              prefix_compression_name((enum prefix_compression)compression));
+    if (rule->conditional == PREFIX_CONDITIONAL_UNSET) return;
+    put_word(
+        reply, "conditional-writes", rule->conditional,
+        prefix_conditional_name((enum prefix_conditional)rule->conditional));
 }
 
 static const struct prefixes *
@@ -202,7 +209,8 @@ help(struct cmd_call *call)
     static const char *const lines[] = {
         "KULA.PREFIX <subcommand> [<arg> ...]. Subcommands are:",
         "SET <prefix> [N <n>] [R <n>] [W <n>] [MODE sloppy|strict] "
-        "[CONFLICT lww|siblings] [COMPRESSION yes|no]",
+        "[CONFLICT lww|siblings] [COMPRESSION yes|no] "
+        "[CONDITIONAL-WRITES safe|available]",
         "    What holds for keys that begin so, instead of the ring's "
         "settings.",
         "GET <prefix>",

@@ -34,6 +34,7 @@ rule_is(const struct prefix_rule *a, const struct prefix_rule *b)
     return a->copies == b->copies && a->quorum.r == b->quorum.r &&
            a->quorum.w == b->quorum.w && a->quorum.mode == b->quorum.mode &&
            a->conflict == b->conflict && a->compression == b->compression &&
+           a->conditional == b->conditional &&
            bytes_equal(bytes_of(a->name, a->size), bytes_of(b->name, b->size));
 }
 
@@ -120,6 +121,12 @@ prefix_compression_name(enum prefix_compression compression)
     return compression == PREFIX_COMPRESSION_NO ? "no" : "yes";
 }
 
+const char *
+prefix_conditional_name(enum prefix_conditional conditional)
+{
+    return conditional == PREFIX_CONDITIONAL_SAFE ? "safe" : "available";
+}
+
 static bool
 refuse(char why[PREFIX_WHY_BYTES], const char *text)
 {
@@ -144,7 +151,9 @@ take_count(uint8_t *to, struct bytes word, const char *name,
 
 _Static_assert(MODE_SLOPPY == 1 && MODE_STRICT == 2 &&
                    PREFIX_CONFLICT_LWW == 1 && PREFIX_CONFLICT_SIBLINGS == 2 &&
-                   PREFIX_COMPRESSION_YES == 1 && PREFIX_COMPRESSION_NO == 2,
+                   PREFIX_COMPRESSION_YES == 1 && PREFIX_COMPRESSION_NO == 2 &&
+                   PREFIX_CONDITIONAL_SAFE == 1 &&
+                   PREFIX_CONDITIONAL_AVAILABLE == 2,
                "take_word() numbers its words");
 
 /* One of two words: 1 or 2. */
@@ -172,6 +181,7 @@ take_pair(struct prefix_rule *rule, struct bytes name, struct bytes value,
     static const char *const modes[] = {"sloppy", "strict"},
                              *const conflicts[] = {"lww", "siblings"},
                              *const yes_or_no[] = {"yes", "no"};
+    static const char *const conditionals[] = {"safe", "available"};
 
     if (bytes_is_nocase(name, "n"))
         return take_count(&rule->copies, value, "n", why);
@@ -187,7 +197,12 @@ take_pair(struct prefix_rule *rule, struct bytes name, struct bytes value,
         return take_word(&rule->compression, value, "compression", yes_or_no,
                          why);
     }
-    return refuse(why, "expected n, r, w, mode, conflict or compression");
+    if (bytes_is_nocase(name, "conditional-writes")) {
+        return take_word(&rule->conditional, value, "conditional-writes",
+                         conditionals, why);
+    }
+    return refuse(why, "expected n, r, w, mode, conflict, compression or "
+                       "conditional-writes");
 }
 
 bool
@@ -238,5 +253,11 @@ prefix_rule_print(const struct prefix_rule *rule, struct buf *out)
         buf_must_printf(out, "%scompression %s", between,
                         prefix_compression_name(
                             (enum prefix_compression)rule->compression));
+        between = " ";
+    }
+    if (rule->conditional != PREFIX_CONDITIONAL_UNSET) {
+        buf_must_printf(out, "%sconditional-writes %s", between,
+                        prefix_conditional_name(
+                            (enum prefix_conditional)rule->conditional));
     }
 }

@@ -32,11 +32,18 @@ enum prefix_compression {
     PREFIX_COMPRESSION_NO,
 };
 
+enum prefix_conditional {
+    PREFIX_CONDITIONAL_UNSET,
+    PREFIX_CONDITIONAL_SAFE,
+    PREFIX_CONDITIONAL_AVAILABLE,
+};
+
 struct prefix_rule {
     uint8_t copies; /* how many owners keep the values; 0: all */
     struct quorum quorum;
     uint8_t conflict;    /* enum prefix_conflict */
     uint8_t compression; /* enum prefix_compression */
+    uint8_t conditional; /* enum prefix_conditional */
     uint8_t size;        /* of the name: 1 .. PREFIX_BYTES_MAX */
     char name[PREFIX_BYTES_MAX];
 };
@@ -61,8 +68,8 @@ bool prefixes_add(struct prefixes *prefixes, const struct prefix_rule *rule);
 /* An empty rule of that name; false: it has no bytes, or too many. */
 bool prefix_rule_init(struct prefix_rule *rule, struct bytes name);
 /*
- * "n 2 r 2 w 2 mode strict conflict lww compression no", any of them, in any
- * order, each once.
+ * "n 2 r 2 w 2 mode strict conflict lww compression no conditional-writes
+ * safe", any of them, in any order, each once.
  * False: `why` says what is wrong with which word.
  */
 bool prefix_rule_parse(struct prefix_rule *rule, const struct bytes *words,
@@ -71,5 +78,6 @@ bool prefix_rule_parse(struct prefix_rule *rule, const struct bytes *words,
 void prefix_rule_print(const struct prefix_rule *rule, struct buf *out);
 const char *prefix_conflict_name(enum prefix_conflict conflict);
 const char *prefix_compression_name(enum prefix_compression compression);
+const char *prefix_conditional_name(enum prefix_conditional conditional);
 
 #endif

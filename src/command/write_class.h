@@ -10,7 +10,8 @@
 
 #include "base/bytes.h"
 
-/* Every class except WRITE_CONDITIONAL is mergeable. */
+/* Every class except WRITE_CONDITIONAL is mergeable. The classes are
+ * ordered from most to least dependent on the current value. */
 enum write_class {
     WRITE_CONDITIONAL, /* correct only if it sees the latest value */
     WRITE_UPDATE,      /* needs a copy of the key, which may be stale */

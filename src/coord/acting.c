@@ -8,9 +8,9 @@
  * stand-ins later      the owners get it like any other copy that was kept for
  * them
  *
- * What it may run does not ask what the owners have: writes that are blind, and
+ * What it may run does not ask what the owners have: overwrites, deletes and
  * increments, which add up wherever they are merged. All else (APPEND, SET NX,
- * DEL, ...) waits for an owner, and ends as NOQUORUM.
+ * EXPIRE, ...) waits for an owner, and ends as NOQUORUM.
  *
  * Its versions belong to a tenure that nobody has promised, a short one: so
  * they are neither in tenure nor out of it, and the larger stamp wins.
@@ -24,23 +24,11 @@ enum { ACTING_AFTER_MS = 100 };
 
 /* ---- may it ---- */
 
-static bool
-is_increment(const struct cmd_spec *spec)
-{
-    static const char *const names[] = {"incr", "incrby", "decr", "decrby"};
-    uint32_t i;
-
-    for (i = 0; i < ARRAY_LEN(names); i++) {
-        if (strcmp(spec->name, names[i]) == 0) return true;
-    }
-    return false;
-}
-
 bool
 acting_needs_no_copy(const struct cmd_call *call)
 {
-    return is_increment(call->spec) ||
-           execute_is_blind(call->spec, call->args, call->arg_count);
+    return write_class_of(call->spec, call->args, call->arg_count) >=
+           WRITE_INCREMENT;
 }
 
 static bool
@@ -49,7 +37,8 @@ may_act(const struct cmd_call *call, struct quorum quorum,
 {
     if (quorum.mode == MODE_STRICT) return false;
     if (!(call->spec->flags & CMD_WRITE))
-        return replica_cut(quorum.r, list) == 1;
+        return call->spec->key_shape == CMD_KEYS_ONE &&
+               replica_cut(quorum.r, list) == 1;
     return acting_needs_no_copy(call);
 }
 
@@ -64,9 +53,9 @@ acting_node(const struct coord *coord, const struct cmd_call *call,
     struct quorum quorum;
     uint32_t i, count;
 
-    if (call->spec->key_shape != CMD_KEYS_ONE || coord->op == NULL ||
-        coord_now(coord) - since_ms < ACTING_AFTER_MS ||
-        !route_may_pass_on(coord)) {
+    if (!route_may_pass_on(coord)) return RING_NOBODY;
+    if (quorum_survivors(coord, list->owners, list->count) > 0 &&
+        (coord->op == NULL || coord_now(coord) - since_ms < ACTING_AFTER_MS)) {
         return RING_NOBODY;
     }
     quorum = route_quorum(coord, call);
@@ -135,7 +124,7 @@ enter_write(void *self, struct cmd_call *call)
     }
     touched = execute_add_touched(coord, &call->key);
     touched->tenure = own_short(coord, call->key.slot);
-    coord->is_short = true;
+    touched->is_unfenced = coord->is_short = true;
     if (store_look(call->store, &call->key, coord_wall(coord), &sight))
         touched->version = sight.version;
     return true;
@@ -222,6 +211,8 @@ acting_run(struct coord *coord, struct cmd_call *call, struct op *op)
     execute_forget(coord);
     coord->quorum = route_quorum(coord, call);
     replica_standin(coord->replica);
+    if (call->spec->key_shape == CMD_KEYS_MANY) call->key = call->keys[0];
+    call->env->marks_absent_deletes = true;
     call->store = atomic_load(&coord->replica->held);
     call->guard =
         is_write ? &coord->guard_acting_write : &coord->guard_acting_read;

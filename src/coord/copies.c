@@ -298,7 +298,12 @@ copies_are_enough(const struct coord *coord, const struct op *op)
                 have++;
             }
         }
-        have += standins_with(op, list);
+        /* Stand-ins do not check tenures. A version of a full tenure that W
+         * owners have not accepted may be out of tenure, and lose later. */
+        if (op->touched[i].is_unfenced || op->touched[i].is_counter ||
+            have >= replica_w(coord->replica, list)) {
+            have += standins_with(op, list);
+        }
         if (have < replica_cut(op->quorum.w, list)) return false;
     }
     return true;
@@ -511,22 +516,47 @@ copies_send_now(struct coord *coord, struct op *op, uint32_t number,
     return true;
 }
 
+/* Count the owners that can be sent a copy now, up to `most`. */
+static uint32_t
+owners_with_room(const struct coord *coord, const struct ring_list *list,
+                 uint32_t most)
+{
+    uint32_t reached = 0, i;
+
+    for (i = 0; i < list->count && reached < most; i++)
+        reached += route_has_room(coord, list->owners[i]);
+    return reached;
+}
+
+bool
+copies_lack_owners(const struct coord *coord, uint32_t slot)
+{
+    const struct ring_list *list =
+        ring_map_list(replica_map(coord->replica), slot);
+    uint32_t w = replica_w(coord->replica, list);
+
+    return owners_with_room(coord, list, w) < w;
+}
+
 bool
 copies_can_reach(struct coord *coord, const struct cmd_call *call)
 {
     const struct ring_map *map = replica_map(coord->replica);
-    uint32_t count, i, k;
+    uint32_t count, i;
     const struct store_key *keys = route_keys(call, &count);
 
+    coord->lacks_owners = false;
     for (i = 0; i < count; i++) {
         const struct ring_list *list = ring_map_list(map, keys[i].slot);
-        uint32_t reached = 0, w = replica_cut(coord->quorum.w, list);
+        uint32_t w = replica_cut(coord->quorum.w, list);
+        uint32_t ring_w = replica_w(coord->replica, list);
+        uint32_t reached =
+            owners_with_room(coord, list, w > ring_w ? w : ring_w);
 
-        for (k = 0; k < list->count && reached < w; k++) {
-            if (route_has_room(coord, list->owners[k])) reached++;
+        if (coord->quorum.mode != MODE_STRICT) {
+            coord->lacks_owners |= reached < ring_w;
+            if (reached < w) reached += standins_count(coord, keys[i].slot);
         }
-        if (reached < w && coord->quorum.mode != MODE_STRICT)
-            reached += standins_count(coord, keys[i].slot);
         if (reached < w) return false;
     }
     return true;

@@ -89,6 +89,7 @@ note_before(struct coord *coord, const struct store_key *key, uint32_t at)
 
     (void)at;
     touched->tenure = state->promised;
+    touched->is_unfenced = state->is_lacking;
     coord->is_short |= execute_note_tenure(coord, key->slot);
     /* what is about to be written over is kept, should nobody take the write */
     touched->is_before_kept = true;
@@ -261,6 +262,8 @@ may_write(struct coord *coord, const struct cmd_call *call)
             return false;
         }
         if (!execute_has_tenure(coord, slot, list->hash)) return false;
+        if (UNLIKELY(coord->lacks_owners) && copies_lack_owners(coord, slot))
+            replica_shorten(coord->replica, slot, coord_wall(coord));
         /* promised by too few, who say nothing of what the others have */
         if (UNLIKELY(state->is_short && !state->is_settled) &&
             !acting_needs_no_copy(call)) {
@@ -352,34 +355,6 @@ execute_init(struct coord *coord)
 
 /* ---- after it ---- */
 
-/* SET key value [EX|PX|EXAT|PXAT time]: no more than that. */
-static bool
-is_blind_set(const struct bytes *args, uint32_t count)
-{
-    static const char *const options[] = {"ex", "px", "exat", "pxat"};
-    uint32_t i;
-
-    for (i = 0; count == 5 && i < ARRAY_LEN(options); i++) {
-        if (bytes_is_nocase(args[3], options[i])) return true;
-    }
-    return count == 3;
-}
-
-bool
-execute_is_blind(const struct cmd_spec *spec, const struct bytes *args,
-                 uint32_t count)
-{
-    static const char *const names[] = {"setex", "psetex", "mset",
-                                        "kula.flush"};
-    uint32_t i;
-
-    if (strcmp(spec->name, "set") == 0) return is_blind_set(args, count);
-    for (i = 0; i < ARRAY_LEN(names); i++) {
-        if (strcmp(spec->name, names[i]) == 0) return true;
-    }
-    return false;
-}
-
 /* It was larger than a client may have, or than memory. */
 static void
 mend_reply(const struct cmd_call *call, size_t start)
@@ -461,6 +436,10 @@ execute_not_now(struct coord *coord, struct cmd_call *call, struct op *op)
         }
     }
     op_note_slots(op, call);
+    if (quorum_is_lost(coord, call)) {
+        op_fail(coord, op);
+        return;
+    }
     if (wants_fetch) {
         fetch_ask(coord, op);
         return;
@@ -602,6 +581,11 @@ execute_write(struct coord *coord, struct cmd_call *call, struct op *op)
         return;
     }
     call->guard = &coord->guard_write;
+    call->env->marks_absent_deletes =
+        coord->lacks_owners ||
+        (coord->quorum.mode != MODE_STRICT &&
+         atomic_load_explicit(&coord->replica->may_be_partitioned,
+                              memory_order_relaxed));
     if (!cmd_execute(call, true)) {
         execute_not_now(coord, call, op);
         return;

@@ -4,6 +4,7 @@
  *   coord.c    life, links, dispatch of frames, time
  *   op.c       ops: pool, client's queue, how one ends
  *   route.c    where a command is run
+ *   quorum.c   the quorum of a command
  *   execute.c  running it here: guard, what it changed
  *   copies.c   COPY: both ends
  *   acks.c     ACK, NACK: what became of copies
@@ -34,6 +35,7 @@ enum {
     HOPS_QUICK = 3,           /* then it rests before each */
     HOPS_REST_MS = 50,
     RETRY_MS = 5,
+    STANDINS_MAX = 8, /* looked at behind a list */
     /* on a link: above it an owner counts as not there, and writes wait */
     COPIES_UNSENT_MOST = 4 * LINK_OUT_SOFT,
     HEDGE_LEAST_MS = 2, /* no answer is late before */
@@ -78,6 +80,7 @@ struct touched {
     uint32_t before_bytes; /* of the record before, in op->before */
     uint32_t merged;       /* of its slot, at reads */
     bool is_before_kept;   /* it is there, or there was none */
+    bool is_unfenced; /* written under a short tenure: merges by stamp alone */
     bool is_changed;
     bool is_witness; /* not changed, and no other key of its slot is: that the
                       * slot's tenure stands is to be confirmed, too */
@@ -267,12 +270,13 @@ struct coord {
     uint32_t due_count, due_room;
     /* the execution of the moment */
     struct asker asker;
-    struct op *op;           /* run again; NULL: for the first time */
-    struct quorum quorum;    /* of its keys, in full */
-    bool is_short;           /* of the tenures one was promised by too few */
-    bool wants_fetch;        /* the guard said no because a tenure is open, */
-    bool wants_loan;         /* because a slot is on loan, */
-    bool wants_value;        /* because the disk has lost a value */
+    struct op *op;        /* run again; NULL: for the first time */
+    struct quorum quorum; /* of its keys, in full */
+    bool is_short;        /* of the tenures one was promised by too few */
+    bool lacks_owners;    /* a sloppy write can reach fewer than the ring's W */
+    bool wants_fetch;     /* the guard said no because a tenure is open, */
+    bool wants_loan;      /* because a slot is on loan, */
+    bool wants_value;     /* because the disk has lost a value */
     struct touched *touched; /* owned */
     uint32_t touched_count, touched_room;
     uint32_t *named; /* owned; of many touched, places + 1 by hash */
@@ -421,7 +425,7 @@ struct place {
     enum place_kind kind;
     uint32_t number; /* THERE */
     bool may_hedge;  /* THERE: any owner will do */
-    bool is_standin; /* the node is no owner, and takes one key at a time */
+    bool is_standin; /* it relies on stand-ins, which take single keys */
 };
 /* call->key or call->keys are filled. */
 struct place route_place(struct coord *coord, const struct cmd_call *call,
@@ -447,10 +451,18 @@ bool route_owns_all(const struct coord *coord, const struct op *op,
                     uint32_t number);
 const struct store_key *route_keys(const struct cmd_call *call,
                                    uint32_t *count);
+
+/* ---- quorum.c ---- */
 /* What the call's connection, its keys' prefixes and the ring say; of several
- * keys the strictest. */
+ * keys the strictest. A safe conditional write is strict. */
 struct quorum route_quorum(const struct coord *coord,
                            const struct cmd_call *call);
+/* Count the members that the failure detector has not given up on. */
+uint32_t quorum_survivors(const struct coord *coord, const uint16_t *numbers,
+                          uint32_t count);
+/* Return true if too few members survive for this node to run the command, so
+ * that waiting is pointless. */
+bool quorum_is_lost(const struct coord *coord, const struct cmd_call *call);
 
 /* ---- execute.c ---- */
 void execute_init(struct coord *coord);
@@ -462,10 +474,6 @@ bool execute_has_tenure(struct coord *coord, uint32_t slot, uint32_t list_hash);
 /* The slot is about to be written, by a command of coord->quorum: its tenure is
  * one to be remembered. True: a short one, for this command. Slot locked. */
 bool execute_note_tenure(const struct coord *coord, uint32_t slot);
-/* What it does does not depend on what was there, so doing it twice is no harm,
- * nor is doing it where nothing is known of its keys. */
-bool execute_is_blind(const struct cmd_spec *spec, const struct bytes *args,
-                      uint32_t count);
 void execute_forget(struct coord *coord);
 /* It is tried again: not the primary yet, or keys are to be fetched first. */
 void execute_not_now(struct coord *coord, struct cmd_call *call, struct op *op);
@@ -523,8 +531,10 @@ bool copies_holds_tenure(const struct coord *coord, uint32_t slot);
 void copies_frame(struct coord *coord, struct link *link,
                   const struct frame *frame);
 /* Owners of the written slots that can be sent a copy now, self included, are
- * at least W (coord->quorum) each. */
+ * at least W (coord->quorum) each. Sets coord->lacks_owners. */
 bool copies_can_reach(struct coord *coord, const struct cmd_call *call);
+/* Return true if fewer owners than the ring's W can be sent a copy now. */
+bool copies_lack_owners(const struct coord *coord, uint32_t slot);
 
 /* What copies.c, acks.c and standins.c share. */
 enum nack_why { /* copies.c says what follows */

@@ -16,6 +16,7 @@ src_libkula_a_SOURCES += \
 	src/coord/op.c \
 	src/coord/parked.c \
 	src/coord/parts.c \
+	src/coord/quorum.c \
 	src/coord/request.c \
 	src/coord/route.c \
 	src/coord/shortfall.c \

@@ -64,42 +64,6 @@ route_keys(const struct cmd_call *call, uint32_t *count)
     return NULL;
 }
 
-static struct quorum
-ring_quorum(const struct replica *replica)
-{
-    return (struct quorum){
-        .r = (uint8_t)atomic_load_explicit(&replica->read_quorum,
-                                           memory_order_relaxed),
-        .w = (uint8_t)atomic_load_explicit(&replica->write_quorum,
-                                           memory_order_relaxed),
-        .mode = atomic_load_explicit(&replica->is_strict, memory_order_relaxed)
-                    ? MODE_STRICT
-                    : MODE_SLOPPY,
-    };
-}
-
-struct quorum
-route_quorum(const struct coord *coord, const struct cmd_call *call)
-{
-    const struct prefixes *prefixes = atomic_load_explicit(
-        &coord->env->shared->prefixes, memory_order_acquire);
-    struct quorum ring = ring_quorum(coord->replica), all = ring;
-    const struct store_key *keys;
-    uint32_t count, i;
-
-    if (LIKELY(prefixes == NULL))
-        return quorum_over(call->client->quorum, ring);
-    keys = route_keys(call, &count);
-    for (i = 0; i < count; i++) {
-        const struct prefix_rule *rule = prefixes_find(prefixes, keys[i].name);
-        struct quorum one =
-            rule != NULL ? quorum_over(rule->quorum, ring) : ring;
-
-        all = i == 0 ? one : quorum_strictest(all, one);
-    }
-    return quorum_over(call->client->quorum, all);
-}
-
 bool
 route_owns_all(const struct coord *coord, const struct op *op, uint32_t number)
 {
@@ -391,7 +355,8 @@ place_acting(const struct coord *coord, const struct cmd_call *call,
         return (struct place){.kind = PLACE_NOWHERE};
     return (struct place){.kind = number == coord->replica->self ? PLACE_ACTING
                                                                  : PLACE_THERE,
-                          .number = number};
+                          .number = number,
+                          .is_standin = true};
 }
 
 static bool
@@ -453,6 +418,17 @@ place_without_map(struct coord *coord, const struct cmd_call *call,
     return (struct place){.kind = PLACE_THERE, .number = number};
 }
 
+/* A stand-in takes the copies for one owner list, so an MSET or DEL that relies
+ * on stand-ins is split into single keys. */
+static bool
+needs_standins(const struct coord *coord, const struct cmd_call *call,
+               uint32_t slot)
+{
+    return call->spec->key_shape == CMD_KEYS_MANY &&
+           acting_needs_no_copy(call) && copies_lack_owners(coord, slot) &&
+           route_quorum(coord, call).mode != MODE_STRICT;
+}
+
 struct place
 route_place(struct coord *coord, const struct cmd_call *call, bool is_write)
 {
@@ -473,18 +449,22 @@ route_place(struct coord *coord, const struct cmd_call *call, bool is_write)
                          : place_read(coord, call, list, keys[i].slot);
         if (UNLIKELY(other.kind == PLACE_BEHIND)) return other;
         if (UNLIKELY(other.kind == PLACE_NOWHERE)) {
-            if (count == 1)
-                return place_acting(coord, call, keys[i].slot, is_write);
+            other = place_acting(coord, call, keys[i].slot, is_write);
+            if (count > 1 && other.is_standin) other.kind = PLACE_PARTS;
             return other;
         }
+        other.is_standin = other.kind == PLACE_HERE &&
+                           needs_standins(coord, call, keys[i].slot);
         if (i == 0) {
             place = other;
             first = list;
             continue;
         }
         place.may_hedge &= other.may_hedge;
+        place.is_standin |= other.is_standin;
         if (other.number != place.number ||
-            (!is_write && !ring_list_same_owners(list, first))) {
+            ((!is_write || place.is_standin) &&
+             !ring_list_same_owners(list, first))) {
             return (struct place){.kind = PLACE_PARTS};
         }
     }
@@ -511,6 +491,11 @@ route_wait_behind(struct coord *coord, struct cmd_call *call)
 void
 route_wait(struct coord *coord, struct cmd_call *call)
 {
+    if (quorum_is_lost(coord, call)) {
+        if (coord->op == NULL) call->is_taken = true;
+        op_fail(coord, coord->op != NULL ? coord->op : op_new(coord, call));
+        return;
+    }
     atomic_fetch_add_explicit(&coord->replica->wanted, 1, memory_order_relaxed);
     route_wait_behind(coord, call);
 }

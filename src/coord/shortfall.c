@@ -185,23 +185,30 @@ may_run_again(struct coord *coord, const struct op *op, bool is_shown)
     /* strict: somebody may have read it and written over it since */
     return !op->is_told && (op->quorum.mode != MODE_STRICT || !is_shown) &&
            op_args(coord, buf_bytes(&op->args), op->arg_count) &&
-           execute_is_blind(op->spec, coord->args, op->arg_count) &&
+           write_class_of(op->spec, coord->args, op->arg_count) ==
+               WRITE_OVERWRITE &&
            !is_followed(coord, op);
 }
 
-/* What is here alone, and nobody has seen, is taken back, and runs again, here
- * or at the new primary: it has not happened. */
+/* Undo a write that is here alone and that nobody has seen. Return true if it
+ * can then run again, here or at the new primary. */
+static bool
+take_back(struct coord *coord, struct op *op)
+{
+    if (op->is_told || op->is_followed || was_shown(coord, op) ||
+        !put_back(coord, op)) {
+        return false;
+    }
+    stat_add(&coord->replica->taken_back);
+    mark_others(coord, op); /* a comparison may have brought it there */
+    return op->arg_count > 0;
+}
+
 static void
 give_up(struct coord *coord, struct op *op)
 {
-    bool is_shown = was_shown(coord, op), is_gone = false;
-
-    if (!is_shown && !op->is_told && !op->is_followed && put_back(coord, op)) {
-        stat_add(&coord->replica->taken_back);
-        mark_others(coord, op); /* a comparison may have brought it there */
-        is_gone = op->arg_count > 0;
-    }
-    if (is_gone || may_run_again(coord, op, is_shown)) {
+    if (take_back(coord, op) ||
+        may_run_again(coord, op, was_shown(coord, op))) {
         op_wait(coord, op, coord_now(coord) + RETRY_MS);
     } else {
         op_fail(coord, op);
@@ -275,6 +282,17 @@ only_changed(const struct op *op)
     return changed;
 }
 
+static uint32_t
+holder_of(struct coord *coord, uint32_t slot)
+{
+    uint32_t holder;
+
+    store_lock(coord->store, slot);
+    holder = coord->replica->slots[slot].promised_to;
+    store_unlock(coord->store, slot);
+    return holder;
+}
+
 /*
  * The tenure went to another node between the execution and the copies, as it
  * does when an owner comes or returns. What was written is older than the new
@@ -291,9 +309,7 @@ hand_over(struct coord *coord, struct op *op, bool *is_wanted)
     uint32_t holder;
 
     if (changed == NULL || op->is_short) return;
-    store_lock(coord->store, changed->slot);
-    holder = coord->replica->slots[changed->slot].promised_to;
-    store_unlock(coord->store, changed->slot);
+    holder = holder_of(coord, changed->slot);
     if (holder == RING_NOBODY || !route_is_usable(coord, holder)) {
         *is_wanted = true;
     } else {
@@ -348,6 +364,7 @@ write_again(struct coord *coord, struct op *op, struct touched *touched)
                                  NULL) == STORE_STORED;
         touched->newest = store_newest(coord->store, &key);
         touched->tenure = state->promised;
+        op->is_short |= state->is_short && op->quorum.mode != MODE_STRICT;
         forget_acks(op);
     }
     store_unlock(coord->store, touched->slot);
@@ -425,13 +442,26 @@ shortfall_retry_soon(struct coord *coord, struct op *op)
     if (op->retry_ms < coord->retry_ms) coord->retry_ms = op->retry_ms;
 }
 
+/* Return true if the write could be handed over to another primary. */
+static bool
+reaches_holder(struct coord *coord, const struct op *op)
+{
+    uint32_t holder = holder_of(coord, op->touched[0].slot);
+
+    return holder != RING_NOBODY && route_is_usable(coord, holder);
+}
+
 void
 shortfall(struct coord *coord, struct op *op)
 {
     if (resend_counters(coord, op)) return;
-    if (op->is_stale && !op->is_beaten) {
-        shortfall_retry_soon(coord, op);
-    } else {
+    if (!op->is_stale || op->is_beaten) {
         give_up(coord, op);
+    } else if (op->arg_count > 0 && !reaches_holder(coord, op) &&
+               take_back(coord, op)) {
+        /* at once: regaining the tenure would show it to other owners */
+        op_wait(coord, op, coord_now(coord) + RETRY_MS);
+    } else {
+        shortfall_retry_soon(coord, op);
     }
 }

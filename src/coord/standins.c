@@ -17,7 +17,6 @@
 #include "bus/wire.h"
 
 enum {
-    STANDINS_MAX = 8,  /* looked at behind a list */
     HINTS_WINDOW = 64, /* under way to one owner */
     HINTS_MS = 20,     /* between two looks */
 };
@@ -26,7 +25,7 @@ static bool
 is_fit(const struct coord *coord, uint32_t number)
 {
     return number != coord->replica->self && route_is_usable(coord, number) &&
-           !(replica_health(coord->replica, number) & PEER_PASSIVE);
+           !(replica_health(coord->replica, number) & PEER_RETURNING);
 }
 
 uint32_t

@@ -117,6 +117,20 @@ ask(struct coord *coord, struct op *op, struct link *link)
     hedge_asked(coord, op, &coord_link_of(link)->versions);
 }
 
+/* No owner is left to ask. Start over, unless too few survive. */
+static void
+ask_later(struct coord *coord, struct op *op)
+{
+    const struct ring_list *list =
+        ring_map_list(replica_map(coord->replica), op->touched[0].slot);
+
+    if (quorum_survivors(coord, list->owners, list->count) <= op->acks_needed) {
+        op_fail(coord, op);
+    } else {
+        op_wait(coord, op, coord_now(coord) + RETRY_MS);
+    }
+}
+
 void
 versions_ask(struct coord *coord, struct op *op)
 {
@@ -124,8 +138,7 @@ versions_ask(struct coord *coord, struct op *op)
         struct link *link = next_owner(coord, op);
 
         if (link == NULL) {
-            /* nobody left: from the start, until the deadline */
-            op_wait(coord, op, coord_now(coord) + RETRY_MS);
+            ask_later(coord, op);
             return;
         }
         ask(coord, op, link);

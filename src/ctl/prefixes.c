@@ -70,6 +70,8 @@ write_json(const redisReply *list, bool is_agreed, struct buf *out)
         json_text(&json, "mode", value_text(rule, "mode"));
         json_text(&json, "conflict", value_text(rule, "conflict"));
         json_text(&json, "compression", value_text(rule, "compression"));
+        json_text(&json, "conditional_writes",
+                  value_text(rule, "conditional-writes"));
         json_close(&json, '}');
     }
     json_close(&json, ']');
@@ -107,8 +109,9 @@ put_name(struct table *table, const redisReply *name)
 static void
 write_table(const struct ctl *ctl, const redisReply *list, struct buf *out)
 {
-    static const char *const heads[] = {
-        "PREFIX", ">N", ">R", ">W", "MODE", "CONFLICT", "COMPRESSION"};
+    static const char *const heads[] = {"PREFIX",      ">N",         ">R",
+                                        ">W",          "MODE",       "CONFLICT",
+                                        "COMPRESSION", "CONDITIONAL"};
     struct table table;
     size_t i;
 
@@ -123,6 +126,7 @@ write_table(const struct ctl *ctl, const redisReply *list, struct buf *out)
         put_word(&table, value_text(rule, "mode"));
         put_word(&table, value_text(rule, "conflict"));
         put_word(&table, value_text(rule, "compression"));
+        put_word(&table, value_text(rule, "conditional-writes"));
     }
     table_write(&table, out);
     table_deinit(&table);

@@ -33,10 +33,17 @@ enum {
     WORDS_MAX = 16,
 };
 
-static const enum setting agreed[AGREED_COUNT] = {
-    SETTING_READ_QUORUM,     SETTING_WRITE_QUORUM,  SETTING_QUORUM_MODE,
-    SETTING_CONFLICT_POLICY, SETTING_EXEC_SPANNING, SETTING_NODE_TIMEOUT_MS,
+static const enum setting agreed[] = {
+    SETTING_READ_QUORUM,        SETTING_WRITE_QUORUM,  SETTING_QUORUM_MODE,
+    SETTING_CONFLICT_POLICY,    SETTING_EXEC_SPANNING, SETTING_NODE_TIMEOUT_MS,
+    SETTING_CONDITIONAL_WRITES,
 };
+_Static_assert(ARRAY_LEN(agreed) <= AGREED_COUNT_MAX, "see agreed_values");
+
+/* The founder publishes this line. A ring founded by a release without
+ * conditional-writes lacks it, so there `auto` means `available`. */
+static const struct pair safe_default = {
+    .name = {"conditional-default", 19}, .version = 1, .value = {"safe", 4}};
 
 static const struct bytes prefix_word = {"prefix:", 7};
 static const struct bytes deleted = {"-", 1};
@@ -60,7 +67,7 @@ read_values(const struct ring *ring, struct agreed_values *out)
 {
     uint32_t i;
 
-    for (i = 0; i < AGREED_COUNT; i++)
+    for (i = 0; i < ARRAY_LEN(agreed); i++)
         read_value(ring, i, out->text[i]);
 }
 
@@ -262,7 +269,7 @@ is_set_here(const struct ring *ring, const struct agreed_values *now)
 {
     uint32_t i;
 
-    for (i = 0; i < AGREED_COUNT; i++)
+    for (i = 0; i < ARRAY_LEN(agreed); i++)
         if (strcmp(ring->agreed.text[i], now->text[i]) != 0) return true;
     return false;
 }
@@ -274,7 +281,7 @@ put_own(const struct ring *ring, struct pairs *pairs,
 {
     uint32_t i;
 
-    for (i = 0; i < AGREED_COUNT; i++) {
+    for (i = 0; i < ARRAY_LEN(agreed); i++) {
         struct pair pair = {.name = bytes_str(settings_name(agreed[i])),
                             .value = bytes_str(now->text[i])};
 
@@ -318,7 +325,7 @@ take_settings(struct ring *ring, const struct pairs *pairs,
 
     ring->agreed = *now;
     for (i = 0; i < pairs->count; i++) {
-        for (k = 0; k < AGREED_COUNT; k++) {
+        for (k = 0; k < ARRAY_LEN(agreed); k++) {
             if (bytes_equal(bytes_str(settings_name(agreed[k])),
                             pairs->list[i].name))
                 take_setting(ring, k, pairs->list[i].value);
@@ -334,14 +341,16 @@ agreed_take(struct worker *worker)
     struct agreed_values now = {0};
     struct pairs *pairs;
     struct bytes text;
-    bool is_news;
+    bool is_news, is_founding;
 
     read_values(ring, &now);
     is_news = is_set_here(ring, &now);
     ring_enter(worker, NULL);
     (void)members_settings(ring->members, &text);
     if (!bytes_equal(text, buf_bytes(&ring->agreed_text))) is_news = true;
-    if (!is_news || !is_of_this_ring(ring)) {
+    is_founding = ring->is_first_run && !ring->has_safe_default &&
+                  members_is_alone(ring->members);
+    if (!(is_news || is_founding) || !is_of_this_ring(ring)) {
         ring_leave(worker);
         return;
     }
@@ -350,6 +359,8 @@ agreed_take(struct worker *worker)
     pairs = mem_must_zero(sizeof(*pairs));
     pairs_take(pairs, buf_bytes(&mine));
     pairs_take(pairs, buf_bytes(&there));
+    if (is_founding) pairs_put(pairs, &safe_default);
+    ring->has_safe_default = pairs_version(pairs, safe_default.name) != 0;
     put_own(ring, pairs, &now, worker->env->wall_ms);
     keep(ring, pairs, worker->env->wall_ms);
     ring_leave(worker);
@@ -364,6 +375,7 @@ agreed_forget(struct ring *ring)
 {
     lock_take(&ring->lock);
     ring->agreed_text.used = 0;
+    ring->has_safe_default = false;
     ring_retire_prefixes(ring,
                          atomic_exchange(&ring->node->shared.prefixes, NULL));
     lock_drop(&ring->lock);

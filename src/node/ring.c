@@ -507,6 +507,7 @@ start_members(struct ring *ring, const struct node_config *node_config)
     ring->replicas = config->replicas;
     ring->members = members_new(config, &effects, node_config->ring->now_ms,
                                 node_config->store.wall_ms);
+    ring->is_first_run = !members_has_ring(ring->members);
     ring->link.life = members_life(ring->members);
 }
 

@@ -360,6 +360,17 @@ read_paces(struct worker *worker)
     ring_leave(worker);
 }
 
+static bool
+is_conditional_safe(const struct ring *ring)
+{
+    int64_t choice = upkeep_setting(ring, SETTING_CONDITIONAL_WRITES);
+
+    if (choice != CONDITIONAL_AUTO) return choice == CONDITIONAL_SAFE;
+    return ring->has_safe_default &&
+           2 * upkeep_setting(ring, SETTING_WRITE_QUORUM) >
+               ring_replicas_total(&ring->replicas);
+}
+
 /* And in what workers share. */
 static void
 read_settings(struct ring *ring)
@@ -379,6 +390,7 @@ read_settings(struct ring *ring)
                  (uint32_t)upkeep_setting(ring, SETTING_WRITE_QUORUM));
     atomic_store(&replica->is_strict,
                  upkeep_setting(ring, SETTING_QUORUM_MODE) == QUORUM_STRICT);
+    atomic_store(&replica->is_conditional_safe, is_conditional_safe(ring));
     store_keep_siblings(replica->store, keeps_siblings);
     if (held != NULL) store_keep_siblings(held, keeps_siblings);
     store_ring_stats(ring->node->shared.store, &stats);

@@ -1,0 +1,115 @@
+/*
+ * The quorum that a command needs, and whether it can still be reached.
+ */
+#include "coord/inside.h"
+
+static struct quorum
+ring_quorum(const struct replica *replica)
+{
+    return (struct quorum){
+        .r = (uint8_t)atomic_load_explicit(&replica->read_quorum,
+                                           memory_order_relaxed),
+        .w = (uint8_t)atomic_load_explicit(&replica->write_quorum,
+                                           memory_order_relaxed),
+        .mode = atomic_load_explicit(&replica->is_strict, memory_order_relaxed)
+                    ? MODE_STRICT
+                    : MODE_SLOPPY,
+    };
+}
+
+/* Return the strictest quorum of the keys. *is_safe enters as the ring's
+ * conditional-writes setting and leaves true if any key is safe. */
+static struct quorum
+prefix_quorum(const struct prefixes *prefixes, const struct cmd_call *call,
+              struct quorum ring, bool *is_safe)
+{
+    uint32_t count, i;
+    const struct store_key *keys = route_keys(call, &count);
+    struct quorum all = ring;
+    bool is_ring_safe = *is_safe;
+
+    *is_safe = false;
+    for (i = 0; i < count; i++) {
+        const struct prefix_rule *rule = prefixes_find(prefixes, keys[i].name);
+        struct quorum one =
+            rule != NULL ? quorum_over(rule->quorum, ring) : ring;
+
+        all = i == 0 ? one : quorum_strictest(all, one);
+        *is_safe |=
+            rule != NULL && rule->conditional != PREFIX_CONDITIONAL_UNSET
+                ? rule->conditional == PREFIX_CONDITIONAL_SAFE
+                : is_ring_safe;
+    }
+    return all;
+}
+
+struct quorum
+route_quorum(const struct coord *coord, const struct cmd_call *call)
+{
+    const struct prefixes *prefixes = atomic_load_explicit(
+        &coord->env->shared->prefixes, memory_order_acquire);
+    bool is_safe = atomic_load_explicit(&coord->replica->is_conditional_safe,
+                                        memory_order_relaxed);
+    struct quorum quorum = ring_quorum(coord->replica);
+
+    if (UNLIKELY(prefixes != NULL))
+        quorum = prefix_quorum(prefixes, call, quorum, &is_safe);
+    quorum = quorum_over(call->client->quorum, quorum);
+    if (is_safe && (call->spec->flags & CMD_WRITE) &&
+        write_class_of(call->spec, call->args, call->arg_count) ==
+            WRITE_CONDITIONAL) {
+        quorum.mode = MODE_STRICT;
+    }
+    return quorum;
+}
+
+uint32_t
+quorum_survivors(const struct coord *coord, const uint16_t *numbers,
+                 uint32_t count)
+{
+    uint32_t survivors = 0, i;
+
+    for (i = 0; i < count; i++) {
+        uint32_t health = replica_health(coord->replica, numbers[i]);
+
+        survivors += (health & PEER_REACHABLE) || !(health & PEER_SILENT);
+    }
+    return survivors;
+}
+
+static bool
+is_lost_in(const struct coord *coord, const struct cmd_call *call,
+           struct quorum quorum, uint32_t slot)
+{
+    const struct ring_map *map = replica_map(coord->replica);
+    const struct ring_list *list = ring_map_list(map, slot);
+    uint32_t owners = quorum_survivors(coord, list->owners, list->count);
+    uint32_t w = replica_cut(quorum.w, list), count;
+    uint16_t standins[STANDINS_MAX];
+
+    if (owners == list->count) return false;
+    if (!(call->spec->flags & CMD_WRITE))
+        return owners < replica_cut(quorum.r, list);
+    if (quorum.mode == MODE_STRICT) {
+        return owners < w ||
+               owners < replica_overlap(list->count,
+                                        replica_w(coord->replica, list));
+    }
+    if (owners == 0 && !acting_needs_no_copy(call)) return true;
+    count = ring_map_standins(map, slot, standins, STANDINS_MAX);
+    return owners + quorum_survivors(coord, standins, count) < w;
+}
+
+bool
+quorum_is_lost(const struct coord *coord, const struct cmd_call *call)
+{
+    struct quorum quorum = route_quorum(coord, call);
+    uint32_t count, i;
+    const struct store_key *keys = route_keys(call, &count);
+
+    if (replica_map(coord->replica) == NULL) return false;
+    for (i = 0; i < count; i++) {
+        if (is_lost_in(coord, call, quorum, keys[i].slot)) return true;
+    }
+    return false;
+}

@@ -509,7 +509,8 @@ check_final(const struct history *history, const struct check_rules *rules,
                       end_ms, end_ms, true, verdict);
         break;
     case LIST:
-        judge_list(&run, text, end_ms, end_ms, rules->keeps_words, verdict);
+        judge_list(&run, text, end_ms, end_ms, rules->keeps_final_words,
+                   verdict);
         break;
     case LOCK:
     case EXPIRING:

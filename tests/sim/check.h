@@ -33,7 +33,8 @@ struct check_rules {
     bool locks_are_exclusive;
     /* an acknowledged write is not lost behind one acknowledged before */
     bool keeps_last_write;
-    bool keeps_words; /* nor one that was appended */
+    bool keeps_words;       /* nor one that was appended */
+    bool keeps_final_words; /* the same once the ring has converged */
     /* conflict-policy siblings: nor any, but by one that may have seen it */
     bool keeps_siblings;
     int64_t slack_ms; /* by which clocks may turn two writes round; 0: none */

@@ -6,7 +6,7 @@ tests_sim_libsim_a_SOURCES = tests/sim/sim.c tests/sim/sim_node.c \
 	tests/support/disk.c tests/support/disk.h \
 	tests/sim/ring_client.c tests/sim/ring_client.h \
 	tests/sim/check.c tests/sim/check_ring.c tests/sim/check_versions.c \
-	tests/sim/check.h
+	tests/sim/check.h tests/sim/probes.c tests/sim/probes.h
 tests_sim_libsim_a_CPPFLAGS = $(TEST_CPPFLAGS)
 SIM_LIB = tests/sim/libsim.a
 
@@ -30,6 +30,7 @@ tests_sim_ring_stories_SOURCES = tests/sim/ring_stories.c \
 	tests/sim/ring_stories_keys.c tests/sim/ring_stories_lean.c \
 	tests/sim/ring_stories_lives.c tests/sim/ring_stories_load.c \
 	tests/sim/ring_stories_nodes.c tests/sim/ring_stories_quorum.c \
+	tests/sim/ring_stories_partitions.c \
 	tests/sim/ring_stories_reads.c tests/sim/ring_stories_versions.c \
 	tests/sim/ring_stories_whole.c \
 	tests/sim/log_stories.c tests/sim/story.c tests/sim/story.h

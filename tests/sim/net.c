@@ -554,6 +554,12 @@ net_node_gone(struct sim *sim, uint32_t node, bool silent)
     }
 }
 
+bool
+sim_is_cut(const struct sim *sim, uint32_t from, uint32_t to)
+{
+    return sim->net->is_cut[from][to];
+}
+
 void
 sim_cut(struct sim *sim, uint32_t from, uint32_t to, bool cut)
 {

@@ -431,6 +431,8 @@ is_seen_early(const char *order, const char *expected)
     for (node = 0; node == owners[1] || node == owners[2]; node++)
         ;
     SAYS(sim, node, line, "+OK\r\n");
+    /* the write waits only while its owners are not suspected */
+    sim_set_setting(sim, SETTING_NODE_TIMEOUT_MS, "600000");
     cut_first_owner(sim, "a", owners); /* two of a's are on the other side */
     for (i = 0; i < 200 && free_at == 0; i++) {
         (void)snprintf(own, sizeof(own), "SET b%u 0", i);

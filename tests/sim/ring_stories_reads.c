@@ -172,7 +172,7 @@ CASE(ring_reads, what_stand_ins_alone_have_acknowledged_is_there_after_healing)
         REFUSES(sim, two[i], "GET {k}b", "-NOQUORUM");
         REFUSES(sim, two[i], "APPEND {k}b x", "-NOQUORUM");
         REFUSES(sim, two[i], "SET {k}b x NX", "-NOQUORUM");
-        REFUSES(sim, two[i], "DEL {k}b", "-NOQUORUM");
+        REFUSES(sim, two[i], "EXPIRE {k}b 1", "-NOQUORUM");
     }
     sim_heal(sim);
     is_equal(sim, 5);

@@ -12,10 +12,13 @@
  * promise no more. One that is in the node's log is not lost; then all may be
  * down at once. All other faults come together as they like. Seeds from
  * 100000 on have RENAME, COPY, MSETNX and MULTI over several slots as well.
+ * Seeds from 100000000 on also run probes.h, have five nodes more often, have
+ * partitions that one node bridges, and let their last faults persist.
  */
 #include "sim/check.h"
 
 #include "base/memory.h"
+#include "sim/probes.h"
 #include "support/scaled.h"
 
 #include <signal.h>
@@ -35,6 +38,8 @@ enum {
     NEVER_MS = 24 * 3600 * 1000, /* anti-entropy: not in this run */
     SEVERAL_FROM = 100 * 1000,   /* seeds from here on: commands over several
                                   * slots, too */
+    PROBES_FROM = 100 * 1000 * 1000,
+    PROBE_SEEDS = SCALED(40, 5),
     SEVERAL_SEEDS = SCALED(45, 6),
 };
 
@@ -70,6 +75,7 @@ struct world {
     struct history history;
     struct ring_clients *clients;
     struct check_versions *versions;
+    struct probes *probes; /* NULL: none in this run */
     struct check_rules rules;
     struct verdict verdict;
     int64_t back_ms[SIM_NODES_MAX]; /* a crashed node starts again then */
@@ -136,6 +142,7 @@ struct totals {
 static void
 say(const struct world *world, const char *what, uint32_t node)
 {
+    if (world->probes != NULL) probes_note_fault(world->probes);
     if (world->is_noisy) {
         printf("%8lld ms  ---- %s %u\n", (long long)sim_now_ms(world->sim),
                what, node);
@@ -239,6 +246,11 @@ cut(struct world *world, struct totals *totals)
     if (which == CUT_PAIR && a == b) return;
     switch (which) {
     case CUT_HALVES:
+        if (world->probes != NULL && b % 2 == 0) {
+            say(world, "bridged by", a);
+            all &= ~(1u << a);
+            one &= all;
+        }
         say(world, "partition, one side is", one);
         sim_partition(world->sim, one, all & ~one);
         break;
@@ -363,7 +375,8 @@ rules_of(const struct plan *plan)
         .is_sloppy = !plan->is_strict,
         .reads_are_fresh = is_safe,
         .reads_are_linear = is_safe && !plan->has_faults,
-        .locks_are_exclusive = is_safe || with_quorums, /* set_prefixes */
+        .locks_are_exclusive = is_safe || !plan->keeps_siblings,
+        .keeps_final_words = is_safe || !plan->keeps_siblings,
         .keeps_last_write = is_safe || (plan->nodes <= 3 && !plan->has_jumps &&
                                         !plan->keeps_siblings),
         .keeps_siblings = plan->keeps_siblings,
@@ -403,6 +416,7 @@ check_end(struct world *world)
 
     check_equal(world);
     check_limits(world->sim, &world->verdict);
+    if (world->probes != NULL) probes_check(world->probes);
     check_history(&world->history, rules, &world->verdict);
     for (family = 0; family < FAMILIES; family++) {
         for (key = 0; key < KEYS; key++) {
@@ -430,13 +444,38 @@ check_end(struct world *world)
 }
 
 static void
+step(struct world *world)
+{
+    (void)sim_run_for(world->sim, STEP_MS);
+    check_versions_look(world->versions, &world->verdict);
+    if (world->probes != NULL) probes_step(world->probes);
+}
+
+static void
+start_probes(struct world *world, uint64_t seed, const struct sim_ring *ring)
+{
+    const struct plan *plan = &world->plan;
+
+    world->probes = probes_new(&(struct probes_config){
+        .sim = world->sim,
+        .verdict = &world->verdict,
+        .seed = seed,
+        .nodes = plan->nodes,
+        .gap_ms = SKEW_MS,
+        .restart_gap_ms = CEILING_MS,
+        .checks_order =
+            !plan->keeps_siblings && (plan->is_strict || !plan->has_jumps),
+        .checks_availability = ring->slow_links == 0,
+    });
+}
+
+static void
 run_faults(struct world *world, struct totals *totals)
 {
     int64_t until_ms = sim_now_ms(world->sim) + world->plan.fault_ms;
 
     while (sim_now_ms(world->sim) < until_ms) {
-        (void)sim_run_for(world->sim, STEP_MS);
-        check_versions_look(world->versions, &world->verdict);
+        step(world);
         mend(world, false);
         if (world->plan.has_faults &&
             rng_below(&world->dice, world->plan.fault_one_in) == 0) {
@@ -449,6 +488,10 @@ run_faults(struct world *world, struct totals *totals)
     }
     while (world->present < world->plan.nodes)
         join(world, totals);
+    until_ms += PROBES_RECOVERY_MS + 4000;
+    while (world->probes != NULL && world->plan.has_faults &&
+           sim_now_ms(world->sim) < until_ms)
+        step(world);
     /* what is side by side when they are apart is to be found in the end */
     if (world->plan.keeps_siblings) ring_clients_stop(world->clients);
     mend(world, true);
@@ -567,6 +610,8 @@ run_seed(uint64_t seed, bool is_noisy, bool is_quiet, uint64_t *trace,
 
     dice->state = seed ^ 0x7069656365736f66;
     world->plan = plan_of(dice);
+    if (seed >= PROBES_FROM && world->plan.nodes == 3 && seed % 3 != 0)
+        world->plan.nodes = 5;
     /* by the number, so that the others' dice fall as they did without */
     world->plan.keeps_siblings = seed % 8 == 3 && !with_quorums;
     world->plan.writes_alone =
@@ -606,6 +651,7 @@ run_seed(uint64_t seed, bool is_noisy, bool is_quiet, uint64_t *trace,
         if (with_quorums) set_prefixes(world);
         if (with_lean) set_lean(world);
         start_clients(world, config.workers);
+        if (seed >= PROBES_FROM) start_probes(world, seed, &ring);
         run_faults(world, totals);
         (void)sim_run_for(world->sim, 2000);
         ring_clients_stop(world->clients);
@@ -631,6 +677,7 @@ run_seed(uint64_t seed, bool is_noisy, bool is_quiet, uint64_t *trace,
     totals->events += sim_event_count(world->sim);
     totals->simulated_ms += sim_now_ms(world->sim);
     *trace = sim_trace(world->sim);
+    probes_free(world->probes);
     ring_clients_free(world->clients);
     check_versions_free(world->versions);
     sim_free(world->sim);
@@ -759,6 +806,7 @@ main(int argc, char **argv)
         {once_failed_log, 0, has_once_failed ? ARRAY_LEN(once_failed_log) : 0,
          false, true, false},
         {NULL, SEVERAL_FROM, is_all ? SEVERAL_SEEDS : 0, false, false, false},
+        {NULL, PROBES_FROM, is_all ? PROBE_SEEDS : 0, false, false, false},
         {NULL, seed, count, has_quorums, has_logs, is_lean},
         {NULL, seed + count, is_all ? QUORUM_SEEDS : 0, true, false, false},
         {NULL, seed, is_all ? LOG_SEEDS : 0, false, true, false},

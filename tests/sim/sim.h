@@ -149,6 +149,7 @@ bool sim_is_paused(const struct sim *sim, uint32_t node);
 void sim_clock_jump(struct sim *sim, uint32_t node, int64_t by_ms);
 /* Bytes from one node to another stall, or go on again. */
 void sim_cut(struct sim *sim, uint32_t from, uint32_t to, bool is_cut);
+bool sim_is_cut(const struct sim *sim, uint32_t from, uint32_t to);
 /* What goes from one node to another takes so long, and half of it on top. */
 void sim_slow(struct sim *sim, uint32_t from, uint32_t to, int64_t delay_ms);
 /* Both ways between two sets of nodes (bit i: node i). */

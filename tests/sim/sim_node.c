@@ -297,7 +297,7 @@ sim_start(struct sim *sim, uint32_t index)
         .worker_count = sim->config.workers,
         .settings = node->settings,
         .store = {.slot_count = sim->config.slots,
-                  .node = sim->net != NULL ? 0 : index + 1,
+                  .node = sim->net != NULL ? 1 : index + 1,
                   .rng_seed = rng_next(&sim->rng),
                   .is_single = sim->config.workers == 1},
         .effects = {.post = effect_post,

@@ -1,0 +1,221 @@
+#include "sim/probes.h"
+
+#include "base/memory.h"
+
+#include <stdio.h>
+
+enum {
+    PROBES_MAX = 256,
+    PATIENCE_MS = 3000,
+    GAP_SPREAD_MS = 3000,
+    START_ONE_IN = 3, /* steps */
+};
+
+struct probe {
+    struct sim_conn *conn; /* of the write in flight */
+    char key[16];
+    char reply; /* its first byte; 0: none yet */
+    uint32_t node, acked;
+    int64_t sent_ms, due_ms;
+    bool ends_deleted, must_succeed;
+};
+
+struct probes {
+    struct probes_config config;
+    struct rng rng;
+    int64_t fault_ms, restart_ms; /* the latest of each */
+    uint64_t lives;
+    uint32_t paused; /* bit set of nodes */
+    uint32_t count;
+    struct probe all[PROBES_MAX];
+};
+
+struct probes *
+probes_new(const struct probes_config *config)
+{
+    struct probes *probes = mem_must_zero(sizeof(*probes));
+
+    probes->config = *config;
+    probes->rng.state = config->seed;
+    return probes;
+}
+
+void
+probes_free(struct probes *probes)
+{
+    uint32_t i;
+
+    for (i = 0; probes != NULL && i < probes->count; i++) {
+        if (probes->all[i].conn != NULL)
+            sim_disconnect(probes->config.sim, probes->all[i].conn);
+    }
+    mem_free(probes);
+}
+
+void
+probes_note_fault(struct probes *probes)
+{
+    probes->fault_ms = sim_now_ms(probes->config.sim);
+}
+
+static bool
+is_serving(struct sim *sim, uint32_t node)
+{
+    return sim_is_up(sim, node) && !sim_is_paused(sim, node) &&
+           replica_map(sim_replica(sim, node)) != NULL;
+}
+
+static bool
+are_linked(struct sim *sim, uint32_t a, uint32_t b)
+{
+    return a == b || (!sim_is_cut(sim, a, b) && !sim_is_cut(sim, b, a));
+}
+
+/* Judge by the simulated network, not by what the nodes believe. A strict
+ * write also needs the owners to be settled and linked to each other. */
+static bool
+reaches_quorum(const struct probes *probes, const struct probe *probe)
+{
+    struct sim *sim = probes->config.sim;
+    const struct replica *replica = sim_replica(sim, probe->node);
+    uint32_t slot = store_key(replica->store, 0, bytes_str(probe->key)).slot;
+    const struct ring_list *list = ring_map_list(replica_map(replica), slot);
+    uint32_t owners[SIM_NODES_MAX], count = 0, node, i;
+
+    for (node = 0; node < probes->config.nodes; node++) {
+        if (!is_serving(sim, node) || !are_linked(sim, probe->node, node) ||
+            !ring_list_owns(list, sim_replica(sim, node)->self)) {
+            continue;
+        }
+        owners[count++] = node;
+        for (i = 0; atomic_load(&replica->is_strict) && i < count; i++) {
+            if (!are_linked(sim, owners[i], node) ||
+                !replica_is_settled(sim_replica(sim, node), slot)) {
+                return false;
+            }
+        }
+    }
+    return count >= replica_w(replica, list);
+}
+
+static void
+on_bytes(void *context, struct sim_conn *conn, struct bytes bytes)
+{
+    struct probe *probe = context;
+
+    (void)conn;
+    if (probe->reply == 0) probe->reply = bytes.size > 0 ? bytes.data[0] : '-';
+}
+
+static void
+send_write(struct probes *probes, struct probe *probe)
+{
+    struct sim *sim = probes->config.sim;
+    bool is_delete = probe->acked == 1 && probe->ends_deleted;
+    char line[48];
+
+    probe->node = (uint32_t)rng_below(&probes->rng, probes->config.nodes);
+    if (!is_serving(sim, probe->node)) return;
+    probe->conn = sim_connect(sim, probe->node, 0, probe, NULL, on_bytes);
+    if (probe->conn == NULL) return;
+    probe->reply = 0;
+    probe->sent_ms = sim_now_ms(sim);
+    probe->must_succeed =
+        probes->config.checks_availability && reaches_quorum(probes, probe);
+    (void)snprintf(line, sizeof(line), "%s %s %s\r\n",
+                   is_delete ? "DEL" : "SET", probe->key,
+                   is_delete           ? ""
+                   : probe->acked == 0 ? "old"
+                                       : "new");
+    sim_send(sim, probe->conn, bytes_str(line));
+}
+
+static void
+finish_write(struct probes *probes, struct probe *probe)
+{
+    const struct probes_config *config = &probes->config;
+    int64_t now_ms = sim_now_ms(config->sim);
+
+    sim_disconnect(config->sim, probe->conn);
+    probe->conn = NULL;
+    probe->due_ms = INT64_MAX;
+    if (probe->reply != '+' && probe->reply != ':') {
+        if (probe->must_succeed &&
+            probe->sent_ms > probes->fault_ms + PROBES_RECOVERY_MS) {
+            verdict_add(config->verdict,
+                        "%s at %lld: write %u failed at node %u, which reaches "
+                        "W owners",
+                        probe->key, (long long)probe->sent_ms, probe->acked + 1,
+                        probe->node);
+        }
+    } else if (++probe->acked == 1) {
+        probe->due_ms = now_ms + config->gap_ms +
+                        (int64_t)rng_below(&probes->rng, GAP_SPREAD_MS);
+        if (probe->due_ms < probes->restart_ms + config->restart_gap_ms)
+            probe->due_ms = probes->restart_ms + config->restart_gap_ms;
+    }
+}
+
+static void
+watch_nodes(struct probes *probes)
+{
+    struct sim *sim = probes->config.sim;
+    uint32_t paused = 0, i;
+    uint64_t lives = 0;
+
+    for (i = 0; i < probes->config.nodes; i++) {
+        lives += sim_life(sim, i);
+        paused |= (uint32_t)!is_serving(sim, i) << i;
+    }
+    if (lives != probes->lives) probes->restart_ms = sim_now_ms(sim);
+    if (paused != probes->paused) probes_note_fault(probes);
+    probes->lives = lives;
+    probes->paused = paused;
+}
+
+void
+probes_step(struct probes *probes)
+{
+    int64_t now_ms = sim_now_ms(probes->config.sim);
+    uint32_t i;
+
+    watch_nodes(probes);
+    if (probes->count < PROBES_MAX &&
+        rng_below(&probes->rng, START_ONE_IN) == 0) {
+        struct probe *probe = &probes->all[probes->count];
+
+        (void)snprintf(probe->key, sizeof(probe->key), "p%u", probes->count++);
+        probe->ends_deleted = rng_below(&probes->rng, 2) == 0;
+    }
+    for (i = 0; i < probes->count; i++) {
+        struct probe *probe = &probes->all[i];
+
+        if (probe->conn == NULL) {
+            if (now_ms >= probe->due_ms) send_write(probes, probe);
+        } else if (probe->reply != 0 || now_ms > probe->sent_ms + PATIENCE_MS) {
+            finish_write(probes, probe);
+        }
+    }
+}
+
+void
+probes_check(struct probes *probes)
+{
+    uint32_t i;
+
+    for (i = 0; probes->config.checks_order && i < probes->count; i++) {
+        const struct probe *probe = &probes->all[i];
+        const char *expected =
+            probe->ends_deleted ? "$-1\r\n" : "$3\r\nnew\r\n";
+        char line[32];
+
+        if (probe->acked < 2) continue;
+        (void)snprintf(line, sizeof(line), "GET %s", probe->key);
+        if (strcmp(sim_call(probes->config.sim, 0, line), expected) == 0)
+            continue;
+        verdict_add(probes->config.verdict,
+                    "%s: the acknowledged %s at node %u, at %lld, has lost",
+                    probe->key, probe->ends_deleted ? "DEL" : "SET",
+                    probe->node, (long long)probe->sent_ms);
+    }
+}

@@ -6,8 +6,9 @@
 #   make check-core   of those, the programs: unit, sim, fuzz corpora
 #   make check-sanitize  for a build with AddressSanitizer
 #   make check-threads   for a build with ThreadSanitizer
+#   make check-bugs   the simulator must find planted bugs
 #   make check-long   long versions: more seeds, longer streams
-#   make lint         layers, symbols, format, clang-tidy, cppcheck
+#   make lint         layers, symbols, format, clang-tidy, cppcheck, scripts
 #
 # What a fragment may add to:
 #   src_libkula_a_SOURCES, src_libkulaos_a_SOURCES   the two libraries
@@ -16,11 +17,10 @@
 #                        run by the scripts
 #   check_scripts        executable test scripts, run by make check
 #   sanitize_scripts     of those, what make check-sanitize runs besides
-#                        programs and tests/process
+#                        programs and pytest cases marked `sanitize`
 #   thread_tests         programs and scripts that make check-threads runs
 #   check_long_scripts   what make check-long runs
-# A test prints `N passed, M failed` (Criterion's own summary counts as well)
-# and exits with 0, or with 77 where it can't be run here. tests/README.
+# tests/README describes how a test reports its cases.
 
 ACLOCAL_AMFLAGS = -I deps/m4
 DEFS =
@@ -110,40 +110,50 @@ include redis-compat/local.mk
 
 RUN_TESTS = KULA_TOP_SRCDIR='$(abs_top_srcdir)' \
 	KULA_TOP_BUILDDIR='$(abs_top_builddir)' \
-	$(top_srcdir)/tests/run
+	$(top_srcdir)/tests/run $(RUN_FLAGS)
+
+# $(call full_only,TESTS): what to leave out unless KULA_FULL=1.
+full_only = $(if $(filter 1,$(KULA_FULL)),,$(1))
+# These are slow under a sanitizer. The swarms run the same code there.
+sanitize_programs = $(filter-out $(call full_only, \
+	tests/sim/ring_stories tests/unit/ring/test_ring),$(check_PROGRAMS))
 
 thread_programs = $(filter $(check_PROGRAMS) $(check_helpers), \
 	$(thread_tests) $(check_helpers))
 
 check-programs: $(check_PROGRAMS) $(check_helpers)
-thread-programs: src/kula-server $(thread_programs)
+sanitize-programs: $(bin_PROGRAMS) $(sanitize_programs) $(check_helpers)
+thread-programs: $(bin_PROGRAMS) $(thread_programs)
 
 check-local: src/kula-server $(check_helpers)
-	@$(RUN_TESTS) $(check_PROGRAMS) $(check_scripts)
+	@$(RUN_TESTS) $(check_PROGRAMS) \
+	    $(filter-out $(call full_only,tests/sim/bugs_short),$(check_scripts))
 
 check-core: check-programs
 	@$(RUN_TESTS) $(check_PROGRAMS)
 
-check-sanitize: src/kula-server check-programs
-	@$(RUN_TESTS) $(check_PROGRAMS) $(sanitize_scripts) \
-	    $(filter-out tests/process/test_ring.py tests/process/ring_%.py, \
-	        $(filter tests/process/%,$(check_scripts)))
+check-sanitize: sanitize-programs
+	@$(RUN_TESTS) --marker=sanitize $(sanitize_programs) \
+	    $(sanitize_scripts) $(filter tests/system/%,$(check_scripts))
+
+check-bugs: tests/sim/ring_swarm
+	@KULA_TEST_TIMEOUT=7200 $(RUN_TESTS) tests/sim/check-bugs
 
 check-threads: thread-programs
 	@$(RUN_TESTS) $(thread_tests)
 
 check-long: src/kula-server check-programs
-	@KULA_TEST_TIMEOUT=7200 $(RUN_TESTS) $(check_long_scripts)
+	@KULA_TEST_TIMEOUT=7200 $(RUN_TESTS) --serial $(check_long_scripts)
 
 lint: all
 	@KULA_TOP_BUILDDIR='$(abs_top_builddir)' CC='$(CC)' \
-	$(top_srcdir)/utils/lint/all
+	$(top_srcdir)/utils/lint/all $(RUN_FLAGS)
 
 clean-local:
 	rm -rf tests/logs
 
 .PHONY: check-programs thread-programs check-core check-sanitize \
-	check-threads check-long lint
+	sanitize-programs check-bugs check-threads check-long lint
 
 # ---- by profile ----------------------------------------------------------
 

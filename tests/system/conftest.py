@@ -1,20 +1,18 @@
 """Fixtures that start servers and remove them after each test."""
 
-import os
 import shutil
 
 import pytest
 
+from cases import FULL
 from harness import CRASH, SERVER, Node, Ring
 
 
-def pytest_collection_modifyitems(config, items):
-    """Leave out `full` tests unless KULA_FULL=1 or -m selects tests."""
-    if os.environ.get("KULA_FULL") == "1" or config.option.markexpr:
-        return
-    long = [item for item in items if item.get_closest_marker("full")]
-    config.hook.pytest_deselected(items=long)
-    items[:] = [item for item in items if item not in long]
+def pytest_runtest_setup(item):
+    """Skip `full` tests unless KULA_FULL=1 or `-m full` asks for them."""
+    if (item.get_closest_marker("full") and not FULL
+            and "full" not in item.config.option.markexpr):
+        pytest.skip("needs --full")
 
 
 @pytest.fixture

@@ -438,7 +438,8 @@ run_ops(struct runner *runner, const struct op *const *ops, uint32_t count,
         runner->arena = arena_new();
         if (!pair->is_open) open_pair(runner, pair, ops[at]->conn);
         is_same = run_taken(runner, pair, &batch, kept, finding);
-        if (!is_same && sees_one_copy(runner, batch.ops[0])) {
+        for (int tries = 0; !is_same && tries < 25; tries++) {
+            if (!sees_one_copy(runner, batch.ops[0])) break;
             nanosleep(&lag, NULL);
             *finding = (struct finding){0};
             is_same = run_taken(runner, pair, &batch, kept, finding);

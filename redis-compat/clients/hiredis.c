@@ -29,7 +29,7 @@ check(struct test *test, const char *name, bool condition)
 static redisContext *
 connect_to(const struct test *test)
 {
-    struct timeval limit = {5, 0};
+    struct timeval limit = {60, 0};
     redisContext *context =
         redisConnectWithTimeout(test->host, test->port, limit);
 

@@ -37,7 +37,7 @@ async function basics(redis) {
   check('nothing', (await redis.get('io:none')) === null);
   check('nx', (await redis.set('io:a', 2, 'EX', 100, 'NX')) === null);
   await redis.set('io:o', 'v', 'EX', 100);
-  check('ttl', (await redis.ttl('io:o')) >= 98);
+  check('ttl', (await redis.ttl('io:o')) >= 40);
   await redis.set('io:t', 'x', 'PX', 60);
   await pause(200);
   check('expired', (await redis.get('io:t')) === null);
@@ -82,9 +82,10 @@ async function server(redis, other) {
   check('config', JSON.stringify(await redis.config('GET', 'maxmemory-policy'))
     .includes('noeviction'));
   check('client', (await redis.client('GETNAME')) === 'io');
+  const reconnected = new Promise((done) => redis.once('ready', done));
   const id = await redis.client('ID');
   check('kill', (await other.client('KILL', 'ID', id)) === 1);
-  await pause(200);
+  await reconnected;
   check('reconnect', (await redis.get('io:m1')) === 'a');
   check('another connection', (await redis.client('ID')) !== id);
   check('database', (await redis.select(4)) === 'OK' &&

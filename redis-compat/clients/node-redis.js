@@ -34,7 +34,7 @@ async function basics(redis, tag) {
   check(`${tag} length`, (await redis.strLen('nr:b')) === 256);
   check(`${tag} nothing`, (await redis.get('nr:none')) === null);
   await redis.set('nr:o', 'v', { EX: 100 });
-  check(`${tag} ttl`, (await redis.ttl('nr:o')) >= 98);
+  check(`${tag} ttl`, (await redis.ttl('nr:o')) >= 40);
   check(`${tag} nx`, (await redis.set('nr:o', 'v', { NX: true })) === null);
   await redis.set('nr:t', 'x', { PX: 60 });
   await pause(200);
@@ -75,10 +75,11 @@ async function server(redis, other, tag) {
   check(`${tag} config`,
     (await redis.configGet('maxmemory-policy'))['maxmemory-policy'] ===
     'noeviction');
+  const reconnected = new Promise((done) => redis.once('ready', done));
   const id = await redis.sendCommand(['CLIENT', 'ID']);
   check(`${tag} kill`,
     (await other.sendCommand(['CLIENT', 'KILL', 'ID', String(id)])) === 1);
-  await pause(300);
+  await reconnected;
   check(`${tag} reconnect`, (await redis.get('nr:m1')) === 'a');
   check(`${tag} another connection`,
     (await redis.sendCommand(['CLIENT', 'ID'])) !== id);

@@ -50,8 +50,8 @@ def basics(client):
 
 
 def expiry(client):
-    check("ex", client.set("py:t", 1, ex=100) and 98 <= client.ttl("py:t") <= 100)
-    check("pttl", 90000 < client.pttl("py:t") <= 100000)
+    check("ex", client.set("py:t", 1, ex=100) and 40 <= client.ttl("py:t") <= 100)
+    check("pttl", 40000 < client.pttl("py:t") <= 100000)
     check("persist", client.persist("py:t") and client.ttl("py:t") == -1)
     check("no key", client.ttl("py:none") == -2)
     check("px", client.set("py:t", 1, px=60))

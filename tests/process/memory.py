@@ -3,7 +3,8 @@
 sizes are written over each other; and a server that may not evict says so,
 and goes on serving.
 
-KULA_LONG=1: an hour. KULA_SECONDS: any other time. KULA_SEED: of the writes."""
+The default run writes a fixed amount. KULA_LONG=1 continues for an hour,
+KULA_SECONDS for any other time. KULA_SEED seeds the writes."""
 
 import os
 import random
@@ -13,10 +14,11 @@ import time
 
 sys.dont_write_bytecode = True
 import hostile_peer as peer  # noqa: E402
+from cases import reported, skip  # noqa: E402
 from hostile_peer import LONG, MIB, check, command  # noqa: E402
 
 SEED = int(os.environ.get("KULA_SEED", "1"))
-SECONDS = float(os.environ.get("KULA_SECONDS", 3600 if LONG else 14))
+SECONDS = float(os.environ.get("KULA_SECONDS", 3600 if LONG else 0))
 OOM = b"-OOM command not allowed when used memory > 'maxmemory'."
 
 # Least and most bytes of a value; a phase draws from some of them. What one
@@ -53,10 +55,10 @@ def overwrite(server, limit, seconds):
     blob = rng.randbytes(2 * MIB)
     clients = [server.client() for _ in range(4)]
     begin, written, turn = time.monotonic(), 0, 0
-    phase_seconds = min(seconds / len(PHASES), 60)
-    while time.monotonic() < begin + seconds:
-        sizes = PHASES[int((time.monotonic() - begin) / phase_seconds)
-                       % len(PHASES)]
+    phase_turns = (8 if LONG else 2) * limit // MIB
+    while (turn < phase_turns * len(PHASES) or
+           time.monotonic() < begin + seconds):
+        sizes = PHASES[turn // phase_turns % len(PHASES)]
         middle = sum((most - least) / 5 + least for least, most in sizes) \
             / len(sizes)
         keys = max(100, int(3 * limit / middle))  # three times what fits
@@ -232,8 +234,7 @@ def test_full(threads):
 def test_same_as_redis(ours):
     program = shutil.which("redis-server")
     if program is None:
-        print("redis-server is not here: replies are not compared with its")
-        return
+        skip("redis-server is not installed")
     server, _, refused, theirs = replies_when_full(program, 16 * MIB, ())
     server.stop()
     server.clean()
@@ -246,14 +247,15 @@ def main():
     if peer.SANITIZED:
         print("a sanitizer's memory is not what the server asks for")
         sys.exit(77)
-    if LONG:
-        test_evicting(2, 1024, "allkeys-lru", SECONDS)
-    else:
-        test_evicting(1, 200, "allkeys-lru", SECONDS * 0.6)
-        test_evicting(2, 200, "allkeys-lru", SECONDS * 0.4)
-    replies = test_full(1)
-    test_full(2)
-    test_same_as_redis(replies)
+    sizes = [(2, 1024)] if LONG else [(1, 200), (2, 200)]
+    for threads, mib in sizes:
+        with reported(f"test_evicting[{threads}]", lambda: peer.failed):
+            test_evicting(threads, mib, "allkeys-lru", SECONDS / len(sizes))
+    for threads in (1, 2):
+        with reported(f"test_full[{threads}]", lambda: peer.failed):
+            replies = test_full(threads)
+    with reported("test_same_as_redis", lambda: peer.failed):
+        test_same_as_redis(replies)
     peer.finish()
 
 

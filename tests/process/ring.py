@@ -20,7 +20,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import test_process as base  # noqa: E402
 from ports import BUS_ABOVE, free_port  # noqa: E402
 
-check, wait_until = base.check, base.wait_until
+check = base.check
 LONG = os.environ.get("KULA_LONG") == "1"
 CTL = os.path.join(os.path.dirname(base.SERVER), "kula-ctl")
 RELAY = os.path.join(os.path.dirname(os.path.abspath(__file__)), os.pardir,
@@ -30,9 +30,15 @@ PROBED = 7  # a port between network namespaces
 # For rings whose speed is not looked at: a busy machine may keep a node waiting
 # for longer than quorum-timeout-ms usually allows.
 PATIENT = ["--quorum-timeout-ms", "10000"]
+# For rings in which no node fails: a slow node is not declared down.
+STEADY = [*PATIENT, "--node-timeout-ms", "60000"]
 
 # Ended from outside, a test still ends its nodes.
 signal.signal(signal.SIGTERM, lambda *_: sys.exit("ended from outside"))
+
+
+def wait_until(condition, seconds=90):
+    return base.wait_until(condition, seconds)
 
 
 def scaled(short, long):
@@ -42,7 +48,7 @@ def scaled(short, long):
 class Conn:
     """A connection with just enough RESP; any failure is an OSError."""
 
-    def __init__(self, host, port, timeout=20):
+    def __init__(self, host, port, timeout=60):
         self.sock = socket.create_connection((host, port), timeout)
         self.sock.settimeout(timeout)
         self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -150,7 +156,7 @@ class Node:
         with open(self.log_path, errors="replace") as log:
             return log.read()
 
-    def client(self, timeout=20):
+    def client(self, timeout=60):
         return Conn(self.host, self.port, timeout)
 
     def ask(self, *args):

@@ -13,7 +13,7 @@ import random
 import threading
 import time
 
-from ring import Conn, check, pairs
+from ring import LONG, Conn, check, pairs
 
 SLOW_S = 0.1
 TIMEOUT_S = 2.0       # a client's patience, above quorum-timeout-ms
@@ -98,6 +98,8 @@ class Sender:
             self.requests.append((due, time.monotonic() - due, error, node,
                                   self.what))
             due += self.load.interval
+            if not LONG:  # latency is not measured, so build up no backlog
+                due = max(due, time.monotonic())
         self.drop()
 
     def step(self):
@@ -236,6 +238,12 @@ class Load:
             if self.noise < 0.02 or self.interval > 1:
                 return self.rate
             self.interval *= 1.5
+
+    def is_served(self, since, count=10):
+        """True if each client's last requests, all after `since`, succeeded."""
+        return all(sum(row[0] >= since and row[2] is None
+                       for row in sender.requests[-count:]) == count
+                   for sender in self.senders)
 
     def go_home(self):
         """Each client to its own node again, before its next request."""

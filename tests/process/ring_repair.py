@@ -106,7 +106,7 @@ def damage(ring, traffic, usual, kind, node, key):
 
 
 def test_repair():
-    ring = Ring(3, *rings.PATIENT, way="relay")
+    ring = Ring(3, *rings.STEADY, way="relay")
     try:
         ring.start()
         fill(ring)

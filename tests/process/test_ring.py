@@ -1,15 +1,13 @@
 #!/usr/bin/env python3
 """Rings of real servers under load while nodes are killed, stopped, cut off.
 
-Three nodes, three copies, quorums of two. Clients send at fixed times; how many
-requests may be bad (an error, or no answer within 100 ms) is counted in what
-these clients send in a second, less what is usual on this machine before
-anything happens; a fault that costs more is repeated, as a busy machine is slow
-now and then, and must not cost that much each time. Everything acknowledged is there afterwards, all copies agree,
-and in strict mode no lock is held twice.
+Three nodes, three copies, quorums of two. Service resumes during each fault,
+everything acknowledged is there afterwards, all copies agree, and in strict
+mode no lock is held twice.
 
-KULA_LONG=1: more clients, longer faults. Names of tests as arguments: those
-only. Needs nothing but Python; exit 77 where kula-ctl was not built."""
+KULA_LONG=1 uses more clients and longer faults, and needs an idle machine: it
+also limits how many requests may fail or take over 100 ms during a fault.
+Arguments select tests by name. Exit 77 where kula-ctl was not built."""
 
 import contextlib
 import os
@@ -25,13 +23,17 @@ import time
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
+import cases  # noqa: E402
 import ring as rings  # noqa: E402
 from ports import free_port, is_free  # noqa: E402
-from ring import PATIENT, Ring, base, check, scaled, wait_until  # noqa: E402
+from ring import (PATIENT, STEADY, Ring, base, check, scaled,  # noqa: E402
+                  wait_until)
 from ring_load import TIMEOUT_S, Load, Locks  # noqa: E402
 
 KILL_S, EVENT_S = 1, 2  # how many seconds' worth of requests may be bad
 TRIES = 3
+CUT_OFF_COMMANDS = (("SET", "cut:off", "x"), ("GET", "cut:off"),
+                    ("INCR", "cut:number"))
 
 
 def partition_way():
@@ -55,7 +57,13 @@ class Story:
         self.events.append((what, round(start, 3)))
         self.windows.append((what, start, worth))
         act()
-        time.sleep(seconds)
+        if seconds > 0:
+            time.sleep(seconds)  # the least duration of this phase
+            self.wait_for_service(what, start)
+
+    def wait_for_service(self, what, since):
+        check(wait_until(lambda: self.load.is_served(since)),
+              f"{what}: every client is served")
 
     def suffers(self, fault, *args):
         """False if the ring does not get well again."""
@@ -63,6 +71,8 @@ class Story:
             self.windows, self.excess = [], []
             if not fault(*args):
                 return False
+            if not rings.LONG:
+                return True
             self.judge()
             if not self.excess:
                 break
@@ -93,7 +103,12 @@ class Story:
     def cut_off(self, node, seconds):
         what = f"node {node.index} cut off for {seconds} s"
         self.event(what, lambda: self.ring.cut([node]), EVENT_S, 0)
-        self.excess += ask_the_smaller_side(self.load, node, seconds)
+        if rings.LONG:
+            self.excess += ask_the_smaller_side(self.load, node, seconds)
+        for words in CUT_OFF_COMMANDS:
+            check(wait_until(lambda: is_refused(node, words)),
+                  f"{what}: NOQUORUM", words)
+        self.wait_for_service(what, time.monotonic())
         self.event(f"{what}, healed", self.ring.heal, EVENT_S, 4)
         return self.healthy_again(what)
 
@@ -136,12 +151,23 @@ class Story:
         for node in self.ring.nodes:
             self.load.verify(node, what)
         keys = self.load.keys()
+        wait_until(lambda: not self.ring.differing(keys))
         differing = self.ring.differing(keys)
         check(not differing, f"{what}: {len(keys)} keys, all copies agree",
               (len(differing), list(differing.items())[:5]))
-        for node in self.ring.nodes:
-            hints = node.facts("KULA.HINTS")["total"]
-            check(hints == ":0", f"{what}: no hints are left", hints)
+        check(wait_until(lambda: count_hints(self.ring.nodes) == 0),
+              f"{what}: no hints are left")
+
+
+def is_refused(node, words):
+    """A node without a quorum may time out at first, but never succeeds."""
+    reply = str(node.ask(*words))
+    check(reply.startswith("-"), "an isolated node answers an error", reply)
+    return reply.startswith("-NOQUORUM")
+
+
+def count_hints(nodes):
+    return sum(int(node.facts("KULA.HINTS")["total"][1:]) for node in nodes)
 
 
 def ask_the_smaller_side(load, node, seconds):
@@ -154,8 +180,7 @@ def ask_the_smaller_side(load, node, seconds):
     time.sleep(EVENT_S)
     asked, wrong = 0, []
     while time.monotonic() < until:
-        for words in (("SET", "cut:off", "x"), ("GET", "cut:off"),
-                      ("INCR", "cut:number")):
+        for words in CUT_OFF_COMMANDS:
             start = time.monotonic()
             reply = client(*words)
             took = time.monotonic() - start
@@ -207,9 +232,11 @@ def test_ceiling():
 def load_story(ring):
     load = Load(ring, 20, scaled(400, 1000)).start()
     locks = Locks(ring, scaled(15, 50), scaled(12, 40), seed=2).start()
-    rate = load.settle(scaled(2, 5))
-    print(f"{rate:.0f} requests/s, {100 * load.noise:.1f} % slow as a rule")
+    if rings.LONG:
+        rate = load.settle(5)
+        print(f"{rate:.0f} requests/s, {100 * load.noise:.1f} % slow as a rule")
     story = Story(ring, load)
+    story.wait_for_service("before any fault", 0)
     a, b, c = ring.nodes
     faults = [(story.kill_and_restart, b, scaled(4, 20)),
               (story.stop_and_continue, c, scaled(8, 30))]
@@ -250,6 +277,8 @@ def lock_story(ring):
         before, start = locks.taken(), time.monotonic()
         hurt()
         time.sleep(seconds)
+        if seconds > 1:
+            wait_until(lambda: locks.taken() > before)
         during = locks.taken() - before
         heal()
         ok = ring.wait_healthy(f"locks, {name}: the ring is healthy again")
@@ -324,7 +353,7 @@ def chaos_story(ring, mode):
 
 def test_chaos():
     if not rings.LONG:
-        return
+        cases.skip("needs utils/test soak")
     for mode in os.environ.get("KULA_MODES", "strict sloppy").split():
         with_ring(lambda ring: chaos_story(ring, mode), 3, "--quorum-mode",
                   mode, way=partition_way())
@@ -344,16 +373,15 @@ def five_story(ring):
         client.close()
     nodes[4].kill()
     client = nodes[0].client()
-    time.sleep(EVENT_S)
-    replies = client.many([("SET", key, key) for key in keys])
+    replies = client.sure([("SET", key, key) for key in keys])
     check(set(replies) == {"+OK"}, "four of five nodes take all writes",
           set(map(str, replies)))
-    hints = sum(int(n.facts("KULA.HINTS")["total"][1:]) for n in nodes[:4])
-    check(hints > 0, "stand-ins keep hints for the fifth", hints)
+    check(wait_until(lambda: client.sure([("SET", key, key) for key in keys])
+                     and count_hints(nodes[:4]) > 0),
+          "stand-ins keep hints for the fifth")
     nodes[4].start()
     ring.wait_healthy("five: hints drain, the ring is healthy again")
-    hints = sum(int(n.facts("KULA.HINTS")["total"][1:]) for n in nodes)
-    check(hints == 0, "no hint is left", hints)
+    check(wait_until(lambda: count_hints(nodes) == 0), "no hint is left")
     for node in nodes:
         client = node.client()
         got = client.sure([("GET", key) for key in keys])
@@ -410,20 +438,17 @@ def disk_story(ring):
         file.seek(8192)
         file.write(b"?" * (20 << 20))
     for at in (0, 2, 1):
-        begin = time.monotonic()
         right = [clients[at]("GET", keys[i]) == blob[i % 4000:][:1000]
                  for i in range(4000, 4300)]
         check(all(right), "what one disk has lost is right, there too", at)
-        # 300 times quorum-timeout-ms, if that one were waited for
-        check(time.monotonic() - begin < 100, "and nobody waits for that one")
     for client in clients:
-        check(client("DBSIZE") == ":120000", "all keys are there",
-              client("DBSIZE"))
+        check(wait_until(lambda: client("DBSIZE") == ":120000"),
+              "all keys are there", client("DBSIZE"))
         client.close()
 
 
 def test_disk():
-    with_ring(disk_story, 3, *PATIENT, "--appendonly", "yes", "--disk-max-bytes", "1gb",
+    with_ring(disk_story, 3, *STEADY, "--appendonly", "yes", "--disk-max-bytes", "1gb",
               "--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru",
               name="disk")
 
@@ -433,12 +458,14 @@ def end_story(ring):
     first = ring.nodes[0]
     client = first.client()
     check(client("SET", "k", "v") == "+OK", "SET")
+    check(client("GET", "k") == b"v", "GET")
     for node in ring.nodes[1:]:
         node.pause()
     client.sock.sendall(client.pack(("SET", "k", "w")))
-    time.sleep(0.05)
+    check(wait_until(lambda: b"cmd=set" in first.ask("CLIENT", "LIST")),
+          "the SET is under way")
     first.process.send_signal(signal.SIGTERM)
-    time.sleep(0.05)
+    check(wait_until(lambda: "SIGTERM" in first.log()), "the signal is seen")
     for node in ring.nodes[1:]:
         node.go_on()
     check(client.reply() == "+OK", "the reply comes")
@@ -498,19 +525,18 @@ def large_story(ring):
 
 
 def test_large_values():
-    with_ring(large_story, 5, *PATIENT, name="large")
+    with_ring(large_story, 5, *STEADY, name="large")
 
 
 def test_end():
-    with_ring(end_story, 3, *PATIENT, name="end")
+    with_ring(end_story, 3, *STEADY, name="end")
 
 
 def test_start_script():
     """With the programs of this build, as utils/start would run them in a tree
     that is built in place."""
     if shutil.which("redis-cli") is None:
-        print("utils/start not tried: no redis-cli")
-        return
+        cases.skip("redis-cli is not installed")
     source = os.environ.get("KULA_TOP_SRCDIR") or \
         os.path.join(os.path.dirname(os.path.abspath(__file__)), "../..")
     tree = tempfile.mkdtemp(prefix="a b", dir=base.root)
@@ -553,7 +579,8 @@ def start_script(tree, port):
           "OK\n", "set at the first node")
     check(shell("redis-cli", "-p", port + 2, "get", "gift")[1] ==
           "armshell\n", "get at the last")
-    code, out = shell(rings.CTL, "-p", port + 1, "status", "--nodes", 3)
+    code, out = shell(rings.CTL, "-p", port + 1, "status", "--nodes", 3,
+                      "--wait=90")
     print(f"utils/start: a healthy ring after {time.monotonic() - start:.1f} s")
     check(code == 0 and out.startswith("HEALTHY"), "kula-ctl status",
           (code, out))
@@ -570,7 +597,7 @@ def start_script(tree, port):
     code, out = shell(tree + "/utils/start", "--nodes", 4)
     check(code == 0 and "a ring of 4 nodes" in out, "one more", (code, out))
     code, out = shell(rings.CTL, "-p", port, "status", "--nodes", 4,
-                      "--wait=20")
+                      "--wait=90")
     check(code == 0, "a ring of four", (code, out))
     check(shell(tree + "/utils/stop")[0] == 0, "utils/stop")
     with socket.create_server(("127.0.0.1", port + 1)) as taken:

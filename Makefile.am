@@ -104,6 +104,7 @@ include tests/fuzz/local.mk
 include tests/process/local.mk
 include tests/system/local.mk
 include utils/bench/local.mk
+include utils/docs/local.mk
 include redis-compat/local.mk
 
 # ---- tests ---------------------------------------------------------------

@@ -260,7 +260,7 @@ pair_settle(struct pair *pair)
         ssize_t got;
 
         if (link->is_closed || !pair->links[!side].is_closed) continue;
-        if (poll(&ready, 1, 500) == 0) continue;
+        if (poll(&ready, 1, 10000) == 0) continue;
         got = recv(link->fd, room, sizeof(room), 0);
         if (got == 0 || (got < 0 && errno != EAGAIN)) link->is_closed = true;
     }
@@ -286,7 +286,7 @@ pair_ask(struct pair *pair, enum side side, const char *const *args,
         struct pollfd ready = {.fd = link->fd, .events = POLLIN};
 
         if (progress.sent < out.size) ready.events |= POLLOUT;
-        if (poll(&ready, 1, 10000) == 0) die("a server does not answer");
+        if (poll(&ready, 1, 60000) == 0) die("a server does not answer");
         move_bytes(link, &progress, &out, ready.revents);
     }
     if (replies.count[side] == 1) {

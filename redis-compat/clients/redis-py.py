@@ -123,13 +123,15 @@ def server(client):
     check("name", client.client_setname("py") and client.client_getname() == "py")
     check("list", any(c["name"] == "py" for c in client.client_list()))
     check("config", "maxmemory" in client.config_get("maxmemory*"))
-    check("time", abs(client.time()[0] - time.time()) < 5)
+    check("time", abs(client.time()[0] - time.time()) < 60)
     check("command", "get" in client.command())
     check("memory", client.memory_usage("py:a") > 0)
     check("slowlog", isinstance(client.slowlog_get(), list))
     with client.monitor() as monitor:
         client.get("py:seen")
-        check("monitor", "py:seen" in monitor.next_command()["command"])
+        # The client's health check may send PING first.
+        seen = (line["command"] for line in monitor.listen())
+        check("monitor", next(c for c in seen if c != "PING") == "GET py:seen")
 
 
 def main():

@@ -14,7 +14,7 @@ import time
 
 sys.dont_write_bytecode = True
 import hostile_peer as peer  # noqa: E402
-from cases import reported, skip  # noqa: E402
+from cases import full_only, reported, skip  # noqa: E402
 from hostile_peer import LONG, MIB, check, command  # noqa: E402
 
 SEED = int(os.environ.get("KULA_SEED", "1"))
@@ -250,6 +250,8 @@ def main():
     sizes = [(2, 1024)] if LONG else [(1, 200), (2, 200)]
     for threads, mib in sizes:
         with reported(f"test_evicting[{threads}]", lambda: peer.failed):
+            if threads == 1:
+                full_only()
             test_evicting(threads, mib, "allkeys-lru", SECONDS / len(sizes))
     for threads in (1, 2):
         with reported(f"test_full[{threads}]", lambda: peer.failed):

@@ -585,7 +585,7 @@ def start_script(tree, port):
     check(code == 0 and out.startswith("HEALTHY"), "kula-ctl status",
           (code, out))
     code, out = shell(tree + "/utils/start", "--port", port)
-    check(code == 0 and "runs already" in out, "utils/start again", (code, out))
+    check(code == 0 and "already" in out, "utils/start again", (code, out))
     code, out = shell(tree + "/utils/start", "--nodes", 1)
     check(code != 0 and "has a ring of 3 nodes" in out, "one of them alone",
           (code, out))

@@ -165,6 +165,9 @@ def look_at_copies(name, data, senseless):
     check(not whole["damages"] and whole["ended"] and
           whole["senseless"] == senseless, f"{name}: whole", whole)
     for at, segment in zip(offsets, segments):
+        if at == whole["bytes"] - 2 and data[at] == 1 << at % 8:
+            # END is now a checksum followed by zeros, like a torn write.
+            at -= 8
         hits = [one for one in segment["damages"]
                 if one["at"] <= at < one["at"] + one["bytes"]]
         check(len(hits) == len(segment["damages"]) == 1 and

@@ -78,6 +78,7 @@ struct member {
     bool is_down;   /* this incarnation was declared so */
     bool is_unreached;
     int64_t told_ms;       /* own suspicion was spread; 0: not yet */
+    int64_t unlinked_ms;   /* unreached but not suspect since then; 0: not */
     int64_t suspect_ms;    /* own suspicion since; 0: none */
     int64_t pushed_ms;     /* last exchange out of turn */
     uint64_t digest;       /* its part of the table's hash */
@@ -152,6 +153,7 @@ struct probation {
     uint32_t count;
     uint32_t level; /* probations lately: the term doubles */
     bool is_cut;
+    bool is_for_link; /* on probation only while a link is broken */
     bool is_hindered; /* members_hinder */
 };
 

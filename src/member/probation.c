@@ -22,6 +22,11 @@
  * So is one that can take no writes, as its disk is full (members_hinder):
  * until it has been able to for the term.
  *
+ * A node that has no link to a live member is on probation for as long as that
+ * lasts. Otherwise both ends of the broken link would act as primary of the
+ * same slots and keep taking the tenure from each other. This way an owner that
+ * reaches both of them takes over.
+ *
  * All that within node-timeout-ms is one time. The term is half a minute; each
  * probation that comes before a steady hour has passed doubles it, up to 16
  * minutes. Of the saved times only the distances count: wall time may jump.
@@ -42,10 +47,18 @@ term_ms(const struct probation *probation)
     return (int64_t)TERM_MS << (probation->level - 1);
 }
 
+static bool
+serves_term(const struct members *members)
+{
+    return members->self->facts.is_on_probation &&
+           !members->probation.is_for_link;
+}
+
 static void
 set_probation(struct members *members, bool is_on)
 {
     members->self->facts.is_on_probation = is_on;
+    members->probation.is_for_link = false;
     members_own_changed(members);
 }
 
@@ -74,12 +87,12 @@ probation_away(struct members *members, const char *what)
     probation->steady_ms = now_ms;
     if (probation->count > 0 && now_ms - last_ms < members->timeout_ms) return;
     if (probation->count > 0 && now_ms - last_ms >= FORGIVEN_MS)
-        probation->level = members->self->facts.is_on_probation ? 1 : 0;
+        probation->level = serves_term(members) ? 1 : 0;
     memmove(times_ms, times_ms + 1, (PROBATION_TIMES - 1) * sizeof(*times_ms));
     times_ms[PROBATION_TIMES - 1] = now_ms;
     if (probation->count < PROBATION_TIMES) probation->count++;
     saved_soon(members);
-    if (members->self->facts.is_on_probation) return;
+    if (serves_term(members)) return;
     if (probation->count == PROBATION_TIMES &&
         now_ms - times_ms[0] <= WINDOW_MS)
         begin(members, what);
@@ -110,7 +123,7 @@ members_hinder(struct members *members, bool is_hindered)
     members_step_begin(members);
     probation->is_hindered = is_hindered;
     probation->steady_ms = members->now_ms;
-    if (is_hindered && !members->self->facts.is_on_probation) {
+    if (is_hindered && !serves_term(members)) {
         if (probation->level == 0) probation->level = 1;
         members_log(members,
                     "members: this node cannot accept writes: on probation, "
@@ -118,6 +131,46 @@ members_hinder(struct members *members, bool is_hindered)
         set_probation(members, true);
     }
     members_step_end(members);
+}
+
+/* Return the number of a member whose heartbeat still arrives through others
+ * long after the link to it failed, or 0. */
+static uint32_t
+find_broken_link(struct members *members)
+{
+    uint32_t found = 0, i;
+
+    for (i = 1; i < members->number_end; i++) {
+        struct member *row = members->by_number[i];
+
+        if (row == NULL || !rows_is_live(row)) continue;
+        if (!row->is_unreached || row->is_down || row->suspect_ms != 0) {
+            row->unlinked_ms = 0;
+        } else if (row->unlinked_ms == 0) {
+            row->unlinked_ms = members->now_ms;
+        } else if (row->pulse->heard_ms >
+                   row->unlinked_ms + members->timeout_ms * 2 / 3) {
+            found = i;
+        }
+    }
+    return found;
+}
+
+static void
+watch_links(struct members *members)
+{
+    uint32_t number = find_broken_link(members);
+
+    if (number != 0 && !members->self->facts.is_on_probation) {
+        members_log(members,
+                    "members: node %u is alive but unreachable from here; this "
+                    "node yields its primaries. Check the network",
+                    number);
+        set_probation(members, true);
+        members->probation.is_for_link = true;
+    } else if (number == 0 && members->probation.is_for_link) {
+        set_probation(members, false);
+    }
 }
 
 void
@@ -133,7 +186,8 @@ probation_tick(struct members *members)
     if (is_cut || probation->is_hindered)
         probation->steady_ms = members->now_ms;
     probation->is_cut = is_cut;
-    if (!members->self->facts.is_on_probation) return;
+    watch_links(members);
+    if (!serves_term(members)) return;
     if (members->now_ms - probation->steady_ms < term_ms(probation)) return;
     members_log(
         members,
@@ -152,8 +206,7 @@ probation_put(const struct members *members, struct buf *out)
 
     wire_put_u64(out, (uint64_t)members->wall_ms);
     wire_put_u8(out,
-                (uint8_t)(probation->level |
-                          (members->self->facts.is_on_probation ? 128 : 0)));
+                (uint8_t)(probation->level | (serves_term(members) ? 128 : 0)));
     wire_put_u8(out, (uint8_t)probation->count);
     for (i = PROBATION_TIMES - probation->count; i < PROBATION_TIMES; i++)
         wire_put_varint(out,

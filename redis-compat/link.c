@@ -286,7 +286,8 @@ pair_ask(struct pair *pair, enum side side, const char *const *args,
         struct pollfd ready = {.fd = link->fd, .events = POLLIN};
 
         if (progress.sent < out.size) ready.events |= POLLOUT;
-        if (poll(&ready, 1, 60000) == 0) die("a server does not answer");
+        if (poll(&ready, 1, 60000) == 0)
+            die("%s does not answer %s", link->server_address, args[0]);
         move_bytes(link, &progress, &out, ready.revents);
     }
     if (replies.count[side] == 1) {

@@ -32,6 +32,8 @@ ENVIRONMENT = {
     # case. Intercepting it takes a third of the time of most cases.
     "ASAN_OPTIONS": "allocator_may_return_null=1:use_sigaltstack=0:"
                     "detect_stack_use_after_return=1:intercept_strstr=0",
+    "LSAN_OPTIONS": "print_suppressions=0:suppressions="
+                    f'"{Path(__file__).resolve().with_name("leaks.supp")}"',
     "UBSAN_OPTIONS": "print_stacktrace=1",
     "TSAN_OPTIONS": "allocator_may_return_null=1:second_deadlock_stack=1",
     # With more jobs, Criterion can fork while an older AddressSanitizer holds

@@ -223,18 +223,20 @@ has_most_seeds(const struct members *members)
     return heard * 2 > all;
 }
 
+static bool
+is_present(const struct members *members, const struct fresh_peer *peer)
+{
+    return peer->is_direct && members->now_ms - peer->heard_ms < ANSWER_MS;
+}
+
 /* Count the nodes without a ring that are heard directly, and this one. */
 static uint32_t
 fresh_count(const struct members *members)
 {
     uint32_t count = 1, i;
 
-    for (i = 0; i < members->founding.peer_count; i++) {
-        const struct fresh_peer *peer = &members->founding.peers[i];
-
-        count +=
-            peer->is_direct && members->now_ms - peer->heard_ms < ANSWER_MS;
-    }
+    for (i = 0; i < members->founding.peer_count; i++)
+        count += is_present(members, &members->founding.peers[i]);
     return count;
 }
 
@@ -247,7 +249,9 @@ is_candidate(const struct members *members)
 }
 
 /* A DNS change or a new node can make this node the candidate just as another
- * one founds a ring. So every live seed must answer again first. */
+ * one founds a ring. So every live seed must answer again first. A node that
+ * counts for bootstrap-expect may count for a rival too: it must still have no
+ * ring after a whole round of its own questions. */
 static bool
 is_confirmed(struct members *members)
 {
@@ -261,6 +265,15 @@ is_confirmed(struct members *members)
 
         if (is_alive(members, seed) &&
             seed->answered_ms < founding->candidate_ms + ASK_MS)
+            return false;
+    }
+    for (i = 0; members->bootstrap_expect > 1 && i < founding->peer_count;
+         i++) {
+        const struct fresh_peer *peer = &founding->peers[i];
+
+        if (is_present(members, peer) &&
+            peer->heard_ms <
+                founding->candidate_ms + ASK_SLOWLY_MS + COMPLETE_MS)
             return false;
     }
     return members->now_ms - founding->candidate_ms >= COMPLETE_MS;

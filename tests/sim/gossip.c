@@ -167,6 +167,8 @@ seed_name_variant(uint32_t variant)
 
     world->rng.state += variant * UINT64_C(1000003);
     world->loss_percent = variant % 3 == 0 ? 10 : 0;
+    for (i = 0; i < world->node_count; i++)
+        world->nodes[i].id.bytes[0] = (uint8_t)rng_next(&world->rng);
     for (i = 0; i < 40; i++) {
         uint32_t node = (uint32_t)rng_below(&world->rng, world->node_count);
         uint32_t listed = i % 5 == 0 ? 0 : started;

@@ -86,7 +86,9 @@ load_include(struct loading *load, struct bytes line, const struct bytes *args,
         return problem(load, line, "include is not possible here", NULL);
     }
     if (load->depth + 1 >= SETTINGS_DEPTH_MAX) {
-        return problem(load, line, "files include each other too deeply", NULL);
+        return problem(load, line,
+                       "includes are nested too deeply; check for a cycle",
+                       NULL);
     }
     return load->include(load->context, args[0], load->settings, load->problems,
                          load->depth + 1);

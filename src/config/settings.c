@@ -330,7 +330,8 @@ add_lines(const struct settings *settings, enum setting id, struct value *value,
     mem_free(old);
     if (row->most == 0 || count_words(value->text) <= (uint64_t)row->most)
         return ERR_OK;
-    (void)snprintf(why, SETTING_WHY_BYTES, "too many in all: at most %lld",
+    (void)snprintf(why, SETTING_WHY_BYTES,
+                   "too many values in total: at most %lld",
                    (long long)row->most);
     return ERR_RANGE;
 }

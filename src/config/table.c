@@ -17,9 +17,9 @@ SETTING_CHOICES(CHOICES_ARRAY)
 /* clang-format off */
 #define REASON_NONE NULL
 #define REASON_NOT_YET "not supported yet"
-#define REASON_OWN_SAVES "keys are kept by the log (appendonly); SAVE and " \
-    "BGSAVE copy it when they are called, and at no other time"
-#define REASON_OWN_FILES "the log has files of its own form and looks after them"
+#define REASON_OWN_SAVES "the commit log (appendonly) persists keys; " \
+    "snapshots are taken only by SAVE and BGSAVE"
+#define REASON_OWN_FILES "the commit log has its own format and compaction"
 #define REASON_NO_RESTORE "DUMP payloads are not read yet"
 #define REASON_NO_REPLICAS "there are no masters and replicas here"
 #define REASON_NO_REPLICAOF "replication from a master is not supported: remove the " \
@@ -31,23 +31,23 @@ SETTING_CHOICES(CHOICES_ARRAY)
 #define REASON_NO_TRACKING "client tracking is not supported yet"
 #define REASON_NO_COMMANDLOG "only the slow log is kept"
 #define REASON_NO_TLS "TLS is not supported yet"
-#define REASON_NO_TYPE "its type is not there yet"
+#define REASON_NO_TYPE "this data type is not supported yet"
 #define REASON_NO_TITLE "the process keeps its name"
 #define REASON_NO_MEMCHECK "the crash report does not test the memory"
 #define REASON_NO_LOGO "there is no logo"
 #define REASON_NO_WARNINGS "there are no such warnings"
-#define REASON_OWN_TICK "the node's ticks have a rate of their own"
-#define REASON_OWN_MEMORY "the allocator and the store's layout see to it"
+#define REASON_OWN_TICK "the timer frequency is fixed"
+#define REASON_OWN_MEMORY "memory is managed automatically"
 #define REASON_OWN_EVICTION "eviction works without samples and needs no tuning"
 #define REASON_OWN_EXPIRY "expiry works within a budget of its own"
 #define REASON_OWN_FREEING "freeing never blocks"
-#define REASON_OWN_TABLES "the store's tables see to it"
-#define REASON_OWN_LOOP "the event loop sees to it"
+#define REASON_OWN_TABLES "hash tables are managed automatically"
+#define REASON_OWN_LOOP "the event loop needs no tuning"
 #define REASON_OWN_LOG "the log holds no data of users"
 #define REASON_THREADS "each of io-threads reads, executes and writes"
 #define REASON_USE_IO_THREADS "use io-threads"
 #define REASON_CPULIST "the system places the threads"
-#define REASON_OTHER_SERVER "another server's own"
+#define REASON_OTHER_SERVER "specific to another server"
 #define REASON_GONE "Redis 7 has no such directive any more"
 
 /* X(ID, "the other name") */

@@ -3,7 +3,7 @@
  *
  * A reply writer is shared by all commands of one turn of a worker. Memory
  * that runs out, or more than `most`, sets `is_broken`: everything after is
- * dropped, and the session closes the client. Handlers never have to check.
+ * dropped, and the caller sends an error or closes. Handlers never check.
  * A single element may be of any size: `most` is looked at before it.
  */
 #ifndef RESP_REPLY_H

@@ -116,7 +116,8 @@ set_number(struct settings *settings, enum setting id, uint64_t number)
 
     (void)snprintf(text, sizeof(text), "%" PRIu64, number);
     if (settings_compute(settings, id, bytes_str(text)) != ERR_OK) {
-        log_line(LOG_LEVEL_WARNING, "%s cannot be %s", settings_name(id), text);
+        log_line(LOG_LEVEL_WARNING, "cannot set %s to %s", settings_name(id),
+                 text);
     }
 }
 
@@ -160,7 +161,7 @@ prepare_limits(struct settings *settings)
     }
     if (settings_int(settings, SETTING_DISABLE_THP) &&
         process_disable_thp() != ERR_OK) {
-        log_line(LOG_LEVEL_WARNING, "cannot do without huge pages: %s",
+        log_line(LOG_LEVEL_WARNING, "cannot disable transparent huge pages: %s",
                  strerror(errno));
     }
     prepare_oom_score(settings);
@@ -184,7 +185,9 @@ listen_tcp(const struct settings *settings, struct loops *loops)
     }
     buf_deinit(&words);
     if (err == ERR_OK && count == 0) {
-        log_line(LOG_LEVEL_WARNING, "no address of 'bind' can be had");
+        log_line(
+            LOG_LEVEL_WARNING,
+            "cannot start: this machine has none of the addresses in 'bind'");
         return ERR_SYSTEM;
     }
     return err;

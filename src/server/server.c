@@ -113,7 +113,7 @@ on_shutdown(void *self)
 {
     struct server *server = self;
 
-    log_line(LOG_LEVEL_WARNING, "a client asked for the stop");
+    log_line(LOG_LEVEL_WARNING, "received SHUTDOWN from a client: stopping");
     loops_stop(server->loops);
 }
 
@@ -175,8 +175,9 @@ on_config_changed(void *self, enum setting id)
 
         if (prepare_files(settings) < wanted) {
             log_line(LOG_LEVEL_WARNING,
-                     "maxclients %" PRIu64 ": there are not so many "
-                     "descriptors; connections above the limit will fail",
+                     "maxclients %" PRIu64
+                     ": the open-file limit is too low, so some connections "
+                     "will fail; raise 'ulimit -n'",
                      wanted);
         }
     } else if (id == SETTING_BIND_SOURCE_ADDR) {
@@ -288,13 +289,14 @@ on_signal(void *self, int number)
         loops_stop(server->loops);
     } else if (number == SIGUSR1) {
         if (log_file_reopen() != ERR_OK) {
-            log_line(LOG_LEVEL_WARNING, "cannot open the log file anew: %s",
+            log_line(LOG_LEVEL_WARNING, "cannot reopen the log file: %s",
                      strerror(errno));
         } else {
-            log_line(LOG_LEVEL_NOTICE, "log file opened anew");
+            log_line(LOG_LEVEL_NOTICE, "log file reopened");
         }
     } else {
-        log_line(LOG_LEVEL_NOTICE, "received SIGHUP: nothing to do yet");
+        log_line(LOG_LEVEL_NOTICE, "received SIGHUP: ignored; use CONFIG SET "
+                                   "or restart to change the configuration");
     }
 }
 
@@ -388,7 +390,7 @@ make_loops(struct server *server)
     int err = loops_new(&server->loops, server->worker_count, &hooks);
 
     if (err != ERR_OK) {
-        log_line(LOG_LEVEL_WARNING, "cannot make the event loop: %s",
+        log_line(LOG_LEVEL_WARNING, "cannot create the event loop: %s",
                  strerror(errno));
         return err;
     }
@@ -406,7 +408,8 @@ make_saver(struct server *server)
 {
     server->saver = chore_new(save, server);
     if (server->saver != NULL) return ERR_OK;
-    log_line(LOG_LEVEL_WARNING, "cannot start: no thread to save files");
+    log_line(LOG_LEVEL_WARNING,
+             "cannot start: failed to create the thread that saves node state");
     return ERR_SYSTEM;
 }
 
@@ -459,8 +462,8 @@ load_identity(struct server *server)
         log_line(LOG_LEVEL_WARNING, "cannot start: %s", why);
     } else if (!server->identity.is_kept) {
         log_line(LOG_LEVEL_NOTICE,
-                 "the directory cannot be written: this node's identity "
-                 "lasts for this run only");
+                 "the data directory is not writable, so the node ID is valid "
+                 "for this run only; set dir to a writable directory");
     }
     return err;
 }
@@ -508,8 +511,8 @@ tell_about_save(const struct settings *settings)
     if (settings_is_set(settings, SETTING_SAVE) && times.used > 0 &&
         settings_int(settings, SETTING_APPENDONLY) == 0) {
         log_line(LOG_LEVEL_WARNING,
-                 "save has no effect here: nothing is kept on disk, unless "
-                 "appendonly is yes");
+                 "save has no effect in Kula: set appendonly yes to keep data "
+                 "across restarts");
     }
     buf_deinit(&times);
 }

@@ -362,7 +362,7 @@ def test_log_reopen():
     os.rename(log, old)
     server.process.send_signal(signal.SIGUSR1)
     check(wait_until(lambda: os.path.exists(log) and
-                     "opened anew" in open(log).read()),
+                     "reopened" in open(log).read()),
           "USR1 opens the log anew")
     server.process.send_signal(signal.SIGHUP)
     check(wait_until(lambda: "SIGHUP" in open(log).read()),

@@ -161,8 +161,8 @@ CASE(load, files_that_include_themselves_are_stopped)
     cr_expect(
         eq(u32, load(settings, "include loop\n", &problems, include_more), 1));
     cr_expect(eq(str, problems.data,
-                 (char *)"loop:1: 'include loop': files include each other "
-                         "too deeply\n"));
+                 (char *)"loop:1: 'include loop': includes are nested "
+                         "too deeply; check for a cycle\n"));
     buf_deinit(&problems);
     settings_free(settings);
 }

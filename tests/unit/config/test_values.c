@@ -493,7 +493,7 @@ CASE(values, seeds_add_up_until_there_are_too_many)
     buf_must_add(&all, "", 1);
     expect_show(settings, SETTING_RING_SEEDS, all.data);
     cr_expect(eq(int, set(settings, "ring-seeds", "host:65", why), ERR_RANGE));
-    cr_expect(eq(str, why, (char *)"too many in all: at most 64"));
+    cr_expect(eq(str, why, (char *)"too many values in total: at most 64"));
     expect_show(settings, SETTING_RING_SEEDS, all.data);
     cr_expect(eq(int, set(settings, "ring-seeds", "", why), ERR_OK));
     expect_show(settings, SETTING_RING_SEEDS, "");

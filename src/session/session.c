@@ -568,6 +568,14 @@ run_bytes(struct session *session, struct cmd_env *env, struct reply *reply,
 
 /* ---- input ---- */
 
+static void
+drop_query(struct session *session)
+{
+    buf_deinit(&session->query);
+    session->query_at = 0;
+    session->is_stalled = false;
+}
+
 /* Drops what is executed from the query buffer. */
 static void
 trim_query(struct session *session)
@@ -668,11 +676,7 @@ session_input(struct session *session, struct cmd_env *env, struct reply *reply,
             session->is_stalled = true;
         }
     }
-    if (session->is_closing || session->is_draining) {
-        buf_deinit(&session->query);
-        session->query_at = 0;
-        session->is_stalled = false;
-    }
+    if (session->is_closing || session->is_draining) drop_query(session);
     session->ahead.name.data = NULL;
     session->wants_more = session->is_stalled && may_run(session);
     account_buffers(session, env);
@@ -816,9 +820,38 @@ session_is_due(const struct session *session)
     return session->has_more && unsent(session) < SESSION_OUT_PAUSE;
 }
 
+/* A client that writes its whole pipeline before reading would wait for ever
+ * once both its requests and its replies have filled their buffers. */
+static bool
+is_deadlocked(const struct session *session, const struct cmd_env *env)
+{
+    return unsent(session) >= SESSION_OUT_PAUSE && !session->may_read_ahead &&
+           session->client.query_used > SESSION_ROOM_MAX &&
+           env->now_ms - session->client.last_ms > SESSION_DRAIN_MS &&
+           session->hold == HOLD_NONE && session->fetches == 0 &&
+           !(session->client.flags &
+             (CLIENT_WAITING | CLIENT_CLOSE | CLIENT_KILLED));
+}
+
+static void
+refuse_pipeline(struct session *session, struct cmd_env *env)
+{
+    struct reply reply;
+
+    reply_init(&reply);
+    metric_add(&env->metrics.query_limit_disconnections, 1);
+    refuse_request(session, env, &reply,
+                   "ERR the pipeline is too large to buffer, so this and later "
+                   "commands were not run; send smaller batches");
+    drop_query(session);
+    session_push(session, env, buf_bytes(&reply.out));
+    reply_deinit(&reply);
+}
+
 void
 session_rest(struct session *session, struct cmd_env *env)
 {
+    if (is_deadlocked(session, env)) refuse_pipeline(session, env);
     if (session->is_draining && !session_is_awaiting(session) &&
         env->now_ms - session->client.last_ms > SESSION_DRAIN_MS)
         kill_now(session);

@@ -145,7 +145,7 @@ def declared(server, neighbour):
     drop_all(clients)
 
 
-@case(384 if LONG else 64, *SMALL_LIMITS)
+@case(384 if LONG else 24, *SMALL_LIMITS)
 def query_limit(server, neighbour):
     """A request over client-query-buffer-limit is discarded, with an error."""
     for head, body in ((b"*2\r\n$4\r\nECHO\r\n$536870912\r\n", b"x" * MIB),
@@ -210,7 +210,7 @@ def arguments(server, neighbour):
 
 # ---- replies that nobody reads -----------------------------------------------
 
-@case(400, *SMALL_LIMITS)
+@case(400 if LONG else 200, *SMALL_LIMITS)
 def unread(server, neighbour):
     """Endless pipelines: commands stop when replies are not taken, and reading
     when there is enough to do."""
@@ -230,7 +230,7 @@ def unread(server, neighbour):
     drop_all(clients)
 
 
-@case(400, *SMALL_LIMITS)
+@case(400 if LONG else 200, *SMALL_LIMITS)
 def unread_small(server, neighbour):
     """The same with the smallest requests and replies."""
     count = 6 if LONG and not peer.SANITIZED else 1
@@ -243,7 +243,7 @@ def unread_small(server, neighbour):
     drop_all(clients)
 
 
-@case(320, *SMALL_LIMITS)
+@case(320 if LONG else 64, *SMALL_LIMITS)
 def giant_reply(server, neighbour):
     """One command whose reply is a thousand times a large value."""
     with server.client() as client:

@@ -116,7 +116,7 @@ RUN_TESTS = KULA_TOP_SRCDIR='$(abs_top_srcdir)' \
 # $(call full_only,TESTS): what to leave out unless KULA_FULL=1.
 full_only = $(if $(filter 1,$(KULA_FULL)),,$(1))
 # These are slow under a sanitizer. The swarms run the same code there.
-sanitize_programs = $(filter-out $(call full_only, \
+sanitize_programs = $(filter-out $(call full_only,tests/sim/gossip \
 	tests/sim/ring_stories tests/unit/ring/test_ring),$(check_PROGRAMS))
 
 thread_programs = $(filter $(check_PROGRAMS) $(check_helpers), \

@@ -448,6 +448,7 @@ def disk_story(ring):
 
 
 def test_disk():
+    cases.full_only()
     with_ring(disk_story, 3, *STEADY, "--appendonly", "yes", "--disk-max-bytes", "1gb",
               "--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru",
               name="disk")

@@ -255,6 +255,28 @@ cmd_check_log(struct cmd_call *call)
     return false;
 }
 
+/* Replace the reply that begins at `start` if the log failed while the command
+ * ran: without replicas, the write would not survive the process. */
+static inline void
+check_logged(struct cmd_call *call, size_t start, bool is_write)
+{
+    const struct log *log =
+        atomic_load_explicit(&call->env->shared->log, memory_order_acquire);
+
+    if (LIKELY(log == NULL) || !is_write ||
+        LIKELY(log_failed_at(log) == LOG_NO_FAILURE) ||
+        call->reply->out.used <= start ||
+        settings_int(call->env->shared->settings,
+                     SETTING_STOP_WRITES_ON_BGSAVE_ERROR) == 0) {
+        return;
+    }
+    call->reply->out.used = start;
+    reply_errorf(call->reply,
+                 "MISCONF Errors writing to the AOF file: %s; the command ran, "
+                 "but a restart may lose its changes",
+                 log_error_text(log));
+}
+
 static inline bool
 is_loading(const struct cmd_call *call)
 {
@@ -904,8 +926,11 @@ cmd_run(struct cmd_call *call, bool has_key)
             router->run(router->self, call, has_key);
             call->is_fetching = false; /* the router runs it again */
         } else {
+            bool is_write = cmd_may_write(call); /* before EXEC ends MULTI */
+
             run_unlocked(call, has_key);
             if (UNLIKELY(call->is_fetching)) return;
+            check_logged(call, start, is_write);
             account(call);
         }
     }

@@ -207,6 +207,7 @@ next_touch(struct log *log, struct log_task *task)
         task->kind = LOG_TASK_TOUCH;
         task->id = segment->id;
         task->memory = segment->memory;
+        task->bytes = segment->size;
         task->from = segment->touched;
         task->to = segment->touched + TOUCH_BYTES;
         if (task->to > segment->size) task->to = segment->size;

@@ -60,8 +60,9 @@ struct log_disk {
     bool has_thread;
     uint64_t page;                  /* bytes */
     uint64_t released_id, released; /* bytes let go of, of the last segment */
-    int told_error;                 /* what the server's log said last */
-    uint64_t told_stays;            /* the same: a segment that stays */
+    uint32_t syncs_since_touch;
+    int told_error;      /* what the server's log said last */
+    uint64_t told_stays; /* the same: a segment that stays */
     bool is_snapshot;
     uint64_t
         unsafe_id; /* no segment up to this one counts as kept; 0: all do */
@@ -549,13 +550,27 @@ make(const struct log_disk *disk, struct log_task *task)
     return error;
 }
 
+/* Large folios save page faults, but a sync writes a dirty folio whole. Use
+ * them only while the log grows by megabytes between syncs. */
+static bool
+choose_large_folios(struct log_disk *disk, const struct log_task *task)
+{
+    bool is_large = disk->syncs_since_touch <= 1 && !log_is_strict(disk->log);
+    int advice = is_large ? MADV_HUGEPAGE : MADV_NOHUGEPAGE;
+
+    if (task->from == 0) return false; /* a spare: the rate is not known yet */
+    disk->syncs_since_touch = 0;
+    return madvise(task->memory, task->bytes, advice) == 0 && is_large;
+}
+
 /* Pages are there, and may be written to, before somebody waits for them. */
 static int
-touch(const struct log_disk *disk, const struct log_task *task)
+touch(struct log_disk *disk, const struct log_task *task)
 {
     uint64_t from = task->from / disk->page * disk->page;
 
-    (void)madvise(task->memory + from, task->to - from, MADV_WILLNEED);
+    if (!choose_large_folios(disk, task))
+        (void)madvise(task->memory + from, task->to - from, MADV_WILLNEED);
     if (madvise(task->memory + from, task->to - from, MADV_POPULATE_WRITE) == 0)
         return 0;
     return errno;
@@ -584,6 +599,7 @@ sync_part(struct log_disk *disk, const struct log_task *task)
     uint64_t from = task->from / disk->page * disk->page;
 
     if (msync(task->memory + from, task->to - from, MS_SYNC) < 0) return errno;
+    disk->syncs_since_touch++;
     release(disk, task);
     if (task->from == 0)
         log_disk_track(disk, &(struct log_disk_file){.id = task->id}, 1);

@@ -171,10 +171,11 @@ put_troubles(const struct gathered *node, struct buf *out)
                         (long long)node->number, node->address, (int)error.size,
                         error.data);
     if (value_info_int(info, "disk_full") > 0)
-        buf_must_printf(out,
-                        "node %lld (%s): the log has reached disk-max-bytes, "
-                        "and nothing may go\n",
-                        (long long)node->number, node->address);
+        buf_must_printf(
+            out,
+            "node %lld (%s): the log has reached disk-max-bytes, and no key "
+            "can be evicted; raise the limit or delete keys\n",
+            (long long)node->number, node->address);
     if (failed > 0)
         buf_must_printf(out,
                         "node %lld (%s): %lld reads of values have failed "

@@ -150,8 +150,8 @@ add_folder(struct check *check, const char *name)
     if (check->count == before && check->loss_count > losses) return CTL_OK;
     if (check->count == before)
         return ctl_fail(check->ctl, CTL_NO_FILE,
-                        "%s: no log is there (it is in appendonlydir or "
-                        "snapshot of a node's dir)",
+                        "%s: no log segments found; name a node's "
+                        "appendonlydir or snapshot directory",
                         name);
     qsort(check->files + before, check->count - before, sizeof(*check->files),
           by_id);
@@ -317,10 +317,10 @@ static const char *const segment_words[] = {
 static const struct {
     const char *word, *text;
 } damage_words[] = {
-    [DAMAGE_HEAD] = {"head", "are damaged; nothing is lost by that"},
-    [DAMAGE_ENTRIES] = {"entries", "are damaged: what they said is lost"},
-    [DAMAGE_END] = {"end", "are damaged or were not written to their end"},
-    [DAMAGE_FOOTER] = {"footer", "are damaged; nothing is lost by that"},
+    [DAMAGE_HEAD] = {"head", "are damaged; no data is lost"},
+    [DAMAGE_ENTRIES] = {"entries", "are damaged and their changes are lost"},
+    [DAMAGE_END] = {"end", "are damaged or incompletely written"},
+    [DAMAGE_FOOTER] = {"footer", "are damaged; no data is lost"},
 };
 
 static void
@@ -430,8 +430,8 @@ put_damages(const struct file *file, struct buf *out)
     }
     if (segment->senseless > 0)
         buf_must_printf(out,
-                        "%s: %" PRIu64 " entries are whole and make no sense "
-                        "to this version\n",
+                        "%s: %" PRIu64 " entries have valid checksums, but "
+                                       "this version cannot decode them\n",
                         file->path, segment->senseless);
 }
 
@@ -562,8 +562,7 @@ log_run(struct ctl *ctl)
     int code;
 
     if (ctl->word_count < 2 || strcmp(ctl->words[0], "check") != 0)
-        return ctl_fail(ctl, CTL_USAGE,
-                        "log check what? (log check FILE|DIR ...)");
+        return ctl_fail(ctl, CTL_USAGE, "usage: log check FILE|DIR ...");
     check.json = (struct json){.out = &check.listed};
     code = find_files(&check);
     if (code == CTL_OK) code = read_files(&check);

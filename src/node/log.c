@@ -198,8 +198,8 @@ tell_lost(const struct worker *worker, uint64_t count)
     char line[128];
 
     (void)snprintf(line, sizeof(line),
-                   "the log goes on without %" PRIu64
-                   " values that its disk could not give back",
+                   "Log compaction dropped %" PRIu64
+                   " unreadable values; check the disk",
                    count);
     effects->log(effects->self, line);
 }
@@ -451,10 +451,10 @@ static void
 answer_savers(struct worker *worker)
 {
     const struct log_facts *facts = &worker->node->shared.log_facts;
-    struct bytes reply = atomic_load(&facts->save_failed)
-                             ? BYTES_LIT("-ERR Errors while saving, see the "
-                                         "log file\r\n")
-                             : BYTES_LIT("+OK\r\n");
+    struct bytes reply =
+        atomic_load(&facts->save_failed)
+            ? BYTES_LIT("-ERR Errors while saving, see the log file\r\n")
+            : BYTES_LIT("+OK\r\n");
     struct session *session;
 
     if (save_state(&worker->node->shared) != SAVE_NONE) return;
@@ -519,7 +519,7 @@ begin_asked(struct worker *worker, struct log *log)
     atomic_store(&facts->rewrite_failed, id == 0);
     if (id == 0) {
         effects->log(effects->self,
-                     "BGREWRITEAOF: the disk has no room for it");
+                     "BGREWRITEAOF failed: not enough free disk space");
         return;
     }
     worker->node->log_upkeep.clean_below = id;
@@ -677,7 +677,7 @@ tell_unreadable(struct worker *worker)
     node->tell_unreadable_ms = worker->env->now_ms + EVERY_MS;
     (void)snprintf(line, sizeof(line),
                    "%" PRIu64 " reads of values from the log have failed since "
-                   "the start: it may be damaged",
+                              "startup; run kula-ctl log check",
                    failed);
     node->effects.log(node->effects.self, line);
 }

@@ -45,7 +45,7 @@ struct segment {
     uint64_t end;            /* what follows is empty; thread 0 */
     bool has_no_head;        /* nothing in it can be found */
     bool has_end;            /* thread 0 */
-    _Atomic bool is_unread;  /* the disk could not give all of it */
+    _Atomic bool is_unread;  /* read error, so some changes are lost */
     _Atomic bool is_hurt;
     _Atomic uint32_t readers; /* that have not yet read it */
 };
@@ -122,10 +122,11 @@ check_head(struct segment *segment, const struct log_disk_file *file,
 {
     static const char *const texts[] = {
         [LOG_REFUSED_STRANGE] =
-            "this is no segment of Kula's log; move it away",
-        [LOG_REFUSED_VERSION] = "another version of Kula has written this log",
+            "not a Kula log segment; move it out of the directory",
+        [LOG_REFUSED_VERSION] =
+            "unsupported log format; use the Kula version that wrote it",
         [LOG_REFUSED_ORDER] =
-            "a machine with another byte order has written this log",
+            "written on a machine with a different byte order",
     };
     struct log_reader reader;
     enum log_refusal refusal;
@@ -153,7 +154,8 @@ log_load_new(struct log_load **out, const struct log_disk *disk,
     load->disk = disk;
     err = log_disk_list(disk, &load->files, &load->count);
     if (err != ERR_OK) {
-        (void)snprintf(why, LOG_LOAD_WHY, "its directory: %s", strerror(errno));
+        (void)snprintf(why, LOG_LOAD_WHY, "cannot list the directory: %s",
+                       strerror(errno));
         return err;
     }
     load->segments = mem_must_zero((load->count + 1) * sizeof(*load->segments));
@@ -220,8 +222,9 @@ report(struct log_load *load, uint32_t at, struct log_range range,
     log_disk_name(load->files[at].id, name);
     log_line(LOG_LEVEL_WARNING, "%s: %zu bytes at %zu %s", name,
              range.to - range.from, range.from,
-             what == LOG_READ_TORN ? "were not written to their end"
-                                   : "are damaged: what they said is lost");
+             what == LOG_READ_TORN
+                 ? "are an incomplete last write; skipping them"
+                 : "are damaged; the changes in them are lost");
 }
 
 static void
@@ -232,7 +235,7 @@ report_sum(struct log_load *load)
     if (damages <= LINES_MAX) return;
     log_line(LOG_LEVEL_WARNING,
              "the log is damaged in %" PRIu64 " places, %" PRIu64
-             " bytes in all",
+             " bytes in total; run kula-ctl log check for details",
              damages, atomic_load(&load->lost_bytes));
 }
 
@@ -529,8 +532,10 @@ keep_unread(const struct log_load *load, const struct log_disk_file *file)
 
     log_disk_name(file->id, name);
     log_line(LOG_LEVEL_WARNING, "%s: the disk could not give all of it; %s%s",
-             name, is_kept ? "it stays as " LOG_DISK_ASIDE : strerror(errno),
-             is_kept ? "" : ": make a copy");
+             name,
+             is_kept ? "the file is kept with the suffix " LOG_DISK_ASIDE
+                     : strerror(errno),
+             is_kept ? "" : ": copy the file before compaction removes it");
 }
 
 /*
@@ -569,13 +574,11 @@ tidy(struct log_load *load)
         /* the next start's sync may succeed and say nothing of this one */
         (void)log_disk_note(load->disk, LOG_DISK_UNSAFE, true);
         log_line(LOG_LEVEL_WARNING,
-                 "the log as it was is not safe on its disk (%s): all of it is "
-                 "written anew",
+                 "Cannot sync the commit log (%s); rewriting the log",
                  strerror(error));
     } else if (!is_safe) {
         log_line(LOG_LEVEL_WARNING,
-                 "the disk could not save a part of the log in its last life: "
-                 "all of it is written anew");
+                 "Commit log sync failed in a previous run; rewriting the log");
     }
     return error == 0 && is_safe;
 }
@@ -594,7 +597,8 @@ sum_up(struct log_load *load, const struct part *parts, uint32_t count)
     report_sum(load);
     if (unknown > 0) {
         log_line(LOG_LEVEL_WARNING,
-                 "%" PRIu64 " entries of the log make no sense here: left out",
+                 "%" PRIu64 " commit log entries were skipped because this "
+                            "version cannot decode them",
                  unknown);
     }
     if (atomic_load(&load->is_stopping)) return ERR_STATE;
@@ -609,8 +613,8 @@ say_head_is_hurt(const struct log_disk_file *file)
     char name[LOG_DISK_NAME_ROOM];
 
     log_disk_name(file->id, name);
-    log_line(LOG_LEVEL_WARNING, "%s: its head is damaged; nothing is lost",
-             name);
+    log_line(LOG_LEVEL_WARNING,
+             "%s: the header is damaged but usable; no data is lost", name);
 }
 
 static void

@@ -78,12 +78,13 @@ open_disk(struct log_setup *setup)
     name = settings_text(setup->settings, SETTING_APPENDDIRNAME);
     err = log_disk_open(&setup->disk, setup->dir_fd, name);
     if (err != ERR_OK) {
-        log_line(LOG_LEVEL_WARNING, "the log's directory '%s': %s", name,
+        log_line(LOG_LEVEL_WARNING,
+                 "Cannot open the commit log directory '%s': %s", name,
                  strerror(errno));
     } else if (log_disk_is_snapshot(setup->disk)) {
         log_line(LOG_LEVEL_WARNING,
-                 "the log is in '%s', where a snapshot would take its place: "
-                 "SAVE and BGSAVE are refused",
+                 "SAVE and BGSAVE are disabled because a snapshot would "
+                 "replace the commit log in '%s'; use another appenddirname",
                  name);
     }
     mem_free(name);
@@ -101,7 +102,8 @@ note_kept(const struct log_setup *setup)
         (log_disk_note(setup->disk, LOG_DISK_KEPT, is_kept(setup)) == ERR_OK &&
          log_disk_note(setup->disk, LOG_DISK_TIER, has_tier(setup)) == ERR_OK))
         return;
-    log_line(LOG_LEVEL_WARNING, "cannot note in the log's directory: %s",
+    log_line(LOG_LEVEL_WARNING,
+             "Cannot update the marker files in the commit log directory: %s",
              strerror(errno));
 }
 
@@ -140,7 +142,7 @@ open_log(struct log_setup *setup, const struct log_disk_file *files,
     for (i = 0; i < count; i++)
         log_adopt(setup->log, files[i].id, files[i].bytes, files[i].has_end);
     if (log_disk_start(setup->disk, setup->log, moved, setup) != ERR_OK) {
-        log_line(LOG_LEVEL_WARNING, "cannot start the log's thread: %s",
+        log_line(LOG_LEVEL_WARNING, "cannot start the commit log thread: %s",
                  strerror(errno));
         log_free(setup->log);
         setup->log = NULL;
@@ -202,7 +204,8 @@ follow_settings(struct log_setup *setup)
     } else if (begin_anew(setup) != ERR_OK &&
                settings_compute(setup->settings, SETTING_APPENDONLY,
                                 bytes_str("no")) == ERR_OK) {
-        log_line(LOG_LEVEL_WARNING, "appendonly is no again");
+        log_line(LOG_LEVEL_WARNING,
+                 "Cannot open the commit log; appendonly was reset to no");
     }
 }
 
@@ -231,8 +234,8 @@ tell_ignored(const struct log_setup *setup)
     (void)log_survey_directory(setup->dir_fd, ".");
     if (log_survey_directory(setup->dir_fd, name) && !is_wanted(setup)) {
         log_line(LOG_LEVEL_WARNING,
-                 "appendonly is no: what the log in '%s' has is not read, and "
-                 "goes when appendonly becomes yes; to have it back, start "
+                 "appendonly is no: the commit log in '%s' is not loaded, and "
+                 "CONFIG SET appendonly yes will delete it; to load it, start "
                  "again with --appendonly yes",
                  name);
     }
@@ -273,8 +276,8 @@ begin_tier(struct log_setup *setup)
         log_reads_from_other(reads, file_memory_descriptor(setup->heads));
     } else {
         log_line(LOG_LEVEL_WARNING,
-                 "no file for the keys of values on disk (%s): they stay in "
-                 "memory",
+                 "Cannot create the disk tier's key file (%s); all keys stay "
+                 "in memory",
                  strerror(errno));
     }
     store_set_tier(node_shared(setup->node)->store, &tier);
@@ -301,9 +304,9 @@ is_too_much(const struct log_setup *setup)
     if (most == 0 || bytes <= most) return false;
     log_line(LOG_LEVEL_WARNING,
              "cannot start: disk-max-bytes is 0, and the log's %" PRIu64
-             " MiB may be more than maxmemory has room for: start with "
-             "--disk-max-bytes or a larger --maxmemory; to lose what has no "
-             "room, remove the file 'tier' in the log's directory",
+             " MiB may exceed maxmemory: start with --disk-max-bytes or a "
+             "larger --maxmemory; to evict what does not fit, remove the file "
+             "'tier' in the log's directory",
              bytes >> 20);
     return true;
 }
@@ -323,8 +326,9 @@ log_setup_begin(struct log_setup *setup)
     if (has_tier(setup)) begin_tier(setup);
     if (!is_kept(setup) && log_disk_has(setup->disk, LOG_DISK_KEPT)) {
         log_line(LOG_LEVEL_WARNING,
-                 "cannot start: appendonly is no, and would remove a log that "
-                 "was kept: start with --appendonly yes, or move the log away");
+                 "cannot start: appendonly no with disk-max-bytes would delete "
+                 "the existing commit log: start with --appendonly yes, or "
+                 "move the log away");
         return ERR_STATE;
     }
     if (!is_kept(setup)) return begin_anew(setup);
@@ -350,13 +354,13 @@ tell_end(const struct log_setup *setup, int err, int64_t took_ms)
 
     if (err == ERR_OK) {
         log_line(LOG_LEVEL_NOTICE,
-                 "the log is read: %" PRIu64 " entries, %" PRIu64
+                 "Commit log loaded: %" PRIu64 " entries, %" PRIu64
                  " MiB (%" PRIu64 " of them left on disk), %.3f seconds",
                  atomic_load(&facts->frames),
                  atomic_load(&facts->total_bytes) >> 20,
                  atomic_load(&facts->left_bytes) >> 20, (double)took_ms / 1000);
     } else if (err != ERR_STATE) {
-        log_line(LOG_LEVEL_WARNING, "cannot read the log back: %s",
+        log_line(LOG_LEVEL_WARNING, "Cannot load the commit log: %s",
                  err == ERR_MEMORY ? "it does not fit into memory"
                                    : strerror(errno));
     }
@@ -421,7 +425,7 @@ log_setup_load(struct log_setup *setup)
     code = pthread_create(&setup->loader, NULL, loader_main, setup);
     setup->has_loader = code == 0;
     if (code != 0) {
-        log_line(LOG_LEVEL_WARNING, "cannot start the log's reader: %s",
+        log_line(LOG_LEVEL_WARNING, "cannot start the commit log loader: %s",
                  strerror(code));
         setup->loaded(setup->self, false);
     }
@@ -442,8 +446,8 @@ finish(struct log_setup *setup)
     }
     if (setup->log != NULL && log_has_missed(setup->log)) {
         log_line(LOG_LEVEL_WARNING,
-                 "the log's disk had no room for all changes: the last are "
-                 "lost");
+                 "The latest changes could not be written to the commit log "
+                 "before shutdown and are lost; check the disk's free space");
     }
 }
 

@@ -15,6 +15,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import test_ctl as ctl  # noqa: E402
 import test_process as base  # noqa: E402
+import cases  # noqa: E402
 
 check, wait_until = base.check, base.wait_until
 CTL = ctl.CTL
@@ -115,13 +116,13 @@ def test_backup():
     writers = [Writer(server, i) for i in range(WRITERS)]
     wait_until(lambda: all(writer.done > 0 for writer in writers))
     backups = []
-    for _ in range(5):
+    for _ in range(5 if cases.FULL else 2):
         before = sum(writer.done for writer in writers)
         wait_until(lambda: sum(w.done for w in writers) > before + 200)
         backups.append(back_up(server, client, writers))
     for writer in writers:
         writer.is_over = True
-        writer.join(20)
+        writer.join()
     check(server.stop() == 0, "exit code")
     for backup in backups:
         look_at_backup(*backup)
@@ -135,8 +136,9 @@ def test_save_of_a_young_log():
     fill(client, 30_000, 500)
     many = (["CONFIG", "SET", "appendonly", "yes"], ["BGSAVE"],
             ["BGSAVE", "SCHEDULE"], ["BGSAVE", "SCHEDULE"])
-    for args in many:
-        client.send(*args)
+    # One packet, so that the rewrite cannot finish between the commands.
+    client.sock.sendall("".join(" ".join(args) + "\r\n"
+                                for args in many).encode())
     replies = [client.reply() for _ in many]
     check(replies[0] == "+OK" and replies[1].startswith(BUSY) and
           replies[2] == "+Background saving scheduled" and
@@ -159,10 +161,9 @@ def test_log_closed_and_opened():
 
     def is_cleaning():
         client("BGREWRITEAOF")
-        return wait_until(
-            lambda: info(client, "aof_rewrite_in_progress") == "1", 1)
+        return info(client, "aof_rewrite_in_progress") == "1"
 
-    for _ in range(6):
+    for _ in range(6 if cases.FULL else 2):
         check(client("SAVE") == "+OK", "SAVE")
         check(wait_until(is_cleaning), "it is being cleaned")
         check(other("CONFIG", "SET", "appendonly", "no") == "+OK", "no")

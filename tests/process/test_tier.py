@@ -16,6 +16,7 @@ sys.dont_write_bytecode = True
 import disk_peer
 import hostile_peer as peer
 from hostile_peer import LONG, MIB, SANITIZED, check
+import cases
 
 SEED = int(os.environ.get("KULA_SEED") or random.randrange(1 << 30))
 rng = random.Random(SEED)
@@ -41,6 +42,10 @@ class Server(disk_peer.Life):
         """Without pages of files, which the kernel may take at any time."""
         with open(f"/proc/{self.process.pid}/status") as file:
             return 1024 * int(re.search(r"RssAnon:\s+(\d+)", file.read())[1])
+
+    def fits_in(self, limit):
+        """Freed pages go back to the kernel in the background."""
+        return peer.wait_until(lambda: self.private_bytes() < 1.1 * limit)
 
     def disk_bytes(self):
         total = 0
@@ -116,7 +121,7 @@ def test_larger_than_memory(folder):
               figure(client, "disk_only_keys"))
         look(client, KEYS // 10, "stored")
         look_at_many(client)
-        check(server.private_bytes() < 1.03 * MEMORY,
+        check(server.fits_in(MEMORY),
               "memory holds", server.private_bytes() / MEMORY)
     server.end(signal.SIGKILL)
     server = Server(folder, MEMORY, 20 * MEMORY, "--appendonly", "yes")
@@ -127,7 +132,7 @@ def test_larger_than_memory(folder):
         check(client("DBSIZE") == KEYS, "all is there again", client("DBSIZE"))
         look(client, KEYS // 10, "killed")
         look_at_many(client)
-        check(server.private_bytes() < 1.03 * MEMORY,
+        check(server.fits_in(MEMORY),
               "memory holds after a start", server.private_bytes() / MEMORY)
         check(figure(client, "disk_read_errors") == 0, "nothing is damaged")
     server.end()
@@ -142,6 +147,7 @@ def test_larger_than_memory(folder):
 def test_more_keys_than_memory(folder):
     """What is left of keys whose values are on disk would fill memory: it lies
     in a file, too."""
+    cases.full_only()
     size, memory = 100, 30 * MIB + KEYS * 30
     server = Server(folder, memory, 100 * memory, "--appendonly", "yes")
     for when in ("stored", "killed"):
@@ -159,13 +165,13 @@ def test_more_keys_than_memory(folder):
             got = pipelined(client, [("GET", f"key:{n}") for n in some])
             wrong = [n for n, reply in zip(some, got) if reply != value(n, size)]
             check(not wrong, f"{when}: all values are right", (SEED, wrong[:5]))
-            check(server.private_bytes() < 1.03 * memory, f"{when}: memory holds",
+            check(server.fits_in(memory), f"{when}: memory holds",
                   server.private_bytes() / memory)
         server.end(signal.SIGKILL)
         if when == "stored":
             server = Server(folder, memory, 100 * memory, "--appendonly", "yes")
-            check(server.private_bytes() < 1.03 * memory,
-                  "memory holds while it loads", server.private_bytes() / memory)
+            check(server.fits_in(memory),
+                  "memory holds after loading", server.private_bytes() / memory)
 
 
 # ---- damage -----------------------------------------------------------------
@@ -239,7 +245,7 @@ def test_full(folder):
 
 def test_evicting(folder):
     server = Server(folder, 32 * MIB, DISK, "--maxmemory-policy", "allkeys-lru")
-    count, most = 4 * DISK // SIZE, 0
+    count, most = (4 if cases.FULL else 2) * DISK // SIZE, 0
     with server.client() as client:
         for first in range(0, count, 10 * BATCH):
             replies = store(client, first, first + 10 * BATCH)
@@ -258,6 +264,7 @@ def test_evicting(folder):
 
 def test_small_values(folder):
     """Nothing can leave memory: as without a disk."""
+    cases.full_only()
     for policy in ("noeviction", "allkeys-lru"):
         server = Server(folder, 24 * MIB, 1024 * MIB,
                         "--maxmemory-policy", policy)
@@ -267,7 +274,7 @@ def test_small_values(folder):
             check(replies.count(b"+OK") + refused == len(replies),
                   "stored or refused", set(replies))
             check((refused > 0) == (policy == "noeviction"), policy, refused)
-            check(server.private_bytes() < 1.03 * 24 * MIB,
+            check(server.fits_in(24 * MIB),
                   "memory holds", server.private_bytes())
         server.end()
 

@@ -61,6 +61,7 @@ struct log_disk {
     uint64_t page;                  /* bytes */
     uint64_t released_id, released; /* bytes let go of, of the last segment */
     uint32_t syncs_since_touch;
+    bool grows_quickly;
     int told_error;      /* what the server's log said last */
     uint64_t told_stays; /* the same: a segment that stays */
     bool is_snapshot;
@@ -555,12 +556,16 @@ make(const struct log_disk *disk, struct log_task *task)
 static bool
 choose_large_folios(struct log_disk *disk, const struct log_task *task)
 {
-    bool is_large = disk->syncs_since_touch <= 1 && !log_is_strict(disk->log);
-    int advice = is_large ? MADV_HUGEPAGE : MADV_NOHUGEPAGE;
+    bool is_large;
 
-    if (task->from == 0) return false; /* a spare: the rate is not known yet */
-    disk->syncs_since_touch = 0;
-    return madvise(task->memory, task->bytes, advice) == 0 && is_large;
+    if (task->from > 0) { /* not a spare, whose touch shows no rate */
+        disk->grows_quickly = disk->syncs_since_touch <= 1;
+        disk->syncs_since_touch = 0;
+    }
+    is_large = disk->grows_quickly && !log_is_strict(disk->log);
+    (void)madvise(task->memory, task->bytes,
+                  is_large ? MADV_NORMAL : MADV_RANDOM);
+    return is_large;
 }
 
 /* Pages are there, and may be written to, before somebody waits for them. */

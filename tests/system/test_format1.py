@@ -79,3 +79,11 @@ def test_manifest_is_ignored_after_a_downgrade(start_node, restore):
         segment.unlink()
     restore("single", node)
     assert_whole(node.start(), LATEST)
+
+
+def test_only_new_rings_default_to_safe_conditional_writes(make_node, restore):
+    upgraded, fresh = make_node("--appendonly", "yes"), make_node()
+    restore("single", upgraded)
+    assert upgraded.start().info("ring")["conditional_writes_safe"] == 0
+    assert fresh.start().info("ring")["conditional_writes_safe"] == 1
+    assert fresh.restart().info("ring")["conditional_writes_safe"] == 1

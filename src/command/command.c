@@ -324,7 +324,7 @@ why_loading(const struct cmd_shared *shared)
 {
     if (atomic_load(&shared->is_twin)) {
         return "DUPLICATE another node has this node's id (a copied data "
-               "directory?); this one serves nobody";
+               "directory?); stop this process";
     }
     return atomic_load(&shared->loading.is_on)
                ? "LOADING Redis is loading the dataset in memory"

@@ -55,7 +55,8 @@ debug_object(struct cmd_call *call)
     char text[256];
 
     if (call->is_in_exec && call->env->router != NULL) { /* see add_slots */
-        reply_error(call->reply, "ERR not inside a transaction");
+        reply_error(call->reply,
+                    "ERR this command is not allowed in a transaction");
         return;
     }
     if (!call->all_held) store_lock(call->store, key.slot);
@@ -174,7 +175,8 @@ debug_damage(struct cmd_call *call,
     bool is_done;
 
     if (call->is_in_exec) {
-        reply_error(call->reply, "ERR not inside a transaction");
+        reply_error(call->reply,
+                    "ERR this command is not allowed in a transaction");
         return;
     }
     store_lock(call->store, key.slot);

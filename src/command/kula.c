@@ -19,7 +19,7 @@ tell(struct cmd_call *call, enum cmd_ring_report what)
     const struct cmd_host *host = call->env->shared->host;
 
     if (host == NULL || host->ring == NULL) {
-        reply_error(call->reply, "ERR nothing is known of a ring here");
+        reply_error(call->reply, "ERR this server is not part of a ring");
     } else {
         host->ring(call, what);
     }

@@ -68,7 +68,7 @@ admin_kula_quorum(struct cmd_call *call)
     } else if (said.copies != 0 || said.conflict != PREFIX_CONFLICT_NOT_SAID ||
                said.compression != PREFIX_COMPRESSION_NOT_SAID ||
                said.conditional != PREFIX_CONDITIONAL_UNSET) {
-        reply_error(call->reply, "ERR a connection has r, w and mode alone");
+        reply_error(call->reply, "ERR KULA.QUORUM accepts only R, W and MODE");
     } else {
         call->client->quorum = quorum_over(said.quorum, call->client->quorum);
         reply_ok(call->reply);
@@ -152,7 +152,7 @@ static void
 change(struct cmd_call *call, const struct prefix_rule *rule)
 {
     const struct cmd_host *host = call->env->shared->host;
-    const char *error = "nothing is known of a ring here";
+    const char *error = "this server is not part of a ring";
 
     if (host != NULL && host->prefix != NULL) error = host->prefix(call, rule);
     if (error != NULL) {
@@ -211,14 +211,14 @@ help(struct cmd_call *call)
         "SET <prefix> [N <n>] [R <n>] [W <n>] [MODE sloppy|strict] "
         "[CONFLICT lww|siblings] [COMPRESSION yes|no] "
         "[CONDITIONAL-WRITES safe|available]",
-        "    What holds for keys that begin so, instead of the ring's "
+        "    Replace the rule of a prefix. It overrides the ring's "
         "settings.",
         "GET <prefix>",
-        "    What was said of a prefix.",
+        "    Show the rule of a prefix.",
         "DEL <prefix>",
-        "    The ring's settings again.",
+        "    Delete the rule of a prefix.",
         "LIST",
-        "    All prefixes.",
+        "    Show all rules.",
     };
     uint32_t i;
 

@@ -169,7 +169,7 @@ packed_run(struct cmd_call *call)
     int64_t watched, commands;
 
     if (!skip_watched(&cursor, &watched) || !next_number(&cursor, &commands)) {
-        reply_error(call->reply, "ERR a damaged transaction");
+        reply_error(call->reply, "ERR malformed transaction from another node");
         return;
     }
     if (!watched_are_unchanged(call, watched)) {

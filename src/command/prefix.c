@@ -142,7 +142,7 @@ take_count(uint8_t *to, struct bytes word, const char *name,
 
     if (*to != 0 || count == 0) {
         (void)snprintf(why, PREFIX_WHY_BYTES, "%s must be %s", name,
-                       *to != 0 ? "said once" : "a number from 1 to 8");
+                       *to != 0 ? "given only once" : "a number from 1 to 8");
         return false;
     }
     *to = count;
@@ -162,7 +162,8 @@ take_word(uint8_t *to, struct bytes word, const char *name,
           const char *const words[2], char why[PREFIX_WHY_BYTES])
 {
     if (*to != 0) {
-        (void)snprintf(why, PREFIX_WHY_BYTES, "%s must be said once", name);
+        (void)snprintf(why, PREFIX_WHY_BYTES, "%s must be given only once",
+                       name);
         return false;
     }
     *to = (uint8_t)(bytes_is_nocase(word, words[0])   ? 1
@@ -216,7 +217,7 @@ prefix_rule_parse(struct prefix_rule *rule, const struct bytes *words,
         if (!take_pair(rule, words[i], words[i + 1], why)) return false;
     }
     if (rule->copies != 0 && rule->conflict == PREFIX_CONFLICT_SIBLINGS)
-        return refuse(why, "siblings are kept by all owners: leave out n");
+        return refuse(why, "n cannot be combined with conflict siblings");
     return true;
 }
 

@@ -217,7 +217,7 @@ copies_nack(struct coord *coord, struct link *link, const struct frame *frame)
     /* numbers count from 1 */
     if (reader.is_bad || number <= to->first || number > link->copies_sent ||
         why < NACK_LIST || why > NACK_DISK) {
-        link_break(link, "a refusal without sense");
+        link_break(link, "malformed NACK frame");
         return;
     }
     sent = *coord_sent_at(to, number - 1);

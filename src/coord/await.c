@@ -351,7 +351,7 @@ await_serve(struct coord *coord, struct cmd_call *call)
     await_free(op->await);
     op->await = await;
     if (!is_good) {
-        op_error(coord, op, "ERR a damaged request");
+        op_error(coord, op, "ERR malformed request from another node");
         return;
     }
     await->wanted =

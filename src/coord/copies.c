@@ -810,7 +810,7 @@ take_for_another(struct coord *coord, struct link *link,
 
     for (i = 0; i < count; i++) {
         if (!read_incoming(coord, link, reader, &one)) {
-            link_break(link, "a copy without sense");
+            link_break(link, "malformed COPY frame");
             return;
         }
         if (is_kept) is_kept = standins_keep(coord, target, &one, is_short);
@@ -840,7 +840,7 @@ copies_frame(struct coord *coord, struct link *link, const struct frame *frame)
     /* a record has at least 12 bytes before it */
     if (count == 0 || count > frame->payload.size / 12 ||
         count > COPY_RECORDS_MAX) {
-        link_break(link, "a copy without sense");
+        link_break(link, "malformed COPY frame");
         return;
     }
     if (flags & COPY_HINT) {
@@ -850,7 +850,7 @@ copies_frame(struct coord *coord, struct link *link, const struct frame *frame)
     }
     if (LIKELY(count == 1)) {
         if (!read_incoming(coord, link, &reader, &one)) {
-            link_break(link, "a copy without sense");
+            link_break(link, "malformed COPY frame");
             return;
         }
         take_one(coord, link, &one, flags);
@@ -863,7 +863,7 @@ copies_frame(struct coord *coord, struct link *link, const struct frame *frame)
     if (i == count) {
         take_many(coord, link, all, (uint32_t)count, flags);
     } else {
-        link_break(link, "a copy without sense");
+        link_break(link, "malformed COPY frame");
     }
     mem_free(all);
 }

@@ -208,7 +208,7 @@ fetch_frame(struct coord *coord, struct link *link, const struct frame *frame)
     size_t place;
 
     if (count == 0 || count > frame->payload.size / FETCH_BYTES_LEAST + 1) {
-        link_break(link, "a question without sense");
+        link_break(link, "malformed query frame");
         return;
     }
     is_held_up = request_is_held_up(link);
@@ -243,7 +243,7 @@ fetch_frame(struct coord *coord, struct link *link, const struct frame *frame)
         store_unlock(coord->store, (uint32_t)slot);
     }
     link_end(link, place, false, coord_now(coord));
-    if (i < count) link_break(link, "a question without sense");
+    if (i < count) link_break(link, "malformed query frame");
     coord->effects.wake(coord->effects.self, link);
 }
 
@@ -341,7 +341,7 @@ fetch_records(struct coord *coord, struct link *link, const struct frame *frame)
     if (op == NULL || op->asked_count == 0) return;
     if (op->step != STEP_FETCHING && op->step != STEP_COPIES) return;
     if (!merge_all(coord, op, frame->payload)) {
-        link_break(link, "an answer without sense");
+        link_break(link, "malformed answer frame");
         return;
     }
     for (i = 0; i < op->asked_count; i++) {

@@ -534,7 +534,7 @@ loans_lent(struct coord *coord, struct link *link, const struct frame *frame)
     }
     if (reader.is_bad ||
         !read_lent(coord, op->loans, &reader, count, &is_whole)) {
-        link_break(link, "a loan without sense");
+        link_break(link, "malformed loan frame");
         return;
     }
     op->asked_count = 0;
@@ -824,7 +824,7 @@ loans_lend(struct coord *coord, struct link *link, const struct frame *frame)
 
     if (reader.is_bad || count == 0 ||
         count > frame->payload.size / LEND_BYTES_LEAST) {
-        link_break(link, "a loan without sense");
+        link_break(link, "malformed loan frame");
         return;
     }
     lending = mem_must_zero(sizeof(*lending) + count * sizeof(uint16_t));
@@ -838,7 +838,7 @@ loans_lend(struct coord *coord, struct link *link, const struct frame *frame)
     lending->deadline_ms +=
         frame->timeout_ms < LEND_MOST_MS ? frame->timeout_ms : LEND_MOST_MS;
     if (!read_lend(coord, &reader, lending, &is_home)) {
-        link_break(link, "a loan without sense");
+        link_break(link, "malformed loan frame");
         mem_free(lending);
     } else if (!is_home || coord->lending_count == LENDINGS_MAX ||
                age > (int64_t)frame->timeout_ms) {
@@ -891,7 +891,7 @@ loans_back(struct coord *coord, struct link *link, const struct frame *frame)
     struct lending **place = &coord->lendings;
 
     if (reader.is_bad || count > frame->payload.size / LENT_BYTES_LEAST) {
-        link_break(link, "a loan without sense");
+        link_break(link, "malformed loan frame");
         return;
     }
     while (*place != NULL && ((*place)->link != link || (*place)->loan != loan))
@@ -901,7 +901,7 @@ loans_back(struct coord *coord, struct link *link, const struct frame *frame)
         struct handover handover = handover_read(&reader, &slot);
 
         if (reader.is_bad || !lends(*place, slot)) {
-            link_break(link, "a loan without sense");
+            link_break(link, "malformed loan frame");
             break;
         }
         take_back(coord, *place, (uint32_t)slot, &handover);

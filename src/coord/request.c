@@ -303,7 +303,7 @@ request_frame(struct coord *coord, struct link *link, const struct frame *frame)
         head.db >= STORE_DBS || (head.proto != 2 && head.proto != 3) ||
         own.r > QUORUM_MOST || own.w > QUORUM_MOST ||
         !op_args(coord, wire, count)) {
-        link_break(link, "a request without sense");
+        link_break(link, "malformed REQUEST frame");
         return;
     }
     if (replica_map(coord->replica) == NULL || head.hops == UINT8_MAX) {
@@ -319,7 +319,7 @@ request_frame(struct coord *coord, struct link *link, const struct frame *frame)
     set_proxy(coord, head.proto, head.db,
               head.flags & REQUEST_NO_TOUCH ? CLIENT_NO_TOUCH : 0, own);
     if (!make_call(coord, count, &call) || !is_for_peers(call.spec)) {
-        link_break(link, "a request without sense");
+        link_break(link, "malformed REQUEST frame");
         return;
     }
     call.wire = wire;
@@ -385,7 +385,7 @@ request_answer(struct coord *coord, struct link *link,
     struct bytes text = wire_rest(&reader);
 
     if (reader.is_bad || status > REPLY_ELSEWHERE) {
-        link_break(link, "a reply without sense");
+        link_break(link, "malformed REPLY frame");
         return;
     }
     if (op == NULL || op->step != STEP_ASKED || !hedge_forget(op, link)) return;

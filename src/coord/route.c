@@ -538,7 +538,8 @@ refuse_loading(struct coord *coord, struct cmd_call *call)
 {
     size_t start = call->reply->out.used;
 
-    reply_error(call->reply, "LOADING no other node can run it meanwhile");
+    reply_error(call->reply,
+                "LOADING this node is starting and reaches no other; retry");
     execute_finish(coord, call, coord->op, start);
 }
 

@@ -258,7 +258,7 @@ versions_frame(struct coord *coord, struct link *link,
     size_t place;
 
     if (count == 0 || count > frame->payload.size / VERSION_BYTES_LEAST + 1) {
-        link_break(link, "a question without sense");
+        link_break(link, "malformed query frame");
         return;
     }
     place = link_begin(link, &answer, coord_wall(coord));
@@ -278,7 +278,7 @@ versions_frame(struct coord *coord, struct link *link,
             range_put_floors(coord->replica, (uint32_t)slot, &link->out);
     }
     link_end(link, place, false, coord_now(coord));
-    if (i < count) link_break(link, "a question without sense");
+    if (i < count) link_break(link, "malformed query frame");
     coord->effects.wake(coord->effects.self, link);
 }
 
@@ -489,7 +489,7 @@ versions_answer(struct coord *coord, struct link *link,
         return;
     hedge_answered(coord, op, link, &coord_link_of(link)->versions);
     if (!read_answers(coord, op, frame->payload, &answers)) {
-        link_break(link, "an answer without sense");
+        link_break(link, "malformed answer frame");
         return;
     }
     if (answers.has_newer) {

@@ -239,7 +239,7 @@ agreed_prefix(struct cmd_call *call, const struct prefix_rule *rule)
     struct buf value = {0};
     uint32_t before;
 
-    if (ring == NULL) return "nothing is known of a ring here";
+    if (ring == NULL) return "this server is not part of a ring";
     pair.name = bytes_of(name, name_of(rule, name));
     prefix_rule_print(rule, &value);
     if (value.used > 0) pair.value = buf_bytes(&value);
@@ -252,7 +252,7 @@ agreed_prefix(struct cmd_call *call, const struct prefix_rule *rule)
     if (!is_of_this_ring(ring)) {
         error = "this node is about to join another ring";
     } else if (count_prefixes(pairs) > max_u64(before, PREFIXES_MAX)) {
-        error = "there are 64 prefixes already";
+        error = "the limit of 64 prefixes is reached";
     } else {
         keep(ring, pairs, call->wall_ms);
     }
@@ -309,7 +309,7 @@ take_setting(struct ring *ring, uint32_t which, struct bytes value)
                    settings_name(agreed[which]),
                    (int)(value.size < 32 ? value.size : 32), value.data,
                    err == ERR_OK ? ", as agreed in the ring; it was "
-                                 : " in the ring, and not possible here: ",
+                                 : " in the ring, but this node rejects it: ",
                    err == ERR_OK ? now : why);
     ring_log(ring, text);
     if (err != ERR_OK) return;

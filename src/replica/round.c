@@ -76,8 +76,8 @@ log_forgotten(struct keeper *keeper, uint32_t number)
     if (keeper->forgot[number / 64] & bit) return;
     keeper->forgot[number / 64] |= bit;
     inside_log(keeper,
-               "replica: node %u has been away for %lld s: what was deleted "
-               "is forgotten without it",
+               "replica: node %u has been down for %lld s; tombstones "
+               "are now purged without waiting for it",
                number,
                (long long)(keeper->now_ms - keeper->down_ms[number]) / 1000);
 }

@@ -120,7 +120,10 @@ upkeep_scrub(struct keeper *keeper)
         }
         store_unlock(replica->store, slot);
         if (is_damaged)
-            inside_log(keeper, "replica: slot %u had damaged values", slot);
+            inside_log(keeper,
+                       "replica: slot %u had corrupt values; repairing from "
+                       "other owners",
+                       slot);
     }
 }
 

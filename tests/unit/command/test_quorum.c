@@ -32,14 +32,14 @@ CASE(quorum, what_is_wrong_is_named_and_changes_nothing)
     ANSWERS(talk, "KULA.QUORUM R 1 W 0",
             "-ERR w must be a number from 1 to 8\r\n");
     ANSWERS(talk, "KULA.QUORUM R 9", "-ERR r must be a number from 1 to 8\r\n");
-    ANSWERS(talk, "KULA.QUORUM R 1 R 2", "-ERR r must be said once\r\n");
+    ANSWERS(talk, "KULA.QUORUM R 1 R 2", "-ERR r must be given only once\r\n");
     ANSWERS(talk, "KULA.QUORUM MODE lax",
             "-ERR mode must be sloppy or strict\r\n");
     ANSWERS(talk, "KULA.QUORUM R", "-ERR each name needs a value\r\n");
     ANSWERS(talk, "KULA.QUORUM X 1",
             "-ERR expected n, r, w, mode, conflict or compression\r\n");
     ANSWERS(talk, "KULA.QUORUM CONFLICT lww",
-            "-ERR a connection has r, w and mode alone\r\n");
+            "-ERR KULA.QUORUM accepts only R, W and MODE\r\n");
     ANSWERS(talk, "KULA.QUORUM",
             "*8\r\n$1\r\nr\r\n:2\r\n$1\r\nw\r\n:2\r\n$4\r\nmode\r\n$6\r\n"
             "sloppy\r\n$3\r\nown\r\n*0\r\n");
@@ -132,16 +132,16 @@ CASE(prefix, a_node_without_a_ring_has_none)
     ANSWERS(talk, "KULA.PREFIX GET a", "$-1\r\n");
     ANSWERS(talk, "KULA.PREFIX DEL a", "-ERR there is no such prefix\r\n");
     ANSWERS(talk, "KULA.PREFIX SET a r 1",
-            "-ERR nothing is known of a ring here\r\n");
+            "-ERR this server is not part of a ring\r\n");
     ANSWERS(talk, "KULA.PREFIX SET a", "-ERR syntax error\r\n");
     ANSWERS(talk, "KULA.PREFIX SET a n 0",
             "-ERR n must be a number from 1 to 8\r\n");
     ANSWERS(talk, "KULA.PREFIX SET a n 2 conflict siblings",
-            "-ERR siblings are kept by all owners: leave out n\r\n");
+            "-ERR n cannot be combined with conflict siblings\r\n");
     ANSWERS(talk, "KULA.PREFIX SET a conflict first",
             "-ERR conflict must be lww or siblings\r\n");
     ANSWERS(talk, "KULA.PREFIX SET a compression no compression no",
-            "-ERR compression must be said once\r\n");
+            "-ERR compression must be given only once\r\n");
     ANSWERS(talk,
             "KULA.PREFIX SET 12345678901234567890123456789012345678901234567890"
             "123456789012345 r 1",

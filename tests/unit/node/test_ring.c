@@ -887,7 +887,7 @@ CASE(ring, there_are_64_prefixes_at_most)
     }
     pump_time(&pump, 5000);
     SAYS(clients[1], "KULA.PREFIX SET q r 1",
-         "-ERR there are 64 prefixes already\r\n");
+         "-ERR the limit of 64 prefixes is reached\r\n");
     SAYS(clients[1], "KULA.PREFIX SET p7 r 2", "+OK\r\n");
     SAYS(clients[2], "KULA.PREFIX DEL p8", "+OK\r\n");
     pump_time(&pump, 3000);

@@ -194,10 +194,9 @@ enum {
     BUS_GREETINGS_MAX = 128, /* accepted links that have proved nothing yet */
     BUS_ADDRESS_MAX = MEMBER_ADDRESS_MAX + 8,
     RING_LETTERS_MAX = 256, /* messages that wait for worker 0 */
-    AGREED_COUNT = 6,       /* settings of the whole ring */
-    AGREED_COUNT_MAX = 32,
-    AGREED_BYTES = 24,    /* of a value, and its end */
-    RING_LOGGED_MAX = 64, /* refusals that are remembered as logged */
+    AGREED_COUNT_MAX = 32,  /* settings of the whole ring */
+    AGREED_BYTES = 24,      /* of a value, and its end */
+    RING_LOGGED_MAX = 64,   /* refusals that are remembered as logged */
 };
 
 /* A message of members that waits for its link: the newest alone. */

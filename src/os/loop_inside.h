@@ -15,6 +15,7 @@
 #include "os/loop.h"
 #include "os/resolver.h"
 #include "os/value_reads.h"
+#include "os/yield.h"
 
 #include <pthread.h>
 
@@ -94,6 +95,8 @@ struct loop {
     uint32_t index;
     struct worker *worker;
     int epoll_fd;
+    struct yield_budget yield;
+    bool is_busy;          /* the last wait returned events */
     bool is_listening;     /* the listeners are in the epoll set */
     int64_t complained_ms; /* about connections that can't be accepted */
     bool is_stopping;

@@ -11,6 +11,7 @@
 #include "os/signals.h"
 
 #include <errno.h>
+#include <sched.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <unistd.h>
@@ -288,6 +289,7 @@ tick(struct loop *loop)
     }
     worker_tick(loop->worker,
                 atomic_load_explicit(&all->rss_bytes, memory_order_relaxed));
+    yield_tick(&loop->yield);
     peer_tick(loop);
     if (!loop->is_stopping) turn_listen(loop, true);
 }
@@ -349,6 +351,20 @@ serve_all(struct loop *loop, const struct epoll_event *events, int count)
     if (loop->batch != NULL) batch_run(loop);
 }
 
+static void
+maybe_yield(struct loop *loop)
+{
+    uint64_t start_us;
+
+    if (!loop->is_busy || loop->is_held || !yield_is_allowed(&loop->yield))
+        return;
+    /* A single worker without peers gains nothing. */
+    if (loop->all->worker_count == 1 && loop->peers == NULL) return;
+    start_us = clock_mono_us();
+    (void)sched_yield();
+    yield_charge(&loop->yield, clock_mono_us() - start_us);
+}
+
 /*
  * Other nodes bring answers for clients, and clients who have an answer say the
  * next thing at once. So where both have sent something, a turn for the nodes
@@ -363,9 +379,10 @@ turn_run(struct loop *loop)
     bool may_hold = loop->peers != NULL && !loop->is_held;
     int count, served = 0;
 
-    /* Never yield here to gather a larger batch: a busy process on this core
-     * would keep it for a whole time slice while requests wait. */
+    maybe_yield(loop);
     count = epoll_wait(loop->epoll_fd, events, LOOP_EVENTS_MAX, wait_ms(loop));
+    loop->is_busy = count > 0;
+    if (loop->is_busy) loop->yield.events += (uint32_t)count;
     loop->now_ms = clock_mono_ms();
     worker_turn(loop->worker, loop->now_ms, clock_wall_us());
     if (loop->has_failed_peers) peer_close_failed(loop);

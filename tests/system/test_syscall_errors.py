@@ -92,7 +92,7 @@ def test_only_lasting_accept_errors_pause(start_traced, error, pauses):
     assert ("cannot accept" in node.log()) == pauses
 
 
-def test_workers_do_not_yield_between_requests(start_traced):
+def test_workers_do_not_yield_under_light_load(start_traced):
     node = start_traced("sched_yield", None, "--io-threads", 2)
     client = node.client()
     for _ in range(100):

@@ -5,7 +5,8 @@ tests_unit_os_test_os_SOURCES = \
 	tests/unit/os/test_inbox.c \
 	tests/unit/os/test_seeds.c \
 	tests/unit/os/test_small_file.c \
-	tests/unit/os/test_socket.c
+	tests/unit/os/test_socket.c \
+	tests/unit/os/test_yield.c
 tests_unit_os_test_os_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_unit_os_test_os_LDADD = $(TEST_LDADD)
 # A program of its own: here the node is a fake.

@@ -38,5 +38,6 @@ src_libkulaos_a_SOURCES += \
 	src/os/socket.h \
 	src/os/turn.c \
 	src/os/value_reads.c \
-	src/os/value_reads.h
+	src/os/value_reads.h \
+	src/os/yield.h
 EXTRA_DIST += src/os/README

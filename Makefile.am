@@ -106,6 +106,10 @@ include tests/system/local.mk
 include utils/bench/local.mk
 include utils/docs/local.mk
 include redis-compat/local.mk
+include src/topology/topo.mk
+include src/topology/ctl.mk
+include src/topology/stop.mk
+include src/topology/scale.mk
 
 # ---- tests ---------------------------------------------------------------
 

@@ -171,6 +171,8 @@ struct cmd_host {
      * told; NULL, or the error text for the client */
     const char *(*prefix)(struct cmd_call *call,
                           const struct prefix_rule *rule);
+    /* Run a command of kula_control.c and write its reply. */
+    void (*control)(struct cmd_call *call);
 };
 
 /*

@@ -32,6 +32,7 @@ src_libkula_a_SOURCES += \
 	src/command/key_specs.h \
 	src/command/keys.c \
 	src/command/kula.c \
+	src/command/kula_control.c \
 	src/command/kula_quorum.c \
 	src/command/latency.c \
 	src/command/latency.h \

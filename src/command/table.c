@@ -35,6 +35,7 @@ static const struct cmd_spec *const families[] = {
     cmd_expire_table, cmd_multi_table,   cmd_connection_table,
     cmd_server_table, cmd_cluster_table, cmd_introspect_table,
     cmd_kula_table,
+    cmd_kula_control_table,
 };
 
 static struct {

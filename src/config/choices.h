@@ -35,6 +35,8 @@
     X(CONDITIONAL, "auto", "safe", "available")                                \
     X(SCOPE, "local", "each")                                                  \
     X(SPANNING, "run", "refuse")                                               \
+    X(RING_ROLE, "member", "spare")                                            \
+    X(AUTOSCALE, "no", "yes", "dry-run")                                       \
     X(ORDER, "loose", "strict")
 
 enum supervised_mode {
@@ -94,5 +96,10 @@ enum spanning_choice { SPANNING_RUN, SPANNING_REFUSE };
 
 /* pipeline-order: of one client's commands on different keys */
 enum order_choice { ORDER_LOOSE, ORDER_STRICT };
+
+/* ring-role: a spare owns no slots until it is promoted. */
+enum ring_role_choice { RING_ROLE_MEMBER, RING_ROLE_SPARE };
+
+enum autoscale_choice { AUTOSCALE_NO, AUTOSCALE_YES, AUTOSCALE_DRY_RUN };
 
 #endif

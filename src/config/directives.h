@@ -29,6 +29,7 @@
     DIRECTIVES_TYPES(X)                                                        \
     DIRECTIVES_RING(X)                                                         \
     DIRECTIVES_QUORUM(X)                                                       \
+    DIRECTIVES_TOPOLOGY(X)                                                     \
     DIRECTIVES_CLUSTER(X)                                                      \
     DIRECTIVES_TLS(X)                                                          \
     DIRECTIVES_NEWER(X)                                                        \
@@ -64,7 +65,7 @@ X(AOF_REWRITE_CPULIST, "aof_rewrite_cpulist", TEXT, KEPT, F_FIXED, "", 0, 0, NON
 X(BGSAVE_CPULIST, "bgsave_cpulist", TEXT, KEPT, F_FIXED, "", 0, 0, NONE, CPULIST) \
 X(CRASH_LOG_ENABLED, "crash-log-enabled", BOOL, WORKS, F_FIXED, "yes", 0, 1, NONE, NONE) \
 X(CRASH_MEMCHECK_ENABLED, "crash-memcheck-enabled", BOOL, KEPT, 0, "yes", 0, 1, NONE, NO_MEMCHECK) \
-X(SHUTDOWN_TIMEOUT, "shutdown-timeout", INT, KEPT, 0, "10", 0, INT_TOP, NONE, NO_REPLICAS) \
+X(SHUTDOWN_TIMEOUT, "shutdown-timeout", INT, WORKS, 0, "10", 0, INT_TOP, NONE, NONE) \
 X(SHUTDOWN_ON_SIGINT, "shutdown-on-sigint", CHOICES, KEPT, 0, "default", 0, 0, SHUTDOWN, OWN_SAVES) \
 X(SHUTDOWN_ON_SIGTERM, "shutdown-on-sigterm", CHOICES, KEPT, 0, "default", 0, 0, SHUTDOWN, OWN_SAVES) \
 X(ALWAYS_SHOW_LOGO, "always-show-logo", BOOL, KEPT, F_FIXED, "no", 0, 1, NONE, NO_LOGO) \
@@ -218,6 +219,26 @@ X(CONDITIONAL_WRITES, "conditional-writes", ENUM, WORKS, 0, "auto", 0, 0, CONDIT
 X(SCOPE, "scope", ENUM, LATER, F_FIXED, "local", 0, 0, SCOPE, NOT_YET) \
 X(EXEC_SPANNING, "exec-spanning", ENUM, WORKS, 0, "run", 0, 0, SPANNING, NONE) \
 X(PIPELINE_ORDER, "pipeline-order", ENUM, WORKS, 0, "loose", 0, 0, ORDER, NONE)
+
+#define DIRECTIVES_TOPOLOGY(X) \
+X(NODE_NAME, "node-name", NAME, WORKS, F_FIXED, "", 0, 0, NONE, NONE) \
+X(REPLACE_AFTER, "replace-after", INT, WORKS, 0, "3600", 0, INT_TOP, NONE, NONE) \
+X(TRANSFER_RATE, "transfer-rate", MEMORY, WORKS, 0, "0", 0, LONG_TOP, NONE, NONE) \
+X(RING_ROLE, "ring-role", ENUM, WORKS, F_FIXED, "member", 0, 0, RING_ROLE, NONE) \
+X(AUTOSCALE, "autoscale", ENUM, WORKS, 0, "no", 0, 0, AUTOSCALE, NONE) \
+X(SCALE_MIN_NODES, "scale-min-nodes", INT, WORKS, 0, "3", 1, 1000, NONE, NONE) \
+X(SCALE_MAX_NODES, "scale-max-nodes", INT, WORKS, 0, "16", 1, 1000, NONE, NONE) \
+X(SCALE_CPU_HIGH, "scale-cpu-high", INT, WORKS, 0, "70", 0, 100, NONE, NONE) \
+X(SCALE_CPU_LOW, "scale-cpu-low", INT, WORKS, 0, "30", 0, 100, NONE, NONE) \
+X(SCALE_OPS_HIGH, "scale-ops-high", INT, WORKS, 0, "0", 0, INT_TOP, NONE, NONE) \
+X(SCALE_OPS_LOW, "scale-ops-low", INT, WORKS, 0, "0", 0, INT_TOP, NONE, NONE) \
+X(SCALE_MEMORY_HIGH, "scale-memory-high", INT, WORKS, 0, "80", 0, 100, NONE, NONE) \
+X(SCALE_MEMORY_LOW, "scale-memory-low", INT, WORKS, 0, "50", 0, 100, NONE, NONE) \
+X(SCALE_WINDOW, "scale-window", INT, WORKS, 0, "60", 1, 86400, NONE, NONE) \
+X(SCALE_COOLDOWN, "scale-cooldown", INT, WORKS, 0, "300", 0, 604800, NONE, NONE) \
+X(SCALE_OUT_COMMAND, "scale-out-command", TEXT, WORKS, F_FIXED, "", 0, 0, NONE, NONE) \
+X(SCALE_IN_COMMAND, "scale-in-command", TEXT, WORKS, F_FIXED, "", 0, 0, NONE, NONE) \
+X(SCALE_COMMAND_TIMEOUT, "scale-command-timeout", INT, WORKS, F_FIXED, "300", 1, 86400, NONE, NONE)
 
 #define DIRECTIVES_CLUSTER(X) \
 X(CLUSTER_ENABLED, "cluster-enabled", BOOL, LATER, F_FIXED, "no", 0, 1, NONE, NOT_YET) \

@@ -1,0 +1,58 @@
+/*
+ * Table rows of the commands that manage the ring. They need state from the
+ * layers above, so node/control.c runs them through cmd_host.control.
+ */
+#include "command/admin.h"
+
+static void
+run_in_host(struct cmd_call *call)
+{
+    const struct cmd_host *host = call->env->shared->host;
+
+    if (host == NULL || host->control == NULL) {
+        reply_error(call->reply, "ERR this server is not part of a ring");
+    } else {
+        host->control(call);
+    }
+}
+
+/* clang-format off */
+#define CONTROL \
+    .group = "server", .run = run_in_host, .acl = "admin slow dangerous", \
+    .flags = CMD_ADMIN | CMD_NOSCRIPT | CMD_LOADING | CMD_STALE | \
+             CMD_NO_MULTI, \
+    .tips = "nondeterministic_output", .since = "0.2.0", \
+    .complexity = "O(N), N nodes"
+
+const struct cmd_spec cmd_kula_control_table[] = {
+    {.name = "kula.config", CONTROL,
+     .args_min = 2, .args_max = CMD_ARGS_ANY,
+     .summary = "Reads or changes ring-wide settings.",
+     .syntax = "subcommand [argument ...]"},
+    {.name = "kula.events", CONTROL,
+     .args_min = 1, .args_max = 1,
+     .summary = "Lists recent ring changes and scaling decisions.",
+     .syntax = ""},
+    {.name = "kula.feature", CONTROL,
+     .args_min = 1, .args_max = CMD_ARGS_ANY,
+     .summary = "Shows or raises the ring's feature level.",
+     .syntax = "[subcommand [argument ...]]"},
+    {.name = "kula.jobs", CONTROL,
+     .args_min = 1, .args_max = CMD_ARGS_ANY,
+     .summary = "Shows the progress of data transfers.",
+     .syntax = "[subcommand [argument ...]]"},
+    {.name = "kula.safetostop", CONTROL,
+     .args_min = 1, .args_max = CMD_ARGS_ANY,
+     .summary = "Tells whether a node can stop safely.",
+     .syntax = "[node]"},
+    {.name = "kula.scale", CONTROL,
+     .args_min = 1, .args_max = 1,
+     .summary = "Shows the load and state of the autoscaler.",
+     .syntax = ""},
+    {.name = "kula.topology", CONTROL,
+     .args_min = 1, .args_max = CMD_ARGS_ANY,
+     .summary = "Plans, starts, shows or cancels a membership change.",
+     .syntax = "[subcommand [argument ...]]"},
+    {.name = NULL},
+};
+/* clang-format on */

@@ -1,0 +1,22 @@
+/*
+ * control.h - the commands that manage the ring (command/kula_control.c).
+ */
+#ifndef NODE_CONTROL_H
+#define NODE_CONTROL_H
+
+struct cmd_call;
+
+/* Implements cmd_host.control. */
+void control_run(struct cmd_call *call);
+
+/* Each handler writes one reply. It runs on any worker with no lock held. The
+ * node has a ring, but may still be loading. */
+void control_config(struct cmd_call *call);
+void control_events(struct cmd_call *call);
+void control_feature(struct cmd_call *call);
+void control_jobs(struct cmd_call *call);
+void control_safetostop(struct cmd_call *call);
+void control_scale(struct cmd_call *call);
+void control_topology(struct cmd_call *call);
+
+#endif

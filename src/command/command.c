@@ -697,6 +697,14 @@ run_many(struct cmd_call *call)
         reply_error(call->reply, oom_text);
         return;
     }
+    if (UNLIKELY(call->store != env->shared->store)) {
+        /* a stand-in runs one key at a time, on the copies it holds */
+        ASSERT(call->key_count == 1);
+        store_lock(call->store, call->keys[0].slot);
+        run_guarded(call);
+        store_unlock(call->store, call->keys[0].slot);
+        return;
+    }
     if (fetch_heads(call, call->keys, call->key_count)) return;
     warm_up(call);
     if (may_have_to_fetch(call) &&

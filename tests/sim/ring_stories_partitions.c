@@ -49,8 +49,10 @@ all_reply(struct sim *sim, uint32_t node, const char *command, const char *rest,
 static struct sim *
 partitioned(uint32_t side, uint64_t seed)
 {
-    struct sim *sim = ring_of(&SLOPPY, 5, seed);
+    struct sim *sim = sim_new(&(struct sim_config){
+        .seed = seed, .nodes = 5, .workers = 2, .ring = &SLOPPY});
 
+    becomes_quiet(sim, 5, UP_MS);
     sim_partition(sim, side, 0x18);
     (void)sim_run_for(sim, DETECTED_MS);
     return sim;

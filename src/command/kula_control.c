@@ -21,7 +21,7 @@ run_in_host(struct cmd_call *call)
     .group = "server", .run = run_in_host, .acl = "admin slow dangerous", \
     .flags = CMD_ADMIN | CMD_NOSCRIPT | CMD_LOADING | CMD_STALE | \
              CMD_NO_MULTI, \
-    .tips = "nondeterministic_output", .since = "0.2.0", \
+    .tips = "nondeterministic_output", .since = "0.1.0", \
     .complexity = "O(N), N nodes"
 
 const struct cmd_spec cmd_kula_control_table[] = {

@@ -110,7 +110,7 @@ is_like(const struct pair *pair, struct bytes begins, struct bytes value)
 {
     return pair->name.size >= begins.size &&
            memcmp(pair->name.data, begins.data, begins.size) == 0 &&
-           bytes_equal(pair->value, value);
+           (value.size == 0 || bytes_equal(pair->value, value));
 }
 
 void

@@ -32,7 +32,7 @@ void pairs_put(struct pairs *pairs, const struct pair *pair);
 /* Puts all lines; borrows from the text. */
 void pairs_take(struct pairs *pairs, struct bytes text);
 /* Keeps the newest `most` of those whose name begins so and whose value is
- * `value`. */
+ * `value`. An empty `value` matches every value. */
 void pairs_trim(struct pairs *pairs, struct bytes begins, struct bytes value,
                 uint32_t most);
 void pairs_print(const struct pairs *pairs, struct buf *out);

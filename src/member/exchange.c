@@ -17,7 +17,7 @@
 #include "base/memory.h"
 #include "member/inside.h"
 
-enum { SELDOM = 8, SEED_MS = 1000 };
+enum { SELDOM = 8, SEED_MS = 1000, RELAYED_EXTRAS = 3 };
 
 void
 members_send(struct members *members, const struct node_id *to, uint32_t seed,
@@ -44,6 +44,7 @@ put_round(struct members *members, const struct member *about)
     codec_beats(members);
     rumour_put_news(members, false, about);
     codec_loads(members);
+    extras_put(members, &members->out, RELAYED_EXTRAS);
 }
 
 void
@@ -110,6 +111,7 @@ exchange_all_records(struct members *members, const struct node_id *to,
     codec_section_end(&members->out, place);
     codec_records(members, &at);
     codec_beats(members);
+    extras_put(members, &members->out, members->count);
     if (members->settings_version > 0) codec_settings(members);
     members_send(members, to, 0, FRAME_GOSSIP_ANSWER, request_id);
     while (at < members->count) {

@@ -97,6 +97,8 @@ struct member {
     int64_t yielded_ms;       /* it gave its id up; 0: no */
     uint64_t yielded_wall_ms; /* by its own clock */
     struct doubt doubt;
+    struct member_extras extras;
+    uint64_t extras_version;   /* its heartbeat when it sent them; 0: none */
     struct member_facts facts; /* tokens and served are owned */
 };
 
@@ -215,7 +217,7 @@ struct members {
     uint32_t exchanges;
     uint16_t *order; /* shuffled partners */
     uint32_t order_count, order_at, order_room;
-    uint32_t load_at, down_at;
+    uint32_t load_at, down_at, extras_at;
     uint32_t hot_loads; /* rows with load_spread > 0 */
     uint32_t spreading; /* things with transmissions left */
     uint32_t flushes;   /* immediate pushes that may be made */
@@ -316,6 +318,7 @@ enum section {
     SECTION_SETTINGS = 7,
     SECTION_FRESH = 8,
     SECTION_SECRET = 9,
+    SECTION_EXTRAS = 10,
 };
 enum news_kind { NEWS_SUSPECT = 1, NEWS_DOWN = 2 };
 struct head {
@@ -349,6 +352,12 @@ void codec_node_id(struct buf *out, const struct node_id *id);
 struct node_id codec_take_id(struct wire_reader *reader);
 uint64_t codec_zigzag(uint64_t base, uint64_t value); /* of base - value */
 uint64_t codec_unzigzag(uint64_t base, uint64_t coded);
+
+/* ---- extras.c ---- */
+/* Append the section EXTRAS: this node's, and those of `others` rows in turn.
+ */
+void extras_put(struct members *members, struct buf *out, uint32_t others);
+bool extras_take(struct members *members, struct bytes body);
 
 /* ---- exchange.c ---- */
 void exchange_tick(struct members *members);

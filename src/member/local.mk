@@ -3,6 +3,7 @@ src_libkula_a_SOURCES += \
 	src/member/codec.c \
 	src/member/detector.c \
 	src/member/exchange.c \
+	src/member/extras.c \
 	src/member/facts.c \
 	src/member/found.c \
 	src/member/inside.h \

@@ -69,12 +69,22 @@ struct member_facts {
     uint64_t keys, memory_bytes, ops_per_s;
 };
 
+enum { MEMBER_GAUGES = 8 };
+
+/* Facts in a gossip section of their own, which older releases skip. */
+struct member_extras {
+    char name[MEMBER_NAME_MAX + 1]; /* node-name, or "" */
+    bool is_spare;                  /* started with `ring-role spare` */
+    uint64_t gauges[MEMBER_GAUGES]; /* load figures, opaque to this module */
+};
+
 /* A member as others see it. Borrowed until the next step. */
 struct member_view {
     struct node_id id;
     uint32_t number; /* 0: none agreed yet */
     enum member_health health;
     const struct member_facts *facts;
+    const struct member_extras *extras;
     uint64_t incarnation, heartbeat;
     int64_t began_ms;    /* wall time, by its own clock: its present life */
     int64_t heard_ms;    /* monotonic: its heartbeat moved last */
@@ -216,6 +226,12 @@ void members_set_phase(struct members *members, enum member_phase phase);
 void members_set_served(struct members *members, const uint64_t *served);
 void members_set_load(struct members *members, const struct member_facts *load);
 
+/* Own extras. Set the profile before the first tick. */
+void members_set_profile(struct members *members, struct bytes name,
+                         bool is_spare);
+void members_set_gauges(struct members *members,
+                        const uint64_t gauges[MEMBER_GAUGES]);
+
 enum member_standing {
     MEMBERS_LOADING,  /* fresh, and no numbered member has been heard */
     MEMBERS_NUMBERED, /* in the ring, with a number: may mint stamps */
@@ -240,6 +256,8 @@ bool members_at(const struct members *members, uint32_t index,
                 struct member_view *view); /* ordered by id */
 bool members_find(const struct members *members, const struct node_id *id,
                   struct member_view *view);
+bool members_by_number(const struct members *members, uint32_t number,
+                       struct member_view *view);
 /* A new map from the present facts; the caller owns it. NULL: not placed. */
 struct ring_map *members_map(const struct members *members,
                              const struct ring_replicas *replicas);

@@ -176,6 +176,7 @@ take_section(struct members *members, const struct node_id *from,
     if (tag == SECTION_LOADS) return take_loads(members, head, body);
     if (tag == SECTION_DIGEST) return exchange_digest(members, from, body);
     if (tag == SECTION_WANTS) return exchange_wants(members, from, body);
+    if (tag == SECTION_EXTRAS) return extras_take(members, body);
     if (tag == SECTION_SETTINGS) return take_settings(members, body);
     return true;
 }

@@ -65,6 +65,7 @@ fill_view(const struct members *members, const struct member *member,
                                  .number = member->number,
                                  .health = MEMBER_UP,
                                  .facts = &member->facts,
+                                 .extras = &member->extras,
                                  .incarnation = member->incarnation,
                                  .heartbeat = member->pulse->heartbeat,
                                  .began_ms = (int64_t)member->life.began,
@@ -104,6 +105,16 @@ members_find(const struct members *members, const struct node_id *id,
 
     if (member == NULL) return false;
     fill_view(members, member, view);
+    return true;
+}
+
+bool
+members_by_number(const struct members *members, uint32_t number,
+                  struct member_view *view)
+{
+    if (number >= RING_NUMBERS || members->by_number[number] == NULL)
+        return false;
+    fill_view(members, members->by_number[number], view);
     return true;
 }
 

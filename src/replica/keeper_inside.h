@@ -23,6 +23,7 @@
 #include "replica/keeper.h"
 #include "replica/range.h"
 #include "replica/slots.h"
+#include "replica/transfer.h"
 
 enum {
     PARTNERS_MAX = 2 * RING_OWNERS_MAX,
@@ -210,6 +211,8 @@ struct keeper {
     uint32_t ask_count;
     struct round round;
     struct lean lean;
+    struct transfer transfer;
+    uint64_t removed[RING_NUMBERS / 64]; /* bitmap: REMOVED members */
     int64_t tokens, refill_ms; /* anti-entropy's budget, microseconds */
     uint32_t budget_percent;
     struct keeper_status status;

@@ -20,8 +20,9 @@ struct ring_map {
     uint16_t *of_slot;      /* index into lists */
     struct ring_list *lists;
     uint32_t list_count, list_room;
-    struct tally *tallies; /* by index of the member */
-    uint64_t hash;
+    struct tally *tallies;    /* by index of the member */
+    uint16_t *target_of_slot; /* index into lists */
+    uint64_t hash, epoch;
 };
 
 /* Finds a list by its content while the map is being made. */
@@ -118,45 +119,62 @@ count_list(struct ring_map *map, const struct ring_list *list)
     uint32_t i;
 
     for (i = 0; i < list->count; i++) {
-        struct tally *tally =
-            &map->tallies[circle_find(&map->circle, list->owners[i])];
+        uint16_t index = circle_find(&map->circle, list->owners[i]);
 
-        tally->owned++;
-        if (i == 0) tally->first++;
+        if (index == CIRCLE_NONE) continue; /* removed, not yet replaced */
+        map->tallies[index].owned++;
+        if (i == 0) map->tallies[index].first++;
     }
     if (list->pending != RING_NOBODY)
         map->tallies[circle_find(&map->circle, list->pending)].pending++;
 }
 
 static void
-fill_lists(struct ring_map *map)
+make_moving_list(const struct ring_list *current,
+                 const struct ring_list *target, struct ring_list *list)
+{
+    uint32_t i;
+
+    *list = *current;
+    list->pending = RING_NOBODY;
+    for (i = target->count; i > 0; i--) {
+        if (!ring_list_owns(current, target->owners[i - 1]))
+            list->pending = target->owners[i - 1];
+    }
+    list->hash = hash_of(list);
+}
+
+static void
+fill_lists(struct ring_map *map, const struct ring_list *current)
 {
     struct circle *circle = &map->circle;
-    uint32_t slot, token = UINT32_MAX;
+    uint32_t slot, token = 0;
     bool is_round = false; /* behind the last token the first one follows */
-    struct finder finder = {.mask = circle->slot_count * 2 - 1};
+    struct finder finder = {.mask = circle->slot_count * 4 - 1};
     struct ring_list list = {.count = 0};
     struct circle_owners target = {.count = 0};
+    uint16_t final = 0;
 
     finder.places =
         mem_must_zero(((size_t)finder.mask + 1) * sizeof(*finder.places));
-    list.hash = hash_of(&list);
     for (slot = 0; slot < circle->slot_count; slot++) {
-        bool is_same = is_round || (slot > 0 && token >= slot);
-
-        if (circle->token_count == 0) {
-            is_same = slot > 0;
-        } else {
-            if (!is_same) {
+        if (slot == 0 || (!is_round && token < slot)) {
+            if (circle->token_count > 0) {
                 token = circle_at(circle, slot);
-                is_round = token < slot;
                 circle_walk(circle, token, CIRCLE_ANY, CIRCLE_ANY, &target);
             }
-            is_same = is_same && circle->joining_count == 0;
-            if (!is_same) make_list(circle, slot, token, &target, &list);
+            is_round = token < slot;
+            make_list(circle, CIRCLE_ANY, token, &target, &list);
+            final = keep_list(map, &finder, &list);
         }
-        map->of_slot[slot] =
-            is_same ? map->of_slot[slot - 1] : keep_list(map, &finder, &list);
+        map->of_slot[slot] = map->target_of_slot[slot] = final;
+        if (current != NULL) {
+            make_moving_list(&current[slot], &map->lists[final], &list);
+            map->of_slot[slot] = keep_list(map, &finder, &list);
+        } else if (circle->joining_count > 0) {
+            make_list(circle, slot, token, &target, &list);
+            map->of_slot[slot] = keep_list(map, &finder, &list);
+        }
         map->hash = hash_mix(map->hash, list.hash);
         count_list(map, &list);
     }
@@ -167,12 +185,22 @@ struct ring_map *
 ring_map_new(const struct ring_member *members, uint32_t count,
              const struct ring_replicas *replicas, uint32_t slot_count)
 {
+    return ring_map_agreed(members, count, replicas, slot_count, NULL, 0);
+}
+
+struct ring_map *
+ring_map_agreed(const struct ring_member *members, uint32_t count,
+                const struct ring_replicas *replicas, uint32_t slot_count,
+                const struct ring_list *current, uint64_t epoch)
+{
     struct ring_map *map = mem_must_zero(sizeof(*map));
 
     circle_init(&map->circle, members, count, replicas, slot_count);
+    map->hash = map->epoch = epoch;
     map->of_slot = mem_must(slot_count * sizeof(*map->of_slot));
+    map->target_of_slot = mem_must(slot_count * sizeof(*map->target_of_slot));
     map->tallies = mem_must_zero((size_t)(count + 1) * sizeof(*map->tallies));
-    fill_lists(map);
+    fill_lists(map, current);
     map->lists =
         mem_must_array(map->lists, map->list_count, sizeof(*map->lists));
     map->open =
@@ -187,6 +215,7 @@ ring_map_free(struct ring_map *map)
     if (map == NULL) return;
     circle_deinit(&map->circle);
     mem_free(map->of_slot);
+    mem_free(map->target_of_slot);
     mem_free(map->lists);
     mem_free(map->tallies);
     mem_free(map);
@@ -202,6 +231,31 @@ uint64_t
 ring_map_hash(const struct ring_map *map)
 {
     return map->hash;
+}
+
+uint64_t
+ring_map_epoch(const struct ring_map *map)
+{
+    return map->epoch;
+}
+
+bool
+ring_map_has_member(const struct ring_map *map, uint32_t number)
+{
+    return circle_find(&map->circle, number) != CIRCLE_NONE;
+}
+
+const struct ring_list *
+ring_map_target(const struct ring_map *map, uint32_t slot)
+{
+    ASSERT(slot < map->circle.slot_count);
+    return &map->lists[map->target_of_slot[slot]];
+}
+
+bool
+ring_map_will_own(const struct ring_map *map, uint32_t slot, uint32_t number)
+{
+    return ring_list_owns(ring_map_target(map, slot), number);
 }
 
 /* A walk for stand-ins: on the stack, as all workers share the map. */

@@ -97,6 +97,24 @@ struct ring_lists {
 struct ring_map *ring_map_new(const struct ring_member *members, uint32_t count,
                               const struct ring_replicas *replicas,
                               uint32_t slot_count);
+/*
+ * The map of an agreed layout, whose epoch is above 0. `members` give the
+ * target owners. `current` has the present owners of each slot, or is NULL if
+ * they are the target. The first target owner that a list lacks is its
+ * `pending`.
+ */
+struct ring_map *
+ring_map_agreed(const struct ring_member *members, uint32_t count,
+                const struct ring_replicas *replicas, uint32_t slot_count,
+                const struct ring_list *current, uint64_t epoch);
+/* The layout's epoch, or 0 for a map made by ring_map_new. */
+uint64_t ring_map_epoch(const struct ring_map *map);
+bool ring_map_has_member(const struct ring_map *map, uint32_t number);
+/* The slot's owners once all joins and changes in progress have finished. */
+const struct ring_list *ring_map_target(const struct ring_map *map,
+                                        uint32_t slot);
+bool ring_map_will_own(const struct ring_map *map, uint32_t slot,
+                       uint32_t number);
 void ring_map_free(struct ring_map *map); /* NULL is fine */
 
 /* Borrowed until the map is freed. */

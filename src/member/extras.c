@@ -1,0 +1,93 @@
+/*
+ * Node names, roles and load gauges. Each member versions its own entry with
+ * its heartbeat. Others relay entries, so a dead member's name stays known.
+ */
+#include "member/inside.h"
+
+void
+members_set_profile(struct members *members, struct bytes name, bool is_spare)
+{
+    struct member_extras *extras = &members->self->extras;
+
+    memset(extras->name, 0, sizeof(extras->name));
+    if (name.size > 0)
+        memcpy(extras->name, name.data, min_u64(name.size, MEMBER_NAME_MAX));
+    extras->is_spare = is_spare;
+    members->self->extras_version = 1;
+}
+
+void
+members_set_gauges(struct members *members,
+                   const uint64_t gauges[MEMBER_GAUGES])
+{
+    struct member *self = members->self;
+
+    memcpy(self->extras.gauges, gauges, sizeof(self->extras.gauges));
+    self->extras_version = 1;
+}
+
+static void
+put_entry(struct buf *out, const struct member *member, uint64_t version)
+{
+    uint32_t i;
+
+    if (member->extras_version == 0 || !rows_is_live(member)) return;
+    wire_put_varint(out, member->number);
+    wire_put_varint(out, version);
+    wire_put_bytes(out, bytes_str(member->extras.name));
+    wire_put_u8(out, member->extras.is_spare);
+    wire_put_u8(out, MEMBER_GAUGES);
+    for (i = 0; i < MEMBER_GAUGES; i++)
+        wire_put_varint(out, member->extras.gauges[i]);
+}
+
+void
+extras_put(struct members *members, struct buf *out, uint32_t others)
+{
+    size_t place = codec_section(out, SECTION_EXTRAS);
+    uint32_t i;
+
+    put_entry(out, members->self, members->self->pulse->heartbeat);
+    for (i = 0; i < members->count && others > 0; i++) {
+        const struct member *row =
+            members->rows[members->extras_at++ % members->count];
+
+        if (row == members->self || !rows_is_live(row)) continue;
+        put_entry(out, row, row->extras_version);
+        others--;
+    }
+    codec_section_end(out, place);
+}
+
+bool
+extras_take(struct members *members, struct bytes body)
+{
+    struct wire_reader reader = wire_reader(body);
+
+    while (!wire_is_done(&reader)) {
+        uint64_t number = wire_varint(&reader);
+        uint64_t version = wire_varint(&reader);
+        struct bytes name = wire_bytes(&reader);
+        struct member_extras extras = {.is_spare = wire_u8(&reader) & 1};
+        uint32_t count = wire_u8(&reader), i;
+        struct member *member;
+
+        for (i = 0; i < count; i++) {
+            uint64_t gauge = wire_varint(&reader);
+
+            if (i < MEMBER_GAUGES) extras.gauges[i] = gauge;
+        }
+        if (reader.is_bad || number >= RING_NUMBERS || version >= COUNTS_MOST ||
+            name.size > MEMBER_NAME_MAX)
+            return false;
+        member = members->by_number[number];
+        if (member == NULL || member == members->self ||
+            version <= member->extras_version)
+            continue;
+        if (name.size > 0) memcpy(extras.name, name.data, name.size);
+        if (strcmp(extras.name, member->extras.name) != 0) saved_soon(members);
+        member->extras = extras;
+        member->extras_version = version;
+    }
+    return true;
+}

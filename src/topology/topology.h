@@ -1,0 +1,107 @@
+/*
+ * topology.h - plans, agrees on and carries out membership changes.
+ *
+ * A state machine without I/O on top of member/, which carries its messages and
+ * stores the layout. Call it under the same lock as the members.
+ */
+#ifndef TOPOLOGY_TOPOLOGY_H
+#define TOPOLOGY_TOPOLOGY_H
+
+#include "member/member.h"
+
+enum { TOPOLOGY_NODES_MAX = 64, TOPOLOGY_TEXT_BYTES = 256 };
+
+enum topology_kind {
+    TOPOLOGY_JOIN,     /* admit new members */
+    TOPOLOGY_LEAVE,    /* drain live members, then remove them */
+    TOPOLOGY_REMOVE,   /* remove dead members and rebuild their copies */
+    TOPOLOGY_REPLACE,  /* nodes[1] takes the place of nodes[0] */
+    TOPOLOGY_WEIGHT,   /* set the weight of nodes[0] */
+    TOPOLOGY_REPLICAS, /* set N */
+    TOPOLOGY_PROMOTE,  /* give slots to spares */
+    TOPOLOGY_RETIRE,   /* drain members, which stay as spares */
+    TOPOLOGY_CANCEL,   /* return to the last completed placement */
+    TOPOLOGY_KINDS
+};
+
+enum topology_source {
+    TOPOLOGY_OPERATOR,
+    TOPOLOGY_SELF_HEALING,
+    TOPOLOGY_AUTOSCALE,
+    TOPOLOGY_SOURCES
+};
+
+struct topology_request {
+    enum topology_kind kind;
+    enum topology_source source;
+    uint16_t nodes[TOPOLOGY_NODES_MAX]; /* node numbers */
+    uint32_t node_count;
+    double weight;
+    struct ring_replicas replicas;
+    bool is_forced; /* accept fewer copies, weaker quorums or lost writes */
+    char reason[TOPOLOGY_TEXT_BYTES];
+};
+
+/* The state of the last request that was proposed on this node. */
+enum topology_outcome {
+    TOPOLOGY_NONE,
+    TOPOLOGY_PENDING,
+    TOPOLOGY_AGREED,
+    TOPOLOGY_FAILED
+};
+
+/* How far a member has come with its current map. */
+enum topology_progress {
+    TOPOLOGY_FILLED = 1,  /* it has the data of its pending slots */
+    TOPOLOGY_IN_SYNC = 2, /* the slots that it owns are in sync */
+    TOPOLOGY_DRAINED = 4, /* it holds no hints and no copies of other slots */
+};
+
+/* What the node tells the state machine on every tick. */
+struct topology_input {
+    int64_t now_ms, replace_after_ms, node_timeout_ms;
+    uint32_t read_quorum, write_quorum;
+    const char *refusal; /* static text if changes are disabled, or NULL */
+    uint64_t map_epoch;  /* of the layout that `progress` refers to */
+    uint8_t progress;
+};
+
+struct topology_effects {
+    /* Record a decision. Called on one node of the ring. */
+    void (*event)(void *self, enum topology_source source, const char *action,
+                  const char *text);
+    void (*log)(void *self, const char *line);
+    void *self;
+};
+
+struct topology;
+struct layout;
+
+struct topology *topology_new(struct members *members,
+                              const struct topology_effects *effects);
+void topology_free(struct topology *topology);
+void topology_tick(struct topology *topology,
+                   const struct topology_input *input);
+
+/* Return the layout that the request leads to, which the caller frees. Return
+ * NULL and set `why` if the request is refused. Changes nothing. */
+struct layout *topology_plan(const struct topology *topology,
+                             const struct topology_request *request,
+                             char why[TOPOLOGY_TEXT_BYTES]);
+/* Start a vote on the request. Return false and set `why` if it is refused. */
+bool topology_propose(struct topology *topology,
+                      const struct topology_request *request,
+                      char why[TOPOLOGY_TEXT_BYTES]);
+/* `*why` explains TOPOLOGY_FAILED and is empty otherwise. */
+enum topology_outcome topology_outcome(const struct topology *topology,
+                                       const char **why);
+/* Return true while a vote, a change or a join is in progress. */
+bool topology_is_busy(const struct topology *topology);
+/* Return "member", "spare", "joining", "leaving" or "retiring". */
+const char *topology_role(const struct topology *topology,
+                          const struct member_view *view);
+bool topology_is_spare(const struct topology *topology,
+                       const struct member_view *view);
+const char *topology_kind_name(enum topology_kind kind);
+
+#endif

@@ -161,6 +161,7 @@ bool
 range_put_record(struct replica *replica, uint32_t slot, uint64_t hash,
                  int64_t wall_ms, struct buf *out)
 {
+    size_t before = out->used;
     struct record record;
     bool is_there;
 
@@ -172,6 +173,8 @@ range_put_record(struct replica *replica, uint32_t slot, uint64_t hash,
         record_write(out, &record);
     }
     store_unlock(replica->store, slot);
+    atomic_fetch_add_explicit(&replica->record_bytes_sent, out->used - before,
+                              memory_order_relaxed);
     return is_there;
 }
 

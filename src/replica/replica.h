@@ -170,8 +170,9 @@ struct replica {
     _Atomic uint64_t short_tenures, short_settles, tenures_taken, tenures_lost,
         stale_writes;
     _Atomic uint64_t repaired_keys, repair_bytes, read_repairs;
-    _Atomic uint64_t out_of_tenure; /* versions that lost for that */
-    _Atomic uint64_t taken_back;    /* own versions that nobody took */
+    _Atomic uint64_t record_bytes_sent; /* by repair and transfers */
+    _Atomic uint64_t out_of_tenure;     /* versions that lost for that */
+    _Atomic uint64_t taken_back;        /* own versions that nobody took */
 };
 
 struct replica *replica_new(const struct replica_config *config);

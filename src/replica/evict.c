@@ -16,6 +16,8 @@
 #include "replica/inside.h"
 #include "replica/replica.h"
 
+enum { PREFETCH_KEYS = 16 };
+
 bool
 replica_drop_evicted(struct replica *replica, uint32_t slot, uint64_t hash,
                      struct stamp newest, struct stamp evicted, int64_t wall_ms)
@@ -77,6 +79,27 @@ is_led_by(const struct replica *replica, uint32_t slot, uint32_t number)
             replica_primary(replica, ring_map_list(map, slot)) == number);
 }
 
+/* Evicted keys are cold. Overlap the cache misses of the next few. */
+static void
+prefetch_keys(const struct replica *replica, struct wire_reader reader)
+{
+    struct store_key keys[PREFETCH_KEYS] = {0};
+    uint32_t count, i;
+
+    for (count = 0; count < PREFETCH_KEYS; count++) {
+        keys[count].slot = wire_u16(&reader);
+        keys[count].hash = wire_u64(&reader);
+        (void)wire_u64(&reader);
+        if (reader.is_bad || keys[count].slot >= replica->slot_count) break;
+        store_prefetch_slot(replica->store, &keys[count]);
+        __builtin_prefetch(&replica->slots[keys[count].slot]);
+    }
+    for (i = 0; i < count; i++)
+        store_prefetch_bucket(replica->store, &keys[i]);
+    for (i = 0; i < count; i++)
+        store_prefetch_object(replica->store, &keys[i]);
+}
+
 static bool
 take_keys(struct replica *replica, uint32_t from, struct wire_reader *reader,
           int64_t wall_ms)
@@ -89,6 +112,7 @@ take_keys(struct replica *replica, uint32_t from, struct wire_reader *reader,
         struct stamp newest = {wire_u64(reader)};
 
         if (reader->is_bad || slot >= replica->slot_count) return false;
+        if (i % PREFETCH_KEYS == 0) prefetch_keys(replica, *reader);
         if (stamp_wall_ms(newest) > wall_ms + FAR_AHEAD_MS) continue;
         store_lock(replica->store, slot);
         if (is_led_by(replica, slot, from)) {

@@ -96,6 +96,16 @@ is_ghost(const struct store *store, uint64_t hash)
 }
 
 void
+evict_prefetch_ghost(const struct store *store, uint64_t hash)
+{
+    const struct ghosts *ghosts =
+        atomic_load_explicit(&store->evictor.ghosts, memory_order_acquire);
+
+    if (ghosts != NULL)
+        __builtin_prefetch(&ghosts->mark[hash >> (64 - ghosts->bits)]);
+}
+
+void
 inside_warm_up(struct store *store, struct place place, uint64_t hash)
 {
     if (is_ghost(store, hash)) {
@@ -383,6 +393,22 @@ expect_next(const struct table *table, const struct hand *hand)
         __builtin_prefetch(&table->buckets[b]);
 }
 
+/* Start loading the objects that a sweep from this position will evict. */
+static void
+prefetch_victims(struct table *table, uint32_t from, uint32_t heat)
+{
+    uint32_t b, i;
+
+    for (b = from; b < from + HAND_BUCKETS && b < table->bucket_count; b++) {
+        for (i = 0; i < BUCKET_ENTRIES; i++) {
+            struct place place = {&table->buckets[b], i};
+
+            if (place_heat(place) == heat)
+                __builtin_prefetch(place_object(place));
+        }
+    }
+}
+
 /* Looks at up to HAND_BUCKETS buckets under one lock. */
 static void
 sweep(struct store *store, struct hand *hand, bool is_fresh_hand,
@@ -401,6 +427,9 @@ sweep(struct store *store, struct hand *hand, bool is_fresh_hand,
     table = !may_evict(store, search, at) ? NULL
             : is_volatile ? hand_volatile_table(store, slot, hand)
                           : inside_hand_table(slot, hand);
+    if (table != NULL && !search->is_to_disk)
+        prefetch_victims(table, hand->bucket,
+                         is_fresh_hand ? HEAT_AGED : HEAT_MAIN);
     for (looked = 0; table != NULL && looked < HAND_BUCKETS; looked++) {
         struct bucket *bucket = &table->buckets[hand->bucket];
         uint64_t meta = bucket->meta;

@@ -34,5 +34,7 @@ uint32_t evict_batch(struct store *store, struct search *search,
 /* Return true if the policy allows evicting some key, whoever leads its slot.
  */
 bool evict_has_candidates(const struct store *store, uint32_t policy);
+/* Start loading the ghost entry that inserting this key will read. */
+void evict_prefetch_ghost(const struct store *store, uint64_t hash);
 
 #endif

@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "ring/slot.h"
+#include "store/evict.h"
 #include "store/journal.h"
 
 #include <string.h>
@@ -186,6 +187,7 @@ store_prefetch_object(const struct store *store, const struct store_key *key)
             break; /* another with this tag is rare, and no harm */
         }
     }
+    if (i == BUCKET_ENTRIES) evict_prefetch_ghost(store, key->hash);
     if (!store->is_single) lock_drop(&slot->lock);
 }
 

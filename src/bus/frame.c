@@ -226,6 +226,9 @@ frame_is_known(uint8_t type)
     case FRAME_ACK:
     case FRAME_BATCH:
     case FRAME_READY:
+    case FRAME_FEATURES:
+    case FRAME_CLOSING:
+    case FRAME_CLOSED:
     case FRAME_REQUEST:
     case FRAME_REPLY:
     case FRAME_COPY:

@@ -46,7 +46,10 @@ enum frame_type {
     FRAME_PONG = 7,
     FRAME_ACK = 8,
     FRAME_BATCH = 9,
-    FRAME_READY = 10, /* node/: frames about keys are taken from now on */
+    FRAME_READY = 10,    /* node/: frames about keys are taken from now on */
+    FRAME_FEATURES = 11, /* node/feature.c: the highest supported level */
+    FRAME_CLOSING = 12,  /* node/stop.c: the sender is about to stop */
+    FRAME_CLOSED = 13,
     /* coord/: commands and quorums */
     FRAME_REQUEST = 16,  /* a command to be run by the receiver */
     FRAME_REPLY = 17,    /* what it replied */

@@ -23,6 +23,7 @@
 #include "bus/wire.h"
 #include "config/text_file.h"
 
+#include <stdatomic.h>
 #include <stdio.h>
 
 /* Handshake versions. Both use the same frames. */
@@ -199,7 +200,9 @@ handshake_start(struct link *link, int64_t now_ms, int64_t wall_ms)
     put_id(out, link->expects_peer ? &link->peer : &nobody);
     put_nonce(out, link->own_nonce);
     put_life(out, &link->ring->life);
-    wire_put_bytes(out, bytes_str(link->ring->replicas));
+    wire_put_bytes(out, bytes_str(atomic_load(&link->ring->has_agreed_replicas)
+                                      ? ""
+                                      : link->ring->replicas));
     frame_end(out, place);
 }
 
@@ -364,6 +367,7 @@ on_hello(struct link *link, struct bytes payload, int64_t now_ms,
         return;
     }
     if (hello.replicas.size > 0 && ring->replicas[0] != '\0' &&
+        !atomic_load(&ring->has_agreed_replicas) &&
         !bytes_equal(hello.replicas, bytes_str(ring->replicas))) {
         refuse_replicas(link, hello.replicas, wall_ms);
         return;

@@ -53,6 +53,7 @@ enum {
 struct link_ring {
     char name[LINK_RING_NAME_MAX + 1];
     char replicas[LINK_REPLICAS_MAX + 1]; /* the setting, in order */
+    _Atomic bool has_agreed_replicas;     /* which override the setting */
     uint8_t secret[LINK_SECRET_MAX];
     uint32_t secret_bytes;
     struct node_id self;

@@ -124,6 +124,35 @@ has_asked(const struct op *op, const struct link *link)
     return false;
 }
 
+bool
+coord_needs_link(const struct coord *coord, const struct link *link)
+{
+    const struct op *op;
+
+    if (link->coord_data == NULL) return false;
+    if (link->copies_acked < link->copies_sent) return true;
+    for (op = coord->oldest; op != NULL; op = op->newer) {
+        if (op->is_write && op->step == STEP_ASKED && has_asked(op, link))
+            return true;
+    }
+    return false;
+}
+
+bool
+coord_is_idle(const struct coord *coord)
+{
+    const struct op *op;
+
+    for (op = coord->oldest; op != NULL; op = op->newer) {
+        bool has_data = op->is_write || op->touched_count > 0;
+
+        if (op->out > 0 || op->loans != NULL ||
+            (has_data && op->step != STEP_DONE && op->step != STEP_AWAIT))
+            return false;
+    }
+    return coord->parked == NULL && coord->lendings == NULL;
+}
+
 /* What it asked over the link will not be answered. */
 static void
 op_lost(struct coord *coord, struct op *op, const struct link *link)

@@ -89,6 +89,16 @@ void coord_set_timeout(struct coord *coord, int64_t timeout_ms);
  * is under way. */
 void coord_set_active(struct coord *coord, bool is_active);
 
+/* ---- graceful stop ---- */
+/* Return true if no command or copy is in flight. WAIT does not count. */
+bool coord_is_idle(const struct coord *coord);
+/* Return true if losing the link now could leave a write in doubt. */
+bool coord_needs_link(const struct coord *coord, const struct link *link);
+/* Worker 0: from now on, hints for unreachable owners go to the other owners.
+ */
+void coord_flush_hints(struct coord *coord);
+bool coord_has_hints_to_flush(const struct coord *coord);
+
 struct coord_stats {
     _Atomic uint64_t ops_local, ops_remote, ops_served;
     _Atomic uint64_t noquorum, uncertain, retries;

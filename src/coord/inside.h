@@ -263,10 +263,12 @@ struct coord {
     int64_t deadline_ms; /* as well, or earlier */
     int64_t timeout_ms;  /* quorum-timeout-ms */
     bool is_changed;
-    int64_t standins_ms; /* when hints are looked at next */
-    uint32_t hedges;     /* what may be spent on them: hedge.c */
-    int64_t hedge_ms;    /* when late answers are looked for next */
-    struct client **due; /* owned; clients to be told at the turn's end */
+    int64_t standins_ms;    /* when hints are looked at next */
+    bool is_flushing_hints; /* coord_flush_hints() was called */
+    bool is_redirecting;    /* the last look found hints to redirect */
+    uint32_t hedges;        /* what may be spent on them: hedge.c */
+    int64_t hedge_ms;       /* when late answers are looked for next */
+    struct client **due;    /* owned; clients to be told at the turn's end */
     uint32_t due_count, due_room;
     /* the execution of the moment */
     struct asker asker;

@@ -18,7 +18,8 @@
 
 enum {
     HINTS_WINDOW = 64, /* under way to one owner */
-    HINTS_MS = 20,     /* between two looks */
+    REDIRECT_BATCH = 512,
+    HINTS_MS = 20, /* between two looks */
 };
 
 static bool
@@ -257,6 +258,53 @@ standins_delivered(struct coord *coord, uint32_t number,
     coord->standins_ms = coord_now(coord); /* there is room for more */
 }
 
+/* Readdress a batch of an unreachable target's hints to each slot's reachable
+ * owners; anti-entropy takes them from there to the target. A hint without such
+ * an owner stays marked as under way, so that it is tried only once. */
+static void
+redirect(struct coord *coord, struct hints *hints, uint32_t target)
+{
+    const struct ring_map *map = replica_map(coord->replica);
+    struct hint some[REDIRECT_BATCH];
+    uint32_t count = hints_take(hints, target, some, REDIRECT_BATCH), i, k;
+
+    for (i = 0; i < count; i++) {
+        const struct ring_list *list = ring_map_list(map, some[i].slot);
+
+        for (k = 0; k < list->count; k++) {
+            uint32_t owner = list->owners[k];
+
+            if (owner == coord->replica->self || !route_is_usable(coord, owner))
+                continue;
+            hints_done(hints, target, &some[i]); /* frees space for the next */
+            (void)hints_put(hints, owner, &some[i]);
+        }
+    }
+    coord->is_redirecting |= count > 0;
+}
+
+void
+coord_flush_hints(struct coord *coord)
+{
+    coord->is_flushing_hints = coord->is_redirecting = true;
+    coord->standins_ms = coord_now(coord);
+}
+
+bool
+coord_has_hints_to_flush(const struct coord *coord)
+{
+    struct hints *hints = atomic_load(&coord->replica->hints);
+    uint32_t target;
+
+    if (hints == NULL) return false;
+    for (target = hints_target(hints, 0); target != RING_NOBODY;
+         target = hints_target(hints, target + 1)) {
+        if (coord->is_redirecting || route_is_usable(coord, target))
+            return true;
+    }
+    return false;
+}
+
 static void
 serve_target(struct coord *coord, struct hints *hints, uint32_t target)
 {
@@ -264,7 +312,10 @@ serve_target(struct coord *coord, struct hints *hints, uint32_t target)
     struct link *link;
     uint32_t count, i, room;
 
-    if (!route_is_usable(coord, target)) return;
+    if (!route_is_usable(coord, target)) {
+        if (coord->is_flushing_hints) redirect(coord, hints, target);
+        return;
+    }
     link = coord->effects.link(coord->effects.self, target);
     if (link == NULL || coord_link_of(link)->hints_out >= HINTS_WINDOW ||
         coord_link_of(link)->full_until_ms > coord_now(coord)) {
@@ -291,6 +342,7 @@ standins_turn(struct coord *coord)
     if (hints == NULL || coord->env->worker != 0) return;
     if (coord_now(coord) < coord->standins_ms) return;
     coord->standins_ms = coord_now(coord) + HINTS_MS;
+    coord->is_redirecting = false;
     for (target = hints_target(hints, 0); target != RING_NOBODY;
          target = hints_target(hints, target + 1)) {
         serve_target(coord, hints, target);

@@ -18,6 +18,7 @@
 
 #include "base/memory.h"
 #include "coord/coord.h"
+#include "node/feature.h"
 #include "replica/keeper.h"
 
 #include <stdio.h>
@@ -246,10 +247,13 @@ common_link(const struct bus_peer *peer)
 struct link *
 bus_data_link(const struct bus_peer *peer)
 {
-    if (common_link(peer) != NULL) return &peer->answered->link;
-    if (bus_is_open(peer->dial.link) && peer->dial.link->number == peer->number)
-        return &peer->dial.link->link;
-    return NULL;
+    struct bus_link *link = common_link(peer);
+
+    if (link == NULL) link = peer->dial.link;
+    if (!bus_is_open(link) || link->number != peer->number ||
+        link->peer_close != CLOSE_NONE)
+        return NULL;
+    return &link->link;
 }
 
 struct link *
@@ -406,6 +410,7 @@ on_open(void *self, struct link *base)
     link->open_ms = worker->env->now_ms;
     end_greeting(worker, link);
     if (!bus_meet(worker, link)) return;
+    feature_announce(worker, link);
     if (link->seed != NULL) {
         if (!take_seed(worker, link)) return;
         bus_send_kept(worker, link, &link->seed->dial.kept);
@@ -490,6 +495,14 @@ on_frame(void *self, struct link *base, const struct frame *frame)
     struct worker *worker = self;
     struct bus_link *link = of_link(base);
 
+    if (UNLIKELY(frame->type == FRAME_FEATURES)) {
+        feature_frame(link, frame);
+        return;
+    }
+    if (UNLIKELY(frame->type == FRAME_CLOSING || frame->type == FRAME_CLOSED)) {
+        stop_frame(worker, link, frame->type);
+        return;
+    }
     if (UNLIKELY(inside_is_reading(worker))) {
         on_frame_reading(worker, link, frame);
         return;
@@ -655,7 +668,7 @@ judge(struct worker *worker, struct bus_peer *peer)
         }
     }
     if (is_set || peer->is_gone || !bus_is_open(link) || link->number == 0 ||
-        link->is_silent) {
+        link->is_silent || link->peer_close != CLOSE_NONE) {
         return;
     }
     if (peer->is_doubted) return;

@@ -11,6 +11,7 @@
 #include "base/lock.h"
 #include "node/node.h"
 #include "replica/keeper.h"
+#include "replica/transfer.h"
 #include "store/journal.h"
 
 enum message_kind {
@@ -245,6 +246,9 @@ struct bus_seed {
     struct member_ip address;
 };
 
+/* Progress of the CLOSING, CLOSED exchange in one direction. */
+enum link_close { CLOSE_NONE, CLOSE_PENDING, CLOSE_DONE };
+
 struct bus_link {
     struct link link; /* the first member: what the loop holds */
     struct bus_link *prev, *next;
@@ -259,6 +263,9 @@ struct bus_link {
     bool is_counted;  /* members know that it is open: members_meet */
     int64_t made_ms;  /* its nonce is as old */
     int64_t open_ms;
+    uint8_t peer_level; /* the feature level that the peer supports */
+    enum link_close own_close, peer_close; /* this node stops; the peer does */
+    int64_t closing_ms;                    /* when CLOSING was sent */
     /* of its copies so many can be acknowledged when log_synced() is there */
     uint64_t unsynced_copies, unsynced_until;
     char address[BUS_ADDRESS_MAX];
@@ -280,6 +287,7 @@ struct bus {
     uint32_t wanted;        /* replica->wanted likewise */
     bool is_active;         /* coord_set_active was called */
     bool waits_for_log;     /* acknowledgements do */
+    bool owes_closed;       /* some peer_close is pending */
     struct session **due;   /* owned array: session_resume is due */
     uint32_t due_count, due_room;
 };
@@ -304,6 +312,27 @@ struct agreed_values {
     char text[AGREED_COUNT_MAX][AGREED_BYTES];
 };
 
+enum stop_stage {
+    STOP_RUNNING,
+    STOP_REQUESTED,
+    STOP_HANDOVER,
+    STOP_CLOSING,
+    STOP_DONE,
+};
+
+struct stop_state {
+    _Atomic enum stop_stage stage;
+    _Atomic uint64_t idle_workers; /* a bit per worker that has finished */
+    _Atomic bool is_removed;       /* from the ring */
+    int64_t began_ms, next_ms;     /* worker 0 */
+};
+
+struct feature_state {
+    _Atomic uint32_t level;
+    _Atomic uint8_t supported[RING_NUMBERS]; /* valid while it is reachable */
+    uint64_t settings_version; /* last read; under the ring lock */
+};
+
 /* What the workers share. */
 struct ring {
     struct node *node;
@@ -313,6 +342,7 @@ struct ring {
     uint8_t hash_seed[32]; /* the store's */
     struct lock lock;      /* of what follows */
     struct members *members;
+    struct topology *topology;
     struct worker *running;     /* whose step this is */
     struct bus_link *answering; /* where its frame came in; NULL: tick */
     struct ring_letter *letters, *last_letter;
@@ -320,6 +350,8 @@ struct ring {
     bool has_wrote;         /* members were told */
     bool is_hindered;       /* likewise: the disk has no room */
     struct buf agreed_text; /* as published, or to be: agreed.c */
+    bool is_agreed_new;     /* agreed_text has lines that are not applied yet */
+    struct transfer_progress transfer; /* as of the last tick: jobs.c */
     struct ring_retired *old_prefixes;
     struct keeper_status keeper_seen; /* as of its last step: report.c */
     uint64_t logged[RING_LOGGED_MAX];
@@ -342,7 +374,11 @@ struct ring {
     /* health.c: a bit per worker that has its link, or needs none */
     _Atomic uint64_t linked_workers[RING_NUMBERS];
     _Atomic bool is_seed[RING_NUMBERS]; /* reached through a seed address */
+    struct stop_state stop;
+    struct feature_state feature;
     /* worker 0 */
+    uint64_t config_versions[SETTING_COUNT]; /* applied: ring_config.c */
+    struct scaler *scaler;                   /* owned */
     struct evictions *evictions;
     struct keeper *keeper;
     bool is_first_run;     /* this process started without a ring */
@@ -463,6 +499,14 @@ void ring_rouse_all(struct worker *worker);
 void ring_session_closed(struct worker *worker, const struct session *session);
 /* session_resume() of it is due at the end of the turn. */
 void ring_session_due(struct worker *worker, struct session *session);
+
+/* stop.c: graceful stop. */
+void stop_command(struct cmd_call *call); /* SHUTDOWN */
+void stop_removed(struct worker *worker); /* the ring has removed this node */
+/* Handle CLOSING or CLOSED. */
+void stop_frame(struct worker *worker, struct bus_link *link, uint8_t type);
+void stop_turn_end(struct worker *worker);
+int64_t stop_deadline_ms(const struct worker *worker);
 
 /* settle.c: what follows when the members have changed; worker 0. */
 void ring_settle(struct worker *worker);

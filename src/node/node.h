@@ -48,6 +48,7 @@ struct node_effects {
     /* a session's state changed outside its own input event (killed, finished
      * by a message, unpaused): look at it again in this turn */
     void (*wake)(void *self, uint32_t worker, struct session *session);
+    /* end the process now; see worker_stop */
     void (*shutdown)(void *self);
     /* CONFIG REWRITE; NULL or an error text (static) */
     const char *(*config_rewrite)(void *self);
@@ -79,6 +80,13 @@ struct node_effects {
     /* Worker 0: look up a seed's name. If it returns true, worker_seed_resolved
      * follows in a later turn. NULL: names go to bus_connect unresolved. */
     bool (*resolve_seed)(void *self, uint32_t seed, const char *host);
+    /* Mark the data directory so that only a release that supports this feature
+     * level opens it. May be NULL. */
+    void (*require_level)(void *self, uint32_t level);
+    /* Worker 0: run a scaling hook, as in os/hook.h. Both may be NULL. */
+    void (*hook_start)(void *self, const char *command, struct bytes input,
+                       int64_t timeout_ms);
+    const char *(*hook_poll)(void *self);
     void *self;
 };
 
@@ -110,6 +118,10 @@ uint64_t node_client_count(const struct node *node);
 
 /* Starts a turn: the time until the next one. */
 void worker_turn(struct worker *worker, int64_t now_ms, uint64_t wall_us);
+
+/* Stop the node: hand over its work unless is_immediate, then cause the
+ * shutdown effect. Returns false if that has happened already. */
+bool worker_stop(struct worker *worker, bool is_immediate);
 
 struct open_info {
     int fd; /* for CLIENT LIST */

@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "coord/coord.h"
+#include "node/feature.h"
 #include "replica/keeper.h"
 
 #include <stdio.h>
@@ -51,6 +52,10 @@ ring_member_frame(struct worker *worker, struct bus_link *link,
 {
     struct ring *ring = worker->node->ring;
 
+    /* An empty one-node ring may still yield to an older ring that it meets. */
+    if ((frame->type == FRAME_CLAIM || link->number != 0) &&
+        !feature_admits(worker, link))
+        return;
     if (link->peer != NULL) {
         if (frame->type == FRAME_GOSSIP || frame->type == FRAME_GOSSIP_ANSWER)
             link->peer->gossip_ms = worker->env->now_ms;
@@ -102,6 +107,7 @@ ring_leave(struct worker *worker)
     struct ring *ring = worker->node->ring;
     bool is_work = ring->letters != NULL || atomic_load(&ring->is_changed);
 
+    feature_update(ring);
     ring->running = NULL;
     ring->answering = NULL;
     lock_drop(&ring->lock);
@@ -278,6 +284,8 @@ ring_reachable(struct worker *worker, struct bus_peer *peer)
 {
     struct replica *replica = worker->node->ring->replica;
 
+    atomic_store(&worker->node->ring->feature.supported[peer->number],
+                 peer->dial.link->peer_level);
     atomic_fetch_or(&replica->health[peer->number], PEER_REACHABLE);
     atomic_store(&worker->node->ring->is_deaf[peer->number], false);
     atomic_fetch_add(&replica->wanted, 1);
@@ -290,6 +298,7 @@ ring_tick(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
     struct cmd_env *env = worker->env;
+    bool is_removed;
 
     bus_tick(worker);
     coord_set_timeout(worker->coord,
@@ -298,7 +307,9 @@ ring_tick(struct worker *worker)
     ring_enter(worker, NULL);
     note_first_write(ring);
     members_tick(ring->members, env->now_ms, env->wall_ms);
+    is_removed = members_self_is_removed(ring->members);
     ring_leave(worker);
+    if (is_removed) stop_removed(worker);
     upkeep_tick(worker);
 }
 
@@ -355,6 +366,7 @@ end_turn_reading(struct worker *worker)
     bus_check(worker);
     catch_up(worker);
     coord_turn(worker->coord);
+    stop_turn_end(worker);
     resume_due(worker);
 }
 
@@ -392,6 +404,7 @@ ring_turn_end(struct worker *worker)
         rouse(worker, 0);
     }
     bus_turn_end(worker);
+    stop_turn_end(worker);
     resume_due(worker);
     upkeep_ceiling(worker);
 }
@@ -403,7 +416,9 @@ ring_deadline_ms(const struct worker *worker)
     const struct bus *bus = worker->bus;
     int64_t now_ms = worker->env->now_ms;
     int64_t deadline_ms = coord_deadline_ms(worker->coord);
+    int64_t stop_ms = stop_deadline_ms(worker);
 
+    if (stop_ms < deadline_ms) deadline_ms = stop_ms;
     if (bus->wake_ms < deadline_ms) deadline_ms = bus->wake_ms;
     if (bus->due_count > 0) deadline_ms = now_ms;
     if (worker->index != 0 || inside_is_reading(worker)) return deadline_ms;
@@ -535,6 +550,7 @@ ring_new(struct node *node, const struct node_config *config)
     atomic_store(&node->shared.is_loading, true);
     ring->is_stale = true;
     start_members(ring, config);
+    feature_update(ring);
     return ring;
 }
 
@@ -577,6 +593,7 @@ void
 ring_free(struct ring *ring)
 {
     if (ring == NULL) return;
+    mem_free(ring->scaler);
     evict_free(ring->evictions);
     keeper_free(ring->keeper);
     members_free(ring->members);

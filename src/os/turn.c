@@ -305,6 +305,8 @@ begin_stop(struct loop *loop)
     turn_listen(loop, false);
     for (conn = loop->conns; conn != NULL; conn = next) {
         next = conn->next;
+        if (conn->session->waits_for_stop)
+            conn->session->client.flags &= ~(uint32_t)CLIENT_WAITING;
         if (!conn->is_full && !session_is_awaiting(conn->session)) {
             conn_close(loop, conn);
         } else {

@@ -14,6 +14,7 @@
  * takes too long: nothing here is waited for without end.
  */
 #include "replica/keeper_inside.h"
+#include "replica/resign.h"
 
 enum {
     GIVE_BYTES_MOST = 96 * 1024, /* of a frame */
@@ -98,6 +99,38 @@ give_all(struct keeper *keeper, bool has_heirs)
         again_ms = keeper->now_ms + GIVE_AGAIN_MS;
     }
     return again_ms;
+}
+
+void
+keeper_resign(struct keeper *keeper)
+{
+    keeper->settled_ms = keeper->publish_ms = INT64_MAX;
+}
+
+bool
+keeper_has_resigned(struct keeper *keeper)
+{
+    struct replica *replica = keeper->replica;
+    uint32_t slot;
+
+    if (replica_map(replica) == NULL) return true;
+    for (slot = 0; slot < replica->slot_count; slot++) {
+        const struct ring_list *list = keeper_list(keeper, slot);
+        uint32_t heir = replica_primary(replica, list);
+        bool is_held;
+
+        if (heir == RING_NOBODY || heir == replica->self ||
+            !keeper_may_inherit(replica, heir))
+            continue;
+        store_lock(replica->store, slot);
+        is_held = replica_holds(replica, slot, list->hash);
+        store_unlock(replica->store, slot);
+        if (is_held) {
+            atomic_fetch_add(&replica->wanted, 1);
+            return false;
+        }
+    }
+    return true;
 }
 
 /* ---- the primary ---- */

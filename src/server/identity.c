@@ -3,6 +3,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/hash.h"
+#include "node/feature.h"
 #include "os/process.h"
 #include "os/small_file.h"
 
@@ -40,7 +41,11 @@ static void
 encode(const struct identity *identity, struct buf *out)
 {
     buf_must_printf(out, "# made by Kula at the first start here; "
-                         "do not edit or copy\nversion 1\n");
+                         "do not edit or copy\n");
+    if (identity->version > FEATURE_LEVEL_RELEASE_1)
+        buf_must_printf(out, "# a release that is too old reports this file as "
+                             "damaged; upgrade it\n");
+    buf_must_printf(out, "version %" PRIu32 "\n", identity->version);
     add_hex(out, "node-id", identity->node_id, IDENTITY_ID_BYTES);
     add_hex(out, "hash-seed", identity->hash_seed, IDENTITY_SEED_BYTES);
     buf_must_printf(out, "node-number %" PRIu32 "\n", identity->node_number);
@@ -99,7 +104,7 @@ decode(struct identity *identity, const char *text)
         hash_plain(bytes_of(text, (size_t)(check - text) - strlen("check ")))) {
         return false;
     }
-    if (strncmp(version, "1\n", 2) != 0) return false;
+    if (sscanf(version, "%" SCNu32, &identity->version) != 1) return false;
     if (sscanf(number, "%" SCNu32, &identity->node_number) != 1) return false;
     return identity->node_number < 4096 &&
            parse_hex(id, identity->node_id, IDENTITY_ID_BYTES) &&
@@ -132,6 +137,13 @@ read_file(struct identity *identity, int fd, char why[256])
                                  "start as a new node");
         return ERR_SYNTAX;
     }
+    if (identity->version > FEATURE_LEVEL_MAX) {
+        (void)snprintf(why, 256,
+                       "this data directory is at feature level %" PRIu32
+                       " and needs a newer kula-server",
+                       identity->version);
+        return ERR_STATE;
+    }
     identity->is_kept = true;
     return ERR_OK;
 }
@@ -144,6 +156,7 @@ make(struct identity *identity, int dir_fd, const char *dir, char why[256])
     process_random(identity->node_id, IDENTITY_ID_BYTES);
     process_random(identity->hash_seed, IDENTITY_SEED_BYTES);
     identity->node_number = 1;
+    identity->version = FEATURE_LEVEL_RELEASE_1;
     if (access(dir, W_OK) != 0) return ERR_OK;
     err = save(identity, dir_fd, why);
     identity->is_kept = err == ERR_OK;
@@ -173,4 +186,12 @@ identity_load(struct identity *identity, const char *dir, char why[256])
         err = fail(why, "open", ERR_SYSTEM);
     }
     return err;
+}
+
+int
+identity_set_version(struct identity *identity, uint32_t version, char why[256])
+{
+    if (!identity->is_kept || identity->version == version) return ERR_OK;
+    identity->version = version;
+    return save(identity, identity->dir_fd, why);
 }

@@ -11,6 +11,9 @@
  *     hash-seed <64 hex digits>
  *     node-number 1
  *     check <16 hex digits: XXH3 of the lines above>
+ *
+ * The version is the ring's feature level. A release refuses a directory whose
+ * version it does not support.
  */
 #ifndef SERVER_IDENTITY_H
 #define SERVER_IDENTITY_H
@@ -23,9 +26,10 @@ struct identity {
     uint8_t node_id[IDENTITY_ID_BYTES];
     uint8_t hash_seed[IDENTITY_SEED_BYTES];
     uint32_t node_number; /* in stamps; 12 bits */
-    bool is_kept;         /* on disk; else this life's only */
-    int dir_fd;           /* holds the lock of the directory until the process
-                           * ends: two nodes can't share one */
+    uint32_t version;
+    bool is_kept; /* on disk; else this life's only */
+    int dir_fd;   /* holds the lock of the directory until the process
+                   * ends: two nodes can't share one */
 };
 
 /*
@@ -37,5 +41,9 @@ struct identity {
  */
 WARN_UNUSED int identity_load(struct identity *identity, const char *dir,
                               char why[256]);
+
+/* Rewrite the file durably if its version differs. */
+WARN_UNUSED int identity_set_version(struct identity *identity,
+                                     uint32_t version, char why[256]);
 
 #endif

@@ -18,6 +18,7 @@
 #include "os/chore.h"
 #include "os/clock.h"
 #include "os/crash.h"
+#include "os/hook.h"
 #include "os/log_file.h"
 #include "os/loop.h"
 #include "os/process.h"
@@ -46,6 +47,7 @@ struct server {
     struct ring_setup ring;
     struct chore *saver; /* of what its node wants to be kept */
     struct log_setup log;
+    struct hook hook;
     char config_file[PATH_MAX]; /* absolute; "": none that can be rewritten */
     char executable[PATH_MAX];
     struct lock rewrite_lock;
@@ -53,6 +55,7 @@ struct server {
     uint64_t program_bytes; /* resident pages of files without a log */
     int daemon_fd, signal_fd;
     bool has_pid_file;
+    bool is_stopping;        /* after a signal */
     _Atomic bool has_failed; /* while it was serving already */
 };
 
@@ -113,7 +116,6 @@ on_shutdown(void *self)
 {
     struct server *server = self;
 
-    log_line(LOG_LEVEL_WARNING, "received SHUTDOWN from a client: stopping");
     loops_stop(server->loops);
 }
 
@@ -230,6 +232,21 @@ on_save(void *self, enum node_file file, struct bytes bytes)
 }
 
 static void
+on_require_level(void *self, uint32_t level)
+{
+    struct server *server = self;
+    char why[256];
+
+    log_line(LOG_LEVEL_NOTICE, "the ring is at feature level %" PRIu32, level);
+    if (identity_set_version(&server->identity, level, why) != ERR_OK) {
+        log_line(LOG_LEVEL_WARNING,
+                 "%s: the feature level was not recorded; do not start an "
+                 "older release in this directory",
+                 why);
+    }
+}
+
+static void
 on_save_soon(void *self)
 {
     struct server *server = self;
@@ -275,7 +292,34 @@ on_log(void *self, const char *line)
     log_line(LOG_LEVEL_NOTICE, "%s", line);
 }
 
+static void
+on_hook_start(void *self, const char *command, struct bytes input,
+              int64_t timeout_ms)
+{
+    hook_start(&((struct server *)self)->hook, command, input, timeout_ms);
+}
+
+static const char *
+on_hook_poll(void *self)
+{
+    return hook_poll(&((struct server *)self)->hook);
+}
+
 /* ---- hooks: called by worker 0's loop ---- */
+
+/* As in Redis, a second SIGINT insists. A second SIGTERM does not. */
+static void
+stop_on_signal(struct server *server, int number)
+{
+    int64_t options = settings_int(
+        server->settings, number == SIGINT ? SETTING_SHUTDOWN_ON_SIGINT
+                                           : SETTING_SHUTDOWN_ON_SIGTERM);
+    bool is_immediate = (options & SHUTDOWN_NOW) != 0 ||
+                        (number == SIGINT && server->is_stopping);
+
+    server->is_stopping =
+        worker_stop(node_worker(server->node, 0), is_immediate);
+}
 
 static void
 on_signal(void *self, int number)
@@ -286,7 +330,7 @@ on_signal(void *self, int number)
         log_line(LOG_LEVEL_WARNING, "received %s: stopping",
                  number == SIGTERM ? "SIGTERM" : "SIGINT");
         process_notify("STOPPING=1\n");
-        loops_stop(server->loops);
+        stop_on_signal(server, number);
     } else if (number == SIGUSR1) {
         if (log_file_reopen() != ERR_OK) {
             log_line(LOG_LEVEL_WARNING, "cannot reopen the log file: %s",
@@ -434,11 +478,14 @@ make_node(struct server *server)
                     .bus_wake = on_bus_wake,
                     .resolve_seed = on_resolve_seed,
                     .save = on_save,
+                    .require_level = on_require_level,
                     .save_soon = on_save_soon,
                     .random = on_random,
                     .read = on_read,
                     .log_kick = on_log_kick,
                     .log = on_log,
+                    .hook_start = on_hook_start,
+                    .hook_poll = on_hook_poll,
                     .self = server},
     };
 
@@ -635,6 +682,7 @@ start_and_serve(struct server *server)
     }
     log_line(LOG_LEVEL_WARNING,
              err == ERR_OK ? "Kula has stopped" : "Kula could not start");
+    hook_deinit(&server->hook);
     chore_free(server->saver);
     let_go(server->node);
     loops_free(server->loops);

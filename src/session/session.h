@@ -77,6 +77,7 @@ struct session {
     uint32_t fetches;    /* values that are being read from disk for it */
     uint8_t fetch_tries; /* of its next command, in vain so far */
     bool waits_for_save; /* SAVE: its reply comes when that has ended */
+    bool waits_for_stop; /* SHUTDOWN: waits, but gets no reply */
     bool is_unsynced;    /* `out` has got replies that may have to wait */
     uint8_t hold;        /* enum session_hold */
     uint64_t held_until; /* log_synced() */

@@ -1,0 +1,37 @@
+/*
+ * feature.h - the ring's feature level, which gates formats and protocols that
+ * an older release does not understand.
+ *
+ * A new ring starts at the highest level. An upgraded ring keeps its level, and
+ * can be rolled back, until the operator raises it with KULA.FEATURE RAISE.
+ */
+#ifndef NODE_FEATURE_H
+#define NODE_FEATURE_H
+
+#include "base/base.h"
+
+enum {
+    FEATURE_LEVEL_RELEASE_1 = 1,
+    FEATURE_LEVEL_TOPOLOGY = 2, /* leave, remove, replace, weights, spares */
+    FEATURE_LEVEL_MAX = FEATURE_LEVEL_TOPOLOGY,
+};
+
+struct bus_link;
+struct frame;
+struct ring;
+struct worker;
+
+/* Any thread; needs no lock. */
+uint32_t feature_level(const struct ring *ring);
+/* Return NULL if the ring is at level `needed`, otherwise a static reason. */
+const char *feature_refusal(const struct ring *ring, uint32_t needed);
+
+/* Read the level from the ring-wide settings. The ring lock is held. */
+void feature_update(struct ring *ring);
+/* Announce the supported level. Must be the first frame on an open link. */
+void feature_announce(struct worker *worker, struct bus_link *link);
+void feature_frame(struct bus_link *link, const struct frame *frame);
+/* Return false, and refuse the link, if its peer is too old for the ring. */
+bool feature_admits(struct worker *worker, struct bus_link *link);
+
+#endif

@@ -1,0 +1,281 @@
+/*
+ * Graceful stop. Worker 0 advances the stage; every worker closes its own
+ * links.
+ *
+ *   RUNNING --worker_stop--> REQUESTED --> HANDOVER --> CLOSING --> DONE
+ *
+ * HANDOVER  The node publishes the phase RETURNING, which every release treats
+ *           as "neither primary nor stand-in". It gives its tenures away,
+ *           delivers its hints and repairs its dirty slots. Clients are still
+ *           served. This may take half of shutdown-timeout.
+ * CLOSING   No further client command starts. Each link carries CLOSING. The
+ *           peer stops using the link, and answers CLOSED once all writes that
+ *           it sent there have their replies. A level 1 peer does not answer,
+ *           and gets a fixed time instead.
+ *
+ * Nothing waits for a peer that is unreachable or is stopping too, so a whole
+ * ring stops as quickly as one node.
+ */
+#include "node/inside.h"
+
+#include "coord/coord.h"
+#include "node/feature.h"
+#include "replica/resign.h"
+
+#include <stdio.h>
+
+enum { POLL_MS = 5, LEVEL_1_GRACE_MS = 200 };
+
+static enum stop_stage
+stage_of(const struct ring *ring)
+{
+    return atomic_load(&ring->stop.stage);
+}
+
+static void
+enter(struct worker *worker, enum stop_stage stage)
+{
+    atomic_store(&worker->node->ring->stop.stage, stage);
+    ring_rouse_all(worker);
+}
+
+bool
+worker_stop(struct worker *worker, bool is_immediate)
+{
+    struct node *node = worker->node;
+    enum stop_stage running = STOP_RUNNING;
+
+    if (is_immediate || node->ring == NULL ||
+        !atomic_load(&node->ring->is_active) ||
+        atomic_load(&node->shared.is_loading)) {
+        node->effects.shutdown(node->effects.self);
+        return false;
+    }
+    (void)atomic_compare_exchange_strong(&node->ring->stop.stage, &running,
+                                         STOP_REQUESTED);
+    ring_rouse_all(worker);
+    return true;
+}
+
+void
+stop_command(struct cmd_call *call)
+{
+    struct worker *worker = inside_worker(call);
+    const struct node_effects *effects = &worker->node->effects;
+    bool is_immediate = false;
+    uint32_t i;
+
+    for (i = 1; i < call->arg_count; i++)
+        is_immediate |= cmd_arg_is(call, i, "now");
+    if (effects->log != NULL)
+        effects->log(effects->self,
+                     "received SHUTDOWN from a client: stopping");
+    /* Scripts take the end of the connection to mean that the node is gone. */
+    if (worker_stop(worker, is_immediate)) {
+        inside_session(call)->waits_for_stop = true;
+        call->client->flags |= CLIENT_WAITING;
+    }
+}
+
+/* ---- the peers of a stopping node ---- */
+
+void
+stop_frame(struct worker *worker, struct bus_link *link, uint8_t type)
+{
+    if (type == FRAME_CLOSED) {
+        if (link->own_close == CLOSE_PENDING) link->own_close = CLOSE_DONE;
+    } else if (link->peer_close == CLOSE_NONE) {
+        link->peer_close = CLOSE_PENDING;
+        worker->bus->owes_closed = true;
+        if (link->peer != NULL) ring_unreachable(worker, link->peer);
+    }
+}
+
+static void
+answer_closing(struct worker *worker)
+{
+    static const struct frame closed = {.type = FRAME_CLOSED};
+    struct bus_link *link;
+
+    worker->bus->owes_closed = false;
+    for (link = worker->bus->links; link != NULL; link = link->next) {
+        if (!bus_is_open(link) || link->peer_close != CLOSE_PENDING) continue;
+        if (coord_needs_link(worker->coord, &link->link)) {
+            worker->bus->owes_closed = true;
+        } else {
+            link->peer_close = CLOSE_DONE;
+            bus_write(worker, link, &closed, false);
+        }
+    }
+}
+
+/* ---- the stopping node ---- */
+
+/* Return true if the peer needs nothing more from this link. */
+static bool
+close_link(struct worker *worker, struct bus_link *link)
+{
+    static const struct frame closing = {.type = FRAME_CLOSING};
+
+    if (!bus_is_open(link) || link->number == 0) return true;
+    if (link->own_close == CLOSE_NONE) {
+        link->own_close = CLOSE_PENDING;
+        link->closing_ms = worker->env->now_ms;
+        bus_write(worker, link, &closing, false);
+    }
+    if (link->peer_level == FEATURE_LEVEL_RELEASE_1)
+        return worker->env->now_ms >= link->closing_ms + LEVEL_1_GRACE_MS;
+    return link->own_close == CLOSE_DONE || link->is_silent;
+}
+
+static void
+close_worker(struct worker *worker)
+{
+    struct cmd_shared *shared = &worker->node->shared;
+    _Atomic uint64_t *idle = &worker->node->ring->stop.idle_workers;
+    uint64_t bit = UINT64_C(1) << worker->index;
+    bool is_idle = coord_is_idle(worker->coord);
+    struct bus_link *link;
+
+    atomic_store(&shared->pause_only_writes, false);
+    atomic_store(&shared->pause_until_ms, INT64_MAX);
+    for (link = worker->bus->links; link != NULL; link = link->next)
+        is_idle &= close_link(worker, link);
+    if (is_idle)
+        atomic_fetch_or(idle, bit);
+    else
+        atomic_fetch_and(idle, ~bit);
+}
+
+static void
+begin_handover(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    struct member_view view;
+    uint32_t i;
+
+    ring->stop.began_ms = worker->env->now_ms;
+    keeper_resign(ring->keeper);
+    coord_flush_hints(worker->coord);
+    ring_enter(worker, NULL);
+    if (members_find(ring->members, &ring->link.self, &view) &&
+        view.health != MEMBER_REMOVED && view.facts->phase == MEMBER_NORMAL)
+        members_set_phase(ring->members, MEMBER_RETURNING);
+    ring_leave(worker);
+    for (i = 0; i < worker->bus->peer_count; i++) {
+        if (worker->bus->peers[i]->is_up)
+            ring_exchange(worker, NULL, &worker->bus->peers[i]->id);
+    }
+    enter(worker, STOP_HANDOVER);
+}
+
+/* Return what is still to be handed over, or NULL. */
+static const char *
+pending_handover(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    struct replica *replica = ring->replica;
+    uint32_t i;
+
+    if (atomic_load(&ring->stop.is_removed)) return NULL;
+    if (coord_has_hints_to_flush(worker->coord)) return "hints";
+    for (i = 0; i < worker->bus->peer_count; i++) {
+        uint32_t number = worker->bus->peers[i]->number;
+
+        if (keeper_may_inherit(replica, number) &&
+            replica_dirty_count(replica, number) > 0)
+            return "writes that other owners lack";
+    }
+    if (ring->is_stale || !keeper_has_resigned(ring->keeper))
+        return "primaries";
+    return NULL;
+}
+
+static bool
+reaches_any(const struct worker *worker)
+{
+    const struct bus_link *link;
+
+    for (link = worker->bus->links; link != NULL; link = link->next) {
+        if (bus_is_open(link) && link->number != 0 && !link->is_silent &&
+            link->peer_close == CLOSE_NONE)
+            return true;
+    }
+    return false;
+}
+
+static void
+log_timeout(struct ring *ring, const char *what)
+{
+    char line[128];
+
+    (void)snprintf(line, sizeof(line),
+                   "stop: no longer waiting for %s; see shutdown-timeout",
+                   what);
+    ring_log(ring, line);
+}
+
+static void
+advance(struct worker *worker)
+{
+    struct node *node = worker->node;
+    struct ring *ring = node->ring;
+    int64_t limit_ms = upkeep_setting(ring, SETTING_SHUTDOWN_TIMEOUT) * 1000;
+    int64_t elapsed_ms = worker->env->now_ms - ring->stop.began_ms;
+    uint64_t all = UINT64_MAX >> (64 - node->worker_count);
+    const char *pending;
+
+    if (worker->env->now_ms < ring->stop.next_ms) return;
+    ring->stop.next_ms = worker->env->now_ms + POLL_MS;
+    switch (stage_of(ring)) {
+    case STOP_REQUESTED: begin_handover(worker); break;
+    case STOP_HANDOVER:
+        pending = pending_handover(worker);
+        if (pending != NULL && elapsed_ms < limit_ms / 2) break;
+        if (pending != NULL) log_timeout(ring, pending);
+        enter(worker, STOP_CLOSING);
+        break;
+    case STOP_CLOSING:
+        if (atomic_load(&ring->stop.idle_workers) != all &&
+            reaches_any(worker)) {
+            if (elapsed_ms < limit_ms) break;
+            log_timeout(ring, "requests in flight");
+        }
+        enter(worker, STOP_DONE);
+        node->effects.shutdown(node->effects.self);
+        break;
+    case STOP_RUNNING:
+    case STOP_DONE: break;
+    }
+}
+
+void
+stop_turn_end(struct worker *worker)
+{
+    const struct ring *ring = worker->node->ring;
+
+    if (UNLIKELY(worker->bus->owes_closed)) answer_closing(worker);
+    if (LIKELY(stage_of(ring) == STOP_RUNNING)) return;
+    if (stage_of(ring) == STOP_CLOSING) close_worker(worker);
+    if (worker->index == 0) advance(worker);
+}
+
+int64_t
+stop_deadline_ms(const struct worker *worker)
+{
+    enum stop_stage stage = stage_of(worker->node->ring);
+
+    if (stage == STOP_RUNNING || stage == STOP_DONE) return INT64_MAX;
+    return worker->env->now_ms + POLL_MS;
+}
+
+void
+stop_removed(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+
+    if (atomic_exchange(&ring->stop.is_removed, true)) return;
+    ring_log(ring, "this node was removed from the ring: stopping. To join "
+                   "again, start it with an empty data directory");
+    (void)worker_stop(worker, false);
+}

@@ -1,0 +1,90 @@
+/*
+ * scale_policy.h - decide from the members' loads whether the ring should grow
+ * or shrink. autoscale.h carries out the decision.
+ */
+#ifndef TOPOLOGY_SCALE_POLICY_H
+#define TOPOLOGY_SCALE_POLICY_H
+
+#include "base/base.h"
+
+enum { SCALE_TEXT_BYTES = 160, SCALE_NAME_BYTES = 65, SCALE_HOST_BYTES = 256 };
+
+/* CPU and memory are percentages. OPS is requests per second. */
+enum scale_signal { SCALE_CPU, SCALE_OPS, SCALE_MEMORY, SCALE_SIGNALS };
+
+enum scale_direction { SCALE_HOLD, SCALE_OUT, SCALE_IN };
+
+enum scale_role { SCALE_OWNER, SCALE_SPARE, SCALE_REMOVED };
+
+/* What each node gossips about itself. */
+struct scale_load {
+    uint64_t signals[SCALE_SIGNALS];
+    uint64_t data_bytes; /* what others must take over if it leaves */
+    uint64_t free_bytes; /* what it can take without evicting or refusing */
+    bool has_out_hook, has_in_hook;
+    bool started_as_spare;
+};
+
+struct scale_identity {
+    uint32_t number, port, bus_port;
+    char host[SCALE_HOST_BYTES], name[SCALE_NAME_BYTES];
+};
+
+struct scale_node {
+    struct scale_identity identity;
+    enum scale_role role;
+    bool is_up;     /* alive, and its load is recent */
+    bool is_synced; /* none of its slots waits for repair */
+    struct scale_load load;
+};
+
+struct scale_config {
+    bool is_enabled, is_dry_run;
+    uint32_t min_nodes, max_nodes;
+    uint64_t high[SCALE_SIGNALS]; /* 0: the signal is ignored */
+    uint64_t low[SCALE_SIGNALS];
+    int64_t window_ms, cooldown_ms, hook_timeout_ms;
+};
+
+/* The ring as one node sees it. */
+struct scale_view {
+    struct scale_config config;
+    const char *ring_name;
+    const struct scale_node *nodes;
+    uint32_t node_count, self;
+    bool is_changing; /* a join or another change is proposed or running */
+    int64_t now_ms;
+};
+
+/* All zero is the initial state. */
+struct scale_policy {
+    double mean[SCALE_SIGNALS]; /* over live owners, smoothed over time */
+    uint32_t owners, spares;    /* spares: only the live ones */
+    uint32_t leader;            /* the node that acts; 0: no majority */
+    uint32_t newest;            /* the highest node number */
+    bool is_healthy;            /* every owner is up and in sync */
+    enum scale_direction trend; /* what the load asks for */
+    char reason[SCALE_TEXT_BYTES];
+    int64_t trend_since_ms, changed_ms, observed_ms;
+};
+
+/* Update the figures and the trend. Call about once a second. */
+void scale_policy_observe(struct scale_policy *policy,
+                          const struct scale_view *view);
+/* Return the live spare to promote, or NULL. */
+const struct scale_node *scale_policy_spare(const struct scale_view *view);
+/* Return the owner to drain, or NULL and a static reason in *refusal. */
+const struct scale_node *scale_policy_surplus(const struct scale_view *view,
+                                              uint32_t leader,
+                                              const char **refusal);
+/* Return true if each live owner except `number` has `bytes` free. */
+bool scale_policy_fits(const struct scale_view *view, uint32_t number,
+                       uint64_t bytes);
+/* Return the node with this number, or NULL. */
+const struct scale_node *scale_policy_node(const struct scale_view *view,
+                                           uint32_t number);
+/* "cpu", "ops" or "memory"; "%" or "/s". */
+const char *scale_policy_signal_name(enum scale_signal signal);
+const char *scale_policy_signal_unit(enum scale_signal signal);
+
+#endif

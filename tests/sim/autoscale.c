@@ -1,0 +1,352 @@
+/*
+ * The autoscaler in virtual time. Every node runs the real state machine. The
+ * ring around it is a model: load spreads evenly with noise, a change takes two
+ * minutes and costs CPU, and a launched machine takes a minute to boot.
+ */
+#include "topology/autoscale.h"
+
+#include "base/rng.h"
+#include "support/case.h"
+
+#include <math.h>
+#include <stdio.h>
+
+enum {
+    NODES_MAX = 32,
+    CHANGE_S = 120,
+    BOOT_S = 60,
+    HOUR_S = 3600,
+    DAY_S = 24 * HOUR_S
+};
+
+static struct world {
+    struct scale_node nodes[NODES_MAX];
+    struct autoscale scalers[NODES_MAX];
+    struct scale_view view;
+    struct rng rng;
+    char task[512], events[16384];
+    double demand; /* percent of one node's CPU, for the whole ring */
+    bool has_hooks, never_boots;
+    const char *hook_error;
+    uint32_t changing, change_left_s, boot_left_s;
+    enum scale_role final_role;
+    uint32_t launches, releases, changes, reversals;
+    bool was_shrinking;
+} world;
+
+static uint32_t
+owners(void)
+{
+    uint32_t count = 0, i;
+
+    for (i = 0; i < world.view.node_count; i++)
+        count += world.nodes[i].role == SCALE_OWNER;
+    return count;
+}
+
+static void
+begin_change(uint32_t number, enum scale_role role)
+{
+    cr_assert(world.change_left_s == 0, "two changes at once");
+    world.changing = number - 1;
+    world.final_role = role;
+    world.change_left_s = CHANGE_S;
+    world.changes++;
+    world.reversals += world.was_shrinking != (role != SCALE_OWNER);
+    world.was_shrinking = role != SCALE_OWNER;
+}
+
+static const char *
+on_propose(void *self, enum autoscale_change change, uint32_t number,
+           const char *reason)
+{
+    static const enum scale_role roles[] = {SCALE_OWNER, SCALE_SPARE,
+                                            SCALE_REMOVED};
+
+    (void)self;
+    cr_assert(reason[0] != '\0');
+    if (change == AUTOSCALE_CANCEL) {
+        world.change_left_s = 0;
+    } else {
+        begin_change(number, roles[change]);
+    }
+    return NULL;
+}
+
+static void
+on_hook(void *self, enum scale_direction direction, struct bytes input)
+{
+    const struct autoscale *scaler = self;
+
+    (void)input;
+    if (direction == SCALE_IN) {
+        cr_assert(world.nodes[scaler->task.node.number - 1].role ==
+                      SCALE_REMOVED,
+                  "released a node that owns data");
+        world.releases++;
+        return;
+    }
+    cr_assert(world.boot_left_s == 0, "two launches at once");
+    world.launches++;
+    if (!world.never_boots) world.boot_left_s = BOOT_S;
+}
+
+static void
+on_save(void *self, struct bytes task)
+{
+    (void)self;
+    snprintf(world.task, sizeof(world.task), "%.*s", (int)task.size, task.data);
+}
+
+static void
+on_event(void *self, const char *action, const char *text)
+{
+    size_t used = strlen(world.events);
+
+    (void)self;
+    snprintf(world.events + used, sizeof(world.events) - used, "%s: %s\n",
+             action, text);
+}
+
+static uint32_t
+events_with(const char *text)
+{
+    const char *at = world.events;
+    uint32_t count = 0;
+
+    for (; (at = strstr(at, text)) != NULL; at++)
+        count++;
+    return count;
+}
+
+static uint32_t
+add_node(enum scale_role role)
+{
+    uint32_t i = world.view.node_count++;
+
+    cr_assert(i < NODES_MAX);
+    world.nodes[i] =
+        (struct scale_node){.identity.number = i + 1,
+                            .role = role,
+                            .is_up = true,
+                            .is_synced = true,
+                            .load = {.data_bytes = 100,
+                                     .free_bytes = 800,
+                                     .has_out_hook = world.has_hooks,
+                                     .has_in_hook = world.has_hooks,
+                                     .started_as_spare = role == SCALE_SPARE}};
+    world.scalers[i].effects = (struct autoscale_effects){
+        on_propose, on_hook, on_save, on_event, &world.scalers[i]};
+    return i + 1;
+}
+
+/* A ring with the default settings. It has hooks if it has no spares. */
+static void
+start(uint32_t members, uint32_t spares, double demand)
+{
+    uint32_t i;
+
+    world = (struct world){.demand = demand,
+                           .has_hooks = spares == 0,
+                           .hook_error = "",
+                           .view = {.nodes = world.nodes, .ring_name = "kula"}};
+    world.view.config = (struct scale_config){.is_enabled = true,
+                                              .min_nodes = 3,
+                                              .max_nodes = 16,
+                                              .high = {70, 0, 80},
+                                              .low = {30, 0, 50},
+                                              .window_ms = 60000,
+                                              .cooldown_ms = 300000,
+                                              .hook_timeout_ms = 300000};
+    for (i = 0; i < members + spares; i++)
+        add_node(i < members ? SCALE_OWNER : SCALE_SPARE);
+}
+
+static void
+run_second(void)
+{
+    double cpu;
+    uint32_t i;
+
+    world.view.now_ms += 1000;
+    if (world.change_left_s > 0 && --world.change_left_s == 0)
+        world.nodes[world.changing].role = world.final_role;
+    if (world.boot_left_s > 0 && --world.boot_left_s == 0)
+        begin_change(add_node(SCALE_OWNER), SCALE_OWNER);
+    world.view.is_changing = world.change_left_s > 0;
+    cpu = world.demand / owners() * (double)(80 + rng_below(&world.rng, 41)) /
+          100;
+    if (world.view.is_changing) cpu += 25;
+    for (i = 0; i < world.view.node_count; i++)
+        world.nodes[i].load.signals[SCALE_CPU] = min_u64((uint64_t)cpu, 100);
+    for (i = 0; i < world.view.node_count; i++) {
+        struct autoscale *scaler = &world.scalers[i];
+
+        if (!world.nodes[i].is_up || world.nodes[i].role == SCALE_REMOVED)
+            continue;
+        if (scaler->running_hook != SCALE_HOLD)
+            autoscale_hook_ended(scaler, world.hook_error);
+        world.view.self = i + 1;
+        autoscale_step(scaler, &world.view, bytes_str(world.task));
+    }
+}
+
+static void
+run(uint32_t seconds)
+{
+    while (seconds-- > 0)
+        run_second();
+}
+
+/* The ring must grow to `peak_nodes`, turn once, and shrink back to three. */
+static void
+run_day(double peak_demand, uint32_t peak_nodes)
+{
+    uint32_t second;
+    double worst = 0;
+
+    for (second = 0; second < DAY_S; second++) {
+        world.demand =
+            30 + (peak_demand - 30) * (1 - cos(2 * M_PI * second / DAY_S)) / 2;
+        run_second();
+        worst = fmax(worst, world.demand / owners());
+        if (second == DAY_S / 2)
+            cr_expect(owners() == peak_nodes, "%s", world.events);
+    }
+    cr_expect(world.reversals == 1, "%s", world.events);
+    cr_expect(world.changes == 2 * (peak_nodes - 3));
+    cr_expect(owners() == 3);
+    cr_expect(worst < 80, "nodes reached %.0f%% CPU", worst);
+}
+
+CASE(autoscale, sinusoidal_day_with_spares)
+{
+    start(3, 2, 0);
+    run_day(320, 5);
+    cr_expect(world.nodes[3].role == SCALE_SPARE &&
+              world.nodes[4].role == SCALE_SPARE);
+}
+
+CASE(autoscale, sinusoidal_day_with_hooks)
+{
+    start(3, 0, 0);
+    run_day(650, 10);
+    cr_expect(world.launches == 7 && world.releases == 7);
+}
+
+CASE(autoscale, sinusoidal_day_with_adjacent_marks)
+{
+    start(3, 2, 0);
+    world.view.config.low[SCALE_CPU] = 69;
+    run_day(320, 5);
+}
+
+CASE(autoscale, short_spikes_change_nothing)
+{
+    uint32_t i;
+
+    start(3, 2, 0);
+    for (i = 0; i < 60; i++) {
+        world.demand = i % 2 ? 900 : 60;
+        run(30);
+    }
+    cr_expect(world.changes == 0);
+}
+
+CASE(autoscale, cooldown_and_bounds_hold)
+{
+    start(2, 4, 0);
+    world.view.config.max_nodes = 5;
+    run(HOUR_S);
+    cr_expect(owners() == 3);
+    world.demand = 9000;
+    run(60 + CHANGE_S + 300);
+    cr_expect(world.changes == 2);
+    run(HOUR_S);
+    cr_expect(owners() == 5 && events_with("scale-max-nodes") == 1);
+}
+
+CASE(autoscale, dry_run_only_reports)
+{
+    start(4, 0, 900);
+    world.view.config.is_dry_run = true;
+    run(HOUR_S);
+    world.demand = 0;
+    run(HOUR_S);
+    cr_expect(world.changes + world.launches + world.releases == 0);
+    cr_expect(events_with("would run scale-out-command") == 1);
+    cr_expect(events_with("would drain and release node 4") == 1);
+}
+
+CASE(autoscale, minority_does_nothing)
+{
+    start(4, 0, 900);
+    world.nodes[2].is_up = world.nodes[3].is_up = false;
+    run(HOUR_S);
+    cr_expect(world.launches == 0);
+}
+
+CASE(autoscale, scale_in_waits_for_health_and_space)
+{
+    start(4, 0, 0);
+    world.nodes[1].is_up = false;
+    run(HOUR_S);
+    world.nodes[1].is_up = true;
+    world.nodes[1].is_synced = false;
+    run(HOUR_S);
+    world.nodes[1].is_synced = true;
+    world.nodes[1].load.free_bytes = 99;
+    run(HOUR_S);
+    cr_expect(world.changes == 0 && events_with("blocked") == 2);
+    world.nodes[1].load.free_bytes = 100;
+    run(HOUR_S);
+    cr_expect(owners() == 3);
+}
+
+CASE(autoscale, drain_is_cancelled_when_nodes_fill_up)
+{
+    start(4, 0, 0);
+    run(310);
+    cr_assert(world.view.is_changing);
+    world.nodes[1].load.free_bytes = 0;
+    run(HOUR_S);
+    cr_expect(owners() == 4 && world.releases == 0);
+}
+
+CASE(autoscale, members_stay_without_a_scale_in_hook)
+{
+    start(5, 1, 0);
+    run(HOUR_S);
+    cr_expect(owners() == 5);
+}
+
+CASE(autoscale, new_leader_finishes_the_task)
+{
+    start(3, 0, 240);
+    run(310);
+    cr_assert(world.launches == 1);
+    world.boot_left_s = 500;
+    world.nodes[0].is_up = false;
+    run(HOUR_S);
+    cr_expect(world.launches == 1 && events_with("launched") == 1);
+
+    start(4, 0, 0);
+    run(310);
+    world.nodes[0].is_up = false;
+    run(HOUR_S);
+    cr_expect(world.releases == 1);
+}
+
+CASE(autoscale, failing_hooks_back_off)
+{
+    start(3, 0, 900);
+    world.never_boots = true;
+    run(6 * HOUR_S);
+    cr_expect(world.launches == 6, "%u", world.launches);
+    cr_expect(events_with("no node joined") == 6);
+
+    start(4, 0, 0);
+    world.hook_error = "timed out";
+    run(HOUR_S);
+    cr_expect(world.releases == 3 && events_with("timed out") == 3);
+}

@@ -16,6 +16,7 @@
 #include "command/multi.h"
 #include "command/slowlog.h"
 #include "coord/coord.h"
+#include "node/control.h"
 #include "node/report.h"
 
 #include <limits.h>
@@ -142,14 +143,6 @@ host_pause(struct cmd_call *call, int64_t until_ms, bool only_writes)
     }
 }
 
-static void
-host_shutdown(struct cmd_call *call)
-{
-    const struct node_effects *effects = &inside_worker(call)->node->effects;
-
-    effects->shutdown(effects->self);
-}
-
 static const char *
 host_config_rewrite(struct cmd_call *call)
 {
@@ -195,13 +188,14 @@ static const struct cmd_host host = {
     .wait_for_save = host_wait_for_save,
     .flush = host_flush,
     .fetch = host_fetch,
-    .shutdown = host_shutdown,
+    .shutdown = stop_command,
     .config_rewrite = host_config_rewrite,
     .config_refused = host_config_refused,
     .config_changed = host_config_changed,
     .feed = monitor_feed,
     .ring = report_ring,
     .prefix = agreed_prefix,
+    .control = control_run,
 };
 
 /* ---- messages ---- */

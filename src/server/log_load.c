@@ -16,11 +16,13 @@
 #include "base/err.h"
 #include "base/log_line.h"
 #include "base/memory.h"
+#include "log/manifest.h"
 #include "os/clock.h"
 #include "os/crash.h"
 #include "os/process.h"
 #include "os/signals.h"
 #include "store/journal.h"
+#include "store/replicate.h"
 #include "store/tier.h"
 
 #include <errno.h>
@@ -43,6 +45,7 @@ struct segment {
     struct bytes bytes;      /* without its footer */
     struct log_range footer; /* empty: none */
     uint64_t end;            /* what follows is empty; thread 0 */
+    uint64_t synced;         /* entries below it were once intact on disk */
     bool has_no_head;        /* nothing in it can be found */
     bool has_end;            /* thread 0 */
     _Atomic bool is_unread;  /* read error, so some changes are lost */
@@ -59,6 +62,9 @@ struct log_load {
     struct load_facts *facts;
     int64_t wall_ms;
     bool is_kept; /* what has been read is safe on disk */
+    bool has_replicas;
+    _Atomic bool has_discarded;
+    uint32_t discarded_segments; /* the oldest ones, in all slots; thread 0 */
     uint32_t delay_us;
     _Atomic bool is_stopping;
     _Atomic uint64_t damages, lost_bytes;
@@ -186,6 +192,23 @@ log_load_free(struct log_load *load)
     mem_free(load->segments);
     mem_free(load->files);
     mem_free(load);
+}
+
+void
+log_load_expect(struct log_load *load, const struct manifest *manifest,
+                bool has_replicas)
+{
+    uint32_t i;
+
+    load->has_replicas = has_replicas;
+    for (i = 0; i < load->count; i++) {
+        const struct manifest_entry *entry =
+            manifest_find(manifest, load->files[i].id);
+
+        if (entry == NULL) continue;
+        load->segments[i].synced =
+            entry->bytes - (entry->has_end ? LOG_FRAME_BYTES : 0);
+    }
 }
 
 void
@@ -334,6 +357,29 @@ finish_batch(struct part *part)
     if (part->load.part == 0) tell_progress(part);
 }
 
+/* Damage at `offset` may hide a deletion in `slot`, or in any slot. Drop what
+ * was loaded so far, so that it comes from the other owners. Unsynced bytes are
+ * exempt, because a power failure damages them on all owners at once. */
+static void
+discard_earlier(struct part *part, uint32_t at, uint64_t offset, uint32_t slot)
+{
+    struct log_load *load = part->all;
+    uint32_t i;
+
+    if (!load->has_replicas || offset >= load->segments[at].synced) return;
+    finish_batch(part);
+    for (i = part->load.part; i < store_slot_count(load->store);
+         i += part->load.parts) {
+        if (slot != LOG_ANY_SLOT && slot != i) continue;
+        store_lock(load->store, i);
+        store_forget_slot(load->store, i);
+        store_unlock(load->store, i);
+    }
+    atomic_store(&load->has_discarded, true);
+    if (slot == LOG_ANY_SLOT && part->load.part == 0)
+        load->discarded_segments = at + 1;
+}
+
 /* A frame of this thread's slots: into the batch, if it is whole. */
 static bool
 take_frame(struct part *part, const struct log_frame *frame)
@@ -356,6 +402,7 @@ read_frames(struct part *part, uint32_t at)
     bool is_first = part->load.part == 0, is_mine = is_first;
     struct log_range range;
     struct log_frame frame;
+    size_t frame_end = 0; /* of the last frame with a valid header */
 
     while (!atomic_load_explicit(&load->is_stopping, memory_order_relaxed)) {
         enum log_read what = log_reader_next(&part->reader, &frame, &range);
@@ -363,14 +410,20 @@ read_frames(struct part *part, uint32_t at)
         if (what == LOG_READ_DONE) break;
         if (UNLIKELY(what != LOG_READ_FRAME)) {
             if (is_mine) report(load, at, range, what);
+            if (range.to > frame_end) {
+                discard_earlier(part, at, max_u64(range.from, frame_end),
+                                LOG_ANY_SLOT);
+            }
             if (is_first && what == LOG_READ_TORN) segment->end = range.to;
             is_mine = is_first;
             continue;
         }
-        if (is_first) segment->end = part->reader.at;
+        frame_end = part->reader.at;
+        if (is_first) segment->end = frame_end;
         if (store_load_wants(load->store, &part->load, &frame) &&
             UNLIKELY(!take_frame(part, &frame))) {
             is_mine = is_first || frame.slot != LOG_ANY_SLOT;
+            discard_earlier(part, at, part->reader.frame_at, frame.slot);
         }
     }
     if (is_first && part->reader.is_ended) {
@@ -478,7 +531,10 @@ read_whole(struct part *part, uint32_t at)
             part->reader.id = part->all->files[at].id;
             read_frames(part, at);
         }
-    } else if (part->load.part == 0 && !log_is_unused(bytes)) {
+        return;
+    }
+    discard_earlier(part, at, 0, LOG_ANY_SLOT);
+    if (part->load.part == 0 && !log_is_unused(bytes)) {
         segment->end = bytes.size;
         report(part->all, at, (struct log_range){0, bytes.size},
                LOG_READ_DAMAGE);
@@ -538,6 +594,23 @@ keep_unread(const struct log_load *load, const struct log_disk_file *file)
              is_kept ? "" : ": copy the file before compaction removes it");
 }
 
+static void
+keep_discarded(const struct log_load *load)
+{
+    uint32_t kept = 0, i;
+
+    log_line(LOG_LEVEL_WARNING,
+             "The damaged commit log entries may have deleted keys; fetching "
+             "the affected slots from the other owners");
+    for (i = 0; i < load->discarded_segments; i++)
+        kept += log_disk_set_aside(load->disk, load->files[i].id) == ERR_OK;
+    if (kept == 0) return;
+    log_line(LOG_LEVEL_WARNING,
+             "%u segment(s) are also kept as *%s; remove those files when the "
+             "ring is HEALTHY",
+             kept, LOG_DISK_ASIDE);
+}
+
 /*
  * The files that nothing was written to go, and the empty end of the last that
  * something was. What is damaged stays. All that stays is on disk for
@@ -546,7 +619,9 @@ keep_unread(const struct log_load *load, const struct log_disk_file *file)
 static bool
 tidy(struct log_load *load)
 {
-    uint32_t kept = 0, i;
+    struct log_disk_file *tracked =
+        mem_must_array(NULL, load->count + 1, sizeof(*tracked));
+    uint32_t kept = 0, tracked_count = 0, i;
     bool is_safe = !log_disk_has(load->disk, LOG_DISK_UNSAFE);
     int error = 0;
 
@@ -566,10 +641,17 @@ tidy(struct log_load *load)
         if (log_disk_settle(load->disk, file) != ERR_OK) error = errno;
         file->has_end = segment->has_end;
         file->frames_end = min_u64(segment->end, segment->bytes.size);
+        /* A torn write must not count as corruption at the next start. */
+        if (!atomic_load(&segment->is_hurt)) {
+            tracked[tracked_count++] = *file;
+        } else if (segment->synced == 0 && !segment->has_no_head) {
+            tracked[tracked_count++] = (struct log_disk_file){.id = file->id};
+        }
         load->files[kept++] = *file;
     }
     load->count = kept;
-    if (error == 0) log_disk_track(load->disk, load->files, kept);
+    if (error == 0) log_disk_track(load->disk, tracked, tracked_count);
+    mem_free(tracked);
     if (error != 0) {
         /* the next start's sync may succeed and say nothing of this one */
         (void)log_disk_note(load->disk, LOG_DISK_UNSAFE, true);
@@ -598,11 +680,12 @@ sum_up(struct log_load *load, const struct part *parts, uint32_t count)
     if (unknown > 0) {
         log_line(LOG_LEVEL_WARNING,
                  "%" PRIu64 " commit log entries were skipped because this "
-                            "version cannot decode them",
+                 "version cannot decode them",
                  unknown);
     }
     if (atomic_load(&load->is_stopping)) return ERR_STATE;
     if (is_full) return ERR_MEMORY;
+    if (atomic_load(&load->has_discarded)) keep_discarded(load);
     load->is_kept = tidy(load);
     return ERR_OK;
 }

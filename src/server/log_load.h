@@ -20,6 +20,10 @@ WARN_UNUSED int log_load_new(struct log_load **load,
                              const struct log_disk *disk,
                              char why[LOG_LOAD_WHY]);
 void log_load_free(struct log_load *load); /* NULL is fine */
+/* Take from the manifest which bytes were synced. With replicas, damage in them
+ * discards the earlier entries that the lost frames may have deleted. */
+void log_load_expect(struct log_load *load, const struct manifest *manifest,
+                     bool has_replicas);
 /* key-load-delay: microseconds for each entry, to see what happens meanwhile.
  */
 void log_load_delay(struct log_load *load, uint32_t delay_us);

@@ -343,6 +343,8 @@ log_setup_begin(struct log_setup *setup)
         return err;
     }
     if (is_too_much(setup)) return ERR_STATE;
+    log_load_expect(setup->load, survey.manifest,
+                    node_has_replicas(setup->node));
     node_begin_load(setup->node);
     return ERR_OK;
 }

@@ -42,8 +42,8 @@ log_survey_segments(struct log_disk *disk, bool has_replicas,
     bool is_valid;
     uint64_t last_lost;
 
-    *survey = (struct log_survey){0};
-    last_lost = report_losses(log_disk_check(disk, &is_valid), survey);
+    *survey = (struct log_survey){.manifest = log_disk_check(disk, &is_valid)};
+    last_lost = report_losses(survey->manifest, survey);
     if (!is_valid) {
         log_line(LOG_LEVEL_WARNING,
                  "%s is damaged or unreadable; rebuilding it without checking "

@@ -7,6 +7,7 @@
 #include "os/log_disk.h"
 
 struct log_survey {
+    const struct manifest *manifest; /* owned by the disk */
     uint32_t lost_segments;
     uint64_t last_id; /* of all listed segments, lost ones included */
 };

@@ -156,6 +156,44 @@ def test_ring_repairs_without_reviving(make_ring, history, stopped):
     assert check(ring[0]) == {}
 
 
+def corrupt(segment, key, in_header):
+    """Flip a bit in the first frame that names `key`."""
+    data = bytearray(segment.read_bytes())
+    target = data.index(key)
+    start = end = 64
+    while end <= target:
+        start = end
+        end += 16 + int.from_bytes(data[start + 8:start + 12], "little")
+    data[start if in_header else target] ^= 2
+    segment.write_bytes(data)
+
+
+@pytest.mark.parametrize("in_header", [False, True])
+def test_corrupt_deletion_is_not_undone(make_ring, in_header):
+    ring = make_ring(1, *LOGGED, "--write-quorum", 3)
+    segment = delete_before_joining(ring)
+    for node in ring:
+        node.kill()
+    corrupt(segment, b"deleted", in_header)
+    for node in ring.start():
+        assert contents(node) == EXPECTED
+    assert ring[0].call("KULA.LOCAL", "early") is not None
+    assert len(list(segment.parent.glob("*.unread"))) == 2 * in_header
+
+
+def test_torn_writes_on_all_owners_keep_earlier_keys(start_ring):
+    ring = start_ring(2, *LOGGED)
+    for key in "early", "torn", "late":
+        ring[0].call("SET", key, 1)
+    for node in ring:
+        node.kill()
+        corrupt(min(node.dir.glob("appendonlydir/*.log")), b"torn", True)
+    for _ in range(2):
+        assert ring.start()[0].call("EXISTS", "early", "late") == 2
+        for node in ring:
+            node.kill()
+
+
 @pytest.mark.full
 def test_ring_without_replicas_keeps_older_segments(start_ring):
     ring = start_ring(2, *LOGGED, "--replicas", 1,

@@ -703,6 +703,8 @@ bool parked_is_on(const struct coord *coord);
 /* False: nothing to wait for. */
 bool parked_take(struct coord *coord, struct link *link, uint64_t request_id,
                  enum reply_status status, struct bytes text);
+/* Replace the reply of a write that ran here if the log has failed. */
+void parked_check_logged(const struct coord *coord, struct op *op);
 void parked_turn(struct coord *coord);
 void parked_lost(struct coord *coord, const struct link *link);
 void parked_free(struct coord *coord);

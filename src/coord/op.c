@@ -321,6 +321,7 @@ op_done(struct coord *coord, struct op *op)
     struct asker *asker = &op->asker;
 
     ASSERT(op->step != STEP_DONE && op->step != STEP_FREE);
+    if (op->has_run) parked_check_logged(coord, op);
     op_set_step(coord, op, STEP_DONE);
     op->retry_ms = INT64_MAX;
     op->asked_count = 0;

@@ -28,6 +28,38 @@ strict_log(const struct coord *coord)
     return log != NULL && log_is_strict(log) ? log : NULL;
 }
 
+static bool
+stops_on_error(const struct coord *coord)
+{
+    return settings_int(coord->env->shared->settings,
+                        SETTING_STOP_WRITES_ON_BGSAVE_ERROR) != 0;
+}
+
+/* Replies made after a failed append acknowledge no write of this node. */
+static bool
+may_send(const struct coord *coord, const struct log *log, uint64_t position)
+{
+    uint64_t synced = log_synced(log);
+
+    return position <= synced ||
+           (log_failed_at(log) <= synced && stops_on_error(coord));
+}
+
+void
+parked_check_logged(const struct coord *coord, struct op *op)
+{
+    const struct log *log = strict_log(coord);
+
+    if (LIKELY(log == NULL) || log_failed_at(log) == LOG_NO_FAILURE ||
+        !op->is_write || !stops_on_error(coord))
+        return;
+    op->reply.used = 0;
+    buf_must_printf(&op->reply,
+                    "-MISCONF Errors writing to the AOF file: %s; the command "
+                    "ran, but a restart may lose its changes\r\n",
+                    log_error_text(log));
+}
+
 bool
 parked_is_on(const struct coord *coord)
 {
@@ -42,7 +74,7 @@ parked_take(struct coord *coord, struct link *link, uint64_t request_id,
     struct parked *parked;
 
     if (LIKELY(log == NULL)) return false;
-    if (coord->parked == NULL && log_position(log) <= log_synced(log))
+    if (coord->parked == NULL && may_send(coord, log, log_position(log)))
         return false;
     parked = mem_must_zero(sizeof(*parked));
     parked->link = link;
@@ -74,7 +106,7 @@ parked_turn(struct coord *coord)
     const struct log *log = strict_log(coord);
     struct parked **at = &coord->parked, *last = NULL;
 
-    while (*at != NULL && (log == NULL || (*at)->until <= log_synced(log))) {
+    while (*at != NULL && (log == NULL || may_send(coord, log, (*at)->until))) {
         struct parked *parked = *at;
 
         if (parked->link != NULL &&

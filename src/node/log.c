@@ -73,15 +73,15 @@ hold(struct worker *worker, struct session *session, uint64_t position)
 }
 
 /* Return true if replies made at `position` may be sent. After a failed append,
- * a single node answers writes with MISCONF, so its replies wait only for what
- * preceded the failure. */
+ * writes are answered with MISCONF, so replies wait only for what preceded the
+ * failure. */
 static bool
 may_reply(const struct worker *worker, const struct log *log, uint64_t position)
 {
     uint64_t synced = log_synced(log);
 
     return position <= synced ||
-           (log_failed_at(log) <= synced && worker->env->router == NULL &&
+           (log_failed_at(log) <= synced &&
             settings_int(worker->node->shared.settings,
                          SETTING_STOP_WRITES_ON_BGSAVE_ERROR) != 0);
 }

@@ -3,6 +3,7 @@
 import contextlib
 import os
 import re
+import resource
 import shutil
 from pathlib import Path
 
@@ -42,6 +43,32 @@ def test_bus_error_falls_back_to_plain_writes(start_node):
         node.call("SET", key, value)
     node.kill()
     assert node.start().call("MGET", *range(len(values))) == values
+
+
+@pytest.mark.parametrize("asked", [0, 1])
+def test_ring_member_answers_after_a_write_error(start_ring, asked):
+    ring = start_ring(3, "--appendonly", "yes", "--appendfsync", "always")
+    failing = ring[0]
+    failing.call("SET", "first", VALUE)
+    # Stores to the mapping raise SIGBUS, and pwrite() then fails with EFBIG.
+    segment = min(failing.dir.glob("appendonlydir/*.log"))
+    size = len(segment.read_bytes().rstrip(b"\0")) + 4096
+    pid, unlimited = failing.process.pid, resource.RLIM_INFINITY
+    resource.prlimit(pid, resource.RLIMIT_FSIZE, (size, unlimited))
+    os.truncate(segment, size)
+    keys = []
+    for key in range(30):
+        try:
+            ring[asked].call("SET", key, os.urandom(5000).hex())
+            keys.append(key)
+        except redis.ResponseError as error:
+            assert str(error).startswith("MISCONF")
+    assert failing.info()["aof_last_write_status"] == "err"
+    assert failing.call("GET", "first") == VALUE
+    for node in ring[1:]:
+        assert all(node.call("KULA.LOCAL", key) for key in keys)
+    resource.prlimit(pid, resource.RLIMIT_FSIZE, (unlimited, unlimited))
+    wait_for(lambda: failing.call("SET", "last", VALUE))
 
 
 @pytest.fixture

@@ -18,11 +18,13 @@
  * newest 64 deleted ones are kept, so that a node that was away does not bring
  * them back.
  */
-#include "node/inside.h"
+#include "node/agreed.h"
 
 #include "base/err.h"
 #include "base/memory.h"
-#include "node/pairs.h"
+#include "node/events.h"
+#include "node/inside.h"
+#include "node/ring_config.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -34,9 +36,16 @@ enum {
 };
 
 static const enum setting agreed[] = {
-    SETTING_READ_QUORUM,        SETTING_WRITE_QUORUM,  SETTING_QUORUM_MODE,
-    SETTING_CONFLICT_POLICY,    SETTING_EXEC_SPANNING, SETTING_NODE_TIMEOUT_MS,
-    SETTING_CONDITIONAL_WRITES,
+    SETTING_READ_QUORUM,        SETTING_WRITE_QUORUM,
+    SETTING_QUORUM_MODE,        SETTING_CONFLICT_POLICY,
+    SETTING_EXEC_SPANNING,      SETTING_NODE_TIMEOUT_MS,
+    SETTING_CONDITIONAL_WRITES, SETTING_REPLACE_AFTER,
+    SETTING_TRANSFER_RATE,      SETTING_AUTOSCALE,
+    SETTING_SCALE_MIN_NODES,    SETTING_SCALE_MAX_NODES,
+    SETTING_SCALE_CPU_HIGH,     SETTING_SCALE_CPU_LOW,
+    SETTING_SCALE_OPS_HIGH,     SETTING_SCALE_OPS_LOW,
+    SETTING_SCALE_MEMORY_HIGH,  SETTING_SCALE_MEMORY_LOW,
+    SETTING_SCALE_WINDOW,       SETTING_SCALE_COOLDOWN,
 };
 _Static_assert(ARRAY_LEN(agreed) <= AGREED_COUNT_MAX, "see agreed_values");
 
@@ -215,6 +224,7 @@ keep(struct ring *ring, struct pairs *pairs, int64_t wall_ms)
     uint64_t version = members_settings(ring->members, &there);
 
     pairs_trim(pairs, prefix_word, deleted, DELETED_MAX);
+    pairs_trim(pairs, BYTES_LIT("event:"), bytes_of(NULL, 0), EVENTS_MAX);
     pairs_print(pairs, &text);
     if (!bytes_equal(buf_bytes(&text), there)) {
         version = text_version(ring, version, wall_ms);
@@ -225,6 +235,44 @@ keep(struct ring *ring, struct pairs *pairs, int64_t wall_ms)
     take_prefixes(ring, pairs);
     buf_deinit(&ring->agreed_text);
     ring->agreed_text = text;
+}
+
+bool
+agreed_put_all(struct worker *worker, const struct pair *lines, uint32_t count)
+{
+    struct ring *ring = worker->node->ring;
+    struct pairs *pairs = mem_must_zero(sizeof(*pairs));
+    bool is_taken = is_of_this_ring(ring);
+    struct buf gossiped = {0};
+    struct bytes text;
+    uint32_t i;
+
+    (void)members_settings(ring->members, &text);
+    buf_must_add(&gossiped, text.data, text.size);
+    pairs_take(pairs, buf_bytes(&ring->agreed_text));
+    pairs_take(pairs, buf_bytes(&gossiped));
+    for (i = 0; is_taken && i < count; i++) {
+        struct pair line = lines[i];
+
+        line.version = next_version(pairs, line.name, worker->env->wall_ms);
+        pairs_put(pairs, &line);
+        is_taken = pairs_version(pairs, line.name) == line.version;
+    }
+    if (is_taken) {
+        keep(ring, pairs, worker->env->wall_ms);
+        ring->is_agreed_new = true;
+    }
+    buf_deinit(&gossiped);
+    mem_free(pairs);
+    return is_taken;
+}
+
+bool
+agreed_put(struct worker *worker, struct bytes name, struct bytes value)
+{
+    const struct pair line = {.name = name, .value = value};
+
+    return agreed_put_all(worker, &line, 1);
 }
 
 const char *
@@ -263,6 +311,16 @@ agreed_prefix(struct cmd_call *call, const struct prefix_rule *rule)
 }
 
 /* ---- settings ---- */
+
+bool
+agreed_has_setting(enum setting id)
+{
+    size_t i;
+
+    for (i = 0; i < ARRAY_LEN(agreed); i++)
+        if (agreed[i] == id) return true;
+    return false;
+}
 
 static bool
 is_set_here(const struct ring *ring, const struct agreed_values *now)
@@ -348,6 +406,8 @@ agreed_take(struct worker *worker)
     ring_enter(worker, NULL);
     (void)members_settings(ring->members, &text);
     if (!bytes_equal(text, buf_bytes(&ring->agreed_text))) is_news = true;
+    is_news |= ring->is_agreed_new;
+    ring->is_agreed_new = false;
     is_founding = ring->is_first_run && !ring->has_safe_default &&
                   members_is_alone(ring->members);
     if (!(is_news || is_founding) || !is_of_this_ring(ring)) {
@@ -365,6 +425,7 @@ agreed_take(struct worker *worker)
     keep(ring, pairs, worker->env->wall_ms);
     ring_leave(worker);
     take_settings(ring, pairs, &now);
+    ring_config_apply(ring, pairs);
     mem_free(pairs);
     buf_deinit(&there);
     buf_deinit(&mine);

@@ -204,7 +204,7 @@ is_reachable(const struct report *report, const struct member_view *view)
            (replica_health(report->replica, view->number) & PEER_REACHABLE);
 }
 
-enum { NODE_PAIRS = 24 };
+enum { NODE_PAIRS = 25 };
 
 static const char *
 phase_of(const struct member_facts *facts)
@@ -275,6 +275,7 @@ put_member(struct report *report, const struct member_view *view)
     put_text(report, "version", facts->version);
     put_int(report, "age_s", age_ms > 0 ? (uint64_t)age_ms / 1000 : 0);
     put_bool(report, "self", view->is_self);
+    put_text(report, "name", view->extras != NULL ? view->extras->name : "");
 }
 
 /* A node without a ring: it owns all slots, and misses nothing. */
@@ -305,6 +306,7 @@ put_alone(struct report *report)
     put_text(report, "version", KULA_VERSION);
     put_int(report, "age_s", age_ms > 0 ? (uint64_t)age_ms / 1000 : 0);
     put_bool(report, "self", true);
+    put_text(report, "name", "");
     report->shares = NULL;
 }
 
@@ -740,6 +742,7 @@ info_members(struct report *report)
         lock_take(&report->ring->lock);
         for (i = 0; members_at(report->ring->members, i, &view); i++) {
             counts[view.health]++;
+            if (view.health == MEMBER_REMOVED) continue;
             if (view.facts->phase == MEMBER_JOINING) joining++;
             if (view.facts->is_on_probation) probation++;
         }
@@ -846,6 +849,8 @@ info_replica(struct report *report)
          replica != NULL ? load_64(&replica->repaired_keys) : 0);
     line(report, "repair_bytes",
          replica != NULL ? load_64(&replica->repair_bytes) : 0);
+    line(report, "repair_record_bytes",
+         replica != NULL ? load_64(&replica->record_bytes_sent) : 0);
     line(report, "conflicts", stats.conflicts);
     line(report, "siblings_lost", stats.siblings_lost);
     line(report, "stale_writes",

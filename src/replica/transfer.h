@@ -16,18 +16,21 @@ struct peer;
 
 struct transfer_progress {
     uint32_t slots_done, slots_left; /* no transfer runs if none are left */
-    bool is_resync;    /* all slots left are already owned by this node */
-    uint64_t bytes;    /* records received by this transfer */
-    uint64_t rate;     /* bytes per second, recently */
-    int64_t active_ms; /* since the transfer began */
+    bool is_resync;      /* all slots left are already owned by this node */
+    uint64_t bytes;      /* records received by this transfer */
+    uint64_t bytes_left; /* an estimate; 0 if unknown */
+    uint64_t rate;       /* bytes per second, recently */
+    int64_t active_ms;   /* since the transfer began */
 };
 
 /* Part of the keeper. All zero is the initial state. */
 struct transfer {
     uint64_t copied[SLOT_COUNT / 64]; /* pending slots that were fetched once */
     uint64_t seen[SLOT_COUNT / 64];   /* slots of the running transfer */
-    int64_t limit, credit;            /* token bucket: bytes per second, bytes */
-    int64_t refill_ms, sample_ms, start_ms;
+    uint64_t moved[SLOT_COUNT / 64];  /* slots for which records arrived */
+    uint64_t map_hash;                /* at the last sample */
+    int64_t limit, credit;            /* token bucket, in bytes/s and bytes */
+    int64_t refill_ms, sample_ms;
     uint64_t unsampled_bytes;
     struct transfer_progress progress;
 };

@@ -17,39 +17,40 @@ run_in_host(struct cmd_call *call)
 }
 
 /* clang-format off */
+enum { FLAGS = CMD_ADMIN | CMD_NOSCRIPT | CMD_LOADING | CMD_STALE |
+               CMD_NO_MULTI };
+
 #define CONTROL \
     .group = "server", .run = run_in_host, .acl = "admin slow dangerous", \
-    .flags = CMD_ADMIN | CMD_NOSCRIPT | CMD_LOADING | CMD_STALE | \
-             CMD_NO_MULTI, \
     .tips = "nondeterministic_output", .since = "0.1.0", \
     .complexity = "O(N), N nodes"
 
 const struct cmd_spec cmd_kula_control_table[] = {
-    {.name = "kula.config", CONTROL,
+    {.name = "kula.config", CONTROL, .flags = FLAGS | CMD_SKIP_SLOWLOG,
      .args_min = 2, .args_max = CMD_ARGS_ANY,
      .summary = "Reads or changes ring-wide settings.",
      .syntax = "subcommand [argument ...]"},
-    {.name = "kula.events", CONTROL,
+    {.name = "kula.events", CONTROL, .flags = FLAGS,
      .args_min = 1, .args_max = 1,
      .summary = "Lists recent ring changes and scaling decisions.",
      .syntax = ""},
-    {.name = "kula.feature", CONTROL,
+    {.name = "kula.feature", CONTROL, .flags = FLAGS,
      .args_min = 1, .args_max = CMD_ARGS_ANY,
      .summary = "Shows or raises the ring's feature level.",
-     .syntax = "[subcommand [argument ...]]"},
-    {.name = "kula.jobs", CONTROL,
-     .args_min = 1, .args_max = CMD_ARGS_ANY,
+     .syntax = "[RAISE]"},
+    {.name = "kula.jobs", CONTROL, .flags = FLAGS,
+     .args_min = 1, .args_max = 1,
      .summary = "Shows the progress of data transfers.",
-     .syntax = "[subcommand [argument ...]]"},
-    {.name = "kula.safetostop", CONTROL,
-     .args_min = 1, .args_max = CMD_ARGS_ANY,
-     .summary = "Tells whether a node can stop safely.",
-     .syntax = "[node]"},
-    {.name = "kula.scale", CONTROL,
+     .syntax = ""},
+    {.name = "kula.safetostop", CONTROL, .flags = FLAGS,
+     .args_min = 1, .args_max = 1,
+     .summary = "Tells whether this node can stop safely.",
+     .syntax = ""},
+    {.name = "kula.scale", CONTROL, .flags = FLAGS,
      .args_min = 1, .args_max = 1,
      .summary = "Shows the load and state of the autoscaler.",
      .syntax = ""},
-    {.name = "kula.topology", CONTROL,
+    {.name = "kula.topology", CONTROL, .flags = FLAGS,
      .args_min = 1, .args_max = CMD_ARGS_ANY,
      .summary = "Plans, starts, shows or cancels a membership change.",
      .syntax = "[subcommand [argument ...]]"},

@@ -66,8 +66,8 @@ X(BGSAVE_CPULIST, "bgsave_cpulist", TEXT, KEPT, F_FIXED, "", 0, 0, NONE, CPULIST
 X(CRASH_LOG_ENABLED, "crash-log-enabled", BOOL, WORKS, F_FIXED, "yes", 0, 1, NONE, NONE) \
 X(CRASH_MEMCHECK_ENABLED, "crash-memcheck-enabled", BOOL, KEPT, 0, "yes", 0, 1, NONE, NO_MEMCHECK) \
 X(SHUTDOWN_TIMEOUT, "shutdown-timeout", INT, WORKS, 0, "10", 0, INT_TOP, NONE, NONE) \
-X(SHUTDOWN_ON_SIGINT, "shutdown-on-sigint", CHOICES, KEPT, 0, "default", 0, 0, SHUTDOWN, OWN_SAVES) \
-X(SHUTDOWN_ON_SIGTERM, "shutdown-on-sigterm", CHOICES, KEPT, 0, "default", 0, 0, SHUTDOWN, OWN_SAVES) \
+X(SHUTDOWN_ON_SIGINT, "shutdown-on-sigint", CHOICES, WORKS, 0, "default", 0, 0, SHUTDOWN, NONE) \
+X(SHUTDOWN_ON_SIGTERM, "shutdown-on-sigterm", CHOICES, WORKS, 0, "default", 0, 0, SHUTDOWN, NONE) \
 X(ALWAYS_SHOW_LOGO, "always-show-logo", BOOL, KEPT, F_FIXED, "no", 0, 1, NONE, NO_LOGO) \
 X(IGNORE_WARNINGS, "ignore-warnings", TEXT, KEPT, 0, "", 0, 0, NONE, NO_WARNINGS) \
 X(HZ, "hz", HERTZ, KEPT, 0, "10", 0, INT_TOP, NONE, OWN_TICK) \

@@ -6,7 +6,6 @@
 #include "node/inside.h"
 
 #pragma weak control_config
-#pragma weak control_events
 #pragma weak control_feature
 #pragma weak control_jobs
 #pragma weak control_safetostop
@@ -17,12 +16,9 @@ static const struct {
     const char *name;
     void (*run)(struct cmd_call *call);
 } handlers[] = {
-    {"kula.config", control_config},
-    {"kula.events", control_events},
-    {"kula.feature", control_feature},
-    {"kula.jobs", control_jobs},
-    {"kula.safetostop", control_safetostop},
-    {"kula.scale", control_scale},
+    {"kula.config", control_config},         {"kula.events", control_events},
+    {"kula.feature", control_feature},       {"kula.jobs", control_jobs},
+    {"kula.safetostop", control_safetostop}, {"kula.scale", control_scale},
     {"kula.topology", control_topology},
 };
 
@@ -42,4 +38,18 @@ control_run(struct cmd_call *call)
     } else {
         handlers[i].run(call);
     }
+}
+
+void
+control_put_int(struct reply *reply, const char *name, uint64_t value)
+{
+    reply_bulk_str(reply, name);
+    reply_int(reply, (int64_t)value);
+}
+
+void
+control_put_text(struct reply *reply, const char *name, const char *text)
+{
+    reply_bulk_str(reply, name);
+    reply_bulk_str(reply, text);
 }

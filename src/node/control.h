@@ -4,6 +4,8 @@
 #ifndef NODE_CONTROL_H
 #define NODE_CONTROL_H
 
+#include "resp/reply.h"
+
 struct cmd_call;
 
 /* Implements cmd_host.control. */
@@ -18,5 +20,9 @@ void control_jobs(struct cmd_call *call);
 void control_safetostop(struct cmd_call *call);
 void control_scale(struct cmd_call *call);
 void control_topology(struct cmd_call *call);
+
+/* Write one field of a map. */
+void control_put_int(struct reply *reply, const char *name, uint64_t value);
+void control_put_text(struct reply *reply, const char *name, const char *text);
 
 #endif

@@ -46,6 +46,14 @@ pairs_version(const struct pairs *pairs, struct bytes name)
     return is_at(pairs, at, name) ? pairs->list[at].version : 0;
 }
 
+struct bytes
+pairs_value(const struct pairs *pairs, struct bytes name)
+{
+    uint32_t at = place_of(pairs, name);
+
+    return is_at(pairs, at, name) ? pairs->list[at].value : bytes_of(NULL, 0);
+}
+
 void
 pairs_put(struct pairs *pairs, const struct pair *pair)
 {

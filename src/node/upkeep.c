@@ -11,6 +11,7 @@
 #include "node/inside.h"
 
 #include "base/memory.h"
+#include "node/jobs.h"
 #include "replica/keeper.h"
 
 #include <string.h>
@@ -447,6 +448,7 @@ upkeep_tick(struct worker *worker)
     if (!atomic_load(&ring->node->shared.is_loading)) agreed_take(worker);
     read_settings(ring);
     read_paces(worker);
+    jobs_tick(worker);
     look_for_strays(ring);
     evict_tick(worker);
     publish_load(worker);

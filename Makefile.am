@@ -145,7 +145,7 @@ check-bugs: tests/sim/ring_swarm
 	@KULA_TEST_TIMEOUT=7200 $(RUN_TESTS) tests/sim/check-bugs
 
 check-threads: thread-programs
-	@$(RUN_TESTS) $(thread_tests)
+	@$(RUN_TESTS) --serial $(thread_tests)
 
 check-long: src/kula-server check-programs
 	@KULA_TEST_TIMEOUT=7200 $(RUN_TESTS) --serial $(check_long_scripts)

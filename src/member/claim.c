@@ -174,7 +174,9 @@ on_claim(struct members *members, const struct node_id *from,
         return;
     }
     other = holder(members, (uint32_t)number, from);
-    if (members->self->number == 0) {
+    /* The voters on the first layout must stay the same until it is decided. */
+    if (members->self->number == 0 ||
+        (members->layout == NULL && members->vote.accepted != 0)) {
         answer(members, from, frame->request_id, (uint32_t)number, NO_VOTE,
                NULL);
     } else if (is_pending(members, from)) {
@@ -277,7 +279,7 @@ win(struct members *members)
 
     members->claim.number = members->claim.arbiter = 0;
     rows_set_number(members, members->self, number);
-    members_make_tokens(members);
+    if (!layout_gossip_awaits_place(members)) members_make_tokens(members);
     if (members->self->facts.phase == MEMBER_FRESH)
         members->self->facts.phase = MEMBER_JOINING;
     members_own_changed(members);
@@ -289,6 +291,7 @@ win(struct members *members)
     place = codec_section(&members->out, SECTION_RECORDS);
     codec_put_record(members, members->self);
     codec_section_end(&members->out, place);
+    extras_put(members, &members->out, 0);
     for (i = 1; i < members->number_end; i++) {
         const struct member *row = members->by_number[i];
 

@@ -54,6 +54,12 @@ codec_start(struct members *members, uint8_t flags)
     wire_put_varint(out, self->pulse->heartbeat);
     wire_put_u64(out, members->hash);
     wire_put_varint(out, members->settings_version);
+    if (members->layout != NULL) {
+        size_t place = codec_section(out, SECTION_EPOCH);
+
+        wire_put_varint(out, members->layout->epoch);
+        codec_section_end(out, place);
+    }
 }
 
 bool

@@ -112,6 +112,7 @@ exchange_all_records(struct members *members, const struct node_id *to,
     codec_records(members, &at);
     codec_beats(members);
     extras_put(members, &members->out, members->count);
+    layout_gossip_put(members, &members->out);
     if (members->settings_version > 0) codec_settings(members);
     members_send(members, to, 0, FRAME_GOSSIP_ANSWER, request_id);
     while (at < members->count) {

@@ -70,12 +70,23 @@ put_served(struct buf *out, const uint64_t *bits, uint32_t slot_count)
     }
 }
 
+void
+facts_put_tokens(struct buf *out, const uint16_t *tokens, uint32_t count)
+{
+    uint32_t i, before = 0;
+
+    wire_put_varint(out, count);
+    for (i = 0; i < count; i++) {
+        wire_put_varint(out, tokens[i] - before);
+        before = tokens[i] + 1u;
+    }
+}
+
 static void
 put_facts(struct buf *out, const struct member_facts *facts,
           uint32_t slot_count)
 {
     uint64_t weight;
-    uint32_t i, before = 0;
 
     memcpy(&weight, &facts->weight, sizeof(weight));
     wire_put_bytes(out, bytes_str(facts->host));
@@ -86,11 +97,7 @@ put_facts(struct buf *out, const struct member_facts *facts,
     wire_put_u64(out, weight);
     wire_put_varint(out, facts->workers);
     wire_put_bytes(out, bytes_str(facts->version));
-    wire_put_varint(out, facts->token_count);
-    for (i = 0; i < facts->token_count; i++) {
-        wire_put_varint(out, facts->tokens[i] - before);
-        before = facts->tokens[i] + 1u;
-    }
+    facts_put_tokens(out, facts->tokens, facts->token_count);
     put_served(out, facts->served, slot_count);
 }
 
@@ -113,8 +120,8 @@ facts_put(struct buf *out, const struct members *members,
     put_facts(out, &member->facts, members->slot_count);
 }
 
-static void
-take_text(struct wire_reader *reader, char *out, size_t room)
+void
+facts_take_text(struct wire_reader *reader, char *out, size_t room)
 {
     struct bytes text = wire_bytes(reader);
 
@@ -128,8 +135,8 @@ take_text(struct wire_reader *reader, char *out, size_t room)
     out[text.size] = '\0';
 }
 
-static void
-take_weight(struct wire_reader *reader, double *weight)
+void
+facts_take_weight(struct wire_reader *reader, double *weight)
 {
     uint64_t bits = wire_u64(reader);
 
@@ -138,9 +145,9 @@ take_weight(struct wire_reader *reader, double *weight)
     if (!(*weight > 0 && *weight <= 1e9)) reader->is_bad = true;
 }
 
-static void
-take_tokens(struct wire_reader *reader, struct member_facts *facts,
-            uint32_t slot_count)
+void
+facts_take_tokens(struct wire_reader *reader, struct member_facts *facts,
+                  uint32_t slot_count)
 {
     uint64_t count = wire_varint(reader), next = 0;
     uint32_t i;
@@ -210,17 +217,17 @@ take_facts(struct wire_reader *reader, struct member_facts *facts,
 {
     uint64_t workers;
 
-    take_text(reader, facts->host, sizeof(facts->host));
+    facts_take_text(reader, facts->host, sizeof(facts->host));
     facts->port = wire_u16(reader);
     facts->bus_port = wire_u16(reader);
-    take_text(reader, facts->dc, sizeof(facts->dc));
-    take_text(reader, facts->rack, sizeof(facts->rack));
-    take_weight(reader, &facts->weight);
+    facts_take_text(reader, facts->dc, sizeof(facts->dc));
+    facts_take_text(reader, facts->rack, sizeof(facts->rack));
+    facts_take_weight(reader, &facts->weight);
     workers = wire_varint(reader);
     if (workers > UINT32_MAX) reader->is_bad = true;
     facts->workers = (uint32_t)workers;
-    take_text(reader, facts->version, sizeof(facts->version));
-    if (!reader->is_bad) take_tokens(reader, facts, slot_count);
+    facts_take_text(reader, facts->version, sizeof(facts->version));
+    if (!reader->is_bad) facts_take_tokens(reader, facts, slot_count);
     if (!reader->is_bad) take_served(reader, facts, slot_count);
 }
 

@@ -17,6 +17,7 @@
 #define MEMBER_INSIDE_H
 
 #include "bus/wire.h"
+#include "member/layout.h"
 #include "member/member.h"
 
 /* No heartbeat or incarnation is as large: a peer that says so is defective,
@@ -97,6 +98,7 @@ struct member {
     int64_t yielded_ms;       /* it gave its id up; 0: no */
     uint64_t yielded_wall_ms; /* by its own clock */
     struct doubt doubt;
+    int64_t numbered_ms; /* its number became known here */
     struct member_extras extras;
     uint64_t extras_version;   /* its heartbeat when it sent them; 0: none */
     struct member_facts facts; /* tokens and served are owned */
@@ -206,6 +208,12 @@ struct members {
     struct buf settings;
     uint8_t settings_spread;
 
+    struct layout *layout; /* owned; NULL: placement follows the facts */
+    struct member_vote vote;
+    members_listener *listener;
+    void *listener_self;
+    bool has_saved_facts; /* this node's own were read from kula.members */
+
     int64_t now_ms, wall_ms, started_ms, ticked_ms, grace_ms;
     int64_t mass_ms;     /* is_mass was true last */
     uint64_t beat_extra; /* heartbeats beyond what time gives */
@@ -282,6 +290,12 @@ void facts_put(struct buf *out, const struct members *members,
 /* False: makes no sense. True: facts_drop or facts_merge it. */
 bool facts_read(struct bytes bytes, uint32_t slot_count,
                 struct facts_record *record);
+/* Fields that the layout encodes in the same way. */
+void facts_put_tokens(struct buf *out, const uint16_t *tokens, uint32_t count);
+void facts_take_tokens(struct wire_reader *reader, struct member_facts *facts,
+                       uint32_t slot_count);
+void facts_take_weight(struct wire_reader *reader, double *weight);
+void facts_take_text(struct wire_reader *reader, char *out, size_t room);
 void facts_drop(struct facts_record *record);
 /* Takes the record's facts if they are newer; spread: how often to pass them
  * on. True if something was new. */
@@ -319,6 +333,10 @@ enum section {
     SECTION_FRESH = 8,
     SECTION_SECRET = 9,
     SECTION_EXTRAS = 10,
+    SECTION_EPOCH = 11,
+    SECTION_LAYOUT = 12,
+    SECTION_MESSAGE = 13,
+    SECTION_VOTE = 14, /* only in kula.members */
 };
 enum news_kind { NEWS_SUSPECT = 1, NEWS_DOWN = 2 };
 struct head {
@@ -326,6 +344,7 @@ struct head {
     struct node_id ring;
     uint32_t number;
     uint64_t incarnation, heartbeat, hash, settings_version;
+    uint64_t epoch; /* set by layout_gossip_receive */
 };
 struct news {
     uint8_t kind;
@@ -358,6 +377,19 @@ uint64_t codec_unzigzag(uint64_t base, uint64_t coded);
  */
 void extras_put(struct members *members, struct buf *out, uint32_t others);
 bool extras_take(struct members *members, struct bytes body);
+
+/* ---- layout_gossip.c ---- */
+void layout_gossip_put(const struct members *members, struct buf *out);
+/* Reconcile layouts with the sender. Return false to ignore its payload. */
+bool layout_gossip_receive(struct members *members, const struct node_id *from,
+                           struct head *head, struct wire_reader sections);
+bool layout_gossip_deliver(struct members *members, const struct node_id *from,
+                           const struct head *head, struct bytes message);
+/* Return true if this new member must not pick its own tokens. */
+bool layout_gossip_awaits_place(const struct members *members);
+/* The sections of kula.members: extras, layout and vote. */
+void layout_gossip_save(struct members *members, struct buf *out);
+void layout_gossip_load(struct members *members, struct bytes saved);
 
 /* ---- exchange.c ---- */
 void exchange_tick(struct members *members);

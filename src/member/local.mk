@@ -7,6 +7,9 @@ src_libkula_a_SOURCES += \
 	src/member/facts.c \
 	src/member/found.c \
 	src/member/inside.h \
+	src/member/layout.c \
+	src/member/layout.h \
+	src/member/layout_gossip.c \
 	src/member/lives.c \
 	src/member/member.h \
 	src/member/members.c \

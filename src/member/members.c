@@ -65,7 +65,8 @@ start_self(struct members *members, const struct member_config *config)
     self->life.nonce = hash_mix(config->rng_seed, self->incarnation);
     self->version++;
     /* what was saved of it may be damaged */
-    if (self->number != 0 && self->facts.token_count == 0)
+    if (self->number != 0 && self->facts.token_count == 0 &&
+        !members->has_saved_facts)
         members_make_tokens(members);
     if (self->number != 0 && self->facts.phase == MEMBER_FRESH)
         self->facts.phase = MEMBER_RETURNING;
@@ -115,6 +116,8 @@ members_free(struct members *members)
 {
     if (members == NULL) return;
     rows_free(members);
+    layout_free(members->layout);
+    buf_deinit(&members->vote.value);
     buf_deinit(&members->settings);
     buf_deinit(&members->out);
     mem_free(members->order);

@@ -177,6 +177,8 @@ take_section(struct members *members, const struct node_id *from,
     if (tag == SECTION_DIGEST) return exchange_digest(members, from, body);
     if (tag == SECTION_WANTS) return exchange_wants(members, from, body);
     if (tag == SECTION_EXTRAS) return extras_take(members, body);
+    if (tag == SECTION_MESSAGE)
+        return layout_gossip_deliver(members, from, head, body);
     if (tag == SECTION_SETTINGS) return take_settings(members, body);
     return true;
 }
@@ -265,6 +267,7 @@ receive_frame(struct members *members, const struct node_id *from,
         found_foreign(members, from, &head);
         return;
     }
+    if (!layout_gossip_receive(members, from, &head, reader)) return;
     /* all of it, and nothing else, is about the ring we are in now */
     while (is_good && codec_next(&reader, &tag, &body))
         is_good = take_section(members, from, &head, tag, body);

@@ -246,6 +246,7 @@ rows_set_number(struct members *members, struct member *member, uint32_t number)
     if (rows_is_live(member)) members->numbered--;
     detach(members, member);
     member->number = number;
+    member->numbered_ms = members->now_ms;
     if (rows_is_live(member)) members->numbered++;
     if (old != 0) attach(members, old, NULL);
     if (number != 0) attach(members, number, member);

@@ -8,12 +8,17 @@
 
 #define SAVED_MAGIC 0x3154424du /* "MBT1" */
 enum { SAVED_FOUNDER = 1, SAVED_WROTE = 2, SAVED_REMOVED = 4 };
+enum { ROW_SECTIONS = 3 }; /* a kind of record that older releases skip */
 
 static void
-put_rows(struct buf *out, const struct members *members)
+put_rows(struct buf *out, struct members *members)
 {
-    uint32_t i, count = 0;
+    struct buf sections = {0};
+    uint32_t i, count;
 
+    wire_put_u8(&sections, ROW_SECTIONS);
+    layout_gossip_save(members, &sections);
+    count = sections.used > 1;
     for (i = 0; i < members->count; i++)
         if (members->rows[i]->is_listed || members->rows[i] == members->self)
             count++;
@@ -27,6 +32,8 @@ put_rows(struct buf *out, const struct members *members)
         wire_put_bytes(out, buf_bytes(&record));
         buf_deinit(&record);
     }
+    if (sections.used > 1) wire_put_bytes(out, buf_bytes(&sections));
+    buf_deinit(&sections);
 }
 
 bool
@@ -93,6 +100,7 @@ read_self(struct members *members, struct facts_record *record)
     struct member_facts *facts = &members->self->facts;
 
     members->self->version = record->version;
+    members->has_saved_facts = true;
     read_phase(facts, &record->facts);
     if (facts->token_count > 0 || record->facts.token_count == 0) return;
     mem_free(facts->tokens);
@@ -106,6 +114,10 @@ read_row(struct members *members, struct bytes bytes)
 {
     struct facts_record record;
 
+    if (bytes.size > 0 && bytes.data[0] == ROW_SECTIONS) {
+        layout_gossip_load(members, bytes_of(bytes.data + 1, bytes.size - 1));
+        return;
+    }
     if (!facts_read(bytes, members->slot_count, &record)) {
         facts_drop(&record);
         return;

@@ -20,7 +20,8 @@ bool
 members_is_alone(const struct members *members)
 {
     return members->is_founder && members->self->number != 0 &&
-           members->numbered == 1 && !members->is_self_removed;
+           members->numbered == 1 && !members->is_self_removed &&
+           members->layout == NULL;
 }
 
 bool
@@ -188,6 +189,7 @@ members_map(const struct members *members, const struct ring_replicas *replicas)
     struct ring_map *map = NULL;
     uint32_t count;
 
+    if (members->layout != NULL) return layout_map(members->layout);
     rows = mem_must_array(NULL, members->count, sizeof(*rows));
     count = gather(members, NULL, rows, NULL);
     if (count > 0)

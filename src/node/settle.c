@@ -93,7 +93,10 @@ set_health(struct worker *worker)
         _Atomic uint8_t *at = &ring->replica->health[i];
         uint8_t now = atomic_load(at), want = health[i] & mask;
 
-        if (is_gone[i]) pass_hints(worker, i);
+        if (is_gone[i]) {
+            keeper_member_removed(ring->keeper, i);
+            pass_hints(worker, i);
+        }
         atomic_store_explicit(&ring->replica->began_ms[i], began_ms[i],
                               memory_order_relaxed);
         if (i == self && !(now & PEER_REACHABLE))

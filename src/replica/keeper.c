@@ -148,6 +148,11 @@ place(struct keeper *keeper, const struct ring_map *map)
     uint32_t slot, i;
 
     memset(keeper->placed, 0, sizeof(keeper->placed));
+    /* A member that is being drained has copies although it is in no list. */
+    for (i = 1; ring_map_epoch(map) != 0 && i < RING_NUMBERS; i++) {
+        if (ring_map_has_member(map, i))
+            keeper->placed[i / 64] |= UINT64_C(1) << i % 64;
+    }
     for (slot = 0; slot < keeper->replica->slot_count; slot++) {
         const struct ring_list *list = ring_map_list(map, slot);
 
@@ -267,7 +272,9 @@ become_owner(struct keeper *keeper, uint32_t slot, const struct ring_list *old,
     kept->role = ROLE_OWNER;
     kept->is_served = true;
     state->is_kept = false;
-    if (was_owner) {
+    /* A shorter list has smaller quorums, which need not overlap the old ones.
+     * So its owners catch up as if they had just gained the slot. */
+    if (was_owner && list->count >= old->count) {
         if (replica_is_whole(state)) kept->before_count = 0;
         /* what it has forgotten, who leaves the list may have alone */
         set_partners(keeper, kept, list,
@@ -322,7 +329,7 @@ change_list(struct keeper *keeper, uint32_t slot, const struct ring_list *old,
     }
     if (old != NULL && ring_list_owns(old, self)) {
         state->is_kept = state->is_settled;
-        kept->role = ROLE_KEPT;
+        kept->role = list->pending == self ? ROLE_PENDING : ROLE_KEPT;
     } else if (list->pending == self) {
         kept->role = ROLE_PENDING;
     } else if (kept->role == ROLE_OWNER) { /* of a ring that it has left */
@@ -416,6 +423,12 @@ keeper_peer_changed(struct keeper *keeper, uint32_t number, int64_t now_ms)
     }
 }
 
+void
+keeper_member_removed(struct keeper *keeper, uint32_t number)
+{
+    keeper->removed[number / 64] |= UINT64_C(1) << number % 64;
+}
+
 /* ---- what a compared slot leads to ---- */
 
 static bool
@@ -433,6 +446,20 @@ all_down(const struct keeper *keeper, const struct kept_slot *kept,
     return true;
 }
 
+/* Return the bits of the partners that will never answer for this slot. */
+static uint32_t
+gone_partners(const struct keeper *keeper, const struct kept_slot *kept)
+{
+    uint32_t gone = kept->past, i;
+
+    for (i = 0; i < kept->partner_count; i++) {
+        if (bit_is_set(keeper->removed, kept->partners[i]) ||
+            !is_placed(keeper, kept->partners[i]))
+            gone |= 1u << i;
+    }
+    return gone;
+}
+
 enum filled { FILLED_NO, FILLED_SHORT, FILLED_YES };
 
 /* Compared with so many settled owners that nothing acknowledged can be
@@ -446,7 +473,7 @@ is_filled(const struct keeper *keeper, const struct kept_slot *kept,
 {
     const struct replica *replica = keeper->replica;
     uint32_t owners = (1u << kept->owner_count) - 1;
-    uint32_t asked = owners, need, missing;
+    uint32_t asked = owners, gone = gone_partners(keeper, kept), need, missing;
 
     need = replica_overlap(list->count, replica_w(replica, list));
     if (kept->before_count > 0) {
@@ -461,8 +488,8 @@ is_filled(const struct keeper *keeper, const struct kept_slot *kept,
     if ((uint32_t)__builtin_popcount(kept->whole & asked) >= need) {
         return FILLED_YES;
     }
-    if (kept->past != 0 || kept->has_past) {
-        asked = (asked | owners) & ~(uint32_t)kept->past;
+    if (gone != 0 || kept->has_past) {
+        asked = (asked | owners) & ~gone;
         need = replica_overlap(list->count, replica_w(replica, list));
         if (asked == owners &&
             (uint32_t)__builtin_popcount(kept->whole & owners) >= need) {
@@ -584,6 +611,10 @@ evaluate(struct keeper *keeper, uint32_t slot, bool is_whole)
         filled = is_filled(keeper, kept, list, false);
         /* somebody has it, so somebody must have been asked */
         if (filled == FILLED_SHORT && kept->done == 0) filled = FILLED_NO;
+        /* a planned change waits until the missing owner is back or removed */
+        if (filled == FILLED_SHORT &&
+            ring_map_epoch(replica_map(keeper->replica)) != 0)
+            return;
         if (filled == FILLED_NO) return;
         kept->is_served = true;
         keeper->is_served_new = true;

@@ -64,6 +64,15 @@ void keeper_remap(struct keeper *keeper, const struct ring_map *from,
 /* A peer's health or phase changed; look at what follows from it soon. */
 void keeper_peer_changed(struct keeper *keeper, uint32_t number,
                          int64_t now_ms);
+/* The member is gone for good, so no slot waits for its copy any more. */
+void keeper_member_removed(struct keeper *keeper, uint32_t number);
+/* Slots that hold up a membership change. */
+struct keeper_backlog {
+    uint32_t unfilled;   /* pending here and not copied yet */
+    uint32_t incomplete; /* owned, but unsettled or partial */
+    uint32_t kept;       /* no longer owned, and not handed over yet */
+};
+struct keeper_backlog keeper_backlog(const struct keeper *keeper);
 /* This member has been DOWN for so long that tombstones need not wait for it:
  * for forget-after; under pressure for two minutes. */
 bool keeper_forgets(const struct keeper *keeper, uint32_t number,

@@ -52,6 +52,7 @@ publish_served(struct keeper *keeper)
     bool is_done;
 
     if (!(replica_health(replica, replica->self) & PEER_JOINING)) return;
+    if (ring_map_epoch(map) != 0) return; /* topology/ moves the slots */
     if (keeper->now_ms < keeper->publish_ms || !is_with_most(keeper)) return;
     bits = mem_must_zero((replica->slot_count + 63) / 64 * sizeof(uint64_t));
     for (slot = 0; slot < replica->slot_count; slot++) {
@@ -91,4 +92,24 @@ publish_settled(struct keeper *keeper)
     if (keeper->now_ms < keeper->settled_ms) return;
     keeper->settled_ms = keeper->now_ms + PUBLISH_MS;
     keeper->effects.settled(keeper->effects.self);
+}
+
+struct keeper_backlog
+keeper_backlog(const struct keeper *keeper)
+{
+    struct replica *replica = keeper->replica;
+    struct keeper_backlog backlog = {0};
+    uint32_t slot;
+
+    for (slot = 0; slot < replica->slot_count; slot++) {
+        const struct kept_slot *kept = &keeper->slots[slot];
+
+        backlog.unfilled += kept->role == ROLE_PENDING && !kept->is_served;
+        backlog.kept += kept->role == ROLE_KEPT;
+        if (kept->role != ROLE_OWNER) continue;
+        store_lock(replica->store, slot);
+        backlog.incomplete += !replica_is_whole(&replica->slots[slot]);
+        store_unlock(replica->store, slot);
+    }
+    return backlog;
 }

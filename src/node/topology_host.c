@@ -1,0 +1,94 @@
+/*
+ * Collects the input of the topology state machine and carries out its effects.
+ */
+#include "node/topology_host.h"
+
+#include "base/memory.h"
+#include "member/layout.h"
+#include "node/events.h"
+#include "node/feature.h"
+#include "node/inside.h"
+
+static void
+record_event(void *self, enum topology_source source, const char *action,
+             const char *text)
+{
+    static const enum event_source sources[TOPOLOGY_SOURCES] = {
+        EVENT_OPERATOR, EVENT_SELF_HEALING, EVENT_AUTOSCALE};
+    const struct ring *ring = self;
+
+    events_record(ring->running, sources[source], action, "%s", text);
+}
+
+static void
+log_text(void *self, const char *line)
+{
+    ring_log(self, line);
+}
+
+/* Once there is a layout, it overrides the `replicas` directive. */
+static void
+adopt_replicas(struct ring *ring)
+{
+    const struct layout *layout = members_layout(ring->members);
+
+    if (layout == NULL) return;
+    ring->replicas = layout->replicas;
+    atomic_store(&ring->link.has_agreed_replicas, true);
+}
+
+void
+topology_host_start(struct ring *ring)
+{
+    const struct topology_effects effects = {record_event, log_text, ring};
+    char *name = settings_text(ring->node->shared.settings, SETTING_NODE_NAME);
+
+    members_set_profile(ring->members, bytes_str(name),
+                        upkeep_setting(ring, SETTING_RING_ROLE) ==
+                            RING_ROLE_SPARE);
+    mem_free(name);
+    ring->topology = topology_new(ring->members, &effects);
+    adopt_replicas(ring);
+}
+
+static uint8_t
+measure_progress(const struct ring *ring)
+{
+    struct keeper_backlog backlog = keeper_backlog(ring->keeper);
+    uint8_t progress = 0;
+
+    if (backlog.unfilled == 0) progress |= TOPOLOGY_FILLED;
+    if (backlog.incomplete == 0 && atomic_load(&ring->replica->lacking) == 0)
+        progress |= TOPOLOGY_IN_SYNC;
+    if (backlog.kept == 0 && replica_hint_count(ring->replica) == 0)
+        progress |= TOPOLOGY_DRAINED;
+    return progress;
+}
+
+void
+topology_host_tick(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    const struct ring_map *map = replica_map(ring->replica);
+    struct topology_input input = {
+        .now_ms = worker->env->now_ms,
+        .replace_after_ms = upkeep_setting(ring, SETTING_REPLACE_AFTER) * 1000,
+        .node_timeout_ms = ring->node_timeout_ms,
+        .read_quorum = atomic_load(&ring->replica->read_quorum),
+        .write_quorum = atomic_load(&ring->replica->write_quorum),
+        .refusal = feature_refusal(ring, FEATURE_LEVEL_TOPOLOGY),
+    };
+    bool is_busy;
+
+    if (map == NULL || atomic_load(&worker->node->shared.is_loading)) return;
+    input.map_epoch = ring_map_epoch(map);
+    ring_enter(worker, NULL);
+    is_busy = topology_is_busy(ring->topology);
+    ring_leave(worker);
+    if (is_busy && input.map_epoch != 0)
+        input.progress = measure_progress(ring);
+    ring_enter(worker, NULL);
+    topology_tick(ring->topology, &input);
+    adopt_replicas(ring);
+    ring_leave(worker);
+}

@@ -1,0 +1,541 @@
+/*
+ * Every request edits the target of a draft layout and then passes the same
+ * safety checks. The slots' current owners are left alone; plan_step moves
+ * them.
+ */
+#include "topology/plan.h"
+
+#include "base/memory.h"
+#include "topology/tokens.h"
+#include "topology/vote.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+struct planner {
+    const struct members *members;
+    const struct topology_input *input;
+    const struct topology_request *request;
+    struct layout *draft;
+    uint32_t vnodes;
+    bool removes_dead;
+    bool discards_data; /* of a dead member that could still return */
+    char *why;
+};
+
+static bool refuse(struct planner *planner, const char *format, ...)
+    PRINTF_LIKE(2, 3);
+
+static bool
+refuse(struct planner *planner, const char *format, ...)
+{
+    va_list arguments;
+
+    va_start(arguments, format);
+    (void)vsnprintf(planner->why, TOPOLOGY_TEXT_BYTES, format, arguments);
+    va_end(arguments);
+    return false;
+}
+
+const char *
+topology_kind_name(enum topology_kind kind)
+{
+    static const char *const names[TOPOLOGY_KINDS] = {
+        "join",     "leave",   "remove", "replace", "weight",
+        "replicas", "promote", "retire", "cancel"};
+
+    return kind < TOPOLOGY_KINDS ? names[kind] : "change";
+}
+
+static bool
+is_up(const struct members *members, uint32_t number)
+{
+    struct member_view view;
+
+    return members_by_number(members, number, &view) &&
+           view.health == MEMBER_UP;
+}
+
+bool
+plan_is_newcomer(const struct members *members, const struct member_view *view)
+{
+    const struct layout *layout = members_layout(members);
+
+    if (view->number == 0 || view->health == MEMBER_REMOVED) return false;
+    if (layout == NULL)
+        return view->facts->token_count == 0 &&
+               view->facts->phase == MEMBER_JOINING;
+    return layout_find(layout, view->number) == NULL &&
+           !layout_is_removed(layout, view->number);
+}
+
+bool
+plan_is_spare(const struct members *members, const struct member_view *view)
+{
+    const struct layout *layout = members_layout(members);
+    const struct layout_member *member;
+
+    if (!vote_is_voter(members, view) || plan_is_newcomer(members, view))
+        return false;
+    if (layout == NULL) return view->facts->token_count == 0;
+    member = layout_find(layout, view->number);
+    return !member->is_active && !member->is_leaving;
+}
+
+/* An empty node has taken the member's address or name, so its data is gone. */
+static bool
+has_successor(const struct members *members, uint32_t number)
+{
+    struct member_view view, old;
+    uint32_t i;
+
+    for (i = 0; members_at(members, i, &view); i++) {
+        if (view.health == MEMBER_UP && plan_is_newcomer(members, &view) &&
+            members_predecessor(members, &view, &old) && old.number == number)
+            return true;
+    }
+    return false;
+}
+
+/* ---- edits ---- */
+
+static bool
+add_named_nodes(struct planner *planner)
+{
+    const struct topology_request *request = planner->request;
+    struct member_view view;
+    uint32_t i, k;
+
+    for (i = 0; i < request->node_count; i++) {
+        uint32_t number = request->nodes[i];
+
+        if (!members_by_number(planner->members, number, &view) ||
+            view.health == MEMBER_REMOVED ||
+            layout_is_removed(planner->draft, number))
+            return refuse(planner, "node %u is not a member", number);
+        for (k = 0; k < i; k++) {
+            if (request->nodes[k] == number)
+                return refuse(planner, "node %u is named twice", number);
+        }
+        if (layout_find(planner->draft, number) == NULL)
+            (void)layout_add(planner->draft, &view);
+    }
+    return true;
+}
+
+static bool
+drain(struct planner *planner, struct layout_member *member, bool is_leaving)
+{
+    if (!is_up(planner->members, member->number))
+        return refuse(planner, "node %u is down; start it, or use remove",
+                      member->number);
+    if (member->is_leaving)
+        return refuse(planner, "node %u is already leaving", member->number);
+    if (!is_leaving && member->target.token_count == 0)
+        return refuse(planner, "node %u is already a spare", member->number);
+    member->target.token_count = 0;
+    member->is_leaving = is_leaving;
+    return true;
+}
+
+static bool
+remove_dead(struct planner *planner, const struct layout_member *member)
+{
+    if (is_up(planner->members, member->number))
+        return refuse(planner,
+                      "node %u is up; use leave to move its data first",
+                      member->number);
+    planner->removes_dead = true;
+    planner->discards_data |=
+        member->is_active && !has_successor(planner->members, member->number);
+    layout_remove(planner->draft, member->number);
+    return true;
+}
+
+static bool
+can_receive(struct planner *planner, const struct layout_member *member)
+{
+    if (!is_up(planner->members, member->number))
+        return refuse(planner, "node %u is down", member->number);
+    if (member->is_leaving)
+        return refuse(planner, "node %u is leaving", member->number);
+    return true;
+}
+
+static bool
+promote(struct planner *planner, struct layout_member *member)
+{
+    if (!can_receive(planner, member)) return false;
+    if (member->target.token_count > 0)
+        return refuse(planner, "node %u is not a spare", member->number);
+    tokens_assign(planner->draft, member, planner->vnodes);
+    return true;
+}
+
+static bool
+admit(struct planner *planner, struct layout_member *member)
+{
+    struct member_view view;
+
+    if (members_by_number(planner->members, member->number, &view) &&
+        view.extras->is_spare)
+        return true;
+    return promote(planner, member);
+}
+
+static bool
+replace(struct planner *planner)
+{
+    const uint16_t *nodes = planner->request->nodes;
+    struct layout_member *old = layout_find(planner->draft, nodes[0]);
+    struct layout_member *heir = layout_find(planner->draft, nodes[1]);
+    bool is_dead = !is_up(planner->members, old->number);
+
+    if (!can_receive(planner, heir)) return false;
+    if (heir->target.token_count == 0) {
+        layout_share_copy(&heir->target, &old->target);
+        if (is_dead) layout_share_copy(&heir->prior, &old->prior);
+        heir->is_active |= old->is_active;
+    }
+    return is_dead ? remove_dead(planner, old) : drain(planner, old, true);
+}
+
+static bool
+set_replicas(struct planner *planner)
+{
+    uint32_t before = ring_replicas_total(&planner->draft->replicas);
+    uint32_t after = ring_replicas_total(&planner->request->replicas);
+    uint32_t r = planner->input->read_quorum, w = planner->input->write_quorum;
+
+    planner->draft->replicas = planner->request->replicas;
+    if (planner->request->is_forced) return true;
+    if ((r + w > before && r + w <= after) ||
+        (2 * w > before && 2 * w <= after))
+        return refuse(
+            planner,
+            "with %u replicas, read-quorum %u and write-quorum %u would no "
+            "longer overlap; raise them first, or force the change",
+            after, r, w);
+    return true;
+}
+
+static bool
+replicas_equal(const struct ring_replicas *a, const struct ring_replicas *b)
+{
+    uint32_t i;
+
+    if (a->count != b->count || a->dc_count != b->dc_count) return false;
+    for (i = 0; i < a->dc_count; i++) {
+        if (a->dcs[i].dc != b->dcs[i].dc || a->dcs[i].count != b->dcs[i].count)
+            return false;
+    }
+    return true;
+}
+
+static bool
+cancel(struct planner *planner)
+{
+    const struct layout *layout = members_layout(planner->members);
+    struct layout *draft = planner->draft;
+    bool has_effect = !replicas_equal(&draft->replicas, &draft->prior_replicas);
+    uint32_t i;
+
+    if (layout == NULL || layout->current == NULL)
+        return refuse(planner, "no change is in progress");
+    draft->replicas = draft->prior_replicas;
+    for (i = 0; i < draft->count; i++) {
+        struct layout_member *member = &draft->members[i];
+
+        has_effect |= member->is_leaving ||
+                      !layout_share_equal(&member->target, &member->prior);
+        member->is_leaving = false;
+        layout_share_copy(&member->target, &member->prior);
+    }
+    return has_effect ||
+           refuse(
+               planner,
+               "the ring is restoring its copies, which cannot be cancelled");
+}
+
+static bool
+edit_member(struct planner *planner, struct layout_member *member)
+{
+    enum topology_kind kind = planner->request->kind;
+
+    if (kind == TOPOLOGY_JOIN) return admit(planner, member);
+    if (kind == TOPOLOGY_PROMOTE) return promote(planner, member);
+    if (kind == TOPOLOGY_REMOVE) return remove_dead(planner, member);
+    if (kind != TOPOLOGY_WEIGHT)
+        return drain(planner, member, kind == TOPOLOGY_LEAVE);
+    if (!can_receive(planner, member)) return false;
+    tokens_reweigh(planner->draft, member, planner->request->weight,
+                   planner->vnodes);
+    return true;
+}
+
+static bool
+edit(struct planner *planner)
+{
+    const struct topology_request *request = planner->request;
+    uint32_t i;
+
+    if (!add_named_nodes(planner)) return false;
+    if (request->kind == TOPOLOGY_REPLACE) return replace(planner);
+    if (request->kind == TOPOLOGY_REPLICAS) return set_replicas(planner);
+    if (request->kind == TOPOLOGY_CANCEL) return cancel(planner);
+    for (i = 0; i < request->node_count; i++) {
+        if (!edit_member(planner,
+                         layout_find(planner->draft, request->nodes[i])))
+            return false;
+    }
+    return true;
+}
+
+/* ---- safety checks ---- */
+
+static uint32_t
+target_copies(const struct layout *layout)
+{
+    struct ring_map *map = layout_map(layout);
+    uint32_t copies = ring_map_copies(map);
+
+    ring_map_free(map);
+    return copies;
+}
+
+/* Count the members that hold data and are down. `*last` is one of them. */
+static uint32_t
+count_down(const struct planner *planner, uint32_t *last)
+{
+    uint32_t count = 0, i;
+
+    for (i = 0; i < planner->draft->count; i++) {
+        const struct layout_member *member = &planner->draft->members[i];
+
+        if (!member->is_active || is_up(planner->members, member->number))
+            continue;
+        *last = member->number;
+        count++;
+    }
+    return count;
+}
+
+static bool
+check_majority(struct planner *planner)
+{
+    uint32_t up = 0, i;
+
+    if (vote_has_majority(planner->members)) return true;
+    if (!planner->request->is_forced || !planner->removes_dead)
+        return refuse(planner,
+                      "a majority of the members is not up; start them, or "
+                      "force their removal if they are lost for good");
+    for (i = 0; i < planner->draft->count; i++)
+        up += is_up(planner->members, planner->draft->members[i].number);
+    return 2 * up > planner->draft->count ||
+           refuse(planner, "a majority would still be missing; remove all lost "
+                           "members at once");
+}
+
+/* Without a layout, joining nodes change the map on their own. A dead member
+ * may be what they are waiting for, so its removal does not wait for them. */
+static bool
+check_joins(struct planner *planner)
+{
+    struct member_view view;
+    uint32_t i;
+
+    if (members_layout(planner->members) != NULL || planner->removes_dead)
+        return true;
+    for (i = 0; members_at(planner->members, i, &view); i++) {
+        if (view.health == MEMBER_UP && view.facts->phase == MEMBER_JOINING &&
+            view.facts->token_count > 0)
+            return refuse(
+                planner,
+                "node %u is still joining; try again when it has finished",
+                view.number);
+    }
+    return true;
+}
+
+static bool
+edit_and_check(struct planner *planner)
+{
+    enum topology_kind kind = planner->request->kind;
+    uint32_t copies = target_copies(planner->draft), absent = 0, left;
+    uint32_t down = count_down(planner, &absent);
+
+    if (!edit(planner) || !check_majority(planner) || !check_joins(planner))
+        return false;
+    left = target_copies(planner->draft);
+    if (left == 0)
+        return refuse(planner, "no node would be left to hold the data");
+    if (planner->request->is_forced || kind == TOPOLOGY_CANCEL ||
+        kind == TOPOLOGY_JOIN || kind == TOPOLOGY_PROMOTE)
+        return true;
+    if (kind == TOPOLOGY_REPLICAS)
+        copies = ring_replicas_total(&planner->draft->replicas);
+    if (left < copies)
+        return refuse(planner,
+                      "too few nodes: keys would have %u of %u copies; add a "
+                      "node, lower replicas, or force the change",
+                      left, copies);
+    if (down > 0 && !planner->removes_dead)
+        return refuse(planner, "node %u is down; start or remove it first",
+                      absent);
+    if (planner->discards_data && down > 1 &&
+        down >= planner->input->write_quorum)
+        return refuse(planner,
+                      "%u members are down and may hold the only copies of "
+                      "acknowledged writes; start them, or force the removal",
+                      down);
+    return true;
+}
+
+static void
+describe(const struct topology_request *request, char out[LAYOUT_TEXT_BYTES])
+{
+    struct buf text = {0};
+    uint32_t i;
+
+    buf_printf(&text, "%s", topology_kind_name(request->kind));
+    for (i = 0; i < request->node_count; i++) {
+        const char *between =
+            request->kind == TOPOLOGY_REPLACE ? " with node" : ",";
+
+        buf_printf(&text, "%s %u", i == 0 ? " node" : between,
+                   request->nodes[i]);
+    }
+    if (request->kind == TOPOLOGY_WEIGHT)
+        buf_printf(&text, " to %g", request->weight);
+    if (request->kind == TOPOLOGY_REPLICAS)
+        buf_printf(&text, " %u", ring_replicas_total(&request->replicas));
+    if (request->is_forced) buf_printf(&text, " (forced)");
+    if (request->reason[0] != '\0') buf_printf(&text, ": %s", request->reason);
+    (void)snprintf(out, LAYOUT_TEXT_BYTES, "%.*s", (int)text.used, text.data);
+    buf_deinit(&text);
+}
+
+struct layout *
+plan_change(const struct members *members, const struct topology_input *input,
+            const struct topology_request *request,
+            char why[TOPOLOGY_TEXT_BYTES])
+{
+    struct planner planner = {.members = members,
+                              .input = input,
+                              .request = request,
+                              .vnodes = members_shape(members).vnodes,
+                              .why = why};
+
+    if (input->refusal == NULL) planner.draft = members_draft(members);
+    if (planner.draft == NULL) {
+        (void)refuse(&planner, "%s",
+                     input->refusal != NULL ? input->refusal
+                                            : "no member holds slots yet");
+        return NULL;
+    }
+    if (!edit_and_check(&planner)) {
+        layout_free(planner.draft);
+        return NULL;
+    }
+    planner.draft->epoch++;
+    planner.draft->kind = (uint8_t)request->kind;
+    planner.draft->source = (uint8_t)request->source;
+    describe(request, planner.draft->description);
+    return planner.draft;
+}
+
+/* ---- steps ---- */
+
+/* Add the pending owner and drop at most one, a removed member if possible. */
+static struct ring_list
+next_list(const struct layout *layout, const struct ring_list *now,
+          const struct ring_list *target)
+{
+    struct ring_list next = *now;
+    uint32_t surplus = now->count, i;
+
+    for (i = 0; i < now->count && now->count >= target->count; i++) {
+        if (ring_list_owns(target, now->owners[i])) continue;
+        surplus = i;
+        if (layout_is_removed(layout, now->owners[i])) break;
+    }
+    if (now->pending != RING_NOBODY) {
+        next.owners[surplus] = now->pending;
+        if (surplus == now->count) next.count++;
+    } else if (surplus < now->count) {
+        next.owners[surplus] = next.owners[--next.count];
+    }
+    return ring_list_same_owners(&next, target) ? *target : next;
+}
+
+static void
+finish(struct layout *layout)
+{
+    uint32_t i;
+
+    mem_free(layout->current);
+    layout->current = NULL;
+    layout->prior_replicas = layout->replicas;
+    for (i = layout->count; i > 0; i--) {
+        struct layout_member *member = &layout->members[i - 1];
+
+        layout_share_copy(&member->prior, &member->target);
+        member->is_active = member->target.token_count > 0;
+        if (member->is_leaving) layout_remove(layout, member->number);
+    }
+}
+
+static bool
+are_live_members_ready(const struct members *members, const uint8_t *progress)
+{
+    const struct layout *layout = members_layout(members);
+    const uint8_t ready = TOPOLOGY_FILLED | TOPOLOGY_IN_SYNC;
+    uint32_t i;
+
+    for (i = 0; i < layout->count; i++) {
+        uint32_t number = layout->members[i].number;
+
+        if (layout->members[i].is_active && is_up(members, number) &&
+            (progress[number] & ready) != ready)
+            return false;
+    }
+    return true;
+}
+
+struct layout *
+plan_step(const struct members *members, const uint8_t *progress)
+{
+    const struct layout *layout = members_layout(members);
+    bool is_ready = true, has_arrived = true;
+    struct layout *next;
+    struct ring_map *map;
+    uint32_t i;
+
+    if (layout == NULL || layout->current == NULL ||
+        !are_live_members_ready(members, progress))
+        return NULL;
+    map = layout_map(layout);
+    next = layout_copy(layout);
+    next->epoch++;
+    for (i = 0; i < layout->slot_count; i++) {
+        const struct ring_list *now = ring_map_list(map, i);
+
+        if (now->pending != RING_NOBODY && !is_up(members, now->pending))
+            is_ready = false;
+        has_arrived &= ring_list_same_owners(now, ring_map_target(map, i));
+        next->current[i] = next_list(layout, now, ring_map_target(map, i));
+    }
+    ring_map_free(map);
+    for (i = 0; has_arrived && i < layout->count; i++) {
+        const struct layout_member *member = &layout->members[i];
+
+        if (member->is_active && member->target.token_count == 0 &&
+            !(progress[member->number] & TOPOLOGY_DRAINED))
+            is_ready = false;
+    }
+    if (has_arrived) finish(next);
+    if (is_ready) return next;
+    layout_free(next);
+    return NULL;
+}

@@ -1,0 +1,28 @@
+/*
+ * plan.h - the planner: computes the next layout and changes nothing itself.
+ */
+#ifndef TOPOLOGY_PLAN_H
+#define TOPOLOGY_PLAN_H
+
+#include "member/layout.h"
+#include "topology/topology.h"
+
+/* Return the layout whose target fulfils the request, or NULL and the reason.
+ */
+struct layout *plan_change(const struct members *members,
+                           const struct topology_input *input,
+                           const struct topology_request *request,
+                           char why[TOPOLOGY_TEXT_BYTES]);
+/* Return the layout in which every slot is one owner closer to the target, or
+ * in which the change has ended. Return NULL while a member is not ready for
+ * that. `progress` has the bits of enum topology_progress by node number. */
+struct layout *plan_step(const struct members *members,
+                         const uint8_t *progress);
+/* Return true if the member has a number but still waits to be placed. */
+bool plan_is_newcomer(const struct members *members,
+                      const struct member_view *view);
+/* Return true if the member holds no slots and can be promoted. */
+bool plan_is_spare(const struct members *members,
+                   const struct member_view *view);
+
+#endif

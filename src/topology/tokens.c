@@ -1,0 +1,140 @@
+/*
+ * New members get the balancing tokens of ring/pick.c. For a new weight, the
+ * member's tokens are shuffled and followed by new ones. A binary search then
+ * finds the prefix of that sequence that owns the right number of slots.
+ */
+#include "topology/tokens.h"
+
+#include "base/memory.h"
+
+#include <stdlib.h>
+
+/* Pick free positions as for a new member. `out` holds half the slot count. */
+static uint32_t
+pick(const struct layout *draft, const struct layout_member *member,
+     double weight, uint32_t vnodes, uint16_t *out)
+{
+    struct ring_member *rows =
+        mem_must_array(NULL, draft->count, sizeof(*rows));
+    double *weights = mem_must_array(NULL, draft->count, sizeof(*weights));
+    struct ring_shape shape = {&draft->replicas, vnodes, draft->slot_count};
+    struct ring_member self = layout_placement(member);
+    struct rng rng = {draft->epoch * RING_NUMBERS + member->number};
+    uint32_t count = 0, i;
+
+    for (i = 0; i < draft->count; i++) {
+        if (draft->members[i].target.token_count == 0) continue;
+        weights[count] = draft->members[i].target.weight;
+        rows[count++] = layout_placement(&draft->members[i]);
+    }
+    count = ring_pick_tokens(rows, weights, count, &self, weight, &shape, &rng,
+                             out);
+    mem_free(rows);
+    mem_free(weights);
+    return count;
+}
+
+static int
+ascending(const void *a, const void *b)
+{
+    return *(const uint16_t *)a - *(const uint16_t *)b;
+}
+
+static void
+set_tokens(struct layout_member *member, uint16_t *tokens, uint32_t count)
+{
+    struct layout_share share = {member->target.weight, tokens, count};
+
+    layout_share_copy(&member->target, &share);
+    if (count > 0)
+        qsort(member->target.tokens, count, sizeof(*tokens), ascending);
+    member->is_active = true;
+}
+
+void
+tokens_assign(const struct layout *draft, struct layout_member *member,
+              uint32_t vnodes)
+{
+    uint16_t *tokens = mem_must_array(NULL, draft->slot_count, sizeof(*tokens));
+
+    set_tokens(member, tokens,
+               pick(draft, member, member->target.weight, vnodes, tokens));
+    mem_free(tokens);
+}
+
+static void
+shuffle(uint16_t *tokens, uint32_t count)
+{
+    struct rng rng = {count};
+
+    for (; count > 1; count--) {
+        uint64_t at = rng_below(&rng, count);
+        uint16_t last = tokens[count - 1];
+
+        tokens[count - 1] = tokens[at];
+        tokens[at] = last;
+    }
+}
+
+/* Compare the member with those it competes with. If all of them own every
+ * slot, the weight can only shift primaries. */
+static bool
+has_its_share(const struct layout *draft, const struct layout_member *member)
+{
+    struct layout target = *draft;
+    double weights = 0, owned = 0, first = 0, part;
+    struct ring_map *map;
+    uint32_t count = 0, i;
+
+    target.current = NULL;
+    map = layout_map(&target);
+    for (i = 0; i < draft->count; i++) {
+        const struct layout_member *other = &draft->members[i];
+
+        if (other->target.token_count == 0 ||
+            (draft->replicas.dc_count > 0 && other->dc != member->dc))
+            continue;
+        count++;
+        weights += other->target.weight;
+        owned += ring_map_owned(map, other->number);
+        first += ring_map_first(map, other->number);
+    }
+    if (first <= 0)
+        part = 1;
+    else if (owned < (double)count * draft->slot_count)
+        part = ring_map_owned(map, member->number) / owned;
+    else
+        part = ring_map_first(map, member->number) / first;
+    ring_map_free(map);
+    return part * weights >= member->target.weight;
+}
+
+void
+tokens_reweigh(const struct layout *draft, struct layout_member *member,
+               double weight, uint32_t vnodes)
+{
+    uint32_t had = member->target.token_count, low = 1, high = had;
+    uint16_t *tokens =
+        mem_must_array(NULL, had + draft->slot_count, sizeof(*tokens));
+
+    if (had > 0) memcpy(tokens, member->target.tokens, had * sizeof(*tokens));
+    shuffle(tokens, had);
+    if (had > 0 && weight > member->target.weight) {
+        low = had;
+        /* Tokens that precede the member's own add little, so pick plenty. */
+        high += pick(draft, member, 3 * weight, vnodes, tokens + had);
+        shuffle(tokens + had, high - had);
+    }
+    member->target.weight = weight;
+    while (low < high) {
+        uint32_t middle = (low + high) / 2;
+
+        set_tokens(member, tokens, middle);
+        if (has_its_share(draft, member))
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    if (had > 0) set_tokens(member, tokens, high);
+    mem_free(tokens);
+}

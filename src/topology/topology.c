@@ -1,0 +1,418 @@
+/*
+ * Any node proposes the requests of its own clients. The leader, which is the
+ * lowest-numbered live voter, also proposes steps, admissions and self-healing.
+ * Two leaders are harmless, because every layout needs a vote.
+ */
+#include "topology/topology.h"
+
+#include "base/memory.h"
+#include "topology/heal.h"
+#include "topology/vote.h"
+
+#include <stdio.h>
+
+enum {
+    ROUND_MS = 400, /* doubled after each failed round */
+    DOUBLINGS_MAX = 4,
+    REQUEST_MS = 10000,
+    REPORT_MS = 500,
+    HEAL_MS = 500,
+    ORPHAN_MS = 2000, /* then an accepted layout's proposer is presumed dead */
+    STALL_MS = 1000,
+    COMPLAINT_MS = 60000,
+    REPORTED = 128, /* added to the bits of enum topology_progress */
+};
+
+struct topology {
+    struct members *members;
+    struct topology_effects effects;
+    struct topology_input input;
+    struct rng rng;
+    struct vote vote;
+    /* reset by each new layout */
+    uint64_t epoch;
+    uint8_t progress[RING_NUMBERS];
+    uint32_t rounds;
+    int64_t next_round_ms, next_report_ms, unvoted_ms;
+
+    int64_t unstable_ms; /* this node last stalled or missed a majority */
+    int64_t next_heal_ms, next_complaint_ms;
+    uint32_t newcomers; /* at the last look */
+    /* the last request made on this node */
+    struct topology_request request;
+    uint64_t request_id;
+    int64_t requested_ms;
+    enum topology_outcome outcome;
+    char why[TOPOLOGY_TEXT_BYTES];
+};
+
+static bool
+is_changing(const struct topology *topology)
+{
+    const struct layout *layout = members_layout(topology->members);
+
+    return layout != NULL && layout->current != NULL;
+}
+
+static void
+notice_layout(struct topology *topology)
+{
+    const struct layout *layout = members_layout(topology->members);
+    uint32_t i;
+
+    if (layout == NULL || layout->epoch == topology->epoch) return;
+    topology->epoch = layout->epoch;
+    memset(topology->progress, 0, sizeof(topology->progress));
+    topology->rounds = 0;
+    topology->next_round_ms = 0;
+    topology->unvoted_ms = topology->input.now_ms;
+    for (i = 0; i < LAYOUT_CHANGES && topology->outcome != TOPOLOGY_NONE; i++) {
+        if (layout->changes[i] == topology->request_id)
+            topology->outcome = TOPOLOGY_AGREED;
+    }
+}
+
+static void
+commit(void *self, struct layout *layout)
+{
+    struct topology *topology = self;
+    const struct layout *old = members_layout(topology->members);
+    bool is_new = old == NULL || old->changes[0] != layout->changes[0];
+
+    members_commit(topology->members, layout);
+    notice_layout(topology);
+    if (!is_new && layout->current != NULL) return;
+    topology->effects.event(
+        topology->effects.self,
+        layout->source < TOPOLOGY_SOURCES ? (enum topology_source)layout->source
+                                          : TOPOLOGY_OPERATOR,
+        is_new ? topology_kind_name((enum topology_kind)layout->kind)
+               : "finished",
+        layout->description);
+}
+
+static bool
+receive(void *self, uint32_t from, struct bytes message)
+{
+    struct topology *topology = self;
+
+    notice_layout(topology);
+    if (message.size != 2 || message.data[0] != VOTE_PROGRESS)
+        return vote_receive(&topology->vote, from, message);
+    topology->progress[from] = (uint8_t)message.data[1];
+    return true;
+}
+
+struct topology *
+topology_new(struct members *members, const struct topology_effects *effects)
+{
+    struct topology *topology = mem_must_zero(sizeof(*topology));
+
+    topology->members = topology->vote.members = members;
+    topology->effects = *effects;
+    topology->input.refusal = "this node has not joined the ring yet";
+    topology->rng.state = members_life(members).nonce;
+    topology->vote.decided = commit;
+    topology->vote.self = topology;
+    members_listen(members, receive, topology);
+    return topology;
+}
+
+void
+topology_free(struct topology *topology)
+{
+    if (topology == NULL) return;
+    vote_deinit(&topology->vote);
+    mem_free(topology);
+}
+
+/* ---- proposing ---- */
+
+static void
+start_round(struct topology *topology, struct bytes value)
+{
+    uint64_t wait_ms = (uint64_t)ROUND_MS
+                       << min_u64(topology->rounds++, DOUBLINGS_MAX);
+
+    topology->next_round_ms =
+        topology->input.now_ms +
+        (int64_t)(wait_ms + rng_below(&topology->rng, wait_ms));
+    vote_start(&topology->vote, value);
+}
+
+/* Frees the layout. */
+static void
+put_to_vote(struct topology *topology, struct layout *layout)
+{
+    struct buf value = {0};
+
+    layout_encode(layout, &value);
+    layout_free(layout);
+    start_round(topology, buf_bytes(&value));
+    buf_deinit(&value);
+}
+
+struct layout *
+topology_plan(const struct topology *topology,
+              const struct topology_request *request,
+              char why[TOPOLOGY_TEXT_BYTES])
+{
+    return plan_change(topology->members, &topology->input, request, why);
+}
+
+static bool
+submit(struct topology *topology, const struct topology_request *request,
+       uint64_t id, char why[TOPOLOGY_TEXT_BYTES])
+{
+    struct layout *layout = topology_plan(topology, request, why);
+
+    if (layout == NULL) return false;
+    memmove(layout->changes + 1, layout->changes,
+            sizeof(layout->changes) - sizeof(id));
+    layout->changes[0] = id;
+    if (vote_has_majority(topology->members)) {
+        put_to_vote(topology, layout);
+        return true;
+    }
+    /* Forced recovery: outrank whatever the lost majority has decided, and
+     * differ from a recovery that is forced on another survivor. */
+    layout->epoch = ((layout->epoch >> 32) + 1) << 32 |
+                    (uint64_t)members_self_number(topology->members) << 20;
+    commit(topology, layout);
+    return true;
+}
+
+bool
+topology_propose(struct topology *topology,
+                 const struct topology_request *request,
+                 char why[TOPOLOGY_TEXT_BYTES])
+{
+    notice_layout(topology);
+    if (topology->outcome == TOPOLOGY_PENDING) {
+        (void)snprintf(why, TOPOLOGY_TEXT_BYTES,
+                       "another change is being voted on; try again");
+        return false;
+    }
+    topology->request = *request;
+    topology->request_id = rng_next(&topology->rng) | 1;
+    topology->requested_ms = topology->input.now_ms;
+    topology->outcome = TOPOLOGY_PENDING;
+    if (submit(topology, request, topology->request_id, why)) return true;
+    topology->outcome = TOPOLOGY_NONE;
+    return false;
+}
+
+/* The request is planned again, because another layout may have won meanwhile.
+ */
+static void
+retry_request(struct topology *topology)
+{
+    if (topology->input.now_ms - topology->requested_ms >= REQUEST_MS) {
+        (void)snprintf(
+            topology->why, sizeof(topology->why),
+            "no majority answered in time; the change may still take effect");
+        topology->outcome = TOPOLOGY_FAILED;
+    } else if (topology->input.now_ms >= topology->next_round_ms &&
+               !submit(topology, &topology->request, topology->request_id,
+                       topology->why)) {
+        topology->outcome = TOPOLOGY_FAILED;
+    }
+}
+
+/* ---- the leader ---- */
+
+/* A member on probation may lack links, and one that leaves will exit. */
+static uint32_t
+find_leader(const struct topology *topology)
+{
+    const struct layout *layout = members_layout(topology->members);
+    uint64_t best = UINT64_MAX;
+    struct member_view view;
+    uint32_t i;
+
+    for (i = 0; members_at(topology->members, i, &view); i++) {
+        uint64_t handicap = view.facts->is_on_probation;
+
+        if (view.health != MEMBER_UP ||
+            !vote_is_voter(topology->members, &view))
+            continue;
+        if (layout != NULL && layout_find(layout, view.number)->is_leaving)
+            handicap += 2;
+        best = min_u64(best, handicap * RING_NUMBERS + view.number);
+    }
+    return best != UINT64_MAX ? (uint32_t)(best % RING_NUMBERS) : RING_NOBODY;
+}
+
+static bool
+submit_automatic(struct topology *topology,
+                 const struct topology_request *request)
+{
+    char why[TOPOLOGY_TEXT_BYTES], line[2 * TOPOLOGY_TEXT_BYTES];
+
+    if (submit(topology, request, rng_next(&topology->rng) | 1, why))
+        return true;
+    if (topology->input.now_ms < topology->next_complaint_ms) return false;
+    topology->next_complaint_ms = topology->input.now_ms + COMPLAINT_MS;
+    (void)snprintf(line, sizeof(line),
+                   "topology: cannot %s node %u automatically: %s",
+                   topology_kind_name(request->kind), request->nodes[0], why);
+    topology->effects.log(topology->effects.self, line);
+    return false;
+}
+
+/* Return true if a vote has started. */
+static bool
+heal(struct topology *topology)
+{
+    const struct topology_input *input = &topology->input;
+    bool is_stable =
+        input->now_ms - topology->unstable_ms > 2 * input->node_timeout_ms;
+    uint32_t waiting = topology->newcomers, i;
+    struct topology_request request;
+    struct member_view view;
+
+    if (input->now_ms < topology->next_heal_ms) return false;
+    topology->next_heal_ms = input->now_ms + HEAL_MS;
+    for (i = 0; members_at(topology->members, i, &view); i++) {
+        if (heal_member(topology->members, input, &view, is_stable, &request) &&
+            submit_automatic(topology, &request))
+            return true;
+    }
+    topology->newcomers = 0;
+    if (!heal_admissions(topology->members, topology->progress, &request))
+        return false;
+    /* Nodes that start together join together, which moves less data. */
+    topology->newcomers = request.node_count;
+    return waiting == request.node_count &&
+           submit_automatic(topology, &request);
+}
+
+static void
+lead(struct topology *topology)
+{
+    struct layout *next;
+
+    if (heal(topology)) return;
+    next = plan_step(topology->members, topology->progress);
+    if (next != NULL) put_to_vote(topology, next);
+}
+
+/* ---- every member ---- */
+
+static void
+report(struct topology *topology, const struct member_view *self,
+       uint32_t leader)
+{
+    const struct topology_input *input = &topology->input;
+    uint8_t message[2] = {VOTE_PROGRESS, (uint8_t)(input->progress | REPORTED)};
+
+    if (topology->epoch == 0 || input->map_epoch != topology->epoch) return;
+    if (!is_changing(topology) && !plan_is_newcomer(topology->members, self))
+        return;
+    if (topology->progress[self->number] == message[1] &&
+        input->now_ms < topology->next_report_ms)
+        return;
+    topology->progress[self->number] = message[1];
+    topology->next_report_ms = input->now_ms + REPORT_MS;
+    if (leader != self->number)
+        members_tell(topology->members, leader,
+                     bytes_of(message, sizeof(message)));
+}
+
+static void
+continue_joining(struct topology *topology, const struct member_view *self)
+{
+    struct members *members = topology->members;
+    struct member_view old;
+
+    if (topology->epoch != 0) {
+        if (plan_is_spare(members, self) ||
+            (!plan_is_newcomer(members, self) && !is_changing(topology)))
+            members_set_phase(members, MEMBER_NORMAL);
+        return;
+    }
+    if (!plan_is_newcomer(members, self) ||
+        (topology->input.refusal == NULL &&
+         members_predecessor(members, self, &old)))
+        return;
+    if (self->extras->is_spare)
+        members_set_phase(members, MEMBER_NORMAL);
+    else
+        members_place_self(members);
+}
+
+void
+topology_tick(struct topology *topology, const struct topology_input *input)
+{
+    struct members *members = topology->members;
+    const struct member_vote *saved = members_vote(members);
+    bool has_majority = vote_has_majority(members);
+    uint32_t leader = find_leader(topology);
+    struct member_view self;
+
+    if (!has_majority || input->now_ms - topology->input.now_ms > STALL_MS)
+        topology->unstable_ms = input->now_ms;
+    topology->input = *input;
+    notice_layout(topology);
+    if (members_self_is_removed(members) ||
+        !members_by_number(members, members_self_number(members), &self)) {
+        topology->input.refusal = "this node is not a member of the ring";
+        return;
+    }
+    if (self.facts->phase == MEMBER_JOINING) continue_joining(topology, &self);
+    report(topology, &self, leader);
+    if (saved->accepted == 0) topology->unvoted_ms = input->now_ms;
+    if (topology->outcome == TOPOLOGY_PENDING) {
+        retry_request(topology);
+    } else if (has_majority && input->now_ms >= topology->next_round_ms) {
+        if (input->now_ms - topology->unvoted_ms > ORPHAN_MS)
+            start_round(topology, buf_bytes(&saved->value));
+        else if (leader == self.number)
+            lead(topology);
+    }
+}
+
+/* ---- queries ---- */
+
+enum topology_outcome
+topology_outcome(const struct topology *topology, const char **why)
+{
+    *why = topology->outcome == TOPOLOGY_FAILED ? topology->why : "";
+    return topology->outcome;
+}
+
+bool
+topology_is_busy(const struct topology *topology)
+{
+    struct member_view view;
+    uint32_t i;
+
+    for (i = 0; members_at(topology->members, i, &view); i++) {
+        if (view.health == MEMBER_UP && view.facts->phase == MEMBER_JOINING)
+            return true;
+    }
+    return topology->outcome == TOPOLOGY_PENDING || is_changing(topology);
+}
+
+bool
+topology_is_spare(const struct topology *topology,
+                  const struct member_view *view)
+{
+    return plan_is_spare(topology->members, view);
+}
+
+const char *
+topology_role(const struct topology *topology, const struct member_view *view)
+{
+    const struct layout *layout = members_layout(topology->members);
+    const struct layout_member *member =
+        layout != NULL ? layout_find(layout, view->number) : NULL;
+
+    if (topology_is_spare(topology, view)) return "spare";
+    if (member != NULL && member->target.token_count == 0)
+        return member->is_leaving ? "leaving" : "retiring";
+    if (view->facts->phase == MEMBER_JOINING ||
+        (member != NULL && member->prior.token_count == 0))
+        return "joining";
+    return "member";
+}

@@ -10,7 +10,6 @@
 #pragma weak control_jobs
 #pragma weak control_safetostop
 #pragma weak control_scale
-#pragma weak control_topology
 
 static const struct {
     const char *name;

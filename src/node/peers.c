@@ -196,9 +196,6 @@ bus_announce_all(struct worker *worker)
         if (link->peer == NULL) adopt(worker, link);
         if (link->is_lost) continue;
         bus_announce(worker, link);
-        /* its own links stay: it is to hear that it was removed */
-        if (link->peer != NULL && link->peer->is_gone && link->link.is_caller)
-            bus_break(worker, link, "the ring removed this node");
     }
 }
 

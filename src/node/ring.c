@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "coord/coord.h"
 #include "node/feature.h"
+#include "node/topology_host.h"
 #include "replica/keeper.h"
 
 #include <stdio.h>
@@ -311,6 +312,7 @@ ring_tick(struct worker *worker)
     ring_leave(worker);
     if (is_removed) stop_removed(worker);
     upkeep_tick(worker);
+    topology_host_tick(worker);
 }
 
 /* ---- turns ---- */
@@ -550,6 +552,7 @@ ring_new(struct node *node, const struct node_config *config)
     atomic_store(&node->shared.is_loading, true);
     ring->is_stale = true;
     start_members(ring, config);
+    topology_host_start(ring);
     feature_update(ring);
     return ring;
 }
@@ -596,6 +599,7 @@ ring_free(struct ring *ring)
     mem_free(ring->scaler);
     evict_free(ring->evictions);
     keeper_free(ring->keeper);
+    topology_free(ring->topology);
     members_free(ring->members);
     while (ring->letters != NULL) {
         struct ring_letter *next = ring->letters->next;

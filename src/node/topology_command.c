@@ -89,25 +89,25 @@ static const char *
 parse_change(const struct cmd_call *call, struct topology_request *request,
              uint32_t *at)
 {
-    struct bytes last = call->args[call->count - 1];
+    struct bytes last = call->args[call->arg_count - 1];
     long double weight;
     uint32_t kind;
 
     request->is_forced =
-        call->count > 3 && bytes_is_nocase(call->args[2], "force");
+        call->arg_count > 3 && bytes_is_nocase(call->args[2], "force");
     *at = request->is_forced ? 4 : 3;
     for (kind = 0; kind < TOPOLOGY_KINDS; kind++) {
         if (bytes_is_nocase(call->args[*at - 1],
                             topology_kind_name((enum topology_kind)kind)))
             request->kind = (enum topology_kind)kind;
     }
-    request->node_count = call->count - *at;
+    request->node_count = call->arg_count - *at;
     if (!has_arity(request->kind, request->node_count)) return usage;
     if (request->kind == TOPOLOGY_WEIGHT) {
         request->node_count--;
         if (!number_parse_float(last, &weight) ||
-            !(weight >= 0.01L && weight <= 100))
-            return "ERR the weight must be a number from 0.01 to 100";
+            !(weight >= 0.01L && weight <= 1000))
+            return "ERR the weight must be a number from 0.01 to 1000";
         request->weight = (double)weight;
     } else if (request->kind == TOPOLOGY_REPLICAS) {
         request->node_count--;
@@ -119,20 +119,6 @@ parse_change(const struct cmd_call *call, struct topology_request *request,
 }
 
 /* ---- replies ---- */
-
-static void
-put_number(struct reply *reply, const char *name, uint64_t value)
-{
-    reply_bulk_str(reply, name);
-    reply_int(reply, (int64_t)value);
-}
-
-static void
-put_string(struct reply *reply, const char *name, const char *value)
-{
-    reply_bulk_str(reply, name);
-    reply_bulk_str(reply, value);
-}
 
 struct movement {
     uint64_t copies; /* of slots, still to be made */
@@ -193,22 +179,23 @@ put_nodes(struct reply *reply, const struct ring *ring,
             continue;
         count++;
         reply_map(reply, 6);
-        put_number(reply, "number", number);
-        put_string(reply, "name", view.extras->name);
+        control_put_int(reply, "number", number);
+        control_put_text(reply, "name", view.extras->name);
         reply_bulk_str(reply, "address");
         reply_bulkf(reply, "%s:%u", view.facts->host, view.facts->port);
         if (plan != NULL) {
             const struct layout_member *member = layout_find(plan, number);
 
-            put_number(reply, "slots_before", movement->now[number]);
-            put_number(reply, "slots_after", movement->target[number]);
-            put_number(reply, "is_removed",
-                       member != NULL ? member->is_leaving
-                                      : layout_is_removed(plan, number));
+            control_put_int(reply, "slots_before", movement->now[number]);
+            control_put_int(reply, "slots_after", movement->target[number]);
+            control_put_int(reply, "is_removed",
+                            member != NULL ? member->is_leaving
+                                           : layout_is_removed(plan, number));
         } else {
-            put_string(reply, "role", topology_role(ring->topology, &view));
-            put_number(reply, "slots", movement->now[number]);
-            put_number(reply, "target_slots", movement->target[number]);
+            control_put_text(reply, "role",
+                             topology_role(ring->topology, &view));
+            control_put_int(reply, "slots", movement->now[number]);
+            control_put_int(reply, "target_slots", movement->target[number]);
         }
     }
     reply_set_array(reply, place, count);
@@ -226,18 +213,19 @@ run_status(struct reply *reply, const struct ring *ring)
 
     measure(members_map(ring->members, &ring->replicas), &movement);
     reply_map(reply, 9);
-    put_number(reply, "epoch", members_epoch(ring->members));
-    put_number(reply, "busy", topology_is_busy(ring->topology));
-    put_string(reply, "change",
-               is_changing
-                   ? topology_kind_name((enum topology_kind)layout->kind)
-                   : "");
-    put_string(reply, "description", is_changing ? layout->description : "");
-    put_number(reply, "slots_to_move", movement.copies);
-    put_string(reply, "proposal",
-               outcomes[topology_outcome(ring->topology, &why)]);
-    put_string(reply, "error", why);
-    put_number(reply, "replicas", ring_replicas_total(&ring->replicas));
+    control_put_int(reply, "epoch", members_epoch(ring->members));
+    control_put_int(reply, "busy", topology_is_busy(ring->topology));
+    control_put_text(reply, "change",
+                     is_changing
+                         ? topology_kind_name((enum topology_kind)layout->kind)
+                         : "");
+    control_put_text(reply, "description",
+                     is_changing ? layout->description : "");
+    control_put_int(reply, "slots_to_move", movement.copies);
+    control_put_text(reply, "proposal",
+                     outcomes[topology_outcome(ring->topology, &why)]);
+    control_put_text(reply, "error", why);
+    control_put_int(reply, "replicas", ring_replicas_total(&ring->replicas));
     put_nodes(reply, ring, &movement, NULL);
 }
 
@@ -249,14 +237,16 @@ put_plan(struct reply *reply, const struct ring *ring,
 
     measure(layout_map(plan), &movement);
     reply_map(reply, 7);
-    put_string(reply, "change",
-               topology_kind_name((enum topology_kind)plan->kind));
-    put_string(reply, "description", plan->description);
-    put_number(reply, "replicas_before", ring_replicas_total(&ring->replicas));
-    put_number(reply, "replicas_after", ring_replicas_total(&plan->replicas));
-    put_number(reply, "slots_to_move", movement.copies);
-    put_number(reply, "bytes_to_move",
-               estimate_bytes(ring->members, &movement));
+    control_put_text(reply, "change",
+                     topology_kind_name((enum topology_kind)plan->kind));
+    control_put_text(reply, "description", plan->description);
+    control_put_int(reply, "replicas_before",
+                    ring_replicas_total(&ring->replicas));
+    control_put_int(reply, "replicas_after",
+                    ring_replicas_total(&plan->replicas));
+    control_put_int(reply, "slots_to_move", movement.copies);
+    control_put_int(reply, "bytes_to_move",
+                    estimate_bytes(ring->members, &movement));
     put_nodes(reply, ring, &movement, plan);
 }
 
@@ -294,11 +284,11 @@ control_topology(struct cmd_call *call)
     struct ring *ring = worker->node->ring;
 
     ring_enter(worker, NULL);
-    if (call->count == 2 && bytes_is_nocase(call->args[1], "status"))
+    if (call->arg_count == 2 && bytes_is_nocase(call->args[1], "status"))
         run_status(call->reply, ring);
-    else if (call->count > 2 && bytes_is_nocase(call->args[1], "plan"))
+    else if (call->arg_count > 2 && bytes_is_nocase(call->args[1], "plan"))
         run_change(call, ring, false);
-    else if (call->count > 2 && bytes_is_nocase(call->args[1], "apply"))
+    else if (call->arg_count > 2 && bytes_is_nocase(call->args[1], "apply"))
         run_change(call, ring, true);
     else
         reply_error(call->reply, usage);

@@ -320,6 +320,20 @@ count_down(const struct planner *planner, uint32_t *last)
     return count;
 }
 
+/* Return true if the copies of a removed member are still being rebuilt. */
+static bool
+is_rebuilding(const struct layout *draft)
+{
+    uint32_t slot, i;
+
+    for (slot = 0; slot < draft->slot_count; slot++) {
+        for (i = 0; i < draft->current[slot].count; i++)
+            if (layout_is_removed(draft, draft->current[slot].owners[i]))
+                return true;
+    }
+    return false;
+}
+
 static bool
 check_majority(struct planner *planner)
 {
@@ -364,6 +378,7 @@ edit_and_check(struct planner *planner)
     enum topology_kind kind = planner->request->kind;
     uint32_t copies = target_copies(planner->draft), absent = 0, left;
     uint32_t down = count_down(planner, &absent);
+    uint32_t missing = down + is_rebuilding(planner->draft);
 
     if (!edit(planner) || !check_majority(planner) || !check_joins(planner))
         return false;
@@ -383,12 +398,12 @@ edit_and_check(struct planner *planner)
     if (down > 0 && !planner->removes_dead)
         return refuse(planner, "node %u is down; start or remove it first",
                       absent);
-    if (planner->discards_data && down > 1 &&
-        down >= planner->input->write_quorum)
+    if (planner->discards_data && missing > 1 &&
+        missing >= planner->input->write_quorum)
         return refuse(planner,
                       "%u members are down and may hold the only copies of "
                       "acknowledged writes; start them, or force the removal",
-                      down);
+                      missing);
     return true;
 }
 
@@ -398,20 +413,21 @@ describe(const struct topology_request *request, char out[LAYOUT_TEXT_BYTES])
     struct buf text = {0};
     uint32_t i;
 
-    buf_printf(&text, "%s", topology_kind_name(request->kind));
+    buf_must_printf(&text, "%s", topology_kind_name(request->kind));
     for (i = 0; i < request->node_count; i++) {
         const char *between =
             request->kind == TOPOLOGY_REPLACE ? " with node" : ",";
 
-        buf_printf(&text, "%s %u", i == 0 ? " node" : between,
-                   request->nodes[i]);
+        buf_must_printf(&text, "%s %u", i == 0 ? " node" : between,
+                        request->nodes[i]);
     }
     if (request->kind == TOPOLOGY_WEIGHT)
-        buf_printf(&text, " to %g", request->weight);
+        buf_must_printf(&text, " to %g", request->weight);
     if (request->kind == TOPOLOGY_REPLICAS)
-        buf_printf(&text, " %u", ring_replicas_total(&request->replicas));
-    if (request->is_forced) buf_printf(&text, " (forced)");
-    if (request->reason[0] != '\0') buf_printf(&text, ": %s", request->reason);
+        buf_must_printf(&text, " %u", ring_replicas_total(&request->replicas));
+    if (request->is_forced) buf_must_printf(&text, " (forced)");
+    if (request->reason[0] != '\0')
+        buf_must_printf(&text, ": %s", request->reason);
     (void)snprintf(out, LAYOUT_TEXT_BYTES, "%.*s", (int)text.used, text.data);
     buf_deinit(&text);
 }

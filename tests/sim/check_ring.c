@@ -4,7 +4,10 @@
 #include "sim/check.h"
 
 #include "base/memory.h"
+#include "member/layout.h"
+#include "node/inside.h"
 #include "store/replicate.h"
+#include "topology/topology.h"
 
 #include <stdio.h>
 
@@ -53,6 +56,9 @@ unrest(struct sim *sim, uint32_t node, uint32_t nodes, uint64_t *map_hash)
     if (*map_hash == 0) *map_hash = ring_map_hash(replica_map(replica));
     if (*map_hash != ring_map_hash(replica_map(replica)))
         return "has another map";
+    if (topology_is_busy(sim_node(sim, node)->ring->topology) ||
+        members_vote(members)->accepted != 0)
+        return "sees a membership change in progress";
     if (nodes == 1) return NULL;
     if (atomic_load(&replica->unsettled) > 0) return "has unsettled slots";
     if (atomic_load(&replica->lacking) > 0) return "lacks values";

@@ -21,10 +21,11 @@ struct churn {
 };
 
 /* Have a random node propose a random change. Removing a dead member loses a
- * copy, so it needs `*may_lose` and clears it. Return true if a vote started. */
+ * copy, so it needs `*may_lose` and clears it. Return true if a vote started.
+ */
 bool churn_propose(struct churn *churn, bool *may_lose);
-/* Check that all nodes follow one history of layouts, and that nobody is removed
- * outside it. So the sides of a partition cannot have removed each other. */
+/* Check that all nodes follow one history of layouts, in which removals are
+ * final. So the sides of a partition cannot have removed each other. */
 void churn_check(struct churn *churn);
 
 #endif

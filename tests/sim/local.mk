@@ -36,7 +36,8 @@ tests_sim_ring_stories_SOURCES = tests/sim/ring_stories.c \
 	tests/sim/log_stories.c tests/sim/story.c tests/sim/story.h
 tests_sim_ring_stories_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ring_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)
-tests_sim_ring_swarm_SOURCES = tests/sim/ring_swarm.c
+tests_sim_ring_swarm_SOURCES = tests/sim/ring_swarm.c tests/sim/churn.c \
+	tests/sim/churn.h
 tests_sim_ring_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ring_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 

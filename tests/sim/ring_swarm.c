@@ -4,6 +4,7 @@
  *     tests/sim/ring_swarm --seed 17 --count 1 --noisy 1   and prints its log
  *     tests/sim/ring_swarm --seed 17 --count 1 --watch r3  what befell a key
  *     tests/sim/ring_swarm --seed 17 --count 1 --log 1     nodes keep logs
+ *     tests/sim/ring_swarm --seed 17 --count 1 --topology 1  members change
  *
  * A run: the ring comes up; clients talk to it while faults come and go; all
  * is healed; the ring must become quiet; then everything is compared.
@@ -18,6 +19,7 @@
 #include "sim/check.h"
 
 #include "base/memory.h"
+#include "sim/churn.h"
 #include "sim/probes.h"
 #include "support/scaled.h"
 
@@ -48,10 +50,12 @@ static const char *watched;
 static bool with_quorums; /* connections and prefixes have their own */
 static bool with_lean;    /* a third owner keeps no values */
 
-static bool with_logs; /* appendonly yes */
+static bool with_churn; /* members leave, are replaced and join again */
+static bool with_logs;  /* appendonly yes */
 
 enum { /* of a run without --seed */
        QUORUM_SEEDS = SCALED(30, 5),
+       CHURN_SEEDS = SCALED(30, 4),
        LOG_SEEDS = SCALED(30, 6),
        LEAN_SEEDS = SCALED(15, 3), /* likewise */
 };
@@ -61,9 +65,10 @@ struct plan {
     uint32_t nodes, clients;
     uint32_t joiners; /* come while clients are at work */
     bool has_faults, is_strict, has_jumps, keeps_siblings;
-    bool writes_alone;      /* W = R = 1; then no memory is lost */
-    bool has_rounds;        /* of anti-entropy: else marks and hints must do */
-    int64_t fault_ms;       /* how long there are faults */
+    bool writes_alone; /* W = R = 1; then no memory is lost */
+    bool heals_itself; /* replace-after is short; nothing else loses a copy */
+    bool has_rounds;   /* of anti-entropy: else marks and hints must do */
+    int64_t fault_ms;  /* how long there are faults */
     uint32_t fault_one_in;  /* steps */
     enum log_policy policy; /* of the logs */
 };
@@ -76,6 +81,7 @@ struct world {
     struct ring_clients *clients;
     struct check_versions *versions;
     struct probes *probes; /* NULL: none in this run */
+    struct churn churn;
     struct check_rules rules;
     struct verdict verdict;
     int64_t back_ms[SIM_NODES_MAX]; /* a crashed node starts again then */
@@ -83,6 +89,7 @@ struct world {
     uint32_t present;               /* nodes that have been started once */
     bool may_lose;                  /* settled since the last lost memory */
     bool is_noisy;
+    uint32_t recycled;
     uint32_t several; /* see ring_client.h */
 };
 
@@ -101,6 +108,9 @@ enum fault_kind {
     JUMP_SMALL,
     JUMP_LARGE,
     JOIN,
+    CHANGE,
+    WIPED,
+    REMOVED,
     SLOW_LINKS,
     OFFSETS,
     DRIFT,
@@ -125,6 +135,9 @@ static const char *const fault_names[FAULT_KINDS] = {
     "clock jumps up to 400 ms",
     "clock jumps up to 60 s",
     "joins under way",
+    "membership changes proposed",
+    "restarts with an empty directory",
+    "removed nodes that joined again",
     "rings with slow links",
     "rings with clocks apart",
     "rings with clocks that drift",
@@ -320,6 +333,43 @@ join(struct world *world, struct totals *totals)
     totals->faults[JOIN]++;
 }
 
+static void
+change_members(struct world *world, struct totals *totals)
+{
+    uint32_t node = (uint32_t)rng_below(&world->dice, world->present);
+
+    if (rng_below(&world->dice, 10) == 0)
+        totals->faults[CHANGE] +=
+            churn_propose(&world->churn, &world->may_lose);
+    if (rng_below(&world->dice, 150) != 0 || !world->may_lose ||
+        !sim_is_up(world->sim, node))
+        return;
+    say(world, "wipe", node);
+    crash_one(world, node, false);
+    sim_wipe(world->sim, node);
+    world->may_lose = false;
+    totals->faults[WIPED]++;
+}
+
+/* A removed node exits, and a new one starts at its address. */
+static void
+recycle_removed(struct world *world, bool at_once)
+{
+    uint32_t i;
+
+    churn_check(&world->churn);
+    for (i = 0; i < world->present; i++) {
+        if (!sim_is_up(world->sim, i) ||
+            !members_self_is_removed(sim_members(world->sim, i)))
+            continue;
+        say(world, "removed", i);
+        crash_one(world, i, false);
+        sim_wipe(world->sim, i);
+        if (at_once) sim_start(world->sim, i);
+        world->recycled++;
+    }
+}
+
 /* What is over ends. */
 static void
 mend(struct world *world, bool at_once)
@@ -338,7 +388,8 @@ mend(struct world *world, bool at_once)
         sim_heal(world->sim);
         world->heal_ms = 0;
     }
-    if (!world->may_lose && !world->plan.writes_alone)
+    if (!world->may_lose && !world->plan.writes_alone &&
+        !world->plan.heals_itself)
         world->may_lose = check_is_quiet(world->sim, world->present, NULL);
 }
 
@@ -356,6 +407,7 @@ wait_quiet(struct world *world, int64_t most_ms, const char *what)
             return true;
         }
         (void)sim_run_for(world->sim, STEP_MS);
+        if (with_churn) recycle_removed(world, true);
         if (world->versions != NULL)
             check_versions_look(world->versions, &world->verdict);
     }
@@ -477,6 +529,10 @@ run_faults(struct world *world, struct totals *totals)
     while (sim_now_ms(world->sim) < until_ms) {
         step(world);
         mend(world, false);
+        if (with_churn) {
+            recycle_removed(world, false);
+            change_members(world, totals);
+        }
         if (world->plan.has_faults &&
             rng_below(&world->dice, world->plan.fault_one_in) == 0) {
             fault(world, totals);
@@ -551,6 +607,17 @@ plan_of(struct rng *dice)
     return plan;
 }
 
+static void
+add_churn(struct plan *plan, struct rng *dice)
+{
+    plan->nodes = 3 + (uint32_t)rng_below(dice, 4);
+    plan->joiners = 0;
+    plan->clients = 1 + plan->clients / 2;
+    plan->fault_ms += 10000;
+    plan->has_faults = plan->has_rounds = true;
+    plan->heals_itself = rng_below(dice, 4) == 0;
+}
+
 /* Stricter ones than the ring's: of locks, and of one key in ten. */
 static void
 set_prefixes(struct world *world)
@@ -612,8 +679,9 @@ run_seed(uint64_t seed, bool is_noisy, bool is_quiet, uint64_t *trace,
     world->plan = plan_of(dice);
     if (seed >= PROBES_FROM && world->plan.nodes == 3 && seed % 3 != 0)
         world->plan.nodes = 5;
+    if (with_churn) add_churn(&world->plan, dice);
     /* by the number, so that the others' dice fall as they did without */
-    world->plan.keeps_siblings = seed % 8 == 3 && !with_quorums;
+    world->plan.keeps_siblings = seed % 8 == 3 && !with_quorums && !with_churn;
     world->plan.writes_alone =
         world->plan.keeps_siblings && !world->plan.is_strict;
     world->plan.policy = log.policy =
@@ -621,12 +689,13 @@ run_seed(uint64_t seed, bool is_noisy, bool is_quiet, uint64_t *trace,
     if (with_logs) config.log = &log;
     world->is_noisy = is_noisy;
     world->several = seed >= SEVERAL_FROM ? 4 : 0;
-    world->may_lose = !world->plan.writes_alone;
+    world->may_lose = !world->plan.writes_alone && !world->plan.heals_itself;
     if (world->plan.writes_alone) ring.read_quorum = ring.write_quorum = 1;
     ring.lean_least = with_lean ? 1 : 0;
     ring.is_strict = world->plan.is_strict;
     ring.keeps_siblings = world->plan.keeps_siblings;
     ring.seeds = rng_below(dice, 2) == 0 || world->plan.joiners > 0 ? 1 : 0;
+    if (with_churn) ring.seeds = 0; /* an empty sole seed would found a ring */
     ring.net_delay_ms = (int64_t)rng_below(dice, 20);
     ring.slow_links = rng_below(dice, 4) == 0 ? 4 : 0;
     /* who wants all three waits for what is queued on a slow one */
@@ -646,6 +715,13 @@ run_seed(uint64_t seed, bool is_noisy, bool is_quiet, uint64_t *trace,
     totals->faults[NO_ROUNDS] += !world->plan.has_rounds;
     totals->faults[SIBLINGS] += world->plan.keeps_siblings;
     world->sim = sim_new(&config);
+    world->churn = (struct churn){.sim = world->sim,
+                                  .dice = dice,
+                                  .verdict = &world->verdict,
+                                  .nodes = config.nodes,
+                                  .is_noisy = is_noisy};
+    if (world->plan.heals_itself)
+        sim_set_setting(world->sim, SETTING_REPLACE_AFTER, "5");
     if (is_noisy) sim_be_noisy(world->sim);
     if (wait_quiet(world, UP_MOST_MS, "start")) {
         if (with_quorums) set_prefixes(world);
@@ -671,6 +747,7 @@ run_seed(uint64_t seed, bool is_noisy, bool is_quiet, uint64_t *trace,
                (int)world->verdict.text.used, world->verdict.text.data);
     }
     if (watched != NULL) print_history(&world->history, watched);
+    totals->faults[REMOVED] += world->recycled;
     totals->commands += world->history.done;
     totals->refused += world->history.refused;
     totals->unknown += world->history.unknown;
@@ -757,7 +834,7 @@ static const uint64_t once_failed_log[] = {
 struct span {
     const uint64_t *seeds; /* NULL: those from `from` on */
     uint64_t from, count;
-    bool has_quorums, has_logs, is_lean;
+    bool has_quorums, has_logs, is_lean, has_churn;
 };
 
 /* Every tenth seed twice: both runs are the same. */
@@ -778,9 +855,10 @@ check_seed(uint64_t seed, bool is_noisy, struct totals *totals)
         is_ok = false;
     }
     if (!is_ok) {
-        printf("replay: tests/sim/ring_swarm --seed %llu --count 1%s%s%s\n",
+        printf("replay: tests/sim/ring_swarm --seed %llu --count 1%s%s%s%s\n",
                (unsigned long long)seed, with_quorums ? " --quorums 1" : "",
-               with_logs ? " --log 1" : "", with_lean ? " --lean 1" : "");
+               with_logs ? " --log 1" : "", with_lean ? " --lean 1" : "",
+               with_churn ? " --topology 1" : "");
     }
     (void)fflush(stdout);
     return is_ok;
@@ -797,20 +875,25 @@ main(int argc, char **argv)
     bool has_quorums = option(argc, argv, "--quorums", 0) != 0;
     bool has_logs = option(argc, argv, "--log", 0) != 0;
     bool is_lean = option(argc, argv, "--lean", 0) != 0;
+    bool has_churn = option(argc, argv, "--topology", 0) != 0;
     bool has_once_failed = is_all && SCALED(true, false);
     struct span spans[] = {
         {once_failed, 0, has_once_failed ? ARRAY_LEN(once_failed) : 0, false,
-         false, false},
+         false, false, false},
         {once_failed_own, 0, has_once_failed ? ARRAY_LEN(once_failed_own) : 0,
-         true, false, false},
+         true, false, false, false},
         {once_failed_log, 0, has_once_failed ? ARRAY_LEN(once_failed_log) : 0,
-         false, true, false},
-        {NULL, SEVERAL_FROM, is_all ? SEVERAL_SEEDS : 0, false, false, false},
-        {NULL, PROBES_FROM, is_all ? PROBE_SEEDS : 0, false, false, false},
-        {NULL, seed, count, has_quorums, has_logs, is_lean},
-        {NULL, seed + count, is_all ? QUORUM_SEEDS : 0, true, false, false},
-        {NULL, seed, is_all ? LOG_SEEDS : 0, false, true, false},
-        {NULL, seed, is_all ? LEAN_SEEDS : 0, false, false, true},
+         false, true, false, false},
+        {NULL, SEVERAL_FROM, is_all ? SEVERAL_SEEDS : 0, false, false, false,
+         false},
+        {NULL, PROBES_FROM, is_all ? PROBE_SEEDS : 0, false, false, false,
+         false},
+        {NULL, seed, count, has_quorums, has_logs, is_lean, has_churn},
+        {NULL, seed + count, is_all ? QUORUM_SEEDS : 0, true, false, false,
+         false},
+        {NULL, seed, is_all ? LOG_SEEDS : 0, false, true, false, false},
+        {NULL, seed, is_all ? LEAN_SEEDS : 0, false, false, true, false},
+        {NULL, seed, is_all ? CHURN_SEEDS : 0, false, false, false, true},
     };
     uint64_t passed = 0, failed = 0;
     struct totals totals = {0};
@@ -825,6 +908,7 @@ main(int argc, char **argv)
         const struct span *span = &spans[k];
 
         with_quorums = span->has_quorums;
+        with_churn = span->has_churn;
         with_lean = span->is_lean;
         with_logs = span->has_logs;
         for (i = 0; i < span->count && failed < most; i++) {

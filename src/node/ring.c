@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "coord/coord.h"
 #include "node/feature.h"
+#include "node/ring_config.h"
 #include "node/topology_host.h"
 #include "replica/keeper.h"
 
@@ -552,6 +553,7 @@ ring_new(struct node *node, const struct node_config *config)
     atomic_store(&node->shared.is_loading, true);
     ring->is_stale = true;
     start_members(ring, config);
+    ring_config_recall(ring);
     topology_host_start(ring);
     feature_update(ring);
     return ring;

@@ -62,6 +62,7 @@ finish_slot(struct keeper *keeper, struct peer *peer, uint32_t slot,
     for (level = 0; level < LEVELS; level++) {
         unwant(peer, slot, level);
     }
+    transfer_compared(keeper, slot);
     inside_compared(keeper, peer, slot, how);
 }
 
@@ -368,12 +369,13 @@ begin(struct keeper *keeper, struct peer *peer, enum level level)
 }
 
 static bool
-has_more_urgent(const struct keeper *keeper, const struct peer *peer,
-                enum level level)
+has_more_urgent(struct keeper *keeper, struct peer *peer, enum level level)
 {
     uint32_t i;
 
     if (keeper->now_ms < peer->full_until_ms) return false;
+    if (level == LEVEL_ROUND && peer->want_count[LEVEL_SETTLE] > 0)
+        transfer_select(keeper, peer);
     for (i = 0; i < (uint32_t)level; i++) {
         if (peer->want_count[i] > 0) return true;
     }
@@ -385,6 +387,7 @@ begin_next(struct keeper *keeper, struct peer *peer)
 {
     uint32_t level;
 
+    if (peer->want_count[LEVEL_SETTLE] > 0) transfer_select(keeper, peer);
     for (level = 0; level < LEVELS; level++) {
         if (peer->want_count[level] == 0) continue;
         if (level != LEVEL_ROUND && keeper->now_ms < peer->full_until_ms)
@@ -719,6 +722,7 @@ take_section(struct keeper *keeper, struct peer *peer, struct active *active,
     gone = wire_take(reader, (size_t)gone_count * 8);
     records = wire_bytes(reader);
     if (reader->is_bad || !advance(active, upto, wants)) return false;
+    transfer_received(keeper, slot, records.size);
     if (is_out_of_date(keeper, active)) {
         drop_slot(keeper, peer, slot);
         return true;
@@ -771,7 +775,8 @@ take_ranges(struct keeper *keeper, struct peer *peer,
     }
     compare->active_count = kept;
     if (!wire_is_done(reader)) return false;
-    if (has_more_urgent(keeper, peer, compare->level)) {
+    if (has_more_urgent(keeper, peer, compare->level) ||
+        transfer_is_throttled(keeper, peer)) {
         end_compare(keeper, peer);
     } else {
         ask_ranges(keeper, peer);

@@ -224,8 +224,10 @@ world_cut(struct world *world, uint32_t number, bool is_cut)
     world_health(world, number, PEER_REACHABLE, !is_cut);
     if (node->replica == NULL) return;
     for (i = 1; i <= WORLD_NODES; i++) {
-        atomic_store(&node->replica->health[i],
-                     is_cut && i != number ? 0 : PEER_REACHABLE);
+        uint32_t health = replica_health(node->replica, i) & PEER_JOINING;
+
+        if (!is_cut || i == number) health |= PEER_REACHABLE;
+        atomic_store(&node->replica->health[i], (uint8_t)health);
         keeper_peer_changed(node->keeper, i, world->now_ms);
     }
 }

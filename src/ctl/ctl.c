@@ -51,6 +51,28 @@ ctl_fail(const struct ctl *ctl, int code, const char *format, ...)
     return code;
 }
 
+int
+ctl_usage(const struct ctl *ctl)
+{
+    return ctl_fail(ctl, CTL_USAGE, "usage: kula-ctl %s %s", ctl->verb->name,
+                    ctl->verb->words);
+}
+
+int
+ctl_confirm(const struct ctl *ctl, const char *question)
+{
+    char answer[16];
+
+    if (ctl->is_confirmed) return CTL_OK;
+    if (ctl->is_json || !isatty(STDIN_FILENO))
+        return ctl_fail(ctl, CTL_USAGE, "nothing changed: confirm with --yes");
+    fprintf(stderr, "%s [y/N] ", question);
+    if (fgets(answer, sizeof(answer), stdin) != NULL &&
+        (!strcasecmp(answer, "y\n") || !strcasecmp(answer, "yes\n")))
+        return CTL_OK;
+    return ctl_fail(ctl, CTL_NEGATIVE, "nothing changed");
+}
+
 void
 ctl_print(struct buf *text)
 {
@@ -72,12 +94,17 @@ static const char options_text[] =
     "  --json                one JSON object instead of text\n"
     "  --color=WHEN          auto, always or never; NO_COLOR is respected\n"
     "  --timeout SECONDS     time limit for each reply (5)\n"
+    "  --yes                 make a change without asking\n"
+    "  --dry-run             print the plan and change nothing\n"
+    "  --wait[=SECONDS]      wait for a change to finish or a check to pass\n"
+    "  --force               override safety checks; can lose data\n"
     "  --help, --version\n"
+    "NODE is a node number, a node-name or HOST:PORT.\n"
     "Environment: KULA_URL (as -u), REDISCLI_AUTH (password), NO_COLOR\n"
     "Exit codes: 0 success, 1 not healthy or check failed, 2 usage, 3 cannot\n"
     "  connect, 4 authentication failed, 5 timed out, or only some nodes\n"
-    "  answered, 6 cannot read a file, 7 a log is damaged, 130 ended by "
-    "Ctrl-C\n";
+    "  answered, 6 cannot read a file, 7 a log is damaged, 8 change refused,\n"
+    "  9 change cancelled, 130 ended by Ctrl-C\n";
 
 static void
 put_help(struct buf *out)
@@ -87,7 +114,7 @@ put_help(struct buf *out)
     buf_must_printf(out, "Usage: kula-ctl [OPTION ...] VERB [WORD ...]\n\n"
                          "Verbs:\n");
     for (i = 0; i < ARRAY_LEN(verbs); i++) {
-        buf_must_printf(out, "  %-8s %s\n", verbs[i].name, verbs[i].summary);
+        buf_must_printf(out, "  %-12s %s\n", verbs[i].name, verbs[i].summary);
     }
     buf_must_printf(out, "\n%s", options_text);
 }

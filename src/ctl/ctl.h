@@ -19,6 +19,8 @@ enum ctl_exit {
     CTL_TIMED_OUT = 5, /* or only some of the nodes answered */
     CTL_NO_FILE = 6,   /* a file can't be read */
     CTL_DAMAGED = 7,   /* a log is */
+    CTL_REFUSED = 8,   /* the ring refused a change */
+    CTL_CANCELLED = 9, /* a change was cancelled during --wait */
     CTL_INTERRUPTED = 130,
 };
 
@@ -37,13 +39,17 @@ struct ctl {
     char *user, *password;   /* owned; NULL: none */
     int64_t db;
     int64_t timeout_ms; /* for each answer */
-    int64_t wait_ms;    /* status: until healthy; -1: no */
+    int64_t wait_ms;    /* --wait; -1: no */
     int64_t nodes;      /* status: so many are expected; 0: any */
     const char *key;    /* ring; NULL: all slots */
     int64_t base_port;  /* demo; 0: any */
     bool wants_keys;    /* log check: list them */
+    bool is_wait_plain; /* --wait had no value */
+    bool is_confirmed, is_dry_run, is_forced, is_autoscale;
     bool is_json, has_color;
 };
+
+#define CTL_CHANGE_OPTIONS " [--yes] [--dry-run] [--wait[=SECONDS]] [--force]"
 
 /*
  * X(ID, name, words behind it, function, summary). The function gets what was
@@ -64,9 +70,37 @@ struct ctl {
       "List the rules for key prefixes.")                                      \
     X(DISK, "disk", "", disk_run,                                              \
       "Show commit log and disk tier usage on each node.")                     \
+    X(LEAVE, "leave", "NODE ..." CTL_CHANGE_OPTIONS, change_run,               \
+      "Move the data off live nodes and remove them.")                         \
+    X(REMOVE, "remove", "NODE ..." CTL_CHANGE_OPTIONS, change_run,             \
+      "Remove dead nodes and rebuild their copies.")                           \
+    X(REPLACE, "replace", "OLD NEW" CTL_CHANGE_OPTIONS, change_run,            \
+      "Give OLD's slots to NEW and remove OLD.")                               \
+    X(WEIGHT, "weight", "NODE WEIGHT" CTL_CHANGE_OPTIONS, change_run,          \
+      "Change a node's share of the keys.")                                    \
+    X(REPLICAS, "replicas", "N|'DC:N ...'" CTL_CHANGE_OPTIONS, change_run,     \
+      "Change the number of copies of each key.")                              \
+    X(PROMOTE, "promote", "NODE ..." CTL_CHANGE_OPTIONS, change_run,           \
+      "Give spares a share of the keys.")                                      \
+    X(RETIRE, "retire", "NODE ..." CTL_CHANGE_OPTIONS, change_run,             \
+      "Move the data off nodes and keep them as spares.")                      \
+    X(JOBS, "jobs",                                                            \
+      "[throttle RATE|off | cancel [--yes] [--dry-run]] [--wait[=SECONDS]]",   \
+      jobs_run, "Show, throttle or cancel data transfers.")                    \
+    X(CONFIG, "config",                                                        \
+      "get|diff [PATTERN ...] | set NAME VALUE ... | unset NAME ...",          \
+      config_run, "Show, compare or change settings on all nodes.")            \
+    X(EVENTS, "events", "", events_run,                                        \
+      "List ring changes and scaling decisions with their reasons.")           \
+    X(AUTOSCALE, "autoscale", "", autoscale_run,                               \
+      "Show load, marks and what the autoscaler waits for.")                   \
+    X(SAFE_TO_STOP, "safe-to-stop", "[NODE] [--wait[=SECONDS]]",               \
+      safe_to_stop_run, "Check that the ring can do without a node.")          \
+    X(UPGRADE, "upgrade", "status | finalize [--yes] [--dry-run] [--force]",   \
+      upgrade_run, "Show or raise the ring's feature level.")                  \
     X(LOG, "log", "check [--keys] FILE|DIR ...", log_run,                      \
       "Check a commit log for damage. Needs no server.")                       \
-    X(DEMO, "demo", "[N] [--port PORT]", demo_run,                             \
+    X(DEMO, "demo", "[N] [--port PORT] [--autoscale]", demo_run,               \
       "Run a temporary local ring of N nodes (default 3).")                    \
     X(VERSION, "version", "", version_run,                                     \
       "Show the versions of kula-ctl and the server.")                         \
@@ -88,6 +122,11 @@ const struct ctl_verb *ctl_find_verb(const char *name);
 /* Says what went wrong, in the form that was asked for; returns `code`. */
 int ctl_fail(const struct ctl *ctl, int code, const char *format, ...)
     PRINTF_LIKE(3, 4);
+/* Report the verb's syntax as an error. Returns CTL_USAGE. */
+int ctl_usage(const struct ctl *ctl);
+/* Ask on the terminal, unless --yes was given. Returns CTL_OK, or reports why
+ * nothing may be changed. */
+int ctl_confirm(const struct ctl *ctl, const char *question);
 /* Writes it to standard output and frees it. */
 void ctl_print(struct buf *text);
 

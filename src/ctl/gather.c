@@ -1,6 +1,7 @@
 #include "ctl/gather.h"
 
 #include "base/memory.h"
+#include "base/number.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,8 +29,9 @@ keep_error(struct gathered *node, const struct peer *peer)
     (void)snprintf(node->error, sizeof(node->error), "%s", peer->error);
 }
 
-static void
-ask(struct gathered *node, const struct ctl *ctl, int count, const char **words)
+void
+gather_ask(struct gathered *node, const struct ctl *ctl, int count,
+           const char **words)
 {
     int64_t timeout_ms = ctl->timeout_ms < OTHERS_TIMEOUT_MS
                              ? ctl->timeout_ms
@@ -37,14 +39,17 @@ ask(struct gathered *node, const struct ctl *ctl, int count, const char **words)
     int64_t port = value_int(node->row, "port");
     struct peer peer;
 
-    if (port <= 0 || port > UINT16_MAX) {
+    freeReplyObject(node->answer);
+    node->answer = NULL;
+    if (!node->is_first && (port <= 0 || port > UINT16_MAX)) {
         node->code = CTL_NO_CONNECTION;
         (void)snprintf(node->error, sizeof(node->error),
                        "it has no client port");
         return;
     }
-    if (peer_open(&peer, ctl, host_of(ctl, node->row), (uint16_t)port,
-                  timeout_ms)) {
+    if (node->is_first ? peer_open_first(&peer, ctl)
+                       : peer_open(&peer, ctl, host_of(ctl, node->row),
+                                   (uint16_t)port, timeout_ms)) {
         node->answer = peer_call(&peer, count, words);
     }
     if (node->answer == NULL) keep_error(node, &peer);
@@ -122,7 +127,7 @@ gather_run(struct gather *gather, const struct ctl *ctl, int count,
     for (i = 0; count > 0 && i < gather->count; i++) {
         struct gathered *node = &gather->nodes[i];
 
-        if (!node->is_first) ask(node, ctl, count, words);
+        if (!node->is_first) gather_ask(node, ctl, count, words);
         if (node->answer == NULL) gather->missing++;
     }
     return true;
@@ -148,6 +153,87 @@ gather_by_number(const struct gather *gather, int64_t number)
         if (gather->nodes[i].number == number) return &gather->nodes[i];
     }
     return NULL;
+}
+
+void
+gather_contact(struct ctl *ctl, const struct gathered *node)
+{
+    const char *host = value_text(node->row, "host");
+
+    if (host[0] != '\0')
+        (void)snprintf(ctl->host, sizeof(ctl->host), "%s", host);
+    ctl->port = (uint16_t)value_int(node->row, "port");
+    ctl->socket_path = NULL;
+}
+
+static bool
+is_named(const struct gathered *node, const struct ctl *ctl, const char *name)
+{
+    const char *host = host_of(ctl, node->row), *colon;
+    struct bytes named_host;
+    int64_t number;
+
+    if (name == NULL) return node->is_first;
+    if (number_parse_int(bytes_str(name), &number))
+        return number == node->number;
+    colon = strrchr(name, ':');
+    if (colon == NULL || !number_parse_int(bytes_str(colon + 1), &number)) {
+        return name[0] != '\0' && (value_is(node->row, "name", name) ||
+                                   value_is(node->row, "id", name));
+    }
+    named_host = bytes_of(name, (size_t)(colon - name));
+    if (name[0] == '[' && colon[-1] == ']')
+        named_host = bytes_of(name + 1, named_host.size - 2);
+    if (bytes_is_nocase(named_host, "localhost") && !strcmp(host, "127.0.0.1"))
+        named_host = bytes_str(host);
+    return bytes_equal(named_host, bytes_str(host)) &&
+           (number == value_int(node->row, "port") ||
+            number == value_int(node->row, "bus_port"));
+}
+
+struct gathered *
+gather_find(const struct gather *gather, const struct ctl *ctl,
+            const char *name)
+{
+    struct gathered *found = NULL;
+    uint32_t count = 0, i;
+
+    for (i = 0; i < gather->count; i++) {
+        if (!is_named(&gather->nodes[i], ctl, name)) continue;
+        found = &gather->nodes[i];
+        count++;
+    }
+    if (count == 1) return found;
+    (void)ctl_fail(ctl, CTL_USAGE,
+                   "%s matches %s; use a number from 'kula-ctl status'",
+                   name != NULL ? name : "the contacted node",
+                   count == 0 ? "no member" : "several members");
+    return NULL;
+}
+
+void
+gather_put_strings(const redisReply *strings, struct buf *out)
+{
+    size_t i;
+
+    for (i = 0; i < value_count(strings); i++) {
+        if (strings->element[i]->str != NULL)
+            buf_must_printf(out, "- %s\n", strings->element[i]->str);
+    }
+}
+
+void
+gather_json_strings(struct json *json, const char *name,
+                    const redisReply *strings)
+{
+    size_t i;
+
+    json_open(json, name, '[');
+    for (i = 0; i < value_count(strings); i++) {
+        if (strings->element[i]->str != NULL)
+            json_text(json, NULL, strings->element[i]->str);
+    }
+    json_close(json, ']');
 }
 
 void

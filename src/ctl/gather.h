@@ -34,6 +34,16 @@ struct gather {
 bool gather_run(struct gather *gather, const struct ctl *ctl, int count,
                 const char **words);
 void gather_deinit(struct gather *gather);
+/* Ask one node, replacing its previous answer. */
+void gather_ask(struct gathered *node, const struct ctl *ctl, int count,
+                const char **words);
+/* Make this the node that later queries contact first. */
+void gather_contact(struct ctl *ctl, const struct gathered *node);
+/* Find a node by number, id, node-name or host:port; a NULL name means the
+ * first node. Reports a usage error and returns NULL unless just one matches.
+ */
+struct gathered *gather_find(const struct gather *gather, const struct ctl *ctl,
+                             const char *name);
 /* NULL: no such node. */
 const struct gathered *gather_by_number(const struct gather *gather,
                                         int64_t number);
@@ -52,5 +62,9 @@ int gather_tell(struct ctl *ctl, int count, const char **words,
 void gather_put_missing(const struct gather *gather, struct buf *out);
 /* Opens the node's object: who it is, and why it does not answer. */
 void gather_json_lead(struct json *json, const struct gathered *node);
+/* Write an array of strings as a list for people, or as JSON. */
+void gather_put_strings(const redisReply *strings, struct buf *out);
+void gather_json_strings(struct json *json, const char *name,
+                         const redisReply *strings);
 
 #endif

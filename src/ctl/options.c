@@ -181,6 +181,10 @@ enum option {
     OPTION_NODES,
     OPTION_KEY,
     OPTION_KEYS,
+    OPTION_YES,
+    OPTION_DRY_RUN,
+    OPTION_FORCE,
+    OPTION_AUTOSCALE,
     OPTION_HELP,
     OPTION_VERSION,
 };
@@ -211,6 +215,10 @@ static const struct {
     {"--key", OPTION_KEY, VALUE},
     {"--port", OPTION_PORT, VALUE},
     {"--keys", OPTION_KEYS, NOTHING},
+    {"--yes", OPTION_YES, NOTHING},
+    {"--dry-run", OPTION_DRY_RUN, NOTHING},
+    {"--force", OPTION_FORCE, NOTHING},
+    {"--autoscale", OPTION_AUTOSCALE, NOTHING},
     {"--help", OPTION_HELP, NOTHING},
     {"--version", OPTION_VERSION, NOTHING},
 };
@@ -248,10 +256,15 @@ apply(struct parse *parse, enum option option, const char *value)
         return read_ms(value, &ctl->timeout_ms) && ctl->timeout_ms > 0;
     case OPTION_WAIT:
         ctl->wait_ms = WAIT_MS;
+        ctl->is_wait_plain = value[0] == '\0';
         return value[0] == '\0' || read_ms(value, &ctl->wait_ms);
     case OPTION_NODES: return read_number(value, 1, 4000, &ctl->nodes);
     case OPTION_KEY: ctl->key = value; return true;
     case OPTION_KEYS: ctl->wants_keys = true; return true;
+    case OPTION_YES: ctl->is_confirmed = true; return true;
+    case OPTION_DRY_RUN: ctl->is_dry_run = true; return true;
+    case OPTION_FORCE: ctl->is_forced = true; return true;
+    case OPTION_AUTOSCALE: ctl->is_autoscale = true; return true;
     case OPTION_HELP: parse->wants_help = true; return true;
     case OPTION_VERSION: parse->wants_version = true; return true;
     }
@@ -359,6 +372,10 @@ find_verb(struct parse *parse)
     if (ctl->verb == NULL) return usage(ctl, "no such verb", parse->verb);
     if (ctl->word_count > 0 && takes_no_words(ctl->verb))
         return usage(ctl, "unexpected argument", ctl->words[0]);
+    /* Ignoring it would make a change that the user meant to preview. */
+    if (ctl->is_dry_run && !parse->wants_help &&
+        strstr(ctl->verb->words, "--dry-run") == NULL)
+        return usage(ctl, "this verb has no --dry-run", parse->verb);
     return CTL_OK;
 }
 
@@ -379,7 +396,8 @@ options_read(struct ctl *ctl, int argc, char **argv)
     for (; code == CTL_OK && parse.at < argc; parse.at++) {
         const char *arg = argv[parse.at];
 
-        if (arg[0] == '-' && arg[1] != '\0') {
+        /* A negative number is a value, not an option. */
+        if (arg[0] == '-' && arg[1 + strspn(arg + 1, "0123456789")] != '\0') {
             code = take_option(&parse);
         } else {
             take_word(&parse, arg);

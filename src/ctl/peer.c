@@ -63,7 +63,8 @@ peer_call(struct peer *peer, int count, const char **words)
     }
     if (reply->type != REDIS_REPLY_ERROR) return reply;
     if (starts_with(reply->str, "ERR unknown command")) {
-        (void)fails(peer, CTL_NO_CONNECTION, "not a Kula server", reply->str);
+        (void)fails(peer, CTL_NO_CONNECTION,
+                    "not a Kula server, or an older version", reply->str);
     } else {
         (void)fails(peer, code_of(reply->str), "", reply->str);
     }
@@ -156,4 +157,43 @@ peer_close(struct peer *peer)
 {
     if (peer->context != NULL) redisFree(peer->context);
     peer->context = NULL;
+}
+
+static redisReply *
+call_once(struct peer *peer, const struct ctl *ctl, int count,
+          const char **words)
+{
+    redisReply *reply = NULL;
+
+    if (peer_open_first(peer, ctl)) reply = peer_call(peer, count, words);
+    peer_close(peer);
+    return reply;
+}
+
+int
+peer_request(const struct ctl *ctl, int count, const char **words,
+             redisReply **reply)
+{
+    struct peer peer;
+    redisReply *answer = call_once(&peer, ctl, count, words);
+
+    if (answer == NULL) {
+        return ctl_fail(
+            ctl, peer.code == CTL_NEGATIVE ? CTL_REFUSED : peer.code, "%s",
+            peer.error + (starts_with(peer.error, "ERR ") ? 4 : 0));
+    }
+    if (reply != NULL) {
+        *reply = answer;
+    } else {
+        freeReplyObject(answer);
+    }
+    return CTL_OK;
+}
+
+redisReply *
+peer_try(const struct ctl *ctl, int count, const char **words)
+{
+    struct peer peer;
+
+    return call_once(&peer, ctl, count, words);
 }

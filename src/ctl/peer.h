@@ -26,4 +26,12 @@ void peer_close(struct peer *peer);
  * error reply; code and error say which. */
 redisReply *peer_call(struct peer *peer, int count, const char **words);
 
+/* Run one command on the node that the command line names. Reports a failure
+ * and returns the exit code; an error reply counts as CTL_REFUSED. The caller
+ * frees *reply; `reply` may be NULL. */
+int peer_request(const struct ctl *ctl, int count, const char **words,
+                 redisReply **reply);
+/* The same for optional information: returns NULL on any failure. */
+redisReply *peer_try(const struct ctl *ctl, int count, const char **words);
+
 #endif

@@ -10,17 +10,16 @@
 #include "ctl/gather.h"
 #include "ctl/json.h"
 #include "ctl/table.h"
+#include "ctl/wait.h"
 
 #include <stdarg.h>
 #include <stdio.h>
-#include <time.h>
-
-enum { POLL_MS = 200 };
 
 struct status {
     const struct ctl *ctl;
     struct gather gather;
-    struct buf problems; /* each ends with a zero byte */
+    redisReply *topology, *feature; /* owned; NULL from an older node */
+    struct buf problems;            /* each ends with a zero byte */
     uint32_t problem_count;
 };
 
@@ -53,24 +52,36 @@ own_row(const struct gathered *node)
     return node->row;
 }
 
-static bool
-is_text(const redisReply *map, const char *name, const char *text)
+/* member, spare, joining, leaving or retiring */
+static const char *
+role_of(const struct status *status, const struct gathered *node)
 {
-    return strcmp(value_text(map, name), text) == 0;
+    const redisReply *row = value_node(status->topology, node->number);
+
+    return row != NULL ? value_text(row, "role") : "member";
+}
+
+static bool
+is_normal(const struct table_text *state)
+{
+    return !strcmp(state->text, "UP") || !strcmp(state->text, "SPARE");
 }
 
 /* "UP", or what is the matter. */
 static struct table_text
-state_of(const struct gathered *node)
+state_of(const struct status *status, const struct gathered *node)
 {
     const char *name = value_text(node->row, "health");
     struct table_text out;
     size_t i;
 
-    if (is_text(node->row, "health", "up")) {
+    if (value_is(node->row, "health", "up")) {
         name = value_text(own_row(node), "phase");
         if (!strcmp(name, "normal"))
             name = node->answer != NULL ? "up" : "silent";
+        if (node->answer != NULL && strcmp(name, "fresh") != 0 &&
+            strcmp(role_of(status, node), "member") != 0)
+            name = role_of(status, node);
     }
     (void)snprintf(out.text, sizeof(out.text), "%s", name);
     for (i = 0; out.text[i] != '\0'; i++) {
@@ -85,17 +96,17 @@ state_of(const struct gathered *node)
 static void
 check_state(struct status *status, const struct gathered *node)
 {
-    struct table_text state = state_of(node);
+    struct table_text state = state_of(status, node);
     long long number = (long long)node->number;
 
     /* on probation it has all its copies, and serves them */
-    if (strcmp(state.text, "UP") != 0 && strcmp(state.text, "PROBATION") != 0) {
+    if (!is_normal(&state) && strcmp(state.text, "PROBATION") != 0) {
         problem(status, "node %lld (%s) is %s", number, node->address,
                 state.text);
     }
     if (node->answer == NULL)
         problem(status, "node %lld: %s", number, node->error);
-    if (is_text(node->answer, "standing", "twin")) {
+    if (value_is(node->answer, "standing", "twin")) {
         problem(status,
                 "node %lld: another node has its id (a copied data "
                 "directory?); this one refuses requests",
@@ -103,7 +114,7 @@ check_state(struct status *status, const struct gathered *node)
     } else if (value_bool(node->answer, "loading")) {
         problem(status, "node %lld is loading: it is not yet in a ring",
                 number);
-    } else if (is_text(node->answer, "standing", "cut-off")) {
+    } else if (value_is(node->answer, "standing", "cut-off")) {
         problem(status,
                 "node %lld has not reached any other node since it started",
                 number);
@@ -166,12 +177,12 @@ check_view(struct status *status, const struct gathered *node)
         const redisReply *row = rows->element[i];
         long long other = (long long)value_int(row, "number");
 
-        if (value_bool(row, "self") || is_text(row, "health", "removed"))
+        if (value_bool(row, "self") || value_is(row, "health", "removed"))
             continue;
-        if (!is_text(row, "health", "up") && !node->is_first) {
+        if (!value_is(row, "health", "up") && !node->is_first) {
             problem(status, "node %lld sees node %lld as %s",
                     (long long)node->number, other, value_text(row, "health"));
-        } else if (is_text(row, "health", "up") &&
+        } else if (value_is(row, "health", "up") &&
                    !value_bool(row, "reachable")) {
             problem(
                 status,
@@ -200,8 +211,11 @@ check_ring(struct status *status)
         problem(status, "there are %lld nodes, not %lld", (long long)members,
                 (long long)status->ctl->nodes);
     }
-    if (pending > 0)
-        problem(status, "%lld slots are moving to a joining node", pending);
+    if (pending > 0) {
+        problem(status, "%lld slots are moving; see 'kula-ctl jobs'", pending);
+    } else if (value_bool(status->topology, "busy")) {
+        problem(status, "a change is in progress; see 'kula-ctl jobs'");
+    }
     if (least < wanted) {
         problem(status, "some slots have %lld copies, not %lld",
                 (long long)least, (long long)wanted);
@@ -271,6 +285,11 @@ put_quorums(const struct status *status, struct buf *out)
                     (long long)value_int(first, "read_quorum"),
                     (long long)value_int(first, "write_quorum"),
                     value_text(first, "quorum_mode"));
+    if (value_int(status->feature, "level") <
+        value_int(status->feature, "supported"))
+        buf_must_printf(
+            out,
+            "An upgrade is not finalized; see 'kula-ctl upgrade status'\n");
 }
 
 static void
@@ -288,12 +307,22 @@ limit_of(const struct gathered *node)
     return most > 0 ? table_size(most) : (struct table_text){"-"};
 }
 
+static bool
+has_names(const struct status *status)
+{
+    uint32_t i;
+
+    for (i = 0; i < status->gather.count; i++)
+        if (!value_is(status->gather.nodes[i].row, "name", "")) return true;
+    return false;
+}
+
 static void
 put_row(const struct status *status, const struct gathered *node,
         struct table *table)
 {
     const redisReply *row = own_row(node);
-    struct table_text state = state_of(node);
+    struct table_text state = state_of(status, node);
     int64_t slots = value_int(status->gather.status, "slots");
     int64_t owns = value_int(node->row, "owns");
     int64_t unsettled = value_int(row, "unsettled");
@@ -301,8 +330,8 @@ put_row(const struct status *status, const struct gathered *node,
 
     table_put(table, TABLE_PLAIN, "%lld", (long long)node->number);
     table_put(table, TABLE_PLAIN, "%s", node->address);
-    table_put(table, strcmp(state.text, "UP") != 0 ? TABLE_BAD : TABLE_GOOD,
-              "%s", state.text);
+    table_put(table, !is_normal(&state) ? TABLE_BAD : TABLE_GOOD, "%s",
+              state.text);
     table_put(table, TABLE_PLAIN, "%s", value_text(row, "rack"));
     table_put(table, TABLE_PLAIN, "%s", table_share(owns, slots).text);
     if (is_down) {
@@ -321,21 +350,26 @@ put_row(const struct status *status, const struct gathered *node,
     table_put(table, TABLE_PLAIN, "%s", value_text(row, "version"));
     table_put(table, TABLE_PLAIN, "%s",
               is_down ? "-" : table_age(value_int(row, "age_s")).text);
+    if (has_names(status))
+        table_put(table, TABLE_PLAIN, "%s",
+                  value_is(row, "name", "") ? "-" : value_text(row, "name"));
 }
 
 static void
 write_text(const struct status *status, struct buf *out)
 {
     static const char *const heads[] = {
-        ">NODE", "ADDRESS", "STATE",  "RACK",   ">OWNS",  ">SETTLED", ">KEYS",
-        ">MEM",  ">OF",     ">OPS/S", ">HINTS", ">DIRTY", "VERSION",  ">AGE"};
+        ">NODE",    "ADDRESS", "STATE",   "RACK", ">OWNS",
+        ">SETTLED", ">KEYS",   ">MEM",    ">OF",  ">OPS/S",
+        ">HINTS",   ">DIRTY",  "VERSION", ">AGE", "NAME"};
     const char *at = status->problems.data;
     struct table table;
     uint32_t i;
 
     put_verdict(status, out);
     put_quorums(status, out);
-    table_init(&table, heads, ARRAY_LEN(heads), status->ctl->has_color);
+    table_init(&table, heads, (uint32_t)ARRAY_LEN(heads) - !has_names(status),
+               status->ctl->has_color);
     for (i = 0; i < status->gather.count; i++)
         put_row(status, &status->gather.nodes[i], &table);
     buf_must_add(out, "\n", 1);
@@ -353,7 +387,8 @@ write_text(const struct status *status, struct buf *out)
 /* ---- JSON ---- */
 
 static void
-json_node(const struct gathered *node, struct json *json)
+json_node(const struct status *status, const struct gathered *node,
+          struct json *json)
 {
     static const char *const numbers[] = {
         "unsettled",    "hints",     "dirty_slots", "keys",
@@ -366,7 +401,9 @@ json_node(const struct gathered *node, struct json *json)
     json_int(json, "number", node->number);
     json_text(json, "id", value_text(row, "id"));
     json_text(json, "address", node->address);
-    json_text(json, "state", state_of(node).text);
+    json_text(json, "state", state_of(status, node).text);
+    json_text(json, "name", value_text(row, "name"));
+    json_text(json, "role", role_of(status, node));
     json_text(json, "health", value_text(node->row, "health"));
     json_text(json, "phase", value_text(row, "phase"));
     json_bool(json, "answers", node->answer != NULL);
@@ -415,21 +452,12 @@ write_json(const struct status *status, struct buf *out)
     json_close(&json, ']');
     json_open(&json, "nodes", '[');
     for (i = 0; i < status->gather.count; i++)
-        json_node(&status->gather.nodes[i], &json);
+        json_node(status, &status->gather.nodes[i], &json);
     json_close(&json, ']');
     json_finish(&json);
 }
 
 /* ---- once, or until it is healthy ---- */
-
-static int64_t
-clock_ms(void)
-{
-    struct timespec now;
-
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
 
 static int
 look(struct status *status, const struct ctl *ctl)
@@ -437,6 +465,9 @@ look(struct status *status, const struct ctl *ctl)
     *status = (struct status){.ctl = ctl};
     if (!gather_run(&status->gather, ctl, 1, (const char *[]){"KULA.STATUS"}))
         return status->gather.code;
+    status->topology =
+        peer_try(ctl, 2, (const char *[]){"KULA.TOPOLOGY", "STATUS"});
+    status->feature = peer_try(ctl, 1, (const char *[]){"KULA.FEATURE"});
     check(status);
     return status->problem_count == 0 ? CTL_OK : CTL_NEGATIVE;
 }
@@ -445,6 +476,8 @@ static void
 status_deinit(struct status *status)
 {
     gather_deinit(&status->gather);
+    freeReplyObject(status->topology);
+    freeReplyObject(status->feature);
     buf_deinit(&status->problems);
 }
 
@@ -458,16 +491,13 @@ may_change(int code)
 int
 status_run(struct ctl *ctl)
 {
-    int64_t end_ms = clock_ms() + ctl->wait_ms;
+    int64_t end_ms = wait_now_ms() + ctl->wait_ms;
     struct status status;
     struct buf out = {0};
     int code = look(&status, ctl);
 
-    while (ctl->wait_ms >= 0 && may_change(code) && clock_ms() < end_ms) {
-        const struct timespec pause = {.tv_nsec = POLL_MS * 1000000L};
-
+    while (ctl->wait_ms >= 0 && may_change(code) && wait_pause(end_ms)) {
         status_deinit(&status);
-        (void)nanosleep(&pause, NULL);
         code = look(&status, ctl);
     }
     if (status.gather.code != CTL_OK) {

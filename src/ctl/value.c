@@ -54,6 +54,19 @@ value_text(const redisReply *map, const char *name)
     return found->str;
 }
 
+const redisReply *
+value_node(const redisReply *map, int64_t number)
+{
+    const redisReply *nodes = value_find(map, "nodes");
+    size_t i;
+
+    for (i = 0; i < value_count(nodes); i++) {
+        if (value_int(nodes->element[i], "number") == number)
+            return nodes->element[i];
+    }
+    return NULL;
+}
+
 struct bytes
 value_info(const redisReply *info, const char *name)
 {

@@ -19,10 +19,17 @@ value_bool(const redisReply *map, const char *name)
     return value_int(map, name) != 0;
 }
 const char *value_text(const redisReply *map, const char *name);
+static inline bool
+value_is(const redisReply *map, const char *name, const char *text)
+{
+    return strcmp(value_text(map, name), text) == 0;
+}
 /* An array's length, 0 for anything else; its elements (NULL: not there). */
 size_t value_count(const redisReply *array);
 const redisReply *value_at(const redisReply *array, size_t index);
 int64_t value_number(const redisReply *reply); /* of an integer; else 0 */
+/* The element of the map's "nodes" that has this number, or NULL. */
+const redisReply *value_node(const redisReply *map, int64_t number);
 
 /* A field of INFO's reply; "" if it is not there. */
 struct bytes value_info(const redisReply *info, const char *name);

@@ -1,0 +1,296 @@
+/*
+ * The verbs that change membership or placement. The server plans and checks
+ * each change; every verb takes the same steps:
+ *
+ *     plan -> confirm -> propose -> majority agrees -> data moves (--wait)
+ */
+#include "base/memory.h"
+#include "ctl/progress.h"
+#include "ctl/table.h"
+#include "ctl/wait.h"
+#include "ring/slot.h"
+
+#include <stdio.h>
+
+enum { AGREEMENT_MS = 30 * 1000 }; /* the server gives up sooner */
+
+/* words_max 0 means any number. The first `nodes` words name nodes. */
+static const struct syntax {
+    const char *verb;
+    uint32_t words_min, words_max, nodes;
+} syntaxes[] = {
+    {"leave", 1, 0, UINT32_MAX},   {"remove", 1, 0, UINT32_MAX},
+    {"promote", 1, 0, UINT32_MAX}, {"retire", 1, 0, UINT32_MAX},
+    {"replace", 2, 2, 2},          {"weight", 2, 2, 1},
+    {"replicas", 1, 1, 0},         {"jobs", 1, 1, 0},
+};
+
+enum outcome { PLANNED, STARTED, FINISHED, TIMED_OUT, CANCELLED };
+
+static const struct {
+    const char *name, *text;
+    int code;
+} outcomes[] = {
+    [PLANNED] = {"planned", "Dry run: nothing changed.", CTL_OK},
+    [STARTED] = {"started", "Started. Follow it with 'kula-ctl jobs --wait'.",
+                 CTL_OK},
+    [FINISHED] = {"finished", "Finished.", CTL_OK},
+    [TIMED_OUT] = {"running",
+                   "Still running. Follow it with 'kula-ctl jobs --wait'.",
+                   CTL_TIMED_OUT},
+    [CANCELLED] = {"cancelled", "The change was cancelled.", CTL_CANCELLED},
+};
+
+struct change {
+    struct ctl *ctl;
+    struct gather members;
+    const char **command; /* owned array */
+    int command_count;
+    redisReply *plan; /* owned */
+    enum outcome outcome;
+};
+
+/* ---- output ---- */
+
+static void
+print_plan(const struct change *change)
+{
+    static const char *const heads[] = {">NODE", "NAME", "ADDRESS", ">OWNS NOW",
+                                        ">AFTER"};
+    const redisReply *plan = change->plan, *nodes = value_find(plan, "nodes");
+    struct buf out = {0};
+    struct table table;
+    size_t i;
+
+    buf_must_printf(&out, "Plan: %s\n\n", value_text(plan, "description"));
+    table_init(&table, heads, ARRAY_LEN(heads), change->ctl->has_color);
+    for (i = 0; i < value_count(nodes); i++) {
+        const redisReply *node = value_at(nodes, i);
+
+        table_put(&table, TABLE_PLAIN, "%lld",
+                  (long long)value_int(node, "number"));
+        table_put(&table, TABLE_PLAIN, "%s",
+                  value_is(node, "name", "") ? "-" : value_text(node, "name"));
+        table_put(&table, TABLE_PLAIN, "%s", value_text(node, "address"));
+        table_put(
+            &table, TABLE_PLAIN, "%s",
+            table_share(value_int(node, "slots_before"), SLOT_COUNT).text);
+        if (value_bool(node, "is_removed")) {
+            table_put(&table, TABLE_BAD, "removed");
+        } else {
+            table_put(
+                &table, TABLE_PLAIN, "%s",
+                table_share(value_int(node, "slots_after"), SLOT_COUNT).text);
+        }
+    }
+    table_write(&table, &out);
+    table_deinit(&table);
+    buf_must_printf(&out, "\nTo move: %lld slot copies, about %s\n",
+                    (long long)value_int(plan, "slots_to_move"),
+                    table_size(value_int(plan, "bytes_to_move")).text);
+    ctl_print(&out);
+}
+
+static void
+write_json(const struct change *change, struct buf *out)
+{
+    static const char *const numbers[] = {"replicas_before", "replicas_after",
+                                          "slots_to_move", "bytes_to_move"};
+    const redisReply *nodes = value_find(change->plan, "nodes");
+    struct json json;
+    size_t i;
+
+    json_begin(&json, out, change->ctl->verb->name);
+    json_bool(&json, "ok", outcomes[change->outcome].code == CTL_OK);
+    json_text(&json, "state", outcomes[change->outcome].name);
+    json_text(&json, "description", value_text(change->plan, "description"));
+    for (i = 0; i < ARRAY_LEN(numbers); i++)
+        json_int(&json, numbers[i], value_int(change->plan, numbers[i]));
+    json_open(&json, "nodes", '[');
+    for (i = 0; i < value_count(nodes); i++) {
+        const redisReply *node = value_at(nodes, i);
+
+        json_open(&json, NULL, '{');
+        json_int(&json, "number", value_int(node, "number"));
+        json_text(&json, "name", value_text(node, "name"));
+        json_text(&json, "address", value_text(node, "address"));
+        json_int(&json, "slots_before", value_int(node, "slots_before"));
+        json_int(&json, "slots_after", value_int(node, "slots_after"));
+        json_bool(&json, "removed", value_bool(node, "is_removed"));
+        json_close(&json, '}');
+    }
+    json_close(&json, ']');
+    json_finish(&json);
+}
+
+static int
+print_outcome(const struct change *change)
+{
+    struct buf out = {0};
+
+    if (change->ctl->is_json) {
+        write_json(change, &out);
+    } else {
+        buf_must_printf(&out, "%s\n", outcomes[change->outcome].text);
+    }
+    ctl_print(&out);
+    return outcomes[change->outcome].code;
+}
+
+/* ---- steps ---- */
+
+/* Nodes are sent as ids, because a name or address can pass to another node
+ * while the operator reads the plan. */
+static int
+make_plan(struct change *change, const struct syntax *syntax)
+{
+    const struct ctl *ctl = change->ctl;
+    const char **words =
+        mem_must_array(NULL, ctl->word_count + 4, sizeof(*words));
+    int count = 0;
+    uint32_t i;
+
+    change->command = words;
+    if (!gather_run(&change->members, ctl, 0, NULL))
+        return ctl_fail(ctl, change->members.code, "%s", change->members.error);
+    words[count++] = "KULA.TOPOLOGY";
+    words[count++] = "PLAN";
+    if (ctl->is_forced) words[count++] = "FORCE";
+    /* In "jobs cancel", the second word names the change. */
+    if (strcmp(syntax->verb, "jobs") != 0) words[count++] = syntax->verb;
+    for (i = 0; i < ctl->word_count; i++) {
+        const struct gathered *node = NULL;
+
+        if (i < syntax->nodes) {
+            node = gather_find(&change->members, ctl, ctl->words[i]);
+            if (node == NULL) return CTL_USAGE;
+        }
+        words[count++] =
+            node != NULL ? value_text(node->row, "id") : ctl->words[i];
+    }
+    change->command_count = count;
+    return peer_request(ctl, count, words, &change->plan);
+}
+
+/* A node that leaves exits, and could not report the outcome. */
+static void
+contact_remaining_node(struct change *change)
+{
+    int64_t first = value_int(change->members.status, "number");
+    uint32_t i;
+
+    if (!value_bool(value_node(change->plan, first), "is_removed")) return;
+    for (i = 0; i < change->members.count; i++) {
+        struct gathered *node = &change->members.nodes[i];
+
+        if (value_bool(value_node(change->plan, node->number), "is_removed"))
+            continue;
+        gather_ask(node, change->ctl, 1, (const char *[]){"PING"});
+        if (node->answer == NULL) continue;
+        gather_contact(change->ctl, node);
+        return;
+    }
+}
+
+static int
+await_agreement(const struct ctl *ctl)
+{
+    int64_t deadline_ms = wait_now_ms() + AGREEMENT_MS;
+    redisReply *status = NULL;
+    int code;
+
+    do {
+        freeReplyObject(status);
+        status = NULL;
+        code = peer_request(ctl, 2, (const char *[]){"KULA.TOPOLOGY", "STATUS"},
+                            &status);
+    } while (value_is(status, "proposal", "pending") &&
+             wait_pause(deadline_ms));
+    if (value_is(status, "proposal", "failed")) {
+        code = ctl_fail(ctl, CTL_REFUSED, "%s", value_text(status, "error"));
+    } else if (code == CTL_OK && !value_is(status, "proposal", "agreed")) {
+        code = ctl_fail(ctl, CTL_TIMED_OUT,
+                        "the outcome is unknown; check 'kula-ctl events'");
+    }
+    freeReplyObject(status);
+    return code;
+}
+
+/* Return true if the idle ring still has a node that was to go, or has the
+ * placement from before the change. */
+static bool
+was_cancelled(const redisReply *plan, const redisReply *topology)
+{
+    const redisReply *nodes = value_find(plan, "nodes");
+    bool is_as_before = true, is_as_planned = true;
+    size_t i;
+
+    for (i = 0; i < value_count(nodes); i++) {
+        const redisReply *node = value_at(nodes, i);
+        const redisReply *now = value_node(topology, value_int(node, "number"));
+
+        if (value_bool(node, "is_removed") && value_int(now, "slots") > 0)
+            return true;
+        is_as_before &=
+            value_int(now, "slots") == value_int(node, "slots_before");
+        is_as_planned &=
+            value_int(now, "slots") == value_int(node, "slots_after");
+    }
+    return is_as_before && !is_as_planned;
+}
+
+static int
+await_transfers(struct change *change)
+{
+    struct progress progress;
+    int code = progress_follow(&progress, change->ctl);
+
+    change->outcome = progress_is_busy(&progress) ? TIMED_OUT
+                      : was_cancelled(change->plan, progress.topology)
+                          ? CANCELLED
+                          : FINISHED;
+    progress_deinit(&progress);
+    return code;
+}
+
+static int
+apply(struct change *change)
+{
+    struct ctl *ctl = change->ctl;
+    int code = ctl_confirm(
+        ctl, ctl->is_forced ? "A forced change can lose data. Apply this plan?"
+                            : "Apply this plan?");
+
+    if (code != CTL_OK) return code;
+    contact_remaining_node(change);
+    change->command[1] = "APPLY";
+    change->outcome = STARTED;
+    code = peer_request(ctl, change->command_count, change->command, NULL);
+    if (code == CTL_OK) code = await_agreement(ctl);
+    if (code == CTL_OK && ctl->wait_ms >= 0) code = await_transfers(change);
+    return code;
+}
+
+int
+change_run(struct ctl *ctl)
+{
+    const struct syntax *syntax = syntaxes;
+    struct change change = {.ctl = ctl};
+    int code;
+
+    while (strcmp(syntax->verb, ctl->verb->name) != 0) {
+        syntax++;
+        ASSERT(syntax < syntaxes + ARRAY_LEN(syntaxes));
+    }
+    if (ctl->word_count < syntax->words_min ||
+        (syntax->words_max > 0 && ctl->word_count > syntax->words_max))
+        return ctl_usage(ctl);
+    code = make_plan(&change, syntax);
+    if (code == CTL_OK && !ctl->is_json) print_plan(&change);
+    if (code == CTL_OK && !ctl->is_dry_run) code = apply(&change);
+    if (code == CTL_OK) code = print_outcome(&change);
+    gather_deinit(&change.members);
+    freeReplyObject(change.plan);
+    mem_free(change.command);
+    return code;
+}

@@ -1,0 +1,234 @@
+/*
+ * config get and config diff: compare CONFIG GET across the nodes and with the
+ * ring-wide values. Secrets are compared but never printed.
+ */
+#include "ctl/config.h"
+
+#include "config/settings.h"
+#include "ctl/gather.h"
+#include "ctl/table.h"
+
+#include <fnmatch.h>
+
+static const char *const secrets[] = {
+    "*pass", "masterauth", "ring-secret", "hash-seed", "scale-*-command",
+};
+
+/* These normally differ, so diff shows them only on request. */
+static const char *const individual[] = {
+    "announce-address",
+    "bind*",
+    "bus-*",
+    "datacenter",
+    "dir",
+    "io-threads",
+    "logfile",
+    "node-name",
+    "pidfile",
+    "port",
+    "rack",
+    "ring-role",
+    "ring-secret-file",
+    "ring-seeds",
+    "ring-weight",
+    "unixsocket",
+};
+
+struct row {
+    const struct gather *gather;
+    const char *name;
+    const char *ring_value; /* NULL: none */
+};
+
+static bool
+matches(const char *const *patterns, size_t count, const char *name)
+{
+    size_t i;
+
+    for (i = 0; i < count; i++)
+        if (fnmatch(patterns[i], name, FNM_CASEFOLD) == 0) return true;
+    return false;
+}
+
+/* NULL if the node did not answer or lacks the setting. */
+static const char *
+node_value(const struct row *row, uint32_t index)
+{
+    const redisReply *all = row->gather->nodes[index].answer;
+
+    return value_find(all, row->name) != NULL ? value_text(all, row->name)
+                                              : NULL;
+}
+
+static const char *
+masked(const struct row *row, const char *value)
+{
+    return value[0] != '\0' && matches(secrets, ARRAY_LEN(secrets), row->name)
+               ? "(hidden)"
+               : value;
+}
+
+/* Return true if the node has a value, and no earlier node has the same. */
+static bool
+is_first_with_value(const struct row *row, uint32_t index)
+{
+    const char *value = node_value(row, index);
+    uint32_t i;
+
+    for (i = 0; value != NULL && i < index; i++) {
+        const char *other = node_value(row, i);
+
+        if (other != NULL && !strcmp(other, value)) return false;
+    }
+    return value != NULL;
+}
+
+static uint32_t
+distinct_values(const struct row *row)
+{
+    uint32_t count = row->ring_value != NULL, i;
+
+    for (i = 0; i < row->gather->count; i++) {
+        const char *value = node_value(row, i);
+
+        count +=
+            value != NULL && is_first_with_value(row, i) &&
+            (row->ring_value == NULL || strcmp(row->ring_value, value) != 0);
+    }
+    return count;
+}
+
+static void
+put_json(const struct row *row, struct json *json)
+{
+    uint32_t i;
+
+    json_open(json, NULL, '{');
+    json_text(json, "name", row->name);
+    json_bool(json, "differs", distinct_values(row) > 1);
+    if (row->ring_value != NULL) json_text(json, "ring_value", row->ring_value);
+    json_open(json, "nodes", '[');
+    for (i = 0; i < row->gather->count; i++) {
+        const char *value = node_value(row, i);
+
+        gather_json_lead(json, &row->gather->nodes[i]);
+        if (value != NULL) json_text(json, "value", masked(row, value));
+        json_close(json, '}');
+    }
+    json_close(json, ']');
+    json_close(json, '}');
+}
+
+/* One line per distinct value. */
+static void
+put_lines(const struct row *row, struct table *table)
+{
+    uint32_t i, k;
+
+    for (i = 0; i < row->gather->count; i++) {
+        const char *value = node_value(row, i);
+        struct buf nodes = {0};
+
+        if (value == NULL || !is_first_with_value(row, i)) continue;
+        for (k = i; k < row->gather->count; k++) {
+            const char *other = node_value(row, k);
+
+            if (other == NULL || strcmp(other, value) != 0) continue;
+            buf_must_printf(&nodes, "%s%lld", k > i ? "," : "",
+                            (long long)row->gather->nodes[k].number);
+        }
+        table_put(table, TABLE_PLAIN, "%s", row->name);
+        table_put(table, TABLE_PLAIN, "%s",
+                  row->ring_value != NULL ? row->ring_value : "-");
+        table_put(table, TABLE_PLAIN, "%.*s", (int)nodes.used, nodes.data);
+        table_put(table, TABLE_PLAIN, "%s",
+                  value[0] != '\0' ? masked(row, value) : "\"\"");
+        buf_deinit(&nodes);
+    }
+}
+
+static bool
+is_diff(const struct ctl *ctl)
+{
+    return !strcmp(ctl->words[0], "diff");
+}
+
+static bool
+is_selected(const struct ctl *ctl, enum setting id)
+{
+    const char *name = settings_name(id);
+
+    if (ctl->word_count > 1)
+        return matches(ctl->words + 1, ctl->word_count - 1, name);
+    return settings_use(id) == USE_WORKS &&
+           !(is_diff(ctl) && matches(individual, ARRAY_LEN(individual), name));
+}
+
+static void
+write_rows(const struct ctl *ctl, const struct row *rows, uint32_t count,
+           bool is_ok, struct buf *out)
+{
+    static const char *const heads[] = {"SETTING", "RING-WIDE", "NODES",
+                                        "VALUE"};
+    struct table table;
+    struct json json;
+    uint32_t i;
+
+    if (ctl->is_json) {
+        json_begin(&json, out, "config");
+        json_bool(&json, "ok", is_ok);
+        json_open(&json, "settings", '[');
+        for (i = 0; i < count; i++)
+            put_json(&rows[i], &json);
+        json_close(&json, ']');
+        json_finish(&json);
+    } else if (count == 0) {
+        buf_must_printf(out, "%s\n",
+                        is_diff(ctl) ? "No differences." : "No such setting.");
+    } else {
+        table_init(&table, heads, ARRAY_LEN(heads), ctl->has_color);
+        for (i = 0; i < count; i++)
+            put_lines(&rows[i], &table);
+        table_write(&table, out);
+        table_deinit(&table);
+    }
+}
+
+static int
+report(const struct ctl *ctl, const struct gather *gather, struct buf *out)
+{
+    redisReply *ring =
+        peer_try(ctl, 2, (const char *[]){"KULA.CONFIG", "LIST"});
+    struct row rows[SETTING_COUNT];
+    uint32_t count = 0;
+    enum setting id;
+    bool is_ok;
+
+    for (id = 0; id < SETTING_COUNT; id++) {
+        struct row row = {gather, settings_name(id), NULL};
+        const redisReply *shared = value_find(ring, row.name);
+
+        if (value_find(shared, "ring_value") != NULL)
+            row.ring_value = value_text(shared, "ring_value");
+        if (is_selected(ctl, id) &&
+            distinct_values(&row) > (is_diff(ctl) ? 1u : 0u))
+            rows[count++] = row;
+    }
+    is_ok = gather->missing == 0 && is_diff(ctl) == (count == 0);
+    write_rows(ctl, rows, count, is_ok, out);
+    if (!ctl->is_json) gather_put_missing(gather, out);
+    freeReplyObject(ring);
+    return is_ok ? CTL_OK : CTL_NEGATIVE;
+}
+
+int
+config_run(struct ctl *ctl)
+{
+    const char *action = ctl->word_count > 0 ? ctl->words[0] : "";
+
+    if (!strcmp(action, "set") || !strcmp(action, "unset"))
+        return config_change(ctl, ctl->word_count, ctl->words);
+    if (strcmp(action, "get") != 0 && strcmp(action, "diff") != 0)
+        return ctl_usage(ctl);
+    return gather_tell(ctl, 3, (const char *[]){"CONFIG", "GET", "*"}, report);
+}

@@ -1,0 +1,122 @@
+/*
+ * The verbs for rolling restarts: safe-to-stop and upgrade.
+ */
+#include "ctl/gather.h"
+#include "ctl/wait.h"
+
+static int
+print_safety(const struct ctl *ctl, const struct gathered *node)
+{
+    const redisReply *reasons = value_find(node->answer, "reasons");
+    bool is_safe = value_bool(node->answer, "safe");
+    struct buf out = {0};
+    struct json json;
+
+    if (ctl->is_json) {
+        json_begin(&json, &out, "safe-to-stop");
+        json_bool(&json, "ok", is_safe);
+        json_bool(&json, "safe", is_safe);
+        json_int(&json, "number", node->number);
+        json_text(&json, "address", node->address);
+        gather_json_strings(&json, "reasons", reasons);
+        json_finish(&json);
+    } else {
+        buf_must_printf(&out, "%s to stop node %lld (%s)\n",
+                        is_safe ? "SAFE" : "NOT SAFE", (long long)node->number,
+                        node->address);
+        gather_put_strings(reasons, &out);
+    }
+    ctl_print(&out);
+    if (is_safe) return CTL_OK;
+    return ctl->wait_ms >= 0 ? CTL_TIMED_OUT : CTL_NEGATIVE;
+}
+
+static int
+check_safety(const struct ctl *ctl, struct gathered *node)
+{
+    int64_t deadline_ms = wait_now_ms() + ctl->wait_ms;
+
+    do {
+        gather_ask(node, ctl, 1, (const char *[]){"KULA.SAFETOSTOP"});
+    } while (!value_bool(node->answer, "safe") && wait_pause(deadline_ms));
+    if (node->answer != NULL) return print_safety(ctl, node);
+    return ctl_fail(ctl, node->code, "node %lld: %s", (long long)node->number,
+                    node->error);
+}
+
+int
+safe_to_stop_run(struct ctl *ctl)
+{
+    struct gathered *node;
+    struct gather gather;
+    int code;
+
+    if (ctl->word_count > 1) return ctl_usage(ctl);
+    if (gather_run(&gather, ctl, 0, NULL)) {
+        node = gather_find(&gather, ctl,
+                           ctl->word_count > 0 ? ctl->words[0] : NULL);
+        code = node != NULL ? check_safety(ctl, node) : CTL_USAGE;
+    } else {
+        code = ctl_fail(ctl, gather.code, "%s", gather.error);
+    }
+    gather_deinit(&gather);
+    return code;
+}
+
+static void
+print_level(const struct ctl *ctl, const redisReply *state, bool is_ok)
+{
+    const redisReply *blockers = value_find(state, "blockers");
+    long long level = (long long)value_int(state, "level");
+    long long supported = (long long)value_int(state, "supported");
+    struct buf out = {0};
+    struct json json;
+
+    if (ctl->is_json) {
+        json_begin(&json, &out, "upgrade");
+        json_bool(&json, "ok", is_ok);
+        json_int(&json, "level", level);
+        json_int(&json, "supported", supported);
+        gather_json_strings(&json, "blockers", blockers);
+        json_finish(&json);
+    } else if (level >= supported) {
+        buf_must_printf(&out, "Feature level %lld: up to date.\n", level);
+    } else {
+        buf_must_printf(&out, "Feature level %lld of %lld: %s\n", level,
+                        supported,
+                        value_count(blockers) > 0
+                            ? "it cannot be raised yet."
+                            : "ready for 'kula-ctl upgrade finalize'.");
+        gather_put_strings(blockers, &out);
+    }
+    ctl_print(&out);
+}
+
+int
+upgrade_run(struct ctl *ctl)
+{
+    const char *action = ctl->word_count > 0 ? ctl->words[0] : "status";
+    const char *words[] = {"KULA.FEATURE", "RAISE", "FORCE"};
+    bool raises = !strcmp(action, "finalize"), is_blocked;
+    redisReply *state = NULL;
+    int code;
+
+    if (ctl->word_count > 1 || (!raises && strcmp(action, "status") != 0))
+        return ctl_usage(ctl);
+    code = peer_request(ctl, 1, words, &state);
+    raises &= value_int(state, "level") < value_int(state, "supported");
+    is_blocked = raises && !ctl->is_forced &&
+                 value_count(value_find(state, "blockers")) > 0;
+    if (raises && !is_blocked && !ctl->is_dry_run) {
+        freeReplyObject(state);
+        state = NULL;
+        code = ctl_confirm(ctl, "Raise the feature level? Older versions can "
+                                "then no longer run in this ring.");
+        if (code == CTL_OK)
+            code = peer_request(ctl, ctl->is_forced ? 3 : 2, words, NULL);
+        if (code == CTL_OK) code = peer_request(ctl, 1, words, &state);
+    }
+    if (code == CTL_OK) print_level(ctl, state, !is_blocked);
+    freeReplyObject(state);
+    return is_blocked ? CTL_REFUSED : code;
+}

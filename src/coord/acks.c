@@ -136,13 +136,36 @@ merge_beating(struct coord *coord, struct bytes rest)
     store_unlock(coord->store, key.slot);
 }
 
+/* Return true if this node's own renewal in one slot overtook the copy. That
+ * must not end its tenures in the other slots: their renewals could overtake
+ * the next attempt in turn. */
+static bool
+is_own_renewal(struct coord *coord, const struct op *op, struct stamp seen)
+{
+    bool is_own = false;
+    uint32_t i;
+
+    if (stamp_node(seen) != coord->replica->self) return false;
+    for (i = 0; i < op->touched_count && !is_own; i++) {
+        const struct touched *touched = &op->touched[i];
+
+        store_lock(coord->store, touched->slot);
+        is_own =
+            touched->tenure.bits < seen.bits &&
+            seen.bits <= coord->replica->slots[touched->slot].promised.bits;
+        store_unlock(coord->store, touched->slot);
+    }
+    return is_own;
+}
+
 /* A newer tenure was promised there: the own ones end. */
 static void
 lose_tenures(struct coord *coord, struct op *op, struct stamp seen)
 {
+    bool is_renewal = is_own_renewal(coord, op, seen);
     uint32_t i;
 
-    for (i = 0; i < op->touched_count; i++) {
+    for (i = 0; i < op->touched_count && !is_renewal; i++) {
         uint32_t slot = op->touched[i].slot;
 
         store_lock(coord->store, slot);

@@ -104,7 +104,7 @@ lose(struct worker *worker, struct bus_link *link)
         if (link->peer->answered == link) link->peer->answered = NULL;
         if (link->peer->dial.link == link)
             bus_dial_later(worker, &link->peer->dial, was_good);
-        if (link->open_ms > 0 && !link->is_surplus) {
+        if (link->open_ms > 0 && !link->is_surplus && !link->is_tentative) {
             atomic_fetch_add(&worker->node->ring->links_lost, 1);
             ring_unreachable(worker, link->peer);
         }
@@ -357,6 +357,11 @@ bus_announce(struct worker *worker, struct bus_link *link)
     uint32_t number = is_one_of_us ? peer->number : 0;
 
     if (number == link->number) return;
+    if (peer != NULL && peer->is_gone) {
+        /* A node that has left still has requests of its clients in flight. */
+        if (link->removed_ms == 0) link->removed_ms = worker->env->now_ms;
+        if (worker->env->now_ms < link->removed_ms + BUS_DEAD_MS) return;
+    }
     unannounce(worker, link);
     link->number = number;
     if (number == 0) return;
@@ -410,13 +415,13 @@ on_open(void *self, struct link *base)
     link->open_ms = worker->env->now_ms;
     end_greeting(worker, link);
     if (!bus_meet(worker, link)) return;
+    if (link->seed != NULL && !take_seed(worker, link)) return;
     feature_announce(worker, link);
     if (link->seed != NULL) {
-        if (!take_seed(worker, link)) return;
         bus_send_kept(worker, link, &link->seed->dial.kept);
     } else if (!base->is_caller) {
         link->peer = bus_find(worker->bus, &base->peer);
-        if (link->peer != NULL) link->peer->answered = link;
+        link->is_tentative = true;
     }
     bus_announce(worker, link);
     if ((link->peer == NULL || link->peer->number == 0) &&
@@ -495,6 +500,10 @@ on_frame(void *self, struct link *base, const struct frame *frame)
     struct worker *worker = self;
     struct bus_link *link = of_link(base);
 
+    if (UNLIKELY(link->is_tentative)) {
+        link->is_tentative = false;
+        if (link->peer != NULL) link->peer->answered = link;
+    }
     if (UNLIKELY(frame->type == FRAME_FEATURES)) {
         feature_frame(link, frame);
         return;
@@ -728,6 +737,15 @@ bus_check(struct worker *worker)
     bus_dial_due(worker);
 }
 
+/* Links that the removed peer dialled stay, so that it hears of its removal. */
+static void
+drop_removed(struct worker *worker, struct bus_link *link)
+{
+    bus_announce(worker, link);
+    if (link->number == 0 && link->link.is_caller)
+        link_break(&link->link, "the ring removed this node");
+}
+
 void
 bus_tick(struct worker *worker)
 {
@@ -737,6 +755,8 @@ bus_tick(struct worker *worker)
     for (link = worker->bus->links; link != NULL; link = link->next) {
         if (link->link.state == LINK_BROKEN) continue;
         link_tick(&link->link, env->now_ms, env->wall_ms);
+        if (bus_is_open(link) && link->peer != NULL && link->peer->is_gone)
+            drop_removed(worker, link);
         look_at(worker, link);
     }
     if (inside_is_reading(worker))

@@ -259,9 +259,13 @@ struct bus_link {
     bool is_lost;          /* BROKEN, and everybody was told */
     bool is_surplus;       /* broken by this side: says nothing of the peer */
     bool is_silent;
-    bool is_greeting; /* accepted, and has not proved itself yet */
-    bool is_counted;  /* members know that it is open: members_meet */
-    int64_t made_ms;  /* its nonce is as old */
+    /* Accepted, and no frame has come: the caller may drop it as a duplicate.
+     */
+    bool is_tentative;
+    int64_t removed_ms; /* when its peer was seen to be removed; 0: it is not */
+    bool is_greeting;   /* accepted, and has not proved itself yet */
+    bool is_counted;    /* members know that it is open: members_meet */
+    int64_t made_ms;    /* its nonce is as old */
     int64_t open_ms;
     uint8_t peer_level; /* the feature level that the peer supports */
     enum link_close own_close, peer_close; /* this node stops; the peer does */

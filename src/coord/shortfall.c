@@ -232,7 +232,10 @@ standing_of_one(struct coord *coord, const struct op *op,
 {
     struct slot_state *state = &coord->replica->slots[touched->slot];
 
-    if (state->promised_to != coord->replica->self) return STANDING_LOST;
+    /* RING_NOBODY: an owner restarted, and its ceiling ended the tenure */
+    if (state->promised_to != coord->replica->self &&
+        state->promised_to != RING_NOBODY)
+        return STANDING_LOST;
     if (!copies_holds_tenure(coord, touched->slot) ||
         (op->quorum.mode == MODE_STRICT && state->is_lacking)) {
         state->is_wanted = true;

@@ -18,6 +18,7 @@
 
 enum {
     GIVE_BYTES_MOST = 96 * 1024, /* of a frame */
+    EXPECT_MS = 300,             /* for a GIVE after the owners changed */
     GIVE_AGAIN_MS = 3,           /* writes under way have ended by then */
     GIVE_PATIENCE_MS = 50,       /* for the last copies of answered ones */
 };
@@ -123,7 +124,8 @@ keeper_has_resigned(struct keeper *keeper)
             !keeper_may_inherit(replica, heir))
             continue;
         store_lock(replica->store, slot);
-        is_held = replica_holds(replica, slot, list->hash);
+        is_held = replica_holds(replica, slot, list->hash) ||
+                  !replica_is_still(replica, slot, false);
         store_unlock(replica->store, slot);
         if (is_held) {
             atomic_fetch_add(&replica->wanted, 1);
@@ -134,6 +136,27 @@ keeper_has_resigned(struct keeper *keeper)
 }
 
 /* ---- the primary ---- */
+
+void
+give_expect(struct keeper *keeper, uint32_t slot, const struct ring_list *old,
+            const struct ring_list *list)
+{
+    const struct replica *replica = keeper->replica;
+    const struct slot_state *state = &replica->slots[slot];
+    struct kept_slot *kept = &keeper->slots[slot];
+    uint32_t before = old != NULL ? replica_primary(replica, old) : RING_NOBODY;
+
+    if (old != NULL) kept->yielded = state->promised;
+    if (state->promised_to == replica->self || before == RING_NOBODY ||
+        !ring_list_owns(list, before) ||
+        replica_primary(replica, list) != replica->self) {
+        kept->ask_after_ms = 0;
+    } else if (before != replica->self) {
+        kept->ask_after_ms = keeper->now_ms + EXPECT_MS;
+        if (kept->yielded.bits == 0) /* so that a GIVE ends the wait */
+            kept->yielded = stamp_next(STAMP_NEVER, keeper->wall_ms, before);
+    }
+}
 
 /* True: the keeper has something to do about it. Slot locked. */
 static bool
@@ -180,7 +203,9 @@ give_take(struct replica *replica, uint32_t from, struct bytes payload,
 
         if (reader.is_bad || slot >= replica->slot_count) return false;
         list = ring_map_list(map, (uint32_t)slot);
-        if (list->hash != hash) continue;
+        if (!ring_list_owns(list, replica->self)) continue;
+        /* For other owners it is no promise, but it still ends the wait. */
+        if (list->hash != hash) handover.stamp = STAMP_NEVER;
         store_lock(replica->store, (uint32_t)slot);
         is_wanted |=
             take(replica, (uint32_t)slot, list, from, &handover, wall_ms);

@@ -1,5 +1,6 @@
 /*
- * resign.h - the keeper's part in a graceful stop. Implemented in give.c.
+ * resign.h - planned changes of primary: a stop, or a new owner list.
+ * Implemented in give.c.
  */
 #ifndef REPLICA_RESIGN_H
 #define REPLICA_RESIGN_H
@@ -17,6 +18,23 @@ keeper_may_inherit(const struct replica *replica, uint32_t number)
 {
     return (replica_health(replica, number) &
             (PEER_REACHABLE | PEER_RETURNING)) == PEER_REACHABLE;
+}
+
+/* The slot's owners changed. If that makes this node its primary, wait for the
+ * previous one to finish its writes. `old` may be NULL. Slot locked. */
+void give_expect(struct keeper *keeper, uint32_t slot,
+                 const struct ring_list *old, const struct ring_list *list);
+
+/* Return true if a former primary must renew its tenure, which ended without a
+ * successor, to finish the writes that it has begun. Slot locked. */
+static inline bool
+give_is_finishing(const struct replica *replica, uint32_t slot)
+{
+    const struct slot_state *state = &replica->slots[slot];
+
+    return state->is_wanted && !replica_is_still(replica, slot, false) &&
+           (state->promised_to == replica->self ||
+            state->promised_to == RING_NOBODY);
 }
 
 #endif

@@ -58,12 +58,14 @@ upkeep_wants(struct keeper *keeper, uint32_t slot,
     /* what was handed over was not enough: the rest is to be asked */
     if (state->is_borrowed) return holder == replica->self;
     if (!is_primary || state->is_away) return false;
-    if (holder != replica->self && state->promised.bits != kept->yielded.bits &&
+    if (holder != replica->self && state->promised.bits != 0 &&
+        state->promised.bits != kept->yielded.bits &&
         (state->promised.bits == replica->ceiling.bits ||
          (holder != RING_NOBODY &&
           (replica_health(replica, holder) & PEER_REACHABLE)))) {
         kept->yielded = state->promised;
-        kept->ask_after_ms = keeper->now_ms + YIELD_MS;
+        if (kept->ask_after_ms < keeper->now_ms + YIELD_MS)
+            kept->ask_after_ms = keeper->now_ms + YIELD_MS;
     }
     if (holder == replica->self && kept->yielded.bits != 0) {
         kept->yielded = STAMP_NEVER; /* it has been given */

@@ -1,0 +1,36 @@
+"""Graceful stops are invisible to the clients of other nodes."""
+
+import pytest
+
+from harness import TIMEOUT, pairs, wait_for
+from steady_load import SteadyLoad
+
+
+def is_safe(node):
+    return pairs(node.call("KULA.SAFETOSTOP"))["safe"]
+
+
+@pytest.mark.parametrize("nodes, restarts, appendonly", [
+    (3, 3, "no"),
+    pytest.param(3, 20, "no", marks=pytest.mark.full),
+    pytest.param(5, 20, "yes", marks=pytest.mark.full)])
+def test_restarts_under_load(start_ring, nodes, restarts, appendonly):
+    ring = start_ring(nodes, "--appendonly", appendonly,
+                      "--shutdown-timeout", 60)
+    with SteadyLoad(ring) as load:
+        for turn in range(restarts):
+            node = ring[turn % nodes]
+            wait_for(lambda: is_safe(node), "a safe moment to stop")
+            load.restart(node)
+    assert (load.errors, load.wrong) == ([], [])
+    load.check_data(ring[0])
+    assert not any("no longer waiting" in node.log() for node in ring)
+
+
+def test_stopping_every_node_needs_no_timeout(start_ring):
+    first, *others = ring = start_ring(3, "--shutdown-timeout", 100 * TIMEOUT)
+    first.client().shutdown()
+    assert not is_safe(others[0])
+    for node in others:
+        node.process.terminate()
+    assert [node.process.wait(TIMEOUT) for node in ring] == [0, 0, 0]

@@ -1,0 +1,129 @@
+"""Feature levels, and a rolling upgrade from the first release.
+
+KULA_RELEASED_SERVER names that release's kula-server. Without it, the `full`
+tests build it from git.
+"""
+
+import os
+import shutil
+import tarfile
+from pathlib import Path
+
+import pytest
+import redis
+
+from harness import SERVER, TIMEOUT, TOP, pairs, run, wait_for
+from steady_load import SteadyLoad
+
+RELEASE = "1b8e980"
+
+
+@pytest.fixture(scope="module")
+def released(tmp_path_factory):
+    if os.environ.get("KULA_RELEASED_SERVER"):
+        return Path(os.environ["KULA_RELEASED_SERVER"]).resolve()
+    top = tmp_path_factory.mktemp("released")
+    if not shutil.which("git") or run(
+            "git", "archive", "-o", top / "source.tar", RELEASE,
+            cwd=TOP).returncode != 0:
+        pytest.skip(f"needs commit {RELEASE} or KULA_RELEASED_SERVER")
+    environment = {name: value for name, value in os.environ.items()
+                   if not name.startswith(("MAKE", "MFLAGS"))}
+    for command in (["tar", "xf", "source.tar"], ["autoreconf", "-i"],
+                    ["./configure", "--disable-lto", "CFLAGS=-O1"],
+                    ["make", f"-j{os.cpu_count()}", "src/kula-server"]):
+        result = run(*command, cwd=top, env=environment, timeout=20 * TIMEOUT)
+        assert result.returncode == 0, result.stdout + result.stderr
+    return top / "src/kula-server"
+
+
+def feature(node):
+    return pairs(node.call("KULA.FEATURE"))
+
+
+def restore(node, fixture, tmp_path):
+    with tarfile.open(TOP / f"tests/golden/{fixture}.tar.xz") as archive:
+        archive.extractall(tmp_path / fixture)
+    shutil.copytree(tmp_path / fixture / "single", node.dir,
+                    dirs_exist_ok=True)
+
+
+def finalize(nodes):
+    wait_for(lambda: nodes[0].call("KULA.FEATURE", "RAISE"), "the raise")
+    for node in nodes:
+        wait_for(lambda: feature(node)["level"] == 2, "the new level")
+        assert "\nversion 2\n" in (node.dir / "kula.node").read_text()
+
+
+def test_new_ring_starts_at_the_highest_level(start_node):
+    node = start_node()
+    wait_for(lambda: feature(node)["level"] == feature(node)["supported"])
+    with pytest.raises(redis.ResponseError, match="usage"):
+        node.call("KULA.FEATURE", "LOWER")
+
+
+def test_old_ring_keeps_its_level_until_raised(make_node, tmp_path):
+    node = make_node("--appendonly", "yes")
+    restore(node, "format1", tmp_path)
+    identity = (node.dir / "kula.node").read_text()
+    assert feature(node.start().restart())["level"] == 1
+    assert (node.dir / "kula.node").read_text() == identity
+    finalize([node])
+    assert feature(node.restart())["level"] == 2
+    assert node.call("GET", "text") == "changed"
+
+
+def test_level_2_directory_opens(make_node, tmp_path):
+    """level2.tar.xz holds the node files of format1 after the raise."""
+    node = make_node("--appendonly", "yes")
+    restore(node, "format1", tmp_path)
+    restore(node, "level2", tmp_path)
+    identity = (node.dir / "kula.node").read_text()
+    assert feature(node.start())["level"] == 2
+    assert node.id() in identity
+    assert node.call("GET", "text") == "changed"
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("appendonly", ["yes", "no"])
+def test_rolling_upgrade(make_ring, released, appendonly):
+    ring = make_ring(3, "--appendonly", appendonly)
+    for node in ring:
+        node.server = released
+    ring.start()
+    data = {f"key{i}": str(i) * (i % 50) for i in range(5000)}
+    ring[0].client().mset(data)
+
+    def switch(node, server):
+        node.server = server
+        load.restart(node)
+        for other in ring:
+            wait_for(lambda: all(
+                member["phase"].lower() == "normal"
+                for member in map(pairs, other.call("KULA.NODES"))))
+
+    with SteadyLoad(ring) as load:
+        switch(ring[0], SERVER)
+        with pytest.raises(redis.ResponseError, match="cannot raise"):
+            ring[0].call("KULA.FEATURE", "RAISE", "FORCE")
+        assert len(feature(ring[0])["blockers"]) == 2
+        switch(ring[0], released)
+        for node in ring:
+            switch(node, SERVER)
+        assert feature(ring[0])["level"] == 1
+        finalize(ring)
+    # The first release has no graceful stop.
+    print(len(load.errors), "errors in", sum(load.rounds.values()), "rounds")
+    assert all(error.startswith("UNCERTAIN") for error in load.errors)
+    assert load.wrong == []
+    for node in ring:
+        load.check_data(node)
+        assert node.client().mget(list(data)) == list(data.values())
+
+    ring[0].stop()
+    ring[0].server = released
+    assert ring[0].start(wait=False).process.wait(TIMEOUT) == 1
+    joiner, = ring.add()
+    joiner.server = released
+    joiner.start(wait=False)
+    wait_for(lambda: "needs a newer kula-server" in joiner.log(), "a refusal")

@@ -47,6 +47,14 @@ is_seed_self(const struct members *members)
     return false;
 }
 
+/* A founder owns all slots, so spares leave that to the other seeds. */
+static bool
+is_eligible(const struct members *members)
+{
+    return !members->self->extras.is_spare &&
+           (members->founding.is_asked_seed || is_seed_self(members));
+}
+
 static bool
 is_alive(const struct members *members, const struct seed *seed)
 {
@@ -75,8 +83,7 @@ found_flags(const struct members *members)
     if (node_id_is_zero(&members->ring)) {
         flags |= HEAD_FRESH;
         if (is_complete(members)) flags |= HEAD_COMPLETE;
-        if (members->founding.is_asked_seed || is_seed_self(members))
-            flags |= HEAD_IS_SEED;
+        if (is_eligible(members)) flags |= HEAD_IS_SEED;
     } else if (members_is_alone(members)) {
         flags |= HEAD_ALONE;
     }
@@ -243,8 +250,7 @@ fresh_count(const struct members *members)
 static bool
 is_candidate(const struct members *members)
 {
-    return (members->founding.is_asked_seed || is_seed_self(members)) &&
-           is_first(members) &&
+    return is_eligible(members) && is_first(members) &&
            fresh_count(members) >= members->bootstrap_expect;
 }
 

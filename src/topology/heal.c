@@ -26,7 +26,8 @@ find_successor(const struct members *members, const struct member_view *dead)
 
     for (i = 0; members_at(members, i, &view); i++) {
         if (view.health != MEMBER_UP || view.number == 0) continue;
-        if (has_tokens(members, dead) && !plan_is_newcomer(members, &view))
+        if (!plan_is_newcomer(members, dead) &&
+            !plan_is_newcomer(members, &view))
             continue;
         if (members_predecessor(members, &view, &old) &&
             old.number == dead->number)

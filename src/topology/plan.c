@@ -103,7 +103,7 @@ static bool
 add_named_nodes(struct planner *planner)
 {
     const struct topology_request *request = planner->request;
-    struct member_view view;
+    struct member_view view, old;
     uint32_t i, k;
 
     for (i = 0; i < request->node_count; i++) {
@@ -117,6 +117,13 @@ add_named_nodes(struct planner *planner)
             if (request->nodes[k] == number)
                 return refuse(planner, "node %u is named twice", number);
         }
+        if (view.health == MEMBER_UP &&
+            plan_is_newcomer(planner->members, &view) &&
+            members_predecessor(planner->members, &view, &old) &&
+            (request->kind != TOPOLOGY_REPLACE ||
+             request->nodes[0] != old.number))
+            return refuse(planner, "node %u is about to replace node %u",
+                          number, old.number);
         if (layout_find(planner->draft, number) == NULL)
             (void)layout_add(planner->draft, &view);
     }

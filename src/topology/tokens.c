@@ -2,12 +2,15 @@
  * New members get the balancing tokens of ring/pick.c. For a new weight, the
  * member's tokens are shuffled and followed by new ones. A binary search then
  * finds the prefix of that sequence that owns the right number of slots.
+ * Tokens differ much in size, so the last ones are chosen to fit.
  */
 #include "topology/tokens.h"
 
 #include "base/memory.h"
 
 #include <stdlib.h>
+
+enum { FITTING_TRIES = 16 };
 
 /* Pick free positions as for a new member. `out` holds half the slot count. */
 static uint32_t
@@ -109,23 +112,40 @@ has_its_share(const struct layout *draft, const struct layout_member *member)
     return part * weights >= member->target.weight;
 }
 
+/* The first `count` tokens fall short of the share. Add later ones that fit,
+ * and return the new count. */
+static uint32_t
+top_up(const struct layout *draft, struct layout_member *member,
+       uint16_t *tokens, uint32_t count, uint32_t total)
+{
+    uint32_t end = (uint32_t)min_u64(total, count + FITTING_TRIES), i;
+
+    for (i = count; i < end; i++) {
+        tokens[count] = tokens[i];
+        set_tokens(member, tokens, count + 1);
+        if (!has_its_share(draft, member)) count++;
+    }
+    return count > 0 ? count : 1;
+}
+
 void
 tokens_reweigh(const struct layout *draft, struct layout_member *member,
                double weight, uint32_t vnodes)
 {
-    uint32_t had = member->target.token_count, low = 1, high = had;
+    uint32_t had = member->target.token_count, low = 1, high = had, total;
     uint16_t *tokens =
         mem_must_array(NULL, had + draft->slot_count, sizeof(*tokens));
 
     if (had > 0) memcpy(tokens, member->target.tokens, had * sizeof(*tokens));
     shuffle(tokens, had);
     if (had > 0 && weight > member->target.weight) {
-        low = had;
+        low = had + 1;
         /* Tokens that precede the member's own add little, so pick plenty. */
         high += pick(draft, member, 3 * weight, vnodes, tokens + had);
         shuffle(tokens + had, high - had);
     }
     member->target.weight = weight;
+    total = high;
     while (low < high) {
         uint32_t middle = (low + high) / 2;
 
@@ -135,6 +155,8 @@ tokens_reweigh(const struct layout *draft, struct layout_member *member,
         else
             low = middle + 1;
     }
-    if (had > 0) set_tokens(member, tokens, high);
+    if (had > 0)
+        set_tokens(member, tokens,
+                   top_up(draft, member, tokens, low - 1, total));
     mem_free(tokens);
 }

@@ -12,12 +12,15 @@
 
 /* Return true if the chosen member is not UP. */
 static bool
-name_member(struct churn *churn, const struct members *members, struct topology_request *request)
+name_member(struct churn *churn, const struct members *members,
+            struct topology_request *request)
 {
     struct member_view view;
 
     do {
-        (void)members_at(members, (uint32_t)rng_below(churn->dice, members_count(members)), &view);
+        (void)members_at(
+            members, (uint32_t)rng_below(churn->dice, members_count(members)),
+            &view);
     } while (view.health == MEMBER_REMOVED && !view.is_self);
     request->nodes[request->node_count++] = (uint16_t)view.number;
     return view.health != MEMBER_UP;
@@ -26,20 +29,25 @@ name_member(struct churn *churn, const struct members *members, struct topology_
 bool
 churn_propose(struct churn *churn, bool *may_lose)
 {
-    static const enum topology_kind kinds[] = {TOPOLOGY_LEAVE, TOPOLOGY_LEAVE, TOPOLOGY_REMOVE, TOPOLOGY_REMOVE,
-        TOPOLOGY_REPLACE, TOPOLOGY_WEIGHT, TOPOLOGY_RETIRE, TOPOLOGY_PROMOTE, TOPOLOGY_PROMOTE, TOPOLOGY_CANCEL, TOPOLOGY_REPLICAS};
+    static const enum topology_kind kinds[] = {
+        TOPOLOGY_LEAVE,   TOPOLOGY_LEAVE,  TOPOLOGY_REMOVE,  TOPOLOGY_REMOVE,
+        TOPOLOGY_REPLACE, TOPOLOGY_WEIGHT, TOPOLOGY_RETIRE,  TOPOLOGY_PROMOTE,
+        TOPOLOGY_PROMOTE, TOPOLOGY_CANCEL, TOPOLOGY_REPLICAS};
     uint32_t index = (uint32_t)rng_below(churn->dice, churn->nodes);
-    struct topology_request request = {.kind = kinds[rng_below(churn->dice, ARRAY_LEN(kinds))]};
+    struct topology_request request = {
+        .kind = kinds[rng_below(churn->dice, ARRAY_LEN(kinds))]};
     struct node *node = sim_node(churn->sim, index);
     char why[TOPOLOGY_TEXT_BYTES];
     bool loses = false, is_started;
 
     if (node == NULL || sim_is_paused(churn->sim, index)) return false;
     request.weight = 0.5 * (double)(1 + rng_below(churn->dice, 4));
-    request.replicas.count = rng_below(churn->dice, 3) == 0 ? 2 : 3;
+    request.replicas.count =
+        churn->lowers_replicas && rng_below(churn->dice, 2) == 0 ? 2 : 3;
     if (request.kind != TOPOLOGY_CANCEL && request.kind != TOPOLOGY_REPLICAS)
         loses = name_member(churn, node->ring->members, &request);
-    if (request.kind == TOPOLOGY_REPLACE || (request.kind == TOPOLOGY_LEAVE && rng_below(churn->dice, 3) == 0))
+    if (request.kind == TOPOLOGY_REPLACE ||
+        (request.kind == TOPOLOGY_LEAVE && rng_below(churn->dice, 3) == 0))
         (void)name_member(churn, node->ring->members, &request);
     if (loses && !*may_lose) return false;
     ring_enter(&node->workers[0], NULL);
@@ -60,11 +68,15 @@ check_layout(struct churn *churn, uint32_t node, const struct layout *layout)
     hash = hash_plain(buf_bytes(&bytes)) | 1;
     buf_deinit(&bytes);
     if (churn->is_noisy)
-        printf("%8lld ms  node %u: has layout %llu\n", (long long)sim_now_ms(churn->sim), node, (unsigned long long)epoch);
+        printf("%8lld ms  node %u: has layout %llu\n",
+               (long long)sim_now_ms(churn->sim), node,
+               (unsigned long long)epoch);
     if (churn->layouts[epoch] != 0 && churn->layouts[epoch] != hash)
-        verdict_add(churn->verdict, "node %u has a different layout %llu", node, (unsigned long long)epoch);
+        verdict_add(churn->verdict, "node %u has a different layout %llu", node,
+                    (unsigned long long)epoch);
     if (churn->removed[epoch - 1] & ~layout->removed[0])
-        verdict_add(churn->verdict, "layout %llu revives a removed member", (unsigned long long)epoch);
+        verdict_add(churn->verdict, "layout %llu revives a removed member",
+                    (unsigned long long)epoch);
     churn->layouts[epoch] = hash;
     churn->removed[epoch] = layout->removed[0];
 }

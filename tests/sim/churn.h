@@ -8,13 +8,15 @@
 
 enum { CHURN_EPOCHS = 1024 };
 
-/* Zero it, then set the first five fields. */
+/* Zero it, then set the first six fields. */
 struct churn {
     struct sim *sim;
     struct rng *dice;
     struct verdict *verdict;
     uint32_t nodes;
     bool is_noisy;
+    bool lowers_replicas; /* then the ring may shrink to two, and bears no loss
+                           */
     uint64_t seen[SIM_NODES_MAX];   /* each node's epoch at the last look */
     uint64_t layouts[CHURN_EPOCHS]; /* a hash by epoch; 0: not seen */
     uint64_t removed[CHURN_EPOCHS]; /* its first 64 removed numbers */

@@ -32,7 +32,7 @@ tests_sim_ring_stories_SOURCES = tests/sim/ring_stories.c \
 	tests/sim/ring_stories_nodes.c tests/sim/ring_stories_quorum.c \
 	tests/sim/ring_stories_partitions.c tests/sim/ring_stories_evict.c \
 	tests/sim/ring_stories_reads.c tests/sim/ring_stories_versions.c \
-	tests/sim/ring_stories_whole.c \
+	tests/sim/ring_stories_whole.c tests/sim/ring_stories_topology.c \
 	tests/sim/log_stories.c tests/sim/story.c tests/sim/story.h
 tests_sim_ring_stories_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ring_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)

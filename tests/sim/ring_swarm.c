@@ -719,7 +719,8 @@ run_seed(uint64_t seed, bool is_noisy, bool is_quiet, uint64_t *trace,
                                   .dice = dice,
                                   .verdict = &world->verdict,
                                   .nodes = config.nodes,
-                                  .is_noisy = is_noisy};
+                                  .is_noisy = is_noisy,
+                                  .lowers_replicas = world->plan.heals_itself};
     if (world->plan.heals_itself)
         sim_set_setting(world->sim, SETTING_REPLACE_AFTER, "5");
     if (is_noisy) sim_be_noisy(world->sim);

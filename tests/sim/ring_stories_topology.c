@@ -1,0 +1,365 @@
+/*
+ * Membership changes through KULA.TOPOLOGY, and self-healing.
+ */
+#include "sim/story.h"
+
+#include "member/layout.h"
+#include "sim/inside.h"
+
+#include <stdio.h>
+
+enum { KEYS = 200, DETECTED_MS = 8000, LONG_MS = 40000 };
+
+#define APPLIES(sim, node, change)                                             \
+    expect(sim, node, "KULA.TOPOLOGY APPLY " change, "slots_after")
+#define REJECTS(sim, node, change, why)                                        \
+    expect(sim, node, "KULA.TOPOLOGY APPLY " change, why)
+
+static void
+expect(struct sim *sim, uint32_t node, const char *line, const char *part)
+{
+    const char *reply = sim_call(sim, node, line);
+
+    cr_assert(strstr(reply, part) != NULL, "%s: %s", line, reply);
+}
+
+/* Start `started` of 6 nodes and write the keys. `ring` must outlive the run.
+ */
+static struct sim *
+filled_ring(struct sim_ring *ring, uint32_t started, const struct sim_log *log)
+{
+    struct sim *sim;
+
+    ring->started = started;
+    ring->seeds = 3;
+    sim = ring_with_logs(ring, 6, started, log);
+    set_keys(sim, 0, KEYS, "v");
+    return sim;
+}
+
+/* The ring consists of the first `nodes`, has all keys and grants locks. */
+static void
+ends_with(struct sim *sim, uint32_t nodes)
+{
+    char line[64];
+    uint32_t i;
+
+    is_equal(sim, nodes);
+    has_keys(sim, nodes - 1, KEYS, "v");
+    for (i = 0; i < KEYS; i++) {
+        (void)snprintf(line, sizeof(line), "SET lock:%u x NX", i);
+        SAYS(sim, 0, line, "+OK\r\n");
+    }
+    sim_free(sim);
+}
+
+static void
+configure(struct sim *sim, uint32_t node, enum setting id, const char *value)
+{
+    struct bytes word = bytes_str(value);
+    char why[SETTING_WHY_BYTES];
+
+    cr_assert(settings_set(sim->nodes[node].settings, id, &word, 1, why) == 0);
+}
+
+static void
+restart(struct sim *sim, uint32_t node, bool is_empty)
+{
+    sim_crash(sim, node, false);
+    if (is_empty) sim_wipe(sim, node);
+    sim_start(sim, node);
+}
+
+static uint32_t
+slots_of(struct sim *sim, uint32_t node)
+{
+    return ring_map_owned(replica_map(sim_replica(sim, 0)),
+                          members_self_number(sim_members(sim, node)));
+}
+
+static void
+await_layout(struct sim *sim, uint32_t node)
+{
+    uint32_t i;
+
+    for (i = 0; i < LONG_MS && members_epoch(sim_members(sim, node)) == 0; i++)
+        (void)sim_run_for(sim, 1);
+    cr_assert(members_layout(sim_members(sim, node))->current != NULL);
+}
+
+Test(topology, half_the_ring_leaves_under_load)
+{
+    struct sim_ring ring = STRICT;
+    struct sim *sim = filled_ring(&ring, 6, NULL);
+    struct crowd crowd;
+
+    crowd_start(&crowd, sim, 3);
+    APPLIES(sim, 4, "LEAVE node3:6379 node4:6379 node5:16379");
+    becomes_quiet(sim, 3, QUIET_MS);
+    cr_assert(eq(u32, crowd.history.refused + crowd.history.unknown, 0));
+    crowd_end(&crowd, 3, false);
+    cr_assert(sim->nodes[3].is_down && sim->nodes[4].is_down &&
+              sim->nodes[5].is_down);
+    ends_with(sim, 3);
+}
+
+Test(topology, unsafe_and_malformed_changes_are_refused)
+{
+    struct sim_ring ring = SLOPPY;
+    struct sim *sim = filled_ring(&ring, 4, NULL);
+
+    REJECTS(sim, 0, "LEAVE 1 2", "2 of 3 copies");
+    REJECTS(sim, 0, "FORCE LEAVE 1 2 3 4", "no node would be left");
+    REJECTS(sim, 0, "FORCE REMOVE 2", "is up");
+    REJECTS(sim, 0, "REPLACE 2 2", "named twice");
+    REJECTS(sim, 0, "REPLICAS 4", "no longer overlap");
+    REJECTS(sim, 0, "REPLICAS nowhere:3", "no node would be left");
+    REJECTS(sim, 0, "REPLICAS 9", "from 1 to 8");
+    REJECTS(sim, 0, "PROMOTE 1", "not a spare");
+    REJECTS(sim, 0, "WEIGHT 1 0", "weight must be");
+    REJECTS(sim, 0, "LEAVE 9", "is not the number");
+    REJECTS(sim, 0, "CANCEL", "no change");
+    REJECTS(sim, 0, "LEAVE", "syntax");
+    REJECTS(sim, 0, "FORCE", "syntax");
+    expect(sim, 0, "KULA.TOPOLOGY PLAN LEAVE 1", "slots_after");
+    sim_crash(sim, 3, false);
+    (void)sim_run_for(sim, DETECTED_MS);
+    REJECTS(sim, 0, "LEAVE node3:6379", "use remove");
+    REJECTS(sim, 0, "LEAVE node2:6379", "start or remove it first");
+    cr_assert(members_epoch(sim_members(sim, 0)) == 0);
+    sim_start(sim, 3);
+    ends_with(sim, 4);
+}
+
+Test(topology, every_node_restarts_empty_in_turn)
+{
+    struct sim_ring ring = STRICT;
+    struct sim *sim = filled_ring(&ring, 3, NULL);
+    uint32_t i;
+
+    for (i = 0; i < 6; i++) {
+        restart(sim, i % 3, true);
+        becomes_quiet(sim, 3, QUIET_MS);
+    }
+    ends_with(sim, 3);
+}
+
+Test(topology, a_replacement_dies_and_is_replaced)
+{
+    struct sim_ring ring = STRICT;
+    struct sim *sim = filled_ring(&ring, 3, NULL);
+    int64_t lived_ms;
+
+    for (lived_ms = 500; lived_ms < 5000; lived_ms += 500) {
+        restart(sim, 2, true);
+        (void)sim_run_for(sim, lived_ms);
+        restart(sim, 2, true);
+        becomes_quiet(sim, 3, QUIET_MS);
+    }
+    ends_with(sim, 3);
+}
+
+Test(topology, a_name_identifies_a_node_at_a_new_address)
+{
+    struct sim_ring ring = SLOPPY;
+    struct sim *sim = filled_ring(&ring, 3, NULL);
+    uint32_t slots;
+
+    configure(sim, 3, SETTING_NODE_NAME, "cache-3");
+    configure(sim, 4, SETTING_NODE_NAME, "cache-3");
+    sim_start(sim, 4);
+    (void)sim_run_for(sim, DETECTED_MS);
+    slots = slots_of(sim, 4);
+    sim_crash(sim, 4, true);
+    sim_start(sim, 3);
+    becomes_quiet(sim, 4, QUIET_MS);
+    cr_assert(slots > 0 && slots_of(sim, 3) == slots);
+    /* While its namesake lives, a node is just one more member. */
+    sim_wipe(sim, 4);
+    sim_start(sim, 4);
+    ends_with(sim, 5);
+}
+
+Test(topology, removal_ends_the_wait_for_a_dead_owner)
+{
+    struct sim_ring ring = SLOPPY;
+    struct sim *sim = filled_ring(&ring, 4, NULL);
+
+    sim_crash(sim, 3, true);
+    (void)sim_run_for(sim, DETECTED_MS);
+    restart(sim, 2, false); /* its copies are partial now */
+    (void)sim_run_for(sim, DETECTED_MS);
+    APPLIES(sim, 0, "REMOVE node3:6379");
+    becomes_quiet(sim, 3, QUIET_MS);
+    sim_start(sim, 3);
+    (void)sim_run_for(sim, DETECTED_MS);
+    cr_assert(sim->nodes[3].is_down);
+    ends_with(sim, 3);
+}
+
+Test(topology, replace_after_waits_for_enough_nodes_and_uses_a_spare)
+{
+    struct sim_ring ring = SLOPPY;
+    struct sim *sim = filled_ring(&ring, 4, NULL);
+
+    sim_set_setting(sim, SETTING_REPLACE_AFTER, "20");
+    sim_crash(sim, 3, true);
+    (void)sim_run_for(sim, 15000);
+    cr_assert(members_epoch(sim_members(sim, 0)) == 0);
+    becomes_quiet(sim, 3, QUIET_MS);
+    sim_crash(sim, 2, true);
+    (void)sim_run_for(sim, LONG_MS);
+    cr_assert(members_layout(sim_members(sim, 0))->count == 3);
+    configure(sim, 4, SETTING_RING_ROLE, "spare");
+    sim_start(sim, 4);
+    (void)sim_run_for(sim, LONG_MS);
+    cr_assert(members_layout(sim_members(sim, 0))->count == 3);
+    cr_assert(eq(u64, store_count(sim_store(sim, 4), 0), KEYS));
+    sim_free(sim);
+}
+
+Test(topology, the_sides_of_a_partition_keep_each_other)
+{
+    struct sim_ring ring = SLOPPY;
+    struct sim *sim = filled_ring(&ring, 5, NULL);
+
+    sim_set_setting(sim, SETTING_REPLACE_AFTER, "5");
+    sim_partition(sim, 0x07, 0x18);
+    (void)sim_run_for(sim, LONG_MS);
+    REJECTS(sim, 3, "REMOVE node0:6379", "majority");
+    REJECTS(sim, 0, "REMOVE node3:6379", "only copies");
+    sim_heal(sim);
+    ends_with(sim, 5);
+}
+
+Test(topology, a_forced_removal_recovers_from_a_lost_majority)
+{
+    struct sim_ring ring = STRICT;
+    struct sim *sim = filled_ring(&ring, 3, NULL);
+
+    restart(sim, 1, true);
+    restart(sim, 2, true);
+    (void)sim_run_for(sim, DETECTED_MS);
+    REJECTS(sim, 0, "REMOVE node1:6379 node2:6379", "majority");
+    REJECTS(sim, 0, "FORCE REMOVE node1:6379", "all lost members");
+    APPLIES(sim, 0, "FORCE REMOVE node1:6379 node2:6379");
+    ends_with(sim, 3);
+}
+
+Test(topology, a_change_survives_a_restart_of_all_nodes)
+{
+    struct sim_ring ring = STRICT;
+    struct sim *sim = filled_ring(&ring, 5, &QUICK);
+    uint32_t i;
+
+    APPLIES(sim, 0, "LEAVE node3:6379 node4:6379");
+    await_layout(sim, 0);
+    for (i = 0; i < 5; i++)
+        restart(sim, i, false);
+    ends_with(sim, 3);
+}
+
+Test(topology, cancel_restores_the_placement)
+{
+    struct sim_ring ring = STRICT;
+    struct sim *sim = filled_ring(&ring, 4, NULL);
+    uint32_t slots = slots_of(sim, 3);
+
+    APPLIES(sim, 0, "LEAVE node3:6379");
+    await_layout(sim, 0);
+    APPLIES(sim, 0, "CANCEL");
+    becomes_quiet(sim, 4, QUIET_MS);
+    cr_assert(eq(u32, slots_of(sim, 3), slots));
+    ends_with(sim, 4);
+}
+
+Test(topology, replicas_go_down_and_up_under_load)
+{
+    struct sim_ring ring = STRICT;
+    struct sim *sim = filled_ring(&ring, 4, NULL);
+    struct crowd crowd;
+
+    crowd_start(&crowd, sim, 4);
+    APPLIES(sim, 0, "REPLICAS 1");
+    becomes_quiet(sim, 4, QUIET_MS);
+    cr_assert(ring_map_copies(replica_map(sim_replica(sim, 1))) == 1);
+    sim_set_setting(sim, SETTING_WRITE_QUORUM, "3");
+    (void)sim_run_for(sim, 1000);
+    APPLIES(sim, 0, "REPLICAS 4");
+    becomes_quiet(sim, 4, QUIET_MS);
+    crowd_end(&crowd, 4, false);
+    restart(sim, 1, false);
+    becomes_quiet(sim, 4, QUIET_MS);
+    cr_assert(ring_map_copies(replica_map(sim_replica(sim, 1))) == 4);
+    ends_with(sim, 4);
+}
+
+Test(topology, a_spare_holds_slots_only_while_promoted)
+{
+    struct sim_ring ring = SLOPPY;
+    struct sim *sim = filled_ring(&ring, 3, NULL);
+
+    configure(sim, 3, SETTING_RING_ROLE, "spare");
+    sim_start(sim, 3);
+    becomes_quiet(sim, 4, QUIET_MS);
+    restart(sim, 3, false);
+    becomes_quiet(sim, 4, QUIET_MS);
+    cr_assert(slots_of(sim, 3) == 0);
+    APPLIES(sim, 0, "PROMOTE 4");
+    becomes_quiet(sim, 4, QUIET_MS);
+    cr_assert(store_count(sim_store(sim, 3), 0) > 0);
+    APPLIES(sim, 0, "RETIRE 4");
+    becomes_quiet(sim, 4, QUIET_MS);
+    cr_assert(store_count(sim_store(sim, 3), 0) == 0);
+    ends_with(sim, 4);
+}
+
+Test(topology, a_spare_does_not_found_the_ring)
+{
+    struct sim *sim =
+        sim_new(&(struct sim_config){.seed = 2, .nodes = 6, .ring = &SLOPPY});
+    uint32_t i;
+
+    for (i = 1; i < 6; i++) {
+        configure(sim, i, SETTING_RING_ROLE, "spare");
+        restart(sim, i, true);
+    }
+    becomes_quiet(sim, 6, UP_MS);
+    for (i = 1; i < 6; i++)
+        cr_assert(slots_of(sim, i) == 0);
+    sim_free(sim);
+}
+
+/* Node 0 has `weight`, the others 1. Nobody is 10 % above its share. */
+static void
+is_balanced(struct sim *sim, uint32_t nodes, double weight)
+{
+    double unit = 3.0 * sim->config.slots / (nodes - 1 + weight);
+    uint32_t i;
+
+    becomes_quiet(sim, nodes, QUIET_MS);
+    for (i = 0; i < nodes; i++) {
+        double share = slots_of(sim, i) / unit / (i == 0 ? weight : 1);
+
+        cr_assert(share < 1.1 && share > 0.85, "node %u of %u, weight %g: %g",
+                  i, nodes, weight, share);
+    }
+}
+
+Test(topology, slots_follow_the_weights)
+{
+    struct sim_ring ring = SLOPPY;
+    struct sim *sim;
+
+    ring.vnodes = 64;
+    sim = sim_new(&(struct sim_config){
+        .seed = 1, .nodes = 7, .slots = 2048, .ring = &ring});
+    is_balanced(sim, 7, 1);
+    APPLIES(sim, 0, "WEIGHT node0:6379 2");
+    is_balanced(sim, 7, 2);
+    APPLIES(sim, 0, "WEIGHT node0:6379 0.5");
+    is_balanced(sim, 7, 0.5);
+    APPLIES(sim, 0, "LEAVE node5:6379 node6:6379");
+    is_balanced(sim, 5, 0.5);
+    sim_free(sim);
+}

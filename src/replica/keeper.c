@@ -6,6 +6,7 @@
  * scratch each time, so nothing has to be taken back when the state changes.
  */
 #include "replica/keeper_inside.h"
+#include "replica/resign.h"
 
 #include "base/memory.h"
 
@@ -319,9 +320,7 @@ change_list(struct keeper *keeper, uint32_t slot, const struct ring_list *old,
     state->is_short = state->is_caught_up = false;
     state->list_hash = list->hash;
     kept->told = 0;
-    kept->ask_after_ms = 0;
-    /* tenures end with their list: nobody has one to give */
-    if (old != NULL) kept->yielded = state->promised;
+    give_expect(keeper, slot, old, list);
     doubt_entries(keeper, slot, old == NULL);
     if (ring_list_owns(list, self)) {
         become_owner(keeper, slot, old, list, is_first);
@@ -772,11 +771,12 @@ plan_slot(struct keeper *keeper, uint32_t slot, struct plan *plan)
     if (kept->role == ROLE_NONE) return;
     is_primary = keeper_primary(keeper, list) == replica->self;
     store_lock(replica->store, slot);
+    plan->has_heirs |=
+        !is_primary && replica->slots[slot].promised_to == replica->self;
+    is_primary = is_primary || give_is_finishing(replica, slot);
     is_resting = kept->role == ROLE_OWNER &&
                  is_at_rest(&replica->slots[slot], is_primary);
     if (!is_resting) state = replica->slots[slot];
-    plan->has_heirs |=
-        !is_primary && replica->slots[slot].promised_to == replica->self;
     store_unlock(replica->store, slot);
     if (LIKELY(is_resting)) return;
     evaluate(keeper, slot, replica_is_whole(&state));

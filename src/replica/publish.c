@@ -3,6 +3,7 @@
  * that all are settled when it returns.
  */
 #include "replica/keeper_inside.h"
+#include "replica/resign.h"
 
 #include "base/memory.h"
 
@@ -108,7 +109,8 @@ keeper_backlog(const struct keeper *keeper)
         backlog.kept += kept->role == ROLE_KEPT;
         if (kept->role != ROLE_OWNER) continue;
         store_lock(replica->store, slot);
-        backlog.incomplete += !replica_is_whole(&replica->slots[slot]);
+        backlog.incomplete += !replica_is_whole(&replica->slots[slot]) ||
+                              give_is_finishing(replica, slot);
         store_unlock(replica->store, slot);
     }
     return backlog;

@@ -136,6 +136,13 @@ make_moving_list(const struct ring_list *current,
     uint32_t i;
 
     *list = *current;
+    /* An owner that stays leads, so that no primary drops out in mid-write. */
+    for (i = 0; i < current->count; i++) {
+        if (!ring_list_owns(target, current->owners[i])) continue;
+        list->owners[i] = current->owners[0];
+        list->owners[0] = current->owners[i];
+        break;
+    }
     list->pending = RING_NOBODY;
     for (i = target->count; i > 0; i--) {
         if (!ring_list_owns(current, target->owners[i - 1]))

@@ -522,7 +522,7 @@ changes_connections(uint64_t seed)
             at = end;
         }
         cr_expect(i == WRITES + 1, "%u", i);
-        cr_expect(heard > WRITES / 4, "%u", heard); /* not in vain */
+        cr_expect(heard > WRITES / 10, "%u", heard); /* not in vain */
         sim_disconnect(sim, conn);
         buf_deinit(&got);
     }

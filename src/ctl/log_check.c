@@ -431,7 +431,7 @@ put_damages(const struct file *file, struct buf *out)
     if (segment->senseless > 0)
         buf_must_printf(out,
                         "%s: %" PRIu64 " entries have valid checksums, but "
-                                       "this version cannot decode them\n",
+                        "this version cannot decode them\n",
                         file->path, segment->senseless);
 }
 

@@ -677,7 +677,7 @@ tell_unreadable(struct worker *worker)
     node->tell_unreadable_ms = worker->env->now_ms + EVERY_MS;
     (void)snprintf(line, sizeof(line),
                    "%" PRIu64 " reads of values from the log have failed since "
-                              "startup; run kula-ctl log check",
+                   "startup; run kula-ctl log check",
                    failed);
     node->effects.log(node->effects.self, line);
 }

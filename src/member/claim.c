@@ -42,6 +42,26 @@ set_bit(uint64_t *bits, uint32_t at)
     bits[at / 64] |= UINT64_C(1) << (at % 64);
 }
 
+static bool
+is_waiting(const struct members *members, uint32_t number)
+{
+    struct member_view view;
+
+    return members->listener != NULL &&
+           members_by_number(members, number, &view) &&
+           members_is_newcomer(members, &view);
+}
+
+static uint32_t
+voter_count(const struct members *members)
+{
+    uint32_t count = members->numbered, i;
+
+    for (i = 1; i < members->number_end; i++)
+        count -= is_waiting(members, i);
+    return count;
+}
+
 /* ---- the voter ---- */
 
 static struct promise *
@@ -146,7 +166,7 @@ answer(struct members *members, const struct node_id *to, uint64_t round,
     out->used = 0;
     wire_put_u8(out, (uint8_t)verdict);
     wire_put_varint(out, number);
-    wire_put_varint(out, members->numbered);
+    wire_put_varint(out, voter_count(members));
     wire_put_varint(out, free_number(members, to));
     codec_node_id(out, other != NULL ? other : &nobody);
     members_send(members, to, 0, FRAME_CLAIM_ANSWER, round);
@@ -176,6 +196,7 @@ on_claim(struct members *members, const struct node_id *from,
     other = holder(members, (uint32_t)number, from);
     /* The voters on the first layout must stay the same until it is decided. */
     if (members->self->number == 0 ||
+        is_waiting(members, members->self->number) ||
         (members->layout == NULL && members->vote.accepted != 0)) {
         answer(members, from, frame->request_id, (uint32_t)number, NO_VOTE,
                NULL);
@@ -255,7 +276,7 @@ start_round(struct members *members)
     claim->started_ms = members->now_ms;
     claim->resend_ms = members->now_ms + RESEND_MS;
     claim->votes = 0;
-    claim->electorate = members->numbered;
+    claim->electorate = voter_count(members);
     memset(claim->voted, 0, sizeof(claim->voted));
     claim->arbiter = pick_arbiter(members);
     send_claim(members, claim->number);

@@ -92,6 +92,11 @@ struct member_vote *members_vote(struct members *members);
 /* Return false if the vote could not be made durable. */
 bool members_save_vote(struct members *members);
 
+/* Return true if the member has a number but still waits to be placed. It has
+ * no vote, or a node that keeps restarting empty would cost the ring its
+ * majority. */
+bool members_is_newcomer(const struct members *members,
+                         const struct member_view *view);
 /* Find the member, preferably one with tokens, that `newcomer` is a restart of:
  * it has the same node-name or bus address, and has not run alongside it. */
 bool members_predecessor(const struct members *members,

@@ -68,8 +68,7 @@ layout_of_facts(const struct members *members)
             view.health == MEMBER_REMOVED)
             continue;
         share = share_of(view.facts);
-        if (share.token_count == 0 && view.facts->phase == MEMBER_JOINING)
-            continue;
+        if (members_is_newcomer(members, &view)) continue;
         member = layout_add(layout, &view);
         member->is_active = share.token_count > 0;
         layout_share_copy(&member->target, &share);
@@ -97,6 +96,20 @@ members_draft(const struct members *members)
 }
 
 /* ---- newcomers ---- */
+
+bool
+members_is_newcomer(const struct members *members,
+                    const struct member_view *view)
+{
+    const struct layout *layout = members_layout(members);
+
+    if (view->number == 0 || view->health == MEMBER_REMOVED) return false;
+    if (layout == NULL)
+        return view->facts->token_count == 0 &&
+               view->facts->phase == MEMBER_JOINING;
+    return layout_find(layout, view->number) == NULL &&
+           !layout_is_removed(layout, view->number);
+}
 
 static bool
 is_same_place(const struct member_view *a, const struct member_view *b)

@@ -26,8 +26,8 @@ find_successor(const struct members *members, const struct member_view *dead)
 
     for (i = 0; members_at(members, i, &view); i++) {
         if (view.health != MEMBER_UP || view.number == 0) continue;
-        if (!plan_is_newcomer(members, dead) &&
-            !plan_is_newcomer(members, &view))
+        if (!members_is_newcomer(members, dead) &&
+            !members_is_newcomer(members, &view))
             continue;
         if (members_predecessor(members, &view, &old) &&
             old.number == dead->number)
@@ -97,7 +97,7 @@ heal_admissions(const struct members *members, const uint8_t *progress,
                 request->node_count < TOPOLOGY_NODES_MAX;
          i++) {
         if (view.health == MEMBER_UP && progress[view.number] != 0 &&
-            plan_is_newcomer(members, &view) &&
+            members_is_newcomer(members, &view) &&
             !members_predecessor(members, &view, &old))
             request->nodes[request->node_count++] = (uint16_t)view.number;
     }

@@ -57,26 +57,12 @@ is_up(const struct members *members, uint32_t number)
 }
 
 bool
-plan_is_newcomer(const struct members *members, const struct member_view *view)
-{
-    const struct layout *layout = members_layout(members);
-
-    if (view->number == 0 || view->health == MEMBER_REMOVED) return false;
-    if (layout == NULL)
-        return view->facts->token_count == 0 &&
-               view->facts->phase == MEMBER_JOINING;
-    return layout_find(layout, view->number) == NULL &&
-           !layout_is_removed(layout, view->number);
-}
-
-bool
 plan_is_spare(const struct members *members, const struct member_view *view)
 {
     const struct layout *layout = members_layout(members);
     const struct layout_member *member;
 
-    if (!vote_is_voter(members, view) || plan_is_newcomer(members, view))
-        return false;
+    if (!vote_is_voter(members, view)) return false;
     if (layout == NULL) return view->facts->token_count == 0;
     member = layout_find(layout, view->number);
     return !member->is_active && !member->is_leaving;
@@ -90,7 +76,7 @@ has_successor(const struct members *members, uint32_t number)
     uint32_t i;
 
     for (i = 0; members_at(members, i, &view); i++) {
-        if (view.health == MEMBER_UP && plan_is_newcomer(members, &view) &&
+        if (view.health == MEMBER_UP && members_is_newcomer(members, &view) &&
             members_predecessor(members, &view, &old) && old.number == number)
             return true;
     }
@@ -118,7 +104,7 @@ add_named_nodes(struct planner *planner)
                 return refuse(planner, "node %u is named twice", number);
         }
         if (view.health == MEMBER_UP &&
-            plan_is_newcomer(planner->members, &view) &&
+            members_is_newcomer(planner->members, &view) &&
             members_predecessor(planner->members, &view, &old) &&
             (request->kind != TOPOLOGY_REPLACE ||
              request->nodes[0] != old.number))
@@ -461,6 +447,9 @@ plan_change(const struct members *members, const struct topology_input *input,
         layout_free(planner.draft);
         return NULL;
     }
+    if (!planner.removes_dead && request->kind != TOPOLOGY_CANCEL &&
+        request->kind != TOPOLOGY_REPLACE && request->kind != TOPOLOGY_JOIN)
+        tokens_even_out(planner.draft, planner.vnodes);
     planner.draft->epoch++;
     planner.draft->kind = (uint8_t)request->kind;
     planner.draft->source = (uint8_t)request->source;

@@ -18,9 +18,6 @@ struct layout *plan_change(const struct members *members,
  * that. `progress` has the bits of enum topology_progress by node number. */
 struct layout *plan_step(const struct members *members,
                          const uint8_t *progress);
-/* Return true if the member has a number but still waits to be placed. */
-bool plan_is_newcomer(const struct members *members,
-                      const struct member_view *view);
 /* Return true if the member holds no slots and can be promoted. */
 bool plan_is_spare(const struct members *members,
                    const struct member_view *view);

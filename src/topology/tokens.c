@@ -10,7 +10,10 @@
 
 #include <stdlib.h>
 
-enum { FITTING_TRIES = 16 };
+enum { FITTING_TRIES = 16, TRIMS_MAX = 4 };
+
+/* Trimming moves extra data, so smaller imbalances are left alone. */
+static const double fullness_tolerated = 1.07;
 
 /* Pick free positions as for a new member. `out` holds half the slot count. */
 static uint32_t
@@ -79,18 +82,24 @@ shuffle(uint16_t *tokens, uint32_t count)
     }
 }
 
-/* Compare the member with those it competes with. If all of them own every
- * slot, the weight can only shift primaries. */
-static bool
-has_its_share(const struct layout *draft, const struct layout_member *member)
+static struct ring_map *
+target_map(const struct layout *draft)
 {
     struct layout target = *draft;
-    double weights = 0, owned = 0, first = 0, part;
-    struct ring_map *map;
-    uint32_t count = 0, i;
 
     target.current = NULL;
-    map = layout_map(&target);
+    return layout_map(&target);
+}
+
+/* Return the member's slots divided by its share by weight. If all members own
+ * every slot, a weight can only shift primaries, so those are counted. */
+static double
+fullness(const struct layout *draft, const struct ring_map *map,
+         const struct layout_member *member)
+{
+    double weights = 0, owned = 0, first = 0;
+    uint32_t count = 0, i;
+
     for (i = 0; i < draft->count; i++) {
         const struct layout_member *other = &draft->members[i];
 
@@ -98,18 +107,24 @@ has_its_share(const struct layout *draft, const struct layout_member *member)
             (draft->replicas.dc_count > 0 && other->dc != member->dc))
             continue;
         count++;
-        weights += other->target.weight;
+        weights += other->target.weight / member->target.weight;
         owned += ring_map_owned(map, other->number);
         first += ring_map_first(map, other->number);
     }
-    if (first <= 0)
-        part = 1;
-    else if (owned < (double)count * draft->slot_count)
-        part = ring_map_owned(map, member->number) / owned;
-    else
-        part = ring_map_first(map, member->number) / first;
+    if (first <= 0) return 1;
+    if (owned < (double)count * draft->slot_count)
+        return weights * ring_map_owned(map, member->number) / owned;
+    return weights * ring_map_first(map, member->number) / first;
+}
+
+static bool
+has_its_share(const struct layout *draft, const struct layout_member *member)
+{
+    struct ring_map *map = target_map(draft);
+    bool has_share = fullness(draft, map, member) >= 1;
+
     ring_map_free(map);
-    return part * weights >= member->target.weight;
+    return has_share;
 }
 
 /* The first `count` tokens fall short of the share. Add later ones that fit,
@@ -159,4 +174,45 @@ tokens_reweigh(const struct layout *draft, struct layout_member *member,
         set_tokens(member, tokens,
                    top_up(draft, member, tokens, low - 1, total));
     mem_free(tokens);
+}
+
+static double
+find_fullest(const struct layout *draft, uint32_t *index)
+{
+    struct ring_map *map = target_map(draft);
+    double most = 0;
+    uint32_t i;
+
+    for (i = 0; i < draft->count; i++) {
+        double own = fullness(draft, map, &draft->members[i]);
+
+        if (own <= most) continue;
+        most = own;
+        *index = i;
+    }
+    ring_map_free(map);
+    return most;
+}
+
+void
+tokens_even_out(struct layout *draft, uint32_t vnodes)
+{
+    struct layout_share before = {0};
+    uint32_t index = 0, i;
+    double most = find_fullest(draft, &index);
+
+    for (i = 0; i < TRIMS_MAX && most > fullness_tolerated; i++) {
+        struct layout_member *member = &draft->members[index];
+        double was = most;
+
+        layout_share_copy(&before, &member->target);
+        tokens_reweigh(draft, member, member->target.weight, vnodes);
+        most = find_fullest(draft, &index);
+        if (most < was && 2 * member->target.token_count > before.token_count)
+            continue;
+        /* Racks or weights force the imbalance. */
+        layout_share_copy(&member->target, &before);
+        break;
+    }
+    mem_free(before.tokens);
 }

@@ -13,5 +13,7 @@ void tokens_assign(const struct layout *draft, struct layout_member *member,
 /* Add or drop tokens to match a new weight. The others stay where they are. */
 void tokens_reweigh(const struct layout *draft, struct layout_member *member,
                     double weight, uint32_t vnodes);
+/* Take tokens from members that would hold well over their share. */
+void tokens_even_out(struct layout *draft, uint32_t vnodes);
 
 #endif

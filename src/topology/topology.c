@@ -307,7 +307,7 @@ report(struct topology *topology, const struct member_view *self,
     uint8_t message[2] = {VOTE_PROGRESS, (uint8_t)(input->progress | REPORTED)};
 
     if (topology->epoch == 0 || input->map_epoch != topology->epoch) return;
-    if (!is_changing(topology) && !plan_is_newcomer(topology->members, self))
+    if (!is_changing(topology) && !members_is_newcomer(topology->members, self))
         return;
     if (topology->progress[self->number] == message[1] &&
         input->now_ms < topology->next_report_ms)
@@ -327,11 +327,11 @@ continue_joining(struct topology *topology, const struct member_view *self)
 
     if (topology->epoch != 0) {
         if (plan_is_spare(members, self) ||
-            (!plan_is_newcomer(members, self) && !is_changing(topology)))
+            (!members_is_newcomer(members, self) && !is_changing(topology)))
             members_set_phase(members, MEMBER_NORMAL);
         return;
     }
-    if (!plan_is_newcomer(members, self) ||
+    if (!members_is_newcomer(members, self) ||
         (topology->input.refusal == NULL &&
          members_predecessor(members, self, &old)))
         return;

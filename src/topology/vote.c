@@ -1,6 +1,6 @@
 /*
  * The members of layout e vote on layout e + 1. Before the first layout, all
- * numbered members vote, and only those that know the same members take part.
+ * placed members vote, and only those that know the same members take part.
  *
  * Source: Lamport, "Paxos Made Simple" (2001).
  */
@@ -27,7 +27,8 @@ vote_is_voter(const struct members *members, const struct member_view *view)
     const struct layout *layout = members_layout(members);
 
     if (view->number == 0 || view->health == MEMBER_REMOVED) return false;
-    return layout == NULL || layout_find(layout, view->number) != NULL;
+    if (layout == NULL) return !members_is_newcomer(members, view);
+    return layout_find(layout, view->number) != NULL;
 }
 
 static struct electorate

@@ -4,6 +4,7 @@
  * with this process: by Ctrl-C, by TERM, or when it dies (the kernel tells the
  * children).
  */
+#include "ctl/demo_traffic.h"
 #include "ctl/gather.h"
 #include "ctl/json.h"
 
@@ -31,7 +32,8 @@ enum {
     PORT_END = 65535 - BUS_ABOVE,
     READY_MS = 30 * 1000,
     STOP_MS = 10 * 1000,
-    ARGS_MAX = 32 + NODES_MAX,
+    SCALING_NODES_MAX = 8,
+    ARGS_MAX = 48 + NODES_MAX,
 };
 
 struct demo_node {
@@ -44,6 +46,7 @@ struct demo {
     char server[1024], dir[256], name[32];
     struct demo_node nodes[NODES_MAX];
     uint32_t count;
+    uint32_t members; /* the first nodes; the rest are spares */
 };
 
 static volatile sig_atomic_t stop_signal;
@@ -139,6 +142,7 @@ static void NORETURN
 become_server(const struct demo *demo, uint32_t index, pid_t parent)
 {
     char dir[300], log[310], port[8], rack[16], seeds[NODES_MAX][24];
+    char high[16];
     const char *args[ARGS_MAX];
     uint32_t count = 0, i;
     int null = open("/dev/null", O_RDWR | O_CLOEXEC);
@@ -164,8 +168,20 @@ become_server(const struct demo *demo, uint32_t index, pid_t parent)
     args[count++] = demo->name;
     args[count++] = "--maxmemory"; /* many share the machine */
     args[count++] = "256mb";
+    if (demo->ctl->is_autoscale) {
+        const char *role = index < demo->members ? "member" : "spare";
+        const char *const scaling[][2] = {
+            {"--autoscale", "yes"},     {"--ring-role", role},
+            {"--scale-ops-high", high}, {"--scale-window", "2"},
+            {"--scale-cooldown", "3"},
+        };
+
+        (void)snprintf(high, sizeof(high), "%d", DEMO_HIGH_OPS);
+        memcpy(&args[count], scaling, sizeof(scaling));
+        count += 2 * (uint32_t)ARRAY_LEN(scaling);
+    }
     args[count++] = "--ring-seeds";
-    for (i = 0; i < demo->count; i++) {
+    for (i = 0; i < demo->members; i++) {
         (void)snprintf(seeds[i], sizeof(seeds[i]), "127.0.0.1:%u",
                        (unsigned)demo->nodes[i].port + BUS_ABOVE);
         args[count++] = seeds[i];
@@ -261,19 +277,31 @@ stop(struct demo *demo)
 
 /* ---- until it is ready, and then ---- */
 
-static bool
-is_ready(const struct demo *demo)
+/* Options that connect to the first node that is still running. */
+static struct ctl
+connection_to(const struct demo *demo)
 {
-    const char *words[] = {"KULA.STATUS"};
     struct ctl ctl = *demo->ctl;
-    struct gather gather;
-    uint32_t ready = 0, i;
+    uint32_t i = 0;
 
-    ctl.port = demo->nodes[0].port;
+    while (i + 1 < demo->count && demo->nodes[i].pid == 0)
+        i++;
+    ctl.port = demo->nodes[i].port;
     ctl.socket_path = NULL;
     ctl.user = ctl.password = NULL;
     ctl.db = 0;
     (void)snprintf(ctl.host, sizeof(ctl.host), "127.0.0.1");
+    return ctl;
+}
+
+static bool
+is_ready(const struct demo *demo)
+{
+    const char *words[] = {"KULA.STATUS"};
+    struct ctl ctl = connection_to(demo);
+    struct gather gather;
+    uint32_t ready = 0, i;
+
     if (gather_run(&gather, &ctl, 1, words)) {
         for (i = 0; i < gather.count; i++) {
             const redisReply *answer = gather.nodes[i].answer;
@@ -372,8 +400,8 @@ tell(const struct demo *demo)
     printf("A ring of %u node%s (%s), in %s:\n\n", demo->count,
            demo->count == 1 ? "" : "s", demo->name, demo->dir);
     for (i = 0; i < demo->count; i++) {
-        printf("  127.0.0.1:%u   pid %d\n", demo->nodes[i].port,
-               (int)demo->nodes[i].pid);
+        printf("  127.0.0.1:%u   pid %d%s\n", demo->nodes[i].port,
+               (int)demo->nodes[i].pid, i < demo->members ? "" : "   spare");
     }
     printf("\n"
            "Any node answers for all keys:\n"
@@ -390,11 +418,16 @@ tell(const struct demo *demo)
 static void
 wait_for_the_end(struct demo *demo)
 {
+    struct demo_traffic traffic = {.members = demo->members};
+
     while (stop_signal == 0 && runs_any(demo)) {
         int status;
         uint32_t ended = reap(demo, &status);
 
         if (ended == 0) {
+            struct ctl ctl = connection_to(demo);
+
+            if (ctl.is_autoscale) demo_traffic_step(&traffic, &ctl);
             pause_ms(100);
         } else if (!demo->ctl->is_json) {
             printf("127.0.0.1:%u has ended\n", demo->nodes[ended - 1].port);
@@ -458,9 +491,16 @@ demo_run(struct ctl *ctl)
         return ctl_fail(ctl, CTL_USAGE, "demo takes a node count from 1 to %d",
                         NODES_MAX);
     }
+    if (ctl->is_autoscale &&
+        (count < NODES_USUAL || count > SCALING_NODES_MAX)) {
+        return ctl_fail(ctl, CTL_USAGE,
+                        "demo --autoscale takes a node count from %d to %d",
+                        NODES_USUAL, SCALING_NODES_MAX);
+    }
     demo = mem_must_zero(sizeof(*demo));
     demo->ctl = ctl;
-    demo->count = (uint32_t)count;
+    demo->members = (uint32_t)count;
+    demo->count = demo->members + (ctl->is_autoscale ? DEMO_SPARES : 0);
     catch_signals();
     code = run(demo);
     stop(demo);

@@ -14,8 +14,9 @@
  * coldest go wherever they lie. If nothing may go at all, writes are refused as
  * if memory were full.
  */
-#include "node/inside.h"
+#include "node/disk_limit.h"
 
+#include "node/inside.h"
 #include "store/tier.h"
 
 enum {
@@ -53,6 +54,12 @@ below_most(const struct settings *settings, uint32_t segments)
            min_u64(most / 2, (uint64_t)segments * segment_bytes(settings));
 }
 
+uint64_t
+disk_limit_capacity(const struct settings *settings)
+{
+    return below_most(settings, SEGMENTS_SPARE) / 5 * 4;
+}
+
 void
 node_size_log(const struct settings *settings, struct log_config *config)
 {
@@ -81,7 +88,7 @@ disk_limit_tick(struct worker *worker, const struct log_stats *stats,
     const struct settings *settings = worker->node->shared.settings;
     struct upkeep_log *upkeep = &worker->node->log_upkeep;
     uint64_t cleaned = below_most(settings, SEGMENTS_SPARE);
-    uint64_t lives = cleaned / 5 * 4;
+    uint64_t lives = disk_limit_capacity(settings);
     /* while writers wait for cleaning there has to be some, even if what takes
      * the room are segments made ahead */
     bool is_long = stats->bytes > cleaned ||

@@ -12,6 +12,7 @@
 
 #include "base/memory.h"
 #include "node/jobs.h"
+#include "node/scaler.h"
 #include "replica/keeper.h"
 
 #include <string.h>
@@ -324,6 +325,8 @@ publish_load(struct worker *worker)
     load.keys = upkeep_key_count(ring);
     store_stats(ring->node->shared.store, &stats);
     load.memory_bytes = stats.used_bytes;
+    /* CONFIG RESETSTAT restarts the counter. */
+    if (commands < ring->load_commands) ring->load_commands = 0;
     load.ops_per_s =
         (commands - ring->load_commands) * 1000 / (uint64_t)since_ms;
     load.hint_count = replica_hint_count(replica);
@@ -337,6 +340,7 @@ publish_load(struct worker *worker)
     ring_leave(worker);
     set_purge_bound(worker);
     evict_second(worker);
+    scaler_second(worker, load.ops_per_s);
 }
 
 int64_t
@@ -451,6 +455,7 @@ upkeep_tick(struct worker *worker)
     jobs_tick(worker);
     look_for_strays(ring);
     evict_tick(worker);
+    scaler_poll_hook(worker);
     publish_load(worker);
     if (is_save_due(ring, store_noted(ring->node->shared.store),
                     worker->env->wall_ms))

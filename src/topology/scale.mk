@@ -1,6 +1,9 @@
 src_libkula_a_SOURCES += \
 	src/node/control.c \
 	src/node/control.h \
+	src/node/disk_limit.h \
+	src/node/scaler.c \
+	src/node/scaler.h \
 	src/node/events.c \
 	src/node/events.h
 src_libkulaos_a_SOURCES += src/os/hook.c src/os/hook.h
@@ -33,3 +36,8 @@ tests_fuzz_fuzz_scale_task_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_fuzz_scale_task_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_scale_task_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
+
+if HAVE_HIREDIS
+src_kula_ctl_SOURCES += src/ctl/demo_traffic.c src/ctl/demo_traffic.h
+endif
+dist_doc_DATA += utils/autoscale-local

@@ -1,0 +1,350 @@
+/*
+ * Loads travel as member gauges, and the task as a line of the ring-wide text.
+ * Hook commands are read only from this node's immutable settings: peers learn
+ * that a hook exists, never what it runs. The ring lock guards the state.
+ */
+#include "node/scaler.h"
+
+#include "base/memory.h"
+#include "command/info.h"
+#include "node/agreed.h"
+#include "node/control.h"
+#include "node/disk_limit.h"
+#include "node/events.h"
+#include "node/feature.h"
+#include "node/inside.h"
+#include "topology/autoscale.h"
+#include "topology/topology.h"
+
+#include <stdio.h>
+
+/* Gossip format. The signals are the first gauges. */
+enum { GAUGE_DATA = SCALE_SIGNALS, GAUGE_FREE, GAUGE_FLAGS };
+enum { FLAG_VALID = 1, FLAG_SYNCED = 2, FLAG_OUT_HOOK = 4, FLAG_IN_HOOK = 8 };
+
+enum { USABLE_PERCENT = 90 }; /* of a node's capacity, for a scale-in */
+
+static const struct bytes task_name = {"scale-task", 10};
+
+struct scaler {
+    struct autoscale machine;
+    uint64_t cpu_us; /* process CPU time at sampled_ms */
+    int64_t sampled_ms;
+    char refusal[TOPOLOGY_TEXT_BYTES];
+};
+
+/* ---- this node's load ---- */
+
+static uint64_t
+measure_cpu(struct worker *worker, struct scaler *scaler)
+{
+    const struct process_facts *facts = &worker->node->shared.facts;
+    uint64_t total_us =
+        metric_get(&facts->cpu_user_us) + metric_get(&facts->cpu_sys_us);
+    uint64_t used_us = total_us - min_u64(total_us, scaler->cpu_us);
+    uint64_t available_us =
+        (uint64_t)(worker->env->now_ms - scaler->sampled_ms) * 1000 *
+        worker->node->worker_count;
+
+    scaler->cpu_us = total_us;
+    scaler->sampled_ms = worker->env->now_ms;
+    return min_u64(100, used_us * 100 / max_u64(available_us, 1));
+}
+
+static uint64_t
+free_bytes(uint64_t used, uint64_t capacity)
+{
+    uint64_t usable = capacity / 100 * USABLE_PERCENT;
+
+    return capacity == 0 ? UINT64_MAX : usable - min_u64(usable, used);
+}
+
+/*
+ * Memory pressure is how close the node is to refusing writes. A node that
+ * evicts, or moves values to disk, fills any amount of memory by design, so its
+ * memory is no reason to grow.
+ */
+static void
+measure_storage(const struct ring *ring, uint64_t *gauges)
+{
+    const struct cmd_shared *shared = &ring->node->shared;
+    bool evicts =
+        upkeep_setting(ring, SETTING_MAXMEMORY_POLICY) != POLICY_NOEVICTION;
+    uint64_t capacity = (uint64_t)upkeep_setting(ring, SETTING_MAXMEMORY), used;
+    struct store_stats stats;
+
+    store_stats(shared->store, &stats);
+    used = stats.used_bytes -
+           min_u64(stats.used_bytes, stats.heap_bytes - stats.object_bytes);
+    gauges[GAUGE_DATA] = stats.object_bytes + stats.table_bytes;
+    gauges[GAUGE_FREE] = free_bytes(used, capacity);
+    if (atomic_load(&shared->log) != NULL) {
+        used = info_live_bytes(shared->store);
+        capacity = disk_limit_capacity(shared->settings);
+        gauges[GAUGE_DATA] = max_u64(gauges[GAUGE_DATA], used);
+        gauges[GAUGE_FREE] = min_u64(evicts ? gauges[GAUGE_FREE] : UINT64_MAX,
+                                     free_bytes(used, capacity));
+    }
+    if (!evicts && capacity > 0)
+        gauges[SCALE_MEMORY] = min_u64(100, used * 100 / capacity);
+}
+
+static uint64_t
+own_flags(const struct ring *ring)
+{
+    const struct settings *settings = ring->node->shared.settings;
+    uint64_t flags = FLAG_VALID;
+
+    if (atomic_load(&ring->replica->unsettled) == 0 &&
+        atomic_load(&ring->replica->lacking) == 0)
+        flags |= FLAG_SYNCED;
+    if (ring->node->effects.hook_start == NULL) return flags;
+    if (!settings_is_default(settings, SETTING_SCALE_OUT_COMMAND))
+        flags |= FLAG_OUT_HOOK;
+    if (!settings_is_default(settings, SETTING_SCALE_IN_COMMAND))
+        flags |= FLAG_IN_HOOK;
+    return flags;
+}
+
+/* ---- the state machine's input ---- */
+
+static struct scale_config
+read_config(const struct ring *ring)
+{
+    static const enum setting marks[SCALE_SIGNALS][2] = {
+        {SETTING_SCALE_CPU_HIGH, SETTING_SCALE_CPU_LOW},
+        {SETTING_SCALE_OPS_HIGH, SETTING_SCALE_OPS_LOW},
+        {SETTING_SCALE_MEMORY_HIGH, SETTING_SCALE_MEMORY_LOW},
+    };
+    int64_t mode = upkeep_setting(ring, SETTING_AUTOSCALE);
+    struct scale_config config = {
+        .is_enabled = mode != AUTOSCALE_NO,
+        .is_dry_run = mode == AUTOSCALE_DRY_RUN,
+        .min_nodes = (uint32_t)max_u64(
+            (uint64_t)upkeep_setting(ring, SETTING_SCALE_MIN_NODES),
+            ring_replicas_total(&ring->replicas)),
+        .max_nodes = (uint32_t)upkeep_setting(ring, SETTING_SCALE_MAX_NODES),
+        .window_ms = upkeep_setting(ring, SETTING_SCALE_WINDOW) * 1000,
+        .cooldown_ms = upkeep_setting(ring, SETTING_SCALE_COOLDOWN) * 1000,
+        .hook_timeout_ms =
+            upkeep_setting(ring, SETTING_SCALE_COMMAND_TIMEOUT) * 1000,
+    };
+    uint32_t i;
+
+    for (i = 0; i < SCALE_SIGNALS; i++) {
+        config.high[i] = (uint64_t)upkeep_setting(ring, marks[i][0]);
+        config.low[i] = (uint64_t)upkeep_setting(ring, marks[i][1]);
+        if (config.low[i] == 0) config.low[i] = (config.high[i] + 1) / 2;
+    }
+    return config;
+}
+
+static void
+read_member(const struct ring *ring, const struct member_view *view,
+            struct scale_node *node)
+{
+    const uint64_t *gauges = view->extras->gauges;
+    struct scale_identity *identity = &node->identity;
+    uint32_t i;
+
+    *node = (struct scale_node){.identity.number = view->number,
+                                .role = SCALE_REMOVED};
+    if (view->health == MEMBER_REMOVED) return;
+    identity->port = view->facts->port;
+    identity->bus_port = view->facts->bus_port;
+    (void)snprintf(identity->host, sizeof(identity->host), "%s",
+                   view->facts->host);
+    (void)snprintf(identity->name, sizeof(identity->name), "%s",
+                   view->extras->name);
+    node->role =
+        topology_is_spare(ring->topology, view) ? SCALE_SPARE : SCALE_OWNER;
+    node->is_up =
+        view->health == MEMBER_UP && (gauges[GAUGE_FLAGS] & FLAG_VALID);
+    node->is_synced = view->facts->phase == MEMBER_NORMAL &&
+                      (gauges[GAUGE_FLAGS] & FLAG_SYNCED);
+    node->load = (struct scale_load){
+        .data_bytes = gauges[GAUGE_DATA],
+        .free_bytes = gauges[GAUGE_FREE],
+        .has_out_hook = gauges[GAUGE_FLAGS] & FLAG_OUT_HOOK,
+        .has_in_hook = gauges[GAUGE_FLAGS] & FLAG_IN_HOOK,
+        .started_as_spare = view->extras->is_spare,
+    };
+    for (i = 0; i < SCALE_SIGNALS; i++)
+        node->load.signals[i] = min_u64(gauges[i], UINT32_MAX);
+}
+
+static void
+step(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    uint32_t count = members_count(ring->members), i;
+    struct scale_node *nodes = mem_must_array(NULL, count, sizeof(*nodes));
+    char *ring_name =
+        settings_text(worker->node->shared.settings, SETTING_RING_NAME);
+    struct pairs *pairs = mem_must_zero(sizeof(*pairs));
+    struct scale_view view = {
+        .config = read_config(ring),
+        .ring_name = ring_name,
+        .nodes = nodes,
+        .self = members_self_number(ring->members),
+        .is_changing = topology_is_busy(ring->topology),
+        .now_ms = worker->env->now_ms,
+    };
+    struct member_view member;
+
+    for (i = 0; i < count; i++) {
+        if (members_at(ring->members, i, &member) && member.number != 0)
+            read_member(ring, &member, &nodes[view.node_count++]);
+    }
+    pairs_take(pairs, buf_bytes(&ring->agreed_text));
+    autoscale_step(&ring->scaler->machine, &view,
+                   pairs_value(pairs, task_name));
+    mem_free(pairs);
+    mem_free(ring_name);
+    mem_free(nodes);
+}
+
+/* ---- its effects ---- */
+
+static bool
+is_draining(const struct ring *ring, uint32_t number)
+{
+    struct member_view view;
+    uint32_t i;
+
+    for (i = 0; members_at(ring->members, i, &view); i++) {
+        const char *role;
+
+        if (view.number != number || view.health == MEMBER_REMOVED) continue;
+        role = topology_role(ring->topology, &view);
+        return !strcmp(role, "leaving") || !strcmp(role, "retiring");
+    }
+    return false;
+}
+
+static const char *
+on_propose(void *self, enum autoscale_change change, uint32_t number,
+           const char *reason)
+{
+    static const enum topology_kind kinds[] = {
+        [AUTOSCALE_PROMOTE] = TOPOLOGY_PROMOTE,
+        [AUTOSCALE_RETIRE] = TOPOLOGY_RETIRE,
+        [AUTOSCALE_LEAVE] = TOPOLOGY_LEAVE,
+        [AUTOSCALE_CANCEL] = TOPOLOGY_CANCEL,
+    };
+    struct ring *ring = ((struct worker *)self)->node->ring;
+    struct topology_request request = {.kind = kinds[change],
+                                       .source = TOPOLOGY_AUTOSCALE,
+                                       .nodes = {(uint16_t)number},
+                                       .node_count =
+                                           change != AUTOSCALE_CANCEL};
+    char *refusal = ring->scaler->refusal;
+
+    if (change == AUTOSCALE_CANCEL && !is_draining(ring, number))
+        return "the node is not draining";
+    (void)snprintf(request.reason, sizeof(request.reason), "%s", reason);
+    return topology_propose(ring->topology, &request, refusal) ? NULL : refusal;
+}
+
+static void
+on_run_hook(void *self, enum scale_direction direction, struct bytes input)
+{
+    const struct node *node = ((struct worker *)self)->node;
+    char *command =
+        settings_text(node->shared.settings, direction == SCALE_OUT
+                                                 ? SETTING_SCALE_OUT_COMMAND
+                                                 : SETTING_SCALE_IN_COMMAND);
+
+    node->effects.hook_start(node->effects.self, command, input,
+                             read_config(node->ring).hook_timeout_ms);
+    mem_free(command);
+}
+
+static void
+on_save(void *self, struct bytes task)
+{
+    (void)agreed_put(self, task_name, task);
+}
+
+static void
+on_event(void *self, const char *action, const char *text)
+{
+    events_record(self, EVENT_AUTOSCALE, action, "%s", text);
+}
+
+void
+scaler_second(struct worker *worker, uint64_t ops_per_s)
+{
+    struct ring *ring = worker->node->ring;
+    uint64_t gauges[MEMBER_GAUGES] = {
+        [SCALE_OPS] = ops_per_s, [GAUGE_FLAGS] = own_flags(ring)};
+
+    if (atomic_load(&worker->node->shared.is_loading)) return;
+    measure_storage(ring, gauges);
+    ring_enter(worker, NULL);
+    if (ring->scaler == NULL) {
+        ring->scaler = mem_must_zero(sizeof(*ring->scaler));
+        ring->scaler->machine.effects = (struct autoscale_effects){
+            on_propose, on_run_hook, on_save, on_event, worker};
+    }
+    gauges[SCALE_CPU] = measure_cpu(worker, ring->scaler);
+    members_set_gauges(ring->members, gauges);
+    if (feature_level(ring) >= FEATURE_LEVEL_TOPOLOGY &&
+        members_self_number(ring->members) != 0)
+        step(worker);
+    ring_leave(worker);
+}
+
+void
+scaler_poll_hook(struct worker *worker)
+{
+    const struct node_effects *effects = &worker->node->effects;
+    struct scaler *scaler = worker->node->ring->scaler;
+    const char *result;
+
+    if (scaler == NULL || scaler->machine.running_hook == SCALE_HOLD) return;
+    result = effects->hook_poll(effects->self);
+    if (result == NULL) return;
+    ring_enter(worker, NULL);
+    autoscale_hook_ended(&scaler->machine, result);
+    ring_leave(worker);
+}
+
+/* ---- KULA.SCALE ---- */
+
+void
+control_scale(struct cmd_call *call)
+{
+    static const char *const modes[] = {"no", "yes", "dry-run"};
+    struct worker *worker = inside_worker(call);
+    const struct ring *ring = worker->node->ring;
+    const char *refusal = feature_refusal(ring, FEATURE_LEVEL_TOPOLOGY);
+    struct autoscale machine = {.state = "starting"};
+    struct reply *reply = call->reply;
+    struct scale_config config;
+    enum scale_signal signal;
+
+    ring_enter(worker, NULL);
+    config = read_config(ring);
+    if (ring->scaler != NULL) machine = ring->scaler->machine;
+    ring_leave(worker);
+    reply_map(reply, 8);
+    control_put_text(reply, "mode",
+                     modes[upkeep_setting(ring, SETTING_AUTOSCALE)]);
+    control_put_text(reply, "state", refusal != NULL ? refusal : machine.state);
+    control_put_int(reply, "leader", machine.policy.leader);
+    control_put_int(reply, "nodes", machine.policy.owners);
+    control_put_int(reply, "spares", machine.policy.spares);
+    control_put_int(reply, "min_nodes", config.min_nodes);
+    control_put_int(reply, "max_nodes", config.max_nodes);
+    reply_bulk_str(reply, "signals");
+    reply_array(reply, SCALE_SIGNALS);
+    for (signal = 0; signal < SCALE_SIGNALS; signal++) {
+        reply_map(reply, 5);
+        control_put_text(reply, "name", scale_policy_signal_name(signal));
+        control_put_text(reply, "unit", scale_policy_signal_unit(signal));
+        control_put_int(reply, "mean", (uint64_t)machine.policy.mean[signal]);
+        control_put_int(reply, "low", config.low[signal]);
+        control_put_int(reply, "high", config.high[signal]);
+    }
+}

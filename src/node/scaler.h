@@ -1,0 +1,17 @@
+/*
+ * scaler.h - connect topology/autoscale.h to this node's load, gossip and
+ * hooks.
+ */
+#ifndef NODE_SCALER_H
+#define NODE_SCALER_H
+
+#include "base/base.h"
+
+struct worker;
+
+/* Gossip this node's load and step the autoscaler. Worker 0, once a second. */
+void scaler_second(struct worker *worker, uint64_t ops_per_s);
+/* Collect a running hook's output and result. Worker 0, every tick. */
+void scaler_poll_hook(struct worker *worker);
+
+#endif

@@ -1,0 +1,221 @@
+"""Automatic scaling and the event history, with real processes."""
+
+import contextlib
+import json
+import os
+import shlex
+import signal
+import subprocess
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+import redis
+
+from harness import CTL, SERVER, TIMEOUT, TOP, wait_for
+from ports import free_port
+
+# CPU is off: on a shared machine it depends on the other tests.
+QUICK = ["--scale-window", 1, "--scale-cooldown", 0, "--scale-cpu-high", 0,
+         "--autoscale", "yes"]
+BY_TRAFFIC = [*QUICK, "--scale-ops-high", 120, "--scale-max-nodes", 4]
+DATA = {f"key:{i}": f"value {i}" for i in range(2000)}
+
+
+def report(node, verb):
+    result = node.ctl(verb, "--json", "--timeout", TIMEOUT)
+    assert result.returncode == 0, result.stderr
+    return json.loads(result.stdout)
+
+
+def events(node, action, text=""):
+    return [event for event in report(node, "events")["events"]
+            if event["action"] == action and text in event["text"]]
+
+
+def wait_event(node, action, text=""):
+    return wait_for(lambda: events(node, action, text), f"{action} {text}")[0]
+
+
+def wait_size(node, count):
+    def is_reached():
+        state = report(node, "autoscale")
+        return (state["nodes"] == count and not state["state"].startswith(
+            ("waiting", "draining", "running")))
+
+    wait_for(is_reached, f"{count} nodes")
+
+
+def write(node, values):
+    pipeline = node.client().pipeline(transaction=False)
+    for key, value in values.items():
+        pipeline.set(key, value)
+    pipeline.execute()
+
+
+def check(node, values):
+    assert node.client().mget(list(values)) == list(values.values())
+
+
+@contextlib.contextmanager
+def traffic(node, batch):
+    """Increment `batch` counters ten times a second and check each reply."""
+    done = threading.Event()
+
+    def send():
+        pipeline = node.client().pipeline(transaction=False)
+        count = 0
+        while not done.wait(0.1):
+            count += 1
+            for i in range(batch):
+                pipeline.incr(f"counter:{batch}:{i}")
+            assert pipeline.execute() == [count] * batch
+
+    with ThreadPoolExecutor() as pool:
+        sender = pool.submit(send)
+        try:
+            yield
+        finally:
+            done.set()
+            sender.result()
+
+
+def with_spares(ring, count):
+    for spare in ring.add(count):
+        spare.options += ["--ring-role", "spare"]
+    return ring.start()
+
+
+def test_traffic_promotes_and_retires_a_spare(make_ring):
+    ring = with_spares(make_ring(3, *BY_TRAFFIC), 2)
+
+    def copies_on_spares():
+        clients = [spare.client() for spare in ring[3:]]
+        return sorted(sum(bool(client.execute_command("KULA.LOCAL", key))
+                          for key in list(DATA)[:20]) for client in clients)
+
+    wait_size(ring[0], 3)
+    with traffic(ring[1], 3):
+        with traffic(ring[0], 300):
+            write(ring[0], DATA)
+            wait_size(ring[0], 4)
+            assert copies_on_spares()[1] > 0
+        wait_size(ring[0], 3)
+    for node in ring:
+        wait_event(node, "scale-out", "above scale-ops-high 120")
+        wait_event(node, "scale-in", "below the low marks")
+        check(node, DATA)
+    wait_for(lambda: copies_on_spares() == [0, 0], "empty spares")
+
+
+@pytest.mark.parametrize("name", ["scale-out-command", "scale-in-command",
+                                  "scale-command-timeout"])
+def test_clients_cannot_set_hooks(start_node, name):
+    node = start_node("--enable-protected-configs", "yes")
+    before = node.call("CONFIG", "GET", name)
+    for command in "CONFIG", "KULA.CONFIG":
+        with pytest.raises(redis.ResponseError):
+            node.call(command, "SET", name, "1")
+    assert node.call("CONFIG", "GET", name) == before
+
+
+@pytest.mark.full
+def test_dry_run_then_hook_timeout(start_ring, tmp_path):
+    hook = (f"cat >{tmp_path}/input; ls /proc/self/fd >{tmp_path}/fds; "
+            "printf 'no\\nquota'; sleep 900")
+    [node] = start_ring(1, *QUICK, "--autoscale", "dry-run",
+                        "--scale-out-command", hook,
+                        "--scale-command-timeout", 3)
+    wait_event(node, "dry-run", "would run scale-out-command")
+    assert not (tmp_path / "input").exists()
+    node.call("CONFIG", "SET", "autoscale", "yes")
+    failure = wait_event(node, "failed", "timed out and was killed: no quota")
+    request = json.loads((tmp_path / "input").read_text())
+    assert request["action"] == "scale-out"
+    assert request["desired_nodes"] == 2
+    assert request["seeds"] == [f"127.0.0.1:{node.bus_port}"]
+    # The hook inherits no socket or data file. 3 belongs to ls.
+    assert (tmp_path / "fds").read_text().split() == ["0", "1", "2", "3"]
+    assert wait_event(node.restart(), "failed", "no quota") == failure
+
+
+@pytest.mark.full
+def test_example_hook_starts_and_stops_a_node(start_ring, tmp_path):
+    pool = tmp_path / "pool"
+    hook = shlex.join(map(str, [TOP / "utils/autoscale-local", "--port",
+                                free_port(), pool, SERVER, "--rack", "new",
+                                "--quorum-timeout-ms", 10000]))
+    ring = start_ring(3, *BY_TRAFFIC, "--scale-out-command", hook,
+                      "--scale-in-command", hook)
+    try:
+        with traffic(ring[1], 3):
+            with traffic(ring[0], 300):
+                write(ring[0], DATA)
+                wait_size(ring[0], 4)
+                assert len(list(pool.iterdir())) == 1
+            wait_event(ring[2], "released")
+        assert list(pool.iterdir()) == []
+        ring.wait_healthy()
+        check(ring[2], DATA)
+    finally:
+        for node in ring:
+            node.kill()
+        for pid_file in pool.glob("*/pid"):
+            os.kill(int(pid_file.read_text()), signal.SIGKILL)
+
+
+@pytest.mark.full
+def test_full_cache_neither_grows_nor_shrinks(make_ring):
+    ring = with_spares(make_ring(
+        3, *QUICK, "--scale-min-nodes", 4, "--maxmemory", "48mb",
+        "--maxmemory-policy", "allkeys-lru"), 2)
+    wait_size(ring[0], 4)
+    write(ring[0], {f"big:{i}": os.urandom(8000) for i in range(12000)})
+    assert sum(node.info("stats")["evicted_keys"] for node in ring) > 0
+    ring[0].call("CONFIG", "SET", "scale-window", 5, "scale-min-nodes", 3)
+    wait_event(ring[0], "blocked", "lack the free space")
+    assert len(events(ring[0], "scale-out")) == 1
+    assert events(ring[0], "scale-in") == []
+    ring[0].call("FLUSHALL")
+    wait_size(ring[0], 3)
+
+
+@pytest.mark.full
+def test_memory_pressure_adds_only_the_nodes_needed(make_ring):
+    ring = with_spares(make_ring(
+        3, *QUICK, "--maxmemory", "200mb", "--rdbcompression", "no",
+        "--scale-memory-high", 60, "--scale-window", 5), 2)
+    write(ring[0], {f"big:{i}": os.urandom(8000) for i in range(14500)})
+    wait_event(ring[0], "scale-out", "above scale-memory-high")
+    wait_size(ring[0], 4)
+    wait_for(lambda: report(ring[0], "autoscale")["state"]
+             == "no change is needed")
+    assert len(events(ring[0], "scale-out")) == 1
+    assert ring[0].call("DBSIZE") == 14500
+
+
+@pytest.mark.full
+def test_events_list_operator_and_self_healing_changes(start_ring):
+    ring = start_ring(5, "--replace-after", 5)
+    ring[4].call("KULA.TOPOLOGY", "APPLY", "LEAVE", ring[4].id())
+    assert ring[4].process.wait(TIMEOUT) == 0
+    ring[3].kill()
+    for node in ring[:3]:
+        assert wait_event(node, "leave")["source"] == "operator"
+        assert wait_event(node, "remove")["source"] == "self-healing"
+
+
+@pytest.mark.full
+def test_demo_scales_out_and_in(tmp_path):
+    output = tmp_path / "output"
+    with output.open("w") as file, subprocess.Popen(
+            [CTL, "demo", "--autoscale", "--port", str(free_port())],
+            stdout=file, env={**os.environ, "TMPDIR": tmp_path}) as demo:
+        try:
+            wait_for(lambda: "5 nodes are in use" in output.read_text())
+            wait_for(lambda: output.read_text().count("3 nodes are in") == 2)
+        finally:
+            demo.terminate()
+            print(output.read_text())
+    assert "promote spare node" in output.read_text()
+    assert list(tmp_path.iterdir()) == [output]

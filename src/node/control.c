@@ -5,12 +5,6 @@
 
 #include "node/inside.h"
 
-#pragma weak control_config
-#pragma weak control_feature
-#pragma weak control_jobs
-#pragma weak control_safetostop
-#pragma weak control_scale
-
 static const struct {
     const char *name;
     void (*run)(struct cmd_call *call);
@@ -32,8 +26,6 @@ control_run(struct cmd_call *call)
     }
     if (inside_worker(call)->node->ring == NULL) {
         reply_error(call->reply, "ERR this server is not part of a ring");
-    } else if (handlers[i].run == NULL) {
-        reply_error(call->reply, "ERR this command is not supported yet");
     } else {
         handlers[i].run(call);
     }

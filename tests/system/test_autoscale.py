@@ -86,8 +86,8 @@ def with_spares(ring, count):
     return ring.start()
 
 
-def test_traffic_promotes_and_retires_a_spare(make_ring):
-    ring = with_spares(make_ring(3, *BY_TRAFFIC), 2)
+def test_traffic_promotes_and_retires_a_spare(start_ring):
+    ring = with_spares(start_ring(3, *BY_TRAFFIC), 2)
 
     def copies_on_spares():
         clients = [spare.client() for spare in ring[3:]]
@@ -165,8 +165,8 @@ def test_example_hook_starts_and_stops_a_node(start_ring, tmp_path):
 
 
 @pytest.mark.full
-def test_full_cache_neither_grows_nor_shrinks(make_ring):
-    ring = with_spares(make_ring(
+def test_full_cache_neither_grows_nor_shrinks(start_ring):
+    ring = with_spares(start_ring(
         3, *QUICK, "--scale-min-nodes", 4, "--maxmemory", "48mb",
         "--maxmemory-policy", "allkeys-lru"), 2)
     wait_size(ring[0], 4)
@@ -181,8 +181,8 @@ def test_full_cache_neither_grows_nor_shrinks(make_ring):
 
 
 @pytest.mark.full
-def test_memory_pressure_adds_only_the_nodes_needed(make_ring):
-    ring = with_spares(make_ring(
+def test_memory_pressure_adds_only_the_nodes_needed(start_ring):
+    ring = with_spares(start_ring(
         3, *QUICK, "--maxmemory", "200mb", "--rdbcompression", "no",
         "--scale-memory-high", 60, "--scale-window", 5), 2)
     write(ring[0], {f"big:{i}": os.urandom(8000) for i in range(14500)})

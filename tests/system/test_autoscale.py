@@ -219,3 +219,30 @@ def test_demo_scales_out_and_in(tmp_path):
             print(output.read_text())
     assert "promote spare node" in output.read_text()
     assert list(tmp_path.iterdir()) == [output]
+
+
+@pytest.mark.full
+def test_cpu_load_is_measured(start_ring):
+    [node] = start_ring(1, *QUICK, "--replicas", 1, "--read-quorum", 1,
+                        "--write-quorum", 1, "--scale-min-nodes", 1,
+                        "--io-threads", 1, "--scale-cpu-high", 5)
+    write(node, {"a": "a" * 3000, "b": "ab" * 1500})
+    wait_for(lambda: node.call("LCS", "a", "b", "LEN")
+             and events(node, "blocked", "above scale-cpu-high 5"))
+    wait_for(lambda: report(node, "autoscale")["signals"][0]["mean"] < 5)
+
+
+@pytest.mark.full
+def test_drain_is_cancelled_when_space_runs_short(start_ring):
+    ring = with_spares(start_ring(3, *QUICK, "--scale-min-nodes", 4), 1)
+    wait_size(ring[0], 4)
+    values = {f"big:{i}": os.urandom(2000).hex() for i in range(3000)}
+    write(ring[0], values)
+    ring[0].call("CONFIG", "SET", "transfer-rate", "10kb", "scale-min-nodes", 3)
+    wait_event(ring[0], "retire")
+    ring[1].call("CONFIG", "SET", "maxmemory", "12mb")
+    wait_event(ring[0], "cancel", "almost full")
+    ring[0].call("CONFIG", "SET", "transfer-rate", 0, "autoscale", "no")
+    ring[1].call("CONFIG", "SET", "maxmemory", "1gb")
+    wait_size(ring[0], 4)
+    check(ring[2], values)

@@ -1,0 +1,233 @@
+/*
+ * Planned changes that clients must not notice: graceful stops, joins, leaves.
+ * SIM_SEEDS=N in the environment runs the scenarios under load with N seeds.
+ */
+#include "sim/inside.h"
+#include "sim/steady_load.h"
+#include "sim/story.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { QUICK_MS = 500, DETECTED_MS = 8000 };
+
+static struct sim *
+two_worker_ring(const struct sim_ring *ring, uint32_t nodes, uint64_t seed)
+{
+    struct sim_config config = {.seed = seed,
+                                .nodes = nodes,
+                                .workers = 2,
+                                .ring = ring,
+                                .delay_most_ms = 2};
+    struct sim *sim = sim_new(&config);
+
+    if (getenv("SIM_NOISY") != NULL) sim_be_noisy(sim);
+    becomes_quiet(sim, ring->started > 0 ? ring->started : nodes, UP_MS);
+    return sim;
+}
+
+/* Run until `count` nodes have asked to exit, and end their processes. */
+static void
+await_exits(struct sim *sim, uint32_t count, int64_t most_ms)
+{
+    int64_t until_ms = sim_now_ms(sim) + most_ms;
+    uint32_t i;
+
+    while (count > 0 && sim_now_ms(sim) < until_ms) {
+        (void)sim_run_for(sim, 1);
+        for (i = 0; i < sim->config.nodes; i++) {
+            if (!sim_is_up(sim, i) || !sim->nodes[i].is_down) continue;
+            sim_crash(sim, i, false);
+            sim->nodes[i].is_down = false;
+            count--;
+        }
+    }
+    cr_assert(count == 0, "%u nodes are still running", count);
+}
+
+static void
+stop(struct sim *sim, uint32_t node, int64_t most_ms)
+{
+    sim_say(sim, node, 0, "SHUTDOWN\r\n");
+    await_exits(sim, 1, most_ms);
+}
+
+static bool
+is_safe(struct sim *sim, uint32_t node)
+{
+    return strstr(sim_call(sim, node, "KULA.SAFETOSTOP"), "safe\r\n:1") != NULL;
+}
+
+static void
+await_safe(struct sim *sim, uint32_t node)
+{
+    int64_t until_ms = sim_now_ms(sim) + UP_MS;
+
+    while (!is_safe(sim, node) && sim_now_ms(sim) < until_ms)
+        (void)sim_run_for(sim, 50);
+    cr_assert(sim_now_ms(sim) < until_ms, "%s",
+              sim_call(sim, node, "KULA.SAFETOSTOP"));
+}
+
+/* A scenario returns its number of failed pipelines. */
+static void
+never_fails(uint32_t (*scenario)(uint64_t seed), uint64_t seeds)
+{
+    const char *wanted = getenv("SIM_SEEDS");
+    uint64_t seed, failed = 0;
+
+    if (wanted != NULL) seeds = strtoull(wanted, NULL, 10);
+    for (seed = 1; seed <= seeds; seed++) {
+        if (scenario(seed) == 0) continue;
+        printf("seed %llu failed\n", (unsigned long long)seed);
+        failed++;
+    }
+    cr_assert(failed == 0);
+}
+
+static uint32_t
+restart_twenty_times(uint64_t seed)
+{
+    uint32_t nodes = seed % 2 ? 3 : 5, failed, i;
+    struct sim *sim =
+        two_worker_ring(seed % 3 ? &SLOPPY : &STRICT, nodes, seed);
+    struct steady_load *load = steady_load_new(sim, nodes);
+
+    for (i = 0; i < 20; i++) {
+        await_safe(sim, i % nodes);
+        stop(sim, i % nodes, 2000);
+        (void)sim_run_for(sim, (int64_t)rng_below(sim_rng(sim), 300));
+        sim_start(sim, i % nodes);
+    }
+    failed = steady_load_end(load);
+    is_equal(sim, nodes);
+    sim_free(sim);
+    return failed;
+}
+
+CASE(stop, twenty_restarts_fail_no_request)
+{
+    never_fails(restart_twenty_times, 3);
+}
+
+static uint32_t
+grow_and_shrink(uint64_t seed)
+{
+    struct sim_ring ring = seed % 3 ? SLOPPY : STRICT;
+    struct steady_load *load;
+    struct sim *sim;
+    uint32_t failed, i;
+    char line[64];
+
+    ring.started = ring.seeds = 3;
+    sim = two_worker_ring(&ring, 6, seed);
+    load = steady_load_new(sim, 6);
+    for (i = 3; i < 6; i++) {
+        (void)sim_run_for(sim, (int64_t)rng_below(sim_rng(sim), 500));
+        sim_start(sim, i);
+    }
+    becomes_quiet(sim, 6, UP_MS);
+    (void)snprintf(line, sizeof(line), "KULA.TOPOLOGY APPLY LEAVE %u %u %u",
+                   sim_replica(sim, 1)->self, sim_replica(sim, 3)->self,
+                   sim_replica(sim, 5)->self);
+    cr_assert(sim_call(sim, 0, line)[0] == '*');
+    await_exits(sim, 3, UP_MS);
+    failed = steady_load_end(load);
+    sim_free(sim);
+    return failed;
+}
+
+CASE(stop, resizing_fails_no_request)
+{
+    never_fails(grow_and_shrink, 6);
+}
+
+CASE(stop, a_whole_ring_stops_quickly)
+{
+    struct sim *sim = two_worker_ring(&SLOPPY, 5, 1);
+    struct steady_load *load = steady_load_new(sim, 5);
+    uint32_t i;
+
+    (void)sim_run_for(sim, 500);
+    for (i = 0; i < 5; i++)
+        sim_say(sim, i, 0, "SHUTDOWN\r\n");
+    await_exits(sim, 5, QUICK_MS);
+    (void)steady_load_end(load); /* quorums vanish, so requests may fail */
+    sim_free(sim);
+}
+
+CASE(stop, shutdown_timeout_and_now_bound_the_wait)
+{
+    struct sim *sim = ring_of(&SLOPPY, 5, 1);
+
+    sim_pause(sim, 4, sim_now_ms(sim) + UP_MS);
+    SAYS(sim, 0, "CONFIG SET shutdown-timeout 0", "+OK\r\n");
+    stop(sim, 0, 30);
+    sim_say(sim, 1, 0, "SHUTDOWN NOW\r\n");
+    await_exits(sim, 1, 5);
+    stop(sim, 2, 3000);
+    sim_free(sim);
+}
+
+CASE(stop, hints_for_a_dead_node_go_to_the_other_owners)
+{
+    struct sim *sim = ring_of(&SLOPPY, 4, 1);
+    uint32_t owners[3], standin;
+
+    owners_of(sim, 4, "k", owners);
+    standin = 6 - owners[0] - owners[1] - owners[2];
+    sim_crash(sim, owners[1], false);
+    sim_crash(sim, owners[2], false);
+    (void)sim_run_for(sim, DETECTED_MS);
+    SAYS(sim, owners[0], "SET k kept", "+OK\r\n");
+    sim_crash(sim, owners[0], false); /* the hint is now the only copy */
+    sim_start(sim, owners[0]);
+    (void)sim_run_for(sim, 2000);
+    cr_assert(strstr(sim_call(sim, standin, "KULA.SAFETOSTOP"), "hints") !=
+              NULL);
+    stop(sim, standin, QUICK_MS);
+    sim_start(sim, owners[1]);
+    sim_start(sim, owners[2]);
+    SAYS_SOON(sim, owners[1], "GET k", "$4\r\nkept\r\n");
+    sim_free(sim);
+}
+
+CASE(stop, a_second_stop_is_unsafe_until_the_first_node_is_back)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 1);
+
+    cr_assert(is_safe(sim, 1));
+    stop(sim, 0, QUICK_MS);
+    cr_assert(not(is_safe(sim, 1)));
+    sim_start(sim, 0);
+    await_safe(sim, 1);
+    sim_free(sim);
+}
+
+/* TENURE travels on worker 0's link, so it can overtake another worker's COPY.
+ */
+CASE(stop, a_renewal_that_overtakes_flushall_ends_no_other_tenure)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 1);
+    uint32_t node = primary_of(sim, 0, 3, "k"), i;
+    struct replica *replica = sim_replica(sim, node);
+    uint32_t slot = store_key(replica->store, 0, BYTES_LIT("k")).slot;
+    uint64_t lost = atomic_load(&replica->tenures_lost);
+    struct stamp renewal;
+
+    SAYS(sim, node, "SET k v", "+OK\r\n");
+    sim_slow(sim, node, (node + 1) % 3, 20);
+    sim_slow(sim, node, (node + 2) % 3, 20);
+    sim_say(sim, node, 0, "FLUSHALL\r\n");
+    (void)sim_run_for(sim, 10);
+    renewal = stamp_next(replica_top(replica, slot), sim_wall_ms(sim, node),
+                         replica->self);
+    for (i = 0; i < 3; i++)
+        (void)replica_promise(sim_replica(sim, i), slot, renewal,
+                              replica->self);
+    cr_assert(strcmp(sim_hear(sim, node, 0, 1), "+OK\r\n") == 0);
+    cr_assert(atomic_load(&replica->stale_writes) > 0);
+    cr_assert(atomic_load(&replica->tenures_lost) == lost + 1);
+    SAYS(sim, node, "GET k", "$-1\r\n");
+    sim_free(sim);
+}

@@ -569,6 +569,19 @@ execute_keep(struct coord *coord, struct cmd_call *call, struct op *op,
     return op;
 }
 
+/* See data_delete(). These tombstones stop at their share of maxmemory. */
+static bool
+marks_absent_deletes(const struct coord *coord)
+{
+    const struct replica *replica = coord->replica;
+
+    return (coord->lacks_owners ||
+            atomic_load_explicit(&replica->may_be_partitioned,
+                                 memory_order_relaxed)) &&
+           coord->quorum.mode != MODE_STRICT &&
+           !atomic_load_explicit(&replica->has_pressure, memory_order_relaxed);
+}
+
 void
 execute_write(struct coord *coord, struct cmd_call *call, struct op *op)
 {
@@ -581,11 +594,7 @@ execute_write(struct coord *coord, struct cmd_call *call, struct op *op)
         return;
     }
     call->guard = &coord->guard_write;
-    call->env->marks_absent_deletes =
-        coord->lacks_owners ||
-        (coord->quorum.mode != MODE_STRICT &&
-         atomic_load_explicit(&coord->replica->may_be_partitioned,
-                              memory_order_relaxed));
+    call->env->marks_absent_deletes = marks_absent_deletes(coord);
     if (!cmd_execute(call, true)) {
         execute_not_now(coord, call, op);
         return;

@@ -59,6 +59,7 @@ route_quorum(const struct coord *coord, const struct cmd_call *call)
         write_class_of(call->spec, call->args, call->arg_count) ==
             WRITE_CONDITIONAL) {
         quorum.mode = MODE_STRICT;
+        quorum.w = quorum_strictest(quorum, ring_quorum(coord->replica)).w;
     }
     return quorum;
 }

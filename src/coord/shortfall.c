@@ -445,13 +445,21 @@ shortfall_retry_soon(struct coord *coord, struct op *op)
     if (op->retry_ms < coord->retry_ms) coord->retry_ms = op->retry_ms;
 }
 
-/* Return true if the write could be handed over to another primary. */
+/* Return true if the write could still count under the new tenure: it is older
+ * than that tenure, and the holder is reachable. */
 static bool
-reaches_holder(struct coord *coord, const struct op *op)
+can_be_adopted(struct coord *coord, const struct op *op)
 {
-    uint32_t holder = holder_of(coord, op->touched[0].slot);
+    const struct touched *touched = &op->touched[0];
+    uint32_t holder = holder_of(coord, touched->slot);
+    bool is_older;
 
-    return holder != RING_NOBODY && route_is_usable(coord, holder);
+    if (holder == coord->replica->self) return true;
+    store_lock(coord->store, touched->slot);
+    is_older = touched->newest.bits <
+               coord->replica->slots[touched->slot].promised.bits;
+    store_unlock(coord->store, touched->slot);
+    return is_older && holder != RING_NOBODY && route_is_usable(coord, holder);
 }
 
 void
@@ -460,7 +468,7 @@ shortfall(struct coord *coord, struct op *op)
     if (resend_counters(coord, op)) return;
     if (!op->is_stale || op->is_beaten) {
         give_up(coord, op);
-    } else if (op->arg_count > 0 && !reaches_holder(coord, op) &&
+    } else if (op->arg_count > 0 && !can_be_adopted(coord, op) &&
                take_back(coord, op)) {
         /* at once: regaining the tenure would show it to other owners */
         op_wait(coord, op, coord_now(coord) + RETRY_MS);

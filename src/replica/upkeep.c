@@ -129,21 +129,33 @@ upkeep_scrub(struct keeper *keeper)
     }
 }
 
+/* Return true if a write could be acknowledged without this node's knowledge.
+ * Fewer than W members that nobody hears cannot do that. */
+static bool
+can_be_bypassed(const struct keeper *keeper)
+{
+    const struct ring_list *list = keeper_list(keeper, 0);
+    uint32_t w = replica_w(keeper->replica, list), silent = 0, i;
+
+    /* two disjoint write quorums need stand-ins, or a W below a majority */
+    if (keeper->peer_count < list->count && 2 * w > list->count) return false;
+    for (i = 0; i < keeper->peer_count; i++) {
+        uint32_t health =
+            replica_health(keeper->replica, keeper->peers[i].number);
+
+        if (health & PEER_REACHABLE) continue;
+        if (!(health & PEER_SILENT)) return true;
+        silent++;
+    }
+    return silent >= w;
+}
+
 void
 upkeep_partition(struct keeper *keeper)
 {
     struct replica *replica = keeper->replica;
-    const struct ring_list *list = keeper_list(keeper, 0);
-    uint32_t reached = 0, i;
-    /* two disjoint write quorums need stand-ins, or a W below a majority */
-    bool can_diverge = keeper->peer_count >= list->count ||
-                       2 * replica_w(replica, list) <= list->count;
 
-    for (i = 0; i < keeper->peer_count; i++)
-        reached +=
-            replica_health(replica, keeper->peers[i].number) & PEER_REACHABLE;
-    if (reached == keeper->peer_count || !can_diverge ||
-        keeper->connected_ms == 0) {
+    if (!can_be_bypassed(keeper) || keeper->connected_ms == 0) {
         keeper->connected_ms = keeper->now_ms;
     } else if (keeper->now_ms >= keeper->connected_ms + PARTITION_AFTER_MS) {
         keeper->partitioned_ms = keeper->now_ms + PARTITION_LINGER_MS;

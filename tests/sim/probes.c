@@ -14,7 +14,7 @@ enum {
 struct probe {
     struct sim_conn *conn; /* of the write in flight */
     char key[16];
-    char reply; /* its first byte; 0: none yet */
+    char reply[12]; /* its first bytes; empty: none yet */
     uint32_t node, acked;
     int64_t sent_ms, due_ms;
     bool ends_deleted, must_succeed;
@@ -104,7 +104,10 @@ on_bytes(void *context, struct sim_conn *conn, struct bytes bytes)
     struct probe *probe = context;
 
     (void)conn;
-    if (probe->reply == 0) probe->reply = bytes.size > 0 ? bytes.data[0] : '-';
+    if (probe->reply[0] != 0) return;
+    if (bytes.size == 0) bytes = BYTES_LIT("closed");
+    memcpy(probe->reply, bytes.data,
+           min_u64(bytes.size, sizeof(probe->reply) - 1));
 }
 
 static void
@@ -118,7 +121,7 @@ send_write(struct probes *probes, struct probe *probe)
     if (!is_serving(sim, probe->node)) return;
     probe->conn = sim_connect(sim, probe->node, 0, probe, NULL, on_bytes);
     if (probe->conn == NULL) return;
-    probe->reply = 0;
+    memset(probe->reply, 0, sizeof(probe->reply));
     probe->sent_ms = sim_now_ms(sim);
     probe->must_succeed =
         probes->config.checks_availability && reaches_quorum(probes, probe);
@@ -139,14 +142,14 @@ finish_write(struct probes *probes, struct probe *probe)
     sim_disconnect(config->sim, probe->conn);
     probe->conn = NULL;
     probe->due_ms = INT64_MAX;
-    if (probe->reply != '+' && probe->reply != ':') {
+    if (probe->reply[0] != '+' && probe->reply[0] != ':') {
         if (probe->must_succeed &&
             probe->sent_ms > probes->fault_ms + PROBES_RECOVERY_MS) {
             verdict_add(config->verdict,
                         "%s at %lld: write %u failed at node %u, which reaches "
-                        "W owners",
+                        "W owners: %s",
                         probe->key, (long long)probe->sent_ms, probe->acked + 1,
-                        probe->node);
+                        probe->node, probe->reply);
         }
     } else if (++probe->acked == 1) {
         probe->due_ms = now_ms + config->gap_ms +
@@ -192,7 +195,8 @@ probes_step(struct probes *probes)
 
         if (probe->conn == NULL) {
             if (now_ms >= probe->due_ms) send_write(probes, probe);
-        } else if (probe->reply != 0 || now_ms > probe->sent_ms + PATIENCE_MS) {
+        } else if (probe->reply[0] != 0 ||
+                   now_ms > probe->sent_ms + PATIENCE_MS) {
             finish_write(probes, probe);
         }
     }

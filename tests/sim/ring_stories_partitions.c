@@ -122,6 +122,7 @@ grants_after(const char *setup)
 CASE(ring_partitions, one_side_grants_each_lock_unless_configured_otherwise)
 {
     cr_assert(eq(u32, grants_after("SELECT 0"), KEYS));
+    cr_assert(eq(u32, grants_after("KULA.PREFIX SET key: w 1"), KEYS));
     cr_assert(
         gt(u32, grants_after("CONFIG SET conditional-writes available"), KEYS));
     cr_assert(gt(
@@ -188,6 +189,19 @@ CASE(ring_partitions, one_broken_link_fails_no_write)
     sim_free(sim);
 }
 
+CASE(ring_partitions, one_dead_node_causes_no_tombstones_for_absent_keys)
+{
+    struct sim *sim = ring_of(&SLOPPY, 5, 316);
+    struct store_ring_stats stats;
+
+    sim_crash(sim, 4, false);
+    (void)sim_run_for(sim, 40000);
+    all_reply(sim, 0, "DEL", "", ":0");
+    store_ring_stats(sim_store(sim, 0), &stats);
+    cr_assert(eq(u64, stats.tombstones, 0));
+    sim_free(sim);
+}
+
 static uint32_t
 founder_of(struct sim *sim)
 {
@@ -213,20 +227,31 @@ CASE(ring_partitions, a_node_joins_while_the_founder_is_down)
     sim_free(sim);
 }
 
+static bool
+owns_all(struct sim *sim, uint32_t node)
+{
+    const struct replica *replica = sim_replica(sim, node);
+    const struct ring_map *map = replica_map(replica);
+
+    return map != NULL && atomic_load(&replica->unsettled) == 0 &&
+           ring_map_owned(map, replica->self) == replica->slot_count;
+}
+
 CASE(ring_partitions, a_founder_that_restarts_early_remembers_its_ring)
 {
-    struct sim_config config = {.nodes = 3, .ring = &STRICT, .log = &QUICK};
+    struct sim_ring ring = STRICT;
+    struct sim_config config = {.nodes = 2, .ring = &ring};
 
+    ring.seeds = 1;
     for (config.seed = 308; config.seed < 316; config.seed++) {
         struct sim *sim = sim_new(&config);
         uint32_t founder;
 
-        while (!check_is_quiet(sim, 3, NULL))
+        while (!owns_all(sim, 1))
             (void)sim_run_for(sim, 5);
         founder = founder_of(sim);
         sim_crash(sim, founder, false);
-        SAYS_SOON(sim, (founder + 1) % 3, "SET lock mine", "+OK\r\n");
-        sim_partition(sim, 1u << founder, 7 & ~(1u << founder));
+        sim_partition(sim, 0x1, 0x2);
         sim_start(sim, founder);
         (void)sim_run_for(sim, DETECTED_MS);
         REFUSES(sim, founder, "GET lock", "-NOQUORUM");

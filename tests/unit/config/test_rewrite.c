@@ -139,6 +139,7 @@ change(struct settings *settings, enum setting id)
         "refuse",
         "siblings",
         "safe",
+        "spare",
     };
     char why[SETTING_WHY_BYTES];
     uint32_t i;

@@ -200,6 +200,10 @@ crash(struct world *world, struct totals *totals)
     bool is_silent = rng_below(&world->dice, 2) == 0;
     bool is_kept = keeps_memory(world, is_silent);
 
+    /* Hints are in no log, and a wipe may take the only other copy. */
+    if (with_churn && sim_is_up(world->sim, node) &&
+        replica_hint_count(sim_replica(world->sim, node)) > 0)
+        is_kept = false;
     if (!is_kept && !world->may_lose) return;
     if (!sim_is_up(world->sim, node) || !may_lose_hints(world, node)) return;
     crash_one(world, node, is_silent);

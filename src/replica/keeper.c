@@ -335,6 +335,10 @@ change_list(struct keeper *keeper, uint32_t slot, const struct ring_list *old,
         kept->role = store_slot_entries(keeper->replica->store, slot) > 0
                          ? ROLE_KEPT
                          : ROLE_NONE;
+    } else if (kept->role == ROLE_PENDING && !state->is_kept &&
+               store_slot_entries(keeper->replica->store, slot) == 0) {
+        /* Nothing to hand over. A comparison would fetch the whole slot. */
+        kept->role = ROLE_NONE;
     } else if (kept->role == ROLE_PENDING ||
                (old == NULL &&
                 store_slot_entries(keeper->replica->store, slot) > 0)) {
@@ -982,18 +986,4 @@ keeper_frame(struct keeper *keeper, uint32_t from, const struct frame *frame,
     }
     if (keeper->plan_ms <= now_ms) make_plan(keeper);
     compare_tick(keeper, peer);
-}
-
-void
-keeper_status(const struct keeper *keeper, struct keeper_status *out)
-{
-    uint32_t i;
-
-    *out = keeper->status;
-    out->is_comparing = false;
-    for (i = 0; i < keeper->peer_count; i++) {
-        if (keeper->peers[i].compare.phase != PHASE_IDLE) {
-            out->is_comparing = true;
-        }
-    }
 }

@@ -115,3 +115,17 @@ keeper_backlog(const struct keeper *keeper)
     }
     return backlog;
 }
+
+void
+keeper_status(const struct keeper *keeper, struct keeper_status *out)
+{
+    uint32_t i;
+
+    *out = keeper->status;
+    out->is_comparing = false;
+    for (i = 0; i < keeper->peer_count; i++) {
+        if (keeper->peers[i].compare.phase != PHASE_IDLE) {
+            out->is_comparing = true;
+        }
+    }
+}

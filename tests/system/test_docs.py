@@ -154,6 +154,8 @@ def test_add_node_back_up_and_restore(hosts):
     hosts.follow("persistence.md", "Back up")
     assert hosts.client("127.0.2.2").set("greeting", "after the backup")
     assert hosts.follow("persistence.md", "Restore").endswith("\nhello\n")
+    output = hosts.follow("membership.md", "Take a node out")
+    assert "HEALTHY: ring shop, 3 nodes" in output
 
 
 def test_proxy_configuration(hosts):

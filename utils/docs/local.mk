@@ -1,10 +1,12 @@
 # The manual is installed beside README.
 dist_doc_DATA += \
 	utils/docs/architecture.md \
+	utils/docs/autoscaling.md \
 	utils/docs/benchmarks.md \
 	utils/docs/consistency.md \
 	utils/docs/deployment.md \
 	utils/docs/limits.md \
+	utils/docs/membership.md \
 	utils/docs/operations.md \
 	utils/docs/persistence.md \
 	utils/docs/redis-compatibility.md \

@@ -92,6 +92,32 @@ print_level(const struct ctl *ctl, const redisReply *state, bool is_ok)
     ctl_print(&out);
 }
 
+/* Wait until every node that answers has the level that it supports. */
+static int
+await_level(const struct ctl *ctl)
+{
+    int64_t deadline_ms = wait_now_ms() + ctl->timeout_ms;
+
+    do {
+        struct gather gather;
+        bool is_raised =
+            gather_run(&gather, ctl, 1, (const char *[]){"KULA.FEATURE"});
+        uint32_t i;
+
+        for (i = 0; i < gather.count; i++) {
+            const redisReply *state = gather.nodes[i].answer;
+
+            is_raised &=
+                value_int(state, "level") >= value_int(state, "supported");
+        }
+        gather_deinit(&gather);
+        if (is_raised) return CTL_OK;
+    } while (wait_pause(deadline_ms));
+    return ctl_fail(
+        ctl, CTL_TIMED_OUT,
+        "some nodes have not confirmed the new level; see their logs");
+}
+
 int
 upgrade_run(struct ctl *ctl)
 {
@@ -114,6 +140,7 @@ upgrade_run(struct ctl *ctl)
                                 "then no longer run in this ring.");
         if (code == CTL_OK)
             code = peer_request(ctl, ctl->is_forced ? 3 : 2, words, NULL);
+        if (code == CTL_OK) code = await_level(ctl);
         if (code == CTL_OK) code = peer_request(ctl, 1, words, &state);
     }
     if (code == CTL_OK) print_level(ctl, state, !is_blocked);

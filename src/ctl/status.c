@@ -153,6 +153,28 @@ check_figures(struct status *status, const struct gathered *node)
     }
 }
 
+static void
+check_partial(struct status *status, const struct gathered *node)
+{
+    const redisReply *rows = value_find(node->answer, "nodes");
+    long long slots = (long long)value_int(node->answer, "partial_slots");
+    struct buf down = {0};
+    size_t i;
+
+    for (i = 0; slots > 0 && i < value_count(rows); i++) {
+        if (!value_is(rows->element[i], "health", "down")) continue;
+        buf_must_printf(&down, "%s%lld", down.used > 0 ? ", " : "",
+                        (long long)value_int(rows->element[i], "number"));
+    }
+    if (down.used > 0) {
+        problem(status,
+                "node %lld may lack writes: safe conditional writes to %lld "
+                "slots can be refused until node %.*s returns or is removed",
+                (long long)node->number, slots, (int)down.used, down.data);
+    }
+    buf_deinit(&down);
+}
+
 /* What one node evicts for another would refuse. An older one does not say. */
 static void
 check_policy(struct status *status, const struct gathered *node)
@@ -233,6 +255,7 @@ check(struct status *status)
     for (i = 0; i < status->gather.count; i++) {
         check_room(status, &status->gather.nodes[i]);
         check_figures(status, &status->gather.nodes[i]);
+        check_partial(status, &status->gather.nodes[i]);
         check_policy(status, &status->gather.nodes[i]);
         check_view(status, &status->gather.nodes[i]);
     }

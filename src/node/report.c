@@ -193,6 +193,27 @@ own_figures(const struct report *report)
     return figures;
 }
 
+/* Count the owned slots that settled without a DOWN owner. The walk is skipped
+ * while all owners are reachable. Call after count_shares. */
+static uint32_t
+partial_slots(const struct report *report)
+{
+    struct store *store = report->call->store;
+    uint32_t count = 0, slot;
+
+    if (report->map == NULL || report->replica == NULL ||
+        report->least >= ring_map_copies(report->map))
+        return 0;
+    for (slot = 0; slot < ring_map_slot_count(report->map); slot++) {
+        const struct slot_state *state = &report->replica->slots[slot];
+
+        store_lock(store, slot);
+        count += state->is_settled && state->is_partial;
+        store_unlock(store, slot);
+    }
+    return count;
+}
+
 /* ---- nodes ---- */
 
 static bool
@@ -691,7 +712,7 @@ put_status(struct report *report)
     struct buf policy = {0};
 
     if (report->ring == NULL) report->least = report->most = 1;
-    reply_map(report->reply, FACT_PAIRS + 17);
+    reply_map(report->reply, FACT_PAIRS + 18);
     put_facts(report);
     put_bool(report, "enabled", report->ring != NULL);
     put_text(report, "standing", state);
@@ -718,6 +739,7 @@ put_status(struct report *report)
     put_text(report, "refuses_writes", refuses != NULL ? refuses : "");
     reply_bulk_str(report->reply, "nodes");
     put_nodes(report);
+    put_int(report, "partial_slots", partial_slots(report));
 }
 
 /* ---- INFO ---- */
@@ -837,6 +859,7 @@ info_replica(struct report *report)
                                   : 0);
     line(report, "ring_pending", report->pending_slots);
     line(report, "ring_unsettled", figures.unsettled);
+    line(report, "ring_partial_slots", partial_slots(report));
     line(report, "ring_dirty_slots", figures.dirty);
     line(report, "replication_n", copies(report));
     line(report, "replication_r",

@@ -236,3 +236,15 @@ def test_recovery_after_losing_the_majority(start_ring):
         add(ring)
     ctl(survivor, "status", "--nodes", 3, WAIT)
     check(ring[-1], data)
+
+
+@pytest.mark.full
+def test_status_explains_refused_conditional_writes(start_ring):
+    first, emptied, dead = start_ring(3, *OPTIONS)
+    dead.kill()
+    emptied.kill()
+    emptied.start()
+    wait_for(lambda: emptied.info("ring")["ring_partial_slots"] == SLOTS)
+    assert f"conditional writes to {SLOTS} slots" in first.ctl("status").stdout
+    change(first, "remove", address(dead), "--force")
+    assert wait_for(lambda: first.call("SET", "lock", 1, "NX"))

@@ -7,6 +7,7 @@ import pytest
 import redis
 
 from harness import pairs, wait_for
+from test_upgrade import restore
 
 POLICY = "maxmemory-policy"
 
@@ -78,3 +79,16 @@ def test_refusals_change_nothing_and_secrets_stay_hidden(start_ring):
     assert "(hidden)" in shown
     assert secret not in f"{shown}{listed}{config(node, 'get', '*')}"
     assert secret.encode() not in (node.dir / "kula.members").read_bytes()
+
+
+def test_new_prefix_option_waits_for_the_upgrade(make_node, tmp_path):
+    node = make_node("--appendonly", "yes")
+    restore(node, "format1", tmp_path)
+    rule = ("KULA.PREFIX", "SET", "lock:", "conditional-writes", "safe")
+    assert "not finalized" in node.start().ctl("status").stdout
+    assert node.ctl("upgrade", "finalize").returncode == 2
+    assert node.ctl("upgrade", "finalize", "--dry-run").returncode == 0
+    with pytest.raises(redis.ResponseError, match="upgrade finalize"):
+        node.call(*rule)
+    assert "up to date" in node.ctl("upgrade", "finalize", "--yes").stdout
+    assert node.call(*rule)

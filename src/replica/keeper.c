@@ -249,6 +249,7 @@ set_partners(struct keeper *keeper, struct kept_slot *kept,
             if (old.before >> i & 1) add_before(keeper, kept, old.partners[i]);
         }
     }
+    lean_keep_partners(keeper, kept, &old);
 }
 
 /* Slot locked. */
@@ -449,9 +450,8 @@ all_down(const struct keeper *keeper, const struct kept_slot *kept,
     return true;
 }
 
-/* Return the bits of the partners that will never answer for this slot. */
-static uint32_t
-gone_partners(const struct keeper *keeper, const struct kept_slot *kept)
+uint32_t
+keeper_gone_partners(const struct keeper *keeper, const struct kept_slot *kept)
 {
     uint32_t gone = kept->past, i;
 
@@ -476,7 +476,8 @@ is_filled(const struct keeper *keeper, const struct kept_slot *kept,
 {
     const struct replica *replica = keeper->replica;
     uint32_t owners = (1u << kept->owner_count) - 1;
-    uint32_t asked = owners, gone = gone_partners(keeper, kept), need, missing;
+    uint32_t asked = owners, gone = keeper_gone_partners(keeper, kept), need,
+             missing;
 
     need = replica_overlap(list->count, replica_w(replica, list));
     if (kept->before_count > 0) {

@@ -237,6 +237,9 @@ void inside_want(struct keeper *keeper, uint32_t number, uint32_t slot,
                  enum level level);
 /* replica_primary(), within a plan: neighbouring slots often share a list. */
 uint32_t keeper_primary(struct keeper *keeper, const struct ring_list *list);
+/* Return the bits of the partners that will never answer for this slot. */
+uint32_t keeper_gone_partners(const struct keeper *keeper,
+                              const struct kept_slot *kept);
 /* The plan is to be made again now. */
 void inside_replan(struct keeper *keeper);
 bool inside_send(struct keeper *keeper, uint32_t to, uint8_t type,
@@ -286,6 +289,9 @@ void tenure_compared(struct keeper *keeper, uint32_t number, uint32_t slot,
 int64_t tenure_deadline_ms(const struct keeper *keeper);
 
 /* ---- lean.c ---- */
+/* Keep former owners as partners: they may hold the last copy of a value. */
+void lean_keep_partners(const struct keeper *keeper, struct kept_slot *kept,
+                        const struct kept_slot *old);
 void lean_tick(struct keeper *keeper);
 int64_t lean_deadline_ms(const struct keeper *keeper);
 void lean_answered(struct keeper *keeper, uint32_t from,

@@ -72,6 +72,23 @@ place_of(const struct ring_list *list, uint32_t number)
     return i;
 }
 
+void
+lean_keep_partners(const struct keeper *keeper, struct kept_slot *kept,
+                   const struct kept_slot *old)
+{
+    uint32_t gone, i;
+
+    if (kept->role != ROLE_OWNER || !atomic_load(&keeper->replica->is_lean))
+        return;
+    gone = keeper_gone_partners(keeper, old);
+    for (i = 0; i < old->partner_count && kept->partner_count < PARTNERS_MAX;
+         i++) {
+        if (!(gone >> i & 1) &&
+            partner_of(kept, old->partners[i]) == kept->partner_count)
+            kept->partners[kept->partner_count++] = old->partners[i];
+    }
+}
+
 /* ---- asking ---- */
 
 /* What is to be asked of a slot, if anything is; returns how many keys it has.
@@ -279,7 +296,9 @@ answer(struct replica *replica, uint32_t from, const struct question *question,
         return;
     store_lock(store, slot);
     if (is_owner ? !replica->slots[slot].is_settled
-                 : !replica->slots[slot].is_kept) {
+                 : !replica->slots[slot].is_kept &&
+                       replica->slots[slot].is_doubtful &&
+                       store_slot_entries(store, slot) > 0) {
         store_unlock(store, slot);
         return;
     }
@@ -344,7 +363,8 @@ lose(struct keeper *keeper, struct lean_slot *slot)
     const struct ring_list *list = keeper_list(keeper, slot->slot);
     const struct kept_slot *kept = &keeper->slots[slot->slot];
     const struct slot_state *state = &replica->slots[slot->slot];
-    uint32_t others = ((1u << kept->partner_count) - 1) & ~(uint32_t)kept->past;
+    uint32_t others =
+        ((1u << kept->partner_count) - 1) & ~keeper_gone_partners(keeper, kept);
     uint32_t i, lost = 0;
 
     if (slot->want_count == 0 || (slot->answered & others) != others) return;

@@ -259,6 +259,42 @@ Test(topology, a_change_survives_a_restart_of_all_nodes)
     ends_with(sim, 3);
 }
 
+Test(topology, removal_finishes_although_values_were_lost)
+{
+    struct sim_ring ring = SLOPPY;
+    struct sim *sim;
+
+    ring.lean_least = 1;
+    sim = filled_ring(&ring, 4, NULL);
+    SAYS(sim, 0, "KULA.PREFIX SET key n 1", "+OK\r\n");
+    (void)sim_run_for(sim, DETECTED_MS);
+    sim_crash(sim, 3, true);
+    (void)sim_run_for(sim, DETECTED_MS);
+    APPLIES(sim, 0, "REMOVE node3:6379");
+    is_equal(sim, 3);
+    cr_assert(store_count(sim_store(sim, 0), 0) < KEYS);
+    cr_assert(store_count(sim_store(sim, 0), 0) > KEYS / 2);
+    sim_free(sim);
+}
+
+Test(topology, values_with_one_copy_survive_overlapping_changes)
+{
+    struct sim_ring ring = SLOPPY;
+    int64_t gap_ms;
+
+    ring.lean_least = 1;
+    for (gap_ms = 300; gap_ms < 2500; gap_ms += 400) {
+        struct sim *sim = filled_ring(&ring, 6, NULL);
+
+        SAYS(sim, 0, "KULA.PREFIX SET key n 1", "+OK\r\n");
+        (void)sim_run_for(sim, DETECTED_MS);
+        APPLIES(sim, 0, "LEAVE node4:6379 node5:6379");
+        (void)sim_run_for(sim, gap_ms);
+        APPLIES(sim, 0, "LEAVE node3:6379");
+        ends_with(sim, 3);
+    }
+}
+
 Test(topology, cancel_restores_the_placement)
 {
     struct sim_ring ring = STRICT;

@@ -292,10 +292,12 @@ CASE(ring_keys, a_flush_of_one_database_leaves_the_others)
 }
 
 /* The new primary has not heard of the key, nor of its database: it has not
- * been compared with the other yet. */
-CASE(ring_keys, a_flush_reaches_a_key_that_only_another_owner_has)
+ * been compared with the other yet. Return false if repair was faster. */
+static bool
+flushes_unknown_key(uint64_t seed)
 {
-    struct sim *sim = ring_of(&STRICT, 3, 112);
+    struct sim *sim = ring_of(&STRICT, 3, seed);
+    bool is_unknown;
     uint32_t owners[3], next, last, slot, i;
 
     owners_of(sim, 3, "k", owners);
@@ -313,11 +315,20 @@ CASE(ring_keys, a_flush_reaches_a_key_that_only_another_owner_has)
         if (sim_replica(sim, next)->slots[slot].tenure == TENURE_OPEN) break;
         (void)sim_run_for(sim, 1);
     }
-    cr_assert(eq(u64, store_count(sim_store(sim, next), 3), 0));
+    is_unknown = store_count(sim_store(sim, next), 3) == 0;
     SAYS(sim, next, "FLUSHALL", "+OK\r\n");
     (void)sim_run_for(sim, ROUNDS_MS);
     cr_expect(strcmp(sim_call_on(sim, last, 0, "GET k"), "$-1\r\n") == 0);
     sim_free(sim);
+    return is_unknown;
+}
+
+CASE(ring_keys, a_flush_reaches_a_key_that_only_another_owner_has)
+{
+    uint64_t seed = 112;
+
+    while (!flushes_unknown_key(seed++))
+        cr_assert(seed < 140, "repair always came before the flush");
 }
 
 /* Of a few slots one has a single owner left, which never was its primary: it

@@ -87,7 +87,7 @@ await_layout(struct sim *sim, uint32_t node)
     cr_assert(members_layout(sim_members(sim, node))->current != NULL);
 }
 
-Test(topology, half_the_ring_leaves_under_load)
+CASE(topology, half_the_ring_leaves_under_load)
 {
     struct sim_ring ring = STRICT;
     struct sim *sim = filled_ring(&ring, 6, NULL);
@@ -103,7 +103,7 @@ Test(topology, half_the_ring_leaves_under_load)
     ends_with(sim, 3);
 }
 
-Test(topology, unsafe_and_malformed_changes_are_refused)
+CASE(topology, unsafe_and_malformed_changes_are_refused)
 {
     struct sim_ring ring = SLOPPY;
     struct sim *sim = filled_ring(&ring, 4, NULL);
@@ -131,7 +131,7 @@ Test(topology, unsafe_and_malformed_changes_are_refused)
     ends_with(sim, 4);
 }
 
-Test(topology, every_node_restarts_empty_in_turn)
+CASE(topology, every_node_restarts_empty_in_turn)
 {
     struct sim_ring ring = STRICT;
     struct sim *sim = filled_ring(&ring, 3, NULL);
@@ -144,7 +144,7 @@ Test(topology, every_node_restarts_empty_in_turn)
     ends_with(sim, 3);
 }
 
-Test(topology, a_replacement_dies_and_is_replaced)
+CASE(topology, a_replacement_dies_and_is_replaced)
 {
     struct sim_ring ring = STRICT;
     struct sim *sim = filled_ring(&ring, 3, NULL);
@@ -159,7 +159,7 @@ Test(topology, a_replacement_dies_and_is_replaced)
     ends_with(sim, 3);
 }
 
-Test(topology, a_name_identifies_a_node_at_a_new_address)
+CASE(topology, a_name_identifies_a_node_at_a_new_address)
 {
     struct sim_ring ring = SLOPPY;
     struct sim *sim = filled_ring(&ring, 3, NULL);
@@ -180,7 +180,7 @@ Test(topology, a_name_identifies_a_node_at_a_new_address)
     ends_with(sim, 5);
 }
 
-Test(topology, removal_ends_the_wait_for_a_dead_owner)
+CASE(topology, removal_ends_the_wait_for_a_dead_owner)
 {
     struct sim_ring ring = SLOPPY;
     struct sim *sim = filled_ring(&ring, 4, NULL);
@@ -197,7 +197,7 @@ Test(topology, removal_ends_the_wait_for_a_dead_owner)
     ends_with(sim, 3);
 }
 
-Test(topology, replace_after_waits_for_enough_nodes_and_uses_a_spare)
+CASE(topology, replace_after_waits_for_enough_nodes_and_uses_a_spare)
 {
     struct sim_ring ring = SLOPPY;
     struct sim *sim = filled_ring(&ring, 4, NULL);
@@ -218,7 +218,7 @@ Test(topology, replace_after_waits_for_enough_nodes_and_uses_a_spare)
     sim_free(sim);
 }
 
-Test(topology, the_sides_of_a_partition_keep_each_other)
+CASE(topology, the_sides_of_a_partition_keep_each_other)
 {
     struct sim_ring ring = SLOPPY;
     struct sim *sim = filled_ring(&ring, 5, NULL);
@@ -232,7 +232,7 @@ Test(topology, the_sides_of_a_partition_keep_each_other)
     ends_with(sim, 5);
 }
 
-Test(topology, a_forced_removal_recovers_from_a_lost_majority)
+CASE(topology, a_forced_removal_recovers_from_a_lost_majority)
 {
     struct sim_ring ring = STRICT;
     struct sim *sim = filled_ring(&ring, 3, NULL);
@@ -246,7 +246,7 @@ Test(topology, a_forced_removal_recovers_from_a_lost_majority)
     ends_with(sim, 3);
 }
 
-Test(topology, a_change_survives_a_restart_of_all_nodes)
+CASE(topology, a_change_survives_a_restart_of_all_nodes)
 {
     struct sim_ring ring = STRICT;
     struct sim *sim = filled_ring(&ring, 5, &QUICK);
@@ -259,7 +259,7 @@ Test(topology, a_change_survives_a_restart_of_all_nodes)
     ends_with(sim, 3);
 }
 
-Test(topology, removal_finishes_although_values_were_lost)
+CASE(topology, removal_finishes_although_values_were_lost)
 {
     struct sim_ring ring = SLOPPY;
     struct sim *sim;
@@ -277,7 +277,7 @@ Test(topology, removal_finishes_although_values_were_lost)
     sim_free(sim);
 }
 
-Test(topology, values_with_one_copy_survive_overlapping_changes)
+CASE(topology, values_with_one_copy_survive_overlapping_changes)
 {
     struct sim_ring ring = SLOPPY;
     int64_t gap_ms;
@@ -295,7 +295,7 @@ Test(topology, values_with_one_copy_survive_overlapping_changes)
     }
 }
 
-Test(topology, cancel_restores_the_placement)
+CASE(topology, cancel_restores_the_placement)
 {
     struct sim_ring ring = STRICT;
     struct sim *sim = filled_ring(&ring, 4, NULL);
@@ -309,7 +309,7 @@ Test(topology, cancel_restores_the_placement)
     ends_with(sim, 4);
 }
 
-Test(topology, replicas_go_down_and_up_under_load)
+CASE(topology, replicas_go_down_and_up_under_load)
 {
     struct sim_ring ring = STRICT;
     struct sim *sim = filled_ring(&ring, 4, NULL);
@@ -330,7 +330,7 @@ Test(topology, replicas_go_down_and_up_under_load)
     ends_with(sim, 4);
 }
 
-Test(topology, a_spare_holds_slots_only_while_promoted)
+CASE(topology, a_spare_holds_slots_only_while_promoted)
 {
     struct sim_ring ring = SLOPPY;
     struct sim *sim = filled_ring(&ring, 3, NULL);
@@ -350,7 +350,7 @@ Test(topology, a_spare_holds_slots_only_while_promoted)
     ends_with(sim, 4);
 }
 
-Test(topology, a_spare_does_not_found_the_ring)
+CASE(topology, a_spare_does_not_found_the_ring)
 {
     struct sim *sim =
         sim_new(&(struct sim_config){.seed = 2, .nodes = 6, .ring = &SLOPPY});
@@ -382,7 +382,7 @@ is_balanced(struct sim *sim, uint32_t nodes, double weight)
     }
 }
 
-Test(topology, slots_follow_the_weights)
+CASE(topology, slots_follow_the_weights)
 {
     struct sim_ring ring = SLOPPY;
     struct sim *sim;

@@ -53,6 +53,14 @@ drop_slot(struct keeper *keeper, struct peer *peer, uint32_t slot)
     peer->retry_ms = keeper->now_ms + PLAN_MS;
 }
 
+/* Return true if the copy was handed over while this comparison ran. Nothing
+ * would ever remove records that are fetched now. */
+static bool
+is_dropped(const struct keeper *keeper, uint32_t slot)
+{
+    return keeper->slots[slot].role == ROLE_NONE;
+}
+
 static void
 finish_slot(struct keeper *keeper, struct peer *peer, uint32_t slot,
             enum worth how)
@@ -502,7 +510,9 @@ take_group(struct keeper *keeper, struct peer *peer, const struct group *group,
             is_equal = store_digest(store, slot) == digest;
             store_unlock(store, slot);
         }
-        if (is_equal) {
+        if (is_dropped(keeper, slot)) {
+            unwant(peer, slot, peer->compare.level);
+        } else if (is_equal) {
             finish_slot(
                 keeper, peer, slot,
                 (enum worth)((mask_has(&settled, slot) ? WORTH_SETTLED : 0) |
@@ -723,7 +733,7 @@ take_section(struct keeper *keeper, struct peer *peer, struct active *active,
     records = wire_bytes(reader);
     if (reader->is_bad || !advance(active, upto, wants)) return false;
     transfer_received(keeper, slot, records.size);
-    if (is_out_of_date(keeper, active)) {
+    if (is_out_of_date(keeper, active) || is_dropped(keeper, slot)) {
         drop_slot(keeper, peer, slot);
         return true;
     }

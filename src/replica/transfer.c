@@ -10,6 +10,7 @@
 enum {
     BATCH_SLOTS = 256,
     BURST_MS = 250, /* unused credit is kept this long */
+    QUIET_MS = 300,
     SAMPLE_MS = 250,
     RATE_WINDOW_MS = 3000,
 };
@@ -96,8 +97,13 @@ transfer_received(struct keeper *keeper, uint32_t slot, size_t bytes)
     struct transfer *transfer = &keeper->transfer;
 
     if (bytes == 0) return;
-    if (transfer->limit > 0 && needs_first_copy(keeper, slot))
-        transfer->credit -= (int64_t)bytes;
+    if (needs_first_copy(keeper, slot)) {
+        if (transfer->limit > 0) transfer->credit -= (int64_t)bytes;
+        /* Announcing filled slots makes a new map, which aborts comparisons
+         * and elections on all nodes. So wait until the data stops flowing. */
+        if (keeper->publish_ms < keeper->now_ms + QUIET_MS)
+            keeper->publish_ms = keeper->now_ms + QUIET_MS;
+    }
     transfer->unsampled_bytes += bytes;
     set_bit(transfer->moved, slot, true);
 }

@@ -265,7 +265,7 @@ CASE(settle, a_gained_copy_waits_for_enough_owners_of_the_list_before)
     world_run(world, 50);
     fill(world, 300);
     begin_join(world, 4);
-    world_run(world, 100);
+    world_run(world, 400);
     cr_assert(world->nodes[4].served_calls > 0);
     world_cut(world, 1, true); /* two of three know the list that follows */
     world_map_one(world, 4);

@@ -71,3 +71,59 @@ CASE(transfer, keeps_the_limit_and_outlives_a_source)
     cr_expect(store_count(world->nodes[NEW].store, 0) == KEYS);
     world_free(world);
 }
+
+CASE(transfer, a_displaced_pending_owner_fetches_only_its_final_slots)
+{
+    struct world *world = begin_join();
+    uint32_t slot, expected = 0;
+
+    world->replicas = 3;
+    world_map(world, false);
+    (void)run(world, 0, 3000);
+    for (slot = 0; slot < WORLD_SLOTS; slot++) {
+        const struct ring_list *list = ring_map_list(world->nodes[1].map, slot);
+
+        if (list->pending == NEW)
+            expected += store_slot_entries(world->nodes[1].store, slot);
+    }
+    cr_expect(expected < KEYS);
+    cr_expect(eq(u64, atomic_load(&world->nodes[NEW].replica->repaired_keys),
+                 expected));
+    world_free(world);
+}
+
+/* Writes and dirty marks keep a comparison running during the handover. */
+CASE(transfer, a_copy_that_was_handed_over_is_not_fetched_again)
+{
+    uint32_t delay_ms, slot, i;
+
+    for (delay_ms = 0; delay_ms < 4; delay_ms++) {
+        struct world *world = begin_join();
+        struct node_of_world *node = &world->nodes[NEW];
+
+        (void)run(world, 0, 1000);
+        node->served = 0; /* stay pending */
+        world_cut(world, 3, true);
+        world->replicas = 3;
+        world_map(world, false);
+        for (i = 0; i < 40; i++) {
+            for (slot = 0; slot < WORLD_SLOTS; slot++) {
+                const char key[] = {(char)('0' + slot), '\0'};
+
+                if (ring_map_list(node->map, world_slot(world, key))->pending !=
+                    NEW)
+                    world_put(world, 1, 1u << 2 | 1u << 3, key, "new");
+                replica_mark_dirty(node->replica, 1, slot);
+            }
+            if (i == 20 + delay_ms) world_cut(world, 3, false);
+            keeper_peer_changed(node->keeper, 1, world->now_ms);
+            world_run(world, 1);
+        }
+        (void)run(world, 0, 2000);
+        for (slot = 0; slot < WORLD_SLOTS; slot++) {
+            if (ring_map_list(node->map, slot)->pending != NEW)
+                cr_assert(store_slot_entries(node->store, slot) == 0);
+        }
+        world_free(world);
+    }
+}

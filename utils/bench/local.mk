@@ -22,6 +22,7 @@ EXTRA_DIST += \
 	utils/bench/memory \
 	utils/bench/node \
 	utils/bench/packed \
+	utils/bench/resize \
 	utils/bench/restart \
 	utils/bench/ring \
 	utils/bench/tier \

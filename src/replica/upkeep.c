@@ -18,6 +18,7 @@ enum {
     YIELD_MS = 100,       /* for who has it to give it; or, if he thinks that it
                            * is his, to use it, */
     YIELD_WANTED_MS = 10, /* and so long if somebody waits for it here */
+    CONNECT_MS = 500,     /* for links to open after a start */
     FILL_MS = 200,        /* between two tries to make a short tenure full */
     PARTITION_AFTER_MS = 300, /* a link that is down for less is ignored */
     PARTITION_LINGER_MS = 30 * 1000, /* for hinted handoff and repair */
@@ -45,6 +46,49 @@ upkeep_doubts(struct keeper *keeper, uint32_t slot)
     return is_complete;
 }
 
+/* Return true if a write could be acknowledged without this node's knowledge.
+ * Fewer than W members that nobody hears cannot do that. */
+static bool
+can_be_bypassed(const struct keeper *keeper)
+{
+    const struct ring_list *list = keeper_list(keeper, 0);
+    uint32_t w = replica_w(keeper->replica, list), silent = 0, i;
+
+    /* two disjoint write quorums need stand-ins, or a W below a majority */
+    if (keeper->peer_count < list->count && 2 * w > list->count) return false;
+    for (i = 0; i < keeper->peer_count; i++) {
+        uint32_t health =
+            replica_health(keeper->replica, keeper->peers[i].number);
+
+        if (health & PEER_REACHABLE) continue;
+        if (!(health & PEER_SILENT)) return true;
+        silent++;
+    }
+    return silent >= w;
+}
+
+/* Return true if this node may be the primary only because it has just started,
+ * and its links to stand-ins opened before those to the other owners. */
+static bool
+is_still_connecting(const struct keeper *keeper, uint32_t slot)
+{
+    const struct replica *replica = keeper->replica;
+    const struct ring_list *list = keeper_list(keeper, slot);
+    uint32_t i;
+
+    if (!(replica_health(replica, replica->self) & PEER_RETURNING) ||
+        !can_be_bypassed(keeper) ||
+        (keeper->connected_ms != 0 &&
+         keeper->now_ms >= keeper->connected_ms + CONNECT_MS))
+        return false;
+    for (i = 0; i < list->count; i++) {
+        if (!(replica_health(replica, list->owners[i]) &
+              (PEER_REACHABLE | PEER_SILENT)))
+            return true;
+    }
+    return false;
+}
+
 bool
 upkeep_wants(struct keeper *keeper, uint32_t slot,
              const struct slot_state *state, bool is_primary)
@@ -57,7 +101,8 @@ upkeep_wants(struct keeper *keeper, uint32_t slot,
 
     /* what was handed over was not enough: the rest is to be asked */
     if (state->is_borrowed) return holder == replica->self;
-    if (!is_primary || state->is_away) return false;
+    if (!is_primary || state->is_away || is_still_connecting(keeper, slot))
+        return false;
     if (holder != replica->self && state->promised.bits != 0 &&
         state->promised.bits != kept->yielded.bits &&
         (state->promised.bits == replica->ceiling.bits ||
@@ -127,27 +172,6 @@ upkeep_scrub(struct keeper *keeper)
                        "other owners",
                        slot);
     }
-}
-
-/* Return true if a write could be acknowledged without this node's knowledge.
- * Fewer than W members that nobody hears cannot do that. */
-static bool
-can_be_bypassed(const struct keeper *keeper)
-{
-    const struct ring_list *list = keeper_list(keeper, 0);
-    uint32_t w = replica_w(keeper->replica, list), silent = 0, i;
-
-    /* two disjoint write quorums need stand-ins, or a W below a majority */
-    if (keeper->peer_count < list->count && 2 * w > list->count) return false;
-    for (i = 0; i < keeper->peer_count; i++) {
-        uint32_t health =
-            replica_health(keeper->replica, keeper->peers[i].number);
-
-        if (health & PEER_REACHABLE) continue;
-        if (!(health & PEER_SILENT)) return true;
-        silent++;
-    }
-    return silent >= w;
 }
 
 void

@@ -110,6 +110,21 @@ CASE(stop, twenty_restarts_fail_no_request)
     never_fails(restart_twenty_times, 3);
 }
 
+CASE(stop, a_restarted_node_waits_for_its_links_before_it_leads)
+{
+    struct sim *sim = ring_of(&SLOPPY, 5, 1);
+    uint32_t owners[3];
+
+    owners_of(sim, 5, "k", owners);
+    stop(sim, owners[0], QUICK_MS);
+    sim_slow(sim, owners[0], owners[1], 40);
+    sim_slow(sim, owners[0], owners[2], 40);
+    sim_start(sim, owners[0]);
+    becomes_quiet(sim, 5, UP_MS);
+    cr_assert(atomic_load(&sim_replica(sim, owners[0])->short_tenures) == 0);
+    sim_free(sim);
+}
+
 static uint32_t
 grow_and_shrink(uint64_t seed)
 {
@@ -140,6 +155,34 @@ grow_and_shrink(uint64_t seed)
 CASE(stop, resizing_fails_no_request)
 {
     never_fails(grow_and_shrink, 6);
+}
+
+static uint32_t
+stop_a_joiner(uint64_t seed)
+{
+    struct sim_ring ring = SLOPPY;
+    struct steady_load *load;
+    struct replica *joiner;
+    struct sim *sim;
+    uint32_t failed;
+
+    ring.started = ring.seeds = 3;
+    sim = two_worker_ring(&ring, 5, seed);
+    load = steady_load_new(sim, 3);
+    sim_start(sim, 3);
+    sim_start(sim, 4);
+    joiner = sim_replica(sim, 3);
+    while (atomic_load(&joiner->tenures_taken) == 0 && sim_now_ms(sim) < UP_MS)
+        (void)sim_run_for(sim, 5);
+    stop(sim, 3, 2000);
+    failed = steady_load_end(load);
+    sim_free(sim);
+    return failed;
+}
+
+CASE(stop, joining_node_stops_without_errors)
+{
+    never_fails(stop_a_joiner, 4);
 }
 
 CASE(stop, a_whole_ring_stops_quickly)

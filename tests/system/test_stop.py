@@ -27,6 +27,21 @@ def test_restarts_under_load(start_ring, nodes, restarts, appendonly):
     assert not any("no longer waiting" in node.log() for node in ring)
 
 
+@pytest.mark.full
+def test_nodes_join_and_leave_under_load(start_ring):
+    ring = start_ring(3)
+    with SteadyLoad(ring) as load:
+        ring.add(3)
+        ring.start()
+        leavers = ring[2:5]
+        load.stopping.update(leavers)
+        ring[0].call("KULA.TOPOLOGY", "APPLY", "LEAVE",
+                     *(node.id() for node in leavers))
+        assert [node.process.wait(TIMEOUT) for node in leavers] == [0, 0, 0]
+    assert (load.errors, load.wrong) == ([], [])
+    load.check_data(ring[5])
+
+
 def test_stopping_every_node_needs_no_timeout(start_ring):
     first, *others = ring = start_ring(3, "--shutdown-timeout", 100 * TIMEOUT)
     first.client().shutdown()

@@ -99,7 +99,7 @@ def test_rolling_upgrade(make_ring, released, appendonly):
         load.restart(node)
         for other in ring:
             wait_for(lambda: all(
-                member["phase"].lower() == "normal"
+                member["phase"].lower() in ("normal", "probation")
                 for member in map(pairs, other.call("KULA.NODES"))))
 
     with SteadyLoad(ring) as load:

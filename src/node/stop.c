@@ -159,8 +159,13 @@ begin_handover(struct worker *worker)
     coord_flush_hints(worker->coord);
     ring_enter(worker, NULL);
     if (members_find(ring->members, &ring->link.self, &view) &&
-        view.health != MEMBER_REMOVED && view.facts->phase == MEMBER_NORMAL)
-        members_set_phase(ring->members, MEMBER_RETURNING);
+        view.health != MEMBER_REMOVED) {
+        /* As RETURNING, a joiner would own slots that it has not received. */
+        if (view.facts->phase == MEMBER_JOINING)
+            members_hinder(ring->members, true);
+        else if (view.facts->phase == MEMBER_NORMAL)
+            members_set_phase(ring->members, MEMBER_RETURNING);
+    }
     ring_leave(worker);
     for (i = 0; i < worker->bus->peer_count; i++) {
         if (worker->bus->peers[i]->is_up)

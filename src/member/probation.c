@@ -126,8 +126,8 @@ members_hinder(struct members *members, bool is_hindered)
     if (is_hindered && !serves_term(members)) {
         if (probation->level == 0) probation->level = 1;
         members_log(members,
-                    "members: this node cannot accept writes: on probation, "
-                    "not a primary until it can; check its disk");
+                    "members: this node is stopping or its disk accepts no "
+                    "writes: on probation, not a primary");
         set_probation(members, true);
     }
     members_step_end(members);

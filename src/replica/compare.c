@@ -77,9 +77,11 @@ finish_slot(struct keeper *keeper, struct peer *peer, uint32_t slot,
 static void
 end_compare(struct keeper *keeper, struct peer *peer)
 {
+    int64_t plan_ms = keeper->now_ms + transfer_rest_ms(keeper, peer);
+
     compare_abort(peer);
     if (peer->failures > 0) peer->failures--; /* it may be slow for long */
-    inside_replan(keeper);
+    if (plan_ms < keeper->plan_ms) keeper->plan_ms = plan_ms;
 }
 
 /* No answer, or none that makes sense. What a round wanted waits for the next

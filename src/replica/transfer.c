@@ -11,6 +11,7 @@ enum {
     BATCH_SLOTS = 256,
     BURST_MS = 250, /* unused credit is kept this long */
     QUIET_MS = 300,
+    REST_MS = 50,
     SAMPLE_MS = 250,
     RATE_WINDOW_MS = 3000,
 };
@@ -89,6 +90,15 @@ transfer_is_throttled(const struct keeper *keeper, const struct peer *peer)
     for (i = 0; i < compare->count; i++)
         if (needs_first_copy(keeper, compare->slots[i])) return true;
     return false;
+}
+
+int64_t
+transfer_rest_ms(const struct keeper *keeper, const struct peer *peer)
+{
+    const struct transfer_progress *progress = &keeper->transfer.progress;
+    bool is_filling = progress->slots_left > 0 && !progress->is_resync;
+
+    return is_filling && peer->compare.level == LEVEL_SETTLE ? REST_MS : 0;
 }
 
 void

@@ -7,4 +7,3 @@ src_libkula_a_SOURCES += \
 	src/node/ring_config.h \
 	src/replica/transfer.c \
 	src/replica/transfer.h
-src_kula_server_LDFLAGS += -Wl,-u,control_config

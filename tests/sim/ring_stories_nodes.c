@@ -38,6 +38,7 @@ CASE(ring_nodes, a_newcomer_that_dies_stops_nobody)
     struct sim_ring config = STRICT;
     struct sim *sim;
     struct crowd crowd;
+    uint32_t i;
 
     config.started = 3;
     config.seeds = 1;
@@ -45,7 +46,12 @@ CASE(ring_nodes, a_newcomer_that_dies_stops_nobody)
     set_keys(sim, 0, 100, "v");
     crowd_start(&crowd, sim, 3);
     sim_start(sim, 3);
-    (void)sim_run_for(sim, 700);
+    /* It must die before it owns slots, or two owners would be lost. */
+    for (i = 0; strstr(sim_call(sim, 0, "INFO ring"), "ring_pending:0"); i++) {
+        cr_assert(i < 1000);
+        (void)sim_run_for(sim, 10);
+    }
+    (void)sim_run_for(sim, 50);
     sim_crash(sim, 3, true);
     sim_crash(sim, 1, false);
     (void)sim_run_for(sim, 2000);

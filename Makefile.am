@@ -55,7 +55,7 @@ EXTRA_PROGRAMS =
 EXTRA_DIST =
 CLEANFILES =
 dist_man_MANS = utils/kula-server.1 utils/kula.conf.5
-dist_doc_DATA = README COPYING
+dist_doc_DATA = README COPYING utils/autoscale-local
 check_helpers =
 check_scripts =
 sanitize_scripts =
@@ -78,6 +78,7 @@ include src/store/local.mk
 include src/member/local.mk
 include src/command/local.mk
 include src/replica/local.mk
+include src/topology/local.mk
 include src/coord/local.mk
 include src/session/local.mk
 include src/node/local.mk
@@ -106,10 +107,6 @@ include tests/system/local.mk
 include utils/bench/local.mk
 include utils/docs/local.mk
 include redis-compat/local.mk
-include src/topology/topo.mk
-include src/topology/ctl.mk
-include src/topology/stop.mk
-include src/topology/scale.mk
 
 # ---- tests ---------------------------------------------------------------
 

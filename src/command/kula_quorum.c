@@ -208,11 +208,10 @@ help(struct cmd_call *call)
 {
     static const char *const lines[] = {
         "KULA.PREFIX <subcommand> [<arg> ...]. Subcommands are:",
-        "SET <prefix> [N <n>] [R <n>] [W <n>] [MODE sloppy|strict] "
-        "[CONFLICT lww|siblings] [COMPRESSION yes|no] "
-        "[CONDITIONAL-WRITES safe|available]",
-        "    Replace the rule of a prefix. It overrides the ring's "
-        "settings.",
+        "SET <prefix> [N <n>] [R <n>] [W <n>] [MODE sloppy|strict]",
+        "    [CONFLICT lww|siblings] [COMPRESSION yes|no]",
+        "    [CONDITIONAL-WRITES safe|available]",
+        "    Replace the rule of a prefix.",
         "GET <prefix>",
         "    Show the rule of a prefix.",
         "DEL <prefix>",

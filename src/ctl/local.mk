@@ -8,6 +8,8 @@ src_kula_ctl_SOURCES = \
 	src/ctl/ctl.c \
 	src/ctl/ctl.h \
 	src/ctl/demo.c \
+	src/ctl/demo_traffic.c \
+	src/ctl/demo_traffic.h \
 	src/ctl/disk.c \
 	src/ctl/events.c \
 	src/ctl/events.h \

@@ -1,23 +1,43 @@
 src_libkula_a_SOURCES += \
 	src/node/agreed.c \
+	src/node/agreed.h \
 	src/node/bus.c \
 	src/node/clients.c \
+	src/node/config_command.c \
+	src/node/control.c \
+	src/node/control.h \
 	src/node/discovery.c \
 	src/node/disk_limit.c \
+	src/node/disk_limit.h \
+	src/node/events.c \
+	src/node/events.h \
 	src/node/evict.c \
+	src/node/feature.c \
+	src/node/feature.h \
 	src/node/fetch.c \
+	src/node/flush.c \
 	src/node/health.c \
 	src/node/inside.h \
-	src/node/flush.c \
+	src/node/jobs.c \
+	src/node/jobs.h \
 	src/node/log.c \
 	src/node/monitor.c \
 	src/node/node.c \
 	src/node/node.h \
-	src/node/report.c \
-	src/node/report.h \
 	src/node/pairs.c \
 	src/node/pairs.h \
 	src/node/peers.c \
+	src/node/report.c \
+	src/node/report.h \
 	src/node/ring.c \
+	src/node/ring_config.c \
+	src/node/ring_config.h \
+	src/node/safe_to_stop.c \
+	src/node/scaler.c \
+	src/node/scaler.h \
 	src/node/settle.c \
+	src/node/stop.c \
+	src/node/topology_command.c \
+	src/node/topology_host.c \
+	src/node/topology_host.h \
 	src/node/upkeep.c

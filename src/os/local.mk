@@ -12,16 +12,18 @@ src_libkulaos_a_SOURCES += \
 	src/os/crash.h \
 	src/os/file_memory.c \
 	src/os/file_memory.h \
+	src/os/hook.c \
+	src/os/hook.h \
 	src/os/inbox.c \
 	src/os/inbox.h \
 	src/os/listeners.c \
 	src/os/listeners.h \
 	src/os/log_disk.c \
 	src/os/log_disk.h \
-	src/os/log_reads.c \
-	src/os/log_reads.h \
 	src/os/log_file.c \
 	src/os/log_file.h \
+	src/os/log_reads.c \
+	src/os/log_reads.h \
 	src/os/loop.c \
 	src/os/loop.h \
 	src/os/loop_inside.h \

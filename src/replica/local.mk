@@ -17,8 +17,11 @@ src_libkula_a_SOURCES += \
 	src/replica/range.h \
 	src/replica/replica.c \
 	src/replica/replica.h \
+	src/replica/resign.h \
 	src/replica/round.c \
 	src/replica/slots.c \
 	src/replica/slots.h \
 	src/replica/tenure.c \
+	src/replica/transfer.c \
+	src/replica/transfer.h \
 	src/replica/upkeep.c

@@ -92,3 +92,35 @@ tests_fuzz_fuzz_log_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_fuzz_log_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_log_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
+
+check_PROGRAMS += tests/fuzz/replay_scale_task
+tests_fuzz_replay_scale_task_SOURCES = \
+	tests/fuzz/fuzz_scale_task.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_scale_task_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_scale_task_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/scale_task
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_scale_task
+tests_fuzz_fuzz_scale_task_SOURCES = tests/fuzz/fuzz_scale_task.c
+tests_fuzz_fuzz_scale_task_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_scale_task_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_scale_task_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
+check_PROGRAMS += tests/fuzz/replay_layout
+tests_fuzz_replay_layout_SOURCES = \
+	tests/fuzz/fuzz_layout.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_layout_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_layout_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/layout
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_layout
+tests_fuzz_fuzz_layout_SOURCES = tests/fuzz/fuzz_layout.c
+tests_fuzz_fuzz_layout_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_layout_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_layout_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif

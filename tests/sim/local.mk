@@ -25,15 +25,28 @@ tests_sim_log_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_log_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
 check_PROGRAMS += tests/sim/ring_stories tests/sim/ring_swarm
-tests_sim_ring_stories_SOURCES = tests/sim/ring_stories.c \
-	tests/sim/ring_stories_counters.c tests/sim/ring_stories_forget.c \
-	tests/sim/ring_stories_keys.c tests/sim/ring_stories_lean.c \
-	tests/sim/ring_stories_lives.c tests/sim/ring_stories_load.c \
-	tests/sim/ring_stories_nodes.c tests/sim/ring_stories_quorum.c \
-	tests/sim/ring_stories_partitions.c tests/sim/ring_stories_evict.c \
-	tests/sim/ring_stories_reads.c tests/sim/ring_stories_versions.c \
-	tests/sim/ring_stories_whole.c tests/sim/ring_stories_topology.c \
-	tests/sim/log_stories.c tests/sim/story.c tests/sim/story.h
+tests_sim_ring_stories_SOURCES = \
+	tests/sim/log_stories.c \
+	tests/sim/ring_stories.c \
+	tests/sim/ring_stories_counters.c \
+	tests/sim/ring_stories_evict.c \
+	tests/sim/ring_stories_forget.c \
+	tests/sim/ring_stories_keys.c \
+	tests/sim/ring_stories_lean.c \
+	tests/sim/ring_stories_lives.c \
+	tests/sim/ring_stories_load.c \
+	tests/sim/ring_stories_nodes.c \
+	tests/sim/ring_stories_partitions.c \
+	tests/sim/ring_stories_quorum.c \
+	tests/sim/ring_stories_reads.c \
+	tests/sim/ring_stories_stop.c \
+	tests/sim/ring_stories_topology.c \
+	tests/sim/ring_stories_versions.c \
+	tests/sim/ring_stories_whole.c \
+	tests/sim/steady_load.c \
+	tests/sim/steady_load.h \
+	tests/sim/story.c \
+	tests/sim/story.h
 tests_sim_ring_stories_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ring_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)
 tests_sim_ring_swarm_SOURCES = tests/sim/ring_swarm.c tests/sim/churn.c \
@@ -67,3 +80,8 @@ tests_sim_gossip_SOURCES = tests/sim/gossip.c tests/sim/gossip_world.c \
 	tests/sim/gossip_world.h tests/support/plain.h
 tests_sim_gossip_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_gossip_LDADD = $(PLAIN_LDADD)
+
+check_PROGRAMS += tests/sim/autoscale
+tests_sim_autoscale_SOURCES = tests/sim/autoscale.c
+tests_sim_autoscale_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_autoscale_LDADD = $(TEST_LDADD)

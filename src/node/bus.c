@@ -487,7 +487,10 @@ on_frame_reading(struct worker *worker, struct bus_link *link,
 {
     if (frame->type == FRAME_READY) {
         be_ready(worker, link);
-    } else if (frame->type == FRAME_REPLY && link->number != 0) {
+    } else if ((frame->type == FRAME_REPLY || frame->type == FRAME_COPY) &&
+               link->number != 0) {
+        /* Without a map the copy is refused. Breaking the link instead would
+         * fail the writes that this node has forwarded. */
         coord_frame(worker->coord, &link->link, frame);
     } else if (frame->type == FRAME_COPY) {
         link_break(&link->link, "a copy while loading");

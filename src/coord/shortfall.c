@@ -414,6 +414,12 @@ shortfall_retry(struct coord *coord, struct op *op)
     case STANDING_FIRM: send_again(coord, op, &is_wanted); break;
     case STANDING_OPEN:
     case STANDING_NONE:
+        /* a former owner cannot renew its tenure */
+        if (op->out == 0 && !op->is_acting &&
+            !route_owns_all(coord, op, coord->replica->self)) {
+            (void)resend_counters(coord, op);
+            break;
+        }
         if (op->out == 0 && may_run_again(coord, op, was_shown(coord, op)))
             break;
         if (standing == STANDING_OPEN && op->out == 0 && op->loans == NULL &&

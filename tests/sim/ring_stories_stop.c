@@ -14,7 +14,12 @@ enum { QUICK_MS = 500, DETECTED_MS = 8000 };
 static struct sim *
 two_worker_ring(const struct sim_ring *ring, uint32_t nodes, uint64_t seed)
 {
+    static const struct sim_log log = {.policy = LOG_SYNC_ALWAYS,
+                                       .segment_bytes = 1 << 20,
+                                       .task_most_ms = 3,
+                                       .load_most_ms = 300};
     struct sim_config config = {.seed = seed,
+                                .log = seed % 4 == 2 ? &log : NULL,
                                 .nodes = nodes,
                                 .workers = 2,
                                 .ring = ring,

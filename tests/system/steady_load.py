@@ -10,6 +10,7 @@ from harness import wait_for
 
 KEYS = 500
 DEPTH = 10
+COMMANDS = ["INCR", "SET NX", "DEL", "SET", "GET"]
 
 
 class SteadyLoad:
@@ -85,5 +86,7 @@ class SteadyLoad:
         errors = [str(r) for r in replies if isinstance(r, Exception)]
         self.errors += errors
         if replies != expected and not errors:
-            self.wrong.append((expected, replies))
+            self.wrong += [(COMMANDS[i % len(COMMANDS)], reply, expected[i])
+                           for i, reply in enumerate(replies)
+                           if reply != expected[i]]
         return replies == expected

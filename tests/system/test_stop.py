@@ -22,7 +22,8 @@ def test_restarts_under_load(start_ring, nodes, restarts, appendonly):
             node = ring[turn % nodes]
             wait_for(lambda: is_safe(node), "a safe moment to stop")
             load.restart(node)
-    assert (load.errors, load.wrong) == ([], [])
+    assert load.wrong == []
+    assert load.errors == []
     load.check_data(ring[0])
     assert not any("no longer waiting" in node.log() for node in ring)
 
@@ -38,7 +39,8 @@ def test_nodes_join_and_leave_under_load(start_ring):
         ring[0].call("KULA.TOPOLOGY", "APPLY", "LEAVE",
                      *(node.id() for node in leavers))
         assert [node.process.wait(TIMEOUT) for node in leavers] == [0, 0, 0]
-    assert (load.errors, load.wrong) == ([], [])
+    assert load.wrong == []
+    assert load.errors == []
     load.check_data(ring[5])
 
 

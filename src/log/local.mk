@@ -8,12 +8,4 @@ src_libkula_a_SOURCES += \
 	src/log/manifest.c \
 	src/log/manifest.h \
 	src/log/room.c \
-	src/log/thread.c \
-	src/node/log.h
-src_libkulaos_a_SOURCES += \
-	src/os/log_manifest.c \
-	src/os/log_manifest.h \
-	src/os/mapped_file.c \
-	src/os/mapped_file.h \
-	src/server/log_survey.c \
-	src/server/log_survey.h
+	src/log/thread.c

@@ -21,6 +21,7 @@ src_libkula_a_SOURCES += \
 	src/node/jobs.c \
 	src/node/jobs.h \
 	src/node/log.c \
+	src/node/log.h \
 	src/node/monitor.c \
 	src/node/node.c \
 	src/node/node.h \

@@ -22,6 +22,10 @@ src_libkulaos_a_SOURCES += \
 	src/os/log_disk.h \
 	src/os/log_file.c \
 	src/os/log_file.h \
+	src/os/log_manifest.c \
+	src/os/log_manifest.h \
+	src/os/mapped_file.c \
+	src/os/mapped_file.h \
 	src/os/log_reads.c \
 	src/os/log_reads.h \
 	src/os/loop.c \

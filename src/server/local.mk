@@ -7,6 +7,8 @@ src_libkulaos_a_SOURCES += \
 	src/server/log_load.h \
 	src/server/log_setup.c \
 	src/server/log_setup.h \
+	src/server/log_survey.c \
+	src/server/log_survey.h \
 	src/server/options.c \
 	src/server/options.h \
 	src/server/preflight.c \

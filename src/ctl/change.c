@@ -88,6 +88,8 @@ print_plan(const struct change *change)
     buf_must_printf(&out, "\nTo move: %lld slot copies, about %s\n",
                     (long long)value_int(plan, "slots_to_move"),
                     table_size(value_int(plan, "bytes_to_move")).text);
+    if (change->ctl->is_forced)
+        buf_must_printf(&out, "Warning: --force can lose data.\n");
     ctl_print(&out);
 }
 

@@ -277,6 +277,15 @@ usage(const struct ctl *ctl, const char *what, const char *arg)
     return ctl_fail(ctl, CTL_USAGE, "%s: %s (try --help)", what, arg);
 }
 
+static bool
+is_number_next(const struct parse *parse)
+{
+    int64_t ms;
+
+    return parse->at + 1 < parse->argc &&
+           read_ms(parse->argv[parse->at + 1], &ms);
+}
+
 /* The argument at parse->at is an option. */
 static int
 take_option(struct parse *parse)
@@ -298,6 +307,12 @@ take_option(struct parse *parse)
         if (parse->at + 1 >= parse->argc)
             return usage(parse->ctl, "needs a value", arg);
         value = parse->argv[++parse->at];
+    } else if (rows[i].option == OPTION_WAIT && is_number_next(parse)) {
+        /* Otherwise "leave 4 --wait 5" would also take out node 5. */
+        return ctl_fail(parse->ctl, CTL_USAGE,
+                        "a number after --wait is ambiguous: write --wait=%s "
+                        "for a time limit, or put --wait last",
+                        parse->argv[parse->at + 1]);
     }
     if (!apply(parse, rows[i].option, value))
         return usage(parse->ctl, "invalid value for option", arg);

@@ -104,7 +104,7 @@ greet(struct peer *peer, const struct ctl *ctl)
 /* The context is there, or not; it may hold an error. */
 static bool
 take(struct peer *peer, const struct ctl *ctl, redisContext *context,
-     const char *where)
+     const char *where, const char *advice)
 {
     if (context == NULL)
         return fails(peer, CTL_NO_CONNECTION, where, "no memory");
@@ -112,9 +112,7 @@ take(struct peer *peer, const struct ctl *ctl, redisContext *context,
     if (context->err != 0) {
         char why[256];
 
-        (void)snprintf(why, sizeof(why),
-                       "%s (use -h and -p to choose another node)",
-                       context->errstr);
+        (void)snprintf(why, sizeof(why), "%s%s", context->errstr, advice);
         (void)fails(peer, CTL_NO_CONNECTION, where, why);
         peer_close(peer);
         return false;
@@ -122,9 +120,9 @@ take(struct peer *peer, const struct ctl *ctl, redisContext *context,
     return greet(peer, ctl);
 }
 
-bool
-peer_open(struct peer *peer, const struct ctl *ctl, const char *host,
-          uint16_t port, int64_t timeout_ms)
+static bool
+open_tcp(struct peer *peer, const struct ctl *ctl, const char *host,
+         uint16_t port, int64_t timeout_ms, const char *advice)
 {
     struct timeval timeout = interval(timeout_ms);
     redisContext *context = redisConnectWithTimeout(host, port, timeout);
@@ -134,22 +132,32 @@ peer_open(struct peer *peer, const struct ctl *ctl, const char *host,
     (void)snprintf(where, sizeof(where), "%s:%u", host, port);
     if (context != NULL && context->err == 0)
         (void)redisSetTimeout(context, timeout);
-    return take(peer, ctl, context, where);
+    return take(peer, ctl, context, where, advice);
+}
+
+bool
+peer_open(struct peer *peer, const struct ctl *ctl, const char *host,
+          uint16_t port, int64_t timeout_ms)
+{
+    return open_tcp(peer, ctl, host, port, timeout_ms, "");
 }
 
 bool
 peer_open_first(struct peer *peer, const struct ctl *ctl)
 {
     struct timeval timeout = interval(ctl->timeout_ms);
+    const char *advice = " (use -h and -p to choose another node)";
     redisContext *context;
 
-    if (ctl->socket_path == NULL)
-        return peer_open(peer, ctl, ctl->host, ctl->port, ctl->timeout_ms);
+    if (ctl->socket_path == NULL) {
+        return open_tcp(peer, ctl, ctl->host, ctl->port, ctl->timeout_ms,
+                        advice);
+    }
     *peer = (struct peer){0};
     context = redisConnectUnixWithTimeout(ctl->socket_path, timeout);
     if (context != NULL && context->err == 0)
         (void)redisSetTimeout(context, timeout);
-    return take(peer, ctl, context, ctl->socket_path);
+    return take(peer, ctl, context, ctl->socket_path, advice);
 }
 
 void

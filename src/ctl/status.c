@@ -195,11 +195,14 @@ check_view(struct status *status, const struct gathered *node)
     const redisReply *first = status->gather.status;
     size_t i;
 
+    /* A node that has not joined has neither data links nor a map. */
+    if (value_is(own_row(node), "phase", "fresh")) return;
     for (i = 0; i < value_count(rows); i++) {
         const redisReply *row = rows->element[i];
         long long other = (long long)value_int(row, "number");
 
-        if (value_bool(row, "self") || value_is(row, "health", "removed"))
+        if (value_bool(row, "self") || value_is(row, "health", "removed") ||
+            value_is(row, "phase", "fresh"))
             continue;
         if (!value_is(row, "health", "up") && !node->is_first) {
             problem(status, "node %lld sees node %lld as %s",
@@ -245,6 +248,25 @@ check_ring(struct status *status)
 }
 
 static void
+check_majority(struct status *status)
+{
+    uint32_t i, members = 0, up = 0;
+
+    for (i = 0; i < status->gather.count; i++) {
+        const struct gathered *node = &status->gather.nodes[i];
+
+        if (node->number == 0) continue; /* not yet a member */
+        members++;
+        if (value_is(node->row, "health", "up")) up++;
+    }
+    if (members == 0 || 2 * up > members) return;
+    problem(status,
+            "no majority (%u of %u members up), so no node can join or leave; "
+            "see \"Recover from a lost majority\" in membership.md",
+            up, members);
+}
+
+static void
 check(struct status *status)
 {
     uint32_t i;
@@ -252,6 +274,7 @@ check(struct status *status)
     for (i = 0; i < status->gather.count; i++)
         check_state(status, &status->gather.nodes[i]);
     check_ring(status);
+    check_majority(status);
     for (i = 0; i < status->gather.count; i++) {
         check_room(status, &status->gather.nodes[i]);
         check_figures(status, &status->gather.nodes[i]);

@@ -129,9 +129,28 @@ def test_usage_errors_and_a_ring_of_one(start_ring):
     for words in ("weight 1 heavy", "weight 1 -1", "replicas 0", "leave 1",
                   "jobs throttle fast", "jobs cancel"):
         assert ctl(node, *words.split(), "--yes", code=8)["error"]
+    assert "--wait=5" in ctl(node, "leave", 1, "--wait", 5, code=2)["error"]
+    forced = node.ctl("weight", 1, 2, "--force", "--dry-run")
+    assert "can lose data" in forced.stdout
     assert not ctl(node, "safe-to-stop", code=1)["safe"]
     level = ctl(node, "upgrade", "finalize", "--yes")
     assert level["level"] == level["supported"] > 1
+
+
+def test_status_explains_a_lost_majority(start_ring):
+    first, second = ring = start_ring(2, *OPTIONS)
+
+    def problems():
+        return "\n".join(ctl(first, "status", code=1)["problems"])
+
+    second.kill()
+    wait_for(lambda: "no majority (1 of 2" in problems())
+    assert "-h and -p" not in problems()
+    assert "-h and -p" in ctl(second, "status", code=3)["error"]
+    ring.add()[0].start(wait=False)
+    wait_for(lambda: "is FRESH" in problems())
+    assert "no majority (1 of 2" in problems()
+    assert "can't reach" not in problems()
 
 
 @pytest.mark.full

@@ -49,13 +49,17 @@ acting_node(const struct coord *coord, const struct cmd_call *call,
     const struct ring_list *list =
         ring_map_list(replica_map(coord->replica), slot);
     int64_t since_ms = coord->asker.deadline_ms - coord->timeout_ms;
+    /* its links to live owners may still be opening, or closing already */
+    bool is_returning = (replica_health(coord->replica, coord->replica->self) &
+                         PEER_RETURNING) != 0;
     uint16_t fit[RING_OWNERS_MAX];
     struct quorum quorum;
     uint32_t i, count;
 
     if (!route_may_pass_on(coord)) return RING_NOBODY;
     if (quorum_survivors(coord, list->owners, list->count) > 0 &&
-        (coord->op == NULL || coord_now(coord) - since_ms < ACTING_AFTER_MS)) {
+        (coord->op == NULL || is_returning ||
+         coord_now(coord) - since_ms < ACTING_AFTER_MS)) {
         return RING_NOBODY;
     }
     quorum = route_quorum(coord, call);

@@ -443,6 +443,22 @@ put_witness(struct coord *coord, const struct touched *touched, struct buf *out)
     return stands;
 }
 
+/* Return true if this node wrote the record on top of `touched`, in the same
+ * tenure. A primary that adopts the record then adopts both writes. */
+static bool
+is_successor(const struct coord *coord, const struct touched *touched,
+             const struct record *record)
+{
+    const struct replica *replica = coord->replica;
+
+    return record->stamp.bits > touched->newest.bits &&
+           stamp_node(record->stamp) == replica->self &&
+           replica_tenure_of(replica, touched->slot, record->stamp).bits ==
+               touched->tenure.bits &&
+           !replica_is_out(replica, touched->slot, record->stamp,
+                           touched->tenure);
+}
+
 /* Appends it as it is now; false: see copies_send_now. */
 static bool
 put_now(struct coord *coord, const struct touched *touched, enum copy_flag how,
@@ -460,7 +476,8 @@ put_now(struct coord *coord, const struct touched *touched, enum copy_flag how,
     is_fine =
         store_record_of(coord->store, touched->slot, touched->hash,
                         coord_wall(coord), &record) &&
-        (how == COPY_REPAIR || copies_are_still_of(coord, touched, &record));
+        (how == COPY_REPAIR || copies_are_still_of(coord, touched, &record) ||
+         (how == COPY_ADOPT && is_successor(coord, touched, &record)));
     if (is_fine) {
         if (how == COPY_REPAIR) {
             tenure =

@@ -18,7 +18,7 @@ enum {
     YIELD_MS = 100,       /* for who has it to give it; or, if he thinks that it
                            * is his, to use it, */
     YIELD_WANTED_MS = 10, /* and so long if somebody waits for it here */
-    CONNECT_MS = 500,     /* for links to open after a start */
+    CONNECT_MS = 3000,    /* for links to open after a start */
     FILL_MS = 200,        /* between two tries to make a short tenure full */
     PARTITION_AFTER_MS = 300, /* a link that is down for less is ignored */
     PARTITION_LINGER_MS = 30 * 1000, /* for hinted handoff and repair */

@@ -279,3 +279,52 @@ CASE(stop, a_renewal_that_overtakes_flushall_ends_no_other_tenure)
     SAYS(sim, node, "GET k", "$-1\r\n");
     sim_free(sim);
 }
+
+/* The next primary takes the tenure before a slow one's copies arrive. */
+CASE(stop, pipelined_writes_to_one_key_survive_a_forced_takeover)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 901);
+    uint32_t owners[3],
+        slot = store_key(sim_store(sim, 0), 0, BYTES_LIT("k")).slot, i;
+    struct stamp tenure;
+
+    owners_of(sim, 3, "k", owners);
+    for (i = 1; i < 3; i++)
+        sim_slow(sim, owners[0], owners[i], 60);
+    sim_say(sim, owners[0], 1, "SET k v NX\r\nDEL k\r\n");
+    (void)sim_run_for(sim, 10);
+    sim_say(sim, owners[0], 0, "SHUTDOWN\r\n");
+    tenure = stamp_next(STAMP_NEVER, sim_wall_ms(sim, owners[1]),
+                        sim_replica(sim, owners[1])->self);
+    for (i = 1; i < 3; i++) {
+        cr_assert(replica_promise(sim_replica(sim, owners[i]), slot, tenure,
+                                  stamp_node(tenure)));
+    }
+    cr_assert(strcmp(sim_hear(sim, owners[0], 1, 2), "+OK\r\n:1\r\n") == 0);
+    sim_free(sim);
+}
+
+CASE(stop, a_restarted_node_waits_for_its_links_before_it_uses_stand_ins)
+{
+    uint32_t owners[3], owner_bits, node;
+
+    for (node = 0; node < 5; node++) {
+        struct sim *sim = ring_of(&SLOPPY, 5, 902);
+
+        owners_of(sim, 5, "k", owners);
+        owner_bits = 1u << owners[0] | 1u << owners[1] | 1u << owners[2];
+        sim_set_setting(sim, SETTING_QUORUM_TIMEOUT_MS, "10000");
+        SAYS(sim, node, "INCR k", ":1\r\n");
+        stop(sim, node, DETECTED_MS);
+        sim_partition(sim, 1u << node, owner_bits & ~(1u << node));
+        sim_start(sim, node);
+        while (replica_map(sim_replica(sim, node)) == NULL)
+            (void)sim_run_for(sim, 10);
+        sim_say(sim, node, 1, "INCR k\r\n");
+        (void)sim_run_for(sim, 600);
+        sim_heal(sim);
+        cr_expect(strcmp(sim_hear(sim, node, 1, 1), ":2\r\n") == 0,
+                  "node %u: %s", node, sim_hear(sim, node, 1, 1));
+        sim_free(sim);
+    }
+}

@@ -124,3 +124,19 @@ tests_fuzz_fuzz_layout_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_fuzz_layout_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_layout_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
+
+check_PROGRAMS += tests/fuzz/replay_gossip
+tests_fuzz_replay_gossip_SOURCES = \
+	tests/fuzz/fuzz_gossip.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_gossip_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_gossip_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/gossip
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_gossip
+tests_fuzz_fuzz_gossip_SOURCES = tests/fuzz/fuzz_gossip.c
+tests_fuzz_fuzz_gossip_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_gossip_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_gossip_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif

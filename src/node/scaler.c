@@ -14,15 +14,12 @@
 #include "node/feature.h"
 #include "node/inside.h"
 #include "topology/autoscale.h"
+#include "topology/gauges.h"
 #include "topology/topology.h"
 
 #include <stdio.h>
 
-/* Gossip format. The signals are the first gauges. */
-enum { GAUGE_DATA = SCALE_SIGNALS, GAUGE_FREE, GAUGE_FLAGS };
-enum { FLAG_VALID = 1, FLAG_SYNCED = 2, FLAG_OUT_HOOK = 4, FLAG_IN_HOOK = 8 };
-
-enum { USABLE_PERCENT = 90 }; /* of a node's capacity, for a scale-in */
+enum { USABLE_PERCENT = 90 }; /* of a node's capacity, for planning */
 
 static const struct bytes task_name = {"scale-task", 10};
 
@@ -85,6 +82,7 @@ measure_storage(const struct ring *ring, uint64_t *gauges)
         gauges[GAUGE_FREE] = min_u64(evicts ? gauges[GAUGE_FREE] : UINT64_MAX,
                                      free_bytes(used, capacity));
     }
+    if (!evicts) gauges[GAUGE_FLAGS] |= FLAG_NO_EVICTION;
     if (!evicts && capacity > 0)
         gauges[SCALE_MEMORY] = min_u64(100, used * 100 / capacity);
 }

@@ -1,6 +1,7 @@
 src_libkula_a_SOURCES += \
 	src/topology/autoscale.c \
 	src/topology/autoscale.h \
+	src/topology/gauges.h \
 	src/topology/heal.c \
 	src/topology/heal.h \
 	src/topology/plan.c \

@@ -6,6 +6,7 @@
 #include "topology/plan.h"
 
 #include "base/memory.h"
+#include "topology/gauges.h"
 #include "topology/tokens.h"
 #include "topology/vote.h"
 
@@ -400,6 +401,72 @@ edit_and_check(struct planner *planner)
     return true;
 }
 
+/* Return the mean size of one copy of a slot. */
+static double
+bytes_per_slot(const struct members *members, const struct ring_map *map)
+{
+    double bytes = 0, slots = 0;
+    struct member_view view;
+    uint32_t i;
+
+    for (i = 0; members_at(members, i, &view); i++) {
+        uint32_t owned = ring_map_owned(map, view.number);
+
+        if (owned == 0 || view.health != MEMBER_UP ||
+            !(view.extras->gauges[GAUGE_FLAGS] & FLAG_VALID))
+            continue;
+        bytes += (double)view.extras->gauges[GAUGE_DATA];
+        slots += owned;
+    }
+    return slots > 0 ? bytes / slots : 0;
+}
+
+static bool
+has_room(struct planner *planner, const struct ring_map *map,
+         const struct member_view *view, double slot_bytes)
+{
+    const uint64_t *gauges = view->extras->gauges;
+    const double megabyte = 1024 * 1024;
+    double room = (double)gauges[GAUGE_DATA] + (double)gauges[GAUGE_FREE];
+    uint32_t slots = 0, slot;
+
+    if (view->health != MEMBER_UP || !(gauges[GAUGE_FLAGS] & FLAG_NO_EVICTION))
+        return true;
+    for (slot = 0; slot < ring_map_slot_count(map); slot++)
+        slots += ring_list_owns(ring_map_target(map, slot), view->number);
+    if (slots <= ring_map_owned(map, view->number) ||
+        slots * slot_bytes <= room)
+        return true;
+    return refuse(planner,
+                  "node %u would hold about %.0f MB but has room for %.0f MB "
+                  "and does not evict; add a node, raise its memory or disk "
+                  "limit, or force the change",
+                  view->number, slots * slot_bytes / megabyte, room / megabyte);
+}
+
+/* Growing, cancelling and restoring lost copies are never refused for room. */
+static bool
+check_room(struct planner *planner)
+{
+    enum topology_kind kind = planner->request->kind;
+    struct member_view view;
+    struct ring_map *map;
+    double slot_bytes;
+    bool fits = true;
+    uint32_t i;
+
+    if (planner->request->is_forced || planner->removes_dead ||
+        kind == TOPOLOGY_CANCEL || kind == TOPOLOGY_JOIN ||
+        kind == TOPOLOGY_PROMOTE)
+        return true;
+    map = layout_map(planner->draft);
+    slot_bytes = bytes_per_slot(planner->members, map);
+    for (i = 0; fits && members_at(planner->members, i, &view); i++)
+        fits = has_room(planner, map, &view, slot_bytes);
+    ring_map_free(map);
+    return fits;
+}
+
 static void
 describe(const struct topology_request *request, char out[LAYOUT_TEXT_BYTES])
 {
@@ -451,6 +518,10 @@ plan_change(const struct members *members, const struct topology_input *input,
         request->kind != TOPOLOGY_REPLACE && request->kind != TOPOLOGY_JOIN)
         tokens_even_out(planner.draft, planner.vnodes);
     planner.draft->epoch++;
+    if (!check_room(&planner)) {
+        layout_free(planner.draft);
+        return NULL;
+    }
     planner.draft->kind = (uint8_t)request->kind;
     planner.draft->source = (uint8_t)request->source;
     describe(request, planner.draft->description);

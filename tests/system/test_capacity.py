@@ -1,0 +1,39 @@
+"""The planner refuses changes whose data would not fit."""
+
+import os
+
+import pytest
+import redis
+
+from harness import wait_for
+
+
+def refusal(node, *change):
+    try:
+        node.call("KULA.TOPOLOGY", "PLAN", *change)
+    except redis.ResponseError as error:
+        return str(error)
+    return ""
+
+
+@pytest.mark.parametrize("remedy", [("maxmemory", "256mb"),
+                                    ("maxmemory-policy", "allkeys-lru")])
+def test_change_needs_room(start_ring, remedy):
+    ring = start_ring(2, "--replicas", 1, "--ring-weight", 1,
+                      "--maxmemory", "64mb",
+                      "--maxmemory-policy", "noeviction")
+    node = ring[0]
+    assert refusal(node, "LEAVE", 2) == ""
+    client = node.client()
+    for index in range(420):
+        client.set(f"key{index}", os.urandom(100_000))
+    changes = [("LEAVE", 2), ("RETIRE", 2), ("WEIGHT", 2, 0.01),
+               ("REPLICAS", 2)]
+    for change in changes:
+        wait_for(lambda: "has room for" in refusal(node, *change), change)
+        assert refusal(node, "FORCE", *change) == ""
+    assert refusal(node, "WEIGHT", 2, 1.1) == ""
+    for member in ring:
+        member.call("CONFIG", "SET", *remedy)
+    for change in changes:
+        wait_for(lambda: refusal(node, *change) == "", change)

@@ -379,9 +379,15 @@ edit_and_check(struct planner *planner)
     left = target_copies(planner->draft);
     if (left == 0)
         return refuse(planner, "no node would be left to hold the data");
-    if (planner->request->is_forced || kind == TOPOLOGY_CANCEL ||
-        kind == TOPOLOGY_JOIN || kind == TOPOLOGY_PROMOTE)
+    if (planner->request->is_forced || kind == TOPOLOGY_JOIN ||
+        kind == TOPOLOGY_PROMOTE)
         return true;
+    if (kind == TOPOLOGY_CANCEL) {
+        /* A removal may have relied on the node whose join is cancelled. */
+        copies = (uint32_t)min_u64(
+            copies, ring_replicas_total(&planner->draft->replicas));
+        if (left >= copies || !is_rebuilding(planner->draft)) return true;
+    }
     if (kind == TOPOLOGY_REPLICAS)
         copies = ring_replicas_total(&planner->draft->replicas);
     if (left < copies)

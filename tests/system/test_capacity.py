@@ -37,3 +37,26 @@ def test_change_needs_room(start_ring, remedy):
         member.call("CONFIG", "SET", *remedy)
     for change in changes:
         wait_for(lambda: refusal(node, *change) == "", change)
+
+
+def test_cancel_keeps_the_node_that_a_removal_relied_on(start_ring):
+    ring = start_ring(3, "--node-timeout-ms", 1000)
+    node, dead = ring[0], ring[2].id()
+    spare, = ring.add()
+    spare.options += ["--ring-role", "spare"]
+    ring.start()
+    client = node.client()
+    for index in range(500):
+        client.set(f"key{index}", os.urandom(10_000))
+    spare.call("CONFIG", "SET", "transfer-rate", 1000)
+
+    def apply(*change):
+        wait_for(lambda: node.call("KULA.TOPOLOGY", "APPLY", *change), change)
+        wait_for(lambda: "agreed" in node.call("KULA.TOPOLOGY", "STATUS"))
+
+    apply("PROMOTE", spare.id())
+    assert refusal(node, "CANCEL") == ""
+    ring[2].kill()
+    apply("REMOVE", dead)
+    assert "2 of 3 copies" in refusal(node, "CANCEL")
+    assert refusal(node, "FORCE", "CANCEL") == ""

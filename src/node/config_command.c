@@ -14,7 +14,7 @@
 
 #include <stdio.h>
 
-enum { CHANGES_MAX = 64, VALUE_BYTES_MAX = 512 };
+enum { CHANGES_MAX = 64, VALUE_BYTES_MAX = 512, MAXMEMORY_MIN = 1024 * 1024 };
 
 struct change {
     struct ring_config_key key;
@@ -93,6 +93,14 @@ normalize(const struct settings *current, enum setting id, struct bytes value,
     before = shown.used > 0 ? buf_bytes(&shown) : bytes_str("");
     err = settings_set(trial, id, &before, 1, why);
     if (err == ERR_OK) err = settings_set(trial, id, &value, 1, why);
+    /* A forgotten unit would evict every copy of every key. */
+    if (err == ERR_OK && id == SETTING_MAXMEMORY &&
+        settings_int(trial, id) > 0 &&
+        settings_int(trial, id) < MAXMEMORY_MIN) {
+        (void)snprintf(why, SETTING_WHY_BYTES,
+                       "it must be 0 or at least 1mb; is the unit missing?");
+        err = ERR_RANGE;
+    }
     settings_show(trial, id, out);
     settings_free(trial);
     buf_deinit(&shown);

@@ -65,6 +65,7 @@ def test_refusals_change_nothing_and_secrets_stay_hidden(start_ring):
                        "--enable-protected-configs", "yes")
     for name, text in [("requirepass", secret), ("dir", node.dir),
                        ("protected-mode", "no"), ("port", 1),
+                       ("maxmemory", 512),
                        ("scale-out-command", "true"), ("appendonly", "yes"),
                        ("no-such", 1), (POLICY, "noeviction\nx 1 y")]:
         refusal = config(node, "set", "timeout", 9, name, text, code=8)

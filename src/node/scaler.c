@@ -74,11 +74,13 @@ measure_storage(const struct ring *ring, uint64_t *gauges)
     used = stats.used_bytes -
            min_u64(stats.used_bytes, stats.heap_bytes - stats.object_bytes);
     gauges[GAUGE_DATA] = stats.object_bytes + stats.table_bytes;
+    gauges[GAUGE_PAYLOAD] = stats.object_bytes;
     gauges[GAUGE_FREE] = free_bytes(used, capacity);
     if (atomic_load(&shared->log) != NULL) {
         used = info_live_bytes(shared->store);
         capacity = disk_limit_capacity(shared->settings);
         gauges[GAUGE_DATA] = max_u64(gauges[GAUGE_DATA], used);
+        gauges[GAUGE_PAYLOAD] = max_u64(stats.object_bytes, used);
         gauges[GAUGE_FREE] = min_u64(evicts ? gauges[GAUGE_FREE] : UINT64_MAX,
                                      free_bytes(used, capacity));
     }

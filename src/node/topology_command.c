@@ -10,6 +10,7 @@
 #include "member/layout.h"
 #include "node/control.h"
 #include "node/inside.h"
+#include "topology/gauges.h"
 #include "topology/topology.h"
 
 #include <stdio.h>
@@ -146,7 +147,7 @@ measure(struct ring_map *map, struct movement *movement)
     ring_map_free(map);
 }
 
-/* From the memory use that the live members last gossiped. */
+/* From the data sizes that the live members last gossiped. */
 static uint64_t
 estimate_bytes(const struct members *members, const struct movement *movement)
 {
@@ -155,11 +156,14 @@ estimate_bytes(const struct members *members, const struct movement *movement)
     uint32_t i;
 
     for (i = 0; members_at(members, i, &view); i++) {
-        if (view.health != MEMBER_UP || view.facts->keys == 0) continue;
-        bytes += view.facts->memory_bytes;
+        uint64_t payload = view.extras->gauges[GAUGE_PAYLOAD];
+
+        if (view.health != MEMBER_UP || payload == 0) continue;
+        bytes += payload;
         slots += movement->now[view.number];
     }
-    return slots > 0 ? bytes / slots * movement->copies : 0;
+    if (slots == 0) return 0;
+    return (uint64_t)((double)bytes / (double)slots * (double)movement->copies);
 }
 
 /* `plan` is NULL for STATUS. */

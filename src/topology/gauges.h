@@ -6,8 +6,9 @@
 
 #include "topology/scale_policy.h"
 
-/* The scaling signals come first. DATA and FREE are in bytes. */
-enum { GAUGE_DATA = SCALE_SIGNALS, GAUGE_FREE, GAUGE_FLAGS };
+/* The scaling signals come first. DATA, FREE and PAYLOAD are in bytes.
+ * PAYLOAD is DATA without the index. */
+enum { GAUGE_DATA = SCALE_SIGNALS, GAUGE_FREE, GAUGE_FLAGS, GAUGE_PAYLOAD };
 enum {
     FLAG_VALID = 1,
     FLAG_SYNCED = 2,

@@ -137,7 +137,8 @@ remove_dead(struct planner *planner, const struct layout_member *member)
 {
     if (is_up(planner->members, member->number))
         return refuse(planner,
-                      "node %u is up; use leave to move its data first",
+                      "node %u is up; use leave to move its data first, or "
+                      "wait until it is DOWN if it has just failed",
                       member->number);
     planner->removes_dead = true;
     planner->discards_data |=

@@ -5,7 +5,7 @@ import os
 import pytest
 import redis
 
-from harness import wait_for
+from harness import pairs, wait_for
 
 
 def refusal(node, *change):
@@ -32,6 +32,9 @@ def test_change_needs_room(start_ring, remedy):
     for change in changes:
         wait_for(lambda: "has room for" in refusal(node, *change), change)
         assert refusal(node, "FORCE", *change) == ""
+    wait_for(lambda: 40e6 < pairs(node.call(
+        "KULA.TOPOLOGY", "PLAN", "FORCE", "REPLICAS", 2
+    ))["bytes_to_move"] < 52e6, "an estimate near the 42 MB written")
     assert refusal(node, "WEIGHT", 2, 1.1) == ""
     for member in ring:
         member.call("CONFIG", "SET", *remedy)

@@ -18,6 +18,7 @@ enum {
     YIELD_MS = 100,       /* for who has it to give it; or, if he thinks that it
                            * is his, to use it, */
     YIELD_WANTED_MS = 10, /* and so long if somebody waits for it here */
+    HANDOVER_MS = 500,    /* in place of YIELD_MS when a GIVE is sure to come */
     CONNECT_MS = 3000,    /* for links to open after a start */
     FILL_MS = 200,        /* between two tries to make a short tenure full */
     PARTITION_AFTER_MS = 300, /* a link that is down for less is ignored */
@@ -89,6 +90,18 @@ is_still_connecting(const struct keeper *keeper, uint32_t slot)
     return false;
 }
 
+/* Return true if the holder is stopping, or this node has just returned. Taking
+ * the tenure by force would fail the writes that a busy holder has in flight.
+ */
+static bool
+is_handover(const struct keeper *keeper, uint32_t holder)
+{
+    uint32_t health = replica_health(keeper->replica, holder);
+
+    return holder != keeper->replica->self && (health & PEER_REACHABLE) &&
+           ((health & PEER_RETURNING) || keeper->now_ms < keeper->settled_ms);
+}
+
 bool
 upkeep_wants(struct keeper *keeper, uint32_t slot,
              const struct slot_state *state, bool is_primary)
@@ -108,9 +121,12 @@ upkeep_wants(struct keeper *keeper, uint32_t slot,
         (state->promised.bits == replica->ceiling.bits ||
          (holder != RING_NOBODY &&
           (replica_health(replica, holder) & PEER_REACHABLE)))) {
+        int64_t until_ms =
+            keeper->now_ms +
+            (is_handover(keeper, holder) ? HANDOVER_MS : YIELD_MS);
+
         kept->yielded = state->promised;
-        if (kept->ask_after_ms < keeper->now_ms + YIELD_MS)
-            kept->ask_after_ms = keeper->now_ms + YIELD_MS;
+        if (kept->ask_after_ms < until_ms) kept->ask_after_ms = until_ms;
     }
     if (holder == replica->self && kept->yielded.bits != 0) {
         kept->yielded = STAMP_NEVER; /* it has been given */
@@ -118,7 +134,7 @@ upkeep_wants(struct keeper *keeper, uint32_t slot,
     }
     /* somebody waits for it here: who takes it in turns with this node has had
      * time to use it */
-    if (state->is_wanted && is_fought_for &&
+    if (state->is_wanted && is_fought_for && !is_handover(keeper, holder) &&
         kept->ask_after_ms > keeper->now_ms + YIELD_WANTED_MS) {
         kept->ask_after_ms = keeper->now_ms + YIELD_WANTED_MS;
     }

@@ -21,7 +21,7 @@ redis_compat_clients_hiredis_LDADD = $(HIREDIS_LIBS)
 
 check_scripts += redis-compat/run-differ redis-compat/run-differ-ring \
 	redis-compat/run-clients-ring redis-compat/check-score
-sanitize_scripts += redis-compat/run-differ \
+sanitize_scripts += redis-compat/run-differ-short \
 	$(if $(filter 1,$(KULA_FULL)),redis-compat/run-differ-ring)
 check_long_scripts += redis-compat/run-differ-long \
 	redis-compat/run-differ-ring-long redis-compat/run-clients

@@ -352,9 +352,10 @@ bus_announce(struct worker *worker, struct bus_link *link)
     static const struct frame ready = {.type = FRAME_READY};
     const struct bus_peer *peer = link->peer;
     bool is_caller = link->link.is_caller;
-    bool is_one_of_us = worker->bus->is_active && peer != NULL &&
-                        !peer->is_gone && (link->is_ready || !is_caller);
-    uint32_t number = is_one_of_us ? peer->number : 0;
+    bool is_one_of_us =
+        worker->bus->is_active && (link->is_ready || !is_caller);
+    uint32_t number =
+        is_one_of_us && peer != NULL && !peer->is_gone ? peer->number : 0;
 
     if (number == link->number) return;
     if (peer != NULL && peer->is_gone) {

@@ -3,6 +3,8 @@
  */
 #include "coord/inside.h"
 
+enum { UNFILLABLE_MS = 1000 }; /* then the survivors are asked again first */
+
 static struct quorum
 ring_quorum(const struct replica *replica)
 {
@@ -78,6 +80,22 @@ quorum_survivors(const struct coord *coord, const uint16_t *numbers,
     return survivors;
 }
 
+/* Return true if the surviving owners have just failed to grant a full tenure.
+ * A write that waited for one would hold up those behind it in its slot. */
+static bool
+is_unfillable(const struct coord *coord, uint32_t slot)
+{
+    const struct slot_state *state = &coord->replica->slots[slot];
+    bool is;
+
+    store_lock(coord->store, slot);
+    is = state->tenure != TENURE_NONE && state->is_lacking &&
+         state->is_unfillable &&
+         coord_wall(coord) < stamp_wall_ms(state->promised) + UNFILLABLE_MS;
+    store_unlock(coord->store, slot);
+    return is;
+}
+
 static bool
 is_lost_in(const struct coord *coord, const struct cmd_call *call,
            struct quorum quorum, uint32_t slot)
@@ -92,7 +110,7 @@ is_lost_in(const struct coord *coord, const struct cmd_call *call,
     if (!(call->spec->flags & CMD_WRITE))
         return owners < replica_cut(quorum.r, list);
     if (quorum.mode == MODE_STRICT) {
-        return owners < w ||
+        return owners < w || is_unfillable(coord, slot) ||
                owners < replica_overlap(list->count,
                                         replica_w(coord->replica, list));
     }

@@ -183,6 +183,7 @@ replica_shorten(struct replica *replica, uint32_t slot, int64_t wall_ms)
     if (state->is_lacking) return;
     state->promised = store_mint(replica->store, slot, wall_ms);
     state->is_short = state->is_lacking = true;
+    state->is_unfillable = false;
     replica_saw_short(replica, slot, state->promised);
     atomic_fetch_add_explicit(&replica->short_tenures, 1, memory_order_relaxed);
 }

@@ -88,8 +88,10 @@ struct slot_state {
     uint16_t promisers[RING_OWNERS_MAX];
     struct stamp compared; /* a round up to this one asked about the copy, which
                             * was not in doubt then */
-    bool is_partial; /* settled without an owner that is DOWN, so it may lack
-                      * acknowledged writes: its promises do not count */
+    bool is_partial;    /* settled without an owner that is DOWN, so it may lack
+                         * acknowledged writes: its promises do not count */
+    bool is_unfillable; /* is_lacking although enough owners promised: their
+                         * copies were not whole */
     bool is_lacking_values; /* it has stubs, perhaps of values that it should
                              * have: counted in replica->lacking */
 };

@@ -515,6 +515,10 @@ win(struct keeper *keeper, const struct ask *ask, const struct ask_slot *entry,
         take(keeper, entry->slot, list, ask->stamp,
              is_equal ? TENURE_HELD : TENURE_OPEN);
         state->is_short = state->is_lacking = is_short;
+        state->is_unfillable =
+            is_short &&
+            (uint32_t)__builtin_popcount(entry->granted) >=
+                replica_overlap(list->count, replica_w(replica, list));
         state->is_short_fine = false;
         keeper->slots[entry->slot].open = ask->stamp;
         keeper->slots[entry->slot].open_since = ++keeper->seq;

@@ -54,6 +54,7 @@ churn_propose(struct churn *churn, bool *may_lose)
     is_started = topology_propose(node->ring->topology, &request, why);
     ring_leave(&node->workers[0]);
     if (is_started && loses) *may_lose = false;
+    churn->has_cancelled |= is_started && request.kind == TOPOLOGY_CANCEL;
     return is_started;
 }
 

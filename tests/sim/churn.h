@@ -15,6 +15,7 @@ struct churn {
     struct verdict *verdict;
     uint32_t nodes;
     bool is_noisy;
+    bool has_cancelled;
     bool lowers_replicas; /* then the ring may shrink to two, and bears no loss
                            */
     uint64_t seen[SIM_NODES_MAX];   /* each node's epoch at the last look */

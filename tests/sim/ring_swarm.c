@@ -555,6 +555,10 @@ run_faults(struct world *world, struct totals *totals)
     /* what is side by side when they are apart is to be found in the end */
     if (world->plan.keeps_siblings) ring_clients_stop(world->clients);
     mend(world, true);
+    /* after a cancelled replacement, only replace-after removes a dead member
+     */
+    if (world->churn.has_cancelled && !world->plan.heals_itself)
+        sim_set_setting(world->sim, SETTING_REPLACE_AFTER, "120");
 }
 
 static void

@@ -557,7 +557,17 @@ forget(struct keeper *keeper, uint32_t slot)
 {
     struct replica *replica = keeper->replica;
 
+    /* Freeing millions of keys in one step would time out client requests. */
+    if (keeper->freed_ms != keeper->now_ms) {
+        keeper->freed_ms = keeper->now_ms;
+        keeper->freed_entries = 0;
+    }
+    if (keeper->freed_entries >= FREE_ENTRIES_PER_STEP) {
+        atomic_fetch_add_explicit(&replica->wanted, 1, memory_order_relaxed);
+        return;
+    }
     store_lock(replica->store, slot);
+    keeper->freed_entries += store_slot_entries(replica->store, slot);
     store_forget_slot(replica->store, slot);
     replica->slots[slot].is_kept = false;
     store_unlock(replica->store, slot);

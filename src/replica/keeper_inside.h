@@ -38,6 +38,7 @@ enum {
     FULL_MS = 5000,        /* a peer without room is left alone for */
     YOUNG_MS = 1000,       /* a slot written to this recently */
     PLAN_MS = 100,         /* while something is open */
+    FREE_ENTRIES_PER_STEP = 16384, /* of slots that were handed over */
     PLAN_IDLE_MS = 1000,
     PLAN_WANTED_MS = 10,
     ASK_OTHERS_AGAIN_MS = 1000, /* are you settled now? */
@@ -205,6 +206,8 @@ struct keeper {
     int64_t planned_ms, plan_ms, again_ms, publish_ms, settled_ms, scrub_ms;
     int64_t connected_ms;   /* when all peers were last reachable */
     int64_t partitioned_ms; /* until when may_be_partitioned holds */
+    int64_t freed_ms;       /* the step that freed_entries counts for */
+    uint32_t freed_entries;
     uint32_t scrub_slot;
     bool is_served_new, has_waited;
     struct ask asks[ASKS_MAX];

@@ -540,3 +540,28 @@ CASE(settle, doubts_that_are_raised_while_a_map_is_taken_are_counted)
     }
     world_free(world);
 }
+
+CASE(settle, slots_that_were_handed_over_are_freed_in_steps)
+{
+    enum { KEYS = 200000 };
+    struct world *world = world_new(3, 3, 2, 2);
+    struct store *store = world->nodes[1].store;
+    uint64_t most = 0;
+    uint32_t ms;
+
+    world_map(world, true);
+    world_run(world, 50);
+    fill(world, KEYS);
+    begin_join(world, 4);
+    world_run(world, 10000);
+    world_map(world, false);
+    for (ms = 0; ms < 5000; ms++) {
+        uint64_t before = store_count(store, 0);
+
+        world_run(world, 1);
+        most = max_u64(most, before - store_count(store, 0));
+    }
+    cr_expect(lt(u64, store_count(store, 0), KEYS - KEYS / 8));
+    cr_expect(lt(u64, most, KEYS / 10));
+    world_free(world);
+}

@@ -17,7 +17,7 @@ struct probe {
     char reply[12]; /* its first bytes; empty: none yet */
     uint32_t node, acked;
     int64_t sent_ms, due_ms;
-    bool ends_deleted, must_succeed;
+    bool ends_deleted, must_succeed, is_retry;
 };
 
 struct probes {
@@ -117,7 +117,8 @@ send_write(struct probes *probes, struct probe *probe)
     bool is_delete = probe->acked == 1 && probe->ends_deleted;
     char line[48];
 
-    probe->node = (uint32_t)rng_below(&probes->rng, probes->config.nodes);
+    if (!probe->is_retry)
+        probe->node = (uint32_t)rng_below(&probes->rng, probes->config.nodes);
     if (!is_serving(sim, probe->node)) return;
     probe->conn = sim_connect(sim, probe->node, 0, probe, NULL, on_bytes);
     if (probe->conn == NULL) return;
@@ -145,6 +146,12 @@ finish_write(struct probes *probes, struct probe *probe)
     if (probe->reply[0] != '+' && probe->reply[0] != ':') {
         if (probe->must_succeed &&
             probe->sent_ms > probes->fault_ms + PROBES_RECOVERY_MS) {
+            if (!probe->is_retry &&
+                strncmp(probe->reply, "-NOQUORUM", 9) == 0) {
+                probe->is_retry = true;
+                probe->due_ms = now_ms;
+                return;
+            }
             verdict_add(config->verdict,
                         "%s at %lld: write %u failed at node %u, which reaches "
                         "W owners: %s",

@@ -7,7 +7,8 @@
  *
  * Order: if both writes were acknowledged, the second wins.
  * Availability: once the faults have not changed for some seconds, a write
- * succeeds through every node that reaches W owners of the key.
+ * succeeds through every node that reaches W owners of the key. One NOQUORUM
+ * may be retried: a command on other, unavailable keys can hold up the slot.
  */
 #ifndef SIM_PROBES_H
 #define SIM_PROBES_H

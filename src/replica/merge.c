@@ -60,12 +60,30 @@ replica_saw_tenure(struct replica *replica, uint32_t slot, struct stamp tenure)
         log_tenure(replica, slot, tenure, false);
 }
 
+/* Return true if `tenure` extends a run of short tenures of one node. Keeping
+ * the first and last of a run is enough. A primary that keeps retrying would
+ * otherwise fill the list, after which its unacknowledged writes of an earlier
+ * full tenure could no longer be recognised as out of tenure. */
+static bool
+extends_short_run(const struct slot_state *state, struct stamp tenure)
+{
+    return tenure.bits > state->few[0].bits &&
+           state->few[1].bits > state->full[0].bits &&
+           stamp_node(state->few[0]) == stamp_node(tenure) &&
+           stamp_node(state->few[1]) == stamp_node(tenure);
+}
+
 void
 replica_saw_short(struct replica *replica, uint32_t slot, struct stamp tenure)
 {
     struct slot_state *state = &replica->slots[slot];
 
     if (state->few[0].bits == tenure.bits) return;
+    if (extends_short_run(state, tenure)) {
+        state->few[0] = tenure;
+        log_tenure(replica, slot, tenure, true);
+        return;
+    }
     if (insert(state->few, SHORTS_KEPT, &state->few_dropped, tenure))
         log_tenure(replica, slot, tenure, true);
 }

@@ -74,6 +74,7 @@ include src/ring/local.mk
 include src/resp/local.mk
 include src/bus/local.mk
 include src/log/local.mk
+include src/types/local.mk
 include src/store/local.mk
 include src/member/local.mk
 include src/command/local.mk

@@ -1,0 +1,100 @@
+/*
+ * collection.h - read and change the elements of a collection.
+ *
+ * Every type that is replicated by change set is a collection of elements:
+ *
+ *   type    addressed by   order                    element fields
+ *   hash    name           unspecified              name, value, expire_ms
+ *   set     name           unspecified              name
+ *   zset    name           score, then name         name, score
+ *   list    rank           position                 value
+ *   stream  name           name, as memcmp() sorts  name, value
+ *   rope    rank           position                 value: a page of a string
+ *
+ * A rank is a zero-based position in that order. Every type can be read by
+ * rank in O(log n). Small hashes and sets keep insertion order.
+ *
+ * Changes do not return errors. After a failed allocation the collection
+ * ignores further changes, and the transaction rolls back.
+ */
+#ifndef TYPES_COLLECTION_H
+#define TYPES_COLLECTION_H
+
+#include "base/bytes.h"
+
+/* The numbers are part of the log and bus formats. */
+enum value_type {
+    TYPE_STRING = 0, /* not a collection */
+    TYPE_HASH = 1,
+    TYPE_SET = 2,
+    TYPE_ZSET = 3,
+    TYPE_LIST = 4,
+    TYPE_STREAM = 5,
+    TYPE_ROPE = 6, /* a large string that is edited in place */
+};
+
+struct collection;
+
+/* The bytes of a returned element are valid until its collection changes.
+ * Those of an argument must not point into the collection being changed. */
+struct element {
+    struct bytes name, value;
+    double score;
+    int64_t expire_ms; /* Unix milliseconds; 0: never */
+};
+
+enum value_type collection_type(const struct collection *collection);
+/* Expired hash fields are neither counted nor returned. */
+uint64_t collection_count(const struct collection *collection);
+/* Total size of all names and values. */
+uint64_t collection_payload_bytes(const struct collection *collection);
+bool collection_has_failed(const struct collection *collection);
+
+/* Return false if there is no such element. */
+bool collection_find(const struct collection *collection, struct bytes name,
+                     struct element *out);
+bool collection_at(const struct collection *collection, uint64_t rank,
+                   struct element *out);
+
+enum collection_key { BY_SCORE, BY_NAME, BY_SCORE_AND_NAME };
+
+/* Count the elements of a sorted set or stream that sort before `bound`, and
+ * with `or_equal` those equal to it. BY_NAME assumes equal scores. */
+uint64_t collection_rank(const struct collection *collection,
+                         enum collection_key key, const struct element *bound,
+                         bool or_equal);
+
+/* Return false to stop. Must not change the collection being visited. */
+typedef bool element_visitor(void *context, const struct element *element);
+
+/* Visit up to `count` elements, starting at `rank`. */
+void collection_walk(const struct collection *collection, uint64_t rank,
+                     uint64_t count, bool is_reverse, element_visitor *visit,
+                     void *context);
+/* Visit about `count` elements of a hash, set or sorted set, with SCAN's
+ * guarantees. Return the next cursor, which is valid on every owner. */
+uint64_t collection_scan(const struct collection *collection, uint64_t cursor,
+                         uint64_t count, element_visitor *visit, void *context);
+
+enum put_outcome { PUT_ADDED, PUT_CHANGED, PUT_SAME };
+
+/* Add or replace the element of that name. */
+enum put_outcome collection_put(struct collection *collection,
+                                const struct element *element);
+/* Return true if the element existed. */
+bool collection_remove(struct collection *collection, struct bytes name);
+/* For every type. The range must exist. */
+void collection_remove_range(struct collection *collection, uint64_t rank,
+                             uint64_t count);
+
+/* For lists and ropes. Inserting at collection_count() appends. */
+void collection_insert(struct collection *collection, uint64_t rank,
+                       struct bytes value);
+void collection_set(struct collection *collection, uint64_t rank,
+                    struct bytes value);
+/* Overwrite part of a value, extending it with zeros as needed. The change set
+ * holds only the new bytes. For lists, ropes and streams. */
+void collection_patch(struct collection *collection, uint64_t rank,
+                      uint32_t offset, struct bytes bytes);
+
+#endif

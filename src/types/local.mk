@@ -1,0 +1,2 @@
+src_libkula_a_SOURCES += \
+	src/types/collection.h

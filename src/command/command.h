@@ -23,6 +23,7 @@
 #include "command/error_stats.h"
 #include "command/prefix.h"
 #include "command/rates.h"
+#include "command/routing.h"
 #include "command/write_class.h"
 #include "config/settings.h"
 #include "log/log.h"
@@ -85,6 +86,9 @@ struct cmd_spec {
     int32_t key_first, key_last, key_step; /* as COMMAND INFO; 0: no keys */
     void (*run)(struct cmd_call *call);
     write_classifier *classify; /* of a write; NULL: conditional */
+    enum cmd_route route;       /* see command/routing.h */
+    enum cmd_merge merge;
+    const char *peer_command; /* the internal command that the route sends */
     /* for keys that key_first.. can't describe (CMD_MOVABLEKEYS), else NULL:
      * writes argument indexes to `at` (room for arg_count), returns how many,
      * -1 if the arguments make no sense */
@@ -104,7 +108,7 @@ struct cmd_spec {
 
 enum cmd_key_shape { CMD_KEYS_NONE, CMD_KEYS_ONE, CMD_KEYS_MANY };
 
-enum { CMD_SPECS_MAX = 256 };
+enum { CMD_SPECS_MAX = 1024 };
 
 /* Statistics of one command on one worker; written by that worker alone. */
 struct cmd_stats {
@@ -328,10 +332,10 @@ struct cmd_env {
     int64_t wall_ms;           /* Unix milliseconds, of this turn */
     uint64_t wall_us;       /* Unix microseconds, of this turn: TIME, MONITOR */
     struct metrics metrics; /* base/metrics.h */
-    struct cmd_stats stats[CMD_SPECS_MAX]; /* by spec->index */
-    struct error_stats errors;             /* by first word */
-    struct buf scratch;       /* for a handler's use during one call */
-    struct cmd_limits limits; /* cmd_env_refresh() */
+    struct cmd_stats *stats;   /* owned; cmd_count() of them, by spec->index */
+    struct error_stats errors; /* by first word */
+    struct buf scratch;        /* for a handler's use during one call */
+    struct cmd_limits limits;  /* cmd_env_refresh() */
     struct cmd_recent recent;
     uint64_t ticks;         /* when the command before ended, this one began */
     struct store_key *keys; /* of the present command; owned, grows */
@@ -345,7 +349,7 @@ struct cmd_env {
     struct store_passing passing_room;
 };
 
-/* Zeroed memory in, ready for commands out. */
+/* Prepare zeroed memory for commands. Call cmd_table_init() first. */
 void cmd_env_init(struct cmd_env *env, struct cmd_shared *shared,
                   uint32_t worker);
 void cmd_env_deinit(struct cmd_env *env);

@@ -296,7 +296,7 @@ admin_config_resetstat(struct cmd_call *call)
 
         reset_metrics(&env->metrics);
         error_stats_reset(&env->errors);
-        for (j = 0; j < CMD_SPECS_MAX; j++) {
+        for (j = 0; j < cmd_count(); j++) {
             struct cmd_stats *stats = &env->stats[j];
             struct histogram *latency =
                 atomic_load_explicit(&stats->latency, memory_order_acquire);

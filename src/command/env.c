@@ -18,6 +18,7 @@ cmd_env_init(struct cmd_env *env, struct cmd_shared *shared, uint32_t worker)
 {
     env->shared = shared;
     env->worker = worker;
+    env->stats = mem_must_zero(cmd_count() * sizeof(*env->stats));
     env->slots = mem_must_array(NULL, SLOT_COUNT, sizeof(*env->slots));
     cmd_env_refresh(env);
 }
@@ -27,10 +28,10 @@ cmd_env_deinit(struct cmd_env *env)
 {
     uint32_t i;
 
-    for (i = 0; i < CMD_SPECS_MAX; i++) {
+    for (i = 0; env->stats != NULL && i < cmd_count(); i++)
         mem_free(env->stats[i].latency);
-        env->stats[i].latency = NULL;
-    }
+    mem_free(env->stats);
+    env->stats = NULL;
     mem_free(env->slots);
     mem_free(env->keys);
     mem_free(env->key_args);

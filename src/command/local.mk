@@ -2,6 +2,8 @@ src_libkula_a_SOURCES += \
 	src/command/admin.h \
 	src/command/bitfield.c \
 	src/command/bitmap.c \
+	src/command/call_stats.c \
+	src/command/call_stats.h \
 	src/command/client.c \
 	src/command/client.h \
 	src/command/client_line.c \
@@ -16,11 +18,16 @@ src_libkula_a_SOURCES += \
 	src/command/data.c \
 	src/command/data.h \
 	src/command/debug.c \
+	src/command/disk_values.c \
+	src/command/disk_values.h \
 	src/command/env.c \
 	src/command/error_stats.c \
 	src/command/error_stats.h \
 	src/command/expire.c \
 	src/command/families.h \
+	src/command/gates.c \
+	src/command/gates.h \
+	src/command/handler.c \
 	src/command/info.c \
 	src/command/info.h \
 	src/command/info_stats.c \
@@ -28,6 +35,8 @@ src_libkula_a_SOURCES += \
 	src/command/introspect.c \
 	src/command/introspect_docs.c \
 	src/command/introspect_table.c \
+	src/command/key_locks.c \
+	src/command/key_locks.h \
 	src/command/key_specs.c \
 	src/command/key_specs.h \
 	src/command/keys.c \
@@ -49,6 +58,7 @@ src_libkula_a_SOURCES += \
 	src/command/quorum.h \
 	src/command/rates.c \
 	src/command/rates.h \
+	src/command/routing.h \
 	src/command/save.c \
 	src/command/save.h \
 	src/command/server.c \

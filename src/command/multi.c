@@ -484,6 +484,7 @@ const struct cmd_spec cmd_multi_table[] = {
      .args_max = 1,
      .flags = CMD_NOSCRIPT | CMD_LOADING | CMD_STALE | CMD_SKIP_SLOWLOG |
               CMD_IN_MULTI,
+     .route = CMD_ROUTE_EXEC,
      .run = multi_exec,
      .acl = "slow transaction",
      .since = "1.2.0",
@@ -509,6 +510,7 @@ const struct cmd_spec cmd_multi_table[] = {
      .key_first = 1,
      .key_last = -1,
      .key_step = 1,
+     .route = CMD_ROUTE_WATCH,
      .run = multi_watch,
      .acl = "fast transaction",
      .key_spec = "RO",

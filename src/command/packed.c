@@ -199,7 +199,7 @@ static bool
 is_harmless(const struct cmd_spec *spec)
 {
     return strcmp(spec->name, "ping") == 0 || strcmp(spec->name, "echo") == 0 ||
-           strcmp(spec->name, "time") == 0 || strcmp(spec->name, "select") == 0;
+           strcmp(spec->name, "time") == 0 || spec->route == CMD_ROUTE_SELECT;
 }
 
 enum packed_kind
@@ -217,11 +217,11 @@ packed_kind(const struct client *client)
         } else if (!is_harmless(spec)) {
             is_mixed = true;
         }
-        if ((spec->flags & CMD_WHOLE) || strcmp(spec->name, "dbsize") == 0 ||
-            strcmp(spec->name, "wait") == 0)
+        if ((spec->flags & CMD_WHOLE) || spec->route == CMD_ROUTE_READ_ALL ||
+            spec->route == CMD_ROUTE_WAIT)
             has_keys = true;
         /* does it run at all? then what is behind goes to another database */
-        if (client->watched_count > 0 && strcmp(spec->name, "select") == 0)
+        if (client->watched_count > 0 && spec->route == CMD_ROUTE_SELECT)
             is_mixed = true;
     }
     if (!has_keys) return PACKED_HERE;
@@ -272,7 +272,7 @@ selected(const struct queued *queued, uint32_t db)
 {
     int64_t to;
 
-    if (strcmp(queued->spec->name, "select") != 0) return db;
+    if (queued->spec->route != CMD_ROUTE_SELECT) return db;
     if (!number_parse_int(queued->args[1], &to) || to < 0 || to >= STORE_DBS)
         return db;
     return (uint32_t)to;

@@ -14,7 +14,7 @@
  */
 #include "command/families.h"
 
-enum { NAMES_BITS = 10, NAMES_SIZE = 1 << NAMES_BITS };
+enum { NAMES_BITS = 11, NAMES_SIZE = 1 << NAMES_BITS };
 
 _Static_assert(CMD_SPECS_MAX * 2 <= NAMES_SIZE, "names stay sparse");
 
@@ -164,6 +164,16 @@ key_shape(const struct cmd_spec *row)
     return row->key_last == row->key_first ? CMD_KEYS_ONE : CMD_KEYS_MANY;
 }
 
+/* The arguments are groups that each begin with a key. */
+static bool
+can_be_split(const struct cmd_spec *row)
+{
+    return row->key_first == 1 && row->key_last == -1 &&
+           row->find_keys == NULL &&
+           (row->merge == CMD_MERGE_SUM || row->merge == CMD_MERGE_OK ||
+            row->merge == CMD_MERGE_BY_KEY);
+}
+
 void
 cmd_table_init(void)
 {
@@ -177,6 +187,7 @@ cmd_table_init(void)
             struct cmd_spec *copy = &table.rows[table.count];
 
             ASSERT(table.count < CMD_SPECS_MAX);
+            ASSERT(row->route != CMD_ROUTE_SPLIT || can_be_split(row));
             *copy = *row;
             copy->index = table.count++;
             copy->key_shape = key_shape(row);

@@ -73,23 +73,11 @@ is_in_turn(const struct parts *parts)
     return parts->join == JOIN_SEQUENCE || parts->join == JOIN_STEPS;
 }
 
-static const struct {
-    const char *name;
-    enum join join;
-} splits[] = {
-    {"del", JOIN_SUM},   {"unlink", JOIN_SUM},  {"exists", JOIN_SUM},
-    {"touch", JOIN_SUM}, {"mget", JOIN_VALUES}, {"mset", JOIN_OK},
-};
-
-static int
-split_of(const struct cmd_spec *spec)
+static enum join
+split_join(const struct cmd_spec *spec)
 {
-    uint32_t i;
-
-    for (i = 0; i < ARRAY_LEN(splits); i++) {
-        if (strcmp(spec->name, splits[i].name) == 0) return (int)i;
-    }
-    return -1;
+    if (spec->merge == CMD_MERGE_SUM) return JOIN_SUM;
+    return spec->merge == CMD_MERGE_OK ? JOIN_OK : JOIN_VALUES;
 }
 
 void
@@ -165,7 +153,7 @@ split(struct coord *coord, const struct cmd_call *call, enum join join)
     const struct ring_map *map = replica_map(coord->replica);
     bool is_write = (call->spec->flags & CMD_WRITE) != 0;
     struct parts *parts = mem_must_zero(sizeof(*parts));
-    uint32_t i;
+    uint32_t step = (uint32_t)call->spec->key_step, i, k;
 
     parts->join = join;
     parts->proto = call->client->proto;
@@ -191,12 +179,9 @@ split(struct coord *coord, const struct cmd_call *call, enum join join)
             return NULL;
         }
         parts->part_of[i] = (uint16_t)(part - parts->part);
-        wire_put_bytes(&part->args, call->args[call->key_args[i]]);
-        part->arg_count++;
-        if (join == JOIN_OK) {
-            wire_put_bytes(&part->args, call->args[call->key_args[i] + 1]);
-            part->arg_count++;
-        }
+        for (k = 0; k < step; k++)
+            wire_put_bytes(&part->args, call->args[call->key_args[i] + k]);
+        part->arg_count += step;
     }
     return parts;
 }
@@ -816,23 +801,23 @@ run_together(struct coord *coord, struct cmd_call *call)
 void
 parts_run(struct coord *coord, struct cmd_call *call)
 {
-    int which = split_of(call->spec);
     struct op *op = coord->op;
     struct parts *parts;
 
-    if (which < 0 || call->spec->key_shape != CMD_KEYS_MANY) {
+    if (call->spec->route != CMD_ROUTE_SPLIT) {
         run_together(coord, call);
         return;
     }
-    if (splits[which].join == JOIN_OK && call->arg_count % 2 == 0) {
+    if ((call->arg_count - 1) % (uint32_t)call->spec->key_step != 0) {
         size_t start = call->reply->out.used;
 
-        reply_error(call->reply,
-                    "ERR wrong number of arguments for 'mset' command");
+        reply_errorf(call->reply,
+                     "ERR wrong number of arguments for '%s' command",
+                     call->spec->name);
         execute_finish(coord, call, op, start);
         return;
     }
-    parts = split(coord, call, splits[which].join);
+    parts = split(coord, call, split_join(call->spec));
     if (op == NULL) {
         op = op_new(coord, call);
         call->is_taken = true;

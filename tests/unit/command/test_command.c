@@ -36,6 +36,28 @@ CASE(command, every_row_is_found_by_its_own_name)
     }
 }
 
+CASE(command, routes_name_internal_commands_that_merge_alike)
+{
+    uint32_t i, count = 0;
+
+    cmd_table_init();
+    for (i = 0; i < cmd_count(); i++) {
+        const struct cmd_spec *spec = cmd_at(i), *peer;
+
+        /* the coordinator would run it on one node's share of the keys */
+        if (spec->flags & CMD_WHOLE)
+            cr_expect(spec->route != CMD_ROUTE_BY_KEYS, "%s", spec->name);
+        if (spec->peer_command == NULL) continue;
+        peer = cmd_find_name(bytes_str(spec->peer_command));
+        cr_assert(peer != NULL && (peer->flags & CMD_INTERNAL), "%s",
+                  spec->name);
+        if (spec->route == CMD_ROUTE_READ_ALL)
+            cr_expect(peer->merge == spec->merge, "%s", spec->name);
+        count++;
+    }
+    cr_expect(count > 0);
+}
+
 CASE(command, containers_lead_to_their_subcommands)
 {
     struct bytes args[2] = {BYTES_LIT("Client"), BYTES_LIT("LIST")};

@@ -1,0 +1,49 @@
+/*
+ * The rare parts of counting a command. The common part is inline.
+ */
+#include "command/call_stats.h"
+
+#include "base/memory.h"
+#include "command/latency.h"
+#include "command/slowlog.h"
+
+NOINLINE void
+call_stats_note_errors(struct cmd_call *call, struct cmd_stats *stats)
+{
+    const struct reply *reply = call->reply;
+    size_t at = reply->last_error;
+
+    metric_add(&stats->failed, 1);
+    metric_add(&call->env->metrics.error_replies, reply->errors);
+    if (at < reply->out.used) {
+        error_stats_note(&call->env->errors,
+                         bytes_of(reply->out.data + at, reply->out.used - at));
+    }
+    call->reply->errors = 0;
+}
+
+NOINLINE struct histogram *
+call_stats_new_histogram(struct cmd_stats *stats)
+{
+    stats->latency = mem_must_zero(sizeof(*stats->latency));
+    return stats->latency;
+}
+
+NOINLINE void
+call_stats_note_slow(struct cmd_call *call, uint64_t duration_us)
+{
+    slowlog_note(call, duration_us);
+    latency_note_call(call, duration_us);
+}
+
+void
+cmd_feed_monitors(struct cmd_call *call)
+{
+    const struct cmd_shared *shared = call->env->shared;
+
+    if (UNLIKELY(atomic_load_explicit(&shared->monitor_count,
+                                      memory_order_relaxed) > 0) &&
+        !(call->spec->flags & (CMD_SKIP_MONITOR | CMD_ADMIN))) {
+        shared->host->feed(call);
+    }
+}

@@ -1,0 +1,405 @@
+/*
+ * The gates run in Redis's order, so a command with two faults gets the same
+ * error. Most commands pass them all with one comparison of flags.
+ */
+#include "command/gates.h"
+
+#include "base/err.h"
+#include "base/memory.h"
+#include "command/multi.h"
+#include "command/packed.h"
+
+#include <stdio.h>
+
+enum { UNKNOWN_ARGS_MAX = 128 }; /* bytes of arguments shown, as Redis */
+
+bool
+cmd_needs_auth(const struct cmd_call *call)
+{
+    char *password;
+    bool is_set;
+
+    if (call->client->flags & CLIENT_AUTHENTICATED) return false;
+    password = settings_text(call->env->shared->settings, SETTING_REQUIREPASS);
+    is_set = password != NULL && password[0] != '\0';
+    mem_free(password);
+    return is_set;
+}
+
+/* `message` without '-'; EXEC that is refused ends its transaction. */
+static void
+reject(struct cmd_call *call, const char *message)
+{
+    struct cmd_env *env = call->env;
+    const char *text = message;
+
+    multi_taint(call->client);
+    if (call->spec != NULL) {
+        atomic_fetch_add_explicit(&env->stats[call->spec->index].rejected, 1,
+                                  memory_order_relaxed);
+    }
+    if (call->spec != NULL && call->spec->run == multi_exec) {
+        multi_discard(call->client);
+        if (strncmp(text, "ERR ", 4) == 0) text += 4;
+        reply_errorf(call->reply,
+                     "EXECABORT Transaction discarded because of: %s", text);
+        error_stats_note(&env->errors, BYTES_LIT("EXECABORT"));
+    } else {
+        reply_error(call->reply, text);
+        error_stats_note(&env->errors, bytes_str(text));
+    }
+    metric_add(&env->metrics.error_replies, 1);
+}
+
+static void
+reject_unknown(struct cmd_call *call)
+{
+    char args[UNKNOWN_ARGS_MAX + 8] = "", message[512];
+    size_t used = 0;
+    uint32_t i;
+
+    for (i = 1; i < call->arg_count && used < UNKNOWN_ARGS_MAX; i++) {
+        size_t room = UNKNOWN_ARGS_MAX - used;
+        size_t size = min_u64(call->args[i].size, room);
+
+        used += (size_t)snprintf(args + used, sizeof(args) - used, "'%.*s' ",
+                                 (int)size, call->args[i].data);
+    }
+    (void)snprintf(message, sizeof(message),
+                   "ERR unknown command '%.*s', with args beginning with: %s",
+                   (int)min_u64(call->args[0].size, 128), call->args[0].data,
+                   args);
+    reject(call, message);
+}
+
+static void
+reject_subcommand(struct cmd_call *call)
+{
+    char name[64], message[256];
+    size_t i;
+
+    for (i = 0; i < call->args[0].size && i < sizeof(name) - 1; i++) {
+        char c = call->args[0].data[i];
+
+        name[i] = c >= 'a' && c <= 'z' ? (char)(c - 'a' + 'A') : c;
+    }
+    name[i] = '\0';
+    (void)snprintf(
+        message, sizeof(message), "ERR unknown subcommand '%.*s'. Try %s HELP.",
+        (int)min_u64(call->args[1].size, 128), call->args[1].data, name);
+    call->spec = NULL; /* as Redis: nobody's rejection */
+    reject(call, message);
+}
+
+static bool
+arity_is_right(const struct cmd_call *call)
+{
+    const struct cmd_spec *spec = call->spec;
+    int64_t count = call->arg_count;
+
+    return count >= spec->args_min &&
+           (spec->args_max == CMD_ARGS_ANY || count <= spec->args_max);
+}
+
+static void
+reject_arity(struct cmd_call *call)
+{
+    char message[160];
+
+    (void)snprintf(message, sizeof(message),
+                   "ERR wrong number of arguments for '%s' command",
+                   call->spec->name);
+    reject(call, message);
+}
+
+static inline size_t
+call_bytes(const struct cmd_call *call)
+{
+    size_t bytes = 0;
+    uint32_t i;
+
+    for (i = 1; i < call->arg_count; i++)
+        bytes += call->args[i].size;
+    return bytes;
+}
+
+static inline bool
+has_room(struct cmd_call *call)
+{
+    size_t bytes = multi_bytes(call->client) + call_bytes(call);
+
+    /* the store is the loader's, who makes room himself */
+    if (UNLIKELY(atomic_load_explicit(&call->env->shared->loading.is_on,
+                                      memory_order_relaxed)))
+        return true;
+    if (UNLIKELY(store_is_disk_full(call->store))) return false;
+    return store_make_room(call->store, bytes, call->wall_ms) == ERR_OK;
+}
+
+/* In a transaction everything that would be kept needs room. */
+static bool
+wants_room(const struct cmd_call *call)
+{
+    uint32_t flags = call->spec->flags;
+
+    if (call->spec->run == multi_exec) flags = multi_flags(call->client);
+    if (flags & CMD_DENYOOM) return true;
+    return (call->client->flags & CLIENT_MULTI) &&
+           !(call->spec->flags & CMD_IN_MULTI);
+}
+
+/* This command is one that the log would have to take, which it can't. */
+static NOINLINE bool
+is_disk_in_the_way(const struct cmd_call *call)
+{
+    uint32_t flags = call->spec->flags;
+
+    if (call->spec->run == multi_exec) flags = multi_flags(call->client);
+    return (flags & CMD_WRITE) &&
+           settings_int(call->env->shared->settings,
+                        SETTING_STOP_WRITES_ON_BGSAVE_ERROR) != 0;
+}
+
+static NOINLINE enum log_room
+large_room(const struct cmd_call *call, struct log *log)
+{
+    enum { BESIDE = 64 }; /* what the log says of a key besides, at most */
+
+    if (call->spec == NULL || !cmd_may_write(call)) return LOG_ROOM_NOW;
+    return log_room_for(log, multi_bytes(call->client) + call_bytes(call) +
+                                 (uint64_t)call->arg_count * BESIDE);
+}
+
+/* A few are more than what is left when others are refused. */
+static inline enum log_room
+room_of(const struct cmd_call *call, struct log *log)
+{
+    enum { LARGE = 64 * 1024 };
+
+    if (LIKELY(call_bytes(call) + multi_bytes(call->client) < LARGE))
+        return LOG_ROOM_NOW;
+    return large_room(call, log);
+}
+
+bool
+cmd_waits_for_log(const struct cmd_call *call)
+{
+    struct log *log =
+        atomic_load_explicit(&call->env->shared->log, memory_order_acquire);
+
+    if (LIKELY(log == NULL)) return false;
+    if (UNLIKELY(log_is_behind(log)) && call->spec != NULL &&
+        cmd_may_write(call) && !store_is_disk_full(call->store)) {
+        return true; /* else it is refused */
+    }
+    return room_of(call, log) == LOG_ROOM_SOON;
+}
+
+/* It would write anew what is there; not a GETEX that only reads, nor a time in
+ * the past, which deletes. */
+static bool
+would_renew(const struct cmd_call *call)
+{
+    if (strcmp(call->spec->name, "getex") == 0) return call->arg_count > 2;
+    return call->arg_count < 3 || call->args[2].size == 0 ||
+           (call->args[2].data[0] != '-' && !cmd_arg_is(call, 2, "0"));
+}
+
+bool
+cmd_check_log(struct cmd_call *call)
+{
+    struct log *log =
+        atomic_load_explicit(&call->env->shared->log, memory_order_acquire);
+    char text[96];
+
+    if ((call->spec->flags & CMD_RENEWS) &&
+        UNLIKELY(store_is_disk_full(call->store)) && would_renew(call)) {
+        reject(call, GATES_OOM_TEXT);
+        return false;
+    }
+    if (LIKELY(log == NULL) ||
+        LIKELY(log_may_write(log) && room_of(call, log) != LOG_ROOM_NONE &&
+               (log_may_grow(log) || !(call->spec->flags & CMD_DENYOOM))) ||
+        !is_disk_in_the_way(call)) {
+        return true;
+    }
+    (void)snprintf(
+        text, sizeof(text), "MISCONF Errors writing to the AOF file: %s",
+        log_error(log) != 0 ? log_error_text(log) : "No space left on device");
+    reject(call, text);
+    return false;
+}
+
+void
+gates_check_logged(struct cmd_call *call, size_t start, bool is_write)
+{
+    const struct log *log =
+        atomic_load_explicit(&call->env->shared->log, memory_order_acquire);
+
+    if (LIKELY(log == NULL) || !is_write ||
+        LIKELY(log_failed_at(log) == LOG_NO_FAILURE) ||
+        call->reply->out.used <= start ||
+        settings_int(call->env->shared->settings,
+                     SETTING_STOP_WRITES_ON_BGSAVE_ERROR) == 0) {
+        return;
+    }
+    call->reply->out.used = start;
+    reply_errorf(call->reply,
+                 "MISCONF Errors writing to the AOF file: %s; the command ran, "
+                 "but a restart may lose its changes",
+                 log_error_text(log));
+}
+
+static inline bool
+is_loading(const struct cmd_call *call)
+{
+    /* acquire: the store's hash key is as it was made while loading */
+    return atomic_load_explicit(&call->env->shared->is_loading,
+                                memory_order_acquire);
+}
+
+/* Nothing that names or holds keys: what they hash to may be changing. */
+static bool
+runs_while_loading(const struct cmd_call *call)
+{
+    const struct cmd_spec *spec = call->spec;
+
+    if (!(spec->flags & CMD_LOADING) || spec->key_shape != CMD_KEYS_NONE)
+        return false;
+    return spec->run != multi_exec ||
+           !(multi_flags(call->client) & (CMD_WRITE | CMD_READONLY));
+}
+
+/* The other nodes of the ring run it, as soon as this one has a link to any. */
+static bool
+is_passed_on(const struct cmd_call *call)
+{
+    const struct cmd_spec *spec = call->spec;
+    const struct cmd_router *router = call->env->router;
+
+    if (!atomic_load(&call->env->shared->passes_on))
+        return !is_loading(call); /* it has ended in this moment */
+    if (router == NULL || !router->reaches_any(router->self) ||
+        spec->run == multi_watch) {
+        return false;
+    }
+    if (spec->run == multi_exec) {
+        return (call->client->flags & CLIENT_DIRTY_EXEC) ||
+               packed_kind(call->client) == PACKED_WHOLE;
+    }
+    /* PING and ECHO: whoever asks wants to know whether he would be served */
+    return spec->key_shape != CMD_KEYS_NONE ||
+           strcmp(spec->group, "connection") == 0;
+}
+
+static const char *
+why_loading(const struct cmd_shared *shared)
+{
+    if (atomic_load(&shared->is_twin)) {
+        return "DUPLICATE another node has this node's id (a copied data "
+               "directory?); stop this process";
+    }
+    return atomic_load(&shared->loading.is_on)
+               ? "LOADING Redis is loading the dataset in memory"
+               : "LOADING this node has not found its ring yet (its log file "
+                 "says more)";
+}
+
+static NOINLINE bool
+passes_slowly(struct cmd_call *call)
+{
+    const struct cmd_spec *spec = call->spec;
+
+    if (spec == NULL || (spec->flags & CMD_INTERNAL)) {
+        call->spec = NULL;
+        reject_unknown(call);
+        return false;
+    }
+    if ((spec->flags & CMD_SUBCOMMANDS) && call->arg_count >= 2) {
+        reject_subcommand(call);
+        return false;
+    }
+    if (!arity_is_right(call)) {
+        reject_arity(call);
+        return false;
+    }
+    if (!(spec->flags & CMD_NO_AUTH) && cmd_needs_auth(call)) {
+        reject(call, "NOAUTH Authentication required.");
+        return false;
+    }
+    if (is_loading(call) && !runs_while_loading(call) && !is_passed_on(call)) {
+        reject(call, why_loading(call->env->shared));
+        return false;
+    }
+    if ((call->client->flags & CLIENT_MULTI) && (spec->flags & CMD_NO_MULTI)) {
+        reject(call, "ERR Command not allowed inside a transaction");
+        return false;
+    }
+    if (wants_room(call) && !has_room(call)) {
+        reject(call, GATES_OOM_TEXT);
+        return false;
+    }
+    if (!cmd_check_log(call)) return false;
+    if ((call->client->flags & CLIENT_MONITOR) &&
+        (spec->flags & (CMD_WRITE | CMD_READONLY | CMD_MAY_REPLICATE))) {
+        reject(call, "ERR Replica can't interact with the keyspace");
+        return false;
+    }
+    return true;
+}
+
+bool
+gates_pass(struct cmd_call *call)
+{
+    const struct cmd_spec *spec = call->spec;
+    const uint32_t watched =
+        CLIENT_AUTHENTICATED | CLIENT_MULTI | CLIENT_MONITOR;
+
+    if (UNLIKELY(spec == NULL ||
+                 (spec->flags & (CMD_SUBCOMMANDS | CMD_INTERNAL)) ||
+                 !arity_is_right(call) || is_loading(call) ||
+                 (call->client->flags & watched) != CLIENT_AUTHENTICATED)) {
+        return passes_slowly(call);
+    }
+    if ((spec->flags & CMD_DENYOOM) && UNLIKELY(!has_room(call))) {
+        reject(call, GATES_OOM_TEXT);
+        return false;
+    }
+    return cmd_check_log(call);
+}
+
+bool
+cmd_may_write(const struct cmd_call *call)
+{
+    uint32_t flags = call->spec != NULL ? call->spec->flags : 0;
+
+    if (call->spec != NULL && call->spec->run == multi_exec)
+        flags |= multi_flags(call->client);
+    return (flags & (CMD_WRITE | CMD_MAY_REPLICATE)) != 0;
+}
+
+const char *
+cmd_refuses_writes(const struct cmd_env *env)
+{
+    const struct cmd_shared *shared = env->shared;
+    const struct log *log =
+        atomic_load_explicit(&shared->log, memory_order_acquire);
+
+    if (store_is_disk_full(shared->store)) return "disk-max-bytes";
+    if (log != NULL && !log_may_write(log) &&
+        settings_int(shared->settings, SETTING_STOP_WRITES_ON_BGSAVE_ERROR)) {
+        return log_error_text(log);
+    }
+    if (atomic_load(&shared->loading.is_on)) return NULL;
+    return store_make_room(shared->store, 0, env->wall_ms) == ERR_OK
+               ? NULL
+               : "maxmemory";
+}
+
+bool
+cmd_check_room(struct cmd_call *call)
+{
+    if (LIKELY(has_room(call))) return true;
+    reject(call, GATES_OOM_TEXT);
+    return false;
+}

@@ -1,0 +1,18 @@
+/*
+ * gates.h - checks that a command must pass before it runs.
+ */
+#ifndef COMMAND_GATES_H
+#define COMMAND_GATES_H
+
+#include "command/command.h"
+
+#define GATES_OOM_TEXT "OOM command not allowed when used memory > 'maxmemory'."
+
+/* Return true if the command may run. Otherwise reply with an error, count the
+ * rejection and taint an open MULTI. */
+bool gates_pass(struct cmd_call *call);
+/* Replace the reply that begins at `start` if the log failed while the command
+ * ran: without replicas, the write would not survive the process. */
+void gates_check_logged(struct cmd_call *call, size_t start, bool is_write);
+
+#endif

@@ -1,0 +1,46 @@
+/*
+ * Helpers for command handlers: key lookup and argument parsing.
+ */
+#include "base/err.h"
+#include "base/number.h"
+#include "command/command.h"
+
+struct object *
+cmd_peek(struct cmd_call *call, const struct store_key *key)
+{
+    uint32_t touch =
+        call->client->flags & CLIENT_NO_TOUCH ? STORE_NO_TOUCH : STORE_TOUCH;
+
+    if (UNLIKELY(call->env->passing != NULL)) {
+        ASSERT(key->hash == call->key.hash); /* the value that passes is its */
+        return call->env->passing;
+    }
+    if (call->spec->flags & CMD_HEAD) touch |= STORE_HEAD;
+    return store_get(call->store, key, (enum store_touch)touch, call->wall_ms);
+}
+
+struct object *
+cmd_read(struct cmd_call *call, const struct store_key *key)
+{
+    struct object *object = cmd_peek(call, key);
+    struct metrics *metrics = &call->env->metrics;
+
+    metric_add(object != NULL ? &metrics->keyspace_hits
+                              : &metrics->keyspace_misses,
+               1);
+    return object;
+}
+
+bool
+cmd_int_arg(struct cmd_call *call, uint32_t at, int64_t *value)
+{
+    if (number_parse_int(call->args[at], value)) return true;
+    reply_error(call->reply, "ERR value is not an integer or out of range");
+    return false;
+}
+
+bool
+cmd_arg_is(const struct cmd_call *call, uint32_t at, const char *lower)
+{
+    return bytes_is_nocase(call->args[at], lower);
+}

@@ -9,7 +9,6 @@
  *   zset    name           score, then name         name, score
  *   list    rank           position                 value
  *   stream  name           name, as memcmp() sorts  name, value
- *   rope    rank           position                 value: a page of a string
  *
  * A rank is a zero-based position in that order. Every type can be read by
  * rank in O(log n). Small hashes and sets keep insertion order.
@@ -30,7 +29,7 @@ enum value_type {
     TYPE_ZSET = 3,
     TYPE_LIST = 4,
     TYPE_STREAM = 5,
-    TYPE_ROPE = 6, /* a large string that is edited in place */
+    TYPE_BYTES = 6, /* a large string that is edited in place */
 };
 
 struct collection;
@@ -46,7 +45,7 @@ struct element {
 enum value_type collection_type(const struct collection *collection);
 /* Expired hash fields are neither counted nor returned. */
 uint64_t collection_count(const struct collection *collection);
-/* Total size of all names and values. */
+/* Approximate size of all names and values. */
 uint64_t collection_payload_bytes(const struct collection *collection);
 bool collection_has_failed(const struct collection *collection);
 
@@ -87,13 +86,13 @@ bool collection_remove(struct collection *collection, struct bytes name);
 void collection_remove_range(struct collection *collection, uint64_t rank,
                              uint64_t count);
 
-/* For lists and ropes. Inserting at collection_count() appends. */
+/* For lists. Inserting at collection_count() appends. */
 void collection_insert(struct collection *collection, uint64_t rank,
                        struct bytes value);
 void collection_set(struct collection *collection, uint64_t rank,
                     struct bytes value);
 /* Overwrite part of a value, extending it with zeros as needed. The change set
- * holds only the new bytes. For lists, ropes and streams. */
+ * holds only the new bytes. For lists and streams. */
 void collection_patch(struct collection *collection, uint64_t rank,
                       uint32_t offset, struct bytes bytes);
 

@@ -21,6 +21,7 @@ src_libkula_a_SOURCES += \
 	src/base/node_id.h \
 	src/base/number.c \
 	src/base/number.h \
+	src/base/number_double.c \
 	src/base/pack.c \
 	src/base/pack.h \
 	src/base/rng.h \

@@ -104,24 +104,6 @@ number_format_float(char out[NUMBER_FLOAT_ROOM], long double value)
     return size;
 }
 
-size_t
-number_format_double(char out[64], double value)
-{
-    int printed;
-
-    if (isinf(value)) {
-        memcpy(out, value > 0 ? "inf" : "-inf", value > 0 ? 4 : 5);
-        return value > 0 ? 3 : 4;
-    }
-    if (isnan(value)) {
-        memcpy(out, "nan", 4);
-        return 3;
-    }
-    printed = snprintf(out, 64, "%.17g", value);
-    ASSERT(printed > 0 && printed < 64);
-    return (size_t)printed;
-}
-
 /* A memory unit's size, 0 if there is no such unit. */
 static int64_t
 unit_bytes(struct bytes unit)

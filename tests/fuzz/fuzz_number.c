@@ -50,6 +50,11 @@ try_double(struct bytes text)
     char out[64];
     double value, again;
 
+    if (number_parse_double(text, &value) && text.size < sizeof(out)) {
+        memcpy(out, text.data, text.size);
+        out[text.size] = '\0';
+        if (strtod(out, NULL) != value) abort();
+    }
     if (text.size < sizeof(value)) return;
     memcpy(&value, text.data, sizeof(value));
     out[number_format_double(out, value)] = '\0';

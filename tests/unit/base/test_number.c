@@ -1,7 +1,10 @@
 #include "base/number.h"
+#include "base/rng.h"
 #include "support/case.h"
 
 #include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
 
 static void
 expect_int(const char *text, int64_t wanted)
@@ -110,18 +113,95 @@ CASE(number, the_largest_float_fits_its_room)
     cr_expect(eq(sz, size, 4934));
 }
 
-CASE(number, doubles_print_17_digits)
+CASE(number, doubles_print_as_in_redis_7_2)
 {
+    static const char *const texts[] = {
+        "0",
+        "-0",
+        "-3",
+        "0.1",
+        "-1.5",
+        "inf",
+        "-inf",
+        "nan",
+        "0.000001",
+        "1e-7",
+        "5e-324",
+        "1.23456e-4",
+        "9e+18",
+        "1e+21",
+        "0.00125",
+        "1234567.1234",
+        "4611686018427387904",
+        "1234567890123456800000",
+        "0.30000000000000004",
+        "1700000000.123456",
+        "1.7000000001234567e+9",
+        "1.7976931348623157e+308",
+    };
     char out[64];
 
-    out[number_format_double(out, 0.1)] = '\0';
-    cr_expect(eq(str, out, (char *)"0.10000000000000001"));
-    out[number_format_double(out, -3)] = '\0';
-    cr_expect(eq(str, out, (char *)"-3"));
-    out[number_format_double(out, (double)-INFINITY)] = '\0';
-    cr_expect(eq(str, out, (char *)"-inf"));
-    out[number_format_double(out, (double)NAN)] = '\0';
-    cr_expect(eq(str, out, (char *)"nan"));
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
+        out[number_format_double(out, strtod(texts[i], NULL))] = '\0';
+        cr_expect(eq(str, out, (char *)texts[i]));
+    }
+}
+
+static int
+significant_digits(const char *text)
+{
+    int count = 0, zeros = 0;
+
+    for (; *text != '\0' && *text != 'e'; text++) {
+        if (*text == '0' && count > 0) zeros++;
+        if (*text < '1' || *text > '9') continue;
+        count += zeros + 1;
+        zeros = 0;
+    }
+    return count;
+}
+
+CASE(number, doubles_round_trip_with_the_fewest_digits)
+{
+    struct rng rng = {1};
+
+    for (int i = 0; i < 50000; i++) {
+        char text[64], out[64];
+        double value, again;
+        int digits;
+
+        snprintf(text, sizeof(text), i % 2 ? "%.*f" : "%.*e",
+                 (int)rng_below(&rng, 18),
+                 ldexp(i % 16 < 2 ? 1 : (double)(rng_next(&rng) >> 11) / 0x1p53,
+                       (int)rng_below(&rng, 104) - 52));
+        if (!number_parse_double(bytes_str(text), &value) ||
+            value != strtod(text, NULL)) {
+            cr_fatal("parsed %s wrongly", text);
+        }
+        out[number_format_double(out, value)] = '\0';
+        if (!number_parse_double(bytes_str(out), &again) || again != value)
+            cr_fatal("printed %s as %s", text, out);
+        digits = significant_digits(out);
+        if (digits < 2) continue;
+        snprintf(text, sizeof(text), "%.*e", digits - 2, value);
+        if (strtod(text, NULL) == value) cr_fatal("%s is shorter", text);
+    }
+}
+
+CASE(number, score_ranges_accept_more_than_scores)
+{
+    static const char *const loose[] = {"", " 1", "1e999", "1e-999"};
+    static const char *const bad[] = {"nan", "-", ".", "1 ", "1..2", "1e", "x"};
+    double value;
+
+    for (size_t i = 0; i < ARRAY_LEN(loose); i++) {
+        cr_expect(not(number_parse_double(bytes_str(loose[i]), &value)));
+        cr_expect(number_parse_double_loosely(bytes_str(loose[i]), &value));
+    }
+    for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
+        cr_expect(not(number_parse_double(bytes_str(bad[i]), &value)));
+        cr_expect(not(number_parse_double_loosely(bytes_str(bad[i]), &value)));
+    }
 }
 
 static void

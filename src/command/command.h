@@ -19,6 +19,7 @@
 #include "base/bytes.h"
 #include "base/histogram.h"
 #include "base/metrics.h"
+#include "base/rng.h"
 #include "command/client.h"
 #include "command/error_stats.h"
 #include "command/prefix.h"
@@ -335,6 +336,7 @@ struct cmd_env {
     struct cmd_stats *stats;   /* owned; cmd_count() of them, by spec->index */
     struct error_stats errors; /* by first word */
     struct buf scratch;        /* for a handler's use during one call */
+    struct rng rng;            /* for SPOP and the like; seeded by the node */
     struct cmd_limits limits;  /* cmd_env_refresh() */
     struct cmd_recent recent;
     uint64_t ticks;         /* when the command before ended, this one began */

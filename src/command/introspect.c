@@ -120,6 +120,55 @@ reply_words(struct reply *reply, const char *text, char separator,
     reply_set_set(reply, place, count);
 }
 
+/* The caller adds `pairs` pairs. */
+static void
+begin_section(struct reply *reply, const char *name, const char *type,
+              int64_t pairs)
+{
+    reply_bulk_str(reply, name);
+    reply_map(reply, 2);
+    reply_bulk_str(reply, "type");
+    reply_bulk_str(reply, type);
+    reply_bulk_str(reply, "spec");
+    reply_map(reply, pairs);
+}
+
+static void
+reply_begin_search(struct reply *reply, const struct key_spec *key)
+{
+    if (key->search == KEYS_UNKNOWN) {
+        begin_section(reply, "begin_search", "unknown", 0);
+    } else if (key->keyword != NULL) {
+        begin_section(reply, "begin_search", "keyword", 2);
+        reply_bulk_str(reply, "keyword");
+        reply_bulk_str(reply, key->keyword);
+        admin_pair_int(reply, "startfrom", key->first);
+    } else {
+        begin_section(reply, "begin_search", "index", 1);
+        admin_pair_int(reply, "index", key->first);
+    }
+}
+
+static void
+reply_find_keys(struct reply *reply, const struct key_spec *key)
+{
+    switch (key->search) {
+    case KEYS_RANGE:
+        begin_section(reply, "find_keys", "range", 3);
+        admin_pair_int(reply, "lastkey", key->last);
+        admin_pair_int(reply, "keystep", key->step > 0 ? key->step : 1);
+        admin_pair_int(reply, "limit", key->limit);
+        break;
+    case KEYS_COUNTED:
+        begin_section(reply, "find_keys", "keynum", 3);
+        admin_pair_int(reply, "keynumidx", 0);
+        admin_pair_int(reply, "firstkey", 1);
+        admin_pair_int(reply, "keystep", 1);
+        break;
+    case KEYS_UNKNOWN: begin_section(reply, "find_keys", "unknown", 0); break;
+    }
+}
+
 static void
 reply_key_spec(struct reply *reply, const struct key_spec *key)
 {
@@ -130,22 +179,8 @@ reply_key_spec(struct reply *reply, const struct key_spec *key)
     }
     reply_bulk_str(reply, "flags");
     reply_words(reply, key->flags, ' ', true);
-    reply_bulk_str(reply, "begin_search");
-    reply_map(reply, 2);
-    reply_bulk_str(reply, "type");
-    reply_bulk_str(reply, "index");
-    reply_bulk_str(reply, "spec");
-    reply_map(reply, 1);
-    admin_pair_int(reply, "index", key->first);
-    reply_bulk_str(reply, "find_keys");
-    reply_map(reply, 2);
-    reply_bulk_str(reply, "type");
-    reply_bulk_str(reply, "range");
-    reply_bulk_str(reply, "spec");
-    reply_map(reply, 3);
-    admin_pair_int(reply, "lastkey", key->last);
-    admin_pair_int(reply, "keystep", key->step);
-    admin_pair_int(reply, "limit", 0);
+    reply_begin_search(reply, key);
+    reply_find_keys(reply, key);
 }
 
 static bool

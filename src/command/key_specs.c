@@ -1,30 +1,92 @@
 #include "command/key_specs.h"
 
-static const struct {
-    const char *name;
-    int32_t first_last; /* last of the first specification */
-    struct key_spec second;
-} pairs[] = {
-    {"bitop", 0, {3, -1, 1, "RO access", NULL}},
-    {"copy", 0, {2, 0, 1, "OW update", NULL}},
-    {"rename", 0, {2, 0, 1, "OW update", NULL}},
-    {"renamenx", 0, {2, 0, 1, "OW insert", NULL}},
-};
+#define READ "RO access"
+#define REPLACE "OW update"
+#define TAKE "RW access delete"
 
+/* clang-format off */
 static const struct {
-    const char *name, *flags, *notes;
-} variable[] = {
-    {"bitfield", "RW access update variable_flags",
-     "Reads, writes, or both, as its operations say"},
-    {"getex", NULL, "A write, since the expiry may change"},
-    {"set", "RW access update variable_flags", "Reads too when GET is given"},
+    const char *names; /* each between spaces */
+    struct key_spec specs[KEY_SPECS_MAX];
+} listed[] = {
+    {" bitfield ",
+     {{"RW access update variable_flags", .first = 1,
+       .notes = "Reads, writes, or both, as its operations say"}}},
+    {" bitop ", {{REPLACE, .first = 2}, {READ, .first = 3, .last = -1}}},
+    {" blmove brpoplpush lmove rpoplpush smove ",
+     {{TAKE, .first = 1}, {"RW insert", .first = 2}}},
+    {" blmpop bzmpop ", {{TAKE, .first = 2, .search = KEYS_COUNTED}}},
+    {" copy ", {{READ, .first = 1}, {REPLACE, .first = 2}}},
+    {" georadius ",
+     {{READ, .first = 1},
+      {REPLACE, .first = 6, .keyword = "STORE"},
+      {REPLACE, .first = 6, .keyword = "STOREDIST"}}},
+    {" georadiusbymember ",
+     {{READ, .first = 1},
+      {REPLACE, .first = 5, .keyword = "STORE"},
+      {REPLACE, .first = 5, .keyword = "STOREDIST"}}},
+    {" geosearchstore zrangestore ",
+     {{REPLACE, .first = 1}, {READ, .first = 2}}},
+    {" getex hgetex ",
+     {{"RW access update", .first = 1,
+       .notes = "A write, since the expiry may change"}}},
+    {" lmpop zmpop ", {{TAKE, .first = 1, .search = KEYS_COUNTED}}},
+    {" pfmerge ",
+     {{"RW access insert", .first = 1}, {READ, .first = 2, .last = -1}}},
+    {" rename ", {{TAKE, .first = 1}, {REPLACE, .first = 2}}},
+    {" renamenx ", {{TAKE, .first = 1}, {"OW insert", .first = 2}}},
+    {" sdiffstore sunionstore ",
+     {{REPLACE, .first = 1}, {READ, .first = 2, .last = -1}}},
+    {" set ",
+     {{"RW access update variable_flags", .first = 1,
+       .notes = "Reads too when GET is given"}}},
+    {" sintercard zdiff zinter zintercard zunion ",
+     {{READ, .first = 1, .search = KEYS_COUNTED}}},
+    {" sinterstore ",
+     {{"RW update", .first = 1}, {READ, .first = 2, .last = -1}}},
+    {" sort ",
+     {{READ, .first = 1},
+      {READ, .first = 2, .search = KEYS_UNKNOWN,
+       .notes = "BY and GET read keys that depend on the data"},
+      {REPLACE, .first = 2, .search = KEYS_UNKNOWN,
+       .notes = "The key after STORE"}}},
+    {" sort_ro ",
+     {{READ, .first = 1},
+      {READ, .first = 2, .search = KEYS_UNKNOWN,
+       .notes = "BY and GET read keys that depend on the data"}}},
+    {" xread ",
+     {{READ, .first = 1, .last = -1, .limit = 2, .keyword = "STREAMS"}}},
+    {" xreadgroup ",
+     {{READ, .first = 4, .last = -1, .limit = 2, .keyword = "STREAMS"}}},
+    {" zdiffstore zinterstore zunionstore ",
+     {{REPLACE, .first = 1}, {READ, .first = 2, .search = KEYS_COUNTED}}},
 };
+/* clang-format on */
+
+static bool
+has_name(const char *names, const char *name)
+{
+    const char *at = names;
+
+    while ((at = strstr(at + 1, name)) != NULL) {
+        if (at[-1] == ' ' && at[strlen(name)] == ' ') return true;
+    }
+    return false;
+}
 
 uint32_t
 key_specs(const struct cmd_spec *spec, struct key_spec out[KEY_SPECS_MAX])
 {
+    uint32_t count = 0;
     size_t i;
 
+    for (i = 0; i < ARRAY_LEN(listed); i++) {
+        if (!has_name(listed[i].names, spec->name)) continue;
+        memcpy(out, listed[i].specs, sizeof(listed[i].specs));
+        while (count < KEY_SPECS_MAX && out[count].flags != NULL)
+            count++;
+        return count;
+    }
     if (spec->key_first <= 0) return 0;
     out[0] = (struct key_spec){
         .first = spec->key_first,
@@ -33,17 +95,6 @@ key_specs(const struct cmd_spec *spec, struct key_spec out[KEY_SPECS_MAX])
         .step = spec->key_step,
         .flags = spec->key_spec != NULL ? spec->key_spec : "",
     };
-    for (i = 0; i < ARRAY_LEN(variable); i++) {
-        if (strcmp(spec->name, variable[i].name) != 0) continue;
-        if (variable[i].flags != NULL) out[0].flags = variable[i].flags;
-        out[0].notes = variable[i].notes;
-    }
-    for (i = 0; i < ARRAY_LEN(pairs); i++) {
-        if (strcmp(spec->name, pairs[i].name) != 0) continue;
-        out[0].last = pairs[i].first_last;
-        out[1] = pairs[i].second;
-        return 2;
-    }
     return 1;
 }
 
@@ -76,6 +127,7 @@ key_spec_flags(const struct cmd_spec *spec, const struct bytes *args,
                    : "RO access";
     }
     if (count == 0) return "";
-    if (count == 2 && (int64_t)at >= specs[1].first) return specs[1].flags;
-    return specs[0].flags;
+    while (count > 1 && (int64_t)at < specs[count - 1].first)
+        count--;
+    return specs[count - 1].flags;
 }

@@ -17,6 +17,8 @@ src_libkula_a_SOURCES += \
 	src/command/connection_table.c \
 	src/command/data.c \
 	src/command/data.h \
+	src/command/data/arguments.c \
+	src/command/data/arguments.h \
 	src/command/debug.c \
 	src/command/disk_values.c \
 	src/command/disk_values.h \

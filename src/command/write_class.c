@@ -29,6 +29,14 @@ write_class_increment(const struct bytes *args, uint32_t count)
     return WRITE_INCREMENT;
 }
 
+enum write_class
+write_class_update(const struct bytes *args, uint32_t count)
+{
+    (void)args;
+    (void)count;
+    return WRITE_UPDATE;
+}
+
 /* NX, XX, IFEQ and GET make SET conditional. Expiry options do not. */
 enum write_class
 write_class_set(const struct bytes *args, uint32_t count)

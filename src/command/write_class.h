@@ -24,7 +24,8 @@ typedef enum write_class write_classifier(const struct bytes *args,
                                           uint32_t count);
 
 write_classifier write_class_overwrite, write_class_delete,
-    write_class_increment, write_class_set, write_class_expire;
+    write_class_increment, write_class_update, write_class_set,
+    write_class_expire;
 
 struct cmd_spec;
 enum write_class write_class_of(const struct cmd_spec *spec,

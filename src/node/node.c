@@ -10,6 +10,7 @@
  */
 #include "node/inside.h"
 
+#include "base/hash.h"
 #include "base/memory.h"
 #include "command/info.h"
 #include "command/latency.h"
@@ -316,6 +317,7 @@ node_new(const struct node_config *config)
         worker->expire_ms = INT64_MAX;
         worker->env = &node->shared.envs[i];
         cmd_env_init(worker->env, &node->shared, i);
+        worker->env->rng.state = hash_mix(config->store.rng_seed, i);
         worker->env->wall_ms = config->store.wall_ms;
         worker->env->wall_us = (uint64_t)config->store.wall_ms * 1000;
         reply_init(&worker->reply);

@@ -32,6 +32,9 @@ void play_check(const char *file, int at, const char *line,
 
 /* The common errors. */
 #define NO_INT "-ERR value is not an integer or out of range"
+#define NO_FLOAT "-ERR value is not a valid float"
 #define SYNTAX "-ERR syntax error"
+#define WRONG_TYPE                                                             \
+    "-WRONGTYPE Operation against a key holding the wrong kind of value"
 
 #endif

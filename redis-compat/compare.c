@@ -120,19 +120,67 @@ is_same_kind(struct comparing *comparing, const struct tree *a,
     return true;
 }
 
+/* ---- trees, leaf by leaf ---- */
+
+typedef bool leaf_test(struct comparing *comparing, const struct tree *a,
+                       const struct tree *b);
+
+static bool
+has_same_leaves(struct comparing *comparing, const struct tree *a,
+                const struct tree *b, leaf_test *is_same_leaf)
+{
+    if (piece_equal(a->raw, b->raw)) return true;
+    if (!is_same_kind(comparing, a, b)) return false;
+    if (!tree_is_aggregate(a)) return is_same_leaf(comparing, a, b);
+    if (a->count != b->count) return differ(comparing, "different counts");
+    for (size_t i = 0; i < a->count; i++) {
+        if (!has_same_leaves(comparing, &a->kids[i], &b->kids[i], is_same_leaf))
+            return false;
+    }
+    return true;
+}
+
 static bool
 is_near(struct comparing *comparing, const struct tree *a, const struct tree *b)
 {
     int64_t one, two;
 
-    if (!is_same_kind(comparing, a, b)) return false;
-    if (!tree_int(a, &one) || !tree_int(b, &two) || one < 0 || two < 0) {
+    if (a->type != ':' || !tree_int(a, &one) || !tree_int(b, &two) || one < 0 ||
+        two < 0) {
         return differ(comparing, "different values");
     }
     if (llabs(one - two) > comparing->op->step->tolerance) {
         return differ(comparing, "too far apart");
     }
     return true;
+}
+
+bool
+compare_scores(struct piece reference, struct piece ours)
+{
+    char text[64], printed[64], *end;
+    double value;
+
+    if (piece_equal(reference, ours)) return true;
+    if (ours.size == 0 || ours.size >= sizeof(text)) return false;
+    memcpy(text, ours.data, ours.size);
+    text[ours.size] = '\0';
+    value = strtod(text, &end);
+    if (*end != '\0') return false;
+    /* Redis keeps the sign of a zero in large sorted sets only. */
+    if (value == 0)
+        return piece_is(reference, "0") || piece_is(reference, "-0");
+    snprintf(printed, sizeof(printed), "%.17g", value);
+    return piece_is(reference, printed);
+}
+
+static bool
+is_same_score(struct comparing *comparing, const struct tree *a,
+              const struct tree *b)
+{
+    if (a->type == ':' || !compare_scores(a->text, b->text))
+        return differ(comparing, "different values");
+    return excuse(comparing, RULE_DOUBLES, "different digits");
 }
 
 static bool
@@ -591,7 +639,9 @@ run_mode(struct comparing *comparing, const struct tree *a,
     switch (comparing->op->step->mode) {
     case MODE_UNORDERED: return is_same_set(comparing, a, b, 1);
     case MODE_PAIRS: return is_same_set(comparing, a, b, 2);
-    case MODE_NEAR: return is_near(comparing, a, b);
+    case MODE_NEAR: return has_same_leaves(comparing, a, b, is_near);
+    case MODE_SCORES: return has_same_leaves(comparing, a, b, is_same_score);
+    case MODE_SHAPE: return has_same_leaves(comparing, a, b, is_same_kind);
     case MODE_SCAN:
     case MODE_KIND: return is_same_kind(comparing, a, b);
     case MODE_FIELDS: return has_same_fields(comparing, a, b);

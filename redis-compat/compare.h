@@ -38,6 +38,7 @@ enum rule {
                          * have done is missing from then on */
     RULE_ONE_COPY = 19, /* in a ring: how the copy that answers is kept, and
                          * which keys have come there */
+    RULE_DOUBLES = 23,  /* doubles have no more digits than they need */
 };
 
 /*
@@ -47,5 +48,8 @@ enum rule {
 bool compare_replies(struct rules *rules, struct arena *arena,
                      const struct op *op, const struct tree *reference,
                      const struct tree *ours, const char **why);
+
+/* True if both texts are the same double, the reference's with 17 digits. */
+bool compare_scores(struct piece reference, struct piece ours);
 
 #endif

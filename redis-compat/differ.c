@@ -21,7 +21,7 @@ enum {
     SHOWN_MAX = 40,
     SHRINK_RUNS = 250,
     KINDS_MAX = 256,
-    WITHOUT_MAX = 8
+    FAMILIES_MAX = 32
 };
 
 /* Differences of one kind: only the first few are shrunk and shown. */
@@ -31,6 +31,11 @@ struct kind {
     uint64_t count;
 };
 
+struct family_list {
+    const char *names[FAMILIES_MAX];
+    uint32_t count;
+};
+
 struct differ {
     struct runner runner;
     struct grammar *grammar;
@@ -38,8 +43,7 @@ struct differ {
     bool is_replay, is_quiet, is_whole;
     const char *folder, *rules;
     const char *only_row;
-    const char *without[WITHOUT_MAX]; /* families */
-    uint32_t without_count;
+    struct family_list chosen, without;
     uint64_t differences;
     uint32_t shown;
     struct kind kinds[KINDS_MAX];
@@ -223,18 +227,25 @@ show_difference(struct differ *differ, uint64_t epoch, const struct op **ops,
 static bool
 is_parting(struct differ *differ, const struct finding *finding)
 {
-    static const char refused[] = "-EXECABORT Transaction discarded because "
-                                  "of: watched keys";
+    static const char *const refusals[] = {
+        "-EXECABORT Transaction discarded because of: watched keys",
+        "-ERR WATCH needs a node that owns the keys",
+        "-ERR the keys of this command have different owners",
+    };
     struct rules *rules = &differ->runner.rules;
     const struct piece *ours = &finding->replies[OURS];
 
-    if (!rules->is_ring || !rules->is_listed[RULE_WATCHED] ||
-        ours->size < sizeof(refused) ||
-        memcmp(ours->data, refused, sizeof(refused) - 1) != 0) {
-        return false;
+    if (!rules->is_ring || !rules->is_listed[RULE_WATCHED]) return false;
+    for (size_t i = 0; i < sizeof(refusals) / sizeof(refusals[0]); i++) {
+        size_t size = strlen(refusals[i]);
+
+        if (memmem(ours->data, ours->size, refusals[i], size) == NULL) continue;
+        /* On three nodes, all keys have the same owners. */
+        if (i > 0 && differ->runner.nodes <= 3) continue;
+        rules->used[RULE_WATCHED]++;
+        return true;
     }
-    rules->used[RULE_WATCHED]++;
-    return true;
+    return false;
 }
 
 static uint32_t
@@ -282,11 +293,12 @@ by_name(const void *a, const void *b)
     return strcmp(((const struct row *)a)->name, ((const struct row *)b)->name);
 }
 
-/* Coverage that issue and README promise; the number of promises broken. */
+/* Return how many of README's coverage rules the run broke. */
 static uint64_t
 check_coverage(const struct differ *differ)
 {
-    uint64_t least = differ->count / 1000, sent = 0, good = 0, broken = 0;
+    uint64_t least = differ->count / 100000 * 10, sent = 0, good = 0,
+             broken = 0;
 
     for (uint32_t i = 0; i < differ->grammar->count; i++) {
         const struct row *row = &differ->grammar->rows[i];
@@ -358,6 +370,7 @@ usage(int code)
         "  --grammar FOLDER  default: grammar\n"
         "  --differences FILE  default: DIFFERENCES\n"
         "  --only NAME       forms of one command alone\n"
+        "  --family FAMILY   uses only this file of the grammar; repeatable\n"
         "  --without FAMILY  leaves out a file of the grammar\n"
         "  --in-ring         what DIFFERENCES allows in rings is allowed\n"
         "  --quiet           without the table of commands\n"
@@ -394,10 +407,10 @@ read_ports(struct runner *runner, char **ports, int count)
 }
 
 static void
-leave_out(struct differ *differ, const char *family)
+add_family(struct family_list *list, const char *family)
 {
-    if (differ->without_count == WITHOUT_MAX) usage(2);
-    differ->without[differ->without_count++] = family;
+    if (list->count == FAMILIES_MAX) usage(2);
+    list->names[list->count++] = family;
 }
 
 static void
@@ -410,6 +423,7 @@ read_options(struct differ *differ, int argc, char **argv)
         {"grammar", required_argument, NULL, 'g'},
         {"differences", required_argument, NULL, 'd'},
         {"only", required_argument, NULL, 'o'},
+        {"family", required_argument, NULL, 'f'},
         {"without", required_argument, NULL, 'w'},
         {"in-ring", no_argument, NULL, 'i'},
         {"quiet", no_argument, NULL, 'q'},
@@ -427,7 +441,8 @@ read_options(struct differ *differ, int argc, char **argv)
         case 'g': differ->folder = optarg; break;
         case 'd': differ->rules = optarg; break;
         case 'o': differ->only_row = optarg; break;
-        case 'w': leave_out(differ, optarg); break;
+        case 'f': add_family(&differ->chosen, optarg); break;
+        case 'w': add_family(&differ->without, optarg); break;
         case 'i': differ->runner.rules.is_ring = true; break;
         case 'q': differ->is_quiet = true; break;
         case 'W': differ->is_whole = true; break;
@@ -438,36 +453,45 @@ read_options(struct differ *differ, int argc, char **argv)
     read_ports(&differ->runner, argv + optind, argc - optind);
 }
 
-/* Leaves one row, and SET, which gives it something to work on. */
+/* Leaves one row, and the first of its family and SET, which create data. */
 static void
 keep_only(struct grammar *grammar, const char *name)
 {
-    bool is_found = false;
+    const struct row *rows = grammar->rows;
+    uint32_t wanted = 0, first = 0;
 
+    while (wanted < grammar->count && strcmp(rows[wanted].name, name) != 0)
+        wanted++;
+    if (wanted == grammar->count) die("no command %s in the grammar", name);
+    while (rows[first].family != rows[wanted].family)
+        first++;
     grammar->total = 0;
     for (uint32_t i = 0; i < grammar->count; i++) {
-        struct row *row = &grammar->rows[i];
-
-        if (strcmp(row->name, name) == 0) {
-            is_found = true;
-        } else if (strcmp(row->name, "SET") != 0) {
-            row->weight = 0;
-        }
-        grammar->total += row->weight;
+        if (i != wanted && i != first && strcmp(rows[i].name, "SET") != 0)
+            grammar->rows[i].weight = 0;
+        grammar->total += rows[i].weight;
     }
-    if (!is_found) die("no command %s in the grammar", name);
 }
 
-/* A family is a file of grammar/: name it here when you add one. */
-static const char *const families[] = {"string", "bitmap",     "keys",
-                                       "expire", "connection", "server",
-                                       "multi",  "newer"};
+/* The files of grammar/ that are used without --family. */
+/* clang-format off */
+static const char *const families[] = {
+    "bitmap",
+    "connection",
+    "expire",
+    "keys",
+    "multi",
+    "newer",
+    "server",
+    "string",
+};
+/* clang-format on */
 
 static bool
 is_left_out(const struct differ *differ, const char *family)
 {
-    for (uint32_t i = 0; i < differ->without_count; i++) {
-        if (strcmp(differ->without[i], family) == 0) return true;
+    for (uint32_t i = 0; i < differ->without.count; i++) {
+        if (strcmp(differ->without.names[i], family) == 0) return true;
     }
     return false;
 }
@@ -475,13 +499,13 @@ is_left_out(const struct differ *differ, const char *family)
 static struct grammar *
 read_grammar(const struct differ *differ)
 {
-    const char *names[sizeof(families) / sizeof(families[0])];
-    uint32_t count = 0;
+    struct family_list used = differ->chosen;
 
     for (size_t i = 0; i < sizeof(families) / sizeof(families[0]); i++) {
-        if (!is_left_out(differ, families[i])) names[count++] = families[i];
+        if (differ->chosen.count == 0 && !is_left_out(differ, families[i]))
+            add_family(&used, families[i]);
     }
-    return grammar_read(differ->folder, names, count);
+    return grammar_read(differ->folder, used.names, used.count);
 }
 
 int

@@ -22,7 +22,7 @@ enum {
     FORMS_MAX = 64,
     STEPS_MAX = 32,
     KIDS_MAX = 64,
-    RULES_MAX = 128,
+    RULES_MAX = 256,
     TOKENS_MAX = 512
 };
 
@@ -40,6 +40,7 @@ struct reader {
     struct arena *arena;
     struct grammar *grammar;
     const char *file;
+    uint32_t family;
     int line;
     struct token tokens[TOKENS_MAX];
     uint32_t count, at;
@@ -56,7 +57,8 @@ static const char *const mode_names[MODE_COUNT] = {
     [MODE_HELP] = "help",   [MODE_TIME] = "time",
     [MODE_TABLE] = "table", [MODE_DOCS] = "docs",
     [MODE_LIST] = "list",   [MODE_MONITOR] = "monitor",
-    [MODE_SCAN] = "scan",
+    [MODE_SCAN] = "scan",   [MODE_SCORES] = "scores",
+    [MODE_SHAPE] = "shape",
 };
 
 _Noreturn static void
@@ -208,6 +210,15 @@ parse_part(struct reader *reader)
         part->index = (uint32_t)strtoul(token.text.data + 1, NULL, 10);
         return part;
     }
+    if (!token.is_quoted && token.text.data[0] == '*' &&
+        isdigit((unsigned char)token.text.data[1])) {
+        part = new_part(reader, PART_TIMES);
+        part->index = (uint32_t)strtoul(token.text.data + 1, NULL, 10);
+        if (part->index == 0 || reader->at == reader->count)
+            wrong(reader, "*N needs a limit and a part");
+        add_kid(reader, part, parse_part(reader));
+        return part;
+    }
     part = new_part(reader, PART_WORD);
     part->word = token.text;
     return part;
@@ -272,6 +283,7 @@ parse_command(struct reader *reader)
     row->name = arena_alloc(reader->arena, 64);
     snprintf(row->name, 64, "%.*s", (int)reader->tokens[reader->at].text.size,
              reader->tokens[reader->at].text.data);
+    row->family = reader->family;
     row->weight = 2;
     row->forms = arena_alloc(reader->arena, FORMS_MAX * sizeof(*row->forms));
     for (reader->at++; reader->at < reader->count; reader->at++) {
@@ -356,6 +368,10 @@ parse_rule(struct reader *reader)
     if (reader->rule_count++ == RULES_MAX) wrong(reader, "too many rules");
     if (reader->count < 4) wrong(reader, "rule NAME = ...");
     rule->name = reader->tokens[reader->at++].text;
+    for (const struct rule *other = reader->rules; other < rule; other++) {
+        if (piece_equal(other->name, rule->name))
+            wrong(reader, "a rule of that name exists");
+    }
     if (!take(reader, "=")) wrong(reader, "rule NAME = ...");
     rule->part = parse_choice(reader, PART_ONE, NULL);
     if (reader->at != reader->count) wrong(reader, "cannot read the rest");
@@ -410,8 +426,8 @@ grammar_read(const char *folder, const char *const *names, uint32_t count)
     grammar->rows = arena_alloc(arena, ROWS_MAX * sizeof(*grammar->rows));
     reader->arena = arena;
     reader->grammar = grammar;
-    for (uint32_t i = 0; i < count; i++)
-        read_file(reader, folder, names[i]);
+    for (; reader->family < count; reader->family++)
+        read_file(reader, folder, names[reader->family]);
     for (uint32_t i = 0; i < grammar->count; i++) {
         if (grammar->rows[i].count == 0) {
             die("%s has no form", grammar->rows[i].name);

@@ -15,8 +15,10 @@ enum mode {
     MODE_EXACT,     /* byte by byte */
     MODE_UNORDERED, /* an array as a set */
     MODE_PAIRS,     /* an array of pairs, or a map, in any order */
-    MODE_NEAR,      /* integers at most `tolerance` apart, if none is < 0 */
+    MODE_NEAR,      /* exact, but integers >= 0 may be `tolerance` apart */
+    MODE_SCORES,    /* exact, but doubles may have fewer digits */
     MODE_KIND,      /* the same type of reply */
+    MODE_SHAPE,     /* the same types and lengths at every depth */
     MODE_FIELDS,    /* text: the same field names and sections */
     MODE_NAMES,     /* pairs: the same names, values of the same type */
     MODE_HELLO,     /* pairs: exact but for `id` and `version` */
@@ -38,13 +40,14 @@ enum part_kind {
     PART_ONE,   /* ( a | b ) */
     PART_MAYBE, /* [ a | b ] */
     PART_MANY,  /* { a | b }: one to four times */
+    PART_TIMES, /* *300 a: one to 300 times */
     PART_BACK,  /* %2: argument 2 of the command before => */
 };
 
 struct part {
     enum part_kind kind;
     struct piece word; /* PART_WORD; the name of a rule */
-    uint32_t index;    /* PART_TERM: its number; PART_BACK: argument */
+    uint32_t index;    /* number of the term or argument; PART_TIMES: limit */
     struct part *rule; /* PART_RULE */
     struct part **kids;
     uint32_t count;
@@ -69,6 +72,7 @@ struct form {
 
 struct row {
     char *name;
+    uint32_t family; /* index of its file */
     uint32_t weight;
     bool is_fixed; /* never mutated */
     bool is_alone; /* never inside MULTI */

@@ -291,13 +291,12 @@ pair_ask(struct pair *pair, enum side side, const char *const *args,
         move_bytes(link, &progress, &out, ready.revents);
     }
     if (replies.count[side] == 1) {
-        static char kept[4096];
+        static struct sink kept;
 
-        reply.size =
-            progress.parsed < sizeof(kept) ? progress.parsed : sizeof(kept) - 1;
-        memcpy(kept, link->in.data, reply.size);
-        kept[reply.size] = '\0';
-        reply.data = kept;
+        kept.size = 0;
+        sink_put(&kept, link->in.data, progress.parsed);
+        sink_put(&kept, "", 1);
+        reply = (struct piece){kept.data, progress.parsed};
         link->consumed = progress.parsed;
         drop_read(link);
     }

@@ -190,34 +190,52 @@ run_batch(struct runner *runner, struct pair *pair, const struct batch *batch,
 
 /* ---- whole scans ---- */
 
+struct item {
+    struct piece name, value; /* only HSCAN and ZSCAN return values */
+};
+
 struct found {
-    struct piece *keys;
+    struct item *items;
     uint32_t count, room;
 };
 
-static void
-add_keys(struct arena *arena, struct found *found, const struct tree *keys)
+static bool
+is_named(const struct op *op, const char *lower)
 {
-    for (size_t i = 0; i < keys->count; i++) {
+    return piece_is_word(op->args[0].text, lower);
+}
+
+static bool
+scans_pairs(const struct op *op)
+{
+    return (is_named(op, "hscan") || is_named(op, "zscan")) &&
+           !piece_is_word(op->args[op->count - 1].text, "novalues");
+}
+
+/* The items borrow from `page`. */
+static void
+add_items(struct arena *arena, struct found *found, const struct tree *page,
+          bool has_values)
+{
+    for (size_t i = 0; i + has_values < page->count; i += 1u + has_values) {
         if (found->count == found->room) {
-            struct piece *old = found->keys;
+            struct item *old = found->items;
 
             found->room = found->room * 2 + 64;
-            found->keys =
-                arena_alloc(arena, found->room * sizeof(*found->keys));
-            if (old != NULL) {
-                memcpy(found->keys, old, found->count * sizeof(*old));
-            }
+            found->items = arena_alloc(arena, found->room * sizeof(*old));
+            if (old != NULL)
+                memcpy(found->items, old, found->count * sizeof(*old));
         }
-        found->keys[found->count++] = arena_piece(
-            arena, keys->kids[i].text.data, keys->kids[i].text.size);
+        found->items[found->count++] =
+            (struct item){page->kids[i].text, page->kids[i + has_values].text};
     }
 }
 
 static int
-by_bytes(const void *a, const void *b)
+by_name(const void *a, const void *b)
 {
-    return piece_order(*(const struct piece *)a, *(const struct piece *)b);
+    return piece_order(((const struct item *)a)->name,
+                       ((const struct item *)b)->name);
 }
 
 static void
@@ -226,39 +244,51 @@ sort_and_join(struct found *found)
     uint32_t to = 0;
 
     if (found->count == 0) return;
-    qsort(found->keys, found->count, sizeof(*found->keys), by_bytes);
+    qsort(found->items, found->count, sizeof(*found->items), by_name);
     for (uint32_t i = 1; i < found->count; i++) {
-        if (piece_equal(found->keys[to], found->keys[i])) continue;
-        found->keys[++to] = found->keys[i];
+        if (by_name(&found->items[to], &found->items[i]) == 0) continue;
+        found->items[++to] = found->items[i];
     }
     found->count = to + 1;
 }
 
-/* Goes on with a loop whose first reply is known, up to cursor 0. */
+/* Goes on with a loop whose first reply is known, up to cursor 0. No argument
+ * may contain a zero byte. */
 static bool
 finish_scan(struct runner *runner, struct pair *pair, enum side side,
-            const struct op *op, struct piece first, struct found *found)
+            const struct op *op, struct piece page, struct found *found)
 {
-    struct tree *reply = tree_read(runner->arena, first);
+    uint32_t cursor_at = is_named(op, "scan") ? 1 : 2;
     const char *args[32];
 
+    if (op->count > 32) die("a scan with too many arguments");
+    for (uint32_t i = 0; i < op->count; i++)
+        args[i] = op->args[i].text.data;
     for (int turn = 0; turn < 10000; turn++) {
+        struct tree *reply = tree_read(
+            runner->arena, arena_piece(runner->arena, page.data, page.size));
+
         if (!tree_is_aggregate(reply) || reply->count != 2 ||
             !tree_is_aggregate(&reply->kids[1])) {
             return false;
         }
-        add_keys(runner->arena, found, &reply->kids[1]);
+        add_items(runner->arena, found, &reply->kids[1], scans_pairs(op));
         if (piece_is(reply->kids[0].text, "0")) return true;
-        args[0] = "SCAN";
-        args[1] = arena_piece(runner->arena, reply->kids[0].text.data,
-                              reply->kids[0].text.size)
-                      .data;
-        for (uint32_t i = 2; i < op->count && i < 32; i++) {
-            args[i] = op->args[i].text.data; /* no NUL in scan's patterns */
-        }
-        reply = tree_read(runner->arena, pair_ask(pair, side, args, op->count));
+        args[cursor_at] = arena_piece(runner->arena, reply->kids[0].text.data,
+                                      reply->kids[0].text.size)
+                              .data;
+        page = pair_ask(pair, side, args, op->count);
     }
     return false;
+}
+
+static bool
+is_same_item(const struct op *op, const struct item *reference,
+             const struct item *ours)
+{
+    if (!piece_equal(reference->name, ours->name)) return false;
+    return is_named(op, "zscan") ? compare_scores(reference->value, ours->value)
+                                 : piece_equal(reference->value, ours->value);
 }
 
 static bool
@@ -297,12 +327,12 @@ run_scan(struct runner *runner, struct pair *pair, const struct op *op,
     }
     is_same = found[0].count == found[1].count;
     for (uint32_t i = 0; is_same && i < found[0].count; i++) {
-        is_same = piece_equal(found[0].keys[i], found[1].keys[i]);
+        is_same = is_same_item(op, &found[0].items[i], &found[1].items[i]);
     }
     if (is_same) return true;
-    return report(finding, kept, op, "a whole scan found other keys",
-                  arena_format(runner->arena, "%u keys", found[0].count),
-                  arena_format(runner->arena, "%u keys", found[1].count));
+    return report(finding, kept, op, "a whole scan found other items",
+                  arena_format(runner->arena, "%u items", found[0].count),
+                  arena_format(runner->arena, "%u items", found[1].count));
 }
 
 /* ---- */

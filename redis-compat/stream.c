@@ -4,12 +4,14 @@
  * Connections take turns of some twenty commands, which go out as one
  * pipeline. A form that cannot be inside MULTI (it has silent commands, or more
  * connections) is only used on a connection that is surely outside.
+ *
+ * Each epoch favours one family, so that its values grow between flushes.
  */
 #include "stream.h"
 
 #include <string.h>
 
-enum { ARGS_MAX = 256, TURN_MAX = 40 };
+enum { ARGS_MAX = 4096, TURN_MAX = 40, FOCUS_PERCENT = 50 };
 
 struct drawing {
     const struct grammar *grammar;
@@ -19,6 +21,7 @@ struct drawing {
     uint32_t room;
     uint32_t conn;
     uint32_t groups;
+    uint32_t focus; /* the favoured family */
     bool may_be_multi[CONNS_STEADY];
     struct word words[ARGS_MAX];
     uint32_t count;
@@ -79,6 +82,11 @@ draw_part(struct drawing *drawing, const struct part *part)
         if (chance_percent(&drawing->chance, 40)) times = 1;
         for (uint64_t i = 0; i < times; i++)
             draw_one(drawing, part);
+        break;
+    case PART_TIMES:
+        times = 1 + chance_below(&drawing->chance, part->index);
+        for (uint64_t i = 0; i < times; i++)
+            draw_kids(drawing, part);
         break;
     case PART_BACK:
         if (drawing->left != NULL && part->index < drawing->left->count) {
@@ -206,7 +214,7 @@ choose_form(struct drawing *drawing, const struct row *row)
 }
 
 static struct row *
-choose_row(struct drawing *drawing)
+choose_any_row(struct drawing *drawing)
 {
     uint64_t at = chance_below(&drawing->chance, drawing->grammar->total);
     uint32_t i = 0;
@@ -215,6 +223,18 @@ choose_row(struct drawing *drawing)
         at -= drawing->grammar->rows[i++].weight;
     }
     return &drawing->grammar->rows[i];
+}
+
+static struct row *
+choose_row(struct drawing *drawing)
+{
+    bool is_focused = chance_percent(&drawing->chance, FOCUS_PERCENT);
+    struct row *row;
+
+    do {
+        row = choose_any_row(drawing);
+    } while (is_focused && row->family != drawing->focus);
+    return row;
 }
 
 static void
@@ -255,6 +275,7 @@ stream_draw(struct stream *stream, const struct grammar *grammar,
     drawing->arena = arena;
     drawing->chance.state = seed;
     drawing->stream = stream;
+    drawing->focus = choose_any_row(drawing)->family;
     stream->count = 0;
     stream->ops = arena_alloc(arena, (count + 64) * sizeof(*stream->ops));
     while (stream->count < count) {

@@ -382,6 +382,51 @@ draw_small(struct arena *arena, struct chance *chance)
     return between(arena, chance, 1, 100);
 }
 
+/* Few enough that commands meet the same members. */
+static struct piece
+draw_member(struct arena *arena, struct chance *chance)
+{
+    uint64_t dice = chance_below(chance, 100);
+
+    if (dice < 60) return arena_format(arena, "%c", (char)('a' + dice % 10));
+    if (dice < 85) return between(arena, chance, -3, 15);
+    if (dice < 92) return PICK(keys, chance);
+    return draw_value(arena, chance);
+}
+
+/* For large collections. */
+static struct piece
+draw_wide_member(struct arena *arena, struct chance *chance)
+{
+    return arena_format(arena, "m%u", (unsigned)chance_below(chance, 1000));
+}
+
+static struct piece
+draw_wide_int(struct arena *arena, struct chance *chance)
+{
+    return between(arena, chance, -500, 1000);
+}
+
+static struct piece
+draw_degrees(struct arena *arena, struct chance *chance, double most)
+{
+    double share = (double)chance_below(chance, 2000001) / 1000000 - 1;
+
+    return arena_format(arena, "%.6f", share * most);
+}
+
+static struct piece
+draw_longitude(struct arena *arena, struct chance *chance)
+{
+    return draw_degrees(arena, chance, chance_percent(chance, 60) ? 1 : 180);
+}
+
+static struct piece
+draw_latitude(struct arena *arena, struct chance *chance)
+{
+    return draw_degrees(arena, chance, chance_percent(chance, 60) ? 1 : 85);
+}
+
 typedef struct piece draw(struct arena *arena, struct chance *chance);
 
 enum { TERM_KEYS = 100, TERM_ALL_KEYS, TERM_PAIRS };
@@ -410,6 +455,11 @@ static const struct term {
     {"command", draw_command, WORD_PLAIN, 0},
     {"name", draw_name, WORD_PLAIN, 0},
     {"small", draw_small, WORD_PLAIN, 0},
+    {"member", draw_member, WORD_PLAIN, 0},
+    {"wide-member", draw_wide_member, WORD_PLAIN, 0},
+    {"wide-int", draw_wide_int, WORD_PLAIN, 0},
+    {"longitude", draw_longitude, WORD_PLAIN, 0},
+    {"latitude", draw_latitude, WORD_PLAIN, 0},
     {"keys", draw_key, WORD_PLAIN, TERM_KEYS},
     {"all-keys", draw_key, WORD_PLAIN, TERM_ALL_KEYS},
     {"pairs", draw_key, WORD_PLAIN, TERM_PAIRS},

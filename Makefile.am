@@ -74,8 +74,10 @@ include src/ring/local.mk
 include src/resp/local.mk
 include src/bus/local.mk
 include src/log/local.mk
+include src/object/local.mk
 include src/types/local.mk
 include src/store/local.mk
+include src/persist/local.mk
 include src/member/local.mk
 include src/command/local.mk
 include src/replica/local.mk
@@ -93,7 +95,9 @@ include tests/unit/ring/local.mk
 include tests/unit/resp/local.mk
 include tests/unit/bus/local.mk
 include tests/unit/log/local.mk
+include tests/unit/object/local.mk
 include tests/unit/store/local.mk
+include tests/unit/persist/local.mk
 include tests/unit/member/local.mk
 include tests/unit/replica/local.mk
 include tests/unit/coord/local.mk

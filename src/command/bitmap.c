@@ -337,7 +337,7 @@ static void
 run_bitop(struct cmd_call *call)
 {
     struct buf *result = &call->env->scratch;
-    struct store_write write = {.type = OBJECT_STRING, .part_count = 1};
+    struct store_write write = {.part_count = 1};
     enum bit_operation operation;
     struct store_key to = cmd_key(call, 2);
     size_t size;

@@ -17,7 +17,7 @@
 #include "command/gates.h"
 #include "command/key_locks.h"
 #include "command/multi.h"
-#include "store/journal.h"
+#include "persist/journal.h"
 
 static inline void
 run_whole(struct cmd_call *call)
@@ -68,7 +68,7 @@ run_many(struct cmd_call *call)
     }
     key_locks_take(call);
     if (call->spec->flags & CMD_WRITE)
-        store_group_begin(call->store, env->slots, env->slot_count);
+        journal_group_begin(call->store, env->slots, env->slot_count);
     run_guarded(call);
     cmd_slots_unlock(env);
 }
@@ -97,7 +97,7 @@ run_unlocked(struct cmd_call *call, bool has_key)
             call->key = store_key(call->store, call->client->db,
                                   call->args[spec->key_first]);
         }
-        if (UNLIKELY(store_away_count(call->store) > 0)) {
+        if (UNLIKELY(store_external_count(call->store) > 0)) {
             run_beside_disk(call);
             return;
         }

@@ -28,6 +28,7 @@
 #include "command/write_class.h"
 #include "config/settings.h"
 #include "log/log.h"
+#include "persist/disk_tier.h"
 #include "resp/reply.h"
 #include "ring/slot.h"
 #include "store/store.h"
@@ -167,7 +168,7 @@ struct cmd_host {
      * (alone, without a router) is woken when all that was asked for it is
      * there. False: it may run now, and reads by itself. */
     bool (*fetch)(struct cmd_call *call, const struct store_key *key,
-                  const struct store_away *away);
+                  const struct disk_extent *away);
     /* a command was run and somebody is monitoring */
     void (*feed)(struct cmd_call *call);
     /* what this node knows of its ring (or that it is alone): the reply */
@@ -346,9 +347,10 @@ struct cmd_env {
     uint64_t slot_set[SLOT_COUNT / 64]; /* slots to lock; empty in between */
     uint16_t *slots; /* the same as an ascending list; owned, SLOT_COUNT */
     uint32_t slot_count;
-    /* what cmd_peek() finds, while a value only passes through: store_pass() */
+    /* what cmd_peek() finds, while a value only passes through:
+     * disk_tier_read_through() */
     struct object *passing;
-    struct store_passing passing_room;
+    struct disk_tier_buffer passing_room;
 };
 
 /* Prepare zeroed memory for commands. Call cmd_table_init() first. */

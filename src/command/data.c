@@ -43,9 +43,7 @@ data_option_error(struct cmd_call *call, struct bytes option)
 bool
 data_is_whole(struct cmd_call *call, const struct object *object)
 {
-    enum object_type type = object_type(object);
-
-    if (LIKELY(type != OBJECT_PACKED && type != OBJECT_AWAY)) return true;
+    if (object_is_readable(object)) return true;
     data_no_memory(call);
     return false;
 }
@@ -53,12 +51,7 @@ data_is_whole(struct cmd_call *call, const struct object *object)
 bool
 data_is_text(struct cmd_call *call, const struct object *object)
 {
-    switch (object_type(object)) {
-    case OBJECT_PACKED:
-    case OBJECT_AWAY: return data_is_whole(call, object);
-    case OBJECT_STRING:
-    case OBJECT_COUNTER: return true;
-    }
+    if (object_type(object) == TYPE_STRING) return data_is_whole(call, object);
     reply_error(
         call->reply,
         "WRONGTYPE Operation against a key holding the wrong kind of value");

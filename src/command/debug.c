@@ -71,7 +71,7 @@ debug_object(struct cmd_call *call)
                        "serializedlength:%zu lru:%u lru_seconds_idle:%lld "
                        "heat:%u",
                        (unsigned long long)object->stamp.bits,
-                       object_encoding(object), object_value(object).size,
+                       object_redis_encoding(object), object_value(object).size,
                        (unsigned)(call->wall_ms / 1000 - idle_s) & 0xffffffu,
                        (long long)idle_s, store_heat(call->store, &key));
         reply_status(call->reply, text);

@@ -5,6 +5,8 @@
 #include "command/disk_values.h"
 
 #include "base/err.h"
+#include "persist/disk_tier.h"
+#include "store/replicate.h"
 
 bool
 disk_values_is_asked_for(const struct cmd_call *call)
@@ -48,7 +50,7 @@ disk_values_load(struct cmd_call *call)
         count = 1;
     }
     for (i = 0; i < count; i++) {
-        if (!store_fetch(call->store, &keys[i], call->wall_ms) &&
+        if (!disk_tier_fetch(call->store, &keys[i], call->wall_ms) &&
             !can_do_without(call, &keys[i])) {
             return false;
         }
@@ -63,7 +65,7 @@ fetch_some(struct cmd_call *call, const struct store_key *keys, uint32_t count,
            bool wants_values)
 {
     const struct cmd_host *host = call->env->shared->host;
-    struct store_away away;
+    struct disk_extent away;
     bool is_fetching = false;
     uint32_t i;
 
@@ -71,8 +73,9 @@ fetch_some(struct cmd_call *call, const struct store_key *keys, uint32_t count,
         bool is_away;
 
         store_lock(call->store, keys[i].slot);
-        is_away = store_is_head_away(call->store, &keys[i], &away) ||
-                  (wants_values && store_is_away(call->store, &keys[i], &away));
+        is_away =
+            disk_tier_locate_header(call->store, &keys[i], &away) ||
+            (wants_values && disk_tier_locate(call->store, &keys[i], &away));
         store_unlock(call->store, keys[i].slot);
         if (is_away && host->fetch(call, &keys[i], &away)) is_fetching = true;
     }
@@ -98,18 +101,18 @@ bool
 disk_values_prepare(struct cmd_call *call)
 {
     struct cmd_env *env = call->env;
-    struct store_away away;
+    struct disk_extent away;
 
-    if (!store_is_away(call->store, &call->key, &away)) return true;
+    if (!disk_tier_locate(call->store, &call->key, &away)) return true;
     if (!(call->spec->flags & CMD_WRITE)) {
-        env->passing = store_pass(call->store, &call->key, &env->passing_room,
-                                  call->wall_ms);
+        env->passing = disk_tier_read_through(
+            call->store, &call->key, &env->passing_room, call->wall_ms);
         if (env->passing != NULL) return true;
     }
     store_unlock(call->store, call->key.slot);
     if (store_make_room(call->store, away.bytes, call->wall_ms) == ERR_OK) {
         store_lock(call->store, call->key.slot);
-        if (store_fetch_cached(call->store, &call->key, &away)) return true;
+        if (disk_tier_fetch_cached(call->store, &call->key, &away)) return true;
         store_unlock(call->store, call->key.slot);
     }
     call->is_fetching = env->shared->host->fetch(call, &call->key, &away);

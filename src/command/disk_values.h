@@ -14,7 +14,7 @@ bool disk_values_is_asked_for(const struct cmd_call *call);
 static inline bool
 disk_values_may_be_needed(const struct cmd_call *call)
 {
-    return UNLIKELY(store_away_count(call->store) > 0) &&
+    return UNLIKELY(store_external_count(call->store) > 0) &&
            (!(call->spec->flags & CMD_HEAD) || disk_values_is_asked_for(call));
 }
 

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/number.h"
 #include "command/command.h"
+#include "store/replicate.h"
 
 struct object *
 cmd_peek(struct cmd_call *call, const struct store_key *key)

@@ -327,7 +327,7 @@ info_live_bytes(const struct store *store)
     store_stats(store, &stats);
     for (db = 0; db < STORE_DBS; db++)
         keys += store_count(store, db);
-    return stats.object_bytes + store_away_bytes(store) +
+    return stats.object_bytes + store_disk_bytes(store) +
            keys * LOG_FRAME_BYTES;
 }
 
@@ -374,14 +374,14 @@ static void
 info_disk(struct info *info)
 {
     const struct store *store = info->shared->store;
-    uint64_t away = store_away_count(store);
+    uint64_t away = store_external_count(store);
 
     away -= min_u64(away, store_stub_count(store));
     put_int(info, "disk_max_bytes",
             settings_int(info->shared->settings, SETTING_DISK_MAX_BYTES));
     put_int(info, "disk_only_keys", (int64_t)away);
     put_int(info, "disk_only_paged_keys", (int64_t)store_paged_count(store));
-    put_int(info, "disk_only_bytes", (int64_t)store_away_bytes(store));
+    put_int(info, "disk_only_bytes", (int64_t)store_disk_bytes(store));
     put_int(info, "disk_reads", (int64_t)store_fetched(store));
     put_int(info, "disk_read_errors", (int64_t)store_unreadable(store));
     put_int(info, "disk_full", store_is_disk_full(store));

@@ -5,7 +5,7 @@
 #include "command/key_locks.h"
 
 #include "base/memory.h"
-#include "store/journal.h"
+#include "persist/journal.h"
 
 enum {
     KEYS_ROOM_FIRST = 16,
@@ -162,7 +162,7 @@ cmd_slots_unlock(struct cmd_env *env)
 {
     uint32_t i;
 
-    store_group_end(env->shared->store, env->slots, env->slot_count);
+    journal_group_end(env->shared->store, env->slots, env->slot_count);
 
     for (i = 0; i < env->slot_count; i++)
         store_unlock(env->shared->store, env->slots[i]);

@@ -53,13 +53,7 @@ run_touch(struct cmd_call *call)
 static const char *
 type_name(const struct object *object)
 {
-    switch (object_type(object)) {
-    case OBJECT_PACKED:
-    case OBJECT_AWAY:
-    case OBJECT_STRING:
-    case OBJECT_COUNTER: return "string";
-    }
-    return "unknown";
+    return object_type(object) == TYPE_STRING ? "string" : "unknown";
 }
 
 static void
@@ -83,7 +77,6 @@ put_copy(struct cmd_call *call, const struct object *object,
     char scratch[OBJECT_TEXT_ROOM];
     int64_t expire_ms = object_expiry_ms(object);
     struct store_write write = {
-        .type = OBJECT_STRING,
         .part_count = 1,
         .is_raw = (object->flags & OBJECT_RAW) != 0,
         .is_text = (object->flags & OBJECT_TEXT) != 0,
@@ -453,7 +446,8 @@ run_object_encoding(struct cmd_call *call)
 {
     struct object *object = read_inspected(call);
 
-    if (object != NULL) reply_bulk_str(call->reply, object_encoding(object));
+    if (object != NULL)
+        reply_bulk_str(call->reply, object_redis_encoding(object));
 }
 
 static void
@@ -499,7 +493,7 @@ run_object_refcount(struct cmd_call *call)
     int64_t value;
 
     if (object == NULL) return;
-    if (strcmp(object_encoding(object), "int") == 0 &&
+    if (strcmp(object_redis_encoding(object), "int") == 0 &&
         object_int(object, &value) && value >= 0 && value < SHARED_INTS) {
         reply_int(call->reply, INT32_MAX);
         return;

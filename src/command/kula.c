@@ -9,8 +9,8 @@
 
 #include "base/hash.h"
 #include "base/number.h"
-#include "store/cells.h"
 #include "store/replicate.h"
+#include "store/sibling_set.h"
 #include "version/counter.h"
 
 static void
@@ -37,7 +37,7 @@ kind_of(const struct record *record)
 {
     if (record->kind != RECORD_VALUE) return "tombstone";
     if (record_is_stub(record)) return "stub";
-    return record->type == OBJECT_COUNTER ? "counter" : "string";
+    return record_is_counter(record) ? "counter" : "string";
 }
 
 static void
@@ -45,7 +45,7 @@ put_value(struct reply *reply, const struct record *record)
 {
     if (record->kind != RECORD_VALUE || record_is_stub(record)) {
         reply_null(reply);
-    } else if (record->type == OBJECT_COUNTER) {
+    } else if (record_is_counter(record)) {
         reply_bulk_int(reply, counter_sum(record->value));
     } else {
         reply_bulk(reply, record->value);
@@ -80,7 +80,7 @@ floor_of(const struct record *record, struct stamp of_slot)
 
     if (record->kind == RECORD_VALUE && record->floor.bits != 0) {
         own = record->floor;
-    } else if (record->kind == RECORD_VALUE && record->type == OBJECT_COUNTER) {
+    } else if (record->kind == RECORD_VALUE && record_is_counter(record)) {
         own = counter_base_stamp(record->value);
     }
     return own.bits > of_slot.bits ? own : of_slot;
@@ -90,7 +90,7 @@ floor_of(const struct record *record, struct stamp of_slot)
 static struct stamp
 dot_of(const struct record *record)
 {
-    if (record->kind == RECORD_VALUE && record->type == OBJECT_COUNTER)
+    if (record->kind == RECORD_VALUE && record_is_counter(record))
         return counter_base_stamp(record->value);
     return record->stamp;
 }
@@ -114,7 +114,7 @@ put_version(struct cmd_call *call, const struct store_key *key)
     struct store_sight sight = {.record = {.stamp = STAMP_NEVER}};
     const struct record *record = &sight.record;
     struct stamp floor;
-    struct kin kin = {.count = 0};
+    struct sibling_set set = {.count = 0};
     uint32_t i, siblings;
     bool is_known;
 
@@ -139,8 +139,8 @@ put_version(struct cmd_call *call, const struct store_key *key)
     if (is_known) put_dot(reply, dot_of(record));
     for (i = 0; i < vector_count(record->vector); i++)
         put_dot(reply, vector_at(record->vector, i));
-    kin_add_siblings(&kin, record->siblings);
-    siblings = kin.count;
+    sibling_set_add_encoded(&set, record->siblings);
+    siblings = set.count;
     store_unlock(call->store, key->slot);
     reply_bulk_str(reply, "siblings");
     reply_int(reply, siblings);
@@ -245,7 +245,7 @@ is_shown(const struct cells *cells, int64_t wall_ms)
 static void
 kula_siblings(struct cmd_call *call)
 {
-    struct kin kin = {.count = 0};
+    struct sibling_set set = {.count = 0};
     struct record record;
     uint32_t count, i;
 
@@ -254,14 +254,14 @@ kula_siblings(struct cmd_call *call)
         reply_array(call->reply, 0);
         return;
     }
-    kin_add_siblings(&kin, record.siblings);
-    for (i = 0, count = 1; i < kin.count; i++)
-        count += is_shown(&kin.all[i], call->wall_ms);
+    sibling_set_add_encoded(&set, record.siblings);
+    for (i = 0, count = 1; i < set.count; i++)
+        count += is_shown(&set.all[i], call->wall_ms);
     reply_array(call->reply, count);
     put_sibling(call->reply, record.stamp, &record, record.value);
-    for (i = 0; i < kin.count; i++) {
-        if (is_shown(&kin.all[i], call->wall_ms))
-            put_sibling(call->reply, kin.all[i].stamp, NULL, kin.all[i].value);
+    for (i = 0; i < set.count; i++) {
+        if (is_shown(&set.all[i], call->wall_ms))
+            put_sibling(call->reply, set.all[i].stamp, NULL, set.all[i].value);
     }
 }
 

@@ -196,11 +196,10 @@ read_side(struct cmd_call *call, const struct store_key *key,
 
     *text = bytes_of("", 0);
     if (object == NULL) return true;
-    switch (object_type(object)) {
-    case OBJECT_PACKED:
-    case OBJECT_AWAY: return data_is_whole(call, object);
-    case OBJECT_STRING:
-    case OBJECT_COUNTER: *text = object_text(object, scratch); return true;
+    if (object_type(object) == TYPE_STRING) {
+        if (!data_is_whole(call, object)) return false;
+        *text = object_text(object, scratch);
+        return true;
     }
     reply_error(call->reply,
                 "ERR The specified keys must contain string values");

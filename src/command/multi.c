@@ -16,7 +16,7 @@
 #include "command/admin.h"
 #include "command/families.h"
 #include "command/multi_inside.h"
-#include "store/journal.h"
+#include "persist/journal.h"
 
 enum { QUEUE_ROOM_FIRST = 8, WATCH_ROOM_FIRST = 4 };
 
@@ -234,7 +234,8 @@ lock_all_needed(struct cmd_call *call, const struct multi_state *multi)
     if (multi->flags & CMD_WHOLE) {
         store_lock_all(call->store);
         cmd_slots_name_all(call->env);
-        store_group_begin(call->store, call->env->slots, call->env->slot_count);
+        journal_group_begin(call->store, call->env->slots,
+                            call->env->slot_count);
         return;
     }
     for (i = 0; i < client->watched_count; i++) {
@@ -244,14 +245,15 @@ lock_all_needed(struct cmd_call *call, const struct multi_state *multi)
         add_slots(call, &multi->queue[i]);
     cmd_slots_lock(call->env);
     if (multi->flags & CMD_WRITE)
-        store_group_begin(call->store, call->env->slots, call->env->slot_count);
+        journal_group_begin(call->store, call->env->slots,
+                            call->env->slot_count);
 }
 
 static void
 unlock_all_needed(struct cmd_call *call, const struct multi_state *multi)
 {
     if (multi->flags & CMD_WHOLE) {
-        store_group_end(call->store, call->env->slots, call->env->slot_count);
+        journal_group_end(call->store, call->env->slots, call->env->slot_count);
         call->env->slot_count = 0;
         store_unlock_all(call->store);
     } else {
@@ -320,7 +322,7 @@ multi_exec(struct cmd_call *call)
                                  "previous errors.");
         return;
     }
-    if (UNLIKELY(store_away_count(call->store) > 0) &&
+    if (UNLIKELY(store_external_count(call->store) > 0) &&
         call->env->router == NULL && fetch_values(call, multi)) {
         call->is_fetching = true;
         return;

@@ -56,7 +56,6 @@ string_put(struct cmd_call *call, const struct store_key *key,
            struct bytes value, enum store_expire expire, int64_t expire_ms)
 {
     struct store_write write = {
-        .type = OBJECT_STRING,
         .parts = {value},
         .part_count = 1,
         .expire = expire,
@@ -81,7 +80,7 @@ read_whole(struct cmd_call *call)
 {
     struct object *object = cmd_read(call, &call->key);
 
-    if (object == NULL || object_type(object) <= OBJECT_COUNTER) return object;
+    if (object == NULL || object_is_readable(object)) return object;
     return store_get(call->store, &call->key, STORE_TOUCH, call->wall_ms);
 }
 

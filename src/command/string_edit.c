@@ -92,10 +92,8 @@ string_incrbyfloat(struct cmd_call *call)
 {
     char text[NUMBER_FLOAT_ROOM], scratch[OBJECT_TEXT_ROOM];
     long double value = 0, delta;
-    struct store_write write = {.type = OBJECT_STRING,
-                                .part_count = 1,
-                                .is_text = true,
-                                .expire = EXPIRE_KEEP};
+    struct store_write write = {
+        .part_count = 1, .is_text = true, .expire = EXPIRE_KEEP};
     struct object *object;
 
     if (!peek_text(call, &object)) return;

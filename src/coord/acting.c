@@ -165,7 +165,7 @@ enter_read(void *self, struct cmd_call *call)
 
     return store_look(call->store, &call->key, coord_wall(coord), &sight) &&
            sight.record.kind == RECORD_VALUE &&
-           sight.record.type == OBJECT_STRING;
+           record_is_plain_string(&sight.record);
 }
 
 static void

@@ -36,7 +36,7 @@
 #include "coord/inside.h"
 
 #include "bus/wire.h"
-#include "store/journal.h"
+#include "persist/journal.h"
 #include "version/vector.h"
 
 enum { COPY_RECORDS_MAX = 1 << 20 };
@@ -803,7 +803,8 @@ take_many(struct coord *coord, struct link *link, struct incoming *all,
     for (i = 0; i < count; i++)
         cmd_slots_add(coord->env, all[i].slot);
     cmd_slots_lock(coord->env);
-    store_group_begin(coord->store, coord->env->slots, coord->env->slot_count);
+    journal_group_begin(coord->store, coord->env->slots,
+                        coord->env->slot_count);
     for (i = 0; i < count && why == 0; i++)
         why = check_incoming(coord, &all[i], flags, &stamp);
     is_refused = why != 0;

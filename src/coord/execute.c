@@ -96,7 +96,7 @@ note_before(struct coord *coord, const struct store_key *key, uint32_t at)
     if (!store_look(coord->store, key, coord_wall(coord), &sight)) return;
     touched->version = sight.version;
     touched->newest = sight.newest;
-    touched->is_before_kept = !sight.record.is_away &&
+    touched->is_before_kept = !sight.record.lacks_value &&
                               sight.record.value.size <= OP_BEFORE_MAX &&
                               sight.record.key.size <= OP_BEFORE_MAX;
     if (!touched->is_before_kept) return;
@@ -166,13 +166,13 @@ execute_note_after(struct coord *coord, struct store *store,
     if (sight.version == touched->version) /* read, perhaps */
         replica_note_shown(coord->replica, key->slot);
     if (sight.version == touched->version || is_named_before(coord, at)) return;
-    if (UNLIKELY(sight.record.is_away) && /* EXPIRE and its kin */
+    if (UNLIKELY(sight.record.lacks_value) && /* EXPIRE and its kin */
         !store_record(store, key, coord_wall(coord), &sight.record)) {
         return;
     }
     touched->is_changed = true;
-    touched->is_counter = sight.record.kind == RECORD_VALUE &&
-                          sight.record.type == OBJECT_COUNTER;
+    touched->is_counter =
+        sight.record.kind == RECORD_VALUE && record_is_counter(&sight.record);
     touched->newest = sight.newest;
     replica_note_write(coord->replica, key->slot);
     if (coord->record_count == coord->record_room) {

@@ -18,7 +18,7 @@
 #include "coord/inside.h"
 
 #include "bus/wire.h"
-#include "store/journal.h"
+#include "persist/journal.h"
 
 /* ---- taken back ---- */
 
@@ -81,7 +81,7 @@ put_back(struct coord *coord, const struct op *op)
     for (i = 0; i < op->touched_count; i++)
         if (op->touched[i].is_changed) cmd_slots_add(env, op->touched[i].slot);
     cmd_slots_lock(env);
-    store_group_begin(coord->store, env->slots, env->slot_count);
+    journal_group_begin(coord->store, env->slots, env->slot_count);
     can = can_put_back(coord, op);
     if (can) put_back_all(coord, op);
     cmd_slots_unlock(env);

@@ -167,7 +167,7 @@ is_worth_sending(const struct coord *coord, const struct store_key *key,
 {
     return store_keeps_siblings(coord->store, key) ||
            newest.bits > asked.bits || record->kind == RECORD_TOMBSTONE ||
-           record->type == OBJECT_COUNTER || record->value.size <= 64;
+           record_is_counter(record) || record->value.size <= 64;
 }
 
 static bool
@@ -224,7 +224,8 @@ answer_one(struct coord *coord, struct buf *out, uint32_t slot, uint64_t hash,
             wire_put_u8(out, VERSION_SAME);
             return false;
         }
-        if (record.is_away) { /* its disk may have lost it: that is no answer */
+        if (record.lacks_value) { /* its disk may have lost it: that is no
+                                     answer */
             if (!store_record_of(coord->store, slot, hash, coord_wall(coord),
                                  &record)) {
                 wire_put_u8(out, VERSION_UNSETTLED);
@@ -311,8 +312,7 @@ is_newer_than_here(struct coord *coord, const struct store_key *key,
 {
     uint64_t newest = record->stamp.bits;
 
-    if (record->type == OBJECT_COUNTER ||
-        store_keeps_siblings(coord->store, key))
+    if (record_is_counter(record) || store_keeps_siblings(coord->store, key))
         return true; /* each may have what the other lacks */
     if (record->has_expiry) newest = max_u64(newest, record->expire_stamp.bits);
     return newest > store_newest(coord->store, key).bits;

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "persist/inspect.h"
 
 enum {
     KNOWN_MOST = 3,      /* entries that are named of one damaged range */
@@ -87,7 +88,7 @@ struct known {
 };
 
 static void
-name_entry(void *self, const struct journal_words *words)
+name_entry(void *self, const struct frame_summary *words)
 {
     struct known *known = self;
     const char *name = journal_kind_name(words->kind);
@@ -124,7 +125,7 @@ find_known(struct bytes segment, struct log_range range, bool is_end,
         if (size > left && !is_end) break;
         if (size > left) size = left;
         frame.payload = bytes_of(head + LOG_FRAME_BYTES, size);
-        (void)journal_tell(&frame, name_entry, &known);
+        (void)inspect_frame(&frame, name_entry, &known);
         at += LOG_FRAME_BYTES + size;
     }
     if (known.count > KNOWN_MOST)
@@ -159,7 +160,7 @@ struct count {
 };
 
 static void
-count_words(void *self, const struct journal_words *words)
+count_words(void *self, const struct frame_summary *words)
 {
     struct count *count = self;
     struct segment *segment = count->segment;
@@ -202,7 +203,7 @@ read_frames(struct segment *segment, struct log_reader *reader,
             continue;
         }
         segment->frames++;
-        if (!journal_tell(&frame, count_words, &count)) segment->senseless++;
+        if (!inspect_frame(&frame, count_words, &count)) segment->senseless++;
         segment->bytes = reader->at;
     }
     segment->is_ended = reader->is_ended;
@@ -214,7 +215,7 @@ read_frames(struct segment *segment, struct log_reader *reader,
 /* ---- footers ---- */
 
 static void
-nothing(void *self, const struct journal_words *words)
+nothing(void *self, const struct frame_summary *words)
 {
     (void)self;
     (void)words;
@@ -229,7 +230,7 @@ is_footer_whole(struct bytes file, struct log_range footer)
 
     if (!log_reader_init_footer(&reader, file, footer)) return false;
     while (log_reader_next(&reader, &frame, &range) == LOG_READ_FRAME) {
-        if (!journal_tell(&frame, nothing, NULL)) return false;
+        if (!inspect_frame(&frame, nothing, NULL)) return false;
     }
     return true;
 }

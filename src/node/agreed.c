@@ -464,7 +464,7 @@ rules_of(const void *self, struct bytes name)
     if (rule == NULL) return 0;
     return (uint32_t)rule->copies << STORE_RULE_COPIES_SHIFT |
            by_conflict[rule->conflict] |
-           (rule->compression == PREFIX_COMPRESSION_NO ? STORE_RULE_UNPACKED
+           (rule->compression == PREFIX_COMPRESSION_NO ? STORE_RULE_UNCOMPRESSED
                                                        : 0);
 }
 

@@ -98,13 +98,13 @@ disk_limit_tick(struct worker *worker, const struct log_stats *stats,
     if (most_bytes(settings) == 0) return;
     may_drop =
         settings_int(settings, SETTING_MAXMEMORY_POLICY) != POLICY_NOEVICTION;
-    upkeep->drops_away = is_long && live_bytes > lives && may_drop;
+    upkeep->evicts_disk_values = is_long && live_bytes > lives && may_drop;
     /* what is full of what lives gains nothing by being written again */
     upkeep->is_short =
         is_long &&
         (live_bytes <= lives ||
          (may_drop && !store_is_disk_full(worker->env->shared->store)));
-    if (!upkeep->drops_away || live_bytes < upkeep->was_live)
+    if (!upkeep->evicts_disk_values || live_bytes < upkeep->was_live)
         upkeep->in_vain = 0;
     if (++upkeep->in_vain > PATIENCE_TICKS) upkeep->is_stuck = true;
     if (live_bytes <= lives) upkeep->is_stuck = false;

@@ -34,7 +34,7 @@ struct fetch {
     struct value_read read; /* first */
     struct fetch *next;     /* in its chain */
     struct store_key key;   /* its name is owned */
-    struct store_away away;
+    struct disk_extent away;
     struct waiter *waiters; /* owned */
 };
 
@@ -46,7 +46,7 @@ chain_of(struct worker *worker, uint64_t place)
 
 static struct fetch *
 begin_fetch(struct worker *worker, const struct store_key *key,
-            const struct store_away *away)
+            const struct disk_extent *away)
 {
     const struct node_effects *effects = &worker->node->effects;
     struct fetch **chain = chain_of(worker, away->place), *fetch;
@@ -112,7 +112,7 @@ note_in_vain(struct worker *worker, uint64_t place)
 
 bool
 host_fetch(struct cmd_call *call, const struct store_key *key,
-           const struct store_away *away)
+           const struct disk_extent *away)
 {
     struct worker *worker = inside_worker(call);
     struct session *session =
@@ -170,8 +170,8 @@ worker_fetched(struct worker *worker, struct value_read *read, size_t got)
     *at = fetch->next;
     worker->fetch_bytes -= fetch->away.bytes;
     if (store_make_room(store, got, worker->env->wall_ms) != ERR_OK ||
-        !store_bring_back(store, &fetch->key, &fetch->away,
-                          bytes_of(read->out, got))) {
+        !disk_tier_finish_fetch(store, &fetch->key, &fetch->away,
+                                bytes_of(read->out, got))) {
         note_in_vain(worker, fetch->away.place);
     }
     tell_waiters(worker, fetch);

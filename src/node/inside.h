@@ -10,9 +10,11 @@
 
 #include "base/lock.h"
 #include "node/node.h"
+#include "persist/compaction.h"
+#include "persist/disk_tier.h"
+#include "persist/rewrite.h"
 #include "replica/keeper.h"
 #include "replica/transfer.h"
-#include "store/journal.h"
 
 enum message_kind {
     MESSAGE_CLIENTS, /* a CLIENT LIST or KILL on its way round the workers */
@@ -103,20 +105,21 @@ struct upkeep_log {
     const struct log *log; /* what follows is about it; another one, or none:
                             * all begins anew */
     enum log_state state;
-    struct store_clean clean;
-    struct store_rewrite rewrite;
-    struct store_rewrite missed; /* a slot of which the log lacks something */
+    struct compaction clean;
+    struct log_rewrite rewrite;
+    struct log_rewrite missed; /* a slot of which the log lacks something */
     bool has_missed;
     int64_t next_ms;       /* monotonic: of the next slice */
     uint64_t clean_below;  /* BGREWRITEAOF: until these segments are gone */
     int64_t search_ms;     /* for room on a full disk: not again before */
     uint64_t search_until; /* in the segments up to there */
     /* disk-max-bytes: disk_limit.c */
-    bool is_short;     /* cleaning is due whatever else says */
-    bool drops_away;   /* and what is on disk alone is not worth keeping */
-    bool is_stuck;     /* that did not help */
-    uint32_t in_vain;  /* ticks in a row in which no less lived */
-    uint64_t was_live; /* at the last tick */
+    bool is_short; /* cleaning is due whatever else says */
+    bool
+        evicts_disk_values; /* and what is on disk alone is not worth keeping */
+    bool is_stuck;          /* that did not help */
+    uint32_t in_vain;       /* ticks in a row in which no less lived */
+    uint64_t was_live;      /* at the last tick */
 };
 
 struct node {
@@ -152,7 +155,7 @@ void disk_limit_tick(struct worker *worker, const struct log_stats *stats,
 
 /* fetch.c */
 bool host_fetch(struct cmd_call *call, const struct store_key *key,
-                const struct store_away *away);
+                const struct disk_extent *away);
 void fetch_forget(struct worker *worker, const struct session *session);
 void fetch_end(struct worker *worker); /* the loop has ended, too */
 

@@ -23,6 +23,7 @@
 #include "command/save.h"
 #include "coord/coord.h"
 #include "node/inside.h"
+#include "persist/journal.h"
 #include "store/tier.h"
 
 #include <inttypes.h>
@@ -237,7 +238,7 @@ finish_cleaning(struct worker *worker, struct log *log)
     if (upkeep->clean.is_damaged) {
         log_stats(log, &stats);
         upkeep->rewrite =
-            (struct store_rewrite){.since = log_place(stats.first_id + 1, 0)};
+            (struct log_rewrite){.since = log_place(stats.first_id + 1, 0)};
         upkeep->state = LOG_RESCUING;
         atomic_store(&worker->node->shared.log_facts.is_partial, true);
         log_clean_pause(log, 0, upkeep->clean.lacks_room);
@@ -290,14 +291,14 @@ clean_on(struct worker *worker, struct log *log)
     struct bytes segment;
     bool is_over;
 
-    upkeep->clean.drops_away = upkeep->drops_away;
+    upkeep->clean.evicts_disk_values = upkeep->evicts_disk_values;
     upkeep->clean.wall_ms = worker->env->wall_ms;
     if (!log_clean_bytes(log, &segment, &upkeep->clean.must_end)) {
         upkeep->next_ms += SLICE_EVERY_MS; /* the disk reads it */
         return;
     }
-    is_over = store_clean_step(worker->env->shared->store, &upkeep->clean,
-                               segment, slice_bytes(log));
+    is_over = compaction_step(worker->env->shared->store, &upkeep->clean,
+                              segment, slice_bytes(log));
     if (is_over && is_open(worker, log)) {
         finish_cleaning(worker, log);
     } else {
@@ -313,8 +314,8 @@ begin(struct worker *worker, enum log_state state)
 
     upkeep->state = state;
     upkeep->next_ms = worker->env->now_ms;
-    upkeep->clean = (struct store_clean){0};
-    upkeep->rewrite = (struct store_rewrite){0};
+    upkeep->clean = (struct compaction){0};
+    upkeep->rewrite = (struct log_rewrite){0};
 }
 
 /* Something is being written again, or would have to be: writers wait. */
@@ -350,8 +351,8 @@ go_on(struct worker *worker, struct log *log)
         upkeep->next_ms += 10 * SLICE_EVERY_MS;
     } else if (upkeep->state == LOG_CLEANING) {
         clean_on(worker, log);
-    } else if (store_rewrite_step(env->shared->store, &upkeep->rewrite,
-                                  SLICE_BYTES)) {
+    } else if (rewrite_step(env->shared->store, &upkeep->rewrite,
+                            SLICE_BYTES)) {
         if (!is_open(worker, log)) return;
         if (upkeep->state == LOG_RESCUING) {
             finish_rescue(worker, log);
@@ -616,12 +617,12 @@ write_missed(struct worker *worker, struct log *log)
             if (slot == LOG_NO_SLOT) return;
             upkeep->has_missed = true;
             upkeep->missed =
-                (struct store_rewrite){.slot = slot, .is_alone = true};
+                (struct log_rewrite){.slot = slot, .is_alone = true};
         }
         if (!log_has_room(log, 2 * SLICE_BYTES)) return;
         from = upkeep->missed.from;
-        upkeep->has_missed = !store_rewrite_step(worker->env->shared->store,
-                                                 &upkeep->missed, SLICE_BYTES);
+        upkeep->has_missed = !rewrite_step(worker->env->shared->store,
+                                           &upkeep->missed, SLICE_BYTES);
         /* a large value, for which there is no room yet */
         if (upkeep->has_missed && upkeep->missed.from == from) return;
     }
@@ -734,7 +735,7 @@ node_set_log(struct node *node, struct log *log, bool is_new)
 {
     /* a store without a log is never seen beside the one that was closed */
     atomic_store(&node->shared.log, NULL);
-    store_set_log(node->shared.store, log);
+    journal_attach(node->shared.store, log);
     if (is_new) want_all(&node->shared.log_facts);
     atomic_store_explicit(&node->shared.log, log, memory_order_release);
 }

@@ -104,7 +104,7 @@ WARN_UNUSED int log_disk_remove(const struct log_disk *disk,
  */
 WARN_UNUSED int log_disk_start(struct log_disk *disk, struct log *log,
                                void (*moved)(void *self), void *self);
-/* What is written behind segments as they are closed (journal_write_footer());
+/* What is written behind segments as they are closed (footer_write());
  * before the thread is started. */
 typedef uint64_t log_disk_footer(struct bytes segment,
                                  bool (*write)(void *self, uint64_t at,

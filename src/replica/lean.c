@@ -1,6 +1,6 @@
 /*
  * Who keeps the values of keys that have fewer copies than the ring
- * (store/lean.c). Each second as many slots as have some 100,000 keys:
+ * (store/stubs.c). Each second as many slots as have some 100,000 keys:
  *
  *   an owner behind the first one          each owner before it
  *   VALUES slot, digest ------------------> the same here, and all values?

@@ -14,7 +14,7 @@
  */
 #include "replica/replica.h"
 
-#include "store/journal.h"
+#include "persist/journal.h"
 
 /* Into an array of `room`, the newest first. The oldest falls out, and is the
  * newest of the dropped then. False: it was there, or is that one. */
@@ -46,7 +46,7 @@ log_tenure(struct replica *replica, uint32_t slot, struct stamp tenure,
     if (replica_is_disk_full(replica)) {
         replica->slots[slot].has_unlogged = true;
     } else {
-        store_log_tenure(replica->store, slot, tenure, is_short);
+        journal_tenure(replica->store, slot, tenure, is_short);
     }
 }
 
@@ -107,7 +107,7 @@ write_some(struct replica *replica, uint32_t slot, const struct stamp *tenures,
     uint32_t i;
 
     for (i = 0; i < room && tenures[i].bits != 0; i++)
-        store_log_tenure(replica->store, slot, tenures[i], is_short);
+        journal_tenure(replica->store, slot, tenures[i], is_short);
 }
 
 /* Those that had no room, too: when they are read back they have none again. */
@@ -267,7 +267,7 @@ static bool
 is_plain(const struct record *record)
 {
     return record->kind == RECORD_TOMBSTONE ||
-           (record->kind == RECORD_VALUE && record->type != OBJECT_COUNTER);
+           (record->kind == RECORD_VALUE && !record_is_counter(record));
 }
 
 /* In sloppy mode a version out of tenure may have been acknowledged. */

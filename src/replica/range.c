@@ -96,7 +96,7 @@ is_old(const struct record *record, int64_t wall_ms)
 {
     int64_t since_ms = wall_ms - OLD_MS;
 
-    if (record->kind == RECORD_VALUE && record->type == OBJECT_COUNTER) {
+    if (record->kind == RECORD_VALUE && record_is_counter(record)) {
         return true;
     }
     if (record->kind == RECORD_VALUE && record->has_expiry &&

@@ -285,7 +285,7 @@ replica_spread(struct replica *replica, uint32_t slot,
     int64_t began_ms = atomic_load(&replica->began_ms[writer]);
     bool is_of_one =
         record->siblings.size == 0 &&
-        (record->kind != RECORD_VALUE || record->type != OBJECT_COUNTER);
+        (record->kind != RECORD_VALUE || !record_is_counter(record));
 
     if (is_of_one && ring_list_owns(list, writer) && began_ms != 0 &&
         began_ms + CLOCKS_APART_MS < stamp_wall_ms(record->stamp))
@@ -414,7 +414,7 @@ replica_is_relic(struct replica *replica, uint32_t from,
     if (!store_head_of(replica->store, key->slot, key->hash, 0, &here))
         return true;
     /* one begun anew would have the old amounts added to it */
-    return here.kind == RECORD_VALUE && here.type == OBJECT_COUNTER &&
+    return here.kind == RECORD_VALUE && record_is_counter(&here) &&
            counter_is_after(here.value, forgotten);
 }
 

@@ -21,7 +21,8 @@
 #include "os/crash.h"
 #include "os/process.h"
 #include "os/signals.h"
-#include "store/journal.h"
+#include "persist/journal_format.h"
+#include "persist/recovery.h"
 #include "store/replicate.h"
 #include "store/tier.h"
 
@@ -73,7 +74,7 @@ struct log_load {
 /* One thread's share. */
 struct part {
     struct log_load *all;
-    struct store_load load;
+    struct recovery load;
     struct log_reader reader;
     struct log_frame frames[BATCH];
     uint32_t frame_count;
@@ -282,8 +283,7 @@ put_batch(struct part *part)
     uint32_t key_count = 0, i;
 
     for (i = 0; i < part->frame_count; i++) {
-        if (!store_load_key(store, &part->frames[i], &keys[key_count]))
-            continue;
+        if (!recovery_key(store, &part->frames[i], &keys[key_count])) continue;
         key_of[i] = &keys[key_count];
         store_prefetch_slot(store, &keys[key_count++]);
     }
@@ -296,12 +296,12 @@ put_batch(struct part *part)
     for (i = 0; i < part->frame_count; i++) {
         part->load.key = key_of[i];
         if (part->is_short) {
-            store_load_short(store, &part->load, &part->frames[i],
-                             part->all->wall_ms);
+            recovery_apply_footer(store, &part->load, &part->frames[i],
+                                  part->all->wall_ms);
             continue;
         }
-        store_load_frame(store, &part->load, &part->reader, &part->frames[i],
-                         part->all->wall_ms);
+        recovery_apply(store, &part->load, &part->reader, &part->frames[i],
+                       part->all->wall_ms);
     }
     part->frame_count = 0;
     store_tier_room(store, part->all->wall_ms);
@@ -420,7 +420,7 @@ read_frames(struct part *part, uint32_t at)
         }
         frame_end = part->reader.at;
         if (is_first) segment->end = frame_end;
-        if (store_load_wants(load->store, &part->load, &frame) &&
+        if (recovery_wants(load->store, &part->load, &frame) &&
             UNLIKELY(!take_frame(part, &frame))) {
             is_mine = is_first || frame.slot != LOG_ANY_SLOT;
             discard_earlier(part, at, part->reader.frame_at, frame.slot);
@@ -440,7 +440,7 @@ read_short(struct part *part, const struct log_frame *frame)
     struct log_frame row;
 
     while (journal_next(&rows, &row)) {
-        if (!store_load_wants(part->all->store, &part->load, &row)) continue;
+        if (!recovery_wants(part->all->store, &part->load, &row)) continue;
         part->frames[part->frame_count++] = row;
         if (part->frame_count == BATCH) finish_batch(part);
     }

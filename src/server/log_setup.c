@@ -17,8 +17,10 @@
 #include "os/loop.h"
 #include "os/process.h"
 #include "os/signals.h"
+#include "persist/disk_tier.h"
+#include "persist/footer.h"
+#include "persist/recovery.h"
 #include "server/log_survey.h"
-#include "store/journal.h"
 #include "store/tier.h"
 
 #include <errno.h>
@@ -245,7 +247,7 @@ tell_ignored(const struct log_setup *setup)
 static bool
 grow_heads(void *self)
 {
-    return file_memory_grow(self, HEADS_GROWS);
+    return file_memory_grow(self, MAPPED_HEAP_GROWTH);
 }
 
 static bool
@@ -261,17 +263,17 @@ static void
 begin_tier(struct log_setup *setup)
 {
     struct log_reads *reads = log_disk_reads(setup->disk);
-    struct store_tier tier = {
+    struct disk_tier_io tier = {
         .read = read_value, .self = reads, .read_cached = read_cached};
 
     /* an entry is never larger than its value's part of the log */
     setup->heads = file_memory_new(
         setup->dir_fd,
         min_u64((uint64_t)settings_int(setup->settings, SETTING_DISK_MAX_BYTES),
-                HEADS_MOST));
+                MAPPED_HEAP_MAX));
     if (setup->heads != NULL) {
-        tier.heads = (struct heads_memory){file_memory_first(setup->heads),
-                                           grow_heads, setup->heads};
+        tier.heads = (struct mapped_heap_memory){
+            file_memory_first(setup->heads), grow_heads, setup->heads};
         tier.is_out = is_page_out;
         log_reads_from_other(reads, file_memory_descriptor(setup->heads));
     } else {
@@ -280,9 +282,9 @@ begin_tier(struct log_setup *setup)
                  "in memory",
                  strerror(errno));
     }
-    store_set_tier(node_shared(setup->node)->store, &tier);
+    disk_tier_attach(node_shared(setup->node)->store, &tier);
     loops_read_from(setup->loops, reads);
-    log_disk_set_footer(setup->disk, journal_write_footer);
+    log_disk_set_footer(setup->disk, footer_write);
 }
 
 /* Values were on disk alone, and now all have to be in memory: most would be
@@ -381,9 +383,9 @@ load_all(struct log_setup *setup)
     store_share(shared->store, threads > 1 || setup->worker_count > 1);
     log_load_delay(setup->load, (uint32_t)settings_int(setup->settings,
                                                        SETTING_KEY_LOAD_DELAY));
-    store_fill_begin(shared->store, threads);
+    recovery_begin(shared->store, threads);
     err = log_load_run(setup->load, shared->store, &shared->loading, threads);
-    store_fill_end(shared->store);
+    recovery_end(shared->store);
     store_share(shared->store, setup->worker_count > 1);
     tell_end(setup, err, clock_mono_ms() - began_ms);
     return err;

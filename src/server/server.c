@@ -146,9 +146,9 @@ apply_memory_limit(struct server *server)
 static void
 apply_packing(struct server *server)
 {
-    store_pack_cold(node_shared(server->node)->store,
-                    settings_int(server->settings, SETTING_RDBCOMPRESSION) !=
-                        0);
+    store_compress_cold(
+        node_shared(server->node)->store,
+        settings_int(server->settings, SETTING_RDBCOMPRESSION) != 0);
 }
 
 static const char *

@@ -2,9 +2,18 @@
  * Structural checks: whatever is kept twice (digests, counts, bits, bounds,
  * sums of bytes) is computed again from the entries and compared.
  */
-#include "store/inside.h"
+#include "store/state.h"
 
 #include "base/memory.h"
+#include "store/entry.h"
+#include "store/flush.h"
+#include "store/heat.h"
+#include "store/lookup.h"
+#include "store/replicate.h"
+#include "store/slot.h"
+#include "store/store.h"
+#include "store/table.h"
+#include "store/tier.h"
 
 /* What a slot's entries add up to. */
 struct tally {
@@ -36,28 +45,28 @@ entry_ok(const struct store *store, uint32_t slot, const struct table *table,
 {
     const struct object *object = place_object(place);
     uint32_t db = object_db(object);
-    uint64_t hash = inside_hash(store, db, object_key(object));
+    uint64_t hash = lookup_hash(store, db, object_key(object));
     int64_t expire_ms = object_expiry_ms(object);
 
     if (hash_tag(hash, table->depth) !=
         entry_tag(place.bucket->entry[place.at])) {
         return false;
     }
-    if (object->check != inside_check_of(object)) return false;
-    if (!inside_has_db(store, slot, db)) return false;
-    if (object_newest(object).bits <= inside_floor(store, slot, db).bits)
+    if (object->check != object_checksum(object)) return false;
+    if (!slot_has_db(store, slot, db)) return false;
+    if (object_newest(object).bits <= slot_floor(store, slot, db).bits)
         return false;
     if (object_newest(object).bits > store->slots[slot].clock.bits)
         return false;
     if (object_bytes(object) > HEAP_CELL_MAX)
         tally->large_bytes += mem_room(object);
-    tally->paged += heads_has(store->heads, object);
-    tally->digest ^= inside_digest(hash, object);
+    tally->paged += mapped_heap_has(store->heads, object);
+    tally->digest ^= entry_digest(hash, object);
     tally->used++;
     if (object->flags & OBJECT_TOMBSTONE)
         return tombstone_ok(store, slot, place, tally);
     if (heat_of(place) > HEAT_TOP &&
-        !(heat_of(place) == HEAT_AWAY && object_is_away(object))) {
+        !(heat_of(place) == HEAT_EXTERNAL && object_is_external(object))) {
         return false;
     }
     if (place_has_expiry(place) != (expire_ms > 0)) return false;
@@ -116,7 +125,7 @@ slot_ok(const struct store *store, uint32_t slot_at, struct tally *tally)
         i += span;
     }
     for (i = 0; i < STORE_DBS; i++)
-        own.digest ^= inside_floor_digest(i, inside_floor(store, slot_at, i));
+        own.digest ^= flush_floor_digest(i, slot_floor(store, slot_at, i));
     if (store->ring != NULL &&
         (store->ring->slots[slot_at].tombstones != own.tombstones ||
          store->ring->slots[slot_at].stubs != own.stubs)) {

@@ -1,14 +1,24 @@
 /*
- * Choose the entries to evict or move to disk. inside.h describes heat and the
- * two hands; maxmemory.c decides when and how much to evict.
+ * Choose the entries to evict or move to disk. heat.h describes the two hands;
+ * maxmemory.c decides when and how much to evict.
  */
 #include "store/evict.h"
 
-#include "base/buf.h"
 #include "base/err.h"
-#include "base/memory.h"
-
-#include <string.h>
+#include "store/causality.h"
+#include "store/clock.h"
+#include "store/counts.h"
+#include "store/entry.h"
+#include "store/heat.h"
+#include "store/horizon.h"
+#include "store/lookup.h"
+#include "store/observer.h"
+#include "store/replicate.h"
+#include "store/slot.h"
+#include "store/store.h"
+#include "store/table.h"
+#include "store/tier.h"
+#include "store/tombstone.h"
 
 enum {
     HAND_BUCKETS = 8,   /* buckets looked at under one lock */
@@ -23,117 +33,7 @@ enum {
     SAMPLE_SHARE = 16, /* between those bounds, this part of all keys */
     LAPS_SWITCH = 2,   /* laps without a victim until the hands alternate */
     LAPS_MOST = 16,    /* enough for alternating hands to cool any entry */
-    GHOST_BITS_LEAST = 10,
-    GHOST_BITS_MOST = 28,
 };
-
-/* Fingerprints of entries that left FRESH, by hash; newer ones replace. */
-struct ghosts {
-    uint32_t bits;
-    _Atomic uint16_t mark[];
-};
-
-static uint64_t
-total_keys(const struct store *store)
-{
-    uint64_t total = 0;
-    uint32_t db;
-
-    for (db = 0; db < STORE_DBS; db++)
-        total += store_count(store, db);
-    return total;
-}
-
-/* ---- ghosts ---- */
-
-static void
-ghosts_make(struct store *store)
-{
-    uint64_t total = total_keys(store);
-    uint32_t bits = GHOST_BITS_LEAST;
-    struct ghosts *ghosts;
-    size_t bytes;
-
-    total -= min_u64(total, store_away_count(store));
-    /* with a tier, what is there now is more than will be: the index grows */
-    if (store->tier.read != NULL) total /= 2;
-    while (bits < GHOST_BITS_MOST && (UINT64_C(1) << bits) < total)
-        bits++;
-    bytes = sizeof(*ghosts) + ((size_t)sizeof(uint16_t) << bits);
-    ghosts = mem_try(bytes);
-    if (ghosts == NULL) return; /* it does without */
-    memset((void *)ghosts, 0, bytes);
-    ghosts->bits = bits;
-    atomic_store_explicit(&store->evictor.ghosts, ghosts, memory_order_release);
-}
-
-static uint16_t
-ghost_mark(uint64_t hash)
-{
-    return (uint16_t)(hash >> 32 | 1);
-}
-
-void
-inside_remember(struct store *store, uint64_t hash)
-{
-    struct ghosts *ghosts =
-        atomic_load_explicit(&store->evictor.ghosts, memory_order_acquire);
-
-    if (ghosts == NULL) return;
-    atomic_store_explicit(&ghosts->mark[hash >> (64 - ghosts->bits)],
-                          ghost_mark(hash), memory_order_relaxed);
-}
-
-static bool
-is_ghost(const struct store *store, uint64_t hash)
-{
-    struct ghosts *ghosts =
-        atomic_load_explicit(&store->evictor.ghosts, memory_order_acquire);
-
-    return ghosts != NULL &&
-           atomic_load_explicit(&ghosts->mark[hash >> (64 - ghosts->bits)],
-                                memory_order_relaxed) == ghost_mark(hash);
-}
-
-void
-evict_prefetch_ghost(const struct store *store, uint64_t hash)
-{
-    const struct ghosts *ghosts =
-        atomic_load_explicit(&store->evictor.ghosts, memory_order_acquire);
-
-    if (ghosts != NULL)
-        __builtin_prefetch(&ghosts->mark[hash >> (64 - ghosts->bits)]);
-}
-
-void
-inside_warm_up(struct store *store, struct place place, uint64_t hash)
-{
-    if (is_ghost(store, hash)) {
-        place_set_heat(place, HEAT_MAIN);
-        return;
-    }
-    if (store->is_single) {
-        atomic_store_explicit(&store->evictor.fresh_count,
-                              atomic_load_explicit(&store->evictor.fresh_count,
-                                                   memory_order_relaxed) +
-                                  1,
-                              memory_order_relaxed);
-    } else {
-        atomic_fetch_add_explicit(&store->evictor.fresh_count, 1,
-                                  memory_order_relaxed);
-    }
-}
-
-bool
-inside_is_worth_memory(const struct store *store, uint64_t hash, uint64_t bytes)
-{
-    bool is_first = atomic_load_explicit(&store->evictor.ghosts,
-                                         memory_order_relaxed) == NULL;
-
-    return is_first || is_ghost(store, hash) || !store_tier_lacks(store, bytes);
-}
-
-/* ---- hands ---- */
 
 static bool
 is_volatile_policy(uint32_t policy)
@@ -162,29 +62,30 @@ leave_tombstone(struct store *store, struct found *found, struct object *object,
     key.slot = slot_index(store, found->slot);
     key.name = buf_bytes(&copy); /* the object is about to go */
     found->tag = hash_tag(hash, found->table->depth);
-    inside_bury(store, found, &key, inside_mint(store, found->slot, wall_ms),
-                inside_seen(store, found, wall_ms, &seen), false);
+    tombstone_put(store, found, &key, clock_mint(store, found->slot, wall_ms),
+                  causality_of_write(store, found, wall_ms, &seen), false);
     buf_deinit(&copy);
     return true;
 }
 
 /* To disk. False: it has to stay. */
 static bool
-send_away(struct store *store, struct found *found, struct search *search)
+spill(struct store *store, struct found *found, struct search *search)
 {
     struct object *object = place_object(found->place);
     size_t bytes = object_bytes(object);
     uint64_t hash;
 
     if (heat_of(found->place) < HEAT_MAIN) {
-        hash = inside_hash(store, object_db(object), object_key(object));
-        inside_remember(store, hash);
+        hash = lookup_object_hash(store, object);
+        heat_add_ghost(store, hash);
     }
-    if (!inside_send_away(store, found)) return false;
+    if (!store->tier->spill(store, found)) return false;
     object = place_object(found->place);
     search->passed = 0;
     search->bytes += bytes;
-    if (!heads_has(store->heads, object)) search->bytes -= object_bytes(object);
+    if (!mapped_heap_has(store->heads, object))
+        search->bytes -= object_bytes(object);
     return true;
 }
 
@@ -192,13 +93,13 @@ static void
 evict(struct store *store, struct found *found, struct search *search)
 {
     struct object *object = place_object(found->place);
-    uint64_t hash = inside_hash(store, object_db(object), object_key(object));
+    uint64_t hash = lookup_object_hash(store, object);
     uint32_t slot = slot_index(store, found->slot);
     bool has_copies = store->hooks.evicted != NULL, is_buried = false;
     bool is_told = has_copies && !is_volatile_policy(search->policy);
 
     search->bytes += object_bytes(object);
-    search->disk_bytes += object_bytes(object) + inside_away_bytes(object);
+    search->disk_bytes += object_bytes(object) + object_external_bytes(object);
     search->passed = 0;
     if (has_copies && !search->is_requested) {
         atomic_fetch_add_explicit(&store->evictor.pressure_bytes,
@@ -207,9 +108,9 @@ evict(struct store *store, struct found *found, struct search *search)
     if (is_told) {
         store->hooks.evicted(store->hooks.self, slot, hash,
                              object_newest(object));
-        (void)inside_raise_evicted(store, slot, object_newest(object));
+        (void)horizon_raise_evicted(store, slot, object_newest(object));
     }
-    if (heat_of(found->place) < HEAT_MAIN) inside_remember(store, hash);
+    if (heat_of(found->place) < HEAT_MAIN) heat_add_ghost(store, hash);
     if (has_copies && !is_told) {
         is_buried =
             leave_tombstone(store, found, object, hash, search->wall_ms);
@@ -217,8 +118,8 @@ evict(struct store *store, struct found *found, struct search *search)
     if (is_buried) {
         store->hooks.evicted(store->hooks.self, slot, hash, STAMP_NEVER);
     } else {
-        journal_gone(store, slot, object, is_told);
-        inside_take_out(store, found, object, hash, search->wall_ms);
+        observer_remove(store, slot, object, is_told);
+        entry_unlink(store, found, object, hash, search->wall_ms);
     }
     atomic_fetch_add_explicit(&store->evicted, 1, memory_order_relaxed);
 }
@@ -235,7 +136,7 @@ may_evict(const struct store *store, const struct search *search, uint32_t slot)
 }
 
 bool
-inside_evict_away(struct store *store, struct found *found, int64_t wall_ms)
+evict_external(struct store *store, struct found *found, int64_t wall_ms)
 {
     struct search search = {.policy = atomic_load_explicit(
                                 &store->evictor.policy, memory_order_relaxed),
@@ -247,7 +148,7 @@ inside_evict_away(struct store *store, struct found *found, int64_t wall_ms)
     if (!may_evict(store, &search, slot_index(store, found->slot)))
         return false;
     evict(store, found, &search);
-    inside_shrink(store, found->table);
+    slot_shrink_table(store, found->table);
     return true;
 }
 
@@ -270,9 +171,9 @@ judge(const struct search *search, struct place place, bool is_fresh_hand)
     uint32_t hurry = hurry_of(search);
 
     if (hurry == HEAT_TOP) return true;
-    if (heat == HEAT_AWAY) {
+    if (heat == HEAT_EXTERNAL) {
         return !search->spares_stubs &&
-               !heads_has(search->spares, place_object(place));
+               !mapped_heap_has(search->spares, place_object(place));
     }
     if (is_fresh_hand) {
         if (heat >= HEAT_MAIN) return false;
@@ -290,27 +191,6 @@ judge(const struct search *search, struct place place, bool is_fresh_hand)
     return true;
 }
 
-/* The hand's present table, moved on past ends; NULL when the slot is done. */
-struct table *
-inside_hand_table(struct slot *slot, struct hand *hand)
-{
-    while (hand->table < slot_table_count(slot)) {
-        struct table *table = slot_table(slot, hand->table);
-
-        if (hand->bucket < table->bucket_count) return table;
-        hand->bucket = 0;
-        hand->table = inside_next_table(slot, table, hand->table);
-    }
-    return NULL;
-}
-
-void
-inside_hand_next(struct store *store, struct hand *hand)
-{
-    hand->slot = (hand->slot + 1) & (store->slot_count - 1);
-    hand->table = hand->bucket = 0;
-}
-
 /* For volatile policies: on to a slot, and there to a table, that may hold
  * something with an expiry. The slots' times are one dense array. */
 static void
@@ -323,7 +203,7 @@ skip_lasting_slots(struct store *store, struct hand *hand)
                                  memory_order_relaxed) != EXPIRE_NEVER) {
             return;
         }
-        inside_hand_next(store, hand);
+        slot_hand_next(store, hand);
     }
 }
 
@@ -345,7 +225,7 @@ has_volatile(const struct table *table)
 static struct table *
 hand_volatile_table(struct store *store, struct slot *slot, struct hand *hand)
 {
-    struct table *table = inside_hand_table(slot, hand);
+    struct table *table = slot_hand_table(slot, hand);
 
     while (table != NULL) {
         if (table->expire_at != EXPIRE_NEVER &&
@@ -358,12 +238,13 @@ hand_volatile_table(struct store *store, struct slot *slot, struct hand *hand)
                                   memory_order_relaxed);
         }
         hand->bucket = table->bucket_count;
-        table = inside_hand_table(slot, hand);
+        table = slot_hand_table(slot, hand);
     }
     return NULL;
 }
 
-_Static_assert(HEAT_RETURNED < 12 && HEAT_AWAY >= 12 && HEAT_TOMBSTONE >= 12,
+_Static_assert(HEAT_RETURNED < 12 && HEAT_EXTERNAL >= 12 &&
+                   HEAT_TOMBSTONE >= 12,
                "the upper two bits tell what is in memory");
 
 /* Most entries may be away, and the hand is to pass them quickly. True: it is
@@ -375,7 +256,7 @@ is_in_memory(uint64_t meta, uint32_t at)
 }
 
 static inline bool
-are_all_away(uint64_t meta)
+are_all_external(uint64_t meta)
 {
     const uint64_t upper = UINT64_C(0x8888888); /* of seven entries' heat */
 
@@ -426,7 +307,7 @@ sweep(struct store *store, struct hand *hand, bool is_fresh_hand,
     store_lock(store, at);
     table = !may_evict(store, search, at) ? NULL
             : is_volatile ? hand_volatile_table(store, slot, hand)
-                          : inside_hand_table(slot, hand);
+                          : slot_hand_table(slot, hand);
     if (table != NULL && !search->is_to_disk)
         prefetch_victims(table, hand->bucket,
                          is_fresh_hand ? HEAT_AGED : HEAT_MAIN);
@@ -437,7 +318,7 @@ sweep(struct store *store, struct hand *hand, bool is_fresh_hand,
         for (i = 0; i < BUCKET_ENTRIES; i++) {
             struct found found = {slot, table, {bucket, i}, 0, false};
 
-            if (search->is_to_disk && are_all_away(meta)) break;
+            if (search->is_to_disk && are_all_external(meta)) break;
             if (bucket->entry[i] == 0) continue;
             if (search->is_to_disk && !is_in_memory(meta, i)) continue;
             if (heat_of(found.place) == HEAT_TOMBSTONE) continue;
@@ -448,7 +329,7 @@ sweep(struct store *store, struct hand *hand, bool is_fresh_hand,
             if (!judge(search, found.place, is_fresh_hand)) continue;
             if (!search->is_to_disk) {
                 evict(store, &found, search);
-            } else if (!send_away(store, &found, search)) {
+            } else if (!spill(store, &found, search)) {
                 continue;
             }
             search->evicted++;
@@ -456,10 +337,10 @@ sweep(struct store *store, struct hand *hand, bool is_fresh_hand,
         if (++hand->bucket == table->bucket_count || has_enough(search)) break;
     }
     if (search->evicted > before && !search->is_to_disk)
-        inside_shrink(store, table);
+        slot_shrink_table(store, table);
     if (table != NULL && search->is_to_disk) expect_next(table, hand);
-    if (table == NULL || inside_hand_table(slot, hand) == NULL) {
-        inside_hand_next(store, hand);
+    if (table == NULL || slot_hand_table(slot, hand) == NULL) {
+        slot_hand_next(store, hand);
         search->passed++;
     }
     search->barren = search->seen > seen ? 0 : search->barren + 1;
@@ -484,7 +365,7 @@ sweep_for_one(struct store *store, struct hand *hand, struct search *search)
     store_lock(store, at);
     table = !may_evict(store, search, at) ? NULL
             : is_volatile ? hand_volatile_table(store, slot, hand)
-                          : inside_hand_table(slot, hand);
+                          : slot_hand_table(slot, hand);
     for (i = 0; table != NULL && i < HAND_BUCKETS * BUCKET_ENTRIES; i++) {
         uint32_t b = hand->bucket + i / BUCKET_ENTRIES;
         struct place place;
@@ -507,32 +388,21 @@ sweep_for_one(struct store *store, struct hand *hand, struct search *search)
         best.table = table;
         evict(store, &best, search);
         search->evicted++;
-        inside_shrink(store, table);
+        slot_shrink_table(store, table);
     }
     search->barren = best.place.bucket != NULL ? 0 : search->barren + 1;
     hand->bucket += HAND_BUCKETS;
-    if (table == NULL || inside_hand_table(slot, hand) == NULL)
-        inside_hand_next(store, hand);
+    if (table == NULL || slot_hand_table(slot, hand) == NULL)
+        slot_hand_next(store, hand);
     store_unlock(store, at);
-}
-
-static uint64_t
-total_expires(const struct store *store)
-{
-    uint64_t total = 0;
-    uint32_t db;
-
-    for (db = 0; db < STORE_DBS; db++)
-        total += store_count_expires(store, db);
-    return total;
 }
 
 /* True if nothing is there that the policy lets go. */
 static bool
 is_nothing_left(const struct store *store, uint32_t policy)
 {
-    return is_volatile_policy(policy) ? total_expires(store) == 0
-                                      : total_keys(store) == 0;
+    return is_volatile_policy(policy) ? counts_all_expires(store) == 0
+                                      : counts_all_keys(store) == 0;
 }
 
 bool
@@ -589,17 +459,17 @@ evict_batch(struct store *store, struct search *search, uint32_t wanted)
     struct evictor *evictor = &store->evictor;
     uint32_t policy = search->policy;
     uint64_t goal = search->evicted + wanted;
-    uint64_t total = total_keys(store), left;
+    uint64_t total = counts_all_keys(store), left;
     bool is_heat =
         policy == POLICY_ALLKEYS_LRU || policy == POLICY_ALLKEYS_LFU ||
         policy == POLICY_VOLATILE_LRU || policy == POLICY_VOLATILE_LFU;
 
-    search->spares_stubs = store->tier.read == NULL;
+    search->spares_stubs = store->tier == NULL;
     if (policy == POLICY_NOEVICTION) return 0;
     if (is_nothing_left(store, policy)) return 0;
-    if (atomic_load_explicit(&evictor->ghosts, memory_order_relaxed) == NULL)
-        ghosts_make(store);
-    if (search->is_to_disk) total -= min_u64(total, store_away_count(store));
+    if (!heat_has_ghosts(store)) heat_make_ghosts(store);
+    if (search->is_to_disk)
+        total -= min_u64(total, store_external_count(store));
     /* two turns at least: patience has run out by then, and all may go */
     left = (uint64_t)store->slot_count * LAPS_MOST + total * 2 +
            (uint64_t)PATIENCE * HEAT_TOP;
@@ -629,4 +499,38 @@ evict_batch(struct store *store, struct search *search, uint32_t wanted)
     }
     if (has_enough(search)) return wanted;
     return (uint32_t)(search->evicted + wanted - goal);
+}
+
+bool
+store_evict(struct store *store, uint32_t slot, uint64_t hash,
+            struct stamp newest, int64_t wall_ms)
+{
+    struct found found = lookup_by_hash(store, slot, hash);
+    struct object *object =
+        found.place.bucket != NULL ? place_object(found.place) : NULL;
+    struct stamp had = object != NULL ? object_newest(object) : STAMP_NEVER;
+    bool has_risen = horizon_raise_evicted(store, slot, newest);
+
+    if (object == NULL || (object->flags & OBJECT_TOMBSTONE) ||
+        had.bits > newest.bits) {
+        if (has_risen) observer_evicted_through(store, slot, newest);
+        return false;
+    }
+    if (had.bits < newest.bits) observer_evicted_through(store, slot, newest);
+    observer_remove(store, slot, object, true);
+    entry_drop(store, &found, object, hash, wall_ms);
+    atomic_fetch_add_explicit(&store->evicted, 1, memory_order_relaxed);
+    return true;
+}
+
+void
+store_set_evict_hooks(struct store *store,
+                      const struct store_evict_hooks *hooks)
+{
+    ASSERT(store->ring != NULL);
+    lock_take(&store->evictor.lock);
+    store_lock_all(store);
+    store->hooks = *hooks;
+    store_unlock_all(store);
+    lock_drop(&store->evictor.lock);
 }

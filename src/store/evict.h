@@ -1,10 +1,10 @@
 /*
- * evict.h - the search for entries to evict. For files of src/store only.
+ * evict.h - choose entries to evict or to move to disk.
  */
 #ifndef STORE_EVICT_H
 #define STORE_EVICT_H
 
-#include "store/inside.h"
+#include "store/state.h"
 
 /* One call's search for what may go. */
 struct search {
@@ -19,10 +19,10 @@ struct search {
     void *self;
     uint64_t passed; /* slots that the hands have left since the last victim */
     bool is_requested; /* by store_evict_bytes, not by a local shortage */
-    bool is_to_disk;   /* values leave memory, and nothing goes for good */
-    bool spares_stubs; /* what is away is with other owners, and little here */
-    /* what lies there stays, as it takes no memory; NULL: nothing */
-    const struct heads *spares;
+    bool is_to_disk;   /* move values to disk instead of evicting keys */
+    bool spares_stubs; /* keep stubs, which take little memory */
+    /* keep objects in this heap, which takes no memory; may be NULL */
+    const struct mapped_heap *spares;
     uint64_t enough; /* a batch ends when `bytes` are as many; 0: by number */
 };
 
@@ -34,7 +34,8 @@ uint32_t evict_batch(struct store *store, struct search *search,
 /* Return true if the policy allows evicting some key, whoever leads its slot.
  */
 bool evict_has_candidates(const struct store *store, uint32_t policy);
-/* Start loading the ghost entry that inserting this key will read. */
-void evict_prefetch_ghost(const struct store *store, uint64_t hash);
+/* Evict an entry whose value is on disk. Return false if the policy or the
+ * hooks forbid it. The slot must be locked. */
+bool evict_external(struct store *store, struct found *found, int64_t wall_ms);
 
 #endif

@@ -1,8 +1,19 @@
 /*
- * Active expiry: looks through the slots' dense array of times, then only
- * through tables in which something is due.
+ * Lazy and active expiry. Active expiry scans the slots' dense array of times,
+ * and then only the tables in which something is due.
  */
-#include "store/inside.h"
+#include "store/expire.h"
+
+#include "base/err.h"
+#include "store/entry.h"
+#include "store/horizon.h"
+#include "store/join.h"
+#include "store/lookup.h"
+#include "store/merge.h"
+#include "store/slot.h"
+#include "store/store.h"
+#include "store/table.h"
+#include "store/tombstone.h"
 
 enum {
     DROP_COST = 8,    /* dropping one takes as long as looking at so many */
@@ -16,6 +27,52 @@ struct expiry {
     int64_t wall_ms;
 };
 
+/* Replace an expired value by a tombstone, or remove it if none is needed. */
+static void
+end_expired(struct store *store, struct found *found, struct object *object,
+            uint64_t hash, int64_t wall_ms)
+{
+    struct bytes name = object_key(object);
+    struct store_key key = {.hash = hash, .db = object_db(object)};
+    bool is_counter = object_is_counter(object);
+    int64_t added_until_ms = is_counter ? object_expiry_ms(object) : 0;
+    struct buf copy = {0};
+    struct tail tail;
+
+    key.slot = slot_index(store, found->slot);
+    if (object->flags & OBJECT_SIBLINGS) {
+        if (!merge_prune_siblings(store, found, hash, true))
+            entry_unlink(store, found, place_object(found->place), hash,
+                         wall_ms);
+        return;
+    }
+    if (store->ring == NULL ||
+        horizon_try_purge(store, key.slot, object_newest(object),
+                          added_until_ms, wall_ms) ||
+        buf_add(&copy, name.data, name.size) != ERR_OK) {
+        entry_unlink(store, found, object, hash, wall_ms);
+        return;
+    }
+    key.name = buf_bytes(&copy); /* the object is about to go */
+    found->tag = hash_tag(hash, found->table->depth);
+    tombstone_put(store, found, &key, cells_tombstone_stamp(object),
+                  entry_tail(object, &tail), true);
+    buf_deinit(&copy);
+}
+
+void
+expire_on_access(struct store *store, struct found *found,
+                 struct object *object, uint64_t hash, int64_t wall_ms)
+{
+    if (store->ring != NULL) {
+        if (object->flags & OBJECT_TOMBSTONE) return;
+        if (!object_is_expired(object, wall_ms - store->ring->skew_ms)) return;
+    }
+    end_expired(store, found, object, hash, wall_ms);
+    slot_shrink_table(store, found->table);
+    atomic_fetch_add_explicit(&store->expired, 1, memory_order_relaxed);
+}
+
 /* Drops what has expired; returns the time of the next expiry. */
 static uint32_t
 expire_table(struct store *store, struct slot *slot, struct table *table,
@@ -26,7 +83,7 @@ expire_table(struct store *store, struct slot *slot, struct table *table,
     uint32_t used = table->used, dropped = 0;
 
     for (b = 0; b < table->bucket_count; b++) {
-        inside_prefetch_objects(table, b);
+        table_prefetch_objects(table, b);
         for (i = 0; i < BUCKET_ENTRIES; i++) {
             struct found found = {
                 slot, table, {&table->buckets[b], i}, 0, false};
@@ -36,10 +93,8 @@ expire_table(struct store *store, struct slot *slot, struct table *table,
             if (!place_has_expiry(found.place)) continue;
             object = place_object(found.place);
             if (object_is_expired(object, wall_ms)) {
-                inside_end_expired(
-                    store, &found, object,
-                    inside_hash(store, object_db(object), object_key(object)),
-                    wall_ms);
+                end_expired(store, &found, object,
+                            lookup_object_hash(store, object), wall_ms);
                 dropped++;
                 /* a sibling may stand there now, with an expiry of its own */
                 if (!place_has_expiry(found.place)) continue;
@@ -50,13 +105,13 @@ expire_table(struct store *store, struct slot *slot, struct table *table,
         }
     }
     if (dropped > 0) {
-        inside_shrink(store, table);
+        slot_shrink_table(store, table);
         atomic_fetch_add_explicit(&store->expired, dropped,
                                   memory_order_relaxed);
     }
     expiry->looked += used;
     expiry->dropped += dropped;
-    inside_spend(&expiry->budget, used + dropped * DROP_COST);
+    budget_spend(&expiry->budget, used + dropped * DROP_COST);
     return next;
 }
 

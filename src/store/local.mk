@@ -1,40 +1,55 @@
 src_libkula_a_SOURCES += \
-	src/store/away.c \
-	src/store/cells.h \
+	src/store/causality.c \
+	src/store/causality.h \
 	src/store/check.c \
-	src/store/clean.c \
-	src/store/entries.c \
+	src/store/clock.c \
+	src/store/clock.h \
+	src/store/compression.c \
+	src/store/compression.h \
+	src/store/counts.c \
+	src/store/counts.h \
+	src/store/entry.c \
+	src/store/entry.h \
 	src/store/evict.c \
 	src/store/evict.h \
 	src/store/expire.c \
-	src/store/footer.c \
-	src/store/heads.c \
-	src/store/heads.h \
-	src/store/heap.c \
-	src/store/heap.h \
-	src/store/inside.h \
-	src/store/journal.c \
-	src/store/journal.h \
-	src/store/journal_inside.h \
-	src/store/lean.c \
-	src/store/load.c \
-	src/store/look.c \
+	src/store/expire.h \
+	src/store/export.c \
+	src/store/fetch.c \
+	src/store/fetch.h \
+	src/store/flush.c \
+	src/store/flush.h \
+	src/store/heat.c \
+	src/store/heat.h \
+	src/store/horizon.c \
+	src/store/horizon.h \
+	src/store/join.c \
+	src/store/join.h \
+	src/store/lookup.c \
+	src/store/lookup.h \
 	src/store/maxmemory.c \
 	src/store/merge.c \
-	src/store/object.c \
-	src/store/object.h \
-	src/store/packed.c \
+	src/store/merge.h \
+	src/store/observer.h \
 	src/store/pressure.h \
-	src/store/record.c \
-	src/store/record.h \
+	src/store/ranges.c \
+	src/store/read.c \
 	src/store/replicate.h \
-	src/store/ring.c \
-	src/store/siblings.c \
+	src/store/rules.c \
+	src/store/rules.h \
+	src/store/scan.c \
+	src/store/scrub.c \
+	src/store/sibling_set.c \
+	src/store/sibling_set.h \
+	src/store/slot.c \
+	src/store/slot.h \
+	src/store/state.h \
 	src/store/store.c \
 	src/store/store.h \
+	src/store/stubs.c \
 	src/store/table.c \
 	src/store/table.h \
-	src/store/tell.c \
 	src/store/tier.h \
-	src/store/walk.c \
+	src/store/tombstone.c \
+	src/store/tombstone.h \
 	src/store/write.c

@@ -17,10 +17,19 @@
  * a search that has judged many entries in vain takes warmer ones, too, and
  * far above the limit (maxmemory was lowered) each call goes down a step.
  */
-#include "store/evict.h"
+#include "store/state.h"
 
 #include "base/err.h"
+#include "store/compression.h"
+#include "store/evict.h"
+#include "store/lookup.h"
 #include "store/pressure.h"
+#include "store/replicate.h"
+#include "store/slot.h"
+#include "store/store.h"
+#include "store/table.h"
+#include "store/tier.h"
+#include "store/tombstone.h"
 
 #include <string.h>
 
@@ -55,7 +64,7 @@ static bool
 move_object(struct store *store, struct slot *slot, uint32_t slot_at,
             struct object *object)
 {
-    uint64_t hash = inside_hash(store, object_db(object), object_key(object));
+    uint64_t hash = lookup_object_hash(store, object);
     struct table *table = slot_table_of(slot, hash);
     uint32_t tag = hash_tag(hash, table->depth);
     struct place place = table_find_object(table, tag, object);
@@ -193,7 +202,7 @@ send_batch(struct store *store, struct search *search, uint32_t wanted)
     uint64_t before = search->sweeps;
     uint32_t sent;
 
-    if (store->tier.read == NULL) return false;
+    if (store->tier == NULL) return false;
     if (waited_ms >= 0 && waited_ms < evictor->vain_pause_ms) return false;
     sent = evict_batch(store, search, wanted);
     atomic_store_explicit(&store->is_tier_spent, sent < wanted,
@@ -239,7 +248,7 @@ find_room(struct store *store, uint64_t max_bytes, size_t bytes,
 {
     uint32_t policy =
         atomic_load_explicit(&store->evictor.policy, memory_order_relaxed);
-    bool has_tier = store->tier.read != NULL;
+    bool has_tier = store->tier != NULL;
     uint32_t round, batch = (uint32_t)min_u64(EVICT_BATCH + bytes / EVICT_EACH,
                                               EVICT_BATCH_MOST);
     struct search search = {
@@ -273,7 +282,7 @@ find_room(struct store *store, uint64_t max_bytes, size_t bytes,
         to_disk.enough = to_disk.bytes + bytes + BATCH_BYTES;
         search.enough = search.bytes + bytes + BATCH_BYTES;
         if (send_batch(store, &to_disk, batch)) continue;
-        if (inside_page_out_some(store, wall_ms)) continue;
+        if (has_tier && store->tier->page_out(store, wall_ms)) continue;
         if (may_overshoot(store, max_bytes, bytes, policy) ||
             has_repaid(store, &search, max_bytes, bytes))
             return ERR_OK;
@@ -310,7 +319,7 @@ store_tier_lacks(const struct store *store, uint64_t bytes)
     int64_t room =
         aim_bytes(max_bytes) - used_bytes(store) - 2 * reserve_bytes(max_bytes);
 
-    return store->tier.read != NULL && max_bytes > 0 && room < (int64_t)bytes;
+    return store->tier != NULL && max_bytes > 0 && room < (int64_t)bytes;
 }
 
 void
@@ -321,7 +330,7 @@ store_tier_room(struct store *store, int64_t wall_ms)
     struct search search = {
         .policy = POLICY_ALLKEYS_LRU, .wall_ms = wall_ms, .is_to_disk = true};
 
-    if (store->tier.read == NULL || max_bytes == 0) return;
+    if (store->tier == NULL || max_bytes == 0) return;
     if (LIKELY(look_at_room(store, max_bytes, 0).is_enough)) return;
     lock_take(&store->evictor.lock);
     while (!look_at_room(store, max_bytes, 0).is_enough) {
@@ -381,7 +390,7 @@ store_short_bytes(const struct store *store)
     int64_t over;
 
     if (store_is_disk_full(store)) return DISK_STEP_BYTES;
-    if (store->tier.read != NULL &&
+    if (store->tier != NULL &&
         !atomic_load_explicit(&store->is_tier_spent, memory_order_relaxed)) {
         return 0; /* values go to disk: nobody has to lose a key for that */
     }
@@ -469,8 +478,9 @@ store_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
     store_measure(store, rss_bytes);
     heap_age_released(store->heap);
     has_more = store_expire(store, budget, wall_ms);
-    if (store->ring != NULL) inside_purge(store, budget * PURGE_TIMES, wall_ms);
-    if (store->tier.read == NULL) inside_pack_some(store);
+    if (store->ring != NULL)
+        tombstone_purge(store, budget * PURGE_TIMES, wall_ms);
+    if (store->tier == NULL) compression_tick(store);
     give_back(store, rss_bytes, max_bytes);
     for (i = 0; max_bytes > 0 && i < TICK_STEPS; i++) {
         if (store_make_room(store, 0, wall_ms) != ERR_OK) break; /* as it is */
@@ -500,4 +510,16 @@ store_stats_reset(struct store *store)
 {
     atomic_store(&store->expired, 0);
     atomic_store(&store->evicted, 0);
+}
+
+void
+store_set_disk_full(struct store *store, bool is_full)
+{
+    atomic_store_explicit(&store->is_disk_full, is_full, memory_order_relaxed);
+}
+
+bool
+store_is_disk_full(const struct store *store)
+{
+    return atomic_load_explicit(&store->is_disk_full, memory_order_relaxed);
 }

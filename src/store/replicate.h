@@ -1,83 +1,68 @@
 /*
- * replicate.h - the door for what makes copies: records in and out of slots,
- * ranges of entries, floors, tombstones, repaired-through.
+ * replicate.h - the store as replication sees it: records, merging, hash
+ * ranges, floors and tombstones.
  *
- * Two modes. Alone (the start): nobody else has copies, nothing removed is
- * remembered. In a ring: a removed key stays as a tombstone, an expired one
- * becomes one at expiry + the allowed clock skew, until neither may be needed:
- * its stamp is at or below both the slot's repaired-through and the store's
- * purge bound, and it is STORE_TOMBSTONE_MS old. store_get() and all counts
- * never see tombstones; digests do.
+ * A store starts standalone and keeps no trace of deleted keys. In a ring, a
+ * deleted key stays as a tombstone, and an expired key becomes one after the
+ * allowed clock skew. A tombstone is purged when it is STORE_TOMBSTONE_MS old
+ * and at or below both the slot's forgotten-through and the store's purge
+ * bound. Digests include tombstones; store_get() and the key counts do not.
  *
- * Merging (each cell by itself; commutative, associative, idempotent):
- *   floor    the larger one; a cell counts only at or above it
- *   string   one cell, and its stamp is the floor
- *   counter  base and shares, version/counter.h; its base's stamp is its floor
- *   expiry   the larger stamp; at or above the floor
- *   types    a tombstone or string at s against a counter: what of the counter
- *            is not below s stays (on base 0, or on the string if that is an
- *            integer); otherwise the larger stamp
- *   equal stamps, unequal content: a value wins over none, an integer over
- *            other texts (so that shares see the same base), then the larger
- *            check; counted, but for none, which is how a value looks where it
- *            has expired: a later expiry that came elsewhere brings it back
- * object_version() is XOR of H(cell's name, its stamp) over all cells, so a
- * missing cell shows.
- *
- * As in store.h: functions of a key or slot want that slot locked.
+ * join.h and the README define how versions merge. As in store.h, a function
+ * that takes a key or a slot requires that slot's lock.
  */
 #ifndef STORE_REPLICATE_H
 #define STORE_REPLICATE_H
 
-#include "store/record.h"
+#include "object/record.h"
 #include "store/store.h"
 
 enum { STORE_TOMBSTONE_MS = 20 * 1000 };
 
-/* From now on copies exist elsewhere; `skew_ms`: clock-skew-max-ms. All slots
- * take part. No lock is held, and other threads may use the store meanwhile;
- * once, or again with another skew. */
+/* Switch all slots to ring mode, or change `skew_ms` (clock-skew-max-ms).
+ * Unlocked; other threads may be using the store. */
 void store_join_ring(struct store *store, int64_t skew_ms);
-/* This node's number is known now (stamps minted before would have had 0):
- * before the first write. Life begins anew. Unlocked. */
+/* Set this node's number and begin a new process run. Call before the first
+ * write. Unlocked. */
 void store_set_node(struct store *store, uint32_t node, int64_t wall_ms);
 
-/* From now on the largest stamp above `mark` that is minted here, or promised,
- * is remembered: what store_noted() tells, STAMP_NEVER if there was none. At
- * the start nothing is. Any thread, no lock. */
+/* Track the largest stamp above `mark` that this node mints or promises.
+ * store_noted() returns it, or STAMP_NEVER. Tracking starts off. All three are
+ * thread-safe and need no lock. */
 void store_watch_stamps(struct store *store, struct stamp mark);
 void store_note_stamp(struct store *store, struct stamp promised);
 struct stamp store_noted(const struct store *store);
 
-/* conflict-policy: what two wrote without knowing of each other is kept side by
- * side, if it is texts or removals. Any thread, no lock. */
+/* Set the default conflict-policy: keep concurrent strings and deletions as
+ * siblings, or only the newest. Thread-safe. */
 void store_keep_siblings(struct store *store, bool keeps);
-/* The policy of a key. */
+/* The policy for one key, after prefix rules. */
 bool store_keeps_siblings(const struct store *store,
                           const struct store_key *key);
 
-/* A fresh node learns its ring's hash key: while the store is empty. Unlocked.
- */
+/* Adopt the ring's hash key. The store must be empty. Unlocked. */
 void store_rekey(struct store *store, const uint8_t seed[32]);
 
-/* An empty store with the slots, the hash key, the node number of another one,
- * in ring mode: for copies that are kept apart. Aborts without memory. */
+/* Create an empty store in ring mode with the same slot count, hash key and
+ * node number, for copies that are kept separately. Aborts if memory runs out.
+ */
 struct store *store_new_like(const struct store *store);
 
-/* What the key is now: its whole record (a tombstone's too; an expired value's
- * as a TOMBSTONE of the same stamp), or false: nothing is known of it. Borrows
- * the object until it changes. */
+/* Export the whole key, loading its value if necessary. An expired value is
+ * exported as a TOMBSTONE with the same stamp. Return false if there is no
+ * entry or the value cannot be loaded. The record borrows from the object. */
 bool store_record(struct store *store, const struct store_key *key,
                   int64_t wall_ms, struct record *record);
-/* object_version() of what is there, tombstones included; 0: nothing. */
+/* The object_version() of the entry, even a tombstone; 0 if there is none. */
 uint64_t store_version(struct store *store, const struct store_key *key);
-/* What the value's checksum is now, if it is in memory; else what it should be;
- * 0: nothing. */
+/* The value's checksum, recomputed if the value is readable; 0 without an
+ * entry. */
 uint32_t store_check(struct store *store, const struct store_key *key);
 /* The newest stamp of any cell; STAMP_NEVER: nothing. */
 struct stamp store_newest(struct store *store, const struct store_key *key);
 
-/* store_record, store_version and store_newest in one; false: nothing. */
+/* Record, version and newest stamp from one lookup. store_look does not load
+ * the value, and returns false if there is no entry. */
 struct store_sight {
     struct record record; /* borrows the object until it changes */
     uint64_t version;
@@ -87,36 +72,35 @@ bool store_look(struct store *store, const struct store_key *key,
                 int64_t wall_ms, struct store_sight *sight);
 
 enum store_outcome {
-    STORE_STORED,  /* its cells are here now */
-    STORE_COVERED, /* they were, or a later write of the same minter is */
-    STORE_BEATEN,  /* a cell of another minter has a larger stamp: *by */
-    STORE_LACKING, /* an EXPIRY on a version that is not here: send it whole */
+    STORE_STORED,  /* the record's cells are now stored */
+    STORE_COVERED, /* they, or a later write of that node, already were */
+    STORE_BEATEN,  /* another node's cell has the larger stamp *by */
+    STORE_LACKING, /* an EXPIRY for another version: send the whole key */
     STORE_FULL,    /* no memory */
 };
-/* Merges a record (not FLOOR) into the key; the slot's clock learns. by may be
- * NULL. */
+/* Merge a key's record and advance the slot's clock. `by` may be NULL. */
 enum store_outcome store_merge(struct store *store, const struct store_key *key,
                                const struct record *record, int64_t wall_ms,
                                struct stamp *by);
 
-/* Drops what is here, which must be something: it loses to the record whatever
- * their stamps are. */
+/* Drop the existing entry because it loses to the record regardless of stamps.
+ */
 void store_give_way(struct store *store, const struct store_key *key,
                     const struct record *record, int64_t wall_ms);
 
-/* Removes all of (slot, db) that is not above `stamp`, now and when it comes
- * later; larger floors stay. db < STORE_DBS. */
+/* Remove all cells of a database in the slot up to `stamp`, and ignore any that
+ * arrive later. A floor never falls. */
 void store_raise_floor(struct store *store, uint32_t slot, uint32_t db,
                        struct stamp stamp, int64_t wall_ms);
 struct stamp store_floor(const struct store *store, uint32_t slot, uint32_t db);
-/* A stamp for (slot) now: for floors. */
+/* Return a new stamp of the slot. */
 struct stamp store_mint(struct store *store, uint32_t slot, int64_t wall_ms);
 
 struct stamp store_clock(const struct store *store, uint32_t slot);
-/* The slot's clock is at least this from now on. */
+/* Advance the slot's clock to at least `stamp`. */
 void store_learn(struct store *store, uint32_t slot, struct stamp stamp);
 
-/* An entry as comparison sees it. */
+/* The summary of an entry that anti-entropy compares. */
 struct store_entry {
     uint64_t hash;    /* of key and database */
     uint64_t version; /* object_version() mixed with the value's check */
@@ -124,54 +108,49 @@ struct store_entry {
     uint32_t bytes; /* of its record, about */
     bool is_tombstone;
 };
-/*
- * Entries of a slot with from <= hash, in ascending order of hash, at most
- * `room`; returns how many. *next: where the next call goes on, 0 at the end
- * (all entries below *next with hash >= from are in `out`). room >= 64: entries
- * with equal leading hash bits are never torn apart.
- */
+/* List up to `room` entries with hash >= `from`, in ascending order of hash,
+ * and return their number. *next is where to continue, or 0 at the end. With
+ * room >= 64, entries that share a tag are never split across calls. */
 uint32_t store_entries(struct store *store, uint32_t slot, uint64_t from,
                        uint32_t room, struct store_entry *out, uint64_t *next);
-/* XOR of entries' digests with from <= hash < to (to 0: no bound); floors are
- * not in it. The whole slot with its floors is store_digest(), O(1). */
+/* The XOR of the digests of entries with from <= hash < to (0: no bound),
+ * without floors. store_digest() covers the whole slot in O(1). */
 uint64_t store_range_digest(struct store *store, uint32_t slot, uint64_t from,
                             uint64_t to, uint32_t *count);
-/* The record of an entry; false: gone. Borrows. */
+/* store_record by key hash. */
 bool store_record_of(struct store *store, uint32_t slot, uint64_t hash,
                      int64_t wall_ms, struct record *record);
-/* The same for who wants no value: one that is on disk stays there, and
- * record->is_away. */
+/* The same without loading the value; see record->lacks_value. */
 bool store_head_of(struct store *store, uint32_t slot, uint64_t hash,
                    int64_t wall_ms, struct record *record);
 uint32_t store_slot_entries(const struct store *store, uint32_t slot);
 uint32_t store_slot_tombstones(const struct store *store, uint32_t slot);
 
-/* All owners had the same content up to `repaired`, and no copy as old as
- * `forgotten` lay outside them: the slot's tombstones may go up to the lesser
- * of the two. Neither goes back. */
+/* Record that all owners agreed up to `repaired`, and that no non-owner holds a
+ * copy as old as `forgotten`. Tombstones up to the smaller of the two may be
+ * purged. Neither stamp ever falls. */
 void store_set_repaired(struct store *store, uint32_t slot,
                         struct stamp repaired, struct stamp forgotten);
-/* Tombstones up to forgotten-through go although an owner may have what they
- * were for: a restart is to know. */
+/* Log forgotten-through. Needed when tombstones are purged without waiting for
+ * an owner, which may still hold the deleted keys. */
 void store_log_forgotten(struct store *store, uint32_t slot);
 struct stamp store_repaired(const struct store *store, uint32_t slot);
 struct stamp store_forgotten(const struct store *store, uint32_t slot);
-/* No copy older than this lies outside its owners anywhere. Unlocked. */
+/* Record that no non-owner in the ring holds a copy older than this. Unlocked.
+ */
 void store_set_purge_bound(struct store *store, struct stamp stamp);
 struct stamp store_purge_bound(const struct store *store);
 
-/* Forgets all of a slot, without a trace (the node is no owner any more, or
- * begins anew): content, floors, repaired-through; the clock stays. */
+/* Drop a slot's entries, floors and horizons without leaving tombstones. Its
+ * clock stays. */
 void store_forget_slot(struct store *store, uint32_t slot);
 
-/*
- * Eviction in a ring is the acting primary's: with a filter set,
- * store_make_room evicts in slots for which it says true (called with the slot
- * locked), and tells what it evicted. A volatile policy leaves tombstones, as
- * other keys of the slot may never go: all others raise evicted-through.
- * `newest` is STAMP_NEVER for a key that has left a tombstone.
- * No lock is held; set once, whoever uses the store meanwhile.
- */
+/* In a ring, a slot's primary decides what to evict. With these hooks, the
+ * store evicts only from slots that may_evict accepts, and reports each
+ * eviction. Both run with the slot locked. Volatile policies leave a tombstone
+ * and report STAMP_NEVER, because other keys of the slot must not be taken for
+ * evicted. The other policies raise evicted-through. Set the hooks once,
+ * unlocked. */
 struct store_evict_hooks {
     bool (*may_evict)(void *self, uint32_t slot);
     void (*evicted)(void *self, uint32_t slot, uint64_t hash,
@@ -180,62 +159,63 @@ struct store_evict_hooks {
 };
 void store_set_evict_hooks(struct store *store,
                            const struct store_evict_hooks *hooks);
-/* Drops this version and what is older without a trace but evicted-through,
- * which rises to it; false: nothing such is there. */
+/* Raise evicted-through to `newest`, and drop the key unless it is newer or a
+ * tombstone. Return true if it was dropped. */
 bool store_evict(struct store *store, uint32_t slot, uint64_t hash,
                  struct stamp newest, int64_t wall_ms);
-/* It was read elsewhere, which is to count where eviction is decided. */
+/* Count a read that another node served. */
 void store_touch(struct store *store, const struct store_key *key);
-/* Evicted-through: a key that is not here may have been evicted in a version
- * up to this one. */
+/* Evicted-through: an absent key may have been evicted at a version up to this.
+ */
 struct stamp store_evicted(const struct store *store, uint32_t slot);
 void store_raise_evicted(struct store *store, uint32_t slot,
                          struct stamp stamp);
-/* Evicts about so many bytes where the hooks and `may` allow it (called like
- * may_evict), whatever is free; returns how many went. */
+/* Evict about `bytes` from the slots that both the hooks and `may` accept, even
+ * if memory is free. Return the bytes evicted. */
 uint64_t store_evict_bytes(struct store *store, uint64_t bytes,
                            bool (*may)(void *self, uint32_t slot), void *self,
                            int64_t wall_ms);
-/* How many bytes are missing for the next command; 0: none. */
+/* The bytes that must be freed before the next command can run. */
 uint64_t store_short_bytes(const struct store *store);
 
-/* ---- values that only the first owners keep: lean.c, store_rules ---- */
+/* ---- stubs: values that only the first owners keep ---- */
 
-/* Those go of which this copy, behind `place` others that have them, is one too
- * many, if they have `least` bytes: stubs stay. Returns how many went. */
+/* Replace cold values of at least `least` bytes by stubs, if their prefix needs
+ * no more copies than the `place` owners ahead of this one hold. Return how
+ * many. */
 uint32_t store_thin(struct store *store, uint32_t slot, uint32_t place,
                     uint32_t least);
-/* There are stubs somewhere. Any thread, no lock. */
+bool store_is_stub(struct store *store, const struct store_key *key);
+/* Thread-safe; needs no lock. */
 bool store_has_stubs(const struct store *store);
-/* Those whose values a copy behind `place` others should have: at most `room`
- * hashes; returns how many. */
+/* List up to `room` hashes of stubs whose value this owner should hold, given
+ * `place` owners ahead of it. Return how many. */
 uint32_t store_lacking(struct store *store, uint32_t slot, uint32_t place,
                        int64_t wall_ms, uint64_t *hashes, uint32_t room);
-/* The value of this stub is nowhere any more: its key is deleted. False: it is
- * no stub. */
+/* Delete a key whose value no owner has any more. Return false if it is not a
+ * stub. */
 bool store_lose(struct store *store, uint32_t slot, uint64_t hash,
                 int64_t wall_ms);
 
-/* Drops exactly this version, a copy that should not be here, tombstones
- * included; false: there is none. */
+/* Drop exactly this version, even a tombstone. Return false if it is not here.
+ */
 bool store_drop_version(struct store *store, uint32_t slot, uint64_t hash,
                         struct stamp newest, int64_t wall_ms);
 
-/* For DEBUG and tests: behind the digest's back, as damage would. False: no
- * such key. */
+/* For DEBUG and tests: drop a key, or flip a bit of it, without updating the
+ * digest. Return false if there is no such key. */
 bool store_damage_drop(struct store *store, const struct store_key *key);
 bool store_damage_flip(struct store *store, const struct store_key *key);
-/* Recomputes a slot's digest from its entries, checks values' checksums, drops
- * what is damaged and mends the digest; true: something was wrong. *bytes grows
- * by what was read; may be NULL. The scrub. */
+/* Verify checksums, drop damaged entries and recompute the digest. Return true
+ * if anything was wrong. Add the bytes read to *bytes unless `bytes` is NULL.
+ */
 bool store_scrub_slot(struct store *store, uint32_t slot, uint64_t *bytes);
 
 struct store_ring_stats {
     uint64_t tombstones, tombstone_bytes;
-    uint64_t equal_stamps; /* equal stamps with unequal content, ever */
-    uint64_t conflicts;    /* writes of this node that gave way to others' which
-                            * were made without having seen them, ever */
-    uint64_t siblings_lost; /* writes side by side beyond the limits, ever */
+    uint64_t equal_stamps;  /* equal stamps with unequal content, ever */
+    uint64_t conflicts;     /* local writes that lost to a concurrent write */
+    uint64_t siblings_lost; /* siblings dropped at the limits */
     uint64_t damaged;       /* entries found damaged, ever */
 };
 void store_ring_stats(const struct store *store, struct store_ring_stats *out);

@@ -230,3 +230,30 @@ table_ok(const struct table *table)
     }
     return used == table->used && used <= limit_of(table->bucket_count);
 }
+
+void
+table_visit_tags(const struct table *table, uint32_t from, uint32_t to,
+                 table_visitor *fn, void *context)
+{
+    uint32_t at, last, looked, i;
+
+    if (table->buckets == NULL || from >= to) return;
+    at = table_home(table, from);
+    last = table_home(table, to - 1);
+    for (looked = 0; looked < table->bucket_count; looked++) {
+        const struct bucket *bucket = &table->buckets[at];
+
+        for (i = 0; i < BUCKET_ENTRIES; i++) {
+            uint64_t entry = bucket->entry[i];
+            uint32_t tag = entry_tag(entry);
+
+            if (entry == 0 || tag < from || tag >= to) continue;
+            fn(context, entry_object(entry));
+        }
+        if (at == last) {
+            if (bucket_passed(bucket) == 0) break;
+            last = (last + 1) % table->bucket_count; /* some went further */
+        }
+        if (++at == table->bucket_count) at = 0;
+    }
+}

@@ -15,13 +15,13 @@
  * Facebook's F14): a lookup stops at the first bucket that nobody passed.
  *
  * A table ends at TABLE_BUCKETS_MAX buckets (a directory of tables takes
- * over, see inside.h), so no change of size takes long.
+ * over, see slot.h), so no change of size takes long.
  */
 #ifndef STORE_TABLE_H
 #define STORE_TABLE_H
 
 #include "base/bytes.h"
-#include "store/object.h"
+#include "object/object.h"
 
 enum {
     BUCKET_ENTRIES = 7,
@@ -42,7 +42,7 @@ struct table {
     uint32_t used;
     uint32_t depth;     /* leading hash bits that all its entries share; the tag
                            is the 16 bits after those */
-    uint32_t expire_at; /* no entry expires before this (inside.h) */
+    uint32_t expire_at; /* no entry expires before this (slot.h) */
 };
 
 /* Where an entry is; valid until the table changes. */
@@ -179,6 +179,23 @@ struct place table_add(struct table *table, uint32_t tag,
 void table_remove(struct table *table, struct place place);
 /* Makes a table smaller if that is worth it; places become invalid. */
 void table_shrink(struct table *table);
+
+/* Call `fn` for each entry with a tag in [from, to). */
+typedef void table_visitor(void *context, struct object *object);
+void table_visit_tags(const struct table *table, uint32_t from, uint32_t to,
+                      table_visitor *fn, void *context);
+
+/* For loops over all buckets: start loading the objects two buckets ahead. */
+static inline void
+table_prefetch_objects(const struct table *table, uint32_t at)
+{
+    uint32_t i;
+
+    if (at + 2 >= table->bucket_count) return;
+    for (i = 0; i < BUCKET_ENTRIES; i++)
+        __builtin_prefetch(entry_object(table->buckets[at + 2].entry[i]));
+}
+
 /* Structural check. */
 bool table_ok(const struct table *table);
 

@@ -20,17 +20,7 @@
 #define TYPES_COLLECTION_H
 
 #include "base/bytes.h"
-
-/* The numbers are part of the log and bus formats. */
-enum value_type {
-    TYPE_STRING = 0, /* not a collection */
-    TYPE_HASH = 1,
-    TYPE_SET = 2,
-    TYPE_ZSET = 3,
-    TYPE_LIST = 4,
-    TYPE_STREAM = 5,
-    TYPE_BYTES = 6, /* a large string that is edited in place */
-};
+#include "object/value_type.h"
 
 struct collection;
 

@@ -10,13 +10,15 @@
  */
 #include "base/hash.h"
 #include "log/manifest.h"
-#include "store/journal.h"
+#include "object/checksum.h"
+#include "persist/disk_tier.h"
+#include "persist/journal_format.h"
+#include "persist/recovery.h"
+#include "store/replicate.h"
 
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/memory.h"
-#include "store/inside.h"
-#include "store/journal_inside.h"
 
 #include <stdlib.h>
 
@@ -65,7 +67,7 @@ mend_object(struct bytes payload)
 
     if (!journal_image(payload, &image)) return;
     bytes_put_little((char *)(uintptr_t)payload.data + AT_CHECK,
-                     inside_check(image.value), 4);
+                     checksum_of(image.value), 4);
 }
 
 static void
@@ -98,7 +100,7 @@ wrap(struct buf *out, struct bytes input)
 static void
 load(struct store *store, struct bytes segment)
 {
-    struct store_load load = {.parts = 1};
+    struct recovery load = {.parts = 1};
     struct log_reader reader;
     struct log_frame frame;
     struct log_range range;
@@ -114,8 +116,8 @@ load(struct store *store, struct bytes segment)
             last = range.to;
         } else if (!log_reader_is_ok(&reader, &frame)) {
             log_reader_damaged(&reader);
-        } else if (store_load_wants(store, &load, &frame)) {
-            store_load_frame(store, &load, &reader, &frame, WALL_MS);
+        } else if (recovery_wants(store, &load, &frame)) {
+            recovery_apply(store, &load, &reader, &frame, WALL_MS);
         }
     }
 }
@@ -133,11 +135,11 @@ read_nothing(void *self, uint64_t place, char *out, size_t size)
 static void
 load_rows(struct store *store, struct bytes input)
 {
-    const struct store_tier tier = {.read = read_nothing};
-    struct store_load load = {.parts = 1};
+    const struct disk_tier_io tier = {.read = read_nothing};
+    struct recovery load = {.parts = 1};
     size_t at = 0;
 
-    store_set_tier(store, &tier);
+    disk_tier_attach(store, &tier);
     while (input.size - at >= ROW_HEAD) {
         const char *row = input.data + at;
         struct log_frame frame = {.kind = (uint8_t)row[0],
@@ -149,7 +151,7 @@ load_rows(struct store *store, struct bytes input)
         if (size > input.size - at) size = input.size - at;
         buf_must_add(&payload, input.data + at, size);
         frame.payload = buf_bytes(&payload);
-        store_load_short(store, &load, &frame, WALL_MS);
+        recovery_apply_footer(store, &load, &frame, WALL_MS);
         buf_deinit(&payload);
         at += size;
     }

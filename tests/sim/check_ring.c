@@ -146,7 +146,7 @@ complete(struct sim *sim, uint32_t nodes, uint32_t slot, uint64_t hash,
             whole.stamp.bits != record->stamp.bits) {
             continue;
         }
-        record->type = whole.type;
+        record->form = whole.form;
         record->value = whole.value;
     }
 }
@@ -208,9 +208,10 @@ describe(const struct contents *contents, uint64_t hash, char *out, size_t room)
         (void)snprintf(
             out, room, "%.*s=%.*s (type %u, stamp %llx, expiry %lld)",
             (int)min_u64(record.key.size, 12), record.key.data,
-            record.type == OBJECT_STRING ? (int)min_u64(record.value.size, 16)
-                                         : 0,
-            record.value.data, (unsigned)record.type,
+            record_is_plain_string(&record)
+                ? (int)min_u64(record.value.size, 16)
+                : 0,
+            record.value.data, (unsigned)record.form,
             (unsigned long long)record.stamp.bits, (long long)record.expire_ms);
         return;
     }

@@ -12,7 +12,7 @@
 #include "sim/check.h"
 
 #include "base/memory.h"
-#include "store/cells.h"
+#include "store/sibling_set.h"
 
 #include <stdio.h>
 
@@ -103,29 +103,29 @@ note_dot(struct check_versions *versions, struct bytes text, struct stamp dot)
 }
 
 /* All writes of a key that stand side by side in a store. */
-static struct kin
+static struct sibling_set
 kin_of(const struct record *record)
 {
-    struct kin kin = {.count = 0};
+    struct sibling_set set = {.count = 0};
     struct cells main = {.stamp = record->stamp,
                          .vector = record->vector,
                          .value = record->value,
                          .kind = record->kind == RECORD_VALUE ? CELLS_TEXT
                                                               : CELLS_NOTHING};
 
-    kin_add(&kin, &main);
-    kin_add_siblings(&kin, record->siblings);
-    return kin;
+    sibling_set_add(&set, &main);
+    sibling_set_add_encoded(&set, record->siblings);
+    return set;
 }
 
 static void
 note_dots(struct check_versions *versions, const struct record *record)
 {
-    struct kin kin = kin_of(record);
+    struct sibling_set set = kin_of(record);
     uint32_t i;
 
-    for (i = 0; i < kin.count; i++)
-        note_dot(versions, kin.all[i].value, kin.all[i].stamp);
+    for (i = 0; i < set.count; i++)
+        note_dot(versions, set.all[i].value, set.all[i].stamp);
 }
 
 static void
@@ -369,25 +369,25 @@ check_versions_look(struct check_versions *versions, struct verdict *verdict)
 
 /* A write of them has seen it, or is it. */
 static bool
-is_covered(const struct kin *kin, struct stamp dot)
+is_covered(const struct sibling_set *set, struct stamp dot)
 {
     uint32_t i;
 
-    for (i = 0; i < kin->count; i++) {
-        if (vector_covers(kin->all[i].stamp, kin->all[i].vector, dot))
+    for (i = 0; i < set->count; i++) {
+        if (vector_covers(set->all[i].stamp, set->all[i].vector, dot))
             return true;
     }
     return false;
 }
 
 static struct stamp
-newest_of(const struct kin *kin)
+newest_of(const struct sibling_set *set)
 {
     struct stamp newest = STAMP_NEVER;
     uint32_t i;
 
-    for (i = 0; i < kin->count; i++) {
-        if (kin->all[i].stamp.bits > newest.bits) newest = kin->all[i].stamp;
+    for (i = 0; i < set->count; i++) {
+        if (set->all[i].stamp.bits > newest.bits) newest = set->all[i].stamp;
     }
     return newest;
 }
@@ -412,11 +412,11 @@ was_removed(const struct history *history, const struct item *item)
 
 static void
 judge_siblings(const struct check_versions *versions, uint32_t node,
-               const char *name, const struct kin *kin, const struct item *item,
-               struct verdict *verdict)
+               const char *name, const struct sibling_set *set,
+               const struct item *item, struct verdict *verdict)
 {
     const struct dots *dots;
-    struct stamp newest = newest_of(kin);
+    struct stamp newest = newest_of(set);
     uint32_t i;
 
     if (item->kind != ITEM_SET || item->outcome != OUTCOME_DONE) return;
@@ -427,7 +427,7 @@ judge_siblings(const struct check_versions *versions, uint32_t node,
     for (i = 0; i < DOTS && dots->at[i].bits != 0; i++) {
         if (stamp_wall_ms(dots->at[i]) + KEPT_MS < stamp_wall_ms(newest))
             return;
-        if (is_covered(kin, dots->at[i])) return;
+        if (is_covered(set, dots->at[i])) return;
     }
     verdict_add(verdict,
                 "%s on node %u: v%llu @%llx (node %u, %lld-%lld) is no "
@@ -450,18 +450,18 @@ check_versions_siblings(struct check_versions *versions, uint32_t key,
         struct store *store = sim_store(versions->sim, node);
         struct store_key at = store_key(store, 0, bytes_str(name));
         struct record record;
-        struct kin kin;
+        struct sibling_set set;
 
         if (!owns_copy(versions->sim, node, &at)) continue;
         store_lock(store, at.slot);
         if (store_record(store, &at, sim_wall_ms(versions->sim, node),
                          &record)) {
-            kin = kin_of(&record);
+            set = kin_of(&record);
             for (i = 0; i < history->count; i++) {
                 const struct item *item = &history->items[i];
 
                 if (item->family == REGISTER && item->key == key)
-                    judge_siblings(versions, node, name, &kin, item, verdict);
+                    judge_siblings(versions, node, name, &set, item, verdict);
             }
         }
         store_unlock(store, at.slot);

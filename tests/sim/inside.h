@@ -4,8 +4,8 @@
 #ifndef SIM_INSIDE_H
 #define SIM_INSIDE_H
 
+#include "persist/recovery.h"
 #include "sim/sim.h"
-#include "store/journal.h"
 
 enum { CALL_CONNS = 9, TICK_MS = 100, FILES = 2, WORKERS_MAX = 4 };
 
@@ -72,7 +72,7 @@ struct sim_log_state {
     bool is_loading;  /* until then; nobody changes the store meanwhile: */
     uint64_t digests; /* of its slots */
     int64_t wake_ms;  /* an EVENT_LOG is on its way for then; 0: none */
-    struct store_load load;
+    struct recovery load;
     struct disk_found found; /* when this life began */
     uint64_t synced;         /* when the last one ended */
     struct log_stats stats;

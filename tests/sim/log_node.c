@@ -7,7 +7,6 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "store/journal.h"
 
 #include <errno.h>
 
@@ -123,9 +122,9 @@ load_frame(void *self, const struct log_reader *reader,
     struct sim_node *node = self;
     struct store *store = node_shared(node->node)->store;
 
-    if (store_load_wants(store, &node->log.load, frame)) {
-        store_load_frame(store, &node->log.load, reader, frame,
-                         sim_wall_ms(node->sim, node->index));
+    if (recovery_wants(store, &node->log.load, frame)) {
+        recovery_apply(store, &node->log.load, reader, frame,
+                       sim_wall_ms(node->sim, node->index));
     }
 }
 
@@ -140,7 +139,7 @@ log_node_start(struct sim *sim, uint32_t index)
     if (state->disk == NULL) state->disk = disk_new(rng_next(&sim->rng));
     disk_start(state->disk);
     node_begin_load(node->node);
-    state->load = (struct store_load){.parts = 1};
+    state->load = (struct recovery){.parts = 1};
     disk_read(state->disk, &state->found, load_frame, node);
     ASSERT(state->load.unknown == 0);
     state->digests = digests(sim, index);

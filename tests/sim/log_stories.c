@@ -6,7 +6,7 @@
 #include "sim/story.h"
 
 #include "base/memory.h"
-#include "store/inside.h"
+#include "store/lookup.h"
 #include "store/tier.h"
 
 #include <errno.h>
@@ -535,12 +535,12 @@ read_nothing(void *self, uint64_t place, char *out, size_t size)
 static struct sim *
 ring_with_broken_disks(uint64_t seed)
 {
-    static const struct store_tier broken = {.read = read_nothing};
+    static const struct disk_tier_io broken = {.read = read_nothing};
     struct sim *sim = ring_with_logs(&STRICT, 3, seed, &QUICK);
     uint32_t i;
 
     for (i = 0; i < 3; i++)
-        store_set_tier(sim_store(sim, i), &broken);
+        disk_tier_attach(sim_store(sim, i), &broken);
     return sim;
 }
 
@@ -561,8 +561,8 @@ lose_value(struct sim *sim, uint32_t node, const char *name)
     struct found found;
 
     store_lock(store, key.slot);
-    found = inside_find(store, &key);
-    cr_assert(found.place.bucket != NULL && inside_send_away(store, &found));
+    found = lookup_key(store, &key);
+    cr_assert(found.place.bucket != NULL && disk_tier_spill(store, &found));
     store_unlock(store, key.slot);
 }
 
@@ -576,7 +576,7 @@ CASE(log_stories, what_one_disk_has_lost_comes_back_from_another_node)
     for (i = 0; i < 3; i++) {
         lose_value(sim, i, "k");
         SAYS(sim, i, "STRLEN k", ":100\r\n");
-        cr_expect(store_away_count(sim_store(sim, i)) == 0);
+        cr_expect(store_external_count(sim_store(sim, i)) == 0);
     }
     (void)sim_call_on(sim, a, 0, "KULA.QUORUM R 1");
     lose_value(sim, a, "k");
@@ -615,7 +615,7 @@ CASE(log_stories, what_a_disk_has_lost_does_not_hold_up_the_log)
     cr_expect(stats.rewrites == 1 && !stats.is_rewriting);
     SAYS(sim, 0, "SET other value", "+OK\r\n");
     (void)sim_run_for(sim, 20 * 1000); /* the scrub comes by */
-    cr_expect(store_away_count(sim_store(sim, 0)) == 0);
+    cr_expect(store_external_count(sim_store(sim, 0)) == 0);
     is_equal(sim, 3);
     sim_free(sim);
 }
@@ -711,7 +711,7 @@ get_lost(struct sim *sim, uint32_t count)
     reply = sim_call(sim, a, line.data);
     (void)snprintf(head, sizeof(head), "*%u\r\n$100\r\n", count);
     cr_expect(strncmp(reply, head, strlen(head)) == 0, "%.60s", reply);
-    cr_expect(store_away_count(sim_store(sim, a)) == 0);
+    cr_expect(store_external_count(sim_store(sim, a)) == 0);
     buf_deinit(&line);
 }
 

@@ -27,7 +27,7 @@ struct disk {
     uint32_t count;
     uint64_t room_bytes;           /* ENOSPC for more; 0: any number */
     int errors[LOG_TASK_DONE + 1]; /* an errno that tasks of a kind fail with */
-    /* journal_write_footer(), or NULL: segments get no footer */
+    /* footer_write(), or NULL: segments get no footer */
     uint64_t (*footer)(struct bytes segment,
                        bool (*write)(void *self, uint64_t at,
                                      struct bytes bytes),

@@ -173,10 +173,10 @@ pack(struct talk *talk)
     struct store *store = node_shared(talk->node)->store;
     uint32_t i;
 
-    store_pack_cold(store, true);
+    store_compress_cold(store, true);
     for (i = 0; i < 3000; i++)
         store_tick(store, 0, 100, INT64_C(1800000000000));
-    store_pack_cold(store, false);
+    store_compress_cold(store, false);
 }
 
 /* It was taken for absent: a read answered nil, a write began anew. */

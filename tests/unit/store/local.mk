@@ -4,24 +4,17 @@ tests_unit_store_test_store_SOURCES = \
 	tests/support/disk.h \
 	tests/support/fault.c \
 	tests/support/fault.h \
-	tests/unit/bus/golden.c \
-	tests/unit/bus/golden.h \
 	tests/unit/store/make.h \
 	tests/unit/store/ring.h \
-	tests/unit/store/tier_bed.h \
-	tests/unit/store/test_away.c \
-	tests/unit/store/test_entries.c \
 	tests/unit/store/test_fault.c \
-	tests/unit/store/test_heap.c \
 	tests/unit/store/test_memory.c \
-	tests/unit/store/test_journal.c \
 	tests/unit/store/test_merge.c \
 	tests/unit/store/test_model.c \
-	tests/unit/store/test_lean.c \
-	tests/unit/store/test_record.c \
+	tests/unit/store/test_ranges.c \
 	tests/unit/store/test_ring.c \
 	tests/unit/store/test_siblings.c \
 	tests/unit/store/test_store.c \
+	tests/unit/store/test_stubs.c \
 	tests/unit/store/test_table.c \
 	tests/unit/store/test_vector.c
 tests_unit_store_test_store_CPPFLAGS = $(TEST_CPPFLAGS)

@@ -2,7 +2,7 @@
 #include "base/err.h"
 #include "base/rng.h"
 #include "make.h"
-#include "store/inside.h"
+#include "store/state.h"
 #include "support/case.h"
 #include "support/fault.h"
 
@@ -16,7 +16,7 @@ static int
 change(struct store *store, const struct store_key *key, uint32_t kind,
        size_t size)
 {
-    struct store_write write = {.type = OBJECT_STRING, .part_count = 1};
+    struct store_write write = {.part_count = 1};
     char *value;
     int err;
 

@@ -2,7 +2,7 @@
 #include "base/err.h"
 #include "base/rng.h"
 #include "make.h"
-#include "store/inside.h"
+#include "store/heat.h"
 #include "support/case.h"
 
 #include <stdio.h>
@@ -14,7 +14,7 @@ static int
 put_sized(struct store *store, uint32_t n, size_t size, int64_t expire_ms)
 {
     static char data[20000];
-    struct store_write write = {.type = OBJECT_STRING, .part_count = 1};
+    struct store_write write = {.part_count = 1};
     struct store_key key;
     char name[32];
     int err = store_make_room(store, size, WALL);
@@ -270,8 +270,7 @@ CASE(memory, a_large_value_costs_others_no_more_than_its_room)
     enum { MIB = 1024 * 1024, FIT = 44 };
     struct store *store = make_store(64, true);
     static char data[MIB];
-    struct store_write write = {
-        .type = OBJECT_STRING, .part_count = 1, .parts = {{data, MIB}}};
+    struct store_write write = {.part_count = 1, .parts = {{data, MIB}}};
     uint32_t i;
 
     store_limit(store, (uint64_t)64 * MIB, POLICY_ALLKEYS_LRU);

@@ -105,7 +105,7 @@ fill_counter(struct world *world, struct item *item)
                             stamp_at(newest), stamp_at(birth), item->counter);
         }
     }
-    item->record.type = OBJECT_COUNTER;
+    item->record.form = FORM_COUNTER;
     item->record.value = bytes_of(item->counter, size);
     item->record.stamp = counter_newest(item->record.value);
     fill_vector(item, base);

@@ -8,10 +8,10 @@
 #include "base/number.h"
 #include "base/rng.h"
 #include "ring.h"
-#include "store/inside.h"
+#include "store/tier.h"
 #include "support/case.h"
 #include "support/scaled.h"
-#include "tier_bed.h"
+#include "unit/persist/tier_bed.h"
 
 #include <stdio.h>
 
@@ -66,7 +66,7 @@ do_put(struct model *model, const struct store_key *key, struct entry *entry)
     size_t size = rng_below(&model->rng, 8) == 0
                       ? rng_below(&model->rng, VALUE_MAX)
                       : rng_below(&model->rng, 300);
-    struct store_write write = {.type = OBJECT_STRING, .part_count = 2};
+    struct store_write write = {.part_count = 2};
     size_t cut = size > 0 ? rng_below(&model->rng, size) : 0;
 
     memset(data, (int)rng_below(&model->rng, 256), size);
@@ -294,7 +294,7 @@ step_disk(struct model *model)
 
     cr_assert(store_make_room(model->store, 0, model->wall_ms) == ERR_OK);
     bed_work(model->bed);
-    away = store_away_count(model->store);
+    away = store_external_count(model->store);
     if (away > model->most_away) model->most_away = away;
 }
 

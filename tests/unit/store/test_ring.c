@@ -1,7 +1,6 @@
 /* Life in a ring: tombstones, floors, what a merge answers, eviction, damage.
  */
 #include "ring.h"
-#include "store/inside.h"
 #include "support/case.h"
 #include "version/counter.h"
 

@@ -1,7 +1,7 @@
 /* Writes side by side, kept until somebody who has seen them writes. */
 #include "base/rng.h"
 #include "ring.h"
-#include "store/cells.h"
+#include "store/sibling_set.h"
 #include "support/case.h"
 #include "support/scaled.h"
 
@@ -16,23 +16,23 @@ keeping_store(uint32_t node)
     return store;
 }
 
-static struct kin
+static struct sibling_set
 kin_here(struct store *store, const char *name, int64_t wall)
 {
     struct store_key key = make_key(store, 0, name);
     struct record record;
-    struct kin kin = {.count = 0};
+    struct sibling_set set = {.count = 0};
     struct cells main = {.kind = CELLS_NOTHING};
 
     cr_assert(store_ok(store));
-    if (!store_record(store, &key, wall, &record)) return kin;
+    if (!store_record(store, &key, wall, &record)) return set;
     if (record.kind == RECORD_VALUE) main.kind = CELLS_TEXT;
     main.stamp = record.stamp;
     main.value = record.value;
     main.vector = record.vector;
-    kin_add(&kin, &main);
-    kin_add_siblings(&kin, record.siblings);
-    return kin;
+    sibling_set_add(&set, &main);
+    sibling_set_add_encoded(&set, record.siblings);
+    return set;
 }
 
 /* The texts, main one first, and "-" for each removal. */
@@ -40,15 +40,15 @@ static const char *
 texts_of(struct store *store, const char *name)
 {
     static char text[400];
-    struct kin kin = kin_here(store, name, WALL);
+    struct sibling_set set = kin_here(store, name, WALL);
     size_t used = 0;
     uint32_t i;
 
     text[0] = '\0';
-    for (i = 0; i < kin.count; i++) {
-        struct bytes value = kin.all[i].value;
+    for (i = 0; i < set.count; i++) {
+        struct bytes value = set.all[i].value;
 
-        if (kin.all[i].kind == CELLS_NOTHING) value = bytes_str("-");
+        if (set.all[i].kind == CELLS_NOTHING) value = bytes_str("-");
         used += (size_t)snprintf(text + used, sizeof(text) - used, "%s%.*s",
                                  i > 0 ? " " : "", (int)value.size, value.data);
     }
@@ -326,7 +326,7 @@ write_somewhere(struct world *world)
     struct store_key key = make_key(store, 0, "k");
     struct truth *truth = &world->truth[world->writes];
     int64_t wall = WALL + roll(world, 40);
-    struct kin kin;
+    struct sibling_set set;
     char text[16];
 
     if (roll(world, 4) == 0) {
@@ -338,9 +338,9 @@ write_somewhere(struct world *world)
         (void)snprintf(text, sizeof(text), "write %u", world->writes);
         put_text(store, "k", text, wall);
     }
-    kin = kin_here(store, "k", WALL);
-    cr_assert(eq(u32, kin.count, 1), "a write stands for all");
-    truth->stamp = kin.all[0].stamp;
+    set = kin_here(store, "k", WALL);
+    cr_assert(eq(u32, set.count, 1), "a write stands for all");
+    truth->stamp = set.all[0].stamp;
     truth->seen = world->knows[at] | 1u << world->writes;
     world->knows[at] = truth->seen;
     world->writes++;
@@ -372,7 +372,7 @@ take_letter(struct world *world, uint32_t at, uint32_t letter)
 static void
 expect_truth(struct world *world, uint32_t at)
 {
-    struct kin kin = kin_here(world->stores[at], "k", WALL);
+    struct sibling_set set = kin_here(world->stores[at], "k", WALL);
     uint32_t i, k, count = 0;
 
     for (i = 0; i < world->writes; i++) {
@@ -383,14 +383,14 @@ expect_truth(struct world *world, uint32_t at)
                 (world->truth[k].seen >> i & 1))
                 is_seen = true;
         }
-        for (k = 0; k < kin.count; k++) {
-            if (kin.all[k].stamp.bits == world->truth[i].stamp.bits)
+        for (k = 0; k < set.count; k++) {
+            if (set.all[k].stamp.bits == world->truth[i].stamp.bits)
                 is_here = true;
         }
         cr_assert(is_here == !is_seen, "write %u at %u", i, at);
         count += is_here;
     }
-    cr_assert(eq(u32, kin.count, count));
+    cr_assert(eq(u32, set.count, count));
 }
 
 static void

@@ -8,8 +8,8 @@
 #include "base/err.h"
 #include "base/rng.h"
 #include "make.h"
-#include "store/inside.h"
 #include "store/replicate.h"
+#include "store/state.h"
 #include "support/plain.h"
 #include "support/scaled.h"
 
@@ -65,7 +65,7 @@ write_key(struct job *job, const struct store_key *key, int64_t wall_ms)
     size_t size = rng_below(&job->rng, 200) == 0
                       ? LARGE - 100
                       : rng_below(&job->rng, VALUE_MOST);
-    struct store_write write = {.type = OBJECT_STRING, .part_count = 2};
+    struct store_write write = {.part_count = 2};
 
     memset(job->data, 'a' + (int)rng_below(&job->rng, 26), size);
     write.parts[0] = key->name;

@@ -1,0 +1,15 @@
+/*
+ * checksum.h - the checksum of a value.
+ *
+ * It is the low 32 bits of the XOR of the XXH3 hashes of the value's 4 KiB
+ * blocks. Each block after the first is mixed with its index. Digests and the
+ * log contain it, so the definition is a format.
+ */
+#ifndef OBJECT_CHECKSUM_H
+#define OBJECT_CHECKSUM_H
+
+#include "base/bytes.h"
+
+uint32_t checksum_of(struct bytes value);
+
+#endif

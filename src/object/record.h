@@ -1,0 +1,97 @@
+/*
+ * record.h - the serialized cells of a key, as nodes send them to each other.
+ *
+ *   VALUE      the whole key
+ *   EXPIRY     the expiry cell alone. It applies only to the version `before`.
+ *   TOMBSTONE  a deletion, whose stamp is also the key's floor. For an expired
+ *              value it has the value's (or counter base's) stamp and its
+ * expiry. FLOOR      a flush of one database in one slot NOTHING    a slot that
+ * did not change. It takes part in an all-or-nothing batch of copies.
+ *
+ * The README in this folder gives the byte format. tests/golden has samples.
+ */
+#ifndef OBJECT_RECORD_H
+#define OBJECT_RECORD_H
+
+#include "base/buf.h"
+#include "bus/wire.h"
+#include "object/object.h"
+
+enum record_kind {
+    RECORD_VALUE = 1,
+    RECORD_EXPIRY = 2,
+    RECORD_TOMBSTONE = 3,
+    RECORD_FLOOR = 4,
+    RECORD_NOTHING = 5,
+};
+
+struct record {
+    enum record_kind kind;
+    uint32_t db;
+    struct bytes key; /* borrowed */
+    struct stamp stamp;
+    struct stamp floor;    /* VALUE: STAMP_NEVER if the type's usual one */
+    enum object_form form; /* VALUE: PLAIN, COUNTER, or EXTERNAL for a stub */
+    bool lacks_value; /* the value is on disk or compressed and was not loaded,
+                       * so the record cannot be written */
+    bool is_raw, is_text; /* VALUE of a string: see object.h */
+    bool has_expiry;      /* VALUE: also true for a stamped "none"; EXPIRY;
+                           * TOMBSTONE of an expired value */
+    int64_t expire_ms;    /* 0: a stamped "never" */
+    struct stamp expire_stamp;
+    struct bytes vector;   /* VALUE, TOMBSTONE; borrowed */
+    struct bytes siblings; /* likewise */
+    uint64_t before;       /* EXPIRY: object_version() before it */
+    uint32_t slot;         /* FLOOR, NOTHING */
+    struct bytes value;    /* VALUE; borrowed */
+};
+
+/* Initialize a record with only a key and a stamp. Assigning each field is
+ * faster than clearing the struct with a compound literal. */
+static inline void
+record_begin(struct record *record, enum record_kind kind, uint32_t db,
+             struct bytes key, struct stamp stamp)
+{
+    record->kind = kind;
+    record->db = db;
+    record->key = key;
+    record->stamp = stamp;
+    record->floor = STAMP_NEVER;
+    record->form = FORM_PLAIN;
+    record->lacks_value = record->is_raw = record->is_text =
+        record->has_expiry = false;
+    record->expire_ms = 0;
+    record->expire_stamp = STAMP_NEVER;
+    record->vector = record->siblings = record->value = bytes_of(NULL, 0);
+    record->before = 0;
+    record->slot = 0;
+}
+
+void record_write(struct buf *out, const struct record *record);
+/* Return false for an unknown kind, a length, database or stamp out of range,
+ * or a malformed counter. The record borrows from the reader. */
+bool record_read(struct wire_reader *reader, struct record *record);
+/* Return false for FLOOR and NOTHING. */
+bool record_is_of_key(const struct record *record);
+
+static inline bool
+record_is_counter(const struct record *record)
+{
+    return record->form == FORM_COUNTER;
+}
+
+/* Return false for counters and stubs. */
+static inline bool
+record_is_plain_string(const struct record *record)
+{
+    return record->form == FORM_PLAIN;
+}
+
+/* Return true if it has a version but only other owners have the value. */
+static inline bool
+record_is_stub(const struct record *record)
+{
+    return record->kind == RECORD_VALUE && record->form == FORM_EXTERNAL;
+}
+
+#endif

@@ -1,0 +1,18 @@
+/*
+ * value_type.h - the data types that a key can hold.
+ */
+#ifndef OBJECT_VALUE_TYPE_H
+#define OBJECT_VALUE_TYPE_H
+
+/* The numbers are part of the log and bus formats. */
+enum value_type {
+    TYPE_STRING = 0, /* not a collection */
+    TYPE_HASH = 1,
+    TYPE_SET = 2,
+    TYPE_ZSET = 3,
+    TYPE_LIST = 4,
+    TYPE_STREAM = 5,
+    TYPE_BYTES = 6, /* a large string that is edited in place */
+};
+
+#endif

@@ -1,0 +1,218 @@
+/*
+ * An object is live if its entry's place is this frame. A floor, horizon or
+ * tenure is live if it is still current. A deletion is never live, because no
+ * older segment remains whose keys it would have to hide.
+ */
+#include "persist/compaction.h"
+
+#include "base/err.h"
+#include "persist/disk_tier.h"
+#include "persist/journal.h"
+#include "persist/journal_format.h"
+#include "store/evict.h"
+#include "store/lookup.h"
+#include "store/observer.h"
+#include "store/slot.h"
+
+/* An object may not know its place: one that is older than the log, or was read
+ * back at the start and has only got another expiry or form since. */
+static bool
+is_at(const struct object *object, uint64_t place,
+      const struct journal_image *image)
+{
+    uint64_t known = object_place(object);
+
+    if (LIKELY(known != 0)) return known == place;
+    return object->stamp.bits == image->stamp.bits;
+}
+
+/* Appends the entry's object again; returns how many bytes that were. */
+static uint64_t
+keep_entry(struct store *store, struct compaction *compaction,
+           struct found *found, const struct log_frame *frame)
+{
+    struct object *object = place_object(found->place);
+    bool is_external = object_is_external(object);
+    uint64_t bytes;
+
+    if (is_external && compaction->evicts_disk_values &&
+        evict_external(store, found, compaction->wall_ms))
+        return 0;
+    if (!journal_has_room(store, object)) {
+        compaction->lacks_room = true;
+        return 0;
+    }
+    if (!is_external) {
+        observer_write(store, frame->slot, object);
+        return LOG_FRAME_BYTES + object_bytes(object);
+    }
+    bytes = disk_tier_relog(store, frame->slot, object, frame->payload);
+    if (bytes == 0) compaction->is_damaged = true;
+    return bytes;
+}
+
+static uint64_t
+keep_object(struct store *store, struct compaction *compaction,
+            const struct log_frame *frame, uint64_t place)
+{
+    struct journal_image image;
+    struct store_key key;
+    struct found found;
+    uint64_t bytes = 0;
+
+    if (!journal_image(frame->payload, &image)) return 0;
+    key = store_key(store, image.db, image.key);
+    if (key.slot != frame->slot) return 0;
+    store_lock(store, key.slot);
+    found = lookup_key(store, &key);
+    /* the log may have been closed since the step began */
+    if (found.place.bucket != NULL && journal_log(store) != NULL &&
+        is_at(place_object(found.place), place, &image)) {
+        bytes = keep_entry(store, compaction, &found, frame);
+    }
+    store_unlock(store, key.slot);
+    return bytes;
+}
+
+/* A floor that still stands. */
+static void
+keep_floor(struct store *store, const struct log_frame *frame)
+{
+    struct wire_reader reader = wire_reader(frame->payload);
+    uint64_t stamp = wire_u64(&reader);
+    uint32_t of = wire_u8(&reader), db;
+
+    if (store->ring == NULL || frame->slot >= store->slot_count) return;
+    store_lock(store, frame->slot);
+    for (db = 0; db < STORE_DBS; db++) {
+        struct stamp floor = slot_floor(store, frame->slot, db);
+
+        if (floor.bits == stamp && (of == db || of == JOURNAL_ALL_DBS))
+            observer_floor(store, frame->slot, (int32_t)db, floor);
+    }
+    store_unlock(store, frame->slot);
+}
+
+static void
+keep_evicted(struct store *store, const struct log_frame *frame)
+{
+    struct wire_reader reader = wire_reader(frame->payload);
+    uint64_t stamp = wire_u64(&reader);
+
+    if (store->ring == NULL || frame->slot >= store->slot_count) return;
+    store_lock(store, frame->slot);
+    if (store_evicted(store, frame->slot).bits == stamp)
+        observer_evicted_through(store, frame->slot, (struct stamp){stamp});
+    store_unlock(store, frame->slot);
+}
+
+static void
+keep_forgotten(struct store *store, const struct log_frame *frame)
+{
+    struct wire_reader reader = wire_reader(frame->payload);
+    struct stamp stamp = {wire_u64(&reader)};
+
+    if (store->ring == NULL || frame->slot >= store->slot_count) return;
+    store_lock(store, frame->slot);
+    if (store->ring->slots[frame->slot].logged == stamp.bits)
+        observer_forgotten_through(store, frame->slot, stamp);
+    store_unlock(store, frame->slot);
+}
+
+static void
+keep_tenure(struct store *store, const struct log_frame *frame)
+{
+    struct wire_reader reader = wire_reader(frame->payload);
+    struct stamp stamp = {wire_u64(&reader)};
+    bool is_short = wire_u8(&reader) != 0;
+
+    if (store->tenures.has == NULL || frame->slot >= store->slot_count) return;
+    store_lock(store, frame->slot);
+    if (store->tenures.has(store->tenures.self, frame->slot, stamp, is_short))
+        journal_tenure(store, frame->slot, stamp, is_short);
+    store_unlock(store, frame->slot);
+}
+
+static uint64_t
+keep(struct store *store, struct compaction *compaction,
+     const struct log_frame *frame, uint64_t place)
+{
+    switch (frame->kind) {
+    case JOURNAL_OBJECT: return keep_object(store, compaction, frame, place);
+    case JOURNAL_FLOOR: keep_floor(store, frame); break;
+    case JOURNAL_GONE:
+        if (frame->flags & JOURNAL_IS_EVICTED) keep_evicted(store, frame);
+        break;
+    case JOURNAL_EVICTED: keep_evicted(store, frame); break;
+    case JOURNAL_FORGOTTEN: keep_forgotten(store, frame); break;
+    case JOURNAL_TENURE: keep_tenure(store, frame); break;
+    default: break;
+    }
+    return 0;
+}
+
+static uint64_t
+keep_all(struct store *store, struct compaction *compaction,
+         const struct log_frame *frame)
+{
+    const struct log_reader *reader = &compaction->reader;
+    struct journal_reader group = {frame->payload};
+    struct log_frame inner;
+    uint64_t bytes = 0;
+
+    if (frame->kind != JOURNAL_GROUP) {
+        return keep(store, compaction, frame,
+                    log_place(reader->id, reader->frame_at + LOG_FRAME_BYTES));
+    }
+    while (!compaction->lacks_room && journal_next(&group, &inner)) {
+        uint64_t at = (uint64_t)(inner.payload.data - reader->bytes.data);
+
+        bytes += keep(store, compaction, &inner, log_place(reader->id, at));
+    }
+    return bytes;
+}
+
+bool
+compaction_step(struct store *store, struct compaction *compaction,
+                struct bytes segment, uint64_t bytes)
+{
+    struct log_reader *reader = &compaction->reader, before;
+    uint64_t until = reader->at + bytes;
+    struct log_frame frame;
+    struct log_range range;
+    bool is_hurt;
+
+    if (!compaction->has_begun) {
+        compaction->has_begun = true;
+        if (log_reader_init(reader, segment, &is_hurt) != ERR_OK) {
+            compaction->is_damaged = true;
+            return true;
+        }
+        if (is_hurt)
+            compaction->is_damaged = true; /* its number may be another */
+    }
+    compaction->lacks_room = false;
+    while (reader->at < until) {
+        before = *reader;
+        switch (log_reader_next(reader, &frame, &range)) {
+        case LOG_READ_FRAME:
+            if (log_reader_is_ok(reader, &frame)) {
+                compaction->bytes += keep_all(store, compaction, &frame);
+            } else {
+                log_reader_damaged(reader);
+            }
+            if (compaction->lacks_room) { /* from this frame on, later */
+                *reader = before;
+                return false;
+            }
+            break;
+        case LOG_READ_DAMAGE: compaction->is_damaged = true; break;
+        case LOG_READ_TORN:
+        case LOG_READ_DONE:
+            if (compaction->must_end && !reader->is_ended)
+                compaction->is_damaged = true;
+            return true;
+        }
+    }
+    return false;
+}

@@ -1,0 +1,29 @@
+/*
+ * compaction.h - append the live contents of the oldest segment to the log
+ * again, so that the segment can be deleted.
+ */
+#ifndef PERSIST_COMPACTION_H
+#define PERSIST_COMPACTION_H
+
+#include "log/log.h"
+#include "store/store.h"
+
+struct compaction {
+    struct log_reader reader;
+    bool evicts_disk_values; /* evict keys whose value is only in this segment,
+                                if the policy allows */
+    int64_t wall_ms;         /* for those evictions */
+    bool must_end; /* from log_clean_bytes(): an END frame is required */
+    bool has_begun;
+    bool lacks_room; /* the log cannot take a large value yet: retry later */
+    bool
+        is_damaged; /* something could not be read or copied: rewrite the log */
+    uint64_t bytes; /* appended so far */
+};
+
+/* Process about `bytes` more of the segment. Return true at its end. No slot
+ * lock may be held. */
+bool compaction_step(struct store *store, struct compaction *compaction,
+                     struct bytes segment, uint64_t bytes);
+
+#endif

@@ -1,0 +1,475 @@
+/*
+ *     | header | place | key | value ... |    in memory
+ *     | header | place | key | u32 bytes |    on disk
+ *
+ * An entry on disk keeps its header and vector, so expiry, versions, digests
+ * and causality need no disk access. `bytes` is how much to read at the place.
+ * It includes some slack, because the header may have been longer when it was
+ * logged.
+ *
+ * store_get loads a value synchronously, under the slot's lock. To avoid
+ * blocking other clients, commands locate their values first and have them read
+ * asynchronously.
+ */
+#include "persist/disk_tier.h"
+
+#include "base/err.h"
+#include "base/memory.h"
+#include "object/checksum.h"
+#include "persist/journal_format.h"
+#include "store/compression.h"
+#include "store/counts.h"
+#include "store/entry.h"
+#include "store/fetch.h"
+#include "store/heat.h"
+#include "store/lookup.h"
+#include "store/observer.h"
+#include "store/slot.h"
+
+#include <string.h>
+
+enum {
+    AWAY_LEAST = 64,   /* bytes of a value: a smaller one is not worth it */
+    HEAD_SLACK = 32,   /* optional parts that an object may have lost since */
+    READ_SMALL = 4096, /* read without asking for memory */
+    KEY_SHORT = 255,   /* without OBJECT_WIDE */
+};
+
+struct disk_tier {
+    struct store_tier hooks; /* must be first */
+    struct disk_tier_io io;
+    /* Guarded by the evictor's lock: */
+    uint32_t page_hand;   /* next slot whose headers are paged out */
+    int64_t page_vain_ms; /* when paging out last found nothing */
+};
+
+/* NULL without a disk tier. */
+static struct disk_tier *
+tier_of(const struct store *store)
+{
+    return (struct disk_tier *)store->tier;
+}
+
+/* ---- moving to disk ---- */
+
+/* Puts a head that is in memory into the file. The slot is locked. */
+static bool
+page_out(struct store *store, struct place place)
+{
+    struct object *object = place_object(place);
+    size_t bytes;
+    void *cell;
+
+    /* before anybody looks there: its page may be out */
+    if (place_heat(place) != HEAT_EXTERNAL ||
+        mapped_heap_has(store->heads, object))
+        return false;
+    bytes = object_bytes(object);
+    cell = mapped_heap_take(store->heads, bytes);
+    if (cell == NULL) return false;
+    memcpy(cell, object, bytes);
+    place.bucket->entry[place.at] =
+        entry_make(entry_tag(place.bucket->entry[place.at]), cell);
+    heap_give(store->heap, object, bytes);
+    return true;
+}
+
+static uint32_t
+page_out_slot(struct store *store, uint32_t at)
+{
+    struct hand hand = {at, 0, 0};
+    struct slot *slot = &store->slots[at];
+    struct table *table;
+    uint32_t count = 0, i;
+
+    store_lock(store, at);
+    for (; (table = slot_hand_table(slot, &hand)) != NULL; hand.bucket++) {
+        for (i = 0; i < BUCKET_ENTRIES; i++) {
+            struct place place = {&table->buckets[hand.bucket], i};
+
+            if (place.bucket->entry[i] != 0) count += page_out(store, place);
+        }
+    }
+    store_unlock(store, at);
+    atomic_fetch_add_explicit(&store->paged_count, count, memory_order_relaxed);
+    return count;
+}
+
+static bool
+page_out_some(struct store *store, int64_t wall_ms)
+{
+    enum { ENOUGH = 1024, PAUSE_MS = 1000 };
+    int64_t waited_ms = wall_ms - tier_of(store)->page_vain_ms;
+    uint32_t count = 0, i;
+
+    if (store->heads == NULL || counts_unpaged_headers(store) < ENOUGH)
+        return false;
+    if (waited_ms >= 0 && waited_ms < PAUSE_MS) return false;
+    for (i = 0; i < store->slot_count && count < ENOUGH; i++)
+        count += page_out_slot(store,
+                               tier_of(store)->page_hand++ % store->slot_count);
+    /* they are too large, or the file's disk is full */
+    if (count == 0) tier_of(store)->page_vain_ms = wall_ms;
+    return count > 0;
+}
+
+static bool
+can_spill(const struct object *object)
+{
+    const uint32_t more = OBJECT_SIBLINGS | OBJECT_TOMBSTONE;
+
+    return object_location(object) == LOCATION_MEMORY &&
+           !object_is_counter(object) && (object->flags & more) == 0 &&
+           object_place(object) != 0 && object_value(object).size >= AWAY_LEAST;
+}
+
+bool
+disk_tier_spill(struct store *store, struct found *found)
+{
+    const struct object *object = place_object(found->place);
+    uint32_t size;
+
+    if (store->tier == NULL || !can_spill(object)) return false;
+    size = (uint32_t)object_bytes(object) + HEAD_SLACK;
+    return entry_convert(store, found, FORM_EXTERNAL, bytes_of(&size, 4)) !=
+           NULL;
+}
+
+/* True if its value may stay where it is. */
+static bool
+may_be_left(struct bytes image, const struct object *head, size_t key_bytes)
+{
+    const uint32_t more =
+        OBJECT_VECTOR | OBJECT_SIBLINGS | OBJECT_TOMBSTONE | OBJECT_FORM_MASK;
+
+    return (head->flags & more) == 0 && (head->flags & OBJECT_PLACED) &&
+           key_bytes <= KEY_SHORT &&
+           image.size >= sizeof(*head) + object_lead(head->flags) + key_bytes +
+                             AWAY_LEAST;
+}
+
+struct bytes
+disk_tier_header_image(struct bytes image, size_t key_bytes, uint64_t place,
+                       char out[DISK_TIER_HEADER_MAX])
+{
+    const uint32_t size = (uint32_t)image.size;
+    struct object head;
+    size_t lead, wide;
+    char *at = out + sizeof(head);
+
+    memcpy(&head, image.data, sizeof(head));
+    if (!may_be_left(image, &head, key_bytes)) return bytes_of(NULL, 0);
+    wide = head.flags & OBJECT_WIDE ? 8 : 0;
+    lead = object_lead(head.flags) - wide;
+    head.key_short = (uint8_t)key_bytes;
+    head.flags = (uint16_t)((head.flags & ~(OBJECT_WIDE | OBJECT_FORM_MASK)) |
+                            FORM_EXTERNAL);
+    head.value_short = sizeof(size);
+    memcpy(out, &head, sizeof(head));
+    memcpy(at, image.data + sizeof(head) + wide, lead + key_bytes);
+    memcpy(at + lead - sizeof(place), &place, sizeof(place));
+    at += lead + key_bytes;
+    memcpy(at, &size, sizeof(size));
+    return bytes_of(out, (size_t)(at + sizeof(size) - out));
+}
+
+bool
+disk_tier_put_header(struct store *store, struct found *found,
+                     const struct store_key *key, struct bytes image,
+                     uint64_t place)
+{
+    char out[DISK_TIER_HEADER_MAX];
+
+    if (store->tier == NULL) return false;
+    image = disk_tier_header_image(image, key->name.size, place, out);
+    return image.size > 0 &&
+           entry_put_image(store, found, key, image, false) == ERR_OK;
+}
+
+/* ---- reading from disk ---- */
+
+/* Its value is another matter. */
+static bool
+is_head_of(const struct object *object, const struct journal_image *image)
+{
+    return image->stamp.bits == object->stamp.bits &&
+           image->db == object_db(object) &&
+           bytes_equal(image->key, object_key(object));
+}
+
+/* True if the image is of this very version. */
+static bool
+is_version_of(const struct object *object, const struct journal_image *image)
+{
+    return is_head_of(object, image) &&
+           (image->is_compressed
+                ? compression_verify(image->value, object->check)
+                : checksum_of(image->value) == object->check);
+}
+
+static struct object *
+bring_back(struct store *store, struct found *found, struct bytes bytes)
+{
+    const struct object *object = place_object(found->place);
+    struct journal_image image;
+
+    if (!journal_image(bytes, &image) || !is_version_of(object, &image)) {
+        atomic_fetch_add_explicit(&store->unreadable, 1, memory_order_relaxed);
+        return NULL;
+    }
+    atomic_fetch_add_explicit(&store->fetched, 1, memory_order_relaxed);
+    return entry_convert(store, found,
+                         image.is_compressed ? FORM_COMPRESSED : FORM_PLAIN,
+                         image.value);
+}
+
+/* As the log has it, which may be packed. */
+static struct object *
+read_back(struct store *store, struct found *found)
+{
+    const struct object *away = place_object(found->place);
+    size_t size = object_external_bytes(away);
+    char small[READ_SMALL], *room = small;
+    struct object *object = NULL;
+
+    if (object_location(away) != LOCATION_DISK) return NULL;
+    if (size > sizeof(small)) room = mem_try(size);
+    if (room == NULL) return NULL;
+    size = tier_of(store)->io.read(tier_of(store)->io.self, object_place(away),
+                                   room, size);
+    object = bring_back(store, found, bytes_of(room, size));
+    if (room != small) mem_free(room);
+    return object;
+}
+
+uint64_t
+disk_tier_relog(struct store *store, uint32_t slot, struct object *object,
+                struct bytes bytes)
+{
+    struct bytes name = object_key(object);
+    struct store_key key = store_key(store, object_db(object), name);
+    struct found found = lookup_key(store, &key);
+    uint64_t size;
+
+    ASSERT(key.slot == slot && found.place.bucket != NULL);
+    object = bytes.size > 0 ? bring_back(store, &found, bytes)
+                            : read_back(store, &found);
+    if (object == NULL) return 0;
+    size = LOG_FRAME_BYTES + object_bytes(object);
+    observer_write(store, slot, object);
+    (void)disk_tier_spill(store, &found);
+    return size;
+}
+
+struct look {
+    const struct store *store;
+    struct disk_extent *extent;
+    bool is_out;
+};
+
+static void
+look_at_head(void *context, struct object *head)
+{
+    struct look *look = context;
+    const struct disk_tier_io *tier = &tier_of(look->store)->io;
+
+    if (look->is_out || !mapped_heap_has(look->store->heads, head)) return;
+    look->extent->bytes = (uint32_t)mapped_heap_reach(look->store->heads, head);
+    look->is_out = tier->is_out(tier->heads.self, head, look->extent->bytes,
+                                &look->extent->place);
+}
+
+bool
+disk_tier_locate_header(struct store *store, const struct store_key *key,
+                        struct disk_extent *extent)
+{
+    struct look look = {store, extent, false};
+    const struct table *table =
+        slot_table_of(&store->slots[key->slot], key->hash);
+    uint32_t tag = hash_tag(key->hash, table->depth);
+
+    if (store_paged_count(store) == 0 || tier_of(store)->io.is_out == NULL)
+        return false;
+    table_visit_tags(table, tag, tag + 1, look_at_head, &look);
+    return look.is_out;
+}
+
+bool
+disk_tier_locate(struct store *store, const struct store_key *key,
+                 struct disk_extent *extent)
+{
+    struct found found;
+    const struct object *object;
+
+    if (atomic_load_explicit(&store->external_count, memory_order_relaxed) == 0)
+        return false;
+    found = lookup_key(store, key);
+    if (found.place.bucket == NULL || place_heat(found.place) != HEAT_EXTERNAL)
+        return false;
+    object = place_object(found.place);
+    if (object_is_stub(object)) return false;
+    extent->place = object_place(object);
+    extent->bytes = object_external_bytes(object);
+    return true;
+}
+
+/* For a command that comes now. */
+static bool
+fetch_ahead(struct store *store, struct found *found, struct bytes bytes)
+{
+    const struct object *object = bytes.size > 0
+                                      ? bring_back(store, found, bytes)
+                                      : fetch_object(store, found);
+    uint32_t heat;
+
+    if (object == NULL) return false;
+    heat = place_heat(found->place);
+    if (heat == HEAT_FRESH) place_set_heat(found->place, HEAT_ARRIVED);
+    if (heat == HEAT_MAIN) place_set_heat(found->place, HEAT_RETURNED);
+    return true;
+}
+
+bool
+disk_tier_fetch(struct store *store, const struct store_key *key,
+                int64_t wall_ms)
+{
+    struct found found = lookup_key(store, key);
+
+    if (found.place.bucket == NULL || place_heat(found.place) != HEAT_EXTERNAL)
+        return true;
+    return object_is_expired(place_object(found.place), wall_ms) ||
+           fetch_ahead(store, &found, bytes_of(NULL, 0));
+}
+
+bool
+disk_tier_fetch_cached(struct store *store, const struct store_key *key,
+                       const struct disk_extent *extent)
+{
+    struct found found = lookup_key(store, key);
+    char room[READ_SMALL];
+
+    if (found.place.bucket == NULL || place_heat(found.place) != HEAT_EXTERNAL)
+        return true;
+    return store->tier != NULL && tier_of(store)->io.read_cached != NULL &&
+           extent->bytes <= sizeof(room) &&
+           object_place(place_object(found.place)) == extent->place &&
+           tier_of(store)->io.read_cached(tier_of(store)->io.self,
+                                          extent->place, room, extent->bytes) &&
+           fetch_ahead(store, &found, bytes_of(room, extent->bytes));
+}
+
+/* The image's value into `room`; false: it is too large, or damaged. */
+static bool
+pass_value(const struct journal_image *image, uint32_t check,
+           struct disk_tier_buffer *room)
+{
+    struct bytes value = image->value;
+
+    if (image->is_compressed) {
+        return compression_decode(value, check, room->value,
+                                  sizeof(room->value), &room->value_bytes);
+    }
+    if (value.size > sizeof(room->value) || checksum_of(value) != check)
+        return false;
+    memcpy(room->value, value.data, value.size);
+    room->value_bytes = (uint32_t)value.size;
+    return true;
+}
+
+/* Return true if a value should return to memory: it was read recently, or
+ * nothing has to leave for it. */
+static bool
+is_worth_memory(const struct store *store, uint64_t hash, uint64_t bytes)
+{
+    return !heat_has_ghosts(store) || heat_is_ghost(store, hash) ||
+           !store_tier_lacks(store, bytes);
+}
+
+struct object *
+disk_tier_read_through(struct store *store, const struct store_key *key,
+                       struct disk_tier_buffer *room, int64_t wall_ms)
+{
+    const uint32_t kept = OBJECT_DB_MASK | OBJECT_RAW | OBJECT_TEXT;
+    struct found found = lookup_key(store, key);
+    struct object *away, *object = (struct object *)(void *)room->head;
+    struct journal_image image;
+    char read[READ_SMALL];
+    size_t size;
+
+    if (found.place.bucket == NULL || place_heat(found.place) != HEAT_EXTERNAL)
+        return NULL;
+    away = place_object(found.place);
+    size = object_external_bytes(away);
+    if (store->tier == NULL || tier_of(store)->io.read_cached == NULL ||
+        size > sizeof(read) || object_is_hidden(away, wall_ms) ||
+        is_worth_memory(store, key->hash, size) ||
+        !tier_of(store)->io.read_cached(tier_of(store)->io.self,
+                                        object_place(away), read, size) ||
+        !journal_image(bytes_of(read, size), &image) ||
+        !is_head_of(away, &image) || !pass_value(&image, away->check, room)) {
+        return NULL;
+    }
+    *object = (struct object){
+        .stamp = away->stamp,
+        .check = away->check,
+        .flags = (uint16_t)((away->flags & kept) | FORM_PLAIN | OBJECT_WIDE),
+    };
+    room->key_bytes = 0;
+    heat_add_ghost(store, key->hash);
+    atomic_fetch_add_explicit(&store->fetched, 1, memory_order_relaxed);
+    return object;
+}
+
+bool
+disk_tier_finish_fetch(struct store *store, const struct store_key *key,
+                       const struct disk_extent *extent, struct bytes bytes)
+{
+    struct found found;
+    bool is_there = true;
+
+    store_lock(store, key->slot);
+    found = lookup_key(store, key);
+    if (found.place.bucket != NULL &&
+        place_heat(found.place) == HEAT_EXTERNAL &&
+        object_place(place_object(found.place)) == extent->place) {
+        /* nothing was read: that is told, and not tried again here */
+        is_there = bytes.size > 0 ? fetch_ahead(store, &found, bytes)
+                                  : bring_back(store, &found, bytes) != NULL;
+    }
+    store_unlock(store, key->slot);
+    return is_there;
+}
+
+/* ---- attaching ---- */
+
+static void
+free_tier(struct store_tier *hooks)
+{
+    mem_free(hooks);
+}
+
+void
+disk_tier_attach(struct store *store, const struct disk_tier_io *io)
+{
+    static const struct store_tier HOOKS = {
+        .spill = disk_tier_spill,
+        .load = read_back,
+        .page_out = page_out_some,
+        .free = free_tier,
+    };
+    struct disk_tier *tier;
+
+    ASSERT(io->read != NULL);
+    store_lock_all(store);
+    tier = tier_of(store);
+    if (tier == NULL) {
+        tier = mem_must_zero(sizeof(*tier));
+        tier->hooks = HOOKS;
+    }
+    tier->io = *io;
+    store->tier = &tier->hooks;
+    store->keeps_places = true;
+    if (store->heads == NULL && io->heads.grow != NULL)
+        store->heads = mapped_heap_new(&io->heads);
+    store_unlock_all(store);
+}

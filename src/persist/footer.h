@@ -1,0 +1,17 @@
+/*
+ * footer.h - index a closed segment, so that recovery can skip its values.
+ */
+#ifndef PERSIST_FOOTER_H
+#define PERSIST_FOOTER_H
+
+#include "base/bytes.h"
+
+/* Append a footer to a segment that ends with its END frame. Return the new
+ * file size, or 0 if `write` failed or the footer would not be much smaller
+ * than the segment. */
+uint64_t footer_write(struct bytes segment,
+                      bool (*write)(void *self, uint64_t at,
+                                    struct bytes bytes),
+                      void *self);
+
+#endif

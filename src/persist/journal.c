@@ -1,0 +1,342 @@
+/*
+ * A key's frame is the object itself, so a change costs one copy and one
+ * checksum. While a command runs on several slots, they all point to one group,
+ * which collects its frames and is appended at the end.
+ */
+#include "persist/journal.h"
+
+#include "base/memory.h"
+#include "persist/journal_format.h"
+#include "store/lookup.h"
+#include "store/observer.h"
+
+#include <string.h>
+
+enum {
+    EXPIRY_LEAST = 256, /* a smaller object is written whole */
+    KEY_SMALL = 512,
+    GROUP_MOST = 64 * 1024 * 1024, /* bytes; more is appended in parts */
+    ROOM_LEAST = 16 * 1024,        /* smaller objects find room */
+};
+
+struct group {
+    struct buf frames;
+    uint32_t count;        /* of frames */
+    const uint16_t *slots; /* borrowed */
+    uint32_t slot_count;
+};
+
+struct journal {
+    struct store_observer observer; /* must be first */
+    struct log *log;                /* borrowed */
+    struct group **groups; /* owned; per slot, under its lock; NULL: none */
+};
+
+/* NULL without a log. */
+static struct journal *
+journal_of(const struct store *store)
+{
+    return (struct journal *)store->observer;
+}
+
+struct log *
+journal_log(const struct store *store)
+{
+    return store->observer != NULL ? journal_of(store)->log : NULL;
+}
+
+/* ---- groups ---- */
+
+/* Record the log position of an OBJECT frame that is still current. */
+static void
+place_entry(struct store *store, const struct log_frame *frame, uint64_t place)
+{
+    struct journal_image image;
+    struct store_key key;
+    struct found found;
+    struct object *object;
+
+    if (!journal_image(frame->payload, &image)) return;
+    key = store_key(store, image.db, image.key);
+    found = lookup_key(store, &key);
+    if (found.place.bucket == NULL) return;
+    object = place_object(found.place);
+    if ((object->flags & OBJECT_PLACED) &&
+        object->stamp.bits == image.stamp.bits) {
+        memcpy(object_place_at(object), &place, 8);
+    }
+}
+
+/* The objects of a group that was appended at `place` are there now. */
+static void
+place_group(struct store *store, const struct group *group, uint64_t place)
+{
+    struct journal_reader reader = {buf_bytes(&group->frames)};
+    struct log_frame frame;
+
+    while (journal_next(&reader, &frame)) {
+        if (frame.kind != JOURNAL_OBJECT) continue;
+        place_entry(store, &frame,
+                    place +
+                        (uint64_t)(frame.payload.data - group->frames.data));
+    }
+}
+
+/* One change alone needs no group. */
+static void
+append_group(struct store *store, struct group *group)
+{
+    struct log_frame frame = {.slot = LOG_ANY_SLOT, .kind = JOURNAL_GROUP};
+    struct journal_reader reader = {buf_bytes(&group->frames)};
+    uint64_t place;
+
+    if (group->count == 0) return;
+    frame.payload = reader.rest;
+    if (group->count == 1) (void)journal_next(&reader, &frame);
+    place = log_append(journal_of(store)->log, &frame, group->slots,
+                       group->slot_count);
+    if (place > 0) {
+        place -= (uint64_t)(frame.payload.data - group->frames.data);
+        place_group(store, group, place);
+    }
+    group->count = 0;
+    group->frames.used = 0;
+}
+
+static void
+group_add(struct store *store, struct group *group,
+          const struct log_frame *frame)
+{
+    struct buf *frames = &group->frames;
+
+    if (frames->used + frame->payload.size > GROUP_MOST)
+        append_group(store, group);
+    group->count++;
+    wire_put_u16(frames, frame->slot);
+    wire_put_u8(frames, frame->kind);
+    wire_put_u8(frames, frame->flags);
+    wire_put_u32(frames, (uint32_t)frame->payload.size);
+    buf_must_add(frames, frame->payload.data, frame->payload.size);
+}
+
+uint64_t
+journal_append(struct store *store, const struct log_frame *frame)
+{
+    struct journal *journal = journal_of(store);
+    struct group *group = journal->groups[frame->slot];
+
+    if (LIKELY(group == NULL))
+        return log_append(journal->log, frame, &frame->slot, 1);
+    group_add(store, group, frame);
+    return 0;
+}
+
+static uint64_t
+first_place(const struct store *store)
+{
+    return log_first(journal_of(store)->log);
+}
+
+void
+journal_group_begin(struct store *store, const uint16_t *slots, uint32_t count)
+{
+    struct group *group;
+    uint32_t i;
+
+    if (journal_of(store) == NULL || count == 0) return;
+    group = mem_must_zero(sizeof(*group));
+    group->slots = slots;
+    group->slot_count = count;
+    for (i = 0; i < count; i++) {
+        ASSERT(journal_of(store)->groups[slots[i]] == NULL);
+        journal_of(store)->groups[slots[i]] = group;
+    }
+}
+
+void
+journal_group_end(struct store *store, const uint16_t *slots, uint32_t count)
+{
+    struct journal *journal = journal_of(store);
+    struct group *group;
+    uint32_t i;
+
+    if (journal == NULL || count == 0) return;
+    group = journal->groups[slots[0]];
+    if (group == NULL) return; /* the log was opened in between */
+    for (i = 0; i < count; i++)
+        journal->groups[slots[i]] = NULL;
+    append_group(store, group);
+    buf_deinit(&group->frames);
+    mem_free(group);
+}
+
+/* ---- observer callbacks ---- */
+
+static void
+on_write(struct store *store, uint32_t slot, struct object *object)
+{
+    const struct log_frame frame = {
+        .slot = (uint16_t)slot,
+        .kind = JOURNAL_OBJECT,
+        .payload = bytes_of(object, object_bytes(object)),
+    };
+    uint64_t place = journal_append(store, &frame);
+
+    if (object->flags & OBJECT_PLACED)
+        memcpy(object_place_at(object), &place, 8);
+}
+
+/* A frame of `lead` bytes and a key. */
+static void
+append_key(struct store *store, struct log_frame *frame, struct bytes lead,
+           const struct object *object)
+{
+    struct bytes key = object_key(object);
+    char small[KEY_SMALL], *out = small;
+    size_t size = lead.size + 1 + key.size;
+
+    if (size > sizeof(small)) out = mem_must(size);
+    memcpy(out, lead.data, lead.size);
+    out[lead.size] = (char)object_db(object);
+    memcpy(out + lead.size + 1, key.data, key.size);
+    frame->payload = bytes_of(out, size);
+    (void)journal_append(store, frame);
+    frame->payload = bytes_of(NULL, 0);
+    if (out != small) mem_free(out);
+}
+
+static void
+on_expiry(struct store *store, uint32_t slot, struct object *object,
+          uint64_t before)
+{
+    struct log_frame frame = {.slot = (uint16_t)slot, .kind = JOURNAL_EXPIRY};
+    char lead[JOURNAL_EXPIRY_LEAD];
+
+    if (object_value(object).size < EXPIRY_LEAST &&
+        object_is_readable(object)) {
+        on_write(store, slot, object);
+        return;
+    }
+    bytes_put_little(lead, (uint64_t)object_expiry_ms(object), 8);
+    bytes_put_little(lead + 8, object_expiry_stamp(object).bits, 8);
+    bytes_put_little(lead + 16, before, 8);
+    append_key(store, &frame, bytes_of(lead, sizeof(lead)), object);
+}
+
+static void
+on_remove(struct store *store, uint32_t slot, const struct object *object,
+          bool is_evicted)
+{
+    struct log_frame frame = {.slot = (uint16_t)slot,
+                              .kind = JOURNAL_GONE,
+                              .flags = is_evicted ? JOURNAL_IS_EVICTED : 0};
+    char lead[8];
+
+    bytes_put_little(lead, object_newest(object).bits, 8);
+    append_key(store, &frame, bytes_of(lead, sizeof(lead)), object);
+}
+
+static void
+append_stamp(struct store *store, uint32_t slot, enum journal_kind kind,
+             struct stamp stamp, int32_t db)
+{
+    char out[9];
+    struct log_frame frame = {.slot = (uint16_t)slot, .kind = (uint8_t)kind};
+
+    bytes_put_little(out, stamp.bits, 8);
+    out[8] = (char)(db < 0 ? JOURNAL_ALL_DBS : db);
+    frame.payload =
+        bytes_of(out, kind == JOURNAL_FLOOR || kind == JOURNAL_TENURE ? 9 : 8);
+    (void)journal_append(store, &frame);
+}
+
+static void
+on_floor(struct store *store, uint32_t slot, int32_t db, struct stamp floor)
+{
+    append_stamp(store, slot, JOURNAL_FLOOR, floor, db);
+}
+
+static void
+on_evicted_through(struct store *store, uint32_t slot, struct stamp stamp)
+{
+    append_stamp(store, slot, JOURNAL_EVICTED, stamp, -1);
+}
+
+static void
+on_forgotten_through(struct store *store, uint32_t slot, struct stamp stamp)
+{
+    append_stamp(store, slot, JOURNAL_FORGOTTEN, stamp, -1);
+}
+
+void
+journal_tenure(struct store *store, uint32_t slot, struct stamp tenure,
+               bool is_short)
+{
+    if (journal_of(store) != NULL)
+        append_stamp(store, slot, JOURNAL_TENURE, tenure, is_short);
+}
+
+static void
+on_wipe(struct store *store, uint32_t slot, int32_t db)
+{
+    char out = (char)(uint8_t)(db < 0 ? JOURNAL_ALL_DBS : db);
+    const struct log_frame frame = {.slot = (uint16_t)slot,
+                                    .kind = JOURNAL_WIPE,
+                                    .payload = bytes_of(&out, 1)};
+
+    (void)journal_append(store, &frame);
+}
+
+bool
+journal_has_room(const struct store *store, const struct object *object)
+{
+    uint64_t size =
+        LOG_FRAME_BYTES + object_bytes(object) + object_external_bytes(object);
+
+    return size <= ROOM_LEAST || log_has_room(journal_of(store)->log, size);
+}
+
+/* ---- attaching ---- */
+
+static void
+free_journal(struct store_observer *observer)
+{
+    struct journal *journal = (struct journal *)observer;
+
+    mem_free(journal->groups);
+    mem_free(journal);
+}
+
+static const struct store_observer OBSERVER = {
+    .write = on_write,
+    .expiry = on_expiry,
+    .remove = on_remove,
+    .wipe = on_wipe,
+    .floor = on_floor,
+    .evicted_through = on_evicted_through,
+    .forgotten_through = on_forgotten_through,
+    .first_place = first_place,
+    .free = free_journal,
+};
+
+void
+journal_attach(struct store *store, struct log *log)
+{
+    struct store_observer *observer = NULL, *old;
+
+    if (log != NULL) {
+        struct journal *journal = mem_must_zero(sizeof(*journal));
+
+        journal->observer = OBSERVER;
+        journal->log = log;
+        journal->groups =
+            mem_must_zero(store->slot_count * sizeof(struct group *));
+        observer = &journal->observer;
+    }
+    store_lock_all(store);
+    old = store->observer;
+    store->observer = observer;
+    if (log != NULL) store->keeps_places = true;
+    store_unlock_all(store);
+    if (old != NULL) old->free(old);
+}

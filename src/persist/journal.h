@@ -1,0 +1,44 @@
+/*
+ * journal.h - append the store's changes to the commit log.
+ *
+ * Every change to an entry is appended under its slot's lock, as the whole new
+ * object. The last frame about a key therefore defines it. Keys that expire or
+ * fall below a floor need no frame.
+ */
+#ifndef PERSIST_JOURNAL_H
+#define PERSIST_JOURNAL_H
+
+#include "log/log.h"
+#include "store/store.h"
+
+/* Log all further changes to `log` (borrowed), or stop with NULL. rewrite.h
+ * logs the entries that already exist. No slot lock may be held. */
+void journal_attach(struct store *store, struct log *log);
+/* Return the attached log, or NULL. Stable while any slot is locked. */
+struct log *journal_log(const struct store *store);
+
+/* Log a new tenure of a locked slot. Does nothing without a log. */
+void journal_tenure(struct store *store, uint32_t slot, struct stamp tenure,
+                    bool is_short);
+
+/*
+ * Log the changes to these slots between begin and end as one frame, so that a
+ * crash keeps all or none of them. A group above 64 MiB is split. The slots
+ * must be ascending and distinct, and stay locked; the array is borrowed until
+ * the end. Both do nothing without a log.
+ */
+void journal_group_begin(struct store *store, const uint16_t *slots,
+                         uint32_t count);
+void journal_group_end(struct store *store, const uint16_t *slots,
+                       uint32_t count);
+
+/* ---- for compaction and rewriting; a log must be attached ---- */
+
+/* Append a frame of a locked slot. Return its place, or 0 if it joined a group
+ * or the log missed it. */
+uint64_t journal_append(struct store *store, const struct log_frame *frame);
+/* Return false if the log cannot take this large object yet. Appending it
+ * anyway would be missed, and force a rewrite of its slot. */
+bool journal_has_room(const struct store *store, const struct object *object);
+
+#endif

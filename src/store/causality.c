@@ -1,0 +1,31 @@
+#include "store/causality.h"
+
+#include "object/siblings.h"
+#include "store/entry.h"
+#include "store/horizon.h"
+#include "store/slot.h"
+#include "version/counter.h"
+
+const struct tail *
+causality_compute(const struct store *store, const struct found *found,
+                  const struct object *object, int64_t wall_ms,
+                  struct tail *tail)
+{
+    struct vector *room = &tail->room;
+    uint32_t slot = slot_index(store, found->slot);
+
+    room->count = 0;
+    if (object_is_counter(object)) {
+        counter_see(object_value(object), room);
+    } else {
+        vector_see(room, object->stamp);
+    }
+    siblings_see(object_siblings(object), room);
+    /* what all have, and everywhere, nobody has anything older than */
+    if (!horizon_may_purge(store, slot, object_newest(object), wall_ms))
+        vector_see_all(room, object_vector(object));
+    vector_drop(room, store->node);
+    tail->vector = vector_bytes(room);
+    tail->siblings = bytes_of(NULL, 0);
+    return room->count > 0 ? tail : NULL;
+}

@@ -1,0 +1,71 @@
+#include "store/clock.h"
+
+#include "store/replicate.h"
+
+struct stamp
+clock_mint(struct store *store, struct slot *slot, int64_t wall_ms)
+{
+    slot->clock = stamp_next(slot->clock, wall_ms, store->node);
+    if (UNLIKELY(slot->clock.bits > atomic_load_explicit(&store->stamp_mark,
+                                                         memory_order_relaxed)))
+        store_note_stamp(store, slot->clock);
+    return slot->clock;
+}
+
+struct stamp
+store_mint(struct store *store, uint32_t slot, int64_t wall_ms)
+{
+    return clock_mint(store, &store->slots[slot], wall_ms);
+}
+
+void
+store_watch_stamps(struct store *store, struct stamp mark)
+{
+    atomic_store(&store->stamp_mark, mark.bits);
+}
+
+void
+store_note_stamp(struct store *store, struct stamp promised)
+{
+    uint64_t known = atomic_load(&store->stamp_top);
+
+    if (promised.bits <= atomic_load(&store->stamp_mark)) return;
+    while (known < promised.bits &&
+           !atomic_compare_exchange_weak(&store->stamp_top, &known,
+                                         promised.bits)) {
+    }
+}
+
+struct stamp
+store_noted(const struct store *store)
+{
+    return (struct stamp){atomic_load(&store->stamp_top)};
+}
+
+struct stamp
+store_clock(const struct store *store, uint32_t slot)
+{
+    return store->slots[slot].clock;
+}
+
+void
+store_learn(struct store *store, uint32_t slot, struct stamp stamp)
+{
+    if (stamp.bits > store->slots[slot].clock.bits)
+        store->slots[slot].clock = stamp;
+}
+
+struct stamp
+clock_run_start(const struct store *store, uint32_t slot)
+{
+    if (LIKELY(store->ring == NULL)) return store->life;
+    return store->ring->slots[slot].life.bits > store->life.bits
+               ? store->ring->slots[slot].life
+               : store->life;
+}
+
+void
+clock_restart_run(struct store *store, uint32_t slot)
+{
+    store->ring->slots[slot].life.bits = store->slots[slot].clock.bits + 1;
+}

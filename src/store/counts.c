@@ -1,0 +1,145 @@
+#include "store/counts.h"
+
+#include "store/replicate.h"
+#include "store/slot.h"
+#include "store/store.h"
+#include "store/tier.h"
+
+uint64_t
+store_count(const struct store *store, uint32_t db)
+{
+    int64_t count =
+        atomic_load_explicit(&store->keys[db], memory_order_relaxed);
+
+    return count > 0 ? (uint64_t)count : 0;
+}
+
+uint64_t
+store_count_expires(const struct store *store, uint32_t db)
+{
+    int64_t count =
+        atomic_load_explicit(&store->expires[db], memory_order_relaxed);
+
+    return count > 0 ? (uint64_t)count : 0;
+}
+
+uint64_t
+counts_all_keys(const struct store *store)
+{
+    uint64_t total = 0;
+    uint32_t db;
+
+    for (db = 0; db < STORE_DBS; db++)
+        total += store_count(store, db);
+    return total;
+}
+
+uint64_t
+counts_all_expires(const struct store *store)
+{
+    uint64_t total = 0;
+    uint32_t db;
+
+    for (db = 0; db < STORE_DBS; db++)
+        total += store_count_expires(store, db);
+    return total;
+}
+
+static void
+note_least(struct ring_slot *ring, uint64_t newest)
+{
+    if (newest < atomic_load_explicit(&ring->least, memory_order_relaxed))
+        atomic_store_explicit(&ring->least, newest, memory_order_relaxed);
+    if (newest < ring->walk_least) ring->walk_least = newest;
+}
+
+void
+counts_add_tombstone(struct store *store, uint32_t slot,
+                     const struct object *object, int32_t delta)
+{
+    struct ring *ring = store->ring;
+
+    ring->slots[slot].tombstones += (uint32_t)delta;
+    if (delta > 0) note_least(&ring->slots[slot], object_newest(object).bits);
+    atomic_fetch_add_explicit(&ring->tombstones, delta, memory_order_relaxed);
+    atomic_fetch_add_explicit(&ring->tombstone_bytes,
+                              delta * (int64_t)object_bytes(object),
+                              memory_order_relaxed);
+}
+
+uint32_t
+store_slot_tombstones(const struct store *store, uint32_t slot)
+{
+    return store->ring != NULL ? store->ring->slots[slot].tombstones : 0;
+}
+
+void
+store_ring_stats(const struct store *store, struct store_ring_stats *out)
+{
+    const struct ring *ring = store->ring;
+
+    *out = (struct store_ring_stats){0};
+    if (ring == NULL) return;
+    out->tombstones = (uint64_t)atomic_load(&ring->tombstones);
+    out->tombstone_bytes = (uint64_t)atomic_load(&ring->tombstone_bytes);
+    out->equal_stamps = atomic_load(&ring->equal_stamps);
+    out->conflicts = atomic_load(&ring->conflicts);
+    out->siblings_lost = atomic_load(&ring->siblings_lost);
+    out->damaged = atomic_load(&ring->damaged);
+}
+
+void
+counts_add_external(struct store *store, const struct slot *slot,
+                    uint32_t bytes, bool is_stub, int32_t sign)
+{
+    atomic_fetch_add_explicit(&store->external_count, sign,
+                              memory_order_relaxed);
+    if (is_stub) {
+        atomic_fetch_add_explicit(&store->stub_count, sign,
+                                  memory_order_relaxed);
+        store->ring->slots[slot_index(store, slot)].stubs += (uint32_t)sign;
+        return;
+    }
+    atomic_fetch_add_explicit(&store->disk_bytes, sign * (int64_t)bytes,
+                              memory_order_relaxed);
+}
+
+uint64_t
+store_disk_bytes(const struct store *store)
+{
+    return (uint64_t)atomic_load_explicit(&store->disk_bytes,
+                                          memory_order_relaxed);
+}
+
+uint64_t
+store_external_count(const struct store *store)
+{
+    return (uint64_t)atomic_load_explicit(&store->external_count,
+                                          memory_order_relaxed);
+}
+
+uint64_t
+store_stub_count(const struct store *store)
+{
+    return (uint64_t)atomic_load_explicit(&store->stub_count,
+                                          memory_order_relaxed);
+}
+
+uint64_t
+store_paged_count(const struct store *store)
+{
+    return (uint64_t)atomic_load_explicit(&store->paged_count,
+                                          memory_order_relaxed);
+}
+
+uint64_t
+store_fetched(const struct store *store)
+{
+    return atomic_load_explicit(&store->fetched, memory_order_relaxed);
+}
+
+uint64_t
+store_unreadable(const struct store *store)
+{
+    return atomic_load_explicit(&store->unreadable, memory_order_relaxed);
+}

@@ -1,0 +1,144 @@
+/*
+ * Turn entries into records and version summaries for replication.
+ */
+#include "store/state.h"
+
+#include "store/fetch.h"
+#include "store/join.h"
+#include "store/lookup.h"
+#include "store/replicate.h"
+#include "store/store.h"
+#include "store/table.h"
+
+/* An expired value is exported as a tombstone. */
+static void
+export_object(const struct object *object, int64_t wall_ms,
+              struct record *record)
+{
+    record_begin(record, RECORD_VALUE, object_db(object), object_key(object),
+                 object->stamp);
+    if (object_is_bare_string(object)) {
+        record->is_raw = object->flags & OBJECT_RAW;
+        record->is_text = object->flags & OBJECT_TEXT;
+        record->value = object_value(object);
+        return;
+    }
+    record->has_expiry = object->flags & OBJECT_EXPIRY;
+    record->expire_ms = object_expiry_ms(object);
+    record->expire_stamp = object_expiry_stamp(object);
+    record->vector = object_vector(object);
+    record->siblings = object_siblings(object);
+    if (object_is_hidden(object, wall_ms)) {
+        record->kind = RECORD_TOMBSTONE;
+        record->stamp = cells_tombstone_stamp(object);
+        return;
+    }
+    record->lacks_value =
+        !object_is_readable(object) && !object_is_stub(object);
+    if (UNLIKELY(record->lacks_value))
+        return; /* type and value: not known here */
+    record->form = object_form(object);
+    record->is_raw = object->flags & OBJECT_RAW;
+    record->is_text = object->flags & OBJECT_TEXT;
+    record->value = object_value(object);
+}
+
+bool
+store_look(struct store *store, const struct store_key *key, int64_t wall_ms,
+           struct store_sight *sight)
+{
+    struct found found = lookup_key(store, key);
+    const struct object *object;
+
+    if (found.place.bucket == NULL) {
+        sight->version = 0;
+        sight->newest = STAMP_NEVER;
+        return false;
+    }
+    object = place_object(found.place);
+    if (object_is_bare_string(object)) {
+        sight->version = object->stamp.bits;
+        sight->newest = object->stamp;
+    } else {
+        sight->version = object_version(object);
+        sight->newest = object_newest(object);
+    }
+    export_object(object, wall_ms, &sight->record);
+    return true;
+}
+
+/* Load the value first if necessary. Return false if that fails. */
+static bool
+export_with_value(struct store *store, struct found *found, int64_t wall_ms,
+                  struct record *record)
+{
+    struct object *object = place_object(found->place);
+
+    if (!object_is_readable(object) && !object_is_stub(object) &&
+        !object_is_expired(object, wall_ms)) {
+        object = fetch_object(store, found);
+    }
+    if (object == NULL) return false;
+    export_object(object, wall_ms, record);
+    return true;
+}
+
+bool
+store_record(struct store *store, const struct store_key *key, int64_t wall_ms,
+             struct record *record)
+{
+    struct found found = lookup_key(store, key);
+
+    if (found.place.bucket == NULL) return false;
+    return export_with_value(store, &found, wall_ms, record);
+}
+
+uint64_t
+store_version(struct store *store, const struct store_key *key)
+{
+    struct found found = lookup_key(store, key);
+
+    return found.place.bucket != NULL
+               ? object_version(place_object(found.place))
+               : 0;
+}
+
+uint32_t
+store_check(struct store *store, const struct store_key *key)
+{
+    struct found found = lookup_key(store, key);
+
+    return found.place.bucket != NULL
+               ? object_checksum(place_object(found.place))
+               : 0;
+}
+
+struct stamp
+store_newest(struct store *store, const struct store_key *key)
+{
+    struct found found = lookup_key(store, key);
+
+    return found.place.bucket != NULL ? object_newest(place_object(found.place))
+                                      : STAMP_NEVER;
+}
+
+bool
+store_record_of(struct store *store, uint32_t slot, uint64_t hash,
+                int64_t wall_ms, struct record *record)
+{
+    struct found found = lookup_by_hash(store, slot, hash);
+
+    if (found.place.bucket == NULL) return false;
+    return export_with_value(store, &found, wall_ms, record);
+}
+
+bool
+store_head_of(struct store *store, uint32_t slot, uint64_t hash,
+              int64_t wall_ms, struct record *record)
+{
+    struct found found = lookup_by_hash(store, slot, hash);
+
+    if (found.place.bucket == NULL) return false;
+    export_object(place_object(found.place), wall_ms, record);
+    return true;
+}

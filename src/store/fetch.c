@@ -1,0 +1,41 @@
+#include "store/fetch.h"
+
+#include "object/checksum.h"
+#include "store/compression.h"
+#include "store/entry.h"
+#include "store/observer.h"
+#include "store/slot.h"
+#include "store/table.h"
+#include "store/tier.h"
+
+struct object *
+fetch_object(struct store *store, struct found *found)
+{
+    struct object *object = place_object(found->place);
+
+    switch (object_location(object)) {
+    case LOCATION_MEMORY: break;
+    case LOCATION_DISK: object = store->tier->load(store, found); break;
+    case LOCATION_OTHER_OWNERS: return NULL;
+    }
+    if (object != NULL && object_encoding(object) == ENCODING_COMPRESSED)
+        object = compression_decompress(store, found);
+    return object;
+}
+
+struct object *
+fetch_from_record(struct store *store, struct found *found,
+                  const struct record *record)
+{
+    struct object *object = place_object(found->place);
+
+    if (record->kind != RECORD_VALUE || !record_is_plain_string(record) ||
+        record->stamp.bits != object->stamp.bits ||
+        checksum_of(record->value) != object->check) {
+        return NULL;
+    }
+    object = entry_convert(store, found, FORM_PLAIN, record->value);
+    if (object != NULL) /* replace the damaged copy in the log */
+        observer_write(store, slot_index(store, found->slot), object);
+    return object;
+}

@@ -1,0 +1,230 @@
+#include "store/flush.h"
+
+#include "base/memory.h"
+#include "store/clock.h"
+#include "store/entry.h"
+#include "store/lookup.h"
+#include "store/merge.h"
+#include "store/observer.h"
+#include "store/replicate.h"
+#include "store/slot.h"
+#include "store/store.h"
+#include "store/table.h"
+
+#include <string.h>
+
+static void
+flush_table(struct store *store, struct slot *slot, struct table *table,
+            flush_filter *goes, const void *context, int64_t wall_ms)
+{
+    uint32_t b, i;
+
+    for (b = 0; b < table->bucket_count; b++) {
+        table_prefetch_objects(table, b);
+        for (i = 0; i < BUCKET_ENTRIES; i++) {
+            struct found found = {
+                slot, table, {&table->buckets[b], i}, 0, false};
+            struct object *object;
+
+            if (found.place.bucket->entry[i] == 0) continue;
+            object = place_object(found.place);
+            if (!goes(context, object)) continue;
+            entry_unlink(store, &found, object,
+                         lookup_object_hash(store, object), wall_ms);
+        }
+    }
+    slot_shrink_table(store, table);
+}
+
+void
+flush_matching(struct store *store, struct slot *slot, flush_filter *goes,
+               const void *context, int64_t wall_ms)
+{
+    uint32_t count = slot_table_count(slot), i;
+
+    if (slot->used == 0) return;
+    for (i = 0; i < count;) {
+        struct table *table = slot_table(slot, i);
+
+        flush_table(store, slot, table, goes, context, wall_ms);
+        i += 1u << (dir_bits(slot) - table->depth);
+    }
+    slot_drop_directory(slot);
+}
+
+static bool
+is_of_db(const void *context, const struct object *object)
+{
+    const int32_t *db = context;
+
+    return *db < 0 || object_db(object) == (uint32_t)*db;
+}
+
+void
+flush_entries(struct store *store, struct slot *slot, int32_t db,
+              int64_t wall_ms)
+{
+    if (slot->used == 0) return;
+    flush_matching(store, slot, is_of_db, &db, wall_ms);
+    if (store->ring == NULL) slot->removed = clock_mint(store, slot, wall_ms);
+}
+
+/* ---- floors ---- */
+
+uint64_t
+flush_floor_digest(uint32_t db, struct stamp floor)
+{
+    const uint64_t name = UINT64_C(0x666c6f6f72000000);
+
+    return floor.bits > 0 ? hash_mix(name + db, floor.bits) : 0;
+}
+
+struct stamp
+store_floor(const struct store *store, uint32_t slot, uint32_t db)
+{
+    return slot_floor(store, slot, db);
+}
+
+static void
+cut_table(struct store *store, struct slot *slot, struct table *table,
+          int32_t db, int64_t wall_ms)
+{
+    uint32_t b, i;
+    bool has_gone = false;
+
+    for (b = 0; b < table->bucket_count; b++) {
+        table_prefetch_objects(table, b);
+        for (i = 0; i < BUCKET_ENTRIES; i++) {
+            struct found found = {
+                slot, table, {&table->buckets[b], i}, 0, false};
+            struct object *object;
+            uint64_t hash;
+
+            if (found.place.bucket->entry[i] == 0) continue;
+            object = place_object(found.place);
+            if (db >= 0 && object_db(object) != (uint32_t)db) continue;
+            hash = lookup_object_hash(store, object);
+            found.tag = hash_tag(hash, table->depth);
+            if (merge_apply_floor(store, &found, hash, wall_ms))
+                has_gone = true;
+        }
+    }
+    if (has_gone) slot_shrink_table(store, table);
+}
+
+void
+flush_raise_floors(struct store *store, uint32_t slot_at, int32_t db,
+                   struct stamp stamp, int64_t wall_ms)
+{
+    struct slot *slot = &store->slots[slot_at];
+    struct ring_slot *ring = &store->ring->slots[slot_at];
+    uint32_t first = db < 0 ? 0 : (uint32_t)db, i;
+    uint32_t last = db < 0 ? STORE_DBS - 1 : first;
+    bool has_risen = false;
+
+    ASSERT(first < STORE_DBS);
+    store_learn(store, slot_at, stamp);
+    if (ring->floors == NULL) {
+        ring->floors = mem_must(STORE_DBS * sizeof(struct stamp));
+        memset(ring->floors, 0, STORE_DBS * sizeof(struct stamp));
+    }
+    for (i = first; i <= last; i++) {
+        struct stamp *floor = &ring->floors[i];
+
+        if (stamp.bits <= floor->bits) continue;
+        slot->digest ^= flush_floor_digest(i, *floor);
+        *floor = stamp;
+        slot->digest ^= flush_floor_digest(i, *floor);
+        has_risen = true;
+    }
+    if (has_risen) observer_floor(store, slot_at, db, stamp);
+    if (db > 0 && !slot_has_db(store, slot_at, (uint32_t)db)) return;
+    for (i = 0; has_risen && slot->used > 0 && i < slot_table_count(slot);) {
+        struct table *table = slot_table(slot, i);
+
+        cut_table(store, slot, table, db, wall_ms);
+        i += 1u << (dir_bits(slot) - table->depth);
+    }
+}
+
+void
+store_raise_floor(struct store *store, uint32_t slot, uint32_t db,
+                  struct stamp stamp, int64_t wall_ms)
+{
+    ASSERT(db < STORE_DBS);
+    flush_raise_floors(store, slot, (int32_t)db, stamp, wall_ms);
+}
+
+void
+flush_reset_floors(struct store *store, uint32_t slot_at)
+{
+    struct ring_slot *ring;
+    uint32_t i;
+
+    if (store->ring == NULL) return;
+    ring = &store->ring->slots[slot_at];
+    for (i = 0; i < STORE_DBS; i++) {
+        store->slots[slot_at].digest ^=
+            flush_floor_digest(i, slot_floor(store, slot_at, i));
+    }
+    mem_free(ring->floors);
+    ring->floors = NULL;
+    ring->logged = 0;
+    atomic_store_explicit(&ring->evicted, 0, memory_order_relaxed);
+    atomic_store_explicit(&ring->forgotten, 0, memory_order_relaxed);
+}
+
+void
+store_forget_slot(struct store *store, uint32_t slot_at)
+{
+    struct slot *slot = &store->slots[slot_at];
+
+    observer_wipe(store, slot_at, -1);
+    flush_entries(store, slot, -1, 0);
+    flush_reset_floors(store, slot_at);
+    slot->digest = 0; /* even if it was damaged */
+    atomic_store_explicit(&store->ring->slots[slot_at].repaired, 0,
+                          memory_order_relaxed);
+}
+
+/* ---- FLUSHDB and FLUSHALL ---- */
+
+/* Locked. */
+static void
+flush_slot(struct store *store, uint32_t at, int32_t db, int64_t wall_ms)
+{
+    if (store->ring != NULL) {
+        flush_raise_floors(store, at, db, store_mint(store, at, wall_ms),
+                           wall_ms);
+    } else if (store->slots[at].used > 0 &&
+               (db < 0 || slot_has_db(store, at, (uint32_t)db))) {
+        observer_wipe(store, at, db);
+        flush_entries(store, &store->slots[at], db, wall_ms);
+        store->dbs[at] &= (uint16_t)(db < 0 ? 0 : ~(1 << db));
+    }
+}
+
+void
+store_flush(struct store *store, int32_t db, bool all_held, int64_t wall_ms)
+{
+    uint32_t at = 0;
+
+    for (; all_held && at < store->slot_count; at++)
+        flush_slot(store, at, db, wall_ms);
+    while (!store_flush_some(store, db, &at, UINT32_MAX, wall_ms))
+        ;
+}
+
+bool
+store_flush_some(struct store *store, int32_t db, uint32_t *at, uint32_t budget,
+                 int64_t wall_ms)
+{
+    for (; *at < store->slot_count && budget > 0; ++*at) {
+        store_lock(store, *at);
+        if (db < 0 || slot_has_db(store, *at, (uint32_t)db))
+            budget_spend(&budget, store->slots[*at].used);
+        flush_slot(store, *at, db, wall_ms);
+        store_unlock(store, *at);
+    }
+    return *at == store->slot_count;
+}

@@ -1,0 +1,130 @@
+/*
+ * Hash keys, prefetch their memory and find their entries.
+ */
+#include "store/lookup.h"
+
+#include "ring/slot.h"
+#include "store/heat.h"
+#include "store/slot.h"
+#include "store/store.h"
+#include "store/table.h"
+
+uint64_t
+lookup_hash(const struct store *store, uint32_t db, struct bytes name)
+{
+    uint64_t hash = hash_bytes(&store->hash_key, name);
+
+    return db == 0 ? hash : hash_mix(hash, db);
+}
+
+struct store_key
+store_key(const struct store *store, uint32_t db, struct bytes name)
+{
+    return (struct store_key){
+        .name = name,
+        .hash = lookup_hash(store, db, name),
+        .slot = slot_of(name) & (store->slot_count - 1),
+        .db = db,
+    };
+}
+
+void
+store_prefetch_slot(const struct store *store, const struct store_key *key)
+{
+    const struct ring *ring =
+        atomic_load_explicit(&store->ring, memory_order_acquire);
+
+    __builtin_prefetch(&store->slots[key->slot], 1);
+    if (ring != NULL) __builtin_prefetch(&ring->slots[key->slot]);
+}
+
+/* The first bucket of the key, or NULL. */
+static const struct bucket *
+home_bucket(struct slot *slot, uint64_t hash, uint32_t *tag)
+{
+    const struct table *table = slot_table_of(slot, hash);
+
+    if (table->buckets == NULL) return NULL;
+    *tag = hash_tag(hash, table->depth);
+    return &table->buckets[table_home(table, *tag)];
+}
+
+void
+store_prefetch_bucket(const struct store *store, const struct store_key *key)
+{
+    struct slot *slot = &store->slots[key->slot];
+    uint32_t tag;
+
+    if (!store->is_single && !lock_try(&slot->lock)) return;
+    __builtin_prefetch(home_bucket(slot, key->hash, &tag), 1);
+    if (!store->is_single) lock_drop(&slot->lock);
+}
+
+void
+store_prefetch_object(const struct store *store, const struct store_key *key)
+{
+    struct slot *slot = &store->slots[key->slot];
+    const struct bucket *bucket;
+    uint32_t tag = 0, i;
+
+    if (!store->is_single && !lock_try(&slot->lock)) return;
+    bucket = home_bucket(slot, key->hash, &tag);
+    for (i = 0; bucket != NULL && i < BUCKET_ENTRIES; i++) {
+        if (entry_tag(bucket->entry[i]) == tag) {
+            const char *object = (char *)entry_object(bucket->entry[i]);
+
+            if (object == NULL) continue;
+            __builtin_prefetch(object);
+            __builtin_prefetch(object + 64);
+            __builtin_prefetch(object + 128);
+            break; /* another with this tag is rare, and no harm */
+        }
+    }
+    if (i == BUCKET_ENTRIES) heat_prefetch_ghost(store, key->hash);
+    if (!store->is_single) lock_drop(&slot->lock);
+}
+
+struct found
+lookup_key(struct store *store, const struct store_key *key)
+{
+    struct slot *slot = &store->slots[key->slot];
+    struct table *table = slot_table_of(slot, key->hash);
+    uint32_t tag = hash_tag(key->hash, table->depth);
+
+    return (struct found){
+        .slot = slot,
+        .table = table,
+        .place = table_find(table, tag, key->db, key->name),
+        .tag = tag,
+    };
+}
+
+struct wanted {
+    const struct store *store;
+    uint64_t hash;
+    struct object *object;
+};
+
+static void
+look_at(void *context, struct object *object)
+{
+    struct wanted *wanted = context;
+
+    if (lookup_object_hash(wanted->store, object) == wanted->hash)
+        wanted->object = object;
+}
+
+struct found
+lookup_by_hash(struct store *store, uint32_t slot, uint64_t hash)
+{
+    struct found found = {.slot = &store->slots[slot]};
+    struct wanted wanted = {.store = store, .hash = hash};
+
+    found.table = slot_table_of(found.slot, hash);
+    found.tag = hash_tag(hash, found.table->depth);
+    table_visit_tags(found.table, found.tag, found.tag + 1, look_at, &wanted);
+    if (wanted.object != NULL) {
+        found.place = table_find_object(found.table, found.tag, wanted.object);
+    }
+    return found;
+}

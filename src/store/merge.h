@@ -1,0 +1,19 @@
+/*
+ * merge.h - re-evaluate an entry. Records are merged by store_merge.
+ */
+#ifndef STORE_MERGE_H
+#define STORE_MERGE_H
+
+#include "store/state.h"
+
+/* Drop the entry's cells that are at or below the slot's floor. Return true if
+ * that removed the entry. Does not shrink the table. */
+bool merge_apply_floor(struct store *store, struct found *found, uint64_t hash,
+                       int64_t wall_ms);
+/* Drop the siblings at or below the floor. With `is_expired`, first turn the
+ * main write into a deletion. Return false if the caller must remove the entry.
+ */
+bool merge_prune_siblings(struct store *store, struct found *found,
+                          uint64_t hash, bool is_expired);
+
+#endif

@@ -1,0 +1,108 @@
+/*
+ * Read one key for a command.
+ */
+#include "store/state.h"
+
+#include "store/expire.h"
+#include "store/fetch.h"
+#include "store/heat.h"
+#include "store/lookup.h"
+#include "store/replicate.h"
+#include "store/slot.h"
+#include "store/store.h"
+#include "store/table.h"
+
+struct object *
+store_get(struct store *store, const struct store_key *key,
+          enum store_touch touch, int64_t wall_ms)
+{
+    struct found found = lookup_key(store, key);
+    struct object *object;
+
+    if (found.place.bucket == NULL) return NULL;
+    object = place_object(found.place);
+    if (UNLIKELY(object_is_hidden(object, wall_ms))) {
+        bool has_siblings = object->flags & OBJECT_SIBLINGS;
+
+        expire_on_access(store, &found, object, key->hash, wall_ms);
+        if (!has_siblings) return NULL;
+        found = lookup_key(store, key); /* one of them may be seen now */
+        if (found.place.bucket == NULL) return NULL;
+        object = place_object(found.place);
+        if (object_is_hidden(object, wall_ms)) return NULL;
+    }
+    if (!object_is_readable(object)) {
+        if (!(touch & STORE_NO_TOUCH) && !object_is_external(object))
+            heat_touch(store, found.place);
+        if (touch & STORE_HEAD) return object;
+        object = fetch_object(store, &found);
+        if (object != NULL) return object;
+        object = place_object(found.place);
+        return object_is_stub(object) ? NULL : object; /* it is lost */
+    }
+    if (!(touch & STORE_NO_TOUCH)) heat_touch(store, found.place);
+    return object;
+}
+
+/* In a ring, the tombstone or the floor is the version of an absent key. */
+static uint64_t
+watch_absent(struct store *store, const struct store_key *key)
+{
+    const uint64_t absent = UINT64_C(0x61627365);
+    struct found found = lookup_key(store, key);
+
+    if (found.place.bucket != NULL)
+        return hash_mix(object_version(place_object(found.place)), absent);
+    return hash_mix(slot_floor(store, key->slot, key->db).bits, absent);
+}
+
+uint64_t
+store_watch(struct store *store, const struct store_key *key, int64_t wall_ms)
+{
+    struct object *object = store_get(
+        store, key, (enum store_touch)(STORE_NO_TOUCH | STORE_HEAD), wall_ms);
+
+    if (object != NULL) return object_version(object);
+    if (store->ring != NULL) return watch_absent(store, key);
+    return store->slots[key->slot].removed.bits;
+}
+
+uint32_t
+store_heat(struct store *store, const struct store_key *key)
+{
+    struct found found = lookup_key(store, key);
+
+    if (found.place.bucket == NULL) return 0;
+    if (heat_of(found.place) > HEAT_TOP) return 0; /* none, or away */
+    return heat_of(found.place) * 255 / HEAT_TOP;
+}
+
+int64_t
+store_idle_s(struct store *store, const struct store_key *key, int64_t wall_ms)
+{
+    struct found found = lookup_key(store, key);
+    int64_t age_ms;
+
+    if (found.place.bucket == NULL) return 0;
+    if (heat_of(found.place) > HEAT_MAIN && heat_of(found.place) <= HEAT_TOP) {
+        return 0;
+    }
+    age_ms = wall_ms - stamp_wall_ms(place_object(found.place)->stamp);
+    return age_ms > 0 ? age_ms / 1000 : 0;
+}
+
+size_t
+store_usage(struct store *store, const struct object *object)
+{
+    (void)store;
+    return heap_cell_bytes(object_bytes(object)) + 12;
+}
+
+void
+store_touch(struct store *store, const struct store_key *key)
+{
+    struct found found = lookup_key(store, key);
+
+    if (found.place.bucket != NULL && place_heat(found.place) != HEAT_TOMBSTONE)
+        heat_touch(store, found.place);
+}

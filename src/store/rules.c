@@ -1,0 +1,28 @@
+#include "store/rules.h"
+
+#include "store/replicate.h"
+#include "store/store.h"
+
+void
+store_set_rules(struct store *store, const struct store_rules *rules)
+{
+    store_lock_all(store);
+    store->rules = *rules;
+    store_unlock_all(store);
+}
+
+void
+store_keep_siblings(struct store *store, bool keeps)
+{
+    atomic_store(&store->keeps_siblings, keeps);
+}
+
+bool
+store_keeps_siblings(const struct store *store, const struct store_key *key)
+{
+    uint32_t rules = rules_for_key(store, key->name);
+
+    if (UNLIKELY(rules & (STORE_RULE_LWW | STORE_RULE_SIBLINGS)))
+        return rules & STORE_RULE_SIBLINGS;
+    return atomic_load_explicit(&store->keeps_siblings, memory_order_relaxed);
+}

@@ -1,0 +1,143 @@
+/*
+ * state.h - the store's data structures, for store/, persist/ and their tests.
+ *
+ *   store --slots[16384]--> slot --+-- one table (up to about 1,600 keys)
+ *                                  +-- or a directory of 2^bits tables (slot.h)
+ *
+ * In a ring, a deleted key stays as a tombstone. The extra state that a ring
+ * needs is in a parallel array, so that a slot remains one cache line.
+ */
+#ifndef STORE_STATE_H
+#define STORE_STATE_H
+
+#include "base/hash.h"
+#include "base/lock.h"
+#include "base/rng.h"
+#include "object/heap.h"
+#include "object/mapped_heap.h"
+#include "store/replicate.h"
+#include "store/table.h"
+
+#include <stdatomic.h>
+
+struct slot {
+    struct lock lock;
+    uint32_t used;      /* entries in all tables, expired ones included */
+    struct table one;   /* the only table while dir == NULL; otherwise its depth
+                           is the directory's */
+    struct table **dir; /* owned; 2^depth pointers, which may repeat */
+    struct stamp clock; /* the newest stamp minted or seen */
+    struct stamp removed; /* when the last key was removed */
+    uint64_t digest;
+};
+
+/* A cursor that sweeps all tables, like the hand of CLOCK. */
+struct hand {
+    uint32_t slot, table, bucket;
+};
+
+struct evictor {
+    struct lock lock; /* one worker evicts at a time */
+    struct hand fresh, main, drain;
+    struct rng rng;
+    _Atomic uint64_t max_bytes; /* maxmemory; 0: none */
+    _Atomic uint32_t policy;
+    _Atomic int64_t other_bytes;   /* resident, but neither heap nor tables */
+    _Atomic int64_t fresh_count;   /* entries that are FRESH or AGED */
+    struct ghosts *_Atomic ghosts; /* owned; NULL until needed */
+    /* When a search last found too few values to move to disk, and how long to
+     * wait before the next search. */
+    int64_t vain_ms, vain_pause_ms;
+    /* Candidates that the hands saw recently, and the FRESH or AGED of them. */
+    uint32_t sampled, sampled_fresh;
+    _Atomic uint64_t pressure_bytes; /* see pressure.h */
+    _Atomic bool is_deferred;
+};
+
+#define LEAST_NONE UINT64_MAX
+
+/* A slot's state in a ring. Guarded by the slot's lock, except that the atomics
+ * may be read without it. */
+struct ring_slot {
+    struct stamp *floors;       /* owned; one per database, or NULL */
+    struct stamp life;          /* see clock_restart_run */
+    _Atomic uint64_t repaired;  /* repaired-through */
+    _Atomic uint64_t forgotten; /* forgotten-through; at most `repaired` */
+    uint64_t logged;            /* forgotten-through as recorded in the log */
+    _Atomic uint64_t evicted;   /* evicted-through */
+    _Atomic uint64_t least;     /* lower bound on the tombstones' stamps */
+    uint64_t walk_least; /* the next `least`, while a purge computes it */
+    struct stamp purged; /* the newest stamp that was purged */
+    uint32_t tombstones;
+    uint32_t stubs;
+};
+
+struct ring {
+    struct ring_slot *slots;
+    int64_t skew_ms;
+    uint32_t purge_slot, purge_table; /* where the next purge continues */
+    _Atomic uint64_t purge_bound;
+    _Atomic int64_t tombstones, tombstone_bytes;
+    _Atomic uint64_t equal_stamps, conflicts, siblings_lost, damaged;
+};
+
+struct store {
+    struct slot *slots;
+    _Atomic uint32_t *expire_at; /* per slot: the tick of its first expiry */
+    uint16_t *dbs; /* per slot, under its lock: a bit for each database that may
+                    * have keys there, except database 0 */
+    struct heap *heap;
+    struct mapped_heap *heads; /* owned; headers of values on disk, or NULL */
+    bool pages_all;            /* for tests: put all such headers there */
+    uint32_t slot_count;
+    uint32_t node;
+    bool is_single;
+    _Atomic bool keeps_siblings; /* conflict-policy */
+    struct stamp life;           /* when this process run began */
+    _Atomic uint64_t stamp_mark; /* see store_watch_stamps */
+    _Atomic uint64_t stamp_top;
+    /* These three are owned, may be NULL, and change only under all locks. */
+    struct ring *_Atomic ring;
+    struct store_observer *observer; /* observer.h */
+    struct store_tier *tier;         /* tier.h */
+    bool is_filling;                 /* recovery is running */
+    bool keeps_places;               /* new objects get OBJECT_PLACED */
+    struct store_evict_hooks hooks;
+    struct store_rules rules;     /* `of` NULL: none */
+    struct store_tenures tenures; /* functions NULL: none */
+    struct hash_key hash_key;
+    uint32_t expire_hand;  /* the slot where active expiry continues */
+    uint32_t expire_table; /* and the table in its directory */
+    struct evictor evictor;
+    _Alignas(64) _Atomic int64_t keys[STORE_DBS];
+    _Atomic int64_t expires[STORE_DBS];
+    _Alignas(64) _Atomic int64_t table_bytes;
+    _Atomic uint64_t expired, evicted, relocations;
+    _Atomic int64_t external_count, disk_bytes; /* the count includes stubs */
+    _Atomic int64_t stub_count;
+    _Atomic int64_t paged_count; /* objects in `heads` */
+    _Atomic bool is_disk_full;
+    _Atomic bool is_tier_spent; /* too few values are left to move to disk */
+    _Atomic uint64_t fetched, unreadable;
+    _Atomic bool compresses;
+    struct hand compress_hand;
+    _Atomic uint64_t dice; /* for RANDOMKEY */
+};
+
+/* The result of a lookup. Valid until its table changes. */
+struct found {
+    struct slot *slot;
+    struct table *table;
+    struct place place; /* bucket NULL: the key is absent */
+    uint32_t tag;
+    bool is_dead; /* a tombstone or, in a ring, an expired value */
+};
+
+/* Charge a step of background work to its budget. */
+static inline void
+budget_spend(uint32_t *budget, uint32_t cost)
+{
+    *budget -= (uint32_t)min_u64(*budget, cost);
+}
+
+#endif

@@ -1,0 +1,120 @@
+#include "store/tombstone.h"
+
+#include "store/entry.h"
+#include "store/heat.h"
+#include "store/horizon.h"
+#include "store/lookup.h"
+#include "store/observer.h"
+#include "store/slot.h"
+#include "store/store.h"
+#include "store/table.h"
+
+void
+tombstone_put(struct store *store, struct found *found,
+              const struct store_key *key, struct stamp stamp,
+              const struct tail *tail, bool keeps_expiry)
+{
+    struct object *object = place_object(found->place);
+    struct draft draft = {.is_tombstone = true, .stamp = stamp, .tail = tail};
+
+    if (keeps_expiry) {
+        draft.has_expiry = true;
+        draft.expire_ms = object_expiry_ms(object);
+        draft.expire_stamp = object_expiry_stamp(object);
+    }
+    found->is_dead = false; /* what expires is counted by who finds it */
+    object = entry_put(store, found, key, &draft);
+    if (object == NULL) {
+        object = place_object(found->place);
+        observer_remove(store, key->slot, object, false);
+        entry_unlink(store, found, object, key->hash, 0);
+        return;
+    }
+    entry_seal(store, found, key, object);
+}
+
+enum { PURGE_COST = 80 }; /* forgetting one takes as long as passing so many */
+
+/* Returns how many went. */
+static uint32_t
+purge_table(struct store *store, struct slot *slot, struct table *table,
+            uint64_t limit, int64_t wall_ms)
+{
+    struct ring_slot *ring = &store->ring->slots[slot_index(store, slot)];
+    uint32_t gone = 0, b, i;
+
+    for (b = 0; b < table->bucket_count; b++) {
+        for (i = 0; i < BUCKET_ENTRIES; i++) {
+            struct found found = {
+                slot, table, {&table->buckets[b], i}, 0, false};
+            struct object *object;
+            uint64_t newest;
+
+            if (found.place.bucket->entry[i] == 0) continue;
+            if (place_heat(found.place) != HEAT_TOMBSTONE) continue;
+            object = place_object(found.place);
+            newest = object_newest(object).bits;
+            if (newest > limit) {
+                if (newest < ring->walk_least) ring->walk_least = newest;
+                continue;
+            }
+            horizon_note_purged(ring, newest, object_expiry_ms(object),
+                                wall_ms);
+            entry_unlink(store, &found, object,
+                         lookup_object_hash(store, object), wall_ms);
+            gone++;
+        }
+    }
+    if (gone > 0) slot_shrink_table(store, table);
+    return gone;
+}
+
+/* Goes on with the slot at the hand; false: the budget ended first. */
+static bool
+purge_slot(struct store *store, uint32_t at, uint32_t *budget, int64_t wall_ms)
+{
+    struct slot *slot = &store->slots[at];
+    struct ring *ring = store->ring;
+    struct ring_slot *own = &ring->slots[at];
+    uint64_t limit = horizon_purge_limit(store, at, wall_ms);
+
+    if (ring->purge_table == 0) own->walk_least = LEAST_NONE;
+    while (ring->purge_table < slot_table_count(slot)) {
+        struct table *table = slot_table(slot, ring->purge_table);
+
+        if (*budget == 0) return false;
+        budget_spend(budget, 1 + table->used);
+        budget_spend(budget, PURGE_COST * purge_table(store, slot, table, limit,
+                                                      wall_ms));
+        ring->purge_table = slot_next_table(slot, table, ring->purge_table);
+    }
+    ring->purge_table = 0;
+    atomic_store_explicit(&own->least, own->walk_least, memory_order_relaxed);
+    return true;
+}
+
+void
+tombstone_purge(struct store *store, uint32_t budget, int64_t wall_ms)
+{
+    struct ring *ring = store->ring;
+    uint32_t i;
+
+    if (atomic_load_explicit(&ring->tombstones, memory_order_relaxed) == 0)
+        return;
+    for (i = 0; i < store->slot_count; i++) {
+        uint32_t at = ring->purge_slot;
+        bool is_done = true;
+
+        if (atomic_load_explicit(&ring->slots[at].least,
+                                 memory_order_relaxed) <=
+            horizon_purge_limit(store, at, wall_ms)) {
+            store_lock(store, at);
+            is_done = purge_slot(store, at, &budget, wall_ms);
+            store_unlock(store, at);
+        } else {
+            ring->purge_table = 0;
+        }
+        if (!is_done) return;
+        ring->purge_slot = (at + 1) & (store->slot_count - 1);
+    }
+}

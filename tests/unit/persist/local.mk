@@ -1,0 +1,13 @@
+check_PROGRAMS += tests/unit/persist/test_persist
+tests_unit_persist_test_persist_SOURCES = \
+	tests/support/disk.c \
+	tests/support/disk.h \
+	tests/support/fault.c \
+	tests/support/fault.h \
+	tests/unit/bus/golden.c \
+	tests/unit/bus/golden.h \
+	tests/unit/persist/test_disk_tier.c \
+	tests/unit/persist/test_journal.c \
+	tests/unit/persist/tier_bed.h
+tests_unit_persist_test_persist_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_unit_persist_test_persist_LDADD = $(TEST_LDADD)

@@ -64,7 +64,7 @@ struct client {
     uint32_t watched_count;
     struct op *ops, *last_op; /* the router's: under way, oldest first */
     uint32_t op_count;
-    struct queue_slots *op_slots; /* the router's: of those; NULL: few */
+    struct client_slots *op_slots; /* the router's: of those; NULL: few */
     size_t op_bytes;              /* of their arguments and replies */
     size_t op_largest;            /* reply lately */
     struct client_wrote wrote;

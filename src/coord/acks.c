@@ -1,118 +1,118 @@
 /*
- * What became of copies that were sent (copies.c): acknowledged by count,
- * refused one by one, or lost with their link.
+ * A copy may outlive the execution that sent it. It counts only if its `run` is
+ * still the op's, but it leaves a dirty mark in any case if it fails.
  */
-#include "coord/inside.h"
+#include "coord/acks.h"
 
 #include "bus/wire.h"
+#include "coord/coord_link.h"
+#include "coord/handoff.h"
+#include "coord/op.h"
+#include "coord/outcome.h"
+#include "coord/quorum_read.h"
+#include "coord/replicate.h"
+#include "coord/replies.h"
+#include "coord/state.h"
+#include "coord/write_retry.h"
+
+static bool
+is_read_repair(const struct sent_copy *sent)
+{
+    return sent->op->step == STEP_VERSIONS && sent->run == sent->op->run;
+}
+
+/* A copy was resolved without completing the op. */
+static struct outcome
+after_answer(struct coord *coord, struct op *op)
+{
+    if (op->step == STEP_COPIES && op->out == 0 && !op_has_timer(op))
+        return write_retry_begin(coord, op);
+    return outcome_of(op, OUTCOME_RELEASE);
+}
 
 /* ---- acknowledgements ---- */
 
-static void
+static struct outcome
 count_ack(struct coord *coord, const struct sent_copy *sent, uint32_t number)
 {
     struct op *op = sent->op;
 
     op->out--;
-    if (op->step == STEP_VERSIONS && sent->run == op->run) {
-        if (versions_repaired(coord, op)) return;
-    } else if (op->step == STEP_COPIES && sent->run == op->run) {
-        copies_note_ack(op, number, sent->target);
-        if (copies_are_enough(coord, op)) {
-            op_done(coord, op);
-            return;
-        }
+    if (is_read_repair(sent)) return quorum_read_repaired(op);
+    if (op->step == STEP_COPIES && sent->run == op->run) {
+        replicate_note_ack(op, number, sent->target);
+        if (replicate_is_enough(coord, op)) return outcome_of(op, OUTCOME_DONE);
     }
-    if (op->step == STEP_COPIES && op->out == 0 && !op->wants_retry) {
-        shortfall(coord, op);
-        return;
-    }
-    op_release(coord, op);
+    return after_answer(coord, op);
 }
 
-void
-copies_acked(struct coord *coord, struct link *link)
+struct outcome
+acks_accepted(struct coord *coord, struct link *link)
 {
     struct coord_link *to = coord_link_of(link);
+    struct sent_copy sent = *coord_link_sent_at(to, to->first);
 
-    while (to->first < link->copies_acked) {
-        struct sent_copy sent = *coord_sent_at(to, to->first);
+    to->first++;
+    if (to->first < link->copies_acked) {
+        const struct op *next = coord_link_sent_at(to, to->first)->op;
 
-        to->first++;
-        if (to->first < link->copies_acked) {
-            const struct op *next = coord_sent_at(to, to->first)->op;
-
-            if (next != NULL) op_prefetch(next);
-        }
-        if (sent.op == NULL) to->hints_out--;
-        if (sent.is_refused) continue;
-        if (sent.op == NULL) {
-            standins_delivered(coord, to->number, &sent.hint);
-        } else {
-            count_ack(coord, &sent, to->number);
-        }
+        if (next != NULL) op_prefetch(next);
     }
+    if (sent.op == NULL) to->hints_out--;
+    if (sent.is_refused) return outcome_none();
+    if (sent.op != NULL) return count_ack(coord, &sent, to->number);
+    handoff_delivered(coord, to->number, &sent.hint);
+    return outcome_none();
 }
 
-/* Who may lack it now: the member itself, or whom it was to stand in for. */
-static void
-mark_lost(struct coord *coord, const struct coord_link *to,
-          const struct sent_copy *sent)
-{
-    copies_mark_dirty(coord, sent->op,
-                      sent->target != RING_NOBODY ? sent->target : to->number);
-}
+/* ---- losses ---- */
 
-/* One copy of it less; more may be had in a moment. */
-static void
-goes_without(struct coord *coord, const struct sent_copy *sent, uint32_t number)
+/* Mark the owner that the copy was meant for, and try again shortly. */
+static struct outcome
+go_without(struct coord *coord, const struct sent_copy *sent, uint32_t number)
 {
     struct op *op = sent->op;
 
+    replicate_mark_dirty(coord, op,
+                         sent->target != RING_NOBODY ? sent->target : number);
     op->out--;
-    if (op->step == STEP_VERSIONS && sent->run == op->run) {
-        versions_unrepaired(coord, op, number);
+    if (is_read_repair(sent)) {
+        quorum_read_unrepaired(coord, op, number);
     } else if (op->out == 0 && op->step == STEP_COPIES) {
-        shortfall_retry_soon(coord, op);
-    } else {
-        op_release(coord, op);
+        op_set_timer(coord, op, RETRY_MS);
     }
+    return outcome_of(op, OUTCOME_RELEASE);
 }
 
-void
-copies_lost(struct coord *coord, struct link *link)
+struct outcome
+acks_lost(struct coord *coord, struct link *link)
 {
     struct coord_link *to = coord_link_of(link);
+    const struct sent_copy *sent = coord_link_sent_at(to, to->first++);
 
-    for (; to->first < link->copies_sent; to->first++) {
-        struct sent_copy *sent = coord_sent_at(to, to->first);
-        struct op *op = sent->op;
-
-        if (sent->is_refused) continue;
-        if (op == NULL) {
-            hints_failed(atomic_load(&coord->replica->hints), to->number,
-                         &sent->hint);
-            continue;
-        }
-        mark_lost(coord, to, sent);
-        op->has_lost = true;
-        goes_without(coord, sent, to->number);
+    if (sent->is_refused) return outcome_none();
+    if (sent->op == NULL) {
+        hints_failed(atomic_load(&coord->replica->hints), to->number,
+                     &sent->hint);
+        return outcome_none();
     }
+    op_mark(sent->op, OP_MAY_HAVE_COPY);
+    return go_without(coord, sent, to->number);
 }
 
 /* ---- refusals ---- */
 
-/* The asking peer's own copy failed: EXECUTED was not enough for it. It is told
- * when enough others have theirs, which may be already. */
+/* If the asking peer refused its own copy, REPLY_EXECUTED was not enough. It
+ * needs REPLY_DONE once enough other owners have theirs, which may be now. */
 static void
-note_failed(struct coord *coord, struct op *op, struct link *link)
+retract_executed(struct coord *coord, struct op *op, struct link *link)
 {
     if (op->told != link) return;
     op->told = NULL;
-    op->is_told = false;
+    if (op->step == STEP_COPIES) op_write(op)->is_told = false;
     if (op->step == STEP_DONE) {
-        request_reply(coord, link, op->asker.request_id, REPLY_DONE,
-                      buf_bytes(&op->reply));
+        replies_send(coord, link, op->asker.request_id, REPLY_DONE,
+                     buf_bytes(&op->reply));
     }
 }
 
@@ -158,7 +158,7 @@ is_own_renewal(struct coord *coord, const struct op *op, struct stamp seen)
     return is_own;
 }
 
-/* A newer tenure was promised there: the own ones end. */
+/* The peer has promised a newer tenure, so this node's tenures end. */
 static void
 lose_tenures(struct coord *coord, struct op *op, struct stamp seen)
 {
@@ -173,103 +173,111 @@ lose_tenures(struct coord *coord, struct op *op, struct stamp seen)
         store_unlock(coord->store, slot);
     }
     stat_add(&coord->replica->stale_writes);
-    op->is_stale = true;
 }
 
-/* The copy does not count, and leaves a mark, unless all is sent once more. */
 static void
-refused(struct coord *coord, struct link *link, struct op *op,
-        enum nack_why why, struct stamp stamp, struct bytes rest)
+note_conflict(struct op *op, enum write_conflict conflict)
+{
+    if (op->step == STEP_COPIES && op_write(op)->conflict < conflict)
+        op_write(op)->conflict = conflict;
+}
+
+/* React to the reason. The copy leaves a dirty mark unless it is sent again. */
+static void
+note_refusal(struct coord *coord, struct link *link, struct op *op,
+             enum nack_why why, struct stamp stamp, struct bytes rest)
 {
     uint32_t number = coord_link_of(link)->number;
 
-    note_failed(coord, op, link);
+    retract_executed(coord, op, link);
     switch (why) {
     case NACK_LIST:
         coord->effects.exchange(coord->effects.self, number);
-        if (op->step == STEP_COPIES) shortfall_retry_soon(coord, op);
+        if (op->step == STEP_COPIES) op_set_timer(coord, op, RETRY_MS);
         break;
-    case NACK_STALE: lose_tenures(coord, op, stamp); break;
+    case NACK_STALE:
+        lose_tenures(coord, op, stamp);
+        note_conflict(op, CONFLICT_STALE);
+        break;
     case NACK_BEATEN:
         merge_beating(coord, rest);
-        op->is_beaten = true;
-        op->has_lost |= op->touched_count > 1; /* the others were taken */
+        note_conflict(op, CONFLICT_BEATEN);
+        /* its other records were merged */
+        if (op->touched_count > 1) op_mark(op, OP_MAY_HAVE_COPY);
         break;
     case NACK_LACKING:
-        if (copies_send_now(coord, op, number, op->touched, op->touched_count,
-                            COPY_PLAIN)) {
+        if (replicate_send_current(coord, op, number, op->touched,
+                                   op->touched_count, COPY_PLAIN)) {
             return;
         }
         break;
     case NACK_LATER:
-        if (op->step == STEP_COPIES) shortfall_retry_soon(coord, op);
+        if (op->step == STEP_COPIES) op_set_timer(coord, op, RETRY_MS);
         break;
-    case NACK_FULL: op->has_lost |= op->touched_count > 1; break;
+    case NACK_FULL:
+        if (op->touched_count > 1) op_mark(op, OP_MAY_HAVE_COPY);
+        break;
     case NACK_DISK: break;
     }
-    copies_mark_dirty(coord, op, number);
-    /* a read that mended what it had overlooked: it is done again */
-    if (op->step == STEP_VERSIONS && (why == NACK_STALE || why == NACK_BEATEN))
-        op_wait(coord, op, coord_now(coord) + RETRY_MS);
+    replicate_mark_dirty(coord, op, number);
 }
 
-/* A read is compared with it all the same: it has answered, and can't have what
- * it lacks. */
-static void
-refused_repair(struct coord *coord, struct op *op, uint32_t number,
-               enum nack_why why)
+/* Decide what follows when an owner has refused a copy. */
+static struct outcome
+after_refusal(struct coord *coord, const struct sent_copy *sent,
+              uint32_t number, enum nack_why why)
 {
-    if (why == NACK_FULL || why == NACK_DISK) {
-        (void)versions_repaired(coord, op);
-    } else if (why != NACK_LACKING) { /* else it was sent once more */
-        versions_unrepaired(coord, op, number);
+    struct op *op = sent->op;
+
+    op->out--;
+    /* the read missed something newer */
+    if (op->step == STEP_VERSIONS && (why == NACK_STALE || why == NACK_BEATEN))
+        return outcome_wait(op, RETRY_MS);
+    if (!is_read_repair(sent)) return after_answer(coord, op);
+    /* it has answered and cannot store the repair, so it counts for R */
+    if (why == NACK_FULL || why == NACK_DISK) return quorum_read_repaired(op);
+    if (why != NACK_LACKING) /* else the key was sent again */
+        quorum_read_unrepaired(coord, op, number);
+    return outcome_none();
+}
+
+static void
+refuse_hint(struct coord *coord, const struct sent_copy *sent, uint32_t number,
+            enum nack_why why)
+{
+    if (why == NACK_FULL || why == NACK_DISK || why == NACK_LIST) {
+        hints_failed(atomic_load(&coord->replica->hints), number, &sent->hint);
+    } else { /* the owner has something newer, or no use for it */
+        handoff_delivered(coord, number, &sent->hint);
     }
 }
 
-void
-copies_nack(struct coord *coord, struct link *link, const struct frame *frame)
+struct outcome
+acks_refused(struct coord *coord, struct link *link, const struct frame *frame)
 {
     struct wire_reader reader = wire_reader(frame->payload);
     uint64_t number = wire_u64(&reader);
-    uint8_t why = wire_u8(&reader);
+    enum nack_why why = (enum nack_why)wire_u8(&reader);
     struct stamp stamp = {wire_u64(&reader)};
     struct coord_link *to = coord_link_of(link);
-    struct sent_copy sent; /* what follows may send more, and move the ring */
-    struct op *op;
+    struct sent_copy sent; /* by value: sending more may move the ring buffer */
 
     /* numbers count from 1 */
     if (reader.is_bad || number <= to->first || number > link->copies_sent ||
         why < NACK_LIST || why > NACK_DISK) {
         link_break(link, "malformed NACK frame");
-        return;
+        return outcome_none();
     }
-    sent = *coord_sent_at(to, number - 1);
-    if (sent.is_refused) return;
-    coord_sent_at(to, number - 1)->is_refused = true;
+    sent = *coord_link_sent_at(to, number - 1);
+    if (sent.is_refused) return outcome_none();
+    coord_link_sent_at(to, number - 1)->is_refused = true;
     to->refusals++;
     if (why == NACK_DISK) to->full_until_ms = coord_now(coord) + FULL_MS;
-    op = sent.op;
-    if (op == NULL) { /* it has something newer, or no use for it */
-        if (why == NACK_FULL || why == NACK_DISK || why == NACK_LIST) {
-            hints_failed(atomic_load(&coord->replica->hints), to->number,
-                         &sent.hint);
-        } else {
-            standins_delivered(coord, to->number, &sent.hint);
-        }
-        return;
+    if (sent.op == NULL) {
+        refuse_hint(coord, &sent, to->number, why);
+        return outcome_none();
     }
-    if (sent.target != RING_NOBODY) {
-        mark_lost(coord, to, &sent);
-        goes_without(coord, &sent, to->number);
-        return;
-    }
-    refused(coord, link, op, (enum nack_why)why, stamp, wire_rest(&reader));
-    op->out--;
-    if (op->step == STEP_VERSIONS && sent.run == op->run) {
-        refused_repair(coord, op, to->number, (enum nack_why)why);
-    } else if (op->out == 0 && op->step == STEP_COPIES && !op->wants_retry) {
-        shortfall(coord, op);
-    } else {
-        op_release(coord, op);
-    }
+    if (sent.target != RING_NOBODY) return go_without(coord, &sent, to->number);
+    note_refusal(coord, link, sent.op, why, stamp, wire_rest(&reader));
+    return after_refusal(coord, &sent, to->number, why);
 }

@@ -1,28 +1,27 @@
 /*
- * The keys of a slot whose tenure is still open are fetched from those who
- * promised it, before they are written: what a promiser acknowledged under an
- * older tenure must not be overlooked. So are keys of which the disk here has
- * lost a value, from their other owners.
- *
- * FETCH payload:   varint how many | each: varint slot, u64 key hash
- * RECORDS payload: varint how many | each: varint slot, its floors (as RANGE,
- *                  src/replica/README), then u8 1, u64 tenure that it was
- *                  written under (0: not known) and a record, or u8 0, or u8
- *                  2, u64 key hash, u64 stamp up to which it may have been
- *                  evicted, or u8 3, u64 key hash, u64 newest stamp of what is
- *                  there and can't be read from disk, or is a stub
+ * Both sides of FETCH: asking, answering, and merging the answer.
  */
-#include "coord/inside.h"
+#include "coord/fetch.h"
 
 #include "bus/wire.h"
+#include "coord/coord_link.h"
+#include "coord/op.h"
+#include "coord/outcome.h"
+#include "coord/state.h"
 #include "replica/range.h"
 
 enum { FETCH_BYTES_LEAST = 9, LOST_AGAIN_MS = 20 };
 
+static void
+note_value_may_exist(struct op *op)
+{
+    if (op->value_search == VALUE_GONE) op->value_search = VALUE_ASKED;
+}
+
 /* ---- asking ---- */
 
-/* All keys of the command, or those in slots whose tenure is open: the others
- * may be many, and large. */
+/* With is_open, ask only for keys whose tenure is open: the others may be many
+ * and large. */
 static void
 send_fetch(struct coord *coord, struct op *op, struct link *link, bool is_open)
 {
@@ -42,8 +41,8 @@ send_fetch(struct coord *coord, struct op *op, struct link *link, bool is_open)
     coord->effects.wake(coord->effects.self, link);
 }
 
-/* Who promised the open tenures of these keys' slots, which are noted. False:
- * more than can be asked at once; the keeper compares with them, too. */
+/* Note the keys' open tenures and list their promisers. Return false if there
+ * are too many to ask; the keeper synchronizes with them in any case. */
 static bool
 promisers(struct coord *coord, struct touched *keys, uint32_t key_count,
           uint16_t *numbers, uint32_t *count)
@@ -71,7 +70,7 @@ promisers(struct coord *coord, struct touched *keys, uint32_t key_count,
     return true;
 }
 
-/* False: one of them can't be asked. */
+/* Return false if a promiser cannot be asked. */
 static bool
 ask_all(struct coord *coord, struct op *op)
 {
@@ -82,8 +81,7 @@ ask_all(struct coord *coord, struct op *op)
     if (!promisers(coord, op->touched, op->touched_count, numbers, &count))
         return false;
     for (i = 0; i < count; i++) {
-        struct link *link =
-            coord->effects.link(coord->effects.self, numbers[i]);
+        struct link *link = coord_link_to(coord, numbers[i]);
 
         if (link == NULL) return false;
         op->asked[op->asked_count++] = link;
@@ -92,17 +90,17 @@ ask_all(struct coord *coord, struct op *op)
     return count > 0; /* else none is open any more */
 }
 
-void
-fetch_ask(struct coord *coord, struct op *op)
+struct outcome
+fetch_open_keys(struct coord *coord, struct op *op)
 {
     stat_add(&coord->stats.fetches);
     op->is_fetched = ask_all(coord, op);
-    if (op->is_fetched) {
-        op_set_step(coord, op, STEP_FETCHING);
-        return;
+    if (!op->is_fetched) {
+        coord_wake_keeper(coord);
+        return outcome_wait(op, RETRY_MS);
     }
-    atomic_fetch_add_explicit(&coord->replica->wanted, 1, memory_order_relaxed);
-    op_wait(coord, op, coord_now(coord) + RETRY_MS);
+    op_set_step(coord, op, STEP_FETCHING);
+    return outcome_none();
 }
 
 static void
@@ -112,15 +110,15 @@ ask_owner(struct coord *coord, struct op *op, uint32_t number)
     uint32_t i;
 
     if (number == coord->replica->self) return;
-    if (!route_is_usable(coord, number)) {
+    if (!coord_link_is_usable(coord, number)) {
         /* it may have it, and be back */
-        if (coord->quorum.mode == MODE_STRICT ||
+        if (coord->exec.quorum.mode == MODE_STRICT ||
             !(replica_health(coord->replica, number) & PEER_DOWN)) {
-            op->is_value_gone = false;
+            note_value_may_exist(op);
         }
         return;
     }
-    link = coord->effects.link(coord->effects.self, number);
+    link = coord_link_to(coord, number);
     for (i = 0; i < op->asked_count && op->asked[i] != link; i++)
         ;
     if (i < op->asked_count || i == RING_OWNERS_MAX) return;
@@ -128,19 +126,19 @@ ask_owner(struct coord *coord, struct op *op, uint32_t number)
     send_fetch(coord, op, link, false);
 }
 
-void
-fetch_lost(struct coord *coord, struct op *op)
+struct outcome
+fetch_lost_value(struct coord *coord, struct op *op)
 {
     const struct ring_map *map = replica_map(coord->replica);
     uint32_t i, k;
 
-    if (op->has_lost_value) { /* in vain: once more, but not at once */
-        op->has_lost_value = false;
-        op_wait(coord, op, coord_now(coord) + LOST_AGAIN_MS);
-        return;
+    if (op->value_search != VALUE_NOT_ASKED) { /* pause, then search again */
+        op->value_search = VALUE_NOT_ASKED;
+        return outcome_wait(op, LOST_AGAIN_MS);
     }
     stat_add(&coord->stats.fetches);
-    op->has_lost_value = op->is_fetched = op->is_value_gone = true;
+    op->value_search = VALUE_GONE; /* unless an owner says otherwise */
+    op->is_fetched = true;
     op->asked_count = 0;
     for (i = 0; i < op->touched_count; i++) {
         const struct ring_list *list = ring_map_list(map, op->touched[i].slot);
@@ -148,18 +146,16 @@ fetch_lost(struct coord *coord, struct op *op)
         for (k = 0; k < list->count; k++)
             ask_owner(coord, op, list->owners[k]);
     }
-    if (op->asked_count == 0) {
-        op_wait(coord, op, coord_now(coord)); /* and then it is an error */
-    } else {
-        op_set_step(coord, op, STEP_FETCHING);
-    }
+    if (op->asked_count == 0) return outcome_wait(op, 0);
+    op_set_step(coord, op, STEP_FETCHING);
+    return outcome_none();
 }
 
 bool
-fetch_ask_again(struct coord *coord, struct op *op)
+fetch_for_resend(struct coord *coord, struct op *op)
 {
     stat_add(&coord->stats.fetches);
-    op->id += (uint64_t)1 << 32; /* answers to an earlier ask find nobody */
+    op_renew_id(op);
     op->is_fetched = ask_all(coord, op);
     if (!op->is_fetched) op->asked_count = 0;
     return op->is_fetched;
@@ -175,7 +171,7 @@ fetch_is_done(const struct op *op, const struct touched *touched,
 
 /* ---- answering ---- */
 
-/* No record can be given of it. */
+/* Append the answer for a key that has no record to give. */
 static void
 put_absent(struct coord *coord, struct buf *out, uint32_t slot, uint64_t hash)
 {
@@ -197,7 +193,7 @@ put_absent(struct coord *coord, struct buf *out, uint32_t slot, uint64_t hash)
 }
 
 void
-fetch_frame(struct coord *coord, struct link *link, const struct frame *frame)
+fetch_serve(struct coord *coord, struct link *link, const struct frame *frame)
 {
     struct wire_reader reader = wire_reader(frame->payload);
     uint64_t count = wire_varint(&reader), i;
@@ -211,7 +207,7 @@ fetch_frame(struct coord *coord, struct link *link, const struct frame *frame)
         link_break(link, "malformed query frame");
         return;
     }
-    is_held_up = request_is_held_up(link);
+    is_held_up = coord_link_is_backlogged(link);
     place = link_begin(link, &answer, coord_wall(coord));
     wire_put_varint(&link->out, count);
     for (i = 0; i < count; i++) {
@@ -247,9 +243,9 @@ fetch_frame(struct coord *coord, struct link *link, const struct frame *frame)
     coord->effects.wake(coord->effects.self, link);
 }
 
-/* ---- the answer ---- */
+/* ---- merging the answer ---- */
 
-/* What was evicted there is not to come back from elsewhere. */
+/* A key that the promiser evicted must not come back from elsewhere. */
 static bool
 take_absent(struct coord *coord, uint32_t slot, struct wire_reader *reader)
 {
@@ -267,8 +263,8 @@ take_absent(struct coord *coord, uint32_t slot, struct wire_reader *reader)
     return true;
 }
 
-/* The disk there has lost it. That says nothing, unless this node has the same,
- * or something newer. */
+/* The owner cannot read its value. The fetch is then incomplete, unless this
+ * node has the same version or a newer one. */
 static bool
 take_lost(struct coord *coord, struct op *op, uint32_t slot,
           struct wire_reader *reader)
@@ -285,8 +281,11 @@ take_lost(struct coord *coord, struct op *op, uint32_t slot,
         here = store_newest(coord->store, &key);
     }
     store_unlock(coord->store, slot);
-    if (here.bits < newest) op->is_fetched = op->is_value_gone = false;
-    if (newest == UINT64_MAX) op->has_lost_value = false; /* it is held up */
+    if (here.bits < newest) {
+        op->is_fetched = false;
+        note_value_may_exist(op);
+    }
+    if (newest == UINT64_MAX) op->value_search = VALUE_NOT_ASKED; /* backlog */
     return true;
 }
 
@@ -324,7 +323,7 @@ merge_all(struct coord *coord, struct op *op, struct bytes payload)
         key = store_key(coord->store, record.db, record.key);
         store_lock(coord->store, key.slot);
         coord->replica->slots[key.slot].brought++;
-        if (record.kind == RECORD_VALUE) op->is_value_gone = false;
+        if (record.kind == RECORD_VALUE) note_value_may_exist(op);
         (void)replica_merge(coord->replica, &key, &record, tenure,
                             coord_wall(coord), NULL);
         store_unlock(coord->store, key.slot);
@@ -332,33 +331,38 @@ merge_all(struct coord *coord, struct op *op, struct bytes payload)
     return wire_is_done(&reader);
 }
 
-void
-fetch_records(struct coord *coord, struct link *link, const struct frame *frame)
+struct outcome
+fetch_answer(struct coord *coord, struct link *link, const struct frame *frame)
 {
     struct op *op = op_find(coord, frame->request_id);
-    uint32_t i;
 
-    if (op == NULL || op->asked_count == 0) return;
-    if (op->step != STEP_FETCHING && op->step != STEP_COPIES) return;
+    if (op == NULL || op->asked_count == 0 ||
+        (op->step != STEP_FETCHING && op->step != STEP_COPIES))
+        return outcome_none();
     if (!merge_all(coord, op, frame->payload)) {
         link_break(link, "malformed answer frame");
-        return;
+        return outcome_none();
     }
-    for (i = 0; i < op->asked_count; i++) {
-        if (op->asked[i] != link) continue;
-        op->asked[i] = op->asked[--op->asked_count];
-        break;
+    (void)op_forget_asked(op, link);
+    if (op->asked_count > 0) return outcome_none();
+    if (op->step == STEP_FETCHING) {
+        return op->is_fetched ? outcome_of(op, OUTCOME_RUN_AGAIN)
+                              : outcome_wait(op, RETRY_MS);
     }
-    if (op->asked_count > 0) return;
+    if (op->is_fetched) return outcome_of(op, OUTCOME_RESEND);
+    op_set_timer(coord, op, RETRY_MS);
+    return outcome_none();
+}
+
+struct outcome
+fetch_link_lost(struct coord *coord, struct op *op)
+{
+    op->asked_count = 0;
+    op->is_fetched = false;
     if (op->step == STEP_COPIES) {
-        if (op->is_fetched) {
-            shortfall_retry(coord, op);
-        } else {
-            shortfall_retry_soon(coord, op);
-        }
-    } else if (!op->is_fetched) {
-        op_wait(coord, op, coord_now(coord) + RETRY_MS);
-    } else {
-        op_again(coord, op);
+        op_set_timer(coord, op, RETRY_MS);
+        return outcome_none();
     }
+    op->value_search = VALUE_NOT_ASKED;
+    return outcome_wait(op, 0);
 }

@@ -1,27 +1,84 @@
 src_libkula_a_SOURCES += \
 	src/coord/acks.c \
-	src/coord/acting.c \
-	src/coord/assign.c \
-	src/coord/assign.h \
-	src/coord/await.c \
+	src/coord/acks.h \
+	src/coord/borrow.c \
+	src/coord/borrow.h \
+	src/coord/broadcast.c \
+	src/coord/broadcast.h \
+	src/coord/client_queue.c \
+	src/coord/client_queue.h \
+	src/coord/client_slots.c \
+	src/coord/client_slots.h \
 	src/coord/coord.c \
 	src/coord/coord.h \
-	src/coord/copies.c \
+	src/coord/coord_link.c \
+	src/coord/coord_link.h \
+	src/coord/copy_receive.c \
+	src/coord/copy_receive.h \
+	src/coord/dispatch.c \
+	src/coord/dispatch.h \
 	src/coord/execute.c \
-	src/coord/expect.c \
+	src/coord/execute.h \
 	src/coord/fetch.c \
+	src/coord/fetch.h \
+	src/coord/flush_all.c \
+	src/coord/flush_all.h \
+	src/coord/forward.c \
+	src/coord/forward.h \
+	src/coord/frames.h \
+	src/coord/handoff.c \
+	src/coord/handoff.h \
 	src/coord/hedge.c \
-	src/coord/inside.h \
+	src/coord/hedge.h \
+	src/coord/keyed.c \
+	src/coord/keyed.h \
+	src/coord/keyspace.c \
+	src/coord/keyspace.h \
+	src/coord/lend.c \
+	src/coord/lend.h \
 	src/coord/loans.c \
+	src/coord/loans.h \
+	src/coord/multi_key.c \
+	src/coord/multi_key.h \
 	src/coord/op.c \
-	src/coord/parked.c \
+	src/coord/op.h \
+	src/coord/ordering.c \
+	src/coord/ordering.h \
+	src/coord/outcome.h \
 	src/coord/parts.c \
+	src/coord/parts.h \
+	src/coord/prefetch.c \
+	src/coord/prefetch.h \
+	src/coord/proxy.c \
+	src/coord/proxy.h \
 	src/coord/quorum.c \
-	src/coord/request.c \
+	src/coord/quorum.h \
+	src/coord/quorum_read.c \
+	src/coord/quorum_read.h \
+	src/coord/replicate.c \
+	src/coord/replicate.h \
+	src/coord/replies.c \
+	src/coord/replies.h \
+	src/coord/reply_merge.c \
+	src/coord/reply_merge.h \
 	src/coord/route.c \
-	src/coord/shortfall.c \
-	src/coord/standins.c \
-	src/coord/versions.c \
-	src/coord/waits.c \
-	src/coord/queue.c \
-	src/coord/whole.c
+	src/coord/route.h \
+	src/coord/scatter_gather.c \
+	src/coord/scatter_gather.h \
+	src/coord/slot_waits.c \
+	src/coord/slot_waits.h \
+	src/coord/standin.c \
+	src/coord/standin.h \
+	src/coord/start.c \
+	src/coord/start.h \
+	src/coord/state.h \
+	src/coord/timers.c \
+	src/coord/timers.h \
+	src/coord/transaction.c \
+	src/coord/transaction.h \
+	src/coord/wait_replicas.c \
+	src/coord/wait_replicas.h \
+	src/coord/wait_track.c \
+	src/coord/wait_track.h \
+	src/coord/write_retry.c \
+	src/coord/write_retry.h

@@ -1,9 +1,15 @@
 /*
- * The quorum that a command needs, and whether it can still be reached.
+ * "Can reach" asks about open links and decides whether a write runs now. "Is
+ * lost" asks the failure detector and decides whether it is worth waiting.
  */
-#include "coord/inside.h"
+#include "coord/quorum.h"
+
+#include "coord/coord_link.h"
+#include "coord/state.h"
 
 enum { UNFILLABLE_MS = 1000 }; /* then the survivors are asked again first */
+
+/* ---- what is needed ---- */
 
 static struct quorum
 ring_quorum(const struct replica *replica)
@@ -26,7 +32,7 @@ prefix_quorum(const struct prefixes *prefixes, const struct cmd_call *call,
               struct quorum ring, bool *is_safe)
 {
     uint32_t count, i;
-    const struct store_key *keys = route_keys(call, &count);
+    const struct store_key *keys = coord_keys(call, &count);
     struct quorum all = ring;
     bool is_ring_safe = *is_safe;
 
@@ -46,7 +52,7 @@ prefix_quorum(const struct prefixes *prefixes, const struct cmd_call *call,
 }
 
 struct quorum
-route_quorum(const struct coord *coord, const struct cmd_call *call)
+quorum_of_call(const struct coord *coord, const struct cmd_call *call)
 {
     const struct prefixes *prefixes = atomic_load_explicit(
         &coord->env->shared->prefixes, memory_order_acquire);
@@ -65,6 +71,100 @@ route_quorum(const struct coord *coord, const struct cmd_call *call)
     }
     return quorum;
 }
+
+bool
+quorum_needs_no_copy(const struct cmd_call *call)
+{
+    return write_class_of(call->spec, call->args, call->arg_count) >=
+           WRITE_INCREMENT;
+}
+
+/* ---- what can be reached now ---- */
+
+bool
+quorum_is_standin_fit(const struct coord *coord, uint32_t number)
+{
+    return number != coord->replica->self &&
+           coord_link_is_usable(coord, number) &&
+           !(replica_health(coord->replica, number) & PEER_RETURNING);
+}
+
+uint32_t
+quorum_standins(const struct coord *coord, uint32_t slot, uint16_t *out,
+                uint32_t room)
+{
+    uint16_t numbers[STANDINS_MAX];
+    uint32_t count = ring_map_standins(replica_map(coord->replica), slot,
+                                       numbers, STANDINS_MAX),
+             fit = 0, i;
+
+    for (i = 0; i < count && fit < room; i++) {
+        if (numbers[i] == coord->replica->self ||
+            quorum_is_standin_fit(coord, numbers[i]))
+            out[fit++] = numbers[i];
+    }
+    return fit;
+}
+
+static uint32_t
+standins_count(const struct coord *coord, uint32_t slot)
+{
+    uint16_t fit[STANDINS_MAX];
+    uint32_t count = quorum_standins(coord, slot, fit, STANDINS_MAX), i;
+    uint32_t others = 0;
+
+    for (i = 0; i < count; i++)
+        others += fit[i] != coord->replica->self;
+    return others;
+}
+
+/* Count the owners that can be sent a copy now, up to `most`. */
+static uint32_t
+owners_with_room(const struct coord *coord, const struct ring_list *list,
+                 uint32_t most)
+{
+    uint32_t reached = 0, i;
+
+    for (i = 0; i < list->count && reached < most; i++)
+        reached += coord_link_has_room(coord, list->owners[i]);
+    return reached;
+}
+
+bool
+quorum_lacks_owners(const struct coord *coord, uint32_t slot)
+{
+    const struct ring_list *list =
+        ring_map_list(replica_map(coord->replica), slot);
+    uint32_t w = replica_w(coord->replica, list);
+
+    return owners_with_room(coord, list, w) < w;
+}
+
+bool
+quorum_can_reach(struct coord *coord, const struct cmd_call *call)
+{
+    const struct ring_map *map = replica_map(coord->replica);
+    uint32_t count, i;
+    const struct store_key *keys = coord_keys(call, &count);
+
+    coord->exec.lacks_owners = false;
+    for (i = 0; i < count; i++) {
+        const struct ring_list *list = ring_map_list(map, keys[i].slot);
+        uint32_t w = replica_cut(coord->exec.quorum.w, list);
+        uint32_t ring_w = replica_w(coord->replica, list);
+        uint32_t reached =
+            owners_with_room(coord, list, w > ring_w ? w : ring_w);
+
+        if (coord->exec.quorum.mode != MODE_STRICT) {
+            coord->exec.lacks_owners |= reached < ring_w;
+            if (reached < w) reached += standins_count(coord, keys[i].slot);
+        }
+        if (reached < w) return false;
+    }
+    return true;
+}
+
+/* ---- what survives ---- */
 
 uint32_t
 quorum_survivors(const struct coord *coord, const uint16_t *numbers,
@@ -114,7 +214,7 @@ is_lost_in(const struct coord *coord, const struct cmd_call *call,
                owners < replica_overlap(list->count,
                                         replica_w(coord->replica, list));
     }
-    if (owners == 0 && !acting_needs_no_copy(call)) return true;
+    if (owners == 0 && !quorum_needs_no_copy(call)) return true;
     count = ring_map_standins(map, slot, standins, STANDINS_MAX);
     return owners + quorum_survivors(coord, standins, count) < w;
 }
@@ -122,9 +222,9 @@ is_lost_in(const struct coord *coord, const struct cmd_call *call,
 bool
 quorum_is_lost(const struct coord *coord, const struct cmd_call *call)
 {
-    struct quorum quorum = route_quorum(coord, call);
+    struct quorum quorum = quorum_of_call(coord, call);
     uint32_t count, i;
-    const struct store_key *keys = route_keys(call, &count);
+    const struct store_key *keys = coord_keys(call, &count);
 
     if (replica_map(coord->replica) == NULL) return false;
     for (i = 0; i < count; i++) {

@@ -1,7 +1,7 @@
 /*
  * FLUSHALL and FLUSHDB of a node that is alone: some thousand keys in each
  * turn, and others are served in between. The client is answered at the end;
- * all is done even if it leaves. (In a ring: coord/whole.c.)
+ * all is done even if it leaves. (In a ring: coord/flush_all.c.)
  */
 #include "node/inside.h"
 

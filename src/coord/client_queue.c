@@ -1,0 +1,114 @@
+/*
+ * Clients are notified only at the end of a turn. A notification during the
+ * client's own batch would overtake the replies that it has already written.
+ */
+#include "coord/client_queue.h"
+
+#include "coord/client_slots.h"
+#include "coord/op.h"
+
+enum { SMALL_REPLY = 1024 }; /* bytes; takes less memory once collected */
+
+static void
+note_due(struct coord *coord, struct client *client)
+{
+    if (client->is_due) return;
+    client->is_due = true;
+    if (coord->due_count == coord->due_room) {
+        coord->due_room = coord->due_room > 0 ? 2 * coord->due_room : 64;
+        coord->due = mem_must_array(coord->due, coord->due_room,
+                                    sizeof(struct client *));
+    }
+    coord->due[coord->due_count++] = client;
+}
+
+void
+client_queue_note_done(struct coord *coord, struct op *op)
+{
+    struct client *client = op->asker.client;
+
+    op_weigh(op);
+    if (op->reply.used > client->op_largest)
+        client->op_largest = op->reply.used;
+    note_due(coord, client);
+}
+
+void
+client_queue_turn(struct coord *coord)
+{
+    uint32_t i;
+
+    for (i = 0; i < coord->due_count; i++) {
+        struct client *client = coord->due[i];
+
+        if (client == NULL) continue; /* gone meanwhile */
+        client->is_due = false;
+        coord->effects.finished(coord->effects.self, client);
+    }
+    coord->due_count = 0;
+}
+
+static void
+leave_queue(struct client *client)
+{
+    struct op *op = client->ops;
+
+    client->ops = op->next;
+    client->op_count--;
+    client->op_bytes -= op->weight;
+    op->weight = 0;
+    client_slots_leave(client, op);
+    if (client->ops == NULL) {
+        client->last_op = NULL;
+        client->op_largest -= client->op_largest / 8;
+    }
+}
+
+void
+client_queue_behind(void *self, struct client *client, struct bytes text)
+{
+    (void)self;
+    buf_must_add(&client->last_op->behind, text.data, text.size);
+    op_weigh(client->last_op);
+}
+
+bool
+client_queue_collect(void *self, struct client *client, struct buf *out,
+                     size_t most)
+{
+    struct coord *coord = self;
+
+    while (client->ops != NULL && client->ops->step == STEP_DONE &&
+           (out->used < most || client->ops->reply.used < SMALL_REPLY)) {
+        struct op *op = client->ops;
+
+        if (!op->is_silent) buf_must_add(out, op->reply.data, op->reply.used);
+        if (op->behind.used > 0)
+            buf_must_add(out, op->behind.data, op->behind.used);
+        leave_queue(client);
+        op->asker.client = NULL;
+
+        op_release(coord, op);
+    }
+    return client->ops == NULL;
+}
+
+void
+client_queue_forget(void *self, struct client *client)
+{
+    struct coord *coord = self;
+    uint32_t i;
+
+    for (i = 0; client->is_due && i < coord->due_count; i++) {
+        if (coord->due[i] == client) coord->due[i] = NULL;
+    }
+    client->is_due = false;
+    while (client->ops != NULL) {
+        struct op *op = client->ops;
+
+        leave_queue(client);
+        op->asker.client = NULL;
+
+        op_release(coord, op);
+    }
+}

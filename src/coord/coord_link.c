@@ -1,0 +1,113 @@
+/*
+ * Per-link state. coord_link_pick() uses rendezvous hashing.
+ */
+#include "coord/coord_link.h"
+
+#include "base/hash.h"
+#include "coord/state.h"
+
+struct coord_link *
+coord_link_attach(struct coord *coord, struct link *link, uint32_t number)
+{
+    struct coord_link *to = mem_must_zero(sizeof(*to));
+
+    ASSERT(link->coord_data == NULL);
+    to->number = number;
+    to->first = link->copies_sent;
+    to->link = link;
+    to->serial = ++coord->serial;
+    to->next = coord->links;
+    if (to->next != NULL) to->next->prev = to;
+    coord->links = to;
+    link->coord_data = to;
+    return to;
+}
+
+void
+coord_link_detach(struct coord *coord, struct link *link)
+{
+    struct coord_link *to = coord_link_of(link);
+
+    if (to->next != NULL) to->next->prev = to->prev;
+    if (to->prev != NULL) to->prev->next = to->next;
+    if (to->prev == NULL) coord->links = to->next;
+    mem_free(to->sent);
+    mem_free(to);
+    link->coord_data = NULL;
+}
+
+void
+coord_link_push(struct coord_link *to, const struct link *link,
+                const struct sent_copy *copy)
+{
+    uint64_t waiting = link->copies_sent - to->first; /* before this one */
+
+    if (waiting + 1 >= to->room) {
+        uint32_t room = to->room > 0 ? 2 * to->room : 64;
+        struct sent_copy *sent = mem_must_array(NULL, room, sizeof(*sent));
+        uint64_t i;
+
+        ASSERT(waiting == 0 || to->room > 0);
+        for (i = to->first; i < to->first + waiting; i++)
+            sent[i & (room - 1)] = *coord_link_sent_at(to, i);
+        mem_free(to->sent);
+        to->sent = sent;
+        to->room = room;
+    }
+    *coord_link_sent_at(to, link->copies_sent) = *copy;
+    if (copy->op != NULL) copy->op->out++;
+}
+
+bool
+coord_link_is_usable(const struct coord *coord, uint32_t number)
+{
+    if (number == coord->replica->self) return true;
+    return (replica_health(coord->replica, number) & PEER_REACHABLE) &&
+           coord_link_to(coord, number) != NULL;
+}
+
+bool
+coord_link_has_room(const struct coord *coord, uint32_t number)
+{
+    const struct link *link;
+
+    if (number == coord->replica->self) return true;
+    if (!(replica_health(coord->replica, number) & PEER_REACHABLE))
+        return false;
+    link = coord_link_to(coord, number);
+    return link != NULL && link_unsent(link) <= COPIES_UNSENT_MOST &&
+           coord_link_of(link)->full_until_ms <= coord_now(coord);
+}
+
+bool
+coord_link_is_backlogged(const struct link *link)
+{
+    return link != NULL &&
+           link_unsent(link) + coord_link_of(link)->owed > COPIES_UNSENT_MOST;
+}
+
+static bool
+is_answering(const struct coord *coord, const struct coord_link *link)
+{
+    return coord_link_to(coord, link->number) == link->link &&
+           link_silence_ms(link->link, coord_now(coord)) < LINK_SILENT_MS &&
+           link_unsent(link->link) <= COPIES_UNSENT_MOST &&
+           link->full_until_ms <= coord_now(coord);
+}
+
+uint32_t
+coord_link_pick(const struct coord *coord, uint32_t slot)
+{
+    uint32_t best = RING_NOBODY;
+    const struct coord_link *link;
+    uint64_t most = 0;
+
+    for (link = coord->links; link != NULL; link = link->next) {
+        uint64_t rank = hash_mix(slot + 1, link->number);
+
+        if (rank < most || !is_answering(coord, link)) continue;
+        best = link->number;
+        most = rank;
+    }
+    return best;
+}

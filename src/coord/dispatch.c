@@ -1,0 +1,86 @@
+/*
+ * One outcome leads to at most one other, so the dispatcher is a loop. It nests
+ * only to start parts, which have few levels: EXEC, a split command, its part.
+ */
+#include "coord/dispatch.h"
+
+#include "coord/client_queue.h"
+#include "coord/coord_link.h"
+#include "coord/op.h"
+#include "coord/outcome.h"
+#include "coord/proxy.h"
+#include "coord/replies.h"
+#include "coord/scatter_gather.h"
+#include "coord/state.h"
+#include "coord/write_retry.h"
+
+/* Deliver the reply. Return the outcome of the op's parent, if it has one. */
+static struct outcome
+finish(struct coord *coord, struct op *op)
+{
+    struct asker *asker = &op->asker;
+    bool is_told = op->step == STEP_COPIES && op_write(op)->is_told;
+    struct outcome next = outcome_none();
+
+    if (op_has(op, OP_HAS_RUN)) replies_check_logged(coord, op);
+    op_end(coord, op);
+    if (asker->client != NULL) {
+        client_queue_note_done(coord, op);
+    } else if (asker->link != NULL) {
+        coord_link_of(asker->link)->owed -= op->weight;
+        op->weight = 0;
+        if (!is_told) {
+            replies_send(coord, asker->link, asker->request_id,
+                         op_has(op, OP_PASSED_ON) ? REPLY_ELSEWHERE
+                                                  : REPLY_DONE,
+                         buf_bytes(&op->reply));
+        }
+        asker->link = NULL;
+    } else if (asker->parent != NULL) {
+        next = scatter_gather_collect(op);
+        asker->parent = NULL;
+    }
+    op_release(coord, op);
+    return next;
+}
+
+static struct outcome
+run_again(struct coord *coord, struct op *op)
+{
+    if (op->step != STEP_RETRY) op_wait(coord, op, 0);
+    stat_add(&coord->stats.retries);
+    op_renew_id(op);
+    op->retry_ms = INT64_MAX;
+    return proxy_run_op(coord, op);
+}
+
+static struct outcome
+scatter(struct coord *coord, struct op *op)
+{
+    struct parts *parts = op->parts;
+
+    parts->is_starting = true;
+    while (scatter_gather_has_next(coord, op))
+        dispatch(coord, scatter_gather_start_next(coord, op));
+    parts->is_starting = false;
+    return parts->left == 0 ? scatter_gather_join(coord, op) : outcome_none();
+}
+
+void
+dispatch(struct coord *coord, struct outcome outcome)
+{
+    for (;;) {
+        struct op *op = outcome.op;
+
+        switch (outcome.kind) {
+        case OUTCOME_NONE: return;
+        case OUTCOME_DONE: outcome = finish(coord, op); break;
+        case OUTCOME_FAILED: outcome = op_fail(coord, op); break;
+        case OUTCOME_WAIT: op_wait(coord, op, outcome.delay_ms); return;
+        case OUTCOME_RUN_AGAIN: outcome = run_again(coord, op); break;
+        case OUTCOME_RESEND: outcome = write_retry_resend(coord, op); break;
+        case OUTCOME_SCATTER: outcome = scatter(coord, op); break;
+        case OUTCOME_RELEASE: op_release(coord, op); return;
+        }
+    }
+}

@@ -1,0 +1,13 @@
+/*
+ * keyed.h - take a command to the place that route.c chooses for its keys.
+ */
+#ifndef COORD_KEYED_H
+#define COORD_KEYED_H
+
+#include "coord/state.h"
+
+/* The call's keys must have been located. A call without keys runs here. */
+WARN_UNUSED struct outcome keyed_run(struct coord *coord,
+                                     struct cmd_call *call);
+
+#endif

@@ -1,0 +1,324 @@
+/*
+ * A node's answer says how many slots it has served, so the coordinator can
+ * tell whether every slot was read exactly once.
+ */
+#include "coord/keyspace.h"
+
+#include "base/glob.h"
+#include "base/hash.h"
+#include "base/number.h"
+#include "coord/broadcast.h"
+#include "coord/coord_link.h"
+#include "coord/execute.h"
+#include "coord/forward.h"
+#include "coord/op.h"
+#include "coord/parts.h"
+#include "coord/route.h"
+#include "coord/state.h"
+
+static bool
+owns_all(const struct coord *coord)
+{
+    const struct replica *replica = coord->replica;
+
+    return ring_map_owned(replica_map(replica), replica->self) ==
+               replica->slot_count &&
+           atomic_load_explicit(&replica->unsettled, memory_order_relaxed) == 0;
+}
+
+/* ---- one node's share ---- */
+
+/* Visit the slot's live keys in the client's database. */
+static void
+visit_slot(struct coord *coord, const struct cmd_call *call, uint32_t slot,
+           void (*visit)(void *context, struct bytes name), void *context)
+{
+    struct store_entry entries[256];
+    uint64_t from = 0;
+
+    store_lock(coord->store, slot);
+    do {
+        uint32_t count = store_entries(coord->store, slot, from,
+                                       ARRAY_LEN(entries), entries, &from),
+                 i;
+
+        for (i = 0; i < count; i++) {
+            struct record record;
+
+            if (entries[i].is_tombstone ||
+                !store_head_of(coord->store, slot, entries[i].hash,
+                               coord_wall(coord), &record) ||
+                record.kind != RECORD_VALUE || record.db != call->client->db) {
+                continue;
+            }
+            visit(context, record.key);
+        }
+    } while (from != 0);
+    store_unlock(coord->store, slot);
+}
+
+struct found_keys {
+    struct buf out; /* bulk strings */
+    size_t most;    /* limit of `out`, which one key may exceed */
+    struct bytes pattern;
+    struct bytes assigned; /* bitmap; empty: the slots that this node leads */
+    bool is_partial;       /* a requested slot is not in sync here */
+    uint64_t count;
+    uint64_t pick; /* random state for pick_key() */
+    bool is_only;  /* the other databases are empty */
+};
+
+static void
+add_key(void *context, struct bytes name)
+{
+    struct found_keys *found = context;
+
+    if (found->out.used > found->most ||
+        (!bytes_equal(found->pattern, BYTES_LIT("*")) &&
+         !glob_match(found->pattern, name, false))) {
+        return;
+    }
+    found->count++;
+    buf_must_printf(&found->out, "$%zu\r\n", name.size);
+    buf_must_add(&found->out, name.data, name.size);
+    buf_must_add(&found->out, "\r\n", 2);
+}
+
+static void
+count_key(void *context, struct bytes name)
+{
+    struct found_keys *found = context;
+
+    (void)name;
+    found->count++;
+}
+
+/* Reservoir sampling of one key. */
+static void
+pick_key(void *context, struct bytes name)
+{
+    struct found_keys *found = context;
+
+    found->pick = hash_mix(found->pick, ++found->count);
+    if (found->pick % found->count != 0) return;
+    found->out.used = 0;
+    buf_must_printf(&found->out, "$%zu\r\n", name.size);
+    buf_must_add(&found->out, name.data, name.size);
+    buf_must_add(&found->out, "\r\n", 2);
+}
+
+/* Process a slot, and return true to continue. */
+typedef bool look_at(struct coord *coord, const struct cmd_call *call,
+                     uint32_t slot, struct found_keys *found);
+
+static bool
+look_for_keys(struct coord *coord, const struct cmd_call *call, uint32_t slot,
+              struct found_keys *found)
+{
+    visit_slot(coord, call, slot, add_key, found);
+    return found->out.used <= found->most;
+}
+
+static bool
+look_for_any(struct coord *coord, const struct cmd_call *call, uint32_t slot,
+             struct found_keys *found)
+{
+    visit_slot(coord, call, slot, pick_key, found);
+    return found->count == 0;
+}
+
+/* Use the slot's own count if possible. Visiting millions of keys would take so
+ * long that peers would suspect this node. */
+static bool
+look_how_many(struct coord *coord, const struct cmd_call *call, uint32_t slot,
+              struct found_keys *found)
+{
+    if (!found->is_only) {
+        visit_slot(coord, call, slot, count_key, found);
+        return true;
+    }
+    store_lock(coord->store, slot);
+    found->count += store_slot_entries(coord->store, slot) -
+                    store_slot_tombstones(coord->store, slot);
+    store_unlock(coord->store, slot);
+    return true;
+}
+
+/* Visit the requested slots, starting at `from`, until one is not in sync here.
+ * Returns how many were visited. */
+static uint32_t
+visit_slots(struct coord *coord, const struct cmd_call *call, uint32_t from,
+            look_at *look, struct found_keys *found)
+{
+    const struct replica *replica = coord->replica;
+    uint32_t i, count = 0;
+
+    for (i = 0; i < replica->slot_count; i++) {
+        uint32_t slot = (from + i) % replica->slot_count;
+        const struct ring_list *list =
+            ring_map_list(replica_map(replica), slot);
+        bool is_settled;
+
+        if (found->assigned.size > 0
+                ? !broadcast_is_assigned(found->assigned, slot)
+                : replica_primary(replica, list) != replica->self)
+            continue;
+        store_lock(coord->store, slot);
+        is_settled = replica_is_settled(replica, slot);
+        store_unlock(coord->store, slot);
+        if (!is_settled || !ring_list_owns(list, replica->self)) {
+            found->is_partial = true;
+            break;
+        }
+        count++;
+        if (!look(coord, call, slot, found)) break;
+    }
+    return count;
+}
+
+static bool
+is_only_db(const struct store *store, uint32_t db)
+{
+    uint32_t i;
+
+    for (i = 0; i < STORE_DBS; i++) {
+        if (i != db && store_count(store, i) > 0) return false;
+    }
+    return true;
+}
+
+/* The internal command starts at word `at`. An assignment precedes it unless
+ * that is 0. */
+static struct outcome
+serve(struct coord *coord, struct cmd_call *call, uint32_t at)
+{
+    const struct cmd_spec *spec =
+        cmd_find(call->args + at, call->arg_count - at);
+    struct reply *reply = call->reply;
+    struct found_keys found = {.pick = (uint64_t)coord_wall(coord),
+                               .most = reply->most,
+                               .is_only =
+                                   is_only_db(coord->store, call->client->db)};
+    size_t start = reply->out.used;
+    uint32_t slots;
+
+    if (spec == NULL || spec->route != CMD_ROUTE_PEER_READ ||
+        call->arg_count - at < (uint32_t)spec->args_min) {
+        return execute_refuse(coord, call,
+                              "ERR malformed request from another node");
+    }
+    if (at > 0) found.assigned = call->args[at - 1];
+    if (spec->merge == CMD_MERGE_SUM) {
+        slots = visit_slots(coord, call, 0, look_how_many, &found);
+        reply_array(reply, 2);
+        reply_int(reply, slots);
+        reply_int(reply, (int64_t)found.count);
+    } else if (spec->merge == CMD_MERGE_CONCAT) {
+        found.pattern = call->args[at + 1];
+        slots = visit_slots(coord, call, 0, look_for_keys, &found);
+        reply_array(reply, 2);
+        reply_int(reply, slots);
+        reply_array(reply, (int64_t)found.count);
+        reply_raw(reply, buf_bytes(&found.out));
+        if (found.out.used > found.most) reply->is_broken = true;
+    } else {
+        (void)visit_slots(coord, call, (uint32_t)hash_mix(found.pick, 1),
+                          look_for_any, &found);
+        if (found.count > 0) {
+            reply_raw(reply, buf_bytes(&found.out));
+        } else if (found.is_partial) {
+            reply_raw(reply, PARTS_UNANSWERED);
+        } else {
+            reply_null(reply);
+        }
+    }
+    buf_deinit(&found.out);
+    return execute_finish(coord, call, start);
+}
+
+struct outcome
+keyspace_serve(struct coord *coord, struct cmd_call *call)
+{
+    return serve(coord, call, 0);
+}
+
+/* ---- KEYS, DBSIZE, RANDOMKEY ---- */
+
+static enum join
+join_of(const struct cmd_spec *spec)
+{
+    if (spec->merge == CMD_MERGE_SUM) return JOIN_COUNT;
+    return spec->merge == CMD_MERGE_CONCAT ? JOIN_KEYS : JOIN_ANY;
+}
+
+struct outcome
+keyspace_read(struct coord *coord, struct cmd_call *call)
+{
+    struct parts *parts;
+
+    if (owns_all(coord)) return execute_local(coord, call);
+    parts = broadcast_parts(coord, call, join_of(call->spec), call->args + 1,
+                            call->arg_count - 1);
+    (void)op_keep_call(coord, call);
+    return op_scatter(coord, coord->op, parts);
+}
+
+/* ---- SCAN ---- */
+
+/* Return where a local step ends: at the first slot that is not complete here,
+ * or after STEP_SLOTS that have keys. */
+static uint32_t
+whole_until(const struct coord *coord, uint32_t slot)
+{
+    enum { STEP_SLOTS = 256 };
+    const struct ring_map *map = replica_map(coord->replica);
+    uint32_t end = coord->replica->slot_count, self = coord->replica->self;
+    uint32_t used = 0;
+    bool is_settled = true;
+
+    for (; slot < end && used < STEP_SLOTS && is_settled; slot += is_settled) {
+        store_lock(coord->store, slot);
+        is_settled = ring_list_owns(ring_map_list(map, slot), self) &&
+                     replica_is_settled(coord->replica, slot);
+        used += store_slot_entries(coord->store, slot) > 0;
+        store_unlock(coord->store, slot);
+    }
+    return slot;
+}
+
+static struct outcome
+begin_steps(struct coord *coord, struct cmd_call *call)
+{
+    struct parts *steps = parts_new(JOIN_STEPS, call->client->proto);
+
+    parts_add_command(steps, RING_NOBODY, call->client->db, call->args,
+                      call->arg_count);
+    (void)op_keep_call(coord, call); /* without arguments there is one step */
+    return op_scatter(coord, coord->op, steps);
+}
+
+struct outcome
+keyspace_scan(struct coord *coord, struct cmd_call *call)
+{
+    const struct ring_map *map = replica_map(coord->replica);
+    uint32_t slot, number;
+    int64_t cursor;
+
+    if (broadcast_is_assignment(coord, call))
+        return serve(coord, call, BROADCAST_ASSIGN_ARGS);
+    call->scan_end = 0;
+    if (owns_all(coord) || !number_parse_int(call->args[1], &cursor))
+        return execute_local(coord, call);
+    if (coord->asker.client != NULL && coord->op == NULL)
+        return begin_steps(coord, call);
+    slot = (uint32_t)((uint64_t)cursor >> 32);
+    if (slot >= coord->replica->slot_count) return execute_local(coord, call);
+    call->scan_end = whole_until(coord, slot);
+    if (call->scan_end > slot) return execute_local(coord, call);
+    number = replica_primary(coord->replica, ring_map_list(map, slot));
+    if (number == RING_NOBODY || !coord_link_is_usable(coord, number) ||
+        number == coord->replica->self || !route_may_pass_on(coord)) {
+        return route_wait(coord, call);
+    }
+    return forward_call(coord, call, number, false);
+}

@@ -1,0 +1,196 @@
+/*
+ * Parts are ordinary commands, and are routed again when they start.
+ */
+#include "coord/multi_key.h"
+
+#include "coord/borrow.h"
+#include "coord/coord_link.h"
+#include "coord/execute.h"
+#include "coord/forward.h"
+#include "coord/op.h"
+#include "coord/ordering.h"
+#include "coord/outcome.h"
+#include "coord/parts.h"
+#include "coord/quorum.h"
+#include "coord/route.h"
+
+/* ---- split by key ---- */
+
+/* Find or add the node's part. A read is compared with other owners, so the
+ * keys of its part must have the same ones. A key without a list gets a part of
+ * its own. */
+static struct part *
+part_for(struct parts *parts, const struct cmd_call *call, uint32_t number,
+         const struct ring_list *list)
+{
+    bool is_write = (call->spec->flags & CMD_WRITE) != 0;
+    struct part *part;
+    uint32_t i;
+
+    for (i = 0; i < parts->count; i++) {
+        part = &parts->part[i];
+        if (part->number == number && list != NULL && part->list != NULL &&
+            (is_write || ring_list_same_owners(part->list, list))) {
+            return part;
+        }
+    }
+    part = parts_add(parts, number);
+    if (part == NULL) return NULL;
+    part->list = list;
+    part->db = (uint8_t)call->client->db;
+    parts_put_args(part, call->args, 1);
+    return part;
+}
+
+static enum join
+split_join(const struct cmd_spec *spec)
+{
+    if (spec->merge == CMD_MERGE_SUM) return JOIN_SUM;
+    return spec->merge == CMD_MERGE_OK ? JOIN_OK : JOIN_VALUES;
+}
+
+/* Return NULL if a key cannot be placed now. */
+static struct parts *
+split(struct coord *coord, const struct cmd_call *call)
+{
+    const struct ring_map *map = replica_map(coord->replica);
+    bool is_write = (call->spec->flags & CMD_WRITE) != 0;
+    struct parts *parts =
+        parts_new(split_join(call->spec), call->client->proto);
+    uint32_t i;
+
+    parts->key_count = call->key_count;
+    parts->part_of =
+        mem_must_array(NULL, call->key_count, sizeof(*parts->part_of));
+    for (i = 0; i < call->key_count; i++) {
+        struct cmd_call one = *call;
+        struct place place;
+        struct part *part;
+
+        one.keys = &call->keys[i];
+        one.key_count = 1;
+        place = route_place(coord, &one, is_write);
+        part = place.kind == PLACE_NOWHERE || place.kind == PLACE_BEHIND
+                   ? NULL
+                   : part_for(parts, call, place.number,
+                              place.is_standin
+                                  ? NULL
+                                  : ring_map_list(map, one.keys->slot));
+        if (part == NULL) {
+            parts_free(parts);
+            return NULL;
+        }
+        parts->part_of[i] = (uint16_t)(part - parts->part);
+        parts_put_args(part, &call->args[call->key_args[i]],
+                       (uint32_t)call->spec->key_step);
+    }
+    return parts;
+}
+
+static struct outcome
+run_split(struct coord *coord, struct cmd_call *call)
+{
+    size_t start = call->reply->out.used;
+    struct parts *parts;
+
+    if ((call->arg_count - 1) % (uint32_t)call->spec->key_step != 0) {
+        reply_errorf(call->reply,
+                     "ERR wrong number of arguments for '%s' command",
+                     call->spec->name);
+        return execute_finish(coord, call, start);
+    }
+    parts = split(coord, call);
+    if (!op_keep_call(coord, call)) {
+        parts_free(parts);
+        return op_error(coord, coord->op, "ERR out of memory");
+    }
+    op_note_slots(coord->op, call);
+    if (parts == NULL) return outcome_wait(coord->op, RETRY_MS);
+    return op_scatter(coord, coord->op, parts);
+}
+
+/* ---- all at one node ---- */
+
+/* Return 1 plus the number of keys whose primary is this member, or 0 if it is
+ * unusable or does not own them all. */
+static uint32_t
+share_of(const struct coord *coord, const struct store_key *keys,
+         uint32_t count, uint32_t number)
+{
+    const struct ring_map *map = replica_map(coord->replica);
+    uint32_t share = 1, i;
+
+    if (!coord_link_is_usable(coord, number)) return 0;
+    for (i = 0; i < count; i++) {
+        const struct ring_list *list = ring_map_list(map, keys[i].slot);
+
+        if (!ring_list_owns(list, number)) return 0;
+        share += replica_primary(coord->replica, list) == number;
+    }
+    return share;
+}
+
+/* Choose the common owner that is the primary of most keys; every node makes
+ * the same choice. *owners is the number of common owners. */
+static uint32_t
+best_place(const struct coord *coord, const struct store_key *keys,
+           uint32_t count, uint32_t *owners)
+{
+    const struct ring_map *map = replica_map(coord->replica);
+    const struct ring_list *first = ring_map_list(map, keys[0].slot);
+    uint32_t best = RING_NOBODY, most = 0, i, k;
+
+    *owners = 0;
+    for (i = 0; i < first->count; i++) {
+        uint32_t number = first->owners[i], share;
+
+        for (k = 1; k < count; k++) {
+            if (!ring_list_owns(ring_map_list(map, keys[k].slot), number))
+                break;
+        }
+        if (k < count) continue;
+        ++*owners;
+        share = share_of(coord, keys, count, number);
+        if (share > most || (share == most && share > 0 && number < best)) {
+            best = number;
+            most = share;
+        }
+    }
+    return best;
+}
+
+static struct outcome
+run_together(struct coord *coord, struct cmd_call *call)
+{
+    uint32_t count = call->key_count, self = coord->replica->self, owners;
+    const struct store_key *keys = call->keys;
+    uint32_t number = best_place(coord, keys, count, &owners);
+    bool is_write = (call->spec->flags & CMD_WRITE) != 0;
+    bool is_last = !route_may_pass_on(coord);
+
+    if (owners == 0) {
+        return execute_refuse(coord, call,
+                              "ERR the keys of this command have different "
+                              "owners; a {hash tag} keeps them together");
+    }
+    if (share_of(coord, keys, count, self) > 0 && (is_last || !is_write))
+        number = self;
+    if (!ordering_is_free(coord, call)) return route_wait_behind(coord, call);
+    if (number == RING_NOBODY || (is_last && number != self))
+        return route_wait(coord, call);
+    if (number != self) {
+        op_mark(op_for_call(coord, call), OP_SPANNING);
+        return forward_call(coord, call, number, false);
+    }
+    /* a read that too few owners could confirm needs the tenures too */
+    if (is_write || owners < quorum_of_call(coord, call).r)
+        return borrow_run(coord, call);
+    return execute_read(coord, call);
+}
+
+struct outcome
+multi_key_run(struct coord *coord, struct cmd_call *call)
+{
+    return call->spec->route == CMD_ROUTE_SPLIT ? run_split(coord, call)
+                                                : run_together(coord, call);
+}

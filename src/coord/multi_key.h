@@ -1,0 +1,17 @@
+/*
+ * multi_key.h - run a command whose keys belong to several nodes.
+ *
+ * A command with CMD_ROUTE_SPLIT is divided into one part per node. Any other
+ * runs whole at a node that owns all its keys: the primary of most of them,
+ * which borrows the other tenures. It is refused if no node owns them all.
+ */
+#ifndef COORD_MULTI_KEY_H
+#define COORD_MULTI_KEY_H
+
+#include "coord/state.h"
+
+/* For a call with several keys that route_place() put at PLACE_PARTS. */
+WARN_UNUSED struct outcome multi_key_run(struct coord *coord,
+                                         struct cmd_call *call);
+
+#endif

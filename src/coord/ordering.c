@@ -1,0 +1,171 @@
+/*
+ * A client's commands are found in its queue, and a peer's among all live ops.
+ */
+#include "coord/ordering.h"
+
+#include "coord/client_slots.h"
+#include "coord/coord_link.h"
+#include "coord/op.h"
+#include "coord/parts.h"
+#include "coord/slot_waits.h"
+#include "coord/state.h"
+
+static bool
+has_slot(const struct op *op, uint32_t slot)
+{
+    uint32_t i;
+
+    for (i = 0; i < op->touched_count; i++) {
+        if (op->touched[i].slot == slot) return true;
+    }
+    return false;
+}
+
+/* Return true for FLUSHALL and the like, which concern every slot. */
+static bool
+is_of_all(const struct op *op)
+{
+    return op->touched_count == 0 && op->parts != NULL &&
+           (op->spec->flags & CMD_WHOLE) != 0;
+}
+
+static uint32_t
+primary_of(const struct coord *coord, uint32_t slot)
+{
+    return replica_primary(coord->replica,
+                           ring_map_list(replica_map(coord->replica), slot));
+}
+
+/* A peer's command must not overtake one from the same link that waits here. A
+ * write that is to be forwarded must not overtake one that ran here, which may
+ * have to run again at the new primary. Commands with another hop count belong
+ * to other clients, or are the same command coming back. */
+static enum order
+order_on_link(const struct coord *coord, uint32_t slot, bool is_write)
+{
+    bool is_passed_on =
+        is_write && primary_of(coord, slot) != coord->replica->self;
+    const struct op *op = slot_waits_has_others(coord, slot) || is_passed_on
+                              ? coord->oldest
+                              : NULL;
+
+    for (; op != NULL && op != coord->op; op = op->newer) {
+        if (op->asker.link == coord->asker.link &&
+            op->asker.hops == coord->asker.hops && has_slot(op, slot) &&
+            (op_waits(op, op->step) ||
+             (is_passed_on && op->step == STEP_COPIES))) {
+            return ORDER_WAIT;
+        }
+    }
+    return ORDER_FREE;
+}
+
+/* Return true if the write went to a node that is no longer the primary, or
+ * over a link that has been replaced. A command sent now could overtake it. */
+static bool
+is_astray(const struct coord *coord, const struct op *op, uint32_t slot)
+{
+    return op->is_write && op->asked_count > 0 &&
+           op->asked[0] != coord_link_to(coord, primary_of(coord, slot));
+}
+
+/* An op with loans has already waited its turn. It must not wait for an op that
+ * waits for those loans. */
+enum order
+ordering_of(const struct coord *coord, uint32_t slot, bool is_write)
+{
+    const struct op *parent = coord->asker.parent, *op;
+    struct client *client =
+        parent != NULL ? parent->asker.client : coord->asker.client;
+    enum order order = ORDER_FREE;
+
+    if (coord->op != NULL && coord->op->loans != NULL) return order;
+    if (coord->asker.link != NULL) return order_on_link(coord, slot, is_write);
+    if (client == NULL || !client_slots_may_have(client, slot)) return order;
+    for (op = client->ops; op != NULL && op != coord->op && op != parent;
+         op = op->next) {
+        /* most name one other slot */
+        if (LIKELY(op->touched_count == 1 && op->touched->slot != slot &&
+                   op->step != STEP_PARTS)) {
+            continue;
+        }
+        switch (op->step) {
+        case STEP_RETRY:
+        case STEP_FETCHING:
+        case STEP_BORROWING:
+            if (has_slot(op, slot) || is_of_all(op)) return ORDER_WAIT;
+            break;
+        case STEP_PARTS:
+            if (parts_is_scan(op)) break; /* it names no key, and writes none */
+            return ORDER_WAIT;
+        case STEP_FORWARDED:
+            if (!has_slot(op, slot)) break;
+            if (op_has(op, OP_SPANNING) || is_astray(coord, op, slot))
+                return ORDER_WAIT;
+            if (is_write && !op->is_write) return ORDER_WAIT;
+            if (op->is_write) order = ORDER_BEHIND;
+            break;
+        case STEP_VERSIONS:
+            if (is_write && has_slot(op, slot)) return ORDER_WAIT;
+            break;
+        case STEP_COPIES: /* it ran here, and may have to run again */
+            if (has_slot(op, slot) &&
+                primary_of(coord, slot) != coord->replica->self)
+                return ORDER_WAIT;
+            break;
+        case STEP_AWAIT:
+        case STEP_DONE:
+        case STEP_FREE: break;
+        }
+    }
+    return order;
+}
+
+/* Return true if an earlier command on the slot was forwarded, even a read: a
+ * multi-slot command may take another link. */
+static bool
+is_asked(const struct coord *coord, uint32_t slot)
+{
+    const struct op *parent = coord->asker.parent, *op;
+    const struct client *client =
+        parent != NULL ? parent->asker.client : coord->asker.client;
+
+    if (client == NULL) return false;
+    for (op = client->ops; op != NULL && op != coord->op && op != parent;
+         op = op->next) {
+        if (op->step == STEP_FORWARDED && has_slot(op, slot)) return true;
+    }
+    return false;
+}
+
+bool
+ordering_is_free(const struct coord *coord, const struct cmd_call *call)
+{
+    bool is_write = (call->spec->flags & CMD_WRITE) != 0;
+    uint32_t count, i;
+    const struct store_key *keys = coord_keys(call, &count);
+
+    if (coord->op != NULL && coord->op->loans != NULL) return true;
+    for (i = 0; i < count; i++) {
+        if (ordering_of(coord, keys[i].slot, is_write) != ORDER_FREE ||
+            is_asked(coord, keys[i].slot)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool
+ordering_is_behind_any(const struct coord *coord, uint32_t slot, bool is_write)
+{
+    const struct client *client = coord->asker.client;
+    const struct op *op = client != NULL ? client->ops : NULL;
+
+    for (; op != NULL && op != coord->op; op = op->next) {
+        if (op->step != STEP_DONE && (is_write || op->is_write) &&
+            has_slot(op, slot)) {
+            return true;
+        }
+    }
+    return false;
+}

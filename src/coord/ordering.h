@@ -1,0 +1,29 @@
+/*
+ * ordering.h - keep a connection's commands on one slot in their order.
+ *
+ * A read behind a forwarded write follows it over the same link, and so sees
+ * it. Reads and writes wait behind a command that has not been run or sent yet.
+ * A write also waits behind an unanswered read, which may have to run again.
+ * The functions speak of the command being routed (coord->asker, coord->op).
+ */
+#ifndef COORD_ORDERING_H
+#define COORD_ORDERING_H
+
+#include "coord/state.h"
+
+enum order {
+    ORDER_FREE,   /* nothing is ahead of it */
+    ORDER_BEHIND, /* a forwarded write is ahead: go to the same node */
+    ORDER_WAIT,   /* it could overtake an earlier command */
+};
+
+enum order ordering_of(const struct coord *coord, uint32_t slot, bool is_write);
+/* Return true if no earlier command of the client on the call's slots is still
+ * to run, here or elsewhere. */
+bool ordering_is_free(const struct coord *coord, const struct cmd_call *call);
+/* The rule for a node without a map: return true if the command must wait. Only
+ * reads overtake reads. */
+bool ordering_is_behind_any(const struct coord *coord, uint32_t slot,
+                            bool is_write);
+
+#endif

@@ -1,0 +1,52 @@
+/*
+ * outcome.h - what a step of an operation asks the dispatcher to do next.
+ *
+ * Steps never finish, restart or free an operation themselves. They return an
+ * outcome, and dispatch.c acts on it.
+ */
+#ifndef COORD_OUTCOME_H
+#define COORD_OUTCOME_H
+
+#include "base/base.h"
+
+struct op;
+
+enum { RETRY_MS = 5 };
+
+enum outcome_kind {
+    OUTCOME_NONE,   /* it waits for an event, or was answered without an op */
+    OUTCOME_DONE,   /* op->reply is complete */
+    OUTCOME_FAILED, /* reply with NOQUORUM or UNCERTAIN */
+    OUTCOME_WAIT,   /* route and run the command again after delay_ms */
+    OUTCOME_RUN_AGAIN, /* the same, at once */
+    OUTCOME_RESEND,    /* send the write's copies again */
+    OUTCOME_SCATTER,   /* start the parts that can start */
+    OUTCOME_RELEASE,   /* a copy was resolved: free the op if it was the last */
+};
+
+struct outcome {
+    struct op *op; /* NULL with OUTCOME_NONE */
+    enum outcome_kind kind;
+    uint32_t delay_ms;
+};
+
+static inline struct outcome
+outcome_none(void)
+{
+    return (struct outcome){NULL, OUTCOME_NONE, 0};
+}
+
+static inline struct outcome
+outcome_of(struct op *op, enum outcome_kind kind)
+{
+    return (struct outcome){op, kind, 0};
+}
+
+/* A delay of 0 means the end of this turn. */
+static inline struct outcome
+outcome_wait(struct op *op, uint32_t delay_ms)
+{
+    return (struct outcome){op, OUTCOME_WAIT, delay_ms};
+}
+
+#endif

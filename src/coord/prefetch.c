@@ -1,0 +1,136 @@
+/*
+ * The same three passes as for a client's batch: slots, buckets, objects.
+ * Malformed frames are skipped here and rejected by their handlers.
+ */
+#include "coord/prefetch.h"
+
+#include "bus/wire.h"
+#include "coord/frames.h"
+#include "coord/op.h"
+
+static bool
+key_of_copy(const struct coord *coord, struct bytes payload,
+            struct store_key *key)
+{
+    struct wire_reader reader = wire_reader(payload);
+    uint8_t flags = wire_u8(&reader);
+    uint64_t db;
+    struct bytes name;
+
+    if (flags & COPY_HINT) return false;
+    (void)wire_varint(&reader);   /* how many */
+    (void)wire_take(&reader, 14); /* list hash, tenure; kind, flags */
+    db = wire_varint(&reader);
+    name = wire_bytes(&reader);
+    if (reader.is_bad || db >= STORE_DBS) return false;
+    *key = store_key(coord->store, (uint32_t)db, name);
+    return true;
+}
+
+static bool
+key_of_request(const struct coord *coord, struct bytes payload,
+               struct store_key *key)
+{
+    struct wire_reader reader = wire_reader(payload);
+    struct request_head head = request_read_head(&reader);
+    struct bytes name;
+
+    if (head.arg_count < 2) return false;
+    (void)wire_bytes(&reader); /* the command's name */
+    name = wire_bytes(&reader);
+    if (reader.is_bad || head.db >= STORE_DBS) return false;
+    *key = store_key(coord->store, head.db, name);
+    return true;
+}
+
+static bool
+key_of_versions(const struct coord *coord, struct bytes payload,
+                struct store_key *key)
+{
+    struct wire_reader reader = wire_reader(payload);
+    uint64_t slot;
+
+    (void)wire_varint(&reader); /* how many */
+    slot = wire_varint(&reader);
+    *key =
+        (struct store_key){.hash = wire_u64(&reader), .slot = (uint32_t)slot};
+    return !reader.is_bad && slot < coord->replica->slot_count;
+}
+
+static void
+expect_op(const struct coord *coord, uint64_t id)
+{
+    uint32_t place = (uint32_t)id;
+
+    if (place < coord->pool_count) op_prefetch(coord->pool[place]);
+}
+
+static bool
+key_of(const struct coord *coord, const struct frame *frame,
+       struct store_key *key)
+{
+    switch (frame->type) {
+    case FRAME_COPY: return key_of_copy(coord, frame->payload, key);
+    case FRAME_REQUEST: return key_of_request(coord, frame->payload, key);
+    case FRAME_VERSIONS: return key_of_versions(coord, frame->payload, key);
+    case FRAME_REPLY:
+    case FRAME_VERSIONS_ANSWER:
+        expect_op(coord, frame->request_id);
+        return false;
+    default: return false;
+    }
+}
+
+/* Frames are read in order, so names arrive at rising addresses. The address
+ * identifies a name, because the batch's bytes do not change. */
+struct store_key
+prefetch_key(struct coord *coord, uint32_t db, struct bytes name)
+{
+    const struct store_key *key;
+    uint32_t at = coord->expected_at;
+
+    while (at < coord->expected_count &&
+           coord->expected[at].name.data < name.data)
+        at++;
+    coord->expected_at = at;
+    key = &coord->expected[at];
+    if (at < coord->expected_count && key->name.data == name.data &&
+        key->name.size == name.size && key->db == db) {
+        return *key;
+    }
+    return store_key(coord->store, db, name);
+}
+
+void
+prefetch_slot(const struct coord *coord, uint32_t slot)
+{
+    const struct ring_map *map = replica_map(coord->replica);
+
+    __builtin_prefetch(&coord->replica->slots[slot], 1);
+    __builtin_prefetch(&coord->replica->under_way[slot], 1);
+    __builtin_prefetch(&coord->waits.in[slot]);
+    if (map != NULL) ring_map_prefetch(map, slot);
+}
+
+void
+coord_expect(struct coord *coord, const struct frame *parts,
+             uint32_t part_count)
+{
+    struct store_key *keys = coord->expected;
+    uint32_t count = 0, i;
+
+    ASSERT(part_count <= FRAME_BATCH_PARTS);
+    for (i = 0; i < part_count; i++) {
+        if (!key_of(coord, &parts[i], &keys[count])) continue;
+        store_prefetch_slot(coord->store, &keys[count]);
+        prefetch_slot(coord, keys[count].slot);
+        count++;
+    }
+    coord->expected_count = count;
+    coord->expected_at = 0;
+    if (count < 2) return; /* no waits that could overlap */
+    for (i = 0; i < count; i++)
+        store_prefetch_bucket(coord->store, &keys[i]);
+    for (i = 0; i < count; i++)
+        store_prefetch_object(coord->store, &keys[i]);
+}

@@ -1,0 +1,197 @@
+/*
+ * The client's node has checked permissions. Memory and the log are checked
+ * again here.
+ */
+#include "coord/proxy.h"
+
+#include "base/ticks.h"
+#include "coord/coord_link.h"
+#include "coord/execute.h"
+#include "coord/frames.h"
+#include "coord/op.h"
+#include "coord/outcome.h"
+#include "coord/prefetch.h"
+#include "coord/replies.h"
+#include "coord/route.h"
+#include "coord/start.h"
+#include "coord/state.h"
+
+enum { REQUEST_ARGS_MAX = 1 << 24, REPLY_MOST = 512 << 20 };
+
+static void
+set_proxy(struct coord *coord, uint8_t proto, uint32_t db, uint32_t flags,
+          struct quorum own)
+{
+    coord->proxy.proto = proto;
+    coord->proxy.db = db;
+    coord->proxy.flags = CLIENT_AUTHENTICATED | flags;
+    coord->proxy.quorum = own;
+}
+
+void
+proxy_assume(struct coord *coord, const struct op *op, uint32_t db)
+{
+    set_proxy(coord, op->proto, db, op->flags, op->own);
+}
+
+static bool
+arity_is_right(const struct cmd_spec *spec, uint32_t count)
+{
+    return (int64_t)count >= spec->args_min &&
+           (spec->args_max == CMD_ARGS_ANY || (int64_t)count <= spec->args_max);
+}
+
+/* Make a call of coord->args and locate its keys. Return false if it is not a
+ * valid command. */
+static bool
+make_call(struct coord *coord, uint32_t arg_count, struct cmd_call *call)
+{
+    bool has_key = false;
+
+    *call = (struct cmd_call){
+        .env = coord->env,
+        .client = &coord->proxy,
+        .spec = cmd_find(coord->args, arg_count),
+        .args = coord->args,
+        .arg_count = arg_count,
+        .reply = &coord->reply,
+        .store = coord->store,
+        .wall_ms = coord_wall(coord),
+    };
+    if (call->spec == NULL || !arity_is_right(call->spec, arg_count))
+        return false;
+    if (call->spec->key_shape == CMD_KEYS_ONE) {
+        call->key = prefetch_key(coord, coord->proxy.db,
+                                 coord->args[call->spec->key_first]);
+        has_key = true;
+    }
+    return cmd_locate(call, has_key);
+}
+
+/* Limit a reply as the client's own node would, and to what a frame holds. */
+static size_t
+reply_most(const struct coord *coord)
+{
+    uint64_t most = coord->env->limits.out_normal.hard_bytes;
+
+    return most > 0 ? min_u64(most, REPLY_MOST) : REPLY_MOST;
+}
+
+static struct outcome
+run_call(struct coord *coord, struct cmd_call *call)
+{
+    size_t start = coord->reply.out.used;
+    /* it is too late to refuse a write that has run */
+    bool has_run = coord->op != NULL && op_has(coord->op, OP_HAS_RUN);
+
+    coord->reply.proto = coord->proxy.proto;
+    coord->reply.errors = 0;
+    coord->reply.most = start + reply_most(coord);
+    coord->env->ticks = ticks_now();
+    if (!has_run &&
+        (((call->spec->flags & CMD_DENYOOM) && !cmd_check_room(call)) ||
+         ((call->spec->flags & CMD_WRITE) && !cmd_check_log(call)))) {
+        return execute_finish(coord, call, start);
+    }
+    return start_command(coord, call);
+}
+
+struct outcome
+proxy_run_op(struct coord *coord, struct op *op)
+{
+    struct cmd_call call;
+
+    coord->asker = op->asker;
+    coord->op = op;
+    proxy_assume(coord, op, op->db);
+    if (!op_decode_args(coord, buf_bytes(&op->args), op->arg_count) ||
+        !make_call(coord, op->arg_count, &call)) {
+        return op_error(coord, op, "ERR out of memory");
+    }
+    return run_call(coord, &call);
+}
+
+/* Other commands concern a connection or the process, and are for clients. */
+static bool
+is_for_peers(const struct cmd_spec *spec)
+{
+    return spec->key_shape != CMD_KEYS_NONE ||
+           (spec->flags & (CMD_INTERNAL | CMD_WHOLE)) != 0;
+}
+
+static bool
+lists_agree(const struct coord *coord, const struct frame *frame,
+            const struct cmd_call *call)
+{
+    const struct ring_map *map = replica_map(coord->replica);
+    uint32_t count;
+    const struct store_key *keys = coord_keys(call, &count);
+
+    return frame->list_hash == 0 || count == 0 ||
+           ring_map_list(map, keys[0].slot)->hash == frame->list_hash;
+}
+
+static struct outcome
+refuse(struct coord *coord, struct link *link, const struct frame *frame,
+       enum reply_status why)
+{
+    replies_send(coord, link, frame->request_id, why, BYTES_LIT(""));
+    return outcome_none();
+}
+
+static struct outcome
+malformed(struct link *link)
+{
+    link_break(link, "malformed REQUEST frame");
+    return outcome_none();
+}
+
+struct outcome
+proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
+{
+    struct wire_reader reader = wire_reader(frame->payload);
+    struct request_head head = request_read_head(&reader);
+    struct quorum own = {.r = head.r, .w = head.w};
+    uint32_t count = (uint32_t)head.arg_count;
+    int64_t age = link_frame_age_ms(link, frame, coord_wall(coord));
+    struct bytes wire = wire_rest(&reader);
+    struct cmd_call call;
+
+    if (reader.is_bad || head.arg_count > REQUEST_ARGS_MAX ||
+        head.db >= STORE_DBS || (head.proto != 2 && head.proto != 3) ||
+        own.r > QUORUM_MOST || own.w > QUORUM_MOST ||
+        !op_decode_args(coord, wire, count)) {
+        return malformed(link);
+    }
+    if (replica_map(coord->replica) == NULL || head.hops == UINT8_MAX)
+        return refuse(coord, link, frame, REPLY_AGAIN);
+    if (age > (int64_t)frame->timeout_ms)
+        return refuse(coord, link, frame, REPLY_LATE);
+    if (head.flags & REQUEST_SLOPPY) own.mode = MODE_SLOPPY;
+    if (head.flags & REQUEST_STRICT) own.mode = MODE_STRICT;
+    set_proxy(coord, head.proto, head.db,
+              head.flags & REQUEST_NO_TOUCH ? CLIENT_NO_TOUCH : 0, own);
+    if (!make_call(coord, count, &call) || !is_for_peers(call.spec))
+        return malformed(link);
+    call.wire = wire;
+    coord->asker = (struct asker){
+        .link = link,
+        .request_id = frame->request_id,
+        .hops = (uint8_t)(head.hops + 1),
+        .is_loading = (head.flags & REQUEST_LOADING) != 0,
+        .rested_ms = coord_now(coord) + HOPS_REST_MS,
+        .deadline_ms = coord_now(coord) + frame->timeout_ms - age,
+    };
+    coord->op = NULL;
+    coord->reply.out.used = 0;
+    stat_add(&coord->stats.ops_served);
+    /* If it were refused, the client's next command could overtake it. */
+    if (UNLIKELY(coord_link_is_backlogged(link)))
+        return route_wait_behind(coord, &call);
+    if (UNLIKELY(!lists_agree(coord, frame, &call))) {
+        coord->effects.exchange(coord->effects.self,
+                                coord_link_of(link)->number);
+        return route_wait_behind(coord, &call);
+    }
+    return run_call(coord, &call);
+}

@@ -1,0 +1,18 @@
+/*
+ * proxy.h - start commands that do not come straight from a session: a peer's
+ * request, a part, or a retry. They run as the client coord->proxy.
+ */
+#ifndef COORD_PROXY_H
+#define COORD_PROXY_H
+
+#include "coord/state.h"
+
+/* Make coord->proxy look like the op's connection, in database `db`. */
+void proxy_assume(struct coord *coord, const struct op *op, uint32_t db);
+/* Start the op's command from its kept arguments. */
+WARN_UNUSED struct outcome proxy_run_op(struct coord *coord, struct op *op);
+/* Handle REQUEST. A malformed frame breaks the link. */
+WARN_UNUSED struct outcome proxy_request(struct coord *coord, struct link *link,
+                                         const struct frame *frame);
+
+#endif

@@ -1,0 +1,36 @@
+/*
+ * quorum.h - the quorum that a command needs, and whether it can be reached.
+ */
+#ifndef COORD_QUORUM_H
+#define COORD_QUORUM_H
+
+#include "coord/state.h"
+
+enum { STANDINS_MAX = 8 }; /* nodes considered after a slot's owners */
+
+/* Combine the settings of the connection, the keys' prefixes and the ring.
+ * Several keys get the strictest. A safe conditional write is strict. */
+struct quorum quorum_of_call(const struct coord *coord,
+                             const struct cmd_call *call);
+/* Return true if the write can run without a current copy of its keys. */
+bool quorum_needs_no_copy(const struct cmd_call *call);
+
+/* Return true if each written slot has W (of coord->exec.quorum) nodes that can
+ * be sent a copy now, this one included. Sets coord->exec.lacks_owners. */
+bool quorum_can_reach(struct coord *coord, const struct cmd_call *call);
+/* Return true if fewer owners than the ring's W can be sent a copy now. */
+bool quorum_lacks_owners(const struct coord *coord, uint32_t slot);
+/* Return true if another member can serve as a stand-in now. */
+bool quorum_is_standin_fit(const struct coord *coord, uint32_t number);
+/* List the slot's usable stand-ins in order, this node included. */
+uint32_t quorum_standins(const struct coord *coord, uint32_t slot,
+                         uint16_t *out, uint32_t room);
+
+/* Count the members that the failure detector has not given up on. */
+uint32_t quorum_survivors(const struct coord *coord, const uint16_t *numbers,
+                          uint32_t count);
+/* Return true if too few members survive for this node to run the command, so
+ * that waiting is pointless. */
+bool quorum_is_lost(const struct coord *coord, const struct cmd_call *call);
+
+#endif

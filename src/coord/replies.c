@@ -1,0 +1,173 @@
+/*
+ * With `appendfsync always` a copy counts only when it is on disk. The reply of
+ * the executing node counts as its copy, and a read may show what others have
+ * just written. So a REPLY is held ("parked") until everything appended before
+ * it is synced. Copies leave at once, so that the disks work in parallel.
+ * REPLY_EXECUTED is not used then: it refers to the frame just before it.
+ */
+#include "coord/replies.h"
+
+#include "coord/coord_link.h"
+#include "coord/state.h"
+#include "log/log.h"
+
+struct parked {
+    struct parked *next;
+    struct link *link; /* NULL: it was lost */
+    uint64_t until;    /* log_synced() must reach this */
+    uint64_t request_id;
+    enum reply_status status;
+    struct buf text;
+};
+
+static struct log *
+strict_log(const struct coord *coord)
+{
+    struct log *log =
+        atomic_load_explicit(&coord->env->shared->log, memory_order_acquire);
+
+    return log != NULL && log_is_strict(log) ? log : NULL;
+}
+
+static bool
+stops_on_error(const struct coord *coord)
+{
+    return settings_int(coord->env->shared->settings,
+                        SETTING_STOP_WRITES_ON_BGSAVE_ERROR) != 0;
+}
+
+/* Replies made after a failed append acknowledge no write of this node. */
+static bool
+may_send(const struct coord *coord, const struct log *log, uint64_t position)
+{
+    uint64_t synced = log_synced(log);
+
+    return position <= synced ||
+           (log_failed_at(log) <= synced && stops_on_error(coord));
+}
+
+void
+replies_check_logged(const struct coord *coord, struct op *op)
+{
+    const struct log *log = strict_log(coord);
+
+    if (LIKELY(log == NULL) || log_failed_at(log) == LOG_NO_FAILURE ||
+        !op->is_write || !stops_on_error(coord))
+        return;
+    op->reply.used = 0;
+    buf_must_printf(&op->reply,
+                    "-MISCONF Errors writing to the AOF file: %s; the command "
+                    "ran, but a restart may lose its changes\r\n",
+                    log_error_text(log));
+}
+
+bool
+replies_may_be_held(const struct coord *coord)
+{
+    return strict_log(coord) != NULL;
+}
+
+/* Return false if the reply need not wait. */
+static bool
+park(struct coord *coord, struct link *link, uint64_t request_id,
+     enum reply_status status, struct bytes text)
+{
+    struct log *log = strict_log(coord);
+    struct parked *parked;
+
+    if (LIKELY(log == NULL)) return false;
+    if (coord->parked == NULL && may_send(coord, log, log_position(log)))
+        return false;
+    parked = mem_must_zero(sizeof(*parked));
+    parked->link = link;
+    parked->until = log_position(log);
+    parked->request_id = request_id;
+    parked->status = status;
+    buf_must_add(&parked->text, text.data, text.size);
+    coord_link_of(link)->owed += text.size;
+    if (coord->parked_last != NULL) coord->parked_last->next = parked;
+    if (coord->parked_last == NULL) coord->parked = parked;
+    coord->parked_last = parked;
+    log_ask_sync(log);
+    return true;
+}
+
+static void
+write_reply(struct coord *coord, struct link *link, uint64_t request_id,
+            enum reply_status status, struct bytes text)
+{
+    struct frame frame = {.type = FRAME_REPLY, .request_id = request_id};
+    size_t place;
+
+    if (link->state != LINK_OPEN) return;
+    place = link_begin(link, &frame, coord_wall(coord));
+    wire_put_u8(&link->out, (uint8_t)status);
+    wire_put_raw(&link->out, text);
+    link_end(link, place, false, coord_now(coord));
+    coord->effects.wake(coord->effects.self, link);
+}
+
+void
+replies_send(struct coord *coord, struct link *link, uint64_t request_id,
+             enum reply_status status, struct bytes text)
+{
+    if (!park(coord, link, request_id, status, text))
+        write_reply(coord, link, request_id, status, text);
+}
+
+static void
+free_parked(struct parked *parked)
+{
+    if (parked->link != NULL)
+        coord_link_of(parked->link)->owed -= parked->text.used;
+    buf_deinit(&parked->text);
+    mem_free(parked);
+}
+
+/* A backlogged link's replies stay for a later turn; others overtake them. */
+void
+replies_turn(struct coord *coord)
+{
+    const struct log *log = strict_log(coord);
+    struct parked **at = &coord->parked, *last = NULL;
+
+    while (*at != NULL && (log == NULL || may_send(coord, log, (*at)->until))) {
+        struct parked *parked = *at;
+
+        if (parked->link != NULL &&
+            link_unsent(parked->link) > COPIES_UNSENT_MOST) {
+            last = parked;
+            at = &parked->next;
+            continue;
+        }
+        if (parked->link != NULL) {
+            write_reply(coord, parked->link, parked->request_id, parked->status,
+                        buf_bytes(&parked->text));
+        }
+        *at = parked->next;
+        free_parked(parked);
+    }
+    if (*at == NULL) coord->parked_last = last;
+}
+
+void
+replies_link_lost(struct coord *coord, const struct link *link)
+{
+    struct parked *parked;
+
+    for (parked = coord->parked; parked != NULL; parked = parked->next) {
+        if (parked->link == link) parked->link = NULL; /* its `owed` goes */
+    }
+}
+
+void
+replies_free(struct coord *coord)
+{
+    while (coord->parked != NULL) {
+        struct parked *parked = coord->parked;
+
+        coord->parked = parked->next;
+        parked->link = NULL;
+        free_parked(parked);
+    }
+}

@@ -1,0 +1,31 @@
+/*
+ * replies.h - send REPLY frames, after the commit log is synced if necessary.
+ *
+ * REPLY payload: u8 status | the reply as the client will see it (empty for
+ * REPLY_AGAIN and REPLY_LATE)
+ */
+#ifndef COORD_REPLIES_H
+#define COORD_REPLIES_H
+
+#include "coord/state.h"
+
+enum reply_status {
+    REPLY_DONE = 0,
+    REPLY_EXECUTED = 1,  /* done if the asker accepted the preceding copy */
+    REPLY_AGAIN = 2,     /* not run: this node cannot route it yet */
+    REPLY_LATE = 3,      /* not run: the deadline has passed */
+    REPLY_ELSEWHERE = 4, /* done, and other nodes ran some of it */
+};
+
+void replies_send(struct coord *coord, struct link *link, uint64_t request_id,
+                  enum reply_status status, struct bytes text);
+/* Return true if replies may have to wait for a sync. */
+bool replies_may_be_held(const struct coord *coord);
+/* Replace the reply of a write that ran here if the log has failed. */
+void replies_check_logged(const struct coord *coord, struct op *op);
+/* Send the held replies that the log now covers. */
+void replies_turn(struct coord *coord);
+void replies_link_lost(struct coord *coord, const struct link *link);
+void replies_free(struct coord *coord);
+
+#endif

@@ -1,0 +1,50 @@
+/*
+ * route.h - choose where a command with keys runs.
+ *
+ *   a write               at the primary of its keys
+ *   a read                here if this node owns the keys and is settled;
+ *                         otherwise at another owner, preferably the primary
+ *   keys in several places  PLACE_PARTS; also a read over several owner lists
+ *   no owner reachable    at a stand-in, if the command allows it
+ *   no map yet            at any peer, which routes it
+ */
+#ifndef COORD_ROUTE_H
+#define COORD_ROUTE_H
+
+#include "coord/state.h"
+
+enum {
+    HOPS_QUICK = 3, /* after this many, a command rests before each hop */
+    HOPS_REST_MS = 50,
+};
+
+enum place_kind {
+    PLACE_HERE,
+    PLACE_THERE,
+    PLACE_ACTING,  /* here, as a stand-in: standin.c */
+    PLACE_PARTS,   /* multi_key.c */
+    PLACE_BEHIND,  /* not before an earlier command has run */
+    PLACE_NOWHERE, /* no suitable node is reachable */
+};
+
+struct place {
+    enum place_kind kind;
+    uint32_t number; /* of the node */
+    bool may_hedge;  /* any owner would do */
+    bool is_standin; /* it relies on stand-ins, which take single keys */
+};
+
+/* The call's keys must have been located. */
+struct place route_place(struct coord *coord, const struct cmd_call *call,
+                         bool is_write);
+/* Return false while a much-forwarded command rests, which gives nodes that
+ * disagree about the primary time to agree. */
+bool route_may_pass_on(const struct coord *coord);
+/* Try the call again shortly. */
+WARN_UNUSED struct outcome route_wait_behind(struct coord *coord,
+                                             struct cmd_call *call);
+/* The same when no node can run it now. Fails at once if the quorum is lost. */
+WARN_UNUSED struct outcome route_wait(struct coord *coord,
+                                      struct cmd_call *call);
+
+#endif

@@ -1,0 +1,46 @@
+/*
+ * The only place that maps enum cmd_route to modules.
+ */
+#include "coord/start.h"
+
+#include "coord/execute.h"
+#include "coord/flush_all.h"
+#include "coord/keyed.h"
+#include "coord/keyspace.h"
+#include "coord/transaction.h"
+#include "coord/wait_replicas.h"
+
+static struct outcome
+start_keyless(struct coord *coord, struct cmd_call *call)
+{
+    if (replica_map(coord->replica) == NULL) return execute_local(coord, call);
+    switch (call->spec->route) {
+    case CMD_ROUTE_READ_ALL: return keyspace_read(coord, call);
+    case CMD_ROUTE_SCAN: return keyspace_scan(coord, call);
+    case CMD_ROUTE_FLUSH_DB:
+        return flush_all_run(coord, call, call->client->db);
+    case CMD_ROUTE_FLUSH_ALL: return flush_all_run(coord, call, -1);
+    case CMD_ROUTE_WAIT: return wait_replicas_run(coord, call);
+    case CMD_ROUTE_PEER_READ: return keyspace_serve(coord, call);
+    case CMD_ROUTE_PEER_FLUSH: return flush_all_serve(coord, call);
+    case CMD_ROUTE_PEER_WAIT: return wait_replicas_serve(coord, call);
+    case CMD_ROUTE_BY_KEYS:
+    case CMD_ROUTE_SPLIT:
+    case CMD_ROUTE_WATCH:
+    case CMD_ROUTE_EXEC:
+    case CMD_ROUTE_SELECT: break;
+    }
+    return coord->asker.parent != NULL ? transaction_run_local(coord, call)
+                                       : execute_local(coord, call);
+}
+
+struct outcome
+start_command(struct coord *coord, struct cmd_call *call)
+{
+    const struct cmd_spec *spec = call->spec;
+
+    if (spec->route == CMD_ROUTE_WATCH) return transaction_watch(coord, call);
+    if (spec->key_shape != CMD_KEYS_NONE) return keyed_run(coord, call);
+    if (spec->route == CMD_ROUTE_EXEC) return transaction_exec(coord, call);
+    return start_keyless(coord, call);
+}

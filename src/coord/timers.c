@@ -1,0 +1,146 @@
+/*
+ * The coordinator keeps the earliest time of each kind, and walks the list of
+ * live ops when it has come.
+ */
+#include "coord/timers.h"
+
+#include "coord/coord_link.h"
+#include "coord/dispatch.h"
+#include "coord/forward.h"
+#include "coord/hedge.h"
+#include "coord/loans.h"
+#include "coord/op.h"
+#include "coord/outcome.h"
+#include "coord/quorum_read.h"
+#include "coord/slot_waits.h"
+#include "coord/state.h"
+#include "coord/wait_replicas.h"
+
+/* Deadlines are not in the order of age: a peer's request has less time left
+ * than an older one of a client. */
+static void
+time_out(struct coord *coord, int64_t now_ms)
+{
+    struct op *op = coord->oldest, *next;
+
+    coord->deadline_ms = INT64_MAX;
+    for (; op != NULL; op = next) {
+        int64_t due_ms = op->asker.deadline_ms;
+
+        next = op->newer;
+        if (op->step == STEP_DONE) continue;
+        if (op->step == STEP_PARTS && due_ms <= now_ms) {
+            due_ms = now_ms + RETRY_MS; /* its parts time out themselves */
+        } else if (due_ms <= now_ms) {
+            dispatch(coord, outcome_of(op, OUTCOME_FAILED));
+            continue;
+        }
+        if (due_ms < coord->deadline_ms) coord->deadline_ms = due_ms;
+    }
+}
+
+/* What a step does when its timer fires. */
+static struct outcome
+fire(struct coord *coord, struct op *op)
+{
+    op->retry_ms = INT64_MAX;
+    switch (op->step) {
+    case STEP_RETRY:
+        if (coord_link_is_backlogged(op->asker.link))
+            return outcome_wait(op, RETRY_MS);
+        return outcome_of(op, OUTCOME_RUN_AGAIN);
+    case STEP_COPIES: return outcome_of(op, OUTCOME_RESEND);
+    case STEP_VERSIONS: return quorum_read_ask(coord, op);
+    case STEP_DONE: /* stop waiting for its last copies */
+        if (op->loans != NULL) loans_end(coord, op);
+        break;
+    case STEP_FREE:
+    case STEP_FORWARDED:
+    case STEP_FETCHING:
+    case STEP_BORROWING:
+    case STEP_PARTS:
+    case STEP_AWAIT: break;
+    }
+    return outcome_none();
+}
+
+/* Ops created during the pass come after `last` and are skipped. */
+static void
+retry(struct coord *coord, int64_t now_ms)
+{
+    struct op *op = coord->oldest, *last = coord->newest, *next;
+    bool is_all = coord->is_changed, is_last = op == NULL;
+
+    slot_waits_begin(&coord->waits);
+
+    coord->is_changed = false;
+    coord->retry_ms = INT64_MAX;
+    for (; !is_last; op = next) {
+        next = op->newer;
+        is_last = op == last || next == NULL;
+        if (!op_has_timer(op)) continue;
+        if ((is_all && op->step != STEP_DONE) || op->retry_ms <= now_ms ||
+            slot_waits_is_woken(&coord->waits, op)) {
+            dispatch(coord, fire(coord, op));
+        } else if (op->retry_ms < coord->retry_ms) {
+            coord->retry_ms = op->retry_ms;
+        }
+    }
+}
+
+static void
+hedge_one(struct coord *coord, struct op *op, struct op_hedge *hedge)
+{
+    if (!hedge_is_allowed(coord, op, hedge)) return;
+    if (op->step == STEP_FORWARDED ? forward_hedge(coord, op)
+                                   : quorum_read_hedge(coord, op))
+        hedge_spend(coord);
+}
+
+/* Stop at the first op that asked just now: nearly all younger ones asked even
+ * later. */
+static void
+hedge_late(struct coord *coord, int64_t now_ms)
+{
+    struct op *op;
+
+    coord->hedge_ms = INT64_MAX;
+    for (op = coord->oldest; op != NULL; op = op->newer) {
+        struct op_hedge *hedge = hedge_of(op);
+
+        if (hedge == NULL) continue;
+        if (hedge->late_ms <= now_ms) {
+            hedge_one(coord, op, hedge);
+        } else if (hedge->late_ms < coord->hedge_ms) {
+            coord->hedge_ms = hedge->late_ms;
+            if (now_ms - hedge->asked_ms < HEDGE_LEAST_MS) return;
+        }
+    }
+}
+
+void
+timers_turn(struct coord *coord)
+{
+    int64_t now_ms = coord_now(coord);
+
+    if (coord->deadline_ms <= now_ms) time_out(coord, now_ms);
+    if (coord->is_changed || coord->retry_ms <= now_ms) retry(coord, now_ms);
+    if (coord->hedge_ms <= now_ms) hedge_late(coord, now_ms);
+}
+
+void
+timers_poll_awaits(struct coord *coord)
+{
+    uint32_t i, kept = 0;
+
+    for (i = 0; i < coord->await_count; i++) {
+        struct op *op = op_find(coord, coord->awaits[i]);
+        struct outcome outcome;
+
+        if (op == NULL || op->step != STEP_AWAIT) continue;
+        outcome = wait_replicas_poll(coord, op);
+        if (outcome.kind == OUTCOME_NONE) coord->awaits[kept++] = op->id;
+        dispatch(coord, outcome);
+    }
+    coord->await_count = kept;
+}

@@ -8,7 +8,7 @@
 #   make check-threads   for a build with ThreadSanitizer
 #   make check-bugs   the simulator must find planted bugs
 #   make check-long   long versions: more seeds, longer streams
-#   make lint         layers, symbols, format, clang-tidy, cppcheck, scripts
+#   make lint         layers, symbols, cycles, format, static analysis, scripts
 #
 # What a fragment may add to:
 #   src_libkula_a_SOURCES, src_libkulaos_a_SOURCES   the two libraries

@@ -1,27 +1,10 @@
 /*
- * coord.h - one worker's coordinator: where each command is run, and when its
- * client may hear of it.
+ * coord.h - one worker's coordinator, as node/ sees it.
  *
- * A command is a function over the local store (command.h). The coordinator
- * stands around it: it finds the slot's owners, runs the command here or sends
- * it to a node that can, ships what a write changed to the other owners,
- * counts their acknowledgements, compares the versions of a read, and holds
- * the reply back until enough copies agree.
- *
- *   session --cmd_run--> gates --> coord_route --here--> cmd: enter, run, leave
- *                                      |                        |
- *                                      | elsewhere              v
- *                                      v                  COPY to the owners
- *                               REQUEST to the primary,         |
- *                               or to an owner            W - 1 ACKs, or R - 1
- *                                      |                  same versions
- *                                      v                        |
- *                                    REPLY --> op is done <-----+
- *
- * Ops of one session are answered in order. Everything is per worker: an op
- * begins and ends on one thread. What is under way on a link is remembered in
- * order, so an acknowledgement by count finds its ops; when the link breaks,
- * its copies are perhaps stored: the slot is marked dirty for that peer.
+ * A command handler knows only the local store. The coordinator decides where
+ * it runs, replicates its changes, and holds its reply until a quorum agrees.
+ * Sessions reach it through struct cmd_router. Call all functions on the
+ * worker's own thread.
  */
 #ifndef COORD_COORD_H
 #define COORD_COORD_H
@@ -33,14 +16,13 @@
 struct coord;
 
 struct coord_effects {
-    /* this worker's OPEN link to a member; NULL if there is none */
+    /* Return this worker's open link to a member, or NULL. */
     struct link *(*link)(void *self, uint32_t number);
-    /* frames were written to it */
+    /* Frames were written to the link. */
     void (*wake)(void *self, struct link *link);
-    /* a client's op has ended: session_resume() of its session is due; called
-     * by coord_turn alone */
+    /* The client has replies to collect. Called only from coord_turn(). */
     void (*finished)(void *self, struct client *client);
-    /* the peer's facts differ from ours: exchange them */
+    /* The peer's membership facts differ from this node's: exchange them. */
     void (*exchange)(void *self, uint32_t number);
     void *self;
 };
@@ -52,41 +34,40 @@ struct coord_config {
 };
 
 struct coord *coord_new(const struct coord_config *config);
-/* After all sessions are closed and all links lost. */
+/* Call it after all sessions are closed and all links are lost. */
 void coord_free(struct coord *coord);
 
-/* ---- links: called by node/ on this worker's thread ---- */
-/* An OPEN link to or from member `number` (its coord_data is ours). */
+/* ---- links ---- */
+/* A link with member `number` has opened. Takes over link->coord_data. */
 void coord_link_open(struct coord *coord, struct link *link, uint32_t number);
-/* It is broken or closed: what was under way on it is lost. */
+/* The link is broken or closed. Whatever was in flight on it is lost. */
 void coord_link_lost(struct coord *coord, struct link *link);
-/* A frame of types 16 .. 31. */
+/* Handle a frame of types 16 to 31. */
 void coord_frame(struct coord *coord, struct link *link,
                  const struct frame *frame);
-/* Before the parts of a batch: their keys are hashed, and asked of the memory,
- * together. With 0 after them, while the batch's bytes are still there. */
+/* Prefetch the keys of a batch before its frames are handled. Call it again
+ * with a count of 0 afterwards, while the batch's bytes are still valid. */
 void coord_expect(struct coord *coord, const struct frame *parts,
                   uint32_t part_count);
 /* link->copies_acked has risen. */
 void coord_acked(struct coord *coord, struct link *link);
 
-/* The map, a peer's health or a tenure changed: ops that wait try again. */
+/* The map, a peer's health or a tenure has changed: retry waiting ops. */
 void coord_changed(struct coord *coord);
-/* After all events of a turn: time-outs, retries. */
+/* Run timeouts and retries. Call it after all events of a turn. */
 void coord_turn(struct coord *coord);
-/* Since the last call something came free here that others of this node's
- * workers may wait for: they are to be told (coord_changed). */
+/* Return true if a slot has come free since the last call. The node's other
+ * workers must then get coord_changed(). */
 bool coord_has_freed(struct coord *coord);
-/* Answers wait until log_synced() has risen: a turn is due then. */
+/* Return true if replies wait for the log. A turn is due when it has synced. */
 bool coord_waits_for_log(const struct coord *coord);
-/* Monotonic ms at which coord_turn has something to do; INT64_MAX. */
+/* Return the monotonic time at which a turn is due, or INT64_MAX. */
 int64_t coord_deadline_ms(const struct coord *coord);
 
-/* quorum-timeout-ms: of ops that begin from now on. */
+/* Set quorum-timeout-ms for new ops. */
 void coord_set_timeout(struct coord *coord, int64_t timeout_ms);
-/* Routes this worker's commands (env->router), or leaves them to themselves: a
- * ring of one. On the worker's own thread; once on it stays on while anything
- * is under way. */
+/* Start or stop routing this worker's commands; a ring of one needs no routing.
+ * Routing does not stop while any op is live. */
 void coord_set_active(struct coord *coord, bool is_active);
 
 /* ---- graceful stop ---- */

@@ -190,7 +190,7 @@ op_check_step(const struct op *op, enum op_step step)
     ASSERT_SLOW(op->step == step);
 }
 
-/* The current step's member of the union. */
+/* The current step's member of the union. These evaluate `op` twice. */
 #define op_forward(op) (op_check_step(op, STEP_FORWARDED), &(op)->as.forward)
 #define op_read(op) (op_check_step(op, STEP_VERSIONS), &(op)->as.read)
 #define op_write(op) (op_check_step(op, STEP_COPIES), &(op)->as.write)

@@ -23,7 +23,7 @@ compare_loans(const void *a, const void *b)
     return (left->slot > right->slot) - (left->slot < right->slot);
 }
 
-/* NULL: one of the homes can't be reached. */
+/* Return NULL if a home is unreachable. */
 static struct loans *
 loans_of(struct coord *coord, const struct cmd_call *call)
 {
@@ -199,7 +199,7 @@ borrow_own_slots(struct coord *coord, struct op *op)
     return keep_own(coord, loans);
 }
 
-/* One slot of an answer; true: it is here. */
+/* Take over one slot of a LENT. Return true if its tenure is now here. */
 static bool
 take_lent(struct coord *coord, struct loans *loans, struct loan *loan,
           const struct handover *handover)

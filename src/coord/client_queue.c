@@ -41,7 +41,7 @@ client_queue_turn(struct coord *coord)
     for (i = 0; i < coord->due_count; i++) {
         struct client *client = coord->due[i];
 
-        if (client == NULL) continue; /* gone meanwhile */
+        if (client == NULL) continue; /* disconnected */
         client->is_due = false;
         coord->effects.finished(coord->effects.self, client);
     }

@@ -132,7 +132,7 @@ check_incoming(struct coord *coord, const struct incoming *incoming,
     }
     if (list->hash != incoming->list_hash) return NACK_LIST;
     if ((flags & COPY_ADOPT) && !record_is_of_key(&incoming->record))
-        return NACK_FULL; /* it has no key; nobody sends that */
+        return NACK_FULL; /* only keys are handed over */
     if (flags & COPY_ADOPT) return check_adopted(coord, incoming, stamp);
     if (!replica_promise(coord->replica, incoming->slot, incoming->tenure,
                          stamp_node(incoming->tenure))) {
@@ -209,7 +209,7 @@ take_one(struct coord *coord, struct link *link,
     is_merged = why == 0;
     if (is_merged) why = merge_incoming(coord, incoming, flags, &stamp);
     if (is_late) coord->replica->slots[incoming->slot].brought++;
-    /* what came is in what is here: see is_passed */
+    /* the local record includes it: see is_passed() */
     if (why == NACK_BEATEN && (flags & COPY_ADOPT) && is_merged) why = 0;
     if (why == NACK_BEATEN) {
         nack_beaten(coord, link, incoming, stamp);
@@ -219,7 +219,7 @@ take_one(struct coord *coord, struct link *link,
     store_unlock(coord->store, incoming->slot);
 }
 
-/* Several, under all their locks. */
+/* Merge several records under all their locks. */
 static void
 take_many(struct coord *coord, struct link *link, struct incoming *all,
           uint32_t count, uint8_t flags)

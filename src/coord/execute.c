@@ -166,10 +166,10 @@ execute_note_after(struct coord *coord, struct store *store,
     struct store_sight sight;
 
     if (!store_look(store, key, coord_wall(coord), &sight)) return;
-    if (sight.version == touched->version) /* read, perhaps */
+    if (sight.version == touched->version) /* the command may have read it */
         replica_note_shown(coord->replica, key->slot);
     if (sight.version == touched->version || is_named_before(coord, at)) return;
-    if (UNLIKELY(sight.record.lacks_value) && /* EXPIRE and its kin */
+    if (UNLIKELY(sight.record.lacks_value) && /* EXPIRE of a value on disk */
         !store_record(store, key, coord_wall(coord), &sight.record)) {
         return;
     }
@@ -268,7 +268,7 @@ may_write(struct coord *coord, const struct cmd_call *call)
         if (UNLIKELY(coord->exec.lacks_owners) &&
             quorum_lacks_owners(coord, slot))
             replica_shorten(coord->replica, slot, coord_wall(coord));
-        /* promised by too few, who say nothing of what the others have */
+        /* a short tenure's promisers may lack acknowledged writes */
         if (UNLIKELY(state->is_short && !state->is_settled) &&
             !quorum_needs_no_copy(call)) {
             return false;

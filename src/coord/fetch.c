@@ -111,7 +111,7 @@ ask_owner(struct coord *coord, struct op *op, uint32_t number)
 
     if (number == coord->replica->self) return;
     if (!coord_link_is_usable(coord, number)) {
-        /* it may have it, and be back */
+        /* it may return with the value */
         if (coord->exec.quorum.mode == MODE_STRICT ||
             !(replica_health(coord->replica, number) & PEER_DOWN)) {
             note_value_may_exist(op);

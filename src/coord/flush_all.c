@@ -48,7 +48,7 @@ flushed_until(const struct coord *coord, int64_t db, uint32_t from)
 
     if (ring_map_owned(replica_map(replica), replica->self) > 0 &&
         atomic_load_explicit(&replica->unsettled, memory_order_relaxed) == 0) {
-        /* those below `from` have gone */
+        /* the slots below `from` are already empty */
         some = keys > ROUND_KEYS ? (slots - from) * ROUND_KEYS / keys : slots;
     }
     return (uint32_t)min_u64(from + max_u64(some, 1), slots);

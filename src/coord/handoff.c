@@ -52,7 +52,7 @@ handoff_keep(struct coord *coord, uint32_t target,
 
     if (record->kind == RECORD_NOTHING) return true;
     if (record->kind == RECORD_FLOOR || record->kind == RECORD_EXPIRY)
-        return false; /* not the whole key: a dirty mark does better */
+        return false; /* not a whole key: use a dirty mark */
     replica_standin(replica);
     if (!replica_has_hint_room(replica, record->key.size + record->value.size,
                                1)) {
@@ -73,7 +73,7 @@ handoff_keep(struct coord *coord, uint32_t target,
     outcome = store_merge(held, &key, record, coord_wall(coord), NULL);
     hint = (struct hint){
         .hash = key.hash, .slot = key.slot, .stamp = store_newest(held, &key)};
-    /* before anybody can find the copy without a hint, and drop it */
+    /* add the hint under the lock: a copy without one is dropped */
     if (outcome != STORE_FULL && outcome != STORE_LACKING)
         is_kept = hints_put(atomic_load(&replica->hints), target, &hint);
     if (is_kept) (void)adopt(coord, &key, record, &few);

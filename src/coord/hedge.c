@@ -79,7 +79,7 @@ hedge_asked(struct coord *coord, struct op_hedge *hedge, struct pace *pace)
 
     if (now_ms - pace->asked_ms >= PROBE_MS) pace->is_probe = true;
     pace->asked_ms = hedge->asked_ms = now_ms;
-    if (hedge->extra != RING_NOBODY) return; /* once is enough */
+    if (hedge->extra != RING_NOBODY) return; /* hedge only once */
     if (coord->hedges < HEDGE_READS * HEDGES_SAVED) coord->hedges++;
     hedge->late_ms =
         now_ms + (pace->warm < WARM ? LATE_MOST_MS : (int64_t)late_ms(pace));

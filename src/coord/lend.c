@@ -31,7 +31,7 @@ struct lending {
     uint16_t slots[];
 };
 
-/* Slots that it does not give back by itself are asked for. */
+/* End a loan. The keeper reacquires tenures that were not returned. */
 static void
 drop(struct coord *coord, struct lending **place)
 {
@@ -163,7 +163,7 @@ try_lend(struct coord *coord, struct lending *lending)
     }
 }
 
-/* Not their home: the asker looks anew who is. */
+/* Refuse a LEND. The borrower then looks up the homes again. */
 static void
 refuse_lend(struct coord *coord, struct link *link, uint64_t request_id,
             uint64_t loan)
@@ -177,7 +177,7 @@ refuse_lend(struct coord *coord, struct link *link, uint64_t request_id,
     coord->effects.wake(coord->effects.self, link);
 }
 
-/* Another node has come back, or is off probation, which is their home. */
+/* Return true if another node has become the primary of one of the slots. */
 static bool
 is_home_no_more(const struct coord *coord, const struct lending *lending)
 {
@@ -247,7 +247,8 @@ lend_link_lost(struct coord *coord, const struct link *link)
     }
 }
 
-/* This node is their home, as it sees it, and the lists are the same. */
+/* Return false if malformed. *is_home: this node leads all the slots, and the
+ * owner lists agree. */
 static bool
 read_lend(struct coord *coord, struct wire_reader *reader,
           struct lending *lending, bool *is_home)
@@ -336,7 +337,7 @@ lends(const struct lending *lending, uint64_t slot)
     return lending->is_lent && i < lending->count && lending->slots[i] == slot;
 }
 
-/* One slot that has come back; what is not whole is the keeper's. */
+/* Take back one slot. The keeper completes a tenure that is not held. */
 static void
 take_back(struct coord *coord, const struct lending *lending, uint32_t slot,
           const struct handover *handover)

@@ -88,8 +88,8 @@ loans_group_size(const struct loans *loans, uint32_t at)
     return i - at;
 }
 
-/* What is given back of one loan; a command that has failed in the midst of it
- * may have lost the tenure. Slot locked. */
+/* Give up a borrowed tenure, which a failed command may already have lost. The
+ * slot must be locked. */
 static struct handover
 give_back(struct coord *coord, const struct loan *loan)
 {
@@ -101,7 +101,7 @@ give_back(struct coord *coord, const struct loan *loan)
                              STAMP_NEVER, coord_wall(coord));
 }
 
-/* Slots of one home that were asked for, whether they were got or not. */
+/* Send BACK for one home's slots, whether or not they were lent. */
 static void
 send_back(struct coord *coord, const struct loans *loans, uint32_t at,
           uint32_t count)

@@ -220,8 +220,7 @@ answer_one(struct coord *coord, struct buf *out, uint32_t slot, uint64_t hash,
             wire_put_u8(out, VERSION_SAME);
             return false;
         }
-        if (record.lacks_value) { /* its disk may have lost it: that is no
-                                     answer */
+        if (record.lacks_value) { /* the disk may have lost it */
             if (!store_record_of(coord->store, slot, hash, coord_wall(coord),
                                  &record)) {
                 wire_put_u8(out, VERSION_UNSETTLED);
@@ -309,7 +308,7 @@ is_newer_than_here(struct coord *coord, const struct store_key *key,
     uint64_t newest = record->stamp.bits;
 
     if (record_is_counter(record) || store_keeps_siblings(coord->store, key))
-        return true; /* each may have what the other lacks */
+        return true; /* each side may have what the other lacks */
     if (record->has_expiry) newest = max_u64(newest, record->expire_stamp.bits);
     return newest > store_newest(coord->store, key).bits;
 }
@@ -452,7 +451,7 @@ read_answers(struct coord *coord, struct op *op, struct bytes payload,
         if (what == VERSION_NEWER && replica_is_disk_full(coord->replica))
             op_mark(op, OP_READ_ELSEWHERE);
         if (what == VERSION_UNSETTLED) answers->has_unsettled = true;
-        /* a dirty mark if it gets lost */
+        /* a lost repair then leaves a dirty mark */
         op->touched[i].is_changed = what == VERSION_OLDER;
         if (what == VERSION_OLDER) answers->older++;
     }

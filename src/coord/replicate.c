@@ -366,7 +366,7 @@ asker_owns_all(const struct coord *coord, const struct op *op)
         return false;
     }
     if (replies_may_be_held(coord))
-        return false; /* others would come in between */
+        return false; /* other frames could intervene */
     number = coord_link_of(op->asker.link)->number;
     for (i = 0; i < op->touched_count; i++) {
         if (is_sent(&op->touched[i]) &&
@@ -520,11 +520,11 @@ put_now(struct coord *coord, const struct touched *touched, enum copy_flag how,
             tenure =
                 replica_tenure_of(coord->replica, touched->slot, record.stamp);
         } else if (coord_holds_tenure(coord, touched->slot)) {
-            /* it may have been renewed since: for another list of owners */
+            /* it may have been renewed for another owner list */
             tenure = coord->replica->slots[touched->slot].promised;
         }
         key = store_key(coord->store, record.db, record.key);
-        /* what was written behind it goes there, too */
+        /* the copy also shows later writes */
         if (store_newest(coord->store, &key).bits != touched->newest.bits)
             replica_note_shown(coord->replica, touched->slot);
         wire_put_u32(out, list->hash);

@@ -156,7 +156,7 @@ replies_link_lost(struct coord *coord, const struct link *link)
     struct parked *parked;
 
     for (parked = coord->parked; parked != NULL; parked = parked->next) {
-        if (parked->link == link) parked->link = NULL; /* its `owed` goes */
+        if (parked->link == link) parked->link = NULL; /* `owed` goes with it */
     }
 }
 

@@ -123,7 +123,7 @@ place_write(struct coord *coord, const struct ring_list *list, uint32_t slot)
         !route_may_pass_on(coord)) {
         return (struct place){.kind = PLACE_NOWHERE};
     }
-    /* large values: it has enough to read */
+    /* the primary's link is backlogged */
     if (number != coord->replica->self &&
         link_unsent(coord_link_to(coord, number)) > COPIES_UNSENT_MOST)
         return (struct place){.kind = PLACE_BEHIND};

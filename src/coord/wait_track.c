@@ -71,7 +71,7 @@ wait_track_note(struct op *op, const struct link *link, bool is_elsewhere,
     wrote = &client->wrote;
     wrote->wall_ms = wall_ms;
     if (is_elsewhere)
-        wrote->is_more_links = true; /* of whom, nobody knows here */
+        wrote->is_more_links = true; /* at unknown nodes */
     else
         bit = note_link(wrote, link != NULL ? coord_link_of(link)->serial : 0);
     if (op->touched_count == 0) wrote->is_more_slots = true; /* FLUSHALL */

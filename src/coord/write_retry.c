@@ -181,7 +181,7 @@ is_followed(struct coord *coord, const struct op *op)
 static bool
 may_run_again(struct coord *coord, const struct op *op, bool is_shown)
 {
-    /* strict: somebody may have read it and written over it since */
+    /* in strict mode a later write may depend on what was shown */
     return !op_write(op)->is_told &&
            (op_write(op)->quorum.mode != MODE_STRICT || !is_shown) &&
            op_decode_args(coord, buf_bytes(&op->args), op->arg_count) &&
@@ -200,7 +200,7 @@ take_back(struct coord *coord, struct op *op)
         return false;
     }
     stat_add(&coord->replica->taken_back);
-    mark_others(coord, op); /* a comparison may have brought it there */
+    mark_others(coord, op); /* anti-entropy may have spread it */
     return op->arg_count > 0;
 }
 
@@ -242,7 +242,7 @@ standing_of_one(struct coord *coord, const struct op *op,
         fetch_is_done(op, touched, state->promised)) {
         return STANDING_FIRM;
     }
-    /* promised by too few, who say nothing of what the others have */
+    /* a short tenure's promisers may lack acknowledged writes */
     return state->is_short ? STANDING_NONE : STANDING_OPEN;
 }
 
@@ -346,7 +346,7 @@ write_again(struct coord *coord, struct op *op, struct touched *touched)
                store_record_of(coord->store, touched->slot, touched->hash,
                                coord_wall(coord), &record) &&
                replicate_is_current(coord, touched, &record);
-    if (is_found) record_write(&coord->scratch, &record); /* off the object */
+    if (is_found) record_write(&coord->scratch, &record); /* copy it out */
     reader = wire_reader(buf_bytes(&coord->scratch));
     if (is_found && record_read(&reader, &record)) {
         struct stamp stamp =
@@ -388,7 +388,7 @@ send_again(struct coord *coord, struct op *op, bool *is_wanted)
     for (k = 0; k < op->touched_count; k++) {
         if (op->touched[k].is_changed && !op->touched[k].is_counter &&
             !write_again(coord, op, &op->touched[k])) {
-            mark_others(coord, op); /* those before it were written anew */
+            mark_others(coord, op); /* earlier keys have new stamps */
             return;
         }
     }

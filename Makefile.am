@@ -81,6 +81,7 @@ include src/persist/local.mk
 include src/member/local.mk
 include src/command/local.mk
 include src/replica/local.mk
+include src/repair/local.mk
 include src/topology/local.mk
 include src/coord/local.mk
 include src/session/local.mk
@@ -100,6 +101,7 @@ include tests/unit/store/local.mk
 include tests/unit/persist/local.mk
 include tests/unit/member/local.mk
 include tests/unit/replica/local.mk
+include tests/unit/repair/local.mk
 include tests/unit/coord/local.mk
 include tests/unit/command/local.mk
 include tests/unit/session/local.mk

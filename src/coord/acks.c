@@ -14,6 +14,7 @@
 #include "coord/replies.h"
 #include "coord/state.h"
 #include "coord/write_retry.h"
+#include "replica/merge.h"
 
 static bool
 is_read_repair(const struct sent_copy *sent)

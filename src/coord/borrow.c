@@ -11,6 +11,7 @@
 #include "coord/outcome.h"
 #include "coord/route.h"
 #include "coord/state.h"
+#include "replica/loan.h"
 
 #include <stdlib.h>
 

@@ -9,6 +9,7 @@
 #define COORD_COORD_LINK_H
 
 #include "coord/state.h"
+#include "repair/hints.h"
 
 enum {
     /* Unsent bytes above which a link gets no more copies or writes. */

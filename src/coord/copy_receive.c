@@ -11,6 +11,9 @@
 #include "coord/prefetch.h"
 #include "coord/state.h"
 #include "persist/journal.h"
+#include "replica/dirty.h"
+#include "replica/merge.h"
+#include "replica/tenure_history.h"
 #include "version/vector.h"
 
 enum { COPY_RECORDS_MAX = 1 << 20, COPY_AGE_MAX_MS = 10 * 1000 };

@@ -14,6 +14,7 @@
 #include "coord/replies.h"
 #include "coord/state.h"
 #include "coord/wait_track.h"
+#include "replica/tenure_history.h"
 #include "resp/reply_limit.h"
 
 enum {

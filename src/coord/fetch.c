@@ -8,7 +8,10 @@
 #include "coord/op.h"
 #include "coord/outcome.h"
 #include "coord/state.h"
-#include "replica/range.h"
+#include "repair/range.h"
+#include "replica/evict.h"
+#include "replica/merge.h"
+#include "replica/tenure_history.h"
 
 enum { FETCH_BYTES_LEAST = 9, LOST_AGAIN_MS = 20 };
 

@@ -8,6 +8,8 @@
 #include "coord/coord_link.h"
 #include "coord/frames.h"
 #include "coord/state.h"
+#include "repair/held.h"
+#include "replica/tenure_history.h"
 
 enum {
     HINTS_WINDOW = 64,
@@ -31,7 +33,7 @@ adopt(struct coord *coord, const struct store_key *key,
     tenure = replica_tenure_of(coord->replica, key->slot, record->stamp);
     *few = replica_short_of(coord->replica, key->slot, record->stamp);
     if (ring_list_owns(list, coord->replica->self)) {
-        replica_adopt(coord->replica, key, record, coord_wall(coord));
+        held_adopt(coord->replica, key, record, coord_wall(coord));
     }
     store_unlock(coord->store, key->slot);
     return tenure;
@@ -53,9 +55,8 @@ handoff_keep(struct coord *coord, uint32_t target,
     if (record->kind == RECORD_NOTHING) return true;
     if (record->kind == RECORD_FLOOR || record->kind == RECORD_EXPIRY)
         return false; /* not a whole key: use a dirty mark */
-    replica_standin(replica);
-    if (!replica_has_hint_room(replica, record->key.size + record->value.size,
-                               1)) {
+    held_init(replica);
+    if (!held_has_room(replica, record->key.size + record->value.size, 1)) {
         return false;
     }
     if (incoming->slot < replica->slot_count) {
@@ -79,7 +80,7 @@ handoff_keep(struct coord *coord, uint32_t target,
     if (is_kept) (void)adopt(coord, &key, record, &few);
     store_unlock(held, key.slot);
     if (!is_kept) {
-        replica_drop_held(replica, key.slot, key.hash, coord_wall(coord));
+        held_drop(replica, key.slot, key.hash, coord_wall(coord));
         return false;
     }
     stat_add(&coord->stats.hints_taken);
@@ -114,7 +115,7 @@ hand_over(struct coord *coord, struct link *link, const struct hint *hint)
     tenure = adopt(coord, &key, &record, &few);
     store_unlock(held, hint->slot);
     if (!coord_wants_slot(coord, hint->slot, to->number)) {
-        replica_pass_hint(replica, to->number, hint, coord_wall(coord));
+        held_pass_hint(replica, to->number, hint, coord_wall(coord));
         return;
     }
     coord_link_push(to, link, &copy);
@@ -136,8 +137,7 @@ void
 handoff_delivered(struct coord *coord, uint32_t number, const struct hint *hint)
 {
     hints_done(atomic_load(&coord->replica->hints), number, hint);
-    replica_drop_held(coord->replica, hint->slot, hint->hash,
-                      coord_wall(coord));
+    held_drop(coord->replica, hint->slot, hint->hash, coord_wall(coord));
     stat_add(&coord->stats.hints_delivered);
     coord->standins_ms = coord_now(coord); /* there is room for more */
 }
@@ -237,7 +237,7 @@ handoff_turn(struct coord *coord)
 int64_t
 handoff_deadline_ms(const struct coord *coord)
 {
-    if (coord->env->worker != 0 || replica_hint_count(coord->replica) == 0)
+    if (coord->env->worker != 0 || held_hint_count(coord->replica) == 0)
         return INT64_MAX;
     return coord->standins_ms;
 }

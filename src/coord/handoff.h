@@ -11,6 +11,7 @@
 #define COORD_HANDOFF_H
 
 #include "coord/state.h"
+#include "repair/hints.h"
 
 /* One record of a received COPY. */
 struct incoming {

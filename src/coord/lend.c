@@ -7,6 +7,7 @@
 #include "coord/coord_link.h"
 #include "coord/loans.h"
 #include "coord/state.h"
+#include "replica/loan.h"
 
 enum {
     LENDINGS_MAX = 4096,      /* per worker */

@@ -6,6 +6,7 @@
 #include "bus/wire.h"
 #include "coord/outcome.h"
 #include "coord/state.h"
+#include "replica/loan.h"
 
 static bool
 is_waited_for(const struct coord *coord)

@@ -11,7 +11,10 @@
 #include "coord/quorum.h"
 #include "coord/replicate.h"
 #include "coord/state.h"
-#include "replica/range.h"
+#include "repair/range.h"
+#include "replica/evict.h"
+#include "replica/merge.h"
+#include "replica/tenure_history.h"
 
 enum version_answer {
     VERSION_SAME = 0,

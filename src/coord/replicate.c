@@ -11,6 +11,8 @@
 #include "coord/quorum.h"
 #include "coord/replies.h"
 #include "coord/state.h"
+#include "replica/dirty.h"
+#include "replica/tenure_history.h"
 
 /* ---- encoding ---- */
 

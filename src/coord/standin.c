@@ -7,6 +7,8 @@
 #include "coord/quorum.h"
 #include "coord/replicate.h"
 #include "coord/state.h"
+#include "repair/held.h"
+#include "replica/tenure_history.h"
 
 /* Return a short tenure of this node that is later than all its full ones. */
 static struct stamp
@@ -52,7 +54,7 @@ enter_write(void *self, struct cmd_call *call)
 
     for (i = 0; i < call->arg_count; i++)
         bytes += call->args[i].size;
-    if (!replica_has_hint_room(coord->replica, bytes, RING_OWNERS_MAX) ||
+    if (!held_has_room(coord->replica, bytes, RING_OWNERS_MAX) ||
         is_own(coord, &call->key)) {
         return false;
     }
@@ -122,7 +124,7 @@ standin_run(struct coord *coord, struct cmd_call *call)
 
     execute_forget(coord);
     coord->exec.quorum = quorum_of_call(coord, call);
-    replica_standin(coord->replica);
+    held_init(coord->replica);
     if (call->spec->key_shape == CMD_KEYS_MANY) call->key = call->keys[0];
     call->env->marks_absent_deletes = true;
     call->store = atomic_load(&coord->replica->held);

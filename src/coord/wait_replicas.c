@@ -12,7 +12,8 @@
 #include "coord/parts.h"
 #include "coord/state.h"
 #include "coord/wait_track.h"
-#include "replica/slots.h"
+#include "replica/dirty.h"
+#include "replica/slot_groups.h"
 
 enum {
     AWAIT_LOOK_MS = 20,             /* between two polls */

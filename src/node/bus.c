@@ -19,7 +19,8 @@
 #include "base/memory.h"
 #include "coord/coord.h"
 #include "node/feature.h"
-#include "replica/keeper.h"
+#include "repair/answer.h"
+#include "repair/keeper.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -661,7 +662,7 @@ is_known(struct worker *worker, const struct link *link)
 
 /* Worker 0: its own link to this peer says how things are. Before anything
  * about keys is said over a new link, each side hears what the other thinks of
- * it: who was taken for DOWN may have been forgotten (replica/round.c). */
+ * it: who was taken for DOWN may have been forgotten (repair/round.c). */
 static void
 judge(struct worker *worker, struct bus_peer *peer)
 {

@@ -21,7 +21,7 @@
 
 #include "base/memory.h"
 #include "bus/wire.h"
-#include "replica/range.h"
+#include "repair/range.h"
 #include "store/pressure.h"
 
 enum {

@@ -13,8 +13,8 @@
 #include "persist/compaction.h"
 #include "persist/disk_tier.h"
 #include "persist/rewrite.h"
-#include "replica/keeper.h"
-#include "replica/transfer.h"
+#include "repair/keeper.h"
+#include "repair/transfer.h"
 
 enum message_kind {
     MESSAGE_CLIENTS, /* a CLIENT LIST or KILL on its way round the workers */

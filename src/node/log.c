@@ -24,6 +24,7 @@
 #include "coord/coord.h"
 #include "node/inside.h"
 #include "persist/journal.h"
+#include "replica/tenure_history.h"
 #include "store/tier.h"
 
 #include <inttypes.h>

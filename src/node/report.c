@@ -13,7 +13,9 @@
 #include "command/info.h"
 #include "coord/coord.h"
 #include "node/inside.h"
-#include "replica/keeper.h"
+#include "repair/held.h"
+#include "repair/keeper.h"
+#include "replica/dirty.h"
 
 static const char *const phases[] = {
     [MEMBER_FRESH] = "fresh",         [MEMBER_JOINING] = "joining",
@@ -186,7 +188,7 @@ own_figures(const struct report *report)
     figures.ops_per_s =
         rates_get(&report->call->env->shared->rates, RATE_COMMANDS);
     if (report->replica == NULL) return figures;
-    figures.hints = replica_hint_count(report->replica);
+    figures.hints = held_hint_count(report->replica);
     figures.dirty = load_32(&report->replica->dirty_slots);
     figures.unsettled = load_32(&report->replica->unsettled) +
                         load_32(&report->replica->lacking);

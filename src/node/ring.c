@@ -15,7 +15,9 @@
 #include "node/feature.h"
 #include "node/ring_config.h"
 #include "node/topology_host.h"
-#include "replica/keeper.h"
+#include "repair/held.h"
+#include "repair/keeper.h"
+#include "replica/tenure_history.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -614,6 +616,7 @@ ring_free(struct ring *ring)
     buf_deinit(&ring->agreed_text);
     mem_free(atomic_exchange(&ring->node->shared.prefixes, NULL));
     ring_map_free(atomic_load(&ring->replica->map));
+    held_free(ring->replica);
     replica_free(ring->replica);
     mem_free(ring);
 }

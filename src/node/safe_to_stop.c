@@ -5,7 +5,8 @@
  */
 #include "node/control.h"
 #include "node/inside.h"
-#include "replica/resign.h"
+#include "repair/held.h"
+#include "replica/give.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -95,7 +96,7 @@ control_safetostop(struct cmd_call *call)
         reasons = (struct reasons){{"this node is still starting"}, 1};
     } else {
         check_slots(ring, map, &reasons);
-        add(&reasons, replica_hint_count(ring->replica),
+        add(&reasons, held_hint_count(ring->replica),
             "hints on this node are not delivered yet");
     }
     reply_map(call->reply, 2);

@@ -14,7 +14,8 @@
 #include "node/inside.h"
 
 #include "base/memory.h"
-#include "replica/keeper.h"
+#include "repair/held.h"
+#include "repair/keeper.h"
 
 #include <string.h>
 
@@ -53,7 +54,7 @@ pass_hints(struct worker *worker, uint32_t number)
     hints_reset(hints, number);
     while ((count = hints_take(hints, number, batch, 64)) > 0) {
         for (i = 0; i < count; i++)
-            replica_pass_hint(replica, number, &batch[i], worker->env->wall_ms);
+            held_pass_hint(replica, number, &batch[i], worker->env->wall_ms);
     }
     hints_forget(hints, number);
 }

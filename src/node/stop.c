@@ -20,7 +20,8 @@
 
 #include "coord/coord.h"
 #include "node/feature.h"
-#include "replica/resign.h"
+#include "replica/dirty.h"
+#include "replica/give.h"
 
 #include <stdio.h>
 

@@ -8,6 +8,8 @@
 #include "node/events.h"
 #include "node/feature.h"
 #include "node/inside.h"
+#include "repair/held.h"
+#include "replica/publish.h"
 
 static void
 record_event(void *self, enum topology_source source, const char *action,
@@ -60,7 +62,7 @@ measure_progress(const struct ring *ring)
     if (backlog.unfilled == 0) progress |= TOPOLOGY_FILLED;
     if (backlog.incomplete == 0 && atomic_load(&ring->replica->lacking) == 0)
         progress |= TOPOLOGY_IN_SYNC;
-    if (backlog.kept == 0 && replica_hint_count(ring->replica) == 0)
+    if (backlog.kept == 0 && held_hint_count(ring->replica) == 0)
         progress |= TOPOLOGY_DRAINED;
     return progress;
 }

@@ -13,7 +13,9 @@
 #include "base/memory.h"
 #include "node/jobs.h"
 #include "node/scaler.h"
-#include "replica/keeper.h"
+#include "repair/held.h"
+#include "repair/keeper.h"
+#include "replica/downtime.h"
 
 #include <string.h>
 
@@ -289,8 +291,8 @@ set_purge_bound(struct worker *worker)
             view.number == 0 || view.health == MEMBER_REMOVED) {
             continue;
         }
-        is_forgotten[view.number] =
-            keeper_forgets(ring->keeper, view.number, worker->env->now_ms);
+        is_forgotten[view.number] = downtime_is_exceeded(
+            ring->keeper, view.number, worker->env->now_ms);
         if (is_forgotten[view.number]) continue;
         bound = min_u64(bound, bound_of(&view, worker->env));
     }
@@ -329,7 +331,7 @@ publish_load(struct worker *worker)
     if (commands < ring->load_commands) ring->load_commands = 0;
     load.ops_per_s =
         (commands - ring->load_commands) * 1000 / (uint64_t)since_ms;
-    load.hint_count = replica_hint_count(replica);
+    load.hint_count = held_hint_count(replica);
     load.dirty_slots = atomic_load(&replica->dirty_slots);
     load.unsettled_slots =
         atomic_load(&replica->unsettled) + atomic_load(&replica->lacking);

@@ -1,19 +1,16 @@
 /*
- * Evicted, or missed? A key that one owner has and another has not.
+ * The slot's primary evicts and sends EVICT to the other owners. Each of them
+ * raises evicted-through to the version's stamp. If a settled owner lacks a
+ * version at or below its evicted-through, the version counts as evicted,
+ * unless the primary still has it.
  *
- * The slot's primary evicts, and tells the others (EVICT). Who evicts, or is
- * told, raises its evicted-through to the version's stamp. What a settled owner
- * does not have and is not above its evicted-through counts as evicted, but
- * where the primary still has it: there it was missed.
- *
- * So nothing that was evicted in a later version comes back in an older one,
- * whoever missed what. The price: while tenures change, or where an owner that
- * is not the primary took a write that another missed (a read at that one,
- * which asks the first, drops it), a key may go that nobody evicted; policies
- * that may not do that leave tombstones instead.
+ * So an older version of an evicted key never returns. The price is that a key
+ * can go although nobody evicted it: while tenures change, or when one
+ * secondary took a write that another missed. Volatile policies must not lose
+ * keys that way, so they leave tombstones instead.
  */
-#include "bus/wire.h"
-#include "replica/inside.h"
+#include "replica/evict.h"
+
 #include "replica/replica.h"
 
 enum { PREFETCH_KEYS = 16 };

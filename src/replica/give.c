@@ -1,20 +1,20 @@
 /*
- * Tenures that go to who should have them: the slots' primary, which is there
- * again, or off probation.
- *
  *   the holder                               the primary
- *   sees who it is; begins no write there    waits for it: upkeep_wants
- *   its last write there ends                .
+ *   sees the new primary; starts no write    waits (candidacy.c)
+ *   finishes its writes in flight            .
  *   hand_over: NONE  -------------- GIVE --> take_over: HELD if the digests are
  *                                            equal, else OPEN
  *
- * Taken by force instead, copies under way would be refused as of an older
- * tenure, and of a write that had not got enough of them nobody could say
- * whether it has happened. That is left for a holder that can't be reached, or
- * takes too long: nothing here is waited for without end.
+ * An election would make owners refuse the holder's copies in flight, and the
+ * outcome of those writes would be uncertain. The primary therefore starts one
+ * only if the holder is unreachable or too slow.
  */
-#include "replica/keeper_inside.h"
-#include "replica/resign.h"
+#include "replica/give.h"
+
+#include "replica/keeper_state.h"
+#include "replica/loan.h"
+#include "replica/replica.h"
+#include "replica/tenure_history.h"
 
 enum {
     GIVE_BYTES_MOST = 96 * 1024, /* of a frame */
@@ -41,7 +41,7 @@ send_given(struct keeper *keeper, struct peer *peer)
 {
     if (peer->given.used == 0) return;
     /* if it does not get there, the peer asks for them */
-    (void)inside_send(keeper, peer->number, FRAME_GIVE, 0,
+    (void)keeper_send(keeper, peer->number, FRAME_GIVE, 0,
                       buf_bytes(&peer->given));
     peer->given.used = 0;
 }
@@ -85,7 +85,7 @@ give_all(struct keeper *keeper, bool has_heirs)
         struct peer *peer;
 
         if (number == RING_NOBODY) continue;
-        peer = inside_peer(keeper, number);
+        peer = keeper_peer(keeper, number);
         if (peer != NULL && !give(keeper, peer, slot)) peer->is_awaited = true;
     }
     for (i = 0; i < keeper->peer_count; i++) {

@@ -1,25 +1,24 @@
 /*
- * A tenure that goes from one owner to another in peace: to one that wants
- * several slots in one place for a command, and back.
+ * A loan brings several slots to one owner for a command, and back.
  *
- *   the home's                     the borrower's
+ *   the lender                     the borrower
  *   HELD  <-- keep_for             .
  *   HELD, no write begins          .
- *   still: hand_over  --stamp-->   take_over: HELD if the digests are equal,
+ *   idle: hand_over  --stamp-->    take_over: HELD if the digests are equal,
  *   NONE, lent                     |          else OPEN
  *   .                              the command
  *   take_over  <------- stamp --   hand_over
  *
- * Who gives promises the stamp to who takes, and who takes promises it to
- * itself: where N - W + 1 is two that makes a tenure like any other, with no
- * third to be asked; else the keeper asks the rest. The giver waits until its
- * writes are with all owners, or answered at least: so none is refused as of an
- * older tenure.
+ * Giver and taker both promise the stamp. If N - W + 1 is two, that is a full
+ * tenure; otherwise the keeper asks the remaining owners. The giver first waits
+ * for its writes in flight, so that none is refused as stale.
  *
- * Nothing here is trusted to be in step with the other side: who waits for a
- * slot that does not come back asks for its tenure as for any other.
+ * Neither side relies on the other. If a slot does not come back, its primary
+ * starts an ordinary election.
  */
-#include "replica/inside.h"
+#include "replica/loan.h"
+
+#include "replica/replica.h"
 
 void
 handover_write(struct buf *out, uint32_t slot, const struct handover *handover)
@@ -67,7 +66,7 @@ replica_keep_end(struct replica *replica, uint32_t slot, uint32_t to,
     ASSERT(slot < replica->slot_count);
     if (state->lent_to != to || state->loan != loan) return false;
     state->lent_to = RING_NOBODY;
-    state->is_away = false;
+    state->is_handed_over = false;
     return true;
 }
 
@@ -112,7 +111,7 @@ replica_hand_over(struct replica *replica, uint32_t slot, uint32_t to,
     handover.is_settled = replica_is_whole(state);
     handover.digest = store_digest(replica->store, slot);
     promise(replica, slot, handover.stamp, to);
-    state->is_away = state->lent_to == to;
+    state->is_handed_over = state->lent_to == to;
     return handover;
 }
 

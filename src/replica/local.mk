@@ -1,27 +1,38 @@
 src_libkula_a_SOURCES += \
-	src/replica/answer.c \
-	src/replica/compare.c \
+	src/replica/candidacy.c \
+	src/replica/candidacy.h \
+	src/replica/dirty.c \
+	src/replica/dirty.h \
+	src/replica/downtime.c \
+	src/replica/downtime.h \
+	src/replica/effects.h \
 	src/replica/evict.c \
+	src/replica/evict.h \
 	src/replica/give.c \
-	src/replica/hints.c \
-	src/replica/hints.h \
-	src/replica/inside.h \
-	src/replica/keeper.c \
-	src/replica/keeper.h \
-	src/replica/keeper_inside.h \
-	src/replica/lean.c \
+	src/replica/give.h \
+	src/replica/keeper_state.c \
+	src/replica/keeper_state.h \
 	src/replica/loan.c \
+	src/replica/loan.h \
 	src/replica/merge.c \
+	src/replica/merge.h \
+	src/replica/partition.c \
+	src/replica/partition.h \
+	src/replica/planner.c \
+	src/replica/planner.h \
+	src/replica/promise.c \
+	src/replica/promise.h \
 	src/replica/publish.c \
-	src/replica/range.c \
-	src/replica/range.h \
+	src/replica/publish.h \
+	src/replica/remap.c \
+	src/replica/remap.h \
 	src/replica/replica.c \
 	src/replica/replica.h \
-	src/replica/resign.h \
-	src/replica/round.c \
-	src/replica/slots.c \
-	src/replica/slots.h \
+	src/replica/settle.c \
+	src/replica/settle.h \
+	src/replica/slot_groups.c \
+	src/replica/slot_groups.h \
 	src/replica/tenure.c \
-	src/replica/transfer.c \
-	src/replica/transfer.h \
-	src/replica/upkeep.c
+	src/replica/tenure.h \
+	src/replica/tenure_history.c \
+	src/replica/tenure_history.h

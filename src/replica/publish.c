@@ -1,11 +1,11 @@
-/*
- * What the keeper tells the members: which slots it serves while it joins, and
- * that all are settled when it returns.
- */
-#include "replica/keeper_inside.h"
-#include "replica/resign.h"
+#include "replica/publish.h"
 
 #include "base/memory.h"
+#include "replica/give.h"
+#include "replica/keeper_state.h"
+#include "replica/replica.h"
+
+enum { PUBLISH_MS = 1000 }; /* least time between announcements */
 
 /* Somebody who isn't DOWN is on its way into a list: it may be our turn after.
  * Who can only not be reached may go on there. */
@@ -114,18 +114,4 @@ keeper_backlog(const struct keeper *keeper)
         store_unlock(replica->store, slot);
     }
     return backlog;
-}
-
-void
-keeper_status(const struct keeper *keeper, struct keeper_status *out)
-{
-    uint32_t i;
-
-    *out = keeper->status;
-    out->is_comparing = false;
-    for (i = 0; i < keeper->peer_count; i++) {
-        if (keeper->peers[i].compare.phase != PHASE_IDLE) {
-            out->is_comparing = true;
-        }
-    }
 }

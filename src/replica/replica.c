@@ -1,23 +1,18 @@
-/*
- * Promises and tenures of single slots, the choice of the primary, dirty
- * marks. All small; the keeper makes something of them.
- */
 #include "replica/replica.h"
 
 #include "base/memory.h"
-#include "replica/inside.h"
+#include "replica/dirty.h"
+#include "replica/tenure_history.h"
 #include "version/counter.h"
 
-/* Until the settings say more. */
-enum { LEAN_LEAST = 64 }; /* a shorter value is hardly more than its stub */
-#define FORGET_MS (INT64_C(24) * 3600 * 1000)
+#include <string.h>
 
+/* Defaults, until the settings are applied. */
 enum {
-    HINTS_BYTES = 64 * 1024 * 1024, /* until the settings say more */
-    ADOPT_ENTRIES = 64,
-    CLOCKS_APART_MS = 5000, /* more than nodes are, and stamps are ahead: 3 s
-                             * after a restart (node/upkeep.c) */
+    LEAN_LEAST = 64, /* a shorter value is hardly larger than its stub */
+    HINTS_BYTES = 64 * 1024 * 1024,
 };
+#define FORGET_MS (INT64_C(24) * 3600 * 1000)
 
 struct replica *
 replica_new(const struct replica_config *config)
@@ -48,15 +43,6 @@ replica_new(const struct replica_config *config)
     return replica;
 }
 
-static void
-dirty_free(struct dirty *dirty)
-{
-    if (dirty == NULL) return;
-    mem_free(dirty->marked);
-    mem_free(dirty->fresh);
-    mem_free(dirty);
-}
-
 void
 replica_free(struct replica *replica)
 {
@@ -66,8 +52,7 @@ replica_free(struct replica *replica)
     for (i = 0; i < RING_NUMBERS; i++) {
         dirty_free(atomic_load(&replica->dirty[i]));
     }
-    store_free(atomic_load(&replica->held));
-    hints_free(atomic_load(&replica->hints));
+    ASSERT(atomic_load(&replica->hints) == NULL); /* see held_free */
     mem_free(replica->slots);
     mem_free(replica->under_way);
     mem_free(replica);
@@ -210,131 +195,6 @@ replica_is_settled(const struct replica *replica, uint32_t slot)
            atomic_load_explicit(&replica->is_alone, memory_order_relaxed);
 }
 
-/* ---- dirty marks ---- */
-
-static struct dirty *
-dirty_of(struct replica *replica, uint32_t target)
-{
-    struct dirty *dirty = atomic_load(&replica->dirty[target]), *seen = NULL;
-    size_t bytes = (replica->slot_count + 63) / 64 * sizeof(uint64_t);
-
-    if (dirty != NULL) return dirty;
-    dirty = mem_must_zero(sizeof(*dirty));
-    dirty->fresh = mem_must_zero(bytes);
-    dirty->marked = mem_must_zero(bytes);
-    if (!atomic_compare_exchange_strong(&replica->dirty[target], &seen,
-                                        dirty)) {
-        dirty_free(dirty); /* another thread was first */
-        return seen;
-    }
-    return dirty;
-}
-
-static void
-set_mark(struct replica *replica, struct dirty *dirty, uint32_t slot)
-{
-    uint64_t bit = UINT64_C(1) << slot % 64;
-
-    if (atomic_fetch_or(&dirty->marked[slot / 64], bit) & bit) return;
-    atomic_fetch_add(&dirty->count, 1);
-    atomic_fetch_add(&replica->dirty_slots, 1);
-}
-
-static void
-take_mark(struct replica *replica, struct dirty *dirty, uint32_t slot)
-{
-    uint64_t bit = UINT64_C(1) << slot % 64;
-
-    if (!(atomic_fetch_and(&dirty->marked[slot / 64], ~bit) & bit)) return;
-    atomic_fetch_sub(&replica->dirty_slots, 1);
-    atomic_fetch_sub(&dirty->count, 1);
-}
-
-void
-replica_mark_dirty(struct replica *replica, uint32_t target, uint32_t slot)
-{
-    struct dirty *dirty;
-
-    ASSERT(target < RING_NUMBERS);
-    ASSERT(slot < replica->slot_count);
-    dirty = dirty_of(replica, target);
-    atomic_fetch_or(&dirty->fresh[slot / 64], UINT64_C(1) << slot % 64);
-    set_mark(replica, dirty, slot);
-    /* nothing can be done about it before the target is there again, and then
-     * the keeper looks anyway */
-    if (!(replica_health(replica, target) & PEER_REACHABLE)) return;
-    atomic_fetch_add_explicit(&replica->wanted, 1, memory_order_relaxed);
-}
-
-bool
-replica_is_dirty(const struct replica *replica, uint32_t target, uint32_t slot)
-{
-    const struct dirty *dirty = atomic_load(&replica->dirty[target]);
-
-    ASSERT(slot < replica->slot_count);
-    return dirty != NULL &&
-           (atomic_load(&dirty->marked[slot / 64]) >> slot % 64 & 1) != 0;
-}
-
-void
-replica_spread(struct replica *replica, uint32_t slot,
-               const struct record *record)
-{
-    const struct ring_list *list = ring_map_list(replica_map(replica), slot);
-    uint32_t writer = stamp_node(record->stamp), i;
-    int64_t began_ms = atomic_load(&replica->began_ms[writer]);
-    bool is_of_one =
-        record->siblings.size == 0 &&
-        (record->kind != RECORD_VALUE || !record_is_counter(record));
-
-    if (is_of_one && ring_list_owns(list, writer) && began_ms != 0 &&
-        began_ms + CLOCKS_APART_MS < stamp_wall_ms(record->stamp))
-        return;
-    for (i = 0; i < list->count; i++) {
-        if (list->owners[i] != replica->self)
-            replica_mark_dirty(replica, list->owners[i], slot);
-    }
-}
-
-uint32_t
-replica_dirty_count(const struct replica *replica, uint32_t target)
-{
-    const struct dirty *dirty = atomic_load(&replica->dirty[target]);
-
-    return dirty != NULL ? atomic_load(&dirty->count) : 0;
-}
-
-void
-inside_dirty_begin(struct replica *replica, uint32_t target, uint32_t slot)
-{
-    struct dirty *dirty = atomic_load(&replica->dirty[target]);
-
-    if (dirty == NULL) return;
-    atomic_fetch_and(&dirty->fresh[slot / 64], ~(UINT64_C(1) << slot % 64));
-}
-
-void
-inside_dirty_end(struct replica *replica, uint32_t target, uint32_t slot)
-{
-    struct dirty *dirty = atomic_load(&replica->dirty[target]);
-    uint64_t bit = UINT64_C(1) << slot % 64;
-
-    if (dirty == NULL) return;
-    if (atomic_load(&dirty->fresh[slot / 64]) & bit) return;
-    take_mark(replica, dirty, slot);
-    if (atomic_load(&dirty->fresh[slot / 64]) & bit) {
-        set_mark(replica, dirty, slot);
-    }
-}
-
-void
-inside_dirty_drop(struct replica *replica, uint32_t target, uint32_t slot)
-{
-    struct dirty *dirty = atomic_load(&replica->dirty[target]);
-
-    if (dirty != NULL) take_mark(replica, dirty, slot);
-}
-
 void
 replica_unsettle(struct replica *replica, uint32_t slot)
 {
@@ -352,7 +212,7 @@ replica_unsettle(struct replica *replica, uint32_t slot)
     atomic_fetch_add_explicit(&replica->wanted, 1, memory_order_relaxed);
 }
 
-/* ---- forgotten ---- */
+/* ---- copies in doubt ---- */
 
 void
 replica_doubt_all(struct replica *replica)
@@ -376,8 +236,8 @@ replica_doubt_all(struct replica *replica)
 }
 
 void
-inside_set_repaired(struct replica *replica, uint32_t slot,
-                    struct stamp repaired, struct stamp forgotten)
+replica_set_repaired(struct replica *replica, uint32_t slot,
+                     struct stamp repaired, struct stamp forgotten)
 {
     const struct ring_list *list = ring_map_list(replica_map(replica), slot);
     bool is_lacking = false;
@@ -418,134 +278,54 @@ replica_is_relic(struct replica *replica, uint32_t from,
            counter_is_after(here.value, forgotten);
 }
 
-/* ---- copies kept for others ---- */
+/* ---- what a copy is worth to others ---- */
 
-void
-replica_standin(struct replica *replica)
+enum worth
+replica_worth(const struct replica *replica, const struct ring_map *map,
+              uint32_t slot)
 {
-    if (atomic_load_explicit(&replica->hints, memory_order_acquire) != NULL)
-        return;
-    lock_take(&replica->standin_lock);
-    if (atomic_load(&replica->hints) == NULL) {
-        atomic_store(&replica->held, store_new_like(replica->store));
-        atomic_store_explicit(
-            &replica->hints,
-            hints_new(atomic_load_explicit(&replica->hints_max_bytes,
-                                           memory_order_relaxed)),
-            memory_order_release);
+    const struct slot_state *state = &replica->slots[slot];
+
+    if (state->is_partial && (state->is_settled || state->is_kept))
+        return WORTH_PARTIAL;
+    if (ring_list_owns(ring_map_list(map, slot), replica->self)) {
+        return state->is_settled  ? WORTH_SETTLED
+               : state->is_gained ? WORTH_FILLING
+                                  : WORTH_NONE;
     }
-    lock_drop(&replica->standin_lock);
-}
-
-void
-replica_drop_held(struct replica *replica, uint32_t slot, uint64_t hash,
-                  int64_t wall_ms)
-{
-    struct store *held = atomic_load(&replica->held);
-    struct hints *hints = atomic_load(&replica->hints);
-    struct record record;
-
-    if (held == NULL) return;
-    store_lock(held, slot);
-    if (!hints_has(hints, slot, hash) &&
-        store_record_of(held, slot, hash, wall_ms, &record)) {
-        struct store_key key = store_key(held, record.db, record.key);
-
-        (void)store_drop_version(held, slot, hash, store_newest(held, &key),
-                                 wall_ms);
-    }
-    store_unlock(held, slot);
-}
-
-/* An owner of the slot but this node and `from`, one that can be reached if
- * there is any. */
-static uint32_t
-heir(const struct replica *replica, uint32_t slot, uint32_t from)
-{
-    const struct ring_list *list = ring_map_list(replica_map(replica), slot);
-    uint32_t found = RING_NOBODY, i;
-
-    for (i = 0; i < list->count; i++) {
-        uint32_t number = list->owners[i];
-
-        if (number == replica->self || number == from) continue;
-        if (replica_health(replica, number) & PEER_REACHABLE) return number;
-        if (found == RING_NOBODY) found = number;
-    }
-    return found;
-}
-
-void
-replica_pass_hint(struct replica *replica, uint32_t from,
-                  const struct hint *hint, int64_t wall_ms)
-{
-    struct hints *hints = atomic_load(&replica->hints);
-    uint32_t to = heir(replica, hint->slot, from);
-
-    hints_done(hints, from, hint); /* first: there is room for as many */
-    if (to == RING_NOBODY || !hints_put(hints, to, hint))
-        replica_drop_held(replica, hint->slot, hint->hash, wall_ms);
+    return state->is_kept ? WORTH_SETTLED : WORTH_NONE;
 }
 
 bool
-replica_has_hint_room(struct replica *replica, size_t bytes, uint32_t hints)
+replica_has_slot(const struct replica *replica, const struct ring_map *map,
+                 uint32_t slot)
 {
-    struct store_stats stats = {0};
-    uint64_t count = replica_hint_count(replica) + hints;
+    const struct ring_list *list = ring_map_list(map, slot);
 
-    store_stats(atomic_load(&replica->held), &stats);
-    return stats.object_bytes + bytes + count * HINT_BYTES <=
-           atomic_load(&replica->hints_max_bytes);
+    if (ring_list_owns(list, replica->self) || list->pending == replica->self ||
+        replica->slots[slot].is_kept)
+        return true;
+    /* it may have what others have not, once it is known what was deleted */
+    return store_slot_entries(replica->store, slot) > 0 &&
+           !replica->slots[slot].is_doubtful;
 }
+
+/* ---- stubs ---- */
 
 void
-replica_adopt(struct replica *replica, const struct store_key *key,
-              const struct record *record, int64_t wall_ms)
+replica_note_stub(struct replica *replica, uint32_t slot)
 {
-    replica->slots[key->slot].brought++;
-    (void)replica_merge(replica, key, record,
-                        replica_tenure_of(replica, key->slot, record->stamp),
-                        wall_ms, NULL);
+    struct slot_state *state = &replica->slots[slot];
+
+    if (state->is_lacking_values) return;
+    state->is_lacking_values = true;
+    atomic_fetch_add(&replica->lacking, 1);
 }
 
-static void
-adopt_held(struct replica *replica, struct store *held, uint32_t slot,
-           uint64_t hash, int64_t wall_ms)
+bool
+replica_uses_stubs(const struct replica *replica)
 {
-    struct record record;
-    struct store_key key;
-
-    if (!store_record_of(held, slot, hash, wall_ms, &record)) return;
-    key = store_key(held, record.db, record.key);
-    store_lock(replica->store, slot);
-    replica_adopt(replica, &key, &record, wall_ms);
-    store_unlock(replica->store, slot);
-}
-
-void
-replica_adopt_held(struct replica *replica, uint32_t slot, int64_t wall_ms)
-{
-    struct store *held = atomic_load(&replica->held);
-    struct store_entry entries[ADOPT_ENTRIES];
-    uint64_t from = 0;
-
-    if (held == NULL) return;
-    do {
-        uint32_t count, i;
-
-        store_lock(held, slot);
-        count = store_entries(held, slot, from, ADOPT_ENTRIES, entries, &from);
-        for (i = 0; i < count; i++)
-            adopt_held(replica, held, slot, entries[i].hash, wall_ms);
-        store_unlock(held, slot);
-    } while (from != 0);
-}
-
-uint64_t
-replica_hint_count(const struct replica *replica)
-{
-    struct hints *hints =
-        atomic_load_explicit(&replica->hints, memory_order_acquire);
-
-    return hints != NULL ? hints_count(hints) : 0;
+    return !atomic_load(&replica->is_alone) &&
+           (atomic_load(&replica->is_lean) || store_has_stubs(replica->store) ||
+            atomic_load(&replica->lacking) > 0);
 }

@@ -1,19 +1,30 @@
 /*
- * Asking for tenures: one stamp for many slots, one frame for each owner.
+ * An election asks for one stamp for many slots, with one frame per owner.
  *
- * 1. The stamp is above all clocks and promises of these slots here.
+ * 1. The stamp is above the local clocks and promises of all these slots.
  * 2. This node promises it to itself.
- * 3. TENURE goes to the slots' other owners that can be reached.
- * 4. All have answered, or enough have and the rest is late, or time is up:
- *    each slot is won, won short (sloppy: some owner could not be reached), or
- *    asked for again, above the stamps that stood against it. Who is slow, and
- *    can be reached, is asked again for longer: what it has, others have seen.
+ * 3. TENURE goes to the slots' other reachable owners.
+ * 4. The election ends when all have answered, when enough have and the rest
+ * are late, or at its timeout. Each slot is then won, won short, or retried
+ * above the stamps that refused it. A slow but reachable owner is retried for a
+ *    while before a short tenure is taken, because it may have acknowledged
+ *    writes.
  *
- * An ask dies with its map: an answer for other lists is worth nothing.
+ * A new map aborts all elections.
  */
-#include "replica/keeper_inside.h"
+#include "replica/tenure.h"
 
 #include "base/memory.h"
+#include "replica/replica.h"
+#include "replica/slot_groups.h"
+#include "replica/tenure_history.h"
+
+enum {
+    ASK_WAIT_MS = 200, /* for answers to TENURE */
+    ASK_MORE_MS = 20,  /* for the remaining answers, once there are enough */
+    ASK_LATE_MS =
+        400, /* for reachable owners, before a short tenure is taken */
+};
 
 static bool
 is_reachable(const struct keeper *keeper, uint32_t number)
@@ -119,7 +130,7 @@ take_at_once(struct keeper *keeper, uint32_t slot)
         wire_put_u64(&keeper->scratch, stamp.bits);
         wire_put_varint(&keeper->scratch, 1);
         slots_put_group(&keeper->scratch, &group);
-        (void)inside_send(keeper, list->owners[i], FRAME_TENURE, 0,
+        (void)keeper_send(keeper, list->owners[i], FRAME_TENURE, 0,
                           buf_bytes(&keeper->scratch));
     }
     return true;
@@ -191,7 +202,7 @@ send_ask(struct keeper *keeper, struct ask *ask, struct ask_peer *peer)
     }
     mem_free(slots);
     peer->is_lost = !is_reachable(keeper, peer->number) ||
-                    !inside_send(keeper, peer->number, FRAME_TENURE,
+                    !keeper_send(keeper, peer->number, FRAME_TENURE,
                                  ask->request, buf_bytes(&keeper->scratch));
 }
 
@@ -592,7 +603,7 @@ decide(struct keeper *keeper, struct ask *ask)
         }
     }
     ask_free(ask);
-    inside_replan(keeper);
+    keeper_replan(keeper);
 }
 
 static bool

@@ -1,6 +1,7 @@
 /*
  * Stories of nodes: joins, stand-ins, numbers, links that come and go.
  */
+#include "replica/loan.h"
 #include "sim/story.h"
 #include "support/scaled.h"
 

@@ -2,6 +2,7 @@
  * Planned changes that clients must not notice: graceful stops, joins, leaves.
  * SIM_SEEDS=N in the environment runs the scenarios under load with N seeds.
  */
+#include "replica/loan.h"
 #include "sim/inside.h"
 #include "sim/steady_load.h"
 #include "sim/story.h"

@@ -19,6 +19,7 @@
 #include "sim/check.h"
 
 #include "base/memory.h"
+#include "repair/held.h"
 #include "sim/churn.h"
 #include "sim/probes.h"
 #include "support/scaled.h"
@@ -202,7 +203,7 @@ crash(struct world *world, struct totals *totals)
 
     /* Hints are in no log, and a wipe may take the only other copy. */
     if (with_churn && sim_is_up(world->sim, node) &&
-        replica_hint_count(sim_replica(world->sim, node)) > 0)
+        held_hint_count(sim_replica(world->sim, node)) > 0)
         is_kept = false;
     if (!is_kept && !world->may_lose) return;
     if (!sim_is_up(world->sim, node) || !may_lose_hints(world, node)) return;

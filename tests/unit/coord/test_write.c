@@ -1,6 +1,8 @@
 /* Writes: execution, forwarding, copies, refusals and hints. */
 #include "cluster.h"
 #include "coord/frames.h"
+#include "replica/dirty.h"
+#include "replica/tenure_history.h"
 
 static bool
 is_dirty(uint32_t at, uint32_t target, const char *key)

@@ -1,5 +1,7 @@
 /* The small functions: promises, the primary, dirty marks. */
-#include "replica/inside.h"
+#include "replica/dirty.h"
+#include "replica/loan.h"
+#include "replica/tenure_history.h"
 #include "world.h"
 
 static struct stamp
@@ -186,16 +188,16 @@ CASE(replica, a_dirty_mark_outlives_a_comparison_that_began_before_it)
     replica_mark_dirty(replica, 7, 10);
     cr_expect(replica_dirty_count(replica, 7) == 2);
     cr_expect(atomic_load(&replica->dirty_slots) == 2);
-    inside_dirty_begin(replica, 7, 9);
+    dirty_begin(replica, 7, 9);
     replica_mark_dirty(replica, 7, 9);
-    inside_dirty_end(replica, 7, 9);
+    dirty_end(replica, 7, 9);
     cr_expect(replica_is_dirty(replica, 7, 9));
-    inside_dirty_begin(replica, 7, 9);
-    inside_dirty_end(replica, 7, 9);
+    dirty_begin(replica, 7, 9);
+    dirty_end(replica, 7, 9);
     cr_expect(replica_is_dirty(replica, 7, 9) == false);
     cr_expect(replica_is_dirty(replica, 7, 10));
     cr_expect(replica_dirty_count(replica, 8) == 0);
-    inside_dirty_drop(replica, 7, 10);
+    dirty_drop(replica, 7, 10);
     cr_expect(atomic_load(&replica->dirty_slots) == 0);
     unmake(replica);
 }

@@ -1,6 +1,8 @@
 /* Copies: settled after a restart, filled in a newcomer, given up. */
 #include "world.h"
 
+#include "repair/held.h"
+
 #include <pthread.h>
 #include <stdio.h>
 
@@ -449,7 +451,7 @@ CASE(settle, a_stand_in_that_becomes_an_owner_has_what_it_kept_for_others)
     }
     world_put(world, 1, 0, name, "kept");
     key = store_key(world->nodes[1].store, 0, bytes_str(name));
-    replica_standin(replica);
+    held_init(replica);
     cr_assert(
         store_record(world->nodes[1].store, &key, world->wall_ms, &record));
     cr_assert(store_merge(atomic_load(&replica->held), &key, &record,

@@ -1,6 +1,9 @@
 #include "world.h"
 
 #include "base/rng.h"
+#include "repair/answer.h"
+#include "repair/held.h"
+#include "replica/tenure_history.h"
 
 #include <stdio.h>
 
@@ -117,6 +120,7 @@ world_stop(struct world *world, uint32_t number)
     struct node_of_world *node = &world->nodes[number];
 
     keeper_free(node->keeper);
+    held_free(node->replica);
     replica_free(node->replica);
     store_free(node->store);
     ring_map_free(node->map);

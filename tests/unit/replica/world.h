@@ -6,7 +6,7 @@
 #ifndef UNIT_REPLICA_WORLD_H
 #define UNIT_REPLICA_WORLD_H
 
-#include "replica/keeper.h"
+#include "repair/keeper.h"
 #include "support/case.h"
 
 #define WALL INT64_C(1790000000000)

@@ -1,0 +1,34 @@
+/*
+ * evict.h - decide whether a key that an owner lacks was evicted or missed.
+ *
+ * The slot must be locked unless a function says otherwise.
+ */
+#ifndef REPLICA_EVICT_H
+#define REPLICA_EVICT_H
+
+#include "replica/replica.h"
+
+/* A settled owner with evicted-through `evicted` lacks the version `newest`.
+ * Drop it here too and return true if it counts as evicted. Return false if
+ * that owner should get it: this node holds the tenure, or the version is
+ * newer. */
+bool replica_drop_evicted(struct replica *replica, uint32_t slot, uint64_t hash,
+                          struct stamp newest, struct stamp evicted,
+                          int64_t wall_ms);
+/* Return true if this node holds the tenure, lacks the key, and has evicted up
+ * to the record. */
+bool replica_was_evicted(const struct replica *replica,
+                         const struct store_key *key,
+                         const struct record *record);
+/* The evicted-through to report to others; STAMP_NEVER unless the copy is
+ * settled. */
+struct stamp replica_evicted(const struct replica *replica, uint32_t slot);
+/* Adopt another owner's evicted-through, unless it is far in the future. */
+void replica_learn_evicted(struct replica *replica, uint32_t slot,
+                           struct stamp evicted, int64_t wall_ms);
+/* Apply an EVICT frame. Return false if it is malformed. No lock may be held.
+ */
+bool replica_take_evict(struct replica *replica, uint32_t from,
+                        struct bytes payload, int64_t wall_ms);
+
+#endif

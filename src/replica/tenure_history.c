@@ -1,0 +1,239 @@
+#include "replica/tenure_history.h"
+
+#include "persist/journal.h"
+#include "replica/replica.h"
+
+/* Into an array of `room`, the newest first. The oldest falls out, and is the
+ * newest of the dropped then. False: it was there, or is that one. */
+static bool
+insert(struct stamp *tenures, uint32_t room, struct stamp *dropped,
+       struct stamp tenure)
+{
+    struct stamp out = tenures[room - 1];
+    uint32_t at = 0, i;
+
+    while (at < room && tenures[at].bits > tenure.bits)
+        at++;
+    if (at < room && tenures[at].bits == tenure.bits) return false;
+    if (at == room) out = tenure;
+    for (i = room - 1; i > at; i--)
+        tenures[i] = tenures[i - 1];
+    if (at < room) tenures[at] = tenure;
+    dropped->bits = max_u64(dropped->bits, out.bits);
+    return at < room;
+}
+
+/* A full disk keeps what it has left for cleaning. Until there is room again
+ * nothing that is written under the tenure comes into the slot; and if the
+ * process ends before, the others tell of it when copies are compared. */
+static void
+log_tenure(struct replica *replica, uint32_t slot, struct stamp tenure,
+           bool is_short)
+{
+    if (replica_is_disk_full(replica)) {
+        replica->slots[slot].has_unlogged = true;
+    } else {
+        journal_tenure(replica->store, slot, tenure, is_short);
+    }
+}
+
+void
+replica_saw_tenure(struct replica *replica, uint32_t slot, struct stamp tenure)
+{
+    struct slot_state *state = &replica->slots[slot];
+
+    if (LIKELY(state->full[0].bits == tenure.bits)) return;
+    if (insert(state->full, TENURES_KEPT, &state->full_dropped, tenure))
+        log_tenure(replica, slot, tenure, false);
+}
+
+/* Return true if `tenure` extends a run of short tenures of one node. Keeping
+ * the first and last of a run is enough. A primary that keeps retrying would
+ * otherwise fill the list, after which its unacknowledged writes of an earlier
+ * full tenure could no longer be recognised as out of tenure. */
+static bool
+extends_short_run(const struct slot_state *state, struct stamp tenure)
+{
+    return tenure.bits > state->few[0].bits &&
+           state->few[1].bits > state->full[0].bits &&
+           stamp_node(state->few[0]) == stamp_node(tenure) &&
+           stamp_node(state->few[1]) == stamp_node(tenure);
+}
+
+void
+replica_saw_short(struct replica *replica, uint32_t slot, struct stamp tenure)
+{
+    struct slot_state *state = &replica->slots[slot];
+
+    if (state->few[0].bits == tenure.bits) return;
+    if (extends_short_run(state, tenure)) {
+        state->few[0] = tenure;
+        log_tenure(replica, slot, tenure, true);
+        return;
+    }
+    if (insert(state->few, SHORTS_KEPT, &state->few_dropped, tenure))
+        log_tenure(replica, slot, tenure, true);
+}
+
+/* ---- in the log ---- */
+static void
+load_tenure(void *self, uint32_t slot, struct stamp tenure, bool is_short)
+{
+    if (is_short) {
+        replica_saw_short(self, slot, tenure);
+    } else {
+        replica_saw_tenure(self, slot, tenure);
+    }
+}
+
+static void
+write_some(struct replica *replica, uint32_t slot, const struct stamp *tenures,
+           uint32_t room, bool is_short)
+{
+    uint32_t i;
+
+    for (i = 0; i < room && tenures[i].bits != 0; i++)
+        journal_tenure(replica->store, slot, tenures[i], is_short);
+}
+
+/* Those that had no room, too: when they are read back they have none again. */
+static void
+write_tenures(void *self, uint32_t slot)
+{
+    struct replica *replica = self;
+    const struct slot_state *state = &replica->slots[slot];
+
+    write_some(replica, slot, state->full, TENURES_KEPT, false);
+    write_some(replica, slot, &state->full_dropped, 1, false);
+    write_some(replica, slot, state->few, SHORTS_KEPT, true);
+    write_some(replica, slot, &state->few_dropped, 1, true);
+}
+
+static void
+log_again(struct replica *replica)
+{
+    uint32_t slot;
+
+    for (slot = 0; slot < replica->slot_count; slot++) {
+        store_lock(replica->store, slot);
+        if (replica->slots[slot].has_unlogged) write_tenures(replica, slot);
+        replica->slots[slot].has_unlogged = false;
+        store_unlock(replica->store, slot);
+    }
+}
+
+void
+replica_note_disk(struct replica *replica, bool is_full)
+{
+    if (LIKELY(replica_is_disk_full(replica) == is_full)) return;
+    if (!is_full) log_again(replica); /* before copies come in */
+    atomic_store(&replica->is_disk_full, is_full);
+    if (!is_full) log_again(replica); /* what was seen meanwhile */
+}
+
+static bool
+has_tenure(const void *self, uint32_t slot, struct stamp tenure, bool is_short)
+{
+    const struct replica *replica = self;
+    const struct slot_state *state = &replica->slots[slot];
+    const struct stamp *tenures = is_short ? state->few : state->full;
+    uint32_t room = is_short ? SHORTS_KEPT : TENURES_KEPT, i;
+    struct stamp dropped = is_short ? state->few_dropped : state->full_dropped;
+
+    for (i = 0; i < room && tenures[i].bits > tenure.bits; i++)
+        ;
+    return tenure.bits != 0 && ((i < room && tenures[i].bits == tenure.bits) ||
+                                dropped.bits == tenure.bits);
+}
+
+void
+replica_log_tenures(struct replica *replica)
+{
+    const struct store_tenures tenures = {load_tenure, write_tenures,
+                                          has_tenure, replica};
+
+    store_set_tenures(replica->store, &tenures);
+}
+
+/* ---- which tenure a version belongs to ---- */
+
+/* The latest of its minter's that began before it; STAMP_NEVER. */
+static struct stamp
+latest_of(const struct stamp *tenures, uint32_t count, struct stamp stamp)
+{
+    uint32_t i;
+
+    for (i = 0; i < count && tenures[i].bits != 0; i++) {
+        if (tenures[i].bits <= stamp.bits &&
+            stamp_node(tenures[i]) == stamp_node(stamp)) {
+            return tenures[i];
+        }
+    }
+    return STAMP_NEVER;
+}
+
+struct stamp
+replica_short_of(const struct replica *replica, uint32_t slot,
+                 struct stamp stamp)
+{
+    const struct slot_state *state = &replica->slots[slot];
+    struct stamp full = latest_of(state->full, TENURES_KEPT, stamp);
+    struct stamp few = latest_of(state->few, SHORTS_KEPT, stamp);
+
+    return few.bits > full.bits ? few : STAMP_NEVER;
+}
+
+struct stamp
+replica_tenure_of(const struct replica *replica, uint32_t slot,
+                  struct stamp stamp)
+{
+    const struct slot_state *state = &replica->slots[slot];
+    struct stamp full = latest_of(state->full, TENURES_KEPT, stamp);
+    struct stamp few = latest_of(state->few, SHORTS_KEPT, stamp);
+
+    if (max_u64(few.bits, state->few_dropped.bits) > full.bits)
+        return STAMP_NEVER;
+    /* whoever has a version was told its tenure: that one was dropped */
+    return full.bits != 0 ? full : state->full_dropped;
+}
+
+static bool
+has_other_since(const struct stamp *tenures, uint32_t count, uint32_t self,
+                struct stamp tenure)
+{
+    uint32_t i;
+
+    for (i = 0; i < count && tenures[i].bits > tenure.bits; i++) {
+        if (stamp_node(tenures[i]) != self) return true;
+    }
+    return false;
+}
+
+bool
+replica_is_sole_since(const struct replica *replica, uint32_t slot,
+                      struct stamp tenure)
+{
+    const struct slot_state *state = &replica->slots[slot];
+    uint32_t self = replica->self;
+
+    return state->promised_to == self &&
+           state->full_dropped.bits <= tenure.bits &&
+           state->few_dropped.bits <= tenure.bits &&
+           !has_other_since(state->full, TENURES_KEPT, self, tenure) &&
+           !has_other_since(state->few, SHORTS_KEPT, self, tenure);
+}
+
+bool
+replica_is_out(const struct replica *replica, uint32_t slot, struct stamp stamp,
+               struct stamp tenure)
+{
+    const struct slot_state *state = &replica->slots[slot];
+    uint32_t i;
+
+    if (tenure.bits == 0) return false;
+    for (i = 0; i < TENURES_KEPT && state->full[i].bits > tenure.bits; i++) {
+        if (state->full[i].bits > stamp.bits) continue;
+        return stamp_node(state->full[i]) != stamp_node(stamp);
+    }
+    return false;
+}

@@ -479,6 +479,7 @@ static const char *const families[] = {
     "bitmap",
     "connection",
     "expire",
+    "hyperloglog",
     "keys",
     "multi",
     "newer",

@@ -36,6 +36,7 @@ EXTRA_DIST += redis-compat/README redis-compat/DIFFERENCES \
 	redis-compat/grammar/expire.txt redis-compat/grammar/keys.txt \
 	redis-compat/grammar/multi.txt redis-compat/grammar/newer.txt \
 	redis-compat/grammar/server.txt redis-compat/grammar/string.txt \
+	redis-compat/grammar/hyperloglog.txt \
 	redis-compat/clients/package.json \
 	redis-compat/clients/package-lock.json \
 	redis-compat/clients/ioredis.js redis-compat/clients/node-redis.js \

@@ -9,6 +9,7 @@
 
 extern const struct cmd_spec cmd_string_table[];
 extern const struct cmd_spec cmd_bitmap_table[];
+extern const struct cmd_spec cmd_hyperloglog_table[];
 extern const struct cmd_spec cmd_keys_table[];
 extern const struct cmd_spec cmd_expire_table[];
 extern const struct cmd_spec cmd_multi_table[];

@@ -74,4 +74,5 @@ src_libkula_a_SOURCES += \
 	src/command/syntax.h \
 	src/command/table.c \
 	src/command/write_class.c \
-	src/command/write_class.h
+	src/command/write_class.h \
+	src/command/data/hyperloglog.c

@@ -184,7 +184,7 @@ X(LIST_COMPRESS_DEPTH, "list-compress-depth", INT, KEPT, 0, "0", 0, INT_TOP, NON
 X(SET_MAX_INTSET_ENTRIES, "set-max-intset-entries", INT, KEPT, 0, "512", 0, LONG_TOP, NONE, NO_TYPE) \
 X(ZSET_MAX_LISTPACK_ENTRIES, "zset-max-listpack-entries", INT, KEPT, 0, "128", 0, LONG_TOP, NONE, NO_TYPE) \
 X(ZSET_MAX_LISTPACK_VALUE, "zset-max-listpack-value", MEMORY, KEPT, 0, "64", 0, LONG_TOP, NONE, NO_TYPE) \
-X(HLL_SPARSE_MAX_BYTES, "hll-sparse-max-bytes", MEMORY, KEPT, 0, "3000", 0, LONG_TOP, NONE, NO_TYPE) \
+X(HLL_SPARSE_MAX_BYTES, "hll-sparse-max-bytes", MEMORY, WORKS, 0, "3000", 0, LONG_TOP, NONE, NONE) \
 X(STREAM_NODE_MAX_BYTES, "stream-node-max-bytes", MEMORY, KEPT, 0, "4096", 0, LONG_TOP, NONE, NO_TYPE) \
 X(STREAM_NODE_MAX_ENTRIES, "stream-node-max-entries", INT, KEPT, 0, "100", 0, LONG_TOP, NONE, NO_TYPE) \
 X(BUSY_REPLY_THRESHOLD, "busy-reply-threshold", INT, KEPT, 0, "5000", 0, LONG_TOP, NONE, NO_SCRIPTS)

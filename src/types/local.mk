@@ -1,2 +1,4 @@
 src_libkula_a_SOURCES += \
-	src/types/collection.h
+	src/types/collection.h \
+	src/types/hll.c \
+	src/types/hll.h

@@ -140,3 +140,19 @@ tests_fuzz_fuzz_gossip_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_fuzz_gossip_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_gossip_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
+
+check_PROGRAMS += tests/fuzz/replay_hll
+tests_fuzz_replay_hll_SOURCES = \
+	tests/fuzz/fuzz_hll.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_hll_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_hll_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/hll
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_hll
+tests_fuzz_fuzz_hll_SOURCES = tests/fuzz/fuzz_hll.c
+tests_fuzz_fuzz_hll_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_hll_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_hll_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif

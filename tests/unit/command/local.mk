@@ -9,6 +9,7 @@ tests_unit_command_test_command_SOURCES = \
 	tests/unit/command/test_command.c \
 	tests/unit/command/test_connection.c \
 	tests/unit/command/test_expire.c \
+	tests/unit/command/test_hyperloglog.c \
 	tests/unit/command/test_info.c \
 	tests/unit/command/test_introspect.c \
 	tests/unit/command/test_keys.c \

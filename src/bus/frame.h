@@ -62,7 +62,7 @@ enum frame_type {
     FRAME_LEND = 24, /* tenures of these slots, for one command, please */
     FRAME_LENT = 25,
     FRAME_BACK = 26, /* they are yours again */
-    /* replica/: tenures, comparison */
+    /* replica/ and repair/: tenures, comparison */
     FRAME_TENURE = 32,
     FRAME_PROMISE = 33,
     FRAME_DIGESTS = 34,

@@ -105,7 +105,7 @@ is_filled(const struct keeper *keeper, const struct kept_slot *kept,
 
 /* What this node knew that others lack is forgotten with its memory: any of
  * them may lack anything. And those who are asked once more say up to where the
- * slot is repaired (round.c). */
+ * slot is repaired (repair/round.c). */
 static void
 mark_all(struct keeper *keeper, uint32_t slot)
 {

@@ -38,6 +38,12 @@ uint64_t collection_count(const struct collection *collection);
 /* Approximate size of all names and values. */
 uint64_t collection_payload_bytes(const struct collection *collection);
 bool collection_has_failed(const struct collection *collection);
+/* Return true if the elements are packed into one small array. */
+bool collection_is_small(const struct collection *collection);
+/* The key's expiry time in Unix milliseconds; 0: never. */
+int64_t collection_expiry_ms(const struct collection *collection);
+/* The contents of TYPE_BYTES. */
+struct bytes collection_bytes(const struct collection *collection);
 
 /* Return false if there is no such element. */
 bool collection_find(const struct collection *collection, struct bytes name,
@@ -82,8 +88,14 @@ void collection_insert(struct collection *collection, uint64_t rank,
 void collection_set(struct collection *collection, uint64_t rank,
                     struct bytes value);
 /* Overwrite part of a value, extending it with zeros as needed. The change set
- * holds only the new bytes. For lists and streams. */
+ * holds only the new bytes. For lists, streams, and TYPE_BYTES at rank 0. */
 void collection_patch(struct collection *collection, uint64_t rank,
                       uint32_t offset, struct bytes bytes);
+
+void collection_set_expiry(struct collection *collection, int64_t expire_ms);
+/* Remove up to `most` expired hash fields. */
+void collection_remove_expired(struct collection *collection, uint64_t most);
+/* Give an empty replacement the elements and expiry time of `from`, in O(1). */
+void collection_copy(struct collection *to, const struct collection *from);
 
 #endif

@@ -1,0 +1,188 @@
+/*
+ * A replica runs the operations through the same functions as the primary did,
+ * with the same mode and stamp, so both end with the same marks.
+ */
+#include "types/change_set.h"
+
+#include "types/operation.h"
+
+enum {
+    FLAG_MODE = 0x03,
+    FLAG_REVOCABLE = 0x04,
+    FLAG_FOLDS = 0x08,
+    FLAG_OVERLAY = 0x10,
+    FLAG_TYPE_SHIFT = 5,
+    SWEEP_MARKS = 4, /* looked at in each marked change */
+};
+
+static size_t
+header_bytes(uint8_t flags)
+{
+    return flags & FLAG_OVERLAY ? 29 : 21;
+}
+
+void
+change_set_begin(struct collection *collection, struct change *change)
+{
+    bool is_unfenced = change->mode == CHANGE_UNFENCED;
+    uint64_t version = is_unfenced ? 0 : overlay_version(collection);
+    struct stamp base = collection->stamp;
+    uint32_t flags = change->mode;
+
+    collection->change = change;
+    change->is_changed = false;
+    if (change->ops == NULL) return;
+    if (change->is_revocable) flags |= FLAG_REVOCABLE;
+    if (is_unfenced && collection->overlay != NULL)
+        base = collection->overlay->base;
+    flags |= (version != 0 ? FLAG_OVERLAY : 0u) | (uint32_t)collection->type
+                                                      << FLAG_TYPE_SHIFT;
+    wire_put_u8(change->ops, (uint8_t)flags);
+    wire_put_u64(change->ops, base.bits);
+    if (version != 0) wire_put_u64(change->ops, version);
+    wire_put_u64(change->ops, change->stamp.bits);
+    wire_put_u32(change->ops, 0);
+}
+
+static void
+advance(struct collection *collection, const struct change *change, bool folds,
+        struct stamp through)
+{
+    struct overlay *overlay = collection->overlay;
+
+    collection->stamp.bits =
+        max_u64(collection->stamp.bits, change->stamp.bits);
+    if (change->mode == CHANGE_UNFENCED) return;
+    collection->is_revocable = change->is_revocable;
+    if (LIKELY(overlay == NULL)) return;
+    overlay->base = change->stamp;
+    if (change->mode == CHANGE_FENCED) overlay->unmarked = change->stamp;
+    if (folds) overlay_fold(collection);
+    overlay_sweep(collection, through, SWEEP_MARKS);
+}
+
+bool
+change_set_end(struct collection *collection, struct stamp through)
+{
+    const struct change *change = collection->change;
+    bool folds = change->mode == CHANGE_FENCED &&
+                 overlay_is_obsolete(collection, through);
+    struct buf *ops = change->ops;
+    size_t header;
+
+    collection->change = NULL;
+    if (!change->is_changed) return false;
+    advance(collection, change, folds, through);
+    if (ops == NULL) return true;
+    header = header_bytes((uint8_t)ops->data[0]);
+    if (folds) ops->data[0] |= FLAG_FOLDS;
+    bytes_put_little(ops->data + header - 4, ops->used - header, 4);
+    return true;
+}
+
+bool
+change_set_read(struct wire_reader *reader, struct change_set *out)
+{
+    const char *start = reader->at;
+    uint8_t flags = wire_u8(reader);
+
+    out->type = flags >> FLAG_TYPE_SHIFT;
+    out->mode = flags & FLAG_MODE;
+    out->is_revocable = flags & FLAG_REVOCABLE;
+    out->folds = flags & FLAG_FOLDS;
+    out->base.bits = wire_u64(reader);
+    out->overlay_version = flags & FLAG_OVERLAY ? wire_u64(reader) : 0;
+    out->stamp.bits = wire_u64(reader);
+    out->operations = wire_take(reader, wire_u32(reader));
+    if (reader->is_bad) return false;
+    out->whole = bytes_of(start, (size_t)(reader->at - start));
+    if (!type_is_map(out->type) && out->mode != CHANGE_FENCED) return false;
+    return out->type >= TYPE_HASH && out->type <= TYPE_BYTES &&
+           out->mode <= CHANGE_UNFENCED && out->base.bits < out->stamp.bits &&
+           out->stamp.bits >> 63 == 0;
+}
+
+bool
+change_set_fits(const struct change_set *set,
+                const struct collection *collection)
+{
+    const struct overlay *overlay = collection->overlay;
+
+    if (set->type != collection->type) return false;
+    if (set->mode == CHANGE_UNFENCED) {
+        return set->base.bits <=
+               (overlay != NULL ? overlay->base : collection->stamp).bits;
+    }
+    return set->base.bits == collection->stamp.bits &&
+           set->overlay_version == overlay_version(collection);
+}
+
+static bool
+run_one(struct collection *collection, const struct operation *operation)
+{
+    const struct element *element = &operation->element;
+
+    switch (operation->code) {
+    case OPERATION_PUT: (void)collection_put(collection, element); break;
+    case OPERATION_REMOVE:
+        (void)collection_remove(collection, element->name);
+        break;
+    case OPERATION_REMOVE_RANGE:
+        collection_remove_range(collection, operation->rank, operation->count);
+        break;
+    case OPERATION_INSERT:
+        collection_insert(collection, operation->rank, element->value);
+        break;
+    case OPERATION_SET:
+        collection_set(collection, operation->rank, element->value);
+        break;
+    case OPERATION_PATCH:
+        collection_patch(collection, operation->rank,
+                         (uint32_t)operation->count, element->value);
+        break;
+    case OPERATION_EXPIRE:
+        collection_set_expiry(collection, element->expire_ms);
+        break;
+    case OPERATION_MARK:
+        if (collection->change != NULL ||
+            operation->mark.stamp.bits > collection->stamp.bits) {
+            return false;
+        }
+        overlay_put(collection, &operation->mark);
+        break;
+    }
+    return !collection->has_failed;
+}
+
+bool
+change_set_run(struct collection *collection, struct bytes operations)
+{
+    struct wire_reader reader = wire_reader(operations);
+    struct operation operation;
+
+    while (reader.at < reader.end) {
+        if (!operation_read(&reader, collection, &operation) ||
+            !run_one(collection, &operation)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool
+change_set_apply(const struct change_set *set, struct collection *collection,
+                 struct stamp through)
+{
+    struct change change = {.mode = set->mode,
+                            .is_revocable = set->is_revocable,
+                            .stamp = set->stamp};
+    bool is_fine;
+
+    collection->change = &change;
+    collection->now_ms = 0;
+    is_fine = change_set_run(collection, set->operations);
+    collection->change = NULL;
+    if (is_fine && (change.is_changed || set->mode != CHANGE_UNFENCED))
+        advance(collection, &change, set->folds, through);
+    return is_fine;
+}

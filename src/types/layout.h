@@ -1,0 +1,120 @@
+/*
+ * layout.h - how a collection is held in memory, and its lifetime.
+ *
+ * Command handlers do not need this; they use collection.h.
+ */
+#ifndef TYPES_LAYOUT_H
+#define TYPES_LAYOUT_H
+
+#include "base/buf.h"
+#include "types/collection.h"
+#include "types/tree.h"
+#include "version/stamp.h"
+
+/* The contents of TYPE_BYTES; shared like a tree node. */
+struct blob {
+    struct tree_node node;
+    size_t size, room;
+    char data[];
+};
+
+/* The recent writes to a map that must merge by element; see overlay.h. */
+struct overlay {
+    struct tree marks;
+    struct stamp base;     /* the last fenced write */
+    struct stamp unmarked; /* the last write that has no marks */
+    struct stamp floor;    /* a concurrent deletion of the key */
+    struct stamp newest;   /* of all marks and the floor */
+    uint64_t digest;       /* of the unfenced marks */
+    uint32_t unfenced_count;
+    uint32_t hand; /* rank at which expired shields are sought */
+};
+
+/* Recent change sets, for owners that have fallen behind; see backlog.h. */
+struct backlog {
+    char *data;
+    size_t used, room;
+};
+
+/* The numbers are part of the log and bus formats. */
+enum change_mode {
+    CHANGE_FENCED,   /* under a full tenure */
+    CHANGE_MARKED,   /* likewise, but other owners may be writing too */
+    CHANGE_UNFENCED, /* the next primary may not learn of it in time */
+};
+
+/* The write in progress. */
+struct change {
+    enum change_mode mode;
+    struct stamp stamp;
+    struct buf *ops; /* receives the operations; NULL: not recorded */
+    /* It is void unless the next full tenure finds it at its start. */
+    bool is_revocable;
+    bool is_changed;
+};
+
+struct collection {
+    struct pool *pool;
+    struct tree elements; /* in rank order */
+    struct tree index;    /* sorted set: by name; hash: by expiry time */
+    struct blob *blob;
+    struct overlay *overlay;
+    struct backlog *backlog;
+    struct change *change; /* NULL while an image is loaded */
+    struct stamp stamp;    /* of the newest write */
+    struct stamp horizon;  /* unfenced writes up to here are obsolete */
+    int64_t expire_ms;     /* of the key; 0: never */
+    int64_t now_ms;        /* hash fields that expired before this are hidden */
+    uint8_t type;          /* enum value_type */
+    bool is_hashed;        /* a map that has outgrown one leaf */
+    bool is_revocable;     /* of the last fenced write; see struct change */
+    bool has_failed;
+};
+
+static inline bool
+type_is_map(uint32_t type)
+{
+    return type >= TYPE_HASH && type <= TYPE_ZSET;
+}
+
+void layout_init(struct collection *collection, struct pool *pool,
+                 enum value_type type);
+void layout_deinit(struct collection *collection);
+/* Make `to` a snapshot of `from` in O(1), without its backlog. */
+void layout_share(struct collection *to, const struct collection *from);
+/* Move a collection into a block of the pool, leaving `from` empty. */
+struct collection *layout_move_to_heap(struct collection *from);
+void layout_destroy(struct collection *collection); /* NULL is fine */
+
+void layout_drop_overlay(struct collection *collection);
+void layout_drop_backlog(struct collection *collection);
+void layout_drop_blob(struct collection *collection);
+
+/* Return true if the elements fit one leaf and need no index. */
+bool layout_is_small(const struct collection *collection);
+/* Return true if a small map has no space for an entry of this size. */
+bool layout_is_outgrown(const struct collection *collection, size_t size);
+/* Estimate the memory in use, without the backlog. */
+uint64_t layout_memory(const struct collection *collection);
+/* The key under which a hashed map keeps `name`. */
+struct tree_key layout_hashed_key(const struct collection *collection,
+                                  struct bytes name);
+/* A key that sorts by `number` first. */
+static inline struct tree_key
+layout_number_key(uint64_t number, struct bytes name)
+{
+    struct tree_key key = {.head_size = 8, .name = name};
+
+    bytes_put_little(key.head, __builtin_bswap64(number), 8);
+    return key;
+}
+
+/* Skip the first `size` bytes, or all if there are fewer. */
+static inline struct bytes
+layout_after(struct bytes bytes, size_t size)
+{
+    if (bytes.size <= size) return bytes_of("", 0);
+    return bytes_of(bytes.data + size, bytes.size - size);
+}
+
+#endif

@@ -1,0 +1,43 @@
+/*
+ * pool.h - memory for the collections of one store.
+ *
+ * The pool counts what its blocks occupy, so that maxmemory covers them. It
+ * also queues large trees, which are freed a piece at a time (tree_sweep).
+ * Any thread may call these functions.
+ */
+#ifndef TYPES_POOL_H
+#define TYPES_POOL_H
+
+#include "base/hash.h"
+#include "base/lock.h"
+
+/* Requests up to this size cannot fail. */
+enum { POOL_MUST_BYTES = 64 * 1024 };
+
+struct pool {
+    const struct hash_key *hash_key; /* borrowed; orders hashed elements */
+    _Atomic int64_t bytes;
+    struct lock lock;
+    void **garbage; /* owned */
+    _Atomic uint32_t garbage_count;
+    uint32_t garbage_room;
+};
+
+void pool_init(struct pool *pool, const struct hash_key *hash_key);
+/* All blocks must have been given back. */
+void pool_deinit(struct pool *pool);
+uint64_t pool_bytes(const struct pool *pool);
+
+/* Like realloc. `had` is the size of `old`, or 0. Return NULL, leaving `old`
+ * intact, if a size above POOL_MUST_BYTES is not available. */
+WARN_UNUSED void *pool_resize(struct pool *pool, void *old, size_t had,
+                              size_t size);
+/* Zeroed; at most POOL_MUST_BYTES. */
+void *pool_take(struct pool *pool, size_t size);
+void pool_give(struct pool *pool, void *block, size_t size);
+
+void pool_push_garbage(struct pool *pool, void *block);
+/* Return NULL if the queue is empty. */
+void *pool_pop_garbage(struct pool *pool);
+
+#endif

@@ -1,0 +1,67 @@
+/*
+ * type_ops.h - what differs between the types of collections.
+ *
+ * These functions only maintain the trees. Recording, merging and encoding are
+ * the same for all types and build on them. A function that runs out of memory
+ * sets has_failed.
+ */
+#ifndef TYPES_TYPE_OPS_H
+#define TYPES_TYPE_OPS_H
+
+#include "types/layout.h"
+
+enum { ELEMENT_BYTES_MAX = 512 * 1024 * 1024 };
+
+/* A member is NULL if the type has no such operation. */
+struct type_ops {
+    /* Decode an entry of collection->elements. */
+    void (*decode)(const struct collection *collection, struct bytes entry,
+                   struct element *out);
+    /* Also finds expired hash fields. */
+    bool (*find)(const struct collection *collection, struct bytes name,
+                 struct element *out);
+    enum put_outcome (*put)(struct collection *collection,
+                            const struct element *element);
+    bool (*remove)(struct collection *collection, struct bytes name);
+    /* For types whose ranks are the same on every owner. */
+    void (*remove_range)(struct collection *collection, uint64_t rank,
+                         uint64_t count);
+    void (*patch)(struct collection *collection, uint64_t rank, uint32_t offset,
+                  struct bytes bytes);
+    uint64_t (*rank)(const struct collection *collection,
+                     enum collection_key key, const struct element *bound,
+                     bool or_equal);
+};
+
+extern const struct type_ops hash_ops, set_ops, sorted_set_ops, list_ops,
+    stream_ops, byte_string_ops;
+
+static inline const struct type_ops *
+type_ops_of(const struct collection *collection)
+{
+    switch (collection->type) {
+    case TYPE_HASH: return &hash_ops;
+    case TYPE_SET: return &set_ops;
+    case TYPE_ZSET: return &sorted_set_ops;
+    case TYPE_LIST: return &list_ops;
+    case TYPE_STREAM: return &stream_ops;
+    default: return &byte_string_ops;
+    }
+}
+
+/* Count the hash fields that expired before `now_ms`. */
+uint64_t hash_expired_count(const struct collection *collection,
+                            int64_t now_ms);
+/* Return the name of the field that expires first. One must exist. */
+struct bytes hash_first_expiring(const struct collection *collection);
+/* Return the time at which the last field expires, or 0 if one never does. */
+int64_t hash_last_expiry_ms(const struct collection *collection);
+
+/* Decode an entry of a sorted set's index. */
+void sorted_set_decode_index(struct bytes entry, struct element *out);
+
+void list_insert(struct collection *collection, uint64_t rank,
+                 struct bytes value);
+void list_set(struct collection *collection, uint64_t rank, struct bytes value);
+
+#endif

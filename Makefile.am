@@ -78,6 +78,7 @@ include src/object/local.mk
 include src/types/local.mk
 include src/store/local.mk
 include src/persist/local.mk
+include src/txn/local.mk
 include src/member/local.mk
 include src/command/local.mk
 include src/replica/local.mk

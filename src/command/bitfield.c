@@ -7,6 +7,7 @@
  */
 #include "base/number.h"
 #include "command/data.h"
+#include "command/string_patch.h"
 
 __extension__ typedef __int128 wide;
 
@@ -165,12 +166,16 @@ load_bits(struct bytes text, uint64_t offset, uint32_t bits)
 }
 
 static void
-save_bits(char *text, uint64_t offset, uint32_t bits, uint64_t value)
+save_bits(struct string_patch *patch, uint64_t offset, uint32_t bits,
+          uint64_t value)
 {
+    size_t size = (offset % 8 + bits + 7) / 8;
+    char text[9];
     uint32_t i;
 
+    memcpy(text, patch->text.data + offset / 8, size);
     for (i = 0; i < bits; i++) {
-        uint64_t at = offset + i;
+        uint64_t at = offset % 8 + i;
         unsigned char mask = (unsigned char)(0x80 >> (at % 8));
         unsigned char byte = (unsigned char)text[at / 8];
 
@@ -178,6 +183,7 @@ save_bits(char *text, uint64_t offset, uint32_t bits, uint64_t value)
                                            : (unsigned char)(byte & ~mask);
         text[at / 8] = (char)byte;
     }
+    string_patch_write(patch, offset / 8, bytes_of(text, size));
 }
 
 /* The low bits of a sum, read as the field's type. */
@@ -244,7 +250,8 @@ fresh_value(const struct field *field, enum overflow overflow, wide old,
 
 static void
 change_field(struct reply *reply, const struct field *field,
-             enum overflow overflow, struct bytes text, char *value)
+             enum overflow overflow, struct bytes text,
+             struct string_patch *value)
 {
     wide old = read_field(text, field), fresh;
 
@@ -276,14 +283,15 @@ would_change(struct cmd_call *call, struct bytes text)
     return false;
 }
 
-/* The last walk. `value`, which is `text`, is NULL if no bit changes. */
+/* The last walk. `value` is NULL if no bit changes. */
 static void
-run_fields(struct cmd_call *call, struct bytes text, char *value)
+run_fields(struct cmd_call *call, struct bytes text, struct string_patch *value)
 {
     struct fields fields = {.call = call, .at = 2};
     struct field field = {.kind = FIELD_GET};
 
     while (next_field(&fields, &field) == NEXT_FIELD) {
+        if (value != NULL) text = value->text;
         if (field.kind == FIELD_GET) {
             reply_int(call->reply, (int64_t)read_field(text, &field));
         } else {
@@ -298,7 +306,7 @@ bitfield(struct cmd_call *call, bool is_read_only)
     char scratch[OBJECT_TEXT_ROOM];
     struct bytes text = {NULL, 0};
     struct object *object;
-    char *value = NULL;
+    struct string_patch patch, *value = NULL;
     uint32_t count;
     size_t size;
 
@@ -316,17 +324,12 @@ bitfield(struct cmd_call *call, bool is_read_only)
     if (size > 0 && size <= text.size && !would_change(call, text)) {
         data_mark_raw(object);
     } else if (size > 0) {
-        if (size < text.size) size = text.size;
-        if (store_edit(call->store, &call->key, size, call->wall_ms, &value) !=
-            ERR_OK) {
-            data_no_memory(call);
-            return;
-        }
-        text = bytes_of(value, size);
+        if (!string_patch_begin(call, &call->key, object, size, &patch)) return;
+        value = &patch;
     }
     reply_array(call->reply, count);
     run_fields(call, text, value);
-    if (value != NULL) store_edit_done(call->store, &call->key);
+    if (value != NULL) string_patch_end(call, value);
 }
 
 void

@@ -3,6 +3,7 @@
  */
 #include "base/number.h"
 #include "command/data.h"
+#include "command/string_patch.h"
 
 /* The bit argument's offset, or the error. */
 static bool
@@ -34,7 +35,6 @@ run_setbit(struct cmd_call *call)
     struct object *object;
     int64_t offset, bit;
     size_t byte;
-    char *value;
     bool old;
 
     if (!offset_arg(call, 2, &offset)) return;
@@ -50,17 +50,13 @@ run_setbit(struct cmd_call *call)
     byte = (size_t)(offset >> 3);
     old = bit_at(text, offset);
     if (byte >= text.size || old != (bit == 1)) {
-        size_t size = byte >= text.size ? byte + 1 : text.size;
-        unsigned char mask = (unsigned char)(0x80 >> (offset & 7));
+        int mask = 0x80 >> (offset & 7);
+        int had = byte < text.size ? text.data[byte] : 0;
+        char value = (char)(bit == 1 ? had | mask : had & ~mask);
 
-        if (store_edit(call->store, &call->key, size, call->wall_ms, &value) !=
-            ERR_OK) {
-            data_no_memory(call);
+        if (!string_patch_once(call, &call->key, object, byte,
+                               bytes_of(&value, 1)))
             return;
-        }
-        value[byte] = (char)(bit == 1 ? (unsigned char)value[byte] | mask
-                                      : (unsigned char)value[byte] & ~mask);
-        store_edit_done(call->store, &call->key);
     } else {
         data_mark_raw(object);
     }

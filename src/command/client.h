@@ -65,8 +65,8 @@ struct client {
     struct op *ops, *last_op; /* the router's: under way, oldest first */
     uint32_t op_count;
     struct client_slots *op_slots; /* the router's: of those; NULL: few */
-    size_t op_bytes;              /* of their arguments and replies */
-    size_t op_largest;            /* reply lately */
+    size_t op_bytes;               /* of their arguments and replies */
+    size_t op_largest;             /* reply lately */
     struct client_wrote wrote;
     struct quorum quorum; /* KULA.QUORUM: what it says itself */
     bool is_due;          /* the router will say so at the end of the turn */

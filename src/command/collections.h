@@ -7,7 +7,9 @@
  *
  * The dispatcher commits when the handler returns. A collection that is left
  * empty is deleted. If memory ran out, the dispatcher rolls back every change
- * and replaces the handler's reply with OOM.
+ * and replaces the handler's reply with OOM. A handler must not change or
+ * delete an open key through store.h while it still uses or has changed the
+ * handle.
  */
 #ifndef COMMAND_COLLECTIONS_H
 #define COMMAND_COLLECTIONS_H
@@ -31,6 +33,11 @@ struct collection *cmd_open_write(struct cmd_call *call,
 struct collection *cmd_open_new(struct cmd_call *call,
                                 const struct store_key *key,
                                 enum value_type type, bool keeps_expiry);
+/* Commit now, for a handler that must know the result. All handles become
+ * invalid. On failure, the reply from `reply_start` on is replaced with OOM. */
+bool cmd_commit(struct cmd_call *call, size_t reply_start);
+/* Return false while the ring's feature level does not allow collections. */
+bool cmd_has_collections(const struct cmd_call *call);
 
 /*
  * Report that a blocking command found nothing. The handler still writes the

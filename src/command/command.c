@@ -13,6 +13,7 @@
 
 #include "base/err.h"
 #include "command/call_stats.h"
+#include "command/collections.h"
 #include "command/disk_values.h"
 #include "command/gates.h"
 #include "command/key_locks.h"
@@ -20,10 +21,19 @@
 #include "persist/journal.h"
 
 static inline void
+run_handler(struct cmd_call *call)
+{
+    size_t start = call->reply->out.used;
+
+    call->spec->run(call);
+    if (UNLIKELY(call->env->txn.is_open)) (void)cmd_commit(call, start);
+}
+
+static inline void
 run_whole(struct cmd_call *call)
 {
     if (LIKELY(!disk_values_may_be_needed(call)) || disk_values_load(call))
-        call->spec->run(call);
+        run_handler(call);
 }
 
 /* With the slots locked; the guard may refuse. */

@@ -33,6 +33,7 @@
 #include "ring/slot.h"
 #include "store/store.h"
 #include "store/tier.h"
+#include "txn/txn.h"
 
 enum { CMD_ARGS_ANY = -1 };
 
@@ -288,6 +289,8 @@ struct cmd_shared {
     _Atomic bool is_twin;    /* and never will be: another has its id */
     /* No key can be served here: INFO does not report role:master. */
     _Atomic bool is_unavailable;
+    /* The ring's feature level does not allow collections yet. */
+    _Atomic bool lacks_collections;
     struct load_facts loading;
     struct log *_Atomic log; /* NULL: none; stays valid once it was here */
     struct log_facts log_facts;
@@ -339,6 +342,7 @@ struct cmd_env {
     struct buf scratch;        /* for a handler's use during one call */
     struct rng rng;            /* for SPOP and the like; seeded by the node */
     struct cmd_limits limits;  /* cmd_env_refresh() */
+    struct txn txn;            /* see collections.h */
     struct cmd_recent recent;
     uint64_t ticks;         /* when the command before ended, this one began */
     struct store_key *keys; /* of the present command; owned, grows */

@@ -48,13 +48,19 @@ data_is_whole(struct cmd_call *call, const struct object *object)
     return false;
 }
 
+void
+data_wrong_type(struct cmd_call *call)
+{
+    reply_error(
+        call->reply,
+        "WRONGTYPE Operation against a key holding the wrong kind of value");
+}
+
 bool
 data_is_text(struct cmd_call *call, const struct object *object)
 {
     if (object_type(object) == TYPE_STRING) return data_is_whole(call, object);
-    reply_error(
-        call->reply,
-        "WRONGTYPE Operation against a key holding the wrong kind of value");
+    data_wrong_type(call);
     return false;
 }
 

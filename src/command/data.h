@@ -19,6 +19,7 @@ void data_syntax_error(struct cmd_call *call);
 /* The store had no memory for a write: -OOM. */
 void data_no_memory(struct cmd_call *call);
 void data_bad_expire_time(struct cmd_call *call);
+void data_wrong_type(struct cmd_call *call);
 void data_number_error(struct cmd_call *call);
 void data_option_error(struct cmd_call *call, struct bytes option);
 

@@ -3,6 +3,7 @@
  * sense inside Redis is not there.
  */
 #include "command/admin.h"
+#include "command/key_info.h"
 
 #include "base/log_line.h"
 #include "base/number.h"
@@ -71,7 +72,8 @@ debug_object(struct cmd_call *call)
                        "serializedlength:%zu lru:%u lru_seconds_idle:%lld "
                        "heat:%u",
                        (unsigned long long)object->stamp.bits,
-                       object_redis_encoding(object), object_value(object).size,
+                       key_info_encoding(call->store, object),
+                       key_info_value_bytes(object),
                        (unsigned)(call->wall_ms / 1000 - idle_s) & 0xffffffu,
                        (long long)idle_s, store_heat(call->store, &key));
         reply_status(call->reply, text);

@@ -4,6 +4,7 @@
  */
 #include "base/number.h"
 #include "command/data.h"
+#include "store/collection_view.h"
 
 enum expire_flag {
     EXPIRE_IF_NONE = 1 << 0,   /* NX */
@@ -86,7 +87,7 @@ expire_for(struct cmd_call *call, enum data_expiry kind)
     if (!parse_time(call, kind, &at_ms)) return;
     object = cmd_peek(call, &call->key);
     if (object == NULL ||
-        !flags_allow(flags, object_expiry_ms(object), at_ms)) {
+        !flags_allow(flags, store_key_expiry_ms(object), at_ms)) {
         reply_int(call->reply, 0);
         return;
     }
@@ -134,7 +135,7 @@ read_expiry(struct cmd_call *call, int64_t *at_ms)
         reply_int(call->reply, -2);
         return false;
     }
-    *at_ms = object_expiry_ms(object);
+    *at_ms = store_key_expiry_ms(object);
     if (*at_ms > 0) return true;
     reply_int(call->reply, -1);
     return false;
@@ -191,7 +192,7 @@ run_persist(struct cmd_call *call)
 {
     struct object *object = cmd_peek(call, &call->key);
 
-    if (object == NULL || object_expiry_ms(object) == 0) {
+    if (object == NULL || store_key_expiry_ms(object) == 0) {
         reply_int(call->reply, 0);
         return;
     }

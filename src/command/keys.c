@@ -4,7 +4,10 @@
 #include "base/glob.h"
 #include "base/number.h"
 #include "command/admin.h"
+#include "command/collections.h"
 #include "command/data.h"
+#include "command/key_info.h"
+#include "store/collection_view.h"
 
 /* ---- a few keys by name ---- */
 
@@ -50,21 +53,32 @@ run_touch(struct cmd_call *call)
     reply_int(call->reply, found);
 }
 
-static const char *
-type_name(const struct object *object)
-{
-    return object_type(object) == TYPE_STRING ? "string" : "unknown";
-}
-
 static void
 run_type(struct cmd_call *call)
 {
     struct object *object = data_read_quietly(call, &call->key);
 
-    reply_status(call->reply, object == NULL ? "none" : type_name(object));
+    reply_status(call->reply, object == NULL
+                                  ? "none"
+                                  : value_type_name(object_type(object)));
 }
 
 /* ---- the same value under another name or number ---- */
+
+/* The copy shares its elements with the original until either changes. */
+static bool
+copy_collection(struct cmd_call *call, const struct object *object,
+                const struct store_key *key)
+{
+    struct collection *copy =
+        cmd_open_new(call, key, object_type(object), false);
+    struct collection_view view;
+
+    if (copy == NULL) return false;
+    collection_copy(copy, collection_view_open(&view, call->store, object));
+    collection_view_close(&view);
+    return cmd_commit(call, call->reply->out.used);
+}
 
 /*
  * Writes the value and expiry of `object` under another key. A counter
@@ -85,6 +99,8 @@ put_copy(struct cmd_call *call, const struct object *object,
     };
 
     if (!data_is_whole(call, object)) return false;
+    if (object_type(object) != TYPE_STRING)
+        return copy_collection(call, object, key);
     write.parts[0] = object_text(object, scratch);
     if (store_put(call->store, key, &write, call->wall_ms, NULL) == ERR_OK)
         return true;
@@ -332,7 +348,7 @@ visit_for_scan(void *context, const struct object *object)
     size_t size;
 
     if (options->has_type &&
-        !bytes_is_nocase(options->type, type_name(object))) {
+        !bytes_is_nocase(options->type, value_type_name(object_type(object)))) {
         return;
     }
     if (options->has_pattern && !glob_match(options->pattern, name, false))
@@ -447,7 +463,7 @@ run_object_encoding(struct cmd_call *call)
     struct object *object = read_inspected(call);
 
     if (object != NULL)
-        reply_bulk_str(call->reply, object_redis_encoding(object));
+        reply_bulk_str(call->reply, key_info_encoding(call->store, object));
 }
 
 static void
@@ -493,7 +509,7 @@ run_object_refcount(struct cmd_call *call)
     int64_t value;
 
     if (object == NULL) return;
-    if (strcmp(object_redis_encoding(object), "int") == 0 &&
+    if (strcmp(key_info_encoding(call->store, object), "int") == 0 &&
         object_int(object, &value) && value >= 0 && value < SHARED_INTS) {
         reply_int(call->reply, INT32_MAX);
         return;

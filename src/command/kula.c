@@ -37,13 +37,21 @@ kind_of(const struct record *record)
 {
     if (record->kind != RECORD_VALUE) return "tombstone";
     if (record_is_stub(record)) return "stub";
+    if (record->form == FORM_INDIRECT)
+        return value_type_name(collection_type(record->source));
+    if (record->form == FORM_INLINE)
+        return value_type_name(record_inline_type(record));
     return record_is_counter(record) ? "counter" : "string";
 }
 
 static void
 put_value(struct reply *reply, const struct record *record)
 {
-    if (record->kind != RECORD_VALUE || record_is_stub(record)) {
+    if (record->form == FORM_INDIRECT &&
+        collection_type(record->source) == TYPE_BYTES) {
+        reply_bulk(reply, collection_bytes(record->source));
+    } else if (record->kind != RECORD_VALUE || record_is_stub(record) ||
+               record_is_collection(record)) {
         reply_null(reply);
     } else if (record_is_counter(record)) {
         reply_bulk_int(reply, counter_sum(record->value));

@@ -9,6 +9,8 @@ src_libkula_a_SOURCES += \
 	src/command/client_line.c \
 	src/command/client_line.h \
 	src/command/cluster_table.c \
+	src/command/collections.c \
+	src/command/collections.h \
 	src/command/command.c \
 	src/command/command.h \
 	src/command/config_cmd.c \
@@ -37,6 +39,8 @@ src_libkula_a_SOURCES += \
 	src/command/introspect.c \
 	src/command/introspect_docs.c \
 	src/command/introspect_table.c \
+	src/command/key_info.c \
+	src/command/key_info.h \
 	src/command/key_locks.c \
 	src/command/key_locks.h \
 	src/command/key_specs.c \
@@ -70,6 +74,8 @@ src_libkula_a_SOURCES += \
 	src/command/string.c \
 	src/command/string_edit.c \
 	src/command/string_inside.h \
+	src/command/string_patch.c \
+	src/command/string_patch.h \
 	src/command/syntax.c \
 	src/command/syntax.h \
 	src/command/table.c \

@@ -409,11 +409,11 @@ run_mget(struct cmd_call *call)
         struct object *object = cmd_read(call, &key);
 
         end = call->reply->out.used;
+        if (object != NULL && object_type(object) != TYPE_STRING) object = NULL;
         if (object != NULL && !data_is_whole(call, object)) {
             string_drop_reply(call->reply, start, end);
             return;
         }
-        /* what is no string reads as missing here */
         string_reply(call, object);
     }
 }

@@ -4,6 +4,7 @@
 #include "base/number.h"
 #include "command/data.h"
 #include "command/string_inside.h"
+#include "command/string_patch.h"
 
 #include <math.h>
 
@@ -129,21 +130,13 @@ text_size(const struct object *object)
 
 /* Puts `part` at `offset` of the value, which grows to fit. */
 static void
-write_part(struct cmd_call *call, size_t old_size, size_t offset,
+write_part(struct cmd_call *call, const struct object *object, size_t offset,
            struct bytes part)
 {
-    size_t size = offset + part.size;
-    char *value;
+    size_t size = max_u64(offset + part.size, text_size(object));
 
-    if (size < old_size) size = old_size;
-    if (store_edit(call->store, &call->key, size, call->wall_ms, &value) !=
-        ERR_OK) {
-        data_no_memory(call);
-        return;
-    }
-    if (part.size > 0) memcpy(value + offset, part.data, part.size);
-    store_edit_done(call->store, &call->key);
-    reply_int(call->reply, (int64_t)size);
+    if (string_patch_once(call, &call->key, object, offset, part))
+        reply_int(call->reply, (int64_t)size);
 }
 
 void
@@ -165,7 +158,7 @@ string_append(struct cmd_call *call)
         return;
     }
     if (data_fits(call, (int64_t)size, part.size))
-        write_part(call, size, size, part);
+        write_part(call, object, size, part);
 }
 
 void
@@ -188,7 +181,7 @@ string_setrange(struct cmd_call *call)
         return;
     }
     if (data_fits(call, offset, part.size))
-        write_part(call, size, (size_t)offset, part);
+        write_part(call, object, (size_t)offset, part);
 }
 
 void

@@ -174,6 +174,7 @@ merge_incoming(struct coord *coord, const struct incoming *incoming,
     case STORE_STORED:
     case STORE_COVERED: return 0;
     case STORE_BEATEN: return NACK_BEATEN;
+    case STORE_PENDING:
     case STORE_LACKING: return NACK_LACKING;
     case STORE_FULL: return NACK_FULL;
     }

@@ -12,8 +12,9 @@
 
 enum {
     FEATURE_LEVEL_RELEASE_1 = 1,
-    FEATURE_LEVEL_TOPOLOGY = 2, /* leave, remove, replace, weights, spares */
-    FEATURE_LEVEL_MAX = FEATURE_LEVEL_TOPOLOGY,
+    FEATURE_LEVEL_TOPOLOGY = 2,    /* leave, remove, replace, weights, spares */
+    FEATURE_LEVEL_COLLECTIONS = 3, /* data types, change sets, blocking */
+    FEATURE_LEVEL_MAX = FEATURE_LEVEL_COLLECTIONS,
 };
 
 struct bus_link;

@@ -610,7 +610,7 @@ write_missed(struct worker *worker, struct log *log)
     uint32_t i;
 
     for (i = 0; i < MISSED_A_TICK; i++) {
-        uint64_t from;
+        uint64_t from, bytes;
 
         if (!upkeep->has_missed) {
             uint32_t slot = log_take_missed(log);
@@ -622,10 +622,13 @@ write_missed(struct worker *worker, struct log *log)
         }
         if (!log_has_room(log, 2 * SLICE_BYTES)) return;
         from = upkeep->missed.from;
+        bytes = upkeep->missed.bytes;
         upkeep->has_missed = !rewrite_step(worker->env->shared->store,
                                            &upkeep->missed, SLICE_BYTES);
         /* a large value, for which there is no room yet */
-        if (upkeep->has_missed && upkeep->missed.from == from) return;
+        if (upkeep->has_missed && upkeep->missed.from == from &&
+            upkeep->missed.bytes - bytes < SLICE_BYTES)
+            return;
     }
 }
 

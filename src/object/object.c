@@ -16,6 +16,11 @@ object_text(const struct object *object, char scratch[OBJECT_TEXT_ROOM])
     struct bytes value = object_value(object);
 
     if (object_is_plain_string(object)) return value;
+    if (object_is_indirect(object)) {
+        struct object_indirect indirect = object_indirect(object);
+
+        return bytes_of(indirect.text, indirect.text_size);
+    }
     ASSERT(object_is_counter(object));
     return bytes_of(scratch, number_format_int(scratch, counter_sum(value)));
 }
@@ -27,7 +32,8 @@ object_int(const struct object *object, int64_t *value)
         *value = counter_sum(object_value(object));
         return true;
     }
-    return number_parse_int(object_value(object), value);
+    return !object_is_collection(object) &&
+           number_parse_int(object_value(object), value);
 }
 
 struct stamp
@@ -66,6 +72,8 @@ version_of_more(const struct object *object)
     }
     if (object_is_counter(object))
         version = counter_version(object_value(object));
+    if (object_is_indirect(object))
+        version ^= object_indirect(object).overlay_version;
     if (object->flags & OBJECT_EXPIRY)
         version ^= cells_expiry_version(object_expiry_stamp(object));
     return version;
@@ -86,7 +94,8 @@ object_redis_encoding(const struct object *object)
     int64_t ignored;
     struct bytes value = object_value(object);
 
-    if (object->flags & OBJECT_RAW) return "raw";
+    if (object_is_indirect(object) || (object->flags & OBJECT_RAW))
+        return "raw";
     if (object->flags & OBJECT_TEXT)
         return value.size <= EMBEDDED_MAX ? "embstr" : "raw";
     if (value.size <= 20 || object_is_counter(object)) {
@@ -132,12 +141,20 @@ object_bytes(const struct object *object)
     return size;
 }
 
+uint64_t
+object_total_bytes(const struct object *object)
+{
+    if (LIKELY(!object_is_indirect(object))) return object_bytes(object);
+    return object_bytes(object) + object_indirect(object).memory_bytes;
+}
+
 uint32_t
 object_checksum(const struct object *object)
 {
     const uint32_t more = OBJECT_TOMBSTONE | OBJECT_SIBLINGS;
 
     if (!object_is_readable(object)) return object->check;
+    if (UNLIKELY(object_is_indirect(object))) return 0;
     if (LIKELY((object->flags & more) == 0))
         return checksum_of(object_value(object));
     return (object->flags & OBJECT_TOMBSTONE

@@ -17,7 +17,8 @@
  *              the counter's base, has seen (version/vector.h)
  *   siblings   u32 bytes, then the concurrent writes (siblings.h)
  *
- * A tombstone has no value. Its expiry, if any, is that of the expired value.
+ * A tombstone has no value, unless it is an emptied map that keeps its overlay
+ * (types/overlay.h). Its expiry, if any, is that of the expired value.
  *
  * The log stores objects byte for byte, so this layout is a format. An object
  * in the store may be accessed only under its slot's lock.
@@ -48,16 +49,40 @@ enum { OBJECT_STUB_BYTES = 8 };
 
 /* Encoding and location as stored in three bits of objects and records. Only
  * code that builds or validates those formats uses it; all other code calls the
- * accessors below. Values 4 to 7 are unassigned. */
+ * accessors below.
+ *
+ * A small hash, set, sorted set or list is *inline*: its value is a packed
+ * array (types/image.h), which is compressed and moved to disk like a string.
+ * Bit 2 of its form is set, and OBJECT_RAW and OBJECT_TEXT hold its type minus
+ * one. Any other collection is *indirect*, and never appears in the log as an
+ * object. */
 enum object_form {
     FORM_PLAIN = 0,
     FORM_COUNTER = 1,
     FORM_EXTERNAL = 2, /* on disk or a stub; the value's length tells which */
     FORM_COMPRESSED = 3,
+    FORM_INLINE = 4,
+    FORM_INDIRECT = 5, /* struct object_indirect; in a record, an image */
+    FORM_INLINE_EXTERNAL = FORM_INLINE | FORM_EXTERNAL,
+    FORM_INLINE_COMPRESSED = FORM_INLINE | FORM_COMPRESSED,
+};
+
+struct collection;
+
+/* The value of an indirect object, which owns the collection. The other members
+ * repeat what this layer needs to know about it. */
+struct object_indirect {
+    struct collection *collection;
+    uint64_t overlay_version;
+    uint64_t memory_bytes;
+    const char *text; /* of TYPE_BYTES */
+    uint32_t text_size;
+    uint32_t type;
 };
 
 enum object_flag {
     OBJECT_FORM_MASK = 0x0007,
+    OBJECT_TYPE_SHIFT = 11, /* of an inline collection */
     OBJECT_DB_SHIFT = 3,
     OBJECT_DB_MASK = 0x0078,
     OBJECT_WIDE = 0x0080,
@@ -188,11 +213,56 @@ object_is_hidden(const struct object *object, int64_t wall_ms)
 
 /* ---- type, encoding and location ---- */
 
+/* Return true for every type but TYPE_STRING, so also for TYPE_BYTES. */
+static inline bool
+object_is_collection(const struct object *object)
+{
+    return object->flags & FORM_INLINE;
+}
+
+static inline bool
+object_is_indirect(const struct object *object)
+{
+    return object_form(object) == FORM_INDIRECT;
+}
+
+static inline struct object_indirect
+object_indirect(const struct object *object)
+{
+    struct object_indirect indirect;
+
+    memcpy(&indirect, object_value(object).data, sizeof(indirect));
+    return indirect;
+}
+
+static inline enum value_type
+object_inline_type(uint32_t flags)
+{
+    return (enum value_type)(1 + (flags >> OBJECT_TYPE_SHIFT & 3));
+}
+
+static inline enum value_type
+object_stored_type(const struct object *object)
+{
+    if (LIKELY(!object_is_collection(object))) return TYPE_STRING;
+    if (!object_is_indirect(object)) return object_inline_type(object->flags);
+    return (enum value_type)object_indirect(object).type;
+}
+
+/* The type as clients see it: never TYPE_BYTES. */
 static inline enum value_type
 object_type(const struct object *object)
 {
-    (void)object;
-    return TYPE_STRING; /* every assigned form is a string */
+    enum value_type type = object_stored_type(object);
+
+    return type == TYPE_BYTES ? TYPE_STRING : type;
+}
+
+/* Return true if the value is on disk or with other owners. */
+static inline bool
+object_is_external(const struct object *object)
+{
+    return (object_form(object) | FORM_INLINE) == FORM_INLINE_EXTERNAL;
 }
 
 /* A value outside memory reports ENCODING_PLAIN. It may turn out to be
@@ -201,14 +271,15 @@ static inline enum object_encoding
 object_encoding(const struct object *object)
 {
     if (object_form(object) == FORM_COUNTER) return ENCODING_COUNTER;
-    return object_form(object) == FORM_COMPRESSED ? ENCODING_COMPRESSED
-                                                  : ENCODING_PLAIN;
+    return (object_form(object) | FORM_INLINE) == FORM_INLINE_COMPRESSED
+               ? ENCODING_COMPRESSED
+               : ENCODING_PLAIN;
 }
 
 static inline enum object_location
 object_location(const struct object *object)
 {
-    if (LIKELY(object_form(object) != FORM_EXTERNAL)) return LOCATION_MEMORY;
+    if (LIKELY(!object_is_external(object))) return LOCATION_MEMORY;
     return object_value(object).size == OBJECT_STUB_BYTES
                ? LOCATION_OTHER_OWNERS
                : LOCATION_DISK;
@@ -231,14 +302,7 @@ object_is_plain_string(const struct object *object)
 static inline bool
 object_is_readable(const struct object *object)
 {
-    return LIKELY(object_form(object) <= FORM_COUNTER);
-}
-
-/* Return true if the value is on disk or with other owners. */
-static inline bool
-object_is_external(const struct object *object)
-{
-    return object_form(object) == FORM_EXTERNAL;
+    return LIKELY((object->flags & FORM_EXTERNAL) == 0);
 }
 
 static inline bool
@@ -287,5 +351,7 @@ struct bytes object_vector(const struct object *object);
 struct bytes object_siblings(const struct object *object);
 /* Bytes of the whole object (its heap cell may be larger). */
 size_t object_bytes(const struct object *object);
+/* The same plus an estimate for an indirect collection. */
+uint64_t object_total_bytes(const struct object *object);
 
 #endif

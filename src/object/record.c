@@ -27,7 +27,7 @@ flags_of(const struct record *record)
 
     if (record->kind == RECORD_VALUE) {
         flags = (uint32_t)record->form;
-        if (record->is_raw) flags |= FLAG_RAW;
+        if (record->is_raw || record->is_header) flags |= FLAG_RAW;
         if (record->is_text) flags |= FLAG_TEXT;
         if (record->floor.bits != 0) flags |= FLAG_FLOOR;
     }
@@ -52,6 +52,21 @@ put_vector(struct buf *out, const struct record *record)
     buf_must_add(out, record->vector.data, record->vector.size);
 }
 
+/* The size is a u32, so that it can be filled in afterwards. */
+static NOINLINE void
+put_image(struct buf *out, const struct record *record)
+{
+    size_t at = out->used;
+
+    wire_put_u32(out, 0);
+    if (record->source != NULL) {
+        record->write_image(record, out);
+    } else {
+        wire_put_raw(out, record->value);
+    }
+    bytes_put_little(out->data + at, out->used - at - 4, 4);
+}
+
 void
 record_write(struct buf *out, const struct record *record)
 {
@@ -70,8 +85,13 @@ record_write(struct buf *out, const struct record *record)
         if (flags & FLAG_FLOOR) wire_put_u64(out, record->floor.bits);
         if (flags & FLAG_EXPIRY) put_expiry(out, record);
         if (flags & FLAG_VECTOR) put_vector(out, record);
-        wire_put_bytes(out, record->value);
+        if (UNLIKELY(record->form == FORM_INDIRECT)) {
+            put_image(out, record);
+        } else {
+            wire_put_bytes(out, record->value);
+        }
         break;
+    case RECORD_CHANGES: wire_put_bytes(out, record->value); break;
     case RECORD_EXPIRY:
         put_expiry(out, record);
         wire_put_u64(out, record->before);
@@ -111,15 +131,33 @@ read_vector(struct wire_reader *reader, struct record *record)
            vector_ok(record->vector, record->stamp);
 }
 
+/* The store validates the elements when it merges them. */
+static bool
+read_collection(struct wire_reader *reader, uint32_t flags,
+                struct record *record)
+{
+    if (flags & (FLAG_FLOOR | FLAG_VECTOR)) return false;
+    if ((flags & FLAG_EXPIRY) && !read_expiry(reader, record)) return false;
+    if (record->form == FORM_INLINE) {
+        record->value = wire_bytes(reader);
+        return true;
+    }
+    record->is_header = record->is_raw;
+    record->is_raw = false;
+    record->value = wire_take(reader, wire_u32(reader));
+    return record->form == FORM_INDIRECT && !record->is_text;
+}
+
 static bool
 read_value(struct wire_reader *reader, uint32_t flags, struct record *record)
 {
     uint32_t form = flags & FLAG_FORM_MASK;
 
-    if (form > FORM_EXTERNAL) return false;
+    if (form == FORM_COMPRESSED) return false;
     record->form = (enum object_form)form;
     record->is_raw = flags & FLAG_RAW;
     record->is_text = flags & FLAG_TEXT;
+    if (form & FORM_INLINE) return read_collection(reader, flags, record);
     if (flags & FLAG_FLOOR) {
         record->floor.bits = wire_u64(reader);
         if (!stamp_is_ok(record->floor)) return false;
@@ -155,6 +193,9 @@ read_fields(struct wire_reader *reader, uint32_t flags, struct record *record)
 
     switch (record->kind) {
     case RECORD_VALUE: return read_value(reader, flags, record);
+    case RECORD_CHANGES:
+        record->value = wire_bytes(reader);
+        return flags == 0 && record->value.size > 0;
     case RECORD_EXPIRY:
         if (flags != 0 || !read_expiry(reader, record)) return false;
         record->before = wire_u64(reader);
@@ -183,7 +224,7 @@ record_read(struct wire_reader *reader, struct record *record)
 
     kind &= ~(uint32_t)KIND_SIBLINGS;
     record_begin(record, (enum record_kind)kind, (uint32_t)db, key, stamp);
-    if (reader->is_bad || kind < RECORD_VALUE || kind > RECORD_NOTHING)
+    if (reader->is_bad || kind < RECORD_VALUE || kind > RECORD_CHANGES)
         return false;
     if (db >= STORE_DBS) return false;
     if (record->key.size > STORE_KEY_MAX || !stamp_is_ok(record->stamp))

@@ -1,12 +1,13 @@
 /*
  * record.h - the serialized cells of a key, as nodes send them to each other.
  *
- *   VALUE      the whole key
+ *   VALUE      the whole key; of a large collection, only its image's header
  *   EXPIRY     the expiry cell alone. It applies only to the version `before`.
  *   TOMBSTONE  a deletion, whose stamp is also the key's floor. For an expired
- *              value it has the value's (or counter base's) stamp and its
- * expiry. FLOOR      a flush of one database in one slot NOTHING    a slot that
- * did not change. It takes part in an all-or-nothing batch of copies.
+ *              value it has the value's (or counter base's) stamp and expiry.
+ *   FLOOR      a flush of one database in one slot
+ *   NOTHING    a slot that did not change, in an all-or-nothing batch of copies
+ *   CHANGES    consecutive change sets of a collection (types/change_set.h)
  *
  * The README in this folder gives the byte format. tests/golden has samples.
  */
@@ -23,6 +24,7 @@ enum record_kind {
     RECORD_TOMBSTONE = 3,
     RECORD_FLOOR = 4,
     RECORD_NOTHING = 5,
+    RECORD_CHANGES = 6,
 };
 
 struct record {
@@ -30,8 +32,9 @@ struct record {
     uint32_t db;
     struct bytes key; /* borrowed */
     struct stamp stamp;
-    struct stamp floor;    /* VALUE: STAMP_NEVER if the type's usual one */
-    enum object_form form; /* VALUE: PLAIN, COUNTER, or EXTERNAL for a stub */
+    struct stamp floor; /* VALUE: STAMP_NEVER if the type's usual one */
+    enum object_form
+        form; /* VALUE: PLAIN, COUNTER, EXTERNAL (a stub), INLINE or INDIRECT */
     bool lacks_value; /* the value is on disk or compressed and was not loaded,
                        * so the record cannot be written */
     bool is_raw, is_text; /* VALUE of a string: see object.h */
@@ -43,7 +46,13 @@ struct record {
     struct bytes siblings; /* likewise */
     uint64_t before;       /* EXPIRY: object_version() before it */
     uint32_t slot;         /* FLOOR, NOTHING */
-    struct bytes value;    /* VALUE; borrowed */
+    struct bytes value;    /* VALUE, CHANGES; borrowed */
+    /* FORM_INDIRECT: the image is a header without operations. */
+    bool is_header;
+    /* FORM_INDIRECT from the local store: `value` is empty, and the image is
+     * encoded when the record is written. */
+    const struct collection *source;
+    void (*write_image)(const struct record *record, struct buf *out);
 };
 
 /* Initialize a record with only a key and a stamp. Assigning each field is
@@ -63,6 +72,8 @@ record_begin(struct record *record, enum record_kind kind, uint32_t db,
     record->expire_ms = 0;
     record->expire_stamp = STAMP_NEVER;
     record->vector = record->siblings = record->value = bytes_of(NULL, 0);
+    record->is_header = false;
+    record->source = NULL;
     record->before = 0;
     record->slot = 0;
 }
@@ -80,7 +91,20 @@ record_is_counter(const struct record *record)
     return record->form == FORM_COUNTER;
 }
 
-/* Return false for counters and stubs. */
+/* Return true for a collection's value or changes, including TYPE_BYTES. */
+static inline bool
+record_is_collection(const struct record *record)
+{
+    return (record->form & FORM_INLINE) || record->kind == RECORD_CHANGES;
+}
+
+static inline enum value_type
+record_inline_type(const struct record *record)
+{
+    return (enum value_type)(1 + record->is_raw + 2 * record->is_text);
+}
+
+/* Return false for counters, stubs and collections. */
 static inline bool
 record_is_plain_string(const struct record *record)
 {

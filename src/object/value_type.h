@@ -15,4 +15,14 @@ enum value_type {
     TYPE_BYTES = 6, /* a large string that is edited in place */
 };
 
+/* The name that TYPE replies with. */
+static inline const char *
+value_type_name(enum value_type type)
+{
+    static const char *const names[] = {"string", "hash",   "set",   "zset",
+                                        "list",   "stream", "string"};
+
+    return names[type];
+}
+
 #endif

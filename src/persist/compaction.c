@@ -9,6 +9,8 @@
 #include "persist/disk_tier.h"
 #include "persist/journal.h"
 #include "persist/journal_format.h"
+#include "persist/relog.h"
+#include "store/entry.h"
 #include "store/evict.h"
 #include "store/lookup.h"
 #include "store/observer.h"
@@ -22,6 +24,7 @@ is_at(const struct object *object, uint64_t place,
 {
     uint64_t known = object_place(object);
 
+    if (object_is_indirect(object)) return false;
     if (LIKELY(known != 0)) return known == place;
     return object->stamp.bits == image->stamp.bits;
 }
@@ -42,9 +45,13 @@ keep_entry(struct store *store, struct compaction *compaction,
         compaction->lacks_room = true;
         return 0;
     }
+    if (relog_defer(store, frame->slot, object)) {
+        compaction->is_relogging = true;
+        return 0;
+    }
     if (!is_external) {
         observer_write(store, frame->slot, object);
-        return LOG_FRAME_BYTES + object_bytes(object);
+        return LOG_FRAME_BYTES + object_total_bytes(object);
     }
     bytes = disk_tier_relog(store, frame->slot, object, frame->payload);
     if (bytes == 0) compaction->is_damaged = true;
@@ -69,6 +76,36 @@ keep_object(struct store *store, struct compaction *compaction,
     if (found.place.bucket != NULL && journal_log(store) != NULL &&
         is_at(place_object(found.place), place, &image)) {
         bytes = keep_entry(store, compaction, &found, frame);
+    }
+    store_unlock(store, key.slot);
+    return bytes;
+}
+
+/* A collection's place is that of its first piece. Writing it again makes the
+ * other pieces and its change sets obsolete. */
+static uint64_t
+keep_collection(struct store *store, struct compaction *compaction,
+                const struct log_frame *frame, uint64_t place)
+{
+    struct journal_collection piece;
+    struct store_key key;
+    struct found found;
+    uint64_t bytes = 0;
+
+    if (!journal_collection_read(frame, &piece) || piece.number > 0) return 0;
+    key = store_key(store, piece.db, piece.key);
+    if (key.slot != frame->slot) return 0;
+    store_lock(store, key.slot);
+    found = lookup_key(store, &key);
+    if (found.place.bucket != NULL && journal_log(store) != NULL &&
+        object_is_indirect(place_object(found.place))) {
+        struct object *object = place_object(found.place);
+
+        if (!(object->flags & OBJECT_PLACED))
+            (void)entry_add_place(store, key.slot, object);
+        found = lookup_key(store, &key);
+        if (object_place(place_object(found.place)) <= place)
+            bytes = keep_entry(store, compaction, &found, frame);
     }
     store_unlock(store, key.slot);
     return bytes;
@@ -139,6 +176,7 @@ keep(struct store *store, struct compaction *compaction,
 {
     switch (frame->kind) {
     case JOURNAL_OBJECT: return keep_object(store, compaction, frame, place);
+    case JOURNAL_PIECE: return keep_collection(store, compaction, frame, place);
     case JOURNAL_FLOOR: keep_floor(store, frame); break;
     case JOURNAL_GONE:
         if (frame->flags & JOURNAL_IS_EVICTED) keep_evicted(store, frame);
@@ -164,7 +202,8 @@ keep_all(struct store *store, struct compaction *compaction,
         return keep(store, compaction, frame,
                     log_place(reader->id, reader->frame_at + LOG_FRAME_BYTES));
     }
-    while (!compaction->lacks_room && journal_next(&group, &inner)) {
+    while (!compaction->lacks_room && !compaction->is_relogging &&
+           journal_next(&group, &inner)) {
         uint64_t at = (uint64_t)(inner.payload.data - reader->bytes.data);
 
         bytes += keep(store, compaction, &inner, log_place(reader->id, at));
@@ -190,8 +229,12 @@ compaction_step(struct store *store, struct compaction *compaction,
         }
         if (is_hurt)
             compaction->is_damaged = true; /* its number may be another */
+        store_lock(store, 0);
+        journal_retire(store, log_place(reader->id + 1, 0));
+        store_unlock(store, 0);
     }
-    compaction->lacks_room = false;
+    compaction->lacks_room = compaction->is_relogging = false;
+    if (!relog_step(store, bytes, &compaction->bytes)) return false;
     while (reader->at < until) {
         before = *reader;
         switch (log_reader_next(reader, &frame, &range)) {
@@ -201,7 +244,8 @@ compaction_step(struct store *store, struct compaction *compaction,
             } else {
                 log_reader_damaged(reader);
             }
-            if (compaction->lacks_room) { /* from this frame on, later */
+            if (compaction->lacks_room || compaction->is_relogging) {
+                /* this frame is read again later */
                 *reader = before;
                 return false;
             }

@@ -15,7 +15,8 @@ struct compaction {
     int64_t wall_ms;         /* for those evictions */
     bool must_end; /* from log_clean_bytes(): an END frame is required */
     bool has_begun;
-    bool lacks_room; /* the log cannot take a large value yet: retry later */
+    bool lacks_room;   /* the log cannot take a large value yet: retry later */
+    bool is_relogging; /* a large collection is being written (relog.h) */
     bool
         is_damaged; /* something could not be read or copied: rewrite the log */
     uint64_t bytes; /* appended so far */

@@ -119,8 +119,9 @@ can_spill(const struct object *object)
     const uint32_t more = OBJECT_SIBLINGS | OBJECT_TOMBSTONE;
 
     return object_location(object) == LOCATION_MEMORY &&
-           !object_is_counter(object) && (object->flags & more) == 0 &&
-           object_place(object) != 0 && object_value(object).size >= AWAY_LEAST;
+           !object_is_counter(object) && !object_is_indirect(object) &&
+           (object->flags & more) == 0 && object_place(object) != 0 &&
+           object_value(object).size >= AWAY_LEAST;
 }
 
 bool
@@ -140,7 +141,7 @@ static bool
 may_be_left(struct bytes image, const struct object *head, size_t key_bytes)
 {
     const uint32_t more =
-        OBJECT_VECTOR | OBJECT_SIBLINGS | OBJECT_TOMBSTONE | OBJECT_FORM_MASK;
+        OBJECT_VECTOR | OBJECT_SIBLINGS | OBJECT_TOMBSTONE | FORM_COMPRESSED;
 
     return (head->flags & more) == 0 && (head->flags & OBJECT_PLACED) &&
            key_bytes <= KEY_SHORT &&
@@ -162,8 +163,7 @@ disk_tier_header_image(struct bytes image, size_t key_bytes, uint64_t place,
     wide = head.flags & OBJECT_WIDE ? 8 : 0;
     lead = object_lead(head.flags) - wide;
     head.key_short = (uint8_t)key_bytes;
-    head.flags = (uint16_t)((head.flags & ~(OBJECT_WIDE | OBJECT_FORM_MASK)) |
-                            FORM_EXTERNAL);
+    head.flags = (uint16_t)((head.flags & ~OBJECT_WIDE) | FORM_EXTERNAL);
     head.value_short = sizeof(size);
     memcpy(out, &head, sizeof(head));
     memcpy(at, image.data + sizeof(head) + wide, lead + key_bytes);
@@ -389,7 +389,8 @@ struct object *
 disk_tier_read_through(struct store *store, const struct store_key *key,
                        struct disk_tier_buffer *room, int64_t wall_ms)
 {
-    const uint32_t kept = OBJECT_DB_MASK | OBJECT_RAW | OBJECT_TEXT;
+    const uint32_t kept =
+        OBJECT_DB_MASK | OBJECT_RAW | OBJECT_TEXT | FORM_INLINE;
     struct found found = lookup_key(store, key);
     struct object *away, *object = (struct object *)(void *)room->head;
     struct journal_image image;

@@ -3,6 +3,7 @@
 #include "bus/wire.h"
 #include "persist/journal_format.h"
 #include "ring/slot.h"
+#include "types/change_set.h"
 
 /* Only a key that belongs in the frame's slot: that much a damaged one has
  * left, or it is not a key at all. */
@@ -53,6 +54,21 @@ stamp_at(const struct log_frame *frame, size_t at)
 }
 
 static bool
+read_collection(const struct log_frame *frame, struct frame_summary *summary)
+{
+    struct journal_collection payload;
+    struct wire_reader reader;
+    struct change_set set;
+
+    if (!journal_collection_read(frame, &payload)) return false;
+    summary->has_value = true;
+    reader = wire_reader(payload.data);
+    if (frame->kind == JOURNAL_CHANGE && change_set_read(&reader, &set))
+        summary->stamp = set.stamp;
+    return take_key(frame, payload.db, payload.key, summary);
+}
+
+static bool
 read_one(const struct log_frame *frame, struct frame_summary *summary)
 {
     size_t size = frame->payload.size;
@@ -71,6 +87,8 @@ read_one(const struct log_frame *frame, struct frame_summary *summary)
     case JOURNAL_TENURE: summary->stamp = stamp_at(frame, 0); return size == 9;
     case JOURNAL_FORGOTTEN:
     case JOURNAL_EVICTED: summary->stamp = stamp_at(frame, 0); return size == 8;
+    case JOURNAL_CHANGE:
+    case JOURNAL_PIECE: return read_collection(frame, summary);
     case JOURNAL_WIPE: return size == 1;
     case JOURNAL_ONLY:
     case JOURNAL_NAMES: return size >= 8 && size % 8 == 0;

@@ -9,6 +9,7 @@
 #include "persist/journal_format.h"
 #include "store/lookup.h"
 #include "store/observer.h"
+#include "types/image.h"
 
 #include <string.h>
 
@@ -29,7 +30,10 @@ struct group {
 struct journal {
     struct store_observer observer; /* must be first */
     struct log *log;                /* borrowed */
-    struct group **groups; /* owned; per slot, under its lock; NULL: none */
+    struct group **groups;    /* owned; per slot, under its lock; NULL: none */
+    _Atomic uint64_t next_id; /* of PIECE frames */
+    _Atomic uint64_t retired;
+    struct relog relog;
 };
 
 /* NULL without a log. */
@@ -67,6 +71,25 @@ place_entry(struct store *store, const struct log_frame *frame, uint64_t place)
     }
 }
 
+/* The same for the first piece of a collection. */
+static void
+place_collection(struct store *store, const struct log_frame *frame,
+                 uint64_t place)
+{
+    struct journal_collection piece;
+    struct store_key key;
+    struct found found;
+    struct object *object;
+
+    if (!journal_collection_read(frame, &piece) || piece.number > 0) return;
+    key = store_key(store, piece.db, piece.key);
+    found = lookup_key(store, &key);
+    if (found.place.bucket == NULL) return;
+    object = place_object(found.place);
+    if ((object->flags & OBJECT_PLACED) && object_is_indirect(object))
+        memcpy(object_place_at(object), &place, 8);
+}
+
 /* The objects of a group that was appended at `place` are there now. */
 static void
 place_group(struct store *store, const struct group *group, uint64_t place)
@@ -75,10 +98,11 @@ place_group(struct store *store, const struct group *group, uint64_t place)
     struct log_frame frame;
 
     while (journal_next(&reader, &frame)) {
-        if (frame.kind != JOURNAL_OBJECT) continue;
-        place_entry(store, &frame,
-                    place +
-                        (uint64_t)(frame.payload.data - group->frames.data));
+        uint64_t at =
+            place + (uint64_t)(frame.payload.data - group->frames.data);
+
+        if (frame.kind == JOURNAL_OBJECT) place_entry(store, &frame, at);
+        if (frame.kind == JOURNAL_PIECE) place_collection(store, &frame, at);
     }
 }
 
@@ -170,6 +194,123 @@ journal_group_end(struct store *store, const uint16_t *slots, uint32_t count)
     mem_free(group);
 }
 
+/* ---- collections ---- */
+
+static void
+put_key(struct buf *out, uint32_t db, struct bytes name)
+{
+    wire_put_u8(out, (uint8_t)db);
+    wire_put_bytes(out, name);
+}
+
+uint64_t
+journal_piece(struct store *store, const struct store_key *key,
+              struct piece_log *pieces, const struct collection *first,
+              struct bytes operations, uint8_t flags)
+{
+    struct log_frame frame = {
+        .slot = (uint16_t)key->slot, .kind = JOURNAL_PIECE, .flags = flags};
+    struct buf payload = {0};
+    uint64_t place;
+
+    if (pieces->count == 0) {
+        pieces->id = atomic_fetch_add(&journal_of(store)->next_id, 1);
+        pieces->epoch = store->observer_epoch;
+    }
+    buf_must_reserve(&payload, key->name.size + operations.size + 96);
+    put_key(&payload, key->db, key->name);
+    wire_put_u64(&payload, pieces->id);
+    wire_put_u32(&payload, pieces->count);
+    if (first != NULL) image_write_header(first, &payload);
+    wire_put_raw(&payload, operations);
+    frame.payload = buf_bytes(&payload);
+    place = journal_append(store, &frame);
+    buf_deinit(&payload);
+    if (pieces->count++ == 0 || place == 0) pieces->first_place = place;
+    return pieces->first_place;
+}
+
+void
+journal_retire(struct store *store, uint64_t place)
+{
+    struct journal *journal = journal_of(store);
+
+    if (journal != NULL && place > journal->retired) journal->retired = place;
+}
+
+struct relog *
+journal_relog(const struct store *store)
+{
+    return store->observer != NULL ? &journal_of(store)->relog : NULL;
+}
+
+void
+journal_end_relog(struct relog *relog)
+{
+    if (!relog->is_active) return;
+    layout_deinit(&relog->snapshot);
+    buf_deinit(&relog->name);
+    relog->is_active = false;
+}
+
+/* Return the place of the first piece. */
+static uint64_t
+append_image(struct store *store, uint32_t slot, const struct object *object)
+{
+    const struct collection *collection = object_indirect(object).collection;
+    const struct store_key key = {
+        .name = object_key(object), .slot = slot, .db = object_db(object)};
+    enum image_progress progress;
+    struct piece_log pieces = {0};
+    struct buf piece = {0};
+    uint64_t position = 0;
+
+    do {
+        piece.used = 0;
+        progress =
+            image_write(collection, &position, JOURNAL_PIECE_BYTES, &piece);
+        ASSERT(progress != IMAGE_NO_MEMORY); /* as for any other frame */
+        (void)journal_piece(
+            store, &key, &pieces, pieces.count == 0 ? collection : NULL,
+            buf_bytes(&piece), progress == IMAGE_DONE ? JOURNAL_IS_LAST : 0);
+    } while (progress == IMAGE_MORE);
+    buf_deinit(&piece);
+    return pieces.first_place;
+}
+
+static uint64_t
+on_piece(struct store *store, const struct store_key *key,
+         struct piece_log *pieces, struct bytes piece)
+{
+    const struct journal *journal = journal_of(store);
+
+    if (pieces->count > 0 && (pieces->epoch != store->observer_epoch ||
+                              pieces->first_place <= journal->retired)) {
+        return 0;
+    }
+    if (pieces->count == 0 && piece.size == 0) return 0;
+    return journal_piece(store, key, pieces, NULL, piece,
+                         piece.size == 0 ? JOURNAL_IS_LAST : 0);
+}
+
+static void
+on_change(struct store *store, uint32_t slot, const struct object *object,
+          struct bytes change_set)
+{
+    struct log_frame frame = {.slot = (uint16_t)slot, .kind = JOURNAL_CHANGE};
+    struct bytes name = object_key(object);
+    size_t size = name.size + change_set.size + 16;
+    char small[KEY_SMALL];
+    struct buf payload = {small, 0, sizeof(small)};
+
+    if (size > sizeof(small)) payload = (struct buf){mem_must(size), 0, size};
+    put_key(&payload, object_db(object), name);
+    wire_put_raw(&payload, change_set);
+    frame.payload = buf_bytes(&payload);
+    (void)journal_append(store, &frame);
+    if (size > sizeof(small)) buf_deinit(&payload);
+}
+
 /* ---- observer callbacks ---- */
 
 static void
@@ -180,7 +321,9 @@ on_write(struct store *store, uint32_t slot, struct object *object)
         .kind = JOURNAL_OBJECT,
         .payload = bytes_of(object, object_bytes(object)),
     };
-    uint64_t place = journal_append(store, &frame);
+    uint64_t place = UNLIKELY(object_is_indirect(object))
+                         ? append_image(store, slot, object)
+                         : journal_append(store, &frame);
 
     if (object->flags & OBJECT_PLACED)
         memcpy(object_place_at(object), &place, 8);
@@ -293,6 +436,10 @@ journal_has_room(const struct store *store, const struct object *object)
     uint64_t size =
         LOG_FRAME_BYTES + object_bytes(object) + object_external_bytes(object);
 
+    if (object_is_indirect(object)) {
+        size += min_u64(image_bytes(object_indirect(object).collection),
+                        JOURNAL_PIECE_BYTES);
+    }
     return size <= ROOM_LEAST || log_has_room(journal_of(store)->log, size);
 }
 
@@ -303,12 +450,15 @@ free_journal(struct store_observer *observer)
 {
     struct journal *journal = (struct journal *)observer;
 
+    journal_end_relog(&journal->relog);
     mem_free(journal->groups);
     mem_free(journal);
 }
 
 static const struct store_observer OBSERVER = {
     .write = on_write,
+    .change = on_change,
+    .piece = on_piece,
     .expiry = on_expiry,
     .remove = on_remove,
     .wipe = on_wipe,
@@ -329,6 +479,7 @@ journal_attach(struct store *store, struct log *log)
 
         journal->observer = OBSERVER;
         journal->log = log;
+        journal->next_id = log_here(log);
         journal->groups =
             mem_must_zero(store->slot_count * sizeof(struct group *));
         observer = &journal->observer;
@@ -336,6 +487,7 @@ journal_attach(struct store *store, struct log *log)
     store_lock_all(store);
     old = store->observer;
     store->observer = observer;
+    store->observer_epoch++;
     if (log != NULL) store->keeps_places = true;
     store_unlock_all(store);
     if (old != NULL) old->free(old);

@@ -9,7 +9,9 @@
 #define PERSIST_JOURNAL_H
 
 #include "log/log.h"
-#include "store/store.h"
+#include "persist/journal_format.h"
+#include "store/replicate.h"
+#include "types/layout.h"
 
 /* Log all further changes to `log` (borrowed), or stop with NULL. rewrite.h
  * logs the entries that already exist. No slot lock may be held. */
@@ -40,5 +42,31 @@ uint64_t journal_append(struct store *store, const struct log_frame *frame);
 /* Return false if the log cannot take this large object yet. Appending it
  * anyway would be missed, and force a rewrite of its slot. */
 bool journal_has_room(const struct store *store, const struct object *object);
+
+/* ---- collections ---- */
+
+/* Append the next PIECE frame, which starts with the image header of `first` if
+ * that is not NULL. Return the place of piece 0, or 0 if a piece was missed. */
+uint64_t journal_piece(struct store *store, const struct store_key *key,
+                       struct piece_log *pieces, const struct collection *first,
+                       struct bytes operations, uint8_t flags);
+/* Frames below this place are being compacted or rewritten. A collection whose
+ * first piece lies there cannot be completed. Needs any slot's lock. */
+void journal_retire(struct store *store, uint64_t place);
+
+/* The state of relog.h. The journal owns it, because it ends with the log. */
+struct relog {
+    bool is_active;
+    struct store_key key;
+    struct buf name;
+    const struct collection *source; /* only compared */
+    struct collection snapshot;
+    uint64_t position, old_place;
+    struct piece_log pieces;
+};
+
+/* Return NULL without a log. Needs any slot's lock. */
+struct relog *journal_relog(const struct store *store);
+void journal_end_relog(struct relog *relog);
 
 #endif

@@ -9,6 +9,7 @@ static const char *const names[] = {
     [JOURNAL_EVICTED] = "evicted", [JOURNAL_ONLY] = "only",
     [JOURNAL_SHORT] = "short",     [JOURNAL_NAMES] = "names",
     [JOURNAL_TENURE] = "tenure",   [JOURNAL_FORGOTTEN] = "forgotten",
+    [JOURNAL_CHANGE] = "change",   [JOURNAL_PIECE] = "piece",
 };
 
 _Static_assert(ARRAY_LEN(names) == JOURNAL_KINDS, "a name for each kind");
@@ -41,8 +42,25 @@ journal_image(struct bytes payload, struct journal_image *image)
     image->value = wire_take(&reader, value_bytes);
     image->db = (flags & OBJECT_DB_MASK) >> OBJECT_DB_SHIFT;
     image->is_tombstone = flags & OBJECT_TOMBSTONE;
-    image->is_compressed = (flags & OBJECT_FORM_MASK) == FORM_COMPRESSED;
+    image->is_compressed = (flags & FORM_COMPRESSED) == FORM_COMPRESSED;
     return !reader.is_bad;
+}
+
+bool
+journal_collection_read(const struct log_frame *frame,
+                        struct journal_collection *out)
+{
+    struct wire_reader reader = wire_reader(frame->payload);
+
+    *out = (struct journal_collection){.db = wire_u8(&reader)};
+    out->key = wire_bytes(&reader);
+    if (frame->kind == JOURNAL_PIECE) {
+        out->id = wire_u64(&reader);
+        out->number = wire_u32(&reader);
+    }
+    out->data = wire_rest(&reader);
+    return !reader.is_bad && out->db < STORE_DBS &&
+           out->key.size <= STORE_KEY_MAX;
 }
 
 bool

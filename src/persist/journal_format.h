@@ -16,13 +16,20 @@
  *   13  GROUP      frames that apply atomically, each as
  *                  u16 slot | u8 kind | u8 flags | u32 bytes | payload
  *   14  EVICTED    u64 evicted-through
- *   15  ONLY       like NAMES, with the store's seeded key hashes. Read but no
- *                  longer written, because a node with another seed cannot use
- * it. 16  SHORT      like GROUP, in a footer. Each object contains its place,
- * and may be a header whose value stays on disk. 17  NAMES      u32 from | u32
- * to | ascending u64 journal_name() hashes The slot has no other keys whose
- * hash starts in [from, to]. 18  TENURE     u64 stamp | u8 is short 19
- * FORGOTTEN  u64 forgotten-through, if it rose without waiting for an owner
+ *   15  ONLY       like NAMES, with the store's seeded key hashes. No longer
+ *                  written, because a node with another seed cannot use it.
+ *   16  SHORT      like GROUP, in a footer. Each object contains its place, and
+ *                  may be a header whose value stays on disk.
+ *   17  NAMES      u32 from | u32 to | ascending u64 journal_name() hashes
+ *                  The slot has no other keys whose hash starts in [from, to].
+ *   18  TENURE     u64 stamp | u8 is short
+ *   19  FORGOTTEN  u64 forgotten-through, if it rose without an owner
+ *   20  CHANGE     u8 database | varint size | key | a change set
+ *   21  PIECE      u8 database | varint size | key | u64 id | u32 number | data
+ *                  The data of all pieces with one id is a collection's image
+ *                  (types/image.h). Flag 1: the last piece, at which the image
+ *                  replaces the key. Flag 2, on piece 0: the key's CHANGE
+ * frames between the pieces apply to the image.
  */
 #ifndef PERSIST_JOURNAL_FORMAT_H
 #define PERSIST_JOURNAL_FORMAT_H
@@ -44,11 +51,16 @@ enum journal_kind {
     JOURNAL_NAMES,
     JOURNAL_TENURE,
     JOURNAL_FORGOTTEN,
+    JOURNAL_CHANGE,
+    JOURNAL_PIECE,
 };
 
 enum {
-    JOURNAL_KINDS = 20,     /* all kinds are below this */
+    JOURNAL_KINDS = 22,     /* all kinds are below this */
     JOURNAL_IS_EVICTED = 1, /* flag of GONE */
+    JOURNAL_IS_LAST = 1,    /* flags of PIECE */
+    JOURNAL_IS_RELOGGED = 2,
+    JOURNAL_PIECE_BYTES = 48 * 1024, /* usual size of its data */
     JOURNAL_ALL_DBS = 255,
     JOURNAL_FLOORS = 254,     /* in a WIPE */
     JOURNAL_EXPIRY_LEAD = 24, /* bytes before the key */
@@ -67,6 +79,17 @@ struct journal_image {
 
 /* Return false if the payload is too short for its lengths. */
 bool journal_image(struct bytes payload, struct journal_image *image);
+
+/* The payload of a CHANGE or PIECE frame. */
+struct journal_collection {
+    uint32_t db;
+    struct bytes key, data;
+    uint64_t id;
+    uint32_t number;
+};
+
+bool journal_collection_read(const struct log_frame *frame,
+                             struct journal_collection *out);
 
 /* An iterator over the frames in a GROUP or SHORT. */
 struct journal_reader {

@@ -1,4 +1,6 @@
 src_libkula_a_SOURCES += \
+	src/persist/collection_recovery.c \
+	src/persist/collection_recovery.h \
 	src/persist/compaction.c \
 	src/persist/compaction.h \
 	src/persist/disk_tier.c \
@@ -13,5 +15,7 @@ src_libkula_a_SOURCES += \
 	src/persist/journal_format.h \
 	src/persist/recovery.c \
 	src/persist/recovery.h \
+	src/persist/relog.c \
+	src/persist/relog.h \
 	src/persist/rewrite.c \
 	src/persist/rewrite.h

@@ -7,12 +7,14 @@
 #include "base/err.h"
 #include "object/checksum.h"
 #include "object/siblings.h"
+#include "persist/collection_recovery.h"
 #include "persist/disk_tier.h"
 #include "persist/journal_format.h"
 #include "store/entry.h"
 #include "store/flush.h"
 #include "store/lookup.h"
 #include "store/slot.h"
+#include "types/image.h"
 #include "version/counter.h"
 
 #include <string.h>
@@ -124,6 +126,19 @@ external_ok(const struct image *image)
            (image->flags & OBJECT_PLACED) && (image->flags & more) == 0;
 }
 
+/* A compressed or external one is covered by its checksum. */
+static bool
+inline_ok(const struct image *image)
+{
+    const uint32_t more = OBJECT_VECTOR | OBJECT_SIBLINGS | OBJECT_TOMBSTONE |
+                          OBJECT_EXPIRY_STAMP;
+    uint32_t form = image->flags & OBJECT_FORM_MASK;
+
+    if (form == FORM_INDIRECT || (image->flags & more)) return false;
+    return form != FORM_INLINE ||
+           image_inline_ok(object_inline_type(image->flags), image->value);
+}
+
 /* What the object says of itself fits together. */
 static bool
 read_image(struct bytes bytes, bool is_short, struct image *image)
@@ -153,7 +168,10 @@ read_image(struct bytes bytes, bool is_short, struct image *image)
     if (reader.is_bad || !is_stamp(image->stamp.bits)) return false;
     if (image->key.size > STORE_KEY_MAX || image->value.size > STORE_VALUE_MAX)
         return false;
-    if (form > FORM_COMPRESSED) return false;
+    if (form & FORM_INLINE) {
+        if (!inline_ok(image)) return false;
+        form &= ~(uint32_t)FORM_INLINE;
+    }
     if (form == FORM_EXTERNAL)
         return is_short && external_ok(image) && wire_is_done(&reader);
     if ((image->flags & OBJECT_EXPIRY_STAMP) && !(image->flags & OBJECT_EXPIRY))
@@ -246,6 +264,7 @@ load_expiry(struct store *store, uint32_t slot, struct wire_reader *reader)
     found = lookup_key(store, &key);
     /* another version: the right one follows, whole */
     if (found.place.bucket == NULL ||
+        object_is_collection(place_object(found.place)) ||
         object_version(place_object(found.place)) != before) {
         return ERR_OK;
     }
@@ -441,7 +460,7 @@ load_tenure(struct store *store, uint32_t slot, struct wire_reader *reader)
 }
 
 static int
-load_one(struct store *store, const struct recovery *recovery,
+load_one(struct store *store, struct recovery *recovery,
          const struct log_frame *frame, uint64_t place, int64_t wall_ms)
 {
     struct wire_reader reader = wire_reader(frame->payload);
@@ -461,11 +480,23 @@ load_one(struct store *store, const struct recovery *recovery,
     case JOURNAL_NAMES: return load_names(store, slot, &reader, wall_ms);
     case JOURNAL_FORGOTTEN: return load_forgotten(store, slot, &reader);
     case JOURNAL_TENURE: return load_tenure(store, slot, &reader);
+    case JOURNAL_CHANGE:
+        return collection_recovery_change(store, &recovery->assemblies, frame,
+                                          wall_ms);
+    case JOURNAL_PIECE:
+        return collection_recovery_piece(store, &recovery->assemblies, frame,
+                                         place, wall_ms);
     default: return ERR_SYNTAX;
     }
 }
 
 /* ---- the ways in ---- */
+
+void
+recovery_deinit(struct recovery *recovery)
+{
+    collection_recovery_end(&recovery->assemblies);
+}
 
 static bool
 is_own(const struct store *store, const struct recovery *recovery,

@@ -23,7 +23,11 @@ struct recovery {
     uint64_t unknown; /* intact frames that could not be understood */
     bool is_full;     /* memory ran out */
     const struct store_key *key; /* the next frame's recovery_key(), or NULL */
+    struct assembly *assemblies; /* collection_recovery.h */
 };
+
+/* Call after the last frame. */
+void recovery_deinit(struct recovery *recovery);
 
 /* Return true if any part of the frame belongs to this thread. */
 bool recovery_wants(const struct store *store, const struct recovery *recovery,

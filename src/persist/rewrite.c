@@ -7,6 +7,7 @@
 #include "persist/disk_tier.h"
 #include "persist/journal.h"
 #include "persist/journal_format.h"
+#include "persist/relog.h"
 #include "store/entry.h"
 #include "store/observer.h"
 #include "store/slot.h"
@@ -60,8 +61,12 @@ write_one(void *context, struct object *object)
         writer->unread += bytes == 0;
         return;
     }
+    if (relog_defer(writer->store, writer->slot, object)) {
+        writer->is_short = true;
+        return;
+    }
     observer_write(writer->store, writer->slot, object);
-    writer->bytes += object_bytes(object);
+    writer->bytes += object_total_bytes(object);
 }
 
 /* A few entries of a table, by their tags; returns where the next begin. */
@@ -203,6 +208,7 @@ rewrite_step(struct store *store, struct log_rewrite *rewrite, uint64_t bytes)
     bool is_done = rewrite->slot == store->slot_count;
 
     rewrite->is_waiting = false;
+    if (!relog_step(store, bytes, &rewrite->bytes)) return false;
     while (!is_done && writer.bytes < bytes && !writer.is_short) {
         bool was_last;
 
@@ -210,6 +216,7 @@ rewrite_step(struct store *store, struct log_rewrite *rewrite, uint64_t bytes)
         store_lock(store, rewrite->slot);
         if (rewrite->since == 0 && journal_log(store) != NULL)
             rewrite->since = log_here(journal_log(store));
+        journal_retire(store, rewrite->since);
         writer.since = rewrite->since;
         was_last = rewrite_some(&writer, rewrite);
         store_unlock(store, rewrite->slot);

@@ -750,8 +750,10 @@ log_load_run(struct log_load *load, struct store *store,
         err = ERR_SYSTEM;
         break;
     }
-    for (i = 0; i < started; i++)
+    for (i = 0; i < started; i++) {
         (void)pthread_join(parts[i].thread, NULL);
+        recovery_deinit(&parts[i].load);
+    }
     if (err == ERR_OK) err = sum_up(load, parts, thread_count);
     mem_free(parts);
     return err;

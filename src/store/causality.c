@@ -6,15 +6,10 @@
 #include "store/slot.h"
 #include "version/counter.h"
 
-const struct tail *
-causality_compute(const struct store *store, const struct found *found,
-                  const struct object *object, int64_t wall_ms,
-                  struct tail *tail)
+static void
+see_object(const struct store *store, uint32_t slot,
+           const struct object *object, int64_t wall_ms, struct vector *room)
 {
-    struct vector *room = &tail->room;
-    uint32_t slot = slot_index(store, found->slot);
-
-    room->count = 0;
     if (object_is_counter(object)) {
         counter_see(object_value(object), room);
     } else {
@@ -25,6 +20,23 @@ causality_compute(const struct store *store, const struct found *found,
     if (!horizon_may_purge(store, slot, object_newest(object), wall_ms))
         vector_see_all(room, object_vector(object));
     vector_drop(room, store->node);
+}
+
+const struct tail *
+causality_compute(const struct store *store, const struct found *found,
+                  int64_t wall_ms, struct tail *tail)
+{
+    bool is_revocable = causality_is_revocable(store, found);
+    struct vector *room = &tail->room;
+
+    room->count = 0;
+    if (found->place.bucket != NULL) {
+        see_object(store, slot_index(store, found->slot),
+                   place_object(found->place), wall_ms, room);
+    }
+    if (is_revocable || vector_is_revocable(vector_bytes(room)))
+        vector_drop(room, 0);
+    if (is_revocable) vector_see(room, VECTOR_REVOCABLE);
     tail->vector = vector_bytes(room);
     tail->siblings = bytes_of(NULL, 0);
     return room->count > 0 ? tail : NULL;

@@ -5,12 +5,21 @@
 #define STORE_CAUSALITY_H
 
 #include "store/entry.h"
+#include "store/write_context.h"
 
 /* The slow path of causality_of_write. */
 const struct tail *causality_compute(const struct store *store,
-                                     const struct found *found,
-                                     const struct object *object,
-                                     int64_t wall_ms, struct tail *tail);
+                                     const struct found *found, int64_t wall_ms,
+                                     struct tail *tail);
+
+static inline bool
+causality_is_revocable(const struct store *store, const struct found *found)
+{
+    const struct write_context *context =
+        store->ring->slots[found->slot - store->slots].context;
+
+    return context != NULL && context->revokes_strings;
+}
 
 /* Build in `room` the tail of a write that replaces the found entry. Return
  * NULL if the write has seen nothing from other nodes. */
@@ -20,14 +29,17 @@ causality_of_write(const struct store *store, const struct found *found,
 {
     const struct object *object;
 
-    if (found->place.bucket == NULL || store->ring == NULL) return NULL;
+    if (store->ring == NULL) return NULL;
+    if (UNLIKELY(causality_is_revocable(store, found)))
+        return causality_compute(store, found, wall_ms, room);
+    if (found->place.bucket == NULL) return NULL;
     object = place_object(found->place);
     if (LIKELY((object->flags &
                 (OBJECT_VECTOR | OBJECT_SIBLINGS | OBJECT_FORM_MASK)) == 0 &&
                stamp_node(object->stamp) == store->node)) {
         return NULL;
     }
-    return causality_compute(store, found, object, wall_ms, room);
+    return causality_compute(store, found, wall_ms, room);
 }
 
 #endif

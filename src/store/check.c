@@ -5,6 +5,7 @@
 #include "store/state.h"
 
 #include "base/memory.h"
+#include "store/collection_entry.h"
 #include "store/entry.h"
 #include "store/flush.h"
 #include "store/heat.h"
@@ -32,7 +33,9 @@ tombstone_ok(const struct store *store, uint32_t slot, struct place place,
     uint64_t newest = object_newest(object).bits;
 
     if (store->ring == NULL || heat_of(place) != HEAT_TOMBSTONE) return false;
-    if (object_value(object).size > 0 || place_has_expiry(place)) return false;
+    if (object_value(object).size > 0 && !object_is_indirect(object))
+        return false;
+    if (place_has_expiry(place)) return false;
     if (newest < atomic_load(&store->ring->slots[slot].least)) return false;
     tally->tombstones++;
     tally->tombstone_bytes += object_bytes(object);
@@ -53,6 +56,7 @@ entry_ok(const struct store *store, uint32_t slot, const struct table *table,
         return false;
     }
     if (object->check != object_checksum(object)) return false;
+    if (!collection_entry_ok(object)) return false;
     if (!slot_has_db(store, slot, db)) return false;
     if (object_newest(object).bits <= slot_floor(store, slot, db).bits)
         return false;

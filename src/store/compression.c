@@ -38,8 +38,9 @@ is_compressible(const struct object *object)
     const uint32_t more = OBJECT_VECTOR | OBJECT_SIBLINGS | OBJECT_TOMBSTONE;
     size_t size = object_value(object).size;
 
-    return object_is_plain_string(object) && (object->flags & more) == 0 &&
-           size >= PACK_LEAST && size <= PACK_MOST;
+    return (object_form(object) | FORM_INLINE) == FORM_INLINE &&
+           (object->flags & more) == 0 && size >= PACK_LEAST &&
+           size <= PACK_MOST;
 }
 
 /* In small values. */

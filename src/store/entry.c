@@ -13,13 +13,16 @@
 #include "store/slot.h"
 #include "store/store.h"
 #include "store/table.h"
+#include "types/layout.h"
 
 #include <string.h>
 
+/* Owners may hold the same collection in different forms, so its checksum is
+ * left out. */
 uint64_t
 entry_digest(uint64_t hash, const struct object *object)
 {
-    return hash_mix(hash ^ object_version(object), object->check);
+    return hash_mix(hash ^ object_version(object), entry_content_check(object));
 }
 
 /* ---- memory for objects ---- */
@@ -260,7 +263,16 @@ struct replaced {
     size_t bytes;
     uint32_t external_bytes; /* 0: its value was in memory */
     bool was_stub;
+    struct collection *collection; /* if it was indirect */
 };
+
+static inline struct collection *
+collection_of(const struct object *object)
+{
+    return UNLIKELY(object_is_indirect(object))
+               ? object_indirect(object).collection
+               : NULL;
+}
 
 /*
  * The cell of a key's new version, which may be the old one's unless `draft`
@@ -274,13 +286,14 @@ take_cell(struct store *store, struct found *found, const struct store_key *key,
 {
     struct object *object;
 
-    *old = (struct replaced){NULL, 0, 0, false};
+    *old = (struct replaced){NULL, 0, 0, false, NULL};
     if (found->place.bucket == NULL)
         return add_object(store, found, key, bytes, is_tombstone, is_external);
     old->object = object = place_object(found->place);
     old->bytes = object_bytes(object);
     old->external_bytes = object_external_bytes(object);
     old->was_stub = object_is_stub(object);
+    old->collection = collection_of(object);
     if ((UNLIKELY(old->bytes != bytes || bytes > HEAP_CELL_MAX) &&
          !heap_fits(object, old->bytes, bytes)) ||
         UNLIKELY(is_external != (old->external_bytes > 0)) ||
@@ -330,6 +343,9 @@ let_go(struct store *store, struct found *found, const struct store_key *key,
 {
     if (UNLIKELY(old->external_bytes > 0 || object_is_external(object)))
         note_location(store, found, key, object, old);
+    if (UNLIKELY(old->collection != NULL) &&
+        old->collection != collection_of(object))
+        layout_destroy(old->collection);
     if (old->object == NULL || old->object == object) return;
     found->place.bucket->entry[found->place.at] =
         entry_make(found->tag, object);
@@ -345,7 +361,7 @@ entry_put(struct store *store, struct found *found, const struct store_key *key,
     struct replaced old;
     struct object *object =
         take_cell(store, found, key, bytes, draft->is_tombstone, draft,
-                  draft->form == FORM_EXTERNAL, &old);
+                  (draft->form | FORM_INLINE) == FORM_INLINE_EXTERNAL, &old);
 
     if (object == NULL) return NULL;
     fill_head(object, draft, flags, key);
@@ -532,6 +548,7 @@ entry_add_place(struct store *store, uint32_t slot, struct object *object)
     struct object *placed;
 
     ASSERT(key.slot == slot);
+    if (object_is_indirect(object)) draft.value_bytes -= 8; /* its padding */
     placed = entry_put(store, &found, &key, &draft);
     if (placed == NULL) return object; /* no memory: it goes without */
     placed->check = check;
@@ -554,7 +571,7 @@ entry_convert(struct store *store, struct found *found, enum object_form form,
     key.slot = slot_index(store, found->slot);
     key.hash = lookup_hash(store, key.db, name);
     found->tag = hash_tag(key.hash, found->table->depth);
-    draft.form = form;
+    draft.form = form | (old->flags & FORM_INLINE);
     draft.parts = &value;
     draft.value_bytes = value.size;
     object = entry_put(store, found, &key, &draft);
@@ -589,6 +606,8 @@ entry_unlink(struct store *store, struct found *found, struct object *object,
                             object_is_stub(object), -1);
     heat_release(store, found->place);
     table_remove(found->table, found->place);
+    if (UNLIKELY(object_is_indirect(object)))
+        layout_destroy(collection_of(object));
     free_object(store, object, object_bytes(object));
 }
 

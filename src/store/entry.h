@@ -3,7 +3,8 @@
  *
  * Every change to a table goes through these functions. They keep the digest,
  * counts, heat and expiry bounds consistent. A function that fails for lack of
- * memory changes nothing.
+ * memory changes nothing. Replacing or removing an indirect object frees its
+ * collection, unless the new object points to the same one.
  */
 #ifndef STORE_ENTRY_H
 #define STORE_ENTRY_H
@@ -30,6 +31,13 @@ struct draft {
     uint64_t place;          /* in the log, if this version is already there */
     const struct tail *tail; /* borrowed; may be NULL */
 };
+
+/* The checksum that owners compare. */
+static inline uint32_t
+entry_content_check(const struct object *object)
+{
+    return object_is_collection(object) ? 0 : object->check;
+}
 
 /* The entry's contribution to its slot's digest. */
 uint64_t entry_digest(uint64_t hash, const struct object *object);
@@ -67,8 +75,8 @@ WARN_UNUSED int entry_put_expiry(struct store *store, struct found *found,
  * if memory runs out. */
 struct object *entry_add_place(struct store *store, uint32_t slot,
                                struct object *object);
-/* Store the same version in another encoding or location. The checksum and
- * digest do not change. Return NULL if memory runs out. */
+/* Store the same version in another encoding or location. The type,
+ * checksum and digest do not change. Return NULL if memory runs out. */
 struct object *entry_convert(struct store *store, struct found *found,
                              enum object_form form, struct bytes value);
 

@@ -98,12 +98,14 @@ evict(struct store *store, struct found *found, struct search *search)
     bool has_copies = store->hooks.evicted != NULL, is_buried = false;
     bool is_told = has_copies && !is_volatile_policy(search->policy);
 
-    search->bytes += object_bytes(object);
-    search->disk_bytes += object_bytes(object) + object_external_bytes(object);
+    search->bytes += object_total_bytes(object);
+    search->disk_bytes +=
+        object_total_bytes(object) + object_external_bytes(object);
     search->passed = 0;
     if (has_copies && !search->is_requested) {
         atomic_fetch_add_explicit(&store->evictor.pressure_bytes,
-                                  object_bytes(object), memory_order_relaxed);
+                                  object_total_bytes(object),
+                                  memory_order_relaxed);
     }
     if (is_told) {
         store->hooks.evicted(store->hooks.self, slot, hash,

@@ -3,17 +3,42 @@
  */
 #include "store/state.h"
 
+#include "store/collection_entry.h"
 #include "store/fetch.h"
 #include "store/join.h"
 #include "store/lookup.h"
 #include "store/replicate.h"
 #include "store/store.h"
 #include "store/table.h"
+#include "types/image.h"
+
+static void
+write_image(const struct record *record, struct buf *out)
+{
+    uint64_t position = 0;
+
+    image_write_header(record->source, out);
+    if (record->is_header) return;
+    /* without memory the image is cut short, and the receiver refuses it */
+    if (image_write(record->source, &position, SIZE_MAX, out) != IMAGE_DONE)
+        wire_put_u8(out, 0);
+}
+
+static void
+export_indirect(const struct store *store, const struct object *object,
+                struct record *record)
+{
+    record->form = FORM_INDIRECT;
+    record->source = object_indirect(object).collection;
+    record->write_image = write_image;
+    record->is_header =
+        !store->exports_whole && collection_entry_is_large(record->source);
+}
 
 /* An expired value is exported as a tombstone. */
 static void
-export_object(const struct object *object, int64_t wall_ms,
-              struct record *record)
+export_object(const struct store *store, const struct object *object,
+              int64_t wall_ms, struct record *record)
 {
     record_begin(record, RECORD_VALUE, object_db(object), object_key(object),
                  object->stamp);
@@ -28,6 +53,10 @@ export_object(const struct object *object, int64_t wall_ms,
     record->expire_stamp = object_expiry_stamp(object);
     record->vector = object_vector(object);
     record->siblings = object_siblings(object);
+    if (object_is_indirect(object) && !object_is_expired(object, wall_ms)) {
+        export_indirect(store, object, record);
+        return;
+    }
     if (object_is_hidden(object, wall_ms)) {
         record->kind = RECORD_TOMBSTONE;
         record->stamp = cells_tombstone_stamp(object);
@@ -35,8 +64,12 @@ export_object(const struct object *object, int64_t wall_ms,
     }
     record->lacks_value =
         !object_is_readable(object) && !object_is_stub(object);
-    if (UNLIKELY(record->lacks_value))
-        return; /* type and value: not known here */
+    if (UNLIKELY(record->lacks_value)) {
+        record->form = object->flags & FORM_INLINE;
+        record->is_raw = object->flags & OBJECT_RAW;
+        record->is_text = object->flags & OBJECT_TEXT;
+        return;
+    }
     record->form = object_form(object);
     record->is_raw = object->flags & OBJECT_RAW;
     record->is_text = object->flags & OBJECT_TEXT;
@@ -63,7 +96,7 @@ store_look(struct store *store, const struct store_key *key, int64_t wall_ms,
         sight->version = object_version(object);
         sight->newest = object_newest(object);
     }
-    export_object(object, wall_ms, &sight->record);
+    export_object(store, object, wall_ms, &sight->record);
     return true;
 }
 
@@ -79,7 +112,7 @@ export_with_value(struct store *store, struct found *found, int64_t wall_ms,
         object = fetch_object(store, found);
     }
     if (object == NULL) return false;
-    export_object(object, wall_ms, record);
+    export_object(store, object, wall_ms, record);
     return true;
 }
 
@@ -139,6 +172,6 @@ store_head_of(struct store *store, uint32_t slot, uint64_t hash,
     struct found found = lookup_by_hash(store, slot, hash);
 
     if (found.place.bucket == NULL) return false;
-    export_object(place_object(found.place), wall_ms, record);
+    export_object(store, place_object(found.place), wall_ms, record);
     return true;
 }

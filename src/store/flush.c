@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "store/clock.h"
+#include "store/collection_merge.h"
 #include "store/entry.h"
 #include "store/lookup.h"
 #include "store/merge.h"
@@ -105,8 +106,12 @@ cut_table(struct store *store, struct slot *slot, struct table *table,
             if (db >= 0 && object_db(object) != (uint32_t)db) continue;
             hash = lookup_object_hash(store, object);
             found.tag = hash_tag(hash, table->depth);
-            if (merge_apply_floor(store, &found, hash, wall_ms))
+            if (!object_is_collection(object)) {
+                has_gone |= merge_apply_floor(store, &found, hash, wall_ms);
+            } else if (collection_merge_floor(store, &found, hash)) {
+                entry_unlink(store, &found, object, hash, wall_ms);
                 has_gone = true;
+            }
         }
     }
     if (has_gone) slot_shrink_table(store, table);

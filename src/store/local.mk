@@ -4,6 +4,18 @@ src_libkula_a_SOURCES += \
 	src/store/check.c \
 	src/store/clock.c \
 	src/store/clock.h \
+	src/store/collection_changes.c \
+	src/store/collection_changes.h \
+	src/store/collection_edit.c \
+	src/store/collection_edit.h \
+	src/store/collection_entry.c \
+	src/store/collection_entry.h \
+	src/store/collection_merge.c \
+	src/store/collection_merge.h \
+	src/store/collection_tidy.c \
+	src/store/collection_tidy.h \
+	src/store/collection_view.c \
+	src/store/collection_view.h \
 	src/store/compression.c \
 	src/store/compression.h \
 	src/store/counts.c \
@@ -35,6 +47,8 @@ src_libkula_a_SOURCES += \
 	src/store/ranges.c \
 	src/store/read.c \
 	src/store/replicate.h \
+	src/store/restamp.c \
+	src/store/restamp.h \
 	src/store/rules.c \
 	src/store/rules.h \
 	src/store/scan.c \
@@ -52,4 +66,6 @@ src_libkula_a_SOURCES += \
 	src/store/tier.h \
 	src/store/tombstone.c \
 	src/store/tombstone.h \
-	src/store/write.c
+	src/store/write.c \
+	src/store/write_context.c \
+	src/store/write_context.h

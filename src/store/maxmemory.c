@@ -2,7 +2,7 @@
  * Enforce maxmemory: account for memory, empty sparse slabs, and call evict.c.
  *
  * used     = other (resident, neither heap nor tables; learnt with each tick)
- *            + heap slabs and large objects + tables
+ *            + heap slabs and large objects + collections + tables
  * resident = used + idle slabs; grows by whole chunks (huge pages)
  *            + large objects released, as long as the allocator keeps pages
  * aim      = what used may be: maxmemory less some room for clients' buffers
@@ -20,6 +20,7 @@
 #include "store/state.h"
 
 #include "base/err.h"
+#include "store/collection_tidy.h"
 #include "store/compression.h"
 #include "store/evict.h"
 #include "store/lookup.h"
@@ -30,6 +31,7 @@
 #include "store/table.h"
 #include "store/tier.h"
 #include "store/tombstone.h"
+#include "types/tree.h"
 
 #include <string.h>
 
@@ -42,6 +44,7 @@ enum {
     DISK_STEP_BYTES = 4 * 1024 * 1024, /* asked of others while it is full */
     PURGE_TIMES = 10, /* as many entries: only tombstones are looked at */
     TICK_STEPS = 16,
+    SWEEP_NODES = 1024, /* of deleted collections, between looks at the room */
     EVICT_BATCH = 16,
     EVICT_EACH = 1024,        /* one more in a batch for so many bytes wanted */
     EVICT_BATCH_MOST = 512,   /* evictions between two looks at what is free */
@@ -116,6 +119,7 @@ used_bytes(const struct store *store)
     return atomic_load_explicit(&store->evictor.other_bytes,
                                 memory_order_relaxed) +
            (int64_t)heap_taken_bytes(store->heap) +
+           (int64_t)pool_bytes(&store->pool) +
            atomic_load_explicit(&store->table_bytes, memory_order_relaxed);
 }
 
@@ -269,6 +273,10 @@ find_room(struct store *store, uint64_t max_bytes, size_t bytes,
         if ((policy != POLICY_NOEVICTION || has_tier) &&
             used_bytes(store) < step_end) {
             return ERR_OK; /* on the way down */
+        }
+        if (store->pool.garbage_count > 0) {
+            (void)tree_sweep(&store->pool, SWEEP_NODES);
+            continue;
         }
         if (room.can_purge) {
             heap_purge(store->heap);
@@ -452,6 +460,7 @@ store_measure(struct store *store, uint64_t rss_bytes)
 {
     int64_t known =
         (int64_t)heap_taken_bytes(store->heap) +
+        (int64_t)pool_bytes(&store->pool) +
         (int64_t)heap_idle_bytes(store->heap) +
         (int64_t)heap_released_bytes(store->heap) +
         atomic_load_explicit(&store->table_bytes, memory_order_relaxed);
@@ -481,6 +490,7 @@ store_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
     if (store->ring != NULL)
         tombstone_purge(store, budget * PURGE_TIMES, wall_ms);
     if (store->tier == NULL) compression_tick(store);
+    collection_tidy(store, wall_ms);
     give_back(store, rss_bytes, max_bytes);
     for (i = 0; max_bytes > 0 && i < TICK_STEPS; i++) {
         if (store_make_room(store, 0, wall_ms) != ERR_OK) break; /* as it is */
@@ -494,7 +504,8 @@ store_stats(const struct store *store, struct store_stats *stats)
 {
     stats->expired = atomic_load(&store->expired);
     stats->evicted = atomic_load(&store->evicted);
-    stats->heap_bytes = heap_taken_bytes(store->heap);
+    stats->heap_bytes =
+        heap_taken_bytes(store->heap) + pool_bytes(&store->pool);
     stats->spare_bytes = heap_free_cell_bytes(store->heap);
     stats->object_bytes = stats->heap_bytes - stats->spare_bytes;
     stats->spare_bytes +=

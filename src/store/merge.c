@@ -378,6 +378,12 @@ merge_prune_siblings(struct store *store, struct found *found, uint64_t hash,
 
 /* ---- a record without its value ---- */
 
+static enum store_outcome merge_cells(struct store *store,
+                                      const struct store_key *key,
+                                      const struct record *record,
+                                      struct found found, int64_t wall_ms,
+                                      struct stamp *by);
+
 /* It makes nothing worse: whoever has the value keeps it. */
 static int
 put_stub(struct store *store, struct found *found, const struct store_key *key,
@@ -423,19 +429,19 @@ merge_stub(struct store *store, const struct store_key *key,
     if (here.stamp.bits > record->stamp.bits ||
         (here.stamp.bits == record->stamp.bits &&
          (here.kind != CELLS_NOTHING || object == NULL))) {
-        return store_merge(store, key, &grave, wall_ms, by);
+        return merge_cells(store, key, &grave, found, wall_ms, by);
     }
     store_learn(store, key->slot, record_newest(record));
     if (object != NULL && object->flags & OBJECT_SIBLINGS) return STORE_FULL;
     /* to shares that are newer a text that is no number is as good as none */
     if (here.kind == CELLS_NUMBER &&
         object_newest(object).bits > record->stamp.bits) {
-        return store_merge(store, key, &grave, wall_ms, by);
+        return merge_cells(store, key, &grave, found, wall_ms, by);
     }
     cells_join_expiry(&merged, &here, &ours);
     if (merged.expire_ms > 0 &&
         wall_ms - store->ring->skew_ms > merged.expire_ms) {
-        return store_merge(store, key, &grave, wall_ms, by);
+        return merge_cells(store, key, &grave, found, wall_ms, by);
     }
     if (is_conflict(store, key, &here, &ours)) count_conflict(store);
     return put_stub(store, &found, key, record, &merged) == ERR_OK
@@ -653,19 +659,42 @@ merge_cells(struct store *store, const struct store_key *key,
 }
 
 enum store_outcome
-store_merge(struct store *store, const struct store_key *key,
-            const struct record *record, int64_t wall_ms, struct stamp *by)
+merge_string(struct store *store, struct found *found,
+             const struct store_key *key, const struct record *record,
+             int64_t wall_ms, struct stamp *by)
 {
-    struct found found = lookup_key(store, key);
-
-    ASSERT(store->ring != NULL && record_is_of_key(record));
-    if (LIKELY(found.place.bucket != NULL) &&
-        is_plain_successor(store, key, place_object(found.place), record)) {
+    if (LIKELY(found->place.bucket != NULL) &&
+        is_plain_successor(store, key, place_object(found->place), record)) {
         store_learn(store, key->slot, record->stamp);
         if (by != NULL) *by = STAMP_NEVER;
-        return put_successor(store, &found, key, record);
+        return put_successor(store, found, key, record);
     }
-    return merge_cells(store, key, record, found, wall_ms, by);
+    return merge_cells(store, key, record, *found, wall_ms, by);
+}
+
+enum store_outcome
+merge_replace(struct store *store, struct found *found,
+              const struct store_key *key, const struct record *record,
+              int64_t wall_ms)
+{
+    struct stamp floor = slot_floor(store, key->slot, key->db);
+    struct cells none = {0}, cells, merged;
+    uint8_t rebased[COUNTER_BYTES_MAX];
+    struct join_buffer room;
+    int err;
+
+    store_learn(store, key->slot, record_newest(record));
+    cells = cells_of_record(record, rebased);
+    if (record_is_stub(record)) {
+        err = put_stub(store, found, key, record, &cells);
+    } else if (record->siblings.size > 0) {
+        err = put_cells(store, found, key, &cells, record->siblings);
+    } else {
+        err = cells_join(&cells, &none, floor, &room, &merged)
+                  ? settle(store, found, key, &merged, wall_ms)
+                  : ERR_MEMORY;
+    }
+    return err == ERR_OK ? STORE_STORED : STORE_FULL;
 }
 
 void

@@ -1,11 +1,20 @@
 /*
- * merge.h - re-evaluate an entry. Records are merged by store_merge.
+ * merge.h - merge strings, counters and tombstones.
  */
 #ifndef STORE_MERGE_H
 #define STORE_MERGE_H
 
 #include "store/state.h"
 
+/* store_merge where neither the record nor the found entry is a collection. */
+enum store_outcome merge_string(struct store *store, struct found *found,
+                                const struct store_key *key,
+                                const struct record *record, int64_t wall_ms,
+                                struct stamp *by);
+/* Replace the found entry by such a record, whatever their stamps. */
+enum store_outcome merge_replace(struct store *store, struct found *found,
+                                 const struct store_key *key,
+                                 const struct record *record, int64_t wall_ms);
 /* Drop the entry's cells that are at or below the slot's floor. Return true if
  * that removed the entry. Does not shrink the table. */
 bool merge_apply_floor(struct store *store, struct found *found, uint64_t hash,

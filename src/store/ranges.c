@@ -82,7 +82,8 @@ list_entry(void *context, struct object *object)
     } else {
         listing->count++;
     }
-    entry.version = hash_mix(object_version(object), object->check);
+    entry.version =
+        hash_mix(object_version(object), entry_content_check(object));
     entry.newest = object_newest(object);
     entry.bytes = record_bytes(object);
     entry.is_tombstone = object->flags & OBJECT_TOMBSTONE;

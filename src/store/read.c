@@ -95,7 +95,8 @@ size_t
 store_usage(struct store *store, const struct object *object)
 {
     (void)store;
-    return heap_cell_bytes(object_bytes(object)) + 12;
+    return heap_cell_bytes(object_bytes(object)) + 12 +
+           (object_total_bytes(object) - object_bytes(object));
 }
 
 void

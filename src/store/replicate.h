@@ -71,11 +71,18 @@ struct store_sight {
 bool store_look(struct store *store, const struct store_key *key,
                 int64_t wall_ms, struct store_sight *sight);
 
+/* The log's notes on a collection that arrives in pieces. */
+struct piece_log {
+    uint64_t id, first_place;
+    uint32_t count, epoch;
+};
+
 enum store_outcome {
     STORE_STORED,  /* the record's cells are now stored */
     STORE_COVERED, /* they, or a later write of that node, already were */
     STORE_BEATEN,  /* another node's cell has the larger stamp *by */
-    STORE_LACKING, /* an EXPIRY for another version: send the whole key */
+    STORE_LACKING, /* it changes another version: send the whole key */
+    STORE_PENDING, /* the header of a large collection that must be fetched */
     STORE_FULL,    /* no memory */
 };
 /* Merge a key's record and advance the slot's clock. `by` may be NULL. */

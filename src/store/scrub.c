@@ -34,7 +34,7 @@ store_damage_flip(struct store *store, const struct store_key *key)
     if (found.place.bucket == NULL) return false;
     object = place_object(found.place);
     value = object_value(object);
-    if (value.size == 0) {
+    if (value.size == 0 || object_is_indirect(object)) {
         object->check ^= 1;
     } else {
         char *memory = (char *)object + (value.data - (const char *)object);

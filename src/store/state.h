@@ -17,6 +17,7 @@
 #include "object/mapped_heap.h"
 #include "store/replicate.h"
 #include "store/table.h"
+#include "types/pool.h"
 
 #include <stdatomic.h>
 
@@ -70,6 +71,7 @@ struct ring_slot {
     struct stamp purged; /* the newest stamp that was purged */
     uint32_t tombstones;
     uint32_t stubs;
+    struct write_context *context; /* of the running command, or NULL */
 };
 
 struct ring {
@@ -106,8 +108,13 @@ struct store {
     struct store_rules rules;     /* `of` NULL: none */
     struct store_tenures tenures; /* functions NULL: none */
     struct hash_key hash_key;
-    uint32_t expire_hand;  /* the slot where active expiry continues */
-    uint32_t expire_table; /* and the table in its directory */
+    struct pool pool;   /* memory of indirect collections */
+    bool exports_whole; /* records never stand for a collection by its header */
+    _Atomic bool *needs_tidying; /* per slot; see collection_tidy.h */
+    struct hand tidy_hand;
+    uint32_t observer_epoch; /* changes when the observer does */
+    uint32_t expire_hand;    /* the slot where active expiry continues */
+    uint32_t expire_table;   /* and the table in its directory */
     struct evictor evictor;
     _Alignas(64) _Atomic int64_t keys[STORE_DBS];
     _Atomic int64_t expires[STORE_DBS];

@@ -10,6 +10,7 @@
 #include "store/replicate.h"
 #include "store/slot.h"
 #include "store/tier.h"
+#include "types/tree.h"
 
 #include <string.h>
 
@@ -28,6 +29,7 @@ store_new(const struct store_config *config)
     store->node = config->node;
     store->is_single = config->is_single;
     hash_key_init(&store->hash_key, config->hash_seed);
+    pool_init(&store->pool, &store->hash_key);
     store->life = stamp_next(STAMP_NEVER, config->wall_ms, config->node);
     store->evictor.rng.state = config->rng_seed;
     atomic_init(&store->dice, config->rng_seed);
@@ -44,6 +46,7 @@ store_new(const struct store_config *config)
         return NULL;
     }
     memset(store->slots, 0, store->slot_count * sizeof(struct slot));
+    store->needs_tidying = mem_must_zero(store->slot_count);
     store->dbs = mem_must_zero(store->slot_count * sizeof(uint16_t));
     for (i = 0; i < store->slot_count; i++) {
         atomic_init(&store->expire_at[i], EXPIRE_NEVER);
@@ -67,6 +70,10 @@ store_free(struct store *store)
     }
     if (store->ring != NULL) mem_free(store->ring->slots);
     mem_free(store->ring);
+    while (tree_sweep(&store->pool, UINT32_MAX))
+        ;
+    pool_deinit(&store->pool);
+    mem_free(store->needs_tidying);
     heap_free(store->heap);
     mapped_heap_free(store->heads);
     if (store->tier != NULL) store->tier->free(store->tier);
@@ -148,6 +155,7 @@ store_new_like(const struct store *store)
     ASSERT(like != NULL);
     like->hash_key = store->hash_key;
     like->rules = store->rules;
+    like->exports_whole = true;
     store_keep_siblings(like, atomic_load(&store->keeps_siblings));
     store_join_ring(like, store->ring != NULL ? store->ring->skew_ms : 0);
     return like;

@@ -136,6 +136,12 @@ int64_t store_idle_s(struct store *store, const struct store_key *key,
 /* The memory of a key: its cell and its share of the table. */
 size_t store_usage(struct store *store, const struct object *object);
 
+/* Return false if this string must not become TYPE_BYTES. That type has no
+ * siblings, is kept by every owner, and never moves to the disk tier. */
+bool store_may_edit_in_place(const struct store *store,
+                             const struct store_key *key,
+                             const struct object *object);
+
 /* ---- many keys; unlocked unless all_held ---- */
 
 /* Called with the slot locked; must not change the store. */

@@ -91,7 +91,8 @@ thin(void *context, struct found *found)
     if (heat_of(found->place) > HEAT_TOP) return true;
     object = place_object(found->place);
     if (object_location(object) != LOCATION_MEMORY ||
-        object_is_counter(object) || (object->flags & OBJECT_SIBLINGS) ||
+        object_is_counter(object) || object_is_collection(object) ||
+        (object->flags & OBJECT_SIBLINGS) ||
         object_value(object).size < thinning->least) {
         return true;
     }

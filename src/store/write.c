@@ -7,6 +7,7 @@
 #include "base/number.h"
 #include "store/causality.h"
 #include "store/clock.h"
+#include "store/collection_edit.h"
 #include "store/entry.h"
 #include "store/fetch.h"
 #include "store/heat.h"
@@ -14,6 +15,7 @@
 #include "store/lookup.h"
 #include "store/observer.h"
 #include "store/replicate.h"
+#include "store/rules.h"
 #include "store/slot.h"
 #include "store/store.h"
 #include "store/table.h"
@@ -50,9 +52,9 @@ find_live(struct store *store, const struct store_key *key, int64_t wall_ms)
 static void
 keep_expiry(struct draft *draft, const struct object *old)
 {
-    if (old == NULL || object_expiry_ms(old) == 0) return;
+    if (old == NULL || store_key_expiry_ms(old) == 0) return;
     draft->has_expiry = true;
-    draft->expire_ms = object_expiry_ms(old);
+    draft->expire_ms = store_key_expiry_ms(old);
     draft->expire_stamp = draft->stamp;
 }
 
@@ -172,6 +174,16 @@ store_edit(struct store *store, const struct store_key *key, size_t size,
     keep_expiry(&draft, object);
     *value = entry_edit(store, &found, key, object, &draft);
     return *value != NULL ? ERR_OK : ERR_MEMORY;
+}
+
+bool
+store_may_edit_in_place(const struct store *store, const struct store_key *key,
+                        const struct object *object)
+{
+    return object_is_plain_string(object) && store->tier == NULL &&
+           !(object->flags & OBJECT_SIBLINGS) &&
+           !store_keeps_siblings(store, key) &&
+           rules_for_key(store, key->name) >> STORE_RULE_COPIES_SHIFT == 0;
 }
 
 void
@@ -301,6 +313,25 @@ store_delete(struct store *store, const struct store_key *key, int64_t wall_ms)
     return !is_expired;
 }
 
+static int
+set_collection_expiry(struct store *store, struct found *found,
+                      const struct store_key *key, int64_t expire_ms,
+                      int64_t wall_ms)
+{
+    struct collection_edit edit = {.has_undo = false};
+    struct object *object;
+    bool is_stored;
+
+    if (find_value(store, found, &object) != ERR_OK) return ERR_MEMORY;
+    collection_set_expiry(collection_edit_begin(&edit, store, key, object,
+                                                object_stored_type(object),
+                                                false, wall_ms),
+                          expire_ms);
+    is_stored = collection_edit_commit(&edit, store);
+    collection_edit_deinit(&edit);
+    return is_stored ? ERR_OK : ERR_MEMORY;
+}
+
 int
 store_set_expiry(struct store *store, const struct store_key *key,
                  int64_t expire_ms, int64_t wall_ms)
@@ -308,6 +339,8 @@ store_set_expiry(struct store *store, const struct store_key *key,
     struct found found = lookup_key(store, key);
 
     ASSERT(found.place.bucket != NULL && expire_ms >= 0);
+    if (object_is_collection(place_object(found.place)))
+        return set_collection_expiry(store, &found, key, expire_ms, wall_ms);
     return entry_put_expiry(store, &found, key, expire_ms,
                             clock_mint(store, found.slot, wall_ms));
 }

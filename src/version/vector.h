@@ -58,6 +58,17 @@ vector_bytes(const struct vector *vector)
     return bytes_of(vector->data, 8 * (size_t)vector->count);
 }
 
+/* A revocable write (types/layout.h) has this entry first. No node has number
+ * 0, so it names no write. */
+#define VECTOR_REVOCABLE ((struct stamp){UINT64_C(1) << STAMP_NODE_BITS})
+
+static inline bool
+vector_is_revocable(struct bytes vector)
+{
+    return vector.size > 0 &&
+           vector_at(vector, 0).bits == VECTOR_REVOCABLE.bits;
+}
+
 /* True if it is one, of a write with this newest stamp. */
 bool vector_ok(struct bytes vector, struct stamp newest);
 /*

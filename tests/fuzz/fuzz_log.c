@@ -95,6 +95,7 @@ wrap(struct buf *out, struct bytes input)
         buf_deinit(&payload);
         at += size;
     }
+    recovery_deinit(&load);
 }
 
 static void
@@ -120,6 +121,7 @@ load(struct store *store, struct bytes segment)
             recovery_apply(store, &load, &reader, &frame, WALL_MS);
         }
     }
+    recovery_deinit(&load);
 }
 
 static size_t

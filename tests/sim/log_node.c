@@ -141,6 +141,7 @@ log_node_start(struct sim *sim, uint32_t index)
     node_begin_load(node->node);
     state->load = (struct recovery){.parts = 1};
     disk_read(state->disk, &state->found, load_frame, node);
+    recovery_deinit(&state->load);
     ASSERT(state->load.unknown == 0);
     state->digests = digests(sim, index);
     state->is_loading = true;

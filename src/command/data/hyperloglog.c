@@ -6,6 +6,7 @@
  * so it is a read that any owner can serve.
  */
 #include "command/data.h"
+#include "command/string_patch.h"
 #include "types/hll.h"
 
 /* Return false after an error reply. An absent key gives an empty string. */
@@ -37,24 +38,17 @@ check(struct cmd_call *call, enum hll_result result)
 
 /* ---- patching a dense sketch ---- */
 
-/* Change a few bytes of the first key, and point `sketch` at its new value. */
-static bool
-apply_patch(struct cmd_call *call, const struct hll_patch *patch,
-            struct bytes *sketch)
+static void
+write_patch(struct string_patch *string, const struct hll_patch *patch)
 {
-    char *value;
-
-    if (store_edit(call->store, &call->key, sketch->size, call->wall_ms,
-                   &value) != ERR_OK)
-        return check(call, HLL_NO_MEMORY);
-    memcpy(value + patch->offset, patch->bytes, patch->size);
-    store_edit_done(call->store, &call->key);
-    return sketch_of(call, cmd_peek(call, &call->key), sketch);
+    string_patch_write(string, patch->offset,
+                       bytes_of(patch->bytes, patch->size));
 }
 
 static void
 add_in_place(struct cmd_call *call, struct bytes sketch)
 {
+    struct string_patch string;
     bool has_changed = false;
     uint32_t at;
 
@@ -62,12 +56,17 @@ add_in_place(struct cmd_call *call, struct bytes sketch)
         struct hll_patch raise, stale;
 
         if (!hll_plan_raise(sketch, hll_hash(call->args[at]), &raise)) continue;
-        if (hll_plan_stale(sketch, &stale) &&
-            !apply_patch(call, &stale, &sketch))
+        if (!has_changed &&
+            !string_patch_begin(call, &call->key, cmd_peek(call, &call->key),
+                                sketch.size, &string)) {
             return;
-        if (!apply_patch(call, &raise, &sketch)) return;
+        }
+        if (hll_plan_stale(string.text, &stale)) write_patch(&string, &stale);
+        write_patch(&string, &raise);
+        sketch = string.text;
         has_changed = true;
     }
+    if (has_changed) string_patch_end(call, &string);
     reply_int(call->reply, has_changed);
 }
 

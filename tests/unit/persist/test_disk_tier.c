@@ -742,7 +742,7 @@ roll(struct twins *twins, uint32_t n)
 }
 
 /* One change, with all that chance has to say about it. */
-struct change {
+struct tier_change {
     uint32_t what, db, size, delta;
     char name[ROOM], letter;
     struct store_write write;
@@ -751,7 +751,7 @@ struct change {
 };
 
 static void
-choose_value(struct twins *twins, struct change *change)
+choose_value(struct twins *twins, struct tier_change *change)
 {
     static char data[VALUE_MAX];
     size_t size = roll(twins, 3) == 0 ? roll(twins, VALUE_MAX) : 64;
@@ -768,7 +768,7 @@ choose_value(struct twins *twins, struct change *change)
 }
 
 static void
-choose(struct twins *twins, struct change *change)
+choose(struct twins *twins, struct tier_change *change)
 {
     uint32_t n = roll(twins, NAMES);
 
@@ -784,7 +784,7 @@ choose(struct twins *twins, struct change *change)
 
 /* The other node's key, after a change of its own or as it was. */
 static void
-choose_record(struct twins *twins, struct change *change)
+choose_record(struct twins *twins, struct tier_change *change)
 {
     struct store_key key = make_key(twins->other, change->db, change->name);
     struct record record;
@@ -802,7 +802,7 @@ choose_record(struct twins *twins, struct change *change)
 
 static uint64_t
 add(struct store *store, const struct store_key *key,
-    const struct change *change, int64_t wall_ms)
+    const struct tier_change *change, int64_t wall_ms)
 {
     struct object *object = store_get(store, key, STORE_NO_TOUCH, wall_ms);
     int64_t value;
@@ -813,7 +813,7 @@ add(struct store *store, const struct store_key *key,
 
 static uint64_t
 edit(struct store *store, const struct store_key *key,
-     const struct change *change, int64_t wall_ms)
+     const struct tier_change *change, int64_t wall_ms)
 {
     char *value = NULL;
 
@@ -825,7 +825,7 @@ edit(struct store *store, const struct store_key *key,
 
 static uint64_t
 expire(struct store *store, const struct store_key *key,
-       const struct change *change, int64_t wall_ms)
+       const struct tier_change *change, int64_t wall_ms)
 {
     if (store_get(store, key, (enum store_touch)(STORE_NO_TOUCH | STORE_HEAD),
                   wall_ms) == NULL) {
@@ -836,7 +836,7 @@ expire(struct store *store, const struct store_key *key,
 }
 
 static uint64_t
-merge(struct store *store, const struct change *change, int64_t wall_ms)
+merge(struct store *store, const struct tier_change *change, int64_t wall_ms)
 {
     struct stamp by = STAMP_NEVER;
 
@@ -847,7 +847,7 @@ merge(struct store *store, const struct change *change, int64_t wall_ms)
 
 static uint64_t
 give_way(struct store *store, const struct store_key *key,
-         const struct change *change, int64_t wall_ms)
+         const struct tier_change *change, int64_t wall_ms)
 {
     struct wire_reader reader = wire_reader(buf_bytes(&change->record));
     struct record record;
@@ -861,7 +861,7 @@ give_way(struct store *store, const struct store_key *key,
 /* Of a ring alone. */
 static uint64_t
 carry_out_ring(struct store *store, const struct store_key *key,
-               const struct change *change, int64_t wall_ms)
+               const struct tier_change *change, int64_t wall_ms)
 {
     struct stamp newest = store_newest(store, key);
 
@@ -883,7 +883,8 @@ carry_out_ring(struct store *store, const struct store_key *key,
 
 /* Returns what the caller was told. */
 static uint64_t
-carry_out(struct store *store, const struct change *change, int64_t wall_ms)
+carry_out(struct store *store, const struct tier_change *change,
+          int64_t wall_ms)
 {
     struct store_key key = make_key(store, change->db, change->name);
 
@@ -947,7 +948,7 @@ compare(struct twins *twins)
 }
 
 static void
-step(struct twins *twins, struct change *change)
+step(struct twins *twins, struct tier_change *change)
 {
     struct store_key key;
     uint64_t told;
@@ -990,7 +991,7 @@ static void
 live(uint32_t kind)
 {
     struct twins twins = {.kind = kind, .rng = {kind + 1}, .wall_ms = WALL};
-    struct change change = {0};
+    struct tier_change change = {0};
     uint32_t i;
 
     twins.near = make_twin(kind);

@@ -1,0 +1,131 @@
+/*
+ * Type checks and error replies around txn/txn.h.
+ */
+#include "command/collections.h"
+
+#include "command/data.h"
+#include "store/collection_edit.h"
+
+/* With larger arguments, an allocation may fail half way. */
+enum { SAFE_ARGUMENT_BYTES = 16 * 1024 };
+
+bool
+cmd_key_type(struct cmd_call *call, const struct store_key *key,
+             enum value_type *type)
+{
+    const struct object *object =
+        store_get(call->store, key, STORE_NO_TOUCH | STORE_HEAD, call->wall_ms);
+
+    if (object != NULL) *type = object_type(object);
+    return object != NULL;
+}
+
+static bool
+is_usable(struct cmd_call *call, const struct object *object,
+          enum value_type type)
+{
+    if (object == NULL) return true;
+    if (object_type(object) == (type == TYPE_BYTES ? TYPE_STRING : type))
+        return data_is_whole(call, object);
+    data_wrong_type(call);
+    return false;
+}
+
+/* The key's object, with its value even if the command is CMD_HEAD. */
+static struct object *
+with_value(struct cmd_call *call, const struct store_key *key,
+           struct object *object)
+{
+    if (LIKELY(object == NULL || object_is_readable(object))) return object;
+    return store_get(call->store, key, STORE_NO_TOUCH, call->wall_ms);
+}
+
+const struct collection *
+cmd_open_read(struct cmd_call *call, const struct store_key *key,
+              enum value_type type)
+{
+    struct txn *txn = &call->env->txn;
+    const struct collection *open = txn_find(txn, key);
+    const struct object *object = with_value(call, key, cmd_read(call, key));
+
+    if (!is_usable(call, object, type)) return NULL;
+    if (open != NULL && collection_type(open) == type) return open;
+    return txn_read(txn, call->store, key, object, type, call->wall_ms);
+}
+
+bool
+cmd_has_collections(const struct cmd_call *call)
+{
+    return !atomic_load_explicit(&call->env->shared->lacks_collections,
+                                 memory_order_relaxed);
+}
+
+/* A node of an older release could not read the new records. */
+static bool
+may_create(struct cmd_call *call)
+{
+    if (LIKELY(cmd_has_collections(call))) return true;
+    reply_error(
+        call->reply,
+        "ERR this data type needs a higher feature level; upgrade every "
+        "node, then run 'kula-ctl upgrade finalize'");
+    return false;
+}
+
+static bool
+may_fail(const struct cmd_call *call)
+{
+    size_t bytes = 0;
+    uint32_t i;
+
+    if (call->key_count > 1) return true;
+    for (i = 1; i < call->arg_count; i++)
+        bytes += call->args[i].size + 8;
+    return bytes > SAFE_ARGUMENT_BYTES;
+}
+
+struct collection *
+cmd_open_write(struct cmd_call *call, const struct store_key *key,
+               enum value_type type)
+{
+    struct txn *txn = &call->env->txn;
+    struct collection *open = txn_find(txn, key);
+    const struct object *object;
+
+    if (open != NULL) {
+        ASSERT(collection_type(open) == type);
+        return open;
+    }
+    object = with_value(call, key, cmd_peek(call, key));
+    if (!is_usable(call, object, type) || (object == NULL && !may_create(call)))
+        return NULL;
+    return collection_edit_begin(txn_add_edit(txn), call->store, key, object,
+                                 type, may_fail(call), call->wall_ms);
+}
+
+struct collection *
+cmd_open_new(struct cmd_call *call, const struct store_key *key,
+             enum value_type type, bool keeps_expiry)
+{
+    const struct object *old = NULL;
+    struct collection *collection;
+
+    if (!may_create(call)) return NULL;
+    if (keeps_expiry)
+        old = store_get(call->store, key, STORE_NO_TOUCH | STORE_HEAD,
+                        call->wall_ms);
+    collection = collection_edit_replace(txn_add_edit(&call->env->txn),
+                                         call->store, key, type, call->wall_ms);
+    if (old != NULL)
+        collection_set_expiry(collection, store_key_expiry_ms(old));
+    return collection;
+}
+
+bool
+cmd_commit(struct cmd_call *call, size_t reply_start)
+{
+    if (txn_commit(&call->env->txn, call->store)) return true;
+    call->reply->out.used = reply_start;
+    data_no_memory(call);
+    return false;
+}

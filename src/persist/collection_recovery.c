@@ -1,0 +1,189 @@
+/*
+ * Nothing marks a collection that a writer abandoned, so the list is bounded by
+ * what can be in progress at once: one relogged collection and a few that are
+ * being fetched. The oldest is dropped.
+ */
+#include "persist/collection_recovery.h"
+
+#include "base/err.h"
+#include "base/memory.h"
+#include "persist/journal_format.h"
+#include "store/collection_changes.h"
+#include "store/collection_entry.h"
+#include "store/lookup.h"
+#include "types/change_set.h"
+#include "types/image.h"
+
+enum { ASSEMBLIES_MAX = 16, CHANGES_BYTES_MAX = 1024 * 1024 * 1024 };
+
+struct assembly {
+    struct assembly *next; /* the most recently extended comes first */
+    uint64_t id, hash, place;
+    uint32_t count; /* of pieces so far */
+    bool is_relogged;
+    struct collection collection;
+    struct summary summary;
+    struct buf changes; /* logged between the pieces of a relogged collection */
+};
+
+static void
+free_assembly(struct assembly *assembly)
+{
+    layout_deinit(&assembly->collection);
+    buf_deinit(&assembly->changes);
+    mem_free(assembly);
+}
+
+static struct assembly *
+unlink_assembly(struct assembly **link)
+{
+    struct assembly *assembly = *link;
+
+    *link = assembly->next;
+    return assembly;
+}
+
+void
+collection_recovery_end(struct assembly **list)
+{
+    while (*list != NULL)
+        free_assembly(unlink_assembly(list));
+}
+
+static struct assembly *
+begin(struct assembly **list, const struct store_key *key,
+      const struct journal_collection *piece, bool is_relogged)
+{
+    struct assembly *assembly = mem_must_zero(sizeof(*assembly));
+    uint32_t count = 1;
+
+    while (*list != NULL) {
+        if ((is_relogged && (*list)->is_relogged) || count == ASSEMBLIES_MAX) {
+            free_assembly(unlink_assembly(list));
+        } else {
+            list = &(*list)->next;
+            count++;
+        }
+    }
+    assembly->id = piece->id;
+    assembly->hash = key->hash;
+    assembly->is_relogged = is_relogged;
+    return assembly;
+}
+
+static struct assembly *
+take(struct assembly **list, const struct store_key *key,
+     const struct journal_collection *piece)
+{
+    for (; *list != NULL; list = &(*list)->next) {
+        if ((*list)->id == piece->id && (*list)->hash == key->hash &&
+            (*list)->count == piece->number) {
+            return unlink_assembly(list);
+        }
+    }
+    return NULL;
+}
+
+static void
+apply_each(struct store *store, const struct store_key *key,
+           struct bytes changes, int64_t wall_ms)
+{
+    struct wire_reader reader = wire_reader(changes);
+    struct change_set set;
+
+    while (change_set_read(&reader, &set))
+        (void)collection_changes_apply(store, key, set.whole, wall_ms);
+}
+
+static int
+install(struct store *store, const struct store_key *key,
+        struct assembly *assembly, int64_t wall_ms)
+{
+    struct found found = lookup_key(store, key);
+
+    if (!image_is_complete(&assembly->collection, &assembly->summary))
+        return ERR_SYNTAX;
+    store_learn(store, key->slot, assembly->collection.stamp);
+    if (!collection_entry_put(store, &found, key, &assembly->collection,
+                              PLACE_INDIRECTLY, assembly->place)) {
+        return ERR_MEMORY;
+    }
+    apply_each(store, key, buf_bytes(&assembly->changes), wall_ms);
+    return ERR_OK;
+}
+
+static bool
+read_frame(const struct store *store, const struct log_frame *frame,
+           struct journal_collection *out, struct store_key *key)
+{
+    if (!journal_collection_read(frame, out)) return false;
+    *key = store_key(store, out->db, out->key);
+    return key->slot == frame->slot;
+}
+
+int
+collection_recovery_piece(struct store *store, struct assembly **list,
+                          const struct log_frame *frame, uint64_t place,
+                          int64_t wall_ms)
+{
+    struct journal_collection piece;
+    struct assembly *assembly;
+    struct wire_reader reader;
+    struct store_key key;
+    int err = ERR_OK;
+
+    if (!read_frame(store, frame, &piece, &key)) return ERR_SYNTAX;
+    reader = wire_reader(piece.data);
+    if (piece.number > 0) {
+        assembly = take(list, &key, &piece);
+        if (assembly == NULL) return ERR_OK; /* its start was compacted away */
+    } else {
+        assembly =
+            begin(list, &key, &piece, frame->flags & JOURNAL_IS_RELOGGED);
+        assembly->place = place;
+        if (!image_read_header(&reader, &store->pool, &assembly->collection,
+                               &assembly->summary)) {
+            err = ERR_SYNTAX;
+        }
+    }
+    if (err == ERR_OK &&
+        !change_set_run(&assembly->collection, wire_rest(&reader)))
+        err = assembly->collection.has_failed ? ERR_MEMORY : ERR_SYNTAX;
+    if (err == ERR_OK && !(frame->flags & JOURNAL_IS_LAST)) {
+        assembly->count++;
+        assembly->next = *list;
+        *list = assembly;
+        return ERR_OK;
+    }
+    if (err == ERR_OK) err = install(store, &key, assembly, wall_ms);
+    free_assembly(assembly);
+    return err;
+}
+
+int
+collection_recovery_change(struct store *store, struct assembly **list,
+                           const struct log_frame *frame, int64_t wall_ms)
+{
+    struct journal_collection change;
+    struct wire_reader reader;
+    struct change_set set;
+    struct store_key key;
+
+    if (!read_frame(store, frame, &change, &key)) return ERR_SYNTAX;
+    reader = wire_reader(change.data);
+    if (!change_set_read(&reader, &set) || !wire_is_done(&reader))
+        return ERR_SYNTAX;
+    for (; *list != NULL; list = &(*list)->next) {
+        struct buf *changes = &(*list)->changes;
+
+        if (!(*list)->is_relogged || (*list)->hash != key.hash) continue;
+        if (changes->used < CHANGES_BYTES_MAX &&
+            buf_add(changes, change.data.data, change.data.size) != ERR_OK) {
+            return ERR_MEMORY;
+        }
+    }
+    return collection_changes_apply(store, &key, change.data, wall_ms) ==
+                   STORE_FULL
+               ? ERR_MEMORY
+               : ERR_OK;
+}

@@ -1,0 +1,22 @@
+/*
+ * relog.h - write a large collection to the log again, a piece at a time.
+ *
+ * The pieces come from a snapshot. Changes made meanwhile are logged between
+ * them as usual, and recovery applies those after the last piece. One
+ * collection is written at a time, by the thread that compacts the log.
+ */
+#ifndef PERSIST_RELOG_H
+#define PERSIST_RELOG_H
+
+#include "store/store.h"
+
+/* Return true if the object is too large to be logged at once. In that case it
+ * is started here, unless another is under way, and the caller tries again
+ * after relog_step() has returned true. The slot is locked. */
+bool relog_defer(struct store *store, uint32_t slot,
+                 const struct object *object);
+/* Write about `bytes` more and add them to *written. Return true if nothing is
+ * under way any more. No slot lock may be held. */
+bool relog_step(struct store *store, uint64_t bytes, uint64_t *written);
+
+#endif

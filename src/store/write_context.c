@@ -1,0 +1,52 @@
+#include "store/write_context.h"
+
+#include "base/err.h"
+#include "base/memory.h"
+#include "store/state.h"
+
+enum { KEPT_BYTES = 1024 * 1024, KEPT_CHANGES = 4096 };
+
+void
+store_set_write_context(struct store *store, uint32_t slot,
+                        struct write_context *context)
+{
+    store->ring->slots[slot].context = context;
+}
+
+/* Without memory for the change set, the whole value is sent. */
+void
+write_context_capture(struct write_context *context, uint64_t hash,
+                      struct bytes change_set)
+{
+    size_t offset = context->bytes.used;
+
+    if (context->count == context->room) {
+        context->room = 2 * context->room + 16;
+        context->changes = mem_must_array(context->changes, context->room,
+                                          sizeof(*context->changes));
+    }
+    if (buf_add(&context->bytes, change_set.data, change_set.size) != ERR_OK)
+        change_set.size = 0;
+    context->changes[context->count++] =
+        (struct captured_change){hash, offset, change_set.size};
+}
+
+void
+write_context_reset(struct write_context *context)
+{
+    if (UNLIKELY(context->bytes.room > KEPT_BYTES ||
+                 context->room > KEPT_CHANGES)) {
+        write_context_deinit(context);
+    }
+    context->count = 0;
+    context->bytes.used = 0;
+}
+
+void
+write_context_deinit(struct write_context *context)
+{
+    mem_free(context->changes);
+    buf_deinit(&context->bytes);
+    context->changes = NULL;
+    context->count = context->room = 0;
+}

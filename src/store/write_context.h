@@ -1,0 +1,37 @@
+/*
+ * write_context.h - what the coordinator tells the store about a command.
+ *
+ * A context is attached to each slot that the command writes, while the slots
+ * are locked. Without one, writes are fenced and nothing is captured.
+ */
+#ifndef STORE_WRITE_CONTEXT_H
+#define STORE_WRITE_CONTEXT_H
+
+#include "store/store.h"
+#include "types/layout.h"
+
+/* A change set of one key. With size 0, the key got a whole new collection. */
+struct captured_change {
+    uint64_t hash;
+    size_t offset, size; /* in write_context.bytes */
+};
+
+struct write_context {
+    enum change_mode mode; /* for hashes, sets and sorted sets */
+    /* See struct change. Marking a string or tombstone costs 9 bytes. */
+    bool revokes_collections, revokes_strings;
+    struct captured_change *changes; /* owned; in the order they were made */
+    uint32_t count, room;
+    struct buf bytes;
+};
+
+/* The store must be in a ring, and the slot locked. NULL detaches. */
+void store_set_write_context(struct store *store, uint32_t slot,
+                             struct write_context *context);
+void write_context_capture(struct write_context *context, uint64_t hash,
+                           struct bytes change_set);
+/* Drop the captured changes. */
+void write_context_reset(struct write_context *context);
+void write_context_deinit(struct write_context *context);
+
+#endif

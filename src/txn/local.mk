@@ -1,0 +1,3 @@
+src_libkula_a_SOURCES += \
+	src/txn/txn.c \
+	src/txn/txn.h

@@ -185,6 +185,7 @@ put_op(struct engine *engine, struct conn *conn, struct op op)
     char *out = conn->out + conn->out_len;
     uint32_t bytes = run->value_bytes_min;
     uint32_t spread = run->value_bytes_max - run->value_bytes_min;
+    const char *value;
 
     assert(conn->op_count < engine->spec.pipeline_max);
     conn->ops[conn->op_count++] = op;
@@ -193,8 +194,12 @@ put_op(struct engine *engine, struct conn *conn, struct op op)
         return;
     }
     if (spread > 0) bytes += keys_random(run->keys, spread + 1);
-    conn->out_len += wire_put_set(engine->spec.protocol, out, op.key,
-                                  keys_value(&engine->pool, op.key), bytes);
+    value = keys_value(&engine->pool, op.key);
+    conn->out_len +=
+        run->command != NULL
+            ? wire_put_command(run->command, out, op.key,
+                               keys_random(run->keys, 1000000000), value, bytes)
+            : wire_put_set(engine->spec.protocol, out, op.key, value, bytes);
     engine->result->value_bytes_sent += bytes;
 }
 

@@ -35,6 +35,7 @@ struct engine_run {
     struct keys *keys;
     uint32_t pipeline;
     uint32_t get_percent;
+    const struct wire_template *command; /* sent in place of SET, or NULL */
     uint32_t value_bytes_min, value_bytes_max;
     bool is_cache_aside;    /* a GET that misses is followed by a SET */
     uint64_t request_limit; /* drawn from keys; the SETs after misses not */

@@ -26,4 +26,5 @@ EXTRA_DIST += \
 	utils/bench/restart \
 	utils/bench/ring \
 	utils/bench/tier \
+	utils/bench/types \
 	utils/bench/workers

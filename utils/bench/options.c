@@ -29,6 +29,9 @@ static const char HELP[] =
     "  --value-size N|A-B    bytes, or drawn evenly from A to B (100)\n"
     "  --json-values         lists of records instead of random bytes\n"
     "  --gets PERCENT        GETs; the others are SETs (100)\n"
+    "  --command WORDS       send this instead, such as 'HSET h KEY VALUE'.\n"
+    "                        KEY is the drawn key, KEY/N that of its number\n"
+    "                        divided by N, and NUMBER a random integer\n"
     "  --cache-aside         only GETs, and a SET after each miss\n"
     "  --order NAME          uniform, zipf, scan or sequential (uniform)\n"
     "  --theta X             exponent of zipf and scan (0.99)\n"
@@ -66,6 +69,7 @@ enum option_id {
     OPT_VALUE_SIZE,
     OPT_JSON_VALUES,
     OPT_GETS,
+    OPT_COMMAND,
     OPT_CACHE_ASIDE,
     OPT_ORDER,
     OPT_THETA,
@@ -97,6 +101,7 @@ static const struct option OPTIONS[] = {
     {"value-size", required_argument, NULL, OPT_VALUE_SIZE},
     {"json-values", no_argument, NULL, OPT_JSON_VALUES},
     {"gets", required_argument, NULL, OPT_GETS},
+    {"command", required_argument, NULL, OPT_COMMAND},
     {"cache-aside", no_argument, NULL, OPT_CACHE_ASIDE},
     {"order", required_argument, NULL, OPT_ORDER},
     {"theta", required_argument, NULL, OPT_THETA},
@@ -233,6 +238,7 @@ take(struct options *o, int id, const char *value)
     case OPT_VALUE_SIZE: return parse_sizes(value, o);
     case OPT_JSON_VALUES: o->is_json_values = true; return true;
     case OPT_GETS: return parse_u32(value, 0, 100, &o->get_percent);
+    case OPT_COMMAND: return wire_parse_template(&o->command, value);
     case OPT_CACHE_ASIDE: o->is_cache_aside = true; return true;
     case OPT_ORDER: return parse_order(value, &o->keys.order);
     case OPT_THETA: return parse_real(value, 10.0, &o->keys.theta);
@@ -285,6 +291,11 @@ check(struct options *options, bool has_requests, bool has_seconds)
     }
     if (theta < 1e-6 || fabs(theta - 1.0) < 1e-6) {
         return wrong("--theta must be above 0 and not 1");
+    }
+    if (options->command.count > 0) {
+        if (options->protocol != WIRE_RESP || options->verifies)
+            return wrong("--command needs RESP and excludes --verify");
+        options->get_percent = 0;
     }
     if (options->is_cache_aside && options->get_percent != 100) {
         return wrong("--cache-aside makes its own SETs");

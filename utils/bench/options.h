@@ -23,6 +23,7 @@ struct options {
     uint32_t value_bytes_min, value_bytes_max;
     bool is_json_values;
     uint32_t get_percent;
+    struct wire_template command;
     bool is_cache_aside;
     bool preloads;
     bool verifies;

@@ -9,6 +9,7 @@
 
 #include "keys.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 void
@@ -21,6 +22,10 @@ wire_parser_init(struct wire_parser *parser, enum wire_protocol protocol)
 static void
 complete(struct wire_parser *parser, enum wire_outcome outcome)
 {
+    if (parser->items_left > 0) {
+        parser->items_left--;
+        return;
+    }
     parser->outcome = outcome;
     parser->is_complete = true;
     parser->is_closing = false;
@@ -64,6 +69,13 @@ resp_line(struct wire_parser *parser, const char *line, size_t len)
             complete(parser, WIRE_MISS);
         } else {
             start_body(parser, line + 1, len - 1);
+        }
+        break;
+    case '*':
+        if (line[1] < '1') { /* empty or null */
+            complete(parser, WIRE_MISS);
+        } else { /* the line ends with CR */
+            parser->items_left += strtoull(line + 1, NULL, 10) - 1;
         }
         break;
     case '_': complete(parser, WIRE_MISS); break;
@@ -244,6 +256,77 @@ wire_put_set(enum wire_protocol protocol, char *out, uint32_t key,
     end = PUT_TEXT(end, "\r\n");
     end = put(end, value, value_bytes);
     end = PUT_TEXT(end, "\r\n");
+    return (size_t)(end - out);
+}
+
+static bool
+parse_word(struct wire_word *word)
+{
+    char *end;
+
+    word->divisor = 1;
+    if (strcmp(word->text, "KEY") == 0) {
+        word->kind = WIRE_KEY;
+    } else if (strcmp(word->text, "NUMBER") == 0) {
+        word->kind = WIRE_NUMBER;
+    } else if (strcmp(word->text, "VALUE") == 0) {
+        word->kind = WIRE_VALUE;
+    } else if (strncmp(word->text, "KEY/", 4) == 0) {
+        word->kind = WIRE_KEY;
+        word->divisor = (uint32_t)strtoul(word->text + 4, &end, 10);
+        return *end == '\0' && word->divisor > 0;
+    }
+    return true;
+}
+
+bool
+wire_parse_template(struct wire_template *command, const char *text)
+{
+    uint32_t values = 0;
+
+    memset(command, 0, sizeof(*command));
+    while (*(text += strspn(text, " ")) != '\0') {
+        struct wire_word *word = &command->words[command->count];
+        size_t len = strcspn(text, " ");
+
+        if (command->count++ == WIRE_WORDS_MAX || len > WIRE_WORD_BYTES_MAX)
+            return false;
+        memcpy(word->text, text, len);
+        if (!parse_word(word)) return false;
+        values += word->kind == WIRE_VALUE;
+        text += len;
+    }
+    return command->count > 0 && values <= 1;
+}
+
+static char *
+put_bulk(char *out, const char *bytes, size_t len)
+{
+    out = PUT_TEXT(put_number(PUT_TEXT(out, "$"), len), "\r\n");
+    return PUT_TEXT(put(out, bytes, len), "\r\n");
+}
+
+size_t
+wire_put_command(const struct wire_template *command, char *out, uint32_t key,
+                 uint32_t number, const char *value, size_t value_bytes)
+{
+    char *end =
+        PUT_TEXT(put_number(PUT_TEXT(out, "*"), command->count), "\r\n");
+    char text[WIRE_WORD_BYTES_MAX];
+    uint32_t i;
+
+    for (i = 0; i < command->count; i++) {
+        const struct wire_word *word = &command->words[i];
+        const char *stop = text;
+
+        switch (word->kind) {
+        case WIRE_TEXT: stop = put(text, word->text, strlen(word->text)); break;
+        case WIRE_KEY: stop = put_key(text, key / word->divisor); break;
+        case WIRE_NUMBER: stop = put_number(text, number); break;
+        case WIRE_VALUE: end = put_bulk(end, value, value_bytes); continue;
+        }
+        end = put_bulk(end, text, (size_t)(stop - text));
+    }
     return (size_t)(end - out);
 }
 

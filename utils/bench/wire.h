@@ -1,5 +1,6 @@
 /*
- * wire.h - GET and SET in two protocols: requests out, replies in.
+ * wire.h - GET and SET in two protocols, and any RESP command: requests out,
+ * replies in.
  *
  * Knows nothing of sockets. A reply may arrive in pieces of any size; bodies
  * are skipped (or compared), never stored.
@@ -12,7 +13,9 @@
 #include <stdint.h>
 
 /* What a request needs at most beside its value. */
-#define WIRE_REQUEST_BYTES_MAX 96
+#define WIRE_REQUEST_BYTES_MAX 512
+#define WIRE_WORDS_MAX 10
+#define WIRE_WORD_BYTES_MAX 32
 #define WIRE_LINE_BYTES_MAX 128
 
 enum wire_protocol {
@@ -34,6 +37,7 @@ struct wire_parser {
     bool has_body;             /* body and its line end are being skipped */
     bool is_closing;           /* memcached: END must follow */
     bool is_broken;            /* not a reply of this protocol */
+    uint64_t items_left;       /* of an array, after the present one */
     uint64_t body_left;        /* bytes of value still to come */
     uint64_t crlf_left;        /* bytes of its line end still to come */
     const char *expected;      /* rest of the value to compare with, or NULL */
@@ -56,6 +60,23 @@ size_t wire_feed(struct wire_parser *parser, const char *data, size_t len);
 size_t wire_put_get(enum wire_protocol protocol, char *out, uint32_t key);
 size_t wire_put_set(enum wire_protocol protocol, char *out, uint32_t key,
                     const char *value, size_t value_bytes);
+
+/* A command in which some words stand for parts of a request. */
+struct wire_template {
+    uint32_t count; /* 0: none */
+    struct wire_word {
+        enum { WIRE_TEXT, WIRE_KEY, WIRE_NUMBER, WIRE_VALUE } kind;
+        uint32_t divisor; /* of the key's number */
+        char text[WIRE_WORD_BYTES_MAX + 1];
+    } words[WIRE_WORDS_MAX];
+};
+
+/* Parse the argument of --command. Return false if it is invalid. */
+bool wire_parse_template(struct wire_template *command, const char *text);
+size_t wire_put_command(const struct wire_template *command, char *out,
+                        uint32_t key, uint32_t number, const char *value,
+                        size_t value_bytes);
+
 /* WAIT, of RESP: up to 9 replicas, for at most a second. */
 size_t wire_put_wait(char *out, uint32_t replicas);
 

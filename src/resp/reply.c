@@ -316,20 +316,27 @@ reply_bool(struct reply *reply, bool value)
 }
 
 void
+reply_double_text(struct reply *reply, struct bytes text)
+{
+    char *at;
+
+    if (reply->proto != 3) {
+        reply_bulk(reply, text);
+        return;
+    }
+    if (!reply_room(reply, text.size + 3)) return;
+    at = reply_end(reply);
+    *at = ',';
+    memcpy(at + 1, text.data, text.size);
+    reply_end_at(reply, put_end(at + 1 + text.size));
+}
+
+void
 reply_double(struct reply *reply, double value)
 {
-    char text[64 + 3];
-    size_t size;
+    char text[64];
 
-    if (reply->proto == 3) {
-        text[0] = ',';
-        size = number_format_double(text + 1, value);
-        reply_raw(reply,
-                  bytes_of(text, (size_t)(put_end(text + 1 + size) - text)));
-    } else {
-        size = number_format_double(text, value);
-        reply_bulk(reply, bytes_of(text, size));
-    }
+    reply_double_text(reply, bytes_of(text, number_format_double(text, value)));
 }
 
 void
@@ -357,21 +364,26 @@ reply_defer(struct reply *reply)
     return reply->out.used;
 }
 
+void
+reply_insert(struct reply *reply, size_t place, struct bytes raw)
+{
+    if (reply->is_broken) return;
+    ASSERT(place <= reply->out.used);
+    if (!reply_room(reply, raw.size)) return;
+    memmove(reply->out.data + place + raw.size, reply->out.data + place,
+            reply->out.used - place);
+    memcpy(reply->out.data + place, raw.data, raw.size);
+    reply->out.used += raw.size;
+}
+
 static void
 set_header(struct reply *reply, size_t place, char lead, int64_t value)
 {
     char header[HEADER_ROOM];
-    size_t size;
+    size_t size = (size_t)(put_end(put_int(header + 1, value)) - header);
 
-    if (reply->is_broken) return;
-    ASSERT(place <= reply->out.used);
     header[0] = lead;
-    size = (size_t)(put_end(put_int(header + 1, value)) - header);
-    if (!reply_room(reply, size)) return;
-    memmove(reply->out.data + place + size, reply->out.data + place,
-            reply->out.used - place);
-    memcpy(reply->out.data + place, header, size);
-    reply->out.used += size;
+    reply_insert(reply, place, bytes_of(header, size));
 }
 
 void

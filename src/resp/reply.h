@@ -55,6 +55,8 @@ void reply_set(struct reply *reply, int64_t count);   /* RESP2: array */
 void reply_push(struct reply *reply, int64_t count);  /* RESP2: array */
 void reply_bool(struct reply *reply, bool value);     /* RESP2: :1 or :0 */
 void reply_double(struct reply *reply, double value); /* RESP2: bulk */
+/* The same for a number that is already formatted. */
+void reply_double_text(struct reply *reply, struct bytes text);
 /* Verbatim string of a three-letter format; RESP2: bulk. */
 void reply_verbatim(struct reply *reply, const char *format, struct bytes text);
 
@@ -63,6 +65,7 @@ void reply_verbatim(struct reply *reply, const char *format, struct bytes text);
  * later puts the header there (moving what was written since).
  */
 size_t reply_defer(struct reply *reply);
+void reply_insert(struct reply *reply, size_t place, struct bytes raw);
 void reply_set_array(struct reply *reply, size_t place, int64_t count);
 void reply_set_map(struct reply *reply, size_t place, int64_t pairs);
 void reply_set_set(struct reply *reply, size_t place, int64_t count);

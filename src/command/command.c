@@ -77,9 +77,14 @@ run_many(struct cmd_call *call)
         return;
     }
     key_locks_take(call);
-    if (call->spec->flags & CMD_WRITE)
-        journal_group_begin(call->store, env->slots, env->slot_count);
-    run_guarded(call);
+    for (;;) {
+        if (call->spec->flags & CMD_WRITE)
+            journal_group_begin(call->store, env->slots, env->slot_count);
+        call->wants_slots = false;
+        run_guarded(call);
+        if (LIKELY(!call->wants_slots)) break;
+        key_locks_widen(env); /* see key_claims.h */
+    }
     cmd_slots_unlock(env);
 }
 

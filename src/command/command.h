@@ -97,6 +97,9 @@ struct cmd_spec {
      * -1 if the arguments make no sense */
     int32_t (*find_keys)(const struct bytes *args, uint32_t arg_count,
                          uint32_t *at);
+    /* For a command that can read keys it does not name (key_claims.h): return
+     * the internal command that names them, or NULL if this call reads none. */
+    const char *(*claims_keys)(const struct bytes *args, uint32_t arg_count);
     const char *acl;      /* "write string slow", without '@' */
     const char *tips;     /* comma separated, as COMMAND INFO; NULL: none */
     const char *key_spec; /* "RW access update": flags of the first key spec */
@@ -394,6 +397,7 @@ struct cmd_call {
     bool is_refused;   /* set by cmd_execute: the guard said no */
     bool is_fetching;  /* nothing was run or replied: a value is being read from
                         * disk, then it is to be run again */
+    bool wants_slots;  /* run again with env->slot_set locked too */
     const struct cmd_guard *guard; /* NULL: none */
     /* the first key, made by the batch or by cmd_run; valid if key_first > 0
      */

@@ -33,8 +33,7 @@ can_do_without(struct cmd_call *call, const struct store_key *key)
     call->is_refused = how == CMD_LOST_ELSEWHERE;
     if (call->is_refused) return false;
     if (is_stub && how == CMD_LOST_FOR_GOOD) return true;
-    reply_error(call->reply, "ERR the value of a key can't be read from "
-                             "disk; DEL or SET it");
+    reply_error(call->reply, DISK_VALUES_UNREADABLE);
     return false;
 }
 

@@ -6,6 +6,9 @@
 
 #include "command/command.h"
 
+#define DISK_VALUES_UNREADABLE                                                 \
+    "ERR the value of a key can't be read from disk; DEL or SET it"
+
 /* Return true for SET with GET or IFEQ. No other CMD_HEAD command reads a
  * value. */
 bool disk_values_is_asked_for(const struct cmd_call *call);

@@ -206,3 +206,14 @@ key_locks_take(struct cmd_call *call)
         cmd_slots_lock(env);
     }
 }
+
+void
+key_locks_widen(struct cmd_env *env)
+{
+    uint32_t i;
+
+    for (i = 0; i < env->slot_count; i++)
+        cmd_slots_add(env, env->slots[i]);
+    cmd_slots_unlock(env);
+    cmd_slots_lock(env);
+}

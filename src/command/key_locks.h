@@ -13,5 +13,7 @@ bool key_locks_locate(struct cmd_call *call);
 void key_locks_prefetch(struct cmd_call *call);
 /* Lock the located keys' slots in ascending order, until cmd_slots_unlock(). */
 void key_locks_take(struct cmd_call *call);
+/* Unlock, then lock the same slots and those added since. */
+void key_locks_widen(struct cmd_env *env);
 
 #endif

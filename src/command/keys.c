@@ -6,6 +6,7 @@
 #include "command/admin.h"
 #include "command/collections.h"
 #include "command/data.h"
+#include "command/data/scan.h"
 #include "command/key_info.h"
 #include "store/collection_view.h"
 
@@ -273,124 +274,43 @@ run_keys(struct cmd_call *call)
     reply_set_array(call->reply, place, visit.count);
 }
 
-struct scan_options {
-    struct bytes pattern, type;
-    bool has_pattern, has_type;
-    int64_t count;
-};
-
 struct scan_visit {
-    const struct scan_options *options;
-    struct buf *out; /* bulks, since the cursor is answered before them */
-    bool is_broken;  /* no memory */
+    struct scan_options options;
+    struct reply *reply;
     int64_t count;
 };
-
-/*
- * As strtoul reads it, which is what Redis's clients meet: a sign is fine,
- * nothing at all is 0, and the text ends at the first zero byte.
- */
-static bool
-parse_cursor(struct bytes text, uint64_t *cursor)
-{
-    size_t size = text.size > 0 ? strnlen(text.data, text.size) : 0, at = 0;
-    bool is_negative = false;
-
-    *cursor = 0;
-    if (size == 0) return true;
-    if (text.data[0] == '-' || text.data[0] == '+') {
-        is_negative = text.data[0] == '-';
-        if (++at == size) return false;
-    }
-    for (; at < size; at++) {
-        uint64_t digit = (uint64_t)(unsigned char)text.data[at] - '0';
-
-        if (digit > 9) return false;
-        if (__builtin_mul_overflow(*cursor, 10, cursor)) return false;
-        if (__builtin_add_overflow(*cursor, digit, cursor)) return false;
-    }
-    if (is_negative) *cursor = 0 - *cursor;
-    return true;
-}
-
-static bool
-parse_scan_options(struct cmd_call *call, struct scan_options *options)
-{
-    uint32_t i;
-
-    *options = (struct scan_options){.count = 10};
-    for (i = 2; i + 1 < call->arg_count; i += 2) {
-        if (cmd_arg_is(call, i, "count")) {
-            if (!cmd_int_arg(call, i + 1, &options->count)) return false;
-            if (options->count < 1) break;
-        } else if (cmd_arg_is(call, i, "match")) {
-            options->pattern = call->args[i + 1];
-            options->has_pattern = !is_everything(options->pattern);
-        } else if (cmd_arg_is(call, i, "type")) {
-            options->type = call->args[i + 1];
-            options->has_type = true;
-        } else {
-            break;
-        }
-    }
-    if (i >= call->arg_count) return true;
-    data_syntax_error(call);
-    return false;
-}
 
 static void
 visit_for_scan(void *context, const struct object *object)
 {
     struct scan_visit *visit = context;
-    const struct scan_options *options = visit->options;
-    struct bytes name = object_key(object);
-    char head[NUMBER_INT_ROOM + 3] = "$";
-    size_t size;
+    const struct scan_options *options = &visit->options;
 
     if (options->has_type &&
         !bytes_is_nocase(options->type, value_type_name(object_type(object)))) {
         return;
     }
-    if (options->has_pattern && !glob_match(options->pattern, name, false))
-        return;
-    size = 1 + number_format_int(head + 1, (int64_t)name.size);
-    head[size++] = '\r';
-    head[size++] = '\n';
-    if (buf_add(visit->out, head, size) != ERR_OK ||
-        buf_add(visit->out, name.data, name.size) != ERR_OK ||
-        buf_add(visit->out, "\r\n", 2) != ERR_OK) {
-        visit->is_broken = true;
-    }
+    if (!scan_matches(options, object_key(object))) return;
+    reply_bulk(visit->reply, object_key(object));
     visit->count++;
 }
 
 static void
 run_scan(struct cmd_call *call)
 {
-    struct scan_options options;
-    struct scan_visit visit = {.options = &options, .out = &call->env->scratch};
+    struct scan_visit visit = {.reply = call->reply};
+    size_t place = reply_defer(call->reply);
     uint64_t cursor;
 
-    if (!parse_cursor(call->args[1], &cursor)) {
-        reply_error(call->reply, "ERR invalid cursor");
+    if (!scan_parse_cursor(call, 1, &cursor) ||
+        !scan_parse_options(call, 2, &visit.options)) {
         return;
     }
-    if (!parse_scan_options(call, &options)) return;
-
-    visit.out->used = 0;
     cursor = store_scan(call->store, call->client->db,
                         (struct store_span){cursor, call->scan_end},
-                        (uint64_t)options.count, call->all_held, call->wall_ms,
-                        visit_for_scan, &visit);
-    if (visit.is_broken) {
-        data_no_memory(call);
-    } else {
-        reply_array(call->reply, 2);
-        reply_bulkf(call->reply, "%llu", (unsigned long long)cursor);
-        reply_array(call->reply, visit.count);
-        reply_raw(call->reply, buf_bytes(visit.out));
-    }
-    data_trim_scratch(call);
+                        (uint64_t)visit.options.count, call->all_held,
+                        call->wall_ms, visit_for_scan, &visit);
+    scan_finish_reply(call->reply, place, cursor, visit.count);
 }
 
 static void

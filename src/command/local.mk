@@ -19,8 +19,25 @@ src_libkula_a_SOURCES += \
 	src/command/connection_table.c \
 	src/command/data.c \
 	src/command/data.h \
+	src/command/data/algebra.c \
 	src/command/data/arguments.c \
 	src/command/data/arguments.h \
+	src/command/data/elements.c \
+	src/command/data/elements.h \
+	src/command/data/geo.c \
+	src/command/data/geo.h \
+	src/command/data/geo_search.c \
+	src/command/data/hash.c \
+	src/command/data/hash_expiry.c \
+	src/command/data/sample.c \
+	src/command/data/scan.c \
+	src/command/data/scan.h \
+	src/command/data/set.c \
+	src/command/data/sort.c \
+	src/command/data/zset.c \
+	src/command/data/zset.h \
+	src/command/data/zset_pop.c \
+	src/command/data/zset_range.c \
 	src/command/debug.c \
 	src/command/disk_values.c \
 	src/command/disk_values.h \
@@ -41,6 +58,8 @@ src_libkula_a_SOURCES += \
 	src/command/introspect_table.c \
 	src/command/key_info.c \
 	src/command/key_info.h \
+	src/command/key_claims.c \
+	src/command/key_claims.h \
 	src/command/key_locks.c \
 	src/command/key_locks.h \
 	src/command/key_specs.c \

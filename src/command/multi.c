@@ -15,6 +15,7 @@
 #include "base/memory.h"
 #include "command/admin.h"
 #include "command/families.h"
+#include "command/key_claims.h"
 #include "command/multi_inside.h"
 #include "persist/journal.h"
 
@@ -158,6 +159,8 @@ multi_queue(struct cmd_call *call)
     multi->queue[multi->count++] =
         (struct queued){call->spec, args, call->arg_count};
     multi->flags |= call->spec->flags;
+    if (key_claims_command(call->spec, args, call->arg_count) != NULL)
+        multi->flags |= CMD_WHOLE;
     multi->bytes += bytes + sizeof(struct queued);
     reply_status(call->reply, "QUEUED");
 }

@@ -206,7 +206,8 @@ enum packed_kind
 packed_kind(const struct client *client)
 {
     const struct multi_state *multi = client->multi;
-    bool has_keys = client->watched_count > 0, is_mixed = false;
+    bool has_keys = client->watched_count > 0;
+    bool is_mixed = (multi->flags & CMD_WHOLE) != 0; /* also for claimed keys */
     uint32_t i;
 
     for (i = 0; i < multi->count; i++) {

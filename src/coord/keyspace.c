@@ -7,6 +7,7 @@
 #include "base/glob.h"
 #include "base/hash.h"
 #include "base/number.h"
+#include "command/data/scan.h"
 #include "coord/broadcast.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
@@ -302,16 +303,16 @@ keyspace_scan(struct coord *coord, struct cmd_call *call)
 {
     const struct ring_map *map = replica_map(coord->replica);
     uint32_t slot, number;
-    int64_t cursor;
+    uint64_t cursor;
 
     if (broadcast_is_assignment(coord, call))
         return serve(coord, call, BROADCAST_ASSIGN_ARGS);
     call->scan_end = 0;
-    if (owns_all(coord) || !number_parse_int(call->args[1], &cursor))
+    if (owns_all(coord) || !scan_read_cursor(call->args[1], &cursor))
         return execute_local(coord, call);
     if (coord->asker.client != NULL && coord->op == NULL)
         return begin_steps(coord, call);
-    slot = (uint32_t)((uint64_t)cursor >> 32);
+    slot = (uint32_t)(cursor >> 32);
     if (slot >= coord->replica->slot_count) return execute_local(coord, call);
     call->scan_end = whole_until(coord, slot);
     if (call->scan_end > slot) return execute_local(coord, call);

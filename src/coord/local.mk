@@ -5,6 +5,8 @@ src_libkula_a_SOURCES += \
 	src/coord/borrow.h \
 	src/coord/broadcast.c \
 	src/coord/broadcast.h \
+	src/coord/claim_rounds.c \
+	src/coord/claim_rounds.h \
 	src/coord/client_queue.c \
 	src/coord/client_queue.h \
 	src/coord/client_slots.c \

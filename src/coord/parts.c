@@ -75,7 +75,7 @@ parts_add_command(struct parts *parts, uint32_t number, uint32_t db,
 bool
 parts_is_sequential(const struct parts *parts)
 {
-    return parts->join == JOIN_SEQUENCE || parts->join == JOIN_STEPS;
+    return parts->join >= JOIN_SEQUENCE && parts->join <= JOIN_ROUNDS;
 }
 
 bool

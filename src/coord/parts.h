@@ -18,6 +18,7 @@ enum join {
     /* One after another, each routed like a client's command. */
     JOIN_SEQUENCE, /* an array of the replies */
     JOIN_STEPS,    /* steps of a SCAN: the last reply */
+    JOIN_ROUNDS,   /* of claim_rounds.h: the last reply */
     /* In parallel, each at the node that it names. */
     JOIN_ALL,   /* {slots served, 0}: OK */
     JOIN_COUNT, /* {slots served, integer}: their sum */

@@ -207,13 +207,15 @@ join_values(struct parts *parts, struct buf *out)
     }
 }
 
-/* After an error, the client continues from the last good cursor. */
+/* After an error, a SCAN continues from the last good cursor. */
 static void
 join_steps(const struct parts *parts, struct buf *out)
 {
     const struct part *last = &parts->part[parts->count - 1];
 
-    if (parts->count > 1 && last->reply.data[0] == '-') last--;
+    if (parts->join == JOIN_STEPS && parts->count > 1 &&
+        last->reply.data[0] == '-')
+        last--;
     buf_must_add(out, last->reply.data, last->reply.used);
 }
 
@@ -230,7 +232,8 @@ reply_merge(struct parts *parts, uint64_t dice, struct buf *out)
     case JOIN_OK:
     case JOIN_ALL: buf_must_printf(out, "+OK\r\n"); break;
     case JOIN_SEQUENCE: concatenate(parts, parts->count, out); break;
-    case JOIN_STEPS: join_steps(parts, out); break;
+    case JOIN_STEPS:
+    case JOIN_ROUNDS: join_steps(parts, out); break;
     case JOIN_COUNT:
         (void)unwrap_all(parts, &sum);
         buf_must_printf(out, ":%lld\r\n", (long long)sum);

@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "coord/broadcast.h"
+#include "coord/claim_rounds.h"
 #include "coord/coord_link.h"
 #include "coord/forward.h"
 #include "coord/op.h"
@@ -68,6 +69,7 @@ scatter_gather_has_next(struct coord *coord, struct op *op)
     const struct parts *parts = op->parts;
 
     if (parts->join == JOIN_STEPS) add_step(coord, op);
+    if (parts->join == JOIN_ROUNDS) claim_rounds_continue(coord, op);
     if (parts->next == parts->count) return false;
     return !parts_is_sequential(parts) ||
            parts->next == parts->count - parts->left;

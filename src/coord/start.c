@@ -3,6 +3,8 @@
  */
 #include "coord/start.h"
 
+#include "command/key_claims.h"
+#include "coord/claim_rounds.h"
 #include "coord/execute.h"
 #include "coord/flush_all.h"
 #include "coord/keyed.h"
@@ -38,7 +40,10 @@ struct outcome
 start_command(struct coord *coord, struct cmd_call *call)
 {
     const struct cmd_spec *spec = call->spec;
+    const char *claimer = key_claims_command(spec, call->args, call->arg_count);
 
+    if (UNLIKELY(claimer != NULL))
+        return claim_rounds_run(coord, call, claimer);
     if (spec->route == CMD_ROUTE_WATCH) return transaction_watch(coord, call);
     if (spec->key_shape != CMD_KEYS_NONE) return keyed_run(coord, call);
     if (spec->route == CMD_ROUTE_EXEC) return transaction_exec(coord, call);

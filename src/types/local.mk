@@ -6,6 +6,8 @@ src_libkula_a_SOURCES += \
 	src/types/change_set.h \
 	src/types/collection.c \
 	src/types/collection.h \
+	src/types/geohash.c \
+	src/types/geohash.h \
 	src/types/hash.c \
 	src/types/hll.c \
 	src/types/hll.h \

@@ -6,9 +6,12 @@ tests_unit_command_test_command_SOURCES = \
 	tests/unit/command/play.h \
 	tests/unit/command/talk.h \
 	tests/unit/command/test_bitmap.c \
+	tests/unit/command/test_collection_memory.c \
 	tests/unit/command/test_command.c \
 	tests/unit/command/test_connection.c \
 	tests/unit/command/test_expire.c \
+	tests/unit/command/test_geo.c \
+	tests/unit/command/test_hash.c \
 	tests/unit/command/test_hyperloglog.c \
 	tests/unit/command/test_info.c \
 	tests/unit/command/test_introspect.c \
@@ -16,7 +19,10 @@ tests_unit_command_test_command_SOURCES = \
 	tests/unit/command/test_multi.c \
 	tests/unit/command/test_server.c \
 	tests/unit/command/test_quorum.c \
+	tests/unit/command/test_set.c \
 	tests/unit/command/test_slowlog.c \
-	tests/unit/command/test_string.c
+	tests/unit/command/test_sort.c \
+	tests/unit/command/test_string.c \
+	tests/unit/command/test_zset.c
 tests_unit_command_test_command_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_unit_command_test_command_LDADD = $(TEST_LDADD)

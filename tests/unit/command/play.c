@@ -76,6 +76,12 @@ play_wait_ms(int64_t ms)
     set_clock(stage.env.wall_ms + ms);
 }
 
+void
+play_use_resp3(void)
+{
+    stage.client.proto = stage.reply.proto = 3;
+}
+
 struct cmd_env *
 play_env(void)
 {

@@ -21,6 +21,7 @@
 void play_begin(void);
 void play_end(void);
 void play_wait_ms(int64_t ms);
+void play_use_resp3(void);
 struct cmd_env *play_env(void);
 
 /* Runs a command; its reply as bytes, terminated, until the next one. */

@@ -1,0 +1,27 @@
+/*
+ * scan.h - arguments and reply of SCAN, HSCAN, SSCAN and ZSCAN.
+ */
+#ifndef COMMAND_DATA_SCAN_H
+#define COMMAND_DATA_SCAN_H
+
+#include "command/command.h"
+
+struct scan_options {
+    struct bytes pattern, type;
+    bool has_pattern, has_type, omits_values;
+    int64_t count;
+};
+
+/* Return false if the text is no cursor. */
+bool scan_read_cursor(struct bytes text, uint64_t *cursor);
+/* Both reply with an error when they return false. */
+bool scan_parse_cursor(struct cmd_call *call, uint32_t at, uint64_t *cursor);
+/* `at` is the index of the first option: 2 for SCAN, which alone takes TYPE. */
+bool scan_parse_options(struct cmd_call *call, uint32_t at,
+                        struct scan_options *options);
+bool scan_matches(const struct scan_options *options, struct bytes name);
+/* Complete a reply whose `count` items were written from `place` on. */
+void scan_finish_reply(struct reply *reply, size_t place, uint64_t cursor,
+                       int64_t count);
+
+#endif

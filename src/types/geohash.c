@@ -1,0 +1,232 @@
+#include "types/geohash.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+#define PI 3.14159265358979323846
+#define EARTH_RADIUS_M 6372797.560856
+#define LATITUDE_MAX 85.05112878
+
+enum {
+    STEPS = 1 << 26, /* per axis; the upper edge itself is step STEPS */
+    CELLS_PER_AXIS = 4,
+};
+
+/* ---- encoding ---- */
+
+/* Move bit i to bit 2i. */
+static uint64_t
+spread(uint64_t bits)
+{
+    bits = (bits | bits << 16) & 0x0000ffff0000ffffu;
+    bits = (bits | bits << 8) & 0x00ff00ff00ff00ffu;
+    bits = (bits | bits << 4) & 0x0f0f0f0f0f0f0f0fu;
+    bits = (bits | bits << 2) & 0x3333333333333333u;
+    return (bits | bits << 1) & 0x5555555555555555u;
+}
+
+/* Move bit 2i to bit i. */
+static uint32_t
+squeeze(uint64_t bits)
+{
+    bits &= 0x5555555555555555u;
+    bits = (bits | bits >> 1) & 0x3333333333333333u;
+    bits = (bits | bits >> 2) & 0x0f0f0f0f0f0f0f0fu;
+    bits = (bits | bits >> 4) & 0x00ff00ff00ff00ffu;
+    bits = (bits | bits >> 8) & 0x0000ffff0000ffffu;
+    return (uint32_t)(bits | bits >> 16);
+}
+
+static uint64_t
+interleave(int64_t x, int64_t y)
+{
+    return spread((uint64_t)x) << 1 | spread((uint64_t)y);
+}
+
+/* The axis runs from -most to most. */
+static int64_t
+step_of(double degrees, double most)
+{
+    return (int64_t)floor((degrees + most) / (2 * most) * STEPS);
+}
+
+static double
+centre_of(uint32_t step, double most)
+{
+    double low = -most + (double)step / STEPS * (2 * most);
+    double high = -most + ((double)step + 1) / STEPS * (2 * most);
+    double centre = (low + high) / 2;
+
+    return centre < most ? centre : most;
+}
+
+bool
+geohash_is_valid(struct geo_point point)
+{
+    return fabs(point.longitude) <= 180 && fabs(point.latitude) <= LATITUDE_MAX;
+}
+
+double
+geohash_encode(struct geo_point point)
+{
+    return (double)interleave(step_of(point.longitude, 180),
+                              step_of(point.latitude, LATITUDE_MAX));
+}
+
+struct geo_point
+geohash_decode(double score)
+{
+    uint64_t bits = score > 0 && score < 0x1p63 ? (uint64_t)score : 0;
+
+    return (struct geo_point){centre_of(squeeze(bits >> 1), 180),
+                              centre_of(squeeze(bits), LATITUDE_MAX)};
+}
+
+void
+geohash_text(struct geo_point point, char out[GEOHASH_TEXT_BYTES])
+{
+    static const char alphabet[] = "0123456789bcdefghjkmnpqrstuvwxyz";
+    uint64_t bits =
+        interleave(step_of(point.longitude, 180), step_of(point.latitude, 90));
+    int i;
+
+    for (i = 0; i < 10; i++)
+        out[i] = alphabet[bits >> (47 - 5 * i) & 31];
+    out[10] = '0'; /* 52 bits do not fill it */
+}
+
+/* ---- distances ---- */
+
+static double
+radians(double degrees)
+{
+    return degrees * (PI / 180);
+}
+
+static double
+meridian_distance_m(struct geo_point a, struct geo_point b)
+{
+    return EARTH_RADIUS_M * fabs(radians(b.latitude) - radians(a.latitude));
+}
+
+/* The haversine formula. */
+double
+geohash_distance_m(struct geo_point a, struct geo_point b)
+{
+    double from = radians(a.latitude), to = radians(b.latitude);
+    double east = sin((radians(b.longitude) - radians(a.longitude)) / 2);
+    double north = sin((to - from) / 2), sum;
+
+    if (east == 0) return meridian_distance_m(a, b);
+    sum = north * north + cos(from) * cos(to) * east * east;
+    return 2 * EARTH_RADIUS_M * asin(sum < 1 ? sqrt(sum) : 1);
+}
+
+/* A box's width is measured at the latitude of the point. */
+bool
+geohash_contains(const struct geo_area *area, struct geo_point point,
+                 double *distance_m)
+{
+    struct geo_point beside = {area->centre.longitude, point.latitude};
+
+    if (area->is_box &&
+        (meridian_distance_m(point, area->centre) > area->half_height_m ||
+         geohash_distance_m(point, beside) > area->half_width_m)) {
+        return false;
+    }
+    *distance_m = geohash_distance_m(area->centre, point);
+    return area->is_box || *distance_m <= area->half_width_m;
+}
+
+/* ---- covering an area with cells ---- */
+
+struct span { /* steps, inclusive */
+    int64_t first, last;
+};
+
+/* One more step on each side absorbs rounding. */
+static struct span
+span_around(double centre, double reach, double most)
+{
+    return (struct span){step_of(centre - reach, most) - 1,
+                         step_of(centre + reach, most) + 1};
+}
+
+static struct span
+clip(struct span span, int64_t offset)
+{
+    span.first = span.first + offset > 0 ? span.first + offset : 0;
+    span.last = span.last + offset < STEPS ? span.last + offset : STEPS;
+    return span;
+}
+
+/* Bound the area. `x` may extend past the date line on either side. */
+static void
+bound(const struct geo_area *area, struct span *x, struct span *y)
+{
+    double north = fmin(area->half_height_m / EARTH_RADIUS_M, PI) * (180 / PI);
+    double polar = fmin(fabs(area->centre.latitude) + north, LATITUDE_MAX);
+    double angle = fmin(area->half_width_m / (2 * EARTH_RADIUS_M), PI / 2);
+    /* By the haversine formula, the area is widest nearest to a pole. */
+    double east = 2 * asin(fmin(sin(angle) / cos(radians(polar)), 1));
+
+    *x = span_around(area->centre.longitude, east * (180 / PI), 180);
+    *y = clip(span_around(area->centre.latitude, north, LATITUDE_MAX), 0);
+}
+
+static int
+compare_cells(const void *a, const void *b)
+{
+    uint64_t one = *(const uint64_t *)a, two = *(const uint64_t *)b;
+
+    return (one > two) - (one < two);
+}
+
+/* List the cells of 2^shift steps a side that touch the bounds. */
+static uint32_t
+list_cells(struct span x, struct span y, int shift,
+           uint64_t cells[GEOHASH_RANGES_MAX])
+{
+    int64_t offset, column, row;
+    uint32_t count = 0;
+
+    for (offset = -STEPS; offset <= STEPS; offset += STEPS) {
+        struct span part = clip(x, offset);
+
+        if (part.first > part.last) continue;
+        for (column = part.first >> shift; column <= part.last >> shift;
+             column++) {
+            for (row = y.first >> shift; row <= y.last >> shift; row++) {
+                ASSERT(count < GEOHASH_RANGES_MAX);
+                cells[count++] = interleave(column, row);
+            }
+        }
+    }
+    qsort(cells, count, sizeof(*cells), compare_cells);
+    return count;
+}
+
+uint32_t
+geohash_cover(const struct geo_area *area,
+              struct score_range ranges[GEOHASH_RANGES_MAX])
+{
+    uint64_t cells[GEOHASH_RANGES_MAX], extent;
+    uint32_t cell_count, count = 0, i;
+    struct span x, y;
+    int shift = 1;
+
+    bound(area, &x, &y);
+    extent =
+        max_u64((uint64_t)(x.last - x.first), (uint64_t)(y.last - y.first));
+    while (extent >> shift >= CELLS_PER_AXIS - 1)
+        shift++;
+    cell_count = list_cells(x, y, shift, cells);
+    for (i = 0; i < cell_count; i++) {
+        double from = (double)(cells[i] << 2 * shift);
+
+        if (count == 0 || from > ranges[count - 1].below)
+            ranges[count++].from = from;
+        ranges[count - 1].below = (double)((cells[i] + 1) << 2 * shift);
+    }
+    return count;
+}

@@ -1,0 +1,50 @@
+#include "play.h"
+
+#define NOT_A_NUMBER "-ERR One or more scores can't be converted into double"
+
+CASE(sort, elements_sort_as_numbers_or_text)
+{
+    play_begin();
+    play("SADD s 10 9 1.5", ":3");
+    play("SORT s", "*3 $3 1.5 $1 9 $2 10");
+    play("SORT_RO s ALPHA DESC LIMIT 0 2", "*2 $1 9 $2 10");
+    play("SORT s LIMIT 9223372036854775807 9223372036854775807", "*0");
+    play("SORT_RO s STORE out", SYNTAX);
+    play("SORT s DESC STORE s", ":3");
+    play("SORT s BY nosort LIMIT 1 -1", "*2 $1 9 $3 1.5");
+    play("ZADD z 1 x", ":1");
+    play("SORT z STORE s", NOT_A_NUMBER);
+    play("TYPE s", "+list");
+    play("SORT none STORE s", ":0");
+    play("EXISTS s", ":0");
+    play_end();
+}
+
+CASE(sort, patterns_read_strings_and_hash_fields)
+{
+    play_begin();
+    play("SADD s a b c", ":3");
+    play("MSET w:a 3 w:b 2", "+OK");
+    play("INCRBY w:c 5", ":5");
+    play("HSET h:a name x", ":1");
+    play("HSET h:c name ''", ":1");
+    play("SORT s BY w:* GET # GET h:*->name LIMIT 0 2",
+         "*4 $1 b $-1 $1 a $1 x");
+    play("SORT s BY h:*->name ALPHA GET w:*", "*3 $1 2 $1 5 $1 3");
+    play("SORT s BY h:*->name", NOT_A_NUMBER);
+    play("SORT s BY h:* GET w:*->name GET fixed LIMIT 0 1", "*2 $-1 $-1");
+    play("SORT s BY w:* GET w:* STORE w:a", ":3");
+    play("SORT w:a BY nosort", "*3 $1 2 $1 3 $1 5");
+    play_end();
+}
+
+CASE(sort, patterns_work_in_a_transaction)
+{
+    play_begin();
+    play("MULTI", "+OK");
+    play("SADD s a b", "+QUEUED");
+    play("MSET w:a 2 w:b 1", "+QUEUED");
+    play("SORT s BY w:*", "+QUEUED");
+    play("EXEC", "*3 :2 +OK *2 $1 b $1 a");
+    play_end();
+}

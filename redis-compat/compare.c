@@ -450,6 +450,11 @@ is_same_entry(struct comparing *comparing, const struct tree *a,
     }
     for (size_t i = 0; i < 9; i++) {
         if (is_same_tree(comparing, &a->kids[i], &b->kids[i], true)) continue;
+        if (i == 1 && (piece_is(a->kids[0].text, "zrank") ||
+                       piece_is(a->kids[0].text, "zrevrank"))) {
+            if (!excuse(comparing, RULE_OPTIONS, "arity")) return false;
+            continue;
+        }
         if (is_same_tree(comparing, &a->kids[i], &b->kids[i], false)) {
             if (!excuse(comparing, RULE_DOCS, "different notes")) return false;
             continue;
@@ -674,6 +679,27 @@ is_copy_encoding(struct comparing *comparing, const struct tree *reference,
            excuse(comparing, RULE_ONE_COPY, "another encoding");
 }
 
+static bool
+is_collection_encoding(const struct tree *reply)
+{
+    static const char *const names[] = {"listpack", "intset", "hashtable",
+                                        "skiplist", "quicklist"};
+
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        if (piece_is(reply->text, names[i])) return true;
+    }
+    return false;
+}
+
+static bool
+is_other_encoding(struct comparing *comparing, const struct tree *reference,
+                  const struct tree *ours)
+{
+    return strcmp(comparing->op->row->name, "OBJECT|ENCODING") == 0 &&
+           is_collection_encoding(reference) && is_collection_encoding(ours) &&
+           excuse(comparing, RULE_ENCODING, "another encoding");
+}
+
 /* What walks over all keys sees one copy of each. */
 static bool
 is_walk(struct comparing *comparing, const struct tree *reference,
@@ -704,6 +730,7 @@ compare_replies(struct rules *rules, struct arena *arena, const struct op *op,
             return false;
         }
     } else if (!is_copy_encoding(&comparing, reference, ours) &&
+               !is_other_encoding(&comparing, reference, ours) &&
                !run_mode(&comparing, reference, ours) &&
                !is_walk(&comparing, reference, ours)) {
         *why = comparing.why;

@@ -39,6 +39,8 @@ enum rule {
     RULE_ONE_COPY = 19, /* in a ring: how the copy that answers is kept, and
                          * which keys have come there */
     RULE_DOUBLES = 23,  /* doubles have no more digits than they need */
+    RULE_ENCODING = 24, /* OBJECT ENCODING of a collection */
+    RULE_OPTIONS = 26,  /* options that are newer than the reference */
 };
 
 /*

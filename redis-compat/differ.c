@@ -479,12 +479,18 @@ static const char *const families[] = {
     "bitmap",
     "connection",
     "expire",
+    "geo",
+    "hash",
+    "hash-expiry",
     "hyperloglog",
     "keys",
     "multi",
     "newer",
     "server",
+    "set",
+    "sort",
     "string",
+    "zset",
 };
 /* clang-format on */
 

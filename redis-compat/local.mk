@@ -37,6 +37,13 @@ EXTRA_DIST += redis-compat/README redis-compat/DIFFERENCES \
 	redis-compat/grammar/multi.txt redis-compat/grammar/newer.txt \
 	redis-compat/grammar/server.txt redis-compat/grammar/string.txt \
 	redis-compat/grammar/hyperloglog.txt \
+	redis-compat/grammar/geo.txt \
+	redis-compat/grammar/hash.txt \
+	redis-compat/grammar/hash-expiry.txt \
+	redis-compat/grammar/redis8.txt \
+	redis-compat/grammar/set.txt \
+	redis-compat/grammar/sort.txt \
+	redis-compat/grammar/zset.txt \
 	redis-compat/clients/package.json \
 	redis-compat/clients/package-lock.json \
 	redis-compat/clients/ioredis.js redis-compat/clients/node-redis.js \

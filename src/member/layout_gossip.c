@@ -151,14 +151,32 @@ members_predecessor(const struct members *members,
 }
 
 bool
+members_awaits_earlier(const struct members *members)
+{
+    struct member_view view;
+    uint32_t i;
+
+    if (members->now_ms - members->self->numbered_ms >= members->timeout_ms)
+        return false;
+    for (i = 1; i < members->self->number; i++) {
+        if (!members_by_number(members, i, &view) ||
+            (view.health == MEMBER_UP && !view.extras->is_spare &&
+             members_is_newcomer(members, &view)))
+            return true;
+    }
+    return false;
+}
+
+bool
 layout_gossip_awaits_place(const struct members *members)
 {
     struct member_view self, other;
 
     if (members->layout != NULL || members->self->extras.is_spare) return true;
-    return members->listener != NULL &&
-           members_find(members, &members->self->id, &self) &&
-           members_predecessor(members, &self, &other);
+    if (members->listener == NULL) return false;
+    return members_awaits_earlier(members) ||
+           (members_find(members, &members->self->id, &self) &&
+            members_predecessor(members, &self, &other));
 }
 
 void

@@ -337,7 +337,7 @@ continue_joining(struct topology *topology, const struct member_view *self)
         return;
     if (self->extras->is_spare)
         members_set_phase(members, MEMBER_NORMAL);
-    else
+    else if (!members_awaits_earlier(members))
         members_place_self(members);
 }
 

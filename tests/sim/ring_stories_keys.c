@@ -336,7 +336,7 @@ CASE(ring_keys, a_flush_reaches_a_key_that_only_another_owner_has)
 CASE(ring_keys, a_flush_of_some_slots_is_not_said_to_have_written_nothing)
 {
     struct sim_config config = {
-        .seed = 17, .nodes = 5, .slots = 8, .ring = &STRICT};
+        .seed = 17, .nodes = 5, .slots = 32, .ring = &STRICT};
     struct sim *sim = sim_new(&config);
 
     becomes_quiet(sim, 5, UP_MS);

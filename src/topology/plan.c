@@ -13,6 +13,11 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+enum {
+    FORCE_TIMEOUTS = 10,     /* node timeouts before a vote may be skipped */
+    OVERDUE_LEAST_MS = 60000 /* see are_overdue */
+};
+
 struct planner {
     const struct members *members;
     const struct topology_input *input;
@@ -21,6 +26,7 @@ struct planner {
     uint32_t vnodes;
     bool removes_dead;
     bool discards_data; /* of a dead member that could still return */
+    bool has_heir;      /* an empty node takes all of a dead member's slots */
     char *why;
 };
 
@@ -191,6 +197,7 @@ replace(struct planner *planner)
         layout_share_copy(&heir->target, &old->target);
         if (is_dead) layout_share_copy(&heir->prior, &old->prior);
         heir->is_active |= old->is_active;
+        planner->has_heir = is_dead;
     }
     return is_dead ? remove_dead(planner, old) : drain(planner, old, true);
 }
@@ -315,6 +322,38 @@ count_down(const struct planner *planner, uint32_t *last)
     return count;
 }
 
+static bool
+is_silent_for(const struct planner *planner, uint32_t number, int64_t ms)
+{
+    struct member_view view;
+
+    return !members_by_number(planner->members, number, &view) ||
+           (view.health != MEMBER_UP &&
+            planner->input->now_ms - view.heard_ms >= ms);
+}
+
+/* Several members that are down may be alive behind a partition. Self-healing
+ * gives them up after twice replace-after, if the live ones can take over. */
+static bool
+are_overdue(const struct planner *planner, uint32_t copies)
+{
+    int64_t wait_ms = planner->input->replace_after_ms;
+    uint32_t up = 0, i;
+
+    if (planner->request->source != TOPOLOGY_SELF_HEALING) return false;
+    wait_ms += wait_ms > OVERDUE_LEAST_MS ? wait_ms : OVERDUE_LEAST_MS;
+    for (i = 0; i < planner->draft->count; i++) {
+        const struct layout_member *member = &planner->draft->members[i];
+
+        if (is_up(planner->members, member->number))
+            up++;
+        else if (member->is_active &&
+                 !is_silent_for(planner, member->number, wait_ms))
+            return false;
+    }
+    return up >= copies;
+}
+
 /* Return true if the copies of a removed member are still being rebuilt. */
 static bool
 is_rebuilding(const struct layout *draft)
@@ -330,8 +369,23 @@ is_rebuilding(const struct layout *draft)
 }
 
 static bool
+has_heard_majority(const struct planner *planner, int64_t within_ms)
+{
+    uint32_t voters = 0, heard = 0, i;
+    struct member_view view;
+
+    for (i = 0; members_at(planner->members, i, &view); i++) {
+        if (!vote_is_voter(planner->members, &view)) continue;
+        voters++;
+        heard += !is_silent_for(planner, view.number, within_ms);
+    }
+    return 2 * heard > voters;
+}
+
+static bool
 check_majority(struct planner *planner)
 {
+    int64_t wait_ms = FORCE_TIMEOUTS * planner->input->node_timeout_ms;
     uint32_t up = 0, i;
 
     if (vote_has_majority(planner->members)) return true;
@@ -341,9 +395,15 @@ check_majority(struct planner *planner)
                       "force their removal if they are lost for good");
     for (i = 0; i < planner->draft->count; i++)
         up += is_up(planner->members, planner->draft->members[i].number);
-    return 2 * up > planner->draft->count ||
-           refuse(planner, "a majority would still be missing; remove all lost "
-                           "members at once");
+    if (2 * up <= planner->draft->count)
+        return refuse(planner, "a majority would still be missing; remove all "
+                               "lost members at once");
+    if (has_heard_majority(planner, wait_ms))
+        return refuse(planner,
+                      "the majority has been missing for less than %lld s, so "
+                      "this may only be a brief partition; try again later",
+                      (long long)(wait_ms / 1000));
+    return true;
 }
 
 /* Without a layout, joining nodes change the map on their own. A dead member
@@ -374,6 +434,7 @@ edit_and_check(struct planner *planner)
     uint32_t copies = target_copies(planner->draft), absent = 0, left;
     uint32_t down = count_down(planner, &absent);
     uint32_t missing = down + is_rebuilding(planner->draft);
+    bool is_overdue = are_overdue(planner, copies);
 
     if (!edit(planner) || !check_majority(planner) || !check_joins(planner))
         return false;
@@ -399,7 +460,7 @@ edit_and_check(struct planner *planner)
     if (down > 0 && !planner->removes_dead)
         return refuse(planner, "node %u is down; start or remove it first",
                       absent);
-    if (planner->discards_data && missing > 1 &&
+    if (planner->discards_data && !is_overdue && missing > 1 &&
         missing >= planner->input->write_quorum)
         return refuse(planner,
                       "%u members are down and may hold the only copies of "
@@ -451,7 +512,7 @@ has_room(struct planner *planner, const struct ring_map *map,
                   view->number, slots * slot_bytes / megabyte, room / megabyte);
 }
 
-/* Growing, cancelling and restoring lost copies are never refused for room. */
+/* Growing, cancelling and succeeding a dead member are never refused here. */
 static bool
 check_room(struct planner *planner)
 {
@@ -462,7 +523,7 @@ check_room(struct planner *planner)
     bool fits = true;
     uint32_t i;
 
-    if (planner->request->is_forced || planner->removes_dead ||
+    if (planner->request->is_forced || planner->has_heir ||
         kind == TOPOLOGY_CANCEL || kind == TOPOLOGY_JOIN ||
         kind == TOPOLOGY_PROMOTE)
         return true;

@@ -232,6 +232,78 @@ CASE(topology, the_sides_of_a_partition_keep_each_other)
     ends_with(sim, 5);
 }
 
+CASE(topology, two_dead_nodes_are_removed_after_a_longer_wait)
+{
+    struct sim_ring ring = STRICT;
+    struct sim *sim = filled_ring(&ring, 5, NULL);
+
+    sim_set_setting(sim, SETTING_REPLACE_AFTER, "100");
+    sim_crash(sim, 4, true);
+    (void)sim_run_for(sim, 50000);
+    sim_crash(sim, 3, true);
+    (void)sim_run_for(sim, 190000);
+    cr_assert(members_epoch(sim_members(sim, 0)) == 0);
+    ends_with(sim, 3);
+}
+
+CASE(topology, two_dead_nodes_stay_if_too_few_would_remain)
+{
+    struct sim_ring ring = {.replicas = 4, .read_quorum = 3, .write_quorum = 2};
+    struct sim *sim = filled_ring(&ring, 5, NULL);
+
+    sim_set_setting(sim, SETTING_REPLACE_AFTER, "5");
+    sim_crash(sim, 3, true);
+    sim_crash(sim, 4, true);
+    (void)sim_run_for(sim, 2 * LONG_MS);
+    cr_assert(members_epoch(sim_members(sim, 0)) == 0);
+    sim_free(sim);
+}
+
+CASE(topology, removing_a_dead_node_needs_free_memory)
+{
+    struct sim_ring ring = {
+        .replicas = 1, .read_quorum = 1, .write_quorum = 1, .vnodes = 16};
+    struct sim *sim = filled_ring(&ring, 3, NULL);
+    char line[64];
+    uint32_t i;
+
+    for (i = 0; i < 3; i++)
+        configure(sim, i, SETTING_MAXMEMORY_POLICY, "noeviction");
+    for (i = 0; i < KEYS; i++) {
+        (void)snprintf(line, sizeof(line), "SETRANGE large:%u 100000 x", i);
+        SAYS(sim, 0, line, ":100001\r\n");
+    }
+    for (i = 0; i < 3; i++)
+        configure(sim, i, SETTING_MAXMEMORY, "9mb");
+    sim_set_setting(sim, SETTING_REPLACE_AFTER, "5");
+    sim_crash(sim, 2, true);
+    (void)sim_run_for(sim, LONG_MS);
+    REJECTS(sim, 0, "REMOVE node2:6379", "has room for");
+    /* An empty successor adds nothing to the others. */
+    sim_wipe(sim, 2);
+    sim_start(sim, 2);
+    becomes_quiet(sim, 3, QUIET_MS);
+    sim_free(sim);
+}
+
+CASE(topology, force_does_not_skip_the_vote_in_a_brief_partition)
+{
+    struct sim_ring ring = STRICT;
+    struct sim *sim = filled_ring(&ring, 4, NULL);
+
+    sim_crash(sim, 3, true);
+    (void)sim_run_for(sim, LONG_MS);
+    sim_partition(sim, 0x03, 0x04);
+    (void)sim_run_for(sim, DETECTED_MS);
+    REJECTS(sim, 0, "FORCE REMOVE node3:6379", "only be a brief partition");
+    sim_heal(sim);
+    (void)sim_run_for(sim, DETECTED_MS);
+    APPLIES(sim, 0, "FORCE REMOVE node3:6379");
+    await_layout(sim, 0);
+    cr_assert(members_epoch(sim_members(sim, 0)) == 1);
+    ends_with(sim, 3);
+}
+
 CASE(topology, a_forced_removal_recovers_from_a_lost_majority)
 {
     struct sim_ring ring = STRICT;
@@ -239,7 +311,7 @@ CASE(topology, a_forced_removal_recovers_from_a_lost_majority)
 
     restart(sim, 1, true);
     restart(sim, 2, true);
-    (void)sim_run_for(sim, DETECTED_MS);
+    (void)sim_run_for(sim, LONG_MS);
     REJECTS(sim, 0, "REMOVE node1:6379 node2:6379", "majority");
     REJECTS(sim, 0, "FORCE REMOVE node1:6379", "all lost members");
     APPLIES(sim, 0, "FORCE REMOVE node1:6379 node2:6379");
@@ -398,4 +470,22 @@ CASE(topology, slots_follow_the_weights)
     APPLIES(sim, 0, "LEAVE node5:6379 node6:6379");
     is_balanced(sim, 5, 0.5);
     sim_free(sim);
+}
+
+CASE(topology, nodes_that_start_together_get_equal_shares)
+{
+    struct sim_ring ring = SLOPPY;
+    struct sim_config config = {.nodes = 7, .slots = 1024, .ring = &ring};
+    uint32_t most = 3 * config.slots / config.nodes * 103 / 100, i;
+
+    ring.vnodes = 64;
+    ring.net_delay_ms = 30;
+    for (config.seed = 4; config.seed <= 6; config.seed++) {
+        struct sim *sim = sim_new(&config);
+
+        becomes_quiet(sim, config.nodes, UP_MS);
+        for (i = 0; i < config.nodes; i++)
+            cr_assert(le(u32, slots_of(sim, i), most));
+        sim_free(sim);
+    }
 }

@@ -128,6 +128,7 @@ read_config(const struct ring *ring)
         .cooldown_ms = upkeep_setting(ring, SETTING_SCALE_COOLDOWN) * 1000,
         .hook_timeout_ms =
             upkeep_setting(ring, SETTING_SCALE_COMMAND_TIMEOUT) * 1000,
+        .node_timeout_ms = ring->node_timeout_ms,
     };
     uint32_t i;
 

@@ -5,8 +5,10 @@
  *                                  DRAIN --removed: scale-in hook--> NONE
  *
  * The scale-in hook runs only for a node that the ring has removed, so it never
- * stops a machine that still owns data. All timers are local and start when
- * this node sees a transition, so clock skew has no effect.
+ * stops a machine that still owns data. The leader claims the hook in the task
+ * before it runs it, and only a reported failure frees the claim. So a change
+ * of leader never repeats the hook. All timers are local and start when this
+ * node sees a transition, so clock skew has no effect.
  */
 #include "topology/autoscale.h"
 
@@ -67,7 +69,7 @@ adopt_task(struct autoscale *scaler, const struct scale_task *task)
     const struct scale_task *old = &scaler->task;
 
     if (task->kind != old->kind || task->failures != old->failures ||
-        task->node.number != old->node.number)
+        task->runner != old->runner || task->node.number != old->node.number)
         scaler->task_since_ms = scaler->policy.changed_ms =
             scaler->policy.observed_ms;
     scaler->task = *task;
@@ -96,6 +98,7 @@ fail_task(struct autoscale *scaler)
     struct scale_task task = scaler->task;
 
     report(scaler, "failed");
+    task.runner = 0;
     if (task.failures < DOUBLINGS_MAX) task.failures++;
     if (task.kind == SCALE_TASK_LAUNCH) {
         task.kind = SCALE_TASK_NONE;
@@ -165,6 +168,46 @@ follow_launch(struct autoscale *scaler, const struct scale_view *view)
 }
 
 static void
+claim_release(struct autoscale *scaler, const struct scale_view *view)
+{
+    struct scale_task task = scaler->task;
+
+    task.runner = view->self;
+    scaler->has_claimed = true;
+    save_task(scaler, &task);
+}
+
+/* A claim has reached a majority, and won against any rival, once its owner has
+ * heard a majority for longer than it takes to notice a partition. */
+static void
+follow_release(struct autoscale *scaler, const struct scale_view *view)
+{
+    const struct scale_task *task = &scaler->task;
+    int64_t spread_ms = 2 * view->config.node_timeout_ms;
+    int64_t waited_ms = view->now_ms - scaler->task_since_ms;
+
+    set_state(scaler, "node %u runs scale-in-command for node %u", task->runner,
+              task->node.number);
+    if (waited_ms <= spread_ms ||
+        view->now_ms - scaler->policy.unstable_ms <= spread_ms)
+        return;
+    if (task->runner == view->self && scaler->has_claimed) {
+        scaler->has_claimed = false;
+        run_hook(scaler, view, SCALE_IN, "the node was drained and removed");
+    } else if (is_leader(scaler, view) &&
+               waited_ms >
+                   spread_ms + view->config.hook_timeout_ms + AGREEMENT_MS) {
+        set_state(scaler,
+                  "node %u reported no result of scale-in-command for node %u "
+                  "(%s:%u); check for a leftover machine",
+                  task->runner, task->node.number, task->node.host,
+                  task->node.port);
+        report(scaler, "failed");
+        finish_task(scaler);
+    }
+}
+
+static void
 follow_drain(struct autoscale *scaler, const struct scale_view *view)
 {
     uint32_t number = scaler->task.node.number;
@@ -190,7 +233,7 @@ follow_drain(struct autoscale *scaler, const struct scale_view *view)
     } else if (waited_ms < (int64_t)scaler->task.failures * RETRY_MS) {
         return;
     } else if (self->load.has_in_hook) {
-        run_hook(scaler, view, SCALE_IN, "the node was drained and removed");
+        claim_release(scaler, view);
     } else {
         autoscale_hook_ended(scaler, "is not set on any live node");
     }
@@ -335,6 +378,8 @@ autoscale_step(struct autoscale *scaler, const struct scale_view *view,
                   scaler->running_hook == SCALE_OUT ? "out" : "in");
     } else if (shared.kind == SCALE_TASK_LAUNCH) {
         follow_launch(scaler, view);
+    } else if (shared.kind == SCALE_TASK_DRAIN && shared.runner != 0) {
+        follow_release(scaler, view);
     } else if (shared.kind == SCALE_TASK_DRAIN) {
         follow_drain(scaler, view);
     } else {

@@ -36,6 +36,8 @@ struct autoscale {
     struct scale_task task;
     int64_t task_since_ms;
     enum scale_direction running_hook; /* SCALE_HOLD: none on this node */
+    bool
+        has_claimed; /* this run has claimed the scale-in hook and not run it */
     uint64_t reported;                 /* hash of the last repeatable event */
     char state[AUTOSCALE_STATE_BYTES]; /* what it is doing, for operators */
 };

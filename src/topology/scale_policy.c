@@ -188,6 +188,8 @@ scale_policy_observe(struct scale_policy *policy, const struct scale_view *view)
     if (trend != policy->trend || policy->leader != leader ||
         policy->owners != owners || elapsed_ms > STALL_MS)
         policy->trend_since_ms = view->now_ms;
+    if (policy->leader == 0 || elapsed_ms > STALL_MS)
+        policy->unstable_ms = view->now_ms;
     policy->trend = trend;
     policy->observed_ms = view->now_ms;
 }

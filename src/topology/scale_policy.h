@@ -43,7 +43,7 @@ struct scale_config {
     uint32_t min_nodes, max_nodes;
     uint64_t high[SCALE_SIGNALS]; /* 0: the signal is ignored */
     uint64_t low[SCALE_SIGNALS];
-    int64_t window_ms, cooldown_ms, hook_timeout_ms;
+    int64_t window_ms, cooldown_ms, hook_timeout_ms, node_timeout_ms;
 };
 
 /* The ring as one node sees it. */
@@ -65,6 +65,7 @@ struct scale_policy {
     bool is_healthy;            /* every owner is up and in sync */
     enum scale_direction trend; /* what the load asks for */
     char reason[SCALE_TEXT_BYTES];
+    int64_t unstable_ms; /* this node last stalled or missed a majority */
     int64_t trend_since_ms, changed_ms, observed_ms;
 };
 

@@ -21,8 +21,9 @@ put_name(struct buf *out, const char *name)
 void
 scale_task_print(const struct scale_task *task, struct buf *out)
 {
-    buf_must_printf(out, "%d,%u,%u,%u,%u,", (int)task->kind, task->failures,
-                    task->node.number, task->node.port, task->node.bus_port);
+    buf_must_printf(out, "%d,%u,%u,%u,%u,%u,", (int)task->kind, task->failures,
+                    task->runner, task->node.number, task->node.port,
+                    task->node.bus_port);
     put_name(out, task->node.host);
     buf_must_add(out, ",", 1);
     put_name(out, task->node.name);
@@ -69,6 +70,7 @@ scale_task_parse(struct bytes text)
 
     if (!take_number(&text, &kind) || kind > SCALE_TASK_DRAIN ||
         !take_number(&text, &task.failures) ||
+        !take_number(&text, &task.runner) ||
         !take_number(&text, &node->number) ||
         !take_number(&text, &node->port) ||
         !take_number(&text, &node->bus_port) ||

@@ -4,7 +4,7 @@
  * The task is replicated, so a new leader finishes it instead of starting a
  * second machine or leaving a drained one running. Its text form is
  *
- *     KIND,FAILURES,NUMBER,PORT,BUS_PORT,HOST,NAME
+ *     KIND,FAILURES,RUNNER,NUMBER,PORT,BUS_PORT,HOST,NAME
  */
 #ifndef TOPOLOGY_SCALE_TASK_H
 #define TOPOLOGY_SCALE_TASK_H
@@ -21,6 +21,7 @@ enum scale_task_kind {
 struct scale_task {
     enum scale_task_kind kind;
     uint32_t failures; /* of the hook, in a row */
+    uint32_t runner;   /* the node that has claimed the scale-in hook, or 0 */
     struct scale_identity node;
 };
 

@@ -26,7 +26,7 @@ static struct world {
     struct rng rng;
     char task[512], events[16384];
     double demand; /* percent of one node's CPU, for the whole ring */
-    bool has_hooks, never_boots;
+    bool has_hooks, never_boots, hook_hangs;
     const char *hook_error;
     uint32_t changing, change_left_s, boot_left_s;
     enum scale_role final_role;
@@ -157,7 +157,8 @@ start(uint32_t members, uint32_t spares, double demand)
                                               .low = {30, 0, 50},
                                               .window_ms = 60000,
                                               .cooldown_ms = 300000,
-                                              .hook_timeout_ms = 300000};
+                                              .hook_timeout_ms = 300000,
+                                              .node_timeout_ms = 3000};
     for (i = 0; i < members + spares; i++)
         add_node(i < members ? SCALE_OWNER : SCALE_SPARE);
 }
@@ -184,7 +185,7 @@ run_second(void)
 
         if (!world.nodes[i].is_up || world.nodes[i].role == SCALE_REMOVED)
             continue;
-        if (scaler->running_hook != SCALE_HOLD)
+        if (scaler->running_hook != SCALE_HOLD && !world.hook_hangs)
             autoscale_hook_ended(scaler, world.hook_error);
         world.view.self = i + 1;
         autoscale_step(scaler, &world.view, bytes_str(world.task));
@@ -335,6 +336,40 @@ CASE(autoscale, new_leader_finishes_the_task)
     world.nodes[0].is_up = false;
     run(HOUR_S);
     cr_expect(world.releases == 1);
+}
+
+static void
+run_until_a_release_hangs(void)
+{
+    start(6, 0, 0);
+    world.view.config.min_nodes = 5;
+    world.hook_hangs = true;
+    while (world.releases == 0 && world.view.now_ms < HOUR_S * 1000)
+        run_second();
+}
+
+CASE(autoscale, a_new_leader_does_not_repeat_the_scale_in_hook)
+{
+    run_until_a_release_hangs();
+    world.nodes[0].is_up = false;
+    run(60);
+    world.nodes[0].is_up = true;
+    world.hook_hangs = false;
+    run(HOUR_S);
+    cr_expect(world.releases == 1 && events_with("released") == 2);
+
+    run_until_a_release_hangs();
+    world.nodes[0].is_up = false;
+    run(HOUR_S);
+    cr_expect(world.releases == 1 && events_with("leftover machine") == 1);
+}
+
+CASE(autoscale, a_restarted_leader_does_not_repeat_the_scale_in_hook)
+{
+    run_until_a_release_hangs();
+    world.scalers[0] = (struct autoscale){.effects = world.scalers[0].effects};
+    run(HOUR_S);
+    cr_expect(world.releases == 1 && events_with("leftover machine") == 1);
 }
 
 CASE(autoscale, failing_hooks_back_off)

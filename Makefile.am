@@ -4,6 +4,8 @@
 #   make check        every test that takes seconds: unit, sim, fuzz corpora,
 #                     process, compatibility
 #   make check-core   of those, the programs: unit, sim, fuzz corpora
+#   make check-servers   of those, the scripts: tests of real servers
+#   make check-unsanitized  the programs that check-sanitize leaves out or shortens
 #   make check-sanitize  for a build with AddressSanitizer
 #   make check-threads   for a build with ThreadSanitizer
 #   make check-bugs   the simulator must find planted bugs
@@ -16,7 +18,9 @@
 #   check_helpers        built for make check (named in EXTRA_PROGRAMS too),
 #                        run by the scripts
 #   check_scripts        executable test scripts, run by make check
-#   sanitize_scripts     of those, what make check-sanitize runs besides
+#   unsanitized_programs of check_PROGRAMS, those that are slow under a sanitizer
+#                        and read no outside input that others do not cover
+#   sanitize_scripts     of check_scripts, what make check-sanitize runs besides
 #                        programs and pytest cases marked `sanitize`
 #   thread_tests         programs and scripts that make check-threads runs
 #   check_long_scripts   what make check-long runs
@@ -59,6 +63,7 @@ dist_doc_DATA = README COPYING utils/autoscale-local
 check_helpers =
 check_scripts =
 sanitize_scripts =
+unsanitized_programs = $(filter $(thread_tests),$(check_PROGRAMS))
 thread_tests =
 check_long_scripts =
 
@@ -124,20 +129,37 @@ RUN_TESTS = KULA_TOP_SRCDIR='$(abs_top_srcdir)' \
 
 # $(call full_only,TESTS): what to leave out unless KULA_FULL=1.
 full_only = $(if $(filter 1,$(KULA_FULL)),,$(1))
-# These are slow under a sanitizer. The swarms run the same code there.
-sanitize_programs = $(filter-out $(call full_only,tests/sim/gossip \
-	tests/sim/ring_stories tests/unit/ring/test_ring),$(check_PROGRAMS))
+scripts = $(filter-out $(call full_only,tests/sim/bugs_short),$(check_scripts))
+# By default, utils/test builds each program only once. The exception is
+# ring_swarm, which runs few seeds under a sanitizer.
+sanitize_programs = $(filter-out $(call full_only,$(unsanitized_programs)), \
+	$(check_PROGRAMS))
+plain_programs = $(filter-out $(call full_only,$(sanitize_programs)), \
+	$(check_PROGRAMS)) tests/sim/ring_swarm
+
+# Optimising instrumented code takes five times as long as compiling it. If
+# CFLAGS has no -O, only the code in which tests spend their time is optimised.
+hot_folders = base version ring resp bus log object types store persist replica
+hot_objects = $(foreach folder,$(hot_folders),src/$(folder)/%.o)
+$(hot_objects) tests/support/%.o: AM_CFLAGS += -O1
 
 thread_programs = $(filter $(check_PROGRAMS) $(check_helpers), \
 	$(thread_tests) $(check_helpers))
 
 check-programs: $(check_PROGRAMS) $(check_helpers)
+server-programs: $(bin_PROGRAMS) $(check_helpers)
+unsanitized-programs: $(plain_programs)
 sanitize-programs: $(bin_PROGRAMS) $(sanitize_programs) $(check_helpers)
 thread-programs: $(bin_PROGRAMS) $(thread_programs)
 
 check-local: src/kula-server $(check_helpers)
-	@$(RUN_TESTS) $(check_PROGRAMS) \
-	    $(filter-out $(call full_only,tests/sim/bugs_short),$(check_scripts))
+	@$(RUN_TESTS) $(check_PROGRAMS) $(scripts)
+
+check-servers: server-programs
+	@$(RUN_TESTS) --kind=servers $(scripts)
+
+check-unsanitized: unsanitized-programs
+	@$(RUN_TESTS) --kind=compute $(plain_programs) $(scripts)
 
 check-core: check-programs
 	@$(RUN_TESTS) $(check_PROGRAMS)
@@ -163,6 +185,7 @@ clean-local:
 	rm -rf tests/logs
 
 .PHONY: check-programs thread-programs check-core check-sanitize \
+	server-programs unsanitized-programs check-servers check-unsanitized \
 	sanitize-programs check-bugs check-threads check-long lint
 
 # ---- by profile ----------------------------------------------------------

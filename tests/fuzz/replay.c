@@ -9,13 +9,14 @@
  */
 #include "base/rng.h"
 #include "support/plain.h"
+#include "support/scaled.h"
 
 #include <dirent.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
-enum { INPUT_MAX = 1024 * 1024, VARIANTS = 64 };
+enum { INPUT_MAX = 1024 * 1024 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -37,10 +38,10 @@ static void
 feed_variants(uint8_t *data, size_t size)
 {
     struct rng rng = {.state = size};
-    uint32_t i;
+    uint32_t variants = is_full_run() ? 64 : 24, i;
 
     feed(data, size);
-    for (i = 0; i < VARIANTS && size > 0; i++) {
+    for (i = 0; i < variants && size > 0; i++) {
         size_t at = (size_t)rng_below(&rng, size);
         uint8_t before = data[at];
 

@@ -19,7 +19,7 @@ import time
 
 sys.dont_write_bytecode = True
 import hostile_peer as peer  # noqa: E402
-from cases import reported  # noqa: E402
+from cases import full_only, reported  # noqa: E402
 from hostile_peer import (LONG, MIB, check, command, drop_all, flood,
                           wait_until)  # noqa: E402
 
@@ -823,6 +823,8 @@ def main():
             if chosen and attack.__name__ not in chosen:
                 continue
             with reported(attack.__name__, lambda: peer.failed):
+                if peer.SANITIZED and attack in (turns, watches):
+                    full_only()  # slow, and they send only well-formed input
                 run_case(attack, *rest, threads)
     peer.finish()
 

@@ -22,6 +22,7 @@ import threading
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
+import cases  # noqa: E402
 import ring as rings  # noqa: E402
 from hostile_peer import SANITIZED  # noqa: E402
 from ring import PATIENT, Node, Ring, base, check, scaled, wait_until  # noqa: E402
@@ -470,6 +471,8 @@ def test_peer_that_does_not_read():
     """Two nodes take 60 MB of writes while the third reads nothing of what they
     send to it, but still speaks to them: the memory they need beyond the values
     is bounded, and every write succeeds, if need be after retries."""
+    if SANITIZED:
+        cases.full_only()
     ring = Ring(3, *SECRET, "--maxmemory", "400mb", way="relay", name="deaf")
     try:
         ring.start()

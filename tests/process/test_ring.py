@@ -244,8 +244,9 @@ def load_story(ring):
                for node in ((a, b, c) if rings.LONG else (a,))]
     if rings.LONG:
         faults += [(story.one_way, a, b, 20), (story.one_way, c, a, 20)]
-    faults += [(story.kill_and_restart, node, scaled(2, 5))
-               for node in ring.nodes]
+    if cases.FULL:
+        faults += [(story.kill_and_restart, node, scaled(2, 5))
+                   for node in ring.nodes]
     for fault in faults:
         if not story.suffers(*fault):
             break
@@ -297,6 +298,7 @@ def lock_story(ring):
 
 
 def test_locks():
+    cases.full_only()  # tests/system/test_partitions.py has a short case
     with_ring(lock_story, 3, "--quorum-mode", "strict", way=partition_way())
 
 

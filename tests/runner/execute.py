@@ -92,7 +92,7 @@ class Runner:
             if number != signal.SIGHUP or not signal.getsignal(number):
                 signal.signal(number, self.interrupt)  # nohup stays in effect
         pools = dict.fromkeys(KINDS, ThreadPoolExecutor(1)) if serial else {
-            "servers": ThreadPoolExecutor(JOBS + 1),
+            "servers": ThreadPoolExecutor(JOBS + 2),
             "compute": ThreadPoolExecutor(JOBS)}
         # Ring tests take longest, so they start first.
         futures = [pools[kind_of(test)].submit(self.run_one, test)

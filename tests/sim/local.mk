@@ -85,3 +85,6 @@ check_PROGRAMS += tests/sim/autoscale
 tests_sim_autoscale_SOURCES = tests/sim/autoscale.c
 tests_sim_autoscale_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_autoscale_LDADD = $(TEST_LDADD)
+
+unsanitized_programs += tests/sim/autoscale tests/sim/gossip \
+	tests/sim/log_swarm tests/sim/ring_stories

@@ -917,12 +917,13 @@ main(int argc, char **argv)
     (void)clock_gettime(CLOCK_MONOTONIC, &from);
     for (k = 0; k < ARRAY_LEN(spans); k++) {
         const struct span *span = &spans[k];
+        bool is_halved = is_all && span->seeds == NULL && !is_full_run();
 
         with_quorums = span->has_quorums;
         with_churn = span->has_churn;
         with_lean = span->is_lean;
         with_logs = span->has_logs;
-        for (i = 0; i < span->count && failed < most; i++) {
+        for (i = 0; i < span->count >> is_halved && failed < most; i++) {
             bool is_ok = check_seed(span->seeds != NULL ? span->seeds[i]
                                                         : span->from + i,
                                     is_noisy, &totals);

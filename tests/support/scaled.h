@@ -6,6 +6,9 @@
 #ifndef SUPPORT_SCALED_H
 #define SUPPORT_SCALED_H
 
+#include <stdbool.h>
+#include <stdlib.h>
+
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 #define IS_SANITIZED 1
 #elif defined(__has_feature)
@@ -18,5 +21,14 @@
 #endif
 
 #define SCALED(full, short) (IS_SANITIZED ? (short) : (full))
+
+/* Return true under utils/test --full. */
+static inline bool
+is_full_run(void)
+{
+    const char *full = getenv("KULA_FULL");
+
+    return full != NULL && full[0] == '1';
+}
 
 #endif

@@ -8,7 +8,6 @@ import pytest
 
 from harness import CTL, run, wait_for
 
-pytestmark = pytest.mark.sanitize
 
 LOGGED = "--appendonly", "yes", "--appendfsync", "always"
 DAMAGE = {
@@ -53,6 +52,7 @@ def compact(node):
     wait_for(lambda: node.info()["aof_rewrites"] > before)
 
 
+@pytest.mark.sanitize
 @pytest.mark.parametrize("damage, index", [
     *((damage, 1) for damage in DAMAGE), ("removed", 0), ("removed", 2)])
 def test_loss_is_reported_until_compaction(start_node, damage, index):
@@ -69,6 +69,7 @@ def test_loss_is_reported_until_compaction(start_node, damage, index):
     assert node.restart().info()["log_lost_segments"] == 0
 
 
+@pytest.mark.sanitize
 def test_segment_can_be_put_back(start_node):
     node = start_node(*LOGGED)
     segment = write_history(node)[1]
@@ -80,6 +81,7 @@ def test_segment_can_be_put_back(start_node):
     assert node.info()["log_lost_segments"] == 0
 
 
+@pytest.mark.sanitize
 def test_incomplete_backup(start_node):
     node = start_node(*LOGGED)
     name = write_history(node)[1].name
@@ -88,6 +90,7 @@ def test_incomplete_backup(start_node):
     assert check(node, "snapshot") == {name: "missing"}
 
 
+@pytest.mark.sanitize
 def test_damaged_manifest_is_rebuilt(start_node):
     node = start_node(*LOGGED)
     write_history(node)
@@ -168,6 +171,7 @@ def corrupt(segment, key, in_header):
     segment.write_bytes(data)
 
 
+@pytest.mark.sanitize
 @pytest.mark.parametrize("in_header", [False, True])
 def test_corrupt_deletion_is_not_undone(make_ring, in_header):
     ring = make_ring(1, *LOGGED, "--write-quorum", 3)
@@ -207,6 +211,7 @@ def test_ring_without_replicas_keeps_older_segments(start_ring):
     assert ring.start()[0].call("EXISTS", *keys) == len(keys)
 
 
+@pytest.mark.sanitize
 @pytest.mark.parametrize("appendonly", ["yes", "no"])
 def test_redis_files_are_mentioned(make_node, appendonly):
     node = make_node("--appendonly", appendonly)

@@ -1,4 +1,5 @@
 check_PROGRAMS += tests/unit/ring/test_ring
+unsanitized_programs += tests/unit/ring/test_ring
 tests_unit_ring_test_ring_SOURCES = \
 	tests/support/case.h \
 	tests/unit/ring/make.c \

@@ -37,6 +37,7 @@ EXTRA_DIST += tests/process/test_tier.py
 check_long_scripts += tests/process/profiled_long
 EXTRA_DIST += tests/process/profiled_long
 sanitize_scripts += tests/process/ring_bus.py tests/process/hostile.py \
-	tests/process/test_log.py tests/process/test_ctl.py \
-	tests/process/test_process.py tests/process/test_save.py \
-	tests/process/test_config.py
+	tests/process/test_ctl.py tests/process/test_process.py \
+	tests/process/test_config.py \
+	$(if $(filter 1,$(KULA_FULL)),tests/process/test_log.py \
+	    tests/process/test_save.py)

@@ -1,4 +1,5 @@
 check_PROGRAMS += tests/unit/store/test_store
+unsanitized_programs += tests/unit/store/test_store
 tests_unit_store_test_store_SOURCES = \
 	tests/support/disk.c \
 	tests/support/disk.h \

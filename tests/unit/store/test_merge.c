@@ -23,7 +23,7 @@ enum {
     TIMES = 24,
     ITEMS = 10,
     STORES = 3,
-    ROUNDS = SCALED(3000, 150),
+    ROUNDS = SCALED(3000, 400),
 };
 
 struct item {

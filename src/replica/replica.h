@@ -27,7 +27,7 @@
 #include <stdatomic.h>
 
 /* Length of a slot's history of full and short tenures. */
-enum { TENURES_KEPT = 8, SHORTS_KEPT = 4 };
+enum { TENURES_KEPT = 8, SHORTS_KEPT = 8 };
 
 /* A repair or eviction stamp further ahead than this is ignored as a clock
  * fault. */
@@ -81,6 +81,7 @@ struct slot_state {
         full[TENURES_KEPT];        /* full tenures seen in use, newest first */
     struct stamp few[SHORTS_KEPT]; /* short ones */
     struct stamp few_dropped, full_dropped; /* the newest that no longer fit */
+    struct stamp few_repeated; /* the newest dropped repeat of another node */
     uint64_t loan; /* the borrower's loan number, for lent_to or is_borrowed */
     uint16_t promisers[RING_OWNERS_MAX];
     struct stamp compared; /* the last round that asked about this copy while it

@@ -47,32 +47,51 @@ replica_saw_tenure(struct replica *replica, uint32_t slot, struct stamp tenure)
         log_tenure(replica, slot, tenure, false);
 }
 
-/* Return true if `tenure` extends a run of short tenures of one node. Keeping
- * the first and last of a run is enough. A primary that keeps retrying would
- * otherwise fill the list, after which its unacknowledged writes of an earlier
- * full tenure could no longer be recognised as out of tenure. */
+/* Return true if the same node began an earlier short tenure, with no full one
+ * in between. That one already tells that its versions are in no full tenure.
+ */
 static bool
-extends_short_run(const struct slot_state *state, struct stamp tenure)
+is_repeat(const struct slot_state *state, const struct stamp *shorts,
+          uint32_t at)
 {
-    return tenure.bits > state->few[0].bits &&
-           state->few[1].bits > state->full[0].bits &&
-           stamp_node(state->few[0]) == stamp_node(tenure) &&
-           stamp_node(state->few[1]) == stamp_node(tenure);
+    uint64_t since = state->full_dropped.bits;
+    uint32_t i;
+
+    for (i = TENURES_KEPT; i > 0; i--) {
+        if (state->full[i - 1].bits < shorts[at].bits)
+            since = max_u64(since, state->full[i - 1].bits);
+    }
+    for (i = at + 1; i <= SHORTS_KEPT && shorts[i].bits > since; i++) {
+        if (stamp_node(shorts[i]) == stamp_node(shorts[at])) return true;
+    }
+    return false;
 }
 
+/* A full list gives up a repeat if it has one. Dropping the oldest entry hides
+ * which versions of earlier full tenures are out of tenure, and these could
+ * then beat acknowledged writes. */
 void
 replica_saw_short(struct replica *replica, uint32_t slot, struct stamp tenure)
 {
     struct slot_state *state = &replica->slots[slot];
+    struct stamp shorts[SHORTS_KEPT + 1] = {0}, none = {0}, out;
+    uint32_t at = SHORTS_KEPT - 1;
 
     if (state->few[0].bits == tenure.bits) return;
-    if (extends_short_run(state, tenure)) {
-        state->few[0] = tenure;
-        log_tenure(replica, slot, tenure, true);
-        return;
+    memcpy(shorts, state->few, sizeof(state->few));
+    if (!insert(shorts, SHORTS_KEPT + 1, &none, tenure)) return;
+    while (at > 0 && !is_repeat(state, shorts, at))
+        at--;
+    if (at == 0 || shorts[SHORTS_KEPT].bits == 0) at = SHORTS_KEPT;
+    out = shorts[at];
+    if (at == SHORTS_KEPT) {
+        state->few_dropped.bits = max_u64(state->few_dropped.bits, out.bits);
+    } else if (stamp_node(out) != replica->self) {
+        state->few_repeated.bits = max_u64(state->few_repeated.bits, out.bits);
     }
-    if (insert(state->few, SHORTS_KEPT, &state->few_dropped, tenure))
-        log_tenure(replica, slot, tenure, true);
+    memmove(shorts + at, shorts + at + 1, (SHORTS_KEPT - at) * sizeof(out));
+    memcpy(state->few, shorts, sizeof(state->few));
+    if (out.bits != tenure.bits) log_tenure(replica, slot, tenure, true);
 }
 
 /* ---- in the log ---- */
@@ -219,6 +238,7 @@ replica_is_sole_since(const struct replica *replica, uint32_t slot,
     return state->promised_to == self &&
            state->full_dropped.bits <= tenure.bits &&
            state->few_dropped.bits <= tenure.bits &&
+           state->few_repeated.bits <= tenure.bits &&
            !has_other_since(state->full, TENURES_KEPT, self, tenure) &&
            !has_other_since(state->few, SHORTS_KEPT, self, tenure);
 }

@@ -164,6 +164,25 @@ CASE(replica, what_a_short_tenure_that_had_no_room_covers_is_in_no_tenure)
     unmake(replica);
 }
 
+/* Node 1 wrote at 25, after node 2's full tenure had begun. That version must
+ * stay out of tenure, or it would beat what node 2 acknowledged at 22. */
+CASE(replica, alternating_short_tenures_do_not_hide_a_stale_write)
+{
+    struct replica *replica = make(STAMP_NEVER);
+    uint32_t i;
+
+    replica_saw_tenure(replica, 3, at(10, 1));
+    replica_saw_tenure(replica, 3, at(20, 2));
+    for (i = 0; i < 30; i++)
+        replica_saw_short(replica, 3, at(30 + i, 1 + i % 3));
+    cr_expect(replica_is_out(replica, 3, at(25, 1),
+                             replica_tenure_of(replica, 3, at(25, 1))));
+    for (i = 0; i < 30; i++)
+        cr_expect(replica_tenure_of(replica, 3, at(30 + i, 1 + i % 3)).bits ==
+                  0);
+    unmake(replica);
+}
+
 /* Each write makes one: a plan for each would take a tenth of a core. */
 CASE(replica, a_mark_for_who_is_away_does_not_rouse_the_keeper)
 {

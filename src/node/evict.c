@@ -9,7 +9,8 @@
  * What the queue or a link has no room for is found by comparing the copies:
  * src/replica/evict.c.
  *
- * Volatile policies leave tombstones, which are sent in RANGE frames instead.
+ * Volatile policies leave tombstones, which are sent in RANGE frames instead,
+ * until tombstones take a twentieth of maxmemory.
  *
  * One node always reaches its limit first. If it evicted alone, its own slots
  * would drain while copies filled its memory. So it asks the other primaries to
@@ -21,6 +22,7 @@
 
 #include "base/memory.h"
 #include "bus/wire.h"
+#include "node/feature.h"
 #include "repair/range.h"
 #include "store/pressure.h"
 
@@ -93,6 +95,16 @@ may_evict(void *self, uint32_t slot)
     const struct ring *ring = self;
 
     return ring->replica->slots[slot].tenure == TENURE_HELD;
+}
+
+/* A level 1 peer would apply evicted-through to keys without an expiry. */
+static bool
+skips_tombstones(void *self)
+{
+    const struct ring *ring = self;
+
+    return atomic_load(&ring->replica->has_pressure) &&
+           feature_level(ring) > FEATURE_LEVEL_RELEASE_1;
 }
 
 static void
@@ -495,7 +507,8 @@ evict_tick(struct worker *worker)
 void
 evict_join(struct ring *ring)
 {
-    struct store_evict_hooks hooks = {may_evict, evicted, ring};
+    struct store_evict_hooks hooks = {may_evict, evicted, ring,
+                                      skips_tombstones};
 
     store_set_evict_hooks(ring->node->shared.store, &hooks);
 }

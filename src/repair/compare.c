@@ -637,7 +637,8 @@ take_gone(struct keeper *keeper, struct active *active, struct stamp evicted,
     }
     replica_learn_evicted(replica, active->slot, evicted, keeper->wall_ms);
     store_unlock(replica->store, active->slot);
-    if (is_primary) take_wants(active, gone);
+    if (is_primary || store_evicts_volatile(replica->store))
+        take_wants(active, gone);
 }
 
 /* The other has forgotten this node: what it names as gone is dropped. */

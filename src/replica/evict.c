@@ -6,8 +6,8 @@
  *
  * So an older version of an evicted key never returns. The price is that a key
  * can go although nobody evicted it: while tenures change, or when one
- * secondary took a write that another missed. Volatile policies must not lose
- * keys that way, so they leave tombstones instead.
+ * secondary took a write that another missed. Under a volatile policy, the rule
+ * therefore spares keys without an expiry.
  */
 #include "replica/evict.h"
 
@@ -15,15 +15,26 @@
 
 enum { PREFETCH_KEYS = 16 };
 
+static bool
+is_spared(const struct replica *replica, const struct record *record)
+{
+    return store_evicts_volatile(replica->store) &&
+           (!record->has_expiry || record->expire_ms == 0);
+}
+
 bool
 replica_drop_evicted(struct replica *replica, uint32_t slot, uint64_t hash,
                      struct stamp newest, struct stamp evicted, int64_t wall_ms)
 {
     const struct slot_state *state = &replica->slots[slot];
+    struct record here;
 
     ASSERT(slot < replica->slot_count);
     if (evicted.bits == 0 || newest.bits > evicted.bits) return false;
     if (state->tenure == TENURE_HELD) return false;
+    if (store_head_of(replica->store, slot, hash, wall_ms, &here) &&
+        is_spared(replica, &here))
+        return false;
     return store_evict(replica->store, slot, hash, newest, wall_ms);
 }
 
@@ -39,7 +50,8 @@ replica_was_evicted(const struct replica *replica, const struct store_key *key,
         (record->has_expiry && record->expire_stamp.bits > evicted)) {
         return false;
     }
-    return store_version(replica->store, key) == 0;
+    return !is_spared(replica, record) &&
+           store_version(replica->store, key) == 0;
 }
 
 struct stamp

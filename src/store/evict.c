@@ -89,6 +89,19 @@ spill(struct store *store, struct found *found, struct search *search)
     return true;
 }
 
+bool
+store_evicts_volatile(const struct store *store)
+{
+    return is_volatile_policy(atomic_load(&store->evictor.policy));
+}
+
+static bool
+skips_tombstones(const struct store *store)
+{
+    return store->hooks.skips_tombstones != NULL &&
+           store->hooks.skips_tombstones(store->hooks.self);
+}
+
 static void
 evict(struct store *store, struct found *found, struct search *search)
 {
@@ -96,7 +109,8 @@ evict(struct store *store, struct found *found, struct search *search)
     uint64_t hash = lookup_object_hash(store, object);
     uint32_t slot = slot_index(store, found->slot);
     bool has_copies = store->hooks.evicted != NULL, is_buried = false;
-    bool is_told = has_copies && !is_volatile_policy(search->policy);
+    bool is_told = has_copies && (!is_volatile_policy(search->policy) ||
+                                  skips_tombstones(store));
 
     search->bytes += object_total_bytes(object);
     search->disk_bytes +=

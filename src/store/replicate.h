@@ -154,16 +154,19 @@ void store_forget_slot(struct store *store, uint32_t slot);
 
 /* In a ring, a slot's primary decides what to evict. With these hooks, the
  * store evicts only from slots that may_evict accepts, and reports each
- * eviction. Both run with the slot locked. Volatile policies leave a tombstone
- * and report STAMP_NEVER, because other keys of the slot must not be taken for
- * evicted. The other policies raise evicted-through. Set the hooks once,
- * unlocked. */
+ * eviction. Both run with the slot locked. An eviction raises evicted-through.
+ * Under a volatile policy that does not cover an older version without expiry,
+ * so the eviction leaves a tombstone instead and reports STAMP_NEVER, unless
+ * the optional skips_tombstones returns true. Set the hooks once, unlocked. */
 struct store_evict_hooks {
     bool (*may_evict)(void *self, uint32_t slot);
     void (*evicted)(void *self, uint32_t slot, uint64_t hash,
                     struct stamp newest);
     void *self;
+    bool (*skips_tombstones)(void *self);
 };
+/* Return true if the policy evicts only keys with an expiry. */
+bool store_evicts_volatile(const struct store *store);
 void store_set_evict_hooks(struct store *store,
                            const struct store_evict_hooks *hooks);
 /* Raise evicted-through to `newest`, and drop the key unless it is newer or a

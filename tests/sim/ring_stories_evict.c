@@ -66,7 +66,7 @@ write_batch(struct cache *cache, uint32_t size)
                                bytes_of(value, size),
                                BYTES_LIT("EX"),
                                BYTES_LIT("9999")};
-        char key[32];
+        char key[320];
 
         (void)snprintf(key, sizeof(key), "%s:%u", cache->prefix,
                        cache->written++ * 7 / 8);
@@ -212,4 +212,47 @@ CASE(ring_evict, a_ring_full_under_noeviction_recovers_with_a_new_policy)
     set_limit(&cache, LIMIT, POLICY_ALLKEYS_LRU);
     accepts(&cache, 2000, 2 * LIMIT);
     finish(&cache);
+}
+
+/* Node 1 is down for the second half, and returns with nothing. */
+CASE(ring_evict, tombstones_of_a_volatile_policy_do_not_fill_the_memory)
+{
+    struct cache cache = cache_of(3, POLICY_VOLATILE_LRU);
+    char prefix[300] = "";
+
+    sim_set_setting(cache.sim, SETTING_MAXMEMORY, "8mb");
+    set_keys(cache.sim, 0, HOT_KEYS, "no-expiry");
+    cache.prefix = memset(prefix, 'p', sizeof(prefix) - 1);
+    accepts(&cache, 1000, 5 * LIMIT);
+    sim_crash(cache.sim, 1, false);
+    (void)sim_run_for(cache.sim, 5000);
+    accepts(&cache, 1000, 2 * LIMIT);
+    sim_start(cache.sim, 1);
+    set_limit(&cache, LIMIT, POLICY_VOLATILE_LRU);
+    has_keys(cache.sim, 2, HOT_KEYS, "no-expiry");
+    finish(&cache);
+}
+
+/* Two owners missed the key, and have since evicted newer ones. */
+CASE(ring_evict, a_volatile_policy_never_takes_a_lasting_key_for_evicted)
+{
+    struct cache cache = cache_of(3, POLICY_VOLATILE_LRU);
+    struct store_key key =
+        store_key(sim_store(cache.sim, 0), 0, BYTES_LIT("k"));
+    uint32_t owners[3], i;
+
+    owners_of(cache.sim, 3, "k", owners);
+    SAYS(cache.sim, 0, "SET k lasting", "+OK\r\n");
+    (void)sim_run_for(cache.sim, 100);
+    for (i = 0; i < 2; i++) {
+        struct store *store = sim_store(cache.sim, owners[i]);
+
+        cr_assert(store_evict(store, key.slot, key.hash,
+                              store_clock(store, key.slot),
+                              sim_wall_ms(cache.sim, 0)));
+    }
+    (void)sim_run_for(cache.sim, ROUNDS_MS);
+    is_equal(cache.sim, 3);
+    SAYS(cache.sim, owners[0], "GET k", "$7\r\nlasting\r\n");
+    sim_free(cache.sim);
 }

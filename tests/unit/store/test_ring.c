@@ -544,7 +544,7 @@ evict_where_allowed(enum store_policy policy)
 {
     struct store *store = ring_store(64, 1);
     struct evictions evictions = {.store = store, .allowed = 4};
-    struct store_evict_hooks hooks = {may_evict, evicted, &evictions};
+    struct store_evict_hooks hooks = {may_evict, evicted, &evictions, NULL};
     uint32_t i, held = 0;
     uint64_t dead;
     int err = ERR_OK;

@@ -156,6 +156,12 @@ bool log_has_room(struct log *log, uint64_t bytes);
 enum log_room log_room_to_clean(struct log *log);
 /* Something was missed, and log_take_missed has not given all of it yet. */
 bool log_has_missed(struct log *log);
+/* Return true if every change so far is on disk. */
+static inline bool
+log_is_complete(struct log *log)
+{
+    return !log_has_missed(log) && log_synced(log) >= log_position(log);
+}
 /* What had its place before this one is gone. */
 uint64_t log_first(struct log *log);
 /* What is appended from now on has no place before this one. */

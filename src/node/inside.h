@@ -129,6 +129,7 @@ struct node {
     uint32_t worker_count;
     struct ring *ring; /* NULL: alone for ever */
     struct upkeep_log log_upkeep;
+    _Atomic uint32_t loads;     /* node_begin_load calls that have not ended */
     uint64_t told_unreadable;   /* log.c: store_unreadable() */
     int64_t tell_unreadable_ms; /* not again before */
 };
@@ -334,6 +335,12 @@ struct stop_state {
     int64_t began_ms, next_ms;     /* worker 0 */
 };
 
+struct restart_state {
+    struct buf record;        /* NODE_FILE_STOPPED */
+    uint64_t log_fingerprint; /* of the log that was loaded intact; 0: none */
+    int64_t wait_until_ms;    /* for the ceiling; 0: not waiting */
+};
+
 struct feature_state {
     _Atomic uint32_t level;
     _Atomic uint8_t supported[RING_NUMBERS]; /* valid while it is reachable */
@@ -382,6 +389,7 @@ struct ring {
     _Atomic uint64_t linked_workers[RING_NUMBERS];
     _Atomic bool is_seed[RING_NUMBERS]; /* reached through a seed address */
     struct stop_state stop;
+    struct restart_state restart;
     struct feature_state feature;
     /* worker 0 */
     uint64_t config_versions[SETTING_COUNT]; /* applied: ring_config.c */
@@ -514,6 +522,11 @@ void stop_removed(struct worker *worker); /* the ring has removed this node */
 void stop_frame(struct worker *worker, struct bus_link *link, uint8_t type);
 void stop_turn_end(struct worker *worker);
 int64_t stop_deadline_ms(const struct worker *worker);
+
+/* restart.c; worker 0. */
+void restart_tick(struct worker *worker);
+/* With the first map: mark the slots that a clean stop left whole. */
+void restart_trust_slots(struct ring *ring, const struct ring_map *map);
 
 /* settle.c: what follows when the members have changed; worker 0. */
 void ring_settle(struct worker *worker);

@@ -30,6 +30,7 @@ src_libkula_a_SOURCES += \
 	src/node/peers.c \
 	src/node/report.c \
 	src/node/report.h \
+	src/node/restart.c \
 	src/node/ring.c \
 	src/node/ring_config.c \
 	src/node/ring_config.h \

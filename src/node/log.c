@@ -721,6 +721,7 @@ node_has_replicas(const struct node *node)
 void
 node_begin_load(struct node *node)
 {
+    if (atomic_fetch_add(&node->loads, 1) > 0) return;
     atomic_store(&node->shared.loading.is_on, true);
     atomic_store(&node->shared.is_loading, true);
     if (node->ring != NULL) ring_recall(node->ring);
@@ -729,6 +730,7 @@ node_begin_load(struct node *node)
 void
 node_end_load(struct node *node)
 {
+    if (atomic_fetch_sub(&node->loads, 1) > 1) return;
     /* one of a ring goes on LOADING until it has found the others */
     if (node->ring == NULL) atomic_store(&node->shared.is_loading, false);
     atomic_store(&node->shared.loading.is_on, false);

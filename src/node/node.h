@@ -29,6 +29,8 @@ struct message; /* owned by whoever holds it; freed by worker_deliver */
 enum node_file {
     NODE_FILE_MEMBERS, /* what member_effects.save gave */
     NODE_FILE_CEILING, /* 8 bytes: a stamp above all that were minted */
+    NODE_FILE_STOPPED, /* the record of a clean stop: restart.c */
+    NODE_FILES
 };
 
 /* Bytes of the log from `place` on (log/log.h) that a worker wants. */
@@ -95,6 +97,7 @@ struct node_ring {
     struct member_config member;
     struct link_ring link;
     struct stamp ceiling; /* NODE_FILE_CEILING of the last life */
+    struct bytes stopped; /* NODE_FILE_STOPPED; may be empty */
     int64_t now_ms;       /* monotonic, when node_new is called */
     int64_t repair_ms;    /* between rounds of anti-entropy; 0: 2 s */
     uint32_t lean_least;  /* bytes of a value that not all owners need keep; 0:
@@ -210,6 +213,15 @@ void node_size_log(const struct settings *settings, struct log_config *config);
  * this node has no links to others. Before the loops run. */
 void node_begin_load(struct node *node);
 void node_end_load(struct node *node); /* any thread */
+/* Report, before node_end_load, that the log was replayed without any loss. The
+ * fingerprint is not 0, and changes whenever the log's files do. */
+void node_loaded_intact(struct node *node, uint64_t log_fingerprint);
+/* Keep the node loading, for at most 3 s, while its ceiling is in the future.
+ * Call it before the loops run. */
+void node_await_ceiling(struct node *node, int64_t now_ms, int64_t wall_ms);
+/* Save what spares the next run its waits. Call it when no other thread uses
+ * the node. The fingerprint is 0 unless every change is in the log, on disk. */
+void node_stopped(struct node *node, uint64_t log_fingerprint);
 /* Saves ahead of time what workers would have to wait for otherwise. Any
  * thread; who comes second waits. */
 void node_save(struct node *node, int64_t wall_ms);

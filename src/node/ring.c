@@ -307,7 +307,9 @@ ring_tick(struct worker *worker)
     bus_tick(worker);
     coord_set_timeout(worker->coord,
                       upkeep_setting(ring, SETTING_QUORUM_TIMEOUT_MS));
-    if (worker->index != 0 || inside_is_reading(worker)) return;
+    if (worker->index != 0) return;
+    restart_tick(worker);
+    if (inside_is_reading(worker)) return;
     ring_enter(worker, NULL);
     note_first_write(ring);
     members_tick(ring->members, env->now_ms, env->wall_ms);
@@ -614,6 +616,7 @@ ring_free(struct ring *ring)
     free_retired(ring->retired);
     free_retired(ring->old_prefixes);
     buf_deinit(&ring->agreed_text);
+    buf_deinit(&ring->restart.record);
     mem_free(atomic_exchange(&ring->node->shared.prefixes, NULL));
     ring_map_free(atomic_load(&ring->replica->map));
     held_free(ring->replica);

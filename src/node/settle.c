@@ -399,6 +399,7 @@ take_map(struct worker *worker, const struct standing *now)
     if (from == NULL || ring_map_hash(from) != ring_map_hash(to)) {
         keeper_remap(ring->keeper, from, to, from == NULL && now->is_alone,
                      env->now_ms, env->wall_ms);
+        if (from == NULL) restart_trust_slots(ring, to);
         ring->keeper_is_due = true;
     }
     atomic_store_explicit(&replica->map, to, memory_order_release);

@@ -11,6 +11,7 @@
 #include "node/inside.h"
 
 #include "base/memory.h"
+#include "bus/wire.h"
 #include "node/jobs.h"
 #include "node/scaler.h"
 #include "repair/held.h"
@@ -429,6 +430,7 @@ upkeep_start(struct ring *ring, const struct node_config *config)
     };
 
     ring->past = config->ring->ceiling;
+    wire_put_raw(&ring->restart.record, config->ring->stopped);
     atomic_store(&ring->ceiling, ring->past.bits);
     atomic_store(&ring->ceiling_mark, ring->past.bits);
     store_watch_stamps(ring->node->shared.store, ring->past);

@@ -7,6 +7,7 @@
 #include "server/log_setup.h"
 
 #include "base/err.h"
+#include "base/hash.h"
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "node/log.h"
@@ -228,6 +229,21 @@ log_setup_kick(struct log_setup *setup)
 
 /* ---- the start ---- */
 
+/* Hash the ids and sizes of the segments. Return 0 if they cannot be listed. */
+static uint64_t
+take_fingerprint(const struct log_setup *setup)
+{
+    struct log_disk_file *files = NULL;
+    uint32_t count = 0, i;
+    uint64_t hash = 0;
+
+    if (log_disk_list(setup->disk, &files, &count) != ERR_OK) count = 0;
+    for (i = 0; i < count; i++)
+        hash = hash_mix(hash_mix(hash, files[i].id), files[i].bytes) | 1;
+    mem_free(files);
+    return hash;
+}
+
 static void
 tell_ignored(const struct log_setup *setup)
 {
@@ -334,6 +350,7 @@ log_setup_begin(struct log_setup *setup)
         return ERR_STATE;
     }
     if (!is_kept(setup)) return begin_anew(setup);
+    setup->fingerprint = take_fingerprint(setup);
     err = log_survey_segments(setup->disk, node_has_replicas(setup->node),
                               &survey);
     if (err != ERR_OK) return err;
@@ -408,6 +425,9 @@ loader_main(void *argument)
         files = log_load_files(setup->load, &count, &is_kept);
         count_on(setup, files, count);
         setup->damage.bytes = log_load_damaged_bytes(setup->load);
+        if (is_kept && setup->damage.bytes == 0 &&
+            setup->damage.lost_segments == 0)
+            node_loaded_intact(setup->node, setup->fingerprint);
         /* CONFIG SET appendonly no may have come meanwhile */
         if (is_wanted(setup)) err = open_log(setup, files, count, !is_kept);
     }
@@ -458,13 +478,19 @@ finish(struct log_setup *setup)
 void
 log_setup_end(struct log_setup *setup)
 {
+    struct log *log;
+
     lock_take(&setup->lock);
     if (setup->load != NULL) log_load_stop(setup->load);
     lock_drop(&setup->lock);
     if (setup->has_loader) (void)pthread_join(setup->loader, NULL);
     setup->has_loader = false;
     finish(setup);
+    log = setup->log;
     close_log(setup);
+    setup->fingerprint = log != NULL && is_kept(setup) && log_is_complete(log)
+                             ? take_fingerprint(setup)
+                             : 0;
 }
 
 void

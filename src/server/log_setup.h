@@ -34,6 +34,9 @@ struct log_setup {
     uint32_t old_count;
     struct log_load *load; /* NULL: nothing is being read */
     struct log_damage damage;
+    /* Of the log's files: as found at the start; after log_setup_end, as left.
+     * 0 if they lack a change. */
+    uint64_t fingerprint;
     pthread_t loader;
     bool has_loader;
 };

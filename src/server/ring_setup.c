@@ -30,12 +30,14 @@ enum {
     PORT_MAX = 65535,
     MEMBERS_BYTES_MAX = 64 << 20,
     CEILING_BYTES = 8,
+    STOPPED_BYTES_MAX = 4096,
     WEIGHT_STEPS_MAX = 64, /* quarters */
 };
 
 static const char *const file_names[] = {
     [NODE_FILE_MEMBERS] = "kula.members",
     [NODE_FILE_CEILING] = "kula.ceiling",
+    [NODE_FILE_STOPPED] = "kula.stopped",
 };
 
 static int
@@ -253,6 +255,10 @@ load_saved(struct ring_setup *setup)
         return refuse("kula.members is damaged; restore it, or empty the data "
                       "directory to join as a new node");
     }
+    /* Without this file a start is only more cautious. */
+    if (small_file_load(setup->dir_fd, file_names[NODE_FILE_STOPPED],
+                        STOPPED_BYTES_MAX, &setup->stopped, why) == ERR_OK)
+        setup->ring.stopped = buf_bytes(&setup->stopped);
     err = small_file_load(setup->dir_fd, file_names[NODE_FILE_CEILING],
                           CEILING_BYTES, &ceiling, why);
     if (err == ERR_OK && ceiling.used != CEILING_BYTES) {
@@ -411,6 +417,7 @@ void
 ring_setup_deinit(struct ring_setup *setup)
 {
     buf_deinit(&setup->saved);
+    buf_deinit(&setup->stopped);
     if (setup->dir_fd >= 0) (void)close(setup->dir_fd);
     setup->dir_fd = -1;
 }

@@ -18,11 +18,11 @@
 struct ring_setup {
     struct node_ring ring;
     bool has_bus; /* false: no port for it; this node stays alone */
-    struct buf saved;
+    struct buf saved, stopped;
     int dir_fd; /* of the data directory at the start */
     /* by file: */
-    struct lock save_locks[NODE_FILE_CEILING + 1];
-    bool cannot_save[NODE_FILE_CEILING + 1]; /* and it was said */
+    struct lock save_locks[NODE_FILES];
+    bool cannot_save[NODE_FILES]; /* and it was said */
 };
 
 /* Opens the bus and fills `ring`; the listeners belong to `loops`. Anything

@@ -621,6 +621,8 @@ serve(struct server *server)
         process_leave_terminal();
         log_file_take_stderr();
     }
+    node_await_ceiling(server->node, clock_mono_ms(),
+                       (int64_t)(clock_wall_us() / 1000));
     if (!log_setup_load(&server->log)) tell_ready(server);
     err = loops_run(server->loops, server->node, server->signal_fd);
     if (err != ERR_OK) {
@@ -628,6 +630,9 @@ serve(struct server *server)
                  strerror(errno));
     }
     log_setup_end(&server->log);
+    chore_free(server->saver); /* it may be writing the ceiling */
+    server->saver = NULL;
+    node_stopped(server->node, server->log.fingerprint);
     remove_files(server);
     return atomic_load(&server->has_failed) ? ERR_STATE : err;
 }

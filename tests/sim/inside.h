@@ -7,7 +7,7 @@
 #include "persist/recovery.h"
 #include "sim/sim.h"
 
-enum { CALL_CONNS = 9, TICK_MS = 100, FILES = 2, WORKERS_MAX = 4 };
+enum { CALL_CONNS = 9, TICK_MS = 100, FILES = NODE_FILES, WORKERS_MAX = 4 };
 
 #define START_WALL_MS INT64_C(1790000000000)
 #define BUS_PORT 16379
@@ -146,6 +146,8 @@ void log_node_start(struct sim *sim,
 void log_node_event(struct sim *sim, uint32_t node);
 void log_node_kick(struct sim *sim, uint32_t node);
 /* Before the node is taken to pieces, and after it. */
+/* Return the fingerprint for node_stopped. */
+uint64_t log_node_close(struct sim *sim, uint32_t node);
 void log_node_crash(struct sim *sim, uint32_t node, bool has_lost_power);
 void log_node_forget(struct sim *sim, uint32_t node);
 void log_node_wipe(struct sim *sim, uint32_t node);

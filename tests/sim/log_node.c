@@ -71,6 +71,12 @@ digests(struct sim *sim, uint32_t node)
     return sum;
 }
 
+static uint64_t
+fingerprint(const struct disk *disk)
+{
+    return disk->count > 0 ? disk->files[disk->count - 1].id : 0;
+}
+
 static void
 end_load(struct sim *sim, uint32_t index)
 {
@@ -79,6 +85,7 @@ end_load(struct sim *sim, uint32_t index)
     struct node *node = sim->nodes[index].node;
 
     ASSERT(digests(sim, index) == state->digests);
+    node_loaded_intact(node, fingerprint(state->disk));
     state->log = disk_log(state->disk, config->segment_bytes, config->policy);
     (void)disk_work(state->disk, state->log, sim->now_ms);
     state->is_loading = state->is_busy = false;
@@ -153,6 +160,22 @@ log_node_start(struct sim *sim, uint32_t index)
     push(sim, index,
          sim->now_ms + config->load_most_ms / 2 +
              (int64_t)rng_below(&sim->rng, (uint64_t)config->load_most_ms / 2));
+}
+
+uint64_t
+log_node_close(struct sim *sim, uint32_t node)
+{
+    struct sim_log_state *state = state_of(sim, node);
+
+    if (state->log == NULL) return 0;
+    if (state->is_busy)
+        log_done(state->log, &state->task,
+                 disk_carry_out(state->disk, &state->task), sim->now_ms);
+    state->is_busy = false;
+    node_set_log(sim->nodes[node].node, NULL, false);
+    log_close(state->log);
+    (void)disk_work(state->disk, state->log, sim->now_ms);
+    return log_is_complete(state->log) ? fingerprint(state->disk) : 0;
 }
 
 void

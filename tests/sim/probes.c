@@ -23,9 +23,8 @@ struct probe {
 struct probes {
     struct probes_config config;
     struct rng rng;
-    int64_t fault_ms, restart_ms; /* the latest of each */
-    uint64_t lives;
-    uint32_t paused; /* bit set of nodes */
+    int64_t fault_ms; /* of the latest */
+    uint32_t paused;  /* bit set of nodes */
     uint32_t count;
     struct probe all[PROBES_MAX];
 };
@@ -161,8 +160,6 @@ finish_write(struct probes *probes, struct probe *probe)
     } else if (++probe->acked == 1) {
         probe->due_ms = now_ms + config->gap_ms +
                         (int64_t)rng_below(&probes->rng, GAP_SPREAD_MS);
-        if (probe->due_ms < probes->restart_ms + config->restart_gap_ms)
-            probe->due_ms = probes->restart_ms + config->restart_gap_ms;
     }
 }
 
@@ -171,15 +168,10 @@ watch_nodes(struct probes *probes)
 {
     struct sim *sim = probes->config.sim;
     uint32_t paused = 0, i;
-    uint64_t lives = 0;
 
-    for (i = 0; i < probes->config.nodes; i++) {
-        lives += sim_life(sim, i);
+    for (i = 0; i < probes->config.nodes; i++)
         paused |= (uint32_t)!is_serving(sim, i) << i;
-    }
-    if (lives != probes->lives) probes->restart_ms = sim_now_ms(sim);
     if (paused != probes->paused) probes_note_fault(probes);
-    probes->lives = lives;
     probes->paused = paused;
 }
 

@@ -22,8 +22,7 @@ struct probes_config {
     struct verdict *verdict;
     uint64_t seed;
     uint32_t nodes;
-    int64_t gap_ms;         /* least time between a probe's two writes */
-    int64_t restart_gap_ms; /* the same shortly after a node has restarted */
+    int64_t gap_ms; /* least time between a probe's two writes */
     bool checks_order, checks_availability;
 };
 

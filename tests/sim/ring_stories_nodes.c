@@ -590,7 +590,7 @@ CASE(ring_nodes, who_has_lost_a_value_and_is_alone_does_not_append_to_it)
     sim_crash(sim, owners[0], false);
     sim_partition(sim, 1u << owners[0], 7u & ~(1u << owners[0]));
     sim_start(sim, owners[0]);
-    (void)sim_run_for(sim, 5000);
+    (void)sim_run_for(sim, 8000);
     REFUSES(sim, owners[0], "APPEND k b", "-NOQUORUM");
     SAYS(sim, owners[0], "SET l 1", "+OK\r\n");
     sim_heal(sim);

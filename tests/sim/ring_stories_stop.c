@@ -43,7 +43,7 @@ await_exits(struct sim *sim, uint32_t count, int64_t most_ms)
         (void)sim_run_for(sim, 1);
         for (i = 0; i < sim->config.nodes; i++) {
             if (!sim_is_up(sim, i) || !sim->nodes[i].is_down) continue;
-            sim_crash(sim, i, false);
+            sim_exit(sim, i);
             sim->nodes[i].is_down = false;
             count--;
         }
@@ -238,6 +238,83 @@ CASE(stop, hints_for_a_dead_node_go_to_the_other_owners)
     sim_start(sim, owners[1]);
     sim_start(sim, owners[2]);
     SAYS_SOON(sim, owners[1], "GET k", "$4\r\nkept\r\n");
+    sim_free(sim);
+}
+
+/* Two owners hold a lock. One dies, and the other restarts. */
+static struct sim *
+ring_with_a_dead_owner(const struct sim_ring *ring)
+{
+    struct sim *sim = ring_with_logs(ring, 3, 903, &QUICK);
+
+    sim_partition(sim, 0x03, 0x04);
+    (void)sim_run_for(sim, DETECTED_MS);
+    SAYS(sim, 0, "SET lock first NX", "+OK\r\n");
+    sim_crash(sim, 0, true);
+    sim_heal(sim);
+    (void)sim_run_for(sim, DETECTED_MS);
+    return sim;
+}
+
+CASE(stop, conditional_writes_resume_after_a_clean_restart_with_a_log)
+{
+    uint32_t round;
+
+    for (round = 0; round < 2; round++) {
+        struct sim *sim = ring_with_a_dead_owner(round ? &STRICT : &SLOPPY);
+
+        stop(sim, 1, DETECTED_MS);
+        sim_start(sim, 1);
+        SAYS_SOON(sim, 2, "SET second x NX", "+OK\r\n");
+        SAYS(sim, 2, "SET lock second NX", "$-1\r\n");
+        stop(sim, 1, DETECTED_MS);
+        stop(sim, 2, DETECTED_MS);
+        sim_start(sim, 1);
+        sim_start(sim, 2);
+        if (round == 0) SAYS_SOON(sim, 2, "SET third x NX", "+OK\r\n");
+        sim_free(sim);
+    }
+}
+
+CASE(stop, the_record_of_a_clean_stop_covers_one_run_and_its_log)
+{
+    uint32_t round;
+
+    for (round = 0; round < 2; round++) {
+        struct sim *sim = ring_with_a_dead_owner(&SLOPPY);
+
+        stop(sim, 1, DETECTED_MS);
+        if (round == 0) {
+            sim_start(sim, 1);
+            SAYS_SOON(sim, 2, "SET second x NX", "+OK\r\n");
+            sim_crash(sim, 1, true);
+        } else {
+            log_node_wipe(sim, 1);
+        }
+        sim_start(sim, 1);
+        (void)sim_run_for(sim, 2 * DETECTED_MS);
+        REFUSES(sim, 2, "SET other x NX", "-NOQUORUM");
+        sim_free(sim);
+    }
+}
+
+CASE(stop, stamps_do_not_run_ahead_after_a_restart)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 904);
+    uint32_t slot = store_key(sim_store(sim, 0), 0, BYTES_LIT("k")).slot, i;
+
+    SAYS(sim, 0, "SET k v", "+OK\r\n");
+    sim_crash(sim, 1, false);
+    sim_start(sim, 1);
+    for (i = 0; i < 50; i++) {
+        (void)sim_run_for(sim, 100);
+        SAYS_SOON(sim, i % 3, "SET k v", "+OK\r\n");
+        cr_assert(stamp_wall_ms(store_clock(sim_store(sim, 0), slot)) <
+                  sim_wall_ms(sim, 0) + 100);
+    }
+    stop(sim, 1, QUICK_MS);
+    sim_start(sim, 1);
+    cr_assert(not(atomic_load(&node_shared(sim_node(sim, 1))->loading.is_on)));
     sim_free(sim);
 }
 

@@ -37,7 +37,6 @@ enum {
     EQUAL_MOST_MS = 60 * 1000,
     SKEW_MS = 500, /* clock-skew-max-ms */
     OFFSET_MS = 200,
-    CEILING_MS = 4000, /* by which a restarted node's stamps are ahead */
     NEVER_MS = 24 * 3600 * 1000, /* anti-entropy: not in this run */
     SEVERAL_FROM = 100 * 1000,   /* seeds from here on: commands over several
                                   * slots, too */
@@ -189,7 +188,11 @@ static void
 crash_one(struct world *world, uint32_t node, bool is_silent)
 {
     say(world, is_silent ? "crash, silently" : "crash", node);
-    sim_crash(world->sim, node, is_silent);
+    if (!is_silent && (sim_life(world->sim, node) + node) % 2 == 0) {
+        sim_exit(world->sim, node);
+    } else {
+        sim_crash(world->sim, node, is_silent);
+    }
     world->back_ms[node] =
         sim_now_ms(world->sim) + 100 + (int64_t)rng_below(&world->dice, 15000);
 }
@@ -438,7 +441,7 @@ rules_of(const struct plan *plan)
                                         !plan->keeps_siblings),
         .keeps_siblings = plan->keeps_siblings,
         .keeps_words = is_safe,
-        .slack_ms = is_safe ? 0 : SKEW_MS + 2 * OFFSET_MS + CEILING_MS,
+        .slack_ms = is_safe ? 0 : SKEW_MS + 2 * OFFSET_MS,
         .expiry_slack_ms =
             plan->has_jumps ? INT64_MAX / 4 : SKEW_MS + 2 * OFFSET_MS,
     };
@@ -519,7 +522,6 @@ start_probes(struct world *world, uint64_t seed, const struct sim_ring *ring)
         .seed = seed,
         .nodes = plan->nodes,
         .gap_ms = SKEW_MS,
-        .restart_gap_ms = CEILING_MS,
         .checks_order =
             !plan->keeps_siblings && (plan->is_strict || !plan->has_jumps),
         .checks_availability = ring->slow_links == 0,

@@ -136,6 +136,8 @@ void sim_start(struct sim *sim, uint32_t node);
  * what was synced); else its connections are reset at once, and what was
  * written to the log is in the kernel's hands. */
 void sim_crash(struct sim *sim, uint32_t node, bool silent);
+/* End the process as SHUTDOWN NOW does: sync the log and record the stop. */
+void sim_exit(struct sim *sim, uint32_t node);
 bool sim_is_up(const struct sim *sim, uint32_t node);
 uint64_t sim_life(const struct sim *sim, uint32_t node); /* counts starts */
 /* Forgets the node's files, too: it will be another node. While down. */

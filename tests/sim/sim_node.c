@@ -282,6 +282,7 @@ ring_config(struct sim_node *node, struct node_ring *out)
     out->repair_ms = ring->repair_ms;
     out->lean_least = ring->lean_least;
     out->now_ms = sim->now_ms;
+    out->stopped = buf_bytes(&node->files[NODE_FILE_STOPPED]);
     if (node->files[NODE_FILE_CEILING].used == sizeof(out->ceiling.bits)) {
         memcpy(&out->ceiling.bits, node->files[NODE_FILE_CEILING].data,
                sizeof(out->ceiling.bits));
@@ -332,6 +333,7 @@ sim_start(struct sim *sim, uint32_t index)
     node->node = node_new(&config);
     mem_free(ring);
     if (node->node == NULL) abort();
+    node_await_ceiling(node->node, sim->now_ms, config.store.wall_ms);
     log_node_start(sim, index);
     for (worker = 0; worker < sim->config.workers; worker++) {
         int64_t late_ms = (int64_t)rng_below(&sim->rng, TICK_MS);
@@ -371,6 +373,13 @@ sim_crash(struct sim *sim, uint32_t index, bool silent)
     end(sim, index, silent);
     sim->nodes[index].is_lost = silent;
     sim->nodes[index].paused_until_ms = 0;
+}
+
+void
+sim_exit(struct sim *sim, uint32_t index)
+{
+    node_stopped(sim->nodes[index].node, log_node_close(sim, index));
+    sim_crash(sim, index, false);
 }
 
 void

@@ -130,6 +130,7 @@ struct log {
 
     _Alignas(64) _Atomic uint64_t published; /* log_position */
     _Atomic uint64_t synced;                 /* log_synced */
+    _Atomic bool has_lost;                   /* log_has_lost */
     _Atomic uint64_t failed_at;              /* log_failed_at */
     _Atomic uint32_t policy;
     _Atomic int error;

@@ -361,6 +361,12 @@ log_may_write(const struct log *log)
     return !atomic_load_explicit(&log->is_refusing, memory_order_relaxed);
 }
 
+bool
+log_has_lost(const struct log *log)
+{
+    return atomic_load(&log->has_lost);
+}
+
 uint64_t
 log_failed_at(const struct log *log)
 {

@@ -104,6 +104,10 @@ bool log_may_write(const struct log *log);
 /* The position at which the writer failed, or LOG_NO_FAILURE. Later changes may
  * exist only in memory. It is reset once they have all been appended again. */
 uint64_t log_failed_at(const struct log *log);
+/* Return true from a failed sync under appendfsync always until all data has
+ * been rewritten. Meanwhile log_synced() stands still and log_failed_at() is
+ * set. */
+bool log_has_lost(const struct log *log);
 enum log_room {
     LOG_ROOM_NOW,
     LOG_ROOM_SOON, /* it is being made */

@@ -400,7 +400,7 @@ static void
 end_write_failure(struct log *log)
 {
     if (log_failed_at(log) == LOG_NO_FAILURE || log->write_error != 0 ||
-        log_is_missing(log))
+        log_is_missing(log) || log_has_lost(log))
         return;
     atomic_store(&log->failed_at, LOG_NO_FAILURE);
     clear_error(log);
@@ -539,6 +539,11 @@ lost(struct log *log, struct segment *segment, int error, int64_t now_ms)
     if (log->lost_hold.from == UINT64_MAX)
         log->lost_hold.from = position_of(segment, segment->synced);
     log->lost_hold.until = UINT64_MAX;
+    if (log_is_strict(log)) {
+        if (log_failed_at(log) == LOG_NO_FAILURE)
+            atomic_store(&log->failed_at, log->position);
+        atomic_store(&log->has_lost, true);
+    }
     /* what a rewrite has written, or left as it was, may be lost, too */
     log->rewrite_from = log->rewrite_next = 0;
     log->stats.is_rewriting = false;
@@ -633,6 +638,9 @@ log_done(struct log *log, const struct log_task *task, int error,
     case LOG_TASK_DONE: break;
     }
     publish(log);
+    if (log->lost_hold.from == UINT64_MAX &&
+        atomic_exchange(&log->has_lost, false))
+        end_write_failure(log);
     log_judge(log);
     log->file_bytes = file_bytes(log);
     log_look_behind(log);

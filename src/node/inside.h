@@ -90,6 +90,7 @@ struct worker {
     _Atomic bool waits_for_log;      /* likewise: other nodes wait for it */
     _Atomic bool is_told;            /* a MESSAGE_SYNCED is on its way */
     uint64_t synced_seen;            /* before others' waits were looked at */
+    bool has_lost_log;               /* log_has_lost() as this turn began */
     bool has_ended_turn;             /* the log's thread was asked to look */
 };
 

@@ -99,6 +99,7 @@ hold_output(struct worker *worker, struct session *session)
     if (log == NULL || !has_any || (!is_fresh && !session->is_unsynced))
         return session->hold == HOLD_WAITING;
     session->is_unsynced = false;
+    if (UNLIKELY(worker->has_lost_log) && log_has_lost(log)) return false;
     position = log_position(log);
     if (may_reply(worker, log, position)) return session->hold == HOLD_WAITING;
     /* what came now may show more than what waits, or is just being sent */
@@ -173,13 +174,39 @@ node_log_moved(struct node *node)
 
 /* ---- turns ---- */
 
+/* After a failed sync, the replies that wait cannot be vouched for, perhaps for
+ * ever. Their clients are disconnected, which tells them so. Replies of later
+ * turns acknowledge no write of this node, and need not wait. */
+static NOINLINE void
+drop_waiting_clients(struct worker *worker)
+{
+    struct session *session;
+
+    hold_release(worker);
+    for (session = worker->first; session != NULL; session = session->next) {
+        if (session->hold != HOLD_WAITING && session->client.ops == NULL &&
+            !(session->is_unsynced && session->out.used > session->out_at))
+            continue;
+        session->client.flags |= CLIENT_KILLED;
+        hold_forget(worker, session);
+        inside_wake(worker, session);
+    }
+}
+
 void
 log_turn(struct worker *worker)
 {
     struct log *log = log_of(worker);
+    bool had_lost = worker->has_lost_log;
 
     worker->strict_log = log != NULL && log_is_strict(log) ? log : NULL;
     worker->has_ended_turn = false;
+    worker->has_lost_log =
+        worker->strict_log != NULL && UNLIKELY(log_has_lost(log)) &&
+        settings_int(worker->node->shared.settings,
+                     SETTING_STOP_WRITES_ON_BGSAVE_ERROR) != 0;
+    if (UNLIKELY(worker->has_lost_log) && !had_lost)
+        drop_waiting_clients(worker);
     if (UNLIKELY(worker->held != NULL)) hold_release(worker);
 }
 

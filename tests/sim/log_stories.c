@@ -621,6 +621,32 @@ CASE(log_stories, what_a_disk_has_lost_does_not_hold_up_the_log)
 }
 
 /* More than a rewrite may have unsynced: 64 MiB. */
+static void
+survives_a_failed_sync(struct sim *sim)
+{
+    SAYS(sim, 0, "SET before v", "+OK\r\n");
+    (void)sim_run_for(sim, 100);
+    sim_disk(sim, 0)->errors[LOG_TASK_SYNC] = EIO;
+    cr_assert(strcmp(sim_call(sim, 0, "SET before v"), "+OK\r\n") != 0);
+    SAYS(sim, 0, "PING", "+PONG\r\n");
+    (void)sim_run_for(sim, 20000);
+    SAYS(sim, 0, "GET before", "$1\r\nv\r\n");
+    REFUSES(sim, 0, "SET during v", "-MISCONF");
+    if (sim_replica(sim, 0) != NULL) SAYS(sim, 1, "SET before v", "+OK\r\n");
+    sim_disk(sim, 0)->errors[LOG_TASK_SYNC] = 0;
+    SAYS_SOON(sim, 0, "SET after v", "+OK\r\n");
+    restart(sim, 0, true);
+    SAYS_SOON(sim, 0, "EXISTS before after", ":2\r\n");
+    sim_free(sim);
+}
+
+CASE(log_stories, a_failed_sync_refuses_writes_and_holds_no_reply)
+{
+    survives_a_failed_sync(
+        sim_new(&(struct sim_config){.seed = 6, .log = &ALWAYS}));
+    survives_a_failed_sync(ring_with_logs(&SLOPPY, 3, 6, &ALWAYS));
+}
+
 CASE(log_stories, much_is_written_anew_after_a_failed_sync)
 {
     static const struct sim_log large = {.policy = LOG_SYNC_EVERYSEC,

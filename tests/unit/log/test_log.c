@@ -572,7 +572,7 @@ CASE(log, what_a_failed_sync_has_lost_counts_when_all_is_written_anew)
     world.disk->errors[LOG_TASK_SYNC] = 0;
     (void)say(&world, 3, 10);
     (void)work(&world);
-    cr_expect(log_error(world.log) == 0 && log_may_write(world.log));
+    cr_expect(log_has_lost(world.log) && !log_may_write(world.log));
     cr_expect(log_synced(world.log) == before);
     cr_expect(not(log_needs_rewrite(world.log))); /* the disk may rest first */
     world.now_ms += REST_MS;
@@ -582,6 +582,7 @@ CASE(log, what_a_failed_sync_has_lost_counts_when_all_is_written_anew)
     cr_expect(log_synced(world.log) == before);
     (void)work(&world);
     cr_expect(log_synced(world.log) > lost && !log_needs_rewrite(world.log));
+    cr_expect(log_error(world.log) == 0 && log_may_write(world.log));
     cr_expect(log_synced(world.log) == log_position(world.log));
     disk_crash(world.disk, true);
     cr_expect(disk_says(world.disk, "0 1 2 3 "));

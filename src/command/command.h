@@ -161,6 +161,7 @@ struct cmd_host {
      * and others go on meanwhile */
     void (*flush)(struct cmd_call *call, int32_t db);
     void (*shutdown)(struct cmd_call *call);
+    void (*abort_shutdown)(struct cmd_call *call); /* replies */
     /* CONFIG REWRITE; NULL, or the error text for the client */
     const char *(*config_rewrite)(struct cmd_call *call);
     /* why the machine can't take a directive's new value; NULL if it can */

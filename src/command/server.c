@@ -170,7 +170,7 @@ admin_shutdown(struct cmd_call *call)
     if (abort && (save || nosave || others)) {
         admin_syntax_error(call);
     } else if (abort) {
-        reply_error(call->reply, "ERR No shutdown in progress.");
+        call->env->shared->host->abort_shutdown(call);
     } else if (save && !force && !is_kept(call->env->shared)) {
         reply_error(call->reply, "ERR Errors trying to SHUTDOWN. Check logs.");
     } else {

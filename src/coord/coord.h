@@ -75,9 +75,8 @@ void coord_set_active(struct coord *coord, bool is_active);
 bool coord_is_idle(const struct coord *coord);
 /* Return true if losing the link now could leave a write in doubt. */
 bool coord_needs_link(const struct coord *coord, const struct link *link);
-/* Worker 0: from now on, hints for unreachable owners go to the other owners.
- */
-void coord_flush_hints(struct coord *coord);
+/* Worker 0: while on, hints for unreachable owners go to the other owners. */
+void coord_flush_hints(struct coord *coord, bool is_on);
 bool coord_has_hints_to_flush(const struct coord *coord);
 
 struct coord_stats {

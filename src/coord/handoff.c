@@ -169,9 +169,10 @@ redirect(struct coord *coord, struct hints *hints, uint32_t target)
 }
 
 void
-coord_flush_hints(struct coord *coord)
+coord_flush_hints(struct coord *coord, bool is_on)
 {
-    coord->is_flushing_hints = coord->is_redirecting = true;
+    coord->is_flushing_hints = is_on;
+    coord->is_redirecting |= is_on;
     coord->standins_ms = coord_now(coord);
 }
 

@@ -294,6 +294,7 @@ struct bus {
     int64_t checked_ms, wake_ms;
     uint32_t roster, epoch; /* of the ring, as last seen */
     uint32_t wanted;        /* replica->wanted likewise */
+    uint32_t aborts;        /* stop_state.aborts likewise */
     bool is_active;         /* coord_set_active was called */
     bool waits_for_log;     /* acknowledgements do */
     bool owes_closed;       /* some peer_close is pending */
@@ -323,6 +324,7 @@ struct agreed_values {
 
 enum stop_stage {
     STOP_RUNNING,
+    STOP_ABORTED,
     STOP_REQUESTED,
     STOP_HANDOVER,
     STOP_CLOSING,
@@ -332,8 +334,9 @@ enum stop_stage {
 struct stop_state {
     _Atomic enum stop_stage stage;
     _Atomic uint64_t idle_workers; /* a bit per worker that has finished */
-    _Atomic bool is_removed;       /* from the ring */
-    int64_t began_ms, next_ms;     /* worker 0 */
+    _Atomic uint32_t aborts;
+    _Atomic bool is_removed;   /* from the ring */
+    int64_t began_ms, next_ms; /* worker 0 */
 };
 
 struct restart_state {
@@ -518,6 +521,7 @@ void ring_session_due(struct worker *worker, struct session *session);
 
 /* stop.c: graceful stop. */
 void stop_command(struct cmd_call *call); /* SHUTDOWN */
+void stop_abort_command(struct cmd_call *call);
 void stop_removed(struct worker *worker); /* the ring has removed this node */
 /* Handle CLOSING or CLOSED. */
 void stop_frame(struct worker *worker, struct bus_link *link, uint8_t type);

@@ -190,6 +190,7 @@ static const struct cmd_host host = {
     .flush = host_flush,
     .fetch = host_fetch,
     .shutdown = stop_command,
+    .abort_shutdown = stop_abort_command,
     .config_rewrite = host_config_rewrite,
     .config_refused = host_config_refused,
     .config_changed = host_config_changed,

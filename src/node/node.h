@@ -125,6 +125,7 @@ void worker_turn(struct worker *worker, int64_t now_ms, uint64_t wall_us);
 /* Stop the node: hand over its work unless is_immediate, then cause the
  * shutdown effect. Returns false if that has happened already. */
 bool worker_stop(struct worker *worker, bool is_immediate);
+bool node_is_stopping(const struct node *node); /* any thread */
 
 struct open_info {
     int fd; /* for CLIENT LIST */

@@ -3,6 +3,8 @@
  * links.
  *
  *   RUNNING --worker_stop--> REQUESTED --> HANDOVER --> CLOSING --> DONE
+ *      ^                         |            |
+ *      +-------- ABORTED <-------+------------+  SHUTDOWN ABORT
  *
  * HANDOVER  The node publishes the phase RETURNING, which every release treats
  *           as "neither primary nor stand-in". It gives its tenures away,
@@ -33,18 +35,28 @@ stage_of(const struct ring *ring)
     return atomic_load(&ring->stop.stage);
 }
 
-static void
-enter(struct worker *worker, enum stop_stage stage)
+/* Any worker may request or abort a stop, so the stage may no longer be `from`.
+ * Return false then. */
+static bool
+move(struct worker *worker, enum stop_stage from, enum stop_stage to)
 {
-    atomic_store(&worker->node->ring->stop.stage, stage);
+    if (!atomic_compare_exchange_strong(&worker->node->ring->stop.stage, &from,
+                                        to))
+        return false;
     ring_rouse_all(worker);
+    return true;
+}
+
+bool
+node_is_stopping(const struct node *node)
+{
+    return node->ring != NULL && stage_of(node->ring) >= STOP_REQUESTED;
 }
 
 bool
 worker_stop(struct worker *worker, bool is_immediate)
 {
     struct node *node = worker->node;
-    enum stop_stage running = STOP_RUNNING;
 
     if (is_immediate || node->ring == NULL ||
         !atomic_load(&node->ring->is_active) ||
@@ -52,10 +64,49 @@ worker_stop(struct worker *worker, bool is_immediate)
         node->effects.shutdown(node->effects.self);
         return false;
     }
-    (void)atomic_compare_exchange_strong(&node->ring->stop.stage, &running,
-                                         STOP_REQUESTED);
-    ring_rouse_all(worker);
+    if (!move(worker, STOP_ABORTED, STOP_REQUESTED))
+        (void)move(worker, STOP_RUNNING, STOP_REQUESTED);
     return true;
+}
+
+/* Answer this worker's clients whose SHUTDOWN has been aborted. */
+static void
+notice_aborts(struct worker *worker)
+{
+    uint32_t aborts = atomic_load(&worker->node->ring->stop.aborts);
+    struct session *session;
+
+    if (LIKELY(aborts == worker->bus->aborts)) return;
+    worker->bus->aborts = aborts;
+    for (session = worker->first; session != NULL; session = session->next) {
+        if (!session->waits_for_stop) continue;
+        session->waits_for_stop = false;
+        session->client.flags &= ~(uint32_t)CLIENT_CLOSE;
+        session_finish(
+            session, worker->env,
+            BYTES_LIT("-ERR Errors trying to SHUTDOWN. Check logs.\r\n"));
+        inside_wake(worker, session);
+    }
+}
+
+void
+stop_abort_command(struct cmd_call *call)
+{
+    struct worker *worker = inside_worker(call);
+    struct ring *ring = worker->node->ring;
+
+    if (!node_is_stopping(worker->node)) {
+        reply_error(call->reply, "ERR No shutdown in progress.");
+    } else if (!atomic_load(&ring->stop.is_removed) &&
+               (move(worker, STOP_REQUESTED, STOP_ABORTED) ||
+                move(worker, STOP_HANDOVER, STOP_ABORTED))) {
+        atomic_fetch_add(&ring->stop.aborts, 1);
+        ring_rouse_all(worker);
+        ring_log(ring, "stop: aborted by a client");
+        reply_ok(call->reply);
+    } else {
+        reply_error(call->reply, "ERR The shutdown can no longer be aborted.");
+    }
 }
 
 void
@@ -71,6 +122,7 @@ stop_command(struct cmd_call *call)
     if (effects->log != NULL)
         effects->log(effects->self,
                      "received SHUTDOWN from a client: stopping");
+    if (worker->bus != NULL) notice_aborts(worker);
     /* Scripts take the end of the connection to mean that the node is gone. */
     if (worker_stop(worker, is_immediate)) {
         inside_session(call)->waits_for_stop = true;
@@ -157,7 +209,7 @@ begin_handover(struct worker *worker)
 
     ring->stop.began_ms = worker->env->now_ms;
     keeper_resign(ring->keeper);
-    coord_flush_hints(worker->coord);
+    coord_flush_hints(worker->coord, true);
     ring_enter(worker, NULL);
     if (members_find(ring->members, &ring->link.self, &view) &&
         view.health != MEMBER_REMOVED) {
@@ -172,7 +224,24 @@ begin_handover(struct worker *worker)
         if (worker->bus->peers[i]->is_up)
             ring_exchange(worker, NULL, &worker->bus->peers[i]->id);
     }
-    enter(worker, STOP_HANDOVER);
+    (void)move(worker, STOP_REQUESTED, STOP_HANDOVER);
+}
+
+/* The keeper then publishes NORMAL, and asks for its tenures again. */
+static void
+undo_handover(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+
+    keeper_resume(ring->keeper);
+    ring->keeper_is_due = true;
+    coord_flush_hints(worker->coord, false);
+    ring_enter(worker, NULL);
+    members_hinder(ring->members, ring->is_hindered);
+    ring_leave(worker);
+    if (move(worker, STOP_ABORTED, STOP_RUNNING) &&
+        atomic_load(&ring->stop.is_removed))
+        (void)worker_stop(worker, false);
 }
 
 /* Return what is still to be handed over, or NULL. */
@@ -234,12 +303,13 @@ advance(struct worker *worker)
     if (worker->env->now_ms < ring->stop.next_ms) return;
     ring->stop.next_ms = worker->env->now_ms + POLL_MS;
     switch (stage_of(ring)) {
+    case STOP_ABORTED: undo_handover(worker); break;
     case STOP_REQUESTED: begin_handover(worker); break;
     case STOP_HANDOVER:
         pending = pending_handover(worker);
         if (pending != NULL && elapsed_ms < limit_ms / 2) break;
         if (pending != NULL) log_timeout(ring, pending);
-        enter(worker, STOP_CLOSING);
+        (void)move(worker, STOP_HANDOVER, STOP_CLOSING);
         break;
     case STOP_CLOSING:
         if (atomic_load(&ring->stop.idle_workers) != all &&
@@ -247,7 +317,7 @@ advance(struct worker *worker)
             if (elapsed_ms < limit_ms) break;
             log_timeout(ring, "requests in flight");
         }
-        enter(worker, STOP_DONE);
+        (void)move(worker, STOP_CLOSING, STOP_DONE);
         node->effects.shutdown(node->effects.self);
         break;
     case STOP_RUNNING:
@@ -261,6 +331,7 @@ stop_turn_end(struct worker *worker)
     const struct ring *ring = worker->node->ring;
 
     if (UNLIKELY(worker->bus->owes_closed)) answer_closing(worker);
+    notice_aborts(worker);
     if (LIKELY(stage_of(ring) == STOP_RUNNING)) return;
     if (stage_of(ring) == STOP_CLOSING) close_worker(worker);
     if (worker->index == 0) advance(worker);

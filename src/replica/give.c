@@ -108,6 +108,13 @@ keeper_resign(struct keeper *keeper)
     keeper->settled_ms = keeper->publish_ms = INT64_MAX;
 }
 
+void
+keeper_resume(struct keeper *keeper)
+{
+    keeper->settled_ms = keeper->publish_ms = keeper->now_ms;
+    keeper_replan(keeper);
+}
+
 bool
 keeper_has_resigned(struct keeper *keeper)
 {

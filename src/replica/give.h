@@ -19,6 +19,8 @@ bool give_take(struct replica *replica, uint32_t from, struct bytes payload,
 
 /* Publish no further progress, so that this node stays RETURNING. */
 void keeper_resign(struct keeper *keeper);
+/* Undo keeper_resign. */
+void keeper_resume(struct keeper *keeper);
 /* Return true if no tenure is left that another owner is about to inherit. */
 bool keeper_has_resigned(struct keeper *keeper);
 

@@ -55,7 +55,6 @@ struct server {
     uint64_t program_bytes; /* resident pages of files without a log */
     int daemon_fd, signal_fd;
     bool has_pid_file;
-    bool is_stopping;        /* after a signal */
     _Atomic bool has_failed; /* while it was serving already */
 };
 
@@ -315,10 +314,9 @@ stop_on_signal(struct server *server, int number)
         server->settings, number == SIGINT ? SETTING_SHUTDOWN_ON_SIGINT
                                            : SETTING_SHUTDOWN_ON_SIGTERM);
     bool is_immediate = (options & SHUTDOWN_NOW) != 0 ||
-                        (number == SIGINT && server->is_stopping);
+                        (number == SIGINT && node_is_stopping(server->node));
 
-    server->is_stopping =
-        worker_stop(node_worker(server->node, 0), is_immediate);
+    (void)worker_stop(node_worker(server->node, 0), is_immediate);
 }
 
 static void

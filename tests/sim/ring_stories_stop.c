@@ -218,6 +218,28 @@ CASE(stop, shutdown_timeout_and_now_bound_the_wait)
     sim_free(sim);
 }
 
+CASE(stop, abort_cancels_the_handover)
+{
+    struct sim *sim = two_worker_ring(&SLOPPY, 3, 1);
+    uint32_t node = primary_of(sim, 0, 3, "k"), other = (node + 1) % 3;
+    struct steady_load *load = steady_load_new(sim, 3);
+
+    SAYS(sim, node, "SHUTDOWN ABORT", "-ERR No shutdown in progress.\r\n");
+    sim_slow(sim, other, node, 40);
+    sim_say(sim, node, 0, "SHUTDOWN\r\nPING\r\n");
+    (void)sim_run_for(sim, 30);
+    SAYS(sim, node, "SHUTDOWN ABORT", "+OK\r\n");
+    cr_assert_str_eq(
+        sim_hear(sim, node, 0, 2),
+        "-ERR Errors trying to SHUTDOWN. Check logs.\r\n+PONG\r\n");
+    (void)sim_run_for(sim, DETECTED_MS);
+    cr_assert(steady_load_end(load) == 0 && !sim->nodes[node].is_down);
+    is_equal(sim, 3);
+    cr_assert(primary_of(sim, other, 3, "k") == node);
+    stop(sim, node, 2000);
+    sim_free(sim);
+}
+
 CASE(stop, hints_for_a_dead_node_go_to_the_other_owners)
 {
     struct sim *sim = ring_of(&SLOPPY, 4, 1);

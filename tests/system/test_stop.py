@@ -44,6 +44,16 @@ def test_nodes_join_and_leave_under_load(start_ring):
     load.check_data(ring[5])
 
 
+def test_clean_restart_keeps_conditional_writes(start_ring):
+    first, second, dead = start_ring(3, "--appendonly", "yes",
+                                     "--node-timeout-ms", 1000)
+    assert first.call("SET", "lock", "first", "NX")
+    dead.kill()
+    second.restart()
+    wait_for(lambda: first.call("SET", "other", "x", "NX"))
+    assert not second.call("SET", "lock", "second", "NX")
+
+
 def test_stopping_every_node_needs_no_timeout(start_ring):
     first, *others = ring = start_ring(3, "--shutdown-timeout", 100 * TIMEOUT)
     first.client().shutdown()

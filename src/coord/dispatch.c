@@ -44,7 +44,7 @@ finish(struct coord *coord, struct op *op)
     return next;
 }
 
-static struct outcome
+static NOINLINE struct outcome
 run_again(struct coord *coord, struct op *op)
 {
     if (op->step != STEP_RETRY) op_wait(coord, op, 0);
@@ -54,7 +54,7 @@ run_again(struct coord *coord, struct op *op)
     return proxy_run_op(coord, op);
 }
 
-static struct outcome
+static NOINLINE struct outcome
 scatter(struct coord *coord, struct op *op)
 {
     struct parts *parts = op->parts;
@@ -67,7 +67,7 @@ scatter(struct coord *coord, struct op *op)
 }
 
 void
-dispatch(struct coord *coord, struct outcome outcome)
+dispatch_apply(struct coord *coord, struct outcome outcome)
 {
     for (;;) {
         struct op *op = outcome.op;

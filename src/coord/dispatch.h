@@ -9,8 +9,14 @@
 
 #include "coord/state.h"
 
+void dispatch_apply(struct coord *coord, struct outcome outcome);
+
 /* Apply an outcome and those that follow from it. Overwrites coord->asker and
  * coord->op, and may free the op. */
-void dispatch(struct coord *coord, struct outcome outcome);
+static inline void
+dispatch(struct coord *coord, struct outcome outcome)
+{
+    if (outcome.kind != OUTCOME_NONE) dispatch_apply(coord, outcome);
+}
 
 #endif

@@ -46,7 +46,8 @@ op_may_change_step(enum op_step from, enum op_step to)
     return (transitions[from] >> to & 1) != 0;
 }
 
-void
+/* Inline, because most of it folds away when a step is known. */
+inline __attribute__((always_inline)) void
 op_set_step(struct coord *coord, struct op *op, enum op_step step)
 {
     ASSERT(op_may_change_step(op->step, step));

@@ -74,6 +74,8 @@ enum frame_type {
     FRAME_GIVE = 40,   /* these tenures are yours */
     FRAME_VALUES = 42, /* have you all of these, and may I have some? */
     FRAME_VALUES_ANSWER = 43,
+    FRAME_PULL = 44, /* the next part of a large collection, please */
+    FRAME_PULL_ANSWER = 45,
     /* member/ */
     FRAME_GOSSIP = 48,
     FRAME_GOSSIP_ANSWER = 49,

@@ -170,6 +170,22 @@ data_trim_scratch(struct cmd_call *call)
 }
 
 bool
+data_set_expiry(struct cmd_call *call, int64_t expire_ms)
+{
+    int err =
+        store_set_expiry(call->store, &call->key, expire_ms, call->wall_ms);
+
+    if (err == ERR_STATE) {
+        reply_error(call->reply,
+                    "NOQUORUM changing the expiry of this type needs "
+                    "a majority of its owners");
+    } else if (err != ERR_OK) {
+        data_no_memory(call);
+    }
+    return err == ERR_OK;
+}
+
+bool
 data_delete(struct cmd_call *call, const struct store_key *key)
 {
     struct record tombstone;

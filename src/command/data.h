@@ -59,6 +59,10 @@ bool data_clip_range(int64_t *first, int64_t *last, int64_t size);
 /* Gives a scratch buffer's memory back if a call made it huge. */
 void data_trim_scratch(struct cmd_call *call);
 
+/* store_set_expiry() for call->key. Return false after replying with an error.
+ */
+bool data_set_expiry(struct cmd_call *call, int64_t expire_ms);
+
 /* Delete the key and return true if it existed. With marks_absent_deletes an
  * absent key gets a tombstone too, because the other side of a network
  * partition may hold a value. */

@@ -93,9 +93,7 @@ expire_for(struct cmd_call *call, enum data_expiry kind)
     }
     if (at_ms <= call->wall_ms) {
         store_delete(call->store, &call->key, call->wall_ms);
-    } else if (store_set_expiry(call->store, &call->key, at_ms,
-                                call->wall_ms) != ERR_OK) {
-        data_no_memory(call);
+    } else if (!data_set_expiry(call, at_ms)) {
         return;
     }
     reply_int(call->reply, 1);
@@ -196,11 +194,7 @@ run_persist(struct cmd_call *call)
         reply_int(call->reply, 0);
         return;
     }
-    if (store_set_expiry(call->store, &call->key, 0, call->wall_ms) != ERR_OK) {
-        data_no_memory(call);
-        return;
-    }
-    reply_int(call->reply, 1);
+    if (data_set_expiry(call, 0)) reply_int(call->reply, 1);
 }
 
 /* clang-format off */

@@ -388,11 +388,8 @@ run_getex(struct cmd_call *call)
         return;
     }
     if (expire == EXPIRE_NONE && object_expiry_ms(object) == 0) return;
-    if (store_set_expiry(call->store, &call->key, expire_ms, call->wall_ms) !=
-        ERR_OK) {
-        data_no_memory(call);
+    if (!data_set_expiry(call, expire_ms))
         string_drop_reply(call->reply, start, end);
-    }
 }
 
 /* ---- many keys ---- */

@@ -118,10 +118,10 @@ retract_executed(struct coord *coord, struct op *op, struct link *link)
 }
 
 static void
-merge_beating(struct coord *coord, struct bytes rest)
+merge_beating(struct coord *coord, uint32_t from, struct bytes rest)
 {
     struct wire_reader reader = wire_reader(rest);
-    struct stamp tenure = {wire_u64(&reader)};
+    const struct origin origin = {from, {wire_u64(&reader)}, false};
     struct record record;
     struct store_key key;
 
@@ -132,8 +132,8 @@ merge_beating(struct coord *coord, struct bytes rest)
     key = store_key(coord->store, record.db, record.key);
     store_lock(coord->store, key.slot);
     coord->replica->slots[key.slot].brought++;
-    (void)replica_merge(coord->replica, &key, &record, tenure,
-                        coord_wall(coord), NULL);
+    (void)replica_merge_from(coord->replica, &origin, &key, &record,
+                             coord_wall(coord), NULL);
     store_unlock(coord->store, key.slot);
 }
 
@@ -201,7 +201,7 @@ note_refusal(struct coord *coord, struct link *link, struct op *op,
         note_conflict(op, CONFLICT_STALE);
         break;
     case NACK_BEATEN:
-        merge_beating(coord, rest);
+        merge_beating(coord, number, rest);
         note_conflict(op, CONFLICT_BEATEN);
         /* its other records were merged */
         if (op->touched_count > 1) op_mark(op, OP_MAY_HAVE_COPY);
@@ -213,6 +213,7 @@ note_refusal(struct coord *coord, struct link *link, struct op *op,
         }
         break;
     case NACK_LATER:
+        if (op->touched_count > 1) op_mark(op, OP_MAY_HAVE_COPY);
         if (op->step == STEP_COPIES) op_set_timer(coord, op, RETRY_MS);
         break;
     case NACK_FULL:

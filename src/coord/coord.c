@@ -16,6 +16,7 @@
 #include "coord/forward.h"
 #include "coord/handoff.h"
 #include "coord/hedge.h"
+#include "coord/held_frames.h"
 #include "coord/lend.h"
 #include "coord/loans.h"
 #include "coord/op.h"
@@ -210,7 +211,8 @@ coord_is_idle(const struct coord *coord)
             (has_data && op->step != STEP_DONE && op->step != STEP_AWAIT))
             return false;
     }
-    return coord->parked == NULL && coord->lendings == NULL;
+    return coord->parked == NULL && coord->lendings == NULL &&
+           coord->holding_links == 0;
 }
 
 /* What the op asked over the link will not be answered. */
@@ -255,6 +257,11 @@ coord_link_lost(struct coord *coord, struct link *link)
         dispatch(coord, acks_lost(coord, link));
     lend_link_lost(coord, link);
     replies_link_lost(coord, link);
+    /* the link would otherwise acknowledge the copies that are dropped */
+    link->copies_taken = coord_copies_handled(link);
+    if (held_frames_any(link) && link->state == LINK_OPEN)
+        link_break(link, "copies were dropped");
+    held_frames_drop(coord, link);
     coord_link_detach(coord, link);
     coord->is_changed = true;
 }
@@ -269,7 +276,10 @@ handle_frame(struct coord *coord, struct link *link, const struct frame *frame)
     case FRAME_VERSIONS_ANSWER: return quorum_read_answer(coord, link, frame);
     case FRAME_RECORDS: return fetch_answer(coord, link, frame);
     case FRAME_LENT: return borrow_answer(coord, link, frame);
-    case FRAME_COPY: copy_receive(coord, link, frame); break;
+    case FRAME_COPY:
+        if (!copy_receive(coord, link, frame, true))
+            held_frames_push(coord, link, frame);
+        break;
     case FRAME_VERSIONS: quorum_read_serve(coord, link, frame); break;
     case FRAME_FETCH: fetch_serve(coord, link, frame); break;
     case FRAME_LEND: lend_request(coord, link, frame); break;
@@ -279,11 +289,76 @@ handle_frame(struct coord *coord, struct link *link, const struct frame *frame)
     return outcome_none();
 }
 
+/* REPLY_EXECUTED refers to the copy just before it. */
+static bool
+follows_copies(const struct frame *frame)
+{
+    return frame->type == FRAME_COPY ||
+           (frame->type == FRAME_REPLY && frame->payload.size > 0 &&
+            frame->payload.data[0] == REPLY_EXECUTED);
+}
+
 void
 coord_frame(struct coord *coord, struct link *link, const struct frame *frame)
 {
-    if (link->coord_data != NULL)
+    if (link->coord_data == NULL) return;
+    if (held_frames_any(link) && follows_copies(frame)) {
+        held_frames_push(coord, link, frame);
+    } else {
         dispatch(coord, handle_frame(coord, link, frame));
+    }
+}
+
+/* Return true if any of the link's held frames was handled. */
+static bool
+retry_link(struct coord *coord, struct link *link)
+{
+    bool has_handled = false, is_kept = false;
+
+    while (!is_kept && held_frames_any(link) && link->state == LINK_OPEN) {
+        struct frame frame;
+        bool may_wait = held_frames_take(coord, link, &frame);
+
+        if (frame.type == FRAME_COPY) {
+            is_kept = !copy_receive(coord, link, &frame, may_wait);
+        } else {
+            dispatch(coord, forward_answer(coord, link, &frame));
+        }
+        held_frames_done(coord, link, is_kept);
+        has_handled |= !is_kept;
+    }
+    return has_handled;
+}
+
+static void
+retry_held(struct coord *coord)
+{
+    bool has_handled = true;
+
+    while (has_handled && coord->holding_links > 0) {
+        const struct coord_link *from;
+
+        has_handled = false;
+        for (from = coord->links; from != NULL; from = from->next)
+            has_handled |= retry_link(coord, from->link);
+    }
+}
+
+uint64_t
+coord_copies_handled(const struct link *link)
+{
+    const struct coord_link *from = coord_link_of(link);
+
+    return link->copies_taken - (from != NULL ? from->held_copies : 0);
+}
+
+uint64_t
+coord_holders_to_wake(struct coord *coord)
+{
+    bool has_applied = coord->has_applied;
+
+    coord->has_applied = false;
+    return has_applied ? atomic_load(&coord->replica->holding_workers) : 0;
 }
 
 void
@@ -325,6 +400,7 @@ coord_turn(struct coord *coord)
         if (taken != coord->taken_seen) coord->is_changed = true;
         coord->taken_seen = taken;
     }
+    if (UNLIKELY(coord->holding_links > 0)) retry_held(coord);
     if (coord->lendings != NULL) lend_turn(coord);
     if (coord->oldest != NULL) timers_turn(coord);
     handoff_turn(coord);
@@ -361,6 +437,8 @@ coord_deadline_ms(const struct coord *coord)
     if (coord->hedge_ms < at) at = coord->hedge_ms;
     if (coord->deadline_ms < at) at = coord->deadline_ms;
     if (coord->oldest == NULL) at = INT64_MAX;
+    if (coord->holding_links > 0 && coord_now(coord) + 1 < at)
+        at = coord_now(coord) + 1; /* a pull may fill the gap */
     if (await_ms < at) at = await_ms;
     if (loans_ms < at) at = loans_ms;
     if (coord->lendings != NULL && coord->is_changed) at = 0;

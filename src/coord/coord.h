@@ -49,6 +49,10 @@ void coord_frame(struct coord *coord, struct link *link,
  * with a count of 0 afterwards, while the batch's bytes are still valid. */
 void coord_expect(struct coord *coord, const struct frame *parts,
                   uint32_t part_count);
+/* Return how many of the link's copies may be acknowledged. */
+uint64_t coord_copies_handled(const struct link *link);
+/* Return a bitmap of the workers whose held copies may apply now. */
+uint64_t coord_holders_to_wake(struct coord *coord);
 /* link->copies_acked has risen. */
 void coord_acked(struct coord *coord, struct link *link);
 

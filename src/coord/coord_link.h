@@ -48,6 +48,9 @@ struct coord_link {
     uint32_t hints_out;    /* hints in flight */
     int64_t full_until_ms; /* it lacked space, and gets no copy before then */
     struct pace versions, requests;
+    struct buf held; /* held_frames.c */
+    size_t held_at;
+    uint32_t held_copies;
 };
 
 static inline struct coord_link *

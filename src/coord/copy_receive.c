@@ -1,7 +1,8 @@
 /*
- * All slots of a copy are locked, and all its owner lists and tenures checked.
- * If one check fails, nothing is merged. Otherwise every record is merged. A
- * record that loses or does not fit leaves the others in, but refuses the copy.
+ * All slots of a copy are locked, and all its owner lists, tenures and bases
+ * checked. If one check fails, nothing is merged. Otherwise every record is
+ * merged. A record that loses or does not fit leaves the others in, but refuses
+ * the copy.
  */
 #include "coord/copy_receive.h"
 
@@ -14,9 +15,18 @@
 #include "replica/dirty.h"
 #include "replica/merge.h"
 #include "replica/tenure_history.h"
+#include "replica/wants.h"
+#include "store/collection_changes.h"
 #include "version/vector.h"
 
-enum { COPY_RECORDS_MAX = 1 << 20, COPY_AGE_MAX_MS = 10 * 1000 };
+enum {
+    COPY_RECORDS_MAX = 1 << 20,
+    COPY_AGE_MAX_MS = 10 * 1000,
+    IN_FLIGHT_MS = 250, /* an older change is not waited for */
+};
+
+/* In place of a reason to refuse: the copy is to be held. */
+#define WAIT ((enum nack_why)255)
 
 static void
 nack(struct coord *coord, struct link *link, enum nack_why why,
@@ -25,7 +35,8 @@ nack(struct coord *coord, struct link *link, enum nack_why why,
     struct frame frame = {.type = FRAME_NACK};
     size_t place = link_begin(link, &frame, coord_wall(coord));
 
-    wire_put_u64(&link->out, link->copies_taken);
+    wire_put_u64(&link->out,
+                 link->copies_taken - coord_link_of(link)->held_copies);
     wire_put_u8(&link->out, (uint8_t)why);
     wire_put_u64(&link->out, stamp.bits);
     if (record != NULL) {
@@ -150,12 +161,55 @@ check_incoming(struct coord *coord, const struct incoming *incoming,
     return 0;
 }
 
+/* A read repair names the primary's latest version by its header. */
+static bool
+is_early_header(struct coord *coord, const struct incoming *incoming,
+                uint8_t flags)
+{
+    const struct record *record = &incoming->record;
+    struct stamp here = store_newest(coord->store, &incoming->key);
+
+    return flags == COPY_REPAIR && here.bits != 0 &&
+           here.bits < record->stamp.bits &&
+           coord_wall(coord) - stamp_wall_ms(record->stamp) < IN_FLIGHT_MS &&
+           !wants_is_copying(coord->replica, incoming->key.hash);
+}
+
+/* Return 0 unless the record builds on a version that is not here. */
+static enum nack_why
+check_base(struct coord *coord, const struct incoming *incoming, uint8_t flags,
+           bool may_wait)
+{
+    const struct record *record = &incoming->record;
+    enum changes_fit fit;
+    struct stamp base;
+
+    if (UNLIKELY(record->is_header))
+        return may_wait && is_early_header(coord, incoming, flags) ? WAIT : 0;
+    if (LIKELY(record->kind != RECORD_CHANGES)) return 0;
+    fit = collection_changes_fit(coord->store, &incoming->key, record->value,
+                                 &base);
+    if (fit == CHANGES_FIT) return 0;
+    if (wants_is_copying(coord->replica, incoming->key.hash)) return NACK_LATER;
+    return may_wait && fit == CHANGES_EARLY &&
+                   stamp_wall_ms(record->stamp) - stamp_wall_ms(base) <
+                       IN_FLIGHT_MS &&
+                   (coord->replica->slots[incoming->slot].is_settled ||
+                    store_version(coord->store, &incoming->key) != 0)
+               ? WAIT
+               : NACK_LACKING;
+}
+
 static enum nack_why
 merge_incoming(struct coord *coord, const struct incoming *incoming,
                uint8_t flags, struct stamp *stamp)
 {
     const struct record *record = &incoming->record;
-    struct stamp tenure = flags & COPY_SHORT ? STAMP_NEVER : incoming->tenure;
+    const struct origin origin = {
+        .from = incoming->from,
+        .tenure = flags & COPY_SHORT ? STAMP_NEVER : incoming->tenure,
+        .is_adopted = flags & COPY_ADOPT,
+    };
 
     if (record->kind == RECORD_NOTHING) return 0;
     if (record->kind == RECORD_FLOOR) {
@@ -169,12 +223,13 @@ merge_incoming(struct coord *coord, const struct incoming *incoming,
         return 0;
     if (flags & COPY_KEPT)
         replica_spread(coord->replica, incoming->slot, record);
-    switch (replica_merge(coord->replica, &incoming->key, record, tenure,
-                          coord_wall(coord), stamp)) {
+    coord->has_applied |= record_is_collection(record);
+    switch (replica_merge_from(coord->replica, &origin, &incoming->key, record,
+                               coord_wall(coord), stamp)) {
     case STORE_STORED:
     case STORE_COVERED: return 0;
     case STORE_BEATEN: return NACK_BEATEN;
-    case STORE_PENDING:
+    case STORE_PENDING: return NACK_LATER;
     case STORE_LACKING: return NACK_LACKING;
     case STORE_FULL: return NACK_FULL;
     }
@@ -199,9 +254,9 @@ nack_beaten(struct coord *coord, struct link *link,
 }
 
 /* The common case: one record. */
-static void
+static bool
 take_one(struct coord *coord, struct link *link,
-         const struct incoming *incoming, uint8_t flags)
+         const struct incoming *incoming, uint8_t flags, bool may_wait)
 {
     bool is_late = (flags & (COPY_REPAIR | COPY_ADOPT)) != 0;
     struct stamp stamp = STAMP_NEVER;
@@ -210,23 +265,25 @@ take_one(struct coord *coord, struct link *link,
 
     store_lock(coord->store, incoming->slot);
     why = check_incoming(coord, incoming, flags, &stamp);
+    if (why == 0) why = check_base(coord, incoming, flags, may_wait);
     is_merged = why == 0;
     if (is_merged) why = merge_incoming(coord, incoming, flags, &stamp);
-    if (is_late) coord->replica->slots[incoming->slot].brought++;
+    if (is_late && why != WAIT) coord->replica->slots[incoming->slot].brought++;
     /* the local record includes it: see is_passed() */
     if (why == NACK_BEATEN && (flags & COPY_ADOPT) && is_merged) why = 0;
     if (why == NACK_BEATEN) {
         nack_beaten(coord, link, incoming, stamp);
-    } else if (why != 0) {
+    } else if (why != 0 && why != WAIT) {
         nack(coord, link, why, stamp, STAMP_NEVER, NULL);
     }
     store_unlock(coord->store, incoming->slot);
+    return why != WAIT;
 }
 
 /* Merge several records under all their locks. */
-static void
+static bool
 take_many(struct coord *coord, struct link *link, struct incoming *all,
-          uint32_t count, uint8_t flags)
+          uint32_t count, uint8_t flags, bool may_wait)
 {
     bool is_late = (flags & (COPY_REPAIR | COPY_ADOPT)) != 0;
     struct stamp stamp = STAMP_NEVER;
@@ -241,14 +298,18 @@ take_many(struct coord *coord, struct link *link, struct incoming *all,
                         coord->env->slot_count);
     for (i = 0; i < count && why == 0; i++)
         why = check_incoming(coord, &all[i], flags, &stamp);
+    for (i = 0; i < count && why == 0; i++)
+        why = check_base(coord, &all[i], flags, may_wait);
     is_refused = why != 0;
     for (i = 0; i < count && !is_refused; i++) {
         one = merge_incoming(coord, &all[i], flags, &stamp);
         if (is_late) coord->replica->slots[all[i].slot].brought++;
-        if (one != 0) why = one;
+        if (one != 0 && why != NACK_BEATEN) why = one;
     }
     cmd_slots_unlock(coord->env);
-    if (why != 0) nack(coord, link, why, stamp, STAMP_NEVER, NULL);
+    if (why != 0 && why != WAIT)
+        nack(coord, link, why, stamp, STAMP_NEVER, NULL);
+    return why != WAIT;
 }
 
 static void
@@ -270,52 +331,63 @@ take_for_another(struct coord *coord, struct link *link,
     if (!is_kept) nack(coord, link, NACK_FULL, STAMP_NEVER, STAMP_NEVER, NULL);
 }
 
-void
-copy_receive(struct coord *coord, struct link *link, const struct frame *frame)
+static bool
+take_copy(struct coord *coord, struct link *link, const struct frame *frame,
+          bool may_wait)
 {
     struct wire_reader reader = wire_reader(frame->payload);
     uint8_t flags = wire_u8(&reader);
     uint32_t target = flags & COPY_HINT ? wire_u16(&reader) : RING_NOBODY;
     uint64_t count = wire_varint(&reader), i;
     struct incoming one, *all;
+    bool is_handled = true;
 
     coord_link_of(link)->last_copy_taken = true;
-    stat_add(&coord->stats.copies_taken);
     if (replica_map(coord->replica) == NULL) {
         nack(coord, link, NACK_LIST, STAMP_NEVER, STAMP_NEVER, NULL);
-        return;
+        return true;
     }
     if (link_frame_age_ms(link, frame, coord_wall(coord)) > COPY_AGE_MAX_MS) {
         nack(coord, link, NACK_FULL, STAMP_NEVER, STAMP_NEVER, NULL);
-        return;
+        return true;
     }
     /* a record has at least 12 bytes before it */
     if (count == 0 || count > frame->payload.size / 12 ||
         count > COPY_RECORDS_MAX) {
         link_break(link, "malformed COPY frame");
-        return;
+        return true;
     }
     if (flags & COPY_HINT) {
         take_for_another(coord, link, &reader, count, target,
                          (flags & COPY_SHORT) != 0);
-        return;
+        return true;
     }
     if (LIKELY(count == 1)) {
         if (!read_incoming(coord, link, &reader, &one)) {
             link_break(link, "malformed COPY frame");
-            return;
+            return true;
         }
-        take_one(coord, link, &one, flags);
-        return;
+        return take_one(coord, link, &one, flags, may_wait);
     }
     all = mem_must_array(NULL, count, sizeof(*all));
     for (i = 0; i < count; i++) {
         if (!read_incoming(coord, link, &reader, &all[i])) break;
     }
     if (i == count) {
-        take_many(coord, link, all, (uint32_t)count, flags);
+        is_handled =
+            take_many(coord, link, all, (uint32_t)count, flags, may_wait);
     } else {
         link_break(link, "malformed COPY frame");
     }
     mem_free(all);
+    return is_handled;
+}
+
+bool
+copy_receive(struct coord *coord, struct link *link, const struct frame *frame,
+             bool may_wait)
+{
+    if (!take_copy(coord, link, frame, may_wait)) return false;
+    stat_add(&coord->stats.copies_taken);
+    return true;
 }

@@ -9,7 +9,9 @@
 /* Merge the copy's records or send a NACK. The link acknowledges by count, so
  * the NACK comes before the ACK that covers the copy. A malformed frame breaks
  * the link. */
-void copy_receive(struct coord *coord, struct link *link,
-                  const struct frame *frame);
+/* With `may_wait`, return false without any effect if the copy builds on a
+ * change that is probably on its way (held_frames.h). */
+WARN_UNUSED bool copy_receive(struct coord *coord, struct link *link,
+                              const struct frame *frame, bool may_wait);
 
 #endif

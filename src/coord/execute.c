@@ -1,9 +1,11 @@
 /*
- * Changes are found by comparing each key's version before and after.
+ * A key has changed if its version differs afterwards. A string is then sent
+ * whole, and a collection as the change sets that the store captured.
  */
 #include "coord/execute.h"
 
 #include "command/packed.h"
+#include "coord/capture.h"
 #include "coord/fetch.h"
 #include "coord/loans.h"
 #include "coord/op.h"
@@ -95,12 +97,14 @@ note_before(struct coord *coord, const struct store_key *key, uint32_t at)
     touched->tenure = state->promised;
     touched->is_unfenced = state->is_lacking;
     coord->exec.is_short |= execute_note_tenure(coord, key->slot);
+    capture_attach(coord, key->slot);
     /* keep the old record, to undo a write that no other owner accepts */
     touched->is_before_kept = true;
     if (!store_look(coord->store, key, coord_wall(coord), &sight)) return;
     touched->version = sight.version;
     touched->newest = sight.newest;
     touched->is_before_kept = !sight.record.lacks_value &&
+                              sight.record.source == NULL &&
                               sight.record.value.size <= OP_BEFORE_MAX &&
                               sight.record.key.size <= OP_BEFORE_MAX;
     if (!touched->is_before_kept) return;
@@ -178,6 +182,8 @@ execute_note_after(struct coord *coord, struct store *store,
     touched->is_counter =
         sight.record.kind == RECORD_VALUE && record_is_counter(&sight.record);
     touched->newest = sight.newest;
+    if (record_is_collection(&sight.record))
+        capture_record(coord, touched, &sight.record);
     replica_note_write(coord->replica, key->slot);
     if (coord->exec.record_count == coord->exec.record_room) {
         coord->exec.record_room =
@@ -194,6 +200,7 @@ execute_note_after(struct coord *coord, struct store *store,
 static void
 note_after(struct coord *coord, const struct store_key *key, uint32_t at)
 {
+    store_set_write_context(coord->store, key->slot, NULL);
     execute_note_after(coord, coord->store, key, at);
 }
 
@@ -297,6 +304,8 @@ execute_forget(struct coord *coord)
     coord->exec.records.used = coord->exec.before.used = 0;
     coord->exec.obstacle = OBSTACLE_OTHER;
     coord->exec.is_short = false;
+    if (coord->exec.context.count > 0)
+        write_context_reset(&coord->exec.context);
 }
 
 static bool
@@ -305,6 +314,7 @@ enter_write(void *self, struct cmd_call *call)
     struct coord *coord = self;
 
     if (!may_write(coord, call)) return false;
+    capture_begin(coord, call);
     for_keys(coord, call, note_before);
     return true;
 }
@@ -368,6 +378,7 @@ execute_deinit(struct coord *coord)
     mem_free(coord->exec.record_ends);
     buf_deinit(&coord->exec.records);
     buf_deinit(&coord->exec.before);
+    write_context_deinit(&coord->exec.context);
 }
 
 /* ---- after the handler ---- */

@@ -293,7 +293,8 @@ take_lost(struct coord *coord, struct op *op, uint32_t slot,
 }
 
 static bool
-merge_all(struct coord *coord, struct op *op, struct bytes payload)
+merge_all(struct coord *coord, struct op *op, uint32_t from,
+          struct bytes payload)
 {
     struct wire_reader reader = wire_reader(payload);
     uint64_t count = wire_varint(&reader), i;
@@ -301,8 +302,9 @@ merge_all(struct coord *coord, struct op *op, struct bytes payload)
     for (i = 0; i < count && !reader.is_bad; i++) {
         struct record record;
         struct store_key key;
-        struct stamp tenure;
+        struct origin origin = {.from = from};
         uint64_t slot = wire_varint(&reader);
+        enum store_outcome outcome;
         uint8_t what;
 
         if (reader.is_bad || slot >= coord->replica->slot_count ||
@@ -320,15 +322,19 @@ merge_all(struct coord *coord, struct op *op, struct bytes payload)
             if (!take_lost(coord, op, (uint32_t)slot, &reader)) return false;
             continue;
         }
-        tenure.bits = wire_u64(&reader);
+        origin.tenure.bits = wire_u64(&reader);
         if (!record_read(&reader, &record) || !record_is_of_key(&record))
             return false;
         key = store_key(coord->store, record.db, record.key);
         store_lock(coord->store, key.slot);
         coord->replica->slots[key.slot].brought++;
         if (record.kind == RECORD_VALUE) note_value_may_exist(op);
-        (void)replica_merge(coord->replica, &key, &record, tenure,
-                            coord_wall(coord), NULL);
+        outcome = replica_merge_from(coord->replica, &origin, &key, &record,
+                                     coord_wall(coord), NULL);
+        if (outcome == STORE_PENDING ||
+            (outcome == STORE_FULL && record_is_collection(&record))) {
+            op->is_fetched = false;
+        }
         store_unlock(coord->store, key.slot);
     }
     return wire_is_done(&reader);
@@ -342,7 +348,7 @@ fetch_answer(struct coord *coord, struct link *link, const struct frame *frame)
     if (op == NULL || op->asked_count == 0 ||
         (op->step != STEP_FETCHING && op->step != STEP_COPIES))
         return outcome_none();
-    if (!merge_all(coord, op, frame->payload)) {
+    if (!merge_all(coord, op, coord_link_of(link)->number, frame->payload)) {
         link_break(link, "malformed answer frame");
         return outcome_none();
     }

@@ -59,10 +59,11 @@ enum nack_why {
     NACK_LIST = 1,    /* the owner lists differ: exchange facts, resend soon */
     NACK_STALE = 2,   /* a newer tenure exists: give up the own one */
     NACK_BEATEN = 3,  /* a newer version exists: merge it, run again */
-    NACK_LACKING = 4, /* a cell is missing there: send the whole key */
+    NACK_LACKING = 4, /* the base is missing there: send the whole key */
     NACK_FULL = 5,    /* no memory, or the copy is too old */
-    NACK_LATER = 6,   /* no tenure there yet: hand it over again soon */
-    NACK_DISK = 7,    /* its disk is full: send nothing for FULL_MS */
+    NACK_LATER =
+        6, /* it lacks the tenure, or is fetching the key: resend soon */
+    NACK_DISK = 7, /* its disk is full: send nothing for FULL_MS */
 };
 
 #endif

@@ -5,6 +5,8 @@ src_libkula_a_SOURCES += \
 	src/coord/borrow.h \
 	src/coord/broadcast.c \
 	src/coord/broadcast.h \
+	src/coord/capture.c \
+	src/coord/capture.h \
 	src/coord/claim_rounds.c \
 	src/coord/claim_rounds.h \
 	src/coord/client_queue.c \
@@ -32,6 +34,8 @@ src_libkula_a_SOURCES += \
 	src/coord/handoff.h \
 	src/coord/hedge.c \
 	src/coord/hedge.h \
+	src/coord/held_frames.c \
+	src/coord/held_frames.h \
 	src/coord/keyed.c \
 	src/coord/keyed.h \
 	src/coord/keyspace.c \

@@ -64,6 +64,7 @@ struct touched {
     bool is_unfenced; /* written under a short tenure: merges by stamp alone */
     bool is_changed;  /* in STEP_VERSIONS: the other owner needs a repair */
     bool is_witness;  /* its slot was only read, and its tenure is confirmed */
+    bool needs_base;  /* its record is of no use to a stand-in */
     bool is_counter;  /* changed, and adds up wherever it is merged */
 };
 
@@ -75,6 +76,8 @@ enum op_history {
     OP_SPANNING = 1 << 3,      /* forwarded with slots of several primaries */
     OP_PASSED_ON = 1 << 4,     /* a peer's write that other nodes ran part of */
     OP_READ_ELSEWHERE = 1 << 5, /* the newest version does not fit here */
+    OP_READ_AT_PRIMARY =
+        1 << 6, /* a collection keeps changing under the read */
 };
 
 /* What entitled this node to execute the write. */

@@ -15,6 +15,7 @@
 #include "replica/evict.h"
 #include "replica/merge.h"
 #include "replica/tenure_history.h"
+#include "types/overlay.h"
 
 enum version_answer {
     VERSION_SAME = 0,
@@ -164,6 +165,10 @@ is_worth_sending(const struct coord *coord, const struct store_key *key,
                  const struct record *record, struct stamp newest,
                  struct stamp asked)
 {
+    if (record_is_collection(record)) {
+        return newest.bits > asked.bits ||
+               (record->source != NULL && overlay_version(record->source) != 0);
+    }
     return store_keeps_siblings(coord->store, key) ||
            newest.bits > asked.bits || record->kind == RECORD_TOMBSTONE ||
            record_is_counter(record) || record->value.size <= 64;
@@ -238,6 +243,7 @@ answer_one(struct coord *coord, struct buf *out, uint32_t slot, uint64_t hash,
             wire_put_u64(
                 out,
                 replica_tenure_of(coord->replica, slot, record.stamp).bits);
+            record.is_header = record.source != NULL;
             record_write(out, &record);
         } else {
             wire_put_u8(out, VERSION_OLDER);
@@ -283,6 +289,14 @@ quorum_read_serve(struct coord *coord, struct link *link,
 
 /* ---- judging the answer ---- */
 
+struct answers {
+    uint32_t from;
+    bool has_newer, has_unsettled;
+    bool has_collection; /* one of the keys is a collection */
+    bool is_pending;     /* and must be fetched first */
+    uint32_t older;
+};
+
 /* Return true if this node has been the primary since the read. */
 static bool
 is_primary_since(const struct slot_state *state, const struct touched *touched)
@@ -325,10 +339,12 @@ is_newer_than_here(struct coord *coord, const struct store_key *key,
  * Return false if it is malformed.
  */
 static bool
-merge_newer(struct coord *coord, struct wire_reader *reader,
-            const struct touched *touched, uint8_t *what)
+merge_newer(struct coord *coord, struct answers *answers,
+            struct wire_reader *reader, const struct touched *touched,
+            uint8_t *what)
 {
-    struct stamp tenure = {wire_u64(reader)};
+    const struct origin origin = {answers->from, {wire_u64(reader)}, false};
+    enum store_outcome outcome;
     struct record record;
     struct store_key key;
     uint64_t before, after;
@@ -345,15 +361,18 @@ merge_newer(struct coord *coord, struct wire_reader *reader,
     }
     before = store_version(coord->store, &key);
     coord->replica->slots[key.slot].brought++;
-    (void)replica_merge(coord->replica, &key, &record, tenure,
-                        coord_wall(coord), NULL);
+    outcome = replica_merge_from(coord->replica, &origin, &key, &record,
+                                 coord_wall(coord), NULL);
     after = store_version(coord->store, &key);
     is_own = was_primary(coord, &coord->replica->slots[key.slot], touched,
                          record.stamp);
     is_before = is_primary_since(&coord->replica->slots[key.slot], touched) &&
                 record.stamp.bits < touched->tenure.bits;
     store_unlock(coord->store, key.slot);
-    if (after == before && (after == touched->version || is_before)) {
+    answers->has_collection |= record_is_collection(&record);
+    if (outcome == STORE_PENDING) {
+        answers->is_pending = true;
+    } else if (after == before && (after == touched->version || is_before)) {
         *what = VERSION_OLDER;
     } else if (after == before && is_own) {
         *what = VERSION_SAME;
@@ -365,7 +384,8 @@ merge_newer(struct coord *coord, struct wire_reader *reader,
  * present record, and a version written out of tenure may have been dropped in
  * the meantime. */
 static bool
-is_as_read(struct coord *coord, const struct touched *touched)
+is_as_read(struct coord *coord, const struct touched *touched,
+           struct answers *answers)
 {
     struct slot_state *state = &coord->replica->slots[touched->slot];
     struct record record;
@@ -378,6 +398,7 @@ is_as_read(struct coord *coord, const struct touched *touched)
 
         is_same = store_version(coord->store, &key) == touched->version;
         is_own = was_primary(coord, state, touched, record.stamp);
+        answers->has_collection |= record_is_collection(&record);
     }
     store_unlock(coord->store, touched->slot);
     return is_same || is_own;
@@ -419,11 +440,6 @@ take_floored(struct coord *coord, const struct touched *touched,
     return true;
 }
 
-struct answers {
-    bool has_newer, has_unsettled;
-    uint32_t older;
-};
-
 static bool
 read_answers(struct coord *coord, struct op *op, struct bytes payload,
              struct answers *answers)
@@ -438,7 +454,7 @@ read_answers(struct coord *coord, struct op *op, struct bytes payload,
 
         if (reader.is_bad) return false;
         if (what == VERSION_NEWER &&
-            !merge_newer(coord, &reader, &op->touched[i], &what)) {
+            !merge_newer(coord, answers, &reader, &op->touched[i], &what)) {
             return false;
         }
         if (what == VERSION_EVICTED)
@@ -447,7 +463,8 @@ read_answers(struct coord *coord, struct op *op, struct bytes payload,
             !take_floored(coord, &op->touched[i], &reader, &what)) {
             return false;
         }
-        if (what == VERSION_OLDER && !is_as_read(coord, &op->touched[i]))
+        if (what == VERSION_OLDER &&
+            !is_as_read(coord, &op->touched[i], answers))
             what = VERSION_NEWER;
         if (what > VERSION_UNSETTLED) return false;
         if (what == VERSION_NEWER) answers->has_newer = true;
@@ -473,12 +490,31 @@ repair(struct coord *coord, struct op *op, uint32_t number)
     return true;
 }
 
+/* The copies of a busy collection rarely match. Only its primary can tell that
+ * a difference comes from later writes, so the read moves there. */
+static struct outcome
+read_again(const struct coord *coord, struct op *op,
+           const struct answers *answers)
+{
+    const struct ring_list *list =
+        ring_map_list(replica_map(coord->replica), op->touched[0].slot);
+
+    if (answers->has_collection && !op->is_write &&
+        !op_has(op, OP_READ_AT_PRIMARY) &&
+        replica_primary(coord->replica, list) != coord->replica->self) {
+        op_mark(op, OP_READ_AT_PRIMARY);
+    } else if (answers->is_pending) {
+        return outcome_wait(op, RETRY_MS);
+    }
+    return outcome_of(op, OUTCOME_RUN_AGAIN);
+}
+
 struct outcome
 quorum_read_answer(struct coord *coord, struct link *link,
                    const struct frame *frame)
 {
     struct op *op = op_find(coord, frame->request_id);
-    struct answers answers = {0};
+    struct answers answers = {.from = coord_link_of(link)->number};
     struct op_read *read;
 
     if (op == NULL || op->step != STEP_VERSIONS || !op_forget_asked(op, link))
@@ -489,7 +525,7 @@ quorum_read_answer(struct coord *coord, struct link *link,
         link_break(link, "malformed answer frame");
         return outcome_none();
     }
-    if (answers.has_newer) return outcome_of(op, OUTCOME_RUN_AGAIN);
+    if (answers.has_newer) return read_again(coord, op, &answers);
     if (!answers.has_unsettled && answers.older > 0 &&
         repair(coord, op, coord_link_of(link)->number)) {
         return outcome_none();

@@ -264,15 +264,26 @@ choose(const struct coord *coord, const struct op *op, uint32_t target)
     return RING_NOBODY;
 }
 
+static bool
+needs_base(const struct op *op)
+{
+    uint32_t i;
+
+    for (i = 0; i < op->touched_count; i++) {
+        if (op->touched[i].needs_base) return true;
+    }
+    return false;
+}
+
 /* Send the target's records to a stand-in. Return false if there is none, or
- * the write is strict. */
+ * the write is strict or applies only to an owner's copy. */
 static bool
 send_to_standin(struct coord *coord, struct op *op, uint32_t target)
 {
     struct frame frame = {.type = FRAME_COPY};
     struct sent_copy copy = {
         .op = op, .run = op->run, .target = (uint16_t)target};
-    uint32_t number = op_write(op)->quorum.mode == MODE_STRICT
+    uint32_t number = op_write(op)->quorum.mode == MODE_STRICT || needs_base(op)
                           ? RING_NOBODY
                           : choose(coord, op, target);
     struct link *link;
@@ -521,6 +532,8 @@ put_now(struct coord *coord, const struct touched *touched, enum copy_flag how,
         if (how == COPY_REPAIR) {
             tenure =
                 replica_tenure_of(coord->replica, touched->slot, record.stamp);
+            record.is_header =
+                record.source != NULL; /* changes may be in flight */
         } else if (coord_holds_tenure(coord, touched->slot)) {
             /* it may have been renewed for another owner list */
             tenure = coord->replica->slots[touched->slot].promised;

@@ -91,7 +91,9 @@ place_read(struct coord *coord, const struct cmd_call *call,
     bool is_any;
 
     if (order == ORDER_WAIT) return (struct place){.kind = PLACE_BEHIND};
-    if (order == ORDER_BEHIND) {
+    if (order == ORDER_BEHIND ||
+        (coord->op != NULL && op_has(coord->op, OP_READ_AT_PRIMARY) &&
+         route_may_pass_on(coord))) {
         primary = replica_primary(coord->replica, list);
         if (primary == self)
             return (struct place){.kind = PLACE_HERE, .number = self};

@@ -9,6 +9,7 @@
 #include "coord/coord.h"
 #include "coord/op.h"
 #include "coord/slot_waits.h"
+#include "store/write_context.h"
 
 /* Why the guard refused to run a command. */
 enum obstacle {
@@ -32,6 +33,8 @@ struct execution {
     struct buf records;    /* new records of the changed keys, in their order */
     uint32_t *record_ends; /* owned; where each of them ends */
     uint32_t record_count, record_room;
+    struct write_context context; /* capture.c */
+    bool is_sorted;               /* its changes are, by key */
 };
 
 struct coord {
@@ -75,6 +78,10 @@ struct coord {
     /* coord_link.c */
     struct coord_link *links;
     uint64_t serial; /* of the newest link */
+
+    /* held_frames.c */
+    uint32_t holding_links;
+    bool has_applied; /* a collection has changed in this turn */
 
     /* client_queue.c */
     struct client **due; /* owned; clients with replies to collect */

@@ -4,6 +4,7 @@
  */
 #include "coord/write_retry.h"
 
+#include "base/err.h"
 #include "bus/wire.h"
 #include "coord/coord_link.h"
 #include "coord/fetch.h"
@@ -12,6 +13,9 @@
 #include "coord/replicate.h"
 #include "coord/state.h"
 #include "persist/journal.h"
+#include "replica/tenure_history.h"
+#include "store/restamp.h"
+#include "types/overlay.h"
 
 static bool
 is_beaten(const struct op *op)
@@ -324,6 +328,55 @@ forget_acks(struct op *op)
     op->run++;
 }
 
+static bool
+restamp_string(struct coord *coord, struct touched *touched,
+               const struct record *current)
+{
+    struct stamp stamp =
+        store_mint(coord->store, touched->slot, coord_wall(coord));
+    struct wire_reader reader;
+    struct record record;
+    struct store_key key;
+    bool is_stored;
+
+    coord->scratch.used = 0;
+    record_write(&coord->scratch, current); /* copy it out of its object */
+    reader = wire_reader(buf_bytes(&coord->scratch));
+    if (!record_read(&reader, &record)) return false;
+    if (record.has_expiry && record.expire_stamp.bits == record.stamp.bits)
+        record.expire_stamp = stamp;
+    record.stamp = stamp;
+    key = store_key(coord->store, record.db, record.key);
+    is_stored = store_merge(coord->store, &key, &record, coord_wall(coord),
+                            NULL) == STORE_STORED;
+    touched->newest = store_newest(coord->store, &key);
+    return is_stored;
+}
+
+/* Unfenced changes to a map merge under any tenure. Any other change moves the
+ * base, which under a short tenure could displace acknowledged writes. */
+static bool
+restamp_collection(struct coord *coord, struct touched *touched,
+                   const struct record *record, bool is_short)
+{
+    struct store_key key;
+
+    if (record->source != NULL &&
+        overlay_summary(record->source).base.bits < touched->newest.bits) {
+        return true;
+    }
+    coord->scratch.used = 0;
+    wire_put_raw(&coord->scratch, record->key); /* its object may move */
+    key = store_key(coord->store, record->db, buf_bytes(&coord->scratch));
+    if (is_short) return false;
+    replica_saw_tenure(coord->replica, key.slot,
+                       coord->replica->slots[key.slot].promised);
+    if (store_restamp(coord->store, &key, coord_wall(coord)) != ERR_OK)
+        return false;
+    touched->newest = store_newest(coord->store, &key);
+    return true;
+}
+
 /*
  * Give a key that was written under an earlier tenure a stamp of the present
  * one. Another node's tenure may lie between them, and the old version would
@@ -333,37 +386,26 @@ static bool
 write_again(struct coord *coord, struct op *op, struct touched *touched)
 {
     struct slot_state *state = &coord->replica->slots[touched->slot];
-    struct wire_reader reader;
     struct record record;
-    struct store_key key;
-    bool is_firm, is_found, is_written;
+    bool is_firm, is_written;
 
     store_lock(coord->store, touched->slot);
-    coord->scratch.used = 0;
     is_firm = standing_of_one(coord, op, touched) == STANDING_FIRM;
     is_written = is_firm && state->promised.bits == touched->tenure.bits;
-    is_found = is_firm && !is_written &&
-               store_record_of(coord->store, touched->slot, touched->hash,
-                               coord_wall(coord), &record) &&
-               replicate_is_current(coord, touched, &record);
-    if (is_found) record_write(&coord->scratch, &record); /* copy it out */
-    reader = wire_reader(buf_bytes(&coord->scratch));
-    if (is_found && record_read(&reader, &record)) {
-        struct stamp stamp =
-            store_mint(coord->store, touched->slot, coord_wall(coord));
+    if (is_firm && !is_written &&
+        store_record_of(coord->store, touched->slot, touched->hash,
+                        coord_wall(coord), &record) &&
+        replicate_is_current(coord, touched, &record)) {
+        bool is_short =
+            state->is_short && op_write(op)->quorum.mode != MODE_STRICT;
 
         if (record.stamp.bits != touched->newest.bits)
             op_write(op)->is_followed = true;
-        if (record.has_expiry && record.expire_stamp.bits == record.stamp.bits)
-            record.expire_stamp = stamp;
-        record.stamp = stamp;
-        key = store_key(coord->store, record.db, record.key);
-        is_written = store_merge(coord->store, &key, &record, coord_wall(coord),
-                                 NULL) == STORE_STORED;
-        touched->newest = store_newest(coord->store, &key);
+        is_written = record_is_collection(&record)
+                         ? restamp_collection(coord, touched, &record, is_short)
+                         : restamp_string(coord, touched, &record);
         touched->tenure = state->promised;
-        if (op->basis == BASIS_FULL_TENURE && state->is_short &&
-            op_write(op)->quorum.mode != MODE_STRICT)
+        if (op->basis == BASIS_FULL_TENURE && is_short)
             op->basis = BASIS_SHORT_TENURE;
         forget_acks(op);
     }

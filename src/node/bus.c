@@ -445,7 +445,8 @@ static bool
 is_keepers(uint8_t type)
 {
     return type == FRAME_PROMISE || type == FRAME_DIGESTS_ANSWER ||
-           type == FRAME_RANGE_ANSWER || type == FRAME_VALUES_ANSWER;
+           type == FRAME_RANGE_ANSWER || type == FRAME_VALUES_ANSWER ||
+           type == FRAME_PULL_ANSWER;
 }
 
 static void
@@ -777,9 +778,9 @@ copies_kept(struct worker *worker, struct bus_link *link)
 {
     struct log *log = worker->strict_log;
 
-    if (LIKELY(log == NULL)) return link->link.copies_taken;
+    if (LIKELY(log == NULL)) return coord_copies_handled(&link->link);
     if (link->unsynced_copies <= link->link.acks_sent) {
-        link->unsynced_copies = link->link.copies_taken;
+        link->unsynced_copies = coord_copies_handled(&link->link);
         link->unsynced_until = log_position(log);
     }
     if (link->unsynced_until <= log_synced(log)) return link->unsynced_copies;

@@ -377,6 +377,18 @@ end_turn_reading(struct worker *worker)
     resume_due(worker);
 }
 
+/* Copies that other workers hold may build on changes that this one applied. */
+static void
+rouse_holders(struct worker *worker)
+{
+    uint64_t holders = coord_holders_to_wake(worker->coord);
+    uint32_t i;
+
+    for (i = 0; UNLIKELY(holders != 0) && i < worker->node->worker_count; i++) {
+        if (holders >> i % 64 & 1) rouse(worker, i);
+    }
+}
+
 void
 ring_turn_end(struct worker *worker)
 {
@@ -404,6 +416,7 @@ ring_turn_end(struct worker *worker)
     coord_turn(worker->coord);
     if (coord_has_freed(worker->coord) && worker->node->worker_count > 1)
         ring_raise(worker);
+    rouse_holders(worker);
     if (worker->index != 0 && evict_is_waiting(ring)) rouse(worker, 0);
     if (worker->index != 0 &&
         worker->bus->wanted != atomic_load(&ring->replica->wanted)) {

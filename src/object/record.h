@@ -51,7 +51,7 @@ struct record {
     bool is_header;
     /* FORM_INDIRECT from the local store: `value` is empty, and the image is
      * encoded when the record is written. */
-    const struct collection *source;
+    struct collection *source;
     void (*write_image)(const struct record *record, struct buf *out);
 };
 

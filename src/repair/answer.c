@@ -5,6 +5,7 @@
 #include "repair/answer.h"
 
 #include "repair/digests.h"
+#include "repair/pull_serve.h"
 #include "repair/range.h"
 #include "repair/stub_sync.h"
 #include "replica/evict.h"
@@ -85,7 +86,10 @@ keeper_answer(struct replica *replica, uint32_t from, const struct frame *frame,
         is_fine = digests_answer(replica, from, frame->payload, out);
     } else if (frame->type == FRAME_RANGE) {
         *type = FRAME_RANGE_ANSWER;
-        is_fine = range_answer(replica, frame->payload, wall_ms, out);
+        is_fine = range_answer(replica, from, frame->payload, wall_ms, out);
+    } else if (frame->type == FRAME_PULL) {
+        *type = FRAME_PULL_ANSWER;
+        is_fine = pull_serve(replica, frame->payload, wall_ms, out);
     } else if (frame->type == FRAME_REPAIRED) {
         is_fine = take_repaired(replica, from, frame->payload);
     } else if (frame->type == FRAME_GIVE) {

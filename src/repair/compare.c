@@ -23,6 +23,7 @@
 #include "replica/settle.h"
 #include "replica/slot_groups.h"
 #include "replica/tenure.h"
+#include "replica/wants.h"
 
 #include <string.h>
 
@@ -439,7 +440,9 @@ compare_tick(struct keeper *keeper, struct peer *peer)
         peer->retry_ms = keeper->now_ms;
         return;
     }
-    if (compare->phase == PHASE_PAUSE) {
+    if (compare->phase == PHASE_PULLS) {
+        if (keeper->now_ms >= compare->until_ms) ask_ranges(keeper, peer);
+    } else if (compare->phase == PHASE_PAUSE) {
         if (has_more_urgent(keeper, peer, compare->level)) {
             end_compare(keeper, peer);
         } else if (keeper->now_ms >= compare->until_ms) {
@@ -716,6 +719,35 @@ is_out_of_date(const struct keeper *keeper, const struct active *active)
     return through.bits > active->through.bits;
 }
 
+/* Return true if the slot is complete or has failed. */
+static bool
+end_section(struct keeper *keeper, struct peer *peer, struct active *active,
+            uint32_t flags)
+{
+    if (!active->is_walked || active->want_count > 0) return false;
+    active->awaits_pulls =
+        (flags & RANGE_IS_PULLING) ||
+        wants_are_pending(keeper->replica, peer->number, active->slot);
+    if (wants_have_failed(keeper->replica, active->slot, keeper->wall_ms)) {
+        drop_slot(keeper, peer, active->slot);
+        return true;
+    }
+    if (active->awaits_pulls) return false;
+    finish_slot(keeper, peer, active->slot, (enum worth)flags);
+    return true;
+}
+
+static bool
+only_awaits_pulls(const struct compare *compare)
+{
+    uint32_t i;
+
+    for (i = 0; i < compare->active_count; i++) {
+        if (!compare->active[i].awaits_pulls) return false;
+    }
+    return i == RANGE_SECTIONS || (i > 0 && compare->next == compare->count);
+}
+
 /* False: malformed. *is_over: the slot leaves the active ones. */
 static bool
 take_section(struct keeper *keeper, struct peer *peer, struct active *active,
@@ -723,7 +755,8 @@ take_section(struct keeper *keeper, struct peer *peer, struct active *active,
 {
     struct replica *replica = keeper->replica;
     uint32_t slot = wire_u16(reader), status = wire_u8(reader);
-    uint32_t worth = wire_u8(reader);
+    uint32_t flags = wire_u8(reader),
+             worth = flags & ~(uint32_t)RANGE_IS_PULLING;
     bool is_full = false;
     struct bytes wants, gone, records;
     uint64_t upto, want_count, gone_count, received;
@@ -764,21 +797,17 @@ take_section(struct keeper *keeper, struct peer *peer, struct active *active,
         return true;
     }
     drop_relics(keeper, active, forgotten, gone);
-    if (!range_take_records(replica, slot, records, keeper->wall_ms, &is_full,
+    if (!range_take_records(replica, peer->number, slot, records,
+                            keeper->wall_ms, &is_full,
                             &keeper->status.keys_received)) {
         return false;
     }
     if (keeper->status.keys_received > received) pass_on(keeper, peer, slot);
     take_gone(keeper, active, evicted, gone);
-    if (is_full) {
-        if (replica_is_disk_full(replica))
-            peer->full_until_ms = keeper->now_ms + FULL_MS;
-        drop_slot(keeper, peer, slot);
-    } else if (active->is_walked && active->want_count == 0) {
-        finish_slot(keeper, peer, slot, (enum worth)worth);
-    } else {
-        *is_over = false;
-    }
+    if (is_full && replica_is_disk_full(replica))
+        peer->full_until_ms = keeper->now_ms + FULL_MS;
+    if (is_full) drop_slot(keeper, peer, slot);
+    *is_over = is_full || end_section(keeper, peer, active, flags);
     return true;
 }
 
@@ -814,6 +843,9 @@ take_ranges(struct keeper *keeper, struct peer *peer,
     if (has_more_urgent(keeper, peer, compare->level) ||
         transfer_is_throttled(keeper, peer)) {
         end_compare(keeper, peer);
+    } else if (only_awaits_pulls(compare)) {
+        compare->phase = PHASE_PULLS;
+        compare->until_ms = keeper->now_ms + WANT_DELAY_MS;
     } else {
         ask_ranges(keeper, peer);
     }

@@ -3,6 +3,8 @@
 #include "base/memory.h"
 #include "repair/compare.h"
 #include "repair/held.h"
+#include "repair/pull.h"
+#include "repair/pull_serve.h"
 #include "repair/round.h"
 #include "repair/scrub.h"
 #include "repair/stub_sync.h"
@@ -60,6 +62,8 @@ keeper_free(struct keeper *keeper)
 {
     if (keeper == NULL) return;
     tenure_abort_all(keeper);
+    pull_free(keeper);
+    pull_serve_free(keeper->replica);
     free_comparisons(keeper);
     remap_free_peers(keeper);
     buf_deinit(&keeper->scratch);
@@ -153,6 +157,8 @@ keeper_tick(struct keeper *keeper, int64_t now_ms, int64_t wall_ms)
     if (now_ms >= keeper->plan_ms) planner_run(keeper);
     tenure_tick(keeper); /* nobody to wait for: decided at once */
     round_tick(keeper);
+    pull_tick(keeper);
+    pull_serve_tick(replica, wall_ms);
     for (i = 0; i < keeper->peer_count; i++) {
         compare_tick(keeper, &keeper->peers[i]);
     }
@@ -176,6 +182,8 @@ keeper_deadline_ms(const struct keeper *keeper)
         deadline_ms = due_ms;
     }
     due_ms = tenure_deadline_ms(keeper);
+    if (due_ms < deadline_ms) deadline_ms = due_ms;
+    due_ms = pull_deadline_ms(keeper);
     if (due_ms < deadline_ms) deadline_ms = due_ms;
     due_ms = stub_sync_deadline_ms(keeper);
     if (due_ms < deadline_ms) deadline_ms = due_ms;
@@ -202,6 +210,10 @@ keeper_frame(struct keeper *keeper, uint32_t from, const struct frame *frame,
 
     keeper->now_ms = now_ms;
     keeper->wall_ms = wall_ms;
+    if (frame->type == FRAME_PULL_ANSWER) {
+        pull_answer(keeper, from, frame);
+        return;
+    }
     if (peer == NULL) return;
     if (frame->type == FRAME_PROMISE) {
         tenure_answer(keeper, from, frame);

@@ -11,6 +11,10 @@ src_libkula_a_SOURCES += \
 	src/repair/hints.h \
 	src/repair/keeper.c \
 	src/repair/keeper.h \
+	src/repair/pull.c \
+	src/repair/pull.h \
+	src/repair/pull_serve.c \
+	src/repair/pull_serve.h \
 	src/repair/range.c \
 	src/repair/range.h \
 	src/repair/round.c \

@@ -8,6 +8,7 @@
 #include "replica/evict.h"
 #include "replica/merge.h"
 #include "replica/tenure_history.h"
+#include "replica/wants.h"
 
 /* Copies older than this may be missing elsewhere too: see `brought`. */
 enum { OLD_MS = 500, MERGE_BATCH = 16 };
@@ -98,7 +99,8 @@ is_old(const struct record *record, int64_t wall_ms)
 {
     int64_t since_ms = wall_ms - OLD_MS;
 
-    if (record->kind == RECORD_VALUE && record_is_counter(record)) {
+    if (record->kind == RECORD_VALUE &&
+        (record_is_counter(record) || record->form == FORM_INDIRECT)) {
         return true;
     }
     if (record->kind == RECORD_VALUE && record->has_expiry &&
@@ -112,7 +114,8 @@ is_old(const struct record *record, int64_t wall_ms)
 /* Slot locked. False: it is not of this slot, or no record of a key. */
 static bool
 merge_one(struct replica *replica, uint32_t slot, const struct record *record,
-          struct stamp tenure, int64_t wall_ms, bool *is_full, uint64_t *stored)
+          const struct origin *origin, int64_t wall_ms, bool *is_full,
+          uint64_t *stored)
 {
     enum store_outcome outcome;
     struct store_key key;
@@ -124,8 +127,11 @@ merge_one(struct replica *replica, uint32_t slot, const struct record *record,
         *is_full = true;
         return true;
     }
-    outcome = replica_merge(replica, &key, record, tenure, wall_ms, NULL);
+    outcome = replica_merge_from(replica, origin, &key, record, wall_ms, NULL);
     if (outcome == STORE_FULL) *is_full = true;
+    /* the loser's unfenced elements may have been absorbed */
+    if (outcome == STORE_BEATEN && record_is_collection(record))
+        replica->slots[slot].brought++;
     if (outcome == STORE_STORED) {
         if (is_old(record, wall_ms)) replica->slots[slot].brought++;
         ++*stored;
@@ -136,8 +142,9 @@ merge_one(struct replica *replica, uint32_t slot, const struct record *record,
 }
 
 bool
-range_take_records(struct replica *replica, uint32_t slot, struct bytes records,
-                   int64_t wall_ms, bool *is_full, uint64_t *stored)
+range_take_records(struct replica *replica, uint32_t from, uint32_t slot,
+                   struct bytes records, int64_t wall_ms, bool *is_full,
+                   uint64_t *stored)
 {
     struct wire_reader reader = wire_reader(records);
     bool is_fine = true;
@@ -147,11 +154,11 @@ range_take_records(struct replica *replica, uint32_t slot, struct bytes records,
 
         store_lock(replica->store, slot);
         for (i = 0; is_fine && i < MERGE_BATCH && reader.at < reader.end; i++) {
-            struct stamp tenure = {wire_u64(&reader)};
+            const struct origin origin = {from, {wire_u64(&reader)}, false};
             struct record record;
 
             is_fine = record_read(&reader, &record) &&
-                      merge_one(replica, slot, &record, tenure, wall_ms,
+                      merge_one(replica, slot, &record, &origin, wall_ms,
                                 is_full, stored);
         }
         store_unlock(replica->store, slot);
@@ -237,7 +244,7 @@ range_drop_relic(struct replica *replica, uint32_t slot, uint64_t hash,
 
 /* A section as it was asked. */
 struct section {
-    uint32_t slot;
+    uint32_t slot, asker;
     struct stamp through; /* the asker's forgotten-through */
     struct stamp evicted; /* likewise: evicted-through */
     struct stamp known;   /* its copy is in doubt: see range_known */
@@ -443,15 +450,19 @@ put_section(struct replica *replica, const struct ring_map *map,
             const struct walk *walk, enum range_status status, struct buf *out)
 {
     uint32_t slot = walk->section->slot;
+    bool is_pulling = wants_are_pending(replica, walk->section->asker, slot);
     enum worth worth;
 
+    if (status == RANGE_OK && wants_have_failed(replica, slot, walk->wall_ms))
+        status = RANGE_NOT_NOW;
     store_lock(replica->store, slot);
     worth = replica_worth(replica, map, slot);
     store_unlock(replica->store, slot);
     wire_put_u16(out, (uint16_t)slot);
     wire_put_u8(out, (uint8_t)status);
     /* format 1 can express WORTH_PARTIAL only in DIGESTS_ANSWER */
-    wire_put_u8(out, (uint8_t)(worth == WORTH_PARTIAL ? WORTH_NONE : worth));
+    wire_put_u8(out, (uint8_t)((worth == WORTH_PARTIAL ? WORTH_NONE : worth) |
+                               (is_pulling ? RANGE_IS_PULLING : 0)));
     if (status != RANGE_OK) return;
     range_put_floors(replica, slot, out);
     wire_put_u64(out, walk->upto);
@@ -489,16 +500,16 @@ match_pieces(struct walk *walk, struct wire_reader *reader, bool has_it)
 
 /* Floors and records; the slot must be here. */
 static bool
-take_head(struct replica *replica, uint32_t slot, struct wire_reader *reader,
-          int64_t wall_ms, bool *is_full)
+take_head(struct replica *replica, uint32_t from, uint32_t slot,
+          struct wire_reader *reader, int64_t wall_ms, bool *is_full)
 {
     struct bytes records;
     uint64_t count = 0;
 
     if (!range_take_floors(replica, slot, reader, wall_ms)) return false;
     records = wire_bytes(reader);
-    return !reader->is_bad &&
-           range_take_records(replica, slot, records, wall_ms, is_full, &count);
+    return !reader->is_bad && range_take_records(replica, from, slot, records,
+                                                 wall_ms, is_full, &count);
 }
 
 static bool
@@ -573,9 +584,9 @@ answer_section(struct replica *replica, struct wire_reader *reader,
     has_it = is_same && replica_has_slot(replica, map, section->slot);
     is_empty = store_slot_entries(replica->store, section->slot) == 0;
     store_unlock(replica->store, section->slot);
-    is_fine = has_it
-                  ? take_head(replica, section->slot, reader, wall_ms, &is_full)
-                  : skip_head(reader);
+    is_fine = has_it ? take_head(replica, section->asker, section->slot, reader,
+                                 wall_ms, &is_full)
+                     : skip_head(reader);
     is_fine = is_fine && match_part(&walk, section, reader, has_it);
     if (is_fine && has_it) {
         store_lock(replica->store, section->slot);
@@ -594,12 +605,12 @@ answer_section(struct replica *replica, struct wire_reader *reader,
 }
 
 bool
-range_answer(struct replica *replica, struct bytes payload, int64_t wall_ms,
-             struct buf *out)
+range_answer(struct replica *replica, uint32_t from, struct bytes payload,
+             int64_t wall_ms, struct buf *out)
 {
     struct wire_reader reader = wire_reader(payload);
     uint64_t count = wire_varint(&reader), i;
-    struct section section = {0};
+    struct section section = {.asker = from};
     struct buf sections = {0};
     bool is_fine = true;
 

@@ -4,9 +4,9 @@
  * A frame has one section per slot:
  *
  *   asker      floors, the records that the other side wants, and the entries
- * of a hash range answerer   floors, how far it got, the hashes that it wants
- * or has evicted, and the records that the asker lacks or has in another
- * version
+ *              of a hash range
+ *   answerer   floors, how far it got, the hashes that it wants or has evicted,
+ *              and the records that the asker lacks or has in another version
  *
  * Each side merges what it receives. Sections that do not fit in the answer are
  * left unanswered. The functions lock the slot themselves unless they say
@@ -34,7 +34,12 @@ enum range_part {
                        * those that differ */
 };
 
-enum { RANGE_PIECE_BITS_MAX = 8 };
+enum {
+    RANGE_PIECE_BITS_MAX = 8,
+    /* Added to a section's worth: the answerer is fetching a large collection
+     * from the asker, so the slot must be asked about again. */
+    RANGE_IS_PULLING = 0x80,
+};
 
 enum range_status {
     RANGE_OK = 0,
@@ -53,7 +58,7 @@ bool range_take_floors(struct replica *replica, uint32_t slot,
 
 /* Merge a sequence of records of one slot. Return false if it is malformed. Set
  * *is_full if memory or disk ran out, and add the number stored to *stored. */
-bool range_take_records(struct replica *replica, uint32_t slot,
+bool range_take_records(struct replica *replica, uint32_t from, uint32_t slot,
                         struct bytes records, int64_t wall_ms, bool *is_full,
                         uint64_t *stored);
 /* Append an entry's record. Return false if it is absent or cannot be read from
@@ -78,7 +83,7 @@ uint64_t range_piece(struct replica *replica, uint32_t slot, uint32_t bits,
 
 /* Append the answer to a RANGE frame to `out`. Return false if the frame is
  * malformed. */
-bool range_answer(struct replica *replica, struct bytes payload,
+bool range_answer(struct replica *replica, uint32_t from, struct bytes payload,
                   int64_t wall_ms, struct buf *out);
 
 #endif

@@ -8,7 +8,14 @@
 #include "repair/transfer.h"
 #include "replica/keeper_state.h"
 
-enum phase { PHASE_IDLE, PHASE_ROOT, PHASE_GROUPS, PHASE_PAUSE, PHASE_RANGES };
+enum phase {
+    PHASE_IDLE,
+    PHASE_ROOT,
+    PHASE_GROUPS,
+    PHASE_PAUSE,
+    PHASE_RANGES,
+    PHASE_PULLS, /* its remaining slots wait for large collections */
+};
 
 /* A slot whose entries are being compared. */
 struct active {
@@ -20,6 +27,7 @@ struct active {
     uint64_t *wants;       /* owned; hashes that the peer asked for */
     uint32_t want_count, wants_sent;
     bool is_begun, is_walked, is_asked;
+    bool awaits_pulls;    /* one side is fetching a large collection */
     uint8_t part;         /* the enum range_part that was sent last */
     struct stamp through; /* forgotten-through at that time */
 };
@@ -76,6 +84,7 @@ struct repair {
     uint32_t budget_percent;
     struct lean lean;
     struct transfer transfer;
+    struct pull *pulls; /* pull.c; NULL until needed */
     int64_t scrub_ms;
     uint32_t scrub_slot;
 };

@@ -359,7 +359,7 @@ take(struct keeper *keeper, struct lean_slot *slot, uint32_t from,
     uint64_t stored = 0;
     bool is_full = false;
 
-    if (!range_take_records(keeper->replica, slot->slot, records,
+    if (!range_take_records(keeper->replica, RING_NOBODY, slot->slot, records,
                             keeper->wall_ms, &is_full, &stored)) {
         return;
     }

@@ -84,6 +84,13 @@ transfer_select(struct keeper *keeper, struct peer *peer)
 }
 
 bool
+transfer_holds_back(const struct keeper *keeper, uint32_t slot)
+{
+    return is_over_limit(&keeper->repair->transfer) &&
+           needs_first_copy(keeper, slot);
+}
+
+bool
 transfer_is_throttled(const struct keeper *keeper, const struct peer *peer)
 {
     const struct compare *compare = peer->compare;

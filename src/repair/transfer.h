@@ -46,6 +46,8 @@ void transfer_select(struct keeper *keeper, struct peer *peer);
 /* Return true if the peer's running comparison must end to keep the limit. */
 bool transfer_is_throttled(const struct keeper *keeper,
                            const struct peer *peer);
+/* Return true if the slot's data must wait to keep the limit. */
+bool transfer_holds_back(const struct keeper *keeper, uint32_t slot);
 /* Return how long the next plan may wait when this comparison ends. A fill has
  * many short ones, and a plan after each would leave no time for requests. */
 int64_t transfer_rest_ms(const struct keeper *keeper, const struct peer *peer);

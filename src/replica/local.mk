@@ -35,4 +35,6 @@ src_libkula_a_SOURCES += \
 	src/replica/tenure.c \
 	src/replica/tenure.h \
 	src/replica/tenure_history.c \
-	src/replica/tenure_history.h
+	src/replica/tenure_history.h \
+	src/replica/wants.c \
+	src/replica/wants.h

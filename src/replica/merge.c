@@ -1,8 +1,13 @@
 #include "replica/merge.h"
 
+#include "base/err.h"
+#include "replica/dirty.h"
 #include "replica/evict.h"
 #include "replica/replica.h"
 #include "replica/tenure_history.h"
+#include "replica/wants.h"
+#include "store/collection_merge.h"
+#include "store/restamp.h"
 
 static bool
 is_plain(const struct record *record)
@@ -37,42 +42,155 @@ is_after(const struct slot_state *state, struct stamp stamp,
     return false;
 }
 
-/* One of the two, the record and what is here, may be out of tenure. */
-static NOINLINE enum store_outcome
-merge_judged(struct replica *replica, const struct store_key *key,
-             const struct record *record, struct stamp tenure, int64_t wall_ms,
-             struct stamp *by)
+/* Compare two different versions, either of which may be out of tenure. */
+static enum verdict
+judge_tenures(struct replica *replica, uint32_t slot, struct stamp local,
+              struct stamp incoming, struct stamp tenure)
 {
-    struct store *store = replica->store;
-    const struct slot_state *state = &replica->slots[key->slot];
-    struct store_sight local;
-    struct stamp local_tenure;
-    bool is_record_out, is_local_out;
+    const struct slot_state *state = &replica->slots[slot];
+    struct stamp local_tenure = replica_tenure_of(replica, slot, local);
+    bool is_incoming_out = replica_is_out(replica, slot, incoming, tenure);
 
-    if (keeps_both(replica, key) || !is_plain(record) ||
-        !store_look(store, key, wall_ms, &local) || !is_plain(&local.record) ||
-        local.record.stamp.bits == record->stamp.bits) {
-        return store_merge(store, key, record, wall_ms, by);
-    }
-    local_tenure = replica_tenure_of(replica, key->slot, local.record.stamp);
-    is_record_out = replica_is_out(replica, key->slot, record->stamp, tenure);
-    is_local_out =
-        replica_is_out(replica, key->slot, local.record.stamp, local_tenure);
-    if (is_record_out == is_local_out)
-        return store_merge(store, key, record, wall_ms, by);
+    if (is_incoming_out == replica_is_out(replica, slot, local, local_tenure))
+        return VERDICT_BY_STAMP;
     /* an out version loses to a later tenure's alone: what its own had
      * acknowledged before, its writer had seen, and it is part of it */
-    if (is_record_out
-            ? !is_after(state, local.record.stamp, local_tenure, tenure)
-            : !is_after(state, record->stamp, tenure, local_tenure)) {
-        return store_merge(store, key, record, wall_ms, by);
+    if (is_incoming_out ? !is_after(state, local, local_tenure, tenure)
+                        : !is_after(state, incoming, tenure, local_tenure)) {
+        return VERDICT_BY_STAMP;
     }
     atomic_fetch_add_explicit(&replica->out_of_tenure, 1, memory_order_relaxed);
-    if (is_record_out) {
+    return is_incoming_out ? VERDICT_LOCAL : VERDICT_INCOMING;
+}
+
+/* Return true if this node has every acknowledged write of `tenure`. */
+static bool
+may_revoke(const struct replica *replica, uint32_t slot, struct stamp tenure)
+{
+    const struct slot_state *state = &replica->slots[slot];
+
+    return state->tenure == TENURE_HELD && !state->is_short &&
+           state->is_settled && !state->is_partial && tenure.bits != 0 &&
+           tenure.bits < state->promised.bits;
+}
+
+/* The key is about to get a stamp of this node's tenure, without a copy. */
+static void
+note_revoked(struct replica *replica, uint32_t slot)
+{
+    const struct ring_list *list = ring_map_list(replica_map(replica), slot);
+    uint32_t i;
+
+    replica_saw_tenure(replica, slot, replica->slots[slot].promised);
+    atomic_fetch_add_explicit(&replica->out_of_tenure, 1, memory_order_relaxed);
+    for (i = 0; i < list->count; i++) {
+        if (list->owners[i] != replica->self)
+            replica_mark_dirty(replica, list->owners[i], slot);
+    }
+}
+
+struct trial {
+    struct replica *replica;
+    const struct origin *origin;
+    uint32_t slot;
+};
+
+static enum verdict
+judge_collections(void *self, const struct summary *local,
+                  const struct summary *incoming)
+{
+    const struct trial *trial = self;
+    struct replica *replica = trial->replica;
+    struct stamp tenure =
+        incoming->base.bits == incoming->stamp.bits
+            ? trial->origin->tenure
+            : replica_tenure_of(replica, trial->slot, incoming->base);
+    enum verdict verdict = judge_tenures(replica, trial->slot, local->base,
+                                         incoming->base, tenure);
+
+    if (verdict == VERDICT_BY_STAMP && incoming->is_revocable &&
+        incoming->base.bits > local->base.bits && !trial->origin->is_adopted &&
+        may_revoke(replica, trial->slot, tenure)) {
+        note_revoked(replica, trial->slot);
+        return VERDICT_REVOKED;
+    }
+    return verdict;
+}
+
+static NOINLINE enum store_outcome
+merge_collection(struct replica *replica, const struct origin *origin,
+                 const struct store_key *key, const struct record *record,
+                 int64_t wall_ms, struct stamp *by)
+{
+    struct trial trial = {replica, origin, key->slot};
+    const struct judge judge = {judge_collections, &trial};
+    enum store_outcome outcome = collection_merge_record(
+        replica->store, key, record, &judge, wall_ms, by);
+
+    if (outcome == STORE_PENDING && origin->from != RING_NOBODY) {
+        wants_add(replica, origin->from, key, record, origin->tenure,
+                  origin->is_adopted, wall_ms);
+    }
+    return outcome;
+}
+
+/* Return true if a string or tombstone is void. `local` may be NULL. */
+static bool
+is_revoked(const struct replica *replica, const struct origin *origin,
+           uint32_t slot, const struct record *record,
+           const struct record *local)
+{
+    return vector_is_revocable(record->vector) && !origin->is_adopted &&
+           may_revoke(replica, slot, origin->tenure) &&
+           (local != NULL ? local->stamp.bits < record->stamp.bits
+                          : record->kind != RECORD_TOMBSTONE) &&
+           store_floor(replica->store, slot, record->db).bits <
+               record->stamp.bits;
+}
+
+static enum store_outcome
+revoke(struct replica *replica, const struct store_key *key,
+       const struct record *record, int64_t wall_ms, struct stamp *by)
+{
+    note_revoked(replica, key->slot);
+    store_learn(replica->store, key->slot, record->stamp);
+    if (store_restamp(replica->store, key, wall_ms) != ERR_OK)
+        return STORE_FULL;
+    if (by != NULL) *by = store_newest(replica->store, key);
+    return STORE_BEATEN;
+}
+
+/* One of the two, the record and what is here, may be out of tenure. */
+static NOINLINE enum store_outcome
+merge_judged(struct replica *replica, const struct origin *origin,
+             const struct store_key *key, const struct record *record,
+             int64_t wall_ms, struct stamp *by)
+{
+    struct store *store = replica->store;
+    enum verdict verdict = VERDICT_BY_STAMP;
+    struct store_sight local;
+    bool is_there;
+
+    if (collection_merge_applies(store, key, record))
+        return merge_collection(replica, origin, key, record, wall_ms, by);
+    if (keeps_both(replica, key) || !is_plain(record))
+        return store_merge(store, key, record, wall_ms, by);
+    is_there = store_look(store, key, wall_ms, &local);
+    if (is_there && is_plain(&local.record) &&
+        local.record.stamp.bits != record->stamp.bits) {
+        verdict = judge_tenures(replica, key->slot, local.record.stamp,
+                                record->stamp, origin->tenure);
+    }
+    if (verdict == VERDICT_LOCAL) {
         if (by != NULL) *by = local.newest;
         return STORE_BEATEN;
     }
-    store_give_way(store, key, record, wall_ms);
+    if (verdict == VERDICT_INCOMING) {
+        store_give_way(store, key, record, wall_ms);
+    } else if (is_revoked(replica, origin, key->slot, record,
+                          is_there ? &local.record : NULL)) {
+        return revoke(replica, key, record, wall_ms, by);
+    }
     return store_merge(store, key, record, wall_ms, by);
 }
 
@@ -82,37 +200,67 @@ static NOINLINE void
 note_unfenced(struct replica *replica, uint32_t slot,
               const struct record *record)
 {
-    if (is_plain(record) && !atomic_load(&replica->is_strict) &&
+    if ((is_plain(record) || record->kind == RECORD_CHANGES) &&
+        !atomic_load(&replica->is_strict) &&
         replica_is_out(replica, slot, record->stamp,
                        replica_tenure_of(replica, slot, record->stamp))) {
         replica_saw_short(replica, slot, record->stamp);
     }
 }
 
-static inline enum store_outcome
-merge(struct replica *replica, const struct store_key *key,
-      const struct record *record, struct stamp tenure, int64_t wall_ms,
-      struct stamp *by)
+/* Note the record's tenure. Return false if the record was evicted here. */
+static inline bool
+admit(struct replica *replica, const struct store_key *key,
+      const struct record *record, struct stamp tenure)
 {
-    const struct slot_state *state = &replica->slots[key->slot];
-    enum store_outcome outcome;
-
     if (LIKELY(tenure.bits != 0)) {
         replica_saw_tenure(replica, key->slot, tenure);
     } else {
         note_unfenced(replica, key->slot, record);
     }
-    if (UNLIKELY(state->tenure != TENURE_NONE) &&
-        replica_was_evicted(replica, key, record)) {
-        return STORE_COVERED;
-    }
-    if (UNLIKELY(state->full[0].bits != tenure.bits ||
+    return LIKELY(replica->slots[key->slot].tenure == TENURE_NONE) ||
+           !replica_was_evicted(replica, key, record);
+}
+
+static inline enum store_outcome
+merge(struct replica *replica, const struct origin *origin,
+      const struct store_key *key, const struct record *record, int64_t wall_ms,
+      struct stamp *by)
+{
+    const struct slot_state *state = &replica->slots[key->slot];
+    enum store_outcome outcome;
+
+    if (!admit(replica, key, record, origin->tenure)) return STORE_COVERED;
+    if (UNLIKELY(state->full[0].bits != origin->tenure.bits ||
+                 state->tenure != TENURE_NONE || record_is_collection(record) ||
                  store_keeps_siblings(replica->store, key)))
-        return merge_judged(replica, key, record, tenure, wall_ms, by);
+        return merge_judged(replica, origin, key, record, wall_ms, by);
     /* of the latest tenure: it wins by its stamp, or has to be looked at */
     outcome = store_merge(replica->store, key, record, wall_ms, by);
     if (LIKELY(outcome == STORE_STORED)) return outcome;
-    return merge_judged(replica, key, record, tenure, wall_ms, by);
+    return merge_judged(replica, origin, key, record, wall_ms, by);
+}
+
+static inline void
+note_merged(struct replica *replica, uint32_t slot, enum store_outcome outcome)
+{
+    /* a beaten record may still have brought a share or an element */
+    if (outcome == STORE_STORED || outcome == STORE_BEATEN)
+        replica->slots[slot].merged++;
+}
+
+enum store_outcome
+replica_merge_from(struct replica *replica, const struct origin *origin,
+                   const struct store_key *key, const struct record *record,
+                   int64_t wall_ms, struct stamp *by)
+{
+    enum store_outcome outcome =
+        merge(replica, origin, key, record, wall_ms, by);
+
+    note_merged(replica, key->slot, outcome);
+    if (UNLIKELY(record_is_stub(record)) && outcome == STORE_STORED)
+        replica_note_stub(replica, key->slot);
+    return outcome;
 }
 
 enum store_outcome
@@ -120,13 +268,25 @@ replica_merge(struct replica *replica, const struct store_key *key,
               const struct record *record, struct stamp tenure, int64_t wall_ms,
               struct stamp *by)
 {
-    enum store_outcome outcome =
-        merge(replica, key, record, tenure, wall_ms, by);
+    const struct origin origin = {.from = RING_NOBODY, .tenure = tenure};
 
-    /* what was beaten may have brought something all the same: a share */
-    if (outcome == STORE_STORED || outcome == STORE_BEATEN)
-        replica->slots[key->slot].merged++;
-    if (UNLIKELY(record_is_stub(record)) && outcome == STORE_STORED)
-        replica_note_stub(replica, key->slot);
+    return replica_merge_from(replica, &origin, key, record, wall_ms, by);
+}
+
+enum store_outcome
+replica_merge_whole(struct replica *replica, const struct origin *origin,
+                    const struct store_key *key, struct collection *collection,
+                    struct piece_log *pieces, int64_t wall_ms)
+{
+    struct trial trial = {replica, origin, key->slot};
+    const struct judge judge = {judge_collections, &trial};
+    enum store_outcome outcome;
+    struct record head;
+
+    record_begin(&head, RECORD_VALUE, key->db, key->name, collection->stamp);
+    if (!admit(replica, key, &head, origin->tenure)) return STORE_COVERED;
+    outcome = collection_merge_whole(replica->store, key, collection, pieces,
+                                     &judge, wall_ms);
+    note_merged(replica, key->slot, outcome);
     return outcome;
 }

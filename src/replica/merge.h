@@ -18,4 +18,30 @@ enum store_outcome replica_merge(struct replica *replica,
                                  struct stamp tenure, int64_t wall_ms,
                                  struct stamp *by);
 
+/* Where a record comes from. */
+struct origin {
+    uint32_t from; /* asked for the value if the outcome is STORE_PENDING */
+    struct stamp tenure;
+    bool is_adopted; /* its writer hands it to the holder of a later tenure */
+};
+
+/*
+ * The same for a record that may be the header of a large collection.
+ *
+ * Unless it is adopted, a revocable version of an earlier tenure is void if the
+ * holder of a full tenure does not have it. It was not acknowledged, and the
+ * holder may have changed other keys of its transaction since. The holder then
+ * gives its own version a new stamp, which displaces the void one everywhere.
+ */
+enum store_outcome replica_merge_from(struct replica *replica,
+                                      const struct origin *origin,
+                                      const struct store_key *key,
+                                      const struct record *record,
+                                      int64_t wall_ms, struct stamp *by);
+/* The same for a collection that has arrived in pieces. */
+enum store_outcome
+replica_merge_whole(struct replica *replica, const struct origin *origin,
+                    const struct store_key *key, struct collection *collection,
+                    struct piece_log *pieces, int64_t wall_ms);
+
 #endif

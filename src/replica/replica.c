@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "replica/dirty.h"
 #include "replica/tenure_history.h"
+#include "replica/wants.h"
 #include "version/counter.h"
 
 #include <string.h>
@@ -35,6 +36,7 @@ replica_new(const struct replica_config *config)
         replica->slots[i].promised_to = RING_NOBODY;
         replica->slots[i].lent_to = RING_NOBODY;
     }
+    replica->wants = wants_new();
     replica->lean_least = LEAN_LEAST;
     atomic_init(&replica->hints_max_bytes, HINTS_BYTES);
     atomic_init(&replica->forget_ms, FORGET_MS);
@@ -53,6 +55,7 @@ replica_free(struct replica *replica)
         dirty_free(atomic_load(&replica->dirty[i]));
     }
     ASSERT(atomic_load(&replica->hints) == NULL); /* see held_free */
+    wants_free(replica->wants);
     mem_free(replica->slots);
     mem_free(replica->under_way);
     mem_free(replica);

@@ -129,6 +129,10 @@ struct replica {
     struct hints *_Atomic hints;
     struct lock standin_lock; /* guards their creation */
     _Atomic uint64_t hints_max_bytes;
+    struct wants *wants;         /* wants.h */
+    struct snapshots *snapshots; /* repair/pull_serve.h; NULL until needed */
+    struct lock snapshot_lock;
+    _Atomic uint64_t holding_workers; /* bitmap; see coord/held_frames.h */
     uint32_t slot_count;
     uint32_t self;        /* node number */
     struct stamp ceiling; /* as in replica_config */

@@ -18,7 +18,7 @@ causality_is_revocable(const struct store *store, const struct found *found)
     const struct write_context *context =
         store->ring->slots[found->slot - store->slots].context;
 
-    return context != NULL && context->revokes_strings;
+    return context != NULL && context->is_revocable;
 }
 
 /* Build in `room` the tail of a write that replaces the found entry. Return

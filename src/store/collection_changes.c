@@ -17,23 +17,14 @@ enum {
 
 enum step { STEP_APPLY, STEP_SKIP, STEP_EARLY, STEP_FOREIGN };
 
-/* Unfenced writes need no base if there was none, or if a stand-in keeps them.
- */
-static bool
-starts_from_nothing(const struct store *store, const struct change_set *set)
-{
-    return set->mode == CHANGE_UNFENCED && store->exports_whole;
-}
-
 static enum step
-judge_other_type(const struct store *store, const struct object *object,
-                 struct stamp stamp, const struct change_set *set)
+judge_other_type(const struct object *object, struct stamp stamp,
+                 const struct change_set *set)
 {
     if (stamp.bits >= set->stamp.bits) {
         return stamp_node(stamp) == stamp_node(set->stamp) ? STEP_SKIP
                                                            : STEP_FOREIGN;
     }
-    if (object == NULL && starts_from_nothing(store, set)) return STEP_APPLY;
     if (object == NULL || stamp.bits < set->base.bits) return STEP_EARLY;
     return set->type == TYPE_BYTES && stamp.bits == set->base.bits &&
                    object_is_plain_string(object) &&
@@ -55,14 +46,14 @@ judge_step(struct store *store, const struct store_key *key,
 
     view->collection = NULL;
     if (object == NULL) {
-        return judge_other_type(store, NULL,
-                                slot_floor(store, key->slot, key->db), set);
+        return judge_other_type(NULL, slot_floor(store, key->slot, key->db),
+                                set);
     }
     if (!object_is_readable(object) && object->stamp.bits < set->stamp.bits)
         object = fetch_object(store, found);
     if (object == NULL) return STEP_FOREIGN;
     if (object_stored_type(object) != set->type || !object_is_readable(object))
-        return judge_other_type(store, object, object->stamp, set);
+        return judge_other_type(object, object->stamp, set);
     collection = collection_view_open(view, store, object);
     if (change_set_fits(set, collection)) return STEP_APPLY;
     base = overlay_summary(collection).base;
@@ -90,15 +81,14 @@ collection_changes_fit(struct store *store, const struct store_key *key,
     return step == STEP_EARLY ? CHANGES_EARLY : CHANGES_FOREIGN;
 }
 
-/* Open a key that is absent, or a string that becomes TYPE_BYTES. */
+/* Open a string that becomes TYPE_BYTES. */
 static void
-open_other_type(struct store *store, const struct found *found,
-                const struct change_set *set, struct collection_view *view)
+open_string(struct store *store, const struct found *found,
+            const struct change_set *set, struct collection_view *view)
 {
     struct collection *collection =
         collection_view_empty(view, store, set->type);
 
-    if (found->place.bucket == NULL) return;
     collection_patch(collection, 0, 0,
                      object_value(place_object(found->place)));
     collection->stamp = set->base;
@@ -157,7 +147,7 @@ apply_one(struct store *store, const struct store_key *key,
         collection_view_close(&view);
         return step == STEP_SKIP ? STORE_COVERED : STORE_LACKING;
     }
-    if (view.collection == NULL) open_other_type(store, &found, set, &view);
+    if (view.collection == NULL) open_string(store, &found, set, &view);
     if (view.collection->overlay != NULL && !store->is_filling)
         repaired = collection_entry_repaired(store, key->slot, wall_ms);
     if (view.collection != &view.local)
@@ -165,7 +155,7 @@ apply_one(struct store *store, const struct store_key *key,
     is_busy = stamp_wall_ms(set->stamp) - stamp_wall_ms(set->base) < BUSY_MS;
     is_stored =
         change_set_apply(set, &view.local, repaired) &&
-        view.local.stamp.bits != 0 &&
+
         collection_entry_put(store, &found, key, &view.local,
                              is_busy ? PLACE_CHANGED : PLACE_COMPACTLY, 0);
     collection_view_close(&view);

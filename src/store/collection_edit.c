@@ -129,7 +129,10 @@ collection_edit_begin(struct collection_edit *edit, struct store *store,
     edit->change = (struct change){
         .mode = mode_of(context, collection),
         .stamp = clock_mint(store, &store->slots[key->slot], wall_ms),
-        .is_revocable = context != NULL && context->revokes_collections,
+        .is_revocable =
+            context != NULL && (context->is_revocable ||
+                                (context->may_be_revoked &&
+                                 collection->is_revocable && edit->is_busy)),
     };
     if (edit->kind == EDIT_CHANGE &&
         (store->ring != NULL || (is_indirect && store->observer != NULL))) {
@@ -222,7 +225,7 @@ stamp_replacement(struct collection_edit *edit, struct store *store)
 
     collection->stamp =
         clock_mint(store, &store->slots[edit->key.slot], edit->wall_ms);
-    collection->is_revocable = context != NULL && context->revokes_collections;
+    collection->is_revocable = context != NULL && context->is_revocable;
     if (store->ring != NULL && type_is_map(collection->type))
         collection->horizon = collection->stamp;
 }

@@ -297,6 +297,30 @@ run(struct merge *merge, const struct judge *judge)
 
 /* ---- the ways in ---- */
 
+/* A stand-in lacks the base of a change, but can keep an unfenced one as a map
+ * that has nothing but its marks. */
+static bool
+read_unfenced(struct store *store, struct wire_reader reader,
+              struct collection_view *view, struct side *out)
+{
+    struct change_set set;
+
+    while (reader.at < reader.end) {
+        if (!change_set_read(&reader, &set) || set.mode != CHANGE_UNFENCED)
+            return false;
+        if (out->collection == NULL)
+            out->collection = collection_view_empty(view, store, set.type);
+        if (set.type != out->collection->type ||
+            !change_set_apply(&set, out->collection, STAMP_NEVER)) {
+            return false;
+        }
+    }
+    if (out->collection == NULL || out->collection->overlay == NULL)
+        return false;
+    out->summary = overlay_summary(out->collection);
+    return true;
+}
+
 /* Return false if the record is malformed, or memory runs out. */
 static bool
 read_incoming(struct store *store, const struct record *record,
@@ -309,6 +333,8 @@ read_incoming(struct store *store, const struct record *record,
                                      record_is_counter(record));
         return true;
     }
+    if (record->kind == RECORD_CHANGES)
+        return read_unfenced(store, reader, view, out);
     if (record->form == FORM_INLINE) {
         if (!image_inline_ok(record_inline_type(record), record->value))
             return false;
@@ -339,7 +365,7 @@ collection_merge_record(struct store *store, const struct store_key *key,
     struct collection_view view = {.collection = NULL};
     enum store_outcome outcome = STORE_FULL;
 
-    if (record->kind == RECORD_CHANGES) {
+    if (record->kind == RECORD_CHANGES && !store->is_held) {
         outcome = collection_changes_apply(store, key, record->value, wall_ms);
     } else if (record->kind == RECORD_EXPIRY) {
         outcome = STORE_LACKING;
@@ -349,6 +375,22 @@ collection_merge_record(struct store *store, const struct store_key *key,
     collection_view_close(&view);
     if (by != NULL) *by = merge.by;
     return outcome;
+}
+
+struct pool *
+store_pool(struct store *store)
+{
+    return &store->pool;
+}
+
+void
+collection_merge_log_piece(struct store *store, const struct store_key *key,
+                           struct piece_log *pieces, struct bytes piece,
+                           bool is_first)
+{
+    if (store->observer != NULL && piece.size > 0 &&
+        (is_first || pieces->count > 0))
+        (void)store->observer->piece(store, key, pieces, piece);
 }
 
 enum store_outcome

@@ -35,6 +35,13 @@ enum store_outcome collection_merge_record(struct store *store,
                                            const struct record *record,
                                            const struct judge *judge,
                                            int64_t wall_ms, struct stamp *by);
+/* The pool in which such a collection is built. */
+struct pool *store_pool(struct store *store);
+/* Log one of its pieces, so that storing it later takes no time. */
+void collection_merge_log_piece(struct store *store,
+                                const struct store_key *key,
+                                struct piece_log *pieces, struct bytes piece,
+                                bool is_first);
 /* Merge a collection that arrived in pieces. The caller still releases it. */
 enum store_outcome
 collection_merge_whole(struct store *store, const struct store_key *key,

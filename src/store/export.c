@@ -32,7 +32,7 @@ export_indirect(const struct store *store, const struct object *object,
     record->source = object_indirect(object).collection;
     record->write_image = write_image;
     record->is_header =
-        !store->exports_whole && collection_entry_is_large(record->source);
+        !store->is_held && collection_entry_is_large(record->source);
 }
 
 /* An expired value is exported as a tombstone. */

@@ -108,8 +108,8 @@ struct store {
     struct store_rules rules;     /* `of` NULL: none */
     struct store_tenures tenures; /* functions NULL: none */
     struct hash_key hash_key;
-    struct pool pool;   /* memory of indirect collections */
-    bool exports_whole; /* records never stand for a collection by its header */
+    struct pool pool; /* memory of indirect collections */
+    bool is_held;     /* a stand-in's copies, which are always sent whole */
     _Atomic bool *needs_tidying; /* per slot; see collection_tidy.h */
     struct hand tidy_hand;
     uint32_t observer_epoch; /* changes when the observer does */

@@ -155,7 +155,7 @@ store_new_like(const struct store *store)
     ASSERT(like != NULL);
     like->hash_key = store->hash_key;
     like->rules = store->rules;
-    like->exports_whole = true;
+    like->is_held = true;
     store_keep_siblings(like, atomic_load(&store->keeps_siblings));
     store_join_ring(like, store->ring != NULL ? store->ring->skew_ms : 0);
     return like;

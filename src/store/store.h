@@ -118,7 +118,8 @@ WARN_UNUSED int store_add(struct store *store, const struct store_key *key,
 bool store_delete(struct store *store, const struct store_key *key,
                   int64_t wall_ms);
 /* Set the expiry of a live key, or remove it with 0. The value keeps its stamp.
- */
+
+ * Return ERR_STATE if the write context protects the key's type. */
 WARN_UNUSED int store_set_expiry(struct store *store,
                                  const struct store_key *key, int64_t expire_ms,
                                  int64_t wall_ms);

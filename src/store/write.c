@@ -320,8 +320,14 @@ set_collection_expiry(struct store *store, struct found *found,
 {
     struct collection_edit edit = {.has_undo = false};
     struct object *object;
+    const struct write_context *context =
+        store->ring != NULL ? store->ring->slots[key->slot].context : NULL;
     bool is_stored;
 
+    if (context != NULL && context->protects_sequences &&
+        !type_is_map(object_stored_type(place_object(found->place)))) {
+        return ERR_STATE;
+    }
     if (find_value(store, found, &object) != ERR_OK) return ERR_MEMORY;
     collection_set_expiry(collection_edit_begin(&edit, store, key, object,
                                                 object_stored_type(object),

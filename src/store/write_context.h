@@ -18,8 +18,15 @@ struct captured_change {
 
 struct write_context {
     enum change_mode mode; /* for hashes, sets and sorted sets */
-    /* See struct change. Marking a string or tombstone costs 9 bytes. */
-    bool revokes_collections, revokes_strings;
+    /* It changes several keys, and must not spread in part; see struct change.
+     * Marking a string or tombstone that way costs 9 bytes. */
+    bool is_revocable;
+    /* It qualifies but has one key. It stays revocable if it builds on a recent
+     * revocable write, which it would otherwise spread. */
+    bool may_be_revoked;
+    /* A list, stream or edited string does not merge, so its expiry must not be
+     * changed without a full tenure. */
+    bool protects_sequences;
     struct captured_change *changes; /* owned; in the order they were made */
     uint32_t count, room;
     struct buf bytes;

@@ -34,13 +34,23 @@ reserve(struct collection *collection, size_t size, size_t limit)
     char *data;
 
     if (backlog->used + size > limit) trim(backlog, limit / 2);
-    if (backlog->used + size <= backlog->room) return true;
+    if (backlog->used + size <= backlog->room && backlog->room / 2 <= limit)
+        return true;
     room = mem_good_size(min_u64(2 * (backlog->used + size), limit));
     data = pool_resize(collection->pool, backlog->data, backlog->room, room);
     if (data == NULL) return false;
     backlog->data = data;
     backlog->room = room;
     return true;
+}
+
+void
+backlog_pin(struct collection *collection, int64_t until_ms)
+{
+    if (collection->backlog == NULL)
+        collection->backlog =
+            pool_take(collection->pool, sizeof(struct backlog));
+    collection->backlog->pinned_until_ms = until_ms;
 }
 
 void
@@ -52,37 +62,40 @@ backlog_add(struct collection *collection, struct bytes change_set)
     struct backlog *backlog;
     struct change_set set;
 
-    if (change_set.size > limit / 2 || !change_set_read(&reader, &set) ||
-        set.mode == CHANGE_UNFENCED) {
+    if (!change_set_read(&reader, &set) || set.mode == CHANGE_UNFENCED) {
         layout_drop_backlog(collection);
         return;
     }
-    if (collection->backlog == NULL)
-        collection->backlog = pool_take(collection->pool, sizeof(*backlog));
-    if (!reserve(collection, change_set.size, limit)) {
-        layout_drop_backlog(collection);
-        return;
-    }
+    if (collection->backlog == NULL) backlog_pin(collection, 0);
     backlog = collection->backlog;
+    if (stamp_wall_ms(set.stamp) < backlog->pinned_until_ms)
+        limit = BACKLOG_PINNED_BYTES_MAX;
+    if (change_set.size > limit / 2 ||
+        !reserve(collection, change_set.size, limit)) {
+        layout_drop_backlog(collection);
+        return;
+    }
     memcpy(backlog->data + backlog->used, change_set.data, change_set.size);
     backlog->used += change_set.size;
 }
 
 bool
 backlog_since(const struct collection *collection, struct stamp stamp,
-              uint64_t overlay_version, struct bytes *out)
+              uint64_t overlay_version, size_t bytes, struct bytes *out,
+              bool *has_more)
 {
     struct wire_reader reader;
     struct change_set set;
 
     if (collection->backlog == NULL) return false;
     reader = reader_of(collection->backlog);
-    while (change_set_read(&reader, &set)) {
-        if (set.base.bits != stamp.bits ||
-            set.overlay_version != overlay_version)
-            continue;
-        *out = bytes_of(set.whole.data, (size_t)(reader.end - set.whole.data));
-        return true;
-    }
-    return false;
+    do {
+        if (!change_set_read(&reader, &set)) return false;
+    } while (set.base.bits != stamp.bits ||
+             set.overlay_version != overlay_version);
+    *out = set.whole;
+    while (out->size < bytes && change_set_read(&reader, &set))
+        out->size += set.whole.size;
+    *has_more = reader.at < reader.end;
+    return true;
 }

@@ -124,6 +124,7 @@ write_bytes(const struct blob *blob, uint64_t *offset, size_t bytes,
 {
     struct operation operation = {.code = OPERATION_PATCH, .count = *offset};
 
+    if (*offset > blob->size) return false;
     operation.element.value =
         bytes_of(blob->data + *offset, min_u64(bytes, blob->size - *offset));
     *offset += operation.element.value.size;

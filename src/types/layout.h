@@ -34,6 +34,7 @@ struct overlay {
 struct backlog {
     char *data;
     size_t used, room;
+    int64_t pinned_until_ms;
 };
 
 /* The numbers are part of the log and bus formats. */

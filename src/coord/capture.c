@@ -1,0 +1,134 @@
+#include "coord/capture.h"
+
+#include "types/image.h"
+
+#include <stdlib.h>
+
+/* A larger new value is announced by its header and fetched in pieces. */
+#define WHOLE_BYTES_MAX (UINT64_C(512) * 1024 * 1024)
+
+static bool
+has_several_keys(const struct cmd_call *call)
+{
+    return call->key_count > 1 || (call->spec->flags & CMD_OTHER_DB);
+}
+
+void
+capture_begin(struct coord *coord, const struct cmd_call *call)
+{
+    const struct replica *replica = coord->replica;
+    struct write_context *context = &coord->exec.context;
+    struct quorum quorum = coord->exec.quorum;
+    bool has_ring_w = quorum.w >= atomic_load_explicit(&replica->write_quorum,
+                                                       memory_order_relaxed);
+
+    context->mode = has_ring_w ? CHANGE_FENCED : CHANGE_UNFENCED;
+    if (has_ring_w &&
+        UNLIKELY(coord->exec.lacks_owners ||
+                 atomic_load_explicit(&replica->may_be_partitioned,
+                                      memory_order_relaxed))) {
+        context->mode = CHANGE_MARKED;
+    }
+    context->may_be_revoked = has_ring_w && quorum.mode == MODE_STRICT;
+    context->is_revocable =
+        context->may_be_revoked && has_several_keys(call) &&
+        !atomic_load_explicit(&coord->env->shared->lacks_collections,
+                              memory_order_relaxed) &&
+        write_class_of(call->spec, call->args, call->arg_count) ==
+            WRITE_CONDITIONAL;
+    context->protects_sequences = false;
+    coord->exec.is_sorted = false;
+}
+
+void
+capture_attach(struct coord *coord, uint32_t slot)
+{
+    struct write_context *context = &coord->exec.context;
+
+    if (UNLIKELY(coord->exec.is_short)) {
+        context->mode = CHANGE_UNFENCED;
+        context->protects_sequences = atomic_load_explicit(
+            &coord->replica->is_conditional_safe, memory_order_relaxed);
+    }
+    store_set_write_context(coord->store, slot, context);
+}
+
+static int
+compare_changes(const void *left, const void *right)
+{
+    const struct captured_change *a = left, *b = right;
+
+    if (a->hash != b->hash) return a->hash < b->hash ? -1 : 1;
+    return (a->offset > b->offset) - (a->offset < b->offset);
+}
+
+/* Return the position of the key's first change, or of a later key's. */
+static uint32_t
+first_change(struct execution *exec, uint64_t hash)
+{
+    struct write_context *context = &exec->context;
+    uint32_t low = 0, high = context->count;
+
+    if (!exec->is_sorted && high > 1)
+        qsort(context->changes, high, sizeof(*context->changes),
+              compare_changes);
+    exec->is_sorted = true;
+    while (low < high) {
+        uint32_t middle = (low + high) / 2;
+
+        if (context->changes[middle].hash < hash) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+/* Return an empty result if the key got a whole new value at some point. */
+static struct bytes
+gather_changes(struct coord *coord, uint64_t hash)
+{
+    const struct write_context *context = &coord->exec.context;
+    uint32_t first = first_change(&coord->exec, hash), end, i;
+    const struct captured_change *changes = context->changes;
+
+    for (end = first; end < context->count && changes[end].hash == hash;
+         end++) {
+        if (changes[end].size == 0) return bytes_of(NULL, 0);
+    }
+    if (end == first + 1)
+        return bytes_of(context->bytes.data + changes[first].offset,
+                        changes[first].size);
+    coord->scratch.used = 0;
+    for (i = first; i < end; i++) {
+        buf_must_add(&coord->scratch, context->bytes.data + changes[i].offset,
+                     changes[i].size);
+    }
+    return buf_bytes(&coord->scratch);
+}
+
+void
+capture_record(struct coord *coord, struct touched *touched,
+               struct record *record)
+{
+    enum value_type type = record->source != NULL
+                               ? collection_type(record->source)
+                               : record_inline_type(record);
+    bool is_unfenced = coord->exec.context.mode == CHANGE_UNFENCED;
+    struct bytes changes = gather_changes(coord, touched->hash);
+
+    /* a stand-in can keep a map's unfenced changes, but only a whole sequence
+     */
+    if (changes.size == 0 ||
+        (is_unfenced && coord->exec.lacks_owners && !type_is_map(type))) {
+        record->is_header = record->source != NULL &&
+                            image_bytes(record->source) > WHOLE_BYTES_MAX;
+        touched->needs_base = record->is_header;
+        return;
+    }
+    touched->needs_base = !is_unfenced || !type_is_map(type);
+    record_begin(record, RECORD_CHANGES, record->db, record->key,
+                 record->stamp);
+    record->value = changes;
+}

@@ -182,27 +182,20 @@ compare_cells(const void *a, const void *b)
     return (one > two) - (one < two);
 }
 
-/* List the cells of 2^shift steps a side that touch the bounds. */
+/* Append the cells of 2^shift steps a side that touch the bounds. Return the
+ * new count. */
 static uint32_t
-list_cells(struct span x, struct span y, int shift,
-           uint64_t cells[GEOHASH_RANGES_MAX])
+add_cells(struct span x, struct span y, int shift,
+          uint64_t cells[GEOHASH_RANGES_MAX], uint32_t count)
 {
-    int64_t offset, column, row;
-    uint32_t count = 0;
+    int64_t column, row;
 
-    for (offset = -STEPS; offset <= STEPS; offset += STEPS) {
-        struct span part = clip(x, offset);
-
-        if (part.first > part.last) continue;
-        for (column = part.first >> shift; column <= part.last >> shift;
-             column++) {
-            for (row = y.first >> shift; row <= y.last >> shift; row++) {
-                ASSERT(count < GEOHASH_RANGES_MAX);
-                cells[count++] = interleave(column, row);
-            }
-        }
+    if (x.first > x.last) return count;
+    ASSERT(count + CELLS_PER_AXIS * CELLS_PER_AXIS <= GEOHASH_RANGES_MAX);
+    for (column = x.first >> shift; column <= x.last >> shift; column++) {
+        for (row = y.first >> shift; row <= y.last >> shift; row++)
+            cells[count++] = interleave(column, row);
     }
-    qsort(cells, count, sizeof(*cells), compare_cells);
     return count;
 }
 
@@ -211,7 +204,8 @@ geohash_cover(const struct geo_area *area,
               struct score_range ranges[GEOHASH_RANGES_MAX])
 {
     uint64_t cells[GEOHASH_RANGES_MAX], extent;
-    uint32_t cell_count, count = 0, i;
+    uint32_t cell_count = 0, count = 0, i;
+    int64_t offset;
     struct span x, y;
     int shift = 1;
 
@@ -220,7 +214,9 @@ geohash_cover(const struct geo_area *area,
         max_u64((uint64_t)(x.last - x.first), (uint64_t)(y.last - y.first));
     while (extent >> shift >= CELLS_PER_AXIS - 1)
         shift++;
-    cell_count = list_cells(x, y, shift, cells);
+    for (offset = -STEPS; offset <= STEPS; offset += STEPS)
+        cell_count = add_cells(clip(x, offset), y, shift, cells, cell_count);
+    qsort(cells, cell_count, sizeof(*cells), compare_cells);
     for (i = 0; i < cell_count; i++) {
         double from = (double)(cells[i] << 2 * shift);
 

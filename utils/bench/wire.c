@@ -317,7 +317,7 @@ wire_put_command(const struct wire_template *command, char *out, uint32_t key,
 
     for (i = 0; i < command->count; i++) {
         const struct wire_word *word = &command->words[i];
-        const char *stop = text;
+        const char *stop = NULL;
 
         switch (word->kind) {
         case WIRE_TEXT: stop = put(text, word->text, strlen(word->text)); break;

@@ -175,25 +175,66 @@ compare_sizes(const void *a, const void *b)
 }
 
 static void
+walk_sources(struct algebra *algebra, uint32_t first, uint32_t end,
+             element_visitor *visit)
+{
+    for (; first < end && !algebra->result.has_failed; first++) {
+        algebra->walked = &algebra->sources[first];
+        collection_walk(algebra->walked->collection, 0, algebra->walked->size,
+                        false, visit, algebra);
+    }
+}
+
+static bool
+visit_unless_indexed(void *context, const struct element *member)
+{
+    struct algebra *algebra = context;
+
+    return *find_in_index(algebra, member->name) != 0 ||
+           emit(algebra, member->name, weighted(algebra->sources, member));
+}
+
+/* Many small sources are cheaper to merge than to search one by one. */
+static void
+subtract(struct algebra *algebra)
+{
+    struct member_list *result = &algebra->result;
+    uint64_t merged = 0, lookups = 0;
+    size_t excluded;
+    uint32_t i;
+
+    for (i = 1; i < algebra->source_count; i++) {
+        merged += algebra->sources[i].size;
+        if (algebra->sources[i].size > 0) lookups += algebra->sources->size;
+    }
+    if (merged > 0 && lookups < 2 * (merged + algebra->sources->size)) {
+        walk_sources(algebra, 0, 1, visit_for_difference);
+        return;
+    }
+    if (!grow_index(algebra)) return;
+    walk_sources(algebra, 1, algebra->source_count, visit_for_union);
+    excluded = result->count;
+    walk_sources(algebra, 0, 1, visit_unless_indexed);
+    result->count -= excluded;
+    if (result->count == 0) return;
+    memmove(result->items, result->items + excluded,
+            result->count * sizeof(*result->items));
+}
+
+static void
 compute(struct algebra *algebra)
 {
-    static element_visitor *const visitors[] = {
-        [UNION] = visit_for_union,
-        [INTERSECTION] = visit_for_intersection,
-        [DIFFERENCE] = visit_for_difference,
-    };
-    uint32_t walks = algebra->operation == UNION ? algebra->source_count : 1, i;
-
-    /* Smallest first. Redis adds scores in this order too, so sums round alike.
-     */
-    if (algebra->operation != DIFFERENCE) {
-        qsort(algebra->sources, algebra->source_count,
-              sizeof(*algebra->sources), compare_sizes);
+    if (algebra->operation == DIFFERENCE) {
+        subtract(algebra);
+        return;
     }
-    for (i = 0; i < walks && !algebra->result.has_failed; i++) {
-        algebra->walked = &algebra->sources[i];
-        collection_walk(algebra->walked->collection, 0, algebra->walked->size,
-                        false, visitors[algebra->operation], algebra);
+    /* Redis also begins with the smallest, so sums round alike. */
+    qsort(algebra->sources, algebra->source_count, sizeof(*algebra->sources),
+          compare_sizes);
+    if (algebra->operation == UNION) {
+        walk_sources(algebra, 0, algebra->source_count, visit_for_union);
+    } else {
+        walk_sources(algebra, 0, 1, visit_for_intersection);
     }
 }
 

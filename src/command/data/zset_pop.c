@@ -65,9 +65,13 @@ pop_first(struct cmd_call *call, const struct multi_pop *pop, bool is_nested)
 
     for (at = pop->first_key; at < pop->first_key + pop->key_count; at++) {
         struct store_key key = cmd_key(call, at);
-        struct collection *zset = cmd_open_write(call, &key, TYPE_ZSET);
+        struct collection *zset;
+        enum value_type type;
         uint64_t count;
 
+        if (!cmd_key_type(call, &key, &type))
+            continue; /* cheaper than a handle */
+        zset = cmd_open_write(call, &key, TYPE_ZSET);
         if (zset == NULL) return true;
         count = min_u64((uint64_t)pop->count, collection_count(zset));
         if (count == 0) continue;

@@ -80,6 +80,8 @@ CASE(set, a_stored_result_replaces_its_destination)
     play("SET out text EX 100", "+OK");
     play("SUNIONSTORE out a b a", ":1000");
     play("TTL out", ":-1");
+    play("SADD c m999 x", ":2");
+    play("SDIFFSTORE d a b c none c c", ":699");
     play("SDIFFSTORE a a b", ":700");
     play("SINTERCARD 2 out b LIMIT 7", ":7");
     play("SINTERCARD 2 out b", ":300");

@@ -84,6 +84,7 @@ include src/types/local.mk
 include src/store/local.mk
 include src/persist/local.mk
 include src/txn/local.mk
+include src/pubsub/local.mk
 include src/member/local.mk
 include src/command/local.mk
 include src/replica/local.mk
@@ -105,6 +106,7 @@ include tests/unit/log/local.mk
 include tests/unit/object/local.mk
 include tests/unit/store/local.mk
 include tests/unit/persist/local.mk
+include tests/unit/pubsub/local.mk
 include tests/unit/member/local.mk
 include tests/unit/replica/local.mk
 include tests/unit/repair/local.mk

@@ -215,6 +215,76 @@ has_same_names(struct comparing *comparing, const struct tree *a,
     return true;
 }
 
+/* ---- XPENDING and XINFO ---- */
+
+static bool
+is_one_of(struct piece word, const char *names)
+{
+    char padded[64];
+
+    snprintf(padded, sizeof(padded), " %.*s ", (int)word.size, word.data);
+    return word.size > 0 && strstr(names, padded) != NULL;
+}
+
+/* True for a time, or a figure of Redis's own data structure. */
+static bool
+is_incidental(const struct tree *parent, size_t at)
+{
+    const struct tree *kids = parent->kids;
+
+    if (kids[at].type != ':' || at == 0) return false;
+    /* a pending entry ends with its time and its delivery count */
+    if (at + 2 == parent->count) return true;
+    return is_one_of(kids[at - 1].text, " idle inactive seen-time active-time "
+                                        "radix-tree-keys radix-tree-nodes ");
+}
+
+static bool
+is_same_stream(struct comparing *comparing, const struct tree *a,
+               const struct tree *b)
+{
+    size_t i = 0;
+
+    if (piece_equal(a->raw, b->raw)) return true;
+    if (!is_same_kind(comparing, a, b)) return false;
+    if (!tree_is_aggregate(a)) return differ(comparing, "different values");
+    for (size_t j = 0; j < b->count; j++) {
+        if (a->count != b->count &&
+            is_one_of(b->kids[j].text, " inactive active-time ")) {
+            if (!excuse(comparing, RULE_LATER, "a field")) return false;
+            j++;
+            continue;
+        }
+        if (i == a->count) return differ(comparing, "different counts");
+        if (j > 0 && is_one_of(b->kids[j - 1].text, " entries-read lag ") &&
+            !piece_equal(a->kids[i].raw, b->kids[j].raw)) {
+            if (!excuse(comparing, RULE_LAG, "another lag")) return false;
+        } else if (!(is_incidental(a, i) ? is_same_kind : is_same_stream)(
+                       comparing, &a->kids[i], &b->kids[j]))
+            return false;
+        i++;
+    }
+    return i == a->count || differ(comparing, "different counts");
+}
+
+/* Errors that Redis 7.2 added or reworded. */
+static bool
+is_later_error(struct comparing *comparing, const struct tree *reference,
+               const struct tree *ours)
+{
+    const char *name = comparing->op->row->name;
+    bool is_reworded =
+        memmem(reference->raw.data, reference->raw.size, "Unbalanced XREAD",
+               16) != NULL &&
+        memmem(ours->raw.data, ours->raw.size, "Unbalanced '", 12) != NULL;
+    bool is_added = strcmp(name, "LPOS") == 0 &&
+                    memmem(ours->raw.data, ours->raw.size,
+                           "between -9223372036854775807", 28) != NULL;
+
+    return (is_reworded || is_added) &&
+           excuse(comparing, RULE_LATER, "a later error");
+}
+
 static bool
 is_same_hello(struct comparing *comparing, const struct tree *a,
               const struct tree *b)
@@ -647,6 +717,7 @@ run_mode(struct comparing *comparing, const struct tree *a,
     case MODE_NEAR: return has_same_leaves(comparing, a, b, is_near);
     case MODE_SCORES: return has_same_leaves(comparing, a, b, is_same_score);
     case MODE_SHAPE: return has_same_leaves(comparing, a, b, is_same_kind);
+    case MODE_STREAM: return is_same_stream(comparing, a, b);
     case MODE_SCAN:
     case MODE_KIND: return is_same_kind(comparing, a, b);
     case MODE_FIELDS: return has_same_fields(comparing, a, b);
@@ -725,7 +796,8 @@ compare_replies(struct rules *rules, struct arena *arena, const struct op *op,
 
     if (piece_equal(reference->raw, ours->raw)) return true;
     if (tree_is_error(reference) || tree_is_error(ours)) {
-        if (!is_strict_value(&comparing, reference, ours)) {
+        if (!is_strict_value(&comparing, reference, ours) &&
+            !is_later_error(&comparing, reference, ours)) {
             *why = "different errors";
             return false;
         }

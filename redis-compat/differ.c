@@ -484,11 +484,13 @@ static const char *const families[] = {
     "hash-expiry",
     "hyperloglog",
     "keys",
+    "list",
     "multi",
     "newer",
     "server",
     "set",
     "sort",
+    "stream",
     "string",
     "zset",
 };

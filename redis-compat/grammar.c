@@ -58,7 +58,7 @@ static const char *const mode_names[MODE_COUNT] = {
     [MODE_TABLE] = "table", [MODE_DOCS] = "docs",
     [MODE_LIST] = "list",   [MODE_MONITOR] = "monitor",
     [MODE_SCAN] = "scan",   [MODE_SCORES] = "scores",
-    [MODE_SHAPE] = "shape",
+    [MODE_SHAPE] = "shape", [MODE_STREAM] = "stream",
 };
 
 _Noreturn static void

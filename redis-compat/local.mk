@@ -44,6 +44,8 @@ EXTRA_DIST += redis-compat/README redis-compat/DIFFERENCES \
 	redis-compat/grammar/set.txt \
 	redis-compat/grammar/sort.txt \
 	redis-compat/grammar/zset.txt \
+	redis-compat/grammar/list.txt \
+	redis-compat/grammar/stream.txt \
 	redis-compat/clients/package.json \
 	redis-compat/clients/package-lock.json \
 	redis-compat/clients/ioredis.js redis-compat/clients/node-redis.js \

@@ -13,6 +13,7 @@
     X(connections_received)                                                    \
     X(connections_rejected)                                                    \
     X(clients_connected) /* now */                                             \
+    X(clients_blocked)   /* now */                                             \
     X(commands_processed)                                                      \
     X(net_input_bytes)                                                         \
     X(net_output_bytes)                                                        \

@@ -257,7 +257,8 @@ frame_is_known(uint8_t type)
     case FRAME_GOSSIP_ANSWER:
     case FRAME_GOSSIP_FACTS:
     case FRAME_CLAIM:
-    case FRAME_CLAIM_ANSWER: return true;
+    case FRAME_CLAIM_ANSWER:
+    case FRAME_MAIL: return true;
     }
     return false;
 }

@@ -82,6 +82,7 @@ enum frame_type {
     FRAME_GOSSIP_FACTS = 50,
     FRAME_CLAIM = 51,
     FRAME_CLAIM_ANSWER = 52,
+    FRAME_MAIL = 60, /* node/mail.h */
 };
 
 struct frame {

@@ -22,7 +22,8 @@ enum client_flag {
     CLIENT_WAITING = 1 << 10,        /* a command is unfinished; input waits */
     CLIENT_REPLY_SKIPPED = 1 << 13,  /* nor that which WAITING is about */
     CLIENT_AUTHENTICATED = 1 << 11,
-    CLIENT_KILLED = 1 << 12, /* close now, unsent output is dropped */
+    CLIENT_KILLED = 1 << 12,  /* close now, unsent output is dropped */
+    CLIENT_BLOCKED = 1 << 14, /* WAITING for a key to get an element */
 };
 
 struct watched {

@@ -17,10 +17,11 @@ flag_letters(const struct client *client, char out[16])
         uint32_t flag;
         char letter;
     } letters[] = {
-        {CLIENT_MONITOR, 'O'},    {CLIENT_MULTI, 'x'},
-        {CLIENT_DIRTY_EXEC, 'd'}, {CLIENT_CLOSE, 'c'},
-        {CLIENT_KILLED, 'A'},     {CLIENT_UNIX, 'U'},
-        {CLIENT_NO_EVICT, 'e'},   {CLIENT_NO_TOUCH, 'T'},
+        {CLIENT_MONITOR, 'O'},  {CLIENT_MULTI, 'x'},
+        {CLIENT_BLOCKED, 'b'},  {CLIENT_DIRTY_EXEC, 'd'},
+        {CLIENT_CLOSE, 'c'},    {CLIENT_KILLED, 'A'},
+        {CLIENT_UNIX, 'U'},     {CLIENT_NO_EVICT, 'e'},
+        {CLIENT_NO_TOUCH, 'T'},
     };
     uint32_t flags = client->flags;
     size_t used = 0, i;

@@ -61,8 +61,8 @@ cmd_has_collections(const struct cmd_call *call)
 }
 
 /* A node of an older release could not read the new records. */
-static bool
-may_create(struct cmd_call *call)
+bool
+cmd_check_collections(struct cmd_call *call)
 {
     if (LIKELY(cmd_has_collections(call))) return true;
     reply_error(
@@ -97,7 +97,8 @@ cmd_open_write(struct cmd_call *call, const struct store_key *key,
         return open;
     }
     object = with_value(call, key, cmd_peek(call, key));
-    if (!is_usable(call, object, type) || (object == NULL && !may_create(call)))
+    if (!is_usable(call, object, type) ||
+        (object == NULL && !cmd_check_collections(call)))
         return NULL;
     return collection_edit_begin(txn_add_edit(txn), call->store, key, object,
                                  type, may_fail(call), call->wall_ms);
@@ -110,7 +111,7 @@ cmd_open_new(struct cmd_call *call, const struct store_key *key,
     const struct object *old = NULL;
     struct collection *collection;
 
-    if (!may_create(call)) return NULL;
+    if (!cmd_check_collections(call)) return NULL;
     if (keeps_expiry)
         old = store_get(call->store, key, STORE_NO_TOUCH | STORE_HEAD,
                         call->wall_ms);

@@ -38,11 +38,14 @@ struct collection *cmd_open_new(struct cmd_call *call,
 bool cmd_commit(struct cmd_call *call, size_t reply_start);
 /* Return false while the ring's feature level does not allow collections. */
 bool cmd_has_collections(const struct cmd_call *call);
+/* The same, with an error reply. */
+bool cmd_check_collections(struct cmd_call *call);
 
 /*
  * Report that a blocking command found nothing. The handler still writes the
  * reply for a timeout. Outside MULTI that reply is withheld, and the command
- * runs again when one of its keys changes. A timeout of 0 waits for ever.
+ * runs again when one of its keys changes. A timeout of 0 waits for ever. The
+ * keys are those that a function of command/blocking.h has refused.
  */
 void cmd_block(struct cmd_call *call, int64_t timeout_ms);
 /* Replace an argument in those later runs, as XREAD does for "$". */

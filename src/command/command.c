@@ -133,7 +133,8 @@ cmd_execute(struct cmd_call *call, bool has_key)
     call->is_refused = call->is_fetching = false;
     run_unlocked(call, has_key);
     if (UNLIKELY(call->is_refused || call->is_fetching)) return false;
-    call_stats_note(call);
+    /* The client's node counts a blocking command, once. */
+    if (LIKELY(!(call->spec->flags & CMD_ATTEMPT))) call_stats_note(call);
     return true;
 }
 
@@ -153,6 +154,10 @@ cmd_run(struct cmd_call *call, bool has_key)
         if (UNLIKELY((client->flags & CLIENT_MULTI) &&
                      !(call->spec->flags & CMD_IN_MULTI))) {
             multi_queue(call);
+        } else if (UNLIKELY(call->spec->flags & CMD_BLOCKING) &&
+                   call->env->shared->host != NULL &&
+                   call->env->shared->host->block(call, has_key)) {
+            if (UNLIKELY(call->is_fetching)) return;
         } else if (UNLIKELY(router != NULL)) {
             router->run(router->self, call, has_key);
             call->is_fetching = false; /* the router runs it again */

@@ -58,7 +58,8 @@ enum cmd_flag { /* names as COMMAND INFO shows them, lower-cased */
                 CMD_ALLOW_BUSY = 1 << 17,
                 CMD_TOUCHES_ARBITRARY_KEYS = 1 << 18,
                 /* ours, never shown */
-                CMD_WHOLE = 1 << 24, /* walks the keyspace; locks by itself */
+                CMD_ATTEMPT = 1 << 23, /* see command/attempt.h */
+                CMD_WHOLE = 1 << 24,   /* walks the keyspace; locks by itself */
                 CMD_SUBCOMMANDS =
                     1 << 25, /* a container: args[1] names the command */
                 CMD_IN_MULTI =
@@ -129,6 +130,8 @@ struct client_query {
     uint64_t *ids;     /* borrowed; NULL: all */
     uint32_t id_count;
     struct bytes address, local_address, user; /* size 0: any */
+    /* With is_kill: end a blocking command instead of the connection. */
+    enum { UNBLOCK_NONE, UNBLOCK_TIMEOUT, UNBLOCK_ERROR } unblock;
     const char *type; /* "normal", "pubsub", "replica", "master"; NULL: any */
     bool skip_me;
 };
@@ -184,6 +187,10 @@ struct cmd_host {
                           const struct prefix_rule *rule);
     /* Run a command of kula_control.c and write its reply. */
     void (*control)(struct cmd_call *call);
+    /* Run a command with CMD_BLOCKING that has passed its gates, or leave its
+     * client waiting. Return false if it is to be run like any other. */
+    bool (*block)(struct cmd_call *call, bool has_key);
+    uint16_t (*node_number)(const struct cmd_call *call);
 };
 
 /*
@@ -272,6 +279,8 @@ struct log_facts {
 
 struct slowlog;
 struct latency;
+struct waiters;
+struct attempt;
 
 /* One per node, shared by its workers. */
 struct cmd_shared {
@@ -280,6 +289,7 @@ struct cmd_shared {
     struct process_facts facts;
     struct slowlog *slowlog; /* own lock inside */
     struct latency *latency; /* LATENCY LATEST events; own lock inside */
+    struct waiters *waiters; /* blocked clients; own lock inside */
     struct cmd_env *envs;    /* one per worker */
     uint32_t worker_count;
     const struct cmd_host *host;
@@ -400,6 +410,7 @@ struct cmd_call {
                         * disk, then it is to be run again */
     bool wants_slots;  /* run again with env->slot_set locked too */
     const struct cmd_guard *guard; /* NULL: none */
+    struct attempt *attempt;       /* NULL: the command cannot block */
     /* the first key, made by the batch or by cmd_run; valid if key_first > 0
      */
     struct store_key key;

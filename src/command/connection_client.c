@@ -343,10 +343,13 @@ admin_client_unpause(struct cmd_call *call)
     reply_ok(call->reply);
 }
 
-/* CLIENT UNBLOCK client-id [TIMEOUT | ERROR]: no command blocks yet. */
+/* CLIENT UNBLOCK client-id [TIMEOUT | ERROR] */
 void
 admin_client_unblock(struct cmd_call *call)
 {
+    uint64_t wanted;
+    struct client_query query = {
+        .is_kill = true, .ids = &wanted, .id_count = 1};
     int64_t id;
 
     if (call->arg_count > 4) {
@@ -359,7 +362,12 @@ admin_client_unblock(struct cmd_call *call)
                     "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
         return;
     }
-    if (cmd_int_arg(call, 2, &id)) reply_int(call->reply, 0);
+    if (!cmd_int_arg(call, 2, &id)) return;
+    wanted = (uint64_t)id;
+    query.unblock = call->arg_count == 4 && cmd_arg_is(call, 3, "error")
+                        ? UNBLOCK_ERROR
+                        : UNBLOCK_TIMEOUT;
+    ask_host(call, &query);
 }
 
 /* CLIENT TRACKING <ON | OFF> ...: it is always off. */

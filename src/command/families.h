@@ -10,6 +10,14 @@
 extern const struct cmd_spec cmd_string_table[];
 extern const struct cmd_spec cmd_bitmap_table[];
 extern const struct cmd_spec cmd_hyperloglog_table[];
+extern const struct cmd_spec cmd_list_table[];
+extern const struct cmd_spec cmd_list_pop_table[];
+extern const struct cmd_spec cmd_stream_entries_table[];
+extern const struct cmd_spec cmd_stream_read_table[];
+extern const struct cmd_spec cmd_stream_groups_table[];
+extern const struct cmd_spec cmd_stream_pending_table[];
+extern const struct cmd_spec cmd_stream_info_table[];
+extern const struct cmd_spec cmd_attempt_table[];
 extern const struct cmd_spec cmd_keys_table[];
 extern const struct cmd_spec cmd_algebra_table[];
 extern const struct cmd_spec cmd_geo_table[];

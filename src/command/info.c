@@ -9,6 +9,7 @@
 #include "command/admin.h"
 #include "command/info_stats.h"
 #include "command/save.h"
+#include "pubsub/waiters.h"
 #include "store/tier.h"
 
 #include <stdio.h>
@@ -179,10 +180,11 @@ info_clients_section(struct info *info)
             (int64_t)MAX(info, recent_input_bytes));
     put_int(info, "client_recent_max_output_buffer",
             (int64_t)MAX(info, recent_output_bytes));
-    put_fixed(info, "blocked_clients:0\r\ntracking_clients:0\r\n"
-                    "clients_in_timeout_table:0\r\n"
-                    "total_blocking_keys:0\r\n"
-                    "total_blocking_keys_on_nokey:0\r\n");
+    put_int(info, "blocked_clients", (int64_t)SUM(info, clients_blocked));
+    put_fixed(info, "tracking_clients:0\r\nclients_in_timeout_table:0\r\n");
+    put_int(info, "total_blocking_keys",
+            (int64_t)waiters_key_count(info->shared->waiters));
+    put_fixed(info, "total_blocking_keys_on_nokey:0\r\n");
 }
 
 static double

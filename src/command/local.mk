@@ -1,7 +1,11 @@
 src_libkula_a_SOURCES += \
 	src/command/admin.h \
+	src/command/attempt.c \
+	src/command/attempt.h \
 	src/command/bitfield.c \
 	src/command/bitmap.c \
+	src/command/blocking.c \
+	src/command/blocking.h \
 	src/command/call_stats.c \
 	src/command/call_stats.h \
 	src/command/client.c \
@@ -86,6 +90,8 @@ src_libkula_a_SOURCES += \
 	src/command/routing.h \
 	src/command/save.c \
 	src/command/save.h \
+	src/command/saved_call.c \
+	src/command/saved_call.h \
 	src/command/server.c \
 	src/command/server_table.c \
 	src/command/slowlog.c \
@@ -95,9 +101,21 @@ src_libkula_a_SOURCES += \
 	src/command/string_inside.h \
 	src/command/string_patch.c \
 	src/command/string_patch.h \
+	src/command/supply.c \
+	src/command/supply.h \
 	src/command/syntax.c \
 	src/command/syntax.h \
 	src/command/table.c \
 	src/command/write_class.c \
 	src/command/write_class.h \
-	src/command/data/hyperloglog.c
+	src/command/data/hyperloglog.c \
+	src/command/data/list.c \
+	src/command/data/list.h \
+	src/command/data/list_pop.c \
+	src/command/data/stream_common.c \
+	src/command/data/stream_common.h \
+	src/command/data/stream_entries.c \
+	src/command/data/stream_groups.c \
+	src/command/data/stream_info.c \
+	src/command/data/stream_pending.c \
+	src/command/data/stream_read.c

@@ -31,14 +31,17 @@ struct name_entry {
 };
 
 static const struct cmd_spec *const families[] = {
-    cmd_string_table,     cmd_bitmap_table,  cmd_hyperloglog_table,
-    cmd_keys_table,       cmd_algebra_table, cmd_geo_table,
-    cmd_geo_search_table, cmd_hash_table,    cmd_hash_expiry_table,
-    cmd_sample_table,     cmd_scan_table,    cmd_set_table,
-    cmd_sort_table,       cmd_zset_table,    cmd_zset_pop_table,
-    cmd_zset_range_table, cmd_expire_table,  cmd_multi_table,
-    cmd_connection_table, cmd_server_table,  cmd_cluster_table,
-    cmd_introspect_table, cmd_kula_table,    cmd_kula_control_table,
+    cmd_string_table,         cmd_bitmap_table,       cmd_hyperloglog_table,
+    cmd_keys_table,           cmd_algebra_table,      cmd_geo_table,
+    cmd_geo_search_table,     cmd_hash_table,         cmd_hash_expiry_table,
+    cmd_sample_table,         cmd_scan_table,         cmd_set_table,
+    cmd_sort_table,           cmd_zset_table,         cmd_zset_pop_table,
+    cmd_zset_range_table,     cmd_list_table,         cmd_list_pop_table,
+    cmd_stream_entries_table, cmd_stream_read_table,  cmd_stream_groups_table,
+    cmd_stream_pending_table, cmd_stream_info_table,  cmd_attempt_table,
+    cmd_expire_table,         cmd_multi_table,        cmd_connection_table,
+    cmd_server_table,         cmd_cluster_table,      cmd_introspect_table,
+    cmd_kula_table,           cmd_kula_control_table,
 };
 
 static struct {

@@ -93,6 +93,16 @@ client_queue_collect(void *self, struct client *client, struct buf *out,
     return client->ops == NULL;
 }
 
+/* A blocked client that has gone must not take an element. Its attempt times
+ * out in this turn, unless it has run or another node has it. */
+static void
+abandon(struct coord *coord, struct op *op)
+{
+    if ((op->spec->flags & CMD_ATTEMPT) && op_waits(op, op->step) &&
+        !op_has(op, OP_HAS_RUN))
+        coord->deadline_ms = op->asker.deadline_ms = coord_now(coord);
+}
+
 void
 client_queue_forget(void *self, struct client *client)
 {
@@ -106,6 +116,7 @@ client_queue_forget(void *self, struct client *client)
     while (client->ops != NULL) {
         struct op *op = client->ops;
 
+        abandon(coord, op);
         leave_queue(client);
         op->asker.client = NULL;
 

@@ -522,6 +522,10 @@ on_frame(void *self, struct link *base, const struct frame *frame)
         on_frame_reading(worker, link, frame);
         return;
     }
+    if (frame->type == FRAME_MAIL) {
+        if (link->number != 0) blocked_read_mail(worker, frame->payload);
+        return;
+    }
     if (frame->type >= 48 && frame->type < 64) {
         ring_member_frame(worker, link, frame);
         return;

@@ -1,5 +1,5 @@
 /*
- * CLIENT LIST, INFO and KILL over the clients of all workers.
+ * CLIENT LIST, INFO, KILL and UNBLOCK over the clients of all workers.
  *
  * A job visits each worker once and comes back:
  *
@@ -91,6 +91,11 @@ visit(struct worker *worker, struct clients_job *job)
             if (is_over_limit(worker, job)) return;
             client_line(client, worker->env->now_ms, &job->lines);
             buf_must_add(&job->lines, "\n", 1);
+            continue;
+        }
+        if (job->query.unblock != UNBLOCK_NONE) {
+            job->killed +=
+                blocked_unblock(session, job->query.unblock == UNBLOCK_ERROR);
             continue;
         }
         job->killed++;

@@ -9,6 +9,8 @@
 #define NODE_INSIDE_H
 
 #include "base/lock.h"
+#include "node/blocked.h"
+#include "node/mail.h"
 #include "node/node.h"
 #include "persist/compaction.h"
 #include "persist/disk_tier.h"
@@ -23,6 +25,7 @@ enum message_kind {
     MESSAGE_ROUSE,   /* take a turn: something of the ring has changed */
     MESSAGE_SYNCED,  /* log_synced() has risen */
     MESSAGE_CONFIG,  /* a setting of the log was changed within EXEC */
+    MESSAGE_MAIL,    /* letters: mail.h */
 };
 
 /* CLIENT LIST or KILL, with copies of all that the query borrows. */
@@ -43,7 +46,7 @@ struct message {
     uint32_t origin; /* worker that made it */
     uint32_t to;
     struct clients_job clients; /* MESSAGE_CLIENTS */
-    struct buf line;            /* MESSAGE_MONITOR */
+    struct buf line;            /* MESSAGE_MONITOR, MESSAGE_MAIL */
     enum setting setting;       /* MESSAGE_CONFIG */
 };
 
@@ -92,6 +95,8 @@ struct worker {
     uint64_t synced_seen;            /* before others' waits were looked at */
     bool has_lost_log;               /* log_has_lost() as this turn began */
     bool has_ended_turn;             /* the log's thread was asked to look */
+    struct blocked_clients blocked;
+    struct mailbag mailbag;
 };
 
 enum log_state {

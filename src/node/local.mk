@@ -1,6 +1,8 @@
 src_libkula_a_SOURCES += \
 	src/node/agreed.c \
 	src/node/agreed.h \
+	src/node/blocked.c \
+	src/node/blocked.h \
 	src/node/bus.c \
 	src/node/clients.c \
 	src/node/config_command.c \
@@ -22,6 +24,8 @@ src_libkula_a_SOURCES += \
 	src/node/jobs.h \
 	src/node/log.c \
 	src/node/log.h \
+	src/node/mail.c \
+	src/node/mail.h \
 	src/node/monitor.c \
 	src/node/node.c \
 	src/node/node.h \
@@ -42,4 +46,6 @@ src_libkula_a_SOURCES += \
 	src/node/topology_command.c \
 	src/node/topology_host.c \
 	src/node/topology_host.h \
-	src/node/upkeep.c
+	src/node/upkeep.c \
+	src/node/wakeups.c \
+	src/node/wakeups.h

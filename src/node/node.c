@@ -19,6 +19,7 @@
 #include "coord/coord.h"
 #include "node/control.h"
 #include "node/report.h"
+#include "pubsub/waiters.h"
 
 #include <limits.h>
 
@@ -181,6 +182,12 @@ host_config_changed(struct cmd_call *call, enum setting id)
     inside_post(worker, worker->index, message);
 }
 
+static uint16_t
+host_node_number(const struct cmd_call *call)
+{
+    return mail_own_node(inside_worker(call));
+}
+
 static const struct cmd_host host = {
     .clients = clients_ask,
     .monitor = host_monitor,
@@ -198,6 +205,8 @@ static const struct cmd_host host = {
     .ring = report_ring,
     .prefix = agreed_prefix,
     .control = control_run,
+    .block = blocked_start,
+    .node_number = host_node_number,
 };
 
 /* ---- messages ---- */
@@ -268,6 +277,9 @@ worker_deliver(struct worker *worker, struct message *message)
     case MESSAGE_MONITOR:
         monitor_push(worker, buf_bytes(&message->line));
         break;
+    case MESSAGE_MAIL:
+        blocked_read_mail(worker, buf_bytes(&message->line));
+        break;
     case MESSAGE_RESUME: resume(worker); break;
     case MESSAGE_CONFIG:
         worker->node->effects.config_changed(worker->node->effects.self,
@@ -284,6 +296,12 @@ worker_deliver(struct worker *worker, struct message *message)
 
 /* ---- the node ---- */
 
+static void
+on_change(void *waiters, uint64_t hash)
+{
+    waiters_touch(waiters, hash);
+}
+
 struct node *
 node_new(const struct node_config *config)
 {
@@ -299,6 +317,10 @@ node_new(const struct node_config *config)
     node->shared.store = store_new(&config->store);
     node->shared.slowlog = slowlog_new();
     node->shared.latency = latency_new();
+    node->shared.waiters = waiters_new();
+    store_set_listener(
+        node->shared.store,
+        &(struct store_listener){on_change, node->shared.waiters});
     node->shared.host = &host;
     node->shared.host_self = node;
     node->shared.worker_count = config->worker_count;
@@ -345,6 +367,8 @@ worker_deinit(struct worker *worker)
         message_free(worker->outbox);
         worker->outbox = next;
     }
+    timer_heap_deinit(&worker->blocked.timers);
+    mailbag_deinit(&worker->mailbag);
     mem_free(worker->monitors);
     reply_deinit(&worker->reply);
     cmd_env_deinit(worker->env);
@@ -360,6 +384,7 @@ node_free(struct node *node)
         worker_deinit(&node->workers[i]);
     ring_free(node->ring);
     store_free(node->shared.store);
+    waiters_free(node->shared.waiters);
     slowlog_free(node->shared.slowlog);
     latency_free(node->shared.latency);
     mem_free(node->shared.envs);
@@ -517,6 +542,7 @@ worker_close(struct worker *worker, struct session *session)
         worker->env->router->forget(worker->env->router->self,
                                     &session->client);
     }
+    if (session->blocked != NULL) blocked_forget(session);
     if (session->is_monitor) drop_monitor(worker, session);
     if (session->client.flags & CLIENT_MONITOR)
         atomic_fetch_sub(&worker->env->shared->monitor_count, 1);
@@ -581,6 +607,7 @@ worker_input(struct worker *worker, struct session *session, const char *data,
 {
     struct cmd_env *env = worker->env;
     bool was_postponed = session->is_postponed;
+    bool was_blocked = session->blocked != NULL;
 
     ASSERT(worker->current == NULL || worker->reply.out.used == 0);
     if (UNLIKELY(session->is_in_backlog)) backlog_remove(worker, session);
@@ -591,6 +618,7 @@ worker_input(struct worker *worker, struct session *session, const char *data,
         metric_add(&env->metrics.net_input_bytes, size);
     }
     session_input(session, env, &worker->reply, data, size);
+    if (UNLIKELY(was_blocked) && size == 0) blocked_continue(worker, session);
     if (UNLIKELY(session->is_postponed && !was_postponed))
         worker->postponed_count++;
     if (UNLIKELY(session->is_monitor &&
@@ -781,6 +809,7 @@ worker_turn_end(struct worker *worker)
     if (UNLIKELY(worker->flushes != NULL)) flush_turn_end(worker);
     if (worker->strict_log != NULL)
         worker->synced_seen = log_synced(worker->strict_log);
+    blocked_turn_end(worker);
     if (worker->bus != NULL) ring_turn_end(worker);
     log_turn_end(worker);
 }
@@ -792,6 +821,7 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
 
     cmd_env_refresh(env);
     look_after_some(worker);
+    blocked_tick(worker);
     if (worker->bus != NULL) ring_tick(worker);
     log_tick(worker);
     if (worker->index != 0) return;
@@ -809,9 +839,10 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
 int64_t
 worker_deadline_ms(const struct worker *worker)
 {
-    int64_t deadline = INT64_MAX;
+    int64_t deadline = blocked_deadline_ms(worker);
 
-    if (worker->outbox != NULL) deadline = worker->env->now_ms + 1;
+    if (worker->outbox != NULL && deadline > worker->env->now_ms)
+        deadline = worker->env->now_ms + 1;
     if (worker->postponed_count > 0) {
         deadline = (int64_t)min_u64((uint64_t)deadline,
                                     (uint64_t)paused_until_ms(worker));

@@ -358,7 +358,9 @@ resume_due(struct worker *worker)
     uint32_t i;
 
     for (i = 0; i < bus->due_count; i++) {
-        session_resume(bus->due[i], worker->env);
+        /* A blocked session collects its attempt's reply in its own turn. */
+        if (bus->due[i]->blocked == NULL)
+            session_resume(bus->due[i], worker->env);
         inside_wake(worker, bus->due[i]);
     }
     bus->due_count = 0;

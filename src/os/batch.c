@@ -312,7 +312,7 @@ batch_run_woken(struct loop *loop, struct conn *first)
         conn->next_woken = NULL;
         if (conn->session == NULL) continue;
         if (conn->is_bulky || conn->is_full ||
-            (conn->session->client.flags & CLIENT_KILLED)) {
+            (conn->session->client.flags & (CLIENT_KILLED | CLIENT_BLOCKED))) {
             conn_continue(loop, conn);
             continue;
         }

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -229,16 +230,20 @@ conn_settle(struct loop *loop, struct conn *conn)
 {
     const struct session *session = conn->session;
     struct epoll_event event = {.data.ptr = conn};
+    /* Its command must not run once the client has gone. */
+    bool is_held =
+        session->is_paused || (session->client.flags & CLIENT_BLOCKED);
 
     if ((session->client.flags & CLIENT_KILLED) ||
-        (session->is_paused && conn->is_ended) ||
+        (is_held && conn->is_ended) ||
         (!conn->is_full && is_over(loop, conn) && !linger(loop, conn))) {
         conn_close(loop, conn);
         return false;
     }
     if (!loop->is_stopping && !conn->is_ended) {
         if (session_may_read(session)) event.events |= EPOLLIN;
-        if (UNLIKELY(session->is_paused)) event.events |= EPOLLRDHUP;
+        if (UNLIKELY(is_held) && (session->is_paused || event.events == 0))
+            event.events |= EPOLLRDHUP;
         /* the disk answers sooner than most clients ask again: conn_is_early */
         if (session->fetches > 0) event.events |= conn->interest & EPOLLIN;
     }
@@ -298,9 +303,23 @@ conn_readable(struct loop *loop, struct conn *conn)
     (void)conn_settle(loop, conn);
 }
 
+/* The event of a disconnection may not have been served yet. */
+static bool
+has_hung_up(const struct conn *conn)
+{
+    struct pollfd peer = {.fd = conn->source.fd, .events = POLLRDHUP};
+
+    return poll(&peer, 1, 0) > 0;
+}
+
 void
 conn_continue(struct loop *loop, struct conn *conn)
 {
+    if (UNLIKELY(conn->session->client.flags & CLIENT_BLOCKED) &&
+        has_hung_up(conn)) {
+        conn_close(loop, conn);
+        return;
+    }
     if (!(conn->session->client.flags & CLIENT_KILLED) && !loop->is_stopping) {
         worker_input(loop->worker, conn->session, NULL, 0);
     }

@@ -19,6 +19,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "base/ticks.h"
+#include "command/attempt.h"
 #include "config/renames.h"
 #include "resp/reply_limit.h"
 
@@ -123,13 +124,20 @@ session_may_read(const struct session *session)
         return session->may_read_ahead && !session->is_closing &&
                !(session->client.flags & (CLIENT_KILLED | CLIENT_CLOSE));
     }
+    /* Reading notices a disconnection, and saves changing the socket's events.
+     */
+    if (UNLIKELY(session->blocked != NULL)) {
+        return session->may_read_ahead &&
+               session->client.query_used < SESSION_ROOM_MAX;
+    }
     return may_run(session) && !session->is_stalled;
 }
 
 bool
 session_is_awaiting(const struct session *session)
 {
-    return (session->client.flags & CLIENT_WAITING) ||
+    return (session->client.flags & (CLIENT_WAITING | CLIENT_BLOCKED)) ==
+               CLIENT_WAITING ||
            session->hold != HOLD_NONE || session->client.ops != NULL;
 }
 
@@ -310,18 +318,22 @@ has_enough_under_way(const struct client *client)
 /*
  * In a ring several commands of a client may be under way at once. Those that
  * speak of all data or change the connection wait until the ones before them
- * have ended: all without keys, but for a few that touch nothing.
+ * have ended: all without keys, but for a few that touch nothing. So does
+ * a command that may block.
  */
 static NOINLINE bool
 waits_behind(struct session *session, const struct cmd_env *env,
-             const struct cmd_spec *spec)
+             const struct parsed *next)
 {
+    const struct cmd_spec *spec = next->spec;
     const struct cmd_router *router = env->router;
     bool is_barrier = spec != NULL && (spec->key_shape == CMD_KEYS_NONE
                                            ? strcmp(spec->name, "ping") != 0 &&
                                                  strcmp(spec->name, "echo") != 0
                                            : is_about_own_copy(spec));
 
+    if (spec != NULL && (spec->flags & CMD_BLOCKING))
+        is_barrier = attempt_is_needed(spec, next->args, next->arg_count);
     if (!is_barrier && !env->limits.is_pipeline_strict &&
         !has_enough_under_way(&session->client) &&
         !router->is_full(router->self)) {
@@ -475,8 +487,7 @@ run_batch(struct session *session, struct cmd_env *env, struct reply *reply,
             kill_now(session);
             return STOPPED;
         }
-        if (UNLIKELY(client->ops != NULL) &&
-            waits_behind(session, env, next->spec)) {
+        if (UNLIKELY(client->ops != NULL) && waits_behind(session, env, next)) {
             return STOPPED;
         }
         if (LIKELY(next->has_key)) call.key = next->key;

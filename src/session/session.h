@@ -60,6 +60,7 @@ struct session {
     size_t out_largest; /* the largest reply since out was empty */
     int64_t out_soft_since_ms; /* over the soft limit since; 0: not */
     struct buf held;           /* what a WAITING command has already replied */
+    struct blocked *blocked;   /* its WAITING blocking command; node/ owns it */
     int64_t sleep_until_ms;    /* monotonic, of a WAITING sleeper; 0: none */
     bool is_closing;           /* flush, then close */
     bool is_draining;          /* a request was refused: input is discarded */
@@ -105,7 +106,8 @@ void session_input(struct session *session, struct cmd_env *env,
  */
 char *session_room(struct session *session, const struct cmd_env *env,
                    size_t *room);
-/* A reply is still to come, or may not leave yet. */
+/* A reply is still to come, or may not leave yet. A blocked client that waits
+ * for a key does not count: it may wait for ever. */
 bool session_is_awaiting(const struct session *session);
 /* False if it has something left to do without more input: it waits, or whole
  * commands do. Unsent output does not count. */

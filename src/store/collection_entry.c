@@ -147,6 +147,7 @@ put_indirect(struct store *store, struct found *found,
     object = entry_put(store, found, key, &draft);
     if (object == NULL) return NULL;
     found->slot->digest ^= entry_digest(key->hash, object);
+    listener_changed(store, key->hash);
     if (!store->needs_tidying[key->slot] &&
         (collection->overlay != NULL || collection->backlog != NULL ||
          image_fits_inline(collection))) {

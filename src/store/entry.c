@@ -411,6 +411,7 @@ entry_seal(struct store *store, struct found *found,
     object->check = object_checksum(object);
     found->slot->digest ^= entry_digest(key->hash, object);
     observer_write(store, key->slot, object);
+    listener_changed(store, key->hash);
 }
 
 /* True if only head and tail of the present value's memory have to change. */
@@ -590,6 +591,7 @@ entry_unlink(struct store *store, struct found *found, struct object *object,
     struct slot *slot = found->slot;
     uint32_t db = object_db(object);
 
+    listener_changed(store, hash);
     slot->digest ^= entry_digest(hash, object);
     slot->used--;
     if (UNLIKELY(slot->used == 0)) store->dbs[slot_index(store, slot)] = 0;

@@ -43,6 +43,14 @@ struct store_observer {
     void (*free)(struct store_observer *observer);
 };
 
+/* The listener of store.h is separate: it needs only the key. */
+static inline void
+listener_changed(const struct store *store, uint64_t key_hash)
+{
+    if (store->listener.changed != NULL)
+        store->listener.changed(store->listener.self, key_hash);
+}
+
 static inline void
 observer_write(struct store *store, uint32_t slot, struct object *object)
 {

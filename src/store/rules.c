@@ -12,6 +12,12 @@ store_set_rules(struct store *store, const struct store_rules *rules)
 }
 
 void
+store_set_listener(struct store *store, const struct store_listener *listener)
+{
+    store->listener = *listener;
+}
+
+void
 store_keep_siblings(struct store *store, bool keeps)
 {
     atomic_store(&store->keeps_siblings, keeps);

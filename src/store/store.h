@@ -220,6 +220,16 @@ struct store_rules {
 /* Unlocked. */
 void store_set_rules(struct store *store, const struct store_rules *rules);
 
+/* Told of every key that gets a new value or is removed, for whatever reason.
+ * Runs with the slot locked, and must not call the store. */
+struct store_listener {
+    void (*changed)(void *self, uint64_t key_hash);
+    void *self;
+};
+/* Call before other threads use the store. */
+void store_set_listener(struct store *store,
+                        const struct store_listener *listener);
+
 /* Callbacks into replica/, which owns the slots' tenures. The log stores them
  * with the entries, so that recovery can tell which versions were written in
  * tenure. Each runs with the slot locked. */

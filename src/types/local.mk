@@ -25,6 +25,14 @@ src_libkula_a_SOURCES += \
 	src/types/pool.h \
 	src/types/sequence.c \
 	src/types/sorted_set.c \
+	src/types/stream.c \
+	src/types/stream.h \
+	src/types/stream_block.c \
+	src/types/stream_block.h \
+	src/types/stream_group.c \
+	src/types/stream_group.h \
+	src/types/stream_id.c \
+	src/types/stream_id.h \
 	src/types/tree.c \
 	src/types/tree.h \
 	src/types/type_ops.h

@@ -156,3 +156,19 @@ tests_fuzz_fuzz_hll_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_fuzz_hll_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_hll_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
+
+check_PROGRAMS += tests/fuzz/replay_stream
+tests_fuzz_replay_stream_SOURCES = \
+	tests/fuzz/fuzz_stream.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_stream_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_stream_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/stream
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_stream
+tests_fuzz_fuzz_stream_SOURCES = tests/fuzz/fuzz_stream.c
+tests_fuzz_fuzz_stream_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_stream_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_stream_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif

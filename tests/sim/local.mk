@@ -28,6 +28,7 @@ check_PROGRAMS += tests/sim/ring_stories tests/sim/ring_swarm
 tests_sim_ring_stories_SOURCES = \
 	tests/sim/log_stories.c \
 	tests/sim/ring_stories.c \
+	tests/sim/ring_stories_blocking.c \
 	tests/sim/ring_stories_counters.c \
 	tests/sim/ring_stories_evict.c \
 	tests/sim/ring_stories_forget.c \

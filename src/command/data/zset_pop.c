@@ -1,6 +1,7 @@
 /*
  * Commands that pop the lowest or highest members of a sorted set.
  */
+#include "command/blocking.h"
 #include "command/data/elements.h"
 #include "command/families.h"
 
@@ -69,6 +70,7 @@ pop_first(struct cmd_call *call, const struct multi_pop *pop, bool is_nested)
         enum value_type type;
         uint64_t count;
 
+        if (!cmd_block_may_take(call, &key, TYPE_ZSET)) continue;
         if (!cmd_key_type(call, &key, &type))
             continue; /* cheaper than a handle */
         zset = cmd_open_write(call, &key, TYPE_ZSET);

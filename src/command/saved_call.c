@@ -1,0 +1,118 @@
+/*
+ * The keys of every blocking command are consecutive. A stream command has one
+ * ID for each key after them. BLMPOP and BZMPOP have their number before them.
+ */
+#include "command/saved_call.h"
+
+#include "base/memory.h"
+
+bool
+saved_call_init(struct saved_call *saved, const struct cmd_call *call)
+{
+    uint32_t count = call->arg_count, i;
+    size_t slices = 2 * (size_t)count + ATTEMPT_PREFIX_ARGS;
+    size_t size = slices * sizeof(struct bytes);
+    char *text;
+
+    for (i = 0; i < count; i++)
+        size += call->args[i].size;
+    *saved = (struct saved_call){
+        .spec = call->spec,
+        .args = mem_try(size),
+        .arg_count = count,
+        .first_key = call->key_args[0],
+        .key_count = attempt_is_move(call->spec) ? 1 : call->key_count,
+    };
+    if (saved->args == NULL) return false;
+    saved->attempt_args = saved->args + count;
+    text = (char *)(saved->args + slices);
+    for (i = 0; i < count; i++) {
+        saved->args[i] = bytes_of(text, call->args[i].size);
+        if (call->args[i].size > 0)
+            memcpy(text, call->args[i].data, call->args[i].size);
+        text += call->args[i].size;
+    }
+    for (i = 1; i < call->key_count; i++)
+        saved->spans_slots |= call->keys[i].slot != call->keys[0].slot;
+    return true;
+}
+
+void
+saved_call_deinit(struct saved_call *saved)
+{
+    uint32_t i;
+
+    for (i = 0; saved->rewritten != NULL && i < saved->arg_count; i++)
+        mem_free(saved->rewritten[i]);
+    mem_free(saved->rewritten);
+    mem_free(saved->args);
+}
+
+static uint32_t
+part_arg_count(const struct saved_call *saved, uint32_t part)
+{
+    if (part == SAVED_CALL_WHOLE) return saved->arg_count;
+    return attempt_is_gathering(saved->spec)
+               ? saved->first_key + 2
+               : saved->arg_count - saved->key_count + 1;
+}
+
+/* Map an argument of a part to the argument of the whole command. */
+static uint32_t
+whole_index(const struct saved_call *saved, uint32_t part, uint32_t at)
+{
+    if (part == SAVED_CALL_WHOLE || at < saved->first_key) return at;
+    if (at == saved->first_key) return at + part;
+    return at + saved->key_count - 1 +
+           (attempt_is_gathering(saved->spec) ? part : 0);
+}
+
+uint32_t
+saved_call_select(struct saved_call *saved, uint32_t part)
+{
+    struct bytes *args = saved->attempt_args + ATTEMPT_PREFIX_ARGS;
+    uint32_t count = part_arg_count(saved, part), at;
+
+    for (at = 0; at < count; at++)
+        args[at] = saved->args[whole_index(saved, part, at)];
+    if (part != SAVED_CALL_WHOLE && saved->spec->find_keys != NULL &&
+        !attempt_is_gathering(saved->spec))
+        args[saved->first_key - 1] = BYTES_LIT("1");
+    return ATTEMPT_PREFIX_ARGS + count;
+}
+
+static bool
+rewrite(struct saved_call *saved, uint32_t at, struct bytes value)
+{
+    char *copy;
+
+    if (saved->rewritten == NULL) {
+        size_t size = saved->arg_count * sizeof(*saved->rewritten);
+
+        saved->rewritten = mem_try(size);
+        if (saved->rewritten == NULL) return false;
+        memset(saved->rewritten, 0, size);
+    }
+    copy = mem_try_resize(saved->rewritten[at], value.size + 1);
+    if (copy == NULL) return false;
+    if (value.size > 0) memcpy(copy, value.data, value.size);
+    saved->rewritten[at] = copy;
+    saved->args[at] = bytes_of(copy, value.size);
+    return true;
+}
+
+bool
+saved_call_rewrite(struct saved_call *saved, uint32_t part,
+                   struct bytes rewrites)
+{
+    struct wire_reader reader = wire_reader(rewrites);
+    struct bytes value;
+    uint32_t at;
+
+    while (attempt_next_rewrite(&reader, &at, &value)) {
+        if (at < part_arg_count(saved, part) &&
+            !rewrite(saved, whole_index(saved, part, at), value))
+            return false;
+    }
+    return true;
+}

@@ -1,0 +1,52 @@
+#include "command/supply.h"
+
+#include "store/collection_view.h"
+#include "types/stream_group.h"
+
+enum value_type
+supply_type(enum wait_kind kind)
+{
+    if (kind == WAIT_LIST) return TYPE_LIST;
+    return kind == WAIT_SORTED_SET ? TYPE_ZSET : TYPE_STREAM;
+}
+
+static uint64_t
+count_entries(const struct collection *elements,
+              const struct wait_condition *condition, uint64_t limit)
+{
+    struct stream_group group;
+    struct stream stream;
+
+    stream_open(&stream, elements);
+    if (condition->kind == WAIT_ENTRY) {
+        return stream_count_after(
+            &stream, stream_id_decode(condition->detail.data), limit);
+    }
+    if (!stream_group_find(&stream, condition->detail, &group))
+        return SUPPLY_UNKNOWN;
+    return stream_count_after(&stream, group.last_id, limit);
+}
+
+uint64_t
+supply_count(struct store *store, const struct store_key *key,
+             const struct wait_condition *condition, uint64_t limit,
+             int64_t wall_ms)
+{
+    enum value_type type = supply_type(condition->kind);
+    const struct object *object =
+        store_get(store, key, STORE_NO_TOUCH | STORE_HEAD, wall_ms);
+    const struct collection *collection;
+    struct collection_view view;
+    uint64_t count;
+
+    if (object == NULL || object_type(object) != type)
+        return condition->kind == WAIT_GROUP ? SUPPLY_UNKNOWN : 0;
+    if (!object_is_readable(object))
+        object = store_get(store, key, STORE_NO_TOUCH, wall_ms);
+    if (object == NULL || !object_is_readable(object)) return SUPPLY_UNKNOWN;
+    collection = collection_view_open(&view, store, object);
+    count = type == TYPE_STREAM ? count_entries(collection, condition, limit)
+                                : collection_count(collection);
+    collection_view_close(&view);
+    return count;
+}

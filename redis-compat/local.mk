@@ -23,12 +23,14 @@ check_scripts += redis-compat/run-differ redis-compat/run-differ-ring \
 	redis-compat/run-clients-ring redis-compat/check-score
 sanitize_scripts += redis-compat/run-differ-short \
 	$(if $(filter 1,$(KULA_FULL)),redis-compat/run-differ-ring)
+check_scripts += $(if $(filter 1,$(KULA_FULL)),redis-compat/run-differ-five)
 check_long_scripts += redis-compat/run-differ-long \
 	redis-compat/run-differ-ring-long redis-compat/run-clients
 
 EXTRA_DIST += redis-compat/README redis-compat/DIFFERENCES \
 	redis-compat/run-differ redis-compat/run-differ-long \
 	redis-compat/run-differ-ring redis-compat/run-differ-ring-long \
+	redis-compat/run-differ-five \
 	redis-compat/run-clients redis-compat/run-clients-ring \
 	redis-compat/servers redis-compat/check-score \
 	redis-compat/grammar/README \

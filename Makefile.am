@@ -104,6 +104,7 @@ include tests/unit/resp/local.mk
 include tests/unit/bus/local.mk
 include tests/unit/log/local.mk
 include tests/unit/object/local.mk
+include tests/unit/types/local.mk
 include tests/unit/store/local.mk
 include tests/unit/persist/local.mk
 include tests/unit/pubsub/local.mk

@@ -20,7 +20,7 @@
 #include "support/disk.h"
 #include "support/scaled.h"
 #include "unit/bus/golden.h"
-#include "unit/store/ring.h"
+#include "unit/store/collections.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -42,6 +42,7 @@ enum kind {
     ONE_TAG = 4,    /* all keys in one slot */
     NO_TROUBLE = 8, /* the disk has room, and nothing expires */
     TIER = 16,      /* values leave memory for the disk */
+    COLLECTIONS = 32,
 };
 
 struct world {
@@ -139,7 +140,20 @@ static void
 change_key(struct world *world, struct store *store,
            const struct store_key *key)
 {
-    switch (roll(world, 8)) {
+    const struct object *object =
+        store_get(store, key, STORE_NO_TOUCH, world->wall_ms);
+    uint32_t choice = roll(world, 8);
+
+    if (object != NULL && object_is_collection(object)
+            ? choice == 3 || choice == 4 || roll(world, 4) > 0
+            : (world->kind & COLLECTIONS) && object == NULL && choice > 0) {
+        size_t most = world->kind & NO_TROUBLE ? 700 : VALUE_MAX;
+
+        change_collection(store, key, &world->rng,
+                          key->hash % 16 == 0 ? most : 20, world->wall_ms);
+        return;
+    }
+    switch (choice) {
     case 0:
     case 1:
     case 2: put(world, store, key); break;
@@ -306,6 +320,10 @@ write_anew(struct world *world)
     if (rewrite.since == 0) return;
     while (!rewrite_step(world->store, &rewrite, 5000)) {
         change(world);
+        if (world->kind & COLLECTIONS) { /* large values wait for room */
+            world->disk->errors[LOG_TASK_MAKE] = 0;
+            world->now_ms += 10;
+        }
         (void)disk_work(world->disk, world->log, world->now_ms);
     }
     log_rewrite_end(world->log);
@@ -401,6 +419,7 @@ load_part(struct world *world, struct store *store, uint32_t part,
         }
     }
     cr_assert(load.unknown == 0);
+    recovery_deinit(&load);
 }
 
 /* The footer's frames, of segments that have one; else all of them. */
@@ -438,6 +457,7 @@ load_short(struct world *world, struct store *store)
         }
     }
     cr_assert(load.unknown == 0);
+    recovery_deinit(&load);
 }
 
 /* What is over is dropped by both, however long ago that was. */
@@ -484,6 +504,14 @@ compare_entries(struct world *world, struct store *store, uint32_t slot)
                                       world->wall_ms, &a));
             cr_assert(store_record_of(store, slot, entries[i].hash,
                                       world->wall_ms, &b));
+            if (record_is_collection(&a)) { /* the forms may differ */
+                struct store_key key = key_of(store, &a);
+                uint64_t digest = contents_digest(store, &key, world->wall_ms);
+
+                cr_assert(digest ==
+                          contents_digest(world->store, &key, world->wall_ms));
+                continue;
+            }
             record_write(&x, &a);
             record_write(&y, &b);
             cr_assert(bytes_equal(buf_bytes(&x), buf_bytes(&y)));
@@ -660,6 +688,18 @@ CASE(journal, values_on_disk_alone_are_read_back_as_they_were)
 {
     live(ALONE | TIER);
     live(RING | TIER);
+}
+
+CASE(journal, collections_are_read_back_as_they_were)
+{
+    live(ALONE | COLLECTIONS);
+    live(RING | COLLECTIONS);
+}
+
+CASE(journal, collections_with_a_disk_tier_are_read_back_as_they_were)
+{
+    live(ALONE | TIER | COLLECTIONS);
+    live(RING | TIER | COLLECTIONS);
 }
 
 static size_t
@@ -935,6 +975,7 @@ load_from(struct history *history, uint64_t first, bool is_compared)
         }
     }
     cr_assert(load.unknown == 0);
+    recovery_deinit(&load);
     return store;
 }
 
@@ -975,6 +1016,11 @@ CASE(journal, what_is_cut_off_leaves_a_store_alone_as_it_was_then)
 CASE(journal, what_is_cut_off_leaves_a_store_in_a_ring_as_it_was_then)
 {
     live_moments(RING | SIBLINGS);
+}
+
+CASE(journal, what_is_cut_off_leaves_collections_as_they_were_then)
+{
+    live_moments(RING | COLLECTIONS);
 }
 
 static struct bytes

@@ -5,8 +5,10 @@ tests_unit_store_test_store_SOURCES = \
 	tests/support/disk.h \
 	tests/support/fault.c \
 	tests/support/fault.h \
+	tests/unit/store/collections.h \
 	tests/unit/store/make.h \
 	tests/unit/store/ring.h \
+	tests/unit/store/test_collections.c \
 	tests/unit/store/test_fault.c \
 	tests/unit/store/test_memory.c \
 	tests/unit/store/test_merge.c \

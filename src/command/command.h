@@ -357,6 +357,7 @@ struct cmd_env {
     struct rng rng;            /* for SPOP and the like; seeded by the node */
     struct cmd_limits limits;  /* cmd_env_refresh() */
     struct txn txn;            /* see collections.h */
+    struct buf outbox;         /* see outbox.h */
     struct cmd_recent recent;
     uint64_t ticks;         /* when the command before ended, this one began */
     struct store_key *keys; /* of the present command; owned, grows */

@@ -36,6 +36,7 @@ cmd_env_deinit(struct cmd_env *env)
     mem_free(env->keys);
     mem_free(env->key_args);
     buf_deinit(&env->scratch);
+    buf_deinit(&env->outbox);
     txn_deinit(&env->txn);
 }
 

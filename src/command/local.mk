@@ -80,6 +80,8 @@ src_libkula_a_SOURCES += \
 	src/command/multi.c \
 	src/command/multi.h \
 	src/command/multi_inside.h \
+	src/command/outbox.c \
+	src/command/outbox.h \
 	src/command/packed.c \
 	src/command/packed.h \
 	src/command/prefix.c \

@@ -1,0 +1,20 @@
+#include "command/outbox.h"
+
+#include "base/err.h"
+
+void
+outbox_take(struct cmd_env *env, size_t mark, struct buf *out)
+{
+    struct bytes added = buf_rest(&env->outbox, mark);
+
+    if (added.size > 0 && buf_reserve(out, added.size) == ERR_OK)
+        buf_must_add(out, added.data, added.size);
+    outbox_discard(env, mark);
+}
+
+void
+outbox_restore(struct cmd_env *env, struct bytes taken)
+{
+    if (taken.size > 0 && buf_reserve(&env->outbox, taken.size) == ERR_OK)
+        buf_must_add(&env->outbox, taken.data, taken.size);
+}

@@ -1,0 +1,33 @@
+/*
+ * outbox.h - messages and keyspace events that wait for their command.
+ *
+ * A handler sends nothing. It appends to its worker's outbox, which is emptied
+ * when the outermost command has taken effect. A transaction that is rolled
+ * back or staged must first discard or take what it added, and must not leave
+ * anything there while it is suspended.
+ */
+#ifndef COMMAND_OUTBOX_H
+#define COMMAND_OUTBOX_H
+
+#include "command/command.h"
+
+static inline size_t
+outbox_mark(const struct cmd_env *env)
+{
+    return env->outbox.used;
+}
+
+/* Drop what was added since the mark. */
+static inline void
+outbox_discard(struct cmd_env *env, size_t mark)
+{
+    if (mark < env->outbox.used) env->outbox.used = mark;
+}
+
+/* Move what was added since the mark to the end of `out`. The bytes are opaque
+ * and can be concatenated. They are lost if there is no memory. */
+void outbox_take(struct cmd_env *env, size_t mark, struct buf *out);
+/* Append taken bytes, on any worker of any node. They need not be trusted. */
+void outbox_restore(struct cmd_env *env, struct bytes taken);
+
+#endif

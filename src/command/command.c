@@ -18,6 +18,7 @@
 #include "command/gates.h"
 #include "command/key_locks.h"
 #include "command/multi.h"
+#include "command/nested.h"
 #include "persist/journal.h"
 
 static inline void
@@ -25,6 +26,10 @@ run_handler(struct cmd_call *call)
 {
     size_t start = call->reply->out.used;
 
+    if (UNLIKELY(call->spec->flags & CMD_NESTS)) {
+        nested_run(call);
+        return;
+    }
     call->spec->run(call);
     if (UNLIKELY(call->env->txn.is_open)) (void)cmd_commit(call, start);
 }

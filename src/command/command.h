@@ -58,6 +58,7 @@ enum cmd_flag { /* names as COMMAND INFO shows them, lower-cased */
                 CMD_ALLOW_BUSY = 1 << 17,
                 CMD_TOUCHES_ARBITRARY_KEYS = 1 << 18,
                 /* ours, never shown */
+                CMD_NESTS = 1 << 22,   /* see command/nested.h */
                 CMD_ATTEMPT = 1 << 23, /* see command/attempt.h */
                 CMD_WHOLE = 1 << 24,   /* walks the keyspace; locks by itself */
                 CMD_SUBCOMMANDS =

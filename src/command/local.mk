@@ -82,6 +82,8 @@ src_libkula_a_SOURCES += \
 	src/command/multi_inside.h \
 	src/command/outbox.c \
 	src/command/outbox.h \
+	src/command/nested.c \
+	src/command/nested.h \
 	src/command/packed.c \
 	src/command/packed.h \
 	src/command/prefix.c \

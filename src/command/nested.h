@@ -1,0 +1,46 @@
+/*
+ * nested.h - commands that run other commands, as scripts do.
+ *
+ * Such a command has CMD_NESTS in its row, and CMD_READONLY if it never writes.
+ * Its handler knows nothing of slots, locks or the ring. It may use any key,
+ * declared or not, and all that it does is isolated from other clients.
+ *
+ * The handler must follow three rules:
+ *
+ *   - It has no effect except through nested_call() and its reply, because it
+ *     may be undone and called again from the start.
+ *   - It is re-entrant. nested_call() and nested_pause() may suspend its stack
+ *     while the worker runs other commands, including other scripts.
+ *   - It keeps nothing in env->scratch across those two functions.
+ *
+ * A SELECT lasts until the handler returns.
+ */
+#ifndef COMMAND_NESTED_H
+#define COMMAND_NESTED_H
+
+#include "command/command.h"
+
+enum nested_result {
+    NESTED_DONE,
+    /* Return from the handler at once, without a reply. Its effects are undone.
+     */
+    NESTED_ABANDON,
+};
+
+/* Run one command for `outer`, and append its reply or error to `reply` in RESP
+ * `protocol`. Checks arity, CMD_NOSCRIPT, CMD_READONLY and maxmemory. */
+WARN_UNUSED enum nested_result nested_call(struct cmd_call *outer,
+                                           const struct bytes *args,
+                                           uint32_t count, int protocol,
+                                           struct buf *reply);
+/* Let a long handler give way to the event loop. Call it about every 100,000
+ * Lua instructions. */
+WARN_UNUSED enum nested_result nested_pause(struct cmd_call *outer);
+/* Undo all effects of `outer` so far. The handler then replies with an error.
+ */
+void nested_roll_back(struct cmd_call *outer);
+
+/* For the dispatcher: call the handler of a command with CMD_NESTS. */
+void nested_run(struct cmd_call *call);
+
+#endif

@@ -172,3 +172,19 @@ tests_fuzz_fuzz_stream_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_fuzz_stream_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_stream_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
+
+check_PROGRAMS += tests/fuzz/replay_collection
+tests_fuzz_replay_collection_SOURCES = \
+	tests/fuzz/fuzz_collection.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_collection_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_collection_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/collection
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_collection
+tests_fuzz_fuzz_collection_SOURCES = tests/fuzz/fuzz_collection.c
+tests_fuzz_fuzz_collection_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_collection_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_collection_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif

@@ -73,11 +73,12 @@ static inline bool
 add_to_digest(void *context, const struct element *element)
 {
     uint64_t *sums = context; /* the digest, and the rank in a list or 0 */
+    uint64_t score;
 
-    sums[0] +=
-        hash_mix(hash_mix(hash_plain(element->name),
-                          hash_plain(element->value) + sums[1]),
-                 (uint64_t)element->score + (uint64_t)element->expire_ms);
+    memcpy(&score, &element->score, sizeof(score));
+    sums[0] += hash_mix(hash_mix(hash_plain(element->name),
+                                 hash_plain(element->value) + sums[1]),
+                        score + (uint64_t)element->expire_ms);
     sums[1] += sums[1] != 0;
     return true;
 }

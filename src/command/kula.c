@@ -5,6 +5,7 @@
  * inside MULTI. KULA.SIBLINGS and KULA.RESOLVE are commands like GET and SET.
  */
 #include "command/admin.h"
+#include "command/data.h"
 #include "command/string_inside.h"
 
 #include "base/hash.h"
@@ -123,7 +124,7 @@ put_version(struct cmd_call *call, const struct store_key *key)
     const struct record *record = &sight.record;
     struct stamp floor;
     struct sibling_set set = {.count = 0};
-    uint32_t i, siblings;
+    uint32_t i, first, siblings;
     bool is_known;
 
     store_lock(call->store, key->slot);
@@ -143,9 +144,10 @@ put_version(struct cmd_call *call, const struct store_key *key)
     reply_bulk_str(reply, "floor");
     put_stamp(reply, floor);
     reply_bulk_str(reply, "vector");
-    reply_array(reply, is_known ? 1 + vector_count(record->vector) : 0);
+    first = vector_is_revocable(record->vector);
+    reply_array(reply, is_known ? 1 + vector_count(record->vector) - first : 0);
     if (is_known) put_dot(reply, dot_of(record));
-    for (i = 0; i < vector_count(record->vector); i++)
+    for (i = first; i < vector_count(record->vector); i++)
         put_dot(reply, vector_at(record->vector, i));
     sibling_set_add_encoded(&set, record->siblings);
     siblings = set.count;
@@ -260,6 +262,12 @@ kula_siblings(struct cmd_call *call)
     if (!store_record(call->store, &call->key, call->wall_ms, &record) ||
         record.kind != RECORD_VALUE) {
         reply_array(call->reply, 0);
+        return;
+    }
+    if (record.form == FORM_INLINE ||
+        (record.form == FORM_INDIRECT &&
+         collection_type(record.source) != TYPE_BYTES)) {
+        data_wrong_type(call);
         return;
     }
     sibling_set_add_encoded(&set, record.siblings);

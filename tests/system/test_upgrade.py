@@ -16,6 +16,7 @@ from harness import SERVER, TIMEOUT, TOP, pairs, run, wait_for
 from steady_load import SteadyLoad
 
 RELEASE = "1b8e980"
+LEVEL = 3
 
 
 @pytest.fixture(scope="module")
@@ -51,8 +52,8 @@ def restore(node, fixture, tmp_path):
 def finalize(nodes):
     wait_for(lambda: nodes[0].call("KULA.FEATURE", "RAISE"), "the raise")
     for node in nodes:
-        wait_for(lambda: feature(node)["level"] == 2, "the new level")
-        assert "\nversion 2\n" in (node.dir / "kula.node").read_text()
+        wait_for(lambda: feature(node)["level"] == LEVEL, "the new level")
+        assert f"\nversion {LEVEL}\n" in (node.dir / "kula.node").read_text()
 
 
 def test_new_ring_starts_at_the_highest_level(start_node):
@@ -68,8 +69,11 @@ def test_old_ring_keeps_its_level_until_raised(make_node, tmp_path):
     identity = (node.dir / "kula.node").read_text()
     assert feature(node.start().restart())["level"] == 1
     assert (node.dir / "kula.node").read_text() == identity
+    with pytest.raises(redis.ResponseError, match="upgrade finalize"):
+        node.call("HSET", "new hash", "field", "value")
     finalize([node])
-    assert feature(node.restart())["level"] == 2
+    assert node.call("HSET", "new hash", "field", "value") == 1
+    assert feature(node.restart())["level"] == LEVEL
     assert node.call("GET", "text") == "changed"
 
 

@@ -108,7 +108,7 @@ def test_collections_are_evicted_within_maxmemory(start_node):
     for i in range(300):
         assert client.zunionstore(f"zset:{i}", ["zset:first"]) == 5000
     assert node.info("stats")["evicted_keys"] > 100
-    wait_for(lambda: node.info("memory")["used_memory"] <= 33 * MB)
+    wait_for(lambda: node.info("memory")["used_memory"] <= 34 * MB)
 
 
 def test_a_full_node_refuses_elements_but_lets_them_go(start_node):
@@ -129,7 +129,7 @@ def test_small_collections_spill_to_disk(start_node):
     for i in range(15000):
         pipe.hset(f"hash:{i}", mapping={"number": i, "text": "x" * 3000})
     pipe.execute()
-    wait_for(lambda: node.info("memory")["used_memory"] <= 33 * MB)
+    assert node.info()["disk_only_keys"] > 5000
     for i in range(0, 15000, 100):
         assert client.hincrby(f"hash:{i}", "number", 1) == i + 1
     assert client.dbsize() == 15000

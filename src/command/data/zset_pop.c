@@ -71,8 +71,11 @@ pop_first(struct cmd_call *call, const struct multi_pop *pop, bool is_nested)
         uint64_t count;
 
         if (!cmd_block_may_take(call, &key, TYPE_ZSET)) continue;
-        if (!cmd_key_type(call, &key, &type))
-            continue; /* cheaper than a handle */
+        /* Opening every absent key would take quadratic time. */
+        if (!cmd_block_may_take(call, &key, TYPE_ZSET) ||
+            !cmd_key_type(call, &key, &type)) {
+            continue;
+        }
         zset = cmd_open_write(call, &key, TYPE_ZSET);
         if (zset == NULL) return true;
         count = min_u64((uint64_t)pop->count, collection_count(zset));
@@ -94,6 +97,46 @@ run_zmpop(struct cmd_call *call)
 
     if (arguments_multi_pop(call, 1, "min", "max", &request))
         (void)pop_first(call, &request, true);
+}
+
+static void
+run_bzmpop(struct cmd_call *call)
+{
+    struct multi_pop request;
+    int64_t timeout_ms;
+
+    if (arguments_multi_pop(call, 2, "min", "max", &request) &&
+        cmd_timeout_arg(call, 1, &timeout_ms) &&
+        !pop_first(call, &request, true)) {
+        cmd_block(call, timeout_ms);
+    }
+}
+
+static void
+pop_or_block(struct cmd_call *call, bool is_max)
+{
+    struct multi_pop request = {.first_key = 1,
+                                .key_count = call->arg_count - 2,
+                                .is_second_end = is_max,
+                                .count = 1};
+    int64_t timeout_ms;
+
+    if (cmd_timeout_arg(call, call->arg_count - 1, &timeout_ms) &&
+        !pop_first(call, &request, false)) {
+        cmd_block(call, timeout_ms);
+    }
+}
+
+static void
+run_bzpopmin(struct cmd_call *call)
+{
+    pop_or_block(call, false);
+}
+
+static void
+run_bzpopmax(struct cmd_call *call)
+{
+    pop_or_block(call, true);
 }
 
 /* clang-format off */
@@ -125,6 +168,33 @@ const struct cmd_spec cmd_zset_pop_table[] = {
      .complexity = "O(log N) per member",
      .summary = "Pops from the first sorted set that has members.",
      .syntax = "numkeys key [key ...] <MIN | MAX> [COUNT count]"},
+    {.name = "bzmpop", .group = "sorted-set",
+     .args_min = 5, .args_max = CMD_ARGS_ANY,
+     .flags = CMD_WRITE | CMD_BLOCKING | CMD_MOVABLEKEYS,
+     .find_keys = arguments_keys_counted_at_2,
+     .run = run_bzmpop, .acl = "write sortedset slow blocking",
+     .since = "7.0.0",
+     .complexity = "O(log N) per member",
+     .summary = "As ZMPOP, but waits for a member.",
+     .syntax = "timeout numkeys key [key ...] <MIN | MAX> [COUNT count]"},
+    {.name = "bzpopmin", .group = "sorted-set",
+     .args_min = 3, .args_max = CMD_ARGS_ANY,
+     .flags = CMD_WRITE | CMD_NOSCRIPT | CMD_BLOCKING | CMD_FAST,
+     .key_first = 1, .key_last = -2, .key_step = 1,
+     .run = run_bzpopmin, .acl = "write sortedset fast blocking",
+     .key_spec = "RW access delete", .since = "5.0.0",
+     .complexity = "O(log N)",
+     .summary = "Pops the lowest-scoring member, or waits for one.",
+     .syntax = "key [key ...] timeout"},
+    {.name = "bzpopmax", .group = "sorted-set",
+     .args_min = 3, .args_max = CMD_ARGS_ANY,
+     .flags = CMD_WRITE | CMD_NOSCRIPT | CMD_BLOCKING | CMD_FAST,
+     .key_first = 1, .key_last = -2, .key_step = 1,
+     .run = run_bzpopmax, .acl = "write sortedset fast blocking",
+     .key_spec = "RW access delete", .since = "5.0.0",
+     .complexity = "O(log N)",
+     .summary = "Pops the highest-scoring member, or waits for one.",
+     .syntax = "key [key ...] timeout"},
     {.name = NULL},
 };
 /* clang-format on */

@@ -70,9 +70,12 @@ CASE(zset, pops_nest_their_replies_as_redis_does)
     play_use_resp3();
     play("ZPOPMIN z", "*2 $1 a ,1");
     play("ZPOPMAX z 1", "*1 *2 $1 e ,5");
-    play("ZREM z b", ":1");
+    play("BZPOPMIN none z 0", "*3 $1 z $1 b ,2");
     play("ZMPOP 2 none z MAX COUNT 9", "*2 $1 z *2 *2 $1 d ,4 *2 $1 c ,3");
     play("ZMPOP 1 z MIN", "_");
+    play("MULTI", "+OK");
+    play("BZMPOP 0 1 z MIN", "+QUEUED");
+    play("EXEC", "*1 _");
     play_end();
 }
 

@@ -13,6 +13,8 @@ enum {
     /* Ample for a few round trips, and far less than the time between probes:
      * what happens within it was caused by a wake-up. */
     PROMPT_MS = 150,
+    /* For a pass over many keys. A lost wake-up would still take longer. */
+    DRAIN_MS = WAITERS_TURN_MS - 100,
     RECOVERY_MS = 12000,
     CLIENTS = 10,
 };
@@ -42,9 +44,8 @@ on_bytes(void *context, struct sim_conn *conn, struct bytes bytes)
     buf_must_add(&waiting->got, bytes.data, bytes.size);
 }
 
-/* Send an inline command, and give it time to block. */
 static struct waiting *
-send_from(struct sim *sim, uint32_t node, uint32_t worker, const char *line)
+send_inline(struct sim *sim, uint32_t node, uint32_t worker, const char *line)
 {
     struct waiting *waiting = mem_must_zero(sizeof(*waiting));
 
@@ -52,6 +53,15 @@ send_from(struct sim *sim, uint32_t node, uint32_t worker, const char *line)
     waiting->conn = sim_connect(sim, node, worker, waiting, NULL, on_bytes);
     sim_send(sim, waiting->conn, bytes_str(line));
     sim_send(sim, waiting->conn, BYTES_LIT("\r\n"));
+    return waiting;
+}
+
+/* Send a command, and give it time to block. */
+static struct waiting *
+send_from(struct sim *sim, uint32_t node, uint32_t worker, const char *line)
+{
+    struct waiting *waiting = send_inline(sim, node, worker, line);
+
     (void)sim_run_for(sim, PROMPT_MS);
     return waiting;
 }
@@ -329,8 +339,30 @@ CASE(blocking, a_cut_off_waiter_takes_nothing_and_holds_nobody_up)
     sim_free(sim);
 }
 
-/* The attempt waits for a primary when its client goes. */
-CASE(blocking, an_attempt_ends_with_its_client)
+CASE(blocking, a_client_stays_blocked_while_a_single_node_becomes_a_ring)
+{
+    struct sim_ring ring = SLOPPY;
+    struct waiting *client;
+    struct sim *sim;
+    uint32_t node;
+
+    ring.seeds = ring.started = 1;
+    sim = sim_new(&(struct sim_config){
+        .seed = 412, .nodes = NODES, .workers = 2, .ring = &ring});
+    SAYS_SOON(sim, 0, "LLEN h", ":0\r\n");
+    client = send_from(sim, 0, 1, "BLPOP " QUEUES " 0");
+    for (node = 1; node < NODES; node++)
+        sim_start(sim, node);
+    becomes_quiet(sim, NODES, QUIET_MS);
+    STAYS_BLOCKED(client, WAITERS_LEASE_MS);
+    SAYS(sim, 4, "RPUSH h job", ":1\r\n");
+    GETS(client, DRAIN_MS, "*2 $1 h $3 job");
+    sim_free(sim);
+}
+
+/* Send a BLPOP whose attempt has to wait for the new primary's tenure. */
+static void
+pop_during_failover(bool hangs_up)
 {
     struct sim *sim = five_nodes(411);
     uint32_t owners[3];
@@ -339,15 +371,25 @@ CASE(blocking, an_attempt_ends_with_its_client)
     owners_of(sim, NODES, "q", owners);
     SAYS(sim, 0, "RPUSH q job", ":1\r\n");
     becomes_quiet(sim, NODES, QUIET_MS);
-    sim_slow(sim, owners[2], owners[1], 200);
+    sim_slow(sim, owners[2], owners[1], 100);
     sim_crash(sim, owners[0], false);
     (void)sim_run_for(sim, 20);
-    client = send_from(sim, owners[1], 0, "BLPOP q 0");
-    cr_assert(eq(str, got(client), ""));
-    hang_up(client);
+    client = send_inline(sim, owners[1], 0, "BLPOP q 0");
+    STAYS_BLOCKED(client, 10);
+    if (hangs_up) {
+        hang_up(client);
+    } else {
+        GETS(client, RECOVERY_MS, "*2 $1 q $3 job");
+    }
     (void)sim_run_for(sim, RECOVERY_MS);
-    SAYS(sim, owners[1], "LLEN q", ":1\r\n");
+    SAYS(sim, owners[1], "LLEN q", hangs_up ? ":1\r\n" : ":0\r\n");
     sim_free(sim);
+}
+
+CASE(blocking, an_attempt_ends_with_its_client)
+{
+    pop_during_failover(false);
+    pop_during_failover(true);
 }
 
 /* ---- many producers and consumers ---- */
@@ -448,12 +490,12 @@ run_queue(uint64_t seed, bool has_faults)
         is_pushed[i] =
             sim_call(sim, (uint32_t)rng_below(rng, NODES), line)[0] == ':';
         if (rng_below(rng, 10) > 0) continue;
-        (void)sim_run_for(sim, PROMPT_MS);
+        (void)sim_run_for(sim, DRAIN_MS);
         cr_assert(has_faults || ledger.taken_count == i + 1,
                   "seed %llu: a wake-up was lost", (unsigned long long)seed);
     }
     sim_heal(sim);
-    (void)sim_run_for(sim, has_faults ? RECOVERY_MS : PROMPT_MS);
+    (void)sim_run_for(sim, has_faults ? RECOVERY_MS : DRAIN_MS);
     SAYS(sim, 0, "EXISTS a b c", ":0\r\n");
     for (i = 0; i < JOBS; i++)
         missing += is_pushed[i] && ledger.taken[i] == 0;

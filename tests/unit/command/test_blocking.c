@@ -3,6 +3,11 @@
  */
 #include "talk.h"
 
+#include "base/rng.h"
+#include "command/attempt.h"
+#include "node/blocked.h"
+#include "unit/bus/golden.h"
+
 #define POPPED(key, value) "*2\r\n$1\r\n" key "\r\n$1\r\n" value "\r\n"
 #define NIL "*-1\r\n"
 
@@ -253,5 +258,133 @@ CASE(blocking, a_skipped_reply_stays_skipped)
     says("RPUSH k a");
     HEARS(waiter, "");
     HEARS(waiter, ":0\r\n");
+    talk_free(talk);
+}
+
+static int allocations_left;
+
+static bool
+fail_one(size_t size)
+{
+    (void)size;
+    return allocations_left-- == 0;
+}
+
+/* The client gets an error, is disconnected, or is served by its probe. */
+CASE(blocking, a_failed_allocation_strands_no_client)
+{
+    int skipped = 0;
+
+    do {
+        struct session *waiter;
+        bool is_refused;
+
+        talk = talk_new(NULL);
+        waiter = talk_open(talk, "127.0.0.1:50001");
+        allocations_left = skipped++;
+        mem_set_fault(fail_one);
+        is_refused =
+            *talk_as(talk, waiter, "XREAD BLOCK 0 STREAMS s $") == '-' ||
+            waiter->is_closing || (waiter->client.flags & CLIENT_KILLED);
+        mem_set_fault(NULL);
+        says("XADD s 1-1 f v");
+        talk_later(talk, 1000);
+        if (!is_refused) HEARS_OF(waiter, "1-1");
+        talk_free(talk);
+    } while (allocations_left < 0);
+    cr_expect(gt(int, skipped, 5));
+}
+
+/* ---- what other nodes send ---- */
+
+/* Run a command as an attempt of waiter 0x0807 on worker 1 of node 2. */
+static struct buf
+run_attempt(const struct bytes *command, uint32_t count, size_t header_size)
+{
+    struct attempt attempt = {.id = {0x0807, 2, 1}, .ticket = 9};
+    struct cmd_env *env = node_shared(talk->node)->envs;
+    char header[ATTEMPT_HEADER_BYTES];
+    struct bytes args[16];
+    struct reply reply;
+    struct cmd_call call = {
+        .env = env,
+        .client = &talk->session->client,
+        .spec = attempt_wrap(&attempt, cmd_find(command, count), header, args),
+        .args = args,
+        .arg_count = ATTEMPT_PREFIX_ARGS + count,
+        .reply = &reply,
+        .store = env->shared->store,
+        .wall_ms = env->wall_ms,
+    };
+
+    memcpy(args + ATTEMPT_PREFIX_ARGS, command, count * sizeof(*command));
+    args[1].size = header_size;
+    reply_init(&reply);
+    reply_raw(&reply, args[1]);
+    cr_assert(cmd_execute(&call, false));
+    return reply.out;
+}
+
+CASE(blocking, an_attempt_and_its_notice_match_the_golden_file)
+{
+    const struct bytes read[] = {BYTES_LIT("XREAD"),   BYTES_LIT("BLOCK"),
+                                 BYTES_LIT("500"),     BYTES_LIT("STREAMS"),
+                                 BYTES_LIT("nothing"), BYTES_LIT("$")};
+    struct buf both;
+
+    talk = talk_new(NULL);
+    both = run_attempt(read, ARRAY_LEN(read), ATTEMPT_HEADER_BYTES);
+    cr_expect(golden_is("attempt", buf_bytes(&both)));
+    buf_deinit(&both);
+    talk_free(talk);
+}
+
+CASE(blocking, a_malformed_attempt_gets_an_error)
+{
+    const struct bytes pop[] = {BYTES_LIT("BLPOP"), BYTES_LIT("k"),
+                                BYTES_LIT("0")};
+    const struct bytes other[] = {BYTES_LIT("LPOP"), BYTES_LIT("k")};
+    struct buf replies[3];
+    size_t i;
+
+    talk = talk_new(NULL);
+    replies[0] = run_attempt(pop, 3, ATTEMPT_HEADER_BYTES - 1);
+    replies[1] = run_attempt(pop, 2, ATTEMPT_HEADER_BYTES);
+    replies[2] = run_attempt(other, 2, ATTEMPT_HEADER_BYTES);
+    for (i = 0; i < ARRAY_LEN(replies); i++) {
+        cr_expect(memmem(replies[i].data, replies[i].used, "-ERR malformed",
+                         14) != NULL);
+        buf_deinit(&replies[i]);
+    }
+    ANSWER_HAS(talk, "KULA.ATTEMPT x BLPOP k 0", "unknown command");
+    talk_free(talk);
+}
+
+CASE(blocking, a_cancel_letter_withdraws_a_waiter_and_junk_does_not)
+{
+    const struct bytes pop[] = {BYTES_LIT("BLPOP"), BYTES_LIT("k"),
+                                BYTES_LIT("0")};
+    struct buf letter = golden_read("mail-cancel"), reply;
+    struct rng rng = {1};
+    size_t i, at;
+
+    talk = talk_new(NULL);
+    reply = run_attempt(pop, ARRAY_LEN(pop), ATTEMPT_HEADER_BYTES);
+    for (i = 0; i < 2000; i++) {
+        char junk[32];
+
+        memcpy(junk, letter.data, letter.used);
+        at = 1 + rng_below(&rng, letter.used - 1);
+        junk[at] ^= (char)(1 + rng_below(&rng, 255));
+        junk[0] = (char)(i % 2 ? rng_below(&rng, 256) : 0);
+        blocked_read_mail(talk->worker, bytes_of(junk, letter.used));
+        blocked_read_mail(talk->worker, bytes_of(letter.data, at));
+        worker_turn_end(talk->worker);
+    }
+    ANSWER_HAS(talk, "INFO clients", "total_blocking_keys:1\r\n");
+    blocked_read_mail(talk->worker, buf_bytes(&letter));
+    ANSWER_HAS(talk, "INFO clients", "total_blocking_keys:0\r\n");
+    buf_deinit(&letter);
+    buf_deinit(&reply);
     talk_free(talk);
 }

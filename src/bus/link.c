@@ -317,7 +317,8 @@ link_tick(struct link *link, int64_t now_ms, int64_t wall_ms)
     /* how long it may take to connect is the connection's business */
     if (link->state == LINK_NEW && link->is_caller) return;
     if (link->state != LINK_OPEN) {
-        if (now_ms - link->opened_ms < LINK_GREETING_MS) return;
+        if (now_ms - link->opened_ms < LINK_GREETING_MS + link->grace_ms)
+            return;
         handshake_refuse(link, LINK_REFUSED_TIME, NULL, wall_ms);
         link->refusal = LINK_REFUSED_TIME;
         return;

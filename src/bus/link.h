@@ -95,6 +95,7 @@ struct link {
     struct buf out;      /* to be sent */
     size_t out_at;
     size_t out_largest; /* frame since all was sent */
+    int64_t grace_ms; /* added to the limits on silence and on the handshake */
     int64_t patient_ms; /* monotonic: until then the peer may be busy with what
                          * it was sent, and silence says nothing */
     size_t batch;       /* where in `out` the batch begins that is not ended */

@@ -90,7 +90,8 @@ static bool
 is_answering(const struct coord *coord, const struct coord_link *link)
 {
     return coord_link_to(coord, link->number) == link->link &&
-           link_silence_ms(link->link, coord_now(coord)) < LINK_SILENT_MS &&
+           link_silence_ms(link->link, coord_now(coord)) <
+               LINK_SILENT_MS + link->link->grace_ms &&
            link_unsent(link->link) <= COPIES_UNSENT_MOST &&
            link->full_until_ms <= coord_now(coord);
 }

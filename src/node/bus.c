@@ -705,9 +705,10 @@ static void
 check_silence(struct worker *worker, struct bus_link *link)
 {
     int64_t silent_ms = link_silence_ms(&link->link, worker->env->now_ms);
+    int64_t limit_ms = LINK_SILENT_MS + link->link.grace_ms;
 
-    if (silent_ms < LINK_SILENT_MS) {
-        int64_t then_ms = worker->env->now_ms + LINK_SILENT_MS - silent_ms;
+    if (silent_ms < limit_ms) {
+        int64_t then_ms = worker->env->now_ms + limit_ms - silent_ms;
 
         link->is_silent = false;
         if (silent_ms > 0 && then_ms < worker->bus->wake_ms)
@@ -720,7 +721,8 @@ check_silence(struct worker *worker, struct bus_link *link)
         ring_unreachable(worker, link->peer);
     }
     link->is_silent = true;
-    if (silent_ms >= BUS_DEAD_MS) bus_break(worker, link, "silent");
+    if (silent_ms >= BUS_DEAD_MS + link->link.grace_ms)
+        bus_break(worker, link, "silent");
 }
 
 void
@@ -756,14 +758,28 @@ drop_removed(struct worker *worker, struct bus_link *link)
         link_break(&link->link, "the ring removed this node");
 }
 
+/* LINK_SILENT_MS suits the default timeouts. It grows in proportion if both are
+ * raised, or a slow node would lose its tenures although requests may wait. */
+static int64_t
+grace_ms(const struct ring *ring)
+{
+    int64_t limit_ms = (int64_t)min_u64(
+        (uint64_t)upkeep_setting(ring, SETTING_QUORUM_TIMEOUT_MS) * 2 / 5,
+        (uint64_t)upkeep_setting(ring, SETTING_NODE_TIMEOUT_MS) * 2 / 15);
+
+    return limit_ms > LINK_SILENT_MS ? limit_ms - LINK_SILENT_MS : 0;
+}
+
 void
 bus_tick(struct worker *worker)
 {
     struct cmd_env *env = worker->env;
+    int64_t grace = grace_ms(worker->node->ring);
     struct bus_link *link;
 
     for (link = worker->bus->links; link != NULL; link = link->next) {
         if (link->link.state == LINK_BROKEN) continue;
+        link->link.grace_ms = grace;
         link_tick(&link->link, env->now_ms, env->wall_ms);
         if (bus_is_open(link) && link->peer != NULL && link->peer->is_gone)
             drop_removed(worker, link);

@@ -127,7 +127,9 @@ struct keeper {
     int64_t partitioned_ms; /* until when may_be_partitioned holds */
     int64_t freed_ms;       /* the step that freed_entries counts for */
     uint32_t freed_entries;
-    bool is_served_new, has_waited;
+    bool is_served_new;
+    int64_t partial_ms; /* a join announces no part of its slots before then */
+    uint32_t partial_waits;
     struct ask asks[ASKS_MAX];
     uint32_t ask_count;
     struct keeper_status status;

@@ -5,7 +5,10 @@
 #include "replica/keeper_state.h"
 #include "replica/replica.h"
 
-enum { PUBLISH_MS = 1000 }; /* least time between announcements */
+enum {
+    PUBLISH_MS = 1000, /* least time between announcements */
+    DOUBLINGS_MAX = 4,
+};
 
 /* Somebody who isn't DOWN is on its way into a list: it may be our turn after.
  * Who can only not be reached may go on there. */
@@ -43,6 +46,23 @@ is_with_most(const struct keeper *keeper)
     return 2 * reached > keeper->peer_count + 1;
 }
 
+/* Each announcement changes the map, which costs every node a pass over all
+ * slots and restarts the comparisons. A slow node that announced every second
+ * would have little time left to fill slots, so the intervals grow. */
+static void
+defer_partial(struct keeper *keeper)
+{
+    keeper->partial_ms =
+        keeper->now_ms +
+        (PUBLISH_MS << min_u64(keeper->partial_waits++, DOUBLINGS_MAX));
+}
+
+static bool
+is_partial_due(const struct keeper *keeper)
+{
+    return keeper->partial_waits > 0 && keeper->now_ms >= keeper->partial_ms;
+}
+
 void
 publish_served(struct keeper *keeper)
 {
@@ -71,13 +91,13 @@ publish_served(struct keeper *keeper)
               (ring_map_owned(map, replica->self) > 0 ||
                ring_map_holds_none(map, replica->self));
     if (is_done || (keeper->is_served_new && served > 0 &&
-                    (filling == 0 || keeper->has_waited))) {
+                    (filling == 0 || is_partial_due(keeper)))) {
         keeper->effects.served(keeper->effects.self, bits, is_done);
         keeper->publish_ms = keeper->now_ms + PUBLISH_MS;
         keeper->is_served_new = false;
-        keeper->has_waited = true;
-    } else if (!keeper->has_waited && filling > 0 && served > 0) {
-        keeper->has_waited = true; /* a second's worth in one piece */
+        defer_partial(keeper);
+    } else if (keeper->partial_waits == 0 && filling > 0 && served > 0) {
+        defer_partial(keeper);
         keeper->publish_ms = keeper->now_ms + PUBLISH_MS;
     }
     mem_free(bits);

@@ -388,6 +388,7 @@ def copied(ring):
         print("a copied data directory:", own[0],
               [named(n, count) for n, count in zip(ring.nodes, lines)],
               flush=True)
+        wait_until(lambda: "-LOADING" not in str(node.ask("GET", "kept:1")))
         reply = node.ask("GET", "kept:1")
         check(isinstance(reply, str) and reply.startswith("-DUPLICATE "),
               "the copy serves nobody", reply)

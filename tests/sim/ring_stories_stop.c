@@ -218,6 +218,45 @@ CASE(stop, shutdown_timeout_and_now_bound_the_wait)
     sim_free(sim);
 }
 
+CASE(stop, raised_timeouts_let_a_slow_primary_keep_its_tenures)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 1);
+    uint32_t node = primary_of(sim, 0, 3, "k"), other = (node + 1) % 3;
+    uint64_t taken = atomic_load(&sim_replica(sim, other)->tenures_taken);
+
+    sim_set_setting(sim, SETTING_QUORUM_TIMEOUT_MS, "10000");
+    sim_set_setting(sim, SETTING_NODE_TIMEOUT_MS, "60000");
+    (void)sim_run_for(sim, 1000);
+    sim_pause(sim, node, sim_now_ms(sim) + 3000);
+    SAYS(sim, other, "APPEND k v", ":1\r\n");
+    cr_assert(atomic_load(&sim_replica(sim, other)->tenures_taken) == taken);
+    sim_free(sim);
+}
+
+/* The write's acknowledgements take over 200 ms. An election meanwhile would
+ * end the tenure under it. */
+CASE(stop, the_next_primary_waits_for_a_slow_handover)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 905);
+    uint32_t owners[3], i;
+    struct replica *heir;
+    uint32_t slot = store_key(sim_store(sim, 0), 0, BYTES_LIT("k")).slot;
+
+    owners_of(sim, 3, "k", owners);
+    heir = sim_replica(sim, owners[1]);
+    SAYS(sim, owners[0], "APPEND k a", ":1\r\n");
+    for (i = 1; i < 3; i++)
+        sim_slow(sim, owners[i], owners[0], 220);
+    sim_say(sim, owners[0], 1, "APPEND k b\r\n");
+    sim_say(sim, owners[0], 0, "SHUTDOWN\r\n");
+    (void)sim_run_for(sim, 200);
+    cr_assert(replica_primary(heir, ring_map_list(replica_map(heir), slot)) ==
+              heir->self);
+    cr_assert(heir->slots[slot].promised_to != heir->self);
+    cr_assert_str_eq(sim_hear(sim, owners[0], 1, 1), ":2\r\n");
+    sim_free(sim);
+}
+
 CASE(stop, abort_cancels_the_handover)
 {
     struct sim *sim = two_worker_ring(&SLOPPY, 3, 1);

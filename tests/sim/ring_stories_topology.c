@@ -5,6 +5,7 @@
 
 #include "member/layout.h"
 #include "sim/inside.h"
+#include "topology/scale_policy.h"
 
 #include <stdio.h>
 
@@ -420,6 +421,65 @@ CASE(topology, a_spare_holds_slots_only_while_promoted)
     becomes_quiet(sim, 4, QUIET_MS);
     cr_assert(store_count(sim_store(sim, 3), 0) == 0);
     ends_with(sim, 4);
+}
+
+/* The autoscaler could otherwise take the newcomer for a spare. */
+CASE(topology, a_successor_cannot_be_promoted_before_it_replaces)
+{
+    struct sim_ring ring = SLOPPY;
+    struct sim *sim = filled_ring(&ring, 3, NULL);
+    struct member_view view;
+
+    restart(sim, 2, true);
+    while (!members_by_number(sim_members(sim, 0), 4, &view) &&
+           sim_now_ms(sim) < UP_MS)
+        (void)sim_run_for(sim, 10);
+    REJECTS(sim, 0, "PROMOTE 4", "is about to replace");
+    ends_with(sim, 3);
+}
+
+CASE(topology, resetstat_does_not_inflate_the_gossiped_request_rate)
+{
+    struct sim_ring ring = SLOPPY;
+    struct sim *sim = filled_ring(&ring, 3, NULL);
+    struct members *members = sim_members(sim, 0);
+    struct member_view view;
+    uint32_t i;
+
+    (void)sim_run_for(sim, 2000);
+    SAYS(sim, 0, "CONFIG RESETSTAT", "+OK\r\n");
+    for (i = 0; i < 20; i++) {
+        (void)sim_run_for(sim, 100);
+        cr_assert(
+            members_by_number(members, members_self_number(members), &view));
+        cr_assert(lt(u64, view.extras->gauges[SCALE_OPS], 10));
+    }
+    sim_free(sim);
+}
+
+CASE(topology, a_slow_join_changes_the_map_ever_less_often)
+{
+    struct sim_ring ring = SLOPPY;
+    struct sim *sim;
+    uint64_t hash = 0;
+    uint32_t maps = 0, i;
+
+    ring.started = ring.seeds = 1;
+    sim = sim_new(&(struct sim_config){
+        .seed = 1, .nodes = 2, .slots = 16384, .ring = &ring});
+    becomes_quiet(sim, 1, UP_MS);
+    sim_slow(sim, 0, 1, 200);
+    sim_start(sim, 1);
+    for (i = 0; i < 300; i++) {
+        uint64_t now = ring_map_hash(replica_map(sim_replica(sim, 0)));
+
+        maps += now != hash;
+        hash = now;
+        (void)sim_run_for(sim, 100);
+    }
+    cr_assert(le(u32, maps, 10));
+    becomes_quiet(sim, 2, UP_MS);
+    sim_free(sim);
 }
 
 CASE(topology, a_spare_does_not_found_the_ring)

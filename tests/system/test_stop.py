@@ -16,7 +16,7 @@ def is_safe(node):
     pytest.param(5, 20, "yes", marks=pytest.mark.full)])
 def test_restarts_under_load(start_ring, nodes, restarts, appendonly):
     ring = start_ring(nodes, "--appendonly", appendonly,
-                      "--shutdown-timeout", 60)
+                      "--shutdown-timeout", 60, "--node-timeout-ms", 60000)
     with SteadyLoad(ring) as load:
         for turn in range(restarts):
             node = ring[turn % nodes]

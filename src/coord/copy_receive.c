@@ -175,6 +175,20 @@ is_early_header(struct coord *coord, const struct incoming *incoming,
            !wants_is_copying(coord->replica, incoming->key.hash);
 }
 
+/* Return true if a missing base may still arrive over another link. */
+static bool
+may_be_in_flight(struct coord *coord, const struct incoming *incoming,
+                 struct stamp base)
+{
+    struct stamp stamp = incoming->record.stamp;
+
+    if (stamp_wall_ms(stamp) - stamp_wall_ms(base) >= IN_FLIGHT_MS)
+        return false;
+    return store_version(coord->store, &incoming->key) != 0 ||
+           (coord->replica->slots[incoming->slot].is_settled &&
+            store_evicted(coord->store, incoming->slot).bits < stamp.bits);
+}
+
 /* Return 0 unless the record builds on a version that is not here. */
 static enum nack_why
 check_base(struct coord *coord, const struct incoming *incoming, uint8_t flags,
@@ -192,10 +206,7 @@ check_base(struct coord *coord, const struct incoming *incoming, uint8_t flags,
     if (fit == CHANGES_FIT) return 0;
     if (wants_is_copying(coord->replica, incoming->key.hash)) return NACK_LATER;
     return may_wait && fit == CHANGES_EARLY &&
-                   stamp_wall_ms(record->stamp) - stamp_wall_ms(base) <
-                       IN_FLIGHT_MS &&
-                   (coord->replica->slots[incoming->slot].is_settled ||
-                    store_version(coord->store, &incoming->key) != 0)
+                   may_be_in_flight(coord, incoming, base)
                ? WAIT
                : NACK_LACKING;
 }
@@ -212,6 +223,11 @@ merge_incoming(struct coord *coord, const struct incoming *incoming,
     };
 
     if (record->kind == RECORD_NOTHING) return 0;
+    if (record->kind == RECORD_EVICTED) {
+        (void)store_evict(coord->store, incoming->slot, record->before,
+                          record->stamp, coord_wall(coord));
+        return 0;
+    }
     if (record->kind == RECORD_FLOOR) {
         store_raise_floor(coord->store, incoming->slot, record->db,
                           record->stamp, coord_wall(coord));

@@ -509,6 +509,34 @@ is_successor(const struct coord *coord, const struct touched *touched,
                            touched->tenure);
 }
 
+/* A change set can be overtaken by the eviction of its key. The write is then
+ * complete once enough owners have evicted the key too. The slot is locked. */
+static bool
+put_evicted(struct coord *coord, const struct touched *touched,
+            const struct ring_list *list, struct buf *out)
+{
+    struct record record;
+
+    if (atomic_load(&coord->env->shared->lacks_collections) ||
+        store_evicted(coord->store, touched->slot).bits <
+            touched->newest.bits ||
+        !coord_holds_tenure(coord, touched->slot) ||
+        !replica_is_sole_since(coord->replica, touched->slot,
+                               touched->tenure) ||
+        store_head_of(coord->store, touched->slot, touched->hash,
+                      coord_wall(coord), &record)) {
+        return false;
+    }
+    record_begin(&record, RECORD_EVICTED, 0, bytes_of(NULL, 0),
+                 touched->newest);
+    record.slot = touched->slot;
+    record.before = touched->hash;
+    wire_put_u32(out, list->hash);
+    wire_put_u64(out, coord->replica->slots[touched->slot].promised.bits);
+    record_write(out, &record);
+    return true;
+}
+
 /* Append the key as it is now. See replicate_send_current() for false. */
 static bool
 put_now(struct coord *coord, const struct touched *touched, enum copy_flag how,
@@ -545,6 +573,8 @@ put_now(struct coord *coord, const struct touched *touched, enum copy_flag how,
         wire_put_u32(out, list->hash);
         wire_put_u64(out, tenure.bits);
         record_write(out, &record);
+    } else if (how == COPY_PLAIN) {
+        is_fine = put_evicted(coord, touched, list, out);
     }
     store_unlock(coord->store, touched->slot);
     return is_fine;

@@ -101,7 +101,11 @@ record_write(struct buf *out, const struct record *record)
         if (flags & FLAG_VECTOR) put_vector(out, record);
         break;
     case RECORD_FLOOR:
-    case RECORD_NOTHING: wire_put_varint(out, record->slot); break;
+    case RECORD_NOTHING:
+    case RECORD_EVICTED:
+        wire_put_varint(out, record->slot);
+        if (record->kind == RECORD_EVICTED) wire_put_u64(out, record->before);
+        break;
     }
     if (record->siblings.size > 0) wire_put_bytes(out, record->siblings);
 }
@@ -206,7 +210,9 @@ read_fields(struct wire_reader *reader, uint32_t flags, struct record *record)
         return !(flags & FLAG_VECTOR) || read_vector(reader, record);
     case RECORD_FLOOR:
     case RECORD_NOTHING:
+    case RECORD_EVICTED:
         slot = wire_varint(reader);
+        if (record->kind == RECORD_EVICTED) record->before = wire_u64(reader);
         record->slot = (uint32_t)slot;
         return flags == 0 && record->key.size == 0 && slot < SLOT_COUNT;
     }
@@ -224,7 +230,7 @@ record_read(struct wire_reader *reader, struct record *record)
 
     kind &= ~(uint32_t)KIND_SIBLINGS;
     record_begin(record, (enum record_kind)kind, (uint32_t)db, key, stamp);
-    if (reader->is_bad || kind < RECORD_VALUE || kind > RECORD_CHANGES)
+    if (reader->is_bad || kind < RECORD_VALUE || kind > RECORD_EVICTED)
         return false;
     if (db >= STORE_DBS) return false;
     if (record->key.size > STORE_KEY_MAX || !stamp_is_ok(record->stamp))
@@ -236,5 +242,6 @@ record_read(struct wire_reader *reader, struct record *record)
 bool
 record_is_of_key(const struct record *record)
 {
-    return record->kind != RECORD_FLOOR && record->kind != RECORD_NOTHING;
+    return record->kind != RECORD_FLOOR && record->kind != RECORD_NOTHING &&
+           record->kind != RECORD_EVICTED;
 }

@@ -8,6 +8,7 @@
  *   FLOOR      a flush of one database in one slot
  *   NOTHING    a slot that did not change, in an all-or-nothing batch of copies
  *   CHANGES    consecutive change sets of a collection (types/change_set.h)
+ *   EVICTED    the eviction of the key with hash `before`, up to the stamp
  *
  * The README in this folder gives the byte format. tests/golden has samples.
  */
@@ -25,6 +26,7 @@ enum record_kind {
     RECORD_FLOOR = 4,
     RECORD_NOTHING = 5,
     RECORD_CHANGES = 6,
+    RECORD_EVICTED = 7,
 };
 
 struct record {
@@ -45,7 +47,7 @@ struct record {
     struct bytes vector;   /* VALUE, TOMBSTONE; borrowed */
     struct bytes siblings; /* likewise */
     uint64_t before;       /* EXPIRY: object_version() before it */
-    uint32_t slot;         /* FLOOR, NOTHING */
+    uint32_t slot;         /* FLOOR, NOTHING, EVICTED */
     struct bytes value;    /* VALUE, CHANGES; borrowed */
     /* FORM_INDIRECT: the image is a header without operations. */
     bool is_header;
@@ -82,7 +84,7 @@ void record_write(struct buf *out, const struct record *record);
 /* Return false for an unknown kind, a length, database or stamp out of range,
  * or a malformed counter. The record borrows from the reader. */
 bool record_read(struct wire_reader *reader, struct record *record);
-/* Return false for FLOOR and NOTHING. */
+/* Return false for FLOOR, NOTHING and EVICTED. */
 bool record_is_of_key(const struct record *record);
 
 static inline bool

@@ -226,3 +226,31 @@ CASE(write, wait_counts_owners_once_they_have_acknowledged)
     EXPECT_TEXT(cluster_replies(1), ":2");
     cluster_end();
 }
+
+CASE(write, a_change_set_that_its_eviction_overtakes_is_acknowledged)
+{
+    const char *name;
+    struct store_key key;
+    struct stamp newest;
+    uint32_t at;
+
+    cluster_begin(3);
+    name = cluster_key(1);
+    cluster_send(1, "RPUSH %s a", name);
+    cluster_deliver_all();
+    EXPECT_TEXT(cluster_replies(1), ":1");
+    cluster_send(1, "RPUSH %s b", name);
+    key = store_key(cluster_coord(1)->store, 0, bytes_str(name));
+    newest = store_newest(cluster_coord(1)->store, &key);
+    for (at = 1; at <= 3; at++) {
+        struct store *store = cluster_coord(at)->store;
+
+        store_lock(store, key.slot);
+        cr_assert(store_evict(store, key.slot, key.hash, newest,
+                              stamp_wall_ms(newest)));
+        store_unlock(store, key.slot);
+    }
+    cluster_deliver_all();
+    EXPECT_TEXT(cluster_replies(1), ":2");
+    cluster_end();
+}

@@ -34,7 +34,7 @@ def check_order(nodes, threads):
 
 
 def check_disconnection(nodes):
-    """The second client leaves too much unread input for the server to read."""
+    """The second client sends more input than the server reads ahead."""
     for pipelined in b"", b"PING\r\n" * 45000:
         with socket.create_connection((nodes[0].host, nodes[0].port)) as gone:
             gone.sendall(b"BLPOP left 0\r\n")

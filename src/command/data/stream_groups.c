@@ -62,7 +62,8 @@ run_create(struct cmd_call *call)
     struct stream stream;
 
     if (!parse_options(call, &group.entries_read, &makes_stream) ||
-        !(makes_stream ? stream_key_write : open_existing)(call, &stream) ||
+        !(makes_stream ? stream_key_write(call, &stream)
+                       : open_existing(call, &stream)) ||
         (call->arg_count > 8 && !usage_error(call)) ||
         !stream_arg_name(call, 3))
         return;

@@ -64,8 +64,10 @@ may_use(struct cmd_call *call, struct refusal *refusal)
     struct wait_request request = request_of(attempt, refusal);
     uint64_t rivals = waiters_rivals(waiters, &request);
 
-    /* With enough for everybody in the queue, nobody needs to wait its turn. */
+    /* With enough for everybody in the queue, nobody needs to wait its turn. A
+     * periodic probe does wait, or its timing would decide the order. */
     refusal->is_ready =
+        !(rivals > 0 && cmd_block_is_probe(call) && cmd_block_is_retry(call)) &&
         supply_count(call->store, request.key, &request.condition, rivals + 1,
                      call->wall_ms) > rivals;
     if (refusal->is_ready && !cmd_block_is_probe(call)) {

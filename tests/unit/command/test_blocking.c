@@ -74,6 +74,21 @@ CASE(blocking, a_newcomer_need_not_wait_if_there_is_enough)
     talk_free(talk);
 }
 
+CASE(blocking, a_probe_does_not_pass_the_queue)
+{
+    struct session *first, *second;
+
+    talk = talk_new(NULL);
+    first = blocked_in("BLPOP k 0");
+    second = blocked_in("BLPOP k 0");
+    talk_later(talk, 1000);
+    says("RPUSH k a b");
+    HEARS(second, "");
+    HEARS(first, POPPED("k", "a"));
+    HEARS(second, POPPED("k", "b"));
+    talk_free(talk);
+}
+
 CASE(blocking, every_way_of_making_a_list_wakes)
 {
     static const char *const writes[] = {

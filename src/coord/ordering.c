@@ -29,17 +29,6 @@ is_of_all(const struct op *op)
            (op->spec->flags & CMD_WHOLE) != 0;
 }
 
-/* Return the client's op that the present one is a part of, or NULL. */
-static const struct op *
-outermost_parent(const struct coord *coord)
-{
-    const struct op *op = coord->asker.parent;
-
-    while (op != NULL && op->asker.parent != NULL)
-        op = op->asker.parent;
-    return op;
-}
-
 static uint32_t
 primary_of(const struct coord *coord, uint32_t slot)
 {
@@ -85,7 +74,7 @@ is_astray(const struct coord *coord, const struct op *op, uint32_t slot)
 enum order
 ordering_of(const struct coord *coord, uint32_t slot, bool is_write)
 {
-    const struct op *parent = outermost_parent(coord), *op;
+    const struct op *parent = coord->asker.parent, *op;
     struct client *client =
         parent != NULL ? parent->asker.client : coord->asker.client;
     enum order order = ORDER_FREE;
@@ -137,7 +126,7 @@ ordering_of(const struct coord *coord, uint32_t slot, bool is_write)
 static bool
 is_asked(const struct coord *coord, uint32_t slot)
 {
-    const struct op *parent = outermost_parent(coord), *op;
+    const struct op *parent = coord->asker.parent, *op;
     const struct client *client =
         parent != NULL ? parent->asker.client : coord->asker.client;
 

@@ -71,7 +71,7 @@ txn_read(struct txn *txn, struct store *store, const struct store_key *key,
     }
     if (txn->read_count == txn->read_room) {
         txn->reads =
-            mem_must_array(txn->reads, txn->read_room + 1, sizeof(read));
+            mem_must_array(txn->reads, txn->read_room + 1, sizeof(void *));
         txn->reads[txn->read_room++] = mem_must(sizeof(*read));
     }
     txn->is_open = true;

@@ -46,8 +46,12 @@ op_may_change_step(enum op_step from, enum op_step to)
     return (transitions[from] >> to & 1) != 0;
 }
 
-/* Inline, because most of it folds away when a step is known. */
-inline __attribute__((always_inline)) void
+/* Inline, because most of it folds away when a step is known. clang rejects
+ * calls of static functions from an external inline one. */
+#ifndef __clang__
+inline __attribute__((always_inline))
+#endif
+void
 op_set_step(struct coord *coord, struct op *op, enum op_step step)
 {
     ASSERT(op_may_change_step(op->step, step));

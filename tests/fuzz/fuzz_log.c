@@ -95,7 +95,6 @@ wrap(struct buf *out, struct bytes input)
         buf_deinit(&payload);
         at += size;
     }
-    recovery_deinit(&load);
 }
 
 static void
@@ -157,6 +156,7 @@ load_rows(struct store *store, struct bytes input)
         buf_deinit(&payload);
         at += size;
     }
+    recovery_deinit(&load);
 }
 
 /* Random entries with a valid checksum are rejected or encode to themselves. */

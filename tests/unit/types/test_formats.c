@@ -17,7 +17,8 @@ begin(struct bed *bed, enum value_type type, enum change_mode mode)
 {
     const uint8_t seed[32] = {0};
 
-    *bed = (struct bed){.change = {mode, {0x0207}, &bed->ops}};
+    *bed = (struct bed){
+        .change = {.mode = mode, .stamp = {0x0207}, .ops = &bed->ops}};
     hash_key_init(&bed->hash_key, seed);
     pool_init(&bed->pool, &bed->hash_key);
     layout_init(&bed->collection, &bed->pool, type);

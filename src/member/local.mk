@@ -1,4 +1,6 @@
 src_libkula_a_SOURCES += \
+	src/member/catalog.c \
+	src/member/catalog.h \
 	src/member/claim.c \
 	src/member/codec.c \
 	src/member/detector.c \

@@ -34,18 +34,18 @@ DEFS =
 AM_CPPFLAGS = -I$(top_srcdir)/src $(KULA_DEFINES) \
 	-DKULA_VERSION='"$(PACKAGE_VERSION)"' \
 	$(XXHASH_CFLAGS) $(LZ4_CFLAGS) $(JEMALLOC_CFLAGS) $(LIBURING_CFLAGS) \
-	$(CRYPTO_CFLAGS) \
+	$(CRYPTO_CFLAGS) $(LUA_CFLAGS) \
 	$(WARN_STRICT) $(LTO_FLAGS)
 AM_CFLAGS = $(KULA_BASE_CFLAGS)
 AM_LDFLAGS = $(KULA_LDFLAGS) $(NO_LTO_FLAGS)
 KULA_LIBS = src/libkulaos.a src/libkula.a $(LIBURING_LIBS) $(LZ4_LIBS) \
-	$(JEMALLOC_LIBS) $(CRYPTO_LIBS) -lm
+	$(JEMALLOC_LIBS) $(CRYPTO_LIBS) $(LUA_LIBS) -lm
 LDADD = $(KULA_LIBS)
 
 TEST_CPPFLAGS = -I$(top_srcdir)/src -I$(top_srcdir)/tests $(KULA_DEFINES) \
 	-DKULA_VERSION='"$(PACKAGE_VERSION)"' \
 	$(XXHASH_CFLAGS) $(LZ4_CFLAGS) $(JEMALLOC_CFLAGS) $(LIBURING_CFLAGS) \
-	$(CRYPTO_CFLAGS) \
+	$(CRYPTO_CFLAGS) $(LUA_CFLAGS) \
 	$(CRITERION_CFLAGS) $(HIREDIS_CFLAGS) $(WARN_TEST)
 TEST_LDADD = $(KULA_LIBS) $(CRITERION_LIBS) $(HIREDIS_LIBS)
 # For programs of tests/ without Criterion.
@@ -87,6 +87,7 @@ include src/txn/local.mk
 include src/pubsub/local.mk
 include src/member/local.mk
 include src/command/local.mk
+include src/script/local.mk
 include src/replica/local.mk
 include src/repair/local.mk
 include src/topology/local.mk

@@ -37,6 +37,7 @@ EXTRA_DIST += redis-compat/README redis-compat/DIFFERENCES \
 	redis-compat/grammar/bitmap.txt redis-compat/grammar/connection.txt \
 	redis-compat/grammar/expire.txt redis-compat/grammar/keys.txt \
 	redis-compat/grammar/multi.txt redis-compat/grammar/newer.txt \
+	redis-compat/grammar/script.txt \
 	redis-compat/grammar/server.txt redis-compat/grammar/string.txt \
 	redis-compat/grammar/hyperloglog.txt \
 	redis-compat/grammar/geo.txt \

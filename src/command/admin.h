@@ -41,7 +41,6 @@ void admin_config_set(struct cmd_call *call);
 void admin_container(struct cmd_call *call);
 void admin_debug(struct cmd_call *call);
 void admin_echo(struct cmd_call *call);
-void admin_function_flush(struct cmd_call *call);
 void admin_hello(struct cmd_call *call);
 void admin_help(struct cmd_call *call);
 void admin_info(struct cmd_call *call);

@@ -22,6 +22,7 @@
 #include "base/rng.h"
 #include "command/client.h"
 #include "command/error_stats.h"
+#include "command/peer_query.h"
 #include "command/prefix.h"
 #include "command/rates.h"
 #include "command/routing.h"
@@ -57,6 +58,7 @@ enum cmd_flag { /* names as COMMAND INFO shows them, lower-cased */
                 CMD_MOVABLEKEYS = 1 << 16,
                 CMD_ALLOW_BUSY = 1 << 17,
                 CMD_TOUCHES_ARBITRARY_KEYS = 1 << 18,
+                CMD_NO_MANDATORY_KEYS = 1 << 19,
                 /* ours, never shown */
                 CMD_NESTS = 1 << 22,   /* see command/nested.h */
                 CMD_ATTEMPT = 1 << 23, /* see command/attempt.h */
@@ -192,6 +194,15 @@ struct cmd_host {
      * client waiting. Return false if it is to be run like any other. */
     bool (*block)(struct cmd_call *call, bool has_key);
     uint16_t (*node_number)(const struct cmd_call *call);
+    /* Query the other nodes. The client's reply waits for the query to end,
+     * except inside EXEC. */
+    void (*ask_peers)(struct cmd_call *call, const struct peer_query *query);
+    /* The same for a command with CMD_NESTS: return when the query has ended,
+     * or false after NESTED_ABANDON. */
+    bool (*await_peers)(struct cmd_call *call, const struct peer_query *query);
+    /* Send a question that needs no answer. */
+    void (*tell_peers)(struct cmd_call *call, enum peer_topic topic,
+                       struct bytes question);
 };
 
 /*
@@ -281,6 +292,8 @@ struct log_facts {
 struct slowlog;
 struct latency;
 struct waiters;
+struct scripts;
+struct scripting;
 struct attempt;
 
 /* One per node, shared by its workers. */
@@ -293,6 +306,8 @@ struct cmd_shared {
     struct waiters *waiters; /* blocked clients; own lock inside */
     struct cmd_env *envs;    /* one per worker */
     uint32_t worker_count;
+    struct scripts *scripts; /* script/scripts.h */
+    const struct scripting *scripting;
     const struct cmd_host *host;
     void *host_self;
     _Atomic uint64_t next_client_id;

@@ -4,6 +4,7 @@
  * present with a neutral value.
  */
 #include "command/info.h"
+#include "command/scripting.h"
 
 #include "base/memory.h"
 #include "command/admin.h"
@@ -193,6 +194,25 @@ ratio(uint64_t a, uint64_t b)
     return b > 0 ? (double)a / (double)b : 0;
 }
 
+/* Scripts and functions share their interpreters. */
+static void
+info_memory_scripts(struct info *info)
+{
+    struct scripting_stats stats = scripting_stats(info->call);
+
+    put_size(info, "used_memory_lua", stats.lua_bytes);
+    put_int(info, "used_memory_vm_eval", (int64_t)stats.lua_bytes);
+    put_int(info, "used_memory_scripts_eval", (int64_t)stats.script_bytes);
+    put_int(info, "number_of_cached_scripts", (int64_t)stats.script_count);
+    put_int(info, "number_of_functions", (int64_t)stats.function_count);
+    put_int(info, "number_of_libraries", (int64_t)stats.library_count);
+    put_int(info, "used_memory_vm_functions", 0);
+    put_size(info, "used_memory_vm_total", stats.lua_bytes);
+    put_int(info, "used_memory_functions", (int64_t)stats.library_bytes);
+    put_size(info, "used_memory_scripts",
+             stats.script_bytes + stats.library_bytes);
+}
+
 static void
 info_memory_used(struct info *info, const struct info_memory *memory)
 {
@@ -214,14 +234,7 @@ info_memory_used(struct info *info, const struct info_memory *memory)
     put_int(info, "allocator_resident", (int64_t)memory->resident_bytes);
     put_size(info, "total_system_memory",
              info->shared->facts.total_memory_bytes);
-    put_fixed(info,
-              "used_memory_lua:0\r\nused_memory_vm_eval:0\r\n"
-              "used_memory_lua_human:0B\r\nused_memory_scripts_eval:0\r\n"
-              "number_of_cached_scripts:0\r\nnumber_of_functions:0\r\n"
-              "number_of_libraries:0\r\nused_memory_vm_functions:0\r\n"
-              "used_memory_vm_total:0\r\nused_memory_vm_total_human:0B\r\n"
-              "used_memory_functions:0\r\nused_memory_scripts:0\r\n"
-              "used_memory_scripts_human:0B\r\n");
+    info_memory_scripts(info);
 }
 
 static void
@@ -471,6 +484,10 @@ info_stats(struct info *info)
                     "expired_time_cap_reached_count:0\r\n"
                     "expire_cycle_cpu_milliseconds:0\r\n");
     put_int(info, "evicted_keys", (int64_t)stats.evicted);
+    put_int(info, "evicted_scripts",
+            (int64_t)scripting_stats(info->call).evicted_scripts);
+    put_int(info, "busy_scripts",
+            (int64_t)scripting_stats(info->call).busy_count);
     put_fixed(info, "evicted_clients:0\r\n"
                     "total_eviction_exceeded_time:0\r\n"
                     "current_eviction_exceeded_time:0\r\n");

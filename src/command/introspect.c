@@ -29,6 +29,7 @@ static const struct {
     {CMD_NO_AUTH, "no_auth"},
     {CMD_MAY_REPLICATE, "may_replicate"},
     {CMD_NO_ASYNC_LOADING, "no_async_loading"},
+    {CMD_NO_MANDATORY_KEYS, "no_mandatory_keys"},
     {CMD_NO_MULTI, "no_multi"},
     {CMD_MOVABLEKEYS, "movablekeys"},
     {CMD_ALLOW_BUSY, "allow_busy"},
@@ -365,7 +366,8 @@ keys_of(struct cmd_call *call, const struct cmd_spec **spec, uint32_t *places)
         return -1;
     }
     count = cmd_keys(*spec, args, arg_count, places);
-    if (count <= 0) {
+    if (count < 0 ||
+        (count == 0 && !((*spec)->flags & CMD_NO_MANDATORY_KEYS))) {
         reply_error(call->reply, "ERR Invalid arguments specified for command");
         return -1;
     }

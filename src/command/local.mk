@@ -86,6 +86,7 @@ src_libkula_a_SOURCES += \
 	src/command/nested.h \
 	src/command/packed.c \
 	src/command/packed.h \
+	src/command/peer_query.h \
 	src/command/prefix.c \
 	src/command/prefix.h \
 	src/command/quorum.h \
@@ -96,6 +97,8 @@ src_libkula_a_SOURCES += \
 	src/command/save.h \
 	src/command/saved_call.c \
 	src/command/saved_call.h \
+	src/command/script_table.c \
+	src/command/scripting.h \
 	src/command/server.c \
 	src/command/server_table.c \
 	src/command/slowlog.c \

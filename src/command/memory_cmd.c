@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "command/info.h"
+#include "command/scripting.h"
 
 #include <stdio.h>
 
@@ -147,8 +148,10 @@ admin_memory_stats(struct cmd_call *call)
     admin_pair_int(reply, "clients.normal", (int64_t)memory.clients_bytes);
     admin_pair_int(reply, "cluster.links", 0);
     admin_pair_int(reply, "aof.buffer", 0);
-    admin_pair_int(reply, "lua.caches", 0);
-    admin_pair_int(reply, "functions.caches", 0);
+    admin_pair_int(reply, "lua.caches",
+                   (int64_t)scripting_stats(call).script_bytes);
+    admin_pair_int(reply, "functions.caches",
+                   (int64_t)scripting_stats(call).library_bytes);
     pairs += database_stats(call);
     admin_pair_int(reply, "overhead.total", (int64_t)memory.overhead_bytes);
     admin_pair_int(reply, "keys.count", (int64_t)memory.keys);

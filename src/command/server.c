@@ -187,21 +187,6 @@ admin_acl_whoami(struct cmd_call *call)
     reply_bulk_str(call->reply, "default");
 }
 
-/* FUNCTION FLUSH [ASYNC | SYNC]: there are no functions to remove. */
-void
-admin_function_flush(struct cmd_call *call)
-{
-    if (call->arg_count > 3) {
-        admin_usage_error(call);
-    } else if (call->arg_count == 3 && !cmd_arg_is(call, 2, "async") &&
-               !cmd_arg_is(call, 2, "sync")) {
-        reply_error(call->reply,
-                    "ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
-    } else {
-        reply_ok(call->reply);
-    }
-}
-
 /* SWAPDB, REPLCONF, PSYNC, SYNC */
 void
 admin_refused(struct cmd_call *call)

@@ -41,7 +41,7 @@ static const struct cmd_spec *const families[] = {
     cmd_stream_pending_table, cmd_stream_info_table,  cmd_attempt_table,
     cmd_expire_table,         cmd_multi_table,        cmd_connection_table,
     cmd_server_table,         cmd_cluster_table,      cmd_introspect_table,
-    cmd_kula_table,           cmd_kula_control_table,
+    cmd_kula_table,           cmd_kula_control_table, cmd_script_table,
 };
 
 static struct {

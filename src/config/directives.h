@@ -27,6 +27,7 @@
     DIRECTIVES_REPLICA(X)                                                      \
     DIRECTIVES_WATCH(X)                                                        \
     DIRECTIVES_TYPES(X)                                                        \
+    DIRECTIVES_SCRIPTS(X)                                                      \
     DIRECTIVES_RING(X)                                                         \
     DIRECTIVES_QUORUM(X)                                                       \
     DIRECTIVES_TOPOLOGY(X)                                                     \
@@ -186,8 +187,14 @@ X(ZSET_MAX_LISTPACK_ENTRIES, "zset-max-listpack-entries", INT, KEPT, 0, "128", 0
 X(ZSET_MAX_LISTPACK_VALUE, "zset-max-listpack-value", MEMORY, KEPT, 0, "64", 0, LONG_TOP, NONE, NO_TYPE) \
 X(HLL_SPARSE_MAX_BYTES, "hll-sparse-max-bytes", MEMORY, WORKS, 0, "3000", 0, LONG_TOP, NONE, NONE) \
 X(STREAM_NODE_MAX_BYTES, "stream-node-max-bytes", MEMORY, KEPT, 0, "4096", 0, LONG_TOP, NONE, NO_TYPE) \
-X(STREAM_NODE_MAX_ENTRIES, "stream-node-max-entries", INT, KEPT, 0, "100", 0, LONG_TOP, NONE, NO_TYPE) \
-X(BUSY_REPLY_THRESHOLD, "busy-reply-threshold", INT, KEPT, 0, "5000", 0, LONG_TOP, NONE, NO_SCRIPTS)
+X(STREAM_NODE_MAX_ENTRIES, "stream-node-max-entries", INT, KEPT, 0, "100", 0, LONG_TOP, NONE, NO_TYPE)
+
+#define DIRECTIVES_SCRIPTS(X) \
+X(BUSY_REPLY_THRESHOLD, "busy-reply-threshold", INT, WORKS, 0, "5000", 0, LONG_TOP, NONE, NONE) \
+X(SCRIPT_TIME_LIMIT, "script-time-limit", INT, WORKS, 0, "60000", 0, INT_TOP, NONE, NONE) \
+X(SCRIPT_MAX_MEMORY, "script-max-memory", MEMORY, WORKS, 0, "268435456", 1048576, 17179869184, NONE, NONE) \
+X(SCRIPT_MAX_DEPTH, "script-max-depth", INT, WORKS, 0, "1000", 16, 2000, NONE, NONE) \
+X(SCRIPT_CACHE_SIZE, "script-cache-size", MEMORY, WORKS, 0, "67108864", 65536, LONG_TOP, NONE, NONE)
 
 #define DIRECTIVES_RING(X) \
 X(RING_NAME, "ring-name", NAME, WORKS, F_FIXED, "kula", 1, 0, NONE, NONE) \
@@ -283,7 +290,7 @@ X(TLS_SESSION_CACHE_TIMEOUT, "tls-session-cache-timeout", INT, LATER, 0, "300", 
 #define DIRECTIVES_NEWER(X) \
 X(SET_MAX_LISTPACK_ENTRIES, "set-max-listpack-entries", INT, KEPT, F_HIDDEN, "128", 0, LONG_TOP, NONE, NO_TYPE) \
 X(SET_MAX_LISTPACK_VALUE, "set-max-listpack-value", MEMORY, KEPT, F_HIDDEN, "64", 0, LONG_TOP, NONE, NO_TYPE) \
-X(LOCALE_COLLATE, "locale-collate", TEXT, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_SCRIPTS) \
+X(LOCALE_COLLATE, "locale-collate", TEXT, KEPT, F_HIDDEN, "", 0, 0, NONE, FIXED_SANDBOX) \
 X(HIDE_USER_DATA_FROM_LOG, "hide-user-data-from-log", BOOL, KEPT, F_HIDDEN, "yes", 0, 1, NONE, OWN_LOG) \
 X(MAX_NEW_CONNECTIONS_PER_CYCLE, "max-new-connections-per-cycle", INT, KEPT, F_HIDDEN, "10", 1, 1000, NONE, OWN_LOOP) \
 X(MAX_NEW_TLS_CONNECTIONS_PER_CYCLE, "max-new-tls-connections-per-cycle", INT, KEPT, F_HIDDEN, "1", 1, 1000, NONE, OWN_LOOP) \
@@ -314,8 +321,8 @@ X(PREFETCH_BATCH_MAX_SIZE, "prefetch-batch-max-size", INT, KEPT, F_HIDDEN, "16",
 X(LOOKAHEAD, "lookahead", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, OWN_LOOP) \
 X(ACTIVE_DEFRAG_CYCLE_US, "active-defrag-cycle-us", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, OWN_MEMORY) \
 X(RDB_VERSION_CHECK, "rdb-version-check", ENUM, KEPT, F_HIDDEN, "strict", 0, 0, RDB_VERSION, NO_RESTORE) \
-X(LUA_ENABLE_INSECURE_API, "lua-enable-insecure-api", BOOL, KEPT, F_HIDDEN, "no", 0, 1, NONE, NO_SCRIPTS) \
-X(LUA_ENABLE_DEPRECATED_API, "lua-enable-deprecated-api", BOOL, KEPT, F_HIDDEN, "no", 0, 1, NONE, NO_SCRIPTS) \
+X(LUA_ENABLE_INSECURE_API, "lua-enable-insecure-api", BOOL, KEPT, F_HIDDEN, "no", 0, 1, NONE, FIXED_SANDBOX) \
+X(LUA_ENABLE_DEPRECATED_API, "lua-enable-deprecated-api", BOOL, KEPT, F_HIDDEN, "no", 0, 1, NONE, FIXED_SANDBOX) \
 X(COMMANDLOG_REQUEST_LARGER_THAN, "commandlog-request-larger-than", INT, KEPT, F_HIDDEN, "1048576", -1, LONG_TOP, NONE, NO_COMMANDLOG) \
 X(COMMANDLOG_LARGE_REQUEST_MAX_LEN, "commandlog-large-request-max-len", INT, KEPT, F_HIDDEN, "128", 0, LONG_TOP, NONE, NO_COMMANDLOG) \
 X(COMMANDLOG_REPLY_LARGER_THAN, "commandlog-reply-larger-than", INT, KEPT, F_HIDDEN, "1048576", -1, LONG_TOP, NONE, NO_COMMANDLOG) \

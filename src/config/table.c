@@ -27,7 +27,7 @@ SETTING_CHOICES(CHOICES_ARRAY)
 #define REASON_NO_CLUSTER "cluster mode is not supported yet"
 #define REASON_NO_ACL "users other than the default one are not supported yet"
 #define REASON_NO_MODULES "modules are not supported"
-#define REASON_NO_SCRIPTS "scripts are not supported yet"
+#define REASON_FIXED_SANDBOX "the sandbox of scripts cannot be changed"
 #define REASON_NO_TRACKING "client tracking is not supported yet"
 #define REASON_NO_COMMANDLOG "only the slow log is kept"
 #define REASON_NO_TLS "TLS is not supported yet"

@@ -612,6 +612,10 @@ blocked_read_mail(struct worker *worker, struct bytes letters)
     struct letter letter;
 
     while (mail_next(worker, &reader, &letter)) {
+        if (letter.kind == MAIL_QUESTION || letter.kind == MAIL_ANSWER) {
+            queries_on_letter(worker, &letter);
+            continue;
+        }
         if (!wakeups_decode(letter.payload, &wakeup)) continue;
         if (letter.kind == MAIL_WAKE) on_wake(worker, &wakeup);
         if (letter.kind == MAIL_CANCEL) wakeups_on_cancel(worker, &wakeup);

@@ -10,8 +10,10 @@
 
 #include "base/lock.h"
 #include "node/blocked.h"
+#include "node/catalog_sync.h"
 #include "node/mail.h"
 #include "node/node.h"
+#include "node/queries.h"
 #include "persist/compaction.h"
 #include "persist/disk_tier.h"
 #include "persist/rewrite.h"
@@ -97,6 +99,7 @@ struct worker {
     bool has_ended_turn;             /* the log's thread was asked to look */
     struct blocked_clients blocked;
     struct mailbag mailbag;
+    struct queries queries;
 };
 
 enum log_state {
@@ -135,6 +138,7 @@ struct node {
     uint32_t worker_count;
     struct ring *ring; /* NULL: alone for ever */
     struct upkeep_log log_upkeep;
+    struct catalog_sync catalog;
     _Atomic uint32_t loads;     /* node_begin_load calls that have not ended */
     uint64_t told_unreadable;   /* log.c: store_unreadable() */
     int64_t tell_unreadable_ms; /* not again before */

@@ -4,6 +4,8 @@ src_libkula_a_SOURCES += \
 	src/node/blocked.c \
 	src/node/blocked.h \
 	src/node/bus.c \
+	src/node/catalog_sync.c \
+	src/node/catalog_sync.h \
 	src/node/clients.c \
 	src/node/config_command.c \
 	src/node/control.c \
@@ -32,6 +34,8 @@ src_libkula_a_SOURCES += \
 	src/node/pairs.c \
 	src/node/pairs.h \
 	src/node/peers.c \
+	src/node/queries.c \
+	src/node/queries.h \
 	src/node/report.c \
 	src/node/report.h \
 	src/node/restart.c \

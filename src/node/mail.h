@@ -16,8 +16,10 @@ struct worker;
 
 /* The numbers are part of the bus format. Unknown kinds are ignored. */
 enum mail_kind {
-    MAIL_WAKE = 1,   /* wakeups.h */
-    MAIL_CANCEL = 2, /* wakeups.h */
+    MAIL_WAKE = 1,      /* wakeups.h */
+    MAIL_CANCEL = 2,    /* wakeups.h */
+    MAIL_QUESTION = 80, /* queries.h */
+    MAIL_ANSWER = 81,
 };
 
 enum { MAIL_ANY_WORKER = 255 };

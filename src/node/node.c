@@ -20,6 +20,7 @@
 #include "node/control.h"
 #include "node/report.h"
 #include "pubsub/waiters.h"
+#include "script/scripts.h"
 
 #include <limits.h>
 
@@ -207,6 +208,9 @@ static const struct cmd_host host = {
     .control = control_run,
     .block = blocked_start,
     .node_number = host_node_number,
+    .ask_peers = queries_ask_peers,
+    .await_peers = queries_await_peers,
+    .tell_peers = queries_tell_peers,
 };
 
 /* ---- messages ---- */
@@ -324,6 +328,8 @@ node_new(const struct node_config *config)
     node->shared.host = &host;
     node->shared.host_self = node;
     node->shared.worker_count = config->worker_count;
+    catalog_sync_init(&node->catalog, config->catalog);
+    scripts_init(&node->shared, node->catalog.catalog);
     node->shared.envs = mem_try_aligned(envs_bytes, 64);
     ASSERT(node->shared.envs != NULL);
     memset(node->shared.envs, 0, envs_bytes);
@@ -344,6 +350,7 @@ node_new(const struct node_config *config)
         worker->env->wall_ms = config->store.wall_ms;
         worker->env->wall_us = (uint64_t)config->store.wall_ms * 1000;
         reply_init(&worker->reply);
+        queries_init(worker);
     }
     if (config->ring != NULL) {
         node->ring = ring_new(node, config);
@@ -367,6 +374,7 @@ worker_deinit(struct worker *worker)
         message_free(worker->outbox);
         worker->outbox = next;
     }
+    queries_deinit(worker);
     timer_heap_deinit(&worker->blocked.timers);
     mailbag_deinit(&worker->mailbag);
     mem_free(worker->monitors);
@@ -383,6 +391,8 @@ node_free(struct node *node)
     for (i = 0; i < node->worker_count; i++)
         worker_deinit(&node->workers[i]);
     ring_free(node->ring);
+    scripts_deinit(&node->shared);
+    catalog_free(node->catalog.catalog);
     store_free(node->shared.store);
     waiters_free(node->shared.waiters);
     slowlog_free(node->shared.slowlog);
@@ -550,6 +560,7 @@ worker_close(struct worker *worker, struct session *session)
     if (session->is_postponed) worker->postponed_count--;
     if (session->waits_for_save) worker->saver_count--;
     if (UNLIKELY(worker->flushes != NULL)) flush_forget(worker, session);
+    queries_forget(worker, session);
     hold_forget(worker, session);
     if (UNLIKELY(session->fetches > 0)) fetch_forget(worker, session);
     backlog_remove(worker, session);
@@ -810,6 +821,7 @@ worker_turn_end(struct worker *worker)
     if (worker->strict_log != NULL)
         worker->synced_seen = log_synced(worker->strict_log);
     blocked_turn_end(worker);
+    if (UNLIKELY(worker->queries.has_unsent)) queries_advance(worker);
     if (worker->bus != NULL) ring_turn_end(worker);
     log_turn_end(worker);
 }
@@ -822,6 +834,8 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
     cmd_env_refresh(env);
     look_after_some(worker);
     blocked_tick(worker);
+    scripts_tick(env);
+    queries_tick(worker);
     if (worker->bus != NULL) ring_tick(worker);
     log_tick(worker);
     if (worker->index != 0) return;

@@ -30,6 +30,7 @@ enum node_file {
     NODE_FILE_MEMBERS, /* what member_effects.save gave */
     NODE_FILE_CEILING, /* 8 bytes: a stamp above all that were minted */
     NODE_FILE_STOPPED, /* the record of a clean stop: restart.c */
+    NODE_FILE_CATALOG, /* member/catalog.h */
     NODE_FILES
 };
 
@@ -109,6 +110,7 @@ struct node_config {
     uint32_t worker_count;     /* 1 .. 64 */
     struct store_config store;
     const struct node_ring *ring; /* NULL: alone for ever, no bus */
+    struct bytes catalog;         /* NODE_FILE_CATALOG; may be empty */
     struct node_effects effects;
 };
 

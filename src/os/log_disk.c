@@ -744,6 +744,7 @@ remove_snapshot(int data_fd, const char *name)
     }
     while ((entry = readdir(dir)) != NULL) {
         if ((id_of(entry->d_name) != 0 || is_note(entry->d_name) ||
+             strcmp(entry->d_name, LOG_DISK_CATALOG) == 0 ||
              strncmp(entry->d_name, LOG_MANIFEST_FILE,
                      strlen(LOG_MANIFEST_FILE)) == 0) &&
             unlinkat(fd, entry->d_name, 0) < 0)
@@ -799,7 +800,10 @@ publish(const struct log_disk *disk)
     int fd = openat(data_fd, SNAPSHOT_NEW, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
     if (fd < 0) return errno;
-    error = save_snapshot_manifest(disk, fd);
+    error = linkat(data_fd, LOG_DISK_CATALOG, fd, LOG_DISK_CATALOG, 0) < 0 &&
+                    errno != ENOENT
+                ? errno
+                : save_snapshot_manifest(disk, fd);
     (void)close(fd);
     if (error == 0) error = remove_snapshot(data_fd, SNAPSHOT_OLD);
     if (error != 0) return error;

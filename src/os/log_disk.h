@@ -7,11 +7,14 @@
  *   <directory>/kept, unsafe, tier          enum log_disk_note
  *   <directory>/kula.manifest               log_manifest.h
  *   <directory>/../snapshot/                links to all segments, when asked
+ *                                           and to the node's kula.catalog
  */
 #ifndef OS_LOG_DISK_H
 #define OS_LOG_DISK_H
 
 #include "log/log.h"
+
+#define LOG_DISK_CATALOG "kula.catalog"
 
 struct log_disk;
 struct log_reads;

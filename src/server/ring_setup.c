@@ -9,8 +9,10 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "bus/wire.h"
+#include "member/catalog.h"
 #include "os/clock.h"
 #include "os/listeners.h"
+#include "os/log_disk.h"
 #include "os/process.h"
 #include "os/small_file.h"
 #include "server/secret.h"
@@ -38,6 +40,7 @@ static const char *const file_names[] = {
     [NODE_FILE_MEMBERS] = "kula.members",
     [NODE_FILE_CEILING] = "kula.ceiling",
     [NODE_FILE_STOPPED] = "kula.stopped",
+    [NODE_FILE_CATALOG] = LOG_DISK_CATALOG,
 };
 
 static int
@@ -278,6 +281,55 @@ load_saved(struct ring_setup *setup)
     return err;
 }
 
+/* A snapshot contains the catalog. If one has been put in the log's place, its
+ * catalog replaces the node's. */
+static int
+restore_catalog(const struct ring_setup *setup, const struct settings *settings)
+{
+    char *directory = settings_text(settings, SETTING_APPENDDIRNAME);
+    int fd =
+        openat(setup->dir_fd, directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    char why[SMALL_FILE_WHY];
+    struct buf file = {0};
+    int err = ERR_UNKNOWN;
+
+    mem_free(directory);
+    if (fd >= 0 && settings_int(settings, SETTING_APPENDONLY) != 0)
+        err =
+            small_file_load(fd, LOG_DISK_CATALOG, CATALOG_FILE_MAX, &file, why);
+    if (err == ERR_OK)
+        err = small_file_save(setup->dir_fd, LOG_DISK_CATALOG, buf_bytes(&file),
+                              why);
+    if (err == ERR_OK &&
+        (unlinkat(fd, LOG_DISK_CATALOG, 0) < 0 || fsync(fd) < 0)) {
+        (void)snprintf(
+            why, sizeof(why),
+            "cannot remove the restored snapshot's " LOG_DISK_CATALOG);
+        err = ERR_SYSTEM;
+    }
+    if (fd >= 0) (void)close(fd);
+    buf_deinit(&file);
+    return err == ERR_OK || err == ERR_UNKNOWN ? ERR_OK : refuse(why);
+}
+
+static int
+load_catalog(struct ring_setup *setup, const struct settings *settings)
+{
+    char why[SMALL_FILE_WHY];
+    struct bytes records;
+    int err = restore_catalog(setup, settings);
+
+    if (err != ERR_OK) return err;
+    err = small_file_load(setup->dir_fd, LOG_DISK_CATALOG, CATALOG_FILE_MAX,
+                          &setup->catalog, why);
+    if (err == ERR_UNKNOWN) return ERR_OK;
+    if (err != ERR_OK) return refuse(why);
+    if (catalog_decode_file(buf_bytes(&setup->catalog), &records))
+        return ERR_OK;
+    return refuse(LOG_DISK_CATALOG " is damaged; restore it, or remove it to "
+                                   "get the functions from other nodes");
+}
+
 bool
 ring_setup_save(struct ring_setup *setup, enum node_file file,
                 struct bytes bytes)
@@ -380,7 +432,8 @@ ring_setup_init(struct ring_setup *setup, const struct settings *settings,
     memset(setup, 0, sizeof(*setup));
     setup->dir_fd = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (setup->dir_fd < 0) return refuse("cannot open the data directory");
-    if (bus.port == 0) return ERR_OK;
+    err = load_catalog(setup, settings);
+    if (err != ERR_OK || bus.port == 0) return err;
     ring_setup_source(settings, loops);
     err = listen_all(&bus, settings);
     if (err == ERR_OK) err = secret_load(link, settings);
@@ -418,6 +471,7 @@ ring_setup_deinit(struct ring_setup *setup)
 {
     buf_deinit(&setup->saved);
     buf_deinit(&setup->stopped);
+    buf_deinit(&setup->catalog);
     if (setup->dir_fd >= 0) (void)close(setup->dir_fd);
     setup->dir_fd = -1;
 }

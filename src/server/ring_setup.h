@@ -5,6 +5,7 @@
  *
  *   kula.members   what node_effects.save gave for NODE_FILE_MEMBERS
  *   kula.ceiling   8 bytes, little endian: a stamp above all that were minted
+ *   kula.catalog   member/catalog.h; also of a node without a ring
  */
 #ifndef SERVER_RING_SETUP_H
 #define SERVER_RING_SETUP_H
@@ -18,7 +19,7 @@
 struct ring_setup {
     struct node_ring ring;
     bool has_bus; /* false: no port for it; this node stays alone */
-    struct buf saved, stopped;
+    struct buf saved, stopped, catalog;
     int dir_fd; /* of the data directory at the start */
     /* by file: */
     struct lock save_locks[NODE_FILES];

@@ -466,6 +466,7 @@ make_node(struct server *server)
                   .wall_ms = (int64_t)(clock_wall_us() / 1000),
                   .is_single = server->worker_count == 1},
         .ring = server->ring.has_bus ? &server->ring.ring : NULL,
+        .catalog = buf_bytes(&server->ring.catalog),
         .effects = {.post = on_post,
                     .wake = on_wake,
                     .shutdown = on_shutdown,
@@ -492,6 +493,7 @@ make_node(struct server *server)
     process_random(&config.store.rng_seed, sizeof(config.store.rng_seed));
     server->ring.ring.now_ms = clock_mono_ms();
     server->node = node_new(&config);
+    buf_deinit(&server->ring.catalog);
     apply_memory_limit(server);
     apply_packing(server);
     fill_facts(server);

@@ -297,6 +297,7 @@ sim_start(struct sim *sim, uint32_t index)
     struct node_config config = {
         .worker_count = sim->config.workers,
         .settings = node->settings,
+        .catalog = buf_bytes(&node->files[NODE_FILE_CATALOG]),
         .store = {.slot_count = sim->config.slots,
                   .node = sim->net != NULL ? 1 : index + 1,
                   .rng_seed = rng_next(&sim->rng),

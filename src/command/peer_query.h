@@ -1,0 +1,38 @@
+/*
+ * peer_query.h - put a question to every reachable node of the ring.
+ *
+ * A handler passes a query to cmd_host; node/queries.c carries it out. Each
+ * node answers by the topic, and each answer adds a number to the query's sum.
+ * A query ends when all have answered, or after quorum-timeout-ms. Questions
+ * and answers can be lost.
+ */
+#ifndef COMMAND_PEER_QUERY_H
+#define COMMAND_PEER_QUERY_H
+
+#include "resp/reply.h"
+
+struct cmd_env;
+
+/* The numbers are part of the bus format. */
+enum peer_topic {
+    TOPIC_CATALOG_MERGE = 1, /* node/catalog_sync.h */
+    TOPIC_CATALOG_COMPARE = 2,
+    TOPIC_SCRIPT_PUT = 3, /* script/sharing.h */
+    TOPIC_SCRIPT_GET = 4,
+    TOPIC_SCRIPT_FLUSH = 5,
+    TOPIC_SCRIPT_KILL = 6,
+};
+
+/* The bytes are copied. */
+struct peer_query {
+    enum peer_topic topic;
+    struct bytes question;
+    bool includes_self; /* this node answers too, at once */
+    bool ends_at_first; /* end as soon as the sum is not 0 */
+    /* Write the client's reply. NULL: the handler has written it. */
+    void (*finish)(struct cmd_env *env, struct bytes context, uint64_t sum,
+                   struct reply *reply);
+    struct bytes context;
+};
+
+#endif

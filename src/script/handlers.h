@@ -1,0 +1,26 @@
+/*
+ * handlers.h - the members of struct scripting (command/scripting.h).
+ */
+#ifndef SCRIPT_HANDLERS_H
+#define SCRIPT_HANDLERS_H
+
+struct cmd_call;
+
+/* eval.c */
+void eval_source(struct cmd_call *call);
+void eval_digest(struct cmd_call *call);
+void eval_exists(struct cmd_call *call);
+void eval_flush(struct cmd_call *call);
+void eval_load(struct cmd_call *call);
+
+/* fcall.c */
+void fcall_call(struct cmd_call *call);
+void fcall_delete(struct cmd_call *call);
+void fcall_dump(struct cmd_call *call);
+void fcall_flush(struct cmd_call *call);
+void fcall_list(struct cmd_call *call);
+void fcall_load(struct cmd_call *call);
+void fcall_restore(struct cmd_call *call);
+void fcall_stats(struct cmd_call *call);
+
+#endif

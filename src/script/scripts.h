@@ -1,0 +1,17 @@
+/*
+ * scripts.h - a node's scripting engine.
+ */
+#ifndef SCRIPT_SCRIPTS_H
+#define SCRIPT_SCRIPTS_H
+
+#include "command/command.h"
+#include "member/catalog.h"
+
+/* Set shared->scripts and shared->scripting. The catalog is borrowed. */
+void scripts_init(struct cmd_shared *shared, struct catalog *catalog);
+/* No script may be running. */
+void scripts_deinit(struct cmd_shared *shared);
+/* Call on each worker with every tick. */
+void scripts_tick(const struct cmd_env *env);
+
+#endif

@@ -5,6 +5,8 @@ src_libkula_a_SOURCES += \
 	src/base/buf.h \
 	src/base/bytes.h \
 	src/base/err.h \
+	src/base/fiber.c \
+	src/base/fiber.h \
 	src/base/glob.c \
 	src/base/glob.h \
 	src/base/hash.c \

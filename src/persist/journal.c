@@ -22,15 +22,16 @@ enum {
 
 struct group {
     struct buf frames;
-    uint32_t count;        /* of frames */
     const uint16_t *slots; /* borrowed */
     uint32_t slot_count;
+    bool is_marked; /* it may be discarded, so nothing is appended early */
 };
 
 struct journal {
     struct store_observer observer; /* must be first */
     struct log *log;                /* borrowed */
     struct group **groups;    /* owned; per slot, under its lock; NULL: none */
+    bool *is_muted;           /* owned; likewise */
     _Atomic uint64_t next_id; /* of PIECE frames */
     _Atomic uint64_t retired;
     struct relog relog;
@@ -92,38 +93,58 @@ place_collection(struct store *store, const struct log_frame *frame,
 
 /* The objects of a group that was appended at `place` are there now. */
 static void
-place_group(struct store *store, const struct group *group, uint64_t place)
+place_group(struct store *store, struct bytes frames, uint64_t place)
 {
-    struct journal_reader reader = {buf_bytes(&group->frames)};
+    struct journal_reader reader = {frames};
     struct log_frame frame;
 
     while (journal_next(&reader, &frame)) {
-        uint64_t at =
-            place + (uint64_t)(frame.payload.data - group->frames.data);
+        uint64_t at = place + (uint64_t)(frame.payload.data - frames.data);
 
         if (frame.kind == JOURNAL_OBJECT) place_entry(store, &frame, at);
         if (frame.kind == JOURNAL_PIECE) place_collection(store, &frame, at);
     }
 }
 
-/* One change alone needs no group. */
-static void
-append_group(struct store *store, struct group *group)
+/* Append the first frames, up to GROUP_MOST bytes. Return the rest. One change
+ * alone needs no group. */
+static struct bytes
+append_some(struct store *store, const struct group *group, struct bytes frames)
 {
-    struct log_frame frame = {.slot = LOG_ANY_SLOT, .kind = JOURNAL_GROUP};
-    struct journal_reader reader = {buf_bytes(&group->frames)};
+    struct journal_reader reader = {frames};
+    struct log_frame frame, next;
     uint64_t place;
 
-    if (group->count == 0) return;
-    frame.payload = reader.rest;
-    if (group->count == 1) (void)journal_next(&reader, &frame);
+    (void)journal_next(&reader, &frame);
+    for (;;) {
+        struct journal_reader ahead = reader;
+
+        if (!journal_next(&ahead, &next) ||
+            frames.size - ahead.rest.size > GROUP_MOST)
+            break;
+        reader = ahead;
+        frame = (struct log_frame){
+            .slot = LOG_ANY_SLOT,
+            .kind = JOURNAL_GROUP,
+            .payload = bytes_of(frames.data, frames.size - reader.rest.size)};
+    }
     place = log_append(journal_of(store)->log, &frame, group->slots,
                        group->slot_count);
     if (place > 0) {
-        place -= (uint64_t)(frame.payload.data - group->frames.data);
-        place_group(store, group, place);
+        place_group(store,
+                    bytes_of(frames.data, frames.size - reader.rest.size),
+                    place - (uint64_t)(frame.payload.data - frames.data));
     }
-    group->count = 0;
+    return reader.rest;
+}
+
+static void
+append_group(struct store *store, struct group *group)
+{
+    struct bytes rest = buf_bytes(&group->frames);
+
+    while (rest.size > 0)
+        rest = append_some(store, group, rest);
     group->frames.used = 0;
 }
 
@@ -133,9 +154,8 @@ group_add(struct store *store, struct group *group,
 {
     struct buf *frames = &group->frames;
 
-    if (frames->used + frame->payload.size > GROUP_MOST)
+    if (frames->used + frame->payload.size > GROUP_MOST && !group->is_marked)
         append_group(store, group);
-    group->count++;
     wire_put_u16(frames, frame->slot);
     wire_put_u8(frames, frame->kind);
     wire_put_u8(frames, frame->flags);
@@ -149,6 +169,7 @@ journal_append(struct store *store, const struct log_frame *frame)
     struct journal *journal = journal_of(store);
     struct group *group = journal->groups[frame->slot];
 
+    if (UNLIKELY(journal->is_muted[frame->slot])) return 0;
     if (LIKELY(group == NULL))
         return log_append(journal->log, frame, &frame->slot, 1);
     group_add(store, group, frame);
@@ -192,6 +213,59 @@ journal_group_end(struct store *store, const uint16_t *slots, uint32_t count)
     append_group(store, group);
     buf_deinit(&group->frames);
     mem_free(group);
+}
+
+static struct group *
+group_of(const struct store *store, uint32_t slot)
+{
+    return journal_of(store) != NULL ? journal_of(store)->groups[slot] : NULL;
+}
+
+void
+journal_group_extend(struct store *store, uint32_t member, uint32_t slot)
+{
+    struct group *group = group_of(store, member);
+
+    if (group == NULL) return;
+    journal_of(store)->groups[slot] = group;
+    group->slot_count++;
+}
+
+size_t
+journal_group_mark(const struct store *store, uint32_t member)
+{
+    struct group *group = group_of(store, member);
+
+    if (group == NULL) return 0;
+    group->is_marked = true;
+    return group->frames.used;
+}
+
+void
+journal_group_discard(struct store *store, uint32_t member, size_t mark)
+{
+    struct group *group = group_of(store, member);
+    struct journal_reader reader;
+    struct log_frame frame;
+
+    if (group == NULL) return;
+    reader.rest = buf_rest(&group->frames, mark);
+    group->frames.used = mark;
+    for (;;) {
+        const char *from = reader.rest.data;
+
+        if (!journal_next(&reader, &frame)) return;
+        if (frame.kind != JOURNAL_TENURE) continue;
+        memmove(group->frames.data + group->frames.used, from,
+                (size_t)(reader.rest.data - from));
+        group->frames.used += (size_t)(reader.rest.data - from);
+    }
+}
+
+void
+journal_mute(struct store *store, uint32_t slot, bool is_muted)
+{
+    if (journal_of(store) != NULL) journal_of(store)->is_muted[slot] = is_muted;
 }
 
 /* ---- collections ---- */
@@ -265,6 +339,7 @@ append_image(struct store *store, uint32_t slot, const struct object *object)
     struct buf piece = {0};
     uint64_t position = 0;
 
+    if (journal_of(store)->is_muted[slot]) return 0;
     do {
         piece.used = 0;
         progress =
@@ -452,6 +527,7 @@ free_journal(struct store_observer *observer)
 
     journal_end_relog(&journal->relog);
     mem_free(journal->groups);
+    mem_free(journal->is_muted);
     mem_free(journal);
 }
 
@@ -482,6 +558,7 @@ journal_attach(struct store *store, struct log *log)
         journal->next_id = log_here(log);
         journal->groups =
             mem_must_zero(store->slot_count * sizeof(struct group *));
+        journal->is_muted = mem_must_zero(store->slot_count);
         observer = &journal->observer;
     }
     store_lock_all(store);

@@ -33,6 +33,16 @@ void journal_group_begin(struct store *store, const uint16_t *slots,
                          uint32_t count);
 void journal_group_end(struct store *store, const uint16_t *slots,
                        uint32_t count);
+/* The array of the open group of `member` has gained `slot`, which is locked.
+ */
+void journal_group_extend(struct store *store, uint32_t member, uint32_t slot);
+/* Return a position in the open group of `member`, and forget the changes to
+ * keys since that position. The caller undoes them in the store. */
+size_t journal_group_mark(const struct store *store, uint32_t member);
+void journal_group_discard(struct store *store, uint32_t member, size_t mark);
+/* Log nothing about a locked slot, whose changes are undone before it is
+ * unmuted. */
+void journal_mute(struct store *store, uint32_t slot, bool is_muted);
 
 /* ---- for compaction and rewriting; a log must be attached ---- */
 

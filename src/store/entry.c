@@ -591,12 +591,13 @@ entry_unlink(struct store *store, struct found *found, struct object *object,
     struct slot *slot = found->slot;
     uint32_t db = object_db(object);
 
+    (void)wall_ms;
     listener_changed(store, hash);
     slot->digest ^= entry_digest(hash, object);
     slot->used--;
     if (UNLIKELY(slot->used == 0)) store->dbs[slot_index(store, slot)] = 0;
-    if (LIKELY(store->ring == NULL))
-        slot->removed = clock_mint(store, slot, wall_ms);
+    slot->removed.bits =
+        max_u64(slot->removed.bits, object_newest(object).bits);
     if (UNLIKELY(object->flags & OBJECT_TOMBSTONE)) {
         counts_add_tombstone(store, slot_index(store, slot), object, -1);
     } else {

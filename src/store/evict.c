@@ -146,6 +146,7 @@ may_evict(const struct store *store, const struct search *search, uint32_t slot)
 {
     if (store->slots[slot].used == 0) return false;
     if (search->is_to_disk) return true;
+    if (store_is_leased(store, slot)) return false;
     if (search->may != NULL && !search->may(search->self, slot)) return false;
     return store->hooks.may_evict == NULL ||
            store->hooks.may_evict(store->hooks.self, slot);

@@ -161,7 +161,8 @@ store_expire(struct store *store, uint32_t budget, int64_t wall_ms)
             continue;
         }
         store_lock(store, at);
-        is_done = expire_slot(store, at, now, &expiry);
+        is_done =
+            store_is_leased(store, at) || expire_slot(store, at, now, &expiry);
         store_unlock(store, at);
         if (!is_done) {
             store->expire_hand = at;

@@ -67,7 +67,6 @@ flush_entries(struct store *store, struct slot *slot, int32_t db,
 {
     if (slot->used == 0) return;
     flush_matching(store, slot, is_of_db, &db, wall_ms);
-    if (store->ring == NULL) slot->removed = clock_mint(store, slot, wall_ms);
 }
 
 /* ---- floors ---- */

@@ -22,8 +22,12 @@ src_libkula_a_SOURCES += \
 	src/store/counts.h \
 	src/store/entry.c \
 	src/store/entry.h \
+	src/store/entry_copy.c \
+	src/store/entry_copy.h \
 	src/store/evict.c \
 	src/store/evict.h \
+	src/store/excerpt.c \
+	src/store/excerpt.h \
 	src/store/expire.c \
 	src/store/expire.h \
 	src/store/export.c \

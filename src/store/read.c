@@ -57,14 +57,48 @@ watch_absent(struct store *store, const struct store_key *key)
 }
 
 uint64_t
-store_watch(struct store *store, const struct store_key *key, int64_t wall_ms)
+store_live_version(struct store *store, const struct store_key *key,
+                   int64_t wall_ms)
 {
-    struct object *object = store_get(
+    const struct object *object = store_get(
         store, key, (enum store_touch)(STORE_NO_TOUCH | STORE_HEAD), wall_ms);
 
-    if (object != NULL) return object_version(object);
+    return object != NULL ? object_version(object) : 0;
+}
+
+uint64_t
+store_watch(struct store *store, const struct store_key *key, int64_t wall_ms)
+{
+    uint64_t version = store_live_version(store, key, wall_ms);
+
+    if (version != 0) return version;
     if (store->ring != NULL) return watch_absent(store, key);
-    return store->slots[key->slot].removed.bits;
+    return ~store->slots[key->slot].removed.bits;
+}
+
+struct watch_token
+store_watch_token(struct store *store, const struct store_key *key,
+                  int64_t wall_ms)
+{
+    uint64_t version = store_live_version(store, key, wall_ms);
+
+    if (version != 0) return (struct watch_token){version, false};
+    return (struct watch_token){store->slots[key->slot].clock.bits, true};
+}
+
+bool
+store_has_changed(struct store *store, const struct store_key *key,
+                  struct watch_token token, int64_t wall_ms)
+{
+    struct found found;
+
+    if (!token.is_absent)
+        return store_watch(store, key, wall_ms) != token.value;
+    if (store_live_version(store, key, wall_ms) != 0) return true;
+    found = lookup_key(store, key);
+    if (found.place.bucket != NULL)
+        return object_newest(place_object(found.place)).bits > token.value;
+    return found.slot->removed.bits > token.value;
 }
 
 uint32_t

@@ -26,6 +26,24 @@ store_unlock(struct store *store, uint32_t slot)
     if (!store->is_single) lock_drop(&store->slots[slot].lock);
 }
 
+bool
+store_try_lock(struct store *store, uint32_t slot)
+{
+    return store->is_single || lock_try(&store->slots[slot].lock);
+}
+
+void
+store_set_leased(struct store *store, uint32_t slot, bool is_leased)
+{
+    atomic_store(&store->is_leased[slot], is_leased);
+}
+
+bool
+store_is_leased(const struct store *store, uint32_t slot)
+{
+    return atomic_load(&store->is_leased[slot]);
+}
+
 void
 store_lock_all(struct store *store)
 {

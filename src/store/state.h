@@ -28,7 +28,7 @@ struct slot {
                            is the directory's */
     struct table **dir; /* owned; 2^depth pointers, which may repeat */
     struct stamp clock; /* the newest stamp minted or seen */
-    struct stamp removed; /* when the last key was removed */
+    struct stamp removed; /* the newest stamp of any entry that was removed */
     uint64_t digest;
 };
 
@@ -112,6 +112,7 @@ struct store {
     struct pool pool; /* memory of indirect collections */
     bool is_held;     /* a stand-in's copies, which are always sent whole */
     _Atomic bool *needs_tidying; /* per slot; see collection_tidy.h */
+    _Atomic bool *is_leased;     /* per slot; see store_set_leased() */
     struct hand tidy_hand;
     uint32_t observer_epoch; /* changes when the observer does */
     uint32_t expire_hand;    /* the slot where active expiry continues */

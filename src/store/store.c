@@ -47,6 +47,7 @@ store_new(const struct store_config *config)
     }
     memset(store->slots, 0, store->slot_count * sizeof(struct slot));
     store->needs_tidying = mem_must_zero(store->slot_count);
+    store->is_leased = mem_must_zero(store->slot_count);
     store->dbs = mem_must_zero(store->slot_count * sizeof(uint16_t));
     for (i = 0; i < store->slot_count; i++) {
         atomic_init(&store->expire_at[i], EXPIRE_NEVER);
@@ -74,6 +75,7 @@ store_free(struct store *store)
         ;
     pool_deinit(&store->pool);
     mem_free(store->needs_tidying);
+    mem_free(store->is_leased);
     heap_free(store->heap);
     mapped_heap_free(store->heads);
     if (store->tier != NULL) store->tier->free(store->tier);

@@ -55,6 +55,11 @@ struct store_key store_key(const struct store *store, uint32_t db,
 uint32_t store_slot_count(const struct store *store);
 void store_lock(struct store *store, uint32_t slot);
 void store_unlock(struct store *store, uint32_t slot);
+WARN_UNUSED bool store_try_lock(struct store *store, uint32_t slot);
+/* While a transaction has a slot, its keys are neither evicted nor removed by
+ * active expiry. These two need no lock. */
+void store_set_leased(struct store *store, uint32_t slot, bool is_leased);
+bool store_is_leased(const struct store *store, uint32_t slot);
 /* Optional hints; unlocked. Prefetch the slots of a whole batch, then its
  * buckets, then its objects. */
 void store_prefetch_slot(const struct store *store,
@@ -124,9 +129,25 @@ WARN_UNUSED int store_set_expiry(struct store *store,
                                  const struct store_key *key, int64_t expire_ms,
                                  int64_t wall_ms);
 
-/* Return a token for WATCH. If it is the same later, the key has not changed.
- * The token of an absent key may also change when another key in its slot is
- * removed. */
+/* The version of a live key, or 0. */
+uint64_t store_live_version(struct store *store, const struct store_key *key,
+                            int64_t wall_ms);
+
+/* What WATCH remembers. It is valid on every owner of the key. */
+struct watch_token {
+    uint64_t value; /* store_watch(); if is_absent, the slot's clock */
+    bool is_absent;
+};
+struct watch_token store_watch_token(struct store *store,
+                                     const struct store_key *key,
+                                     int64_t wall_ms);
+/* Return true if the key has changed since. An absent key also counts as
+ * changed if another key of its slot was written since, and has left no entry.
+ */
+bool store_has_changed(struct store *store, const struct store_key *key,
+                       struct watch_token token, int64_t wall_ms);
+/* A token's value without is_absent, as nodes below feature level 3 compare it.
+ * For an absent key, a flush changes it too. */
 uint64_t store_watch(struct store *store, const struct store_key *key,
                      int64_t wall_ms);
 /* For OBJECT FREQ, heat from 0 (cold) to 255. For OBJECT IDLETIME, the seconds

@@ -31,6 +31,21 @@ write_context_capture(struct write_context *context, uint64_t hash,
         (struct captured_change){hash, offset, change_set.size};
 }
 
+struct context_mark
+write_context_mark(const struct store *store, uint32_t slot)
+{
+    struct write_context *context =
+        store->ring != NULL ? store->ring->slots[slot].context : NULL;
+
+    return (struct context_mark){context, context != NULL ? context->count : 0};
+}
+
+void
+write_context_discard(struct context_mark mark)
+{
+    if (mark.context != NULL) mark.context->count = mark.count;
+}
+
 void
 write_context_reset(struct write_context *context)
 {

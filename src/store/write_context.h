@@ -37,6 +37,15 @@ void store_set_write_context(struct store *store, uint32_t slot,
                              struct write_context *context);
 void write_context_capture(struct write_context *context, uint64_t hash,
                            struct bytes change_set);
+/* A position among the captured changes; zero if the slot has no context. */
+struct context_mark {
+    struct write_context *context;
+    uint32_t count;
+};
+struct context_mark write_context_mark(const struct store *store,
+                                       uint32_t slot);
+/* Drop the changes that were captured since. */
+void write_context_discard(struct context_mark mark);
 /* Drop the captured changes. */
 void write_context_reset(struct write_context *context);
 void write_context_deinit(struct write_context *context);

@@ -15,6 +15,7 @@
 struct blob {
     struct tree_node node;
     size_t size, room;
+    struct buf *undo; /* see byte_string_begin_undo() */
     char data[];
 };
 

@@ -57,6 +57,13 @@ struct bytes hash_first_expiring(const struct collection *collection);
 /* Return the time at which the last field expires, or 0 if one never does. */
 int64_t hash_last_expiry_ms(const struct collection *collection);
 
+/* A snapshot has just been taken, for undo. Let patches log the bytes that they
+ * replace, instead of copying the string. Return the log, or NULL if there are
+ * other snapshots. The string's slot must stay locked until the end. */
+struct buf *byte_string_begin_undo(struct blob *blob);
+/* Free the log, after reverting its patches if `reverts`. */
+void byte_string_end_undo(struct blob *blob, struct buf *log, bool reverts);
+
 /* Decode an entry of a sorted set's index. */
 void sorted_set_decode_index(struct bytes entry, struct element *out);
 

@@ -1,0 +1,124 @@
+#include "store/entry_copy.h"
+
+#include "base/err.h"
+#include "base/memory.h"
+#include "store/entry.h"
+#include "store/lookup.h"
+#include "types/type_ops.h"
+
+enum { IMAGE_KEPT_BYTES = 8192 };
+
+static struct collection *
+collection_at_place(const struct found *found)
+{
+    const struct object *object =
+        found->place.bucket != NULL ? place_object(found->place) : NULL;
+
+    return object != NULL && object_is_indirect(object)
+               ? object_indirect(object).collection
+               : NULL;
+}
+
+bool
+entry_copy_make(struct entry_copy *copy, struct store *store,
+                const struct store_key *key, enum copy_purpose purpose)
+{
+    struct found found = lookup_key(store, key);
+    struct collection *collection = collection_at_place(&found);
+    const struct object *object;
+
+    entry_copy_drop(copy);
+    copy->removed = found.slot->removed;
+    if (found.place.bucket == NULL) return true;
+    object = place_object(found.place);
+    if (buf_add(&copy->image, object, object_bytes(object)) != ERR_OK)
+        return false;
+    if (collection == NULL) return true;
+    layout_share(&copy->collection, collection);
+    copy->is_indirect = true;
+    if (purpose == COPY_TO_RESTORE) {
+        copy->collection.backlog = collection->backlog;
+        collection->backlog = NULL;
+    } else if (collection->blob != NULL) {
+        copy->patches = byte_string_begin_undo(collection->blob);
+    }
+    return true;
+}
+
+/* Move the snapshot to the heap, and point the image at it. The entry's present
+ * block is reused, because compaction recognizes a collection by its address.
+ */
+static struct collection *
+attach_collection(struct entry_copy *copy, struct collection *present)
+{
+    const struct object *image = (const void *)copy->image.data;
+    struct object_indirect indirect = object_indirect(image);
+    size_t offset = (size_t)(object_value(image).data - copy->image.data);
+
+    if (copy->patches != NULL)
+        byte_string_end_undo(copy->collection.blob, copy->patches, true);
+    copy->patches = NULL;
+    if (present == NULL) {
+        present = layout_move_to_heap(&copy->collection);
+    } else {
+        if (present->stamp.bits == copy->collection.stamp.bits &&
+            copy->collection.backlog == NULL) { /* it has not changed */
+            copy->collection.backlog = present->backlog;
+            present->backlog = NULL;
+        }
+        layout_deinit(present);
+        *present = copy->collection;
+    }
+    copy->is_indirect = false;
+    indirect.collection = present;
+    memcpy(copy->image.data + offset, &indirect, sizeof(indirect));
+    return present;
+}
+
+static bool
+put_image(struct entry_copy *copy, struct store *store, struct found *found,
+          const struct store_key *key)
+{
+    const struct object *image = (const void *)copy->image.data;
+    struct collection *present = collection_at_place(found), *attached = NULL;
+
+    if (copy->is_indirect) attached = attach_collection(copy, present);
+    if (entry_put_image(store, found, key, buf_bytes(&copy->image),
+                        (image->flags & OBJECT_TOMBSTONE) != 0) == ERR_OK)
+        return true;
+    if (attached != present) layout_destroy(attached);
+    return false;
+}
+
+void
+entry_copy_put(struct entry_copy *copy, struct store *store,
+               const struct store_key *key)
+{
+    struct found found = lookup_key(store, key);
+
+    /* Without memory the key is lost, as it is when a tombstone has none. */
+    if ((copy->image.used == 0 || !put_image(copy, store, &found, key)) &&
+        found.place.bucket != NULL)
+        entry_drop(store, &found, place_object(found.place), key->hash, 0);
+    found.slot->removed = copy->removed;
+    entry_copy_drop(copy);
+}
+
+void
+entry_copy_drop(struct entry_copy *copy)
+{
+    if (copy->patches != NULL)
+        byte_string_end_undo(copy->collection.blob, copy->patches, false);
+    if (copy->is_indirect) layout_deinit(&copy->collection);
+    if (UNLIKELY(copy->image.room > IMAGE_KEPT_BYTES)) buf_deinit(&copy->image);
+    copy->patches = NULL;
+    copy->is_indirect = false;
+    copy->image.used = 0;
+}
+
+void
+entry_copy_deinit(struct entry_copy *copy)
+{
+    entry_copy_drop(copy);
+    buf_deinit(&copy->image);
+}

@@ -1,0 +1,40 @@
+/*
+ * entry_copy.h - set a key's entry aside and put it back exactly as it was.
+ *
+ * Transactions use this to undo changes and to stage them. Putting a copy back
+ * is not logged. The key's slot must be locked.
+ */
+#ifndef STORE_ENTRY_COPY_H
+#define STORE_ENTRY_COPY_H
+
+#include "store/store.h"
+#include "types/layout.h"
+
+enum copy_purpose {
+    /* It is dropped or put back before the slot is unlocked. */
+    COPY_TO_UNDO,
+    /* It is certain to be put back, so it takes the collection's backlog. */
+    COPY_TO_RESTORE,
+};
+
+/* Zero it before its first use. It can be reused, and moved. */
+struct entry_copy {
+    struct buf image; /* of the object; empty: the key had no entry */
+    struct collection collection; /* a snapshot, if is_indirect */
+    struct buf *patches;          /* owned; see struct blob */
+    struct stamp removed;         /* of the slot */
+    bool is_indirect;
+};
+
+/* Takes O(1) for an indirect collection. Return false without memory. */
+WARN_UNUSED bool entry_copy_make(struct entry_copy *copy, struct store *store,
+                                 const struct store_key *key,
+                                 enum copy_purpose purpose);
+/* Replace the key's entry by the copy, which is then empty. */
+void entry_copy_put(struct entry_copy *copy, struct store *store,
+                    const struct store_key *key);
+/* Empty the copy. Needs no lock unless it was made with COPY_TO_UNDO. */
+void entry_copy_drop(struct entry_copy *copy);
+void entry_copy_deinit(struct entry_copy *copy);
+
+#endif

@@ -1,0 +1,135 @@
+#include "store/excerpt.h"
+
+#include "base/err.h"
+#include "store/collection_entry.h"
+#include "store/collection_view.h"
+#include "store/entry.h"
+#include "store/lookup.h"
+#include "types/change_set.h"
+#include "types/image.h"
+#include "types/operation.h"
+
+enum { FLAG_RAW = 1, FLAG_TEXT = 2, HEAD_BYTES = 10 };
+
+/* ---- writing ---- */
+
+struct writer {
+    struct buf *out;
+    enum value_type type;
+    uint64_t count;
+    bool is_fine;
+};
+
+static bool
+write_element(void *context, const struct element *element)
+{
+    struct writer *writer = context;
+    struct operation operation = {
+        .code = writer->type == TYPE_LIST ? OPERATION_INSERT : OPERATION_PUT,
+        .rank = writer->count++,
+        .element = *element,
+    };
+
+    writer->is_fine &= operation_write(writer->out, writer->type, &operation);
+    return writer->is_fine;
+}
+
+static bool
+write_elements(const struct collection *collection,
+               const struct excerpt_range *range, struct buf *out)
+{
+    struct writer writer = {out, collection_type(collection), 0, true};
+    uint64_t count = collection_count(collection), ends = range->ends;
+    struct element element;
+
+    if (ends == 0 || ends > count / 2) {
+        collection_walk(collection, 0, count, false, write_element, &writer);
+        return writer.is_fine;
+    }
+    collection_walk(collection, 0, ends, false, write_element, &writer);
+    collection_walk(collection, count - ends, ends, false, write_element,
+                    &writer);
+    if (writer.type == TYPE_SET &&
+        collection_find(collection, range->member, &element))
+        (void)write_element(&writer, &element);
+    return writer.is_fine;
+}
+
+bool
+excerpt_write(struct store *store, const struct store_key *key,
+              const struct excerpt_range *range, int64_t wall_ms,
+              struct buf *out)
+{
+    const struct object *object = store_get(store, key, STORE_TOUCH, wall_ms);
+    char scratch[OBJECT_TEXT_ROOM];
+    struct collection_view view;
+    struct bytes text;
+    bool is_fine;
+
+    if (object == NULL) return true;
+    if (!object_is_readable(object) || buf_reserve(out, HEAD_BYTES) != ERR_OK)
+        return false;
+    wire_put_u8(out, (uint8_t)object_type(object));
+    wire_put_u8(out, object_is_collection(object)
+                         ? 0
+                         : (object->flags & OBJECT_RAW ? FLAG_RAW : 0) |
+                               (object->flags & OBJECT_TEXT ? FLAG_TEXT : 0));
+    wire_put_u64(out, (uint64_t)store_key_expiry_ms(object));
+    if (object_type(object) == TYPE_STRING) {
+        text = object_text(object, scratch);
+        return range->ends > 0 || buf_add(out, text.data, text.size) == ERR_OK;
+    }
+    collection_view_open(&view, store, object)->now_ms = wall_ms;
+    is_fine = write_elements(view.collection, range, out);
+    collection_view_close(&view);
+    return is_fine;
+}
+
+/* ---- reading ---- */
+
+static bool
+put_collection(struct store *store, const struct store_key *key,
+               enum value_type type, int64_t expire_ms, struct bytes operations,
+               int64_t wall_ms)
+{
+    struct found found = lookup_key(store, key);
+    struct collection collection;
+    bool is_fine;
+
+    layout_init(&collection, &store->pool, type);
+    collection.stamp = store_mint(store, key->slot, wall_ms);
+    collection.expire_ms = expire_ms;
+    is_fine = change_set_run(&collection, operations) &&
+              collection_entry_put(store, &found, key, &collection,
+                                   PLACE_COMPACTLY, 0);
+    layout_deinit(&collection);
+    return is_fine;
+}
+
+bool
+excerpt_put(struct store *store, const struct store_key *key,
+            struct bytes excerpt, int64_t wall_ms)
+{
+    struct wire_reader reader = wire_reader(excerpt);
+    struct found found = lookup_key(store, key);
+    uint8_t type = wire_u8(&reader), flags = wire_u8(&reader);
+    int64_t expire_ms = (int64_t)wire_u64(&reader);
+    struct store_write write = {
+        .parts = {wire_rest(&reader)},
+        .part_count = 1,
+        .is_raw = (flags & FLAG_RAW) != 0,
+        .is_text = (flags & FLAG_TEXT) != 0,
+        .expire = expire_ms > 0 ? EXPIRE_AT : EXPIRE_NONE,
+        .expire_ms = expire_ms,
+    };
+
+    if (found.place.bucket != NULL)
+        entry_drop(store, &found, place_object(found.place), key->hash,
+                   wall_ms);
+    if (excerpt.size == 0) return true;
+    if (reader.is_bad || type >= TYPE_BYTES || expire_ms < 0) return false;
+    if (type == TYPE_STRING)
+        return store_put(store, key, &write, wall_ms, NULL) == ERR_OK;
+    return put_collection(store, key, (enum value_type)type, expire_ms,
+                          write.parts[0], wall_ms);
+}

@@ -34,8 +34,6 @@ enum rule {
     RULE_MEMORY = 9,
     RULE_SHARED = 10, /* OBJECT REFCOUNT of small integers */
     RULE_STRICT_VALUE = 14,
-    RULE_WATCHED = 18,  /* in a ring: EXEC with WATCH is refused; what it would
-                         * have done is missing from then on */
     RULE_ONE_COPY = 19, /* in a ring: how the copy that answers is kept, and
                          * which keys have come there */
     RULE_DOUBLES = 23,  /* doubles have no more digits than they need */

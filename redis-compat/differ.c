@@ -222,32 +222,6 @@ show_difference(struct differ *differ, uint64_t epoch, const struct op **ops,
     fflush(stdout);
 }
 
-/* A difference that is allowed, but after which the servers do not have the
- * same any more. */
-static bool
-is_parting(struct differ *differ, const struct finding *finding)
-{
-    static const char *const refusals[] = {
-        "-EXECABORT Transaction discarded because of: watched keys",
-        "-ERR WATCH needs a node that owns the keys",
-        "-ERR the keys of this command have different owners",
-    };
-    struct rules *rules = &differ->runner.rules;
-    const struct piece *ours = &finding->replies[OURS];
-
-    if (!rules->is_ring || !rules->is_listed[RULE_WATCHED]) return false;
-    for (size_t i = 0; i < sizeof(refusals) / sizeof(refusals[0]); i++) {
-        size_t size = strlen(refusals[i]);
-
-        if (memmem(ours->data, ours->size, refusals[i], size) == NULL) continue;
-        /* On three nodes, all keys have the same owners. */
-        if (i > 0 && differ->runner.nodes <= 3) continue;
-        rules->used[RULE_WATCHED]++;
-        return true;
-    }
-    return false;
-}
-
 static uint32_t
 run_epoch(struct differ *differ, uint64_t epoch)
 {
@@ -275,10 +249,8 @@ run_epoch(struct differ *differ, uint64_t epoch)
             end++;
         while (!ops[end]->is_group_end)
             end++;
-        if (!is_parting(differ, &finding)) {
-            memcpy(done, ops + at, (end + 1 - at) * sizeof(*done));
-            show_difference(differ, epoch, done, end + 1 - at, &finding);
-        }
+        memcpy(done, ops + at, (end + 1 - at) * sizeof(*done));
+        show_difference(differ, epoch, done, end + 1 - at, &finding);
         at = end + 1;
     }
     arena_free(arena);

@@ -239,6 +239,7 @@ frame_is_known(uint8_t type)
     case FRAME_RECORDS:
     case FRAME_LEND:
     case FRAME_LENT:
+    case FRAME_LEASE:
     case FRAME_BACK:
     case FRAME_TENURE:
     case FRAME_PROMISE:

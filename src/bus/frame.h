@@ -61,7 +61,8 @@ enum frame_type {
     FRAME_RECORDS = 23,
     FRAME_LEND = 24, /* tenures of these slots, for one command, please */
     FRAME_LENT = 25,
-    FRAME_BACK = 26, /* they are yours again */
+    FRAME_BACK = 26,  /* they are yours again */
+    FRAME_LEASE = 27, /* renews or ends a transaction's leases */
     /* replica/ and repair/: tenures, comparison */
     FRAME_TENURE = 32,
     FRAME_PROMISE = 33,

@@ -148,7 +148,7 @@ shift_keys(struct cmd_call *call, int32_t by)
     uint32_t i;
 
     for (i = 0; i < call->key_count; i++)
-        call->env->key_args[i] += (uint32_t)by;
+        call->env->keys.args[i] += (uint32_t)by;
 }
 
 static void
@@ -187,6 +187,7 @@ const struct cmd_spec cmd_attempt_table[] = {
      .args_min = 3, .args_max = CMD_ARGS_ANY,
      .flags = CMD_WRITE | ATTEMPT_FLAGS,
      .find_keys = find_keys,
+     .span = CMD_SPAN_MOVE,
      .run = run_attempt, .acl = "write slow", .since = "1.0.0",
      .complexity = "that of the command",
      .summary = "Runs a blocking write for a waiting client.",

@@ -394,6 +394,7 @@ const struct cmd_spec cmd_bitmap_table[] = {
      .args_min = 4, .args_max = CMD_ARGS_ANY,
      .flags = CMD_WRITE | CMD_DENYOOM,
      .key_first = 2, .key_last = -1, .key_step = 1,
+     .span = CMD_SPAN_STORE_FIRST,
      .run = run_bitop, .acl = "write bitmap slow",
      .key_spec = "OW update", .since = "2.6.0",
      .complexity = "O(N) for the longest value of N bytes",

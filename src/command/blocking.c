@@ -62,7 +62,11 @@ may_use(struct cmd_call *call, struct refusal *refusal)
     struct waiters *waiters = call->env->shared->waiters;
     struct attempt *attempt = call->attempt;
     struct wait_request request = request_of(attempt, refusal);
-    uint64_t rivals = waiters_rivals(waiters, &request);
+    /* The runs of a move on several nodes must agree. Its probe had its turn.
+     */
+    uint64_t rivals = attempt->flags & ATTEMPT_UNLISTED
+                          ? 0
+                          : waiters_rivals(waiters, &request);
 
     /* With enough for everybody in the queue, nobody needs to wait its turn. A
      * periodic probe does wait, or its timing would decide the order. */

@@ -40,4 +40,12 @@ call_stats_note(struct cmd_call *call)
     if (env->router == NULL) cmd_feed_monitors(call);
 }
 
+/* The same for a command of a transaction or script. */
+static inline void
+call_stats_note_nested(struct cmd_call *call)
+{
+    call_stats_note(call);
+    call->reply->errors = 0;
+}
+
 #endif

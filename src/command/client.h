@@ -7,6 +7,7 @@
 
 #include "base/buf.h"
 #include "command/quorum.h"
+#include "store/store.h"
 
 enum client_flag {
     CLIENT_MULTI = 1 << 0,      /* between MULTI and EXEC */
@@ -24,13 +25,17 @@ enum client_flag {
     CLIENT_AUTHENTICATED = 1 << 11,
     CLIENT_KILLED = 1 << 12,  /* close now, unsent output is dropped */
     CLIENT_BLOCKED = 1 << 14, /* WAITING for a key to get an element */
+    /* The next command waits until all that are under way have ended. */
+    CLIENT_BARRIER = 1 << 28,
+    CLIENT_ANY_KEYS = 1 << 29, /* those under way may use undeclared keys */
+    CLIENT_PROXY = 1 << 30,    /* it is not part of a session */
 };
 
 struct watched {
     char *name; /* owned */
     size_t name_bytes;
     uint32_t db;
-    uint64_t version; /* store_watch() */
+    struct watch_token token;
 };
 
 /* What a connection has written in a ring, for WAIT; the router's. */

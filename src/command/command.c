@@ -18,7 +18,7 @@
 #include "command/gates.h"
 #include "command/key_locks.h"
 #include "command/multi.h"
-#include "command/nested.h"
+#include "command/nest.h"
 #include "persist/journal.h"
 
 static inline void
@@ -26,8 +26,8 @@ run_handler(struct cmd_call *call)
 {
     size_t start = call->reply->out.used;
 
-    if (UNLIKELY(call->spec->flags & CMD_NESTS)) {
-        nested_run(call);
+    if (UNLIKELY(call->spec->flags & CMD_ANY_KEYS) && call->nest == NULL) {
+        local_nest_run(call);
         return;
     }
     call->spec->run(call);
@@ -41,13 +41,29 @@ run_whole(struct cmd_call *call)
         run_handler(call);
 }
 
-/* With the slots locked; the guard may refuse. */
+static NOINLINE bool
+is_leased(const struct cmd_call *call)
+{
+    struct leases *leases = &call->env->shared->leases;
+    uint32_t count, i;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+
+    for (i = 0; i < count; i++) {
+        if (leases_excludes(leases, keys[i].slot, call->lease_owner))
+            return true;
+    }
+    return false;
+}
+
+/* With the slots locked; a lease or the guard may refuse. */
 static inline void
 run_guarded(struct cmd_call *call)
 {
     const struct cmd_guard *guard = call->guard;
 
-    if (LIKELY(guard == NULL)) {
+    if (leases_any(&call->env->shared->leases) && is_leased(call)) {
+        call->is_refused = true;
+    } else if (LIKELY(guard == NULL)) {
         run_whole(call);
     } else if (guard->enter(guard->self, call)) {
         run_whole(call);
@@ -81,14 +97,21 @@ run_many(struct cmd_call *call)
         call->is_fetching = true;
         return;
     }
+    if (call->spec->flags & CMD_ANY_KEYS) local_nest_prepare(call);
     key_locks_take(call);
     for (;;) {
         if (call->spec->flags & CMD_WRITE)
             journal_group_begin(call->store, env->slots, env->slot_count);
         call->wants_slots = false;
         run_guarded(call);
-        if (LIKELY(!call->wants_slots)) break;
-        key_locks_widen(env); /* see key_claims.h */
+        if (LIKELY(!call->wants_slots && !call->is_spanning)) break;
+        if (call->spec->flags & CMD_ANY_KEYS) local_nest_forget(call);
+        if (call->is_spanning) {
+            call->is_refused = true;
+            memset(env->slot_set, 0, sizeof(env->slot_set));
+            break;
+        }
+        key_locks_widen(env);
     }
     cmd_slots_unlock(env);
 }
@@ -135,7 +158,7 @@ run_unlocked(struct cmd_call *call, bool has_key)
 bool
 cmd_execute(struct cmd_call *call, bool has_key)
 {
-    call->is_refused = call->is_fetching = false;
+    call->is_refused = call->is_spanning = call->is_fetching = false;
     run_unlocked(call, has_key);
     if (UNLIKELY(call->is_refused || call->is_fetching)) return false;
     /* The client's node counts a blocking command, once. */
@@ -152,7 +175,8 @@ cmd_run(struct cmd_call *call, bool has_key)
     call->reply->errors = 0;
     call->keys = NULL;
     call->key_count = 0;
-    call->is_taken = call->is_fetching = false;
+    call->is_taken = call->is_refused = call->is_spanning = false;
+    call->is_fetching = false;
     if (LIKELY(gates_pass(call))) {
         const struct cmd_router *router = call->env->router;
 
@@ -171,8 +195,14 @@ cmd_run(struct cmd_call *call, bool has_key)
 
             run_unlocked(call, has_key);
             if (UNLIKELY(call->is_fetching)) return;
-            gates_check_logged(call, start, is_write);
-            call_stats_note(call);
+            if (UNLIKELY(call->is_refused)) {
+                router = call->env->coordinator;
+                router->run(router->self, call, false);
+                call->is_fetching = false;
+            } else {
+                gates_check_logged(call, start, is_write);
+                call_stats_note(call);
+            }
         }
     }
     if (UNLIKELY(client->flags & (CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP |
@@ -191,26 +221,23 @@ cmd_run(struct cmd_call *call, bool has_key)
 }
 
 void
+cmd_run_located(struct cmd_call *call)
+{
+    call->reply->errors = 0;
+    run_whole(call);
+}
+
+void
 cmd_run_held(struct cmd_call *call)
 {
-    call->keys = NULL;
-    call->key_count = 0;
-    call->reply->errors = 0;
-    switch ((enum cmd_key_shape)call->spec->key_shape) {
-    case CMD_KEYS_NONE: break;
-    case CMD_KEYS_ONE:
-        call->key = store_key(call->store, call->client->db,
-                              call->args[call->spec->key_first]);
-        break;
-    case CMD_KEYS_MANY:
-        if (!key_locks_locate(call)) {
-            reply_error(call->reply, GATES_OOM_TEXT);
-            call_stats_note(call);
-            return;
-        }
-        break;
+    if (call->nest != NULL) {
+        call->nest->ops->run(call->nest, call);
+        return;
     }
-    run_whole(call);
-    call_stats_note(call);
-    call->reply->errors = 0;
+    if (cmd_locate(call, false)) {
+        cmd_run_located(call);
+    } else {
+        reply_error(call->reply, GATES_OOM_TEXT);
+    }
+    call_stats_note_nested(call);
 }

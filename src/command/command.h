@@ -34,6 +34,7 @@
 #include "ring/slot.h"
 #include "store/store.h"
 #include "store/tier.h"
+#include "txn/leases.h"
 #include "txn/txn.h"
 
 enum { CMD_ARGS_ANY = -1 };
@@ -60,6 +61,8 @@ enum cmd_flag { /* names as COMMAND INFO shows them, lower-cased */
                 CMD_TOUCHES_ARBITRARY_KEYS = 1 << 18,
                 CMD_NO_MANDATORY_KEYS = 1 << 19,
                 /* ours, never shown */
+                CMD_RANDOM = 1 << 20,  /* SPOP: removes what it replies */
+                CMD_CLAIMS = 1 << 21,  /* see nested_claim() */
                 CMD_NESTS = 1 << 22,   /* see command/nested.h */
                 CMD_ATTEMPT = 1 << 23, /* see command/attempt.h */
                 CMD_WHOLE = 1 << 24,   /* walks the keyspace; locks by itself */
@@ -72,8 +75,8 @@ enum cmd_flag { /* names as COMMAND INFO shows them, lower-cased */
                                        * disk */
                 CMD_RENEWS = 1 << 29, /* writes anew what is there: not while
                                        * disk-max-bytes leaves no room */
-                CMD_OTHER_DB = 1 << 30, /* may change keys of other databases
-                                         * than the client's: packed_dbs() */
+                CMD_OTHER_DB = 1 << 30, /* COPY, MOVE: names a database */
+                CMD_ANY_KEYS = CMD_CLAIMS | CMD_NESTS,
 };
 
 struct cmd_call;
@@ -95,15 +98,16 @@ struct cmd_spec {
     write_classifier *classify; /* of a write; NULL: conditional */
     enum cmd_route route;       /* see command/routing.h */
     enum cmd_merge merge;
+    enum cmd_span span;
     const char *peer_command; /* the internal command that the route sends */
     /* for keys that key_first.. can't describe (CMD_MOVABLEKEYS), else NULL:
      * writes argument indexes to `at` (room for arg_count), returns how many,
      * -1 if the arguments make no sense */
     int32_t (*find_keys)(const struct bytes *args, uint32_t arg_count,
                          uint32_t *at);
-    /* For a command that can read keys it does not name (key_claims.h): return
-     * the internal command that names them, or NULL if this call reads none. */
-    const char *(*claims_keys)(const struct bytes *args, uint32_t arg_count);
+    /* For an internal command whose keys are not just arguments in the client's
+     * database: append them (key_locks.h). Return false without memory. */
+    bool (*locate)(struct cmd_call *call);
     const char *acl;      /* "write string slow", without '@' */
     const char *tips;     /* comma separated, as COMMAND INFO; NULL: none */
     const char *key_spec; /* "RW access update": flags of the first key spec */
@@ -248,6 +252,8 @@ struct cmd_guard {
     /* A value can't be read from disk, or only other owners have it (a stub).
      * NULL: CMD_LOST. */
     enum cmd_lost (*lost)(void *self, bool is_stub);
+    /* Enter for one more key, the call's last. Return false to refuse it. */
+    bool (*extend)(void *self, struct cmd_call *call);
 };
 
 /* Facts about the process that the loop refreshes with each tick. */
@@ -295,6 +301,9 @@ struct waiters;
 struct scripts;
 struct scripting;
 struct attempt;
+struct nest;
+struct local_nest;
+struct saved_keys;
 
 /* One per node, shared by its workers. */
 struct cmd_shared {
@@ -328,7 +337,8 @@ struct cmd_shared {
     /* replaced whole; valid until the worker's turn ends; NULL: none */
     struct prefixes *_Atomic prefixes;
     _Atomic int64_t stats_reset_ms;
-    struct rates rates; /* sampled by worker 0: info_sample() */
+    struct leases leases; /* own lock inside */
+    struct rates rates;   /* sampled by worker 0: info_sample() */
 };
 
 /* A class of client-output-buffer-limit; 0: no limit. */
@@ -357,10 +367,20 @@ struct cmd_recent {
     int64_t second; /* monotonic, of the last refresh */
 };
 
+/* The keys of a command, and their argument indexes. Both are owned. */
+struct key_list {
+    struct store_key *keys;
+    uint32_t *args;
+    uint32_t room;
+};
+
 /* One per worker. */
 struct cmd_env {
     _Alignas(64) struct cmd_shared *shared;
     const struct cmd_router *router; /* NULL: alone */
+    /* The same, but also set while the node is alone. It then runs only what
+     * must wait for a lease, or take one. NULL outside a node. */
+    const struct cmd_router *coordinator;
     uint32_t worker;
     bool marks_absent_deletes; /* see data_delete(); set by the coordinator */
     int64_t now_ms;            /* monotonic, of this turn */
@@ -375,10 +395,11 @@ struct cmd_env {
     struct txn txn;            /* see collections.h */
     struct buf outbox;         /* see outbox.h */
     struct cmd_recent recent;
-    uint64_t ticks;         /* when the command before ended, this one began */
-    struct store_key *keys; /* of the present command; owned, grows */
-    uint32_t *key_args;     /* argument indexes, the same count; owned */
-    uint32_t key_room;
+    uint64_t ticks;       /* when the command before ended, this one began */
+    struct key_list keys; /* of the present command */
+    struct key_list
+        outer_keys; /* of the command that runs it: key_locks_swap() */
+    struct local_nest *local_nest;      /* owned; NULL until needed */
     uint64_t slot_set[SLOT_COUNT / 64]; /* slots to lock; empty in between */
     uint16_t *slots; /* the same as an ascending list; owned, SLOT_COUNT */
     uint32_t slot_count;
@@ -419,15 +440,21 @@ struct cmd_call {
     struct store *store; /* env->shared->store */
     int64_t wall_ms;     /* env->wall_ms */
     bool all_held;       /* inside EXEC: every lock needed is held */
-    bool is_in_exec;
+    bool is_in_exec;     /* or in a script */
+    bool is_in_script;
     uint32_t scan_end; /* SCAN ends its step before this slot; 0: at the last */
     bool is_taken;     /* set by the router: the reply comes later */
-    bool is_refused;   /* set by cmd_execute: the guard said no */
-    bool is_fetching;  /* nothing was run or replied: a value is being read from
-                        * disk, then it is to be run again */
-    bool wants_slots;  /* run again with env->slot_set locked too */
+    bool is_refused;  /* nothing was run: a slot is leased, or the guard said no
+                       */
+    bool is_spanning; /* with is_refused: it needs a cross-node transaction */
+    bool is_fetching; /* nothing was run or replied: a value is being read from
+                       * disk, then it is to be run again */
+    bool wants_slots; /* run again with env->slot_set locked too */
     const struct cmd_guard *guard; /* NULL: none */
     struct attempt *attempt;       /* NULL: the command cannot block */
+    struct nest *nest;             /* see nest.h */
+    uint64_t lease_owner;          /* its transaction, if it is a branch */
+    struct saved_keys *stage;      /* of KULA.STAGE: the branch's staged keys */
     /* the first key, made by the batch or by cmd_run; valid if key_first > 0
      */
     struct store_key key;
@@ -467,8 +494,10 @@ bool cmd_may_write(const struct cmd_call *call);
  * "disk-max-bytes", or the disk's error. */
 const char *cmd_refuses_writes(const struct cmd_env *env);
 
-/* Runs spec->run with the locks already held: EXEC, later scripts. */
+/* Runs spec->run with the locks already held, as EXEC does. */
 void cmd_run_held(struct cmd_call *call);
+/* The same after cmd_locate(), and without statistics. */
+void cmd_run_located(struct cmd_call *call);
 
 /* For the router: keys, locks, guard, spec->run, statistics, without gates.
  * False (and call->is_refused): the guard said no, nothing was run or replied.
@@ -490,6 +519,34 @@ bool cmd_waits_for_log(const struct cmd_call *call);
 /* Fills call->key, keys, key_args and key_count, which stay valid until the
  * next command of this worker; false: no memory. */
 bool cmd_locate(struct cmd_call *call, bool has_key);
+
+/* Return the keys of a call that cmd_locate() has seen. */
+static inline const struct store_key *
+cmd_located_keys(const struct cmd_call *call, uint32_t *count)
+{
+    switch ((enum cmd_key_shape)call->spec->key_shape) {
+    case CMD_KEYS_NONE: break;
+    case CMD_KEYS_ONE: *count = 1; return &call->key;
+    case CMD_KEYS_MANY: *count = call->key_count; return call->keys;
+    }
+    *count = 0;
+    return NULL;
+}
+
+static inline bool
+cmd_has_arity(const struct cmd_spec *spec, uint32_t count)
+{
+    return (int64_t)count >= spec->args_min &&
+           (spec->args_max == CMD_ARGS_ANY || (int64_t)count <= spec->args_max);
+}
+
+/* Return true for KEYS, SCAN, DBSIZE, RANDOMKEY and the flushes. */
+static inline bool
+cmd_is_over_all_keys(const struct cmd_spec *spec)
+{
+    return (spec->flags & CMD_WHOLE) || spec->route == CMD_ROUTE_READ_ALL;
+}
+
 /* Tells MONITOR of a client's command; a router does so itself, as the command
  * may be run elsewhere, or more than once. */
 void cmd_feed_monitors(struct cmd_call *call);

@@ -5,7 +5,8 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/ticks.h"
-#include "command/command.h"
+#include "command/key_locks.h"
+#include "command/nest.h"
 
 enum {
     KEYS_ROOM_KEPT = 4096,  /* more is given back with the next tick */
@@ -33,8 +34,9 @@ cmd_env_deinit(struct cmd_env *env)
     mem_free(env->stats);
     env->stats = NULL;
     mem_free(env->slots);
-    mem_free(env->keys);
-    mem_free(env->key_args);
+    key_list_deinit(&env->keys);
+    key_list_deinit(&env->outer_keys);
+    local_nest_free(env->local_nest);
     buf_deinit(&env->scratch);
     buf_deinit(&env->outbox);
     txn_deinit(&env->txn);
@@ -54,12 +56,9 @@ out_limit(const struct settings *settings, enum output_class which)
 static void
 keys_trim(struct cmd_env *env)
 {
-    if (env->key_room <= KEYS_ROOM_KEPT) return;
-    mem_free(env->keys);
-    mem_free(env->key_args);
-    env->keys = NULL;
-    env->key_args = NULL;
-    env->key_room = 0;
+    if (env->keys.room > KEYS_ROOM_KEPT) key_list_deinit(&env->keys);
+    if (env->outer_keys.room > KEYS_ROOM_KEPT)
+        key_list_deinit(&env->outer_keys);
 }
 
 /* Publishes the maxima, and makes room for those of a new second. */

@@ -94,11 +94,7 @@ reject_subcommand(struct cmd_call *call)
 static bool
 arity_is_right(const struct cmd_call *call)
 {
-    const struct cmd_spec *spec = call->spec;
-    int64_t count = call->arg_count;
-
-    return count >= spec->args_min &&
-           (spec->args_max == CMD_ARGS_ANY || count <= spec->args_max);
+    return cmd_has_arity(call->spec, call->arg_count);
 }
 
 static void
@@ -134,6 +130,12 @@ has_room(struct cmd_call *call)
         return true;
     if (UNLIKELY(store_is_disk_full(call->store))) return false;
     return store_make_room(call->store, bytes, call->wall_ms) == ERR_OK;
+}
+
+bool
+gates_has_room(struct cmd_call *call)
+{
+    return has_room(call);
 }
 
 /* In a transaction everything that would be kept needs room. */

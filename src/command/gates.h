@@ -11,6 +11,8 @@
 /* Return true if the command may run. Otherwise reply with an error, count the
  * rejection and taint an open MULTI. */
 bool gates_pass(struct cmd_call *call);
+/* Make room for the command's writes. Return false if there is none. */
+bool gates_has_room(struct cmd_call *call);
 /* Replace the reply that begins at `start` if the log failed while the command
  * ran: without replicas, the write would not survive the process. */
 void gates_check_logged(struct cmd_call *call, size_t start, bool is_write);

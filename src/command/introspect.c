@@ -65,12 +65,15 @@ has_word(const char *text, const char *word, char separator)
 static void
 reply_flags(struct reply *reply, const struct cmd_spec *spec)
 {
+    /* A script is routed as a write, but Redis does not call it one. */
+    uint32_t flags =
+        spec->flags & (spec->flags & CMD_NESTS ? ~(uint32_t)CMD_WRITE : ~0u);
     size_t place = reply_defer(reply), i;
     int64_t count = 0;
 
     if (!(spec->flags & CMD_SUBCOMMANDS) || !strcmp(spec->name, "command")) {
         for (i = 0; i < ARRAY_LEN(flag_names); i++) {
-            if (!(spec->flags & flag_names[i].flag)) continue;
+            if (!(flags & flag_names[i].flag)) continue;
             reply_status(reply, flag_names[i].name);
             count++;
         }

@@ -5,6 +5,7 @@
 #include "command/key_locks.h"
 
 #include "base/memory.h"
+#include "base/number.h"
 #include "persist/journal.h"
 
 enum {
@@ -32,22 +33,107 @@ cmd_keys(const struct cmd_spec *spec, const struct bytes *args,
     return count;
 }
 
-static bool
-keys_reserve(struct cmd_env *env, uint32_t room)
+void
+key_list_deinit(struct key_list *list)
 {
-    struct store_key *keys;
-    uint32_t *key_args;
+    mem_free(list->keys);
+    mem_free(list->args);
+    *list = (struct key_list){0};
+}
 
-    if (room <= env->key_room) return true;
-    if (room < KEYS_ROOM_FIRST) room = KEYS_ROOM_FIRST;
-    keys = mem_try_resize(env->keys, room * sizeof(*keys));
-    if (keys == NULL) return false;
-    env->keys = keys;
-    key_args = mem_try_resize(env->key_args, room * sizeof(*key_args));
-    if (key_args == NULL) return false;
-    env->key_args = key_args;
-    env->key_room = room;
+/* Make space for `more` keys of the call. */
+static bool
+reserve(struct cmd_call *call, struct key_list *list, uint32_t more)
+{
+    uint64_t room = (uint64_t)call->key_count + more;
+    struct store_key *keys;
+    uint32_t *args;
+
+    if (UNLIKELY(room > list->room)) {
+        room = max_u64(room, max_u64(KEYS_ROOM_FIRST, 2 * call->key_count));
+        keys = mem_try_resize(list->keys, room * sizeof(*keys));
+        if (keys == NULL) return false;
+        call->keys = list->keys = keys;
+        args = mem_try_resize(list->args, room * sizeof(*args));
+        if (args == NULL) return false;
+        list->args = args;
+        list->room = (uint32_t)room;
+    }
+    call->keys = list->keys;
+    call->key_args = list->args;
     return true;
+}
+
+bool
+key_locks_append(struct cmd_call *call, struct key_list *list,
+                 const struct store_key *key)
+{
+    if (!reserve(call, list, 1)) return false;
+    list->args[call->key_count] = 0;
+    list->keys[call->key_count++] = *key;
+    return true;
+}
+
+uint32_t
+key_locks_db_arg(const struct cmd_call *call, struct bytes arg)
+{
+    int64_t db;
+
+    return number_parse_int(arg, &db) && db >= 0 && db < STORE_DBS &&
+                   db < settings_int(call->env->shared->settings,
+                                     SETTING_DATABASES)
+               ? (uint32_t)db
+               : STORE_DBS;
+}
+
+uint32_t
+key_locks_target_db(const struct cmd_call *call,
+                    const struct named_command *command)
+{
+    const struct bytes *args = command->args;
+    uint32_t db = STORE_DBS, i;
+
+    if (command->spec->key_last == 1) db = key_locks_db_arg(call, args[2]);
+    for (i = 3; i + 1 < command->arg_count; i++) {
+        if (bytes_is_nocase(args[i], "db"))
+            db = key_locks_db_arg(call, args[++i]);
+    }
+    return db < STORE_DBS ? db : command->db;
+}
+
+bool
+key_locks_append_command(struct cmd_call *call,
+                         const struct named_command *command)
+{
+    struct key_list *list = &call->env->keys;
+    uint32_t first = call->key_count, i;
+    int32_t count;
+
+    if (!reserve(call, list, command->arg_count)) return false;
+    count = cmd_keys(command->spec, command->args, command->arg_count,
+                     list->args + first);
+    if (count > 0) call->key_count += (uint32_t)count;
+    for (i = first; i < call->key_count; i++) {
+        list->keys[i] =
+            store_key(call->store, command->db, command->args[list->args[i]]);
+    }
+    if (UNLIKELY(command->spec->flags & CMD_OTHER_DB)) {
+        list->keys[first + 1] =
+            store_key(call->store, key_locks_target_db(call, command),
+                      command->args[command->spec->key_last]);
+        list->args[first + 1] = 0;
+        call->key_count = first + 2;
+    }
+    return true;
+}
+
+void
+key_locks_swap(struct cmd_env *env)
+{
+    struct key_list keys = env->keys;
+
+    env->keys = env->outer_keys;
+    env->outer_keys = keys;
 }
 
 /* The same three passes as for a session's batch. */
@@ -67,20 +153,15 @@ key_locks_prefetch(struct cmd_call *call)
 bool
 key_locks_locate(struct cmd_call *call)
 {
-    struct cmd_env *env = call->env;
-    int32_t count;
-    uint32_t i;
+    const struct named_command command = {call->spec, call->args,
+                                          call->arg_count, call->client->db};
 
-    if (!keys_reserve(env, call->arg_count)) return false;
-    count = cmd_keys(call->spec, call->args, call->arg_count, env->key_args);
-    call->key_count = count > 0 ? (uint32_t)count : 0;
-    call->keys = env->keys;
-    call->key_args = env->key_args;
-    for (i = 0; i < call->key_count; i++) {
-        env->keys[i] = store_key(call->store, call->client->db,
-                                 call->args[env->key_args[i]]);
-    }
-    if (call->key_count > 0) call->key = env->keys[0];
+    call->key_count = 0;
+    if (!(call->spec->locate != NULL
+              ? call->spec->locate(call)
+              : key_locks_append_command(call, &command)))
+        return false;
+    if (call->key_count > 0) call->key = call->keys[0];
     return true;
 }
 
@@ -216,4 +297,51 @@ key_locks_widen(struct cmd_env *env)
         cmd_slots_add(env, env->slots[i]);
     cmd_slots_unlock(env);
     cmd_slots_lock(env);
+}
+
+/* Return the position of the first locked slot that is not below `slot`. */
+static uint32_t
+position_of(const struct cmd_env *env, uint32_t slot)
+{
+    uint32_t low = 0, high = env->slot_count;
+
+    while (low < high) {
+        uint32_t middle = (low + high) / 2;
+
+        if (env->slots[middle] < slot) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+bool
+key_locks_has(const struct cmd_env *env, uint32_t slot)
+{
+    uint32_t at = position_of(env, slot);
+
+    return at < env->slot_count && env->slots[at] == slot;
+}
+
+bool
+key_locks_try_add(struct cmd_call *call, uint32_t slot)
+{
+    struct cmd_env *env = call->env;
+    uint32_t at = position_of(env, slot);
+
+    if (at == env->slot_count) {
+        store_lock(call->store, slot);
+    } else if (!store_try_lock(call->store, slot)) {
+        return false;
+    }
+    if (env->slot_count > 0)
+        journal_group_extend(call->store, env->slots[0], slot);
+    memmove(&env->slots[at + 1], &env->slots[at],
+            (env->slot_count - at) * sizeof(*env->slots));
+    env->slots[at] = (uint16_t)slot;
+    if (++env->slot_count == 1 && (call->spec->flags & CMD_WRITE))
+        journal_group_begin(call->store, env->slots, 1);
+    return true;
 }

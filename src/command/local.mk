@@ -6,6 +6,9 @@ src_libkula_a_SOURCES += \
 	src/command/bitmap.c \
 	src/command/blocking.c \
 	src/command/blocking.h \
+	src/command/branch.c \
+	src/command/branch_format.c \
+	src/command/branch_format.h \
 	src/command/call_stats.c \
 	src/command/call_stats.h \
 	src/command/client.c \
@@ -62,8 +65,6 @@ src_libkula_a_SOURCES += \
 	src/command/introspect_table.c \
 	src/command/key_info.c \
 	src/command/key_info.h \
-	src/command/key_claims.c \
-	src/command/key_claims.h \
 	src/command/key_locks.c \
 	src/command/key_locks.h \
 	src/command/key_specs.c \
@@ -76,10 +77,12 @@ src_libkula_a_SOURCES += \
 	src/command/latency.h \
 	src/command/latency_histogram.c \
 	src/command/lcs.c \
+	src/command/local_nest.c \
 	src/command/memory_cmd.c \
 	src/command/multi.c \
 	src/command/multi.h \
 	src/command/multi_inside.h \
+	src/command/nest.h \
 	src/command/outbox.c \
 	src/command/outbox.h \
 	src/command/nested.c \
@@ -103,6 +106,8 @@ src_libkula_a_SOURCES += \
 	src/command/server_table.c \
 	src/command/slowlog.c \
 	src/command/slowlog.h \
+	src/command/span.c \
+	src/command/span.h \
 	src/command/string.c \
 	src/command/string_edit.c \
 	src/command/string_inside.h \

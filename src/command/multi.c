@@ -14,8 +14,9 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "command/admin.h"
+#include "command/collections.h"
 #include "command/families.h"
-#include "command/key_claims.h"
+#include "command/key_locks.h"
 #include "command/multi_inside.h"
 #include "persist/journal.h"
 
@@ -159,36 +160,33 @@ multi_queue(struct cmd_call *call)
     multi->queue[multi->count++] =
         (struct queued){call->spec, args, call->arg_count};
     multi->flags |= call->spec->flags;
-    if (key_claims_command(call->spec, args, call->arg_count) != NULL)
-        multi->flags |= CMD_WHOLE;
     multi->bytes += bytes + sizeof(struct queued);
     reply_status(call->reply, "QUEUED");
 }
 
 /* ---- EXEC ---- */
 
-static void
-add_slots(struct cmd_call *call, const struct queued *queued)
+/* Locate the keys of the queued commands. Return false without memory. */
+static bool
+locate_queue(struct cmd_call *call, const struct multi_state *multi)
 {
-    const struct store *store = call->store;
-    uint32_t *at = NULL;
-    int32_t count, i;
+    uint32_t db = call->client->db, i;
 
-    if (queued->spec->run == admin_debug && queued->arg_count > 2)
-        cmd_slots_add(call->env, store_key(store, 0, queued->args[2]).slot);
-    if (queued->spec->key_shape == CMD_KEYS_NONE) return;
-    if (queued->spec->key_shape == CMD_KEYS_ONE) {
-        struct bytes name = queued->args[queued->spec->key_first];
+    call->key_count = 0;
+    for (i = 0; i < multi->count; i++) {
+        const struct queued *queued = &multi->queue[i];
+        const struct named_command command = {queued->spec, queued->args,
+                                              queued->arg_count, db};
 
-        cmd_slots_add(call->env, store_key(store, 0, name).slot);
-        return;
+        if (queued->spec->run == admin_debug && queued->arg_count > 2) {
+            struct store_key key = store_key(call->store, db, queued->args[2]);
+
+            if (!key_locks_append(call, &call->env->keys, &key)) return false;
+        }
+        if (!key_locks_append_command(call, &command)) return false;
+        db = packed_db_after(call, &command);
     }
-    at = mem_must_array(NULL, queued->arg_count, sizeof(*at));
-    count = cmd_keys(queued->spec, queued->args, queued->arg_count, at);
-    for (i = 0; i < count; i++) {
-        cmd_slots_add(call->env, store_key(store, 0, queued->args[at[i]]).slot);
-    }
-    mem_free(at);
+    return true;
 }
 
 /* True: values are being read from disk, so that no slot is locked over that.
@@ -228,13 +226,19 @@ watched_key(const struct cmd_call *call, const struct watched *watched)
                      bytes_of(watched->name, watched->name_bytes));
 }
 
+static bool
+needs_all_slots(const struct multi_state *multi)
+{
+    return (multi->flags & (CMD_WHOLE | CMD_ANY_KEYS)) != 0;
+}
+
 static void
 lock_all_needed(struct cmd_call *call, const struct multi_state *multi)
 {
     const struct client *client = call->client;
     uint32_t i;
 
-    if (multi->flags & CMD_WHOLE) {
+    if (needs_all_slots(multi)) {
         store_lock_all(call->store);
         cmd_slots_name_all(call->env);
         journal_group_begin(call->store, call->env->slots,
@@ -244,8 +248,8 @@ lock_all_needed(struct cmd_call *call, const struct multi_state *multi)
     for (i = 0; i < client->watched_count; i++) {
         cmd_slots_add(call->env, watched_key(call, &client->watched[i]).slot);
     }
-    for (i = 0; i < multi->count; i++)
-        add_slots(call, &multi->queue[i]);
+    for (i = 0; i < call->key_count; i++)
+        cmd_slots_add(call->env, call->keys[i].slot);
     cmd_slots_lock(call->env);
     if (multi->flags & CMD_WRITE)
         journal_group_begin(call->store, call->env->slots,
@@ -255,13 +259,26 @@ lock_all_needed(struct cmd_call *call, const struct multi_state *multi)
 static void
 unlock_all_needed(struct cmd_call *call, const struct multi_state *multi)
 {
-    if (multi->flags & CMD_WHOLE) {
+    if (needs_all_slots(multi)) {
         journal_group_end(call->store, call->env->slots, call->env->slot_count);
         call->env->slot_count = 0;
         store_unlock_all(call->store);
     } else {
         cmd_slots_unlock(call->env);
     }
+}
+
+static bool
+meets_lease(const struct cmd_call *call)
+{
+    struct cmd_env *env = call->env;
+    uint32_t i;
+
+    for (i = 0; leases_any(&env->shared->leases) && i < env->slot_count; i++) {
+        if (leases_excludes(&env->shared->leases, env->slots[i], 0))
+            return true;
+    }
+    return false;
 }
 
 static bool
@@ -274,7 +291,7 @@ watched_are_unchanged(struct cmd_call *call)
         const struct watched *watched = &client->watched[i];
         struct store_key key = watched_key(call, watched);
 
-        if (store_watch(call->store, &key, call->wall_ms) != watched->version)
+        if (store_has_changed(call->store, &key, watched->token, call->wall_ms))
             return false;
     }
     return true;
@@ -309,6 +326,28 @@ run_queue(struct cmd_call *call, const struct multi_state *multi)
     call->client->running = NULL;
 }
 
+/* Return false after an error, or if the coordinator must run it. A script may
+ * have to be undone and run again, which the coordinator provides for. */
+static bool
+lock_transaction(struct cmd_call *call, const struct multi_state *multi)
+{
+    call->is_refused =
+        (multi->flags & CMD_NESTS) && call->env->coordinator != NULL;
+    if (call->is_refused) return false;
+    if (!locate_queue(call, multi)) {
+        multi_discard(call->client);
+        reply_error(call->reply, "EXECABORT Transaction discarded because of: "
+                                 "out of memory");
+        return false;
+    }
+    lock_all_needed(call, multi);
+    call->is_refused = (call->client->watched_count > 0 ||
+                        (multi->flags & (CMD_WRITE | CMD_READONLY))) &&
+                       meets_lease(call);
+    if (call->is_refused) unlock_all_needed(call, multi);
+    return !call->is_refused;
+}
+
 void
 multi_exec(struct cmd_call *call)
 {
@@ -330,9 +369,9 @@ multi_exec(struct cmd_call *call)
         call->is_fetching = true;
         return;
     }
+    if (!lock_transaction(call, multi)) return;
     client->multi = NULL; /* ours: DISCARD and RESET may be queued */
     client->flags &= ~(uint32_t)CLIENT_MULTI;
-    lock_all_needed(call, multi);
     if (watched_are_unchanged(call)) {
         multi_unwatch(client);
         run_queue(call, multi);
@@ -400,9 +439,9 @@ is_watched(const struct client *client, const struct store_key *key)
 }
 
 static bool
-watch_one(struct cmd_call *call, const struct store_key *key)
+watch_one(struct client *client, const struct store_key *key,
+          struct watch_token token)
 {
-    struct client *client = call->client;
     uint32_t count = client->watched_count;
     struct watched *list = client->watched;
     char *name;
@@ -422,23 +461,28 @@ watch_one(struct cmd_call *call, const struct store_key *key)
         .name = name,
         .name_bytes = key->name.size,
         .db = key->db,
-        .version = store_watch(call->store, key, call->wall_ms),
+        .token = token,
     };
     client->watched_count++;
     return true;
 }
 
+static struct watch_token
+token_of(const struct cmd_call *call, const struct store_key *key)
+{
+    if (call->env->router == NULL || cmd_has_collections(call))
+        return store_watch_token(call->store, key, call->wall_ms);
+    return (struct watch_token){store_watch(call->store, key, call->wall_ms),
+                                false};
+}
+
 void
-multi_watch(struct cmd_call *call)
+multi_watch_tokens(struct cmd_call *call, const struct watch_token *tokens)
 {
     struct client *client = call->client;
     size_t bytes = watched_bytes(client);
     uint32_t i;
 
-    if (client->flags & CLIENT_MULTI) {
-        reply_error(call->reply, "ERR WATCH inside MULTI is not allowed");
-        return;
-    }
     for (i = 1; i < call->arg_count; i++) {
         struct store_key key = cmd_key(call, i);
 
@@ -449,12 +493,40 @@ multi_watch(struct cmd_call *call)
                                      "client-query-buffer-limit");
             return;
         }
-        if (!watch_one(call, &key)) {
+        if (!watch_one(client, &key,
+                       tokens != NULL ? tokens[i - 1] : token_of(call, &key))) {
             reply_error(call->reply, "ERR out of memory");
             return;
         }
     }
     reply_ok(call->reply);
+}
+
+void
+multi_watch(struct cmd_call *call)
+{
+    if (call->client->flags & CLIENT_MULTI) {
+        reply_error(call->reply, "ERR WATCH inside MULTI is not allowed");
+    } else {
+        multi_watch_tokens(call, NULL);
+    }
+}
+
+/* KULA.WATCH: for each key, u64 token and u8 1 if the key is absent. */
+static void
+read_tokens(struct cmd_call *call)
+{
+    char bytes[WATCH_TOKEN_BYTES];
+    uint32_t i;
+
+    reply_array(call->reply, call->key_count);
+    for (i = 0; i < call->key_count; i++) {
+        struct watch_token token = token_of(call, &call->keys[i]);
+
+        bytes_put_little(bytes, token.value, 8);
+        bytes[8] = (char)token.is_absent;
+        reply_bulk(call->reply, bytes_of(bytes, sizeof(bytes)));
+    }
 }
 
 static void
@@ -468,7 +540,8 @@ unwatch(struct cmd_call *call)
 
 enum {
     MULTI_FLAGS =
-        CMD_NOSCRIPT | CMD_LOADING | CMD_STALE | CMD_FAST | CMD_ALLOW_BUSY
+        CMD_NOSCRIPT | CMD_LOADING | CMD_STALE | CMD_FAST | CMD_ALLOW_BUSY,
+    PACKED_FLAGS = CMD_WRITE | CMD_INTERNAL | CMD_MOVABLEKEYS | CMD_NOSCRIPT
 };
 
 const struct cmd_spec cmd_multi_table[] = {
@@ -538,18 +611,43 @@ const struct cmd_spec cmd_multi_table[] = {
      .group = "transactions",
      .args_min = 4,
      .args_max = CMD_ARGS_ANY,
-     .flags = CMD_WRITE | CMD_INTERNAL | CMD_MOVABLEKEYS | CMD_NOSCRIPT |
-              CMD_OTHER_DB,
-     .key_first = 1,
-     .key_last = -1,
-     .key_step = 1,
+     .flags = PACKED_FLAGS,
      .classify = packed_classify,
      .run = packed_run,
-     .find_keys = packed_find_keys,
+     .locate = packed_locate,
      .acl = "write slow",
      .since = "1.0.0",
      .complexity = "the sum of the commands in it",
      .summary = "A transaction on its way to the node that runs it.",
      .syntax = "databases watched argument [argument ...]"},
+    {.name = "kula.exec_nested",
+     .group = "transactions",
+     .args_min = 4,
+     .args_max = CMD_ARGS_ANY,
+     .flags = PACKED_FLAGS | CMD_NESTS,
+     .run = packed_run,
+     .locate = packed_locate,
+     .acl = "write slow",
+     .since = "1.0.0",
+     .complexity = "the sum of the commands in it",
+     .summary = "KULA.EXEC for commands that may use keys they do not name.",
+     .syntax = "databases watched argument [argument ...]"},
+    {.name = "kula.watch",
+     .group = "transactions",
+     .args_min = 2,
+     .args_max = CMD_ARGS_ANY,
+     .flags = CMD_READONLY | CMD_HEAD | CMD_INTERNAL | CMD_NOSCRIPT,
+     .key_first = 1,
+     .key_last = -1,
+     .key_step = 1,
+     .route = CMD_ROUTE_SPLIT,
+     .merge = CMD_MERGE_BY_KEY,
+     .run = read_tokens,
+     .acl = "read fast",
+     .key_spec = "RO",
+     .since = "1.0.0",
+     .complexity = "O(1) per key",
+     .summary = "Reads what WATCH remembers of the keys.",
+     .syntax = "key [key ...]"},
     {.name = NULL},
 };

@@ -28,4 +28,10 @@ uint32_t multi_flags(const struct client *client);
 void multi_exec(struct cmd_call *call);  /* EXEC, told apart by cmd_run */
 void multi_watch(struct cmd_call *call); /* WATCH, likewise by the router */
 
+enum { WATCH_TOKEN_BYTES = 9 }; /* in a reply of KULA.WATCH */
+
+/* WATCH with one given token for each key. It needs no lock. */
+void multi_watch_tokens(struct cmd_call *call,
+                        const struct watch_token *tokens);
+
 #endif

@@ -1,22 +1,24 @@
 /*
- * Nested commands run under the slot locks of the outer command's keys.
+ * The gates of a script's commands. The nest runs those that pass.
  */
 #include "command/nested.h"
 
-#include "base/memory.h"
+#include "command/data.h"
+#include "command/nest.h"
+#include "persist/disk_tier.h"
 
 static const char *
 refusal(const struct cmd_call *outer, const struct cmd_call *call)
 {
     const struct cmd_spec *spec = call->spec;
-    int64_t count = call->arg_count;
+    uint32_t count = call->arg_count;
 
-    if (spec == NULL || (spec->flags & (CMD_INTERNAL | CMD_SUBCOMMANDS)))
+    if (spec == NULL || (spec->flags & CMD_INTERNAL) ||
+        ((spec->flags & CMD_SUBCOMMANDS) && count >= 2))
         return "ERR Unknown Redis command called from script";
-    if (count < spec->args_min ||
-        (spec->args_max != CMD_ARGS_ANY && count > spec->args_max))
+    if (!cmd_has_arity(spec, count))
         return "ERR Wrong number of args calling Redis command from script";
-    if (spec->flags & (CMD_NOSCRIPT | CMD_WHOLE | CMD_NESTS))
+    if (spec->flags & (CMD_NOSCRIPT | CMD_NESTS))
         return "ERR This Redis command is not allowed from script";
     if ((outer->spec->flags & CMD_READONLY) &&
         (spec->flags & (CMD_WRITE | CMD_MAY_REPLICATE)))
@@ -24,10 +26,18 @@ refusal(const struct cmd_call *outer, const struct cmd_call *call)
     return NULL;
 }
 
+static enum nested_result
+result_of(const struct nest *nest)
+{
+    return nest->is_abandoned ? NESTED_ABANDON : NESTED_DONE;
+}
+
 enum nested_result
 nested_call(struct cmd_call *outer, const struct bytes *args, uint32_t count,
             int protocol, struct buf *reply)
 {
+    struct nest *nest = outer->nest;
+    size_t start = reply->used;
     struct reply writer = {
         .out = *reply, .most = SIZE_MAX, .proto = (uint8_t)protocol};
     struct cmd_call call = {
@@ -39,49 +49,59 @@ nested_call(struct cmd_call *outer, const struct bytes *args, uint32_t count,
         .reply = &writer,
         .store = outer->store,
         .wall_ms = outer->wall_ms,
-        .all_held = true,
         .is_in_exec = true,
+        .is_in_script = true,
+        .nest = nest,
     };
     const char *error = refusal(outer, &call);
 
     if (error != NULL) {
         reply_error(&writer, error);
-    } else {
-        cmd_run_held(&call);
+    } else if (!nest->is_abandoned) {
+        nest->ops->run(nest, &call);
+    }
+    if (UNLIKELY(writer.is_broken)) {
+        writer.is_broken = false;
+        writer.out.used = start;
+        data_no_memory(&call);
     }
     *reply = writer.out;
-    return NESTED_DONE;
+    return result_of(nest);
 }
 
 enum nested_result
 nested_pause(struct cmd_call *outer)
 {
-    (void)outer;
-    return NESTED_DONE;
+    if (!outer->nest->is_abandoned) outer->nest->ops->pause(outer->nest);
+    return result_of(outer->nest);
 }
 
 void
 nested_roll_back(struct cmd_call *outer)
 {
-    (void)outer;
+    if (!outer->nest->is_abandoned) outer->nest->ops->roll_back(outer->nest);
+}
+
+bool
+nested_claim(struct cmd_call *call, const struct store_key *key)
+{
+    if (!call->nest->ops->claim(call->nest, key)) return false;
+    if (store_external_count(call->store) > 0)
+        (void)disk_tier_fetch(call->store, key, call->wall_ms);
+    return true;
+}
+
+bool
+nested_is_abandoned(const struct cmd_call *call)
+{
+    return call->nest->is_abandoned;
 }
 
 void
-nested_run(struct cmd_call *call)
+nest_run_script(struct cmd_call *call)
 {
-    struct cmd_env *env = call->env;
-    struct store_key *keys = env->keys;
-    uint32_t *key_args = env->key_args, key_room = env->key_room;
     uint32_t db = call->client->db;
 
-    env->keys = NULL;
-    env->key_args = NULL;
-    env->key_room = 0;
     call->spec->run(call);
-    mem_free(env->keys);
-    mem_free(env->key_args);
-    env->keys = keys;
-    env->key_args = key_args;
-    env->key_room = key_room;
     call->client->db = db;
 }

@@ -40,7 +40,12 @@ WARN_UNUSED enum nested_result nested_pause(struct cmd_call *outer);
  */
 void nested_roll_back(struct cmd_call *outer);
 
-/* For the dispatcher: call the handler of a command with CMD_NESTS. */
-void nested_run(struct cmd_call *call);
+/* For a command with CMD_CLAIMS, which reads keys that its arguments do not
+ * name. Return true if the key may be read now. Otherwise the handler carries
+ * on as if it were absent, to find the other keys that it needs. */
+bool nested_claim(struct cmd_call *call, const struct store_key *key);
+/* If this is true, it must then return without a change. It is called again
+ * with those keys. */
+bool nested_is_abandoned(const struct cmd_call *call);
 
 #endif

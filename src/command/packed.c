@@ -9,99 +9,127 @@
 #include "base/number.h"
 #include "command/multi_inside.h"
 
-#include <stdio.h>
-
-enum { NUMBER_ROOM = 24 };
+enum { NUMBER_ROOM = NUMBER_INT_ROOM };
 
 /* ---- reading ---- */
 
-struct cursor {
-    const struct bytes *args;
-    uint32_t count, at;
-};
-
 static bool
-next_number(struct cursor *cursor, int64_t *value)
+number_at(const struct cmd_call *call, uint64_t at, int64_t most,
+          int64_t *value)
 {
-    if (cursor->at >= cursor->count) return false;
-    return number_parse_int(cursor->args[cursor->at++], value) && *value >= 0;
+    return at < call->arg_count && number_parse_int(call->args[at], value) &&
+           *value >= 0 && *value <= most;
 }
 
-struct inner {
-    const struct cmd_spec *spec;
-    const struct bytes *args;
-    uint32_t arg_count, first; /* place of its first argument */
-};
-
-static bool
-next_command(struct cursor *cursor, struct inner *inner)
+bool
+packed_open(struct packed_reader *reader, const struct cmd_call *call)
 {
-    int64_t count;
+    int64_t watched, commands;
 
-    if (!next_number(cursor, &count) || count < 1 ||
-        count > (int64_t)(cursor->count - cursor->at)) {
+    if (!number_at(call, 2, call->arg_count, &watched) ||
+        !number_at(call, 3 + 3 * (uint64_t)watched, call->arg_count, &commands))
         return false;
-    }
-    inner->first = cursor->at;
-    inner->args = &cursor->args[cursor->at];
-    inner->arg_count = (uint32_t)count;
-    cursor->at += (uint32_t)count;
-    inner->spec = cmd_find(inner->args, inner->arg_count);
-    return inner->spec != NULL && !(inner->spec->flags & CMD_INTERNAL) &&
-           count >= inner->spec->args_min &&
-           (inner->spec->args_max == CMD_ARGS_ANY ||
-            count <= inner->spec->args_max);
-}
-
-static bool
-skip_watched(struct cursor *cursor, int64_t *watched)
-{
-    cursor->at = 2;
-    if (!next_number(cursor, watched) ||
-        *watched > (int64_t)(cursor->count - cursor->at) / 3) {
-        return false;
-    }
-    cursor->at += 3 * (uint32_t)*watched;
+    *reader = (struct packed_reader){
+        .call = call,
+        .watched_at = 3,
+        .watched_left = (uint32_t)watched,
+        .command_at = 4 + 3 * (uint32_t)watched,
+        .command_count = (uint32_t)commands,
+        .commands_left = (uint32_t)commands,
+        .db = call->client != NULL ? call->client->db : 0,
+    };
     return true;
 }
 
-int32_t
-packed_find_keys(const struct bytes *args, uint32_t arg_count, uint32_t *at)
+/* A malformed token counts as changed. */
+bool
+packed_next_watched(struct packed_reader *reader, struct store_key *key,
+                    struct watch_token *token)
 {
-    struct cursor cursor = {args, arg_count, 0};
-    int64_t watched, commands, i;
-    int32_t count = 0, k, keys;
+    const struct cmd_call *call = reader->call;
+    uint32_t at = reader->watched_at;
+    int64_t db = 0, value = 0;
 
-    if (!skip_watched(&cursor, &watched)) return -1;
-    for (i = 0; i < watched; i++)
-        at[count++] = 3 + 3 * (uint32_t)i + 1;
-    if (!next_number(&cursor, &commands)) return -1;
-    for (i = 0; i < commands; i++) {
-        struct inner inner;
-
-        if (!next_command(&cursor, &inner)) return -1;
-        keys = cmd_keys(inner.spec, inner.args, inner.arg_count, at + count);
-        for (k = 0; k < keys; k++)
-            at[count + k] += inner.first;
-        if (keys > 0) count += keys;
+    if (reader->watched_left == 0) return false;
+    if (!number_at(call, at, 2 * STORE_DBS - 1, &db) ||
+        !number_parse_int(call->args[at + 2], &value)) {
+        db = 0;
+        value = 1;
     }
-    return count;
+    *key = store_key(call->store, (uint32_t)db % STORE_DBS, call->args[at + 1]);
+    *token = (struct watch_token){(uint64_t)value, db >= STORE_DBS};
+    reader->watched_at += 3;
+    reader->watched_left--;
+    return true;
+}
+
+uint32_t
+packed_db_after(const struct cmd_call *call,
+                const struct named_command *command)
+{
+    uint32_t db = command->spec->route == CMD_ROUTE_SELECT && call->env != NULL
+                      ? key_locks_db_arg(call, command->args[1])
+                      : STORE_DBS;
+
+    return db < STORE_DBS ? db : command->db;
+}
+
+bool
+packed_next_command(struct packed_reader *reader, struct named_command *command)
+{
+    const struct cmd_call *call = reader->call;
+    uint32_t at = reader->command_at;
+    int64_t count;
+
+    if (reader->commands_left == 0 ||
+        !number_at(call, at, (int64_t)call->arg_count - at - 1, &count) ||
+        count == 0)
+        return false;
+    command->args = &call->args[at + 1];
+    command->arg_count = (uint32_t)count;
+    command->spec = cmd_find(command->args, command->arg_count);
+    command->db = reader->db;
+    if (command->spec == NULL || (command->spec->flags & CMD_INTERNAL) ||
+        !cmd_has_arity(command->spec, command->arg_count))
+        return false;
+    reader->db = packed_db_after(call, command);
+    reader->command_at += 1 + (uint32_t)count;
+    reader->commands_left--;
+    return true;
+}
+
+/* A malformed transaction gets no keys. */
+bool
+packed_locate(struct cmd_call *call)
+{
+    struct named_command command;
+    struct packed_reader reader;
+    struct watch_token token;
+    struct store_key key;
+
+    if (!packed_open(&reader, call)) return true;
+    while (packed_next_watched(&reader, &key, &token)) {
+        if (!key_locks_append(call, &call->env->keys, &key)) return false;
+    }
+    while (packed_next_command(&reader, &command)) {
+        if (!key_locks_append_command(call, &command)) return false;
+    }
+    if (reader.commands_left > 0) call->key_count = 0;
+    return true;
 }
 
 enum write_class
 packed_classify(const struct bytes *args, uint32_t count)
 {
-    struct cursor cursor = {args, count, 0};
-    int64_t watched, commands;
-    struct inner inner;
+    const struct cmd_call call = {.args = args, .arg_count = count};
+    struct named_command command;
+    struct packed_reader reader;
 
-    if (!skip_watched(&cursor, &watched) || watched > 0 ||
-        !next_number(&cursor, &commands)) {
+    if (!packed_open(&reader, &call) || reader.watched_left > 0)
         return WRITE_CONDITIONAL;
-    }
-    while (commands-- > 0 && next_command(&cursor, &inner)) {
-        if ((inner.spec->flags & CMD_WRITE) &&
-            write_class_of(inner.spec, inner.args, inner.arg_count) ==
+    while (packed_next_command(&reader, &command)) {
+        if ((command.spec->flags & CMD_WRITE) &&
+            write_class_of(command.spec, command.args, command.arg_count) ==
                 WRITE_CONDITIONAL) {
             return WRITE_CONDITIONAL;
         }
@@ -112,34 +140,25 @@ packed_classify(const struct bytes *args, uint32_t count)
 /* ---- running ---- */
 
 static bool
-watched_are_unchanged(struct cmd_call *call, int64_t watched)
+watched_are_unchanged(struct packed_reader *reader)
 {
-    int64_t i;
+    const struct cmd_call *call = reader->call;
+    struct watch_token token;
+    struct store_key key;
 
-    for (i = 0; i < watched; i++) {
-        const struct bytes *of = &call->args[3 + 3 * i];
-        int64_t db, version;
-        struct store_key key;
-
-        if (!number_parse_int(of[0], &db) || db < 0 || db >= STORE_DBS)
+    while (packed_next_watched(reader, &key, &token)) {
+        if (store_has_changed(call->store, &key, token, call->wall_ms))
             return false;
-        if (!number_parse_int(of[2], &version)) return false;
-        key = store_key(call->store, (uint32_t)db, of[1]);
-        if (store_watch(call->store, &key, call->wall_ms) !=
-            (uint64_t)version) {
-            return false;
-        }
     }
     return true;
 }
 
 static void
-run_commands(struct cmd_call *call, struct cursor *cursor, int64_t count)
+run_commands(struct cmd_call *call, struct packed_reader *reader)
 {
-    struct inner command;
-    int64_t i;
+    struct named_command command;
 
-    for (i = 0; i < count && next_command(cursor, &command); i++) {
+    while (packed_next_command(reader, &command)) {
         struct cmd_call inner = {
             .env = call->env,
             .client = call->client,
@@ -151,6 +170,7 @@ run_commands(struct cmd_call *call, struct cursor *cursor, int64_t count)
             .wall_ms = call->wall_ms,
             .all_held = true,
             .is_in_exec = true,
+            .nest = call->nest,
         };
 
         cmd_run_held(&inner);
@@ -160,36 +180,23 @@ run_commands(struct cmd_call *call, struct cursor *cursor, int64_t count)
 void
 packed_run(struct cmd_call *call)
 {
-    struct cursor cursor = {call->args, call->arg_count, 0};
-    const struct cmd_guard *guard = call->guard;
-    struct cmd_env *env = call->env;
-    struct store_key *keys = env->keys;
-    uint32_t *key_args = env->key_args, key_room = env->key_room;
     uint32_t db = call->client->db;
-    int64_t watched, commands;
+    struct packed_reader reader;
 
-    if (!skip_watched(&cursor, &watched) || !next_number(&cursor, &commands)) {
+    if (!packed_open(&reader, call) ||
+        (call->key_count == 0 && call->nest == NULL)) {
         reply_error(call->reply, "ERR malformed transaction from another node");
         return;
     }
-    if (!watched_are_unchanged(call, watched)) {
+    if (!watched_are_unchanged(&reader)) {
         reply_null_array(call->reply);
         return;
     }
-    reply_array(call->reply, commands);
-    /* its own keys are looked at again behind it: they and the database stay
-     * what they are while its commands find theirs, or SELECT another */
-    env->keys = NULL;
-    env->key_args = NULL;
-    env->key_room = 0;
-    run_commands(call, &cursor, commands);
-    mem_free(env->keys);
-    mem_free(env->key_args);
-    env->keys = keys;
-    env->key_args = key_args;
-    env->key_room = key_room;
+    reply_array(call->reply, reader.command_count);
+    if (call->nest == NULL) key_locks_swap(call->env);
+    run_commands(call, &reader);
+    if (call->nest == NULL) key_locks_swap(call->env);
     call->client->db = db;
-    call->guard = guard;
 }
 
 /* ---- packing ---- */
@@ -207,7 +214,7 @@ packed_kind(const struct client *client)
 {
     const struct multi_state *multi = client->multi;
     bool has_keys = client->watched_count > 0;
-    bool is_mixed = (multi->flags & CMD_WHOLE) != 0; /* also for claimed keys */
+    bool is_mixed = false;
     uint32_t i;
 
     for (i = 0; i < multi->count; i++) {
@@ -218,8 +225,7 @@ packed_kind(const struct client *client)
         } else if (!is_harmless(spec)) {
             is_mixed = true;
         }
-        if ((spec->flags & CMD_WHOLE) || spec->route == CMD_ROUTE_READ_ALL ||
-            spec->route == CMD_ROUTE_WAIT)
+        if (cmd_is_over_all_keys(spec) || spec->route == CMD_ROUTE_WAIT)
             has_keys = true;
         /* does it run at all? then what is behind goes to another database */
         if (client->watched_count > 0 && spec->route == CMD_ROUTE_SELECT)
@@ -246,73 +252,37 @@ packed_at(const struct client *client, uint32_t at,
     return queued->args;
 }
 
-/* The database that COPY or MOVE names besides the client's; STORE_DBS: none.
- */
+/* Return the database after the queued commands, and add to *mask each one that
+ * they may use. */
 static uint32_t
-other_db(const struct cmd_spec *spec, const struct bytes *args, uint32_t count)
+walk_dbs(const struct cmd_call *call, uint32_t *mask)
 {
-    int64_t db = STORE_DBS;
-    uint32_t i;
+    const struct multi_state *multi = call->client->multi;
+    uint32_t db = call->client->db, i;
 
-    if (strcmp(spec->name, "move") == 0 && count == 3) {
-        if (!number_parse_int(args[2], &db)) return STORE_DBS;
-    } else if (strcmp(spec->name, "copy") == 0) {
-        for (i = 3; i + 1 < count; i++) {
-            if (bytes_is_nocase(args[i], "db") &&
-                !number_parse_int(args[i + 1], &db)) {
-                return STORE_DBS;
-            }
-        }
+    for (i = 0; i < multi->count; i++) {
+        const struct queued *queued = &multi->queue[i];
+        const struct named_command command = {queued->spec, queued->args,
+                                              queued->arg_count, db};
+
+        if (queued->spec->flags & CMD_OTHER_DB)
+            *mask |= 1u << key_locks_target_db(call, &command);
+        db = packed_db_after(call, &command);
+        *mask |= 1u << db;
     }
-    return db < 0 || db > STORE_DBS ? STORE_DBS : (uint32_t)db;
-}
-
-/* The database that a SELECT leads to. */
-static uint32_t
-selected(const struct queued *queued, uint32_t db)
-{
-    int64_t to;
-
-    if (queued->spec->route != CMD_ROUTE_SELECT) return db;
-    if (!number_parse_int(queued->args[1], &to) || to < 0 || to >= STORE_DBS)
-        return db;
-    return (uint32_t)to;
+    return db;
 }
 
 static uint32_t
-db_mask(const struct client *client)
+db_mask(const struct cmd_call *call)
 {
-    const struct multi_state *multi = client->multi;
-    uint32_t db = client->db, mask = 1u << db, i;
+    const struct client *client = call->client;
+    uint32_t mask = 1u << client->db, i;
 
     for (i = 0; i < client->watched_count; i++)
         mask |= 1u << client->watched[i].db;
-    for (i = 0; i < multi->count; i++) {
-        const struct queued *queued = &multi->queue[i];
-        uint32_t other =
-            other_db(queued->spec, queued->args, queued->arg_count);
-
-        db = selected(queued, db);
-        mask |= 1u << db;
-        if (other < STORE_DBS) mask |= 1u << other;
-    }
+    (void)walk_dbs(call, &mask);
     return mask;
-}
-
-uint32_t
-packed_dbs(const struct cmd_call *call)
-{
-    uint32_t mask = 1u << call->client->db, other;
-    int64_t packed;
-
-    ASSERT(call->spec->flags & CMD_OTHER_DB);
-    if (call->spec->run == packed_run) {
-        if (number_parse_int(call->args[1], &packed))
-            mask |= (uint32_t)packed & ((1u << STORE_DBS) - 1);
-        return mask;
-    }
-    other = other_db(call->spec, call->args, call->arg_count);
-    return other < STORE_DBS ? mask | 1u << other : mask;
 }
 
 struct packer {
@@ -325,14 +295,15 @@ static void
 pack_number(struct packer *packer, int64_t value)
 {
     char *at = packer->numbers + (size_t)NUMBER_ROOM * packer->number_count++;
-    int size = snprintf(at, NUMBER_ROOM, "%lld", (long long)value);
 
-    packer->args[packer->arg_count++] = bytes_of(at, (size_t)size);
+    packer->args[packer->arg_count++] =
+        bytes_of(at, number_format_int(at, value));
 }
 
 struct bytes *
-packed_make(const struct client *client, uint32_t *arg_count, char **numbers)
+packed_make(const struct cmd_call *call, uint32_t *arg_count, char **numbers)
 {
+    const struct client *client = call->client;
     const struct multi_state *multi = client->multi;
     uint32_t room = 4 + 3 * client->watched_count, i, k;
     uint32_t number_room = 3 + 2 * client->watched_count + multi->count;
@@ -342,16 +313,19 @@ packed_make(const struct client *client, uint32_t *arg_count, char **numbers)
         room += 1 + multi->queue[i].arg_count;
     packer.args = mem_must_array(NULL, room, sizeof(*packer.args));
     packer.numbers = mem_must_array(NULL, number_room, NUMBER_ROOM);
-    packer.args[packer.arg_count++] = BYTES_LIT("kula.exec");
-    pack_number(&packer, db_mask(client));
+    packer.args[packer.arg_count++] = multi->flags & CMD_ANY_KEYS
+                                          ? BYTES_LIT("kula.exec_nested")
+                                          : BYTES_LIT("kula.exec");
+    pack_number(&packer, db_mask(call));
     pack_number(&packer, client->watched_count);
     for (i = 0; i < client->watched_count; i++) {
         const struct watched *watched = &client->watched[i];
 
-        pack_number(&packer, watched->db);
+        pack_number(&packer,
+                    watched->db + (watched->token.is_absent ? STORE_DBS : 0));
         packer.args[packer.arg_count++] =
             bytes_of(watched->name, watched->name_bytes);
-        pack_number(&packer, (int64_t)watched->version);
+        pack_number(&packer, (int64_t)watched->token.value);
     }
     pack_number(&packer, multi->count);
     for (i = 0; i < multi->count; i++) {
@@ -365,12 +339,10 @@ packed_make(const struct client *client, uint32_t *arg_count, char **numbers)
 }
 
 void
-packed_leave(struct client *client)
+packed_leave(const struct cmd_call *call)
 {
-    const struct multi_state *multi = client->multi;
-    uint32_t i;
+    uint32_t mask = 0;
 
-    for (i = 0; i < multi->count; i++)
-        client->db = selected(&multi->queue[i], client->db);
-    multi_discard(client);
+    call->client->db = walk_dbs(call, &mask);
+    multi_discard(call->client);
 }

@@ -6,13 +6,16 @@
  *
  *     no keys                       runs on the client's node
  *     one key                       runs at the key's primary or an owner
- *     several keys (LMOVE, ZUNION)  runs in one place that owns them all
+ *     several keys (LMOVE, ZUNION)  runs in one place if it can, and otherwise
+ *                                   as a cross-node transaction
  *
  * A command whose keys are independent (MGET, DEL) sets CMD_ROUTE_SPLIT and a
  * merge. The other routes each serve one special command.
  */
 #ifndef COMMAND_ROUTING_H
 #define COMMAND_ROUTING_H
+
+#include <stdbool.h>
 
 enum cmd_route {
     CMD_ROUTE_BY_KEYS, /* the default; see above */
@@ -31,6 +34,29 @@ enum cmd_route {
     CMD_ROUTE_PEER_READ,
     CMD_ROUTE_PEER_FLUSH,
     CMD_ROUTE_PEER_WAIT,
+    /* Requests of a cross-node transaction (branch_format.h). They ignore the
+     * order of commands. */
+    CMD_ROUTE_STAGE,  /* runs at the node that it is sent to, or not at all */
+    CMD_ROUTE_COMMIT, /* is routed by its keys */
+};
+
+static inline bool
+cmd_route_is_branch(enum cmd_route route)
+{
+    return route >= CMD_ROUTE_STAGE;
+}
+
+/* What a command needs when its keys have different primaries; see span.h. */
+enum cmd_span {
+    CMD_SPAN_WHOLE,        /* the default: all of each key, and writes any */
+    CMD_SPAN_STORE_FIRST,  /* writes only its first key */
+    CMD_SPAN_STORE_SECOND, /* writes only its second key, if it has one */
+    CMD_SPAN_RENAME,       /* moves the first key's value to the second */
+    /* Moves an element from an end of the first key, or the member that its
+     * last argument names. */
+    CMD_SPAN_MOVE,
+    CMD_SPAN_POP,    /* takes one element, or COUNT, from an end of some key */
+    CMD_SPAN_EXISTS, /* asks only whether each key exists */
 };
 
 enum cmd_merge {

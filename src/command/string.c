@@ -568,6 +568,7 @@ const struct cmd_spec cmd_string_table[] = {
      .args_min = 3, .args_max = CMD_ARGS_ANY,
      .flags = CMD_HEAD | CMD_WRITE | CMD_DENYOOM,
      .key_first = 1, .key_last = -1, .key_step = 2,
+     .span = CMD_SPAN_EXISTS,
      .run = run_msetnx, .acl = "write string slow",
      .tips = "request_policy:multi_shard,response_policy:agg_min",
      .key_spec = "OW insert", .since = "1.0.1",

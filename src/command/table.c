@@ -42,6 +42,7 @@ static const struct cmd_spec *const families[] = {
     cmd_expire_table,         cmd_multi_table,        cmd_connection_table,
     cmd_server_table,         cmd_cluster_table,      cmd_introspect_table,
     cmd_kula_table,           cmd_kula_control_table, cmd_script_table,
+    cmd_branch_table,
 };
 
 static struct {
@@ -166,7 +167,9 @@ static enum cmd_key_shape
 key_shape(const struct cmd_spec *row)
 {
     if (row->flags & CMD_WHOLE) return CMD_KEYS_NONE; /* locks by itself */
-    if (row->find_keys != NULL) return CMD_KEYS_MANY;
+    if (row->find_keys != NULL || row->locate != NULL ||
+        (row->flags & (CMD_OTHER_DB | CMD_ANY_KEYS)))
+        return CMD_KEYS_MANY;
     if (row->key_first <= 0) return CMD_KEYS_NONE;
     return row->key_last == row->key_first ? CMD_KEYS_ONE : CMD_KEYS_MANY;
 }
@@ -199,6 +202,8 @@ cmd_table_init(void)
             copy->index = table.count++;
             copy->key_shape = key_shape(row);
             copy->parent = NULL;
+            if ((row->flags & (CMD_NESTS | CMD_READONLY)) == CMD_NESTS)
+                copy->flags |= CMD_WRITE;
         }
     }
     for (i = 0; i < table.count; i++) { /* containers first */

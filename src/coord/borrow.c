@@ -6,6 +6,7 @@
 #include "bus/wire.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
+#include "coord/lease_queue.h"
 #include "coord/loans.h"
 #include "coord/op.h"
 #include "coord/outcome.h"
@@ -30,7 +31,7 @@ loans_of(struct coord *coord, const struct cmd_call *call)
 {
     const struct ring_map *map = replica_map(coord->replica);
     uint32_t count, i, kept = 0;
-    const struct store_key *keys = coord_keys(call, &count);
+    const struct store_key *keys = cmd_located_keys(call, &count);
     struct loans *loans =
         mem_must_zero(sizeof(*loans) + count * sizeof(*loans->loan));
 
@@ -118,6 +119,7 @@ send_lend(struct coord *coord, struct op *op, struct link *link, uint32_t count)
         wire_put_varint(&link->out, loan[i].slot);
         wire_put_u32(&link->out, ring_map_list(map, loan[i].slot)->hash);
     }
+    if (op_is_branch(op)) wire_put_u8(&link->out, 1);
     link_end(link, place, true, coord_now(coord));
     op->asked[0] = link;
     op->asked_count = 1;
@@ -126,11 +128,42 @@ send_lend(struct coord *coord, struct op *op, struct link *link, uint32_t count)
     coord->effects.wake(coord->effects.self, link);
 }
 
+/* Return true if the op has the lease of the next home's slots. */
+static bool
+lease_own(struct coord *coord, struct op *op)
+{
+    struct loans *loans = op->loans;
+    uint32_t count = loans_group_size(loans, loans->next), i;
+    uint16_t *slots = mem_must_array(NULL, count, sizeof(*slots));
+    const struct lease_request request = {.kind = LEASE_LOAN,
+                                          .worker = coord->env->worker,
+                                          .ticket =
+                                              lease_queue_ticket(coord, op)};
+    bool is_granted;
+
+    for (i = 0; i < count; i++)
+        slots[i] = (uint16_t)loans->loan[loans->next + i].slot;
+    if (loans->lease == NULL)
+        loans->lease = leases_enter(lease_table(coord), &request, slots, count);
+    is_granted = leases_try(lease_table(coord), loans->lease, coord_now(coord));
+    if (!is_granted && op->spec->key_shape != CMD_KEYS_NONE &&
+        lease_queue_is_stuck(coord, slots, count))
+        op_mark(op, OP_CROSS);
+    mem_free(slots);
+    return is_granted;
+}
+
 /* Reserve the next slots whose home is this node. Return false if one is busy.
  */
 static bool
-keep_own(struct coord *coord, struct loans *loans)
+keep_own(struct coord *coord, struct op *op)
 {
+    struct loans *loans = op->loans;
+
+    if (loans->next < loans->count &&
+        loans->loan[loans->next].home == coord->replica->self &&
+        !op_is_branch(op) && !lease_own(coord, op))
+        return false;
     for (; loans->next < loans->count; loans->next++) {
         struct loan *loan = &loans->loan[loans->next];
 
@@ -171,7 +204,7 @@ borrow_run(struct coord *coord, struct cmd_call *call)
         op->loans = loans_of(coord, call);
     }
     if (op->loans == NULL) return route_wait(coord, call);
-    if (!keep_own(coord, op->loans)) return loans_wait(coord, op);
+    if (!keep_own(coord, op)) return loans_wait(coord, op);
     if (op->loans->next < op->loans->count) return ask_next_home(coord, op);
     return execute_write(coord, call);
 }
@@ -197,7 +230,7 @@ borrow_own_slots(struct coord *coord, struct op *op)
         }
         op->loans = loans;
     }
-    return keep_own(coord, loans);
+    return keep_own(coord, op);
 }
 
 /* Take over one slot of a LENT. Return true if its tenure is now here. */
@@ -271,6 +304,9 @@ borrow_answer(struct coord *coord, struct link *link, const struct frame *frame)
         refuse_lent(coord, link, id); /* nobody waits for it any more */
         return outcome_none();
     }
+    if (count == 0 && reader.at < reader.end && wire_u8(&reader) == 1 &&
+        !op_is_branch(op))
+        op_mark(op, OP_CROSS);
     if (reader.is_bad ||
         !read_lent(coord, op->loans, &reader, count, &is_whole)) {
         link_break(link, "malformed loan frame");

@@ -109,8 +109,10 @@ bool
 broadcast_is_assignment(const struct coord *coord, const struct cmd_call *call)
 {
     const struct op *parent = coord->asker.parent;
-    bool is_internal = parent != NULL ? parent->spec->route != CMD_ROUTE_EXEC
-                                      : coord->asker.link != NULL;
+    bool is_internal = parent != NULL
+                           ? parent->spec->route != CMD_ROUTE_EXEC &&
+                                 parent->cross == NULL && !parts_is_scan(parent)
+                           : coord->asker.link != NULL;
 
     return is_internal && call->arg_count > BROADCAST_ASSIGN_ARGS &&
            cmd_arg_is(call, 1, "slots") &&

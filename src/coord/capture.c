@@ -10,7 +10,7 @@
 static bool
 has_several_keys(const struct cmd_call *call)
 {
-    return call->key_count > 1 || (call->spec->flags & CMD_OTHER_DB);
+    return call->key_count > 1 || (call->spec->flags & CMD_NESTS);
 }
 
 void

@@ -10,6 +10,7 @@
 #include "coord/client_queue.h"
 #include "coord/coord_link.h"
 #include "coord/copy_receive.h"
+#include "coord/cross.h"
 #include "coord/dispatch.h"
 #include "coord/execute.h"
 #include "coord/fetch.h"
@@ -17,10 +18,12 @@
 #include "coord/handoff.h"
 #include "coord/hedge.h"
 #include "coord/held_frames.h"
+#include "coord/lease_queue.h"
 #include "coord/lend.h"
 #include "coord/loans.h"
 #include "coord/op.h"
 #include "coord/outcome.h"
+#include "coord/participant.h"
 #include "coord/prefetch.h"
 #include "coord/proxy.h"
 #include "coord/quorum_read.h"
@@ -71,7 +74,8 @@ router_run(void *self, struct cmd_call *call, bool has_key)
     };
     coord->op = NULL;
     if (UNLIKELY(atomic_load_explicit(&coord->env->shared->monitor_count,
-                                      memory_order_relaxed) > 0)) {
+                                      memory_order_relaxed) > 0) &&
+        !coord_is_alone(coord)) {
         feed_monitors(call);
     }
     if (!cmd_locate(call, has_key)) {
@@ -110,12 +114,12 @@ coord_new(const struct coord_config *config)
     struct coord *coord = mem_must_zero(sizeof(*coord));
 
     coord->replica = config->replica;
-    coord->store = config->replica->store;
+    coord->store = config->env->shared->store;
     coord->env = config->env;
     coord->effects = config->effects;
     coord->retry_ms = coord->deadline_ms = INT64_MAX;
     coord->timeout_ms = TIMEOUT_MS;
-    coord->proxy.flags = CLIENT_AUTHENTICATED;
+    coord->proxy.flags = CLIENT_AUTHENTICATED | CLIENT_PROXY;
     coord->proxy.proto = 2;
     reply_init(&coord->reply);
     slot_waits_init(&coord->waits, store_slot_count(coord->store));
@@ -129,6 +133,7 @@ coord_new(const struct coord_config *config)
         .reaches_any = router_reaches_any,
         .self = coord,
     };
+    coord->env->coordinator = &coord->router;
     execute_init(coord);
     standin_init(coord);
     hedge_init(coord);
@@ -145,6 +150,8 @@ void
 coord_free(struct coord *coord)
 {
     if (coord == NULL) return;
+    cross_free_all(coord);
+    participant_link_lost(coord, NULL);
     lend_link_lost(coord, NULL);
     replies_free(coord);
     op_free_pool(coord);
@@ -190,7 +197,9 @@ coord_needs_link(const struct coord *coord, const struct link *link)
     const struct op *op;
 
     if (link->coord_data == NULL) return false;
-    if (link->copies_acked < link->copies_sent) return true;
+    if (link->copies_acked < link->copies_sent ||
+        participant_uses_link(coord, link))
+        return true;
     for (op = coord->oldest; op != NULL; op = op->newer) {
         if (op->is_write && op->step == STEP_FORWARDED &&
             op_has_asked(op, link))
@@ -212,7 +221,7 @@ coord_is_idle(const struct coord *coord)
             return false;
     }
     return coord->parked == NULL && coord->lendings == NULL &&
-           coord->holding_links == 0;
+           coord->branches == NULL && coord->holding_links == 0;
 }
 
 /* What the op asked over the link will not be answered. */
@@ -255,6 +264,7 @@ coord_link_lost(struct coord *coord, struct link *link)
     }
     while (coord_link_of(link)->first < link->copies_sent)
         dispatch(coord, acks_lost(coord, link));
+    participant_link_lost(coord, link);
     lend_link_lost(coord, link);
     replies_link_lost(coord, link);
     /* the link would otherwise acknowledge the copies that are dropped */
@@ -284,6 +294,7 @@ handle_frame(struct coord *coord, struct link *link, const struct frame *frame)
     case FRAME_FETCH: fetch_serve(coord, link, frame); break;
     case FRAME_LEND: lend_request(coord, link, frame); break;
     case FRAME_BACK: lend_returned(coord, link, frame); break;
+    case FRAME_LEASE: participant_frame(coord, link, frame); break;
     default: break; /* from a newer version */
     }
     return outcome_none();
@@ -355,10 +366,13 @@ coord_copies_handled(const struct link *link)
 uint64_t
 coord_holders_to_wake(struct coord *coord)
 {
-    bool has_applied = coord->has_applied;
+    uint64_t workers = coord->workers_to_wake;
 
+    if (coord->has_applied)
+        workers |= atomic_load(&coord->replica->holding_workers);
     coord->has_applied = false;
-    return has_applied ? atomic_load(&coord->replica->holding_workers) : 0;
+    coord->workers_to_wake = 0;
+    return workers;
 }
 
 void
@@ -393,7 +407,7 @@ trim_buffers(struct coord *coord)
 void
 coord_turn(struct coord *coord)
 {
-    if (coord->waiting_count > 0) {
+    if (coord->waiting_count > 0 && coord->replica != NULL) {
         uint64_t taken = atomic_load_explicit(&coord->replica->tenures_taken,
                                               memory_order_relaxed);
 
@@ -401,9 +415,11 @@ coord_turn(struct coord *coord)
         coord->taken_seen = taken;
     }
     if (UNLIKELY(coord->holding_links > 0)) retry_held(coord);
+    if (coord->branches != NULL) participant_turn(coord);
+    if (lease_queue_take_ready(coord)) coord->retry_ms = coord_now(coord);
     if (coord->lendings != NULL) lend_turn(coord);
     if (coord->oldest != NULL) timers_turn(coord);
-    handoff_turn(coord);
+    if (coord->replica != NULL) handoff_turn(coord);
     if (UNLIKELY(coord->parked != NULL)) replies_turn(coord);
     if (coord->await_count > 0) timers_poll_awaits(coord);
     if (coord->due_count > 0) client_queue_turn(coord);
@@ -429,16 +445,22 @@ int64_t
 coord_deadline_ms(const struct coord *coord)
 {
     int64_t at = coord->is_changed ? 0 : coord->retry_ms;
-    int64_t hints_ms = handoff_deadline_ms(coord);
+    int64_t hints_ms =
+        coord->replica != NULL ? handoff_deadline_ms(coord) : INT64_MAX;
     int64_t await_ms = wait_replicas_deadline_ms(coord);
     int64_t loans_ms = lend_deadline_ms(coord);
 
-    if (coord->due_count > 0) return 0; /* since the turn's end */
+    /* since the turn's end */
+    if (coord->due_count > 0 || coord->workers_to_wake != 0 ||
+        lease_queue_has_ready(coord))
+        return 0;
     if (coord->hedge_ms < at) at = coord->hedge_ms;
     if (coord->deadline_ms < at) at = coord->deadline_ms;
     if (coord->oldest == NULL) at = INT64_MAX;
     if (coord->holding_links > 0 && coord_now(coord) + 1 < at)
         at = coord_now(coord) + 1; /* a pull may fill the gap */
+    if (coord->branches != NULL && coord->branches_ms < at)
+        at = coord->branches_ms;
     if (await_ms < at) at = await_ms;
     if (loans_ms < at) at = loans_ms;
     if (coord->lendings != NULL && coord->is_changed) at = 0;

@@ -28,7 +28,7 @@ struct coord_effects {
 };
 
 struct coord_config {
-    struct replica *replica;
+    struct replica *replica; /* NULL: the node has no bus, and stays alone */
     struct cmd_env *env;
     struct coord_effects effects;
 };
@@ -51,7 +51,8 @@ void coord_expect(struct coord *coord, const struct frame *parts,
                   uint32_t part_count);
 /* Return how many of the link's copies may be acknowledged. */
 uint64_t coord_copies_handled(const struct link *link);
-/* Return a bitmap of the workers whose held copies may apply now. */
+/* Return a bitmap of the workers whose held copies may apply now, or whose ops
+ * have reached their turn for a lease. */
 uint64_t coord_holders_to_wake(struct coord *coord);
 /* link->copies_acked has risen. */
 void coord_acked(struct coord *coord, struct link *link);
@@ -88,6 +89,7 @@ struct coord_stats {
     _Atomic uint64_t noquorum, uncertain, retries;
     _Atomic uint64_t fetches, read_repairs, copies_sent, copies_taken;
     _Atomic uint64_t exec_spanning, loans;
+    _Atomic uint64_t cross_transactions, transaction_restarts;
     _Atomic uint64_t hedged_reads, hedged_wins;
     _Atomic uint64_t hints_sent, hints_taken, hints_delivered;
     _Atomic uint64_t acted; /* writes that ran here for the owners */

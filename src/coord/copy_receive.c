@@ -10,6 +10,7 @@
 #include "coord/frames.h"
 #include "coord/handoff.h"
 #include "coord/prefetch.h"
+#include "coord/primary_reads.h"
 #include "coord/state.h"
 #include "persist/journal.h"
 #include "replica/dirty.h"
@@ -134,6 +135,7 @@ check_incoming(struct coord *coord, const struct incoming *incoming,
 
     if (!ring_list_owns(list, self) && list->pending != self) return NACK_LIST;
     if (replica_is_disk_full(coord->replica)) return NACK_DISK;
+    if (flags & COPY_ONE_OF_MANY) primary_reads_note(coord, incoming->slot);
     if ((flags & COPY_REPAIR) && (flags & COPY_SHORT)) {
         replica_saw_short(coord->replica, incoming->slot, incoming->tenure);
         return 0;

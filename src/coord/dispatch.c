@@ -8,6 +8,7 @@
 #include "coord/coord_link.h"
 #include "coord/op.h"
 #include "coord/outcome.h"
+#include "coord/parking.h"
 #include "coord/proxy.h"
 #include "coord/replies.h"
 #include "coord/scatter_gather.h"
@@ -76,7 +77,9 @@ dispatch_apply(struct coord *coord, struct outcome outcome)
         case OUTCOME_NONE: return;
         case OUTCOME_DONE: outcome = finish(coord, op); break;
         case OUTCOME_FAILED: outcome = op_fail(coord, op); break;
-        case OUTCOME_WAIT: op_wait(coord, op, outcome.delay_ms); return;
+        case OUTCOME_WAIT:
+            outcome = parking_wait(coord, op, outcome.delay_ms);
+            break;
         case OUTCOME_RUN_AGAIN: outcome = run_again(coord, op); break;
         case OUTCOME_RESEND: outcome = write_retry_resend(coord, op); break;
         case OUTCOME_SCATTER: outcome = scatter(coord, op); break;

@@ -4,16 +4,18 @@
  */
 #include "coord/execute.h"
 
-#include "command/packed.h"
 #include "coord/capture.h"
 #include "coord/fetch.h"
 #include "coord/loans.h"
 #include "coord/op.h"
 #include "coord/outcome.h"
+#include "coord/parking.h"
+#include "coord/primary_reads.h"
 #include "coord/quorum.h"
 #include "coord/quorum_read.h"
 #include "coord/replicate.h"
 #include "coord/replies.h"
+#include "coord/route.h"
 #include "coord/state.h"
 #include "coord/wait_track.h"
 #include "replica/tenure_history.h"
@@ -49,22 +51,11 @@ for_keys(struct coord *coord, const struct cmd_call *call,
          void (*each)(struct coord *coord, const struct store_key *key,
                       uint32_t at))
 {
-    uint32_t count, at = 0, i, dbs = 0;
-    const struct store_key *keys = coord_keys(call, &count);
+    uint32_t count, i;
+    const struct store_key *keys = cmd_located_keys(call, &count);
 
-    if (UNLIKELY(call->spec->flags & CMD_OTHER_DB))
-        dbs = packed_dbs(call) & ~(1u << call->client->db);
-    for (i = 0; i < count; i++) {
-        uint32_t left = dbs;
-
-        each(coord, &keys[i], at++);
-        for (; UNLIKELY(left != 0); left &= left - 1) {
-            struct store_key key = store_key(
-                coord->store, (uint32_t)__builtin_ctz(left), keys[i].name);
-
-            each(coord, &key, at++);
-        }
-    }
+    for (i = 0; i < count; i++)
+        each(coord, &keys[i], i);
 }
 
 /* A strict write never runs under a tenure that lacks promises. If its tenure
@@ -244,24 +235,15 @@ is_fetched(const struct op *op, uint32_t at, struct stamp tenure)
            fetch_is_done(op, &op->touched[at], tenure);
 }
 
-/* Keys of other databases are not fetched, so such a command waits until the
- * tenure is no longer open. */
+/* Return true if the slots of the keys from `first` on allow the write now. */
 static bool
-is_of_several_dbs(const struct cmd_call *call)
-{
-    return (call->spec->flags & CMD_OTHER_DB) &&
-           (packed_dbs(call) & ~(1u << call->client->db)) != 0;
-}
-
-/* Return true if the slots' state allows the write now. */
-static bool
-may_write(struct coord *coord, const struct cmd_call *call)
+may_write(struct coord *coord, const struct cmd_call *call, uint32_t first)
 {
     const struct ring_map *map = replica_map(coord->replica);
     uint32_t count, i;
-    const struct store_key *keys = coord_keys(call, &count);
+    const struct store_key *keys = cmd_located_keys(call, &count);
 
-    for (i = 0; i < count; i++) {
+    for (i = first; i < count; i++) {
         uint32_t slot = keys[i].slot;
         const struct ring_list *list = ring_map_list(map, slot);
         const struct slot_state *state = &coord->replica->slots[slot];
@@ -281,8 +263,6 @@ may_write(struct coord *coord, const struct cmd_call *call)
             !quorum_needs_no_copy(call)) {
             return false;
         }
-        if (state->tenure == TENURE_OPEN && is_of_several_dbs(call))
-            return false;
         if (state->tenure == TENURE_OPEN &&
             !is_fetched(coord->op, i, state->promised)) {
             coord->exec.obstacle = OBSTACLE_OPEN_TENURE;
@@ -309,13 +289,61 @@ execute_forget(struct coord *coord)
 }
 
 static bool
+is_one_of_many(const struct cmd_call *call)
+{
+    return call->spec->route == CMD_ROUTE_COMMIT &&
+           (call->args[1].data[0] & BRANCH_ONE_OF_MANY);
+}
+
+static void
+note_one_of_many(struct coord *coord, const struct store_key *key, uint32_t at)
+{
+    (void)at;
+    primary_reads_note(coord, key->slot);
+}
+
+static bool
 enter_write(void *self, struct cmd_call *call)
 {
     struct coord *coord = self;
 
-    if (!may_write(coord, call)) return false;
+    if (!may_write(coord, call, 0)) return false;
     capture_begin(coord, call);
     for_keys(coord, call, note_before);
+    if (UNLIKELY(is_one_of_many(call))) for_keys(coord, call, note_one_of_many);
+    return true;
+}
+
+/* Return true if the call's last key can be served by the execution that has
+ * begun: with its quorum, and without a value from another owner. */
+static bool
+fits_execution(struct coord *coord, const struct cmd_call *call)
+{
+    struct quorum quorum = coord->exec.quorum, strictest;
+    struct cmd_call one = *call;
+
+    one.keys = &call->keys[call->key_count - 1];
+    one.key_count = 1;
+    strictest = quorum_strictest(quorum, quorum_of_call(coord, &one));
+    return strictest.r == quorum.r && strictest.w == quorum.w &&
+           (strictest.mode == MODE_STRICT) == (quorum.mode == MODE_STRICT) &&
+           !store_is_stub(coord->store, one.keys) &&
+           route_has_one_list(
+               coord, (const struct store_key[]){call->keys[0], *one.keys}, 2);
+}
+
+static bool
+extend_write(void *self, struct cmd_call *call)
+{
+    struct coord *coord = self;
+    uint32_t last = call->key_count - 1;
+    const struct store_key *key = &call->keys[last];
+
+    /* Checked first, so that this node does not ask for another's tenure. */
+    if (!coord_holds_tenure(coord, key->slot) || !fits_execution(coord, call) ||
+        !may_write(coord, call, last))
+        return false;
+    note_before(coord, key, last);
     return true;
 }
 
@@ -323,6 +351,45 @@ static void
 leave_write(void *self, struct cmd_call *call)
 {
     for_keys(self, call, note_after);
+    if (UNLIKELY(call->wants_slots)) execute_forget(self);
+}
+
+static bool
+may_read(const struct coord *coord, uint32_t slot)
+{
+    return replica_is_settled(coord->replica, slot) &&
+           !route_is_for_primary(coord, slot);
+}
+
+static bool
+extend_read(void *self, struct cmd_call *call)
+{
+    struct coord *coord = self;
+
+    return may_read(coord, call->keys[call->key_count - 1].slot) &&
+           fits_execution(coord, call) &&
+           ring_list_owns(
+               ring_map_list(replica_map(coord->replica), call->keys[0].slot),
+               coord->replica->self);
+}
+
+static bool
+enter_stage(void *self, struct cmd_call *call)
+{
+    return may_write(self, call, 0);
+}
+
+static void
+note_staged(struct coord *coord, const struct store_key *key, uint32_t at)
+{
+    (void)at;
+    replica_note_shown(coord->replica, key->slot);
+}
+
+static void
+leave_stage(void *self, struct cmd_call *call)
+{
+    for_keys(self, call, note_staged);
 }
 
 static bool
@@ -330,10 +397,10 @@ enter_read(void *self, struct cmd_call *call)
 {
     const struct coord *coord = self;
     uint32_t count, i;
-    const struct store_key *keys = coord_keys(call, &count);
+    const struct store_key *keys = cmd_located_keys(call, &count);
 
     for (i = 0; i < count; i++) {
-        if (!replica_is_settled(coord->replica, keys[i].slot)) return false;
+        if (!may_read(coord, keys[i].slot)) return false;
     }
     return true;
 }
@@ -341,7 +408,7 @@ enter_read(void *self, struct cmd_call *call)
 static void
 leave_read(void *self, struct cmd_call *call)
 {
-    for_keys(self, call, note_seen);
+    if (LIKELY(!call->wants_slots)) for_keys(self, call, note_seen);
 }
 
 /* Other owners are asked for a lost value once. For a stub they are asked until
@@ -364,10 +431,12 @@ lost_value(void *self, bool is_stub)
 void
 execute_init(struct coord *coord)
 {
-    coord->guard_write =
-        (struct cmd_guard){enter_write, leave_write, coord, lost_value};
-    coord->guard_read =
-        (struct cmd_guard){enter_read, leave_read, coord, lost_value};
+    coord->guard_write = (struct cmd_guard){enter_write, leave_write, coord,
+                                            lost_value, extend_write};
+    coord->guard_read = (struct cmd_guard){enter_read, leave_read, coord,
+                                           lost_value, extend_read};
+    coord->guard_stage =
+        (struct cmd_guard){enter_stage, leave_stage, coord, lost_value, NULL};
 }
 
 void
@@ -432,6 +501,30 @@ execute_refuse(struct coord *coord, struct cmd_call *call, const char *text)
     return execute_finish(coord, call, start);
 }
 
+struct outcome
+execute_refuse_branch(struct coord *coord, struct cmd_call *call,
+                      enum branch_result why)
+{
+    const char bytes[] = {BRANCH_TAG, (char)why};
+    size_t start = call->reply->out.used;
+
+    reply_raw(call->reply, bytes_of(bytes, sizeof(bytes)));
+    return execute_finish(coord, call, start);
+}
+
+static bool
+has_lost_lease(const struct cmd_call *call)
+{
+    uint32_t i;
+
+    for (i = 0; i < call->key_count && call->lease_owner != 0; i++) {
+        if (leases_excludes(&call->env->shared->leases, call->keys[i].slot,
+                            call->lease_owner))
+            return true;
+    }
+    return false;
+}
+
 static void
 keep_touched(struct coord *coord, struct op *op)
 {
@@ -458,6 +551,15 @@ execute_not_now(struct coord *coord, struct cmd_call *call)
 
     if (!has_args) return outcome_of(op, OUTCOME_FAILED);
     op_note_slots(op, call);
+    if (call->is_spanning) {
+        op_mark(op, OP_CROSS);
+        return outcome_of(op, OUTCOME_RUN_AGAIN);
+    }
+    if (has_lost_lease(call))
+        return execute_refuse_branch(coord, call, BRANCH_LOST);
+    if (coord_is_alone(coord) || replica_map(coord->replica) == NULL ||
+        parking_is_needed(coord, op))
+        return outcome_wait(op, RETRY_MS);
     if (quorum_is_lost(coord, call)) return outcome_of(op, OUTCOME_FAILED);
     switch (coord->exec.obstacle) {
     case OBSTACLE_OPEN_TENURE: return fetch_open_keys(coord, op);
@@ -475,7 +577,7 @@ most_readers(const struct coord *coord, const struct cmd_call *call)
 {
     const struct ring_map *map = replica_map(coord->replica);
     uint32_t count, i, most = 0;
-    const struct store_key *keys = coord_keys(call, &count);
+    const struct store_key *keys = cmd_located_keys(call, &count);
 
     for (i = 0; i < count; i++) {
         uint32_t r =
@@ -504,17 +606,10 @@ ask_others(struct coord *coord, struct cmd_call *call, size_t start, uint32_t r)
 static bool
 is_read(const struct coord *coord, const struct cmd_call *call)
 {
-    const struct ring_map *map = replica_map(coord->replica);
-    uint32_t count, i;
-    const struct store_key *keys = coord_keys(call, &count);
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
 
-    if (count == 0) return false;
-    for (i = 1; i < count; i++) {
-        if (!ring_list_same_owners(ring_map_list(map, keys[0].slot),
-                                   ring_map_list(map, keys[i].slot))) {
-            return false;
-        }
-    }
+    if (count == 0 || !route_has_one_list(coord, keys, count)) return false;
     return most_readers(coord, call) > 1;
 }
 
@@ -551,6 +646,7 @@ execute_keep(struct coord *coord, struct cmd_call *call, size_t start)
     op = op_for_call(coord, call);
     take_reply(op, call, start);
     keep_touched(coord, op);
+    if (UNLIKELY(is_one_of_many(call))) op_mark(op, OP_ONE_OF_MANY);
     wait_track_note(op, NULL, false, coord_wall(coord));
     before = op->before; /* swap, to reuse its memory */
     op->before = coord->exec.before;
@@ -618,6 +714,23 @@ execute_local(struct coord *coord, struct cmd_call *call)
     size_t start = call->reply->out.used;
 
     call->guard = NULL;
-    (void)cmd_execute(call, false);
+    if (!cmd_execute(call, false) && call->spec->key_shape != CMD_KEYS_NONE)
+        return execute_not_now(coord, call);
+    return execute_finish(coord, call, start);
+}
+
+struct outcome
+execute_stage(struct coord *coord, struct cmd_call *call, bool will_write)
+{
+    size_t start = call->reply->out.used;
+
+    if (coord_is_alone(coord)) return execute_local(coord, call);
+    execute_forget(coord);
+    coord->exec.quorum = quorum_of_call(coord, call);
+    coord->exec.lacks_owners = false;
+    call->guard = &coord->guard_stage;
+    if ((will_write && !quorum_can_reach(coord, call)) ||
+        !cmd_execute(call, true))
+        return execute_not_now(coord, call);
     return execute_finish(coord, call, start);
 }

@@ -9,12 +9,14 @@
  *   leave   Keys whose version differs have changed. Their records are encoded
  *           once, into coord->exec.records. A read notes what it saw.
  *
- * So a handler declares nothing, but must change only the keys that it names.
+ * So a handler declares nothing, but must change only the keys that it names
+ * or, in a script, that the guard has let it add.
  * The call's op, if it has one, is coord->op.
  */
 #ifndef COORD_EXECUTE_H
 #define COORD_EXECUTE_H
 
+#include "command/branch_format.h"
 #include "coord/state.h"
 
 void execute_init(struct coord *coord);
@@ -30,12 +32,19 @@ WARN_UNUSED struct outcome execute_read(struct coord *coord,
 /* Run a command that does not involve the ring, without a guard. */
 WARN_UNUSED struct outcome execute_local(struct coord *coord,
                                          struct cmd_call *call);
+/* Run KULA.STAGE, if a write could run now. It changes nothing. */
+WARN_UNUSED struct outcome
+execute_stage(struct coord *coord, struct cmd_call *call, bool will_write);
 /* The call's reply, from offset `start` of its buffer, is complete. */
 WARN_UNUSED struct outcome execute_finish(struct coord *coord,
                                           struct cmd_call *call, size_t start);
 /* Finish the call with an error instead of running it. */
 WARN_UNUSED struct outcome
 execute_refuse(struct coord *coord, struct cmd_call *call, const char *text);
+/* The same for the request of a branch. */
+WARN_UNUSED struct outcome execute_refuse_branch(struct coord *coord,
+                                                 struct cmd_call *call,
+                                                 enum branch_result why);
 
 /* ---- for modules with their own way of writing ---- */
 

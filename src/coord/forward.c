@@ -141,6 +141,7 @@ is_half_true(const struct op *op, struct bytes text)
 static bool
 is_clients_last(const struct op *op)
 {
+    if (op_is_branch(op)) return true; /* nothing can overtake it */
     if (op->asker.parent != NULL) op = op->asker.parent;
     return op->asker.client != NULL && op->next == NULL;
 }
@@ -167,11 +168,13 @@ forward_answer(struct coord *coord, struct link *link,
     uint8_t status = wire_u8(&reader);
     struct bytes text = wire_rest(&reader);
 
-    if (reader.is_bad || status > REPLY_ELSEWHERE) {
+    if (reader.is_bad || status > REPLY_WAITING) {
         link_break(link, "malformed REPLY frame");
         return outcome_none();
     }
-    if (op == NULL || op->step != STEP_FORWARDED || !op_forget_asked(op, link))
+    if (op == NULL || op->step != STEP_FORWARDED) return outcome_none();
+    if (status == REPLY_WAITING) op_extend_now(coord, op);
+    if (status == REPLY_WAITING || !op_forget_asked(op, link))
         return outcome_none();
     if (op->is_write && status != REPLY_AGAIN && status != REPLY_LATE)
         wait_track_note(op, link, status == REPLY_ELSEWHERE, coord_wall(coord));
@@ -198,6 +201,7 @@ forward_answer(struct coord *coord, struct link *link,
         /* A clock may have jumped. Retry if no later command can have run. */
         if (!is_clients_last(op)) return outcome_of(op, OUTCOME_FAILED);
         break;
+    case REPLY_WAITING: break;
     case REPLY_AGAIN:
         /* this node is loading, and that one has no map either */
         if (replica_map(coord->replica) == NULL)

@@ -17,8 +17,9 @@ keyed_run(struct coord *coord, struct cmd_call *call)
     struct place place;
     uint32_t count;
 
-    (void)coord_keys(call, &count);
-    if (UNLIKELY(count == 0)) return execute_local(coord, call);
+    (void)cmd_located_keys(call, &count);
+    if (UNLIKELY(count == 0 || coord_is_alone(coord)))
+        return execute_local(coord, call);
     place = route_place(coord, call, is_write);
     switch (place.kind) {
     case PLACE_HERE:

@@ -310,7 +310,9 @@ keyspace_scan(struct coord *coord, struct cmd_call *call)
     call->scan_end = 0;
     if (owns_all(coord) || !scan_read_cursor(call->args[1], &cursor))
         return execute_local(coord, call);
-    if (coord->asker.client != NULL && coord->op == NULL)
+    if (coord->op == NULL
+            ? coord->asker.client != NULL
+            : coord->asker.parent != NULL && coord->asker.parent->cross != NULL)
         return begin_steps(coord, call);
     slot = (uint32_t)(cursor >> 32);
     if (slot >= coord->replica->slot_count) return execute_local(coord, call);

@@ -5,6 +5,7 @@
 
 #include "bus/wire.h"
 #include "coord/coord_link.h"
+#include "coord/lease_queue.h"
 #include "coord/loans.h"
 #include "coord/state.h"
 #include "replica/loan.h"
@@ -21,6 +22,7 @@ enum {
 struct lending {
     struct lending *next;
     struct link *link;
+    struct lease *lease; /* owned; NULL for a commit */
     uint64_t request_id, loan;
     struct stamp above;
     int64_t deadline_ms;
@@ -28,7 +30,7 @@ struct lending {
     int64_t patience_ms; /* end of the wait for last copies; 0: not begun */
     uint32_t from, count;
     uint32_t kept; /* this many slots are reserved */
-    bool is_lent;
+    bool is_lent, is_commit;
     uint16_t slots[];
 };
 
@@ -56,6 +58,7 @@ drop(struct coord *coord, struct lending **place)
     }
     *place = lending->next;
     coord->lending_count--;
+    lease_queue_leave(coord, &lending->lease);
     mem_free(lending);
     loans_note_freed(coord);
 }
@@ -63,7 +66,9 @@ drop(struct coord *coord, struct lending **place)
 static bool
 keep_all(struct coord *coord, struct lending *lending)
 {
-    bool is_kept = true;
+    bool is_kept =
+        lending->lease == NULL ||
+        leases_try(lease_table(coord), lending->lease, coord_now(coord));
 
     while (lending->kept < lending->count && is_kept) {
         uint32_t slot = lending->slots[lending->kept];
@@ -167,13 +172,14 @@ try_lend(struct coord *coord, struct lending *lending)
 /* Refuse a LEND. The borrower then looks up the homes again. */
 static void
 refuse_lend(struct coord *coord, struct link *link, uint64_t request_id,
-            uint64_t loan)
+            uint64_t loan, bool is_stuck)
 {
     struct frame frame = {.type = FRAME_LENT, .request_id = request_id};
     size_t place = link_begin(link, &frame, coord_wall(coord));
 
     wire_put_u64(&link->out, loan);
     wire_put_varint(&link->out, 0);
+    if (is_stuck) wire_put_u8(&link->out, 1);
     link_end(link, place, false, coord_now(coord));
     coord->effects.wake(coord->effects.self, link);
 }
@@ -202,14 +208,18 @@ lend_turn(struct coord *coord)
 
     while (*place != NULL) {
         struct lending *lending = *place;
+        bool is_stuck =
+            !lending->is_lent && !lending->is_commit &&
+            lease_queue_is_stuck(coord, lending->slots, lending->count);
 
         if (coord_now(coord) >= lending->deadline_ms) {
             drop(coord, place);
             continue;
         }
-        if (!lending->is_lent && is_home_no_more(coord, lending)) {
+        if (is_stuck ||
+            (!lending->is_lent && is_home_no_more(coord, lending))) {
             refuse_lend(coord, lending->link, lending->request_id,
-                        lending->loan);
+                        lending->loan, is_stuck);
             drop(coord, place);
             continue;
         }
@@ -276,6 +286,7 @@ read_lend(struct coord *coord, struct wire_reader *reader,
             list->hash == hash && ring_list_owns(list, lending->from) &&
             replica_primary(coord->replica, list) == coord->replica->self;
     }
+    lending->is_commit = reader->at < reader->end && wire_u8(reader) == 1;
     return wire_is_done(reader);
 }
 
@@ -283,7 +294,15 @@ static void
 add_lending(struct coord *coord, struct lending *lending)
 {
     struct lending **place = &coord->lendings;
+    const struct lease_request request = {
+        .kind = LEASE_LOAN,
+        .worker = coord->env->worker,
+        .ticket = leases_ticket(lease_table(coord))};
 
+    if (!lending->is_commit) {
+        lending->lease = leases_enter(lease_table(coord), &request,
+                                      lending->slots, lending->count);
+    }
     while (*place != NULL)
         place = &(*place)->next;
     *place = lending;
@@ -320,7 +339,7 @@ lend_request(struct coord *coord, struct link *link, const struct frame *frame)
         mem_free(lending);
     } else if (!is_home || coord->lending_count == LENDINGS_MAX ||
                age > (int64_t)frame->timeout_ms) {
-        refuse_lend(coord, link, frame->request_id, loan);
+        refuse_lend(coord, link, frame->request_id, loan, false);
         mem_free(lending);
     } else {
         add_lending(coord, lending);

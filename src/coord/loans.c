@@ -4,6 +4,7 @@
 #include "coord/loans.h"
 
 #include "bus/wire.h"
+#include "coord/lease_queue.h"
 #include "coord/outcome.h"
 #include "coord/state.h"
 #include "replica/loan.h"
@@ -158,6 +159,7 @@ loans_end(struct coord *coord, struct op *op)
         }
         loans_note_freed(coord);
     }
+    lease_queue_leave(coord, &loans->lease);
     mem_free(loans);
 }
 

@@ -11,8 +11,9 @@
  *     | runs, COPY, ACK                   |
  *     | BACK {tenures} -----------------> | resumes
  *
- * Homes are asked in the order of their numbers, and each reserves slots in
- * ascending order, also for its own commands. So there is no deadlock.
+ * Homes are asked in the order of their numbers, and each first leases all its
+ * slots at once (txn/leases.h), also for its own commands. Transactions do the
+ * same, so there is no deadlock. The commit of a transaction has its leases.
  *
  * A loan ends with BACK, with its link, or half a second after its deadline.
  * The home then acquires the tenures in the usual way: safety rests on the
@@ -20,10 +21,11 @@
  *
  * LEND payload (the frame's timeout is the time left):
  *     u64 loan | u64 stamp that the tenures must exceed | varint count |
- *     each, ascending: varint slot, u32 list hash
+ *     each, ascending: varint slot, u32 list hash | for a commit: u8 1
  * LENT payload (count 0: the receiver of LEND is not their home):
  *     u64 loan | varint count | each, ascending: varint slot, u64 tenure (0:
- *     none to give), u8 1 if its copy is settled, u64 digest
+ *     none to give), u8 1 if its copy is settled, u64 digest | with count 0, if
+ *     a transaction has had a slot for long: u8 1
  * BACK payload: as LENT. Slots that it omits were not taken. It also cancels a
  *     LEND that has not been answered.
  */
@@ -44,8 +46,9 @@ struct loan {
 struct loans {
     uint64_t id;
     uint32_t count;
-    uint32_t next;      /* the first that has not been got */
-    struct loan loan[]; /* sorted by home, then slot */
+    struct lease *lease; /* owned; of this node's own slots */
+    uint32_t next;       /* the first that has not been got */
+    struct loan loan[];  /* sorted by home, then slot */
 };
 
 /* Return 0 if the op is NULL or has no loans. */

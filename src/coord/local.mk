@@ -7,8 +7,6 @@ src_libkula_a_SOURCES += \
 	src/coord/broadcast.h \
 	src/coord/capture.c \
 	src/coord/capture.h \
-	src/coord/claim_rounds.c \
-	src/coord/claim_rounds.h \
 	src/coord/client_queue.c \
 	src/coord/client_queue.h \
 	src/coord/client_slots.c \
@@ -19,6 +17,18 @@ src_libkula_a_SOURCES += \
 	src/coord/coord_link.h \
 	src/coord/copy_receive.c \
 	src/coord/copy_receive.h \
+	src/coord/cross.c \
+	src/coord/cross.h \
+	src/coord/cross_commit.c \
+	src/coord/cross_commit.h \
+	src/coord/cross_plan.c \
+	src/coord/cross_plan.h \
+	src/coord/cross_request.c \
+	src/coord/cross_request.h \
+	src/coord/cross_stage.c \
+	src/coord/cross_stage.h \
+	src/coord/cross_state.c \
+	src/coord/cross_state.h \
 	src/coord/dispatch.c \
 	src/coord/dispatch.h \
 	src/coord/execute.c \
@@ -40,6 +50,8 @@ src_libkula_a_SOURCES += \
 	src/coord/keyed.h \
 	src/coord/keyspace.c \
 	src/coord/keyspace.h \
+	src/coord/lease_queue.c \
+	src/coord/lease_queue.h \
 	src/coord/lend.c \
 	src/coord/lend.h \
 	src/coord/loans.c \
@@ -51,10 +63,16 @@ src_libkula_a_SOURCES += \
 	src/coord/ordering.c \
 	src/coord/ordering.h \
 	src/coord/outcome.h \
+	src/coord/parking.c \
+	src/coord/parking.h \
+	src/coord/participant.c \
+	src/coord/participant.h \
 	src/coord/parts.c \
 	src/coord/parts.h \
 	src/coord/prefetch.c \
 	src/coord/prefetch.h \
+	src/coord/primary_reads.c \
+	src/coord/primary_reads.h \
 	src/coord/proxy.c \
 	src/coord/proxy.h \
 	src/coord/quorum.c \

@@ -3,14 +3,17 @@
  */
 #include "coord/multi_key.h"
 
+#include "command/span.h"
 #include "coord/borrow.h"
 #include "coord/coord_link.h"
+#include "coord/cross.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
 #include "coord/op.h"
 #include "coord/ordering.h"
 #include "coord/outcome.h"
 #include "coord/parts.h"
+#include "coord/primary_reads.h"
 #include "coord/quorum.h"
 #include "coord/route.h"
 
@@ -159,6 +162,28 @@ best_place(const struct coord *coord, const struct store_key *keys,
     return best;
 }
 
+/* Return true if one COPY could not keep the command whole, or if this node may
+ * not read it. */
+static bool
+needs_transaction(const struct coord *coord, const struct cmd_call *call,
+                  uint32_t owners)
+{
+    uint32_t i;
+
+    if (call->spec->route == CMD_ROUTE_COMMIT || !cross_is_allowed(coord))
+        return false;
+    if (owners == 0) return true;
+    if (span_may_move(call->spec) &&
+        !route_has_one_list(coord, call->keys, call->key_count))
+        return true;
+    for (i = 0; i < call->key_count && !(call->spec->flags & CMD_WRITE); i++) {
+        if (primary_reads_forbid(coord, call->keys[i].slot,
+                                 coord->replica->self))
+            return true;
+    }
+    return false;
+}
+
 static struct outcome
 run_together(struct coord *coord, struct cmd_call *call)
 {
@@ -168,6 +193,9 @@ run_together(struct coord *coord, struct cmd_call *call)
     bool is_write = (call->spec->flags & CMD_WRITE) != 0;
     bool is_last = !route_may_pass_on(coord);
 
+    if (needs_transaction(coord, call, owners)) return cross_run(coord, call);
+    if (owners == 0 && call->spec->route == CMD_ROUTE_COMMIT)
+        return execute_refuse_branch(coord, call, BRANCH_LOST);
     if (owners == 0) {
         return execute_refuse(coord, call,
                               "ERR the keys of this command have different "

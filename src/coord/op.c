@@ -7,9 +7,11 @@
 #include "base/err.h"
 #include "bus/wire.h"
 #include "coord/coord_link.h"
+#include "coord/lease_queue.h"
 #include "coord/loans.h"
 #include "coord/outcome.h"
 #include "coord/parts.h"
+#include "coord/replies.h"
 #include "coord/slot_waits.h"
 #include "coord/state.h"
 
@@ -62,6 +64,8 @@ op_set_step(struct coord *coord, struct op *op, enum op_step step)
         coord->waiting_count++;
         if (op->touched_count == 1) slot_waits_enter(&coord->waits, op);
     }
+    if (UNLIKELY(op->waiter != NULL) && step != STEP_RETRY)
+        lease_queue_leave(coord, &op->waiter);
     if (step == STEP_COPIES) op->is_unacked = true;
     if (op->step == STEP_COPIES) loans_answered(coord, op, step);
     if (op->step == STEP_AWAIT) mem_free(op_await(op));
@@ -201,6 +205,12 @@ op_find(struct coord *coord, uint64_t id)
 }
 
 int64_t
+op_transfer_ms(uint64_t bytes)
+{
+    return (int64_t)(bytes / EXTRA_BYTES_PER_MS);
+}
+
+int64_t
 op_extra_ms(const struct cmd_call *call)
 {
     size_t bytes = 0;
@@ -208,7 +218,59 @@ op_extra_ms(const struct cmd_call *call)
 
     for (i = 1; i < call->arg_count; i++)
         bytes += call->args[i].size;
-    return (int64_t)(bytes / EXTRA_BYTES_PER_MS);
+    return op_transfer_ms(bytes);
+}
+
+/* As in forward.c, each hop has an eighth less, so that it times out first. */
+static int64_t
+full_time_ms(const struct coord *coord, const struct op *op)
+{
+    return coord->timeout_ms -
+           coord->timeout_ms / 8 * (int64_t)min_u64(op->asker.hops, 3);
+}
+
+/* Return false if it had that much time already. */
+static bool
+give_time(const struct coord *coord, struct op *op)
+{
+    int64_t deadline_ms = coord_now(coord) + full_time_ms(coord, op);
+
+    if (op->asker.deadline_ms >= deadline_ms) return false;
+    op->asker.deadline_ms = deadline_ms;
+    return true;
+}
+
+void
+op_extend_now(struct coord *coord, struct op *op)
+{
+    for (; op->asker.parent != NULL; op = op->asker.parent)
+        (void)give_time(coord, op);
+    if (!give_time(coord, op)) return;
+    if (op->asker.link != NULL) {
+        replies_send(coord, op->asker.link, op->asker.request_id, REPLY_WAITING,
+                     BYTES_LIT(""));
+    } else if (op->asker.client != NULL) {
+        for (op = op->next; op != NULL; op = op->next) {
+            if (op->step == STEP_RETRY && !give_time(coord, op)) break;
+        }
+    }
+}
+
+void
+op_extend(struct coord *coord, struct op *op)
+{
+    if (op->asker.deadline_ms - coord_now(coord) <
+        full_time_ms(coord, op) * 3 / 4)
+        op_extend_now(coord, op);
+}
+
+void
+op_take_over(struct op *op, const struct client *client)
+{
+    op->proto = client->proto;
+    op->own = client->quorum;
+    op->flags = client->flags & CLIENT_NO_TOUCH;
+    if (client->flags & CLIENT_REPLY_OFF) op->is_silent = true;
 }
 
 /* ---- arguments and reply ---- */
@@ -311,7 +373,7 @@ void
 op_note_slots(struct op *op, const struct cmd_call *call)
 {
     uint32_t count, i;
-    const struct store_key *keys = coord_keys(call, &count);
+    const struct store_key *keys = cmd_located_keys(call, &count);
 
     if (op->touched != &op->one) mem_free(op->touched);
     op->touched = &op->one;
@@ -451,6 +513,8 @@ op_free_pool(struct coord *coord)
         if (op->touched != &op->one) mem_free(op->touched);
         if (op->step == STEP_AWAIT) mem_free(op_await(op));
         mem_free(op->acked_by);
+        lease_queue_leave(coord, &op->waiter);
+        if (op->loans != NULL) lease_queue_leave(coord, &op->loans->lease);
         mem_free(op->loans);
         parts_free(op->parts);
         buf_deinit(&op->args);

@@ -46,6 +46,7 @@ struct asker {
     uint32_t part;
     uint8_t hops;      /* how often the command was forwarded */
     bool is_loading;   /* the peer is loading and takes no copy */
+    bool is_unordered; /* a branch: it waits for no earlier command */
     int64_t rested_ms; /* see route_may_pass_on() */
     int64_t deadline_ms;
 };
@@ -77,7 +78,11 @@ enum op_history {
     OP_PASSED_ON = 1 << 4,     /* a peer's write that other nodes ran part of */
     OP_READ_ELSEWHERE = 1 << 5, /* the newest version does not fit here */
     OP_READ_AT_PRIMARY =
-        1 << 6, /* a collection keeps changing under the read */
+        1 << 6,               /* a collection keeps changing under the read */
+    OP_CROSS = 1 << 7,        /* it must run as a cross-node transaction */
+    OP_OWNS_CLIENT = 1 << 8,  /* an EXEC that may change its connection */
+    OP_HAS_BRANCH = 1 << 9,   /* a KULA.STAGE that has found its branch */
+    OP_ONE_OF_MANY = 1 << 10, /* see BRANCH_ONE_OF_MANY */
 };
 
 /* What entitled this node to execute the write. */
@@ -152,7 +157,7 @@ struct op {
     bool is_silent; /* CLIENT REPLY OFF or SKIP */
 
     /* State that outlives a step. All of it starts as zero. */
-    uint8_t history;      /* enum op_history */
+    uint16_t history;     /* enum op_history */
     uint8_t basis;        /* enum write_basis, of the last write */
     uint8_t value_search; /* enum value_search */
     bool is_fetched;      /* the last fetch reached every node it needed */
@@ -162,9 +167,13 @@ struct op {
     uint32_t run;         /* counts executions, to ignore stale ACKs */
     uint32_t out;         /* copies in flight */
     uint32_t asked_count, touched_count;
-    struct link *told;   /* where REPLY_EXECUTED went */
-    struct parts *parts; /* owned; of its last scatter */
-    struct loans *loans; /* owned; held until it is done */
+    struct link *told;    /* where REPLY_EXECUTED went */
+    struct parts *parts;  /* owned; of its last scatter */
+    struct loans *loans;  /* owned; held until it is done */
+    struct cross *cross;  /* owned; its transaction */
+    struct lease *waiter; /* owned; its place in the queues, in STEP_RETRY */
+    uint64_t ticket;      /* see lease_queue_ticket() */
+    int64_t parked_ms;    /* when it first waited for a lease */
 
     struct touched *touched, one; /* &one, or an owned array */
 
@@ -215,8 +224,9 @@ op_waits(const struct op *op, enum op_step step)
     case STEP_FETCHING:
     case STEP_BORROWING: return true;
     case STEP_VERSIONS: return op->is_write;
-    case STEP_FORWARDED:
-    case STEP_PARTS: return op->is_write && op->asker.hops > 0;
+    case STEP_FORWARDED: return op->is_write && op->asker.hops > 0;
+    case STEP_PARTS:
+        return (op->is_write || (op->history & OP_CROSS)) && op->asker.hops > 0;
     case STEP_COPIES:
     case STEP_AWAIT:
     case STEP_DONE:
@@ -234,7 +244,14 @@ op_has(const struct op *op, enum op_history fact)
 static inline void
 op_mark(struct op *op, enum op_history fact)
 {
-    op->history |= (uint8_t)fact;
+    op->history |= (uint16_t)fact;
+}
+
+/* Return true for a request of a cross-node transaction. */
+static inline bool
+op_is_branch(const struct op *op)
+{
+    return cmd_route_is_branch(op->spec->route);
 }
 
 static inline bool
@@ -293,6 +310,16 @@ WARN_UNUSED struct outcome op_error(struct coord *coord, struct op *op,
 /* Take ownership of the parts, enter STEP_PARTS and return OUTCOME_SCATTER. */
 WARN_UNUSED struct outcome op_scatter(struct coord *coord, struct op *op,
                                       struct parts *parts);
+/* The op is not stuck, but waits for a transaction. Once half its time is used
+ * up, give it more, and likewise whatever waits for it, here or at its asker.
+ */
+void op_extend(struct coord *coord, struct op *op);
+/* The same at once. */
+void op_extend_now(struct coord *coord, struct op *op);
+/* An EXEC has changed its connection, which its later commands must follow. */
+void op_take_over(struct op *op, const struct client *client);
+/* Extra time for moving so many bytes. */
+int64_t op_transfer_ms(uint64_t bytes);
 /* Extra time that a large command gets: one second per 16 MiB. */
 int64_t op_extra_ms(const struct cmd_call *call);
 

@@ -52,6 +52,7 @@ order_on_link(const struct coord *coord, uint32_t slot, bool is_write)
     for (; op != NULL && op != coord->op; op = op->newer) {
         if (op->asker.link == coord->asker.link &&
             op->asker.hops == coord->asker.hops && has_slot(op, slot) &&
+            !op_is_branch(op) &&
             (op_waits(op, op->step) ||
              (is_passed_on && op->step == STEP_COPIES))) {
             return ORDER_WAIT;
@@ -70,7 +71,14 @@ is_astray(const struct coord *coord, const struct op *op, uint32_t slot)
 }
 
 /* An op with loans has already waited its turn. It must not wait for an op that
- * waits for those loans. */
+ * waits for those loans. The same holds for a branch and its leases. */
+static bool
+skips_order(const struct coord *coord)
+{
+    return coord->asker.is_unordered ||
+           (coord->op != NULL && coord->op->loans != NULL);
+}
+
 enum order
 ordering_of(const struct coord *coord, uint32_t slot, bool is_write)
 {
@@ -79,7 +87,7 @@ ordering_of(const struct coord *coord, uint32_t slot, bool is_write)
         parent != NULL ? parent->asker.client : coord->asker.client;
     enum order order = ORDER_FREE;
 
-    if (coord->op != NULL && coord->op->loans != NULL) return order;
+    if (skips_order(coord)) return order;
     if (coord->asker.link != NULL) return order_on_link(coord, slot, is_write);
     if (client == NULL || !client_slots_may_have(client, slot)) return order;
     for (op = client->ops; op != NULL && op != coord->op && op != parent;
@@ -143,9 +151,9 @@ ordering_is_free(const struct coord *coord, const struct cmd_call *call)
 {
     bool is_write = (call->spec->flags & CMD_WRITE) != 0;
     uint32_t count, i;
-    const struct store_key *keys = coord_keys(call, &count);
+    const struct store_key *keys = cmd_located_keys(call, &count);
 
-    if (coord->op != NULL && coord->op->loans != NULL) return true;
+    if (skips_order(coord)) return true;
     for (i = 0; i < count; i++) {
         if (ordering_of(coord, keys[i].slot, is_write) != ORDER_FREE ||
             is_asked(coord, keys[i].slot)) {

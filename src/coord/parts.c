@@ -39,7 +39,9 @@ parts_add(struct parts *parts, uint32_t number)
 {
     struct part *part;
 
-    if (parts->count == PARTS_MAX && parts->join != JOIN_SEQUENCE) return NULL;
+    if (parts->count == PARTS_MAX && parts->join != JOIN_SEQUENCE &&
+        parts->join != JOIN_TRANSACTION)
+        return NULL;
     if (parts->count == parts->room) {
         parts->room = parts->room > 0 ? 2 * parts->room : 4;
         parts->part =
@@ -75,13 +77,15 @@ parts_add_command(struct parts *parts, uint32_t number, uint32_t db,
 bool
 parts_is_sequential(const struct parts *parts)
 {
-    return parts->join >= JOIN_SEQUENCE && parts->join <= JOIN_ROUNDS;
+    return parts->join >= JOIN_SEQUENCE && parts->join <= JOIN_WATCH;
 }
 
 bool
 parts_is_remote(const struct parts *parts, uint32_t at, uint32_t self)
 {
-    return parts->join >= JOIN_ALL && parts->part[at].number != self;
+    return parts->join >= JOIN_ALL && parts->part[at].number != self &&
+           (parts->join != JOIN_TRANSACTION ||
+            parts->part[at].number != RING_NOBODY);
 }
 
 bool

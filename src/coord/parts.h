@@ -18,13 +18,15 @@ enum join {
     /* One after another, each routed like a client's command. */
     JOIN_SEQUENCE, /* an array of the replies */
     JOIN_STEPS,    /* steps of a SCAN: the last reply */
-    JOIN_ROUNDS,   /* of claim_rounds.h: the last reply */
+    JOIN_WATCH,    /* one KULA.WATCH: see transaction.h */
     /* In parallel, each at the node that it names. */
     JOIN_ALL,   /* {slots served, 0}: OK */
     JOIN_COUNT, /* {slots served, integer}: their sum */
     JOIN_KEYS,  /* {slots served, array}: all elements */
     JOIN_ANY,   /* a value or null: any value */
     JOIN_LEAST, /* integers: the smallest */
+    /* In parallel, at the node that it names if any: a round of cross.h. */
+    JOIN_TRANSACTION,
 };
 
 /* Stands for the reply of a named node that gave none: no slot was served. */
@@ -49,17 +51,18 @@ struct parts {
     uint16_t *part_of; /* owned; JOIN_VALUES: each key's part */
     uint32_t key_count;
     uint8_t proto;
-    bool is_starting; /* the dispatcher is starting parts */
-    bool is_legacy;   /* an older node takes part: see broadcast.h */
-    uint32_t here;    /* how many finished as soon as they were started */
-    uint32_t flushed; /* JOIN_ALL: slots below this one are done */
-    uint32_t until;   /* JOIN_ALL: this round ends before this slot */
+    bool is_starting;     /* the dispatcher is starting parts */
+    bool is_legacy;       /* an older node takes part: see broadcast.h */
+    uint32_t here;        /* how many finished as soon as they were started */
+    uint64_t reply_bytes; /* expected, if they are many */
+    uint32_t flushed;     /* JOIN_ALL: slots below this one are done */
+    uint32_t until;       /* JOIN_ALL: this round ends before this slot */
 };
 
 struct parts *parts_new(enum join join, uint8_t proto);
 void parts_free(struct parts *parts); /* NULL is allowed */
 /* Add a part without arguments. Return NULL at the limit of 4,096, which does
- * not apply to JOIN_SEQUENCE. The pointer is valid until the next addition. */
+ * not apply to transactions. The pointer is valid until the next addition. */
 struct part *parts_add(struct parts *parts, uint32_t number);
 void parts_put_args(struct part *part, const struct bytes *args,
                     uint32_t arg_count);

@@ -16,7 +16,7 @@
 #include "coord/start.h"
 #include "coord/state.h"
 
-enum { REQUEST_ARGS_MAX = 1 << 24, REPLY_MOST = 512 << 20 };
+enum { REQUEST_ARGS_MAX = 1 << 24 };
 
 static void
 set_proxy(struct coord *coord, uint8_t proto, uint32_t db, uint32_t flags,
@@ -24,7 +24,7 @@ set_proxy(struct coord *coord, uint8_t proto, uint32_t db, uint32_t flags,
 {
     coord->proxy.proto = proto;
     coord->proxy.db = db;
-    coord->proxy.flags = CLIENT_AUTHENTICATED | flags;
+    coord->proxy.flags = CLIENT_AUTHENTICATED | CLIENT_PROXY | flags;
     coord->proxy.quorum = own;
 }
 
@@ -32,13 +32,6 @@ void
 proxy_assume(struct coord *coord, const struct op *op, uint32_t db)
 {
     set_proxy(coord, op->proto, db, op->flags, op->own);
-}
-
-static bool
-arity_is_right(const struct cmd_spec *spec, uint32_t count)
-{
-    return (int64_t)count >= spec->args_min &&
-           (spec->args_max == CMD_ARGS_ANY || (int64_t)count <= spec->args_max);
 }
 
 /* Make a call of coord->args and locate its keys. Return false if it is not a
@@ -58,7 +51,7 @@ make_call(struct coord *coord, uint32_t arg_count, struct cmd_call *call)
         .store = coord->store,
         .wall_ms = coord_wall(coord),
     };
-    if (call->spec == NULL || !arity_is_right(call->spec, arg_count))
+    if (call->spec == NULL || !cmd_has_arity(call->spec, arg_count))
         return false;
     if (call->spec->key_shape == CMD_KEYS_ONE) {
         call->key = prefetch_key(coord, coord->proxy.db,
@@ -68,27 +61,22 @@ make_call(struct coord *coord, uint32_t arg_count, struct cmd_call *call)
     return cmd_locate(call, has_key);
 }
 
-/* Limit a reply as the client's own node would, and to what a frame holds. */
-static size_t
-reply_most(const struct coord *coord)
-{
-    uint64_t most = coord->env->limits.out_normal.hard_bytes;
-
-    return most > 0 ? min_u64(most, REPLY_MOST) : REPLY_MOST;
-}
-
 static struct outcome
 run_call(struct coord *coord, struct cmd_call *call)
 {
     size_t start = coord->reply.out.used;
     /* it is too late to refuse a write that has run */
     bool has_run = coord->op != NULL && op_has(coord->op, OP_HAS_RUN);
+    /* a branch is checked when it is staged */
+    bool is_branch = cmd_route_is_branch(call->spec->route);
 
+    coord->asker.is_unordered = is_branch;
     coord->reply.proto = coord->proxy.proto;
     coord->reply.errors = 0;
-    coord->reply.most = start + reply_most(coord);
+    coord->reply.most =
+        start + (is_branch ? REPLY_MOST : coord_reply_most(coord));
     coord->env->ticks = ticks_now();
-    if (!has_run &&
+    if (!has_run && !is_branch &&
         (((call->spec->flags & CMD_DENYOOM) && !cmd_check_room(call)) ||
          ((call->spec->flags & CMD_WRITE) && !cmd_check_log(call)))) {
         return execute_finish(coord, call, start);
@@ -125,7 +113,7 @@ lists_agree(const struct coord *coord, const struct frame *frame,
 {
     const struct ring_map *map = replica_map(coord->replica);
     uint32_t count;
-    const struct store_key *keys = coord_keys(call, &count);
+    const struct store_key *keys = cmd_located_keys(call, &count);
 
     return frame->list_hash == 0 || count == 0 ||
            ring_map_list(map, keys[0].slot)->hash == frame->list_hash;

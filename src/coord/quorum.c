@@ -32,7 +32,7 @@ prefix_quorum(const struct prefixes *prefixes, const struct cmd_call *call,
               struct quorum ring, bool *is_safe)
 {
     uint32_t count, i;
-    const struct store_key *keys = coord_keys(call, &count);
+    const struct store_key *keys = cmd_located_keys(call, &count);
     struct quorum all = ring;
     bool is_ring_safe = *is_safe;
 
@@ -145,7 +145,7 @@ quorum_can_reach(struct coord *coord, const struct cmd_call *call)
 {
     const struct ring_map *map = replica_map(coord->replica);
     uint32_t count, i;
-    const struct store_key *keys = coord_keys(call, &count);
+    const struct store_key *keys = cmd_located_keys(call, &count);
 
     coord->exec.lacks_owners = false;
     for (i = 0; i < count; i++) {
@@ -224,7 +224,7 @@ quorum_is_lost(const struct coord *coord, const struct cmd_call *call)
 {
     struct quorum quorum = quorum_of_call(coord, call);
     uint32_t count, i;
-    const struct store_key *keys = coord_keys(call, &count);
+    const struct store_key *keys = cmd_located_keys(call, &count);
 
     if (replica_map(coord->replica) == NULL) return false;
     for (i = 0; i < count; i++) {

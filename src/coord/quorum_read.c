@@ -8,8 +8,10 @@
 #include "coord/hedge.h"
 #include "coord/op.h"
 #include "coord/outcome.h"
+#include "coord/primary_reads.h"
 #include "coord/quorum.h"
 #include "coord/replicate.h"
+#include "coord/route.h"
 #include "coord/state.h"
 #include "repair/range.h"
 #include "replica/evict.h"
@@ -24,6 +26,7 @@ enum version_answer {
     VERSION_UNSETTLED = 3,
     VERSION_EVICTED = 4,
     VERSION_FLOORED = 5,
+    VERSION_AT_PRIMARY = 6,
 };
 
 enum { VERSION_BYTES_LEAST = 25 };
@@ -188,9 +191,10 @@ is_floored(const struct coord *coord, uint32_t slot, struct stamp newest)
 
 /* Return true if the slot's floors must follow. */
 static bool
-answer_one(struct coord *coord, struct buf *out, uint32_t slot, uint64_t hash,
+answer_one(struct coord *coord, struct link *link, uint32_t slot, uint64_t hash,
            uint64_t version, struct stamp newest)
 {
+    struct buf *out = &link->out;
     const struct ring_map *map = replica_map(coord->replica);
     struct record record;
     bool is_there;
@@ -226,6 +230,10 @@ answer_one(struct coord *coord, struct buf *out, uint32_t slot, uint64_t hash,
         store_touch(coord->store, &key);
         if (store_version(coord->store, &key) == version) {
             wire_put_u8(out, VERSION_SAME);
+            return false;
+        }
+        if (primary_reads_forbid(coord, slot, coord_link_of(link)->number)) {
+            wire_put_u8(out, VERSION_AT_PRIMARY);
             return false;
         }
         if (record.lacks_value) { /* the disk may have lost it */
@@ -276,8 +284,8 @@ quorum_read_serve(struct coord *coord, struct link *link,
 
         if (reader.is_bad || slot >= coord->replica->slot_count) break;
         store_lock(coord->store, (uint32_t)slot);
-        has_floor = answer_one(coord, &link->out, (uint32_t)slot, hash, version,
-                               newest);
+        has_floor =
+            answer_one(coord, link, (uint32_t)slot, hash, version, newest);
         store_unlock(coord->store, (uint32_t)slot);
         if (has_floor)
             range_put_floors(coord->replica, (uint32_t)slot, &link->out);
@@ -419,6 +427,17 @@ take_evicted(struct coord *coord, const struct touched *touched)
     return is_gone ? VERSION_NEWER : VERSION_OLDER;
 }
 
+/* Return NEWER if the read can move to the primary. */
+static uint8_t
+take_at_primary(struct coord *coord, const struct op *op, uint32_t slot)
+{
+    primary_reads_note(coord, slot);
+    return !op->is_write && op->asker.hops < HOPS_QUICK &&
+                   primary_reads_forbid(coord, slot, coord->replica->self)
+               ? VERSION_NEWER
+               : VERSION_UNSETTLED;
+}
+
 /* Apply floors that may not have arrived here yet. Return false if they are
  * malformed. */
 static bool
@@ -457,6 +476,8 @@ read_answers(struct coord *coord, struct op *op, struct bytes payload,
             !merge_newer(coord, answers, &reader, &op->touched[i], &what)) {
             return false;
         }
+        if (what == VERSION_AT_PRIMARY)
+            what = take_at_primary(coord, op, op->touched[i].slot);
         if (what == VERSION_EVICTED)
             what = take_evicted(coord, &op->touched[i]);
         if (what == VERSION_FLOORED &&

@@ -19,6 +19,8 @@
  *     5 FLOORED    Absent, and older than a flush. The slot's floors follow, as
  *                  in RANGE. If they remove the key it is read again; otherwise
  *                  this is OLDER.
+ *     6 AT_PRIMARY The versions differ, and only the primary may serve the read
+ *                  for now (primary_reads.h).
  */
 #ifndef COORD_QUORUM_READ_H
 #define COORD_QUORUM_READ_H

@@ -28,6 +28,13 @@ put_record(struct coord *coord, struct buf *out, const struct touched *touched,
     wire_put_raw(out, record);
 }
 
+static uint8_t
+plain_flags(const struct op *op)
+{
+    return (op->basis != BASIS_FULL_TENURE ? COPY_SHORT : 0) |
+           (op_has(op, OP_ONE_OF_MANY) ? COPY_ONE_OF_MANY : 0);
+}
+
 /* Return true if the key is part of the op's copies. */
 static bool
 is_sent(const struct touched *touched)
@@ -347,7 +354,7 @@ send_copy(struct coord *coord, struct op *op, uint32_t number)
     }
     push_sent(coord_link_of(link), link, op);
     place = link_begin(link, &frame, coord_wall(coord));
-    wire_put_u8(&link->out, op->basis != BASIS_FULL_TENURE ? COPY_SHORT : 0);
+    wire_put_u8(&link->out, plain_flags(op));
     put_records(coord, op, number, &link->out);
     link_end(link, place, true, coord_now(coord));
     stat_add(&coord->stats.copies_sent);
@@ -604,10 +611,7 @@ replicate_send_current(struct coord *coord, struct op *op, uint32_t number,
     if (records == 0) return false;
     push_sent(coord_link_of(link), link, op);
     place = link_begin(link, &frame, coord_wall(coord));
-    wire_put_u8(&link->out,
-                (uint8_t)(how != COPY_PLAIN                ? how
-                          : op->basis != BASIS_FULL_TENURE ? COPY_SHORT
-                                                           : COPY_PLAIN));
+    wire_put_u8(&link->out, how != COPY_PLAIN ? (uint8_t)how : plain_flags(op));
     wire_put_varint(&link->out, records);
     wire_put_raw(&link->out, buf_bytes(&coord->scratch));
     link_end(link, place, true, coord_now(coord));

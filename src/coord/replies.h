@@ -2,7 +2,7 @@
  * replies.h - send REPLY frames, after the commit log is synced if necessary.
  *
  * REPLY payload: u8 status | the reply as the client will see it (empty for
- * REPLY_AGAIN and REPLY_LATE)
+ * REPLY_AGAIN, REPLY_LATE and REPLY_WAITING)
  */
 #ifndef COORD_REPLIES_H
 #define COORD_REPLIES_H
@@ -15,6 +15,7 @@ enum reply_status {
     REPLY_AGAIN = 2,     /* not run: this node cannot route it yet */
     REPLY_LATE = 3,      /* not run: the deadline has passed */
     REPLY_ELSEWHERE = 4, /* done, and other nodes ran some of it */
+    REPLY_WAITING = 5,   /* it waits for a transaction; another REPLY follows */
 };
 
 void replies_send(struct coord *coord, struct link *link, uint64_t request_id,

@@ -232,8 +232,9 @@ reply_merge(struct parts *parts, uint64_t dice, struct buf *out)
     case JOIN_OK:
     case JOIN_ALL: buf_must_printf(out, "+OK\r\n"); break;
     case JOIN_SEQUENCE: concatenate(parts, parts->count, out); break;
-    case JOIN_STEPS:
-    case JOIN_ROUNDS: join_steps(parts, out); break;
+    case JOIN_STEPS: join_steps(parts, out); break;
+    case JOIN_WATCH:
+    case JOIN_TRANSACTION: break; /* their modules read the replies */
     case JOIN_COUNT:
         (void)unwrap_all(parts, &sum);
         buf_must_printf(out, ":%lld\r\n", (long long)sum);

@@ -3,11 +3,13 @@
  */
 #include "coord/route.h"
 
+#include "command/span.h"
 #include "coord/coord_link.h"
 #include "coord/hedge.h"
 #include "coord/op.h"
 #include "coord/ordering.h"
 #include "coord/outcome.h"
+#include "coord/primary_reads.h"
 #include "coord/quorum.h"
 #include "coord/state.h"
 
@@ -18,6 +20,29 @@ route_may_pass_on(const struct coord *coord)
 {
     return coord->asker.hops < HOPS_QUICK ||
            coord_now(coord) >= coord->asker.rested_ms;
+}
+
+bool
+route_is_for_primary(const struct coord *coord, uint32_t slot)
+{
+    return primary_reads_forbid(coord, slot, coord->replica->self) &&
+           coord->asker.hops < HOPS_QUICK;
+}
+
+bool
+route_has_one_list(const struct coord *coord, const struct store_key *keys,
+                   uint32_t count)
+{
+    const struct ring_map *map = replica_map(coord->replica);
+    uint32_t i;
+
+    for (i = 1; map != NULL && i < count; i++) {
+        if (!ring_list_same_owners(ring_map_list(map, keys[0].slot),
+                                   ring_map_list(map, keys[i].slot))) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static bool
@@ -91,7 +116,7 @@ place_read(struct coord *coord, const struct cmd_call *call,
     bool is_any;
 
     if (order == ORDER_WAIT) return (struct place){.kind = PLACE_BEHIND};
-    if (order == ORDER_BEHIND ||
+    if (order == ORDER_BEHIND || route_is_for_primary(coord, slot) ||
         (coord->op != NULL && op_has(coord->op, OP_READ_AT_PRIMARY) &&
          route_may_pass_on(coord))) {
         primary = replica_primary(coord->replica, list);
@@ -199,7 +224,7 @@ place_without_map(struct coord *coord, const struct cmd_call *call,
                   bool is_write)
 {
     uint32_t count, number, i;
-    const struct store_key *keys = coord_keys(call, &count);
+    const struct store_key *keys = cmd_located_keys(call, &count);
 
     for (i = 0; i < count; i++) {
         if (ordering_is_behind_any(coord, keys[i].slot, is_write))
@@ -221,6 +246,13 @@ needs_standins(const struct coord *coord, const struct cmd_call *call,
            quorum_of_call(coord, call).mode != MODE_STRICT;
 }
 
+static bool
+needs_one_list(const struct coord *coord, const struct cmd_call *call)
+{
+    return span_may_move(call->spec) &&
+           !atomic_load(&coord->env->shared->lacks_collections);
+}
+
 struct place
 route_place(struct coord *coord, const struct cmd_call *call, bool is_write)
 {
@@ -232,7 +264,7 @@ route_place(struct coord *coord, const struct cmd_call *call, bool is_write)
     uint32_t count, i;
 
     if (UNLIKELY(map == NULL)) return place_without_map(coord, call, is_write);
-    keys = coord_keys(call, &count);
+    keys = cmd_located_keys(call, &count);
     for (i = 0; i < count; i++) {
         const struct ring_list *list = ring_map_list(map, keys[i].slot);
 
@@ -255,7 +287,7 @@ route_place(struct coord *coord, const struct cmd_call *call, bool is_write)
         place.may_hedge &= other.may_hedge;
         place.is_standin |= other.is_standin;
         if (other.number != place.number ||
-            ((!is_write || place.is_standin) &&
+            ((!is_write || place.is_standin || needs_one_list(coord, call)) &&
              !ring_list_same_owners(list, first))) {
             return (struct place){.kind = PLACE_PARTS};
         }

@@ -40,6 +40,12 @@ struct place route_place(struct coord *coord, const struct cmd_call *call,
 /* Return false while a much-forwarded command rests, which gives nodes that
  * disagree about the primary time to agree. */
 bool route_may_pass_on(const struct coord *coord);
+/* Return true if a read of the slot must go to its primary: primary_reads.h. */
+bool route_is_for_primary(const struct coord *coord, uint32_t slot);
+/* Return true if all keys have the same owners. A node without a map leaves
+ * that check to the peer that it asks. */
+bool route_has_one_list(const struct coord *coord, const struct store_key *keys,
+                        uint32_t count);
 /* Try the call again shortly. */
 WARN_UNUSED struct outcome route_wait_behind(struct coord *coord,
                                              struct cmd_call *call);

@@ -6,8 +6,8 @@
 
 #include "base/hash.h"
 #include "coord/broadcast.h"
-#include "coord/claim_rounds.h"
 #include "coord/coord_link.h"
+#include "coord/cross.h"
 #include "coord/forward.h"
 #include "coord/op.h"
 #include "coord/outcome.h"
@@ -15,6 +15,7 @@
 #include "coord/proxy.h"
 #include "coord/reply_merge.h"
 #include "coord/state.h"
+#include "coord/transaction.h"
 #include "coord/wait_replicas.h"
 
 enum {
@@ -41,7 +42,7 @@ has_own_deadline(const struct parts *parts, uint32_t at)
 {
     if (parts->join == JOIN_SEQUENCE)
         return at == 0 || !has_failed(&parts->part[at - 1]);
-    return parts->join == JOIN_LEAST;
+    return parts->join == JOIN_LEAST || parts->join == JOIN_TRANSACTION;
 }
 
 /* Add a step to a SCAN if the last one found nothing. */
@@ -69,7 +70,6 @@ scatter_gather_has_next(struct coord *coord, struct op *op)
     const struct parts *parts = op->parts;
 
     if (parts->join == JOIN_STEPS) add_step(coord, op);
-    if (parts->join == JOIN_ROUNDS) claim_rounds_continue(coord, op);
     if (parts->next == parts->count) return false;
     return !parts_is_sequential(parts) ||
            parts->next == parts->count - parts->left;
@@ -86,6 +86,7 @@ new_part(struct coord *coord, struct op *parent, uint32_t at,
     struct op *op;
 
     proxy_assume(coord, parent, part->db);
+    if (parent->cross != NULL) coord->proxy.proto = parent->parts->proto;
     if (op_decode_args(coord, buf_bytes(&part->args), part->arg_count))
         spec = cmd_find(coord->args, part->arg_count);
     *call = (struct cmd_call){
@@ -97,9 +98,10 @@ new_part(struct coord *coord, struct op *parent, uint32_t at,
     *asker = (struct asker){
         .parent = parent,
         .part = at,
-        .hops = parent->asker.hops,
+        .hops = parent->cross != NULL ? 0 : parent->asker.hops,
         .rested_ms = parent->asker.rested_ms,
-        .deadline_ms = coord_now(coord) + coord->timeout_ms,
+        .deadline_ms = coord_now(coord) + coord->timeout_ms +
+                       op_transfer_ms(parent->parts->reply_bytes),
     };
     if (spec != NULL) asker->deadline_ms += op_extra_ms(call);
     if (asker->deadline_ms > parent->asker.deadline_ms &&
@@ -121,7 +123,7 @@ scatter_gather_start_next(struct coord *coord, struct op *op)
     struct cmd_call call;
     struct op *part = new_part(coord, op, at, &call);
 
-    if (!parts_is_remote(op->parts, at, coord->replica->self))
+    if (!parts_is_remote(op->parts, at, coord_self(coord)))
         return proxy_run_op(coord, part);
     if (coord_link_is_usable(coord, number))
         return forward_call(coord, &call, number, false);
@@ -190,8 +192,8 @@ advance_flush(struct coord *coord, struct op *op)
     return true;
 }
 
-struct outcome
-scatter_gather_join(struct coord *coord, struct op *op)
+static struct outcome
+merge_replies(struct coord *coord, struct op *op)
 {
     struct parts *parts = op->parts;
     uint32_t slots = coord->replica->slot_count;
@@ -221,4 +223,12 @@ scatter_gather_join(struct coord *coord, struct op *op)
     if (!reply_merge(parts, dice, &op->reply))
         return outcome_wait(op, RETRY_MS);
     return outcome_of(op, OUTCOME_DONE);
+}
+
+struct outcome
+scatter_gather_join(struct coord *coord, struct op *op)
+{
+    if (op->parts->join == JOIN_TRANSACTION) return cross_resume(coord, op);
+    if (op->parts->join == JOIN_WATCH) return transaction_watch_read(coord, op);
+    return merge_replies(coord, op);
 }

@@ -3,19 +3,22 @@
  */
 #include "coord/start.h"
 
-#include "command/key_claims.h"
-#include "coord/claim_rounds.h"
+#include "coord/cross.h"
 #include "coord/execute.h"
 #include "coord/flush_all.h"
 #include "coord/keyed.h"
 #include "coord/keyspace.h"
+#include "coord/participant.h"
 #include "coord/transaction.h"
 #include "coord/wait_replicas.h"
 
 static struct outcome
 start_keyless(struct coord *coord, struct cmd_call *call)
 {
-    if (replica_map(coord->replica) == NULL) return execute_local(coord, call);
+    if (coord_is_alone(coord) && coord->asker.parent != NULL)
+        return transaction_run_local(coord, call);
+    if (coord_is_alone(coord) || replica_map(coord->replica) == NULL)
+        return execute_local(coord, call);
     switch (call->spec->route) {
     case CMD_ROUTE_READ_ALL: return keyspace_read(coord, call);
     case CMD_ROUTE_SCAN: return keyspace_scan(coord, call);
@@ -30,6 +33,8 @@ start_keyless(struct coord *coord, struct cmd_call *call)
     case CMD_ROUTE_SPLIT:
     case CMD_ROUTE_WATCH:
     case CMD_ROUTE_EXEC:
+    case CMD_ROUTE_STAGE:
+    case CMD_ROUTE_COMMIT:
     case CMD_ROUTE_SELECT: break;
     }
     return coord->asker.parent != NULL ? transaction_run_local(coord, call)
@@ -40,10 +45,12 @@ struct outcome
 start_command(struct coord *coord, struct cmd_call *call)
 {
     const struct cmd_spec *spec = call->spec;
-    const char *claimer = key_claims_command(spec, call->args, call->arg_count);
 
-    if (UNLIKELY(claimer != NULL))
-        return claim_rounds_run(coord, call, claimer);
+    if (UNLIKELY(call->is_spanning ||
+                 (coord->op != NULL && op_has(coord->op, OP_CROSS))))
+        return cross_run(coord, call);
+    if (UNLIKELY(spec->route == CMD_ROUTE_STAGE))
+        return participant_stage(coord, call);
     if (spec->route == CMD_ROUTE_WATCH) return transaction_watch(coord, call);
     if (spec->key_shape != CMD_KEYS_NONE) return keyed_run(coord, call);
     if (spec->route == CMD_ROUTE_EXEC) return transaction_exec(coord, call);

@@ -9,7 +9,10 @@
 #include "coord/coord.h"
 #include "coord/op.h"
 #include "coord/slot_waits.h"
+#include "pubsub/hash_index.h"
 #include "store/write_context.h"
+
+enum { REPLY_MOST = 512 << 20 };
 
 /* Why the guard refused to run a command. */
 enum obstacle {
@@ -38,7 +41,7 @@ struct execution {
 };
 
 struct coord {
-    struct replica *replica;
+    struct replica *replica; /* NULL: the node has no bus */
     struct store *store;
     struct cmd_env *env;
     struct coord_effects effects;
@@ -53,7 +56,7 @@ struct coord {
 
     /* execute.c and standin.c */
     struct execution exec;
-    struct cmd_guard guard_write, guard_read;
+    struct cmd_guard guard_write, guard_read, guard_stage;
     struct cmd_guard guard_standin_write, guard_standin_read;
 
     /* op.c */
@@ -99,6 +102,20 @@ struct coord {
     uint32_t lending_count;
     bool has_freed; /* see coord_has_freed() */
 
+    /* lease_queue.c */
+    uint64_t workers_to_wake; /* bitmap */
+
+    /* participant.c */
+    struct branch *branches; /* owned */
+    struct hash_index branch_index;
+    int64_t branches_ms; /* when to look for silent ones */
+
+    /* cross.c */
+    uint32_t cross_count;
+    uint64_t last_serial;
+    struct fiber **fibers; /* owned; idle ones */
+    uint32_t fiber_count;
+
     /* handoff.c */
     int64_t standins_ms;    /* when to look at the hints next */
     bool is_flushing_hints; /* coord_flush_hints() was called */
@@ -125,17 +142,26 @@ coord_wall(const struct coord *coord)
     return coord->env->wall_ms;
 }
 
-/* Return the keys of a call that cmd_locate() has seen. */
-static inline const struct store_key *
-coord_keys(const struct cmd_call *call, uint32_t *count)
+/* Return true while commands are not routed, and the store may be no ring's. */
+static inline bool
+coord_is_alone(const struct coord *coord)
 {
-    switch ((enum cmd_key_shape)call->spec->key_shape) {
-    case CMD_KEYS_NONE: break;
-    case CMD_KEYS_ONE: *count = 1; return &call->key;
-    case CMD_KEYS_MANY: *count = call->key_count; return call->keys;
-    }
-    *count = 0;
-    return NULL;
+    return coord->env->router == NULL;
+}
+
+static inline uint32_t
+coord_self(const struct coord *coord)
+{
+    return coord->replica != NULL ? coord->replica->self : RING_NOBODY;
+}
+
+/* Limit a reply as the client's own node would, and to what a frame holds. */
+static inline size_t
+coord_reply_most(const struct coord *coord)
+{
+    uint64_t most = coord->env->limits.out_normal.hard_bytes;
+
+    return most > 0 ? min_u64(most, REPLY_MOST) : REPLY_MOST;
 }
 
 /* Return true if the member owns the slot or is about to. */

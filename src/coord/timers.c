@@ -5,6 +5,7 @@
 #include "coord/timers.h"
 
 #include "coord/coord_link.h"
+#include "coord/cross.h"
 #include "coord/dispatch.h"
 #include "coord/forward.h"
 #include "coord/hedge.h"
@@ -54,14 +55,29 @@ fire(struct coord *coord, struct op *op)
     case STEP_DONE: /* stop waiting for its last copies */
         if (op->loans != NULL) loans_end(coord, op);
         break;
+    case STEP_PARTS:
+        if (op->cross != NULL) return cross_timer(coord, op);
+        break;
     case STEP_FREE:
     case STEP_FORWARDED:
     case STEP_FETCHING:
     case STEP_BORROWING:
-    case STEP_PARTS:
     case STEP_AWAIT: break;
     }
     return outcome_none();
+}
+
+/* A parked op runs before its timer only when its turn has come. */
+static bool
+is_woken(struct coord *coord, const struct op *op, bool is_all)
+{
+    if (UNLIKELY(op->waiter != NULL)) return leases_is_ready(op->waiter);
+    if (op->step == STEP_DONE) return false;
+    if (op->loans != NULL && op->loans->lease != NULL &&
+        leases_is_ready(op->loans->lease))
+        return true;
+    return (is_all && op->cross == NULL) ||
+           slot_waits_is_woken(&coord->waits, op);
 }
 
 /* Ops created during the pass come after `last` and are skipped. */
@@ -79,8 +95,7 @@ retry(struct coord *coord, int64_t now_ms)
         next = op->newer;
         is_last = op == last || next == NULL;
         if (!op_has_timer(op)) continue;
-        if ((is_all && op->step != STEP_DONE) || op->retry_ms <= now_ms ||
-            slot_waits_is_woken(&coord->waits, op)) {
+        if (op->retry_ms <= now_ms || is_woken(coord, op, is_all)) {
             dispatch(coord, fire(coord, op));
         } else if (op->retry_ms < coord->retry_ms) {
             coord->retry_ms = op->retry_ms;

@@ -7,10 +7,12 @@
 #include "command/multi.h"
 #include "command/packed.h"
 #include "config/settings.h"
+#include "coord/cross.h"
 #include "coord/execute.h"
 #include "coord/keyed.h"
 #include "coord/op.h"
 #include "coord/parts.h"
+#include "coord/route.h"
 #include "coord/state.h"
 
 #define ABORTED "EXECABORT Transaction discarded because of: "
@@ -20,7 +22,7 @@ owns_keys(const struct coord *coord, const struct cmd_call *call)
 {
     const struct ring_map *map = replica_map(coord->replica);
     uint32_t count, i;
-    const struct store_key *keys = coord_keys(call, &count);
+    const struct store_key *keys = cmd_located_keys(call, &count);
 
     for (i = 0; map != NULL && i < count; i++) {
         if (!ring_list_owns(ring_map_list(map, keys[i].slot),
@@ -33,9 +35,72 @@ owns_keys(const struct coord *coord, const struct cmd_call *call)
 struct outcome
 transaction_watch(struct coord *coord, struct cmd_call *call)
 {
-    if (owns_keys(coord, call)) return execute_local(coord, call);
-    return execute_refuse(coord, call,
-                          "ERR WATCH needs a node that owns the keys");
+    const struct bytes name = BYTES_LIT("kula.watch");
+    struct parts *parts;
+
+    if (call->client->flags & CLIENT_MULTI) return execute_local(coord, call);
+    if (!cross_is_allowed(coord)) {
+        if (owns_keys(coord, call)) return execute_local(coord, call);
+        return execute_refuse(coord, call,
+                              "ERR WATCH needs a node that owns the keys");
+    }
+    if (!op_keep_call(coord, call))
+        return op_error(coord, coord->op, "ERR out of memory");
+    call->client->flags |= CLIENT_BARRIER;
+    parts = parts_new(JOIN_WATCH, call->client->proto);
+    parts_add_command(parts, RING_NOBODY, call->client->db, &name, 1);
+    parts_put_args(parts->part, call->args + 1, call->arg_count - 1);
+    return op_scatter(coord, coord->op, parts);
+}
+
+/* Return false if the reply is an error. */
+static bool
+read_tokens(struct bytes reply, struct watch_token *tokens, uint32_t count)
+{
+    const size_t lead = sizeof("$9\r\n") - 1,
+                 each = lead + WATCH_TOKEN_BYTES + 2;
+    const char *at;
+    uint32_t i;
+
+    if (reply.size <= count * each || reply.data[0] != '*') return false;
+    at = reply.data + reply.size - count * each + lead;
+    for (i = 0; i < count; i++, at += each)
+        tokens[i] = (struct watch_token){bytes_little(at, 8), at[8] != 0};
+    return true;
+}
+
+/* If the read has failed, the keys are watched with a token that none has, so
+ * that an EXEC which the client has already sent does not run. */
+struct outcome
+transaction_watch_read(struct coord *coord, struct op *op)
+{
+    struct bytes reply = buf_bytes(&op->parts->part[0].reply);
+    struct cmd_call call = {
+        .env = coord->env,
+        .client = op->asker.client,
+        .spec = op->spec,
+        .arg_count = op->arg_count,
+        .reply = &coord->reply,
+        .store = coord->store,
+    };
+    struct watch_token *tokens;
+    bool is_read;
+    uint32_t i;
+
+    if (call.client == NULL ||
+        !op_decode_args(coord, buf_bytes(&op->args), op->arg_count))
+        return op_error(coord, op, "ERR out of memory");
+    call.args = coord->args;
+    tokens = mem_must_array(NULL, op->arg_count, sizeof(*tokens));
+    is_read = read_tokens(reply, tokens, op->arg_count - 1);
+    for (i = 0; i < op->arg_count && !is_read; i++)
+        tokens[i] = (struct watch_token){.value = 1};
+    coord->reply.out.used = 0;
+    multi_watch_tokens(&call, tokens);
+    op_set_reply(op, is_read ? buf_bytes(&coord->reply.out) : reply);
+    coord->reply.out.used = 0;
+    mem_free(tokens);
+    return outcome_of(op, OUTCOME_DONE);
 }
 
 static struct outcome
@@ -48,17 +113,10 @@ abort_exec(struct coord *coord, struct cmd_call *call, const char *text)
 static struct outcome
 run_sequence(struct coord *coord, struct cmd_call *call)
 {
-    const struct settings *settings = coord->env->shared->settings;
     struct client *client = call->client;
     struct parts *parts;
     uint32_t db = client->db, i;
 
-    if (settings_int(settings, SETTING_EXEC_SPANNING) == SPANNING_REFUSE) {
-        return abort_exec(coord, call,
-                          ABORTED
-                          "keys with different owners (exec-spanning refuse)");
-    }
-    stat_add(&coord->stats.exec_spanning);
     parts = parts_new(JOIN_SEQUENCE, client->proto);
     for (i = 0; i < packed_count(client); i++) {
         const struct cmd_spec *spec;
@@ -72,51 +130,69 @@ run_sequence(struct coord *coord, struct cmd_call *call)
             db = (uint32_t)to;
         }
     }
-    packed_leave(client);
+    packed_leave(call);
     return op_scatter(coord, op_for_call(coord, call), parts);
 }
 
-/* Return true if all keys have the same owners. A node without a map leaves
- * that check to the peer that it asks. */
-static bool
-has_one_list(struct coord *coord, const struct cmd_call *call)
+/* Run a transaction that one node cannot run as one command. */
+static struct outcome
+run_spanning(struct coord *coord, struct cmd_call *call,
+             struct cmd_call *packed, bool is_mixed)
 {
-    const struct ring_map *map = replica_map(coord->replica);
-    uint32_t i;
+    const struct settings *settings = coord->env->shared->settings;
+    struct client *client = call->client;
+    struct outcome outcome;
 
-    for (i = 1; map != NULL && i < call->key_count; i++) {
-        if (!ring_list_same_owners(ring_map_list(map, call->keys[0].slot),
-                                   ring_map_list(map, call->keys[i].slot))) {
-            return false;
-        }
+    if (client->watched_count > 0 && !cross_is_allowed(coord)) {
+        return abort_exec(
+            coord, call,
+            is_mixed ? ABORTED "watched keys and commands over all keys"
+                     : ABORTED "watched keys with different owners");
     }
-    return true;
+    if (!coord_is_alone(coord) &&
+        settings_int(settings, SETTING_EXEC_SPANNING) == SPANNING_REFUSE) {
+        return abort_exec(coord, call,
+                          ABORTED
+                          "keys with different owners (exec-spanning refuse)");
+    }
+    stat_add(&coord->stats.exec_spanning);
+    if (!cross_is_allowed(coord)) return run_sequence(coord, call);
+    if (!op_keep_call(coord, packed)) {
+        outcome = op_error(coord, coord->op, "ERR out of memory");
+    } else {
+        op_mark(coord->op, OP_OWNS_CLIENT);
+        outcome = cross_run(coord, packed);
+    }
+    call->is_taken = true;
+    client->flags |= CLIENT_BARRIER;
+    multi_discard(client);
+    return outcome;
 }
 
 static struct outcome
-run_packed(struct coord *coord, struct cmd_call *call)
+run_packed(struct coord *coord, struct cmd_call *call, bool is_mixed)
 {
-    struct client *client = call->client;
     struct cmd_call packed = *call;
     char *numbers;
-    struct bytes *args = packed_make(client, &packed.arg_count, &numbers);
+    struct bytes *args = packed_make(call, &packed.arg_count, &numbers);
     struct outcome outcome;
 
     packed.args = args;
     packed.wire = bytes_of(NULL, 0);
     packed.spec = cmd_find(args, packed.arg_count);
+    coord->asker.deadline_ms += op_extra_ms(&packed);
     if (!cmd_locate(&packed, false)) {
-        outcome = execute_refuse(coord, call, "ERR out of memory");
-    } else if (has_one_list(coord, &packed)) {
-        coord->asker.deadline_ms += op_extra_ms(&packed);
+        outcome = abort_exec(coord, call, ABORTED "out of memory");
+    } else if (is_mixed ||
+               (!coord_is_alone(coord) &&
+                !route_has_one_list(coord, packed.keys, packed.key_count))) {
+        outcome = run_spanning(coord, call, &packed, is_mixed);
+    } else {
         outcome = keyed_run(coord, &packed);
         call->is_taken = packed.is_taken;
-        packed_leave(client);
-    } else if (client->watched_count > 0) {
-        outcome = abort_exec(coord, call,
-                             ABORTED "watched keys with different owners");
-    } else {
-        outcome = run_sequence(coord, call);
+        if (packed.is_taken && (packed.spec->flags & CMD_NESTS))
+            call->client->flags |= CLIENT_BARRIER;
+        packed_leave(call);
     }
     mem_free(args);
     mem_free(numbers);
@@ -127,27 +203,13 @@ struct outcome
 transaction_exec(struct coord *coord, struct cmd_call *call)
 {
     const struct client *client = call->client;
+    enum packed_kind kind;
 
     if (!(client->flags & CLIENT_MULTI) || (client->flags & CLIENT_DIRTY_EXEC))
         return execute_local(coord, call); /* for its error */
-    switch (packed_kind(client)) {
-    case PACKED_HERE: return execute_local(coord, call);
-    case PACKED_WHOLE: return run_packed(coord, call);
-    case PACKED_MIXED: break;
-    }
-    if (client->watched_count == 0) return run_sequence(coord, call);
-    return abort_exec(coord, call,
-                      ABORTED "watched keys and commands over all keys");
-}
-
-/* Changes to the connection apply to the later commands of the transaction. */
-static void
-take_over(struct op *op, const struct client *client)
-{
-    op->proto = client->proto;
-    op->own = client->quorum;
-    op->flags = client->flags & CLIENT_NO_TOUCH;
-    if (client->flags & CLIENT_REPLY_OFF) op->is_silent = true;
+    kind = packed_kind(client);
+    if (kind == PACKED_HERE) return execute_local(coord, call);
+    return run_packed(coord, call, kind == PACKED_MIXED);
 }
 
 struct outcome
@@ -158,10 +220,11 @@ transaction_run_local(struct coord *coord, struct cmd_call *call)
 
     call->is_in_exec = true;
     /* packed_leave() has already applied SELECT */
-    if (exec->asker.client != NULL && call->spec->route != CMD_ROUTE_SELECT)
+    if (exec->asker.client != NULL && exec->cross == NULL &&
+        call->spec->route != CMD_ROUTE_SELECT)
         call->client = exec->asker.client;
     (void)cmd_execute(call, false);
     if (exec->asker.client != NULL && call->client == exec->asker.client)
-        take_over(exec, call->client);
+        op_take_over(exec, call->client);
     return execute_finish(coord, call, start);
 }

@@ -1,20 +1,22 @@
 /*
  * transaction.h - WATCH and EXEC in a ring.
  *
- * A transaction whose keys have one owner list becomes a single command
- * (command/packed.h) and is routed like any other. One with several owner lists
- * or with keyless commands runs command by command, or is refused, as
- * exec-spanning says.
+ * EXEC becomes a single command (command/packed.h). If its keys have one owner
+ * list and it has nothing else, it is routed like any other. Otherwise it is a
+ * cross-node transaction (cross.h), unless exec-spanning refuses it. Below
+ * feature level 3 its commands then run one by one.
  */
 #ifndef COORD_TRANSACTION_H
 #define COORD_TRANSACTION_H
 
 #include "coord/state.h"
 
-/* This node must own the keys. Its copy need not be settled: EXEC compares the
- * versions at the primary, and at worst aborts. */
+/* Read the keys' tokens with a quorum, so that later reads see no less. */
 WARN_UNUSED struct outcome transaction_watch(struct coord *coord,
                                              struct cmd_call *call);
+/* That read has finished. */
+WARN_UNUSED struct outcome transaction_watch_read(struct coord *coord,
+                                                  struct op *op);
 WARN_UNUSED struct outcome transaction_exec(struct coord *coord,
                                             struct cmd_call *call);
 /* Run a keyless part of a sequential EXEC. It may concern the connection

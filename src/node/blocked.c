@@ -340,7 +340,8 @@ is_passing_error(const struct blocked *blocked, struct bytes text)
     /* Entries that were delivered from other streams must reach the client. */
     if (is_write && blocked->pass.gathered_count > 0) return true;
     if (!is_retry(blocked)) return false;
-    if (starts_with(text, "-NOQUORUM") || starts_with(text, "-LOADING"))
+    if (starts_with(text, "-NOQUORUM") || starts_with(text, "-LOADING") ||
+        starts_with(text, "-BUSY "))
         return true;
     return blocked->pass.step == PROBING &&
            (starts_with(text, "-UNCERTAIN") || starts_with(text, "-MISCONF"));
@@ -415,9 +416,10 @@ send_attempt(struct blocked *blocked, struct reply *reply)
     };
 
     if (blocked->pass.step == TAKING && !cmd_check_log(&call)) return true;
-    if (env->router == NULL) return cmd_execute(&call, false);
+    if (env->router == NULL && cmd_execute(&call, false)) return true;
+    if (call.is_fetching) return false;
     client->flags &= ~silent; /* or the router would drop the reply */
-    env->router->run(env->router->self, &call, false);
+    env->coordinator->run(env->coordinator->self, &call, false);
     client->flags |= was_silent;
     blocked->pass.is_sent = client->ops != NULL;
     return !blocked->pass.is_sent;
@@ -426,7 +428,7 @@ send_attempt(struct blocked *blocked, struct reply *reply)
 static bool
 collect_attempt(struct blocked *blocked, struct reply *reply)
 {
-    const struct cmd_router *router = blocked->worker->env->router;
+    const struct cmd_router *router = blocked->worker->env->coordinator;
 
     blocked->pass.is_sent = !router->collect(
         router->self, &blocked->session->client, &reply->out, SIZE_MAX);
@@ -522,7 +524,7 @@ blocked_start(struct cmd_call *call, bool has_key)
         return false;
     if (call->env->router == NULL) {
         start_alone(call, has_key);
-        return true;
+        if (!call->is_refused) return true; /* else a slot is leased */
     }
     /* Malformed arguments give no keys; the handler has the error for them. */
     if (!cmd_locate(call, has_key) || call->key_count == 0) return false;
@@ -535,7 +537,7 @@ blocked_start(struct cmd_call *call, bool has_key)
 void
 blocked_continue(struct worker *worker, struct session *session)
 {
-    const struct cmd_router *router = worker->env->router;
+    const struct cmd_router *router = worker->env->coordinator;
     struct blocked *blocked = session->blocked;
     bool is_due = blocked->is_due;
 

@@ -116,7 +116,9 @@ host_fetch(struct cmd_call *call, const struct store_key *key,
 {
     struct worker *worker = inside_worker(call);
     struct session *session =
-        call->env->router == NULL ? inside_session(call) : NULL;
+        call->env->router == NULL && !(call->client->flags & CLIENT_PROXY)
+            ? inside_session(call)
+            : NULL;
     struct fetch *fetch;
 
     if (worker->node->effects.read == NULL) return false;

@@ -523,6 +523,8 @@ void ring_log_refusal(struct ring *ring, const struct bus_link *link);
 /* Everybody is to look again; all workers take a turn soon. */
 void ring_raise(struct worker *worker);
 void ring_rouse_all(struct worker *worker);
+/* Rouse the workers that coord_holders_to_wake() names. Needs no ring. */
+void ring_rouse_holders(struct worker *worker);
 /* The session is freed. */
 void ring_session_closed(struct worker *worker, const struct session *session);
 /* session_resume() of it is due at the end of the turn. */

@@ -26,6 +26,8 @@ src_libkula_a_SOURCES += \
 	src/node/jobs.h \
 	src/node/log.c \
 	src/node/log.h \
+	src/node/lone.c \
+	src/node/lone.h \
 	src/node/mail.c \
 	src/node/mail.h \
 	src/node/monitor.c \

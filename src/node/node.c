@@ -18,6 +18,7 @@
 #include "command/slowlog.h"
 #include "coord/coord.h"
 #include "node/control.h"
+#include "node/lone.h"
 #include "node/report.h"
 #include "pubsub/waiters.h"
 #include "script/scripts.h"
@@ -319,6 +320,7 @@ node_new(const struct node_config *config)
     node->worker_count = config->worker_count;
     node->shared.settings = config->settings;
     node->shared.store = store_new(&config->store);
+    leases_init(&node->shared.leases, node->shared.store);
     node->shared.slowlog = slowlog_new();
     node->shared.latency = latency_new();
     node->shared.waiters = waiters_new();
@@ -355,6 +357,8 @@ node_new(const struct node_config *config)
     if (config->ring != NULL) {
         node->ring = ring_new(node, config);
         ring_begin(node);
+    } else {
+        lone_begin(node);
     }
     return node;
 }
@@ -394,6 +398,7 @@ node_free(struct node *node)
     scripts_deinit(&node->shared);
     catalog_free(node->catalog.catalog);
     store_free(node->shared.store);
+    leases_deinit(&node->shared.leases);
     waiters_free(node->shared.waiters);
     slowlog_free(node->shared.slowlog);
     latency_free(node->shared.latency);
@@ -548,10 +553,8 @@ worker_close(struct worker *worker, struct session *session)
     struct metrics *metrics = &worker->env->metrics;
 
     if (worker->bus != NULL) ring_session_closed(worker, session);
-    if (worker->env->router != NULL) {
-        worker->env->router->forget(worker->env->router->self,
-                                    &session->client);
-    }
+    worker->env->coordinator->forget(worker->env->coordinator->self,
+                                     &session->client);
     if (session->blocked != NULL) blocked_forget(session);
     if (session->is_monitor) drop_monitor(worker, session);
     if (session->client.flags & CLIENT_MONITOR)
@@ -684,7 +687,9 @@ worker_sent(struct worker *worker, struct session *session, size_t sent)
             backlog_remove(worker, session);
         }
     }
-    if (UNLIKELY(session_is_due(session))) ring_session_due(worker, session);
+    if (UNLIKELY(session_is_due(session)))
+        (worker->bus != NULL ? ring_session_due : lone_session_due)(worker,
+                                                                    session);
     if (worker->current != session) return;
     worker->current = NULL;
     worker->reply.out.used = 0;
@@ -822,7 +827,7 @@ worker_turn_end(struct worker *worker)
         worker->synced_seen = log_synced(worker->strict_log);
     blocked_turn_end(worker);
     if (UNLIKELY(worker->queries.has_unsent)) queries_advance(worker);
-    if (worker->bus != NULL) ring_turn_end(worker);
+    (worker->bus != NULL ? ring_turn_end : lone_turn_end)(worker);
     log_turn_end(worker);
 }
 
@@ -872,6 +877,8 @@ worker_deadline_ms(const struct worker *worker)
         if (worker->index == 0 && evict_is_waiting(worker->node->ring) &&
             deadline > worker->env->now_ms)
             deadline = worker->env->now_ms + 1;
+    } else if (coord_deadline_ms(worker->coord) < deadline) {
+        deadline = coord_deadline_ms(worker->coord);
     }
     if (log_deadline_ms(worker) < deadline) deadline = log_deadline_ms(worker);
     return deadline;

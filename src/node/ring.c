@@ -375,13 +375,13 @@ end_turn_reading(struct worker *worker)
     bus_check(worker);
     catch_up(worker);
     coord_turn(worker->coord);
+    ring_rouse_holders(worker);
     stop_turn_end(worker);
     resume_due(worker);
 }
 
-/* Copies that other workers hold may build on changes that this one applied. */
-static void
-rouse_holders(struct worker *worker)
+void
+ring_rouse_holders(struct worker *worker)
 {
     uint64_t holders = coord_holders_to_wake(worker->coord);
     uint32_t i;
@@ -418,7 +418,7 @@ ring_turn_end(struct worker *worker)
     coord_turn(worker->coord);
     if (coord_has_freed(worker->coord) && worker->node->worker_count > 1)
         ring_raise(worker);
-    rouse_holders(worker);
+    ring_rouse_holders(worker);
     if (worker->index != 0 && evict_is_waiting(ring)) rouse(worker, 0);
     if (worker->index != 0 &&
         worker->bus->wanted != atomic_load(&ring->replica->wanted)) {

@@ -86,6 +86,7 @@ struct slot_state {
     uint16_t promisers[RING_OWNERS_MAX];
     struct stamp compared; /* the last round that asked about this copy while it
                               was not in doubt */
+    _Atomic int64_t primary_reads_ms; /* coord/primary_reads.h; needs no lock */
     bool is_partial;    /* settled without an owner that is DOWN, so it may lack
                          * acknowledged writes: its promises do not count */
     bool is_unfillable; /* is_lacking although enough owners promised: their
@@ -146,8 +147,9 @@ struct replica {
     _Atomic bool may_be_partitioned;  /* writes may have bypassed this node */
     _Atomic bool is_lean; /* some prefix has fewer copies than the ring */
     uint32_t lean_least; /* smallest value replaced by a stub; set at startup */
-    _Atomic bool is_alone;   /* a ring of one needs no tenures or settling */
-    _Atomic uint32_t wanted; /* incremented to make the keeper run */
+    _Atomic bool is_alone; /* a ring of one needs no tenures or settling */
+    _Atomic int64_t primary_reads_ms; /* the latest of all slots */
+    _Atomic uint32_t wanted;          /* incremented to make the keeper run */
     struct dirty
         *_Atomic dirty[RING_NUMBERS]; /* by target; NULL until needed */
     _Atomic uint32_t dirty_slots;     /* total of all marks */

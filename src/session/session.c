@@ -306,6 +306,16 @@ is_wait(const struct cmd_spec *spec)
            strcmp(spec->name, "wait") == 0;
 }
 
+/* Return true if the command may use slots that it does not name. */
+static bool
+has_any_keys(const struct cmd_env *env, const struct client *client,
+             const struct cmd_spec *spec)
+{
+    (void)env;
+    (void)client;
+    return spec != NULL && (spec->flags & CMD_ANY_KEYS);
+}
+
 /* What comes back may be as large as what came lately. */
 static bool
 has_enough_under_way(const struct client *client)
@@ -326,7 +336,7 @@ waits_behind(struct session *session, const struct cmd_env *env,
              const struct parsed *next)
 {
     const struct cmd_spec *spec = next->spec;
-    const struct cmd_router *router = env->router;
+    const struct cmd_router *router = env->coordinator;
     bool is_barrier = spec != NULL && (spec->key_shape == CMD_KEYS_NONE
                                            ? strcmp(spec->name, "ping") != 0 &&
                                                  strcmp(spec->name, "echo") != 0
@@ -334,6 +344,11 @@ waits_behind(struct session *session, const struct cmd_env *env,
 
     if (spec != NULL && (spec->flags & CMD_BLOCKING))
         is_barrier = attempt_is_needed(spec, next->args, next->arg_count);
+    /* Scripts may overtake each other, but no other command. */
+    is_barrier |= (session->client.flags & CLIENT_BARRIER) ||
+                  env->router == NULL ||
+                  has_any_keys(env, &session->client, spec) !=
+                      ((session->client.flags & CLIENT_ANY_KEYS) != 0);
     if (!is_barrier && !env->limits.is_pipeline_strict &&
         !has_enough_under_way(&session->client) &&
         !router->is_full(router->self)) {
@@ -429,8 +444,8 @@ static NOINLINE void
 put_behind(struct client *client, struct cmd_env *env, struct reply *reply,
            size_t start)
 {
-    env->router->behind(
-        env->router->self, client,
+    env->coordinator->behind(
+        env->coordinator->self, client,
         bytes_of(reply->out.data + start, reply->out.used - start));
     reply->out.used = start;
 }
@@ -505,6 +520,8 @@ run_batch(struct session *session, struct cmd_env *env, struct reply *reply,
             refuse_reply(next->spec, env, reply, start);
         if (UNLIKELY(client->ops != NULL)) {
             if (reply->out.used > start) put_behind(client, env, reply, start);
+            if (has_any_keys(env, client, next->spec))
+                client->flags |= CLIENT_ANY_KEYS;
             if (is_wait(next->spec)) {
                 session->is_behind = true;
                 return STOPPED;
@@ -805,7 +822,7 @@ void
 session_resume(struct session *session, struct cmd_env *env)
 {
     struct client *client = &session->client;
-    const struct cmd_router *router = env->router;
+    const struct cmd_router *router = env->coordinator;
     size_t before = session->out.used;
     bool is_idle;
 

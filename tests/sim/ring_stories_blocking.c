@@ -165,7 +165,7 @@ CASE(blocking, keys_without_a_common_owner_keep_their_priority)
     struct sim *sim = five_nodes(402);
     struct waiting *client;
 
-    REFUSES(sim, 0, "LMPOP 8 " QUEUES " LEFT", "-ERR the keys");
+    SAYS(sim, 0, "LMPOP 8 " QUEUES " LEFT", "*-1\r\n");
     SAYS(sim, 0, "BLMPOP 0 8 " QUEUES, "-ERR syntax error\r\n");
     client = send_from(sim, 0, 1, "BRPOP " QUEUES " 0");
     SAYS(sim, 1, "RPUSH h 1", ":1\r\n");

@@ -239,6 +239,7 @@ const struct cmd_spec cmd_hyperloglog_table[] = {
      .args_min = 2, .args_max = CMD_ARGS_ANY,
      .flags = CMD_WRITE | CMD_DENYOOM,
      .key_first = 1, .key_last = -1, .key_step = 1,
+     .span = CMD_SPAN_STORE_FIRST,
      .run = run_pfmerge, .acl = "write hyperloglog slow",
      .key_spec = "RW access insert", .since = "2.8.9",
      .complexity = "O(N) for N keys",

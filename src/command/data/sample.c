@@ -269,7 +269,7 @@ const struct cmd_spec cmd_sample_table[] = {
      .syntax = "key [count [WITHSCORES]]"},
     {.name = "spop", .group = "set",
      .args_min = 2, .args_max = CMD_ARGS_ANY,
-     .flags = CMD_WRITE | CMD_FAST,
+     .flags = CMD_RANDOM | CMD_WRITE | CMD_FAST,
      .key_first = 1, .key_last = 1, .key_step = 1,
      .run = run_spop, .acl = "write set fast",
      .tips = "nondeterministic_output",

@@ -112,6 +112,7 @@ const struct cmd_spec cmd_set_table[] = {
      .args_min = 4, .args_max = 4,
      .flags = CMD_WRITE | CMD_FAST,
      .key_first = 1, .key_last = 2, .key_step = 1,
+     .span = CMD_SPAN_MOVE,
      .run = run_smove, .acl = "write set fast",
      .since = "1.0.0",
      .complexity = "O(log N)",

@@ -1,13 +1,13 @@
 /*
  * SORT and SORT_RO. Their BY and GET patterns read keys that the command does
- * not name; command/key_claims.h explains how those are locked.
+ * not name; it claims them through command/nested.h.
  */
 #include "base/err.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "command/data.h"
 #include "command/data/elements.h"
-#include "command/key_claims.h"
+#include "command/nested.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -19,7 +19,6 @@ struct sort_options {
     int64_t offset, limit;
     bool is_descending, is_alpha;
     bool keeps_order; /* BY without a "*" */
-    bool has_patterns;
 };
 
 struct item {
@@ -34,7 +33,6 @@ struct item {
 struct sort {
     struct cmd_call *call;
     struct sort_options options;
-    struct key_claims claims;
     enum value_type type;
     struct item *items;
     size_t count, capacity;
@@ -80,7 +78,6 @@ read_named_option(const struct bytes *args, uint32_t at,
     } else if (options->gets++ == 0) {
         options->first_get = at;
     }
-    options->has_patterns |= has_star;
 }
 
 /* Return NULL or an error. Routing uses this too, so it needs no call. */
@@ -134,30 +131,6 @@ find_source_key(const struct bytes *args, uint32_t count, uint32_t *at)
     return 1;
 }
 
-static int32_t
-find_claimed_keys(const struct bytes *args, uint32_t count, uint32_t *at)
-{
-    uint32_t next = key_claims_own_args(args, count);
-    int32_t found = find_sort_keys(args, next, at);
-
-    while (next < count - 1)
-        at[found++] = next++;
-    return found;
-}
-
-static const char *
-sort_claims(const struct bytes *args, uint32_t count)
-{
-    bool may_store = bytes_is_nocase(args[0], "sort");
-    struct sort_options options;
-
-    if (parse_options(args, count, may_store, &options) != NULL ||
-        !options.has_patterns) {
-        return NULL;
-    }
-    return options.store != 0 ? "kula.sort" : "kula.sort_ro";
-}
-
 /* ---- patterns ---- */
 
 /* Fill in "prefix*suffix" or "prefix*suffix->field" and claim the key. Return
@@ -189,7 +162,7 @@ claim(struct sort *sort, struct bytes pattern, struct bytes element,
     buf_must_add(name, star + 1, rest);
     *key =
         store_key(sort->call->store, sort->call->client->db, buf_bytes(name));
-    return key_claims_add(&sort->claims, key);
+    return nested_claim(sort->call, key);
 }
 
 /* Return the readable string or hash that the pattern names, or NULL. */
@@ -412,7 +385,7 @@ prepare_gets(struct sort *sort)
     struct bytes field;
     size_t i;
 
-    for (i = 0; i < sort->count && !sort->claims.is_too_large; i++) {
+    for (i = 0; i < sort->count; i++) {
         uint32_t at = sort->options.first_get, pattern;
 
         while ((pattern = next_get(sort, &at)) != 0) {
@@ -472,13 +445,10 @@ sort_collection(struct sort *sort, const struct collection *source)
 {
     select_items(sort, source);
     prepare_gets(sort);
-    if (sort->has_replied) {
-        key_claims_cancel(&sort->claims);
-        return;
-    }
-    sort->claims.has_failed |= sort->is_out_of_memory;
-    if (!key_claims_finish(&sort->claims)) return;
-    if (sort->has_bad_number) {
+    if (sort->has_replied || nested_is_abandoned(sort->call)) return;
+    if (sort->is_out_of_memory) {
+        data_no_memory(sort->call);
+    } else if (sort->has_bad_number) {
         reply_error(sort->call->reply,
                     "ERR One or more scores can't be converted into double");
     } else {
@@ -492,10 +462,7 @@ run_sort(struct cmd_call *call)
     struct sort sort = {.call = call};
     const struct collection *source;
     const char *error =
-        parse_options(call->args,
-                      call->spec->flags & CMD_INTERNAL
-                          ? key_claims_own_args(call->args, call->arg_count)
-                          : call->arg_count,
+        parse_options(call->args, call->arg_count,
                       (call->spec->flags & CMD_WRITE) != 0, &sort.options);
 
     if (error != NULL) {
@@ -508,9 +475,7 @@ run_sort(struct cmd_call *call)
     }
     source = cmd_open_read(call, &call->key, sort.type);
     if (source == NULL) return;
-    key_claims_init(&sort.claims, call);
     sort_collection(&sort, source);
-    key_claims_deinit(&sort.claims);
     buf_deinit(&sort.key);
     buf_deinit(&sort.weights);
     mem_free(sort.items);
@@ -520,9 +485,10 @@ run_sort(struct cmd_call *call)
 const struct cmd_spec cmd_sort_table[] = {
     {.name = "sort", .group = "generic",
      .args_min = 2, .args_max = CMD_ARGS_ANY,
-     .flags = CMD_WRITE | CMD_DENYOOM | CMD_MOVABLEKEYS,
+     .flags = CMD_WRITE | CMD_DENYOOM | CMD_MOVABLEKEYS | CMD_CLAIMS,
      .key_first = 1, .key_last = 1, .key_step = 1,
-     .find_keys = find_sort_keys, .claims_keys = sort_claims,
+     .find_keys = find_sort_keys,
+     .span = CMD_SPAN_STORE_SECOND,
      .run = run_sort, .acl = "write set sortedset list slow dangerous",
      .since = "1.0.0",
      .complexity = "O(N log N)",
@@ -532,35 +498,15 @@ const struct cmd_spec cmd_sort_table[] = {
                "[STORE destination]"},
     {.name = "sort_ro", .group = "generic",
      .args_min = 2, .args_max = CMD_ARGS_ANY,
-     .flags = CMD_READONLY | CMD_MOVABLEKEYS,
+     .flags = CMD_READONLY | CMD_MOVABLEKEYS | CMD_CLAIMS,
      .key_first = 1, .key_last = 1, .key_step = 1,
-     .find_keys = find_source_key, .claims_keys = sort_claims,
+     .find_keys = find_source_key,
      .run = run_sort, .acl = "read set sortedset list slow dangerous",
      .since = "7.0.0",
      .complexity = "O(N log N)",
      .summary = "Returns the elements of a list, set or sorted set in order.",
      .syntax = "key [BY pattern] [LIMIT offset count] "
                "[GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA]"},
-    {.name = "kula.sort", .group = "generic",
-     .args_min = 3, .args_max = CMD_ARGS_ANY,
-     .flags = CMD_WRITE | CMD_DENYOOM | CMD_MOVABLEKEYS | CMD_INTERNAL,
-     .key_first = 1, .key_last = 1, .key_step = 1,
-     .find_keys = find_claimed_keys,
-     .run = run_sort, .acl = "write slow",
-     .since = "1.0.0",
-     .complexity = "O(N log N)",
-     .summary = "SORT with the keys that its patterns read.",
-     .syntax = "key argument [argument ...] count"},
-    {.name = "kula.sort_ro", .group = "generic",
-     .args_min = 3, .args_max = CMD_ARGS_ANY,
-     .flags = CMD_READONLY | CMD_MOVABLEKEYS | CMD_INTERNAL,
-     .key_first = 1, .key_last = 1, .key_step = 1,
-     .find_keys = find_claimed_keys,
-     .run = run_sort, .acl = "read slow",
-     .since = "1.0.0",
-     .complexity = "O(N log N)",
-     .summary = "SORT_RO with the keys that its patterns read.",
-     .syntax = "key argument [argument ...] count"},
     {.name = NULL},
 };
 /* clang-format on */

@@ -186,6 +186,7 @@ start_node(uint32_t number)
     node->shared.latency = latency_new();
     node->shared.envs = &node->env;
     node->shared.worker_count = 1;
+    leases_init(&node->shared.leases, node->shared.store);
     cmd_env_init(&node->env, &node->shared, 0);
     node->coord = coord_new(&config);
     coord_set_active(node->coord, true);
@@ -236,6 +237,7 @@ stop_node(struct node *node)
     reply_deinit(&node->reply);
     client_deinit(&node->client);
     cmd_env_deinit(&node->env);
+    leases_deinit(&node->shared.leases);
     slowlog_free(node->shared.slowlog);
     latency_free(node->shared.latency);
     settings_free(node->shared.settings);

@@ -47,19 +47,27 @@ CASE(parts, other_commands_borrow_tenures_and_run_in_one_place)
     cluster_end();
 }
 
-CASE(parts, keys_without_a_common_owner_are_refused)
+static void
+lower_feature_level(uint32_t number)
+{
+    cluster_coord(number)->env->shared->lacks_collections = true;
+}
+
+CASE(parts, below_level_3_keys_need_a_common_owner)
 {
     cluster_begin(6);
+    lower_feature_level(1);
     cluster_send(1, "RENAME %s %s", cluster_key(1), cluster_key(4));
     EXPECT_PREFIX(1, "-ERR the keys of this command have different owners");
     cluster_end();
 }
 
-CASE(parts, a_transaction_over_several_owner_lists_runs_in_sequence)
+CASE(parts, below_level_3_a_transaction_runs_in_sequence)
 {
     struct op *op;
 
     cluster_begin(5);
+    lower_feature_level(1);
     cluster_send(1, "MULTI");
     cluster_send(1, "SET %s a", cluster_key(1));
     cluster_send(1, "SELECT 1");

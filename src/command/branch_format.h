@@ -1,0 +1,113 @@
+/*
+ * branch_format.h - the requests of a cross-node transaction, and their
+ * replies.
+ *
+ * A branch is the part of a transaction at one primary. Its requests are
+ * internal commands with two arguments:
+ *
+ *     KULA.STAGE     head commands   lease the keys' slots; run the commands on
+ *                                    the staged keys, and keep the result
+ * staged KULA.COMMIT    head commands   check the keys, and run the commands
+ *     KULA.CONFIRM   head ""         check the keys, as a quorum read
+ *
+ *     head      u8 enum branch_flag | u64 transaction | i64 Unix ms for the
+ *               commands | i64 Unix ms for the watch tokens | keys...
+ *     key       u8 database | bytes name | u8 enum branch_key_flag |
+ *               [u64 version] | [u64 watch token] | [varint ends, bytes member]
+ *     commands  each: u8 wants answer | u8 database | u8 protocol |
+ *               varint count, bytes argument... | bytes imports
+ *     imports   each: u8 database | bytes name | bytes excerpt
+ * (store/excerpt.h)
+ *
+ * The reply is a RESP error, or '#' and u8 enum branch_result. After BRANCH_OK:
+ *
+ *     KULA.STAGE only, for each key    u64 version before staging, u64 size
+ *     each command that wants it       u8 1 if it lacks keys | block reply, or
+ *                                      those keys' names as bytes | block
+ * outbox each key with BRANCH_KEY_EXPORT  block excerpt
+ *
+ * A block is a u32 size and the data. Other fields are those of bus/wire.h.
+ */
+#ifndef COMMAND_BRANCH_FORMAT_H
+#define COMMAND_BRANCH_FORMAT_H
+
+#include "bus/wire.h"
+#include "store/excerpt.h"
+
+enum branch_flag {
+    BRANCH_FIRST = 1 << 0,    /* the branch begins with this request */
+    BRANCH_MAY_WAIT = 1 << 1, /* for leases; otherwise BRANCH_CONFLICT */
+    BRANCH_WRITES = 1 << 2,   /* it will write, so the log must take writes */
+    BRANCH_NEEDS_ROOM = 1 << 3,
+    BRANCH_CONDITIONAL = 1 << 4, /* its write class */
+    BRANCH_SCRIPT = 1 << 5,
+    BRANCH_ONE_OF_MANY = 1 << 6, /* other branches commit separately */
+};
+
+enum branch_key_flag {
+    BRANCH_KEY_VERSION = 1 << 0, /* must have this store_live_version() */
+    BRANCH_KEY_WATCH = 1 << 1,
+    BRANCH_KEY_WATCH_ABSENT = 1 << 2,
+    BRANCH_KEY_EXPORT = 1 << 3,
+};
+
+enum branch_result {
+    BRANCH_OK,
+    BRANCH_WATCH_FAILED,
+    BRANCH_CHANGED,   /* a key does not have its version */
+    BRANCH_CONFLICT,  /* another transaction has a slot */
+    BRANCH_LOST,      /* this is not the primary, or the leases have ended */
+    BRANCH_NO_MEMORY, /* some commands may have run */
+};
+
+enum { BRANCH_TAG = '#' };
+
+struct branch_head {
+    uint8_t flags;
+    uint64_t transaction;
+    int64_t wall_ms, watch_ms;
+    struct wire_reader keys;
+};
+
+struct branch_key {
+    uint8_t db, flags;
+    struct bytes name;
+    uint64_t version, watch;
+    struct excerpt_range range;
+};
+
+struct branch_command {
+    bool wants_answer;
+    uint8_t db, proto;
+    uint32_t arg_count;
+    struct bytes args; /* without their count */
+    struct bytes imports;
+};
+
+struct branch_import {
+    uint8_t db;
+    struct bytes name, excerpt;
+};
+
+/* The readers return false at the end, and also set is_bad if the bytes are
+ * malformed. Results borrow from them. */
+bool branch_read_head(struct bytes bytes, struct branch_head *head);
+bool branch_read_key(struct wire_reader *reader, struct branch_key *key);
+bool branch_read_command(struct wire_reader *reader,
+                         struct branch_command *command);
+bool branch_read_import(struct wire_reader *reader,
+                        struct branch_import *import);
+
+static inline struct bytes
+branch_read_block(struct wire_reader *reader)
+{
+    return wire_take(reader, wire_u32(reader));
+}
+
+void branch_write_head(struct buf *out, const struct branch_head *head);
+void branch_write_key(struct buf *out, const struct branch_key *key);
+void branch_write_command(struct buf *out,
+                          const struct branch_command *command);
+void branch_write_import(struct buf *out, const struct branch_import *import);
+
+#endif

@@ -1,0 +1,43 @@
+/*
+ * nest.h - what carries out the commands of nested.h.
+ *
+ * A command first runs in a local nest (local_nest.c): under slot locks, in one
+ * go, with an undo log. If it needs another node, or runs for too long, it is
+ * undone and the coordinator runs it in a nest of its own (coord/cross.h).
+ */
+#ifndef COMMAND_NEST_H
+#define COMMAND_NEST_H
+
+#include "command/command.h"
+
+struct nest;
+
+struct nest_ops {
+    /* Run a command that has passed its gates, and append its reply. */
+    void (*run)(struct nest *nest, struct cmd_call *call);
+    /* See nested_claim(). */
+    bool (*claim)(struct nest *nest, const struct store_key *key);
+    void (*pause)(struct nest *nest);
+    /* Undo what the innermost script has done. */
+    void (*roll_back)(struct nest *nest);
+};
+
+struct nest {
+    const struct nest_ops *ops;
+    bool is_abandoned; /* nothing more is run, and the reply is dropped */
+};
+
+/* Call the handler of a script whose call->nest is set. */
+void nest_run_script(struct cmd_call *call);
+
+/* Before the command's slots are locked: make room for its writes. */
+void local_nest_prepare(struct cmd_call *call);
+/* Call the handler of a command with CMD_ANY_KEYS. If it is abandoned, nothing
+ * has changed, and it sets call->wants_slots or call->is_spanning, or replies
+ * OOM. Undeclared keys are appended to call->keys, until local_nest_forget().
+ */
+void local_nest_run(struct cmd_call *call);
+void local_nest_forget(struct cmd_call *call);
+void local_nest_free(struct local_nest *local);
+
+#endif

@@ -1,0 +1,208 @@
+#include "coord/cross_state.h"
+
+#include "base/err.h"
+#include "base/hash.h"
+#include "command/gates.h"
+#include "coord/coord_link.h"
+#include "coord/participant.h"
+
+/* Of any one buffer. A request must fit a frame. */
+#define BUFFER_BYTES_MAX ((size_t)1 << 30)
+
+void
+cross_abandon(struct cross *cross, enum cross_ending ending)
+{
+    if (!cross_is_running(cross)) return;
+    cross->ending = ending;
+    cross->nest.is_abandoned = true;
+}
+
+void
+cross_answer(struct cross *cross, struct bytes reply)
+{
+    if (!cross_is_running(cross)) return;
+    cross->verdict.used = 0;
+    buf_must_add(&cross->verdict, reply.data, reply.size);
+    cross_abandon(cross, CROSS_ANSWERED);
+}
+
+void
+cross_no_memory(struct cross *cross)
+{
+    cross_answer(cross, BYTES_LIT("-" GATES_OOM_TEXT "\r\n"));
+}
+
+bool
+cross_reserve(struct cross *cross, struct buf *buf, size_t size)
+{
+    enum { FIELDS_BYTES = 64 };
+
+    if (buf->used + size > BUFFER_BYTES_MAX) {
+        cross_answer(cross, BYTES_LIT("-ERR a transaction across nodes cannot "
+                                      "hold more than 1 GiB\r\n"));
+    } else if (buf_reserve(buf, size + FIELDS_BYTES) != ERR_OK) {
+        cross_no_memory(cross);
+    }
+    return cross_is_running(cross);
+}
+
+bool
+cross_append(struct cross *cross, struct buf *buf, const void *data,
+             size_t size)
+{
+    if (!cross_reserve(cross, buf, size)) return false;
+    buf_must_add(buf, data, size);
+    return true;
+}
+
+struct extent
+cross_keep(struct cross *cross, struct buf *buf, struct bytes bytes)
+{
+    size_t at = buf->used;
+
+    (void)cross_append(cross, buf, bytes.data, bytes.size);
+    return (struct extent){at, buf->used - at};
+}
+
+/* ---- keys and sites ---- */
+
+uint32_t
+cross_add_key(struct cross *cross, const struct store_key *key)
+{
+    const struct cross_key fresh = {.site = CROSS_NOWHERE};
+    uint32_t at = KEY_SET_NONE;
+
+    if (buf_reserve(&cross->keys, sizeof(fresh)) == ERR_OK)
+        at = key_set_add(&cross->key_set, key);
+    if (at == KEY_SET_NONE) cross_no_memory(cross);
+    if (at == CROSS_COUNT(cross_key, cross->keys))
+        buf_must_add(&cross->keys, &fresh, sizeof(fresh));
+    return cross_is_running(cross) ? at : KEY_SET_NONE;
+}
+
+/* Return false if the slot's primary cannot be asked. */
+static bool
+find_primary(const struct coord *coord, uint32_t slot, uint32_t *number)
+{
+    const struct ring_map *map;
+
+    *number = RING_NOBODY;
+    if (coord_is_alone(coord)) return true;
+    map = replica_map(coord->replica);
+    if (map != NULL)
+        *number = replica_primary(coord->replica, ring_map_list(map, slot));
+    return *number != RING_NOBODY && coord_link_is_usable(coord, *number);
+}
+
+static bool
+has_same_owners(const struct coord *coord, const struct cross_site *a,
+                const struct cross_site *b)
+{
+    const struct ring_map *map;
+
+    if (a->number == RING_NOBODY) return true;
+    map = replica_map(coord->replica);
+    return ring_list_same_owners(ring_map_list(map, a->slot),
+                                 ring_map_list(map, b->slot));
+}
+
+bool
+cross_place_key(struct cross *cross, uint32_t key)
+{
+    struct cross_site site = {.slot = cross->key_set.keys[key].slot};
+    uint32_t at;
+
+    if (cross_keys(cross)[key].site != CROSS_NOWHERE) return true;
+    if (!find_primary(cross->coord, site.slot, &site.number)) {
+        cross_abandon(cross, CROSS_RETRY);
+        return false;
+    }
+    for (at = 0; at < cross_site_count(cross); at++) {
+        const struct cross_site *other = &cross_sites(cross)[at];
+
+        if (other->number != site.number) continue;
+        if (has_same_owners(cross->coord, other, &site)) break;
+        site.has_branch = other->has_branch;
+    }
+    if (at == cross_site_count(cross))
+        buf_must_add(&cross->sites, &site, sizeof(site));
+    cross_keys(cross)[key].site = at;
+    return true;
+}
+
+void
+cross_set_branch(struct cross *cross, uint32_t number, bool has_branch)
+{
+    uint32_t i;
+
+    for (i = 0; i < cross_site_count(cross); i++) {
+        if (cross_sites(cross)[i].number == number)
+            cross_sites(cross)[i].has_branch = has_branch;
+    }
+}
+
+/* ---- waiting ---- */
+
+bool
+cross_round(struct cross *cross, struct parts *parts)
+{
+    if (!cross_is_running(cross)) {
+        parts_free(parts);
+        return false;
+    }
+    cross->round = parts;
+    fiber_yield(cross->fiber);
+    return cross_is_running(cross);
+}
+
+void
+cross_sleep(struct cross *cross, uint32_t delay_ms)
+{
+    if (cross->is_cancelled) return;
+    op_set_timer(cross->coord, cross->op, delay_ms);
+    cross->is_asleep = true;
+    fiber_yield(cross->fiber);
+    cross->is_asleep = false;
+}
+
+/* ---- branches ---- */
+
+void
+cross_tell_sites(struct cross *cross, bool keeps)
+{
+    uint32_t i;
+
+    for (i = 0; i < cross_site_count(cross) && !cross->is_cancelled; i++) {
+        struct cross_site *site = &cross_sites(cross)[i];
+
+        if (!site->has_branch) continue;
+        participant_tell(cross->coord, site->number, cross->id, keeps);
+        cross_set_branch(cross, site->number, keeps);
+    }
+}
+
+/* The id is unique among the ring's transactions, also across restarts. */
+static uint64_t
+new_id(struct coord *coord)
+{
+    coord->last_serial = max_u64(coord->last_serial + 1, coord->env->wall_us);
+    return hash_mix(coord->last_serial,
+                    (uint64_t)coord_self(coord) << 8 | coord->env->worker) |
+           1;
+}
+
+void
+cross_reset(struct cross *cross)
+{
+    uint32_t i;
+
+    cross_tell_sites(cross, false);
+    cross->id = new_id(cross->coord);
+    cross->wall_ms = cross->watch_ms = coord_wall(cross->coord);
+    cross->sites.used = cross->steps.used = cross->results.used = 0;
+    cross->moves.used = cross->step_keys.used = 0;
+    cross->log.used = cross->answers.used = 0;
+    cross->first_pending = 0;
+    for (i = 0; i < cross->key_set.count; i++)
+        cross_keys(cross)[i] = (struct cross_key){.site = CROSS_NOWHERE};
+}

@@ -1,0 +1,20 @@
+/*
+ * parking.h - ops that wait for slots which a transaction has leased.
+ *
+ * A parked op is in the queues of its slots, and is run again when its turn
+ * comes. It does not time out: its deadline, and its asker's, are extended.
+ * Once it or the transaction has lasted busy-reply-threshold, it ends with
+ * BUSY.
+ */
+#ifndef COORD_PARKING_H
+#define COORD_PARKING_H
+
+#include "coord/state.h"
+
+/* Return true if a transaction has leased one of the op's slots. */
+bool parking_is_needed(const struct coord *coord, const struct op *op);
+/* Carry out OUTCOME_WAIT, and park the op if that is needed. */
+WARN_UNUSED struct outcome parking_wait(struct coord *coord, struct op *op,
+                                        uint32_t delay_ms);
+
+#endif

@@ -1,0 +1,235 @@
+#include "coord/participant.h"
+
+#include "command/branch_format.h"
+#include "coord/coord_link.h"
+#include "coord/execute.h"
+#include "coord/lease_queue.h"
+#include "pubsub/chain.h"
+#include "txn/saved_keys.h"
+
+enum { BRANCHES_MAX = 65536, SWEEP_MS = 100 };
+
+struct branch {
+    struct hash_link by_id;
+    struct branch *next, **back; /* all of this worker */
+    uint64_t transaction;
+    const struct link *link; /* NULL: the coordinator is this worker */
+    int64_t until_ms;
+    struct lease **leases; /* owned */
+    uint32_t lease_count;
+    struct saved_keys staged;
+};
+
+static struct branch *
+find(const struct coord *coord, uint64_t transaction)
+{
+    struct hash_link *link =
+        hash_index_first(&coord->branch_index, transaction);
+
+    for (; link != NULL; link = hash_index_next(link)) {
+        struct branch *branch = CONTAINER_OF(link, struct branch, by_id);
+
+        if (branch->transaction == transaction) return branch;
+    }
+    return NULL;
+}
+
+static void
+renew(const struct coord *coord, struct branch *branch)
+{
+    branch->until_ms = coord_now(coord) + 2 * coord->timeout_ms;
+}
+
+static struct branch *
+begin(struct coord *coord, uint64_t transaction)
+{
+    struct branch *branch = mem_must_zero(sizeof(*branch));
+
+    branch->transaction = transaction;
+    branch->link = coord->asker.link;
+    branch->next = coord->branches;
+    branch->back = &coord->branches;
+    if (branch->next != NULL) branch->next->back = &branch->next;
+    coord->branches = branch;
+    hash_index_add(&coord->branch_index, &branch->by_id, transaction);
+    return branch;
+}
+
+static void
+end(struct coord *coord, struct branch *branch)
+{
+    uint32_t i;
+
+    saved_keys_deinit(&branch->staged);
+    for (i = 0; i < branch->lease_count; i++)
+        lease_queue_leave(coord, &branch->leases[i]);
+    hash_index_remove(&coord->branch_index, &branch->by_id);
+    *branch->back = branch->next;
+    if (branch->next != NULL) branch->next->back = branch->back;
+    mem_free(branch->leases);
+    mem_free(branch);
+}
+
+/* ---- KULA.STAGE ---- */
+
+static bool
+leads_all(const struct coord *coord, const struct cmd_call *call)
+{
+    const struct replica *replica = coord->replica;
+    uint32_t i;
+
+    for (i = 0; i < call->key_count && !coord_is_alone(coord); i++) {
+        const struct ring_map *map = replica_map(replica);
+
+        if (map == NULL ||
+            replica_primary(replica, ring_map_list(map, call->keys[i].slot)) !=
+                replica->self)
+            return false;
+    }
+    return true;
+}
+
+/* Return true if the branch has the leases of the op's slots. */
+static bool
+take_leases(struct coord *coord, struct op *op, struct branch *branch,
+            const struct branch_head *head)
+{
+    if (op->waiter == NULL) {
+        op->waiter = lease_queue_enter(
+            coord, op,
+            (struct lease_request){.kind = LEASE_TRANSACTION,
+                                   .owner = head->transaction,
+                                   .is_script =
+                                       (head->flags & BRANCH_SCRIPT) != 0});
+    }
+    if (op->waiter == NULL) return true;
+    if (!leases_try(lease_table(coord), op->waiter, coord_now(coord)))
+        return false;
+    branch->leases = mem_must_array(branch->leases, branch->lease_count + 1,
+                                    sizeof(struct lease *));
+    branch->leases[branch->lease_count++] = op->waiter;
+    op->waiter = NULL;
+    return true;
+}
+
+struct outcome
+participant_stage(struct coord *coord, struct cmd_call *call)
+{
+    size_t start = call->reply->out.used;
+    struct branch_head head;
+    struct branch *branch;
+    struct op *op;
+
+    if (!branch_read_head(call->args[1], &head) || call->key_count == 0)
+        return execute_refuse(coord, call,
+                              "ERR malformed request from another node");
+    if (!op_keep_call(coord, call))
+        return op_error(coord, coord->op, "ERR out of memory");
+    op = coord->op;
+    branch = find(coord, head.transaction);
+    if (!leads_all(coord, call) ||
+        (branch == NULL &&
+         (!(head.flags & BRANCH_FIRST) || op_has(op, OP_HAS_BRANCH) ||
+          coord->branch_index.count == BRANCHES_MAX)))
+        return execute_refuse_branch(coord, call, BRANCH_LOST);
+    if (branch == NULL) branch = begin(coord, head.transaction);
+    if (!op_has(op, OP_HAS_BRANCH)) op_note_slots(op, call);
+    op_mark(op, OP_HAS_BRANCH);
+    renew(coord, branch);
+    if (!take_leases(coord, op, branch, &head)) {
+        return head.flags & BRANCH_MAY_WAIT
+                   ? outcome_wait(op, RETRY_MS)
+                   : execute_refuse_branch(coord, call, BRANCH_CONFLICT);
+    }
+    if (((head.flags & BRANCH_NEEDS_ROOM) && !cmd_check_room(call)) ||
+        ((head.flags & BRANCH_WRITES) && !cmd_check_log(call)))
+        return execute_finish(coord, call, start);
+    call->stage = &branch->staged;
+    return execute_stage(coord, call, (head.flags & BRANCH_WRITES) != 0);
+}
+
+/* ---- renewal and end ---- */
+
+static void
+hear(struct coord *coord, uint64_t transaction, bool keeps)
+{
+    struct branch *branch = find(coord, transaction);
+
+    if (branch == NULL) return;
+    if (keeps) {
+        renew(coord, branch);
+    } else {
+        end(coord, branch);
+    }
+}
+
+void
+participant_tell(struct coord *coord, uint32_t number, uint64_t transaction,
+                 bool keeps)
+{
+    struct frame frame = {.type = FRAME_LEASE};
+    struct link *link;
+    size_t place;
+
+    if (number == RING_NOBODY || number == coord_self(coord)) {
+        hear(coord, transaction, keeps);
+        return;
+    }
+    link = coord_link_to(coord, number);
+    if (link == NULL) return;
+    place = link_begin(link, &frame, coord_wall(coord));
+    wire_put_u64(&link->out, transaction);
+    wire_put_u8(&link->out, keeps);
+    link_end(link, place, false, coord_now(coord));
+    coord->effects.wake(coord->effects.self, link);
+}
+
+void
+participant_frame(struct coord *coord, struct link *link,
+                  const struct frame *frame)
+{
+    struct wire_reader reader = wire_reader(frame->payload);
+    uint64_t transaction = wire_u64(&reader);
+    bool keeps = wire_u8(&reader) != 0;
+
+    if (wire_is_done(&reader)) {
+        hear(coord, transaction, keeps);
+    } else {
+        link_break(link, "malformed LEASE frame");
+    }
+}
+
+bool
+participant_uses_link(const struct coord *coord, const struct link *link)
+{
+    const struct branch *branch = coord->branches;
+
+    while (branch != NULL && branch->link != link)
+        branch = branch->next;
+    return branch != NULL;
+}
+
+void
+participant_link_lost(struct coord *coord, const struct link *link)
+{
+    struct branch *branch, *next;
+
+    for (branch = coord->branches; branch != NULL; branch = next) {
+        next = branch->next;
+        if (link == NULL || branch->link == link) end(coord, branch);
+    }
+}
+
+void
+participant_turn(struct coord *coord)
+{
+    struct branch *branch, *next;
+
+    if (coord_now(coord) < coord->branches_ms) return;
+    coord->branches_ms = coord_now(coord) + SWEEP_MS;
+    for (branch = coord->branches; branch != NULL; branch = next) {
+        next = branch->next;
+        if (branch->link != NULL && coord_now(coord) >= branch->until_ms)
+            end(coord, branch);
+    }
+}

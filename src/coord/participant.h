@@ -1,0 +1,30 @@
+/*
+ * participant.h - a primary's side of a cross-node transaction (cross.h).
+ *
+ * A branch is its leases and its staged keys. It belongs to the worker that got
+ * its first request. It ends when the coordinator says so, when their link
+ * breaks, or when it has not been renewed for twice quorum-timeout-ms.
+ *
+ * LEASE payload: u64 transaction | u8 1: renew, 0: end. It is not answered.
+ */
+#ifndef COORD_PARTICIPANT_H
+#define COORD_PARTICIPANT_H
+
+#include "coord/state.h"
+
+/* Run KULA.STAGE. */
+WARN_UNUSED struct outcome participant_stage(struct coord *coord,
+                                             struct cmd_call *call);
+/* Renew or end a transaction's branch at a member, or here (RING_NOBODY). */
+void participant_tell(struct coord *coord, uint32_t number,
+                      uint64_t transaction, bool keeps);
+/* Handle LEASE. */
+void participant_frame(struct coord *coord, struct link *link,
+                       const struct frame *frame);
+bool participant_uses_link(const struct coord *coord, const struct link *link);
+/* End the branches of a link, or all if it is NULL. */
+void participant_link_lost(struct coord *coord, const struct link *link);
+/* End the branches whose coordinator has fallen silent. */
+void participant_turn(struct coord *coord);
+
+#endif

@@ -1,0 +1,40 @@
+#include "node/lone.h"
+
+#include "coord/coord.h"
+#include "node/inside.h"
+
+void
+lone_session_due(struct worker *worker, struct session *session)
+{
+    /* A blocked session collects its attempt's reply in its own turn. */
+    if (session->blocked == NULL) session_resume(session, worker->env);
+    inside_wake(worker, session);
+}
+
+static void
+finished(void *self, struct client *client)
+{
+    lone_session_due(self, (struct session *)(void *)client);
+}
+
+void
+lone_begin(struct node *node)
+{
+    uint32_t i;
+
+    for (i = 0; i < node->worker_count; i++) {
+        struct worker *worker = &node->workers[i];
+
+        worker->coord = coord_new(&(struct coord_config){
+            .env = worker->env,
+            .effects = {.finished = finished, .self = worker},
+        });
+    }
+}
+
+void
+lone_turn_end(struct worker *worker)
+{
+    coord_turn(worker->coord);
+    ring_rouse_holders(worker);
+}

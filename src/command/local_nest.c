@@ -200,9 +200,12 @@ add_work(struct local_nest *local, uint32_t work)
 }
 
 static void
-pause_nest(struct nest *nest)
+pause_nest(struct nest *nest, bool must_wait)
 {
-    add_work(local_of(nest), WORK_OF_PAUSE);
+    struct local_nest *local = local_of(nest);
+
+    if (must_wait && may_hand_over(local)) hand_over(local);
+    add_work(local, WORK_OF_PAUSE);
 }
 
 /* Return false if the command must not run. */

@@ -17,7 +17,7 @@ struct nest_ops {
     void (*run)(struct nest *nest, struct cmd_call *call);
     /* See nested_claim(). */
     bool (*claim)(struct nest *nest, const struct store_key *key);
-    void (*pause)(struct nest *nest);
+    void (*pause)(struct nest *nest, bool must_wait);
     /* Undo what the innermost script has done. */
     void (*roll_back)(struct nest *nest);
 };

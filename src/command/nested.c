@@ -72,7 +72,14 @@ nested_call(struct cmd_call *outer, const struct bytes *args, uint32_t count,
 enum nested_result
 nested_pause(struct cmd_call *outer)
 {
-    if (!outer->nest->is_abandoned) outer->nest->ops->pause(outer->nest);
+    if (!outer->nest->is_abandoned) outer->nest->ops->pause(outer->nest, false);
+    return result_of(outer->nest);
+}
+
+enum nested_result
+nested_wait(struct cmd_call *outer)
+{
+    if (!outer->nest->is_abandoned) outer->nest->ops->pause(outer->nest, true);
     return result_of(outer->nest);
 }
 

@@ -36,6 +36,8 @@ WARN_UNUSED enum nested_result nested_call(struct cmd_call *outer,
 /* Let a long handler give way to the event loop. Call it about every 100,000
  * Lua instructions. */
 WARN_UNUSED enum nested_result nested_pause(struct cmd_call *outer);
+/* Suspend the handler for about a millisecond, while it waits for something. */
+WARN_UNUSED enum nested_result nested_wait(struct cmd_call *outer);
 /* Undo all effects of `outer` so far. The handler then replies with an error.
  */
 void nested_roll_back(struct cmd_call *outer);

@@ -75,9 +75,13 @@ script_run(struct nest *nest, struct cmd_call *call)
 }
 
 static void
-script_pause(struct nest *nest)
+script_pause(struct nest *nest, bool must_wait)
 {
-    give_way(cross_of(nest), WORK_OF_PAUSE);
+    if (must_wait) {
+        cross_sleep(cross_of(nest), 1);
+    } else {
+        give_way(cross_of(nest), WORK_OF_PAUSE);
+    }
 }
 
 static void

@@ -321,7 +321,7 @@ queries_await_peers(struct cmd_call *call, const struct peer_query *request)
     query->is_done = &is_done;
     do {
         turns = atomic_load(&worker->turns);
-        result = nested_pause(call);
+        result = nested_wait(call);
     } while (!is_done && result == NESTED_DONE &&
              turns != atomic_load(&worker->turns));
     if (!is_done) query->is_done = NULL;

@@ -25,7 +25,7 @@ wire_reader(struct bytes bytes)
 }
 
 /* `size` bytes of the payload, borrowed. */
-static inline struct bytes
+static ALWAYS_INLINE struct bytes
 wire_take(struct wire_reader *reader, size_t size)
 {
     struct bytes bytes = {reader->at, size};
@@ -38,7 +38,7 @@ wire_take(struct wire_reader *reader, size_t size)
     return bytes;
 }
 
-static inline uint64_t
+static ALWAYS_INLINE uint64_t
 wire_little(struct wire_reader *reader, size_t size)
 {
     struct bytes bytes = wire_take(reader, size);

@@ -226,7 +226,7 @@ object_is_indirect(const struct object *object)
     return object_form(object) == FORM_INDIRECT;
 }
 
-static inline struct object_indirect
+static ALWAYS_INLINE struct object_indirect
 object_indirect(const struct object *object)
 {
     struct object_indirect indirect;

@@ -318,21 +318,19 @@ set_collection_expiry(struct store *store, struct found *found,
                       const struct store_key *key, int64_t expire_ms,
                       int64_t wall_ms)
 {
+    enum value_type type = object_stored_type(place_object(found->place));
     struct collection_edit edit = {.has_undo = false};
     struct object *object;
     const struct write_context *context =
         store->ring != NULL ? store->ring->slots[key->slot].context : NULL;
     bool is_stored;
 
-    if (context != NULL && context->protects_sequences &&
-        !type_is_map(object_stored_type(place_object(found->place)))) {
+    if (context != NULL && context->protects_sequences && !type_is_map(type))
         return ERR_STATE;
-    }
     if (find_value(store, found, &object) != ERR_OK) return ERR_MEMORY;
-    collection_set_expiry(collection_edit_begin(&edit, store, key, object,
-                                                object_stored_type(object),
-                                                false, wall_ms),
-                          expire_ms);
+    collection_set_expiry(
+        collection_edit_begin(&edit, store, key, object, type, false, wall_ms),
+        expire_ms);
     is_stored = collection_edit_commit(&edit, store);
     collection_edit_deinit(&edit);
     return is_stored ? ERR_OK : ERR_MEMORY;

@@ -60,7 +60,8 @@ judge_step(struct store *store, const struct store_key *key,
     if (base.bits >= set->stamp.bits &&
         stamp_node(base) == stamp_node(set->stamp))
         return STEP_SKIP;
-    return collection->stamp.bits < set->base.bits ? STEP_EARLY : STEP_FOREIGN;
+    /* with equal stamps, an earlier unfenced change is missing */
+    return collection->stamp.bits <= set->base.bits ? STEP_EARLY : STEP_FOREIGN;
 }
 
 enum changes_fit

@@ -161,13 +161,26 @@ put_survivors(struct merge *merge, const struct side *loser, struct stamp floor)
     return outcome;
 }
 
+/* Return true if the winner's writer also wrote the loser, and earlier. That is
+ * no concurrent deletion, but a version that has expired by a faster clock. */
+static bool
+is_ancestor(const struct collection *winner, const struct side *loser)
+{
+    struct stamp base = overlay_summary(winner).base;
+
+    return stamp_node(base) == stamp_node(loser->summary.stamp) &&
+           base.bits > loser->summary.stamp.bits;
+}
+
 /* Apply to a winning map what the loser did concurrently. */
 static bool
 absorb(struct collection *winner, const struct side *loser, bool is_void)
 {
     if (!type_is_map(winner->type)) return false;
-    if (loser->summary.type != winner->type)
-        return !is_void && overlay_clear(winner, loser->summary.stamp);
+    if (loser->summary.type != winner->type) {
+        return !is_void && !is_ancestor(winner, loser) &&
+               overlay_clear(winner, loser->summary.stamp);
+    }
     return loser->collection != NULL &&
            overlay_absorb(winner, loser->collection);
 }
@@ -260,6 +273,7 @@ decide(struct merge *merge, const struct judge *judge)
 
     if (judge != NULL && !is_tie)
         verdict = judge->rule(judge->self, local, incoming);
+    if (verdict == VERDICT_DEFERRED) return STORE_PENDING;
     if (verdict == VERDICT_REVOKED) {
         collection_view_close(&merge->view);
         if (store_restamp(merge->store, merge->key, merge->wall_ms) != ERR_OK)

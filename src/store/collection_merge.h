@@ -15,6 +15,7 @@ enum verdict {
     VERDICT_BY_STAMP,
     VERDICT_LOCAL,    /* the incoming base was written out of tenure */
     VERDICT_INCOMING, /* the local one was */
+    VERDICT_DEFERRED, /* the incoming one is not taken now: STORE_PENDING */
     VERDICT_REVOKED,  /* the incoming one is void: the local value is restamped
                        */
 };

@@ -252,7 +252,9 @@ overlay_clear(struct collection *collection, struct stamp floor)
     kept.horizon = collection->horizon;
     kept.is_revocable = collection->is_revocable;
     overlay = overlay_ensure(&kept);
-    overlay->base = old != NULL ? old->base : collection->stamp;
+    /* as in a map that was created after the deletion */
+    overlay->base.bits = max_u64(
+        old != NULL ? old->base.bits : collection->stamp.bits, floor.bits);
     overlay->unmarked = unmarked;
     overlay->floor = overlay->newest = floor;
     for (i = 0; old != NULL && i < old->marks.count; i++) {

@@ -5,6 +5,7 @@
 #include "coord/acks.h"
 
 #include "bus/wire.h"
+#include "coord/capture.h"
 #include "coord/coord_link.h"
 #include "coord/handoff.h"
 #include "coord/op.h"
@@ -42,7 +43,10 @@ count_ack(struct coord *coord, const struct sent_copy *sent, uint32_t number)
     if (is_read_repair(sent)) return quorum_read_repaired(op);
     if (op->step == STEP_COPIES && sent->run == op->run) {
         replicate_note_ack(op, number, sent->target);
-        if (replicate_is_enough(coord, op)) return outcome_of(op, OUTCOME_DONE);
+        if (replicate_is_enough(coord, op)) {
+            capture_note_accepted(coord, op);
+            return outcome_of(op, OUTCOME_DONE);
+        }
     }
     return after_answer(coord, op);
 }

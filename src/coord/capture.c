@@ -1,5 +1,6 @@
 #include "coord/capture.h"
 
+#include "replica/deposed.h"
 #include "types/image.h"
 
 #include <stdlib.h>
@@ -29,6 +30,7 @@ capture_begin(struct coord *coord, const struct cmd_call *call)
                                       memory_order_relaxed))) {
         context->mode = CHANGE_MARKED;
     }
+    context->may_be_fenced = !has_ring_w;
     context->may_be_revoked = has_ring_w && quorum.mode == MODE_STRICT;
     context->is_revocable =
         context->may_be_revoked && has_several_keys(call) &&
@@ -47,10 +49,38 @@ capture_attach(struct coord *coord, uint32_t slot)
 
     if (UNLIKELY(coord->exec.is_short)) {
         context->mode = CHANGE_UNFENCED;
+        context->may_be_fenced = false;
         context->protects_sequences = atomic_load_explicit(
             &coord->replica->is_conditional_safe, memory_order_relaxed);
     }
     store_set_write_context(coord->store, slot, context);
+}
+
+void
+capture_note_tenure(struct coord *coord, struct touched *touched)
+{
+    struct slot_state *state = &coord->replica->slots[touched->slot];
+
+    touched->is_held = state->tenure == TENURE_HELD && !state->is_short;
+    touched->is_first_held =
+        touched->is_held && state->completed.bits < state->promised.bits;
+    if (!state->is_short) deposed_note_write(state);
+}
+
+void
+capture_note_accepted(struct coord *coord, const struct op *op)
+{
+    uint32_t i;
+
+    for (i = 0; i < op->touched_count; i++) {
+        const struct touched *touched = &op->touched[i];
+
+        if (LIKELY(!touched->is_first_held)) continue;
+        store_lock(coord->store, touched->slot);
+        deposed_note_completed(coord->replica, touched->slot, touched->tenure,
+                               coord_wall(coord));
+        store_unlock(coord->store, touched->slot);
+    }
 }
 
 static int

@@ -13,6 +13,7 @@
 #include "coord/primary_reads.h"
 #include "coord/state.h"
 #include "persist/journal.h"
+#include "replica/deposed.h"
 #include "replica/dirty.h"
 #include "replica/merge.h"
 #include "replica/tenure_history.h"
@@ -160,6 +161,9 @@ check_incoming(struct coord *coord, const struct incoming *incoming,
     } else {
         replica_saw_tenure(coord->replica, incoming->slot, incoming->tenure);
     }
+    if (flags & COPY_HELD)
+        deposed_note_completed(coord->replica, incoming->slot, incoming->tenure,
+                               coord_wall(coord));
     return 0;
 }
 

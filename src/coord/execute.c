@@ -58,15 +58,11 @@ for_keys(struct coord *coord, const struct cmd_call *call,
         each(coord, &keys[i], i);
 }
 
-/* A strict write never runs under a tenure that lacks promises. If its tenure
- * is short nonetheless, W = N, and no other strict write can succeed without
- * this node. So only sloppy writes, which may use stand-ins, treat it as short.
- */
 bool
 execute_note_tenure(const struct coord *coord, uint32_t slot)
 {
     const struct slot_state *state = &coord->replica->slots[slot];
-    bool is_short = state->is_short && coord->exec.quorum.mode != MODE_STRICT;
+    bool is_short = quorum_is_short(coord, coord->exec.quorum, slot);
 
     if (is_short) {
         replica_saw_short(coord->replica, slot, state->promised);
@@ -191,7 +187,11 @@ execute_note_after(struct coord *coord, struct store *store,
 static void
 note_after(struct coord *coord, const struct store_key *key, uint32_t at)
 {
+    const struct write_context *context = &coord->exec.context;
+
     store_set_write_context(coord->store, key->slot, NULL);
+    if (context->count > 0 || context->is_revocable)
+        capture_note_tenure(coord, &coord->exec.touched[at]);
     execute_note_after(coord, coord->store, key, at);
 }
 

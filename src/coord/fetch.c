@@ -12,6 +12,7 @@
 #include "replica/evict.h"
 #include "replica/merge.h"
 #include "replica/tenure_history.h"
+#include "store/revocable.h"
 
 enum { FETCH_BYTES_LEAST = 9, LOST_AGAIN_MS = 20 };
 
@@ -292,6 +293,24 @@ take_lost(struct coord *coord, struct op *op, uint32_t slot,
     return true;
 }
 
+/* A write must not pass a multi-key write that some promiser has, nor build on
+ * one key of it. Where those occur, it waits for the comparison of the whole
+ * slot, but for at most half its time. */
+static bool
+needs_whole_slot(struct coord *coord, const struct op *op, uint32_t slot)
+{
+    const struct slot_state *state = &coord->replica->slots[slot];
+    bool needs;
+
+    if (op->asker.deadline_ms - coord_now(coord) < coord->timeout_ms / 2)
+        return false;
+    store_lock(coord->store, slot);
+    needs = state->tenure == TENURE_OPEN && !state->is_short &&
+            revocable_is_recent(coord->store, slot, coord_wall(coord));
+    store_unlock(coord->store, slot);
+    return needs;
+}
+
 static bool
 merge_all(struct coord *coord, struct op *op, uint32_t from,
           struct bytes payload)
@@ -312,6 +331,7 @@ merge_all(struct coord *coord, struct op *op, uint32_t from,
                                coord_wall(coord))) {
             return false;
         }
+        if (needs_whole_slot(coord, op, (uint32_t)slot)) op->is_fetched = false;
         what = wire_u8(&reader);
         if (what == 0) continue;
         if (what == 2) {

@@ -52,6 +52,7 @@ enum copy_flag {
     COPY_ADOPT = 8,  /* from the previous primary to the tenure's holder */
     COPY_KEPT = 16,  /* with REPAIR: a stand-in delivers a hint */
     COPY_ONE_OF_MANY = 32, /* see primary_reads.h */
+    COPY_HELD = 64, /* the tenures are full and HELD; see replica/deposed.h */
 };
 
 /* Why a copy was refused, and what the sender does. A copy that is not accepted

@@ -66,7 +66,9 @@ struct touched {
     bool is_changed;  /* in STEP_VERSIONS: the other owner needs a repair */
     bool is_witness;  /* its slot was only read, and its tenure is confirmed */
     bool needs_base;  /* its record is of no use to a stand-in */
-    bool is_counter;  /* changed, and adds up wherever it is merged */
+    bool is_held;     /* written under a completed tenure; see COPY_HELD */
+    bool is_first_held; /* and none was accepted under it before */
+    bool is_counter;    /* changed, and adds up wherever it is merged */
 };
 
 /* Facts about an op's past. They are set once and survive retries. */

@@ -338,6 +338,18 @@ link_to(const struct coord *coord, const struct op *op, uint32_t number)
     return coord_link_to(coord, number);
 }
 
+/* Only for the first send: a later one may name a renewed tenure. */
+static uint8_t
+held_flag(const struct op *op)
+{
+    uint32_t i;
+
+    for (i = 0; i < op->touched_count; i++) {
+        if (!op->touched[i].is_held) return COPY_PLAIN;
+    }
+    return COPY_HELD;
+}
+
 /* Return false if the copy could not be sent to the member itself. */
 static bool
 send_copy(struct coord *coord, struct op *op, uint32_t number)
@@ -354,7 +366,7 @@ send_copy(struct coord *coord, struct op *op, uint32_t number)
     }
     push_sent(coord_link_of(link), link, op);
     place = link_begin(link, &frame, coord_wall(coord));
-    wire_put_u8(&link->out, plain_flags(op));
+    wire_put_u8(&link->out, plain_flags(op) | held_flag(op));
     put_records(coord, op, number, &link->out);
     link_end(link, place, true, coord_now(coord));
     stat_add(&coord->stats.copies_sent);

@@ -6,13 +6,16 @@
 
 #include "base/err.h"
 #include "bus/wire.h"
+#include "coord/capture.h"
 #include "coord/coord_link.h"
 #include "coord/fetch.h"
 #include "coord/op.h"
 #include "coord/outcome.h"
+#include "coord/quorum.h"
 #include "coord/replicate.h"
 #include "coord/state.h"
 #include "persist/journal.h"
+#include "replica/deposed.h"
 #include "replica/tenure_history.h"
 #include "store/restamp.h"
 #include "types/overlay.h"
@@ -315,6 +318,10 @@ hand_over(struct coord *coord, struct op *op, bool *is_wanted)
     if (holder == RING_NOBODY || !coord_link_is_usable(coord, holder)) {
         *is_wanted = true;
     } else {
+        store_lock(coord->store, changed->slot);
+        deposed_note_grant(&coord->replica->slots[changed->slot],
+                           changed->newest);
+        store_unlock(coord->store, changed->slot);
         (void)replicate_send_current(coord, op, holder, changed, 1, COPY_ADOPT);
     }
 }
@@ -397,13 +404,16 @@ write_again(struct coord *coord, struct op *op, struct touched *touched)
                         coord_wall(coord), &record) &&
         replicate_is_current(coord, touched, &record)) {
         bool is_short =
-            state->is_short && op_write(op)->quorum.mode != MODE_STRICT;
+            quorum_is_short(coord, op_write(op)->quorum, touched->slot);
 
         if (record.stamp.bits != touched->newest.bits)
             op_write(op)->is_followed = true;
         is_written = record_is_collection(&record)
                          ? restamp_collection(coord, touched, &record, is_short)
                          : restamp_string(coord, touched, &record);
+        touched->is_held = touched->is_first_held = false;
+        if (touched->tenure.bits == state->last_written.bits)
+            capture_note_tenure(coord, touched);
         touched->tenure = state->promised;
         if (op->basis == BASIS_FULL_TENURE && is_short)
             op->basis = BASIS_SHORT_TENURE;

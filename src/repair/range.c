@@ -5,6 +5,7 @@
 #include "repair/range.h"
 
 #include "base/memory.h"
+#include "replica/deposed.h"
 #include "replica/evict.h"
 #include "replica/merge.h"
 #include "replica/tenure_history.h"
@@ -12,26 +13,40 @@
 
 /* Copies older than this may be missing elsewhere too: see `brought`. */
 enum { OLD_MS = 500, MERGE_BATCH = 16 };
+enum { HAS_COMPLETED = 0x80 }; /* in the count of full tenures */
 
 /* The slot's full tenures, which decide between versions. */
 static void
 put_tenures(const struct slot_state *state, struct buf *out)
 {
+    bool has_completed = state->completed.bits != 0;
     uint32_t count = 0, i;
 
     while (count < TENURES_KEPT && state->full[count].bits != 0)
         count++;
-    wire_put_u8(out, (uint8_t)count);
+    wire_put_u8(out, (uint8_t)(count | (has_completed ? HAS_COMPLETED : 0)));
+    if (has_completed) wire_put_u64(out, state->completed.bits);
     for (i = 0; i < count; i++)
         wire_put_u64(out, state->full[i].bits);
     wire_put_u64(out, state->few[0].bits);
 }
 
-static bool
-take_tenures(struct replica *replica, uint32_t slot, struct wire_reader *reader)
+/* Return the number of full tenures that follow. */
+static uint32_t
+read_completed(struct wire_reader *reader, struct stamp *completed)
 {
-    uint8_t count = wire_u8(reader);
-    struct stamp few;
+    uint32_t count = wire_u8(reader);
+
+    completed->bits = count & HAS_COMPLETED ? wire_u64(reader) : 0;
+    return count & ~(uint32_t)HAS_COMPLETED;
+}
+
+static bool
+take_tenures(struct replica *replica, uint32_t slot, struct wire_reader *reader,
+             int64_t wall_ms)
+{
+    struct stamp completed, few;
+    uint32_t count = read_completed(reader, &completed);
     uint32_t i;
 
     if (count > TENURES_KEPT) return false;
@@ -43,6 +58,7 @@ take_tenures(struct replica *replica, uint32_t slot, struct wire_reader *reader)
     }
     few.bits = wire_u64(reader);
     if (few.bits != 0) replica_saw_short(replica, slot, few);
+    deposed_note_completed(replica, slot, completed, wall_ms);
     store_unlock(replica->store, slot);
     return !reader->is_bad;
 }
@@ -74,7 +90,7 @@ range_take_floors(struct replica *replica, uint32_t slot,
 {
     uint64_t count, i;
 
-    if (!take_tenures(replica, slot, reader)) return false;
+    if (!take_tenures(replica, slot, reader, wall_ms)) return false;
     count = wire_varint(reader);
     if (count > STORE_DBS) return false;
     for (i = 0; i < count; i++) {
@@ -515,7 +531,8 @@ take_head(struct replica *replica, uint32_t from, uint32_t slot,
 static bool
 skip_head(struct wire_reader *reader)
 {
-    uint64_t count = wire_u8(reader);
+    struct stamp completed;
+    uint64_t count = read_completed(reader, &completed);
 
     if (count > TENURES_KEPT) return false;
     for (; count > 0; count--)

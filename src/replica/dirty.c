@@ -97,11 +97,23 @@ replica_is_dirty(const struct replica *replica, uint32_t target, uint32_t slot)
 }
 
 void
+replica_mark_others_dirty(struct replica *replica, uint32_t slot)
+{
+    const struct ring_list *list = ring_map_list(replica_map(replica), slot);
+    uint32_t i;
+
+    for (i = 0; i < list->count; i++) {
+        if (list->owners[i] != replica->self)
+            replica_mark_dirty(replica, list->owners[i], slot);
+    }
+}
+
+void
 replica_spread(struct replica *replica, uint32_t slot,
                const struct record *record)
 {
     const struct ring_list *list = ring_map_list(replica_map(replica), slot);
-    uint32_t writer = stamp_node(record->stamp), i;
+    uint32_t writer = stamp_node(record->stamp);
     int64_t began_ms = atomic_load(&replica->began_ms[writer]);
     bool is_of_one =
         record->siblings.size == 0 &&
@@ -110,10 +122,7 @@ replica_spread(struct replica *replica, uint32_t slot,
     if (is_of_one && ring_list_owns(list, writer) && began_ms != 0 &&
         began_ms + CLOCKS_APART_MS < stamp_wall_ms(record->stamp))
         return;
-    for (i = 0; i < list->count; i++) {
-        if (list->owners[i] != replica->self)
-            replica_mark_dirty(replica, list->owners[i], slot);
-    }
+    replica_mark_others_dirty(replica, slot);
 }
 
 uint32_t

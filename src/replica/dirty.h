@@ -11,6 +11,7 @@
 
 void replica_mark_dirty(struct replica *replica, uint32_t target,
                         uint32_t slot);
+void replica_mark_others_dirty(struct replica *replica, uint32_t slot);
 bool replica_is_dirty(const struct replica *replica, uint32_t target,
                       uint32_t slot);
 uint32_t replica_dirty_count(const struct replica *replica, uint32_t target);

@@ -18,6 +18,7 @@
  */
 #include "replica/loan.h"
 
+#include "replica/deposed.h"
 #include "replica/replica.h"
 
 void
@@ -111,6 +112,7 @@ replica_hand_over(struct replica *replica, uint32_t slot, uint32_t to,
     handover.is_settled = replica_is_whole(state);
     handover.digest = store_digest(replica->store, slot);
     promise(replica, slot, handover.stamp, to);
+    deposed_note_grant(state, handover.stamp);
     state->is_handed_over = state->lent_to == to;
     return handover;
 }

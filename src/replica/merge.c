@@ -1,6 +1,7 @@
 #include "replica/merge.h"
 
 #include "base/err.h"
+#include "replica/deposed.h"
 #include "replica/dirty.h"
 #include "replica/evict.h"
 #include "replica/replica.h"
@@ -8,6 +9,7 @@
 #include "replica/wants.h"
 #include "store/collection_merge.h"
 #include "store/restamp.h"
+#include "store/revocable.h"
 
 static bool
 is_plain(const struct record *record)
@@ -45,10 +47,10 @@ is_after(const struct slot_state *state, struct stamp stamp,
 /* Compare two different versions, either of which may be out of tenure. */
 static enum verdict
 judge_tenures(struct replica *replica, uint32_t slot, struct stamp local,
-              struct stamp incoming, struct stamp tenure)
+              struct stamp local_tenure, struct stamp incoming,
+              struct stamp tenure)
 {
     const struct slot_state *state = &replica->slots[slot];
-    struct stamp local_tenure = replica_tenure_of(replica, slot, local);
     bool is_incoming_out = replica_is_out(replica, slot, incoming, tenure);
 
     if (is_incoming_out == replica_is_out(replica, slot, local, local_tenure))
@@ -69,7 +71,7 @@ may_revoke(const struct replica *replica, uint32_t slot, struct stamp tenure)
 {
     const struct slot_state *state = &replica->slots[slot];
 
-    return state->tenure == TENURE_HELD && !state->is_short &&
+    return state->tenure == TENURE_HELD && !state->is_lacking &&
            state->is_settled && !state->is_partial && tenure.bits != 0 &&
            tenure.bits < state->promised.bits;
 }
@@ -78,43 +80,74 @@ may_revoke(const struct replica *replica, uint32_t slot, struct stamp tenure)
 static void
 note_revoked(struct replica *replica, uint32_t slot)
 {
-    const struct ring_list *list = ring_map_list(replica_map(replica), slot);
-    uint32_t i;
-
     replica_saw_tenure(replica, slot, replica->slots[slot].promised);
+    deposed_note_write(&replica->slots[slot]);
     atomic_fetch_add_explicit(&replica->out_of_tenure, 1, memory_order_relaxed);
-    for (i = 0; i < list->count; i++) {
-        if (list->owners[i] != replica->self)
-            replica_mark_dirty(replica, list->owners[i], slot);
+    replica_mark_others_dirty(replica, slot);
+}
+
+/* Return true if a deposed primary offers its own revocable version to a mere
+ * follower. The tenure's holder decides on it, and is asked for the result. */
+static bool
+defer_to_holder(struct replica *replica, const struct origin *origin,
+                uint32_t slot, struct stamp stamp)
+{
+    const struct slot_state *state = &replica->slots[slot];
+    uint32_t holder = state->promised_to;
+
+    if (origin->from != stamp_node(stamp) || origin->tenure.bits == 0 ||
+        origin->tenure.bits >= state->promised.bits ||
+        !replica_is_whole(state) || holder == origin->from ||
+        holder == replica->self ||
+        !ring_list_owns(ring_map_list(replica_map(replica), slot), holder)) {
+        return false;
     }
+    replica_mark_dirty(replica, holder, slot);
+    return true;
 }
 
 struct trial {
     struct replica *replica;
     const struct origin *origin;
     uint32_t slot;
+    bool is_deferred;
 };
+
+/* A base that is only the stamp of a deletion may be of a short tenure that
+ * this node has not heard of. */
+static struct stamp
+tenure_of_base(const struct trial *trial, const struct summary *summary)
+{
+    if (summary->base.bits == summary->floor.bits) return STAMP_NEVER;
+    return replica_tenure_of(trial->replica, trial->slot, summary->base);
+}
 
 static enum verdict
 judge_collections(void *self, const struct summary *local,
                   const struct summary *incoming)
 {
-    const struct trial *trial = self;
+    struct trial *trial = self;
     struct replica *replica = trial->replica;
-    struct stamp tenure =
-        incoming->base.bits == incoming->stamp.bits
-            ? trial->origin->tenure
-            : replica_tenure_of(replica, trial->slot, incoming->base);
-    enum verdict verdict = judge_tenures(replica, trial->slot, local->base,
-                                         incoming->base, tenure);
+    struct stamp tenure = incoming->base.bits == incoming->stamp.bits &&
+                                  incoming->base.bits != incoming->floor.bits
+                              ? trial->origin->tenure
+                              : tenure_of_base(trial, incoming);
+    enum verdict verdict =
+        judge_tenures(replica, trial->slot, local->base,
+                      tenure_of_base(trial, local), incoming->base, tenure);
 
-    if (verdict == VERDICT_BY_STAMP && incoming->is_revocable &&
-        incoming->base.bits > local->base.bits && !trial->origin->is_adopted &&
-        may_revoke(replica, trial->slot, tenure)) {
+    if (verdict != VERDICT_BY_STAMP || !incoming->is_revocable ||
+        incoming->base.bits < local->base.bits || trial->origin->is_adopted) {
+        return verdict;
+    }
+    if (may_revoke(replica, trial->slot, tenure)) {
         note_revoked(replica, trial->slot);
         return VERDICT_REVOKED;
     }
-    return verdict;
+    trial->is_deferred =
+        incoming->digest == 0 &&
+        defer_to_holder(replica, trial->origin, trial->slot, incoming->base);
+    return trial->is_deferred ? VERDICT_DEFERRED : verdict;
 }
 
 static NOINLINE enum store_outcome
@@ -122,12 +155,13 @@ merge_collection(struct replica *replica, const struct origin *origin,
                  const struct store_key *key, const struct record *record,
                  int64_t wall_ms, struct stamp *by)
 {
-    struct trial trial = {replica, origin, key->slot};
+    struct trial trial = {replica, origin, key->slot, false};
     const struct judge judge = {judge_collections, &trial};
     enum store_outcome outcome = collection_merge_record(
         replica->store, key, record, &judge, wall_ms, by);
 
-    if (outcome == STORE_PENDING && origin->from != RING_NOBODY) {
+    if (outcome == STORE_PENDING && origin->from != RING_NOBODY &&
+        !trial.is_deferred) {
         wants_add(replica, origin->from, key, record, origin->tenure,
                   origin->is_adopted, wall_ms);
     }
@@ -178,8 +212,10 @@ merge_judged(struct replica *replica, const struct origin *origin,
     is_there = store_look(store, key, wall_ms, &local);
     if (is_there && is_plain(&local.record) &&
         local.record.stamp.bits != record->stamp.bits) {
-        verdict = judge_tenures(replica, key->slot, local.record.stamp,
-                                record->stamp, origin->tenure);
+        verdict = judge_tenures(
+            replica, key->slot, local.record.stamp,
+            replica_tenure_of(replica, key->slot, local.record.stamp),
+            record->stamp, origin->tenure);
     }
     if (verdict == VERDICT_LOCAL) {
         if (by != NULL) *by = local.newest;
@@ -190,6 +226,11 @@ merge_judged(struct replica *replica, const struct origin *origin,
     } else if (is_revoked(replica, origin, key->slot, record,
                           is_there ? &local.record : NULL)) {
         return revoke(replica, key, record, wall_ms, by);
+    } else if (vector_is_revocable(record->vector) &&
+               local.newest.bits < record->stamp.bits &&
+               revocable_is_recent(store, key->slot, wall_ms) &&
+               defer_to_holder(replica, origin, key->slot, record->stamp)) {
+        return STORE_PENDING;
     }
     return store_merge(store, key, record, wall_ms, by);
 }
@@ -232,6 +273,7 @@ merge(struct replica *replica, const struct origin *origin,
 
     if (!admit(replica, key, record, origin->tenure)) return STORE_COVERED;
     if (UNLIKELY(state->full[0].bits != origin->tenure.bits ||
+                 state->promised.bits != origin->tenure.bits ||
                  state->tenure != TENURE_NONE || record_is_collection(record) ||
                  store_keeps_siblings(replica->store, key)))
         return merge_judged(replica, origin, key, record, wall_ms, by);
@@ -278,7 +320,7 @@ replica_merge_whole(struct replica *replica, const struct origin *origin,
                     const struct store_key *key, struct collection *collection,
                     struct piece_log *pieces, int64_t wall_ms)
 {
-    struct trial trial = {replica, origin, key->slot};
+    struct trial trial = {replica, origin, key->slot, false};
     const struct judge judge = {judge_collections, &trial};
     enum store_outcome outcome;
     struct record head;

@@ -1,5 +1,6 @@
 #include "replica/promise.h"
 
+#include "replica/deposed.h"
 #include "replica/replica.h"
 #include "replica/slot_groups.h"
 
@@ -37,6 +38,7 @@ promise_group(struct replica *replica, struct promise *promise,
             promise->promised.bits =
                 max_u64(promise->promised.bits, state->promised.bits);
         } else {
+            deposed_note_grant(state, promise->stamp);
             digests[granted++] = store_digest(replica->store, slot);
         }
         store_unlock(replica->store, slot);

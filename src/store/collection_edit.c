@@ -14,8 +14,10 @@
 
 enum {
     BUSY_MS = 1000,
-    EXPIRED_PER_WRITE = 64,       /* hash fields that a write removes */
-    SHIELD_BYTES_MIN = 64 * 1024, /* always allowed; else as many as elements */
+    EXPIRED_PER_WRITE = 64, /* hash fields that a write removes */
+    /* Always allowed; otherwise twice the size of the elements. */
+    SHIELD_BYTES_MIN = 1024 * 1024,
+    SMALL_W_MARK_BYTES_MIN = 64 * 1024,
     OPERATIONS_KEPT = 1024 * 1024, /* bytes of buffer between commands */
 };
 
@@ -35,9 +37,13 @@ mode_of(const struct write_context *context,
         !type_is_map(collection->type)) {
         return CHANGE_FENCED;
     }
-    if (context->mode == CHANGE_MARKED && overlay != NULL &&
-        overlay->marks.bytes >
-            max_u64(SHIELD_BYTES_MIN, collection->elements.bytes)) {
+    if (context->mode == CHANGE_UNFENCED && !context->may_be_fenced)
+        return CHANGE_UNFENCED;
+    if (overlay != NULL &&
+        overlay->marks.bytes > max_u64(context->may_be_fenced
+                                           ? SMALL_W_MARK_BYTES_MIN
+                                           : SHIELD_BYTES_MIN,
+                                       2 * collection->elements.bytes)) {
         return CHANGE_FENCED;
     }
     return context->mode;
@@ -53,16 +59,18 @@ separate_from_past(struct collection *collection, struct store *store,
 
     if (mode != CHANGE_FENCED)
         past = max_u64(past, slot_floor(store, key->slot, key->db).bits);
+    /* a floor removes elements, and a volatile policy must spare most keys */
+    if (dead == NULL &&
+        (mode != CHANGE_UNFENCED || !store_evicts_volatile(store)))
+        past = max_u64(past, store_evicted(store, key->slot).bits);
+    store_learn(store, key->slot, (struct stamp){past});
     if (mode == CHANGE_UNFENCED) {
         collection->stamp.bits = past;
         overlay_ensure(collection)->floor.bits = past;
         collection->overlay->newest.bits = past;
         return;
     }
-    collection->horizon.bits =
-        dead != NULL ? past
-                     : max_u64(past, store_evicted(store, key->slot).bits);
-    store_learn(store, key->slot, collection->horizon);
+    collection->horizon.bits = past;
 }
 
 /* Open what a key without a visible value starts from. */
@@ -99,6 +107,18 @@ open_string(struct collection_edit *edit, struct store *store,
     collection->stamp = string->stamp;
 }
 
+/* A restamp has no context, and keeps the flag. */
+static bool
+is_revocable(const struct write_context *context,
+             const struct collection_edit *edit)
+{
+    bool was = edit->view.collection->is_revocable;
+
+    if (context == NULL) return was;
+    return context->is_revocable ||
+           (context->may_be_revoked && was && edit->is_busy);
+}
+
 struct collection *
 collection_edit_begin(struct collection_edit *edit, struct store *store,
                       const struct store_key *key, const struct object *live,
@@ -129,10 +149,7 @@ collection_edit_begin(struct collection_edit *edit, struct store *store,
     edit->change = (struct change){
         .mode = mode_of(context, collection),
         .stamp = clock_mint(store, &store->slots[key->slot], wall_ms),
-        .is_revocable =
-            context != NULL && (context->is_revocable ||
-                                (context->may_be_revoked &&
-                                 collection->is_revocable && edit->is_busy)),
+        .is_revocable = is_revocable(context, edit),
     };
     if (edit->kind == EDIT_CHANGE &&
         (store->ring != NULL || (is_indirect && store->observer != NULL))) {

@@ -167,6 +167,17 @@ goes_inline(const struct store *store, const struct collection *collection,
                                                : REWRITE_BYTES_MAX));
 }
 
+static void
+note_revocable(struct store *store, uint32_t slot,
+               const struct collection *collection)
+{
+    struct stamp *last;
+
+    if (LIKELY(!collection->is_revocable) || store->ring == NULL) return;
+    last = &store->ring->slots[slot].revocable;
+    last->bits = max_u64(last->bits, collection->stamp.bits);
+}
+
 bool
 collection_entry_put(struct store *store, struct found *found,
                      const struct store_key *key, struct collection *collection,
@@ -175,6 +186,7 @@ collection_entry_put(struct store *store, struct found *found,
     struct collection *owned;
     struct object *object;
 
+    note_revocable(store, key->slot, collection);
     if (is_deleted(collection)) {
         delete_entry(store, found, key, collection->stamp);
         return true;
@@ -198,6 +210,7 @@ collection_entry_update(struct store *store, struct found *found,
     struct object *object = place_object(found->place);
     struct collection *collection = object_indirect(object).collection;
 
+    note_revocable(store, key->slot, collection);
     if (is_deleted(collection)) {
         delete_entry(store, found, key, collection->stamp);
         return;

@@ -53,6 +53,8 @@ src_libkula_a_SOURCES += \
 	src/store/replicate.h \
 	src/store/restamp.c \
 	src/store/restamp.h \
+	src/store/revocable.c \
+	src/store/revocable.h \
 	src/store/rules.c \
 	src/store/rules.h \
 	src/store/scan.c \

@@ -67,8 +67,9 @@ struct ring_slot {
     uint64_t logged;            /* forgotten-through as recorded in the log */
     _Atomic uint64_t evicted;   /* evicted-through */
     _Atomic uint64_t least;     /* lower bound on the tombstones' stamps */
-    uint64_t walk_least; /* the next `least`, while a purge computes it */
-    struct stamp purged; /* the newest stamp that was purged */
+    uint64_t walk_least;    /* the next `least`, while a purge computes it */
+    struct stamp purged;    /* the newest stamp that was purged */
+    struct stamp revocable; /* of the last such version of a collection */
     uint32_t tombstones;
     uint32_t stubs;
     struct write_context *context; /* of the running command, or NULL */

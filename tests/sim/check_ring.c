@@ -8,10 +8,11 @@
 #include "node/inside.h"
 #include "store/replicate.h"
 #include "topology/topology.h"
+#include "types/image.h"
 
 #include <stdio.h>
 
-enum { ENTRIES = 256 };
+enum { ENTRIES = 256, SUMMARY_BYTES = 48 };
 
 /* ---- quiet ---- */
 
@@ -151,6 +152,55 @@ complete(struct sim *sim, uint32_t nodes, uint32_t slot, uint64_t hash,
     }
 }
 
+struct elements_sum {
+    uint64_t sum, rank;
+    bool is_ordered;
+};
+
+static bool
+sum_element(void *context, const struct element *element)
+{
+    struct elements_sum *sum = context;
+    uint64_t hash =
+        hash_mix(hash_plain(element->name), hash_plain(element->value));
+
+    hash = hash_mix(hash, hash_plain(bytes_of(&element->score, 8)));
+    hash = hash_mix(hash, (uint64_t)element->expire_ms);
+    sum->sum += hash_mix(hash, sum->is_ordered ? sum->rank++ : 0);
+    return true;
+}
+
+/* Owners may hold a collection in different forms, and their digests cover only
+ * its version. Turn the record into a string that depends on all elements. */
+static void
+summarize(struct record *record, char text[SUMMARY_BYTES])
+{
+    struct elements_sum sum = {0};
+    struct collection view;
+    struct leaf leaf;
+
+    if (record->source != NULL) {
+        view = *record->source;
+    } else {
+        layout_init(&view, NULL, record_inline_type(record));
+        image_borrow(&view, &leaf, record->value);
+    }
+    view.now_ms = 0;
+    sum.is_ordered = view.type != TYPE_HASH && view.type != TYPE_SET;
+    if (view.type == TYPE_BYTES) {
+        sum.sum = hash_plain(collection_bytes(&view));
+    } else {
+        collection_walk(&view, 0, UINT64_MAX, false, sum_element, &sum);
+    }
+    (void)snprintf(text, SUMMARY_BYTES, "%u:%u:%llx", view.type,
+                   view.elements.count,
+                   (unsigned long long)(sum.sum ^ overlay_version(&view)));
+    record->form = FORM_PLAIN;
+    record->is_raw = record->is_text = record->is_header = false;
+    record->source = NULL;
+    record->value = bytes_str(text);
+}
+
 static void
 read_contents(struct sim *sim, uint32_t node, uint32_t nodes, uint32_t slot,
               int64_t wall_ms, struct contents *contents)
@@ -167,6 +217,7 @@ read_contents(struct sim *sim, uint32_t node, uint32_t nodes, uint32_t slot,
         uint32_t i;
 
         for (i = 0; i < count; i++) {
+            char summary[SUMMARY_BYTES];
             struct record record;
 
             if (entries[i].is_tombstone) continue;
@@ -176,6 +227,7 @@ read_contents(struct sim *sim, uint32_t node, uint32_t nodes, uint32_t slot,
             }
             if (record.has_expiry && record.expire_ms <= wall_ms) continue;
             complete(sim, nodes, slot, entries[i].hash, &record);
+            if (record_is_collection(&record)) summarize(&record, summary);
             if (record.kind == RECORD_VALUE)
                 add_record(contents, entries[i].hash, &record);
         }

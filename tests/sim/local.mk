@@ -6,7 +6,10 @@ tests_sim_libsim_a_SOURCES = tests/sim/sim.c tests/sim/sim_node.c \
 	tests/support/disk.c tests/support/disk.h \
 	tests/sim/ring_client.c tests/sim/ring_client.h \
 	tests/sim/check.c tests/sim/check_ring.c tests/sim/check_versions.c \
-	tests/sim/check.h tests/sim/probes.c tests/sim/probes.h
+	tests/sim/check.h tests/sim/probes.c tests/sim/probes.h \
+	tests/sim/types_client.c tests/sim/types_client.h \
+	tests/sim/types_commands.c tests/sim/types_commands.h \
+	tests/sim/types_history.h tests/sim/check_types.c
 tests_sim_libsim_a_CPPFLAGS = $(TEST_CPPFLAGS)
 SIM_LIB = tests/sim/libsim.a
 
@@ -20,7 +23,8 @@ tests_sim_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
 check_PROGRAMS += tests/sim/log_swarm
-tests_sim_log_swarm_SOURCES = tests/sim/log_swarm.c
+tests_sim_log_swarm_SOURCES = tests/sim/log_swarm.c \
+	tests/sim/log_elements.c tests/sim/log_elements.h
 tests_sim_log_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_log_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
@@ -42,6 +46,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/ring_stories_reads.c \
 	tests/sim/ring_stories_stop.c \
 	tests/sim/ring_stories_topology.c \
+	tests/sim/ring_stories_types.c \
 	tests/sim/ring_stories_versions.c \
 	tests/sim/ring_stories_whole.c \
 	tests/sim/steady_load.c \
@@ -51,7 +56,7 @@ tests_sim_ring_stories_SOURCES = \
 tests_sim_ring_stories_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ring_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)
 tests_sim_ring_swarm_SOURCES = tests/sim/ring_swarm.c tests/sim/churn.c \
-	tests/sim/churn.h
+	tests/sim/churn.h tests/sim/ring_swarm_seeds.h
 tests_sim_ring_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ring_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 

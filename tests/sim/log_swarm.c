@@ -17,10 +17,14 @@
  *                far as the log was then
  *     killed     the last that was acknowledged, and what is there is what one
  *                and the same command has left
+ *
+ * In even seeds the elements of collections are further keys (log_elements.h),
+ * and the log is compacted and rewritten.
  */
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "sim/log_elements.h"
 #include "sim/sim.h"
 #include "support/scaled.h"
 
@@ -29,7 +33,8 @@
 
 enum {
     CLIENTS_MAX = 5,
-    KEYS = 12,
+    STRINGS = 12,
+    KEYS = STRINGS + ELEMENT_KINDS * ELEMENTS_EACH,
     COMMANDS_MAX = 4000, /* of a client in one life */
     GROUP = 3,           /* keys that are set in one transaction */
     LIVES = 4,
@@ -53,6 +58,7 @@ struct command {
     uint64_t position; /* of the log, when it was acknowledged */
     int64_t acked_ms;
     bool is_refused, is_unclear; /* unclear: refused in part */
+    uint8_t inner;               /* commands between MULTI and EXEC */
     bool is_group;               /* all of it or nothing */
 };
 
@@ -73,7 +79,8 @@ struct world {
     struct user users[CLIENTS_MAX];
     uint32_t user_count;
     enum log_policy policy;
-    bool has_trouble, is_noisy;
+    bool has_trouble, is_noisy, has_collections;
+    uint32_t ballast;
     int64_t latest_wall_ms; /* that any life has seen */
     uint64_t writes, failed, refused, lost, kills, power_losses;
 };
@@ -155,12 +162,13 @@ set_key(struct user *user, uint32_t key, struct buf *out)
 static void
 set_group(struct user *user, struct buf *out)
 {
-    uint32_t key = roll(user->world, KEYS), i;
+    uint32_t key = roll(user->world, STRINGS), i;
 
     user->commands[user->sent].is_group = true;
+    user->commands[user->sent].inner = GROUP;
     add_words(out, "MULTI");
     for (i = 0; i < GROUP; i++)
-        set_key(user, (key + i) % KEYS, out);
+        set_key(user, (key + i) % STRINGS, out);
     add_words(out, "EXEC");
 }
 
@@ -184,13 +192,86 @@ set_expiry(struct user *user, uint32_t key, struct buf *out)
     add_version(user, key, last.hash, at);
 }
 
+static struct log_element
+element_of(const struct world *world, uint32_t key)
+{
+    return (struct log_element){(key - STRINGS) / ELEMENTS_EACH,
+                                (key - STRINGS) % ELEMENTS_EACH,
+                                world->ballast};
+}
+
+static void
+set_element(struct user *user, uint32_t key, bool appends, struct buf *out)
+{
+    uint64_t unique = sim_life(user->world->sim, 0) * COMMANDS_MAX + user->sent;
+
+    add_version(
+        user, key,
+        log_element_set(element_of(user->world, key), unique, appends, out), 0);
+}
+
+/* Delete the collection whose first element is `first`. With `refills`, build
+ * it again in the same transaction. */
+static void
+reset_collection(struct user *user, uint32_t first, bool refills,
+                 struct buf *out)
+{
+    enum element_kind kind = element_of(user->world, first).kind;
+    char text[24];
+    uint32_t key;
+
+    if (refills) {
+        user->commands[user->sent].is_group = true;
+        user->commands[user->sent].inner = 1 + ELEMENTS_EACH;
+        add_words(out, "MULTI");
+    }
+    (void)snprintf(text, sizeof(text), "DEL %s", log_element_key(kind));
+    add_words(out, text);
+    for (key = first; key < first + ELEMENTS_EACH; key++) {
+        if (refills) {
+            set_element(user, key, kind == ELEMENTS_LIST, out);
+        } else {
+            add_version(user, key, 0, 0);
+        }
+    }
+    if (refills) add_words(out, "EXEC");
+}
+
+/* The heavy elements seldom change, so most frames are small change sets. */
+static void
+change_collection(struct user *user, struct buf *out)
+{
+    struct world *world = user->world;
+    uint32_t first = STRINGS + roll(world, ELEMENT_KINDS) * ELEMENTS_EACH;
+    uint32_t key =
+        first + ELEMENTS_HEAVY + roll(world, ELEMENTS_EACH - ELEMENTS_HEAVY);
+    const struct versions *heavy = &user->keys[first];
+    struct log_element element = element_of(world, key);
+    uint32_t dice = roll(world, 400);
+
+    if (dice < 2 || heavy->all[heavy->count - 1].hash == 0) {
+        reset_collection(user, first, dice > 0, out);
+    } else if (dice < 4) {
+        set_element(user, first + dice % ELEMENTS_HEAVY, false, out);
+    } else if (dice < 100 && element.kind != ELEMENTS_LIST) {
+        log_element_remove(element, out);
+        add_version(user, key, 0, 0);
+    } else {
+        set_element(user, key, false, out);
+    }
+}
+
 static void
 send_one(struct user *user, struct buf *out)
 {
-    uint32_t key = roll(user->world, KEYS), i;
+    uint32_t key = roll(user->world, STRINGS), i;
     char text[40];
 
     user->commands[++user->sent] = (struct command){0};
+    if (user->world->has_collections && roll(user->world, 4) != 0) {
+        change_collection(user, out);
+        return;
+    }
     switch (roll(user->world, 12)) {
     case 0:
     case 1:
@@ -226,7 +307,7 @@ take_reply(struct user *user, struct bytes reply)
         return;
     }
     /* MULTI and its commands are answered before EXEC, whose reply counts */
-    if (command->is_group && user->in_multi < GROUP + 1) {
+    if (command->is_group && user->in_multi <= command->inner) {
         user->in_multi++;
         return;
     }
@@ -297,22 +378,50 @@ note_time(struct world *world)
     if (wall_ms > world->latest_wall_ms) world->latest_wall_ms = wall_ms;
 }
 
+/* A failed sync closes the connections that wait for it. */
+static const char *
+ask(struct user *user, const char *line)
+{
+    struct sim *sim = user->world->sim;
+    const char *reply = "";
+    char select[16];
+    uint32_t tries;
+
+    (void)snprintf(select, sizeof(select), "SELECT %u", user->db);
+    for (tries = 0; tries < 10 && reply[0] == '\0'; tries++) {
+        if (sim_call_on(sim, 0, 0, select)[0] == '+')
+            reply = sim_call_on(sim, 0, 0, line);
+    }
+    return reply;
+}
+
+static struct found
+look_at_element(struct user *user, uint32_t key)
+{
+    struct found found = {0, 0};
+    struct buf line = {0};
+
+    if (!user->world->has_collections) return found;
+    log_element_query(element_of(user->world, key), &line);
+    found.hash = log_element_state(ask(user, line.data));
+    buf_deinit(&line);
+    return found;
+}
+
 static struct found
 look(struct user *user, uint32_t key)
 {
-    struct sim *sim = user->world->sim;
     struct found found = {0, 0};
     char line[40];
     const char *reply;
 
-    (void)snprintf(line, sizeof(line), "SELECT %u", user->db);
-    (void)sim_call_on(sim, 0, 0, line);
+    if (key >= STRINGS) return look_at_element(user, key);
     (void)snprintf(line, sizeof(line), "PEXPIRETIME k%u", key);
-    reply = sim_call_on(sim, 0, 0, line);
+    reply = ask(user, line);
     found.expire_ms = strtoll(reply + 1, NULL, 10);
     if (found.expire_ms < 0) found.expire_ms = 0;
     (void)snprintf(line, sizeof(line), "GET k%u", key);
-    reply = sim_call_on(sim, 0, 0, line);
+    reply = ask(user, line);
     if (reply[0] == '$' && reply[1] != '-') {
         size_t size = strtoull(reply + 1, NULL, 10);
 
@@ -416,7 +525,7 @@ check_groups(struct user *user, const struct found *found, uint32_t least)
         for (key = 0; key < KEYS; key++) {
             const struct version *version = version_at(user, key, at);
 
-            if (version->command != at || found[key].hash == 0 ||
+            if (version->command != at || found[key].hash <= ELEMENT_MEMBER ||
                 !is_version(user->world, &found[key], version)) {
                 continue;
             }
@@ -594,7 +703,14 @@ live(struct world *world, const struct sim_log *log)
     for (life = 0; life < LIVES; life++) {
         for (i = 0; i < world->user_count; i++)
             connect_user(&world->users[i]);
-        (void)sim_run_for(world->sim, roll(world, LIFE_MOST_MS));
+        if (world->has_collections) {
+            (void)sim_run_for(world->sim, roll(world, LIFE_MOST_MS / 3));
+            if (roll(world, 2) == 0)
+                sim_say(world->sim, 0, 1, "BGREWRITEAOF\r\n");
+        }
+        (void)sim_run_for(
+            world->sim,
+            roll(world, world->has_collections ? 400 : LIFE_MOST_MS));
         die(world, log->task_most_ms);
     }
 }
@@ -602,6 +718,8 @@ live(struct world *world, const struct sim_log *log)
 static bool
 run_seed(uint64_t seed, bool is_noisy, uint64_t *trace, struct totals *totals)
 {
+    /* inline, changing form, indirect, and two or three pieces */
+    static const uint32_t ballasts[] = {0, 300, 3000, 26000, 52000};
     struct rng dice = {seed};
     struct sim_log log = {
         .policy = (enum log_policy)rng_below(&dice, 3),
@@ -626,6 +744,12 @@ run_seed(uint64_t seed, bool is_noisy, uint64_t *trace, struct totals *totals)
     world->has_trouble = log.trouble_one_in > 0;
     world->is_noisy = is_noisy;
     world->user_count = 1 + (uint32_t)rng_below(&dice, CLIENTS_MAX);
+    world->has_collections = seed % 2 == 0;
+    world->ballast = ballasts[rng_below(&dice, ARRAY_LEN(ballasts))];
+    if (world->has_collections) {
+        world->user_count = 1 + world->user_count / 3;
+        sim_set_setting(world->sim, SETTING_AUTO_AOF_REWRITE_MIN_SIZE, "1");
+    }
     live(world, &log);
     *trace = sim_trace(world->sim);
     add_up(totals, world);

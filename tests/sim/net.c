@@ -584,6 +584,17 @@ sim_cut(struct sim *sim, uint32_t from, uint32_t to, bool cut)
 }
 
 void
+sim_unthrottle(struct sim *sim)
+{
+    uint32_t from, to;
+
+    for (from = 0; from < SIM_NODES_MAX; from++) {
+        for (to = 0; to < SIM_NODES_MAX; to++)
+            sim->net->bytes_per_ms[from][to] = FAST_BYTES_PER_MS;
+    }
+}
+
+void
 sim_slow(struct sim *sim, uint32_t from, uint32_t to, int64_t delay_ms)
 {
     sim->net->delay_ms[from][to] = delay_ms > 0 ? delay_ms : 1;

@@ -72,6 +72,31 @@ history_item(const struct history *history, enum family family, uint32_t key,
     return item->family == family && item->key == key ? item : NULL;
 }
 
+void
+history_print(const struct history *history, const char *wanted)
+{
+    static const char *const kinds[] = {"SET",    "DEL", "GET",
+                                        "EXISTS", "ADD", "APPEND"};
+    static const char *const outcomes[] = {"unknown", "done", "refused"};
+    uint32_t i;
+
+    for (i = 0; i < history->count; i++) {
+        const struct item *item = &history->items[i];
+        char name[16];
+
+        history_key(item->family, item->key, name);
+        if (strcmp(name, wanted) != 0) continue;
+        printf(
+            "%8lld .. %lld ms  client %u at node %u: %s %s v%llu %lld: %s "
+            "%d\n",
+            (long long)item->invoked_ms,
+            (long long)(item->replied_ms == INT64_MAX ? -1 : item->replied_ms),
+            item->client, item->node, kinds[item->kind], name,
+            (unsigned long long)item->value, (long long)item->amount,
+            outcomes[item->outcome], item->found);
+    }
+}
+
 static void
 note_value(struct history *history, struct item *item)
 {

@@ -88,6 +88,8 @@ void ring_clients_free(struct ring_clients *clients);
 uint32_t ring_clients_progress(struct ring_clients *clients);
 
 void history_deinit(struct history *history);
+/* Print all commands on one key. */
+void history_print(const struct history *history, const char *wanted);
 /* "r3": what a key is called. */
 void history_key(enum family family, uint32_t key, char out[16]);
 /* The value that a reply's text is, 0: it is none of ours. */

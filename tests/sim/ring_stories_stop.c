@@ -6,6 +6,7 @@
 #include "sim/inside.h"
 #include "sim/steady_load.h"
 #include "sim/story.h"
+#include "sim/types_client.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -114,6 +115,44 @@ restart_twenty_times(uint64_t seed)
 CASE(stop, twenty_restarts_fail_no_request)
 {
     never_fails(restart_twenty_times, 3);
+}
+
+static uint32_t
+restart_under_queue_load(uint64_t seed)
+{
+    uint32_t nodes = seed % 2 ? 3 : 5, failed, i;
+    struct sim *sim =
+        two_worker_ring(seed % 3 ? &SLOPPY : &STRICT, nodes, seed);
+    struct types_clients *load =
+        types_clients_new(&(struct types_config){.sim = sim,
+                                                 .seed = seed,
+                                                 .nodes = nodes,
+                                                 .clients = 6,
+                                                 .rules = {.is_safe = true},
+                                                 .has_conditionals = true,
+                                                 .has_only_queues = true});
+    struct verdict verdict = {0};
+
+    for (i = 0; i < 2 * nodes; i++) {
+        await_safe(sim, i % nodes);
+        stop(sim, i % nodes, 2000);
+        (void)sim_run_for(sim, (int64_t)rng_below(sim_rng(sim), 300));
+        sim_start(sim, i % nodes);
+    }
+    types_clients_stop(load);
+    is_equal(sim, nodes);
+    types_clients_check(load, &verdict);
+    if ((failed = verdict.count) > 0)
+        printf("%.*s", (int)verdict.text.used, verdict.text.data);
+    verdict_deinit(&verdict);
+    types_clients_free(load);
+    sim_free(sim);
+    return failed;
+}
+
+CASE(stop, restarts_under_queue_load_fail_no_request)
+{
+    never_fails(restart_under_queue_load, 4);
 }
 
 CASE(stop, a_restarted_node_waits_for_its_links_before_it_leads)

@@ -5,6 +5,7 @@
  *     tests/sim/ring_swarm --seed 17 --count 1 --watch r3  what befell a key
  *     tests/sim/ring_swarm --seed 17 --count 1 --log 1     nodes keep logs
  *     tests/sim/ring_swarm --seed 17 --count 1 --topology 1  members change
+ *     tests/sim/ring_swarm --seed 17 --count 1 --types 1   collections
  *
  * A run: the ring comes up; clients talk to it while faults come and go; all
  * is healed; the ring must become quiet; then everything is compared.
@@ -22,6 +23,8 @@
 #include "repair/held.h"
 #include "sim/churn.h"
 #include "sim/probes.h"
+#include "sim/ring_swarm_seeds.h"
+#include "sim/types_client.h"
 #include "support/scaled.h"
 
 #include <signal.h>
@@ -52,10 +55,12 @@ static bool with_lean;    /* a third owner keeps no values */
 
 static bool with_churn; /* members leave, are replaced and join again */
 static bool with_logs;  /* appendonly yes */
+static bool with_types; /* the clients use collections instead of strings */
 
 enum { /* of a run without --seed */
        QUORUM_SEEDS = SCALED(30, 5),
        CHURN_SEEDS = SCALED(30, 4),
+       TYPES_SEEDS = SCALED(16, 4),
        LOG_SEEDS = SCALED(30, 6),
        LEAN_SEEDS = SCALED(15, 3), /* likewise */
 };
@@ -71,6 +76,7 @@ struct plan {
     int64_t fault_ms;  /* how long there are faults */
     uint32_t fault_one_in;  /* steps */
     enum log_policy policy; /* of the logs */
+    bool has_flushes, has_evictions;
 };
 
 struct world {
@@ -79,6 +85,7 @@ struct world {
     struct rng dice; /* of the faults; not the world's */
     struct history history;
     struct ring_clients *clients;
+    struct types_clients *types; /* NULL: none in this run */
     struct check_versions *versions;
     struct probes *probes; /* NULL: none in this run */
     struct churn churn;
@@ -263,6 +270,11 @@ cut(struct world *world, struct totals *totals)
     uint32_t which = CUT_HALVES + (uint32_t)rng_below(&world->dice, 4);
 
     if (world->heal_ms != 0) return;
+    /* maps merge only where both sides have a quorum */
+    if (with_types && world->plan.nodes > 3 && b > 1) {
+        which = CUT_HALVES;
+        one = 1u << a | 1u << (a + b) % world->plan.nodes;
+    }
     if (which == CUT_ONE_WAY && a == b) return;
     if (which == CUT_PAIR && a == b) return;
     switch (which) {
@@ -271,6 +283,7 @@ cut(struct world *world, struct totals *totals)
             say(world, "bridged by", a);
             all &= ~(1u << a);
             one &= all;
+            types_clients_note_rivals(world->types);
         }
         say(world, "partition, one side is", one);
         sim_partition(world->sim, one, all & ~one);
@@ -288,6 +301,7 @@ cut(struct world *world, struct totals *totals)
         sim_cut(world->sim, a, b, true);
         break;
     }
+    if (which >= CUT_PAIR) types_clients_note_rivals(world->types);
     world->heal_ms =
         sim_now_ms(world->sim) + 200 + (int64_t)rng_below(&world->dice, 12000);
     totals->faults[which]++;
@@ -411,6 +425,7 @@ wait_quiet(struct world *world, int64_t most_ms, const char *what)
 
     while (sim_now_ms(world->sim) < until_ms) {
         if (check_is_quiet(world->sim, world->present, why) &&
+            types_clients_are_idle(world->types) &&
             (world->clients == NULL || ring_clients_are_idle(world->clients))) {
             return true;
         }
@@ -475,6 +490,7 @@ check_end(struct world *world)
     uint32_t family, key, node;
 
     check_equal(world);
+    types_clients_check(world->types, &world->verdict);
     check_limits(world->sim, &world->verdict);
     if (world->probes != NULL) probes_check(world->probes);
     check_history(&world->history, rules, &world->verdict);
@@ -522,9 +538,11 @@ start_probes(struct world *world, uint64_t seed, const struct sim_ring *ring)
         .seed = seed,
         .nodes = plan->nodes,
         .gap_ms = SKEW_MS,
-        .checks_order =
-            !plan->keeps_siblings && (plan->is_strict || !plan->has_jumps),
-        .checks_availability = ring->slow_links == 0,
+        .checks_order = !plan->has_flushes && !plan->has_evictions &&
+                        !plan->keeps_siblings &&
+                        (plan->is_strict || !plan->has_jumps),
+        .checks_availability = ring->slow_links == 0 && !with_churn &&
+                               !plan->has_evictions && !plan->has_flushes,
     });
 }
 
@@ -571,7 +589,7 @@ start_clients(struct world *world, uint32_t workers)
     struct ring_clients_config config = {
         .sim = world->sim,
         .history = &world->history,
-        .clients = world->plan.clients,
+        .clients = with_types ? 1 : world->plan.clients,
         .nodes = world->plan.nodes,
         .workers = workers,
         .keys = KEYS,
@@ -587,10 +605,36 @@ start_clients(struct world *world, uint32_t workers)
 
     if (config.families == 1u << LOCK) config.pipelines = 0;
     world->clients = ring_clients_new(&config);
+    if (with_types) ring_clients_stop(world->clients);
     world->rules = rules_of(&world->plan);
     world->versions = check_versions_new(world->sim, &world->history,
                                          &world->rules, world->plan.nodes);
     if (watched != NULL) check_versions_watch(world->versions, watched);
+}
+
+static void
+start_types(struct world *world, uint64_t seed, const struct sim_ring *ring)
+{
+    const struct plan *plan = &world->plan;
+    const struct check_rules *rules = &world->rules;
+
+    world->types = types_clients_new(&(struct types_config){
+        .sim = world->sim,
+        .seed = seed,
+        .nodes = plan->nodes,
+        .clients = plan->clients,
+        .rules = {.is_safe = rules->reads_are_fresh,
+                  .may_evict = plan->has_evictions,
+                  .slack_ms = plan->has_jumps && !plan->is_strict
+                                  ? INT64_MAX
+                                  : rules->slack_ms,
+                  .expiry_slack_ms = rules->expiry_slack_ms},
+        .has_conditionals = !plan->writes_alone,
+        .has_quorums = with_quorums,
+        .has_flushes = plan->has_flushes,
+        .allows_errors =
+            plan->has_faults || plan->has_evictions || ring->slow_links > 0,
+    });
 }
 
 static struct plan
@@ -646,32 +690,7 @@ set_lean(struct world *world)
     (void)sim_call(world->sim, 0, "KULA.PREFIX SET e n 2");
     (void)sim_call(world->sim, 0, "KULA.PREFIX SET l n 2");
     (void)sim_call(world->sim, 0, "KULA.PREFIX SET a n 2");
-}
-
-/* All that was said about one key. */
-static void
-print_history(const struct history *history, const char *wanted)
-{
-    static const char *const kinds[] = {"SET",    "DEL", "GET",
-                                        "EXISTS", "ADD", "APPEND"};
-    static const char *const outcomes[] = {"unknown", "done", "refused"};
-    uint32_t i;
-
-    for (i = 0; i < history->count; i++) {
-        const struct item *item = &history->items[i];
-        char name[16];
-
-        history_key(item->family, item->key, name);
-        if (strcmp(name, wanted) != 0) continue;
-        printf(
-            "%8lld .. %lld ms  client %u at node %u: %s %s v%llu %lld: %s "
-            "%d\n",
-            (long long)item->invoked_ms,
-            (long long)(item->replied_ms == INT64_MAX ? -1 : item->replied_ms),
-            item->client, item->node, kinds[item->kind], name,
-            (unsigned long long)item->value, (long long)item->amount,
-            outcomes[item->outcome], item->found);
-    }
+    if (with_types) (void)sim_call(world->sim, 0, "KULA.PREFIX SET k n 2");
 }
 
 static bool
@@ -690,6 +709,8 @@ run_seed(uint64_t seed, bool is_noisy, bool is_quiet, uint64_t *trace,
     world->plan = plan_of(dice);
     if (seed >= PROBES_FROM && world->plan.nodes == 3 && seed % 3 != 0)
         world->plan.nodes = 5;
+    if (with_types && world->plan.nodes == 3 && seed % 3 == 1)
+        world->plan.nodes = 5;
     if (with_churn) add_churn(&world->plan, dice);
     /* by the number, so that the others' dice fall as they did without */
     world->plan.keeps_siblings = seed % 8 == 3 && !with_quorums && !with_churn;
@@ -697,6 +718,10 @@ run_seed(uint64_t seed, bool is_noisy, bool is_quiet, uint64_t *trace,
         world->plan.keeps_siblings && !world->plan.is_strict;
     world->plan.policy = log.policy =
         seed % 4 == 1 ? LOG_SYNC_EVERYSEC : LOG_SYNC_ALWAYS;
+    world->plan.has_flushes = with_types && seed % 7 == 2;
+    world->plan.has_evictions = with_types && seed % 11 == 5 &&
+                                world->plan.has_rounds &&
+                                !world->plan.has_jumps;
     if (with_logs) config.log = &log;
     world->is_noisy = is_noisy;
     world->several = seed >= SEVERAL_FROM ? 4 : 0;
@@ -717,6 +742,7 @@ run_seed(uint64_t seed, bool is_noisy, bool is_quiet, uint64_t *trace,
     ring.repair_ms = world->plan.has_rounds ? 0 : NEVER_MS;
     config.nodes = world->plan.nodes;
     config.workers = rng_below(dice, 5) == 0 ? 2 : 1;
+    if (with_types) config.workers = 1 + (uint32_t)rng_below(dice, 3);
     config.delay_most_ms = (int64_t)rng_below(dice, 10);
     config.cut_one_in = (uint32_t)rng_below(dice, 4);
     totals->faults[SLOW_LINKS] += ring.slow_links > 0;
@@ -734,15 +760,19 @@ run_seed(uint64_t seed, bool is_noisy, bool is_quiet, uint64_t *trace,
                                   .lowers_replicas = world->plan.heals_itself};
     if (world->plan.heals_itself)
         sim_set_setting(world->sim, SETTING_REPLACE_AFTER, "5");
+    if (with_types) /* compact the logs all the time */
+        sim_set_setting(world->sim, SETTING_AUTO_AOF_REWRITE_MIN_SIZE, "1");
     if (is_noisy) sim_be_noisy(world->sim);
     if (wait_quiet(world, UP_MOST_MS, "start")) {
         if (with_quorums) set_prefixes(world);
         if (with_lean) set_lean(world);
         start_clients(world, config.workers);
+        if (with_types) start_types(world, seed, &ring);
         if (seed >= PROBES_FROM) start_probes(world, seed, &ring);
         run_faults(world, totals);
         (void)sim_run_for(world->sim, 2000);
         ring_clients_stop(world->clients);
+        types_clients_stop(world->types);
         /* what was queued on a slow link takes its time: 50 KB/s */
         if (wait_quiet(world,
                        ring.slow_links > 0 ? 5 * QUIET_MOST_MS : QUIET_MOST_MS,
@@ -758,7 +788,9 @@ run_seed(uint64_t seed, bool is_noisy, bool is_quiet, uint64_t *trace,
                world->plan.has_faults ? ", faults" : "", world->verdict.count,
                (int)world->verdict.text.used, world->verdict.text.data);
     }
-    if (watched != NULL) print_history(&world->history, watched);
+    if (watched != NULL) history_print(&world->history, watched);
+    if (watched != NULL) types_clients_print(world->types, watched);
+    types_clients_count(world->types, &world->history);
     totals->faults[REMOVED] += world->recycled;
     totals->commands += world->history.done;
     totals->refused += world->history.refused;
@@ -767,6 +799,7 @@ run_seed(uint64_t seed, bool is_noisy, bool is_quiet, uint64_t *trace,
     totals->simulated_ms += sim_now_ms(world->sim);
     *trace = sim_trace(world->sim);
     probes_free(world->probes);
+    types_clients_free(world->types);
     ring_clients_free(world->clients);
     check_versions_free(world->versions);
     sim_free(world->sim);
@@ -795,14 +828,49 @@ option(int argc, char **argv, const char *name, uint64_t otherwise)
     return text != NULL ? strtoull(text, NULL, 10) : otherwise;
 }
 
+/* The options that change what a seed does. */
+enum { QUORUMS = 1, LOG = 2, LEAN = 4, TOPOLOGY = 8, TYPES = 16 };
+
+static const struct {
+    const char *name;
+    bool *is_on;
+} switches[] = {{"--quorums", &with_quorums},
+                {"--log", &with_logs},
+                {"--lean", &with_lean},
+                {"--topology", &with_churn},
+                {"--types", &with_types}};
+
+static uint32_t
+options_of(int argc, char **argv)
+{
+    uint32_t options = 0, i;
+
+    for (i = 0; i < ARRAY_LEN(switches); i++)
+        options |= (uint32_t)(option(argc, argv, switches[i].name, 0) != 0)
+                   << i;
+    return options;
+}
+
 /* The seed under way, for a run that ends by a signal. */
 static uint64_t running;
 
 static void
+print_replay(void)
+{
+    uint32_t i;
+
+    printf("replay: tests/sim/ring_swarm --seed %llu --count 1",
+           (unsigned long long)running);
+    for (i = 0; i < ARRAY_LEN(switches); i++) {
+        if (*switches[i].is_on) printf(" %s 1", switches[i].name);
+    }
+    printf("\n");
+}
+
+static void
 on_signal(int number)
 {
-    (void)printf("replay: tests/sim/ring_swarm --seed %llu --count 1\n",
-                 (unsigned long long)running);
+    print_replay();
     (void)fflush(stdout);
     (void)signal(number, SIG_DFL);
     (void)raise(number);
@@ -827,27 +895,11 @@ print_totals(const struct totals *totals, uint64_t seeds, double seconds)
            (double)totals->simulated_ms / 3.6e6);
 }
 
-/* Each has shown a fault that is mended since. */
-static const uint64_t once_failed[] = {
-    80,       597,       602,       800,      833,      1037,     1075,
-    1078,     1473,      1614,      1833,     1887,     4947,     4995,
-    12379,    33284,     50501,     41750,    62582,    63634,    71532,
-    100006,   100402,    100425,    200200,   200898,   501397,   1001354,
-    2000732,  2006926,   4000087,   4005758,  32000164, 61007683, 63004930,
-    65000547, 100001984, 100001010, 100004766};
-
-/* The same with --quorums 1. */
-static const uint64_t once_failed_own[] = {12955};
-
-/* The same with --log 1. */
-static const uint64_t once_failed_log[] = {
-    1126, 1787, 72500206, 73500606, 74000419, 9100629, 9101762};
-
 /* Seeds of one run, in this order. */
 struct span {
     const uint64_t *seeds; /* NULL: those from `from` on */
     uint64_t from, count;
-    bool has_quorums, has_logs, is_lean, has_churn;
+    uint32_t options;
 };
 
 /* Every tenth seed twice: both runs are the same. */
@@ -867,12 +919,7 @@ check_seed(uint64_t seed, bool is_noisy, struct totals *totals)
         printf("blocks still allocated\n");
         is_ok = false;
     }
-    if (!is_ok) {
-        printf("replay: tests/sim/ring_swarm --seed %llu --count 1%s%s%s%s\n",
-               (unsigned long long)seed, with_quorums ? " --quorums 1" : "",
-               with_logs ? " --log 1" : "", with_lean ? " --lean 1" : "",
-               with_churn ? " --topology 1" : "");
-    }
+    if (!is_ok) print_replay();
     (void)fflush(stdout);
     return is_ok;
 }
@@ -885,28 +932,25 @@ main(int argc, char **argv)
     uint64_t most = option(argc, argv, "--failures", 10);
     bool is_noisy = option(argc, argv, "--noisy", 0) != 0;
     bool is_all = option_text(argc, argv, "--seed") == NULL;
-    bool has_quorums = option(argc, argv, "--quorums", 0) != 0;
-    bool has_logs = option(argc, argv, "--log", 0) != 0;
-    bool is_lean = option(argc, argv, "--lean", 0) != 0;
-    bool has_churn = option(argc, argv, "--topology", 0) != 0;
     bool has_once_failed = is_all && SCALED(true, false);
-    struct span spans[] = {
-        {once_failed, 0, has_once_failed ? ARRAY_LEN(once_failed) : 0, false,
-         false, false, false},
+    const struct span chosen = {NULL, seed, count, options_of(argc, argv)};
+    const struct span spans[] = {
+        {once_failed, 0, has_once_failed ? ARRAY_LEN(once_failed) : 0, 0},
         {once_failed_own, 0, has_once_failed ? ARRAY_LEN(once_failed_own) : 0,
-         true, false, false, false},
+         QUORUMS},
         {once_failed_log, 0, has_once_failed ? ARRAY_LEN(once_failed_log) : 0,
-         false, true, false, false},
-        {NULL, SEVERAL_FROM, is_all ? SEVERAL_SEEDS : 0, false, false, false,
-         false},
-        {NULL, PROBES_FROM, is_all ? PROBE_SEEDS : 0, false, false, false,
-         false},
-        {NULL, seed, count, has_quorums, has_logs, is_lean, has_churn},
-        {NULL, seed + count, is_all ? QUORUM_SEEDS : 0, true, false, false,
-         false},
-        {NULL, seed, is_all ? LOG_SEEDS : 0, false, true, false, false},
-        {NULL, seed, is_all ? LEAN_SEEDS : 0, false, false, true, false},
-        {NULL, seed, is_all ? CHURN_SEEDS : 0, false, false, false, true},
+         LOG},
+        {once_failed_types, 0,
+         has_once_failed ? ARRAY_LEN(once_failed_types) : 0, TYPES},
+        {NULL, SEVERAL_FROM, is_all ? SEVERAL_SEEDS : 0, 0},
+        {NULL, PROBES_FROM, is_all ? PROBE_SEEDS : 0, 0},
+        chosen,
+        {NULL, seed + count, is_all ? QUORUM_SEEDS : 0, QUORUMS},
+        {NULL, seed, is_all ? LOG_SEEDS : 0, LOG},
+        {NULL, seed, is_all ? LEAN_SEEDS : 0, LEAN},
+        {NULL, seed, is_all ? CHURN_SEEDS : 0, TOPOLOGY},
+        {NULL, seed, is_all ? TYPES_SEEDS : 0, TYPES},
+        {NULL, PROBES_FROM, is_all ? TYPES_SEEDS / 2 : 0, TYPES | LOG},
     };
     uint64_t passed = 0, failed = 0;
     struct totals totals = {0};
@@ -921,10 +965,8 @@ main(int argc, char **argv)
         const struct span *span = &spans[k];
         bool is_halved = is_all && span->seeds == NULL && !is_full_run();
 
-        with_quorums = span->has_quorums;
-        with_churn = span->has_churn;
-        with_lean = span->is_lean;
-        with_logs = span->has_logs;
+        for (i = 0; i < ARRAY_LEN(switches); i++)
+            *switches[i].is_on = span->options >> i & 1;
         for (i = 0; i < span->count >> is_halved && failed < most; i++) {
             bool is_ok = check_seed(span->seeds != NULL ? span->seeds[i]
                                                         : span->from + i,

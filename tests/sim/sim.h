@@ -154,6 +154,8 @@ void sim_cut(struct sim *sim, uint32_t from, uint32_t to, bool is_cut);
 bool sim_is_cut(const struct sim *sim, uint32_t from, uint32_t to);
 /* What goes from one node to another takes so long, and half of it on top. */
 void sim_slow(struct sim *sim, uint32_t from, uint32_t to, int64_t delay_ms);
+/* Give all links full bandwidth. */
+void sim_unthrottle(struct sim *sim);
 /* Both ways between two sets of nodes (bit i: node i). */
 void sim_partition(struct sim *sim, uint32_t one, uint32_t other);
 void sim_heal(struct sim *sim); /* all links; pauses and crashes stay */

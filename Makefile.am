@@ -34,18 +34,18 @@ DEFS =
 AM_CPPFLAGS = -I$(top_srcdir)/src $(KULA_DEFINES) \
 	-DKULA_VERSION='"$(PACKAGE_VERSION)"' \
 	$(XXHASH_CFLAGS) $(LZ4_CFLAGS) $(JEMALLOC_CFLAGS) $(LIBURING_CFLAGS) \
-	$(CRYPTO_CFLAGS) $(LUA_CFLAGS) \
+	$(CRYPTO_CFLAGS) $(LUA_CFLAGS) $(LZF_CFLAGS) \
 	$(WARN_STRICT) $(LTO_FLAGS)
 AM_CFLAGS = $(KULA_BASE_CFLAGS)
 AM_LDFLAGS = $(KULA_LDFLAGS) $(NO_LTO_FLAGS)
 KULA_LIBS = src/libkulaos.a src/libkula.a $(LIBURING_LIBS) $(LZ4_LIBS) \
-	$(JEMALLOC_LIBS) $(CRYPTO_LIBS) $(LUA_LIBS) -lm
+	$(JEMALLOC_LIBS) $(CRYPTO_LIBS) $(LUA_LIBS) $(LZF_LIBS) -lm
 LDADD = $(KULA_LIBS)
 
 TEST_CPPFLAGS = -I$(top_srcdir)/src -I$(top_srcdir)/tests $(KULA_DEFINES) \
 	-DKULA_VERSION='"$(PACKAGE_VERSION)"' \
 	$(XXHASH_CFLAGS) $(LZ4_CFLAGS) $(JEMALLOC_CFLAGS) $(LIBURING_CFLAGS) \
-	$(CRYPTO_CFLAGS) $(LUA_CFLAGS) \
+	$(CRYPTO_CFLAGS) $(LUA_CFLAGS) $(LZF_CFLAGS) \
 	$(CRITERION_CFLAGS) $(HIREDIS_CFLAGS) $(WARN_TEST)
 TEST_LDADD = $(KULA_LIBS) $(CRITERION_LIBS) $(HIREDIS_LIBS)
 # For programs of tests/ without Criterion.
@@ -81,6 +81,7 @@ include src/bus/local.mk
 include src/log/local.mk
 include src/object/local.mk
 include src/types/local.mk
+include src/rdb/local.mk
 include src/store/local.mk
 include src/persist/local.mk
 include src/txn/local.mk
@@ -106,6 +107,7 @@ include tests/unit/bus/local.mk
 include tests/unit/log/local.mk
 include tests/unit/object/local.mk
 include tests/unit/types/local.mk
+include tests/unit/rdb/local.mk
 include tests/unit/store/local.mk
 include tests/unit/persist/local.mk
 include tests/unit/pubsub/local.mk

@@ -111,6 +111,7 @@ AS_IF([test "x$enable_checked" = xyes],
 dnl ---- libraries (deps/table has the same least versions) -----------------
 PKG_CHECK_MODULES([XXHASH], [libxxhash >= 0.8.0])
 PKG_CHECK_MODULES([LZ4], [liblz4 >= 1.9.0])
+PKG_CHECK_MODULES([LZF], [liblzf >= 3.6])
 PKG_CHECK_MODULES([CRYPTO], [libcrypto >= 3.0])
 PKG_CHECK_MODULES([LUA],
   [lua5.1 >= 5.1.5 lua5.1-cjson >= 2.1.0 lua5.1-bitop >= 1.0.2])

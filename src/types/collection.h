@@ -24,6 +24,8 @@
 
 struct collection;
 
+#define FIELD_EXPIRY_MAX_MS ((INT64_C(1) << 46) - 1)
+
 /* The bytes of a returned element are valid until its collection changes.
  * Those of an argument must not point into the collection being changed. */
 struct element {

@@ -141,6 +141,22 @@ tests_fuzz_fuzz_gossip_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_gossip_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
+check_PROGRAMS += tests/fuzz/replay_rdb
+tests_fuzz_replay_rdb_SOURCES = \
+	tests/fuzz/fuzz_rdb.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_rdb_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_rdb_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/rdb
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_rdb
+tests_fuzz_fuzz_rdb_SOURCES = tests/fuzz/fuzz_rdb.c
+tests_fuzz_fuzz_rdb_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_rdb_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_rdb_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
 check_PROGRAMS += tests/fuzz/replay_hll
 tests_fuzz_replay_hll_SOURCES = \
 	tests/fuzz/fuzz_hll.c \

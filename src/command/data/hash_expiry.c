@@ -7,8 +7,6 @@
 #include "command/data.h"
 #include "command/data/elements.h"
 
-#define EXPIRY_MAX_MS ((INT64_C(1) << 46) - 1)
-
 enum field_status {
     FIELD_MISSING = -2,
     FIELD_PERSISTENT = -1,
@@ -31,7 +29,7 @@ expiry_arg(struct cmd_call *call, uint32_t at, enum data_expiry kind,
     if (!cmd_int_arg(call, at, &value)) return false;
     if (value < 0)
         return arguments_fail(call, "ERR invalid expire time, must be >= 0");
-    if (value > (EXPIRY_MAX_MS - base_ms) / unit_ms) {
+    if (value > (FIELD_EXPIRY_MAX_MS - base_ms) / unit_ms) {
         data_bad_expire_time(call);
         return false;
     }

@@ -1,0 +1,208 @@
+/*
+ * Encodings that no current server writes, damage, and lack of memory. The
+ * files of real servers are read in tests/system/test_migration.py.
+ */
+#include "rdb/crc64.h"
+#include "rdb/format.h"
+#include "rdb/reader.h"
+#include "rdb/writer.h"
+#include "support/case.h"
+#include "support/fault.h"
+
+#include <inttypes.h>
+
+static bool
+describe(void *context, const struct rdb_item *item)
+{
+    const struct element *element = &item->element;
+    struct buf *out = context;
+
+    if (item->kind == RDB_KEY) {
+        buf_must_printf(out, "%s %" PRIu64 "/%.*s@%" PRId64 ":",
+                        value_type_name(item->key.type), item->key.db,
+                        (int)item->key.name.size, item->key.name.data,
+                        item->key.expire_ms);
+    } else if (item->kind == RDB_STRING) {
+        buf_must_add(out, item->text.data, item->text.size);
+    } else if (item->kind == RDB_ELEMENT) {
+        buf_must_add(out, element->name.data, element->name.size);
+        buf_must_add(out, "=", 1);
+        buf_must_add(out, element->value.data, element->value.size);
+        if (element->score != 0) buf_must_printf(out, "%g", element->score);
+        buf_must_add(out, ",", 1);
+    } else if (item->kind == RDB_SKIPPED) {
+        buf_must_printf(out, "(%s)", item->skipped.what);
+    }
+    return true;
+}
+
+/* `expected` describes the items, followed by the error if there is one. */
+static void
+check_file(struct bytes file, const char *expected)
+{
+    struct rdb_input input = rdb_input_of_bytes(file);
+    struct buf text = {0};
+
+    (void)rdb_read_whole_file(&input, describe, &text);
+    buf_must_add(&text, input.error, strlen(input.error) + 1);
+    cr_assert_str_eq(text.data, expected);
+    buf_deinit(&text);
+}
+
+#define CHECK_RECORDS(header, records, expected)                               \
+    check_file(BYTES_LIT(header records "\xff\0\0\0\0\0\0\0\0"), expected)
+
+CASE(rdb, the_checksum_has_its_check_value)
+{
+    uint64_t crc = crc64_update(0, BYTES_LIT("1234"));
+
+    cr_assert(crc64_update(crc, BYTES_LIT("56789")) == 0xe9c6d914c4b8d9ca);
+}
+
+/* clang-format off */
+CASE(rdb, old_encodings_are_read)
+{
+    check_file(BYTES_LIT("REDIS0004" "\xfe\2" "\xfd\5\0\0\0" "\0\1k\1v" "\xff"),
+               "string 2/k@5000:v");
+    CHECK_RECORDS("REDIS0006", "\3\1z\3" "\1a\3" "1.5" "\1b\xfe" "\1c\xff",
+                  "zset 0/z@0:a=1.5,b=inf,c=-inf,");
+    CHECK_RECORDS("REDIS0006", "\x09\1h\x0a" "\1" "\1f" "\2\2" "vv??" "\xff",
+                  "hash 0/h@0:f=vv,");
+    CHECK_RECORDS("REDIS0006",
+                  "\x0a\1l\x14" "\x14\0\0\0\0\0\0\0\2\0" "\0\1a"
+                  "\xfe\3\0\0\0\xf3" "\xff",
+                  "list 0/l@0:=a,=2,");
+}
+
+CASE(rdb, metadata_is_skipped_in_both_dialects)
+{
+    CHECK_RECORDS("REDIS0013",
+                  "\xf4\1\2\3" "\xf8\x40\xff" "\xf3\1meta\5\1x\2\7\0" "\0\1k\1v",
+                  "string 0/k@0:v");
+    CHECK_RECORDS("VALKEY080", "\xf3\3job\1\0\5" "\0\1k\1v", "string 0/k@0:v");
+    CHECK_RECORDS("REDIS0009",
+                  "\xf7\x81\x45\xe2\x52\x38\xdf\x91\x2c\3"
+                  "\2\1" "\3...." "\4........" "\0",
+                  "(unsupported module type ReJSON-RL)");
+    CHECK_RECORDS("VALKEY080", "\x18\1k",
+                  "at offset 10: unknown type 24 in RDB version 80");
+    CHECK_RECORDS("REDIS0012", "\x16\1k",
+                  "at offset 10: unknown type 22 in RDB version 12");
+}
+
+/* Redis and Valkey may disagree on the width at 2^14 - 1. */
+CASE(rdb, a_backward_length_may_be_padded)
+{
+    CHECK_RECORDS("REDIS0011", "\x14\1s\x0b" "\x0b\0\0\0\1\0" "\x81q\0\x82" "\xff",
+                  "set 0/s@0:q=,");
+    CHECK_RECORDS("REDIS0011", "\x14\1s\x0a" "\x0a\0\0\0\1\0" "\x81q\3" "\xff",
+                  "set 0/s@0:at offset 23: invalid listpack");
+}
+/* clang-format on */
+
+/* A stream with two nodes, and a group whose consumers own entries in turn. */
+static bool
+write_stream(struct rdb_writer *writer)
+{
+    const struct bytes words[] = {BYTES_LIT("field"),
+                                  BYTES_LIT("a value that repeats")};
+    bool is_ok = rdb_writer_add(
+        writer, &(struct rdb_item){.kind = RDB_KEY, .key.type = TYPE_STREAM});
+    uint64_t i;
+
+    for (i = 1; i <= 110; i++)
+        is_ok &= rdb_writer_add(
+            writer, &(struct rdb_item){.kind = RDB_ENTRY,
+                                       .entry = {{i, 110 - i}, {words, 2}}});
+    is_ok &= rdb_writer_add(
+        writer, &(struct rdb_item){.kind = RDB_GROUP, .group.name = words[0]});
+    for (i = 0; i < 2; i++) {
+        is_ok &= rdb_writer_add(writer,
+                                &(struct rdb_item){.kind = RDB_CONSUMER,
+                                                   .consumer.name = words[i]});
+        is_ok &= rdb_writer_add(
+            writer,
+            &(struct rdb_item){.kind = RDB_PENDING, .pending.id = {2 - i, 0}});
+    }
+    return rdb_writer_add(writer, &(struct rdb_item){.kind = RDB_KEY_END}) &&
+           is_ok;
+}
+
+static bool
+count_item(void *context, const struct rdb_item *item)
+{
+    (void)item;
+    (*(uint32_t *)context)++;
+    return true;
+}
+
+static struct buf
+make_file(void)
+{
+    struct rdb_writer writer = {.body.compresses = true};
+    struct rdb_output file = {0};
+
+    cr_assert(write_stream(&writer));
+    rdb_output_header(&file, writer.version);
+    rdb_output_little(&file, writer.type, 1);
+    rdb_output_string(&file, BYTES_LIT("key"));
+    rdb_writer_head(&writer, true, &file);
+    rdb_output_move(&file, &writer.body);
+    rdb_output_little(&file, RDB_OPCODE_END, 1);
+    rdb_output_little(&file, crc64_update(0, buf_bytes(&file.buf)), 8);
+    rdb_writer_deinit(&writer);
+    return file.buf;
+}
+
+static struct rdb_input
+read_file(struct bytes file)
+{
+    struct rdb_input input = rdb_input_of_bytes(file);
+    uint32_t count = 0;
+
+    if (rdb_read_whole_file(&input, count_item, &count))
+        cr_assert(count == 2 + 110 + 1 + 5);
+    return input;
+}
+
+CASE(rdb, every_truncation_and_changed_byte_is_found)
+{
+    struct buf file = make_file();
+    size_t at;
+
+    cr_assert(read_file(buf_bytes(&file)).status == RDB_OK);
+    for (at = 0; at < file.used; at++) {
+        struct rdb_input input = read_file(bytes_of(file.data, at));
+
+        cr_assert(input.status == RDB_TRUNCATED &&
+                  rdb_input_offset(&input) == at);
+        file.data[at] ^= 0x10;
+        cr_assert(read_file(buf_bytes(&file)).status != RDB_OK, "byte %zu", at);
+        file.data[at] ^= 0x10;
+    }
+    buf_deinit(&file);
+}
+
+CASE(rdb, lack_of_memory_is_reported)
+{
+    struct buf file = make_file();
+    bool has_failed = true;
+    uint64_t n;
+
+    for (n = 1; has_failed; n++) {
+        struct rdb_writer writer = {0};
+        bool is_written;
+        enum rdb_status status;
+
+        fault_begin(n);
+        is_written =
+            write_stream(&writer) && rdb_writer_payload(&writer).size > 0;
+        has_failed = fault_end();
+        cr_assert(is_written == !has_failed);
+        rdb_writer_deinit(&writer);
+        fault_begin(n);
+        status = read_file(buf_bytes(&file)).status;
+        cr_assert(status == (fault_end() ? RDB_NO_MEMORY : RDB_OK));
+    }
+    buf_deinit(&file);
+}

@@ -450,6 +450,7 @@ keep_only(struct grammar *grammar, const char *name)
 static const char *const families[] = {
     "bitmap",
     "connection",
+    "dump",
     "expire",
     "geo",
     "hash",

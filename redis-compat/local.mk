@@ -40,6 +40,7 @@ EXTRA_DIST += redis-compat/README redis-compat/DIFFERENCES \
 	redis-compat/grammar/script.txt \
 	redis-compat/grammar/server.txt redis-compat/grammar/string.txt \
 	redis-compat/grammar/hyperloglog.txt \
+	redis-compat/grammar/dump.txt \
 	redis-compat/grammar/geo.txt \
 	redis-compat/grammar/hash.txt \
 	redis-compat/grammar/hash-expiry.txt \

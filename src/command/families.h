@@ -20,6 +20,7 @@ extern const struct cmd_spec cmd_stream_info_table[];
 extern const struct cmd_spec cmd_attempt_table[];
 extern const struct cmd_spec cmd_keys_table[];
 extern const struct cmd_spec cmd_algebra_table[];
+extern const struct cmd_spec cmd_dump_table[];
 extern const struct cmd_spec cmd_geo_table[];
 extern const struct cmd_spec cmd_geo_search_table[];
 extern const struct cmd_spec cmd_hash_table[];

@@ -29,6 +29,7 @@ src_libkula_a_SOURCES += \
 	src/command/data/algebra.c \
 	src/command/data/arguments.c \
 	src/command/data/arguments.h \
+	src/command/data/dump.c \
 	src/command/data/elements.c \
 	src/command/data/elements.h \
 	src/command/data/geo.c \

@@ -42,7 +42,7 @@ static const struct cmd_spec *const families[] = {
     cmd_expire_table,         cmd_multi_table,        cmd_connection_table,
     cmd_server_table,         cmd_cluster_table,      cmd_introspect_table,
     cmd_kula_table,           cmd_kula_control_table, cmd_script_table,
-    cmd_branch_table,
+    cmd_branch_table,         cmd_dump_table,
 };
 
 static struct {

@@ -7,9 +7,13 @@
 
 #include "base/glob.h"
 #include "command/admin.h"
+#include "command/data.h"
+#include "rdb/format.h"
+#include "rdb/output.h"
+#include "rdb/reader.h"
 #include "script/busy.h"
-#include "script/dump.h"
 #include "script/run.h"
+#include "script/scripts.h"
 
 static const struct function_index *
 index_of(const struct cmd_call *call)
@@ -245,28 +249,55 @@ fcall_load(struct cmd_call *call)
     loading_deinit(&loading);
 }
 
-static bool
-add_dumped(struct loading *loading, struct wire_reader *reader)
+bool
+fcall_preload(struct cmd_env *env, struct bytes source, struct reply *error)
 {
-    struct buf source = {0};
+    struct client client = {0};
+    struct cmd_call call = {.env = env,
+                            .client = &client,
+                            .spec = cmd_find_name(BYTES_LIT("function|load")),
+                            .reply = error,
+                            .wall_ms = env->wall_ms};
+    struct loading loading = {.call = &call, .policy = REPLACE};
+    bool is_loaded =
+        add_library(&loading, source) && check_change(&loading) &&
+        catalog_merge(catalog_of(&call), buf_bytes(&loading.change));
+
+    loading_deinit(&loading);
+    return is_loaded;
+}
+
+/* The payload is Redis's: each library's opcode and source. */
+static bool
+add_dumped(struct loading *loading, struct rdb_input *input)
+{
+    struct buf room = {0};
     bool is_valid = true;
 
     /* check_change() refuses what is too large. */
     while (is_valid && loading->change.used <= CATALOG_BYTES_MAX &&
-           dump_next(reader, &source))
-        is_valid = add_library(loading, buf_bytes(&source));
-    buf_deinit(&source);
-    if (reader->is_bad)
+           !rdb_input_is_at_end(input)) {
+        uint64_t opcode = rdb_input_little(input, 1);
+        struct bytes source = rdb_input_string(input, &room);
+
+        is_valid = rdb_input_require(input,
+                                     opcode == RDB_OPCODE_LIBRARY &&
+                                         source.size <= SOURCE_BYTES_MAX,
+                                     "library") &&
+                   add_library(loading, source);
+    }
+    buf_deinit(&room);
+    if (!rdb_input_is_ok(input))
         reply_error(loading->call->reply,
                     "ERR the payload is not a list of function libraries");
-    return is_valid && !reader->is_bad;
+    return is_valid;
 }
 
 void
 fcall_restore(struct cmd_call *call)
 {
     struct loading loading = {.call = call, .policy = APPEND};
-    struct wire_reader reader;
+    struct rdb_input input;
 
     if (call->arg_count > 4) {
         admin_usage_error(call);
@@ -281,7 +312,7 @@ fcall_restore(struct cmd_call *call)
             return;
         }
     }
-    if (!dump_open(call->args[2], &reader)) {
+    if (!rdb_open_payload(&input, call->args[2])) {
         reply_error(call->reply,
                     "ERR DUMP payload version or checksum are wrong");
         return;
@@ -289,7 +320,7 @@ fcall_restore(struct cmd_call *call)
     if (loading.policy == FLUSH)
         catalog_delete(catalog_of(call), &loading.change, CATALOG_FUNCTIONS,
                        BYTES_LIT(""), call->wall_ms);
-    if (add_dumped(&loading, &reader) && check_change(&loading)) {
+    if (add_dumped(&loading, &input) && check_change(&loading)) {
         reply_ok(call->reply);
         publish(call, &loading.change);
     }
@@ -302,16 +333,22 @@ void
 fcall_dump(struct cmd_call *call)
 {
     const struct function_index *index = index_of(call);
-    struct buf payload = {0};
+    struct rdb_output payload = {0};
     struct wire_reader reader;
     size_t i;
 
-    for (i = 0; i < index->library_count; i++)
-        dump_put_library(&payload,
-                         functions_open(index->libraries[i]->value, &reader));
-    dump_finish(&payload);
-    reply_bulk(call->reply, buf_bytes(&payload));
-    buf_deinit(&payload);
+    for (i = 0; i < index->library_count; i++) {
+        rdb_output_little(&payload, RDB_OPCODE_LIBRARY, 1);
+        rdb_output_string(&payload,
+                          functions_open(index->libraries[i]->value, &reader));
+    }
+    rdb_output_footer(&payload, RDB_VERSION_REDIS_7_0);
+    if (payload.has_failed) {
+        data_no_memory(call);
+    } else {
+        reply_bulk(call->reply, buf_bytes(&payload.buf));
+    }
+    buf_deinit(&payload.buf);
 }
 
 static void

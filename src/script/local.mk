@@ -6,8 +6,6 @@ src_libkula_a_SOURCES += \
 	src/script/cache.h \
 	src/script/convert.c \
 	src/script/convert.h \
-	src/script/dump.c \
-	src/script/dump.h \
 	src/script/eval.c \
 	src/script/fcall.c \
 	src/script/functions.c \

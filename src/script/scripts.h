@@ -14,4 +14,9 @@ void scripts_deinit(struct cmd_shared *shared);
 /* Call on each worker with every tick. */
 void scripts_tick(const struct cmd_env *env);
 
+/* Load a library before the workers run, as FUNCTION LOAD REPLACE would. On
+ * failure, `error` gets the error reply. The caller saves the catalog. */
+bool fcall_preload(struct cmd_env *env, struct bytes source,
+                   struct reply *error);
+
 #endif

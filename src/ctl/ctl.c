@@ -101,11 +101,12 @@ static const char options_text[] =
     "  --help, --version\n"
     "NODE is a node number, a node-name or HOST:PORT.\n"
     "To add a node, start kula-server with ring-seeds and an empty dir.\n"
-    "Environment: KULA_URL (as -u), REDISCLI_AUTH (password), NO_COLOR\n"
+    "Environment: KULA_URL (as -u), REDISCLI_AUTH (password), NO_COLOR,\n"
+    "  KULA_SOURCE_AUTH (password of the Redis in import and compare)\n"
     "Exit codes: 0 success, 1 not healthy or check failed, 2 usage, 3 cannot\n"
     "  connect, 4 authentication failed, 5 timed out, or only some nodes\n"
-    "  answered, 6 cannot read a file, 7 a log is damaged, 8 change refused,\n"
-    "  9 change cancelled, 130 ended by Ctrl-C\n";
+    "  answered, 6 cannot read or write a file, 7 a log or RDB file is\n"
+    "  damaged, 8 change refused, 9 change cancelled, 130 ended by Ctrl-C\n";
 
 static void
 put_help(struct buf *out)

@@ -17,8 +17,8 @@ enum ctl_exit {
     CTL_NO_CONNECTION = 3,
     CTL_NO_AUTH = 4,
     CTL_TIMED_OUT = 5, /* or only some of the nodes answered */
-    CTL_NO_FILE = 6,   /* a file can't be read */
-    CTL_DAMAGED = 7,   /* a log is */
+    CTL_NO_FILE = 6,   /* a file can't be read or written */
+    CTL_DAMAGED = 7,   /* a log or RDB file is */
     CTL_REFUSED = 8,   /* the ring refused a change */
     CTL_CANCELLED = 9, /* a change was cancelled during --wait */
     CTL_INTERRUPTED = 130,
@@ -46,6 +46,7 @@ struct ctl {
     bool wants_keys;    /* log check: list them */
     bool is_wait_plain; /* --wait had no value */
     bool is_confirmed, is_dry_run, is_forced, is_autoscale;
+    bool is_following, is_for_valkey;
     bool is_json, has_color;
 };
 
@@ -98,6 +99,13 @@ struct ctl {
       safe_to_stop_run, "Check that the ring can do without a node.")          \
     X(UPGRADE, "upgrade", "status | finalize [--yes] [--dry-run] [--force]",   \
       upgrade_run, "Show or raise the ring's feature level.")                  \
+    X(IMPORT, "import",                                                        \
+      "FILE | - | URL [--follow] [--yes] [--dry-run] [--wait[=SECONDS]]",      \
+      import_run, "Load an RDB file, or copy a running Redis.")                \
+    X(EXPORT, "export", "FILE [--valkey] [--wait[=SECONDS]]", export_run,      \
+      "Write all keys to an RDB file.")                                        \
+    X(COMPARE, "compare", "URL [--wait[=SECONDS]]", compare_run,               \
+      "Check that a Redis server has the same keys as the ring.")              \
     X(LOG, "log", "check [--keys] FILE|DIR ...", log_run,                      \
       "Check a commit log for damage. Needs no server.")                       \
     X(DEMO, "demo", "[N] [--port PORT] [--autoscale]", demo_run,               \
@@ -133,6 +141,10 @@ void ctl_print(struct buf *text);
 /* options.c: from the command line and the environment. CTL_OK (verb NULL: all
  * was said already), or CTL_USAGE and the reason is told. */
 int options_read(struct ctl *ctl, int argc, char **argv);
+/* The options for the Redis server at `url`, with its own credentials. Returns
+ * false if the URL is invalid. options_deinit follows in any case. */
+bool options_of_source(struct ctl *source, const struct ctl *ctl,
+                       const char *url);
 void options_deinit(struct ctl *ctl);
 
 #endif

@@ -2,6 +2,7 @@ if HAVE_HIREDIS
 bin_PROGRAMS += src/kula-ctl
 src_kula_ctl_SOURCES = \
 	src/ctl/change.c \
+	src/ctl/compare.c \
 	src/ctl/config.c \
 	src/ctl/config.h \
 	src/ctl/config_change.c \
@@ -13,26 +14,54 @@ src_kula_ctl_SOURCES = \
 	src/ctl/disk.c \
 	src/ctl/events.c \
 	src/ctl/events.h \
+	src/ctl/export.c \
+	src/ctl/failure.c \
+	src/ctl/failure.h \
+	src/ctl/fetch.c \
+	src/ctl/fetch.h \
+	src/ctl/follow.c \
 	src/ctl/gather.c \
 	src/ctl/gather.h \
+	src/ctl/import.c \
+	src/ctl/import.h \
 	src/ctl/jobs.c \
 	src/ctl/json.c \
 	src/ctl/json.h \
+	src/ctl/key_list.c \
+	src/ctl/key_list.h \
+	src/ctl/loader.c \
+	src/ctl/loader.h \
 	src/ctl/log_check.c \
 	src/ctl/maintenance.c \
+	src/ctl/meter.c \
+	src/ctl/meter.h \
 	src/ctl/nodes.c \
 	src/ctl/options.c \
 	src/ctl/peer.c \
 	src/ctl/peer.h \
+	src/ctl/pipeline.c \
+	src/ctl/pipeline.h \
 	src/ctl/prefixes.c \
 	src/ctl/progress.c \
 	src/ctl/progress.h \
+	src/ctl/psync.c \
+	src/ctl/psync.h \
+	src/ctl/recopy.c \
+	src/ctl/recopy.h \
+	src/ctl/replay.c \
+	src/ctl/replay.h \
 	src/ctl/ring.c \
 	src/ctl/segment.c \
 	src/ctl/segment.h \
+	src/ctl/source.c \
+	src/ctl/source.h \
+	src/ctl/spool.c \
+	src/ctl/spool.h \
 	src/ctl/status.c \
 	src/ctl/table.c \
 	src/ctl/table.h \
+	src/ctl/tally.c \
+	src/ctl/tally.h \
 	src/ctl/value.c \
 	src/ctl/value.h \
 	src/ctl/wait.c \
@@ -40,7 +69,7 @@ src_kula_ctl_SOURCES = \
 src_kula_ctl_CPPFLAGS = $(AM_CPPFLAGS) $(HIREDIS_CFLAGS)
 thread-programs check-sanitize: src/kula-ctl
 src_kula_ctl_LDADD = src/libkulaos.a src/libkula.a \
-	$(HIREDIS_LIBS) $(JEMALLOC_LIBS) -lm
+	$(HIREDIS_LIBS) $(LZF_LIBS) $(JEMALLOC_LIBS) -lm
 endif
 dist_man_MANS += utils/kula-ctl.1
 EXTRA_DIST += utils/kula-ctl.bash-completion

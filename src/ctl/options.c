@@ -185,6 +185,8 @@ enum option {
     OPTION_DRY_RUN,
     OPTION_FORCE,
     OPTION_AUTOSCALE,
+    OPTION_FOLLOW,
+    OPTION_VALKEY,
     OPTION_HELP,
     OPTION_VERSION,
 };
@@ -219,6 +221,8 @@ static const struct {
     {"--dry-run", OPTION_DRY_RUN, NOTHING},
     {"--force", OPTION_FORCE, NOTHING},
     {"--autoscale", OPTION_AUTOSCALE, NOTHING},
+    {"--follow", OPTION_FOLLOW, NOTHING},
+    {"--valkey", OPTION_VALKEY, NOTHING},
     {"--help", OPTION_HELP, NOTHING},
     {"--version", OPTION_VERSION, NOTHING},
 };
@@ -265,6 +269,8 @@ apply(struct parse *parse, enum option option, const char *value)
     case OPTION_DRY_RUN: ctl->is_dry_run = true; return true;
     case OPTION_FORCE: ctl->is_forced = true; return true;
     case OPTION_AUTOSCALE: ctl->is_autoscale = true; return true;
+    case OPTION_FOLLOW: ctl->is_following = true; return true;
+    case OPTION_VALKEY: ctl->is_for_valkey = true; return true;
     case OPTION_HELP: parse->wants_help = true; return true;
     case OPTION_VERSION: parse->wants_version = true; return true;
     }
@@ -420,6 +426,22 @@ options_read(struct ctl *ctl, int argc, char **argv)
     }
     ctl->has_color = has_color(parse.color) && !ctl->is_json;
     return code == CTL_OK ? find_verb(&parse) : code;
+}
+
+bool
+options_of_source(struct ctl *source, const struct ctl *ctl, const char *url)
+{
+    const char *password = env("KULA_SOURCE_AUTH");
+
+    *source = (struct ctl){.verb = ctl->verb,
+                           .host = "127.0.0.1",
+                           .port = PORT_USUAL,
+                           .timeout_ms = ctl->timeout_ms,
+                           .wait_ms = ctl->wait_ms,
+                           .is_wait_plain = ctl->is_wait_plain};
+    if (password[0] != '\0')
+        set_text(&source->password, password, strlen(password));
+    return read_url(source, url);
 }
 
 void

@@ -1,7 +1,9 @@
 #include "ctl/peer.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdio.h>
+#include <unistd.h>
 
 static bool
 fails(struct peer *peer, int code, const char *where, const char *why)
@@ -25,9 +27,8 @@ starts_with(const char *text, const char *start)
     return strncmp(text, start, strlen(start)) == 0;
 }
 
-/* What an error reply means for whoever reads exit codes. */
-static int
-code_of(const char *error)
+int
+peer_code_of(const char *error)
 {
     static const char *const refusals[] = {
         "NOAUTH", "WRONGPASS", "NOPERM",
@@ -42,6 +43,18 @@ code_of(const char *error)
     return CTL_NEGATIVE;
 }
 
+/* After hiredis has failed. */
+static void
+lose_connection(struct peer *peer, const char *where)
+{
+    bool is_late = peer->context->err == REDIS_ERR_IO &&
+                   (errno == EAGAIN || errno == ETIMEDOUT);
+
+    (void)fails(peer, is_late ? CTL_TIMED_OUT : CTL_NO_CONNECTION, where,
+                is_late ? "no answer in time" : peer->context->errstr);
+    peer_close(peer);
+}
+
 redisReply *
 peer_call(struct peer *peer, int count, const char **words)
 {
@@ -52,13 +65,7 @@ peer_call(struct peer *peer, int count, const char **words)
     errno = 0;
     reply = redisCommandArgv(context, count, words, NULL);
     if (reply == NULL) {
-        bool is_late = context->err == REDIS_ERR_IO &&
-                       (errno == EAGAIN || errno == ETIMEDOUT);
-
-        (void)fails(peer, is_late ? CTL_TIMED_OUT : CTL_NO_CONNECTION, words[0],
-                    is_late ? "no answer in time" : context->errstr);
-        redisFree(context);
-        peer->context = NULL;
+        lose_connection(peer, words[0]);
         return NULL;
     }
     if (reply->type != REDIS_REPLY_ERROR) return reply;
@@ -66,7 +73,7 @@ peer_call(struct peer *peer, int count, const char **words)
         (void)fails(peer, CTL_NO_CONNECTION,
                     "not a Kula server, or an older version", reply->str);
     } else {
-        (void)fails(peer, code_of(reply->str), "", reply->str);
+        (void)fails(peer, peer_code_of(reply->str), "", reply->str);
     }
     freeReplyObject(reply);
     return NULL;
@@ -204,4 +211,50 @@ peer_try(const struct ctl *ctl, int count, const char **words)
     struct peer peer;
 
     return call_once(&peer, ctl, count, words);
+}
+
+/* ---- pipelines and replication ---- */
+
+void
+peer_set_timeout(struct peer *peer, int64_t timeout_ms)
+{
+    (void)redisSetTimeout(
+        peer->context,
+        interval(timeout_ms < INT32_MAX ? timeout_ms : INT32_MAX));
+}
+
+void
+peer_send(struct peer *peer, struct bytes commands)
+{
+    if (peer->context != NULL && commands.size > 0)
+        (void)redisAppendFormattedCommand(peer->context, commands.data,
+                                          commands.size);
+}
+
+redisReply *
+peer_receive(struct peer *peer)
+{
+    void *reply = NULL;
+
+    if (peer->context == NULL) return NULL;
+    errno = 0;
+    if (redisGetReply(peer->context, &reply) != REDIS_OK)
+        lose_connection(peer, "");
+    return reply;
+}
+
+int64_t
+peer_read(struct peer *peer, char *out, size_t size, int wait_ms)
+{
+    struct pollfd socket = {.fd = peer->context->fd, .events = POLLIN};
+    int is_sent = 0;
+    ssize_t got;
+
+    /* After a failed write, what has arrived is still worth reading. */
+    while (!is_sent && redisBufferWrite(peer->context, &is_sent) == REDIS_OK)
+        continue;
+    if (size == 0 || poll(&socket, 1, wait_ms) <= 0) return 0;
+    got = read(socket.fd, out, size);
+    if (got < 0 && errno == EINTR) return 0;
+    return got > 0 ? got : -1;
 }

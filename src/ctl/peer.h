@@ -34,4 +34,19 @@ int peer_request(const struct ctl *ctl, int count, const char **words,
 /* The same for optional information: returns NULL on any failure. */
 redisReply *peer_try(const struct ctl *ctl, int count, const char **words);
 
+/* The exit code for an error reply. */
+int peer_code_of(const char *error);
+
+/* ---- pipelines and replication ---- */
+
+void peer_set_timeout(struct peer *peer, int64_t timeout_ms);
+/* Queue encoded commands. The next two functions send them. */
+void peer_send(struct peer *peer, struct bytes commands);
+/* Return the next reply, which may be an error reply. NULL: the connection is
+ * closed; code and error say why. */
+redisReply *peer_receive(struct peer *peer);
+/* Read bytes that are not replies. Return how many, 0 if none came within
+ * `wait_ms`, or -1 at the end. */
+int64_t peer_read(struct peer *peer, char *out, size_t size, int wait_ms);
+
 #endif

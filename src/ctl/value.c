@@ -90,3 +90,19 @@ value_info_int(const redisReply *info, const char *name)
 
     return number_parse_int(value_info(info, name), &value) ? value : 0;
 }
+
+struct bytes
+value_bytes(const redisReply *reply)
+{
+    if (reply == NULL || (reply->type != REDIS_REPLY_STRING &&
+                          reply->type != REDIS_REPLY_STATUS))
+        return BYTES_LIT("");
+    return bytes_of(reply->str, reply->len);
+}
+
+bool
+value_is_error(const redisReply *reply, const char *prefix)
+{
+    return reply != NULL && reply->type == REDIS_REPLY_ERROR &&
+           !strncmp(reply->str, prefix, strlen(prefix));
+}

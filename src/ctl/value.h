@@ -27,7 +27,9 @@ value_is(const redisReply *map, const char *name, const char *text)
 /* An array's length, 0 for anything else; its elements (NULL: not there). */
 size_t value_count(const redisReply *array);
 const redisReply *value_at(const redisReply *array, size_t index);
-int64_t value_number(const redisReply *reply); /* of an integer; else 0 */
+int64_t value_number(const redisReply *reply);     /* of an integer; else 0 */
+struct bytes value_bytes(const redisReply *reply); /* of a string or status */
+bool value_is_error(const redisReply *reply, const char *prefix);
 /* The element of the map's "nodes" that has this number, or NULL. */
 const redisReply *value_node(const redisReply *map, int64_t number);
 

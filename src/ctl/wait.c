@@ -6,13 +6,25 @@
 
 enum { POLL_MS = 200 };
 
-int64_t
-wait_now_ms(void)
+static int64_t
+read_clock_ms(clockid_t clock)
 {
     struct timespec now;
 
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    (void)clock_gettime(clock, &now);
     return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+int64_t
+wait_now_ms(void)
+{
+    return read_clock_ms(CLOCK_MONOTONIC);
+}
+
+int64_t
+wait_wall_ms(void)
+{
+    return read_clock_ms(CLOCK_REALTIME);
 }
 
 int64_t

@@ -8,6 +8,8 @@
 
 /* Monotonic time. */
 int64_t wait_now_ms(void);
+/* Unix time. */
+int64_t wait_wall_ms(void);
 /* The deadline for data transfers. A plain --wait sets no limit on them. */
 int64_t wait_deadline_ms(const struct ctl *ctl);
 /* Sleep until the next poll. Returns false at once if the deadline is past. */

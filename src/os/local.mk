@@ -34,6 +34,8 @@ src_libkulaos_a_SOURCES += \
 	src/os/peer.c \
 	src/os/process.c \
 	src/os/process.h \
+	src/os/rdb_file.c \
+	src/os/rdb_file.h \
 	src/os/resolver.c \
 	src/os/resolver.h \
 	src/os/signals.c \

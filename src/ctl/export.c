@@ -1,0 +1,350 @@
+/*
+ * The verb export. Counts and the version precede the data that decides them,
+ * so they are patched in the temporary file. The checksum comes from reading it
+ * back. Only then is the file renamed.
+ */
+#include "ctl/fetch.h"
+#include "ctl/meter.h"
+#include "ctl/table.h"
+#include "ctl/tally.h"
+#include "ctl/wait.h"
+#include "os/rdb_file.h"
+#include "rdb/crc64.h"
+#include "rdb/format.h"
+#include "rdb/writer.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <libgen.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { BUFFER_BYTES = 256 * 1024 };
+
+struct export
+{
+    const struct ctl *ctl;
+    const char *path;
+    struct failure failure;
+    struct meter meter;
+    struct pipeline ring;
+    struct tally tally;
+    int fd;
+    uint64_t flushed; /* bytes of the file before `out` */
+    struct rdb_output out;
+    uint32_t version;
+    uint64_t db;
+    /* the key in progress */
+    struct rdb_key key;
+    struct rdb_writer writer;
+    uint64_t key_at,
+        head_at; /* in the file; head_at is 0 until it is written */
+};
+
+static char temporary_path[PATH_MAX]; /* for the signal handler */
+
+static void
+on_signal(int number)
+{
+    (void)number;
+    (void)unlink(temporary_path);
+    _exit(CTL_INTERRUPTED);
+}
+
+/* ---- the file ---- */
+
+static bool
+fail_on_file(struct export *export, int error)
+{
+    return failure_set(&export->failure, CTL_NO_FILE, "%s: %s", export->path,
+                       strerror(error));
+}
+
+static bool
+create_file(struct export *export)
+{
+    struct stat status;
+
+    if (!strcmp(export->path, "-") ||
+        (lstat(export->path, &status) == 0 && !S_ISREG(status.st_mode)))
+        return failure_set(&export->failure, CTL_NO_FILE,
+                           "%s: not a regular file", export->path);
+    if (snprintf(temporary_path, sizeof(temporary_path), "%s.tmp.XXXXXX",
+                 export->path) >= (int)sizeof(temporary_path))
+        return fail_on_file(export, ENAMETOOLONG);
+    export->fd = mkostemp(temporary_path, O_CLOEXEC);
+    if (export->fd < 0) return fail_on_file(export, errno);
+    (void)signal(SIGINT, on_signal);
+    (void)signal(SIGTERM, on_signal);
+    (void)signal(SIGHUP, on_signal);
+    (void)signal(SIGXFSZ, SIG_IGN);
+    return true;
+}
+
+/* Write `out` at an offset, and empty it. */
+static bool
+write_at(struct export *export, uint64_t offset)
+{
+    struct buf *data = &export->out.buf;
+    size_t at = 0;
+
+    if (export->out.has_failed) return failure_no_memory(&export->failure);
+    while (at < data->used) {
+        ssize_t size = pwrite(export->fd, data->data + at, data->used - at,
+                              (off_t)(offset + at));
+
+        if (size < 0) return fail_on_file(export, errno);
+        at += (size_t)size;
+    }
+    data->used = 0;
+    return true;
+}
+
+static uint64_t
+file_size(const struct export *export)
+{
+    return export->flushed + export->out.buf.used;
+}
+
+static bool
+flush(struct export *export)
+{
+    uint64_t offset = export->flushed;
+
+    export->flushed = file_size(export);
+    return write_at(export, offset);
+}
+
+static bool
+append_checksum(struct export *export)
+{
+    struct rdb_file file = {.fd = export->fd};
+    struct bytes chunk;
+    uint64_t crc = 0;
+
+    if (ftruncate(export->fd, (off_t) export->flushed) != 0)
+        return fail_on_file(export, errno);
+    while ((chunk = rdb_file_next(&file)).size > 0)
+        crc = crc64_update(crc, chunk);
+    if (file.error != 0) return fail_on_file(export, file.error);
+    rdb_output_little(&export->out, crc, 8);
+    return flush(export);
+}
+
+static bool
+publish_file(struct export *export)
+{
+    char path[PATH_MAX];
+    int directory;
+
+    if (fsync(export->fd) != 0 || rename(temporary_path, export->path) != 0)
+        return fail_on_file(export, errno);
+    (void)snprintf(path, sizeof(path), "%s", export->path);
+    directory = open(dirname(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (directory < 0) return true; /* it may be writable but not readable */
+    if (fsync(directory) != 0 && errno != EINVAL)
+        (void)fail_on_file(export, errno);
+    (void)close(directory);
+    return export->failure.code == CTL_OK;
+}
+
+static bool
+finish_file(struct export *export)
+{
+    rdb_output_little(&export->out, RDB_OPCODE_END, 1);
+    if (!flush(export)) return false;
+    rdb_output_header(&export->out, export->version);
+    return write_at(export, 0) && append_checksum(export) &&
+           publish_file(export);
+}
+
+/* ---- keys ---- */
+
+static void
+begin_key(struct export *export, const struct rdb_key *key)
+{
+    struct rdb_output *out = &export->out;
+
+    if (key->db != export->db) {
+        rdb_output_little(out, RDB_OPCODE_SELECT, 1);
+        rdb_output_length(out, key->db);
+        export->db = key->db;
+    }
+    export->key = *key;
+    export->key_at = file_size(export);
+    export->head_at = 0;
+    if (key->expire_ms != 0) {
+        rdb_output_little(out, RDB_OPCODE_EXPIRE_MS, 1);
+        rdb_output_little(out, (uint64_t)key->expire_ms, 8);
+    }
+    rdb_output_little(out, export->writer.type, 1);
+    rdb_output_string(out, key->name);
+}
+
+static void
+discard_key(void *context)
+{
+    struct export *export = context;
+
+    export->flushed = min_u64(export->flushed, export->key_at);
+    export->out.buf.used = export->key_at - export->flushed;
+}
+
+static bool
+write_body(struct export *export, bool is_complete)
+{
+    bool is_patched = is_complete && export->head_at != 0;
+
+    if (export->head_at == 0) {
+        export->head_at = file_size(export);
+        rdb_writer_head(&export->writer, !is_complete, &export->out);
+    }
+    rdb_output_move(&export->out, &export->writer.body);
+    if ((is_patched || export->out.buf.used >= BUFFER_BYTES) && !flush(export))
+        return false;
+    if (!is_patched) return true;
+    rdb_writer_head(&export->writer, true, &export->out);
+    return write_at(export, export->head_at);
+}
+
+static bool
+write_item(void *context, const struct rdb_item *item)
+{
+    struct export *export = context;
+
+    if (!rdb_writer_add(&export->writer, item))
+        return failure_no_memory(&export->failure);
+    if (item->kind == RDB_KEY) begin_key(export, &item->key);
+    if (item->kind != RDB_KEY_END)
+        return export->writer.body.buf.used < BUFFER_BYTES ||
+               write_body(export, false);
+    export->tally.keys[export->key.type]++;
+    export->version =
+        (uint32_t)max_u64(export->version, export->writer.version);
+    return write_body(export, true);
+}
+
+static bool
+write_keys(void *context, const struct key_name *keys, uint32_t count)
+{
+    struct export *export = context;
+    struct fetch fetch = {.ring = &export->ring,
+                          .visit = write_item,
+                          .discard = discard_key,
+                          .context = export};
+
+    meter_show(&export->meter, "exporting: %" PRIu64 " keys, %s",
+               tally_keys(&export->tally),
+               table_size((int64_t)file_size(export)).text);
+    return fetch_values(&fetch, keys, count);
+}
+
+/* ---- the rest ---- */
+
+static void
+write_aux(struct rdb_output *out, const char *name, struct bytes value)
+{
+    rdb_output_little(out, RDB_OPCODE_AUX, 1);
+    rdb_output_string(out, bytes_str(name));
+    rdb_output_string(out, value);
+}
+
+static bool
+write_preamble(struct export *export)
+{
+    redisReply *libraries =
+        pipeline_try(&export->ring, PIPELINE_ANY_DB,
+                     PIPELINE_WORDS(BYTES_LIT("FUNCTION"), BYTES_LIT("LIST"),
+                                    BYTES_LIT("WITHCODE")));
+    struct rdb_output *out = &export->out;
+    char time[NUMBER_INT_ROOM];
+    size_t i;
+
+    if (libraries != NULL && !value_is_error(libraries, "ERR unknown "))
+        (void)pipeline_expect(&export->ring, libraries, REDIS_REPLY_ARRAY);
+    rdb_output_header(out, export->version);
+    write_aux(out, "kula-ver", BYTES_LIT(KULA_VERSION));
+    write_aux(out, "ctime",
+              bytes_of(time, number_format_int(time, wait_wall_ms() / 1000)));
+    for (i = 0; i < value_count(libraries); i++) {
+        rdb_output_little(out, RDB_OPCODE_LIBRARY, 1);
+        rdb_output_string(out, value_bytes(value_find(value_at(libraries, i),
+                                                      "library_code")));
+        export->tally.libraries++;
+    }
+    freeReplyObject(libraries);
+    return export->failure.code == CTL_OK;
+}
+
+static void
+report(const struct export *export)
+{
+    struct buf out = {0};
+    struct json json;
+
+    if (export->ctl->is_json) {
+        json_begin(&json, &out, "export");
+        json_bool(&json, "ok", true);
+        json_text(&json, "file", export->path);
+        json_int(&json, "bytes", (int64_t) export->flushed);
+        json_int(&json, "rdb_version", export->version);
+        tally_json(&export->tally, &json);
+        json_int(&json, "elapsed_ms", meter_elapsed_ms(&export->meter));
+        json_finish(&json);
+    } else {
+        buf_must_printf(&out, "Exported ");
+        tally_write(&export->tally, &out);
+        buf_must_printf(&out, " to %s: %s, RDB version %u.\n", export->path,
+                        table_size((int64_t) export->flushed).text,
+                        export->version);
+    }
+    if (export->version > RDB_VERSION_REDIS_7_0) {
+        meter_note(
+            "some hash fields have expiry times, so the file needs Kula or %s",
+            export->ctl->is_for_valkey
+                ? "Valkey 9"
+                : "Redis 7.4 or later; for Valkey, use --valkey");
+    }
+    ctl_print(&out);
+}
+
+int
+export_run(struct ctl *ctl)
+{
+    struct export export = {
+        .ctl = ctl,
+        .fd = -1,
+        .version = RDB_VERSION_REDIS_7_0,
+        .db = UINT64_MAX,
+        .writer = {.dialect =
+                       ctl->is_for_valkey ? RDB_FOR_VALKEY : RDB_FOR_REDIS,
+                   .body.compresses = true},
+    };
+    bool is_ok;
+
+    if (ctl->word_count != 1) return ctl_usage(ctl);
+    export.path = ctl->words[0];
+    meter_init(&export.meter);
+    is_ok = create_file(&export) &&
+            pipeline_open_ring(&export.ring, ctl, &export.failure) &&
+            write_preamble(&export) &&
+            fetch_scan(&export.ring, write_keys, &export) &&
+            finish_file(&export);
+    meter_clear();
+    if (is_ok) report(&export);
+    if (export.fd >= 0) {
+        if (!is_ok) (void)unlink(temporary_path);
+        (void)close(export.fd);
+    }
+    pipeline_close(&export.ring);
+    rdb_writer_deinit(&export.writer);
+    buf_deinit(&export.out.buf);
+    return is_ok
+               ? CTL_OK
+               : ctl_fail(ctl, export.failure.code, "%s", export.failure.text);
+}

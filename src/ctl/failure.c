@@ -1,0 +1,23 @@
+#include "ctl/failure.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+bool
+failure_set(struct failure *failure, int code, const char *format, ...)
+{
+    va_list args;
+
+    if (failure->code != CTL_OK) return false;
+    failure->code = code;
+    va_start(args, format);
+    (void)vsnprintf(failure->text, sizeof(failure->text), format, args);
+    va_end(args);
+    return false;
+}
+
+bool
+failure_no_memory(struct failure *failure)
+{
+    return failure_set(failure, CTL_NEGATIVE, "out of memory");
+}

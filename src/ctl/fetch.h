@@ -1,0 +1,36 @@
+/*
+ * fetch.h - list the keys of a server, and read the ring's values as RDB items.
+ */
+#ifndef CTL_FETCH_H
+#define CTL_FETCH_H
+
+#include "ctl/key_list.h"
+#include "ctl/pipeline.h"
+#include "rdb/item.h"
+
+enum { FETCH_KEYS_MAX = 256 };
+
+/* The functions and their callbacks return false after setting the failure. */
+typedef bool fetch_key_visitor(void *context, const struct key_name *keys,
+                               uint32_t count);
+
+/* Visit all keys, database by database, at most FETCH_KEYS_MAX at a time. The
+ * visitor may use the pipeline. A ring lists no key twice. */
+bool fetch_scan(struct pipeline *server, fetch_key_visitor *visit,
+                void *context);
+
+struct fetch {
+    struct pipeline *ring;
+    rdb_visitor *visit;
+    /* Forget the items since the last KEY; that key was deleted or starts
+     * again. */
+    void (*discard)(void *context);
+    void *context;
+    uint32_t index; /* of the key that is being visited */
+};
+
+/* Visit those of at most FETCH_KEYS_MAX keys that exist, in any order. */
+bool fetch_values(struct fetch *fetch, const struct key_name *keys,
+                  uint32_t count);
+
+#endif

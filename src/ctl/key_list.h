@@ -1,0 +1,42 @@
+/*
+ * key_list.h - a list of keys with their databases, and a report of such keys.
+ */
+#ifndef CTL_KEY_LIST_H
+#define CTL_KEY_LIST_H
+
+#include "ctl/json.h"
+
+struct key_name {
+    uint64_t db;
+    struct bytes name;
+};
+
+/* Zeroed memory is an empty list. */
+struct key_list {
+    struct key_name *keys; /* the names are owned copies */
+    uint32_t count, room;
+};
+
+void key_list_add(struct key_list *list, struct key_name key);
+void key_list_clear(struct key_list *list);
+void key_list_deinit(struct key_list *list);
+
+enum { KEY_REPORT_MAX = 1000 };
+
+/* Keys that have a problem. All are printed; the first ones are also kept. */
+struct key_report {
+    uint64_t total;
+    struct key_list listed;
+    char *reasons[KEY_REPORT_MAX];
+};
+
+/* Print "WHAT key NAME in database N: REASON". Return false, and print nothing,
+ * if the key is listed already. */
+bool key_report_add(struct key_report *report, const char *what,
+                    struct key_name key, const char *reason);
+/* Write "NAME": total and "NAME_keys": [{"db", "key", "reason"}, ...]. */
+void key_report_json(const struct key_report *report, struct json *json,
+                     const char *name);
+void key_report_deinit(struct key_report *report);
+
+#endif

@@ -1,0 +1,288 @@
+#include "ctl/loader.h"
+
+#include "ctl/meter.h"
+#include "ctl/wait.h"
+#include "object/limits.h"
+
+enum {
+    PIECE_BYTES = 64 * 1024,
+    STRING_PIECE_BYTES = 4 * 1024 * 1024,
+    /* Tags of commands. The others are tagged with their key's type. */
+    TAG_LIBRARY = 100,
+    TAG_DELETE,
+};
+
+struct decimal {
+    char digits[NUMBER_INT_ROOM];
+};
+
+static struct bytes
+decimal(struct decimal *room, int64_t value)
+{
+    return bytes_of(room->digits, number_format_int(room->digits, value));
+}
+
+void
+loader_deinit(struct loader *loader)
+{
+    rdb_writer_deinit(&loader->writer);
+    buf_deinit(&loader->group_name);
+    buf_deinit(&loader->consumer_name);
+}
+
+/* ---- replies ---- */
+
+static void
+skip(struct loader *loader, const struct rdb_key *key, const char *reason)
+{
+    (void)key_report_add(loader->skipped, "skipped",
+                         (struct key_name){key->db, key->name}, reason);
+}
+
+static bool
+concerns_one_key(const redisReply *reply)
+{
+    return value_is_error(reply, "ERR Bad data") ||
+           value_is_error(reply, "ERR the key ") ||
+           value_is_error(reply, "ERR string exceeds") ||
+           value_is_error(reply, "WRONGTYPE ");
+}
+
+static bool
+check_reply(void *context, const struct pipeline_step *step, redisReply **reply)
+{
+    struct loader *loader = context;
+    struct key_name key = {step->db, pipeline_key(loader->ring, step)};
+
+    if ((*reply)->type != REDIS_REPLY_ERROR) return true;
+    if (step->tag == TAG_LIBRARY) {
+        meter_note("skipped a function library: %s", (*reply)->str);
+        loader->tally.libraries--;
+        loader->other_problems++;
+        return true;
+    }
+    if (step->tag == TAG_DELETE || !concerns_one_key(*reply))
+        return pipeline_expect(loader->ring, *reply, REDIS_REPLY_STATUS);
+    if (key_report_add(loader->skipped, "skipped", key, (*reply)->str) &&
+        loader->tally.keys[step->tag] > 0)
+        loader->tally.keys[step->tag]--;
+    return true;
+}
+
+bool
+loader_flush(struct loader *loader)
+{
+    return loader->ring == NULL ||
+           pipeline_run(loader->ring, RETRY_REST, check_reply, loader);
+}
+
+/* ---- commands ---- */
+
+/* Queue a command for the current key, unless that has been given up. */
+static bool
+send_command(struct loader *loader, const struct bytes *words, uint32_t count)
+{
+    uint64_t size = 0;
+    uint32_t i;
+
+    if (loader->ring == NULL || loader->is_ignored) return true;
+    for (i = 0; i < count; i++)
+        size += words[i].size;
+    if (size > loader->ring->request_bytes_max) {
+        skip(loader, &loader->key,
+             "its name or an element exceeds client-query-buffer-limit");
+        loader->tally.keys[loader->key.type]--;
+        loader->is_ignored = true;
+        if (loader->piece_count > 0)
+            loader_delete(loader,
+                          (struct key_name){loader->key.db, loader->key.name});
+        return true;
+    }
+    pipeline_add(loader->ring, (uint32_t)loader->key.db, loader->key.type,
+                 words, count);
+    loader->piece_count++;
+    return !pipeline_is_full(loader->ring) || loader_flush(loader);
+}
+
+void
+loader_delete(struct loader *loader, struct key_name key)
+{
+    if (key.db < loader->ring->db_count)
+        pipeline_add(loader->ring, (uint32_t)key.db, TAG_DELETE,
+                     PIPELINE_WORDS(BYTES_LIT("DEL"), key.name));
+}
+
+static bool
+send_string(struct loader *loader, struct bytes text)
+{
+    size_t most =
+        loader->ring != NULL
+            ? min_u64(STRING_PIECE_BYTES, loader->ring->request_bytes_max / 2)
+            : SIZE_MAX;
+    struct bytes name = loader->key.name;
+    struct decimal number;
+    bool is_ok;
+    size_t at;
+
+    if (text.size <= most && loader->key.expire_ms != 0) {
+        return send_command(
+            loader,
+            PIPELINE_WORDS(BYTES_LIT("SET"), name, text, BYTES_LIT("PXAT"),
+                           decimal(&number, loader->key.expire_ms)));
+    }
+    is_ok = send_command(
+        loader, PIPELINE_WORDS(BYTES_LIT("SET"), name,
+                               bytes_of(text.data, min_u64(text.size, most))));
+    for (at = most; at < text.size && is_ok; at += most) {
+        is_ok = send_command(
+            loader,
+            PIPELINE_WORDS(
+                BYTES_LIT("SETRANGE"), name, decimal(&number, (int64_t)at),
+                bytes_of(text.data + at, min_u64(text.size - at, most))));
+    }
+    return is_ok;
+}
+
+static bool
+send_piece(struct loader *loader, bool is_last)
+{
+    struct bytes payload;
+    struct decimal number;
+
+    (void)rdb_writer_add(&loader->writer,
+                         &(struct rdb_item){.kind = RDB_KEY_END});
+    payload = rdb_writer_payload(&loader->writer);
+    if (payload.size == 0) return failure_no_memory(loader->ring->failure);
+    if (loader->piece_count > 0) {
+        return send_command(
+            loader, PIPELINE_WORDS(BYTES_LIT("KULA.RESTORE"), loader->key.name,
+                                   decimal(&number, (int64_t)loader->position),
+                                   payload));
+    }
+    return send_command(
+        loader,
+        PIPELINE_WORDS(BYTES_LIT("RESTORE"), loader->key.name,
+                       decimal(&number, is_last ? loader->key.expire_ms : 0),
+                       payload, BYTES_LIT("REPLACE"), BYTES_LIT("ABSTTL")));
+}
+
+/* ---- items ---- */
+
+static void
+begin_piece(struct loader *loader)
+{
+    loader->writer.dialect = RDB_FOR_KULA;
+    (void)rdb_writer_add(
+        &loader->writer,
+        &(struct rdb_item){.kind = RDB_KEY, .key = loader->key});
+    loader->piece_bytes = 0;
+    loader->position = loader->length;
+}
+
+static void
+begin_key(struct loader *loader, const struct rdb_key *key)
+{
+    loader->key = *key;
+    loader->piece_count = loader->length = 0;
+    loader->has_elements = key->type == TYPE_STRING || key->type == TYPE_STREAM;
+    loader->is_ignored = true;
+    if (key->expire_ms != 0 && key->expire_ms < wait_wall_ms()) {
+        loader->expired++;
+    } else if (key->db >=
+               (loader->ring != NULL ? loader->ring->db_count : STORE_DBS)) {
+        skip(loader, key, "the ring has no such database");
+    } else {
+        loader->is_ignored = false;
+        loader->tally.keys[key->type]++;
+        begin_piece(loader);
+    }
+}
+
+static struct bytes
+keep_name(struct buf *room, struct bytes name)
+{
+    room->used = 0;
+    buf_must_add(room, name.data, name.size);
+    return buf_bytes(room);
+}
+
+static bool
+add_part(struct loader *loader, const struct rdb_item *item)
+{
+    loader->has_elements = true;
+    if (loader->ring == NULL) return true;
+    if (loader->piece_bytes >= PIECE_BYTES) {
+        if (!send_piece(loader, false)) return false;
+        begin_piece(loader);
+        if (item->kind == RDB_CONSUMER || item->kind == RDB_PENDING)
+            (void)rdb_writer_add(&loader->writer, &loader->group);
+        if (item->kind == RDB_PENDING)
+            (void)rdb_writer_add(&loader->writer, &loader->consumer);
+    }
+    if (item->kind == RDB_GROUP) {
+        loader->group = *item;
+        loader->group.group.name =
+            keep_name(&loader->group_name, item->group.name);
+    } else if (item->kind == RDB_CONSUMER) {
+        loader->consumer = *item;
+        loader->consumer.consumer.name =
+            keep_name(&loader->consumer_name, item->consumer.name);
+    }
+    loader->length += item->kind == RDB_ENTRY || (item->kind == RDB_ELEMENT &&
+                                                  item->element.expire_ms == 0);
+    loader->piece_bytes += rdb_item_bytes(item);
+    return rdb_writer_add(&loader->writer, item) ||
+           failure_no_memory(loader->ring->failure);
+}
+
+static bool
+end_key(struct loader *loader)
+{
+    struct decimal number;
+
+    if (!loader->has_elements) {
+        loader->tally.keys[loader->key.type]--;
+        loader->expired++;
+        return true;
+    }
+    if (loader->ring == NULL) return true;
+    if (loader->key.type != TYPE_STRING && !send_piece(loader, true))
+        return false;
+    return loader->piece_count <= 1 || loader->key.expire_ms == 0 ||
+           send_command(
+               loader, PIPELINE_WORDS(BYTES_LIT("PEXPIREAT"), loader->key.name,
+                                      decimal(&number, loader->key.expire_ms)));
+}
+
+static bool
+add_library(struct loader *loader, struct bytes source)
+{
+    loader->tally.libraries++;
+    if (loader->ring == NULL) return true;
+    pipeline_add(loader->ring, PIPELINE_ANY_DB, TAG_LIBRARY,
+                 PIPELINE_WORDS(BYTES_LIT("FUNCTION"), BYTES_LIT("LOAD"),
+                                BYTES_LIT("REPLACE"), source));
+    return loader_flush(loader);
+}
+
+bool
+loader_add(void *context, const struct rdb_item *item)
+{
+    struct loader *loader = context;
+
+    if (item->kind == RDB_KEY) {
+        begin_key(loader, &item->key);
+    } else if (item->kind == RDB_LIBRARY) {
+        return add_library(loader, item->text);
+    } else if (item->kind == RDB_SKIPPED && item->skipped.key != NULL) {
+        skip(loader, item->skipped.key, item->skipped.what);
+    } else if (item->kind == RDB_SKIPPED) {
+        meter_note("ignored data that belongs to no key: %s",
+                   item->skipped.what);
+    } else if (item->kind != RDB_AUX && !loader->is_ignored) {
+        if (item->kind == RDB_STRING) return send_string(loader, item->text);
+        return item->kind == RDB_KEY_END ? end_key(loader)
+                                         : add_part(loader, item);
+    }
+    return true;
+}

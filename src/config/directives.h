@@ -118,14 +118,14 @@ X(ENABLE_PROTECTED_CONFIGS, "enable-protected-configs", ENUM, WORKS, F_FIXED, "n
 
 #define DIRECTIVES_DISK(X) \
 X(DIR, "dir", TEXT, WORKS, F_GUARDED, ".", 0, 0, NONE, NONE) \
-X(DBFILENAME, "dbfilename", FILE_NAME, KEPT, F_GUARDED, "dump.rdb", 0, 0, NONE, OWN_SAVES) \
+X(DBFILENAME, "dbfilename", FILE_NAME, WORKS, F_GUARDED, "dump.rdb", 0, 0, NONE, NONE) \
 X(SAVE, "save", SAVE, KEPT, 0, "3600 1 300 100 60 10000", 0, 0, NONE, OWN_SAVES) \
 X(RDBCOMPRESSION, "rdbcompression", BOOL, WORKS, 0, "yes", 0, 1, NONE, NONE) \
 X(RDBCHECKSUM, "rdbchecksum", BOOL, KEPT, F_FIXED, "yes", 0, 1, NONE, OWN_SAVES) \
 X(RDB_DEL_SYNC_FILES, "rdb-del-sync-files", BOOL, KEPT, 0, "no", 0, 1, NONE, NO_REPLICAS) \
 X(RDB_SAVE_INCREMENTAL_FSYNC, "rdb-save-incremental-fsync", BOOL, KEPT, 0, "yes", 0, 1, NONE, OWN_SAVES) \
 X(STOP_WRITES_ON_BGSAVE_ERROR, "stop-writes-on-bgsave-error", BOOL, WORKS, 0, "yes", 0, 1, NONE, NONE) \
-X(SANITIZE_DUMP_PAYLOAD, "sanitize-dump-payload", ENUM, KEPT, 0, "no", 0, 0, SANITIZE, NO_RESTORE) \
+X(SANITIZE_DUMP_PAYLOAD, "sanitize-dump-payload", ENUM, KEPT, 0, "no", 0, 0, SANITIZE, OWN_CHECKS) \
 X(DISK_MAX_BYTES, "disk-max-bytes", MEMORY, WORKS, F_FIXED, "0", 0, LONG_TOP, NONE, NONE) \
 X(APPENDONLY, "appendonly", BOOL, WORKS, 0, "no", 0, 1, NONE, NONE) \
 X(KEY_LOAD_DELAY, "key-load-delay", INT, WORKS, F_HIDDEN, "0", 0, INT_TOP, NONE, NONE) \
@@ -320,7 +320,7 @@ X(MIN_IO_THREADS_AVOID_COPY_REPLY, "min-io-threads-avoid-copy-reply", OTHER, KEP
 X(PREFETCH_BATCH_MAX_SIZE, "prefetch-batch-max-size", INT, KEPT, F_HIDDEN, "16", 0, 128, NONE, OWN_LOOP) \
 X(LOOKAHEAD, "lookahead", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, OWN_LOOP) \
 X(ACTIVE_DEFRAG_CYCLE_US, "active-defrag-cycle-us", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, OWN_MEMORY) \
-X(RDB_VERSION_CHECK, "rdb-version-check", ENUM, KEPT, F_HIDDEN, "strict", 0, 0, RDB_VERSION, NO_RESTORE) \
+X(RDB_VERSION_CHECK, "rdb-version-check", ENUM, KEPT, F_HIDDEN, "strict", 0, 0, RDB_VERSION, OWN_CHECKS) \
 X(LUA_ENABLE_INSECURE_API, "lua-enable-insecure-api", BOOL, KEPT, F_HIDDEN, "no", 0, 1, NONE, FIXED_SANDBOX) \
 X(LUA_ENABLE_DEPRECATED_API, "lua-enable-deprecated-api", BOOL, KEPT, F_HIDDEN, "no", 0, 1, NONE, FIXED_SANDBOX) \
 X(COMMANDLOG_REQUEST_LARGER_THAN, "commandlog-request-larger-than", INT, KEPT, F_HIDDEN, "1048576", -1, LONG_TOP, NONE, NO_COMMANDLOG) \

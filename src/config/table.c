@@ -20,7 +20,7 @@ SETTING_CHOICES(CHOICES_ARRAY)
 #define REASON_OWN_SAVES "the commit log (appendonly) persists keys; " \
     "snapshots are taken only by SAVE and BGSAVE"
 #define REASON_OWN_FILES "the commit log has its own format and compaction"
-#define REASON_NO_RESTORE "DUMP payloads are not read yet"
+#define REASON_OWN_CHECKS "RDB data is always checked in full, whatever its version"
 #define REASON_NO_REPLICAS "there are no masters and replicas here"
 #define REASON_NO_REPLICAOF "replication from a master is not supported: remove the " \
     "line, and let clients write to Kula"

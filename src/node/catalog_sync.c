@@ -16,9 +16,8 @@ catalog_sync_init(struct catalog_sync *sync, struct bytes file)
     sync->saved_generation = catalog_generation(sync->catalog);
 }
 
-/* Return false if the file is out of date. */
-static bool
-save(struct node *node)
+bool
+catalog_sync_save(struct node *node)
 {
     struct catalog_sync *sync = &node->catalog;
     const struct node_effects *effects = &node->effects;
@@ -51,7 +50,8 @@ catalog_sync_answer(struct worker *worker, enum peer_topic topic,
     uint64_t digest;
 
     if (topic == TOPIC_CATALOG_MERGE) {
-        if (catalog_merge(catalog, question)) (void)save(worker->node);
+        if (catalog_merge(catalog, question))
+            (void)catalog_sync_save(worker->node);
         return;
     }
     digest = catalog_digest(catalog);
@@ -71,7 +71,7 @@ catalog_sync_take(struct worker *worker, enum peer_topic topic,
     if (topic != TOPIC_CATALOG_COMPARE || reader.is_bad ||
         !catalog_merge(catalog, wire_rest(&reader)))
         return false;
-    (void)save(worker->node);
+    (void)catalog_sync_save(worker->node);
     if (catalog_digest(catalog) == digest) return false;
     catalog_encode(catalog, records);
     return true;
@@ -113,7 +113,7 @@ catalog_sync_tick(struct worker *worker, struct buf *question)
     int64_t now_ms = worker->env->now_ms;
     uint16_t peer;
 
-    if (now_ms >= sync->next_save_ms && !save(node))
+    if (now_ms >= sync->next_save_ms && !catalog_sync_save(node))
         sync->next_save_ms = now_ms + SAVE_RETRY_MS;
     if (worker->bus == NULL || catalog_generation(sync->catalog) == 0 ||
         atomic_load(&node->shared.is_loading) ||

@@ -19,6 +19,7 @@
 #include "member/catalog.h"
 #include "ring/map.h"
 
+struct node;
 struct worker;
 
 struct catalog_sync {
@@ -33,6 +34,8 @@ struct catalog_sync {
 
 /* `file` is the saved NODE_FILE_CATALOG, or empty. */
 void catalog_sync_init(struct catalog_sync *sync, struct bytes file);
+/* Save any changes. Return false if the file is out of date. */
+bool catalog_sync_save(struct node *node);
 
 void catalog_sync_answer(struct worker *worker, enum peer_topic topic,
                          struct bytes question, struct buf *answer);

@@ -15,7 +15,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#define FILE_NAME "kula.node"
+#define FILE_NAME IDENTITY_FILE
 
 enum { FILE_ROOM = 1024 };
 

@@ -20,6 +20,8 @@
 
 #include "base/base.h"
 
+#define IDENTITY_FILE "kula.node"
+
 enum { IDENTITY_ID_BYTES = 16, IDENTITY_SEED_BYTES = 32 };
 
 struct identity {

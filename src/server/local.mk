@@ -15,6 +15,8 @@ src_libkulaos_a_SOURCES += \
 	src/server/preflight.h \
 	src/server/prepare.c \
 	src/server/prepare.h \
+	src/server/rdb_load.c \
+	src/server/rdb_load.h \
 	src/server/ring_setup.c \
 	src/server/ring_setup.h \
 	src/server/secret.c \

@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/log_line.h"
 #include "base/memory.h"
+#include "node/catalog_sync.h"
 #include "node/log.h"
 #include "os/clock.h"
 #include "os/crash.h"
@@ -173,7 +174,7 @@ close_log(struct log_setup *setup)
 
 /* What lies there is of a time when other things were true. */
 static int
-begin_anew(struct log_setup *setup)
+remove_log(struct log_setup *setup)
 {
     struct log_disk_file *files = NULL;
     uint32_t count = 0;
@@ -188,9 +189,16 @@ begin_anew(struct log_setup *setup)
     if (err != ERR_OK) {
         log_line(LOG_LEVEL_WARNING, "cannot remove the old log: %s",
                  strerror(errno));
-        return err;
     }
-    return open_log(setup, NULL, 0, true);
+    return err;
+}
+
+static int
+begin_anew(struct log_setup *setup)
+{
+    int err = remove_log(setup);
+
+    return err == ERR_OK ? open_log(setup, NULL, 0, true) : err;
 }
 
 /* The lock is held. */
@@ -249,8 +257,8 @@ tell_ignored(const struct log_setup *setup)
 {
     char *name = settings_text(setup->settings, SETTING_APPENDDIRNAME);
 
-    (void)log_survey_directory(setup->dir_fd, ".");
-    if (log_survey_directory(setup->dir_fd, name) && !is_wanted(setup)) {
+    (void)log_survey_directory(setup->dir_fd, ".", setup->rdb.name);
+    if (log_survey_directory(setup->dir_fd, name, NULL) && !is_wanted(setup)) {
         log_line(LOG_LEVEL_WARNING,
                  "appendonly is no: the commit log in '%s' is not loaded, and "
                  "CONFIG SET appendonly yes will delete it; to load it, start "
@@ -329,6 +337,34 @@ is_too_much(const struct log_setup *setup)
     return true;
 }
 
+static void
+kick(void *self)
+{
+    log_setup_kick(self);
+}
+
+/* Decide on dump.rdb, and discard what an interrupted load of it has logged. */
+static int
+begin_rdb(struct log_setup *setup)
+{
+    struct cmd_shared *shared = node_shared(setup->node);
+    int err = rdb_load_begin(&setup->rdb, shared, setup->dir_fd);
+
+    if (err == ERR_OK && setup->rdb.has_old_log) err = remove_log(setup);
+    if (err == ERR_OK && setup->rdb.has_old_log)
+        err = log_disk_note(setup->disk, LOG_DISK_KEPT, false);
+    if (err != ERR_OK) return err;
+    if (setup->rdb.name == NULL) return rdb_load_end(&setup->rdb);
+    rdb_load_libraries(&setup->rdb);
+    (void)catalog_sync_save(setup->node);
+    setup->rdb.kick = kick;
+    setup->rdb.self = setup;
+    /* The first worker looks after the log meanwhile. */
+    store_share(shared->store, true);
+    node_begin_load(setup->node);
+    return ERR_OK;
+}
+
 int
 log_setup_begin(struct log_setup *setup)
 {
@@ -337,6 +373,8 @@ log_setup_begin(struct log_setup *setup)
     int err;
 
     setup->next_id = 1;
+    err = begin_rdb(setup);
+    if (err != ERR_OK) return err;
     tell_ignored(setup);
     if (!is_wanted(setup)) return ERR_OK;
     err = open_disk(setup);
@@ -349,6 +387,7 @@ log_setup_begin(struct log_setup *setup)
                  "move the log away");
         return ERR_STATE;
     }
+    if (setup->rdb.name != NULL) return open_log(setup, NULL, 0, false);
     if (!is_kept(setup)) return begin_anew(setup);
     setup->fingerprint = take_fingerprint(setup);
     err = log_survey_segments(setup->disk, node_has_replicas(setup->node),
@@ -440,13 +479,30 @@ loader_main(void *argument)
     return NULL;
 }
 
+static void *
+rdb_loader_main(void *argument)
+{
+    struct log_setup *setup = argument;
+    int err;
+
+    crash_thread_begin();
+    signals_block();
+    err = rdb_load_run(&setup->rdb);
+    if (err == ERR_OK) node_end_load(setup->node);
+    if (err != ERR_STATE) setup->loaded(setup->self, err == ERR_OK);
+    crash_thread_end();
+    return NULL;
+}
+
 bool
 log_setup_load(struct log_setup *setup)
 {
     int code;
 
-    if (setup->load == NULL) return false;
-    code = pthread_create(&setup->loader, NULL, loader_main, setup);
+    if (setup->load == NULL && setup->rdb.name == NULL) return false;
+    code = pthread_create(&setup->loader, NULL,
+                          setup->load != NULL ? loader_main : rdb_loader_main,
+                          setup);
     setup->has_loader = code == 0;
     if (code != 0) {
         log_line(LOG_LEVEL_WARNING, "cannot start the commit log loader: %s",
@@ -482,6 +538,7 @@ log_setup_end(struct log_setup *setup)
 
     lock_take(&setup->lock);
     if (setup->load != NULL) log_load_stop(setup->load);
+    setup->rdb.is_stopped = true;
     lock_drop(&setup->lock);
     if (setup->has_loader) (void)pthread_join(setup->loader, NULL);
     setup->has_loader = false;
@@ -502,6 +559,7 @@ log_setup_deinit(struct log_setup *setup)
         log_free(setup->old_logs[i]);
     mem_free(setup->old_logs);
     log_load_free(setup->load);
+    rdb_load_deinit(&setup->rdb);
     log_disk_free(setup->disk);
     file_memory_free(setup->heads);
 }

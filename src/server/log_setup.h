@@ -10,6 +10,7 @@
 #include "node/node.h"
 #include "os/log_disk.h"
 #include "server/log_load.h"
+#include "server/rdb_load.h"
 
 #include <pthread.h>
 
@@ -33,6 +34,7 @@ struct log_setup {
     struct log **old_logs;     /* owned array: workers may still look at them */
     uint32_t old_count;
     struct log_load *load; /* NULL: nothing is being read */
+    struct rdb_load rdb;   /* prepared before log_setup_begin */
     struct log_damage damage;
     /* Of the log's files: as found at the start; after log_setup_end, as left.
      * 0 if they lack a change. */

@@ -82,7 +82,7 @@ is_redis_file(const char *name)
 }
 
 bool
-log_survey_directory(int dir_fd, const char *name)
+log_survey_directory(int dir_fd, const char *name, const char *loaded)
 {
     int fd = openat(dir_fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
@@ -96,11 +96,12 @@ log_survey_directory(int dir_fd, const char *name)
     }
     while ((entry = readdir(dir)) != NULL) {
         if (fnmatch("kula.*.log", entry->d_name, 0) == 0) has_segments = true;
+        if (loaded != NULL && !strcmp(entry->d_name, loaded)) continue;
         if (!is_redis_file(entry->d_name) || lines++ >= LINES_MAX) continue;
         log_line(LOG_LEVEL_WARNING,
-                 "Ignoring Redis data file '%s/%s': Kula does not load or "
-                 "change RDB and AOF files. To keep its keys, copy them from a "
-                 "running Redis",
+                 "Ignoring Redis data file '%s/%s': only a new single node "
+                 "loads dump.rdb, and Kula does not read AOF files. To bring "
+                 "in keys, use kula-ctl import",
                  name, entry->d_name);
     }
     (void)closedir(dir);

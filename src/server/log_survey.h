@@ -19,7 +19,8 @@ WARN_UNUSED int log_survey_segments(struct log_disk *disk, bool has_replicas,
                                     struct log_survey *survey);
 
 /* Warn about RDB and AOF files in the data directory or its subdirectory
- * `name`; "." is the directory itself. Return true if it has Kula segments. */
-bool log_survey_directory(int dir_fd, const char *name);
+ * `name`; "." is the directory itself. `loaded` is exempt and may be NULL.
+ * Return true if it has Kula segments. */
+bool log_survey_directory(int dir_fd, const char *name, const char *loaded);
 
 #endif

@@ -677,6 +677,7 @@ start_and_serve(struct server *server)
     if (server->signal_fd < 0) return ERR_SYSTEM;
     prepare_limits(server->settings);
     clock_calibrate_ticks();
+    rdb_load_prepare(&server->log.rdb, server->settings);
     err = load_identity(server);
     if (err == ERR_OK) err = make_loops(server);
     if (err == ERR_OK) err = make_saver(server);

@@ -215,7 +215,7 @@ def test_ring_without_replicas_keeps_older_segments(start_ring):
 @pytest.mark.parametrize("appendonly", ["yes", "no"])
 def test_redis_files_are_mentioned(make_node, appendonly):
     node = make_node("--appendonly", appendonly)
-    names = "dump.rdb", "appendonlydir/appendonly.aof.1.incr.aof"
+    names = "other.rdb", "appendonlydir/appendonly.aof.1.incr.aof"
     (node.dir / "appendonlydir").mkdir()
     for name in names:
         (node.dir / name).write_text("REDIS")

@@ -1,0 +1,398 @@
+/*
+ * Keys are written like a client's, so eviction, the commit log and the disk
+ * tier work as usual. The marker is empty until the load may have begun a log.
+ */
+#include "server/rdb_load.h"
+
+#include "base/err.h"
+#include "base/log_line.h"
+#include "base/memory.h"
+#include "os/clock.h"
+#include "os/log_disk.h"
+#include "os/rdb_file.h"
+#include "os/small_file.h"
+#include "rdb/builder.h"
+#include "rdb/reader.h"
+#include "script/scripts.h"
+#include "server/identity.h"
+#include "store/collection_edit.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define MARKER "kula.import"
+
+enum { REST_US = 1000, SKIPPED_LINES_MAX = 1000, LOGGED_NAME_BYTES = 200 };
+
+/* ---- deciding ---- */
+
+static bool
+has_seeds(const struct settings *settings)
+{
+    struct buf seeds = {0};
+    bool has_any;
+
+    settings_show(settings, SETTING_RING_SEEDS, &seeds);
+    has_any = seeds.used > 0;
+    buf_deinit(&seeds);
+    return has_any;
+}
+
+static bool
+has_segments(const struct settings *settings, int dir_fd)
+{
+    char *name = settings_text(settings, SETTING_APPENDDIRNAME);
+    int fd = openat(dir_fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct log_disk_file *files = NULL;
+    uint32_t count = 0;
+    bool has_any = fd >= 0 && (log_disk_list_at(fd, &files, &count) != ERR_OK ||
+                               count > 0);
+
+    if (fd >= 0) (void)close(fd);
+    mem_free(files);
+    mem_free(name);
+    return has_any;
+}
+
+/* Return the file's name if this node may load it, else NULL. */
+static char *
+find_file(const struct settings *settings, int dir_fd)
+{
+    char *name = settings_text(settings, SETTING_DBFILENAME);
+
+    if (!has_seeds(settings) && faccessat(dir_fd, name, F_OK, 0) == 0)
+        return name;
+    mem_free(name);
+    return NULL;
+}
+
+void
+rdb_load_prepare(struct rdb_load *load, const struct settings *settings)
+{
+    int fd;
+
+    if (access(IDENTITY_FILE, F_OK) == 0) return;
+    load->name = find_file(settings, AT_FDCWD);
+    if (load->name == NULL) return;
+    /* This fails in a read-only directory, where every start is the first. */
+    fd = open(MARKER, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (fd >= 0) (void)close(fd);
+}
+
+int
+rdb_load_end(const struct rdb_load *load)
+{
+    if (faccessat(load->dir_fd, MARKER, F_OK, 0) != 0 ||
+        (unlinkat(load->dir_fd, MARKER, 0) == 0 && fsync(load->dir_fd) == 0))
+        return ERR_OK;
+    log_line(LOG_LEVEL_WARNING, "cannot start: cannot remove " MARKER ": %s",
+             strerror(errno));
+    return ERR_SYSTEM;
+}
+
+int
+rdb_load_begin(struct rdb_load *load, struct cmd_shared *shared, int dir_fd)
+{
+    struct stat marker;
+    char why[SMALL_FILE_WHY];
+
+    load->shared = shared;
+    load->dir_fd = dir_fd;
+    if (fstatat(dir_fd, MARKER, &marker, 0) != 0) {
+        if (has_segments(shared->settings, dir_fd)) rdb_load_deinit(load);
+        return ERR_OK;
+    }
+    rdb_load_deinit(load);
+    load->name = find_file(shared->settings, dir_fd);
+    if (has_segments(shared->settings, dir_fd)) {
+        load->has_old_log = marker.st_size > 0;
+        if (!load->has_old_log) rdb_load_deinit(load);
+    }
+    if (load->name == NULL) return ERR_OK;
+    if (small_file_save(dir_fd, MARKER, BYTES_LIT("loading\n"), why) == ERR_OK)
+        return ERR_OK;
+    log_line(LOG_LEVEL_WARNING, "cannot start: %s", why);
+    return ERR_SYSTEM;
+}
+
+void
+rdb_load_deinit(struct rdb_load *load)
+{
+    mem_free(load->name);
+    load->name = NULL;
+}
+
+/* ---- libraries ---- */
+
+/* They precede the keys. rdb_load_run() reports what cannot be read. */
+static bool
+load_library(void *context, const struct rdb_item *item)
+{
+    struct reply error;
+
+    if (item->kind != RDB_LIBRARY) return item->kind != RDB_KEY;
+    reply_init(&error);
+    if (!fcall_preload(context, item->text, &error) && error.out.used > 3) {
+        log_line(LOG_LEVEL_WARNING, "Skipped a function library: %.*s",
+                 (int)error.out.used - 3, error.out.data + 1);
+    }
+    reply_deinit(&error);
+    return true;
+}
+
+void
+rdb_load_libraries(const struct rdb_load *load)
+{
+    struct rdb_file file = {
+        .fd = openat(load->dir_fd, load->name, O_RDONLY | O_CLOEXEC)};
+    struct rdb_input input = rdb_input_of_source(rdb_file_next, &file);
+    struct cmd_env *env = &load->shared->envs[0];
+
+    if (file.fd < 0) return;
+    env->wall_ms = (int64_t)(clock_wall_us() / 1000);
+    (void)rdb_read_file(&input, load_library, env);
+    (void)close(file.fd);
+}
+
+/* ---- keys ---- */
+
+struct loading {
+    struct rdb_load *load;
+    struct store *store;
+    struct rdb_file file;
+    int64_t wall_ms;
+    struct rdb_key key;
+    bool is_ignored;
+    struct collection_view view;
+    struct rdb_builder builder;
+    struct collection_edit edit;
+    uint64_t loaded, expired, skipped;
+    const char *error;
+};
+
+static bool
+lacks_memory(struct loading *loading)
+{
+    loading->error = "it does not fit into maxmemory";
+    return false;
+}
+
+/* Wait until the log has taken the last key, or with `is_final` has synced all.
+ */
+static bool
+wait_for_log(struct loading *loading, bool is_final)
+{
+    struct rdb_load *load = loading->load;
+    struct log *log;
+
+    while ((log = atomic_load(&load->shared->log)) != NULL &&
+           !load->is_stopped) {
+        if (log_error(log) != 0) {
+            loading->error = log_error_text(log);
+            return false;
+        }
+        if (is_final) log_force_sync(log);
+        if (log_wants_thread(log)) load->kick(load->self);
+        if (is_final
+                ? log_is_complete(log) && !load->shared->log_facts.is_partial
+                : !log_is_behind(log) && !log_has_missed(log))
+            break;
+        clock_rest(REST_US);
+    }
+    return !load->is_stopped;
+}
+
+static void
+skip(struct loading *loading, const struct rdb_key *key, const char *reason)
+{
+    char name[LOGGED_NAME_BYTES + 1];
+    size_t size = min_u64(key->name.size, LOGGED_NAME_BYTES), i;
+
+    loading->is_ignored = true;
+    if (loading->skipped++ >= SKIPPED_LINES_MAX) return;
+    for (i = 0; i < size; i++)
+        name[i] = key->name.data[i] >= ' ' && key->name.data[i] <= '~'
+                      ? key->name.data[i]
+                      : '?';
+    log_line(LOG_LEVEL_WARNING,
+             "Skipped key '%.*s' in database %" PRIu64 ": %s", (int)size, name,
+             key->db, reason);
+}
+
+static void
+begin_key(struct loading *loading, const struct rdb_key *key)
+{
+    uint64_t databases = (uint64_t)settings_int(loading->load->shared->settings,
+                                                SETTING_DATABASES);
+
+    loading->key = *key;
+    loading->wall_ms = (int64_t)(clock_wall_us() / 1000);
+    loading->is_ignored =
+        key->expire_ms != 0 && key->expire_ms < loading->wall_ms;
+    loading->expired += loading->is_ignored;
+    if (!loading->is_ignored && key->db >= min_u64(databases, STORE_DBS))
+        skip(loading, key, "there is no such database");
+    collection_view_close(&loading->view);
+    rdb_builder_deinit(&loading->builder);
+    if (key->type != TYPE_STRING) {
+        rdb_builder_init(
+            &loading->builder,
+            collection_view_empty(&loading->view, loading->store, key->type),
+            loading->wall_ms);
+    }
+}
+
+static bool
+put_value(struct loading *loading, const struct store_key *key,
+          struct bytes text)
+{
+    int64_t expire_ms = loading->key.expire_ms;
+    struct store_write write = {.parts = {text},
+                                .part_count = 1,
+                                .expire =
+                                    expire_ms != 0 ? EXPIRE_AT : EXPIRE_NONE,
+                                .expire_ms = expire_ms};
+    struct collection *collection;
+
+    if (loading->key.type == TYPE_STRING)
+        return store_put(loading->store, key, &write, loading->wall_ms, NULL) ==
+               ERR_OK;
+    collection = collection_edit_replace(&loading->edit, loading->store, key,
+                                         loading->key.type, loading->wall_ms);
+    collection_copy(collection, loading->view.collection);
+    collection_set_expiry(collection, expire_ms);
+    return collection_edit_commit(&loading->edit, loading->store);
+}
+
+/* `text` is the value if the key is a string. */
+static bool
+store_loaded(struct loading *loading, struct bytes text)
+{
+    struct store_key key =
+        store_key(loading->store, (uint32_t)loading->key.db, loading->key.name);
+    bool is_stored;
+
+    if (!wait_for_log(loading, false)) return false;
+    if (store_make_room(loading->store, key.name.size + text.size,
+                        loading->wall_ms) != ERR_OK)
+        return lacks_memory(loading);
+    store_lock(loading->store, key.slot);
+    is_stored = put_value(loading, &key, text);
+    store_unlock(loading->store, key.slot);
+    atomic_store(&loading->load->shared->loading.frames, ++loading->loaded);
+    return is_stored || lacks_memory(loading);
+}
+
+static bool
+load_part(struct loading *loading, const struct rdb_item *item)
+{
+    if (item->kind == RDB_STRING) return store_loaded(loading, item->text);
+    if (loading->key.type == TYPE_STRING) return true;
+    if (item->kind == RDB_KEY_END &&
+        collection_count(loading->view.collection) > 0)
+        return store_loaded(loading, BYTES_LIT(""));
+    if (item->kind == RDB_KEY_END) loading->expired++;
+    if (rdb_builder_add(&loading->builder, item)) return true;
+    if (loading->builder.error == NULL) return lacks_memory(loading);
+    skip(loading, &loading->key, loading->builder.error);
+    return true;
+}
+
+static bool
+load_item(void *context, const struct rdb_item *item)
+{
+    struct loading *loading = context;
+
+    if (item->kind == RDB_KEY) {
+        begin_key(loading, &item->key);
+    } else if (item->kind == RDB_SKIPPED) {
+        if (item->skipped.key != NULL)
+            skip(loading, item->skipped.key, item->skipped.what);
+    } else if (item->kind != RDB_AUX && item->kind != RDB_LIBRARY &&
+               !loading->is_ignored) {
+        return load_part(loading, item);
+    }
+    return true;
+}
+
+static struct bytes
+next_chunk(void *self)
+{
+    struct loading *loading = self;
+
+    atomic_store(&loading->load->shared->loading.loaded_bytes,
+                 loading->file.offset);
+    return loading->load->is_stopped ? BYTES_LIT("")
+                                     : rdb_file_next(&loading->file);
+}
+
+static void
+report(const struct loading *loading, int64_t took_ms)
+{
+    const struct rdb_load *load = loading->load;
+    struct store_stats stats;
+
+    store_stats(loading->store, &stats);
+    log_line(loading->skipped + stats.evicted > 0 ? LOG_LEVEL_WARNING
+                                                  : LOG_LEVEL_NOTICE,
+             "Loaded %" PRIu64 " keys from Redis's %s in %.3f seconds; %" PRIu64
+             " had expired, %" PRIu64 " were skipped, %" PRIu64 " were evicted",
+             loading->loaded, load->name, (double)took_ms / 1000,
+             loading->expired, loading->skipped, stats.evicted);
+    if (settings_int(load->shared->settings, SETTING_APPENDONLY) == 0) {
+        log_line(LOG_LEVEL_WARNING,
+                 "%s is neither updated nor loaded again: set appendonly yes "
+                 "to keep the data across restarts",
+                 load->name);
+    }
+}
+
+static void
+read_file(struct loading *loading, struct rdb_input *input)
+{
+    struct rdb_load *load = loading->load;
+    struct load_facts *facts = &load->shared->loading;
+    struct stat status;
+
+    loading->file.fd = openat(load->dir_fd, load->name, O_RDONLY | O_CLOEXEC);
+    if (loading->file.fd < 0) {
+        loading->error = strerror(errno);
+        return;
+    }
+    if (fstat(loading->file.fd, &status) == 0)
+        atomic_store(&facts->total_bytes, (uint64_t)status.st_size);
+    atomic_store(&facts->start_wall_s, (int64_t)(clock_wall_us() / 1000000));
+    if (rdb_read_whole_file(input, load_item, loading))
+        (void)wait_for_log(loading, true);
+    if (loading->file.error != 0)
+        loading->error = strerror(loading->file.error);
+    if (loading->error == NULL && !rdb_input_is_ok(input))
+        loading->error = input->error;
+    (void)close(loading->file.fd);
+}
+
+int
+rdb_load_run(struct rdb_load *load)
+{
+    struct loading loading = {.load = load, .store = load->shared->store};
+    struct rdb_input input = rdb_input_of_source(next_chunk, &loading);
+    int64_t start_ms = clock_mono_ms();
+
+    read_file(&loading, &input);
+    collection_view_close(&loading.view);
+    rdb_builder_deinit(&loading.builder);
+    collection_edit_deinit(&loading.edit);
+    if (load->is_stopped) return ERR_STATE;
+    if (loading.error != NULL) {
+        log_line(LOG_LEVEL_WARNING,
+                 "Cannot load %s: %s. The next start tries again; move the "
+                 "file away to do without it",
+                 load->name, loading.error);
+        return ERR_SYSTEM;
+    }
+    report(&loading, clock_mono_ms() - start_ms);
+    return rdb_load_end(load);
+}

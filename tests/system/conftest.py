@@ -6,6 +6,7 @@ import pytest
 
 from cases import FULL
 from harness import CRASH, SERVER, Node, Ring
+from redis_peer import REDIS, Redis
 
 
 def pytest_runtest_setup(item):
@@ -58,3 +59,21 @@ def make_ring(make_node):
 def start_ring(make_ring):
     """start_ring(count, *options, relay=False) returns a healthy Ring."""
     return lambda *arguments, **more: make_ring(*arguments, **more).start()
+
+
+@pytest.fixture
+def start_redis(tmp_path):
+    """start_redis(*options, start=True) returns a real Redis server."""
+    servers = []
+
+    def make(*options, start=True, **more):
+        if not REDIS:
+            pytest.skip("redis-server is not installed")
+        servers.append(
+            Redis(tmp_path / f"redis{len(servers)}", *options, **more))
+        return servers[-1].start() if start else servers[-1]
+
+    yield make
+    for server in servers:
+        server.close()
+        shutil.rmtree(server.dir, ignore_errors=True)

@@ -7,6 +7,7 @@ dist_doc_DATA += \
 	utils/docs/deployment.md \
 	utils/docs/limits.md \
 	utils/docs/membership.md \
+	utils/docs/migration.md \
 	utils/docs/operations.md \
 	utils/docs/persistence.md \
 	utils/docs/redis-compatibility.md \

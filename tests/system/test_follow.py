@@ -1,0 +1,232 @@
+"""kula-ctl import --follow, against a real Redis."""
+
+import contextlib
+import json
+import random
+import signal
+import subprocess
+import threading
+import time
+
+import pytest
+import redis
+
+from harness import CTL, TIMEOUT, wait_for
+from redis_peer import LIBRARY, PEERS, REDIS, connect, contents, fill
+
+# K is one of a few keys of that family, M a member and N a number.
+WRITES = """
+    SET sK N; SET sK N EX 5000; SET sK N KEEPTTL XX; INCR sK; INCRBY cK N;
+    INCRBYFLOAT fK 1.5; APPEND aK M; SETRANGE aK N x; MSET sK N sK N; DEL sK;
+    EXPIRE sK 7000; PERSIST sK; GETEX sK PX 9000000; RENAME sK sK; MOVE sK 1;
+    COPY sK sK DB 15 REPLACE; SET tK N PX 30; INCR tK; PFADD pK M; PFCOUNT pK;
+    HSET hK M N; HINCRBY hK M N; HDEL hK M; EXPIRE hK 6000; SADD eK M M;
+    SPOP eK; SMOVE eK eK M; SUNIONSTORE eK eK eK; SORT eK ALPHA STORE oK;
+    RPUSH lK M M M; LPOP lK; LMOVE lK lK LEFT RIGHT; LTRIM lK 0 20;
+    RPUSH list:large M; ZINCRBY zK N M; ZPOPMIN zK; ZUNIONSTORE yK 2 zK zK;
+    XADD xK MAXLEN ~ 50 * f N; XGROUP CREATE xK g 0;
+    XREADGROUP GROUP g c COUNT 2 STREAMS xK >; PUBLISH channel M;
+    HEXPIRE hK 5000 FIELDS 1 M; HINCRBYFLOAT hK f 0.5; MSETEX 1 sK N EX 4000;
+    SET sK N IFNE N; BITOP DIFF bK aK aK
+""".split(";")
+
+
+class Follower:
+    def __init__(self, node, source, log, *options):
+        self.log_path = log
+        with log.open("w") as errors:
+            self.process = subprocess.Popen(
+                [CTL, "-p", str(node.port), "import", source.url, "--follow",
+                 "--json", *options], stdout=subprocess.PIPE, stderr=errors)
+
+    def wait_for(self, text, count=1):
+        def has_said():
+            log = self.log_path.read_text()
+            assert self.process.poll() is None, log
+            return log.count(text) >= count
+
+        wait_for(has_said, repr(text))
+        return self
+
+    @contextlib.contextmanager
+    def paused(self):
+        self.process.send_signal(signal.SIGSTOP)
+        yield
+        self.process.send_signal(signal.SIGCONT)
+
+    def result(self, code):
+        output = self.process.communicate(timeout=TIMEOUT)[0]
+        assert self.process.returncode == code, self.log_path.read_text()
+        return json.loads(output)
+
+    def cut_over(self):
+        self.process.send_signal(signal.SIGINT)
+        return self.result(0)
+
+
+@pytest.fixture
+def follow(tmp_path):
+    followers = []
+
+    def start(node, source, *options):
+        followers.append(Follower(node, source, tmp_path / "log", *options))
+        return followers[-1].wait_for("following: lag")
+
+    yield start
+    for follower in followers:
+        follower.process.kill()
+        follower.process.wait()
+        follower.process.stdout.close()
+
+
+class Writer(threading.Thread):
+    """Random writes, some of them in transactions and scripts."""
+
+    def __init__(self, source):
+        super().__init__()
+        self.clients = [connect(source, db) for db in (0, 0, 1)]
+        self.dice = random.Random(1)
+        self.rounds, self.is_done = 0, False
+
+    def command(self):
+        def expand(word):
+            if len(word) == 2 and word[1] == "K" and word[0].islower():
+                return f"{word[0]}{self.dice.randrange(6)}"
+            return {"N": self.dice.randrange(50),
+                    "M": f"m{self.dice.randrange(12)}"}.get(word, word)
+
+        return list(map(expand, self.dice.choice(WRITES).split()))
+
+    def run(self):
+        while not self.is_done:
+            pipe = self.dice.choice(self.clients).pipeline(
+                transaction=self.dice.random() < 0.3)
+            for _ in range(10):
+                pipe.execute_command(*self.command())
+            pipe.eval("return redis.call('INCR', 'scripted')", 0)
+            with contextlib.suppress(redis.ResponseError):
+                pipe.execute(raise_on_error=False)
+            self.rounds += 1
+            time.sleep(0.002)
+
+    def go_on(self, rounds):
+        goal = self.rounds + rounds
+        wait_for(lambda: self.rounds >= goal or not self.is_alive())
+        assert self.is_alive()
+
+    def __enter__(self):
+        self.start()
+        return self
+
+    def __exit__(self, *error):
+        self.is_done = True
+        self.join()
+
+
+def stable_contents(server):
+    """Without the delivery counts of streams, which replicas lack too."""
+    return {key: value for key, value in contents(server, exact=False).items()
+            if not key[1].startswith(b"x")}
+
+
+def migrate_under_writes(follow, source, ring, fault=lambda: None):
+    fill(source, 500)
+    with Writer(source) as writer:
+        follower = follow(ring[0], source)
+        writer.go_on(100)
+        source.call("CLIENT", "KILL", "TYPE", "replica")
+        follower.wait_for("resumed the stream")
+        fault()
+        writer.go_on(200)
+    result = follower.cut_over()
+    assert result["snapshots"] == 1 and result["commands"] > 500
+    compared = ring[-1].ctl("compare", source.url)
+    assert compared.returncode == 0, compared.stderr
+    if source.has("PEXPIRETIME"):
+        assert stable_contents(ring[-1]) == stable_contents(source)
+    return result
+
+
+@pytest.mark.sanitize
+def test_live_migration_to_five_nodes(follow, start_redis, start_ring):
+    source = start_redis("--repl-backlog-size", "50mb")
+    ring = start_ring(5)
+    migrate_under_writes(follow, source, ring, fault=ring[0].kill)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("diskless", ["yes", "no"])
+@pytest.mark.parametrize("program", [REDIS, *PEERS])
+def test_live_migration_from_each_version(follow, start_redis, start_ring,
+                                          program, diskless):
+    source = start_redis("--repl-backlog-size", "50mb", "--repl-diskless-sync",
+                         diskless, program=program)
+    if source.has("HEXPIRE"):
+        source.call("HSET", "expiring", "field", 1)
+        source.call("HEXPIRE", "expiring", 5000, "FIELDS", 1, "field")
+    print(migrate_under_writes(follow, source, start_ring(5)))
+
+
+@pytest.mark.sanitize
+def test_keys_that_expire_during_the_lag(follow, start_redis, start_node):
+    source, node = start_redis("--repl-diskless-sync", "no"), start_node()
+    follower = follow(node, source)
+    source.call("HSET", "session", "user", "ann")
+    source.call("INCR", "counter")
+    assert source.call("WAIT", 1, TIMEOUT * 1000) == 1
+    assert node.call("GET", "counter") == "1"
+    with follower.paused():
+        pipe = connect(source).pipeline()
+        for key in "session", "counter":
+            pipe.pexpire(key, 100)
+        pipe.hset("session", "page", 2).incr("counter")
+        pipe.expire("session", 5000).persist("counter")
+        pipe.copy("session", "copy").execute()
+        time.sleep(0.2)
+    source.call("FUNCTION", "LOAD", LIBRARY)
+    assert follower.cut_over()["recopied"] >= 2
+    assert contents(node) == contents(source)
+    assert node.call("FCALL", "answer", 0) == 42
+
+
+def test_flush_swap_and_lost_backlog(follow, start_redis, start_node):
+    source, node = start_redis("--repl-backlog-size", "16kb"), start_node()
+    fill(source)
+    follower = follow(node, source)
+    connect(source, 15).execute_command("FLUSHDB")
+    wait_for(lambda: connect(node, 15).execute_command("DBSIZE") == 0)
+    source.call("SWAPDB", 0, 1)
+    follower.wait_for("To cut over", 2)
+    with follower.paused():
+        source.call("CLIENT", "KILL", "TYPE", "replica")
+        source.call("DEL", "string:1")
+        for _ in range(50):
+            source.call("APPEND", "filler", "x" * 20000)
+    follower.wait_for("To cut over", 3)
+    assert follower.cut_over()["snapshots"] == 3
+    assert contents(node) == contents(source)
+
+
+def test_other_data_is_never_flushed(follow, start_redis, start_node):
+    source, node = start_redis("--repl-diskless-sync", "no"), start_node()
+    source.call("SET", "key", 1)
+    follower = follow(node, source)
+    source.close()
+    source.file.unlink()
+    source.start()
+    assert "restarted" in follower.result(8)["error"]
+    follower = follow(node, source, "--yes")
+    source.call("FLUSHALL")
+    assert "flushed" in follower.result(8)["error"]
+    assert node.call("GET", "key") == "1"
+
+
+def test_cut_over_waits_for_the_writers(follow, start_redis, start_node):
+    source, node = start_redis("--repl-diskless-sync", "no"), start_node()
+    with Writer(source):
+        follower = follow(node, source)
+        wait_for(lambda: node.call("EXISTS", "scripted"))
+        follower.process.terminate()
+        follower.wait_for("the source still takes writes")
+        follower.process.terminate()
+        assert follower.process.wait(TIMEOUT) == 130

@@ -1,0 +1,364 @@
+"""kula-ctl import, export and compare, DUMP and RESTORE, and dump.rdb."""
+
+import json
+import os
+import re
+import shutil
+import struct
+import subprocess
+import threading
+
+import pytest
+import redis
+
+from harness import CTL, TIMEOUT, run, wait_for
+from redis_peer import FAR_MS, FIXTURES, PEERS, connect, contents, fill
+
+# Whether each has hash field expiry and function libraries.
+FILES = {"redis-6.2.6.rdb": (False, False), "redis-7.0.15.rdb": (False, True),
+         "redis-7.4.7.rdb": (True, True), "redis-8.8.0.rdb": (True, True),
+         "valkey-9.1.0.rdb": (True, True)}
+FILE = FIXTURES / "redis-7.0.15.rdb"
+LARGE = 6000  # elements: several pieces of 64 KiB
+
+
+def report(node, *arguments, code=0):
+    result = node.ctl(*arguments, "--json")
+    assert result.returncode == code, result.stdout + result.stderr
+    return json.loads(result.stdout)
+
+
+def round_trip(start_redis, source, ring, **options):
+    """Move the source through the ring into a new server of its kind."""
+    expected = contents(source)
+    assert report(ring[0], "import", source.save())["keys"] == len(expected)
+    assert contents(ring[1]) == expected
+    assert report(ring[2], "compare", source.url)["keys"] == len(expected)
+    target = start_redis(start=False, **options)
+    flags = ["--valkey"] if "valkey" in options.get("program", "") else []
+    exported = report(ring[3], "export", target.file, *flags)
+    assert exported["bytes"] == target.file.stat().st_size
+    assert contents(target.start()) == expected
+    assert target.call("FCALL", "answer", 0) == 42
+    return exported
+
+
+@pytest.mark.sanitize
+def test_redis_to_five_nodes_to_redis(start_redis, start_ring):
+    source, ring = start_redis(), start_ring(5)
+    fill(source, LARGE, functions=True)
+    source.call("SET", "huge", os.urandom(9 << 20), "PXAT", FAR_MS)
+    exported = round_trip(start_redis, source, ring)
+    assert exported["rdb_version"] == 10 and exported["libraries"] == 1
+    # Payloads move in both directions, through any node.
+    expected, target = contents(source), start_redis()
+    for index, (db, key) in enumerate(expected):
+        ours = connect(ring[index % 5], db).execute_command
+        expiry = max(expected[db, key][1], 0)
+        payload = connect(source, db).execute_command("DUMP", key)
+        ours("RESTORE", key, expiry, payload, "REPLACE", "ABSTTL", "FREQ", 9)
+        connect(target, db).execute_command(
+            "RESTORE", key, expiry, ours("DUMP", key), "ABSTTL")
+    assert contents(target) == expected
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("program", PEERS)
+def test_other_versions_round_trip(start_redis, start_ring, program):
+    source = start_redis(program=program)
+    if not source.has("FUNCTION"):
+        pytest.skip("this version cannot load Redis 7.0's format")
+    fill(source, LARGE, field_expiry=source.has("HPEXPIREAT"), functions=True)
+    round_trip(start_redis, source, start_ring(5), program=program)
+
+
+@pytest.mark.sanitize
+def test_files_of_every_version(start_node):
+    node = start_node()
+    for name, (field_expiry, functions) in FILES.items():
+        fill(node, field_expiry=field_expiry)
+        expected = contents(node, exact=False)
+        node.call("FLUSHALL")
+        node.call("FUNCTION", "FLUSH")
+        plan = report(node, "import", FIXTURES / name, "--dry-run")
+        assert plan["keys"] == len(expected) and node.call("DBSIZE") == 0
+        done = report(node, "import", FIXTURES / name)
+        assert done["types"] == plan["types"]
+        assert contents(node, exact=False) == expected, name
+        assert done["libraries"] == functions
+        assert not functions or node.call("FCALL", "answer", 0) == 42
+        node.call("FLUSHALL")
+
+
+@pytest.mark.sanitize
+@pytest.mark.parametrize("flags, magic", [((), b"REDIS0012"),
+                                          (("--valkey",), b"VALKEY080")])
+def test_field_expiry_needs_a_newer_format(start_node, tmp_path, flags, magic):
+    node, other, file = start_node(), start_node(), tmp_path / "backup.rdb"
+    fill(node, LARGE, field_expiry=True)
+    result = node.ctl("export", file, *flags)
+    assert result.returncode == 0 and "so the file needs" in result.stderr
+    assert file.read_bytes().startswith(magic)
+    with file.open("rb") as data:
+        piped = subprocess.run([CTL, "-p", str(other.port), "import", "-"],
+                               input=data.read(), timeout=TIMEOUT)
+    assert piped.returncode == 0
+    assert contents(other) == contents(node)
+
+
+@pytest.mark.sanitize
+def test_unsupported_keys_are_named(start_node):
+    node = start_node()
+    file = FIXTURES / "redis-8.8.0-unsupported.rdb"
+    result = node.ctl("import", file)
+    assert result.returncode == 1
+    assert 'key "vectors" in database 0: unsupported module' in result.stderr
+    skipped = report(node, "import", file, "--yes", code=1)["skipped_keys"]
+    assert {(row["db"], row["key"]): row["reason"] for row in skipped} == {
+        (0, "vectors"): "unsupported module type vectorset",
+        (0, "array"): "unsupported type array",
+        (20, "far"): "the ring has no such database"}
+    assert sorted(node.call("KEYS", "*")) == ["plain", "stream"]
+    # The first entry was released by XNACK.
+    pending = node.client().xpending_range("stream", "group", "-", "+", 9)
+    assert [row["consumer"] for row in pending] == ["", "consumer"]
+
+
+@pytest.mark.sanitize
+def test_a_damaged_file_changes_nothing(start_node, tmp_path):
+    node, file, data = start_node(), tmp_path / "bad.rdb", FILE.read_bytes()
+    end = len(data)
+    for bad, message in [
+            (data[:1000], "at offset 1000: unexpected end"),
+            (data[:-1], f"at offset {end - 1}: unexpected end"),
+            (data.replace(b"db 15", b"db 16"), f"{end}: wrong checksum"),
+            (data[:-9] + b"\x63", f"at offset {end - 8}: unknown type 99"),
+            (data + b"*1\r\n", f"at offset {end}: more data"),
+            (b"SET key value\n", "not an RDB file"),
+            (b"", "at offset 0: unexpected end")]:
+        file.write_bytes(bad)
+        assert message in report(node, "import", file, code=7)["error"]
+    assert node.call("DBSIZE") == 0
+    assert node.ctl("import", tmp_path / "missing").returncode == 6
+    assert node.ctl("import", tmp_path).returncode == 6
+    assert node.ctl("import", FILE, "--follow").returncode == 2
+    assert node.ctl("import", FILE, "-n", 1).returncode == 2
+
+
+def test_existing_keys_and_limits(start_node, start_redis):
+    node = start_node("--databases", 2, "--client-query-buffer-limit", "1mb")
+    source = start_redis()
+    node.call("MSET", "same", "old", "other", "old")
+    source.call("RPUSH", "same", "new")
+    source.call("SET", "long", "x" * (3 << 20))
+    source.call("RPUSH", "too long", "x" * 70000, "x" * (2 << 20))
+    connect(source, 2).execute_command("SET", "far", 1)
+    assert node.ctl("import", source.url).returncode == 2
+    assert node.call("GET", "same") == "old"
+    result = report(node, "import", source.url, "--yes", code=1)
+    assert {row["key"] for row in result["skipped_keys"]} == {"too long", "far"}
+    assert result["keys"] == 2 and node.call("DBSIZE") == 3
+    assert node.call("LRANGE", "same", 0, -1) == ["new"]
+    assert node.call("STRLEN", "long") == 3 << 20
+    node.call("CONFIG", "SET", "maxmemory-policy", "noeviction", "maxmemory",
+              1)
+    assert "OOM" in report(node, "import", FILE, "--yes", code=8)["error"]
+
+
+def test_compare_names_each_difference(start_node, start_redis):
+    node, source = start_node(), start_redis(password="se/cret")
+    url = source.url.replace("//", "//default:se%2Fcret@")
+    fill(source)
+    assert node.ctl("import", source.url).returncode == 4
+    report(node, "import", url)
+    assert "EQUAL" in node.ctl("compare", url).stdout
+    for command in ["SET extra 1", "DEL string:2", "PERSIST string:1",
+                    "LMOVE list:large list:large LEFT RIGHT",
+                    "SET set:small 1", "ZINCRBY zset:large 1 member:1",
+                    "XACK stream:large workers 1-2000", "PFADD hyperloglog x"]:
+        node.call(*command.split())
+    rows = report(node, "compare", url, code=1)["different_keys"]
+    assert {row["key"]: row["reason"] for row in rows} == {
+        "extra": "only the ring has it", "string:2": "only the source has it",
+        "string:1": "the expiry times differ", "set:small": "the types differ",
+        **dict.fromkeys(["list:large", "zset:large", "stream:large",
+                         "hyperloglog"], "the values differ")}
+
+
+def test_a_failed_export_keeps_the_old_file(start_node, tmp_path):
+    node, file = start_node(), tmp_path / "out/backup.rdb"
+    node.call("SET", "key", os.urandom(100000))
+    assert node.ctl("export", file).returncode == 6
+    file.parent.mkdir()
+    file.write_text("old")
+    result = run("prlimit", "--fsize=50000", CTL, "-p", node.port, "export",
+                 file)
+    assert result.returncode == 6 and "too large" in result.stderr
+    node.stop()
+    assert node.ctl("export", file).returncode == 3
+    assert list(file.parent.iterdir()) == [file] and file.read_text() == "old"
+
+
+def test_export_under_writes(start_node, start_redis):
+    """A queue is a snapshot, and the members that stay are all there once."""
+    node, is_done = start_node(), threading.Event()
+    client, count = node.client(), 60000
+    client.rpush("queue", *range(count))
+    client.sadd("set", *range(count))
+
+    def write():
+        while not is_done.is_set():
+            moved = client.lmove("queue", "queue")
+            client.sadd("set", f"new{moved}")
+
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        target = start_redis(start=False)
+        report(node, "export", target.file)
+    finally:
+        is_done.set()
+        writer.join()
+    queue = list(map(int, target.start().call("LRANGE", "queue", 0, -1)))
+    assert queue == [(queue[0] + n) % count for n in range(count)]
+    assert all(target.call("SMISMEMBER", "set", *range(count)))
+
+
+def test_import_survives_the_loss_of_its_node(start_redis, start_ring):
+    source, ring = start_redis(), start_ring(3)
+    source.call("RPUSH", "list", *(os.urandom(100) for _ in range(30000)))
+    data = source.save().read_bytes()
+    with subprocess.Popen([CTL, "-p", str(ring[0].port), "import", "-"],
+                          stdin=subprocess.PIPE) as importer:
+        importer.stdin.write(data[:-1000])
+        importer.stdin.flush()
+        wait_for(lambda: ring[1].call("LLEN", "list"), "the first pieces")
+        ring[0].kill()
+        importer.communicate(data[-1000:], TIMEOUT)
+    assert importer.returncode == 0
+    assert report(ring[1], "compare", source.url)["keys"] == 1
+
+
+@pytest.mark.sanitize
+def test_pieces_can_be_repeated_but_not_skipped(start_node):
+    call = connect(start_node()).execute_command
+    call("RPUSH", "piece", "a", "b")
+    piece = call("DUMP", "piece")
+    for position in 0, 2, 0, 2:
+        call("KULA.RESTORE", "list", position, piece)
+    for position in 3, 5:
+        with pytest.raises(redis.ResponseError, match="between pieces"):
+            call("KULA.RESTORE", "list", position, piece)
+    assert call("LRANGE", "list", 0, -1) == [b"a", b"b", b"a", b"b"]
+
+
+def payload(body, version=10):
+    data, crc = body + struct.pack("<H", version), 0
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x95ac9329ac4bc9b5 if crc & 1 else 0)
+    return data + struct.pack("<Q", crc)
+
+
+@pytest.mark.sanitize
+def test_a_bad_payload_changes_nothing(start_node):
+    call = connect(start_node()).execute_command
+    call("RESTORE", "key", 0, payload(b"\x00\x03old"), "IDLETIME", 5)
+    for body in [b"", b"\x00\x05abc", b"\x00\x01ab", b"\x01\x00", b"\x63",
+                 b"\x02\x02\x01a\x01a", b"\x01\x81" + b"\xff" * 8,
+                 b"\x00\xc3\x01\x80\x1f\xff\xff\xff\x00", b"\x07\x01\x00",
+                 b"\x05\x01\x01a" + struct.pack("<d", float("nan"))]:
+        with pytest.raises(redis.ResponseError, match="Bad data format"):
+            call("RESTORE", "key", 0, payload(body), "REPLACE")
+    with pytest.raises(redis.ResponseError, match="version or checksum"):
+        call("RESTORE", "key", 0, payload(b"\x00\x01a", 1000), "REPLACE")
+    assert call("GET", "key") == b"old"
+
+
+# ---- dump.rdb ----
+
+@pytest.mark.sanitize
+@pytest.mark.parametrize("appendonly", ["yes", "no"])
+def test_a_new_node_loads_dump_rdb_once(make_node, start_redis, appendonly):
+    source, node = start_redis(), make_node("--appendonly", appendonly)
+    fill(source, LARGE, functions=True)
+    data = source.save().read_bytes()
+    # A start that fails does not use up the one load.
+    (node.dir / "dump.rdb").write_bytes(data[:-20])
+    assert node.start(wait=False).process.wait(TIMEOUT) == 1
+    assert f"at offset {len(data) - 20}: unexpected end" in node.log()
+    (node.dir / "dump.rdb").write_bytes(data)
+    expected = contents(source)
+    assert contents(node.start()) == expected
+    assert node.call("FCALL", "answer", 0) == 42
+    assert "Ignoring" not in node.log()
+    node.kill()
+    assert contents(node.start()) == (expected if appendonly == "yes" else {})
+    node.call("FLUSHALL")
+    assert contents(node.restart()) == {}
+    assert "Ignoring Redis data file './dump.rdb'" in node.log()
+    assert (node.dir / "dump.rdb").read_bytes() == data
+
+
+def test_an_abandoned_load_leaves_no_keys(make_node):
+    node = make_node("--appendonly", "yes")
+    (node.dir / "dump.rdb").write_bytes(FILE.read_bytes()[:-1])
+    assert node.start(wait=False).process.wait(TIMEOUT) == 1
+    (node.dir / "dump.rdb").unlink()
+    assert contents(node.start()) == {}
+    shutil.copy(FILE, node.dir / "dump.rdb")
+    assert contents(node.restart()) == {}
+
+
+def test_dump_rdb_does_not_override_other_data(make_node, make_ring):
+    restored, member = make_node("--appendonly", "yes"), make_ring(1)[0]
+    restored.start().call("SET", "key", "newer")
+    restored.stop()
+    for file in restored.dir.glob("kula.*"):
+        file.unlink()
+    for node in restored, member:
+        shutil.copy(FILE, node.dir / "dump.rdb")
+        assert "Ignoring Redis data file" in node.start().log()
+    assert restored.call("KEYS", "*") == ["key"]
+    assert member.call("DBSIZE") == 0
+
+
+def test_a_loaded_node_can_grow_into_a_ring(make_node):
+    first = make_node("--dbfilename", "other.rdb")
+    shutil.copy(FILE, first.dir / "other.rdb")
+    expected = contents(first.start())
+    second = make_node("--ring-seeds", f"127.0.0.1:{first.bus_port}").start()
+    assert first.ctl("status", "--nodes", 2, "--wait=90").returncode == 0
+    assert expected and contents(second) == expected
+
+
+# ---- memory ----
+
+def peak_memory_kib(*command):
+    peak = 0
+    with subprocess.Popen(list(map(str, command))) as process:
+        while True:
+            with open(f"/proc/{process.pid}/status") as status:
+                for size in re.findall(r"VmHWM:\s*(\d+)", status.read()):
+                    peak = int(size)
+            try:
+                assert process.wait(0.02) == 0
+                return peak
+            except subprocess.TimeoutExpired:
+                pass
+
+
+@pytest.mark.full
+def test_memory_stays_flat(start_redis, start_node, tmp_path):
+    source, peaks = start_redis("--enable-debug-command", "yes"), []
+    for keys in 10 ** 6, 10 ** 7:
+        node = start_node("--maxmemory", "3gb")
+        source.call("DEBUG", "POPULATE", keys)
+        ctl = CTL, "-p", node.port
+        peaks.append((peak_memory_kib(*ctl, "import", source.save()),
+                      peak_memory_kib(*ctl, "export", tmp_path / "out.rdb")))
+        print(f"{keys} keys: import and export peak at {peaks[-1]} KiB")
+        assert node.call("DBSIZE") == keys
+        node.kill()
+    assert all(large < small + 2048 for small, large in zip(*peaks))

@@ -30,7 +30,7 @@ enum {
     SLOTS = 8,
     NAMES = 150,
     NAMES_OF_TAG = 3000, /* as many tables hold */
-    STEPS = SCALED(30000, 3000),
+    STEPS = SCALED(30000, 5000),
     VALUE_MAX = 3000,
     GROUP_KEYS = 4,
 };

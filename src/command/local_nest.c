@@ -224,7 +224,7 @@ prepare_keys(struct local_nest *local, struct cmd_call *call)
     /* As in Redis, a script that has begun to write may finish. */
     if (is_fine &&
         (local->has_room || local->has_written || !call->is_in_script ||
-         !(call->spec->flags & CMD_DENYOOM))) {
+         !(call->spec->flags & local->nest.refused_when_full))) {
         local->has_written |= is_write;
         return true;
     }

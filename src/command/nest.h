@@ -24,6 +24,7 @@ struct nest_ops {
 
 struct nest {
     const struct nest_ops *ops;
+    uint32_t refused_when_full; /* see nested_refuse_when_full() */
     bool is_abandoned; /* nothing more is run, and the reply is dropped */
 };
 

@@ -84,6 +84,12 @@ nested_wait(struct cmd_call *outer)
 }
 
 void
+nested_refuse_when_full(struct cmd_call *outer, uint32_t flags)
+{
+    outer->nest->refused_when_full = flags;
+}
+
+void
 nested_roll_back(struct cmd_call *outer)
 {
     if (!outer->nest->is_abandoned) outer->nest->ops->roll_back(outer->nest);
@@ -109,6 +115,7 @@ nest_run_script(struct cmd_call *call)
 {
     uint32_t db = call->client->db;
 
+    call->nest->refused_when_full = CMD_DENYOOM;
     call->spec->run(call);
     call->client->db = db;
 }

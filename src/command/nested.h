@@ -38,6 +38,9 @@ WARN_UNUSED enum nested_result nested_call(struct cmd_call *outer,
 WARN_UNUSED enum nested_result nested_pause(struct cmd_call *outer);
 /* Suspend the handler for about a millisecond, while it waits for something. */
 WARN_UNUSED enum nested_result nested_wait(struct cmd_call *outer);
+/* Say which commands fail at maxmemory, unless `outer` has already written:
+ * those with any of these flags. It is CMD_DENYOOM until then. */
+void nested_refuse_when_full(struct cmd_call *outer, uint32_t flags);
 /* Undo all effects of `outer` so far. The handler then replies with an error.
  */
 void nested_roll_back(struct cmd_call *outer);

@@ -152,8 +152,9 @@ new_step(const struct cross *cross, const struct cmd_call *call, uint32_t site)
         .is_write = site != CROSS_NOWHERE && (flags & CMD_WRITE),
         .is_random = (flags & CMD_RANDOM) != 0,
         /* as in Redis, a script that has begun to write may finish */
-        .needs_room =
-            call->is_in_script && (flags & CMD_DENYOOM) && !has_writes(cross),
+        .needs_room = call->is_in_script &&
+                      (flags & cross->nest.refused_when_full) &&
+                      !has_writes(cross),
     };
 }
 

@@ -101,7 +101,8 @@ refusal(const struct run *run, const struct bytes *args, uint32_t count)
         return "ERR commands cannot be called while a library is loading";
     if (LIKELY(!(run->flags & SCRIPT_NO_WRITES))) return NULL;
     spec = cmd_find(args, count);
-    if (spec == NULL || !(spec->flags & (CMD_WRITE | CMD_MAY_REPLICATE)))
+    if (spec == NULL || (spec->flags & CMD_NOSCRIPT) ||
+        !(spec->flags & (CMD_WRITE | CMD_MAY_REPLICATE)))
         return NULL;
     return "ERR Write commands are not allowed from read-only scripts.";
 }

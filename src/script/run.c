@@ -384,13 +384,15 @@ run_compile_script(struct run *run, const struct script *script)
                      (struct step){.run = run, .script = script});
 }
 
-/* Return false if the flags rule out this call. */
+/* Apply the flags. Return false if they rule out this call. */
 static bool
 admit(const struct run *run)
 {
-    if (LIKELY(run->flags & (SCRIPT_NO_SHEBANG | SCRIPT_NO_WRITES)) ||
-        !(run->call->spec->flags & CMD_READONLY))
+    if (LIKELY(run->flags & (SCRIPT_NO_SHEBANG | SCRIPT_NO_WRITES)))
         return true;
+    nested_refuse_when_full(run->call,
+                            run->flags & SCRIPT_ALLOW_OOM ? 0 : CMD_WRITE);
+    if (!(run->call->spec->flags & CMD_READONLY)) return true;
     reply_error(&run->interpreter->result,
                 "ERR Can not execute a script with write flag using *_ro "
                 "command.");

@@ -25,6 +25,7 @@ EXTRA_DIST += \
 	utils/bench/resize \
 	utils/bench/restart \
 	utils/bench/ring \
+	utils/bench/scripts \
 	utils/bench/tier \
 	utils/bench/types \
 	utils/bench/workers

@@ -15,7 +15,7 @@
 /* What a request needs at most beside its value. */
 #define WIRE_REQUEST_BYTES_MAX 512
 #define WIRE_WORDS_MAX 10
-#define WIRE_WORD_BYTES_MAX 32
+#define WIRE_WORD_BYTES_MAX 40
 #define WIRE_LINE_BYTES_MAX 128
 
 enum wire_protocol {

@@ -116,6 +116,7 @@ include tests/unit/replica/local.mk
 include tests/unit/repair/local.mk
 include tests/unit/coord/local.mk
 include tests/unit/command/local.mk
+include tests/unit/script/local.mk
 include tests/unit/session/local.mk
 include tests/unit/node/local.mk
 include tests/unit/os/local.mk

@@ -460,6 +460,7 @@ static const char *const families[] = {
     "list",
     "multi",
     "newer",
+    "script",
     "server",
     "set",
     "sort",

@@ -204,3 +204,19 @@ tests_fuzz_fuzz_collection_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_fuzz_collection_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_collection_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
+
+check_PROGRAMS += tests/fuzz/replay_script
+tests_fuzz_replay_script_SOURCES = \
+	tests/fuzz/fuzz_script.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_script_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_script_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/script
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_script
+tests_fuzz_fuzz_script_SOURCES = tests/fuzz/fuzz_script.c
+tests_fuzz_fuzz_script_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_script_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_script_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif

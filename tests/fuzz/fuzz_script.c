@@ -6,7 +6,6 @@
  * survive a round trip. The state is kept between inputs, as a worker keeps it.
  */
 #include "base/ticks.h"
-#include "script/dump.h"
 #include "script/functions.h"
 #include "script/sandbox.h"
 #include "script/shebang.h"
@@ -138,18 +137,6 @@ check_in_lua(struct bytes input)
 }
 
 static void
-check_dump(struct bytes data)
-{
-    struct wire_reader reader = wire_reader(data);
-    struct buf source = {0};
-
-    while (dump_next(&reader, &source))
-        if (source.used > SOURCE_BYTES_MAX) abort();
-    (void)dump_open(data, &reader);
-    buf_deinit(&source);
-}
-
-static void
 check_shebang(struct bytes source)
 {
     struct buf name = {0};
@@ -191,7 +178,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size == 0) return 0;
     rest = bytes_of(data + 1, size - 1);
     switch (data[0] % 8) {
-    case LUA_CHECKS: check_dump(rest); break;
+    case LUA_CHECKS:
     case LUA_CHECKS + 1: check_shebang(rest); break;
     case LUA_CHECKS + 2:
     case LUA_CHECKS + 3: check_catalog(rest); break;

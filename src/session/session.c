@@ -344,6 +344,9 @@ waits_behind(struct session *session, const struct cmd_env *env,
 
     if (spec != NULL && (spec->flags & CMD_BLOCKING))
         is_barrier = attempt_is_needed(spec, next->args, next->arg_count);
+    /* A script that declares no key may use all of them. */
+    if (spec != NULL && (spec->flags & CMD_NESTS) && next->arg_count > 2)
+        is_barrier = bytes_equal(next->args[2], BYTES_LIT("0"));
     /* Scripts may overtake each other, but no other command. */
     is_barrier |= (session->client.flags & CLIENT_BARRIER) ||
                   env->router == NULL ||

@@ -123,6 +123,13 @@ def test_scripts_on_five_nodes(start_ring, background):
         assert ring[2].call("EVAL_RO", total, 0, *accounts) == 1000
     assert [done.result() for done in transfers] == [None] * 5
 
+    # A script without keys waits for those before it in a pipeline.
+    pipeline = clients[3].pipeline(transaction=False)
+    for i in range(20):
+        pipeline.eval("return redis.call('SET', KEYS[1], 1)", 1, f"new:{i}")
+        pipeline.eval("return #redis.call('KEYS', 'new:*')", 0)
+    assert pipeline.execute()[1::2] == list(range(1, 21))
+
     # A restarted node has no scripts, and fetches this one inside EXEC.
     ring[4].restart()
     ring.wait_healthy()

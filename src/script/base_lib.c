@@ -198,6 +198,13 @@ guard_callback(lua_State *lua)
 }
 
 static int
+guard_scan(lua_State *lua)
+{
+    vm_step(vm_of(lua));
+    return libraries_unguarded(lua);
+}
+
+static int
 guard_sort(lua_State *lua)
 {
     luaL_checktype(lua, 1, LUA_TTABLE);
@@ -264,6 +271,8 @@ void
 base_lib_open_table(lua_State *lua)
 {
     libraries_load(lua, luaopen_table, LUA_TABLIBNAME);
+    libraries_guard(lua, "concat", guard_scan);
+    libraries_guard(lua, "maxn", guard_scan);
     libraries_guard(lua, "sort", guard_sort);
     libraries_guard(lua, "foreach", guard_callback);
     libraries_guard(lua, "foreachi", guard_callback);

@@ -4,6 +4,7 @@
 #include "base/number.h"
 #include "command/info.h"
 #include "command/nested.h"
+#include "config/renames.h"
 #include "script/convert.h"
 #include "script/state.h"
 
@@ -92,13 +93,25 @@ gather_arguments(lua_State *lua, struct bytes **gathered)
     return NULL;
 }
 
+/* Apply rename-command. Return false if the command is disabled. */
+static bool
+resolve_name(const struct run *run, struct bytes *name)
+{
+    const struct renames *renames =
+        renames_of(run->call->env->shared->settings);
+
+    return LIKELY(renames == NULL) || renames_resolve(renames, name);
+}
+
 static const char *
-refusal(const struct run *run, const struct bytes *args, uint32_t count)
+refusal(const struct run *run, struct bytes *args, uint32_t count)
 {
     const struct cmd_spec *spec;
 
     if (run->is_loading)
         return "ERR commands cannot be called while a library is loading";
+    if (!resolve_name(run, &args[0]))
+        return "ERR Unknown Redis command called from script";
     if (LIKELY(!(run->flags & SCRIPT_NO_WRITES))) return NULL;
     spec = cmd_find(args, count);
     if (spec == NULL || (spec->flags & CMD_NOSCRIPT) ||
@@ -163,7 +176,9 @@ redis_acl_check_cmd(lua_State *lua)
 
     vm->scratch.used = scratch_used;
     if (error != NULL) return raise_error(lua, error);
-    spec = cmd_find(args, (uint32_t)lua_gettop(lua));
+    spec = resolve_name(run_of(lua), &args[0])
+               ? cmd_find(args, (uint32_t)lua_gettop(lua))
+               : NULL;
     if (spec == NULL || (spec->flags & CMD_INTERNAL))
         return raise_error(
             lua, "ERR Invalid command passed to redis.acl_check_cmd()");

@@ -3,6 +3,7 @@
  */
 #include "unit/script/eval.h"
 
+#include "config/renames.h"
 #include "script/cache.h"
 
 #define LIBRARY(name, function, result)                                        \
@@ -84,6 +85,26 @@ CASE(scripts, an_idle_interpreter_returns_its_garbage)
     ANSWER_HAS(talk, "INFO memory", "used_memory_lua_human:8.");
     talk_later(talk, 11000);
     ANSWER_HAS(talk, "INFO memory", "used_memory_lua:0\r\n");
+    talk_free(talk);
+}
+
+static void
+rename_commands(struct talk *talk)
+{
+    cr_assert_null(
+        renames_add(talk->settings, BYTES_LIT("flushall"), BYTES_LIT("")));
+    cr_assert_null(
+        renames_add(talk->settings, BYTES_LIT("ping"), BYTES_LIT("hidden")));
+}
+
+CASE(scripts, rename_command_applies_to_their_calls)
+{
+    struct talk *talk = talk_new(rename_commands);
+
+    FAILS(talk, "return redis.call('FLUSHALL')", "Unknown Redis command");
+    FAILS(talk, "return redis.call('PING')", "Unknown Redis command");
+    FAILS(talk, "return redis.acl_check_cmd('PING')", "Invalid command");
+    RETURNS(talk, "return redis.call('hidden')", "+PONG\r\n");
     talk_free(talk);
 }
 

@@ -11,5 +11,6 @@ dist_doc_DATA += \
 	utils/docs/operations.md \
 	utils/docs/persistence.md \
 	utils/docs/redis-compatibility.md \
+	utils/docs/scripting.md \
 	redis-compat/DIFFERENCES \
 	redis-compat/commands.tsv

@@ -36,14 +36,30 @@ call_stats_note_slow(struct cmd_call *call, uint64_t duration_us)
     latency_note_call(call, duration_us);
 }
 
+static bool
+is_monitored(const struct cmd_call *call)
+{
+    return atomic_load_explicit(&call->env->shared->monitor_count,
+                                memory_order_relaxed) > 0;
+}
+
+/* A script is shown before its commands: in a ring by the router, otherwise by
+ * cmd_feed_script(). */
 void
 cmd_feed_monitors(struct cmd_call *call)
 {
-    const struct cmd_shared *shared = call->env->shared;
+    uint32_t flags = call->spec->flags;
 
-    if (UNLIKELY(atomic_load_explicit(&shared->monitor_count,
-                                      memory_order_relaxed) > 0) &&
-        !(call->spec->flags & (CMD_SKIP_MONITOR | CMD_ADMIN))) {
-        shared->host->feed(call);
-    }
+    if (UNLIKELY(is_monitored(call)) &&
+        (flags & CMD_NESTS ? call->env->router != NULL
+                           : !(flags & (CMD_SKIP_MONITOR | CMD_ADMIN))))
+        call->env->shared->host->feed(call);
+}
+
+void
+cmd_feed_script(struct cmd_call *call)
+{
+    if (UNLIKELY(is_monitored(call)) && call->env->router == NULL &&
+        (call->spec->flags & CMD_NESTS))
+        call->env->shared->host->feed(call);
 }

@@ -550,6 +550,8 @@ cmd_is_over_all_keys(const struct cmd_spec *spec)
 /* Tells MONITOR of a client's command; a router does so itself, as the command
  * may be run elsewhere, or more than once. */
 void cmd_feed_monitors(struct cmd_call *call);
+/* The same for a script that is about to run on a single node. */
+void cmd_feed_script(struct cmd_call *call);
 
 /*
  * For EXEC: the slots of its commands are added one by one, locked in

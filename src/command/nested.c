@@ -58,6 +58,7 @@ nested_call(struct cmd_call *outer, const struct bytes *args, uint32_t count,
     if (error != NULL) {
         reply_error(&writer, error);
     } else if (!nest->is_abandoned) {
+        if (call.env->router != NULL) cmd_feed_monitors(&call);
         nest->ops->run(nest, &call);
     }
     if (UNLIKELY(writer.is_broken)) {
@@ -114,8 +115,11 @@ void
 nest_run_script(struct cmd_call *call)
 {
     uint32_t db = call->client->db;
+    uint64_t began = call->env->ticks;
 
+    cmd_feed_script(call);
     call->nest->refused_when_full = CMD_DENYOOM;
     call->spec->run(call);
     call->client->db = db;
+    call->env->ticks = began; /* its time includes that of its commands */
 }

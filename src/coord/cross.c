@@ -102,8 +102,8 @@ run_script(struct cross *cross, struct cmd_call *call)
     call->nest = &cross->nest;
     call->wall_ms = cross->wall_ms;
     call->reply->errors = 0;
-    nest_run_script(call);
     call->env->ticks = ticks_now();
+    nest_run_script(call);
     if (cross_is_running(cross)) call_stats_note_nested(call);
 }
 

@@ -74,7 +74,9 @@ make_line(const struct cmd_call *call, struct buf *line)
 
     buf_must_printf(line, "+%" PRIu64 ".%06" PRIu64 " [%u ", us / 1000000,
                     us % 1000000, client->db);
-    if (client->flags & CLIENT_UNIX) {
+    if (call->is_in_script) {
+        buf_must_printf(line, "lua]");
+    } else if (client->flags & CLIENT_UNIX) {
         size_t size = strlen(client->address);
 
         if (size > 2) size -= 2; /* without ":0" */

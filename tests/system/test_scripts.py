@@ -62,6 +62,8 @@ def test_limits_and_kill_undo_a_script(start_node, background):
         with pytest.raises(redis.ResponseError, match="script-time-limit"):
             client.eval(endless, 1, "key")
     assert client.get("key") == "kept"
+    slow = node.client(decode_responses=False).slowlog_get()
+    assert any(ENDLESS.encode() in entry["command"] for entry in slow)
 
 
 def test_flags_decide_what_runs_at_maxmemory(start_node):

@@ -108,6 +108,20 @@ CASE(scripts, rename_command_applies_to_their_calls)
     talk_free(talk);
 }
 
+CASE(scripts, monitor_shows_a_script_and_then_its_commands)
+{
+    struct talk *talk = talk_new(NULL);
+    struct session *monitor = talk_open(talk, "127.0.0.1:50001");
+
+    (void)talk_as(talk, monitor, "MONITOR");
+    (void)EVAL(talk, "redis.call('PING')");
+    cr_expect(eq(str, (char *)talk_collect(talk, monitor),
+                 "+1795269600.000000 [0 127.0.0.1:50000] \"EVAL\" "
+                 "\"redis.call('PING')\" \"0\"\r\n"
+                 "+1795269600.000000 [0 lua] \"PING\"\r\n"));
+    talk_free(talk);
+}
+
 CASE(scripts, numbers_reach_commands_in_their_shortest_form)
 {
     struct talk *talk = talk_new(NULL);

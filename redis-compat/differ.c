@@ -345,6 +345,7 @@ usage(int code)
         "  --family FAMILY   uses only this file of the grammar; repeatable\n"
         "  --without FAMILY  leaves out a file of the grammar\n"
         "  --in-ring         what DIFFERENCES allows in rings is allowed\n"
+        "  --events          compares keyspace notifications too\n"
         "  --quiet           without the table of commands\n"
         "  --whole           shows all that led to a difference: for one that\n"
         "                    does not come every time\n"
@@ -398,6 +399,7 @@ read_options(struct differ *differ, int argc, char **argv)
         {"family", required_argument, NULL, 'f'},
         {"without", required_argument, NULL, 'w'},
         {"in-ring", no_argument, NULL, 'i'},
+        {"events", no_argument, NULL, 'e'},
         {"quiet", no_argument, NULL, 'q'},
         {"whole", no_argument, NULL, 'W'},
         {"help", no_argument, NULL, 'h'},
@@ -416,6 +418,7 @@ read_options(struct differ *differ, int argc, char **argv)
         case 'f': add_family(&differ->chosen, optarg); break;
         case 'w': add_family(&differ->without, optarg); break;
         case 'i': differ->runner.rules.is_ring = true; break;
+        case 'e': differ->runner.compares_events = true; break;
         case 'q': differ->is_quiet = true; break;
         case 'W': differ->is_whole = true; break;
         case 'h': usage(0);
@@ -460,6 +463,7 @@ static const char *const families[] = {
     "list",
     "multi",
     "newer",
+    "pubsub",
     "script",
     "server",
     "set",

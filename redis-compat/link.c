@@ -266,29 +266,23 @@ pair_settle(struct pair *pair)
     }
 }
 
-struct piece
-pair_ask(struct pair *pair, enum side side, const char *const *args,
-         uint32_t count)
+static struct piece
+send_and_receive(struct pair *pair, enum side side, const struct sink *out,
+                 int patience_ms)
 {
     static struct replies replies;
     struct link *link = &pair->links[side];
     struct progress progress = {0};
-    struct sink out = {0};
     struct piece reply = {"", 0};
 
     memset(&replies, 0, sizeof(replies));
-    sink_format(&out, "*%u\r\n", count);
-    for (uint32_t i = 0; i < count; i++) {
-        sink_format(&out, "$%zu\r\n%s\r\n", strlen(args[i]), args[i]);
-    }
     drop_read(link);
     while (!parse_more(link, &progress, 1, &replies, (int)side)) {
         struct pollfd ready = {.fd = link->fd, .events = POLLIN};
 
-        if (progress.sent < out.size) ready.events |= POLLOUT;
-        if (poll(&ready, 1, 60000) == 0)
-            die("%s does not answer %s", link->server_address, args[0]);
-        move_bytes(link, &progress, &out, ready.revents);
+        if (progress.sent < out->size) ready.events |= POLLOUT;
+        if (poll(&ready, 1, patience_ms) == 0) break;
+        move_bytes(link, &progress, out, ready.revents);
     }
     if (replies.count[side] == 1) {
         static struct sink kept;
@@ -300,6 +294,30 @@ pair_ask(struct pair *pair, enum side side, const char *const *args,
         link->consumed = progress.parsed;
         drop_read(link);
     }
+    return reply;
+}
+
+struct piece
+pair_receive(struct pair *pair, enum side side, int patience_ms)
+{
+    return send_and_receive(pair, side, &(struct sink){0}, patience_ms);
+}
+
+struct piece
+pair_ask(struct pair *pair, enum side side, const char *const *args,
+         uint32_t count)
+{
+    const struct link *link = &pair->links[side];
+    struct sink out = {0};
+    struct piece reply;
+
+    sink_format(&out, "*%u\r\n", count);
+    for (uint32_t i = 0; i < count; i++) {
+        sink_format(&out, "$%zu\r\n%s\r\n", strlen(args[i]), args[i]);
+    }
+    reply = send_and_receive(pair, side, &out, 60000);
+    if (reply.size == 0 && !link->is_closed)
+        die("%s does not answer %s", link->server_address, args[0]);
     sink_free(&out);
     return reply;
 }

@@ -47,6 +47,8 @@ void pair_exchange(struct pair *pair, const struct sink out[SIDES],
                    uint32_t want, int patience_ms, struct replies *replies);
 /* One side has closed: gives the other half a second to do so too. */
 void pair_settle(struct pair *pair);
+/* The next reply or push of `side`; empty if none comes in time. */
+struct piece pair_receive(struct pair *pair, enum side side, int patience_ms);
 /* One command without comparison; the reply of `side`. */
 struct piece pair_ask(struct pair *pair, enum side side,
                       const char *const *args, uint32_t count);

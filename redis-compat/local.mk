@@ -7,6 +7,7 @@ redis_compat_differ_SOURCES = \
 	redis-compat/arena.c redis-compat/arena.h \
 	redis-compat/compare.c redis-compat/compare.h \
 	redis-compat/differ.c \
+	redis-compat/events.c redis-compat/events.h \
 	redis-compat/grammar.c redis-compat/grammar.h \
 	redis-compat/link.c redis-compat/link.h \
 	redis-compat/run.c redis-compat/run.h \
@@ -20,7 +21,8 @@ redis_compat_clients_hiredis_CPPFLAGS = $(AM_CPPFLAGS) $(HIREDIS_CFLAGS)
 redis_compat_clients_hiredis_LDADD = $(HIREDIS_LIBS)
 
 check_scripts += redis-compat/run-differ redis-compat/run-differ-ring \
-	redis-compat/run-clients-ring redis-compat/check-score
+	redis-compat/run-clients-ring redis-compat/check-score \
+	redis-compat/run-differ-events
 sanitize_scripts += redis-compat/run-differ-short \
 	$(if $(filter 1,$(KULA_FULL)),redis-compat/run-differ-ring)
 check_scripts += $(if $(filter 1,$(KULA_FULL)),redis-compat/run-differ-five)
@@ -30,7 +32,7 @@ check_long_scripts += redis-compat/run-differ-long \
 EXTRA_DIST += redis-compat/README redis-compat/DIFFERENCES \
 	redis-compat/run-differ redis-compat/run-differ-long \
 	redis-compat/run-differ-ring redis-compat/run-differ-ring-long \
-	redis-compat/run-differ-five \
+	redis-compat/run-differ-five redis-compat/run-differ-events \
 	redis-compat/run-clients redis-compat/run-clients-ring \
 	redis-compat/servers redis-compat/check-score \
 	redis-compat/grammar/README \
@@ -44,6 +46,7 @@ EXTRA_DIST += redis-compat/README redis-compat/DIFFERENCES \
 	redis-compat/grammar/geo.txt \
 	redis-compat/grammar/hash.txt \
 	redis-compat/grammar/hash-expiry.txt \
+	redis-compat/grammar/pubsub.txt \
 	redis-compat/grammar/redis8.txt \
 	redis-compat/grammar/set.txt \
 	redis-compat/grammar/sort.txt \

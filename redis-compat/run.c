@@ -7,6 +7,8 @@
  */
 #include "run.h"
 
+#include "events.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -378,6 +380,8 @@ run_reset(struct runner *runner)
                                            "0",
                                            "maxmemory-samples",
                                            "5",
+                                           "notify-keyspace-events",
+                                           "",
                                            "timeout",
                                            "0",
                                            "lfu-log-factor",
@@ -402,6 +406,10 @@ run_reset(struct runner *runner)
     for (int side = 0; side < SIDES; side++) {
         pair_ask(&runner->control, (enum side)side, flush, 1);
     }
+    if (!runner->compares_events) return;
+    pair_close(&runner->listener);
+    open_pair(runner, &runner->listener, 0);
+    events_start(&runner->control, &runner->listener);
 }
 
 /* In a ring: answered from one copy of the keys, which may be behind. */
@@ -429,14 +437,15 @@ fill_batch(const struct runner *runner, struct batch *batch,
     batch->count = batch->want = 0;
     while (at + batch->count < count && batch->count < BATCH_MAX) {
         const struct op *op = ops[at + batch->count];
-        bool is_alone =
-            op->step->mode == MODE_SCAN || sees_one_copy(runner, op);
+        bool is_alone = op->step->mode == MODE_SCAN ||
+                        sees_one_copy(runner, op) || runner->compares_events;
 
         if (op->conn != ops[at]->conn) break;
         if (batch->count > 0 && is_alone) break;
         batch->ops[batch->count++] = op;
         if (!op->step->is_silent) batch->want++;
-        if (is_alone) break;
+        /* What follows a push must not overtake it. */
+        if (is_alone || (op->step->is_raw && op->args[0].text.size == 0)) break;
         if (op->is_group_end && has_fresh) break;
     }
     return batch->count;
@@ -451,6 +460,23 @@ run_taken(struct runner *runner, struct pair *pair, const struct batch *batch,
                : run_batch(runner, pair, batch, kept, finding);
 }
 
+static bool
+has_same_events(struct runner *runner, const struct op *op,
+                enum events_leeway leeway, struct arena *kept,
+                struct finding *finding)
+{
+    struct piece lists[SIDES];
+
+    events_collect(runner, leeway, lists);
+    if (leeway != EVENTS_EXACT && runner->rules.is_listed[RULE_EVENTS]) {
+        runner->rules.used[RULE_EVENTS]++;
+        if (leeway == EVENTS_ANY) return true;
+    }
+    return piece_equal(lists[REFERENCE], lists[OURS]) ||
+           report(finding, kept, op, "other events", lists[REFERENCE],
+                  lists[OURS]);
+}
+
 bool
 run_ops(struct runner *runner, const struct op *const *ops, uint32_t count,
         struct arena *kept, struct finding *finding)
@@ -463,6 +489,7 @@ run_ops(struct runner *runner, const struct op *const *ops, uint32_t count,
     for (uint32_t at = 0; at < count;) {
         uint32_t taken = fill_batch(runner, &batch, ops, count, at);
         struct pair *pair = &runner->pairs[ops[at]->conn];
+        enum events_leeway leeway = events_leeway(pair, ops[at]);
         bool is_same;
 
         runner->arena = arena_new();
@@ -475,6 +502,8 @@ run_ops(struct runner *runner, const struct op *const *ops, uint32_t count,
             is_same = run_taken(runner, pair, &batch, kept, finding);
             if (is_same) runner->rules.used[RULE_ONE_COPY]++;
         }
+        if (is_same && runner->compares_events)
+            is_same = has_same_events(runner, ops[at], leeway, kept, finding);
         arena_free(runner->arena);
         runner->arena = NULL;
         if (!is_same) return false;
@@ -491,6 +520,7 @@ run_close(struct runner *runner)
         pair_close(&runner->pairs[i]);
         free(runner->pairs[i].queued);
     }
+    pair_close(&runner->listener);
     pair_close(&runner->control);
     free(runner->control.queued);
 }

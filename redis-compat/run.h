@@ -16,8 +16,10 @@ struct runner {
     struct rules rules;
     struct pair pairs[CONNS];
     struct pair control; /* for FLUSHALL and the like; opened on demand */
-    struct arena *arena; /* trees of one batch */
-    bool is_counting;    /* off while a difference is shrunk */
+    bool compares_events;
+    struct pair listener; /* of keyspace notifications */
+    struct arena *arena;  /* trees of one batch */
+    bool is_counting;     /* off while a difference is shrunk */
     uint64_t passed;
     int patience_ms;
 };

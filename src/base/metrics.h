@@ -12,8 +12,10 @@
 #define METRICS(X)                                                             \
     X(connections_received)                                                    \
     X(connections_rejected)                                                    \
-    X(clients_connected) /* now */                                             \
-    X(clients_blocked)   /* now */                                             \
+    X(clients_connected)  /* now */                                            \
+    X(clients_blocked)    /* now */                                            \
+    X(clients_subscribed) /* now */                                            \
+    X(clients_tracking)   /* now */                                            \
     X(commands_processed)                                                      \
     X(net_input_bytes)                                                         \
     X(net_output_bytes)                                                        \

@@ -259,6 +259,8 @@ frame_is_known(uint8_t type)
     case FRAME_GOSSIP_FACTS:
     case FRAME_CLAIM:
     case FRAME_CLAIM_ANSWER:
+    case FRAME_FEED:
+    case FRAME_OUTBOX:
     case FRAME_MAIL: return true;
     }
     return false;

@@ -9,9 +9,7 @@
 
 void admin_acl_whoami(struct cmd_call *call);
 void admin_auth(struct cmd_call *call);
-void admin_client_caching(struct cmd_call *call);
 void admin_client_getname(struct cmd_call *call);
-void admin_client_getredir(struct cmd_call *call);
 void admin_client_id(struct cmd_call *call);
 void admin_client_info(struct cmd_call *call);
 void admin_client_kill(struct cmd_call *call);
@@ -22,8 +20,6 @@ void admin_client_pause(struct cmd_call *call);
 void admin_client_reply(struct cmd_call *call);
 void admin_client_setinfo(struct cmd_call *call);
 void admin_client_setname(struct cmd_call *call);
-void admin_client_tracking(struct cmd_call *call);
-void admin_client_trackinginfo(struct cmd_call *call);
 void admin_client_unblock(struct cmd_call *call);
 void admin_client_unpause(struct cmd_call *call);
 void admin_cluster_off(struct cmd_call *call);

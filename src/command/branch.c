@@ -16,6 +16,7 @@
 #include "command/families.h"
 #include "command/key_locks.h"
 #include "command/nest.h"
+#include "command/notify.h"
 #include "command/outbox.h"
 #include "persist/journal.h"
 #include "txn/saved_keys.h"
@@ -273,6 +274,9 @@ run_command(struct branch *branch, const struct branch_command *command)
     }
     if (call->stage == NULL) mute(call->store, &branch->imported.set, false);
     saved_keys_restore(&branch->imported, call->store);
+    /* Each primary reports the changes to its own keys, as it commits them. */
+    notify_sift(call->env, outbox, call->stage == NULL ? &branch->own : NULL);
+    if (call->stage == NULL) outbox = outbox_mark(call->env);
     if (command->wants_answer) {
         end_answer(branch, start, outbox);
     } else {

@@ -12,16 +12,13 @@ void call_stats_note_errors(struct cmd_call *call, struct cmd_stats *stats);
 void call_stats_note_slow(struct cmd_call *call, uint64_t duration_us);
 struct histogram *call_stats_new_histogram(struct cmd_stats *stats);
 
-/* Count a command that has just run. It began at env->ticks. */
 static inline void
-call_stats_note(struct cmd_call *call)
+call_stats_add(struct cmd_call *call, uint64_t elapsed)
 {
     struct cmd_env *env = call->env;
     struct cmd_stats *stats = &env->stats[call->spec->index];
-    uint64_t now = ticks_now(), elapsed = now - env->ticks;
     uint64_t elapsed_us = (uint64_t)((double)elapsed * env->limits.us_per_tick);
 
-    env->ticks = now;
     /* CONFIG SET may have changed a limit, which then counts for it, too */
     if (UNLIKELY(call->spec->flags & CMD_ADMIN)) cmd_env_refresh(env);
     metric_add(&stats->calls, 1);
@@ -40,11 +37,37 @@ call_stats_note(struct cmd_call *call)
     if (env->router == NULL) cmd_feed_monitors(call);
 }
 
+/* Return the ticks since env->ticks, and start the next interval. */
+static inline uint64_t
+call_stats_lap(struct cmd_env *env)
+{
+    uint64_t began = env->ticks;
+
+    env->ticks = ticks_now();
+    return env->ticks - began;
+}
+
+/* Count a command that has just run. It began at env->ticks. */
+static inline void
+call_stats_note(struct cmd_call *call)
+{
+    call_stats_add(call, call_stats_lap(call->env));
+}
+
+/* Return true if the node that the client asked counts the command, once it has
+ * the reply: coord/op_stats.h. It does not know a script's commands. */
+static inline bool
+call_stats_is_deferred(const struct cmd_call *call)
+{
+    return (call->client->flags & CLIENT_PROXY) && !call->is_in_script &&
+           call->env->router != NULL;
+}
+
 /* The same for a command of a transaction or script. */
 static inline void
 call_stats_note_nested(struct cmd_call *call)
 {
-    call_stats_note(call);
+    if (!call_stats_is_deferred(call)) call_stats_note(call);
     call->reply->errors = 0;
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/buf.h"
 #include "command/quorum.h"
+#include "pubsub/hub_types.h"
 #include "store/store.h"
 
 enum client_flag {
@@ -23,8 +24,13 @@ enum client_flag {
     CLIENT_WAITING = 1 << 10,        /* a command is unfinished; input waits */
     CLIENT_REPLY_SKIPPED = 1 << 13,  /* nor that which WAITING is about */
     CLIENT_AUTHENTICATED = 1 << 11,
-    CLIENT_KILLED = 1 << 12,  /* close now, unsent output is dropped */
-    CLIENT_BLOCKED = 1 << 14, /* WAITING for a key to get an element */
+    CLIENT_KILLED = 1 << 12,     /* close now, unsent output is dropped */
+    CLIENT_BLOCKED = 1 << 14,    /* WAITING for a key to get an element */
+    CLIENT_SUBSCRIBED = 1 << 20, /* to a channel or pattern */
+    CLIENT_TRACKING = 1 << 21,
+    CLIENT_CONFIRMING =
+        1 << 22, /* WAITING until other nodes know of a change */
+    CLIENT_HAS_OUTBOX = 1 << 23, /* its command has added to the outbox */
     /* The next command waits until all that are under way have ended. */
     CLIENT_BARRIER = 1 << 28,
     CLIENT_ANY_KEYS = 1 << 29, /* those under way may use undeclared keys */
@@ -52,6 +58,7 @@ struct client_wrote {
 
 struct multi_state;
 struct op;
+struct subscriber;
 
 struct client {
     uint64_t id;
@@ -76,6 +83,8 @@ struct client {
     struct client_wrote wrote;
     struct quorum quorum; /* KULA.QUORUM: what it says itself */
     bool is_due;          /* the router will say so at the end of the turn */
+    struct subscriber *subscriber; /* subscriber.h; NULL: never needed */
+    struct hub_client in_hub;
     /* kept up to date by the session, for CLIENT LIST and INFO */
     size_t query_used, query_room, out_used, out_room;
     uint64_t net_in, net_out, commands;

@@ -2,12 +2,13 @@
 
 #include "command/command.h"
 #include "command/multi.h"
+#include "command/subscriber.h"
+#include "command/tracking.h"
 
 const char *
 client_line_type(const struct client *client)
 {
-    (void)client;
-    return "normal";
+    return client->flags & CLIENT_SUBSCRIBED ? "pubsub" : "normal";
 }
 
 static void
@@ -16,19 +17,31 @@ flag_letters(const struct client *client, char out[16])
     static const struct {
         uint32_t flag;
         char letter;
+        uint32_t tracking; /* needed besides */
     } letters[] = {
-        {CLIENT_MONITOR, 'O'},  {CLIENT_MULTI, 'x'},
-        {CLIENT_BLOCKED, 'b'},  {CLIENT_DIRTY_EXEC, 'd'},
-        {CLIENT_CLOSE, 'c'},    {CLIENT_KILLED, 'A'},
-        {CLIENT_UNIX, 'U'},     {CLIENT_NO_EVICT, 'e'},
-        {CLIENT_NO_TOUCH, 'T'},
+        {CLIENT_MONITOR, 'O', 0},
+        {CLIENT_SUBSCRIBED, 'P', 0},
+        {CLIENT_MULTI, 'x', 0},
+        {CLIENT_BLOCKED, 'b', 0},
+        {CLIENT_TRACKING, 't', 0},
+        {CLIENT_TRACKING, 'R', TRACKING_BROKEN},
+        {CLIENT_TRACKING, 'B', TRACKING_BCAST},
+        {CLIENT_DIRTY_EXEC, 'd', 0},
+        {CLIENT_CLOSE, 'c', 0},
+        {CLIENT_KILLED, 'A', 0},
+        {CLIENT_UNIX, 'U', 0},
+        {CLIENT_NO_EVICT, 'e', 0},
+        {CLIENT_NO_TOUCH, 'T', 0},
     };
     uint32_t flags = client->flags;
     size_t used = 0, i;
 
     if (client->running != NULL) flags |= CLIENT_MULTI;
     for (i = 0; i < ARRAY_LEN(letters); i++) {
-        if (flags & letters[i].flag) out[used++] = letters[i].letter;
+        if ((flags & letters[i].flag) &&
+            (letters[i].tracking == 0 ||
+             (client->subscriber->tracking & letters[i].tracking)))
+            out[used++] = letters[i].letter;
     }
     if (used == 0) out[used++] = 'N';
     out[used] = '\0';
@@ -56,18 +69,21 @@ client_line(const struct client *client, int64_t now_ms, struct buf *out)
     buf_must_printf(
         out,
         "id=%llu addr=%s laddr=%s fd=%d name=%s age=%lld idle=%lld flags=%s "
-        "db=%u sub=0 psub=0 ssub=0 multi=%lld qbuf=%zu qbuf-free=%zu "
+        "db=%u sub=%u psub=%u ssub=%u multi=%lld qbuf=%zu qbuf-free=%zu "
         "argv-mem=0 "
         "multi-mem=%zu rbs=%zu rbp=%zu obl=%zu oll=%d omem=%zu tot-mem=%zu "
-        "events=r cmd=%s user=default redir=-1 resp=%u lib-name=%s lib-ver=%s",
+        "events=r cmd=%s user=default redir=%lld resp=%u lib-name=%s "
+        "lib-ver=%s",
         (unsigned long long)client->id, client->address, client->local_address,
         client->fd, or_empty(client->name),
         (long long)((now_ms - client->created_ms) / 1000),
         (long long)((now_ms - client->last_ms) / 1000), flags, client->db,
-        (long long)multi_count(client), client->query_used, query_free,
-        multi_bytes(client), client->out_room, client->out_room, out_fixed,
-        out_more > 0, out_more, total,
+        subscriber_count(client, TOPIC_CHANNEL),
+        subscriber_count(client, TOPIC_PATTERN),
+        subscriber_count(client, TOPIC_SHARD), (long long)multi_count(client),
+        client->query_used, query_free, multi_bytes(client), client->out_room,
+        client->out_room, out_fixed, out_more > 0, out_more, total,
         client->last_command != NULL ? client->last_command->name : "NULL",
-        client->proto, or_empty(client->lib_name),
-        or_empty(client->lib_version));
+        (long long)tracking_redirect(client), client->proto,
+        or_empty(client->lib_name), or_empty(client->lib_version));
 }

@@ -19,10 +19,12 @@
 #include "command/key_locks.h"
 #include "command/multi.h"
 #include "command/nest.h"
+#include "command/notify.h"
+#include "command/pubsub.h"
 #include "persist/journal.h"
 
 static inline void
-run_handler(struct cmd_call *call)
+run_and_commit(struct cmd_call *call)
 {
     size_t start = call->reply->out.used;
 
@@ -32,6 +34,16 @@ run_handler(struct cmd_call *call)
     }
     call->spec->run(call);
     if (UNLIKELY(call->env->txn.is_open)) (void)cmd_commit(call, start);
+}
+
+static inline void
+run_handler(struct cmd_call *call)
+{
+    if (UNLIKELY(notify_listening(call->env) != 0)) {
+        notify_run(call, run_and_commit);
+    } else {
+        run_and_commit(call);
+    }
 }
 
 static inline void
@@ -161,8 +173,12 @@ cmd_execute(struct cmd_call *call, bool has_key)
     call->is_refused = call->is_spanning = call->is_fetching = false;
     run_unlocked(call, has_key);
     if (UNLIKELY(call->is_refused || call->is_fetching)) return false;
-    /* The client's node counts a blocking command, once. */
-    if (LIKELY(!(call->spec->flags & CMD_ATTEMPT))) call_stats_note(call);
+    call->is_counted = !call_stats_is_deferred(call);
+    if (!call->is_counted) {
+        call->spent_ticks = call_stats_lap(call->env);
+    } else if (LIKELY(!(call->spec->flags & CMD_INTERNAL))) {
+        call_stats_note(call);
+    }
     return true;
 }
 
@@ -204,10 +220,15 @@ cmd_run(struct cmd_call *call, bool has_key)
                 call_stats_note(call);
             }
         }
+    } else if (call->is_fetching) {
+        return;
     }
     if (UNLIKELY(client->flags & (CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP |
                                   CLIENT_REPLY_SKIP_NEXT))) {
-        if (client->flags & (CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP))
+        /* the confirmation of a subscription is a push */
+        if ((client->flags & (CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP)) &&
+            (!pubsub_changes_subscriptions(call->spec) ||
+             (client->flags & CLIENT_MULTI)))
             call->reply->out.used = start;
         if ((client->flags & CLIENT_REPLY_SKIP) &&
             (client->flags & CLIENT_WAITING))

@@ -30,6 +30,7 @@
 #include "config/settings.h"
 #include "log/log.h"
 #include "persist/disk_tier.h"
+#include "pubsub/chain.h"
 #include "resp/reply.h"
 #include "ring/slot.h"
 #include "store/store.h"
@@ -80,6 +81,7 @@ enum cmd_flag { /* names as COMMAND INFO shows them, lower-cased */
 };
 
 struct cmd_call;
+struct cmd_env;
 
 /*
  * A row of the command table. Each family has one constant table of rows, that
@@ -197,6 +199,16 @@ struct cmd_host {
     /* Run a command with CMD_BLOCKING that has passed its gates, or leave its
      * client waiting. Return false if it is to be run like any other. */
     bool (*block)(struct cmd_call *call, bool has_key);
+    /* Hold the reply until all reachable nodes know what the command has told
+     * the hub. Does nothing inside EXEC. */
+    void (*confirm)(struct cmd_call *call);
+    /* Postpone the client's next commands while the hub is congested. */
+    void (*throttle)(struct cmd_call *call);
+    /* The gate of CMD_PUBSUB. Return an error text or NULL. It may postpone the
+     * command by setting call->is_fetching. */
+    const char *(*pubsub_gate)(struct cmd_call *call);
+    /* Between a client's commands: send the outbox, append pushes. */
+    void (*after_command)(struct cmd_env *env, struct client *client);
     uint16_t (*node_number)(const struct cmd_call *call);
     /* Query the other nodes. The client's reply waits for the query to end,
      * except inside EXEC. */
@@ -292,6 +304,7 @@ struct log_facts {
     _Atomic bool save_failed;
     _Atomic uint64_t saves;
     _Atomic uint64_t saved_bytes, saving_bytes; /* of the last, the next one */
+    _Atomic uint64_t saved_changes, saving_changes; /* store_changes() */
     _Atomic uint64_t saves_before; /* of the log, when the next one began */
 };
 
@@ -313,6 +326,7 @@ struct cmd_shared {
     struct slowlog *slowlog; /* own lock inside */
     struct latency *latency; /* LATENCY LATEST events; own lock inside */
     struct waiters *waiters; /* blocked clients; own lock inside */
+    struct hub *hub;         /* subscriptions; own lock inside */
     struct cmd_env *envs;    /* one per worker */
     uint32_t worker_count;
     struct scripts *scripts; /* script/scripts.h */
@@ -337,6 +351,7 @@ struct cmd_shared {
     /* replaced whole; valid until the worker's turn ends; NULL: none */
     struct prefixes *_Atomic prefixes;
     _Atomic int64_t stats_reset_ms;
+    struct hub_signals hub_signals;
     struct leases leases; /* own lock inside */
     struct rates rates;   /* sampled by worker 0: info_sample() */
 };
@@ -393,6 +408,9 @@ struct cmd_env {
     struct rng rng;            /* for SPOP and the like; seeded by the node */
     struct cmd_limits limits;  /* cmd_env_refresh() */
     struct txn txn;            /* see collections.h */
+    struct topics *topics;     /* of its clients: subscriber.h */
+    struct chain subscribers;
+    struct buf handler_events; /* notify.c */
     struct buf outbox;         /* see outbox.h */
     struct cmd_recent recent;
     uint64_t ticks;       /* when the command before ended, this one began */
@@ -447,6 +465,8 @@ struct cmd_call {
     bool is_refused;  /* nothing was run: a slot is leased, or the guard said no
                        */
     bool is_spanning; /* with is_refused: it needs a cross-node transaction */
+    bool is_counted;  /* set by cmd_execute: it is in the statistics */
+    uint64_t spent_ticks; /* set by it otherwise */
     bool is_fetching; /* nothing was run or replied: a value is being read from
                        * disk, then it is to be run again */
     bool wants_slots; /* run again with env->slot_set locked too */
@@ -577,6 +597,9 @@ int32_t cmd_keys(const struct cmd_spec *spec, const struct bytes *args,
                  uint32_t arg_count, uint32_t *at);
 /* True if the client has not authenticated and must. */
 bool cmd_needs_auth(const struct cmd_call *call);
+/* Reply with an error and return false if the client only stands for another
+ * node's. */
+bool cmd_has_connection(struct cmd_call *call);
 /* Integer argument or the usual error reply and false. */
 bool cmd_int_arg(struct cmd_call *call, uint32_t at, int64_t *value);
 bool cmd_arg_is(const struct cmd_call *call, uint32_t at, const char *lower);

@@ -274,7 +274,7 @@ static void
 reset_metrics(struct metrics *metrics)
 {
 #define RESET_METRIC(name)                                                     \
-    if (strcmp(#name, "clients_connected") != 0 &&                             \
+    if (strncmp(#name, "clients_", 8) != 0 &&                                  \
         strcmp(#name, "client_buffers_bytes") != 0 &&                          \
         strcmp(#name, "turns") != 0) {                                         \
         reset_counter(&metrics->name);                                         \

@@ -9,6 +9,7 @@
 #include "base/number.h"
 #include "command/info.h"
 #include "command/multi.h"
+#include "command/subscriber.h"
 
 #include <limits.h>
 
@@ -200,6 +201,12 @@ admin_ping(struct cmd_call *call)
     if (call->arg_count > 2) {
         reply_error(call->reply,
                     "ERR wrong number of arguments for 'ping' command");
+    } else if ((call->client->flags & CLIENT_SUBSCRIBED) &&
+               call->client->proto == 2) {
+        reply_array(call->reply, 2);
+        reply_bulk_str(call->reply, "pong");
+        reply_bulk(call->reply,
+                   call->arg_count == 2 ? call->args[1] : BYTES_LIT(""));
     } else if (call->arg_count == 2) {
         reply_bulk(call->reply, call->args[1]);
     } else {
@@ -267,6 +274,8 @@ admin_reset(struct cmd_call *call)
     call->reply->proto = 2;
     admin_set_text(&client->name, bytes_of(NULL, 0));
     reply_status(call->reply, "RESET");
+    if (subscriber_reset(call->env, client))
+        call->env->shared->host->confirm(call);
 }
 
 /* READONLY, READWRITE, ASKING */

@@ -2,6 +2,7 @@
  * The rows of the commands about connections: who is there, and how we speak.
  */
 #include "command/admin.h"
+#include "command/tracking.h"
 
 const struct cmd_spec cmd_connection_table[] = {
     {.name = "ping",
@@ -103,7 +104,7 @@ const struct cmd_spec cmd_connection_table[] = {
      .args_min = 3,
      .args_max = 3,
      .flags = CMD_NOSCRIPT | CMD_LOADING | CMD_STALE,
-     .run = admin_client_caching,
+     .run = tracking_caching,
      .acl = "slow connection",
      .since = "6.0.0",
      .complexity = "O(1)",
@@ -125,7 +126,7 @@ const struct cmd_spec cmd_connection_table[] = {
      .args_min = 2,
      .args_max = 2,
      .flags = CMD_NOSCRIPT | CMD_LOADING | CMD_STALE,
-     .run = admin_client_getredir,
+     .run = tracking_getredir,
      .acl = "slow connection",
      .since = "6.0.0",
      .complexity = "O(1)",
@@ -263,7 +264,7 @@ const struct cmd_spec cmd_connection_table[] = {
      .args_min = 3,
      .args_max = CMD_ARGS_ANY,
      .flags = CMD_NOSCRIPT | CMD_LOADING | CMD_STALE,
-     .run = admin_client_tracking,
+     .run = tracking_switch,
      .acl = "slow connection",
      .since = "6.0.0",
      .complexity = "O(1)",
@@ -275,7 +276,7 @@ const struct cmd_spec cmd_connection_table[] = {
      .args_min = 2,
      .args_max = 2,
      .flags = CMD_NOSCRIPT | CMD_LOADING | CMD_STALE,
-     .run = admin_client_trackinginfo,
+     .run = tracking_info,
      .acl = "slow connection",
      .since = "6.2.0",
      .complexity = "O(1)",

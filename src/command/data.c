@@ -1,5 +1,6 @@
 #include "command/data.h"
 
+#include "command/notify.h"
 #include "store/replicate.h"
 
 #include "base/number.h"
@@ -82,6 +83,8 @@ data_read_quietly(struct cmd_call *call, const struct store_key *key)
     metric_add(object != NULL ? &metrics->keyspace_hits
                               : &metrics->keyspace_misses,
                1);
+    /* OBJECT, a container, reports no miss. */
+    if (object == NULL && call->spec->parent == NULL) notify_miss(call, key);
     return object;
 }
 

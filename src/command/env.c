@@ -39,6 +39,8 @@ cmd_env_deinit(struct cmd_env *env)
     local_nest_free(env->local_nest);
     buf_deinit(&env->scratch);
     buf_deinit(&env->outbox);
+    buf_deinit(&env->handler_events);
+    mem_free(env->topics);
     txn_deinit(&env->txn);
 }
 

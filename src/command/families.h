@@ -36,6 +36,7 @@ extern const struct cmd_spec cmd_expire_table[];
 extern const struct cmd_spec cmd_multi_table[];
 extern const struct cmd_spec cmd_script_table[];
 extern const struct cmd_spec cmd_branch_table[];
+extern const struct cmd_spec cmd_pubsub_table[];
 extern const struct cmd_spec cmd_connection_table[];
 extern const struct cmd_spec cmd_server_table[];
 extern const struct cmd_spec cmd_cluster_table[];

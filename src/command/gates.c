@@ -8,6 +8,8 @@
 #include "base/memory.h"
 #include "command/multi.h"
 #include "command/packed.h"
+#include "command/pubsub.h"
+#include "command/tracking.h"
 
 #include <stdio.h>
 
@@ -307,6 +309,28 @@ why_loading(const struct cmd_shared *shared)
                  "says more)";
 }
 
+static void
+reject_subscribed(struct cmd_call *call)
+{
+    char message[256];
+
+    (void)snprintf(message, sizeof(message),
+                   "ERR Can't execute '%s': only (P|S)SUBSCRIBE / "
+                   "(P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this "
+                   "context",
+                   call->spec->name);
+    reject(call, message);
+}
+
+static bool
+passes_pubsub(struct cmd_call *call)
+{
+    const char *error = call->env->shared->host->pubsub_gate(call);
+
+    if (error != NULL) reject(call, error);
+    return error == NULL && !call->is_fetching;
+}
+
 static NOINLINE bool
 passes_slowly(struct cmd_call *call)
 {
@@ -342,11 +366,18 @@ passes_slowly(struct cmd_call *call)
         return false;
     }
     if (!cmd_check_log(call)) return false;
+    if ((call->client->flags & CLIENT_SUBSCRIBED) && call->client->proto == 2 &&
+        !pubsub_allows(spec)) {
+        reject_subscribed(call);
+        return false;
+    }
     if ((call->client->flags & CLIENT_MONITOR) &&
         (spec->flags & (CMD_WRITE | CMD_READONLY | CMD_MAY_REPLICATE))) {
         reject(call, "ERR Replica can't interact with the keyspace");
         return false;
     }
+    if ((spec->flags & CMD_PUBSUB) && !passes_pubsub(call)) return false;
+    if (call->client->flags & CLIENT_TRACKING) tracking_note_command(call);
     return true;
 }
 
@@ -354,13 +385,15 @@ bool
 gates_pass(struct cmd_call *call)
 {
     const struct cmd_spec *spec = call->spec;
-    const uint32_t watched =
-        CLIENT_AUTHENTICATED | CLIENT_MULTI | CLIENT_MONITOR;
+    const uint32_t watched = CLIENT_AUTHENTICATED | CLIENT_MULTI |
+                             CLIENT_MONITOR | CLIENT_SUBSCRIBED |
+                             CLIENT_TRACKING;
 
-    if (UNLIKELY(spec == NULL ||
-                 (spec->flags & (CMD_SUBCOMMANDS | CMD_INTERNAL)) ||
-                 !arity_is_right(call) || is_loading(call) ||
-                 (call->client->flags & watched) != CLIENT_AUTHENTICATED)) {
+    if (UNLIKELY(
+            spec == NULL ||
+            (spec->flags & (CMD_SUBCOMMANDS | CMD_INTERNAL | CMD_PUBSUB)) ||
+            !arity_is_right(call) || is_loading(call) ||
+            (call->client->flags & watched) != CLIENT_AUTHENTICATED)) {
         return passes_slowly(call);
     }
     if ((spec->flags & CMD_DENYOOM) && UNLIKELY(!has_room(call))) {

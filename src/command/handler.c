@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/number.h"
 #include "command/command.h"
+#include "command/notify.h"
 #include "store/replicate.h"
 
 struct object *
@@ -26,10 +27,22 @@ cmd_read(struct cmd_call *call, const struct store_key *key)
     struct object *object = cmd_peek(call, key);
     struct metrics *metrics = &call->env->metrics;
 
-    metric_add(object != NULL ? &metrics->keyspace_hits
-                              : &metrics->keyspace_misses,
-               1);
-    return object;
+    if (LIKELY(object != NULL)) {
+        metric_add(&metrics->keyspace_hits, 1);
+        return object;
+    }
+    metric_add(&metrics->keyspace_misses, 1);
+    if (UNLIKELY(notify_listening(call->env) & EVENTS_MISS))
+        notify_miss(call, key);
+    return NULL;
+}
+
+bool
+cmd_has_connection(struct cmd_call *call)
+{
+    if (!(call->client->flags & CLIENT_PROXY)) return true;
+    reply_error(call->reply, "ERR Command not allowed inside a transaction");
+    return false;
 }
 
 bool

@@ -10,6 +10,7 @@
 #include "command/admin.h"
 #include "command/info_stats.h"
 #include "command/save.h"
+#include "pubsub/hub.h"
 #include "pubsub/waiters.h"
 #include "store/tier.h"
 
@@ -182,7 +183,9 @@ info_clients_section(struct info *info)
     put_int(info, "client_recent_max_output_buffer",
             (int64_t)MAX(info, recent_output_bytes));
     put_int(info, "blocked_clients", (int64_t)SUM(info, clients_blocked));
-    put_fixed(info, "tracking_clients:0\r\nclients_in_timeout_table:0\r\n");
+    put_int(info, "tracking_clients", (int64_t)SUM(info, clients_tracking));
+    put_int(info, "pubsub_clients", (int64_t)SUM(info, clients_subscribed));
+    put_fixed(info, "clients_in_timeout_table:0\r\n");
     put_int(info, "total_blocking_keys",
             (int64_t)waiters_key_count(info->shared->waiters));
     put_fixed(info, "total_blocking_keys_on_nokey:0\r\n");
@@ -311,8 +314,10 @@ info_saves(struct info *info)
 {
     const struct log_facts *facts = &info->shared->log_facts;
     bool is_saving = save_state(info->shared) != SAVE_NONE;
+    uint64_t saved_changes = atomic_load(&facts->saved_changes);
 
-    put_fixed(info, "rdb_changes_since_last_save:0\r\n");
+    put_int(info, "rdb_changes_since_last_save",
+            (int64_t)(store_changes(info->shared->store) - saved_changes));
     put_int(info, "rdb_bgsave_in_progress", is_saving);
     put_int(
         info, "rdb_last_save_time",
@@ -476,6 +481,7 @@ static void
 info_stats(struct info *info)
 {
     struct store_stats stats;
+    struct hub_stats hub;
 
     store_stats(info->shared->store, &stats);
     info_traffic(info);
@@ -493,16 +499,22 @@ info_stats(struct info *info)
                     "current_eviction_exceeded_time:0\r\n");
     put_int(info, "keyspace_hits", (int64_t)SUM(info, keyspace_hits));
     put_int(info, "keyspace_misses", (int64_t)SUM(info, keyspace_misses));
+    hub_stats(info->shared->hub, &hub);
+    put_int(info, "pubsub_channels", (int64_t)hub.topics[TOPIC_CHANNEL]);
+    put_int(info, "pubsub_patterns", (int64_t)hub.topics[TOPIC_PATTERN]);
+    put_int(info, "pubsubshard_channels", (int64_t)hub.topics[TOPIC_SHARD]);
+    put_int(info, "pubsub_feeds_lost", (int64_t)hub.feeds_lost);
     put_fixed(info,
-              "pubsub_channels:0\r\npubsub_patterns:0\r\n"
-              "pubsubshard_channels:0\r\nlatest_fork_usec:0\r\n"
+              "latest_fork_usec:0\r\n"
               "total_forks:0\r\nmigrate_cached_sockets:0\r\n"
               "slave_expires_tracked_keys:0\r\nactive_defrag_hits:0\r\n"
               "active_defrag_misses:0\r\nactive_defrag_key_hits:0\r\n"
               "active_defrag_key_misses:0\r\ntotal_active_defrag_time:0\r\n"
-              "current_active_defrag_time:0\r\ntracking_total_keys:0\r\n"
-              "tracking_total_items:0\r\ntracking_total_prefixes:0\r\n"
-              "unexpected_error_replies:0\r\n");
+              "current_active_defrag_time:0\r\n");
+    put_int(info, "tracking_total_keys", (int64_t)hub.topics[TOPIC_KEY]);
+    put_int(info, "tracking_total_items", (int64_t)hub.tracked_items);
+    put_int(info, "tracking_total_prefixes", (int64_t)hub.topics[TOPIC_PREFIX]);
+    put_fixed(info, "unexpected_error_replies:0\r\n");
     put_int(info, "total_error_replies", (int64_t)SUM(info, error_replies));
     put_fixed(info, "dump_payload_sanitizations:0\r\n");
     put_int(info, "total_reads_processed", (int64_t)SUM(info, reads_processed));

@@ -27,7 +27,6 @@ static const struct {
     {CMD_SKIP_SLOWLOG, "skip_slowlog"},
     {CMD_FAST, "fast"},
     {CMD_NO_AUTH, "no_auth"},
-    {CMD_MAY_REPLICATE, "may_replicate"},
     {CMD_NO_ASYNC_LOADING, "no_async_loading"},
     {CMD_NO_MANDATORY_KEYS, "no_mandatory_keys"},
     {CMD_NO_MULTI, "no_multi"},
@@ -357,7 +356,8 @@ keys_of(struct cmd_call *call, const struct cmd_spec **spec, uint32_t *places)
         reply_error(call->reply, "ERR Invalid command specified");
         return -1;
     }
-    if ((*spec)->key_first <= 0 && (*spec)->find_keys == NULL) {
+    if (((*spec)->key_first <= 0 && (*spec)->find_keys == NULL) ||
+        ((*spec)->flags & CMD_PUBSUB)) {
         reply_error(call->reply, "ERR The command has no key arguments");
         return -1;
     }

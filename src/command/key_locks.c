@@ -24,7 +24,7 @@ cmd_keys(const struct cmd_spec *spec, const struct bytes *args,
     int32_t count = 0;
 
     if (spec->find_keys != NULL) return spec->find_keys(args, arg_count, at);
-    if (spec->key_first <= 0) return 0;
+    if (spec->key_first <= 0 || (spec->flags & CMD_PUBSUB)) return 0;
     last = spec->key_last >= 0 ? spec->key_last
                                : (int64_t)arg_count + spec->key_last;
     if (last >= (int64_t)arg_count) last = (int64_t)arg_count - 1;

@@ -8,6 +8,7 @@
 #include "command/data.h"
 #include "command/data/scan.h"
 #include "command/key_info.h"
+#include "command/notify.h"
 #include "store/collection_view.h"
 
 /* ---- a few keys by name ---- */
@@ -286,11 +287,7 @@ visit_for_scan(void *context, const struct object *object)
     struct scan_visit *visit = context;
     const struct scan_options *options = &visit->options;
 
-    if (options->has_type &&
-        !bytes_is_nocase(options->type, value_type_name(object_type(object)))) {
-        return;
-    }
-    if (!scan_matches(options, object_key(object))) return;
+    if (!scan_matches_key(options, object)) return;
     reply_bulk(visit->reply, object_key(object));
     visit->count++;
 }
@@ -334,6 +331,7 @@ flush(struct cmd_call *call, int32_t db)
     }
     if (call->all_held || call->is_in_exec || host == NULL) {
         store_flush(call->store, db, call->all_held, call->wall_ms);
+        notify_flush(call);
         reply_ok(call->reply);
     } else {
         host->flush(call, db);
@@ -559,7 +557,7 @@ const struct cmd_spec cmd_keys_table[] = {
     {.name = "scan", .group = "generic",
      .args_min = 2, .args_max = CMD_ARGS_ANY,
      .flags = CMD_READONLY | CMD_WHOLE,
-     .route = CMD_ROUTE_SCAN,
+     .route = CMD_ROUTE_SCAN, .peer_command = "kula.scan",
      .run = run_scan, .acl = "keyspace read slow",
      .tips = "nondeterministic_output,request_policy:special",
      .since = "2.8.0",
@@ -616,6 +614,14 @@ const struct cmd_spec cmd_keys_table[] = {
      .since = "1.0.0", .complexity = "O(keys)",
      .summary = "KEYS on its way to a primary.",
      .syntax = "pattern"},
+    {.name = "kula.scan", .group = "server",
+     .args_min = 2, .args_max = CMD_ARGS_ANY,
+     .flags = CMD_READONLY | CMD_INTERNAL,
+     .route = CMD_ROUTE_PEER_READ,
+     .run = run_between_nodes, .acl = "read slow",
+     .since = "1.0.0", .complexity = "O(count)",
+     .summary = "A whole SCAN of a node's slots, if it has few keys.",
+     .syntax = "cursor [argument [argument ...]]"},
     {.name = "kula.count", .group = "server",
      .args_min = 1, .args_max = 1,
      .flags = CMD_READONLY | CMD_INTERNAL,

@@ -84,6 +84,10 @@ src_libkula_a_SOURCES += \
 	src/command/multi.h \
 	src/command/multi_inside.h \
 	src/command/nest.h \
+	src/command/notify.c \
+	src/command/notify.h \
+	src/command/notify_rules.c \
+	src/command/notify_rules.h \
 	src/command/outbox.c \
 	src/command/outbox.h \
 	src/command/nested.c \
@@ -93,6 +97,8 @@ src_libkula_a_SOURCES += \
 	src/command/peer_query.h \
 	src/command/prefix.c \
 	src/command/prefix.h \
+	src/command/pubsub.c \
+	src/command/pubsub.h \
 	src/command/quorum.h \
 	src/command/rates.c \
 	src/command/rates.h \
@@ -114,11 +120,15 @@ src_libkula_a_SOURCES += \
 	src/command/string_inside.h \
 	src/command/string_patch.c \
 	src/command/string_patch.h \
+	src/command/subscriber.c \
+	src/command/subscriber.h \
 	src/command/supply.c \
 	src/command/supply.h \
 	src/command/syntax.c \
 	src/command/syntax.h \
 	src/command/table.c \
+	src/command/tracking.c \
+	src/command/tracking.h \
 	src/command/write_class.c \
 	src/command/write_class.h \
 	src/command/data/hyperloglog.c \

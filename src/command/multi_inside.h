@@ -1,5 +1,5 @@
 /*
- * multi_inside.h - a transaction's queue, for multi.c and packed.c alone.
+ * multi_inside.h - a transaction's queue, for multi.c, packed.c, tracking.c.
  */
 #ifndef COMMAND_MULTI_INSIDE_H
 #define COMMAND_MULTI_INSIDE_H

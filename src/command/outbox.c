@@ -1,6 +1,16 @@
 #include "command/outbox.h"
 
 #include "base/err.h"
+#include "pubsub/item.h"
+
+bool
+outbox_add(struct cmd_call *call, const struct item *item)
+{
+    call->client->flags |= CLIENT_HAS_OUTBOX;
+    return (call->env->outbox.used < ITEM_BYTES_MAX ||
+            item->type == ITEM_FLUSH) &&
+           item_put(&call->env->outbox, item);
+}
 
 void
 outbox_take(struct cmd_env *env, size_t mark, struct buf *out)

@@ -11,11 +11,16 @@
 
 #include "command/command.h"
 
+struct item;
+
 static inline size_t
 outbox_mark(const struct cmd_env *env)
 {
     return env->outbox.used;
 }
+
+/* Return false without memory, or if the outbox is full. */
+bool outbox_add(struct cmd_call *call, const struct item *item);
 
 /* Drop what was added since the mark. */
 static inline void

@@ -206,7 +206,8 @@ static bool
 is_harmless(const struct cmd_spec *spec)
 {
     return strcmp(spec->name, "ping") == 0 || strcmp(spec->name, "echo") == 0 ||
-           strcmp(spec->name, "time") == 0 || spec->route == CMD_ROUTE_SELECT;
+           strcmp(spec->name, "time") == 0 || spec->route == CMD_ROUTE_SELECT ||
+           ((spec->flags & CMD_PUBSUB) && (spec->flags & CMD_MAY_REPLICATE));
 }
 
 enum packed_kind

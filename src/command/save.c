@@ -17,6 +17,7 @@ save_begin(struct cmd_shared *shared, struct log *log)
     log_stats(log, &stats);
     atomic_store(&facts->saves_before, stats.snapshots);
     atomic_store(&facts->saving_bytes, stats.bytes);
+    atomic_store(&facts->saving_changes, store_changes(shared->store));
     if (atomic_load(&facts->is_partial) || log_snapshot(log) != ERR_OK)
         return false;
     atomic_store(&facts->save_state, SAVE_RUNS);
@@ -35,6 +36,8 @@ save_end(const struct cmd_env *env, bool has_come)
     if (has_come) {
         atomic_fetch_add(&facts->saves, 1);
         atomic_store(&facts->saved_bytes, atomic_load(&facts->saving_bytes));
+        atomic_store(&facts->saved_changes,
+                     atomic_load(&facts->saving_changes));
         atomic_store(&shared->last_save_s, env->wall_ms / 1000);
     }
     atomic_store(&facts->save_state, SAVE_NONE);

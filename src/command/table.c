@@ -42,7 +42,7 @@ static const struct cmd_spec *const families[] = {
     cmd_expire_table,         cmd_multi_table,        cmd_connection_table,
     cmd_server_table,         cmd_cluster_table,      cmd_introspect_table,
     cmd_kula_table,           cmd_kula_control_table, cmd_script_table,
-    cmd_branch_table,         cmd_dump_table,
+    cmd_branch_table,         cmd_dump_table,         cmd_pubsub_table,
 };
 
 static struct {
@@ -166,7 +166,8 @@ add_name(struct cmd_spec *row)
 static enum cmd_key_shape
 key_shape(const struct cmd_spec *row)
 {
-    if (row->flags & CMD_WHOLE) return CMD_KEYS_NONE; /* locks by itself */
+    if (row->flags & CMD_WHOLE) return CMD_KEYS_NONE;  /* locks by itself */
+    if (row->flags & CMD_PUBSUB) return CMD_KEYS_NONE; /* shard channels */
     if (row->find_keys != NULL || row->locate != NULL ||
         (row->flags & (CMD_OTHER_DB | CMD_ANY_KEYS)))
         return CMD_KEYS_MANY;

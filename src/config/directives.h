@@ -173,8 +173,8 @@ X(SLOWLOG_MAX_LEN, "slowlog-max-len", INT, WORKS, 0, "128", 0, LONG_TOP, NONE, N
 X(LATENCY_MONITOR_THRESHOLD, "latency-monitor-threshold", INT, WORKS, 0, "0", 0, LONG_TOP, NONE, NONE) \
 X(LATENCY_TRACKING, "latency-tracking", BOOL, WORKS, 0, "yes", 0, 1, NONE, NONE) \
 X(LATENCY_TRACKING_INFO_PERCENTILES, "latency-tracking-info-percentiles", PERCENTILES, WORKS, 0, "50 99 99.9", 0, 16, NONE, NONE) \
-X(NOTIFY_KEYSPACE_EVENTS, "notify-keyspace-events", EVENTS, LATER, 0, "", 0, 0, NONE, NOT_YET) \
-X(TRACKING_TABLE_MAX_KEYS, "tracking-table-max-keys", INT, KEPT, 0, "1000000", 0, LONG_TOP, NONE, NO_TRACKING)
+X(NOTIFY_KEYSPACE_EVENTS, "notify-keyspace-events", EVENTS, WORKS, 0, "", 0, 0, NONE, NONE) \
+X(TRACKING_TABLE_MAX_KEYS, "tracking-table-max-keys", INT, WORKS, 0, "1000000", 0, LONG_TOP, NONE, NONE)
 
 #define DIRECTIVES_TYPES(X) \
 X(DATABASES, "databases", INT, WORKS, F_FIXED, "16", 1, 16, NONE, NONE) \

@@ -4,6 +4,7 @@ src_libkula_a_SOURCES += \
 	src/config/check.h \
 	src/config/choices.h \
 	src/config/directives.h \
+	src/config/events.h \
 	src/config/inside.h \
 	src/config/line.c \
 	src/config/line.h \

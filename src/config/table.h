@@ -14,7 +14,8 @@ enum setting_kind {
     KIND_MEMORY,
     KIND_PERCENT, /* memory, or "5%" kept as -5 */
     KIND_OCTAL,
-    KIND_HERTZ, /* a number squeezed into 1 .. 500 */
+    KIND_HERTZ,  /* a number squeezed into 1 .. 500 */
+    KIND_EVENTS, /* bits of events.h */
     /* all further kinds are texts */
     KIND_TEXT,
     KIND_FILE_NAME, /* not empty but for dbfilename, and no slash */
@@ -23,7 +24,6 @@ enum setting_kind {
     KIND_ADDRESS, /* likewise */
     KIND_DECIMAL, /* 0, or 0.01 to most */
     KIND_TITLE,
-    KIND_EVENTS,
     KIND_WORDS, /* several words */
     KIND_OTHER, /* several words, of another server: anything goes */
     KIND_SEEDS, /* at most most */

@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "config/check.h"
+#include "config/events.h"
 #include "config/line.h"
 
 #include <stdarg.h>
@@ -305,18 +306,21 @@ read_title(struct reading *in)
 static int
 read_events(struct reading *in)
 {
-    static const char known[] = "Ag$lshzxeKEtmdn";
+    static const char letters[] = EVENTS_LETTERS;
     size_t i;
 
+    in->value->number = 0;
     for (i = 0; i < in->args[0].size; i++) {
         char c = in->args[0].data[i];
+        const char *at = memchr(letters, c, sizeof(letters) - 1);
 
-        if (c == '\0' || strchr(known, c) == NULL) {
+        if (at == NULL && c != 'A') {
             return bad(in, ERR_SYNTAX,
-                       "Invalid event class character. Use '%s'.", known);
+                       "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
         }
+        in->value->number |= at != NULL ? 1 << (at - letters) : EVENTS_ALL;
     }
-    return keep_words(in);
+    return ERR_OK;
 }
 
 static int
@@ -621,6 +625,21 @@ show_choices(const struct setting_row *row, int64_t bits, struct buf *out)
 }
 
 static void
+show_events(int64_t bits, struct buf *out)
+{
+    size_t i;
+
+    buf_must_reserve(out, 1);
+    if ((bits & EVENTS_ALL) == EVENTS_ALL) {
+        buf_must_add(out, "A", 1);
+        bits &= ~EVENTS_ALL;
+    }
+    for (i = 0; bits >> i != 0; i++) {
+        if (bits >> i & 1) buf_must_add(out, &EVENTS_LETTERS[i], 1);
+    }
+}
+
+static void
 show_limits(const struct value *value, struct buf *out)
 {
     static const char *const names[OUTPUT_CLASSES] = {"normal", "slave",
@@ -650,6 +669,8 @@ value_show(enum setting id, const struct value *value, struct buf *out)
         buf_must_printf(out, "%s", row->choices[number]);
     } else if (row->kind == KIND_CHOICES) {
         show_choices(row, number, out);
+    } else if (row->kind == KIND_EVENTS) {
+        show_events(number, out);
     } else if (row->kind == KIND_OCTAL) {
         buf_must_printf(out, "%llo", (unsigned long long)number);
     } else if (row->kind == KIND_OUTPUT_LIMITS) {

@@ -117,7 +117,7 @@ retract_executed(struct coord *coord, struct op *op, struct link *link)
     if (op->step == STEP_COPIES) op_write(op)->is_told = false;
     if (op->step == STEP_DONE) {
         replies_send(coord, link, op->asker.request_id, REPLY_DONE,
-                     buf_bytes(&op->reply));
+                     buf_bytes(&op->reply), op->spent);
     }
 }
 
@@ -125,7 +125,7 @@ static void
 merge_beating(struct coord *coord, uint32_t from, struct bytes rest)
 {
     struct wire_reader reader = wire_reader(rest);
-    const struct origin origin = {from, {wire_u64(&reader)}, false};
+    const struct origin origin = {.from = from, .tenure = {wire_u64(&reader)}};
     struct record record;
     struct store_key key;
 

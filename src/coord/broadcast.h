@@ -5,6 +5,7 @@
  * slots, because nodes disagree about primaries during a restart or partition:
  *
  *     SCAN slots <bitmap> kula.count | kula.random | kula.keys <pattern>
+ *                       | kula.scan 0 <options>
  *
  * Slot n is bit n % 8 of byte n / 8. The request is a form of SCAN because
  * older nodes answer it with an error, whereas an unknown command breaks their

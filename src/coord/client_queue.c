@@ -6,6 +6,7 @@
 
 #include "coord/client_slots.h"
 #include "coord/op.h"
+#include "coord/op_outbox.h"
 
 enum { SMALL_REPLY = 1024 }; /* bytes; takes less memory once collected */
 
@@ -49,10 +50,12 @@ client_queue_turn(struct coord *coord)
 }
 
 static void
-leave_queue(struct client *client)
+leave_queue(struct coord *coord, struct client *client)
 {
     struct op *op = client->ops;
 
+    if (UNLIKELY(op->outbox.used > 0) && op->step == STEP_DONE)
+        op_outbox_publish(coord, op);
     client->ops = op->next;
     client->op_count--;
     client->op_bytes -= op->weight;
@@ -86,7 +89,7 @@ client_queue_collect(void *self, struct client *client, struct buf *out,
         if (!op->is_silent) buf_must_add(out, op->reply.data, op->reply.used);
         if (op->behind.used > 0)
             buf_must_add(out, op->behind.data, op->behind.used);
-        leave_queue(client);
+        leave_queue(coord, client);
         op->asker.client = NULL;
 
         op_release(coord, op);
@@ -118,7 +121,7 @@ client_queue_forget(void *self, struct client *client)
         struct op *op = client->ops;
 
         abandon(coord, op);
-        leave_queue(client);
+        leave_queue(coord, client);
         op->asker.client = NULL;
 
         op_release(coord, op);

@@ -22,6 +22,7 @@
 #include "coord/lend.h"
 #include "coord/loans.h"
 #include "coord/op.h"
+#include "coord/op_outbox.h"
 #include "coord/outcome.h"
 #include "coord/participant.h"
 #include "coord/prefetch.h"
@@ -73,6 +74,7 @@ router_run(void *self, struct cmd_call *call, bool has_key)
         .deadline_ms = coord_now(coord) + coord->timeout_ms + more_ms,
     };
     coord->op = NULL;
+    call->is_counted = false;
     if (UNLIKELY(atomic_load_explicit(&coord->env->shared->monitor_count,
                                       memory_order_relaxed) > 0) &&
         !coord_is_alone(coord)) {
@@ -266,6 +268,7 @@ coord_link_lost(struct coord *coord, struct link *link)
         dispatch(coord, acks_lost(coord, link));
     participant_link_lost(coord, link);
     lend_link_lost(coord, link);
+    op_outbox_link_lost(coord, coord_link_of(link)->number);
     replies_link_lost(coord, link);
     /* the link would otherwise acknowledge the copies that are dropped */
     link->copies_taken = coord_copies_handled(link);
@@ -295,6 +298,10 @@ handle_frame(struct coord *coord, struct link *link, const struct frame *frame)
     case FRAME_LEND: lend_request(coord, link, frame); break;
     case FRAME_BACK: lend_returned(coord, link, frame); break;
     case FRAME_LEASE: participant_frame(coord, link, frame); break;
+    case FRAME_OUTBOX:
+        op_outbox_frame(coord, op_find(coord, frame->request_id),
+                        frame->payload);
+        break;
     default: break; /* from a newer version */
     }
     return outcome_none();
@@ -420,6 +427,7 @@ coord_turn(struct coord *coord)
     if (coord->lendings != NULL) lend_turn(coord);
     if (coord->oldest != NULL) timers_turn(coord);
     if (coord->replica != NULL) handoff_turn(coord);
+    op_outbox_turn(coord);
     if (UNLIKELY(coord->parked != NULL)) replies_turn(coord);
     if (coord->await_count > 0) timers_poll_awaits(coord);
     if (coord->due_count > 0) client_queue_turn(coord);

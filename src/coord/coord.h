@@ -24,6 +24,10 @@ struct coord_effects {
     void (*finished)(void *self, struct client *client);
     /* The peer's membership facts differ from this node's: exchange them. */
     void (*exchange)(void *self, uint32_t number);
+    /* Pass items to hub_send(). Slow `sender` down if necessary, unless NULL.
+     */
+    void (*send_items)(void *self, struct bytes items, struct hub_route route,
+                       struct client *sender);
     void *self;
 };
 
@@ -42,7 +46,7 @@ void coord_free(struct coord *coord);
 void coord_link_open(struct coord *coord, struct link *link, uint32_t number);
 /* The link is broken or closed. Whatever was in flight on it is lost. */
 void coord_link_lost(struct coord *coord, struct link *link);
-/* Handle a frame of types 16 to 31. */
+/* Handle a frame of types 16 to 31, or OUTBOX. */
 void coord_frame(struct coord *coord, struct link *link,
                  const struct frame *frame);
 /* Prefetch the keys of a batch before its frames are handled. Call it again

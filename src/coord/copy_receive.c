@@ -226,6 +226,7 @@ merge_incoming(struct coord *coord, const struct incoming *incoming,
         .from = incoming->from,
         .tenure = flags & COPY_SHORT ? STAMP_NEVER : incoming->tenure,
         .is_adopted = flags & COPY_ADOPT,
+        .is_fresh = !(flags & COPY_REPAIR),
     };
 
     if (record->kind == RECORD_NOTHING) return 0;

@@ -10,7 +10,6 @@
 
 #include "base/ticks.h"
 #include "command/call_stats.h"
-#include "command/outbox.h"
 #include "command/packed.h"
 #include "coord/coord_link.h"
 #include "coord/cross_commit.h"
@@ -19,6 +18,7 @@
 #include "coord/execute.h"
 #include "coord/forward.h"
 #include "coord/loans.h"
+#include "coord/op_outbox.h"
 #include "coord/ordering.h"
 #include "coord/quorum.h"
 #include "coord/route.h"
@@ -383,7 +383,7 @@ conclude(struct coord *coord, struct op *op)
     if (!cross_is_running(cross)) return outcome_of(op, OUTCOME_FAILED);
     if (op_has(op, OP_OWNS_CLIENT) && op->asker.client != NULL)
         op->asker.client->db = cross->client.db;
-    outbox_restore(coord->env, buf_bytes(&cross->outbox));
+    op_outbox_add(op, buf_bytes(&cross->outbox));
     if (cross->reply.is_broken)
         return op_error(coord, op, reply_limit_error(op->is_write));
     op_set_reply(op, buf_bytes(&cross->reply.out));

@@ -7,6 +7,8 @@
 #include "coord/client_queue.h"
 #include "coord/coord_link.h"
 #include "coord/op.h"
+#include "coord/op_outbox.h"
+#include "coord/op_stats.h"
 #include "coord/outcome.h"
 #include "coord/parking.h"
 #include "coord/proxy.h"
@@ -25,6 +27,8 @@ finish(struct coord *coord, struct op *op)
 
     if (op_has(op, OP_HAS_RUN)) replies_check_logged(coord, op);
     op_end(coord, op);
+    if (UNLIKELY(op->outbox.used > 0)) op_outbox_finish(coord, op);
+    if (op->is_uncounted) op_stats_count(coord, op);
     if (asker->client != NULL) {
         client_queue_note_done(coord, op);
     } else if (asker->link != NULL) {
@@ -34,7 +38,7 @@ finish(struct coord *coord, struct op *op)
             replies_send(coord, asker->link, asker->request_id,
                          op_has(op, OP_PASSED_ON) ? REPLY_ELSEWHERE
                                                   : REPLY_DONE,
-                         buf_bytes(&op->reply));
+                         buf_bytes(&op->reply), op->spent);
         }
         asker->link = NULL;
     } else if (asker->parent != NULL) {

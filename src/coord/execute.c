@@ -4,10 +4,12 @@
  */
 #include "coord/execute.h"
 
+#include "command/outbox.h"
 #include "coord/capture.h"
 #include "coord/fetch.h"
 #include "coord/loans.h"
 #include "coord/op.h"
+#include "coord/op_stats.h"
 #include "coord/outcome.h"
 #include "coord/parking.h"
 #include "coord/primary_reads.h"
@@ -469,6 +471,9 @@ take_reply(struct op *op, const struct cmd_call *call, size_t start)
 {
     check_reply_size(call, start);
     op_set_reply(op, buf_rest(&call->reply->out, start));
+    op->spent += op_stats_spent(call);
+    if (UNLIKELY(outbox_mark(call->env) > 0))
+        outbox_take(call->env, 0, &op->outbox);
     call->reply->out.used = start;
 }
 
@@ -477,6 +482,10 @@ execute_finish(struct coord *coord, struct cmd_call *call, size_t start)
 {
     const struct asker *asker = &coord->asker;
 
+    /* An op takes the outbox to the asker, or behind the client's other ops. */
+    if (UNLIKELY(outbox_mark(call->env) > 0) &&
+        (asker->client == NULL || asker->client->ops != NULL))
+        (void)op_for_call(coord, call);
     if (coord->op != NULL) { /* a part always has one */
         take_reply(coord->op, call, start);
         return outcome_of(coord->op, OUTCOME_DONE);
@@ -486,7 +495,7 @@ execute_finish(struct coord *coord, struct cmd_call *call, size_t start)
         stat_add(&coord->stats.ops_local);
     } else {
         replies_send(coord, asker->link, asker->request_id, REPLY_DONE,
-                     buf_rest(&call->reply->out, start));
+                     buf_rest(&call->reply->out, start), op_stats_spent(call));
         call->reply->out.used = start;
     }
     return outcome_none();

@@ -9,6 +9,7 @@
 #include "coord/execute.h"
 #include "coord/loans.h"
 #include "coord/op.h"
+#include "coord/op_outbox.h"
 #include "coord/quorum.h"
 #include "coord/replicate.h"
 #include "coord/state.h"
@@ -77,6 +78,7 @@ flush_all_run(struct coord *coord, struct cmd_call *call, int64_t db)
     parts->flushed = from;
     parts->until = until;
     (void)op_keep_call(coord, call);
+    op_outbox_flush(coord->op);
     return op_scatter(coord, coord->op, parts);
 }
 

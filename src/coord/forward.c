@@ -181,6 +181,7 @@ forward_answer(struct coord *coord, struct link *link,
     if (op_forward(op)->may_hedge)
         hedge_answered(coord, &op_forward(op)->hedge, link,
                        &coord_link_of(link)->requests);
+    op->spent = frame->list_hash;
     switch ((enum reply_status)status) {
     case REPLY_DONE:
     case REPLY_ELSEWHERE:

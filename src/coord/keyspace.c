@@ -7,6 +7,7 @@
 #include "base/glob.h"
 #include "base/hash.h"
 #include "base/number.h"
+#include "command/collections.h"
 #include "command/data/scan.h"
 #include "coord/broadcast.h"
 #include "coord/coord_link.h"
@@ -188,6 +189,57 @@ is_only_db(const struct store *store, uint32_t db)
     return true;
 }
 
+struct few_keys {
+    const struct store *store;
+    struct scan_options options;
+    struct found_keys *found;
+};
+
+static void
+add_scanned(void *context, const struct object *object)
+{
+    struct few_keys *few = context;
+    struct bytes name = object_key(object);
+    uint32_t slot = store_key(few->store, object_db(object), name).slot;
+
+    if (broadcast_is_assigned(few->found->assigned, slot) &&
+        scan_matches_key(&few->options, object))
+        add_key(few->found, name);
+}
+
+static bool
+look_at_nothing(struct coord *coord, const struct cmd_call *call, uint32_t slot,
+                struct found_keys *found)
+{
+    (void)coord, (void)call, (void)slot, (void)found;
+    return true;
+}
+
+/* Return the slots served: none unless one step of SCAN covers this node. */
+static uint32_t
+scan_few(struct coord *coord, const struct cmd_call *call,
+         struct found_keys *found)
+{
+    struct few_keys few = {.store = coord->store, .found = found};
+    struct cmd_call scan = *call;
+    size_t start = call->reply->out.used;
+    uint32_t slots;
+
+    scan.args += BROADCAST_ASSIGN_ARGS;
+    scan.arg_count -= BROADCAST_ASSIGN_ARGS;
+    if (!scan_parse_options(&scan, 2, &few.options)) {
+        call->reply->out.used = start;
+        return 0;
+    }
+    found->pattern = BYTES_LIT("*");
+    slots = visit_slots(coord, call, 0, look_at_nothing, found);
+    return store_scan(coord->store, call->client->db, (struct store_span){0},
+                      (uint64_t)few.options.count, false, coord_wall(coord),
+                      add_scanned, &few) == 0
+               ? slots
+               : 0;
+}
+
 /* The internal command starts at word `at`. An assignment precedes it unless
  * that is 0. */
 static struct outcome
@@ -204,7 +256,8 @@ serve(struct coord *coord, struct cmd_call *call, uint32_t at)
     uint32_t slots;
 
     if (spec == NULL || spec->route != CMD_ROUTE_PEER_READ ||
-        call->arg_count - at < (uint32_t)spec->args_min) {
+        call->arg_count - at < (uint32_t)spec->args_min ||
+        (spec->merge == CMD_MERGE_NONE && at == 0)) {
         return execute_refuse(coord, call,
                               "ERR malformed request from another node");
     }
@@ -214,9 +267,11 @@ serve(struct coord *coord, struct cmd_call *call, uint32_t at)
         reply_array(reply, 2);
         reply_int(reply, slots);
         reply_int(reply, (int64_t)found.count);
-    } else if (spec->merge == CMD_MERGE_CONCAT) {
+    } else if (spec->merge != CMD_MERGE_ANY) {
         found.pattern = call->args[at + 1];
-        slots = visit_slots(coord, call, 0, look_for_keys, &found);
+        slots = spec->merge == CMD_MERGE_CONCAT
+                    ? visit_slots(coord, call, 0, look_for_keys, &found)
+                    : scan_few(coord, call, &found);
         reply_array(reply, 2);
         reply_int(reply, slots);
         reply_array(reply, (int64_t)found.count);
@@ -298,6 +353,33 @@ begin_steps(struct coord *coord, struct cmd_call *call)
     return op_scatter(coord, coord->op, steps);
 }
 
+/* Few keys are spread over thousands of ranges of slots. So if this node has no
+ * more than a step's worth, all nodes are first asked for all of theirs. */
+static bool
+may_end_at_once(const struct coord *coord, struct cmd_call *call)
+{
+    size_t start = call->reply->out.used;
+    struct scan_options options;
+
+    if (!cmd_has_collections(call)) return false;
+    if (scan_parse_options(call, 2, &options))
+        return store_count(coord->store, call->client->db) <=
+               (uint64_t)options.count;
+    call->reply->out.used = start;
+    call->reply->errors = 0;
+    return false;
+}
+
+static struct outcome
+ask_all(struct coord *coord, struct cmd_call *call)
+{
+    struct parts *parts = broadcast_parts(coord, call, JOIN_KEYS,
+                                          call->args + 1, call->arg_count - 1);
+
+    (void)op_keep_call(coord, call);
+    return op_scatter(coord, coord->op, parts);
+}
+
 struct outcome
 keyspace_scan(struct coord *coord, struct cmd_call *call)
 {
@@ -310,9 +392,13 @@ keyspace_scan(struct coord *coord, struct cmd_call *call)
     call->scan_end = 0;
     if (owns_all(coord) || !scan_read_cursor(call->args[1], &cursor))
         return execute_local(coord, call);
-    if (coord->op == NULL
-            ? coord->asker.client != NULL
-            : coord->asker.parent != NULL && coord->asker.parent->cross != NULL)
+    if (coord->op == NULL && coord->asker.client != NULL)
+        return cursor == 0 && may_end_at_once(coord, call)
+                   ? ask_all(coord, call)
+                   : begin_steps(coord, call);
+    if (coord->op != NULL &&
+        (coord->op->parts != NULL ||
+         (coord->asker.parent != NULL && coord->asker.parent->cross != NULL)))
         return begin_steps(coord, call);
     slot = (uint32_t)(cursor >> 32);
     if (slot >= coord->replica->slot_count) return execute_local(coord, call);

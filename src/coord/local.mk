@@ -60,6 +60,10 @@ src_libkula_a_SOURCES += \
 	src/coord/multi_key.h \
 	src/coord/op.c \
 	src/coord/op.h \
+	src/coord/op_outbox.c \
+	src/coord/op_outbox.h \
+	src/coord/op_stats.c \
+	src/coord/op_stats.h \
 	src/coord/ordering.c \
 	src/coord/ordering.h \
 	src/coord/outcome.h \

@@ -9,6 +9,7 @@
 #include "coord/coord_link.h"
 #include "coord/lease_queue.h"
 #include "coord/loans.h"
+#include "coord/op_outbox.h"
 #include "coord/outcome.h"
 #include "coord/parts.h"
 #include "coord/replies.h"
@@ -86,6 +87,7 @@ op_wait(struct coord *coord, struct op *op, uint32_t delay_ms)
     op_set_timer(coord, op, delay_ms);
     op->asked_count = 0;
     op->reply.used = 0;
+    op_outbox_void(op);
     op_weigh(op);
 }
 
@@ -172,6 +174,7 @@ new_op(struct coord *coord, const struct cmd_call *call)
     coord->live_count++;
     if (op->asker.client != NULL) {
         join_queue(op, op->asker.client);
+        op->is_uncounted = !call->is_counted && !coord_is_alone(coord);
         stat_add(&coord->stats.ops_remote);
     }
     return op;
@@ -248,7 +251,7 @@ op_extend_now(struct coord *coord, struct op *op)
     if (!give_time(coord, op)) return;
     if (op->asker.link != NULL) {
         replies_send(coord, op->asker.link, op->asker.request_id, REPLY_WAITING,
-                     BYTES_LIT(""));
+                     BYTES_LIT(""), 0);
     } else if (op->asker.client != NULL) {
         for (op = op->next; op != NULL; op = op->next) {
             if (op->step == STEP_RETRY && !give_time(coord, op)) break;
@@ -350,8 +353,12 @@ op_error(struct coord *coord, struct op *op, const char *text)
     op->reply.used = 0;
     buf_must_printf(&op->reply, "-%s\r\n", text);
     if (op->step == STEP_COPIES) op_write(op)->is_told = false;
-    metric_add(&coord->env->metrics.error_replies, 1);
-    error_stats_note(&coord->env->errors, bytes_str(text));
+    op_outbox_void(op);
+    if (op->asker.client != NULL && !op->is_uncounted &&
+        !(op->spec->flags & CMD_ATTEMPT)) {
+        metric_add(&coord->env->metrics.error_replies, 1);
+        error_stats_note(&coord->env->errors, bytes_str(text));
+    }
     return outcome_of(op, OUTCOME_DONE);
 }
 
@@ -488,6 +495,7 @@ free_op(struct coord *coord, struct op *op)
     if (op->reply.room > 4096) buf_deinit(&op->reply);
     if (op->before.room > 4096) buf_deinit(&op->before);
     if (op->behind.room > 0) buf_deinit(&op->behind);
+    if (UNLIKELY(op->outbox.room > 4096)) buf_deinit(&op->outbox);
     op_set_step(coord, op, STEP_FREE);
     op->next = coord->free;
     coord->free = op;
@@ -521,6 +529,7 @@ op_free_pool(struct coord *coord)
         buf_deinit(&op->reply);
         buf_deinit(&op->before);
         buf_deinit(&op->behind);
+        buf_deinit(&op->outbox);
         mem_free(op);
     }
     mem_free(coord->pool);

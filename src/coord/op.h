@@ -164,6 +164,9 @@ struct op {
     uint8_t value_search; /* enum value_search */
     bool is_fetched;      /* the last fetch reached every node it needed */
     bool is_unacked;      /* counted in replica->under_way[].unacked */
+    bool is_uncounted;    /* a client's command: see op_stats.h */
+    uint32_t spent;       /* executing it, in 100 ns */
+    bool is_untracked;    /* it wrote before any client tracked keys */
     uint32_t arg_count;   /* of args; 0: they were not kept */
     uint32_t weight;      /* bytes charged to its client or link */
     uint32_t run;         /* counts executions, to ignore stale ACKs */
@@ -191,6 +194,7 @@ struct op {
     struct buf reply;
     struct buf before;  /* the records that the write replaced */
     struct buf behind;  /* immediate replies that must follow this one */
+    struct buf outbox;  /* op_outbox.h */
     uint16_t *acked_by; /* owners that acknowledged the write */
     uint32_t acked_room;
     struct link *asked[RING_OWNERS_MAX]; /* peers whose answer is awaited */

@@ -123,7 +123,7 @@ static struct outcome
 refuse(struct coord *coord, struct link *link, const struct frame *frame,
        enum reply_status why)
 {
-    replies_send(coord, link, frame->request_id, why, BYTES_LIT(""));
+    replies_send(coord, link, frame->request_id, why, BYTES_LIT(""), 0);
     return outcome_none();
 }
 

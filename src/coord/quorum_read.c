@@ -351,7 +351,8 @@ merge_newer(struct coord *coord, struct answers *answers,
             struct wire_reader *reader, const struct touched *touched,
             uint8_t *what)
 {
-    const struct origin origin = {answers->from, {wire_u64(reader)}, false};
+    const struct origin origin = {.from = answers->from,
+                                  .tenure = {wire_u64(reader)}};
     enum store_outcome outcome;
     struct record record;
     struct store_key key;

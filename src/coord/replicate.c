@@ -384,7 +384,7 @@ tell_executed(struct coord *coord, struct op *op)
     op_write(op)->is_told = true;
     op->told = link;
     replies_send(coord, link, op->asker.request_id, REPLY_EXECUTED,
-                 buf_bytes(&op->reply));
+                 buf_bytes(&op->reply), op->spent);
 }
 
 static bool
@@ -416,7 +416,8 @@ send_to_owners(struct coord *coord, struct op *op)
     uint32_t count = replicate_targets(coord, op, numbers, ARRAY_LEN(numbers)),
              i;
     uint32_t needed = most_needed(coord, op);
-    bool is_combined = needed <= 2 && asker_owns_all(coord, op);
+    bool is_combined =
+        needed <= 2 && op->outbox.used == 0 && asker_owns_all(coord, op);
 
     for (i = 0; i < count; i++) {
         if (!send_copy(coord, op, numbers[i]) && is_combined &&

@@ -17,6 +17,7 @@ struct parked {
     uint64_t until;    /* log_synced() must reach this */
     uint64_t request_id;
     enum reply_status status;
+    uint32_t spent;
     struct buf text;
 };
 
@@ -70,7 +71,7 @@ replies_may_be_held(const struct coord *coord)
 /* Return false if the reply need not wait. */
 static bool
 park(struct coord *coord, struct link *link, uint64_t request_id,
-     enum reply_status status, struct bytes text)
+     enum reply_status status, struct bytes text, uint32_t spent)
 {
     struct log *log = strict_log(coord);
     struct parked *parked;
@@ -83,6 +84,7 @@ park(struct coord *coord, struct link *link, uint64_t request_id,
     parked->until = log_position(log);
     parked->request_id = request_id;
     parked->status = status;
+    parked->spent = spent;
     buf_must_add(&parked->text, text.data, text.size);
     coord_link_of(link)->owed += text.size;
     if (coord->parked_last != NULL) coord->parked_last->next = parked;
@@ -94,9 +96,10 @@ park(struct coord *coord, struct link *link, uint64_t request_id,
 
 static void
 write_reply(struct coord *coord, struct link *link, uint64_t request_id,
-            enum reply_status status, struct bytes text)
+            enum reply_status status, struct bytes text, uint32_t spent)
 {
-    struct frame frame = {.type = FRAME_REPLY, .request_id = request_id};
+    struct frame frame = {
+        .type = FRAME_REPLY, .request_id = request_id, .list_hash = spent};
     size_t place;
 
     if (link->state != LINK_OPEN) return;
@@ -109,10 +112,10 @@ write_reply(struct coord *coord, struct link *link, uint64_t request_id,
 
 void
 replies_send(struct coord *coord, struct link *link, uint64_t request_id,
-             enum reply_status status, struct bytes text)
+             enum reply_status status, struct bytes text, uint32_t spent)
 {
-    if (!park(coord, link, request_id, status, text))
-        write_reply(coord, link, request_id, status, text);
+    if (!park(coord, link, request_id, status, text, spent))
+        write_reply(coord, link, request_id, status, text, spent);
 }
 
 static void
@@ -142,7 +145,7 @@ replies_turn(struct coord *coord)
         }
         if (parked->link != NULL) {
             write_reply(coord, parked->link, parked->request_id, parked->status,
-                        buf_bytes(&parked->text));
+                        buf_bytes(&parked->text), parked->spent);
         }
         *at = parked->next;
         free_parked(parked);

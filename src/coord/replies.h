@@ -3,6 +3,9 @@
  *
  * REPLY payload: u8 status | the reply as the client will see it (empty for
  * REPLY_AGAIN, REPLY_LATE and REPLY_WAITING)
+ *
+ * The frame's list hash field has the time spent on the command, in units of
+ * 100 ns. Older nodes send 0, and ignore it.
  */
 #ifndef COORD_REPLIES_H
 #define COORD_REPLIES_H
@@ -19,7 +22,7 @@ enum reply_status {
 };
 
 void replies_send(struct coord *coord, struct link *link, uint64_t request_id,
-                  enum reply_status status, struct bytes text);
+                  enum reply_status status, struct bytes text, uint32_t spent);
 /* Return true if replies may have to wait for a sync. */
 bool replies_may_be_held(const struct coord *coord);
 /* Replace the reply of a write that ran here if the log has failed. */

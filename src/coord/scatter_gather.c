@@ -143,6 +143,7 @@ scatter_gather_collect(const struct op *part)
 
     ASSERT(parent->step == STEP_PARTS && at < parts->next && parts->left > 0);
     buf_must_add(&parts->part[at].reply, part->reply.data, part->reply.used);
+    parent->spent += part->spent;
     parts->left--;
     if (!parts->is_starting) return outcome_of(parent, OUTCOME_SCATTER);
     parts->here++;
@@ -201,6 +202,12 @@ merge_replies(struct coord *coord, struct op *op)
     const struct part *failed = reply_merge_failed_part(parts);
 
     op->reply.used = 0;
+    if (parts->join == JOIN_KEYS && op->spec->route == CMD_ROUTE_SCAN) {
+        /* If some node has too many keys, the SCAN goes on in steps. */
+        if (failed != NULL || reply_merge_served(parts) != slots)
+            return outcome_wait(op, 0);
+        buf_must_printf(&op->reply, "*2\r\n$1\r\n0\r\n");
+    }
     if (parts->join == JOIN_LEAST) {
         if (!wait_replicas_is_answered(coord, op, reply_merge_least(parts)))
             return outcome_wait(op, RETRY_MS);

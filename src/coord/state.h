@@ -90,6 +90,9 @@ struct coord {
     struct client **due; /* owned; clients with replies to collect */
     uint32_t due_count, due_room;
 
+    /* op_outbox.c */
+    bool is_tracking, has_untracked;
+
     /* replies.c */
     struct parked *parked, *parked_last; /* oldest first */
 

@@ -4,6 +4,7 @@
 #include "coord/transaction.h"
 
 #include "base/number.h"
+#include "command/call_stats.h"
 #include "command/multi.h"
 #include "command/packed.h"
 #include "config/settings.h"
@@ -131,6 +132,7 @@ run_sequence(struct coord *coord, struct cmd_call *call)
         }
     }
     packed_leave(call);
+    call->is_counted = true; /* below feature level 3 its parts are not */
     return op_scatter(coord, op_for_call(coord, call), parts);
 }
 
@@ -209,6 +211,8 @@ transaction_exec(struct coord *coord, struct cmd_call *call)
         return execute_local(coord, call); /* for its error */
     kind = packed_kind(client);
     if (kind == PACKED_HERE) return execute_local(coord, call);
+    if (!coord_is_alone(coord)) call_stats_note(call);
+    call->is_counted = false;
     return run_packed(coord, call, kind == PACKED_MIXED);
 }
 

@@ -276,6 +276,61 @@ agreed_put(struct worker *worker, struct bytes name, struct bytes value)
     return agreed_put_all(worker, &line, 1);
 }
 
+bool
+agreed_share(struct worker *worker, enum setting id, struct buf *line)
+{
+    struct ring *ring = worker->node->ring;
+    struct ring_config_key key = ring_config_key(id);
+    struct pairs *pairs = mem_must_zero(sizeof(*pairs));
+    struct buf value = {0};
+    bool is_taken;
+
+    buf_must_add(&value, "=", 1);
+    settings_show(ring->node->shared.settings, id, &value);
+    ring_enter(worker, NULL);
+    is_taken = agreed_put(worker, bytes_str(key.text), buf_bytes(&value));
+    pairs_take(pairs, buf_bytes(&ring->agreed_text));
+    if (is_taken) {
+        pairs->list[0] = *ring_config_find(pairs, key.text);
+        pairs->count = 1;
+        atomic_store(&ring->applied_early[id], pairs->list[0].version);
+        pairs_print(pairs, line);
+    }
+    ring_leave(worker);
+    buf_deinit(&value);
+    mem_free(pairs);
+    return is_taken;
+}
+
+void
+agreed_adopt(struct worker *worker, enum setting id, struct bytes lines)
+{
+    struct ring *ring = worker->node->ring;
+    struct pairs *pairs = mem_must_zero(2 * sizeof(*pairs)), *news = pairs + 1;
+    char why[SETTING_WHY_BYTES];
+    const struct pair *line;
+    struct bytes value;
+
+    pairs_take(news, lines);
+    line = ring_config_value(news, id, &value);
+    ring_enter(worker, NULL);
+    pairs_take(pairs, buf_bytes(&ring->agreed_text));
+    if (line != NULL && is_of_this_ring(ring) &&
+        line->version > pairs_version(pairs, line->name)) {
+        struct buf text = {0};
+
+        atomic_store(&ring->applied_early[id], line->version);
+        (void)!settings_set(ring->node->shared.settings, id, &value, 1, why);
+        pairs_put(pairs, line);
+        pairs_print(pairs, &text);
+        buf_deinit(&ring->agreed_text);
+        ring->agreed_text = text;
+        ring->is_agreed_new = true;
+    }
+    ring_leave(worker);
+    mem_free(pairs);
+}
+
 const char *
 agreed_prefix(struct cmd_call *call, const struct prefix_rule *rule)
 {

@@ -20,5 +20,10 @@ bool agreed_put_all(struct worker *worker, const struct pair *lines,
 bool agreed_put(struct worker *worker, struct bytes name, struct bytes value);
 /* Return true if even a plain CONFIG SET changes this on every node. */
 bool agreed_has_setting(enum setting id);
+/* Make this node's value of a setting of ring_config.h the ring's, and append
+ * its line. Return false as agreed_put does. Takes the ring lock. */
+bool agreed_share(struct worker *worker, enum setting id, struct buf *line);
+/* Apply such a line at once if it is news. Takes the ring lock. */
+void agreed_adopt(struct worker *worker, enum setting id, struct bytes lines);
 
 #endif

@@ -490,7 +490,8 @@ on_frame_reading(struct worker *worker, struct bus_link *link,
 {
     if (frame->type == FRAME_READY) {
         be_ready(worker, link);
-    } else if ((frame->type == FRAME_REPLY || frame->type == FRAME_COPY) &&
+    } else if ((frame->type == FRAME_REPLY || frame->type == FRAME_COPY ||
+                frame->type == FRAME_OUTBOX) &&
                link->number != 0) {
         /* Without a map the copy is refused. Breaking the link instead would
          * fail the writes that this node has forwarded. */
@@ -539,7 +540,10 @@ on_frame(void *self, struct link *base, const struct frame *frame)
         if (frame->type == FRAME_COPY) link_break(base, "an early copy");
         return;
     }
-    if (frame->type >= 16 && frame->type < 32) {
+    if (frame->type == FRAME_FEED) {
+        messages_frame(worker, link, frame);
+    } else if ((frame->type >= 16 && frame->type < 32) ||
+               frame->type == FRAME_OUTBOX) {
         coord_frame(worker->coord, base, frame);
     } else if (frame->type >= 32 && frame->type < 48) {
         on_replica_frame(worker, link, frame);

@@ -6,6 +6,8 @@
 #include "node/inside.h"
 
 #include "base/memory.h"
+#include "command/notify.h"
+#include "pubsub/hub.h"
 
 enum { TURN_KEYS = 10 * 1000 };
 
@@ -24,6 +26,7 @@ host_flush(struct cmd_call *call, int32_t db)
     uint32_t slot = 0;
 
     if (store_flush_some(call->store, db, &slot, TURN_KEYS, call->wall_ms)) {
+        notify_flush(call);
         reply_ok(call->reply);
         return;
     }
@@ -57,6 +60,7 @@ flush_turn_end(struct worker *worker)
         return;
     }
     worker->flushes = flush->next;
+    hub_send_one(env->shared->hub, &(struct item){.type = ITEM_FLUSH});
     if (flush->session != NULL) {
         session_finish(flush->session, worker->env, BYTES_LIT("+OK\r\n"));
         flush->session->is_unsynced = true;

@@ -12,6 +12,7 @@
 #include "node/blocked.h"
 #include "node/catalog_sync.h"
 #include "node/mail.h"
+#include "node/messages.h"
 #include "node/node.h"
 #include "node/queries.h"
 #include "persist/compaction.h"
@@ -66,6 +67,7 @@ struct worker {
     uint32_t index;
     struct reply reply;      /* of the session whose turn it is */
     struct session *current; /* whose replies are in there; NULL: nobody's */
+    struct session *running; /* during worker_input() */
     struct session *first, *last;          /* in the order of their opening */
     struct session *backlog, *backlog_end; /* those that want more */
     struct session *cursor; /* where the housekeeping goes on; NULL: first */
@@ -100,6 +102,7 @@ struct worker {
     struct blocked_clients blocked;
     struct mailbag mailbag;
     struct queries queries;
+    struct messages messages;
 };
 
 enum log_state {
@@ -139,6 +142,8 @@ struct node {
     struct ring *ring; /* NULL: alone for ever */
     struct upkeep_log log_upkeep;
     struct catalog_sync catalog;
+    _Atomic uint32_t own_number;     /* in the ring, for client ids */
+    _Atomic bool has_repaired_floor; /* messages.c */
     _Atomic uint32_t loads;     /* node_begin_load calls that have not ended */
     uint64_t told_unreadable;   /* log.c: store_unreadable() */
     int64_t tell_unreadable_ms; /* not again before */
@@ -404,6 +409,8 @@ struct ring {
     struct stop_state stop;
     struct restart_state restart;
     struct feature_state feature;
+    /* The versions of lines that were applied on arrival: agreed.c */
+    _Atomic uint64_t applied_early[SETTING_COUNT];
     /* worker 0 */
     uint64_t config_versions[SETTING_COUNT]; /* applied: ring_config.c */
     struct scaler *scaler;                   /* owned */
@@ -522,6 +529,7 @@ void ring_log(struct ring *ring, const char *line);
 void ring_log_refusal(struct ring *ring, const struct bus_link *link);
 /* Everybody is to look again; all workers take a turn soon. */
 void ring_raise(struct worker *worker);
+void ring_rouse(struct worker *worker, uint32_t to); /* needs no ring */
 void ring_rouse_all(struct worker *worker);
 /* Rouse the workers that coord_holders_to_wake() names. Needs no ring. */
 void ring_rouse_holders(struct worker *worker);

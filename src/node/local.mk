@@ -30,12 +30,16 @@ src_libkula_a_SOURCES += \
 	src/node/lone.h \
 	src/node/mail.c \
 	src/node/mail.h \
+	src/node/messages.c \
+	src/node/messages.h \
 	src/node/monitor.c \
 	src/node/node.c \
 	src/node/node.h \
 	src/node/pairs.c \
 	src/node/pairs.h \
 	src/node/peers.c \
+	src/node/pushes.c \
+	src/node/pushes.h \
 	src/node/queries.c \
 	src/node/queries.h \
 	src/node/report.c \

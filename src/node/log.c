@@ -758,6 +758,8 @@ void
 node_end_load(struct node *node)
 {
     if (atomic_fetch_sub(&node->loads, 1) > 1) return;
+    atomic_store(&node->shared.log_facts.saved_changes,
+                 store_changes(node->shared.store));
     /* one of a ring goes on LOADING until it has found the others */
     if (node->ring == NULL) atomic_store(&node->shared.is_loading, false);
     atomic_store(&node->shared.loading.is_on, false);

@@ -27,7 +27,9 @@ lone_begin(struct node *node)
 
         worker->coord = coord_new(&(struct coord_config){
             .env = worker->env,
-            .effects = {.finished = finished, .self = worker},
+            .effects = {.finished = finished,
+                        .send_items = messages_send,
+                        .self = worker},
         });
     }
 }

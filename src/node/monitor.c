@@ -11,6 +11,7 @@
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "command/admin.h"
 
 #include <inttypes.h>
 
@@ -116,11 +117,14 @@ monitor_feed(struct cmd_call *call)
 {
     struct worker *worker = inside_worker(call);
     struct node *node = worker->node;
+    uint32_t monitors = call->client->flags & CLIENT_MONITOR;
     struct buf line = {0};
     uint32_t i;
 
     if (buf_reserve(&line, line_room(call)) != ERR_OK) return;
     make_line(call, &line);
+    /* In a ring a command is shown before it runs. */
+    if (call->spec->run == admin_reset) call->client->flags &= ~monitors;
     for (i = 0; i < node->worker_count; i++) {
         struct message *message;
 
@@ -138,5 +142,6 @@ monitor_feed(struct cmd_call *call)
         }
         inside_post(worker, i, message);
     }
+    call->client->flags |= monitors;
     buf_deinit(&line);
 }

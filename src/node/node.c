@@ -20,6 +20,7 @@
 #include "node/control.h"
 #include "node/lone.h"
 #include "node/report.h"
+#include "pubsub/hub.h"
 #include "pubsub/waiters.h"
 #include "script/scripts.h"
 
@@ -111,6 +112,14 @@ host_sleep(struct cmd_call *call, int64_t until_ms)
     call->client->flags |= CLIENT_WAITING;
 }
 
+static void
+end_pause(struct worker *worker, struct session *session)
+{
+    if (session->is_paused)
+        metric_add(&worker->env->metrics.clients_blocked, (uint64_t)-1);
+    session->is_paused = false;
+}
+
 /* Those whom a pause, now over or softer, held back try again. */
 static void
 resume(struct worker *worker)
@@ -121,7 +130,8 @@ resume(struct worker *worker)
     worker->postponed_count = 0;
     for (session = worker->first; session != NULL; session = session->next) {
         if (!session->is_postponed) continue;
-        session->is_postponed = session->is_paused = false;
+        end_pause(worker, session);
+        session->is_postponed = false;
         inside_wake(worker, session);
     }
 }
@@ -135,6 +145,7 @@ host_pause(struct cmd_call *call, int64_t until_ms, bool only_writes)
 
     atomic_store(&shared->pause_only_writes, only_writes);
     atomic_store(&shared->pause_until_ms, until_ms);
+    store_pause_expiry(shared->store, until_ms > call->env->now_ms);
     resume(worker);
     for (i = 0; i < worker->node->worker_count; i++) {
         struct message *message;
@@ -173,6 +184,7 @@ host_config_changed(struct cmd_call *call, enum setting id)
     const struct node_effects *effects = &worker->node->effects;
     struct message *message;
 
+    if (id == SETTING_NOTIFY_KEYSPACE_EVENTS) messages_events_changed(call);
     if (!call->is_in_exec ||
         (id != SETTING_APPENDONLY && id != SETTING_APPENDFSYNC)) {
         effects->config_changed(effects->self, id);
@@ -208,6 +220,10 @@ static const struct cmd_host host = {
     .prefix = agreed_prefix,
     .control = control_run,
     .block = blocked_start,
+    .confirm = messages_confirm,
+    .throttle = messages_throttle,
+    .pubsub_gate = messages_gate,
+    .after_command = messages_after_command,
     .node_number = host_node_number,
     .ask_peers = queries_ask_peers,
     .await_peers = queries_await_peers,
@@ -302,9 +318,11 @@ worker_deliver(struct worker *worker, struct message *message)
 /* ---- the node ---- */
 
 static void
-on_change(void *waiters, uint64_t hash)
+on_change(void *self, uint64_t hash)
 {
-    waiters_touch(waiters, hash);
+    const struct node *node = self;
+
+    waiters_touch(node->shared.waiters, hash);
 }
 
 struct node *
@@ -326,7 +344,7 @@ node_new(const struct node_config *config)
     node->shared.waiters = waiters_new();
     store_set_listener(
         node->shared.store,
-        &(struct store_listener){on_change, node->shared.waiters});
+        &(struct store_listener){on_change, messages_key_lost, node});
     node->shared.host = &host;
     node->shared.host_self = node;
     node->shared.worker_count = config->worker_count;
@@ -354,6 +372,7 @@ node_new(const struct node_config *config)
         reply_init(&worker->reply);
         queries_init(worker);
     }
+    messages_start(node, config);
     if (config->ring != NULL) {
         node->ring = ring_new(node, config);
         ring_begin(node);
@@ -381,6 +400,7 @@ worker_deinit(struct worker *worker)
     queries_deinit(worker);
     timer_heap_deinit(&worker->blocked.timers);
     mailbag_deinit(&worker->mailbag);
+    buf_deinit(&worker->messages.items);
     mem_free(worker->monitors);
     reply_deinit(&worker->reply);
     cmd_env_deinit(worker->env);
@@ -399,6 +419,7 @@ node_free(struct node *node)
     catalog_free(node->catalog.catalog);
     store_free(node->shared.store);
     leases_deinit(&node->shared.leases);
+    hub_free(node->shared.hub);
     waiters_free(node->shared.waiters);
     slowlog_free(node->shared.slowlog);
     latency_free(node->shared.latency);
@@ -488,6 +509,7 @@ worker_open(struct worker *worker, const struct open_info *info,
         return NULL;
     }
     session_init(session, env);
+    messages_open(worker, session);
     session->client.fd = info->fd;
     if (info->is_unix) session->client.flags |= CLIENT_UNIX;
     if (!is_guarded) session->client.flags |= CLIENT_AUTHENTICATED;
@@ -556,11 +578,13 @@ worker_close(struct worker *worker, struct session *session)
     worker->env->coordinator->forget(worker->env->coordinator->self,
                                      &session->client);
     if (session->blocked != NULL) blocked_forget(session);
+    messages_close(worker, session);
     if (session->is_monitor) drop_monitor(worker, session);
     if (session->client.flags & CLIENT_MONITOR)
         atomic_fetch_sub(&worker->env->shared->monitor_count, 1);
     if (session->sleep_until_ms != 0) worker->sleeper_count--;
     if (session->is_postponed) worker->postponed_count--;
+    end_pause(worker, session);
     if (session->waits_for_save) worker->saver_count--;
     if (UNLIKELY(worker->flushes != NULL)) flush_forget(worker, session);
     queries_forget(worker, session);
@@ -625,14 +649,19 @@ worker_input(struct worker *worker, struct session *session, const char *data,
 
     ASSERT(worker->current == NULL || worker->reply.out.used == 0);
     if (UNLIKELY(session->is_in_backlog)) backlog_remove(worker, session);
-    worker->current = session;
+    if (UNLIKELY(session->client.subscriber != NULL)) messages_deliver(worker);
+    worker->current = worker->running = session;
     worker->reply.out.used = 0;
     if (size > 0) {
         metric_add(&env->metrics.reads_processed, 1);
         metric_add(&env->metrics.net_input_bytes, size);
     }
     session_input(session, env, &worker->reply, data, size);
-    if (UNLIKELY(was_blocked) && size == 0) blocked_continue(worker, session);
+    if (UNLIKELY(was_blocked) && size == 0) {
+        blocked_continue(worker, session);
+        messages_after_command(env, &session->client);
+    }
+    worker->running = NULL;
     if (UNLIKELY(session->is_postponed && !was_postponed))
         worker->postponed_count++;
     if (UNLIKELY(session->is_monitor &&
@@ -745,6 +774,7 @@ paused_until_ms(const struct worker *worker)
         atomic_load_explicit(&shared->pause_until_ms, memory_order_relaxed);
 
     if (until_ms > worker->env->now_ms) return until_ms;
+    if (messages_holds_back(worker)) return worker->env->now_ms + 1;
     /* its thread may be done with the next segment at any time */
     return log != NULL && (log_is_behind(log) || log_makes_room(log))
                ? worker->env->now_ms + 1
@@ -779,7 +809,8 @@ look_after(struct worker *worker, struct session *session, int64_t timeout_ms)
     if (idle_ms >= IDLE_REST_MS || session->out.used > 0)
         session_rest(session, worker->env);
     if (timeout_ms > 0 && idle_ms > timeout_ms &&
-        !(client->flags & (CLIENT_MONITOR | CLIENT_WAITING)) &&
+        !(client->flags &
+          (CLIENT_MONITOR | CLIENT_SUBSCRIBED | CLIENT_WAITING)) &&
         client->ops == NULL && !session->is_postponed) {
         client->flags |= CLIENT_KILLED;
     }
@@ -828,6 +859,7 @@ worker_turn_end(struct worker *worker)
     blocked_turn_end(worker);
     if (UNLIKELY(worker->queries.has_unsent)) queries_advance(worker);
     (worker->bus != NULL ? ring_turn_end : lone_turn_end)(worker);
+    messages_turn_end(worker);
     log_turn_end(worker);
 }
 
@@ -841,10 +873,13 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
     blocked_tick(worker);
     scripts_tick(env);
     queries_tick(worker);
+    messages_tick(worker);
     if (worker->bus != NULL) ring_tick(worker);
     log_tick(worker);
     if (worker->index != 0) return;
     mem_decay();
+    store_pause_expiry(env->shared->store,
+                       atomic_load(&env->shared->pause_until_ms) > env->now_ms);
     if (inside_is_reading(worker)) {
         note_expiry(worker, false);
         store_measure(env->shared->store, rss_bytes);
@@ -860,6 +895,8 @@ worker_deadline_ms(const struct worker *worker)
 {
     int64_t deadline = blocked_deadline_ms(worker);
 
+    if (messages_deadline_ms(worker) < deadline)
+        deadline = messages_deadline_ms(worker);
     if (worker->outbox != NULL && deadline > worker->env->now_ms)
         deadline = worker->env->now_ms + 1;
     if (worker->postponed_count > 0) {

@@ -82,9 +82,8 @@ ring_exchange(struct worker *worker, struct bus_link *link,
     ring_leave(worker);
 }
 
-/* Worker 0 has something to do now. */
-static void
-rouse(struct worker *worker, uint32_t to)
+void
+ring_rouse(struct worker *worker, uint32_t to)
 {
     struct worker *other = &worker->node->workers[to];
     struct message *message;
@@ -102,7 +101,7 @@ ring_rouse_all(struct worker *worker)
     uint32_t i;
 
     for (i = 0; i < worker->node->worker_count; i++)
-        rouse(worker, i);
+        ring_rouse(worker, i);
 }
 
 void
@@ -115,7 +114,7 @@ ring_leave(struct worker *worker)
     ring->running = NULL;
     ring->answering = NULL;
     lock_drop(&ring->lock);
-    if (is_work && worker->index != 0) rouse(worker, 0);
+    if (is_work && worker->index != 0) ring_rouse(worker, 0);
 }
 
 static void
@@ -387,7 +386,7 @@ ring_rouse_holders(struct worker *worker)
     uint32_t i;
 
     for (i = 0; UNLIKELY(holders != 0) && i < worker->node->worker_count; i++) {
-        if (holders >> i % 64 & 1) rouse(worker, i);
+        if (holders >> i % 64 & 1) ring_rouse(worker, i);
     }
 }
 
@@ -419,11 +418,11 @@ ring_turn_end(struct worker *worker)
     if (coord_has_freed(worker->coord) && worker->node->worker_count > 1)
         ring_raise(worker);
     ring_rouse_holders(worker);
-    if (worker->index != 0 && evict_is_waiting(ring)) rouse(worker, 0);
+    if (worker->index != 0 && evict_is_waiting(ring)) ring_rouse(worker, 0);
     if (worker->index != 0 &&
         worker->bus->wanted != atomic_load(&ring->replica->wanted)) {
         worker->bus->wanted = atomic_load(&ring->replica->wanted);
-        rouse(worker, 0);
+        ring_rouse(worker, 0);
     }
     bus_turn_end(worker);
     stop_turn_end(worker);
@@ -589,7 +588,7 @@ ring_begin(struct node *node)
             .replica = node->ring->replica,
             .env = worker->env,
             .effects = {coord_link, coord_wake, coord_finished, coord_exchange,
-                        worker},
+                        messages_send, worker},
         };
 
         worker->bus = bus_new(worker);

@@ -34,6 +34,7 @@ static const enum setting allowed[] = {
     SETTING_MAXCLIENTS,
     SETTING_MAXMEMORY,
     SETTING_MAXMEMORY_POLICY,
+    SETTING_NOTIFY_KEYSPACE_EVENTS,
     SETTING_PIPELINE_ORDER,
     SETTING_PROTO_MAX_BULK_LEN,
     SETTING_QUORUM_TIMEOUT_MS,
@@ -50,6 +51,7 @@ static const enum setting allowed[] = {
     SETTING_STOP_WRITES_ON_BGSAVE_ERROR,
     SETTING_TCP_KEEPALIVE,
     SETTING_TIMEOUT,
+    SETTING_TRACKING_TABLE_MAX_KEYS,
 };
 
 bool
@@ -83,9 +85,9 @@ ring_config_find(const struct pairs *pairs, const char *key)
     return NULL;
 }
 
-/* Return the line of a setting that has a ring-wide value, or NULL. */
-static const struct pair *
-find_value(const struct pairs *pairs, enum setting id, struct bytes *value)
+const struct pair *
+ring_config_value(const struct pairs *pairs, enum setting id,
+                  struct bytes *value)
 {
     struct ring_config_key key = ring_config_key(id);
     const struct pair *line = ring_config_find(pairs, key.text);
@@ -124,10 +126,12 @@ ring_config_apply(struct ring *ring, const struct pairs *pairs)
     for (i = 0; i < ARRAY_LEN(allowed); i++) {
         enum setting id = allowed[i];
         struct bytes value;
-        const struct pair *line = find_value(pairs, id, &value);
+        const struct pair *line = ring_config_value(pairs, id, &value);
         uint64_t version;
 
-        if (line == NULL) continue;
+        if (line == NULL ||
+            line->version < atomic_load(&ring->applied_early[id]))
+            continue;
         /* Concurrent changes can share a version and differ in value. */
         version = line->version ^ ring_name_hash(line->value);
         if (version == ring->config_versions[id]) continue;
@@ -147,7 +151,7 @@ ring_config_recall(struct ring *ring)
     (void)members_settings(ring->members, &text);
     pairs_take(pairs, text);
     for (i = 0; i < ARRAY_LEN(allowed); i++) {
-        if (find_value(pairs, allowed[i], &value) == NULL) continue;
+        if (ring_config_value(pairs, allowed[i], &value) == NULL) continue;
         /* ring_config_apply reports errors and runs the effects later. */
         (void)!settings_set(ring->node->shared.settings, allowed[i], &value, 1,
                             why);

@@ -19,6 +19,9 @@ bool ring_config_allows(enum setting id);
 struct ring_config_key ring_config_key(enum setting id);
 /* Return the line with this name, or NULL. */
 const struct pair *ring_config_find(const struct pairs *pairs, const char *key);
+/* Return the line of a setting that has a ring-wide value, or NULL. */
+const struct pair *ring_config_value(const struct pairs *pairs, enum setting id,
+                                     struct bytes *value);
 /* Apply the lines that this process has not applied yet. Call on worker 0
  * without the ring lock. */
 void ring_config_apply(struct ring *ring, const struct pairs *pairs);

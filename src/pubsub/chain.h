@@ -14,6 +14,14 @@ struct chain {
 #define CONTAINER_OF(link, type, member)                                       \
     ((type *)(void *)((char *)(link)-offsetof(type, member)))
 
+#define CHAIN_FOR(link, head)                                                  \
+    for ((link) = (head)->next; (link) != (head); (link) = (link)->next)
+/* The body may remove `link`. */
+#define CHAIN_FOR_SAFE(link, following, head)                                  \
+    for ((link) = (head)->next;                                                \
+         (link) != (head) && ((following) = (link)->next, true);               \
+         (link) = (following))
+
 static inline void
 chain_init(struct chain *link)
 {

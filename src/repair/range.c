@@ -103,6 +103,10 @@ range_take_floors(struct replica *replica, uint32_t slot,
             store_raise_floor(replica->store, slot, (uint32_t)db, floor,
                               wall_ms);
             replica->slots[slot].brought++;
+            if (replica_is_settled(replica, slot)) {
+                store_report_loss(replica->store, LOSS_FLOOR_REPAIRED,
+                                  &(struct store_key){.slot = slot});
+            }
         }
         store_unlock(replica->store, slot);
     }
@@ -170,7 +174,8 @@ range_take_records(struct replica *replica, uint32_t from, uint32_t slot,
 
         store_lock(replica->store, slot);
         for (i = 0; is_fine && i < MERGE_BATCH && reader.at < reader.end; i++) {
-            const struct origin origin = {from, {wire_u64(&reader)}, false};
+            const struct origin origin = {.from = from,
+                                          .tenure = {wire_u64(&reader)}};
             struct record record;
 
             is_fine = record_read(&reader, &record) &&

@@ -284,11 +284,17 @@ merge(struct replica *replica, const struct origin *origin,
 }
 
 static inline void
-note_merged(struct replica *replica, uint32_t slot, enum store_outcome outcome)
+note_merged(struct replica *replica, const struct origin *origin,
+            const struct store_key *key, enum store_outcome outcome)
 {
+    struct slot_state *state = &replica->slots[key->slot];
+
     /* a beaten record may still have brought a share or an element */
-    if (outcome == STORE_STORED || outcome == STORE_BEATEN)
-        replica->slots[slot].merged++;
+    if (outcome != STORE_STORED && outcome != STORE_BEATEN) return;
+    state->merged++;
+    /* Only a settled copy has served reads. */
+    if (UNLIKELY(!origin->is_fresh) && state->is_settled)
+        store_report_loss(replica->store, LOSS_REPAIRED, key);
 }
 
 enum store_outcome
@@ -299,7 +305,7 @@ replica_merge_from(struct replica *replica, const struct origin *origin,
     enum store_outcome outcome =
         merge(replica, origin, key, record, wall_ms, by);
 
-    note_merged(replica, key->slot, outcome);
+    note_merged(replica, origin, key, outcome);
     if (UNLIKELY(record_is_stub(record)) && outcome == STORE_STORED)
         replica_note_stub(replica, key->slot);
     return outcome;
@@ -329,6 +335,6 @@ replica_merge_whole(struct replica *replica, const struct origin *origin,
     if (!admit(replica, key, &head, origin->tenure)) return STORE_COVERED;
     outcome = collection_merge_whole(replica->store, key, collection, pieces,
                                      &judge, wall_ms);
-    note_merged(replica, key->slot, outcome);
+    note_merged(replica, origin, key, outcome);
     return outcome;
 }

@@ -23,6 +23,7 @@ struct origin {
     uint32_t from; /* asked for the value if the outcome is STORE_PENDING */
     struct stamp tenure;
     bool is_adopted; /* its writer hands it to the holder of a later tenure */
+    bool is_fresh;   /* a write in flight: its writer tells tracking clients */
 };
 
 /*

@@ -20,6 +20,7 @@
 #include "base/memory.h"
 #include "base/ticks.h"
 #include "command/attempt.h"
+#include "command/pubsub.h"
 #include "config/renames.h"
 #include "resp/reply_limit.h"
 
@@ -43,6 +44,8 @@ struct batch {
 };
 
 enum outcome { WENT_ON, STOPPED };
+
+enum { PUSH_FLAGS = CLIENT_HAS_OUTBOX | CLIENT_SUBSCRIBED | CLIENT_TRACKING };
 
 void
 session_init(struct session *session, struct cmd_env *env)
@@ -268,6 +271,7 @@ is_held_back(struct session *session, const struct cmd_call *call)
         return false;
     }
     if (only_writes && !cmd_may_write(call)) return false;
+    if (!session->is_paused) metric_add(&call->env->metrics.clients_blocked, 1);
     session->is_postponed = session->is_paused = true;
     return true;
 }
@@ -407,10 +411,14 @@ refuse_reply(const struct cmd_spec *spec, struct cmd_env *env,
 
 static NOINLINE enum outcome
 after_unusual(struct session *session, struct cmd_env *env, struct reply *reply,
-              size_t start, uint64_t turn_ends)
+              size_t start, const struct batch *batch, uint32_t next)
 {
     struct client *client = &session->client;
 
+    if ((client->flags & CLIENT_WAITING) && !reply->is_broken)
+        hold_reply(session, reply, start);
+    if (client->flags & PUSH_FLAGS)
+        env->shared->host->after_command(env, client);
     if (reply->is_broken) {
         if (reply->out.used > reply->most)
             metric_add(&env->metrics.output_limit_disconnections, 1);
@@ -420,14 +428,21 @@ after_unusual(struct session *session, struct cmd_env *env, struct reply *reply,
         return STOPPED;
     }
     if (client->flags & CLIENT_WAITING) {
-        hold_reply(session, reply, start);
-        return STOPPED;
+        /* Subscriptions in a row share one round trip to the other nodes. */
+        return (client->flags & (CLIENT_CONFIRMING | CLIENT_KILLED)) ==
+                           CLIENT_CONFIRMING &&
+                       next < batch->count &&
+                       pubsub_changes_subscriptions(batch->commands[next].spec)
+                   ? WENT_ON
+                   : STOPPED;
     }
     /* what it is still to be told comes first: session_resume() */
     if ((client->flags & CLIENT_CLOSE) && client->ops == NULL)
         session->is_closing = true;
-    if (client->flags & (CLIENT_CLOSE | CLIENT_KILLED)) return STOPPED;
-    return reply->out.used > SESSION_TURN_MAX || env->ticks > turn_ends
+    if ((client->flags & (CLIENT_CLOSE | CLIENT_KILLED)) ||
+        session->is_postponed)
+        return STOPPED;
+    return reply->out.used > SESSION_TURN_MAX || env->ticks > batch->turn_ends
                ? STOPPED
                : WENT_ON;
 }
@@ -437,7 +452,7 @@ is_usual(const struct session *session, const struct cmd_env *env,
          const struct reply *reply, uint64_t turn_ends)
 {
     return !(session->client.flags &
-             (CLIENT_WAITING | CLIENT_CLOSE | CLIENT_KILLED)) &&
+             (CLIENT_WAITING | CLIENT_CLOSE | CLIENT_KILLED | PUSH_FLAGS)) &&
            !reply->is_broken && reply->out.used <= SESSION_TURN_MAX &&
            env->ticks <= turn_ends;
 }
@@ -533,7 +548,7 @@ run_batch(struct session *session, struct cmd_env *env, struct reply *reply,
         if (reply->out.used - start > session->out_largest)
             session->out_largest = reply->out.used - start;
         if (UNLIKELY(!is_usual(session, env, reply, batch->turn_ends)) &&
-            after_unusual(session, env, reply, start, batch->turn_ends) ==
+            after_unusual(session, env, reply, start, batch, i + 1) ==
                 STOPPED) {
             return STOPPED;
         }
@@ -720,9 +735,7 @@ session_input(struct session *session, struct cmd_env *env, struct reply *reply,
 static void
 check_out_limits(struct session *session, struct cmd_env *env)
 {
-    const struct cmd_out_limit *limit = session->client.flags & CLIENT_MONITOR
-                                            ? &env->limits.out_pubsub
-                                            : &env->limits.out_normal;
+    const struct cmd_out_limit *limit = session_out_limit(session, env);
     size_t size = unsent(session);
     bool is_over = limit->hard_bytes > 0 &&
                    size > limit->hard_bytes + session->out_largest;
@@ -837,6 +850,7 @@ session_resume(struct session *session, struct cmd_env *env)
     if (session->out.used - before > session->out_largest)
         session->out_largest = session->out.used - before;
     session->is_unsynced = true;
+    session->pushed_behind = min_u64(session->pushed_behind, client->op_bytes);
     check_out_limits(session, env);
     account_buffers(session, env);
     if (!is_idle) return;

@@ -60,16 +60,17 @@ struct session {
     size_t out_largest; /* the largest reply since out was empty */
     int64_t out_soft_since_ms; /* over the soft limit since; 0: not */
     struct buf held;           /* what a WAITING command has already replied */
-    struct blocked *blocked;   /* its WAITING blocking command; node/ owns it */
-    int64_t sleep_until_ms;    /* monotonic, of a WAITING sleeper; 0: none */
-    bool is_closing;           /* flush, then close */
-    bool is_draining;          /* a request was refused: input is discarded */
-    bool wants_more;     /* has whole commands left: give it another turn */
-    bool is_stalled;     /* query may begin with a whole command */
-    bool may_read_ahead; /* there is room for requests that can't run yet */
-    bool has_more;       /* replies that are due, but for what is unsent */
-    bool is_postponed;   /* CLIENT PAUSE, or the log's disk, holds its next
-                          * command back */
+    size_t pushed_behind;    /* bytes of pushes behind its commands in flight */
+    struct blocked *blocked; /* its WAITING blocking command; node/ owns it */
+    int64_t sleep_until_ms;  /* monotonic, of a WAITING sleeper; 0: none */
+    bool is_closing;         /* flush, then close */
+    bool is_draining;        /* a request was refused: input is discarded */
+    bool wants_more;         /* has whole commands left: give it another turn */
+    bool is_stalled;         /* query may begin with a whole command */
+    bool may_read_ahead;     /* there is room for requests that can't run yet */
+    bool has_more;           /* replies that are due, but for what is unsent */
+    bool is_postponed;       /* CLIENT PAUSE, or the log's disk, holds its next
+                              * command back */
     bool is_paused;      /* the former of these: if the client closes, it is not
                           * run any more */
     bool is_behind;      /* its next command waits for those under way */
@@ -137,6 +138,15 @@ void session_rest(struct session *session, struct cmd_env *env);
  * output limits. */
 void session_push(struct session *session, struct cmd_env *env,
                   struct bytes text);
+
+/* The class of client-output-buffer-limit that applies. */
+static inline const struct cmd_out_limit *
+session_out_limit(const struct session *session, const struct cmd_env *env)
+{
+    return session->client.flags & (CLIENT_MONITOR | CLIENT_SUBSCRIBED)
+               ? &env->limits.out_pubsub
+               : &env->limits.out_normal;
+}
 
 /* One value less is being read for it; true: that was the last. */
 bool session_fetched(struct session *session);

@@ -1,6 +1,7 @@
 #include "store/collection_entry.h"
 
 #include "store/causality.h"
+#include "store/counts.h"
 #include "store/entry.h"
 #include "store/horizon.h"
 #include "store/observer.h"
@@ -147,6 +148,7 @@ put_indirect(struct store *store, struct found *found,
     object = entry_put(store, found, key, &draft);
     if (object == NULL) return NULL;
     found->slot->digest ^= entry_digest(key->hash, object);
+    counts_add_change(store, key->slot);
     listener_changed(store, key->hash);
     if (!store->needs_tidying[key->slot] &&
         (collection->overlay != NULL || collection->backlog != NULL ||

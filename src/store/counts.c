@@ -143,3 +143,14 @@ store_unreadable(const struct store *store)
 {
     return atomic_load_explicit(&store->unreadable, memory_order_relaxed);
 }
+
+uint64_t
+store_changes(const struct store *store)
+{
+    uint64_t sum = 0;
+    uint32_t i;
+
+    for (i = 0; i < store->slot_count; i++)
+        sum += metric_get(&store->changes[i]);
+    return sum;
+}

@@ -4,6 +4,7 @@
 #ifndef STORE_COUNTS_H
 #define STORE_COUNTS_H
 
+#include "base/metrics.h"
 #include "store/state.h"
 
 /* Avoids the atomic instruction when the store has a single thread. */
@@ -18,6 +19,12 @@ counts_add(const struct store *store, _Atomic int64_t *counter, int64_t delta)
     } else {
         atomic_fetch_add_explicit(counter, delta, memory_order_relaxed);
     }
+}
+
+static inline void
+counts_add_change(struct store *store, uint32_t slot)
+{
+    metric_add(&store->changes[slot], 1);
 }
 
 static inline void

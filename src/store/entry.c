@@ -240,6 +240,7 @@ note_replaced(struct store *store, struct found *found,
         heat_release(store, found->place);
         place_set_heat(found->place, HEAT_TOMBSTONE);
     } else if (found->is_dead && !was_tombstone) {
+        listener_lost(store, LOSS_EXPIRED, key->slot, old);
         atomic_fetch_add_explicit(&store->expired, 1, memory_order_relaxed);
     }
 }
@@ -411,6 +412,7 @@ entry_seal(struct store *store, struct found *found,
     object->check = object_checksum(object);
     found->slot->digest ^= entry_digest(key->hash, object);
     observer_write(store, key->slot, object);
+    counts_add_change(store, key->slot);
     listener_changed(store, key->hash);
 }
 
@@ -532,6 +534,7 @@ entry_put_expiry(struct store *store, struct found *found,
         object->check = check;
     }
     found->slot->digest ^= entry_digest(key->hash, object);
+    counts_add_change(store, key->slot);
     observer_expiry(store, key->slot, object, before);
     return ERR_OK;
 }
@@ -601,6 +604,7 @@ entry_unlink(struct store *store, struct found *found, struct object *object,
     if (UNLIKELY(object->flags & OBJECT_TOMBSTONE)) {
         counts_add_tombstone(store, slot_index(store, slot), object, -1);
     } else {
+        counts_add_change(store, slot_index(store, slot));
         counts_add_key(store, db, -1);
     }
     if (place_has_expiry(found->place)) counts_add_expiry(store, db, -1);

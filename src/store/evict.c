@@ -112,6 +112,7 @@ evict(struct store *store, struct found *found, struct search *search)
     bool is_told = has_copies && (!is_volatile_policy(search->policy) ||
                                   skips_tombstones(store));
 
+    listener_lost(store, LOSS_EVICTED, slot, object);
     search->bytes += object_total_bytes(object);
     search->disk_bytes +=
         object_total_bytes(object) + object_external_bytes(object);

@@ -10,6 +10,7 @@
 #include "store/join.h"
 #include "store/lookup.h"
 #include "store/merge.h"
+#include "store/observer.h"
 #include "store/slot.h"
 #include "store/store.h"
 #include "store/table.h"
@@ -40,6 +41,7 @@ end_expired(struct store *store, struct found *found, struct object *object,
     struct tail tail;
 
     key.slot = slot_index(store, found->slot);
+    listener_lost(store, LOSS_EXPIRED, key.slot, object);
     if (object->flags & OBJECT_SIBLINGS) {
         if (!merge_prune_siblings(store, found, hash, true))
             entry_unlink(store, found, place_object(found->place), hash,
@@ -64,6 +66,7 @@ void
 expire_on_access(struct store *store, struct found *found,
                  struct object *object, uint64_t hash, int64_t wall_ms)
 {
+    if (atomic_load(&store->is_expiry_paused)) return;
     if (store->ring != NULL) {
         if (object->flags & OBJECT_TOMBSTONE) return;
         if (!object_is_expired(object, wall_ms - store->ring->skew_ms)) return;
@@ -149,6 +152,7 @@ store_expire(struct store *store, uint32_t budget, int64_t wall_ms)
     struct expiry expiry = {.budget = budget, .wall_ms = wall_ms};
     uint32_t now, i;
 
+    if (atomic_load(&store->is_expiry_paused)) return false;
     if (store->ring != NULL) expiry.wall_ms -= store->ring->skew_ms;
     now = expire_tick(expiry.wall_ms);
 
@@ -170,4 +174,10 @@ store_expire(struct store *store, uint32_t budget, int64_t wall_ms)
         }
     }
     return false;
+}
+
+void
+store_pause_expiry(struct store *store, bool is_paused)
+{
+    atomic_store(&store->is_expiry_paused, is_paused);
 }

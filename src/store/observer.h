@@ -52,6 +52,17 @@ listener_changed(const struct store *store, uint64_t key_hash)
 }
 
 static inline void
+listener_lost(const struct store *store, enum store_loss why, uint32_t slot,
+              const struct object *object)
+{
+    if (store->listener.lost == NULL) return;
+    store->listener.lost(store->listener.self, why,
+                         &(struct store_key){.name = object_key(object),
+                                             .slot = slot,
+                                             .db = object_db(object)});
+}
+
+static inline void
 observer_write(struct store *store, uint32_t slot, struct object *object)
 {
     if (UNLIKELY(store->observer != NULL))

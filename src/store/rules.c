@@ -18,6 +18,14 @@ store_set_listener(struct store *store, const struct store_listener *listener)
 }
 
 void
+store_report_loss(const struct store *store, enum store_loss why,
+                  const struct store_key *key)
+{
+    if (store->listener.lost != NULL)
+        store->listener.lost(store->listener.self, why, key);
+}
+
+void
 store_keep_siblings(struct store *store, bool keeps)
 {
     atomic_store(&store->keeps_siblings, keeps);

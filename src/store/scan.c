@@ -28,8 +28,8 @@ visit_live(void *context, struct object *object)
     struct scan *scan = context;
 
     if (object_db(object) != scan->db) return;
-    if (scan->count > 0) scan->count--;
     if (object_is_hidden(object, scan->wall_ms)) return;
+    if (scan->count > 0) scan->count--;
     scan->visit(scan->context, object);
 }
 
@@ -83,6 +83,8 @@ store_scan(struct store *store, uint32_t db, struct store_span span,
     uint32_t end = span.end;
 
     if (end == 0 || end > store->slot_count) end = store->slot_count;
+    /* Go on past the last key, so that the scan ends now. */
+    if (store_count(store, db) == scan.count) scan.count++;
     if (store_count(store, db) == 0 && at < end) {
         at = end;
         from = 0;

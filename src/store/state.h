@@ -89,6 +89,7 @@ struct store {
     _Atomic uint32_t *expire_at; /* per slot: the tick of its first expiry */
     uint16_t *dbs; /* per slot, under its lock: a bit for each database that may
                     * have keys there, except database 0 */
+    _Atomic uint64_t *changes; /* per slot, written under its lock */
     struct heap *heap;
     struct mapped_heap *heads; /* owned; headers of values on disk, or NULL */
     bool pages_all;            /* for tests: put all such headers there */
@@ -130,6 +131,7 @@ struct store {
     _Atomic bool is_tier_spent; /* too few values are left to move to disk */
     _Atomic uint64_t fetched, unreadable;
     _Atomic bool compresses;
+    _Atomic bool is_expiry_paused;
     struct hand compress_hand;
     _Atomic uint64_t dice; /* for RANDOMKEY */
 };

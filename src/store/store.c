@@ -47,6 +47,7 @@ store_new(const struct store_config *config)
     }
     memset(store->slots, 0, store->slot_count * sizeof(struct slot));
     store->needs_tidying = mem_must_zero(store->slot_count);
+    store->changes = mem_must_zero(store->slot_count * sizeof(*store->changes));
     store->is_leased = mem_must_zero(store->slot_count);
     store->dbs = mem_must_zero(store->slot_count * sizeof(uint16_t));
     for (i = 0; i < store->slot_count; i++) {
@@ -75,6 +76,7 @@ store_free(struct store *store)
         ;
     pool_deinit(&store->pool);
     mem_free(store->needs_tidying);
+    mem_free(store->changes);
     mem_free(store->is_leased);
     heap_free(store->heap);
     mapped_heap_free(store->heads);

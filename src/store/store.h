@@ -174,8 +174,8 @@ struct store_span {
     uint32_t end;    /* the first slot that is not of it; 0: up to the last */
 };
 
-/* Visit about `count` keys of the database, or fewer if ten times as many keys
- * of other databases lie between them. Always makes progress. Return the next
+/* Visit about `count` keys of the database, or fewer if ten times as many
+ * other entries lie between them. Always makes progress. Return the next
  * cursor, or 0 at the end. A key that exists throughout the scan is visited at
  * least once. */
 uint64_t store_scan(struct store *store, uint32_t db, struct store_span span,
@@ -216,6 +216,8 @@ void store_measure(struct store *store, uint64_t rss_bytes);
  * stopped. Return true if many had expired and more are due, so that the caller
  * should call again soon. */
 bool store_expire(struct store *store, uint32_t budget, int64_t wall_ms);
+/* While paused, expired keys are hidden, and removed only by writes. */
+void store_pause_expiry(struct store *store, bool is_paused);
 /* Call about every 100 ms. Measures memory, expires keys, purges tombstones and
  * compresses cold values, each within a budget. Returns the result of
  * store_expire(). */
@@ -241,15 +243,27 @@ struct store_rules {
 /* Unlocked. */
 void store_set_rules(struct store *store, const struct store_rules *rules);
 
-/* Told of every key that gets a new value or is removed, for whatever reason.
- * Runs with the slot locked, and must not call the store. */
+/* How a value can go away other than by a command. */
+enum store_loss {
+    LOSS_EXPIRED,
+    LOSS_EVICTED,        /* by this node's decision */
+    LOSS_REPAIRED,       /* replaced by a version that this copy had missed */
+    LOSS_FLOOR_REPAIRED, /* likewise by a flush; the key has no name */
+};
+
+/* Both run with the slot locked, and must not call the store. */
 struct store_listener {
+    /* The key gets a new value or is removed, for whatever reason. */
     void (*changed)(void *self, uint64_t key_hash);
+    /* May be NULL. The key's hash is not set. */
+    void (*lost)(void *self, enum store_loss why, const struct store_key *key);
     void *self;
 };
 /* Call before other threads use the store. */
 void store_set_listener(struct store *store,
                         const struct store_listener *listener);
+void store_report_loss(const struct store *store, enum store_loss why,
+                       const struct store_key *key);
 
 /* Callbacks into replica/, which owns the slots' tenures. The log stores them
  * with the entries, so that recovery can tell which versions were written in
@@ -277,6 +291,8 @@ struct store_stats {
     uint64_t relocations;      /* objects moved to free memory */
 };
 void store_stats(const struct store *store, struct store_stats *stats);
+/* How often keys have been written or removed. It only rises. Unlocked. */
+uint64_t store_changes(const struct store *store);
 void store_stats_reset(struct store *store);
 
 /* The XOR of H(key hash, version, checksum) over the slot's entries, and of its

@@ -37,6 +37,7 @@ find_live(struct store *store, const struct store_key *key, int64_t wall_ms)
                 found.is_dead = true;
                 return found;
             }
+            listener_lost(store, LOSS_EXPIRED, key->slot, object);
             entry_drop(store, &found, object, key->hash, wall_ms);
             atomic_fetch_add_explicit(&store->expired, 1, memory_order_relaxed);
             found.place.bucket = NULL;
@@ -296,6 +297,9 @@ store_delete(struct store *store, const struct store_key *key, int64_t wall_ms)
     bool is_expired;
 
     if (object == NULL) return false;
+    if (!(object->flags & OBJECT_TOMBSTONE) &&
+        object_is_expired(object, wall_ms))
+        listener_lost(store, LOSS_EXPIRED, key->slot, object);
     if (store->ring != NULL) {
         bool was_there = !object_is_hidden(object, wall_ms);
 

@@ -109,6 +109,22 @@ tests_fuzz_fuzz_scale_task_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_scale_task_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
+check_PROGRAMS += tests/fuzz/replay_feed
+tests_fuzz_replay_feed_SOURCES = \
+	tests/fuzz/fuzz_feed.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_feed_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_feed_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/feed
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_feed
+tests_fuzz_fuzz_feed_SOURCES = tests/fuzz/fuzz_feed.c
+tests_fuzz_fuzz_feed_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_feed_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_feed_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
 check_PROGRAMS += tests/fuzz/replay_layout
 tests_fuzz_replay_layout_SOURCES = \
 	tests/fuzz/fuzz_layout.c \

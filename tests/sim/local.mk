@@ -31,6 +31,8 @@ tests_sim_log_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/ring_stories tests/sim/ring_swarm
 tests_sim_ring_stories_SOURCES = \
 	tests/sim/log_stories.c \
+	tests/sim/pubsub_client.c \
+	tests/sim/pubsub_client.h \
 	tests/sim/ring_stories.c \
 	tests/sim/ring_stories_blocking.c \
 	tests/sim/ring_stories_counters.c \
@@ -42,11 +44,13 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/ring_stories_load.c \
 	tests/sim/ring_stories_nodes.c \
 	tests/sim/ring_stories_partitions.c \
+	tests/sim/ring_stories_pubsub.c \
 	tests/sim/ring_stories_quorum.c \
 	tests/sim/ring_stories_reads.c \
 	tests/sim/ring_stories_scripts.c \
 	tests/sim/ring_stories_stop.c \
 	tests/sim/ring_stories_topology.c \
+	tests/sim/ring_stories_tracking.c \
 	tests/sim/ring_stories_types.c \
 	tests/sim/ring_stories_versions.c \
 	tests/sim/ring_stories_whole.c \

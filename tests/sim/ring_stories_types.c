@@ -325,6 +325,7 @@ CASE(ring_types, fields_from_before_a_lost_eviction_do_not_return)
     SAYS(scene.sim, scene.a, "KULA.QUORUM W 1", "+OK\r\n");
     SAYS(scene.sim, scene.a, "HSET k old 1", ":1\r\n");
     SAYS(scene.sim, scene.a, "KULA.QUORUM W 2", "+OK\r\n");
+    (void)sim_run_for(scene.sim, 20); /* until the copy has arrived */
     isolate(&scene, 1u << scene.b, DETECTED_MS);
     cr_assert(copy_at(&scene, scene.b, "k").has_overlay);
     evict_at(&scene, scene.a);

@@ -17,6 +17,7 @@ import sys
 import tempfile
 import threading
 import time
+from pathlib import Path
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
@@ -268,6 +269,12 @@ def start_ring(stack, read, write, address_of=None, count=3, options=(),
     if done.returncode != 0:
         raise Failure("the ring did not come up: " + done.stdout)
     return nodes
+
+
+def cpu_us(servers):
+    """The CPU time that the servers have used so far."""
+    return sum(int(path.read_text().split()[0]) for server in servers for path
+               in Path(f"/proc/{server.pid}/task").glob("*/schedstat")) / 1000
 
 
 def load(server, core=1, timeout=900, **options):

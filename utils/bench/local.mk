@@ -27,5 +27,6 @@ EXTRA_DIST += \
 	utils/bench/ring \
 	utils/bench/scripts \
 	utils/bench/tier \
+	utils/bench/publish \
 	utils/bench/types \
 	utils/bench/workers

@@ -10,6 +10,7 @@ dist_doc_DATA += \
 	utils/docs/migration.md \
 	utils/docs/operations.md \
 	utils/docs/persistence.md \
+	utils/docs/pubsub.md \
 	utils/docs/redis-compatibility.md \
 	utils/docs/scripting.md \
 	redis-compat/DIFFERENCES \

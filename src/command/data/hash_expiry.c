@@ -6,6 +6,7 @@
 #include "base/number.h"
 #include "command/data.h"
 #include "command/data/elements.h"
+#include "command/notify.h"
 
 enum field_status {
     FIELD_MISSING = -2,
@@ -41,13 +42,15 @@ expiry_arg(struct cmd_call *call, uint32_t at, enum data_expiry kind,
 /* Write the field, or delete it if its expiry has passed. */
 static enum field_status
 put_field(struct cmd_call *call, struct collection *hash,
-          const struct element *field)
+          const struct element *field, const char *event)
 {
     if (field->expire_ms != 0 && field->expire_ms <= call->wall_ms) {
-        (void)collection_remove(hash, field->name);
+        if (collection_remove(hash, field->name))
+            notify_event(call, EVENTS_HASH, "hdel", &call->key);
         return FIELD_DELETED;
     }
     (void)collection_put(hash, field);
+    if (event != NULL) notify_event(call, EVENTS_HASH, event, &call->key);
     return FIELD_UPDATED;
 }
 
@@ -81,7 +84,8 @@ set_expiry(struct cmd_call *call, struct collection *hash, struct bytes name,
     copy->used = 0;
     buf_must_add(copy, old->value.data, old->value.size);
     field.value = buf_bytes(copy);
-    return put_field(call, hash, &field);
+    return put_field(call, hash, &field,
+                     expire_ms != 0 ? "hexpire" : "hpersist");
 }
 
 /* ---- HEXPIRE, HPEXPIRE, HEXPIREAT, HPEXPIREAT ---- */
@@ -470,7 +474,8 @@ run_hsetex(struct cmd_call *call)
 
         if (keeps_expiry && collection_find(hash, field.name, &old))
             field.expire_ms = old.expire_ms;
-        (void)put_field(call, hash, &field);
+        (void)put_field(call, hash, &field,
+                        fields->expire_ms != 0 ? "hexpire" : NULL);
     }
     reply_int(call->reply, 1);
 }

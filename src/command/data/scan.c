@@ -77,6 +77,16 @@ scan_matches(const struct scan_options *options, struct bytes name)
     return !options->has_pattern || glob_match(options->pattern, name, false);
 }
 
+bool
+scan_matches_key(const struct scan_options *options,
+                 const struct object *object)
+{
+    return (!options->has_type ||
+            bytes_is_nocase(options->type,
+                            value_type_name(object_type(object)))) &&
+           scan_matches(options, object_key(object));
+}
+
 void
 scan_finish_reply(struct reply *reply, size_t place, uint64_t cursor,
                   int64_t count)

@@ -20,6 +20,9 @@ bool scan_parse_cursor(struct cmd_call *call, uint32_t at, uint64_t *cursor);
 bool scan_parse_options(struct cmd_call *call, uint32_t at,
                         struct scan_options *options);
 bool scan_matches(const struct scan_options *options, struct bytes name);
+/* The same for a key, whose type must match too. */
+bool scan_matches_key(const struct scan_options *options,
+                      const struct object *object);
 /* Complete a reply whose `count` items were written from `place` on. */
 void scan_finish_reply(struct reply *reply, size_t place, uint64_t cursor,
                        int64_t count);

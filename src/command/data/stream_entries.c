@@ -4,6 +4,7 @@
 #include "command/data.h"
 #include "command/data/arguments.h"
 #include "command/data/stream_common.h"
+#include "command/notify.h"
 
 enum { APPROXIMATE_LIMIT = 100 * STREAM_BLOCK_ENTRIES_MAX };
 
@@ -183,7 +184,8 @@ run_xadd(struct cmd_call *call)
         return;
     }
     data_trim_scratch(call);
-    if (options.trims) (void)stream_trim(&stream, &options.trim);
+    if (options.trims && stream_trim(&stream, &options.trim) > 0)
+        notify_event(call, EVENTS_STREAM, "xtrim", &call->key);
     stream_reply_id(call->reply, new_id.id);
 }
 

@@ -4,6 +4,7 @@
 #include "command/data.h"
 #include "command/data/arguments.h"
 #include "command/data/stream_common.h"
+#include "command/notify.h"
 
 /* XAUTOCLAIM looks at this many pending entries for each that it may claim. */
 enum { AUTOCLAIM_ATTEMPTS = 10, AUTOCLAIM_COUNT = 100 };
@@ -193,8 +194,9 @@ open_claim(struct cmd_call *call, struct claim *claim)
 static void
 open_claimer(struct cmd_call *call, struct claim *claim)
 {
-    (void)stream_consumer_open(&claim->stream, claim->group.handle,
-                               call->args[3], call->wall_ms, &claim->consumer);
+    if (stream_consumer_open(&claim->stream, claim->group.handle, call->args[3],
+                             call->wall_ms, &claim->consumer))
+        notify_event(call, EVENTS_STREAM, "xgroup-createconsumer", &call->key);
     claim->consumer.seen_ms = call->wall_ms;
 }
 

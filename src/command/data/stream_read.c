@@ -7,6 +7,7 @@
 #include "command/data.h"
 #include "command/data/arguments.h"
 #include "command/data/stream_common.h"
+#include "command/notify.h"
 
 enum { SOURCES_ON_STACK = 16 };
 
@@ -329,9 +330,11 @@ read_group(struct cmd_call *call, const struct request *request,
     if (cmd_block_is_probe(call) ||
         !open_group(call, request, &source->key, &reader))
         return false;
-    (void)stream_consumer_open(&reader.stream, reader.group.handle,
-                               call->args[request->group_at + 1], call->wall_ms,
-                               &reader.consumer);
+    if (stream_consumer_open(&reader.stream, reader.group.handle,
+                             call->args[request->group_at + 1], call->wall_ms,
+                             &reader.consumer))
+        notify_event(call, EVENTS_STREAM, "xgroup-createconsumer",
+                     &source->key);
     has_reply = is_history ||
                 (may_take && stream_count_after(&reader.stream,
                                                 reader.group.last_id, 1) > 0);

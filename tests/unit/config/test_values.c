@@ -147,7 +147,6 @@ static const struct {
      "Too many bind addresses specified."},
     {"cluster-enabled", "yes", "not supported yet"},
     {"tls-port", "6380", "not supported yet"},
-    {"notify-keyspace-events", "KEA", "not supported yet"},
     {"ring-name", "", "'' is not a name"},
     {"ring-name", "a b",
      "'a b' may only hold letters, digits, '-', '_' and '.'"},

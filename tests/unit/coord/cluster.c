@@ -49,6 +49,13 @@ ignore_client(void *self, struct client *client)
 }
 
 static void
+ignore_items(void *self, struct bytes items, struct hub_route route,
+             struct client *sender)
+{
+    (void)self, (void)items, (void)route, (void)sender;
+}
+
+static void
 ignore_number(void *self, uint32_t number)
 {
     (void)self;
@@ -175,7 +182,8 @@ start_node(uint32_t number)
     struct coord_config config = {
         .replica = world->nodes[number].replica,
         .env = &node->env,
-        .effects = {find_link, ignore_link, ignore_client, ignore_number, node},
+        .effects = {find_link, ignore_link, ignore_client, ignore_number,
+                    ignore_items, node},
     };
     uint32_t i;
 

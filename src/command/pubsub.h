@@ -1,0 +1,18 @@
+/*
+ * pubsub.h - what the gates and sessions need to know of Pub/Sub commands.
+ */
+#ifndef COMMAND_PUBSUB_H
+#define COMMAND_PUBSUB_H
+
+#include "command/command.h"
+
+#define PUBSUB_LEVEL_TEXT                                                      \
+    "ERR Pub/Sub and client tracking need a higher feature level; upgrade "    \
+    "every node, then run 'kula-ctl upgrade finalize'"
+
+/* Return true for SUBSCRIBE, UNSUBSCRIBE and their variants. Accepts NULL. */
+bool pubsub_changes_subscriptions(const struct cmd_spec *spec);
+/* Return true if a subscribed RESP2 client may send the command. */
+bool pubsub_allows(const struct cmd_spec *spec);
+
+#endif

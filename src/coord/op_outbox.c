@@ -1,0 +1,163 @@
+#include "coord/op_outbox.h"
+
+#include "base/err.h"
+#include "command/notify.h"
+#include "coord/coord_link.h"
+#include "pubsub/hub.h"
+
+enum {
+    MESSAGES = ITEM_BIT(ITEM_MESSAGE),
+    INVALIDATIONS = ITEM_BIT(ITEM_INVALIDATE),
+    FLUSHES = ITEM_BIT(ITEM_FLUSH),
+};
+
+static void
+send_items(struct coord *coord, struct bytes items, struct hub_route route,
+           struct client *sender)
+{
+    coord->effects.send_items(coord->effects.self, items, route, sender);
+}
+
+static const struct asker *
+first_asker(const struct op *op)
+{
+    while (op->asker.parent != NULL)
+        op = op->asker.parent;
+    return &op->asker;
+}
+
+static uint64_t
+writer_of(const struct op *op)
+{
+    const struct client *client = op != NULL ? first_asker(op)->client : NULL;
+
+    return client != NULL ? client->id : 0;
+}
+
+void
+op_outbox_add(struct op *op, struct bytes items)
+{
+    if (buf_reserve(&op->outbox, items.size) == ERR_OK)
+        buf_must_add(&op->outbox, items.data, items.size);
+}
+
+void
+op_outbox_void(struct op *op)
+{
+    item_filter(&op->outbox, 0, INVALIDATIONS | FLUSHES);
+}
+
+void
+op_outbox_flush(struct op *op)
+{
+    if (op->outbox.used == 0)
+        (void)item_put(&op->outbox, &(struct item){.type = ITEM_FLUSH});
+}
+
+void
+op_outbox_publish(struct coord *coord, struct op *op)
+{
+    send_items(coord, buf_bytes(&op->outbox),
+               (struct hub_route){.types = MESSAGES}, op->asker.client);
+    op->outbox.used = 0;
+}
+
+/* Return false if the items are too many for a frame. */
+static bool
+send_back(struct coord *coord, struct op *op, struct link *link)
+{
+    struct frame frame = {.type = FRAME_OUTBOX,
+                          .request_id = op->asker.request_id};
+    size_t place;
+
+    if (op->outbox.used == 0) return true;
+    if (op->outbox.used > FRAME_PAYLOAD_MAX) return false;
+    place = link_begin(link, &frame, coord_wall(coord));
+    wire_put_raw(&link->out, buf_bytes(&op->outbox));
+    link_end(link, place, false, coord_now(coord));
+    coord->effects.wake(coord->effects.self, link);
+    op->outbox.used = 0;
+    return true;
+}
+
+void
+op_outbox_finish(struct coord *coord, struct op *op)
+{
+    struct link *link = op->asker.link;
+    struct op *parent = op->asker.parent;
+    struct hub_route route = {.types = ~(uint32_t)MESSAGES,
+                              .writer = writer_of(op)};
+
+    if (link != NULL && link->state != LINK_OPEN) link = NULL;
+    if (link != NULL) route.skip_node = coord_link_of(link)->number;
+    send_items(coord, buf_bytes(&op->outbox), route, NULL);
+    if (link != NULL &&
+        hub_is_tracking(coord->env->shared->hub, route.skip_node)) {
+        item_filter(&op->outbox, 0, MESSAGES | INVALIDATIONS);
+    } else {
+        item_filter(&op->outbox, 0, MESSAGES);
+    }
+    if (link != NULL && !send_back(coord, op, link))
+        op_outbox_link_lost(coord, route.skip_node);
+    if (parent != NULL &&
+        buf_add(&parent->outbox, op->outbox.data, op->outbox.used) == ERR_OK)
+        op->outbox.used = 0;
+    if (op->asker.client == NULL) op_outbox_publish(coord, op);
+}
+
+void
+op_outbox_frame(struct coord *coord, struct op *op, struct bytes items)
+{
+    struct hub_route route = {
+        .types = INVALIDATIONS, .writer = writer_of(op), .is_local = true};
+
+    send_items(coord, items, route, NULL);
+    if (op != NULL && op->step == STEP_FORWARDED &&
+        buf_add(&op->outbox, items.data, items.size) == ERR_OK) {
+        item_filter(&op->outbox, op->outbox.used - items.size, MESSAGES);
+    } else {
+        send_items(coord, items, (struct hub_route){.types = MESSAGES}, NULL);
+    }
+}
+
+void
+op_outbox_link_lost(struct coord *coord, uint32_t number)
+{
+    if (notify_listening(coord->env) & HUB_TRACKING)
+        hub_flush_node(coord->env->shared->hub, number);
+}
+
+static bool
+has_invalidation(const struct op *op)
+{
+    struct bytes items = buf_bytes(&op->outbox);
+    struct item item;
+
+    while (item_read(&items, &item) == ITEM_READ) {
+        if (item.type == ITEM_INVALIDATE) return true;
+    }
+    return false;
+}
+
+void
+op_outbox_turn(struct coord *coord)
+{
+    bool is_tracking = (notify_listening(coord->env) & HUB_TRACKING) != 0;
+    bool has_begun = is_tracking && !coord->is_tracking;
+    struct op *op;
+
+    coord->is_tracking = is_tracking;
+    for (op = coord->oldest; has_begun && op != NULL; op = op->newer) {
+        op->is_untracked = op->step == STEP_COPIES &&
+                           op->spec->route != CMD_ROUTE_PEER_FLUSH &&
+                           !has_invalidation(op);
+        coord->has_untracked |= op->is_untracked;
+    }
+    if (LIKELY(!coord->has_untracked)) return;
+    for (op = coord->oldest; op != NULL; op = op->newer) {
+        if (op->is_untracked && op->step != STEP_DONE) return;
+    }
+    coord->has_untracked = false;
+    hub_send_one(coord->env->shared->hub,
+                 &(struct item){.type = ITEM_FLUSH, .tag = FLUSH_MISSED});
+}

@@ -1,0 +1,33 @@
+/*
+ * op_outbox.h - hold a command's outbox until the command has taken effect.
+ *
+ * Events and invalidations are sent from the node that executed the command,
+ * when it has W copies. Messages travel back with the reply and are sent from
+ * the client's node, in the order of its commands. The asking node also gets
+ * its invalidations that way, so that they reach the client with the reply.
+ *
+ * An OUTBOX frame precedes the REPLY with the same request id. Its payload is
+ * items (pubsub/item.h).
+ */
+#ifndef COORD_OP_OUTBOX_H
+#define COORD_OP_OUTBOX_H
+
+#include "coord/state.h"
+
+/* The items are lost without memory. */
+void op_outbox_add(struct op *op, struct bytes items);
+/* The execution does not count. Only its invalidations are kept. */
+void op_outbox_void(struct op *op);
+/* Make tracking clients flush when the op ends, whatever its result. */
+void op_outbox_flush(struct op *op);
+/* The op ends. Call it before the reply is passed on. */
+void op_outbox_finish(struct coord *coord, struct op *op);
+/* Send the op's messages: its client has the reply, or has gone. */
+void op_outbox_publish(struct coord *coord, struct op *op);
+void op_outbox_frame(struct coord *coord, struct op *op, struct bytes items);
+/* Invalidations may have been lost with the link to this node. */
+void op_outbox_link_lost(struct coord *coord, uint32_t number);
+/* Make tracking clients flush for writes that ran before they were known. */
+void op_outbox_turn(struct coord *coord);
+
+#endif

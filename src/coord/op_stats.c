@@ -1,0 +1,73 @@
+#include "coord/op_stats.h"
+
+#include "bus/wire.h"
+#include "command/call_stats.h"
+#include "command/packed.h"
+
+/* Return the op's arguments in memory that the caller frees, or NULL. */
+static struct bytes *
+decode_args(const struct op *op)
+{
+    struct wire_reader reader = wire_reader(buf_bytes(&op->args));
+    struct bytes *args =
+        op->arg_count > 0 ? mem_try(op->arg_count * sizeof(*args)) : NULL;
+    uint32_t i;
+
+    for (i = 0; args != NULL && i < op->arg_count; i++)
+        args[i] = wire_bytes(&reader);
+    return args;
+}
+
+/* The queued commands share the transaction's time equally. */
+static void
+count_queued(const struct cmd_call *packed, uint64_t ticks)
+{
+    struct named_command command;
+    struct packed_reader reader;
+    struct cmd_call call = *packed;
+
+    if (!packed_open(&reader, packed)) return;
+    while (packed_next_command(&reader, &command)) {
+        call.spec = command.spec;
+        call.args = command.args;
+        call.arg_count = command.arg_count;
+        call_stats_add(&call, ticks / reader.command_count);
+    }
+}
+
+void
+op_stats_count(struct coord *coord, const struct op *op)
+{
+    struct cmd_env *env = coord->env;
+    uint64_t ticks =
+        (uint64_t)(op->spent * ticks_per_us / OP_STATS_UNITS_PER_US);
+    bool is_packed = op->spec->run == packed_run;
+    struct reply reply = {.out = op->reply,
+                          .errors =
+                              op->reply.used > 0 && op->reply.data[0] == '-'};
+    struct cmd_call call = {
+        .env = env,
+        .client = op->asker.client != NULL ? op->asker.client : &coord->proxy,
+        .spec = op->spec,
+        .reply = &reply,
+        .wall_ms = env->wall_ms,
+    };
+    struct bytes *args = NULL;
+
+    if (op->spec->flags & CMD_ATTEMPT) return; /* node/blocked.c counts it */
+    if (UNLIKELY(is_packed ||
+                 op->spent / OP_STATS_UNITS_PER_US >= env->limits.slow_us)) {
+        call.args = args = decode_args(op);
+        call.arg_count = args != NULL ? op->arg_count : 0;
+    }
+    if (LIKELY(!is_packed)) {
+        call_stats_add(&call, ticks);
+    } else if (reply.errors > 0) {
+        call_stats_note_errors(
+            &call, &env->stats[cmd_find_name(BYTES_LIT("exec"))->index]);
+    } else if (op->reply.used > 1 && op->reply.data[0] == '*' &&
+               op->reply.data[1] != '-') {
+        count_queued(&call, ticks);
+    }
+    if (UNLIKELY(args != NULL)) mem_free(args);
+}

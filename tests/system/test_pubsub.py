@@ -1,0 +1,194 @@
+"""Pub/Sub, keyspace notifications and client tracking with real processes."""
+
+import socket
+import threading
+
+import pytest
+import redis
+
+from harness import TIMEOUT, wait_for
+
+INVALIDATE = "__redis__:invalidate"
+
+
+def subscribe(node, *channels, pattern=False):
+    """Return a redis-py PubSub whose subscriptions are confirmed."""
+    pubsub = node.client(single_connection_client=False).pubsub()
+    (pubsub.psubscribe if pattern else pubsub.subscribe)(*channels)
+    for _ in channels:
+        assert receive(pubsub)["type"].endswith("subscribe")
+    return pubsub
+
+
+def receive(pubsub):
+    message = pubsub.get_message(timeout=TIMEOUT)
+    assert message, "no message came"
+    return message
+
+
+def tracked_client(node, listener_node, *options):
+    """Return a RESP2 client, and the PubSub that gets its invalidations."""
+    listener = listener_node.client(single_connection_client=False).pubsub()
+    listener.execute_command("CLIENT", "ID")
+    target = listener.parse_response()
+    listener.subscribe(INVALIDATE)
+    assert receive(listener)["type"] == "subscribe"
+    client = node.client()
+    client.execute_command("CLIENT TRACKING ON REDIRECT", target, *options)
+    return client, listener
+
+
+def invalidates(listener, key):
+    """Wait for the key, or for a flush, which a starved node may cause."""
+    while receive(listener)["data"] not in ([key], None):
+        pass
+    return True
+
+
+def check_results(ring):
+    """As Celery: a channel per task, and the result is stored first."""
+    waiter = subscribe(ring[0], "idle")
+    worker, reader = ring[2].client(), ring[4].client()
+    for task in range(100):
+        name = f"task-{task}"
+        waiter.subscribe(name)
+        assert receive(waiter)["type"] == "subscribe"
+        pipeline = worker.pipeline(transaction=task % 2 == 0)
+        assert pipeline.setex(name, 600, task).publish(name, "done").execute() \
+            == [True, 1]
+        assert receive(waiter)["data"] == "done"
+        assert reader.get(name) == str(task)
+        waiter.unsubscribe(name)
+        assert receive(waiter)["type"] == "unsubscribe"
+    assert all(node.call("PUBSUB CHANNELS", "task-*") == [] for node in ring)
+
+
+def check_order(ring, count):
+    listeners = [subscribe(node, "order:*", pattern=True) for node in ring[:2]]
+
+    def publish(index):
+        pipeline = ring[index].client().pipeline(transaction=False)
+        for number in range(count):
+            pipeline.publish(f"order:{index}", number)
+        pipeline.execute()
+
+    threads = [threading.Thread(target=publish, args=[i]) for i in range(5)]
+    for thread in threads:
+        thread.start()
+    for listener in listeners:
+        seen = {f"order:{index}": 0 for index in range(5)}
+        for _ in range(5 * count):
+            message = receive(listener)
+            assert int(message["data"]) == seen[message["channel"]]
+            seen[message["channel"]] += 1
+        listener.close()
+    for thread in threads:
+        thread.join()
+
+
+def check_notifications(ring):
+    """As Spring Session: enable the events through one node, and wait."""
+    ring[1].call("CONFIG SET", "notify-keyspace-events", "Egx")
+    listener = subscribe(ring[3], "__keyevent@0__:expired", "end")
+    keys = {f"session:{number}" for number in range(50)}
+    for number, key in enumerate(keys):
+        ring[number % 5].call("SET", key, "data", "PX", 50)
+    assert {receive(listener)["data"] for _ in keys} == keys
+    ring[0].call("PUBLISH", "end", "end")
+    assert receive(listener)["data"] == "end"
+
+
+def check_tracking(ring):
+    client, listener = tracked_client(ring[0], ring[1])
+    for number, node in enumerate(ring):
+        client.get("cached")
+        node.call("SET", "cached", number)
+        assert invalidates(listener, "cached")
+        assert client.get("cached") == str(number)
+    ring[4].kill()
+    while receive(listener)["data"] is not None:
+        pass
+
+
+def test_five_nodes_act_as_one_server(start_ring):
+    ring = start_ring(5)
+    check_results(ring)
+    check_order(ring, 500)
+    check_notifications(ring)
+    survivor = subscribe(ring[2], "news")
+    check_tracking(ring)
+    ring[4].start()
+    assert wait_for(lambda: ring[4].call("PUBLISH", "news", "back")) == 1
+    assert receive(survivor)["data"] == "back"
+
+
+@pytest.mark.full
+def test_subscriptions_survive_a_partition(start_ring):
+    ring = start_ring(5, relay=True)
+    listener = subscribe(ring[0], "news")
+    ring.partition(ring[:2])
+    wait_for(lambda: ring[0].info("stats")["pubsub_feeds_lost"] >= 3)
+    assert ring[4].call("PUBLISH", "news", "lost") == 0
+    ring.heal()
+    wait_for(lambda: ring[4].call("PUBSUB NUMSUB", "news") == [("news", 1)])
+    assert ring[4].call("PUBLISH", "news", "healed") == 1
+    assert receive(listener)["data"] == "healed"
+
+
+@pytest.mark.full
+def test_a_flood_reaches_a_healthy_subscriber_whole(start_ring):
+    count, payload = 4000, b"x" * 65536
+    ring = start_ring(5, "--client-output-buffer-limit", "pubsub 0 0 0")
+    message = b"*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$65536\r\n%s\r\n" % payload
+    command = message.replace(b"message", b"PUBLISH")
+    with socket.create_connection((ring[3].host, ring[3].port), TIMEOUT) as sink, \
+            socket.create_connection((ring[0].host, ring[0].port)) as source:
+        sink.sendall(b"SUBSCRIBE c\r\n")
+        assert b"subscribe" in sink.recv(100)
+        sender = threading.Thread(
+            target=lambda: [source.sendall(command) for _ in range(count)])
+        sender.start()
+        stream = sink.makefile("rb")
+        assert all(stream.read(len(message)) == message for _ in range(count))
+        sender.join()
+
+
+@pytest.mark.sanitize
+def test_a_slow_subscriber_is_disconnected(start_node):
+    node = start_node("--client-output-buffer-limit", "pubsub 1mb 0 0")
+    client = node.client()
+    slow = subscribe(node, "c")
+    [entry] = client.client_list("pubsub")
+    assert (entry["flags"], entry["sub"]) == ("P", "1")
+    assert node.info()["pubsub_clients"] == node.info()["pubsub_channels"] == 1
+    wait_for(lambda: all([client.publish("c", "x" * 100000) == 0
+                          for _ in range(20)]))
+    assert node.info()["pubsub_clients"] == 0
+    assert node.info()["client_output_buffer_limit_disconnections"] == 1
+    slow.close()
+
+
+def test_eviction_notifies_and_invalidates(start_node):
+    node = start_node("--notify-keyspace-events", "Ee",
+                      "--maxmemory-policy", "volatile-ttl")
+    events = subscribe(node, "__keyevent@0__:evicted")
+    client, listener = tracked_client(node, node)
+    client.set("victim", "v", ex=1000)
+    assert client.get("victim") == "v"
+    client.config_set("maxmemory", 1)
+    with pytest.raises(redis.ResponseError, match="maxmemory"):
+        client.set("other", "v")
+    assert receive(events)["data"] == "victim"
+    assert receive(listener)["data"] == ["victim"]
+
+
+def test_the_tracking_table_is_limited(start_node):
+    node = start_node("--tracking-table-max-keys", 10)
+    client, listener = tracked_client(node, node)
+    client.mget([f"k{number}" for number in range(13)])
+    assert [receive(listener)["data"] for _ in range(3)] \
+        == [["k0"], ["k1"], ["k2"]]
+    info = node.info()
+    assert (info["tracking_clients"], info["tracking_total_keys"]) == (1, 10)
+    client.execute_command("CLIENT TRACKING OFF")
+    assert node.info()["tracking_total_items"] == 0

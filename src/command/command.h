@@ -194,6 +194,8 @@ struct cmd_host {
      * told; NULL, or the error text for the client */
     const char *(*prefix)(struct cmd_call *call,
                           const struct prefix_rule *rule);
+    /* CONFIG SET pinned-databases; replies */
+    void (*pin)(struct cmd_call *call, struct bytes value);
     /* Run a command of kula_control.c and write its reply. */
     void (*control)(struct cmd_call *call);
     /* Run a command with CMD_BLOCKING that has passed its gates, or leave its

@@ -158,6 +158,8 @@ why_not(const struct cmd_call *call, uint32_t at, enum setting id,
             return "duplicate parameter";
         }
     }
+    if (id == SETTING_PINNED_DATABASES && call->arg_count > 4)
+        return "it must be set by itself";
     if (count == SET_MAX) return "too many parameters at once";
     return NULL;
 }
@@ -237,6 +239,10 @@ admin_config_set(struct cmd_call *call)
         return;
     }
     if (!find_changes(call, ids, &count)) return;
+    if (ids[0] == SETTING_PINNED_DATABASES) {
+        shared->host->pin(call, call->args[3]);
+        return;
+    }
     backup = settings_backup(shared->settings, ids, count);
     for (i = 0; i < count; i++) {
         const char *error = set_one(call, ids[i], &call->args[3 + 2 * i], why);

@@ -161,6 +161,15 @@ key_locks_locate(struct cmd_call *call)
               ? call->spec->locate(call)
               : key_locks_append_command(call, &command)))
         return false;
+    /* A script without declared keys is routed to its pinned database's slot.
+     */
+    if (UNLIKELY(call->key_count == 0) && (call->spec->flags & CMD_NESTS) &&
+        (store_pinned_dbs(call->store) >> command.db & 1)) {
+        struct store_key key =
+            store_key(call->store, command.db, BYTES_LIT(""));
+
+        if (!key_locks_append(call, &call->env->keys, &key)) return false;
+    }
     if (call->key_count > 0) call->key = call->keys[0];
     return true;
 }

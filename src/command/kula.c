@@ -179,9 +179,7 @@ kula_ring(struct cmd_call *call)
     if (call->arg_count == 1) {
         tell(call, CMD_RING_MAP);
     } else if (call->arg_count == 3 && cmd_arg_is(call, 1, "key")) {
-        uint32_t mask = store_slot_count(call->store) - 1;
-
-        call->key = (struct store_key){.slot = slot_of(call->args[2]) & mask};
+        call->key = store_key(call->store, call->client->db, call->args[2]);
         tell(call, CMD_RING_SLOT);
     } else if (call->arg_count == 3 && cmd_arg_is(call, 1, "slot")) {
         if (!number_parse_int(call->args[2], &slot) || slot < 0 ||

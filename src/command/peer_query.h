@@ -21,6 +21,8 @@ enum peer_topic {
     TOPIC_SCRIPT_GET = 4,
     TOPIC_SCRIPT_FLUSH = 5,
     TOPIC_SCRIPT_KILL = 6,
+    TOPIC_PIN_CHECK = 20, /* node/pinned.h */
+    TOPIC_PIN_SET = 21,
 };
 
 /* The bytes are copied. */
@@ -32,6 +34,9 @@ struct peer_query {
     /* Write the client's reply. NULL: the handler has written it. */
     void (*finish)(struct cmd_env *env, struct bytes context, uint64_t sum,
                    struct reply *reply);
+    /* Return true to go on with *next instead of finishing. May be NULL. */
+    bool (*follow_up)(struct bytes context, uint64_t sum,
+                      struct peer_query *next);
     struct bytes context;
 };
 

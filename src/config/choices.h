@@ -35,6 +35,8 @@
     X(CONDITIONAL, "auto", "safe", "available")                                \
     X(SCOPE, "local", "each")                                                  \
     X(SPANNING, "run", "refuse")                                               \
+    X(DATABASES, "none", "0", "1", "2", "3", "4", "5", "6", "7", "8", "9",     \
+      "10", "11", "12", "13", "14", "15")                                      \
     X(RING_ROLE, "member", "spare")                                            \
     X(AUTOSCALE, "no", "yes", "dry-run")                                       \
     X(ORDER, "loose", "strict")

@@ -225,6 +225,7 @@ X(CONFLICT_POLICY, "conflict-policy", ENUM, WORKS, 0, "lww", 0, 0, CONFLICT, NON
 X(CONDITIONAL_WRITES, "conditional-writes", ENUM, WORKS, 0, "auto", 0, 0, CONDITIONAL, NONE) \
 X(SCOPE, "scope", ENUM, LATER, F_FIXED, "local", 0, 0, SCOPE, NOT_YET) \
 X(EXEC_SPANNING, "exec-spanning", ENUM, WORKS, 0, "run", 0, 0, SPANNING, NONE) \
+X(PINNED_DATABASES, "pinned-databases", CHOICES, WORKS, 0, "none", 0, 0, DATABASES, NONE) \
 X(PIPELINE_ORDER, "pipeline-order", ENUM, WORKS, 0, "loose", 0, 0, ORDER, NONE)
 
 #define DIRECTIVES_TOPOLOGY(X) \

@@ -200,7 +200,8 @@ read_choices(struct reading *in)
         if (choice < 0) return not_a_choice(in);
         if (choice > 0) in->value->number |= INT64_C(1) << (choice - 1);
     }
-    if ((in->value->number & SHUTDOWN_SAVE) &&
+    if (find_choice(in->row, BYTES_LIT("nosave")) >= 0 &&
+        (in->value->number & SHUTDOWN_SAVE) &&
         (in->value->number & SHUTDOWN_NOSAVE)) {
         return bad(in, ERR_SYNTAX,
                    "shutdown options SAVE and NOSAVE can't be used "

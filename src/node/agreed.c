@@ -379,7 +379,7 @@ agreed_has_setting(enum setting id)
 
     for (i = 0; i < ARRAY_LEN(agreed); i++)
         if (agreed[i] == id) return true;
-    return false;
+    return id == SETTING_PINNED_DATABASES; /* pinned.c has its line */
 }
 
 static bool
@@ -486,6 +486,7 @@ agreed_take(struct worker *worker)
     ring_leave(worker);
     take_settings(ring, pairs, &now);
     ring_config_apply(ring, pairs);
+    pinned_refresh(worker);
     mem_free(pairs);
     buf_deinit(&there);
     buf_deinit(&mine);

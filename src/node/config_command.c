@@ -129,6 +129,7 @@ prepare(const struct settings *current, struct bytes name,
     } else if (value == NULL) {
         return "it must be equal on all nodes; set another value instead";
     }
+    if (id == SETTING_PINNED_DATABASES) return "it must be set by itself";
     change->key = key_of(id);
     if (value == NULL) return NULL;
     return normalize(current, id, *value, &change->value, why);
@@ -164,6 +165,11 @@ change_all(struct cmd_call *call, uint32_t width)
     uint32_t count = (call->arg_count - 2) / width, i;
     char why[SETTING_WHY_BYTES];
 
+    if (count == 1 && width == 2 &&
+        settings_find(call->args[2]) == SETTING_PINNED_DATABASES) {
+        pinned_set(call, call->args[3]);
+        return;
+    }
     if (count > CHANGES_MAX) {
         reply_error(call->reply, "ERR too many parameters at once");
         return;

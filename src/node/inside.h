@@ -14,6 +14,7 @@
 #include "node/mail.h"
 #include "node/messages.h"
 #include "node/node.h"
+#include "node/pinned.h"
 #include "node/queries.h"
 #include "persist/compaction.h"
 #include "persist/disk_tier.h"
@@ -147,6 +148,7 @@ struct node {
     _Atomic uint32_t loads;     /* node_begin_load calls that have not ended */
     uint64_t told_unreadable;   /* log.c: store_unreadable() */
     int64_t tell_unreadable_ms; /* not again before */
+    struct pinned pinned;
 };
 
 struct worker *inside_worker(const struct cmd_call *call);

@@ -38,6 +38,8 @@ src_libkula_a_SOURCES += \
 	src/node/pairs.c \
 	src/node/pairs.h \
 	src/node/peers.c \
+	src/node/pinned.c \
+	src/node/pinned.h \
 	src/node/pushes.c \
 	src/node/pushes.h \
 	src/node/queries.c \

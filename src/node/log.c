@@ -758,6 +758,7 @@ void
 node_end_load(struct node *node)
 {
     if (atomic_fetch_sub(&node->loads, 1) > 1) return;
+    pinned_after_load(node);
     atomic_store(&node->shared.log_facts.saved_changes,
                  store_changes(node->shared.store));
     /* one of a ring goes on LOADING until it has found the others */

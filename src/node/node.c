@@ -218,6 +218,7 @@ static const struct cmd_host host = {
     .feed = monitor_feed,
     .ring = report_ring,
     .prefix = agreed_prefix,
+    .pin = pinned_set,
     .control = control_run,
     .block = blocked_start,
     .confirm = messages_confirm,
@@ -379,6 +380,7 @@ node_new(const struct node_config *config)
     } else {
         lone_begin(node);
     }
+    pinned_start(node, config->store.wall_ms);
     return node;
 }
 

@@ -80,12 +80,20 @@ is_of_catalog(enum peer_topic topic)
     return topic == TOPIC_CATALOG_MERGE || topic == TOPIC_CATALOG_COMPARE;
 }
 
+static bool
+is_of_pinning(enum peer_topic topic)
+{
+    return topic == TOPIC_PIN_CHECK || topic == TOPIC_PIN_SET;
+}
+
 static void
 answer(struct worker *worker, enum peer_topic topic, struct bytes question,
        struct buf *out)
 {
     if (is_of_catalog(topic)) {
         catalog_sync_answer(worker, topic, question, out);
+    } else if (is_of_pinning(topic)) {
+        pinned_answer(worker, topic, question, out);
     } else {
         sharing_answer(worker->env, topic, question, out);
     }
@@ -96,6 +104,7 @@ take(struct worker *worker, const struct head *head, struct bytes body)
 {
     struct buf records = {0};
 
+    if (is_of_pinning(head->topic)) return pinned_take(body);
     if (!is_of_catalog(head->topic))
         return sharing_take(worker->env, head->topic, body);
     if (catalog_sync_take(worker, head->topic, body, &records))
@@ -194,18 +203,66 @@ keep_open(struct worker *worker, struct query *query)
     return true;
 }
 
+static uint64_t
+ask_self(struct worker *worker, const struct peer_query *request)
+{
+    const struct head head = {.topic = request->topic};
+    struct buf own = {0};
+    uint64_t sum;
+
+    answer(worker, request->topic, request->question, &own);
+    sum = take(worker, &head, buf_bytes(&own));
+    buf_deinit(&own);
+    return sum;
+}
+
+/* Return true if the session must wait. Otherwise the reply is written. */
+static bool
+begin_query(struct worker *worker, struct peer_query request,
+            struct session *session, struct reply *reply)
+{
+    uint64_t sum;
+
+    do {
+        struct query *query;
+
+        sum = request.includes_self ? ask_self(worker, &request) : 0;
+        query = send_query(worker, &request, next_id(worker));
+        query->sum = sum;
+        query->session = session;
+        if (!keep_open(worker, query)) {
+            free_query(query);
+        } else if (session != NULL) {
+            return true;
+        }
+    } while (request.follow_up != NULL &&
+             request.follow_up(request.context, sum, &request));
+    if (request.finish != NULL)
+        request.finish(worker->env, request.context, sum, reply);
+    return false;
+}
+
 static void
 reply_to_session(struct worker *worker, const struct query *query)
 {
+    const struct peer_query *request = &query->request;
+    struct bytes context = buf_bytes(&query->context);
+    struct peer_query next;
     struct reply reply;
+    bool waits = false;
 
     reply_init(&reply);
     reply.proto = query->session->client.proto;
-    if (query->request.finish != NULL)
-        query->request.finish(worker->env, buf_bytes(&query->context),
-                              query->sum, &reply);
-    session_finish(query->session, worker->env, buf_bytes(&reply.out));
-    inside_wake(worker, query->session);
+    if (request->follow_up != NULL &&
+        request->follow_up(context, query->sum, &next)) {
+        waits = begin_query(worker, next, query->session, &reply);
+    } else if (request->finish != NULL) {
+        request->finish(worker->env, context, query->sum, &reply);
+    }
+    if (!waits) {
+        session_finish(query->session, worker->env, buf_bytes(&reply.out));
+        inside_wake(worker, query->session);
+    }
     reply_deinit(&reply);
 }
 
@@ -273,36 +330,13 @@ queries_advance(struct worker *worker)
 
 /* ---- asking ---- */
 
-static uint64_t
-ask_self(struct worker *worker, const struct peer_query *request)
-{
-    const struct head head = {.topic = request->topic};
-    struct buf own = {0};
-    uint64_t sum;
-
-    answer(worker, request->topic, request->question, &own);
-    sum = take(worker, &head, buf_bytes(&own));
-    buf_deinit(&own);
-    return sum;
-}
-
 void
 queries_ask_peers(struct cmd_call *call, const struct peer_query *request)
 {
-    struct worker *worker = inside_worker(call);
-    uint64_t sum = request->includes_self ? ask_self(worker, request) : 0;
-    struct query *query = send_query(worker, request, next_id(worker));
-    bool is_open = keep_open(worker, query);
-
-    query->sum = sum;
-    if (is_open && !call->is_in_exec) {
-        query->session = inside_session(call);
+    if (begin_query(inside_worker(call), *request,
+                    call->is_in_exec ? NULL : inside_session(call),
+                    call->reply))
         call->client->flags |= CLIENT_WAITING;
-        return;
-    }
-    if (request->finish != NULL)
-        request->finish(call->env, request->context, sum, call->reply);
-    if (!is_open) free_query(query);
 }
 
 bool

@@ -11,6 +11,7 @@
 #include "store/collection_changes.h"
 #include "store/collection_entry.h"
 #include "store/lookup.h"
+#include "store/pinning.h"
 #include "types/change_set.h"
 #include "types/image.h"
 
@@ -113,12 +114,12 @@ install(struct store *store, const struct store_key *key,
 }
 
 static bool
-read_frame(const struct store *store, const struct log_frame *frame,
+read_frame(struct store *store, const struct log_frame *frame,
            struct journal_collection *out, struct store_key *key)
 {
     if (!journal_collection_read(frame, out)) return false;
     *key = store_key(store, out->db, out->key);
-    return key->slot == frame->slot;
+    return store_key_as_logged(store, key, frame->slot);
 }
 
 int

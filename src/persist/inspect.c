@@ -11,7 +11,9 @@ static bool
 take_key(const struct log_frame *frame, uint32_t db, struct bytes key,
          struct frame_summary *summary)
 {
-    if (db >= STORE_DBS || slot_of(key) != frame->slot) return false;
+    if (db >= STORE_DBS ||
+        (slot_of(key) != frame->slot && slot_of_database(db) != frame->slot))
+        return false;
     summary->db = db;
     summary->key = key;
     summary->has_key = true;

@@ -13,6 +13,7 @@
 #include "store/entry.h"
 #include "store/flush.h"
 #include "store/lookup.h"
+#include "store/pinning.h"
 #include "store/slot.h"
 #include "types/image.h"
 #include "version/counter.h"
@@ -213,7 +214,7 @@ load_object(struct store *store, const struct recovery *recovery, uint32_t slot,
     if (!read_image(bytes, place == 0, &image)) return ERR_SYNTAX;
     key = recovery->key != NULL ? *recovery->key
                                 : store_key(store, image.db, image.key);
-    if (key.slot != slot) return ERR_SYNTAX;
+    if (!store_key_as_logged(store, &key, slot)) return ERR_SYNTAX;
     store_learn(store, slot, image.stamp);
     if (store->ring == NULL && (image.flags & OBJECT_TOMBSTONE)) {
         drop(store, &key, wall_ms); /* of a life in a ring */
@@ -237,7 +238,7 @@ load_object(struct store *store, const struct recovery *recovery, uint32_t slot,
 
 /* The key at the end of a payload. */
 static bool
-read_key(const struct store *store, struct wire_reader *reader, uint32_t slot,
+read_key(struct store *store, struct wire_reader *reader, uint32_t slot,
          struct store_key *key)
 {
     uint32_t db = wire_u8(reader);
@@ -246,7 +247,7 @@ read_key(const struct store *store, struct wire_reader *reader, uint32_t slot,
     if (reader->is_bad || db >= STORE_DBS) return false;
     if (name.size == 0) name = BYTES_LIT("");
     *key = store_key(store, db, name);
-    return key->slot == slot;
+    return store_key_as_logged(store, key, slot);
 }
 
 static int

@@ -19,4 +19,11 @@ struct bytes slot_tag(struct bytes key);
 /* 0 .. SLOT_COUNT - 1 */
 uint32_t slot_of(struct bytes key);
 
+/* The slot of all keys of a pinned database. This is a format. */
+static inline uint32_t
+slot_of_database(uint32_t db)
+{
+    return (db * 1021 + 511) % SLOT_COUNT;
+}
+
 #endif

@@ -315,9 +315,8 @@ static bool
 has_any_keys(const struct cmd_env *env, const struct client *client,
              const struct cmd_spec *spec)
 {
-    (void)env;
-    (void)client;
-    return spec != NULL && (spec->flags & CMD_ANY_KEYS);
+    return spec != NULL && (spec->flags & CMD_ANY_KEYS) &&
+           !(store_pinned_dbs(env->shared->store) >> client->db & 1);
 }
 
 /* What comes back may be as large as what came lately. */

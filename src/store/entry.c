@@ -206,6 +206,10 @@ add_object(struct store *store, struct found *found,
 {
     struct object *object;
 
+    /* its slot was computed before the database was pinned or unpinned */
+    if (UNLIKELY(store->repinned >> key->db & 1) && !store->is_filling &&
+        lookup_slot(store, key->db, key->name) != key->slot)
+        return NULL;
     if (slot_reserve(store, found, key) != ERR_OK) return NULL;
     object = allocate_object(store, bytes, key->slot, is_external);
     if (object == NULL) return NULL;

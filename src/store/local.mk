@@ -47,6 +47,8 @@ src_libkula_a_SOURCES += \
 	src/store/merge.c \
 	src/store/merge.h \
 	src/store/observer.h \
+	src/store/pinning.c \
+	src/store/pinning.h \
 	src/store/pressure.h \
 	src/store/ranges.c \
 	src/store/read.c \

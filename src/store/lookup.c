@@ -23,9 +23,15 @@ store_key(const struct store *store, uint32_t db, struct bytes name)
     return (struct store_key){
         .name = name,
         .hash = lookup_hash(store, db, name),
-        .slot = slot_of(name) & (store->slot_count - 1),
+        .slot = lookup_slot(store, db, name),
         .db = db,
     };
+}
+
+uint32_t
+store_pinned_dbs(const struct store *store)
+{
+    return atomic_load_explicit(&store->pinned, memory_order_relaxed);
 }
 
 void

@@ -95,6 +95,9 @@ struct store {
     bool pages_all;            /* for tests: put all such headers there */
     uint32_t slot_count;
     uint32_t node;
+    _Atomic uint32_t pinned;    /* databases; see pinning.h */
+    uint32_t repinned;          /* those that have changed; under all locks */
+    _Atomic uint32_t misplaced; /* those with misplaced frames in the log */
     bool is_single;
     _Atomic bool keeps_siblings; /* conflict-policy */
     struct stamp life;           /* when this process run began */

@@ -160,6 +160,7 @@ store_new_like(const struct store *store)
     like->hash_key = store->hash_key;
     like->rules = store->rules;
     like->is_held = true;
+    like->pinned = store_pinned_dbs(store);
     store_keep_siblings(like, atomic_load(&store->keeps_siblings));
     store_join_ring(like, store->ring != NULL ? store->ring->skew_ms : 0);
     return like;

@@ -52,6 +52,8 @@ void store_share(struct store *store, bool is_shared);
 /* ---- keys, locks and prefetching ---- */
 struct store_key store_key(const struct store *store, uint32_t db,
                            struct bytes name);
+/* A bitmap of the databases whose keys share one slot (pinning.h). */
+uint32_t store_pinned_dbs(const struct store *store);
 uint32_t store_slot_count(const struct store *store);
 void store_lock(struct store *store, uint32_t slot);
 void store_unlock(struct store *store, uint32_t slot);

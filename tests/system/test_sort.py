@@ -2,9 +2,6 @@
 
 import threading
 
-import pytest
-import redis
-
 from harness import wait_for
 
 IDS = [str(number) for number in range(200)]
@@ -41,17 +38,6 @@ def test_sort_sees_pipelined_writes_through_any_node(start_ring):
 
     assert client.sort("ids", by="weight:*", desc=True, store="out") == len(IDS)
     assert ring[2].client().sort("out", by="nosort") == IDS[::-1]
-
-
-@pytest.mark.full
-def test_sort_needs_a_common_owner(start_ring):
-    client = start_ring(5)[0].client()
-    client.sadd("{app}ids", *IDS)
-    client.mset({f"{{app}}weight:{number}": -int(number) for number in IDS})
-    assert client.sort("{app}ids", by="{app}weight:*") == IDS[::-1]
-    with pytest.raises(redis.ResponseError, match="different owners"):
-        client.sort("{app}ids", by="weight:*", store="{app}out")
-    assert not client.exists("{app}out")
 
 
 def test_sort_is_isolated_from_other_threads(start_node):

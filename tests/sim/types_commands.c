@@ -75,11 +75,9 @@ types_choose_keys(struct types_history *history, struct rng *rng,
         key->is_volatile = key->role != TYPES_LEDGER && rng_below(rng, 3) == 0;
         key->has_moves = key->role == TYPES_QUEUE && !key->is_volatile &&
                          (key->type == TYPE_LIST || key->type == TYPE_SET);
-        /* Commands on two slots take turns, so many of them time out. EXEC is
-         * split if its keys have different owners. */
+        /* commands on two slots take turns, so many of them time out */
         key->is_split = rng_below(rng, 3) == 0 &&
-                        (config->allows_errors || config->clients == 1) &&
-                        (key->role != TYPES_LEDGER || config->nodes <= 3);
+                        (config->allows_errors || config->clients == 1);
         (void)snprintf(key->names[0], sizeof(key->names[0]), "k%u", at % 10);
         (void)snprintf(key->names[1], sizeof(key->names[1]),
                        key->is_split ? "j%u" : "{k%u}j", at % 10);
@@ -719,7 +717,6 @@ static const struct {
     {"-NOGROUP", OUTCOME_REFUSED, ANSWER_FINE},
     {"-BUSYGROUP", OUTCOME_REFUSED, ANSWER_FINE},
     {"-ERR no such key", OUTCOME_REFUSED, ANSWER_FINE},
-    {"-ERR the keys of this command have", OUTCOME_REFUSED, ANSWER_FINE},
 };
 
 /* An error inside EXEC's reply leaves the other commands in doubt, unless they

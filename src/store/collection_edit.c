@@ -57,8 +57,8 @@ separate_from_past(struct collection *collection, struct store *store,
     enum change_mode mode = mode_of(context_of(store, key->slot), collection);
     uint64_t past = dead != NULL ? object_newest(dead).bits : 0;
 
-    if (mode != CHANGE_FENCED)
-        past = max_u64(past, slot_floor(store, key->slot, key->db).bits);
+    /* another owner may get the map before it gets the flush */
+    past = max_u64(past, slot_floor(store, key->slot, key->db).bits);
     /* a floor removes elements, and a volatile policy must spare most keys */
     if (dead == NULL &&
         (mode != CHANGE_UNFENCED || !store_evicts_volatile(store)))

@@ -23,7 +23,7 @@ static const uint64_t once_failed_log[] = {
     1126, 1787, 72500206, 73500606, 74000419, 9100629, 9101762};
 
 /* The same with --types 1. */
-static const uint64_t once_failed_types[] = {20,  280,  300,  323, 861,
-                                             917, 1087, 1294, 302, 100000357};
+static const uint64_t once_failed_types[] = {
+    20, 280, 300, 323, 861, 917, 1087, 1294, 302, 100000357, 100010227};
 
 #endif

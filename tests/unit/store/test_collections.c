@@ -285,6 +285,24 @@ CASE(collections, owners_converge_when_a_map_is_overwritten)
     run(SHIELDED | DELETES | OVERWRITES | EXCHANGES);
 }
 
+CASE(collections, a_map_created_after_a_flush_keeps_older_elements_out)
+{
+    struct world world;
+
+    begin(&world, 30, 0);
+    world.contexts[1].mode = CHANGE_UNFENCED;
+    write_name(&world, 1, 0, 7);
+    world.wall_ms++;
+    store_raise_floor(world.stores[0], 0, 0,
+                      store_mint(world.stores[0], 0, world.wall_ms),
+                      world.wall_ms);
+    write_name(&world, 0, 1, 7);
+    (void)copy(&world, world.stores[0], world.stores[1]);
+    cr_expect(contents_digest(world.stores[0], &world.key, world.wall_ms) ==
+              contents_digest(world.stores[1], &world.key, world.wall_ms));
+    end(&world);
+}
+
 static enum verdict
 prefer_local(void *self, const struct summary *local,
              const struct summary *incoming)

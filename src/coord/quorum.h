@@ -34,18 +34,14 @@ uint32_t quorum_survivors(const struct coord *coord, const uint16_t *numbers,
 bool quorum_is_lost(const struct coord *coord, const struct cmd_call *call);
 
 /* Return true if a write with this quorum runs as under a short tenure. With
- * W = N every tenure is short, but a write that waits for all owners excludes
- * other holders by itself. The slot must be locked. */
+ * W = N every tenure is short, but W copies exclude other holders by
+ * themselves. The slot must be locked. */
 static inline bool
 quorum_is_short(const struct coord *coord, struct quorum quorum, uint32_t slot)
 {
-    const struct replica *replica = coord->replica;
-    const struct slot_state *state = &replica->slots[slot];
+    const struct slot_state *state = &coord->replica->slots[slot];
 
-    return state->is_short && quorum.mode != MODE_STRICT &&
-           (state->is_lacking ||
-            quorum.w <
-                replica_w(replica, ring_map_list(replica_map(replica), slot)));
+    return state->is_short && state->is_lacking && quorum.mode != MODE_STRICT;
 }
 
 #endif

@@ -37,14 +37,38 @@ log_tenure(struct replica *replica, uint32_t slot, struct stamp tenure,
     }
 }
 
+static bool
+has_successor(const struct stamp *tenures, uint32_t at)
+{
+    uint32_t i;
+
+    for (i = 0; i < at; i++) {
+        if (stamp_node(tenures[i]) == stamp_node(tenures[at])) return true;
+    }
+    return false;
+}
+
+/* A full list keeps the last tenure of each node. A node that was paused may
+ * still write under it, and that version must be known to be out of tenure. */
 void
 replica_saw_tenure(struct replica *replica, uint32_t slot, struct stamp tenure)
 {
     struct slot_state *state = &replica->slots[slot];
+    struct stamp all[TENURES_KEPT + 1], none = {0}, out;
+    uint32_t at = TENURES_KEPT;
 
     if (LIKELY(state->full[0].bits == tenure.bits)) return;
-    if (insert(state->full, TENURES_KEPT, &state->full_dropped, tenure))
-        log_tenure(replica, slot, tenure, false);
+    memcpy(all, state->full, sizeof(state->full));
+    all[TENURES_KEPT] = STAMP_NEVER;
+    if (!insert(all, TENURES_KEPT + 1, &none, tenure)) return;
+    while (at > 0 && all[at].bits != 0 && !has_successor(all, at))
+        at--;
+    if (at == 0) at = TENURES_KEPT;
+    out = all[at];
+    state->full_dropped.bits = max_u64(state->full_dropped.bits, out.bits);
+    memmove(all + at, all + at + 1, (TENURES_KEPT - at) * sizeof(out));
+    memcpy(state->full, all, sizeof(state->full));
+    if (out.bits != tenure.bits) log_tenure(replica, slot, tenure, false);
 }
 
 /* Return true if the same node began an earlier short tenure, with no full one

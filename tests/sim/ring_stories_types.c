@@ -6,6 +6,7 @@
 
 #include "node/inside.h"
 #include "repair/held.h"
+#include "replica/tenure_history.h"
 #include "types/layout.h"
 
 #include <stdio.h>
@@ -254,6 +255,34 @@ CASE(ring_types, a_deposed_primary_discards_its_last_transaction)
     SAYS_SOON(scene.sim, scene.a, "HSETNX {k}other f 1", ":1\r\n");
     sim_start(scene.sim, scene.b);
     expect_no_move(&scene);
+}
+
+/* Each loan is a tenure, so the history of tenures overflows meanwhile. */
+CASE(ring_types, a_paused_primary_does_not_undo_what_happened_meanwhile)
+{
+    struct scene scene = scene_of(&STRICT, 3, 21, NULL);
+    struct sim *sim = scene.sim;
+    uint32_t slot = store_key(sim_store(sim, 0), 0, BYTES_LIT("k")).slot, i;
+    struct replica *a = sim_replica(sim, scene.a);
+    char other[16], line[48];
+
+    /* as after the ring's founding */
+    replica_saw_short(a, slot, stamp_next(STAMP_NEVER, 0, a->self));
+    for (i = 0; i < 30; i++)
+        cr_assert(sim_call(sim, scene.a, "RPUSH k job")[0] == ':');
+    sim_pause(sim, scene.a, sim_now_ms(sim) + 20 * 1000);
+    sim_say(sim, scene.a, 0, "RPUSH k late\r\n");
+    (void)sim_run_for(sim, DETECTED_MS);
+    do {
+        (void)snprintf(other, sizeof(other), "done%u", i++);
+    } while (primary_of(sim, scene.b, 3, other) != scene.c);
+    (void)snprintf(line, sizeof(line), "LMOVE k %s LEFT RIGHT", other);
+    for (i = 0; i < 30; i++)
+        SAYS(sim, i % 2 ? scene.b : scene.c, line, "$3\r\njob\r\n");
+    cr_assert(sim_replica(sim, scene.b)->slots[slot].full_dropped.bits != 0);
+    is_equal(sim, 3);
+    SAYS(sim, scene.a, "LPOS k job", "$-1\r\n");
+    sim_free(sim);
 }
 
 /* ---- changes that do not fit ---- */

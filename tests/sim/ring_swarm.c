@@ -942,6 +942,8 @@ main(int argc, char **argv)
          LOG},
         {once_failed_types, 0,
          has_once_failed ? ARRAY_LEN(once_failed_types) : 0, TYPES},
+        {once_failed_types_log, 0,
+         has_once_failed ? ARRAY_LEN(once_failed_types_log) : 0, TYPES | LOG},
         {NULL, SEVERAL_FROM, is_all ? SEVERAL_SEEDS : 0, 0},
         {NULL, PROBES_FROM, is_all ? PROBE_SEEDS : 0, 0},
         chosen,

@@ -146,7 +146,8 @@ finish_write(struct probes *probes, struct probe *probe)
         if (probe->must_succeed &&
             probe->sent_ms > probes->fault_ms + PROBES_RECOVERY_MS) {
             if (!probe->is_retry &&
-                strncmp(probe->reply, "-NOQUORUM", 9) == 0) {
+                (strncmp(probe->reply, "-NOQUORUM", 9) == 0 ||
+                 (probe->acked == 1 && probe->reply[1] == 'U'))) {
                 probe->is_retry = true;
                 probe->due_ms = now_ms;
                 return;

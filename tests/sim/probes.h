@@ -9,6 +9,7 @@
  * Availability: once the faults have not changed for some seconds, a write
  * succeeds through every node that reaches W owners of the key. One NOQUORUM
  * may be retried: a command on other, unavailable keys can hold up the slot.
+ * So may one UNCERTAIN second write, by which a primary learns of its deposal.
  */
 #ifndef SIM_PROBES_H
 #define SIM_PROBES_H

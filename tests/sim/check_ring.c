@@ -104,6 +104,29 @@ contents_deinit(struct contents *contents)
     mem_free(contents->rows);
 }
 
+/* Owners need not agree on the form of a collection, so write the general one.
+ */
+static void
+write_as_image(struct buf *out, struct record record)
+{
+    struct collection collection;
+    struct buf image = {0};
+    uint64_t position = 0;
+    struct leaf leaf;
+
+    layout_init(&collection, NULL, record_inline_type(&record));
+    image_borrow(&collection, &leaf, record.value);
+    collection.stamp = record.stamp;
+    collection.expire_ms = record.expire_ms;
+    image_write_header(&collection, &image);
+    ASSERT(image_write(&collection, &position, SIZE_MAX, &image) == IMAGE_DONE);
+    record.form = FORM_INDIRECT;
+    record.is_raw = record.is_text = false;
+    record.value = buf_bytes(&image);
+    record_write(out, &record);
+    buf_deinit(&image);
+}
+
 static void
 add_record(struct contents *contents, uint64_t hash,
            const struct record *record)
@@ -115,7 +138,11 @@ add_record(struct contents *contents, uint64_t hash,
     }
     contents->rows[contents->count].hash = hash;
     contents->rows[contents->count++].at = contents->bytes.used;
-    record_write(&contents->bytes, record);
+    if (record->form == FORM_INLINE) {
+        write_as_image(&contents->bytes, *record);
+    } else {
+        record_write(&contents->bytes, record);
+    }
 }
 
 /* Of the clock that is most ahead: where clocks differ, a value has expired

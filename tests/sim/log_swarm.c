@@ -26,6 +26,7 @@
 #include "base/memory.h"
 #include "sim/log_elements.h"
 #include "sim/sim.h"
+#include "support/plain.h"
 #include "support/scaled.h"
 
 #include <stdio.h>
@@ -764,22 +765,11 @@ run_seed(uint64_t seed, bool is_noisy, uint64_t *trace, struct totals *totals)
     return is_ok;
 }
 
-static uint64_t
-option(int argc, char **argv, const char *name, uint64_t otherwise)
-{
-    int i;
-
-    for (i = 1; i + 1 < argc; i++) {
-        if (strcmp(argv[i], name) == 0) return strtoull(argv[i + 1], NULL, 10);
-    }
-    return otherwise;
-}
-
 int
 main(int argc, char **argv)
 {
-    uint64_t seed = option(argc, argv, "--seed", 1);
-    uint64_t count = option(argc, argv, "--count", SCALED(200, 50)), i;
+    uint64_t seed = plain_option(argc, argv, "--seed", 1);
+    uint64_t count = plain_option(argc, argv, "--count", SCALED(200, 50)), i;
     uint64_t passed = 0, failed = 0, live_count = mem_live_count();
     struct totals totals = {0};
 

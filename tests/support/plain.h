@@ -12,6 +12,8 @@
 #include "base/base.h"
 
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 struct plain {
     uint64_t passed, failed;
@@ -48,6 +50,18 @@ plain_report(const struct plain *tally, uint64_t failed_before,
         call;                                                                  \
         plain_report(tally, failed_before, #call);                             \
     } while (0)
+
+/* Return the number after `name` on the command line, or `otherwise`. */
+static inline uint64_t
+plain_option(int argc, char **argv, const char *name, uint64_t otherwise)
+{
+    int i;
+
+    for (i = 1; i + 1 < argc; i++) {
+        if (strcmp(argv[i], name) == 0) return strtoull(argv[i + 1], NULL, 10);
+    }
+    return otherwise;
+}
 
 static inline int
 plain_end(const struct plain *tally)

@@ -1,0 +1,265 @@
+/*
+ * Transactions under random faults. bank.h has the clients and their oracles.
+ * In addition, the ring must converge, end every lease and leak nothing.
+ *
+ *     bank_swarm [--seed FIRST] [--count SEEDS] [--noisy 1]
+ */
+#include "base/memory.h"
+#include "sim/bank.h"
+#include "support/plain.h"
+
+#include <signal.h>
+
+enum {
+    DEFAULT_SEEDS = 16,
+    STEP_MS = 100,
+    CALM_MS = 1500,   /* how long clients work in a run without faults */
+    STORMY_MS = 8000, /* and in one with faults */
+    SETTLE_MS = 180 * 1000,
+    QUIET_STEPS = 20,
+    FAILURES_MAX = 10,
+};
+
+struct world {
+    struct sim *sim;
+    struct rng dice;
+    struct bank_config bank;
+    struct verdict verdict;
+    bool has_logs, may_lose;
+    uint32_t present; /* nodes that have been started */
+    int64_t back_ms[SIM_NODES_MAX], heal_ms;
+};
+
+static uint32_t
+roll(struct world *world, uint32_t sides)
+{
+    return (uint32_t)rng_below(&world->dice, sides);
+}
+
+static void
+tell(const struct world *world, const char *what, uint32_t which)
+{
+    if (world->bank.is_noisy) {
+        printf("%8lld ms  ---- %s %u\n", (long long)sim_now_ms(world->sim),
+               what, which);
+    }
+}
+
+/* Without logs, a second node loses its memory only after the ring is in sync.
+ */
+static void
+crash(struct world *world, uint32_t node)
+{
+    if (!sim_is_up(world->sim, node) || !(world->has_logs || world->may_lose))
+        return;
+    tell(world, "crash", node);
+    sim_crash(world->sim, node, roll(world, 2) == 0);
+    world->may_lose = false;
+    world->back_ms[node] = sim_now_ms(world->sim) + 100 + roll(world, 5000);
+}
+
+static void
+cut(struct world *world)
+{
+    uint32_t all = (1u << world->present) - 1, side = 1 + roll(world, all);
+    uint32_t other = roll(world, 3) == 0 ? 1 + roll(world, all) : all;
+
+    if (world->heal_ms != 0) return;
+    tell(world, "partition", side << 8 | (other & ~side));
+    sim_partition(world->sim, side, other & ~side);
+    world->heal_ms = sim_now_ms(world->sim) + 100 + roll(world, 5000);
+}
+
+static void
+fault(struct world *world)
+{
+    uint32_t node = roll(world, world->present), kind = roll(world, 8);
+
+    if (kind < 2 || world->bank.has_only_crashes) {
+        crash(world, node);
+    } else if (kind < 4) {
+        cut(world);
+    } else if (kind < 6) {
+        tell(world, "reset", 0);
+        sim_reset_one(world->sim);
+    } else if (kind == 6 && world->present < world->bank.nodes) {
+        tell(world, "join", world->present);
+        sim_start(world->sim, world->present++);
+    } else if (sim_is_up(world->sim, node) &&
+               !sim_is_paused(world->sim, node)) {
+        tell(world, "pause", node);
+        sim_pause(world->sim, node,
+                  sim_now_ms(world->sim) + 1 + roll(world, 4000));
+    }
+}
+
+/* End the faults that are due, and let a step pass. */
+static void
+step(struct world *world)
+{
+    int64_t now_ms = sim_now_ms(world->sim);
+    uint32_t i;
+
+    for (i = 0; i < world->present; i++) {
+        if (sim_is_up(world->sim, i) || now_ms < world->back_ms[i]) continue;
+        tell(world, "start", i);
+        sim_start(world->sim, i);
+    }
+    if (world->heal_ms != 0 && now_ms >= world->heal_ms) {
+        tell(world, "heal", 0);
+        sim_heal(world->sim);
+        world->heal_ms = 0;
+    }
+    (void)sim_run_for(world->sim, STEP_MS);
+}
+
+static void
+settle(struct world *world, const struct bank *bank)
+{
+    int64_t until_ms = sim_now_ms(world->sim) + SETTLE_MS;
+    char why[120] = "clients are busy";
+    uint32_t quiet = 0;
+
+    while (quiet < QUIET_STEPS && sim_now_ms(world->sim) < until_ms) {
+        step(world);
+        quiet = (bank == NULL || bank_is_idle(bank)) && world->heal_ms == 0 &&
+                        check_is_quiet(world->sim, world->present, why)
+                    ? quiet + 1
+                    : 0;
+    }
+    if (quiet < QUIET_STEPS) verdict_add(&world->verdict, "not quiet: %s", why);
+}
+
+static void
+check_leases(struct world *world)
+{
+    uint32_t i;
+
+    for (i = 0; i < world->present; i++) {
+        if (sim_is_up(world->sim, i) &&
+            leases_any(&node_shared(sim_node(world->sim, i))->leases))
+            verdict_add(&world->verdict, "node %u still has a lease", i);
+    }
+}
+
+static void
+work(struct world *world, struct bank_totals *totals)
+{
+    struct bank *bank = bank_open(world->sim, &world->bank, &world->verdict);
+    int64_t until_ms =
+        sim_now_ms(world->sim) + (world->bank.has_faults ? STORMY_MS : CALM_MS);
+
+    while (sim_now_ms(world->sim) < until_ms) {
+        if (world->bank.has_faults && roll(world, 12) == 0) fault(world);
+        step(world);
+    }
+    bank_close(bank);
+    settle(world, bank);
+    check_leases(world);
+    check_contents(world->sim, world->present, &world->verdict);
+    bank_end(bank, totals);
+}
+
+static void
+plan(struct world *world, struct sim_config *config, struct sim_ring *ring)
+{
+    static const uint32_t sizes[] = {1, 3, 3, 4, 5, 5, 5, 5, 6, 8};
+    struct bank_config *bank = &world->bank;
+
+    bank->nodes = sizes[roll(world, ARRAY_LEN(sizes))];
+    bank->clients = 3 + roll(world, 8);
+    bank->accounts = 2 + roll(world, 7);
+    bank->db = roll(world, 8) == 0;
+    bank->has_faults = bank->nodes > 1 && roll(world, 3) != 0;
+    bank->has_only_crashes = roll(world, 4) == 0;
+    bank->has_one_list = bank->nodes <= 3 || bank->db != 0;
+    world->has_logs = roll(world, 3) == 0;
+    world->may_lose = true;
+    world->present =
+        bank->nodes - (bank->has_faults && !bank->has_only_crashes &&
+                       bank->nodes > 3 && roll(world, 3) == 0);
+    *ring = (struct sim_ring){
+        .replicas = 3,
+        .read_quorum = 2,
+        .write_quorum = 2,
+        .is_strict = roll(world, 3) == 0,
+        .started = world->present,
+        .net_delay_ms = 1 + roll(world, 2),
+        .clock_offset_ms = 100 * (int64_t)roll(world, 2),
+    };
+    config->nodes = bank->nodes;
+    config->workers = 1 + roll(world, 2);
+    config->ring = ring;
+}
+
+static void
+run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
+         struct bank_totals *totals)
+{
+    static const struct sim_log log = {.policy = LOG_SYNC_ALWAYS,
+                                       .segment_bytes = 128 * 1024,
+                                       .task_most_ms = 1,
+                                       .load_most_ms = 200};
+    struct world world = {.dice = {seed}, .bank.is_noisy = is_noisy};
+    struct sim_config config = {
+        .seed = seed, .delay_most_ms = 1, .rouse_most_ms = 1};
+    uint64_t blocks = mem_live_count();
+    struct sim_ring ring;
+
+    plan(&world, &config, &ring);
+    if (world.has_logs) config.log = &log;
+    world.sim = sim_new(&config);
+    if (is_noisy) sim_be_noisy(world.sim);
+    settle(&world, NULL);
+    if (world.bank.db != 0 &&
+        sim_call(world.sim, 0, "CONFIG SET pinned-databases 1")[0] != '+')
+        verdict_add(&world.verdict, "the database was not pinned");
+    if (world.verdict.count == 0) work(&world, totals);
+    sim_free(world.sim);
+    PLAIN_CHECK(tally, world.verdict.count == 0,
+                "--seed %llu (%u nodes%s%s%s)\n%.*s", (unsigned long long)seed,
+                world.bank.nodes,
+                !world.bank.has_faults        ? ""
+                : world.bank.has_only_crashes ? ", crashes"
+                                              : ", faults",
+                world.has_logs ? ", logs" : "", world.bank.db ? ", pinned" : "",
+                (int)world.verdict.text.used, world.verdict.text.data);
+    verdict_deinit(&world.verdict);
+    if (mem_live_count() != blocks)
+        PLAIN_CHECK(tally, false, "--seed %llu leaks",
+                    (unsigned long long)seed);
+}
+
+/* The seed under way, for a run that ends by a signal. */
+static uint64_t running;
+
+static void
+on_signal(int number)
+{
+    (void)printf("replay: tests/sim/bank_swarm --seed %llu --count 1\n",
+                 (unsigned long long)running);
+    (void)signal(number, SIG_DFL);
+    (void)raise(number);
+}
+
+int
+main(int argc, char **argv)
+{
+    uint64_t seed = plain_option(argc, argv, "--seed", 1), i;
+    uint64_t count = plain_option(argc, argv, "--count", DEFAULT_SEEDS);
+    bool is_noisy = plain_option(argc, argv, "--noisy", 0) != 0;
+    struct bank_totals totals = {0};
+    struct plain tally = {0};
+
+    (void)setvbuf(stdout, NULL, _IOLBF, 0);
+    (void)signal(SIGABRT, on_signal);
+    (void)signal(SIGSEGV, on_signal);
+    for (i = 0; i < count && tally.failed < FAILURES_MAX; i++) {
+        running = seed + i;
+        run_seed(&tally, running, is_noisy, &totals);
+    }
+    printf("%llu jobs done, %llu refused or aborted, %llu of unknown outcome\n",
+           (unsigned long long)totals.done, (unsigned long long)totals.refused,
+           (unsigned long long)totals.unknown);
+    return plain_end(&tally);
+}

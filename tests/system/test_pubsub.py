@@ -141,8 +141,9 @@ def test_a_flood_reaches_a_healthy_subscriber_whole(start_ring):
     ring = start_ring(5, "--client-output-buffer-limit", "pubsub 0 0 0")
     message = b"*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$65536\r\n%s\r\n" % payload
     command = message.replace(b"message", b"PUBLISH")
-    with socket.create_connection((ring[3].host, ring[3].port), TIMEOUT) as sink, \
-            socket.create_connection((ring[0].host, ring[0].port)) as source:
+    sink = socket.create_connection((ring[3].host, ring[3].port), TIMEOUT)
+    source = socket.create_connection((ring[0].host, ring[0].port))
+    with sink, source:
         sink.sendall(b"SUBSCRIBE c\r\n")
         assert b"subscribe" in sink.recv(100)
         sender = threading.Thread(

@@ -26,7 +26,8 @@ def transfer(client, kind, source, target, amount):
         pipe.mset({source: before[0] - amount, target: before[1] + amount})
 
     if kind == 0:
-        client.pipeline().decrby(source, amount).incrby(target, amount).execute()
+        pipe = client.pipeline()
+        pipe.decrby(source, amount).incrby(target, amount).execute()
     elif kind == 1:
         client.transaction(check_and_set, source, target)
     else:

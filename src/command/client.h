@@ -31,6 +31,7 @@ enum client_flag {
     CLIENT_CONFIRMING =
         1 << 22, /* WAITING until other nodes know of a change */
     CLIENT_HAS_OUTBOX = 1 << 23, /* its command has added to the outbox */
+    CLIENT_LFU = 1 << 27, /* of a proxy: its client's node has an LFU policy */
     /* The next command waits until all that are under way have ended. */
     CLIENT_BARRIER = 1 << 28,
     CLIENT_ANY_KEYS = 1 << 29, /* those under way may use undeclared keys */

@@ -5,6 +5,7 @@
 #include "base/number.h"
 #include "command/command.h"
 #include "command/notify.h"
+#include "config/settings.h"
 #include "store/replicate.h"
 
 struct object *
@@ -43,6 +44,18 @@ cmd_has_connection(struct cmd_call *call)
     if (!(call->client->flags & CLIENT_PROXY)) return true;
     reply_error(call->reply, "ERR Command not allowed inside a transaction");
     return false;
+}
+
+bool
+cmd_sees_lfu(const struct cmd_env *env, const struct client *client)
+{
+    int64_t policy;
+
+    if ((client->flags & CLIENT_PROXY) &&
+        !atomic_load(&env->shared->lacks_collections))
+        return (client->flags & CLIENT_LFU) != 0;
+    policy = settings_int(env->shared->settings, SETTING_MAXMEMORY_POLICY);
+    return policy == POLICY_ALLKEYS_LFU || policy == POLICY_VOLATILE_LFU;
 }
 
 bool

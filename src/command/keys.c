@@ -362,19 +362,6 @@ read_inspected(struct cmd_call *call)
     return object;
 }
 
-static int64_t
-policy(const struct cmd_call *call)
-{
-    return settings_int(call->env->shared->settings, SETTING_MAXMEMORY_POLICY);
-}
-
-static bool
-is_lfu(const struct cmd_call *call)
-{
-    return policy(call) == POLICY_ALLKEYS_LFU ||
-           policy(call) == POLICY_VOLATILE_LFU;
-}
-
 static void
 run_object_encoding(struct cmd_call *call)
 {
@@ -388,7 +375,7 @@ static void
 run_object_freq(struct cmd_call *call)
 {
     if (read_inspected(call) == NULL) return;
-    if (!is_lfu(call)) {
+    if (!cmd_sees_lfu(call->env, call->client)) {
         reply_error(call->reply,
                     "ERR An LFU maxmemory policy is not selected, access "
                     "frequency not tracked. Please note that when switching "
@@ -403,7 +390,7 @@ static void
 run_object_idletime(struct cmd_call *call)
 {
     if (read_inspected(call) == NULL) return;
-    if (is_lfu(call)) {
+    if (cmd_sees_lfu(call->env, call->client)) {
         reply_error(call->reply,
                     "ERR An LFU maxmemory policy is selected, idle time not "
                     "tracked. Please note that when switching between "

@@ -34,6 +34,9 @@ flags_of(const struct coord *coord, const struct op *op)
     uint8_t flags = op->flags & CLIENT_NO_TOUCH ? REQUEST_NO_TOUCH : 0;
 
     if (replica_map(coord->replica) == NULL) flags |= REQUEST_LOADING;
+    if ((op->flags & CLIENT_LFU) &&
+        !atomic_load(&coord->env->shared->lacks_collections))
+        flags |= REQUEST_LFU;
     if (op->own.mode == MODE_SLOPPY) flags |= REQUEST_SLOPPY;
     if (op->own.mode == MODE_STRICT) flags |= REQUEST_STRICT;
     return flags;

@@ -23,6 +23,7 @@ enum request_flag {
     REQUEST_SLOPPY = 2, /* the connection's mode */
     REQUEST_STRICT = 4,
     REQUEST_LOADING = 8, /* the asker is loading and takes no copy */
+    REQUEST_LFU = 16,    /* CLIENT_LFU; from feature level 3 */
 };
 
 struct request_head {

@@ -155,6 +155,7 @@ new_op(struct coord *coord, const struct cmd_call *call)
     op->retry_ms = INT64_MAX;
     op->spec = call->spec;
     op->flags = call->client->flags & CLIENT_NO_TOUCH;
+    if (cmd_sees_lfu(coord->env, call->client)) op->flags |= CLIENT_LFU;
     op->own = call->client->quorum;
     op->proto = call->client->proto;
     op->db = (uint8_t)call->client->db;
@@ -272,7 +273,7 @@ op_take_over(struct op *op, const struct client *client)
 {
     op->proto = client->proto;
     op->own = client->quorum;
-    op->flags = client->flags & CLIENT_NO_TOUCH;
+    op->flags = (op->flags & CLIENT_LFU) | (client->flags & CLIENT_NO_TOUCH);
     if (client->flags & CLIENT_REPLY_OFF) op->is_silent = true;
 }
 

@@ -152,7 +152,7 @@ struct op {
 
     /* The command, and the state of its connection. */
     const struct cmd_spec *spec;
-    uint32_t flags;    /* CLIENT_NO_TOUCH */
+    uint32_t flags;    /* CLIENT_NO_TOUCH, CLIENT_LFU */
     struct quorum own; /* the connection's overrides */
     uint8_t proto, db;
     bool is_write;

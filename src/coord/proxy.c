@@ -158,7 +158,9 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
     if (head.flags & REQUEST_SLOPPY) own.mode = MODE_SLOPPY;
     if (head.flags & REQUEST_STRICT) own.mode = MODE_STRICT;
     set_proxy(coord, head.proto, head.db,
-              head.flags & REQUEST_NO_TOUCH ? CLIENT_NO_TOUCH : 0, own);
+              (head.flags & REQUEST_NO_TOUCH ? CLIENT_NO_TOUCH : 0) |
+                  (head.flags & REQUEST_LFU ? CLIENT_LFU : 0),
+              own);
     if (!make_call(coord, count, &call) || !is_for_peers(call.spec))
         return malformed(link);
     call.wire = wire;

@@ -599,3 +599,22 @@ CASE(ring_quorum, a_write_and_a_read_take_one_round_trip_between_nodes)
     }
     sim_free(sim);
 }
+
+/* maxmemory-policy is set per node, and the key may be on another one. */
+CASE(ring_quorum, object_freq_follows_the_policy_of_the_node_that_is_asked)
+{
+    struct sim *sim = ring_of(&SLOPPY, 5, 1);
+    char line[64];
+
+    set_keys(sim, 0, 20, "value");
+    SAYS(sim, 0, "CONFIG SET maxmemory-policy allkeys-lfu", "+OK\r\n");
+    for (uint32_t i = 0; i < 20; i++) {
+        (void)snprintf(line, sizeof(line), "OBJECT FREQ key:%u", i);
+        cr_assert(sim_call(sim, 0, line)[0] == ':');
+        REFUSES(sim, 1 + i % 4, line, "-ERR An LFU");
+        (void)snprintf(line, sizeof(line), "OBJECT IDLETIME key:%u", i);
+        REFUSES(sim, 0, line, "-ERR An LFU");
+        cr_assert(sim_call(sim, 1 + i % 4, line)[0] == ':');
+    }
+    sim_free(sim);
+}

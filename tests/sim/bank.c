@@ -231,7 +231,7 @@ static void
 say_script(struct teller *teller, bool declares)
 {
     const struct transfer *transfer = new_transfer(teller);
-    uint32_t loops = pick(teller->bank, 50) == 0 ? 1500000 : 0;
+    uint32_t loops = pick(teller->bank, 50) == 0 ? 700000 : 0;
 
     if (declares) {
         say(teller,

@@ -5,9 +5,9 @@
  * A branch is the part of a transaction at one primary. Its requests are
  * internal commands with two arguments:
  *
- *     KULA.STAGE     head commands   lease the keys' slots; run the commands on
- *                                    the staged keys, and keep the result
- * staged KULA.COMMIT    head commands   check the keys, and run the commands
+ *     KULA.STAGE     head commands   lease the keys' slots, and run the
+ *                                    commands on the staged keys
+ *     KULA.COMMIT    head commands   check the keys, and run the commands
  *     KULA.CONFIRM   head ""         check the keys, as a quorum read
  *
  *     head      u8 enum branch_flag | u64 transaction | i64 Unix ms for the
@@ -17,14 +17,13 @@
  *     commands  each: u8 wants answer | u8 database | u8 protocol |
  *               varint count, bytes argument... | bytes imports
  *     imports   each: u8 database | bytes name | bytes excerpt
- * (store/excerpt.h)
  *
  * The reply is a RESP error, or '#' and u8 enum branch_result. After BRANCH_OK:
  *
  *     KULA.STAGE only, for each key    u64 version before staging, u64 size
  *     each command that wants it       u8 1 if it lacks keys | block reply, or
- *                                      those keys' names as bytes | block
- * outbox each key with BRANCH_KEY_EXPORT  block excerpt
+ *                                      those keys' names | block outbox
+ *     each key with BRANCH_KEY_EXPORT  block excerpt (store/excerpt.h)
  *
  * A block is a u32 size and the data. Other fields are those of bus/wire.h.
  */

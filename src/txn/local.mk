@@ -7,3 +7,5 @@ src_libkula_a_SOURCES += \
 	src/txn/saved_keys.h \
 	src/txn/txn.c \
 	src/txn/txn.h
+
+EXTRA_DIST += src/txn/README

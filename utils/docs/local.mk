@@ -13,5 +13,6 @@ dist_doc_DATA += \
 	utils/docs/pubsub.md \
 	utils/docs/redis-compatibility.md \
 	utils/docs/scripting.md \
+	utils/docs/transactions.md \
 	redis-compat/DIFFERENCES \
 	redis-compat/commands.tsv

@@ -88,7 +88,16 @@ bool coord_needs_link(const struct coord *coord, const struct link *link);
 void coord_flush_hints(struct coord *coord, bool is_on);
 bool coord_has_hints_to_flush(const struct coord *coord);
 
+enum { COORD_BUCKETS = 20, COORD_FIRST_BUCKET_US = 32 };
+
+/* How long clients' commands waited for other nodes. Bucket i counts times up
+ * to COORD_FIRST_BUCKET_US << i, and the last one all longer times. */
+struct coord_latency {
+    _Atomic uint64_t total_us, counts[COORD_BUCKETS];
+};
+
 struct coord_stats {
+    struct coord_latency latency[2]; /* reads, writes */
     _Atomic uint64_t ops_local, ops_remote, ops_served;
     _Atomic uint64_t noquorum, uncertain, retries;
     _Atomic uint64_t fetches, read_repairs, copies_sent, copies_taken;

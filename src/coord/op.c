@@ -153,6 +153,7 @@ new_op(struct coord *coord, const struct cmd_call *call)
     op->step = STEP_RETRY;
     coord->waiting_count++; /* it names no slot yet */
     op->retry_ms = INT64_MAX;
+    op->began_us = coord->env->wall_us;
     op->spec = call->spec;
     op->flags = call->client->flags & CLIENT_NO_TOUCH;
     if (cmd_sees_lfu(coord->env, call->client)) op->flags |= CLIENT_LFU;
@@ -467,9 +468,24 @@ wake_behind(struct coord *coord, const struct op *ended)
     }
 }
 
+static void
+count_latency(struct coord *coord, const struct op *op)
+{
+    struct coord_latency *latency = &coord->stats.latency[op->is_write];
+    uint64_t us = max_u64(coord->env->wall_us, op->began_us) - op->began_us;
+    uint32_t bucket = 0;
+
+    while (bucket + 1 < COORD_BUCKETS && us > (uint64_t)COORD_FIRST_BUCKET_US
+                                                  << bucket)
+        bucket++;
+    metric_add(&latency->total_us, us);
+    stat_add(&latency->counts[bucket]);
+}
+
 void
 op_end(struct coord *coord, struct op *op)
 {
+    if (op->asker.client != NULL) count_latency(coord, op);
     op_set_step(coord, op, STEP_DONE);
     op->retry_ms = INT64_MAX;
     op->asked_count = 0;

@@ -150,6 +150,8 @@ struct op {
     uint32_t waits_in; /* its slot in slot_waits.c, or WAITS_ANYWHERE */
     int64_t retry_ms;  /* the step's timer; INT64_MAX: not set */
 
+    uint64_t began_us; /* wall time */
+
     /* The command, and the state of its connection. */
     const struct cmd_spec *spec;
     uint32_t flags;    /* CLIENT_NO_TOUCH, CLIENT_LFU */

@@ -55,6 +55,8 @@ src_libkula_a_SOURCES += \
 	src/node/scaler.h \
 	src/node/settle.c \
 	src/node/stop.c \
+	src/node/timing.c \
+	src/node/timing.h \
 	src/node/topology_command.c \
 	src/node/topology_host.c \
 	src/node/topology_host.h \

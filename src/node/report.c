@@ -13,6 +13,7 @@
 #include "command/info.h"
 #include "coord/coord.h"
 #include "node/inside.h"
+#include "node/timing.h"
 #include "repair/held.h"
 #include "repair/keeper.h"
 #include "replica/dirty.h"
@@ -900,6 +901,7 @@ put_info(struct report *report)
     info_gossip(report);
     info_replica(report);
     info_coord(report);
+    timing_info(inside_worker(report->call), &report->call->env->scratch);
 }
 
 void

@@ -85,7 +85,8 @@ warn_about_file(const char *path, struct bytes secret)
                              : text_file_confusable(normal);
     struct stat status;
 
-    if (stat(path, &status) == 0 && (status.st_mode & 077) != 0) {
+    /* systemd and Kubernetes give a service its secrets with mode 0440. */
+    if (stat(path, &status) == 0 && (status.st_mode & 037) != 0) {
         log_line(LOG_LEVEL_WARNING,
                  "ring-secret-file '%s' can be read by others (mode %03o): "
                  "chmod 600 it",

@@ -58,19 +58,52 @@ read_file(const char *path, struct buf *text)
 
 static settings_include include_files;
 
+/* Return a copy of `name` that starts at `directory`, which may be NULL. */
+static char *
+locate(const char *directory, struct bytes name, bool is_pattern)
+{
+    struct buf path = {0};
+
+    if (directory != NULL && name.size > 0 && name.data[0] != '/') {
+        for (; *directory != '\0'; directory++) {
+            if (is_pattern && strchr("*?[\\", *directory) != NULL)
+                buf_must_add(&path, "\\", 1);
+            buf_must_add(&path, directory, 1);
+        }
+        buf_must_add(&path, "/", 1);
+    }
+    buf_must_add(&path, name.data, name.size);
+    buf_must_add(&path, "", 1);
+    return path.data;
+}
+
+static bool
+can_read_twice(const char *path)
+{
+    struct stat status;
+
+    return strcmp(path, "-") != 0 &&
+           (stat(path, &status) != 0 || S_ISREG(status.st_mode));
+}
+
 static uint32_t
 load(struct settings *settings, const char *path, uint32_t depth,
-     struct buf *problems)
+     char *directory, struct buf *problems)
 {
     bool is_stdin = depth == 0 && strcmp(path, "-") == 0;
     const char *name = is_stdin ? "stdin" : path;
     struct buf text = {0};
     uint32_t count = 1;
-    int err = is_stdin ? read_all(STDIN_FILENO, &text) : read_file(path, &text);
+    int err;
 
+    if (directory != NULL && !can_read_twice(path)) {
+        buf_must_printf(problems, "%s: not a regular file\n", name);
+        return 1;
+    }
+    err = is_stdin ? read_all(STDIN_FILENO, &text) : read_file(path, &text);
     if (err == ERR_OK) {
         count = settings_load(settings, name, buf_bytes(&text), depth,
-                              include_files, NULL, problems);
+                              include_files, directory, problems);
     } else {
         buf_must_printf(problems, "%s: can't be read: %s\n", name,
                         strerror(errno));
@@ -84,18 +117,20 @@ static uint32_t
 include_files(void *context, struct bytes pattern, struct settings *settings,
               struct buf *problems, uint32_t depth)
 {
-    char *path = mem_must_text(pattern.data, pattern.size);
-    bool is_pattern = strpbrk(path, "*?[") != NULL;
+    char *name = mem_must_text(pattern.data, pattern.size);
+    bool is_pattern = strpbrk(name, "*?[") != NULL;
+    char *path = locate(context, pattern, is_pattern);
     uint32_t count = 0;
     glob_t found;
     size_t i;
 
-    (void)context;
+    mem_free(name);
     if (!is_pattern) {
-        count = load(settings, path, depth, problems);
+        count = load(settings, path, depth, context, problems);
     } else if (glob(path, 0, NULL, &found) == 0) {
         for (i = 0; i < found.gl_pathc; i++) {
-            count += load(settings, found.gl_pathv[i], depth, problems);
+            count +=
+                load(settings, found.gl_pathv[i], depth, context, problems);
         }
         globfree(&found);
     }
@@ -103,23 +138,16 @@ include_files(void *context, struct bytes pattern, struct settings *settings,
     return count;
 }
 
-uint32_t
-config_file_load(struct settings *settings, const char *path,
-                 struct buf *problems)
-{
-    return load(settings, path, 0, problems);
-}
-
-uint32_t
-config_file_load_arguments(struct settings *settings, const char *const *args,
-                           uint32_t count, struct buf *problems)
+static uint32_t
+load_arguments(struct settings *settings, const char *const *args,
+               uint32_t count, char *directory, struct buf *problems)
 {
     struct buf lines = {0};
     uint32_t found = 1;
 
     if (settings_from_arguments(args, count, &lines) == ERR_OK) {
         found = settings_load(settings, "command line", buf_bytes(&lines), 0,
-                              include_files, NULL, problems);
+                              include_files, directory, problems);
     } else {
         buf_must_printf(problems,
                         "command line: '%s': a directive begins with --\n",
@@ -127,6 +155,27 @@ config_file_load_arguments(struct settings *settings, const char *const *args,
     }
     buf_deinit(&lines);
     return found;
+}
+
+uint32_t
+config_file_load_all(struct settings *settings, const struct options *options,
+                     char *directory, struct buf *problems)
+{
+    uint32_t count = 0, i;
+
+    for (i = 0; i < options->file_count; i++) {
+        const char *name = options->files[i];
+        char *path = locate(strcmp(name, "-") != 0 ? directory : NULL,
+                            bytes_str(name), false);
+
+        count += load(settings, path, 0, directory, problems);
+        mem_free(path);
+    }
+    if (options->directive_count > 0) {
+        count += load_arguments(settings, options->directives,
+                                options->directive_count, directory, problems);
+    }
+    return count;
 }
 
 static const char *

@@ -8,19 +8,19 @@
 #define SERVER_CONFIG_FILE_H
 
 #include "config/settings.h"
+#include "server/options.h"
 
 enum { CONFIG_FILE_BYTES_MAX = 16 * 1024 * 1024 };
 
 /*
- * Loads a file, or stdin for "-", with all it includes. Returns how many
- * problems there are; each is a line in `problems`.
+ * Load the files of the command line, with all they include, and then its
+ * directives. Return the number of problems; each is a line in `problems`.
+ * `directory` is NULL at startup. For a reload it is where the process started,
+ * and only regular files are read, because a pipe could block.
  */
-uint32_t config_file_load(struct settings *settings, const char *path,
-                          struct buf *problems);
-/* The command line's "--port 7000 ...", after the file. */
-uint32_t config_file_load_arguments(struct settings *settings,
-                                    const char *const *args, uint32_t count,
-                                    struct buf *problems);
+uint32_t config_file_load_all(struct settings *settings,
+                              const struct options *options, char *directory,
+                              struct buf *problems);
 /*
  * CONFIG REWRITE: replaces the file as a whole, or leaves it as it is. The
  * file's mode stays; a symbolic link stays and its target is replaced.

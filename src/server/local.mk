@@ -17,6 +17,8 @@ src_libkulaos_a_SOURCES += \
 	src/server/prepare.h \
 	src/server/rdb_load.c \
 	src/server/rdb_load.h \
+	src/server/reload.c \
+	src/server/reload.h \
 	src/server/ring_setup.c \
 	src/server/ring_setup.h \
 	src/server/secret.c \

@@ -28,6 +28,7 @@
 #include "server/log_setup.h"
 #include "server/preflight.h"
 #include "server/prepare.h"
+#include "server/reload.h"
 #include "server/ring_setup.h"
 
 #include <errno.h>
@@ -48,6 +49,7 @@ struct server {
     struct chore *saver; /* of what its node wants to be kept */
     struct log_setup log;
     struct hook hook;
+    struct reload reload;
     char config_file[PATH_MAX]; /* absolute; "": none that can be rewritten */
     char executable[PATH_MAX];
     struct lock rewrite_lock;
@@ -64,15 +66,8 @@ uint32_t
 server_configure(struct settings *settings, const struct options *options,
                  struct buf *problems)
 {
-    uint32_t count = 0, i;
+    uint32_t count = config_file_load_all(settings, options, NULL, problems);
 
-    for (i = 0; i < options->file_count; i++) {
-        count += config_file_load(settings, options->files[i], problems);
-    }
-    if (options->directive_count > 0) {
-        count += config_file_load_arguments(settings, options->directives,
-                                            options->directive_count, problems);
-    }
     /* After a rejected line, further checks would judge the wrong values. */
     return count > 0 ? count : preflight_config(settings, problems);
 }
@@ -130,6 +125,7 @@ on_config_rewrite(void *self)
     lock_take(&server->rewrite_lock);
     error = config_file_rewrite(server->settings, server->config_file);
     lock_drop(&server->rewrite_lock);
+    if (error == NULL) reload_note_rewrite(&server->reload);
     return error;
 }
 
@@ -337,8 +333,8 @@ on_signal(void *self, int number)
             log_line(LOG_LEVEL_NOTICE, "log file reopened");
         }
     } else {
-        log_line(LOG_LEVEL_NOTICE, "received SIGHUP: ignored; use CONFIG SET "
-                                   "or restart to change the configuration");
+        log_line(LOG_LEVEL_NOTICE, "received SIGHUP: reloading");
+        reload_apply(&server->reload, node_worker(server->node, 0));
     }
 }
 
@@ -697,6 +693,23 @@ start_and_serve(struct server *server)
     return err;
 }
 
+static int
+enter_and_serve(struct server *server)
+{
+    struct settings *settings = server->settings;
+
+    if (prepare_directory(settings) != ERR_OK) return SERVER_BAD_CONFIG;
+    if (prepare_log(settings) != ERR_OK) return SERVER_BAD_CONFIG;
+    if (settings_int(settings, SETTING_DAEMONIZE) &&
+        settings_int(settings, SETTING_SUPERVISED) == SUPERVISED_NO) {
+        server->daemon_fd = process_daemonize();
+        if (server->daemon_fd < 0) return SERVER_FAILED;
+    } else if (!strcmp(supervised_by(settings), "upstart")) {
+        process_upstart_stop();
+    }
+    return start_and_serve(server) == ERR_OK ? SERVER_OK : SERVER_FAILED;
+}
+
 int
 server_run(struct settings *settings, const struct options *options)
 {
@@ -704,20 +717,14 @@ server_run(struct settings *settings, const struct options *options)
                             .ring.dir_fd = -1,
                             .daemon_fd = -1,
                             .signal_fd = -1};
-    int64_t supervised = settings_int(settings, SETTING_SUPERVISED);
+    int code;
 
     remember_paths(&server, options);
     prepare_defaults(settings);
     server.worker_count = (uint32_t)min_u64(
         (uint64_t)settings_int(settings, SETTING_IO_THREADS), LOOP_WORKERS_MAX);
-    if (prepare_directory(settings) != ERR_OK) return SERVER_BAD_CONFIG;
-    if (prepare_log(settings) != ERR_OK) return SERVER_BAD_CONFIG;
-    if (settings_int(settings, SETTING_DAEMONIZE) &&
-        supervised == SUPERVISED_NO) {
-        server.daemon_fd = process_daemonize();
-        if (server.daemon_fd < 0) return SERVER_FAILED;
-    } else if (!strcmp(supervised_by(settings), "upstart")) {
-        process_upstart_stop();
-    }
-    return start_and_serve(&server) == ERR_OK ? SERVER_OK : SERVER_FAILED;
+    reload_init(&server.reload, options, settings);
+    code = enter_and_serve(&server);
+    reload_deinit(&server.reload);
+    return code;
 }

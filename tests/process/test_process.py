@@ -366,7 +366,7 @@ def test_log_reopen():
           "USR1 opens the log anew")
     server.process.send_signal(signal.SIGHUP)
     check(wait_until(lambda: "SIGHUP" in open(log).read()),
-          "HUP is logged, and that is all")
+          "HUP is logged")
     check(server.client()("PING") == "+PONG", "it still serves")
     check(server.stop() == 0, "exit code 0")
     check("has stopped" not in open(old).read(), "nothing in the old file")

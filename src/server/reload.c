@@ -1,0 +1,178 @@
+#include "server/reload.h"
+
+#include "base/log_line.h"
+#include "base/memory.h"
+#include "node/own_call.h"
+#include "server/config_file.h"
+#include "server/prepare.h"
+
+#include <limits.h>
+#include <unistd.h>
+
+/* CONFIG SET for the directives that differ. */
+struct changes {
+    struct bytes args[2 + 2 * SETTING_COUNT];
+    uint32_t arg_count;
+    struct buf values[SETTING_COUNT];
+};
+
+static bool
+needs_restart(enum setting id)
+{
+    return settings_is_immutable(id) || settings_is_protected(id);
+}
+
+static void
+remember(struct reload *reload, const struct settings *settings, bool is_start)
+{
+    enum setting id;
+
+    for (id = 0; id < SETTING_COUNT; id++) {
+        if (!is_start && needs_restart(id)) continue;
+        reload->values[id].used = 0;
+        settings_show(settings, id, &reload->values[id]);
+    }
+}
+
+void
+reload_init(struct reload *reload, const struct options *options,
+            const struct settings *settings)
+{
+    char directory[PATH_MAX];
+
+    if (getcwd(directory, sizeof(directory)) == NULL) directory[0] = '\0';
+    reload->options = options;
+    reload->directory = mem_must_text(directory, strlen(directory));
+    remember(reload, settings, true);
+}
+
+void
+reload_deinit(struct reload *reload)
+{
+    enum setting id;
+
+    for (id = 0; id < SETTING_COUNT; id++)
+        buf_deinit(&reload->values[id]);
+    mem_free(reload->directory);
+}
+
+/* Return NULL if there are problems. */
+static struct settings *
+read_again(const struct reload *reload, struct buf *problems)
+{
+    struct settings *settings = settings_new();
+
+    if (config_file_load_all(settings, reload->options, reload->directory,
+                             problems) > 0) {
+        settings_free(settings);
+        return NULL;
+    }
+    prepare_defaults(settings);
+    return settings;
+}
+
+void
+reload_note_rewrite(struct reload *reload)
+{
+    struct buf problems = {0};
+    struct settings *settings;
+
+    lock_take(&reload->lock);
+    settings = read_again(reload, &problems);
+    if (settings != NULL) remember(reload, settings, false);
+    lock_drop(&reload->lock);
+    settings_free(settings);
+    buf_deinit(&problems);
+}
+
+static void
+find_changes(const struct reload *reload, const struct settings *settings,
+             struct changes *changes)
+{
+    enum setting id;
+
+    changes->args[changes->arg_count++] = BYTES_LIT("config");
+    changes->args[changes->arg_count++] = BYTES_LIT("set");
+    for (id = 0; id < SETTING_COUNT; id++) {
+        struct buf *value = &changes->values[id];
+
+        buf_must_reserve(value, 1);
+        settings_show(settings, id, value);
+        if (bytes_equal(buf_bytes(value), buf_bytes(&reload->values[id])))
+            continue;
+        if (needs_restart(id)) {
+            log_line(LOG_LEVEL_WARNING, "reload: changing %s needs a restart",
+                     settings_name(id));
+            continue;
+        }
+        changes->args[changes->arg_count++] = bytes_str(settings_name(id));
+        changes->args[changes->arg_count++] = buf_bytes(value);
+    }
+}
+
+static bool
+apply_changes(struct worker *worker, const struct changes *changes,
+              struct buf *problems)
+{
+    struct reply reply;
+    bool is_ok;
+    uint32_t i;
+
+    if (changes->arg_count == 2) return true;
+    reply_init(&reply);
+    is_ok =
+        own_call_run(worker, NULL, changes->args, changes->arg_count, &reply);
+    if (!is_ok && reply.out.used > 3)
+        buf_must_add(problems, reply.out.data + 1, reply.out.used - 3);
+    for (i = 2; is_ok && i < changes->arg_count; i += 2)
+        log_line(LOG_LEVEL_NOTICE, "reload: changed %s", changes->args[i].data);
+    reply_deinit(&reply);
+    return is_ok;
+}
+
+static bool
+apply_settings(struct reload *reload, const struct settings *settings,
+               struct worker *worker, struct buf *problems)
+{
+    struct changes *changes = mem_must_zero(sizeof(*changes));
+    enum setting id;
+    bool is_ok;
+
+    find_changes(reload, settings, changes);
+    is_ok = apply_changes(worker, changes, problems);
+    if (is_ok) remember(reload, settings, false);
+    for (id = 0; id < SETTING_COUNT; id++)
+        buf_deinit(&changes->values[id]);
+    mem_free(changes);
+    return is_ok;
+}
+
+static void
+log_problems(struct buf *problems)
+{
+    const char *line;
+    char *rest;
+
+    buf_must_add(problems, "", 1);
+    rest = problems->data;
+    while ((line = strtok_r(rest, "\n", &rest)) != NULL)
+        log_line(LOG_LEVEL_WARNING, "reload: %s", line);
+    log_line(LOG_LEVEL_WARNING, "reload failed; no setting was changed");
+}
+
+void
+reload_apply(struct reload *reload, struct worker *worker)
+{
+    struct buf problems = {0};
+    struct settings *settings;
+
+    lock_take(&reload->lock);
+    settings = read_again(reload, &problems);
+    if (settings != NULL && apply_settings(reload, settings, worker, &problems))
+        log_line(LOG_LEVEL_NOTICE, "configuration reloaded");
+    else
+        log_problems(&problems);
+    lock_drop(&reload->lock);
+    settings_free(settings);
+    buf_deinit(&problems);
+}

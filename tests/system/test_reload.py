@@ -1,0 +1,100 @@
+"""SIGHUP applies the changes in the configuration files."""
+
+import os
+import signal
+
+import pytest
+
+from harness import SERVER, wait_for
+
+pytestmark = pytest.mark.sanitize
+
+
+def use_file(node, directory, text):
+    """Make the node read kula.conf, by a name relative to `directory`."""
+    directory.mkdir(exist_ok=True)
+    (directory / "kula.conf").write_text(text)
+    node.server = directory / "server"
+    node.server.write_text(
+        f'#!/bin/sh\ncd "{directory}" && exec "{SERVER}" kula.conf "$@"\n')
+    node.server.chmod(0o755)
+    return directory / "kula.conf"
+
+
+def reload(node):
+    """Send SIGHUP and return what the node logs."""
+    before = len(node.log())
+    node.process.send_signal(signal.SIGHUP)
+    wait_for(lambda: any(text in node.log()[before:] for text in (
+        "configuration reloaded", "reload failed")), "the reload")
+    return node.log()[before:]
+
+
+def setting(node, name):
+    return node.client().config_get(name)[name]
+
+
+def test_only_edited_directives_change(make_node, tmp_path):
+    node = make_node("--hz", 20)
+    path = use_file(node, tmp_path / "a [b]",
+                    "timeout 100\nmaxmemory 100mb\ninclude *.more\n")
+    node.start().call("CONFIG", "SET", "slowlog-max-len", 7)
+    path.write_text("maxmemory 200mb\nhz 30\nrack other\ninclude *.more\n")
+    path.with_name("x.more").write_text("maxmemory-policy allkeys-lru\n")
+    log = reload(node)
+    assert "changed maxmemory\n" in log
+    assert "changing rack needs a restart" in log
+    assert {name: setting(node, name) for name in (
+        "maxmemory", "maxmemory-policy", "timeout", "slowlog-max-len", "hz")
+    } == {"maxmemory": str(200 << 20), "maxmemory-policy": "allkeys-lru",
+          "timeout": "0", "slowlog-max-len": "7", "hz": "20"}
+    node.stop()
+
+
+def test_bad_file_changes_nothing(make_node, tmp_path):
+    node = make_node()
+    path = use_file(node, tmp_path, "timeout 100\n")
+    node.start()
+    os.mkfifo(tmp_path / "pipe")
+    for line, cause in (("maxmemroy 1", "kula.conf:2"),
+                        ("include pipe", "not a regular file")):
+        path.write_text(f"timeout 200\n{line}\n")
+        log = reload(node)
+        assert cause in log and "no setting was changed" in log
+        assert setting(node, "timeout") == "100"
+    path.write_text("timeout 200\n")
+    reload(node)
+    assert setting(node, "timeout") == "200"
+
+
+def test_edit_can_undo_a_rewrite(make_node, tmp_path):
+    node = make_node()
+    path = use_file(node, tmp_path, "timeout 100\n")
+    node.start().call("CONFIG", "SET", "timeout", 200)
+    node.call("CONFIG", "REWRITE")
+    assert "changed" not in reload(node)
+    path.write_text(path.read_text().replace("timeout 200", "timeout 100"))
+    reload(node)
+    assert setting(node, "timeout") == "100"
+
+
+@pytest.mark.full
+def test_shared_setting_reaches_the_ring(make_ring, tmp_path):
+    ring = make_ring(2)
+    path = use_file(ring[0], tmp_path, "")
+    ring.start()
+    ring[1].call("CONFIG", "SET", "read-quorum", 1)
+    wait_for(lambda: setting(ring[0], "read-quorum") == "1")
+    path.write_text("quorum-mode strict\n")
+    reload(ring[0])
+    wait_for(lambda: setting(ring[1], "quorum-mode") == "strict")
+    assert setting(ring[0], "read-quorum") == "1"
+
+
+@pytest.mark.parametrize("mode, warns", [(0o440, False), (0o444, True)])
+def test_credential_mode(start_node, tmp_path, mode, warns):
+    secret = tmp_path / "ring.secret"
+    secret.write_text("0123456789abcdef\n")
+    secret.chmod(mode)
+    node = start_node("--ring-secret-file", secret)
+    assert ("can be read by others" in node.log()) == warns

@@ -23,6 +23,7 @@ enum peer_topic {
     TOPIC_SCRIPT_KILL = 6,
     TOPIC_PIN_CHECK = 20, /* node/pinned.h */
     TOPIC_PIN_SET = 21,
+    TOPIC_REPORTS = 40, /* node/observe.h */
 };
 
 /* The bytes are copied. */

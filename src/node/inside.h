@@ -29,6 +29,7 @@ enum message_kind {
     MESSAGE_ROUSE,   /* take a turn: something of the ring has changed */
     MESSAGE_SYNCED,  /* log_synced() has risen */
     MESSAGE_CONFIG,  /* a setting of the log was changed within EXEC */
+    MESSAGE_OBSERVE, /* a request of the admin port: observe.h */
     MESSAGE_MAIL,    /* letters: mail.h */
 };
 
@@ -52,6 +53,8 @@ struct message {
     struct clients_job clients; /* MESSAGE_CLIENTS */
     struct buf line;            /* MESSAGE_MONITOR, MESSAGE_MAIL */
     enum setting setting;       /* MESSAGE_CONFIG */
+
+    struct observation *observation; /* MESSAGE_OBSERVE; borrowed */
 };
 
 struct bus;

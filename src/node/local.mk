@@ -35,6 +35,8 @@ src_libkula_a_SOURCES += \
 	src/node/monitor.c \
 	src/node/node.c \
 	src/node/node.h \
+	src/node/observe.c \
+	src/node/observe.h \
 	src/node/own_call.c \
 	src/node/own_call.h \
 	src/node/pairs.c \

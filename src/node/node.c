@@ -19,6 +19,7 @@
 #include "coord/coord.h"
 #include "node/control.h"
 #include "node/lone.h"
+#include "node/observe.h"
 #include "node/report.h"
 #include "pubsub/hub.h"
 #include "pubsub/waiters.h"
@@ -302,6 +303,7 @@ worker_deliver(struct worker *worker, struct message *message)
     case MESSAGE_MAIL:
         blocked_read_mail(worker, buf_bytes(&message->line));
         break;
+    case MESSAGE_OBSERVE: observe_start(worker, message->observation); break;
     case MESSAGE_RESUME: resume(worker); break;
     case MESSAGE_CONFIG:
         worker->node->effects.config_changed(worker->node->effects.self,

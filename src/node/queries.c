@@ -5,6 +5,7 @@
 #include "node/catalog_sync.h"
 #include "node/feature.h"
 #include "node/inside.h"
+#include "node/observe.h"
 #include "script/sharing.h"
 
 /* Beyond these, a query is sent where it can be, but nobody waits for it. */
@@ -23,8 +24,9 @@ struct query {
     struct buf letter, context;
     struct peer *peers; /* that have not answered */
     uint32_t peer_count;
-    struct session *session; /* that waits for the reply, or NULL */
-    bool *is_done;           /* of a suspended command, or NULL */
+    struct session *session;    /* that waits for the reply, or NULL */
+    bool *is_done;              /* of a suspended command, or NULL */
+    struct gathering gathering; /* all NULL unless from queries_gather */
 };
 
 struct head {
@@ -94,6 +96,8 @@ answer(struct worker *worker, enum peer_topic topic, struct bytes question,
         catalog_sync_answer(worker, topic, question, out);
     } else if (is_of_pinning(topic)) {
         pinned_answer(worker, topic, question, out);
+    } else if (topic == TOPIC_REPORTS) {
+        observe_answer(worker, question, out);
     } else {
         sharing_answer(worker->env, topic, question, out);
     }
@@ -105,6 +109,7 @@ take(struct worker *worker, const struct head *head, struct bytes body)
     struct buf records = {0};
 
     if (is_of_pinning(head->topic)) return pinned_take(body);
+    if (head->topic == TOPIC_REPORTS) return 0;
     if (!is_of_catalog(head->topic))
         return sharing_take(worker->env, head->topic, body);
     if (catalog_sync_take(worker, head->topic, body, &records))
@@ -274,6 +279,8 @@ close_query(struct worker *worker, struct query *query)
     worker->queries.bytes -= query->letter.used + query->context.used;
     if (query->is_done != NULL) *query->is_done = true;
     if (query->session != NULL) reply_to_session(worker, query);
+    if (query->gathering.end != NULL)
+        query->gathering.end(query->gathering.self);
     free_query(query);
 }
 
@@ -372,6 +379,23 @@ queries_tell_peers(struct cmd_call *call, enum peer_topic topic,
 }
 
 void
+queries_gather(struct worker *worker, enum peer_topic topic,
+               struct bytes question, int64_t timeout_ms,
+               const struct gathering *gathering)
+{
+    const struct peer_query request = {.topic = topic, .question = question};
+    struct query *query = send_query(worker, &request, next_id(worker));
+
+    if (keep_open(worker, query)) {
+        query->gathering = *gathering;
+        query->deadline_ms = worker->env->now_ms + timeout_ms;
+    } else {
+        free_query(query);
+        gathering->end(gathering->self);
+    }
+}
+
+void
 queries_tick(struct worker *worker)
 {
     struct buf question = {0};
@@ -400,7 +424,7 @@ on_question(struct worker *worker, const struct head *head, struct bytes body)
 
 static void
 count_answer(struct worker *worker, struct query *query, uint16_t node,
-             uint64_t number)
+             struct bytes body, uint64_t number)
 {
     uint32_t i = 0;
 
@@ -409,6 +433,8 @@ count_answer(struct worker *worker, struct query *query, uint16_t node,
     if (i == query->peer_count) return;
     query->peers[i] = query->peers[--query->peer_count];
     query->sum += number;
+    if (query->gathering.take != NULL)
+        query->gathering.take(query->gathering.self, node, body);
     if (query->peer_count == 0 || (query->request.ends_at_first && number > 0))
         close_query(worker, query);
 }
@@ -422,7 +448,7 @@ on_answer(struct worker *worker, const struct head *head, struct bytes body)
     while (link != open && query_at(link)->id != head->id)
         link = link->next;
     if (link != open)
-        count_answer(worker, query_at(link), head->from.node, number);
+        count_answer(worker, query_at(link), head->from.node, body, number);
 }
 
 void

@@ -34,6 +34,19 @@ bool queries_await_peers(struct cmd_call *call, const struct peer_query *query);
 void queries_tell_peers(struct cmd_call *call, enum peer_topic topic,
                         struct bytes question);
 
+/* Receives the answers of queries_gather. */
+struct gathering {
+    void (*take)(void *self, uint16_t node, struct bytes answer);
+    void (*end)(void *self);
+    void *self;
+};
+
+/* Query the other nodes for no client. `end` is called exactly once, possibly
+ * before this returns. */
+void queries_gather(struct worker *worker, enum peer_topic topic,
+                    struct bytes question, int64_t timeout_ms,
+                    const struct gathering *gathering);
+
 void queries_on_letter(struct worker *worker, const struct letter *letter);
 /* The session is closing. */
 void queries_forget(struct worker *worker, const struct session *session);

@@ -96,6 +96,7 @@ include src/coord/local.mk
 include src/session/local.mk
 include src/node/local.mk
 include src/os/local.mk
+include src/admin/local.mk
 include src/server/local.mk
 include src/ctl/local.mk
 include tests/unit/base/local.mk

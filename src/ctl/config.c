@@ -16,21 +16,14 @@ static const char *const secrets[] = {
 
 /* These normally differ, so diff shows them only on request. */
 static const char *const individual[] = {
-    "announce-address",
-    "bind*",
-    "bus-*",
-    "datacenter",
-    "dir",
-    "io-threads",
-    "logfile",
-    "node-name",
-    "pidfile",
-    "port",
-    "rack",
-    "ring-role",
-    "ring-secret-file",
-    "ring-seeds",
-    "ring-weight",
+    "admin-*",    "announce-address",
+    "bind*",      "bus-*",
+    "datacenter", "dir",
+    "io-threads", "logfile",
+    "node-name",  "pidfile",
+    "port",       "rack",
+    "ring-role",  "ring-secret-file",
+    "ring-seeds", "ring-weight",
     "unixsocket",
 };
 

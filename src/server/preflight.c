@@ -218,6 +218,16 @@ check_bus(struct preflight *check)
     }
 }
 
+static void
+check_admin(struct preflight *check)
+{
+    if (is_empty(check, SETTING_ADMIN_BIND))
+        report(check, SETTING_ADMIN_BIND, "give at least one address");
+    if (settings_int(check->settings, SETTING_ADMIN_PORT) ==
+        settings_int(check->settings, SETTING_PORT))
+        report(check, SETTING_ADMIN_PORT, "must differ from port");
+}
+
 /* ---- rename-command ---- */
 
 static bool
@@ -271,6 +281,7 @@ preflight_config(const struct settings *settings, struct buf *problems)
         report(&check, SETTING_BIND,
                "give at least one address, or set port 0");
     if (has_bus(settings)) check_bus(&check);
+    if (settings_int(settings, SETTING_ADMIN_PORT) != 0) check_admin(&check);
     if (renames_of(settings) != NULL)
         check_renames(&check, renames_of(settings));
     return finish(&check);
@@ -286,6 +297,8 @@ preflight_listeners(const struct settings *settings, struct buf *problems)
     if (settings_int(settings, SETTING_PORT) != 0)
         check_addresses(&check, SETTING_BIND);
     if (has_bus(settings)) check_addresses(&check, SETTING_BUS_BIND);
+    if (settings_int(settings, SETTING_ADMIN_PORT) != 0)
+        check_addresses(&check, SETTING_ADMIN_BIND);
     if (fstatat(check.dir_fd, path, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
         !S_ISSOCK(status.st_mode))
         report(&check, SETTING_UNIXSOCKET, "File exists and is not a socket");

@@ -1,5 +1,6 @@
 #include "server/prepare.h"
 
+#include "admin/http.h"
 #include "base/err.h"
 #include "base/log_line.h"
 #include "base/memory.h"
@@ -94,6 +95,7 @@ reserved_files(const struct settings *settings)
     uint64_t workers = (uint64_t)settings_int(settings, SETTING_IO_THREADS);
 
     return RESERVED_FILES + workers * WORKER_FILES +
+           (settings_int(settings, SETTING_ADMIN_PORT) != 0 ? HTTP_FILES : 0) +
            (has_tier ? LOG_READS_FILES_MOST : 0);
 }
 

@@ -10,6 +10,7 @@
  */
 #include "server/server.h"
 
+#include "admin/http.h"
 #include "base/err.h"
 #include "base/lock.h"
 #include "base/log_line.h"
@@ -49,6 +50,7 @@ struct server {
     struct chore *saver; /* of what its node wants to be kept */
     struct log_setup log;
     struct hook hook;
+    struct http *http;
     struct reload reload;
     char config_file[PATH_MAX]; /* absolute; "": none that can be rewritten */
     char executable[PATH_MAX];
@@ -625,6 +627,7 @@ serve(struct server *server)
         log_line(LOG_LEVEL_WARNING, "cannot start the workers: %s",
                  strerror(errno));
     }
+    http_stop(server->http);
     log_setup_end(&server->log);
     chore_free(server->saver); /* it may be writing the ceiling */
     server->saver = NULL;
@@ -679,14 +682,17 @@ start_and_serve(struct server *server)
     if (err == ERR_OK) err = make_saver(server);
     if (err == ERR_OK) {
         make_node(server);
-        err = begin_log(server);
+        err = http_start(&server->http, server->node, server->loops);
+        if (err == ERR_OK) err = begin_log(server);
         if (err == ERR_OK) err = serve(server);
     }
     log_line(LOG_LEVEL_WARNING,
              err == ERR_OK ? "Kula has stopped" : "Kula could not start");
     hook_deinit(&server->hook);
     chore_free(server->saver);
+    http_stop(server->http);
     let_go(server->node);
+    http_free(server->http);
     loops_free(server->loops);
     log_setup_deinit(&server->log);
     ring_setup_deinit(&server->ring);

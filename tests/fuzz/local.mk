@@ -1,3 +1,19 @@
+check_PROGRAMS += tests/fuzz/replay_admin
+tests_fuzz_replay_admin_SOURCES = \
+	tests/fuzz/fuzz_admin.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_admin_CPPFLAGS = $(TEST_CPPFLAGS) $(HTTP_CFLAGS)
+tests_fuzz_replay_admin_LDADD = $(PLAIN_LDADD) $(HTTP_LIBS)
+EXTRA_DIST += tests/fuzz/corpus/admin
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_admin
+tests_fuzz_fuzz_admin_SOURCES = tests/fuzz/fuzz_admin.c
+tests_fuzz_fuzz_admin_CPPFLAGS = $(TEST_CPPFLAGS) $(HTTP_CFLAGS)
+tests_fuzz_fuzz_admin_LDADD = $(PLAIN_LDADD) $(HTTP_LIBS)
+tests_fuzz_fuzz_admin_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
 check_PROGRAMS += tests/fuzz/replay_config
 tests_fuzz_replay_config_SOURCES = \
 	tests/fuzz/fuzz_config.c \

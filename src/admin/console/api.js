@@ -1,0 +1,125 @@
+/** Requests to the node that served the page, and the shapes of its answers. */
+
+/**
+ * @typedef {object} Member A row of KULA.NODES.
+ * @property {number} number
+ * @property {string} name
+ * @property {string} host
+ * @property {number} port
+ * @property {string} datacenter
+ * @property {string} rack
+ * @property {string} health
+ * @property {string} phase
+ * @property {boolean} reachable
+ * @property {boolean} self
+ * @property {number} owns
+ * @property {number} keys
+ * @property {number} hints
+ * @property {number} unsettled
+ * @property {string} version
+ *
+ * @typedef {object} Status KULA.STATUS
+ * @property {string} name
+ * @property {boolean} enabled
+ * @property {boolean} loading
+ * @property {number} slots
+ * @property {number} replicas
+ * @property {number} read_quorum
+ * @property {number} write_quorum
+ * @property {string} quorum_mode
+ * @property {string} map_hash
+ * @property {number} copies_wanted
+ * @property {number} copies_least
+ * @property {string} refuses_writes
+ * @property {Member[]} nodes
+ *
+ * @typedef {object} Job KULA.JOBS
+ * @property {string} kind
+ * @property {number} slots_done
+ * @property {number} slots_left
+ * @property {number} bytes
+ * @property {number} bytes_left
+ * @property {number} bytes_per_s
+ *
+ * @typedef {Record<string, number>} Fields
+ *
+ * @typedef {object} Info The sections of INFO that the console uses.
+ * @property {{run_id: string, server_time_usec: number}} server
+ * @property {Fields} clients
+ * @property {Fields} memory
+ * @property {Fields} stats
+ * @property {Record<string, {count: number}>} errorstats
+ * @property {Record<string, Fields>} ring Only the histograms are used.
+ *
+ * @typedef {object} NodeReport
+ * @property {number} number
+ * @property {Info} info
+ * @property {Job} [jobs]
+ * @property {Record<string, {histogram_usec: Fields}>} latency
+ *
+ * @typedef {{time_ms: number, source: string, action: string, text: string}}
+ *     RingEvent
+ *
+ * @typedef {object} Overview
+ * @property {Status} status
+ * @property {NodeReport[]} nodes Those that answered.
+ * @property {RingEvent[]} [events]
+ * @property {{mode: string, state: string}} [scale]
+ * @property {{description: string, nodes: {number: number, role: string}[]}}
+ *     [topology]
+ *
+ * @typedef {[number, number, number[], number]} Range
+ *     First slot, last slot, owners, future owner.
+ * @typedef {{map_hash: string, slots: number, ranges: Range[]}} RingMap
+ *
+ * @typedef {object} SlowEntry
+ * @property {number} id
+ * @property {number} time_s
+ * @property {number} duration_us
+ * @property {string[]} command
+ * @property {string} client
+ * @property {string} client_name
+ *
+ * @typedef {{nodes: {number: number, slowlog: SlowEntry[]}[]}} SlowLogs
+ *
+ * @typedef {object} KeyReport
+ * @property {{slot: number, owners: number[], primary: number}} placement
+ * @property {{number: number, copy?: {kind: string, stamp: string}}[]} nodes
+ */
+
+const TIMEOUT_MS = 7000;
+
+export class ApiError extends Error {
+    /**
+     * @param {string} message
+     * @param {number} status The HTTP status, or 0 without a response.
+     */
+    constructor(message, status) {
+        super(message);
+        this.status = status;
+    }
+}
+
+/**
+ * @param {string} path Below api/v1/.
+ * @returns {Promise<any>} Rejects with an ApiError.
+ */
+export async function get(path) {
+    // fetch rejects a base URL that contains a password.
+    const url = new URL(`api/v1/${path}`, location.origin + location.pathname);
+    const abort = new AbortController();
+    const timer = setTimeout(() => abort.abort(), TIMEOUT_MS);
+    let response, body;
+
+    try {
+        response = await fetch(url.href, {signal: abort.signal});
+        body = await response.json();
+    } catch (error) {
+        const status = response && !response.ok ? response.status : 0;
+        throw new ApiError(status ? `HTTP ${status}` : "no answer", status);
+    } finally {
+        clearTimeout(timer);
+    }
+    if (!body.ok) throw new ApiError(body.error, response.status);
+    return body;
+}

@@ -1,0 +1,93 @@
+/** Build elements. A string always becomes a text node, never markup. */
+
+/** @typedef {Node | string} Child */
+
+const COLOURS = 8; // as in console.css
+
+/** @param {string} id */
+export function byId(id) {
+    return /** @type {HTMLElement} */ (document.getElementById(id));
+}
+
+/**
+ * @param {string} tag
+ * @param {string} className
+ * @param {...Child} children
+ */
+export function html(tag, className, ...children) {
+    const element = document.createElement(tag);
+
+    if (className) element.className = className;
+    element.append(...children);
+    return element;
+}
+
+/**
+ * @param {string} tag
+ * @param {Record<string, string | number>} attributes
+ * @param {...Child} children
+ */
+export function svg(tag, attributes, ...children) {
+    const element = document.createElementNS("http://www.w3.org/2000/svg", tag);
+
+    for (const [name, value] of Object.entries(attributes)) {
+        element.setAttribute(name, String(value));
+    }
+    element.append(...children);
+    return element;
+}
+
+/**
+ * Replace the children, unless they are equal, so that a selection survives.
+ *
+ * @param {Element} parent
+ * @param {...Child} children
+ */
+export function fill(parent, ...children) {
+    const wanted = /** @type {Element} */ (parent.cloneNode());
+
+    wanted.append(...children);
+    if (!wanted.isEqualNode(parent)) {
+        parent.replaceChildren(...wanted.childNodes);
+    }
+}
+
+/**
+ * @template {HTMLElement | SVGElement} T
+ * @param {T} element
+ * @param {number} number Of a node or series, from 1.
+ */
+export function coloured(element, number) {
+    const index = Math.max(number - 1, 0) % COLOURS;
+
+    element.style.setProperty("--colour", `var(--colour-${index})`);
+    return element;
+}
+
+/** @param {...Child} children */
+export function empty(...children) {
+    return html("p", "empty", ...children);
+}
+
+/**
+ * @param {string} tone
+ * @param {string} text
+ */
+export function badge(tone, text) {
+    return html("span", `badge ${tone}`, text);
+}
+
+/**
+ * @template Row
+ * @param {[string, string, (row: Row) => Child | Child[]][]} columns
+ *     Heading, class name, cell.
+ * @param {Row[]} rows
+ */
+export function table(columns, rows) {
+    const head = columns.map(([title, name]) => html("th", name, title));
+    const body = rows.map(row => html("tr", "", ...columns.map(
+        ([, name, cell]) => html("td", name, ...[cell(row)].flat()))));
+
+    return html("table", "", html("thead", "", html("tr", "", ...head)),
+        html("tbody", "", ...body));
+}

@@ -1,0 +1,224 @@
+/** Derive node states, rates and problems from successive overviews. */
+
+import {plural} from "./format.js";
+
+/**
+ * @typedef {import("./api.js").Overview} Overview
+ * @typedef {import("./api.js").NodeReport} NodeReport
+ * @typedef {import("./api.js").Fields} Fields
+ *
+ * @typedef {object} Activity Of one node between two overviews, per second.
+ * @property {number} commands
+ * @property {number} errors
+ * @property {number} hits
+ * @property {number} misses
+ * @property {string[]} refusals Error prefixes that indicate a fault.
+ * @property {Map<number, number>} latency Counts by upper bound, in us.
+ *
+ * @typedef {import("./api.js").Member & {
+ *     state: string, tone: string, report?: NodeReport, activity?: Activity
+ * }} RingNode
+ */
+
+const FAULTS = ["OOM", "MISCONF", "NOQUORUM", "UNCERTAIN"];
+
+/**
+ * In a ring, most of a command's time is spent waiting for other nodes.
+ *
+ * @param {Overview} overview
+ */
+export function measuresQuorums({status}) {
+    return status.nodes.filter(node => node.health !== "removed").length > 1;
+}
+
+/**
+ * @param {NodeReport} report
+ * @param {boolean} ofQuorums
+ * @returns {Fields[]} Cumulative counts by upper bound.
+ */
+function histograms(report, ofQuorums) {
+    const {ring} = report.info;
+
+    return ofQuorums
+        ? [ring.coordinator_latency_read, ring.coordinator_latency_write]
+        : Object.values(report.latency).map(row => row.histogram_usec);
+}
+
+/**
+ * @param {Map<number, number>} buckets
+ * @param {Fields[]} cumulative
+ * @param {number} factor
+ */
+function addBuckets(buckets, cumulative, factor) {
+    for (const histogram of cumulative) {
+        let below = 0;
+
+        for (const [name, total] of Object.entries(histogram)) {
+            const bound = Number(name.replace("le_", ""));
+
+            if (Number.isNaN(bound)) continue;
+            buckets.set(
+                bound, (buckets.get(bound) || 0) + factor * (total - below));
+            below = total;
+        }
+    }
+}
+
+/**
+ * @param {NodeReport} now
+ * @param {NodeReport} before
+ * @param {boolean} ofQuorums
+ * @returns {Activity | undefined} Nothing after a restart or a reset.
+ */
+function activityOf(now, before, ofQuorums) {
+    const [a, b] = [now.info, before.info];
+    const seconds =
+        (a.server.server_time_usec - b.server.server_time_usec) / 1e6;
+    /** @param {string} name */
+    const rate = name => (a.stats[name] - b.stats[name]) / seconds;
+    /** @type {(info: typeof a, prefix: string) => number} */
+    const errors = (info, prefix) =>
+        (info.errorstats[`errorstat_${prefix}`] || {count: 0}).count;
+    const commands = rate("total_commands_processed");
+    const latency = new Map();
+
+    if (a.server.run_id !== b.server.run_id || seconds <= 0 || commands < 0) {
+        return undefined;
+    }
+    addBuckets(latency, histograms(now, ofQuorums), 1);
+    addBuckets(latency, histograms(before, ofQuorums), -1);
+    return {
+        commands,
+        errors: rate("total_error_replies"),
+        hits: rate("keyspace_hits"),
+        misses: rate("keyspace_misses"),
+        refusals: FAULTS.filter(name => errors(a, name) > errors(b, name)),
+        latency,
+    };
+}
+
+/**
+ * @param {import("./api.js").Member} member
+ * @param {Overview} overview
+ */
+function stateOf(member, {topology}) {
+    const row = topology && topology.nodes.find(
+        ({number}) => number === member.number);
+
+    if (member.health !== "up") return member.health;
+    if (!member.reachable) return "unreachable";
+    if (member.phase !== "fresh" && row && row.role !== "member") {
+        return row.role;
+    }
+    return member.phase === "normal" ? "up" : member.phase;
+}
+
+/** @param {string} state */
+function toneOf(state) {
+    if (["down", "suspect", "unreachable"].includes(state)) return "bad";
+    return ["up", "spare"].includes(state) ? "good" : "warn";
+}
+
+/**
+ * @param {Overview} overview
+ * @param {RingNode[]} previous The last result.
+ * @returns {RingNode[]}
+ */
+export function nodesOf(overview, previous) {
+    const ofQuorums = measuresQuorums(overview);
+    const members = overview.status.nodes.filter(
+        member => member.health !== "removed");
+
+    return members.sort((a, b) => a.number - b.number).map(member => {
+        /** @param {{number: number}} other */
+        const isSame = other => other.number === member.number;
+        const report = overview.nodes.find(isSame);
+        const before = (previous.find(isSame) || {}).report;
+        const state = stateOf(member, overview);
+
+        return {
+            ...member, state, tone: toneOf(state), report,
+            activity: report && before && activityOf(report, before, ofQuorums),
+        };
+    });
+}
+
+/**
+ * @param {RingNode[]} nodes
+ * @param {"commands" | "errors" | "hits" | "misses"} name
+ * @returns {number} NaN if no node has a rate yet.
+ */
+export function totalRate(nodes, name) {
+    const rates = nodes.flatMap(({activity}) => activity ? activity[name] : []);
+
+    return rates.length > 0 ? rates.reduce((a, b) => a + b) : NaN;
+}
+
+/**
+ * @param {RingNode[]} nodes
+ * @param {string} name A field of INFO memory.
+ */
+export function totalMemory(nodes, name) {
+    return nodes.reduce(
+        (sum, {report}) => sum + (report ? report.info.memory[name] : 0), 0);
+}
+
+/**
+ * Interpolate within a bucket, whose lower bound is half its upper one.
+ *
+ * @param {RingNode[]} nodes
+ * @param {number} fraction
+ * @returns {number} Microseconds; NaN without requests.
+ */
+export function latencyQuantile(nodes, fraction) {
+    const merged = new Map();
+
+    for (const {activity} of nodes) {
+        for (const [bound, amount] of activity ? activity.latency : []) {
+            if (amount <= 0) continue;
+            merged.set(bound, (merged.get(bound) || 0) + amount);
+        }
+    }
+    let rank = fraction * [...merged.values()].reduce((a, b) => a + b, 0);
+
+    for (const [bound, amount] of [...merged].sort((a, b) => a[0] - b[0])) {
+        if (rank <= amount) return bound * (1 + rank / amount) / 2;
+        rank -= amount;
+    }
+    return NaN;
+}
+
+/** @param {RingNode} node */
+function nodeProblem({number, state, tone, activity}) {
+    if (tone !== "good") {
+        return `Node ${number} is ${state.replace(/^prob/, "on prob")}.`;
+    }
+    return activity && activity.refusals.length > 0
+        ? `Node ${number} answers ${activity.refusals.join(" and ")}.` : "";
+}
+
+/**
+ * @param {Overview} overview
+ * @param {RingNode[]} nodes
+ * @returns {string[]} The most important first.
+ */
+export function problemsOf({status}, nodes) {
+    const {copies_least: least, copies_wanted: wanted} = status;
+    const live = nodes.filter(node => node.tone !== "bad");
+    const hints = live.reduce((sum, node) => sum + node.hints, 0);
+    const unsettled = live.reduce((sum, node) => sum + node.unsettled, 0);
+
+    if (status.loading) {
+        return ["This node is loading its data or has not found its ring."];
+    }
+    return [
+        ...nodes.filter(node => node.tone === "bad").map(nodeProblem),
+        status.refuses_writes &&
+            `This node refuses writes: ${status.refuses_writes}.`,
+        least < wanted
+            ? `Some slots have ${least} of ${wanted} copies in reach.` : "",
+        ...live.map(nodeProblem),
+        unsettled > 0 ? `${plural(unsettled, "slot")} to sync.` : "",
+        hints > 0 ? `${plural(hints, "hinted write")} to deliver.` : "",
+    ].filter(Boolean);
+}

@@ -1,0 +1,13 @@
+/*
+ * prometheus.h - write metric_table in Prometheus's text format.
+ */
+#ifndef ADMIN_PROMETHEUS_H
+#define ADMIN_PROMETHEUS_H
+
+#include "admin/document.h"
+#include "base/buf.h"
+
+/* `reports` comes from document_reports(), and is modified. */
+void prometheus_write(json_t *reports, struct buf *out);
+
+#endif

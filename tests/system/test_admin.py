@@ -1,0 +1,283 @@
+"""The admin port: metrics, health checks, JSON, access rules and limits."""
+
+import concurrent.futures
+import contextlib
+import json
+import re
+import socket
+from urllib.parse import quote
+
+import pytest
+import redis
+
+from admin_port import AdminPort, basic, start_with_admin
+from harness import SERVER, TIMEOUT, TOP, pairs, run, wait_for
+
+pytestmark = pytest.mark.sanitize
+PASSWORD = "s3:cr\u00e9t"
+MAX_CONNECTIONS = 64
+
+
+@pytest.fixture
+def start_admin(make_node):
+    def start(*options, wait=True):
+        admin = AdminPort(make_node(*options))
+        admin.node.start(wait)
+        return admin
+    return start
+
+
+def connect(admin):
+    return socket.create_connection(("127.0.0.1", admin.port), TIMEOUT)
+
+
+def read_until_closed(connection):
+    data = b""
+    with contextlib.suppress(ConnectionError):
+        while chunk := connection.recv(65536):
+            data += chunk
+    return data
+
+
+def exchange(admin, request):
+    with connect(admin) as connection:
+        with contextlib.suppress(ConnectionError):
+            connection.sendall(request)
+        return read_until_closed(connection)
+
+
+def names_of(samples):
+    return {re.sub(r"(_bucket)?{.*", "", series) for series in samples}
+
+
+def test_metrics_equal_info_and_a_scrape_is_not_traffic(start_admin):
+    admin = start_admin("--ring-name", "a.b")
+    client = admin.node.client()
+    client.set("key", "value", ex=1000)
+    client.mget("key", "missing", "key")
+    with pytest.raises(redis.ResponseError):
+        client.lpop("key")
+    admin.metrics()
+    samples = admin.metrics()
+    info = client.info("everything")
+    for series, expected in {
+        "redis_up": 1,
+        "redis_keyspace_hits_total": 2,
+        "redis_keyspace_misses_total": 1,
+        "redis_commands_processed_total": info["total_commands_processed"],
+        "redis_memory_max_bytes": info["maxmemory"],
+        'redis_db_keys_expiring{db="db0"}': 1,
+        'redis_commands_total{cmd="mget"}': 1,
+        'redis_commands_latencies_usec_bucket{cmd="mget",le="+Inf"}': 1,
+        'redis_commands_latencies_usec_sum{cmd="mget"}':
+            info["cmdstat_mget"]["usec"],
+        'redis_errors_total{err="WRONGTYPE"}': 1,
+        'kula_node_state{peer="1",state="up",phase="normal"}': 1,
+        'kula_ring_info{ring="a.b",node="1",quorum_mode="sloppy"}': 1,
+        "kula_accepts_writes": 1,
+        "kula_ring_owned_ratio": 1,
+    }.items():
+        assert samples[series] == expected, series
+    assert "cmdstat_info" not in info
+    client.config_set("maxmemory", 1)
+    wait_for(lambda: admin.metrics()["kula_accepts_writes"] == 0)
+
+
+def test_ring_reports_follow_a_crash(make_ring):
+    ring = make_ring(4, "--appendonly", "yes", "--node-timeout-ms", 2000,
+                     "--slowlog-log-slower-than", 0)
+    admin = start_with_admin(ring)[0]
+    client = ring[0].client()
+    key = b"<b>\0\xff &"
+    client.set(key, "value")
+    found = admin.api(f"key?name={quote(key)}")
+    assert found["placement"]["owners"] == pairs(
+        client.execute_command("KULA.RING", "KEY", key))["owners"]
+    wait_for(lambda: sorted(found["placement"]["owners"]) == [
+        node["number"] for node in admin.api(f"key?name={quote(key)}")["nodes"]
+        if node["copy"]["kind"] == "string"], "the three copies")
+    assert ["SET", "<b>\0\\xff &", "value"] in [
+        entry["command"] for node in admin.api("slowlog")["nodes"]
+        for entry in node["slowlog"]]
+    assert admin.metrics()[
+        'kula_request_duration_seconds_count{op="write"}'] == 1
+    wait_for(lambda: sorted(
+        node["info"]["server"]["tcp_port"]
+        for node in admin.api("overview")["nodes"]) == sorted(
+            node.port for node in ring), "an answer from every node")
+
+    ring[3].kill()
+    wait_for(lambda: admin.metrics()['kula_ring_nodes{state="down"}'] == 1)
+    for i in range(100):
+        client.set(i, "value")
+    assert len(admin.api("jobs")["nodes"]) == 3
+    assert admin.metrics()["kula_copies_reachable"] == 2
+
+    # Every row of the table has a source, which a renamed field would break.
+    with pytest.raises(redis.ResponseError):
+        client.execute_command("NOSUCH")
+    table = set(re.findall(r'{"(\w+)",', (
+        TOP / "src/admin/metric_table.c").read_text()))
+    assert table - names_of(admin.metrics()) == set()
+    ring[0].stop()
+
+
+def test_every_listed_path_answers_without_a_ring(start_admin):
+    admin = start_admin("--port", 0, "--unixsocket", "socket", wait=False)
+    wait_for(lambda: admin.status("/readyz") == 200)
+    paths = admin.api("")["paths"]
+    assert len(paths) >= 10
+    for path in paths:
+        name = path.split("/")[-1]
+        body = admin.api(f"{name}?name=")
+        assert (body["schema"], body["ok"]) == (f"kula.{name}/1", True)
+    assert admin.metrics()["kula_ring_members"] == 1
+    admin.node.stop()
+
+
+def test_not_ready_until_the_ring_is_found(make_ring):
+    ring = make_ring(3)
+    admin = AdminPort(ring[0])
+    ring[0].start(wait=False)
+    wait_for(lambda: admin.status("/healthz") == 200)
+    response = admin.request("/readyz")
+    assert (response.status, response.body) == (503, "loading\n")
+    assert admin.metrics()["redis_loading_dump_file"] == 1
+    assert "copy" not in admin.api("key?name=a")["nodes"][0]
+    ring.start()
+    wait_for(lambda: admin.status("/readyz") == 200)
+    ring[1].kill()
+    ring[2].kill()
+    wait_for(lambda: admin.request("/readyz").body == "no quorum\n")
+    assert admin.status("/healthz") == 200
+
+
+def test_beyond_loopback_needs_the_password(start_admin):
+    admin = start_admin("--admin-bind", "*")
+    for path in ("/healthz", "/readyz"):
+        assert admin.status(path, {"Host": "kula.example"}) == 200
+    # AUTH accepts any password while none is set.
+    assert admin.status("/metrics", basic("default", "any")) == 403
+    admin.node.call("CONFIG", "SET", "requirepass", PASSWORD)
+    for path in ("/", "/main.js", "/metrics", "/api/v1/info", "/unknown"):
+        response = admin.request(path)
+        assert response.status == 401
+        assert response.getheader("WWW-Authenticate").startswith("Basic ")
+        for headers in (basic("default", ""), basic("default", PASSWORD + "x"),
+                        basic("other", PASSWORD), {"Authorization": "Basic ="},
+                        {"Authorization": "Bearer wrong"},
+                        {"Authorization": "Digest x"}):
+            assert admin.status(path, headers) == 401, (path, headers)
+    for headers in (basic("default", PASSWORD), basic("", PASSWORD),
+                    {"Authorization": f"bearer {PASSWORD}".encode()}):
+        for path in ("/", "/metrics", "/api/v1/slowlog"):
+            assert admin.status(path, {"Host": "kula.example", **headers}) == 200
+    assert admin.api("info", basic("", PASSWORD))[
+        "info"]["stats"]["acl_access_denied_auth"] == 20
+
+
+def test_loopback_hides_only_users_data(start_admin):
+    admin = start_admin("--requirepass", PASSWORD)
+    for path in ("/", "/metrics", "/api/v1/overview"):
+        assert admin.status(path) == 200
+    for path in ("/api/v1/slowlog", "/api/v1/key?name=a"):
+        response = admin.request(path)
+        assert response.status == 403
+        assert json.loads(response.body)["error"].startswith("NOAUTH")
+        assert admin.status(path, basic("default", PASSWORD)) == 200
+    assert admin.status("/metrics", basic("default", "wrong")) == 401
+    assert admin.status("/login") == 401
+    assert admin.status("/login", basic("default", PASSWORD)) == 303
+
+
+def test_foreign_host_is_refused_on_loopback(start_admin):
+    # Two names of one address share a listener.
+    admin = start_admin("--admin-bind", "127.0.0.1", "localhost")
+    for host in ("localhost", "LocalHost:1", "127.0.0.1:80", "[::1]:9121"):
+        assert admin.status("/metrics", {"Host": host}) == 200, host
+    for host in ("rebound.example", "localhost.example:80", "192.0.2.1", "[",
+                 "127.0.0.1.example", "x" * 1000):
+        for path in ("/", "/api/v1/slowlog"):
+            assert admin.status(path, {"Host": host}) == 403, host
+
+
+def test_console_is_embedded_whole(start_admin):
+    admin = start_admin()
+    for source in (TOP / "src/admin/console").iterdir():
+        response = admin.request(f"/{source.name}")
+        assert response.body == source.read_text()
+        assert "default-src 'none'" in response.getheader(
+            "Content-Security-Policy")
+    assert admin.request("/").body == admin.request("/index.html").body
+    assert f"http://{admin.address}/" in admin.node.log()
+
+
+def test_bad_requests(start_admin):
+    admin = start_admin()
+    for path, status in (("/../etc/passwd", 404), ("/api/v1/none", 404),
+                         ("/api/v1/key", 400), ("/api/v1/key?a=b", 400)):
+        assert admin.status(path) == status, path
+    for method in ("POST", "PUT", "DELETE"):
+        assert admin.request("/metrics", method=method).status == 405
+    head = exchange(admin, b"HEAD /metrics HTTP/1.0\r\n\r\n")
+    assert head.startswith(b"HTTP/1.0 200") and head.endswith(b"\r\n\r\n")
+    for request in (b"\0\xff\r\n\r\n", b"*1\r\n$4\r\nPING\r\n",
+                    b"GET /" + b"a" * 20000,
+                    b"GET / HTTP/1.1\r\n" + b"A: b\r\n" * 10000,
+                    b"GET / HTTP/1.1\r\nContent-Length: 99999\r\n\r\n"):
+        assert b" 200 " not in exchange(admin, request)
+    flood = exchange(admin, b"GET /metrics HTTP/1.1\r\n\r\n" * 100000)
+    assert flood.count(b" 200 ") < 100000
+    assert admin.status("/metrics") == 200
+    admin.node.stop()
+
+
+def test_idle_connections_cannot_lock_others_out(start_admin):
+    admin = start_admin()
+    with contextlib.ExitStack() as stack:
+        idle = [stack.enter_context(connect(admin))
+                for _ in range(3 * MAX_CONNECTIONS)]
+        assert admin.status("/metrics") == 200
+        for connection in idle:
+            connection.setblocking(False)
+
+        def is_open(connection):
+            try:
+                return connection.recv(1) != b""
+            except BlockingIOError:
+                return True
+        wait_for(lambda: sum(map(is_open, idle)) < MAX_CONNECTIONS)
+        admin.node.stop()
+
+
+def test_concurrent_and_abandoned_requests(start_admin):
+    admin = start_admin()
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        assert set(pool.map(admin.status, ["/metrics"] * 24)) == {200}
+    for _ in range(100):
+        with connect(admin) as connection:
+            connection.sendall(b"GET /api/v1/overview HTTP/1.1\r\n\r\n")
+    assert admin.status("/healthz") == 200
+    admin.node.stop()
+
+
+@pytest.mark.full
+def test_trickling_request_is_cut_off(start_admin):
+    with connect(start_admin()) as connection:
+        def is_cut_off():
+            try:
+                connection.sendall(b"a")
+            except ConnectionError:
+                return True
+        connection.sendall(b"GET /")
+        wait_for(is_cut_off)
+
+
+def test_port_problems_stop_the_start(start_admin, make_node):
+    admin = start_admin()
+    second = make_node("--admin-port", admin.port).start(wait=False)
+    assert second.process.wait(TIMEOUT) == 1
+    assert "(admin-port, admin-bind)" in second.log()
+    result = run(SERVER, "--port", admin.port, "--admin-port", admin.port,
+                 "--check-config")
+    assert result.returncode == 2 and "must differ" in result.stderr

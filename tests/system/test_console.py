@@ -1,0 +1,198 @@
+"""Drive the web console with Chromium.
+
+KULA_SCREENSHOTS=FOLDER saves the page in both colour schemes and two widths.
+"""
+
+import os
+import re
+import shutil
+import threading
+from pathlib import Path
+
+import pytest
+import redis
+
+from admin_port import AdminPort, start_with_admin
+from harness import wait_for
+
+pytestmark = pytest.mark.full
+HOSTILE = "<img src=x onerror=document.title='owned'></code><b>&amp;#?"
+
+
+class Page:
+    def __init__(self, driver):
+        self.driver = driver
+
+    def texts(self, selector):
+        return self.driver.execute_script(
+            "return [...document.querySelectorAll(arguments[0])]"
+            ".map(element => element.textContent)", selector)
+
+    def text(self, selector):
+        return " ".join(self.texts(selector))
+
+    def wait_text(self, selector, pattern):
+        wait_for(lambda: re.search(pattern, self.text(selector)),
+                 f"{pattern} in {selector}")
+
+    def look_up(self, key):
+        field = self.driver.find_element("id", "key")
+        field.clear()
+        field.send_keys(key + "\n")
+
+    def emulate(self, scheme, width, height):
+        self.driver.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": [
+            {"name": "prefers-color-scheme", "value": scheme}]})
+        self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", {
+            "width": width, "height": height, "deviceScaleFactor": 1,
+            "mobile": False})
+
+    def check_layouts(self, name):
+        """Nothing may scroll sideways, on a phone or on a desktop."""
+        for scheme in ("light", "dark"):
+            for width, height in ((375, 2700), (1280, 1250)):
+                self.emulate(scheme, width, height)
+                wait_for(lambda: self.driver.execute_script(
+                    "return [...document.querySelectorAll('html, .scroll')]"
+                    ".every(e => e.scrollWidth <= e.clientWidth)"), "the fit")
+                if folder := os.environ.get("KULA_SCREENSHOTS"):
+                    self.driver.execute_script("scrollTo(0, 0)")
+                    self.driver.save_screenshot(
+                        str(Path(folder, f"{name}-{scheme}-{width}.png")))
+
+
+@pytest.fixture
+def page(tmp_path):
+    webdriver = pytest.importorskip("selenium.webdriver")
+    if not shutil.which("chromium") or not shutil.which("chromedriver"):
+        pytest.skip("chromium and chromedriver are not installed")
+    options = webdriver.ChromeOptions()
+    options.binary_location = shutil.which("chromium")
+    for flag in ("headless", "disable-gpu", "disable-quic", "no-first-run",
+                 "disable-background-networking", "disable-component-update",
+                 "disable-sync", "no-proxy-server", "hide-scrollbars",
+                 "host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+                 f"user-data-dir={tmp_path}/browser",
+                 *["no-sandbox"] * (os.geteuid() == 0)):
+        options.add_argument(f"--{flag}")
+    options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
+    service = webdriver.chrome.service.Service(shutil.which("chromedriver"))
+    with webdriver.Chrome(options=options, service=service) as driver:
+        yield Page(driver)
+        # Exceptions and violations of the Content-Security-Policy.
+        assert [entry for entry in driver.get_log("browser")
+                if entry["source"] != "network"] == []
+
+
+@pytest.fixture
+def traffic():
+    """traffic(node) sends reads, of which a quarter miss, and writes."""
+    done = threading.Event()
+    threads = []
+
+    def send(client):
+        count = 0
+        while not done.wait(0.005):
+            count += 1
+            try:
+                client.set(f"user:{count}", "x" * 500)
+                for key in (count, count // 2 + 1, count // 3 + 1, -1):
+                    client.get(f"user:{key}")
+            except redis.RedisError:
+                pass
+
+    def start(node):
+        threads.append(threading.Thread(target=send, args=[node.client()]))
+        threads[-1].start()
+
+    yield start
+    done.set()
+    for thread in threads:
+        thread.join()
+
+
+def test_killed_node_is_marked_down(make_ring, traffic, page):
+    ring = make_ring(5, "--ring-name", "shop", "--maxmemory", "1gb")
+    admin = start_with_admin(ring)[0]
+    traffic(ring[1])
+    page.driver.get(f"http://{admin.address}/")
+    page.wait_text("#verdict", "Healthy")
+    assert page.texts("#nodes .badge") == ["up"] * 5
+    for chart, value in (("traffic", "^[1-9]"), ("latency", r"^\d.* [µm]s"),
+                         ("hits", r"^7\d"), ("memory", r"^\d.* MiB")):
+        page.wait_text(f"#{chart} strong", value)
+    number = next(node["number"]
+                  for node in admin.api("status")["status"]["nodes"]
+                  if node["port"] == ring[4].port)
+    key = next(key for key in map("cart:{}".format, range(100)) if number
+               in admin.api(f"key?name={key}")["placement"]["owners"])
+    ring[0].call("HSET", key, "items", 2)
+    page.look_up(key)
+    page.wait_text("#placement .badge", "^hash hash hash$")
+    page.check_layouts("healthy")
+
+    ring[4].kill()
+    page.wait_text(f'#ring [data-node="{number}"] .state', "^down$")
+    assert page.texts("#nodes .badge")[number - 1] == "down"
+    assert page.text("#verdict") == "Degraded"
+    assert f"Node {number} is down." in page.texts("#problems li")
+    page.wait_text("#placement .badge", "no answer")
+    page.check_layouts("down")
+
+    ring[0].kill()
+    page.wait_text("#verdict", "Node unreachable")
+    assert page.driver.find_element("id", "offline").is_displayed()
+    page.check_layouts("unreachable")
+    ring.start()
+    page.wait_text("#verdict", "Healthy")
+    assert not page.driver.find_element("id", "offline").is_displayed()
+
+
+def test_transfer_and_event_appear(make_ring, page):
+    ring = make_ring(4)
+    admin = start_with_admin(ring)[0]
+    client = ring[0].client()
+    client.mset({key: os.urandom(5000) for key in range(4000)})
+    client.config_set("transfer-rate", "100kb")
+    page.driver.get(f"http://{admin.address}/")
+    result = ring[0].ctl("leave", ring[3].id(), "--yes")
+    assert result.returncode == 0, result.stdout + result.stderr
+    page.wait_text("#transfers", r"is receiving slots.* of [\d,]+ slots")
+    page.wait_text("#nodes", "leaving")
+    page.wait_text("#events", "leave")
+    page.check_layouts("transfer")
+    client.config_set("transfer-rate", "1gb")
+    page.wait_text("#transfers", "No data is moving")
+
+
+def test_names_stay_text(make_node, page):
+    admin = AdminPort(make_node("--slowlog-log-slower-than", 0))
+    name = HOSTILE.replace(" ", "/")
+    client = admin.node.start().client(client_name=name)
+    client.set(HOSTILE, b"\xff\x1b" + b"x" * 200)
+    client.get("a\u202eb")
+    page.driver.get(f"http://{admin.address}/")
+    page.look_up(HOSTILE)
+    page.wait_text("#placement .badge", "^string$")
+    page.wait_text("#slowlog", "SET")
+    assert page.texts("#placement code") == [HOSTILE]
+    assert {HOSTILE, name, "a\\u202eb"} <= set(page.texts("#slowlog code"))
+    assert "\\xff\\x1bxx" in page.text("#slowlog")
+    assert page.texts("main img, main b") == []
+    assert "owned" not in page.driver.title
+    assert page.driver.execute_script(
+        "return performance.getEntriesByType('resource')"
+        ".filter(entry => !entry.name.startsWith(location.origin))") == []
+    page.check_layouts("hostile")
+
+
+@pytest.mark.parametrize("bind", ["127.0.0.1", "*"])
+def test_sign_in(make_node, page, bind):
+    admin = AdminPort(make_node("--requirepass", "secret", "--admin-bind", bind))
+    admin.node.start()
+    if bind != "*":
+        page.driver.get(f"http://{admin.address}/")
+        page.wait_text("#slowlog a", "Sign in")
+        assert page.text("#verdict") == "Healthy"
+    page.driver.get(f"http://default:secret@{admin.address}/login")
+    page.wait_text("#slowlog", "No slow commands")

@@ -4,10 +4,12 @@ dist_doc_DATA += \
 	utils/docs/autoscaling.md \
 	utils/docs/benchmarks.md \
 	utils/docs/consistency.md \
+	utils/docs/console.png \
 	utils/docs/deployment.md \
 	utils/docs/limits.md \
 	utils/docs/membership.md \
 	utils/docs/migration.md \
+	utils/docs/monitoring.md \
 	utils/docs/operations.md \
 	utils/docs/persistence.md \
 	utils/docs/pubsub.md \

@@ -1,0 +1,104 @@
+# Prometheus alert rules. They assume one scrape job per ring, with a name that
+# starts with "kula". alerts_test.yml has their tests.
+groups:
+  - name: kula
+    rules:
+      - alert: KulaScrapeFailing
+        expr: up{job=~"kula.*"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot be scraped."
+
+      - alert: KulaNodeDown
+        expr: count by (job, peer) (kula_node_state{state=~"suspect|down"})
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.peer }} is down. Restart or remove it."
+
+      - alert: KulaNodeUnavailable
+        expr: kula_available == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no quorum for any key."
+
+      - alert: KulaQuorumFailures
+        expr: >
+          sum by (job) (rate(kula_quorum_failures_total[2m])
+                        + rate(kula_uncertain_writes_total[2m])) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Clients keep getting NOQUORUM or UNCERTAIN.
+
+      - alert: KulaUnderReplicated
+        expr: max by (job) (kula_copies_wanted - kula_copies_reachable) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Some slots have fewer reachable copies than configured.
+
+      - alert: KulaNotInSync
+        expr: kula_slots_unsettled + kula_slots_dirty > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has slots that are not in sync."
+
+      - alert: KulaHintsNearLimit
+        expr: kula_hints_pending_bytes > 0.8 * (kula_hints_max_bytes > 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is near hints-max-bytes."
+
+      - alert: KulaRefusesWrites
+        expr: kula_accepts_writes == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is out of memory or disk space."
+
+      # Full memory is normal with eviction or a disk tier.
+      - alert: KulaMemoryNearLimit
+        expr: >
+          redis_memory_used_rss_bytes > 0.9 * (redis_memory_max_bytes > 0)
+          and kula_disk_max_bytes == 0
+          and on (job, instance) redis_instance_info{maxmemory_policy="noeviction"}
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is near maxmemory and does not evict."
+
+      - alert: KulaCommitLogFailing
+        expr: redis_aof_last_write_status == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its commit log."
+
+      - alert: KulaClientsNearLimit
+        expr: redis_connected_clients > 0.9 * redis_max_clients
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is near maxclients."
+
+      - alert: KulaSlowRequests
+        expr: >
+          histogram_quantile(0.99, sum by (job, le)
+            (rate(kula_request_duration_seconds_bucket[5m]))) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Over 1 % of requests between nodes take more than 100 ms.
+
+      # Half of the default clock-skew-max-ms.
+      - alert: KulaClockSkew
+        expr: max by (job) (kula_clock_skew_seconds) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The nodes' clocks differ by more than 250 ms.

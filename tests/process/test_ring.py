@@ -554,6 +554,10 @@ def test_start_script():
         with open(os.path.join(tree, name), "w") as file:
             file.write(text)
     os.chmod(tree + "/deps/install", 0o755)
+    with open(tree + "/utils/start", "r+") as file:
+        text = file.read().replace("8379", str(free_port(5)))
+        file.seek(0)
+        file.write(text)
     port = free_port(5)
     try:
         start_script(tree, port)

@@ -11,6 +11,7 @@ import re
 import shutil
 import signal
 import subprocess
+import urllib.request
 from pathlib import Path
 
 import pytest
@@ -60,7 +61,9 @@ def make_built_clone(root, port):
         shutil.copy(TOP / name, root / name)
     start = root / "utils/start"
     start.chmod(0o755)
-    start.write_text(start.read_text().replace("6379", str(port)))
+    start.write_text(re.sub(
+        "[68]379", lambda m: str(port if m[0] == "6379" else free_port(3)),
+        start.read_text()))
     for program in (SERVER, CTL):
         (root / "src" / program.name).symlink_to(program)
     (root / "deps/install").symlink_to(shutil.which("true"))
@@ -85,6 +88,10 @@ def test_readme_demo(root):
             ".*" if line == "..." else re.escape(line) + "\n"
             for line in map(str.strip, printed.splitlines()))
         assert re.fullmatch(expected, output, re.S), f"{command}\n{output}"
+        if command == "utils/start":
+            console = re.search(r"http://\S+", output)[0]
+            with urllib.request.urlopen(console) as page:
+                assert b"<title>Kula" in page.read()
 
 
 class Hosts:

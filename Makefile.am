@@ -10,6 +10,7 @@
 #   make check-threads   for a build with ThreadSanitizer
 #   make check-bugs   the simulator must find planted bugs
 #   make check-long   long versions: more seeds, longer streams
+#   make deb          the Debian package, in the build folder
 #   make lint         layers, symbols, cycles, format, static analysis, scripts
 #
 # What a fragment may add to:
@@ -125,6 +126,7 @@ include tests/sim/local.mk
 include tests/fuzz/local.mk
 include tests/process/local.mk
 include tests/system/local.mk
+include utils/local.mk
 include utils/bench/local.mk
 include utils/docs/local.mk
 include redis-compat/local.mk
@@ -237,36 +239,3 @@ dist-hook:
 	    cp -p "$(srcdir)/$$file" "$(distdir)/$$file" || exit 1; \
 	done <MANIFEST.new
 	@cp MANIFEST.new '$(distdir)/MANIFEST' && rm -f MANIFEST.new
-
-# ---- utils/kula-server.service, kula.conf, completion ----------------------
-
-confdir = $(sysconfdir)/kula
-completiondir = $(datadir)/bash-completion/completions
-systemdunitdir = $(systemdsystemunitdir)
-nodist_systemdunit_DATA = utils/kula-server.service
-CLEANFILES += utils/kula-server.service
-
-utils/kula-server.service: $(top_srcdir)/utils/kula-server.service.in Makefile
-	$(AM_V_GEN)$(MKDIR_P) utils && sed -e 's|%bindir%|$(bindir)|g' \
-	    -e 's|%confdir%|$(confdir)|g' \
-	    $(top_srcdir)/utils/kula-server.service.in >$@
-
-# The administrator's file is never overwritten.
-install-data-local:
-	$(MKDIR_P) '$(DESTDIR)$(confdir)' '$(DESTDIR)$(completiondir)'
-	test -e '$(DESTDIR)$(confdir)/kula.conf' || \
-	    $(INSTALL_DATA) $(top_srcdir)/utils/kula.conf \
-	        '$(DESTDIR)$(confdir)/kula.conf'
-	$(INSTALL_DATA) $(top_srcdir)/utils/kula-server.bash-completion \
-	    '$(DESTDIR)$(completiondir)/kula-server'
-	$(INSTALL_DATA) $(top_srcdir)/utils/kula-ctl.bash-completion \
-	    '$(DESTDIR)$(completiondir)/kula-ctl'
-
-# kula.conf goes only if it is still the one that was installed.
-uninstall-local:
-	if cmp -s $(top_srcdir)/utils/kula.conf \
-	    '$(DESTDIR)$(confdir)/kula.conf'; then \
-	    rm -f '$(DESTDIR)$(confdir)/kula.conf'; \
-	fi
-	rm -f '$(DESTDIR)$(completiondir)/kula-server' \
-	    '$(DESTDIR)$(completiondir)/kula-ctl'

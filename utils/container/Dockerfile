@@ -1,0 +1,27 @@
+# From the top of the source tree:
+#
+#   docker build -f utils/container/Dockerfile -t kula .
+#
+# Arguments of `docker run` go to kula-server. The data directory is /data.
+
+FROM debian:12-slim AS build
+COPY . /kula
+WORKDIR /kula
+RUN deps/install --yes --group build,deb \
+    && autoreconf -fi \
+    && ./configure \
+    && make -j"$(nproc)" deb
+
+FROM debian:12-slim
+COPY --from=build /kula/kula_*.deb /tmp/
+RUN useradd --uid 10001 --user-group --no-create-home kula \
+    && install -d -o kula -g kula /data \
+    && apt-get update \
+    && apt-get install -y --no-install-recommends /tmp/kula_*.deb \
+    && rm -rf /tmp/kula_*.deb /var/lib/apt/lists/*
+USER 10001:10001
+WORKDIR /data
+VOLUME /data
+# Clients, the admin port, other nodes.
+EXPOSE 6379 8379 16379
+ENTRYPOINT ["kula-server"]

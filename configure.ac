@@ -113,6 +113,7 @@ PKG_CHECK_MODULES([XXHASH], [libxxhash >= 0.8.0])
 PKG_CHECK_MODULES([LZ4], [liblz4 >= 1.9.0])
 PKG_CHECK_MODULES([LZF], [liblzf >= 3.6])
 PKG_CHECK_MODULES([CRYPTO], [libcrypto >= 3.0])
+PKG_CHECK_MODULES([SSL], [libssl >= 3.0])
 PKG_CHECK_MODULES([LUA],
   [lua5.1 >= 5.1.5 lua5.1-cjson >= 2.1.0 lua5.1-bitop >= 1.0.2])
 PKG_CHECK_MODULES([HTTP], [libevent_extra >= 2.1.12 libevent_core jansson >= 2.13])

@@ -229,6 +229,8 @@ frame_is_known(uint8_t type)
     case FRAME_FEATURES:
     case FRAME_CLOSING:
     case FRAME_CLOSED:
+    case FRAME_TLS_OFFER:
+    case FRAME_TLS_SWITCH:
     case FRAME_REQUEST:
     case FRAME_REPLY:
     case FRAME_COPY:

@@ -50,6 +50,8 @@ enum frame_type {
     FRAME_FEATURES = 11, /* node/feature.c: the highest supported level */
     FRAME_CLOSING = 12,  /* node/stop.c: the sender is about to stop */
     FRAME_CLOSED = 13,
+    FRAME_TLS_OFFER = 14, /* link.h: an open link changes to TLS */
+    FRAME_TLS_SWITCH = 15,
     /* coord/: commands and quorums */
     FRAME_REQUEST = 16,  /* a command to be run by the receiver */
     FRAME_REPLY = 17,    /* what it replied */

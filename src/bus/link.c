@@ -346,12 +346,47 @@ link_ping(struct link *link, uint64_t id, int64_t now_ms, int64_t wall_ms)
         write_empty(link, FRAME_PING, id, true, now_ms, wall_ms);
 }
 
+static bool
+is_output_held(const struct link *link)
+{
+    return link->tls_switch >= LINK_SWITCH_SENT;
+}
+
+void
+link_offer_tls(struct link *link, int64_t now_ms, int64_t wall_ms)
+{
+    if (link->state != LINK_OPEN || !link->is_caller || is_output_held(link))
+        return;
+    link->tls_switch = LINK_SWITCH_OFFERED;
+    write_empty(link, FRAME_TLS_OFFER, 0, false, now_ms, wall_ms);
+}
+
+static void
+write_switch(struct link *link, enum link_switch next, int64_t now_ms,
+             int64_t wall_ms)
+{
+    write_empty(link, FRAME_TLS_SWITCH, 0, true, now_ms, wall_ms);
+    link->plain_unsent = link_unsent(link);
+    link->tls_switch = next;
+}
+
+void
+link_switched(struct link *link)
+{
+    ASSERT(link_is_switching(link));
+    link->tls_switch = LINK_SWITCH_NONE;
+    link->accepts_tls = false;
+}
+
 struct bytes
 link_output(struct link *link)
 {
+    size_t size;
+
     end_batch(link);
-    if (link_unsent(link) == 0) return bytes_of(NULL, 0);
-    return bytes_of(link->out.data + link->out_at, link_unsent(link));
+    size = is_output_held(link) ? link->plain_unsent : link_unsent(link);
+    if (size == 0) return bytes_of(NULL, 0);
+    return bytes_of(link->out.data + link->out_at, size);
 }
 
 void
@@ -360,6 +395,7 @@ link_sent(struct link *link, size_t bytes)
     struct buf *out = &link->out;
 
     ASSERT(bytes <= link_unsent(link) && link->batch_parts == 0);
+    if (UNLIKELY(is_output_held(link))) link->plain_unsent -= bytes;
     link->out_at += bytes;
     if (link->out_at == out->used) {
         link->out_at = link->out_largest = 0;
@@ -428,6 +464,21 @@ on_batch(struct link *link, const struct link_events *events,
     events->on_batch(events->self, link, NULL, 0);
 }
 
+static void
+on_tls_frame(struct link *link, uint8_t type, int64_t now_ms, int64_t wall_ms)
+{
+    if (type == FRAME_TLS_OFFER) {
+        if (link->accepts_tls && !link->is_caller && !is_output_held(link))
+            write_switch(link, LINK_SWITCH_SENT, now_ms, wall_ms);
+    } else if (link->tls_switch == LINK_SWITCH_OFFERED) {
+        write_switch(link, LINK_SWITCH_AGREED, now_ms, wall_ms);
+    } else if (link->tls_switch == LINK_SWITCH_SENT) {
+        link->tls_switch = LINK_SWITCH_AGREED;
+    } else {
+        bad_frame(link, "a change to TLS that was not offered", wall_ms);
+    }
+}
+
 /* A frame of an OPEN link. */
 static void
 on_open_frame(struct link *link, const struct link_events *events,
@@ -449,6 +500,10 @@ on_open_frame(struct link *link, const struct link_events *events,
                         wall_ms);
         else
             note_pong(link, frame, now_ms, wall_ms);
+        break;
+    case FRAME_TLS_OFFER:
+    case FRAME_TLS_SWITCH:
+        on_tls_frame(link, frame->type, now_ms, wall_ms);
         break;
     case FRAME_ACK: on_ack(link, events, frame->payload, wall_ms); break;
     case FRAME_BATCH:
@@ -556,6 +611,11 @@ link_input(struct link *link, const struct link_events *events,
         struct frame frame;
         size_t used;
 
+        if (UNLIKELY(link->tls_switch == LINK_SWITCH_AGREED)) {
+            /* They would pass for the start of the encrypted stream. */
+            link_break(link, "plain bytes after the change to TLS");
+            return;
+        }
         if (link->in.used > 0) {
             bytes = finish(link, events, bytes, now_ms, wall_ms);
             continue;

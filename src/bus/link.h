@@ -77,6 +77,14 @@ enum link_refusal { /* in REFUSED; LINK_REASON_* texts are for the log */
                     LINK_REFUSED_REPLICAS, /* another number of copies */
 };
 
+/* Of the change to TLS. Output is held while SENT or AGREED. */
+enum link_switch {
+    LINK_SWITCH_NONE,
+    LINK_SWITCH_OFFERED, /* caller: TLS_OFFER is written */
+    LINK_SWITCH_SENT,    /* answerer: TLS_SWITCH is written */
+    LINK_SWITCH_AGREED,  /* TLS_SWITCH is written and received */
+};
+
 struct link {
     enum link_state state;
     bool is_caller;
@@ -94,7 +102,10 @@ struct link {
     struct buf in;       /* the start of an unfinished frame */
     struct buf out;      /* to be sent */
     size_t out_at;
-    size_t out_largest; /* frame since all was sent */
+    bool accepts_tls; /* set by the loop: TLS_OFFER is to be accepted */
+    enum link_switch tls_switch;
+    size_t plain_unsent; /* output up to and including TLS_SWITCH */
+    size_t out_largest;  /* frame since all was sent */
     int64_t grace_ms; /* added to the limits on silence and on the handshake */
     int64_t patient_ms; /* monotonic: until then the peer may be busy with what
                          * it was sent, and silence says nothing */
@@ -177,6 +188,19 @@ int64_t link_silence_ms(const struct link *link, int64_t now_ms);
  * on this link. 0 or more. */
 int64_t link_frame_age_ms(const struct link *link, const struct frame *frame,
                           int64_t wall_ms);
+
+/*
+ * Change an open link to TLS without losing a frame. The caller offers it, as
+ * often as it likes. Once link_is_switching, the loop runs the TLS handshake,
+ * with the answerer as its client, and then calls link_switched.
+ */
+void link_offer_tls(struct link *link, int64_t now_ms, int64_t wall_ms);
+static inline bool
+link_is_switching(const struct link *link)
+{
+    return link->tls_switch == LINK_SWITCH_AGREED && link->plain_unsent == 0;
+}
+void link_switched(struct link *link);
 
 /* What is to be sent. link_sent follows before anything else is written. */
 struct bytes link_output(struct link *link);

@@ -192,15 +192,50 @@ find_changes(struct cmd_call *call, enum setting ids[SET_MAX], uint32_t *count)
     return true;
 }
 
-/* Sets one directive; what stands against it, or NULL. */
+/* Return true if an earlier directive of the command stands for this one. */
+static bool
+is_covered(const enum setting *ids, uint32_t index)
+{
+    uint32_t i;
+
+    for (i = 0; i < index && settings_is_tls(ids[index]); i++)
+        if (settings_is_tls(ids[i])) return true;
+    return false;
+}
+
+/* Set all directives before asking the host, because some are valid only
+ * together. Return NULL, or the error and the index of its directive. */
 static const char *
-set_one(struct cmd_call *call, enum setting id, const struct bytes *value,
-        char why[SETTING_WHY_BYTES])
+set_all(struct cmd_call *call, const enum setting *ids, uint32_t count,
+        uint32_t *failed, char why[SETTING_WHY_BYTES])
 {
     struct cmd_shared *shared = call->env->shared;
 
-    if (settings_set(shared->settings, id, value, 1, why) != ERR_OK) return why;
-    return shared->host->config_refused(call, id);
+    for (*failed = 0; *failed < count; ++*failed) {
+        if (settings_set(shared->settings, ids[*failed],
+                         &call->args[3 + 2 * *failed], 1, why) != ERR_OK)
+            return why;
+    }
+    for (*failed = 0; *failed < count; ++*failed) {
+        const char *error =
+            is_covered(ids, *failed)
+                ? NULL
+                : shared->host->config_refused(call, ids[*failed]);
+
+        if (error != NULL) return error;
+    }
+    return NULL;
+}
+
+static void
+announce_all(struct cmd_call *call, const enum setting *ids, uint32_t count)
+{
+    uint32_t i;
+
+    for (i = 0; i < count; i++) {
+        if (!is_covered(ids, i))
+            call->env->shared->host->config_changed(call, ids[i]);
+    }
 }
 
 /* All of it, or nothing: there may be no log to be had. */
@@ -210,17 +245,14 @@ apply(struct cmd_call *call, const struct settings_backup *backup,
 {
     struct cmd_shared *shared = call->env->shared;
     bool wants_log = settings_int(shared->settings, SETTING_APPENDONLY) != 0;
-    uint32_t i;
 
-    for (i = 0; i < count; i++)
-        shared->host->config_changed(call, ids[i]);
+    announce_all(call, ids, count);
     if (!wants_log || settings_int(shared->settings, SETTING_APPENDONLY) != 0) {
         reply_ok(call->reply);
         return;
     }
     settings_restore(shared->settings, backup);
-    for (i = 0; i < count; i++)
-        shared->host->config_changed(call, ids[i]);
+    announce_all(call, ids, count);
     set_failed(call, "appendonly", "Unable to turn on AOF. Check server logs.");
 }
 
@@ -233,6 +265,7 @@ admin_config_set(struct cmd_call *call)
     enum setting ids[SET_MAX] = {0};
     char why[SETTING_WHY_BYTES] = "";
     uint32_t count = 0, i;
+    const char *error;
 
     if (call->arg_count % 2 != 0) {
         admin_syntax_error(call);
@@ -244,15 +277,13 @@ admin_config_set(struct cmd_call *call)
         return;
     }
     backup = settings_backup(shared->settings, ids, count);
-    for (i = 0; i < count; i++) {
-        const char *error = set_one(call, ids[i], &call->args[3 + 2 * i], why);
-
-        if (error == NULL) continue;
+    error = set_all(call, ids, count, &i, why);
+    if (error == NULL) {
+        apply(call, backup, ids, count);
+    } else {
         settings_restore(shared->settings, backup);
         set_failed(call, proper_name(call->args[2 + 2 * i], ids[i]), error);
-        break;
     }
-    if (i == count) apply(call, backup, ids, count);
     settings_forget(backup);
 }
 

@@ -157,7 +157,7 @@ info_server(struct info *info)
     put(info, "process_supervised",
         facts->supervised[0] != '\0' ? facts->supervised : "no");
     put(info, "run_id", facts->run_id);
-    put_int(info, "tcp_port", settings_int(settings, SETTING_PORT));
+    put_int(info, "tcp_port", settings_main_port(settings));
     put_int(info, "server_time_usec", (int64_t)env->wall_us);
     put_int(info, "uptime_in_seconds", up_s);
     put_int(info, "uptime_in_days", up_s / (24 * 3600));
@@ -584,6 +584,23 @@ info_cluster(struct info *info)
     put_fixed(info, "cluster_enabled:0\r\n");
 }
 
+static void
+info_tls(struct info *info)
+{
+    const struct process_facts *facts = &info->shared->facts;
+    int64_t expiry_s = atomic_load(&facts->tls_expiry_s);
+
+    put_int(info, "tls_port",
+            settings_int(info->shared->settings, SETTING_TLS_PORT));
+    if (expiry_s != 0) {
+        put_int(info, "tls_cert_expires_in_seconds",
+                expiry_s - info->call->wall_ms / 1000);
+    }
+    put_int(info, "tls_failures", (int64_t)atomic_load(&facts->tls_failures));
+    put_int(info, "bus_links_tls", atomic_load(&facts->tls_links));
+    put_int(info, "bus_links_plain", atomic_load(&facts->plain_links));
+}
+
 /* Lines that node/ has. */
 static void
 info_ring(struct info *info)
@@ -632,6 +649,7 @@ static const struct section {
      info_latencystats},
     {"cluster", "Cluster", 7, info_cluster},
     {"keyspace", "Keyspace", 7, info_keyspace},
+    {"tls", "TLS", SECTION_EVERYTHING, info_tls},
     {"ring", "Ring", SECTION_EVERYTHING, info_ring},
 };
 

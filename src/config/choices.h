@@ -62,6 +62,9 @@ enum protected_mode {
     PROTECTED_LOCAL, /* to clients over loopback and the unix socket */
 };
 
+/* tls-cluster. OPTIONAL uses TLS with every node that supports it. */
+enum bus_tls { BUS_TLS_NO, BUS_TLS_YES, BUS_TLS_OPTIONAL };
+
 enum fsync_choice { FSYNC_EVERYSEC, FSYNC_ALWAYS, FSYNC_NO }; /* appendfsync */
 
 /* Bits of shutdown-on-sigint, shutdown-on-sigterm; 0: default. */

@@ -268,26 +268,26 @@ X(CLUSTER_REPLICA_NO_FAILOVER, "cluster-replica-no-failover", BOOL, KEPT, 0, "no
 X(CLUSTER_LINK_SENDBUF_LIMIT, "cluster-link-sendbuf-limit", MEMORY, KEPT, 0, "0", 0, LONG_TOP, NONE, NO_CLUSTER)
 
 #define DIRECTIVES_TLS(X) \
-X(TLS_PORT, "tls-port", INT, LATER, 0, "0", 0, 65535, NONE, NOT_YET) \
-X(TLS_CERT_FILE, "tls-cert-file", TEXT, LATER, 0, "", 0, 0, NONE, NOT_YET) \
-X(TLS_KEY_FILE, "tls-key-file", TEXT, LATER, 0, "", 0, 0, NONE, NOT_YET) \
-X(TLS_KEY_FILE_PASS, "tls-key-file-pass", TEXT, LATER, 0, "", 0, 0, NONE, NOT_YET) \
-X(TLS_CLIENT_CERT_FILE, "tls-client-cert-file", TEXT, LATER, 0, "", 0, 0, NONE, NOT_YET) \
-X(TLS_CLIENT_KEY_FILE, "tls-client-key-file", TEXT, LATER, 0, "", 0, 0, NONE, NOT_YET) \
-X(TLS_CLIENT_KEY_FILE_PASS, "tls-client-key-file-pass", TEXT, LATER, 0, "", 0, 0, NONE, NOT_YET) \
-X(TLS_DH_PARAMS_FILE, "tls-dh-params-file", TEXT, LATER, 0, "", 0, 0, NONE, NOT_YET) \
-X(TLS_CA_CERT_FILE, "tls-ca-cert-file", TEXT, LATER, 0, "", 0, 0, NONE, NOT_YET) \
-X(TLS_CA_CERT_DIR, "tls-ca-cert-dir", TEXT, LATER, 0, "", 0, 0, NONE, NOT_YET) \
-X(TLS_AUTH_CLIENTS, "tls-auth-clients", ENUM, LATER, 0, "yes", 0, 0, AUTH_CLIENTS, NOT_YET) \
-X(TLS_REPLICATION, "tls-replication", BOOL, LATER, 0, "no", 0, 1, NONE, NOT_YET) \
-X(TLS_CLUSTER, "tls-cluster", BOOL, LATER, 0, "no", 0, 1, NONE, NOT_YET) \
-X(TLS_PROTOCOLS, "tls-protocols", TEXT, LATER, 0, "", 0, 0, NONE, NOT_YET) \
-X(TLS_CIPHERS, "tls-ciphers", TEXT, LATER, 0, "", 0, 0, NONE, NOT_YET) \
-X(TLS_CIPHERSUITES, "tls-ciphersuites", TEXT, LATER, 0, "", 0, 0, NONE, NOT_YET) \
-X(TLS_PREFER_SERVER_CIPHERS, "tls-prefer-server-ciphers", BOOL, LATER, 0, "no", 0, 1, NONE, NOT_YET) \
-X(TLS_SESSION_CACHING, "tls-session-caching", BOOL, LATER, 0, "yes", 0, 1, NONE, NOT_YET) \
-X(TLS_SESSION_CACHE_SIZE, "tls-session-cache-size", INT, LATER, 0, "20480", 0, INT_TOP, NONE, NOT_YET) \
-X(TLS_SESSION_CACHE_TIMEOUT, "tls-session-cache-timeout", INT, LATER, 0, "300", 0, INT_TOP, NONE, NOT_YET)
+X(TLS_PORT, "tls-port", INT, WORKS, F_FIXED, "0", 0, 65535, NONE, NONE) \
+X(TLS_CERT_FILE, "tls-cert-file", TEXT, WORKS, 0, "", 0, 0, NONE, NONE) \
+X(TLS_KEY_FILE, "tls-key-file", TEXT, WORKS, 0, "", 0, 0, NONE, NONE) \
+X(TLS_KEY_FILE_PASS, "tls-key-file-pass", TEXT, WORKS, 0, "", 0, 0, NONE, NONE) \
+X(TLS_CLIENT_CERT_FILE, "tls-client-cert-file", TEXT, WORKS, 0, "", 0, 0, NONE, NONE) \
+X(TLS_CLIENT_KEY_FILE, "tls-client-key-file", TEXT, WORKS, 0, "", 0, 0, NONE, NONE) \
+X(TLS_CLIENT_KEY_FILE_PASS, "tls-client-key-file-pass", TEXT, WORKS, 0, "", 0, 0, NONE, NONE) \
+X(TLS_DH_PARAMS_FILE, "tls-dh-params-file", TEXT, WORKS, 0, "", 0, 0, NONE, NONE) \
+X(TLS_CA_CERT_FILE, "tls-ca-cert-file", TEXT, WORKS, 0, "", 0, 0, NONE, NONE) \
+X(TLS_CA_CERT_DIR, "tls-ca-cert-dir", TEXT, WORKS, 0, "", 0, 0, NONE, NONE) \
+X(TLS_AUTH_CLIENTS, "tls-auth-clients", ENUM, WORKS, 0, "yes", 0, 0, AUTH_CLIENTS, NONE) \
+X(TLS_REPLICATION, "tls-replication", BOOL, WORKS, 0, "no", 0, 1, NONE, NONE) \
+X(TLS_CLUSTER, "tls-cluster", ENUM, WORKS, 0, "no", 0, 0, AUTH_CLIENTS, NONE) \
+X(TLS_PROTOCOLS, "tls-protocols", TEXT, WORKS, 0, "", 0, 0, NONE, NONE) \
+X(TLS_CIPHERS, "tls-ciphers", TEXT, WORKS, 0, "", 0, 0, NONE, NONE) \
+X(TLS_CIPHERSUITES, "tls-ciphersuites", TEXT, WORKS, 0, "", 0, 0, NONE, NONE) \
+X(TLS_PREFER_SERVER_CIPHERS, "tls-prefer-server-ciphers", BOOL, WORKS, 0, "no", 0, 1, NONE, NONE) \
+X(TLS_SESSION_CACHING, "tls-session-caching", BOOL, WORKS, 0, "yes", 0, 1, NONE, NONE) \
+X(TLS_SESSION_CACHE_SIZE, "tls-session-cache-size", INT, WORKS, 0, "20480", 0, INT_TOP, NONE, NONE) \
+X(TLS_SESSION_CACHE_TIMEOUT, "tls-session-cache-timeout", INT, WORKS, 0, "300", 0, INT_TOP, NONE, NONE)
 
 /* Redis after 7.0, and Valkey. */
 #define DIRECTIVES_NEWER(X) \
@@ -331,7 +331,7 @@ X(COMMANDLOG_LARGE_REQUEST_MAX_LEN, "commandlog-large-request-max-len", INT, KEP
 X(COMMANDLOG_REPLY_LARGER_THAN, "commandlog-reply-larger-than", INT, KEPT, F_HIDDEN, "1048576", -1, LONG_TOP, NONE, NO_COMMANDLOG) \
 X(COMMANDLOG_LARGE_REPLY_MAX_LEN, "commandlog-large-reply-max-len", INT, KEPT, F_HIDDEN, "128", 0, LONG_TOP, NONE, NO_COMMANDLOG) \
 X(TLS_AUTH_CLIENTS_USER, "tls-auth-clients-user", TEXT, LATER, F_HIDDEN, "", 0, 0, NONE, NOT_YET) \
-X(TLS_AUTO_RELOAD_INTERVAL, "tls-auto-reload-interval", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_TLS) \
+X(TLS_AUTO_RELOAD_INTERVAL, "tls-auto-reload-interval", INT, WORKS, F_HIDDEN, "0", 0, INT_TOP, NONE, NONE) \
 X(UNIXSOCKETGROUP, "unixsocketgroup", TEXT, LATER, F_HIDDEN | F_FIXED, "", 0, 0, NONE, NOT_YET) \
 X(MPTCP, "mptcp", BOOL, LATER, F_HIDDEN | F_FIXED, "no", 0, 1, NONE, NOT_YET) \
 X(REPL_MPTCP, "repl-mptcp", BOOL, KEPT, F_HIDDEN, "no", 0, 1, NONE, NO_REPLICAS) \

@@ -82,6 +82,14 @@ settings_int(const struct settings *settings, enum setting id)
                                 memory_order_relaxed);
 }
 
+int64_t
+settings_main_port(const struct settings *settings)
+{
+    int64_t port = settings_int(settings, SETTING_PORT);
+
+    return port != 0 ? port : settings_int(settings, SETTING_TLS_PORT);
+}
+
 char *
 settings_text(const struct settings *settings, enum setting id)
 {

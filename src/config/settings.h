@@ -57,6 +57,8 @@ void settings_free(struct settings *settings);
 int64_t settings_int(const struct settings *settings, enum setting id);
 /* A copy of a text; the caller frees it with mem_free. */
 char *settings_text(const struct settings *settings, enum setting id);
+/* The port that names the node: `port`, or tls-port if that is 0. */
+int64_t settings_main_port(const struct settings *settings);
 /* ring-weight: a text that is a decimal number. */
 double settings_decimal(const struct settings *settings, enum setting id);
 /* True if the text's bytes are exactly `bytes`; takes the same time wherever
@@ -87,6 +89,13 @@ bool settings_is_immutable(enum setting id); /* CONFIG SET refuses */
 /* CONFIG SET refuses unless enable-protected-configs allows it to the client;
  * the caller looks at that: "can't set protected config". */
 bool settings_is_protected(enum setting id);
+
+/* True for the tls-* directives that are checked and applied as one. */
+static inline bool
+settings_is_tls(enum setting id)
+{
+    return id >= SETTING_TLS_PORT && id <= SETTING_TLS_SESSION_CACHE_TIMEOUT;
+}
 
 /* By the name of the directive or of a synonym; -1: unknown. Case-blind. */
 int settings_find(struct bytes name);

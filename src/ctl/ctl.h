@@ -28,6 +28,13 @@ enum { CTL_HOST_MAX = 256, CTL_ERROR_MAX = 512 };
 
 struct ctl_verb;
 
+/* The texts are arguments of the command line; NULL: not given. */
+struct ctl_tls {
+    bool is_on, is_insecure;
+    const char *ca_file, *ca_directory, *cert_file, *key_file, *sni;
+    const char *ciphers, *ciphersuites;
+};
+
 /* What the command line and the environment ask for. */
 struct ctl {
     const struct ctl_verb *verb;
@@ -37,6 +44,7 @@ struct ctl {
     uint16_t port;
     const char *socket_path; /* NULL: TCP */
     char *user, *password;   /* owned; NULL: none */
+    struct ctl_tls tls;      /* for TCP connections */
     int64_t db;
     int64_t timeout_ms; /* for each answer */
     int64_t wait_ms;    /* --wait; -1: no */

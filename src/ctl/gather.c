@@ -22,6 +22,15 @@ host_of(const struct ctl *ctl, const redisReply *row)
     return host[0] != '\0' ? host : ctl->host;
 }
 
+/* A node that serves only TLS reports its TLS port as `port` too. */
+static int64_t
+port_of(const struct ctl *ctl, const redisReply *row)
+{
+    int64_t port = ctl->tls.is_on ? value_int(row, "tls_port") : 0;
+
+    return port != 0 ? port : value_int(row, "port");
+}
+
 static void
 keep_error(struct gathered *node, const struct peer *peer)
 {
@@ -36,7 +45,7 @@ gather_ask(struct gathered *node, const struct ctl *ctl, int count,
     int64_t timeout_ms = ctl->timeout_ms < OTHERS_TIMEOUT_MS
                              ? ctl->timeout_ms
                              : OTHERS_TIMEOUT_MS;
-    int64_t port = value_int(node->row, "port");
+    int64_t port = port_of(ctl, node->row);
     struct peer peer;
 
     freeReplyObject(node->answer);
@@ -45,6 +54,13 @@ gather_ask(struct gathered *node, const struct ctl *ctl, int count,
         node->code = CTL_NO_CONNECTION;
         (void)snprintf(node->error, sizeof(node->error),
                        "it has no client port");
+        return;
+    }
+    if (!node->is_first && !ctl->tls.is_on &&
+        port == value_int(node->row, "tls_port")) {
+        node->code = CTL_NO_CONNECTION;
+        (void)snprintf(node->error, sizeof(node->error),
+                       "it serves only TLS; use --tls");
         return;
     }
     if (node->is_first ? peer_open_first(&peer, ctl)
@@ -162,7 +178,7 @@ gather_contact(struct ctl *ctl, const struct gathered *node)
 
     if (host[0] != '\0')
         (void)snprintf(ctl->host, sizeof(ctl->host), "%s", host);
-    ctl->port = (uint16_t)value_int(node->row, "port");
+    ctl->port = (uint16_t)port_of(ctl, node->row);
     ctl->socket_path = NULL;
 }
 
@@ -188,6 +204,7 @@ is_named(const struct gathered *node, const struct ctl *ctl, const char *name)
         named_host = bytes_str(host);
     return bytes_equal(named_host, bytes_str(host)) &&
            (number == value_int(node->row, "port") ||
+            number == port_of(ctl, node->row) ||
             number == value_int(node->row, "bus_port"));
 }
 

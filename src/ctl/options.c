@@ -119,14 +119,16 @@ read_place(struct ctl *ctl, const char *at, size_t size)
     return read_port(ctl, port);
 }
 
-/* redis://[user[:password]@]host[:port][/db] */
+/* redis[s]://[user[:password]@]host[:port][/db] */
 static bool
 read_url(struct ctl *ctl, const char *url)
 {
     const char *at = url, *slash, *sign;
     size_t size;
 
-    if (strncmp(at, "redis://", 8) != 0 && strncmp(at, "kula://", 7) != 0)
+    if (strncmp(at, "rediss://", 9) == 0)
+        ctl->tls.is_on = true;
+    else if (strncmp(at, "redis://", 8) != 0 && strncmp(at, "kula://", 7) != 0)
         return false;
     at = strstr(at, "://") + 3;
     slash = strchr(at, '/');
@@ -173,6 +175,14 @@ enum option {
     OPTION_URL,
     OPTION_USER,
     OPTION_PASS,
+    OPTION_TLS,
+    OPTION_INSECURE,
+    OPTION_CACERT,
+    OPTION_CACERTDIR,
+    OPTION_CERT,
+    OPTION_SNI,
+    OPTION_CIPHERS,
+    OPTION_CIPHERSUITES,
     OPTION_DB,
     OPTION_JSON,
     OPTION_COLOR,
@@ -208,6 +218,14 @@ static const struct {
     {"--user", OPTION_USER, VALUE},
     {"-a", OPTION_PASS, VALUE},
     {"--pass", OPTION_PASS, VALUE},
+    {"--tls", OPTION_TLS, NOTHING},
+    {"--insecure", OPTION_INSECURE, NOTHING},
+    {"--cacert", OPTION_CACERT, VALUE},
+    {"--cacertdir", OPTION_CACERTDIR, VALUE},
+    {"--cert", OPTION_CERT, VALUE},
+    {"--sni", OPTION_SNI, VALUE},
+    {"--tls-ciphers", OPTION_CIPHERS, VALUE},
+    {"--tls-ciphersuites", OPTION_CIPHERSUITES, VALUE},
     {"-n", OPTION_DB, VALUE},
     {"--json", OPTION_JSON, NOTHING},
     {"--color", OPTION_COLOR, VALUE},
@@ -253,6 +271,14 @@ apply(struct parse *parse, enum option option, const char *value)
     case OPTION_PASS:
         set_text(&ctl->password, value, strlen(value));
         return true;
+    case OPTION_TLS: ctl->tls.is_on = true; return true;
+    case OPTION_INSECURE: ctl->tls.is_insecure = true; return true;
+    case OPTION_CACERT: ctl->tls.ca_file = value; return true;
+    case OPTION_CACERTDIR: ctl->tls.ca_directory = value; return true;
+    case OPTION_CERT: ctl->tls.cert_file = value; return true;
+    case OPTION_SNI: ctl->tls.sni = value; return true;
+    case OPTION_CIPHERS: ctl->tls.ciphers = value; return true;
+    case OPTION_CIPHERSUITES: ctl->tls.ciphersuites = value; return true;
     case OPTION_DB: return read_number(value, 0, DB_MAX, &ctl->db);
     case OPTION_JSON: ctl->is_json = true; return true;
     case OPTION_COLOR: return read_color(&parse->color, value);
@@ -263,7 +289,13 @@ apply(struct parse *parse, enum option option, const char *value)
         ctl->is_wait_plain = value[0] == '\0';
         return value[0] == '\0' || read_ms(value, &ctl->wait_ms);
     case OPTION_NODES: return read_number(value, 1, 4000, &ctl->nodes);
-    case OPTION_KEY: ctl->key = value; return true;
+    case OPTION_KEY:
+        /* As in redis-cli, the --key that follows --cert is its private key. */
+        if (ctl->tls.cert_file != NULL && ctl->tls.key_file == NULL)
+            ctl->tls.key_file = value;
+        else
+            ctl->key = value;
+        return true;
     case OPTION_KEYS: ctl->wants_keys = true; return true;
     case OPTION_YES: ctl->is_confirmed = true; return true;
     case OPTION_DRY_RUN: ctl->is_dry_run = true; return true;
@@ -400,6 +432,16 @@ find_verb(struct parse *parse)
     return CTL_OK;
 }
 
+static int
+find_private_key(struct ctl *ctl)
+{
+    if (ctl->tls.cert_file == NULL || ctl->tls.key_file != NULL) return CTL_OK;
+    if (ctl->key == NULL) return usage(ctl, "needs --key", "--cert");
+    ctl->tls.key_file = ctl->key;
+    ctl->key = NULL;
+    return CTL_OK;
+}
+
 int
 options_read(struct ctl *ctl, int argc, char **argv)
 {
@@ -425,6 +467,7 @@ options_read(struct ctl *ctl, int argc, char **argv)
         }
     }
     ctl->has_color = has_color(parse.color) && !ctl->is_json;
+    if (code == CTL_OK) code = find_private_key(ctl);
     return code == CTL_OK ? find_verb(&parse) : code;
 }
 
@@ -439,6 +482,8 @@ options_of_source(struct ctl *source, const struct ctl *ctl, const char *url)
                            .timeout_ms = ctl->timeout_ms,
                            .wait_ms = ctl->wait_ms,
                            .is_wait_plain = ctl->is_wait_plain};
+    source->tls = ctl->tls;
+    source->tls.is_on = false; /* the URL decides */
     if (password[0] != '\0')
         set_text(&source->password, password, strlen(password));
     return read_url(source, url);

@@ -1,5 +1,7 @@
 #include "ctl/peer.h"
 
+#include "ctl/tunnel.h"
+
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
@@ -49,9 +51,13 @@ lose_connection(struct peer *peer, const char *where)
 {
     bool is_late = peer->context->err == REDIS_ERR_IO &&
                    (errno == EAGAIN || errno == ETIMEDOUT);
+    const char *tls_error = tunnel_error(peer->tunnel);
 
-    (void)fails(peer, is_late ? CTL_TIMED_OUT : CTL_NO_CONNECTION, where,
-                is_late ? "no answer in time" : peer->context->errstr);
+    if (tls_error != NULL)
+        (void)fails(peer, CTL_NO_CONNECTION, "TLS failed", tls_error);
+    else
+        (void)fails(peer, is_late ? CTL_TIMED_OUT : CTL_NO_CONNECTION, where,
+                    is_late ? "no answer in time" : peer->context->errstr);
     peer_close(peer);
 }
 
@@ -133,12 +139,20 @@ open_tcp(struct peer *peer, const struct ctl *ctl, const char *host,
 {
     struct timeval timeout = interval(timeout_ms);
     redisContext *context = redisConnectWithTimeout(host, port, timeout);
-    char where[CTL_HOST_MAX + 16];
+    char where[CTL_HOST_MAX + 16], why[TLS_WHY_BYTES];
 
     *peer = (struct peer){0};
     (void)snprintf(where, sizeof(where), "%s:%u", host, port);
     if (context != NULL && context->err == 0)
         (void)redisSetTimeout(context, timeout);
+    if (context != NULL && context->err == 0 && ctl->tls.is_on) {
+        peer->tunnel = tunnel_open(&ctl->tls, host, context->fd, why);
+        if (peer->tunnel == NULL) {
+            redisFree(context);
+            return fails(peer, CTL_NO_CONNECTION, where, why);
+        }
+        (void)redisSetTimeout(context, timeout);
+    }
     return take(peer, ctl, context, where, advice);
 }
 
@@ -172,6 +186,8 @@ peer_close(struct peer *peer)
 {
     if (peer->context != NULL) redisFree(peer->context);
     peer->context = NULL;
+    tunnel_free(peer->tunnel);
+    peer->tunnel = NULL;
 }
 
 static redisReply *

@@ -9,8 +9,11 @@
 
 #include <hiredis/hiredis.h>
 
+struct tunnel;
+
 struct peer {
     redisContext *context; /* owned; NULL: not connected */
+    struct tunnel *tunnel; /* owned; NULL without TLS */
     int code;              /* of the last failure; CTL_OK: none */
     char error[CTL_ERROR_MAX];
 };

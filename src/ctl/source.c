@@ -30,7 +30,7 @@ source_open(struct source *source, const struct ctl *ctl, const char *url,
     if (!options_of_source(&source->ctl, ctl, url))
         return failure_set(
             failure, CTL_USAGE,
-            "the source must be redis://[USER:PASSWORD@]HOST[:PORT]");
+            "the source must be redis[s]://[USER:PASSWORD@]HOST[:PORT]");
     if (!pipeline_open(&source->pipeline, &source->ctl, "source", failure))
         return false;
     info = ask_info(source, "default");

@@ -228,7 +228,7 @@ is_reachable(const struct report *report, const struct member_view *view)
            (replica_health(report->replica, view->number) & PEER_REACHABLE);
 }
 
-enum { NODE_PAIRS = 25 };
+enum { NODE_PAIRS = 26 };
 
 static const char *
 phase_of(const struct member_facts *facts)
@@ -300,6 +300,8 @@ put_member(struct report *report, const struct member_view *view)
     put_int(report, "age_s", age_ms > 0 ? (uint64_t)age_ms / 1000 : 0);
     put_bool(report, "self", view->is_self);
     put_text(report, "name", view->extras != NULL ? view->extras->name : "");
+    put_int(report, "tls_port",
+            view->extras != NULL ? view->extras->tls_port : 0);
 }
 
 /* A node without a ring: it owns all slots, and misses nothing. */
@@ -311,7 +313,7 @@ put_alone(struct report *report)
     struct figures figures = own_figures(report);
     int64_t age_ms = report->call->wall_ms - shared->facts.start_wall_ms;
     struct member_facts facts = {
-        .port = (uint16_t)settings_int(shared->settings, SETTING_PORT),
+        .port = (uint16_t)settings_main_port(shared->settings),
         .weight = 1,
         .phase = MEMBER_NORMAL,
     };
@@ -331,6 +333,8 @@ put_alone(struct report *report)
     put_int(report, "age_s", age_ms > 0 ? (uint64_t)age_ms / 1000 : 0);
     put_bool(report, "self", true);
     put_text(report, "name", "");
+    put_int(report, "tls_port",
+            (uint64_t)settings_int(shared->settings, SETTING_TLS_PORT));
     report->shares = NULL;
 }
 

@@ -47,7 +47,8 @@ topology_host_start(struct ring *ring)
 
     members_set_profile(ring->members, bytes_str(name),
                         upkeep_setting(ring, SETTING_RING_ROLE) ==
-                            RING_ROLE_SPARE);
+                            RING_ROLE_SPARE,
+                        (uint16_t)upkeep_setting(ring, SETTING_TLS_PORT));
     mem_free(name);
     ring->topology = topology_new(ring->members, &effects);
     adopt_replicas(ring);

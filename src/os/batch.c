@@ -152,6 +152,20 @@ receive_all(struct batch *batch)
     carry_out(batch, batch->count);
 }
 
+/* Leave plaintext in the slice of a TLS connection. */
+static void
+decrypt_one(struct loop *loop, struct job *job, char *input)
+{
+    struct bytes plain;
+
+    if (!conn_decrypt(loop, job->conn, input, (size_t)job->result, &plain)) {
+        *job = (struct job){0};
+        return;
+    }
+    ASSERT(plain.data == input);
+    job->result = plain.size > 0 ? (int)plain.size : -EAGAIN;
+}
+
 /* Takes the replies into the job's slice, if they fit. */
 static bool
 take_output(struct loop *loop, struct job *job, char *out)
@@ -162,8 +176,14 @@ take_output(struct loop *loop, struct job *job, char *out)
     if (job->conn->is_full) return false;
     count = worker_output(loop->worker, job->conn->session, pieces);
     if (count != 1 || pieces[0].size > SLICE_BYTES) return false;
-    memcpy(out, pieces[0].data, pieces[0].size);
-    job->to_send = (uint32_t)pieces[0].size;
+    if (LIKELY(job->conn->tls == NULL)) {
+        memcpy(out, pieces[0].data, pieces[0].size);
+        job->to_send = (uint32_t)pieces[0].size;
+    } else {
+        job->to_send =
+            (uint32_t)tls_encrypt(job->conn->tls, pieces[0], out, SLICE_BYTES);
+        if (job->to_send == 0) return false;
+    }
     worker_sent(loop->worker, job->conn->session, pieces[0].size);
     return true;
 }
@@ -194,7 +214,8 @@ run_one(struct loop *loop, struct batch *batch, uint32_t index)
     if (!conn_flush(loop, job->conn)) job->conn = NULL;
 }
 
-/* All keys that are about to be read or written are fetched side by side. */
+/* Decrypts what needs it. All keys that are about to be read or written are
+ * fetched side by side. */
 static void
 expect_all(struct loop *loop, struct batch *batch)
 {
@@ -202,8 +223,10 @@ expect_all(struct loop *loop, struct batch *batch)
     uint32_t count = 0, i;
 
     for (i = 0; i < batch->count; i++) {
-        const struct job *job = &batch->jobs[i];
+        struct job *job = &batch->jobs[i];
 
+        if (job->result > 0 && UNLIKELY(job->conn->tls != NULL))
+            decrypt_one(loop, job, slice(batch->input, i));
         if (job->result <= 0) continue;
         inputs[count++] = (struct expected_input){
             job->conn->session, slice(batch->input, i), (size_t)job->result};
@@ -294,7 +317,7 @@ batch_run(struct loop *loop)
     receive_all(batch);
     expect_all(loop, batch);
     for (i = 0; i < batch->count; i++)
-        run_one(loop, batch, i);
+        if (batch->jobs[i].conn != NULL) run_one(loop, batch, i);
     finish_all(loop, batch);
     drop_if_failed(loop);
 }

@@ -17,28 +17,27 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+/* Best effort; the socket is new, so there is room. */
 static void
-refuse(int fd, const char *why)
+refuse(int fd, struct tls *tls, const char *why)
 {
-    union {
-        const char *in;
-        void *out;
-    } text = {.in = why};
-    struct iovec parts[3] = {
-        {(char[]){"-"}, 1}, {text.out, strlen(why)}, {(char[]){"\r\n"}, 2}};
-    struct msghdr message = {.msg_iov = parts, .msg_iovlen = 3};
-    char ignored[512];
+    struct buf line = {0};
+    struct bytes bytes;
 
-    /* Best effort; the socket is new, so there is room. What the client has
-     * said already is read, or closing would reset what it has to hear. */
-    if (sendmsg(fd, &message, MSG_NOSIGNAL) < 0) errno = 0;
-    (void)shutdown(fd, SHUT_WR);
-    if (recv(fd, ignored, sizeof(ignored), MSG_DONTWAIT) < 0) errno = 0;
-    (void)close(fd);
+    buf_must_printf(&line, "-%s\r\n", why);
+    bytes = buf_bytes(&line);
+    if (tls != NULL) {
+        (void)tls_send(tls, &bytes, 1);
+        tls_close(tls);
+    } else if (send(fd, bytes.data, bytes.size, MSG_NOSIGNAL) < 0) {
+        errno = 0;
+    }
+    buf_deinit(&line);
+    socket_close_gently(fd);
 }
 
 static struct session *
-open_session(struct loop *loop, const struct arrival *arrival)
+open_session(struct loop *loop, const struct arrival *arrival, struct tls *tls)
 {
     char peer[SOCKET_NAME_ROOM], local[SOCKET_NAME_ROOM];
     struct open_info info = {.fd = arrival->fd,
@@ -58,12 +57,12 @@ open_session(struct loop *loop, const struct arrival *arrival)
         socket_local_name(arrival->fd, local);
     }
     session = worker_open(loop->worker, &info, &refusal);
-    if (session == NULL) refuse(arrival->fd, refusal);
+    if (session == NULL) refuse(arrival->fd, tls, refusal);
     return session;
 }
 
 void
-conn_open(struct loop *loop, const struct arrival *arrival)
+conn_open(struct loop *loop, const struct arrival *arrival, struct tls *tls)
 {
     struct epoll_event event = {.events = EPOLLIN};
     struct session *session = NULL;
@@ -72,15 +71,17 @@ conn_open(struct loop *loop, const struct arrival *arrival)
     if (loop->is_stopping) {
         (void)close(arrival->fd);
     } else {
-        session = open_session(loop, arrival);
+        session = open_session(loop, arrival, tls);
     }
     if (session == NULL) {
+        tls_free(tls);
         atomic_fetch_sub(&loop->conn_count, 1);
         return;
     }
     conn = mem_must_zero(sizeof(*conn));
     conn->source = (struct source){SOURCE_CONN, arrival->fd};
     conn->session = session;
+    conn->tls = tls;
     conn->interest = EPOLLIN;
     conn->next = loop->conns;
     if (conn->next != NULL) conn->next->prev = conn;
@@ -98,6 +99,7 @@ conn_close(struct loop *loop, struct conn *conn)
     ASSERT(conn->session != NULL);
     worker_close(loop->worker, conn->session);
     conn->session = NULL;
+    if (conn->tls != NULL && conn->pending == NULL) tls_close(conn->tls);
     (void)close(conn->source.fd); /* leaves the epoll set by itself */
     if (conn->prev != NULL) conn->prev->next = conn->next;
     if (conn->prev == NULL) loop->conns = conn->next;
@@ -119,6 +121,7 @@ conn_bury(struct loop *loop)
             kept = conn;
             continue;
         }
+        tls_free(conn->tls);
         mem_free(conn->pending);
         mem_free(conn);
     }
@@ -191,8 +194,10 @@ conn_flush(struct loop *loop, struct conn *conn)
     if (!conn->is_full && conn->pending != NULL) {
         conn->is_full = !send_pending(conn, &is_gone);
     }
-    if (all > 0 && !conn->is_full) {
-        sent = send_pieces(conn->source.fd, pieces, count);
+    if (!conn->is_full && !is_gone && (all > 0 || conn->tls != NULL)) {
+        sent = LIKELY(conn->tls == NULL)
+                   ? send_pieces(conn->source.fd, pieces, count)
+                   : tls_send(conn->tls, pieces, count);
         is_gone = sent < 0;
         if (is_gone) sent = 0;
     }
@@ -201,7 +206,8 @@ conn_flush(struct loop *loop, struct conn *conn)
         conn_close(loop, conn);
         return false;
     }
-    conn->is_full = (size_t)sent < all || conn->pending != NULL;
+    conn->is_full = (size_t)sent < all || conn->pending != NULL ||
+                    (UNLIKELY(conn->tls != NULL) && tls_has_unsent(conn->tls));
     return true;
 }
 
@@ -221,8 +227,10 @@ is_over(const struct loop *loop, const struct conn *conn)
 static bool
 linger(const struct loop *loop, const struct conn *conn)
 {
-    return conn->session->is_draining && !conn->is_ended &&
-           !loop->is_stopping && shutdown(conn->source.fd, SHUT_WR) == 0;
+    if (!conn->session->is_draining || conn->is_ended || loop->is_stopping)
+        return false;
+    if (conn->tls != NULL) tls_close(conn->tls);
+    return shutdown(conn->source.fd, SHUT_WR) == 0;
 }
 
 bool
@@ -270,6 +278,42 @@ conn_is_early(struct loop *loop, struct conn *conn)
     return true;
 }
 
+bool
+conn_decrypt(struct loop *loop, struct conn *conn, char *data, size_t size,
+             struct bytes *plain)
+{
+    enum tls_status status = tls_decrypt(conn->tls, data, size, plain);
+
+    if (status == TLS_ENDED) conn->is_ended = true;
+    if (status != TLS_FAILED) return true;
+    loop_report_tls(loop, false, conn->source.fd, tls_error(conn->tls));
+    conn_close(loop, conn);
+    return false;
+}
+
+static void
+read_tls(struct loop *loop, struct conn *conn)
+{
+    char *to = loop->input + TLS_RECORD_BYTES;
+    ssize_t got =
+        recv(conn->source.fd, to, LOOP_INPUT_BYTES - TLS_RECORD_BYTES, 0);
+    struct bytes plain;
+
+    if (got < 0 && errno != EAGAIN && errno != EINTR) {
+        conn_close(loop, conn);
+        return;
+    }
+    if (got == 0) conn->is_ended = true;
+    if (got > 0) {
+        if (!conn_decrypt(loop, conn, to, (size_t)got, &plain)) return;
+        conn->is_bulky = got > LOOP_BULK_BYTES;
+        if (plain.size > 0)
+            worker_input(loop->worker, conn->session, plain.data, plain.size);
+        if (!conn_flush(loop, conn)) return;
+    }
+    (void)conn_settle(loop, conn);
+}
+
 void
 conn_readable(struct loop *loop, struct conn *conn)
 {
@@ -279,6 +323,10 @@ conn_readable(struct loop *loop, struct conn *conn)
 
     /* Whole commands wait already: their turn first, then the socket's. */
     if (conn->session->wants_more) return;
+    if (UNLIKELY(conn->tls != NULL)) {
+        read_tls(loop, conn);
+        return;
+    }
     to = worker_room(loop->worker, conn->session, &room);
     if (to == NULL) to = loop->input;
     for (round = 0; round < LOOP_ROUNDS_MAX && to != NULL; round++) {

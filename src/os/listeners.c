@@ -19,6 +19,7 @@ is_kind(const struct socket_listener *listener, bool is_bus)
     return !listener->is_unix && listener->is_bus == is_bus;
 }
 
+/* Return true if a listener of this kind, on any port, accepts `end`. */
 static bool
 is_covered(const struct loops *loops, const union socket_end *end, bool is_bus)
 {
@@ -35,31 +36,33 @@ is_covered(const struct loops *loops, const union socket_end *end, bool is_bus)
 
 /* ---- opening ---- */
 
-/* The kernel refuses a wildcard beside a listener that it overlaps. */
-static void
-close_covered(struct loops *loops, const union socket_end *end, bool is_bus)
+/* Return true if `wide` accepts every connection that `narrow` would. */
+static bool
+includes(const struct socket_listener *wide,
+         const struct socket_listener *narrow)
 {
-    uint32_t kept = 0, i;
-
-    for (i = 0; i < loops->listening_count; i++) {
-        const struct socket_listener *listener = &loops->listening[i].listener;
-
-        if (is_kind(listener, is_bus) && socket_covers(end, &listener->end))
-            (void)close(listener->fd);
-        else
-            loops->listening[kept++] = loops->listening[i];
-    }
-    loops->listening_count = kept;
+    return !wide->is_unix && is_kind(narrow, wide->is_bus) &&
+           wide->is_tls == narrow->is_tls &&
+           socket_covers(&wide->end, &narrow->end);
 }
 
 static int
 open_one(struct loops *loops, struct socket_listener *listener, int backlog,
          char why[256])
 {
+    uint32_t kept = 0, i;
     int err;
 
-    if (is_covered(loops, &listener->end, listener->is_bus)) return ERR_OK;
-    close_covered(loops, &listener->end, listener->is_bus);
+    for (i = 0; i < loops->listening_count; i++)
+        if (includes(&loops->listening[i].listener, listener)) return ERR_OK;
+    /* The kernel refuses a wildcard beside a listener that it overlaps. */
+    for (i = 0; i < loops->listening_count; i++) {
+        if (includes(listener, &loops->listening[i].listener))
+            (void)close(loops->listening[i].listener.fd);
+        else
+            loops->listening[kept++] = loops->listening[i];
+    }
+    loops->listening_count = kept;
     err = socket_listen_at(listener, backlog, why);
     if (err != ERR_OK) return err;
     err = loops_listen(loops, listener);
@@ -91,7 +94,7 @@ report(const struct socket_listener *listener, bool is_optional,
 
 int
 listeners_open(struct loops *loops, const char *word, uint16_t port,
-               int backlog, bool is_bus, uint32_t *count)
+               int backlog, enum listener_kind kind, uint32_t *count)
 {
     union socket_end ends[SOCKET_LISTENERS_MAX];
     uint32_t before = *count, end_count, i;
@@ -102,7 +105,8 @@ listeners_open(struct loops *loops, const char *word, uint16_t port,
 
     end_count = socket_prepare_listener(&listener, word + is_optional, port,
                                         ends, ARRAY_LEN(ends), why);
-    listener.is_bus = is_bus;
+    listener.is_bus = kind == LISTENER_BUS;
+    listener.is_tls = kind == LISTENER_TLS;
     if (end_count == 0) return report(&listener, is_optional, why);
     for (i = 0; i < end_count && err == ERR_OK; i++) {
         /* A name needs only one address that belongs to this machine. */

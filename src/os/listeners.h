@@ -7,14 +7,16 @@
 
 #include "os/loop.h"
 
+enum listener_kind { LISTENER_PLAIN, LISTENER_TLS, LISTENER_BUS };
+
 /*
  * Listen on one word of `bind` or `bus-bind`: an address, a wildcard, or every
  * local address of a host name. A leading '-' allows the address to be absent.
  * Increments *count for each address served. Logs the cause of any error.
  */
 WARN_UNUSED int listeners_open(struct loops *loops, const char *word,
-                               uint16_t port, int backlog, bool is_bus,
-                               uint32_t *count);
+                               uint16_t port, int backlog,
+                               enum listener_kind kind, uint32_t *count);
 /* Return true if a bus (or client) listener accepts connections to `host`, a
  * numeric address. */
 bool listeners_cover(const struct loops *loops, const char *host, bool is_bus);

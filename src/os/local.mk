@@ -12,6 +12,7 @@ src_libkulaos_a_SOURCES += \
 	src/os/crash.h \
 	src/os/file_memory.c \
 	src/os/file_memory.h \
+	src/os/handshake.c \
 	src/os/hook.c \
 	src/os/hook.h \
 	src/os/inbox.c \
@@ -31,6 +32,7 @@ src_libkulaos_a_SOURCES += \
 	src/os/loop.c \
 	src/os/loop.h \
 	src/os/loop_inside.h \
+	src/os/loop_tls.c \
 	src/os/peer.c \
 	src/os/process.c \
 	src/os/process.h \
@@ -44,6 +46,10 @@ src_libkulaos_a_SOURCES += \
 	src/os/small_file.h \
 	src/os/socket.c \
 	src/os/socket.h \
+	src/os/tls.c \
+	src/os/tls.h \
+	src/os/tls_context.c \
+	src/os/tls_context.h \
 	src/os/turn.c \
 	src/os/value_reads.c \
 	src/os/value_reads.h \

@@ -20,6 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 static void
@@ -75,6 +76,18 @@ ring(void *self, uint32_t worker)
     inbox_ring(&all->loops[worker].inbox);
 }
 
+/* Unfinished handshakes must not use up the descriptors. */
+static uint32_t
+handshakes_per_worker(uint32_t worker_count)
+{
+    uint64_t total = LOOP_HANDSHAKES_MAX;
+    struct rlimit files;
+
+    if (getrlimit(RLIMIT_NOFILE, &files) == 0)
+        total = min_u64(total, files.rlim_cur / 8);
+    return (uint32_t)max_u64(total / worker_count, 16);
+}
+
 int
 loops_new(struct loops **out, uint32_t worker_count,
           const struct loop_hooks *hooks)
@@ -86,6 +99,7 @@ loops_new(struct loops **out, uint32_t worker_count,
     ASSERT(worker_count >= 1 && worker_count <= LOOP_WORKERS_MAX);
     *out = NULL;
     all->hooks = *hooks;
+    all->handshakes_max = handshakes_per_worker(worker_count);
     all->has_batches = !is_plain() && batch_is_possible();
     all->loops = mem_try_aligned(size, _Alignof(struct loop));
     ASSERT(all->loops != NULL);
@@ -125,6 +139,8 @@ loops_free(struct loops *all)
     for (i = 0; i < all->worker_count; i++)
         loop_deinit(&all->loops[i]);
     close_listeners(all);
+    for (i = 0; i < LOOP_TLS_ROLES; i++)
+        tls_context_free(all->tls_contexts[i]);
     mem_free(all->loops);
     mem_free(all);
 }
@@ -173,6 +189,8 @@ serve_until_stopped(struct loop *loop)
     }
     while (loop->conns != NULL)
         conn_close(loop, loop->conns);
+    handshake_tick(loop);
+    handshake_bury(loop);
     peer_close_all(loop);
     value_reads_free(loop->reads);
     loop->reads = NULL;

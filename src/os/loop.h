@@ -11,6 +11,7 @@
 
 #include "node/node.h"
 #include "os/socket.h"
+#include "os/tls_context.h"
 
 enum { LOOP_WORKERS_MAX = 64 };
 
@@ -49,6 +50,32 @@ void loops_keepalive(struct loops *loops, int64_t seconds);
 /* Set the source address of future bus connections; "" lets the kernel choose.
  * Logs a warning if it is unusable. Any thread; blocks to resolve a name. */
 void loops_set_source(struct loops *loops, const char *host);
+
+enum loop_tls_role {
+    LOOP_TLS_CLIENTS,
+    LOOP_TLS_BUS_SERVER,
+    LOOP_TLS_BUS_CLIENT,
+    LOOP_TLS_ROLES
+};
+
+struct loop_tls {
+    tls_context *contexts[LOOP_TLS_ROLES]; /* owned; NULL: not in use */
+    enum bus_tls bus;
+};
+
+/* Use `tls` for future connections, and return the previous state in it. Plain
+ * links to other nodes change to TLS or are closed as it demands. Any thread.
+ */
+void loops_swap_tls(struct loops *loops, struct loop_tls *tls);
+
+/* Say whether the ring's feature level allows TLS_OFFER frames. */
+void loops_allow_tls_offers(struct loops *loops, bool is_allowed);
+
+struct loop_tls_counts {
+    uint64_t failures; /* handshakes, and connections that TLS ended */
+    uint32_t tls_links, plain_links; /* open bus connections, as of a tick */
+};
+struct loop_tls_counts loops_tls_counts(const struct loops *loops);
 
 /* Values are read from these files; before loops_run. */
 void loops_read_from(struct loops *loops, struct log_reads *files);

@@ -3,6 +3,7 @@
  *
  *   loop.c    threads, start and stop, ticks, what is shared
  *   turn.c    one turn of a worker: wait, then events by kind
+ *   handshake.c   accepted connections during their TLS handshake
  *   conn.c    one connection: receive, run, send, close
  *   batch.c   the same for all readable connections of a turn at once
  *   peer.c    connections to other nodes: accepted, called, sent, closed
@@ -14,6 +15,7 @@
 #include "os/inbox.h"
 #include "os/loop.h"
 #include "os/resolver.h"
+#include "os/tls.h"
 #include "os/value_reads.h"
 #include "os/yield.h"
 
@@ -23,13 +25,18 @@ enum {
     LOOP_EVENTS_MAX = 256,
     LOOP_INPUT_BYTES = 64 * 1024, /* one receive; the buffer is shared */
     LOOP_BULK_BYTES = 8 * 1024,
-    LOOP_ROUNDS_MAX = 4,          /* receives of one large value in a turn */
-    LOOP_ACCEPTS_MAX = 64,        /* connections accepted in a row */
-    LOOP_PEER_BYTES = 256 * 1024, /* one receive from another node */
-    LOOP_ENDS_MAX = 4,            /* addresses tried for one node */
-    LOOP_CONNECT_MS = 1000,       /* for each address of a node */
-    LOOP_LOOKUP_MS = 10 * 1000,   /* for its name */
-    LOOP_KEEPALIVE_S = 300,       /* until loops_keepalive says otherwise */
+    LOOP_ROUNDS_MAX = 4,           /* receives of one large value in a turn */
+    LOOP_ACCEPTS_MAX = 64,         /* connections accepted in a row */
+    LOOP_PEER_BYTES = 256 * 1024,  /* one receive from another node */
+    LOOP_ENDS_MAX = 4,             /* addresses tried for one node */
+    LOOP_CONNECT_MS = 1000,        /* for each address of a node */
+    LOOP_LOOKUP_MS = 10 * 1000,    /* for its name */
+    LOOP_HANDSHAKE_MS = 10 * 1000, /* for TLS on an accepted connection */
+    LOOP_HANDSHAKES_MAX = 1024,    /* unfinished, per port and process */
+    LOOP_HANDSHAKE_STEPS = 8,      /* per port and turn */
+    LOOP_TLS_OFFER_MS = 500,       /* between offers on a plain link */
+    LOOP_PLAIN_MS = 3000,          /* until it is closed, if TLS is required */
+    LOOP_KEEPALIVE_S = 300,        /* until loops_keepalive says otherwise */
     LOOP_TICK_MS = 100,
     LOOP_FLUSH_MS = 2000,     /* how long a stop waits for slow readers */
     LOOP_COMPLAINT_MS = 5000, /* between two lines about the same trouble */
@@ -41,6 +48,7 @@ enum source_type {
     SOURCE_SIGNALS,
     SOURCE_CONN,
     SOURCE_PEER,
+    SOURCE_HANDSHAKE,
     SOURCE_READS, /* of values */
 };
 
@@ -54,6 +62,7 @@ struct conn {
     struct source source;     /* first: a source that is one of these */
     uint32_t interest;        /* what epoll watches */
     struct session *session;  /* NULL once closed */
+    struct tls *tls;          /* NULL: plain */
     struct conn *next, *prev; /* all of the worker */
     struct conn *next_woken, *next_dead;
     bool is_woken;
@@ -66,19 +75,29 @@ struct conn {
 };
 
 /* peer.c has the picture */
-enum peer_state { PEER_LOOKING, PEER_CONNECTING, PEER_OPEN, PEER_FAILED };
+enum peer_state {
+    PEER_LOOKING,
+    PEER_CONNECTING,
+    PEER_SECURING,
+    PEER_OPEN,
+    PEER_FAILED
+};
 
 struct peer {
     struct source source; /* first; fd -1: none yet */
     enum peer_state state;
     uint32_t interest;        /* what epoll watches */
     struct link *link;        /* NULL once closed */
+    struct tls *tls;          /* NULL: plain */
     struct peer *next, *prev; /* all of the worker */
     struct peer *next_woken, *next_dead;
     bool is_woken;
-    bool is_full;    /* the socket took less than it was given */
-    int64_t late_ms; /* not yet OPEN by then: the next address, or failed */
-    uint64_t ticket; /* of its look-up */
+    bool is_full;       /* the socket took less than it was given */
+    int64_t late_ms;    /* not yet OPEN by then: the next address, or failed */
+    bool lacks_tls;     /* the node did not answer in TLS */
+    int64_t offer_ms;   /* plain: when TLS is offered next */
+    int64_t allowed_ms; /* plain: when that was last allowed */
+    uint64_t ticket;    /* of its look-up */
     union socket_end ends[LOOP_ENDS_MAX];
     uint32_t end_count, end_at;
 };
@@ -89,6 +108,14 @@ struct listening {
 };
 
 struct batch;
+struct handshake;
+
+struct handshake_queue {
+    struct handshake *oldest, *newest;
+    uint32_t count;
+    uint32_t steps;         /* in this turn */
+    int64_t quiet_until_ms; /* no failure is logged before */
+};
 
 struct loop {
     struct loops *all;
@@ -104,6 +131,9 @@ struct loop {
     struct source inbox_source, signal_source;
     struct conn *conns, *woken, *dead;
     struct peer *peers, *woken_peers, *dead_peers;
+    struct handshake_queue handshakes[2]; /* by is_bus */
+    struct handshake *dead_handshakes;
+    _Atomic uint32_t tls_links, plain_links;
     bool has_failed_peers;
     bool is_held; /* what links have to send waits for the next turn, which is
                    * for clients, too */
@@ -135,6 +165,12 @@ struct loops {
     struct lock source_lock;     /* guards the next two */
     union socket_end sources[LOOP_ENDS_MAX]; /* bind-source-addr */
     uint32_t source_count;
+    struct lock tls_lock; /* guards tls_contexts */
+    tls_context *tls_contexts[LOOP_TLS_ROLES];
+    _Atomic enum bus_tls bus_tls;
+    _Atomic bool may_offer_tls;
+    _Atomic uint64_t tls_failures;
+    uint32_t handshakes_max; /* of one queue */
     _Atomic int64_t keepalive_s;
     _Atomic bool is_stopping;
     _Atomic uint64_t rss_bytes;
@@ -142,13 +178,33 @@ struct loops {
     struct loop *loops; /* worker_count */
 };
 
+/* ---- loop_tls.c ---- */
+/* Return NULL if the role is not in use, or without memory. */
+struct tls *loops_new_tls(struct loops *all, enum loop_tls_role role, int fd);
+
+/* Count a TLS failure, and log it unless another was logged lately. */
+void loop_report_tls(struct loop *loop, bool is_bus, int fd, const char *why);
+
 /* ---- turn.c ---- */
 /* Adds or removes the listeners. */
 void turn_listen(struct loop *loop, bool is_on);
 void turn_run(struct loop *loop);
 
+/* ---- handshake.c ---- */
+void handshake_begin(struct loop *loop, const struct arrival *arrival);
+void handshake_event(struct loop *loop, struct handshake *handshake);
+/* Close those that are late, or all if the loop is stopping. */
+void handshake_tick(struct loop *loop);
+void handshake_bury(struct loop *loop);
+
 /* ---- conn.c ---- */
-void conn_open(struct loop *loop, const struct arrival *arrival);
+/* Takes `tls`, whose handshake is complete; NULL for a plain connection. */
+void conn_open(struct loop *loop, const struct arrival *arrival,
+               struct tls *tls);
+/* Decrypt what a TLS connection has received; see tls_decrypt. False: closed.
+ */
+bool conn_decrypt(struct loop *loop, struct conn *conn, char *data, size_t size,
+                  struct bytes *plain);
 /* Receives and runs what is there. */
 void conn_readable(struct loop *loop, struct conn *conn);
 void conn_writable(struct loop *loop, struct conn *conn);
@@ -170,7 +226,8 @@ void conn_bury(struct loop *loop);
 
 /* ---- peer.c ---- */
 /* A connection that came to the bus: for this worker. */
-void peer_accept(struct loop *loop, const struct arrival *arrival);
+void peer_accept(struct loop *loop, const struct arrival *arrival,
+                 struct tls *tls);
 void peer_event(struct loop *loop, struct peer *peer, uint32_t events);
 /* What the resolver has found. */
 void peer_answers(struct loop *loop);

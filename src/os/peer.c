@@ -9,6 +9,11 @@
  *                       |                                          |
  *                       +--> closed, worker_bus_closed <-----------+
  *
+ * With TLS, SECURING (the handshake) lies between CONNECTING and OPEN. Under
+ * `tls-cluster optional` a node that does not answer in TLS is dialled again in
+ * plain. A plain link that may now use TLS goes from OPEN to SECURING and back
+ * (link_offer_tls), so that no request is lost.
+ *
  * Output is sent at the end of a turn, once for all that the turn wrote: links
  * that have some are in a list, as woken sessions are. A peer is always read
  * from: what holds back clients must not hold back acknowledgements.
@@ -38,6 +43,7 @@ peer_new(struct loop *loop, struct link *link, int fd)
 
     peer->source = (struct source){SOURCE_PEER, fd};
     peer->link = link;
+    peer->allowed_ms = loop->now_ms;
     peer->next = loop->peers;
     if (peer->next != NULL) peer->next->prev = peer;
     loop->peers = peer;
@@ -67,17 +73,11 @@ watch(const struct loop *loop, struct peer *peer, int how, uint32_t interest)
 static void
 close_socket(struct peer *peer)
 {
-    char ignored[4096];
-
     if (peer->source.fd < 0) return;
-    /* Unread bytes would turn the end into a reset, and a refusal on its way
-     * would be lost. */
-    if (peer->state == PEER_OPEN) {
-        (void)shutdown(peer->source.fd, SHUT_WR);
-        if (recv(peer->source.fd, ignored, sizeof(ignored), MSG_DONTWAIT) < 0)
-            errno = 0;
-    }
-    (void)close(peer->source.fd); /* leaves the epoll set by itself */
+    if (peer->tls != NULL) tls_close(peer->tls);
+    tls_free(peer->tls);
+    peer->tls = NULL;
+    socket_close_gently(peer->source.fd); /* leaves the epoll set by itself */
     peer->source.fd = -1;
 }
 
@@ -103,7 +103,7 @@ peer_close(struct loop *loop, struct peer *peer)
 /* ---- accepted ---- */
 
 void
-peer_accept(struct loop *loop, const struct arrival *arrival)
+peer_accept(struct loop *loop, const struct arrival *arrival, struct tls *tls)
 {
     char address[SOCKET_NAME_ROOM];
     struct link *link = NULL;
@@ -116,11 +116,13 @@ peer_accept(struct loop *loop, const struct arrival *arrival)
     }
     atomic_fetch_sub(&loop->peer_count, 1); /* as one on its way */
     if (link == NULL) {
+        tls_free(tls);
         (void)close(arrival->fd);
         return;
     }
     peer = peer_new(loop, link, arrival->fd);
     peer->state = PEER_OPEN;
+    peer->tls = tls;
     if (!watch(loop, peer, EPOLL_CTL_ADD, EPOLLIN)) {
         peer_close(loop, peer);
         return;
@@ -281,16 +283,73 @@ peer_answers(struct loop *loop)
 }
 
 static void
-connected(struct loop *loop, struct peer *peer)
+become_open(struct loop *loop, struct peer *peer)
 {
-    if (socket_connect_error(peer->source.fd) != 0 ||
-        !watch(loop, peer, EPOLL_CTL_MOD, EPOLLIN)) {
-        try_next(loop, peer);
+    peer->state = PEER_OPEN;
+    if (link_is_switching(peer->link))
+        link_switched(peer->link);
+    else
+        worker_bus_connected(loop->worker, peer->link);
+    wake(loop, peer);
+}
+
+static void
+fail_securing(struct loop *loop, struct peer *peer, const char *why)
+{
+    if (link_is_switching(peer->link)) {
+        loop_report_tls(loop, true, peer->source.fd, why);
+        peer_close(loop, peer);
         return;
     }
-    peer->state = PEER_OPEN;
-    worker_bus_connected(loop->worker, peer->link);
-    wake(loop, peer);
+    if (atomic_load(&loop->all->bus_tls) != BUS_TLS_YES &&
+        (peer->tls == NULL || !tls_has_answered(peer->tls))) {
+        peer->lacks_tls = true;
+        peer->end_at--;
+    } else {
+        loop_report_tls(loop, true, peer->source.fd, why);
+    }
+    try_next(loop, peer);
+}
+
+static void
+secure(struct loop *loop, struct peer *peer)
+{
+    enum tls_status status = tls_handshake(peer->tls);
+
+    if (status == TLS_ENDED || status == TLS_FAILED) {
+        fail_securing(loop, peer, tls_error(peer->tls));
+    } else if (!watch(loop, peer, EPOLL_CTL_MOD,
+                      status == TLS_WANTS_WRITE ? EPOLLOUT : EPOLLIN)) {
+        peer_close(loop, peer);
+    } else if (status == TLS_OK) {
+        become_open(loop, peer);
+    }
+}
+
+static void
+begin_securing(struct loop *loop, struct peer *peer, enum loop_tls_role role)
+{
+    peer->state = PEER_SECURING;
+    peer->late_ms = loop->now_ms + LINK_GREETING_MS + peer->link->grace_ms;
+    peer->tls = loops_new_tls(loop->all, role, peer->source.fd);
+    if (peer->tls != NULL)
+        secure(loop, peer);
+    else
+        fail_securing(loop, peer, "TLS is not available");
+}
+
+static void
+connected(struct loop *loop, struct peer *peer)
+{
+    enum bus_tls mode = atomic_load(&loop->all->bus_tls);
+
+    if (socket_connect_error(peer->source.fd) != 0 ||
+        !watch(loop, peer, EPOLL_CTL_MOD, EPOLLIN))
+        try_next(loop, peer);
+    else if (mode == BUS_TLS_YES || (mode != BUS_TLS_NO && !peer->lacks_tls))
+        begin_securing(loop, peer, LOOP_TLS_BUS_CLIENT);
+    else
+        become_open(loop, peer);
 }
 
 /* ---- bytes ---- */
@@ -298,17 +357,32 @@ connected(struct loop *loop, struct peer *peer)
 static void
 receive(struct loop *loop, struct peer *peer)
 {
+    enum tls_status status = TLS_OK;
+    struct bytes input;
     ssize_t got;
+    char *to;
 
-    if (loop->peer_input == NULL) loop->peer_input = mem_must(LOOP_PEER_BYTES);
-    got = recv(peer->source.fd, loop->peer_input, LOOP_PEER_BYTES, 0);
+    if (loop->peer_input == NULL)
+        loop->peer_input = mem_must(TLS_RECORD_BYTES + LOOP_PEER_BYTES);
+    to = loop->peer_input + TLS_RECORD_BYTES;
+    got = recv(peer->source.fd, to, LOOP_PEER_BYTES, 0);
     if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
     if (got <= 0) {
         peer_close(loop, peer);
         return;
     }
-    worker_bus_input(loop->worker, peer->link,
-                     bytes_of(loop->peer_input, (size_t)got));
+    input = bytes_of(to, (size_t)got);
+    if (peer->tls != NULL)
+        status = tls_decrypt(peer->tls, to, (size_t)got, &input);
+    peer->link->accepts_tls =
+        peer->tls == NULL && atomic_load(&loop->all->bus_tls) != BUS_TLS_NO;
+    worker_bus_input(loop->worker, peer->link, input);
+    if (status == TLS_FAILED)
+        loop_report_tls(loop, true, peer->source.fd, tls_error(peer->tls));
+    if (status != TLS_OK) {
+        peer_close(loop, peer);
+        return;
+    }
     /* The link itself may have answered, or have been broken. */
     wake(loop, peer);
 }
@@ -323,6 +397,7 @@ peer_event(struct loop *loop, struct peer *peer, uint32_t events)
     }
     switch (peer->state) {
     case PEER_CONNECTING: connected(loop, peer); return;
+    case PEER_SECURING: secure(loop, peer); return;
     case PEER_LOOKING:
     case PEER_FAILED: return;
     case PEER_OPEN: break;
@@ -341,6 +416,12 @@ send_some(struct peer *peer)
     struct bytes out = link_output(peer->link);
     ssize_t sent;
 
+    if (peer->tls != NULL) {
+        sent = tls_send(peer->tls, &out, 1);
+        if (sent > 0) link_sent(peer->link, (size_t)sent);
+        peer->is_full = tls_has_unsent(peer->tls);
+        return sent >= 0;
+    }
     if (out.size == 0) return true;
     sent = send(peer->source.fd, out.data, out.size, MSG_NOSIGNAL);
     if (sent < 0) {
@@ -366,6 +447,12 @@ flush(struct loop *loop, struct peer *peer)
         return;
     }
     if (peer->state != PEER_OPEN) return;
+    if (UNLIKELY(link_is_switching(peer->link))) {
+        begin_securing(loop, peer,
+                       peer->link->is_caller ? LOOP_TLS_BUS_SERVER
+                                             : LOOP_TLS_BUS_CLIENT);
+        return;
+    }
     if (peer->is_full) interest |= EPOLLOUT;
     if (UNLIKELY(interest != peer->interest) &&
         !watch(loop, peer, EPOLL_CTL_MOD, interest)) {
@@ -412,17 +499,56 @@ peer_close_failed(struct loop *loop)
     }
 }
 
+/* Move an open plain link to TLS, or close it, as tls-cluster demands. */
+static void
+review_plain(struct loop *loop, struct peer *peer)
+{
+    enum bus_tls mode = atomic_load(&loop->all->bus_tls);
+
+    if (mode != BUS_TLS_YES) peer->allowed_ms = loop->now_ms;
+    if (loop->now_ms - peer->allowed_ms >= LOOP_PLAIN_MS) {
+        loop_report_tls(loop, true, peer->source.fd,
+                        "the peer does not use TLS");
+        peer_close(loop, peer);
+    } else if (mode != BUS_TLS_NO && loop->now_ms >= peer->offer_ms &&
+               atomic_load(&loop->all->may_offer_tls)) {
+        peer->offer_ms = loop->now_ms + LOOP_TLS_OFFER_MS;
+        link_offer_tls(peer->link, loop->now_ms,
+                       (int64_t)(clock_wall_us() / 1000));
+        wake(loop, peer);
+    }
+}
+
+static void
+time_out(struct loop *loop, struct peer *peer)
+{
+    if (peer->state == PEER_CONNECTING)
+        try_next(loop, peer);
+    else if (peer->state == PEER_SECURING)
+        fail_securing(loop, peer, "the handshake timed out");
+    else if (peer->state == PEER_LOOKING)
+        fail(loop, peer);
+}
+
 void
 peer_tick(struct loop *loop)
 {
+    uint32_t tls_links = 0, plain_links = 0;
     struct peer *peer, *next;
 
     for (peer = loop->peers; peer != NULL; peer = next) {
+        bool has_tls = peer->state == PEER_OPEN && peer->tls != NULL;
+
         next = peer->next;
-        if (peer->state == PEER_OPEN || loop->now_ms < peer->late_ms) continue;
-        if (peer->state == PEER_CONNECTING) try_next(loop, peer);
-        if (peer->state == PEER_LOOKING) fail(loop, peer);
+        if (peer->link->state == LINK_OPEN)
+            ++*(has_tls ? &tls_links : &plain_links);
+        if (peer->state == PEER_OPEN && !has_tls)
+            review_plain(loop, peer);
+        else if (loop->now_ms >= peer->late_ms)
+            time_out(loop, peer);
     }
+    atomic_store(&loop->tls_links, tls_links);
+    atomic_store(&loop->plain_links, plain_links);
 }
 
 void

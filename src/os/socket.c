@@ -161,7 +161,7 @@ socket_listen_unix(struct socket_listener *listener, const char *path,
     (void)snprintf(address.sun_path, sizeof(address.sun_path), "%s", path);
     (void)snprintf(listener->name, sizeof(listener->name), "%s", path);
     listener->is_unix = true;
-    listener->is_bus = false;
+    listener->is_bus = listener->is_tls = false;
     if (is_answered(&address)) {
         errno = EADDRINUSE;
         return fail(why, "bind", -1);
@@ -192,6 +192,16 @@ socket_accept(int fd, union socket_end *peer)
 
     memset(peer, 0, sizeof(*peer));
     return accept4(fd, &peer->any, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+}
+
+void
+socket_close_gently(int fd)
+{
+    char ignored[16 * 1024];
+
+    (void)shutdown(fd, SHUT_WR);
+    if (recv(fd, ignored, sizeof(ignored), MSG_DONTWAIT) < 0) errno = 0;
+    (void)close(fd);
 }
 
 static bool

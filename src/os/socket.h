@@ -30,6 +30,7 @@ struct socket_listener {
     int fd;
     bool is_unix;
     bool is_bus;                 /* of other nodes, not of clients */
+    bool is_tls;                 /* of tls-port */
     char name[SOCKET_NAME_ROOM]; /* "127.0.0.1:6379", or the path */
     char host[SOCKET_HOST_ROOM]; /* TCP: as configured */
     union socket_end end;        /* TCP: the bound address */
@@ -63,6 +64,9 @@ bool socket_listens_on_loopback(const struct socket_listener *listener);
 void socket_keepalive(int fd, int64_t seconds);
 /* A new connection, non-blocking; -1 and errno. */
 int socket_accept(int fd, union socket_end *peer);
+/* Close a connection after discarding some unread input, which would turn the
+ * close into a reset and lose a refusal that is on its way. */
+void socket_close_gently(int fd);
 /* A connection under way, non-blocking: writable when it stands or has failed,
  * which socket_connect_error tells. -1 and errno. It originates from `source`
  * if that is not NULL and can be bound. */

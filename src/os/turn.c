@@ -61,10 +61,15 @@ pick_worker(struct loop *loop, bool is_bus)
 static void
 open_arrival(struct loop *loop, const struct arrival *arrival)
 {
-    if (arrival->listener->is_bus) {
-        peer_accept(loop, arrival);
+    const struct socket_listener *listener = arrival->listener;
+
+    if (listener->is_tls ||
+        (listener->is_bus && atomic_load(&loop->all->bus_tls) != BUS_TLS_NO)) {
+        handshake_begin(loop, arrival);
+    } else if (listener->is_bus) {
+        peer_accept(loop, arrival, NULL);
     } else {
-        conn_open(loop, arrival);
+        conn_open(loop, arrival, NULL);
     }
 }
 
@@ -175,6 +180,8 @@ join_batch(struct loop *loop, struct conn *conn, uint32_t events)
     if (loop->batch == NULL || events != EPOLLIN || conn->is_bulky)
         return false;
     if (conn->session == NULL || conn->session->wants_more) return false;
+    /* A slice has no room for the rest of a TLS record. */
+    if (conn->tls != NULL && tls_headroom(conn->tls) > 0) return false;
     return batch_add(loop->batch, conn);
 }
 
@@ -223,6 +230,7 @@ serve(struct loop *loop, const struct epoll_event *event)
         }
         break;
     case SOURCE_PEER: peer_event(loop, event->data.ptr, event->events); break;
+    case SOURCE_HANDSHAKE: handshake_event(loop, event->data.ptr); break;
     case SOURCE_LISTENER: accept_some(loop, event->data.ptr); break;
     case SOURCE_INBOX: empty_inbox(loop); break;
     case SOURCE_SIGNALS: read_signals(loop); break;
@@ -291,6 +299,7 @@ tick(struct loop *loop)
                 atomic_load_explicit(&all->rss_bytes, memory_order_relaxed));
     yield_tick(&loop->yield);
     peer_tick(loop);
+    handshake_tick(loop);
     if (!loop->is_stopping) turn_listen(loop, true);
 }
 
@@ -387,6 +396,7 @@ turn_run(struct loop *loop)
     if (loop->is_busy) loop->yield.events += (uint32_t)count;
     loop->now_ms = clock_mono_ms();
     worker_turn(loop->worker, loop->now_ms, clock_wall_us());
+    loop->handshakes[0].steps = loop->handshakes[1].steps = 0;
     if (loop->has_failed_peers) peer_close_failed(loop);
     if (may_hold) served = serve_peers(loop, events, count);
     if (served == 0) serve_all(loop, events, count);
@@ -407,4 +417,5 @@ turn_run(struct loop *loop)
     }
     if (loop->dead != NULL) conn_bury(loop);
     if (loop->dead_peers != NULL) peer_bury(loop);
+    if (loop->dead_handshakes != NULL) handshake_bury(loop);
 }

@@ -23,6 +23,8 @@ src_libkulaos_a_SOURCES += \
 	src/server/ring_setup.h \
 	src/server/secret.c \
 	src/server/secret.h \
+	src/server/tls_setup.c \
+	src/server/tls_setup.h \
 	src/server/seeds.c \
 	src/server/seeds.h \
 	src/server/server.c \

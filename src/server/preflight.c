@@ -6,6 +6,7 @@
 #include "config/renames.h"
 #include "os/socket.h"
 #include "server/secret.h"
+#include "server/tls_setup.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -186,7 +187,7 @@ binds_overlap(const struct settings *settings)
 static bool
 has_bus(const struct settings *settings)
 {
-    int64_t port = settings_int(settings, SETTING_PORT);
+    int64_t port = settings_main_port(settings);
 
     return settings_int(settings, SETTING_BUS_PORT) != 0 ||
            (port != 0 && port + BUS_PORT_OFFSET <= UINT16_MAX);
@@ -201,7 +202,7 @@ check_bus(struct preflight *check)
     if (is_empty(check, SETTING_BUS_BIND))
         report(check, SETTING_BUS_BIND, "give at least one address");
     if (settings_int(settings, SETTING_BUS_PORT) ==
-            settings_int(settings, SETTING_PORT) &&
+            settings_main_port(settings) &&
         binds_overlap(settings))
         report(check, SETTING_BUS_PORT, "must differ from port");
     if (is_empty(check, SETTING_RING_SECRET) &&
@@ -226,6 +227,21 @@ check_admin(struct preflight *check)
     if (settings_int(check->settings, SETTING_ADMIN_PORT) ==
         settings_int(check->settings, SETTING_PORT))
         report(check, SETTING_ADMIN_PORT, "must differ from port");
+}
+
+static void
+check_tls(struct preflight *check)
+{
+    int64_t port = settings_int(check->settings, SETTING_TLS_PORT);
+    char why[TLS_WHY_BYTES];
+
+    if (port != 0 && port == settings_int(check->settings, SETTING_PORT))
+        report(check, SETTING_TLS_PORT,
+               "must differ from port; set port 0 to serve only TLS");
+    if (!tls_setup_check(check->settings, why)) {
+        buf_must_printf(check->problems, "%s\n", why);
+        check->count++;
+    }
 }
 
 /* ---- rename-command ---- */
@@ -270,14 +286,14 @@ preflight_config(const struct settings *settings, struct buf *problems)
     struct preflight check = begin(settings, problems);
 
     if (check.count == 0) {
+        check_tls(&check);
         check_writable(&check, SETTING_LOGFILE, S_IFREG);
         check_writable(&check, SETTING_UNIXSOCKET, S_IFSOCK);
         if (settings_int(settings, SETTING_APPENDONLY) != 0 ||
             settings_int(settings, SETTING_DISK_MAX_BYTES) != 0)
             check_writable(&check, SETTING_APPENDDIRNAME, S_IFDIR);
     }
-    if (settings_int(settings, SETTING_PORT) != 0 &&
-        is_empty(&check, SETTING_BIND))
+    if (settings_main_port(settings) != 0 && is_empty(&check, SETTING_BIND))
         report(&check, SETTING_BIND,
                "give at least one address, or set port 0");
     if (has_bus(settings)) check_bus(&check);
@@ -294,7 +310,7 @@ preflight_listeners(const struct settings *settings, struct buf *problems)
     char *path = settings_text(settings, SETTING_UNIXSOCKET);
     struct stat status;
 
-    if (settings_int(settings, SETTING_PORT) != 0)
+    if (settings_main_port(settings) != 0)
         check_addresses(&check, SETTING_BIND);
     if (has_bus(settings)) check_addresses(&check, SETTING_BUS_BIND);
     if (settings_int(settings, SETTING_ADMIN_PORT) != 0)

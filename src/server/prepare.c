@@ -19,9 +19,10 @@
 #include <unistd.h>
 
 enum {
-    RESERVED_FILES = 32, /* log, listeners and the like */
-    WORKER_FILES = 5,    /* epoll, io_uring, inbox, of each */
-    LINK_FILES = 1024,   /* to other nodes; of few a quarter */
+    RESERVED_FILES = 32,    /* log, listeners and the like */
+    WORKER_FILES = 5,       /* epoll, io_uring, inbox, of each */
+    LINK_FILES = 1024,      /* to other nodes; of few a quarter */
+    HANDSHAKE_FILES = 1024, /* unfinished TLS handshakes; of few an eighth */
     MEMORY_SHARE_PERCENT = 80,
 };
 
@@ -104,9 +105,12 @@ prepare_files(const struct settings *settings)
 {
     uint64_t wanted = (uint64_t)settings_int(settings, SETTING_MAXCLIENTS);
     uint64_t reserved = reserved_files(settings);
-    uint64_t got = process_raise_files(wanted + reserved + LINK_FILES);
+    uint64_t handshakes =
+        settings_int(settings, SETTING_TLS_PORT) != 0 ? HANDSHAKE_FILES : 0;
+    uint64_t got =
+        process_raise_files(wanted + reserved + LINK_FILES + handshakes);
 
-    reserved += min_u64(LINK_FILES, got / 4);
+    reserved += min_u64(LINK_FILES, got / 4) + min_u64(handshakes, got / 8);
     if (got >= wanted + reserved) return wanted;
     return got > reserved ? got - reserved : 1;
 }
@@ -170,9 +174,11 @@ prepare_limits(struct settings *settings)
 }
 
 static int
-listen_tcp(const struct settings *settings, struct loops *loops)
+listen_tcp(const struct settings *settings, struct loops *loops,
+           enum listener_kind kind)
 {
-    uint16_t port = (uint16_t)settings_int(settings, SETTING_PORT);
+    uint16_t port = (uint16_t)settings_int(
+        settings, kind == LISTENER_TLS ? SETTING_TLS_PORT : SETTING_PORT);
     int backlog = (int)settings_int(settings, SETTING_TCP_BACKLOG);
     struct buf words = {0};
     char *word, *rest = NULL;
@@ -183,7 +189,7 @@ listen_tcp(const struct settings *settings, struct loops *loops)
     buf_must_add(&words, "", 1);
     for (word = strtok_r(words.data, " ", &rest); word != NULL && err == ERR_OK;
          word = strtok_r(NULL, " ", &rest)) {
-        err = listeners_open(loops, word, port, backlog, false, &count);
+        err = listeners_open(loops, word, port, backlog, kind, &count);
     }
     buf_deinit(&words);
     if (err == ERR_OK && count == 0) {
@@ -223,8 +229,10 @@ prepare_listeners(const struct settings *settings, struct loops *loops)
     int err = ERR_OK;
 
     if (settings_int(settings, SETTING_PORT) != 0) {
-        err = listen_tcp(settings, loops);
+        err = listen_tcp(settings, loops, LISTENER_PLAIN);
     }
+    if (err == ERR_OK && settings_int(settings, SETTING_TLS_PORT) != 0)
+        err = listen_tcp(settings, loops, LISTENER_TLS);
     if (err == ERR_OK) err = listen_unix(settings, loops);
     return err;
 }

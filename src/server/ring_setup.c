@@ -110,7 +110,7 @@ sort_words(char *text)
 static uint16_t
 bus_port(const struct settings *settings)
 {
-    int64_t port = settings_int(settings, SETTING_PORT);
+    int64_t port = settings_main_port(settings);
     int64_t own = settings_int(settings, SETTING_BUS_PORT);
 
     if (own != 0) return (uint16_t)own;
@@ -141,8 +141,8 @@ listen_all(const struct bus *bus, const struct settings *settings)
     show(settings, SETTING_BUS_BIND, &words);
     for (word = strtok_r(words.data, " ", &rest); word != NULL && err == ERR_OK;
          word = strtok_r(NULL, " ", &rest)) {
-        err =
-            listeners_open(bus->loops, word, bus->port, backlog, true, &count);
+        err = listeners_open(bus->loops, word, bus->port, backlog, LISTENER_BUS,
+                             &count);
     }
     buf_deinit(&words);
     if (err == ERR_OK && count == 0)
@@ -229,7 +229,7 @@ fill_facts(struct member_facts *facts, const struct settings *settings,
         (void)gethostname(facts->rack, sizeof(facts->rack));
         facts->rack[sizeof(facts->rack) - 1] = '\0';
     }
-    facts->port = (uint16_t)settings_int(settings, SETTING_PORT);
+    facts->port = (uint16_t)settings_main_port(settings);
     facts->bus_port = bus->port;
     facts->weight = weight(settings);
     facts->workers = (uint32_t)min_u64(

@@ -16,6 +16,7 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "config/choices.h"
+#include "node/feature.h"
 #include "os/chore.h"
 #include "os/clock.h"
 #include "os/crash.h"
@@ -31,6 +32,7 @@
 #include "server/prepare.h"
 #include "server/reload.h"
 #include "server/ring_setup.h"
+#include "server/tls_setup.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -49,6 +51,7 @@ struct server {
     struct ring_setup ring;
     struct chore *saver; /* of what its node wants to be kept */
     struct log_setup log;
+    struct tls_setup tls;
     struct hook hook;
     struct http *http;
     struct reload reload;
@@ -152,7 +155,12 @@ static const char *
 on_config_refused(void *self, enum setting id)
 {
     const struct server *server = self;
+    char why[TLS_WHY_BYTES];
 
+    if (settings_is_tls(id) && !tls_setup_check(server->settings, why)) {
+        log_line(LOG_LEVEL_WARNING, "CONFIG SET: %s", why);
+        return "Unable to update TLS configuration. Check server logs.";
+    }
     return id == SETTING_DIR ? prepare_refuses_directory(server->settings)
                              : NULL;
 }
@@ -179,6 +187,8 @@ on_config_changed(void *self, enum setting id)
                      "will fail; raise 'ulimit -n'",
                      wanted);
         }
+    } else if (settings_is_tls(id)) {
+        (void)tls_setup_load(&server->tls);
     } else if (id == SETTING_BIND_SOURCE_ADDR) {
         ring_setup_source(settings, server->loops);
     } else if (id == SETTING_TCP_KEEPALIVE) {
@@ -235,6 +245,7 @@ on_require_level(void *self, uint32_t level)
     char why[256];
 
     log_line(LOG_LEVEL_NOTICE, "the ring is at feature level %" PRIu32, level);
+    loops_allow_tls_offers(server->loops, level >= FEATURE_LEVEL_COLLECTIONS);
     if (identity_set_version(&server->identity, level, why) != ERR_OK) {
         log_line(LOG_LEVEL_WARNING,
                  "%s: the feature level was not recorded; do not start an "
@@ -337,6 +348,8 @@ on_signal(void *self, int number)
     } else {
         log_line(LOG_LEVEL_NOTICE, "received SIGHUP: reloading");
         reload_apply(&server->reload, node_worker(server->node, 0));
+        if (tls_setup_is_on(server->settings))
+            (void)tls_setup_load(&server->tls);
     }
 }
 
@@ -358,6 +371,18 @@ leave_out_log(struct server *server, struct process_use *use)
         use->rss_bytes -= use->file_bytes - server->program_bytes;
 }
 
+static void
+tick_tls(struct server *server, struct process_facts *facts)
+{
+    struct loop_tls_counts counts = loops_tls_counts(server->loops);
+
+    tls_setup_tick(&server->tls, clock_mono_ms());
+    atomic_store(&facts->tls_expiry_s, atomic_load(&server->tls.expiry_s));
+    atomic_store(&facts->tls_failures, counts.failures);
+    atomic_store(&facts->tls_links, counts.tls_links);
+    atomic_store(&facts->plain_links, counts.plain_links);
+}
+
 static uint64_t
 on_tick(void *self)
 {
@@ -365,6 +390,7 @@ on_tick(void *self)
     struct process_facts *facts = &node_shared(server->node)->facts;
     struct process_use use;
 
+    tick_tls(server, facts);
     process_use(&use);
     leave_out_log(server, &use);
     atomic_store_explicit(&facts->rss_bytes, use.rss_bytes,
@@ -434,6 +460,9 @@ make_loops(struct server *server)
                  strerror(errno));
         return err;
     }
+    server->tls.settings = server->settings;
+    server->tls.loops = server->loops;
+    if (!tls_setup_load(&server->tls)) return ERR_STATE;
     err = prepare_listeners(server->settings, server->loops);
     if (err != ERR_OK) return err;
     err = ring_setup_init(&server->ring, server->settings, &server->identity,
@@ -565,6 +594,7 @@ tell_about_save(const struct settings *settings)
 static void
 announce(struct server *server)
 {
+    int64_t tls_port = settings_int(server->settings, SETTING_TLS_PORT);
     uint32_t kept = settings_kept_count(server->settings);
     int64_t limit = settings_int(server->settings, SETTING_MAXMEMORY);
 
@@ -581,6 +611,8 @@ announce(struct server *server)
              server->worker_count, server->worker_count == 1 ? "" : "s",
              loops_api(server->loops), limit >> 20,
              settings_int(server->settings, SETTING_PORT));
+    if (tls_port != 0)
+        log_line(LOG_LEVEL_NOTICE, "TLS on port %" PRId64, tls_port);
 }
 
 /* Keys are served from now on; by any thread. */

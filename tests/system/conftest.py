@@ -5,6 +5,7 @@ import shutil
 import pytest
 
 from cases import FULL
+from certificates import Authority
 from harness import CRASH, SERVER, Node, Ring
 from redis_peer import REDIS, Redis
 
@@ -77,3 +78,15 @@ def start_redis(tmp_path):
     for server in servers:
         server.close()
         shutil.rmtree(server.dir, ignore_errors=True)
+
+
+@pytest.fixture(scope="session")
+def authority(tmp_path_factory):
+    """The CA that servers and clients trust."""
+    return Authority(tmp_path_factory.mktemp("authority"))
+
+
+@pytest.fixture(scope="session")
+def stranger(tmp_path_factory):
+    """Another CA."""
+    return Authority(tmp_path_factory.mktemp("stranger"))

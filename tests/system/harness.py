@@ -66,6 +66,7 @@ class Node:
         self.server = server
         self.process = None
         self.clients = []
+        self.client_options, self.ctl_options = {}, []
 
     def start(self, wait=True, **popen_options):
         """Start the process and, if `wait`, wait until it answers PING."""
@@ -94,7 +95,7 @@ class Node:
     def client(self, **options):
         """Return a redis-py client with one connection. Replies are str."""
         defaults = {"socket_timeout": TIMEOUT, "decode_responses": True,
-                    "single_connection_client": True}
+                    "single_connection_client": True, **self.client_options}
         self.clients.append(
             redis.Redis(self.host, self.port, **{**defaults, **options}))
         return self.clients[-1]
@@ -117,7 +118,8 @@ class Node:
 
     def ctl(self, *arguments):
         """Run kula-ctl against this node and return the CompletedProcess."""
-        return run(CTL, "-h", self.host, "-p", self.port, *arguments)
+        return run(CTL, "-h", self.host, "-p", self.port, *self.ctl_options,
+                   *arguments)
 
     def log(self):
         return self.log_path.read_text(errors="replace")

@@ -141,7 +141,8 @@ pair_carry_to(struct pair *pair, struct link *to)
 void
 pair_carry(struct pair *pair)
 {
-    while (link_unsent(&pair->caller) > 0 || link_unsent(&pair->answerer) > 0) {
+    while (link_output(&pair->caller).size > 0 ||
+           link_output(&pair->answerer).size > 0) {
         pair_carry_to(pair, &pair->answerer);
         pair_carry_to(pair, &pair->caller);
     }

@@ -165,7 +165,7 @@ CASE(frame, types_have_names_up_to_the_last)
     cr_expect(frame_is_known(FRAME_HELLO));
     cr_expect(frame_is_known(FRAME_CLAIM_ANSWER));
     cr_expect(not(frame_is_known(0)));
-    cr_expect(not(frame_is_known(15)));
+    cr_expect(not(frame_is_known(254)));
     cr_expect(not(frame_is_known(255)));
 }
 

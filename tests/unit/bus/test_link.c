@@ -57,6 +57,62 @@ CASE(link, frames_pass_both_ways_untouched)
     pair_deinit(&pair);
 }
 
+CASE(link, the_change_to_tls_holds_output_and_loses_nothing)
+{
+    struct pair pair;
+
+    pair_init(&pair);
+    pair_open(&pair);
+    pair.cut = 7;
+    link_offer_tls(&pair.caller, 0, PAIR_WALL_MS);
+    pair_carry(&pair);
+    cr_expect(eq(int, (int)pair.answerer.tls_switch, LINK_SWITCH_NONE));
+
+    pair.answerer.accepts_tls = true;
+    link_offer_tls(&pair.caller, 0, PAIR_WALL_MS);
+    link_offer_tls(&pair.caller, 0, PAIR_WALL_MS);
+    pair_carry_to(&pair, &pair.answerer);
+    send_type(&pair, &pair.caller, FRAME_COPY, "plain ");
+    send_type(&pair, &pair.answerer, FRAME_COPY, "held");
+    pair_carry_to(&pair, &pair.caller);
+    send_type(&pair, &pair.caller, FRAME_COPY, "secret");
+    cr_expect(not(link_is_switching(&pair.caller)));
+    pair_carry(&pair);
+    cr_assert(link_is_switching(&pair.caller));
+    cr_assert(link_is_switching(&pair.answerer));
+    cr_expect(eq(u32, pair.answerer_seen.frames, 1));
+    cr_expect(eq(u32, pair.caller_seen.frames, 0));
+
+    link_switched(&pair.caller);
+    link_switched(&pair.answerer);
+    pair_carry(&pair);
+    cr_expect(bytes_equal(buf_bytes(&pair.answerer_seen.payloads),
+                          BYTES_LIT("plain secret")));
+    cr_expect(eq(u32, pair.caller_seen.frames, 1));
+    pair_deinit(&pair);
+}
+
+CASE(link, a_change_to_tls_out_of_order_breaks_the_link)
+{
+    struct pair pair;
+
+    pair_init(&pair);
+    pair_open(&pair);
+    send_type(&pair, &pair.answerer, FRAME_TLS_SWITCH, "");
+    pair_carry(&pair);
+    cr_expect(eq(int, (int)pair.caller.state, LINK_BROKEN));
+
+    pair_renew(&pair, 1, 2);
+    pair_open(&pair);
+    link_offer_tls(&pair.caller, 0, PAIR_WALL_MS);
+    send_type(&pair, &pair.answerer, FRAME_TLS_SWITCH, "");
+    send_type(&pair, &pair.answerer, FRAME_GOSSIP, "too late");
+    pair_carry(&pair);
+    cr_expect(eq(int, (int)pair.caller.state, LINK_BROKEN));
+    cr_expect(eq(sz, pair.caller_seen.payloads.used, 0));
+    pair_deinit(&pair);
+}
+
 CASE(link, bytes_may_be_cut_anywhere)
 {
     size_t cut;

@@ -49,8 +49,8 @@ CASE(load, each_problem_names_file_line_and_reason)
     expect_problem("\nsave \"60 1\n",
                    "k.conf:2: 'save \"60 1': Unbalanced quotes in "
                    "configuration line\n");
-    expect_problem("tls-port 6380\r\n",
-                   "k.conf:1: 'tls-port 6380': not supported yet\n");
+    expect_problem("rdma-port 6380\r\n",
+                   "k.conf:1: 'rdma-port 6380': not supported yet\n");
     expect_problem("slaveof a 1\n",
                    "k.conf:1: 'slaveof a 1': replication from a master is not "
                    "supported: remove the line, and let clients write to "

@@ -146,7 +146,7 @@ static const struct {
     {"bind", "1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17",
      "Too many bind addresses specified."},
     {"cluster-enabled", "yes", "not supported yet"},
-    {"tls-port", "6380", "not supported yet"},
+    {"rdma-port", "6380", "not supported yet"},
     {"ring-name", "", "'' is not a name"},
     {"ring-name", "a b",
      "'a b' may only hold letters, digits, '-', '_' and '.'"},

@@ -43,27 +43,39 @@ tree_pair_lead(char room[TREE_PAIR_LEAD_MAX], size_t key_size, bool flag)
 
 /* ---- references ---- */
 
+/* Its children that are branches, and that nothing else refers to, are left to
+ * tree_sweep(). */
 static void
-release(struct pool *pool, struct tree_node *node, bool is_lazy)
+free_branch(struct pool *pool, struct branch *branch)
 {
-    struct branch *branch = (struct branch *)node;
     uint32_t i;
 
+    for (i = 0; i < branch->node.count; i++) {
+        struct tree_node *child = branch->children[i];
+
+        if (branch->node.height == 1) {
+            leaf_release(pool, (struct leaf *)child);
+        } else if (tree_node_unref(child)) {
+            pool_push_garbage(pool, child);
+        }
+    }
+    pool_give(pool, branch, sizeof(*branch));
+}
+
+static void
+release(struct pool *pool, struct tree_node *node)
+{
     if (node->height == 0) {
         leaf_release(pool, (struct leaf *)node);
-    } else if (is_lazy && node->height > 1) {
-        pool_push_garbage(pool, node);
     } else if (tree_node_unref(node)) {
-        for (i = 0; i < node->count; i++)
-            release(pool, branch->children[i], is_lazy);
-        pool_give(pool, branch, sizeof(*branch));
+        free_branch(pool, (struct branch *)node);
     }
 }
 
 void
 tree_clear(struct tree *tree, struct pool *pool)
 {
-    if (tree->root != NULL) release(pool, tree->root, true);
+    if (tree->root != NULL) release(pool, tree->root);
     *tree = tree_empty(tree->shape, tree->leaf_bytes);
 }
 
@@ -74,15 +86,10 @@ tree_sweep(struct pool *pool, uint32_t budget)
 
     while (spent < budget) {
         struct branch *branch = pool_pop_garbage(pool);
-        uint32_t i;
 
         if (branch == NULL) return false;
-        if (!tree_node_unref(&branch->node)) continue;
-        spent +=
-            branch->node.height == 2 ? branch->node.count * TREE_FANOUT : 1;
-        for (i = 0; i < branch->node.count; i++)
-            release(pool, branch->children[i], true);
-        pool_give(pool, branch, sizeof(*branch));
+        spent += 1u + branch->node.count;
+        free_branch(pool, branch);
     }
     return pool->garbage_count > 0;
 }
@@ -319,11 +326,14 @@ link_at(struct tree *tree, const struct tree_cursor *cursor, uint32_t depth)
     return &cursor->branches[depth - 1]->children[cursor->at[depth - 1]];
 }
 
+/* Each new branch pays for freeing at least two dead ones, so no rate of writes
+ * can outrun the sweep. */
 static struct branch *
 new_branch(struct pool *pool, uint32_t height)
 {
     struct branch *branch = pool_take(pool, sizeof(*branch));
 
+    (void)tree_sweep(pool, 2 * TREE_FANOUT);
     ASSERT(height <= TREE_HEIGHT_MAX);
     atomic_init(&branch->node.refs, 1);
     branch->node.height = (uint8_t)height;
@@ -359,7 +369,7 @@ own_branch(struct pool *pool, struct tree_node **link)
     if (LIKELY(tree_node_is_private(*link))) return branch;
     copy = new_branch(pool, branch->node.height);
     append_shared(copy, branch);
-    release(pool, *link, false);
+    release(pool, *link);
     *link = &copy->node;
     return copy;
 }
@@ -626,7 +636,7 @@ merge_children(const struct tree *tree, struct pool *pool,
     }
     branch->counts[at] += branch->counts[at + 1];
     remove_child(branch, at + 1);
-    release(pool, right, false);
+    release(pool, right);
     return true;
 }
 

@@ -594,6 +594,29 @@ CASE(model, a_queue_of_constant_length_uses_constant_memory)
     model_free(model);
 }
 
+/* As for a move or a transaction, which must be able to roll back. */
+CASE(model, writes_with_snapshots_leave_no_growing_garbage)
+{
+    enum { LENGTH = 20000 };
+    struct model *model = model_new(TYPE_LIST, 0, false);
+    struct collection *list = &model->primary, undo;
+    uint64_t before;
+    uint32_t i;
+
+    for (i = 0; i < LENGTH; i++)
+        collection_insert(list, i, BYTES_LIT("a job of some size"));
+    cr_assert(list->elements.root->height > 1);
+    before = pool_bytes(&model->pool);
+    for (i = 0; i < 2000; i++) {
+        layout_share(&undo, list);
+        collection_remove_range(list, 0, 1);
+        collection_insert(list, LENGTH - 1, BYTES_LIT("a job of some size"));
+        layout_deinit(&undo);
+    }
+    cr_assert(le(u64, pool_bytes(&model->pool), before + before / 8));
+    model_free(model);
+}
+
 CASE(model, a_put_without_memory_leaves_the_snapshot_whole)
 {
     struct model *model = model_new(TYPE_HASH, 400, true);

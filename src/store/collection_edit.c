@@ -14,7 +14,8 @@
 
 enum {
     BUSY_MS = 1000,
-    EXPIRED_PER_WRITE = 64, /* hash fields that a write removes */
+    /* Expired hash fields that a write removes, plus one for each operation. */
+    EXPIRED_PER_WRITE = 64,
     /* Always allowed; otherwise twice the size of the elements. */
     SHIELD_BYTES_MIN = 1024 * 1024,
     SMALL_W_MARK_BYTES_MIN = 64 * 1024,
@@ -222,8 +223,10 @@ end_change(struct collection_edit *edit, struct store *store)
     struct collection *collection = edit->view.collection;
     struct stamp repaired = STAMP_NEVER;
 
-    if (edit->change.is_changed && edit->change.mode == CHANGE_FENCED)
-        collection_remove_expired(collection, EXPIRED_PER_WRITE);
+    if (edit->change.is_changed && edit->change.mode == CHANGE_FENCED) {
+        collection_remove_expired(collection, EXPIRED_PER_WRITE +
+                                                  edit->change.operation_count);
+    }
     if (edit->change.is_changed && collection->expire_ms != 0 &&
         collection->elements.count == 0 && type_is_map(collection->type)) {
         collection_set_expiry(collection, 0);

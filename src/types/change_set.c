@@ -31,6 +31,7 @@ change_set_begin(struct collection *collection, struct change *change)
 
     collection->change = change;
     change->is_changed = false;
+    change->operation_count = 0;
     if (change->ops == NULL) return;
     if (change->is_revocable) flags |= FLAG_REVOCABLE;
     if (is_unfenced && collection->overlay != NULL)

@@ -188,6 +188,7 @@ record(struct collection *collection, const struct operation *operation)
 
     if (change == NULL) return;
     change->is_changed = true;
+    change->operation_count++;
     if (change->ops != NULL &&
         !operation_write(change->ops, collection->type, operation)) {
         collection->has_failed = true;

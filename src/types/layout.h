@@ -53,6 +53,7 @@ struct change {
     /* It is void unless the next full tenure finds it at its start. */
     bool is_revocable;
     bool is_changed;
+    uint64_t operation_count;
 };
 
 struct collection {

@@ -122,6 +122,19 @@ def test_a_full_node_refuses_elements_but_lets_them_go(start_node):
     wait_for(lambda: client.rpush("list", "more"))
 
 
+def test_expired_fields_are_freed_as_fast_as_they_are_added(start_node):
+    client = start_node().client()
+    client.hset("hash", "lasting", 1)
+    sizes = []
+    for batch in range(10):
+        names = [f"{batch}:{i}" for i in range(1000)]
+        client.hset("hash", mapping=dict.fromkeys(names, "value"))
+        client.execute_command("HPEXPIRE", "hash", 5, "FIELDS", 1000, *names)
+        wait_for(lambda: client.hlen("hash") == 1)
+        sizes.append(client.memory_usage("hash"))
+    assert sizes[-1] < 2 * sizes[0]
+
+
 def test_small_collections_spill_to_disk(start_node):
     node = start_node("--maxmemory", "32mb", "--disk-max-bytes", "1gb")
     client = node.client()

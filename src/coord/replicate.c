@@ -529,31 +529,32 @@ is_successor(const struct coord *coord, const struct touched *touched,
                            touched->tenure);
 }
 
-/* A change set can be overtaken by the eviction of its key. The write is then
- * complete once enough owners have evicted the key too. The slot is locked. */
-static bool
-put_evicted(struct coord *coord, const struct touched *touched,
-            const struct ring_list *list, struct buf *out)
+bool
+replicate_is_removed(struct coord *coord, const struct touched *touched,
+                     struct record *removal)
 {
-    struct record record;
+    struct stamp floor = store_floor(coord->store, touched->slot, touched->db);
 
-    if (atomic_load(&coord->env->shared->lacks_collections) ||
-        store_evicted(coord->store, touched->slot).bits <
-            touched->newest.bits ||
-        !coord_holds_tenure(coord, touched->slot) ||
+    if (!coord_holds_tenure(coord, touched->slot) ||
         !replica_is_sole_since(coord->replica, touched->slot,
                                touched->tenure) ||
         store_head_of(coord->store, touched->slot, touched->hash,
-                      coord_wall(coord), &record)) {
+                      coord_wall(coord), removal)) {
         return false;
     }
-    record_begin(&record, RECORD_EVICTED, 0, bytes_of(NULL, 0),
-                 touched->newest);
-    record.slot = touched->slot;
-    record.before = touched->hash;
-    wire_put_u32(out, list->hash);
-    wire_put_u64(out, coord->replica->slots[touched->slot].promised.bits);
-    record_write(out, &record);
+    if (floor.bits >= touched->newest.bits) {
+        record_begin(removal, RECORD_FLOOR, touched->db, bytes_of(NULL, 0),
+                     floor);
+    } else if (store_evicted(coord->store, touched->slot).bits >=
+                   touched->newest.bits &&
+               !atomic_load(&coord->env->shared->lacks_collections)) {
+        record_begin(removal, RECORD_EVICTED, 0, bytes_of(NULL, 0),
+                     touched->newest);
+        removal->before = touched->hash;
+    } else {
+        return false;
+    }
+    removal->slot = touched->slot;
     return true;
 }
 
@@ -590,11 +591,15 @@ put_now(struct coord *coord, const struct touched *touched, enum copy_flag how,
         /* the copy also shows later writes */
         if (store_newest(coord->store, &key).bits != touched->newest.bits)
             replica_note_shown(coord->replica, touched->slot);
+    } else if (how == COPY_PLAIN &&
+               replicate_is_removed(coord, touched, &record)) {
+        tenure = coord->replica->slots[touched->slot].promised;
+        is_fine = true;
+    }
+    if (is_fine) {
         wire_put_u32(out, list->hash);
         wire_put_u64(out, tenure.bits);
         record_write(out, &record);
-    } else if (how == COPY_PLAIN) {
-        is_fine = put_evicted(coord, touched, list, out);
     }
     store_unlock(coord->store, touched->slot);
     return is_fine;

@@ -29,6 +29,11 @@ bool replicate_send_current(struct coord *coord, struct op *op, uint32_t number,
  * be locked. */
 bool replicate_is_current(struct coord *coord, const struct touched *touched,
                           const struct record *record);
+/* Return true if this node flushed or evicted the key after the write. The
+ * write is then complete once enough owners have `removal`. The slot is locked.
+ */
+bool replicate_is_removed(struct coord *coord, const struct touched *touched,
+                          struct record *removal);
 /* List the other members that own, or are about to own, one of the op's slots.
  */
 uint32_t replicate_targets(const struct coord *coord, const struct op *op,

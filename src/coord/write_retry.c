@@ -418,6 +418,8 @@ write_again(struct coord *coord, struct op *op, struct touched *touched)
         if (op->basis == BASIS_FULL_TENURE && is_short)
             op->basis = BASIS_SHORT_TENURE;
         forget_acks(op);
+    } else if (is_firm && !is_written) {
+        is_written = replicate_is_removed(coord, touched, &record);
     }
     store_unlock(coord->store, touched->slot);
     return is_written;

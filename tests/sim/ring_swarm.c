@@ -625,6 +625,8 @@ start_types(struct world *world, uint64_t seed, const struct sim_ring *ring)
         .clients = plan->clients,
         .rules = {.is_safe = rules->reads_are_fresh,
                   .may_evict = plan->has_evictions,
+                  /* a backlog of seconds cuts a pair of nodes apart */
+                  .has_rivals = ring->slow_links > 0,
                   .slack_ms = plan->has_jumps && !plan->is_strict
                                   ? INT64_MAX
                                   : rules->slack_ms,

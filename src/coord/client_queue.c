@@ -23,6 +23,21 @@ note_due(struct coord *coord, struct client *client)
     coord->due[coord->due_count++] = client;
 }
 
+static bool
+has_failed(const struct op *op)
+{
+    static const char *const failures[] = {"-NOQUORUM ", "-UNCERTAIN ",
+                                           "-BUSY "};
+    uint32_t i;
+
+    for (i = 0; i < ARRAY_LEN(failures); i++) {
+        if (op->reply.used > strlen(failures[i]) &&
+            memcmp(op->reply.data, failures[i], strlen(failures[i])) == 0)
+            return true;
+    }
+    return false;
+}
+
 void
 client_queue_note_done(struct coord *coord, struct op *op)
 {
@@ -32,6 +47,10 @@ client_queue_note_done(struct coord *coord, struct op *op)
     if (op->reply.used > client->op_largest)
         client->op_largest = op->reply.used;
     note_due(coord, client);
+    /* Waiting for earlier commands that succeed does not use up the timeout. */
+    if (op->next != NULL && UNLIKELY(op->next->step == STEP_RETRY) &&
+        !has_failed(op))
+        op_extend(coord, op->next);
 }
 
 void

@@ -472,6 +472,8 @@ cross_run(struct coord *coord, struct cmd_call *call)
     }
     op_mark(op, OP_CROSS);
     op_note_slots(op, call);
+    /* Later commands have to wait, and the session keeps them more cheaply. */
+    if (op->asker.client != NULL) op->asker.client->flags |= CLIENT_BARRIER;
     if (!coord_is_alone(coord) && replica_map(coord->replica) == NULL)
         return pass_on(coord, call);
     if (coord->cross_count == CROSSES_MAX ||

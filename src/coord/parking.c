@@ -34,16 +34,14 @@ static bool
 has_waited_enough(const struct coord *coord, const struct op *op,
                   struct holder holder)
 {
-    int64_t since_ms =
-        holder.since_ms < op->parked_ms ? holder.since_ms : op->parked_ms;
     int64_t most_ms = settings_int(coord->env->shared->settings,
                                    SETTING_BUSY_REPLY_THRESHOLD);
 
+    if (holder.owner == 0 || most_ms == 0 ||
+        coord_now(coord) - holder.since_ms < most_ms)
+        return false;
     /* A low threshold is meant for scripts, not for ordinary contention. */
-    if (holder.is_script && most_ms > 0 &&
-        coord_now(coord) - holder.since_ms >= most_ms)
-        return true;
-    return most_ms > 0 && coord_now(coord) - since_ms >= most_ms &&
+    return holder.is_script ||
            coord_now(coord) - op->parked_ms >= coord->timeout_ms;
 }
 

@@ -3,8 +3,8 @@
  *
  * A parked op is in the queues of its slots, and is run again when its turn
  * comes. It does not time out: its deadline, and its asker's, are extended.
- * Once it or the transaction has lasted busy-reply-threshold, it ends with
- * BUSY.
+ * It ends with BUSY once one transaction has held a slot for
+ * busy-reply-threshold. A long queue that moves is not an error.
  */
 #ifndef COORD_PARKING_H
 #define COORD_PARKING_H

@@ -18,6 +18,7 @@ EXTRA_DIST += \
 	utils/bench/exercise \
 	utils/bench/full-ring \
 	utils/bench/hitratio \
+	utils/bench/jobs \
 	utils/bench/limit \
 	utils/bench/memory \
 	utils/bench/node \

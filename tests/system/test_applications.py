@@ -1,0 +1,150 @@
+"""Real applications on five nodes. redis-compat/README describes them."""
+
+import contextlib
+import functools
+import json
+import os
+import shutil
+import signal
+import subprocess
+import tempfile
+import threading
+from pathlib import Path
+
+import pytest
+
+from harness import (CRASH, SERVER, TIMEOUT, TOP, Node, Ring, pairs, run,
+                     wait_for)
+
+APPS = TOP / "redis-compat/apps"
+NPM_FOLDER = SERVER.parents[1] / "redis-compat/node/apps"
+INTERPRETERS = {".js": "node", ".php": "php", ".py": "/usr/bin/python3",
+                ".rb": "ruby"}
+PINNED = 1
+FULL = pytest.mark.full
+
+# A program with its arguments, and the Debian package that it needs.
+QUICK = [("bullmq.js", "npm"), ("redlock.js", "npm"), ("socket-io.js", "npm"),
+         ("rate-limiter.js", "npm"), ("sidekiq.rb", "ruby-sidekiq")]
+SLOW = [("sidekiq.rb scheduled", "ruby-sidekiq"), ("rq_jobs.py", "python3-rq"),
+        ("celery_tasks.py", "python3-celery"),
+        ("django_cache.py", "python3-django-redis"),
+        ("laravel.php", "php-laravel-framework"),
+        ("bullmq-load.js 1500", "npm")]
+
+
+@functools.cache
+def is_installed(package):
+    if package != "npm":
+        return shutil.which("dpkg-query") and "installed" == run(
+            "dpkg-query", "-Wf", "${db:Status-Status}", package).stdout
+    if shutil.which("npm"):
+        done = run(APPS / "npm-install", NPM_FOLDER)
+        assert done.returncode == 0, done.stderr
+    return shutil.which("npm")
+
+
+def require(package):
+    if not is_installed(package):
+        give_up = pytest.fail if os.environ.get("CI") == "true" else pytest.skip
+        give_up(f"{package} is not installed")
+
+
+@contextlib.contextmanager
+def application(command, nodes, db):
+    """Yield the running program. At the end, require that it succeeded."""
+    name, *arguments = command.split()
+    environment = {
+        **os.environ, "PYTHONDONTWRITEBYTECODE": "1",
+        "NODE_PATH": str(NPM_FOLDER / "node_modules"),
+        "REDIS_URLS": " ".join(f"redis://{node.host}:{node.port}/{db}"
+                               for node in nodes)}
+    with tempfile.TemporaryDirectory() as folder, subprocess.Popen(
+            [INTERPRETERS[Path(name).suffix], APPS / name, *arguments],
+            cwd=folder, env=environment, stdin=subprocess.DEVNULL, text=True,
+            stdout=subprocess.PIPE, start_new_session=True) as process:
+
+        def kill_with_workers():
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+
+        watchdog = threading.Timer(4 * TIMEOUT, kill_with_workers)
+        watchdog.start()
+        try:
+            yield process
+            process.wait()
+        finally:
+            watchdog.cancel()
+            kill_with_workers()
+            print(process.stdout.read())
+    assert process.returncode == 0
+
+
+@pytest.fixture(scope="module")
+def ring(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("applications")
+    ring = Ring(lambda *options: Node(folder / f"node{len(ring)}", options),
+                ["--pinned-databases", PINNED], relay=False)
+    ring.add(5)
+    try:
+        yield ring.start()
+    finally:
+        for node in ring:
+            node.close()
+    for node in ring:
+        assert not CRASH.search(node.log()), node.log()
+
+
+def cases(programs, db, *marks):
+    return [pytest.param(command, package, db, marks=marks,
+                         id=command + " pinned" * (db == PINNED))
+            for command, package in programs]
+
+
+@pytest.mark.parametrize("command, package, db", [
+    *cases(QUICK, 0), *cases(SLOW, 0, FULL),
+    *cases(QUICK + SLOW, PINNED, FULL)])
+def test_application(ring, command, package, db):
+    require(package)
+    ring[0].call("FLUSHALL")
+    with application(command, ring, db):
+        pass
+
+
+def primary_of_pinned(ring):
+    slot = pairs(ring[0].client(db=PINNED).execute_command(
+        "KULA.RING", "KEY", "any"))
+    members = map(pairs, ring[0].call("KULA.NODES"))
+    wanted = next(m["id"] for m in members if m["number"] == slot["primary"])
+    return next(node for node in ring if node.id() == wanted)
+
+
+@FULL
+@pytest.mark.parametrize(
+    "log, job_options", [("no", ""), ("yes", "--attempts 5")],
+    ids=["defaults", "log and attempts"])
+def test_bullmq_loses_no_job_when_its_primary_dies(start_ring, log,
+                                                   job_options):
+    require("npm")
+    ring = start_ring(5, "--pinned-databases", PINNED, "--appendonly", log)
+    primary = primary_of_pinned(ring)
+    # The first is the producer's node. The primary serves a worker.
+    nodes = sorted(ring, key=lambda node: node is primary)
+    completed = functools.partial(nodes[0].client(db=PINNED).zcard,
+                                  "bull:load:completed")
+
+    with application(f"bullmq-load.js 10000 --faults {job_options}", nodes,
+                     PINNED) as bullmq:
+        wait_for(lambda: completed() >= 2000)
+        primary.kill()
+        before = wait_for(completed)
+        wait_for(lambda: completed() >= before + 1000, "jobs after the crash")
+        primary.start(wait=False)
+        assert wait_for(completed) < 10000
+        result = json.loads(bullmq.stdout.readline())
+        print(result)
+    assert result["completed"] == 10000
+    assert result["failed"] == 0 or not job_options
+    ring.wait_healthy()
+    for node in ring:
+        assert node.client(db=PINNED).zcard("bull:load:completed") == 10000

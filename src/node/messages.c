@@ -252,27 +252,39 @@ is_primary(const struct node *node, uint32_t slot)
            replica_primary(replica, ring_map_list(map, slot)) == replica->self;
 }
 
+static void
+send_event(struct node *node, uint32_t kind, const char *name,
+           const struct store_key *key)
+{
+    struct item event = {.type = ITEM_EVENT,
+                         .tag = (uint8_t)key->db,
+                         .number = kind,
+                         .name = key->name,
+                         .data = bytes_str(name)};
+
+    if (atomic_load(&node->shared.hub_signals.listening) & kind)
+        hub_send_one(node->shared.hub, &event);
+}
+
 /* Every owner expires a key, but only its primary evicts it. */
 void
 messages_key_lost(void *self, enum store_loss why, const struct store_key *key)
 {
     struct node *node = self;
     uint32_t listening = atomic_load(&node->shared.hub_signals.listening);
-    bool is_expired = why == LOSS_EXPIRED;
-    struct item event = {.type = ITEM_EVENT,
-                         .tag = (uint8_t)key->db,
-                         .number = is_expired ? EVENTS_EXPIRED : EVENTS_EVICTED,
-                         .name = key->name,
-                         .data = is_expired ? BYTES_LIT("expired")
-                                            : BYTES_LIT("evicted")};
+    bool is_fields = why == LOSS_FIELDS || why == LOSS_ALL_FIELDS;
 
-    if (listening == 0 || (is_expired && !is_primary(node, key->slot))) return;
+    if (listening == 0) return;
+    if ((why == LOSS_EXPIRED || is_fields) && !is_primary(node, key->slot))
+        return;
     if (why == LOSS_FLOOR_REPAIRED) {
         atomic_store(&node->has_repaired_floor, true);
         return;
     }
-    if (why != LOSS_REPAIRED && (listening & event.number))
-        hub_send_one(node->shared.hub, &event);
+    if (why == LOSS_EXPIRED) send_event(node, EVENTS_EXPIRED, "expired", key);
+    if (why == LOSS_EVICTED) send_event(node, EVENTS_EVICTED, "evicted", key);
+    if (is_fields) send_event(node, EVENTS_HASH, "hexpired", key);
+    if (why == LOSS_ALL_FIELDS) send_event(node, EVENTS_GENERIC, "del", key);
     if (listening & HUB_TRACKING) {
         hub_send_one(node->shared.hub, &(struct item){.type = ITEM_INVALIDATE,
                                                       .name = key->name});

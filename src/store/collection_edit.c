@@ -6,6 +6,7 @@
 
 #include "store/clock.h"
 #include "store/collection_entry.h"
+#include "store/field_expiry.h"
 #include "store/lookup.h"
 #include "store/slot.h"
 #include "store/write_context.h"
@@ -223,7 +224,9 @@ end_change(struct collection_edit *edit, struct store *store)
     struct collection *collection = edit->view.collection;
     struct stamp repaired = STAMP_NEVER;
 
-    if (edit->change.is_changed && edit->change.mode == CHANGE_FENCED) {
+    if (edit->change.is_changed && edit->change.mode == CHANGE_FENCED &&
+        field_expiry_is_used(collection)) {
+        field_expiry_before_removal(store, &edit->key, collection);
         collection_remove_expired(collection, EXPIRED_PER_WRITE +
                                                   edit->change.operation_count);
     }

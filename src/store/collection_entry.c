@@ -3,6 +3,7 @@
 #include "store/causality.h"
 #include "store/counts.h"
 #include "store/entry.h"
+#include "store/field_expiry.h"
 #include "store/horizon.h"
 #include "store/observer.h"
 #include "store/tombstone.h"
@@ -150,6 +151,8 @@ put_indirect(struct store *store, struct found *found,
     found->slot->digest ^= entry_digest(key->hash, object);
     counts_add_change(store, key->slot);
     listener_changed(store, key->hash);
+    if (UNLIKELY(field_expiry_is_used(collection)))
+        field_expiry_note(store, key->slot, found->table, collection);
     if (!store->needs_tidying[key->slot] &&
         (collection->overlay != NULL || collection->backlog != NULL ||
          image_fits_inline(collection))) {

@@ -250,10 +250,10 @@ hand_volatile_table(struct store *store, struct slot *slot, struct hand *hand)
             (hand->bucket > 0 || has_volatile(table))) {
             return table;
         }
-        table->expire_at = EXPIRE_NEVER;
+        if (!table->has_field_expiry) table->expire_at = EXPIRE_NEVER;
         if (slot->dir == NULL) {
-            atomic_store_explicit(&store->expire_at[hand->slot], EXPIRE_NEVER,
-                                  memory_order_relaxed);
+            atomic_store_explicit(&store->expire_at[hand->slot],
+                                  table->expire_at, memory_order_relaxed);
         }
         hand->bucket = table->bucket_count;
         table = slot_hand_table(slot, hand);

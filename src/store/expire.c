@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "store/entry.h"
+#include "store/field_expiry.h"
 #include "store/horizon.h"
 #include "store/join.h"
 #include "store/lookup.h"
@@ -118,6 +119,28 @@ expire_table(struct store *store, struct slot *slot, struct table *table,
     return next;
 }
 
+/* Returns the time of the next expiry of a hash field. */
+static uint32_t
+expire_fields(struct store *store, uint32_t at, struct table *table,
+              uint32_t now)
+{
+    uint32_t next = EXPIRE_NEVER, b, i;
+
+    for (b = 0; b < table->bucket_count; b++) {
+        for (i = 0; i < BUCKET_ENTRIES; i++) {
+            uint64_t entry = table->buckets[b].entry[i];
+            uint32_t tick =
+                entry == 0
+                    ? EXPIRE_NEVER
+                    : field_expiry_visit(store, at, entry_object(entry), now);
+
+            if (tick < next) next = tick;
+        }
+    }
+    table->has_field_expiry = next != EXPIRE_NEVER;
+    return next;
+}
+
 /* Goes on with what is due in one slot, from the table where the last tick
  * ended; false if the budget ended first. Always starting with the first table
  * would starve the last ones of a slot that holds more than a budget. */
@@ -139,6 +162,10 @@ expire_slot(struct store *store, uint32_t at, uint32_t now,
                 return false;
             }
             table->expire_at = expire_table(store, slot, table, expiry);
+            if (table->has_field_expiry) {
+                table->expire_at = (uint32_t)min_u64(
+                    table->expire_at, expire_fields(store, at, table, now));
+            }
         }
         if (table->expire_at < next) next = table->expire_at;
     }
@@ -155,6 +182,7 @@ store_expire(struct store *store, uint32_t budget, int64_t wall_ms)
     if (atomic_load(&store->is_expiry_paused)) return false;
     if (store->ring != NULL) expiry.wall_ms -= store->ring->skew_ms;
     now = expire_tick(expiry.wall_ms);
+    atomic_store(&store->expire_now, now);
 
     for (i = 0; i < store->slot_count; i++) {
         uint32_t at = (store->expire_hand + i) & (store->slot_count - 1);

@@ -33,6 +33,8 @@ src_libkula_a_SOURCES += \
 	src/store/export.c \
 	src/store/fetch.c \
 	src/store/fetch.h \
+	src/store/field_expiry.c \
+	src/store/field_expiry.h \
 	src/store/flush.c \
 	src/store/flush.h \
 	src/store/heat.c \

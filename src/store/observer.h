@@ -8,6 +8,7 @@
 #ifndef STORE_OBSERVER_H
 #define STORE_OBSERVER_H
 
+#include "store/collection_view.h"
 #include "store/state.h"
 
 struct store_observer {
@@ -56,6 +57,9 @@ listener_lost(const struct store *store, enum store_loss why, uint32_t slot,
               const struct object *object)
 {
     if (store->listener.lost == NULL) return;
+    if (why == LOSS_EXPIRED && object_type(object) == TYPE_HASH &&
+        store_key_expiry_ms(object) != object_expiry_ms(object))
+        why = LOSS_ALL_FIELDS;
     store->listener.lost(store->listener.self, why,
                          &(struct store_key){.name = object_key(object),
                                              .slot = slot,

@@ -125,7 +125,7 @@ directory_grow(struct slot *slot)
     }
     mem_free(slot->dir);
     slot->dir = dir;
-    slot->one.depth = bits + 1;
+    slot->one.depth = (uint16_t)(bits + 1);
     return ERR_OK;
 }
 
@@ -161,7 +161,8 @@ split_halves(const struct table *whole, struct table *halves[2])
     for (i = 0; i < 2; i++) {
         halves[i] = mem_try(sizeof(struct table));
         if (halves[i] == NULL) return ERR_MEMORY;
-        *halves[i] = (struct table){.depth = whole->depth + 1,
+        *halves[i] = (struct table){.depth = (uint16_t)(whole->depth + 1),
+                                    .has_field_expiry = whole->has_field_expiry,
                                     .expire_at = whole->expire_at,
                                     .bucket_count = whole->bucket_count};
         halves[i]->buckets = mem_try_aligned(

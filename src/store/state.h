@@ -135,6 +135,7 @@ struct store {
     _Atomic uint64_t fetched, unreadable;
     _Atomic bool compresses;
     _Atomic bool is_expiry_paused;
+    _Atomic uint32_t expire_now; /* the tick of the last store_expire() */
     struct hand compress_hand;
     _Atomic uint64_t dice; /* for RANDOMKEY */
 };

@@ -248,6 +248,8 @@ void store_set_rules(struct store *store, const struct store_rules *rules);
 /* How a value can go away other than by a command. */
 enum store_loss {
     LOSS_EXPIRED,
+    LOSS_FIELDS,         /* some fields of a hash have expired */
+    LOSS_ALL_FIELDS,     /* the last of them has */
     LOSS_EVICTED,        /* by this node's decision */
     LOSS_REPAIRED,       /* replaced by a version that this copy had missed */
     LOSS_FLOOR_REPAIRED, /* likewise by a flush; the key has no name */

@@ -40,7 +40,8 @@ struct table {
     struct bucket *buckets; /* owned; NULL while empty */
     uint32_t bucket_count;
     uint32_t used;
-    uint32_t depth;     /* leading hash bits that all its entries share; the tag
+    bool has_field_expiry; /* some may be due: field_expiry.h */
+    uint16_t depth;     /* leading hash bits that all its entries share; the tag
                            is the 16 bits after those */
     uint32_t expire_at; /* no entry expires before this (slot.h) */
 };

@@ -240,17 +240,33 @@ hash_first_expiring(const struct collection *collection)
     return layout_after(tree_entry(&cursor), EXPIRY_BYTES);
 }
 
+static int64_t
+expiry_at(const struct tree *index, uint64_t rank)
+{
+    struct tree_cursor cursor;
+
+    tree_seek(index, rank, &cursor);
+    return (int64_t)__builtin_bswap64(
+        bytes_little(tree_entry(&cursor).data, 8));
+}
+
+int64_t
+hash_next_expiry_ms(const struct collection *collection, int64_t from_ms)
+{
+    uint64_t rank = hash_expired_count(collection, from_ms);
+
+    return rank < collection->index.count ? expiry_at(&collection->index, rank)
+                                          : 0;
+}
+
 int64_t
 hash_last_expiry_ms(const struct collection *collection)
 {
     const struct tree *index = &collection->index;
-    struct tree_cursor cursor;
 
     if (index->count == 0 || index->count < collection->elements.count)
         return 0;
-    tree_seek(index, index->count - 1, &cursor);
-    return (int64_t)__builtin_bswap64(
-        bytes_little(tree_entry(&cursor).data, 8));
+    return expiry_at(index, index->count - 1);
 }
 
 const struct type_ops hash_ops = {

@@ -68,9 +68,10 @@ struct collection {
     struct stamp horizon;  /* unfenced writes up to here are obsolete */
     int64_t expire_ms;     /* of the key; 0: never */
     int64_t now_ms;        /* hash fields that expired before this are hidden */
-    uint8_t type;          /* enum value_type */
-    bool is_hashed;        /* a map that has outgrown one leaf */
-    bool is_revocable;     /* of the last fenced write; see struct change */
+    uint32_t reported_tick; /* local to a node: store/field_expiry.h */
+    uint8_t type;           /* enum value_type */
+    bool is_hashed;         /* a map that has outgrown one leaf */
+    bool is_revocable;      /* of the last fenced write; see struct change */
     bool has_failed;
 };
 

@@ -54,6 +54,9 @@ uint64_t hash_expired_count(const struct collection *collection,
                             int64_t now_ms);
 /* Return the name of the field that expires first. One must exist. */
 struct bytes hash_first_expiring(const struct collection *collection);
+/* Return the earliest expiry time from `from_ms` on, or 0 if there is none. */
+int64_t hash_next_expiry_ms(const struct collection *collection,
+                            int64_t from_ms);
 /* Return the time at which the last field expires, or 0 if one never does. */
 int64_t hash_last_expiry_ms(const struct collection *collection);
 

@@ -165,6 +165,42 @@ CASE(pubsub, an_aborted_transaction_publishes_nothing)
     sim_free(sim);
 }
 
+/* They compete for the same keys on several nodes, so some run repeatedly. */
+CASE(pubsub, a_cross_node_transaction_publishes_once_after_its_commit)
+{
+    enum { ROUNDS = 8 };
+    struct sim *sim = five_nodes(&SLOPPY, 17);
+    struct peer *peer = subscriber(sim, 0, "SUBSCRIBE c");
+    struct peer *events = subscriber(sim, 1, "SUBSCRIBE __keyspace@0__:b");
+    struct peer *reader = peer_open(sim, 3, 1), *senders[NODES];
+    uint32_t i, heard;
+
+    SAYS(sim, 0, "CONFIG SET notify-keyspace-events K$", "+OK\r\n");
+    for (i = 0; i < NODES; i++)
+        senders[i] = peer_open(sim, i, 0);
+    for (i = 0; i < ROUNDS * NODES; i++) {
+        peer_send(
+            senders[i % NODES], "%s",
+            i % 2 == 0
+                ? "MULTI\nINCR a\nPUBLISH c x\nINCR b\nINCR d\nEXEC"
+                : "EVAL \"redis.call('publish', 'c', 'x') for _, key in "
+                  "ipairs(KEYS) do redis.call('incr', key) end\" 3 d b a");
+    }
+    for (heard = 1; heard <= ROUNDS * NODES; heard++) {
+        HEARS(peer, "message c x");
+        peer_send(reader, "GET b");
+        cr_assert(strtoul(peer_next(reader, RECOVERY_MS), NULL, 10) >= heard);
+    }
+    HEARS_NOTHING(peer);
+    cr_assert(eq(u32, drain(events), ROUNDS * NODES));
+    for (i = 0; i < NODES; i++)
+        peer_close(senders[i]);
+    peer_close(reader);
+    peer_close(events);
+    peer_close(peer);
+    sim_free(sim);
+}
+
 static void
 count_up(struct peer *sender, uint32_t from, uint32_t to)
 {
@@ -428,6 +464,34 @@ CASE(pubsub, an_event_is_sent_once_and_after_its_write)
     for (i = 0; i < 20; i++)
         cr_assert(strstr(peer_next(peer, 3000), ":expired k") != NULL);
     cr_assert(eq(str, peer_next(peer, ROUNDS_MS), ""));
+    peer_close(peer);
+    sim_free(sim);
+}
+
+CASE(pubsub, expired_hash_fields_are_reported_once)
+{
+    struct sim *sim = five_nodes(&SLOPPY, 16);
+    struct peer *peer = subscriber(sim, 1, "SUBSCRIBE __keyspace@0__:h");
+
+    SAYS(sim, 0, "HSET h a 1 b 2 c 3 d 4", ":4\r\n");
+    SAYS(sim, 0, "HPEXPIRE h 100 FIELDS 1 a", "*1\r\n:1\r\n");
+    SAYS(sim, 0, "HPEXPIRE h 2000 FIELDS 1 b", "*1\r\n:1\r\n");
+    SAYS(sim, 0, "CONFIG SET notify-keyspace-events Khgx", "+OK\r\n");
+    HEARS(peer, "message __keyspace@0__:h hexpired");
+    SAYS(sim, 2, "HLEN h", ":3\r\n");
+    HEARS(peer, "message __keyspace@0__:h hexpired");
+    SAYS(sim, 2, "HLEN h", ":2\r\n");
+    /* A write removes the reported fields silently, and reports a new one. */
+    SAYS(sim, 3, "HPEXPIRE h 50 FIELDS 1 c", "*1\r\n:1\r\n");
+    HEARS(peer, "message __keyspace@0__:h hexpire");
+    (void)sim_run_for(sim, 100);
+    SAYS(sim, 4, "HPEXPIRE h 3000 FIELDS 1 d", "*1\r\n:1\r\n");
+    HEARS(peer, "message __keyspace@0__:h hexpired");
+    HEARS(peer, "message __keyspace@0__:h hexpire");
+    cr_assert(eq(str, peer_next(peer, 2500), ""));
+    HEARS(peer, "message __keyspace@0__:h hexpired");
+    HEARS(peer, "message __keyspace@0__:h del");
+    cr_assert(eq(str, peer_next(peer, 2000), ""));
     peer_close(peer);
     sim_free(sim);
 }

@@ -92,6 +92,22 @@ CASE(tracking, expiry_and_flush_invalidate)
     sim_free(sim);
 }
 
+CASE(tracking, an_expired_hash_field_invalidates)
+{
+    struct sim *sim = five_nodes(&SLOPPY, 3);
+    struct peer *peer = tracker(sim, 4, "");
+
+    SAYS(sim, 0, "HSET h brief 1 lasting 2", ":2\r\n");
+    SAYS(sim, 0, "HPEXPIRE h 1000 FIELDS 1 brief", "*1\r\n:1\r\n");
+    (void)sim_run_for(sim, PROMPT_MS);
+    ASKS(peer, "HGET h brief", "1");
+    HEARS(peer, "invalidate h");
+    ASKS(peer, "HGET h brief", "nil");
+    cr_assert(eq(str, peer_next(peer, 2000), ""));
+    peer_close(peer);
+    sim_free(sim);
+}
+
 CASE(tracking, redirection_reaches_a_client_of_another_node)
 {
     struct sim *sim = five_nodes(&SLOPPY, 4);

@@ -1,4 +1,5 @@
 #include "command/error_stats.h"
+#include "command/notify_rules.h"
 #include "command/syntax.h"
 #include "unit/command/talk.h"
 
@@ -17,6 +18,23 @@ CASE(introspect, command_info_is_as_redis_has_it)
             ":0\r\n*0\r\n");
     ANSWERS(talk, "COMMAND INFO nosuch", "*1\r\n$-1\r\n");
     talk_free(talk);
+}
+
+CASE(introspect, every_write_command_has_a_rule_for_keyspace_events)
+{
+    uint32_t i;
+
+    cmd_table_init();
+    for (i = 0; i < cmd_count(); i++) {
+        const struct cmd_spec *spec = cmd_at(i);
+
+        /* A script's commands have their own rules. */
+        if ((spec->flags & (CMD_WRITE | CMD_INTERNAL)) != CMD_WRITE ||
+            strcmp(spec->group, "server") == 0 ||
+            strcmp(spec->group, "scripting") == 0)
+            continue;
+        cr_expect(notify_rules_has(spec), "%s", spec->name);
+    }
 }
 
 CASE(introspect, keys_are_found)

@@ -174,3 +174,46 @@ CASE(functions, both_sides_of_a_partition_converge)
     all_say(sim, "FUNCTION LIST", "*0\r\n");
     sim_free(sim);
 }
+
+#define SPIN "redis.call('SET', 'k', 'lost') while true do end"
+
+static void
+wait_until_busy(struct sim *sim)
+{
+    for (uint32_t i = 0; !info_has(sim, i % NODES, "busy_scripts:1\r"); i++) {
+        cr_assert(i < 1000);
+        (void)sim_run_for(sim, 10);
+    }
+}
+
+CASE(scripts, an_endless_one_in_exec_is_killed_from_another_node)
+{
+    struct sim *sim = start(1, NODES);
+
+    SAYS(sim, 0, "SET k kept", "+OK\r\n");
+    sim_say(sim, 1, 0, "MULTI\r\nINCR n\r\nEVAL \"" SPIN "\" 0\r\nEXEC\r\n");
+    wait_until_busy(sim);
+    SAYS(sim, 3, "SCRIPT KILL", "+OK\r\n");
+    cr_expect(strstr(sim_hear(sim, 1, 0, 4),
+                     "*2\r\n:1\r\n-ERR Script killed") != NULL);
+    all_say(sim, "MGET k n", "*2\r\n$4\r\nkept\r\n$1\r\n1\r\n");
+    sim_free(sim);
+}
+
+/* CVE-2026-23631. The ring is also freed while a script is suspended. */
+CASE(functions, a_running_one_outlives_its_library)
+{
+    struct sim *sim = start(1, NODES);
+
+    SAYS(sim, 0, LOAD("a", "f", "(function() " SPIN " end)()"), "$1\r\na\r\n");
+    sim_say(sim, 1, 0, "FCALL f 0\r\n");
+    wait_until_busy(sim);
+    SAYS(sim, 2, "FUNCTION FLUSH", "+OK\r\n");
+    SAYS(sim, 2, "SCRIPT FLUSH", "+OK\r\n");
+    (void)sim_run_for(sim, 200);
+    SAYS(sim, 3, "FUNCTION KILL", "+OK\r\n");
+    cr_expect(strstr(sim_hear(sim, 1, 0, 1), "FUNCTION KILL") != NULL);
+    sim_say(sim, 1, 0, "EVAL \"" SPIN "\" 0\r\n");
+    wait_until_busy(sim);
+    sim_free(sim);
+}

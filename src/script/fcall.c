@@ -400,8 +400,8 @@ void
 fcall_list(struct cmd_call *call)
 {
     const struct function_index *index = index_of(call);
-    const struct bytes *pattern = NULL;
-    bool with_code = false;
+    struct bytes pattern = BYTES_LIT("*");
+    bool with_code = false, has_pattern = false;
     int64_t count = 0;
     size_t place, k;
     uint32_t i;
@@ -409,7 +409,7 @@ fcall_list(struct cmd_call *call)
     for (i = 2; i < call->arg_count; i++) {
         if (!with_code && cmd_arg_is(call, i, "withcode")) {
             with_code = true;
-        } else if (pattern != NULL || !cmd_arg_is(call, i, "libraryname")) {
+        } else if (has_pattern || !cmd_arg_is(call, i, "libraryname")) {
             reply_errorf(call->reply, "ERR Unknown argument %s",
                          admin_quote(call->args[i]).text);
             return;
@@ -417,15 +417,15 @@ fcall_list(struct cmd_call *call)
             reply_error(call->reply, "ERR library name argument was not given");
             return;
         } else {
-            pattern = &call->args[i];
+            pattern = call->args[i];
+            has_pattern = true;
         }
     }
     place = reply_defer(call->reply);
     for (k = 0; k < index->library_count; k++) {
         const struct catalog_record *library = index->libraries[k];
 
-        if (pattern != NULL && !glob_match(*pattern, library->name, true))
-            continue;
+        if (!glob_match(pattern, library->name, true)) continue;
         put_library(call->reply, library, with_code);
         count++;
     }

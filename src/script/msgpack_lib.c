@@ -225,7 +225,7 @@ take_number(struct reader *reader, unsigned tag)
 {
     unsigned size = tag < TAG_UINT8 ? 4u << (tag & 1) : 1u << (tag & 3);
     uint64_t bits = take_unsigned(reader, size);
-    uint64_t sign = UINT64_C(1) << (8 * size - 1);
+    uint64_t sign = UINT64_C(1) << ((8 * size - 1) & 63);
     uint32_t narrow_bits = (uint32_t)bits;
     float narrow;
     double wide;

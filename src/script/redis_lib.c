@@ -251,8 +251,8 @@ redis_log(lua_State *lua)
     for (i = 2; i <= count; i++) {
         struct bytes text = vm_to_bytes(lua, i);
 
-        if (text.data != NULL && i > 2 && used < sizeof(line))
-            line[used++] = ' ';
+        if (text.data == NULL) continue;
+        if (i > 2 && used < sizeof(line)) line[used++] = ' ';
         for (k = 0; k < text.size && used < sizeof(line); k++)
             line[used++] =
                 (char)((unsigned char)text.data[k] < ' ' ? ' ' : text.data[k]);

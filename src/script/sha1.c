@@ -10,7 +10,7 @@ sha1_of(struct bytes data)
 {
     static const char digits[] = "0123456789abcdef";
     unsigned char digest[SHA_DIGEST_LENGTH];
-    struct sha1 sha1;
+    struct sha1 sha1 = {{0}};
     SHA_CTX context;
     size_t i;
 

@@ -155,7 +155,7 @@ vm_push_bytes(lua_State *lua, struct bytes text)
 static inline int64_t
 vm_truncate(double number)
 {
-    return number >= -0x1p63 && number < 0x1p63 ? (int64_t)number : INT64_MIN;
+    return __builtin_fabs(number) < 0x1p63 ? (int64_t)number : INT64_MIN;
 }
 
 #endif

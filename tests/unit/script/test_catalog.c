@@ -56,7 +56,7 @@ CASE(catalog, replicas_converge_whatever_the_order_and_the_clocks)
             all[i] = catalog_new();
         for (int i = 0; i < CHANGES; i++) {
             struct catalog *here = all[rng_below(&rng, REPLICAS)];
-            struct bytes name = bytes_of("abcd" + rng_below(&rng, 4), 1);
+            struct bytes name = bytes_of(&"abcd"[rng_below(&rng, 4)], 1);
             struct bytes value = bytes_of(&i, sizeof(i));
             uint64_t kind = rng_below(&rng, 20);
 

@@ -105,12 +105,11 @@ CASE(sandbox, nothing_outlasts_the_time_limit)
         "for _ in ('('):rep(1e5):gmatch('%b()') do end",
         "return ('a'):rep(1e5):match('[' .. ('b'):rep(1e5) .. 'a]*c')",
         "table.insert({}, -2^31, 1)",
-        "local t = {1, 2, 3, 4, [5] = 1, x = 1} local n = 5 "
-        "for i = 1, 27 do n = n * 2 t[n] = 1 end "
-        "while true do table.foreachi(t, math.randomseed) table.remove(t, 1) "
-        "end",
-        "local s, t = ('a'):rep(1e5), {} for i = 1, 5e4 do t[i] = s end "
-        "table.sort(t)",
+        ("local t = {1, 2, 3, 4, [5] = 1, x = 1} local n = 5 "
+         "for i = 1, 27 do n = n * 2 t[n] = 1 end while true do "
+         "table.foreachi(t, math.randomseed) table.remove(t, 1) end"),
+        ("local s, t = ('a'):rep(1e5), {} for i = 1, 5e4 do t[i] = s end "
+         "table.sort(t)"),
         "while true do collectgarbage() end",
         "while true do redis.call('PING') end",
     };

@@ -157,6 +157,7 @@ find_difference(const struct compare *compare, const struct digest *ours,
     struct digest theirs = {0};
     struct rdb_input input;
 
+    if (value->is_moved) return NULL;
     if (value->payload.size == 0)
         return ours->exists ? "only the ring has it" : NULL;
     if (!rdb_open_payload(&input, value->payload) ||
@@ -188,20 +189,21 @@ static bool
 compare_keys(struct compare *compare, const struct key_name *keys,
              uint32_t count)
 {
-    struct source_values dumped = {0};
+    struct source_value values[FETCH_KEYS_MAX] = {0};
     bool is_ok;
     uint32_t i;
 
     memset(compare->digests, 0, sizeof(compare->digests));
     is_ok = fetch_values(&compare->fetch, keys, count) &&
-            source_dump(&compare->source, keys, count, &dumped);
+            source_dump(&compare->source, keys, count, values);
     for (i = 0; i < count && is_ok; i++) {
         const char *reason =
-            find_difference(compare, &compare->digests[i], &dumped.values[i]);
+            find_difference(compare, &compare->digests[i], &values[i]);
 
+        if (values[i].is_moved && compare->key_count > 0) compare->key_count--;
         if (reason != NULL) note_difference(compare, keys[i], reason);
     }
-    freeReplyObject(dumped.reply);
+    source_release(values, count);
     return is_ok;
 }
 

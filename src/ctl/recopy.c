@@ -7,6 +7,7 @@
 #include <search.h>
 
 enum {
+    BATCH_KEYS = 256,
     BYTES_MAX = 512 * 1024 * 1024,
     WANTED_MAX = 4096, /* more do not wait */
     REST_FACTOR = 4, /* the source rests this many times as long as it dumps */
@@ -160,6 +161,10 @@ load_value(struct recopy *recopy, struct key_name key,
     struct loader *loader = &recopy->loader;
     struct rdb_input input;
 
+    if (value->is_moved)
+        return failure_set(
+            loader->ring->failure, CTL_REFUSED,
+            "a slot has moved to another node of the source's cluster");
     loader->piece_count = 0;
     if (value->payload.size > 0 &&
         !(rdb_open_payload(&input, value->payload) &&
@@ -176,16 +181,15 @@ static bool
 copy_some(struct recopy *recopy, int64_t *source_ms)
 {
     const struct recopy_entry *next = TAILQ_FIRST(&recopy->wanted);
-    struct key_name keys[SOURCE_KEYS_MAX];
+    struct key_name keys[BATCH_KEYS];
     int64_t start_ms = wait_now_ms();
-    struct source_values dumped;
+    struct source_value values[BATCH_KEYS];
     uint32_t count = 0, i;
     bool is_ok;
 
-    for (; next != NULL && count < SOURCE_KEYS_MAX;
-         next = TAILQ_NEXT(next, link))
+    for (; next != NULL && count < BATCH_KEYS; next = TAILQ_NEXT(next, link))
         keys[count++] = next->key;
-    is_ok = source_dump(recopy->source, keys, count, &dumped);
+    is_ok = source_dump(recopy->source, keys, count, values);
     *source_ms += wait_now_ms() - start_ms;
     for (i = 0; i < count && is_ok; i++) {
         struct recopy_entry *entry = TAILQ_FIRST(&recopy->wanted);
@@ -193,12 +197,12 @@ copy_some(struct recopy *recopy, int64_t *source_ms)
         TAILQ_REMOVE(&recopy->wanted, entry, link);
         TAILQ_INSERT_TAIL(&recopy->copied, entry, link);
         entry->is_copied = true;
-        entry->offset = dumped.offset;
+        entry->offset = values[i].offset;
         recopy->wanted_count--;
         recopy->total++;
-        is_ok = load_value(recopy, keys[i], &dumped.values[i]);
+        is_ok = load_value(recopy, keys[i], &values[i]);
     }
-    freeReplyObject(dumped.reply);
+    source_release(values, count);
     return is_ok && loader_flush(&recopy->loader);
 }
 

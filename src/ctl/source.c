@@ -2,10 +2,11 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "ring/slot.h"
 
 #include <stdlib.h>
 
-enum { COMMANDS_MAX = 1024, NAME_BYTES = 32, TAG_EXEC = 1 };
+enum { COMMANDS_MAX = 1024, NAME_BYTES = 32 };
 
 /* Where a command has its keys, as COMMAND INFO says. */
 struct key_positions {
@@ -63,63 +64,65 @@ source_offset(struct source *source, int64_t *offset)
 
 /* ---- values ---- */
 
-struct transaction {
-    struct pipeline *pipeline;
-    redisReply *result;
+struct dump {
+    struct source *source;
+    const struct key_name *keys;
+    uint32_t count;
+    struct source_value *values;
 };
 
-static bool
-keep_result(void *context, const struct pipeline_step *step, redisReply **reply)
+/* Return the end of the transaction that starts with key `first`. */
+static uint32_t
+transaction_end(const struct dump *dump, uint32_t first)
 {
-    struct transaction *transaction = context;
+    uint32_t end = first + 1;
 
-    if (!pipeline_expect(transaction->pipeline, *reply,
-                         step->tag == TAG_EXEC ? REDIS_REPLY_ARRAY
-                                               : REDIS_REPLY_STATUS))
-        return false;
-    if (step->tag != TAG_EXEC) return true;
-    transaction->result = *reply;
-    *reply = NULL;
-    return true;
+    while (end < dump->count &&
+           (!dump->source->is_cluster ||
+            slot_of(dump->keys[end].name) == slot_of(dump->keys[first].name)))
+        end++;
+    return end;
 }
 
 static bool
-changes_db(const struct source *source, const struct key_name *keys,
-           uint32_t index)
+changes_db(const struct dump *dump, uint32_t index)
 {
-    return index == 0 ? source->pipeline.db_count > 1
-                      : keys[index].db != keys[index - 1].db;
+    return index == 0 ? dump->source->pipeline.db_count > 1
+                      : dump->keys[index].db != dump->keys[index - 1].db;
 }
 
+/* A command's tag is twice the index of the first key, plus one for EXEC. */
 static void
-queue_dumps(struct source *source, const struct key_name *keys, uint32_t count)
+queue_transaction(const struct dump *dump, uint32_t first, uint32_t end)
 {
     struct bytes expiry =
-        bytes_str(source->has_exact_expiry ? "PEXPIRETIME" : "PTTL");
-    struct pipeline *pipeline = &source->pipeline;
+        bytes_str(dump->source->has_exact_expiry ? "PEXPIRETIME" : "PTTL");
+    struct pipeline *pipeline = &dump->source->pipeline;
+    uint32_t tag = 2 * first, i;
     char db[NUMBER_INT_ROOM];
-    uint32_t i;
 
-    pipeline_add(pipeline, PIPELINE_ANY_DB, 0,
+    pipeline_add(pipeline, PIPELINE_ANY_DB, tag,
                  PIPELINE_WORDS(BYTES_LIT("MULTI")));
-    pipeline_add(pipeline, PIPELINE_ANY_DB, 0,
+    pipeline_add(pipeline, PIPELINE_ANY_DB, tag,
                  PIPELINE_WORDS(BYTES_LIT("INFO"), BYTES_LIT("replication")));
-    pipeline_add(pipeline, PIPELINE_ANY_DB, 0,
+    pipeline_add(pipeline, PIPELINE_ANY_DB, tag,
                  PIPELINE_WORDS(BYTES_LIT("TIME")));
-    for (i = 0; i < count; i++) {
-        if (changes_db(source, keys, i)) {
+    for (i = first; i < end; i++) {
+        const struct key_name *key = &dump->keys[i];
+
+        if (changes_db(dump, i)) {
             pipeline_add(
-                pipeline, PIPELINE_ANY_DB, 0,
+                pipeline, PIPELINE_ANY_DB, tag,
                 PIPELINE_WORDS(
                     BYTES_LIT("SELECT"),
-                    bytes_of(db, number_format_int(db, (int64_t)keys[i].db))));
+                    bytes_of(db, number_format_int(db, (int64_t)key->db))));
         }
-        pipeline_add(pipeline, PIPELINE_ANY_DB, 0,
-                     PIPELINE_WORDS(BYTES_LIT("DUMP"), keys[i].name));
-        pipeline_add(pipeline, PIPELINE_ANY_DB, 0,
-                     PIPELINE_WORDS(expiry, keys[i].name));
+        pipeline_add(pipeline, PIPELINE_ANY_DB, tag,
+                     PIPELINE_WORDS(BYTES_LIT("DUMP"), key->name));
+        pipeline_add(pipeline, PIPELINE_ANY_DB, tag,
+                     PIPELINE_WORDS(expiry, key->name));
     }
-    pipeline_add(pipeline, PIPELINE_ANY_DB, TAG_EXEC,
+    pipeline_add(pipeline, PIPELINE_ANY_DB, tag + 1,
                  PIPELINE_WORDS(BYTES_LIT("EXEC")));
 }
 
@@ -133,49 +136,82 @@ time_part(const redisReply *time, size_t index)
 }
 
 static void
-read_values(const struct source *source, const struct key_name *keys,
-            uint32_t count, struct source_values *out)
+read_values(const struct dump *dump, uint32_t first, const redisReply *result)
 {
-    const redisReply *time = value_at(out->reply, 1);
-    int64_t base_ms = source->has_exact_expiry ? 0
-                                               : time_part(time, 0) * 1000 +
-                                                     time_part(time, 1) / 1000;
+    const redisReply *time = value_at(result, 1);
+    int64_t base_ms =
+        dump->source->has_exact_expiry
+            ? 0
+            : time_part(time, 0) * 1000 + time_part(time, 1) / 1000;
+    int64_t offset = value_info_int(value_at(result, 0), "master_repl_offset");
+    uint32_t end = transaction_end(dump, first), i;
     size_t at = 2;
-    uint32_t i;
 
-    out->offset = value_info_int(value_at(out->reply, 0), "master_repl_offset");
-    for (i = 0; i < count; i++) {
+    for (i = first; i < end; i++) {
+        struct source_value *value = &dump->values[i];
         int64_t expiry;
 
-        at += changes_db(source, keys, i);
-        out->values[i].payload = value_bytes(value_at(out->reply, at++));
-        expiry = value_number(value_at(out->reply, at++));
-        if (expiry == -2)
-            out->values[i].payload.size = 0; /* expired between the two */
-        out->values[i].expire_ms = expiry >= 0 ? base_ms + expiry : 0;
+        at += changes_db(dump, i);
+        value->payload = value_bytes(value_at(result, at++));
+        expiry = value_number(value_at(result, at++));
+        if (expiry == -2) value->payload.size = 0; /* it has just expired */
+        value->expire_ms = expiry >= 0 ? base_ms + expiry : 0;
+        value->offset = offset;
     }
+}
+
+static bool
+take_reply(void *context, const struct pipeline_step *step, redisReply **reply)
+{
+    const struct dump *dump = context;
+    struct pipeline *pipeline = &dump->source->pipeline;
+    uint32_t first = step->tag / 2, i;
+    struct source_value *value = &dump->values[first];
+
+    if (value_is_error(*reply, "MOVED ")) {
+        for (i = transaction_end(dump, first); i > first; i--)
+            dump->values[i - 1].is_moved = true;
+    }
+    if (value->is_moved) return true;
+    if (step->tag % 2 == 0)
+        return pipeline_expect(pipeline, *reply, REDIS_REPLY_STATUS);
+    if (!pipeline_expect(pipeline, *reply, REDIS_REPLY_ARRAY)) return false;
+    for (i = 0; i < value_count(*reply); i++) {
+        if (!pipeline_expect(pipeline, (*reply)->element[i],
+                             (*reply)->element[i]->type))
+            return false;
+    }
+    freeReplyObject(value->reply); /* of an earlier attempt */
+    value->reply = *reply;
+    *reply = NULL;
+    read_values(dump, first, value->reply);
+    return true;
 }
 
 bool
 source_dump(struct source *source, const struct key_name *keys, uint32_t count,
-            struct source_values *out)
+            struct source_value *values)
 {
-    struct transaction transaction = {.pipeline = &source->pipeline};
-    bool is_ok;
-    size_t i;
+    struct dump dump = {source, keys, count, values};
+    uint32_t first, end;
 
-    ASSERT(count <= SOURCE_KEYS_MAX);
-    queue_dumps(source, keys, count);
-    is_ok =
-        pipeline_run(&source->pipeline, RETRY_ALL, keep_result, &transaction);
+    memset(values, 0, count * sizeof(*values));
+    for (first = 0; first < count; first = end) {
+        end = transaction_end(&dump, first);
+        queue_transaction(&dump, first, end);
+    }
+    if (!pipeline_run(&source->pipeline, RETRY_ALL, take_reply, &dump))
+        return false;
     if (source->pipeline.db_count > 1)
         source->pipeline.selected = PIPELINE_ANY_DB;
-    out->reply = transaction.result;
-    for (i = 0; is_ok && i < value_count(out->reply); i++)
-        is_ok = pipeline_expect(&source->pipeline, out->reply->element[i],
-                                out->reply->element[i]->type);
-    if (is_ok) read_values(source, keys, count, out);
-    return is_ok;
+    return true;
+}
+
+void
+source_release(struct source_value *values, uint32_t count)
+{
+    while (count > 0)
+        freeReplyObject(values[--count].reply);
 }
 
 /* ---- the keys of a command ---- */

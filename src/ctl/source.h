@@ -7,8 +7,6 @@
 #include "ctl/key_list.h"
 #include "ctl/pipeline.h"
 
-enum { SOURCE_KEYS_MAX = 256 }; /* in one source_dump() */
-
 /* Must not be moved. */
 struct source {
     struct ctl ctl;
@@ -21,13 +19,9 @@ struct source {
 struct source_value {
     struct bytes payload; /* of DUMP; empty if the key is absent */
     int64_t expire_ms;
-};
-
-/* The values of some keys at one instant. */
-struct source_values {
-    struct source_value values[SOURCE_KEYS_MAX];
-    int64_t offset;    /* in the replication stream */
-    redisReply *reply; /* holds the payloads; the caller frees it */
+    int64_t offset;    /* in the replication stream, when it was read */
+    bool is_moved;     /* the key belongs to another node of a cluster */
+    redisReply *reply; /* owned or NULL; holds this payload and later ones */
 };
 
 static inline bool
@@ -44,8 +38,11 @@ void source_close(struct source *source);
 
 /* Get the offset of the end of the replication stream. */
 bool source_offset(struct source *source, int64_t *offset);
+/* Read the keys at one instant; in a cluster, each run of keys with one slot.
+ * source_release() must follow in any case. */
 bool source_dump(struct source *source, const struct key_name *keys,
-                 uint32_t count, struct source_values *out);
+                 uint32_t count, struct source_value *values);
+void source_release(struct source_value *values, uint32_t count);
 /* Add the keys that a command names. */
 bool source_find_keys(struct source *source, uint64_t db,
                       const struct bytes *args, uint32_t count,

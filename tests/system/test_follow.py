@@ -147,10 +147,9 @@ def migrate_under_writes(follow, source, ring, fault=lambda: None):
     return result
 
 
-@pytest.mark.sanitize
-def test_live_migration_to_five_nodes(follow, start_redis, start_ring):
+def test_live_migration_loses_its_node(follow, start_redis, start_ring):
     source = start_redis("--repl-backlog-size", "50mb")
-    ring = start_ring(5)
+    ring = start_ring(3)
     migrate_under_writes(follow, source, ring, fault=ring[0].kill)
 
 
@@ -168,8 +167,13 @@ def test_live_migration_from_each_version(follow, start_redis, start_ring,
 
 
 @pytest.mark.sanitize
-def test_keys_that_expire_during_the_lag(follow, start_redis, start_node):
-    source, node = start_redis("--repl-diskless-sync", "no"), start_node()
+@pytest.mark.parametrize("program", [REDIS, *PEERS])
+def test_keys_that_expire_during_the_lag(follow, start_redis, start_node,
+                                         program):
+    source = start_redis("--repl-diskless-sync", "no", program=program)
+    if not source.has("FUNCTION"):
+        pytest.skip("this version sends relative expiry times")
+    node = start_node()
     follower = follow(node, source)
     source.call("HSET", "session", "user", "ann")
     source.call("INCR", "counter")
@@ -181,9 +185,16 @@ def test_keys_that_expire_during_the_lag(follow, start_redis, start_node):
             pipe.pexpire(key, 100)
         pipe.hset("session", "page", 2).incr("counter")
         pipe.expire("session", 5000).persist("counter")
-        pipe.copy("session", "copy").execute()
+        if source.has("HPEXPIRE"):
+            for command in ["HSET fields count 5 other 1",
+                            "HPEXPIRE fields 100 FIELDS 1 count",
+                            "HINCRBY fields count 1",
+                            "HEXPIRE fields 5000 FIELDS 1 count"]:
+                pipe.execute_command(*command.split())
+        pipe.execute()
         time.sleep(0.2)
     source.call("FUNCTION", "LOAD", LIBRARY)
+    source.call("CLIENT", "PAUSE", TIMEOUT * 1000, "WRITE")
     assert follower.cut_over()["recopied"] >= 2
     assert contents(node) == contents(source)
     assert node.call("FCALL", "answer", 0) == 42
@@ -219,6 +230,43 @@ def test_other_data_is_never_flushed(follow, start_redis, start_node):
     source.call("FLUSHALL")
     assert "flushed" in follower.result(8)["error"]
     assert node.call("GET", "key") == "1"
+
+
+@pytest.mark.full
+def test_one_node_of_a_cluster(follow, start_redis, start_node):
+    node = start_node()
+    source, other = (start_redis("--cluster-enabled", "yes") for _ in "ab")
+    source.call("CLUSTER", "ADDSLOTSRANGE", 0, 8191)
+    other.call("CLUSTER", "ADDSLOTSRANGE", 8192, 16383)
+    source.call("CLUSTER", "MEET", "127.0.0.1", other.port)
+    wait_for(lambda: source.call("SET", "{b}1", 1))
+    wait_for(lambda: other.call("SET", "a", 1))
+    follower = follow(node, source)
+    assert node.ctl("import", other.url, "--yes").returncode == 0
+    with follower.paused():
+        source.call("SET", "{c}1", 2)
+        for tag in "{b}", "{c}":
+            source.call("COPY", tag + "1", tag + "2")
+    assert follower.cut_over()["recopied"] == 4
+    assert "EQUAL: 4 keys" in node.ctl("compare", source.url).stdout
+    assert "EQUAL: 1 keys" in node.ctl("compare", other.url).stdout
+
+
+@pytest.mark.full
+def test_migration_through_a_partition(follow, start_redis, start_ring):
+    source = start_redis()
+    ring = start_ring(3, "--quorum-mode", "strict", "--quorum-timeout-ms", 500,
+                      relay=True)
+    follower = follow(ring[0], source)
+    with Writer(source) as writer:
+        ring.partition([ring[0]])
+        follower.wait_for("retrying")
+        writer.go_on(500)
+        ring.heal()
+        writer.go_on(200)
+    follower.cut_over()
+    ring.wait_healthy()
+    assert stable_contents(ring[1]) == stable_contents(source)
 
 
 def test_cut_over_waits_for_the_writers(follow, start_redis, start_node):

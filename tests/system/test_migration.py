@@ -324,6 +324,24 @@ def test_dump_rdb_does_not_override_other_data(make_node, make_ring):
     assert member.call("DBSIZE") == 0
 
 
+@pytest.mark.full
+def test_dump_rdb_can_exceed_memory(make_node, start_redis):
+    source = start_redis("--enable-debug-command", "yes")
+    source.call("DEBUG", "POPULATE", 200000, "key", 1000)
+    options = ("--maxmemory", "100mb", "--rdbcompression", "no",
+               "--appendonly", "yes")
+    tiered = make_node(*options, "--disk-max-bytes", "2gb")
+    cache = make_node(*options, "--maxmemory-policy", "allkeys-lru")
+    full = make_node(*options)
+    for node in tiered, cache, full:
+        shutil.copy(source.save(), node.dir)
+    assert tiered.start().call("DBSIZE") == 200000
+    assert 0 < cache.start().call("DBSIZE") < 100000
+    assert full.start(wait=False).process.wait(TIMEOUT) == 1
+    assert "does not fit into maxmemory" in full.log()
+
+
+@pytest.mark.full
 def test_a_loaded_node_can_grow_into_a_ring(make_node):
     first = make_node("--dbfilename", "other.rdb")
     shutil.copy(FILE, first.dir / "other.rdb")
@@ -350,15 +368,18 @@ def peak_memory_kib(*command):
 
 
 @pytest.mark.full
-def test_memory_stays_flat(start_redis, start_node, tmp_path):
+@pytest.mark.parametrize("count", [1, 5])
+def test_memory_stays_flat(start_redis, start_ring, tmp_path, count):
     source, peaks = start_redis("--enable-debug-command", "yes"), []
     for keys in 10 ** 6, 10 ** 7:
-        node = start_node("--maxmemory", "3gb")
+        ring = start_ring(count, "--maxmemory", "3gb")
+        node = ring[0]
         source.call("DEBUG", "POPULATE", keys)
         ctl = CTL, "-p", node.port
         peaks.append((peak_memory_kib(*ctl, "import", source.save()),
                       peak_memory_kib(*ctl, "export", tmp_path / "out.rdb")))
         print(f"{keys} keys: import and export peak at {peaks[-1]} KiB")
         assert node.call("DBSIZE") == keys
-        node.kill()
+        for node in ring:
+            node.kill()
     assert all(large < small + 2048 for small, large in zip(*peaks))

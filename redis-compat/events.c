@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 enum { MARKER_MS = 60000, STRAGGLER_MS = 5000, DOUBTFUL_MS = 20 };
 
@@ -16,7 +17,7 @@ enum { MARKER_MS = 60000, STRAGGLER_MS = 5000, DOUBTFUL_MS = 20 };
 
 struct events {
     struct piece *lines;
-    size_t count;
+    size_t count, skipped_misses;
     bool skips_misses;
 };
 
@@ -33,15 +34,22 @@ events_start(struct pair *control, struct pair *listener)
     }
 }
 
+static bool
+is_past(struct piece number, long long per_second)
+{
+    return strtoll(number.data, NULL, 10) / per_second <= time(NULL);
+}
+
 static enum events_leeway
 leeway_of(const struct op *op)
 {
     struct piece name = op->args[0].text;
 
-    for (uint32_t i = 1; i < op->count; i++) {
-        struct piece word = op->args[i].text;
+    for (uint32_t i = 1; i + 1 < op->count; i++) {
+        struct piece word = op->args[i].text, next = op->args[i + 1].text;
 
-        if (piece_is_word(word, "exat") || piece_is_word(word, "pxat") ||
+        if ((piece_is_word(word, "exat") && is_past(next, 1)) ||
+            (piece_is_word(word, "pxat") && is_past(next, 1000)) ||
             piece_is_word(word, "fail"))
             return EVENTS_ANY;
     }
@@ -79,10 +87,12 @@ read_event(struct pair *listener, enum side side, int patience_ms,
     key = message->kids[3].text;
     if (piece_is(channel, PREFIX "end")) return false;
     /* Redis 7.0 stores a key whose time has passed, and expires it later. */
-    if (memmem(channel.data, channel.size, ":expired", 8) != NULL ||
-        (events->skips_misses &&
-         memmem(channel.data, channel.size, ":keymiss", 8) != NULL))
+    if (memmem(channel.data, channel.size, ":expired", 8) != NULL) return true;
+    if (events->skips_misses &&
+        memmem(channel.data, channel.size, ":keymiss", 8) != NULL) {
+        events->skipped_misses++;
         return true;
+    }
     events->lines =
         realloc(events->lines, (events->count + 1) * sizeof(*events->lines));
     if (events->lines == NULL) die("out of memory");
@@ -98,7 +108,7 @@ by_text(const void *a, const void *b)
     return piece_order(*(const struct piece *)a, *(const struct piece *)b);
 }
 
-void
+bool
 events_collect(struct runner *runner, enum events_leeway leeway,
                struct piece lists[SIDES])
 {
@@ -130,4 +140,5 @@ events_collect(struct runner *runner, enum events_leeway leeway,
         sink_free(&text);
         free(events->lines);
     }
+    return all[REFERENCE].skipped_misses == all[OURS].skipped_misses;
 }

@@ -466,14 +466,16 @@ has_same_events(struct runner *runner, const struct op *op,
                 struct finding *finding)
 {
     struct piece lists[SIDES];
+    bool has_same_misses = events_collect(runner, leeway, lists);
+    bool is_same = piece_equal(lists[REFERENCE], lists[OURS]);
 
-    events_collect(runner, leeway, lists);
-    if (leeway != EVENTS_EXACT && runner->rules.is_listed[RULE_EVENTS]) {
+    if (is_same && has_same_misses) return true;
+    if (runner->rules.is_listed[RULE_EVENTS] &&
+        (is_same || leeway == EVENTS_ANY)) {
         runner->rules.used[RULE_EVENTS]++;
-        if (leeway == EVENTS_ANY) return true;
+        return true;
     }
-    return piece_equal(lists[REFERENCE], lists[OURS]) ||
-           report(finding, kept, op, "other events", lists[REFERENCE],
+    return report(finding, kept, op, "other events", lists[REFERENCE],
                   lists[OURS]);
 }
 

@@ -286,14 +286,15 @@ agreed_share(struct worker *worker, enum setting id, struct buf *line)
     bool is_taken;
 
     buf_must_add(&value, "=", 1);
-    settings_show(ring->node->shared.settings, id, &value);
     ring_enter(worker, NULL);
+    settings_show(ring->node->shared.settings, id, &value);
     is_taken = agreed_put(worker, bytes_str(key.text), buf_bytes(&value));
     pairs_take(pairs, buf_bytes(&ring->agreed_text));
     if (is_taken) {
         pairs->list[0] = *ring_config_find(pairs, key.text);
         pairs->count = 1;
-        atomic_store(&ring->applied_early[id], pairs->list[0].version);
+        /* Applying it again could undo the next CONFIG SET. */
+        (void)ring_config_claim(ring, id, &pairs->list[0]);
         pairs_print(pairs, line);
     }
     ring_leave(worker);
@@ -316,10 +317,10 @@ agreed_adopt(struct worker *worker, enum setting id, struct bytes lines)
     ring_enter(worker, NULL);
     pairs_take(pairs, buf_bytes(&ring->agreed_text));
     if (line != NULL && is_of_this_ring(ring) &&
-        line->version > pairs_version(pairs, line->name)) {
+        line->version >= pairs_version(pairs, line->name) &&
+        ring_config_claim(ring, id, line)) {
         struct buf text = {0};
 
-        atomic_store(&ring->applied_early[id], line->version);
         (void)!settings_set(ring->node->shared.settings, id, &value, 1, why);
         pairs_put(pairs, line);
         pairs_print(pairs, &text);
@@ -498,6 +499,7 @@ agreed_forget(struct ring *ring)
     lock_take(&ring->lock);
     ring->agreed_text.used = 0;
     ring->has_safe_default = false;
+    memset(ring->applied, 0, sizeof(ring->applied));
     ring_retire_prefixes(ring,
                          atomic_exchange(&ring->node->shared.prefixes, NULL));
     lock_drop(&ring->lock);

@@ -414,11 +414,12 @@ struct ring {
     struct stop_state stop;
     struct restart_state restart;
     struct feature_state feature;
-    /* The versions of lines that were applied on arrival: agreed.c */
-    _Atomic uint64_t applied_early[SETTING_COUNT];
+    /* ring_config.c, under the lock: the last line of each setting */
+    struct applied_line {
+        uint64_t version, hash;
+    } applied[SETTING_COUNT];
     /* worker 0 */
-    uint64_t config_versions[SETTING_COUNT]; /* applied: ring_config.c */
-    struct scaler *scaler;                   /* owned */
+    struct scaler *scaler; /* owned */
     struct evictions *evictions;
     struct keeper *keeper;
     bool is_first_run;     /* this process started without a ring */

@@ -39,9 +39,7 @@ time_of(const struct worker *worker)
 static void
 read_events(struct node *node)
 {
-    hub_set_events(node->shared.hub,
-                   (uint32_t)settings_int(node->shared.settings,
-                                          SETTING_NOTIFY_KEYSPACE_EVENTS));
+    hub_read_events(node->shared.hub, node->shared.settings);
 }
 
 void

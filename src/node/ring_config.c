@@ -97,16 +97,37 @@ ring_config_value(const struct pairs *pairs, enum setting id,
     return line;
 }
 
+bool
+ring_config_claim(struct ring *ring, enum setting id, const struct pair *line)
+{
+    struct applied_line *applied = &ring->applied[id];
+    /* Concurrent changes can share a version and differ in value. */
+    uint64_t hash = ring_name_hash(line->value);
+
+    if (line->version < applied->version ||
+        (line->version == applied->version && hash == applied->hash))
+        return false;
+    *applied = (struct applied_line){line->version, hash};
+    return true;
+}
+
 static void
-apply_value(struct ring *ring, enum setting id, struct bytes value)
+apply_line(struct ring *ring, enum setting id, const struct pair *pair,
+           struct bytes value)
 {
     struct settings *settings = ring->node->shared.settings;
     const struct node_effects *effects = &ring->node->effects;
     char why[SETTING_WHY_BYTES];
     struct buf line = {0};
+    bool is_claimed, is_set;
 
+    lock_take(&ring->lock);
+    is_claimed = ring_config_claim(ring, id, pair);
+    is_set = is_claimed && settings_set(settings, id, &value, 1, why) == ERR_OK;
+    lock_drop(&ring->lock);
+    if (!is_claimed) return;
     buf_must_printf(&line, "settings: ring-wide %s ", settings_name(id));
-    if (settings_set(settings, id, &value, 1, why) == ERR_OK) {
+    if (is_set) {
         effects->config_changed(effects->self, id);
         buf_must_printf(&line, "is ");
         settings_show(settings, id, &line);
@@ -127,16 +148,8 @@ ring_config_apply(struct ring *ring, const struct pairs *pairs)
         enum setting id = allowed[i];
         struct bytes value;
         const struct pair *line = ring_config_value(pairs, id, &value);
-        uint64_t version;
 
-        if (line == NULL ||
-            line->version < atomic_load(&ring->applied_early[id]))
-            continue;
-        /* Concurrent changes can share a version and differ in value. */
-        version = line->version ^ ring_name_hash(line->value);
-        if (version == ring->config_versions[id]) continue;
-        ring->config_versions[id] = version;
-        apply_value(ring, id, value);
+        if (line != NULL) apply_line(ring, id, line, value);
     }
 }
 

@@ -22,6 +22,10 @@ const struct pair *ring_config_find(const struct pairs *pairs, const char *key);
 /* Return the line of a setting that has a ring-wide value, or NULL. */
 const struct pair *ring_config_value(const struct pairs *pairs, enum setting id,
                                      struct bytes *value);
+/* Return true, once, if the line is the newest that this process has seen. The
+ * caller holds the ring lock until the setting has the line's value. */
+bool ring_config_claim(struct ring *ring, enum setting id,
+                       const struct pair *line);
 /* Apply the lines that this process has not applied yet. Call on worker 0
  * without the ring lock. */
 void ring_config_apply(struct ring *ring, const struct pairs *pairs);

@@ -59,10 +59,11 @@ hub_hash_key(const struct hub *hub)
 }
 
 void
-hub_set_events(struct hub *hub, uint32_t events)
+hub_read_events(struct hub *hub, const struct settings *settings)
 {
     lock_take(&hub->lock);
-    hub->events = events;
+    hub->events =
+        (uint32_t)settings_int(settings, SETTING_NOTIFY_KEYSPACE_EVENTS);
     hub_route_update_listening(hub);
     lock_drop(&hub->lock);
 }

@@ -9,6 +9,7 @@
 #ifndef PUBSUB_HUB_H
 #define PUBSUB_HUB_H
 
+#include "config/settings.h"
 #include "pubsub/feed.h"
 #include "pubsub/hub_types.h"
 #include "pubsub/item.h"
@@ -26,8 +27,9 @@ struct hub *hub_new(uint32_t worker_count, const uint8_t hash_seed[32],
 /* All clients, readers and local interests must have been removed. */
 void hub_free(struct hub *hub);
 const struct hash_key *hub_hash_key(const struct hub *hub);
-/* Set the classes of notify-keyspace-events. */
-void hub_set_events(struct hub *hub, uint32_t events);
+/* Read notify-keyspace-events. That happens under the hub's lock, so a slow
+ * caller cannot bring back an older value. */
+void hub_read_events(struct hub *hub, const struct settings *settings);
 
 /* ---- clients and subscriptions ---- */
 

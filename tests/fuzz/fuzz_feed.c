@@ -5,6 +5,7 @@
  * the bytes as a whole packet, as the next data of an open feed, or as an
  * outbox.
  */
+#include "base/err.h"
 #include "bus/wire.h"
 #include "pubsub/hub.h"
 
@@ -69,6 +70,19 @@ check_queue(struct hub *hub)
     buf_deinit(&queue);
 }
 
+static void
+enable_events(struct hub *hub)
+{
+    struct settings *settings = settings_new();
+    const struct bytes all = BYTES_LIT("KEAnm");
+    char why[SETTING_WHY_BYTES];
+
+    ASSERT(settings_set(settings, SETTING_NOTIFY_KEYSPACE_EVENTS, &all, 1,
+                        why) == ERR_OK);
+    hub_read_events(hub, settings);
+    settings_free(settings);
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -85,7 +99,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct hub_time time = {1, 1};
     enum topic_kind kind;
 
-    hub_set_events(hub, UINT16_MAX);
+    enable_events(hub);
     hub_set_ring(hub, &(struct hub_ring){1, false, &member, 1}, time);
     hub_add_client(hub, &client);
     holder_init(&reader.keys, false);

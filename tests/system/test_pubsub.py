@@ -169,6 +169,17 @@ def test_a_slow_subscriber_is_disconnected(start_node):
     slow.close()
 
 
+def test_a_setting_of_events_is_not_undone_by_the_previous_one(start_node):
+    """Worker 0 applies ring-wide settings while another runs CONFIG SET."""
+    node = start_node("--hz", 500)
+    name, values = "notify-keyspace-events", ["", "AE", "gK"] * 20
+    for client in [node.client() for _ in range(4)]:
+        pipeline = client.pipeline(transaction=False)
+        for value in values:
+            pipeline.config_set(name, value).config_get(name)
+        assert [reply[name] for reply in pipeline.execute()[1::2]] == values
+
+
 def test_eviction_notifies_and_invalidates(start_node):
     node = start_node("--notify-keyspace-events", "Ee",
                       "--maxmemory-policy", "volatile-ttl")

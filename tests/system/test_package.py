@@ -5,7 +5,6 @@ It needs root and a Debian mirror. package_guest has the checks.
 
 import os
 import platform
-import shlex
 import shutil
 from pathlib import Path
 
@@ -16,7 +15,15 @@ from test_docs import code_blocks
 
 pytestmark = pytest.mark.full
 BUILD = SERVER.parents[1]
-TOOLS = ("dh", "mmdebstrap", "mke2fs", "qemu-system-x86_64")
+TOOLS = ("dh", "debootstrap", "mke2fs", "qemu-system-x86_64")
+INSTALL = """export DEBIAN_FRONTEND=noninteractive
+install="apt-get install -y --no-install-recommends"
+apt-get update
+$install /root/kula.deb
+kula-server --version
+kula-ctl --version
+$install redis-tools systemd-sysv udev linux-image-cloud-amd64
+"""
 UNIT = """[Service]
 Type=exec
 ExecStart=/root/package_guest
@@ -33,17 +40,14 @@ def check(*command):
 
 def install_system(root, package):
     """apt must find the libraries from the package's own dependencies."""
-    network = check("apt-config", "dump", "--no-empty", "Acquire::http",
-                    "Acquire::Check-Date", "Acquire::Check-Valid-Until")
-    check("mmdebstrap", "--variant=apt",
-          *(f"--aptopt={line}" for line in network.splitlines()),
-          "--include=systemd-sysv,udev,linux-image-cloud-amd64",
-          f"--customize-hook=upload {shlex.quote(str(package))} /root/kula.deb",
-          '--customize-hook=chroot "$1" sh -ec "'
-          "apt-get install -y --no-install-recommends /root/kula.deb; "
-          "kula-server --version; kula-ctl --version; "
-          'apt-get install -y --no-install-recommends redis-tools"',
-          "bookworm", root)
+    # The mounts of debootstrap end with its namespace, even if it is killed.
+    check("unshare", "--mount", "debootstrap", "--variant=minbase", "bookworm",
+          root)
+    (root / "etc/apt/apt.conf.d/90host").write_text(
+        check("apt-config", "dump", "--no-empty", "Acquire::http",
+              "Acquire::Check-Date", "Acquire::Check-Valid-Until"))
+    shutil.copy(package, root / "root/kula.deb")
+    check("chroot", root, "env", "-u", "TMPDIR", "sh", "-ec", INSTALL)
 
 
 def boot(root, image):

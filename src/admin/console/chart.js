@@ -98,11 +98,14 @@ export class Chart {
         return coloured(svg("g", {}, ...this.runs(series).flatMap(run => {
             const steps = run.map(p => `${x(p)} ${y(p.values[series])}`);
             const path = `M${steps.join("L")}`;
-            const line = svg("path", {class: "line", d: `${path}h0`});
+            const line = svg("path", {class: "line", d: path});
+            const end = run[run.length - 1];
+            const dot = svg("circle",
+                {class: "dot", cx: x(end), cy: y(end.values[series]), r: 2.5});
             const outline = `${path}V${BOTTOM}H${x(run[0])}Z`;
 
-            return series > 0
-                ? [line] : [svg("path", {class: "area", d: outline}), line];
+            return series > 0 ? [line, dot]
+                : [svg("path", {class: "area", d: outline}), line, dot];
         })), series + 1);
     }
 
@@ -118,7 +121,7 @@ export class Chart {
         if (points.length === 0) return;
         const last = points[points.length - 1];
         const span = Math.max(SPAN_MIN_MS, last.at - points[0].at);
-        const right = this.plot.clientWidth - 1;
+        const right = this.plot.clientWidth - 3;
         const values = points.flatMap(p => p.values).filter(Number.isFinite);
         const top = roundUp(Math.max(0, ...values), this.base);
         /** @param {Point} point */
@@ -131,11 +134,14 @@ export class Chart {
         const shown = points.find(point => x(point) >= this.pointerX) || last;
         const grid = [0, top / 2, top].flatMap(value => [
             svg("path", {class: "grid", d: `M${LEFT} ${y(value)}H${right}`}),
-            label(LEFT - 6, y(value) + 4, "end", this.format(value)),
+            label(LEFT - 6, y(value) + 4, "end",
+                values.length > 0 ? this.format(value) : ""),
         ]);
 
         this.showValues(shown);
         fill(this.plot, ...grid,
+            values.length > 0 ? ""
+                : label((LEFT + right) / 2, 40, "middle", "No requests yet"),
             ...this.names.map((_, i) => this.lines(i, x, y)).reverse(),
             label(LEFT, HEIGHT - 3, "start", `${duration(span / 1000)} ago`),
             label(right, HEIGHT - 3, "end", time(shown.at)),

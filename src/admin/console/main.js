@@ -60,7 +60,8 @@ function showHealth(overview) {
 function showHeader({status}) {
     const self = nodes.find(node => node.self);
 
-    fill(byId("ring-name"), status.name && `/ ${status.name}`);
+    fill(byId("ring-name"),
+        ["", "kula"].includes(status.name) ? "" : `/ ${status.name}`);
     if (!self) return;
     fill(byId("viewpoint"),
         `As seen by node ${self.number} at ${format.time(updatedAt)}`);

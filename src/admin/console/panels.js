@@ -10,6 +10,7 @@ import * as format from "./format.js";
  */
 
 const SLOW_ENTRIES = 50;
+const ARGUMENT_LENGTH = 64;
 
 /** @param {number} number */
 function nodeName(number) {
@@ -19,6 +20,15 @@ function nodeName(number) {
 /** @param {string} text */
 function code(text) {
     return html("code", "", format.visible(text) || "\"\"");
+}
+
+/** @param {string} text If it is long, only its tooltip has all of it. */
+function argument(text) {
+    if (text.length <= ARGUMENT_LENGTH) return code(text);
+    const element = code(`${text.slice(0, ARGUMENT_LENGTH)}\u2026`);
+
+    element.title = format.visible(text);
+    return element;
 }
 
 /**
@@ -125,7 +135,7 @@ export function showSlowLog({nodes}) {
             nodeName(slow.number),
             badge("warn", format.micros(slow.duration_us)),
             html("small", "", format.time(slow.time_s * 1000)),
-        ], html("p", "", ...slow.command.map(code)), html("p", "muted",
+        ], html("p", "", ...slow.command.map(argument)), html("p", "muted",
             ...[slow.client, slow.client_name].filter(Boolean).map(code))));
 
     fill(byId("slowlog"),

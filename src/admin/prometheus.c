@@ -13,7 +13,7 @@ struct writer {
     const struct metric *metric;
     struct buf *out;
     struct buf labels; /* each is preceded by a comma */
-    bool has_header;
+    bool has_header, is_openmetrics;
 };
 
 static json_t *
@@ -44,22 +44,35 @@ add_label(struct buf *labels, struct bytes name, const char *value)
     buf_must_add(labels, "\"", 1);
 }
 
+/* OpenMetrics names a counter's family without _total. Its summaries have
+ * quantiles up to 1, but redis_exporter's are percentages. */
 static void
-put_sample(struct writer *writer, const char *suffix, double value)
+put_header(struct writer *writer)
 {
     static const char *const types[] = {[COUNTER] = "counter",
                                         [GAUGE] = "gauge",
                                         [SUMMARY] = "summary",
                                         [HISTOGRAM] = "histogram"};
     const struct metric *metric = writer->metric;
+    const char *type = types[metric->type];
+    int size = (int)strlen(metric->name);
+
+    if (writer->is_openmetrics && metric->type == COUNTER)
+        size -= (int)strlen("_total");
+    if (writer->is_openmetrics && metric->type == SUMMARY) type = types[GAUGE];
+    buf_must_printf(writer->out, "# HELP %.*s %s\n# TYPE %.*s %s\n", size,
+                    metric->name, metric->help, size, metric->name, type);
+    writer->has_header = true;
+}
+
+static void
+put_sample(struct writer *writer, const char *suffix, double value)
+{
+    const struct metric *metric = writer->metric;
     struct bytes labels = buf_rest(&writer->labels, 1);
     struct buf *out = writer->out;
 
-    if (!writer->has_header) {
-        buf_must_printf(out, "# HELP %s %s\n# TYPE %s %s\n", metric->name,
-                        metric->help, metric->name, types[metric->type]);
-        writer->has_header = true;
-    }
+    if (!writer->has_header) put_header(writer);
     buf_must_printf(out, "%s%s", metric->name, suffix);
     if (labels.size > 0)
         buf_must_printf(out, "{%.*s}", (int)labels.size, labels.data);
@@ -217,15 +230,57 @@ complete_histograms(const json_t *reports)
     }
 }
 
-void
-prometheus_write(json_t *reports, struct buf *out)
+static double
+number_in(const json_t *object, const char *name)
 {
-    struct writer writer = {.metric = metric_table, .out = out};
+    return json_number_value(json_object_get(object, name));
+}
+
+static void
+derive_job_progress(json_t *jobs)
+{
+    double done = number_in(jobs, "slots_done");
+    double left = number_in(jobs, "slots_left");
+    double rate = number_in(jobs, "bytes_per_s");
+    double eta_s = rate > 0 ? number_in(jobs, "bytes_left") / rate : 0;
+
+    if (left <= 0 || done < 0) return;
+    (void)json_object_set_new(jobs, "ratio", json_real(done / (done + left)));
+    if (rate > 0) (void)json_object_set_new(jobs, "eta_s", json_real(eta_s));
+}
+
+/* Turn times that are relative to the report into Unix times. */
+static void
+derive_timestamps(const json_t *reports)
+{
+    const json_t *info = json_object_get(reports, "info");
+    json_t *repair = json_object_get(reports, "repair");
+    json_t *tls = json_object_get(info, "tls");
+    json_t *life_s = json_object_get(tls, "tls_cert_expires_in_seconds");
+    double ago_s = number_in(repair, "last_round_ago_ms") / 1e3;
+    double now_s =
+        number_in(json_object_get(info, "server"), "server_time_usec") / 1e6;
+
+    (void)json_object_set_new(repair, "last_round_s",
+                              json_real(ago_s < 0 ? 0 : now_s - ago_s));
+    if (life_s == NULL) return;
+    (void)json_object_set_new(tls, "expiry_s",
+                              json_real(now_s + json_number_value(life_s)));
+}
+
+void
+prometheus_write(json_t *reports, bool is_openmetrics, struct buf *out)
+{
+    struct writer writer = {
+        .metric = metric_table, .out = out, .is_openmetrics = is_openmetrics};
 
     complete_histograms(reports);
+    derive_job_progress(json_object_get(reports, "jobs"));
+    derive_timestamps(reports);
     for (; writer.metric->name != NULL; writer.metric++) {
         writer.has_header = false;
         walk(&writer, reports, writer.metric->source);
     }
+    if (is_openmetrics) buf_must_printf(out, "# EOF\n");
     buf_deinit(&writer.labels);
 }

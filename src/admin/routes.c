@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #define API "/api/v1/"
+#define OPENMETRICS "application/openmetrics-text"
 
 const char *
 routes_path(struct evhttp_request *request)
@@ -49,12 +50,17 @@ send_metrics(struct evhttp_request *request, const struct route *route,
              const struct observation *observation)
 {
     json_t *reports = document_reports(buf_bytes(&observation->replies));
+    const char *accept =
+        evhttp_find_header(evhttp_request_get_input_headers(request), "Accept");
+    bool is_openmetrics = accept != NULL && strstr(accept, OPENMETRICS) != NULL;
     struct buf text = {0};
 
     (void)route;
-    prometheus_write(reports, &text);
+    prometheus_write(reports, is_openmetrics, &text);
     response_send(request, STATUS_OK,
-                  "text/plain; version=0.0.4; charset=utf-8", buf_bytes(&text));
+                  is_openmetrics ? OPENMETRICS "; version=1.0.0; charset=utf-8"
+                                 : "text/plain; version=0.0.4; charset=utf-8",
+                  buf_bytes(&text));
     buf_deinit(&text);
     json_decref(reports);
 }

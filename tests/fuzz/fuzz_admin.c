@@ -41,7 +41,7 @@ check_metrics(json_t *reports)
     struct buf text = {0};
     const char *line;
 
-    prometheus_write(reports, &text);
+    prometheus_write(reports, true, &text);
     buf_must_add(&text, "", 1);
     for (line = text.data; *line != '\0'; line = strchr(line, '\n') + 1) {
         if (strncmp(line, "# ", 2) != 0 && strncmp(line, "kula_", 5) != 0 &&

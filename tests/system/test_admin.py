@@ -5,6 +5,7 @@ import contextlib
 import json
 import re
 import socket
+import ssl
 from urllib.parse import quote
 
 import pytest
@@ -13,7 +14,6 @@ import redis
 from admin_port import AdminPort, basic, start_with_admin
 from harness import SERVER, TIMEOUT, TOP, pairs, run, wait_for
 
-pytestmark = pytest.mark.sanitize
 PASSWORD = "s3:cr\u00e9t"
 MAX_CONNECTIONS = 64
 
@@ -50,6 +50,7 @@ def names_of(samples):
     return {re.sub(r"(_bucket)?{.*", "", series) for series in samples}
 
 
+@pytest.mark.sanitize
 def test_metrics_equal_info_and_a_scrape_is_not_traffic(start_admin):
     admin = start_admin("--ring-name", "a.b")
     client = admin.node.client()
@@ -79,6 +80,11 @@ def test_metrics_equal_info_and_a_scrape_is_not_traffic(start_admin):
     }.items():
         assert samples[series] == expected, series
     assert "cmdstat_info" not in info
+    response = admin.request(
+        "/metrics", {"Accept": "application/openmetrics-text;version=1.0.0"})
+    assert "openmetrics" in response.getheader("Content-Type")
+    assert "# TYPE redis_errors counter\nredis_errors_total{" in response.body
+    assert response.body.endswith("\n# EOF\n")
     client.config_set("maxmemory", 1)
     wait_for(lambda: admin.metrics()["kula_accepts_writes"] == 0)
 
@@ -112,16 +118,31 @@ def test_ring_reports_follow_a_crash(make_ring):
         client.set(i, "value")
     assert len(admin.api("jobs")["nodes"]) == 3
     assert admin.metrics()["kula_copies_reachable"] == 2
+    assert admin.metrics()['redis_commands_total{cmd="set"}'] == 101
 
     # Every row of the table has a source, which a renamed field would break.
     with pytest.raises(redis.ResponseError):
         client.execute_command("NOSUCH")
     table = set(re.findall(r'{"(\w+)",', (
         TOP / "src/admin/metric_table.c").read_text()))
-    assert table - names_of(admin.metrics()) == set()
+    # These need TLS or a transfer; see below and test_console.py.
+    assert table - names_of(admin.metrics()) <= {
+        "kula_tls_cert_expiry_timestamp_seconds", "kula_job_progress_ratio",
+        "kula_job_eta_seconds"}
     ring[0].stop()
 
 
+def test_certificate_expiry(make_node, authority):
+    admin = AdminPort(authority.secure(make_node()))
+    admin.node.start()
+    end = run("openssl", "x509", "-noout", "-enddate", "-in",
+              authority.node.cert).stdout.strip().split("=")[1]
+    expiry = wait_for(lambda: admin.metrics().get(
+        "kula_tls_cert_expiry_timestamp_seconds"))
+    assert abs(expiry - ssl.cert_time_to_seconds(end)) < 2
+
+
+@pytest.mark.sanitize
 def test_every_listed_path_answers_without_a_ring(start_admin):
     admin = start_admin("--port", 0, "--unixsocket", "socket", wait=False)
     wait_for(lambda: admin.status("/readyz") == 200)
@@ -135,6 +156,7 @@ def test_every_listed_path_answers_without_a_ring(start_admin):
     admin.node.stop()
 
 
+@pytest.mark.full
 def test_not_ready_until_the_ring_is_found(make_ring):
     ring = make_ring(3)
     admin = AdminPort(ring[0])
@@ -152,6 +174,7 @@ def test_not_ready_until_the_ring_is_found(make_ring):
     assert admin.status("/healthz") == 200
 
 
+@pytest.mark.sanitize
 def test_beyond_loopback_needs_the_password(start_admin):
     admin = start_admin("--admin-bind", "*")
     for path in ("/healthz", "/readyz"):
@@ -190,6 +213,7 @@ def test_loopback_hides_only_users_data(start_admin):
     assert admin.status("/login", basic("default", PASSWORD)) == 303
 
 
+@pytest.mark.sanitize
 def test_foreign_host_is_refused_on_loopback(start_admin):
     # Two names of one address share a listener.
     admin = start_admin("--admin-bind", "127.0.0.1", "localhost")
@@ -212,6 +236,7 @@ def test_console_is_embedded_whole(start_admin):
     assert f"http://{admin.address}/" in admin.node.log()
 
 
+@pytest.mark.sanitize
 def test_bad_requests(start_admin):
     admin = start_admin()
     for path, status in (("/../etc/passwd", 404), ("/api/v1/none", 404),
@@ -232,6 +257,7 @@ def test_bad_requests(start_admin):
     admin.node.stop()
 
 
+@pytest.mark.sanitize
 def test_idle_connections_cannot_lock_others_out(start_admin):
     admin = start_admin()
     with contextlib.ExitStack() as stack:
@@ -250,6 +276,7 @@ def test_idle_connections_cannot_lock_others_out(start_admin):
         admin.node.stop()
 
 
+@pytest.mark.sanitize
 def test_concurrent_and_abandoned_requests(start_admin):
     admin = start_admin()
     with concurrent.futures.ThreadPoolExecutor(8) as pool:

@@ -161,6 +161,8 @@ def test_transfer_and_event_appear(make_ring, page):
     page.wait_text("#nodes", "leaving")
     page.wait_text("#events", "leave")
     page.check_layouts("transfer")
+    wait_for(lambda: admin.metrics().get('kula_job_eta_seconds{kind="fill"}'))
+    assert 0 < admin.metrics()['kula_job_progress_ratio{kind="fill"}'] < 1
     client.config_set("transfer-rate", "1gb")
     page.wait_text("#transfers", "No data is moving")
 

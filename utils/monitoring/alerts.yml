@@ -102,3 +102,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The nodes' clocks differ by more than 250 ms.
+
+      - alert: KulaCertificateExpiring
+        expr: kula_tls_cert_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} expires within 14 days."

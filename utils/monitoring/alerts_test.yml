@@ -195,3 +195,16 @@ tests:
           - exp_labels: {job: kula, severity: warning}
             exp_annotations:
               summary: The nodes' clocks differ by more than 250 ms.
+
+  - interval: 1m
+    input_series:
+      - series: kula_tls_cert_expiry_timestamp_seconds{job="kula", instance="a"}
+        values: 1210200x20 # 14 days and 10 minutes
+    alert_rule_test:
+      - {alertname: KulaCertificateExpiring, eval_time: 9m}
+      - alertname: KulaCertificateExpiring
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {job: kula, instance: a, severity: warning}
+            exp_annotations:
+              summary: A certificate of a expires within 14 days.

@@ -194,7 +194,7 @@ def test_beyond_loopback_needs_the_password(start_admin):
     for headers in (basic("default", PASSWORD), basic("", PASSWORD),
                     {"Authorization": f"bearer {PASSWORD}".encode()}):
         for path in ("/", "/metrics", "/api/v1/slowlog"):
-            assert admin.status(path, {"Host": "kula.example", **headers}) == 200
+            assert admin.status(path, {"Host": "db.example", **headers}) == 200
     assert admin.api("info", basic("", PASSWORD))[
         "info"]["stats"]["acl_access_denied_auth"] == 20
 

@@ -190,7 +190,8 @@ def test_names_stay_text(make_node, page):
 
 @pytest.mark.parametrize("bind", ["127.0.0.1", "*"])
 def test_sign_in(make_node, page, bind):
-    admin = AdminPort(make_node("--requirepass", "secret", "--admin-bind", bind))
+    admin = AdminPort(
+        make_node("--requirepass", "secret", "--admin-bind", bind))
     admin.node.start()
     if bind != "*":
         page.driver.get(f"http://{admin.address}/")

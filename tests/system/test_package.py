@@ -63,7 +63,8 @@ def boot(root, image):
         "qemu-system-x86_64", "-cpu", "max", "-m", 2048, "-nographic",
         "-no-reboot", "-nic", "none", "-kernel", kernel, "-initrd", initrd,
         "-drive", f"file={image},format=raw,if=virtio", "-append",
-        "root=/dev/vda rw quiet panic=-1 console=ttyS0 systemd.unit=guest.service")
+        "root=/dev/vda rw quiet panic=-1 console=ttyS0 "
+        "systemd.unit=guest.service")
 
 
 def test_package_runs_a_ring_under_systemd(tmp_path):

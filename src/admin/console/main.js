@@ -138,6 +138,13 @@ async function updateSlowLog() {
     }
 }
 
+/** @param {ApiError} error */
+function showKeyError(error) {
+    if (error.status === 403) watchedKey = undefined;
+    placement = undefined;
+    panels.showError("placement", error);
+}
+
 async function updateKey() {
     const key = watchedKey;
 
@@ -150,10 +157,7 @@ async function updateKey() {
         panels.showKey(key, report, nodes);
     } catch (error) {
         if (!(error instanceof ApiError)) throw error;
-        if (key !== watchedKey) return;
-        if (error.status === 403) watchedKey = undefined;
-        placement = undefined;
-        panels.showError("placement", error);
+        if (key === watchedKey) showKeyError(error);
     }
     drawRing(nodes, map.ranges, map.slots, placement);
 }

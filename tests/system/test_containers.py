@@ -55,7 +55,8 @@ class Container:
 
     def options(self):
         return {"cwd": self.root / "data", "env": {
-            **self.engine.env, **self.env, "KULA_URL": f"redis://{self.address}"}}
+            **self.engine.env, **self.env,
+            "KULA_URL": f"redis://{self.address}"}}
 
     def start(self):
         entry = re.search(r"^ENTRYPOINT (.*)",

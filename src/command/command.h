@@ -349,6 +349,9 @@ struct cmd_shared {
     _Atomic bool is_unavailable;
     /* The ring's feature level does not allow collections yet. */
     _Atomic bool lacks_collections;
+    /* A bit for each slot that must not grow: node/overfull.h. */
+    _Atomic bool has_overfull_slots;
+    _Atomic uint64_t overfull_slots[SLOT_COUNT / 64];
     struct load_facts loading;
     struct log *_Atomic log; /* NULL: none; stays valid once it was here */
     struct log_facts log_facts;

@@ -134,10 +134,50 @@ has_room(struct cmd_call *call)
     return store_make_room(call->store, bytes, call->wall_ms) == ERR_OK;
 }
 
+static bool
+has_overfull_slots(const struct cmd_call *call)
+{
+    return UNLIKELY(atomic_load_explicit(&call->env->shared->has_overfull_slots,
+                                         memory_order_relaxed));
+}
+
+/* The call's keys are located. */
+static bool
+names_overfull_slot(const struct cmd_call *call)
+{
+    const _Atomic uint64_t *slots = call->env->shared->overfull_slots;
+    uint32_t count, i;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+
+    for (i = 0; i < count; i++) {
+        if (atomic_load(&slots[keys[i].slot / 64]) >> keys[i].slot % 64 & 1)
+            return true;
+    }
+    return false;
+}
+
+/* For a client's command, before its keys are located. */
+static NOINLINE bool
+grows_overfull_slot(const struct cmd_call *call)
+{
+    struct cmd_call located = *call;
+
+    return (call->spec->flags & CMD_DENYOOM) && cmd_locate(&located, false) &&
+           names_overfull_slot(&located);
+}
+
+static inline bool
+admits_growth(struct cmd_call *call)
+{
+    return has_room(call) &&
+           !(has_overfull_slots(call) && grows_overfull_slot(call));
+}
+
 bool
 gates_has_room(struct cmd_call *call)
 {
-    return has_room(call);
+    return has_room(call) &&
+           !(has_overfull_slots(call) && names_overfull_slot(call));
 }
 
 /* In a transaction everything that would be kept needs room. */
@@ -361,7 +401,7 @@ passes_slowly(struct cmd_call *call)
         reject(call, "ERR Command not allowed inside a transaction");
         return false;
     }
-    if (wants_room(call) && !has_room(call)) {
+    if (wants_room(call) && !admits_growth(call)) {
         reject(call, GATES_OOM_TEXT);
         return false;
     }
@@ -396,7 +436,7 @@ gates_pass(struct cmd_call *call)
             (call->client->flags & watched) != CLIENT_AUTHENTICATED)) {
         return passes_slowly(call);
     }
-    if ((spec->flags & CMD_DENYOOM) && UNLIKELY(!has_room(call))) {
+    if ((spec->flags & CMD_DENYOOM) && UNLIKELY(!admits_growth(call))) {
         reject(call, GATES_OOM_TEXT);
         return false;
     }
@@ -434,7 +474,7 @@ cmd_refuses_writes(const struct cmd_env *env)
 bool
 cmd_check_room(struct cmd_call *call)
 {
-    if (LIKELY(has_room(call))) return true;
+    if (LIKELY(gates_has_room(call))) return true;
     reject(call, GATES_OOM_TEXT);
     return false;
 }

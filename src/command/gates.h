@@ -11,7 +11,8 @@
 /* Return true if the command may run. Otherwise reply with an error, count the
  * rejection and taint an open MULTI. */
 bool gates_pass(struct cmd_call *call);
-/* Make room for the command's writes. Return false if there is none. */
+/* Make room for the writes of a located command. Return false if there is none,
+ * here or on another owner of its keys. */
 bool gates_has_room(struct cmd_call *call);
 /* Replace the reply that begins at `start` if the log failed while the command
  * ran: without replicas, the write would not survive the process. */

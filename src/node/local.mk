@@ -39,6 +39,8 @@ src_libkula_a_SOURCES += \
 	src/node/observe.h \
 	src/node/own_call.c \
 	src/node/own_call.h \
+	src/node/overfull.c \
+	src/node/overfull.h \
 	src/node/pairs.c \
 	src/node/pairs.h \
 	src/node/peers.c \

@@ -13,6 +13,7 @@
 #include "node/events.h"
 #include "node/feature.h"
 #include "node/inside.h"
+#include "store/pressure.h"
 #include "topology/autoscale.h"
 #include "topology/gauges.h"
 #include "topology/topology.h"
@@ -85,6 +86,7 @@ measure_storage(const struct ring *ring, uint64_t *gauges)
                                      free_bytes(used, capacity));
     }
     if (!evicts) gauges[GAUGE_FLAGS] |= FLAG_NO_EVICTION;
+    if (store_is_overfull(shared->store)) gauges[GAUGE_FLAGS] |= FLAG_OVERFULL;
     if (!evicts && capacity > 0)
         gauges[SCALE_MEMORY] = min_u64(100, used * 100 / capacity);
 }

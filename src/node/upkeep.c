@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "bus/wire.h"
 #include "node/jobs.h"
+#include "node/overfull.h"
 #include "node/scaler.h"
 #include "repair/held.h"
 #include "repair/keeper.h"
@@ -344,6 +345,7 @@ publish_load(struct worker *worker)
     set_purge_bound(worker);
     evict_second(worker);
     scaler_second(worker, load.ops_per_s);
+    overfull_second(worker);
 }
 
 int64_t

@@ -424,6 +424,19 @@ store_relieve(struct store *store, int64_t wall_ms)
     return pressure;
 }
 
+bool
+store_is_overfull(const struct store *store)
+{
+    uint64_t max_bytes = atomic_load(&store->evictor.max_bytes);
+
+    if (store->tier != NULL && !atomic_load(&store->is_tier_spent))
+        return false;
+    return max_bytes > 0 &&
+           (uint64_t)used_bytes(store) >
+               max_bytes + max_bytes / OVERSHOOT_SHARE &&
+           !evict_has_candidates(store, atomic_load(&store->evictor.policy));
+}
+
 void
 store_defer_eviction(struct store *store, bool is_deferred)
 {

@@ -15,6 +15,7 @@ enum {
     FLAG_OUT_HOOK = 4,
     FLAG_IN_HOOK = 8,
     FLAG_NO_EVICTION = 16,
+    FLAG_OVERFULL = 32, /* store_is_overfull() */
 };
 
 #endif

@@ -1,6 +1,7 @@
 """Rings of real processes keep accepting writes at maxmemory."""
 
 import pytest
+import redis
 
 from harness import run, wait_for
 
@@ -38,3 +39,26 @@ def test_a_full_ring_can_start_evicting(start_ring):
     for node in ring:
         node.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
     assert_evicts(ring, 4000)
+
+
+def test_a_full_owner_stops_writes_at_the_other_nodes(start_ring):
+    """The small node is the primary of only some of the keys."""
+    ring = start_ring(3)
+    small, client = ring[2], ring[0].client()
+    small.call("CONFIG", "SET", "maxmemory", 1)
+    keys = [f"queue:{i}" for i in range(20)]
+
+    def is_refused(*command):
+        try:
+            client.execute_command(*command)
+        except redis.ResponseError as error:
+            return "maxmemory" in str(error)
+        return False
+
+    script = "redis.call('RPUSH', KEYS[1], 'job')"
+    for key in keys:
+        wait_for(lambda: is_refused("RPUSH", key, "job"))
+        wait_for(lambda: is_refused("EVAL", script, 1, key))
+        assert not is_refused("LPOP", key)
+    small.call("CONFIG", "SET", "maxmemory", 0)
+    wait_for(lambda: all(client.rpush(key, "job") for key in keys))

@@ -1,0 +1,48 @@
+#include "node/overfull.h"
+
+#include "node/inside.h"
+#include "topology/gauges.h"
+
+/* A member that is down receives no copies. Return false if there is none. */
+static bool
+find_members(struct worker *worker, bool is_overfull[RING_NUMBERS])
+{
+    const struct ring *ring = worker->node->ring;
+    struct member_view view;
+    bool has_any = false;
+    uint32_t i;
+
+    ring_enter(worker, NULL);
+    for (i = 0; i < members_count(ring->members); i++) {
+        if (members_at(ring->members, i, &view) && view.health == MEMBER_UP &&
+            view.number != 0 && view.number < RING_NUMBERS &&
+            (view.extras->gauges[GAUGE_FLAGS] & FLAG_OVERFULL)) {
+            is_overfull[view.number] = has_any = true;
+        }
+    }
+    ring_leave(worker);
+    return has_any;
+}
+
+void
+overfull_second(struct worker *worker)
+{
+    const struct replica *replica = worker->node->ring->replica;
+    const struct ring_map *map = replica_map(replica);
+    struct cmd_shared *shared = &worker->node->shared;
+    bool is_overfull[RING_NUMBERS] = {false};
+    bool has_any = map != NULL && find_members(worker, is_overfull);
+    uint64_t bits = 0;
+    uint32_t slot, i;
+
+    for (slot = 0; has_any && slot < replica->slot_count; slot++) {
+        const struct ring_list *list = ring_map_list(map, slot);
+
+        if (slot % 64 == 0) bits = 0;
+        for (i = 0; i < list->count; i++)
+            bits |= (uint64_t)is_overfull[list->owners[i]] << slot % 64;
+        if (slot % 64 == 63 || slot + 1 == replica->slot_count)
+            atomic_store(&shared->overfull_slots[slot / 64], bits);
+    }
+    atomic_store(&shared->has_overfull_slots, has_any);
+}

@@ -285,6 +285,32 @@ is_later_error(struct comparing *comparing, const struct tree *reference,
            excuse(comparing, RULE_LATER, "a later error");
 }
 
+/* Both refuse for the same reason, each in the words of its version. */
+static bool
+is_reworded_refusal(struct comparing *comparing, const struct tree *reference,
+                    const struct tree *ours)
+{
+    static const char *const texts[][2] = {
+        {"his user has no permissions to run", " has no permissions to run"},
+        {"one of the keys", "No permissions to access a key"},
+        {"one of the channels", "No permissions to access a channel"},
+        {"This user has no permissions to access", "permissions to access the"},
+        {"script can't run", " has no permissions to run"},
+        {"script can't access", "script: No permissions to access a key"},
+        {"script can't publish", "script: No permissions to access a channel"},
+    };
+
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        if (reference->type == ours->type &&
+            memmem(reference->raw.data, reference->raw.size, texts[i][0],
+                   strlen(texts[i][0])) != NULL &&
+            memmem(ours->raw.data, ours->raw.size, texts[i][1],
+                   strlen(texts[i][1])) != NULL)
+            return excuse(comparing, RULE_ACL_TEXT, "another wording");
+    }
+    return false;
+}
+
 static bool
 is_same_hello(struct comparing *comparing, const struct tree *a,
               const struct tree *b)
@@ -797,11 +823,13 @@ compare_replies(struct rules *rules, struct arena *arena, const struct op *op,
     if (piece_equal(reference->raw, ours->raw)) return true;
     if (tree_is_error(reference) || tree_is_error(ours)) {
         if (!is_strict_value(&comparing, reference, ours) &&
+            !is_reworded_refusal(&comparing, reference, ours) &&
             !is_later_error(&comparing, reference, ours)) {
             *why = "different errors";
             return false;
         }
     } else if (!is_copy_encoding(&comparing, reference, ours) &&
+               !is_reworded_refusal(&comparing, reference, ours) &&
                !is_other_encoding(&comparing, reference, ours) &&
                !run_mode(&comparing, reference, ours) &&
                !is_walk(&comparing, reference, ours)) {

@@ -42,6 +42,7 @@ enum rule {
     RULE_LATER = 31,    /* lists and streams follow Redis 7.2 */
     RULE_LAG = 34,      /* and so do the counters of groups */
     RULE_EVENTS = 41,   /* keyspace events of a few commands */
+    RULE_ACL_TEXT = 60, /* ACL refusals are worded as in Redis 7.2 */
 };
 
 /*

@@ -451,6 +451,7 @@ keep_only(struct grammar *grammar, const char *name)
 /* The files of grammar/ that are used without --family. */
 /* clang-format off */
 static const char *const families[] = {
+    "acl",
     "bitmap",
     "connection",
     "dump",

@@ -36,6 +36,7 @@ EXTRA_DIST += redis-compat/README redis-compat/DIFFERENCES \
 	redis-compat/run-clients redis-compat/run-clients-ring \
 	redis-compat/servers redis-compat/check-score \
 	redis-compat/grammar/README \
+	redis-compat/grammar/acl.txt redis-compat/grammar/redis72.txt \
 	redis-compat/grammar/bitmap.txt redis-compat/grammar/connection.txt \
 	redis-compat/grammar/expire.txt redis-compat/grammar/keys.txt \
 	redis-compat/grammar/multi.txt redis-compat/grammar/newer.txt \
@@ -58,4 +59,5 @@ EXTRA_DIST += redis-compat/README redis-compat/DIFFERENCES \
 	redis-compat/clients/ioredis.js redis-compat/clients/node-redis.js \
 	redis-compat/clients/phpredis.php redis-compat/clients/predis.php \
 	redis-compat/clients/redis-cli.py redis-compat/clients/redis-py.py \
+	redis-compat/clients/ioredis-tls.js \
 	redis-compat/clients/redis-rb.rb

@@ -27,6 +27,9 @@
     X(output_limit_disconnections)                                             \
     X(query_limit_disconnections)                                              \
     X(auth_failures)                                                           \
+    X(denied_commands)                                                         \
+    X(denied_keys)                                                             \
+    X(denied_channels)                                                         \
     X(client_buffers_bytes) /* now */                                          \
     X(recent_input_bytes)   /* largest buffer of one client, lately */         \
     X(recent_output_bytes)  /* likewise */                                     \

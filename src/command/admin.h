@@ -7,7 +7,6 @@
 
 #include "command/families.h"
 
-void admin_acl_whoami(struct cmd_call *call);
 void admin_auth(struct cmd_call *call);
 void admin_client_getname(struct cmd_call *call);
 void admin_client_id(struct cmd_call *call);
@@ -79,10 +78,6 @@ void admin_syntax_error(struct cmd_call *call);
 /* "-ERR unknown subcommand or wrong number of arguments for 'X'...", where
  * args[0] is the container and args[1] is X. */
 void admin_usage_error(struct cmd_call *call);
-/* True if the user may come in with that password; "default" is the only user
- * there is, and without requirepass any password will do. */
-bool admin_password_ok(const struct cmd_shared *shared, struct bytes user,
-                       struct bytes password);
 /* What enable-debug-command and its like allow this client: all, none, or
  * those that came over loopback or the unix socket. */
 bool admin_is_allowed(const struct cmd_call *call, enum setting id);

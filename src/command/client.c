@@ -1,6 +1,7 @@
 #include "command/client.h"
 
 #include "base/memory.h"
+#include "command/acl/user.h"
 #include "command/multi.h"
 
 void
@@ -17,6 +18,8 @@ void
 client_deinit(struct client *client)
 {
     multi_discard(client);
+    user_release(client->user);
+    client->user = NULL;
     mem_free(client->name);
     mem_free(client->lib_name);
     mem_free(client->lib_version);

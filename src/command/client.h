@@ -32,6 +32,7 @@ enum client_flag {
         1 << 22, /* WAITING until other nodes know of a change */
     CLIENT_HAS_OUTBOX = 1 << 23, /* its command has added to the outbox */
     CLIENT_LFU = 1 << 27, /* of a proxy: its client's node has an LFU policy */
+    CLIENT_RESTRICTED = 1 << 24, /* its commands are checked: acl/permit.h */
     /* The next command waits until all that are under way have ended. */
     CLIENT_BARRIER = 1 << 28,
     CLIENT_ANY_KEYS = 1 << 29, /* those under way may use undeclared keys */
@@ -60,13 +61,18 @@ struct client_wrote {
 struct multi_state;
 struct op;
 struct subscriber;
+struct user;
 
 struct client {
     uint64_t id;
     uint32_t flags; /* enum client_flag */
     uint32_t db;
-    uint8_t proto;                         /* 2 or 3 */
-    char *name;                            /* owned; NULL: none */
+    uint64_t users_generation; /* when `user` was looked up: acl/login.h */
+    struct user *user; /* a reference; NULL: an unchanged default user. A
+                          proxy's is valid only with CLIENT_RESTRICTED. */
+    bool awaits_user;  /* its certificate names one that may yet arrive */
+    uint8_t proto;     /* 2 or 3 */
+    char *name;        /* owned; NULL: none */
     char *lib_name, *lib_version;          /* owned; NULL: none */
     char address[112], local_address[112]; /* "ip:port", "[v6]:port", path:0 */
     int fd;                                /* for CLIENT LIST only */

@@ -1,5 +1,6 @@
 #include "command/client_line.h"
 
+#include "command/acl/user.h"
 #include "command/command.h"
 #include "command/multi.h"
 #include "command/subscriber.h"
@@ -72,7 +73,7 @@ client_line(const struct client *client, int64_t now_ms, struct buf *out)
         "db=%u sub=%u psub=%u ssub=%u multi=%lld qbuf=%zu qbuf-free=%zu "
         "argv-mem=0 "
         "multi-mem=%zu rbs=%zu rbp=%zu obl=%zu oll=%d omem=%zu tot-mem=%zu "
-        "events=r cmd=%s user=default redir=%lld resp=%u lib-name=%s "
+        "events=r cmd=%s user=%s redir=%lld resp=%u lib-name=%s "
         "lib-ver=%s",
         (unsigned long long)client->id, client->address, client->local_address,
         client->fd, or_empty(client->name),
@@ -84,6 +85,7 @@ client_line(const struct client *client, int64_t now_ms, struct buf *out)
         client->query_used, query_free, multi_bytes(client), client->out_room,
         client->out_room, out_fixed, out_more > 0, out_more, total,
         client->last_command != NULL ? client->last_command->name : "NULL",
-        (long long)tracking_redirect(client), client->proto,
-        or_empty(client->lib_name), or_empty(client->lib_version));
+        user_name(client->user).data, (long long)tracking_redirect(client),
+        client->proto, or_empty(client->lib_name),
+        or_empty(client->lib_version));
 }

@@ -12,6 +12,7 @@
 #include "command/command.h"
 
 #include "base/err.h"
+#include "command/acl/permit.h"
 #include "command/call_stats.h"
 #include "command/collections.h"
 #include "command/disk_values.h"
@@ -251,6 +252,9 @@ cmd_run_located(struct cmd_call *call)
 void
 cmd_run_held(struct cmd_call *call)
 {
+    if (UNLIKELY(call->client->flags & CLIENT_RESTRICTED) &&
+        !permit_queued(call))
+        return;
     if (call->nest != NULL) {
         call->nest->ops->run(call->nest, call);
         return;

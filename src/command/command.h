@@ -20,6 +20,7 @@
 #include "base/histogram.h"
 #include "base/metrics.h"
 #include "base/rng.h"
+#include "command/acl/state.h"
 #include "command/client.h"
 #include "command/error_stats.h"
 #include "command/peer_query.h"
@@ -176,6 +177,11 @@ struct cmd_host {
     void (*abort_shutdown)(struct cmd_call *call); /* replies */
     /* CONFIG REWRITE; NULL, or the error text for the client */
     const char *(*config_rewrite)(struct cmd_call *call);
+    /* Read or replace the aclfile. Return NULL, or a static reason. */
+    const char *(*read_acl_file)(struct cmd_call *call, struct buf *text);
+    const char *(*write_acl_file)(struct cmd_call *call, struct bytes text);
+    /* Bytes fit for secrets. Return false if there is no source of them. */
+    bool (*random)(struct cmd_call *call, void *out, size_t size);
     /* why the machine can't take a directive's new value; NULL if it can */
     const char *(*config_refused)(struct cmd_call *call, enum setting id);
     /* applies what CONFIG SET changed and a setting's value alone does not do
@@ -360,6 +366,8 @@ struct cmd_shared {
     struct prefixes *_Atomic prefixes;
     _Atomic int64_t stats_reset_ms;
     struct hub_signals hub_signals;
+    struct users users;
+    struct denials denials;
     struct leases leases; /* own lock inside */
     struct rates rates;   /* sampled by worker 0: info_sample() */
 };

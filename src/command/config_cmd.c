@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "base/glob.h"
+#include "command/acl/changes.h"
 
 enum {
     GET_MAX = 512, /* names and patterns in one CONFIG GET: each is compared
@@ -238,6 +239,17 @@ announce_all(struct cmd_call *call, const enum setting *ids, uint32_t count)
     }
 }
 
+static void
+reply_done(struct cmd_call *call, const enum setting *ids, uint32_t count)
+{
+    while (count > 0 && ids[count - 1] != SETTING_REQUIREPASS)
+        count--;
+    if (count > 0)
+        changes_follow_requirepass(call);
+    else
+        reply_ok(call->reply);
+}
+
 /* All of it, or nothing: there may be no log to be had. */
 static void
 apply(struct cmd_call *call, const struct settings_backup *backup,
@@ -248,7 +260,7 @@ apply(struct cmd_call *call, const struct settings_backup *backup,
 
     announce_all(call, ids, count);
     if (!wants_log || settings_int(shared->settings, SETTING_APPENDONLY) != 0) {
-        reply_ok(call->reply);
+        reply_done(call, ids, count);
         return;
     }
     settings_restore(shared->settings, backup);

@@ -1,20 +1,17 @@
 /*
  * The connection itself: greetings, passwords, databases, its end.
  *
- * There is one user, "default", whose password is requirepass. Which commands
- * work before AUTH is decided by cmd_run, from CMD_NO_AUTH.
+ * acl/login.c checks passwords. The commands with CMD_NO_AUTH work before AUTH.
  */
 #include "command/admin.h"
 
 #include "base/number.h"
+#include "command/acl/login.h"
 #include "command/info.h"
 #include "command/multi.h"
 #include "command/subscriber.h"
 
 #include <limits.h>
-
-static const char WRONGPASS[] =
-    "WRONGPASS invalid username-password pair or user is disabled.";
 
 void
 admin_syntax_error(struct cmd_call *call)
@@ -53,34 +50,6 @@ admin_usage_error(struct cmd_call *call)
                  admin_quote(call->args[1]).text, container.text);
 }
 
-static bool
-has_password(const struct cmd_shared *shared)
-{
-    return !settings_text_is(shared->settings, SETTING_REQUIREPASS,
-                             bytes_of(NULL, 0));
-}
-
-bool
-admin_password_ok(const struct cmd_shared *shared, struct bytes user,
-                  struct bytes password)
-{
-    return bytes_equal(user, BYTES_LIT("default")) &&
-           (!has_password(shared) ||
-            settings_text_is(shared->settings, SETTING_REQUIREPASS, password));
-}
-
-static bool
-log_in(struct cmd_call *call, struct bytes user, struct bytes password)
-{
-    if (admin_password_ok(call->env->shared, user, password)) {
-        call->client->flags |= CLIENT_AUTHENTICATED;
-        return true;
-    }
-    metric_add(&call->env->metrics.auth_failures, 1);
-    reply_error(call->reply, WRONGPASS);
-    return false;
-}
-
 /* AUTH [username] password */
 void
 admin_auth(struct cmd_call *call)
@@ -92,14 +61,15 @@ admin_auth(struct cmd_call *call)
         admin_syntax_error(call);
         return;
     }
-    if (!has_user && !has_password(call->env->shared)) {
+    if (!has_user && !login_has_default_password(call->env->shared) &&
+        !atomic_load(&call->env->shared->users.is_awaited)) {
         reply_error(call->reply,
                     "ERR AUTH <password> called without any password "
                     "configured for the default user. Are you sure your "
                     "configuration is correct?");
         return;
     }
-    if (log_in(call, user, call->args[has_user ? 2 : 1])) {
+    if (login_with_password(call, user, call->args[has_user ? 2 : 1])) {
         reply_ok(call->reply);
     }
 }
@@ -153,7 +123,8 @@ hello_options(struct cmd_call *call)
         uint32_t left = call->arg_count - 1 - at;
 
         if (cmd_arg_is(call, at, "auth") && left >= 2) {
-            if (!log_in(call, call->args[at + 1], call->args[at + 2]))
+            if (!login_with_password(call, call->args[at + 1],
+                                     call->args[at + 2]))
                 return false;
             at += 3;
         } else if (cmd_arg_is(call, at, "setname") && left >= 1) {
@@ -262,12 +233,10 @@ admin_reset(struct cmd_call *call)
                                   memory_order_relaxed);
     }
     multi_discard(client);
-    client->flags &= ~(uint32_t)(CLIENT_MONITOR | CLIENT_NO_EVICT |
-                                 CLIENT_NO_TOUCH | CLIENT_REPLY_OFF |
-                                 CLIENT_REPLY_SKIP_NEXT | CLIENT_AUTHENTICATED);
-    if (!has_password(call->env->shared)) {
-        client->flags |= CLIENT_AUTHENTICATED;
-    }
+    client->flags &=
+        ~(uint32_t)(CLIENT_MONITOR | CLIENT_NO_EVICT | CLIENT_NO_TOUCH |
+                    CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP_NEXT);
+    login_reset(call->env, client);
     client->db = 0;
     client->proto = 2;
     client->quorum = (struct quorum){0};

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "command/acl/users.h"
 #include "command/client_line.h"
 
 const char ADMIN_BAD_NAME[] = "ERR Client names cannot contain spaces, "
@@ -241,7 +242,7 @@ kill_option(struct cmd_call *call, uint32_t at, struct client_query *query,
         query->local_address = call->args[at + 1];
     } else if (cmd_arg_is(call, at, "user")) {
         query->user = call->args[at + 1];
-        if (!bytes_equal(query->user, BYTES_LIT("default"))) {
+        if (!users_exists(&call->env->shared->users, query->user)) {
             reply_errorf(call->reply, "ERR No such user '%s'",
                          admin_quote(query->user).text);
             return false;

@@ -6,6 +6,8 @@
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "command/acl/login.h"
+#include "command/acl/permit.h"
 #include "command/multi.h"
 #include "command/packed.h"
 #include "command/pubsub.h"
@@ -18,14 +20,8 @@ enum { UNKNOWN_ARGS_MAX = 128 }; /* bytes of arguments shown, as Redis */
 bool
 cmd_needs_auth(const struct cmd_call *call)
 {
-    char *password;
-    bool is_set;
-
-    if (call->client->flags & CLIENT_AUTHENTICATED) return false;
-    password = settings_text(call->env->shared->settings, SETTING_REQUIREPASS);
-    is_set = password != NULL && password[0] != '\0';
-    mem_free(password);
-    return is_set;
+    return !(call->client->flags & CLIENT_AUTHENTICATED) &&
+           !login_is_open(call->env->shared);
 }
 
 /* `message` without '-'; EXEC that is refused ends its transaction. */
@@ -371,6 +367,16 @@ passes_pubsub(struct cmd_call *call)
     return error == NULL && !call->is_fetching;
 }
 
+static bool
+passes_acl(struct cmd_call *call)
+{
+    struct permit_error error;
+
+    if (permit_call(call, PERMIT_TOP_LEVEL, &error)) return true;
+    reject(call, error.text);
+    return false;
+}
+
 static NOINLINE bool
 passes_slowly(struct cmd_call *call)
 {
@@ -393,6 +399,8 @@ passes_slowly(struct cmd_call *call)
         reject(call, "NOAUTH Authentication required.");
         return false;
     }
+    if ((call->client->flags & CLIENT_RESTRICTED) && !passes_acl(call))
+        return false;
     if (is_loading(call) && !runs_while_loading(call) && !is_passed_on(call)) {
         reject(call, why_loading(call->env->shared));
         return false;
@@ -427,7 +435,7 @@ gates_pass(struct cmd_call *call)
     const struct cmd_spec *spec = call->spec;
     const uint32_t watched = CLIENT_AUTHENTICATED | CLIENT_MULTI |
                              CLIENT_MONITOR | CLIENT_SUBSCRIBED |
-                             CLIENT_TRACKING;
+                             CLIENT_TRACKING | CLIENT_RESTRICTED;
 
     if (UNLIKELY(
             spec == NULL ||

@@ -528,8 +528,10 @@ info_stats(struct info *info)
     put_int(info, "client_output_buffer_limit_disconnections",
             (int64_t)SUM(info, output_limit_disconnections));
     put_int(info, "acl_access_denied_auth", (int64_t)SUM(info, auth_failures));
-    put_fixed(info, "acl_access_denied_cmd:0\r\nacl_access_denied_key:0\r\n"
-                    "acl_access_denied_channel:0\r\n");
+    put_int(info, "acl_access_denied_cmd", (int64_t)SUM(info, denied_commands));
+    put_int(info, "acl_access_denied_key", (int64_t)SUM(info, denied_keys));
+    put_int(info, "acl_access_denied_channel",
+            (int64_t)SUM(info, denied_channels));
     put_int(info, "eventloop_cycles", (int64_t)SUM(info, turns));
 }
 

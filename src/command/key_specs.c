@@ -130,7 +130,7 @@ key_spec_flags(const struct cmd_spec *spec, const struct bytes *args,
                    ? "RW access update"
                    : "RO access";
     }
-    if (count == 0) return "";
+    if (count == 0) return spec->key_spec != NULL ? spec->key_spec : "";
     while (count > 1 && (int64_t)at < specs[count - 1].first)
         count--;
     return specs[count - 1].flags;

@@ -1,4 +1,26 @@
 src_libkula_a_SOURCES += \
+	src/command/acl/acl_table.c \
+	src/command/acl/category.c \
+	src/command/acl/category.h \
+	src/command/acl/changes.c \
+	src/command/acl/changes.h \
+	src/command/acl/check.c \
+	src/command/acl/check.h \
+	src/command/acl/denials.c \
+	src/command/acl/denials.h \
+	src/command/acl/login.c \
+	src/command/acl/login.h \
+	src/command/acl/permit.c \
+	src/command/acl/permit.h \
+	src/command/acl/rules.c \
+	src/command/acl/rules.h \
+	src/command/acl/state.h \
+	src/command/acl/user.c \
+	src/command/acl/user.h \
+	src/command/acl/user_file.c \
+	src/command/acl/user_file.h \
+	src/command/acl/users.c \
+	src/command/acl/users.h \
 	src/command/admin.h \
 	src/command/attempt.c \
 	src/command/attempt.h \
@@ -37,11 +59,23 @@ src_libkula_a_SOURCES += \
 	src/command/data/geo_search.c \
 	src/command/data/hash.c \
 	src/command/data/hash_expiry.c \
+	src/command/data/hyperloglog.c \
+	src/command/data/list.c \
+	src/command/data/list.h \
+	src/command/data/list_pop.c \
 	src/command/data/sample.c \
 	src/command/data/scan.c \
 	src/command/data/scan.h \
 	src/command/data/set.c \
 	src/command/data/sort.c \
+	src/command/data/sort.h \
+	src/command/data/stream_common.c \
+	src/command/data/stream_common.h \
+	src/command/data/stream_entries.c \
+	src/command/data/stream_groups.c \
+	src/command/data/stream_info.c \
+	src/command/data/stream_pending.c \
+	src/command/data/stream_read.c \
 	src/command/data/zset.c \
 	src/command/data/zset.h \
 	src/command/data/zset_pop.c \
@@ -84,14 +118,14 @@ src_libkula_a_SOURCES += \
 	src/command/multi.h \
 	src/command/multi_inside.h \
 	src/command/nest.h \
+	src/command/nested.c \
+	src/command/nested.h \
 	src/command/notify.c \
 	src/command/notify.h \
 	src/command/notify_rules.c \
 	src/command/notify_rules.h \
 	src/command/outbox.c \
 	src/command/outbox.h \
-	src/command/nested.c \
-	src/command/nested.h \
 	src/command/packed.c \
 	src/command/packed.h \
 	src/command/peer_query.h \
@@ -130,15 +164,4 @@ src_libkula_a_SOURCES += \
 	src/command/tracking.c \
 	src/command/tracking.h \
 	src/command/write_class.c \
-	src/command/write_class.h \
-	src/command/data/hyperloglog.c \
-	src/command/data/list.c \
-	src/command/data/list.h \
-	src/command/data/list_pop.c \
-	src/command/data/stream_common.c \
-	src/command/data/stream_common.h \
-	src/command/data/stream_entries.c \
-	src/command/data/stream_groups.c \
-	src/command/data/stream_info.c \
-	src/command/data/stream_pending.c \
-	src/command/data/stream_read.c
+	src/command/write_class.h

@@ -3,6 +3,7 @@
  */
 #include "command/nested.h"
 
+#include "command/acl/permit.h"
 #include "command/data.h"
 #include "command/nest.h"
 #include "persist/disk_tier.h"
@@ -54,7 +55,11 @@ nested_call(struct cmd_call *outer, const struct bytes *args, uint32_t count,
         .nest = nest,
     };
     const char *error = refusal(outer, &call);
+    struct permit_error denial;
 
+    if (UNLIKELY(call.client->flags & CLIENT_RESTRICTED) && error == NULL &&
+        !nest->is_abandoned && !permit_call(&call, PERMIT_SCRIPT, &denial))
+        error = denial.text;
     if (error != NULL) {
         reply_error(&writer, error);
     } else if (!nest->is_abandoned) {

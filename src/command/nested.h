@@ -28,7 +28,8 @@ enum nested_result {
 };
 
 /* Run one command for `outer`, and append its reply or error to `reply` in RESP
- * `protocol`. Checks arity, CMD_NOSCRIPT, CMD_READONLY and maxmemory. */
+ * `protocol`. Checks arity, CMD_NOSCRIPT, CMD_READONLY, ACL rules and
+ * maxmemory. */
 WARN_UNUSED enum nested_result nested_call(struct cmd_call *outer,
                                            const struct bytes *args,
                                            uint32_t count, int protocol,

@@ -180,13 +180,6 @@ admin_shutdown(struct cmd_call *call)
     }
 }
 
-/* ACL WHOAMI: there is one user. */
-void
-admin_acl_whoami(struct cmd_call *call)
-{
-    reply_bulk_str(call->reply, "default");
-}
-
 /* SWAPDB, REPLCONF, PSYNC, SYNC */
 void
 admin_refused(struct cmd_call *call)

@@ -84,7 +84,7 @@ keep_arg(struct entry *entry, struct bytes arg)
     entry->args[entry->arg_count++].size = size;
 }
 
-/* Secrets stay out of the log: passwords in AUTH, HELLO and CONFIG SET. */
+/* Secrets stay out of the log: passwords in AUTH, HELLO, ACL and CONFIG SET. */
 static bool
 is_secret(const struct cmd_call *call, uint32_t at)
 {
@@ -92,6 +92,9 @@ is_secret(const struct cmd_call *call, uint32_t at)
     uint32_t i;
 
     if (!strcmp(name, "auth")) return at >= 1;
+    if (!strcmp(name, "acl|setuser") || !strcmp(name, "acl|getuser") ||
+        !strcmp(name, "acl|deluser"))
+        return at >= 2;
     if (!strcmp(name, "hello")) {
         for (i = at > 2 ? at - 2 : 1; i < at; i++) {
             if (i >= 2 && cmd_arg_is(call, i, "auth")) return true;

@@ -26,6 +26,7 @@
     X(PROPAGATION, "ignore", "panic", "panic-on-replicas")                     \
     X(ENDPOINT, "ip", "hostname", "unknown-endpoint")                          \
     X(AUTH_CLIENTS, "no", "yes", "optional")                                   \
+    X(CERT_USER, "off", "cn")                                                  \
     X(RDB_VERSION, "strict", "relaxed")                                        \
     X(LOG_FORMAT, "legacy", "logfmt")                                          \
     X(LOG_TIME, "legacy", "iso8601", "milliseconds")                           \
@@ -64,6 +65,12 @@ enum protected_mode {
 
 /* tls-cluster. OPTIONAL uses TLS with every node that supports it. */
 enum bus_tls { BUS_TLS_NO, BUS_TLS_YES, BUS_TLS_OPTIONAL };
+
+/* tls-auth-clients-user */
+enum cert_user_choice { CERT_USER_OFF, CERT_USER_COMMON_NAME };
+
+/* acl-pubsub-default */
+enum pubsub_choice { PUBSUB_ALL_CHANNELS, PUBSUB_RESET_CHANNELS };
 
 enum fsync_choice { FSYNC_EVERYSEC, FSYNC_ALWAYS, FSYNC_NO }; /* appendfsync */
 

@@ -109,9 +109,9 @@ X(ACTIVEREHASHING, "activerehashing", BOOL, KEPT, 0, "yes", 0, 1, NONE, OWN_TABL
 
 #define DIRECTIVES_AUTH(X) \
 X(REQUIREPASS, "requirepass", TEXT, WORKS, 0, "", 0, 0, NONE, NONE) \
-X(ACLFILE, "aclfile", TEXT, LATER, F_FIXED, "", 0, 0, NONE, NOT_YET) \
-X(ACLLOG_MAX_LEN, "acllog-max-len", INT, KEPT, 0, "128", 0, LONG_TOP, NONE, NO_ACL) \
-X(ACL_PUBSUB_DEFAULT, "acl-pubsub-default", ENUM, KEPT, 0, "resetchannels", 0, 0, ACL_PUBSUB, NO_ACL) \
+X(ACLFILE, "aclfile", TEXT, WORKS, F_FIXED, "", 0, 0, NONE, NONE) \
+X(ACLLOG_MAX_LEN, "acllog-max-len", INT, WORKS, 0, "128", 0, LONG_TOP, NONE, NONE) \
+X(ACL_PUBSUB_DEFAULT, "acl-pubsub-default", ENUM, WORKS, 0, "resetchannels", 0, 0, ACL_PUBSUB, NONE) \
 X(ENABLE_DEBUG_COMMAND, "enable-debug-command", ENUM, WORKS, F_FIXED, "no", 0, 0, PROTECTED, NONE) \
 X(ENABLE_MODULE_COMMAND, "enable-module-command", ENUM, KEPT, F_FIXED, "no", 0, 0, PROTECTED, NO_MODULES) \
 X(ENABLE_PROTECTED_CONFIGS, "enable-protected-configs", ENUM, WORKS, F_FIXED, "no", 0, 0, PROTECTED, NONE)
@@ -330,7 +330,7 @@ X(COMMANDLOG_REQUEST_LARGER_THAN, "commandlog-request-larger-than", INT, KEPT, F
 X(COMMANDLOG_LARGE_REQUEST_MAX_LEN, "commandlog-large-request-max-len", INT, KEPT, F_HIDDEN, "128", 0, LONG_TOP, NONE, NO_COMMANDLOG) \
 X(COMMANDLOG_REPLY_LARGER_THAN, "commandlog-reply-larger-than", INT, KEPT, F_HIDDEN, "1048576", -1, LONG_TOP, NONE, NO_COMMANDLOG) \
 X(COMMANDLOG_LARGE_REPLY_MAX_LEN, "commandlog-large-reply-max-len", INT, KEPT, F_HIDDEN, "128", 0, LONG_TOP, NONE, NO_COMMANDLOG) \
-X(TLS_AUTH_CLIENTS_USER, "tls-auth-clients-user", TEXT, LATER, F_HIDDEN, "", 0, 0, NONE, NOT_YET) \
+X(TLS_AUTH_CLIENTS_USER, "tls-auth-clients-user", ENUM, WORKS, F_HIDDEN, "off", 0, 0, CERT_USER, NONE) \
 X(TLS_AUTO_RELOAD_INTERVAL, "tls-auto-reload-interval", INT, WORKS, F_HIDDEN, "0", 0, INT_TOP, NONE, NONE) \
 X(UNIXSOCKETGROUP, "unixsocketgroup", TEXT, LATER, F_HIDDEN | F_FIXED, "", 0, 0, NONE, NOT_YET) \
 X(MPTCP, "mptcp", BOOL, LATER, F_HIDDEN | F_FIXED, "no", 0, 1, NONE, NOT_YET) \

@@ -25,6 +25,8 @@ struct settings {
     _Atomic int64_t limits[OUTPUT_CLASSES][3];
     struct entry entries[SETTING_COUNT];
     struct renames renames;
+    struct buf
+        users; /* of each `user` line: its place and itself, each + NUL */
 };
 
 /* A copy of the present value; the caller deinits it. */

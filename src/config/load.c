@@ -10,6 +10,7 @@
 #include "base/err.h"
 #include "base/log_line.h"
 #include "base/memory.h"
+#include "config/inside.h"
 #include "config/line.h"
 #include "config/renames.h"
 #include "config/table.h"
@@ -20,8 +21,6 @@ enum { SHOWN_BYTES_MAX = 120 }; /* of a bad line in a message */
 static const struct {
     const char *name, *why;
 } refused[] = {
-    {"user", "ACL rules are not supported yet: remove the line and set the "
-             "password with requirepass"},
     {"loadmodule", "modules are not supported: remove the line"},
     {"loadmodule-ex", "modules are not supported: remove the line"},
     {"sentinel", "this is not a sentinel: remove the line"},
@@ -105,7 +104,7 @@ load_rename(struct loading *load, struct bytes line, const struct bytes *args,
 }
 
 /* Redis's CONFIG REWRITE adds "user default on nopass ~* &* +@all" to a file.
- * That line restricts nothing, so it is safe to ignore. */
+ * Before 6.2 it lacks "&*", and still allows all channels. */
 static bool
 is_unrestricted_user(const struct bytes *words, int count)
 {
@@ -127,6 +126,40 @@ is_unrestricted_user(const struct bytes *words, int count)
         seen |= 1u << rule;
     }
     return (seen & required) == required;
+}
+
+static bool
+is_user(struct bytes line)
+{
+    return line.size > 4 && bytes_is_nocase(bytes_of(line.data, 4), "user") &&
+           (line.data[4] == ' ' || line.data[4] == '\t');
+}
+
+/* The line may hold a password, so no message shows it. */
+static uint32_t
+load_user(struct loading *load, struct bytes line)
+{
+    struct buf *users = &load->settings->users;
+
+    if (memchr(line.data, '\0', line.size) != NULL)
+        return problem(load, BYTES_LIT("user"), "the line has a zero byte",
+                       NULL);
+    buf_must_printf(users, "%s:%u", load->file_name, load->line_number);
+    buf_must_add(users, "", 1);
+    buf_must_add(users, line.data, line.size);
+    buf_must_add(users, "", 1);
+    return 0;
+}
+
+bool
+settings_next_user(const struct settings *settings, size_t *cursor,
+                   const char **place, struct bytes *line)
+{
+    if (*cursor == settings->users.used) return false;
+    *place = settings->users.data + *cursor;
+    *line = bytes_str(*place + strlen(*place) + 1);
+    *cursor += strlen(*place) + line->size + 2;
+    return true;
 }
 
 /* Quotes that no shell removed, as in ["--save", "''"] in a container spec. */
@@ -166,6 +199,9 @@ load_line(struct loading *load, struct bytes line)
     line = text_file_trim(line);
     if (line.size == 0 || line.data[0] == '#') return 0;
     count = line_split(line, load->unquoted, words, LINE_WORDS_MAX);
+    if (is_unrestricted_user(words, count))
+        return load_user(load, BYTES_LIT("user default on nopass ~* &* +@all"));
+    if (is_user(line)) return load_user(load, line);
     if (count == LINE_UNBALANCED) {
         return problem(load, line, "Unbalanced quotes in configuration line",
                        NULL);
@@ -179,7 +215,6 @@ load_line(struct loading *load, struct bytes line)
     }
     if (bytes_is_nocase(words[0], "rename-command"))
         return load_rename(load, line, words + 1, (uint32_t)count - 1);
-    if (is_unrestricted_user(words, count)) return 0;
     id = settings_find(words[0]);
     if (id < 0) return load_unknown(load, line, words[0]);
     if (id == SETTING_SAVE && count == 2 && is_empty_quotes(words[1]))

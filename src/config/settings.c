@@ -38,6 +38,7 @@ settings_free(struct settings *settings)
     for (i = 0; i < SETTING_COUNT; i++)
         mem_free(settings->entries[i].text);
     renames_deinit(&settings->renames);
+    buf_deinit(&settings->users);
     mem_free(settings);
 }
 

@@ -97,6 +97,11 @@ settings_is_tls(enum setting id)
     return id >= SETTING_TLS_PORT && id <= SETTING_TLS_SESSION_CACHE_TIMEOUT;
 }
 
+/* Read the next `user` directive, which command/acl parses. `cursor` starts at
+ * 0. *place is "FILE:LINE". Return false after the last one. */
+bool settings_next_user(const struct settings *settings, size_t *cursor,
+                        const char **place, struct bytes *line);
+
 /* By the name of the directive or of a synonym; -1: unknown. Case-blind. */
 int settings_find(struct bytes name);
 /* The known name nearest to a misspelt one, or NULL. */

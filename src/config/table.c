@@ -25,7 +25,6 @@ SETTING_CHOICES(CHOICES_ARRAY)
 #define REASON_NO_REPLICAOF "replication from a master is not supported: remove the " \
     "line, and let clients write to Kula"
 #define REASON_NO_CLUSTER "cluster mode is not supported yet"
-#define REASON_NO_ACL "users other than the default one are not supported yet"
 #define REASON_NO_MODULES "modules are not supported"
 #define REASON_FIXED_SANDBOX "the sandbox of scripts cannot be changed"
 #define REASON_NO_COMMANDLOG "only the slow log is kept"

@@ -9,6 +9,7 @@
 #include "coord/cross.h"
 
 #include "base/ticks.h"
+#include "command/acl/permit.h"
 #include "command/call_stats.h"
 #include "command/packed.h"
 #include "coord/coord_link.h"
@@ -145,6 +146,22 @@ run_queued_script(struct cross *cross, struct cmd_call *call, uint32_t position)
     cross_abandon(cross, cross->reply.is_broken ? CROSS_FAILED : CROSS_RESTART);
 }
 
+/* Return false, with the error as its reply, if ACL rules refuse the command.
+ */
+static bool
+is_permitted(struct cross *cross, const struct cmd_call *call)
+{
+    struct permit_error error;
+
+    if (!(cross->client.flags & CLIENT_RESTRICTED) ||
+        permit_call(call, PERMIT_EXEC, &error))
+        return true;
+    cross_stage(cross, NULL, 0);
+    cross_reply(cross, &cross->reply);
+    reply_error(&cross->reply, error.text);
+    return false;
+}
+
 static void
 run_exec(struct cross *cross, struct packed_reader *reader)
 {
@@ -166,12 +183,13 @@ run_exec(struct cross *cross, struct packed_reader *reader)
         };
 
         cross->client.db = command.db;
+        position++;
+        if (!is_permitted(cross, &call)) continue;
         if (command.spec->flags & CMD_NESTS) {
             run_queued_script(cross, &call, position);
         } else {
             cross_plan(cross, &call);
         }
-        position++;
     }
     cross->client.db = reader->db;
 }
@@ -345,6 +363,8 @@ cross_new(struct coord *coord, struct op *op, const struct cmd_call *call)
     cross->op = op;
     cross->renew_ms = coord_now(coord) + coord->timeout_ms / 4;
     cross->client.flags = CLIENT_AUTHENTICATED | CLIENT_PROXY | op->flags;
+    if (op->user != NULL) cross->client.flags |= CLIENT_RESTRICTED;
+    cross->client.user = user_retain(op->user);
     cross->client.quorum = op->own;
     reply_init(&cross->reply);
     cross->reply.most = coord_reply_most(coord);

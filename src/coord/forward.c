@@ -3,6 +3,7 @@
  */
 #include "coord/forward.h"
 
+#include "command/acl/user.h"
 #include "coord/coord_link.h"
 #include "coord/frames.h"
 #include "coord/hedge.h"
@@ -39,6 +40,11 @@ flags_of(const struct coord *coord, const struct op *op)
         flags |= REQUEST_LFU;
     if (op->own.mode == MODE_SLOPPY) flags |= REQUEST_SLOPPY;
     if (op->own.mode == MODE_STRICT) flags |= REQUEST_STRICT;
+    /* Below level 3 users cannot change, so a queued command stays allowed. */
+    if (UNLIKELY(op->user != NULL) &&
+        ((op->spec->flags & CMD_NESTS) ||
+         !atomic_load(&coord->env->shared->lacks_collections)))
+        flags |= REQUEST_USER;
     return flags;
 }
 
@@ -54,15 +60,20 @@ send_request(struct coord *coord, const struct op *op, struct link *link)
                          ? ring_map_list(map, op->touched[0].slot)->hash
                          : 0,
     };
+    uint8_t flags = flags_of(coord, op);
     size_t place = link_begin(link, &frame, coord_wall(coord));
 
     wire_put_u8(&link->out, op->asker.hops);
     wire_put_u8(&link->out, op->proto);
     wire_put_u8(&link->out, op->db);
-    wire_put_u8(&link->out, flags_of(coord, op));
+    wire_put_u8(&link->out, flags);
     wire_put_u8(&link->out, op->own.r);
     wire_put_u8(&link->out, op->own.w);
     wire_put_varint(&link->out, op->arg_count);
+    if (UNLIKELY(flags & REQUEST_USER)) {
+        wire_put_bytes(&link->out, op->user->name);
+        wire_put_bytes(&link->out, user_rights(op->user));
+    }
     wire_put_raw(&link->out, buf_bytes(&op->args));
     link_end(link, place, true, coord_now(coord));
     coord->effects.wake(coord->effects.self, link);

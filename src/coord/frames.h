@@ -5,7 +5,9 @@
  * time left):
  *     u8 hops | u8 protocol | u8 database | u8 enum request_flag |
  *     u8 R | u8 W (0: the connection does not set it) |
- *     varint argument count | each: varint length, bytes
+ *     varint argument count |
+ *     with REQUEST_USER: bytes name, bytes rules without passwords |
+ *     each argument: varint length, bytes
  * COPY payload:
  *     u8 enum copy_flag | with COPY_HINT: u16 number of the owner |
  *     varint count | each: u32 list hash, u64 tenure, a record (record.h)
@@ -23,7 +25,8 @@ enum request_flag {
     REQUEST_SLOPPY = 2, /* the connection's mode */
     REQUEST_STRICT = 4,
     REQUEST_LOADING = 8, /* the asker is loading and takes no copy */
-    REQUEST_LFU = 16,    /* CLIENT_LFU; from feature level 3 */
+    REQUEST_USER = 16, /* from feature level 3: ACL rules limit its commands */
+    REQUEST_LFU = 16,  /* CLIENT_LFU; from feature level 3 */
 };
 
 struct request_head {

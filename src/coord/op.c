@@ -6,6 +6,8 @@
 
 #include "base/err.h"
 #include "bus/wire.h"
+#include "command/acl/user.h"
+#include "command/packed.h"
 #include "coord/coord_link.h"
 #include "coord/lease_queue.h"
 #include "coord/loans.h"
@@ -140,6 +142,14 @@ join_queue(struct op *op, struct client *client)
     client->op_count++;
 }
 
+/* The gates have checked the command itself, but not those that it runs. */
+static NOINLINE void
+keep_user(struct op *op, const struct client *client)
+{
+    if ((op->spec->flags & CMD_NESTS) || op->spec->run == packed_run)
+        op->user = user_retain(client->user);
+}
+
 static struct op *
 new_op(struct coord *coord, const struct cmd_call *call)
 {
@@ -164,6 +174,8 @@ new_op(struct coord *coord, const struct cmd_call *call)
     op->is_silent = (call->client->flags & silent) != 0;
     memset(&op->history, 0,
            offsetof(struct op, touched) - offsetof(struct op, history));
+    if (UNLIKELY(call->client->flags & CLIENT_RESTRICTED))
+        keep_user(op, call->client);
     op->touched = &op->one;
     op->args.used = op->reply.used = op->behind.used = 0;
     op->older = coord->newest;
@@ -507,7 +519,10 @@ free_op(struct coord *coord, struct op *op)
     op->touched_count = 0;
     parts_free(op->parts);
     op->parts = NULL;
-
+    if (UNLIKELY(op->user != NULL)) {
+        user_release(op->user);
+        op->user = NULL;
+    }
     if (op->args.room > 4096) buf_deinit(&op->args);
     if (op->reply.room > 4096) buf_deinit(&op->reply);
     if (op->before.room > 4096) buf_deinit(&op->before);
@@ -537,6 +552,7 @@ op_free_pool(struct coord *coord)
 
         if (op->touched != &op->one) mem_free(op->touched);
         if (op->step == STEP_AWAIT) mem_free(op_await(op));
+        user_release(op->user);
         mem_free(op->acked_by);
         lease_queue_leave(coord, &op->waiter);
         if (op->loans != NULL) lease_queue_leave(coord, &op->loans->lease);

@@ -174,6 +174,7 @@ struct op {
     uint32_t run;         /* counts executions, to ignore stale ACKs */
     uint32_t out;         /* copies in flight */
     uint32_t asked_count, touched_count;
+    struct user *user;    /* a reference; NULL: nothing is left to check */
     struct link *told;    /* where REPLY_EXECUTED went */
     struct parts *parts;  /* owned; of its last scatter */
     struct loans *loans;  /* owned; held until it is done */

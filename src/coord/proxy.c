@@ -1,10 +1,12 @@
 /*
- * The client's node has checked permissions. Memory and the log are checked
- * again here.
+ * The client's node has checked permissions. A script or transaction brings its
+ * user's rules along, so they hold even on a node that has not heard of that
+ * user. Memory and the log are checked again here.
  */
 #include "coord/proxy.h"
 
 #include "base/ticks.h"
+#include "command/acl/users.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/frames.h"
@@ -28,10 +30,21 @@ set_proxy(struct coord *coord, uint8_t proto, uint32_t db, uint32_t flags,
     coord->proxy.quorum = own;
 }
 
+/* After set_proxy(). Takes the reference. */
+static NOINLINE void
+restrict_proxy(struct coord *coord, struct user *user)
+{
+    user_release(coord->proxy.user);
+    coord->proxy.user = user;
+    coord->proxy.flags |= CLIENT_RESTRICTED;
+}
+
 void
 proxy_assume(struct coord *coord, const struct op *op, uint32_t db)
 {
     set_proxy(coord, op->proto, db, op->flags, op->own);
+    if (UNLIKELY(op->user != NULL))
+        restrict_proxy(coord, user_retain(op->user));
 }
 
 /* Make a call of coord->args and locate its keys. Return false if it is not a
@@ -142,9 +155,14 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
     struct quorum own = {.r = head.r, .w = head.w};
     uint32_t count = (uint32_t)head.arg_count;
     int64_t age = link_frame_age_ms(link, frame, coord_wall(coord));
-    struct bytes wire = wire_rest(&reader);
+    struct bytes wire, name = {0}, rights = {0};
     struct cmd_call call;
 
+    if (UNLIKELY(head.flags & REQUEST_USER)) {
+        name = wire_bytes(&reader);
+        rights = wire_bytes(&reader);
+    }
+    wire = wire_rest(&reader);
     if (reader.is_bad || head.arg_count > REQUEST_ARGS_MAX ||
         head.db >= STORE_DBS || (head.proto != 2 && head.proto != 3) ||
         own.r > QUORUM_MOST || own.w > QUORUM_MOST ||
@@ -161,6 +179,9 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
               (head.flags & REQUEST_NO_TOUCH ? CLIENT_NO_TOUCH : 0) |
                   (head.flags & REQUEST_LFU ? CLIENT_LFU : 0),
               own);
+    if (UNLIKELY(head.flags & REQUEST_USER))
+        restrict_proxy(
+            coord, users_with_rights(&coord->env->shared->users, name, rights));
     if (!make_call(coord, count, &call) || !is_for_peers(call.spec))
         return malformed(link);
     call.wire = wire;

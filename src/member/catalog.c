@@ -420,6 +420,21 @@ catalog_floor(struct catalog *catalog, enum catalog_kind kind)
     return version;
 }
 
+uint64_t
+catalog_newest(struct catalog *catalog, enum catalog_kind kind)
+{
+    uint64_t version = 0;
+    size_t i;
+
+    lock_take(&catalog->lock);
+    for (i = 0; i < catalog->count; i++) {
+        if (catalog->records[i]->kind == kind)
+            version = max_u64(version, catalog->records[i]->version);
+    }
+    lock_drop(&catalog->lock);
+    return version;
+}
+
 struct catalog_record **
 catalog_list(struct catalog *catalog, enum catalog_kind kind, size_t *count)
 {

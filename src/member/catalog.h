@@ -23,6 +23,8 @@
 enum catalog_kind {
     CATALOG_FUNCTIONS = 1, /* script/functions.h */
     CATALOG_SCRIPTS = 2,   /* no records, only the time of SCRIPT FLUSH */
+    CATALOG_USERS = 3,     /* command/acl/users.h */
+    CATALOG_USER_FILES = 4,
 };
 
 enum {
@@ -70,6 +72,8 @@ uint64_t catalog_generation(const struct catalog *catalog);
 uint64_t catalog_digest(struct catalog *catalog);
 /* The version of the last deletion of the whole kind, or 0. */
 uint64_t catalog_floor(struct catalog *catalog, enum catalog_kind kind);
+/* The highest version of a kind, including deletions, or 0. */
+uint64_t catalog_newest(struct catalog *catalog, enum catalog_kind kind);
 /* Return the live records of a kind in order of name. Release each one, and
  * free the array. */
 struct catalog_record **catalog_list(struct catalog *catalog,

@@ -18,6 +18,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "command/acl/permit.h"
 #include "command/call_stats.h"
 #include "command/collections.h"
 #include "command/data.h"
@@ -534,6 +535,28 @@ blocked_start(struct cmd_call *call, bool has_key)
 
 /* ---- events ---- */
 
+/* The user may have lost the command or a key while the client waited. */
+static bool
+is_still_permitted(struct blocked *blocked, struct reply *reply)
+{
+    struct cmd_env *env = blocked->worker->env;
+    const struct cmd_call call = {.env = env,
+                                  .client = &blocked->session->client,
+                                  .spec = blocked->command.spec,
+                                  .args = blocked->command.args,
+                                  .arg_count = blocked->command.arg_count,
+                                  .wall_ms = env->wall_ms};
+    size_t start = reply->out.used;
+    struct permit_error error;
+
+    if (!(call.client->flags & CLIENT_RESTRICTED) ||
+        permit_call(&call, PERMIT_TOP_LEVEL, &error))
+        return true;
+    reply_error(reply, error.text);
+    finish(blocked, reply, start);
+    return false;
+}
+
 void
 blocked_continue(struct worker *worker, struct session *session)
 {
@@ -541,6 +564,7 @@ blocked_continue(struct worker *worker, struct session *session)
     struct blocked *blocked = session->blocked;
     bool is_due = blocked->is_due;
 
+    access_review(worker);
     if ((session->client.flags & CLIENT_KILLED) || session->fetches > 0) return;
     blocked->is_due = false;
     /* An attempt that may take an element decides the outcome itself. */
@@ -552,7 +576,7 @@ blocked_continue(struct worker *worker, struct session *session)
         return;
     }
     if (blocked->pass.step == PARKED) {
-        if (!is_due) return;
+        if (!is_due || !is_still_permitted(blocked, &worker->reply)) return;
         if (!may_attempt(worker)) {
             park(blocked, SOON_MS);
             return;

@@ -512,7 +512,7 @@ on_frame(void *self, struct link *base, const struct frame *frame)
         if (link->peer != NULL) link->peer->answered = link;
     }
     if (UNLIKELY(frame->type == FRAME_FEATURES)) {
-        feature_frame(link, frame);
+        feature_frame(worker, link, frame);
         return;
     }
     if (UNLIKELY(frame->type == FRAME_CLOSING || frame->type == FRAME_CLOSED)) {

@@ -25,7 +25,7 @@ catalog_sync_save(struct node *node)
     struct buf file = {0};
     bool is_saved = true;
 
-    if (effects->save == NULL ||
+    if (effects->save == NULL || atomic_load(&node->shared.lacks_collections) ||
         generation == atomic_load(&sync->saved_generation))
         return true;
     lock_take(&sync->save_lock);
@@ -50,8 +50,9 @@ catalog_sync_answer(struct worker *worker, enum peer_topic topic,
     uint64_t digest;
 
     if (topic == TOPIC_CATALOG_MERGE) {
-        if (catalog_merge(catalog, question))
-            (void)catalog_sync_save(worker->node);
+        if (!catalog_merge(catalog, question)) return;
+        access_follow_catalog(worker->node, false);
+        (void)catalog_sync_save(worker->node);
         return;
     }
     digest = catalog_digest(catalog);
@@ -67,10 +68,12 @@ catalog_sync_take(struct worker *worker, enum peer_topic topic,
     struct catalog *catalog = worker->node->catalog.catalog;
     struct wire_reader reader = wire_reader(answer);
     uint64_t digest = wire_u64(&reader);
+    bool is_merged;
 
-    if (topic != TOPIC_CATALOG_COMPARE || reader.is_bad ||
-        !catalog_merge(catalog, wire_rest(&reader)))
-        return false;
+    if (topic != TOPIC_CATALOG_COMPARE) return false;
+    is_merged = !reader.is_bad && catalog_merge(catalog, wire_rest(&reader));
+    access_follow_catalog(worker->node, true);
+    if (!is_merged) return false;
     (void)catalog_sync_save(worker->node);
     if (catalog_digest(catalog) == digest) return false;
     catalog_encode(catalog, records);
@@ -115,8 +118,10 @@ catalog_sync_tick(struct worker *worker, struct buf *question)
 
     if (now_ms >= sync->next_save_ms && !catalog_sync_save(node))
         sync->next_save_ms = now_ms + SAVE_RETRY_MS;
-    if (worker->bus == NULL || catalog_generation(sync->catalog) == 0 ||
-        atomic_load(&node->shared.is_loading) ||
+    if (worker->bus == NULL ||
+        (!atomic_load(&node->shared.users.is_awaited) &&
+         (catalog_generation(sync->catalog) == 0 ||
+          atomic_load(&node->shared.is_loading))) ||
         feature_level(node->ring) < FEATURE_LEVEL_COLLECTIONS)
         return 0;
     peer = choose_peer(worker, now_ms >= sync->next_compare_ms);

@@ -13,6 +13,7 @@
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "command/acl/user.h"
 #include "command/client_line.h"
 #include "resp/reply_limit.h"
 
@@ -57,7 +58,7 @@ matches(const struct clients_job *job, const struct client *client)
         return false;
     }
     if (query->user.size > 0 &&
-        !bytes_equal(query->user, BYTES_LIT("default"))) {
+        !bytes_equal(query->user, user_name(client->user))) {
         return false;
     }
     if (query->type != NULL &&

@@ -83,21 +83,27 @@ feature_update(struct ring *ring)
 void
 feature_announce(struct worker *worker, struct bus_link *link)
 {
-    const uint8_t level = FEATURE_LEVEL_MAX;
-    struct frame frame = {.type = FRAME_FEATURES,
-                          .payload = bytes_of(&level, 1)};
+    uint64_t users_version = access_version(worker->node);
+    char payload[9] = {FEATURE_LEVEL_MAX};
+    struct frame frame = {
+        .type = FRAME_FEATURES,
+        .payload = bytes_of(payload, users_version != 0 ? sizeof(payload) : 1)};
 
+    bytes_put_little(payload + 1, users_version, 8);
     link->peer_level = FEATURE_LEVEL_RELEASE_1;
     bus_write(worker, link, &frame, false);
 }
 
 void
-feature_frame(struct bus_link *link, const struct frame *frame)
+feature_frame(struct worker *worker, struct bus_link *link,
+              const struct frame *frame)
 {
     if (frame->payload.size == 0 || frame->payload.data[0] == 0)
         link_break(&link->link, "malformed FEATURES frame");
     else
         link->peer_level = (uint8_t)frame->payload.data[0];
+    if (frame->payload.size >= 9)
+        access_hear(worker->node, bytes_little(frame->payload.data + 1, 8));
 }
 
 bool

@@ -29,9 +29,11 @@ const char *feature_refusal(const struct ring *ring, uint32_t needed);
 
 /* Read the level from the ring-wide settings. The ring lock is held. */
 void feature_update(struct ring *ring);
-/* Announce the supported level. Must be the first frame on an open link. */
+/* Announce the supported level, and access_version(). Must be the first frame
+ * on an open link. */
 void feature_announce(struct worker *worker, struct bus_link *link);
-void feature_frame(struct bus_link *link, const struct frame *frame);
+void feature_frame(struct worker *worker, struct bus_link *link,
+                   const struct frame *frame);
 /* Return false, and refuse the link, if its peer is too old for the ring. */
 bool feature_admits(struct worker *worker, struct bus_link *link);
 

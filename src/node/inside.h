@@ -9,6 +9,7 @@
 #define NODE_INSIDE_H
 
 #include "base/lock.h"
+#include "node/access.h"
 #include "node/blocked.h"
 #include "node/catalog_sync.h"
 #include "node/mail.h"
@@ -107,6 +108,7 @@ struct worker {
     struct mailbag mailbag;
     struct queries queries;
     struct messages messages;
+    uint64_t users_generation; /* access_review() */
 };
 
 enum log_state {
@@ -146,6 +148,7 @@ struct node {
     struct ring *ring; /* NULL: alone for ever */
     struct upkeep_log log_upkeep;
     struct catalog_sync catalog;
+    struct access access;
     _Atomic uint32_t own_number;     /* in the ring, for client ids */
     _Atomic bool has_repaired_floor; /* messages.c */
     _Atomic uint32_t loads;     /* node_begin_load calls that have not ended */

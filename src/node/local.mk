@@ -1,4 +1,6 @@
 src_libkula_a_SOURCES += \
+	src/node/access.c \
+	src/node/access.h \
 	src/node/agreed.c \
 	src/node/agreed.h \
 	src/node/blocked.c \

@@ -208,6 +208,7 @@ deliver(struct worker *worker, struct session *running)
     for (round = 0; round < 2 && is_due(worker); round++) {
         uint64_t confirmed = hub_take(hub_of(worker), worker->index, items);
 
+        access_review(worker);
         pushes_deliver(worker, buf_bytes(items), running);
         items->used = 0;
         if (items->room > ROOM_KEPT) buf_deinit(items);

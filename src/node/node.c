@@ -12,6 +12,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "command/acl/login.h"
 #include "command/info.h"
 #include "command/latency.h"
 #include "command/multi.h"
@@ -214,6 +215,9 @@ static const struct cmd_host host = {
     .shutdown = stop_command,
     .abort_shutdown = stop_abort_command,
     .config_rewrite = host_config_rewrite,
+    .read_acl_file = access_read_file,
+    .write_acl_file = access_write_file,
+    .random = access_random,
     .config_refused = host_config_refused,
     .config_changed = host_config_changed,
     .feed = monitor_feed,
@@ -352,6 +356,7 @@ node_new(const struct node_config *config)
     node->shared.host_self = node;
     node->shared.worker_count = config->worker_count;
     catalog_sync_init(&node->catalog, config->catalog);
+    access_start(node, config);
     scripts_init(&node->shared, node->catalog.catalog);
     node->shared.envs = mem_try_aligned(envs_bytes, 64);
     ASSERT(node->shared.envs != NULL);
@@ -420,6 +425,7 @@ node_free(struct node *node)
         worker_deinit(&node->workers[i]);
     ring_free(node->ring);
     scripts_deinit(&node->shared);
+    access_end(node);
     catalog_free(node->catalog.catalog);
     store_free(node->shared.store);
     leases_deinit(&node->shared.leases);
@@ -458,17 +464,8 @@ node_client_count(const struct node *node)
 
 /* ---- opening and closing ---- */
 
-static bool
-has_password(const struct worker *worker)
-{
-    struct client nobody = {0};
-
-    return cmd_needs_auth(
-        &(struct cmd_call){.env = worker->env, .client = &nobody});
-}
-
 static const char *
-refuses(struct worker *worker, const struct open_info *info, bool is_guarded)
+refuses(struct worker *worker, const struct open_info *info)
 {
     const struct settings *settings = worker->env->shared->settings;
 
@@ -476,8 +473,9 @@ refuses(struct worker *worker, const struct open_info *info, bool is_guarded)
         (uint64_t)settings_int(settings, SETTING_MAXCLIENTS)) {
         return "ERR max number of clients reached";
     }
-    if (!is_guarded && !info->is_loopback && !info->is_unix &&
-        settings_int(settings, SETTING_PROTECTED_MODE) != 0) {
+    if (!info->is_loopback && !info->is_unix &&
+        settings_int(settings, SETTING_PROTECTED_MODE) != 0 &&
+        !login_has_default_password(worker->env->shared)) {
         return protected_text;
     }
     return NULL;
@@ -498,11 +496,10 @@ worker_open(struct worker *worker, const struct open_info *info,
             const char **refusal)
 {
     struct cmd_env *env = worker->env;
-    bool is_guarded = has_password(worker);
     struct session *session;
 
     metric_add(&env->metrics.connections_received, 1);
-    *refusal = refuses(worker, info, is_guarded);
+    *refusal = refuses(worker, info);
     if (*refusal != NULL) {
         metric_add(&env->metrics.connections_rejected, 1);
         return NULL;
@@ -516,7 +513,7 @@ worker_open(struct worker *worker, const struct open_info *info,
     messages_open(worker, session);
     session->client.fd = info->fd;
     if (info->is_unix) session->client.flags |= CLIENT_UNIX;
-    if (!is_guarded) session->client.flags |= CLIENT_AUTHENTICATED;
+    access_open(worker, &session->client, info);
     copy_address(session->client.address, info->address);
     copy_address(session->client.local_address, info->local_address);
     session->prev = worker->last;
@@ -873,6 +870,7 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
     struct cmd_env *env = worker->env;
 
     cmd_env_refresh(env);
+    access_tick(worker);
     look_after_some(worker);
     blocked_tick(worker);
     scripts_tick(env);

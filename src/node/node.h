@@ -22,6 +22,7 @@
 #include "session/session.h"
 
 struct node;
+struct user_list;
 struct worker;
 struct message; /* owned by whoever holds it; freed by worker_deliver */
 
@@ -55,6 +56,9 @@ struct node_effects {
     void (*shutdown)(void *self);
     /* CONFIG REWRITE; NULL or an error text (static) */
     const char *(*config_rewrite)(void *self);
+    /* Read or replace the aclfile; NULL or a static reason. May be NULL. */
+    const char *(*read_acl_file)(void *self, struct buf *text);
+    const char *(*write_acl_file)(void *self, struct bytes text);
     /* why what CONFIG SET has put into the settings can't be taken (static), or
      * NULL; may be NULL itself */
     const char *(*config_refused)(void *self, enum setting id);
@@ -105,12 +109,16 @@ struct node_ring {
                            * 64 */
 };
 
+enum { NODE_NAME_BYTES = 16 };
+
 struct node_config {
     struct settings *settings; /* borrowed, outlives the node */
     uint32_t worker_count;     /* 1 .. 64 */
     struct store_config store;
-    const struct node_ring *ring; /* NULL: alone for ever, no bus */
-    struct bytes catalog;         /* NODE_FILE_CATALOG; may be empty */
+    const struct node_ring *ring;  /* NULL: alone for ever, no bus */
+    struct bytes catalog;          /* NODE_FILE_CATALOG; may be empty */
+    const struct user_list *users; /* those of its files; may be NULL */
+    uint8_t name[NODE_NAME_BYTES]; /* its id; needed with `users` */
     struct node_effects effects;
 };
 
@@ -120,6 +128,10 @@ struct cmd_shared *node_shared(struct node *node);
 struct worker *node_worker(struct node *node, uint32_t index);
 /* Connected clients of all workers; any thread. */
 uint64_t node_client_count(const struct node *node);
+
+/* Apply what has changed in the users that this node's files define. */
+void node_adopt_users(struct node *node, const struct user_list *users,
+                      int64_t wall_ms);
 
 /* Starts a turn: the time until the next one. */
 void worker_turn(struct worker *worker, int64_t now_ms, uint64_t wall_us);
@@ -134,6 +146,7 @@ struct open_info {
     bool is_unix;
     bool is_loopback;                    /* protected mode lets these in */
     const char *address, *local_address; /* "ip:port" */
+    const char *common_name; /* of a verified certificate; may be NULL */
 };
 /*
  * A connection was accepted. NULL: refused, and *refusal (a static text,

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/ticks.h"
+#include "command/acl/login.h"
 #include "command/admin.h"
 #include "node/inside.h"
 #include "node/own_call.h"
@@ -137,7 +138,7 @@ log_in(struct worker *worker, struct client *client,
 
     if (observation->observer < OBSERVER_USER) return OBSERVE_DONE;
     if (observation->observer == OBSERVER_REMOTE &&
-        admin_password_ok(worker->env->shared, args[1], BYTES_LIT("")))
+        login_accepts(worker->env->shared, args[1], BYTES_LIT("")))
         return OBSERVE_NO_PASSWORD;
     reply_init(&reply);
     is_ok = own_call_run(worker, client, args, ARRAY_LEN(args), &reply);
@@ -204,6 +205,7 @@ observe_start(struct worker *worker, struct observation *observation)
     struct client client;
 
     client_init(&client, 0, worker->env->now_ms);
+    login_reset(worker->env, &client);
     memcpy(client.address, observation->address, sizeof(observation->address));
     observation->outcome = log_in(worker, &client, observation);
     if (observation->outcome == OBSERVE_DONE) {

@@ -20,6 +20,7 @@ own_call_run(struct worker *worker, struct client *client,
 
     ASSERT(call.spec != NULL && call.spec->key_shape == CMD_KEYS_NONE);
     client_init(&server, 0, env->now_ms);
+    server.flags = CLIENT_PROXY;
     reply->errors = 0;
     if (!(call.spec->flags & CMD_LOADING) &&
         atomic_load(&env->shared->is_loading)) {

@@ -300,6 +300,7 @@ take_identity(struct worker *worker, const struct standing *now)
         memcpy(ring->hash_seed, now->hash_seed, sizeof(ring->hash_seed));
         agreed_forget(ring);
         catalog_demote(ring->node->catalog.catalog);
+        access_join(ring->node);
         /* the map of a ring that is no more says nothing of this one */
         retire(ring, atomic_exchange(&replica->map, NULL));
     }

@@ -39,11 +39,12 @@ refuse(int fd, struct tls *tls, const char *why)
 static struct session *
 open_session(struct loop *loop, const struct arrival *arrival, struct tls *tls)
 {
-    char peer[SOCKET_NAME_ROOM], local[SOCKET_NAME_ROOM];
+    char peer[SOCKET_NAME_ROOM], local[SOCKET_NAME_ROOM], common_name[256] = "";
     struct open_info info = {.fd = arrival->fd,
                              .is_unix = arrival->listener->is_unix,
                              .address = peer,
-                             .local_address = local};
+                             .local_address = local,
+                             .common_name = common_name};
     const char *refusal = NULL;
     struct session *session;
 
@@ -56,6 +57,7 @@ open_session(struct loop *loop, const struct arrival *arrival, struct tls *tls)
         socket_name(&arrival->peer, peer);
         socket_local_name(arrival->fd, local);
     }
+    if (tls != NULL) tls_peer_name(tls, common_name, sizeof(common_name));
     session = worker_open(loop->worker, &info, &refusal);
     if (session == NULL) refuse(arrival->fd, tls, refusal);
     return session;

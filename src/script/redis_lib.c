@@ -2,6 +2,7 @@
 
 #include "base/log_line.h"
 #include "base/number.h"
+#include "command/acl/check.h"
 #include "command/info.h"
 #include "command/nested.h"
 #include "config/renames.h"
@@ -164,7 +165,6 @@ redis_pcall(lua_State *lua)
     return 1;
 }
 
-/* The default user is the only one, and it may run every command. */
 static int
 redis_acl_check_cmd(lua_State *lua)
 {
@@ -172,17 +172,23 @@ redis_acl_check_cmd(lua_State *lua)
     size_t scratch_used = vm->scratch.used;
     struct bytes *args = NULL;
     const char *error = gather_arguments(lua, &args);
+    const struct client *client = run_of(lua)->call->client;
+    uint32_t count = (uint32_t)lua_gettop(lua);
     const struct cmd_spec *spec;
 
     vm->scratch.used = scratch_used;
     if (error != NULL) return raise_error(lua, error);
-    spec = resolve_name(run_of(lua), &args[0])
-               ? cmd_find(args, (uint32_t)lua_gettop(lua))
-               : NULL;
+    spec = resolve_name(run_of(lua), &args[0]) ? cmd_find(args, count) : NULL;
     if (spec == NULL || (spec->flags & CMD_INTERNAL))
         return raise_error(
             lua, "ERR Invalid command passed to redis.acl_check_cmd()");
-    lua_pushboolean(lua, 1);
+    if (!cmd_has_arity(spec, count))
+        return raise_error(
+            lua, "ERR Wrong number of args for redis.acl_check_cmd()");
+    lua_pushboolean(
+        lua, !(client->flags & CLIENT_RESTRICTED) || client->user == NULL ||
+                 check_command(client->user, spec, args, count).result ==
+                     CHECK_ALLOWED);
     return 1;
 }
 

@@ -13,6 +13,7 @@
 #include <fcntl.h>
 #include <glob.h>
 #include <libgen.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -266,6 +267,14 @@ replace(const char *path, struct bytes text)
     buf_deinit(&temp);
     errno = saved_errno;
     return err == ERR_OK ? sync_directory(path) : err;
+}
+
+int
+config_file_replace(const char *path, struct bytes text)
+{
+    char real[PATH_MAX];
+
+    return replace(realpath(path, real) != NULL ? real : path, text);
 }
 
 const char *

@@ -29,5 +29,7 @@ uint32_t config_file_load_all(struct settings *settings,
  */
 const char *config_file_rewrite(const struct settings *settings,
                                 const char *path);
+/* Replace any file in the same way. On failure errno is set. */
+WARN_UNUSED int config_file_replace(const char *path, struct bytes text);
 
 #endif

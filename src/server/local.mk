@@ -1,4 +1,6 @@
 src_libkulaos_a_SOURCES += \
+	src/server/acl_file.c \
+	src/server/acl_file.h \
 	src/server/config_file.c \
 	src/server/config_file.h \
 	src/server/identity.c \
@@ -23,10 +25,10 @@ src_libkulaos_a_SOURCES += \
 	src/server/ring_setup.h \
 	src/server/secret.c \
 	src/server/secret.h \
-	src/server/tls_setup.c \
-	src/server/tls_setup.h \
 	src/server/seeds.c \
 	src/server/seeds.h \
 	src/server/server.c \
-	src/server/server.h
+	src/server/server.h \
+	src/server/tls_setup.c \
+	src/server/tls_setup.h
 EXTRA_DIST += src/server/README

@@ -5,6 +5,7 @@
 #include "command/command.h"
 #include "config/renames.h"
 #include "os/socket.h"
+#include "server/acl_file.h"
 #include "server/secret.h"
 #include "server/tls_setup.h"
 
@@ -244,6 +245,17 @@ check_tls(struct preflight *check)
     }
 }
 
+static void
+check_users(struct preflight *check)
+{
+    struct user_list users = {0};
+
+    cmd_table_init();
+    check->count += acl_file_load(check->settings, check->settings,
+                                  check->dir_fd, &users, check->problems);
+    user_list_deinit(&users);
+}
+
 /* ---- rename-command ---- */
 
 static bool
@@ -287,6 +299,7 @@ preflight_config(const struct settings *settings, struct buf *problems)
 
     if (check.count == 0) {
         check_tls(&check);
+        check_users(&check);
         check_writable(&check, SETTING_LOGFILE, S_IFREG);
         check_writable(&check, SETTING_UNIXSOCKET, S_IFSOCK);
         if (settings_int(settings, SETTING_APPENDONLY) != 0 ||

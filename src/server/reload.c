@@ -3,9 +3,12 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "node/own_call.h"
+#include "os/clock.h"
+#include "server/acl_file.h"
 #include "server/config_file.h"
 #include "server/prepare.h"
 
+#include <fcntl.h>
 #include <limits.h>
 #include <unistd.h>
 
@@ -160,15 +163,31 @@ log_problems(struct buf *problems)
     log_line(LOG_LEVEL_WARNING, "reload failed; no setting was changed");
 }
 
+static bool
+apply_all(struct reload *reload, const struct settings *settings,
+          struct node *node, struct buf *problems)
+{
+    struct user_list users = {0};
+    bool is_ok =
+        acl_file_load(node_shared(node)->settings, settings, AT_FDCWD, &users,
+                      problems) == 0 &&
+        apply_settings(reload, settings, node_worker(node, 0), problems);
+
+    if (is_ok)
+        node_adopt_users(node, &users, (int64_t)(clock_wall_us() / 1000));
+    user_list_deinit(&users);
+    return is_ok;
+}
+
 void
-reload_apply(struct reload *reload, struct worker *worker)
+reload_apply(struct reload *reload, struct node *node)
 {
     struct buf problems = {0};
     struct settings *settings;
 
     lock_take(&reload->lock);
     settings = read_again(reload, &problems);
-    if (settings != NULL && apply_settings(reload, settings, worker, &problems))
+    if (settings != NULL && apply_all(reload, settings, node, &problems))
         log_line(LOG_LEVEL_NOTICE, "configuration reloaded");
     else
         log_problems(&problems);

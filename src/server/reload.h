@@ -23,8 +23,9 @@ struct reload {
 void reload_init(struct reload *reload, const struct options *options,
                  const struct settings *settings);
 void reload_deinit(struct reload *reload);
-/* Apply all changes as one CONFIG SET, or none, and log the result. */
-void reload_apply(struct reload *reload, struct worker *worker);
+/* On worker 0: apply all changes to directives and users, or none, and log the
+ * result. */
+void reload_apply(struct reload *reload, struct node *node);
 /* CONFIG REWRITE has changed the files. Any thread. */
 void reload_note_rewrite(struct reload *reload);
 

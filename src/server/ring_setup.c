@@ -326,8 +326,9 @@ load_catalog(struct ring_setup *setup, const struct settings *settings)
     if (err != ERR_OK) return refuse(why);
     if (catalog_decode_file(buf_bytes(&setup->catalog), &records))
         return ERR_OK;
-    return refuse(LOG_DISK_CATALOG " is damaged; restore it, or remove it to "
-                                   "get the functions from other nodes");
+    return refuse(LOG_DISK_CATALOG
+                  " is damaged; restore it, or remove it to "
+                  "get the functions and users from other nodes");
 }
 
 bool

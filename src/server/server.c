@@ -25,6 +25,7 @@
 #include "os/loop.h"
 #include "os/process.h"
 #include "os/signals.h"
+#include "server/acl_file.h"
 #include "server/config_file.h"
 #include "server/identity.h"
 #include "server/log_setup.h"
@@ -35,6 +36,7 @@
 #include "server/tls_setup.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <signal.h>
@@ -52,6 +54,7 @@ struct server {
     struct chore *saver; /* of what its node wants to be kept */
     struct log_setup log;
     struct tls_setup tls;
+    struct user_list users; /* of its files, as at the start */
     struct hook hook;
     struct http *http;
     struct reload reload;
@@ -132,6 +135,22 @@ on_config_rewrite(void *self)
     lock_drop(&server->rewrite_lock);
     if (error == NULL) reload_note_rewrite(&server->reload);
     return error;
+}
+
+static const char *
+on_read_acl_file(void *self, struct buf *text)
+{
+    const struct server *server = self;
+
+    return acl_file_read(server->settings, AT_FDCWD, text);
+}
+
+static const char *
+on_write_acl_file(void *self, struct bytes text)
+{
+    const struct server *server = self;
+
+    return acl_file_write(server->settings, text);
 }
 
 static void
@@ -347,7 +366,7 @@ on_signal(void *self, int number)
         }
     } else {
         log_line(LOG_LEVEL_NOTICE, "received SIGHUP: reloading");
-        reload_apply(&server->reload, node_worker(server->node, 0));
+        reload_apply(&server->reload, server->node);
         if (tls_setup_is_on(server->settings))
             (void)tls_setup_load(&server->tls);
     }
@@ -482,6 +501,23 @@ make_saver(struct server *server)
     return ERR_SYSTEM;
 }
 
+/* Preflight has checked the files, but they may have changed since. */
+static int
+load_users(struct server *server)
+{
+    struct buf problems = {0};
+    uint32_t count;
+
+    cmd_table_init();
+    count = acl_file_load(server->settings, server->settings, AT_FDCWD,
+                          &server->users, &problems);
+    if (count > 0)
+        log_line(LOG_LEVEL_WARNING, "cannot start: %.*s",
+                 (int)problems.used - 1, problems.data);
+    buf_deinit(&problems);
+    return count == 0 ? ERR_OK : ERR_SYNTAX;
+}
+
 static void
 make_node(struct server *server)
 {
@@ -494,10 +530,13 @@ make_node(struct server *server)
                   .is_single = server->worker_count == 1},
         .ring = server->ring.has_bus ? &server->ring.ring : NULL,
         .catalog = buf_bytes(&server->ring.catalog),
+        .users = &server->users,
         .effects = {.post = on_post,
                     .wake = on_wake,
                     .shutdown = on_shutdown,
                     .config_rewrite = on_config_rewrite,
+                    .read_acl_file = on_read_acl_file,
+                    .write_acl_file = on_write_acl_file,
                     .config_refused = on_config_refused,
                     .config_changed = on_config_changed,
                     .bus_connect = on_bus_connect,
@@ -515,6 +554,7 @@ make_node(struct server *server)
                     .self = server},
     };
 
+    memcpy(config.name, server->identity.node_id, sizeof(config.name));
     memcpy(config.store.hash_seed, server->identity.hash_seed,
            sizeof(config.store.hash_seed));
     process_random(&config.store.rng_seed, sizeof(config.store.rng_seed));
@@ -710,6 +750,7 @@ start_and_serve(struct server *server)
     clock_calibrate_ticks();
     rdb_load_prepare(&server->log.rdb, server->settings);
     err = load_identity(server);
+    if (err == ERR_OK) err = load_users(server);
     if (err == ERR_OK) err = make_loops(server);
     if (err == ERR_OK) err = make_saver(server);
     if (err == ERR_OK) {
@@ -720,6 +761,7 @@ start_and_serve(struct server *server)
     }
     log_line(LOG_LEVEL_WARNING,
              err == ERR_OK ? "Kula has stopped" : "Kula could not start");
+    user_list_deinit(&server->users);
     hook_deinit(&server->hook);
     chore_free(server->saver);
     http_stop(server->http);

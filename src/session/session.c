@@ -19,6 +19,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "base/ticks.h"
+#include "command/acl/login.h"
 #include "command/attempt.h"
 #include "command/pubsub.h"
 #include "config/renames.h"
@@ -589,6 +590,11 @@ run_bytes(struct session *session, struct cmd_env *env, struct reply *reply,
     for (;;) {
         size_t at = 0;
 
+        if (UNLIKELY(login_is_stale(env, client)) &&
+            !login_review(env, client)) {
+            kill_now(session);
+            return size;
+        }
         session->parser.is_trusted =
             (client->flags & CLIENT_AUTHENTICATED) != 0 ||
             !cmd_needs_auth(&(struct cmd_call){.env = env, .client = client});

@@ -30,6 +30,22 @@ tests_fuzz_fuzz_config_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_config_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
+check_PROGRAMS += tests/fuzz/replay_acl
+tests_fuzz_replay_acl_SOURCES = \
+	tests/fuzz/fuzz_acl.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_acl_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_acl_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/acl
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_acl
+tests_fuzz_fuzz_acl_SOURCES = tests/fuzz/fuzz_acl.c
+tests_fuzz_fuzz_acl_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_acl_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_acl_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
 check_PROGRAMS += tests/fuzz/replay_glob
 tests_fuzz_replay_glob_SOURCES = \
 	tests/fuzz/fuzz_glob.c \

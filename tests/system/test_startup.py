@@ -29,9 +29,10 @@ def test_bom_line_endings_and_blanks(start_node, tmp_path, ending):
     ("save \u201c\u201d\n".encode(), "typographic quote"),
     (b"hz 1 # slow\n", "comment needs a line"),
     (b"#\r\n#\rhz x\n", "kula.conf:3:"),
-    (b"user default on nopass ~* +@all -flushall\n", "ACL rules"),
-    (b"user default on >word ~* +@all\n", "requirepass"),
-    (b"user default on nopass ~*\n", "ACL rules"),
+    (b"#\nuser app on +nosuch\n", "kula.conf:2: '+nosuch': Unknown command"),
+    (b"user app on\nuser app off\n", "Duplicate user"),
+    (b"user app on\naclfile users.acl\n", "cannot be combined"),
+    (b"aclfile missing.acl\n", "No such file"),
 ])
 def test_error_names_the_cause(tmp_path, text, cause):
     (tmp_path / "kula.conf").write_bytes(text)

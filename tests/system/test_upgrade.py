@@ -71,6 +71,11 @@ def test_old_ring_keeps_its_level_until_raised(make_node, tmp_path):
     assert (node.dir / "kula.node").read_text() == identity
     with pytest.raises(redis.ResponseError, match="upgrade finalize"):
         node.call("HSET", "new hash", "field", "value")
+    with pytest.raises(redis.ResponseError, match="upgrade finalize"):
+        node.call("ACL", "SETUSER", "app")
+    node.options += ["--user", "local", "on", ">secret"]
+    assert node.restart().call("AUTH", "local", "secret")
+    assert not (node.dir / "kula.catalog").exists()
     finalize([node])
     assert node.call("HSET", "new hash", "field", "value") == 1
     assert feature(node.restart())["level"] == LEVEL

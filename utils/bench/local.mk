@@ -28,6 +28,7 @@ EXTRA_DIST += \
 	utils/bench/ring \
 	utils/bench/scripts \
 	utils/bench/tier \
+	utils/bench/tls \
 	utils/bench/publish \
 	utils/bench/types \
 	utils/bench/workers

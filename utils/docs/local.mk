@@ -15,6 +15,7 @@ dist_doc_DATA += \
 	utils/docs/pubsub.md \
 	utils/docs/redis-compatibility.md \
 	utils/docs/scripting.md \
+	utils/docs/security.md \
 	utils/docs/transactions.md \
 	redis-compat/DIFFERENCES \
 	redis-compat/commands.tsv

@@ -2,6 +2,8 @@
  * SORT and SORT_RO. Their BY and GET patterns read keys that the command does
  * not name; it claims them through command/nested.h.
  */
+#include "command/data/sort.h"
+
 #include "base/err.h"
 #include "base/memory.h"
 #include "base/number.h"
@@ -129,6 +131,23 @@ find_source_key(const struct bytes *args, uint32_t count, uint32_t *at)
     (void)count;
     at[0] = 1;
     return 1;
+}
+
+const char *
+sort_refuse_patterns(const struct cmd_call *call)
+{
+    const struct bytes *args = call->args;
+    uint32_t at;
+
+    for (at = 2; at + 1 < call->arg_count; at += 1 + values_of(args[at])) {
+        if (bytes_is_nocase(args[at], "by") && find_star(args[at + 1]) != NULL)
+            return "ERR BY option of SORT denied due to insufficient ACL "
+                   "permissions.";
+        if (bytes_is_nocase(args[at], "get"))
+            return "ERR GET option of SORT denied due to insufficient ACL "
+                   "permissions.";
+    }
+    return NULL;
 }
 
 /* ---- patterns ---- */

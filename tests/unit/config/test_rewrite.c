@@ -140,6 +140,7 @@ change(struct settings *settings, enum setting id)
         "siblings",
         "safe",
         "spare",
+        "cn",
         "AnKE",
     };
     char why[SETTING_WHY_BYTES];

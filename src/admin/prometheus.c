@@ -29,8 +29,9 @@ static void
 put_number(struct buf *out, double value)
 {
     char text[64];
+    size_t size = number_format_double(text, value);
 
-    buf_must_add(out, text, number_format_double(text, value));
+    buf_must_add(out, text, size);
 }
 
 static void

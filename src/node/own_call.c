@@ -8,7 +8,7 @@ own_call_run(struct worker *worker, struct client *client,
              const struct bytes *args, uint32_t count, struct reply *reply)
 {
     struct cmd_env *env = worker->env;
-    struct client server;
+    struct client server = {0};
     struct cmd_call call = {.env = env,
                             .client = client != NULL ? client : &server,
                             .spec = cmd_find(args, count),

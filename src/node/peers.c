@@ -427,10 +427,16 @@ bus_call_back(struct worker *worker)
 
     for (i = 0; i < bus->peer_count; i++) {
         struct bus_peer *peer = bus->peers[i];
+        struct bus_link *link = peer->dial.link;
         uint32_t calls = atomic_load(&worker->node->ring->calls[peer->number]);
 
         if (peer->calls == calls) continue;
         peer->calls = calls;
+        /* Its host may have been down when this attempt began, and TCP would
+         * try again only after a second. */
+        if (link != NULL && link->link.state == LINK_NEW &&
+            peer->dial.backoff_ms > 0)
+            bus_break(worker, link, "connecting again");
         peer->dial.next_ms = worker->env->now_ms;
         peer->dial.backoff_ms = 0;
     }

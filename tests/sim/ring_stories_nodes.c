@@ -417,6 +417,26 @@ CASE(ring_nodes, while_one_returns_no_request_fails)
         returns_unnoticed(ring_of(&STRICT, 3, seed));
 }
 
+/* Connects to the lost host are still pending. A node that waited for them
+ * would go on acting as the primary, beside the one that has returned. */
+CASE(ring_nodes, a_host_that_returns_is_reached_at_once)
+{
+    for (uint32_t seed = 1; seed <= 5; seed++) {
+        struct sim *sim = ring_of(&STRICT, 3, seed);
+        uint32_t number = sim_replica(sim, 0)->self;
+
+        sim_crash(sim, 0, true);
+        (void)sim_run_for(sim, 3000 + 200 * seed);
+        sim_start(sim, 0);
+        (void)sim_run_for(sim, 250);
+        for (uint32_t i = 1; i < 3; i++) {
+            cr_expect(sim_replica(sim, i)->health[number] & PEER_REACHABLE,
+                      "seed %u, node %u", seed, i);
+        }
+        sim_free(sim);
+    }
+}
+
 /* Somebody can reach it, and has not heard that it is only returning. */
 static bool
 is_taken_for_healthy(struct sim *sim, uint32_t node)

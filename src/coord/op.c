@@ -257,6 +257,50 @@ give_time(const struct coord *coord, struct op *op)
     return true;
 }
 
+static void
+say_waiting(struct coord *coord, const struct op *op)
+{
+    replies_send(coord, op->asker.link, op->asker.request_id, REPLY_WAITING,
+                 BYTES_LIT(""), 0);
+}
+
+/* Add the op's slots to the set. With `must_meet`, do so only if one of them is
+ * in it already. Return true if they were added. */
+static bool
+join_slots(uint64_t *slots, const struct op *op, bool must_meet)
+{
+    uint32_t i;
+
+    for (i = 0; i < op->touched_count && must_meet; i++) {
+        uint32_t slot = op->touched[i].slot;
+
+        must_meet = !(slots[slot / 64] >> slot % 64 & 1);
+    }
+    for (i = 0; i < op->touched_count && !must_meet; i++) {
+        uint32_t slot = op->touched[i].slot;
+
+        slots[slot / 64] |= UINT64_C(1) << slot % 64;
+    }
+    return !must_meet;
+}
+
+/* Later requests on the link wait for this op's slots (ordering.c), so they
+ * need as much time. */
+static void
+extend_followers(struct coord *coord, const struct op *first)
+{
+    uint64_t slots[SLOT_COUNT / 64] = {0};
+    struct op *op;
+
+    (void)join_slots(slots, first, false);
+    for (op = first->newer; op != NULL; op = op->newer) {
+        if (op->asker.link == first->asker.link && op->step == STEP_RETRY &&
+            op->waiter == NULL && join_slots(slots, op, true) &&
+            give_time(coord, op))
+            say_waiting(coord, op);
+    }
+}
+
 void
 op_extend_now(struct coord *coord, struct op *op)
 {
@@ -264,8 +308,10 @@ op_extend_now(struct coord *coord, struct op *op)
         (void)give_time(coord, op);
     if (!give_time(coord, op)) return;
     if (op->asker.link != NULL) {
-        replies_send(coord, op->asker.link, op->asker.request_id, REPLY_WAITING,
-                     BYTES_LIT(""), 0);
+        say_waiting(coord, op);
+        /* those behind an op with one leased slot are parked themselves */
+        if (op->waiter == NULL || op->touched_count > 1)
+            extend_followers(coord, op);
     } else if (op->asker.client != NULL) {
         for (op = op->next; op != NULL; op = op->next) {
             if (op->step == STEP_RETRY && !give_time(coord, op)) break;

@@ -20,6 +20,9 @@ enum {
     FAILURES_MAX = 10,
 };
 
+/* Each has found a bug. They are part of the default run. */
+static const uint64_t once_failed[] = {100, 345};
+
 struct world {
     struct sim *sim;
     struct rng dice;
@@ -257,6 +260,10 @@ main(int argc, char **argv)
     for (i = 0; i < count && tally.failed < FAILURES_MAX; i++) {
         running = seed + i;
         run_seed(&tally, running, is_noisy, &totals);
+    }
+    for (i = 0; argc == 1 && i < ARRAY_LEN(once_failed); i++) {
+        running = once_failed[i];
+        run_seed(&tally, running, false, &totals);
     }
     printf("%llu jobs done, %llu refused or aborted, %llu of unknown outcome\n",
            (unsigned long long)totals.done, (unsigned long long)totals.refused,

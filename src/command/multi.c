@@ -506,7 +506,7 @@ void
 multi_watch(struct cmd_call *call)
 {
     if (call->client->flags & CLIENT_MULTI) {
-        reply_error(call->reply, "ERR WATCH inside MULTI is not allowed");
+        reply_error(call->reply, MULTI_WATCH_TEXT);
     } else {
         multi_watch_tokens(call, NULL);
     }

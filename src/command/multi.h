@@ -11,6 +11,8 @@
 
 #include "command/command.h"
 
+#define MULTI_WATCH_TEXT "ERR WATCH inside MULTI is not allowed"
+
 /* Keeps the command for EXEC and replies QUEUED. */
 void multi_queue(struct cmd_call *call);
 /* The command was refused: EXEC will abort. Nothing outside MULTI. */

@@ -39,7 +39,9 @@ transaction_watch(struct coord *coord, struct cmd_call *call)
     const struct bytes name = BYTES_LIT("kula.watch");
     struct parts *parts;
 
-    if (call->client->flags & CLIENT_MULTI) return execute_local(coord, call);
+    /* Not left to the handler, which would first wait for leased keys. */
+    if (call->client->flags & CLIENT_MULTI)
+        return execute_refuse(coord, call, MULTI_WATCH_TEXT);
     if (!cross_is_allowed(coord)) {
         if (owns_keys(coord, call)) return execute_local(coord, call);
         return execute_refuse(coord, call,

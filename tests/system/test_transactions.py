@@ -98,6 +98,10 @@ def test_an_endless_script_blocks_only_its_keys(start_node):
         script = pool.submit(node.call, "EVAL", ENDLESS, 1, "held")
         wait_for(is_busy)
         assert node.call("INCR", "other") == 1
+        client = node.client(single_connection_client=True)
+        client.execute_command("MULTI")
+        with pytest.raises(redis.ResponseError, match="inside MULTI"):
+            client.execute_command("WATCH", "held")
         node.call("SCRIPT", "KILL")
         assert "killed" in str(script.exception())
     assert node.call("GET", "held") == "kept"

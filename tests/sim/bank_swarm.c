@@ -16,6 +16,7 @@ enum {
     CALM_MS = 1500,   /* how long clients work in a run without faults */
     STORMY_MS = 8000, /* and in one with faults */
     SETTLE_MS = 180 * 1000,
+    LEASE_MS = 2200, /* until an abandoned branch has ended */
     QUIET_STEPS = 20,
     FAILURES_MAX = 10,
 };
@@ -133,14 +134,21 @@ settle(struct world *world, const struct bank *bank)
     if (quiet < QUIET_STEPS) verdict_add(&world->verdict, "not quiet: %s", why);
 }
 
+static bool
+has_lease(struct world *world, uint32_t node)
+{
+    return sim_is_up(world->sim, node) &&
+           leases_any(&node_shared(sim_node(world->sim, node))->leases);
+}
+
 static void
 check_leases(struct world *world)
 {
     uint32_t i;
 
     for (i = 0; i < world->present; i++) {
-        if (sim_is_up(world->sim, i) &&
-            leases_any(&node_shared(sim_node(world->sim, i))->leases))
+        if (has_lease(world, i)) (void)sim_run_for(world->sim, LEASE_MS);
+        if (has_lease(world, i))
             verdict_add(&world->verdict, "node %u still has a lease", i);
     }
 }

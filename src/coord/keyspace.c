@@ -13,6 +13,7 @@
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
+#include "coord/loans.h"
 #include "coord/op.h"
 #include "coord/parts.h"
 #include "coord/route.h"
@@ -240,6 +241,27 @@ scan_few(struct coord *coord, const struct cmd_call *call,
                : 0;
 }
 
+/* A borrower's write can be acknowledged before this node has it. Return true
+ * if the call should wait for a loan to end. Some slot may always be on loan,
+ * so it waits only a little longer than one lasts. */
+static bool
+awaits_loan(struct coord *coord, struct cmd_call *call)
+{
+    bool is_lent = false;
+    uint32_t slot;
+
+    for (slot = 0; slot < coord->replica->slot_count && !is_lent; slot++) {
+        store_lock(coord->store, slot);
+        is_lent = coord->replica->slots[slot].is_handed_over;
+        store_unlock(coord->store, slot);
+    }
+    if (!is_lent || !op_keep_call(coord, call)) return false;
+    if (coord->op->parked_ms == 0) coord->op->parked_ms = coord_now(coord);
+    return coord_now(coord) - coord->op->parked_ms <
+           (int64_t)min_u64((uint64_t)2 * LOAN_LINGER_MS,
+                            (uint64_t)coord->timeout_ms / 4);
+}
+
 /* The internal command starts at word `at`. An assignment precedes it unless
  * that is 0. */
 static struct outcome
@@ -261,6 +283,8 @@ serve(struct coord *coord, struct cmd_call *call, uint32_t at)
         return execute_refuse(coord, call,
                               "ERR malformed request from another node");
     }
+    if (spec->merge == CMD_MERGE_CONCAT && awaits_loan(coord, call))
+        return loans_wait(coord, coord->op);
     if (at > 0) found.assigned = call->args[at - 1];
     if (spec->merge == CMD_MERGE_SUM) {
         slots = visit_slots(coord, call, 0, look_how_many, &found);
@@ -310,9 +334,12 @@ join_of(const struct cmd_spec *spec)
 struct outcome
 keyspace_read(struct coord *coord, struct cmd_call *call)
 {
+    const struct op *parent = coord->asker.parent;
     struct parts *parts;
 
-    if (owns_all(coord)) return execute_local(coord, call);
+    /* A transaction acts on the result, so it asks the primaries. */
+    if ((parent == NULL || parent->cross == NULL) && owns_all(coord))
+        return execute_local(coord, call);
     parts = broadcast_parts(coord, call, join_of(call->spec), call->args + 1,
                             call->arg_count - 1);
     (void)op_keep_call(coord, call);

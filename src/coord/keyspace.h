@@ -1,9 +1,10 @@
 /*
  * keyspace.h - KEYS, DBSIZE, RANDOMKEY and SCAN in a ring.
  *
- * They run here if this node owns every slot and all are settled. Otherwise the
- * first three are broadcast. A step of SCAN covers slots of one node, and is
- * followed by further steps as long as it finds nothing.
+ * They run here if this node owns every slot and all are settled. Otherwise,
+ * and in a cross-node transaction, the first three are broadcast. A step of
+ * SCAN covers slots of one node, and is followed by further steps as long as it
+ * finds nothing.
  */
 #ifndef COORD_KEYSPACE_H
 #define COORD_KEYSPACE_H

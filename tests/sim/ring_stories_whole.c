@@ -340,3 +340,25 @@ CASE(ring_whole, an_empty_database_is_flushed_at_once_beside_a_full_one)
     cr_expect(gt(u64, retries(sim), before));
     sim_free(sim);
 }
+
+/* A borrower's write is acknowledged before the slot's primary has it. */
+CASE(ring_whole, keys_sees_what_a_borrower_has_written)
+{
+    char line[96];
+
+    for (uint32_t nodes = 3; nodes <= 5; nodes += 2) {
+        struct sim *sim = ring_of(&SLOPPY, nodes, 1);
+
+        sim_slow(sim, 1, 0, 20);
+        sim_slow(sim, 0, 1, 20);
+        for (uint32_t i = 0; i < 60; i++) {
+            (void)snprintf(line, sizeof(line), "MSETNX %u:a 1 %u:other 2", i,
+                           i);
+            SAYS(sim, 2, line, ":1\r\n");
+            (void)snprintf(line, sizeof(line),
+                           "EVAL \"return #redis.call('KEYS', '%u:*')\" 0", i);
+            SAYS(sim, nodes == 3 ? i % 3 : 2, line, ":2\r\n");
+        }
+        sim_free(sim);
+    }
+}

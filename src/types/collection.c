@@ -36,6 +36,12 @@ collection_count(const struct collection *collection)
     return collection->elements.count - hidden_count(collection);
 }
 
+bool
+collection_has_expired(const struct collection *collection)
+{
+    return hidden_count(collection) > 0;
+}
+
 uint64_t
 collection_payload_bytes(const struct collection *collection)
 {

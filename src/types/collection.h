@@ -37,6 +37,8 @@ struct element {
 enum value_type collection_type(const struct collection *collection);
 /* Expired hash fields are neither counted nor returned. */
 uint64_t collection_count(const struct collection *collection);
+/* Return true if it still holds some. Access by rank then takes linear time. */
+bool collection_has_expired(const struct collection *collection);
 /* Approximate size of all names and values. */
 uint64_t collection_payload_bytes(const struct collection *collection);
 bool collection_has_failed(const struct collection *collection);

@@ -135,6 +135,17 @@ def test_expired_fields_are_freed_as_fast_as_they_are_added(start_node):
     assert sizes[-1] < 2 * sizes[0]
 
 
+def test_sampling_beside_an_expired_field_does_not_hang(start_node):
+    client = start_node().client()
+    client.hset("hash", mapping=dict.fromkeys(range(50000), "value"))
+    client.execute_command("HPEXPIRE", "hash", 5, "FIELDS", 1, "0")
+    wait_for(lambda: client.hlen("hash") == 49999)
+    assert len(set(client.hrandfield("hash", 49000)) - {"0"}) == 49000
+    repeating = client.eval(
+        "return #redis.call('HRANDFIELD', KEYS[1], -500000)", 1, "hash")
+    assert repeating == 500000
+
+
 def test_small_collections_spill_to_disk(start_node):
     node = start_node("--maxmemory", "32mb", "--disk-max-bytes", "1gb")
     client = node.client()

@@ -15,13 +15,46 @@ random_rank(struct cmd_call *call, const struct collection *collection)
     return rng_below(&call->env->rng, collection_count(collection));
 }
 
+/* What is drawn from. Finding a rank among expired hash fields takes a walk, so
+ * the visible ones are then listed once. */
+struct population {
+    const struct collection *collection;
+    struct element *listed; /* owned; NULL: ranks are looked up */
+    uint64_t listed_count;
+};
+
 static bool
-write_rank(struct element_writer *writer, const struct collection *collection,
+list_element(void *context, const struct element *element)
+{
+    struct population *population = context;
+
+    population->listed[population->listed_count++] = *element;
+    return true;
+}
+
+static struct population
+population_of(const struct collection *collection)
+{
+    struct population population = {.collection = collection};
+    uint64_t size = collection_count(collection);
+
+    if (collection_has_expired(collection))
+        population.listed = mem_try(size * sizeof(*population.listed));
+    if (population.listed != NULL)
+        collection_walk(collection, 0, size, false, list_element, &population);
+    return population;
+}
+
+static bool
+write_rank(struct element_writer *writer, const struct population *population,
            uint64_t rank)
 {
     struct element element;
-    bool exists = collection_at(collection, rank, &element);
+    bool exists;
 
+    if (population->listed != NULL)
+        return elements_write(writer, &population->listed[rank]);
+    exists = collection_at(population->collection, rank, &element);
     ASSERT(exists);
     return elements_write(writer, &element);
 }
@@ -38,7 +71,7 @@ reply_max_bytes(const struct cmd_call *call)
 }
 
 static void
-reply_repeating(struct cmd_call *call, const struct collection *collection,
+reply_repeating(struct cmd_call *call, const struct population *population,
                 uint32_t parts, uint64_t count)
 {
     const uint64_t least_bytes = sizeof("$0\r\n\r\n") - 1;
@@ -54,7 +87,8 @@ reply_repeating(struct cmd_call *call, const struct collection *collection,
             reply_error(reply, reply_limit_error(false));
             return;
         }
-        if (!write_rank(&writer, collection, random_rank(call, collection)))
+        if (!write_rank(&writer, population,
+                        random_rank(call, population->collection)))
             return;
     }
 }
@@ -91,7 +125,7 @@ choose_ranks(struct rng *rng, uint64_t size, uint64_t *ranks, uint64_t count)
 }
 
 static void
-reply_distinct(struct cmd_call *call, const struct collection *collection,
+reply_distinct(struct cmd_call *call, const struct population *population,
                uint32_t parts, uint64_t count)
 {
     uint64_t *ranks = mem_try(count * sizeof(*ranks));
@@ -101,12 +135,13 @@ reply_distinct(struct cmd_call *call, const struct collection *collection,
         data_no_memory(call);
         return;
     }
-    choose_ranks(&call->env->rng, collection_count(collection), ranks, count);
+    choose_ranks(&call->env->rng, collection_count(population->collection),
+                 ranks, count);
     writer = elements_begin_array(call->reply, parts, count);
     for (; count > 0; count--) { /* in random order */
         uint64_t pick = rng_below(&call->env->rng, count);
 
-        if (!write_rank(&writer, collection, ranks[pick])) break;
+        if (!write_rank(&writer, population, ranks[pick])) break;
         ranks[pick] = ranks[count - 1];
     }
     mem_free(ranks);
@@ -126,7 +161,8 @@ reply_one(struct cmd_call *call, const struct collection *collection,
         return false;
     }
     *rank = random_rank(call, collection);
-    (void)write_rank(&writer, collection, *rank);
+    (void)write_rank(&writer, &(struct population){.collection = collection},
+                     *rank);
     return true;
 }
 
@@ -166,10 +202,15 @@ sample(struct cmd_call *call, enum value_type type)
         (void)reply_one(call, collection, &rank);
     } else if (count == 0 || size == 0) {
         reply_array(call->reply, 0);
-    } else if (count < 0) {
-        reply_repeating(call, collection, parts, (uint64_t)-count);
-    } else if ((uint64_t)count < size) {
-        reply_distinct(call, collection, parts, (uint64_t)count);
+    } else if (count < 0 || (uint64_t)count < size) {
+        struct population population = population_of(collection);
+
+        if (count < 0) {
+            reply_repeating(call, &population, parts, (uint64_t)-count);
+        } else {
+            reply_distinct(call, &population, parts, (uint64_t)count);
+        }
+        mem_free(population.listed);
     } else {
         struct element_writer writer =
             elements_begin_array(call->reply, parts, size);

@@ -112,7 +112,7 @@ def test_collections_are_evicted_within_maxmemory(start_node):
 
 
 def test_a_full_node_refuses_elements_but_lets_them_go(start_node):
-    client = start_node("--maxmemory", "32mb").client()
+    client = start_node("--maxmemory", "40mb").client()
     count = 0
     with pytest.raises(redis.ResponseError, match="OOM|maxmemory"):
         while count < 1000:

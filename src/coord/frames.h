@@ -25,8 +25,8 @@ enum request_flag {
     REQUEST_SLOPPY = 2, /* the connection's mode */
     REQUEST_STRICT = 4,
     REQUEST_LOADING = 8, /* the asker is loading and takes no copy */
-    REQUEST_USER = 16, /* from feature level 3: ACL rules limit its commands */
-    REQUEST_LFU = 16,  /* CLIENT_LFU; from feature level 3 */
+    REQUEST_LFU = 16,    /* CLIENT_LFU; from feature level 3 */
+    REQUEST_USER = 32, /* from feature level 3: ACL rules limit its commands */
 };
 
 struct request_head {

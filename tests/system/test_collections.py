@@ -137,9 +137,9 @@ def test_expired_fields_are_freed_as_fast_as_they_are_added(start_node):
 
 def test_sampling_beside_an_expired_field_does_not_hang(start_node):
     client = start_node().client()
-    client.hset("hash", mapping=dict.fromkeys(range(50000), "value"))
+    client.hset("hash", mapping=dict.fromkeys(range(150000), "value"))
     client.execute_command("HPEXPIRE", "hash", 5, "FIELDS", 1, "0")
-    wait_for(lambda: client.hlen("hash") == 49999)
+    wait_for(lambda: client.hlen("hash") == 149999)
     assert len(set(client.hrandfield("hash", 49000)) - {"0"}) == 49000
     repeating = client.eval(
         "return #redis.call('HRANDFIELD', KEYS[1], -500000)", 1, "hash")

@@ -1,6 +1,7 @@
 /*
  * Bits are set lazily and never cleared singly: the filter is rebuilt after
- * NOTED_MAX commands. A multi-key command matches every slot until then.
+ * NOTED_MAX commands. A command whose keys may change matches every slot until
+ * then.
  */
 #include "coord/client_slots.h"
 
@@ -18,30 +19,36 @@ enum {
 struct client_slots {
     const struct op *last; /* the last op noted, or NULL */
     uint32_t noted;
-    bool is_wide; /* an op names several keys or none */
+    bool is_wide; /* an op may concern any slot */
     uint64_t slots[SLOT_COUNT / 64];
 };
 
 static void
-note_new(struct client_slots *queue, const struct client *client)
+note_new(struct client_slots *queue, const struct client *client,
+         const struct op *own)
 {
     const struct op *op = queue->last != NULL ? queue->last->next : client->ops;
 
-    for (; op != NULL; op = op->next) {
-        uint32_t slot = op->touched->slot;
+    for (; op != NULL && op != own; op = op->next) {
+        uint32_t i;
 
         queue->last = op;
         queue->noted++;
-        if (op->spec->key_shape == CMD_KEYS_ONE && op->touched_count == 1) {
-            queue->slots[slot / 64] |= UINT64_C(1) << slot % 64;
-        } else {
+        if (!op_has_fixed_slots(op)) {
             queue->is_wide = true;
+            continue;
+        }
+        for (i = 0; i < op->touched_count; i++) {
+            uint32_t slot = op->touched[i].slot;
+
+            queue->slots[slot / 64] |= UINT64_C(1) << slot % 64;
         }
     }
 }
 
 bool
-client_slots_may_have(struct client *client, uint32_t slot)
+client_slots_may_have(struct client *client, uint32_t slot,
+                      const struct op *own)
 {
     struct client_slots *queue = client->op_slots;
 
@@ -51,7 +58,7 @@ client_slots_may_have(struct client *client, uint32_t slot)
     } else if (queue->noted >= NOTED_MAX) {
         memset(queue, 0, sizeof(*queue));
     }
-    note_new(queue, client);
+    note_new(queue, client, own);
     return queue->is_wide || (queue->slots[slot / 64] >> slot % 64 & 1);
 }
 

@@ -8,8 +8,10 @@
 
 #include "coord/op.h"
 
-/* Return false only if no op in the client's queue concerns the slot. */
-bool client_slots_may_have(struct client *client, uint32_t slot);
+/* Return false only if no op in the client's queue concerns the slot.
+ * Only ops before `own` count, unless it is NULL. */
+bool client_slots_may_have(struct client *client, uint32_t slot,
+                           const struct op *own);
 /* Call it after the oldest op has left the queue. */
 void client_slots_leave(struct client *client, const struct op *op);
 

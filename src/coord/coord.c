@@ -91,9 +91,14 @@ router_run(void *self, struct cmd_call *call, bool has_key)
 static bool
 router_is_full(void *self)
 {
-    const struct coord *coord = self;
+    struct coord *coord = self;
 
-    return coord->live_count >= OPS_MAX;
+    admission_advance(&coord->admission, coord_now(coord), coord->timeout_ms);
+    if (LIKELY(coord->live_count < OPS_MAX &&
+               !admission_is_full(&coord->admission)))
+        return false;
+    stat_add(&coord->stats.throttled);
+    return true;
 }
 
 static bool
@@ -414,6 +419,7 @@ trim_buffers(struct coord *coord)
 void
 coord_turn(struct coord *coord)
 {
+    admission_advance(&coord->admission, coord_now(coord), coord->timeout_ms);
     if (coord->waiting_count > 0 && coord->replica != NULL) {
         uint64_t taken = atomic_load_explicit(&coord->replica->tenures_taken,
                                               memory_order_relaxed);

@@ -99,6 +99,7 @@ struct coord_latency {
 struct coord_stats {
     struct coord_latency latency[2]; /* reads, writes */
     _Atomic uint64_t ops_local, ops_remote, ops_served;
+    _Atomic uint64_t throttled; /* pipelines paused by admission.h */
     _Atomic uint64_t noquorum, uncertain, retries;
     _Atomic uint64_t fetches, read_repairs, copies_sent, copies_taken;
     _Atomic uint64_t exec_spanning, loans;

@@ -1,6 +1,7 @@
 src_libkula_a_SOURCES += \
 	src/coord/acks.c \
 	src/coord/acks.h \
+	src/coord/admission.h \
 	src/coord/borrow.c \
 	src/coord/borrow.h \
 	src/coord/broadcast.c \

@@ -70,6 +70,7 @@ op_set_step(struct coord *coord, struct op *op, enum op_step step)
     if (UNLIKELY(op->waiter != NULL) && step != STEP_RETRY)
         lease_queue_leave(coord, &op->waiter);
     if (step == STEP_COPIES) op->is_unacked = true;
+    if (step == STEP_DONE) admission_leave(&coord->admission);
     if (op->step == STEP_COPIES) loans_answered(coord, op, step);
     if (op->step == STEP_AWAIT) mem_free(op_await(op));
     op->step = step;
@@ -186,6 +187,7 @@ new_op(struct coord *coord, const struct cmd_call *call)
     if (op->asker.deadline_ms < coord->deadline_ms)
         coord->deadline_ms = op->asker.deadline_ms;
     coord->live_count++;
+    admission_enter(&coord->admission);
     if (op->asker.client != NULL) {
         join_queue(op, op->asker.client);
         op->is_uncounted = !call->is_counted && !coord_is_alone(coord);
@@ -503,12 +505,6 @@ wake(struct coord *coord, struct op *op)
     coord->retry_ms = now_ms;
 }
 
-static bool
-is_of_one_slot(const struct op *op)
-{
-    return op->spec->key_shape == CMD_KEYS_ONE && op->touched_count == 1;
-}
-
 /* Wake what has waited behind an op of the same client or link. */
 static void
 wake_behind(struct coord *coord, const struct op *ended)
@@ -517,7 +513,7 @@ wake_behind(struct coord *coord, const struct op *ended)
     struct op *op;
 
     if (asker->link != NULL ||
-        (asker->client != NULL && is_of_one_slot(ended))) {
+        (asker->client != NULL && op_has_fixed_slots(ended))) {
         slot_waits_wake(&coord->waits, ended);
         coord->retry_ms = coord_now(coord);
     } else if (asker->client != NULL) {

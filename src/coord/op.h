@@ -250,6 +250,21 @@ op_has(const struct op *op, enum op_history fact)
     return (op->history & fact) != 0;
 }
 
+/* Return true for MGET and the like, once `touched` has their slots. */
+static inline bool
+op_is_split(const struct op *op)
+{
+    return op->spec->route == CMD_ROUTE_SPLIT && op->touched_count > 0;
+}
+
+/* Return true if the op will use only the slots in `touched`. */
+static inline bool
+op_has_fixed_slots(const struct op *op)
+{
+    return (op->spec->key_shape == CMD_KEYS_ONE && op->touched_count == 1) ||
+           op_is_split(op);
+}
+
 static inline void
 op_mark(struct op *op, enum op_history fact)
 {

@@ -89,7 +89,8 @@ ordering_of(const struct coord *coord, uint32_t slot, bool is_write)
 
     if (skips_order(coord)) return order;
     if (coord->asker.link != NULL) return order_on_link(coord, slot, is_write);
-    if (client == NULL || !client_slots_may_have(client, slot)) return order;
+    if (client == NULL || !client_slots_may_have(client, slot, parent))
+        return order;
     for (op = client->ops; op != NULL && op != coord->op && op != parent;
          op = op->next) {
         /* most name one other slot */
@@ -105,6 +106,7 @@ ordering_of(const struct coord *coord, uint32_t slot, bool is_write)
             break;
         case STEP_PARTS:
             if (parts_is_scan(op)) break; /* it names no key, and writes none */
+            if (op_is_split(op) && !has_slot(op, slot)) break;
             return ORDER_WAIT;
         case STEP_FORWARDED:
             if (!has_slot(op, slot)) break;

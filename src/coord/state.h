@@ -6,6 +6,7 @@
 #define COORD_STATE_H
 
 #include "base/memory.h"
+#include "coord/admission.h"
 #include "coord/coord.h"
 #include "coord/op.h"
 #include "coord/slot_waits.h"
@@ -65,6 +66,7 @@ struct coord {
     struct op *free, *oldest, *newest;
     uint32_t waiting_count; /* ops for which op_waits() is true */
     struct slot_waits waits;
+    struct admission admission;
     struct bytes *args; /* owned; the result of op_decode_args() */
     uint32_t args_room;
 

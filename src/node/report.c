@@ -816,6 +816,7 @@ info_coord(struct report *report)
     } rows[] = {
         {"coordinator_local", offsetof(struct coord_stats, ops_local)},
         {"coordinator_remote", offsetof(struct coord_stats, ops_remote)},
+        {"coordinator_throttled", offsetof(struct coord_stats, throttled)},
         {"coordinator_served", offsetof(struct coord_stats, ops_served)},
         {"quorum_failures", offsetof(struct coord_stats, noquorum)},
         {"uncertain_writes", offsetof(struct coord_stats, uncertain)},

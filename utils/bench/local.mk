@@ -22,6 +22,8 @@ EXTRA_DIST += \
 	utils/bench/limit \
 	utils/bench/memory \
 	utils/bench/node \
+	utils/bench/mixed \
+	utils/bench/overload \
 	utils/bench/packed \
 	utils/bench/resize \
 	utils/bench/restart \

@@ -166,12 +166,12 @@ CASE(op, the_slot_filter_misses_no_slot_of_a_long_pipeline)
     for (i = 0; i < 40; i++)
         cluster_send(1, "GET %s", one);
     cr_expect(client_slots_may_have(cluster_client(1),
-                                    world_slot(cluster_world(), one)));
-    cr_expect(not(client_slots_may_have(cluster_client(1),
-                                        world_slot(cluster_world(), two))));
+                                    world_slot(cluster_world(), one), NULL));
+    cr_expect(not(client_slots_may_have(
+        cluster_client(1), world_slot(cluster_world(), two), NULL)));
     cluster_send(1, "MGET %s %s", one, two);
     cr_expect(client_slots_may_have(cluster_client(1),
-                                    world_slot(cluster_world(), two)));
+                                    world_slot(cluster_world(), two), NULL));
     cluster_end();
 }
 

@@ -13,6 +13,7 @@ import redis
 
 from admin_port import AdminPort, basic, start_with_admin
 from harness import SERVER, TIMEOUT, TOP, pairs, run, wait_for
+from test_docs import code_blocks
 
 PASSWORD = "s3:cr\u00e9t"
 MAX_CONNECTIONS = 64
@@ -197,6 +198,21 @@ def test_beyond_loopback_needs_the_password(start_admin):
             assert admin.status(path, {"Host": "db.example", **headers}) == 200
     assert admin.api("info", basic("", PASSWORD))[
         "info"]["stats"]["acl_access_denied_auth"] == 20
+
+
+def test_acl_rules_hold(start_admin):
+    admin = start_admin("--admin-bind", "*")
+    command, = code_blocks("monitoring.md", "Access", "")
+    admin.node.call(*command.split())
+    user = basic("metrics", "PASSWORD")
+    assert "\nkula_ring_members 1\n" in admin.request("/metrics", user).body
+    for path in ("/api/v1/slowlog", "/api/v1/key?name=a"):
+        assert admin.status(path, user) == 403
+    admin.node.call("ACL", "SETUSER", "metrics", "+@all", "~a")
+    assert admin.status("/api/v1/key?name=a", user) == 200
+    assert admin.status("/api/v1/key?name=b", user) == 403
+    admin.node.call("ACL", "SETUSER", "metrics", "off")
+    assert admin.status("/metrics", user) == 401
 
 
 def test_loopback_hides_only_users_data(start_admin):

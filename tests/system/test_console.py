@@ -152,7 +152,8 @@ def test_transfer_and_event_appear(make_ring, page):
     ring = make_ring(4)
     admin = start_with_admin(ring)[0]
     client = ring[0].client()
-    client.mset({key: os.urandom(5000) for key in range(4000)})
+    for key in range(2000):
+        client.set(key, os.urandom(10000))
     client.config_set("transfer-rate", "100kb")
     page.driver.get(f"http://{admin.address}/")
     result = ring[0].ctl("leave", ring[3].id(), "--yes")

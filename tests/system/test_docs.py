@@ -190,7 +190,8 @@ def test_pages_are_listed_installed_and_linked():
         assert page.name in (DOCS / "local.mk").read_text()
         for name, anchor in re.findall(r"\]\(([^)#:]*)#?([^):]*)\)",
                                        page.read_text()):
-            target = (DOCS / name if name else page).read_text().lower()
+            target = (DOCS / name if name else page).read_text(
+                errors="replace").lower()
             anchors = [re.sub(r"[^\w -]", "", heading).replace(" ", "-")
                        for heading in re.findall(r"^#+ (.*)", target, re.M)]
             assert anchor in ["", *anchors], f"broken link in {page.name}"

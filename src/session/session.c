@@ -586,7 +586,9 @@ run_bytes(struct session *session, struct cmd_env *env, struct reply *reply,
     size_t done = 0;
 
     session->is_stalled = false;
-    batch.turn_ends = ticks_now() + (uint64_t)(ticks_per_us * SESSION_TURN_US);
+    /* The signed conversion is one instruction. */
+    batch.turn_ends =
+        ticks_now() + (uint64_t)(int64_t)(ticks_per_us * SESSION_TURN_US);
     for (;;) {
         size_t at = 0;
 

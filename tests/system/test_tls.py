@@ -440,3 +440,23 @@ def test_plain_links_end_when_tls_is_required(start_ring, authority):
     wait_for(lambda: links(ring[0])[1] > 0)
     ring[0].call("CONFIG SET", "tls-cluster", "yes")
     wait_for(lambda: links(ring[0]) == links(ring[1]) == (0, 0))
+
+
+@pytest.mark.full
+def test_ring_moves_to_tls_by_reload(make_ring, authority, tmp_path):
+    """The procedure in security.md."""
+    config = tmp_path / "tls.conf"
+    config.touch()
+    ring = make_ring(2, "--include", config).start()
+    cert, key = authority.node
+    for mode in "optional", "yes":
+        config.write_text(
+            f"tls-cert-file {cert}\ntls-key-file {key}\n"
+            f"tls-ca-cert-file {authority.cert}\ntls-cluster {mode}\n")
+        for node in ring:
+            node.process.send_signal(signal.SIGHUP)
+            wait_for(lambda: node.call("CONFIG", "GET", "tls-cluster")[1]
+                     == mode)
+        wait_for(lambda: all(links(node)[1] == 0 for node in ring))
+    ring[0].call("SET", "key", "value")
+    assert ring[1].call("GET", "key") == "value" and links(ring[1])[0] > 0

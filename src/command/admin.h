@@ -21,7 +21,6 @@ void admin_client_setinfo(struct cmd_call *call);
 void admin_client_setname(struct cmd_call *call);
 void admin_client_unblock(struct cmd_call *call);
 void admin_client_unpause(struct cmd_call *call);
-void admin_cluster_off(struct cmd_call *call);
 void admin_command(struct cmd_call *call);
 void admin_command_count(struct cmd_call *call);
 void admin_command_docs(struct cmd_call *call);

@@ -26,6 +26,9 @@ enum client_flag {
     CLIENT_AUTHENTICATED = 1 << 11,
     CLIENT_KILLED = 1 << 12,     /* close now, unsent output is dropped */
     CLIENT_BLOCKED = 1 << 14,    /* WAITING for a key to get an element */
+    CLIENT_CLUSTER = 1 << 15,    /* came over cluster-client-port */
+    CLIENT_READONLY = 1 << 16,   /* reads of this node's copies are not MOVED */
+    CLIENT_ASKING = 1 << 17,     /* nor is the next command */
     CLIENT_SUBSCRIBED = 1 << 20, /* to a channel or pattern */
     CLIENT_TRACKING = 1 << 21,
     CLIENT_CONFIRMING =

@@ -328,6 +328,7 @@ struct attempt;
 struct nest;
 struct local_nest;
 struct saved_keys;
+struct shards;
 
 /* One per node, shared by its workers. */
 struct cmd_shared {
@@ -338,6 +339,7 @@ struct cmd_shared {
     struct latency *latency; /* LATENCY LATEST events; own lock inside */
     struct waiters *waiters; /* blocked clients; own lock inside */
     struct hub *hub;         /* subscriptions; own lock inside */
+    struct shards *shards;   /* NULL without cluster-client-port */
     struct cmd_env *envs;    /* one per worker */
     uint32_t worker_count;
     struct scripts *scripts; /* script/scripts.h */
@@ -477,7 +479,8 @@ struct cmd_call {
     bool is_in_exec;     /* or in a script */
     bool is_in_script;
     uint32_t scan_end; /* SCAN ends its step before this slot; 0: at the last */
-    bool is_taken;     /* set by the router: the reply comes later */
+    const _Atomic uint64_t *scan_skipped; /* as in store_span */
+    bool is_taken;    /* set by the router: the reply comes later */
     bool is_refused;  /* nothing was run: a slot is leased, or the guard said no
                        */
     bool is_spanning; /* with is_refused: it needs a cross-node transaction */

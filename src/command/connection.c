@@ -7,6 +7,7 @@
 
 #include "base/number.h"
 #include "command/acl/login.h"
+#include "command/cluster.h"
 #include "command/info.h"
 #include "command/multi.h"
 #include "command/subscriber.h"
@@ -89,7 +90,7 @@ hello_facts(struct cmd_call *call)
     reply_bulk_str(reply, "id");
     reply_int(reply, (int64_t)call->client->id);
     reply_bulk_str(reply, "mode");
-    reply_bulk_str(reply, "standalone");
+    reply_bulk_str(reply, cluster_is_client(call) ? "cluster" : "standalone");
     reply_bulk_str(reply, "role");
     reply_bulk_str(reply, "master");
     reply_bulk_str(reply, "modules");
@@ -233,9 +234,9 @@ admin_reset(struct cmd_call *call)
                                   memory_order_relaxed);
     }
     multi_discard(client);
-    client->flags &=
-        ~(uint32_t)(CLIENT_MONITOR | CLIENT_NO_EVICT | CLIENT_NO_TOUCH |
-                    CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP_NEXT);
+    client->flags &= ~(uint32_t)(CLIENT_MONITOR | CLIENT_NO_EVICT |
+                                 CLIENT_NO_TOUCH | CLIENT_REPLY_OFF |
+                                 CLIENT_REPLY_SKIP_NEXT | CLIENT_READONLY);
     login_reset(call->env, client);
     client->db = 0;
     client->proto = 2;
@@ -245,13 +246,6 @@ admin_reset(struct cmd_call *call)
     reply_status(call->reply, "RESET");
     if (subscriber_reset(call->env, client))
         call->env->shared->host->confirm(call);
-}
-
-/* READONLY, READWRITE, ASKING */
-void
-admin_cluster_off(struct cmd_call *call)
-{
-    reply_error(call->reply, "ERR This instance has cluster support disabled");
 }
 
 /* WAIT numreplicas timeout: of a node by itself; a ring's is coord/'s. */

@@ -2,6 +2,7 @@
  * The rows of the commands about connections: who is there, and how we speak.
  */
 #include "command/admin.h"
+#include "command/cluster.h"
 #include "command/tracking.h"
 
 const struct cmd_spec cmd_connection_table[] = {
@@ -309,7 +310,7 @@ const struct cmd_spec cmd_connection_table[] = {
      .args_min = 1,
      .args_max = 1,
      .flags = CMD_LOADING | CMD_STALE | CMD_FAST,
-     .run = admin_cluster_off,
+     .run = cluster_readonly,
      .acl = "fast connection",
      .since = "3.0.0",
      .complexity = "O(1)",
@@ -320,7 +321,7 @@ const struct cmd_spec cmd_connection_table[] = {
      .args_min = 1,
      .args_max = 1,
      .flags = CMD_LOADING | CMD_STALE | CMD_FAST,
-     .run = admin_cluster_off,
+     .run = cluster_readwrite,
      .acl = "fast connection",
      .since = "3.0.0",
      .complexity = "O(1)",
@@ -331,7 +332,7 @@ const struct cmd_spec cmd_connection_table[] = {
      .args_min = 1,
      .args_max = 1,
      .flags = CMD_FAST,
-     .run = admin_cluster_off,
+     .run = cluster_asking,
      .acl = "fast connection",
      .since = "3.0.0",
      .complexity = "O(1)",

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "command/acl/login.h"
 #include "command/acl/permit.h"
+#include "command/cluster.h"
 #include "command/multi.h"
 #include "command/packed.h"
 #include "command/pubsub.h"
@@ -377,6 +378,16 @@ passes_acl(struct cmd_call *call)
     return false;
 }
 
+static bool
+passes_cluster(struct cmd_call *call)
+{
+    char error[CLUSTER_MOVED_ROOM];
+
+    if (!cluster_redirects(call, error)) return true;
+    reject(call, error);
+    return false;
+}
+
 static NOINLINE bool
 passes_slowly(struct cmd_call *call)
 {
@@ -405,6 +416,7 @@ passes_slowly(struct cmd_call *call)
         reject(call, why_loading(call->env->shared));
         return false;
     }
+    if (cluster_is_client(call) && !passes_cluster(call)) return false;
     if ((call->client->flags & CLIENT_MULTI) && (spec->flags & CMD_NO_MULTI)) {
         reject(call, "ERR Command not allowed inside a transaction");
         return false;
@@ -435,7 +447,8 @@ gates_pass(struct cmd_call *call)
     const struct cmd_spec *spec = call->spec;
     const uint32_t watched = CLIENT_AUTHENTICATED | CLIENT_MULTI |
                              CLIENT_MONITOR | CLIENT_SUBSCRIBED |
-                             CLIENT_TRACKING | CLIENT_RESTRICTED;
+                             CLIENT_TRACKING | CLIENT_RESTRICTED |
+                             CLIENT_CLUSTER;
 
     if (UNLIKELY(
             spec == NULL ||

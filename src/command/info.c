@@ -4,6 +4,7 @@
  * present with a neutral value.
  */
 #include "command/info.h"
+#include "command/cluster.h"
 #include "command/scripting.h"
 
 #include "base/memory.h"
@@ -145,7 +146,9 @@ info_server(struct info *info)
     if (up_s < 0) up_s = 0;
     put(info, "redis_version", KULA_REDIS_VERSION);
     put_fixed(info, "redis_git_sha1:00000000\r\nredis_git_dirty:0\r\n"
-                    "redis_build_id:0\r\nredis_mode:standalone\r\n");
+                    "redis_build_id:0\r\n");
+    put(info, "redis_mode",
+        cluster_is_client(info->call) ? "cluster" : "standalone");
     put(info, "os", facts->os);
     put_int(info, "arch_bits", (int64_t)sizeof(void *) * 8);
     put_fixed(info, "monotonic_clock:POSIX clock_gettime\r\n");
@@ -583,7 +586,7 @@ info_modules(struct info *info)
 static void
 info_cluster(struct info *info)
 {
-    put_fixed(info, "cluster_enabled:0\r\n");
+    put_int(info, "cluster_enabled", cluster_is_client(info->call));
 }
 
 static void

@@ -268,9 +268,10 @@ run_keys(struct cmd_call *call)
     uint64_t cursor = 0;
 
     do {
-        cursor = store_scan(
-            call->store, call->client->db, (struct store_span){cursor, 0},
-            KEYS_STEP, call->all_held, call->wall_ms, visit_for_keys, &visit);
+        cursor =
+            store_scan(call->store, call->client->db,
+                       (struct store_span){.cursor = cursor}, KEYS_STEP,
+                       call->all_held, call->wall_ms, visit_for_keys, &visit);
     } while (cursor != 0);
     reply_set_array(call->reply, place, visit.count);
 }
@@ -303,10 +304,11 @@ run_scan(struct cmd_call *call)
         !scan_parse_options(call, 2, &visit.options)) {
         return;
     }
-    cursor = store_scan(call->store, call->client->db,
-                        (struct store_span){cursor, call->scan_end},
-                        (uint64_t)visit.options.count, call->all_held,
-                        call->wall_ms, visit_for_scan, &visit);
+    cursor = store_scan(
+        call->store, call->client->db,
+        (struct store_span){cursor, call->scan_end, call->scan_skipped},
+        (uint64_t)visit.options.count, call->all_held, call->wall_ms,
+        visit_for_scan, &visit);
     scan_finish_reply(call->reply, place, cursor, visit.count);
 }
 

@@ -37,6 +37,8 @@ src_libkula_a_SOURCES += \
 	src/command/client.h \
 	src/command/client_line.c \
 	src/command/client_line.h \
+	src/command/cluster.c \
+	src/command/cluster.h \
 	src/command/cluster_table.c \
 	src/command/collections.c \
 	src/command/collections.h \
@@ -145,6 +147,7 @@ src_libkula_a_SOURCES += \
 	src/command/scripting.h \
 	src/command/server.c \
 	src/command/server_table.c \
+	src/command/shards.h \
 	src/command/slowlog.c \
 	src/command/slowlog.h \
 	src/command/span.c \

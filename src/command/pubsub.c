@@ -8,6 +8,7 @@
 
 #include "base/glob.h"
 #include "command/admin.h"
+#include "command/cluster.h"
 #include "command/data.h"
 #include "command/families.h"
 #include "command/outbox.h"
@@ -179,7 +180,7 @@ run_spublish(struct cmd_call *call)
     publish(call, TOPIC_SHARD);
 }
 
-/* ---- PUBSUB ---- */
+/* ---- PUBSUB: a cluster client adds up the replies of all nodes ---- */
 
 struct listing {
     struct cmd_call *call;
@@ -207,8 +208,8 @@ run_channels(struct cmd_call *call)
         admin_usage_error(call);
         return;
     }
-    (void)hub_list(call->env->shared->hub, kind_of(call->spec), list_channel,
-                   &listing);
+    (void)hub_list(call->env->shared->hub, kind_of(call->spec),
+                   cluster_is_client(call), list_channel, &listing);
     reply_set_array(call->reply, place, listing.count);
 }
 
@@ -221,16 +222,18 @@ run_numsub(struct cmd_call *call)
     reply_array(call->reply, 2 * ((int64_t)call->arg_count - 2));
     for (at = 2; at < call->arg_count; at++) {
         reply_bulk(call->reply, call->args[at]);
-        reply_int(call->reply, (int64_t)hub_subscribers(call->env->shared->hub,
-                                                        kind, call->args[at]));
+        reply_int(call->reply, (int64_t)hub_subscribers(
+                                   call->env->shared->hub, kind, call->args[at],
+                                   cluster_is_client(call)));
     }
 }
 
 static void
 run_numpat(struct cmd_call *call)
 {
-    reply_int(call->reply, (int64_t)hub_list(call->env->shared->hub,
-                                             TOPIC_PATTERN, NULL, NULL));
+    reply_int(call->reply,
+              (int64_t)hub_list(call->env->shared->hub, TOPIC_PATTERN,
+                                cluster_is_client(call), NULL, NULL));
 }
 
 enum {

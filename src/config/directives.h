@@ -251,7 +251,8 @@ X(SCALE_IN_COMMAND, "scale-in-command", TEXT, WORKS, F_FIXED, "", 0, 0, NONE, NO
 X(SCALE_COMMAND_TIMEOUT, "scale-command-timeout", INT, WORKS, F_FIXED, "300", 1, 86400, NONE, NONE)
 
 #define DIRECTIVES_CLUSTER(X) \
-X(CLUSTER_ENABLED, "cluster-enabled", BOOL, LATER, F_FIXED, "no", 0, 1, NONE, NOT_YET) \
+X(CLUSTER_CLIENT_PORT, "cluster-client-port", INT, WORKS, F_FIXED, "0", 0, 65535, NONE, NONE) \
+X(CLUSTER_ENABLED, "cluster-enabled", BOOL, REFUSED, F_FIXED, "no", 0, 1, NONE, CLUSTER_PORT) \
 X(CLUSTER_CONFIG_FILE, "cluster-config-file", TEXT, KEPT, F_FIXED, "nodes.conf", 0, 0, NONE, NO_CLUSTER) \
 X(CLUSTER_ANNOUNCE_HOSTNAME, "cluster-announce-hostname", HOST_NAME, KEPT, 0, "", 0, 0, NONE, NO_CLUSTER) \
 X(CLUSTER_ANNOUNCE_PORT, "cluster-announce-port", INT, KEPT, 0, "0", 0, 65535, NONE, NO_CLUSTER) \

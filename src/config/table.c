@@ -24,7 +24,9 @@ SETTING_CHOICES(CHOICES_ARRAY)
 #define REASON_NO_REPLICAS "there are no masters and replicas here"
 #define REASON_NO_REPLICAOF "replication from a master is not supported: remove the " \
     "line, and let clients write to Kula"
-#define REASON_NO_CLUSTER "cluster mode is not supported yet"
+#define REASON_NO_CLUSTER "the ring has its own membership and failover"
+#define REASON_CLUSTER_PORT "cluster mode belongs to a port here: remove the line, " \
+    "and set cluster-client-port"
 #define REASON_NO_MODULES "modules are not supported"
 #define REASON_FIXED_SANDBOX "the sandbox of scripts cannot be changed"
 #define REASON_NO_COMMANDLOG "only the slow log is kept"

@@ -4,6 +4,7 @@
 #include "coord/broadcast.h"
 
 #include "bus/wire.h"
+#include "command/cluster.h"
 #include "coord/coord_link.h"
 #include "coord/parts.h"
 
@@ -28,12 +29,17 @@ can_read(struct coord *coord, uint32_t number, uint32_t slot)
 
 /* Choose the owner that reads a slot. Return this node if no other can. */
 static uint32_t
-assign_reader(struct coord *coord, uint32_t slot)
+assign_reader(struct coord *coord, uint32_t slot, bool is_shard)
 {
     const struct ring_list *list =
         ring_map_list(replica_map(coord->replica), slot);
     uint32_t primary = replica_primary(coord->replica, list), i;
 
+    /* An older primary could not restrict itself to a shard. */
+    if (is_shard && atomic_load(&coord->env->shared->lacks_collections) &&
+        ring_list_owns(list, coord->replica->self) &&
+        can_read(coord, coord->replica->self, slot))
+        return coord->replica->self;
     /* The primary comes first: it has every acknowledged write. */
     if (can_read(coord, primary, slot)) return primary;
     for (i = 0; i < list->count; i++) {
@@ -73,15 +79,20 @@ broadcast_parts(struct coord *coord, const struct cmd_call *call,
     struct parts *parts = parts_new(join, call->client->proto);
     struct bytes name = bytes_str(call->spec->peer_command);
     uint32_t slots = coord->replica->slot_count, slot, i;
+    const _Atomic uint64_t *foreign =
+        join != JOIN_ALL ? cluster_foreign_slots(call) : NULL;
     bool assigns;
 
     parts->is_legacy = op != NULL && op->parts != NULL && op->parts->is_legacy;
     assigns = join != JOIN_ALL && !parts->is_legacy;
     for (slot = 0; slot < slots; slot++) {
-        uint32_t number =
-            assigns ? assign_reader(coord, slot)
-                    : replica_primary(coord->replica, ring_map_list(map, slot));
+        uint32_t number;
 
+        if (foreign != NULL && shards_has(foreign, slot)) continue;
+        parts->slot_count++;
+        number =
+            assigns ? assign_reader(coord, slot, foreign != NULL)
+                    : replica_primary(coord->replica, ring_map_list(map, slot));
         if (number == RING_NOBODY) continue;
         for (i = 0; i < parts->count && parts->part[i].number != number; i++)
             ;

@@ -21,7 +21,8 @@
 enum { BROADCAST_ASSIGN_ARGS = 3 }; /* words before the inner command */
 
 /* Return parts that run the call's peer_command with these further arguments.
- * `join` is JOIN_ALL for a write. */
+ * `join` is JOIN_ALL for a write. A cluster client's read covers only this
+ * node's shard. */
 struct parts *broadcast_parts(struct coord *coord, const struct cmd_call *call,
                               enum join join, const struct bytes *args,
                               uint32_t arg_count);

@@ -7,6 +7,7 @@
 #include "base/glob.h"
 #include "base/hash.h"
 #include "base/number.h"
+#include "command/cluster.h"
 #include "command/collections.h"
 #include "command/data/scan.h"
 #include "coord/broadcast.h"
@@ -338,8 +339,14 @@ keyspace_read(struct coord *coord, struct cmd_call *call)
     struct parts *parts;
 
     /* A transaction acts on the result, so it asks the primaries. */
-    if ((parent == NULL || parent->cross == NULL) && owns_all(coord))
+    if ((parent == NULL || parent->cross == NULL) && owns_all(coord) &&
+        !cluster_is_client(call))
         return execute_local(coord, call);
+    if (cluster_is_client(call) && coord->op != NULL &&
+        coord->op->parts != NULL && coord->op->parts->is_legacy)
+        return op_error(coord, coord->op,
+                        "ERR an older node holds keys of this shard; finish "
+                        "the upgrade or use the ordinary port");
     parts = broadcast_parts(coord, call, join_of(call->spec), call->args + 1,
                             call->arg_count - 1);
     (void)op_keep_call(coord, call);
@@ -351,7 +358,8 @@ keyspace_read(struct coord *coord, struct cmd_call *call)
 /* Return where a local step ends: at the first slot that is not complete here,
  * or after STEP_SLOTS that have keys. */
 static uint32_t
-whole_until(const struct coord *coord, uint32_t slot)
+whole_until(const struct coord *coord, const _Atomic uint64_t *skipped,
+            uint32_t slot)
 {
     enum { STEP_SLOTS = 256 };
     const struct ring_map *map = replica_map(coord->replica);
@@ -360,6 +368,7 @@ whole_until(const struct coord *coord, uint32_t slot)
     bool is_settled = true;
 
     for (; slot < end && used < STEP_SLOTS && is_settled; slot += is_settled) {
+        if (skipped != NULL && shards_has(skipped, slot)) continue;
         store_lock(coord->store, slot);
         is_settled = ring_list_owns(ring_map_list(map, slot), self) &&
                      replica_is_settled(coord->replica, slot);
@@ -407,6 +416,17 @@ ask_all(struct coord *coord, struct cmd_call *call)
     return op_scatter(coord, coord->op, parts);
 }
 
+static struct outcome
+scan_here(struct coord *coord, struct cmd_call *call)
+{
+    struct outcome outcome;
+
+    call->scan_skipped = cluster_foreign_slots(call);
+    outcome = execute_local(coord, call);
+    call->scan_skipped = NULL; /* a session reuses its call */
+    return outcome;
+}
+
 struct outcome
 keyspace_scan(struct coord *coord, struct cmd_call *call)
 {
@@ -418,7 +438,7 @@ keyspace_scan(struct coord *coord, struct cmd_call *call)
         return serve(coord, call, BROADCAST_ASSIGN_ARGS);
     call->scan_end = 0;
     if (owns_all(coord) || !scan_read_cursor(call->args[1], &cursor))
-        return execute_local(coord, call);
+        return scan_here(coord, call);
     if (coord->op == NULL && coord->asker.client != NULL)
         return cursor == 0 && may_end_at_once(coord, call)
                    ? ask_all(coord, call)
@@ -429,8 +449,8 @@ keyspace_scan(struct coord *coord, struct cmd_call *call)
         return begin_steps(coord, call);
     slot = (uint32_t)(cursor >> 32);
     if (slot >= coord->replica->slot_count) return execute_local(coord, call);
-    call->scan_end = whole_until(coord, slot);
-    if (call->scan_end > slot) return execute_local(coord, call);
+    call->scan_end = whole_until(coord, cluster_foreign_slots(call), slot);
+    if (call->scan_end > slot) return scan_here(coord, call);
     number = replica_primary(coord->replica, ring_map_list(map, slot));
     if (number == RING_NOBODY || !coord_link_is_usable(coord, number) ||
         number == coord->replica->self || !route_may_pass_on(coord)) {

@@ -168,6 +168,11 @@ new_op(struct coord *coord, const struct cmd_call *call)
     op->spec = call->spec;
     op->flags = call->client->flags & CLIENT_NO_TOUCH;
     if (cmd_sees_lfu(coord->env, call->client)) op->flags |= CLIENT_LFU;
+    /* so that transactions and scripts see the whole ring */
+    if (UNLIKELY(call->client->flags & CLIENT_CLUSTER) &&
+        (op->spec->route == CMD_ROUTE_READ_ALL ||
+         op->spec->route == CMD_ROUTE_SCAN))
+        op->flags |= CLIENT_CLUSTER;
     op->own = call->client->quorum;
     op->proto = call->client->proto;
     op->db = (uint8_t)call->client->db;

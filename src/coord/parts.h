@@ -55,6 +55,7 @@ struct parts {
     bool is_legacy;       /* an older node takes part: see broadcast.h */
     uint32_t here;        /* how many finished as soon as they were started */
     uint64_t reply_bytes; /* expected, if they are many */
+    uint32_t slot_count;  /* of a broadcast read: how many it must serve */
     uint32_t flushed;     /* JOIN_ALL: slots below this one are done */
     uint32_t until;       /* JOIN_ALL: this round ends before this slot */
 };

@@ -204,7 +204,7 @@ merge_replies(struct coord *coord, struct op *op)
     op->reply.used = 0;
     if (parts->join == JOIN_KEYS && op->spec->route == CMD_ROUTE_SCAN) {
         /* If some node has too many keys, the SCAN goes on in steps. */
-        if (failed != NULL || reply_merge_served(parts) != slots)
+        if (failed != NULL || reply_merge_served(parts) != parts->slot_count)
             return outcome_wait(op, 0);
         buf_must_printf(&op->reply, "*2\r\n$1\r\n0\r\n");
     }
@@ -225,7 +225,7 @@ merge_replies(struct coord *coord, struct op *op)
         if (parts->flushed < slots) return outcome_wait(op, 0);
     }
     if ((parts->join == JOIN_COUNT || parts->join == JOIN_KEYS) &&
-        reply_merge_served(parts) != slots)
+        reply_merge_served(parts) != parts->slot_count)
         return outcome_wait(op, RETRY_MS);
     if (!reply_merge(parts, dice, &op->reply))
         return outcome_wait(op, RETRY_MS);

@@ -16,16 +16,27 @@ static const char *const secrets[] = {
 
 /* These normally differ, so diff shows them only on request. */
 static const char *const individual[] = {
-    "admin-*",        "announce-address",
-    "bind*",          "bus-*",
-    "datacenter",     "dir",
-    "io-threads",     "logfile",
-    "node-name",      "pidfile",
-    "port",           "rack",
-    "ring-role",      "ring-secret-file",
-    "ring-seeds",     "ring-weight",
-    "tls-*cert-file", "tls-*key-file",
-    "tls-port",       "unixsocket",
+    "admin-*",
+    "announce-address",
+    "bind*",
+    "bus-*",
+    "cluster-client-port",
+    "datacenter",
+    "dir",
+    "io-threads",
+    "logfile",
+    "node-name",
+    "pidfile",
+    "port",
+    "rack",
+    "ring-role",
+    "ring-secret-file",
+    "ring-seeds",
+    "ring-weight",
+    "tls-*cert-file",
+    "tls-*key-file",
+    "tls-port",
+    "unixsocket",
 };
 
 struct row {

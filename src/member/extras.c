@@ -4,11 +4,11 @@
  */
 #include "member/inside.h"
 
-enum { IS_SPARE = 1, HAS_TLS_PORT = 2 };
+enum { IS_SPARE = 1, HAS_TLS_PORT = 2, HAS_CLUSTER_PORT = 4 };
 
 void
 members_set_profile(struct members *members, struct bytes name, bool is_spare,
-                    uint16_t tls_port)
+                    uint16_t tls_port, uint16_t cluster_port)
 {
     struct member_extras *extras = &members->self->extras;
 
@@ -17,6 +17,7 @@ members_set_profile(struct members *members, struct bytes name, bool is_spare,
         memcpy(extras->name, name.data, min_u64(name.size, MEMBER_NAME_MAX));
     extras->is_spare = is_spare;
     extras->tls_port = tls_port;
+    extras->cluster_port = cluster_port;
     members->self->extras_version = 1;
 }
 
@@ -39,10 +40,14 @@ put_entry(struct buf *out, const struct member *member, uint64_t version)
     wire_put_varint(out, member->number);
     wire_put_varint(out, version);
     wire_put_bytes(out, bytes_str(member->extras.name));
-    wire_put_u8(out, (member->extras.is_spare ? IS_SPARE : 0) |
-                         (member->extras.tls_port != 0 ? HAS_TLS_PORT : 0));
+    wire_put_u8(out,
+                (member->extras.is_spare ? IS_SPARE : 0) |
+                    (member->extras.tls_port != 0 ? HAS_TLS_PORT : 0) |
+                    (member->extras.cluster_port != 0 ? HAS_CLUSTER_PORT : 0));
     if (member->extras.tls_port != 0)
         wire_put_u16(out, member->extras.tls_port);
+    if (member->extras.cluster_port != 0)
+        wire_put_u16(out, member->extras.cluster_port);
     wire_put_u8(out, MEMBER_GAUGES);
     for (i = 0; i < MEMBER_GAUGES; i++)
         wire_put_varint(out, member->extras.gauges[i]);
@@ -76,9 +81,11 @@ extras_take(struct members *members, struct bytes body)
         uint64_t version = wire_varint(&reader);
         struct bytes name = wire_bytes(&reader);
         uint8_t flags = wire_u8(&reader);
+        uint16_t tls_port = flags & HAS_TLS_PORT ? wire_u16(&reader) : 0;
         struct member_extras extras = {
             .is_spare = flags & IS_SPARE,
-            .tls_port = flags & HAS_TLS_PORT ? wire_u16(&reader) : 0};
+            .tls_port = tls_port,
+            .cluster_port = flags & HAS_CLUSTER_PORT ? wire_u16(&reader) : 0};
         uint32_t count = wire_u8(&reader), i;
         struct member *member;
 
@@ -95,7 +102,9 @@ extras_take(struct members *members, struct bytes body)
             version <= member->extras_version)
             continue;
         if (name.size > 0) memcpy(extras.name, name.data, name.size);
-        if (strcmp(extras.name, member->extras.name) != 0) saved_soon(members);
+        if (strcmp(extras.name, member->extras.name) != 0 ||
+            extras.cluster_port != member->extras.cluster_port)
+            saved_soon(members);
         member->extras = extras;
         member->extras_version = version;
     }

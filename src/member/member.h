@@ -76,6 +76,7 @@ struct member_extras {
     char name[MEMBER_NAME_MAX + 1]; /* node-name, or "" */
     bool is_spare;                  /* started with `ring-role spare` */
     uint16_t tls_port;              /* of clients; 0: none */
+    uint16_t cluster_port;          /* cluster-client-port; 0: none */
     uint64_t gauges[MEMBER_GAUGES]; /* load figures, opaque to this module */
 };
 
@@ -229,7 +230,8 @@ void members_set_load(struct members *members, const struct member_facts *load);
 
 /* Own extras. Set the profile before the first tick. */
 void members_set_profile(struct members *members, struct bytes name,
-                         bool is_spare, uint16_t tls_port);
+                         bool is_spare, uint16_t tls_port,
+                         uint16_t cluster_port);
 void members_set_gauges(struct members *members,
                         const uint64_t gauges[MEMBER_GAUGES]);
 

@@ -155,6 +155,7 @@ struct node {
     uint64_t told_unreadable;   /* log.c: store_unreadable() */
     int64_t tell_unreadable_ms; /* not again before */
     struct pinned pinned;
+    struct shard_view *shard_view; /* owned; NULL: no cluster-client-port */
 };
 
 struct worker *inside_worker(const struct cmd_call *call);

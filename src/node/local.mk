@@ -62,6 +62,8 @@ src_libkula_a_SOURCES += \
 	src/node/scaler.c \
 	src/node/scaler.h \
 	src/node/settle.c \
+	src/node/shard_view.c \
+	src/node/shard_view.h \
 	src/node/stop.c \
 	src/node/timing.c \
 	src/node/timing.h \

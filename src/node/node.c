@@ -22,6 +22,7 @@
 #include "node/lone.h"
 #include "node/observe.h"
 #include "node/report.h"
+#include "node/shard_view.h"
 #include "pubsub/hub.h"
 #include "pubsub/waiters.h"
 #include "script/scripts.h"
@@ -388,6 +389,7 @@ node_new(const struct node_config *config)
         lone_begin(node);
     }
     pinned_start(node, config->store.wall_ms);
+    shard_view_start(node);
     return node;
 }
 
@@ -423,6 +425,7 @@ node_free(struct node *node)
     if (node == NULL) return;
     for (i = 0; i < node->worker_count; i++)
         worker_deinit(&node->workers[i]);
+    shard_view_end(node);
     ring_free(node->ring);
     scripts_deinit(&node->shared);
     access_end(node);
@@ -512,6 +515,7 @@ worker_open(struct worker *worker, const struct open_info *info,
     session_init(session, env);
     messages_open(worker, session);
     session->client.fd = info->fd;
+    if (info->is_cluster) session->client.flags |= CLIENT_CLUSTER;
     if (info->is_unix) session->client.flags |= CLIENT_UNIX;
     access_open(worker, &session->client, info);
     copy_address(session->client.address, info->address);
@@ -879,6 +883,7 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
     if (worker->bus != NULL) ring_tick(worker);
     log_tick(worker);
     if (worker->index != 0) return;
+    shard_view_tick(worker->node, env->now_ms);
     mem_decay();
     store_pause_expiry(env->shared->store,
                        atomic_load(&env->shared->pause_until_ms) > env->now_ms);

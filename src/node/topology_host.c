@@ -45,10 +45,11 @@ topology_host_start(struct ring *ring)
     const struct topology_effects effects = {record_event, log_text, ring};
     char *name = settings_text(ring->node->shared.settings, SETTING_NODE_NAME);
 
-    members_set_profile(ring->members, bytes_str(name),
-                        upkeep_setting(ring, SETTING_RING_ROLE) ==
-                            RING_ROLE_SPARE,
-                        (uint16_t)upkeep_setting(ring, SETTING_TLS_PORT));
+    members_set_profile(
+        ring->members, bytes_str(name),
+        upkeep_setting(ring, SETTING_RING_ROLE) == RING_ROLE_SPARE,
+        (uint16_t)upkeep_setting(ring, SETTING_TLS_PORT),
+        (uint16_t)upkeep_setting(ring, SETTING_CLUSTER_CLIENT_PORT));
     mem_free(name);
     ring->topology = topology_new(ring->members, &effects);
     adopt_replicas(ring);

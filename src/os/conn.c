@@ -48,6 +48,7 @@ open_session(struct loop *loop, const struct arrival *arrival, struct tls *tls)
     const char *refusal = NULL;
     struct session *session;
 
+    info.is_cluster = arrival->listener->is_cluster;
     if (info.is_unix) {
         /* As Redis shows these: the path, and a port of 0. */
         (void)snprintf(peer, sizeof(peer), "%.100s:0", arrival->listener->name);

@@ -43,6 +43,7 @@ includes(const struct socket_listener *wide,
 {
     return !wide->is_unix && is_kind(narrow, wide->is_bus) &&
            wide->is_tls == narrow->is_tls &&
+           wide->is_cluster == narrow->is_cluster &&
            socket_covers(&wide->end, &narrow->end);
 }
 
@@ -106,7 +107,9 @@ listeners_open(struct loops *loops, const char *word, uint16_t port,
     end_count = socket_prepare_listener(&listener, word + is_optional, port,
                                         ends, ARRAY_LEN(ends), why);
     listener.is_bus = kind == LISTENER_BUS;
-    listener.is_tls = kind == LISTENER_TLS;
+    listener.is_tls = kind == LISTENER_TLS || kind == LISTENER_CLUSTER_TLS;
+    listener.is_cluster =
+        kind == LISTENER_CLUSTER || kind == LISTENER_CLUSTER_TLS;
     if (end_count == 0) return report(&listener, is_optional, why);
     for (i = 0; i < end_count && err == ERR_OK; i++) {
         /* A name needs only one address that belongs to this machine. */

@@ -7,7 +7,13 @@
 
 #include "os/loop.h"
 
-enum listener_kind { LISTENER_PLAIN, LISTENER_TLS, LISTENER_BUS };
+enum listener_kind {
+    LISTENER_PLAIN,
+    LISTENER_TLS,
+    LISTENER_CLUSTER,
+    LISTENER_CLUSTER_TLS,
+    LISTENER_BUS,
+};
 
 /*
  * Listen on one word of `bind` or `bus-bind`: an address, a wildcard, or every

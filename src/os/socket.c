@@ -161,7 +161,7 @@ socket_listen_unix(struct socket_listener *listener, const char *path,
     (void)snprintf(address.sun_path, sizeof(address.sun_path), "%s", path);
     (void)snprintf(listener->name, sizeof(listener->name), "%s", path);
     listener->is_unix = true;
-    listener->is_bus = listener->is_tls = false;
+    listener->is_bus = listener->is_tls = listener->is_cluster = false;
     if (is_answered(&address)) {
         errno = EADDRINUSE;
         return fail(why, "bind", -1);

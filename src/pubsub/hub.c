@@ -220,12 +220,13 @@ hub_trim_tracked(struct hub *hub, uint64_t most)
 /* ---- queries ---- */
 
 uint64_t
-hub_subscribers(struct hub *hub, enum topic_kind kind, struct bytes name)
+hub_subscribers(struct hub *hub, enum topic_kind kind, struct bytes name,
+                bool is_local)
 {
     uint64_t count;
 
     lock_take(&hub->lock);
-    count = hub_route_count(topics_find(&hub->topics, kind, name), false);
+    count = hub_route_count(topics_find(&hub->topics, kind, name), is_local);
     lock_drop(&hub->lock);
     return count;
 }
@@ -233,7 +234,7 @@ hub_subscribers(struct hub *hub, enum topic_kind kind, struct bytes name)
 uint64_t
 hub_receivers(struct hub *hub, enum topic_kind kind, struct bytes channel)
 {
-    uint64_t count = hub_subscribers(hub, kind, channel);
+    uint64_t count = hub_subscribers(hub, kind, channel, false);
     struct chain *link;
 
     if (kind != TOPIC_CHANNEL) return count;
@@ -247,7 +248,7 @@ hub_receivers(struct hub *hub, enum topic_kind kind, struct bytes channel)
 }
 
 uint64_t
-hub_list(struct hub *hub, enum topic_kind kind,
+hub_list(struct hub *hub, enum topic_kind kind, bool is_local,
          void (*visit)(void *self, struct bytes name), void *self)
 {
     struct chain *link;
@@ -255,7 +256,7 @@ hub_list(struct hub *hub, enum topic_kind kind,
 
     lock_take(&hub->lock);
     CHAIN_FOR(link, &hub->topics.kinds[kind]) {
-        if (hub_route_count(TOPIC_OF(link), false) == 0) continue;
+        if (hub_route_count(TOPIC_OF(link), is_local) == 0) continue;
         count++;
         if (visit != NULL) visit(self, TOPIC_OF(link)->name);
     }

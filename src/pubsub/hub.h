@@ -63,10 +63,11 @@ void hub_trim_tracked(struct hub *hub, uint64_t most);
 /* How many would receive a message on this channel, patterns included. */
 uint64_t hub_receivers(struct hub *hub, enum topic_kind kind,
                        struct bytes channel);
+/* With is_local, these two leave out the subscribers of other nodes. */
 uint64_t hub_subscribers(struct hub *hub, enum topic_kind kind,
-                         struct bytes name);
+                         struct bytes name, bool is_local);
 /* Return the number of topics. `visit` may be NULL; it runs under the lock. */
-uint64_t hub_list(struct hub *hub, enum topic_kind kind,
+uint64_t hub_list(struct hub *hub, enum topic_kind kind, bool is_local,
                   void (*visit)(void *self, struct bytes name), void *self);
 
 struct hub_stats {

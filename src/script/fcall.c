@@ -7,6 +7,7 @@
 
 #include "base/glob.h"
 #include "command/admin.h"
+#include "command/cluster.h"
 #include "command/data.h"
 #include "rdb/format.h"
 #include "rdb/output.h"
@@ -96,10 +97,12 @@ delete_and_publish(struct cmd_call *call, struct bytes name)
     buf_deinit(&change);
 }
 
+/* A cluster client repeats it at every node, and only the first finds it. */
 void
 fcall_delete(struct cmd_call *call)
 {
-    if (functions_find_library(index_of(call), call->args[2]) == NULL) {
+    if (functions_find_library(index_of(call), call->args[2]) == NULL &&
+        (!cluster_is_client(call) || call->args[2].size == 0)) {
         reply_error(call->reply, "ERR Library not found");
     } else {
         delete_and_publish(call, call->args[2]);
@@ -148,18 +151,31 @@ inspect(struct loading *loading, struct bytes source)
     return false;
 }
 
+/* A cluster client loads the same library at every node. */
+static bool
+is_repeated(const struct cmd_call *call, const struct catalog_record *library,
+            struct bytes source)
+{
+    struct wire_reader reader;
+
+    return cluster_is_client(call) &&
+           bytes_equal(functions_open(library->value, &reader), source);
+}
+
 /* Add a library to the change. On failure, reply and return false. */
 static bool
 add_library(struct loading *loading, struct bytes source)
 {
     struct cmd_call *call = loading->call;
+    const struct catalog_record *old;
     struct bytes name;
 
     loading->name.used = 0;
     if (!shebang_of_library(source, &loading->name, call->reply)) return false;
     name = buf_bytes(&loading->name);
-    if (loading->policy == APPEND &&
-        functions_find_library(index_of(call), name) != NULL) {
+    old = functions_find_library(index_of(call), name);
+    if (loading->policy == APPEND && old != NULL &&
+        !is_repeated(call, old, source)) {
         reply_errorf(call->reply,
                      cmd_arg_is(call, 1, "load")
                          ? "ERR Library '%.*s' already exists"

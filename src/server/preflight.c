@@ -231,6 +231,29 @@ check_admin(struct preflight *check)
 }
 
 static void
+check_cluster(struct preflight *check)
+{
+    static const enum setting others[] = {SETTING_PORT, SETTING_TLS_PORT,
+                                          SETTING_BUS_PORT, SETTING_ADMIN_PORT};
+    const struct settings *settings = check->settings;
+    int64_t port = settings_int(settings, SETTING_CLUSTER_CLIENT_PORT);
+    bool is_taken = settings_int(settings, SETTING_BUS_PORT) == 0 &&
+                    port == settings_main_port(settings) + BUS_PORT_OFFSET;
+    size_t i;
+
+    if (port == 0) return;
+    for (i = 0; i < ARRAY_LEN(others); i++)
+        is_taken |= port == settings_int(settings, others[i]);
+    if (settings_main_port(settings) == 0) {
+        report(check, SETTING_CLUSTER_CLIENT_PORT,
+               "needs port or tls-port too");
+    } else if (is_taken) {
+        report(check, SETTING_CLUSTER_CLIENT_PORT,
+               "must differ from port, tls-port, bus-port and admin-port");
+    }
+}
+
+static void
 check_tls(struct preflight *check)
 {
     int64_t port = settings_int(check->settings, SETTING_TLS_PORT);
@@ -310,6 +333,7 @@ preflight_config(const struct settings *settings, struct buf *problems)
         report(&check, SETTING_BIND,
                "give at least one address, or set port 0");
     if (has_bus(settings)) check_bus(&check);
+    check_cluster(&check);
     if (settings_int(settings, SETTING_ADMIN_PORT) != 0) check_admin(&check);
     if (renames_of(settings) != NULL)
         check_renames(&check, renames_of(settings));

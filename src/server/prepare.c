@@ -175,10 +175,9 @@ prepare_limits(struct settings *settings)
 
 static int
 listen_tcp(const struct settings *settings, struct loops *loops,
-           enum listener_kind kind)
+           enum setting id, enum listener_kind kind)
 {
-    uint16_t port = (uint16_t)settings_int(
-        settings, kind == LISTENER_TLS ? SETTING_TLS_PORT : SETTING_PORT);
+    uint16_t port = (uint16_t)settings_int(settings, id);
     int backlog = (int)settings_int(settings, SETTING_TCP_BACKLOG);
     struct buf words = {0};
     char *word, *rest = NULL;
@@ -226,13 +225,19 @@ listen_unix(const struct settings *settings, struct loops *loops)
 int
 prepare_listeners(const struct settings *settings, struct loops *loops)
 {
+    bool has_tls = settings_int(settings, SETTING_TLS_PORT) != 0;
     int err = ERR_OK;
 
     if (settings_int(settings, SETTING_PORT) != 0) {
-        err = listen_tcp(settings, loops, LISTENER_PLAIN);
+        err = listen_tcp(settings, loops, SETTING_PORT, LISTENER_PLAIN);
     }
-    if (err == ERR_OK && settings_int(settings, SETTING_TLS_PORT) != 0)
-        err = listen_tcp(settings, loops, LISTENER_TLS);
+    if (err == ERR_OK && has_tls)
+        err = listen_tcp(settings, loops, SETTING_TLS_PORT, LISTENER_TLS);
+    if (err == ERR_OK &&
+        settings_int(settings, SETTING_CLUSTER_CLIENT_PORT) != 0) {
+        err = listen_tcp(settings, loops, SETTING_CLUSTER_CLIENT_PORT,
+                         has_tls ? LISTENER_CLUSTER_TLS : LISTENER_CLUSTER);
+    }
     if (err == ERR_OK) err = listen_unix(settings, loops);
     return err;
 }

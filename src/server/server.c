@@ -635,6 +635,8 @@ static void
 announce(struct server *server)
 {
     int64_t tls_port = settings_int(server->settings, SETTING_TLS_PORT);
+    int64_t cluster_port =
+        settings_int(server->settings, SETTING_CLUSTER_CLIENT_PORT);
     uint32_t kept = settings_kept_count(server->settings);
     int64_t limit = settings_int(server->settings, SETTING_MAXMEMORY);
 
@@ -653,6 +655,9 @@ announce(struct server *server)
              settings_int(server->settings, SETTING_PORT));
     if (tls_port != 0)
         log_line(LOG_LEVEL_NOTICE, "TLS on port %" PRId64, tls_port);
+    if (cluster_port != 0)
+        log_line(LOG_LEVEL_NOTICE, "Cluster clients on port %" PRId64,
+                 cluster_port);
 }
 
 /* Keys are served from now on; by any thread. */

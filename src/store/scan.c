@@ -92,6 +92,11 @@ store_scan(struct store *store, uint32_t db, struct store_span span,
     while (at < end && !is_enough(&scan)) {
         struct slot *slot = &store->slots[at];
 
+        if (span.skipped != NULL && (span.skipped[at / 64] >> at % 64 & 1)) {
+            from = 0;
+            at++;
+            continue;
+        }
         if (!all_held) store_lock(store, (uint32_t)at);
         from = slot->used > 0 && slot_has_db(store, (uint32_t)at, db)
                    ? scan_slot(&scan, slot, from)

@@ -174,6 +174,7 @@ typedef void store_visit(void *context, const struct object *object);
 struct store_span {
     uint64_t cursor; /* 0: from the first slot on */
     uint32_t end;    /* the first slot that is not of it; 0: up to the last */
+    const _Atomic uint64_t *skipped; /* a bitmap of slots, or NULL */
 };
 
 /* Visit about `count` keys of the database, or fewer if ten times as many

@@ -142,10 +142,12 @@ def test_refusals(folder):
           "a typo is told with file, line and suggestion", out)
     check(f"{path}:3: " in out and "between 0 and 65535" in out,
           "all problems are told at once", out)
-    for line in ("cluster-enabled yes", "user x nosuch"):
+    for line in ("min-replicas-to-write 1", "mptcp yes"):
         path = write(folder, "later.conf", line + "\n")
         out = refusal(folder, path)
         check(f"{path}:1: " in out and "not supported yet" in out, line, out)
+    out = refusal(folder, write(folder, "c.conf", "cluster-enabled yes\n"))
+    check("set cluster-client-port" in out, "cluster-enabled", out)
     out = refusal(folder, write(folder, "slave.conf", "slaveof 1.2.3.4 1\n"))
     check("is not supported" in out, "slaveof", out)
     out = refusal(folder, os.path.join(folder, "missing.conf"))

@@ -14,6 +14,7 @@ import redis
 
 from harness import SERVER, TIMEOUT, TOP, pairs, run, wait_for
 from steady_load import SteadyLoad
+from test_cluster_clients import DATA, check_shards, cluster_client, enable
 
 RELEASE = "1b8e980"
 LEVEL = 3
@@ -136,3 +137,18 @@ def test_rolling_upgrade(make_ring, released, appendonly):
     joiner.server = released
     joiner.start(wait=False)
     wait_for(lambda: "needs a newer kula-server" in joiner.log(), "a refusal")
+
+
+@pytest.mark.full
+def test_cluster_port_beside_released_nodes(make_ring, released):
+    ring = make_ring(3)
+    for node in ring:
+        node.server = released
+    ring.start()[0].client().mset(DATA)
+    for node in ring[:2]:
+        node.server = SERVER
+        enable(node).restart()
+        ring.wait_healthy()
+    assert not check_shards(ring[:2])
+    assert cluster_client(ring[0]).mget_nonatomic(DATA) == list(DATA.values())
+    assert "malformed" not in ring[2].log()

@@ -3,6 +3,7 @@ dist_doc_DATA += \
 	utils/docs/architecture.md \
 	utils/docs/autoscaling.md \
 	utils/docs/benchmarks.md \
+	utils/docs/cluster-clients.md \
 	utils/docs/consistency.md \
 	utils/docs/console.png \
 	utils/docs/deployment.md \

@@ -145,7 +145,9 @@ static const struct {
     {"replicaof", "a", "wrong number of arguments"},
     {"bind", "1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17",
      "Too many bind addresses specified."},
-    {"cluster-enabled", "yes", "not supported yet"},
+    {"cluster-enabled", "yes",
+     "cluster mode belongs to a port here: remove the line, and set "
+     "cluster-client-port"},
     {"rdma-port", "6380", "not supported yet"},
     {"ring-name", "", "'' is not a name"},
     {"ring-name", "a b",

@@ -244,10 +244,10 @@ count_live(struct model *model)
         for (n = 0; n < NAMES; n++)
             live += look(model, db, n)->is_there;
         do {
-            cursor =
-                store_scan(model->store, db, (struct store_span){cursor, 0},
-                           1 + rng_below(&model->rng, 20), false,
-                           model->wall_ms, count_visit, &seen);
+            cursor = store_scan(model->store, db,
+                                (struct store_span){.cursor = cursor},
+                                1 + rng_below(&model->rng, 20), false,
+                                model->wall_ms, count_visit, &seen);
         } while (cursor != 0);
         cr_assert(seen == live, "%u scanned, %u live", seen, live);
     }

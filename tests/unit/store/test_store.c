@@ -70,8 +70,8 @@ CASE(store, a_scan_of_a_small_database_is_short)
         cr_assert(store_put_plain(store, &key, bytes_str("v"), WALL) == 0);
     }
     do {
-        cursor = store_scan(store, 1, (struct store_span){cursor, 0}, 10, false,
-                            WALL, count_one, &seen);
+        cursor = store_scan(store, 1, (struct store_span){.cursor = cursor}, 10,
+                            false, WALL, count_one, &seen);
         calls++;
     } while (cursor != 0);
     cr_expect(eq(u32, seen, 5));
@@ -112,8 +112,8 @@ CASE(store, a_scan_sees_all_that_stayed_while_the_slot_grew_and_split)
         put(store, name, "v");
     }
     do {
-        cursor = store_scan(store, 0, (struct store_span){cursor, 0}, 10, false,
-                            WALL, mark, &seen);
+        cursor = store_scan(store, 0, (struct store_span){.cursor = cursor}, 10,
+                            false, WALL, mark, &seen);
         for (i = 0; i < 8; i++) { /* grows to several tables on the way */
             (void)snprintf(name, sizeof(name), "{e}%u", extra++);
             put(store, name, "v");

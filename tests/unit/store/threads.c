@@ -185,8 +185,8 @@ many_keys(struct job *job, uint32_t step, int64_t wall_ms)
     struct buf name = {0};
     uint64_t cursor = rng_below(&job->rng, 64) << 32;
 
-    (void)store_scan(job->store, 0, (struct store_span){cursor, 0}, 100, false,
-                     wall_ms, check_visit, job);
+    (void)store_scan(job->store, 0, (struct store_span){.cursor = cursor}, 100,
+                     false, wall_ms, check_visit, job);
     (void)store_random(job->store, 0, false, wall_ms, &name);
     buf_deinit(&name);
     if (job->is_ring) one_slot(job, wall_ms);

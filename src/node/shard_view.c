@@ -1,0 +1,243 @@
+/*
+ * Nodes learn of a change at different times. If two of them each redirected to
+ * the other, a client would use up its attempts within a millisecond. A node
+ * therefore serves a slot itself for SETTLE_MS after its master has changed.
+ */
+#include "node/shard_view.h"
+
+#include "base/memory.h"
+#include "command/shards.h"
+#include "node/inside.h"
+
+#include <stdio.h>
+
+enum { SETTLE_MS = 2000 };
+
+struct shard_view {
+    struct shards shards;
+    uint32_t ring_epoch;             /* as last seen */
+    int64_t latest_ms;               /* of redirect_ms; 0: all have passed */
+    int64_t redirect_ms[SLOT_COUNT]; /* from when clients are redirected */
+    uint16_t masters[SLOT_COUNT];    /* the next table's */
+};
+
+/* The nodes of one update. */
+struct roster {
+    const struct replica *replica;
+    uint32_t self;
+    struct shard_node *nodes; /* owned, until it is published */
+    uint32_t count;
+    bool is_usable[RING_NUMBERS];  /* listed and reachable */
+    uint16_t active[RING_NUMBERS]; /* those of them that may be primaries */
+    uint32_t active_count;
+};
+
+/* ---- nodes ---- */
+
+static void
+describe(struct shard_node *to, const struct member_view *view)
+{
+    char id[NODE_ID_HEX];
+
+    node_id_hex(&view->id, id);
+    (void)snprintf(to->id, sizeof(to->id), "%s00000000", id);
+    (void)snprintf(to->host, sizeof(to->host), "%s", view->facts->host);
+    to->bus_port = view->facts->bus_port;
+}
+
+static void
+note_usable(struct roster *roster, uint32_t number)
+{
+    roster->is_usable[number] = true;
+    if (!(replica_health(roster->replica, number) & PEER_PASSIVE))
+        roster->active[roster->active_count++] = (uint16_t)number;
+}
+
+/* A client speaks TLS to all nodes or to none. */
+static bool
+takes_clients(const struct member_view *view, bool is_tls)
+{
+    return view->health != MEMBER_REMOVED && view->extras != NULL &&
+           view->extras->cluster_port != 0 &&
+           (view->extras->tls_port != 0) == is_tls;
+}
+
+static void
+add_peer(struct roster *roster, const struct member_view *view)
+{
+    struct shard_node *node = &roster->nodes[roster->count++];
+
+    describe(node, view);
+    node->number = (uint16_t)view->number;
+    node->port = view->extras->cluster_port;
+    node->is_down = view->health == MEMBER_DOWN;
+    node->is_reachable =
+        (replica_health(roster->replica, view->number) & PEER_REACHABLE) != 0;
+    if (node->is_reachable) note_usable(roster, view->number);
+}
+
+static void
+list_members(struct ring *ring, struct roster *roster)
+{
+    bool is_tls = upkeep_setting(ring, SETTING_TLS_PORT) != 0;
+    struct member_view view;
+    uint32_t number, i;
+
+    lock_take(&ring->lock);
+    roster->replica = ring->replica;
+    roster->self = members_self_number(ring->members);
+    roster->nodes = mem_must_zero((members_count(ring->members) + 1) *
+                                  sizeof(*roster->nodes));
+    for (i = 0; members_at(ring->members, i, &view); i++) {
+        if (view.is_self) describe(&roster->nodes[0], &view);
+    }
+    for (number = 1; number < RING_NUMBERS; number++) {
+        if (number == roster->self) {
+            note_usable(roster, number);
+        } else if (members_by_number(ring->members, number, &view) &&
+                   takes_clients(&view, is_tls)) {
+            add_peer(roster, &view);
+        }
+    }
+    lock_drop(&ring->lock);
+}
+
+static struct roster *
+roster_new(struct node *node)
+{
+    struct roster *roster = mem_must_zero(sizeof(*roster));
+
+    roster->count = 1;
+    if (node->ring != NULL) {
+        list_members(node->ring, roster);
+    } else {
+        roster->nodes = mem_must_zero(sizeof(*roster->nodes));
+    }
+    roster->nodes[0].is_reachable = true;
+    roster->nodes[0].port = (uint16_t)settings_int(node->shared.settings,
+                                                   SETTING_CLUSTER_CLIENT_PORT);
+    return roster;
+}
+
+/* ---- slots ---- */
+
+/* Nodes with the same facts make the same choice. */
+static uint16_t
+choose_master(const struct roster *roster, const struct ring_list *list)
+{
+    struct ring_list usable = *list;
+    uint32_t number, i;
+
+    usable.count = 0;
+    for (i = 0; i < list->count; i++) {
+        if (roster->is_usable[list->owners[i]])
+            usable.owners[usable.count++] = list->owners[i];
+    }
+    number = replica_primary(roster->replica, &usable);
+    if (number == RING_NOBODY && roster->active_count > 0)
+        number = roster->active[list->hash % roster->active_count];
+    return number == roster->self ? SHARD_SELF : (uint16_t)number;
+}
+
+static void
+assign_slots(struct shard_view *view, const struct roster *roster,
+             int64_t now_ms)
+{
+    const struct ring_map *map =
+        roster->replica != NULL ? replica_map(roster->replica) : NULL;
+    uint32_t count = map != NULL ? ring_map_slot_count(map) : 0, slot;
+    uint64_t owned = 0;
+
+    memset(view->masters, 0, sizeof(view->masters));
+    for (slot = 0; slot < count; slot++) {
+        const struct ring_list *list = ring_map_list(map, slot);
+
+        view->masters[slot] = choose_master(roster, list);
+        if (view->masters[slot] != view->shards.table.masters[slot])
+            view->latest_ms = view->redirect_ms[slot] = now_ms + SETTLE_MS;
+        owned |= (uint64_t)ring_list_owns(list, roster->self) << slot % 64;
+        if (slot % 64 < 63) continue;
+        atomic_store(&view->shards.owned[slot / 64], owned);
+        owned = 0;
+    }
+}
+
+static void
+publish_bitmaps(struct shard_view *view, int64_t now_ms)
+{
+    uint32_t word, bit;
+
+    for (word = 0; word < SLOT_COUNT / 64; word++) {
+        uint64_t foreign = 0, settled = 0;
+
+        for (bit = 0; bit < 64; bit++) {
+            uint32_t slot = word * 64 + bit;
+
+            foreign |= (uint64_t)(view->masters[slot] != SHARD_SELF) << bit;
+            settled |= (uint64_t)(view->redirect_ms[slot] <= now_ms) << bit;
+        }
+        atomic_store(&view->shards.foreign[word], foreign);
+        atomic_store(&view->shards.redirected[word], foreign & settled);
+    }
+    if (view->latest_ms <= now_ms) view->latest_ms = 0;
+}
+
+/* Exchanges the nodes of the roster and the table. */
+static void
+publish_table(struct shard_view *view, struct roster *roster)
+{
+    struct shard_table *table = &view->shards.table;
+    struct shard_node *old = table->nodes;
+
+    lock_take(&view->shards.lock);
+    table->epoch +=
+        memcmp(table->masters, view->masters, sizeof(view->masters)) != 0;
+    memcpy(table->masters, view->masters, sizeof(view->masters));
+    table->nodes = roster->nodes;
+    table->node_count = roster->count;
+    lock_drop(&view->shards.lock);
+    roster->nodes = old;
+}
+
+void
+shard_view_tick(struct node *node, int64_t now_ms)
+{
+    struct shard_view *view = node->shard_view;
+    struct roster *roster;
+    uint32_t epoch;
+
+    if (view == NULL) return;
+    epoch = node->ring != NULL ? atomic_load(&node->ring->epoch) : 0;
+    roster = roster_new(node);
+    if (epoch != view->ring_epoch ||
+        roster->count != view->shards.table.node_count ||
+        memcmp(roster->nodes, view->shards.table.nodes,
+               roster->count * sizeof(*roster->nodes)) != 0) {
+        view->ring_epoch = epoch;
+        assign_slots(view, roster, now_ms);
+        publish_bitmaps(view, now_ms);
+        publish_table(view, roster);
+    } else if (view->latest_ms != 0) {
+        publish_bitmaps(view, now_ms);
+    }
+    mem_free(roster->nodes);
+    mem_free(roster);
+}
+
+void
+shard_view_start(struct node *node)
+{
+    if (settings_int(node->shared.settings, SETTING_CLUSTER_CLIENT_PORT) == 0)
+        return;
+    node->shard_view = mem_must_zero(sizeof(*node->shard_view));
+    node->shared.shards = &node->shard_view->shards;
+    shard_view_tick(node, 0);
+}
+
+void
+shard_view_end(struct node *node)
+{
+    if (node->shard_view == NULL) return;
+    mem_free(node->shard_view->shards.table.nodes);
+    mem_free(node->shard_view);
+}

@@ -1,0 +1,21 @@
+/*
+ * shard_view.h - keep the table of command/shards.h in step with the ring.
+ *
+ * A slot's master is its primary. If that has no cluster-client-port, it is
+ * another owner, or else any node, that has one. So every slot has a master.
+ */
+#ifndef NODE_SHARD_VIEW_H
+#define NODE_SHARD_VIEW_H
+
+#include "base/base.h"
+
+struct node;
+
+/* Does nothing unless cluster-client-port is set. Call it after ring_begin().
+ */
+void shard_view_start(struct node *node);
+void shard_view_end(struct node *node);
+/* Worker 0. */
+void shard_view_tick(struct node *node, int64_t now_ms);
+
+#endif

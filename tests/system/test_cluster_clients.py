@@ -1,0 +1,375 @@
+"""cluster-client-port, with plain connections and real cluster clients."""
+
+import contextlib
+from collections import namedtuple
+
+import pytest
+import redis
+from redis.cluster import RedisCluster
+from redis.crc import key_slot
+
+from harness import CRASH, SERVER, TIMEOUT, Node, Ring, pairs, run, wait_for
+from ports import free_port
+from test_applications import application, require
+
+SLOTS = 16384
+DATA = {f"key{index}": str(index) for index in range(1000)}
+PROGRAMS = {"redis-py": "cluster_redis_py.py", "ioredis": "cluster-ioredis.js",
+            "phpredis": "cluster-phpredis.php"}
+Address = namedtuple("Address", "host port")
+
+
+def enable(*nodes):
+    for node in nodes:
+        node.cluster_port = free_port()
+        node.options += ["--cluster-client-port", node.cluster_port]
+    return nodes[0]
+
+
+def connect(node):
+    """Return a function that sends commands and returns unparsed replies."""
+    connection = redis.Redis(
+        node.host, node.cluster_port, socket_timeout=TIMEOUT,
+        decode_responses=True, single_connection_client=True,
+        **node.client_options)
+    connection.response_callbacks.clear()
+    node.clients.append(connection)
+    return connection.execute_command
+
+
+def cluster_client(node):
+    return RedisCluster(node.host, node.cluster_port, decode_responses=True,
+                        require_full_coverage=True, **node.client_options)
+
+
+def error_of(call, *command):
+    try:
+        call(*command)
+    except redis.ResponseError as error:
+        return str(error)
+    return ""
+
+
+def masters(node):
+    """Return the port for each slot. The ranges must be in order."""
+    ports = []
+    for first, last, master, _ in connect(node)("CLUSTER", "SLOTS"):
+        assert first == len(ports) <= last
+        ports += [master[1]] * (last - first + 1)
+    assert len(ports) == SLOTS
+    return ports
+
+
+def agree(nodes):
+    """Wait until these nodes, and only they, are masters. Return the ports."""
+    def common():
+        views = [masters(node) for node in nodes]
+        return (set(views[0]) == {node.cluster_port for node in nodes}
+                and views.count(views[0]) == len(views) and views[0])
+    return wait_for(common, "one view of the masters")
+
+
+def key_at(ports, node):
+    return next(key for key in DATA
+                if ports[key_slot(key.encode())] == node.cluster_port)
+
+
+def check_shards(nodes):
+    """Each key of DATA must be listed and counted by its master.
+
+    Return the keys that SCAN also lists at another node.
+    """
+    ports, repeated = agree(nodes), set()
+    for node in nodes:
+        call, scanned, cursor = connect(node), [], None
+        own = sorted(key for key in DATA
+                     if ports[key_slot(key.encode())] == node.cluster_port)
+        wait_for(lambda: call("DBSIZE") == len(own), "the shard's keys")
+        assert sorted(call("KEYS", "*")) == own
+        assert call("RANDOMKEY") in own
+        assert sorted(call("SCAN", 0, "COUNT", 5000)[1]) == own
+        while cursor != "0":
+            cursor, keys = call("SCAN", cursor or 0, "COUNT", 50)
+            scanned += keys
+        assert set(scanned) >= set(own)
+        repeated |= set(scanned) - set(own)
+    return repeated
+
+
+def cli(node, *arguments, program="redis-cli"):
+    result = run(program, "-h", node.host, "-p", node.cluster_port, *arguments)
+    assert result.returncode == 0, result.stdout + result.stderr
+    return result.stdout
+
+
+@pytest.fixture(scope="module")
+def shared_ring(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("cluster")
+    ring = Ring(lambda *options: Node(folder / f"node{len(ring)}", options),
+                [], relay=False)
+    enable(*ring.add(4))
+    try:
+        yield ring.start()
+    finally:
+        for node in ring:
+            node.close()
+    for node in ring:
+        assert not CRASH.search(node.log()), node.log()
+
+
+@pytest.fixture
+def ring(shared_ring):
+    shared_ring[0].call("FLUSHALL")
+    return shared_ring
+
+
+@pytest.mark.sanitize
+def test_single_node(make_node):
+    node = enable(make_node()).start()
+    call = connect(node)
+    assert "redis_mode:cluster\r" in call("INFO", "server")
+    assert "cluster_enabled:1\r" in call("INFO", "cluster")
+    assert pairs(call("HELLO"))["mode"] == "cluster"
+    assert node.info()["redis_mode"] == "standalone"
+    assert node.info()["cluster_enabled"] == 0
+    for command in ("CLUSTER SLOTS", "CLUSTER FAILOVER", "READONLY", "ASKING"):
+        assert "cluster support disabled" in error_of(node.call, command)
+
+    endpoint = [node.host, node.cluster_port, call("CLUSTER", "MYID"), []]
+    assert call("CLUSTER", "SLOTS") == [[0, SLOTS - 1, endpoint, endpoint]]
+    assert call("CLUSTER", "KEYSLOT", "a{foo}b") == 12182
+    call("MSET", "{foo}1", 1, "{foo}2", 2, "bar", 3)
+    assert call("CLUSTER", "COUNTKEYSINSLOT", 12182) == 2
+    assert call("CLUSTER", "COUNTKEYSINSLOT", SLOTS - 1) == 0
+    for count in range(4):
+        keys = call("CLUSTER", "GETKEYSINSLOT", 12182, count)
+        assert len(keys) == len(set(keys)) == min(count, 2)
+        assert set(keys) <= {"{foo}1", "{foo}2"}
+    for words, error in [(("COUNTKEYSINSLOT", SLOTS), "Invalid slot"),
+                         (("COUNTKEYSINSLOT", "x"), "not an integer"),
+                         (("GETKEYSINSLOT", 0, -1), "Invalid slot or number"),
+                         (("REPLICAS", "x"), "Unknown node"),
+                         (("ADDSLOTS", 1), "kula-ctl")]:
+        assert error in error_of(call, "CLUSTER", *words)
+    call("MULTI"), call("GET", "foo"), call("CLUSTER", "COUNTKEYSINSLOT", 12182)
+    assert "not allowed" in str(call("EXEC")[1])
+    assert sorted(cluster_client(node).scan_iter()) == [
+        "bar", "{foo}1", "{foo}2"]
+
+
+def test_port_must_be_its_own():
+    for options in (["--port", 7000], ["--port", 0, "--unixsocket", "socket"],
+                    ["--admin-port", 7000], ["--bus-port", 7000]):
+        result = run(SERVER, "--check-config", "--cluster-client-port", 7000,
+                     *options)
+        assert result.returncode == 2
+        assert "cluster-client-port" in result.stdout + result.stderr
+
+
+def test_tls_and_password_apply(make_node, authority):
+    node = enable(authority.secure(make_node("--requirepass", "secret")))
+    call = connect(node.start())
+    with pytest.raises(redis.AuthenticationError):
+        call("CLUSTER", "SLOTS")
+    node.client_options["password"] = "secret"
+    assert cluster_client(node).set("key", "value")
+    with pytest.raises(redis.ConnectionError):
+        redis.Redis(node.host, node.cluster_port, password="secret").ping()
+
+
+@pytest.mark.sanitize
+def test_slots_shards_and_nodes_name_the_primaries(ring):
+    ports, call = agree(ring), connect(ring[1])
+    port_of = {}
+    for member in map(pairs, ring[0].call("KULA.NODES")):
+        port_of[member["number"]] = next(
+            node.cluster_port for node in ring if node.port == member["port"])
+    for key in list(DATA)[:20]:
+        slot = pairs(ring[0].call("KULA.RING", "KEY", key))
+        assert ports[slot["slot"]] == port_of[slot["primary"]]
+
+    from_shards, from_nodes = [0] * SLOTS, [0] * SLOTS
+    for shard in map(pairs, call("CLUSTER", "SHARDS")):
+        master, = map(pairs, shard["nodes"])
+        for first, last in zip(shard["slots"][::2], shard["slots"][1::2]):
+            from_shards[first:last + 1] = [master["port"]] * (last - first + 1)
+    nodes = redis.client.parse_cluster_nodes(call("CLUSTER", "NODES"))
+    for address, facts in nodes.items():
+        for bounds in facts["slots"]:
+            for slot in range(int(bounds[0]), int(bounds[-1]) + 1):
+                from_nodes[slot] = int(address.split(":")[1])
+    assert from_shards == from_nodes == ports
+    assert [facts["node_id"] for facts in nodes.values()
+            if "myself" in facts["flags"]] == [ring[1].id() + "0" * 8]
+    assert "cluster_state:ok\r" in call("CLUSTER", "INFO")
+    assert "cluster_size:4\r" in call("CLUSTER", "INFO")
+    check = cli(ring[0], "--cluster", "check",
+                f"{ring[0].host}:{ring[0].cluster_port}")
+    assert "All nodes agree" in check and "All 16384 slots covered" in check
+
+
+@pytest.mark.sanitize
+def test_moved(ring):
+    ports, call = agree(ring), connect(ring[0])
+    own, key = key_at(ports, ring[0]), key_at(ports, ring[1])
+    moved = (f"MOVED {key_slot(key.encode())} "
+             f"{ring[1].host}:{ring[1].cluster_port}")
+    wait_for(lambda: error_of(call, "GET", key) == moved, moved)
+    for command in (["SET", key, 1], ["BLPOP", key, 0], ["WATCH", key],
+                    ["EVAL", "return 1", 1, key],
+                    ["DEL", *(f"{{{key}}}{i}" for i in range(100))]):
+        assert error_of(call, *command) == moved
+    assert ring[0].call("INCR", key) == 1
+    assert call("ASKING") == "OK" and call("INCR", key) == 2
+    assert error_of(call, "INCR", key) == moved
+    assert call("MGET", key, own) == ["2", None]
+    call("WATCH", own)
+    assert call("GET", key) == "2"
+    call("MULTI"), call("INCR", key)
+    assert call("EXEC") == [3]
+    assert cli(ring[0], "-c", "GET", key).split() == ["3"]
+
+    # Two of the other three nodes have a copy.
+    readers = [connect(node) for node in ring if node is not ring[1]]
+    for reader in readers:
+        wait_for(lambda: error_of(reader, "GET", key) == moved, moved)
+        reader("READONLY")
+        assert error_of(reader, "INCR", key) == moved
+    assert sorted(error_of(reader, "GET", key) for reader in readers) == [
+        "", "", moved]
+    for reader in readers:
+        reader("READWRITE")
+        assert error_of(reader, "GET", key) == moved
+
+
+def test_each_node_lists_its_own_shard(ring):
+    ring[0].client().mset(DATA)
+    assert not check_shards(ring)
+    client, call = cluster_client(ring[0]), connect(ring[0])
+    assert sorted(client.scan_iter(count=100)) == sorted(DATA)
+    assert client.dbsize(target_nodes=client.PRIMARIES) == len(DATA)
+    assert client.cluster_countkeysinslot(key_slot(b"key1")) == 1
+    assert ring[0].call("DBSIZE") == len(DATA)
+    call("MULTI"), call("DBSIZE")
+    assert call("EXEC") == [len(DATA)]
+    assert call("EVAL", "return #redis.call('KEYS', '*')", 0) == len(DATA)
+
+
+def test_scripts_and_functions_are_sent_to_every_node(ring):
+    agree(ring)
+    client = cluster_client(ring[0])
+    digest = client.script_load("return redis.call('INCR', KEYS[1])")
+    assert [client.evalsha(digest, 1, key) for key in "abcd"] == [1] * 4
+    library = "#!lua name=lib\nredis.register_function('f', function() end)"
+    assert set(client.function_load(library).values()) == {"lib"}
+    assert "already exists" in error_of(client.function_load, library + " ")
+    assert "already exists" in error_of(ring[0].call, "FUNCTION LOAD", library)
+    assert len(client.function_delete("lib")) == 4
+    assert "not found" in error_of(ring[0].call, "FUNCTION DELETE", "lib")
+
+
+def test_messages_reach_all_nodes_and_subscribers_count_once(ring):
+    calls, listener = [connect(node) for node in ring], connect(ring[0])
+    listener("SUBSCRIBE", "news"), listener("SSUBSCRIBE", "news")
+    for kind in ("NUMSUB", "SHARDNUMSUB"):
+        counts = [call("PUBSUB", kind, "news")[1] for call in calls]
+        assert counts == [1, 0, 0, 0]
+    assert ring[1].call("PUBSUB", "SHARDNUMSUB", "news") == ["news", 1]
+    for call in calls:
+        assert call("SPUBLISH", "news", "hello") == 1
+        assert listener.__self__.connection.read_response() == [
+            "smessage", "news", "hello"]
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("count", [3, 6])
+def test_nodes_without_the_port_are_covered(make_ring, count):
+    ring = make_ring(count)
+    enable(*ring[:2])
+    ring.start()[0].client().mset(DATA)
+    check_shards(ring[:2])
+    assert cluster_client(ring[0]).mget_nonatomic(DATA) == list(DATA.values())
+
+
+def benchmark(node):
+    output = cli(node, "--cluster", "-n", 400, "-c", 10, "-r", 1000, "-t",
+                 "set,get,incr,mset", "--csv", program="redis-benchmark")
+    assert all(f'"{name}' in output for name in ("SET", "GET", "INCR", "MSET"))
+
+
+def test_redis_benchmark(ring):
+    agree(ring)
+    benchmark(ring[0])
+    assert 0 not in [connect(node)("DBSIZE") for node in ring]
+
+
+class Clients(contextlib.ExitStack):
+    """The programs of redis-compat/apps, which report in a hash."""
+
+    def __init__(self, ring):
+        super().__init__()
+        require("npm"), require("php-redis")
+        self.node = ring[0]
+        agree(ring)
+        seeds = [Address(node.host, node.cluster_port) for node in ring]
+        self.processes = [self.enter_context(application(program, seeds, 0))
+                          for program in PROGRAMS.values()]
+
+    def progress(self, column):
+        assert [process.poll() for process in self.processes] == [None] * 3
+        hash = wait_for(lambda: [self.node.call("HGETALL", "progress")])[0]
+        return [int(hash.get(name, "0 0").split()[column]) for name in PROGRAMS]
+
+    def keep_working(self, nodes):
+        """Wait for further rounds. Return each program's errors so far."""
+        ports, before = agree(nodes), self.progress(0)
+        key = key_at(ports, nodes[-1])
+        wait_for(lambda: error_of(connect(nodes[0]), "GET", key), "MOVED")
+        assert cli(nodes[0], "-c", "SET", key, 1).split() == ["OK"]
+        wait_for(lambda: all(now > then + 2 for now, then
+                             in zip(self.progress(0), before)), "more rounds")
+        return self.progress(1)
+
+    def stop(self):
+        self.node.call("SET", "stop", 1)
+
+
+def test_clients_survive_a_crash(make_ring):
+    ring = make_ring(3)
+    enable(*ring)
+    with Clients(ring.start()) as clients:
+        wait_for(lambda: all(clients.progress(0)), "the first round")
+        assert clients.progress(1) == [0, 0, 0]
+        ring[2].kill()
+        clients.keep_working(ring[:2])
+        clients.stop()
+
+
+@pytest.mark.full
+def test_clients_follow_joins_leaves_and_crashes(make_ring):
+    ring = make_ring(4)
+    enable(*ring)
+    with Clients(ring.start()) as clients:
+        def check(nodes):
+            errors = clients.keep_working(nodes)
+            # redis-benchmark gives up at a MOVED that names an unknown node.
+            benchmark(ring[0])
+            assert clients.keep_working(nodes) == errors
+            return errors
+
+        assert check(ring) == [0, 0, 0]
+        joiner = enable(*ring.add())
+        ring.start()
+        assert check(ring) == [0, 0, 0]
+        wait_for(lambda: "cmdstat_eval" in joiner.info(), "the clients")
+
+        leaver = ring.nodes.pop(1)
+        result = leaver.ctl("leave", leaver.id(), "--yes", f"--wait={TIMEOUT}")
+        assert result.returncode == 0, result.stdout + result.stderr
+        leaver.process.wait(TIMEOUT)
+        print("errors after a leave:", check(ring))
+        ring[2].kill()
+        print("errors after a crash:", check([ring[0], ring[1], ring[3]]))
+        ring.start()
+        print("errors after its return:", check(ring))
+        clients.stop()

@@ -102,6 +102,7 @@ static const struct route routes[] = {
      REPORT_STATUS | REPORT_TOPOLOGY | REPORT_EVENTS | REPORT_SCALE,
      REPORT_BRIEF_INFO | REPORT_JOBS | REPORT_LATENCY, ROUTE_OPEN},
     {API "slowlog", send_reports, 0, REPORT_SLOWLOG, ROUTE_PRIVATE},
+    {API "hotkeys", send_reports, 0, REPORT_HOT_KEYS, ROUTE_PRIVATE},
     {API "key", send_reports, REPORT_PLACEMENT, REPORT_COPY, ROUTE_PRIVATE},
     {NULL, send_file, 0, 0, ROUTE_OPEN},
 };

@@ -23,6 +23,7 @@
 #include "command/acl/state.h"
 #include "command/client.h"
 #include "command/error_stats.h"
+#include "command/hot_keys.h"
 #include "command/peer_query.h"
 #include "command/prefix.h"
 #include "command/rates.h"
@@ -370,8 +371,9 @@ struct cmd_shared {
     struct hub_signals hub_signals;
     struct users users;
     struct denials denials;
-    struct leases leases; /* own lock inside */
-    struct rates rates;   /* sampled by worker 0: info_sample() */
+    struct leases leases;     /* own lock inside */
+    struct rates rates;       /* sampled by worker 0: info_sample() */
+    struct hot_keys hot_keys; /* own lock inside */
 };
 
 /* A class of client-output-buffer-limit; 0: no limit. */
@@ -431,6 +433,7 @@ struct cmd_env {
     struct buf handler_events; /* notify.c */
     struct buf outbox;         /* see outbox.h */
     struct cmd_recent recent;
+    struct hot_sampler hot_sampler;
     uint64_t ticks;       /* when the command before ended, this one began */
     struct key_list keys; /* of the present command */
     struct key_list

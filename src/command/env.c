@@ -19,6 +19,7 @@ cmd_env_init(struct cmd_env *env, struct cmd_shared *shared, uint32_t worker)
 {
     env->shared = shared;
     env->worker = worker;
+    env->hot_sampler.rng.state = worker;
     env->stats = mem_must_zero(cmd_count() * sizeof(*env->stats));
     env->slots = mem_must_array(NULL, SLOT_COUNT, sizeof(*env->slots));
     cmd_env_refresh(env);
@@ -119,4 +120,5 @@ cmd_env_refresh(struct cmd_env *env)
     env->limits.out_normal = out_limit(settings, OUTPUT_NORMAL);
     env->limits.out_pubsub = out_limit(settings, OUTPUT_PUBSUB);
     refresh_recent(env);
+    hot_keys_tick(&env->hot_sampler, env->now_ms);
 }

@@ -93,6 +93,8 @@ src_libkula_a_SOURCES += \
 	src/command/gates.c \
 	src/command/gates.h \
 	src/command/handler.c \
+	src/command/hot_keys.c \
+	src/command/hot_keys.h \
 	src/command/info.c \
 	src/command/info.h \
 	src/command/info_stats.c \

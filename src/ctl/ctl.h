@@ -79,6 +79,7 @@ struct ctl {
       "List the rules for key prefixes.")                                      \
     X(DISK, "disk", "", disk_run,                                              \
       "Show commit log and disk tier usage on each node.")                     \
+    X(TOP, "top", "[COUNT]", top_run, "List the most used keys.")              \
     X(LEAVE, "leave", "NODE ..." CTL_CHANGE_OPTIONS, change_run,               \
       "Move the data off live nodes and remove them.")                         \
     X(REMOVE, "remove", "NODE ..." CTL_CHANGE_OPTIONS, change_run,             \

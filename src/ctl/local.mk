@@ -62,6 +62,7 @@ src_kula_ctl_SOURCES = \
 	src/ctl/table.h \
 	src/ctl/tally.c \
 	src/ctl/tally.h \
+	src/ctl/top.c \
 	src/ctl/tunnel.c \
 	src/ctl/tunnel.h \
 	src/ctl/value.c \

@@ -37,6 +37,7 @@ static const struct report {
     {REPORT_SLOWLOG_LENGTH, "slowlog_length", {"slowlog", "len"}, false},
     {REPORT_PLACEMENT, "placement", {"kula.ring", "key"}, true},
     {REPORT_COPY, "copy", {"kula.version"}, true},
+    {REPORT_HOT_KEYS, "hotkeys", {"kula.hotkeys", "50"}, false},
 };
 
 void

@@ -32,6 +32,7 @@ enum observe_report {
     REPORT_SLOWLOG_LENGTH = 1 << 12,
     REPORT_PLACEMENT = 1 << 13, /* of the key */
     REPORT_COPY = 1 << 14,      /* of the key */
+    REPORT_HOT_KEYS = 1 << 15,
 };
 
 enum observer {

@@ -181,6 +181,10 @@ def test_names_stay_text(make_node, page):
     assert page.texts("#placement code") == [HOSTILE]
     assert {HOSTILE, name, "a\\u202eb"} <= set(page.texts("#slowlog code"))
     assert "\\xff\\x1bxx" in page.text("#slowlog")
+    for _ in range(1000):
+        client.strlen(HOSTILE)
+    page.wait_text("#hotkeys", "Reads/s")
+    assert page.texts("#hotkeys code") == [HOSTILE]
     assert page.texts("main img, main b") == []
     assert "owned" not in page.driver.title
     assert page.driver.execute_script(
@@ -197,6 +201,7 @@ def test_sign_in(make_node, page, bind):
     if bind != "*":
         page.driver.get(f"http://{admin.address}/")
         page.wait_text("#slowlog a", "Sign in")
+        page.wait_text("#hotkeys a", "Sign in")
         assert page.text("#verdict") == "Healthy"
     page.driver.get(f"http://default:secret@{admin.address}/login")
     page.wait_text("#slowlog", "No slow commands")

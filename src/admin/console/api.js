@@ -82,6 +82,15 @@
  *
  * @typedef {{nodes: {number: number, slowlog: SlowEntry[]}[]}} SlowLogs
  *
+ * @typedef {object} HotKey A row of KULA.HOTKEYS.
+ * @property {string} key
+ * @property {number} key_bytes
+ * @property {number} db
+ * @property {number} reads_per_s
+ * @property {number} writes_per_s
+ *
+ * @typedef {{nodes: {hotkeys?: HotKey[]}[]}} HotKeys
+ *
  * @typedef {object} KeyReport
  * @property {{slot: number, owners: number[], primary: number}} placement
  * @property {{number: number, copy?: {kind: string, stamp: string}}[]} nodes

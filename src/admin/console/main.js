@@ -28,7 +28,8 @@ let placement;
 /** @type {string | undefined} The key that was last looked up. */
 let watchedKey;
 let updatedAt = 0;
-let maySeeSlowLog = true;
+/** @type {Set<string>} The cards that this user may not see. */
+const forbidden = new Set();
 
 /**
  * @param {string} tone
@@ -127,14 +128,21 @@ async function updateOverview() {
     panels.showEvents(overview);
 }
 
-async function updateSlowLog() {
+/**
+ * Update a card that shows users' data.
+ *
+ * @param {string} name Of the card and of its path.
+ * @param {(report: any) => void} show
+ */
+async function updatePrivate(name, show) {
+    if (forbidden.has(name)) return;
     try {
-        panels.showSlowLog(await get("slowlog"));
+        show(await get(name));
     } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         if (error.status !== 403) return;
-        maySeeSlowLog = false;
-        panels.showError("slowlog", error);
+        forbidden.add(name);
+        panels.showError(name, error);
     }
 }
 
@@ -167,7 +175,8 @@ async function poll() {
         await updateOverview();
         showConnection(undefined);
         await updateKey();
-        if (maySeeSlowLog) await updateSlowLog();
+        await updatePrivate("slowlog", panels.showSlowLog);
+        await updatePrivate("hotkeys", panels.showHotKeys);
     } catch (error) {
         showConnection(error);
     }

@@ -10,6 +10,8 @@ import * as format from "./format.js";
  */
 
 const SLOW_ENTRIES = 50;
+const HOT_KEYS = 10;
+const HOT_KEY_NAME_BYTES = 128; // the server truncates longer names
 const ARGUMENT_LENGTH = 64;
 
 /** @param {number} number */
@@ -140,6 +142,32 @@ export function showSlowLog({nodes}) {
 
     fill(byId("slowlog"),
         ...rows.length > 0 ? rows : [empty("No slow commands.")]);
+}
+
+/** @param {import("./api.js").HotKeys} report */
+export function showHotKeys({nodes}) {
+    /** @type {Map<string, import("./api.js").HotKey>} */
+    const sums = new Map();
+
+    for (const row of nodes.flatMap(({hotkeys = []}) => hotkeys)) {
+        const id = `${row.db} ${row.key_bytes} ${row.key}`;
+        const sum = sums.get(id) || {...row, reads_per_s: 0, writes_per_s: 0};
+
+        sum.reads_per_s += row.reads_per_s;
+        sum.writes_per_s += row.writes_per_s;
+        sums.set(id, sum);
+    }
+    const rows = [...sums.values()].sort((a, b) =>
+        b.reads_per_s + b.writes_per_s - a.reads_per_s - a.writes_per_s);
+
+    fill(byId("hotkeys"), rows.length === 0 ? empty("No key stands out.")
+        : table([
+            ["Key", "", ({key, key_bytes}) =>
+                [code(key), key_bytes > HOT_KEY_NAME_BYTES ? "\u2026" : ""]],
+            ["DB", "number", row => String(row.db)],
+            ["Reads/s", "number", row => format.count(row.reads_per_s)],
+            ["Writes/s", "number", row => format.count(row.writes_per_s)],
+        ], rows.slice(0, HOT_KEYS)));
 }
 
 /** @param {{kind: string} | undefined} copy */

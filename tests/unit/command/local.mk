@@ -13,6 +13,7 @@ tests_unit_command_test_command_SOURCES = \
 	tests/unit/command/test_expire.c \
 	tests/unit/command/test_geo.c \
 	tests/unit/command/test_hash.c \
+	tests/unit/command/test_hot_keys.c \
 	tests/unit/command/test_hyperloglog.c \
 	tests/unit/command/test_info.c \
 	tests/unit/command/test_introspect.c \

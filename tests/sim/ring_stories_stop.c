@@ -93,6 +93,32 @@ never_fails(uint32_t (*scenario)(uint64_t seed), uint64_t seeds)
 }
 
 static uint32_t
+restart_a_queues_owners(uint64_t seed)
+{
+    struct sim *sim = two_worker_ring(seed % 3 ? &SLOPPY : &STRICT, 5, seed);
+    struct steady_load *load = steady_load_of_scripts(sim, 5);
+    uint32_t owners[3], failed, i;
+
+    owners_of(sim, 5, "{q}", owners);
+    for (i = 0; i < 3; i++) {
+        await_safe(sim, owners[i]);
+        stop(sim, owners[i], 2000);
+        (void)sim_run_for(sim, (int64_t)rng_below(sim_rng(sim), 300));
+        sim_start(sim, owners[i]);
+    }
+    await_safe(sim, owners[0]);
+    failed = steady_load_end(load);
+    is_equal(sim, 5);
+    sim_free(sim);
+    return failed;
+}
+
+CASE(stop, scripts_on_a_hot_slot_do_not_notice_a_rolling_restart)
+{
+    never_fails(restart_a_queues_owners, 2);
+}
+
+static uint32_t
 restart_twenty_times(uint64_t seed)
 {
     uint32_t nodes = seed % 2 ? 3 : 5, failed, i;

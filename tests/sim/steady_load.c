@@ -18,7 +18,7 @@ struct steady_load {
     struct sim *sim;
     struct steady_client clients[SIM_NODES_MAX];
     uint32_t nodes, key_sets, answered, failed;
-    bool is_ending;
+    bool is_ending, has_scripts;
 };
 
 static void send_pipeline(void *context);
@@ -85,6 +85,23 @@ add_commands(struct steady_client *client, uint32_t key, struct buf *out)
     buf_must_printf(&client->expected, "+OK\r\n:2\r\n");
 }
 
+/* Like a job queue's: several collections, in one slot for all clients. */
+static void
+add_script(struct steady_client *client, struct buf *out)
+{
+    uint32_t id = client->key_set, count = ++client->counts[0];
+
+    buf_must_printf(out,
+                    "EVAL \"redis.call('RPUSH', KEYS[1], ARGV[1]) "
+                    "redis.call('ZADD', '{q}done', ARGV[1], KEYS[1]) "
+                    "redis.call('SET', KEYS[1] .. ':lock', ARGV[1]) "
+                    "redis.call('LTRIM', KEYS[1], -300, -1) "
+                    "return redis.call('HINCRBY', KEYS[2], KEYS[1], 1)\" "
+                    "2 {q}%u {q}counts %u\r\n",
+                    id, count);
+    buf_must_printf(&client->expected, ":%u\r\n", count);
+}
+
 static bool
 connect_client(struct steady_client *client)
 {
@@ -114,8 +131,12 @@ send_pipeline(void *context)
         send_later(client, RECONNECT_MS);
         return;
     }
-    for (i = 0; i < DEPTH; i++)
-        add_commands(client, (uint32_t)rng_below(sim_rng(sim), KEYS), &out);
+    for (i = 0; i < DEPTH; i++) {
+        if (client->load->has_scripts)
+            add_script(client, &out);
+        else
+            add_commands(client, (uint32_t)rng_below(sim_rng(sim), KEYS), &out);
+    }
     sim_send(sim, client->conn, buf_bytes(&out));
     buf_deinit(&out);
 }
@@ -132,6 +153,15 @@ steady_load_new(struct sim *sim, uint32_t nodes)
         load->clients[i] = (struct steady_client){.load = load, .node = i};
         send_later(&load->clients[i], 0);
     }
+    return load;
+}
+
+struct steady_load *
+steady_load_of_scripts(struct sim *sim, uint32_t nodes)
+{
+    struct steady_load *load = steady_load_new(sim, nodes);
+
+    load->has_scripts = true;
     return load;
 }
 

@@ -14,6 +14,8 @@ struct steady_load;
 
 /* Start one client on each of the first `nodes` nodes. */
 struct steady_load *steady_load_new(struct sim *sim, uint32_t nodes);
+/* The same, but they run scripts on several keys of the slot of {q}. */
+struct steady_load *steady_load_of_scripts(struct sim *sim, uint32_t nodes);
 /* Wait for outstanding replies and free the clients. Returns the number of
  * pipelines that had a wrong or missing reply; each was printed. */
 uint32_t steady_load_end(struct steady_load *load);

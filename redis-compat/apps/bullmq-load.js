@@ -51,6 +51,8 @@ async function produce(queue) {
     const jobs = range(Math.min(BATCH, total - first)).map((offset) => (
       { name: 'double', data: first + offset, opts: { jobId: `job-${first + offset}` } }));
     while (first - processed > MAX_BACKLOG) await sleep(2);
+    // Leave a restarted node time to rejoin while jobs still run.
+    if (hasFaults && first > total / 2) await sleep(200);
     await retry(() => queue.addBulk(jobs));
   }
 }

@@ -40,6 +40,7 @@
       "10", "11", "12", "13", "14", "15")                                      \
     X(RING_ROLE, "member", "spare")                                            \
     X(AUTOSCALE, "no", "yes", "dry-run")                                       \
+    X(DISCONNECT, "none", "blocking", "all")                                   \
     X(ORDER, "loose", "strict")
 
 enum supervised_mode {
@@ -108,6 +109,10 @@ enum spanning_choice { SPANNING_RUN, SPANNING_REFUSE };
 
 /* pipeline-order: of one client's commands on different keys */
 enum order_choice { ORDER_LOOSE, ORDER_STRICT };
+
+/* quorum-error-disconnect: the commands whose quorum error closes a connection
+ */
+enum disconnect_choice { DISCONNECT_NONE, DISCONNECT_BLOCKING, DISCONNECT_ALL };
 
 /* ring-role: a spare owns no slots until it is promoted. */
 enum ring_role_choice { RING_ROLE_MEMBER, RING_ROLE_SPARE };

@@ -228,6 +228,7 @@ X(CONDITIONAL_WRITES, "conditional-writes", ENUM, WORKS, 0, "auto", 0, 0, CONDIT
 X(SCOPE, "scope", ENUM, LATER, F_FIXED, "local", 0, 0, SCOPE, NOT_YET) \
 X(EXEC_SPANNING, "exec-spanning", ENUM, WORKS, 0, "run", 0, 0, SPANNING, NONE) \
 X(PINNED_DATABASES, "pinned-databases", CHOICES, WORKS, 0, "none", 0, 0, DATABASES, NONE) \
+X(QUORUM_ERROR_DISCONNECT, "quorum-error-disconnect", ENUM, WORKS, 0, "blocking", 0, 0, DISCONNECT, NONE) \
 X(PIPELINE_ORDER, "pipeline-order", ENUM, WORKS, 0, "loose", 0, 0, ORDER, NONE)
 
 #define DIRECTIVES_TOPOLOGY(X) \

@@ -4,9 +4,11 @@
  */
 #include "coord/client_queue.h"
 
+#include "config/choices.h"
 #include "coord/client_slots.h"
 #include "coord/op.h"
 #include "coord/op_outbox.h"
+#include "resp/quorum_error.h"
 
 enum { SMALL_REPLY = 1024 }; /* bytes; takes less memory once collected */
 
@@ -26,16 +28,8 @@ note_due(struct coord *coord, struct client *client)
 static bool
 has_failed(const struct op *op)
 {
-    static const char *const failures[] = {"-NOQUORUM ", "-UNCERTAIN ",
-                                           "-BUSY "};
-    uint32_t i;
-
-    for (i = 0; i < ARRAY_LEN(failures); i++) {
-        if (op->reply.used > strlen(failures[i]) &&
-            memcmp(op->reply.data, failures[i], strlen(failures[i])) == 0)
-            return true;
-    }
-    return false;
+    return reply_is_quorum_error(buf_bytes(&op->reply)) ||
+           reply_is_error_of(buf_bytes(&op->reply), "BUSY ");
 }
 
 void
@@ -95,6 +89,16 @@ client_queue_behind(void *self, struct client *client, struct bytes text)
     op_weigh(client->last_op);
 }
 
+/* node/blocked.c decides for the attempts of a blocking command. */
+static bool
+disconnects(const struct coord *coord, const struct op *op)
+{
+    return UNLIKELY(reply_is_quorum_error(buf_bytes(&op->reply))) &&
+           !op->is_silent && !(op->spec->flags & CMD_ATTEMPT) &&
+           settings_int(coord->env->shared->settings,
+                        SETTING_QUORUM_ERROR_DISCONNECT) == DISCONNECT_ALL;
+}
+
 bool
 client_queue_collect(void *self, struct client *client, struct buf *out,
                      size_t most)
@@ -105,6 +109,11 @@ client_queue_collect(void *self, struct client *client, struct buf *out,
            (out->used < most || client->ops->reply.used < SMALL_REPLY)) {
         struct op *op = client->ops;
 
+        if (disconnects(coord, op)) {
+            client->flags |= CLIENT_CLOSE;
+            client_queue_forget(coord, client);
+            break;
+        }
         if (!op->is_silent) buf_must_add(out, op->reply.data, op->reply.used);
         if (op->behind.used > 0)
             buf_must_add(out, op->behind.data, op->behind.used);

@@ -24,9 +24,11 @@
 #include "command/data.h"
 #include "command/gates.h"
 #include "command/saved_call.h"
+#include "config/choices.h"
 #include "node/inside.h"
 #include "node/wakeups.h"
 #include "pubsub/chain.h"
+#include "resp/quorum_error.h"
 #include "resp/reply_limit.h"
 
 enum { PROBE_MS = 1000, SOON_MS = 100 };
@@ -161,6 +163,15 @@ finish(struct blocked *blocked, struct reply *reply, size_t start)
     session->out_largest = max_u64(session->out_largest, text.size);
     session->client.last_ms = env->now_ms;
     session->wants_more = session->is_stalled;
+    /* Queue workers reconnect after a lost connection, but exit on an error. */
+    if (reply_is_quorum_error(buf_rest(&reply->out, start)) &&
+        settings_int(env->shared->settings, SETTING_QUORUM_ERROR_DISCONNECT) !=
+            DISCONNECT_NONE) {
+        reply->out.used = start;
+        session->client.flags |= CLIENT_CLOSE;
+        session->is_closing = true;
+        session->wants_more = false;
+    }
     blocked_free(blocked);
 }
 

@@ -480,6 +480,7 @@ run_queue(uint64_t seed, bool has_faults)
     bool is_pushed[JOBS];
     uint32_t missing = 0, i;
 
+    sim_set_setting(sim, SETTING_QUORUM_ERROR_DISCONNECT, "none");
     start_consumers(sim, consumers, &ledger);
     for (i = 0; i < JOBS; i++) {
         char line[32];
@@ -526,4 +527,41 @@ CASE(blocking, no_wake_up_is_lost)
 CASE(blocking, faults_neither_repeat_nor_strand_a_job)
 {
     run_queues(4300, true);
+}
+
+/* Send the lines just after the primary of `q` has stalled. Expect `reply`,
+ * and then the end of the connection or not. */
+static void
+expect_during_stall(const char *setting, const char *lines, const char *reply,
+                    bool is_closed)
+{
+    struct sim *sim = five_nodes(4400);
+    uint32_t primary = primary_of(sim, 0, NODES, "q");
+    struct waiting *client;
+
+    if (setting != NULL)
+        sim_set_setting(sim, SETTING_QUORUM_ERROR_DISCONNECT, setting);
+    sim_pause(sim, primary, sim_now_ms(sim) + RECOVERY_MS);
+    client = send_inline(sim, (primary + 1) % NODES, 0, lines);
+    (void)sim_run_for(sim, RECOVERY_MS / 2);
+    cr_assert(strncmp(got(client), reply, strlen(reply)) == 0, "%s",
+              got(client));
+    cr_assert(sim_is_closed(client->conn) == is_closed);
+    if (is_closed) cr_assert(eq(str, got(client), (char *)(uintptr_t)reply));
+    hang_up(client);
+    sim_free(sim);
+}
+
+CASE(blocking, an_uncertain_pop_closes_the_connection)
+{
+    expect_during_stall(NULL, "PING\r\nBRPOP q 1\r\nPING", "+PONG", true);
+    expect_during_stall("all", "BRPOP q 1", "", true);
+    expect_during_stall("none", "BRPOP q 1", "-UNCERTAIN", false);
+}
+
+CASE(blocking, other_commands_close_it_only_on_request)
+{
+    expect_during_stall(NULL, "RPOP q", "-UNCERTAIN", false);
+    expect_during_stall("all", "PING\r\nRPOP q\r\nPING\r\nGET x", "+PONG",
+                        true);
 }

@@ -764,6 +764,8 @@ run_seed(uint64_t seed, bool is_noisy, bool is_quiet, uint64_t *trace,
         sim_set_setting(world->sim, SETTING_REPLACE_AFTER, "5");
     if (with_types) /* compact the logs all the time */
         sim_set_setting(world->sim, SETTING_AUTO_AOF_REWRITE_MIN_SIZE, "1");
+    /* the oracles tell NOQUORUM from UNCERTAIN */
+    sim_set_setting(world->sim, SETTING_QUORUM_ERROR_DISCONNECT, "none");
     if (is_noisy) sim_be_noisy(world->sim);
     if (wait_quiet(world, UP_MOST_MS, "start")) {
         if (with_quorums) set_prefixes(world);

@@ -120,13 +120,14 @@ def primary_of_pinned(ring):
 
 
 @FULL
-@pytest.mark.parametrize(
-    "log, job_options", [("no", ""), ("yes", "--attempts 5")],
-    ids=["defaults", "log and attempts"])
-def test_bullmq_loses_no_job_when_its_primary_dies(start_ring, log,
+@pytest.mark.parametrize("options, job_options", [
+    pytest.param("", "", id="defaults"),
+    pytest.param("--appendonly yes", "--attempts 5", id="attempts"),
+    pytest.param("--quorum-error-disconnect all", "", id="disconnect")])
+def test_bullmq_loses_no_job_when_its_primary_dies(start_ring, options,
                                                    job_options):
     require("npm")
-    ring = start_ring(5, "--pinned-databases", PINNED, "--appendonly", log)
+    ring = start_ring(5, "--pinned-databases", PINNED, *options.split())
     primary = primary_of_pinned(ring)
     # The first is the producer's node. The primary serves a worker.
     nodes = sorted(ring, key=lambda node: node is primary)
@@ -139,12 +140,12 @@ def test_bullmq_loses_no_job_when_its_primary_dies(start_ring, log,
         primary.kill()
         before = wait_for(completed)
         wait_for(lambda: completed() >= before + 1000, "jobs after the crash")
-        primary.start(wait=False)
+        primary.start()
         assert wait_for(completed) < 10000
         result = json.loads(bullmq.stdout.readline())
         print(result)
     assert result["completed"] == 10000
-    assert result["failed"] == 0 or not job_options
+    assert result["failed"] == 0 or not options
     ring.wait_healthy()
     for node in ring:
         assert node.client(db=PINNED).zcard("bull:load:completed") == 10000

@@ -167,3 +167,15 @@ def test_a_popped_element_stays_popped_after_a_crash(start_node, threads):
     node.start()
     assert node.call("LRANGE", "active", 0, -1) == ["job"]
     assert node.call("EXISTS", "ready") == 0
+
+
+@pytest.mark.full
+def test_a_pop_without_a_quorum_closes_the_connection(start_ring):
+    ring = start_ring(3, "--quorum-timeout-ms", 200)
+    for node in ring[1:]:
+        node.kill()
+    with pytest.raises(redis.ConnectionError, match="closed by server"):
+        ring[0].call("BRPOP", "jobs", 1)
+    ring[0].call("CONFIG", "SET", "quorum-error-disconnect", "none")
+    with pytest.raises(redis.ResponseError, match="NOQUORUM|UNCERTAIN"):
+        ring[0].call("BRPOP", "jobs", 1)

@@ -142,6 +142,7 @@ change(struct settings *settings, enum setting id)
         "spare",
         "cn",
         "AnKE",
+        "all",
     };
     char why[SETTING_WHY_BYTES];
     uint32_t i;

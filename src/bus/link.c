@@ -177,8 +177,8 @@ link_silence_ms(const struct link *link, int64_t now_ms)
 
 /* ---- writing ---- */
 
-static void
-end_batch(struct link *link)
+void
+link_end_batch(struct link *link)
 {
     if (link->batch_parts == 0) return;
     link->batch_parts = 0;
@@ -190,7 +190,7 @@ link_refuse(struct link *link, enum link_refusal refusal, const char *reason,
             int64_t wall_ms)
 {
     if (link->state != LINK_OPEN) return;
-    end_batch(link);
+    link_end_batch(link);
     handshake_refuse(link, refusal, reason, wall_ms);
 }
 
@@ -211,10 +211,11 @@ link_begin(struct link *link, struct frame *frame, int64_t wall_ms)
         link_break(link, "send buffer limit reached: the peer is not reading");
     frame->wall_ms = (uint64_t)wall_ms;
     if (!frame_is_batched(frame->type)) {
-        end_batch(link);
+        link_end_batch(link);
         return frame_begin(&link->out, frame);
     }
-    if (link->batch_wall_ms != wall_ms) end_batch(link); /* it was not sent */
+    if (link->batch_wall_ms != wall_ms)
+        link_end_batch(link); /* it was not sent */
     if (link->batch_parts == 0) begin_batch(link, wall_ms);
     link->batch_parts++;
     return frame_part_begin(&link->out, frame);
@@ -264,7 +265,7 @@ link_end(struct link *link, size_t place, bool is_asking, int64_t now_ms)
         if (out->data[place] == FRAME_COPY) link->copies_sent++;
         if (link->batch_parts == FRAME_BATCH_PARTS ||
             out->used - link->batch >= FRAME_BATCH_BYTES) {
-            end_batch(link);
+            link_end_batch(link);
         }
     } else {
         frame_end(out, place);
@@ -383,7 +384,7 @@ link_output(struct link *link)
 {
     size_t size;
 
-    end_batch(link);
+    link_end_batch(link);
     size = is_output_held(link) ? link->plain_unsent : link_unsent(link);
     if (size == 0) return bytes_of(NULL, 0);
     return bytes_of(link->out.data + link->out_at, size);
@@ -421,7 +422,7 @@ note_sign(struct link *link)
 static void
 bad_frame(struct link *link, const char *reason, int64_t wall_ms)
 {
-    end_batch(link);
+    link_end_batch(link);
     handshake_refuse(link, LINK_REFUSED_FORMAT, reason, wall_ms);
 }
 

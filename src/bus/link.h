@@ -173,6 +173,8 @@ void link_input(struct link *link, const struct link_events *events,
  */
 size_t link_begin(struct link *link, struct frame *frame, int64_t wall_ms);
 void link_end(struct link *link, size_t place, bool is_asking, int64_t now_ms);
+/* Let the peer read the frames so far without waiting for the next one. */
+void link_end_batch(struct link *link);
 /* A PING beyond those that the link sends itself. id: has LINK_PING_OWN. */
 #define LINK_PING_OWN (UINT64_C(1) << 63)
 void link_ping(struct link *link, uint64_t id, int64_t now_ms, int64_t wall_ms);

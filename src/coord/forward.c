@@ -187,7 +187,9 @@ forward_answer(struct coord *coord, struct link *link,
         return outcome_none();
     }
     if (op == NULL || op->step != STEP_FORWARDED) return outcome_none();
-    if (status == REPLY_WAITING) op_extend_now(coord, op);
+    if (status == REPLY_WAITING)
+        op_extend_now(coord, op,
+                      (uint32_t)min_u64(frame->list_hash, REPLY_MORE_MAX_MS));
     if (status == REPLY_WAITING || !op_forget_asked(op, link))
         return outcome_none();
     if (op->is_write && status != REPLY_AGAIN && status != REPLY_LATE)

@@ -255,9 +255,9 @@ full_time_ms(const struct coord *coord, const struct op *op)
 
 /* Return false if it had that much time already. */
 static bool
-give_time(const struct coord *coord, struct op *op)
+give_time(const struct coord *coord, struct op *op, uint32_t more_ms)
 {
-    int64_t deadline_ms = coord_now(coord) + full_time_ms(coord, op);
+    int64_t deadline_ms = coord_now(coord) + full_time_ms(coord, op) + more_ms;
 
     if (op->asker.deadline_ms >= deadline_ms) return false;
     op->asker.deadline_ms = deadline_ms;
@@ -265,10 +265,10 @@ give_time(const struct coord *coord, struct op *op)
 }
 
 static void
-say_waiting(struct coord *coord, const struct op *op)
+say_waiting(struct coord *coord, const struct op *op, uint32_t more_ms)
 {
     replies_send(coord, op->asker.link, op->asker.request_id, REPLY_WAITING,
-                 BYTES_LIT(""), 0);
+                 BYTES_LIT(""), more_ms);
 }
 
 /* Add the op's slots to the set. With `must_meet`, do so only if one of them is
@@ -294,7 +294,7 @@ join_slots(uint64_t *slots, const struct op *op, bool must_meet)
 /* Later requests on the link wait for this op's slots (ordering.c), so they
  * need as much time. */
 static void
-extend_followers(struct coord *coord, const struct op *first)
+extend_followers(struct coord *coord, const struct op *first, uint32_t more_ms)
 {
     uint64_t slots[SLOT_COUNT / 64] = {0};
     struct op *op;
@@ -303,25 +303,25 @@ extend_followers(struct coord *coord, const struct op *first)
     for (op = first->newer; op != NULL; op = op->newer) {
         if (op->asker.link == first->asker.link && op->step == STEP_RETRY &&
             op->waiter == NULL && join_slots(slots, op, true) &&
-            give_time(coord, op))
-            say_waiting(coord, op);
+            give_time(coord, op, more_ms))
+            say_waiting(coord, op, more_ms);
     }
 }
 
 void
-op_extend_now(struct coord *coord, struct op *op)
+op_extend_now(struct coord *coord, struct op *op, uint32_t more_ms)
 {
     for (; op->asker.parent != NULL; op = op->asker.parent)
-        (void)give_time(coord, op);
-    if (!give_time(coord, op)) return;
+        (void)give_time(coord, op, more_ms);
+    if (!give_time(coord, op, more_ms)) return;
     if (op->asker.link != NULL) {
-        say_waiting(coord, op);
+        say_waiting(coord, op, more_ms);
         /* those behind an op with one leased slot are parked themselves */
         if (op->waiter == NULL || op->touched_count > 1)
-            extend_followers(coord, op);
+            extend_followers(coord, op, more_ms);
     } else if (op->asker.client != NULL) {
         for (op = op->next; op != NULL; op = op->next) {
-            if (op->step == STEP_RETRY && !give_time(coord, op)) break;
+            if (op->step == STEP_RETRY && !give_time(coord, op, more_ms)) break;
         }
     }
 }
@@ -331,7 +331,7 @@ op_extend(struct coord *coord, struct op *op)
 {
     if (op->asker.deadline_ms - coord_now(coord) <
         full_time_ms(coord, op) * 3 / 4)
-        op_extend_now(coord, op);
+        op_extend_now(coord, op, 0);
 }
 
 void

@@ -338,8 +338,8 @@ WARN_UNUSED struct outcome op_scatter(struct coord *coord, struct op *op,
  * up, give it more, and likewise whatever waits for it, here or at its asker.
  */
 void op_extend(struct coord *coord, struct op *op);
-/* The same at once. */
-void op_extend_now(struct coord *coord, struct op *op);
+/* The same at once, with `more_ms` on top of the timeout. */
+void op_extend_now(struct coord *coord, struct op *op, uint32_t more_ms);
 /* An EXEC has changed its connection, which its later commands must follow. */
 void op_take_over(struct op *op, const struct client *client);
 /* Extra time for moving so many bytes. */

@@ -456,8 +456,10 @@ send_to_standins(struct coord *coord, struct op *op)
 struct outcome
 replicate_write(struct coord *coord, struct op *op, enum write_basis basis)
 {
+    uint32_t more_ms = replies_more_ms(coord, coord->exec.records.used);
     struct op_write *write;
 
+    if (more_ms > 0) op_extend_now(coord, op, more_ms);
     op_set_step(coord, op, STEP_COPIES);
     op_mark(op, OP_HAS_RUN);
     op->basis = (uint8_t)basis;

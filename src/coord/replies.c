@@ -107,6 +107,8 @@ write_reply(struct coord *coord, struct link *link, uint64_t request_id,
     wire_put_u8(&link->out, (uint8_t)status);
     wire_put_raw(&link->out, text);
     link_end(link, place, false, coord_now(coord));
+    if (status == REPLY_WAITING)
+        link_end_batch(link); /* a large one may follow */
     coord->effects.wake(coord->effects.self, link);
 }
 
@@ -114,7 +116,13 @@ void
 replies_send(struct coord *coord, struct link *link, uint64_t request_id,
              enum reply_status status, struct bytes text, uint32_t spent)
 {
-    if (!park(coord, link, request_id, status, text, spent))
+    uint32_t more_ms = replies_more_ms(coord, text.size);
+
+    if (more_ms > 0)
+        write_reply(coord, link, request_id, REPLY_WAITING, BYTES_LIT(""),
+                    more_ms);
+    if (status == REPLY_WAITING ||
+        !park(coord, link, request_id, status, text, spent))
         write_reply(coord, link, request_id, status, text, spent);
 }
 

@@ -72,8 +72,9 @@ may_use(struct cmd_call *call, struct refusal *refusal)
      * periodic probe does wait, or its timing would decide the order. */
     refusal->is_ready =
         !(rivals > 0 && cmd_block_is_probe(call) && cmd_block_is_retry(call)) &&
-        supply_count(call->store, request.key, &request.condition, rivals + 1,
-                     call->wall_ms) > rivals;
+        supply_count(call->store,
+                     supply_find(call->store, request.key, call->wall_ms),
+                     &request.condition, rivals + 1) > rivals;
     if (refusal->is_ready && !cmd_block_is_probe(call)) {
         if (attempt->ticket != 0)
             waiters_remove(waiters, request.key, attempt->id);

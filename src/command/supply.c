@@ -27,23 +27,30 @@ count_entries(const struct collection *elements,
     return stream_count_after(&stream, group.last_id, limit);
 }
 
-uint64_t
-supply_count(struct store *store, const struct store_key *key,
-             const struct wait_condition *condition, uint64_t limit,
-             int64_t wall_ms)
+const struct object *
+supply_find(struct store *store, const struct store_key *key, int64_t wall_ms)
 {
-    enum value_type type = supply_type(condition->kind);
     const struct object *object =
         store_get(store, key, STORE_NO_TOUCH | STORE_HEAD, wall_ms);
+
+    if (object != NULL && object_is_collection(object) &&
+        !object_is_readable(object))
+        return store_get(store, key, STORE_NO_TOUCH, wall_ms);
+    return object;
+}
+
+uint64_t
+supply_count(struct store *store, const struct object *object,
+             const struct wait_condition *condition, uint64_t limit)
+{
+    enum value_type type = supply_type(condition->kind);
     const struct collection *collection;
     struct collection_view view;
     uint64_t count;
 
     if (object == NULL || object_type(object) != type)
         return condition->kind == WAIT_GROUP ? SUPPLY_UNKNOWN : 0;
-    if (!object_is_readable(object))
-        object = store_get(store, key, STORE_NO_TOUCH, wall_ms);
-    if (object == NULL || !object_is_readable(object)) return SUPPLY_UNKNOWN;
+    if (!object_is_readable(object)) return SUPPLY_UNKNOWN;
     collection = collection_view_open(&view, store, object);
     count = type == TYPE_STREAM ? count_entries(collection, condition, limit)
                                 : collection_count(collection);

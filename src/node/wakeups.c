@@ -43,16 +43,16 @@ wakeups_decode(struct bytes payload, struct wakeup *wakeup)
 struct waking {
     struct worker *worker;
     struct store_key key;
+    const struct object *object;
 };
 
 static bool
 holds(void *self, const struct wait_condition *condition)
 {
     const struct waking *waking = self;
-    const struct cmd_env *env = waking->worker->env;
 
-    return supply_count(env->shared->store, &waking->key, condition, 1,
-                        env->wall_ms) > 0;
+    return supply_count(waking->worker->env->shared->store, waking->object,
+                        condition, 1) > 0;
 }
 
 static bool
@@ -80,6 +80,8 @@ wakeups_send(struct worker *worker)
          i++) {
         if (atomic_load(&shared->is_loading)) continue;
         store_lock(shared->store, waking.key.slot);
+        waking.object =
+            supply_find(shared->store, &waking.key, worker->env->wall_ms);
         waiters_wake(shared->waiters, &waking.key, &waker, worker->env->now_ms);
         store_unlock(shared->store, waking.key.slot);
     }

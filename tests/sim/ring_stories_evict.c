@@ -12,7 +12,7 @@ enum {
     MIB = 1024 * 1024,
     LIMIT = 8 * MIB,
     BATCH_BYTES = 128 * 1024,
-    HOT_KEYS = 20,
+    KEPT_KEYS = 20,
 };
 
 struct cache {
@@ -114,13 +114,13 @@ keeps_accepting(enum store_policy policy)
     for (nodes = 3; nodes <= 5; nodes += 2) {
         struct cache cache = cache_of(nodes, policy);
 
-        set_keys(cache.sim, 0, HOT_KEYS, "no-expiry");
+        set_keys(cache.sim, 0, KEPT_KEYS, "no-expiry");
         accepts(&cache, 100000, 3 * LIMIT);
         accepts(&cache, 20000, 2 * LIMIT);
         accepts(&cache, 2000, LIMIT);
         accepts(&cache, 100, LIMIT / 16);
         if (policy >= POLICY_VOLATILE_LRU)
-            has_keys(cache.sim, 1, HOT_KEYS, "no-expiry");
+            has_keys(cache.sim, 1, KEPT_KEYS, "no-expiry");
         finish(&cache);
     }
 }
@@ -165,9 +165,9 @@ CASE(ring_evict, hot_keys_survive_on_every_primary)
     struct cache cache = cache_of(3, POLICY_ALLKEYS_LRU);
     uint32_t i;
 
-    set_keys(cache.sim, 0, HOT_KEYS, "hot");
+    set_keys(cache.sim, 0, KEPT_KEYS, "hot");
     for (i = 0; i < 20; i++) {
-        has_keys(cache.sim, i % 3, HOT_KEYS, "hot");
+        has_keys(cache.sim, i % 3, KEPT_KEYS, "hot");
         accepts(&cache, 4000, LIMIT / 5);
     }
     finish(&cache);
@@ -221,7 +221,7 @@ CASE(ring_evict, tombstones_of_a_volatile_policy_do_not_fill_the_memory)
     char prefix[300] = "";
 
     sim_set_setting(cache.sim, SETTING_MAXMEMORY, "8mb");
-    set_keys(cache.sim, 0, HOT_KEYS, "no-expiry");
+    set_keys(cache.sim, 0, KEPT_KEYS, "no-expiry");
     cache.prefix = memset(prefix, 'p', sizeof(prefix) - 1);
     accepts(&cache, 1000, 5 * LIMIT);
     sim_crash(cache.sim, 1, false);
@@ -229,7 +229,7 @@ CASE(ring_evict, tombstones_of_a_volatile_policy_do_not_fill_the_memory)
     accepts(&cache, 1000, 2 * LIMIT);
     sim_start(cache.sim, 1);
     set_limit(&cache, LIMIT, POLICY_VOLATILE_LRU);
-    has_keys(cache.sim, 2, HOT_KEYS, "no-expiry");
+    has_keys(cache.sim, 2, KEPT_KEYS, "no-expiry");
     finish(&cache);
 }
 

@@ -13,6 +13,7 @@ import pytest
 import redis
 
 from harness import SERVER, TIMEOUT, TOP, pairs, run, wait_for
+from sample_data import change, dump, fill
 from steady_load import SteadyLoad
 from test_cluster_clients import DATA, check_shards, cluster_client, enable
 
@@ -92,6 +93,21 @@ def test_level_2_directory_opens(make_node, tmp_path):
     assert feature(node.start())["level"] == 2
     assert node.id() in identity
     assert node.call("GET", "text") == "changed"
+
+
+def test_level_3_directory_opens(make_node, start_node, tmp_path):
+    expected = start_node().client()
+    fill(expected)
+    change(expected)
+    node = make_node("--appendonly", "yes")
+    restore(node, "level3", tmp_path)
+    assert feature(node.start())["level"] == 3
+    assert dump(node.client()) == dump(expected)
+    assert node.call("FCALL", "answer", 0) == 42
+    assert node.call("CONFIG", "GET", "pinned-databases")[1] == "1"
+    assert node.client(db=1).get("pinned") == "value"
+    reader = node.client(username="reader", password="secret")
+    assert reader.get("bytes:small") == expected.get("bytes:small")
 
 
 @pytest.mark.full

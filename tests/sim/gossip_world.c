@@ -508,3 +508,38 @@ world_ring_of(uint32_t count)
                 count);
     return world;
 }
+
+struct world *
+world_large_ring(uint32_t count)
+{
+    struct world *world = world_new(count);
+    struct facts_record record;
+    uint32_t i, j;
+
+    for (i = 0; i < count; i++) {
+        struct host *node = &world->nodes[i];
+
+        world_start(world, i);
+        node->members->ring = world->nodes[0].id;
+        rows_set_number(node->members, node->members->self, i + 1);
+        members_make_tokens(node->members);
+        node->members->self->facts.phase = MEMBER_NORMAL;
+        node->members->has_exchanged = true;
+        rows_refresh(node->members, node->members->self);
+        members_own_beat(node->members);
+    }
+    for (i = 0; i < count; i++) {
+        struct buf bytes = {0};
+
+        facts_put(&bytes, world->nodes[i].members,
+                  world->nodes[i].members->self);
+        for (j = 0; j < count; j++) {
+            if (i == j) continue;
+            ASSERT(facts_read(buf_bytes(&bytes), SLOTS, &record));
+            (void)facts_merge(world->nodes[j].members, &record, 0);
+            world->nodes[j].members->save_ms = 0;
+        }
+        buf_deinit(&bytes);
+    }
+    return world;
+}

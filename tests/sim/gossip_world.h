@@ -93,5 +93,7 @@ int64_t world_wait_for(struct world *world, bool (*holds)(const struct world *),
                        int64_t limit_ms);
 /* A ring that has settled, all NORMAL; all seeds are node 0. */
 struct world *world_ring_of(uint32_t count);
+/* The same, made from facts instead of by joining, which is quicker. */
+struct world *world_large_ring(uint32_t count);
 
 #endif

@@ -103,6 +103,13 @@ tests_sim_gossip_SOURCES = tests/sim/gossip.c tests/sim/gossip_world.c \
 tests_sim_gossip_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_gossip_LDADD = $(PLAIN_LDADD)
 
+check_PROGRAMS += tests/sim/sizing
+tests_sim_sizing_SOURCES = tests/sim/sizing.c tests/sim/gossip_world.c \
+	tests/sim/gossip_world.h tests/unit/ring/make.c tests/unit/ring/make.h \
+	tests/support/plain.h
+tests_sim_sizing_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_sizing_LDADD = $(PLAIN_LDADD)
+
 check_PROGRAMS += tests/sim/autoscale
 tests_sim_autoscale_SOURCES = tests/sim/autoscale.c
 tests_sim_autoscale_CPPFLAGS = $(TEST_CPPFLAGS)

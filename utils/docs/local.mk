@@ -17,6 +17,7 @@ dist_doc_DATA += \
 	utils/docs/redis-compatibility.md \
 	utils/docs/scripting.md \
 	utils/docs/security.md \
+	utils/docs/sizing.md \
 	utils/docs/transactions.md \
 	redis-compat/DIFFERENCES \
 	redis-compat/commands.tsv

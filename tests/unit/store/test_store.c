@@ -76,7 +76,7 @@ CASE(store, a_scan_of_a_small_database_is_short)
     } while (cursor != 0);
     cr_expect(eq(u32, seen, 5));
     cr_expect(calls <= 11, "%u", calls);
-    cursor = store_scan(store, 2, (struct store_span){0, 0}, 10, false, WALL,
+    cursor = store_scan(store, 2, (struct store_span){0}, 10, false, WALL,
                         count_one, &seen);
     cr_expect(eq(u64, cursor, 0), "an empty one");
     buf_deinit(&name);

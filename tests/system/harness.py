@@ -1,5 +1,6 @@
 """Run real kula-server processes on loopback. conftest.py has the fixtures."""
 
+import contextlib
 import json
 import os
 import re
@@ -243,3 +244,18 @@ class Ring:
         if self.relay:
             self.relay.kill()
             self.relay.communicate()
+
+
+@contextlib.contextmanager
+def lasting_ring(folder, count, *options):
+    """Yield an unstarted Ring, for a fixture that outlives one test."""
+    ring = Ring(lambda *more: Node(folder / f"node{len(ring)}", more), options,
+                relay=False)
+    ring.add(count)
+    try:
+        yield ring
+    finally:
+        for node in ring:
+            node.close()
+    for node in ring:
+        assert not CRASH.search(node.log()), node.log()

@@ -13,8 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import (CRASH, SERVER, TIMEOUT, TOP, Node, Ring, pairs, run,
-                     wait_for)
+from harness import SERVER, TIMEOUT, TOP, lasting_ring, pairs, run, wait_for
 
 APPS = TOP / "redis-compat/apps"
 NPM_FOLDER = SERVER.parents[1] / "redis-compat/node/apps"
@@ -82,17 +81,9 @@ def application(command, nodes, db):
 
 @pytest.fixture(scope="module")
 def ring(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("applications")
-    ring = Ring(lambda *options: Node(folder / f"node{len(ring)}", options),
-                ["--pinned-databases", PINNED], relay=False)
-    ring.add(5)
-    try:
+    with lasting_ring(tmp_path_factory.mktemp("applications"), 5,
+                      "--pinned-databases", PINNED) as ring:
         yield ring.start()
-    finally:
-        for node in ring:
-            node.close()
-    for node in ring:
-        assert not CRASH.search(node.log()), node.log()
 
 
 def cases(programs, db, *marks):

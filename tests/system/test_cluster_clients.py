@@ -8,7 +8,7 @@ import redis
 from redis.cluster import RedisCluster
 from redis.crc import key_slot
 
-from harness import CRASH, SERVER, TIMEOUT, Node, Ring, pairs, run, wait_for
+from harness import SERVER, TIMEOUT, lasting_ring, pairs, run, wait_for
 from ports import free_port
 from test_applications import application, require
 
@@ -104,17 +104,9 @@ def cli(node, *arguments, program="redis-cli"):
 
 @pytest.fixture(scope="module")
 def shared_ring(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("cluster")
-    ring = Ring(lambda *options: Node(folder / f"node{len(ring)}", options),
-                [], relay=False)
-    enable(*ring.add(4))
-    try:
+    with lasting_ring(tmp_path_factory.mktemp("cluster"), 4) as ring:
+        enable(*ring)
         yield ring.start()
-    finally:
-        for node in ring:
-            node.close()
-    for node in ring:
-        assert not CRASH.search(node.log()), node.log()
 
 
 @pytest.fixture

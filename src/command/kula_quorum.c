@@ -1,7 +1,7 @@
 /*
- * KULA.QUORUM: R, W and mode of a connection. KULA.PREFIX: those, copies, the
- * conflict policy and packing of keys that begin alike. What they do is
- * coord/'s and store/'s; here is what they may be.
+ * KULA.QUORUM: R, W, mode and scope of a connection. KULA.PREFIX: those,
+ * copies, the conflict policy and packing of keys that begin alike. What they
+ * do is coord/'s and store/'s; here is what they may be.
  */
 #include "command/admin.h"
 
@@ -20,6 +20,7 @@ of_ring(const struct settings *settings)
         .w = (uint8_t)settings_int(settings, SETTING_WRITE_QUORUM),
         .mode = settings_int(settings, SETTING_QUORUM_MODE) == 1 ? MODE_STRICT
                                                                  : MODE_SLOPPY,
+        .scope = (uint8_t)(SCOPE_ALL + settings_int(settings, SETTING_SCOPE)),
     };
 }
 
@@ -30,23 +31,34 @@ show_quorum(struct cmd_call *call)
     struct quorum quorum =
         quorum_over(own, of_ring(call->env->shared->settings));
     struct reply *reply = call->reply;
+    /* The reply keeps its four fields where scopes are not in use. */
+    bool has_scope = !atomic_load(&call->env->shared->lacks_collections) &&
+                     (own.scope != SCOPE_UNSET || quorum.scope != SCOPE_ALL);
 
-    reply_map(reply, 4);
+    reply_map(reply, 4 + has_scope);
     reply_bulk_str(reply, "r");
     reply_int(reply, quorum.r);
     reply_bulk_str(reply, "w");
     reply_int(reply, quorum.w);
     reply_bulk_str(reply, "mode");
     reply_bulk_str(reply, quorum_mode_name((enum quorum_mode)quorum.mode));
+    if (has_scope) {
+        reply_bulk_str(reply, "scope");
+        reply_bulk_str(reply,
+                       quorum_scope_name((enum quorum_scope)quorum.scope));
+    }
     reply_bulk_str(reply, "own");
-    reply_array(reply,
-                (own.r != 0) + (own.w != 0) + (own.mode != MODE_NOT_SAID));
+    reply_array(reply, (own.r != 0) + (own.w != 0) +
+                           (own.mode != MODE_NOT_SAID) +
+                           (own.scope != SCOPE_UNSET));
     if (own.r != 0) reply_bulk_str(reply, "r");
     if (own.w != 0) reply_bulk_str(reply, "w");
     if (own.mode != MODE_NOT_SAID) reply_bulk_str(reply, "mode");
+    if (own.scope != SCOPE_UNSET) reply_bulk_str(reply, "scope");
 }
 
-/* KULA.QUORUM [DEFAULT | RESET | [R n] [W n] [MODE sloppy | strict]] */
+/* KULA.QUORUM [DEFAULT | RESET | [R n] [W n] [MODE sloppy | strict]
+ * [SCOPE all | local | each]] */
 void
 admin_kula_quorum(struct cmd_call *call)
 {
@@ -68,7 +80,12 @@ admin_kula_quorum(struct cmd_call *call)
     } else if (said.copies != 0 || said.conflict != PREFIX_CONFLICT_NOT_SAID ||
                said.compression != PREFIX_COMPRESSION_NOT_SAID ||
                said.conditional != PREFIX_CONDITIONAL_UNSET) {
-        reply_error(call->reply, "ERR KULA.QUORUM accepts only R, W and MODE");
+        reply_error(call->reply,
+                    "ERR KULA.QUORUM accepts only R, W, MODE and SCOPE");
+    } else if (said.quorum.scope != SCOPE_UNSET &&
+               atomic_load(&call->env->shared->lacks_collections)) {
+        reply_error(call->reply, "ERR SCOPE needs feature level 3; run "
+                                 "'kula-ctl upgrade finalize'");
     } else {
         call->client->quorum = quorum_over(said.quorum, call->client->quorum);
         reply_ok(call->reply);
@@ -104,11 +121,12 @@ static void
 put_rule(struct reply *reply, const struct prefix_rule *rule)
 {
     uint8_t mode = rule->quorum.mode, conflict = rule->conflict,
-            compression = rule->compression;
+            compression = rule->compression, scope = rule->quorum.scope;
 
-    /* Rules without conditional-writes keep their six fields, so that kula-ctl
-     * sees equal rules during a rolling upgrade. */
-    reply_map(reply, rule->conditional != PREFIX_CONDITIONAL_UNSET ? 7 : 6);
+    /* Rules without a scope or conditional-writes keep their six fields, so
+     * that kula-ctl sees equal rules during a rolling upgrade. */
+    reply_map(reply, 6u + (scope != SCOPE_UNSET) +
+                         (rule->conditional != PREFIX_CONDITIONAL_UNSET));
     put_count(reply, "n", rule->copies);
     put_count(reply, "r", rule->quorum.r);
     put_count(reply, "w", rule->quorum.w);
@@ -117,6 +135,9 @@ put_rule(struct reply *reply, const struct prefix_rule *rule)
              prefix_conflict_name((enum prefix_conflict)conflict));
     put_word(reply, "compression", compression,
              prefix_compression_name((enum prefix_compression)compression));
+    if (scope != SCOPE_UNSET)
+        put_word(reply, "scope", scope,
+                 quorum_scope_name((enum quorum_scope)scope));
     if (rule->conditional == PREFIX_CONDITIONAL_UNSET) return;
     put_word(
         reply, "conditional-writes", rule->conditional,
@@ -210,7 +231,7 @@ help(struct cmd_call *call)
         "KULA.PREFIX <subcommand> [<arg> ...]. Subcommands are:",
         "SET <prefix> [N <n>] [R <n>] [W <n>] [MODE sloppy|strict]",
         "    [CONFLICT lww|siblings] [COMPRESSION yes|no]",
-        "    [CONDITIONAL-WRITES safe|available]",
+        "    [CONDITIONAL-WRITES safe|available] [SCOPE all|local|each]",
         "    Replace the rule of a prefix.",
         "GET <prefix>",
         "    Show the rule of a prefix.",

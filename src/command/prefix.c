@@ -26,6 +26,14 @@ quorum_mode_name(enum quorum_mode mode)
     return mode == MODE_STRICT ? "strict" : "sloppy";
 }
 
+const char *
+quorum_scope_name(enum quorum_scope scope)
+{
+    return scope == SCOPE_EACH    ? "each"
+           : scope == SCOPE_LOCAL ? "local"
+                                  : "all";
+}
+
 /* ---- the table ---- */
 
 static bool
@@ -33,7 +41,8 @@ rule_is(const struct prefix_rule *a, const struct prefix_rule *b)
 {
     return a->copies == b->copies && a->quorum.r == b->quorum.r &&
            a->quorum.w == b->quorum.w && a->quorum.mode == b->quorum.mode &&
-           a->conflict == b->conflict && a->compression == b->compression &&
+           a->quorum.scope == b->quorum.scope && a->conflict == b->conflict &&
+           a->compression == b->compression &&
            a->conditional == b->conditional &&
            bytes_equal(bytes_of(a->name, a->size), bytes_of(b->name, b->size));
 }
@@ -176,6 +185,20 @@ take_word(uint8_t *to, struct bytes word, const char *name,
 }
 
 static bool
+take_scope(uint8_t *to, struct bytes word, char why[PREFIX_WHY_BYTES])
+{
+    uint32_t scope;
+
+    if (*to != SCOPE_UNSET) return refuse(why, "scope must be given only once");
+    for (scope = SCOPE_ALL; scope <= SCOPE_EACH; scope++) {
+        if (bytes_is_nocase(word, quorum_scope_name((enum quorum_scope)scope)))
+            *to = (uint8_t)scope;
+    }
+    return *to != SCOPE_UNSET ||
+           refuse(why, "scope must be all, local or each");
+}
+
+static bool
 take_pair(struct prefix_rule *rule, struct bytes name, struct bytes value,
           char why[PREFIX_WHY_BYTES])
 {
@@ -192,6 +215,8 @@ take_pair(struct prefix_rule *rule, struct bytes name, struct bytes value,
         return take_count(&rule->quorum.w, value, "w", why);
     if (bytes_is_nocase(name, "mode"))
         return take_word(&rule->quorum.mode, value, "mode", modes, why);
+    if (bytes_is_nocase(name, "scope"))
+        return take_scope(&rule->quorum.scope, value, why);
     if (bytes_is_nocase(name, "conflict"))
         return take_word(&rule->conflict, value, "conflict", conflicts, why);
     if (bytes_is_nocase(name, "compression")) {
@@ -202,8 +227,9 @@ take_pair(struct prefix_rule *rule, struct bytes name, struct bytes value,
         return take_word(&rule->conditional, value, "conditional-writes",
                          conditionals, why);
     }
-    return refuse(why, "expected n, r, w, mode, conflict, compression or "
-                       "conditional-writes");
+    return refuse(why,
+                  "expected n, r, w, mode, scope, conflict, compression or "
+                  "conditional-writes");
 }
 
 bool
@@ -242,6 +268,11 @@ prefix_rule_print(const struct prefix_rule *rule, struct buf *out)
     if (quorum->mode != MODE_NOT_SAID) {
         buf_must_printf(out, "%smode %s", between,
                         quorum_mode_name((enum quorum_mode)quorum->mode));
+        between = " ";
+    }
+    if (quorum->scope != SCOPE_UNSET) {
+        buf_must_printf(out, "%sscope %s", between,
+                        quorum_scope_name((enum quorum_scope)quorum->scope));
         between = " ";
     }
     if (rule->conflict != PREFIX_CONFLICT_NOT_SAID) {

@@ -68,8 +68,8 @@ bool prefixes_add(struct prefixes *prefixes, const struct prefix_rule *rule);
 /* An empty rule of that name; false: it has no bytes, or too many. */
 bool prefix_rule_init(struct prefix_rule *rule, struct bytes name);
 /*
- * "n 2 r 2 w 2 mode strict conflict lww compression no conditional-writes
- * safe", any of them, in any order, each once.
+ * "n 2 r 2 w 2 mode strict scope local conflict lww compression no
+ * conditional-writes safe", any of them, in any order, each once.
  * False: `why` says what is wrong with which word.
  */
 bool prefix_rule_parse(struct prefix_rule *rule, const struct bytes *words,

@@ -34,7 +34,7 @@
     X(QUORUM, "sloppy", "strict")                                              \
     X(CONFLICT, "lww", "siblings")                                             \
     X(CONDITIONAL, "auto", "safe", "available")                                \
-    X(SCOPE, "local", "each")                                                  \
+    X(SCOPE, "all", "local", "each")                                           \
     X(SPANNING, "run", "refuse")                                               \
     X(DATABASES, "none", "0", "1", "2", "3", "4", "5", "6", "7", "8", "9",     \
       "10", "11", "12", "13", "14", "15")                                      \
@@ -100,9 +100,6 @@ enum conditional_choice {
     CONDITIONAL_SAFE,
     CONDITIONAL_AVAILABLE,
 };
-
-/* scope: where R and W are counted */
-enum scope_choice { SCOPE_LOCAL, SCOPE_EACH };
 
 /* exec-spanning: MULTI and its like over the slots of several nodes */
 enum spanning_choice { SPANNING_RUN, SPANNING_REFUSE };

@@ -225,7 +225,8 @@ X(QUORUM_MODE, "quorum-mode", ENUM, WORKS, 0, "sloppy", 0, 0, QUORUM, NONE) \
 X(QUORUM_TIMEOUT_MS, "quorum-timeout-ms", INT, WORKS, 0, "1000", 10, 60000, NONE, NONE) \
 X(CONFLICT_POLICY, "conflict-policy", ENUM, WORKS, 0, "lww", 0, 0, CONFLICT, NONE) \
 X(CONDITIONAL_WRITES, "conditional-writes", ENUM, WORKS, 0, "auto", 0, 0, CONDITIONAL, NONE) \
-X(SCOPE, "scope", ENUM, LATER, F_FIXED, "local", 0, 0, SCOPE, NOT_YET) \
+X(SCOPE, "scope", ENUM, WORKS, 0, "all", 0, 0, SCOPE, NONE) \
+X(HOME_DATACENTER, "home-datacenter", NAME, WORKS, 0, "none", 1, 0, NONE, NONE) \
 X(EXEC_SPANNING, "exec-spanning", ENUM, WORKS, 0, "run", 0, 0, SPANNING, NONE) \
 X(PINNED_DATABASES, "pinned-databases", CHOICES, WORKS, 0, "none", 0, 0, DATABASES, NONE) \
 X(QUORUM_ERROR_DISCONNECT, "quorum-error-disconnect", ENUM, WORKS, 0, "blocking", 0, 0, DISCONNECT, NONE) \

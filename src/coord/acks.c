@@ -17,6 +17,9 @@
 #include "coord/write_retry.h"
 #include "replica/merge.h"
 
+/* How long a write with W copies still waits for those of scope local. */
+enum { LOCAL_PATIENCE_MS = 250 };
+
 static bool
 is_read_repair(const struct sent_copy *sent)
 {
@@ -40,13 +43,19 @@ count_ack(struct coord *coord, const struct sent_copy *sent, uint32_t number)
     struct op *op = sent->op;
 
     op->out--;
-    if (is_read_repair(sent)) return quorum_read_repaired(op);
+    if (is_read_repair(sent)) return quorum_read_repaired(coord, op, number);
     if (op->step == STEP_COPIES && sent->run == op->run) {
+        enum copies copies;
+
         replicate_note_ack(op, number, sent->target);
-        if (replicate_is_enough(coord, op)) {
+        copies = replicate_count(coord, op);
+        if (copies == COPIES_ENOUGH ||
+            (copies == COPIES_REMOTE && op->out == 0)) {
             capture_note_accepted(coord, op);
             return outcome_of(op, OUTCOME_DONE);
         }
+        if (copies == COPIES_REMOTE && !op_has_timer(op))
+            op_set_timer(coord, op, LOCAL_PATIENCE_MS);
     }
     return after_answer(coord, op);
 }
@@ -241,7 +250,8 @@ after_refusal(struct coord *coord, const struct sent_copy *sent,
         return outcome_wait(op, RETRY_MS);
     if (!is_read_repair(sent)) return after_answer(coord, op);
     /* it has answered and cannot store the repair, so it counts for R */
-    if (why == NACK_FULL || why == NACK_DISK) return quorum_read_repaired(op);
+    if (why == NACK_FULL || why == NACK_DISK)
+        return quorum_read_repaired(coord, op, number);
     if (why != NACK_LACKING) /* else the key was sent again */
         quorum_read_unrepaired(coord, op, number);
     return outcome_none();

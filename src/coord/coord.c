@@ -480,3 +480,20 @@ coord_deadline_ms(const struct coord *coord)
     if (coord->lendings != NULL && coord->is_changed) at = 0;
     return hints_ms < at ? hints_ms : at;
 }
+
+void
+coord_sample_lag(const struct coord *coord, _Atomic int64_t *lag_ms)
+{
+    const struct coord_link *to;
+
+    for (to = coord->links; to != NULL; to = to->next) {
+        const struct op *op = to->first < to->link->copies_sent
+                                  ? coord_link_sent_at(to, to->first)->op
+                                  : NULL;
+
+        /* a refused copy no longer keeps its op */
+        if (op != NULL && !coord_link_sent_at(to, to->first)->is_refused)
+            coord_raise(&lag_ms[to->number],
+                        coord_wall(coord) - (int64_t)(op->began_us / 1000));
+    }
+}

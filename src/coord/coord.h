@@ -79,6 +79,10 @@ void coord_set_timeout(struct coord *coord, int64_t timeout_ms);
  * Routing does not stop while any op is live. */
 void coord_set_active(struct coord *coord, bool is_active);
 
+/* For each linked member, raise lag_ms[number] to the age of its oldest
+ * unacknowledged write. */
+void coord_sample_lag(const struct coord *coord, _Atomic int64_t *lag_ms);
+
 /* ---- graceful stop ---- */
 /* Return true if no command or copy is in flight. WAIT does not count. */
 bool coord_is_idle(const struct coord *coord);

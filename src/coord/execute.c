@@ -18,6 +18,7 @@
 #include "coord/replicate.h"
 #include "coord/replies.h"
 #include "coord/route.h"
+#include "coord/scope.h"
 #include "coord/state.h"
 #include "coord/wait_track.h"
 #include "replica/tenure_history.h"
@@ -328,6 +329,7 @@ fits_execution(struct coord *coord, const struct cmd_call *call)
     one.key_count = 1;
     strictest = quorum_strictest(quorum, quorum_of_call(coord, &one));
     return strictest.r == quorum.r && strictest.w == quorum.w &&
+           strictest.scope == quorum.scope &&
            (strictest.mode == MODE_STRICT) == (quorum.mode == MODE_STRICT) &&
            !store_is_stub(coord->store, one.keys) &&
            route_has_one_list(
@@ -589,9 +591,11 @@ most_readers(const struct coord *coord, const struct cmd_call *call)
     const struct store_key *keys = cmd_located_keys(call, &count);
 
     for (i = 0; i < count; i++) {
-        uint32_t r =
-            replica_cut(coord->exec.quorum.r, ring_map_list(map, keys[i].slot));
+        const struct ring_list *list = ring_map_list(map, keys[i].slot);
+        uint32_t r = replica_cut(coord->exec.quorum.r, list);
 
+        if (UNLIKELY(coord->exec.quorum.scope == SCOPE_EACH))
+            r = scope_each_total(coord, list, r);
         if (r > most) most = r;
     }
     return most;

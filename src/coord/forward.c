@@ -45,7 +45,7 @@ flags_of(const struct coord *coord, const struct op *op)
         ((op->spec->flags & CMD_NESTS) ||
          !atomic_load(&coord->env->shared->lacks_collections)))
         flags |= REQUEST_USER;
-    return flags;
+    return (uint8_t)(flags | op->own.scope << REQUEST_SCOPE_SHIFT);
 }
 
 static void

@@ -29,6 +29,10 @@ enum request_flag {
     REQUEST_USER = 32, /* from feature level 3: ACL rules limit its commands */
 };
 
+/* Two more bits of the flags hold the connection's enum quorum_scope. They are
+ * 0 below feature level 3. */
+enum { REQUEST_SCOPE_SHIFT = 6, REQUEST_SCOPE_MASK = 3 };
+
 struct request_head {
     uint8_t hops, proto, db, flags, r, w;
     uint64_t arg_count;

@@ -94,6 +94,8 @@ src_libkula_a_SOURCES += \
 	src/coord/route.h \
 	src/coord/scatter_gather.c \
 	src/coord/scatter_gather.h \
+	src/coord/scope.c \
+	src/coord/scope.h \
 	src/coord/slot_waits.c \
 	src/coord/slot_waits.h \
 	src/coord/standin.c \

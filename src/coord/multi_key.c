@@ -184,6 +184,18 @@ needs_transaction(const struct coord *coord, const struct cmd_call *call,
     return false;
 }
 
+/* Return true if the keys' common owners are enough for the read's quorum. */
+static bool
+can_confirm(const struct coord *coord, const struct cmd_call *call,
+            uint32_t owners)
+{
+    struct quorum quorum = quorum_of_call(coord, call);
+
+    return owners >= quorum.r &&
+           (quorum.scope != SCOPE_EACH ||
+            route_has_one_list(coord, call->keys, call->key_count));
+}
+
 static struct outcome
 run_together(struct coord *coord, struct cmd_call *call)
 {
@@ -211,7 +223,7 @@ run_together(struct coord *coord, struct cmd_call *call)
         return forward_call(coord, call, number, false);
     }
     /* a read that too few owners could confirm needs the tenures too */
-    if (is_write || owners < quorum_of_call(coord, call).r)
+    if (is_write || !can_confirm(coord, call, owners))
         return borrow_run(coord, call);
     return execute_read(coord, call);
 }

@@ -112,6 +112,8 @@ struct op_read {
     struct op_hedge hedge;
     uint32_t tried; /* owners asked, as bits by position in the owner list */
     uint32_t acks, acks_needed;
+    struct quorum quorum;
+    uint8_t confirmed; /* with scope each: the owners that count, as bits */
 };
 
 /* A node that was asked to keep a copy for the owner `target`. */

@@ -2,23 +2,13 @@
 
 #include "coord/coord_link.h"
 
-static void
-raise_to(_Atomic int64_t *time_ms, int64_t until_ms)
-{
-    int64_t known = atomic_load(time_ms);
-
-    while (known < until_ms &&
-           !atomic_compare_exchange_weak(time_ms, &known, until_ms)) {
-    }
-}
-
 void
 primary_reads_note(struct coord *coord, uint32_t slot)
 {
     int64_t until_ms = coord_now(coord) + coord->timeout_ms;
 
-    raise_to(&coord->replica->primary_reads_ms, until_ms);
-    raise_to(&coord->replica->slots[slot].primary_reads_ms, until_ms);
+    coord_raise(&coord->replica->primary_reads_ms, until_ms);
+    coord_raise(&coord->replica->slots[slot].primary_reads_ms, until_ms);
 }
 
 bool

@@ -175,6 +175,7 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
         return refuse(coord, link, frame, REPLY_LATE);
     if (head.flags & REQUEST_SLOPPY) own.mode = MODE_SLOPPY;
     if (head.flags & REQUEST_STRICT) own.mode = MODE_STRICT;
+    own.scope = head.flags >> REQUEST_SCOPE_SHIFT & REQUEST_SCOPE_MASK;
     set_proxy(coord, head.proto, head.db,
               (head.flags & REQUEST_NO_TOUCH ? CLIENT_NO_TOUCH : 0) |
                   (head.flags & REQUEST_LFU ? CLIENT_LFU : 0),

@@ -5,6 +5,7 @@
 #include "coord/quorum.h"
 
 #include "coord/coord_link.h"
+#include "coord/scope.h"
 #include "coord/state.h"
 
 enum { UNFILLABLE_MS = 1000 }; /* then the survivors are asked again first */
@@ -22,6 +23,7 @@ ring_quorum(const struct replica *replica)
         .mode = atomic_load_explicit(&replica->is_strict, memory_order_relaxed)
                     ? MODE_STRICT
                     : MODE_SLOPPY,
+        .scope = atomic_load_explicit(&replica->scope, memory_order_relaxed),
     };
 }
 
@@ -51,6 +53,19 @@ prefix_quorum(const struct prefixes *prefixes, const struct cmd_call *call,
     return all;
 }
 
+/* A lock must outlive the data centre that granted it. */
+static NOINLINE struct quorum
+widen_to_majority(const struct replica *replica, struct quorum quorum)
+{
+    const struct ring_map *map = replica_map(replica);
+    uint8_t majority =
+        (uint8_t)(map != NULL ? ring_map_copies(map) / 2 + 1 : 1);
+
+    quorum.scope = SCOPE_ALL;
+    return quorum_strictest(quorum,
+                            (struct quorum){.r = majority, .w = majority});
+}
+
 struct quorum
 quorum_of_call(const struct coord *coord, const struct cmd_call *call)
 {
@@ -68,6 +83,8 @@ quorum_of_call(const struct coord *coord, const struct cmd_call *call)
             WRITE_CONDITIONAL) {
         quorum.mode = MODE_STRICT;
         quorum.w = quorum_strictest(quorum, ring_quorum(coord->replica)).w;
+        if (UNLIKELY(quorum.scope == SCOPE_LOCAL))
+            quorum = widen_to_majority(coord->replica, quorum);
     }
     return quorum;
 }
@@ -160,11 +177,24 @@ quorum_can_reach(struct coord *coord, const struct cmd_call *call)
             if (reached < w) reached += standins_count(coord, keys[i].slot);
         }
         if (reached < w) return false;
+        if (UNLIKELY(coord->exec.quorum.scope == SCOPE_EACH) &&
+            scope_each_lacking(
+                coord, list, w,
+                scope_select(coord, list, coord_link_has_room)) != 0)
+            return false;
     }
     return true;
 }
 
 /* ---- what survives ---- */
+
+bool
+quorum_is_survivor(const struct coord *coord, uint32_t number)
+{
+    uint32_t health = replica_health(coord->replica, number);
+
+    return (health & PEER_REACHABLE) || !(health & PEER_SILENT);
+}
 
 uint32_t
 quorum_survivors(const struct coord *coord, const uint16_t *numbers,
@@ -172,11 +202,8 @@ quorum_survivors(const struct coord *coord, const uint16_t *numbers,
 {
     uint32_t survivors = 0, i;
 
-    for (i = 0; i < count; i++) {
-        uint32_t health = replica_health(coord->replica, numbers[i]);
-
-        survivors += (health & PEER_REACHABLE) || !(health & PEER_SILENT);
-    }
+    for (i = 0; i < count; i++)
+        survivors += quorum_is_survivor(coord, numbers[i]);
     return survivors;
 }
 
@@ -207,6 +234,11 @@ is_lost_in(const struct coord *coord, const struct cmd_call *call,
     uint16_t standins[STANDINS_MAX];
 
     if (owners == list->count) return false;
+    if (quorum.scope == SCOPE_EACH &&
+        scope_each_lacking(coord, list,
+                           call->spec->flags & CMD_WRITE ? w : quorum.r,
+                           scope_select(coord, list, quorum_is_survivor)) != 0)
+        return true;
     if (!(call->spec->flags & CMD_WRITE))
         return owners < replica_cut(quorum.r, list);
     if (quorum.mode == MODE_STRICT) {

@@ -9,7 +9,8 @@
 enum { STANDINS_MAX = 8 }; /* nodes considered after a slot's owners */
 
 /* Combine the settings of the connection, the keys' prefixes and the ring.
- * Several keys get the strictest. A safe conditional write is strict. */
+ * Several keys get the strictest. A safe conditional write is strict,
+ * and needs a majority of all owners in place of a local quorum. */
 struct quorum quorum_of_call(const struct coord *coord,
                              const struct cmd_call *call);
 /* Return true if the write can run without a current copy of its keys. */
@@ -26,6 +27,8 @@ bool quorum_is_standin_fit(const struct coord *coord, uint32_t number);
 uint32_t quorum_standins(const struct coord *coord, uint32_t slot,
                          uint16_t *out, uint32_t room);
 
+/* Return false if the failure detector has given up on the member. */
+bool quorum_is_survivor(const struct coord *coord, uint32_t number);
 /* Count the members that the failure detector has not given up on. */
 uint32_t quorum_survivors(const struct coord *coord, const uint16_t *numbers,
                           uint32_t count);

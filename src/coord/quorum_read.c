@@ -12,6 +12,7 @@
 #include "coord/quorum.h"
 #include "coord/replicate.h"
 #include "coord/route.h"
+#include "coord/scope.h"
 #include "coord/state.h"
 #include "repair/range.h"
 #include "replica/evict.h"
@@ -42,13 +43,18 @@ late_ms(const struct coord *coord, uint32_t number, const struct link *link)
     return hedge_late_ms(coord, &coord_link_of(link)->versions);
 }
 
-/* Choose an owner of all the keys that has not been asked: the first, unless
- * another is much quicker. */
-static struct link *
-next_owner(const struct coord *coord, struct op *op)
+static const struct ring_list *
+list_of(const struct coord *coord, const struct op *op)
 {
-    const struct ring_list *list =
-        ring_map_list(replica_map(coord->replica), op->touched[0].slot);
+    return ring_map_list(replica_map(coord->replica), op->touched[0].slot);
+}
+
+/* Choose an owner of all the keys among `among` that has not been asked: the
+ * first, unless another is much quicker. */
+static struct link *
+next_among(const struct coord *coord, struct op *op, uint32_t among)
+{
+    const struct ring_list *list = list_of(coord, op);
     struct link *best = NULL;
     uint32_t best_ms = UINT32_MAX, at = 0, i;
 
@@ -57,7 +63,7 @@ next_owner(const struct coord *coord, struct op *op)
         uint32_t ms;
 
         if (list->owners[i] == coord->replica->self ||
-            (op_read(op)->tried >> i & 1) ||
+            ((op_read(op)->tried | ~among) >> i & 1) ||
             !(replica_health(coord->replica, list->owners[i]) &
               PEER_REACHABLE) ||
             (op->touched_count > 1 &&
@@ -75,6 +81,57 @@ next_owner(const struct coord *coord, struct op *op)
     }
     if (best != NULL) op_read(op)->tried |= 1u << at;
     return best;
+}
+
+/* With scope each, return the owners of the data centres that lack answers.
+ * `expected` are counted as if they had given one. */
+static uint32_t
+lacking_owners(const struct coord *coord, const struct op *op,
+               uint32_t expected)
+{
+    const struct op_read *read = op_read(op);
+
+    if (LIKELY(read->quorum.scope != SCOPE_EACH)) return 0;
+    return scope_each_lacking(coord, list_of(coord, op), read->quorum.r,
+                              read->confirmed | expected);
+}
+
+/* The same, apart from the data centres whose answers are on their way. */
+static uint32_t
+unasked_owners(const struct coord *coord, const struct op *op)
+{
+    uint32_t asked = 0, i;
+
+    if (LIKELY(op_read(op)->quorum.scope != SCOPE_EACH)) return 0;
+    for (i = 0; i < op->asked_count; i++)
+        asked |=
+            scope_bit(list_of(coord, op), coord_link_of(op->asked[i])->number);
+    return lacking_owners(coord, op, asked);
+}
+
+static struct link *
+next_owner(const struct coord *coord, struct op *op)
+{
+    uint32_t lacking = unasked_owners(coord, op);
+    struct link *link = NULL;
+
+    if (lacking != 0) return next_among(coord, op, lacking);
+    if (op_read(op)->quorum.scope == SCOPE_LOCAL)
+        link = next_among(
+            coord, op, scope_select(coord, list_of(coord, op), scope_is_local));
+    return link != NULL ? link : next_among(coord, op, UINT32_MAX);
+}
+
+/* Count an owner's confirmation. Return true if the read has its quorum. */
+static bool
+confirm(const struct coord *coord, struct op *op, uint32_t number)
+{
+    struct op_read *read = op_read(op);
+
+    if (UNLIKELY(read->quorum.scope == SCOPE_EACH))
+        read->confirmed |= (uint8_t)scope_bit(list_of(coord, op), number);
+    return ++read->acks >= read->acks_needed &&
+           lacking_owners(coord, op, 0) == 0;
 }
 
 static void
@@ -115,11 +172,12 @@ ask(struct coord *coord, struct op *op, struct link *link)
 static struct outcome
 ask_later(struct coord *coord, struct op *op)
 {
-    const struct ring_list *list =
-        ring_map_list(replica_map(coord->replica), op->touched[0].slot);
+    const struct ring_list *list = list_of(coord, op);
 
     if (quorum_survivors(coord, list->owners, list->count) <=
-        op_read(op)->acks_needed)
+            op_read(op)->acks_needed ||
+        lacking_owners(coord, op,
+                       scope_select(coord, list, quorum_is_survivor)) != 0)
         return outcome_of(op, OUTCOME_FAILED);
     return outcome_wait(op, RETRY_MS);
 }
@@ -129,7 +187,8 @@ quorum_read_ask(struct coord *coord, struct op *op)
 {
     const struct op_read *read = op_read(op);
 
-    while (read->acks + op->asked_count < read->acks_needed) {
+    while (read->acks + op->asked_count < read->acks_needed ||
+           unasked_owners(coord, op) != 0) {
         struct link *link = next_owner(coord, op);
 
         if (link == NULL) return ask_later(coord, op);
@@ -143,8 +202,12 @@ quorum_read_begin(struct coord *coord, struct op *op, uint32_t r)
 {
     op_set_step(coord, op, STEP_VERSIONS);
     op->run++;
-    *op_read(op) =
-        (struct op_read){.hedge = hedge_none(), .acks_needed = r - 1};
+    *op_read(op) = (struct op_read){.hedge = hedge_none(),
+                                    .acks_needed = r - 1,
+                                    .quorum = coord->exec.quorum};
+    if (UNLIKELY(coord->exec.quorum.scope == SCOPE_EACH))
+        op_read(op)->confirmed =
+            (uint8_t)scope_bit(list_of(coord, op), coord->replica->self);
     return quorum_read_ask(coord, op);
 }
 
@@ -512,17 +575,17 @@ repair(struct coord *coord, struct op *op, uint32_t number)
     return true;
 }
 
-/* The copies of a busy collection rarely match. Only its primary can tell that
- * a difference comes from later writes, so the read moves there. */
+/* The copies of a busy collection rarely match, nor do those of any busy key
+ * across data centres. Only its primary can tell that a difference comes from
+ * later writes, so the read moves there. */
 static struct outcome
 read_again(const struct coord *coord, struct op *op,
            const struct answers *answers)
 {
-    const struct ring_list *list =
-        ring_map_list(replica_map(coord->replica), op->touched[0].slot);
+    const struct ring_list *list = list_of(coord, op);
 
-    if (answers->has_collection && !op->is_write &&
-        !op_has(op, OP_READ_AT_PRIMARY) &&
+    if ((answers->has_collection || op_read(op)->quorum.scope == SCOPE_EACH) &&
+        !op->is_write && !op_has(op, OP_READ_AT_PRIMARY) &&
         replica_primary(coord->replica, list) != coord->replica->self) {
         op_mark(op, OP_READ_AT_PRIMARY);
     } else if (answers->is_pending) {
@@ -552,29 +615,21 @@ quorum_read_answer(struct coord *coord, struct link *link,
         repair(coord, op, coord_link_of(link)->number)) {
         return outcome_none();
     }
-    if (!answers.has_unsettled) read->acks++; /* else another one is asked */
-    if (read->acks >= read->acks_needed) return outcome_of(op, OUTCOME_DONE);
+    if (!answers.has_unsettled && confirm(coord, op, answers.from))
+        return outcome_of(op, OUTCOME_DONE);
     return quorum_read_ask(coord, op);
 }
 
 struct outcome
-quorum_read_repaired(struct op *op)
+quorum_read_repaired(struct coord *coord, struct op *op, uint32_t number)
 {
-    struct op_read *read = op_read(op);
-
-    if (++read->acks < read->acks_needed) return outcome_none();
+    if (!confirm(coord, op, number)) return outcome_none();
     return outcome_of(op, OUTCOME_DONE);
 }
 
 void
 quorum_read_unrepaired(struct coord *coord, struct op *op, uint32_t number)
 {
-    const struct ring_list *list =
-        ring_map_list(replica_map(coord->replica), op->touched[0].slot);
-    uint32_t i;
-
-    for (i = 0; i < list->count; i++) {
-        if (list->owners[i] == number) op_read(op)->tried &= ~(1u << i);
-    }
+    op_read(op)->tried &= ~scope_bit(list_of(coord, op), number);
     op_set_timer(coord, op, RETRY_MS); /* a broken link is still listed now */
 }

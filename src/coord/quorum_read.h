@@ -28,7 +28,7 @@
 #include "coord/state.h"
 
 /* Enter STEP_VERSIONS for the keys in op->touched. op->reply is held until `r`
- * owners agree, this node included. */
+ * owners agree, this node included, in the scope of coord->exec.quorum. */
 WARN_UNUSED struct outcome quorum_read_begin(struct coord *coord, struct op *op,
                                              uint32_t r);
 /* Ask as many further owners as are still needed. */
@@ -40,7 +40,8 @@ WARN_UNUSED struct outcome quorum_read_answer(struct coord *coord,
                                               struct link *link,
                                               const struct frame *frame);
 /* An owner that was behind has accepted its repair, and counts now. */
-WARN_UNUSED struct outcome quorum_read_repaired(struct op *op);
+WARN_UNUSED struct outcome quorum_read_repaired(struct coord *coord,
+                                                struct op *op, uint32_t number);
 /* Its repair failed. That owner or another is asked again shortly. */
 void quorum_read_unrepaired(struct coord *coord, struct op *op,
                             uint32_t number);

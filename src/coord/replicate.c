@@ -10,6 +10,7 @@
 #include "coord/outcome.h"
 #include "coord/quorum.h"
 #include "coord/replies.h"
+#include "coord/scope.h"
 #include "coord/state.h"
 #include "replica/dirty.h"
 #include "replica/tenure_history.h"
@@ -186,16 +187,18 @@ standins_with(const struct op *op, const struct ring_list *list)
     return count;
 }
 
-bool
-replicate_is_enough(const struct coord *coord, const struct op *op)
+enum copies
+replicate_count(const struct coord *coord, const struct op *op)
 {
     const struct ring_map *map = replica_map(coord->replica);
+    struct quorum quorum = op_write(op)->quorum;
+    enum copies copies = COPIES_ENOUGH;
     uint32_t i, k;
 
-    if (op_write(op)->conflict == CONFLICT_BEATEN) return false;
+    if (op_write(op)->conflict == CONFLICT_BEATEN) return COPIES_TOO_FEW;
     for (i = 0; i < op->touched_count; i++) {
         const struct ring_list *list;
-        uint32_t have = op->basis == BASIS_STAND_IN ? 1 : 0;
+        uint32_t have = op->basis == BASIS_STAND_IN ? 1 : 0, owners = 0;
 
         if (!is_sent(&op->touched[i])) continue;
         list = ring_map_list(map, op->touched[i].slot);
@@ -203,6 +206,7 @@ replicate_is_enough(const struct coord *coord, const struct op *op)
             if (list->owners[k] == coord->replica->self ||
                 has_acked(op, list->owners[k])) {
                 have++;
+                owners |= 1u << k;
             }
         }
         /* Stand-ins do not check tenures. A version of a full tenure that W
@@ -211,9 +215,16 @@ replicate_is_enough(const struct coord *coord, const struct op *op)
             have >= replica_w(coord->replica, list)) {
             have += standins_with(op, list);
         }
-        if (have < replica_cut(op_write(op)->quorum.w, list)) return false;
+        if (have < replica_cut(quorum.w, list)) return COPIES_TOO_FEW;
+        if (LIKELY(quorum.scope <= SCOPE_ALL)) continue;
+        if (quorum.scope == SCOPE_LOCAL) {
+            if (!scope_has_local(coord, list, quorum.w, owners))
+                copies = COPIES_REMOTE;
+        } else if (scope_each_lacking(coord, list, quorum.w, owners) != 0) {
+            return COPIES_TOO_FEW;
+        }
     }
-    return true;
+    return copies;
 }
 
 /* Return the largest W of the op's slots. */
@@ -409,6 +420,17 @@ asker_owns_all(const struct coord *coord, const struct op *op)
     return true;
 }
 
+/* Return true if this node and the asking peer make two copies in the scope. */
+static bool
+asker_is_in_scope(const struct coord *coord, const struct op *op)
+{
+    enum quorum_scope scope = (enum quorum_scope)op_write(op)->quorum.scope;
+
+    return LIKELY(scope <= SCOPE_ALL) ||
+           (scope == SCOPE_LOCAL &&
+            scope_is_local(coord, coord_link_of(op->asker.link)->number));
+}
+
 static struct outcome
 send_to_owners(struct coord *coord, struct op *op)
 {
@@ -416,8 +438,9 @@ send_to_owners(struct coord *coord, struct op *op)
     uint32_t count = replicate_targets(coord, op, numbers, ARRAY_LEN(numbers)),
              i;
     uint32_t needed = most_needed(coord, op);
-    bool is_combined =
-        needed <= 2 && op->outbox.used == 0 && asker_owns_all(coord, op);
+    bool is_combined = needed <= 2 && op->outbox.used == 0 &&
+                       asker_owns_all(coord, op) &&
+                       asker_is_in_scope(coord, op);
 
     for (i = 0; i < count; i++) {
         if (!send_copy(coord, op, numbers[i]) && is_combined &&
@@ -425,7 +448,7 @@ send_to_owners(struct coord *coord, struct op *op)
             is_combined = false; /* the asker cannot count itself */
         }
     }
-    if (needed <= 1 && replicate_is_enough(coord, op))
+    if (needed <= 1 && replicate_count(coord, op) == COPIES_ENOUGH)
         return outcome_of(op, OUTCOME_DONE);
     if (is_combined) {
         tell_executed(coord, op);
@@ -448,7 +471,8 @@ send_to_standins(struct coord *coord, struct op *op)
         if (write->standin_count + 1 < replica_cut(write->quorum.w, list))
             (void)send_to_standin(coord, op, list->owners[i]);
     }
-    if (replicate_is_enough(coord, op)) return outcome_of(op, OUTCOME_DONE);
+    if (replicate_count(coord, op) != COPIES_TOO_FEW)
+        return outcome_of(op, OUTCOME_DONE);
     if (op->out == 0) op_set_timer(coord, op, RETRY_MS);
     return outcome_none();
 }

@@ -41,8 +41,16 @@ uint32_t replicate_targets(const struct coord *coord, const struct op *op,
 /* Count an acknowledgement. `target` is the owner that a stand-in replaced, or
  * RING_NOBODY. */
 void replicate_note_ack(struct op *op, uint32_t number, uint32_t target);
-/* Return true if each slot has W copies, counting this node and stand-ins. */
-bool replicate_is_enough(const struct coord *coord, const struct op *op);
+
+enum copies {
+    COPIES_TOO_FEW,
+    COPIES_REMOTE, /* W, but scope local still expects a local owner's */
+    COPIES_ENOUGH,
+};
+
+/* Tell whether each slot has W copies in the write's scope, counting this node
+ * and stand-ins. */
+enum copies replicate_count(const struct coord *coord, const struct op *op);
 /* Note for anti-entropy that the member may lack the op's changes. */
 void replicate_mark_dirty(struct coord *coord, const struct op *op,
                           uint32_t number);

@@ -11,6 +11,7 @@
 #include "coord/outcome.h"
 #include "coord/primary_reads.h"
 #include "coord/quorum.h"
+#include "coord/scope.h"
 #include "coord/state.h"
 
 enum { ACTING_AFTER_MS = 100 }; /* without an owner, before a stand-in acts */
@@ -93,16 +94,34 @@ reader(const struct coord *coord, const struct ring_list *list, bool is_any)
     return best;
 }
 
+/* Choose another owner of this data centre, preferably the primary. Return
+ * RING_NOBODY for a forwarded read, which could go round unsettled owners. */
+static uint32_t
+local_reader(const struct coord *coord, const struct ring_list *list)
+{
+    uint32_t primary = replica_primary(coord->replica, list),
+             best = RING_NOBODY, i;
+
+    for (i = 0; i < list->count && coord->asker.hops == 0; i++) {
+        uint32_t number = list->owners[i];
+
+        if (number == coord->replica->self || !scope_is_local(coord, number) ||
+            !coord_link_is_usable(coord, number) ||
+            (replica_health(coord->replica, number) & PEER_RETURNING)) {
+            continue;
+        }
+        if (best == RING_NOBODY || number == primary) best = number;
+    }
+    return best;
+}
+
 /* Return true if all owners would give the same answer: nothing is ahead of the
  * read, and R + W > N. */
 static bool
-may_be_any(const struct coord *coord, const struct cmd_call *call,
+may_be_any(const struct coord *coord, struct quorum quorum,
            const struct ring_list *list, enum order order)
 {
-    struct quorum quorum;
-
     if (order != ORDER_FREE || coord->asker.link != NULL) return false;
-    quorum = quorum_of_call(coord, call);
     return replica_cut(quorum.r, list) + replica_cut(quorum.w, list) >
            list->count;
 }
@@ -113,6 +132,7 @@ place_read(struct coord *coord, const struct cmd_call *call,
 {
     uint32_t self = coord->replica->self, primary, number;
     enum order order = ordering_of(coord, slot, false);
+    struct quorum quorum;
     bool is_any;
 
     if (order == ORDER_WAIT) return (struct place){.kind = PLACE_BEHIND};
@@ -130,8 +150,11 @@ place_read(struct coord *coord, const struct cmd_call *call,
         return (struct place){.kind = PLACE_HERE, .number = self};
     }
     if (!route_may_pass_on(coord)) return (struct place){.kind = PLACE_NOWHERE};
-    is_any = may_be_any(coord, call, list, order);
-    number = reader(coord, list, is_any);
+    quorum = quorum_of_call(coord, call);
+    is_any = may_be_any(coord, quorum, list, order);
+    number =
+        quorum.scope == SCOPE_LOCAL ? local_reader(coord, list) : RING_NOBODY;
+    if (number == RING_NOBODY) number = reader(coord, list, is_any);
     if (number == RING_NOBODY) return (struct place){.kind = PLACE_NOWHERE};
     return (struct place){
         .kind = PLACE_THERE, .number = number, .may_hedge = is_any};
@@ -161,7 +184,7 @@ static bool
 may_act(const struct cmd_call *call, struct quorum quorum,
         const struct ring_list *list)
 {
-    if (quorum.mode == MODE_STRICT) return false;
+    if (quorum.mode == MODE_STRICT || quorum.scope == SCOPE_EACH) return false;
     if (!(call->spec->flags & CMD_WRITE))
         return call->spec->key_shape == CMD_KEYS_ONE &&
                replica_cut(quorum.r, list) == 1;

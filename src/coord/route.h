@@ -3,7 +3,8 @@
  *
  *   a write               at the primary of its keys
  *   a read                here if this node owns the keys and is settled;
- *                         otherwise at another owner, preferably the primary
+ *                         otherwise at another owner, preferably the primary,
+ *                         or a local one under scope local
  *   keys in several places  PLACE_PARTS; also a read over several owner lists
  *   no owner reachable    at a stand-in, if the command allows it
  *   no map yet            at any peer, which routes it

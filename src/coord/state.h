@@ -205,4 +205,15 @@ stat_add(_Atomic uint64_t *counter)
     atomic_store_explicit(counter, old + 1, memory_order_relaxed);
 }
 
+/* Raise a time that the workers share to at least `least_ms`. */
+static inline void
+coord_raise(_Atomic int64_t *time_ms, int64_t least_ms)
+{
+    int64_t known = atomic_load(time_ms);
+
+    while (known < least_ms &&
+           !atomic_compare_exchange_weak(time_ms, &known, least_ms)) {
+    }
+}
+
 #endif

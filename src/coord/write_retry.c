@@ -461,13 +461,27 @@ resend_later(struct coord *coord, struct op *op)
     return outcome_none();
 }
 
+/* Return true if remote copies replace local ones that have failed or are late.
+ */
+static bool
+takes_remote_copies(struct coord *coord, const struct op *op)
+{
+    if (op_write(op)->quorum.scope != SCOPE_LOCAL ||
+        replicate_count(coord, op) == COPIES_TOO_FEW)
+        return false;
+    capture_note_accepted(coord, op);
+    return true;
+}
+
 struct outcome
 write_retry_resend(struct coord *coord, struct op *op)
 {
-    enum standing standing = standing_of(coord, op);
+    enum standing standing;
     bool is_wanted = false;
 
     op->retry_ms = INT64_MAX;
+    if (takes_remote_copies(coord, op)) return outcome_of(op, OUTCOME_DONE);
+    standing = standing_of(coord, op);
     if (!is_beaten(op)) op_write(op)->conflict = CONFLICT_NONE;
     switch (standing) {
     case STANDING_FIRM: send_again(coord, op, &is_wanted); break;
@@ -520,6 +534,7 @@ can_be_adopted(struct coord *coord, const struct op *op)
 struct outcome
 write_retry_begin(struct coord *coord, struct op *op)
 {
+    if (takes_remote_copies(coord, op)) return outcome_of(op, OUTCOME_DONE);
     if (resend_counters(coord, op)) return outcome_none();
     if (op_write(op)->conflict != CONFLICT_STALE) return give_up(coord, op);
     /* undo it now: regaining the tenure would show it to other owners */

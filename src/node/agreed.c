@@ -37,16 +37,28 @@ enum {
 };
 
 static const enum setting agreed[] = {
-    SETTING_READ_QUORUM,        SETTING_WRITE_QUORUM,
-    SETTING_QUORUM_MODE,        SETTING_CONFLICT_POLICY,
-    SETTING_EXEC_SPANNING,      SETTING_NODE_TIMEOUT_MS,
-    SETTING_CONDITIONAL_WRITES, SETTING_REPLACE_AFTER,
-    SETTING_TRANSFER_RATE,      SETTING_AUTOSCALE,
-    SETTING_SCALE_MIN_NODES,    SETTING_SCALE_MAX_NODES,
-    SETTING_SCALE_CPU_HIGH,     SETTING_SCALE_CPU_LOW,
-    SETTING_SCALE_OPS_HIGH,     SETTING_SCALE_OPS_LOW,
-    SETTING_SCALE_MEMORY_HIGH,  SETTING_SCALE_MEMORY_LOW,
-    SETTING_SCALE_WINDOW,       SETTING_SCALE_COOLDOWN,
+    SETTING_READ_QUORUM,
+    SETTING_WRITE_QUORUM,
+    SETTING_QUORUM_MODE,
+    SETTING_CONFLICT_POLICY,
+    SETTING_EXEC_SPANNING,
+    SETTING_NODE_TIMEOUT_MS,
+    SETTING_CONDITIONAL_WRITES,
+    SETTING_REPLACE_AFTER,
+    SETTING_TRANSFER_RATE,
+    SETTING_AUTOSCALE,
+    SETTING_SCALE_MIN_NODES,
+    SETTING_SCALE_MAX_NODES,
+    SETTING_SCALE_CPU_HIGH,
+    SETTING_SCALE_CPU_LOW,
+    SETTING_SCALE_OPS_HIGH,
+    SETTING_SCALE_OPS_LOW,
+    SETTING_SCALE_MEMORY_HIGH,
+    SETTING_SCALE_MEMORY_LOW,
+    SETTING_SCALE_WINDOW,
+    SETTING_SCALE_COOLDOWN,
+    SETTING_SCOPE,
+    SETTING_HOME_DATACENTER,
 };
 _Static_assert(ARRAY_LEN(agreed) <= AGREED_COUNT_MAX, "see agreed_values");
 
@@ -348,6 +360,8 @@ agreed_prefix(struct cmd_call *call, const struct prefix_rule *rule)
     /* A level 1 node would ignore the whole rule. */
     if (rule->conditional != 0)
         error = feature_refusal(ring, FEATURE_LEVEL_TOPOLOGY);
+    if (rule->quorum.scope != SCOPE_UNSET)
+        error = feature_refusal(ring, FEATURE_LEVEL_COLLECTIONS);
     if (error != NULL) return error;
     pair.name = bytes_of(name, name_of(rule, name));
     prefix_rule_print(rule, &value);

@@ -12,6 +12,7 @@
 #include "node/access.h"
 #include "node/blocked.h"
 #include "node/catalog_sync.h"
+#include "node/datacenters.h"
 #include "node/mail.h"
 #include "node/messages.h"
 #include "node/node.h"
@@ -224,7 +225,7 @@ enum {
     BUS_ADDRESS_MAX = MEMBER_ADDRESS_MAX + 8,
     RING_LETTERS_MAX = 256, /* messages that wait for worker 0 */
     AGREED_COUNT_MAX = 32,  /* settings of the whole ring */
-    AGREED_BYTES = 24,      /* of a value, and its end */
+    AGREED_BYTES = 72,      /* of a value, and its end */
     RING_LOGGED_MAX = 64,   /* refusals that are remembered as logged */
 };
 
@@ -418,6 +419,8 @@ struct ring {
     struct stop_state stop;
     struct restart_state restart;
     struct feature_state feature;
+    struct lag_state lag;
+    _Atomic uint64_t home_dc; /* hash of the home's name; 0: none in effect */
     /* ring_config.c, under the lock: the last line of each setting */
     struct applied_line {
         uint64_t version, hash;

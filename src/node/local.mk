@@ -12,6 +12,8 @@ src_libkula_a_SOURCES += \
 	src/node/config_command.c \
 	src/node/control.c \
 	src/node/control.h \
+	src/node/datacenters.c \
+	src/node/datacenters.h \
 	src/node/discovery.c \
 	src/node/disk_limit.c \
 	src/node/disk_limit.h \

@@ -719,7 +719,7 @@ put_status(struct report *report)
     struct buf policy = {0};
 
     if (report->ring == NULL) report->least = report->most = 1;
-    reply_map(report->reply, FACT_PAIRS + 18);
+    reply_map(report->reply, FACT_PAIRS + 18 + DATACENTERS_PAIRS);
     put_facts(report);
     put_bool(report, "enabled", report->ring != NULL);
     put_text(report, "standing", state);
@@ -747,6 +747,7 @@ put_status(struct report *report)
     reply_bulk_str(report->reply, "nodes");
     put_nodes(report);
     put_int(report, "partial_slots", partial_slots(report));
+    datacenters_status(report->ring, report->reply);
 }
 
 /* ---- INFO ---- */
@@ -905,6 +906,7 @@ put_info(struct report *report)
     info_members(report);
     info_gossip(report);
     info_replica(report);
+    datacenters_info(report->ring, &report->call->env->scratch);
     info_coord(report);
     timing_info(inside_worker(report->call), &report->call->env->scratch);
 }

@@ -306,6 +306,7 @@ ring_tick(struct worker *worker)
     bus_tick(worker);
     coord_set_timeout(worker->coord,
                       upkeep_setting(ring, SETTING_QUORUM_TIMEOUT_MS));
+    datacenters_tick(worker);
     if (worker->index != 0) return;
     restart_tick(worker);
     if (inside_is_reading(worker)) return;

@@ -22,9 +22,9 @@
 /* ---- health ---- */
 
 static uint8_t
-health_of(const struct member_view *view)
+health_of(const struct member_view *view, bool is_away)
 {
-    uint8_t health = 0;
+    uint8_t health = is_away ? PEER_AWAY : 0;
 
     if (view->health == MEMBER_DOWN || view->health == MEMBER_REMOVED)
         health |= PEER_DOWN;
@@ -64,7 +64,9 @@ set_health(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
     uint8_t health[RING_NUMBERS] = {0};
-    const uint8_t mask = PEER_PASSIVE | PEER_DOWN | PEER_JOINING | PEER_SILENT;
+    const uint8_t mask =
+        PEER_PASSIVE | PEER_DOWN | PEER_JOINING | PEER_SILENT | PEER_AWAY;
+    uint64_t home = atomic_load(&ring->home_dc);
     bool is_gone[RING_NUMBERS] = {false};
     int64_t began_ms[RING_NUMBERS] = {0};
     struct member_view view;
@@ -84,7 +86,13 @@ set_health(struct worker *worker)
         if (health[view.number] != 0 &&
             (view.health == MEMBER_REMOVED || !is_gone[view.number]))
             continue;
-        health[view.number] = health_of(&view) | 128;
+        if (view.facts != NULL)
+            atomic_store(&ring->replica->dc[view.number],
+                         ring_name_hash(bytes_str(view.facts->dc)));
+        health[view.number] =
+            health_of(&view, home != 0 && replica_dc(ring->replica,
+                                                     view.number) != home) |
+            128;
         is_gone[view.number] = view.health == MEMBER_REMOVED;
         began_ms[view.number] =
             health[view.number] & PEER_DOWN ? 0 : view.began_ms;

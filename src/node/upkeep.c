@@ -12,6 +12,7 @@
 
 #include "base/memory.h"
 #include "bus/wire.h"
+#include "node/feature.h"
 #include "node/jobs.h"
 #include "node/overfull.h"
 #include "node/scaler.h"
@@ -381,6 +382,27 @@ is_conditional_safe(const struct ring *ring)
                ring_replicas_total(&ring->replicas);
 }
 
+/* Older nodes know neither setting, and would choose other primaries. */
+static void
+read_datacenters(struct ring *ring)
+{
+    int64_t scope = SCOPE_ALL;
+    uint64_t home = 0;
+
+    if (feature_level(ring) >= FEATURE_LEVEL_COLLECTIONS) {
+        char *name =
+            settings_text(ring->node->shared.settings, SETTING_HOME_DATACENTER);
+
+        scope += upkeep_setting(ring, SETTING_SCOPE);
+        if (strcmp(name, "none") != 0) home = ring_name_hash(bytes_str(name));
+        mem_free(name);
+    }
+    atomic_store(&ring->replica->scope, (uint8_t)scope);
+    if (atomic_exchange(&ring->home_dc, home) == home) return;
+    atomic_store(&ring->is_changed, true); /* members' PEER_AWAY follows */
+    atomic_fetch_add(&ring->replica->wanted, 1);
+}
+
 /* And in what workers share. */
 static void
 read_settings(struct ring *ring)
@@ -401,6 +423,7 @@ read_settings(struct ring *ring)
     atomic_store(&replica->is_strict,
                  upkeep_setting(ring, SETTING_QUORUM_MODE) == QUORUM_STRICT);
     atomic_store(&replica->is_conditional_safe, is_conditional_safe(ring));
+    read_datacenters(ring);
     store_keep_siblings(replica->store, keeps_siblings);
     if (held != NULL) store_keep_siblings(held, keeps_siblings);
     store_ring_stats(ring->node->shared.store, &stats);

@@ -114,6 +114,7 @@ enum peer_health {
     PEER_JOINING = 8,
     PEER_PROBATION = 16, /* flapping, so not a primary */
     PEER_SILENT = 32,    /* no heartbeat by any route: SUSPECT or DOWN */
+    PEER_AWAY = 64,      /* there is a home data centre, and it is in another */
     PEER_PASSIVE = PEER_RETURNING | PEER_PROBATION,
 };
 
@@ -145,6 +146,7 @@ struct replica {
     _Atomic uint8_t health[RING_NUMBERS]; /* enum peer_health, including self */
     _Atomic uint32_t read_quorum, write_quorum; /* as configured */
     _Atomic bool is_strict;                     /* quorum-mode strict */
+    _Atomic uint8_t scope; /* enum quorum_scope, as in effect; for coord/ */
     _Atomic bool is_conditional_safe; /* conditional-writes, as in effect */
     _Atomic bool may_be_partitioned;  /* writes may have bypassed this node */
     _Atomic bool is_lean; /* some prefix has fewer copies than the ring */
@@ -164,6 +166,8 @@ struct replica {
     _Atomic uint64_t forgotten[RING_NUMBERS];
     /* By member: the wall time when its process started. 0: unknown or DOWN. */
     _Atomic int64_t began_ms[RING_NUMBERS];
+    /* By member: the hash of its data centre's name. */
+    _Atomic uint64_t dc[RING_NUMBERS];
     /* By member: the bytes it asks to have evicted from each shared slot. node/
      * takes them. */
     _Atomic uint64_t evict_each[RING_NUMBERS];
@@ -200,6 +204,12 @@ replica_health(const struct replica *replica, uint32_t number)
     return atomic_load_explicit(&replica->health[number], memory_order_relaxed);
 }
 
+static inline uint64_t
+replica_dc(const struct replica *replica, uint32_t number)
+{
+    return atomic_load_explicit(&replica->dc[number], memory_order_relaxed);
+}
+
 static inline bool
 replica_is_disk_full(const struct replica *replica)
 {
@@ -208,8 +218,9 @@ replica_is_disk_full(const struct replica *replica)
 }
 
 /* The owner that should be primary in this node's view. Among the reachable
- * owners, the first healthy one, else the first on probation, else the first
- * RETURNING one. RING_NOBODY if none is reachable. */
+ * owners, the first healthy one at home, else the first healthy one, else the
+ * first on probation, else the first RETURNING one. RING_NOBODY if none is
+ * reachable. */
 uint32_t replica_primary(const struct replica *replica,
                          const struct ring_list *list);
 /* Cap a quorum at the number of owners. */

@@ -83,6 +83,9 @@ net_new(struct sim *sim)
             net->delay_ms[i][k] =
                 1 +
                 (int64_t)rng_below(&sim->rng, (uint64_t)ring->net_delay_ms + 1);
+            if (ring->datacenters > 0 &&
+                i % ring->datacenters != k % ring->datacenters)
+                net->delay_ms[i][k] = ring->wan_delay_ms;
             net->bytes_per_ms[i][k] = FAST_BYTES_PER_MS;
             if (ring->slow_links > 0 &&
                 rng_below(&sim->rng, ring->slow_links) == 0) {

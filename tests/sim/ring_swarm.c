@@ -6,6 +6,7 @@
  *     tests/sim/ring_swarm --seed 17 --count 1 --log 1     nodes keep logs
  *     tests/sim/ring_swarm --seed 17 --count 1 --topology 1  members change
  *     tests/sim/ring_swarm --seed 17 --count 1 --types 1   collections
+ *     tests/sim/ring_swarm --seed 17 --count 1 --datacenters 1  two or three
  *
  * A run: the ring comes up; clients talk to it while faults come and go; all
  * is healed; the ring must become quiet; then everything is compared.
@@ -56,11 +57,13 @@ static bool with_lean;    /* a third owner keeps no values */
 static bool with_churn; /* members leave, are replaced and join again */
 static bool with_logs;  /* appendonly yes */
 static bool with_types; /* the clients use collections instead of strings */
+static bool with_datacenters; /* a WAN, scopes and a home */
 
 enum { /* of a run without --seed */
        QUORUM_SEEDS = SCALED(30, 5),
        CHURN_SEEDS = SCALED(30, 4),
        TYPES_SEEDS = SCALED(16, 4),
+       DATACENTER_SEEDS = SCALED(12, 3),
        LOG_SEEDS = SCALED(30, 6),
        LEAN_SEEDS = SCALED(15, 3), /* likewise */
 };
@@ -77,6 +80,8 @@ struct plan {
     uint32_t fault_one_in;  /* steps */
     enum log_policy policy; /* of the logs */
     bool has_flushes, has_evictions;
+    uint32_t datacenters; /* 0: one */
+    bool has_stale_reads; /* read and write quorums need not overlap */
 };
 
 struct world {
@@ -246,6 +251,17 @@ crash_all(struct world *world, struct totals *totals)
     totals->faults[ALL_DOWN]++;
 }
 
+/* Return the nodes of the data centre that `node` is in, as bits. */
+static uint32_t
+datacenter_of(const struct world *world, uint32_t node)
+{
+    uint32_t step = world->plan.datacenters, nodes = 0, i;
+
+    for (i = node % step; i < world->plan.nodes; i += step)
+        nodes |= 1u << i;
+    return nodes;
+}
+
 static void
 pause_one(struct world *world, struct totals *totals)
 {
@@ -274,6 +290,10 @@ cut(struct world *world, struct totals *totals)
     if (with_types && world->plan.nodes > 3 && b > 1) {
         which = CUT_HALVES;
         one = 1u << a | 1u << (a + b) % world->plan.nodes;
+    }
+    if (with_datacenters && b % 3 != 0) {
+        which = CUT_HALVES;
+        one = datacenter_of(world, a);
     }
     if (which == CUT_ONE_WAY && a == b) return;
     if (which == CUT_PAIR && a == b) return;
@@ -448,8 +468,9 @@ rules_of(const struct plan *plan)
     return (struct check_rules){
         .keys = KEYS,
         .is_sloppy = !plan->is_strict,
-        .reads_are_fresh = is_safe,
-        .reads_are_linear = is_safe && !plan->has_faults,
+        .reads_are_fresh = is_safe && !plan->has_stale_reads,
+        .reads_are_linear =
+            is_safe && !plan->has_stale_reads && !plan->has_faults,
         .locks_are_exclusive = is_safe || !plan->keeps_siblings,
         .keeps_final_words = is_safe || !plan->keeps_siblings,
         .keeps_last_write = is_safe || (plan->nodes <= 3 && !plan->has_jumps &&
@@ -675,6 +696,23 @@ add_churn(struct plan *plan, struct rng *dice)
     plan->heals_itself = rng_below(dice, 4) == 0;
 }
 
+/* Two data centres with two or three copies each, or three with two. */
+static void
+add_datacenters(struct plan *plan, struct sim_ring *ring, struct rng *dice)
+{
+    static const char *const scopes[] = {"local", "local", "each", "all"};
+
+    ring->datacenters = plan->datacenters = rng_below(dice, 4) == 0 ? 3 : 2;
+    ring->replicas = plan->datacenters == 3 || rng_below(dice, 3) == 0 ? 2 : 3;
+    ring->wan_delay_ms = 25 + (int64_t)rng_below(dice, 25);
+    ring->scope = scopes[rng_below(dice, ARRAY_LEN(scopes))];
+    ring->home = rng_below(dice, 4) != 0 ? "dc1" : NULL;
+    plan->has_stale_reads = strcmp(ring->scope, "each") != 0;
+    plan->nodes =
+        ring->datacenters * ring->replicas + (uint32_t)rng_below(dice, 2);
+    if (plan->joiners > 1) plan->joiners = 1;
+}
+
 /* Stricter ones than the ring's: of locks, and of one key in ten. */
 static void
 set_prefixes(struct world *world)
@@ -714,8 +752,10 @@ run_seed(uint64_t seed, bool is_noisy, bool is_quiet, uint64_t *trace,
     if (with_types && world->plan.nodes == 3 && seed % 3 == 1)
         world->plan.nodes = 5;
     if (with_churn) add_churn(&world->plan, dice);
+    if (with_datacenters) add_datacenters(&world->plan, &ring, dice);
     /* by the number, so that the others' dice fall as they did without */
-    world->plan.keeps_siblings = seed % 8 == 3 && !with_quorums && !with_churn;
+    world->plan.keeps_siblings =
+        seed % 8 == 3 && !with_quorums && !with_churn && !with_datacenters;
     world->plan.writes_alone =
         world->plan.keeps_siblings && !world->plan.is_strict;
     world->plan.policy = log.policy =
@@ -737,7 +777,7 @@ run_seed(uint64_t seed, bool is_noisy, bool is_quiet, uint64_t *trace,
     ring.net_delay_ms = (int64_t)rng_below(dice, 20);
     ring.slow_links = rng_below(dice, 4) == 0 ? 4 : 0;
     /* who wants all three waits for what is queued on a slow one */
-    if (with_quorums) ring.slow_links = 0;
+    if (with_quorums || with_datacenters) ring.slow_links = 0;
     ring.clock_offset_ms = rng_below(dice, 2) == 0 ? OFFSET_MS / 2 : 0;
     ring.drift_ppm = rng_below(dice, 2) == 0 ? 100 : 0;
     ring.started = world->present = world->plan.nodes - world->plan.joiners;
@@ -762,6 +802,8 @@ run_seed(uint64_t seed, bool is_noisy, bool is_quiet, uint64_t *trace,
                                   .lowers_replicas = world->plan.heals_itself};
     if (world->plan.heals_itself)
         sim_set_setting(world->sim, SETTING_REPLACE_AFTER, "5");
+    if (with_datacenters) /* W is not a majority */
+        sim_set_setting(world->sim, SETTING_CONDITIONAL_WRITES, "safe");
     if (with_types) /* compact the logs all the time */
         sim_set_setting(world->sim, SETTING_AUTO_AOF_REWRITE_MIN_SIZE, "1");
     /* the oracles tell NOQUORUM from UNCERTAIN */
@@ -833,16 +875,22 @@ option(int argc, char **argv, const char *name, uint64_t otherwise)
 }
 
 /* The options that change what a seed does. */
-enum { QUORUMS = 1, LOG = 2, LEAN = 4, TOPOLOGY = 8, TYPES = 16 };
+enum {
+    QUORUMS = 1,
+    LOG = 2,
+    LEAN = 4,
+    TOPOLOGY = 8,
+    TYPES = 16,
+    DATACENTERS = 32
+};
 
 static const struct {
     const char *name;
     bool *is_on;
-} switches[] = {{"--quorums", &with_quorums},
-                {"--log", &with_logs},
-                {"--lean", &with_lean},
-                {"--topology", &with_churn},
-                {"--types", &with_types}};
+} switches[] = {
+    {"--quorums", &with_quorums}, {"--log", &with_logs},
+    {"--lean", &with_lean},       {"--topology", &with_churn},
+    {"--types", &with_types},     {"--datacenters", &with_datacenters}};
 
 static uint32_t
 options_of(int argc, char **argv)
@@ -957,6 +1005,7 @@ main(int argc, char **argv)
         {NULL, seed, is_all ? CHURN_SEEDS : 0, TOPOLOGY},
         {NULL, seed, is_all ? TYPES_SEEDS : 0, TYPES},
         {NULL, PROBES_FROM, is_all ? TYPES_SEEDS / 2 : 0, TYPES | LOG},
+        {NULL, seed, is_all ? DATACENTER_SEEDS : 0, DATACENTERS},
     };
     uint64_t passed = 0, failed = 0;
     struct totals totals = {0};

@@ -45,6 +45,11 @@ struct sim_ring {
     int64_t drift_ppm;       /* at most, either way */
     int64_t repair_ms;       /* between rounds of anti-entropy; 0: as built */
     uint32_t lean_least;     /* see node.h */
+    /* Node i is in data centre i % datacenters: dc1, dc2 and so on. Each has
+     * `replicas` copies. 0: all are in dc1. */
+    uint32_t datacenters;
+    int64_t wan_delay_ms;     /* between data centres, one way; jitter on top */
+    const char *scope, *home; /* NULL: the default */
 };
 
 /* Every node keeps a log. */

@@ -205,6 +205,29 @@ ring_settings(struct sim_node *node, const struct sim_ring *ring)
               ring->is_strict ? "strict" : "sloppy");
     set_named(node->settings, "conflict-policy",
               ring->keeps_siblings ? "siblings" : "lww");
+    if (ring->scope != NULL) set_named(node->settings, "scope", ring->scope);
+    if (ring->home != NULL)
+        set_named(node->settings, "home-datacenter", ring->home);
+}
+
+static void
+set_datacenters(const struct sim_node *node, struct member_config *member)
+{
+    const struct sim_ring *ring = node->sim->config.ring;
+    char name[16];
+    uint32_t i;
+
+    for (i = 0; i < ring->datacenters; i++) {
+        (void)snprintf(name, sizeof(name), "dc%u", i + 1);
+        member->replicas.dcs[i].dc = ring_name_hash(bytes_str(name));
+        member->replicas.dcs[i].count = ring->replicas;
+        if (node->index % ring->datacenters == i)
+            (void)snprintf(member->facts.dc, sizeof(member->facts.dc), "%s",
+                           name);
+    }
+    member->replicas.dc_count = ring->datacenters;
+    member->replicas.count =
+        ring->replicas * (uint32_t)max_u64(ring->datacenters, 1);
 }
 
 /* ---- life ---- */
@@ -265,7 +288,7 @@ ring_config(struct sim_node *node, struct node_ring *out)
     member->facts.workers = sim->config.workers;
     member->vnodes = ring->vnodes > 0 ? ring->vnodes : 8;
     member->slot_count = sim->config.slots;
-    member->replicas.count = ring->replicas;
+    set_datacenters(node, member);
     for (i = 0; i < seeds; i++) {
         (void)snprintf(member->seeds[i].host, sizeof(member->seeds[i].host),
                        "node%u", i);

@@ -25,6 +25,22 @@ CASE(quorum, it_answers_what_counts_and_what_it_says_itself)
     talk_free(talk);
 }
 
+CASE(quorum, a_scope_is_shown_once_it_is_set)
+{
+    struct talk *talk = talk_new(NULL);
+
+    ANSWERS(talk, "KULA.QUORUM SCOPE near",
+            "-ERR scope must be all, local or each\r\n");
+    ANSWERS(talk, "KULA.QUORUM SCOPE all SCOPE each",
+            "-ERR scope must be given only once\r\n");
+    ANSWERS(talk, "KULA.QUORUM SCOPE Each", "+OK\r\n");
+    ANSWERS(talk, "KULA.QUORUM",
+            "*10\r\n$1\r\nr\r\n:2\r\n$1\r\nw\r\n:2\r\n$4\r\nmode\r\n$6\r\n"
+            "sloppy\r\n$5\r\nscope\r\n$4\r\neach\r\n$3\r\nown\r\n*1\r\n$5\r\n"
+            "scope\r\n");
+    talk_free(talk);
+}
+
 CASE(quorum, what_is_wrong_is_named_and_changes_nothing)
 {
     struct talk *talk = talk_new(NULL);
@@ -37,10 +53,10 @@ CASE(quorum, what_is_wrong_is_named_and_changes_nothing)
             "-ERR mode must be sloppy or strict\r\n");
     ANSWERS(talk, "KULA.QUORUM R", "-ERR each name needs a value\r\n");
     ANSWERS(talk, "KULA.QUORUM X 1",
-            "-ERR expected n, r, w, mode, conflict, compression or "
+            "-ERR expected n, r, w, mode, scope, conflict, compression or "
             "conditional-writes\r\n");
     ANSWERS(talk, "KULA.QUORUM CONFLICT lww",
-            "-ERR KULA.QUORUM accepts only R, W and MODE\r\n");
+            "-ERR KULA.QUORUM accepts only R, W, MODE and SCOPE\r\n");
     ANSWERS(talk, "KULA.QUORUM",
             "*8\r\n$1\r\nr\r\n:2\r\n$1\r\nw\r\n:2\r\n$4\r\nmode\r\n$6\r\n"
             "sloppy\r\n$3\r\nown\r\n*0\r\n");

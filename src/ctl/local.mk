@@ -58,6 +58,8 @@ src_kula_ctl_SOURCES = \
 	src/ctl/spool.c \
 	src/ctl/spool.h \
 	src/ctl/status.c \
+	src/ctl/status_dc.c \
+	src/ctl/status_dc.h \
 	src/ctl/table.c \
 	src/ctl/table.h \
 	src/ctl/tally.c \

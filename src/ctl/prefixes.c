@@ -72,6 +72,7 @@ write_json(const redisReply *list, bool is_agreed, struct buf *out)
         json_text(&json, "compression", value_text(rule, "compression"));
         json_text(&json, "conditional_writes",
                   value_text(rule, "conditional-writes"));
+        json_text(&json, "scope", value_text(rule, "scope"));
         json_close(&json, '}');
     }
     json_close(&json, ']');
@@ -109,9 +110,9 @@ put_name(struct table *table, const redisReply *name)
 static void
 write_table(const struct ctl *ctl, const redisReply *list, struct buf *out)
 {
-    static const char *const heads[] = {"PREFIX",      ">N",         ">R",
-                                        ">W",          "MODE",       "CONFLICT",
-                                        "COMPRESSION", "CONDITIONAL"};
+    static const char *const heads[] = {
+        "PREFIX",   ">N",          ">R",          ">W",   "MODE",
+        "CONFLICT", "COMPRESSION", "CONDITIONAL", "SCOPE"};
     struct table table;
     size_t i;
 
@@ -127,6 +128,7 @@ write_table(const struct ctl *ctl, const redisReply *list, struct buf *out)
         put_word(&table, value_text(rule, "conflict"));
         put_word(&table, value_text(rule, "compression"));
         put_word(&table, value_text(rule, "conditional-writes"));
+        put_word(&table, value_text(rule, "scope"));
     }
     table_write(&table, out);
     table_deinit(&table);

@@ -9,6 +9,7 @@
  */
 #include "ctl/gather.h"
 #include "ctl/json.h"
+#include "ctl/status_dc.h"
 #include "ctl/table.h"
 #include "ctl/wait.h"
 
@@ -187,6 +188,24 @@ check_policy(struct status *status, const struct gathered *node)
             (long long)node->number, its);
 }
 
+/* Nodes with different homes forward writes to each other. */
+static void
+check_home(struct status *status, const struct gathered *node)
+{
+    const redisReply *first = status->gather.status;
+
+    if (value_find(first, "scope") == NULL ||
+        value_find(node->answer, "scope") == NULL ||
+        value_bool(first, "loading") || value_bool(node->answer, "loading"))
+        return;
+    if (!value_is(node->answer, "scope", value_text(first, "scope")) ||
+        !value_is(node->answer, "home_datacenter",
+                  value_text(first, "home_datacenter"))) {
+        problem(status, "node %lld has another scope or home-datacenter",
+                (long long)node->number);
+    }
+}
+
 /* How it sees the others: only what the state column doesn't say already. */
 static void
 check_view(struct status *status, const struct gathered *node)
@@ -241,6 +260,10 @@ check_ring(struct status *status)
     } else if (value_bool(status->topology, "busy")) {
         problem(status, "a change is in progress; see 'kula-ctl jobs'");
     }
+    if (!status_dc_home_exists(&status->gather)) {
+        problem(status, "no node is in the home data centre %s",
+                value_text(first, "home_datacenter"));
+    }
     if (least < wanted) {
         problem(status, "some slots have %lld copies, not %lld",
                 (long long)least, (long long)wanted);
@@ -280,6 +303,7 @@ check(struct status *status)
         check_figures(status, &status->gather.nodes[i]);
         check_partial(status, &status->gather.nodes[i]);
         check_policy(status, &status->gather.nodes[i]);
+        check_home(status, &status->gather.nodes[i]);
         check_view(status, &status->gather.nodes[i]);
     }
 }
@@ -421,6 +445,7 @@ write_text(const struct status *status, struct buf *out)
     buf_must_add(out, "\n", 1);
     table_write(&table, out);
     table_deinit(&table);
+    status_dc_write_text(&status->gather, status->ctl->has_color, out);
     if (status->problem_count > 1) {
         buf_must_add(out, "\n", 1);
         for (i = 0; i < status->problem_count; i++) {
@@ -490,6 +515,7 @@ write_json(const struct status *status, struct buf *out)
         json_int(&json, numbers[i], value_int(first, numbers[i]));
     json_text(&json, "quorum_mode", value_text(first, "quorum_mode"));
     json_text(&json, "map_hash", value_text(first, "map_hash"));
+    status_dc_write_json(&status->gather, &json);
     json_open(&json, "problems", '[');
     for (i = 0; i < status->problem_count; i++) {
         json_text(&json, NULL, at);

@@ -438,9 +438,11 @@ def look_at_quorums(nodes):
         code, report = ctl_json("-p", nodes[1].port, "prefixes")
         return code == 0 and report["prefixes"] == [
             {"prefix": "session:", "n": 0, "r": 1, "w": 3, "mode": "",
-             "conflict": "", "compression": "", "conditional_writes": ""},
+             "conflict": "", "compression": "", "conditional_writes": "",
+             "scope": ""},
             {"prefix": "a \n\xe9", "n": 3, "r": 0, "w": 0, "mode": "strict",
-             "conflict": "", "compression": "", "conditional_writes": ""}]
+             "conflict": "", "compression": "", "conditional_writes": "",
+             "scope": ""}]
 
     check(wait_until(listed), "all nodes know the prefixes",
           ctl("-p", nodes[1].port, "prefixes"))

@@ -157,7 +157,7 @@ class Ring:
     """A sequence of nodes, each in its own rack, that form one ring.
 
     With `relay`, bus traffic passes through tests/support/relay.py, which
-    cut(), partition() and heal() need.
+    cut(), partition(), delay() and heal() need.
     """
 
     def __init__(self, make_node, options, relay):
@@ -166,6 +166,7 @@ class Ring:
         self.nodes = []
         self.seeds = []
         self.cuts = set()
+        self.delays = {}
         self.relay = subprocess.Popen(
             [sys.executable, TOP / "tests/support/relay.py"], text=True,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE) if relay else None
@@ -230,10 +231,21 @@ class Ring:
             for source in side:
                 self.cut(source, target)
 
+    def delay(self, side, other_side, seconds):
+        """Delay bus traffic both ways between two sets of nodes."""
+        for one in map(self.nodes.index, side):
+            for other in map(self.nodes.index, other_side):
+                for link in ((one, other), (other, one)):
+                    self.delays[link] = seconds
+                    self._open(*link)
+
     def heal(self):
         while self.cuts:
-            source, target = self.cuts.pop()
-            self._order({"rule": "open", "from": source, "to": target})
+            self._open(*self.cuts.pop())
+
+    def _open(self, source, target):
+        self._order({"rule": "delay", "from": source, "to": target,
+                     "seconds": self.delays.get((source, target), 0)})
 
     def _order(self, order):
         assert self.relay, "start the ring with relay=True"

@@ -82,6 +82,18 @@ def test_refusals_change_nothing_and_secrets_stay_hidden(start_ring):
     assert secret.encode() not in (node.dir / "kula.members").read_bytes()
 
 
+def test_scopes_wait_for_the_upgrade(make_node, tmp_path):
+    node = make_node("--appendonly", "yes", "--scope", "local")
+    restore(node, "format1", tmp_path)
+    assert node.start().info("ring")["replication_scope"] == "all"
+    for command in ("CONFIG SET scope each", "CONFIG SET home-datacenter dc1",
+                    "KULA.QUORUM SCOPE each", "KULA.PREFIX SET a scope each"):
+        with pytest.raises(redis.ResponseError, match="upgrade finalize"):
+            node.call(*command.split())
+    assert node.ctl("upgrade", "finalize", "--yes").returncode == 0
+    wait_for(lambda: node.info("ring")["replication_scope"] == "local")
+
+
 def test_new_prefix_option_waits_for_the_upgrade(make_node, tmp_path):
     node = make_node("--appendonly", "yes")
     restore(node, "format1", tmp_path)

@@ -6,6 +6,7 @@ dist_doc_DATA += \
 	utils/docs/cluster-clients.md \
 	utils/docs/consistency.md \
 	utils/docs/console.png \
+	utils/docs/data-centres.md \
 	utils/docs/deployment.md \
 	utils/docs/limits.md \
 	utils/docs/membership.md \

@@ -1,0 +1,149 @@
+"""Two data centres of real processes. The simulator has the finer cases."""
+
+import json
+import statistics
+import time
+from urllib.request import urlopen
+
+import pytest
+import redis
+
+from harness import TIMEOUT, wait_for
+from ports import free_port
+
+KEYS = 30
+WAN = 0.08  # seconds per round trip
+FAILOVER = 5
+
+
+def start_two(make_ring, each, *options, **more):
+    """Return the ring, and its nodes in east and in west."""
+    ring = make_ring(2 * each, "--replicas", f"east:{each}", f"west:{each}",
+                     *options, **more)
+    for index, node in enumerate(ring):
+        node.options += ["--datacenter", "east" if index < each else "west"]
+    return ring, ring[:each], ring[each:]
+
+
+@pytest.fixture
+def sites(make_ring):
+    ring, east, west = start_two(
+        make_ring, 3, "--scope", "local", "--home-datacenter", "east",
+        "--quorum-timeout-ms", 1000, relay=True)
+    ring.start().delay(east, west, WAN / 2)
+    wait_for(lambda: for_keys(east[0], "SET", 100))
+    wait_for(lambda: for_keys(west[0], "GET") == ["100"] * KEYS)
+    return ring, east, west
+
+
+def for_keys(node, command, *rest):
+    pipeline = node.client().pipeline(transaction=False)
+    for i in range(KEYS):
+        pipeline.execute_command(command, f"key:{i}", *rest)
+    return pipeline.execute()
+
+
+def median_time(node, command, *rest):
+    client = node.client()
+    times = []
+    for i in range(KEYS):
+        start = time.monotonic()
+        client.execute_command(command, f"key:{i}", *rest)
+        times.append(time.monotonic() - start)
+    return statistics.median(times)
+
+
+def status(node):
+    return json.loads(node.ctl("status", "--json").stdout)
+
+
+def lags(node):
+    return {dc["name"]: dc["lag_ms"] for dc in status(node)["datacenters"]}
+
+
+def test_settings_and_lag_are_reported(make_ring):
+    ring, (east,), (west,) = start_two(make_ring, 1, "--write-quorum", 1)
+    port = free_port()
+    east.options += ["--admin-port", port]
+    ring.start()
+    assert "Scope all, no home" in east.ctl("status").stdout
+    east.call("CONFIG", "SET", "scope", "local", "home-datacenter", "est")
+    wait_for(lambda: "no node is in the home" in west.ctl("status").stdout)
+    west.call("CONFIG", "SET", "home-datacenter", "east")
+    wait_for(lambda: east.info("ring")["home_datacenter"] == "east")
+    ring.wait_healthy()
+    assert "Scope local, home east" in west.ctl("status").stdout
+    east.call("KULA.PREFIX", "SET", "both:", "scope", "each")
+    assert "each" in east.ctl("prefixes").stdout
+
+    west.kill()
+    wait_for(lambda: east.call("SET", "key", "value"))
+    wait_for(lambda: east.info("ring")["datacenter_west"]["lag_ms"] > 0)
+    assert lags(east)["west"] > lags(east)["east"] == 0
+    with urlopen(f"http://{east.host}:{port}/metrics", timeout=TIMEOUT) as page:
+        metrics = dict(line.rsplit(" ", 1)
+                       for line in page.read().decode().splitlines())
+    assert float(metrics['kula_datacenter_lag_seconds{datacenter="west"}']) > 0
+
+
+@pytest.mark.full
+def test_only_remote_writes_wait_for_the_wan(sites):
+    _, east, west = sites
+    for node in east + west:
+        wait_for(lambda: median_time(node, "GET") < WAN / 2, "local reads")
+    for node in east:
+        wait_for(lambda: median_time(node, "SET", 1) < WAN / 2, "local writes")
+    wait_for(lambda: WAN <= median_time(west[0], "SET", 2) < 2 * WAN,
+             "one round trip for remote writes")
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("lose_home", [True, False])
+def test_either_serves_when_the_other_is_lost(sites, lose_home):
+    ring, east, west = sites
+    lost, left = (east, west) if lose_home else (west, east)
+    ring.partition(lost)  # so that no connection is reset
+    for node in lost:
+        node.kill()
+    start = time.monotonic()
+    for node in left:
+        wait_for(lambda: for_keys(node, "GET") == ["100"] * KEYS)
+    for node in left:
+        wait_for(lambda: for_keys(node, "SET", "after"))
+    print(f"served after {time.monotonic() - start:.2f} s of {FAILOVER}")
+    ring.heal()
+    ring.start()
+    assert for_keys(lost[0], "GET") == ["after"] * KEYS
+
+
+@pytest.mark.full
+def test_a_partition_converges_and_counters_add_up(sites):
+    ring, east, west = sites
+    ring.partition(east)
+    for side in (east, west):
+        wait_for(lambda: side[0].info("ring")["ring_nodes_up"] == 3)
+    least = [100] * KEYS  # acknowledged; `most` includes the uncertain
+    most = least.copy()
+    clients = [node.client() for node in ring]
+    served = set()
+    end = time.monotonic() + 60
+    while time.monotonic() < end:
+        for index, client in enumerate(clients):
+            for i in range(KEYS):
+                most[i] += 1
+                try:
+                    client.incr(f"key:{i}")
+                    least[i] += 1
+                    served.add(index)
+                except redis.ResponseError as error:
+                    most[i] -= str(error).startswith("NOQUORUM")
+        time.sleep(0.5)
+    assert len(served) == len(ring)
+    assert lags(east[0])["west"] > 30_000
+    ring.heal()
+    ring.wait_healthy()
+    values = for_keys(east[0], "GET")
+    print(f"{sum(least)} acknowledged, {sum(most) - sum(least)} uncertain")
+    assert all(a <= int(b) <= c for a, b, c in zip(least, values, most))
+    assert all(for_keys(node, "GET") == values for node in ring)
+    wait_for(lambda: lags(east[0]) == {"east": 0, "west": 0})

@@ -343,8 +343,8 @@ check_list(const struct run *run, const struct check_rules *rules,
                        ? bytes_of(NULL, 0)
                        : bytes_of(run->history->texts.data + item->text_at,
                                   item->text_size),
-                   item->invoked_ms, item->replied_ms, rules->keeps_words,
-                   verdict);
+                   item->invoked_ms, item->replied_ms,
+                   rules->keeps_words && rules->reads_are_fresh, verdict);
     }
 }
 

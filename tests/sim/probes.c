@@ -70,8 +70,29 @@ are_linked(struct sim *sim, uint32_t a, uint32_t b)
     return a == b || (!sim_is_cut(sim, a, b) && !sim_is_cut(sim, b, a));
 }
 
+/* Return true if `nodes` have W owners of each of the list's data centres. */
+static bool
+covers_datacenters(struct sim *sim, const struct replica *replica,
+                   const struct ring_list *list, const uint32_t *nodes,
+                   uint32_t count)
+{
+    uint32_t i, k;
+
+    for (i = 0; i < list->count; i++) {
+        uint64_t dc = replica_dc(replica, list->owners[i]);
+        uint32_t there = 0;
+
+        for (k = 0; k < count; k++)
+            there +=
+                replica_dc(replica, sim_replica(sim, nodes[k])->self) == dc;
+        if (there < replica_w(replica, list)) return false;
+    }
+    return true;
+}
+
 /* Judge by the simulated network, not by what the nodes believe. A strict
- * write also needs the owners to be settled and linked to each other. */
+ * write, or one of scope each, also needs the owners to be settled and linked
+ * to each other. A strict one needs enough of them for a full tenure. */
 static bool
 reaches_quorum(const struct probes *probes, const struct probe *probe)
 {
@@ -80,6 +101,9 @@ reaches_quorum(const struct probes *probes, const struct probe *probe)
     uint32_t slot = store_key(replica->store, 0, bytes_str(probe->key)).slot;
     const struct ring_list *list = ring_map_list(replica_map(replica), slot);
     uint32_t owners[SIM_NODES_MAX], count = 0, node, i;
+    uint32_t w = replica_w(replica, list);
+    bool is_strict = atomic_load(&replica->is_strict);
+    bool is_each = atomic_load(&replica->scope) == SCOPE_EACH;
 
     for (node = 0; node < probes->config.nodes; node++) {
         if (!is_serving(sim, node) || !are_linked(sim, probe->node, node) ||
@@ -87,14 +111,17 @@ reaches_quorum(const struct probes *probes, const struct probe *probe)
             continue;
         }
         owners[count++] = node;
-        for (i = 0; atomic_load(&replica->is_strict) && i < count; i++) {
+        for (i = 0; (is_strict || is_each) && i < count; i++) {
             if (!are_linked(sim, owners[i], node) ||
                 !replica_is_settled(sim_replica(sim, node), slot)) {
                 return false;
             }
         }
     }
-    return count >= replica_w(replica, list);
+    if (is_each && !covers_datacenters(sim, replica, list, owners, count))
+        return false;
+    return count >= w &&
+           (!is_strict || count >= replica_overlap(list->count, w));
 }
 
 static void

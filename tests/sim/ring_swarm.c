@@ -227,14 +227,29 @@ crash(struct world *world, struct totals *totals)
     totals->faults[is_kept ? KEPT : is_silent ? LOST_SILENTLY : LOST_TOLD]++;
 }
 
-/* What stand-ins alone have is in no log. */
+/* Return the nodes of the data centre that `node` is in, as bits. */
+static uint32_t
+datacenter_of(const struct world *world, uint32_t node)
+{
+    uint32_t step = world->plan.datacenters, nodes = 0, i;
+
+    for (i = node % step; i < world->plan.nodes; i += step)
+        nodes |= 1u << i;
+    return nodes;
+}
+
+/* Crash the whole ring, or one data centre. What stand-ins alone have is in no
+ * log. */
 static void
 crash_all(struct world *world, struct totals *totals)
 {
     bool is_silent = rng_below(&world->dice, 2) == 0;
-    uint32_t i;
+    uint32_t nodes = UINT32_MAX, i;
 
     if (!keeps_memory(world, is_silent)) return;
+    if (with_datacenters)
+        nodes = datacenter_of(
+            world, (uint32_t)rng_below(&world->dice, world->present));
     for (i = 0; i < world->present; i++) {
         struct replica *replica;
 
@@ -246,20 +261,10 @@ crash_all(struct world *world, struct totals *totals)
         }
     }
     for (i = 0; i < world->present; i++) {
-        if (sim_is_up(world->sim, i)) crash_one(world, i, is_silent);
+        if (sim_is_up(world->sim, i) && (nodes >> i & 1))
+            crash_one(world, i, is_silent);
     }
     totals->faults[ALL_DOWN]++;
-}
-
-/* Return the nodes of the data centre that `node` is in, as bits. */
-static uint32_t
-datacenter_of(const struct world *world, uint32_t node)
-{
-    uint32_t step = world->plan.datacenters, nodes = 0, i;
-
-    for (i = node % step; i < world->plan.nodes; i += step)
-        nodes |= 1u << i;
-    return nodes;
 }
 
 static void
@@ -351,7 +356,7 @@ reset(struct world *world, struct totals *totals)
 static void
 fault(struct world *world, struct totals *totals)
 {
-    if (with_logs && rng_below(&world->dice, 20) == 0) {
+    if (with_logs && rng_below(&world->dice, with_datacenters ? 5 : 20) == 0) {
         crash_all(world, totals);
         return;
     }
@@ -707,7 +712,7 @@ add_datacenters(struct plan *plan, struct sim_ring *ring, struct rng *dice)
     ring->wan_delay_ms = 25 + (int64_t)rng_below(dice, 25);
     ring->scope = scopes[rng_below(dice, ARRAY_LEN(scopes))];
     ring->home = rng_below(dice, 4) != 0 ? "dc1" : NULL;
-    plan->has_stale_reads = strcmp(ring->scope, "each") != 0;
+    plan->has_stale_reads = strcmp(ring->scope, "each") != 0 || with_quorums;
     plan->nodes =
         ring->datacenters * ring->replicas + (uint32_t)rng_below(dice, 2);
     if (plan->joiners > 1) plan->joiners = 1;
@@ -720,6 +725,9 @@ set_prefixes(struct world *world)
     (void)sim_call(world->sim, 0, "KULA.PREFIX SET l mode strict");
     (void)sim_call(world->sim, 0, "KULA.PREFIX SET r1 w 3");
     (void)sim_call(world->sim, 0, "KULA.PREFIX SET c1 r 3 w 3 mode strict");
+    if (!with_datacenters) return;
+    (void)sim_call(world->sim, 0, "KULA.PREFIX SET r2 scope each");
+    (void)sim_call(world->sim, 0, "KULA.PREFIX SET a2 scope local");
 }
 
 /* Two copies of all values, and three of their versions. */
@@ -1006,6 +1014,8 @@ main(int argc, char **argv)
         {NULL, seed, is_all ? TYPES_SEEDS : 0, TYPES},
         {NULL, PROBES_FROM, is_all ? TYPES_SEEDS / 2 : 0, TYPES | LOG},
         {NULL, seed, is_all ? DATACENTER_SEEDS : 0, DATACENTERS},
+        {NULL, PROBES_FROM, is_all ? DATACENTER_SEEDS / 2 : 0,
+         DATACENTERS | LOG},
     };
     uint64_t passed = 0, failed = 0;
     struct totals totals = {0};

@@ -172,7 +172,9 @@ needs_transaction(const struct coord *coord, const struct cmd_call *call,
 
     if (call->spec->route == CMD_ROUTE_COMMIT || !cross_is_allowed(coord))
         return false;
-    if (owners == 0) return true;
+    if (owners == 0 || ((call->spec->flags & CMD_WRITE) &&
+                        route_avoids_loans(coord, call->keys, call->key_count)))
+        return true;
     if (span_may_move(call->spec) &&
         !route_has_one_list(coord, call->keys, call->key_count))
         return true;

@@ -46,6 +46,30 @@ route_has_one_list(const struct coord *coord, const struct store_key *keys,
     return true;
 }
 
+bool
+route_avoids_loans(const struct coord *coord, const struct store_key *keys,
+                   uint32_t count)
+{
+    const struct replica *replica = coord->replica;
+    const struct ring_map *map = replica_map(replica);
+    const struct ring_list *first;
+    uint32_t primary, i;
+
+    if (LIKELY(atomic_load(&replica->scope) <= SCOPE_ALL) || map == NULL ||
+        count < 2)
+        return false;
+    first = ring_map_list(map, keys[0].slot);
+    if (scope_each_total(coord, first, 1) < 2)
+        return false; /* one data centre */
+    primary = replica_primary(replica, first);
+    for (i = 1; i < count; i++) {
+        if (replica_primary(replica, ring_map_list(map, keys[i].slot)) !=
+            primary)
+            return true;
+    }
+    return false;
+}
+
 static bool
 is_settled(const struct coord *coord, uint32_t slot)
 {

@@ -47,6 +47,12 @@ bool route_is_for_primary(const struct coord *coord, uint32_t slot);
  * that check to the peer that it asks. */
 bool route_has_one_list(const struct coord *coord, const struct store_key *keys,
                         uint32_t count);
+/* Return true if the keys have several primaries and must not be brought to one
+ * by loans (loans.h). Across data centres, a loan and its return each take an
+ * election over the WAN, and block the slot's other writes meanwhile. Rings of
+ * scope all still borrow. */
+bool route_avoids_loans(const struct coord *coord, const struct store_key *keys,
+                        uint32_t count);
 /* Try the call again shortly. */
 WARN_UNUSED struct outcome route_wait_behind(struct coord *coord,
                                              struct cmd_call *call);

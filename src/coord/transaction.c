@@ -189,7 +189,8 @@ run_packed(struct coord *coord, struct cmd_call *call, bool is_mixed)
         outcome = abort_exec(coord, call, ABORTED "out of memory");
     } else if (is_mixed ||
                (!coord_is_alone(coord) &&
-                !route_has_one_list(coord, packed.keys, packed.key_count))) {
+                (!route_has_one_list(coord, packed.keys, packed.key_count) ||
+                 route_avoids_loans(coord, packed.keys, packed.key_count)))) {
         outcome = run_spanning(coord, call, &packed, is_mixed);
     } else {
         outcome = keyed_run(coord, &packed);

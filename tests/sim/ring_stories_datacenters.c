@@ -127,6 +127,30 @@ CASE(datacenters, reads_and_writes_at_home_do_not_cross_the_wan)
     }
 }
 
+/* The keys have several primaries. */
+CASE(datacenters, transactions_at_home_do_not_cross_the_wan)
+{
+    struct sim *sim = ring_of(&LOCAL, NODES, 411);
+    int64_t from_ms;
+
+    (void)sim_run_for(sim, 2000);
+    (void)on_keys(sim, 0, "SET", "a", OK);
+    IS_LOCAL(on_keys(sim, 0, "RENAME", "other", OK));
+    IS_LOCAL(on_keys(
+        sim, 2, "EVAL \"return redis.call('MSET', KEYS[1], 1, KEYS[2], 2)\" 2",
+        "other", OK));
+    from_ms = sim_now_ms(sim);
+    sim_say(sim, 4, 4,
+            "MULTI\r\nINCR key:0\r\nINCR key:1\r\nINCR key:2\r\nINCR "
+            "key:3\r\nINCR other\r\nEXEC\r\n");
+    cr_assert(strstr(sim_hear(sim, 4, 4, 7),
+                     "*5\r\n:2\r\n:2\r\n:2\r\n:2\r\n:3\r\n") != NULL);
+    cr_assert(lt(i64, sim_now_ms(sim) - from_ms, WAN_MS / 2));
+    (void)on_keys(sim, 1, "RENAME", "other", OK);
+    SAYS(sim, 0, "DBSIZE", ":1\r\n");
+    sim_free(sim);
+}
+
 static void
 survives_loss(uint32_t lost, bool is_silent)
 {

@@ -102,10 +102,10 @@ def test_only_remote_writes_wait_for_the_wan(sites):
 def test_either_serves_when_the_other_is_lost(sites, lose_home):
     ring, east, west = sites
     lost, left = (east, west) if lose_home else (west, east)
+    start = time.monotonic()
     ring.partition(lost)  # so that no connection is reset
     for node in lost:
         node.kill()
-    start = time.monotonic()
     for node in left:
         wait_for(lambda: for_keys(node, "GET") == ["100"] * KEYS)
     for node in left:

@@ -480,6 +480,7 @@ cross_run(struct coord *coord, struct cmd_call *call)
 {
     bool has_args = op_keep_call(coord, call);
     struct op *op = coord->op;
+    uint32_t home;
 
     if (!has_args) return op_error(coord, op, "ERR out of memory");
     if (op->loans != NULL) loans_end(coord, op);
@@ -499,6 +500,8 @@ cross_run(struct coord *coord, struct cmd_call *call)
     if (coord->cross_count == CROSSES_MAX ||
         (!coord_is_alone(coord) && !ordering_is_free(coord, call)))
         return outcome_wait(op, RETRY_MS);
+    home = op_has(op, OP_OWNS_CLIENT) ? RING_NOBODY : route_home(coord, call);
+    if (home != RING_NOBODY) return forward_call(coord, call, home, false);
     if (!cross_new(coord, op, call))
         return op_error(coord, op, "ERR out of memory");
     stat_add(&coord->stats.cross_transactions);

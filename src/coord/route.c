@@ -70,6 +70,24 @@ route_avoids_loans(const struct coord *coord, const struct store_key *keys,
     return false;
 }
 
+uint32_t
+route_home(const struct coord *coord, const struct cmd_call *call)
+{
+    const struct replica *replica = coord->replica;
+    uint32_t count, number;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+
+    if (coord_is_alone(coord) || coord->asker.client == NULL ||
+        !(replica_health(replica, replica->self) & PEER_AWAY))
+        return RING_NOBODY;
+    number =
+        replica_primary(replica, ring_map_list(replica_map(replica),
+                                               count > 0 ? keys[0].slot : 0));
+    if (number == RING_NOBODY || (replica_health(replica, number) & PEER_AWAY))
+        return RING_NOBODY;
+    return coord_link_is_usable(coord, number) ? number : RING_NOBODY;
+}
+
 static bool
 is_settled(const struct coord *coord, uint32_t slot)
 {

@@ -53,6 +53,10 @@ bool route_has_one_list(const struct coord *coord, const struct store_key *keys,
  * scope all still borrow. */
 bool route_avoids_loans(const struct coord *coord, const struct store_key *keys,
                         uint32_t count);
+/* If this node is away from the home data centre, return a node there that can
+ * coordinate a client's transaction, so that no lease waits for the WAN.
+ * Otherwise return RING_NOBODY. */
+uint32_t route_home(const struct coord *coord, const struct cmd_call *call);
 /* Try the call again shortly. */
 WARN_UNUSED struct outcome route_wait_behind(struct coord *coord,
                                              struct cmd_call *call);

@@ -138,12 +138,28 @@ run_sequence(struct coord *coord, struct cmd_call *call)
     return op_scatter(coord, op_for_call(coord, call), parts);
 }
 
+static bool
+refuses_spanning(const struct coord *coord)
+{
+    return settings_int(coord->env->shared->settings, SETTING_EXEC_SPANNING) ==
+           SPANNING_REFUSE;
+}
+
+/* Keys that only avoid loans are routed as one command, which can be passed to
+ * the home data centre. But they too may commit in parts. */
+static bool
+is_spanning(const struct coord *coord, const struct cmd_call *packed)
+{
+    return !route_has_one_list(coord, packed->keys, packed->key_count) ||
+           (route_avoids_loans(coord, packed->keys, packed->key_count) &&
+            refuses_spanning(coord));
+}
+
 /* Run a transaction that one node cannot run as one command. */
 static struct outcome
 run_spanning(struct coord *coord, struct cmd_call *call,
              struct cmd_call *packed, bool is_mixed)
 {
-    const struct settings *settings = coord->env->shared->settings;
     struct client *client = call->client;
     struct outcome outcome;
 
@@ -153,8 +169,7 @@ run_spanning(struct coord *coord, struct cmd_call *call,
             is_mixed ? ABORTED "watched keys and commands over all keys"
                      : ABORTED "watched keys with different owners");
     }
-    if (!coord_is_alone(coord) &&
-        settings_int(settings, SETTING_EXEC_SPANNING) == SPANNING_REFUSE) {
+    if (!coord_is_alone(coord) && refuses_spanning(coord)) {
         return abort_exec(coord, call,
                           ABORTED
                           "keys with different owners (exec-spanning refuse)");
@@ -188,9 +203,7 @@ run_packed(struct coord *coord, struct cmd_call *call, bool is_mixed)
     if (!cmd_locate(&packed, false)) {
         outcome = abort_exec(coord, call, ABORTED "out of memory");
     } else if (is_mixed ||
-               (!coord_is_alone(coord) &&
-                (!route_has_one_list(coord, packed.keys, packed.key_count) ||
-                 route_avoids_loans(coord, packed.keys, packed.key_count)))) {
+               (!coord_is_alone(coord) && is_spanning(coord, &packed))) {
         outcome = run_spanning(coord, call, &packed, is_mixed);
     } else {
         outcome = keyed_run(coord, &packed);

@@ -3,6 +3,8 @@
  * In addition, the ring must converge, end every lease and leak nothing.
  *
  *     bank_swarm [--seed FIRST] [--count SEEDS] [--noisy 1]
+ *
+ * Seeds from 1000000000 on have two data centres and scope local.
  */
 #include "base/memory.h"
 #include "sim/bank.h"
@@ -203,6 +205,20 @@ plan(struct world *world, struct sim_config *config, struct sim_ring *ring)
     config->ring = ring;
 }
 
+enum { DATACENTERS_FROM = 1000 * 1000 * 1000, DATACENTER_SEEDS = 2 };
+
+static void
+add_datacenters(struct world *world, struct sim_config *config,
+                struct sim_ring *ring)
+{
+    config->nodes = ring->started = world->present = world->bank.nodes = 6;
+    world->bank.has_one_list = world->bank.db != 0; /* each primary commits */
+    ring->datacenters = 2;
+    ring->wan_delay_ms = 40;
+    ring->scope = "local";
+    ring->home = "dc1";
+}
+
 static void
 run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
          struct bank_totals *totals)
@@ -218,8 +234,11 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
     struct sim_ring ring;
 
     plan(&world, &config, &ring);
+    if (seed >= DATACENTERS_FROM) add_datacenters(&world, &config, &ring);
     if (world.has_logs) config.log = &log;
     world.sim = sim_new(&config);
+    if (seed >= DATACENTERS_FROM) /* W is not a majority */
+        sim_set_setting(world.sim, SETTING_CONDITIONAL_WRITES, "safe");
     if (is_noisy) sim_be_noisy(world.sim);
     settle(&world, NULL);
     if (world.bank.db != 0 &&
@@ -271,6 +290,10 @@ main(int argc, char **argv)
     }
     for (i = 0; argc == 1 && i < ARRAY_LEN(once_failed); i++) {
         running = once_failed[i];
+        run_seed(&tally, running, false, &totals);
+    }
+    for (i = 0; argc == 1 && i < DATACENTER_SEEDS; i++) {
+        running = DATACENTERS_FROM + i;
         run_seed(&tally, running, false, &totals);
     }
     printf("%llu jobs done, %llu refused or aborted, %llu of unknown outcome\n",

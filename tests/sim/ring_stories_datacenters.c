@@ -128,7 +128,7 @@ CASE(datacenters, reads_and_writes_at_home_do_not_cross_the_wan)
 }
 
 /* The keys have several primaries. */
-CASE(datacenters, transactions_at_home_do_not_cross_the_wan)
+CASE(datacenters, transactions_cross_the_wan_no_more_than_other_writes)
 {
     struct sim *sim = ring_of(&LOCAL, NODES, 411);
     int64_t from_ms;
@@ -146,7 +146,8 @@ CASE(datacenters, transactions_at_home_do_not_cross_the_wan)
     cr_assert(strstr(sim_hear(sim, 4, 4, 7),
                      "*5\r\n:2\r\n:2\r\n:2\r\n:2\r\n:3\r\n") != NULL);
     cr_assert(lt(i64, sim_now_ms(sim) - from_ms, WAN_MS / 2));
-    (void)on_keys(sim, 1, "RENAME", "other", OK);
+    cr_assert(
+        lt(i64, on_keys(sim, 1, "RENAME", "other", OK).most_ms, 2 * WAN_MS));
     SAYS(sim, 0, "DBSIZE", ":1\r\n");
     sim_free(sim);
 }

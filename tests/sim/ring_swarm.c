@@ -81,6 +81,7 @@ struct plan {
     enum log_policy policy; /* of the logs */
     bool has_flushes, has_evictions;
     uint32_t datacenters; /* 0: one */
+    bool has_slow_loans;  /* they need elections over the WAN */
     bool has_stale_reads; /* read and write quorums need not overlap */
 };
 
@@ -568,7 +569,8 @@ start_probes(struct world *world, uint64_t seed, const struct sim_ring *ring)
                         !plan->keeps_siblings &&
                         (plan->is_strict || !plan->has_jumps),
         .checks_availability = ring->slow_links == 0 && !with_churn &&
-                               !plan->has_evictions && !plan->has_flushes,
+                               !plan->has_slow_loans && !plan->has_evictions &&
+                               !plan->has_flushes,
     });
 }
 
@@ -712,6 +714,7 @@ add_datacenters(struct plan *plan, struct sim_ring *ring, struct rng *dice)
     ring->wan_delay_ms = 25 + (int64_t)rng_below(dice, 25);
     ring->scope = scopes[rng_below(dice, ARRAY_LEN(scopes))];
     ring->home = rng_below(dice, 4) != 0 ? "dc1" : NULL;
+    plan->has_slow_loans = strcmp(ring->scope, "all") == 0;
     plan->has_stale_reads = strcmp(ring->scope, "each") != 0 || with_quorums;
     plan->nodes =
         ring->datacenters * ring->replicas + (uint32_t)rng_below(dice, 2);

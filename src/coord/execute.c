@@ -595,7 +595,7 @@ most_readers(const struct coord *coord, const struct cmd_call *call)
         uint32_t r = replica_cut(coord->exec.quorum.r, list);
 
         if (UNLIKELY(coord->exec.quorum.scope == SCOPE_EACH))
-            r = scope_each_total(coord, list, r);
+            r = replica_each_total(coord->replica, list, r);
         if (r > most) most = r;
     }
     return most;

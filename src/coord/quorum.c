@@ -178,8 +178,8 @@ quorum_can_reach(struct coord *coord, const struct cmd_call *call)
         }
         if (reached < w) return false;
         if (UNLIKELY(coord->exec.quorum.scope == SCOPE_EACH) &&
-            scope_each_lacking(
-                coord, list, w,
+            replica_each_lacking(
+                coord->replica, list, w,
                 scope_select(coord, list, coord_link_has_room)) != 0)
             return false;
     }
@@ -235,9 +235,9 @@ is_lost_in(const struct coord *coord, const struct cmd_call *call,
 
     if (owners == list->count) return false;
     if (quorum.scope == SCOPE_EACH &&
-        scope_each_lacking(coord, list,
-                           call->spec->flags & CMD_WRITE ? w : quorum.r,
-                           scope_select(coord, list, quorum_is_survivor)) != 0)
+        replica_each_lacking(
+            coord->replica, list, call->spec->flags & CMD_WRITE ? w : quorum.r,
+            scope_select(coord, list, quorum_is_survivor)) != 0)
         return true;
     if (!(call->spec->flags & CMD_WRITE))
         return owners < replica_cut(quorum.r, list);

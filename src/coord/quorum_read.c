@@ -92,8 +92,8 @@ lacking_owners(const struct coord *coord, const struct op *op,
     const struct op_read *read = op_read(op);
 
     if (LIKELY(read->quorum.scope != SCOPE_EACH)) return 0;
-    return scope_each_lacking(coord, list_of(coord, op), read->quorum.r,
-                              read->confirmed | expected);
+    return replica_each_lacking(coord->replica, list_of(coord, op),
+                                read->quorum.r, read->confirmed | expected);
 }
 
 /* The same, apart from the data centres whose answers are on their way. */

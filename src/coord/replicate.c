@@ -220,7 +220,8 @@ replicate_count(const struct coord *coord, const struct op *op)
         if (quorum.scope == SCOPE_LOCAL) {
             if (!scope_has_local(coord, list, quorum.w, owners))
                 copies = COPIES_REMOTE;
-        } else if (scope_each_lacking(coord, list, quorum.w, owners) != 0) {
+        } else if (replica_each_lacking(coord->replica, list, quorum.w,
+                                        owners) != 0) {
             return COPIES_TOO_FEW;
         }
     }

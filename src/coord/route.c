@@ -59,7 +59,7 @@ route_avoids_loans(const struct coord *coord, const struct store_key *keys,
         count < 2)
         return false;
     first = ring_map_list(map, keys[0].slot);
-    if (scope_each_total(coord, first, 1) < 2)
+    if (replica_each_total(coord->replica, first, 1) < 2)
         return false; /* one data centre */
     primary = replica_primary(replica, first);
     for (i = 1; i < count; i++) {

@@ -14,6 +14,7 @@
 #define COORD_SCOPE_H
 
 #include "coord/state.h"
+#include "replica/datacenters.h"
 
 /* Return true if the member is in this node's data centre. */
 static inline bool
@@ -29,14 +30,6 @@ uint32_t scope_bit(const struct ring_list *list, uint32_t number);
 uint32_t scope_select(const struct coord *coord, const struct ring_list *list,
                       bool (*is)(const struct coord *coord, uint32_t number));
 
-/* Return the total of a quorum of `count` in each data centre. */
-uint32_t scope_each_total(const struct coord *coord,
-                          const struct ring_list *list, uint32_t count);
-/* Return all owners of the data centres in which `have` falls short of that
- * quorum. */
-uint32_t scope_each_lacking(const struct coord *coord,
-                            const struct ring_list *list, uint32_t count,
-                            uint32_t have);
 /* Return true if `have` includes `count` local owners, or all that can be sent
  * a copy now. */
 bool scope_has_local(const struct coord *coord, const struct ring_list *list,

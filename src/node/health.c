@@ -8,6 +8,8 @@
  */
 #include "node/inside.h"
 
+#include "replica/datacenters.h"
+
 #include <stdio.h>
 
 enum { UNLINKED_LOG_MS = 5000 };
@@ -82,14 +84,19 @@ has_quorum(const struct replica *replica, const struct ring_list *list,
 {
     uint32_t r = replica_cut(atomic_load(&replica->read_quorum), list);
     uint32_t w = replica_cut(atomic_load(&replica->write_quorum), list);
-    uint32_t owners_up = 0, i;
+    uint32_t owners_up = 0, up = 0, i;
 
     if (list->count == 0) return false;
     for (i = 0; i < list->count; i++) {
-        owners_up +=
-            list->owners[i] == replica->self ||
-            (replica_health(replica, list->owners[i]) & PEER_REACHABLE);
+        if (list->owners[i] != replica->self &&
+            !(replica_health(replica, list->owners[i]) & PEER_REACHABLE))
+            continue;
+        owners_up++;
+        up |= 1u << i;
     }
+    if (atomic_load(&replica->scope) == SCOPE_EACH &&
+        replica_each_lacking(replica, list, r < w ? r : w, up) != 0)
+        return false;
     if (owners_up >= r) return true;
     if (!atomic_load(&replica->is_strict)) return members_up >= w;
     return owners_up >= w && owners_up + w > list->count;

@@ -1,11 +1,12 @@
 /*
  * KULA.SAFETOSTOP: would every key keep its quorums, and every acknowledged
  * write its copies, if this node stopped now? The answer reserves nothing, and
- * uses the ring's R and W.
+ * uses the ring's R, W and scope.
  */
 #include "node/control.h"
 #include "node/inside.h"
 #include "repair/held.h"
+#include "replica/datacenters.h"
 #include "replica/give.h"
 
 #include <inttypes.h>
@@ -40,16 +41,21 @@ keeps_quorum(const struct ring *ring, const struct ring_list *list,
              uint32_t *absent)
 {
     const struct replica *replica = ring->replica;
-    uint32_t w = replica_w(replica, list), others = 0, i;
+    uint32_t w = replica_w(replica, list), r = replica_r(replica, list);
+    uint32_t serving = 0, others, i;
 
     for (i = 0; i < list->count; i++) {
         if (list->owners[i] == replica->self) continue;
         if (is_serving(ring, list->owners[i]))
-            others++;
+            serving |= 1u << i;
         else
             *absent = list->owners[i];
     }
-    if (others < w || others < replica_r(replica, list)) return false;
+    others = (uint32_t)__builtin_popcount(serving);
+    if (others < w || others < r) return false;
+    if (atomic_load(&replica->scope) == SCOPE_EACH &&
+        replica_each_lacking(replica, list, r > w ? r : w, serving) != 0)
+        return false;
     return !atomic_load(&replica->is_strict) ||
            others >= replica_overlap(list->count, w);
 }

@@ -1,6 +1,8 @@
 src_libkula_a_SOURCES += \
 	src/replica/candidacy.c \
 	src/replica/candidacy.h \
+	src/replica/datacenters.c \
+	src/replica/datacenters.h \
 	src/replica/deposed.c \
 	src/replica/deposed.h \
 	src/replica/dirty.c \

@@ -4,6 +4,8 @@
  */
 #include "sim/story.h"
 
+#include "node/inside.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -182,6 +184,29 @@ CASE(datacenters, either_serves_soon_after_the_other_is_lost)
     survives_loss(DC2, true);
 }
 
+CASE(datacenters, a_lost_home_can_be_removed_by_force)
+{
+    struct sim *sim = ring_of(&LOCAL, NODES, 413);
+
+    (void)on_keys(sim, 0, "SET", "a", OK);
+    (void)sim_run_for(sim, WAN_MS);
+    crash_all(sim, DC1, true);
+    sim_crash(sim, 5, false);
+    sim_start(sim, 5);
+    (void)sim_run_for(sim, 40 * 1000);
+    (void)on_keys(sim, 5, "GET", "", "$1\r\na");
+    cr_assert(
+        sim_call(
+            sim, 1,
+            "KULA.TOPOLOGY APPLY FORCE REMOVE node0:6379 node2:6379 node4:6379")
+            [0] != '-');
+    (void)sim_run_for(sim, 30 * 1000);
+    cr_assert(eq(u32, atomic_load(&sim_replica(sim, 5)->unsettled), 0));
+    configure(sim, 1, "CONFIG SET conditional-writes safe");
+    IS_LOCAL(on_keys(sim, 5, "APPEND", "b", ":2"));
+    sim_free(sim);
+}
+
 CASE(datacenters, both_sides_of_a_partition_converge_and_counters_add_up)
 {
     struct sim *sim = ring_of(&LOCAL, NODES, 403);
@@ -252,6 +277,25 @@ CASE(datacenters, each_waits_for_a_quorum_in_both)
     IS_LOCAL(on_keys(sim, 1, "SET", "d", "-NOQUORUM"));
     configure(sim, 1, "KULA.PREFIX DEL key:");
     SAYS(sim, 1, "GET key:last", "$1\r\nv\r\n");
+    sim_free(sim);
+}
+
+CASE(datacenters, health_checks_follow_scope_each)
+{
+    struct sim *sim = ring_of(&LOCAL, NODES, 412);
+    const struct cmd_shared *shared = &sim_node(sim, 0)->shared;
+
+    configure(sim, 0, "CONFIG SET scope each");
+    sim_crash(sim, 1, false);
+    (void)sim_run_for(sim, DETECTED_MS);
+    cr_assert(strstr(sim_call(sim, 0, "KULA.SAFETOSTOP"), "safe\r\n:1") !=
+              NULL);
+    cr_assert(strstr(sim_call(sim, 3, "KULA.SAFETOSTOP"), "safe\r\n:0") !=
+              NULL);
+    cr_assert(!atomic_load(&shared->is_unavailable));
+    sim_crash(sim, 3, false);
+    (void)sim_run_for(sim, DETECTED_MS);
+    cr_assert(atomic_load(&shared->is_unavailable));
     sim_free(sim);
 }
 

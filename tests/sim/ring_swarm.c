@@ -839,11 +839,14 @@ run_seed(uint64_t seed, bool is_noisy, bool is_quiet, uint64_t *trace,
     }
     is_ok = world->verdict.count == 0;
     if (!is_ok && !is_quiet) {
-        printf("seed %llu (%u nodes, %u workers, %s%s): %u faults found\n%.*s",
-               (unsigned long long)seed, config.nodes, config.workers,
-               ring.is_strict ? "strict" : "sloppy",
-               world->plan.has_faults ? ", faults" : "", world->verdict.count,
-               (int)world->verdict.text.used, world->verdict.text.data);
+        printf(
+            "seed %llu (%u nodes, %u workers, %s%s%s%s): %u faults found\n%.*s",
+            (unsigned long long)seed, config.nodes, config.workers,
+            ring.is_strict ? "strict" : "sloppy",
+            world->plan.has_faults ? ", faults" : "",
+            with_datacenters ? ", scope " : "",
+            with_datacenters ? ring.scope : "", world->verdict.count,
+            (int)world->verdict.text.used, world->verdict.text.data);
     }
     if (watched != NULL) history_print(&world->history, watched);
     if (watched != NULL) types_clients_print(world->types, watched);

@@ -292,10 +292,10 @@ CASE(datacenters, health_checks_follow_scope_each)
               NULL);
     cr_assert(strstr(sim_call(sim, 3, "KULA.SAFETOSTOP"), "safe\r\n:0") !=
               NULL);
-    cr_assert(!atomic_load(&shared->is_unavailable));
+    cr_assert(shared->is_unavailable == false);
     sim_crash(sim, 3, false);
     (void)sim_run_for(sim, DETECTED_MS);
-    cr_assert(atomic_load(&shared->is_unavailable));
+    cr_assert(shared->is_unavailable == true);
     sim_free(sim);
 }
 

@@ -662,8 +662,8 @@ start_types(struct world *world, uint64_t seed, const struct sim_ring *ring)
         .has_conditionals = !plan->writes_alone,
         .has_quorums = with_quorums,
         .has_flushes = plan->has_flushes,
-        .allows_errors =
-            plan->has_faults || plan->has_evictions || ring->slow_links > 0,
+        .allows_errors = plan->has_faults || plan->has_evictions ||
+                         ring->slow_links > 0 || plan->has_slow_loans,
     });
 }
 

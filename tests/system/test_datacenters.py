@@ -80,7 +80,8 @@ def test_settings_and_lag_are_reported(make_ring):
     wait_for(lambda: east.call("SET", "key", "value"))
     wait_for(lambda: east.info("ring")["datacenter_west"]["lag_ms"] > 0)
     assert lags(east)["west"] > lags(east)["east"] == 0
-    with urlopen(f"http://{east.host}:{port}/metrics", timeout=TIMEOUT) as page:
+    url = f"http://{east.host}:{port}/metrics"
+    with urlopen(url, timeout=TIMEOUT) as page:
         metrics = dict(line.rsplit(" ", 1)
                        for line in page.read().decode().splitlines())
     assert float(metrics['kula_datacenter_lag_seconds{datacenter="west"}']) > 0

@@ -199,7 +199,8 @@ ask_selectors(const struct user *user, const struct request *request)
             worst = verdict;
         }
     }
-    return is_allowed ? (struct verdict){.result = CHECK_ALLOWED} : worst;
+    if (is_allowed) worst = (struct verdict){.result = CHECK_ALLOWED};
+    return worst;
 }
 
 struct verdict

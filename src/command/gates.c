@@ -246,8 +246,8 @@ would_renew(const struct cmd_call *call)
            (call->args[2].data[0] != '-' && !cmd_arg_is(call, 2, "0"));
 }
 
-bool
-cmd_check_log(struct cmd_call *call)
+static NOINLINE bool
+passes_log(struct cmd_call *call)
 {
     struct log *log =
         atomic_load_explicit(&call->env->shared->log, memory_order_acquire);
@@ -269,6 +269,16 @@ cmd_check_log(struct cmd_call *call)
         log_error(log) != 0 ? log_error_text(log) : "No space left on device");
     reject(call, text);
     return false;
+}
+
+bool
+cmd_check_log(struct cmd_call *call)
+{
+    if (LIKELY(!(call->spec->flags & CMD_RENEWS) &&
+               atomic_load_explicit(&call->env->shared->log,
+                                    memory_order_relaxed) == NULL))
+        return true;
+    return passes_log(call);
 }
 
 void

@@ -417,15 +417,13 @@ take_map(struct worker *worker, const struct standing *now)
     return true;
 }
 
-void
-ring_settle(struct worker *worker)
+static NOINLINE void
+settle(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
     bool is_there = false;
     struct standing now;
 
-    if (atomic_exchange(&ring->is_changed, false)) ring->is_stale = true;
-    if (!ring->is_stale) return;
     now = look(worker);
     if (now.standing == MEMBERS_TWIN) {
         atomic_store(&ring->is_twin, true);
@@ -446,4 +444,13 @@ ring_settle(struct worker *worker)
     ring->is_stale = false;
     atomic_fetch_add(&ring->roster, 1);
     ring_raise(worker);
+}
+
+void
+ring_settle(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+
+    if (atomic_exchange(&ring->is_changed, false)) ring->is_stale = true;
+    if (ring->is_stale) settle(worker);
 }

@@ -18,6 +18,7 @@
 #include "command/gates.h"
 #include "command/key_locks.h"
 #include "command/outbox.h"
+#include "command/packed.h"
 #include "persist/journal.h"
 #include "store/write_context.h"
 #include "txn/saved_keys.h"
@@ -175,7 +176,11 @@ admit_keyless(struct local_nest *local, const struct cmd_spec *spec)
     struct cmd_call *outer = local->outer;
     uint32_t slot, slots = store_slot_count(outer->store);
 
-    if (!cmd_is_over_all_keys(spec)) return true;
+    /* INFO and the like lock slots and the ring, so no slot may be held. */
+    if (!cmd_is_over_all_keys(spec) &&
+        (spec->key_shape != CMD_KEYS_NONE || outer->env->router == NULL ||
+         packed_is_harmless(spec)))
+        return true;
     if (may_hand_over(local) &&
         (outer->env->router != NULL || (spec->flags & CMD_WRITE))) {
         hand_over(local);

@@ -201,9 +201,8 @@ packed_run(struct cmd_call *call)
 
 /* ---- packing ---- */
 
-/* Those without keys that a transaction may hold and still go anywhere. */
-static bool
-is_harmless(const struct cmd_spec *spec)
+bool
+packed_is_harmless(const struct cmd_spec *spec)
 {
     return strcmp(spec->name, "ping") == 0 || strcmp(spec->name, "echo") == 0 ||
            strcmp(spec->name, "time") == 0 || spec->route == CMD_ROUTE_SELECT ||
@@ -223,7 +222,7 @@ packed_kind(const struct client *client)
 
         if (spec->key_shape != CMD_KEYS_NONE) {
             has_keys = true;
-        } else if (!is_harmless(spec)) {
+        } else if (!packed_is_harmless(spec)) {
             is_mixed = true;
         }
         if (cmd_is_over_all_keys(spec) || spec->route == CMD_ROUTE_WAIT)

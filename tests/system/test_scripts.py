@@ -7,7 +7,7 @@ import shutil
 import pytest
 import redis
 
-from harness import wait_for
+from harness import pairs, wait_for
 
 ENDLESS = "redis.call('SET', KEYS[1], 'lost') while true do end"
 TRANSFER = """
@@ -78,6 +78,26 @@ def test_flags_decide_what_runs_at_maxmemory(start_node):
     assert client.eval("return redis.call('DEL', 'a')", 0) == 1
     assert client.eval(
         "#!lua flags=allow-oom\nreturn redis.call('INCR', 'b')", 0) == 2
+
+
+def test_commands_that_lock_a_slot_are_refused(start_node):
+    node = start_node()
+    for command in ("KULA.LOCAL", "KULA.VERSION", "KULA.RING KEY"):
+        with pytest.raises(redis.ResponseError, match="not allowed"):
+            node.call("EVAL", "return redis.call(unpack(ARGV))", 1, "key",
+                      *command.split(), "key")
+
+
+def test_a_script_reads_info_while_an_owner_is_down(start_ring):
+    """INFO then locks every slot, so the script must hold none."""
+    ring = start_ring(3)
+    ring[2].kill()
+    wait_for(lambda: all(pairs(ring[i].call("KULA.STATUS"))["copies_least"] < 3
+                         for i in (0, 1)), "a missing owner")
+    script = ("redis.call('INCR', KEYS[1]) "
+              "return redis.call('INFO', 'ring')")
+    assert "ring_partial_slots" in ring[0].call("EVAL", script, 1, "key")
+    assert ring[1].call("GET", "key") == "1"
 
 
 def test_functions_survive_a_crash_and_are_in_the_snapshot(make_node):

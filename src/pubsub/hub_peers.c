@@ -73,7 +73,7 @@ static void
 write_snapshot(struct hub *hub, struct hub_peer *peer)
 {
     struct chain *link;
-    uint8_t kind;
+    uint32_t kind;
 
     peer->snapshot_bytes = TOPICS_BYTES_MAX;
     if (hub->setting.used > 0) {
@@ -84,7 +84,7 @@ write_snapshot(struct hub *hub, struct hub_peer *peer)
     for (kind = 0; kind < TOPIC_KEY; kind++) {
         CHAIN_FOR(link, &hub->topics.kinds[kind]) {
             struct item item = {.type = ITEM_INTEREST,
-                                .tag = kind,
+                                .tag = (uint8_t)kind,
                                 .number = hub_route_count(TOPIC_OF(link), true),
                                 .name = TOPIC_OF(link)->name};
 

@@ -26,8 +26,10 @@ find_successor(const struct members *members, const struct member_view *dead)
 
     for (i = 0; members_at(members, i, &view); i++) {
         if (view.health != MEMBER_UP || view.number == 0) continue;
+        /* A change that drains the member would wait for it for ever. */
         if (!members_is_newcomer(members, dead) &&
-            !members_is_newcomer(members, &view))
+            !members_is_newcomer(members, &view) &&
+            (has_tokens(members, dead) || view.number < dead->number))
             continue;
         if (members_predecessor(members, &view, &old) &&
             old.number == dead->number)

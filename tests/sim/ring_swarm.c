@@ -1006,6 +1006,8 @@ main(int argc, char **argv)
          QUORUMS},
         {once_failed_log, 0, has_once_failed ? ARRAY_LEN(once_failed_log) : 0,
          LOG},
+        {once_failed_topology, 0,
+         has_once_failed ? ARRAY_LEN(once_failed_topology) : 0, TOPOLOGY},
         {once_failed_types, 0,
          has_once_failed ? ARRAY_LEN(once_failed_types) : 0, TYPES},
         {once_failed_types_log, 0,

@@ -22,6 +22,9 @@ static const uint64_t once_failed_own[] = {12955};
 static const uint64_t once_failed_log[] = {
     1126, 1787, 72500206, 73500606, 74000419, 9100629, 9101762};
 
+/* The same with --topology 1. */
+static const uint64_t once_failed_topology[] = {279};
+
 /* The same with --types 1. */
 static const uint64_t once_failed_types[] = {
     20,   280, 300,  323,  861,       917,      1087,

@@ -162,11 +162,11 @@ best_place(const struct coord *coord, const struct store_key *keys,
     return best;
 }
 
-/* Return true if one COPY could not keep the command whole, or if this node may
- * not read it. */
+/* Return true if one COPY could not keep the command whole, if this node may
+ * not read it, or if the keys have no common owner that can be reached. */
 static bool
 needs_transaction(const struct coord *coord, const struct cmd_call *call,
-                  uint32_t owners)
+                  uint32_t owners, uint32_t place)
 {
     uint32_t i;
 
@@ -175,7 +175,7 @@ needs_transaction(const struct coord *coord, const struct cmd_call *call,
     if (owners == 0 || ((call->spec->flags & CMD_WRITE) &&
                         route_avoids_loans(coord, call->keys, call->key_count)))
         return true;
-    if (span_may_move(call->spec) &&
+    if ((span_may_move(call->spec) || place == RING_NOBODY) &&
         !route_has_one_list(coord, call->keys, call->key_count))
         return true;
     for (i = 0; i < call->key_count && !(call->spec->flags & CMD_WRITE); i++) {
@@ -186,16 +186,24 @@ needs_transaction(const struct coord *coord, const struct cmd_call *call,
     return false;
 }
 
-/* Return true if the keys' common owners are enough for the read's quorum. */
+/* Return true if the keys' common owners are enough for the read's quorum. If
+ * the keys have other owners too, only the usable ones count. */
 static bool
 can_confirm(const struct coord *coord, const struct cmd_call *call,
             uint32_t owners)
 {
+    const struct ring_list *first =
+        ring_map_list(replica_map(coord->replica), call->keys[0].slot);
     struct quorum quorum = quorum_of_call(coord, call);
+    uint32_t usable = 0, i;
 
-    return owners >= quorum.r &&
-           (quorum.scope != SCOPE_EACH ||
-            route_has_one_list(coord, call->keys, call->key_count));
+    if (route_has_one_list(coord, call->keys, call->key_count))
+        return owners >= quorum.r;
+    for (i = 0; i < first->count; i++) {
+        usable +=
+            share_of(coord, call->keys, call->key_count, first->owners[i]) > 0;
+    }
+    return usable >= quorum.r && quorum.scope != SCOPE_EACH;
 }
 
 static struct outcome
@@ -207,7 +215,8 @@ run_together(struct coord *coord, struct cmd_call *call)
     bool is_write = (call->spec->flags & CMD_WRITE) != 0;
     bool is_last = !route_may_pass_on(coord);
 
-    if (needs_transaction(coord, call, owners)) return cross_run(coord, call);
+    if (needs_transaction(coord, call, owners, number))
+        return cross_run(coord, call);
     if (owners == 0 && call->spec->route == CMD_ROUTE_COMMIT)
         return execute_refuse_branch(coord, call, BRANCH_LOST);
     if (owners == 0) {

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
-from harness import wait_for
+from harness import pairs, wait_for
 
 ACCOUNTS = [f"account:{number}" for number in range(8)]
 TRANSFER = """
@@ -82,6 +82,34 @@ def test_five_nodes_act_as_one(start_ring):
             client.config_set("pinned-databases", value)
     client.flushdb()
     assert client.config_set("pinned-databases", "none")
+
+
+def test_keys_whose_common_owner_is_down(start_ring):
+    ring = start_ring(5)
+    client = ring[0].client()
+    lost = pairs(ring[4].call("KULA.STATUS"))["number"]
+
+    def owners(key):
+        return set(pairs(ring[0].call("KULA.RING", "KEY", key))["owners"])
+
+    # Two keys with that node as their only common owner, and two with another.
+    found = {}
+    for number in range(10000):
+        keys = f"a:{number}", f"b:{number}"
+        common = owners(keys[0]) & owners(keys[1])
+        if lost in common and len(common) < 3:
+            found[len(common)] = keys
+        if len(found) == 2:
+            break
+    for first, second in found[1], found[2]:
+        client.sadd(first, "both", "first")
+        client.sadd(second, "both")
+    ring[4].kill()
+    wait_for(lambda: all(pairs(ring[i].call("KULA.STATUS"))["copies_least"] < 3
+                         for i in range(4)), "a missing owner")
+    for first, second in found.values():
+        assert client.sinter(first, second) == {"both"}
+        assert client.sunionstore(second, first) == 2
 
 
 def test_an_endless_script_blocks_only_its_keys(start_node):

@@ -338,7 +338,7 @@ follow_run(struct import *import, struct source *source)
     struct follow follow = {
         .import = import,
         .source = source,
-        .psync = {.ctl = &source->ctl,
+        .psync = {.source = source,
                   .failure = &import->failure,
                   .meter = &import->meter},
     };

@@ -5,7 +5,9 @@
  *     +FULLRESYNC id offset   | $size | RDB | stream
  *     +FULLRESYNC id offset   | $EOF:mark | RDB | mark | stream
  *
- * and sends empty lines while it prepares the RDB data.
+ * and sends empty lines while it prepares the RDB data. A replica must be
+ * silent until the first line: the source counts repl-diskless-sync-delay from
+ * the last bytes that it received.
  */
 #include "ctl/psync.h"
 
@@ -51,7 +53,8 @@ receive_all(void *argument)
             min_u64(spool_space(&psync->spool, POLL_MS), sizeof(chunk));
         int64_t offset = psync->acknowledged, size;
 
-        if (offset != sent || wait_now_ms() - sent_ms >= ACKNOWLEDGE_MS) {
+        if (psync->is_answered &&
+            (offset != sent || wait_now_ms() - sent_ms >= ACKNOWLEDGE_MS)) {
             send_words(&psync->peer, "REPLCONF", "ACK", offset);
             sent = offset;
             sent_ms = wait_now_ms();
@@ -99,6 +102,34 @@ next_chunk(void *self)
     return data;
 }
 
+/* Skip empty lines until other data comes or the connection breaks. They prove
+ * no progress, but a running save does. Return false after setting the failure.
+ */
+static bool
+await_line(struct psync *psync)
+{
+    const struct ctl *ctl = &psync->source->ctl;
+    int64_t deadline_ms = pipeline_deadline_ms(ctl);
+
+    for (;;) {
+        struct bytes data = psync_read(psync, ACKNOWLEDGE_MS);
+        bool is_saving;
+
+        while (data.size > 0 && data.data[0] == '\n')
+            data = bytes_of(data.data + 1, data.size - 1);
+        psync->unread = data;
+        if (data.size > 0 || psync->is_broken) return true;
+        meter_show(psync->meter, "waiting for the source to take a snapshot");
+        if (!source_is_saving(psync->source, &is_saving)) return false;
+        if (is_saving) deadline_ms = pipeline_deadline_ms(ctl);
+        if (wait_now_ms() > deadline_ms)
+            return failure_set(
+                psync->failure, CTL_NO_CONNECTION,
+                "gave up on the source: it has not started a snapshot; check "
+                "its log and repl-diskless-sync-delay, or raise --wait");
+    }
+}
+
 /* Return the next line that is not empty, or "" if the connection broke. */
 static const char *
 read_line(struct psync *psync, char line[LINE_BYTES])
@@ -111,9 +142,6 @@ read_line(struct psync *psync, char line[LINE_BYTES])
 
         if (!rdb_input_is_ok(&input)) size = 0;
         if (!rdb_input_is_ok(&input) || (c == '\n' && size > 0)) break;
-        if (c == '\n')
-            meter_show(psync->meter,
-                       "waiting for the source to take a snapshot");
         if (c != '\n' && c != '\r') line[size++] = c;
     }
     line[size] = '\0';
@@ -126,8 +154,10 @@ psync_read_snapshot(struct psync *psync, rdb_visitor *visit, void *context)
 {
     struct rdb_input input = rdb_input_of_source(next_chunk, psync);
     char line[LINE_BYTES] = {0}, mark[PSYNC_ID_BYTES];
-    bool is_diskless = !strncmp(read_line(psync, line), "$EOF:", 5);
+    bool is_diskless;
 
+    if (!await_line(psync)) return false;
+    is_diskless = !strncmp(read_line(psync, line), "$EOF:", 5);
     psync->snapshot_bytes = 0;
     if (psync->is_broken) return false;
     if (line[0] != '$')
@@ -165,6 +195,8 @@ read_answer(struct psync *psync)
     char line[LINE_BYTES], offset[24];
     int code;
 
+    if (!await_line(psync)) return PSYNC_FAILED;
+    psync->is_answered = true;
     if (sscanf(read_line(psync, line), "+FULLRESYNC %40s %23s", psync->id,
                offset) == 2 &&
         number_parse_int(bytes_str(offset), &psync->offset))
@@ -188,12 +220,12 @@ read_answer(struct psync *psync)
 enum psync_start
 psync_open(struct psync *psync, bool resumes, bool wants_stream)
 {
+    const struct ctl *ctl = &psync->source->ctl;
     struct peer *peer = &psync->peer;
     int error;
 
     psync_close(psync);
-    if (!peer_open(peer, psync->ctl, psync->ctl->host, psync->ctl->port,
-                   psync->ctl->timeout_ms))
+    if (!peer_open(peer, ctl, ctl->host, ctl->port, ctl->timeout_ms))
         return PSYNC_LATER;
     announce(peer, "capa", "eof");
     announce(peer, "capa", "psync2");
@@ -204,6 +236,7 @@ psync_open(struct psync *psync, bool resumes, bool wants_stream)
     send_words(peer, "PSYNC", resumes ? psync->id : "?",
                resumes ? psync->offset + 1 : -1);
     psync->acknowledged = 0;
+    psync->is_answered = false;
     error = pthread_create(&psync->thread, NULL, receive_all, psync);
     psync->is_open = error == 0;
     if (psync->is_open) return read_answer(psync);

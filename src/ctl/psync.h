@@ -9,6 +9,7 @@
 
 #include "ctl/meter.h"
 #include "ctl/peer.h"
+#include "ctl/source.h"
 #include "ctl/spool.h"
 #include "rdb/item.h"
 
@@ -23,7 +24,7 @@ enum psync_start {
 
 /* Zero it and set the first three fields. */
 struct psync {
-    const struct ctl *ctl; /* of the source */
+    struct source *source;
     struct failure *failure;
     struct meter *meter;
     char id[PSYNC_ID_BYTES + 1]; /* of the source's history; "": none yet */
@@ -32,6 +33,7 @@ struct psync {
     _Atomic int64_t acknowledged;
 
     struct peer peer;
+    _Atomic bool is_answered; /* PSYNC is, so acknowledgements may be sent */
     struct spool spool;
     pthread_t thread;
     bool is_open, is_broken;

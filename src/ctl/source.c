@@ -62,6 +62,18 @@ source_offset(struct source *source, int64_t *offset)
     return true;
 }
 
+bool
+source_is_saving(struct source *source, bool *is_saving)
+{
+    redisReply *info = ask_info(source, "persistence");
+
+    if (info == NULL) return false;
+    *is_saving = value_info_int(info, "rdb_bgsave_in_progress") != 0 ||
+                 value_info_int(info, "aof_rewrite_in_progress") != 0;
+    freeReplyObject(info);
+    return true;
+}
+
 /* ---- values ---- */
 
 struct dump {

@@ -38,6 +38,8 @@ void source_close(struct source *source);
 
 /* Get the offset of the end of the replication stream. */
 bool source_offset(struct source *source, int64_t *offset);
+/* Find out whether the source is writing a snapshot or an append-only file. */
+bool source_is_saving(struct source *source, bool *is_saving);
 /* Read the keys at one instant; in a cluster, each run of keys with one slot.
  * source_release() must follow in any case. */
 bool source_dump(struct source *source, const struct key_name *keys,

@@ -164,6 +164,35 @@ def test_existing_keys_and_limits(start_node, start_redis):
     assert "OOM" in report(node, "import", FILE, "--yes", code=8)["error"]
 
 
+@pytest.mark.parametrize("delay", [2, pytest.param(5, marks=pytest.mark.full)])
+def test_import_from_a_source_that_delays_its_snapshot(start_node, start_redis,
+                                                       delay):
+    source = start_redis("--repl-diskless-sync", "yes",
+                         "--repl-diskless-sync-delay", delay)
+    source.call("SET", "key", "value")
+    assert report(start_node(), "import", source.url)["keys"] == 1
+
+
+def test_import_gives_up_if_no_snapshot_starts(start_node, start_redis):
+    source = start_redis("--repl-diskless-sync", "yes",
+                         "--repl-diskless-sync-delay", 3600)
+    result = start_node().ctl("import", source.url, "--wait=1")
+    assert result.returncode == 3
+    assert "has not started a snapshot" in result.stderr
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("diskless", ["yes", "no"])
+def test_import_waits_while_the_source_saves(start_node, start_redis,
+                                             diskless):
+    node = start_node()
+    source = start_redis("--repl-diskless-sync", diskless,
+                         "--rdb-key-save-delay", 5000000)
+    source.call("SET", "key", "value")
+    source.call("BGSAVE")  # the import's own snapshot has to wait for it
+    assert report(node, "import", source.url, "--wait=3")["keys"] == 1
+
+
 def test_compare_names_each_difference(start_node, start_redis):
     node, source = start_node(), start_redis(password="se/cret")
     url = source.url.replace("//", "//default:se%2Fcret@")

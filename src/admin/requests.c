@@ -68,6 +68,22 @@ refuse(struct job *job, enum response_status status, const char *text)
     job->request = NULL;
 }
 
+static const char *
+header(struct evhttp_request *request, const char *name)
+{
+    return evhttp_find_header(evhttp_request_get_input_headers(request), name);
+}
+
+/* Return true if a refused request lacks credentials. The console's polls are
+ * exempt, because a browser would prompt at each. */
+static bool
+should_challenge(const struct job *job)
+{
+    return job->request != NULL &&
+           !strncmp(job->observation.replies.data, "NOAUTH", 6) &&
+           header(job->request, "X-Requested-With") == NULL;
+}
+
 static void
 answer(struct job *job)
 {
@@ -86,9 +102,10 @@ answer(struct job *job)
                "requirepass");
         break;
     case OBSERVE_FORBIDDEN:
-        /* Not 401 even for NOAUTH: a browser would prompt at every poll. */
         buf_must_add(&observation->replies, "", 1);
-        refuse(job, STATUS_FORBIDDEN, observation->replies.data);
+        refuse(job,
+               should_challenge(job) ? STATUS_UNAUTHORIZED : STATUS_FORBIDDEN,
+               observation->replies.data);
         break;
     }
 }
@@ -169,12 +186,6 @@ on_event(evutil_socket_t fd, short what, void *self)
 }
 
 /* ---- authorization ---- */
-
-static const char *
-header(struct evhttp_request *request, const char *name)
-{
-    return evhttp_find_header(evhttp_request_get_input_headers(request), name);
-}
 
 static void
 note_address(struct job *job)

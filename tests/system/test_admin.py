@@ -221,7 +221,9 @@ def test_loopback_hides_only_users_data(start_admin):
         assert admin.status(path) == 200
     for path in ("/api/v1/slowlog", "/api/v1/key?name=a", "/api/v1/hotkeys"):
         response = admin.request(path)
-        assert response.status == 403
+        assert response.status == 401
+        assert response.getheader("WWW-Authenticate").startswith("Basic ")
+        assert admin.status(path, {"X-Requested-With": "fetch"}) == 403
         assert json.loads(response.body)["error"].startswith("NOAUTH")
         assert admin.status(path, basic("default", PASSWORD)) == 200
     assert admin.status("/metrics", basic("default", "wrong")) == 401

@@ -121,7 +121,11 @@ export async function get(path) {
     let response, body;
 
     try {
-        response = await fetch(url.href, {signal: abort.signal});
+        // The header turns a 401 into a 403, so the browser does not prompt.
+        response = await fetch(url.href, {
+            signal: abort.signal,
+            headers: {"X-Requested-With": "fetch"},
+        });
         body = await response.json();
     } catch (error) {
         const status = response && !response.ok ? response.status : 0;

@@ -57,6 +57,12 @@ reject_unknown(struct cmd_call *call)
     size_t used = 0;
     uint32_t i;
 
+    /* It is not in the table, whose entry would have to describe its keys. */
+    if (cmd_arg_is(call, 0, "migrate")) {
+        reject(call, "ERR migrate is not supported by this server; use "
+                     "kula-ctl export, or DUMP and RESTORE");
+        return;
+    }
     for (i = 1; i < call->arg_count && used < UNKNOWN_ARGS_MAX; i++) {
         size_t room = UNKNOWN_ARGS_MAX - used;
         size_t size = min_u64(call->args[i].size, room);

@@ -18,6 +18,7 @@
 enum {
     SUSPECTS_MAX = 100 * 1000, /* more are reported at once */
     RECHECKS = 5,
+    PRINTED_KEYS_MAX = 20,
     RELATIVE_EXPIRY_TOLERANCE_MS = 2000,
 };
 
@@ -337,6 +338,7 @@ compare_run(struct ctl *ctl)
                   .visit = digest_ring_item,
                   .discard = discard_ring_key,
                   .context = &compare},
+        .different = {.printed_max = PRINTED_KEYS_MAX},
     };
     bool is_ok;
     int code;
@@ -351,6 +353,9 @@ compare_run(struct ctl *ctl)
         fetch_scan(&compare.source.pipeline, check_source_keys, &compare) &&
         recheck(&compare);
     meter_clear();
+    if (compare.different.total > PRINTED_KEYS_MAX)
+        meter_note("and %" PRIu64 " more; --json lists up to %d keys",
+                   compare.different.total - PRINTED_KEYS_MAX, KEY_REPORT_MAX);
     code =
         is_ok ? report(ctl, &compare)
               : ctl_fail(ctl, compare.failure.code, "%s", compare.failure.text);

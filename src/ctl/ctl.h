@@ -54,6 +54,7 @@ struct ctl {
     bool wants_keys;    /* log check: list them */
     bool is_wait_plain; /* --wait had no value */
     bool is_confirmed, is_dry_run, is_forced, is_autoscale;
+    bool is_source; /* the server of import or compare, not a node */
     bool is_following, is_for_valkey;
     bool is_json, has_color;
 };

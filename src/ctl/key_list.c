@@ -53,6 +53,8 @@ key_report_add(struct key_report *report, const char *what, struct key_name key,
         report->reasons[listed->count] = mem_must_text(reason, strlen(reason));
         key_list_add(listed, key);
     }
+    if (report->printed_max > 0 && report->total > report->printed_max)
+        return true;
     segment_put_key(&name, key.name, PRINTED_NAME_BYTES);
     meter_note("%s key %.*s in database %" PRIu64 ": %s", what, (int)name.used,
                name.data, key.db, reason);

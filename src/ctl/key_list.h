@@ -23,9 +23,10 @@ void key_list_deinit(struct key_list *list);
 
 enum { KEY_REPORT_MAX = 1000 };
 
-/* Keys that have a problem. All are printed; the first ones are also kept. */
+/* Keys that have a problem. The first KEY_REPORT_MAX are kept. */
 struct key_report {
     uint64_t total;
+    uint64_t printed_max; /* 0: print all */
     struct key_list listed;
     char *reasons[KEY_REPORT_MAX];
 };

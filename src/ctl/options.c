@@ -481,7 +481,8 @@ options_of_source(struct ctl *source, const struct ctl *ctl, const char *url)
                            .port = PORT_USUAL,
                            .timeout_ms = ctl->timeout_ms,
                            .wait_ms = ctl->wait_ms,
-                           .is_wait_plain = ctl->is_wait_plain};
+                           .is_wait_plain = ctl->is_wait_plain,
+                           .is_source = true};
     source->tls = ctl->tls;
     source->tls.is_on = false; /* the URL decides */
     if (password[0] != '\0')

@@ -52,12 +52,15 @@ lose_connection(struct peer *peer, const char *where)
     bool is_late = peer->context->err == REDIS_ERR_IO &&
                    (errno == EAGAIN || errno == ETIMEDOUT);
     const char *tls_error = tunnel_error(peer->tunnel);
+    char why[256];
 
+    (void)snprintf(why, sizeof(why), "%s%s", peer->context->errstr,
+                   peer->tls_hint != NULL ? peer->tls_hint : "");
     if (tls_error != NULL)
         (void)fails(peer, CTL_NO_CONNECTION, "TLS failed", tls_error);
     else
         (void)fails(peer, is_late ? CTL_TIMED_OUT : CTL_NO_CONNECTION, where,
-                    is_late ? "no answer in time" : peer->context->errstr);
+                    is_late ? "no answer in time" : why);
     peer_close(peer);
 }
 
@@ -74,6 +77,7 @@ peer_call(struct peer *peer, int count, const char **words)
         lose_connection(peer, words[0]);
         return NULL;
     }
+    peer->tls_hint = NULL;
     if (reply->type != REDIS_REPLY_ERROR) return reply;
     if (starts_with(reply->str, "ERR unknown command")) {
         (void)fails(peer, CTL_NO_CONNECTION,
@@ -142,6 +146,10 @@ open_tcp(struct peer *peer, const struct ctl *ctl, const char *host,
     char where[CTL_HOST_MAX + 16], why[TLS_WHY_BYTES];
 
     *peer = (struct peer){0};
+    if (!ctl->tls.is_on)
+        peer->tls_hint = ctl->is_source
+                             ? " (if this is a TLS port, use rediss://)"
+                             : " (if this is a TLS port, use --tls)";
     (void)snprintf(where, sizeof(where), "%s:%u", host, port);
     if (context != NULL && context->err == 0)
         (void)redisSetTimeout(context, timeout);
@@ -167,7 +175,9 @@ bool
 peer_open_first(struct peer *peer, const struct ctl *ctl)
 {
     struct timeval timeout = interval(ctl->timeout_ms);
-    const char *advice = " (use -h and -p to choose another node)";
+    const char *advice = ctl->is_source
+                             ? " (check the host and port in the source's URL)"
+                             : " (use -h and -p to choose another node)";
     redisContext *context;
 
     if (ctl->socket_path == NULL) {
@@ -256,6 +266,7 @@ peer_receive(struct peer *peer)
     errno = 0;
     if (redisGetReply(peer->context, &reply) != REDIS_OK)
         lose_connection(peer, "");
+    peer->tls_hint = NULL;
     return reply;
 }
 

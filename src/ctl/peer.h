@@ -14,6 +14,7 @@ struct tunnel;
 struct peer {
     redisContext *context; /* owned; NULL: not connected */
     struct tunnel *tunnel; /* owned; NULL without TLS */
+    const char *tls_hint;  /* for a plain connection, until its first reply */
     int code;              /* of the last failure; CTL_OK: none */
     char error[CTL_ERROR_MAX];
 };

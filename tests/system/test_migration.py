@@ -213,6 +213,26 @@ def test_compare_names_each_difference(start_node, start_redis):
                          "hyperloglog"], "the values differ")}
 
 
+def test_compare_counts_what_it_does_not_name(start_node, start_redis):
+    node, source = start_node(), start_redis()
+    source.call("MSET", *range(100))
+    result = node.ctl("compare", source.url)
+    assert result.returncode == 1 and "DIFFERENT: 50 keys" in result.stdout
+    assert result.stderr.count("different key") == 20
+    assert "and 30 more" in result.stderr
+
+
+def test_advice_for_an_unreachable_source(start_node, start_redis):
+    result = start_node().ctl("import", start_redis(start=False).url)
+    assert result.returncode == 3
+    assert "source's URL" in result.stderr and "-p" not in result.stderr
+
+
+def test_migrate_is_refused(start_node):
+    with pytest.raises(redis.ResponseError, match="migrate is not supported"):
+        start_node().call("MIGRATE", "127.0.0.1", 0, "key", 0, 1000)
+
+
 def test_a_failed_export_keeps_the_old_file(start_node, tmp_path):
     node, file = start_node(), tmp_path / "out/backup.rdb"
     node.call("SET", "key", os.urandom(100000))

@@ -358,7 +358,7 @@ def test_ctl(start_secure, authority, stranger):
             (ctl("--tls", "--insecure", "status"), "certificate required"),
             (ctl(*authority.cli_options(stranger.user), "status"),
              "unknown ca"),
-            (ctl("status"), "KULA.STATUS")]:
+            (ctl("status"), "if this is a TLS port, use --tls")]:
         assert result.returncode == 3 and message in result.stderr
 
 

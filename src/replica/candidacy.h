@@ -6,6 +6,9 @@
 
 #include "replica/keeper_state.h"
 
+/* Note whether this node has just returned or left probation. Call it at the
+ * start of a plan. */
+void candidacy_note_return(struct keeper *keeper);
 /* For a slot without a tenure. Return true if this node is its primary, or has
  * borrowed it with too few promises. May delay the election so that the holder
  * can give it first. */

@@ -23,6 +23,17 @@ enum {
     GIVE_PATIENCE_MS = 50,       /* for the last copies of answered ones */
 };
 
+/* Promise this node a stamp above all that it knows of the slot. That is not a
+ * tenure yet. Slot locked. */
+static bool
+claim(struct replica *replica, uint32_t slot, int64_t wall_ms)
+{
+    struct stamp own =
+        stamp_next(replica_top(replica, slot), wall_ms, replica->self);
+
+    return replica_promise(replica, slot, own, replica->self);
+}
+
 /* ---- the holder ---- */
 
 /* Who should have the slot that this node holds; RING_NOBODY: itself. */
@@ -58,9 +69,11 @@ give(struct keeper *keeper, struct peer *peer, uint32_t slot)
     bool is_ours;
 
     store_lock(replica->store, slot);
-    is_ours = state->promised_to == replica->self && !state->is_borrowed &&
+    is_ours = give_is_last_holder(replica, slot) && !state->is_borrowed &&
               state->lent_to == RING_NOBODY;
     if (is_ours && replica_is_still(replica, slot, is_patient)) {
+        if (state->promised_to == RING_NOBODY)
+            (void)claim(replica, slot, keeper->wall_ms);
         handover = replica_hand_over(replica, slot, peer->number, STAMP_NEVER,
                                      keeper->wall_ms);
     }
@@ -171,7 +184,6 @@ take(struct replica *replica, uint32_t slot, const struct ring_list *list,
      uint32_t from, const struct handover *handover, int64_t wall_ms)
 {
     struct slot_state *state = &replica->slots[slot];
-    struct stamp own;
 
     switch (replica_take_over(replica, slot, list, from, handover, wall_ms)) {
     case TAKEN:
@@ -190,8 +202,7 @@ take(struct replica *replica, uint32_t slot, const struct ring_list *list,
         (state->promised_to != from && state->promised_to != RING_NOBODY)) {
         return false;
     }
-    own = stamp_next(replica_top(replica, slot), wall_ms, replica->self);
-    return replica_promise(replica, slot, own, replica->self);
+    return claim(replica, slot, wall_ms);
 }
 
 bool

@@ -37,6 +37,19 @@ keeper_may_inherit(const struct replica *replica, uint32_t number)
 void give_expect(struct keeper *keeper, uint32_t slot,
                  const struct ring_list *old, const struct ring_list *list);
 
+/* Return true if this node was the last to hold or ask for the tenure, as far
+ * as it knows. That includes a tenure that a restarted owner's ceiling has
+ * ended, because such a promise names no successor. Slot locked. */
+static inline bool
+give_is_last_holder(const struct replica *replica, uint32_t slot)
+{
+    const struct slot_state *state = &replica->slots[slot];
+
+    return state->promised_to == replica->self ||
+           (state->promised_to == RING_NOBODY &&
+            state->promised.bits != replica->ceiling.bits);
+}
+
 /* Return true if a former primary must renew its tenure, which ended without a
  * successor, to finish the writes that it has begun. Slot locked. */
 static inline bool

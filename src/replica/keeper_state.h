@@ -123,7 +123,11 @@ struct keeper {
     uint64_t seq, request;
     uint32_t wanted_seen;
     int64_t planned_ms, plan_ms, again_ms, publish_ms, settled_ms;
-    int64_t connected_ms;   /* when all peers were last reachable */
+    uint32_t passive;     /* this node's PEER_PASSIVE flags at the last plan */
+    int64_t passive_ms;   /* when they last changed */
+    int64_t returned_ms;  /* when it last returned or left probation, or 0 */
+    int64_t links_ms;     /* when the wait for links ends (publish.c), or 0 */
+    int64_t connected_ms; /* when all peers were last reachable */
     int64_t partitioned_ms; /* until when may_be_partitioned holds */
     int64_t freed_ms;       /* the step that freed_entries counts for */
     uint32_t freed_entries;

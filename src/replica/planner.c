@@ -103,8 +103,7 @@ plan_slot(struct keeper *keeper, uint32_t slot, struct plan *plan)
     if (kept->role == ROLE_NONE) return;
     is_primary = keeper_primary(keeper, list) == replica->self;
     store_lock(replica->store, slot);
-    plan->has_heirs |=
-        !is_primary && replica->slots[slot].promised_to == replica->self;
+    plan->has_heirs |= !is_primary && give_is_last_holder(replica, slot);
     is_primary = is_primary || give_is_finishing(replica, slot);
     is_resting = kept->role == ROLE_OWNER &&
                  is_at_rest(&replica->slots[slot], is_primary);
@@ -208,6 +207,7 @@ planner_run(struct keeper *keeper)
 
     clear_wants(keeper);
     keeper->acting_list = NULL;
+    candidacy_note_return(keeper);
     plan.is_asking_again = keeper->now_ms >= keeper->again_ms;
     if (plan.is_asking_again) {
         keeper->again_ms = keeper->now_ms + ASK_OTHERS_AGAIN_MS;

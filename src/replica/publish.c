@@ -7,6 +7,7 @@
 
 enum {
     PUBLISH_MS = 1000, /* least time between announcements */
+    LINKS_MS = 1000,   /* longest wait for links before the end of RETURNING */
     DOUBLINGS_MAX = 4,
 };
 
@@ -103,14 +104,37 @@ publish_served(struct keeper *keeper)
     mem_free(bits);
 }
 
+/* Return true while a live member has no link to this node yet. It may be an
+ * interim primary, which would go on writing and could not send GIVE. */
+static bool
+awaits_links(struct keeper *keeper)
+{
+    uint32_t i;
+
+    if (keeper->links_ms == 0) keeper->links_ms = keeper->now_ms + LINKS_MS;
+    if (keeper->now_ms >= keeper->links_ms) return false;
+    for (i = 0; i < keeper->peer_count; i++) {
+        if (replica_health(keeper->replica, keeper->peers[i].number) &
+            (PEER_REACHABLE | PEER_SILENT))
+            continue;
+        if (keeper->links_ms < keeper->plan_ms)
+            keeper->plan_ms = keeper->links_ms;
+        return true;
+    }
+    return false;
+}
+
 void
 publish_settled(struct keeper *keeper)
 {
     struct replica *replica = keeper->replica;
 
-    if (!(replica_health(replica, replica->self) & PEER_RETURNING)) return;
+    if (!(replica_health(replica, replica->self) & PEER_RETURNING)) {
+        keeper->links_ms = 0;
+        return;
+    }
     if (atomic_load(&replica->unsettled) > 0) return;
-    if (keeper->now_ms < keeper->settled_ms) return;
+    if (keeper->now_ms < keeper->settled_ms || awaits_links(keeper)) return;
     keeper->settled_ms = keeper->now_ms + PUBLISH_MS;
     keeper->effects.settled(keeper->effects.self);
 }

@@ -10,7 +10,8 @@ struct keeper;
 
 /* While joining, announce the slots that this node serves. */
 void publish_served(struct keeper *keeper);
-/* While RETURNING, announce that all owned slots are settled. */
+/* While RETURNING, announce that all owned slots are settled. Wait briefly for
+ * the links to live members first. */
 void publish_settled(struct keeper *keeper);
 
 /* Slots that hold up a membership change. */

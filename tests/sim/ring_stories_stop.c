@@ -118,6 +118,32 @@ CASE(stop, scripts_on_a_hot_slot_do_not_notice_a_rolling_restart)
     never_fails(restart_a_queues_owners, 2);
 }
 
+/* The interim primary hears of the return late, and goes on writing. */
+static uint32_t
+return_over_slow_links(uint64_t seed)
+{
+    struct sim *sim = two_worker_ring(&SLOPPY, 5, seed);
+    struct steady_load *load = steady_load_of_scripts(sim, 5);
+    uint32_t owners[3], failed;
+
+    owners_of(sim, 5, "{q}", owners);
+    stop(sim, owners[0], 2000);
+    for (uint32_t node = 0; node < 5; node++) {
+        if (node != owners[1]) sim_slow(sim, node, owners[1], 60);
+    }
+    sim_start(sim, owners[0]);
+    await_safe(sim, owners[0]);
+    (void)sim_run_for(sim, 2000);
+    failed = steady_load_end(load);
+    sim_free(sim);
+    return failed;
+}
+
+CASE(stop, a_returning_primary_waits_for_a_slow_holder)
+{
+    never_fails(return_over_slow_links, 3);
+}
+
 static uint32_t
 restart_twenty_times(uint64_t seed)
 {

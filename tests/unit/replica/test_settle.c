@@ -567,3 +567,30 @@ CASE(settle, slots_that_were_handed_over_are_freed_in_steps)
     cr_expect(lt(u64, most, KEYS / 10));
     world_free(world);
 }
+
+/* Return how long node 1 stays RETURNING while it has no link to node 2. */
+static int64_t
+returning_ms(uint32_t health_of_2, int64_t link_after_ms)
+{
+    struct world *world = world_new(3, 3, 2, 2);
+    int64_t ms;
+
+    world_map(world, true);
+    world_run(world, 50);
+    world_cut(world, 2, true);
+    world_health(world, 2, health_of_2, true);
+    world_health(world, 1, PEER_RETURNING, true);
+    for (ms = 0; ms < 2000 && world->nodes[1].settled_calls == 0; ms += 10) {
+        if (ms == link_after_ms) world_cut(world, 2, false);
+        world_run(world, 10);
+    }
+    world_free(world);
+    return ms;
+}
+
+CASE(settle, a_return_is_announced_once_the_live_members_have_links)
+{
+    cr_expect(eq(i64, returning_ms(0, 300), 310));
+    cr_expect(eq(i64, returning_ms(PEER_SILENT, -1), 10));
+    cr_expect(lt(i64, returning_ms(0, -1), 1100));
+}

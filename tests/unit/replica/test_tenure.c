@@ -176,6 +176,121 @@ CASE(tenure, that_is_given_below_a_forgotten_promise_is_asked_for_at_once)
     world_free(world);
 }
 
+/* Owner a of "k" is passive, and b has taken the tenure. */
+static struct world *
+world_with_interim_primary(uint32_t flag, uint32_t *a, uint32_t *b)
+{
+    struct world *world = world_new(3, 3, 2, 2);
+
+    world_map(world, true);
+    world_run(world, 100);
+    *a = world_list(world, "k")->owners[0];
+    *b = world_list(world, "k")->owners[1];
+    world_health(world, *a, flag, true);
+    world_run(world, 1100);
+    cr_assert(world_state(world, *b, "k")->tenure == TENURE_HELD);
+    return world;
+}
+
+/* Restart a node, RETURNING, and return its ceiling. */
+static struct stamp
+restart(struct world *world, uint32_t number)
+{
+    struct stamp ceiling = stamp_next(STAMP_NEVER, world->wall_ms, 0);
+
+    world_stop(world, number);
+    world_start(world, number, ceiling);
+    world_map_one(world, number);
+    world_health(world, number, PEER_RETURNING, true);
+    return ceiling;
+}
+
+/* Make a the primary while b has a write in flight for 0.3 s. */
+static void
+expect_slow_handover(struct world *world, uint32_t a, uint32_t b)
+{
+    uint32_t slot = world_slot(world, "k");
+    struct replica *holder = world->nodes[b].replica;
+
+    replica_note_write(holder, slot);
+    world_health(world, a, PEER_PASSIVE, false);
+    world_run(world, 300);
+    cr_expect(world_state(world, b, "k")->tenure == TENURE_HELD);
+    atomic_store(&holder->under_way[slot].unanswered, 0);
+    atomic_store(&holder->under_way[slot].unacked, 0);
+    world_run(world, 30);
+    cr_expect(world_state(world, a, "k")->tenure == TENURE_HELD);
+}
+
+CASE(tenure, a_restarted_primary_waits_for_a_holder_that_it_does_not_know)
+{
+    uint32_t a, b;
+    struct world *world = world_with_interim_primary(PEER_RETURNING, &a, &b);
+
+    (void)restart(world, a);
+    world_run(world, 200);
+    cr_assert(world_state(world, a, "k")->promised_to == RING_NOBODY);
+    expect_slow_handover(world, a, b);
+    world_free(world);
+}
+
+CASE(tenure, a_write_before_the_links_open_does_not_use_up_the_wait)
+{
+    uint32_t a, b;
+    struct world *world = world_with_interim_primary(PEER_RETURNING, &a, &b);
+
+    (void)restart(world, a);
+    atomic_store(&world->nodes[a].replica->is_strict, false);
+    world_cut(world, a, true);
+    world_health(world, a, PEER_RETURNING, true);
+    world_state(world, a, "k")->is_wanted = true;
+    world_run(world, 20);
+    world_cut(world, a, false);
+    world_health(world, a, PEER_RETURNING, true);
+    world_run(world, 200);
+    expect_slow_handover(world, a, b);
+    world_free(world);
+}
+
+CASE(tenure, a_primary_that_leaves_probation_waits_for_a_slow_holder)
+{
+    uint32_t a, b;
+    struct world *world = world_with_interim_primary(PEER_PROBATION, &a, &b);
+
+    expect_slow_handover(world, a, b);
+    world_free(world);
+}
+
+CASE(tenure, that_a_ceiling_has_ended_is_still_given)
+{
+    uint32_t a, b;
+    struct world *world = world_with_interim_primary(PEER_RETURNING, &a, &b);
+    struct stamp ceiling = restart(world, a);
+
+    world_run(world, 200);
+    replica_lose(world->nodes[b].replica, world_slot(world, "k"), ceiling);
+    cr_assert(world_state(world, b, "k")->promised_to == RING_NOBODY);
+    world_health(world, a, PEER_RETURNING, false);
+    world_run(world, 30);
+    cr_expect(world_state(world, a, "k")->tenure == TENURE_HELD);
+    world_free(world);
+}
+
+/* A holder of an earlier release does not give such a tenure. */
+CASE(tenure, a_restarted_primary_takes_it_if_no_give_comes)
+{
+    uint32_t a, b;
+    struct world *world = world_with_interim_primary(PEER_RETURNING, &a, &b);
+
+    (void)restart(world, a);
+    world_run(world, 200);
+    world->lose_type = FRAME_GIVE;
+    world_health(world, a, PEER_RETURNING, false);
+    world_run(world, 550);
+    cr_expect(world_state(world, a, "k")->tenure == TENURE_HELD);
+    world_free(world);
+}
+
 CASE(tenure, without_enough_owners_it_is_short_or_in_strict_mode_not_had)
 {
     struct world *world = world_new(3, 3, 2, 2);

@@ -30,9 +30,10 @@ struct ctl_verb;
 
 /* The texts are arguments of the command line; NULL: not given. */
 struct ctl_tls {
-    bool is_on, is_insecure;
+    bool is_on, is_insecure, skips_host_check;
     const char *ca_file, *ca_directory, *cert_file, *key_file, *sni;
     const char *ciphers, *ciphersuites;
+    char first_host[CTL_HOST_MAX]; /* of -h or -u; "" for a source */
 };
 
 /* What the command line and the environment ask for. */

@@ -177,6 +177,7 @@ enum option {
     OPTION_PASS,
     OPTION_TLS,
     OPTION_INSECURE,
+    OPTION_NO_HOST_CHECK,
     OPTION_CACERT,
     OPTION_CACERTDIR,
     OPTION_CERT,
@@ -220,6 +221,7 @@ static const struct {
     {"--pass", OPTION_PASS, VALUE},
     {"--tls", OPTION_TLS, NOTHING},
     {"--insecure", OPTION_INSECURE, NOTHING},
+    {"--no-host-check", OPTION_NO_HOST_CHECK, NOTHING},
     {"--cacert", OPTION_CACERT, VALUE},
     {"--cacertdir", OPTION_CACERTDIR, VALUE},
     {"--cert", OPTION_CERT, VALUE},
@@ -273,6 +275,7 @@ apply(struct parse *parse, enum option option, const char *value)
         return true;
     case OPTION_TLS: ctl->tls.is_on = true; return true;
     case OPTION_INSECURE: ctl->tls.is_insecure = true; return true;
+    case OPTION_NO_HOST_CHECK: ctl->tls.skips_host_check = true; return true;
     case OPTION_CACERT: ctl->tls.ca_file = value; return true;
     case OPTION_CACERTDIR: ctl->tls.ca_directory = value; return true;
     case OPTION_CERT: ctl->tls.cert_file = value; return true;
@@ -467,6 +470,7 @@ options_read(struct ctl *ctl, int argc, char **argv)
         }
     }
     ctl->has_color = has_color(parse.color) && !ctl->is_json;
+    memcpy(ctl->tls.first_host, ctl->host, sizeof(ctl->host));
     if (code == CTL_OK) code = find_private_key(ctl);
     return code == CTL_OK ? find_verb(&parse) : code;
 }
@@ -485,6 +489,7 @@ options_of_source(struct ctl *source, const struct ctl *ctl, const char *url)
                            .is_source = true};
     source->tls = ctl->tls;
     source->tls.is_on = false; /* the URL decides */
+    source->tls.first_host[0] = '\0';
     if (password[0] != '\0')
         set_text(&source->password, password, strlen(password));
     return read_url(source, url);

@@ -144,20 +144,46 @@ destroy(struct tunnel *tunnel)
     mem_free(tunnel);
 }
 
+/* The default host is exempt under a private CA: a node's certificate names the
+ * address by which other machines reach it. */
+static bool
+checks_host(const struct ctl_tls *options, const char *host)
+{
+    bool is_private = options->ca_file != NULL || options->ca_directory != NULL;
+    bool is_local = strcmp(host, "127.0.0.1") == 0 ||
+                    strcmp(host, "::1") == 0 || strcmp(host, "localhost") == 0;
+
+    return !options->is_insecure && !options->skips_host_check &&
+           !(is_private && is_local && options->sni == NULL);
+}
+
+/* Nodes after the first are reached by address. Each may have a certificate for
+ * that, or share one for the name that the user gave. */
+static bool
+is_expected(const struct tls *tls, const struct ctl_tls *options,
+            const char *host)
+{
+    const char *given =
+        options->sni != NULL ? options->sni : options->first_host;
+
+    if (!checks_host(options, host)) return true;
+    return (checks_host(options, given) && tls_peer_is(tls, given)) ||
+           (strcmp(host, options->first_host) != 0 && tls_peer_is(tls, host));
+}
+
 /* Return NULL or the error. */
 static const char *
 shake_hands(struct tunnel *tunnel, const struct ctl_tls *options,
             const char *host)
 {
-    /* The system's CAs sign for anybody, so then the name must match too. */
-    bool checks_name = options->ca_file == NULL &&
-                       options->ca_directory == NULL && !options->is_insecure;
-    const char *name = options->sni != NULL ? options->sni : host;
-
-    if (!tls_expect(tunnel->tls, options->sni, checks_name ? name : NULL))
+    if (options->sni != NULL && !tls_send_name(tunnel->tls, options->sni))
         return tls_error(tunnel->tls);
     switch (tls_handshake(tunnel->tls)) {
-    case TLS_OK: return NULL;
+    case TLS_OK:
+        return is_expected(tunnel->tls, options, host)
+                   ? NULL
+                   : "hostname mismatch (give the certificate's name with "
+                     "--sni, or use --no-host-check)";
     case TLS_WANTS_READ:
     case TLS_WANTS_WRITE: return "no answer in time; is this a TLS port?";
     case TLS_ENDED:

@@ -148,11 +148,10 @@ tls_free(struct tls *tls)
 }
 
 bool
-tls_expect(struct tls *tls, const char *name, const char *host)
+tls_send_name(struct tls *tls, const char *name)
 {
-    char *copy = name != NULL ? mem_must_text(name, strlen(name)) : NULL;
-    bool is_set = (copy == NULL || SSL_set_tlsext_host_name(tls->ssl, copy)) &&
-                  (host == NULL || SSL_set1_host(tls->ssl, host));
+    char *copy = mem_must_text(name, strlen(name));
+    bool is_set = SSL_set_tlsext_host_name(tls->ssl, copy) != 0;
 
     mem_free(copy);
     if (!is_set) tls->error = tls_context_take_error();
@@ -212,6 +211,24 @@ const char *
 tls_error(const struct tls *tls)
 {
     return tls->error != NULL ? tls->error : "the connection was closed";
+}
+
+bool
+tls_peer_is(const struct tls *tls, const char *host)
+{
+    X509 *peer = SSL_get0_peer_certificate(tls->ssl);
+    int result;
+
+    /* A leading dot would match any subdomain. */
+    if (peer == NULL || SSL_get_verify_result(tls->ssl) != X509_V_OK ||
+        host[0] == '\0' || host[0] == '.')
+        return false;
+    result = X509_check_ip_asc(peer, host, 0);
+    if (result == -2) /* it is not an address */
+        result = X509_check_host(peer, host, 0,
+                                 X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL);
+    ERR_clear_error();
+    return result == 1;
 }
 
 void

@@ -32,9 +32,8 @@ struct tls;
 /* Return NULL without memory. The caller keeps the descriptor. */
 struct tls *tls_new(tls_context *context, int fd);
 void tls_free(struct tls *tls); /* NULL is fine */
-/* Before a client's handshake: send `name` as SNI; require that the server's
- * certificate is for `host`, a name or an address. Either may be NULL. */
-bool tls_expect(struct tls *tls, const char *name, const char *host);
+/* Before a client's handshake: send `name` as SNI. */
+bool tls_send_name(struct tls *tls, const char *name);
 
 /* Advance the handshake. TLS_ENDED: the peer left without sending anything. */
 enum tls_status tls_handshake(struct tls *tls);
@@ -46,6 +45,9 @@ bool tls_has_answered(const struct tls *tls);
 const char *tls_error(const struct tls *tls);
 /* Copy the common name of the peer's verified certificate, or "". */
 void tls_peer_name(const struct tls *tls, char *out, size_t room);
+/* Return true if the peer's verified certificate is for `host`, which is a name
+ * or an address. */
+bool tls_peer_is(const struct tls *tls, const char *host);
 
 /* Return the number of writable bytes that tls_decrypt needs before its input:
  * TLS_RECORD_BYTES while a record is incomplete, otherwise 0. */

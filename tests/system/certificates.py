@@ -25,7 +25,8 @@ class Authority:
                 "-keyout", self.key, "-out", self.cert)
         self.node, self.user = self.issue("node"), self.issue("user")
 
-    def issue(self, name, days=1, password=None, usage=None):
+    def issue(self, name, days=1, password=None, usage=None,
+              hosts="IP:127.0.0.1"):
         """With days=0, the certificate has already expired."""
         cert, key, request = (self.dir / f"{name}.{suffix}"
                               for suffix in ("crt", "key", "csr"))
@@ -33,7 +34,7 @@ class Authority:
         if usage:
             options += ["-addext", f"extendedKeyUsage={usage}"]
         openssl("req", *NEW_KEY, *options, "-subj", f"/CN={name}",
-                "-addext", "subjectAltName=IP:127.0.0.1",
+                "-addext", f"subjectAltName={hosts}",
                 "-keyout", key, "-out", request)
         openssl("x509", "-req", "-in", request, "-CA", self.cert,
                 "-CAkey", self.key, "-copy_extensions", "copy",

@@ -362,6 +362,43 @@ def test_ctl(start_secure, authority, stranger):
         assert result.returncode == 3 and message in result.stderr
 
 
+def test_ctl_checks_host_names(make_ring, authority):
+    def serve(node, name, hosts):
+        cert, key = authority.issue(name, hosts=hosts)
+        node.call("CONFIG", "SET", "tls-cert-file", str(cert),
+                  "tls-key-file", str(key))
+
+    def mismatches(*options):
+        result = run(CTL, *authority.cli_options(), "-p", ring[0].port,
+                     *options, "hints")
+        count = (result.stdout + result.stderr).count("hostname mismatch")
+        assert count > 0 or result.returncode == 0, result.stderr
+        return count
+
+    ring = make_ring(2)
+    for node, address in zip(ring, ["127.0.0.2", "127.0.0.3"]):
+        authority.secure(node)
+        node.options += ["--bind", node.host, address,
+                         "--bus-bind", node.host, address,
+                         "--announce-address", address]
+        node.client_options["ssl_check_hostname"] = False
+        node.ctl_options.append("--no-host-check")
+    ring.start()
+    assert mismatches("-h", "127.0.0.2") == 1
+    assert mismatches("-h", "127.0.0.2", "--no-host-check") == 0
+
+    serve(ring[0], "own2", "IP:127.0.0.2")
+    assert mismatches() == 1, "the other node's is checked"
+    serve(ring[1], "own3", "IP:127.0.0.3")
+    assert mismatches() == mismatches("-h", "127.0.0.2") == 0
+    assert mismatches("--sni", "cache.test") == 1
+
+    for node in ring:
+        serve(node, "common", "DNS:cache.test")
+    assert mismatches("-h", "127.0.0.2") == 1
+    assert mismatches("-h", "127.0.0.2", "--sni", "cache.test") == 0
+
+
 def test_import_over_tls(start_secure, start_redis, authority):
     port = free_port()
     source = start_redis("--tls-port", port, *authority.server_options())

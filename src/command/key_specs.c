@@ -43,7 +43,7 @@ static const struct {
      {{REPLACE, .first = 1}, {READ, .first = 2, .last = -1}}},
     {" set ",
      {{"RW access update variable_flags", .first = 1,
-       .notes = "Reads too when GET is given"}}},
+       .notes = "Reads too when GET or IFEQ is given"}}},
     {" sintercard zdiff zinter zintercard zunion ",
      {{READ, .first = 1, .search = KEYS_COUNTED}}},
     {" sinterstore ",
@@ -121,8 +121,10 @@ key_spec_flags(const struct cmd_spec *spec, const struct bytes *args,
     uint32_t count = key_specs(spec, specs);
 
     if (!strcmp(spec->name, "set")) {
-        return has_word(args, arg_count, 3, "get") ? "RW access update"
-                                                   : "OW update";
+        return has_word(args, arg_count, 3, "get") ||
+                       has_word(args, arg_count, 3, "ifeq")
+                   ? "RW access update"
+                   : "OW update";
     }
     if (!strcmp(spec->name, "bitfield")) {
         return has_word(args, arg_count, 2, "set") ||

@@ -114,6 +114,19 @@ def test_rules_hold_on_every_node(start_ring):
     check_open_connections(ring[1], ring[2])
 
 
+def test_set_needs_read_access_to_reveal_a_value(start_node):
+    node = start_node()
+    setuser(node, "app", *APP, "%W~log:*")
+    client = login(node)
+    assert client.set("log:1", "secret")
+    for option in (["GET"], ["IFEQ", "secret"], ["EX", 100, "ifeq", "other"]):
+        with pytest.raises(NoPermissionError):
+            client.execute_command("SET", "log:1", "new", *option)
+    assert node.call("GET", "log:1") == "secret"
+    setuser(node, "app", "%R~log:*")
+    assert client.execute_command("SET", "log:1", "new", "IFEQ", "secret")
+
+
 def test_kula_commands(start_node):
     node = start_node()
     setuser(node, "app", *APP)

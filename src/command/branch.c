@@ -8,6 +8,7 @@
  *
  * The log is muted meanwhile. A commit runs the same commands again, with the
  * same time and on keys of the same versions, so it has the same effect.
+ * If it runs out of memory, it is undone.
  */
 #include "base/err.h"
 #include "base/memory.h"
@@ -19,6 +20,7 @@
 #include "command/notify.h"
 #include "command/outbox.h"
 #include "persist/journal.h"
+#include "store/write_context.h"
 #include "txn/saved_keys.h"
 
 struct branch {
@@ -26,7 +28,8 @@ struct branch {
     struct cmd_call *call;
     struct branch_head head;
     struct key_set own;
-    struct saved_keys real, imported;
+    struct saved_keys real; /* own keys, as they were before the request */
+    struct saved_keys imported;
     struct buf missing; /* names of keys that were claimed in vain */
     struct bytes *args; /* owned; of the present command */
     bool writes;
@@ -195,6 +198,16 @@ put_imports(struct branch *branch, struct bytes imports)
     return true;
 }
 
+/* Before a write. Staging has saved its keys already. */
+static bool
+save_for_undo(struct branch *branch, const struct store_key *key)
+{
+    return branch->call->stage != NULL || saved_keys_has(&branch->real, key) ||
+           saved_keys_has(&branch->imported, key) ||
+           saved_keys_save(&branch->real, branch->call->store, key,
+                           COPY_TO_UNDO);
+}
+
 static bool
 make_call(struct branch *branch, const struct branch_command *command,
           struct cmd_call *inner)
@@ -222,7 +235,9 @@ make_call(struct branch *branch, const struct branch_command *command,
         return false;
     keys = cmd_located_keys(inner, &count);
     for (i = 0; i < count; i++) {
-        if (!has_key(branch, &keys[i])) return false;
+        if (!has_key(branch, &keys[i]) || ((inner->spec->flags & CMD_WRITE) &&
+                                           !save_for_undo(branch, &keys[i])))
+            return false;
     }
     return true;
 }
@@ -383,11 +398,19 @@ static void
 commit(struct branch *branch)
 {
     const struct cmd_call *call = branch->call;
-    uint32_t i;
+    uint32_t slot = call->keys[0].slot, i;
+    size_t journal = journal_group_mark(call->store, slot);
+    size_t outbox = outbox_mark(call->env);
+    struct context_mark context = write_context_mark(call->store, slot);
 
     for (i = 0; i < call->key_count && branch->writes; i++)
         (void)store_mint(call->store, call->keys[i].slot, call->wall_ms);
     run_commands(branch);
+    if (!branch->has_failed) return;
+    saved_keys_restore(&branch->real, call->store);
+    journal_group_discard(call->store, slot, journal);
+    write_context_discard(context);
+    outbox_discard(call->env, outbox);
 }
 
 /* ---- the rows ---- */

@@ -56,7 +56,7 @@ enum branch_result {
     BRANCH_CHANGED,   /* a key does not have its version */
     BRANCH_CONFLICT,  /* another transaction has a slot */
     BRANCH_LOST,      /* this is not the primary, or the leases have ended */
-    BRANCH_NO_MEMORY, /* some commands may have run */
+    BRANCH_NO_MEMORY, /* nothing has changed */
 };
 
 enum { BRANCH_TAG = '#' };

@@ -130,7 +130,7 @@ bool
 request_was_refused(struct bytes reply)
 {
     if (reply.size == 2 && reply.data[0] == BRANCH_TAG)
-        return reply.data[1] != BRANCH_OK && reply.data[1] != BRANCH_NO_MEMORY;
+        return reply.data[1] != BRANCH_OK;
     return starts_with(reply, "-NOQUORUM") || starts_with(reply, "-LOADING");
 }
 

@@ -362,3 +362,59 @@ CASE(ring_whole, keys_sees_what_a_borrower_has_written)
         sim_free(sim);
     }
 }
+
+enum { LARGE_BYTES = 40000 };
+
+static int32_t large_left; /* allocations before the one that fails */
+
+static bool
+fails_one_large(size_t size)
+{
+    return size >= LARGE_BYTES && size < LARGE_BYTES + 100 && large_left-- == 0;
+}
+
+static void
+has_counted(struct sim *sim, uint32_t count)
+{
+    char reply[16];
+
+    (void)snprintf(reply, sizeof(reply), ":%u\r\n", count);
+    for (uint32_t node = 0; node < 3; node++) {
+        SAYS_SOON(sim, node, "INCRBY {t}count 0", reply);
+        SAYS(sim, node, "LLEN {t}list", reply);
+    }
+}
+
+/* The script is so long that it is staged, and committed afterwards. */
+CASE(ring_whole, a_commit_without_memory_changes_nothing)
+{
+    struct sim *sim = ring_with_logs(&STRICT, 3, 1, &QUICK);
+    uint32_t done = 0, refused = 0;
+    int32_t skipped = 0;
+
+    do {
+        const char *reply;
+
+        large_left = skipped++;
+        mem_set_fault(fails_one_large);
+        reply = sim_call(sim, primary_of(sim, 0, 3, "{t}"),
+                         "EVAL \"for i = 1, 1000 do redis.call('PING') end "
+                         "redis.call('INCR', KEYS[1]) "
+                         "redis.call('RPUSH', KEYS[2], 'x') "
+                         "redis.call('SET', KEYS[3], string.rep('x', 40000)) "
+                         "return 1\" 3 {t}count {t}list {t}large");
+        mem_set_fault(NULL);
+        done += reply[0] == ':';
+        refused += strncmp(reply, "-OOM", 4) == 0;
+        cr_expect(strncmp(reply, "-UNCERTAIN", 10) != 0, "%s", reply);
+        has_counted(sim, done);
+    } while (large_left < 0);
+    cr_assert(done > 0 && refused > 0);
+    for (uint32_t node = 0; node < 3; node++)
+        sim_crash(sim, node, false);
+    for (uint32_t node = 0; node < 3; node++)
+        sim_start(sim, node);
+    is_equal(sim, 3);
+    has_counted(sim, done);
+    sim_free(sim);
+}

@@ -33,6 +33,16 @@ enum request_flag {
  * 0 below feature level 3. */
 enum { REQUEST_SCOPE_SHIFT = 6, REQUEST_SCOPE_MASK = 3 };
 
+_Static_assert(REQUEST_NO_TOUCH + REQUEST_SLOPPY + REQUEST_STRICT +
+                           REQUEST_LOADING + REQUEST_LFU + REQUEST_USER ==
+                       (1 << REQUEST_SCOPE_SHIFT) - 1 &&
+                   (REQUEST_NO_TOUCH | REQUEST_SLOPPY | REQUEST_STRICT |
+                    REQUEST_LOADING | REQUEST_LFU | REQUEST_USER) ==
+                       (1 << REQUEST_SCOPE_SHIFT) - 1,
+               "each flag needs a bit of its own below the scope");
+_Static_assert(REQUEST_SCOPE_MASK << REQUEST_SCOPE_SHIFT <= UINT8_MAX,
+               "the flags are one byte");
+
 struct request_head {
     uint8_t hops, proto, db, flags, r, w;
     uint64_t arg_count;

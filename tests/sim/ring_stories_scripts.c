@@ -15,20 +15,6 @@ enum { NODES = 5, SYNC_MS = 8000 };
     "\\nredis.register_function('" function "', function() return " result     \
     " end)\""
 
-static struct sim *
-start(uint64_t seed, uint32_t started)
-{
-    static struct sim_ring ring;
-    struct sim *sim;
-
-    ring = SLOPPY;
-    ring.started = ring.seeds = started;
-    sim = sim_new(&(struct sim_config){
-        .seed = seed, .nodes = NODES, .workers = 2, .ring = &ring});
-    becomes_quiet(sim, started, UP_MS);
-    return sim;
-}
-
 static void
 runs_everywhere(struct sim *sim, const char *round)
 {
@@ -71,7 +57,7 @@ reunite(struct sim *sim)
 CASE(scripts, a_loaded_or_evaled_script_runs_at_every_node_at_once)
 {
     for (uint64_t seed = 1; seed <= 3; seed++) {
-        struct sim *sim = start(seed, NODES);
+        struct sim *sim = ring_with_spares(NODES, NODES, seed);
 
         REFUSES(sim, 0, "EVALSHA " INCR_SHA " 1 k", "-NOSCRIPT");
         SAYS(sim, 1, "SCRIPT LOAD " INCR, LOADED);
@@ -88,7 +74,7 @@ CASE(scripts, a_loaded_or_evaled_script_runs_at_every_node_at_once)
 
 CASE(scripts, nodes_that_join_or_restart_fetch_a_script)
 {
-    struct sim *sim = start(1, 3);
+    struct sim *sim = ring_with_spares(NODES, 3, 1);
 
     SAYS(sim, 0, "SCRIPT LOAD " INCR, LOADED);
     sim_start(sim, 3);
@@ -107,7 +93,7 @@ CASE(scripts, nodes_that_join_or_restart_fetch_a_script)
 
 CASE(scripts, a_node_that_missed_a_flush_brings_nothing_back)
 {
-    struct sim *sim = start(1, NODES);
+    struct sim *sim = ring_with_spares(NODES, NODES, 1);
 
     SAYS(sim, 0, "SCRIPT LOAD " INCR, LOADED);
     isolate(sim, 1 << 4);
@@ -119,7 +105,7 @@ CASE(scripts, a_node_that_missed_a_flush_brings_nothing_back)
 
 CASE(scripts, a_silent_node_delays_a_reply_but_does_not_fail_it)
 {
-    struct sim *sim = start(1, NODES);
+    struct sim *sim = ring_with_spares(NODES, NODES, 1);
 
     sim_crash(sim, 4, true);
     SAYS(sim, 0, "SCRIPT LOAD " INCR, LOADED);
@@ -130,7 +116,7 @@ CASE(scripts, a_silent_node_delays_a_reply_but_does_not_fail_it)
 
 CASE(functions, they_survive_restarts_and_reach_new_members)
 {
-    struct sim *sim = start(1, 3);
+    struct sim *sim = ring_with_spares(NODES, 3, 1);
 
     SAYS(sim, 1, LOAD("a", "f", "1"), "$1\r\na\r\n");
     for (uint32_t node = 0; node < 3; node++)
@@ -150,7 +136,7 @@ CASE(functions, they_survive_restarts_and_reach_new_members)
 
 CASE(functions, both_sides_of_a_partition_converge)
 {
-    struct sim *sim = start(1, NODES);
+    struct sim *sim = ring_with_spares(NODES, NODES, 1);
 
     SAYS(sim, 0, LOAD("a", "replaced", "1"), "$1\r\na\r\n");
     SAYS(sim, 0, LOAD("b", "deleted", "1"), "$1\r\nb\r\n");
@@ -188,7 +174,7 @@ wait_until_busy(struct sim *sim)
 
 CASE(scripts, an_endless_one_in_exec_is_killed_from_another_node)
 {
-    struct sim *sim = start(1, NODES);
+    struct sim *sim = ring_with_spares(NODES, NODES, 1);
 
     SAYS(sim, 0, "SET k kept", "+OK\r\n");
     sim_say(sim, 1, 0, "MULTI\r\nINCR n\r\nEVAL \"" SPIN "\" 0\r\nEXEC\r\n");
@@ -203,7 +189,7 @@ CASE(scripts, an_endless_one_in_exec_is_killed_from_another_node)
 /* CVE-2026-23631. The ring is also freed while a script is suspended. */
 CASE(functions, a_running_one_outlives_its_library)
 {
-    struct sim *sim = start(1, NODES);
+    struct sim *sim = ring_with_spares(NODES, NODES, 1);
 
     SAYS(sim, 0, LOAD("a", "f", "(function() " SPIN " end)()"), "$1\r\na\r\n");
     sim_say(sim, 1, 0, "FCALL f 0\r\n");

@@ -15,20 +15,6 @@ enum { NODES = 5, SYNC_MS = 8000 };
     cr_assert(strstr(sim_call_on(sim, node, 0, line), reply) != NULL,          \
               "node %u: %s", node, line)
 
-static struct sim *
-start(uint64_t seed, uint32_t started)
-{
-    static struct sim_ring ring;
-    struct sim *sim;
-
-    ring = SLOPPY;
-    ring.started = ring.seeds = started;
-    sim = sim_new(&(struct sim_config){
-        .seed = seed, .nodes = NODES, .workers = 2, .ring = &ring});
-    becomes_quiet(sim, started, UP_MS);
-    return sim;
-}
-
 static struct users *
 users_at(struct sim *sim, uint32_t node)
 {
@@ -38,7 +24,7 @@ users_at(struct sim *sim, uint32_t node)
 CASE(users, a_node_that_joins_or_returns_is_never_open)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
-        struct sim *sim = start(seed, 4);
+        struct sim *sim = ring_with_spares(NODES, 4, seed);
 
         sim_crash(sim, 3, false);
         SAYS(sim, 0, "ACL SETUSER default >secret", OK);
@@ -62,7 +48,7 @@ CASE(users, a_node_that_joins_or_returns_is_never_open)
 
 CASE(users, a_script_takes_its_rules_to_a_node_that_lacks_the_user)
 {
-    struct sim *sim = start(1, NODES);
+    struct sim *sim = ring_with_spares(NODES, NODES, 1);
     char line[128];
 
     SAYS(sim, 0, "ACL SETUSER app on nopass ~app:* +@all", OK);
@@ -84,7 +70,7 @@ CASE(users, a_script_takes_its_rules_to_a_node_that_lacks_the_user)
 
 CASE(users, the_later_change_wins_after_a_partition)
 {
-    struct sim *sim = start(1, NODES);
+    struct sim *sim = ring_with_spares(NODES, NODES, 1);
 
     SAYS(sim, 0, "ACL SETUSER gone on nopass +@all", OK);
     SAYS_ON(sim, 4, "AUTH gone x", OK);

@@ -76,6 +76,20 @@ ring_with_logs(const struct sim_ring *ring, uint32_t nodes, uint64_t seed,
     return sim;
 }
 
+struct sim *
+ring_with_spares(uint32_t nodes, uint32_t started, uint64_t seed)
+{
+    static struct sim_ring ring;
+    struct sim *sim;
+
+    ring = SLOPPY;
+    ring.started = ring.seeds = started;
+    sim = sim_new(&(struct sim_config){
+        .seed = seed, .nodes = nodes, .workers = 2, .ring = &ring});
+    becomes_quiet(sim, started, UP_MS);
+    return sim;
+}
+
 uint32_t
 primary_of(struct sim *sim, uint32_t seen_from, uint32_t nodes, const char *key)
 {

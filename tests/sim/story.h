@@ -44,6 +44,9 @@ struct sim *ring_of(const struct sim_ring *ring, uint32_t nodes, uint64_t seed);
 /* The same of nodes that keep a log; it outlives the world. */
 struct sim *ring_with_logs(const struct sim_ring *ring, uint32_t nodes,
                            uint64_t seed, const struct sim_log *log);
+/* A sloppy ring of `started` nodes with two workers each; the others can join
+ * later. Only one may exist at a time. */
+struct sim *ring_with_spares(uint32_t nodes, uint32_t started, uint64_t seed);
 /* The node that acts as the key's primary, as node `seen_from` sees it. */
 uint32_t primary_of(struct sim *sim, uint32_t seen_from, uint32_t nodes,
                     const char *key);

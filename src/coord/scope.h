@@ -2,8 +2,8 @@
  * scope.h - which of a slot's owners count towards R and W.
  *
  *   all     any owners
- *   local   those of this node's data centre first; remote ones make up the
- * rest each    R or W in every data centre, capped at the owners that it has
+ *   local   those of this node's data centre first; remote ones fill up
+ *   each    R or W in every data centre, capped at the owners that it has
  *
  * A scope never lowers the number of copies. Tenures and settling therefore
  * overlap every write quorum, and need not know the scope of a write.

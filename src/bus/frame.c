@@ -243,6 +243,9 @@ frame_is_known(uint8_t type)
     case FRAME_LENT:
     case FRAME_LEASE:
     case FRAME_BACK:
+    case FRAME_READ:
+    case FRAME_PEEK:
+    case FRAME_PEEK_ANSWER:
     case FRAME_TENURE:
     case FRAME_PROMISE:
     case FRAME_DIGESTS:

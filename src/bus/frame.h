@@ -65,6 +65,9 @@ enum frame_type {
     FRAME_LENT = 25,
     FRAME_BACK = 26,  /* they are yours again */
     FRAME_LEASE = 27, /* renews or ends a transaction's leases */
+    FRAME_READ = 28,  /* coord/direct_read.h */
+    FRAME_PEEK = 29,
+    FRAME_PEEK_ANSWER = 30,
     /* replica/ and repair/: tenures, comparison */
     FRAME_TENURE = 32,
     FRAME_PROMISE = 33,

@@ -11,6 +11,7 @@
 #include "coord/coord_link.h"
 #include "coord/copy_receive.h"
 #include "coord/cross.h"
+#include "coord/direct_read.h"
 #include "coord/dispatch.h"
 #include "coord/execute.h"
 #include "coord/fetch.h"
@@ -288,10 +289,12 @@ static struct outcome
 handle_frame(struct coord *coord, struct link *link, const struct frame *frame)
 {
     switch (frame->type) {
-    case FRAME_REQUEST: return proxy_request(coord, link, frame);
+    case FRAME_REQUEST:
+    case FRAME_READ: return proxy_request(coord, link, frame);
     case FRAME_REPLY: return forward_answer(coord, link, frame);
     case FRAME_NACK: return acks_refused(coord, link, frame);
     case FRAME_VERSIONS_ANSWER: return quorum_read_answer(coord, link, frame);
+    case FRAME_PEEK_ANSWER: return direct_read_answer(coord, link, frame);
     case FRAME_RECORDS: return fetch_answer(coord, link, frame);
     case FRAME_LENT: return borrow_answer(coord, link, frame);
     case FRAME_COPY:
@@ -299,6 +302,7 @@ handle_frame(struct coord *coord, struct link *link, const struct frame *frame)
             held_frames_push(coord, link, frame);
         break;
     case FRAME_VERSIONS: quorum_read_serve(coord, link, frame); break;
+    case FRAME_PEEK: direct_read_serve(coord, link, frame); break;
     case FRAME_FETCH: fetch_serve(coord, link, frame); break;
     case FRAME_LEND: lend_request(coord, link, frame); break;
     case FRAME_BACK: lend_returned(coord, link, frame); break;

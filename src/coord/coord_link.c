@@ -36,10 +36,11 @@ coord_link_detach(struct coord *coord, struct link *link)
     link->coord_data = NULL;
 }
 
-void
-coord_link_push(struct coord_link *to, const struct link *link,
-                const struct sent_copy *copy)
+struct sent_copy *
+coord_link_push(const struct link *link, struct op *op)
 {
+    struct coord_link *to = coord_link_of(link);
+    struct sent_copy *copy;
     uint64_t waiting = link->copies_sent - to->first; /* before this one */
 
     if (waiting + 1 >= to->room) {
@@ -54,8 +55,10 @@ coord_link_push(struct coord_link *to, const struct link *link,
         to->sent = sent;
         to->room = room;
     }
-    *coord_link_sent_at(to, link->copies_sent) = *copy;
-    if (copy->op != NULL) copy->op->out++;
+    copy = coord_link_sent_at(to, link->copies_sent);
+    *copy = (struct sent_copy){.op = op, .run = op != NULL ? op->run : 0};
+    if (op != NULL) op->out++;
+    return copy;
 }
 
 bool

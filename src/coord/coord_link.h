@@ -77,9 +77,9 @@ coord_link_sent_at(const struct coord_link *to, uint64_t number)
 struct coord_link *coord_link_attach(struct coord *coord, struct link *link,
                                      uint32_t number);
 void coord_link_detach(struct coord *coord, struct link *link);
-/* Record a copy just before its frame is written. */
-void coord_link_push(struct coord_link *to, const struct link *link,
-                     const struct sent_copy *copy);
+/* Record a copy just before its frame is written, and return its entry. `op` is
+ * NULL for a hint. */
+struct sent_copy *coord_link_push(const struct link *link, struct op *op);
 
 /* Return true for this node, and for a reachable member with an open link. */
 bool coord_link_is_usable(const struct coord *coord, uint32_t number);

@@ -614,6 +614,28 @@ ask_others(struct coord *coord, struct cmd_call *call, size_t start, uint32_t r)
     return quorum_read_begin(coord, op, r);
 }
 
+/* Return true if the asking peer can confirm the read that has just run. */
+static bool
+is_direct(const struct coord *coord, const struct cmd_call *call, uint32_t r)
+{
+    return coord->asker.is_direct && coord->op == NULL && r == 2 &&
+           coord->exec.quorum.scope <= SCOPE_ALL &&
+           coord->exec.touched_count == 1 && !call->reply->is_broken &&
+           outbox_mark(call->env) == 0;
+}
+
+static struct outcome
+reply_unconfirmed(struct coord *coord, struct cmd_call *call, size_t start)
+{
+    struct buf *out = &call->reply->out;
+
+    wire_put_u64(out, coord->exec.touched->version);
+    replies_send(coord, coord->asker.link, coord->asker.request_id,
+                 REPLY_UNCONFIRMED, buf_rest(out, start), op_stats_spent(call));
+    out->used = start;
+    return outcome_none();
+}
+
 /* Return true if a write that changed nothing (GETEX, a failed SET NX) is to be
  * confirmed like a read. This node may have been deposed without knowing it. */
 static bool
@@ -718,6 +740,8 @@ execute_read(struct coord *coord, struct cmd_call *call)
     call->guard = &coord->guard_read;
     if (!cmd_execute(call, true)) return execute_not_now(coord, call);
     if (most <= 1) return execute_finish(coord, call, start);
+    if (is_direct(coord, call, most))
+        return reply_unconfirmed(coord, call, start);
     return ask_others(coord, call, start, most);
 }
 

@@ -5,6 +5,7 @@
 
 #include "command/acl/user.h"
 #include "coord/coord_link.h"
+#include "coord/direct_read.h"
 #include "coord/frames.h"
 #include "coord/hedge.h"
 #include "coord/loans.h"
@@ -49,11 +50,12 @@ flags_of(const struct coord *coord, const struct op *op)
 }
 
 static void
-send_request(struct coord *coord, const struct op *op, struct link *link)
+send_request(struct coord *coord, const struct op *op, struct link *link,
+             enum frame_type type)
 {
     const struct ring_map *map = replica_map(coord->replica);
     struct frame frame = {
-        .type = FRAME_REQUEST,
+        .type = (uint8_t)type,
         .request_id = op->id,
         .timeout_ms = time_left(coord, op),
         .list_hash = op->touched_count > 0 && map != NULL
@@ -85,6 +87,7 @@ forward_call(struct coord *coord, struct cmd_call *call, uint32_t number,
 {
     struct link *link = coord_link_to(coord, number);
     struct op *op = op_for_call(coord, call);
+    struct link *witness;
 
     ASSERT(link != NULL);
     if (op->arg_count == 0 && !op_keep_args(op, call))
@@ -92,13 +95,16 @@ forward_call(struct coord *coord, struct cmd_call *call, uint32_t number,
     if (op->loans != NULL) loans_end(coord, op);
     op_note_slots(op, call);
     op_set_step(coord, op, STEP_FORWARDED);
-    *op_forward(op) = (struct op_forward){hedge_none(), may_hedge};
+    *op_forward(op) =
+        (struct op_forward){.hedge = hedge_none(), .may_hedge = may_hedge};
     op->asked[0] = link;
     op->asked_count = 1;
-    send_request(coord, op, link);
+    witness = may_hedge ? direct_read_witness(coord, call, op, number) : NULL;
+    send_request(coord, op, link, witness != NULL ? FRAME_READ : FRAME_REQUEST);
     if (may_hedge)
         hedge_asked(coord, &op_forward(op)->hedge,
                     &coord_link_of(link)->requests);
+    if (witness != NULL) direct_read_ask(coord, op, witness);
     return outcome_none();
 }
 
@@ -114,15 +120,15 @@ forward_hedge(struct coord *coord, struct op *op)
         struct link *link;
 
         if (number == coord->replica->self ||
-            number == coord_link_of(op->asked[0])->number ||
             !coord_link_is_usable(coord, number) ||
             !op_is_owned_by(coord, op, number)) {
             continue;
         }
         link = coord_link_to(coord, number);
+        if (op_has_asked(op, link)) continue;
         op->asked[op->asked_count++] = link;
         op_forward(op)->hedge.extra = (uint16_t)number;
-        send_request(coord, op, link);
+        send_request(coord, op, link, FRAME_REQUEST);
         hedge_asked(coord, &op_forward(op)->hedge,
                     &coord_link_of(link)->requests);
         return true;
@@ -182,7 +188,7 @@ forward_answer(struct coord *coord, struct link *link,
     uint8_t status = wire_u8(&reader);
     struct bytes text = wire_rest(&reader);
 
-    if (reader.is_bad || status > REPLY_WAITING) {
+    if (reader.is_bad || status > REPLY_UNCONFIRMED) {
         link_break(link, "malformed REPLY frame");
         return outcome_none();
     }
@@ -198,7 +204,11 @@ forward_answer(struct coord *coord, struct link *link,
         hedge_answered(coord, &op_forward(op)->hedge, link,
                        &coord_link_of(link)->requests);
     op->spent = frame->list_hash;
+    if (op_forward(op)->is_direct &&
+        (status == REPLY_AGAIN || status == REPLY_LATE))
+        op->asked_count = 0; /* the witness alone is of no use */
     switch ((enum reply_status)status) {
+    case REPLY_UNCONFIRMED: return direct_read_reply(op, link, text);
     case REPLY_DONE:
     case REPLY_ELSEWHERE:
         if (UNLIKELY(is_half_true(op, text)))

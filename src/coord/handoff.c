@@ -96,7 +96,6 @@ hand_over(struct coord *coord, struct link *link, const struct hint *hint)
     struct replica *replica = coord->replica;
     struct store *held = atomic_load(&replica->held);
     struct coord_link *to = coord_link_of(link);
-    struct sent_copy copy = {.hint = *hint};
     struct frame frame = {.type = FRAME_COPY};
     struct record record;
     struct store_key key;
@@ -119,7 +118,7 @@ hand_over(struct coord *coord, struct link *link, const struct hint *hint)
         held_pass_hint(replica, to->number, hint, coord_wall(coord));
         return;
     }
-    coord_link_push(to, link, &copy);
+    coord_link_push(link, NULL)->hint = *hint;
     to->hints_out++;
     place = link_begin(link, &frame, coord_wall(coord));
     wire_put_u8(&link->out,

@@ -72,18 +72,34 @@ hedge_late_ms(const struct coord *coord, const struct pace *pace)
     return late_ms(pace);
 }
 
+/* Return the time at which the answer is late. */
+static int64_t
+note_asked(struct pace *pace, int64_t now_ms)
+{
+    if (now_ms - pace->asked_ms >= PROBE_MS) pace->is_probe = true;
+    pace->asked_ms = now_ms;
+    return now_ms + (pace->warm < WARM ? LATE_MOST_MS : (int64_t)late_ms(pace));
+}
+
 void
 hedge_asked(struct coord *coord, struct op_hedge *hedge, struct pace *pace)
 {
-    int64_t now_ms = coord_now(coord);
+    int64_t due_ms = note_asked(pace, coord_now(coord));
 
-    if (now_ms - pace->asked_ms >= PROBE_MS) pace->is_probe = true;
-    pace->asked_ms = hedge->asked_ms = now_ms;
+    hedge->asked_ms = coord_now(coord);
     if (hedge->extra != RING_NOBODY) return; /* hedge only once */
     if (coord->hedges < HEDGE_READS * HEDGES_SAVED) coord->hedges++;
-    hedge->late_ms =
-        now_ms + (pace->warm < WARM ? LATE_MOST_MS : (int64_t)late_ms(pace));
-    if (hedge->late_ms < coord->hedge_ms) coord->hedge_ms = hedge->late_ms;
+    hedge->late_ms = due_ms;
+    if (due_ms < coord->hedge_ms) coord->hedge_ms = due_ms;
+}
+
+void
+hedge_asked_too(const struct coord *coord, struct op_hedge *hedge,
+                struct pace *pace)
+{
+    int64_t due_ms = note_asked(pace, coord_now(coord));
+
+    if (due_ms > hedge->late_ms) hedge->late_ms = due_ms;
 }
 
 void

@@ -33,6 +33,9 @@ uint32_t hedge_late_ms(const struct coord *coord, const struct pace *pace);
 /* Note a request, and set hedge->late_ms unless the op has already hedged. */
 void hedge_asked(struct coord *coord, struct op_hedge *hedge,
                  struct pace *pace);
+/* Note a second request whose answer is needed as well. */
+void hedge_asked_too(const struct coord *coord, struct op_hedge *hedge,
+                     struct pace *pace);
 void hedge_answered(struct coord *coord, const struct op_hedge *hedge,
                     struct link *link, struct pace *pace);
 /* The op's answer is late. Return true if it may ask another owner now;

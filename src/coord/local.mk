@@ -30,6 +30,8 @@ src_libkula_a_SOURCES += \
 	src/coord/cross_stage.h \
 	src/coord/cross_state.c \
 	src/coord/cross_state.h \
+	src/coord/direct_read.c \
+	src/coord/direct_read.h \
 	src/coord/dispatch.c \
 	src/coord/dispatch.h \
 	src/coord/execute.c \

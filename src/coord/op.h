@@ -47,6 +47,7 @@ struct asker {
     uint8_t hops;      /* how often the command was forwarded */
     bool is_loading;   /* the peer is loading and takes no copy */
     bool is_unordered; /* a branch: it waits for no earlier command */
+    bool is_direct;    /* the peer confirms its read itself: direct_read.h */
     int64_t rested_ms; /* see route_may_pass_on() */
     int64_t deadline_ms;
 };
@@ -85,6 +86,7 @@ enum op_history {
     OP_OWNS_CLIENT = 1 << 8,  /* an EXEC that may change its connection */
     OP_HAS_BRANCH = 1 << 9,   /* a KULA.STAGE that has found its branch */
     OP_ONE_OF_MANY = 1 << 10, /* see BRANCH_ONE_OF_MANY */
+    OP_NOT_DIRECT = 1 << 11,  /* a direct read found different versions */
 };
 
 /* What entitled this node to execute the write. */
@@ -105,7 +107,10 @@ struct op_hedge {
 
 struct op_forward {
     struct op_hedge hedge;
-    bool may_hedge; /* any owner may answer */
+    bool may_hedge;   /* any owner may answer */
+    bool is_direct;   /* direct_read.h */
+    bool has_version; /* one of its two owners has answered */
+    uint64_t version;
 };
 
 struct op_read {

@@ -44,13 +44,14 @@ key_of_request(const struct coord *coord, struct bytes payload,
 }
 
 static bool
-key_of_versions(const struct coord *coord, struct bytes payload,
-                struct store_key *key)
+key_of_query(const struct coord *coord, const struct frame *frame,
+             struct store_key *key)
 {
-    struct wire_reader reader = wire_reader(payload);
+    struct wire_reader reader = wire_reader(frame->payload);
     uint64_t slot;
 
-    (void)wire_varint(&reader); /* how many */
+    if (frame->type == FRAME_VERSIONS)
+        (void)wire_varint(&reader); /* how many */
     slot = wire_varint(&reader);
     *key =
         (struct store_key){.hash = wire_u64(&reader), .slot = (uint32_t)slot};
@@ -71,8 +72,11 @@ key_of(const struct coord *coord, const struct frame *frame,
 {
     switch (frame->type) {
     case FRAME_COPY: return key_of_copy(coord, frame->payload, key);
-    case FRAME_REQUEST: return key_of_request(coord, frame->payload, key);
-    case FRAME_VERSIONS: return key_of_versions(coord, frame->payload, key);
+    case FRAME_REQUEST:
+    case FRAME_READ: return key_of_request(coord, frame->payload, key);
+    case FRAME_VERSIONS:
+    case FRAME_PEEK: return key_of_query(coord, frame, key);
+    case FRAME_PEEK_ANSWER:
     case FRAME_REPLY:
     case FRAME_VERSIONS_ANSWER:
         expect_op(coord, frame->request_id);

@@ -191,6 +191,7 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
         .request_id = frame->request_id,
         .hops = (uint8_t)(head.hops + 1),
         .is_loading = (head.flags & REQUEST_LOADING) != 0,
+        .is_direct = frame->type == FRAME_READ,
         .rested_ms = coord_now(coord) + HOPS_REST_MS,
         .deadline_ms = coord_now(coord) + frame->timeout_ms - age,
     };

@@ -260,25 +260,24 @@ answer_one(struct coord *coord, struct link *link, uint32_t slot, uint64_t hash,
     struct buf *out = &link->out;
     const struct ring_map *map = replica_map(coord->replica);
     struct record record;
-    bool is_there;
 
     if (map == NULL || !replica_is_settled(coord->replica, slot) ||
         !ring_list_owns(ring_map_list(map, slot), coord->replica->self)) {
         wire_put_u8(out, VERSION_UNSETTLED);
         return false;
     }
-    is_there =
-        store_head_of(coord->store, slot, hash, coord_wall(coord), &record);
-    if (!is_there) {
+    if (LIKELY(store_read_version(coord->store, slot, hash) == version)) {
+        wire_put_u8(out, VERSION_SAME);
+        return false;
+    }
+    if (!store_head_of(coord->store, slot, hash, coord_wall(coord), &record)) {
         uint64_t evicted = replica_evicted(coord->replica, slot).bits;
+        bool has_floor =
+            newest.bits > evicted && is_floored(coord, slot, newest);
 
-        bool has_floor = version != 0 && newest.bits > evicted &&
-                         is_floored(coord, slot, newest);
-
-        wire_put_u8(out, version == 0             ? VERSION_SAME
-                         : newest.bits <= evicted ? VERSION_EVICTED
-                         : has_floor              ? VERSION_FLOORED
-                                                  : VERSION_OLDER);
+        wire_put_u8(out, newest.bits <= evicted ? VERSION_EVICTED
+                         : has_floor            ? VERSION_FLOORED
+                                                : VERSION_OLDER);
         return has_floor;
     }
     if (version == 0 && record.kind != RECORD_TOMBSTONE &&
@@ -290,11 +289,6 @@ answer_one(struct coord *coord, struct link *link, uint32_t slot, uint64_t hash,
     {
         struct store_key key = store_key(coord->store, record.db, record.key);
 
-        store_touch(coord->store, &key);
-        if (store_version(coord->store, &key) == version) {
-            wire_put_u8(out, VERSION_SAME);
-            return false;
-        }
         if (primary_reads_forbid(coord, slot, coord_link_of(link)->number)) {
             wire_put_u8(out, VERSION_AT_PRIMARY);
             return false;

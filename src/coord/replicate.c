@@ -300,8 +300,6 @@ static bool
 send_to_standin(struct coord *coord, struct op *op, uint32_t target)
 {
     struct frame frame = {.type = FRAME_COPY};
-    struct sent_copy copy = {
-        .op = op, .run = op->run, .target = (uint16_t)target};
     uint32_t number = op_write(op)->quorum.mode == MODE_STRICT || needs_base(op)
                           ? RING_NOBODY
                           : choose(coord, op, target);
@@ -313,7 +311,7 @@ send_to_standin(struct coord *coord, struct op *op, uint32_t target)
     if (link == NULL || link_unsent(link) > LINK_OUT_SOFT) return false;
     op_write(op)->standins[op_write(op)->standin_count++] = (struct standin){
         .number = (uint16_t)number, .target = (uint16_t)target};
-    coord_link_push(coord_link_of(link), link, &copy);
+    coord_link_push(link, op)->target = (uint16_t)target;
     place = link_begin(link, &frame, coord_wall(coord));
     wire_put_u8(&link->out, op->basis != BASIS_FULL_TENURE
                                 ? COPY_HINT | COPY_SHORT
@@ -325,14 +323,6 @@ send_to_standin(struct coord *coord, struct op *op, uint32_t target)
     stat_add(&coord->stats.hints_sent);
     coord->effects.wake(coord->effects.self, link);
     return true;
-}
-
-static void
-push_sent(struct coord_link *to, const struct link *link, struct op *op)
-{
-    struct sent_copy copy = {.op = op, .run = op->run};
-
-    coord_link_push(to, link, &copy);
 }
 
 /* The asking peer gets its copy over the link of its request, just before the
@@ -376,7 +366,7 @@ send_copy(struct coord *coord, struct op *op, uint32_t number)
             replicate_mark_dirty(coord, op, number);
         return false;
     }
-    push_sent(coord_link_of(link), link, op);
+    (void)coord_link_push(link, op);
     place = link_begin(link, &frame, coord_wall(coord));
     wire_put_u8(&link->out, plain_flags(op) | held_flag(op));
     put_records(coord, op, number, &link->out);
@@ -654,7 +644,7 @@ replicate_send_current(struct coord *coord, struct op *op, uint32_t number,
         records++;
     }
     if (records == 0) return false;
-    push_sent(coord_link_of(link), link, op);
+    (void)coord_link_push(link, op);
     place = link_begin(link, &frame, coord_wall(coord));
     wire_put_u8(&link->out, how != COPY_PLAIN ? (uint8_t)how : plain_flags(op));
     wire_put_varint(&link->out, records);

@@ -15,11 +15,12 @@
 
 enum reply_status {
     REPLY_DONE = 0,
-    REPLY_EXECUTED = 1,  /* done if the asker accepted the preceding copy */
-    REPLY_AGAIN = 2,     /* not run: this node cannot route it yet */
-    REPLY_LATE = 3,      /* not run: the deadline has passed */
-    REPLY_ELSEWHERE = 4, /* done, and other nodes ran some of it */
-    REPLY_WAITING = 5,   /* it needs more time; another REPLY follows */
+    REPLY_EXECUTED = 1,    /* done if the asker accepted the preceding copy */
+    REPLY_AGAIN = 2,       /* not run: this node cannot route it yet */
+    REPLY_LATE = 3,        /* not run: the deadline has passed */
+    REPLY_ELSEWHERE = 4,   /* done, and other nodes ran some of it */
+    REPLY_WAITING = 5,     /* it needs more time; another REPLY follows */
+    REPLY_UNCONFIRMED = 6, /* to READ; the u64 version that was read follows */
 };
 
 enum { REPLY_MORE_MAX_MS = 10 * 60 * 1000 };

@@ -133,11 +133,13 @@ store_usage(struct store *store, const struct object *object)
            (object_total_bytes(object) - object_bytes(object));
 }
 
-void
-store_touch(struct store *store, const struct store_key *key)
+uint64_t
+store_read_version(struct store *store, uint32_t slot, uint64_t hash)
 {
-    struct found found = lookup_key(store, key);
+    struct found found = lookup_by_hash(store, slot, hash);
 
-    if (found.place.bucket != NULL && place_heat(found.place) != HEAT_TOMBSTONE)
+    if (found.place.bucket == NULL) return 0;
+    if (place_heat(found.place) != HEAT_TOMBSTONE)
         heat_touch(store, found.place);
+    return object_version(place_object(found.place));
 }

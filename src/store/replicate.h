@@ -173,8 +173,8 @@ void store_set_evict_hooks(struct store *store,
  * tombstone. Return true if it was dropped. */
 bool store_evict(struct store *store, uint32_t slot, uint64_t hash,
                  struct stamp newest, int64_t wall_ms);
-/* Count a read that another node served. */
-void store_touch(struct store *store, const struct store_key *key);
+/* Count a read that another node served. Return the key's version, or 0. */
+uint64_t store_read_version(struct store *store, uint32_t slot, uint64_t hash);
 /* Evicted-through: an absent key may have been evicted at a version up to this.
  */
 struct stamp store_evicted(const struct store *store, uint32_t slot);

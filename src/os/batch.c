@@ -353,6 +353,28 @@ batch_run_woken(struct loop *loop, struct conn *first)
     drop_if_failed(loop);
 }
 
+void
+batch_send(struct loop *loop, struct batch_send *sends, uint32_t count)
+{
+    struct batch *batch = loop->batch;
+    uint32_t i;
+
+    ASSERT(batch->count == 0 && count <= BATCH_MAX);
+    for (i = 0; i < count; i++) {
+        struct io_uring_sqe *sqe = io_uring_get_sqe(&batch->ring);
+
+        ASSERT(sqe != NULL);
+        batch->jobs[i].result = -EAGAIN;
+        io_uring_prep_send(sqe, sends[i].fd, sends[i].bytes.data,
+                           sends[i].bytes.size, MSG_NOSIGNAL | MSG_DONTWAIT);
+        io_uring_sqe_set_data64(sqe, i);
+    }
+    carry_out(batch, count);
+    for (i = 0; i < count; i++)
+        sends[i].result = batch->jobs[i].result;
+    drop_if_failed(loop);
+}
+
 #else
 
 bool
@@ -391,6 +413,13 @@ void
 batch_run_woken(struct loop *loop, struct conn *first)
 {
     ASSERT(loop->batch == NULL && first == NULL);
+}
+
+void
+batch_send(struct loop *loop, struct batch_send *sends, uint32_t count)
+{
+    (void)sends;
+    ASSERT(loop->batch == NULL && count == 0);
 }
 
 #endif

@@ -27,4 +27,14 @@ void batch_run(struct loop *loop);
  * a list by next_woken, of connections that are not closed. */
 void batch_run_woken(struct loop *loop, struct conn *first);
 
+struct batch_send {
+    int fd;
+    struct bytes bytes;
+    int result; /* bytes sent, or -errno */
+};
+
+/* Send on at most BATCH_MAX sockets, without waiting. No connection may have
+ * been added. */
+void batch_send(struct loop *loop, struct batch_send *sends, uint32_t count);
+
 #endif

@@ -25,6 +25,7 @@
 
 #include "base/log_line.h"
 #include "base/memory.h"
+#include "os/batch.h"
 #include "os/clock.h"
 
 #include <errno.h>
@@ -471,11 +472,38 @@ loops_bus_wake(struct loops *all, uint32_t worker, struct link *link)
 
 /* ---- the turn ---- */
 
+/* Send the output of many plain links in one system call. flush() handles what
+ * is left, including errors. */
+static void
+send_together(struct loop *loop, struct peer *peer)
+{
+    struct batch_send sends[BATCH_MAX];
+    struct peer *peers[BATCH_MAX];
+    uint32_t count = 0, i;
+
+    for (; peer != NULL && count < BATCH_MAX; peer = peer->next_woken) {
+        if (peer->link == NULL || peer->state != PEER_OPEN ||
+            peer->tls != NULL || peer->is_full)
+            continue;
+        sends[count].fd = peer->source.fd;
+        sends[count].bytes = link_output(peer->link);
+        if (sends[count].bytes.size > 0) peers[count++] = peer;
+    }
+    if (count < 2) return;
+    batch_send(loop, sends, count);
+    for (i = 0; i < count; i++) {
+        if (sends[i].result <= 0) continue;
+        link_sent(peers[i]->link, (size_t)sends[i].result);
+        peers[i]->is_full = (size_t)sends[i].result < sends[i].bytes.size;
+    }
+}
+
 void
 peer_flush_woken(struct loop *loop)
 {
     struct peer *peer = loop->woken_peers;
 
+    if (loop->batch != NULL) send_together(loop, peer);
     loop->woken_peers = NULL; /* those woken from here on: in the next turn */
     while (peer != NULL) {
         struct peer *next = peer->next_woken;

@@ -73,7 +73,9 @@ record_begin(struct record *record, enum record_kind kind, uint32_t db,
         record->has_expiry = false;
     record->expire_ms = 0;
     record->expire_stamp = STAMP_NEVER;
-    record->vector = record->siblings = record->value = bytes_of(NULL, 0);
+    record->vector = bytes_of(NULL, 0); /* a chain would read them back */
+    record->siblings = bytes_of(NULL, 0);
+    record->value = bytes_of(NULL, 0);
     record->is_header = false;
     record->source = NULL;
     record->before = 0;

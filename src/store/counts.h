@@ -24,7 +24,7 @@ counts_add(const struct store *store, _Atomic int64_t *counter, int64_t delta)
 static inline void
 counts_add_change(struct store *store, uint32_t slot)
 {
-    metric_add(&store->changes[slot], 1);
+    metric_add(&store->changes[store->is_single ? 0 : slot], 1);
 }
 
 static inline void

@@ -41,6 +41,7 @@ store_prefetch_slot(const struct store *store, const struct store_key *key)
         atomic_load_explicit(&store->ring, memory_order_acquire);
 
     __builtin_prefetch(&store->slots[key->slot], 1);
+    if (!store->is_single) __builtin_prefetch(&store->changes[key->slot]);
     if (ring != NULL) __builtin_prefetch(&ring->slots[key->slot]);
 }
 

@@ -89,7 +89,8 @@ struct store {
     _Atomic uint32_t *expire_at; /* per slot: the tick of its first expiry */
     uint16_t *dbs; /* per slot, under its lock: a bit for each database that may
                     * have keys there, except database 0 */
-    _Atomic uint64_t *changes; /* per slot, written under its lock */
+    _Atomic uint64_t
+        *changes; /* per slot, under its lock; if is_single, only the first */
     struct heap *heap;
     struct mapped_heap *heads; /* owned; headers of values on disk, or NULL */
     bool pages_all;            /* for tests: put all such headers there */

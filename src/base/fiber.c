@@ -86,6 +86,7 @@ fiber_main(unsigned high, unsigned low)
     memcpy((void *)&fiber, &address, sizeof(address));
     arrive(&fiber->own, &fiber->caller);
     for (;;) {
+        ASSERT(fiber->run != NULL);
         fiber->run(fiber->argument);
         fiber->run = NULL;
         fiber_yield(fiber);

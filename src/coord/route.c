@@ -137,7 +137,8 @@ reader(const struct coord *coord, const struct ring_list *list, bool is_any)
 }
 
 /* Choose another owner of this data centre, preferably the primary. Return
- * RING_NOBODY for a forwarded read, which could go round unsettled owners. */
+ * RING_NOBODY for a forwarded read, which unsettled owners could pass in a
+ * loop. */
 static uint32_t
 local_reader(const struct coord *coord, const struct ring_list *list)
 {

@@ -248,7 +248,7 @@ run_from(struct import *import, struct file *file, struct source *source)
     evictions = count_evictions(import);
     if (source != NULL) {
         (void)follow_run(import, source);
-    } else if (check_file(file) &&
+    } else if (file != NULL && check_file(file) &&
                read_file(file, loader_add, &import->loader)) {
         (void)loader_flush(&import->loader);
     }

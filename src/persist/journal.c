@@ -251,7 +251,7 @@ journal_group_discard(struct store *store, uint32_t member, size_t mark)
     if (group == NULL) return;
     reader.rest = buf_rest(&group->frames, mark);
     group->frames.used = mark;
-    for (;;) {
+    while (reader.rest.data != NULL) {
         const char *from = reader.rest.data;
 
         if (!journal_next(&reader, &frame)) return;

@@ -98,6 +98,7 @@ format_signed(struct compact_word *word, uint64_t value, size_t bits)
 static struct bytes
 read_signed(struct wire_reader *reader, struct compact_word *word, size_t size)
 {
+    if (size == 0 || size > 8) return wire_take(reader, SIZE_MAX); /* fails */
     return format_signed(word, wire_little(reader, size), 8 * size);
 }
 

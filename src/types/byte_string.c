@@ -14,10 +14,11 @@ reserve(struct collection *collection, size_t size)
     struct blob *old = collection->blob, *blob;
     bool is_private = old != NULL && tree_node_is_private(&old->node);
     size_t room = mem_good_size(sizeof(*blob) + size);
+    size_t old_room = old != NULL && is_private ? old->room : 0;
 
-    if (is_private && sizeof(*blob) + size <= old->room) return old;
-    blob = pool_resize(collection->pool, is_private ? old : NULL,
-                       is_private ? old->room : 0, room);
+    if (sizeof(*blob) + size <= old_room) return old;
+    blob =
+        pool_resize(collection->pool, is_private ? old : NULL, old_room, room);
     if (blob == NULL) return NULL;
     if (!is_private) {
         atomic_init(&blob->node.refs, 1);

@@ -417,10 +417,10 @@ update_prefix(struct tree *tree, const struct tree_cursor *cursor,
 
     if (depth == 0) return;
     prefix = first_prefix(tree, *link_at(tree, cursor, depth));
-    do {
-        depth--;
+    while (depth-- > 0) {
         cursor->branches[depth]->prefixes[cursor->at[depth]] = prefix;
-    } while (depth > 0 && cursor->at[depth] == 0);
+        if (cursor->at[depth] != 0) break;
+    }
 }
 
 static uint32_t

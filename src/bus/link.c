@@ -102,6 +102,19 @@ lateness_ms(uint64_t frame_wall_ms, int64_t wall_ms)
     return wall_ms - (int64_t)min_u64(frame_wall_ms, most);
 }
 
+/* The id of link_tick()'s PING is the time at which it was sent. */
+static void
+note_round_trip(struct link *link, uint64_t ping_id, int64_t now_ms)
+{
+    int64_t took_ms;
+
+    if (ping_id < (uint64_t)link->opened_ms || ping_id > (uint64_t)now_ms)
+        return;
+    took_ms = now_ms - (int64_t)ping_id + 1;
+    if (link->round_trip_ms == 0 || took_ms < link->round_trip_ms)
+        link->round_trip_ms = took_ms;
+}
+
 /*
  * A PONG was written after its PING was sent: it has come no longer than since
  * then, so the difference of the clocks is at least its lateness less that. A
@@ -114,6 +127,7 @@ note_pong(struct link *link, const struct frame *frame, int64_t now_ms,
     int64_t late_ms = lateness_ms(frame->wall_ms, wall_ms);
 
     link->ponged_id = frame->request_id;
+    note_round_trip(link, frame->request_id, now_ms);
     if (frame->request_id != (uint64_t)link->pinged_ms) return;
     if (now_ms < link->pinged_ms || !link->has_skew) return;
     late_ms -= now_ms - link->pinged_ms;

@@ -119,6 +119,7 @@ struct link {
     uint64_t signs;        /* of life, so far: frames but PINGs. Who only asks
                             * may not hear us */
     int64_t sent_ms;       /* the last frame was written */
+    int64_t round_trip_ms; /* the shortest seen, rounded up; 0: none yet */
     int64_t pinged_ms;     /* the last PING was */
     uint64_t ponged_id;    /* of the last PONG; for link_ping's caller */
     int64_t last_ask_ms;   /* the last link_end(is_asking); 0: none */

@@ -3,9 +3,10 @@
  *
  * A worker keeps at most half as many operations unanswered as it has answered
  * in one period, which is a quarter of the quorum timeout. By Little's law they
- * then take about an eighth of the timeout, however slow the ring is. The limit
- * applies only to pipelining: a client with nothing in flight may always send a
- * command.
+ * then take about an eighth of the timeout, however slow the ring is. Distance
+ * is not overload, so they may take two round trips to the farthest peer
+ * longer, up to half the timeout. The limit applies only to pipelining: a
+ * client with nothing in flight may always send a command.
  */
 #ifndef COORD_ADMISSION_H
 #define COORD_ADMISSION_H
@@ -17,6 +18,7 @@ enum { ADMISSION_WINDOW_MIN = 128 };
 struct admission {
     uint32_t unanswered;
     uint32_t answered, answered_before; /* in this period and the last */
+    uint32_t more_eighths;              /* of those, allowed for distance */
     int64_t period_end_ms;
 };
 
@@ -33,26 +35,30 @@ admission_leave(struct admission *admission)
     admission->answered++;
 }
 
-/* Call it before admission_is_full(), and once per turn. */
+/* Call it once period_end_ms is reached. */
 static inline void
-admission_advance(struct admission *admission, int64_t now_ms,
-                  int64_t timeout_ms)
+admission_next_period(struct admission *admission, int64_t now_ms,
+                      int64_t timeout_ms, int64_t round_trip_ms)
 {
     int64_t period_ms = timeout_ms / 4 + 1;
 
-    if (LIKELY(now_ms < admission->period_end_ms)) return;
     admission->answered_before =
         now_ms < admission->period_end_ms + period_ms ? admission->answered : 0;
     admission->answered = 0;
+    admission->more_eighths =
+        (uint32_t)min_u64((uint64_t)(16 * round_trip_ms / period_ms), 12);
     admission->period_end_ms = now_ms + period_ms;
 }
 
 static inline bool
 admission_is_full(const struct admission *admission)
 {
+    uint64_t answered =
+        max_u64(admission->answered, admission->answered_before);
+
     return admission->unanswered >= ADMISSION_WINDOW_MIN &&
-           admission->unanswered >= admission->answered_before / 2 &&
-           admission->unanswered >= admission->answered / 2;
+           admission->unanswered >=
+               answered * (4 + admission->more_eighths) / 8;
 }
 
 #endif

@@ -89,12 +89,20 @@ router_run(void *self, struct cmd_call *call, bool has_key)
     call->is_taken = call->is_taken && call->client->ops != NULL;
 }
 
+static void
+advance_admission(struct coord *coord)
+{
+    if (LIKELY(coord_now(coord) < coord->admission.period_end_ms)) return;
+    admission_next_period(&coord->admission, coord_now(coord),
+                          coord->timeout_ms, coord_link_farthest_ms(coord));
+}
+
 static bool
 router_is_full(void *self)
 {
     struct coord *coord = self;
 
-    admission_advance(&coord->admission, coord_now(coord), coord->timeout_ms);
+    advance_admission(coord);
     if (LIKELY(coord->live_count < OPS_MAX &&
                !admission_is_full(&coord->admission)))
         return false;
@@ -423,7 +431,7 @@ trim_buffers(struct coord *coord)
 void
 coord_turn(struct coord *coord)
 {
-    admission_advance(&coord->admission, coord_now(coord), coord->timeout_ms);
+    advance_admission(coord);
     if (coord->waiting_count > 0 && coord->replica != NULL) {
         uint64_t taken = atomic_load_explicit(&coord->replica->tenures_taken,
                                               memory_order_relaxed);

@@ -89,6 +89,19 @@ coord_link_is_backlogged(const struct link *link)
            link_unsent(link) + coord_link_of(link)->owed > COPIES_UNSENT_MOST;
 }
 
+int64_t
+coord_link_farthest_ms(const struct coord *coord)
+{
+    const struct coord_link *to;
+    int64_t most_ms = 0;
+
+    for (to = coord->links; to != NULL; to = to->next) {
+        if (to->link->round_trip_ms > most_ms)
+            most_ms = to->link->round_trip_ms;
+    }
+    return most_ms;
+}
+
 static bool
 is_answering(const struct coord *coord, const struct coord_link *link)
 {

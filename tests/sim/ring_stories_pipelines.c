@@ -63,6 +63,34 @@ CASE(ring_pipelines, an_overloaded_ring_slows_its_clients_down)
     sim_free(sim);
 }
 
+CASE(ring_pipelines, distance_is_not_taken_for_overload)
+{
+    enum { CLIENTS = 8, COMMANDS = 1000, ROUND_TRIP_MS = 120 };
+    struct buf requests[CLIENTS] = {0}, expected = {0};
+    struct sim_ring far = SLOPPY;
+    struct sim *sim;
+    uint32_t client, i;
+
+    far.datacenters = 2;
+    far.wan_delay_ms = ROUND_TRIP_MS / 2;
+    far.scope = "each";
+    far.home = "dc1";
+    sim = ring_of(&far, 6, 2103);
+    (void)sim_run_for(sim, 2000);
+    for (i = 0; i < COMMANDS; i++) {
+        for (client = 0; client < CLIENTS; client++)
+            buf_must_printf(&requests[client], "SET %u:%u v\r\n", client, i);
+        buf_must_printf(&expected, "+OK\r\n");
+    }
+    /* With 128 in flight, they would take more than 60 round trips. */
+    cr_expect(lt(i64, run_pipelines(sim, CLIENTS, requests, &expected),
+                 25 * ROUND_TRIP_MS));
+    for (client = 0; client < CLIENTS; client++)
+        buf_deinit(&requests[client]);
+    buf_deinit(&expected);
+    sim_free(sim);
+}
+
 CASE(ring_pipelines, split_commands_wait_only_for_their_own_slots)
 {
     enum { ROUNDS = 40, DELAY_MS = 10 };

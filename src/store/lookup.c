@@ -67,16 +67,13 @@ store_prefetch_bucket(const struct store *store, const struct store_key *key)
     if (!store->is_single) lock_drop(&slot->lock);
 }
 
-void
-store_prefetch_object(const struct store *store, const struct store_key *key)
+/* Return false if the bucket has no entry with this tag. */
+static bool
+prefetch_tagged(const struct bucket *bucket, uint32_t tag)
 {
-    struct slot *slot = &store->slots[key->slot];
-    const struct bucket *bucket;
-    uint32_t tag = 0, i;
+    uint32_t i;
 
-    if (!store->is_single && !lock_try(&slot->lock)) return;
-    bucket = home_bucket(slot, key->hash, &tag);
-    for (i = 0; bucket != NULL && i < BUCKET_ENTRIES; i++) {
+    for (i = 0; i < BUCKET_ENTRIES; i++) {
         if (entry_tag(bucket->entry[i]) == tag) {
             const char *object = (char *)entry_object(bucket->entry[i]);
 
@@ -84,10 +81,31 @@ store_prefetch_object(const struct store *store, const struct store_key *key)
             __builtin_prefetch(object);
             __builtin_prefetch(object + 64);
             __builtin_prefetch(object + 128);
-            break; /* another with this tag is rare, and no harm */
+            return true; /* another with this tag is rare, and no harm */
         }
     }
-    if (i == BUCKET_ENTRIES) heat_prefetch_ghost(store, key->hash);
+    return false;
+}
+
+void
+store_prefetch_object(const struct store *store, const struct store_key *key)
+{
+    struct slot *slot = &store->slots[key->slot];
+    const struct table *table;
+    uint32_t tag, at, left;
+
+    if (!store->is_single && !lock_try(&slot->lock)) return;
+    table = slot_table_of(slot, key->hash);
+    tag = hash_tag(key->hash, table->depth);
+    at = table_home(table, tag);
+    for (left = table->buckets != NULL ? table->bucket_count : 0;
+         left > 0 && !prefetch_tagged(&table->buckets[at], tag); left--) {
+        if (bucket_passed(&table->buckets[at]) == 0) {
+            heat_prefetch_ghost(store, key->hash);
+            break;
+        }
+        if (++at == table->bucket_count) at = 0;
+    }
     if (!store->is_single) lock_drop(&slot->lock);
 }
 

@@ -235,18 +235,18 @@ find_entry(const struct tree *tree, const struct tree_key *key, uint64_t prefix,
         uint32_t middle = (low + high) / 2;
         struct bytes stored = key_of(tree, leaf_entry(cursor->leaf, middle));
         uint64_t other = prefix_of(stored);
-        int order = other != prefix ? (other < prefix ? -1 : 1)
-                                    : compare_rest(stored, key);
+        uint32_t is_before = other < prefix;
 
-        if (order == 0) {
+        if (UNLIKELY(other == prefix)) {
+            int order = compare_rest(stored, key);
+
             cursor->index = middle;
-            return true;
+            if (order == 0) return true;
+            is_before = order < 0;
         }
-        if (order < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
+        /* without a branch, which would be mispredicted every second time */
+        low += (middle + 1 - low) & -is_before;
+        high -= (high - middle) & (is_before - 1);
     }
     cursor->index = low;
     return false;

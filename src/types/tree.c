@@ -541,6 +541,20 @@ starts_leaf(const struct tree *tree, const struct tree_cursor *cursor,
     return true;
 }
 
+/* Return true if a leaf at either end is better left as it is, because it could
+ * not fill a larger allocation. */
+static bool
+fills_its_room(const struct tree *tree, const struct tree_cursor *cursor,
+               size_t size)
+{
+    const struct leaf *leaf = cursor->leaf;
+
+    return leaf != NULL && cursor->depth > 0 &&
+           leaf->node.count >= LEAF_ENTRIES_MAX * 7 / 8 &&
+           sizeof(*leaf) + leaf->size + size + 2 > leaf->room &&
+           starts_leaf(tree, cursor, size);
+}
+
 bool
 tree_insert(struct tree *tree, struct pool *pool, struct tree_cursor *cursor,
             const struct bytes *parts, uint32_t count)
@@ -559,7 +573,8 @@ tree_insert(struct tree *tree, struct pool *pool, struct tree_cursor *cursor,
                    size > tree->leaf_bytes / 2 ? cursor->index
                                                : cursor->leaf->node.count / 2u);
     }
-    if (LIKELY(has_space(tree, cursor->leaf, size))) {
+    if (LIKELY(has_space(tree, cursor->leaf, size) &&
+               !fills_its_room(tree, cursor, size))) {
         size_t had = cursor->leaf != NULL ? cursor->leaf->size : 0;
 
         if (!own_leaf(tree, pool, cursor, had + size + 2)) return false;

@@ -243,10 +243,11 @@ def free_pairs(count):
 
 
 def start_ring(stack, read, write, address_of=None, count=3, options=(),
-               cores=(0,)):
+               cores=(0,), has_cluster_port=False):
     """`count` nodes, healthy, that end with the stack. address_of gives
     each, by its number and bus port, an address that others know it by."""
-    ports = free_pairs(count)
+    ports = free_pairs(count * (2 if has_cluster_port else 1))
+    ports, cluster_ports = ports[:count], ports[count:]
     hosts = [address_of(number, port + BUS_ABOVE) if address_of
              else "127.0.0.1" for number, port in enumerate(ports)]
     seeds = [f"{host}:{port + BUS_ABOVE}" for host, port in zip(hosts, ports)]
@@ -260,7 +261,11 @@ def start_ring(stack, read, write, address_of=None, count=3, options=(),
                    "--ring-seeds", *seeds, "--replicas", "3",
                    "--read-quorum", str(read), "--write-quorum", str(write),
                    *options]
+        cluster_port = cluster_ports.pop() if has_cluster_port else None
+        if has_cluster_port:
+            command += ["--cluster-client-port", str(cluster_port)]
         nodes.append(Server("kula", command, port, folder, cores))
+        nodes[-1].cluster_port = cluster_port
         stack.callback(nodes[-1].__exit__)
     done = subprocess.run(
         [find_binary("KULA_CTL", "src/kula-ctl"), "-p", str(ports[0]), "status",
@@ -268,6 +273,47 @@ def start_ring(stack, read, write, address_of=None, count=3, options=(),
         check=False)
     if done.returncode != 0:
         raise Failure("the ring did not come up: " + done.stdout)
+    return nodes
+
+
+def start_replicated(stack):
+    """A Redis and two replicas of it."""
+    servers = [stack.enter_context(
+        start("redis", ["--repl-diskless-sync-delay", 0]))]
+    primary = f"127.0.0.1 {servers[0].port}"
+    while len(servers) < 3:
+        servers.append(stack.enter_context(
+            start("redis", ["--replicaof", primary])))
+    deadline = time.monotonic() + 30
+    while servers[0].call("INFO", "replication").count("state=online") < 2:
+        if time.monotonic() > deadline:
+            raise Failure("the replicas did not come up")
+        time.sleep(0.2)
+    return servers
+
+
+def start_cluster(stack):
+    """Three primaries, a replica each."""
+    binary = find_binary("REDIS_SERVER", "redis-server")
+    nodes = []
+    for port in free_pairs(6):
+        folder = tempfile.mkdtemp(prefix="kula-bench-")
+        command = [binary, "--port", str(port), "--bind", "127.0.0.1",
+                   "--dir", folder, "--save", "", "--cluster-enabled", "yes",
+                   "--repl-diskless-sync-delay", "0"]
+        nodes.append(Server("redis", command, port, folder))
+        stack.callback(nodes[-1].__exit__)
+        nodes[-1].wait_ready()
+    client = find_binary("REDIS_CLI", "redis-cli")
+    subprocess.run([client, "--cluster", "create",
+                    *[f"127.0.0.1:{node.port}" for node in nodes],
+                    "--cluster-replicas", "1", "--cluster-yes"],
+                   capture_output=True, check=True, timeout=60)
+    deadline = time.monotonic() + 30
+    while "cluster_state:ok" not in nodes[0].call("CLUSTER", "INFO"):
+        if time.monotonic() > deadline:
+            raise Failure("the Redis Cluster did not come up")
+        time.sleep(0.2)
     return nodes
 
 

@@ -33,4 +33,5 @@ EXTRA_DIST += \
 	utils/bench/tls \
 	utils/bench/publish \
 	utils/bench/types \
+	utils/bench/wide \
 	utils/bench/workers

@@ -23,6 +23,7 @@ struct node {
 static struct world *world;
 static struct node nodes[WORLD_NODES + 1];
 static uint32_t node_count;
+static cluster_receiver *receive = coord_frame;
 
 /* ---- effects and events ---- */
 
@@ -73,7 +74,7 @@ on_open(void *self, struct link *link)
 static void
 on_frame(void *self, struct link *link, const struct frame *frame)
 {
-    coord_frame(((struct node *)self)->coord, link, frame);
+    receive(((struct node *)self)->coord, link, frame);
 }
 
 static void
@@ -172,12 +173,37 @@ cluster_break(uint32_t a, uint32_t b)
     lose_link(b, a);
 }
 
+static void
+start_link(uint32_t at, uint32_t to)
+{
+    static const uint8_t nonce[LINK_NONCE_BYTES] = {1};
+    struct link *link = cluster_link(at, to);
+
+    link_init(link, &nodes[at].ring, at < to, NULL, nonce, world->now_ms);
+    if (at < to) link_start(link, world->now_ms, world->wall_ms);
+}
+
+void
+cluster_reconnect(uint32_t a, uint32_t b)
+{
+    cluster_break(a, b);
+    link_deinit(cluster_link(a, b));
+    link_deinit(cluster_link(b, a));
+    start_link(a, b);
+    start_link(b, a);
+}
+
+void
+cluster_set_receiver(cluster_receiver *receiver)
+{
+    receive = receiver;
+}
+
 /* ---- setting up ---- */
 
 static void
 start_node(uint32_t number)
 {
-    static const uint8_t nonce[LINK_NONCE_BYTES] = {1};
     struct node *node = &nodes[number];
     struct coord_config config = {
         .replica = world->nodes[number].replica,
@@ -204,12 +230,8 @@ start_node(uint32_t number)
     node->client.proto = node->reply.proto = 2;
     node->ring = (struct link_ring){.name = "test", .replicas = "3"};
     node->ring.self.bytes[0] = (uint8_t)number;
-    for (i = 1; i <= node_count; i++) {
-        link_init(&node->links[i], &node->ring, number < i, NULL, nonce,
-                  world->now_ms);
-        if (number < i)
-            link_start(&node->links[i], world->now_ms, world->wall_ms);
-    }
+    for (i = 1; i <= node_count; i++)
+        start_link(number, i);
 }
 
 void

@@ -34,8 +34,15 @@ void cluster_deliver_all(void);
 /* Let time pass, with or without deliveries. */
 void cluster_run(int64_t ms);
 void cluster_wait(int64_t ms);
-/* Break the link between two nodes for good. */
+/* Break the link between two nodes. It does not reopen by itself. */
 void cluster_break(uint32_t a, uint32_t b);
+/* Replace the link by a new one, which opens with the next deliveries. */
+void cluster_reconnect(uint32_t a, uint32_t b);
+
+/* Have delivered frames go to `receiver` instead of coord_frame(). */
+typedef void cluster_receiver(struct coord *coord, struct link *link,
+                              const struct frame *frame);
+void cluster_set_receiver(cluster_receiver *receiver);
 
 #define EXPECT_TEXT(actual, expected)                                          \
     do {                                                                       \

@@ -90,7 +90,7 @@ CASE(damage, every_command_is_still_answered)
                               1u << FRAME_COPY | 1u << FRAME_VERSIONS |
                               1u << FRAME_VERSIONS_ANSWER | 1u << FRAME_READ |
                               1u << FRAME_PEEK | 1u << FRAME_PEEK_ANSWER;
-    uint32_t seeds = is_full_run() ? SCALED(100, 10) : 2, seed, i;
+    uint32_t seeds = is_full_run() ? SCALED(300, 50) : 10, seed, i;
 
     for (seed = 1; seed <= seeds; seed++) {
         rng.state = seed;

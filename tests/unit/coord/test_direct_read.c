@@ -118,3 +118,14 @@ CASE(direct_read, older_nodes_get_an_ordinary_request)
     cluster_deliver_all();
     expect_answer("$3 old", 0);
 }
+
+CASE(direct_read, a_peek_at_an_unknown_slot_breaks_the_link)
+{
+    struct frame peek = {.type = FRAME_PEEK,
+                         .payload = BYTES_LIT("\177keyhash!")};
+
+    begin();
+    coord_frame(cluster_coord(witness), cluster_link(witness, asker), &peek);
+    EXPECT_TEXT(cluster_link(witness, asker)->reason, "malformed PEEK frame");
+    cluster_end();
+}

@@ -205,6 +205,7 @@ forward_answer(struct coord *coord, struct link *link,
                        &coord_link_of(link)->requests);
     op->spent = frame->list_hash;
     if (op_forward(op)->is_direct &&
+        coord_link_of(link)->number != op_forward(op)->hedge.extra &&
         (status == REPLY_AGAIN || status == REPLY_LATE))
         op->asked_count = 0; /* the witness alone is of no use */
     switch ((enum reply_status)status) {

@@ -1,5 +1,6 @@
 /* Reads at the one node of four that does not own the key. */
 #include "cluster.h"
+#include "coord/replies.h"
 
 static const char *key;
 static uint32_t asker, reader, witness, third;
@@ -107,6 +108,21 @@ CASE(direct_read, a_silent_witness_is_hedged)
     cluster_deliver(reader, third);
     cluster_deliver(third, reader);
     cluster_deliver(reader, asker);
+    expect_answer("$3 old", 0);
+}
+
+CASE(direct_read, a_refused_hedge_does_not_end_it)
+{
+    struct op *op;
+
+    begin();
+    op = cluster_send(asker, "GET %s", key);
+    cluster_wait(50);
+    replies_send(cluster_coord(third), cluster_link(third, asker), op->id,
+                 REPLY_LATE, BYTES_LIT(""), 0);
+    cluster_deliver(third, asker);
+    ask(reader);
+    ask(witness);
     expect_answer("$3 old", 0);
 }
 

@@ -239,9 +239,18 @@ run_together(struct coord *coord, struct cmd_call *call)
     return execute_read(coord, call);
 }
 
+static bool
+may_split(const struct coord *coord, const struct cmd_call *call)
+{
+    return call->spec->route == CMD_ROUTE_SPLIT &&
+           (!settings_int(coord->env->shared->settings,
+                          SETTING_MULTI_KEY_ISOLATION) ||
+            !cross_is_allowed(coord));
+}
+
 struct outcome
 multi_key_run(struct coord *coord, struct cmd_call *call)
 {
-    return call->spec->route == CMD_ROUTE_SPLIT ? run_split(coord, call)
-                                                : run_together(coord, call);
+    return may_split(coord, call) ? run_split(coord, call)
+                                  : run_together(coord, call);
 }

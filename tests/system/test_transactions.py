@@ -58,6 +58,29 @@ def check_commands_on_any_keys(client, name):
         third, ["3", "1"]]
 
 
+def write_and_read_all(node, rounds):
+    client = node.client()
+    for number in range(rounds):
+        if number % 5 == 4:
+            assert client.delete(*ACCOUNTS) in (0, len(ACCOUNTS))
+        else:
+            client.mset(dict.fromkeys(ACCOUNTS, f"{node.port}:{number}"))
+        assert len(set(client.mget(ACCOUNTS))) == 1
+        assert client.exists(*ACCOUNTS) in (0, len(ACCOUNTS))
+
+
+@pytest.mark.parametrize("count", [3, 5])
+def test_multi_key_isolation(start_ring, count):
+    ring = start_ring(count, "--multi-key-isolation", "yes")
+    with ThreadPoolExecutor(count) as pool:
+        list(pool.map(write_and_read_all, ring, [40] * count))
+    with pytest.raises(redis.ResponseError, match="wrong number"):
+        ring[0].client().execute_command("MSET", *ACCOUNTS[:7])
+    pipe = ring[0].client().pipeline(transaction=False)
+    pipe.mset(dict.fromkeys(ACCOUNTS, 1)).incr(ACCOUNTS[0]).mget(ACCOUNTS[:3])
+    assert pipe.execute() == [True, 2, ["2", "1", "1"]]
+
+
 def test_five_nodes_act_as_one(start_ring):
     ring = start_ring(5)
     with ThreadPoolExecutor(len(ring)) as pool:

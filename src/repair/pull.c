@@ -13,7 +13,7 @@
 #include "types/change_set.h"
 #include "types/image.h"
 
-enum { PULLS_MAX = 4, ANSWER_MS = 3000, POLL_MS = 2 };
+enum { PULLS_MAX = 4, ANSWER_MS = 3000, POLL_MS = 2, PATIENT_MS = 30000 };
 
 enum pull_step { PULL_IDLE, PULL_DUE, PULL_ASKED };
 
@@ -23,6 +23,7 @@ struct pull {
     struct store_key key; /* its name is in want.record */
     uint64_t request;
     int64_t until_ms;
+    bool is_patient; /* only the timeout ends it, not a silent source */
     bool has_merged_snapshot;
     uint64_t snapshot, position; /* of the copy under way; 0: none */
     struct collection copy;
@@ -117,21 +118,28 @@ start(struct keeper *keeper, struct pull *pull)
     }
     if (outcome == STORE_PENDING) {
         pull->step = PULL_DUE;
+        pull->is_patient = keeper->now_ms < keeper->repair->patient_ms;
     } else {
         finish(keeper, pull, outcome != STORE_FULL);
     }
 }
 
+/* A pull from a silent source ends at once, so that another source is tried. On
+ * a slow link, however, the pieces themselves make it seem silent again and
+ * again. Pulls that follow such a failure therefore wait for their timeout. */
 static void
 advance(struct keeper *keeper, struct pull *pull)
 {
     bool is_reachable =
         replica_health(keeper->replica, pull->want.from) & PEER_REACHABLE;
+    bool is_late = keeper->now_ms >= pull->until_ms;
 
-    if (!is_reachable ||
-        (pull->step == PULL_ASKED && keeper->now_ms >= pull->until_ms)) {
+    if (!is_reachable && (is_late || !pull->is_patient)) {
+        keeper->repair->patient_ms = keeper->now_ms + PATIENT_MS;
         finish(keeper, pull, false);
-    } else if (pull->step == PULL_DUE &&
+    } else if (pull->step == PULL_ASKED && is_late) {
+        finish(keeper, pull, false);
+    } else if (pull->step == PULL_DUE && is_reachable &&
                !transfer_holds_back(keeper, pull->key.slot)) {
         ask(keeper, pull);
     }

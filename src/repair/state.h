@@ -85,6 +85,7 @@ struct repair {
     struct lean lean;
     struct transfer transfer;
     struct pull *pulls; /* pull.c; NULL until needed */
+    int64_t patient_ms; /* pulls that begin before then are patient */
     int64_t scrub_ms;
     uint32_t scrub_slot;
 };

@@ -15,6 +15,7 @@
 #include "coord/replies.h"
 #include "coord/state.h"
 #include "coord/write_retry.h"
+#include "replica/contested.h"
 #include "replica/merge.h"
 
 /* How long a write with W copies still waits for those of scope local. */
@@ -184,6 +185,9 @@ lose_tenures(struct coord *coord, struct op *op, struct stamp seen)
 
         store_lock(coord->store, slot);
         replica_lose(coord->replica, slot, seen);
+        if (op->touched[i].is_changed)
+            contested_note(coord->replica, slot, seen, op->touched[i].newest,
+                           coord_wall(coord));
         store_unlock(coord->store, slot);
     }
     stat_add(&coord->replica->stale_writes);

@@ -10,6 +10,7 @@
 #include "coord/op.h"
 #include "coord/outcome.h"
 #include "coord/quorum.h"
+#include "replica/contested.h"
 
 enum { VERSION_BYTES = 8 };
 
@@ -140,7 +141,8 @@ direct_read_serve(struct coord *coord, struct link *link,
     store_lock(coord->store, (uint32_t)slot);
     if (list != NULL && list->hash == frame->list_hash &&
         ring_list_owns(list, coord->replica->self) &&
-        replica_is_settled(coord->replica, (uint32_t)slot)) {
+        replica_is_settled(coord->replica, (uint32_t)slot) &&
+        !contested_may_be(coord->replica, coord_wall(coord))) {
         replica_note_shown(coord->replica, (uint32_t)slot);
         wire_put_u64(&link->out,
                      store_read_version(coord->store, (uint32_t)slot, hash));

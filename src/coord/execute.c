@@ -21,6 +21,7 @@
 #include "coord/scope.h"
 #include "coord/state.h"
 #include "coord/wait_track.h"
+#include "replica/contested.h"
 #include "replica/tenure_history.h"
 #include "resp/reply_limit.h"
 
@@ -621,7 +622,8 @@ is_direct(const struct coord *coord, const struct cmd_call *call, uint32_t r)
     return coord->asker.is_direct && coord->op == NULL && r == 2 &&
            coord->exec.quorum.scope <= SCOPE_ALL &&
            coord->exec.touched_count == 1 && !call->reply->is_broken &&
-           outbox_mark(call->env) == 0;
+           outbox_mark(call->env) == 0 &&
+           !contested_may_be(coord->replica, coord_wall(coord));
 }
 
 static struct outcome

@@ -15,6 +15,7 @@
 #include "coord/scope.h"
 #include "coord/state.h"
 #include "repair/range.h"
+#include "replica/contested.h"
 #include "replica/evict.h"
 #include "replica/merge.h"
 #include "replica/tenure_history.h"
@@ -122,12 +123,33 @@ next_owner(const struct coord *coord, struct op *op)
     return link != NULL ? link : next_among(coord, op, UINT32_MAX);
 }
 
+static bool
+is_contested(const struct coord *coord, const struct op *op)
+{
+    bool is = false;
+    uint32_t i;
+
+    for (i = 0; i < op->touched_count && !is; i++) {
+        const struct touched *touched = &op->touched[i];
+
+        store_lock(coord->store, touched->slot);
+        is = contested_is(coord->replica, touched->slot, touched->newest,
+                          coord_wall(coord));
+        store_unlock(coord->store, touched->slot);
+    }
+    return is;
+}
+
 /* Count an owner's confirmation. Return true if the read has its quorum. */
 static bool
 confirm(const struct coord *coord, struct op *op, uint32_t number)
 {
     struct op_read *read = op_read(op);
 
+    if (contested_may_be(coord->replica, coord_wall(coord)) &&
+        read->quorum.mode == MODE_STRICT && is_contested(coord, op))
+        read->acks_needed = (uint32_t)max_u64(read->acks_needed,
+                                              list_of(coord, op)->count - 1u);
     if (UNLIKELY(read->quorum.scope == SCOPE_EACH))
         read->confirmed |= (uint8_t)scope_bit(list_of(coord, op), number);
     return ++read->acks >= read->acks_needed &&
@@ -262,7 +284,10 @@ answer_one(struct coord *coord, struct link *link, uint32_t slot, uint64_t hash,
     struct record record;
 
     if (map == NULL || !replica_is_settled(coord->replica, slot) ||
-        !ring_list_owns(ring_map_list(map, slot), coord->replica->self)) {
+        !ring_list_owns(ring_map_list(map, slot), coord->replica->self) ||
+        (contested_may_be(coord->replica, coord_wall(coord)) && version != 0 &&
+         atomic_load(&coord->replica->is_strict) &&
+         contested_is(coord->replica, slot, newest, coord_wall(coord)))) {
         wire_put_u8(out, VERSION_UNSETTLED);
         return false;
     }
@@ -617,8 +642,11 @@ quorum_read_answer(struct coord *coord, struct link *link,
 struct outcome
 quorum_read_repaired(struct coord *coord, struct op *op, uint32_t number)
 {
-    if (!confirm(coord, op, number)) return outcome_none();
-    return outcome_of(op, OUTCOME_DONE);
+    uint32_t needed = op_read(op)->acks_needed;
+
+    if (confirm(coord, op, number)) return outcome_of(op, OUTCOME_DONE);
+    return op_read(op)->acks_needed > needed ? quorum_read_ask(coord, op)
+                                             : outcome_none();
 }
 
 void

@@ -1,6 +1,8 @@
 src_libkula_a_SOURCES += \
 	src/replica/candidacy.c \
 	src/replica/candidacy.h \
+	src/replica/contested.c \
+	src/replica/contested.h \
 	src/replica/datacenters.c \
 	src/replica/datacenters.h \
 	src/replica/deposed.c \

@@ -89,6 +89,8 @@ struct slot_state {
     struct stamp compared; /* the last round that asked about this copy while it
                               was not in doubt */
     _Atomic int64_t primary_reads_ms; /* coord/primary_reads.h; needs no lock */
+    struct stamp contested_after, contested_through; /* contested.h */
+    int64_t contested_ms; /* the wall time until which they count */
     bool is_partial;    /* settled without an owner that is DOWN, so it may lack
                          * acknowledged writes: its promises do not count */
     bool is_unfillable; /* is_lacking although enough owners promised: their
@@ -153,6 +155,7 @@ struct replica {
     uint32_t lean_least; /* smallest value replaced by a stub; set at startup */
     _Atomic bool is_alone; /* a ring of one needs no tenures or settling */
     _Atomic int64_t primary_reads_ms; /* the latest of all slots */
+    _Atomic int64_t contested_ms;     /* likewise */
     _Atomic uint32_t wanted;          /* incremented to make the keeper run */
     struct dirty
         *_Atomic dirty[RING_NUMBERS]; /* by target; NULL until needed */

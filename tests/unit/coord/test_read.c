@@ -1,6 +1,7 @@
 /* Reads: quorums, repair, hedging, and their order behind writes. */
 #include "cluster.h"
 #include "coord/hedge.h"
+#include "replica/contested.h"
 
 enum { ALL = 1 << 1 | 1 << 2 | 1 << 3 };
 
@@ -62,6 +63,27 @@ CASE(read, a_write_that_changes_nothing_is_confirmed_like_a_read)
               STEP_VERSIONS);
     cluster_deliver_all();
     EXPECT_TEXT(cluster_replies(1), ":0");
+    cluster_end();
+}
+
+CASE(read, a_strict_one_needs_all_owners_for_a_contested_version)
+{
+    struct replica *replica;
+    struct op *op;
+
+    cluster_begin(3);
+    replica = cluster_coord(1)->replica;
+    cluster_client(1)->quorum.mode = MODE_STRICT;
+    world_put(cluster_world(), 1, 1 << 2, cluster_key(1), "v");
+    op = cluster_send(1, "GET %s", cluster_key(1));
+    contested_note(replica, op->touched->slot, stamp_next(STAMP_NEVER, 1, 3),
+                   op->touched->newest, coord_wall(cluster_coord(1)));
+    cluster_deliver(1, 2);
+    cluster_deliver(2, 1);
+    EXPECT_TEXT(cluster_replies(1), "");
+    cluster_deliver_all();
+    EXPECT_TEXT(cluster_replies(1), "$1 v");
+    EXPECT_TEXT(world_get(cluster_world(), 3, cluster_key(1)), "v");
     cluster_end();
 }
 

@@ -6,6 +6,8 @@ import redis
 from harness import run, wait_for
 
 LIMIT = 64 * 1024 * 1024
+# The long timeout keeps links open if a busy host stalls a worker for seconds.
+OPTIONS = ("--maxmemory", LIMIT, "--node-timeout-ms", 30000)
 
 
 def write(node, size, total_bytes):
@@ -27,14 +29,12 @@ def assert_evicts(ring, size):
 @pytest.mark.parametrize("policy", ["allkeys-lru", "volatile-lru"])
 @pytest.mark.parametrize("count", [3, pytest.param(5, marks=pytest.mark.full)])
 def test_large_values_are_evicted(start_ring, count, policy):
-    ring = start_ring(count, "--maxmemory", LIMIT,
-                      "--maxmemory-policy", policy)
+    ring = start_ring(count, *OPTIONS, "--maxmemory-policy", policy)
     assert_evicts(ring, 50000)
 
 
 def test_a_full_ring_can_start_evicting(start_ring):
-    ring = start_ring(3, "--maxmemory", LIMIT,
-                      "--maxmemory-policy", "noeviction")
+    ring = start_ring(3, *OPTIONS, "--maxmemory-policy", "noeviction")
     assert "OOM" in write(ring[0], 4000, 4 * LIMIT).stderr
     for node in ring:
         node.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")

@@ -199,6 +199,9 @@ serve_target(struct coord *coord, struct hints *hints, uint32_t target)
     uint32_t count, i, room;
 
     if (!coord_link_is_usable(coord, target)) {
+        /* a primary that has not heard of a removal may still send hints */
+        if (!ring_map_has_member(replica_map(coord->replica), target))
+            held_pass_all(coord->replica, target, coord_wall(coord));
         if (coord->is_flushing_hints) redirect(coord, hints, target);
         return;
     }

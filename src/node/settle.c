@@ -38,27 +38,6 @@ health_of(const struct member_view *view, bool is_away)
     return health;
 }
 
-/* What was kept for a REMOVED one may be the last copy. */
-static void
-pass_hints(struct worker *worker, uint32_t number)
-{
-    struct replica *replica = worker->node->ring->replica;
-    struct hints *hints = atomic_load(&replica->hints);
-    struct hint batch[64];
-    uint32_t count, i;
-
-    if (hints == NULL || replica_map(replica) == NULL ||
-        hints_count_of(hints, number) == 0) {
-        return;
-    }
-    hints_reset(hints, number);
-    while ((count = hints_take(hints, number, batch, 64)) > 0) {
-        for (i = 0; i < count; i++)
-            held_pass_hint(replica, number, &batch[i], worker->env->wall_ms);
-    }
-    hints_forget(hints, number);
-}
-
 static void
 set_health(struct worker *worker)
 {
@@ -104,7 +83,7 @@ set_health(struct worker *worker)
 
         if (is_gone[i]) {
             keeper_member_removed(ring->keeper, i);
-            pass_hints(worker, i);
+            held_pass_all(ring->replica, i, worker->env->wall_ms);
         }
         atomic_store_explicit(&ring->replica->began_ms[i], began_ms[i],
                               memory_order_relaxed);

@@ -81,6 +81,25 @@ held_pass_hint(struct replica *replica, uint32_t from, const struct hint *hint,
         held_drop(replica, hint->slot, hint->hash, wall_ms);
 }
 
+void
+held_pass_all(struct replica *replica, uint32_t number, int64_t wall_ms)
+{
+    struct hints *hints = atomic_load(&replica->hints);
+    struct hint batch[64];
+    uint32_t count, i;
+
+    if (hints == NULL || replica_map(replica) == NULL ||
+        hints_count_of(hints, number) == 0) {
+        return;
+    }
+    hints_reset(hints, number);
+    while ((count = hints_take(hints, number, batch, 64)) > 0) {
+        for (i = 0; i < count; i++)
+            held_pass_hint(replica, number, &batch[i], wall_ms);
+    }
+    hints_forget(hints, number);
+}
+
 bool
 held_has_room(struct replica *replica, size_t bytes, uint32_t hints)
 {

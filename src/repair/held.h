@@ -22,6 +22,8 @@ void held_drop(struct replica *replica, uint32_t slot, uint64_t hash,
  * another owner, which passes the copy on (replica_spread). */
 void held_pass_hint(struct replica *replica, uint32_t from,
                     const struct hint *hint, int64_t wall_ms);
+/* Do that for all hints of a removed member. They may name the last copies. */
+void held_pass_all(struct replica *replica, uint32_t number, int64_t wall_ms);
 uint64_t held_hint_count(const struct replica *replica);
 /* Return true if hints-max-bytes allows a copy of `bytes` and `hints` more
  * hints. */

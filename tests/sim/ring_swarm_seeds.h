@@ -23,7 +23,7 @@ static const uint64_t once_failed_log[] = {
     1126, 1787, 72500206, 73500606, 74000419, 9100629, 9101762};
 
 /* The same with --topology 1. */
-static const uint64_t once_failed_topology[] = {279};
+static const uint64_t once_failed_topology[] = {279, 3143};
 
 /* The same with --types 1. */
 static const uint64_t once_failed_types[] = {

@@ -4,7 +4,7 @@
  * A worker keeps at most half as many operations unanswered as it has answered
  * in one period, which is a quarter of the quorum timeout. By Little's law they
  * then take about an eighth of the timeout, however slow the ring is. Distance
- * is not overload, so they may take two round trips to the farthest peer
+ * is not overload, so they may take two round trips to another data centre
  * longer, up to half the timeout. The limit applies only to pipelining: a
  * client with nothing in flight may always send a command.
  */

@@ -96,7 +96,9 @@ coord_link_farthest_ms(const struct coord *coord)
     int64_t most_ms = 0;
 
     for (to = coord->links; to != NULL; to = to->next) {
-        if (to->link->round_trip_ms > most_ms)
+        if (to->link->round_trip_ms > most_ms &&
+            replica_dc(coord->replica, to->number) !=
+                replica_dc(coord->replica, coord->replica->self))
             most_ms = to->link->round_trip_ms;
     }
     return most_ms;

@@ -13,7 +13,10 @@
 
 #include "base/base.h"
 
-enum { ADMISSION_WINDOW_MIN = 128 };
+enum {
+    ADMISSION_WINDOW_MIN = 128,
+    ADMISSION_ROUND_TRIP_MAX_MS = 200, /* the most that elections support */
+};
 
 struct admission {
     uint32_t unanswered;
@@ -42,6 +45,8 @@ admission_next_period(struct admission *admission, int64_t now_ms,
 {
     int64_t period_ms = timeout_ms / 4 + 1;
 
+    if (round_trip_ms > ADMISSION_ROUND_TRIP_MAX_MS)
+        round_trip_ms = ADMISSION_ROUND_TRIP_MAX_MS;
     admission->answered_before =
         now_ms < admission->period_end_ms + period_ms ? admission->answered : 0;
     admission->answered = 0;

@@ -89,17 +89,44 @@ coord_link_is_backlogged(const struct link *link)
            link_unsent(link) + coord_link_of(link)->owed > COPIES_UNSENT_MOST;
 }
 
+/* Return the entry of the peer's data centre. Return NULL if that is this
+ * node's own or unknown, or if the table is full. */
+static struct dc_distance *
+distance_to(struct coord *coord, uint32_t number)
+{
+    uint64_t dc = replica_dc(coord->replica, number);
+    uint32_t i;
+
+    if (dc == 0 || dc == replica_dc(coord->replica, coord->replica->self))
+        return NULL;
+    for (i = 0; i < ARRAY_LEN(coord->distances); i++) {
+        struct dc_distance *distance = &coord->distances[i];
+
+        if (distance->dc == 0) distance->dc = dc;
+        if (distance->dc == dc) return distance;
+    }
+    return NULL;
+}
+
 int64_t
-coord_link_farthest_ms(const struct coord *coord)
+coord_link_farthest_ms(struct coord *coord)
 {
     const struct coord_link *to;
     int64_t most_ms = 0;
 
     for (to = coord->links; to != NULL; to = to->next) {
-        if (to->link->round_trip_ms > most_ms &&
-            replica_dc(coord->replica, to->number) !=
-                replica_dc(coord->replica, coord->replica->self))
-            most_ms = to->link->round_trip_ms;
+        struct dc_distance *distance = distance_to(coord, to->number);
+        int64_t ms = to->link->round_trip_ms;
+
+        if (distance != NULL && ms > 0 &&
+            (distance->round_trip_ms == 0 || ms < distance->round_trip_ms))
+            distance->round_trip_ms = ms;
+    }
+    for (to = coord->links; to != NULL; to = to->next) {
+        const struct dc_distance *distance = distance_to(coord, to->number);
+
+        if (distance != NULL && distance->round_trip_ms > most_ms)
+            most_ms = distance->round_trip_ms;
     }
     return most_ms;
 }

@@ -88,9 +88,11 @@ bool coord_link_has_room(const struct coord *coord, uint32_t number);
 /* Return true if so much is waiting for the peer that its requests must wait
  * too: more large replies would break the link. The link may be NULL. */
 bool coord_link_is_backlogged(const struct link *link);
-/* Return the longest round trip to another data centre. Links within one do not
- * count: one that opens under overload measures only the queues. */
-int64_t coord_link_farthest_ms(const struct coord *coord);
+/* Return the round trip to the farthest other data centre. A link that opens
+ * under overload measures the queues. So links within this data centre do not
+ * count, and each other one has the shortest round trip of all links that this
+ * worker has ever had to it. */
+int64_t coord_link_farthest_ms(struct coord *coord);
 /* Pick a responsive peer for a node that has no map, or return RING_NOBODY. A
  * slot always gets the same peer, so that a client sees its own writes. */
 uint32_t coord_link_pick(const struct coord *coord, uint32_t slot);

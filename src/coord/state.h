@@ -70,6 +70,12 @@ struct coord {
     struct bytes *args; /* owned; the result of op_decode_args() */
     uint32_t args_room;
 
+    /* coord_link.c */
+    struct dc_distance {
+        uint64_t dc;           /* 0: the entry is free */
+        int64_t round_trip_ms; /* the shortest on any link so far */
+    } distances[RING_DCS_MAX];
+
     /* timers.c */
     int64_t retry_ms;    /* no op's timer is earlier */
     int64_t deadline_ms; /* no op's deadline is earlier */

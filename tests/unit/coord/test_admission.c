@@ -1,0 +1,77 @@
+/* Which round trips widen the admission window. */
+#include "cluster.h"
+
+enum { ANSWERED = 8000, NARROW = ANSWERED / 2, WAN_MS = 80, QUEUED_MS = 900 };
+
+/* Node 1 is in data centre 1. Nodes 2 and 3 are in `others_dc`. */
+static void
+begin(uint64_t others_dc)
+{
+    struct replica *replica;
+
+    cluster_begin(3);
+    replica = cluster_coord(1)->replica;
+    atomic_store(&replica->dc[1], 1);
+    atomic_store(&replica->dc[2], others_dc);
+    atomic_store(&replica->dc[3], others_dc);
+}
+
+/* Return how many operations node 1 may have in flight after a period with
+ * ANSWERED answers, if its two links have measured these round trips. */
+static uint32_t
+window_with(int64_t to_2_ms, int64_t to_3_ms)
+{
+    const struct coord *coord = cluster_coord(1);
+    struct admission admission;
+
+    cluster_link(1, 2)->round_trip_ms = to_2_ms;
+    cluster_link(1, 3)->round_trip_ms = to_3_ms;
+    cluster_wait(coord->timeout_ms / 4 + 1);
+    admission = coord->admission;
+    admission.answered_before = ANSWERED;
+    while (!admission_is_full(&admission))
+        admission_enter(&admission);
+    return admission.unanswered;
+}
+
+CASE(admission, queues_within_a_data_centre_are_not_distance)
+{
+    begin(1);
+    cr_expect(eq(u32, window_with(QUEUED_MS, QUEUED_MS), NARROW));
+    cluster_end();
+}
+
+CASE(admission, the_quickest_link_gives_a_data_centres_distance)
+{
+    uint32_t window;
+
+    begin(2);
+    window = window_with(WAN_MS, QUEUED_MS);
+    cr_expect(gt(u32, window, NARROW));
+    cr_expect(eq(u32, window_with(WAN_MS, WAN_MS), window));
+    cluster_end();
+}
+
+CASE(admission, wan_links_that_reopen_under_load_keep_the_distance)
+{
+    uint32_t window;
+
+    begin(2);
+    window = window_with(WAN_MS, WAN_MS);
+    cluster_reconnect(1, 2);
+    cluster_reconnect(1, 3);
+    cluster_deliver_all();
+    cr_expect(eq(u32, window_with(QUEUED_MS, QUEUED_MS), window));
+    cluster_end();
+}
+
+CASE(admission, the_distance_is_capped)
+{
+    uint32_t window;
+
+    begin(2);
+    coord_set_timeout(cluster_coord(1), 2000);
+    window = window_with(QUEUED_MS, QUEUED_MS);
+    cr_expect(eq(u32, window_with(ADMISSION_ROUND_TRIP_MAX_MS, 0), window));
+    cluster_end();
+}

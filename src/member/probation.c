@@ -16,7 +16,8 @@
  *     it was started       (the saved file knows of the times before)
  *     it stood still       its tick comes late: paused, swapped out, overloaded
  *     it was cut off       more than half of the others that aren't DOWN became
- *                          unreachable; in a ring of two nobody can tell who
+ *                          unreachable, and more than half of those in its own
+ *                          data centre; in a ring of two nobody can tell who
  *     it was taken for DOWN
  *
  * So is one that can take no writes, as its disk is full (members_hinder):
@@ -98,10 +99,11 @@ probation_away(struct members *members, const char *what)
         begin(members, what);
 }
 
+/* The loss of another data centre is not this node's outage, however large. */
 static bool
 is_cut_off(const struct members *members)
 {
-    uint32_t i, others = 0, lost = 0;
+    uint32_t i, others = 0, lost = 0, local = 0, local_lost = 0;
 
     for (i = 1; i < members->number_end; i++) {
         const struct member *row = members->by_number[i];
@@ -111,8 +113,12 @@ is_cut_off(const struct members *members)
             continue;
         others++;
         lost += row->is_unreached;
+        if (strcmp(row->facts.dc, members->self->facts.dc) != 0) continue;
+        local++;
+        local_lost += row->is_unreached;
     }
-    return others > 1 && lost * 2 > others;
+    return others > 1 && lost * 2 > others &&
+           (local == 0 || local_lost * 2 > local);
 }
 
 void

@@ -58,6 +58,7 @@ print_plan(const struct change *change)
     static const char *const heads[] = {">NODE", "NAME", "ADDRESS", ">OWNS NOW",
                                         ">AFTER"};
     const redisReply *plan = change->plan, *nodes = value_find(plan, "nodes");
+    const redisReply *warnings = value_find(plan, "warnings");
     struct buf out = {0};
     struct table table;
     size_t i;
@@ -88,6 +89,11 @@ print_plan(const struct change *change)
     buf_must_printf(&out, "\nTo move: %lld slot copies, about %s\n",
                     (long long)value_int(plan, "slots_to_move"),
                     table_size(value_int(plan, "bytes_to_move")).text);
+    for (i = 0; i < value_count(warnings); i++) {
+        const char *text = value_at(warnings, i)->str;
+
+        if (text != NULL) buf_must_printf(&out, "Warning: %s.\n", text);
+    }
     if (change->ctl->is_forced)
         buf_must_printf(&out, "Warning: --force can lose data.\n");
     ctl_print(&out);
@@ -108,6 +114,8 @@ write_json(const struct change *change, struct buf *out)
     json_text(&json, "description", value_text(change->plan, "description"));
     for (i = 0; i < ARRAY_LEN(numbers); i++)
         json_int(&json, numbers[i], value_int(change->plan, numbers[i]));
+    gather_json_strings(&json, "warnings",
+                        value_find(change->plan, "warnings"));
     json_open(&json, "nodes", '[');
     for (i = 0; i < value_count(nodes); i++) {
         const redisReply *node = value_at(nodes, i);

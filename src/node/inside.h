@@ -598,6 +598,8 @@ void evict_tick(struct worker *worker);
 void upkeep_start(struct ring *ring, const struct node_config *config);
 /* What a directive of type number or enum says now. */
 int64_t upkeep_setting(const struct ring *ring, enum setting id);
+/* Return true if conditional-writes means `safe` with N = `copies`. */
+bool upkeep_is_conditional_safe(const struct ring *ring, uint32_t copies);
 uint64_t upkeep_key_count(const struct ring *ring);
 void upkeep_tick(struct worker *worker);
 /* What is agreed on in the ring, and what was set here, is in force then. */

@@ -233,6 +233,34 @@ run_status(struct reply *reply, const struct ring *ring)
     put_nodes(reply, ring, &movement, NULL);
 }
 
+/* Say what the ring gives up when W stops being a majority of N. */
+static void
+put_warnings(struct reply *reply, const struct ring *ring,
+             const struct layout *plan)
+{
+    uint32_t before = ring_replicas_total(&ring->replicas);
+    uint32_t after = ring_replicas_total(&plan->replicas);
+    uint32_t w = atomic_load(&ring->replica->write_quorum);
+    bool is_strict = atomic_load(&ring->replica->is_strict);
+    bool is_safe = upkeep_is_conditional_safe(ring, after);
+    bool loses_locks = !is_safe && upkeep_is_conditional_safe(ring, before);
+    bool needs_more =
+        (is_safe || is_strict) && after > before && 2 * w <= after;
+
+    reply_bulk_str(reply, "warnings");
+    reply_array(reply, (size_t)loses_locks + needs_more);
+    if (loses_locks)
+        reply_bulk_str(reply, "conditional-writes auto will mean available, so "
+                              "a partition can grant a lock twice; set it to "
+                              "safe to prevent that");
+    if (needs_more)
+        reply_bulkf(
+            reply, "%s will need %u of a key's %u owners to be reachable",
+            is_strict ? "strict writes"
+                      : "safe conditional writes (locks, queues, scripts)",
+            replica_overlap(after, w), after);
+}
+
 static void
 put_plan(struct reply *reply, const struct ring *ring,
          const struct layout *plan)
@@ -240,7 +268,7 @@ put_plan(struct reply *reply, const struct ring *ring,
     struct movement movement;
 
     measure(layout_map(plan), &movement);
-    reply_map(reply, 7);
+    reply_map(reply, 8);
     control_put_text(reply, "change",
                      topology_kind_name((enum topology_kind)plan->kind));
     control_put_text(reply, "description", plan->description);
@@ -251,6 +279,7 @@ put_plan(struct reply *reply, const struct ring *ring,
     control_put_int(reply, "slots_to_move", movement.copies);
     control_put_int(reply, "bytes_to_move",
                     estimate_bytes(ring->members, &movement));
+    put_warnings(reply, ring, plan);
     put_nodes(reply, ring, &movement, plan);
 }
 

@@ -69,6 +69,16 @@ measure_progress(const struct ring *ring)
     return progress;
 }
 
+/* Under scope local without a home, no data centre sees all writes at once. */
+static bool
+has_local_quorums(const struct ring *ring)
+{
+    uint8_t scope = atomic_load(&ring->replica->scope);
+
+    return scope == SCOPE_EACH ||
+           (scope == SCOPE_LOCAL && atomic_load(&ring->home_dc) != 0);
+}
+
 void
 topology_host_tick(struct worker *worker)
 {
@@ -80,6 +90,11 @@ topology_host_tick(struct worker *worker)
         .node_timeout_ms = ring->node_timeout_ms,
         .read_quorum = atomic_load(&ring->replica->read_quorum),
         .write_quorum = atomic_load(&ring->replica->write_quorum),
+        .has_local_quorums = has_local_quorums(ring),
+        .is_safe_by_majority =
+            ring->has_safe_default &&
+            upkeep_setting(ring, SETTING_CONDITIONAL_WRITES) ==
+                CONDITIONAL_AUTO,
         .refusal = feature_refusal(ring, FEATURE_LEVEL_TOPOLOGY),
     };
     bool is_busy;

@@ -371,15 +371,14 @@ read_paces(struct worker *worker)
     ring_leave(worker);
 }
 
-static bool
-is_conditional_safe(const struct ring *ring)
+bool
+upkeep_is_conditional_safe(const struct ring *ring, uint32_t copies)
 {
     int64_t choice = upkeep_setting(ring, SETTING_CONDITIONAL_WRITES);
 
     if (choice != CONDITIONAL_AUTO) return choice == CONDITIONAL_SAFE;
     return ring->has_safe_default &&
-           2 * upkeep_setting(ring, SETTING_WRITE_QUORUM) >
-               ring_replicas_total(&ring->replicas);
+           2 * upkeep_setting(ring, SETTING_WRITE_QUORUM) > copies;
 }
 
 /* Older nodes know neither setting, and would choose other primaries. */
@@ -422,7 +421,9 @@ read_settings(struct ring *ring)
                  (uint32_t)upkeep_setting(ring, SETTING_WRITE_QUORUM));
     atomic_store(&replica->is_strict,
                  upkeep_setting(ring, SETTING_QUORUM_MODE) == QUORUM_STRICT);
-    atomic_store(&replica->is_conditional_safe, is_conditional_safe(ring));
+    atomic_store(
+        &replica->is_conditional_safe,
+        upkeep_is_conditional_safe(ring, ring_replicas_total(&ring->replicas)));
     read_datacenters(ring);
     store_keep_siblings(replica->store, keeps_siblings);
     if (held != NULL) store_keep_siblings(held, keeps_siblings);

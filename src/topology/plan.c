@@ -202,22 +202,58 @@ replace(struct planner *planner)
     return is_dead ? remove_dead(planner, old) : drain(planner, old, true);
 }
 
-static bool
-set_replicas(struct planner *planner)
+/* Return the most owners among which one quorum is counted. */
+static uint32_t
+quorum_span(const struct topology_input *input,
+            const struct ring_replicas *replicas)
 {
-    uint32_t before = ring_replicas_total(&planner->draft->replicas);
-    uint32_t after = ring_replicas_total(&planner->request->replicas);
-    uint32_t r = planner->input->read_quorum, w = planner->input->write_quorum;
+    uint32_t most = 0, i;
 
-    planner->draft->replicas = planner->request->replicas;
-    if (planner->request->is_forced) return true;
+    if (!input->has_local_quorums || replicas->dc_count == 0)
+        return ring_replicas_total(replicas);
+    for (i = 0; i < replicas->dc_count; i++)
+        most = (uint32_t)max_u64(most, replicas->dcs[i].count);
+    return most;
+}
+
+static bool
+check_quorums(struct planner *planner, const struct ring_replicas *from,
+              const struct ring_replicas *to)
+{
+    const struct topology_input *input = planner->input;
+    uint32_t before = quorum_span(input, from), after = quorum_span(input, to);
+    uint32_t r = input->read_quorum, w = input->write_quorum;
+
     if ((r + w > before && r + w <= after) ||
         (2 * w > before && 2 * w <= after))
         return refuse(
             planner,
             "with %u replicas, read-quorum %u and write-quorum %u would no "
-            "longer overlap; raise them first, or force the change",
-            after, r, w);
+            "longer overlap; raise them first, %sor force the change",
+            after, r, w,
+            to->dc_count > 1 && !input->has_local_quorums
+                ? "set scope local and home-datacenter, "
+                : "");
+    if (input->is_safe_by_majority && 2 * w > ring_replicas_total(from) &&
+        2 * w <= ring_replicas_total(to))
+        return refuse(planner,
+                      "with %u replicas, conditional-writes auto would stop "
+                      "protecting locks; first set it to safe, or to available "
+                      "if conditional writes must survive the loss of a data "
+                      "centre",
+                      ring_replicas_total(to));
+    return true;
+}
+
+static bool
+set_replicas(struct planner *planner)
+{
+    const struct topology_request *request = planner->request;
+
+    if (!request->is_forced &&
+        !check_quorums(planner, &planner->draft->replicas, &request->replicas))
+        return false;
+    planner->draft->replicas = request->replicas;
     return true;
 }
 
@@ -535,8 +571,37 @@ check_room(struct planner *planner)
     return fits;
 }
 
+/* Replicas hold only the hash of a data centre's name. */
+static const char *
+datacenter_name(const struct members *members, uint64_t dc)
+{
+    struct member_view view;
+    uint32_t i;
+
+    for (i = 0; members_at(members, i, &view); i++) {
+        if (ring_name_hash(bytes_str(view.facts->dc)) == dc)
+            return view.facts->dc;
+    }
+    return "(unknown)";
+}
+
 static void
-describe(const struct topology_request *request, char out[LAYOUT_TEXT_BYTES])
+describe_replicas(const struct members *members,
+                  const struct ring_replicas *replicas, struct buf *text)
+{
+    uint32_t i;
+
+    if (replicas->dc_count == 0) buf_must_printf(text, " %u", replicas->count);
+    for (i = 0; i < replicas->dc_count; i++) {
+        buf_must_printf(text, " %s:%u",
+                        datacenter_name(members, replicas->dcs[i].dc),
+                        replicas->dcs[i].count);
+    }
+}
+
+static void
+describe(const struct members *members, const struct topology_request *request,
+         char out[LAYOUT_TEXT_BYTES])
 {
     struct buf text = {0};
     uint32_t i;
@@ -552,7 +617,7 @@ describe(const struct topology_request *request, char out[LAYOUT_TEXT_BYTES])
     if (request->kind == TOPOLOGY_WEIGHT)
         buf_must_printf(&text, " to %g", request->weight);
     if (request->kind == TOPOLOGY_REPLICAS)
-        buf_must_printf(&text, " %u", ring_replicas_total(&request->replicas));
+        describe_replicas(members, &request->replicas, &text);
     if (request->is_forced) buf_must_printf(&text, " (forced)");
     if (request->reason[0] != '\0')
         buf_must_printf(&text, ": %s", request->reason);
@@ -592,7 +657,7 @@ plan_change(const struct members *members, const struct topology_input *input,
     }
     planner.draft->kind = (uint8_t)request->kind;
     planner.draft->source = (uint8_t)request->source;
-    describe(request, planner.draft->description);
+    describe(members, request, planner.draft->description);
     return planner.draft;
 }
 

@@ -61,8 +61,11 @@ enum topology_progress {
 struct topology_input {
     int64_t now_ms, replace_after_ms, node_timeout_ms;
     uint32_t read_quorum, write_quorum;
-    const char *refusal; /* static text if changes are disabled, or NULL */
-    uint64_t map_epoch;  /* of the layout that `progress` refers to */
+    bool has_local_quorums; /* scope each, or scope local with a home */
+    bool
+        is_safe_by_majority; /* conditional writes are safe only while 2W > N */
+    const char *refusal;     /* static text if changes are disabled, or NULL */
+    uint64_t map_epoch;      /* of the layout that `progress` refers to */
     uint8_t progress;
 };
 

@@ -197,6 +197,8 @@ const struct metric metric_table[] = {
      "Time to answer a client's command that waited for other nodes."},
     {"kula_local_requests_total", COUNTER, "info/ring/coordinator_local", 1,
      "Commands answered without waiting for other nodes."},
+    {"kula_throttled_total", COUNTER, "info/ring/coordinator_throttled", 1,
+     "Times that a pipeline was paused because the ring is overloaded."},
     {"kula_quorum_failures_total", COUNTER, "info/ring/quorum_failures", 1,
      "NOQUORUM replies."},
     {"kula_uncertain_writes_total", COUNTER, "info/ring/uncertain_writes", 1,

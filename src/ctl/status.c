@@ -206,6 +206,17 @@ check_home(struct status *status, const struct gathered *node)
     }
 }
 
+static void
+check_datacenter(struct status *status, const struct gathered *node)
+{
+    if (!value_bool(node->answer, "outside_replicas")) return;
+    problem(status,
+            "node %lld (%s) gets no slots: replicas does not name its data "
+            "centre '%s'",
+            (long long)node->number, node->address,
+            value_text(own_row(node), "datacenter"));
+}
+
 /* How it sees the others: only what the state column doesn't say already. */
 static void
 check_view(struct status *status, const struct gathered *node)
@@ -304,6 +315,7 @@ check(struct status *status)
         check_partial(status, &status->gather.nodes[i]);
         check_policy(status, &status->gather.nodes[i]);
         check_home(status, &status->gather.nodes[i]);
+        check_datacenter(status, &status->gather.nodes[i]);
         check_view(status, &status->gather.nodes[i]);
     }
 }
@@ -423,23 +435,28 @@ put_row(const struct status *status, const struct gathered *node,
     if (has_names(status))
         table_put(table, TABLE_PLAIN, "%s",
                   value_is(row, "name", "") ? "-" : value_text(row, "name"));
+    if (status_dc_has_several(&status->gather))
+        table_put(table, TABLE_PLAIN, "%s", value_text(row, "datacenter"));
 }
 
 static void
 write_text(const struct status *status, struct buf *out)
 {
-    static const char *const heads[] = {
-        ">NODE",    "ADDRESS", "STATE",   "RACK", ">OWNS",
-        ">SETTLED", ">KEYS",   ">MEM",    ">OF",  ">OPS/S",
-        ">HINTS",   ">DIRTY",  "VERSION", ">AGE", "NAME"};
+    const char *heads[TABLE_COLUMNS_MAX] = {
+        ">NODE", "ADDRESS", "STATE",  "RACK",   ">OWNS",  ">SETTLED", ">KEYS",
+        ">MEM",  ">OF",     ">OPS/S", ">HINTS", ">DIRTY", "VERSION",  ">AGE"};
     const char *at = status->problems.data;
     struct table table;
-    uint32_t i;
+    uint32_t columns = 0, i;
 
+    /* Optional columns come last, so that the others keep their positions. */
+    while (heads[columns] != NULL)
+        columns++;
+    if (has_names(status)) heads[columns++] = "NAME";
+    if (status_dc_has_several(&status->gather)) heads[columns++] = "DATACENTER";
     put_verdict(status, out);
     put_quorums(status, out);
-    table_init(&table, heads, (uint32_t)ARRAY_LEN(heads) - !has_names(status),
-               status->ctl->has_color);
+    table_init(&table, heads, columns, status->ctl->has_color);
     for (i = 0; i < status->gather.count; i++)
         put_row(status, &status->gather.nodes[i], &table);
     buf_must_add(out, "\n", 1);

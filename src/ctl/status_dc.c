@@ -31,6 +31,12 @@ lag_ms(const struct gather *gather, const redisReply *row)
 }
 
 bool
+status_dc_has_several(const struct gather *gather)
+{
+    return value_count(value_find(gather->status, "datacenters")) > 1;
+}
+
+bool
 status_dc_home_exists(const struct gather *gather)
 {
     const char *home = value_text(gather->status, "home_datacenter");
@@ -49,7 +55,7 @@ status_dc_write_text(const struct gather *gather, bool has_color,
     struct table table;
     size_t i;
 
-    if (value_count(rows) < 2) return;
+    if (!status_dc_has_several(gather)) return;
     buf_must_printf(out, "\nScope %s, %s%s\n",
                     value_text(gather->status, "scope"),
                     home[0] != '\0' ? "home " : "no home", home);

@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { UPDATE_MS = 1000 };
+enum { UPDATE_MS = 200 };
 
 /* ---- measuring ---- */
 
@@ -31,17 +31,30 @@ static void
 update(struct ring *ring, uint32_t number, int64_t now_ms)
 {
     struct lag_state *lag = &ring->lag;
-    int64_t lag_ms = atomic_exchange(&lag->sampled_ms[number], 0);
+    int64_t sampled_ms = atomic_exchange(&lag->sampled_ms[number], 0);
+    int64_t last_ms = atomic_exchange(&lag->in_flight_ms[number], sampled_ms);
     int64_t *behind_ms = &lag->behind_ms[number];
 
     if (!is_behind(ring->replica, number)) {
         *behind_ms = 0;
     } else if (*behind_ms == 0) { /* copies in flight have become marks */
-        *behind_ms = now_ms - lag_ms;
-    } else if (now_ms - *behind_ms > lag_ms) {
-        lag_ms = now_ms - *behind_ms;
+        *behind_ms = now_ms - (sampled_ms > last_ms ? sampled_ms : last_ms);
     }
-    atomic_store(&lag->lag_ms[number], lag_ms);
+    atomic_store(&lag->marked_ms[number],
+                 *behind_ms != 0 ? now_ms - *behind_ms : 0);
+}
+
+/* Marks and hints stop counting at once, so that the lag agrees with the dirty
+ * slots that are reported beside it. */
+static int64_t
+lag_of(const struct ring *ring, uint32_t number)
+{
+    int64_t in_flight_ms = atomic_load(&ring->lag.in_flight_ms[number]);
+    int64_t marked_ms = atomic_load(&ring->lag.marked_ms[number]);
+
+    return marked_ms > in_flight_ms && is_behind(ring->replica, number)
+               ? marked_ms
+               : in_flight_ms;
 }
 
 void
@@ -73,7 +86,7 @@ static void
 add_member(const struct ring *ring, const struct member_view *view,
            struct datacenter *dc)
 {
-    int64_t lag_ms = atomic_load(&ring->lag.lag_ms[view->number]);
+    int64_t lag_ms = lag_of(ring, view->number);
 
     dc->nodes++;
     dc->reachable +=
@@ -137,6 +150,16 @@ show_home(const struct ring *ring, struct buf *out)
                       out);
 }
 
+/* Return true if `replicas` does not name this node's data centre. */
+static bool
+is_outside_replicas(const struct ring *ring)
+{
+    const struct ring_map *map =
+        ring != NULL ? replica_map(ring->replica) : NULL;
+
+    return map != NULL && ring_map_holds_none(map, ring->replica->self);
+}
+
 void
 datacenters_status(struct ring *ring, struct reply *reply)
 {
@@ -151,6 +174,7 @@ datacenters_status(struct ring *ring, struct reply *reply)
     reply_bulk_str(reply, "home_datacenter");
     reply_bulk_str(reply, home.data);
     buf_deinit(&home);
+    admin_pair_int(reply, "outside_replicas", is_outside_replicas(ring));
     reply_bulk_str(reply, "datacenters");
     reply_array(reply, count);
     for (i = 0; i < count; i++) {

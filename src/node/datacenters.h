@@ -17,17 +17,19 @@ struct worker;
 
 /* The arrays are indexed by member number. */
 struct lag_state {
-    _Atomic int64_t sampled_ms[RING_NUMBERS]; /* the most in this second */
-    _Atomic int64_t lag_ms[RING_NUMBERS];     /* as reported */
+    /* The age of the oldest copy in flight: the most in this period, and in the
+     * last one. */
+    _Atomic int64_t sampled_ms[RING_NUMBERS], in_flight_ms[RING_NUMBERS];
+    _Atomic int64_t marked_ms[RING_NUMBERS]; /* the age of its marks or hints */
     int64_t
         behind_ms[RING_NUMBERS]; /* since when it has marks or hints, or 0 */
-    int64_t next_ms;             /* of the next update of lag_ms */
+    int64_t next_ms;             /* the end of this period */
 };
 
-/* Sample this worker's links. Worker 0 also updates the lag once a second. */
+/* Sample this worker's links. Worker 0 also updates the lag. */
 void datacenters_tick(struct worker *worker);
-/* Append the three pairs of KULA.STATUS. `ring` may be NULL. */
-enum { DATACENTERS_PAIRS = 3 };
+/* Append the pairs of KULA.STATUS. `ring` may be NULL. */
+enum { DATACENTERS_PAIRS = 4 };
 void datacenters_status(struct ring *ring, struct reply *reply);
 /* Append the lines of INFO ring. `ring` may be NULL. */
 void datacenters_info(struct ring *ring, struct buf *out);

@@ -571,10 +571,14 @@ def test_datacenters():
     nodes = [Node(port, ports, "--replicas", "b:2 a:2" if place == "b" else
                   "a:2 b:2", "--datacenter", place)
              for port, place in zip(ports, "aabc")]
-    code, out, err = ctl("-p", ports[0], "status", "--wait=60", "--nodes", 4,
-                         seconds=120)
-    check(code == 0 and "3 copies of each slot" in out,
-          "as many copies as there can be", (code, out, err))
+
+    def has_one_problem():
+        out = ctl("-p", ports[0], "status", "--nodes", 4)[1]
+        return "N_eff 3 of N 4" in out and re.match(
+            r"NOT HEALTHY: .* does not name its data centre 'c'\n", out)
+
+    check(wait_until(has_one_problem, 60), "as many copies as there can be",
+          ctl("-p", ports[0], "status"))
     check(nodes[3].client()("SET", "k", "v") == "+OK" and
           nodes[2].client()("GET", "k") == b"v", "all nodes serve it")
     more = free_port()
@@ -582,8 +586,8 @@ def test_datacenters():
     why = "replicas: the caller's is .a:2., the other's .a:2 b:2."
     check(wait_until(lambda: re.search(why, odd.log())),
           "another number is refused", odd.log())
-    code, out, err = ctl("-p", ports[0], "status", "--wait=60", "--nodes", 4)
-    check(code == 0, "which the ring does not mind", (code, out, err))
+    check(wait_until(has_one_problem, 60), "which the ring does not mind",
+          ctl("-p", ports[0], "status"))
     stop_all([odd, *nodes])
 
 

@@ -394,3 +394,110 @@ CASE(datacenters, three_keep_safe_conditional_writes_available)
     SAYS(sim, 2, "SET lock b NX", OK);
     sim_free(sim);
 }
+
+static void
+replies_with(struct sim *sim, const char *line, const char *part)
+{
+    const char *reply = sim_call(sim, 0, line);
+
+    cr_assert(strstr(reply, part) != NULL, "%s: %s", line, reply);
+}
+
+#define ADD_DC2 "REPLICAS \"dc1:3 dc2:3\""
+
+CASE(datacenters, adding_one_needs_no_force_and_keeps_locks_exclusive)
+{
+    struct sim_ring ring = LOCAL;
+    struct sim *sim;
+
+    ring.scope = ring.home = NULL;
+    sim = ring_of(&ring, NODES, 414);
+    replies_with(sim, "KULA.TOPOLOGY APPLY REPLICAS dc1:3", "replicas dc1:3\r");
+    becomes_quiet(sim, NODES, QUIET_MS);
+    (void)on_keys(sim, 0, "SET", "a NX", OK);
+    replies_with(sim, "KULA.TOPOLOGY APPLY " ADD_DC2, "set scope local");
+    configure(sim, 0, "CONFIG SET scope local");
+    replies_with(sim, "KULA.TOPOLOGY APPLY " ADD_DC2, "and home-datacenter");
+    configure(sim, 0, "CONFIG SET home-datacenter dc1");
+    replies_with(sim, "KULA.TOPOLOGY APPLY " ADD_DC2, "stop protecting locks");
+    replies_with(sim, "KULA.TOPOLOGY PLAN FORCE " ADD_DC2, "a lock twice");
+    configure(sim, 0, "CONFIG SET conditional-writes available");
+    replies_with(sim, "KULA.TOPOLOGY PLAN " ADD_DC2, "warnings\r\n*0\r");
+    configure(sim, 0, "CONFIG SET conditional-writes safe");
+    replies_with(sim, "KULA.TOPOLOGY PLAN REPLICAS \"dc1:3 dc2:4\"",
+                 "no longer overlap");
+    replies_with(sim, "KULA.TOPOLOGY APPLY " ADD_DC2, "5 of a key's 6 owners");
+    do { /* the locks hold at every step of the change */
+        (void)on_keys(sim, 1, "SET", "b NX", "$-1");
+    } while (strstr(sim_call(sim, 0, "KULA.TOPOLOGY STATUS"), "busy\r\n:1"));
+    is_equal(sim, NODES);
+    replies_with(sim, "KULA.TOPOLOGY STATUS", "replicas\r\n:6");
+    sim_partition(sim, DC1, DC2);
+    (void)sim_run_for(sim, DETECTED_MS);
+    REFUSES(sim, 0, "SET lock a NX", "-NOQUORUM");
+    REFUSES(sim, 1, "SET lock b NX", "-NOQUORUM");
+    SAYS(sim, 1, "SET plain b", OK);
+    sim_free(sim);
+}
+
+static bool
+is_on_probation(struct sim *sim, uint32_t node)
+{
+    const struct replica *replica = sim_replica(sim, node);
+
+    return (replica_health(replica, replica->self) & PEER_PROBATION) != 0;
+}
+
+CASE(datacenters, only_the_one_that_flaps_goes_on_probation)
+{
+    struct sim *sim = ring_of(&LOCAL, NODES, 415);
+    uint32_t round, node;
+
+    for (round = 0; round < 3; round++) {
+        crash_all(sim, DC1, round == 1);
+        (void)sim_run_for(sim, DETECTED_MS);
+        for (node = 0; node < NODES; node += 2)
+            sim_start(sim, node);
+        (void)sim_run_for(sim, DETECTED_MS);
+    }
+    for (node = 0; node < NODES; node++)
+        cr_expect(is_on_probation(sim, node) == (node % 2 == 0), "%u", node);
+    cr_expect(eq(u32, primary_of(sim, 1, NODES, "key") % 2, 1));
+    sim_free(sim);
+}
+
+CASE(datacenters, a_node_that_loses_its_own_too_goes_on_probation)
+{
+    struct sim *sim = ring_of(&LOCAL, NODES, 416);
+    uint32_t round;
+
+    for (round = 0; round < 3; round++) {
+        sim_partition(sim, 1, (DC1 | DC2) & ~1u);
+        (void)sim_run_for(sim, 2500);
+        sim_heal(sim);
+        (void)sim_run_for(sim, DETECTED_MS);
+    }
+    cr_expect(is_on_probation(sim, 0));
+    sim_free(sim);
+}
+
+CASE(datacenters, lag_ends_as_soon_as_the_home_has_caught_up)
+{
+    struct sim *sim = ring_of(&LOCAL, NODES, 417);
+    int64_t until_ms;
+    uint32_t node;
+
+    crash_all(sim, DC1, false);
+    (void)sim_run_for(sim, DETECTED_MS);
+    (void)on_keys(sim, 1, "SET", "a", OK);
+    (void)sim_run_for(sim, DETECTED_MS);
+    cr_assert(gt(i64, lag_ms(sim, DC2, "datacenter_dc1:"), DETECTED_MS / 2));
+    for (node = 0; node < NODES; node += 2)
+        sim_start(sim, node);
+    until_ms = sim_now_ms(sim) + QUIET_MS;
+    while (strstr(sim_call(sim, 1, "INFO ring"),
+                  "dc1:nodes=3,reachable=3,dirty_slots=0,") == NULL)
+        cr_assert(lt(i64, sim_now_ms(sim), until_ms));
+    cr_expect(lt(i64, lag_ms(sim, 1u << 1, "datacenter_dc1:"), 3 * WAN_MS));
+    sim_free(sim);
+}

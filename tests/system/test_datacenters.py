@@ -1,6 +1,7 @@
 """Two data centres of real processes. The simulator has the finer cases."""
 
 import json
+import re
 import statistics
 import time
 from urllib.request import urlopen
@@ -85,6 +86,58 @@ def test_settings_and_lag_are_reported(make_ring):
         metrics = dict(line.rsplit(" ", 1)
                        for line in page.read().decode().splitlines())
     assert float(metrics['kula_datacenter_lag_seconds{datacenter="west"}']) > 0
+    assert float(metrics["kula_throttled_total"]) == 0
+
+
+def node_table(node):
+    lines = node.ctl("status").stdout.split("\n\n")[1].splitlines()
+    return [line.split() for line in lines]
+
+
+def test_a_node_outside_replicas_is_a_problem(make_ring):
+    ring = make_ring(2, "--replicas", "east:1", "west:1")
+    ring[0].options += ["--datacenter", "east"]
+    ring[1].options += ["--datacenter", "wset"]
+    for node in ring:
+        node.start(wait=False)
+    wait_for(lambda: re.match(r"NOT HEALTHY: .* its data centre 'wset'\n",
+                              ring[0].ctl("status").stdout))
+    head, *rows = node_table(ring[0])
+    assert head[-2:] == ["AGE", "DATACENTER"]
+    assert sorted(row[-1] for row in rows) == ["east", "wset"]
+
+
+def test_adding_one_as_the_manual_says(start_ring):
+    ring = start_ring(1, "--replicas", 1, "--read-quorum", 1,
+                      "--write-quorum", 1, "--bootstrap-expect", 1)
+    first = ring[0]
+
+    def replicas(*words):
+        return first.ctl("replicas", *words, "--yes", f"--wait={TIMEOUT}")
+
+    assert node_table(first)[0][-1] == "AGE"
+    first.call("SET", "lock", "a", "NX")
+    wait_for(lambda: replicas("dc1:1").returncode == 0)
+    first.call("CONFIG", "SET", "scope", "local", "home-datacenter", "dc1")
+    (west,) = ring.add()
+    west.options += ["--datacenter", "west"]
+    west.start()
+    wait_for(lambda: "its data centre 'west'" in first.ctl("status").stdout)
+
+    wait_for(lambda: "protecting locks" in replicas("dc1:1 west:1").stderr)
+    forced = first.ctl("replicas", "dc1:1 west:1", "--force", "--dry-run",
+                       "--json")
+    assert "a lock twice" in json.loads(forced.stdout)["warnings"][0]
+    first.call("CONFIG", "SET", "conditional-writes", "safe")
+    wait_for(lambda: replicas("dc1:1 west:1", "--dry-run").returncode == 0)
+    done = replicas("dc1:1 west:1")
+    assert done.returncode == 0, done.stderr
+    assert "Plan: replicas dc1:1 west:1\n" in done.stdout
+    assert "Warning: safe conditional writes" in done.stdout
+    assert "replicas dc1:1 west:1" in first.log()
+    ring.wait_healthy()
+    assert west.info("ring")["conditional_writes_safe"] == 1
+    assert west.call("SET", "lock", "b", "NX") is None
 
 
 @pytest.mark.full

@@ -21,6 +21,7 @@ from pathlib import Path
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
+RELAY = os.path.join(ROOT, "tests", "support", "relay.py")
 KEY_BYTES = 16
 FIRST_PORT, LAST_PORT = map(
     int, os.environ.get("KULA_TEST_PORTS", "7600-7699").split("-"))
@@ -242,15 +243,47 @@ def free_pairs(count):
     return ports
 
 
+class Relay:
+    """tests/support/relay.py, running."""
+
+    def __init__(self, stack):
+        self.process = stack.enter_context(subprocess.Popen(
+            [sys.executable, RELAY], stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE, text=True,
+            preexec_fn=child_setup(None)))
+
+    def order(self, **order):
+        self.process.stdin.write(json.dumps(order) + "\n")
+        self.process.stdin.flush()
+        if not self.process.stdout.readline():
+            raise Failure("the relay has ended")
+
+    def carry(self, host, port, node):
+        """What is said to this address goes to the same port of 127.0.0.1."""
+        self.order(listen=[host, port], to=["127.0.0.1", port], node=node)
+
+    def stand_before(self, number, bus_port):
+        """The address by which others know this node of the ring."""
+        host = f"127.0.1.{number + 1}"
+        self.carry(host, bus_port, number)
+        return host
+
+    def set_round_trip(self, ms):
+        self.order(rule="delay", seconds=ms / 2000)
+
+
 def start_ring(stack, read, write, address_of=None, count=3, options=(),
-               cores=(0,), has_cluster_port=False):
+               cores=(0,), has_cluster_port=False, datacenters=1):
     """`count` nodes, healthy, that end with the stack. address_of gives
-    each, by its number and bus port, an address that others know it by."""
+    each, by its number and bus port, an address that others know it by.
+    Node i is in data centre i % datacenters, and each has three copies."""
     ports = free_pairs(count * (2 if has_cluster_port else 1))
     ports, cluster_ports = ports[:count], ports[count:]
     hosts = [address_of(number, port + BUS_ABOVE) if address_of
              else "127.0.0.1" for number, port in enumerate(ports)]
     seeds = [f"{host}:{port + BUS_ABOVE}" for host, port in zip(hosts, ports)]
+    replicas = ([f"dc{i + 1}:3" for i in range(datacenters)]
+                if datacenters > 1 else ["3"])
     nodes = []
     for host, port in zip(hosts, ports):
         folder = tempfile.mkdtemp(prefix="kula-bench-")
@@ -258,7 +291,8 @@ def start_ring(stack, read, write, address_of=None, count=3, options=(),
                    "--port", str(port), "--bind", *{"127.0.0.1", host},
                    "--bus-bind", "127.0.0.1", "--announce-address", host,
                    "--dir", folder, "--io-threads", "1", "--maxmemory", "2gb",
-                   "--ring-seeds", *seeds, "--replicas", "3",
+                   "--ring-seeds", *seeds, "--replicas", *replicas,
+                   "--datacenter", f"dc{len(nodes) % datacenters + 1}",
                    "--read-quorum", str(read), "--write-quorum", str(write),
                    *options]
         cluster_port = cluster_ports.pop() if has_cluster_port else None

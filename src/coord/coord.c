@@ -139,6 +139,8 @@ coord_new(const struct coord_config *config)
     coord->proxy.proto = 2;
     reply_init(&coord->reply);
     slot_waits_init(&coord->waits, store_slot_count(coord->store));
+    coord->noops.slots = mem_must_zero(store_slot_count(coord->store) *
+                                       sizeof(*coord->noops.slots));
     coord->router = (struct cmd_router){
         .run = router_run,
         .expect = router_expect,
@@ -172,6 +174,7 @@ coord_free(struct coord *coord)
     replies_free(coord);
     op_free_pool(coord);
     slot_waits_deinit(&coord->waits);
+    mem_free(coord->noops.slots);
     execute_deinit(coord);
     mem_free(coord->due);
     mem_free(coord->awaits);

@@ -12,6 +12,7 @@
 #include "coord/outcome.h"
 #include "coord/parking.h"
 #include "coord/proxy.h"
+#include "coord/quorum_read.h"
 #include "coord/replies.h"
 #include "coord/scatter_gather.h"
 #include "coord/state.h"
@@ -77,6 +78,10 @@ dispatch_apply(struct coord *coord, struct outcome outcome)
     for (;;) {
         struct op *op = outcome.op;
 
+        if (UNLIKELY(outcome.kind == OUTCOME_WAIT ||
+                     outcome.kind == OUTCOME_RUN_AGAIN) &&
+            op->is_pipelined)
+            outcome = quorum_read_restart(coord, outcome);
         switch (outcome.kind) {
         case OUTCOME_NONE: return;
         case OUTCOME_DONE: outcome = finish(coord, op); break;

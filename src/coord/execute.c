@@ -8,6 +8,7 @@
 #include "coord/capture.h"
 #include "coord/fetch.h"
 #include "coord/loans.h"
+#include "coord/noop_writes.h"
 #include "coord/op.h"
 #include "coord/op_stats.h"
 #include "coord/outcome.h"
@@ -87,6 +88,9 @@ note_before(struct coord *coord, const struct store_key *key, uint32_t at)
     (void)at;
     touched->tenure = state->promised;
     touched->is_unfenced = state->is_lacking;
+    touched->merged = state->merged;
+    coord->exec.is_steady =
+        state->tenure == TENURE_HELD && !state->is_short && !state->is_borrowed;
     coord->exec.is_short |= execute_note_tenure(coord, key->slot);
     capture_attach(coord, key->slot);
     /* keep the old record, to undo a write that no other owner accepts */
@@ -602,6 +606,21 @@ most_readers(const struct coord *coord, const struct cmd_call *call)
     return most;
 }
 
+/* Return true if later writes need not wait for this one, which changed
+ * nothing. It might then fail instead of running again, so other owners must be
+ * unlikely to have anything newer. */
+static bool
+may_pipeline(const struct coord *coord, const struct op *op)
+{
+    return op->touched_count == 1 && op_has_fixed_slots(op) &&
+           op->asker.parent == NULL && op->loans == NULL &&
+           !(op->spec->flags & CMD_ATTEMPT) && coord->exec.is_steady &&
+           !coord->exec.lacks_owners &&
+           !atomic_load_explicit(&coord->replica->may_be_partitioned,
+                                 memory_order_relaxed) &&
+           !contested_may_be(coord->replica, coord_wall(coord));
+}
+
 /* Hold the reply until r - 1 other owners have confirmed what was read. */
 static struct outcome
 ask_others(struct coord *coord, struct cmd_call *call, size_t start, uint32_t r)
@@ -612,6 +631,11 @@ ask_others(struct coord *coord, struct cmd_call *call, size_t start, uint32_t r)
     take_reply(op, call, start);
     if (!has_args) return outcome_of(op, OUTCOME_FAILED);
     keep_touched(coord, op);
+    if (op->is_write && may_pipeline(coord, op)) {
+        noop_writes_enter(coord, op);
+    } else if (op->is_write) {
+        noop_writes_overtake(coord, op->touched, op->touched_count);
+    }
     return quorum_read_begin(coord, op, r);
 }
 
@@ -638,16 +662,16 @@ reply_unconfirmed(struct coord *coord, struct cmd_call *call, size_t start)
     return outcome_none();
 }
 
-/* Return true if a write that changed nothing (GETEX, a failed SET NX) is to be
- * confirmed like a read. This node may have been deposed without knowing it. */
-static bool
-is_read(const struct coord *coord, const struct cmd_call *call)
+/* Return how many owners confirm a write that changed nothing (GETEX, a failed
+ * SET NX) like a read. This node may have been deposed without knowing it. */
+static uint32_t
+noop_readers(const struct coord *coord, const struct cmd_call *call)
 {
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
 
-    if (count == 0 || !route_has_one_list(coord, keys, count)) return false;
-    return most_readers(coord, call) > 1;
+    if (count == 0 || !route_has_one_list(coord, keys, count)) return 1;
+    return most_readers(coord, call);
 }
 
 /* Mark one key of each slot that was read but not changed. */
@@ -712,6 +736,7 @@ execute_write(struct coord *coord, struct cmd_call *call)
 {
     struct execution *exec = &coord->exec;
     size_t start = call->reply->out.used;
+    uint32_t readers;
 
     execute_forget(coord);
     exec->quorum = quorum_of_call(coord, call);
@@ -719,11 +744,11 @@ execute_write(struct coord *coord, struct cmd_call *call)
     call->guard = &coord->guard_write;
     call->env->marks_absent_deletes = marks_absent_deletes(coord);
     if (!cmd_execute(call, true)) return execute_not_now(coord, call);
-    if (exec->record_count == 0) {
-        return is_read(coord, call)
-                   ? ask_others(coord, call, start, most_readers(coord, call))
-                   : execute_finish(coord, call, start);
-    }
+    readers = exec->record_count == 0 ? noop_readers(coord, call) : 0;
+    if (readers > 1) return ask_others(coord, call, start, readers);
+    if (coord->noops.count > 0)
+        noop_writes_overtake(coord, exec->touched, exec->touched_count);
+    if (exec->record_count == 0) return execute_finish(coord, call, start);
     if (exec->touched_count > 1) note_witnesses(coord);
     return replicate_write(coord, execute_keep(coord, call, start),
                            exec->is_short ? BASIS_SHORT_TENURE

@@ -80,6 +80,14 @@ loans_answered(struct coord *coord, struct op *op, enum op_step step)
     if (step != STEP_DONE) loans_acked(coord, op); /* to be run again */
 }
 
+void
+loans_confirmed(struct coord *coord, uint32_t slot)
+{
+    if (ended(&coord->replica->under_way[slot].unconfirmed) &&
+        is_waited_for(coord))
+        loans_note_freed(coord);
+}
+
 uint32_t
 loans_group_size(const struct loans *loans, uint32_t at)
 {

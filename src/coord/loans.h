@@ -70,5 +70,7 @@ WARN_UNUSED struct outcome loans_wait(struct coord *coord, struct op *op);
  * out: when it leaves STEP_COPIES for `step`, and after its last copy. */
 void loans_answered(struct coord *coord, struct op *op, enum op_step step);
 void loans_acked(struct coord *coord, struct op *op);
+/* The same for a pipelined write that changed nothing. */
+void loans_confirmed(struct coord *coord, uint32_t slot);
 
 #endif

@@ -61,6 +61,8 @@ src_libkula_a_SOURCES += \
 	src/coord/loans.h \
 	src/coord/multi_key.c \
 	src/coord/multi_key.h \
+	src/coord/noop_writes.c \
+	src/coord/noop_writes.h \
 	src/coord/op.c \
 	src/coord/op.h \
 	src/coord/op_outbox.c \

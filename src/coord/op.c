@@ -11,6 +11,7 @@
 #include "coord/coord_link.h"
 #include "coord/lease_queue.h"
 #include "coord/loans.h"
+#include "coord/noop_writes.h"
 #include "coord/op_outbox.h"
 #include "coord/outcome.h"
 #include "coord/parts.h"
@@ -63,6 +64,8 @@ op_set_step(struct coord *coord, struct op *op, enum op_step step)
     if (op_waits(op, op->step)) coord->waiting_count--;
     if (UNLIKELY(op->waits_in != WAITS_ANYWHERE))
         slot_waits_leave(&coord->waits, op);
+    if (op->step == STEP_VERSIONS && op->is_pipelined)
+        noop_writes_leave(coord, op, step);
     if (op_waits(op, step)) {
         coord->waiting_count++;
         if (op->touched_count == 1) slot_waits_enter(&coord->waits, op);

@@ -174,6 +174,8 @@ struct op {
     bool is_fetched;      /* the last fetch reached every node it needed */
     bool is_unacked;      /* counted in replica->under_way[].unacked */
     bool is_uncounted;    /* a client's command: see op_stats.h */
+    bool is_pipelined;    /* in STEP_VERSIONS: see noop_writes.h */
+    uint32_t noop_number; /* if it is */
     uint32_t spent;       /* executing it, in 100 ns */
     bool is_untracked;    /* it wrote before any client tracked keys */
     uint32_t arg_count;   /* of args; 0: they were not kept */
@@ -231,7 +233,8 @@ void op_set_step(struct coord *coord, struct op *op, enum op_step step);
 
 /* Return true if the op may still run in this step, so later commands on its
  * slots must wait. That includes a write that changed nothing and is being
- * compared like a read, and a peer's write that was forwarded again. */
+ * compared like a read, unless it is pipelined, and a peer's write that was
+ * forwarded again. */
 static inline bool
 op_waits(const struct op *op, enum op_step step)
 {
@@ -239,7 +242,7 @@ op_waits(const struct op *op, enum op_step step)
     case STEP_RETRY:
     case STEP_FETCHING:
     case STEP_BORROWING: return true;
-    case STEP_VERSIONS: return op->is_write;
+    case STEP_VERSIONS: return op->is_write && !op->is_pipelined;
     case STEP_FORWARDED: return op->is_write && op->asker.hops > 0;
     case STEP_PARTS:
         return (op->is_write || (op->history & OP_CROSS)) && op->asker.hops > 0;
@@ -255,6 +258,17 @@ static inline bool
 op_has(const struct op *op, enum op_history fact)
 {
     return (op->history & fact) != 0;
+}
+
+static inline bool
+op_has_slot(const struct op *op, uint32_t slot)
+{
+    uint32_t i;
+
+    for (i = 0; i < op->touched_count; i++) {
+        if (op->touched[i].slot == slot) return true;
+    }
+    return false;
 }
 
 /* Return true for MGET and the like, once `touched` has their slots. */

@@ -5,21 +5,11 @@
 
 #include "coord/client_slots.h"
 #include "coord/coord_link.h"
+#include "coord/noop_writes.h"
 #include "coord/op.h"
 #include "coord/parts.h"
 #include "coord/slot_waits.h"
 #include "coord/state.h"
-
-static bool
-has_slot(const struct op *op, uint32_t slot)
-{
-    uint32_t i;
-
-    for (i = 0; i < op->touched_count; i++) {
-        if (op->touched[i].slot == slot) return true;
-    }
-    return false;
-}
 
 /* Return true for FLUSHALL and the like, which concern every slot. */
 static bool
@@ -41,19 +31,24 @@ primary_of(const struct coord *coord, uint32_t slot)
  * have to run again at the new primary. Commands with another hop count belong
  * to other clients, or are the same command coming back. */
 static enum order
-order_on_link(const struct coord *coord, uint32_t slot, bool is_write)
+order_on_link(const struct coord *coord, uint32_t slot, bool is_write,
+              bool may_pass)
 {
     bool is_passed_on =
         is_write && primary_of(coord, slot) != coord->replica->self;
-    const struct op *op = slot_waits_has_others(coord, slot) || is_passed_on
+    /* a direct read follows no write of its client */
+    bool passes =
+        may_pass && (is_write ? !is_passed_on : coord->asker.is_direct);
+    const struct op *op = slot_waits_has_others(coord, slot) || is_passed_on ||
+                                  (!passes && noop_writes_may_have(coord, slot))
                               ? coord->oldest
                               : NULL;
 
     for (; op != NULL && op != coord->op; op = op->newer) {
         if (op->asker.link == coord->asker.link &&
-            op->asker.hops == coord->asker.hops && has_slot(op, slot) &&
+            op->asker.hops == coord->asker.hops && op_has_slot(op, slot) &&
             !op_is_branch(op) &&
-            (op_waits(op, op->step) ||
+            (op_waits(op, op->step) || (op->is_pipelined && !passes) ||
              (is_passed_on && op->step == STEP_COPIES))) {
             return ORDER_WAIT;
         }
@@ -79,8 +74,9 @@ skips_order(const struct coord *coord)
            (coord->op != NULL && coord->op->loans != NULL);
 }
 
-enum order
-ordering_of(const struct coord *coord, uint32_t slot, bool is_write)
+/* With `may_pass`, a write that runs here does not wait for pipelined ones. */
+static enum order
+order_of(const struct coord *coord, uint32_t slot, bool is_write, bool may_pass)
 {
     const struct op *parent = coord->asker.parent, *op;
     struct client *client =
@@ -88,7 +84,8 @@ ordering_of(const struct coord *coord, uint32_t slot, bool is_write)
     enum order order = ORDER_FREE;
 
     if (skips_order(coord)) return order;
-    if (coord->asker.link != NULL) return order_on_link(coord, slot, is_write);
+    if (coord->asker.link != NULL)
+        return order_on_link(coord, slot, is_write, may_pass);
     if (client == NULL || !client_slots_may_have(client, slot, parent))
         return order;
     for (op = client->ops; op != NULL && op != coord->op && op != parent;
@@ -102,24 +99,27 @@ ordering_of(const struct coord *coord, uint32_t slot, bool is_write)
         case STEP_RETRY:
         case STEP_FETCHING:
         case STEP_BORROWING:
-            if (has_slot(op, slot) || is_of_all(op)) return ORDER_WAIT;
+            if (op_has_slot(op, slot) || is_of_all(op)) return ORDER_WAIT;
             break;
         case STEP_PARTS:
             if (parts_is_scan(op)) break; /* it names no key, and writes none */
-            if (op_is_split(op) && !has_slot(op, slot)) break;
+            if (op_is_split(op) && !op_has_slot(op, slot)) break;
             return ORDER_WAIT;
         case STEP_FORWARDED:
-            if (!has_slot(op, slot)) break;
+            if (!op_has_slot(op, slot)) break;
             if (op_has(op, OP_SPANNING) || is_astray(coord, op, slot))
                 return ORDER_WAIT;
             if (is_write && !op->is_write) return ORDER_WAIT;
             if (op->is_write) order = ORDER_BEHIND;
             break;
         case STEP_VERSIONS:
-            if (is_write && has_slot(op, slot)) return ORDER_WAIT;
+            if (!is_write || !op_has_slot(op, slot)) break;
+            if (!op->is_pipelined || !may_pass ||
+                primary_of(coord, slot) != coord->replica->self)
+                return ORDER_WAIT;
             break;
         case STEP_COPIES: /* it ran here, and may have to run again */
-            if (has_slot(op, slot) &&
+            if (op_has_slot(op, slot) &&
                 primary_of(coord, slot) != coord->replica->self)
                 return ORDER_WAIT;
             break;
@@ -129,6 +129,12 @@ ordering_of(const struct coord *coord, uint32_t slot, bool is_write)
         }
     }
     return order;
+}
+
+enum order
+ordering_of(const struct coord *coord, uint32_t slot, bool is_write)
+{
+    return order_of(coord, slot, is_write, true);
 }
 
 /* Return true if an earlier command on the slot was forwarded, even a read: a
@@ -143,7 +149,7 @@ is_asked(const struct coord *coord, uint32_t slot)
     if (client == NULL) return false;
     for (op = client->ops; op != NULL && op != coord->op && op != parent;
          op = op->next) {
-        if (op->step == STEP_FORWARDED && has_slot(op, slot)) return true;
+        if (op->step == STEP_FORWARDED && op_has_slot(op, slot)) return true;
     }
     return false;
 }
@@ -157,7 +163,7 @@ ordering_is_free(const struct coord *coord, const struct cmd_call *call)
 
     if (skips_order(coord)) return true;
     for (i = 0; i < count; i++) {
-        if (ordering_of(coord, keys[i].slot, is_write) != ORDER_FREE ||
+        if (order_of(coord, keys[i].slot, is_write, false) != ORDER_FREE ||
             is_asked(coord, keys[i].slot)) {
             return false;
         }
@@ -173,7 +179,7 @@ ordering_is_behind_any(const struct coord *coord, uint32_t slot, bool is_write)
 
     for (; op != NULL && op != coord->op; op = op->next) {
         if (op->step != STEP_DONE && (is_write || op->is_write) &&
-            has_slot(op, slot)) {
+            op_has_slot(op, slot)) {
             return true;
         }
     }

@@ -4,6 +4,7 @@
  * A read behind a forwarded write follows it over the same link, and so sees
  * it. Reads and writes wait behind a command that has not been run or sent yet.
  * A write also waits behind an unanswered read, which may have to run again.
+ * It passes a write that changed nothing if noop_writes.h allows it.
  * The functions speak of the command being routed (coord->asker, coord->op).
  */
 #ifndef COORD_ORDERING_H

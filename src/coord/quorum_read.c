@@ -6,6 +6,7 @@
 #include "bus/wire.h"
 #include "coord/coord_link.h"
 #include "coord/hedge.h"
+#include "coord/noop_writes.h"
 #include "coord/op.h"
 #include "coord/outcome.h"
 #include "coord/primary_reads.h"
@@ -219,17 +220,23 @@ quorum_read_ask(struct coord *coord, struct op *op)
     return outcome_none();
 }
 
+static void
+reset_answers(const struct coord *coord, struct op *op, uint32_t acks_needed,
+              struct quorum quorum)
+{
+    op->run++;
+    *op_read(op) = (struct op_read){
+        .hedge = hedge_none(), .acks_needed = acks_needed, .quorum = quorum};
+    if (UNLIKELY(quorum.scope == SCOPE_EACH))
+        op_read(op)->confirmed =
+            (uint8_t)scope_bit(list_of(coord, op), coord->replica->self);
+}
+
 struct outcome
 quorum_read_begin(struct coord *coord, struct op *op, uint32_t r)
 {
     op_set_step(coord, op, STEP_VERSIONS);
-    op->run++;
-    *op_read(op) = (struct op_read){.hedge = hedge_none(),
-                                    .acks_needed = r - 1,
-                                    .quorum = coord->exec.quorum};
-    if (UNLIKELY(coord->exec.quorum.scope == SCOPE_EACH))
-        op_read(op)->confirmed =
-            (uint8_t)scope_bit(list_of(coord, op), coord->replica->self);
+    reset_answers(coord, op, r - 1, coord->exec.quorum);
     return quorum_read_ask(coord, op);
 }
 
@@ -408,6 +415,21 @@ was_primary(const struct coord *coord, const struct slot_state *state,
            stamp_node(stamp) == coord->replica->self;
 }
 
+/* Return true if only this node has changed the slot since a pipelined write
+ * ran. Unlike was_primary(), this allows for eviction, expiry and a renewed
+ * tenure, because the write may be unable to run again. The slot is locked. */
+static bool
+is_undisturbed(const struct coord *coord, const struct op *op)
+{
+    const struct touched *touched = op->touched;
+    const struct slot_state *state = &coord->replica->slots[touched->slot];
+
+    return op->is_pipelined && state->is_settled &&
+           state->merged == touched->merged &&
+           replica_is_sole_since(coord->replica, touched->slot,
+                                 touched->tenure);
+}
+
 static bool
 is_newer_than_here(struct coord *coord, const struct store_key *key,
                    const struct record *record)
@@ -425,11 +447,12 @@ is_newer_than_here(struct coord *coord, const struct store_key *key,
  *   NEWER   it changed the key, or the key has been written since: read again
  *   OLDER   what was read still wins, or is of this node's tenure while the
  *           record is not: repair the other owner
- *   SAME    it is a later write of this node, which was the primary throughout
+ *   SAME    it is a later write of this node, which was the primary throughout,
+ *           or the tombstone of a key that a pipelined write found absent
  * Return false if it is malformed.
  */
 static bool
-merge_newer(struct coord *coord, struct answers *answers,
+merge_newer(struct coord *coord, const struct op *op, struct answers *answers,
             struct wire_reader *reader, const struct touched *touched,
             uint8_t *what)
 {
@@ -456,7 +479,9 @@ merge_newer(struct coord *coord, struct answers *answers,
                                  coord_wall(coord), NULL);
     after = store_version(coord->store, &key);
     is_own = was_primary(coord, &coord->replica->slots[key.slot], touched,
-                         record.stamp);
+                         record.stamp) ||
+             (stamp_node(record.stamp) == coord->replica->self &&
+              is_undisturbed(coord, op));
     is_before = is_primary_since(&coord->replica->slots[key.slot], touched) &&
                 record.stamp.bits < touched->tenure.bits;
     store_unlock(coord->store, key.slot);
@@ -465,7 +490,9 @@ merge_newer(struct coord *coord, struct answers *answers,
         answers->is_pending = true;
     } else if (after == before && (after == touched->version || is_before)) {
         *what = VERSION_OLDER;
-    } else if (after == before && is_own) {
+    } else if ((after == before && is_own) ||
+               (op->is_pipelined && touched->version == 0 &&
+                record.kind == RECORD_TOMBSTONE && outcome != STORE_FULL)) {
         *what = VERSION_SAME;
     }
     return true;
@@ -475,8 +502,8 @@ merge_newer(struct coord *coord, struct answers *answers,
  * present record, and a version written out of tenure may have been dropped in
  * the meantime. */
 static bool
-is_as_read(struct coord *coord, const struct touched *touched,
-           struct answers *answers)
+is_as_read(struct coord *coord, const struct op *op,
+           const struct touched *touched, struct answers *answers)
 {
     struct slot_state *state = &coord->replica->slots[touched->slot];
     struct record record;
@@ -491,6 +518,7 @@ is_as_read(struct coord *coord, const struct touched *touched,
         is_own = was_primary(coord, state, touched, record.stamp);
         answers->has_collection |= record_is_collection(&record);
     }
+    is_own |= is_undisturbed(coord, op);
     store_unlock(coord->store, touched->slot);
     return is_same || is_own;
 }
@@ -556,7 +584,7 @@ read_answers(struct coord *coord, struct op *op, struct bytes payload,
 
         if (reader.is_bad) return false;
         if (what == VERSION_NEWER &&
-            !merge_newer(coord, answers, &reader, &op->touched[i], &what)) {
+            !merge_newer(coord, op, answers, &reader, &op->touched[i], &what)) {
             return false;
         }
         if (what == VERSION_AT_PRIMARY)
@@ -568,7 +596,7 @@ read_answers(struct coord *coord, struct op *op, struct bytes payload,
             return false;
         }
         if (what == VERSION_OLDER &&
-            !is_as_read(coord, &op->touched[i], answers))
+            !is_as_read(coord, op, &op->touched[i], answers))
             what = VERSION_NEWER;
         if (what > VERSION_UNSETTLED) return false;
         if (what == VERSION_NEWER) answers->has_newer = true;
@@ -654,4 +682,46 @@ quorum_read_unrepaired(struct coord *coord, struct op *op, uint32_t number)
 {
     op_read(op)->tried &= ~scope_bit(list_of(coord, op), number);
     op_set_timer(coord, op, RETRY_MS); /* a broken link is still listed now */
+}
+
+/* ---- running again ---- */
+
+/* The commands that followed a pipelined write must run again after it. */
+static void
+restart_followers(struct coord *coord, const struct op *first)
+{
+    const struct asker *asker = &first->asker;
+    struct op *op;
+
+    for (op = first->newer; op != NULL; op = op->newer) {
+        if (op->step == STEP_VERSIONS && op->asker.client == asker->client &&
+            op->asker.link == asker->link && op->asker.parent == NULL &&
+            op_has_slot(op, first->touched->slot) &&
+            !noop_writes_is_overtaken(coord, op))
+            op_wait(coord, op, 0);
+    }
+}
+
+struct outcome
+quorum_read_restart(struct coord *coord, struct outcome outcome)
+{
+    struct op *op = outcome.op;
+    bool may_stand;
+
+    if (!noop_writes_is_overtaken(coord, op)) {
+        restart_followers(coord, op);
+        return outcome;
+    }
+    store_lock(coord->store, op->touched->slot);
+    may_stand = replica_is_sole_since(coord->replica, op->touched->slot,
+                                      op->touched->tenure);
+    store_unlock(coord->store, op->touched->slot);
+    if (outcome.kind == OUTCOME_RUN_AGAIN || !may_stand ||
+        !op_is_owned_by(coord, op, coord->replica->self))
+        return outcome_of(op, OUTCOME_FAILED);
+    op_renew_id(op);
+    op->asked_count = 0;
+    reset_answers(coord, op, op_read(op)->acks_needed, op_read(op)->quorum);
+    op_set_timer(coord, op, outcome.delay_ms);
+    return outcome_none();
 }

@@ -45,6 +45,10 @@ WARN_UNUSED struct outcome quorum_read_repaired(struct coord *coord,
 /* Its repair failed. That owner or another is asked again shortly. */
 void quorum_read_unrepaired(struct coord *coord, struct op *op,
                             uint32_t number);
+/* Revise a pipelined write's OUTCOME_WAIT or OUTCOME_RUN_AGAIN. If it has been
+ * overtaken (noop_writes.h), it asks all owners again, or fails. */
+WARN_UNUSED struct outcome quorum_read_restart(struct coord *coord,
+                                               struct outcome outcome);
 
 /* Answer a peer's VERSIONS. */
 void quorum_read_serve(struct coord *coord, struct link *link,

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "coord/admission.h"
 #include "coord/coord.h"
+#include "coord/noop_writes.h"
 #include "coord/op.h"
 #include "coord/slot_waits.h"
 #include "pubsub/hash_index.h"
@@ -28,6 +29,7 @@ struct execution {
     struct quorum quorum;
     enum obstacle obstacle;
     bool is_short;     /* one of its tenures is short */
+    bool is_steady;    /* its last key's tenure is full, HELD and not a loan */
     bool lacks_owners; /* a sloppy write can reach fewer than the ring's W */
     struct touched *touched; /* owned */
     uint32_t touched_count, touched_room;
@@ -75,6 +77,9 @@ struct coord {
         uint64_t dc;           /* 0: the entry is free */
         int64_t round_trip_ms; /* the shortest on any link so far */
     } distances[RING_DCS_MAX];
+
+    /* noop_writes.c */
+    struct noop_writes noops;
 
     /* timers.c */
     int64_t retry_ms;    /* no op's timer is earlier */

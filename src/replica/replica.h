@@ -102,8 +102,9 @@ struct slot_state {
 /* A slot's writes in flight. Raised under the slot's lock; read by any thread.
  */
 struct under_way {
-    _Atomic uint32_t unanswered; /* the client has no reply yet */
-    _Atomic uint32_t unacked;    /* some owner has not acknowledged yet */
+    _Atomic uint32_t unanswered;  /* the client has no reply yet */
+    _Atomic uint32_t unacked;     /* some owner has not acknowledged yet */
+    _Atomic uint32_t unconfirmed; /* coord/noop_writes.h; raised just after */
     _Atomic bool is_shown; /* the slot was read or exported since the first
                               unanswered write */
 };
@@ -274,6 +275,7 @@ replica_is_still(const struct replica *replica, uint32_t slot, bool whole)
     const struct under_way *under_way = &replica->under_way[slot];
 
     return atomic_load(&under_way->unanswered) == 0 &&
+           atomic_load(&under_way->unconfirmed) == 0 &&
            (!whole || atomic_load(&under_way->unacked) == 0);
 }
 

@@ -38,8 +38,9 @@ enum ending { END_NONE, END_TIMEOUT, END_ERROR };
 
 /* Where the client is registered for one key. */
 struct listing {
-    uint64_t ticket; /* 0: nowhere */
+    uint64_t ticket; /* 0: none yet */
     uint16_t node;
+    bool is_listed;
 };
 
 struct pass {
@@ -118,7 +119,7 @@ unlist(struct blocked *blocked, uint32_t key)
 {
     const struct saved_call *command = &blocked->command;
 
-    if (blocked->listings[key].ticket == 0) return;
+    if (!blocked->listings[key].is_listed) return;
     wakeups_cancel(blocked->worker, blocked->listings[key].node,
                    blocked->serial, blocked->session->client.db,
                    command->args[command->first_key + key]);
@@ -330,7 +331,8 @@ take_notice(struct blocked *blocked, const struct notice *notice)
     blocked->pass.is_ready |= notice->is_ready;
     for (i = first; i < end && !is_unlisted(blocked); i++) {
         if (blocked->listings[i].node != notice->node) unlist(blocked, i);
-        blocked->listings[i] = (struct listing){notice->ticket, notice->node};
+        blocked->listings[i] =
+            (struct listing){notice->ticket, notice->node, true};
     }
     return saved_call_rewrite(&blocked->command, blocked->pass.part,
                               notice->rewrites);
@@ -623,6 +625,23 @@ blocked_unblock(struct session *session, bool is_error)
     return true;
 }
 
+/* An attempt that registers and then runs again may take an element, and so
+ * never send its notice. Only the WAKE tells of that registration. */
+static void
+note_listed(struct blocked *blocked, const struct wakeup *wake)
+{
+    const struct saved_call *command = &blocked->command;
+    uint32_t i;
+
+    for (i = 0; i < command->key_count; i++) {
+        if (!blocked->listings[i].is_listed &&
+            bytes_equal(command->args[command->first_key + i], wake->key)) {
+            blocked->listings[i] =
+                (struct listing){.node = wake->from.node, .is_listed = true};
+        }
+    }
+}
+
 static void
 on_wake(struct worker *worker, const struct wakeup *wake)
 {
@@ -634,6 +653,7 @@ on_wake(struct worker *worker, const struct wakeup *wake)
         struct blocked *blocked = CONTAINER_OF(link, struct blocked, by_serial);
 
         if (blocked->serial != serial) continue;
+        note_listed(blocked, wake);
         blocked->is_woken = true;
         make_due(blocked);
         return;

@@ -136,6 +136,26 @@ registered_keys(struct sim *sim)
 
 /* ---- order ---- */
 
+/* The push lands while other owners confirm that the list was empty. */
+CASE(blocking, a_pop_that_races_with_a_push_leaves_no_waiter)
+{
+    struct sim *sim = five_nodes(4003);
+    uint32_t primary = primary_of(sim, 0, NODES, "q");
+    uint32_t node = non_owner(sim, "q"), i;
+
+    for (i = 0; i < 100; i++) {
+        struct waiting *pop = send_inline(sim, node, 0, "BLPOP q 0"), *push;
+
+        (void)sim_run_for(sim, i % 10);
+        push = send_inline(sim, primary, 1, "RPUSH q x");
+        GETS(pop, PROMPT_MS, "*2 $1 q $1 x");
+        (void)sim_run_for(sim, PROMPT_MS);
+        hang_up(push);
+        cr_assert(eq(u64, registered_keys(sim), 0), "round %u", i);
+    }
+    sim_free(sim);
+}
+
 CASE(blocking, waiters_on_every_worker_are_served_in_order)
 {
     struct sim *sim = five_nodes(401);

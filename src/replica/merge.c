@@ -11,6 +11,8 @@
 #include "store/restamp.h"
 #include "store/revocable.h"
 
+enum { JUST_HELD_MS = 1000 };
+
 static bool
 is_plain(const struct record *record)
 {
@@ -86,18 +88,32 @@ note_revoked(struct replica *replica, uint32_t slot)
     replica_mark_others_dirty(replica, slot);
 }
 
+/* Return true if this node has completed a tenure after `tenure` and has just
+ * passed it on. It can no longer revoke, but knows what was acknowledged. */
+static bool
+has_just_held(const struct replica *replica, const struct slot_state *state,
+              struct stamp tenure, int64_t wall_ms)
+{
+    return stamp_node(state->completed) == replica->self &&
+           tenure.bits < state->completed.bits &&
+           wall_ms < stamp_wall_ms(state->promised) + JUST_HELD_MS;
+}
+
 /* Return true if a deposed primary offers its own revocable version to a mere
- * follower. The tenure's holder decides on it, and is asked for the result. */
+ * follower. The tenure's holder decides on it, and is asked for the result. If
+ * that is the deposed primary again, it has yet to learn of its successor. */
 static bool
 defer_to_holder(struct replica *replica, const struct origin *origin,
-                uint32_t slot, struct stamp stamp)
+                uint32_t slot, struct stamp stamp, int64_t wall_ms)
 {
     const struct slot_state *state = &replica->slots[slot];
     uint32_t holder = state->promised_to;
 
     if (origin->from != stamp_node(stamp) || origin->tenure.bits == 0 ||
         origin->tenure.bits >= state->promised.bits ||
-        !replica_is_whole(state) || holder == origin->from ||
+        !replica_is_whole(state) ||
+        (holder == origin->from &&
+         !has_just_held(replica, state, origin->tenure, wall_ms)) ||
         holder == replica->self ||
         !ring_list_owns(ring_map_list(replica_map(replica), slot), holder)) {
         return false;
@@ -110,6 +126,7 @@ struct trial {
     struct replica *replica;
     const struct origin *origin;
     uint32_t slot;
+    int64_t wall_ms;
     bool is_deferred;
 };
 
@@ -144,9 +161,9 @@ judge_collections(void *self, const struct summary *local,
         note_revoked(replica, trial->slot);
         return VERDICT_REVOKED;
     }
-    trial->is_deferred =
-        incoming->digest == 0 &&
-        defer_to_holder(replica, trial->origin, trial->slot, incoming->base);
+    trial->is_deferred = incoming->digest == 0 &&
+                         defer_to_holder(replica, trial->origin, trial->slot,
+                                         incoming->base, trial->wall_ms);
     return trial->is_deferred ? VERDICT_DEFERRED : verdict;
 }
 
@@ -155,7 +172,7 @@ merge_collection(struct replica *replica, const struct origin *origin,
                  const struct store_key *key, const struct record *record,
                  int64_t wall_ms, struct stamp *by)
 {
-    struct trial trial = {replica, origin, key->slot, false};
+    struct trial trial = {replica, origin, key->slot, wall_ms, false};
     const struct judge judge = {judge_collections, &trial};
     enum store_outcome outcome = collection_merge_record(
         replica->store, key, record, &judge, wall_ms, by);
@@ -229,7 +246,8 @@ merge_judged(struct replica *replica, const struct origin *origin,
     } else if (vector_is_revocable(record->vector) &&
                local.newest.bits < record->stamp.bits &&
                revocable_is_recent(store, key->slot, wall_ms) &&
-               defer_to_holder(replica, origin, key->slot, record->stamp)) {
+               defer_to_holder(replica, origin, key->slot, record->stamp,
+                               wall_ms)) {
         return STORE_PENDING;
     }
     return store_merge(store, key, record, wall_ms, by);
@@ -326,7 +344,7 @@ replica_merge_whole(struct replica *replica, const struct origin *origin,
                     const struct store_key *key, struct collection *collection,
                     struct piece_log *pieces, int64_t wall_ms)
 {
-    struct trial trial = {replica, origin, key->slot, false};
+    struct trial trial = {replica, origin, key->slot, wall_ms, false};
     const struct judge judge = {judge_collections, &trial};
     enum store_outcome outcome;
     struct record head;

@@ -22,8 +22,8 @@ is_of_all(const struct op *op)
 static uint32_t
 primary_of(const struct coord *coord, uint32_t slot)
 {
-    return replica_primary(coord->replica,
-                           ring_map_list(replica_map(coord->replica), slot));
+    return ordering_writer(
+        coord, ring_map_list(replica_map(coord->replica), slot), slot);
 }
 
 /* A peer's command must not overtake one from the same link that waits here. A

@@ -10,13 +10,35 @@
 #ifndef COORD_ORDERING_H
 #define COORD_ORDERING_H
 
+#include "coord/coord_link.h"
 #include "coord/state.h"
+#include "replica/relay.h"
 
 enum order {
     ORDER_FREE,   /* nothing is ahead of it */
     ORDER_BEHIND, /* a forwarded write is ahead: go to the same node */
     ORDER_WAIT,   /* it could overtake an earlier command */
 };
+
+/* Return where the slot's writes go: to its primary or, if that would be this
+ * node but owners follow another, to one of them. RING_NOBODY: nowhere. */
+static inline uint32_t
+ordering_writer(const struct coord *coord, const struct ring_list *list,
+                uint32_t slot)
+{
+    uint32_t primary = replica_primary(coord->replica, list), relay;
+
+    if (primary != coord->replica->self) return primary;
+    relay = relay_of(coord->replica, slot, coord_now(coord));
+    if (LIKELY(relay == RING_NOBODY) || !ring_list_owns(list, relay) ||
+        !coord_link_is_usable(coord, relay))
+        return primary;
+    /* it has changed its mind */
+    if (coord->asker.link != NULL &&
+        coord_link_of(coord->asker.link)->number == relay)
+        return primary;
+    return relay;
+}
 
 enum order ordering_of(const struct coord *coord, uint32_t slot, bool is_write);
 /* Return true if no earlier command of the client on the call's slots is still

@@ -182,7 +182,7 @@ place_read(struct coord *coord, const struct cmd_call *call,
     if (order == ORDER_BEHIND || route_is_for_primary(coord, slot) ||
         (coord->op != NULL && op_has(coord->op, OP_READ_AT_PRIMARY) &&
          route_may_pass_on(coord))) {
-        primary = replica_primary(coord->replica, list);
+        primary = ordering_writer(coord, list, slot);
         if (primary == self)
             return (struct place){.kind = PLACE_HERE, .number = self};
         if (primary != RING_NOBODY && coord_link_is_usable(coord, primary))
@@ -206,7 +206,7 @@ place_read(struct coord *coord, const struct cmd_call *call,
 static struct place
 place_write(struct coord *coord, const struct ring_list *list, uint32_t slot)
 {
-    uint32_t number = replica_primary(coord->replica, list);
+    uint32_t number = ordering_writer(coord, list, slot);
 
     if (ordering_of(coord, slot, true) == ORDER_WAIT)
         return (struct place){.kind = PLACE_BEHIND};

@@ -1,7 +1,8 @@
 /*
  * route.h - choose where a command with keys runs.
  *
- *   a write               at the primary of its keys
+ *   a write               at the primary of its keys, or through an owner that
+ *                         follows a rival (replica/relay.h)
  *   a read                here if this node owns the keys and is settled;
  *                         otherwise at another owner, preferably the primary,
  *                         or a local one under scope local

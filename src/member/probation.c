@@ -25,8 +25,8 @@
  *
  * A node that has no link to a live member is on probation for as long as that
  * lasts. Otherwise both ends of the broken link would act as primary of the
- * same slots and keep taking the tenure from each other. This way an owner that
- * reaches both of them takes over.
+ * same slots, and one could only relay its writes (replica/relay.h). This way
+ * an owner that reaches both of them takes over.
  *
  * All that within node-timeout-ms is one time. The term is half a minute; each
  * probation that comes before a steady hour has passed doubles it, up to 16

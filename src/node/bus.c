@@ -21,6 +21,7 @@
 #include "node/feature.h"
 #include "repair/answer.h"
 #include "repair/keeper.h"
+#include "replica/relay.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -644,8 +645,10 @@ worker_bus_input(struct worker *worker, struct link *link, struct bytes bytes)
     link_input(link, &events, bytes, env->now_ms, env->wall_ms);
     note_pong(worker, of_link(link));
     look_at(worker, of_link(link));
-    if (worker->index == 0 && link->signs != signs)
-        note_heard(worker, of_link(link));
+    if (link->signs == signs) return;
+    relay_note_heard(worker->node->ring->replica, of_link(link)->number,
+                     env->wall_ms);
+    if (worker->index == 0) note_heard(worker, of_link(link));
 }
 
 void

@@ -76,6 +76,8 @@ feature_update(struct ring *ring)
     atomic_store(&ring->feature.level, level);
     atomic_store(&ring->node->shared.lacks_collections,
                  level < FEATURE_LEVEL_COLLECTIONS);
+    atomic_store(&ring->replica->has_collections,
+                 level >= FEATURE_LEVEL_COLLECTIONS);
 }
 
 /* ---- links ---- */

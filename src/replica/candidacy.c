@@ -77,9 +77,9 @@ has_interim_primary(const struct keeper *keeper, uint32_t slot)
     return false;
 }
 
-/* Return true if the holder is stopping, or this node has just returned. Taking
- * the tenure by force would fail the writes that a busy holder has in flight.
- */
+/* Return true if the holder is stopping, this node has just returned, or the
+ * owners have just changed. Taking the tenure by force would fail the writes
+ * that a busy holder has in flight. */
 static bool
 is_handover(const struct keeper *keeper, uint32_t slot, uint32_t holder)
 {
@@ -91,7 +91,8 @@ is_handover(const struct keeper *keeper, uint32_t slot, uint32_t holder)
     if (holder == RING_NOBODY)
         return has_returned && has_interim_primary(keeper, slot);
     return holder != keeper->replica->self && (health & PEER_REACHABLE) &&
-           ((health & PEER_RETURNING) || has_returned);
+           ((health & PEER_RETURNING) || has_returned ||
+            keeper->now_ms < keeper->slots[slot].expects_ms);
 }
 
 bool
@@ -146,18 +147,7 @@ bool
 candidacy_should_upgrade(const struct keeper *keeper, uint32_t slot,
                          const struct slot_state *state)
 {
-    const struct replica *replica = keeper->replica;
-    const struct ring_list *list = keeper_list(keeper, slot);
-    uint32_t there = 0, i;
-
-    if (!state->is_lacking || !state->is_wanted ||
-        keeper->now_ms < keeper->slots[slot].won_ms + FILL_MS) {
-        return false;
-    }
-    for (i = 0; i < list->count; i++) {
-        if (list->owners[i] == replica->self ||
-            (replica_health(replica, list->owners[i]) & PEER_REACHABLE))
-            there++;
-    }
-    return there >= replica_overlap(list->count, replica_w(replica, list));
+    return state->is_lacking && state->is_wanted &&
+           keeper->now_ms >= keeper->slots[slot].won_ms + FILL_MS &&
+           replica_can_be_elected(keeper->replica, keeper_list(keeper, slot));
 }

@@ -172,7 +172,7 @@ give_expect(struct keeper *keeper, uint32_t slot, const struct ring_list *old,
         replica_primary(replica, list) != replica->self) {
         kept->ask_after_ms = 0;
     } else if (before != replica->self) {
-        kept->ask_after_ms = keeper->now_ms + EXPECT_MS;
+        kept->ask_after_ms = kept->expects_ms = keeper->now_ms + EXPECT_MS;
         if (kept->yielded.bits == 0) /* so that a GIVE ends the wait */
             kept->yielded = stamp_next(STAMP_NEVER, keeper->wall_ms, before);
     }

@@ -59,8 +59,11 @@ struct kept_slot {
                     a forgotten-through above it was sent */
     struct stamp above;   /* the next tenure must exceed this */
     int64_t ask_after_ms; /* no election before this */
+    int64_t expects_ms;   /* until then a former primary may be finishing */
     int64_t won_ms;       /* when a tenure was last won */
     int64_t asked_ms;     /* the first election since then, or 0 */
+    /* The first and last of a series of declined elections. */
+    int64_t declined_ms, last_declined_ms;
     struct stamp yielded; /* the promise that this node last waited for */
     uint8_t duels;        /* consecutive contested wins */
     int64_t over_ms;      /* KEPT: when the handover finished, or 0 */
@@ -88,6 +91,7 @@ struct ask_slot {
     uint16_t slot;
     uint32_t list_hash;
     uint8_t answered, granted, settled, equal; /* masks of the list's owners */
+    uint16_t declined_by; /* an owner that follows another, or RING_NOBODY */
     bool is_refused, is_differing;
 };
 
@@ -100,6 +104,7 @@ struct ask {
     uint32_t count;
     struct ask_peer *peers; /* owned */
     uint32_t peer_count;
+    bool is_for_primary; /* owners may decline it; see relay.h */
 };
 
 struct keeper {

@@ -30,6 +30,8 @@ src_libkula_a_SOURCES += \
 	src/replica/promise.h \
 	src/replica/publish.c \
 	src/replica/publish.h \
+	src/replica/relay.c \
+	src/replica/relay.h \
 	src/replica/remap.c \
 	src/replica/remap.h \
 	src/replica/replica.c \

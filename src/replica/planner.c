@@ -61,11 +61,9 @@ is_to_act(const struct keeper *keeper, const struct ring_list *list,
           const struct slot_state *state)
 {
     const struct replica *replica = keeper->replica;
-    uint32_t w = replica_w(replica, list), i, owners = 0, others = 0;
+    uint32_t w = replica_w(replica, list), i, others = 0;
 
-    for (i = 0; i < list->count; i++)
-        owners += replica_health(replica, list->owners[i]) & PEER_REACHABLE;
-    if (owners >= replica_overlap(list->count, w)) return true;
+    if (replica_can_be_elected(replica, list)) return true;
     if (atomic_load(&replica->is_strict) && !state->is_short_fine) return false;
     if (state->is_wanted) return true;
     for (i = 0; i < keeper->peer_count; i++)
@@ -75,8 +73,10 @@ is_to_act(const struct keeper *keeper, const struct ring_list *list,
 }
 
 struct plan {
-    uint16_t *asks; /* slots whose tenure is wanted now */
-    uint32_t ask_count, unsettled, unserved, tenures;
+    /* Slots whose tenure is wanted now: as their primary, and for a loan or to
+     * finish writes. */
+    uint16_t *asks, *errands;
+    uint32_t ask_count, errand_count, unsettled, unserved, tenures;
     bool is_asking_again;
     bool has_heirs; /* of a slot that this node holds another is primary */
 };
@@ -135,7 +135,11 @@ plan_slot(struct keeper *keeper, uint32_t slot, struct plan *plan)
                          is_primary && is_to_act(keeper, list, &state))) {
         plan->tenures++;
         if (kept->is_asked || keeper->now_ms < kept->ask_after_ms) return;
-        plan->asks[plan->ask_count++] = (uint16_t)slot;
+        if (keeper_primary(keeper, list) == replica->self) {
+            plan->asks[plan->ask_count++] = (uint16_t)slot;
+        } else {
+            plan->errands[plan->errand_count++] = (uint16_t)slot;
+        }
     }
 }
 
@@ -201,7 +205,8 @@ planner_run(struct keeper *keeper)
 {
     struct replica *replica = keeper->replica;
     struct plan plan = {
-        .asks = mem_must_array(NULL, replica->slot_count, sizeof(uint16_t))};
+        .asks = mem_must_array(NULL, replica->slot_count, sizeof(uint16_t)),
+        .errands = mem_must_array(NULL, replica->slot_count, sizeof(uint16_t))};
     uint32_t slot, dirty;
     int64_t give_ms;
 
@@ -217,8 +222,10 @@ planner_run(struct keeper *keeper)
     }
     dirty = plan_dirty(keeper);
     give_ms = give_all(keeper, plan.has_heirs);
-    tenure_ask(keeper, plan.asks, plan.ask_count);
+    tenure_ask(keeper, plan.asks, plan.ask_count, true);
+    tenure_ask(keeper, plan.errands, plan.errand_count, false);
     mem_free(plan.asks);
+    mem_free(plan.errands);
     keeper->status.waiting_settle = plan.unsettled + plan.unserved;
     keeper->status.waiting_tenure = plan.tenures;
     keeper->planned_ms = keeper->now_ms;

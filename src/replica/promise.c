@@ -1,6 +1,7 @@
 #include "replica/promise.h"
 
 #include "replica/deposed.h"
+#include "replica/relay.h"
 #include "replica/replica.h"
 #include "replica/slot_groups.h"
 
@@ -9,7 +10,9 @@ enum { PROMISE_DIGESTS_MAX = 256 }; /* slots asked for, to get digests too */
 struct promise {
     struct stamp stamp, promised, clock; /* the largest that refused */
     uint32_t from;
+    int64_t wall_ms;
     bool has_digests;
+    bool is_for_primary; /* the candidate regards itself as the primary */
 };
 
 static void
@@ -29,7 +32,12 @@ promise_group(struct replica *replica, struct promise *promise,
         store_lock(replica->store, slot);
         clock = store_clock(replica->store, slot);
         if (replica_is_whole(state)) mask_set(&settled, slot);
-        if (clock.bits > promise->stamp.bits) {
+        if (promise->is_for_primary &&
+            relay_declines(replica, ring_map_list(replica_map(replica), slot),
+                           promise->from, promise->wall_ms)) {
+            mask_set(&newer, slot);
+            mask_set(&ahead, slot);
+        } else if (clock.bits > promise->stamp.bits) {
             mask_set(&ahead, slot);
             promise->clock.bits = max_u64(promise->clock.bits, clock.bits);
         } else if (!replica_promise(replica, slot, promise->stamp,
@@ -62,7 +70,7 @@ promise_answer(struct replica *replica, uint32_t from, struct bytes payload,
 {
     const struct ring_map *map = replica_map(replica);
     struct wire_reader reader = wire_reader(payload), ahead;
-    struct promise promise = {.from = from};
+    struct promise promise = {.from = from, .wall_ms = wall_ms};
     uint32_t count, i, after = 0, slots = 0;
     struct group group;
     struct buf groups = {0};
@@ -78,6 +86,7 @@ promise_answer(struct replica *replica, uint32_t from, struct bytes payload,
         }
         slots += mask_count(&group.mask);
     }
+    if (ahead.at < ahead.end) promise.is_for_primary = wire_u8(&ahead) != 0;
     if (!wire_is_done(&ahead)) return false;
     promise.has_digests = slots <= PROMISE_DIGESTS_MAX;
     for (i = 0, after = 0; i < count; i++) {

@@ -106,6 +106,19 @@ replica_r(const struct replica *replica, const struct ring_list *list)
         list);
 }
 
+bool
+replica_can_be_elected(const struct replica *replica,
+                       const struct ring_list *list)
+{
+    uint32_t reached = 0, i;
+
+    for (i = 0; i < list->count; i++) {
+        reached += list->owners[i] == replica->self ||
+                   (replica_health(replica, list->owners[i]) & PEER_REACHABLE);
+    }
+    return reached >= replica_overlap(list->count, replica_w(replica, list));
+}
+
 /* ---- under the slot's lock ---- */
 
 bool

@@ -90,7 +90,9 @@ struct slot_state {
                               was not in doubt */
     _Atomic int64_t primary_reads_ms; /* coord/primary_reads.h; needs no lock */
     struct stamp contested_after, contested_through; /* contested.h */
-    int64_t contested_ms; /* the wall time until which they count */
+    int64_t contested_ms;     /* the wall time until which they count */
+    _Atomic int64_t relay_ms; /* relay.h; monotonic; needs no lock */
+    _Atomic uint16_t relay;
     bool is_partial;    /* settled without an owner that is DOWN, so it may lack
                          * acknowledged writes: its promises do not count */
     bool is_unfillable; /* is_lacking although enough owners promised: their
@@ -157,6 +159,8 @@ struct replica {
     _Atomic bool is_alone; /* a ring of one needs no tenures or settling */
     _Atomic int64_t primary_reads_ms; /* the latest of all slots */
     _Atomic int64_t contested_ms;     /* likewise */
+    _Atomic int64_t relay_ms;         /* likewise */
+    _Atomic bool has_collections;     /* feature level 3 or later */
     _Atomic uint32_t wanted;          /* incremented to make the keeper run */
     struct dirty
         *_Atomic dirty[RING_NUMBERS]; /* by target; NULL until needed */
@@ -170,6 +174,8 @@ struct replica {
     _Atomic uint64_t forgotten[RING_NUMBERS];
     /* By member: the wall time when its process started. 0: unknown or DOWN. */
     _Atomic int64_t began_ms[RING_NUMBERS];
+    /* By member: the wall time when it was last heard; see relay.h. */
+    _Atomic int64_t heard_ms[RING_NUMBERS];
     /* By member: the hash of its data centre's name. */
     _Atomic uint64_t dc[RING_NUMBERS];
     /* By member: the bytes it asks to have evicted from each shared slot. node/
@@ -239,6 +245,10 @@ replica_overlap(uint32_t n_eff, uint32_t w)
 {
     return n_eff >= w ? n_eff - w + 1 : 1;
 }
+
+/* Return true if this node reaches enough owners for a full tenure. */
+bool replica_can_be_elected(const struct replica *replica,
+                            const struct ring_list *list);
 
 /* Put all copies in doubt, because the ring had declared this node DOWN. */
 void replica_doubt_all(struct replica *replica);

@@ -15,6 +15,7 @@
 #include "replica/tenure.h"
 
 #include "base/memory.h"
+#include "replica/relay.h"
 #include "replica/replica.h"
 #include "replica/slot_groups.h"
 #include "replica/tenure_history.h"
@@ -22,6 +23,7 @@
 enum {
     ASK_WAIT_MS = 200, /* for answers to TENURE */
     ASK_MORE_MS = 20,  /* for the remaining answers, once there are enough */
+    DECLINED_MS = 30,  /* for an owner to notice that the primary has died */
     ASK_LATE_MS =
         400, /* for reachable owners, before a short tenure is taken */
 };
@@ -200,6 +202,7 @@ send_ask(struct keeper *keeper, struct ask *ask, struct ask_peer *peer)
 
         slots_put_group(&keeper->scratch, &group);
     }
+    if (ask->is_for_primary) wire_put_u8(&keeper->scratch, 1);
     mem_free(slots);
     peer->is_lost = !is_reachable(keeper, peer->number) ||
                     !keeper_send(keeper, peer->number, FRAME_TENURE,
@@ -241,7 +244,8 @@ add_slot(struct keeper *keeper, struct ask *ask, uint32_t slot)
                                .answered = self_bit,
                                .granted = self_bit,
                                .settled = is_settled ? self_bit : 0,
-                               .equal = self_bit};
+                               .equal = self_bit,
+                               .declined_by = RING_NOBODY};
     ask->count++;
     keeper->slots[slot].is_asked = true;
     if (keeper->slots[slot].asked_ms == 0 ||
@@ -253,7 +257,7 @@ add_slot(struct keeper *keeper, struct ask *ask, uint32_t slot)
 
 static void
 ask_batch(struct keeper *keeper, const uint16_t *slots, uint32_t count,
-          uint64_t top)
+          uint64_t top, bool is_primary)
 {
     struct ask *ask;
     uint32_t i;
@@ -262,6 +266,8 @@ ask_batch(struct keeper *keeper, const uint16_t *slots, uint32_t count,
     ask = &keeper->asks[keeper->ask_count];
     *ask =
         (struct ask){.request = ++keeper->request, .sent_ms = keeper->now_ms};
+    ask->is_for_primary =
+        is_primary && atomic_load(&keeper->replica->has_collections);
     ask->stamp =
         stamp_next((struct stamp){top}, keeper->wall_ms, keeper->replica->self);
     ask->slots = mem_must_array(NULL, count, sizeof(*ask->slots));
@@ -279,7 +285,8 @@ ask_batch(struct keeper *keeper, const uint16_t *slots, uint32_t count,
 }
 
 void
-tenure_ask(struct keeper *keeper, const uint16_t *slots, uint32_t count)
+tenure_ask(struct keeper *keeper, const uint16_t *slots, uint32_t count,
+           bool is_primary)
 {
     uint16_t *now, *ahead; /* those whose stamps run ahead go by themselves */
     uint64_t wall = wall_stamp(keeper).bits, top = 0, ahead_top = 0;
@@ -303,8 +310,8 @@ tenure_ask(struct keeper *keeper, const uint16_t *slots, uint32_t count)
             ahead_top = max_u64(ahead_top, bits);
         }
     }
-    ask_batch(keeper, now, now_count, top);
-    ask_batch(keeper, ahead, ahead_count, ahead_top);
+    ask_batch(keeper, now, now_count, top, is_primary);
+    ask_batch(keeper, ahead, ahead_count, ahead_top, is_primary);
     mem_free(now);
     mem_free(ahead);
 }
@@ -345,6 +352,13 @@ take_verdict(struct keeper *keeper, struct ask *ask, uint32_t from,
     entry->answered |= bit;
     if (verdict->status == 2) {
         entry->is_differing = true;
+        return;
+    }
+    if (verdict->status == 1 && mask_has(&verdict->newer, slot) &&
+        mask_has(&verdict->ahead, slot)) {
+        /* stay with one owner, so that a client's writes keep their order */
+        if (entry->declined_by == RING_NOBODY || from < entry->declined_by)
+            entry->declined_by = (uint16_t)from;
         return;
     }
     if (verdict->status == 1 &&
@@ -478,6 +492,26 @@ ask_again(struct keeper *keeper, const struct ask_slot *entry)
     kept->ask_after_ms = keeper->now_ms + wait_ms;
 }
 
+/* The first refusals may come from an owner that is about to lose the primary
+ * too. A write that it relayed now would end as UNCERTAIN. */
+static void
+note_declined(struct keeper *keeper, const struct ask_slot *entry)
+{
+    struct kept_slot *kept = &keeper->slots[entry->slot];
+
+    if (keeper->now_ms >= kept->last_declined_ms + RELAY_LASTS_MS)
+        kept->declined_ms = keeper->now_ms;
+    kept->last_declined_ms = keeper->now_ms;
+    kept->asked_ms = 0;
+    if (keeper->now_ms < kept->declined_ms + DECLINED_MS) {
+        kept->ask_after_ms = keeper->now_ms + DECLINED_MS / 3;
+        return;
+    }
+    relay_begin(keeper->replica, entry->slot, entry->declined_by,
+                keeper->now_ms);
+    kept->ask_after_ms = keeper->now_ms + RELAY_ASK_MS;
+}
+
 /* Lists who has promised and must be compared with, as many as needed; true:
  * all of them have what we have. Slot locked. */
 static bool
@@ -591,6 +625,11 @@ decide(struct keeper *keeper, struct ask *ask)
         struct ask_slot *entry = &ask->slots[i];
 
         keeper->slots[entry->slot].is_asked = false;
+        if (entry->declined_by != RING_NOBODY && !has_enough(keeper, entry)) {
+            note_declined(keeper, entry);
+            continue;
+        }
+        relay_end(keeper->replica, entry->slot);
         if (entry->is_refused || entry->is_differing) {
             ask_again(keeper, entry);
         } else if (has_enough(keeper, entry)) {

@@ -6,8 +6,10 @@
 
 #include "replica/keeper_state.h"
 
-/* Start an election for these slots, which must be ascending. */
-void tenure_ask(struct keeper *keeper, const uint16_t *slots, uint32_t count);
+/* Start an election for these slots, which must be ascending. If this node
+ * asks as their primary, owners may decline (relay.h). */
+void tenure_ask(struct keeper *keeper, const uint16_t *slots, uint32_t count,
+                bool is_primary);
 /* Process a PROMISE frame. */
 void tenure_answer(struct keeper *keeper, uint32_t from,
                    const struct frame *frame);

@@ -3,6 +3,8 @@
  */
 #include "sim/story.h"
 
+#include "replica/replica.h"
+
 #include <stdio.h>
 
 enum { KEYS = 60, DETECTED_MS = 8000, SKEW_MS = 600 };
@@ -186,6 +188,36 @@ CASE(ring_partitions, one_broken_link_fails_no_write)
         all_reply(sim, node / 3, "APPEND", "!", ":9006");
         all_reply(sim, 0, "DEL", "", ":1");
     }
+    sim_free(sim);
+}
+
+/* Until they go on probation, both ends regard themselves as the primary. */
+CASE(ring_partitions, one_broken_link_does_not_move_the_tenure)
+{
+    struct sim *sim = ring_of(&STRICT, 3, 3281);
+    uint32_t owners[3],
+        slot = store_key(sim_replica(sim, 0)->store, 0, BYTES_LIT("q")).slot, i;
+    int64_t until_ms;
+    struct stamp tenure;
+    char expected[16];
+
+    owners_of(sim, 3, "q", owners);
+    SAYS(sim, owners[1], "RPUSH q 0", ":1\r\n");
+    tenure = sim_replica(sim, owners[2])->slots[slot].promised;
+    sim_partition(sim, 1u << owners[0], 1u << owners[1]);
+    until_ms = sim_now_ms(sim) + 1500; /* an idle link is found silent */
+    while (sim_now_ms(sim) < until_ms)
+        SAYS(sim, owners[0], "LMOVE q q LEFT RIGHT", "$1\r\n0\r\n");
+    until_ms += 700;
+    for (i = 2; sim_now_ms(sim) < until_ms; i++) {
+        (void)snprintf(expected, sizeof(expected), ":%u\r\n", i);
+        SAYS(sim, owners[i % 3], "RPUSH q x", expected);
+    }
+    cr_assert(gt(u32, i, 10));
+    cr_assert(eq(u64, sim_replica(sim, owners[2])->slots[slot].promised.bits,
+                 tenure.bits));
+    sim_heal(sim);
+    is_equal(sim, 3);
     sim_free(sim);
 }
 

@@ -5,6 +5,8 @@
 #include "sim/story.h"
 #include "support/scaled.h"
 
+#include "replica/replica.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -743,6 +745,9 @@ CASE(ring_seen, a_write_that_was_read_does_not_happen_twice)
         uint32_t owners[3], i;
         const char *last;
 
+        /* below feature level 3, rivals take the tenure from each other */
+        for (i = 0; i < 3; i++)
+            atomic_store(&sim_replica(sim, i)->has_collections, false);
         owners_of(sim, 3, "{k}", owners);
         SAYS(sim, owners[0], "SET {k} 0", "+OK\r\n");
         sim_partition(sim, 1u << owners[0], 1u << owners[1]);

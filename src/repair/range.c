@@ -13,54 +13,82 @@
 
 /* Copies older than this may be missing elsewhere too: see `brought`. */
 enum { OLD_MS = 500, MERGE_BATCH = 16 };
-enum { HAS_COMPLETED = 0x80 }; /* in the count of full tenures */
+enum { HAS_COMPLETED = 0x80, HAS_SHORTS = 0x40 }; /* in the first count */
 
-/* The slot's full tenures, which decide between versions. */
-static void
-put_tenures(const struct slot_state *state, struct buf *out)
+/* The slot's tenures, which decide between versions. */
+struct tenures {
+    struct stamp completed, full[TENURES_KEPT], few[SHORTS_KEPT];
+    uint32_t full_count, short_count;
+};
+
+static uint32_t
+count_of(const struct stamp *tenures, uint32_t room)
 {
-    bool has_completed = state->completed.bits != 0;
-    uint32_t count = 0, i;
+    uint32_t count = 0;
 
-    while (count < TENURES_KEPT && state->full[count].bits != 0)
+    while (count < room && tenures[count].bits != 0)
         count++;
-    wire_put_u8(out, (uint8_t)(count | (has_completed ? HAS_COMPLETED : 0)));
+    return count;
+}
+
+/* A collection's base may be of any short tenure. An owner that does not know
+ * that tenure would take the base for a write out of tenure, and keep its own.
+ */
+static void
+put_tenures(const struct replica *replica, uint32_t slot, struct buf *out)
+{
+    const struct slot_state *state = &replica->slots[slot];
+    uint32_t count = count_of(state->full, TENURES_KEPT), i;
+    uint32_t shorts = count_of(state->few, SHORTS_KEPT);
+    bool has_completed = state->completed.bits != 0;
+    bool has_shorts = shorts > 1 && atomic_load(&replica->has_collections);
+
+    wire_put_u8(out, (uint8_t)(count | (has_completed ? HAS_COMPLETED : 0) |
+                               (has_shorts ? HAS_SHORTS : 0)));
     if (has_completed) wire_put_u64(out, state->completed.bits);
     for (i = 0; i < count; i++)
         wire_put_u64(out, state->full[i].bits);
-    wire_put_u64(out, state->few[0].bits);
+    if (has_shorts) wire_put_u8(out, (uint8_t)shorts);
+    for (i = 0; i < (has_shorts ? shorts : 1); i++)
+        wire_put_u64(out, state->few[i].bits);
 }
 
-/* Return the number of full tenures that follow. */
-static uint32_t
-read_completed(struct wire_reader *reader, struct stamp *completed)
+static bool
+read_tenures(struct wire_reader *reader, struct tenures *out)
 {
-    uint32_t count = wire_u8(reader);
+    uint32_t head = wire_u8(reader), i;
 
-    completed->bits = count & HAS_COMPLETED ? wire_u64(reader) : 0;
-    return count & ~(uint32_t)HAS_COMPLETED;
+    out->completed.bits = head & HAS_COMPLETED ? wire_u64(reader) : 0;
+    out->full_count = head & ~(uint32_t)(HAS_COMPLETED | HAS_SHORTS);
+    if (out->full_count > TENURES_KEPT) return false;
+    for (i = 0; i < out->full_count; i++)
+        out->full[i].bits = wire_u64(reader);
+    out->short_count = head & HAS_SHORTS ? wire_u8(reader) : 1;
+    if (out->short_count > SHORTS_KEPT) return false;
+    for (i = 0; i < out->short_count; i++)
+        out->few[i].bits = wire_u64(reader);
+    return !reader->is_bad;
 }
 
 static bool
 take_tenures(struct replica *replica, uint32_t slot, struct wire_reader *reader,
              int64_t wall_ms)
 {
-    struct stamp completed, few;
-    uint32_t count = read_completed(reader, &completed);
+    struct tenures all;
     uint32_t i;
 
-    if (count > TENURES_KEPT) return false;
+    if (!read_tenures(reader, &all)) return false;
     store_lock(replica->store, slot);
-    for (i = 0; i < count; i++) {
-        struct stamp tenure = {wire_u64(reader)};
-
-        if (tenure.bits != 0) replica_saw_tenure(replica, slot, tenure);
+    for (i = 0; i < all.full_count; i++) {
+        if (all.full[i].bits != 0)
+            replica_saw_tenure(replica, slot, all.full[i]);
     }
-    few.bits = wire_u64(reader);
-    if (few.bits != 0) replica_saw_short(replica, slot, few);
-    deposed_note_completed(replica, slot, completed, wall_ms);
+    for (i = 0; i < all.short_count; i++) {
+        if (all.few[i].bits != 0) replica_saw_short(replica, slot, all.few[i]);
+    }
+    deposed_note_completed(replica, slot, all.completed, wall_ms);
     store_unlock(replica->store, slot);
-    return !reader->is_bad;
+    return true;
 }
 
 void
@@ -70,7 +98,7 @@ range_put_floors(struct replica *replica, uint32_t slot, struct buf *out)
     uint32_t db, count = 0;
 
     store_lock(replica->store, slot);
-    put_tenures(&replica->slots[slot], out);
+    put_tenures(replica, slot, out);
     for (db = 0; db < STORE_DBS; db++) {
         floors[db] = store_floor(replica->store, slot, db);
         count += floors[db].bits != 0;
@@ -536,13 +564,10 @@ take_head(struct replica *replica, uint32_t from, uint32_t slot,
 static bool
 skip_head(struct wire_reader *reader)
 {
-    struct stamp completed;
-    uint64_t count = read_completed(reader, &completed);
+    struct tenures tenures;
+    uint64_t count;
 
-    if (count > TENURES_KEPT) return false;
-    for (; count > 0; count--)
-        (void)wire_u64(reader);
-    (void)wire_u64(reader); /* the newest short tenure */
+    if (!read_tenures(reader, &tenures)) return false;
     count = wire_varint(reader);
     if (count > STORE_DBS) return false;
     for (; count > 0; count--) {

@@ -1,6 +1,10 @@
 /* Tenures: taken, refused, passed on. */
 #include "world.h"
 
+#include "replica/dirty.h"
+#include "replica/relay.h"
+#include "replica/tenure_history.h"
+
 CASE(tenure, first_owners_hold_all_slots_of_a_founded_ring)
 {
     struct world *world = world_new(3, 3, 2, 2);
@@ -467,5 +471,81 @@ CASE(tenure, an_open_one_ends_when_its_promiser_goes_away)
     world_cut(world, c, true);
     world_run(world, 300);
     cr_expect(world_state(world, b, "lock")->tenure == TENURE_NONE);
+    world_free(world);
+}
+
+static struct world *
+world_at_level_3(void)
+{
+    struct world *world = world_new(3, 3, 2, 2);
+    uint32_t i;
+
+    for (i = 1; i <= 3; i++)
+        atomic_store(&world->nodes[i].replica->has_collections, true);
+    world_map(world, true);
+    world_run(world, 100);
+    return world;
+}
+
+/* Only node `at` finds `number` unreachable. */
+static void
+lose_link(struct world *world, uint32_t at, uint32_t number)
+{
+    atomic_fetch_and(&world->nodes[at].replica->health[number],
+                     (uint8_t)~PEER_REACHABLE);
+    keeper_peer_changed(world->nodes[at].keeper, number, world->now_ms);
+}
+
+CASE(tenure, a_candidate_relays_until_the_third_owner_loses_the_primary_too)
+{
+    struct world *world = world_at_level_3();
+    const struct ring_list *list = world_list(world, "k");
+    uint32_t a = list->owners[0], b = list->owners[1], c = list->owners[2];
+    uint32_t slot = world_slot(world, "k");
+
+    relay_note_heard(world->nodes[c].replica, a, world->wall_ms);
+    lose_link(world, b, a);
+    world_run(world, 2000);
+    cr_expect(world_state(world, a, "k")->tenure == TENURE_HELD);
+    cr_expect(world_state(world, b, "k")->tenure == TENURE_NONE);
+    cr_expect(world_state(world, c, "k")->promised_to == a);
+    cr_expect(relay_of(world->nodes[b].replica, slot, world->now_ms) == c);
+    world_cut(world, a, true);
+    world_run(world, 2 * RELAY_ASK_MS);
+    cr_expect(world_state(world, b, "k")->tenure == TENURE_HELD);
+    cr_expect(relay_of(world->nodes[b].replica, slot, world->now_ms) ==
+              RING_NOBODY);
+    world_free(world);
+}
+
+CASE(tenure, an_owner_that_has_not_heard_the_primary_lately_does_not_decline)
+{
+    struct world *world = world_at_level_3();
+    const struct ring_list *list = world_list(world, "k");
+    uint32_t a = list->owners[0], b = list->owners[1], c = list->owners[2];
+
+    relay_note_heard(world->nodes[c].replica, a, world->wall_ms);
+    world_run(world, 400);
+    lose_link(world, b, a);
+    world_run(world, 50);
+    cr_expect(world_state(world, b, "k")->tenure == TENURE_HELD);
+    world_free(world);
+}
+
+CASE(tenure, a_comparison_tells_of_every_short_tenure)
+{
+    struct world *world = world_at_level_3();
+    struct replica *writer = world->nodes[1].replica;
+    uint32_t slot = world_slot(world, "k");
+    struct stamp first = stamp_next(STAMP_NEVER, world->wall_ms, 1);
+    struct stamp written = stamp_next(first, world->wall_ms, 1);
+
+    replica_saw_short(writer, slot, first);
+    replica_saw_short(writer, slot, stamp_next(written, world->wall_ms, 1));
+    world_put(world, 1, 0, "k", "v");
+    replica_mark_dirty(writer, 2, slot);
+    world_run(world, 2000);
+    cr_expect(replica_short_of(world->nodes[2].replica, slot, written).bits ==
+              first.bits);
     world_free(world);
 }

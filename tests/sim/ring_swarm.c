@@ -309,7 +309,6 @@ cut(struct world *world, struct totals *totals)
             say(world, "bridged by", a);
             all &= ~(1u << a);
             one &= all;
-            types_clients_note_rivals(world->types);
         }
         say(world, "partition, one side is", one);
         sim_partition(world->sim, one, all & ~one);
@@ -327,7 +326,6 @@ cut(struct world *world, struct totals *totals)
         sim_cut(world->sim, a, b, true);
         break;
     }
-    if (which >= CUT_PAIR) types_clients_note_rivals(world->types);
     world->heal_ms =
         sim_now_ms(world->sim) + 200 + (int64_t)rng_below(&world->dice, 12000);
     totals->faults[which]++;
@@ -653,8 +651,6 @@ start_types(struct world *world, uint64_t seed, const struct sim_ring *ring)
         .clients = plan->clients,
         .rules = {.is_safe = rules->reads_are_fresh,
                   .may_evict = plan->has_evictions,
-                  /* a backlog of seconds cuts a pair of nodes apart */
-                  .has_rivals = ring->slow_links > 0,
                   .slack_ms = plan->has_jumps && !plan->is_strict
                                   ? INT64_MAX
                                   : rules->slack_ms,

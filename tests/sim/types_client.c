@@ -269,12 +269,6 @@ types_clients_new(const struct types_config *config)
 }
 
 void
-types_clients_note_rivals(struct types_clients *clients)
-{
-    if (clients != NULL) clients->config.rules.has_rivals = true;
-}
-
-void
 types_clients_stop(struct types_clients *clients)
 {
     if (clients != NULL) clients->is_stopping = true;

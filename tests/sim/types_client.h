@@ -26,8 +26,6 @@ struct types_clients;
 struct types_clients *types_clients_new(const struct types_config *config);
 /* The functions below accept NULL. */
 
-/* Some nodes have lost each other but still reach a third. */
-void types_clients_note_rivals(struct types_clients *clients);
 /* Send no new commands. */
 void types_clients_stop(struct types_clients *clients);
 bool types_clients_are_idle(const struct types_clients *clients);

@@ -29,9 +29,9 @@ function one_round($client, $value)
 }
 
 preg_match_all('~//([^/]+)~', getenv('REDIS_URLS'), $seeds);
+$client = new RedisCluster(null, $seeds[1]);
 for ($number = 1, $errors = 0;; $number++) {
     try {
-        $client ??= new RedisCluster(null, $seeds[1], 30, 30);
         one_round($client, (string) $number);
         $client->hSet('progress', NAME, "$number $errors");
         if ($client->exists('stop')) {
@@ -39,8 +39,9 @@ for ($number = 1, $errors = 0;; $number++) {
         }
     } catch (RedisClusterException $error) {
         echo $error->getMessage(), "\n";
-        // After an exception it can be stuck in MULTI mode.
-        $client = null;
+        if ($client->getMode() === Redis::MULTI) {
+            $client->discard();
+        }
         $errors++;
     }
     usleep(50000);

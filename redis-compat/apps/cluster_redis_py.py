@@ -1,7 +1,12 @@
-"""Use redis-py's cluster client until the key "stop" exists."""
+"""Use redis-py's cluster client until the key "stop" exists.
+
+With the argument "patched", apply the remedy for version 4.3 that
+utils/docs/cluster-clients.md gives.
+"""
 
 import itertools
 import logging
+import sys
 import time
 from typing import Any
 
@@ -10,26 +15,26 @@ from redis.exceptions import RedisClusterException, RedisError
 
 from common import url
 
-NAME = "redis-py"
+NAME = " ".join(["redis-py", *sys.argv[1:]])
 
 
 def one_round(client: Any, value: str) -> None:
     for index in range(30):
-        client.set(f"{NAME}:{index}", value)
-        assert client.get(f"{NAME}:{index}") == value
-    key = f"{{{NAME}{value}}}"
-    pipeline = client.pipeline().set(key, value, ex=60).get(f"{NAME}:0")
+        key = f"{NAME}:{value[-2:]}:{index}"
+        client.set(key, value)
+        assert client.get(key) == value
+    other, key = key, f"{{{NAME}{value}}}"
+    pipeline = client.pipeline().set(key, value, ex=60).get(other)
     assert pipeline.execute() == [True, value]
     assert client.eval("return redis.call('GET', KEYS[1])", 1, key) == value
 
 
-def connect() -> Any:
-    return RedisCluster.from_url(url(0), decode_responses=True)
-
-
 def main() -> None:
     logging.disable()  # It logs every MOVED as an exception.
-    client, errors = connect(), 0
+    if "patched" in sys.argv:
+        setattr(RedisCluster, "__deepcopy__", lambda self, memo: self)
+    client: Any = RedisCluster.from_url(url(0), decode_responses=True)
+    errors = 0
     for number in itertools.count(1):
         try:
             one_round(client, str(number))
@@ -39,10 +44,6 @@ def main() -> None:
         except (RedisError, RedisClusterException) as error:
             print(repr(error))
             errors += 1
-            # Version 4.3 cannot refresh its slots once the first node that it
-            # knows has died: it tries to deep-copy a lock.
-            if "cannot pickle" in str(error):
-                client = connect()
         time.sleep(0.05)
 
 

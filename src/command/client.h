@@ -29,6 +29,7 @@ enum client_flag {
     CLIENT_CLUSTER = 1 << 15,    /* came over cluster-client-port */
     CLIENT_READONLY = 1 << 16,   /* reads of this node's copies are not MOVED */
     CLIENT_ASKING = 1 << 17,     /* nor is the next command */
+    CLIENT_PIPELINED = 1 << 18,  /* it has sent several commands at once */
     CLIENT_SUBSCRIBED = 1 << 20, /* to a channel or pattern */
     CLIENT_TRACKING = 1 << 21,
     CLIENT_CONFIRMING =
@@ -59,6 +60,14 @@ struct client_wrote {
     uint8_t ran_by[CLIENT_WROTE_MAX]; /* of each slot: bits, links */
     uint8_t link_count, slot_count;
     bool is_more_slots, is_more_links; /* than these */
+};
+
+/* What cluster_compat.c remembers of a cluster client. */
+struct client_redirects {
+    int64_t reloaded_ms;        /* when it was last sent to an alias */
+    uint16_t slot;              /* of the last MOVED */
+    uint8_t repeats;            /* MOVED in a row for that slot */
+    bool is_info, follows_info; /* this command is INFO; the last one was */
 };
 
 struct multi_state;
@@ -98,6 +107,7 @@ struct client {
     /* kept up to date by the session, for CLIENT LIST and INFO */
     size_t query_used, query_room, out_used, out_room;
     uint64_t net_in, net_out, commands;
+    struct client_redirects redirects;
 };
 
 void client_init(struct client *client, uint64_t id, int64_t now_ms);

@@ -7,12 +7,13 @@
 
 #include "base/memory.h"
 #include "command/admin.h"
+#include "command/cluster_compat.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { NO_SLOT = SLOT_COUNT, FEW_ARGS = 64 };
+enum { NO_SLOT = SLOT_COUNT, FEW_ARGS = 64, FALLBACK_NODES = 3 };
 
 /* Reply with an error and return false unless this is the cluster port. */
 static bool
@@ -98,7 +99,6 @@ slot_of_call(const struct cmd_call *call)
 {
     uint32_t few[FEW_ARGS], *many, slot;
 
-    if (call->spec->key_shape == CMD_KEYS_NONE) return NO_SLOT;
     if (call->arg_count <= FEW_ARGS) return common_slot(call, few);
     many = mem_try(call->arg_count * sizeof(*many));
     slot = many != NULL ? common_slot(call, many) : NO_SLOT;
@@ -106,14 +106,42 @@ slot_of_call(const struct cmd_call *call)
     return slot;
 }
 
+static bool
+write_moved(const struct cmd_call *call, uint32_t slot, bool is_reload,
+            char error[CLUSTER_MOVED_ROOM])
+{
+    struct shards *shards = call->env->shared->shards;
+    struct shard_node target, self;
+    struct host host;
+
+    lock_take(&shards->lock);
+    target = *master_of(&shards->table, slot);
+    self = shards->table.nodes[0];
+    lock_drop(&shards->lock);
+    if (target.number == SHARD_SELF) return false;
+    host = host_of(call, &self);
+    if (is_reload && cluster_compat_alias(host.text)) {
+        target = self;
+    } else {
+        host = host_of(call, &target);
+    }
+    (void)snprintf(error, CLUSTER_MOVED_ROOM, "MOVED %u %s:%u", slot, host.text,
+                   target.port);
+    return true;
+}
+
 bool
 cluster_redirects(struct cmd_call *call, char error[CLUSTER_MOVED_ROOM])
 {
     struct shards *shards = call->env->shared->shards;
     uint32_t flags = call->client->flags, slot;
-    struct shard_node master;
+    enum cluster_compat_action action;
 
     call->client->flags &= ~(uint32_t)CLIENT_ASKING;
+    cluster_compat_note(call);
+    if (call->spec->key_shape == CMD_KEYS_NONE) return false;
+    if (!atomic_load_explicit(&shards->is_used, memory_order_relaxed))
+        atomic_store(&shards->is_used, true);
     if ((flags & (CLIENT_ASKING | CLIENT_MULTI)) ||
         call->client->watched_count > 0)
         return false;
@@ -122,12 +150,9 @@ cluster_redirects(struct cmd_call *call, char error[CLUSTER_MOVED_ROOM])
     if ((flags & CLIENT_READONLY) && (call->spec->flags & CMD_READONLY) &&
         shards_has(shards->owned, slot))
         return false;
-    lock_take(&shards->lock);
-    master = *master_of(&shards->table, slot);
-    lock_drop(&shards->lock);
-    (void)snprintf(error, CLUSTER_MOVED_ROOM, "MOVED %u %s:%u", slot,
-                   host_of(call, &master).text, master.port);
-    return master.number != SHARD_SELF;
+    action = cluster_compat_decide(call, slot);
+    return action != CLUSTER_COMPAT_SERVE &&
+           write_moved(call, slot, action == CLUSTER_COMPAT_RELOAD, error);
 }
 
 static void
@@ -237,33 +262,79 @@ end_of_group(const struct topology_view *view, const struct shard_node *node,
 }
 
 static void
-put_endpoint(struct cmd_call *call, const struct shard_node *node)
+put_endpoint(struct cmd_call *call, const struct shard_node *node,
+             bool is_alias)
 {
+    struct host host = host_of(call, node);
+
+    if (is_alias) (void)cluster_compat_alias(host.text);
     reply_array(call->reply, 4);
-    reply_bulk_str(call->reply, host_of(call, node).text);
+    reply_bulk_str(call->reply, host.text);
     reply_int(call->reply, node->port);
     reply_bulk_str(call->reply, id_of(call, node));
     reply_map(call->reply, 0);
 }
 
+/* The range's replicas are the aliases of its master and of `fallbacks`. */
+static void
+put_range(struct cmd_call *call, const struct range *range,
+          const struct shard_node *const *fallbacks, uint32_t count)
+{
+    size_t place = reply_defer(call->reply);
+    int64_t size = 4;
+    uint32_t i;
+
+    reply_int(call->reply, range->first);
+    reply_int(call->reply, range->last);
+    put_endpoint(call, range->master, false);
+    put_endpoint(call, range->master, count > 0);
+    for (i = 0; i < count; i++) {
+        if (fallbacks[i] == range->master) continue;
+        put_endpoint(call, fallbacks[i], true);
+        size++;
+    }
+    reply_set_array(call->reply, place, size);
+}
+
+/* Find the first masters of the reply. Return how many there are. */
+static uint32_t
+find_fallbacks(const struct topology_view *view,
+               const struct shard_node *fallbacks[FALLBACK_NODES])
+{
+    uint32_t count = 0, i, at;
+
+    for (i = 0; i < view->range_count && count < FALLBACK_NODES; i++) {
+        for (at = 0; at < count && fallbacks[at] != view->ranges[i].master;)
+            at++;
+        if (at == count) fallbacks[count++] = view->ranges[i].master;
+    }
+    return count;
+}
+
 /* Each master is also named as its own replica. phpredis 5.3 crashes when a
- * master without one redirects it to a new node. */
+ * master without one redirects it to a new node.
+ *
+ * phpredis takes a master's replicas from its first range. When the master is
+ * lost, it tries the others in the order of this reply, so that range has the
+ * aliases of the first ones. See cluster_compat.c. */
 static void
 write_slots(struct cmd_call *call, struct topology_view *view)
 {
-    struct reply *reply = call->reply;
-    uint32_t i;
+    const struct shard_node *fallbacks[FALLBACK_NODES] = {NULL};
+    bool *is_listed = mem_must_zero(view->table.node_count * sizeof(bool));
+    uint32_t count = 0, i;
 
-    reply_array(reply, view->range_count);
+    if (cluster_compat_lists_aliases(call))
+        count = find_fallbacks(view, fallbacks);
+    reply_array(call->reply, view->range_count);
     for (i = 0; i < view->range_count; i++) {
         const struct range *range = &view->ranges[i];
+        ptrdiff_t master = range->master - view->table.nodes;
 
-        reply_array(reply, 4);
-        reply_int(reply, range->first);
-        reply_int(reply, range->last);
-        put_endpoint(call, range->master);
-        put_endpoint(call, range->master);
+        put_range(call, range, fallbacks, is_listed[master] ? 0 : count);
+        is_listed[master] = true;
     }
+    mem_free(is_listed);
 }
 
 static void

@@ -39,6 +39,8 @@ src_libkula_a_SOURCES += \
 	src/command/client_line.h \
 	src/command/cluster.c \
 	src/command/cluster.h \
+	src/command/cluster_compat.c \
+	src/command/cluster_compat.h \
 	src/command/cluster_table.c \
 	src/command/collections.c \
 	src/command/collections.h \

@@ -18,6 +18,8 @@
 enum {
     SHARD_ID_BYTES = 40,
     SHARD_SELF = 0, /* stands for this node's number */
+    /* All nodes are assumed to know of a change after this time. */
+    SHARD_SETTLE_MS = 2000,
 };
 
 struct shard_node {
@@ -38,6 +40,8 @@ struct shard_table {
 struct shards {
     struct lock lock; /* guards `table`; no other lock is taken under it */
     struct shard_table table;
+    _Atomic int64_t changed_ms; /* when a master last changed */
+    _Atomic bool is_used; /* any worker sets it for a command that has keys */
     /* Bitmaps of slots. */
     _Atomic uint64_t foreign[SLOT_COUNT / 64];    /* another node is master */
     _Atomic uint64_t redirected[SLOT_COUNT / 64]; /* and has been for a while */

@@ -1,7 +1,8 @@
 /*
  * Nodes learn of a change at different times. If two of them each redirected to
  * the other, a client would use up its attempts within a millisecond. A node
- * therefore serves a slot itself for SETTLE_MS after its master has changed.
+ * therefore serves a slot itself for SHARD_SETTLE_MS after its master has
+ * changed.
  */
 #include "node/shard_view.h"
 
@@ -11,12 +12,16 @@
 
 #include <stdio.h>
 
-enum { SETTLE_MS = 2000 };
+enum {
+    QUIET_MS = 2000, /* without a command, after which the clients have left */
+    LEAVE_WAIT_MS = 60000,
+};
 
 struct shard_view {
     struct shards shards;
     uint32_t ring_epoch;             /* as last seen */
     int64_t latest_ms;               /* of redirect_ms; 0: all have passed */
+    int64_t quiet_ms;                /* when the clients count as gone */
     int64_t redirect_ms[SLOT_COUNT]; /* from when clients are redirected */
     uint16_t masters[SLOT_COUNT];    /* the next table's */
 };
@@ -153,8 +158,11 @@ assign_slots(struct shard_view *view, const struct roster *roster,
         const struct ring_list *list = ring_map_list(map, slot);
 
         view->masters[slot] = choose_master(roster, list);
-        if (view->masters[slot] != view->shards.table.masters[slot])
-            view->latest_ms = view->redirect_ms[slot] = now_ms + SETTLE_MS;
+        if (view->masters[slot] != view->shards.table.masters[slot]) {
+            view->redirect_ms[slot] = now_ms + SHARD_SETTLE_MS;
+            view->latest_ms = view->redirect_ms[slot];
+            atomic_store(&view->shards.changed_ms, now_ms);
+        }
         owned |= (uint64_t)ring_list_owns(list, roster->self) << slot % 64;
         if (slot % 64 < 63) continue;
         atomic_store(&view->shards.owned[slot / 64], owned);
@@ -199,6 +207,36 @@ publish_table(struct shard_view *view, struct roster *roster)
     roster->nodes = old;
 }
 
+/* Clients are worth waiting for only if another node can take them. */
+static void
+note_clients(struct shard_view *view, const struct roster *roster,
+             int64_t now_ms)
+{
+    bool has_successor =
+        roster->active_count > 1 ||
+        (roster->active_count == 1 && roster->active[0] != roster->self);
+
+    if (atomic_exchange(&view->shards.is_used, false))
+        view->quiet_ms = now_ms + QUIET_MS;
+    if (!has_successor) view->quiet_ms = 0;
+}
+
+bool
+shard_view_has_clients(const struct node *node, int64_t now_ms)
+{
+    return node->shard_view != NULL && now_ms < node->shard_view->quiet_ms;
+}
+
+bool
+shard_view_delays_leave(const struct node *node, int64_t now_ms)
+{
+    const struct shard_view *view = node->shard_view;
+
+    return shard_view_has_clients(node, now_ms) &&
+           (view->ring_epoch != atomic_load(&node->ring->epoch) ||
+            now_ms < atomic_load(&view->shards.changed_ms) + LEAVE_WAIT_MS);
+}
+
 void
 shard_view_tick(struct node *node, int64_t now_ms)
 {
@@ -209,6 +247,7 @@ shard_view_tick(struct node *node, int64_t now_ms)
     if (view == NULL) return;
     epoch = node->ring != NULL ? atomic_load(&node->ring->epoch) : 0;
     roster = roster_new(node);
+    note_clients(view, roster, now_ms);
     if (epoch != view->ring_epoch ||
         roster->count != view->shards.table.node_count ||
         memcmp(roster->nodes, view->shards.table.nodes,

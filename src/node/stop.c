@@ -9,7 +9,8 @@
  * HANDOVER  The node publishes the phase RETURNING, which every release treats
  *           as "neither primary nor stand-in". It gives its tenures away,
  *           delivers its hints and repairs its dirty slots. Clients are still
- *           served. This may take half of shutdown-timeout.
+ *           served, and cluster clients are redirected. This may take half of
+ *           shutdown-timeout.
  * CLOSING   No further client command starts. Each link carries CLOSING. The
  *           peer stops using the link, and answers CLOSED once all writes that
  *           it sent there have their replies. A level 1 peer does not answer,
@@ -22,6 +23,7 @@
 
 #include "coord/coord.h"
 #include "node/feature.h"
+#include "node/shard_view.h"
 #include "replica/dirty.h"
 #include "replica/give.h"
 
@@ -263,6 +265,8 @@ pending_handover(struct worker *worker)
     }
     if (ring->is_stale || !keeper_has_resigned(ring->keeper))
         return "primaries";
+    if (shard_view_has_clients(worker->node, worker->env->now_ms))
+        return "cluster clients";
     return NULL;
 }
 

@@ -8,6 +8,7 @@
 #include "node/events.h"
 #include "node/feature.h"
 #include "node/inside.h"
+#include "node/shard_view.h"
 #include "repair/held.h"
 #include "replica/publish.h"
 
@@ -56,7 +57,7 @@ topology_host_start(struct ring *ring)
 }
 
 static uint8_t
-measure_progress(const struct ring *ring)
+measure_progress(const struct ring *ring, int64_t now_ms)
 {
     struct keeper_backlog backlog = keeper_backlog(ring->keeper);
     uint8_t progress = 0;
@@ -64,7 +65,8 @@ measure_progress(const struct ring *ring)
     if (backlog.unfilled == 0) progress |= TOPOLOGY_FILLED;
     if (backlog.incomplete == 0 && atomic_load(&ring->replica->lacking) == 0)
         progress |= TOPOLOGY_IN_SYNC;
-    if (backlog.kept == 0 && held_hint_count(ring->replica) == 0)
+    if (backlog.kept == 0 && held_hint_count(ring->replica) == 0 &&
+        !shard_view_delays_leave(ring->node, now_ms))
         progress |= TOPOLOGY_DRAINED;
     return progress;
 }
@@ -105,7 +107,7 @@ topology_host_tick(struct worker *worker)
     is_busy = topology_is_busy(ring->topology);
     ring_leave(worker);
     if (is_busy && input.map_epoch != 0)
-        input.progress = measure_progress(ring);
+        input.progress = measure_progress(ring, input.now_ms);
     ring_enter(worker, NULL);
     topology_tick(ring->topology, &input);
     adopt_replicas(ring);

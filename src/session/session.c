@@ -601,7 +601,10 @@ run_bytes(struct session *session, struct cmd_env *env, struct reply *reply,
             (client->flags & CLIENT_AUTHENTICATED) != 0 ||
             !cmd_needs_auth(&(struct cmd_call){.env = env, .client = client});
         parse_batch(session, env, &batch, data + done, size - done);
-        if (batch.count > 1) prefetch_batch(env, &batch);
+        if (batch.count > 1) {
+            client->flags |= CLIENT_PIPELINED;
+            prefetch_batch(env, &batch);
+        }
         if (run_batch(session, env, reply, &batch, &at) == STOPPED) {
             if (at < batch.size) resp_parser_restart(&session->parser);
             /* a part of a command may be digested already: begin it anew */

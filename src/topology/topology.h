@@ -54,7 +54,9 @@ enum topology_outcome {
 enum topology_progress {
     TOPOLOGY_FILLED = 1,  /* it has the data of its pending slots */
     TOPOLOGY_IN_SYNC = 2, /* the slots that it owns are in sync */
-    TOPOLOGY_DRAINED = 4, /* it holds no hints and no copies of other slots */
+    /* It holds no hints and no copies of other slots, and does not wait for
+     * cluster clients. */
+    TOPOLOGY_DRAINED = 4,
 };
 
 /* What the node tells the state machine on every tick. */

@@ -1,6 +1,7 @@
 """cluster-client-port, with plain connections and real cluster clients."""
 
 import contextlib
+import subprocess
 from collections import namedtuple
 
 import pytest
@@ -15,7 +16,8 @@ from test_applications import application, require
 SLOTS = 16384
 DATA = {f"key{index}": str(index) for index in range(1000)}
 PROGRAMS = {"redis-py": "cluster_redis_py.py", "ioredis": "cluster-ioredis.js",
-            "phpredis": "cluster-phpredis.php"}
+            "phpredis": "cluster-phpredis.php",
+            "redis-py patched": "cluster_redis_py.py patched"}
 Address = namedtuple("Address", "host port")
 
 
@@ -53,7 +55,7 @@ def error_of(call, *command):
 def masters(node):
     """Return the port for each slot. The ranges must be in order."""
     ports = []
-    for first, last, master, _ in connect(node)("CLUSTER", "SLOTS"):
+    for first, last, master, *_ in connect(node)("CLUSTER", "SLOTS"):
         assert first == len(ports) <= last
         ports += [master[1]] * (last - first + 1)
     assert len(ports) == SLOTS
@@ -128,6 +130,9 @@ def test_single_node(make_node):
         assert "cluster support disabled" in error_of(node.call, command)
 
     endpoint = [node.host, node.cluster_port, call("CLUSTER", "MYID"), []]
+    alias = [f"::ffff:{node.host}", *endpoint[1:]]
+    assert call("CLUSTER", "SLOTS") == [[0, SLOTS - 1, endpoint, alias]]
+    call("INFO")
     assert call("CLUSTER", "SLOTS") == [[0, SLOTS - 1, endpoint, endpoint]]
     assert call("CLUSTER", "KEYSLOT", "a{foo}b") == 12182
     call("MSET", "{foo}1", 1, "{foo}2", 2, "bar", 3)
@@ -234,6 +239,19 @@ def test_moved(ring):
         assert error_of(reader, "GET", key) == moved
 
 
+def test_client_that_cannot_follow_moved_is_served(ring):
+    key, call = key_at(agree(ring), ring[1]), connect(ring[0])
+    wait_for(lambda: error_of(call, "GET", key), "MOVED")
+    assert "" in [error_of(call, "GET", key) for _ in range(20)]
+
+    # Serving only a part of a pipeline would reorder it.
+    pipeline = redis.Redis(ring[0].host, ring[0].cluster_port).pipeline(False)
+    for _ in range(40):
+        pipeline.get(key)
+    replies = pipeline.execute(raise_on_error=False)
+    assert all("MOVED" in str(reply) for reply in replies)
+
+
 def test_each_node_lists_its_own_shard(ring):
     ring[0].client().mset(DATA)
     assert not check_shards(ring)
@@ -295,45 +313,135 @@ def test_redis_benchmark(ring):
     assert 0 not in [connect(node)("DBSIZE") for node in ring]
 
 
-class Clients(contextlib.ExitStack):
-    """The programs of redis-compat/apps, which report in a hash."""
+def test_keys_of_redis_benchmark_are_not_redirected(ring):
+    key = key_at(agree(ring), ring[1])
+    wait_for(lambda: error_of(connect(ring[0]), "GET", key), "MOVED")
+    for name, count in [("key:{06S}:__rand_int__", 0), ("myset:{a}}}", 0),
+                        ("key:{user}:1", 3), ("key:{", 3)]:
+        wait_for(lambda: count == sum(
+            "MOVED" in error_of(connect(node), "EXISTS", name)
+            for node in ring), f"{count} redirections for {name}")
 
-    def __init__(self, ring):
+
+def join(ring):
+    joiner = enable(*ring.add())
+    ring.start()
+    return joiner
+
+
+def ask_to_leave(ring, node):
+    ring.nodes.remove(node)
+    result = node.ctl("leave", node.id(), "--yes")
+    assert result.returncode == 0, result.stdout + result.stderr
+
+
+@pytest.mark.full
+def test_redis_benchmark_runs_through_a_join_and_a_leave(make_ring):
+    ring = make_ring(4)
+    enable(*ring)
+    agree(ring.start())
+    seed = ring[0]
+    process = subprocess.Popen(
+        ["redis-benchmark", "-h", seed.host, "-p", str(seed.cluster_port),
+         "--cluster", "-l", "-n", "400", "-c", "8", "-r", "1000", "-t",
+         "set,get,incr,lpush,lpop,sadd,hset,zadd,mset"],
+        stdout=subprocess.DEVNULL)
+
+    def keeps_running():
+        key = key_at(agree(ring), ring[-1])
+        wait_for(lambda: error_of(connect(seed), "GET", key), "MOVED")
+        before = seed.info()["cmdstat_mset"]["calls"]
+        wait_for(lambda: process.poll() is not None
+                 or seed.info()["cmdstat_mset"]["calls"] > before + 200)
+        return process.poll() is None
+
+    try:
+        wait_for(lambda: "cmdstat_mset" in seed.info(), "the first pass")
+        # It uses each node's first slot, so make sure that one of those moves.
+        ports = agree(ring)
+        used = {ports.index(port): port for port in set(ports)}
+        while all(ports[slot] == port for slot, port in used.items()):
+            join(ring)
+            ports = agree(ring)
+        assert keeps_running()
+        leaver = ring[1]
+        ask_to_leave(ring, leaver)
+        assert keeps_running() and leaver.is_running()
+    finally:
+        process.kill()
+        process.wait()
+    assert leaver.process.wait(TIMEOUT) == 0
+    # A run ends when any connection closes. The next one must work.
+    ring.nodes.pop().kill()
+    agree(ring)
+    benchmark(seed)
+
+
+class Clients(contextlib.ExitStack):
+    """The programs of redis-compat/apps, which report in a hash.
+
+    Each uses one client object, with default settings, for its whole run.
+    """
+
+    def __init__(self, ring, names):
         super().__init__()
         require("npm"), require("php-redis")
-        self.node = ring[0]
-        agree(ring)
+        self.ring, self.names = ring, names
+        # redis-py 4.3 needs its remedy if one of these ports crashes.
+        self.listed_first = {agree(ring)[0]}
         seeds = [Address(node.host, node.cluster_port) for node in ring]
-        self.processes = [self.enter_context(application(program, seeds, 0))
-                          for program in PROGRAMS.values()]
+        self.processes = [
+            self.enter_context(application(PROGRAMS[name], seeds, 0))
+            for name in names]
+
+    def running(self):
+        return [node for node in self.ring if node.is_running()]
 
     def progress(self, column):
-        assert [process.poll() for process in self.processes] == [None] * 3
-        hash = wait_for(lambda: [self.node.call("HGETALL", "progress")])[0]
-        return [int(hash.get(name, "0 0").split()[column]) for name in PROGRAMS]
+        assert all(process.poll() is None for process in self.processes)
+        call = self.running()[0].call
+        hash = wait_for(lambda: [call("HGETALL", "progress")])[0]
+        return [int(hash.get(name, "0 0").split()[column])
+                for name in self.names]
 
-    def keep_working(self, nodes):
-        """Wait for further rounds. Return each program's errors so far."""
-        ports, before = agree(nodes), self.progress(0)
-        key = key_at(ports, nodes[-1])
-        wait_for(lambda: error_of(connect(nodes[0]), "GET", key), "MOVED")
-        assert cli(nodes[0], "-c", "SET", key, 1).split() == ["OK"]
-        wait_for(lambda: all(now > then + 2 for now, then
+    def wait_rounds(self, count):
+        before = self.progress(0)
+        wait_for(lambda: all(now >= then + count for now, then
                              in zip(self.progress(0), before)), "more rounds")
-        return self.progress(1)
+        return sum(self.progress(1))
+
+    def recover(self, rounds=20):
+        """Require rounds without an error. Return the errors before them."""
+        nodes = self.running()
+        ports = agree(nodes)
+        self.listed_first.add(ports[0])
+        for node, other in zip(nodes, nodes[1:] + nodes):
+            key = key_at(ports, other)
+            wait_for(lambda: error_of(connect(node), "GET", key), "MOVED")
+            assert cli(node, "-c", "SET", key, 1).split() == ["OK"]
+        errors = self.wait_rounds(3)
+        assert self.wait_rounds(rounds) == errors
+        return errors
 
     def stop(self):
-        self.node.call("SET", "stop", 1)
+        self.running()[0].call("SET", "stop", 1)
 
 
-def test_clients_survive_a_crash(make_ring):
+def first_listed(ring):
+    port = agree(ring)[0]
+    return next(node for node in ring if node.cluster_port == port)
+
+
+def test_clients_survive_a_crash_and_a_return(make_ring):
     ring = make_ring(3)
     enable(*ring)
-    with Clients(ring.start()) as clients:
-        wait_for(lambda: all(clients.progress(0)), "the first round")
-        assert clients.progress(1) == [0, 0, 0]
-        ring[2].kill()
-        clients.keep_working(ring[:2])
+    names = ["redis-py patched", "ioredis", "phpredis"]
+    with Clients(ring.start(), names) as clients:
+        assert clients.wait_rounds(1) == 0
+        first_listed(ring).kill()
+        errors = clients.recover(rounds=8)
+        ring.start()
+        assert clients.recover(rounds=8) == errors
         clients.stop()
 
 
@@ -341,27 +449,27 @@ def test_clients_survive_a_crash(make_ring):
 def test_clients_follow_joins_leaves_and_crashes(make_ring):
     ring = make_ring(4)
     enable(*ring)
-    with Clients(ring.start()) as clients:
-        def check(nodes):
-            errors = clients.keep_working(nodes)
-            # redis-benchmark gives up at a MOVED that names an unknown node.
-            benchmark(ring[0])
-            assert clients.keep_working(nodes) == errors
-            return errors
+    with Clients(ring.start(), ["redis-py", "ioredis", "phpredis"]) as clients:
+        assert clients.recover() == 0
+        for _ in range(2):
+            joiner = join(ring)
+            assert clients.recover() == 0
+            assert "cmdstat_eval" in joiner.info()
 
-        assert check(ring) == [0, 0, 0]
-        joiner = enable(*ring.add())
-        ring.start()
-        assert check(ring) == [0, 0, 0]
-        wait_for(lambda: "cmdstat_eval" in joiner.info(), "the clients")
+        leaver = first_listed(ring)
+        ask_to_leave(ring, leaver)
+        assert leaver.process.wait(TIMEOUT) == 0
+        assert clients.recover() == 0
 
-        leaver = ring.nodes.pop(1)
-        result = leaver.ctl("leave", leaver.id(), "--yes", f"--wait={TIMEOUT}")
-        assert result.returncode == 0, result.stdout + result.stderr
-        leaver.process.wait(TIMEOUT)
-        print("errors after a leave:", check(ring))
-        ring[2].kill()
-        print("errors after a crash:", check([ring[0], ring[1], ring[3]]))
+        first_listed(ring).stop()
+        assert clients.recover() == 0
         ring.start()
-        print("errors after its return:", check(ring))
+        assert clients.recover() == 0
+
+        next(node for node in reversed(ring.nodes)
+             if node.cluster_port not in clients.listed_first).kill()
+        errors = clients.recover()
+        print("errors by client after the crash:", clients.progress(1))
+        ring.start()
+        assert clients.recover() == errors
         clients.stop()

@@ -7,6 +7,7 @@ tests_unit_command_test_command_SOURCES = \
 	tests/unit/command/talk.h \
 	tests/unit/command/test_bitmap.c \
 	tests/unit/command/test_blocking.c \
+	tests/unit/command/test_cluster_compat.c \
 	tests/unit/command/test_collection_memory.c \
 	tests/unit/command/test_command.c \
 	tests/unit/command/test_connection.c \

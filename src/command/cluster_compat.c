@@ -1,0 +1,126 @@
+/*
+ * phpredis patches one slot per MOVED. It reloads its map only if MOVED names
+ * an address that it knows as a replica of the slot's master and not as a
+ * master. Without a reload:
+ *
+ *   - MULTI fails, before anything is sent, on every slot of a lost node;
+ *   - it never reconnects to a node that has restarted, and repeats the command
+ *     at another node for as long as that answers MOVED;
+ *   - it fails when a node that it knows only from MOVED names a new node.
+ *
+ * Every Kula node is a master, so the replica has to be an alias: another
+ * spelling of a node's host. CLUSTER SLOTS lists aliases, and after each change
+ * a connection's first MOVED names one. Any other client connects to the alias,
+ * reaches the same node, and is redirected from there.
+ *
+ * redis-benchmark ignores the address in MOVED. It reads CLUSTER SLOTS, and
+ * exits if that has a node which was not there at its start.
+ */
+#include "command/cluster_compat.h"
+
+#include "command/shards.h"
+
+/* After so many MOVED in a row for one slot, the client evidently cannot reach
+ * the master. */
+enum { FUTILE_REDIRECTS = 16 };
+
+static bool
+is_upper(char c)
+{
+    return c >= 'A' && c <= 'Z';
+}
+
+/* phpredis does not introduce itself, writes commands in upper case, and waits
+ * for each reply. The last matters most: answering two commands of a pipeline
+ * differently could reorder them. */
+static bool
+may_be_phpredis(const struct cmd_call *call)
+{
+    const struct client *client = call->client;
+
+    return !(client->flags & CLIENT_PIPELINED) && client->proto == 2 &&
+           client->lib_name == NULL && is_upper(call->args[0].data[0]);
+}
+
+/* The keys of its built-in tests begin like "key:{06S}". */
+static bool
+has_benchmark_key(const struct cmd_call *call)
+{
+    static const char *const prefixes[] = {
+        "key:{",    "counter:{", "mylist:{",   "myset:{",
+        "myhash:{", "myzset:{",  "mystream:{",
+    };
+    enum { TAG_BYTES = 3 };
+    struct bytes key = call->args[1];
+    size_t i;
+
+    for (i = 0; i < ARRAY_LEN(prefixes); i++) {
+        size_t size = strlen(prefixes[i]);
+
+        if (key.size > size + TAG_BYTES && key.data[size + TAG_BYTES] == '}' &&
+            memcmp(key.data, prefixes[i], size) == 0)
+            return true;
+    }
+    return false;
+}
+
+void
+cluster_compat_note(const struct cmd_call *call)
+{
+    struct client_redirects *state = &call->client->redirects;
+
+    state->follows_info = state->is_info;
+    state->is_info = call->spec->key_shape == CMD_KEYS_NONE &&
+                     strcmp(call->spec->name, "info") == 0;
+}
+
+enum cluster_compat_action
+cluster_compat_decide(const struct cmd_call *call, uint32_t slot)
+{
+    struct client_redirects *state = &call->client->redirects;
+    int64_t changed_ms = atomic_load(&call->env->shared->shards->changed_ms);
+    int64_t now_ms = call->env->now_ms;
+
+    if (has_benchmark_key(call)) return CLUSTER_COMPAT_SERVE;
+    if (!may_be_phpredis(call)) return CLUSTER_COMPAT_MOVED;
+    /* The node from which it would reload may not know of the change yet. */
+    if (now_ms < changed_ms + SHARD_SETTLE_MS) return CLUSTER_COMPAT_SERVE;
+    if (call->client->created_ms <= changed_ms &&
+        state->reloaded_ms <= changed_ms) {
+        state->reloaded_ms = now_ms;
+        state->repeats = 0;
+        return CLUSTER_COMPAT_RELOAD;
+    }
+    if (state->repeats == FUTILE_REDIRECTS) return CLUSTER_COMPAT_SERVE;
+    state->repeats = slot == state->slot ? state->repeats + 1 : 1;
+    state->slot = (uint16_t)slot;
+    return CLUSTER_COMPAT_MOVED;
+}
+
+/* redis-py 4 sends INFO first. It would keep an alias as a master for good. */
+bool
+cluster_compat_lists_aliases(const struct cmd_call *call)
+{
+    return may_be_phpredis(call) && !call->client->redirects.follows_info;
+}
+
+/* Names and IPv6 addresses ignore case. An IPv4 address is mapped to IPv6,
+ * which still connects over IPv4. */
+bool
+cluster_compat_alias(char host[MEMBER_ADDRESS_MAX + 1])
+{
+    static const char mapped[] = "::ffff:";
+    size_t size = strlen(host), i;
+
+    for (i = 0; i < size && host[i] != '%'; i++) {
+        if (!is_upper((char)(host[i] & ~0x20))) continue;
+        host[i] ^= 0x20;
+        return true;
+    }
+    if (size == 0 || strchr(host, ':') != NULL ||
+        size + sizeof(mapped) > MEMBER_ADDRESS_MAX + 1)
+        return false;
+    memmove(host + sizeof(mapped) - 1, host, size + 1);
+    memcpy(host, mapped, sizeof(mapped) - 1);
+    return true;
+}

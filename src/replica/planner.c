@@ -54,8 +54,8 @@ want_promisers(struct keeper *keeper, uint32_t slot,
 }
 
 /* This node, its primary, can act for the slot: an ask is a promise to oneself
- * that ends another's tenure, so one that nobody can grant only disturbs, once
- * the asker is reached again. */
+ * that ends another's tenure, so one that nobody can grant or use only
+ * disturbs, once the asker is reached again. */
 static bool
 is_to_act(const struct keeper *keeper, const struct ring_list *list,
           const struct slot_state *state)
@@ -63,7 +63,9 @@ is_to_act(const struct keeper *keeper, const struct ring_list *list,
     const struct replica *replica = keeper->replica;
     uint32_t w = replica_w(replica, list), i, others = 0;
 
-    if (replica_can_be_elected(replica, list)) return true;
+    if (replica_can_be_elected(replica, list) &&
+        replica_reached(replica, list) >= w)
+        return true;
     if (atomic_load(&replica->is_strict) && !state->is_short_fine) return false;
     if (state->is_wanted) return true;
     for (i = 0; i < keeper->peer_count; i++)

@@ -106,9 +106,8 @@ replica_r(const struct replica *replica, const struct ring_list *list)
         list);
 }
 
-bool
-replica_can_be_elected(const struct replica *replica,
-                       const struct ring_list *list)
+uint32_t
+replica_reached(const struct replica *replica, const struct ring_list *list)
 {
     uint32_t reached = 0, i;
 
@@ -116,7 +115,15 @@ replica_can_be_elected(const struct replica *replica,
         reached += list->owners[i] == replica->self ||
                    (replica_health(replica, list->owners[i]) & PEER_REACHABLE);
     }
-    return reached >= replica_overlap(list->count, replica_w(replica, list));
+    return reached;
+}
+
+bool
+replica_can_be_elected(const struct replica *replica,
+                       const struct ring_list *list)
+{
+    return replica_reached(replica, list) >=
+           replica_overlap(list->count, replica_w(replica, list));
 }
 
 /* ---- under the slot's lock ---- */

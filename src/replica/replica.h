@@ -246,7 +246,10 @@ replica_overlap(uint32_t n_eff, uint32_t w)
     return n_eff >= w ? n_eff - w + 1 : 1;
 }
 
-/* Return true if this node reaches enough owners for a full tenure. */
+/* The number of owners that this node reaches, including itself. */
+uint32_t replica_reached(const struct replica *replica,
+                         const struct ring_list *list);
+/* Return true if those are enough for a full tenure. */
 bool replica_can_be_elected(const struct replica *replica,
                             const struct ring_list *list);
 

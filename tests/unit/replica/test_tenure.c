@@ -549,3 +549,21 @@ CASE(tenure, a_comparison_tells_of_every_short_tenure)
               first.bits);
     world_free(world);
 }
+
+CASE(tenure, one_of_two_owners_takes_no_tenure_that_it_could_not_use)
+{
+    struct world *world = world_new(2, 2, 1, 2);
+    const struct ring_list *list;
+
+    world_map(world, true);
+    world_run(world, 100);
+    list = world_list(world, "k");
+    lose_link(world, list->owners[1], list->owners[0]);
+    world_run(world, 300);
+    cr_expect(world_state(world, list->owners[1], "k")->tenure == TENURE_NONE);
+    world_state(world, list->owners[1], "k")->is_wanted = true;
+    world_state(world, list->owners[1], "k")->is_short_fine = true;
+    world_run(world, 1500);
+    cr_expect(world_state(world, list->owners[1], "k")->tenure == TENURE_HELD);
+    world_free(world);
+}

@@ -150,6 +150,8 @@ cluster_redirects(struct cmd_call *call, char error[CLUSTER_MOVED_ROOM])
     if ((flags & CLIENT_READONLY) && (call->spec->flags & CMD_READONLY) &&
         shards_has(shards->owned, slot))
         return false;
+    if (!settings_int(call->env->shared->settings, SETTING_CLUSTER_REDIRECTS))
+        return false;
     action = cluster_compat_decide(call, slot);
     return action != CLUSTER_COMPAT_SERVE &&
            write_moved(call, slot, action == CLUSTER_COMPAT_RELOAD, error);

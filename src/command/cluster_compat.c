@@ -12,9 +12,6 @@
  * spelling of a node's host. CLUSTER SLOTS lists aliases, and after each change
  * a connection's first MOVED names one. Any other client connects to the alias,
  * reaches the same node, and is redirected from there.
- *
- * redis-benchmark ignores the address in MOVED. It reads CLUSTER SLOTS, and
- * exits if that has a node which was not there at its start.
  */
 #include "command/cluster_compat.h"
 
@@ -42,28 +39,6 @@ may_be_phpredis(const struct cmd_call *call)
            client->lib_name == NULL && is_upper(call->args[0].data[0]);
 }
 
-/* The keys of its built-in tests begin like "key:{06S}". */
-static bool
-has_benchmark_key(const struct cmd_call *call)
-{
-    static const char *const prefixes[] = {
-        "key:{",    "counter:{", "mylist:{",   "myset:{",
-        "myhash:{", "myzset:{",  "mystream:{",
-    };
-    enum { TAG_BYTES = 3 };
-    struct bytes key = call->args[1];
-    size_t i;
-
-    for (i = 0; i < ARRAY_LEN(prefixes); i++) {
-        size_t size = strlen(prefixes[i]);
-
-        if (key.size > size + TAG_BYTES && key.data[size + TAG_BYTES] == '}' &&
-            memcmp(key.data, prefixes[i], size) == 0)
-            return true;
-    }
-    return false;
-}
-
 void
 cluster_compat_note(const struct cmd_call *call)
 {
@@ -81,7 +56,6 @@ cluster_compat_decide(const struct cmd_call *call, uint32_t slot)
     int64_t changed_ms = atomic_load(&call->env->shared->shards->changed_ms);
     int64_t now_ms = call->env->now_ms;
 
-    if (has_benchmark_key(call)) return CLUSTER_COMPAT_SERVE;
     if (!may_be_phpredis(call)) return CLUSTER_COMPAT_MOVED;
     /* The node from which it would reload may not know of the change yet. */
     if (now_ms < changed_ms + SHARD_SETTLE_MS) return CLUSTER_COMPAT_SERVE;

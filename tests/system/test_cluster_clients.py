@@ -313,14 +313,15 @@ def test_redis_benchmark(ring):
     assert 0 not in [connect(node)("DBSIZE") for node in ring]
 
 
-def test_keys_of_redis_benchmark_are_not_redirected(ring):
+def test_redirects_can_be_turned_off(ring):
     key = key_at(agree(ring), ring[1])
     wait_for(lambda: error_of(connect(ring[0]), "GET", key), "MOVED")
-    for name, count in [("key:{06S}:__rand_int__", 0), ("myset:{a}}}", 0),
-                        ("key:{user}:1", 3), ("key:{", 3)]:
-        wait_for(lambda: count == sum(
-            "MOVED" in error_of(connect(node), "EXISTS", name)
-            for node in ring), f"{count} redirections for {name}")
+    ring[0].call("CONFIG SET", "cluster-redirects", "no")
+    try:
+        wait_for(lambda: not error_of(connect(ring[0]), "GET", key))
+    finally:
+        ring[0].call("CONFIG SET", "cluster-redirects", "yes")
+    wait_for(lambda: error_of(connect(ring[0]), "GET", key), "MOVED")
 
 
 def join(ring):
@@ -341,6 +342,7 @@ def test_redis_benchmark_runs_through_a_join_and_a_leave(make_ring):
     enable(*ring)
     agree(ring.start())
     seed = ring[0]
+    assert seed.ctl("config", "set", "cluster-redirects", "no").returncode == 0
     process = subprocess.Popen(
         ["redis-benchmark", "-h", seed.host, "-p", str(seed.cluster_port),
          "--cluster", "-l", "-n", "400", "-c", "8", "-r", "1000", "-t",
@@ -348,8 +350,10 @@ def test_redis_benchmark_runs_through_a_join_and_a_leave(make_ring):
         stdout=subprocess.DEVNULL)
 
     def keeps_running():
-        key = key_at(agree(ring), ring[-1])
-        wait_for(lambda: error_of(connect(seed), "GET", key), "MOVED")
+        agree(ring)
+        # Even with redirects, slots that moved are forwarded for two seconds.
+        settled = seed.info()["uptime_in_seconds"] + 4
+        wait_for(lambda: seed.info()["uptime_in_seconds"] >= settled)
         before = seed.info()["cmdstat_mset"]["calls"]
         wait_for(lambda: process.poll() is not None
                  or seed.info()["cmdstat_mset"]["calls"] > before + 200)

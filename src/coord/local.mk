@@ -78,6 +78,7 @@ src_libkula_a_SOURCES += \
 	src/coord/participant.h \
 	src/coord/parts.c \
 	src/coord/parts.h \
+	src/coord/peer_ops.h \
 	src/coord/prefetch.c \
 	src/coord/prefetch.h \
 	src/coord/primary_reads.c \

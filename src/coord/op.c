@@ -70,6 +70,7 @@ op_set_step(struct coord *coord, struct op *op, enum op_step step)
         coord->waiting_count++;
         if (op->touched_count == 1) slot_waits_enter(&coord->waits, op);
     }
+    peer_ops_update(&coord->peer_ops, op, step);
     if (UNLIKELY(op->waiter != NULL) && step != STEP_RETRY)
         lease_queue_leave(coord, &op->waiter);
     if (step == STEP_COPIES) op->is_unacked = true;
@@ -187,6 +188,7 @@ new_op(struct coord *coord, const struct cmd_call *call)
         keep_user(op, call->client);
     op->touched = &op->one;
     op->args.used = op->reply.used = op->behind.used = 0;
+    op->serial = coord->newest != NULL ? coord->newest->serial + 1 : 0;
     op->older = coord->newest;
     op->newer = NULL;
     if (coord->newest != NULL) coord->newest->newer = op;

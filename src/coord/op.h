@@ -152,6 +152,8 @@ struct op {
     uint64_t id;              /* generation << 32 | position in the pool */
     struct op *next;          /* in the client's queue or the free list */
     struct op *older, *newer; /* all live ops, by age */
+    uint64_t serial;          /* larger in younger ops */
+    struct op *peer_next, **peer_from; /* its chain in peer_ops.h, if any */
     struct asker asker;
     enum op_step step;
     uint32_t waits_in; /* its slot in slot_waits.c, or WAITS_ANYWHERE */

@@ -1,5 +1,5 @@
 /*
- * A client's commands are found in its queue, and a peer's among all live ops.
+ * A client's commands are found in its queue, and a peer's in peer_ops.h.
  */
 #include "coord/ordering.h"
 
@@ -30,29 +30,41 @@ primary_of(const struct coord *coord, uint32_t slot)
  * write that is to be forwarded must not overtake one that ran here, which may
  * have to run again at the new primary. Commands with another hop count belong
  * to other clients, or are the same command coming back. */
+static bool
+chain_blocks(const struct coord *coord, const struct op *op, uint32_t slot,
+             bool is_passed_on, bool passes)
+{
+    for (; op != NULL; op = op->peer_next) {
+        if ((coord->op == NULL || op->serial < coord->op->serial) &&
+            op->asker.link == coord->asker.link &&
+            op->asker.hops == coord->asker.hops && op_has_slot(op, slot) &&
+            !op_is_branch(op) &&
+            (op_waits(op, op->step) || (op->is_pipelined && !passes) ||
+             (is_passed_on && op->step == STEP_COPIES))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static enum order
 order_on_link(const struct coord *coord, uint32_t slot, bool is_write,
               bool may_pass)
 {
+    const struct peer_ops *ops = &coord->peer_ops;
     bool is_passed_on =
         is_write && primary_of(coord, slot) != coord->replica->self;
     /* a direct read follows no write of its client */
     bool passes =
         may_pass && (is_write ? !is_passed_on : coord->asker.is_direct);
-    const struct op *op = slot_waits_has_others(coord, slot) || is_passed_on ||
-                                  (!passes && noop_writes_may_have(coord, slot))
-                              ? coord->oldest
-                              : NULL;
 
-    for (; op != NULL && op != coord->op; op = op->newer) {
-        if (op->asker.link == coord->asker.link &&
-            op->asker.hops == coord->asker.hops && op_has_slot(op, slot) &&
-            !op_is_branch(op) &&
-            (op_waits(op, op->step) || (op->is_pipelined && !passes) ||
-             (is_passed_on && op->step == STEP_COPIES))) {
-            return ORDER_WAIT;
-        }
-    }
+    if (!is_passed_on && !slot_waits_has_others(coord, slot) &&
+        (passes || !noop_writes_may_have(coord, slot)))
+        return ORDER_FREE;
+    if (chain_blocks(coord, peer_ops_first(ops, slot), slot, is_passed_on,
+                     passes) ||
+        chain_blocks(coord, ops->others, slot, is_passed_on, passes))
+        return ORDER_WAIT;
     return ORDER_FREE;
 }
 

@@ -10,6 +10,7 @@
 #include "coord/coord.h"
 #include "coord/noop_writes.h"
 #include "coord/op.h"
+#include "coord/peer_ops.h"
 #include "coord/slot_waits.h"
 #include "pubsub/hash_index.h"
 #include "store/write_context.h"
@@ -68,6 +69,7 @@ struct coord {
     struct op *free, *oldest, *newest;
     uint32_t waiting_count; /* ops for which op_waits() is true */
     struct slot_waits waits;
+    struct peer_ops peer_ops;
     struct admission admission;
     struct bytes *args; /* owned; the result of op_decode_args() */
     uint32_t args_room;

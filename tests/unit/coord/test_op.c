@@ -2,6 +2,7 @@
 #include "cluster.h"
 #include "coord/client_slots.h"
 #include "coord/dispatch.h"
+#include "coord/ordering.h"
 
 static struct client client;
 
@@ -132,6 +133,47 @@ CASE(op, waiting_ops_are_counted_in_their_slot)
     op_set_step(coord, op, STEP_FORWARDED);
     cr_expect(not(slot_waits_has_others(coord, 7)));
     cr_expect(eq(u32, coord->waiting_count, 0));
+    cluster_end();
+}
+
+/* A write from node 2 that waits in the slot. */
+static struct op *
+new_peer_op(struct coord *coord, uint32_t slot)
+{
+    struct op *op = new_op(coord, "set", slot);
+
+    op->asker.link = cluster_link(1, 2);
+    dispatch(coord, outcome_wait(op, 5));
+    return op;
+}
+
+CASE(op, a_peers_request_looks_only_at_the_waiting_ops_of_its_slot)
+{
+    struct op *first, *second, *other;
+    struct coord *coord;
+
+    cluster_begin(3);
+    coord = cluster_coord(1);
+    first = new_peer_op(coord, 7);
+    other = new_peer_op(coord, 8);
+    second = new_peer_op(coord, 7);
+    dispatch(coord, outcome_wait(first, 5)); /* it stays the older one */
+    cr_expect(peer_ops_first(&coord->peer_ops, 8) == other &&
+              other->peer_next == NULL && coord->peer_ops.others == NULL);
+    coord->asker.link = cluster_link(1, 3);
+    cr_expect(ordering_of(coord, 7, false) == ORDER_FREE);
+    coord->asker.link = cluster_link(1, 2);
+    cr_expect(ordering_of(coord, 7, false) == ORDER_WAIT);
+    coord->op = first;
+    cr_expect(ordering_of(coord, 7, false) == ORDER_FREE);
+    coord->op = second;
+    cr_expect(ordering_of(coord, 7, false) == ORDER_WAIT);
+    op_set_step(coord, first, STEP_FORWARDED);
+    cr_expect(ordering_of(coord, 7, false) == ORDER_FREE);
+    cr_expect(peer_ops_first(&coord->peer_ops, 7) == second &&
+              second->peer_next == NULL);
+    coord->op = NULL;
+    first->asker.link = second->asker.link = other->asker.link = NULL;
     cluster_end();
 }
 

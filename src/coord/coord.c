@@ -89,12 +89,24 @@ router_run(void *self, struct cmd_call *call, bool has_key)
     call->is_taken = call->is_taken && call->client->ops != NULL;
 }
 
+/* A peer can take a whole window in one turn, and must not seem silent
+ * meanwhile. So a longer timeout counts only as far as links allow for it. */
+static int64_t
+admission_timeout_ms(const struct coord *coord)
+{
+    int64_t grace_ms = coord->links != NULL ? coord->links->link->grace_ms : 0;
+    int64_t most_ms = (LINK_SILENT_MS + grace_ms) * 5 / 2;
+
+    return coord->timeout_ms < most_ms ? coord->timeout_ms : most_ms;
+}
+
 static void
 advance_admission(struct coord *coord)
 {
     if (LIKELY(coord_now(coord) < coord->admission.period_end_ms)) return;
     admission_next_period(&coord->admission, coord_now(coord),
-                          coord->timeout_ms, coord_link_farthest_ms(coord));
+                          admission_timeout_ms(coord),
+                          coord_link_farthest_ms(coord));
 }
 
 static bool

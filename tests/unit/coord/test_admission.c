@@ -71,7 +71,34 @@ CASE(admission, the_distance_is_capped)
 
     begin(2);
     coord_set_timeout(cluster_coord(1), 2000);
+    cluster_link(1, 2)->grace_ms = cluster_link(1, 3)->grace_ms =
+        LINK_SILENT_MS;
     window = window_with(QUEUED_MS, QUEUED_MS);
     cr_expect(eq(u32, window_with(ADMISSION_ROUND_TRIP_MAX_MS, 0), window));
+    cluster_end();
+}
+
+/* Return the length of node 1's next period, which the window grows with. */
+static int64_t
+period_with(int64_t timeout_ms, int64_t grace_ms)
+{
+    struct coord *coord = cluster_coord(1);
+
+    coord_set_timeout(coord, timeout_ms);
+    cluster_link(1, 2)->grace_ms = cluster_link(1, 3)->grace_ms = grace_ms;
+    coord->admission.period_end_ms = 0;
+    cluster_wait(1);
+    return coord->admission.period_end_ms - coord_now(coord);
+}
+
+CASE(admission, a_longer_timeout_counts_only_if_links_are_as_patient)
+{
+    int64_t usual_ms;
+
+    begin(2);
+    usual_ms = period_with(1000, 0);
+    cr_expect(eq(i64, period_with(2000, 0), usual_ms));
+    cr_expect(gt(i64, period_with(2000, LINK_SILENT_MS), usual_ms));
+    cr_expect(lt(i64, period_with(500, 0), usual_ms));
     cluster_end();
 }

@@ -4,9 +4,9 @@
  * A worker keeps at most half as many operations unanswered as it has answered
  * in one period, which is a quarter of the quorum timeout. By Little's law they
  * then take about an eighth of the timeout, however slow the ring is. Distance
- * is not overload, so they may take two round trips to another data centre
- * longer, up to half the timeout. The limit applies only to pipelining: a
- * client with nothing in flight may always send a command.
+ * is not overload, so those that wait for another data centre may take two
+ * round trips to it longer, up to half the timeout. The limit applies only to
+ * pipelining: a client with nothing in flight may always send a command.
  */
 #ifndef COORD_ADMISSION_H
 #define COORD_ADMISSION_H
@@ -20,8 +20,10 @@ enum {
 
 struct admission {
     uint32_t unanswered;
-    uint32_t answered, answered_before; /* in this period and the last */
-    uint32_t more_eighths;              /* of those, allowed for distance */
+    /* The window that the answers of this period and of the last have earned,
+     * in eighths of an operation. */
+    uint64_t earned, earned_before;
+    uint32_t more_eighths; /* for an answer that crossed the WAN */
     int64_t period_end_ms;
 };
 
@@ -32,10 +34,10 @@ admission_enter(struct admission *admission)
 }
 
 static inline void
-admission_leave(struct admission *admission)
+admission_leave(struct admission *admission, bool is_far)
 {
     admission->unanswered--;
-    admission->answered++;
+    admission->earned += 4 + (is_far ? admission->more_eighths : 0);
 }
 
 /* Call it once period_end_ms is reached. */
@@ -47,9 +49,9 @@ admission_next_period(struct admission *admission, int64_t now_ms,
 
     if (round_trip_ms > ADMISSION_ROUND_TRIP_MAX_MS)
         round_trip_ms = ADMISSION_ROUND_TRIP_MAX_MS;
-    admission->answered_before =
-        now_ms < admission->period_end_ms + period_ms ? admission->answered : 0;
-    admission->answered = 0;
+    admission->earned_before =
+        now_ms < admission->period_end_ms + period_ms ? admission->earned : 0;
+    admission->earned = 0;
     admission->more_eighths =
         (uint32_t)min_u64((uint64_t)(16 * round_trip_ms / period_ms), 12);
     admission->period_end_ms = now_ms + period_ms;
@@ -58,12 +60,9 @@ admission_next_period(struct admission *admission, int64_t now_ms,
 static inline bool
 admission_is_full(const struct admission *admission)
 {
-    uint64_t answered =
-        max_u64(admission->answered, admission->answered_before);
-
     return admission->unanswered >= ADMISSION_WINDOW_MIN &&
            admission->unanswered >=
-               answered * (4 + admission->more_eighths) / 8;
+               max_u64(admission->earned, admission->earned_before) / 8;
 }
 
 #endif

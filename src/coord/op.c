@@ -52,6 +52,21 @@ op_may_change_step(enum op_step from, enum op_step to)
     return (transitions[from] >> to & 1) != 0;
 }
 
+/* Return false if the op's present step needs only this data centre. The scope
+ * of a forwarded command is not kept, so the ring's is assumed. */
+static bool
+may_cross_wan(const struct coord *coord, const struct op *op)
+{
+    const struct replica *replica = coord->replica;
+
+    if (op->step == STEP_COPIES)
+        return op_write(op)->quorum.scope != SCOPE_LOCAL;
+    if (op->step == STEP_VERSIONS)
+        return op_read(op)->quorum.scope != SCOPE_LOCAL;
+    return atomic_load(&replica->scope) != SCOPE_LOCAL ||
+           (replica_health(replica, replica->self) & PEER_AWAY) != 0;
+}
+
 /* Inline, because most of it folds away when a step is known. clang rejects
  * calls of static functions from an external inline one. */
 #ifndef __clang__
@@ -74,7 +89,10 @@ op_set_step(struct coord *coord, struct op *op, enum op_step step)
     if (UNLIKELY(op->waiter != NULL) && step != STEP_RETRY)
         lease_queue_leave(coord, &op->waiter);
     if (step == STEP_COPIES) op->is_unacked = true;
-    if (step == STEP_DONE) admission_leave(&coord->admission);
+    if (step == STEP_DONE)
+        admission_leave(&coord->admission,
+                        UNLIKELY(coord->admission.more_eighths > 0) &&
+                            may_cross_wan(coord, op));
     if (op->step == STEP_COPIES) loans_answered(coord, op, step);
     if (op->step == STEP_AWAIT) mem_free(op_await(op));
     op->step = step;

@@ -17,7 +17,7 @@ begin(uint64_t others_dc)
 }
 
 /* Return how many operations node 1 may have in flight after a period with
- * ANSWERED answers, if its two links have measured these round trips. */
+ * ANSWERED remote answers, if its two links have measured these round trips. */
 static uint32_t
 window_with(int64_t to_2_ms, int64_t to_3_ms)
 {
@@ -28,7 +28,9 @@ window_with(int64_t to_2_ms, int64_t to_3_ms)
     cluster_link(1, 3)->round_trip_ms = to_3_ms;
     cluster_wait(coord->timeout_ms / 4 + 1);
     admission = coord->admission;
-    admission.answered_before = ANSWERED;
+    admission.unanswered = ANSWERED;
+    while (admission.unanswered > 0)
+        admission_leave(&admission, true);
     while (!admission_is_full(&admission))
         admission_enter(&admission);
     return admission.unanswered;
@@ -100,5 +102,35 @@ CASE(admission, a_longer_timeout_counts_only_if_links_are_as_patient)
     cr_expect(eq(i64, period_with(2000, 0), usual_ms));
     cr_expect(gt(i64, period_with(2000, LINK_SILENT_MS), usual_ms));
     cr_expect(lt(i64, period_with(500, 0), usual_ms));
+    cluster_end();
+}
+
+/* Return the eighths of the window that a write at node 1 earns. */
+static uint64_t
+earned_by_write(enum quorum_scope scope, uint32_t primary)
+{
+    struct coord *coord = cluster_coord(1);
+
+    atomic_store(&coord->replica->scope, (uint8_t)scope);
+    coord->admission.earned = 0;
+    (void)cluster_send(1, "SET %s v", cluster_key(primary));
+    cluster_deliver_all();
+    EXPECT_TEXT(cluster_replies(1), "+OK");
+    return coord->admission.earned;
+}
+
+CASE(admission, local_writes_at_home_get_no_allowance)
+{
+    struct replica *replica;
+
+    begin(2);
+    replica = cluster_coord(1)->replica;
+    atomic_store(&replica->dc[2], 1);
+    (void)window_with(1, WAN_MS);
+    cr_expect(eq(u64, earned_by_write(SCOPE_LOCAL, 1), 4));
+    cr_expect(eq(u64, earned_by_write(SCOPE_LOCAL, 2), 4));
+    cr_expect(gt(u64, earned_by_write(SCOPE_EACH, 1), 4));
+    atomic_fetch_or(&replica->health[1], PEER_AWAY);
+    cr_expect(gt(u64, earned_by_write(SCOPE_LOCAL, 3), 4));
     cluster_end();
 }

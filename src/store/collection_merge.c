@@ -369,8 +369,8 @@ read_incoming(struct store *store, const struct record *record,
            image_is_complete(out->collection, &out->summary);
 }
 
-enum store_outcome
-collection_merge_record(struct store *store, const struct store_key *key,
+static enum store_outcome
+merge_whole(struct store *store, const struct store_key *key,
                         const struct record *record, const struct judge *judge,
                         int64_t wall_ms, struct stamp *by)
 {
@@ -379,9 +379,7 @@ collection_merge_record(struct store *store, const struct store_key *key,
     struct collection_view view = {.collection = NULL};
     enum store_outcome outcome = STORE_FULL;
 
-    if (record->kind == RECORD_CHANGES && !store->is_held) {
-        outcome = collection_changes_apply(store, key, record->value, wall_ms);
-    } else if (record->kind == RECORD_EXPIRY) {
+    if (record->kind == RECORD_EXPIRY) {
         outcome = STORE_LACKING;
     } else if (read_incoming(store, record, &view, &merge.incoming)) {
         outcome = run(&merge, judge);
@@ -389,6 +387,17 @@ collection_merge_record(struct store *store, const struct store_key *key,
     collection_view_close(&view);
     if (by != NULL) *by = merge.by;
     return outcome;
+}
+
+enum store_outcome
+collection_merge_record(struct store *store, const struct store_key *key,
+                        const struct record *record, const struct judge *judge,
+                        int64_t wall_ms, struct stamp *by)
+{
+    if (record->kind != RECORD_CHANGES || store->is_held)
+        return merge_whole(store, key, record, judge, wall_ms, by);
+    if (by != NULL) *by = (struct stamp){0};
+    return collection_changes_apply(store, key, record->value, wall_ms);
 }
 
 struct pool *

@@ -19,10 +19,12 @@ trim(struct backlog *backlog, size_t keep)
     struct wire_reader reader = reader_of(backlog);
     struct change_set set;
 
+    if (backlog->used - backlog->middle >= keep / 2)
+        (void)wire_take(&reader, backlog->middle);
     while ((size_t)(reader.end - reader.at) > keep &&
            change_set_read(&reader, &set))
         ;
-    backlog->used = (size_t)(reader.end - reader.at);
+    backlog->used = backlog->middle = (size_t)(reader.end - reader.at);
     if (backlog->used > 0) memmove(backlog->data, reader.at, backlog->used);
 }
 
@@ -77,6 +79,10 @@ backlog_add(struct collection *collection, struct bytes change_set)
     }
     memcpy(backlog->data + backlog->used, change_set.data, change_set.size);
     backlog->used += change_set.size;
+    if (backlog->used <= limit / 2) backlog->middle = backlog->used;
+    /* the next change would otherwise wait for this cache line */
+    if (backlog->used + 64 < backlog->room)
+        __builtin_prefetch(backlog->data + backlog->used + 64, 1);
 }
 
 bool

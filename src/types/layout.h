@@ -35,6 +35,7 @@ struct overlay {
 struct backlog {
     char *data;
     size_t used, room;
+    size_t middle; /* the start of a change set, usually where to trim */
     int64_t pinned_until_ms;
 };
 

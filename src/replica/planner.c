@@ -16,6 +16,7 @@
 
 enum {
     PLAN_IDLE_MS = 1000,
+    PREFETCH_SLOTS = 16,
     ASK_OTHERS_AGAIN_MS = 1000, /* whether unsettled partners have settled */
 };
 
@@ -99,7 +100,7 @@ plan_slot(struct keeper *keeper, uint32_t slot, struct plan *plan)
     struct replica *replica = keeper->replica;
     struct kept_slot *kept = &keeper->slots[slot];
     const struct ring_list *list = keeper_list(keeper, slot);
-    bool is_primary, is_resting;
+    bool is_primary, is_resting, is_whole;
     struct slot_state state;
 
     if (kept->role == ROLE_NONE) return;
@@ -109,10 +110,10 @@ plan_slot(struct keeper *keeper, uint32_t slot, struct plan *plan)
     is_primary = is_primary || give_is_finishing(replica, slot);
     is_resting = kept->role == ROLE_OWNER &&
                  is_at_rest(&replica->slots[slot], is_primary);
-    if (!is_resting) state = replica->slots[slot];
+    is_whole = replica_is_whole(&replica->slots[slot]);
     store_unlock(replica->store, slot);
     if (LIKELY(is_resting)) return;
-    settle_evaluate(keeper, slot, replica_is_whole(&state));
+    settle_evaluate(keeper, slot, is_whole);
     if (kept->role == ROLE_KEPT ||
         (kept->role == ROLE_PENDING && !kept->is_served)) {
         plan->unserved += kept->role == ROLE_PENDING;
@@ -220,6 +221,14 @@ planner_run(struct keeper *keeper)
         keeper->again_ms = keeper->now_ms + ASK_OTHERS_AGAIN_MS;
     }
     for (slot = 0; slot < replica->slot_count; slot++) {
+        if (slot + PREFETCH_SLOTS < replica->slot_count) {
+            const struct slot_state *next =
+                &replica->slots[slot + PREFETCH_SLOTS];
+
+            __builtin_prefetch(&keeper->slots[slot + PREFETCH_SLOTS]);
+            __builtin_prefetch(next);
+            __builtin_prefetch(&next->is_partial);
+        }
         plan_slot(keeper, slot, &plan);
     }
     dirty = plan_dirty(keeper);

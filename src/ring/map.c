@@ -114,7 +114,7 @@ make_list(struct circle *circle, uint32_t slot, uint32_t token,
 }
 
 static void
-count_list(struct ring_map *map, const struct ring_list *list)
+count_list(struct ring_map *map, const struct ring_list *list, uint32_t slots)
 {
     uint32_t i;
 
@@ -122,11 +122,24 @@ count_list(struct ring_map *map, const struct ring_list *list)
         uint16_t index = circle_find(&map->circle, list->owners[i]);
 
         if (index == CIRCLE_NONE) continue; /* removed, not yet replaced */
-        map->tallies[index].owned++;
-        if (i == 0) map->tallies[index].first++;
+        map->tallies[index].owned += slots;
+        if (i == 0) map->tallies[index].first += slots;
     }
     if (list->pending != RING_NOBODY)
-        map->tallies[circle_find(&map->circle, list->pending)].pending++;
+        map->tallies[circle_find(&map->circle, list->pending)].pending += slots;
+}
+
+/* Neighbouring slots mostly have the same list, so they are counted in runs. */
+static void
+count_lists(struct ring_map *map)
+{
+    uint32_t count = map->circle.slot_count, first = 0, slot;
+
+    for (slot = 1; slot <= count; slot++) {
+        if (slot < count && map->of_slot[slot] == map->of_slot[first]) continue;
+        count_list(map, &map->lists[map->of_slot[first]], slot - first);
+        first = slot;
+    }
 }
 
 static void
@@ -183,8 +196,8 @@ fill_lists(struct ring_map *map, const struct ring_list *current)
             map->of_slot[slot] = keep_list(map, &finder, &list);
         }
         map->hash = hash_mix(map->hash, list.hash);
-        count_list(map, &list);
     }
+    count_lists(map);
     mem_free(finder.places);
 }
 

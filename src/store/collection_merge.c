@@ -371,8 +371,8 @@ read_incoming(struct store *store, const struct record *record,
 
 static enum store_outcome
 merge_whole(struct store *store, const struct store_key *key,
-                        const struct record *record, const struct judge *judge,
-                        int64_t wall_ms, struct stamp *by)
+            const struct record *record, const struct judge *judge,
+            int64_t wall_ms, struct stamp *by)
 {
     struct merge merge = {
         .store = store, .key = key, .record = record, .wall_ms = wall_ms};

@@ -430,6 +430,21 @@ is_undisturbed(const struct coord *coord, const struct op *op)
                                  touched->tenure);
 }
 
+/* Return true if the record is a later write of this node that it may have
+ * evicted since. Merging it would bring the key back, and make the slot's other
+ * pipelined writes fail. The slot is locked. */
+static bool
+is_evicted_successor(const struct coord *coord, const struct op *op,
+                     const struct record *record)
+{
+    return is_undisturbed(coord, op) && !record_is_counter(record) &&
+           stamp_node(record->stamp) == coord->replica->self &&
+           record->stamp.bits > op->touched->newest.bits &&
+           record->stamp.bits > op->touched->tenure.bits &&
+           record->stamp.bits <=
+               store_evicted(coord->store, op->touched->slot).bits;
+}
+
 static bool
 is_newer_than_here(struct coord *coord, const struct store_key *key,
                    const struct record *record)
@@ -468,6 +483,11 @@ merge_newer(struct coord *coord, const struct op *op, struct answers *answers,
         return false;
     key = store_key(coord->store, record.db, record.key);
     store_lock(coord->store, key.slot);
+    if (is_evicted_successor(coord, op, &record)) {
+        *what = VERSION_SAME;
+        store_unlock(coord->store, key.slot);
+        return true;
+    }
     if (replica_is_disk_full(coord->replica)) { /* it can't be merged */
         if (!is_newer_than_here(coord, &key, &record)) *what = VERSION_OLDER;
         store_unlock(coord->store, key.slot);

@@ -137,6 +137,33 @@ CASE(noop_writes, an_overtaken_one_waits_for_an_owner_to_settle)
     cluster_end();
 }
 
+CASE(noop_writes, a_later_write_that_was_evicted_does_not_return)
+{
+    struct store *store;
+    struct store_key key;
+    struct stamp newest;
+
+    cluster_begin(3);
+    store = cluster_coord(1)->store;
+    key = store_key(store, 0, bytes_str(cluster_key(1)));
+    cluster_send(1, "DEL %s", cluster_key(1));
+    cluster_send(1, "SET %s later", cluster_key(1));
+    cluster_deliver(1, 3);
+    cluster_deliver(3, 1);
+    cluster_break(1, 2); /* node 3 is asked after it has the write */
+    cluster_wait(1);
+    cluster_deliver(1, 3);
+    store_lock(store, key.slot);
+    newest = store_newest(store, &key);
+    cr_assert(
+        store_evict(store, key.slot, key.hash, newest, stamp_wall_ms(newest)));
+    store_unlock(store, key.slot);
+    cluster_deliver(3, 1);
+    EXPECT_TEXT(cluster_replies(1), ":0 +OK");
+    EXPECT_TEXT(world_get(cluster_world(), 1, cluster_key(1)), "");
+    cluster_end();
+}
+
 CASE(noop_writes, the_tenure_stays_until_they_are_confirmed)
 {
     cluster_begin(3);

@@ -29,6 +29,7 @@
 enum {
     OP_ARGS_KEEP = 64 * 1024, /* a larger write is never run a second time */
     OP_BEFORE_MAX = 4096,     /* a larger key or value is not kept for undo */
+    EVICTED_YOUNG_MS = 60 * 1000,
 };
 
 /* ---- capturing keys ---- */
@@ -356,10 +357,25 @@ extend_write(void *self, struct cmd_call *call)
     return true;
 }
 
+/* Owners disagree about a busy key that is evicted again and again. */
+static void
+note_evictions(struct coord *coord)
+{
+    struct stamp evicted =
+        store_evicted(coord->store, coord->exec.touched->slot);
+
+    if (coord_wall(coord) - stamp_wall_ms(evicted) < EVICTED_YOUNG_MS)
+        coord->exec.is_steady = false;
+}
+
 static void
 leave_write(void *self, struct cmd_call *call)
 {
+    struct coord *coord = self;
+
     for_keys(self, call, note_after);
+    if (coord->exec.record_count == 0 && coord->exec.touched_count == 1)
+        note_evictions(coord);
     if (UNLIKELY(call->wants_slots)) execute_forget(self);
 }
 

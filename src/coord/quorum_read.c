@@ -445,6 +445,25 @@ is_evicted_successor(const struct coord *coord, const struct op *op,
                store_evicted(coord->store, op->touched->slot).bits;
 }
 
+/* Return true if the record is plainly older than what a pipelined write read.
+ * Merging it could only count as a change to the slot. The slot is locked. */
+static bool
+is_predecessor(const struct coord *coord, const struct op *op,
+               const struct store_key *key, const struct record *record)
+{
+    const struct touched *touched = op->touched;
+
+    if (!is_undisturbed(coord, op) || record_is_counter(record) ||
+        record_is_collection(record) ||
+        store_keeps_siblings(coord->store, key) ||
+        record->stamp.bits >= touched->newest.bits ||
+        (record->has_expiry && record->expire_stamp.bits != record->stamp.bits))
+        return false;
+    return stamp_node(record->stamp) == coord->replica->self ||
+           (record->kind == RECORD_VALUE &&
+            record->stamp.bits < touched->tenure.bits);
+}
+
 static bool
 is_newer_than_here(struct coord *coord, const struct store_key *key,
                    const struct record *record)
@@ -483,8 +502,9 @@ merge_newer(struct coord *coord, const struct op *op, struct answers *answers,
         return false;
     key = store_key(coord->store, record.db, record.key);
     store_lock(coord->store, key.slot);
-    if (is_evicted_successor(coord, op, &record)) {
-        *what = VERSION_SAME;
+    if (is_predecessor(coord, op, &key, &record)) *what = VERSION_OLDER;
+    if (is_evicted_successor(coord, op, &record)) *what = VERSION_SAME;
+    if (*what != VERSION_NEWER) {
         store_unlock(coord->store, key.slot);
         return true;
     }

@@ -30,7 +30,7 @@ struct execution {
     struct quorum quorum;
     enum obstacle obstacle;
     bool is_short;     /* one of its tenures is short */
-    bool is_steady;    /* its last key's tenure is full, HELD and not a loan */
+    bool is_steady;    /* its tenure and slot allow noop_writes.h */
     bool lacks_owners; /* a sloppy write can reach fewer than the ring's W */
     struct touched *touched; /* owned */
     uint32_t touched_count, touched_room;

@@ -65,7 +65,7 @@ is_to_act(const struct keeper *keeper, const struct ring_list *list,
     uint32_t w = replica_w(replica, list), i, others = 0;
 
     if (replica_can_be_elected(replica, list) &&
-        replica_reached(replica, list) >= w)
+        (replica_reached(replica, list) >= w || state->is_wanted))
         return true;
     if (atomic_load(&replica->is_strict) && !state->is_short_fine) return false;
     if (state->is_wanted) return true;

@@ -153,6 +153,26 @@ CASE(ring_quorum, a_strict_prefix_of_a_sloppy_ring_is_refused_where_few_are)
 
 /* The tenure that was taken with too few promises is made a full one for the
  * strict write that waits. */
+CASE(ring_quorum, a_lower_w_goes_on_where_the_ring_wants_all_owners)
+{
+    struct sim_ring ring = STRICT;
+    struct sim *sim;
+    char line[32];
+    uint32_t i;
+
+    ring.read_quorum = 1;
+    ring.write_quorum = 3;
+    sim = ring_of(&ring, 3, 1);
+    sim_crash(sim, 0, false);
+    (void)sim_run_for(sim, ROUNDS_MS);
+    cr_assert(eq(chr, sim_call_on(sim, 1, 0, "KULA.QUORUM W 2")[0], '+'));
+    for (i = 0; i < 20; i++) {
+        (void)snprintf(line, sizeof(line), "SET key:%u v", i);
+        cr_assert(eq(chr, sim_call_on(sim, 1, 0, line)[0], '+'), "%s", line);
+    }
+    sim_free(sim);
+}
+
 CASE(ring_quorum, a_short_tenure_becomes_full_for_a_strict_write)
 {
     struct sim *sim = ring_of(&SLOPPY, NODES, 406);

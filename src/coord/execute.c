@@ -90,8 +90,9 @@ note_before(struct coord *coord, const struct store_key *key, uint32_t at)
     touched->tenure = state->promised;
     touched->is_unfenced = state->is_lacking;
     touched->merged = state->merged;
-    coord->exec.is_steady =
-        state->tenure == TENURE_HELD && !state->is_short && !state->is_borrowed;
+    coord->exec.is_steady = state->tenure == TENURE_HELD && !state->is_short &&
+                            !state->is_borrowed &&
+                            state->lent_to == RING_NOBODY;
     coord->exec.is_short |= execute_note_tenure(coord, key->slot);
     capture_attach(coord, key->slot);
     /* keep the old record, to undo a write that no other owner accepts */

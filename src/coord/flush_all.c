@@ -164,6 +164,22 @@ flush_slots(struct coord *coord, struct op *op, int64_t db, uint32_t from,
     return count;
 }
 
+/* A flush would fail the pipelined writes of noop_writes.h. No new ones begin
+ * in a reserved slot. */
+static bool
+has_unconfirmed(const struct coord *coord, const struct loans *loans)
+{
+    uint32_t i;
+
+    for (i = 0; i < loans->count; i++) {
+        uint32_t slot = loans->loan[i].slot;
+
+        if (atomic_load(&coord->replica->under_way[slot].unconfirmed) > 0)
+            return true;
+    }
+    return false;
+}
+
 struct outcome
 flush_all_serve(struct coord *coord, struct cmd_call *call)
 {
@@ -182,7 +198,8 @@ flush_all_serve(struct coord *coord, struct cmd_call *call)
     (void)op_keep_call(coord, call);
     op = coord->op;
     /* otherwise some slot might always be on loan */
-    if (!borrow_own_slots(coord, op)) return loans_wait(coord, op);
+    if (!borrow_own_slots(coord, op) || has_unconfirmed(coord, op->loans))
+        return loans_wait(coord, op);
     execute_forget(coord);
     op->touched_count = 0;
     coord->exec.is_short =

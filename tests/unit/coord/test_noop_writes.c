@@ -185,3 +185,20 @@ CASE(noop_writes, they_are_not_pipelined_in_a_partition)
     EXPECT_TEXT(cluster_replies(1), ":0 :1");
     cluster_end();
 }
+
+/* Its floor could overtake the confirmation on another worker's link. */
+CASE(noop_writes, a_flush_waits_for_them_and_no_new_one_begins)
+{
+    cluster_begin(3);
+    world_put(cluster_world(), 1, ALL & ~(1 << 1), cluster_key(1), "v");
+    cluster_send(1, "SETNX %s w", cluster_key(1));
+    cluster_send(2, "FLUSHALL");
+    cluster_deliver(2, 1);
+    EXPECT_TEXT(world_get(cluster_world(), 1, cluster_key(1)), "v");
+    cluster_send(1, "SETNX %s w", cluster_key(1));
+    cr_expect(cluster_coord(1)->noops.count == 1);
+    cluster_run(50);
+    EXPECT_TEXT(cluster_replies(2), "+OK");
+    EXPECT_PREFIX(1, ":0 :");
+    cluster_end();
+}

@@ -261,6 +261,16 @@ note_size(struct link *link, size_t size, int64_t now_ms)
 }
 
 void
+link_allow_crossing(struct link *link, size_t size, int64_t now_ms)
+{
+    enum { SLOW_BYTES_PER_MS = 32, MOST_MS = 60 * 1000 };
+    int64_t until_ms =
+        now_ms + (int64_t)min_u64(size / SLOW_BYTES_PER_MS, MOST_MS);
+
+    if (link->crossing_ms < until_ms) link->crossing_ms = until_ms;
+}
+
+void
 link_end(struct link *link, size_t place, bool is_asking, int64_t now_ms)
 {
     struct buf *out = &link->out;

@@ -130,6 +130,7 @@ hand_over(struct coord *coord, struct link *link, const struct hint *hint)
     wire_put_u64(&link->out, few.bits != 0 ? few.bits : tenure.bits);
     wire_put_raw(&link->out, buf_bytes(&coord->scratch));
     link_end(link, place, true, coord_now(coord));
+    link_allow_crossing(link, coord->scratch.used, coord_now(coord));
     coord->effects.wake(coord->effects.self, link);
 }
 

@@ -728,7 +728,8 @@ check_silence(struct worker *worker, struct bus_link *link)
         ring_unreachable(worker, link->peer);
     }
     link->is_silent = true;
-    if (silent_ms >= BUS_DEAD_MS + link->link.grace_ms)
+    if (silent_ms >= BUS_DEAD_MS + link->link.grace_ms &&
+        worker->env->now_ms >= link->link.crossing_ms)
         bus_break(worker, link, "silent");
 }
 

@@ -217,15 +217,45 @@ quorum_span(const struct topology_input *input,
 }
 
 static bool
+loses_overlap(const struct topology_input *input, uint32_t before,
+              uint32_t after)
+{
+    uint32_t r = input->read_quorum, w = input->write_quorum;
+
+    return (r + w > before && r + w <= after) ||
+           (2 * w > before && 2 * w <= after);
+}
+
+/* Return the new number of owners among which quorums stop overlapping, or 0.
+ */
+static uint32_t
+find_lost_overlap(const struct topology_input *input,
+                  const struct ring_replicas *from,
+                  const struct ring_replicas *to)
+{
+    uint32_t i, k;
+
+    if (loses_overlap(input, quorum_span(input, from), quorum_span(input, to)))
+        return quorum_span(input, to);
+    for (i = 0; i < from->dc_count && input->has_local_quorums; i++) {
+        for (k = 0; k < to->dc_count; k++) {
+            if (from->dcs[i].dc == to->dcs[k].dc &&
+                loses_overlap(input, from->dcs[i].count, to->dcs[k].count))
+                return to->dcs[k].count;
+        }
+    }
+    return 0;
+}
+
+static bool
 check_quorums(struct planner *planner, const struct ring_replicas *from,
               const struct ring_replicas *to)
 {
     const struct topology_input *input = planner->input;
-    uint32_t before = quorum_span(input, from), after = quorum_span(input, to);
+    uint32_t after = find_lost_overlap(input, from, to);
     uint32_t r = input->read_quorum, w = input->write_quorum;
 
-    if ((r + w > before && r + w <= after) ||
-        (2 * w > before && 2 * w <= after))
+    if (after != 0)
         return refuse(
             planner,
             "with %u replicas, read-quorum %u and write-quorum %u would no "

@@ -440,6 +440,18 @@ CASE(datacenters, adding_one_needs_no_force_and_keeps_locks_exclusive)
     sim_free(sim);
 }
 
+CASE(datacenters, quorums_must_keep_overlapping_in_the_smaller_one_too)
+{
+    struct sim *sim = ring_of(&LOCAL, NODES, 415);
+
+    replies_with(sim, "KULA.TOPOLOGY APPLY FORCE REPLICAS \"dc1:3 dc2:5\"",
+                 "dc2:5");
+    becomes_quiet(sim, NODES, QUIET_MS);
+    replies_with(sim, "KULA.TOPOLOGY PLAN REPLICAS \"dc1:5 dc2:3\"",
+                 "no longer overlap");
+    sim_free(sim);
+}
+
 static bool
 is_on_probation(struct sim *sim, uint32_t node)
 {

@@ -10,8 +10,8 @@
  *
  * Every Kula node is a master, so the replica has to be an alias: another
  * spelling of a node's host. CLUSTER SLOTS lists aliases, and after each change
- * a connection's first MOVED names one. Any other client connects to the alias,
- * reaches the same node, and is redirected from there.
+ * a connection's first MOVED names one. Another client may take the alias for
+ * one more master, so this needs cluster-aliases.
  */
 #include "command/cluster_compat.h"
 
@@ -39,6 +39,12 @@ may_be_phpredis(const struct cmd_call *call)
            client->lib_name == NULL && is_upper(call->args[0].data[0]);
 }
 
+static bool
+has_aliases(const struct cmd_call *call)
+{
+    return settings_int(call->env->shared->settings, SETTING_CLUSTER_ALIASES);
+}
+
 void
 cluster_compat_note(const struct cmd_call *call)
 {
@@ -58,12 +64,13 @@ cluster_compat_decide(const struct cmd_call *call, uint32_t slot)
 
     if (!may_be_phpredis(call)) return CLUSTER_COMPAT_MOVED;
     /* The node from which it would reload may not know of the change yet. */
-    if (now_ms < changed_ms + SHARD_SETTLE_MS) return CLUSTER_COMPAT_SERVE;
+    if (has_aliases(call) && now_ms < changed_ms + SHARD_SETTLE_MS)
+        return CLUSTER_COMPAT_SERVE;
     if (call->client->created_ms <= changed_ms &&
         state->reloaded_ms <= changed_ms) {
         state->reloaded_ms = now_ms;
         state->repeats = 0;
-        return CLUSTER_COMPAT_RELOAD;
+        if (has_aliases(call)) return CLUSTER_COMPAT_RELOAD;
     }
     if (state->repeats == FUTILE_REDIRECTS) return CLUSTER_COMPAT_SERVE;
     state->repeats = slot == state->slot ? state->repeats + 1 : 1;
@@ -75,7 +82,8 @@ cluster_compat_decide(const struct cmd_call *call, uint32_t slot)
 bool
 cluster_compat_lists_aliases(const struct cmd_call *call)
 {
-    return may_be_phpredis(call) && !call->client->redirects.follows_info;
+    return has_aliases(call) && may_be_phpredis(call) &&
+           !call->client->redirects.follows_info;
 }
 
 /* Names and IPv6 addresses ignore case. An IPv4 address is mapped to IPv6,

@@ -2,7 +2,7 @@
  * cluster_compat.h - workarounds for cluster clients that mishandle MOVED.
  *
  * Clients are recognized by how they behave, so others can be mistaken for
- * them. That costs a forwarded command or one more redirection.
+ * them. Without cluster-aliases, that costs only a forwarded command.
  */
 #ifndef COMMAND_CLUSTER_COMPAT_H
 #define COMMAND_CLUSTER_COMPAT_H

@@ -131,6 +131,8 @@ def test_single_node(make_node):
 
     endpoint = [node.host, node.cluster_port, call("CLUSTER", "MYID"), []]
     alias = [f"::ffff:{node.host}", *endpoint[1:]]
+    assert call("CLUSTER", "SLOTS") == [[0, SLOTS - 1, endpoint, endpoint]]
+    call("CONFIG", "SET", "cluster-aliases", "yes")
     assert call("CLUSTER", "SLOTS") == [[0, SLOTS - 1, endpoint, alias]]
     call("INFO")
     assert call("CLUSTER", "SLOTS") == [[0, SLOTS - 1, endpoint, endpoint]]
@@ -431,6 +433,12 @@ class Clients(contextlib.ExitStack):
         self.running()[0].call("SET", "stop", 1)
 
 
+def use_aliases(ring):
+    assert ring[0].ctl("config", "set", "cluster-aliases",
+                       "yes").returncode == 0
+    return ring
+
+
 def first_listed(ring):
     port = agree(ring)[0]
     return next(node for node in ring if node.cluster_port == port)
@@ -440,7 +448,7 @@ def test_clients_survive_a_crash_and_a_return(make_ring):
     ring = make_ring(3)
     enable(*ring)
     names = ["redis-py patched", "ioredis", "phpredis"]
-    with Clients(ring.start(), names) as clients:
+    with Clients(use_aliases(ring.start()), names) as clients:
         assert clients.wait_rounds(1) == 0
         first_listed(ring).kill()
         errors = clients.recover(rounds=8)
@@ -450,10 +458,14 @@ def test_clients_survive_a_crash_and_a_return(make_ring):
 
 
 @pytest.mark.full
-def test_clients_follow_joins_leaves_and_crashes(make_ring):
+@pytest.mark.parametrize("names", [["redis-py", "ioredis"], ["phpredis"]])
+def test_clients_follow_joins_leaves_and_crashes(make_ring, names):
     ring = make_ring(4)
     enable(*ring)
-    with Clients(ring.start(), ["redis-py", "ioredis", "phpredis"]) as clients:
+    ring.start()
+    if "phpredis" in names:
+        use_aliases(ring)
+    with Clients(ring, names) as clients:
         assert clients.recover() == 0
         for _ in range(2):
             joiner = join(ring)

@@ -11,7 +11,10 @@
 #include "store/restamp.h"
 #include "store/revocable.h"
 
-enum { JUST_HELD_MS = 1000 };
+enum {
+    JUST_HELD_MS = 1000,
+    VOID_MS = 60 * 1000, /* then copies converge even without the successor */
+};
 
 static bool
 is_plain(const struct record *record)
@@ -82,10 +85,51 @@ may_revoke(const struct replica *replica, uint32_t slot, struct stamp tenure)
 static void
 note_revoked(struct replica *replica, uint32_t slot)
 {
-    replica_saw_tenure(replica, slot, replica->slots[slot].promised);
-    deposed_note_write(&replica->slots[slot]);
+    struct slot_state *state = &replica->slots[slot];
+
+    replica_saw_tenure(replica, slot, state->promised);
+    deposed_note_write(state);
+    /* like a write, this commits the other keys to being discarded too */
+    if (!state->is_short) state->completed = state->promised;
     atomic_fetch_add_explicit(&replica->out_of_tenure, 1, memory_order_relaxed);
     replica_mark_others_dirty(replica, slot);
+}
+
+/* Return true if a revocable version was written after another node had begun
+ * the newest completed tenure. It was not acknowledged. */
+static bool
+is_void(const struct slot_state *state, struct stamp stamp, struct stamp tenure)
+{
+    return tenure.bits != 0 && tenure.bits < state->completed.bits &&
+           state->completed.bits < stamp.bits &&
+           stamp_node(state->completed) != stamp_node(stamp);
+}
+
+/* Return true if the local revocable version is void, and the sender's older
+ * one is sure to have every acknowledged write that went into it. */
+static bool
+yields_to_successor(const struct replica *replica, const struct origin *origin,
+                    uint32_t slot, struct stamp local)
+{
+    const struct slot_state *state = &replica->slots[slot];
+    int64_t began_ms;
+
+    if (origin->from == RING_NOBODY ||
+        origin->from != stamp_node(state->completed))
+        return false;
+    began_ms = atomic_load(&replica->began_ms[origin->from]);
+    return began_ms != 0 && began_ms < stamp_wall_ms(state->completed) &&
+           is_void(state, local, replica_tenure_of(replica, slot, local));
+}
+
+/* Return true if this process held the newest completed tenure, and so has
+ * every write that was acknowledged before it. */
+static bool
+is_successor(const struct replica *replica, const struct slot_state *state)
+{
+    return stamp_node(state->completed) == replica->self &&
+           state->completed.bits > replica->ceiling.bits &&
+           (state->is_settled ? !state->is_partial : state->is_complete);
 }
 
 /* Return true if this node has completed a tenure after `tenure` and has just
@@ -94,14 +138,25 @@ static bool
 has_just_held(const struct replica *replica, const struct slot_state *state,
               struct stamp tenure, int64_t wall_ms)
 {
-    return stamp_node(state->completed) == replica->self &&
+    return is_successor(replica, state) &&
            tenure.bits < state->completed.bits &&
            wall_ms < stamp_wall_ms(state->promised) + JUST_HELD_MS;
 }
 
+/* A void version may be the only carrier of the acknowledged writes before it.
+ * A candidate that may lack those must accept it, or would go on to revoke
+ * them. */
+static bool
+may_refuse_void(const struct replica *replica, const struct slot_state *state)
+{
+    return is_successor(replica, state) ||
+           (replica_is_whole(state) && state->promised_to != replica->self);
+}
+
 /* Return true if a deposed primary offers its own revocable version to a mere
  * follower. The tenure's holder decides on it, and is asked for the result. If
- * that is the deposed primary again, it has yet to learn of its successor. */
+ * that is the deposed primary again, it has yet to learn of its successor. A
+ * version that is known to be void is deferred whoever offers it. */
 static bool
 defer_to_holder(struct replica *replica, const struct origin *origin,
                 uint32_t slot, struct stamp stamp, int64_t wall_ms)
@@ -109,6 +164,12 @@ defer_to_holder(struct replica *replica, const struct origin *origin,
     const struct slot_state *state = &replica->slots[slot];
     uint32_t holder = state->promised_to;
 
+    if (is_void(state, stamp, origin->tenure) &&
+        may_refuse_void(replica, state) &&
+        wall_ms < stamp_wall_ms(stamp) + VOID_MS) {
+        replica_mark_others_dirty(replica, slot);
+        return true;
+    }
     if (origin->from != stamp_node(stamp) || origin->tenure.bits == 0 ||
         origin->tenure.bits >= state->promised.bits ||
         !replica_is_whole(state) ||
@@ -127,6 +188,7 @@ struct trial {
     const struct origin *origin;
     uint32_t slot;
     int64_t wall_ms;
+    bool has_elements; /* the record is more than a header */
     bool is_deferred;
 };
 
@@ -153,6 +215,11 @@ judge_collections(void *self, const struct summary *local,
         judge_tenures(replica, trial->slot, local->base,
                       tenure_of_base(trial, local), incoming->base, tenure);
 
+    if (verdict == VERDICT_BY_STAMP && local->is_revocable &&
+        trial->has_elements && local->base.bits == local->stamp.bits &&
+        local->floor.bits == 0 &&
+        yields_to_successor(replica, trial->origin, trial->slot, local->base))
+        return VERDICT_INCOMING;
     if (verdict != VERDICT_BY_STAMP || !incoming->is_revocable ||
         incoming->base.bits < local->base.bits || trial->origin->is_adopted) {
         return verdict;
@@ -172,7 +239,8 @@ merge_collection(struct replica *replica, const struct origin *origin,
                  const struct store_key *key, const struct record *record,
                  int64_t wall_ms, struct stamp *by)
 {
-    struct trial trial = {replica, origin, key->slot, wall_ms, false};
+    struct trial trial = {
+        replica, origin, key->slot, wall_ms, !record->is_header, false};
     const struct judge judge = {judge_collections, &trial};
     enum store_outcome outcome = collection_merge_record(
         replica->store, key, record, &judge, wall_ms, by);
@@ -233,6 +301,11 @@ merge_judged(struct replica *replica, const struct origin *origin,
             replica, key->slot, local.record.stamp,
             replica_tenure_of(replica, key->slot, local.record.stamp),
             record->stamp, origin->tenure);
+        if (verdict == VERDICT_BY_STAMP &&
+            vector_is_revocable(local.record.vector) &&
+            local.newest.bits == local.record.stamp.bits &&
+            yields_to_successor(replica, origin, key->slot, local.newest))
+            verdict = VERDICT_INCOMING;
     }
     if (verdict == VERDICT_LOCAL) {
         if (by != NULL) *by = local.newest;
@@ -344,7 +417,7 @@ replica_merge_whole(struct replica *replica, const struct origin *origin,
                     const struct store_key *key, struct collection *collection,
                     struct piece_log *pieces, int64_t wall_ms)
 {
-    struct trial trial = {replica, origin, key->slot, wall_ms, false};
+    struct trial trial = {replica, origin, key->slot, wall_ms, true, false};
     const struct judge judge = {judge_collections, &trial};
     enum store_outcome outcome;
     struct record head;

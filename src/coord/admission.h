@@ -1,12 +1,13 @@
 /*
  * admission.h - slow clients down when the ring cannot keep up.
  *
- * A worker keeps at most half as many operations unanswered as it has answered
- * in one period, which is a quarter of the quorum timeout. By Little's law they
- * then take about an eighth of the timeout, however slow the ring is. Distance
- * is not overload, so those that wait for another data centre may take two
- * round trips to it longer, up to half the timeout. The limit applies only to
- * pipelining: a client with nothing in flight may always send a command.
+ * A worker keeps at most a quarter as many operations unanswered as it has
+ * answered in one period, which is a quarter of the quorum timeout. By Little's
+ * law they then take about a sixteenth of the timeout, however slow the ring
+ * is. That leaves room for a read that needs many round trips. Distance is not
+ * overload, so those that wait for another data centre may take two round trips
+ * to it longer, up to half the timeout. The limit applies only to pipelining: a
+ * client with nothing in flight may always send a command.
  */
 #ifndef COORD_ADMISSION_H
 #define COORD_ADMISSION_H
@@ -37,7 +38,7 @@ static inline void
 admission_leave(struct admission *admission, bool is_far)
 {
     admission->unanswered--;
-    admission->earned += 4 + (is_far ? admission->more_eighths : 0);
+    admission->earned += 2 + (is_far ? admission->more_eighths : 0);
 }
 
 /* Call it once period_end_ms is reached. */

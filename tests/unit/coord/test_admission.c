@@ -1,7 +1,7 @@
 /* Which round trips widen the admission window. */
 #include "cluster.h"
 
-enum { ANSWERED = 8000, NARROW = ANSWERED / 2, WAN_MS = 80, QUEUED_MS = 900 };
+enum { ANSWERED = 8000, NARROW = ANSWERED / 4, WAN_MS = 80, QUEUED_MS = 900 };
 
 /* Node 1 is in data centre 1. Nodes 2 and 3 are in `others_dc`. */
 static void
@@ -127,10 +127,10 @@ CASE(admission, local_writes_at_home_get_no_allowance)
     replica = cluster_coord(1)->replica;
     atomic_store(&replica->dc[2], 1);
     (void)window_with(1, WAN_MS);
-    cr_expect(eq(u64, earned_by_write(SCOPE_LOCAL, 1), 4));
-    cr_expect(eq(u64, earned_by_write(SCOPE_LOCAL, 2), 4));
-    cr_expect(gt(u64, earned_by_write(SCOPE_EACH, 1), 4));
+    cr_expect(eq(u64, earned_by_write(SCOPE_LOCAL, 1), 2));
+    cr_expect(eq(u64, earned_by_write(SCOPE_LOCAL, 2), 2));
+    cr_expect(gt(u64, earned_by_write(SCOPE_EACH, 1), 2));
     atomic_fetch_or(&replica->health[1], PEER_AWAY);
-    cr_expect(gt(u64, earned_by_write(SCOPE_LOCAL, 3), 4));
+    cr_expect(gt(u64, earned_by_write(SCOPE_LOCAL, 3), 2));
     cluster_end();
 }

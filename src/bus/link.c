@@ -268,6 +268,14 @@ link_allow_crossing(struct link *link, size_t size, int64_t now_ms)
         now_ms + (int64_t)min_u64(size / SLOW_BYTES_PER_MS, MOST_MS);
 
     if (link->crossing_ms < until_ms) link->crossing_ms = until_ms;
+    link->crossing_copy = link->copies_sent;
+}
+
+bool
+link_is_crossing(const struct link *link, int64_t now_ms)
+{
+    return now_ms < link->crossing_ms &&
+           link->copies_acked < link->crossing_copy;
 }
 
 void

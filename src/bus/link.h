@@ -107,10 +107,12 @@ struct link {
     size_t plain_unsent; /* output up to and including TLS_SWITCH */
     size_t out_largest;  /* frame since all was sent */
     int64_t grace_ms; /* added to the limits on silence and on the handshake */
-    int64_t patient_ms;  /* monotonic: until then the peer may be busy with what
-                          * it was sent, and silence says nothing */
-    int64_t crossing_ms; /* monotonic: until then silence does not break it */
-    size_t batch;        /* where in `out` the batch begins that is not ended */
+    int64_t patient_ms; /* monotonic: until then the peer may be busy with what
+                         * it was sent, and silence says nothing */
+    /* Silence does not break it before this time or this copy's ACK. */
+    int64_t crossing_ms;
+    uint64_t crossing_copy;
+    size_t batch; /* where in `out` the batch begins that is not ended */
     uint32_t batch_parts;  /* in it; 0: there is none */
     int64_t batch_wall_ms; /* its wall time, and so its parts' */
     int64_t opened_ms;     /* monotonic: NEW or GREETING since */
@@ -175,9 +177,10 @@ void link_input(struct link *link, const struct link_events *events,
  */
 size_t link_begin(struct link *link, struct frame *frame, int64_t wall_ms);
 void link_end(struct link *link, size_t place, bool is_asking, int64_t now_ms);
-/* The frame just written would be resent on every new link, so it must be able
+/* The COPY just written would be resent on every new link, so it must be able
  * to cross a slow one. The peer still counts as silent meanwhile. */
 void link_allow_crossing(struct link *link, size_t size, int64_t now_ms);
+bool link_is_crossing(const struct link *link, int64_t now_ms);
 /* Let the peer read the frames so far without waiting for the next one. */
 void link_end_batch(struct link *link);
 /* A PING beyond those that the link sends itself. id: has LINK_PING_OWN. */

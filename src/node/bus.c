@@ -729,7 +729,7 @@ check_silence(struct worker *worker, struct bus_link *link)
     }
     link->is_silent = true;
     if (silent_ms >= BUS_DEAD_MS + link->link.grace_ms &&
-        worker->env->now_ms >= link->link.crossing_ms)
+        !link_is_crossing(&link->link, worker->env->now_ms))
         bus_break(worker, link, "silent");
 }
 

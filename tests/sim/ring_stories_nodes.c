@@ -252,6 +252,29 @@ CASE(ring_nodes, without_maxmemory_hints_have_room_for_longer_than_a_moment)
     sim_free(sim);
 }
 
+/* The hint takes twice as long as a link may stay silent. */
+CASE(ring_nodes, a_large_hint_crosses_a_slow_link)
+{
+    struct sim_ring slow = SLOPPY;
+    uint32_t owners[3], away, i;
+    struct sim *sim;
+    char line[1100];
+
+    slow.slow_links = 1;
+    sim = ring_of(&slow, 5, 3610);
+    owners_of(sim, 5, "h", owners);
+    away = 1u << owners[1] | 1u << owners[2];
+    sim_partition(sim, away, 0x1f & ~away);
+    (void)sim_run_for(sim, ROUNDS_MS);
+    for (i = 0; i < 200; i++) {
+        (void)snprintf(line, sizeof(line), "HSET h f%u %01000u", i, i);
+        SAYS(sim, owners[0], line, ":1\r\n");
+    }
+    sim_heal(sim);
+    is_equal(sim, 5);
+    sim_free(sim);
+}
+
 CASE(ring_nodes, more_hints_than_there_is_room_for_leave_marks)
 {
     struct sim *sim = ring_of(&SLOPPY, 5, 206);

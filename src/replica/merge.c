@@ -13,7 +13,7 @@
 
 enum {
     JUST_HELD_MS = 1000,
-    VOID_MS = 60 * 1000, /* then copies converge even without the successor */
+    VOID_MS = 3000, /* for its writer to learn of the successor and drop it */
 };
 
 static bool
@@ -90,7 +90,8 @@ note_revoked(struct replica *replica, uint32_t slot)
     replica_saw_tenure(replica, slot, state->promised);
     deposed_note_write(state);
     /* like a write, this commits the other keys to being discarded too */
-    if (!state->is_short) state->completed = state->promised;
+    if (!state->is_short && state->completed.bits < state->promised.bits)
+        state->completed = state->promised;
     atomic_fetch_add_explicit(&replica->out_of_tenure, 1, memory_order_relaxed);
     replica_mark_others_dirty(replica, slot);
 }
@@ -103,23 +104,6 @@ is_void(const struct slot_state *state, struct stamp stamp, struct stamp tenure)
     return tenure.bits != 0 && tenure.bits < state->completed.bits &&
            state->completed.bits < stamp.bits &&
            stamp_node(state->completed) != stamp_node(stamp);
-}
-
-/* Return true if the local revocable version is void, and the sender's older
- * one is sure to have every acknowledged write that went into it. */
-static bool
-yields_to_successor(const struct replica *replica, const struct origin *origin,
-                    uint32_t slot, struct stamp local)
-{
-    const struct slot_state *state = &replica->slots[slot];
-    int64_t began_ms;
-
-    if (origin->from == RING_NOBODY ||
-        origin->from != stamp_node(state->completed))
-        return false;
-    began_ms = atomic_load(&replica->began_ms[origin->from]);
-    return began_ms != 0 && began_ms < stamp_wall_ms(state->completed) &&
-           is_void(state, local, replica_tenure_of(replica, slot, local));
 }
 
 /* Return true if this process held the newest completed tenure, and so has
@@ -188,7 +172,6 @@ struct trial {
     const struct origin *origin;
     uint32_t slot;
     int64_t wall_ms;
-    bool has_elements; /* the record is more than a header */
     bool is_deferred;
 };
 
@@ -215,11 +198,6 @@ judge_collections(void *self, const struct summary *local,
         judge_tenures(replica, trial->slot, local->base,
                       tenure_of_base(trial, local), incoming->base, tenure);
 
-    if (verdict == VERDICT_BY_STAMP && local->is_revocable &&
-        trial->has_elements && local->base.bits == local->stamp.bits &&
-        local->floor.bits == 0 &&
-        yields_to_successor(replica, trial->origin, trial->slot, local->base))
-        return VERDICT_INCOMING;
     if (verdict != VERDICT_BY_STAMP || !incoming->is_revocable ||
         incoming->base.bits < local->base.bits || trial->origin->is_adopted) {
         return verdict;
@@ -239,8 +217,7 @@ merge_collection(struct replica *replica, const struct origin *origin,
                  const struct store_key *key, const struct record *record,
                  int64_t wall_ms, struct stamp *by)
 {
-    struct trial trial = {
-        replica, origin, key->slot, wall_ms, !record->is_header, false};
+    struct trial trial = {replica, origin, key->slot, wall_ms, false};
     const struct judge judge = {judge_collections, &trial};
     enum store_outcome outcome = collection_merge_record(
         replica->store, key, record, &judge, wall_ms, by);
@@ -301,11 +278,6 @@ merge_judged(struct replica *replica, const struct origin *origin,
             replica, key->slot, local.record.stamp,
             replica_tenure_of(replica, key->slot, local.record.stamp),
             record->stamp, origin->tenure);
-        if (verdict == VERDICT_BY_STAMP &&
-            vector_is_revocable(local.record.vector) &&
-            local.newest.bits == local.record.stamp.bits &&
-            yields_to_successor(replica, origin, key->slot, local.newest))
-            verdict = VERDICT_INCOMING;
     }
     if (verdict == VERDICT_LOCAL) {
         if (by != NULL) *by = local.newest;
@@ -417,7 +389,7 @@ replica_merge_whole(struct replica *replica, const struct origin *origin,
                     const struct store_key *key, struct collection *collection,
                     struct piece_log *pieces, int64_t wall_ms)
 {
-    struct trial trial = {replica, origin, key->slot, wall_ms, true, false};
+    struct trial trial = {replica, origin, key->slot, wall_ms, false};
     const struct judge judge = {judge_collections, &trial};
     enum store_outcome outcome;
     struct record head;

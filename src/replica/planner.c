@@ -84,6 +84,24 @@ struct plan {
     bool has_heirs; /* of a slot that this node holds another is primary */
 };
 
+/* Return true if so many owners have long been silent that they may have
+ * elected another. A write under the old tenure, when they are back, would be
+ * void and could still reach an owner that has restarted. Slot locked. */
+static bool
+may_be_deposed(const struct replica *replica, const struct ring_list *list,
+               const struct slot_state *state)
+{
+    uint32_t silent = 0, i;
+
+    if (state->tenure != TENURE_HELD || state->is_short || state->is_borrowed)
+        return false;
+    for (i = 0; i < list->count; i++) {
+        silent += (replica_health(replica, list->owners[i]) &
+                   (PEER_SILENT | PEER_REACHABLE)) == PEER_SILENT;
+    }
+    return silent >= replica_overlap(list->count, replica_w(replica, list));
+}
+
 /* As nearly all slots are, nearly always: there is nothing to be done. Slot
  * locked. */
 static bool
@@ -106,6 +124,8 @@ plan_slot(struct keeper *keeper, uint32_t slot, struct plan *plan)
     if (kept->role == ROLE_NONE) return;
     is_primary = keeper_primary(keeper, list) == replica->self;
     store_lock(replica->store, slot);
+    if (UNLIKELY(may_be_deposed(replica, list, &replica->slots[slot])))
+        replica_lose(replica, slot, STAMP_NEVER);
     plan->has_heirs |= !is_primary && give_is_last_holder(replica, slot);
     is_primary = is_primary || give_is_finishing(replica, slot);
     is_resting = kept->role == ROLE_OWNER &&

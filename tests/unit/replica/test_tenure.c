@@ -567,3 +567,21 @@ CASE(tenure, one_of_two_owners_takes_no_tenure_that_it_could_not_use)
     cr_expect(world_state(world, list->owners[1], "k")->tenure == TENURE_HELD);
     world_free(world);
 }
+
+CASE(tenure, a_holder_gives_up_when_the_others_could_have_replaced_it)
+{
+    struct world *world = world_at_level_3();
+    const struct ring_list *list = world_list(world, "k");
+    uint32_t a = list->owners[0], i;
+
+    world_cut(world, a, true);
+    for (i = 1; i <= 2; i++) {
+        world_run(world, 1500);
+        cr_expect(world_state(world, a, "k")->tenure == TENURE_HELD);
+        atomic_fetch_or(&world->nodes[a].replica->health[list->owners[i]],
+                        PEER_SILENT);
+    }
+    world_run(world, 1500);
+    cr_expect(world_state(world, a, "k")->tenure == TENURE_NONE);
+    world_free(world);
+}

@@ -252,7 +252,7 @@ CASE(ring_nodes, without_maxmemory_hints_have_room_for_longer_than_a_moment)
     sim_free(sim);
 }
 
-/* The hint takes twice as long as a link may stay silent. */
+/* The hint takes far longer than a link may stay silent. */
 CASE(ring_nodes, a_large_hint_crosses_a_slow_link)
 {
     struct sim_ring slow = SLOPPY;
@@ -261,12 +261,14 @@ CASE(ring_nodes, a_large_hint_crosses_a_slow_link)
     char line[1100];
 
     slow.slow_links = 1;
-    sim = ring_of(&slow, 5, 3610);
+    sim = sim_new(&(struct sim_config){
+        .seed = 3613, .nodes = 5, .workers = 3, .ring = &slow});
+    becomes_quiet(sim, 5, UP_MS);
     owners_of(sim, 5, "h", owners);
     away = 1u << owners[1] | 1u << owners[2];
     sim_partition(sim, away, 0x1f & ~away);
     (void)sim_run_for(sim, ROUNDS_MS);
-    for (i = 0; i < 200; i++) {
+    for (i = 0; i < 400; i++) {
         (void)snprintf(line, sizeof(line), "HSET h f%u %01000u", i, i);
         SAYS(sim, owners[0], line, ":1\r\n");
     }

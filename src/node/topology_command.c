@@ -255,7 +255,7 @@ put_warnings(struct reply *reply, const struct ring *ring,
                               "safe to prevent that");
     if (needs_more)
         reply_bulkf(
-            reply, "%s will need %u of a key's %u owners to be reachable",
+            reply, "%s will need %u of a key's %u owners to elect a primary",
             is_strict ? "strict writes"
                       : "safe conditional writes (locks, queues, scripts)",
             replica_overlap(after, w), after);

@@ -340,7 +340,7 @@ answer_one(struct coord *coord, struct link *link, uint32_t slot, uint64_t hash,
             wire_put_u64(
                 out,
                 replica_tenure_of(coord->replica, slot, record.stamp).bits);
-            record.is_header = record.source != NULL;
+            replicate_prefer_header(&record);
             record_write(out, &record);
         } else {
             wire_put_u8(out, VERSION_OLDER);

@@ -14,6 +14,7 @@
 #include "coord/state.h"
 #include "replica/dirty.h"
 #include "replica/tenure_history.h"
+#include "types/collection.h"
 
 /* ---- encoding ---- */
 
@@ -598,8 +599,7 @@ put_now(struct coord *coord, const struct touched *touched, enum copy_flag how,
         if (how == COPY_REPAIR) {
             tenure =
                 replica_tenure_of(coord->replica, touched->slot, record.stamp);
-            record.is_header =
-                record.source != NULL; /* changes may be in flight */
+            replicate_prefer_header(&record);
         } else if (coord_holds_tenure(coord, touched->slot)) {
             /* it may have been renewed for another owner list */
             tenure = coord->replica->slots[touched->slot].promised;
@@ -653,4 +653,11 @@ replicate_send_current(struct coord *coord, struct op *op, uint32_t number,
     stat_add(&coord->stats.copies_sent);
     coord->effects.wake(coord->effects.self, link);
     return true;
+}
+
+void
+replicate_prefer_header(struct record *record)
+{
+    if (record->source != NULL && collection_count(record->source) > 0)
+        record->is_header = true;
 }

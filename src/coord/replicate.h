@@ -55,4 +55,8 @@ enum copies replicate_count(const struct coord *coord, const struct op *op);
 void replicate_mark_dirty(struct coord *coord, const struct op *op,
                           uint32_t number);
 
+/* Send a collection as its header, because its changes may be in flight. An
+ * empty one goes whole: an owner that has purged it would fetch it in vain. */
+void replicate_prefer_header(struct record *record);
+
 #endif

@@ -110,6 +110,23 @@ def primary_of_pinned(ring):
     return next(node for node in ring if node.id() == wanted)
 
 
+def unfinished_jobs(client, total):
+    """Describe the first jobs that are not completed, and the queue's lists."""
+    def ids(*command):
+        return [job.decode() if isinstance(job, bytes) else job
+                for job in client.execute_command(*command, 0, -1)]
+
+    done = set(ids("ZRANGE", "bull:load:completed"))
+    rest = [job for job in map("job-{}".format, range(total))
+            if job not in done]
+    return str({
+        "unfinished": len(rest),
+        "first": {job: client.hgetall(f"bull:load:{job}") for job in rest[:3]},
+        "wait": ids("LRANGE", "bull:load:wait")[:10],
+        "active": ids("LRANGE", "bull:load:active")[:10],
+        "failed": ids("ZRANGE", "bull:load:failed")[:10]})
+
+
 @FULL
 @pytest.mark.parametrize("options, job_options", [
     pytest.param("", "", id="defaults"),
@@ -133,7 +150,9 @@ def test_bullmq_loses_no_job_when_its_primary_dies(start_ring, options,
         wait_for(lambda: completed() >= before + 1000, "jobs after the crash")
         primary.start()
         assert wait_for(completed) < 10000
-        result = json.loads(bullmq.stdout.readline())
+        line = bullmq.stdout.readline()
+        assert line, unfinished_jobs(nodes[0].client(db=PINNED), 10000)
+        result = json.loads(line)
         print(result)
     assert result["completed"] == 10000
     assert result["failed"] == 0 or not options

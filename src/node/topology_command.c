@@ -248,7 +248,7 @@ put_warnings(struct reply *reply, const struct ring *ring,
         (is_safe || is_strict) && after > before && 2 * w <= after;
 
     reply_bulk_str(reply, "warnings");
-    reply_array(reply, (size_t)loses_locks + needs_more);
+    reply_array(reply, (int64_t)loses_locks + needs_more);
     if (loses_locks)
         reply_bulk_str(reply, "conditional-writes auto will mean available, so "
                               "a partition can grant a lock twice; set it to "

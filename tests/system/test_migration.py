@@ -422,7 +422,9 @@ def test_memory_stays_flat(start_redis, start_ring, tmp_path, count):
     for keys in 10 ** 6, 10 ** 7:
         ring = start_ring(count, "--maxmemory", "3gb")
         node = ring[0]
-        source.call("DEBUG", "POPULATE", keys)
+        # In steps, or a busy machine exceeds the client's timeout.
+        for first in range(source.call("DBSIZE"), keys, 10 ** 6):
+            source.call("DEBUG", "POPULATE", 10 ** 6, first // 10 ** 6)
         ctl = CTL, "-p", node.port
         peaks.append((peak_memory_kib(*ctl, "import", source.save()),
                       peak_memory_kib(*ctl, "export", tmp_path / "out.rdb")))

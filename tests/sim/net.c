@@ -650,6 +650,27 @@ sim_reset_one(struct sim *sim)
     }
 }
 
+void
+sim_reset_between(struct sim *sim, uint32_t a, uint32_t b)
+{
+    struct net *net = sim->net;
+    uint32_t i, k;
+
+    for (i = 0; i < net->room; i++) {
+        struct conn *conn = net->conns[i];
+
+        if (conn == NULL || !conn->sides[0].is_standing) continue;
+        if (!(conn->sides[0].node == a && conn->sides[1].node == b) &&
+            !(conn->sides[0].node == b && conn->sides[1].node == a))
+            continue;
+        for (k = 0; k < 2; k++) {
+            drop_pieces(&conn->sides[k], 0);
+            conn->sides[k].is_reset = true;
+            tell_end(sim, &conn->sides[k]);
+        }
+    }
+}
+
 size_t
 sim_unsent_most(const struct sim *sim)
 {

@@ -166,6 +166,10 @@ void sim_partition(struct sim *sim, uint32_t one, uint32_t other);
 void sim_heal(struct sim *sim); /* all links; pauses and crashes stay */
 /* Resets a random connection between nodes, if there is one. */
 void sim_reset_one(struct sim *sim);
+/* Reset every connection between two nodes. All bytes in flight are lost. The
+ * nodes notice after the link's delay, or when a partition between them ends.
+ */
+void sim_reset_between(struct sim *sim, uint32_t a, uint32_t b);
 /* Every log line of a node is printed. */
 void sim_be_noisy(struct sim *sim);
 /* The largest backlog that any link between nodes had. */

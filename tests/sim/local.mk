@@ -75,6 +75,13 @@ tests_sim_bank_swarm_SOURCES = tests/sim/bank_swarm.c tests/sim/bank.c \
 tests_sim_bank_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_bank_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
+check_PROGRAMS += tests/sim/atomic_swarm
+tests_sim_atomic_swarm_SOURCES = tests/sim/atomic_swarm.c tests/sim/atomic.h \
+	tests/sim/atomic_client.c tests/sim/atomic_history.h \
+	tests/sim/check_atomic.c
+tests_sim_atomic_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_atomic_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
+
 EXTRA_DIST += tests/sim/README tests/sim/check-bugs tests/sim/bugs_short \
 	tests/sim/log_long tests/sim/gossip_long tests/sim/bugs
 check_scripts += tests/sim/bugs_short
@@ -90,11 +97,12 @@ print-bug-commands:
 .PHONY: print-bug-commands
 
 check-swarm: tests/sim/swarm tests/sim/log_swarm tests/sim/ring_swarm \
-	tests/sim/bank_swarm
+	tests/sim/bank_swarm tests/sim/atomic_swarm
 	tests/sim/swarm --seed $(or $(SEED),1) --count $(or $(COUNT),2000)
 	tests/sim/log_swarm --seed $(or $(SEED),1) --count $(or $(COUNT),2000)
 	tests/sim/ring_swarm --seed $(or $(SEED),1) --count $(or $(COUNT),2000)
 	tests/sim/bank_swarm --seed $(or $(SEED),1) --count $(or $(COUNT),2000)
+	tests/sim/atomic_swarm --seed $(or $(SEED),1) --count $(or $(COUNT),2000)
 .PHONY: check-swarm
 
 # Members machines alone: founding, numbers, failure detection, traffic.

@@ -64,7 +64,8 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/story.h
 tests_sim_ring_stories_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ring_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)
-tests_sim_ring_swarm_SOURCES = tests/sim/ring_swarm.c tests/sim/churn.c \
+tests_sim_ring_swarm_SOURCES = tests/sim/ring_swarm.c tests/sim/ring_swarm.h \
+	tests/sim/ring_swarm_run.c tests/sim/ring_swarm_faults.c tests/sim/churn.c \
 	tests/sim/churn.h tests/sim/ring_swarm_seeds.h
 tests_sim_ring_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ring_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)

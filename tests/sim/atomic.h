@@ -39,14 +39,14 @@ enum atomic_job {
     ATOMIC_JOBS,
 };
 
-enum { ATOMIC_CLIENTS_MAX = 8 };
+enum { ATOMIC_CLIENTS_MAX = 8, ATOMIC_TAGS_MAX = 5 };
 
 struct atomic_config {
     uint32_t nodes, clients, db;
-    uint32_t slots;       /* the keys have this many hash tags */
-    uint32_t jobs;        /* bit i: clients run job i; not 0 */
-    uint32_t depth;       /* the most requests in one pipeline */
-    uint32_t think_ms;    /* the longest pause between pipelines */
+    char tags[ATOMIC_TAGS_MAX + 1]; /* the keys' hash tags, a letter each */
+    uint32_t jobs;                  /* bit i: clients run job i; not 0 */
+    uint32_t depth;                 /* the most requests in one pipeline */
+    uint32_t think_ms;              /* the longest pause between pipelines */
     uint32_t large_bytes; /* initial size of the large collections; may be 0 */
     bool is_noisy;
 };
@@ -60,14 +60,14 @@ struct atomic;
 /* Fill the keys and start the clients. They use no node that has restarted. */
 struct atomic *atomic_open(struct sim *sim, const struct atomic_config *config,
                            struct verdict *verdict);
-/* Return the name of a random key. */
-const char *atomic_any_key(struct atomic *load);
 /* Change the longest pause between pipelines. */
 void atomic_pace(struct atomic *load, uint32_t think_ms);
 /* Send no more requests. */
 void atomic_close(struct atomic *load);
 /* Check the final values, add to `totals` and free `load`. The ring must be
- * quiet, and the simulation must not run afterwards. */
-void atomic_end(struct atomic *load, struct atomic_totals *totals);
+ * quiet, and the simulation must not run afterwards. With `may_split`, a write
+ * of unknown outcome may have been applied in part. */
+void atomic_end(struct atomic *load, bool may_split,
+                struct atomic_totals *totals);
 
 #endif

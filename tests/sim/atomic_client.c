@@ -434,7 +434,7 @@ name_keys(struct atomic_history *history)
 
     for (key = 0; key < KEY_COUNT; key++) {
         (void)snprintf(history->names[key], ATOMIC_NAME_BYTES, "{%c}%s%c",
-                       (char)('a' + key % history->config.slots),
+                       history->config.tags[key % strlen(history->config.tags)],
                        key < KEY_QUEUE     ? journals[key]
                        : key < KEY_BAG     ? "queue"
                        : key < KEY_ACCOUNT ? "bag"
@@ -525,12 +525,6 @@ atomic_open(struct sim *sim, const struct atomic_config *config,
     return load;
 }
 
-const char *
-atomic_any_key(struct atomic *load)
-{
-    return load->history.names[pick(load, KEY_COUNT)];
-}
-
 void
 atomic_pace(struct atomic *load, uint32_t think_ms)
 {
@@ -544,7 +538,7 @@ atomic_close(struct atomic *load)
 }
 
 void
-atomic_end(struct atomic *load, struct atomic_totals *totals)
+atomic_end(struct atomic *load, bool may_split, struct atomic_totals *totals)
 {
     const struct atomic_history *history = &load->history;
     uint32_t i;
@@ -559,7 +553,7 @@ atomic_end(struct atomic *load, struct atomic_totals *totals)
         buf_deinit(&client->out);
     }
     select_db(load);
-    check_atomic(load->sim, history, load->verdict);
+    check_atomic(load->sim, history, may_split, load->verdict);
     for (i = load->first_request; i < history->count; i++) {
         totals->done += history->requests[i].end == REQUEST_DONE;
         totals->refused += history->requests[i].end == REQUEST_REFUSED;

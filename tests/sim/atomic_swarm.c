@@ -4,11 +4,16 @@
  * must converge and leak nothing.
  *
  *     atomic_swarm [--seed FIRST] [--count SEEDS] [--noisy 1] [--failures MOST]
+ *                  [--exempt 0]
  *
  * A seed uses a random subset of the clients' jobs and one disturbance:
  *
  *     clients start --> followers miss copies --> 0 to 150 ms --> crash
  *         --> clients use the survivors --> restart --> convergence --> oracles
+ *
+ * After a reset, a follower may replace the primary before the crash. The
+ * manual then allows some writes to be applied in part
+ * (utils/docs/transactions.md), and so do the oracles, unless --exempt is 0.
  */
 #include "base/memory.h"
 #include "sim/atomic.h"
@@ -18,7 +23,7 @@
 #include <signal.h>
 
 enum {
-    DEFAULT_SEEDS = 100,
+    DEFAULT_SEEDS = 150,
     STEP_MS = 100,
     SETTLE_MS = 180 * 1000,
     QUIET_STEPS = 12,
@@ -28,10 +33,20 @@ enum {
     FOLLOWERS = 2,
 };
 
-enum disturbance { NONE, LOSS, RESETS, STALL, SLOW, OUTAGE, DISTURBANCES };
+enum disturbance {
+    NONE,
+    LOSS,
+    RESETS,
+    STALL,
+    SLOW,
+    OVERTAKING,
+    OUTAGE,
+    DISTURBANCES
+};
 
 static const char *const disturbance_names[DISTURBANCES] = {
-    "no disturbance", "lost copies", "resets", "stall", "slow links", "outage"};
+    "no disturbance", "lost copies",     "resets", "stall",
+    "slow links",     "one slow worker", "outage"};
 
 struct world {
     struct sim *sim;
@@ -44,6 +59,18 @@ struct world {
     struct verdict verdict;
     enum disturbance disturbance;
     uint32_t primary, followers[FOLLOWERS];
+    uint32_t tag_count;
+    bool has_loans; /* the keys may have several primaries */
+    bool has_crashed;
+    uint32_t rivals;     /* bit i: node i has replaced the primary */
+    bool has_lost_rival; /* and one of them was replaced in turn */
+};
+
+struct run {
+    bool is_noisy, has_exemptions;
+    struct plain tally;
+    struct atomic_totals totals;
+    uint64_t replaced, exempt; /* seeds */
 };
 
 static uint32_t
@@ -82,15 +109,44 @@ settle(struct world *world, uint32_t steps)
     if (quiet < steps) verdict_add(&world->verdict, "not quiet: %s", why);
 }
 
-/* Find the primary and the followers of one of the clients' keys. */
+static uint32_t
+slot_of_tag(const struct world *world, char tag)
+{
+    const char name[] = {'{', tag, '}'};
+
+    return store_key(sim_store(world->sim, world->primary), world->clients.db,
+                     bytes_of(name, sizeof(name)))
+        .slot;
+}
+
+static const struct ring_list *
+owners_of(const struct world *world, char tag)
+{
+    return ring_map_list(replica_map(sim_replica(world->sim, 0)),
+                         slot_of_tag(world, tag));
+}
+
+static void
+choose_tags(struct world *world)
+{
+    const struct replica *replica = sim_replica(world->sim, 0);
+    char *tags = world->clients.tags, tag = (char)('a' + roll(world, 6));
+    uint32_t primary = replica_primary(replica, owners_of(world, tag)),
+             count = 0;
+
+    for (; tag <= 'z' && count < world->tag_count; tag++) {
+        if (world->has_loans ||
+            replica_primary(replica, owners_of(world, tag)) == primary)
+            tags[count++] = tag;
+    }
+}
+
+/* Find the primary and the followers of the first tag. */
 static void
 find_owners(struct world *world)
 {
-    struct replica *replica = sim_replica(world->sim, 0);
-    uint32_t slot = store_key(sim_store(world->sim, 0), world->clients.db,
-                              bytes_str(atomic_any_key(world->load)))
-                        .slot;
-    const struct ring_list *list = ring_map_list(replica_map(replica), slot);
+    const struct replica *replica = sim_replica(world->sim, 0);
+    const struct ring_list *list = owners_of(world, world->clients.tags[0]);
     uint32_t first = roll(world, FOLLOWERS), found = 0, node, i;
 
     for (node = 0; node < world->config.nodes; node++) {
@@ -105,6 +161,43 @@ find_owners(struct world *world)
         }
     }
     ASSERT(found == FOLLOWERS);
+}
+
+/* Until the crash, look every millisecond for a tenure on a follower. */
+static void
+watch_tenures(void *context)
+{
+    struct world *world = context;
+    const char *tag;
+    uint32_t i;
+
+    if (world->has_crashed) return;
+    for (i = 0; i < FOLLOWERS; i++) {
+        uint32_t node = world->followers[i];
+        bool has_tenure = false;
+
+        if (!sim_is_up(world->sim, node)) continue;
+        for (tag = world->clients.tags; *tag != '\0'; tag++) {
+            has_tenure |= sim_replica(world->sim, node)
+                              ->slots[slot_of_tag(world, *tag)]
+                              .tenure != TENURE_NONE;
+        }
+        if (has_tenure && (world->rivals >> node & 1) == 0) {
+            tell(world, "the tenure is with", node);
+            world->rivals |= 1u << node;
+        } else if (!has_tenure && world->rivals >> node & 1 &&
+                   !world->has_lost_rival) {
+            tell(world, "the tenure has left", node);
+            world->has_lost_rival = true;
+        }
+    }
+    sim_at(world->sim, sim_now_ms(world->sim) + 1, watch_tenures, world);
+}
+
+static bool
+has_one_slot(const struct world *world)
+{
+    return world->tag_count == 1 || world->clients.db != 0;
 }
 
 /* ---- disturbances ---- */
@@ -125,6 +218,11 @@ lose_copies(struct world *world, uint32_t first)
         sim_reset_between(world->sim, world->primary, world->followers[i]);
     }
     sim_heal(world->sim);
+    if (roll(world, 2) == 0) return;
+    /* Keep the followers from electing one of themselves until the crash. */
+    tell(world, "stall the link between the followers of", world->primary);
+    sim_partition(world->sim, 1u << world->followers[0],
+                  1u << world->followers[1]);
 }
 
 /* Reset single connections, so that other workers' links stay up. */
@@ -189,6 +287,12 @@ disturb(struct world *world)
     switch (world->disturbance) {
     case LOSS: lose_copies(world, first); break;
     case RESETS: reset_some(world); break;
+    case OVERTAKING:
+        tell(world, "stall the links of one worker of", world->primary);
+        sim_stall_worker(world->sim, world->primary,
+                         roll(world, world->config.workers),
+                         sim_now_ms(world->sim) + 20 + roll(world, WINDOW_MS));
+        break;
     case OUTAGE: outage(world); break;
     case STALL:
         for (i = first; i < FOLLOWERS; i++)
@@ -205,19 +309,66 @@ disturb(struct world *world)
 
 /* ---- one seed ---- */
 
-static void
-work(struct world *world, struct atomic_totals *totals)
+/* Count the changes that other nodes have made to the followers' copies. */
+static uint32_t
+count_merges(const struct world *world)
 {
-    bool is_silent = roll(world, 3) == 0;
+    uint32_t count = 0, i;
+    const char *tag;
+
+    for (i = 0; i < FOLLOWERS; i++) {
+        const struct replica *replica =
+            sim_replica(world->sim, world->followers[i]);
+
+        for (tag = world->clients.tags; *tag != '\0'; tag++)
+            count += replica->slots[slot_of_tag(world, *tag)].merged;
+    }
+    return count;
+}
+
+/* Wait for the moment of the crash. Most seeds choose one at which the
+ * followers have just begun to receive something. */
+static void
+wait_for_crash(struct world *world)
+{
+    int64_t until_ms = sim_now_ms(world->sim) + WINDOW_MS;
+    uint32_t arrivals = 1 + roll(world, 3);
+
+    if (roll(world, 3) == 0) {
+        wait_up_to(world, WINDOW_MS);
+        return;
+    }
+    if (world->disturbance != LOSS) wait_up_to(world, WINDOW_MS / 3);
+    while (arrivals > 0 && sim_now_ms(world->sim) < until_ms) {
+        uint32_t before = count_merges(world);
+
+        (void)sim_run_for(world->sim, 1);
+        arrivals -= count_merges(world) != before;
+    }
+    wait_up_to(world, 2);
+}
+
+static void
+work(struct world *world, struct run *run)
+{
+    bool is_silent = roll(world, 3) == 0, may_split;
     uint32_t i;
 
+    choose_tags(world);
     world->load = atomic_open(world->sim, &world->clients, &world->verdict);
     find_owners(world);
     (void)sim_run_for(world->sim, 20 + roll(world, 40));
+    if (!world->has_loans) watch_tenures(world);
     disturb(world);
-    wait_up_to(world, roll(world, 2) == 0 ? WINDOW_MS : WINDOW_MS / 2);
+    wait_for_crash(world);
     tell(world, is_silent ? "lose the host of" : "crash", world->primary);
+    if (!is_silent && roll(world, 2) == 0) { /* nothing in flight arrives */
+        for (i = 0; i < FOLLOWERS; i++)
+            sim_reset_between(world->sim, world->primary, world->followers[i]);
+    }
     sim_crash(world->sim, world->primary, is_silent);
+    world->has_crashed = true;
+    sim_heal(world->sim);
     for (i = 0; i < FOLLOWERS && world->disturbance == SLOW; i++)
         sim_slow(world->sim, world->primary, world->followers[i], 1);
     wait_up_to(world, 50);
@@ -229,7 +380,12 @@ work(struct world *world, struct atomic_totals *totals)
     atomic_close(world->load);
     settle(world, QUIET_STEPS);
     check_contents(world->sim, world->config.nodes, &world->verdict);
-    atomic_end(world->load, totals);
+    may_split =
+        run->has_exemptions &&
+        (has_one_slot(world) ? world->has_lost_rival : world->rivals != 0);
+    atomic_end(world->load, may_split, &run->totals);
+    run->replaced += world->rivals != 0;
+    run->exempt += may_split;
 }
 
 /* Choose a few kinds of data, so that the keys in use are hot. */
@@ -270,14 +426,16 @@ static void
 plan(struct world *world)
 {
     static const enum disturbance disturbances[] = {
-        NONE, LOSS, LOSS, LOSS, LOSS, RESETS, STALL, SLOW, SLOW, OUTAGE};
+        NONE,  LOSS, LOSS,       LOSS,       LOSS,  RESETS,
+        STALL, SLOW, OVERTAKING, OVERTAKING, OUTAGE};
     static const uint32_t large_bytes[] = {0, 40000, 40000, 80000, 150000};
     struct atomic_config *clients = &world->clients;
     struct sim_config *config = &world->config;
 
     world->disturbance = disturbances[roll(world, ARRAY_LEN(disturbances))];
     config->nodes = clients->nodes = roll(world, 4) == 0 ? 5 : 3;
-    config->workers = 1 + roll(world, 3);
+    config->workers = world->disturbance == OVERTAKING ? 2 + roll(world, 2)
+                                                       : 1 + roll(world, 3);
     config->delay_most_ms = config->rouse_most_ms = 1;
     config->ring = &world->ring;
     world->ring =
@@ -295,47 +453,52 @@ plan(struct world *world)
     clients->large_bytes = large_bytes[roll(world, ARRAY_LEN(large_bytes))];
     clients->jobs = plan_jobs(world);
     clients->db = roll(world, 8) == 0;
-    /* An outage replaces the primaries of other slots. That may split a write
-     * to several slots, as may different owner lists. */
-    clients->slots = 1;
-    if (clients->db != 0 ||
-        (config->nodes == 3 && world->disturbance != OUTAGE &&
-         roll(world, 3) == 0))
-        clients->slots = 2 + roll(world, 4);
+    /* Five nodes have several owner lists. */
+    world->tag_count = 1;
+    if (clients->db != 0 || (config->nodes == 3 && roll(world, 3) == 0))
+        world->tag_count = 2 + roll(world, ATOMIC_TAGS_MAX - 1);
+    /* watch_tenures() cannot tell a loan from a takeover, so loans go only with
+     * disturbances that replace no primary. */
+    world->has_loans =
+        !has_one_slot(world) && roll(world, 4) != 0 &&
+        (world->disturbance == NONE || world->disturbance == OVERTAKING ||
+         world->disturbance == STALL || world->disturbance == SLOW);
 }
 
 static void
-run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
-         struct atomic_totals *totals)
+run_seed(struct run *run, uint64_t seed)
 {
     struct world world = {
-        .dice = {seed}, .config.seed = seed, .clients.is_noisy = is_noisy};
+        .dice = {seed}, .config.seed = seed, .clients.is_noisy = run->is_noisy};
     const struct atomic_config *clients = &world.clients;
     uint64_t blocks = mem_live_count();
 
     plan(&world);
     world.sim = sim_new(&world.config);
-    if (is_noisy) sim_be_noisy(world.sim);
+    if (run->is_noisy) sim_be_noisy(world.sim);
     settle(&world, 3);
     if (clients->db != 0 &&
         sim_call(world.sim, 0, "CONFIG SET pinned-databases 1")[0] != '+')
         verdict_add(&world.verdict, "the database was not pinned");
-    if (world.verdict.count == 0) work(&world, totals);
+    if (world.verdict.count == 0) work(&world, run);
     sim_free(world.sim);
-    PLAIN_CHECK(tally, world.verdict.count == 0,
-                "--seed %llu (%u nodes, %u workers, %s%s, %s, %u KB, %s)\n%.*s",
-                (unsigned long long)seed, clients->nodes, world.config.workers,
-                world.ring.is_strict ? "strict" : "sloppy",
-                world.config.log != NULL ? ", logs" : "",
-                clients->db != 0      ? "pinned"
-                : clients->slots == 1 ? "one slot"
-                                      : "several slots",
-                clients->large_bytes / 1000,
-                disturbance_names[world.disturbance],
-                (int)world.verdict.text.used, world.verdict.text.data);
+    PLAIN_CHECK(
+        &run->tally, world.verdict.count == 0,
+        "--seed %llu (%u nodes, %u workers, %s%s, %s, %u KB, %s%s)\n%.*s",
+        (unsigned long long)seed, clients->nodes, world.config.workers,
+        world.ring.is_strict ? "strict" : "sloppy",
+        world.config.log != NULL ? ", logs" : "",
+        clients->db != 0       ? "pinned"
+        : world.tag_count == 1 ? "one slot"
+                               : "several slots",
+        clients->large_bytes / 1000, disturbance_names[world.disturbance],
+        world.has_lost_rival ? ", primary replaced twice"
+        : world.rivals != 0  ? ", primary replaced"
+                             : "",
+        (int)world.verdict.text.used, world.verdict.text.data);
     verdict_deinit(&world.verdict);
     if (mem_live_count() != blocks)
-        PLAIN_CHECK(tally, false, "--seed %llu leaks",
+        PLAIN_CHECK(&run->tally, false, "--seed %llu leaks",
                     (unsigned long long)seed);
 }
 
@@ -357,17 +520,22 @@ main(int argc, char **argv)
     uint64_t seed = plain_option(argc, argv, "--seed", 1);
     uint64_t end = seed + plain_option(argc, argv, "--count", DEFAULT_SEEDS);
     uint64_t failures = plain_option(argc, argv, "--failures", FAILURES_MAX);
-    bool is_noisy = plain_option(argc, argv, "--noisy", 0) != 0;
-    struct atomic_totals totals = {0};
-    struct plain tally = {0};
+    struct run run = {.is_noisy = plain_option(argc, argv, "--noisy", 0) != 0,
+                      .has_exemptions =
+                          plain_option(argc, argv, "--exempt", 1) != 0};
 
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     (void)signal(SIGABRT, on_signal);
     (void)signal(SIGSEGV, on_signal);
-    for (running = seed; running < end && tally.failed < failures; running++)
-        run_seed(&tally, running, is_noisy, &totals);
+    for (running = seed; running < end && run.tally.failed < failures;
+         running++)
+        run_seed(&run, running);
     printf("%llu requests done, %llu refused, %llu of unknown outcome\n",
-           (unsigned long long)totals.done, (unsigned long long)totals.refused,
-           (unsigned long long)totals.unknown);
-    return plain_end(&tally);
+           (unsigned long long)run.totals.done,
+           (unsigned long long)run.totals.refused,
+           (unsigned long long)run.totals.unknown);
+    printf(
+        "%llu seeds replaced the primary before its crash, %llu are exempt\n",
+        (unsigned long long)run.replaced, (unsigned long long)run.exempt);
+    return plain_end(&run.tally);
 }

@@ -604,6 +604,24 @@ sim_slow(struct sim *sim, uint32_t from, uint32_t to, int64_t delay_ms)
 }
 
 void
+sim_stall_worker(struct sim *sim, uint32_t node, uint32_t worker,
+                 int64_t until_ms)
+{
+    struct net *net = sim->net;
+    uint32_t i, k;
+
+    for (i = 0; i < net->room; i++) {
+        for (k = 0; k < 2 && net->conns[i] != NULL; k++) {
+            struct side *from = &net->conns[i]->sides[k], *to = other_of(from);
+
+            if (from->node == node && from->worker == worker &&
+                to->busy_ms < until_ms)
+                to->busy_ms = until_ms;
+        }
+    }
+}
+
+void
 sim_partition(struct sim *sim, uint32_t one, uint32_t other)
 {
     uint32_t i, k;

@@ -159,6 +159,10 @@ void sim_cut(struct sim *sim, uint32_t from, uint32_t to, bool is_cut);
 bool sim_is_cut(const struct sim *sim, uint32_t from, uint32_t to);
 /* What goes from one node to another takes so long, and half of it on top. */
 void sim_slow(struct sim *sim, uint32_t from, uint32_t to, int64_t delay_ms);
+/* Delay until then whatever one worker sends from now on over its present
+ * connections, as lost packets do. The node's other workers overtake it. */
+void sim_stall_worker(struct sim *sim, uint32_t node, uint32_t worker,
+                      int64_t until_ms);
 /* Give all links full bandwidth. */
 void sim_unthrottle(struct sim *sim);
 /* Both ways between two sets of nodes (bit i: node i). */

@@ -387,6 +387,8 @@ connect_anywhere(struct writer *client)
     struct atomic *load = client->load;
     uint32_t node = pick(load, load->history.config.nodes);
 
+    if (client->end == 0 && client->index < load->history.config.near_clients)
+        node = load->history.config.primary;
     if (sim_life(load->sim, node) != load->first_life) return false;
     client->conn =
         sim_connect(load->sim, node, pick(load, sim_workers(load->sim)), client,

@@ -335,7 +335,7 @@ wait_for_crash(struct world *world)
     uint32_t arrivals = 1 + roll(world, 3);
 
     if (roll(world, 3) == 0) {
-        wait_up_to(world, WINDOW_MS);
+        wait_up_to(world, WINDOW_MS >> roll(world, 3));
         return;
     }
     if (world->disturbance != LOSS) wait_up_to(world, WINDOW_MS / 3);
@@ -355,8 +355,9 @@ work(struct world *world, struct run *run)
     uint32_t i;
 
     choose_tags(world);
-    world->load = atomic_open(world->sim, &world->clients, &world->verdict);
     find_owners(world);
+    world->clients.primary = world->primary;
+    world->load = atomic_open(world->sim, &world->clients, &world->verdict);
     (void)sim_run_for(world->sim, 20 + roll(world, 40));
     if (!world->has_loans) watch_tenures(world);
     disturb(world);
@@ -447,7 +448,11 @@ plan(struct world *world)
     world->log.policy =
         roll(world, 2) == 0 ? LOG_SYNC_ALWAYS : LOG_SYNC_EVERYSEC;
     if (roll(world, 4) == 0) config->log = &world->log;
-    clients->clients = 2 + roll(world, 5);
+    clients->clients = 2 + roll(world, 3);
+    /* Clients of the primary go on writing while its links are disturbed. */
+    clients->near_clients = roll(world, 6);
+    clients->clients = (uint32_t)min_u64(
+        clients->clients + clients->near_clients, ATOMIC_CLIENTS_MAX);
     clients->depth = 1 + roll(world, 4);
     clients->think_ms = 4u << roll(world, 5);
     clients->large_bytes = large_bytes[roll(world, ARRAY_LEN(large_bytes))];

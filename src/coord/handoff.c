@@ -53,7 +53,8 @@ handoff_keep(struct coord *coord, uint32_t target,
     bool is_kept = false;
 
     if (record->kind == RECORD_NOTHING) return true;
-    if (record->kind == RECORD_EVICTED) return false;
+    if (record->kind == RECORD_EVICTED || record->kind == RECORD_REFERENCE)
+        return false;
     if (record->kind == RECORD_FLOOR || record->kind == RECORD_EXPIRY)
         return false; /* not a whole key: use a dirty mark */
     held_init(replica);

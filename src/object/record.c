@@ -106,6 +106,7 @@ record_write(struct buf *out, const struct record *record)
         wire_put_varint(out, record->slot);
         if (record->kind == RECORD_EVICTED) wire_put_u64(out, record->before);
         break;
+    case RECORD_REFERENCE: wire_put_u64(out, record->before); break;
     }
     if (record->siblings.size > 0) wire_put_bytes(out, record->siblings);
 }
@@ -204,6 +205,7 @@ read_fields(struct wire_reader *reader, uint32_t flags, struct record *record)
         if (flags != 0 || !read_expiry(reader, record)) return false;
         record->before = wire_u64(reader);
         return true;
+    case RECORD_REFERENCE: record->before = wire_u64(reader); return flags == 0;
     case RECORD_TOMBSTONE:
         if (flags & ~(uint32_t)(FLAG_EXPIRY | FLAG_VECTOR)) return false;
         if ((flags & FLAG_EXPIRY) && !read_expiry(reader, record)) return false;
@@ -230,7 +232,7 @@ record_read(struct wire_reader *reader, struct record *record)
 
     kind &= ~(uint32_t)KIND_SIBLINGS;
     record_begin(record, (enum record_kind)kind, (uint32_t)db, key, stamp);
-    if (reader->is_bad || kind < RECORD_VALUE || kind > RECORD_EVICTED)
+    if (reader->is_bad || kind < RECORD_VALUE || kind > RECORD_REFERENCE)
         return false;
     if (db >= STORE_DBS) return false;
     if (record->key.size > STORE_KEY_MAX || !stamp_is_ok(record->stamp))

@@ -9,6 +9,7 @@
  *   NOTHING    a slot that did not change, in an all-or-nothing batch of copies
  *   CHANGES    consecutive change sets of a collection (types/change_set.h)
  *   EVICTED    the eviction of the key with hash `before`, up to the stamp
+ *   REFERENCE  no value, but its newest stamp and, in `before`, its version
  *
  * The README in this folder gives the byte format. tests/golden has samples.
  */
@@ -27,6 +28,7 @@ enum record_kind {
     RECORD_NOTHING = 5,
     RECORD_CHANGES = 6,
     RECORD_EVICTED = 7,
+    RECORD_REFERENCE = 8,
 };
 
 struct record {

@@ -14,6 +14,7 @@
 #include "replica/publish.h"
 #include "replica/remap.h"
 #include "replica/tenure.h"
+#include "replica/uncommitted.h"
 
 enum { PLAN_WANTED_MS = 10 }; /* least time between plans on request */
 
@@ -159,6 +160,7 @@ keeper_tick(struct keeper *keeper, int64_t now_ms, int64_t wall_ms)
     round_tick(keeper);
     pull_tick(keeper);
     pull_serve_tick(replica, wall_ms);
+    uncommitted_sweep(replica, wall_ms);
     for (i = 0; i < keeper->peer_count; i++) {
         compare_tick(keeper, &keeper->peers[i]);
     }

@@ -13,14 +13,22 @@ src_libkula_a_SOURCES += \
 	src/repair/keeper.h \
 	src/repair/pull.c \
 	src/repair/pull.h \
+	src/repair/pull_keys.c \
+	src/repair/pull_keys.h \
 	src/repair/pull_serve.c \
 	src/repair/pull_serve.h \
+	src/repair/pull_snapshot.c \
+	src/repair/pull_snapshot.h \
+	src/repair/pull_state.c \
+	src/repair/pull_state.h \
 	src/repair/range.c \
 	src/repair/range.h \
 	src/repair/round.c \
 	src/repair/round.h \
 	src/repair/scrub.c \
 	src/repair/scrub.h \
+	src/repair/slot_locks.c \
+	src/repair/slot_locks.h \
 	src/repair/state.h \
 	src/repair/stub_sync.c \
 	src/repair/stub_sync.h \

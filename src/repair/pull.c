@@ -1,85 +1,88 @@
 /*
- * A pull fetches one snapshot at most. If the source cannot continue from that,
- * the key is still as new as the want asked for, and the next copy that does
- * not fit starts another pull.
+ * A pull fetches one snapshot of a key at most. If the source cannot continue
+ * from that, the key is still as new as the want asked for, and the next copy
+ * that does not fit starts another pull.
  */
 #include "repair/pull.h"
 
 #include "base/memory.h"
-#include "repair/pull_serve.h"
-#include "replica/merge.h"
-#include "replica/wants.h"
-#include "store/collection_merge.h"
-#include "types/change_set.h"
-#include "types/image.h"
+#include "repair/pull_keys.h"
+#include "repair/pull_snapshot.h"
 
-enum { PULLS_MAX = 4, ANSWER_MS = 3000, POLL_MS = 2, PATIENT_MS = 30000 };
-
-enum pull_step { PULL_IDLE, PULL_DUE, PULL_ASKED };
-
-struct pull {
-    enum pull_step step;
-    struct want want;
-    struct store_key key; /* its name is in want.record */
-    uint64_t request;
-    int64_t until_ms;
-    bool is_patient; /* only the timeout ends it, not a silent source */
-    bool has_merged_snapshot;
-    uint64_t snapshot, position; /* of the copy under way; 0: none */
-    struct collection copy;
-    struct summary summary;
-    struct piece_log pieces;
-};
-
-static void
-drop_copy(struct keeper *keeper, struct pull *pull)
-{
-    if (pull->snapshot == 0) return;
-    layout_deinit(&pull->copy);
-    pull->snapshot = pull->position = 0;
-    wants_set_copying(keeper->replica, pull->want.id, false);
-}
+enum { ANSWER_MS = 3000, POLL_MS = 2, PATIENT_MS = 30000 };
+/* Half of them are for references, which rarely need a long transfer. */
+enum { PULLS_MAX = 8 };
 
 static void
 finish(struct keeper *keeper, struct pull *pull, bool is_fine)
 {
-    drop_copy(keeper, pull);
-    wants_finish(keeper->replica, pull->want.id, !is_fine, keeper->wall_ms);
+    pull_drop_keys(pull);
+    wants_finish(keeper->replica, pull->want.id,
+                 !is_fine && !pull->is_satisfied, keeper->wall_ms);
     buf_deinit(&pull->want.record);
     *pull = (struct pull){.step = PULL_IDLE};
 }
 
-static struct origin
-origin_of(const struct pull *pull, struct stamp tenure)
+/* ---- asking ---- */
+
+/* Return another pull that fetches the same key's snapshot. A pull that has one
+ * staged waits for nobody, so two cannot wait for each other. */
+static const struct pull *
+find_twin(const struct keeper *keeper, const struct pull *pull,
+          const struct pulled_key *key)
 {
-    return (struct origin){.from = RING_NOBODY,
-                           .tenure = tenure,
-                           .is_adopted = pull->want.is_adopted};
+    const struct pull *pulls = keeper->repair->pulls;
+    uint32_t i;
+
+    for (i = 0; i < pull->key_count; i++) {
+        if (pull->keys[i]->step == SNAPSHOT_STAGED) return NULL;
+    }
+    for (i = 0; i < PULLS_MAX; i++) {
+        const struct pulled_key *twin = pull_find_key(&pulls[i], key->key.hash);
+
+        if (twin != NULL && twin != key && pull_is_copying(twin))
+            return &pulls[i];
+    }
+    return NULL;
 }
 
-/* ---- asking ---- */
+static bool
+is_running(const struct keeper *keeper, uint64_t want_id)
+{
+    const struct pull *pulls = keeper->repair->pulls;
+    uint32_t i = 0;
+
+    while (i < PULLS_MAX && pulls[i].want.id != want_id)
+        i++;
+    return i < PULLS_MAX && pulls[i].step != PULL_QUEUED;
+}
 
 static void
 ask(struct keeper *keeper, struct pull *pull)
 {
-    struct store *store = keeper->replica->store;
+    const struct pulled_key *next = pull_snapshot_next(pull);
+    const struct pull *twin = next != NULL && next->step == SNAPSHOT_DUE
+                                  ? find_twin(keeper, pull, next)
+                                  : NULL;
     struct buf *out = &keeper->scratch;
-    struct store_sight sight;
-    bool has_copy;
+    bool is_copying = false;
+    uint32_t i;
 
+    for (i = 0; i < pull->key_count; i++)
+        is_copying |= pull_is_copying(pull->keys[i]);
+    wants_set_copying(keeper->replica, pull->want.id, is_copying);
+    if (twin != NULL) {
+        pull_drop_keys(pull);
+        pull->step = PULL_QUEUED;
+        pull->awaited = twin->want.id;
+        return;
+    }
     out->used = 0;
-    wire_put_u16(out, (uint16_t)pull->key.slot);
-    wire_put_u64(out, pull->key.hash);
-    store_lock(store, pull->key.slot);
-    has_copy = store_look(store, &pull->key, keeper->wall_ms, &sight) &&
-               record_is_collection(&sight.record);
-    wire_put_u64(out, has_copy ? sight.record.stamp.bits : 0);
-    wire_put_u64(out, has_copy && sight.record.source != NULL
-                          ? overlay_version(sight.record.source)
-                          : 0);
-    store_unlock(store, pull->key.slot);
-    wire_put_u64(out, pull->snapshot);
-    wire_put_u64(out, pull->position);
+    if (next != NULL) {
+        pull_snapshot_ask(next, out);
+    } else {
+        pull_keys_ask(keeper, pull, out);
+    }
     pull->step = PULL_ASKED;
     pull->request = ++keeper->request;
     pull->until_ms = keeper->now_ms + ANSWER_MS;
@@ -89,32 +92,28 @@ ask(struct keeper *keeper, struct pull *pull)
     }
 }
 
-/* Return false if the slot takes no data now. The slot is locked. */
-static bool
-may_store(const struct keeper *keeper, const struct pull *pull)
-{
-    return keeper->slots[pull->key.slot].role != ROLE_NONE &&
-           !replica_is_disk_full(keeper->replica);
-}
-
 /* The changes that were missing may have arrived by now. */
 static void
 start(struct keeper *keeper, struct pull *pull)
 {
     struct replica *replica = keeper->replica;
     struct wire_reader reader = wire_reader(buf_bytes(&pull->want.record));
-    struct origin origin = origin_of(pull, pull->want.tenure);
     enum store_outcome outcome = STORE_FULL;
-    struct record header;
+    struct record wanted;
 
-    if (record_read(&reader, &header)) {
-        pull->key = store_key(replica->store, header.db, header.key);
-        store_lock(replica->store, pull->key.slot);
-        if (may_store(keeper, pull)) {
-            outcome = replica_merge_from(replica, &origin, &pull->key, &header,
+    if (record_read(&reader, &wanted)) {
+        struct store_key key = store_key(replica->store, wanted.db, wanted.key);
+        struct origin origin = pull_origin(pull, &key, pull->want.tenure);
+        struct pulled_key *first = pull_add_key(pull, &key);
+
+        store_lock(replica->store, key.slot);
+        if (pull_may_store(keeper, key.slot)) {
+            outcome = replica_merge_from(replica, &origin, &key, &wanted,
                                          keeper->wall_ms, NULL);
         }
-        store_unlock(replica->store, pull->key.slot);
+        if (wanted.is_header && store_version(replica->store, &key) == 0)
+            first->step = SNAPSHOT_DUE;
+        store_unlock(replica->store, key.slot);
     }
     if (outcome == STORE_PENDING) {
         pull->step = PULL_DUE;
@@ -140,7 +139,7 @@ advance(struct keeper *keeper, struct pull *pull)
     } else if (pull->step == PULL_ASKED && is_late) {
         finish(keeper, pull, false);
     } else if (pull->step == PULL_DUE && is_reachable &&
-               !transfer_holds_back(keeper, pull->key.slot)) {
+               !transfer_holds_back(keeper, pull->want.slot)) {
         ask(keeper, pull);
     }
 }
@@ -158,9 +157,14 @@ pull_tick(struct keeper *keeper)
     for (i = 0; i < PULLS_MAX; i++) {
         struct pull *pull = &repair->pulls[i];
 
+        if (pull->step == PULL_QUEUED) {
+            if (is_running(keeper, pull->awaited)) continue;
+            start(keeper, pull);
+        }
         if (pull->step != PULL_IDLE) advance(keeper, pull);
         while (pull->step == PULL_IDLE &&
-               wants_take(keeper->replica, keeper->wall_ms, &pull->want)) {
+               wants_take(keeper->replica, i >= PULLS_MAX / 2, keeper->wall_ms,
+                          &pull->want)) {
             start(keeper, pull);
             if (pull->step != PULL_IDLE) advance(keeper, pull);
         }
@@ -176,134 +180,22 @@ pull_deadline_ms(const struct keeper *keeper)
 
     if (wants_are_waiting(keeper->replica)) return keeper->now_ms + POLL_MS;
     for (i = 0; pulls != NULL && i < PULLS_MAX; i++) {
-        if (pulls[i].step == PULL_DUE) return keeper->now_ms + POLL_MS;
+        if (pulls[i].step == PULL_DUE || pulls[i].step == PULL_QUEUED)
+            return keeper->now_ms + POLL_MS;
         if (pulls[i].step == PULL_ASKED && pulls[i].until_ms < deadline_ms)
             deadline_ms = pulls[i].until_ms;
     }
     return deadline_ms;
 }
 
-/* ---- answers; the slot is locked except while a piece is decoded ---- */
-
-enum result { RESULT_FAILED, RESULT_DONE, RESULT_MORE };
-
-/* Return true if the key may have been deleted, and its tombstone purged, since
- * it was wanted. */
-static bool
-may_be_purged(struct keeper *keeper, const struct pull *pull,
-              struct stamp stamp)
-{
-    struct store *store = keeper->replica->store;
-    uint64_t forgotten = store_forgotten(store, pull->key.slot).bits;
-
-    return forgotten > pull->want.forgotten.bits && stamp.bits <= forgotten &&
-           store_version(store, &pull->key) == 0;
-}
-
-static void
-note_stored(struct keeper *keeper, const struct pull *pull,
-            enum store_outcome outcome)
-{
-    if (outcome != STORE_STORED) return;
-    keeper->replica->slots[pull->key.slot].brought++;
-    keeper->status.keys_received++;
-    atomic_fetch_add_explicit(&keeper->replica->repaired_keys, 1,
-                              memory_order_relaxed);
-}
-
-static enum result
-take_record(struct keeper *keeper, struct pull *pull,
-            struct wire_reader *reader, bool has_more)
-{
-    struct origin origin = origin_of(pull, (struct stamp){wire_u64(reader)});
-    enum store_outcome outcome;
-    struct record record;
-
-    if (!record_read(reader, &record) || !record_is_of_key(&record) ||
-        record.db != pull->key.db || !bytes_equal(record.key, pull->key.name) ||
-        may_be_purged(keeper, pull, record.stamp)) {
-        return RESULT_FAILED;
-    }
-    outcome = replica_merge_from(keeper->replica, &origin, &pull->key, &record,
-                                 keeper->wall_ms, NULL);
-    note_stored(keeper, pull, outcome);
-    if (outcome == STORE_FULL || outcome == STORE_PENDING) return RESULT_FAILED;
-    /* LACKING: the key has changed here since the question */
-    return has_more || outcome == STORE_LACKING ? RESULT_MORE : RESULT_DONE;
-}
-
-static enum result
-merge_copy(struct keeper *keeper, struct pull *pull, struct stamp tenure)
-{
-    struct origin origin = origin_of(pull, tenure);
-    struct stamp stamp = pull->copy.stamp;
-    enum store_outcome outcome;
-
-    if (!image_is_complete(&pull->copy, &pull->summary) ||
-        may_be_purged(keeper, pull, stamp)) {
-        return RESULT_FAILED;
-    }
-    outcome = replica_merge_whole(keeper->replica, &origin, &pull->key,
-                                  &pull->copy, &pull->pieces, keeper->wall_ms);
-    note_stored(keeper, pull, outcome);
-    drop_copy(keeper, pull);
-    pull->has_merged_snapshot = true;
-    if (outcome == STORE_FULL) return RESULT_FAILED;
-    return outcome == STORE_STORED ? RESULT_MORE : RESULT_DONE;
-}
-
-static enum result
-take_piece(struct keeper *keeper, struct pull *pull, struct wire_reader *reader)
-{
-    struct store *store = keeper->replica->store;
-    struct stamp tenure = {wire_u64(reader)};
-    uint64_t snapshot = wire_u64(reader), position = wire_u64(reader);
-    bool is_last = wire_u8(reader) != 0, is_first = pull->snapshot == 0,
-         is_fine;
-    struct bytes piece = wire_rest(reader);
-    struct wire_reader image = wire_reader(piece);
-
-    if (reader->is_bad || snapshot == 0 ||
-        (!is_first && snapshot != pull->snapshot))
-        return RESULT_FAILED;
-    if (pull->has_merged_snapshot) return RESULT_DONE;
-    pull->snapshot = snapshot;
-    pull->position = position;
-    if (is_first) wants_set_copying(keeper->replica, pull->want.id, true);
-    store_unlock(store, pull->key.slot);
-    is_fine = (!is_first || image_read_header(&image, store_pool(store),
-                                              &pull->copy, &pull->summary)) &&
-              change_set_run(&pull->copy, wire_rest(&image));
-    store_lock(store, pull->key.slot);
-    if (!is_fine || !may_store(keeper, pull)) return RESULT_FAILED;
-    collection_merge_log_piece(store, &pull->key, &pull->pieces, piece,
-                               is_first);
-    return is_last ? merge_copy(keeper, pull, tenure) : RESULT_MORE;
-}
-
-static enum result
-take_answer(struct keeper *keeper, struct pull *pull, struct bytes payload)
-{
-    struct wire_reader reader = wire_reader(payload);
-    uint8_t kind = wire_u8(&reader);
-
-    if (!may_store(keeper, pull)) return RESULT_FAILED;
-    if (kind == PULL_PIECE) return take_piece(keeper, pull, &reader);
-    if (pull->snapshot != 0) return RESULT_FAILED;
-    if (kind == PULL_RECORD) return take_record(keeper, pull, &reader, false);
-    if (kind == PULL_CHANGES)
-        return take_record(keeper, pull, &reader, wire_u8(&reader) != 0);
-    if (kind == PULL_SAME) return RESULT_DONE;
-    /* An absent key was evicted or handed over. Comparing again tells which. */
-    return pull->has_merged_snapshot ? RESULT_DONE : RESULT_FAILED;
-}
+/* ---- answers ---- */
 
 void
 pull_answer(struct keeper *keeper, uint32_t from, const struct frame *frame)
 {
     struct pull *pulls = keeper->repair->pulls, *pull = NULL;
-    struct store *store = keeper->replica->store;
-    enum result result;
+    enum pull_result result;
+    struct pulled_key *next;
     uint32_t i;
 
     for (i = 0; pulls != NULL && i < PULLS_MAX; i++) {
@@ -313,10 +205,11 @@ pull_answer(struct keeper *keeper, uint32_t from, const struct frame *frame)
         }
     }
     if (pull == NULL) return;
-    transfer_received(keeper, pull->key.slot, frame->payload.size);
-    store_lock(store, pull->key.slot);
-    result = take_answer(keeper, pull, frame->payload);
-    store_unlock(store, pull->key.slot);
+    transfer_received(keeper, pull->want.slot, frame->payload.size);
+    next = pull_snapshot_next(pull);
+    result = next != NULL
+                 ? pull_snapshot_answer(keeper, pull, next, frame->payload)
+                 : pull_keys_answer(keeper, pull, frame->payload);
     pull->step = PULL_DUE;
     if (result != RESULT_MORE) finish(keeper, pull, result == RESULT_DONE);
     pull_tick(keeper);

@@ -1,14 +1,15 @@
 /*
- * pull.h - fetch the large collections that this node wants (replica/wants.h).
+ * pull.h - fetch the values that this node wants (replica/wants.h).
  *
- *     ask with the local version --+--> a record, or nothing --> done
- *         ^         ^              +--> change sets --> more? --+--> done
- *         |         +---------------------------------------------+
- *         +-- merge <-- last piece <-- piece <-- ... <-- piece <--+
+ *     ask for the keys --+--> complete: merge them all --> more changes? -->
+ * done ^   ^            +--> a large value is missing          | |
+ * +-----------------------------|---------------------+
+ *       +-- merge or stage <-- last piece <-- ... <-- piece
  *
- * Each answer is about 64 KB, so no worker is kept for long. Pieces are logged
- * as they arrive, and the finished collection replaces the key at once. The
- * functions run on worker 0.
+ * A piece is about 64 KB, and so are the changes for a copy that is far behind,
+ * so no worker is kept for long. The answer also has the keys that must not be
+ * separated from the wanted one (replica/uncommitted.h). A snapshot of such a
+ * key is staged until all are at hand. The functions run on worker 0.
  */
 #ifndef REPAIR_PULL_H
 #define REPAIR_PULL_H

@@ -6,16 +6,21 @@
 #include "repair/pull_serve.h"
 
 #include "base/memory.h"
+#include "repair/slot_locks.h"
 #include "replica/tenure_history.h"
+#include "replica/uncommitted.h"
 #include "types/backlog.h"
 #include "types/change_set.h"
 #include "types/image.h"
 
 enum { SNAPSHOTS_MAX = 32, SNAPSHOT_MS = 10 * 1000, PIECE_BYTES = 64 * 1024 };
+enum {
+    LOCK_TRIES = 4
+}; /* to lock a growing group; then all slots are locked */
 
 struct snapshot {
     uint64_t id; /* 0: unused */
-    uint64_t hash;
+    struct key_version key;
     struct stamp tenure;
     int64_t used_ms;
     struct collection collection;
@@ -27,12 +32,7 @@ struct snapshots {
     struct snapshot all[SNAPSHOTS_MAX];
 };
 
-struct request {
-    uint32_t slot;
-    uint64_t hash;
-    struct stamp stamp;
-    uint64_t overlay_version, snapshot, position;
-};
+/* ---- snapshots ---- */
 
 static void
 drop(struct snapshot *snapshot)
@@ -55,7 +55,7 @@ find(struct replica *replica, uint64_t id)
 
 /* Return the new snapshot's id, or 0. The slot is locked. */
 static uint64_t
-take_snapshot(struct replica *replica, const struct request *request,
+take_snapshot(struct replica *replica, struct key_version key,
               const struct collection *collection, int64_t wall_ms)
 {
     struct snapshot *snapshot;
@@ -70,9 +70,10 @@ take_snapshot(struct replica *replica, const struct request *request,
     snapshot = find(replica, 0);
     if (snapshot != NULL) {
         snapshot->id = id = ++replica->snapshots->last_id;
-        snapshot->hash = request->hash;
+        snapshot->key = key;
+        snapshot->key.newest = collection->stamp;
         snapshot->tenure =
-            replica_tenure_of(replica, request->slot, collection->stamp);
+            replica_tenure_of(replica, key.slot, collection->stamp);
         snapshot->used_ms = wall_ms;
         layout_share(&snapshot->collection, collection);
     }
@@ -81,7 +82,8 @@ take_snapshot(struct replica *replica, const struct request *request,
 }
 
 static void
-write_piece(struct snapshot *snapshot, uint64_t position, struct buf *out)
+write_piece(struct replica *replica, struct snapshot *snapshot,
+            uint64_t position, struct buf *out)
 {
     size_t start = out->used, fields;
     enum image_progress progress;
@@ -91,33 +93,77 @@ write_piece(struct snapshot *snapshot, uint64_t position, struct buf *out)
     wire_put_u64(out, snapshot->id);
     fields = out->used;
     wire_put_u64(out, 0);
-    wire_put_u8(out, 0);
+    wire_put_u8(out, PIECE_MORE);
     if (position == 0) image_write_header(&snapshot->collection, out);
     progress = image_write(&snapshot->collection, &position, PIECE_BYTES, out);
     bytes_put_little(out->data + fields, position, 8);
-    out->data[fields + 8] = (char)(progress == IMAGE_DONE);
+    if (progress == IMAGE_DONE) {
+        out->data[fields + 8] = uncommitted_is_withheld(replica, snapshot->key)
+                                    ? PIECE_LAST_WITHHELD
+                                    : PIECE_LAST;
+    }
     if (progress != IMAGE_MORE) drop(snapshot);
     if (progress != IMAGE_NO_MEMORY) return;
     out->used = start;
     wire_put_u8(out, PULL_REFUSED);
 }
 
-static void
-answer_piece(struct replica *replica, const struct request *request,
-             int64_t wall_ms, struct buf *out)
+/* Return the key's collection if it is a large one. The slot is locked. */
+static struct collection *
+pin_large(struct replica *replica, struct key_version key, int64_t wall_ms)
 {
-    struct snapshot *snapshot;
+    struct record record;
 
+    replica_note_shown(replica, key.slot);
+    if (!store_head_of(replica->store, key.slot, key.hash, wall_ms, &record) ||
+        !record.is_header)
+        return NULL;
+    backlog_pin(record.source, wall_ms + SNAPSHOT_MS);
+    return record.source;
+}
+
+static bool
+serve_piece(struct replica *replica, struct wire_reader *reader,
+            int64_t wall_ms, struct buf *out)
+{
+    struct key_version key = {.slot = wire_u16(reader)};
+    const struct collection *collection;
+    struct snapshot *snapshot;
+    uint64_t id, position;
+
+    key.hash = wire_u64(reader);
+    id = wire_u64(reader);
+    position = wire_u64(reader);
+    if (!wire_is_done(reader) || key.slot >= replica->slot_count ||
+        (id == 0 && position != 0))
+        return false;
+    store_lock(replica->store, key.slot);
+    collection = pin_large(replica, key, wall_ms);
+    if (id == 0 && collection != NULL)
+        id = take_snapshot(replica, key, collection, wall_ms);
+    store_unlock(replica->store, key.slot);
     lock_take(&replica->snapshot_lock);
-    snapshot = request->snapshot != 0 ? find(replica, request->snapshot) : NULL;
-    if (snapshot == NULL || snapshot->hash != request->hash) {
-        wire_put_u8(out, PULL_REFUSED);
-    } else {
+    snapshot = id != 0 ? find(replica, id) : NULL;
+    if (snapshot != NULL && snapshot->key.hash == key.hash) {
         snapshot->used_ms = wall_ms;
-        write_piece(snapshot, request->position, out);
+        write_piece(replica, snapshot, position, out);
+    } else {
+        wire_put_u8(out,
+                    id == 0 && collection == NULL ? PULL_ABSENT : PULL_REFUSED);
     }
     lock_drop(&replica->snapshot_lock);
+    return true;
 }
+
+/* ---- keys ---- */
+
+struct request {
+    struct key_version *keys; /* owned; those asked for, then their groups' */
+    uint64_t *overlays;       /* owned; the asker's overlay versions */
+    uint32_t asked_count, count;
+    struct slot_locks locks;
+    int64_t wall_ms;
+};
 
 static void
 put_record(struct replica *replica, uint32_t slot, const struct record *record,
@@ -127,63 +173,163 @@ put_record(struct replica *replica, uint32_t slot, const struct record *record,
     record_write(out, record);
 }
 
+/* Find about `bytes` of the change sets that continue the asker's copy of a
+ * key.
+ */
 static bool
-answer_changes(struct replica *replica, const struct record *header,
-               const struct request *request, struct buf *out)
+find_changes(const struct request *request, uint32_t at,
+             const struct record *header, size_t bytes, struct record *out,
+             bool *has_more)
 {
     struct wire_reader reader;
     struct change_set set;
-    struct record record;
-    bool has_more;
 
-    if (header->stamp.bits == request->stamp.bits &&
-        overlay_version(header->source) == request->overlay_version) {
-        wire_put_u8(out, PULL_SAME);
-        return true;
-    }
-    record_begin(&record, RECORD_CHANGES, header->db, header->key, STAMP_NEVER);
-    if (!backlog_since(header->source, request->stamp, request->overlay_version,
-                       PIECE_BYTES, &record.value, &has_more)) {
+    if (at >= request->asked_count || !header->is_header) return false;
+    record_begin(out, RECORD_CHANGES, header->db, header->key, STAMP_NEVER);
+    if (!backlog_since(header->source, request->keys[at].newest,
+                       request->overlays[at], bytes, &out->value, has_more))
         return false;
-    }
-    for (reader = wire_reader(record.value); change_set_read(&reader, &set);)
-        record.stamp = set.stamp;
-    wire_put_u8(out, PULL_CHANGES);
-    wire_put_u8(out, has_more);
-    put_record(replica, request->slot, &record, out);
+    for (reader = wire_reader(out->value); change_set_read(&reader, &set);)
+        out->stamp = set.stamp;
     return true;
 }
 
-/* Return false if the answer is a piece of request->snapshot. The slot is
- * locked. */
+/* If the asker is far behind on this key, answer with its next changes alone,
+ * unless they are withheld. */
 static bool
-answer_at_once(struct replica *replica, struct request *request,
-               int64_t wall_ms, struct buf *out)
+put_first_changes(struct replica *replica, const struct request *request,
+                  uint32_t at, struct buf *out)
 {
-    struct record record;
-    bool is_there = store_record_of(replica->store, request->slot,
-                                    request->hash, wall_ms, &record);
+    struct key_version key = request->keys[at];
+    struct record header, changes;
+    bool is_far = false;
 
-    replica_note_shown(replica, request->slot);
-    if (is_there && record.is_header)
-        backlog_pin(record.source, wall_ms + SNAPSHOT_MS);
-    if (request->snapshot != 0) return false;
-    if (!is_there) {
-        wire_put_u8(out, store_head_of(replica->store, request->slot,
-                                       request->hash, wall_ms, &record)
-                             ? PULL_REFUSED /* its value cannot be read */
-                             : PULL_ABSENT);
-        return true;
+    store_lock(replica->store, key.slot);
+    if (pin_large(replica, key, request->wall_ms) != NULL &&
+        store_head_of(replica->store, key.slot, key.hash, request->wall_ms,
+                      &header) &&
+        find_changes(request, at, &header, PIECE_BYTES, &changes, &is_far)) {
+        key.newest = changes.stamp;
+        is_far = is_far && !uncommitted_is_withheld(replica, key);
     }
-    if (!record.is_header) {
-        wire_put_u8(out, PULL_RECORD);
-        put_record(replica, request->slot, &record, out);
-        return true;
+    if (is_far) {
+        wire_put_u8(out, PULL_KEYS);
+        wire_put_u8(out, 1);
+        put_record(replica, key.slot, &header, out);
+        put_record(replica, key.slot, &changes, out);
     }
-    if (answer_changes(replica, &record, request, out)) return true;
-    request->snapshot = take_snapshot(replica, request, record.source, wall_ms);
-    request->position = 0;
-    return false;
+    store_unlock(replica->store, key.slot);
+    return is_far;
+}
+
+/* Lock the slots of the keys and their groups. A group cannot grow then. */
+static void
+lock_groups(struct replica *replica, struct request *request)
+{
+    struct slot_locks *locks = &request->locks;
+    uint32_t tries, i;
+
+    for (tries = 0;; tries++) {
+        request->count = request->asked_count;
+        if (!uncommitted_close(replica, &request->keys, &request->count,
+                               PULL_GROUP_KEYS_MAX))
+            uncommitted_dissolve(replica, request->keys, request->count);
+        for (i = 0; i < request->count; i++)
+            slot_locks_add(locks, request->keys[i].slot);
+        if (locks->set_count == locks->locked_count) return;
+        slot_locks_drop(locks, replica->store);
+        for (i = 0; tries == LOCK_TRIES && i < replica->slot_count; i++)
+            slot_locks_add(locks, i);
+        slot_locks_take(locks, replica->store);
+    }
+}
+
+/* Append the request's keys, whose slots are locked, unless another answer is
+ * due. Stop when the group's keys exceed the limit, and set *is_large. */
+static enum pull_form
+put_keys(struct replica *replica, const struct request *request, bool *is_large,
+         struct buf *out)
+{
+    size_t start = out->used;
+    uint32_t i;
+
+    wire_put_u8(out, PULL_KEYS);
+    wire_put_u8(out, 0);
+    for (i = 0; i < request->count && !*is_large; i++) {
+        struct key_version key = request->keys[i];
+        struct record record, changes;
+        bool has_more;
+
+        (void)pin_large(replica, key, request->wall_ms);
+        if (store_record_of(replica->store, key.slot, key.hash,
+                            request->wall_ms, &record)) {
+            put_record(replica, key.slot, &record, out);
+            if (find_changes(request, i, &record, SIZE_MAX, &changes,
+                             &has_more))
+                put_record(replica, key.slot, &changes, out);
+        } else if (store_head_of(replica->store, key.slot, key.hash,
+                                 request->wall_ms, &record)) {
+            return PULL_REFUSED; /* its value cannot be read */
+        } else if (i == 0) {
+            return PULL_ABSENT;
+        }
+        *is_large = request->count > request->asked_count &&
+                    out->used - start > PULL_GROUP_BYTES_MAX;
+    }
+    return PULL_KEYS;
+}
+
+static void
+answer_keys(struct replica *replica, struct request *request, struct buf *out)
+{
+    size_t start = out->used;
+    bool is_large = false;
+    enum pull_form form;
+    uint32_t i;
+
+    for (i = 0; i < request->asked_count; i++) {
+        if (put_first_changes(replica, request, i, out)) return;
+    }
+    lock_groups(replica, request);
+    form = put_keys(replica, request, &is_large, out);
+    if (is_large) {
+        uncommitted_dissolve(replica, request->keys, request->asked_count);
+        request->count = request->asked_count;
+        out->used = start;
+        is_large = false;
+        form = put_keys(replica, request, &is_large, out);
+    }
+    slot_locks_drop(&request->locks, replica->store);
+    if (form == PULL_KEYS) return;
+    out->used = start;
+    wire_put_u8(out, (uint8_t)form);
+}
+
+static bool
+serve_keys(struct replica *replica, struct wire_reader *reader, int64_t wall_ms,
+           struct buf *out)
+{
+    struct request request = {.wall_ms = wall_ms};
+    uint64_t count = wire_varint(reader);
+    bool is_fine = true;
+    uint32_t i;
+
+    if (count == 0 || count > PULL_ASKED_KEYS_MAX) return false;
+    request.asked_count = (uint32_t)count;
+    request.keys = mem_must_array(NULL, count, sizeof(*request.keys));
+    request.overlays = mem_must_array(NULL, count, sizeof(*request.overlays));
+    for (i = 0; i < count; i++) {
+        request.keys[i].slot = wire_u16(reader);
+        request.keys[i].hash = wire_u64(reader);
+        request.keys[i].newest.bits = wire_u64(reader);
+        request.overlays[i] = wire_u64(reader);
+        is_fine &= request.keys[i].slot < replica->slot_count;
+    }
+    is_fine &= wire_is_done(reader);
+    if (is_fine) answer_keys(replica, &request, out);
+    mem_free(request.keys);
+    mem_free(request.overlays);
+    return is_fine;
 }
 
 bool
@@ -191,24 +337,16 @@ pull_serve(struct replica *replica, struct bytes payload, int64_t wall_ms,
            struct buf *out)
 {
     struct wire_reader reader = wire_reader(payload);
-    struct request request = {.slot = wire_u16(&reader)};
+    uint8_t form = wire_u8(&reader);
     size_t start = out->used;
-    bool is_answered;
+    bool is_fine =
+        form == PULL_KEYS
+            ? serve_keys(replica, &reader, wall_ms, out)
+            : form == PULL_PIECE && serve_piece(replica, &reader, wall_ms, out);
 
-    request.hash = wire_u64(&reader);
-    request.stamp.bits = wire_u64(&reader);
-    request.overlay_version = wire_u64(&reader);
-    request.snapshot = wire_u64(&reader);
-    request.position = wire_u64(&reader);
-    if (!wire_is_done(&reader) || request.slot >= replica->slot_count)
-        return false;
-    store_lock(replica->store, request.slot);
-    is_answered = answer_at_once(replica, &request, wall_ms, out);
-    store_unlock(replica->store, request.slot);
-    if (!is_answered) answer_piece(replica, &request, wall_ms, out);
     atomic_fetch_add_explicit(&replica->record_bytes_sent, out->used - start,
                               memory_order_relaxed);
-    return true;
+    return is_fine;
 }
 
 void

@@ -21,6 +21,7 @@
 #include "repair/range.h"
 #include "replica/dirty.h"
 #include "replica/tenure_history.h"
+#include "replica/uncommitted.h"
 
 enum {
     TURN_MS = 1000,
@@ -222,6 +223,7 @@ put_values(struct replica *replica, const struct question *question,
             return false;
         if (out->used >= RANGE_FRAME_BYTES / 4) return false;
         wire_put_u64(out, replica_tenure_of(replica, slot, record.stamp).bits);
+        uncommitted_withhold(replica, slot, hash, wall_ms, &record);
         record_write(out, &record);
     }
     return true;

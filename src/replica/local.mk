@@ -44,5 +44,7 @@ src_libkula_a_SOURCES += \
 	src/replica/tenure.h \
 	src/replica/tenure_history.c \
 	src/replica/tenure_history.h \
+	src/replica/uncommitted.c \
+	src/replica/uncommitted.h \
 	src/replica/wants.c \
 	src/replica/wants.h

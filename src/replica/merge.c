@@ -212,6 +212,15 @@ judge_collections(void *self, const struct summary *local,
     return trial->is_deferred ? VERDICT_DEFERRED : verdict;
 }
 
+static void
+want(struct replica *replica, const struct origin *origin,
+     const struct store_key *key, const struct record *record, int64_t wall_ms)
+{
+    if (origin->from == RING_NOBODY || origin->is_pulled) return;
+    wants_add(replica, origin->from, key, record, origin->tenure,
+              origin->is_adopted, wall_ms);
+}
+
 static NOINLINE enum store_outcome
 merge_collection(struct replica *replica, const struct origin *origin,
                  const struct store_key *key, const struct record *record,
@@ -222,12 +231,39 @@ merge_collection(struct replica *replica, const struct origin *origin,
     enum store_outcome outcome = collection_merge_record(
         replica->store, key, record, &judge, wall_ms, by);
 
-    if (outcome == STORE_PENDING && origin->from != RING_NOBODY &&
-        !trial.is_deferred) {
-        wants_add(replica, origin->from, key, record, origin->tenure,
-                  origin->is_adopted, wall_ms);
-    }
+    if (outcome == STORE_PENDING && !trial.is_deferred)
+        want(replica, origin, key, record, wall_ms);
     return outcome;
+}
+
+/* An unfenced change to a map does not imply the changes before it. */
+bool
+replica_covers(const struct replica *replica, const struct store_key *key,
+               const struct record *reference, bool is_write, int64_t wall_ms)
+{
+    struct stamp stamp = reference->stamp;
+    struct store_sight here;
+
+    if (store_floor(replica->store, key->slot, key->db).bits >= stamp.bits)
+        return true;
+    if (!store_look(replica->store, key, wall_ms, &here)) return false;
+    if (here.version == reference->before) return true;
+    if (here.newest.bits == stamp.bits) return is_write;
+    return here.newest.bits > stamp.bits &&
+           stamp_node(here.newest) == stamp_node(stamp) &&
+           (here.record.source == NULL ||
+            overlay_summary(here.record.source).base.bits >= stamp.bits);
+}
+
+static NOINLINE enum store_outcome
+merge_reference(struct replica *replica, const struct origin *origin,
+                const struct store_key *key, const struct record *record,
+                int64_t wall_ms)
+{
+    if (replica_covers(replica, key, record, origin->is_fresh, wall_ms))
+        return STORE_COVERED;
+    want(replica, origin, key, record, wall_ms);
+    return STORE_PENDING;
 }
 
 /* Return true if a string or tombstone is void. `local` may be NULL. */
@@ -334,6 +370,8 @@ merge(struct replica *replica, const struct origin *origin,
     const struct slot_state *state = &replica->slots[key->slot];
     enum store_outcome outcome;
 
+    if (UNLIKELY(record->kind == RECORD_REFERENCE))
+        return merge_reference(replica, origin, key, record, wall_ms);
     if (!admit(replica, key, record, origin->tenure)) return STORE_COVERED;
     if (UNLIKELY(state->full[0].bits != origin->tenure.bits ||
                  state->promised.bits != origin->tenure.bits ||
@@ -382,6 +420,23 @@ replica_merge(struct replica *replica, const struct store_key *key,
     const struct origin origin = {.from = RING_NOBODY, .tenure = tenure};
 
     return replica_merge_from(replica, &origin, key, record, wall_ms, by);
+}
+
+bool
+replica_needs_value(struct replica *replica, const struct origin *origin,
+                    const struct store_key *key, const struct record *header,
+                    int64_t wall_ms)
+{
+    struct trial trial = {replica, origin, key->slot, wall_ms, false};
+    const struct judge judge = {judge_collections, &trial};
+    enum store_outcome outcome;
+
+    if (!admit(replica, key, header, origin->tenure)) return false;
+    outcome = collection_merge_record(replica->store, key, header, &judge,
+                                      wall_ms, NULL);
+    note_merged(replica, origin, key, outcome);
+    return outcome == STORE_FULL ||
+           (outcome == STORE_PENDING && !trial.is_deferred);
 }
 
 enum store_outcome

@@ -24,10 +24,12 @@ struct origin {
     struct stamp tenure;
     bool is_adopted; /* its writer hands it to the holder of a later tenure */
     bool is_fresh;   /* a write in flight: its writer tells tracking clients */
+    bool is_pulled;  /* it is being fetched already, so no want is added */
 };
 
 /*
- * The same for a record that may be the header of a large collection.
+ * The same for a record that may be the header of a large collection, or a
+ * reference.
  *
  * Unless it is adopted, a revocable version of an earlier tenure is void if the
  * holder of a full tenure does not have it. It was not acknowledged, and the
@@ -39,7 +41,16 @@ enum store_outcome replica_merge_from(struct replica *replica,
                                       const struct store_key *key,
                                       const struct record *record,
                                       int64_t wall_ms, struct stamp *by);
-/* The same for a collection that has arrived in pieces. */
+/* Return true if the key has the version that a reference names, or a later one
+ * that includes it. `is_write`: only its last write matters. */
+bool replica_covers(const struct replica *replica, const struct store_key *key,
+                    const struct record *reference, bool is_write,
+                    int64_t wall_ms);
+/* Merge a header, and return true if this node must have its value. */
+bool replica_needs_value(struct replica *replica, const struct origin *origin,
+                         const struct store_key *key,
+                         const struct record *header, int64_t wall_ms);
+/* Merge a collection that has arrived in pieces. */
 enum store_outcome
 replica_merge_whole(struct replica *replica, const struct origin *origin,
                     const struct store_key *key, struct collection *collection,

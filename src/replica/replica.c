@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "replica/dirty.h"
 #include "replica/tenure_history.h"
+#include "replica/uncommitted.h"
 #include "replica/wants.h"
 #include "version/counter.h"
 
@@ -37,6 +38,7 @@ replica_new(const struct replica_config *config)
         replica->slots[i].lent_to = RING_NOBODY;
     }
     replica->wants = wants_new();
+    replica->uncommitted = uncommitted_new();
     replica->lean_least = LEAN_LEAST;
     atomic_init(&replica->hints_max_bytes, HINTS_BYTES);
     atomic_init(&replica->forget_ms, FORGET_MS);
@@ -56,6 +58,7 @@ replica_free(struct replica *replica)
     }
     ASSERT(atomic_load(&replica->hints) == NULL); /* see held_free */
     wants_free(replica->wants);
+    uncommitted_free(replica->uncommitted);
     mem_free(replica->slots);
     mem_free(replica->under_way);
     mem_free(replica);

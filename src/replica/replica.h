@@ -83,6 +83,7 @@ struct slot_state {
     struct stamp few_dropped, full_dropped; /* the newest that no longer fit */
     struct stamp completed; /* the newest tenure with an accepted COPY_HELD */
     struct stamp last_written, granted; /* see deposed.h */
+    struct stamp left_out_of; /* a tenure that was completed without left_out */
     struct stamp few_repeated; /* the newest dropped repeat of another node */
     uint64_t loan; /* the borrower's loan number, for lent_to or is_borrowed */
     uint16_t promisers[RING_OWNERS_MAX];
@@ -93,6 +94,7 @@ struct slot_state {
     int64_t contested_ms;     /* the wall time until which they count */
     _Atomic int64_t relay_ms; /* relay.h; monotonic; needs no lock */
     _Atomic uint16_t relay;
+    uint16_t left_out;
     bool is_partial;    /* settled without an owner that is DOWN, so it may lack
                          * acknowledged writes: its promises do not count */
     bool is_unfillable; /* is_lacking although enough owners promised: their
@@ -107,6 +109,7 @@ struct under_way {
     _Atomic uint32_t unanswered;  /* the client has no reply yet */
     _Atomic uint32_t unacked;     /* some owner has not acknowledged yet */
     _Atomic uint32_t unconfirmed; /* coord/noop_writes.h; raised just after */
+    _Atomic uint32_t uncommitted; /* its keys in uncommitted.h */
     _Atomic bool is_shown; /* the slot was read or exported since the first
                               unanswered write */
 };
@@ -138,7 +141,8 @@ struct replica {
     struct hints *_Atomic hints;
     struct lock standin_lock; /* guards their creation */
     _Atomic uint64_t hints_max_bytes;
-    struct wants *wants;         /* wants.h */
+    struct wants *wants;             /* wants.h */
+    struct uncommitted *uncommitted; /* uncommitted.h */
     struct snapshots *snapshots; /* repair/pull_serve.h; NULL until needed */
     struct lock snapshot_lock;
     _Atomic uint64_t holding_workers; /* bitmap; see coord/held_frames.h */

@@ -8,7 +8,7 @@
 struct entry {
     struct want want;
     int64_t due_ms;
-    bool is_taken, is_copying, is_renewed;
+    bool is_reference, is_taken, is_copying, is_renewed;
 };
 
 struct wants {
@@ -91,6 +91,7 @@ wants_add(struct replica *replica, uint32_t from, const struct store_key *key,
         entry->want.tenure = tenure;
         entry->want.forgotten = store_forgotten(replica->store, key->slot);
         entry->want.is_adopted |= is_adopted;
+        entry->is_reference = header->kind == RECORD_REFERENCE;
         entry->is_renewed = entry->is_taken;
     }
     if (was_idle && wants->waiting > 0) atomic_fetch_add(&replica->wanted, 1);
@@ -158,7 +159,8 @@ is_being_fetched(const struct wants *wants, uint64_t hash)
 }
 
 bool
-wants_take(struct replica *replica, int64_t wall_ms, struct want *out)
+wants_take(struct replica *replica, bool is_reference, int64_t wall_ms,
+           struct want *out)
 {
     struct wants *wants = replica->wants;
     struct entry *entry = NULL;
@@ -171,6 +173,7 @@ wants_take(struct replica *replica, int64_t wall_ms, struct want *out)
 
         /* more than the delay is left if the clock was set back */
         if (!wants->entries[i].is_taken &&
+            wants->entries[i].is_reference == is_reference &&
             (left_ms <= 0 || left_ms > 2 * WANT_DELAY_MS) &&
             !is_being_fetched(wants, wants->entries[i].want.hash)) {
             entry = &wants->entries[i];

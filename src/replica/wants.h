@@ -1,9 +1,10 @@
 /*
- * wants.h - the large collections that this node must fetch from other nodes.
+ * wants.h - the values that this node must fetch from other nodes.
  *
- * A record of a large collection is only a header. When merging one returns
- * STORE_PENDING, the caller adds a want here, and the keeper fetches the value
- * (repair/pull.h). Any thread may call these; a slot lock may be held.
+ * A record of a large collection is only a header, and that of an uncommitted
+ * multi-key write only a reference. When merging one returns STORE_PENDING, the
+ * caller adds a want here, and the keeper fetches the value (repair/pull.h).
+ * Any thread may call these; a slot lock may be held.
  */
 #ifndef REPLICA_WANTS_H
 #define REPLICA_WANTS_H
@@ -21,7 +22,7 @@ struct want {
     uint64_t id;
     uint32_t from, slot;
     uint64_t hash;
-    struct buf record;      /* the header, encoded */
+    struct buf record;      /* the header or reference, encoded */
     struct stamp tenure;    /* that came with it */
     struct stamp forgotten; /* the slot's forgotten-through at that time */
     bool is_adopted;        /* see replica_adopt() */
@@ -44,9 +45,10 @@ bool wants_have_failed(struct replica *replica, uint32_t slot, int64_t wall_ms);
 /* ---- for the keeper ---- */
 
 bool wants_are_waiting(const struct replica *replica);
-/* Take the oldest want that is due and whose key is not being fetched. The
- * caller frees out->record. */
-bool wants_take(struct replica *replica, int64_t wall_ms, struct want *out);
+/* Take the oldest want for a reference, or for a header, that is due and whose
+ * key is not being fetched. The caller frees out->record. */
+bool wants_take(struct replica *replica, bool is_reference, int64_t wall_ms,
+                struct want *out);
 void wants_set_copying(struct replica *replica, uint64_t id, bool is_copying);
 /* Remove a taken want. One that was added again meanwhile waits for a new turn.
  */

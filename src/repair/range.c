@@ -9,16 +9,18 @@
 #include "replica/evict.h"
 #include "replica/merge.h"
 #include "replica/tenure_history.h"
+#include "replica/uncommitted.h"
 #include "replica/wants.h"
 
 /* Copies older than this may be missing elsewhere too: see `brought`. */
 enum { OLD_MS = 500, MERGE_BATCH = 16 };
-enum { HAS_COMPLETED = 0x80, HAS_SHORTS = 0x40 }; /* in the first count */
+/* Added to the first count. */
+enum { HAS_COMPLETED = 0x80, HAS_SHORTS = 0x40, HAS_LEFT_OUT = 0x20 };
 
 /* The slot's tenures, which decide between versions. */
 struct tenures {
-    struct stamp completed, full[TENURES_KEPT], few[SHORTS_KEPT];
-    uint32_t full_count, short_count;
+    struct stamp completed, left_out_of, full[TENURES_KEPT], few[SHORTS_KEPT];
+    uint32_t left_out, full_count, short_count;
 };
 
 static uint32_t
@@ -42,10 +44,17 @@ put_tenures(const struct replica *replica, uint32_t slot, struct buf *out)
     uint32_t shorts = count_of(state->few, SHORTS_KEPT);
     bool has_completed = state->completed.bits != 0;
     bool has_shorts = shorts > 1 && atomic_load(&replica->has_collections);
+    bool has_left_out =
+        state->left_out_of.bits > store_repaired(replica->store, slot).bits;
 
     wire_put_u8(out, (uint8_t)(count | (has_completed ? HAS_COMPLETED : 0) |
+                               (has_left_out ? HAS_LEFT_OUT : 0) |
                                (has_shorts ? HAS_SHORTS : 0)));
     if (has_completed) wire_put_u64(out, state->completed.bits);
+    if (has_left_out) {
+        wire_put_u64(out, state->left_out_of.bits);
+        wire_put_u16(out, state->left_out);
+    }
     for (i = 0; i < count; i++)
         wire_put_u64(out, state->full[i].bits);
     if (has_shorts) wire_put_u8(out, (uint8_t)shorts);
@@ -59,7 +68,9 @@ read_tenures(struct wire_reader *reader, struct tenures *out)
     uint32_t head = wire_u8(reader), i;
 
     out->completed.bits = head & HAS_COMPLETED ? wire_u64(reader) : 0;
-    out->full_count = head & ~(uint32_t)(HAS_COMPLETED | HAS_SHORTS);
+    out->left_out_of.bits = head & HAS_LEFT_OUT ? wire_u64(reader) : 0;
+    out->left_out = head & HAS_LEFT_OUT ? wire_u16(reader) : RING_NOBODY;
+    out->full_count = head & (HAS_LEFT_OUT - 1);
     if (out->full_count > TENURES_KEPT) return false;
     for (i = 0; i < out->full_count; i++)
         out->full[i].bits = wire_u64(reader);
@@ -87,6 +98,8 @@ take_tenures(struct replica *replica, uint32_t slot, struct wire_reader *reader,
         if (all.few[i].bits != 0) replica_saw_short(replica, slot, all.few[i]);
     }
     deposed_note_completed(replica, slot, all.completed, wall_ms);
+    deposed_note_left_out(replica, slot, all.left_out_of, all.left_out,
+                          wall_ms);
     store_unlock(replica->store, slot);
     return true;
 }
@@ -228,6 +241,7 @@ range_put_record(struct replica *replica, uint32_t slot, uint64_t hash,
     if (is_there) {
         wire_put_u64(out, replica_tenure_of(replica, slot, record.stamp).bits);
         replica_note_shown(replica, slot);
+        uncommitted_withhold(replica, slot, hash, wall_ms, &record);
         record_write(out, &record);
     }
     store_unlock(replica->store, slot);

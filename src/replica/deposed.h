@@ -10,6 +10,10 @@
  * write. On hearing of one, the old primary removes its recent revocable
  * versions (store/revocable.h). Repair brings back those that count.
  *
+ * A node that did promise the tenure cannot tell whether its holder relied on
+ * that. So the holder names the owner that it left out, in every comparison.
+ * That owner removes its revocable versions that are still uncommitted.
+ *
  * The slot must be locked.
  */
 #ifndef REPLICA_DEPOSED_H
@@ -36,5 +40,11 @@ deposed_note_grant(struct slot_state *state, struct stamp tenure)
 /* An owner has accepted a write of a completed full tenure. */
 void deposed_note_completed(struct replica *replica, uint32_t slot,
                             struct stamp tenure, int64_t wall_ms);
+/* This node's tenure is about to be HELD, through the slot's promisers. */
+void deposed_note_held(struct replica *replica, uint32_t slot);
+/* The two other owners have completed `tenure` without the member `number`. */
+void deposed_note_left_out(struct replica *replica, uint32_t slot,
+                           struct stamp tenure, uint32_t number,
+                           int64_t wall_ms);
 
 #endif

@@ -71,7 +71,9 @@ give(struct keeper *keeper, struct peer *peer, uint32_t slot)
     store_lock(replica->store, slot);
     is_ours = give_is_last_holder(replica, slot) && !state->is_borrowed &&
               state->lent_to == RING_NOBODY;
-    if (is_ours && replica_is_still(replica, slot, is_patient)) {
+    /* only a completed tenure voids its predecessor's writes: see deposed.h */
+    if (is_ours && replica_is_still(replica, slot, is_patient) &&
+        (!is_patient || state->tenure != TENURE_OPEN)) {
         if (state->promised_to == RING_NOBODY)
             (void)claim(replica, slot, keeper->wall_ms);
         handover = replica_hand_over(replica, slot, peer->number, STAMP_NEVER,

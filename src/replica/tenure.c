@@ -15,6 +15,7 @@
 #include "replica/tenure.h"
 
 #include "base/memory.h"
+#include "replica/deposed.h"
 #include "replica/relay.h"
 #include "replica/replica.h"
 #include "replica/slot_groups.h"
@@ -565,6 +566,7 @@ win(struct keeper *keeper, const struct ask *ask, const struct ask_slot *entry,
             (uint32_t)__builtin_popcount(entry->granted) >=
                 replica_overlap(list->count, replica_w(replica, list));
         state->is_short_fine = false;
+        if (is_equal) deposed_note_held(replica, entry->slot);
         keeper->slots[entry->slot].open = ask->stamp;
         keeper->slots[entry->slot].open_since = ++keeper->seq;
         if (!is_short) {
@@ -743,6 +745,7 @@ tenure_compared(struct keeper *keeper, uint32_t number, uint32_t slot,
             }
         }
         if (kept->open_done == (1u << state->promiser_count) - 1) {
+            deposed_note_held(replica, slot);
             state->tenure = TENURE_HELD;
             state->promiser_count = 0;
         }

@@ -36,8 +36,18 @@ is_revocable(struct store *store, const struct object *object)
     return is;
 }
 
+bool
+revocable_is(struct store *store, const struct store_key *key)
+{
+    struct found found = lookup_key(store, key);
+
+    return found.place.bucket != NULL &&
+           is_revocable(store, place_object(found.place));
+}
+
 uint32_t
-revocable_drop_own(struct store *store, uint32_t slot, int64_t wall_ms)
+revocable_drop_own(struct store *store, uint32_t slot,
+                   const struct revocable_filter *filter, int64_t wall_ms)
 {
     struct stamp repaired = store_repaired(store, slot);
     struct store_entry entries[BATCH_ENTRIES];
@@ -53,7 +63,9 @@ revocable_drop_own(struct store *store, uint32_t slot, int64_t wall_ms)
             struct found found;
 
             if (entry->newest.bits <= repaired.bits ||
-                stamp_node(entry->newest) != store->node) {
+                stamp_node(entry->newest) != store->node ||
+                (filter != NULL &&
+                 !filter->accepts(filter->self, slot, entry))) {
                 continue;
             }
             found = lookup_by_hash(store, slot, entry->hash);

@@ -14,6 +14,7 @@
 #include "coord/replicate.h"
 #include "coord/replies.h"
 #include "coord/state.h"
+#include "coord/write_groups.h"
 #include "coord/write_retry.h"
 #include "replica/contested.h"
 #include "replica/merge.h"
@@ -45,11 +46,12 @@ count_ack(struct coord *coord, const struct sent_copy *sent, uint32_t number)
 
     op->out--;
     if (is_read_repair(sent)) return quorum_read_repaired(coord, op, number);
-    if (op->step == STEP_COPIES && sent->run == op->run) {
-        enum copies copies;
+    if (sent->run != op->run) return after_answer(coord, op);
+    if (op->step == STEP_COPIES) replicate_note_ack(op, number, sent->target);
+    if (sent->target == RING_NOBODY) write_groups_note_ack(coord, op, number);
+    if (op->step == STEP_COPIES) {
+        enum copies copies = replicate_count(coord, op);
 
-        replicate_note_ack(op, number, sent->target);
-        copies = replicate_count(coord, op);
         if (copies == COPIES_ENOUGH ||
             (copies == COPIES_REMOTE && op->out == 0)) {
             capture_note_accepted(coord, op);

@@ -1,6 +1,9 @@
 #include "coord/capture.h"
 
+#include "command/packed.h"
 #include "replica/deposed.h"
+#include "replica/uncommitted.h"
+#include "store/revocable.h"
 #include "types/image.h"
 
 #include <stdlib.h>
@@ -8,10 +11,15 @@
 /* A larger new value is announced by its header and fetched in pieces. */
 #define WHOLE_BYTES_MAX (UINT64_C(512) * 1024 * 1024)
 
+/* Mergeable increments, overwrites and deletions count wherever they arrive, so
+ * the keys beside them must not be discarded either. */
 static bool
-has_several_keys(const struct cmd_call *call)
+is_revocable(const struct cmd_call *call)
 {
-    return call->key_count > 1 || (call->spec->flags & CMD_NESTS);
+    if (call->key_count <= 1 && !(call->spec->flags & CMD_NESTS)) return false;
+    return write_class_of(call->spec, call->args, call->arg_count) ==
+               WRITE_CONDITIONAL ||
+           (call->spec->run == packed_run && !packed_has_increment(call));
 }
 
 void
@@ -31,29 +39,40 @@ capture_begin(struct coord *coord, const struct cmd_call *call)
         context->mode = CHANGE_MARKED;
     }
     context->may_be_fenced = !has_ring_w;
-    context->may_be_revoked = has_ring_w && quorum.mode == MODE_STRICT;
-    context->is_revocable =
-        context->may_be_revoked && has_several_keys(call) &&
-        !atomic_load_explicit(&coord->env->shared->lacks_collections,
-                              memory_order_relaxed) &&
-        write_class_of(call->spec, call->args, call->arg_count) ==
-            WRITE_CONDITIONAL;
+    coord->exec.may_revoke =
+        has_ring_w &&
+        atomic_load_explicit(&replica->has_collections, memory_order_relaxed);
+    context->is_revocable = coord->exec.may_revoke && is_revocable(call);
     context->protects_sequences = false;
     coord->exec.is_sorted = false;
 }
 
+/* Such a write would otherwise spread a part of the one before it. */
+static bool
+builds_on_revocable(struct coord *coord, const struct store_key *key)
+{
+    const struct key_version version = {key->slot, key->hash,
+                                        store_newest(coord->store, key)};
+
+    return uncommitted_is_withheld(coord->replica, version) &&
+           revocable_is(coord->store, key);
+}
+
 void
-capture_attach(struct coord *coord, uint32_t slot)
+capture_attach(struct coord *coord, const struct store_key *key)
 {
     struct write_context *context = &coord->exec.context;
 
     if (UNLIKELY(coord->exec.is_short)) {
         context->mode = CHANGE_UNFENCED;
-        context->may_be_fenced = false;
+        context->may_be_fenced = context->is_revocable = false;
         context->protects_sequences = atomic_load_explicit(
             &coord->replica->is_conditional_safe, memory_order_relaxed);
+    } else if (uncommitted_any(coord->replica, key->slot) &&
+               coord->exec.may_revoke && !context->is_revocable) {
+        context->is_revocable = builds_on_revocable(coord, key);
     }
-    store_set_write_context(coord->store, slot, context);
+    store_set_write_context(coord->store, key->slot, context);
 }
 
 void
@@ -158,6 +177,7 @@ capture_record(struct coord *coord, struct touched *touched,
         return;
     }
     touched->needs_base = !is_unfenced || !type_is_map(type);
+    touched->is_delta = true;
     record_begin(record, RECORD_CHANGES, record->db, record->key,
                  record->stamp);
     record->value = changes;

@@ -9,7 +9,7 @@
 /* Start the write context of an execution whose quorum is known. */
 void capture_begin(struct coord *coord, const struct cmd_call *call);
 /* Adapt the context to a slot's tenure and attach it. The slot is locked. */
-void capture_attach(struct coord *coord, uint32_t slot);
+void capture_attach(struct coord *coord, const struct store_key *key);
 
 /* Record that the command ran under the slot's tenure (replica/deposed.h). The
  * slot is locked. */

@@ -188,6 +188,7 @@ coord_free(struct coord *coord)
     slot_waits_deinit(&coord->waits);
     mem_free(coord->noops.slots);
     execute_deinit(coord);
+    mem_free(coord->versions);
     mem_free(coord->due);
     mem_free(coord->awaits);
     mem_free(coord->args);

@@ -1,8 +1,8 @@
 /*
  * All slots of a copy are locked, and all its owner lists, tenures and bases
- * checked. If one check fails, nothing is merged. Otherwise every record is
- * merged. A record that loses or does not fit leaves the others in, but refuses
- * the copy.
+ * checked. If one check fails, or a value must be pulled first, nothing is
+ * merged. Otherwise every record is merged. A record that loses or does not fit
+ * leaves the others in, but refuses the copy.
  */
 #include "coord/copy_receive.h"
 
@@ -17,6 +17,7 @@
 #include "replica/dirty.h"
 #include "replica/merge.h"
 #include "replica/tenure_history.h"
+#include "replica/uncommitted.h"
 #include "replica/wants.h"
 #include "store/collection_changes.h"
 #include "version/vector.h"
@@ -167,7 +168,7 @@ check_incoming(struct coord *coord, const struct incoming *incoming,
     return 0;
 }
 
-/* A read repair names the primary's latest version by its header. */
+/* A read repair names the primary's latest version by a header or reference. */
 static bool
 is_early_header(struct coord *coord, const struct incoming *incoming,
                 uint8_t flags)
@@ -195,6 +196,27 @@ may_be_in_flight(struct coord *coord, const struct incoming *incoming,
             store_evicted(coord->store, incoming->slot).bits < stamp.bits);
 }
 
+static enum nack_why
+check_guard(struct coord *coord, const struct incoming *incoming, bool may_wait)
+{
+    const struct record *guard = &incoming->record;
+
+    if (replica_covers(coord->replica, &incoming->key, guard, true,
+                       coord_wall(coord)))
+        return 0;
+    if (wants_is_copying(coord->replica, incoming->key.hash)) return NACK_LATER;
+    return may_wait && may_be_in_flight(coord, incoming, guard->stamp)
+               ? WAIT
+               : NACK_LACKING;
+}
+
+/* Return true if the record names a value without carrying it. */
+static bool
+is_announcement(const struct record *record)
+{
+    return record->is_header || record->kind == RECORD_REFERENCE;
+}
+
 /* Return 0 unless the record builds on a version that is not here. */
 static enum nack_why
 check_base(struct coord *coord, const struct incoming *incoming, uint8_t flags,
@@ -204,8 +226,11 @@ check_base(struct coord *coord, const struct incoming *incoming, uint8_t flags,
     enum changes_fit fit;
     struct stamp base;
 
-    if (UNLIKELY(record->is_header))
+    if (UNLIKELY(is_announcement(record))) {
+        if (!record->is_header && (flags & COPY_GUARDED))
+            return check_guard(coord, incoming, may_wait);
         return may_wait && is_early_header(coord, incoming, flags) ? WAIT : 0;
+    }
     if (LIKELY(record->kind != RECORD_CHANGES)) return 0;
     fit = collection_changes_fit(coord->store, &incoming->key, record->value,
                                  &base);
@@ -268,6 +293,8 @@ nack_beaten(struct coord *coord, struct link *link,
 
     if (store_record(coord->store, key, coord_wall(coord), &record)) {
         replica_note_shown(coord->replica, key->slot);
+        uncommitted_withhold(coord->replica, key->slot, key->hash,
+                             coord_wall(coord), &record);
         nack(coord, link, NACK_BEATEN, stamp,
              replica_tenure_of(coord->replica, key->slot, record.stamp),
              &record);
@@ -303,15 +330,39 @@ take_one(struct coord *coord, struct link *link,
     return why != WAIT;
 }
 
+/* Merge the announcements, or the other records. Return the weightiest reason
+ * to refuse the copy so far. One pull brings all keys of a reference's group.
+ */
+static enum nack_why
+merge_some(struct coord *coord, const struct incoming *all, uint32_t count,
+           uint8_t flags, bool are_announcements, struct stamp *stamp)
+{
+    bool is_late = (flags & (COPY_REPAIR | COPY_ADOPT)) != 0;
+    enum nack_why why = 0;
+    uint32_t i;
+
+    for (i = 0; i < count; i++) {
+        const struct record *record = &all[i].record;
+        bool is_reference = record->kind == RECORD_REFERENCE;
+        enum nack_why one;
+
+        if (is_announcement(record) != are_announcements ||
+            (is_reference && ((flags & COPY_GUARDED) || why == NACK_LATER)))
+            continue;
+        one = merge_incoming(coord, &all[i], flags, stamp);
+        if (is_late) coord->replica->slots[all[i].slot].brought++;
+        if (one != 0 && why != NACK_BEATEN) why = one;
+    }
+    return why;
+}
+
 /* Merge several records under all their locks. */
 static bool
 take_many(struct coord *coord, struct link *link, struct incoming *all,
           uint32_t count, uint8_t flags, bool may_wait)
 {
-    bool is_late = (flags & (COPY_REPAIR | COPY_ADOPT)) != 0;
     struct stamp stamp = STAMP_NEVER;
-    enum nack_why why = 0, one;
-    bool is_refused;
+    enum nack_why why = 0;
     uint32_t i;
 
     for (i = 0; i < count; i++)
@@ -323,11 +374,10 @@ take_many(struct coord *coord, struct link *link, struct incoming *all,
         why = check_incoming(coord, &all[i], flags, &stamp);
     for (i = 0; i < count && why == 0; i++)
         why = check_base(coord, &all[i], flags, may_wait);
-    is_refused = why != 0;
-    for (i = 0; i < count && !is_refused; i++) {
-        one = merge_incoming(coord, &all[i], flags, &stamp);
-        if (is_late) coord->replica->slots[all[i].slot].brought++;
-        if (one != 0 && why != NACK_BEATEN) why = one;
+    if (why == 0) why = merge_some(coord, all, count, flags, true, &stamp);
+    if (why == 0) {
+        why = merge_some(coord, all, count, flags, false, &stamp);
+        coord->has_applied = true;
     }
     cmd_slots_unlock(coord->env);
     if (why != 0 && why != WAIT)

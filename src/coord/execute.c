@@ -22,8 +22,10 @@
 #include "coord/scope.h"
 #include "coord/state.h"
 #include "coord/wait_track.h"
+#include "coord/write_groups.h"
 #include "replica/contested.h"
 #include "replica/tenure_history.h"
+#include "replica/uncommitted.h"
 #include "resp/reply_limit.h"
 
 enum {
@@ -94,7 +96,7 @@ note_before(struct coord *coord, const struct store_key *key, uint32_t at)
                             !state->is_borrowed &&
                             state->lent_to == RING_NOBODY;
     coord->exec.is_short |= execute_note_tenure(coord, key->slot);
-    capture_attach(coord, key->slot);
+    capture_attach(coord, key);
     /* keep the old record, to undo a write that no other owner accepts */
     touched->is_before_kept = true;
     if (!store_look(coord->store, key, coord_wall(coord), &sight)) return;
@@ -198,11 +200,15 @@ static void
 note_after(struct coord *coord, const struct store_key *key, uint32_t at)
 {
     const struct write_context *context = &coord->exec.context;
+    struct touched *touched = &coord->exec.touched[at];
+    struct stamp previous = touched->newest;
 
     store_set_write_context(coord->store, key->slot, NULL);
     if (context->count > 0 || context->is_revocable)
-        capture_note_tenure(coord, &coord->exec.touched[at]);
+        capture_note_tenure(coord, touched);
     execute_note_after(coord, coord->store, key, at);
+    if (uncommitted_any(coord->replica, key->slot))
+        write_groups_note_key(coord, touched, key, previous);
 }
 
 static void
@@ -292,6 +298,7 @@ execute_forget(struct coord *coord)
     }
     coord->exec.touched_count = coord->exec.record_count = 0;
     coord->exec.records.used = coord->exec.before.used = 0;
+    coord->exec.guards.used = 0;
     coord->exec.obstacle = OBSTACLE_OTHER;
     coord->exec.is_short = false;
     if (coord->exec.context.count > 0)
@@ -378,6 +385,7 @@ leave_write(void *self, struct cmd_call *call)
     if (coord->exec.record_count == 0 && coord->exec.touched_count == 1)
         note_evictions(coord);
     if (UNLIKELY(call->wants_slots)) execute_forget(self);
+    if (coord->exec.touched_count > 1) write_groups_add(coord, call);
 }
 
 static bool
@@ -473,6 +481,7 @@ execute_deinit(struct coord *coord)
     mem_free(coord->exec.record_ends);
     buf_deinit(&coord->exec.records);
     buf_deinit(&coord->exec.before);
+    buf_deinit(&coord->exec.guards);
     write_context_deinit(&coord->exec.context);
 }
 

@@ -12,6 +12,7 @@
 #include "replica/evict.h"
 #include "replica/merge.h"
 #include "replica/tenure_history.h"
+#include "replica/uncommitted.h"
 #include "store/revocable.h"
 
 enum { FETCH_BYTES_LEAST = 9, LOST_AGAIN_MS = 20 };
@@ -236,6 +237,8 @@ fetch_serve(struct coord *coord, struct link *link, const struct frame *frame)
                 &link->out,
                 replica_tenure_of(coord->replica, (uint32_t)slot, record.stamp)
                     .bits);
+            uncommitted_withhold(coord->replica, (uint32_t)slot, hash,
+                                 coord_wall(coord), &record);
             record_write(&link->out, &record);
         } else {
             put_absent(coord, &link->out, (uint32_t)slot, hash);
@@ -348,7 +351,7 @@ merge_all(struct coord *coord, struct op *op, uint32_t from,
         key = store_key(coord->store, record.db, record.key);
         store_lock(coord->store, key.slot);
         coord->replica->slots[key.slot].brought++;
-        if (record.kind == RECORD_VALUE) note_value_may_exist(op);
+        if (record.kind != RECORD_TOMBSTONE) note_value_may_exist(op);
         outcome = replica_merge_from(coord->replica, &origin, &key, &record,
                                      coord_wall(coord), NULL);
         if (outcome == STORE_PENDING ||

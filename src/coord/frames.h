@@ -71,6 +71,7 @@ enum copy_flag {
     COPY_KEPT = 16,  /* with REPAIR: a stand-in delivers a hint */
     COPY_ONE_OF_MANY = 32, /* see primary_reads.h */
     COPY_HELD = 64, /* the tenures are full and HELD; see replica/deposed.h */
+    COPY_GUARDED = 128, /* its references are guards; see write_groups.h */
 };
 
 /* Why a copy was refused, and what the sender does. A copy that is not accepted

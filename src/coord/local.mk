@@ -116,5 +116,7 @@ src_libkula_a_SOURCES += \
 	src/coord/wait_replicas.h \
 	src/coord/wait_track.c \
 	src/coord/wait_track.h \
+	src/coord/write_groups.c \
+	src/coord/write_groups.h \
 	src/coord/write_retry.c \
 	src/coord/write_retry.h

@@ -70,6 +70,8 @@ struct touched {
     bool is_held;     /* written under a completed tenure; see COPY_HELD */
     bool is_first_held; /* and none was accepted under it before */
     bool is_counter;    /* changed, and adds up wherever it is merged */
+    bool is_delta;      /* its record is change sets */
+    bool is_grouped;    /* until W owners have it; see write_groups.h */
 };
 
 /* Facts about an op's past. They are set once and survive retries. */

@@ -20,6 +20,7 @@
 #include "replica/evict.h"
 #include "replica/merge.h"
 #include "replica/tenure_history.h"
+#include "replica/uncommitted.h"
 #include "types/overlay.h"
 
 enum version_answer {
@@ -341,6 +342,8 @@ answer_one(struct coord *coord, struct link *link, uint32_t slot, uint64_t hash,
                 out,
                 replica_tenure_of(coord->replica, slot, record.stamp).bits);
             replicate_prefer_header(&record);
+            uncommitted_withhold(coord->replica, slot, hash, coord_wall(coord),
+                                 &record);
             record_write(out, &record);
         } else {
             wire_put_u8(out, VERSION_OLDER);
@@ -389,7 +392,7 @@ quorum_read_serve(struct coord *coord, struct link *link,
 struct answers {
     uint32_t from;
     bool has_newer, has_unsettled;
-    bool has_collection; /* one of the keys is a collection */
+    bool has_collection; /* one of the keys is a collection, or is withheld */
     bool is_pending;     /* and must be fetched first */
     uint32_t older;
 };
@@ -438,6 +441,7 @@ is_evicted_successor(const struct coord *coord, const struct op *op,
                      const struct record *record)
 {
     return is_undisturbed(coord, op) && !record_is_counter(record) &&
+           record->kind != RECORD_REFERENCE &&
            stamp_node(record->stamp) == coord->replica->self &&
            record->stamp.bits > op->touched->newest.bits &&
            record->stamp.bits > op->touched->tenure.bits &&
@@ -454,7 +458,7 @@ is_predecessor(const struct coord *coord, const struct op *op,
     const struct touched *touched = op->touched;
 
     if (!is_undisturbed(coord, op) || record_is_counter(record) ||
-        record_is_collection(record) ||
+        record_is_collection(record) || record->kind == RECORD_REFERENCE ||
         store_keeps_siblings(coord->store, key) ||
         record->stamp.bits >= touched->newest.bits ||
         (record->has_expiry && record->expire_stamp.bits != record->stamp.bits))
@@ -525,7 +529,8 @@ merge_newer(struct coord *coord, const struct op *op, struct answers *answers,
     is_before = is_primary_since(&coord->replica->slots[key.slot], touched) &&
                 record.stamp.bits < touched->tenure.bits;
     store_unlock(coord->store, key.slot);
-    answers->has_collection |= record_is_collection(&record);
+    answers->has_collection |=
+        record_is_collection(&record) || record.kind == RECORD_REFERENCE;
     if (outcome == STORE_PENDING) {
         answers->is_pending = true;
     } else if (after == before && (after == touched->version || is_before)) {

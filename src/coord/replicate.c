@@ -12,8 +12,10 @@
 #include "coord/replies.h"
 #include "coord/scope.h"
 #include "coord/state.h"
+#include "coord/write_groups.h"
 #include "replica/dirty.h"
 #include "replica/tenure_history.h"
+#include "replica/uncommitted.h"
 #include "types/collection.h"
 
 /* ---- encoding ---- */
@@ -59,14 +61,15 @@ put_nothing(struct coord *coord, struct buf *out, const struct touched *touched)
 }
 
 /* Append the records of the execution that concern the member. There is at
- * least one. */
+ * least one. `guards` is the number of its guards to include: all or none. */
 static void
 put_records(struct coord *coord, const struct op *op, uint32_t number,
-            struct buf *out)
+            uint32_t guards, struct buf *out)
 {
-    uint32_t i, at = 0, from = 0, count = 0;
+    uint32_t i, at = 0, from = 0, count = guards;
 
-    if (LIKELY(op->touched_count == 1 && op->touched->is_changed)) {
+    if (LIKELY(op->touched_count == 1 && op->touched->is_changed &&
+               guards == 0)) {
         wire_put_varint(out, 1);
         put_record(
             coord, out, op->touched,
@@ -80,6 +83,7 @@ put_records(struct coord *coord, const struct op *op, uint32_t number,
         }
     }
     wire_put_varint(out, count);
+    if (guards > 0) (void)write_groups_put_guards(coord, number, out);
     for (i = 0; i < op->touched_count; i++) {
         struct bytes record;
 
@@ -318,7 +322,7 @@ send_to_standin(struct coord *coord, struct op *op, uint32_t target)
                                 ? COPY_HINT | COPY_SHORT
                                 : COPY_HINT);
     wire_put_u16(&link->out, (uint16_t)target);
-    put_records(coord, op, target, &link->out);
+    put_records(coord, op, target, 0, &link->out);
     link_end(link, place, true, coord_now(coord));
     stat_add(&coord->stats.copies_sent);
     stat_add(&coord->stats.hints_sent);
@@ -359,6 +363,7 @@ send_copy(struct coord *coord, struct op *op, uint32_t number)
 {
     struct link *link = link_to(coord, op, number);
     struct frame frame = {.type = FRAME_COPY};
+    uint32_t guards = 0;
     size_t place;
 
     if (link == NULL || link_unsent(link) > COPIES_UNSENT_MOST ||
@@ -369,8 +374,11 @@ send_copy(struct coord *coord, struct op *op, uint32_t number)
     }
     (void)coord_link_push(link, op);
     place = link_begin(link, &frame, coord_wall(coord));
-    wire_put_u8(&link->out, plain_flags(op) | held_flag(op));
-    put_records(coord, op, number, &link->out);
+    if (UNLIKELY(coord->exec.guards.used > 0))
+        guards = write_groups_put_guards(coord, number, NULL);
+    wire_put_u8(&link->out, (uint8_t)(plain_flags(op) | held_flag(op) |
+                                      (guards > 0 ? COPY_GUARDED : 0)));
+    put_records(coord, op, number, guards, &link->out);
     link_end(link, place, true, coord_now(coord));
     stat_add(&coord->stats.copies_sent);
     coord->effects.wake(coord->effects.self, link);
@@ -517,18 +525,14 @@ replicate_is_current(struct coord *coord, const struct touched *touched,
 static bool
 put_witness(struct coord *coord, const struct touched *touched, struct buf *out)
 {
-    const struct slot_state *state = &coord->replica->slots[touched->slot];
     struct touched now = *touched;
-    bool stands;
 
-    store_lock(coord->store, touched->slot);
-    stands =
-        coord_holds_tenure(coord, touched->slot) &&
-        replica_is_sole_since(coord->replica, touched->slot, touched->tenure);
-    now.tenure = state->promised;
-    store_unlock(coord->store, touched->slot);
-    if (stands) put_nothing(coord, out, &now);
-    return stands;
+    if (!coord_holds_tenure(coord, touched->slot) ||
+        !replica_is_sole_since(coord->replica, touched->slot, touched->tenure))
+        return false;
+    now.tenure = coord->replica->slots[touched->slot].promised;
+    put_nothing(coord, out, &now);
+    return true;
 }
 
 /* Return true if this node wrote the record on top of `touched`, in the same
@@ -576,10 +580,22 @@ replicate_is_removed(struct coord *coord, const struct touched *touched,
     return true;
 }
 
-/* Append the key as it is now. See replicate_send_current() for false. */
+/* A resent write needs only its own version there, and not the later ones. */
+static void
+withhold(struct coord *coord, const struct touched *touched, enum copy_flag how,
+         struct record *record)
+{
+    uncommitted_withhold(coord->replica, touched->slot, touched->hash,
+                         coord_wall(coord), record);
+    if (record->kind == RECORD_REFERENCE && how == COPY_PLAIN)
+        record->stamp = touched->newest;
+}
+
+/* Append the key as it is now. See replicate_send_current() for false. Its slot
+ * is locked. */
 static bool
 put_now(struct coord *coord, const struct touched *touched, enum copy_flag how,
-        struct buf *out)
+        bool is_closed, struct buf *out)
 {
     const struct ring_list *list =
         ring_map_list(replica_map(coord->replica), touched->slot);
@@ -589,7 +605,6 @@ put_now(struct coord *coord, const struct touched *touched, enum copy_flag how,
     bool is_fine;
 
     if (touched->is_witness) return put_witness(coord, touched, out);
-    store_lock(coord->store, touched->slot);
     is_fine =
         store_record_of(coord->store, touched->slot, touched->hash,
                         coord_wall(coord), &record) &&
@@ -608,6 +623,7 @@ put_now(struct coord *coord, const struct touched *touched, enum copy_flag how,
         /* the copy also shows later writes */
         if (store_newest(coord->store, &key).bits != touched->newest.bits)
             replica_note_shown(coord->replica, touched->slot);
+        if (!is_closed) withhold(coord, touched, how, &record);
     } else if (how == COPY_PLAIN &&
                replicate_is_removed(coord, touched, &record)) {
         tenure = coord->replica->slots[touched->slot].promised;
@@ -618,8 +634,36 @@ put_now(struct coord *coord, const struct touched *touched, enum copy_flag how,
         wire_put_u64(out, tenure.bits);
         record_write(out, &record);
     }
-    store_unlock(coord->store, touched->slot);
     return is_fine;
+}
+
+/* Put into coord->scratch the keys as they are at one instant. Return their
+ * number, or 0 if they cannot be sent. */
+static uint32_t
+put_all_now(struct coord *coord, uint32_t number, const struct touched *touched,
+            uint32_t count, enum copy_flag how)
+{
+    uint32_t records = 0, i;
+    bool is_closed, is_fine;
+
+    for (i = 0; i < count; i++)
+        cmd_slots_add(coord->env, touched[i].slot);
+    cmd_slots_lock(coord->env);
+    is_closed = write_groups_are_closed(coord, touched, count);
+    /* a grouped key may yet be dropped here: see replica/deposed.h */
+    is_fine = how != COPY_ADOPT || !write_groups_has_key(coord, touched);
+    coord->scratch.used = 0;
+    for (i = 0; i < count && is_fine; i++) {
+        if (!is_sent(&touched[i]) ||
+            !coord_wants_slot(coord, touched[i].slot, number) ||
+            (how == COPY_REPAIR && !touched[i].is_changed)) {
+            continue;
+        }
+        is_fine = put_now(coord, &touched[i], how, is_closed, &coord->scratch);
+        records++;
+    }
+    cmd_slots_unlock(coord->env);
+    return is_fine ? records : 0;
 }
 
 bool
@@ -629,20 +673,11 @@ replicate_send_current(struct coord *coord, struct op *op, uint32_t number,
 {
     struct link *link = coord_link_to(coord, number);
     struct frame frame = {.type = FRAME_COPY};
-    uint32_t i, records = 0;
+    uint32_t records;
     size_t place;
 
     if (link == NULL || link_unsent(link) > COPIES_UNSENT_MOST) return false;
-    coord->scratch.used = 0;
-    for (i = 0; i < count; i++) {
-        if (!is_sent(&touched[i]) ||
-            !coord_wants_slot(coord, touched[i].slot, number) ||
-            (how == COPY_REPAIR && !touched[i].is_changed)) {
-            continue;
-        }
-        if (!put_now(coord, &touched[i], how, &coord->scratch)) return false;
-        records++;
-    }
+    records = put_all_now(coord, number, touched, count, how);
     if (records == 0) return false;
     (void)coord_link_push(link, op);
     place = link_begin(link, &frame, coord_wall(coord));

@@ -40,8 +40,10 @@ struct execution {
     struct buf records;    /* new records of the changed keys, in their order */
     uint32_t *record_ends; /* owned; where each of them ends */
     uint32_t record_count, record_room;
+    struct buf guards;            /* write_groups.c */
     struct write_context context; /* capture.c */
-    bool is_sorted;               /* its changes are, by key */
+    bool may_revoke; /* its W and the ring allow revocable versions */
+    bool is_sorted;  /* its changes are, by key */
 };
 
 struct coord {
@@ -80,6 +82,10 @@ struct coord {
         int64_t round_trip_ms; /* the shortest on any link so far */
     } distances[RING_DCS_MAX];
 
+    /* write_groups.c */
+    struct key_version *versions; /* owned; scratch */
+    uint32_t versions_room;
+
     /* noop_writes.c */
     struct noop_writes noops;
 
@@ -99,7 +105,7 @@ struct coord {
 
     /* held_frames.c */
     uint32_t holding_links;
-    bool has_applied; /* a collection has changed in this turn */
+    bool has_applied; /* a held copy may have got its base in this turn */
 
     /* client_queue.c */
     struct client **due; /* owned; clients with replies to collect */

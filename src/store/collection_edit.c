@@ -109,18 +109,6 @@ open_string(struct collection_edit *edit, struct store *store,
     collection->stamp = string->stamp;
 }
 
-/* A restamp has no context, and keeps the flag. */
-static bool
-is_revocable(const struct write_context *context,
-             const struct collection_edit *edit)
-{
-    bool was = edit->view.collection->is_revocable;
-
-    if (context == NULL) return was;
-    return context->is_revocable ||
-           (context->may_be_revoked && was && edit->is_busy);
-}
-
 struct collection *
 collection_edit_begin(struct collection_edit *edit, struct store *store,
                       const struct store_key *key, const struct object *live,
@@ -151,7 +139,9 @@ collection_edit_begin(struct collection_edit *edit, struct store *store,
     edit->change = (struct change){
         .mode = mode_of(context, collection),
         .stamp = clock_mint(store, &store->slots[key->slot], wall_ms),
-        .is_revocable = is_revocable(context, edit),
+        /* a restamp has no context, and keeps the flag */
+        .is_revocable =
+            context != NULL ? context->is_revocable : collection->is_revocable,
     };
     if (edit->kind == EDIT_CHANGE &&
         (store->ring != NULL || (is_indirect && store->observer != NULL))) {

@@ -24,9 +24,6 @@ struct write_context {
     /* It changes several keys, and must not spread in part; see struct change.
      * Marking a string or tombstone that way costs 9 bytes. */
     bool is_revocable;
-    /* It qualifies but has one key. It stays revocable if it builds on a recent
-     * revocable write, which it would otherwise spread. */
-    bool may_be_revoked;
     /* A list, stream or edited string does not merge, so its expiry must not be
      * changed without a full tenure. */
     bool protects_sequences;

@@ -163,6 +163,26 @@ find_owners(struct world *world)
     ASSERT(found == FOLLOWERS);
 }
 
+/* Return true if the primary has a tenure that is newer than a follower's. */
+static bool
+has_new_tenure(const struct world *world, char tag)
+{
+    uint32_t slot = slot_of_tag(world, tag), i;
+    const struct slot_state *state =
+        &sim_replica(world->sim, world->primary)->slots[slot];
+    bool has = false;
+
+    for (i = 0; i < FOLLOWERS && state->tenure != TENURE_NONE; i++) {
+        const struct slot_state *rival;
+
+        if (!sim_is_up(world->sim, world->followers[i])) continue;
+        rival = &sim_replica(world->sim, world->followers[i])->slots[slot];
+        has |= rival->tenure != TENURE_NONE &&
+               rival->promised.bits < state->promised.bits;
+    }
+    return has;
+}
+
 /* Until the crash, look every millisecond for a tenure on a follower. */
 static void
 watch_tenures(void *context)
@@ -191,6 +211,9 @@ watch_tenures(void *context)
             world->has_lost_rival = true;
         }
     }
+    /* it may have been replaced in turn without knowing it yet */
+    for (tag = world->clients.tags; world->rivals != 0 && *tag != '\0'; tag++)
+        world->has_lost_rival |= has_new_tenure(world, *tag);
     sim_at(world->sim, sim_now_ms(world->sim) + 1, watch_tenures, world);
 }
 

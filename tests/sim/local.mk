@@ -34,6 +34,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/pubsub_client.c \
 	tests/sim/pubsub_client.h \
 	tests/sim/ring_stories.c \
+	tests/sim/ring_stories_atomic.c \
 	tests/sim/ring_stories_backlog.c \
 	tests/sim/ring_stories_blocking.c \
 	tests/sim/ring_stories_counters.c \

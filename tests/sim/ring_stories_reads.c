@@ -508,9 +508,8 @@ CASE(ring_seen, one_owner_that_is_behind_in_two_keys_counts_once)
     sim_slow(sim, p, b, 400);
     SAYS(sim, p, "MSET {k}1 b {k}2 b", "+OK\r\n"); /* x has it, b later */
     sim_slow(sim, p, x, 300);
-    cr_assert(
-        eq(str, (char *)(uintptr_t)sim_call_on(sim, p, 0, "MSET {k}1 c {k}2 c"),
-           (char *)(uintptr_t) "+OK\r\n"));
+    sim_say(sim, p, 0, "SET {k}1 c\r\nSET {k}2 c\r\n");
+    cr_assert(strcmp(sim_hear(sim, p, 0, 2), "+OK\r\n+OK\r\n") == 0);
     cr_expect(eq(str,
                  (char *)(uintptr_t)sim_call_on(sim, x, 0, "MGET {k}1 {k}2"),
                  (char *)(uintptr_t) "*2\r\n$1\r\nc\r\n$1\r\nc\r\n"));

@@ -531,11 +531,33 @@ can_be_adopted(struct coord *coord, const struct op *op)
            coord_link_is_usable(coord, holder);
 }
 
+/* Return true if the write may have been evicted and its tenure is being
+ * renewed. Only the holder can send the eviction to an owner that lacks the
+ * write's base. */
+static bool
+awaits_renewal(struct coord *coord, const struct op *op)
+{
+    bool may_be_evicted = false;
+    uint32_t i;
+
+    if (op_write(op)->conflict != CONFLICT_NONE || op->basis == BASIS_STAND_IN)
+        return false;
+    for (i = 0; i < op->touched_count; i++) {
+        const struct touched *touched = &op->touched[i];
+
+        may_be_evicted |= touched->is_changed &&
+                          touched->newest.bits <=
+                              store_evicted(coord->store, touched->slot).bits;
+    }
+    return may_be_evicted && standing_of(coord, op) == STANDING_NONE;
+}
+
 struct outcome
 write_retry_begin(struct coord *coord, struct op *op)
 {
     if (takes_remote_copies(coord, op)) return outcome_of(op, OUTCOME_DONE);
     if (resend_counters(coord, op)) return outcome_none();
+    if (awaits_renewal(coord, op)) return resend_later(coord, op);
     if (op_write(op)->conflict != CONFLICT_STALE) return give_up(coord, op);
     /* undo it now: regaining the tenure would show it to other owners */
     if (op->arg_count > 0 && !can_be_adopted(coord, op) && take_back(coord, op))

@@ -6,6 +6,7 @@
  *                               keys are fetched if it is open
  *                               elsewhere: handed over to its holder
  *     a link was lost           resent
+ *     its key was evicted       the eviction is sent in its place
  *     no owner is reachable     an overwrite runs again; others wait
  *     none of these helps       undone and run again if nobody has seen it; an
  *                               overwrite runs again anyway; otherwise

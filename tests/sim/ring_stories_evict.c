@@ -256,3 +256,51 @@ CASE(ring_evict, a_volatile_policy_never_takes_a_lasting_key_for_evicted)
     SAYS(cache.sim, owners[0], "GET k", "$7\r\nlasting\r\n");
     sim_free(cache.sim);
 }
+
+/* ---- writes that are evicted before they are replicated ---- */
+
+static struct store_key
+queue_key(struct sim *sim)
+{
+    return store_key(sim_store(sim, 0), 0, BYTES_LIT("q"));
+}
+
+/* No other owner is told, as when EVICT is late or goes to other owners. */
+static void
+evict_queue(struct sim *sim, uint32_t node)
+{
+    struct store *store = sim_store(sim, node);
+    struct store_key key = queue_key(sim);
+
+    cr_assert(store_evict(store, key.slot, key.hash, store_newest(store, &key),
+                          sim_wall_ms(sim, node)));
+}
+
+static void
+write_and_evict(struct sim *sim, uint32_t node, const char *line)
+{
+    sim_say(sim, node, 1, line);
+    (void)sim_run_for(sim, 20);
+    evict_queue(sim, node);
+}
+
+/* The other owners lack the list, and say so when the tenure has ended. */
+CASE(ring_evict, an_evicted_write_without_a_base_waits_for_the_tenure)
+{
+    struct sim *sim = ring_of(&STRICT, 3, 912);
+    uint32_t owners[3], i;
+
+    owners_of(sim, 3, "q", owners);
+    SAYS(sim, owners[0], "RPUSH q a b c", ":3\r\n");
+    (void)sim_run_for(sim, 300);
+    for (i = 1; i < 3; i++) {
+        evict_queue(sim, owners[i]);
+        sim_cut(sim, owners[i], owners[0], true);
+    }
+    write_and_evict(sim, owners[0], "LPOP q\r\n");
+    replica_lose(sim_replica(sim, owners[0]), queue_key(sim).slot, STAMP_NEVER);
+    sim_heal(sim);
+    cr_assert_str_eq(sim_hear(sim, owners[0], 1, 1), "$1\r\na\r\n");
+    is_equal(sim, 3);
+    sim_free(sim);
+}

@@ -2,7 +2,8 @@
  * The slot's primary evicts and sends EVICT to the other owners. Each of them
  * raises evicted-through to the version's stamp. If a settled owner lacks a
  * version at or below its evicted-through, the version counts as evicted,
- * unless the primary still has it.
+ * unless the primary still has it. The primary refuses such a version, also
+ * while it renews its tenure.
  *
  * So an older version of an evicted key never returns. The price is that a key
  * can go although nobody evicted it: while tenures change, or when one
@@ -12,6 +13,7 @@
 #include "replica/evict.h"
 
 #include "replica/replica.h"
+#include "replica/tenure_history.h"
 
 enum { PREFETCH_KEYS = 16 };
 
@@ -38,20 +40,36 @@ replica_drop_evicted(struct replica *replica, uint32_t slot, uint64_t hash,
     return store_evict(replica->store, slot, hash, newest, wall_ms);
 }
 
+/* Return true if the slot's newest evicted version is this node's, no other
+ * node has had a tenure since, and the record is no later primary's. This node
+ * cannot have missed the record, even if its tenure is being renewed. */
+static bool
+has_led_since(const struct replica *replica, uint32_t slot,
+              struct stamp evicted, struct stamp written)
+{
+    struct stamp tenure = replica_tenure_of(replica, slot, evicted);
+
+    return stamp_node(evicted) == replica->self && tenure.bits != 0 &&
+           replica_is_sole_since(replica, slot, tenure) &&
+           (stamp_node(written) == replica->self || written.bits < tenure.bits);
+}
+
 bool
 replica_was_evicted(const struct replica *replica, const struct store_key *key,
                     const struct record *record)
 {
-    uint64_t evicted = store_evicted(replica->store, key->slot).bits;
+    const struct slot_state *state = &replica->slots[key->slot];
+    struct stamp evicted = store_evicted(replica->store, key->slot);
 
-    if (evicted == 0 || replica->slots[key->slot].tenure != TENURE_HELD ||
-        !replica->slots[key->slot].is_settled ||
-        record->kind == RECORD_TOMBSTONE || record->stamp.bits > evicted ||
-        (record->has_expiry && record->expire_stamp.bits > evicted)) {
+    if (evicted.bits == 0 || !state->is_settled ||
+        record->kind == RECORD_TOMBSTONE || record->stamp.bits > evicted.bits ||
+        (record->has_expiry && record->expire_stamp.bits > evicted.bits)) {
         return false;
     }
     return !is_spared(replica, record) &&
-           store_version(replica->store, key) == 0;
+           store_version(replica->store, key) == 0 &&
+           (state->tenure == TENURE_HELD ||
+            has_led_since(replica, key->slot, evicted, record->stamp));
 }
 
 struct stamp

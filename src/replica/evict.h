@@ -15,8 +15,8 @@
 bool replica_drop_evicted(struct replica *replica, uint32_t slot, uint64_t hash,
                           struct stamp newest, struct stamp evicted,
                           int64_t wall_ms);
-/* Return true if this node holds the tenure, lacks the key, and has evicted up
- * to the record. */
+/* Return true if this node lacks the key and has evicted up to the record. It
+ * must hold the tenure, or have been the only primary since it evicted. */
 bool replica_was_evicted(const struct replica *replica,
                          const struct store_key *key,
                          const struct record *record);

@@ -284,6 +284,44 @@ write_and_evict(struct sim *sim, uint32_t node, const char *line)
     evict_queue(sim, node);
 }
 
+/* The other owners refuse the write, as they do when the owner list changes.
+ * They offer their older version when the primary renews its tenure. */
+static void
+survives_renewal(uint64_t seed, const char *before, const char *line,
+                 const char *reply)
+{
+    struct sim *sim = ring_of(&STRICT, 3, seed);
+    uint32_t slot = queue_key(sim).slot, owners[3], i;
+    struct replica *primary;
+    struct stamp later;
+
+    owners_of(sim, 3, "q", owners);
+    primary = sim_replica(sim, owners[0]);
+    SAYS(sim, owners[0], "RPUSH q a b c", ":3\r\n");
+    SAYS(sim, owners[0], before, "+OK\r\n");
+    (void)sim_run_for(sim, 100);
+    later = stamp_next(STAMP_NEVER, sim_wall_ms(sim, 0), primary->self);
+    for (i = 1; i < 3; i++) {
+        cr_assert(replica_promise(sim_replica(sim, owners[i]), slot, later,
+                                  primary->self));
+        sim_cut(sim, owners[i], owners[0], true);
+    }
+    write_and_evict(sim, owners[0], line);
+    sim_heal(sim);
+    cr_assert_str_eq(sim_hear(sim, owners[0], 1, 1), reply);
+    is_equal(sim, 3);
+    SAYS(sim, 0, "LPOP q", "$-1\r\n");
+    sim_free(sim);
+}
+
+CASE(ring_evict, a_renewed_tenure_does_not_fetch_an_evicted_key)
+{
+    uint64_t seed;
+
+    for (seed = 1; seed <= 8; seed++) /* anti-entropy may be quicker */
+        survives_renewal(seed, "LTRIM q 0 1", "LPOP q\r\n", "$1\r\na\r\n");
+}
+
 /* The other owners lack the list, and say so when the tenure has ended. */
 CASE(ring_evict, an_evicted_write_without_a_base_waits_for_the_tenure)
 {

@@ -46,7 +46,7 @@ mode_of(const struct write_context *context,
                                            ? SMALL_W_MARK_BYTES_MIN
                                            : SHIELD_BYTES_MIN,
                                        2 * collection->elements.bytes)) {
-        return CHANGE_FENCED;
+        return context->may_be_fenced ? CHANGE_FENCED : CHANGE_UNSHIELDED;
     }
     return context->mode;
 }
@@ -214,7 +214,9 @@ end_change(struct collection_edit *edit, struct store *store)
     struct collection *collection = edit->view.collection;
     struct stamp repaired = STAMP_NEVER;
 
-    if (edit->change.is_changed && edit->change.mode == CHANGE_FENCED &&
+    if (edit->change.is_changed &&
+        (edit->change.mode == CHANGE_FENCED ||
+         edit->change.mode == CHANGE_UNSHIELDED) &&
         field_expiry_is_used(collection)) {
         field_expiry_before_removal(store, &edit->key, collection);
         collection_remove_expired(collection, EXPIRED_PER_WRITE +

@@ -49,7 +49,9 @@ static void
 advance(struct collection *collection, const struct change *change, bool folds,
         struct stamp through)
 {
-    struct overlay *overlay = collection->overlay;
+    bool is_unshielded = change->mode == CHANGE_UNSHIELDED;
+    struct overlay *overlay =
+        is_unshielded ? overlay_ensure(collection) : collection->overlay;
 
     collection->stamp.bits =
         max_u64(collection->stamp.bits, change->stamp.bits);
@@ -58,6 +60,8 @@ advance(struct collection *collection, const struct change *change, bool folds,
     if (LIKELY(overlay == NULL)) return;
     overlay->base = change->stamp;
     if (change->mode == CHANGE_FENCED) overlay->unmarked = change->stamp;
+    /* just below its stamp, so that emptying the map does not delete it */
+    if (is_unshielded) overlay->unmarked.bits = change->stamp.bits - 1;
     if (folds) overlay_fold(collection);
     overlay_sweep(collection, through, SWEEP_MARKS);
 }
@@ -99,8 +103,7 @@ change_set_read(struct wire_reader *reader, struct change_set *out)
     out->whole = bytes_of(start, (size_t)(reader->at - start));
     if (!type_is_map(out->type) && out->mode != CHANGE_FENCED) return false;
     return out->type >= TYPE_HASH && out->type <= TYPE_BYTES &&
-           out->mode <= CHANGE_UNFENCED && out->base.bits < out->stamp.bits &&
-           out->stamp.bits >> 63 == 0;
+           out->base.bits < out->stamp.bits && out->stamp.bits >> 63 == 0;
 }
 
 bool

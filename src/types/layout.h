@@ -41,9 +41,10 @@ struct backlog {
 
 /* The numbers are part of the log and bus formats. */
 enum change_mode {
-    CHANGE_FENCED,   /* under a full tenure */
-    CHANGE_MARKED,   /* likewise, but other owners may be writing too */
-    CHANGE_UNFENCED, /* the next primary may not learn of it in time */
+    CHANGE_FENCED,     /* under a full tenure */
+    CHANGE_MARKED,     /* likewise, but other owners may be writing too */
+    CHANGE_UNFENCED,   /* the next primary may not learn of it in time */
+    CHANGE_UNSHIELDED, /* like MARKED, but there is no space for more shields */
 };
 
 /* The write in progress. */

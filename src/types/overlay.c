@@ -147,7 +147,7 @@ overlay_note(struct collection *collection, struct mark_name of)
     struct tree_cursor cursor;
     struct mark old;
 
-    if (change->mode == CHANGE_FENCED) {
+    if (change->mode == CHANGE_FENCED || change->mode == CHANGE_UNSHIELDED) {
         if (!locate(collection->overlay, of, &cursor, &old) || !old.is_unfenced)
             return false;
         mark.stamp = old.stamp; /* so that the overlay can become obsolete */

@@ -411,6 +411,28 @@ CASE(ring_types, emptying_a_hash_clears_its_expiry_but_not_concurrent_fields)
     empty_and_refill(false);
 }
 
+/* The members' shields exceed their limit, so the last writes leave none. */
+CASE(ring_types, emptying_a_busy_set_keeps_the_other_sides_members)
+{
+    struct scene scene = scene_of(&SLOPPY, 5, 8, NULL);
+    struct sim *sim = scene.sim;
+    char line[4200];
+    uint32_t i;
+
+    isolate(&scene, 1u << scene.a | a_stranger(&scene), DETECTED_MS);
+    SAYS(sim, scene.a, "SADD k other", ":1\r\n");
+    (void)sim_run_for(sim, SKEW_MS);
+    for (i = 0; i < 600; i++) {
+        (void)snprintf(line, sizeof(line), "%s k %04000u",
+                       i % 2 == 0 ? "SADD" : "SREM", i / 2);
+        SAYS(sim, scene.b, line, ":1\r\n");
+    }
+    sim_heal(sim);
+    is_equal(sim, 5);
+    SAYS(sim, scene.c, "SMEMBERS k", "*1\r\n$5\r\nother\r\n");
+    sim_free(sim);
+}
+
 /* After a partition, writes leave shields. C's clock runs ahead. */
 CASE(ring_types, a_hash_that_expired_early_on_one_owner_keeps_its_fields)
 {

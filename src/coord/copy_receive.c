@@ -15,6 +15,7 @@
 #include "persist/journal.h"
 #include "replica/deposed.h"
 #include "replica/dirty.h"
+#include "replica/evict.h"
 #include "replica/merge.h"
 #include "replica/tenure_history.h"
 #include "replica/uncommitted.h"
@@ -126,6 +127,30 @@ check_adopted(struct coord *coord, const struct incoming *incoming,
     return 0;
 }
 
+/* The same for a write that was evicted. It leaves no version that could beat
+ * an older one, so the tenure must have stopped fetching those. */
+static enum nack_why
+check_adopted_eviction(struct coord *coord, const struct incoming *incoming,
+                       struct stamp *stamp)
+{
+    const struct slot_state *state = &coord->replica->slots[incoming->slot];
+    const struct record *record = &incoming->record;
+
+    *stamp = state->promised;
+    if (state->promised_to != coord->replica->self) return NACK_STALE;
+    if (!coord_holds_tenure(coord, incoming->slot) ||
+        state->tenure != TENURE_HELD)
+        return NACK_LATER;
+    if (state->promised.bits <= record->stamp.bits ||
+        replica_is_out(coord->replica, incoming->slot, record->stamp,
+                       incoming->tenure) ||
+        !replica_may_adopt_evicted(coord->replica, incoming->slot,
+                                   record->before, record->stamp,
+                                   coord_wall(coord)))
+        return NACK_FULL; /* NACK_BEATEN needs the key's name */
+    return 0;
+}
+
 /* Return 0 if the record may be merged. */
 static enum nack_why
 check_incoming(struct coord *coord, const struct incoming *incoming,
@@ -149,8 +174,10 @@ check_incoming(struct coord *coord, const struct incoming *incoming,
         return is_stale ? NACK_STALE : 0;
     }
     if (list->hash != incoming->list_hash) return NACK_LIST;
+    if ((flags & COPY_ADOPT) && incoming->record.kind == RECORD_EVICTED)
+        return check_adopted_eviction(coord, incoming, stamp);
     if ((flags & COPY_ADOPT) && !record_is_of_key(&incoming->record))
-        return NACK_FULL; /* only keys are handed over */
+        return NACK_FULL; /* a flush is not handed over */
     if (flags & COPY_ADOPT) return check_adopted(coord, incoming, stamp);
     if (!replica_promise(coord->replica, incoming->slot, incoming->tenure,
                          stamp_node(incoming->tenure))) {
@@ -258,6 +285,8 @@ merge_incoming(struct coord *coord, const struct incoming *incoming,
     if (record->kind == RECORD_EVICTED) {
         (void)store_evict(coord->store, incoming->slot, record->before,
                           record->stamp, coord_wall(coord));
+        if (flags & COPY_ADOPT) /* they ignore its sender's EVICT */
+            replica_mark_others_dirty(coord->replica, incoming->slot);
         return 0;
     }
     if (record->kind == RECORD_FLOOR) {

@@ -551,6 +551,36 @@ is_successor(const struct coord *coord, const struct touched *touched,
                            touched->tenure);
 }
 
+/* Return true if nothing is left of the write. An evicted key leaves no trace,
+ * so the tombstone that it replaced can come back from another owner. */
+static bool
+is_gone(struct coord *coord, const struct touched *touched)
+{
+    struct record here;
+
+    return !store_head_of(coord->store, touched->slot, touched->hash,
+                          coord_wall(coord), &here) ||
+           (here.kind == RECORD_TOMBSTONE &&
+            here.stamp.bits < touched->newest.bits);
+}
+
+/* Return true if the write counts as evicted, and fill in `removal`. */
+static bool
+is_evicted(struct coord *coord, const struct touched *touched,
+           struct record *removal)
+{
+    if (store_evicted(coord->store, touched->slot).bits <
+            touched->newest.bits ||
+        atomic_load(&coord->env->shared->lacks_collections) ||
+        !is_gone(coord, touched))
+        return false;
+    record_begin(removal, RECORD_EVICTED, 0, bytes_of(NULL, 0),
+                 touched->newest);
+    removal->before = touched->hash;
+    removal->slot = touched->slot;
+    return true;
+}
+
 bool
 replicate_is_removed(struct coord *coord, const struct touched *touched,
                      struct record *removal)
@@ -558,26 +588,13 @@ replicate_is_removed(struct coord *coord, const struct touched *touched,
     struct stamp floor = store_floor(coord->store, touched->slot, touched->db);
 
     if (!coord_holds_tenure(coord, touched->slot) ||
-        !replica_is_sole_since(coord->replica, touched->slot,
-                               touched->tenure) ||
-        store_head_of(coord->store, touched->slot, touched->hash,
-                      coord_wall(coord), removal)) {
+        !replica_is_sole_since(coord->replica, touched->slot, touched->tenure))
         return false;
-    }
-    if (floor.bits >= touched->newest.bits) {
-        record_begin(removal, RECORD_FLOOR, touched->db, bytes_of(NULL, 0),
-                     floor);
-    } else if (store_evicted(coord->store, touched->slot).bits >=
-                   touched->newest.bits &&
-               !atomic_load(&coord->env->shared->lacks_collections)) {
-        record_begin(removal, RECORD_EVICTED, 0, bytes_of(NULL, 0),
-                     touched->newest);
-        removal->before = touched->hash;
-    } else {
-        return false;
-    }
+    if (floor.bits < touched->newest.bits)
+        return is_evicted(coord, touched, removal);
+    record_begin(removal, RECORD_FLOOR, touched->db, bytes_of(NULL, 0), floor);
     removal->slot = touched->slot;
-    return true;
+    return is_gone(coord, touched);
 }
 
 /* A resent write needs only its own version there, and not the later ones. */
@@ -628,6 +645,9 @@ put_now(struct coord *coord, const struct touched *touched, enum copy_flag how,
                replicate_is_removed(coord, touched, &record)) {
         tenure = coord->replica->slots[touched->slot].promised;
         is_fine = true;
+    } else if (how == COPY_ADOPT) {
+        is_fine = coord->replica->slots[touched->slot].is_settled &&
+                  is_evicted(coord, touched, &record);
     }
     if (is_fine) {
         wire_put_u32(out, list->hash);

@@ -72,6 +72,23 @@ replica_was_evicted(const struct replica *replica, const struct store_key *key,
             has_led_since(replica, key->slot, evicted, record->stamp));
 }
 
+bool
+replica_may_adopt_evicted(const struct replica *replica, uint32_t slot,
+                          uint64_t hash, struct stamp newest, int64_t wall_ms)
+{
+    struct stamp evicted = store_evicted(replica->store, slot);
+    struct record here;
+    struct store_key key;
+
+    /* a later primary may have written the key and evicted it again */
+    if (evicted.bits > newest.bits && stamp_node(evicted) != stamp_node(newest))
+        return false;
+    if (!store_head_of(replica->store, slot, hash, wall_ms, &here)) return true;
+    key = store_key(replica->store, here.db, here.key);
+    return store_newest(replica->store, &key).bits <= newest.bits &&
+           (here.kind == RECORD_TOMBSTONE || !is_spared(replica, &here));
+}
+
 struct stamp
 replica_evicted(const struct replica *replica, uint32_t slot)
 {

@@ -20,6 +20,12 @@ bool replica_drop_evicted(struct replica *replica, uint32_t slot, uint64_t hash,
 bool replica_was_evicted(const struct replica *replica,
                          const struct store_key *key,
                          const struct record *record);
+/* The previous primary wrote the version `newest` and evicted it before it was
+ * replicated. Return true if the key may be dropped here in its place, because
+ * nobody has written it since. This node's tenure must be HELD. */
+bool replica_may_adopt_evicted(const struct replica *replica, uint32_t slot,
+                               uint64_t hash, struct stamp newest,
+                               int64_t wall_ms);
 /* The evicted-through to report to others; STAMP_NEVER unless the copy is
  * settled. */
 struct stamp replica_evicted(const struct replica *replica, uint32_t slot);

@@ -358,7 +358,7 @@ admit(struct replica *replica, const struct store_key *key,
     } else {
         note_unfenced(replica, key->slot, record);
     }
-    return LIKELY(replica->slots[key->slot].tenure == TENURE_NONE) ||
+    return LIKELY(replica->slots[key->slot].promised_to != replica->self) ||
            !replica_was_evicted(replica, key, record);
 }
 

@@ -210,11 +210,12 @@ tell(struct worker *worker, const struct gone *gone)
     uint8_t type = gone->newest.bits != 0 ? FRAME_EVICT : FRAME_RANGE;
     uint32_t most = type == FRAME_EVICT ? FRAME_KEYS : RANGE_SECTIONS, i;
 
-    for (i = 0; i < list->count; i++) {
+    for (i = 0; i <= list->count; i++) {
+        uint32_t number = i < list->count ? list->owners[i] : list->pending;
         struct told *told;
 
-        if (list->owners[i] == ring->replica->self) continue;
-        told = place_for(worker, ring->evictions, list->owners[i]);
+        if (number == RING_NOBODY || number == ring->replica->self) continue;
+        told = place_for(worker, ring->evictions, number);
         if (told->count > 0 && told->type != type) flush_told(worker, told);
         told->type = type;
         if (type == FRAME_EVICT) {

@@ -6,7 +6,7 @@
 #include "unit/store/ring.h"
 #include "version/counter.h"
 
-enum { EXAMPLES = 12 };
+enum { EXAMPLES = 13 };
 
 static const char *const NAMES[EXAMPLES] = {
     "record-value",          "record-value-expiry",
@@ -15,6 +15,7 @@ static const char *const NAMES[EXAMPLES] = {
     "record-value-vector",   "record-tombstone-vector",
     "record-value-siblings", "record-floor",
     "record-nothing",        "record-value-stub",
+    "record-reference",
 };
 
 static uint8_t counter[COUNTER_BYTES_MAX];
@@ -113,6 +114,10 @@ example(uint32_t n)
     case 11:
         record.form = FORM_EXTERNAL;
         record.value = BYTES_LIT("\x05\0\0\0\x44\x33\x22\x11");
+        break;
+    case 12:
+        record.kind = RECORD_REFERENCE;
+        record.before = UINT64_C(0x1122334455667788);
         break;
     default:
         record.kind = n == 9 ? RECORD_FLOOR : RECORD_NOTHING;

@@ -2,7 +2,9 @@
 #include "unit/replica/world.h"
 
 #include "base/rng.h"
+#include "groups.h"
 #include "repair/answer.h"
+#include "repair/range.h"
 #include "replica/slot_groups.h"
 
 #include <stdio.h>
@@ -99,7 +101,7 @@ CASE(formats, frames_of_a_small_run_are_the_golden_ones)
 
 static const uint8_t types[] = {FRAME_TENURE,   FRAME_DIGESTS, FRAME_RANGE,
                                 FRAME_REPAIRED, FRAME_EVICT,   FRAME_GIVE,
-                                FRAME_VALUES};
+                                FRAME_VALUES,   FRAME_PULL};
 static const uint8_t answers[] = {FRAME_PROMISE, FRAME_DIGESTS_ANSWER,
                                   FRAME_RANGE_ANSWER, FRAME_VALUES_ANSWER};
 
@@ -147,6 +149,24 @@ CASE(formats, random_bytes_are_refused_or_harmless)
     world_free(world);
 }
 
+/* Make a node pull a group from node 2, whose floors name a left-out owner. */
+static void
+prepare_pull(struct world *world, uint32_t turn)
+{
+    struct replica *source = world->nodes[2].replica;
+    struct key_version key;
+    char name[16];
+
+    (void)snprintf(name, sizeof(name), "hash%u", turn);
+    put_fields(source->store, name, 0, turn % 2 ? 40 : 1, world->wall_ms);
+    world_put(world, 2, 0, "grouped", "v");
+    group_keys(source, name, "grouped", world->wall_ms);
+    (void)offer_key(source, world->nodes[1].replica, name, world->wall_ms);
+    key = version_of(source, name, world->wall_ms);
+    source->slots[key.slot].left_out_of = key.newest;
+    source->slots[key.slot].left_out = 1;
+}
+
 /* Every frame of a run, cut short or with a byte changed, is fed as well. */
 CASE(formats, frames_cut_short_or_altered_do_no_harm)
 {
@@ -154,19 +174,23 @@ CASE(formats, frames_cut_short_or_altered_do_no_harm)
     struct rng rng = {12};
     struct buf out = {0};
     char key[16];
-    uint32_t step, i, j;
+    uint32_t step, i, j, pull_answers = 0;
 
     world_map(world, true);
     for (step = 0; step < 1500; step++) {
         (void)snprintf(key, sizeof(key), "k%u", step % 100);
         if (step % 10 == 0) world_put(world, step % 3 + 1, 0, key, "v");
+        if (step % 50 == 0) prepare_pull(world, step / 50);
         world_run(world, 1);
         for (i = 0; i < world->queued; i++) {
             struct message message = world->queue[i];
             size_t size = message.frame.payload.size;
             char *copy = mem_must(size + 1);
 
-            for (j = 0; j < 4; j++) {
+            pull_answers +=
+                message.frame.type == FRAME_PULL_ANSWER && message.to == 1;
+            /* A pull reads only its first answer, so the order varies. */
+            for (j = step % 2; j < step % 2 + 4; j++) {
                 size_t cut = size > 0 ? rng_below(&rng, size) : 0;
                 struct frame frame = message.frame;
 
@@ -183,8 +207,42 @@ CASE(formats, frames_cut_short_or_altered_do_no_harm)
             mem_free(copy);
         }
     }
+    cr_expect(pull_answers >= 30);
     for (i = 0; i < WORLD_SLOTS; i++)
         cr_assert(store_slot_ok(world->nodes[1].store, i));
+    buf_deinit(&out);
+    world_free(world);
+}
+
+CASE(formats, floors_name_the_owner_that_was_left_out)
+{
+    enum { HAS_LEFT_OUT = 0x20 };
+    struct world *world = world_new(3, 3, 2, 2);
+    struct replica *from = world->nodes[1].replica;
+    struct replica *to = world->nodes[2].replica;
+    const struct stamp tenure = {77};
+    struct buf out = {0};
+
+    world_map(world, true);
+    from->slots[0].left_out_of = tenure;
+    from->slots[0].left_out = 3;
+    range_put_floors(from, 0, &out);
+    cr_expect(ne(int, out.data[0] & HAS_LEFT_OUT, 0));
+    for (size_t size = 0; size <= out.used; size++) {
+        struct wire_reader reader = wire_reader(bytes_of(out.data, size));
+
+        cr_expect(range_take_floors(to, 0, &reader, WALL) == (size == out.used),
+                  "%zu bytes", size);
+    }
+    cr_expect(to->slots[0].left_out_of.bits == tenure.bits);
+    cr_expect(to->slots[0].left_out == 3);
+    store_lock(from->store, 0);
+    store_set_repaired(from->store, 0, tenure, STAMP_NEVER);
+    store_unlock(from->store, 0);
+    out.used = 0;
+    range_put_floors(from, 0, &out);
+    cr_expect(eq(int, out.data[0] & HAS_LEFT_OUT, 0),
+              "every owner is repaired");
     buf_deinit(&out);
     world_free(world);
 }

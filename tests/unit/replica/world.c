@@ -241,7 +241,8 @@ is_question(uint8_t type)
 {
     return type == FRAME_TENURE || type == FRAME_DIGESTS ||
            type == FRAME_RANGE || type == FRAME_REPAIRED ||
-           type == FRAME_EVICT || type == FRAME_GIVE || type == FRAME_VALUES;
+           type == FRAME_EVICT || type == FRAME_GIVE || type == FRAME_VALUES ||
+           type == FRAME_PULL;
 }
 
 static void

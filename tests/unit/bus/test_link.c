@@ -664,6 +664,27 @@ CASE(link, a_copy_that_is_not_acknowledged_is_awaited)
     pair_deinit(&pair);
 }
 
+CASE(link, a_large_copy_may_cross_until_it_is_acknowledged)
+{
+    struct pair pair;
+
+    pair_init(&pair);
+    pair_open(&pair);
+    send_type(&pair, &pair.caller, FRAME_COPY, "earlier");
+    send_type(&pair, &pair.caller, FRAME_COPY, "large");
+    link_allow_crossing(&pair.caller, 1 << 20, 0);
+    send_type(&pair, &pair.caller, FRAME_COPY, "later");
+    cr_expect(link_is_crossing(&pair.caller, 10 * 1000));
+    cr_expect(not(link_is_crossing(&pair.caller, 60 * 1000)));
+    send_ack(&pair, &pair.answerer, 1);
+    pair_carry(&pair);
+    cr_expect(link_is_crossing(&pair.caller, 1));
+    send_ack(&pair, &pair.answerer, 2);
+    pair_carry(&pair);
+    cr_expect(not(link_is_crossing(&pair.caller, 1)));
+    pair_deinit(&pair);
+}
+
 /* ---- wall clocks ---- */
 
 static int64_t

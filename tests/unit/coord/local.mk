@@ -5,6 +5,7 @@ tests_unit_coord_test_coord_SOURCES = \
 	tests/unit/coord/test_admission.c \
 	tests/unit/coord/test_damage.c \
 	tests/unit/coord/test_direct_read.c \
+	tests/unit/coord/test_noop_evictions.c \
 	tests/unit/coord/test_noop_writes.c \
 	tests/unit/coord/test_op.c \
 	tests/unit/coord/test_parts.c \

@@ -222,8 +222,9 @@ put_values(struct replica *replica, const struct question *question,
         if (!store_record_of(replica->store, slot, hash, wall_ms, &record))
             return false;
         if (out->used >= RANGE_FRAME_BYTES / 4) return false;
-        wire_put_u64(out, replica_tenure_of(replica, slot, record.stamp).bits);
         uncommitted_withhold(replica, slot, hash, wall_ms, &record);
+        if (record.kind == RECORD_REFERENCE) return false;
+        wire_put_u64(out, replica_tenure_of(replica, slot, record.stamp).bits);
         record_write(out, &record);
     }
     return true;
@@ -251,7 +252,8 @@ answer(struct replica *replica, uint32_t from, const struct question *question,
         store_unlock(store, slot);
         return;
     }
-    if (is_owner && store_digest(store, slot) == question->digest &&
+    if (is_owner && !uncommitted_any(replica, slot) &&
+        store_digest(store, slot) == question->digest &&
         store_lacking(store, slot, place_of(list, replica->self), wall_ms, &one,
                       1) == 0) {
         flags |= IS_WHOLE;

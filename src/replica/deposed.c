@@ -42,13 +42,25 @@ end_own_tenure(struct replica *replica, uint32_t slot, struct stamp tenure,
         replica->self);
 }
 
+static bool
+is_withheld(void *self, uint32_t slot, const struct store_entry *entry)
+{
+    return uncommitted_is_withheld(
+        self, (struct key_version){
+                  .slot = slot, .hash = entry->hash, .newest = entry->newest});
+}
+
+/* Other owners may have only stubs of a committed version. */
 static void
 drop_own(struct replica *replica, uint32_t slot, struct stamp tenure,
-         const struct revocable_filter *filter, int64_t wall_ms)
+         bool spares_committed, int64_t wall_ms)
 {
+    const struct revocable_filter filter = {is_withheld, replica};
     struct slot_state *state = &replica->slots[slot];
-    uint32_t dropped =
-        revocable_drop_own(replica->store, slot, filter, wall_ms);
+    uint32_t dropped = revocable_drop_own(
+        replica->store, slot,
+        spares_committed || replica_uses_stubs(replica) ? &filter : NULL,
+        wall_ms);
 
     if (dropped == 0) return;
     atomic_fetch_add_explicit(&replica->taken_back, dropped,
@@ -71,7 +83,7 @@ deposed_note_completed(struct replica *replica, uint32_t slot,
         (state->granted.bits != 0 && state->granted.bits <= tenure.bits))
         return;
     state->last_written = STAMP_NEVER;
-    drop_own(replica, slot, tenure, NULL, wall_ms);
+    drop_own(replica, slot, tenure, false, wall_ms);
 }
 
 void
@@ -93,18 +105,10 @@ deposed_note_held(struct replica *replica, uint32_t slot)
     }
 }
 
-static bool
-is_withheld(void *self, uint32_t slot, const struct store_entry *entry)
-{
-    return uncommitted_is_withheld(
-        self, (struct key_version){slot, entry->hash, entry->newest});
-}
-
 void
 deposed_note_left_out(struct replica *replica, uint32_t slot,
                       struct stamp tenure, uint32_t number, int64_t wall_ms)
 {
-    const struct revocable_filter filter = {is_withheld, replica};
     struct slot_state *state = &replica->slots[slot];
 
     if (tenure.bits <= state->left_out_of.bits) return;
@@ -112,5 +116,5 @@ deposed_note_left_out(struct replica *replica, uint32_t slot,
     state->left_out = (uint16_t)number;
     if (number == replica->self && uncommitted_any(replica, slot) &&
         was_replaced(replica, slot, tenure))
-        drop_own(replica, slot, tenure, &filter, wall_ms);
+        drop_own(replica, slot, tenure, true, wall_ms);
 }

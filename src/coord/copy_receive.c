@@ -228,8 +228,8 @@ check_guard(struct coord *coord, const struct incoming *incoming, bool may_wait)
 {
     const struct record *guard = &incoming->record;
 
-    if (replica_covers(coord->replica, &incoming->key, guard, true,
-                       coord_wall(coord)))
+    if (replica_covers(coord->replica, &incoming->key, guard, incoming->from,
+                       true, coord_wall(coord)))
         return 0;
     if (wants_is_copying(coord->replica, incoming->key.hash)) return NACK_LATER;
     return may_wait && may_be_in_flight(coord, incoming, guard->stamp)

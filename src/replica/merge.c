@@ -236,10 +236,13 @@ merge_collection(struct replica *replica, const struct origin *origin,
     return outcome;
 }
 
-/* An unfenced change to a map does not imply the changes before it. */
+/* An unfenced change to a map does not imply the changes before it. Nor does a
+ * third node's later write imply what the sender has merged with its earlier
+ * one. */
 bool
 replica_covers(const struct replica *replica, const struct store_key *key,
-               const struct record *reference, bool is_write, int64_t wall_ms)
+               const struct record *reference, uint32_t from, bool is_write,
+               int64_t wall_ms)
 {
     struct stamp stamp = reference->stamp;
     struct store_sight here;
@@ -249,8 +252,8 @@ replica_covers(const struct replica *replica, const struct store_key *key,
     if (!store_look(replica->store, key, wall_ms, &here)) return false;
     if (here.version == reference->before) return true;
     if (here.newest.bits == stamp.bits) return is_write;
-    return here.newest.bits > stamp.bits &&
-           stamp_node(here.newest) == stamp_node(stamp) &&
+    return here.newest.bits > stamp.bits && stamp_node(stamp) == from &&
+           stamp_node(here.newest) == from &&
            (here.record.source == NULL ||
             overlay_summary(here.record.source).base.bits >= stamp.bits);
 }
@@ -260,7 +263,8 @@ merge_reference(struct replica *replica, const struct origin *origin,
                 const struct store_key *key, const struct record *record,
                 int64_t wall_ms)
 {
-    if (replica_covers(replica, key, record, origin->is_fresh, wall_ms))
+    if (replica_covers(replica, key, record, origin->from, origin->is_fresh,
+                       wall_ms))
         return STORE_COVERED;
     want(replica, origin, key, record, wall_ms);
     return STORE_PENDING;

@@ -44,8 +44,8 @@ enum store_outcome replica_merge_from(struct replica *replica,
 /* Return true if the key has the version that a reference names, or a later one
  * that includes it. `is_write`: only its last write matters. */
 bool replica_covers(const struct replica *replica, const struct store_key *key,
-                    const struct record *reference, bool is_write,
-                    int64_t wall_ms);
+                    const struct record *reference, uint32_t from,
+                    bool is_write, int64_t wall_ms);
 /* Merge a header, and return true if this node must have its value. */
 bool replica_needs_value(struct replica *replica, const struct origin *origin,
                          const struct store_key *key,

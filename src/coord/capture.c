@@ -51,8 +51,10 @@ capture_begin(struct coord *coord, const struct cmd_call *call)
 static bool
 builds_on_revocable(struct coord *coord, const struct store_key *key)
 {
-    const struct key_version version = {key->slot, key->hash,
-                                        store_newest(coord->store, key)};
+    const struct key_version version = {.slot = key->slot,
+                                        .hash = key->hash,
+                                        .newest =
+                                            store_newest(coord->store, key)};
 
     return uncommitted_is_withheld(coord->replica, version) &&
            revocable_is(coord->store, key);
@@ -178,6 +180,8 @@ capture_record(struct coord *coord, struct touched *touched,
     }
     touched->needs_base = !is_unfenced || !type_is_map(type);
     touched->is_delta = true;
+    coord->exec.has_long_delta |=
+        record->is_header && coord->exec.context.count > 1;
     record_begin(record, RECORD_CHANGES, record->db, record->key,
                  record->stamp);
     record->value = changes;

@@ -101,7 +101,7 @@ note_before(struct coord *coord, const struct store_key *key, uint32_t at)
     touched->is_before_kept = true;
     if (!store_look(coord->store, key, coord_wall(coord), &sight)) return;
     touched->version = sight.version;
-    touched->newest = sight.newest;
+    touched->newest = touched->previous = sight.newest;
     touched->is_before_kept = !sight.record.lacks_value &&
                               sight.record.source == NULL &&
                               sight.record.value.size <= OP_BEFORE_MAX &&
@@ -201,14 +201,13 @@ note_after(struct coord *coord, const struct store_key *key, uint32_t at)
 {
     const struct write_context *context = &coord->exec.context;
     struct touched *touched = &coord->exec.touched[at];
-    struct stamp previous = touched->newest;
 
     store_set_write_context(coord->store, key->slot, NULL);
     if (context->count > 0 || context->is_revocable)
         capture_note_tenure(coord, touched);
     execute_note_after(coord, coord->store, key, at);
     if (uncommitted_any(coord->replica, key->slot))
-        write_groups_note_key(coord, touched, key, previous);
+        write_groups_note_key(coord, touched, key);
 }
 
 static void
@@ -300,7 +299,7 @@ execute_forget(struct coord *coord)
     coord->exec.records.used = coord->exec.before.used = 0;
     coord->exec.guards.used = 0;
     coord->exec.obstacle = OBSTACLE_OTHER;
-    coord->exec.is_short = false;
+    coord->exec.is_short = coord->exec.has_long_delta = false;
     if (coord->exec.context.count > 0)
         write_context_reset(&coord->exec.context);
 }
@@ -385,7 +384,8 @@ leave_write(void *self, struct cmd_call *call)
     if (coord->exec.record_count == 0 && coord->exec.touched_count == 1)
         note_evictions(coord);
     if (UNLIKELY(call->wants_slots)) execute_forget(self);
-    if (coord->exec.touched_count > 1) write_groups_add(coord, call);
+    if (coord->exec.touched_count > 1 || coord->exec.has_long_delta)
+        write_groups_add(coord, call);
 }
 
 static bool

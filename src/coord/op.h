@@ -58,6 +58,7 @@ struct touched {
     uint64_t hash;
     uint64_t version;      /* before a write, or as read */
     struct stamp newest;   /* after a write, or as read */
+    struct stamp previous; /* the newest before a write */
     struct stamp tenure;   /* under which it was written */
     struct stamp fetched;  /* the open tenure under which it was fetched */
     uint32_t before_bytes; /* size of its previous record in op->before */

@@ -43,7 +43,10 @@ struct execution {
     struct buf guards;            /* write_groups.c */
     struct write_context context; /* capture.c */
     bool may_revoke; /* its W and the ring allow revocable versions */
-    bool is_sorted;  /* its changes are, by key */
+    /* It has several change sets, and some are in a large collection's backlog,
+     * from which they could be pulled one by one. */
+    bool has_long_delta;
+    bool is_sorted; /* its changes are, by key */
 };
 
 struct coord {

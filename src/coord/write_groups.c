@@ -8,7 +8,8 @@
 static struct key_version
 version_of(const struct touched *touched)
 {
-    return (struct key_version){touched->slot, touched->hash, touched->newest};
+    return (struct key_version){touched->slot, touched->hash, touched->newest,
+                                touched->previous};
 }
 
 /* Return coord->versions, with space for `count`. */
@@ -25,13 +26,14 @@ reserve(struct coord *coord, uint32_t count)
 
 static void
 add_guard(struct coord *coord, const struct touched *touched,
-          const struct store_key *key, struct stamp previous)
+          const struct store_key *key)
 {
     struct buf *out = &coord->exec.guards;
     struct record record;
     size_t start;
 
-    record_begin(&record, RECORD_REFERENCE, key->db, key->name, previous);
+    record_begin(&record, RECORD_REFERENCE, key->db, key->name,
+                 touched->previous);
     record.before = touched->version;
     wire_put_u16(out, (uint16_t)key->slot);
     wire_put_u32(out, 0);
@@ -45,20 +47,23 @@ add_guard(struct coord *coord, const struct touched *touched,
 
 void
 write_groups_note_key(struct coord *coord, struct touched *touched,
-                      const struct store_key *key, struct stamp previous)
+                      const struct store_key *key)
 {
     /* a key that is named twice counts as changed only once */
     if (!touched->is_changed &&
         store_version(coord->store, key) != touched->version)
         return;
     touched->is_grouped = uncommitted_is_withheld(
-        coord->replica, (struct key_version){key->slot, key->hash, previous});
+        coord->replica, (struct key_version){.slot = key->slot,
+                                             .hash = key->hash,
+                                             .newest = touched->previous});
     if (touched->is_grouped && !touched->is_delta)
-        add_guard(coord, touched, key, previous);
+        add_guard(coord, touched, key);
 }
 
 /* MSET and DEL are split by node, so they are atomic only within a slot. Under
- * a short tenure, writes merge key by key in any case. */
+ * a short tenure, writes merge key by key in any case. With W = 1, all writes
+ * during an outage would stay in groups, which are slow to repair. */
 static bool
 is_atomic(const struct coord *coord, const struct cmd_call *call)
 {
@@ -68,7 +73,8 @@ is_atomic(const struct coord *coord, const struct cmd_call *call)
     if (exec->is_short ||
         !atomic_load_explicit(&coord->replica->has_collections,
                               memory_order_relaxed) ||
-        ring_map_list(replica_map(coord->replica), slot)->count == 1) {
+        replica_w(coord->replica,
+                  ring_map_list(replica_map(coord->replica), slot)) == 1) {
         return false;
     }
     if (call->spec->route != CMD_ROUTE_SPLIT ||
@@ -92,7 +98,7 @@ write_groups_add(struct coord *coord, const struct cmd_call *call)
         if (exec->touched[i].is_changed || exec->touched[i].is_grouped)
             keys[count++] = version_of(&exec->touched[i]);
     }
-    if (count < 2) return;
+    if (count == 0 || (count == 1 && !exec->has_long_delta)) return;
     uncommitted_add(coord->replica, keys, count, coord_wall(coord));
     for (i = 0; i < exec->touched_count; i++)
         exec->touched[i].is_grouped |= exec->touched[i].is_changed;
@@ -134,12 +140,13 @@ write_groups_are_closed(struct coord *coord, const struct touched *touched,
 bool
 write_groups_has_key(struct coord *coord, const struct touched *touched)
 {
-    const struct key_version any = {touched->slot, touched->hash, {UINT64_MAX}};
+    const struct key_version any = {
+        .slot = touched->slot, .hash = touched->hash, .newest = {UINT64_MAX}};
 
     return uncommitted_is_withheld(coord->replica, any);
 }
 
-/* Return true if the ring's W owners, and at least two, have the key. An op
+/* Return true if the ring's W owners have the key. An op
  * that has been answered no longer knows its earlier acknowledgements. */
 static bool
 is_committed(const struct coord *coord, const struct op *op, uint32_t slot,

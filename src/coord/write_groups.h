@@ -14,9 +14,9 @@
 
 /* ---- while the command's slots are locked ---- */
 
-/* The command has used the key, whose newest stamp was `previous`. */
+/* The command has used the key. */
 void write_groups_note_key(struct coord *coord, struct touched *touched,
-                           const struct store_key *key, struct stamp previous);
+                           const struct store_key *key);
 /* All its keys have been noted. */
 void write_groups_add(struct coord *coord, const struct cmd_call *call);
 

@@ -1,10 +1,9 @@
 /*
  * pull.h - fetch the values that this node wants (replica/wants.h).
  *
- *     ask for the keys --+--> complete: merge them all --> more changes? -->
- * done ^   ^            +--> a large value is missing          | |
- * +-----------------------------|---------------------+
- *       +-- merge or stage <-- last piece <-- ... <-- piece
+ *     ask for the keys --+--> complete: merge them all --> done
+ *       ^                +--> a large value is missing --> piece --> ...
+ *       +------------------- merge or stage <-- last piece <--------+
  *
  * A piece is about 64 KB, and so are the changes for a copy that is far behind,
  * so no worker is kept for long. The answer also has the keys that must not be

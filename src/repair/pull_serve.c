@@ -14,9 +14,8 @@
 #include "types/image.h"
 
 enum { SNAPSHOTS_MAX = 32, SNAPSHOT_MS = 10 * 1000, PIECE_BYTES = 64 * 1024 };
-enum {
-    LOCK_TRIES = 4
-}; /* to lock a growing group; then all slots are locked */
+/* Attempts to lock a growing group, before all slots are locked. */
+enum { LOCK_TRIES = 4 };
 
 struct snapshot {
     uint64_t id; /* 0: unused */

@@ -85,7 +85,7 @@ create(struct replica *replica, const struct key_version *version,
 {
     struct grouped_key *key = mem_must(sizeof(*key));
 
-    *key = (struct grouped_key){.committed = {version->newest.bits - 1},
+    *key = (struct grouped_key){.committed = version->previous,
                                 .until_ms = wall_ms + UNCOMMITTED_IDLE_MS,
                                 .slot = version->slot};
     enter_group(key, group != NULL ? group : mem_must_zero(sizeof(*group)));
@@ -184,7 +184,7 @@ uncommitted_commit(struct replica *replica, const struct key_version *keys,
     for (i = 0; i < count; i++) {
         struct grouped_key *key = find(replica, &keys[i]);
 
-        if (key == NULL || keys[i].newest.bits <= key->committed.bits) continue;
+        if (key == NULL || keys[i].newest.bits < key->committed.bits) continue;
         key->committed = keys[i].newest;
         key->until_ms = wall_ms + UNCOMMITTED_IDLE_MS;
         if (key->committed.bits >= key->written.bits) drop(replica, key);
@@ -329,7 +329,9 @@ uncommitted_withhold(struct replica *replica, uint32_t slot, uint64_t hash,
 
     if (uncommitted_any(replica, slot) &&
         store_look(replica->store, &key, wall_ms, &sight) &&
-        withholds(replica, (struct key_version){slot, hash, sight.newest},
+        withholds(replica,
+                  (struct key_version){
+                      .slot = slot, .hash = hash, .newest = sight.newest},
                   wall_ms + UNCOMMITTED_ASKED_MS)) {
         record_begin(record, RECORD_REFERENCE, key.db, key.name, sight.newest);
         record->before = sight.version;

@@ -30,6 +30,7 @@ struct key_version {
     uint32_t slot;
     uint64_t hash;
     struct stamp newest;
+    struct stamp previous; /* for uncommitted_add(): before the write */
 };
 
 struct uncommitted *uncommitted_new(void);

@@ -5,6 +5,7 @@
 #include "sim/story.h"
 
 #include "replica/deposed.h"
+#include "replica/merge.h"
 #include "replica/uncommitted.h"
 
 #include <stdio.h>
@@ -45,7 +46,7 @@ fill(const struct scene *scene, const char *key, uint32_t count)
     buf_must_printf(&line, "RPUSH %s", key);
     while (count > 0) {
         buf_must_printf(&line, " %0100u", count);
-        if (--count % 100 != 0) continue;
+        if (--count % 50 != 0) continue;
         buf_must_add(&line, "", 1);
         cr_assert(sim_call(scene->sim, scene->a, line.data)[0] == ':');
         line.used = strlen("RPUSH ") + strlen(key);
@@ -312,4 +313,155 @@ CASE(ring_atomic, a_primary_that_promised_in_vain_discards_its_move)
     is_equal(scene.sim, 3);
     cr_assert(not(has_job(&scene, "{k}to")));
     sim_free(scene.sim);
+}
+
+/* ---- lean values, long transactions and counters ---- */
+
+static void
+expect_lean_value_after_a_pause(const struct sim_ring *like, const char *lines,
+                                uint32_t replies)
+{
+    struct sim_ring ring = *like;
+    uint32_t owners[3];
+    struct sim *sim;
+
+    ring.lean_least = 1;
+    sim = ring_of(&ring, 3, 6);
+    owners_of(sim, 3, "k", owners);
+    SAYS(sim, 0, "KULA.PREFIX SET {k}p n 1", "+OK\r\n");
+    (void)sim_run_for(sim, 1000);
+    sim_say(sim, owners[0], 0, lines);
+    cr_assert(strchr(sim_hear(sim, owners[0], 0, replies), '-') == NULL);
+    (void)sim_run_for(sim, 1400);
+    sim_pause(sim, owners[0], sim_now_ms(sim) + 3000);
+    (void)sim_run_for(sim, 2000);
+    SAYS(sim, owners[1], "SADD {k}other member", ":1\r\n");
+    (void)sim_run_for(sim, 20000);
+    SAYS_SOON(sim, owners[0], "GET {k}p1", "$5\r\nvalue\r\n");
+    sim_free(sim);
+}
+
+#define EXEC_OF_SETS "MULTI\r\nSET {k}p1 value\r\nSET {k}p2 value\r\nEXEC\r\n"
+
+CASE(ring_atomic, a_paused_primary_keeps_the_lean_value_of_a_sloppy_exec)
+{
+    expect_lean_value_after_a_pause(&SLOPPY, EXEC_OF_SETS, 4);
+}
+
+CASE(ring_atomic, a_paused_primary_keeps_the_lean_value_of_an_mset)
+{
+    expect_lean_value_after_a_pause(&SLOPPY, "MSET {k}p1 value {k}p2 value\r\n",
+                                    1);
+}
+
+static void
+expect_whole_exec_on_a_large_list(const char *last)
+{
+    struct scene scene = scene_of(1, NULL);
+    struct store *store = sim_store(scene.sim, scene.b);
+    struct store_key key = store_key(store, 0, BYTES_LIT("{k}to"));
+    struct buf lines = {0};
+    uint64_t before;
+    uint32_t i;
+    long pushed, length;
+
+    fill(&scene, "{k}to", 4 * LARGE);
+    length = number(&scene, "LLEN {k}to");
+    before = store_version(store, &key);
+    buf_must_printf(&lines, "MULTI\r\n");
+    for (i = 0; i < 10; i++)
+        buf_must_printf(&lines, "RPUSH {k}to %010000u\r\n", i);
+    buf_must_printf(&lines, "%s\r\nEXEC\r\n%c", last, 0);
+    lose_copies(&scene, lines.data);
+    buf_deinit(&lines);
+    for (i = 0; store_version(store, &key) == before; i++) {
+        cr_assert(i < UP_MS);
+        (void)sim_run_for(scene.sim, 1);
+    }
+    sim_partition(scene.sim, 1u << scene.a, 7u & ~(1u << scene.a));
+    sim_crash(scene.sim, scene.a, true);
+    sim_cut(scene.sim, scene.b, scene.c, false);
+    sim_cut(scene.sim, scene.c, scene.b, false);
+    (void)sim_run_for(scene.sim, DETECTED_MS);
+    pushed = number(&scene, "LLEN {k}to") - length;
+    cr_assert(pushed == 0 || pushed == 10, "%ld of 10", pushed);
+    sim_free(scene.sim);
+}
+
+CASE(ring_atomic, the_changes_of_an_exec_on_two_keys_arrive_together)
+{
+    expect_whole_exec_on_a_large_list("SET {k}done 1");
+}
+
+CASE(ring_atomic, the_changes_of_an_exec_on_one_key_arrive_together)
+{
+    expect_whole_exec_on_a_large_list("LLEN {k}to");
+}
+
+/* B has a later share of the node whose share is the newest at A. */
+CASE(ring_atomic, a_later_share_does_not_cover_the_other_shares_of_a_counter)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 7);
+    uint32_t owners[3], a, b;
+    struct store_key key;
+    struct record reference;
+
+    owners_of(sim, 3, "k", owners);
+    a = owners[0];
+    b = owners[1];
+    key = store_key(sim_store(sim, a), 0, BYTES_LIT("k"));
+    SAYS(sim, a, "INCR k", ":1\r\n");
+    (void)sim_run_for(sim, 100);
+    sim_partition(sim, 1u << a, 7u & ~(1u << a));
+    (void)sim_run_for(sim, DETECTED_MS);
+    (void)sim_call_on(sim, a, 0, "KULA.QUORUM W 1 R 1");
+    cr_assert(sim_call_on(sim, a, 0, "INCRBY k 100")[0] == ':');
+    (void)sim_run_for(sim, 100);
+    SAYS(sim, b, "INCR k", ":2\r\n");
+    {
+        struct store_key there = store_key(sim_store(sim, b), 0, key.name);
+        struct record record;
+
+        store_lock(sim_store(sim, b), key.slot);
+        store_lock(sim_store(sim, a), key.slot);
+        cr_assert(store_record(sim_store(sim, b), &there, sim_wall_ms(sim, b),
+                               &record));
+        cr_assert(store_merge(sim_store(sim, a), &key, &record,
+                              sim_wall_ms(sim, a), NULL) == STORE_STORED);
+        record_begin(&reference, RECORD_REFERENCE, 0, key.name,
+                     store_newest(sim_store(sim, a), &key));
+        reference.before = store_version(sim_store(sim, a), &key);
+        store_unlock(sim_store(sim, a), key.slot);
+        store_unlock(sim_store(sim, b), key.slot);
+        SAYS(sim, b, "INCR k", ":3\r\n");
+        store_lock(sim_store(sim, b), key.slot);
+        cr_expect(replica_merge_from(
+                      sim_replica(sim, b),
+                      &(struct origin){.from = sim_replica(sim, a)->self},
+                      &there, &reference, sim_wall_ms(sim, b),
+                      NULL) == STORE_PENDING);
+        store_unlock(sim_store(sim, b), key.slot);
+    }
+    sim_free(sim);
+}
+
+/* With W = 3, a write that is answered at two copies stays in its group. */
+CASE(ring_atomic, a_lean_value_in_a_group_is_served_by_every_owner)
+{
+    struct sim_ring ring = SLOPPY;
+    uint32_t owners[3];
+    struct sim *sim;
+
+    ring.lean_least = 1;
+    ring.write_quorum = 3;
+    sim = ring_of(&ring, 3, 9);
+    owners_of(sim, 3, "k", owners);
+    SAYS(sim, 0, "KULA.PREFIX SET {k}p n 1", "+OK\r\n");
+    (void)sim_run_for(sim, 1000);
+    (void)sim_call_on(sim, owners[0], 0, "KULA.QUORUM W 2");
+    cr_assert(sim_call_on(sim, owners[0], 0,
+                          "MSET {k}p1 value {k}p2 value")[0] == '+');
+    (void)sim_run_for(sim, 1400);
+    SAYS(sim, owners[1], "GET {k}p1", "$5\r\nvalue\r\n");
+    sim_free(sim);
 }

@@ -44,6 +44,7 @@ version_of(struct replica *replica, const char *name, int64_t wall_ms)
     if (store_look(replica->store, &key, wall_ms, &sight))
         version.newest = sight.newest;
     store_unlock(replica->store, key.slot);
+    version.previous.bits = version.newest.bits - 1;
     return version;
 }
 

@@ -12,7 +12,8 @@ enum { KEYS = 24, SLOTS = 4, PICKED_MAX = 5 };
 static struct key_version
 version(uint32_t key, uint64_t stamp)
 {
-    return (struct key_version){key % SLOTS, key / SLOTS + 1, {stamp}};
+    return (struct key_version){
+        key % SLOTS, key / SLOTS + 1, {stamp}, {stamp - 1}};
 }
 
 static uint32_t
@@ -320,7 +321,8 @@ covers(struct world *world, uint32_t at, const struct record *reference,
 
     store_lock(replica->store, key.slot);
     is_covered =
-        replica_covers(replica, &key, reference, is_write, world->wall_ms);
+        replica_covers(replica, &key, reference, stamp_node(reference->stamp),
+                       is_write, world->wall_ms);
     store_unlock(replica->store, key.slot);
     return is_covered;
 }

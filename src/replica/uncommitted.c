@@ -184,10 +184,13 @@ uncommitted_commit(struct replica *replica, const struct key_version *keys,
     for (i = 0; i < count; i++) {
         struct grouped_key *key = find(replica, &keys[i]);
 
-        if (key == NULL || keys[i].newest.bits < key->committed.bits) continue;
-        key->committed = keys[i].newest;
-        key->until_ms = wall_ms + UNCOMMITTED_IDLE_MS;
-        if (key->committed.bits >= key->written.bits) drop(replica, key);
+        if (key == NULL) continue;
+        if (keys[i].newest.bits >= key->written.bits) {
+            drop(replica, key);
+        } else if (keys[i].newest.bits > key->committed.bits) {
+            key->committed = keys[i].newest;
+            key->until_ms = wall_ms + UNCOMMITTED_IDLE_MS;
+        }
     }
     lock_drop(&replica->uncommitted->lock);
 }

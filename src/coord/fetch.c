@@ -176,14 +176,28 @@ fetch_is_done(const struct op *op, const struct touched *touched,
 
 /* ---- answering ---- */
 
+/* Return true if a later value of the key may have been evicted. The asker is
+ * then told that, which removes older values as the tombstone would. */
+static bool
+is_outdated_tombstone(const struct coord *coord, uint32_t slot,
+                      const struct record *record)
+{
+    return record->kind == RECORD_TOMBSTONE && !record->has_expiry &&
+           record->stamp.bits <
+               replica_evicted_in_repair(coord->replica, slot).bits &&
+           atomic_load(&coord->replica->has_collections) &&
+           !store_evicts_volatile(coord->store);
+}
+
 /* Append the answer for a key that has no record to give. */
 static void
 put_absent(struct coord *coord, struct buf *out, uint32_t slot, uint64_t hash)
 {
-    struct stamp evicted = replica_evicted(coord->replica, slot);
+    struct stamp evicted = replica_evicted_in_repair(coord->replica, slot);
     struct record record;
 
-    if (store_head_of(coord->store, slot, hash, coord_wall(coord), &record)) {
+    if (store_head_of(coord->store, slot, hash, coord_wall(coord), &record) &&
+        !is_outdated_tombstone(coord, slot, &record)) {
         struct store_key key = store_key(coord->store, record.db, record.key);
 
         wire_put_u8(out, 3);
@@ -230,7 +244,8 @@ fetch_serve(struct coord *coord, struct link *link, const struct frame *frame)
         store_lock(coord->store, (uint32_t)slot);
         if (store_record_of(coord->store, (uint32_t)slot, hash,
                             coord_wall(coord), &record) &&
-            !record_is_stub(&record)) {
+            !record_is_stub(&record) &&
+            !is_outdated_tombstone(coord, (uint32_t)slot, &record)) {
             replica_note_shown(coord->replica, (uint32_t)slot);
             wire_put_u8(&link->out, 1);
             wire_put_u64(

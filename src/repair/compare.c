@@ -311,7 +311,7 @@ put_section(struct keeper *keeper, struct active *active, struct buf *out)
 
     store_lock(replica->store, active->slot);
     through = range_forgotten(replica, active->slot);
-    evicted = replica_evicted(replica, active->slot);
+    evicted = replica_evicted_in_repair(replica, active->slot);
     known = range_known(replica, active->slot);
     store_unlock(replica->store, active->slot);
     wire_put_u16(out, (uint16_t)active->slot);
@@ -533,7 +533,7 @@ take_group(struct keeper *keeper, struct peer *peer, const struct group *group,
 
             if (reader->is_bad) return false;
             store_lock(store, slot);
-            is_equal = store_digest(store, slot) == digest;
+            is_equal = replica_digest(keeper->replica, slot) == digest;
             store_unlock(store, slot);
         }
         if (is_dropped(keeper, slot)) {

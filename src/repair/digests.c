@@ -1,5 +1,6 @@
 #include "repair/digests.h"
 
+#include "replica/evict.h"
 #include "replica/slot_groups.h"
 
 /* A round asks for the copy, or (no stamp) something else. */
@@ -31,7 +32,7 @@ digests_root(struct replica *replica, const struct ring_map *map,
         if (!digests_in_root(list, asker, other)) continue;
         store_lock(replica->store, slot);
         note_asked(replica, slot, learn);
-        fold ^= slots_mix(slot, store_digest(replica->store, slot));
+        fold ^= slots_mix(slot, replica_digest(replica, slot));
         store_unlock(replica->store, slot);
     }
     return fold;
@@ -50,7 +51,7 @@ digests_group(struct replica *replica, const struct ring_map *map,
          slot = group_next(group, slot + 1)) {
         store_lock(replica->store, slot);
         note_asked(replica, slot, learn);
-        digests[count] = store_digest(replica->store, slot);
+        digests[count] = replica_digest(replica, slot);
         /* equal to nobody's: who asks is to hear it (RANGE_NO_COPY) */
         if (!replica_has_slot(replica, map, slot))
             digests[count] = ~digests[count];

@@ -188,6 +188,8 @@ merge_one(struct replica *replica, uint32_t slot, const struct record *record,
         *is_full = true;
         return true;
     }
+    if (replica_refuses_evicted(replica, origin->from, &key, record))
+        return true;
     outcome = replica_merge_from(replica, origin, &key, record, wall_ms, NULL);
     if (outcome == STORE_FULL) *is_full = true;
     /* the loser's unfenced elements may have been absorbed */
@@ -270,10 +272,7 @@ range_piece(struct replica *replica, uint32_t slot, uint32_t bits,
 struct stamp
 range_forgotten(const struct replica *replica, uint32_t slot)
 {
-    const struct slot_state *state = &replica->slots[slot];
-
-    if (!state->is_settled && !state->is_kept && !state->is_caught_up)
-        return STAMP_NEVER;
+    if (!replica_is_filled(replica, slot)) return STAMP_NEVER;
     return store_forgotten(replica->store, slot);
 }
 
@@ -418,6 +417,16 @@ want_below(struct walk *walk, uint64_t hash)
     }
 }
 
+/* Return true if the side with the tombstone lacks the other side's value. */
+static bool
+is_past_tombstone(const struct walk *walk, const struct store_entry *value,
+                  const struct store_entry *tombstone)
+{
+    return tombstone->is_tombstone && !value->is_tombstone &&
+           tombstone->newest.bits < value->newest.bits &&
+           atomic_load(&walk->replica->has_collections);
+}
+
 /* One of our entries against theirs. */
 static void
 match(struct walk *walk, const struct store_entry *ours)
@@ -434,9 +443,12 @@ match(struct walk *walk, const struct store_entry *ours)
     }
     walk->theirs++;
     if (theirs->version == ours->version) return;
-    if (!drop_relic(walk, ours)) give(walk, ours, false);
+    if (!drop_relic(walk, ours))
+        give(walk, ours, is_past_tombstone(walk, ours, theirs));
     if (theirs->newest.bits <= walk->forgotten.bits) {
         note_gone(walk, theirs); /* it gets ours as if it had nothing */
+    } else if (is_past_tombstone(walk, theirs, ours)) {
+        want_or_gone(walk, theirs);
     } else {
         want(walk, theirs);
     }
@@ -606,7 +618,7 @@ match_part(struct walk *walk, struct section *section,
     if (!has_it) return true;
     store_lock(store, section->slot);
     walk->through = store_forgotten(store, section->slot);
-    walk->evicted = replica_evicted(walk->replica, section->slot);
+    walk->evicted = replica_evicted_in_repair(walk->replica, section->slot);
     if (section->known.bits != 0) {
         struct stamp through = range_forgotten(walk->replica, section->slot);
 
@@ -653,6 +665,10 @@ answer_section(struct replica *replica, struct wire_reader *reader,
         store_lock(replica->store, section->slot);
         replica_learn_evicted(replica, section->slot, section->evicted,
                               wall_ms);
+        /* if all pieces are equal, no entries are listed */
+        if (walk.evicted.bits == 0 && walk.gone_count == 0 &&
+            atomic_load(&replica->has_collections))
+            walk.evicted = replica_evicted_in_repair(replica, section->slot);
         store_unlock(replica->store, section->slot);
     }
     if (!has_it) status = is_same && is_empty ? RANGE_NO_COPY : RANGE_NOT_NOW;

@@ -19,6 +19,7 @@
 #include "replica/loan.h"
 
 #include "replica/deposed.h"
+#include "replica/evict.h"
 #include "replica/replica.h"
 
 void
@@ -110,7 +111,7 @@ replica_hand_over(struct replica *replica, uint32_t slot, uint32_t to,
     top.bits = max_u64(top.bits, above.bits);
     handover.stamp = stamp_next(top, wall_ms, to);
     handover.is_settled = replica_is_whole(state);
-    handover.digest = store_digest(replica->store, slot);
+    handover.digest = replica_digest(replica, slot);
     promise(replica, slot, handover.stamp, to);
     deposed_note_grant(state, handover.stamp);
     state->is_handed_over = state->lent_to == to;
@@ -138,7 +139,7 @@ replica_take_over(struct replica *replica, uint32_t slot,
     if (have < need) return TAKEN_PART;
     state->tenure = TENURE_HELD;
     if (!replica_is_whole(state) ||
-        (need > 1 && store_digest(replica->store, slot) != handover->digest)) {
+        (need > 1 && replica_digest(replica, slot) != handover->digest)) {
         state->tenure = TENURE_OPEN;
         state->promisers[state->promiser_count++] = (uint16_t)from;
     }

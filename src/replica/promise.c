@@ -1,6 +1,7 @@
 #include "replica/promise.h"
 
 #include "replica/deposed.h"
+#include "replica/evict.h"
 #include "replica/relay.h"
 #include "replica/replica.h"
 #include "replica/slot_groups.h"
@@ -47,7 +48,7 @@ promise_group(struct replica *replica, struct promise *promise,
                 max_u64(promise->promised.bits, state->promised.bits);
         } else {
             deposed_note_grant(state, promise->stamp);
-            digests[granted++] = store_digest(replica->store, slot);
+            digests[granted++] = replica_digest(replica, slot);
         }
         store_unlock(replica->store, slot);
     }

@@ -5,12 +5,20 @@
 
 #include "replica/dirty.h"
 #include "replica/downtime.h"
+#include "replica/evict.h"
 #include "replica/replica.h"
 
 enum {
     FREE_ENTRIES_PER_STEP = 16384, /* of slots that were handed over */
     KEPT_MS = 60 * 1000, /* for new owners to fetch the values of their stubs */
 };
+
+static void
+discard_comparisons(struct keeper *keeper, struct kept_slot *kept)
+{
+    kept->done = kept->whole = kept->filling = 0;
+    kept->since = ++keeper->seq;
+}
 
 /* Discard the comparisons made before replica_unsettle. Return true if the copy
  * is only in doubt and has lost nothing. */
@@ -26,10 +34,7 @@ note_loss(struct keeper *keeper, uint32_t slot)
     is_complete = state->is_complete;
     state->has_lost = false;
     store_unlock(keeper->replica->store, slot);
-    if (!has_lost) return is_complete;
-    kept->done = kept->whole = kept->filling =
-        0; /* what was compared before is void */
-    kept->since = ++keeper->seq;
+    if (has_lost) discard_comparisons(keeper, kept);
     return is_complete;
 }
 
@@ -265,6 +270,20 @@ catch_up(struct keeper *keeper, uint32_t number, uint32_t slot)
     if (is_new) replica_mark_dirty(replica, number, slot);
 }
 
+/* Return true if the copy may have accepted an evicted version while it was
+ * compared: see rule 3 in evict.c. */
+static bool
+accepts_evicted(struct replica *replica, uint32_t slot)
+{
+    bool accepts;
+
+    store_lock(replica->store, slot);
+    accepts = store_evicted(replica->store, slot).bits != 0 &&
+              !replica_is_filled(replica, slot);
+    store_unlock(replica->store, slot);
+    return accepts;
+}
+
 void
 settle_compared(struct keeper *keeper, uint32_t number, uint32_t slot,
                 uint64_t seq, enum worth how)
@@ -275,6 +294,12 @@ settle_compared(struct keeper *keeper, uint32_t number, uint32_t slot,
     bool is_settled = (how & WORTH_SETTLED) != 0, was_whole;
 
     if (at == kept->partner_count || seq <= kept->since) return;
+    if (kept->role == ROLE_OWNER && is_settled &&
+        accepts_evicted(replica, slot)) {
+        catch_up(keeper, number, slot);
+        discard_comparisons(keeper, kept);
+        return;
+    }
     kept->done |= (uint16_t)(1u << at);
     kept->filling &= (uint16_t) ~(1u << at);
     if (how == WORTH_FILLING) kept->filling |= (uint16_t)(1u << at);

@@ -16,6 +16,7 @@
 
 #include "base/memory.h"
 #include "replica/deposed.h"
+#include "replica/evict.h"
 #include "replica/relay.h"
 #include "replica/replica.h"
 #include "replica/slot_groups.h"
@@ -58,6 +59,15 @@ slot_top(const struct keeper *keeper, uint32_t slot)
 
     top = max_u64(top, store_clock(replica->store, slot).bits);
     return max_u64(top, keeper->slots[slot].above.bits);
+}
+
+/* Changes with the tenure, and when evicted-through rises: see rule 3 in
+ * evict.c. Slot locked. */
+static struct stamp
+open_mark(const struct replica *replica, uint32_t slot)
+{
+    return (struct stamp){replica->slots[slot].promised.bits +
+                          store_evicted(replica->store, slot).bits};
 }
 
 /* Slot locked. */
@@ -385,7 +395,7 @@ take_digest(struct keeper *keeper, struct ask *ask, uint32_t from,
     uint64_t own;
 
     store_lock(replica->store, slot);
-    own = store_digest(replica->store, slot);
+    own = replica_digest(replica, slot);
     store_unlock(replica->store, slot);
     if (own != digest) return;
     entry->equal |=
@@ -567,7 +577,7 @@ win(struct keeper *keeper, const struct ask *ask, const struct ask_slot *entry,
                 replica_overlap(list->count, replica_w(replica, list));
         state->is_short_fine = false;
         if (is_equal) deposed_note_held(replica, entry->slot);
-        keeper->slots[entry->slot].open = ask->stamp;
+        keeper->slots[entry->slot].open = open_mark(replica, entry->slot);
         keeper->slots[entry->slot].open_since = ++keeper->seq;
         if (!is_short) {
             replica_saw_tenure(replica, entry->slot, ask->stamp);
@@ -719,10 +729,10 @@ void
 tenure_note_open(struct keeper *keeper, uint32_t slot)
 {
     struct kept_slot *kept = &keeper->slots[slot];
-    struct stamp promised = keeper->replica->slots[slot].promised;
+    struct stamp mark = open_mark(keeper->replica, slot);
 
-    if (kept->open.bits == promised.bits) return;
-    kept->open = promised;
+    if (kept->open.bits == mark.bits) return;
+    kept->open = mark;
     kept->open_since = ++keeper->seq;
     kept->open_done = 0;
 }

@@ -188,8 +188,6 @@ merge_one(struct replica *replica, uint32_t slot, const struct record *record,
         *is_full = true;
         return true;
     }
-    if (replica_refuses_evicted(replica, origin->from, &key, record))
-        return true;
     outcome = replica_merge_from(replica, origin, &key, record, wall_ms, NULL);
     if (outcome == STORE_FULL) *is_full = true;
     /* the loser's unfenced elements may have been absorbed */

@@ -154,14 +154,6 @@ replica_refuses_evicted(const struct replica *replica, uint32_t from,
 }
 
 bool
-replica_was_evicted(const struct replica *replica, const struct store_key *key,
-                    const struct record *record)
-{
-    return replica_refuses_evicted(replica, RING_NOBODY, key, record) &&
-           predecessor(replica, key->slot) == RING_NOBODY;
-}
-
-bool
 replica_may_adopt_evicted(const struct replica *replica, uint32_t slot,
                           uint64_t hash, struct stamp newest, int64_t wall_ms)
 {

@@ -26,10 +26,6 @@ bool replica_drop_evicted(struct replica *replica, uint32_t slot, uint64_t hash,
 bool replica_refuses_evicted(const struct replica *replica, uint32_t from,
                              const struct store_key *key,
                              const struct record *record);
-/* The same on the holder of the promise, for a record from any member. */
-bool replica_was_evicted(const struct replica *replica,
-                         const struct store_key *key,
-                         const struct record *record);
 /* The previous primary wrote the version `newest` and evicted it before it was
  * replicated. Return true if the key may be dropped here in its place, because
  * nobody has written it since. This node's tenure must be HELD. */

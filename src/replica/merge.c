@@ -355,15 +355,16 @@ note_unfenced(struct replica *replica, uint32_t slot,
 /* Note the record's tenure. Return false if the record was evicted here. */
 static inline bool
 admit(struct replica *replica, const struct store_key *key,
-      const struct record *record, struct stamp tenure)
+      const struct record *record, const struct origin *origin)
 {
-    if (LIKELY(tenure.bits != 0)) {
-        replica_saw_tenure(replica, key->slot, tenure);
+    if (LIKELY(origin->tenure.bits != 0)) {
+        replica_saw_tenure(replica, key->slot, origin->tenure);
     } else {
         note_unfenced(replica, key->slot, record);
     }
-    return LIKELY(replica->slots[key->slot].promised_to != replica->self) ||
-           !replica_was_evicted(replica, key, record);
+    return LIKELY(origin->is_fresh &&
+                  replica->slots[key->slot].promised_to != replica->self) ||
+           !replica_refuses_evicted(replica, origin->from, key, record);
 }
 
 static inline enum store_outcome
@@ -376,7 +377,7 @@ merge(struct replica *replica, const struct origin *origin,
 
     if (UNLIKELY(record->kind == RECORD_REFERENCE))
         return merge_reference(replica, origin, key, record, wall_ms);
-    if (!admit(replica, key, record, origin->tenure)) return STORE_COVERED;
+    if (!admit(replica, key, record, origin)) return STORE_COVERED;
     if (UNLIKELY(state->full[0].bits != origin->tenure.bits ||
                  state->promised.bits != origin->tenure.bits ||
                  state->tenure != TENURE_NONE || record_is_collection(record) ||
@@ -435,7 +436,7 @@ replica_needs_value(struct replica *replica, const struct origin *origin,
     const struct judge judge = {judge_collections, &trial};
     enum store_outcome outcome;
 
-    if (!admit(replica, key, header, origin->tenure)) return false;
+    if (!admit(replica, key, header, origin)) return false;
     outcome = collection_merge_record(replica->store, key, header, &judge,
                                       wall_ms, NULL);
     note_merged(replica, origin, key, outcome);
@@ -454,7 +455,7 @@ replica_merge_whole(struct replica *replica, const struct origin *origin,
     struct record head;
 
     record_begin(&head, RECORD_VALUE, key->db, key->name, collection->stamp);
-    if (!admit(replica, key, &head, origin->tenure)) return STORE_COVERED;
+    if (!admit(replica, key, &head, origin)) return STORE_COVERED;
     outcome = collection_merge_whole(replica->store, key, collection, pieces,
                                      &judge, wall_ms);
     note_merged(replica, origin, key, outcome);

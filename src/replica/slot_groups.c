@@ -5,6 +5,7 @@
 #include "replica/slot_groups.h"
 
 #include "base/hash.h"
+#include "replica/evict.h"
 #include "replica/replica.h"
 
 uint32_t
@@ -48,7 +49,7 @@ slots_digest(struct replica *replica, const struct group *group,
          slot = group_next(group, slot + 1)) {
         store_lock(replica->store, slot);
         if (learn.bits != 0) store_learn(replica->store, slot, learn);
-        fold ^= slots_mix(slot, store_digest(replica->store, slot));
+        fold ^= slots_mix(slot, replica_digest(replica, slot));
         store_unlock(replica->store, slot);
     }
     return fold;

@@ -5,6 +5,7 @@
 #include "sim/story.h"
 
 #include "repair/range.h"
+#include "replica/merge.h"
 #include "sim/inside.h"
 
 #include <stdio.h>
@@ -317,6 +318,22 @@ CASE(ring_evict, a_secondary_refuses_what_it_has_evicted)
     struct popped popped = missed_by_third();
 
     offer(&popped, popped.second, &popped.old);
+    sim_crash(popped.sim, popped.first, false);
+    second_takes_over(&popped);
+    stays_evicted(&popped);
+}
+
+/* Hints and read repairs are merged like this. */
+CASE(ring_evict, a_secondary_refuses_an_evicted_version_outside_comparisons)
+{
+    struct popped popped = missed_by_third();
+    struct wire_reader reader = wire_reader(buf_bytes(&popped.old));
+    struct stamp tenure = {wire_u64(&reader)};
+    struct record record;
+
+    cr_assert(record_read(&reader, &record));
+    (void)replica_merge(sim_replica(popped.sim, popped.second), &popped.key,
+                        &record, tenure, sim_wall_ms(popped.sim, 0), NULL);
     sim_crash(popped.sim, popped.first, false);
     second_takes_over(&popped);
     stays_evicted(&popped);

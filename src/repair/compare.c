@@ -638,7 +638,9 @@ take_gone(struct keeper *keeper, struct active *active, struct stamp evicted,
         (void)replica_drop_evicted(replica, active->slot, wire_u64(&reader),
                                    evicted, evicted, keeper->wall_ms);
     }
-    replica_learn_evicted(replica, active->slot, evicted, keeper->wall_ms);
+    /* any earlier, it would cover the missed writes that are still to come */
+    if (active->is_walked)
+        replica_learn_evicted(replica, active->slot, evicted, keeper->wall_ms);
     store_unlock(replica->store, active->slot);
     if (is_primary || store_evicts_volatile(replica->store))
         take_wants(active, gone);

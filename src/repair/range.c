@@ -309,6 +309,7 @@ struct section {
     struct stamp evicted; /* likewise: evicted-through */
     struct stamp known;   /* its copy is in doubt: see range_known */
     uint64_t from, to;    /* to 0: no bound */
+    bool is_whole;        /* it describes all of the asker's copy */
     uint32_t count;
     struct store_entry *entries; /* the asker's; RANGE_ENTRIES */
 };
@@ -610,10 +611,12 @@ match_part(struct walk *walk, struct section *section,
     uint32_t part = wire_u8(reader);
 
     section->count = 0;
+    section->is_whole = part == RANGE_PIECES;
     if (part == RANGE_PIECES) return match_pieces(walk, reader, has_it);
     if (part == RANGE_NOTHING) return !reader->is_bad;
     if (part != RANGE_LIST || !read_entries(reader, section)) return false;
     if (!has_it) return true;
+    section->is_whole = section->from == 0 && section->to == 0;
     store_lock(store, section->slot);
     walk->through = store_forgotten(store, section->slot);
     walk->evicted = replica_evicted_in_repair(walk->replica, section->slot);
@@ -661,8 +664,9 @@ answer_section(struct replica *replica, struct wire_reader *reader,
     is_fine = is_fine && match_part(&walk, section, reader, has_it);
     if (is_fine && has_it) {
         store_lock(replica->store, section->slot);
-        replica_learn_evicted(replica, section->slot, section->evicted,
-                              wall_ms);
+        if (section->is_whole && walk.want_count == 0)
+            replica_learn_evicted(replica, section->slot, section->evicted,
+                                  wall_ms);
         /* if all pieces are equal, no entries are listed */
         if (walk.evicted.bits == 0 && walk.gone_count == 0 &&
             atomic_load(&replica->has_collections))

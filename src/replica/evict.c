@@ -69,21 +69,17 @@ replica_drop_evicted(struct replica *replica, uint32_t slot, uint64_t hash,
 {
     const struct slot_state *state = &replica->slots[slot];
     struct record here;
-    bool is_here;
+    struct store_key key;
 
     ASSERT(slot < replica->slot_count);
     if (evicted.bits == 0 || newest.bits > evicted.bits) return false;
     if (state->tenure == TENURE_HELD) return false;
-    is_here = store_head_of(replica->store, slot, hash, wall_ms, &here);
-    if (is_here && is_spared(replica, &here)) return false;
-    if (is_frozen(replica, slot)) {
-        struct store_key key;
-
-        if (!is_here) return false;
-        key = store_key(replica->store, here.db, here.key);
-        newest.bits =
-            min_u64(newest.bits, store_newest(replica->store, &key).bits);
-    }
+    if (!store_head_of(replica->store, slot, hash, wall_ms, &here) ||
+        is_spared(replica, &here))
+        return false;
+    /* raise evicted-through no further than this key needs */
+    key = store_key(replica->store, here.db, here.key);
+    newest.bits = min_u64(newest.bits, store_newest(replica->store, &key).bits);
     return store_evict(replica->store, slot, hash, newest, wall_ms);
 }
 

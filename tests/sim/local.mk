@@ -41,6 +41,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/ring_stories_datacenters.c \
 	tests/sim/ring_stories_evict.c \
 	tests/sim/ring_stories_evict_load.c \
+	tests/sim/ring_stories_evict_missed.c \
 	tests/sim/ring_stories_evict_queue.c \
 	tests/sim/ring_stories_forget.c \
 	tests/sim/ring_stories_keys.c \

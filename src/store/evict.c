@@ -32,7 +32,8 @@ enum {
     SAMPLE_MOST = 4096,
     SAMPLE_SHARE = 16, /* between those bounds, this part of all keys */
     LAPS_SWITCH = 2,   /* laps without a victim until the hands alternate */
-    LAPS_MOST = 16,    /* enough for alternating hands to cool any entry */
+    REST_MS = 100,  /* of the main hand, after a gentle search has given up */
+    LAPS_MOST = 16, /* enough for alternating hands to cool any entry */
 };
 
 static bool
@@ -471,6 +472,23 @@ barren_most(const struct store *store)
                                           memory_order_relaxed);
 }
 
+static bool
+is_resting(const struct store *store, const struct search *search)
+{
+    int64_t since_ms = search->wall_ms - store->evictor.gave_up_ms;
+
+    return since_ms >= 0 && since_ms < REST_MS;
+}
+
+static bool
+gives_up(struct store *store, const struct search *search)
+{
+    if (search->passed <= (uint64_t)store->slot_count * LAPS_SWITCH)
+        return false;
+    if (!is_resting(store, search)) store->evictor.gave_up_ms = search->wall_ms;
+    return true;
+}
+
 uint32_t
 evict_batch(struct store *store, struct search *search, uint32_t wanted)
 {
@@ -508,6 +526,8 @@ evict_batch(struct store *store, struct search *search, uint32_t wanted)
             sweep_for_one(store, &evictor->main, search);
             continue;
         }
+        if (search->is_gentle && gives_up(store, search)) break;
+        if (search->is_gentle && is_resting(store, search)) is_fresh = true;
         /* volatile entries may all be on the other side */
         if (is_volatile_policy(policy) && !is_restricted(store, search) &&
             (left & 64))

@@ -19,6 +19,9 @@ struct search {
     void *self;
     uint64_t passed; /* slots that the hands have left since the last victim */
     bool is_requested; /* by store_evict_bytes, not by a local shortage */
+    /* Give up after two laps without a victim, and rest the main hand. More
+     * laps would cool the hot keys before anyone can read them again. */
+    bool is_gentle;
     bool is_to_disk;   /* move values to disk instead of evicting keys */
     bool spares_stubs; /* keep stubs, which take little memory */
     /* keep objects in this heap, which takes no memory; may be NULL */

@@ -223,6 +223,13 @@ send_batch(struct store *store, struct search *search, uint32_t wanted)
     return sent > 0;
 }
 
+static bool
+fits_overshoot(const struct store *store, uint64_t max_bytes, size_t bytes)
+{
+    return (uint64_t)used_bytes(store) + bytes <=
+           max_bytes + max_bytes / OVERSHOOT_SHARE;
+}
+
 /* Return true if a write may proceed while other primaries evict for it. */
 static bool
 may_overshoot(const struct store *store, uint64_t max_bytes, size_t bytes,
@@ -230,8 +237,7 @@ may_overshoot(const struct store *store, uint64_t max_bytes, size_t bytes,
 {
     return atomic_load(&store->evictor.is_deferred) &&
            evict_has_candidates(store, policy) &&
-           (uint64_t)used_bytes(store) + bytes <=
-               max_bytes + max_bytes / OVERSHOOT_SHARE;
+           fits_overshoot(store, max_bytes, bytes);
 }
 
 /* Above the limit, a write in a ring frees only a multiple of its own size, and
@@ -294,6 +300,9 @@ find_room(struct store *store, uint64_t max_bytes, size_t bytes,
         if (may_overshoot(store, max_bytes, bytes, policy) ||
             has_repaid(store, &search, max_bytes, bytes))
             return ERR_OK;
+        /* while owners change, this node may lead only a few keys */
+        search.is_gentle = store->hooks.may_evict != NULL &&
+                           fits_overshoot(store, max_bytes, bytes);
         if (evict_batch(store, &search, batch) == 0) break;
     }
     if (store->hooks.may_evict != NULL && evict_has_candidates(store, policy))
@@ -364,6 +373,7 @@ store_evict_bytes(struct store *store, uint64_t bytes,
                             .may = may,
                             .self = self,
                             .is_requested = true,
+                            .is_gentle = true, /* the request is repeated */
                             .enough = bytes,
                             .spares = store->heads};
 

@@ -49,6 +49,7 @@ struct evictor {
     /* When a search last found too few values to move to disk, and how long to
      * wait before the next search. */
     int64_t vain_ms, vain_pause_ms;
+    int64_t gave_up_ms; /* see search.is_gentle */
     /* Candidates that the hands saw recently, and the FRESH or AGED of them. */
     uint32_t sampled, sampled_fresh;
     _Atomic uint64_t pressure_bytes; /* see pressure.h */

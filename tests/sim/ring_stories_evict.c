@@ -4,8 +4,10 @@
  */
 #include "sim/story.h"
 
+#include "base/err.h"
 #include "base/memory.h"
 #include "replica/replica.h"
+#include "store/pressure.h"
 
 #include <stdio.h>
 
@@ -171,6 +173,49 @@ CASE(ring_evict, hot_keys_survive_on_every_primary)
         has_keys(cache.sim, i % 3, KEPT_KEYS, "hot");
         accepts(&cache, 4000, LIMIT / 5);
     }
+    finish(&cache);
+}
+
+/* While owners change, a primary may be asked for more than it leads. */
+CASE(ring_evict, one_large_request_of_a_peer_spares_the_hot_keys)
+{
+    struct cache cache = cache_of(3, POLICY_ALLKEYS_LRU);
+    uint32_t i;
+
+    set_keys(cache.sim, 0, KEPT_KEYS, "hot");
+    accepts(&cache, 2000, LIMIT / 8);
+    for (i = 0; i < 15; i++)
+        has_keys(cache.sim, i % 3, KEPT_KEYS, "hot");
+    for (i = 0; i < cache.nodes; i++) {
+        cr_assert(store_evict_bytes(sim_store(cache.sim, i), LIMIT, NULL, NULL,
+                                    sim_wall_ms(cache.sim, i)) > 0);
+    }
+    (void)sim_run_for(cache.sim, 100);
+    has_keys(cache.sim, 1, KEPT_KEYS, "hot");
+    is_equal(cache.sim, cache.nodes);
+    sim_free(cache.sim);
+}
+
+/* Node 0 leads only hot keys, as when its other tenures are being renewed. */
+CASE(ring_evict, a_shortage_spares_the_few_keys_that_a_node_leads)
+{
+    struct cache cache = cache_of(3, POLICY_ALLKEYS_LRU);
+    char prefix[16];
+    uint32_t i = 0;
+
+    do {
+        (void)snprintf(prefix, sizeof(prefix), "{%u}", i++);
+    } while (primary_of(cache.sim, 0, 3, prefix) == 0);
+    cache.prefix = prefix;
+    accepts(&cache, 2000, 2 * LIMIT);
+    set_keys(cache.sim, 0, KEPT_KEYS, "hot");
+    for (i = 0; i < 15; i++)
+        has_keys(cache.sim, i % 3, KEPT_KEYS, "hot");
+    store_limit(sim_store(cache.sim, 0), LIMIT / 20 * 19, POLICY_ALLKEYS_LRU);
+    store_defer_eviction(sim_store(cache.sim, 0), false);
+    cr_assert(store_make_room(sim_store(cache.sim, 0), 2000,
+                              sim_wall_ms(cache.sim, 0)) == ERR_OK);
+    has_keys(cache.sim, 0, KEPT_KEYS, "hot");
     finish(&cache);
 }
 

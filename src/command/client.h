@@ -40,6 +40,7 @@ enum client_flag {
     /* The next command waits until all that are under way have ended. */
     CLIENT_BARRIER = 1 << 28,
     CLIENT_ANY_KEYS = 1 << 29, /* those under way may use undeclared keys */
+    CLIENT_EVAL = 1 << 26,     /* one of those is an EVAL */
     CLIENT_PROXY = 1 << 30,    /* it is not part of a session */
 };
 

@@ -45,6 +45,18 @@ HANDLER(function_load)
 HANDLER(function_restore)
 HANDLER(function_stats)
 
+bool
+scripting_is_eval(const struct cmd_spec *spec)
+{
+    return spec != NULL && spec->run == run_eval;
+}
+
+bool
+scripting_is_evalsha(const struct cmd_spec *spec)
+{
+    return spec != NULL && spec->run == run_evalsha;
+}
+
 /* Return true if a FLUSH has anything to do. Otherwise reply. */
 static bool
 check_flush(struct cmd_call *call, const char *bad_option)

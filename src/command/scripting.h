@@ -36,6 +36,10 @@ struct scripting {
     void (*stats)(const struct cmd_call *call, struct scripting_stats *stats);
 };
 
+/* These include the _RO variants. `spec` may be NULL. */
+bool scripting_is_eval(const struct cmd_spec *spec);
+bool scripting_is_evalsha(const struct cmd_spec *spec);
+
 /* For INFO and MEMORY STATS. */
 struct scripting_stats scripting_stats(const struct cmd_call *call);
 

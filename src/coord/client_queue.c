@@ -76,7 +76,8 @@ leave_queue(struct coord *coord, struct client *client)
     client_slots_leave(client, op);
     if (client->ops == NULL) {
         client->last_op = NULL;
-        client->flags &= ~(uint32_t)(CLIENT_BARRIER | CLIENT_ANY_KEYS);
+        client->flags &=
+            ~(uint32_t)(CLIENT_BARRIER | CLIENT_ANY_KEYS | CLIENT_EVAL);
         client->op_largest -= client->op_largest / 8;
     }
 }

@@ -22,6 +22,7 @@
 #include "command/acl/login.h"
 #include "command/attempt.h"
 #include "command/pubsub.h"
+#include "command/scripting.h"
 #include "config/renames.h"
 #include "resp/reply_limit.h"
 
@@ -351,6 +352,9 @@ waits_behind(struct session *session, const struct cmd_env *env,
     /* A script that declares no key may use all of them. */
     if (spec != NULL && (spec->flags & CMD_NESTS) && next->arg_count > 2)
         is_barrier = bytes_equal(next->args[2], BYTES_LIT("0"));
+    /* The EVAL may be what defines its script. */
+    if (session->client.flags & CLIENT_EVAL)
+        is_barrier |= scripting_is_evalsha(spec);
     /* Scripts may overtake each other, but no other command. */
     is_barrier |= (session->client.flags & CLIENT_BARRIER) ||
                   env->router == NULL ||
@@ -539,7 +543,9 @@ run_batch(struct session *session, struct cmd_env *env, struct reply *reply,
         if (UNLIKELY(client->ops != NULL)) {
             if (reply->out.used > start) put_behind(client, env, reply, start);
             if (has_any_keys(env, client, next->spec))
-                client->flags |= CLIENT_ANY_KEYS;
+                client->flags |=
+                    CLIENT_ANY_KEYS |
+                    (scripting_is_eval(next->spec) ? CLIENT_EVAL : 0);
             if (is_wait(next->spec)) {
                 session->is_behind = true;
                 return STOPPED;

@@ -72,6 +72,25 @@ CASE(scripts, a_loaded_or_evaled_script_runs_at_every_node_at_once)
     }
 }
 
+/* ioredis sends a script's text once on a connection, and then its digest. */
+CASE(scripts, an_evalsha_does_not_overtake_the_eval_before_it)
+{
+    struct sim *sim = ring_with_spares(NODES, NODES, 1);
+    uint32_t first = primary_of(sim, 0, NODES, "k"), i = 0;
+    uint32_t entry = (first + 1) % NODES, second = (first + 2) % NODES;
+    char other[16], lines[200];
+
+    do {
+        snprintf(other, sizeof(other), "o%u", i++);
+    } while (primary_of(sim, 0, NODES, other) != second);
+    snprintf(lines, sizeof(lines),
+             "EVAL " INCR " 1 k\r\nEVALSHA " INCR_SHA " 1 %s\r\n", other);
+    sim_slow(sim, entry, first, 100);
+    sim_say(sim, entry, 0, lines);
+    cr_assert_str_eq(sim_hear(sim, entry, 0, 2), ":1\r\n:1\r\n");
+    sim_free(sim);
+}
+
 CASE(scripts, nodes_that_join_or_restart_fetch_a_script)
 {
     struct sim *sim = ring_with_spares(NODES, 3, 1);

@@ -81,7 +81,8 @@ struct slot_state {
         full[TENURES_KEPT];        /* full tenures seen in use, newest first */
     struct stamp few[SHORTS_KEPT]; /* short ones */
     struct stamp few_dropped, full_dropped; /* the newest that no longer fit */
-    struct stamp completed; /* the newest tenure with an accepted COPY_HELD */
+    struct stamp own_dropped; /* of this process run's full tenures */
+    struct stamp completed;   /* the newest tenure with an accepted COPY_HELD */
     struct stamp last_written, granted; /* see deposed.h */
     struct stamp left_out_of; /* a tenure that was completed without left_out */
     struct stamp few_repeated; /* the newest dropped repeat of another node */

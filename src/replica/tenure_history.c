@@ -66,6 +66,8 @@ replica_saw_tenure(struct replica *replica, uint32_t slot, struct stamp tenure)
     if (at == 0) at = TENURES_KEPT;
     out = all[at];
     state->full_dropped.bits = max_u64(state->full_dropped.bits, out.bits);
+    if (stamp_node(out) == replica->self && out.bits > replica->ceiling.bits)
+        state->own_dropped.bits = max_u64(state->own_dropped.bits, out.bits);
     memmove(all + at, all + at + 1, (TENURES_KEPT - at) * sizeof(out));
     memcpy(state->full, all, sizeof(state->full));
     if (out.bits != tenure.bits) log_tenure(replica, slot, tenure, false);
@@ -215,12 +217,23 @@ latest_of(const struct stamp *tenures, uint32_t count, struct stamp stamp)
     return STAMP_NEVER;
 }
 
+/* A node that resumes may write under its old tenure, which its next one can
+ * displace from the list at once. That version must not be attributed to an
+ * earlier short tenure, or it would beat acknowledged writes by its stamp. */
+static struct stamp
+latest_full_of(const struct slot_state *state, struct stamp stamp)
+{
+    return (struct stamp){
+        max_u64(latest_of(state->full, TENURES_KEPT, stamp).bits,
+                latest_of(&state->own_dropped, 1, stamp).bits)};
+}
+
 struct stamp
 replica_short_of(const struct replica *replica, uint32_t slot,
                  struct stamp stamp)
 {
     const struct slot_state *state = &replica->slots[slot];
-    struct stamp full = latest_of(state->full, TENURES_KEPT, stamp);
+    struct stamp full = latest_full_of(state, stamp);
     struct stamp few = latest_of(state->few, SHORTS_KEPT, stamp);
 
     return few.bits > full.bits ? few : STAMP_NEVER;
@@ -231,7 +244,7 @@ replica_tenure_of(const struct replica *replica, uint32_t slot,
                   struct stamp stamp)
 {
     const struct slot_state *state = &replica->slots[slot];
-    struct stamp full = latest_of(state->full, TENURES_KEPT, stamp);
+    struct stamp full = latest_full_of(state, stamp);
     struct stamp few = latest_of(state->few, SHORTS_KEPT, stamp);
 
     if (max_u64(few.bits, state->few_dropped.bits) > full.bits)

@@ -220,3 +220,23 @@ CASE(replica, a_dirty_mark_outlives_a_comparison_that_began_before_it)
     cr_expect(atomic_load(&replica->dirty_slots) == 0);
     unmake(replica);
 }
+
+/* Node 1 is paused, and writes once more under its old tenure when it resumes.
+ * Its next tenure then displaces that one from the history. */
+CASE(replica, a_write_under_a_dropped_tenure_is_not_taken_for_a_short_ones)
+{
+    struct replica *replica = make(STAMP_NEVER);
+    uint32_t i;
+
+    replica_saw_short(replica, 3, at(1, 1));
+    replica_saw_tenure(replica, 3, at(5, 1));
+    for (i = 0; i < 2 * TENURES_KEPT; i++)
+        replica_saw_tenure(replica, 3, at(10 + i, 2 + i % 2));
+    replica_saw_tenure(replica, 3, at(100, 1));
+    cr_expect(replica_is_out(replica, 3, at(90, 1),
+                             replica_tenure_of(replica, 3, at(90, 1))));
+    cr_expect(replica_short_of(replica, 3, at(90, 1)).bits == 0);
+    cr_expect(replica_tenure_of(replica, 3, at(3, 1)).bits == 0);
+    cr_expect(replica_tenure_of(replica, 3, at(6, 1)).bits == at(5, 1).bits);
+    unmake(replica);
+}

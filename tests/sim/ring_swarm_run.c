@@ -72,8 +72,8 @@ rules_of(const struct plan *plan)
     };
 }
 
-/* What the last writes left behind is mended by comparing, round by round; by
- * what is under way, where there are none. */
+/* Wait for anti-entropy to make the copies equal. Without it, the repairs in
+ * progress must do so. */
 static void
 check_equal(struct world *world)
 {

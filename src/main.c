@@ -10,6 +10,7 @@
 #include "server/options.h"
 #include "server/preflight.h"
 #include "server/server.h"
+#include "server/start_errors.h"
 
 #include <stdio.h>
 
@@ -40,6 +41,8 @@ configure_and_serve(const struct options *options)
         fprintf(stderr, "%.*s%u problem%s in the configuration\n",
                 (int)problems.used, problems.used > 0 ? problems.data : "",
                 count, count == 1 ? "" : "s");
+        if (options->task == OPTIONS_SERVE)
+            start_errors_log_config(settings, buf_bytes(&problems));
         code = SERVER_BAD_CONFIG;
     } else if (options->task == OPTIONS_CHECK) {
         if (preflight_listeners(settings, &problems) == 0) {

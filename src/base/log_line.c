@@ -12,7 +12,14 @@
 enum { LINE_MAX_BYTES = 1024 }; /* longer ones are cut */
 
 static log_sink *_Atomic sink;
+static log_watcher *_Atomic watcher;
 static _Atomic int least_level = LOG_LEVEL_NOTICE;
+
+void
+log_watch_warnings(log_watcher *new_watcher)
+{
+    atomic_store(&watcher, new_watcher);
+}
 
 void
 log_set_sink(log_sink *new_sink)
@@ -30,14 +37,16 @@ void
 log_line(enum log_level level, const char *format, ...)
 {
     log_sink *out = atomic_load_explicit(&sink, memory_order_acquire);
+    log_watcher *watch =
+        level == LOG_LEVEL_WARNING ? atomic_load(&watcher) : NULL;
+    bool is_logged =
+        out != NULL &&
+        (int)level >= atomic_load_explicit(&least_level, memory_order_relaxed);
     char text[LINE_MAX_BYTES];
     va_list args;
     char *at;
 
-    if (out == NULL) return;
-    if ((int)level < atomic_load_explicit(&least_level, memory_order_relaxed)) {
-        return;
-    }
+    if (!is_logged && watch == NULL) return;
     va_start(args, format);
     (void)vsnprintf(text, sizeof(text), format, args);
     va_end(args);
@@ -45,5 +54,6 @@ log_line(enum log_level level, const char *format, ...)
     for (at = text; *at != '\0'; at++) {
         if ((unsigned char)*at < 0x20 && *at != '\t') *at = ' ';
     }
-    out(level, text);
+    if (is_logged) out(level, text);
+    if (watch != NULL) watch(text, is_logged);
 }

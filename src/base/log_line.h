@@ -19,7 +19,11 @@ enum log_level {
 /* Gets complete lines without a line feed; may be called by any thread. */
 typedef void log_sink(enum log_level level, const char *text);
 
-void log_set_sink(log_sink *sink); /* NULL: lines are dropped */
+/* Gets every warning, also if the level keeps it out of the log. */
+typedef void log_watcher(const char *text, bool is_logged);
+
+void log_watch_warnings(log_watcher *watcher); /* NULL: nobody watches */
+void log_set_sink(log_sink *sink);             /* NULL: lines are dropped */
 void log_set_level(enum log_level level);
 void log_line(enum log_level level, const char *format, ...) PRINTF_LIKE(2, 3);
 

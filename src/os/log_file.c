@@ -12,6 +12,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <syslog.h>
 #include <time.h>
 #include <unistd.h>
@@ -120,6 +121,15 @@ log_file_take_stderr(void)
 {
     if (sink.path[0] == '\0') return;
     sink.has_stderr = dup2(sink.fd, STDERR_FILENO) >= 0;
+}
+
+bool
+log_file_is(int fd)
+{
+    struct stat log, other;
+
+    return fstat(sink.fd, &log) == 0 && fstat(fd, &other) == 0 &&
+           log.st_dev == other.st_dev && log.st_ino == other.st_ino;
 }
 
 int

@@ -24,6 +24,8 @@ WARN_UNUSED int log_file_reopen(void);
 /* In the background standard error leads nowhere: what is written there, such
  * as a failed assertion, goes to the log file from now on, if there is one. */
 void log_file_take_stderr(void);
+/* Return true if `fd` leads to the same file or terminal as the log. */
+bool log_file_is(int fd);
 /* For the crash report. */
 int log_file_descriptor(void);
 

@@ -223,6 +223,8 @@ thread_main(void *argument)
 
     crash_thread_begin();
     signals_block();
+    lock_take(&loop->all->start_lock);
+    lock_drop(&loop->all->start_lock);
     serve_until_stopped(loop);
     crash_thread_end();
     return NULL;
@@ -255,9 +257,14 @@ loops_run(struct loops *all, struct node *node, int signal_fd)
     }
     first->signal_source = (struct source){SOURCE_SIGNALS, signal_fd};
     if (!watch(first, &first->signal_source)) err = ERR_SYSTEM;
+    lock_take(&all->start_lock);
     if (err == ERR_OK) err = start_threads(all, &started);
     kept = errno;
-    if (err != ERR_OK) loops_stop(all);
+    if (err != ERR_OK)
+        loops_stop(all);
+    else if (all->hooks.started != NULL)
+        all->hooks.started(all->hooks.self);
+    lock_drop(&all->start_lock);
     serve_until_stopped(first);
     for (i = 1; i < started; i++) {
         (void)pthread_join(all->loops[i].thread, NULL);

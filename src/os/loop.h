@@ -24,6 +24,8 @@ struct loop_hooks {
     /* every 100 ms: returns the resident memory, 0 if unknown */
     uint64_t (*ticked)(void *self);
     void *self;
+    /* Once, when all workers exist and none serves yet. May be NULL. */
+    void (*started)(void *self);
 };
 
 /* ERR_SYSTEM when descriptors ran out (errno). The hooks are copied. */

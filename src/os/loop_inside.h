@@ -162,7 +162,9 @@ struct loops {
     struct node *node;
     struct resolver *resolver;
     struct log_reads *log_files; /* where values are read; NULL: nowhere */
-    struct lock source_lock;     /* guards the next two */
+    struct lock
+        start_lock; /* holds new workers back until hooks.started ends */
+    struct lock source_lock;                 /* guards the next two */
     union socket_end sources[LOOP_ENDS_MAX]; /* bind-source-addr */
     uint32_t source_count;
     struct lock tls_lock; /* guards tls_contexts */

@@ -1,7 +1,9 @@
 #include "os/process.h"
 
 #include "base/err.h"
+#include "base/log_line.h"
 #include "os/cgroup.h"
+#include "os/log_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -185,11 +187,13 @@ process_disable_thp(void)
     return prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0) == 0 ? ERR_OK : ERR_SYSTEM;
 }
 
-/* The parent's part: waits for one byte, or for the child's end. */
+/* Wait for the child's byte or its end. A child that exits with an error has
+ * reported the cause itself. */
 static NORETURN void
 await_child(int fd, pid_t child)
 {
     unsigned char status;
+    char cause[64] = "stopped";
     ssize_t got;
     int how = 0;
 
@@ -197,11 +201,15 @@ await_child(int fd, pid_t child)
         got = read(fd, &status, 1);
     } while (got < 0 && errno == EINTR);
     if (got == 1) _exit(status);
-    /* it has not said that it serves: it was ended before, if not by a fault */
-    if (waitpid(child, &how, 0) == child && WIFEXITED(how) &&
-        WEXITSTATUS(how) != 0) {
-        _exit(WEXITSTATUS(how));
+    if (waitpid(child, &how, 0) != child) how = 0;
+    if (WIFEXITED(how) && WEXITSTATUS(how) != 0) _exit(WEXITSTATUS(how));
+    if (WIFSIGNALED(how)) {
+        (void)snprintf(cause, sizeof(cause), "was killed by signal %d (%s)",
+                       WTERMSIG(how), strsignal(WTERMSIG(how)));
     }
+    log_line(LOG_LEVEL_WARNING, "Kula %s before it was ready", cause);
+    if (!log_file_is(STDERR_FILENO))
+        fprintf(stderr, "Kula %s before it was ready\n", cause);
     _exit(1);
 }
 

@@ -41,6 +41,7 @@ WARN_UNUSED int process_disable_thp(void);
 /*
  * Into the background. The parent stays until the child reports, then exits
  * with its status, so `kula-server --daemonize yes && ...` means something.
+ * The parent reports a child that is killed or stopped before that.
  * Returns in the child alone: the descriptor to report to, or ERR_SYSTEM in
  * the parent.
  */

@@ -29,6 +29,10 @@ src_libkulaos_a_SOURCES += \
 	src/server/seeds.h \
 	src/server/server.c \
 	src/server/server.h \
+	src/server/start_errors.c \
+	src/server/start_errors.h \
+	src/server/start_timer.c \
+	src/server/start_timer.h \
 	src/server/tls_setup.c \
 	src/server/tls_setup.h
 EXTRA_DIST += src/server/README

@@ -19,7 +19,6 @@
 #include "log/manifest.h"
 #include "os/clock.h"
 #include "os/crash.h"
-#include "os/process.h"
 #include "os/signals.h"
 #include "persist/journal_format.h"
 #include "persist/recovery.h"
@@ -37,8 +36,7 @@ enum {
     LINES_MAX = 20,           /* about damage */
     PROGRESS_PERCENT = 10,    /* a line each ... */
     PROGRESS_EVERY_MS = 1000, /* ... but not more often */
-    PATIENCE_US = 60 * 1000 * 1000,
-    CUT_LEAST = 256 * 1024, /* less is not worth a change */
+    CUT_LEAST = 256 * 1024,   /* less is not worth a change */
 };
 
 struct segment {
@@ -307,8 +305,7 @@ put_batch(struct part *part)
     store_tier_room(store, part->all->wall_ms);
 }
 
-/* Thread 0 speaks for all: they are about as far. Once a second the service
- * manager hears, too, that this start takes its time. */
+/* Thread 0 speaks for all: they are about as far. */
 static void
 tell_progress(struct part *part)
 {
@@ -318,17 +315,11 @@ tell_progress(struct part *part)
         atomic_load_explicit(&facts->total_bytes, memory_order_relaxed);
     int64_t now_ms = clock_mono_ms();
     uint64_t percent;
-    char state[128];
 
     atomic_store_explicit(&facts->loaded_bytes, done, memory_order_relaxed);
     if (now_ms < part->said_ms + PROGRESS_EVERY_MS) return;
     part->said_ms = now_ms;
     percent = done * 100 / (total + 1);
-    (void)snprintf(state, sizeof(state),
-                   "EXTEND_TIMEOUT_USEC=%d\nSTATUS=Reading the log: %" PRIu64
-                   " %%\n",
-                   PATIENCE_US, percent);
-    process_notify(state);
     if (percent < part->said_percent + PROGRESS_PERCENT) return;
     part->said_percent = percent / PROGRESS_PERCENT * PROGRESS_PERCENT;
     log_line(LOG_LEVEL_NOTICE, "reading the log: %" PRIu64 " %%", percent);

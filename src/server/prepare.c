@@ -214,9 +214,11 @@ listen_unix(const struct settings *settings, struct loops *loops)
         err = socket_listen_unix(&listener, path, mode, backlog, why);
         if (err == ERR_OK) {
             err = loops_listen(loops, &listener);
-        } else {
-            log_line(LOG_LEVEL_WARNING, "cannot listen on %s: %s", path, why);
+            (void)snprintf(why, sizeof(why), "more than %d listening addresses",
+                           (int)SOCKET_LISTENERS_MAX);
         }
+        if (err != ERR_OK)
+            log_line(LOG_LEVEL_WARNING, "cannot listen on %s: %s", path, why);
     }
     mem_free(path);
     return err;

@@ -5,7 +5,7 @@
  *   2. background, limits
  *   3. identity                kula.node
  *   4. loops, listeners, bus   a taken port ends it here
- *   5. node, pid file, "Ready", supervisor
+ *   5. node, pid file, workers, data, "Ready", supervisor
  *   6. serve; then all of it backwards
  */
 #include "server/server.h"
@@ -33,6 +33,8 @@
 #include "server/prepare.h"
 #include "server/reload.h"
 #include "server/ring_setup.h"
+#include "server/start_errors.h"
+#include "server/start_timer.h"
 #include "server/tls_setup.h"
 
 #include <errno.h>
@@ -58,6 +60,7 @@ struct server {
     struct hook hook;
     struct http *http;
     struct reload reload;
+    struct start_timer *start_timer;
     char config_file[PATH_MAX]; /* absolute; "": none that can be rewritten */
     char executable[PATH_MAX];
     struct lock rewrite_lock;
@@ -355,6 +358,7 @@ on_signal(void *self, int number)
     if (number == SIGTERM || number == SIGINT) {
         log_line(LOG_LEVEL_WARNING, "received %s: stopping",
                  number == SIGTERM ? "SIGTERM" : "SIGINT");
+        start_timer_stop(server->start_timer);
         process_notify("STOPPING=1\n");
         stop_on_signal(server, number);
     } else if (number == SIGUSR1) {
@@ -468,10 +472,35 @@ fill_facts(struct server *server)
     (void)on_tick(server);
 }
 
+/* Keys are served from now on; by any thread. */
+static void
+tell_ready(struct server *server)
+{
+    start_timer_stop(server->start_timer);
+    start_errors_end(false);
+    log_line(LOG_LEVEL_NOTICE, "Ready to accept connections");
+    if (server->daemon_fd >= 0) process_daemon_ready(server->daemon_fd);
+    if (!strcmp(supervised_by(server->settings), "systemd")) {
+        process_notify("STATUS=Ready to accept connections\nREADY=1\n");
+    }
+}
+
+static void
+on_started(void *self)
+{
+    struct server *server = self;
+
+    if (server->daemon_fd >= 0) {
+        process_leave_terminal();
+        log_file_take_stderr();
+    }
+    if (!log_setup_load(&server->log)) tell_ready(server);
+}
+
 static int
 make_loops(struct server *server)
 {
-    const struct loop_hooks hooks = {on_signal, on_tick, server};
+    const struct loop_hooks hooks = {on_signal, on_tick, server, on_started};
     int err = loops_new(&server->loops, server->worker_count, &hooks);
 
     if (err != ERR_OK) {
@@ -564,6 +593,7 @@ make_node(struct server *server)
     apply_memory_limit(server);
     apply_packing(server);
     fill_facts(server);
+    start_timer_watch(server->start_timer, &node_shared(server->node)->loading);
 }
 
 static int
@@ -660,17 +690,6 @@ announce(struct server *server)
                  cluster_port);
 }
 
-/* Keys are served from now on; by any thread. */
-static void
-tell_ready(struct server *server)
-{
-    log_line(LOG_LEVEL_NOTICE, "Ready to accept connections");
-    if (server->daemon_fd >= 0) process_daemon_ready(server->daemon_fd);
-    if (!strcmp(supervised_by(server->settings), "systemd")) {
-        process_notify("STATUS=Ready to accept connections\nREADY=1\n");
-    }
-}
-
 static void
 on_loaded(void *self, bool is_ok)
 {
@@ -692,18 +711,14 @@ serve(struct server *server)
     settings_freeze(server->settings);
     write_pid_file(server);
     announce(server);
-    if (server->daemon_fd >= 0) {
-        process_leave_terminal();
-        log_file_take_stderr();
-    }
     node_await_ceiling(server->node, clock_mono_ms(),
                        (int64_t)(clock_wall_us() / 1000));
-    if (!log_setup_load(&server->log)) tell_ready(server);
     err = loops_run(server->loops, server->node, server->signal_fd);
     if (err != ERR_OK) {
         log_line(LOG_LEVEL_WARNING, "cannot start the workers: %s",
                  strerror(errno));
     }
+    start_timer_stop(server->start_timer);
     http_stop(server->http);
     log_setup_end(&server->log);
     chore_free(server->saver); /* it may be writing the ceiling */
@@ -737,6 +752,14 @@ let_go(struct node *node)
     if (!strcmp(mem_allocator_name(), "libc")) node_free(node);
 }
 
+static int
+report_errno(const char *action)
+{
+    log_line(LOG_LEVEL_WARNING, "cannot start: cannot %s: %s", action,
+             strerror(errno));
+    return ERR_SYSTEM;
+}
+
 /* Steps 2 to 6; the log is open. */
 static int
 start_and_serve(struct server *server)
@@ -750,7 +773,9 @@ start_and_serve(struct server *server)
         crash_install(log_file_descriptor(), KULA_VERSION);
     }
     server->signal_fd = signals_open();
-    if (server->signal_fd < 0) return ERR_SYSTEM;
+    if (server->signal_fd < 0) return report_errno("create the signal pipe");
+    server->start_timer = start_timer_new();
+    if (server->start_timer == NULL) return report_errno("create a thread");
     prepare_limits(server->settings);
     clock_calibrate_ticks();
     rdb_load_prepare(&server->log.rdb, server->settings);
@@ -766,6 +791,7 @@ start_and_serve(struct server *server)
     }
     log_line(LOG_LEVEL_WARNING,
              err == ERR_OK ? "Kula has stopped" : "Kula could not start");
+    start_timer_free(server->start_timer);
     user_list_deinit(&server->users);
     hook_deinit(&server->hook);
     chore_free(server->saver);
@@ -785,10 +811,14 @@ enter_and_serve(struct server *server)
 
     if (prepare_directory(settings) != ERR_OK) return SERVER_BAD_CONFIG;
     if (prepare_log(settings) != ERR_OK) return SERVER_BAD_CONFIG;
+    start_errors_begin();
     if (settings_int(settings, SETTING_DAEMONIZE) &&
         settings_int(settings, SETTING_SUPERVISED) == SUPERVISED_NO) {
         server->daemon_fd = process_daemonize();
-        if (server->daemon_fd < 0) return SERVER_FAILED;
+        if (server->daemon_fd < 0) {
+            (void)report_errno("create the background process");
+            return SERVER_FAILED;
+        }
     } else if (!strcmp(supervised_by(settings), "upstart")) {
         process_upstart_stop();
     }
@@ -810,6 +840,7 @@ server_run(struct settings *settings, const struct options *options)
         (uint64_t)settings_int(settings, SETTING_IO_THREADS), LOOP_WORKERS_MAX);
     reload_init(&server.reload, options, settings);
     code = enter_and_serve(&server);
+    start_errors_end(code != SERVER_OK);
     reload_deinit(&server.reload);
     return code;
 }

@@ -818,7 +818,9 @@ def test_supervisor_is_told():
         os.environ["NOTIFY_SOCKET"] = path
         server = Server("--supervised", "systemd")
         del os.environ["NOTIFY_SOCKET"]
-        check(b"READY=1" in listener.recv(1000), "READY=1")
+        while b"EXTEND_TIMEOUT_USEC" in (message := listener.recv(1000)):
+            pass
+        check(b"READY=1" in message, "READY=1")
         server.process.send_signal(signal.SIGTERM)
         check(b"STOPPING=1" in listener.recv(1000), "STOPPING=1")
         check(server.wait() == 0, "exit code 0")

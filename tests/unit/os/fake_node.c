@@ -33,7 +33,8 @@ no_signal(void *self, int number)
 void
 fake_run(struct node *node, void (*step)(struct worker *worker))
 {
-    const struct loop_hooks hooks = {no_signal, no_memory, NULL};
+    const struct loop_hooks hooks = {.signalled = no_signal,
+                                     .ticked = no_memory};
     struct socket_listener listener;
     union socket_end end;
     socklen_t size = sizeof(end);

@@ -1,0 +1,24 @@
+/*
+ * start_timer.h - extend systemd's start timeout until the node is ready.
+ *
+ * A thread asks for more time every second, so no phase of the start has to.
+ * That also covers phases that block in one system call, such as a sync or a
+ * name lookup. Without NOTIFY_SOCKET there is no thread.
+ */
+#ifndef SERVER_START_TIMER_H
+#define SERVER_START_TIMER_H
+
+#include "command/command.h"
+
+struct start_timer;
+
+/* NULL: the thread could not be created; errno says why. */
+struct start_timer *start_timer_new(void);
+/* Report the progress in `facts`, which must be valid until the timer stops. */
+void start_timer_watch(struct start_timer *timer,
+                       const struct load_facts *facts);
+/* Nothing is sent after this returns. Any thread may call it, repeatedly. */
+void start_timer_stop(struct start_timer *timer);
+void start_timer_free(struct start_timer *timer); /* NULL is fine */
+
+#endif

@@ -7,7 +7,9 @@
  *
  * and sends empty lines while it prepares the RDB data. A replica must be
  * silent until the first line: the source counts repl-diskless-sync-delay from
- * the last bytes that it received.
+ * the last bytes that it received. Without a stream it must stay silent: the
+ * source closes the socket after its last write, and TCP then answers any data
+ * with a reset, which discards the part of the snapshot that is still unsent.
  */
 #include "ctl/psync.h"
 
@@ -53,7 +55,7 @@ receive_all(void *argument)
             min_u64(spool_space(&psync->spool, POLL_MS), sizeof(chunk));
         int64_t offset = psync->acknowledged, size;
 
-        if (psync->is_answered &&
+        if (psync->wants_stream && psync->is_answered &&
             (offset != sent || wait_now_ms() - sent_ms >= ACKNOWLEDGE_MS)) {
             send_words(&psync->peer, "REPLCONF", "ACK", offset);
             sent = offset;
@@ -236,6 +238,7 @@ psync_open(struct psync *psync, bool resumes, bool wants_stream)
     send_words(peer, "PSYNC", resumes ? psync->id : "?",
                resumes ? psync->offset + 1 : -1);
     psync->acknowledged = 0;
+    psync->wants_stream = wants_stream;
     psync->is_answered = false;
     error = pthread_create(&psync->thread, NULL, receive_all, psync);
     psync->is_open = error == 0;

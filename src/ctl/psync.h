@@ -33,6 +33,7 @@ struct psync {
     _Atomic int64_t acknowledged;
 
     struct peer peer;
+    bool wants_stream;
     _Atomic bool is_answered; /* PSYNC is, so acknowledgements may be sent */
     struct spool spool;
     pthread_t thread;

@@ -7,7 +7,9 @@
 enum rdb_version {
     RDB_VERSION_CHECKSUM = 5, /* the first with a checksum */
     RDB_VERSION_REDIS_7_0 = 10,
+    RDB_VERSION_REDIS_7_2 = 11, /* the last that Valkey reads too */
     RDB_VERSION_REDIS_7_4 = 12,
+    RDB_VERSION_REDIS_8_8 = 14,
     RDB_VERSION_VALKEY_9 = 80, /* from here on, Valkey's numbers apply */
     RDB_VERSION_MAX = 99,
 };
@@ -69,6 +71,10 @@ enum rdb_lead {
 
 enum rdb_entry_flag { RDB_ENTRY_DELETED = 1, RDB_ENTRY_SAME_FIELDS = 2 };
 
-enum { RDB_HEADER_BYTES = 9, RDB_FOOTER_BYTES = 2 + 8 /* of a payload */ };
+enum {
+    RDB_HEADER_BYTES = 9,
+    RDB_FOOTER_BYTES = 2 + 8, /* of a payload */
+    RDB_MARK_BYTES = 40,      /* ends a diskless transfer */
+};
 
 #endif

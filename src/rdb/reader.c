@@ -153,14 +153,30 @@ rdb_read_file(struct rdb_input *input, rdb_visitor *visit, void *context)
     return rdb_input_is_ok(input);
 }
 
+/* `redis-cli --rdb -` cannot truncate its output, so the hexadecimal mark that
+ * ends a diskless transfer stays behind the checksum. */
+static void
+skip_transfer_mark(struct rdb_input *input)
+{
+    uint32_t i;
+
+    for (i = 0; i < RDB_MARK_BYTES && !rdb_input_is_at_end(input); i++) {
+        char c = rdb_input_rest(input).data[0];
+
+        if ((c < '0' || c > '9') && (c < 'a' || c > 'f')) return;
+        (void)rdb_input_little(input, 1);
+    }
+}
+
 bool
 rdb_read_whole_file(struct rdb_input *input, rdb_visitor *visit, void *context)
 {
-    return rdb_read_file(input, visit, context) &&
-           (rdb_input_is_at_end(input) ||
-            rdb_input_fail(
-                input, RDB_CORRUPT,
-                "more data follows the RDB data, as in an append-only file"));
+    if (!rdb_read_file(input, visit, context)) return false;
+    skip_transfer_mark(input);
+    return rdb_input_is_at_end(input) ||
+           rdb_input_fail(
+               input, RDB_CORRUPT,
+               "more data follows the RDB data, as in an append-only file");
 }
 
 bool

@@ -12,7 +12,7 @@
 
 /* Read up to and including the checksum. */
 bool rdb_read_file(struct rdb_input *input, rdb_visitor *visit, void *context);
-/* The same, but nothing may follow. */
+/* The same, but only the end mark of a diskless transfer may follow. */
 bool rdb_read_whole_file(struct rdb_input *input, rdb_visitor *visit,
                          void *context);
 

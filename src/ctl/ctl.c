@@ -87,7 +87,7 @@ static const char options_text[] =
     "Options:\n"
     "  -h HOST, -p PORT      any node of the ring (127.0.0.1, 6379)\n"
     "  -s PATH               its unix socket\n"
-    "  -u URL                redis://[user:password@]host[:port][/db]\n"
+    "  -u URL                redis://[[user:]password@]host[:port][/db]\n"
     "  --user NAME           user name\n"
     "  -a, --pass PASSWORD   password (prefer REDISCLI_AUTH)\n"
     "  --tls                 use TLS, as does a rediss:// URL\n"

@@ -45,6 +45,7 @@ struct ctl {
     uint16_t port;
     const char *socket_path; /* NULL: TCP */
     char *user, *password;   /* owned; NULL: none */
+    char *url_login;         /* owned; only for options.c */
     struct ctl_tls tls;      /* for TCP connections */
     int64_t db;
     int64_t timeout_ms; /* for each answer */
@@ -57,6 +58,7 @@ struct ctl {
     bool is_confirmed, is_dry_run, is_forced, is_autoscale;
     bool is_source; /* the server of import or compare, not a node */
     bool is_following, is_for_valkey;
+    int64_t target_version; /* export: 100 * major + minor; 0: not given */
     bool is_json, has_color;
 };
 
@@ -113,8 +115,9 @@ struct ctl {
     X(IMPORT, "import",                                                        \
       "FILE | - | URL [--follow] [--yes] [--dry-run] [--wait[=SECONDS]]",      \
       import_run, "Load an RDB file, or copy a running Redis.")                \
-    X(EXPORT, "export", "FILE [--valkey] [--wait[=SECONDS]]", export_run,      \
-      "Write all keys to an RDB file.")                                        \
+    X(EXPORT, "export",                                                        \
+      "FILE [--target redis-X.Y|valkey-X.Y | --valkey] [--wait[=SECONDS]]",    \
+      export_run, "Write all keys to an RDB file.")                            \
     X(COMPARE, "compare", "URL [--wait[=SECONDS]]", compare_run,               \
       "Check that a Redis server has the same keys as the ring.")              \
     X(LOG, "log", "check [--keys] FILE|DIR ...", log_run,                      \

@@ -24,7 +24,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { BUFFER_BYTES = 256 * 1024 };
+enum { BUFFER_BYTES = 256 * 1024, PRINTED_KEYS_MAX = 20 };
+
+/* The first versions with a feature, as in ctl.target_version. */
+struct product {
+    int64_t field_expiry, unpadded_words;
+};
+
+static const struct product redis = {704, 808}, valkey = {900, 901};
 
 struct export
 {
@@ -37,7 +44,10 @@ struct export
     int fd;
     uint64_t flushed; /* bytes of the file before `out` */
     struct rdb_output out;
-    uint32_t version;
+    const struct product *product;
+    uint32_t version; /* without regard to boundary words */
+    struct key_report
+        boundary_keys; /* streams with such words; see rdb/README */
     uint64_t db;
     /* the key in progress */
     struct rdb_key key;
@@ -153,12 +163,26 @@ publish_file(struct export *export)
     return export->failure.code == CTL_OK;
 }
 
+/* Choose the highest version that every intended reader accepts, so that as
+ * many others as possible refuse the file. */
+static uint32_t
+final_version(const struct export *export)
+{
+    if (export->boundary_keys.total == 0 || export->writer.is_padded)
+        return export->version;
+    if (export->ctl->is_for_valkey) return RDB_VERSION_VALKEY_9;
+    return export->ctl->target_version == 0 &&
+                   export->version == RDB_VERSION_REDIS_7_0
+               ? RDB_VERSION_REDIS_7_2
+               : RDB_VERSION_REDIS_8_8;
+}
+
 static bool
 finish_file(struct export *export)
 {
     rdb_output_little(&export->out, RDB_OPCODE_END, 1);
     if (!flush(export)) return false;
-    rdb_output_header(&export->out, export->version);
+    rdb_output_header(&export->out, final_version(export));
     return write_at(export, 0) && append_checksum(export) &&
            publish_file(export);
 }
@@ -212,6 +236,28 @@ write_body(struct export *export, bool is_complete)
     return write_at(export, export->head_at);
 }
 
+/* Record which servers can read the key that has just been completed. */
+static bool
+note_version(struct export *export)
+{
+    int64_t target = export->ctl->target_version;
+
+    if (export->writer.has_boundary_word) {
+        (void)key_report_add(
+            &export->boundary_keys, "version-dependent",
+            (struct key_name){export->key.db, export->key.name},
+            "a stream field or value has 16378, 2097146 or 268435450 bytes");
+        return true;
+    }
+    export->version =
+        (uint32_t)max_u64(export->version, export->writer.version);
+    return export->version == RDB_VERSION_REDIS_7_0 || target == 0 ||
+           target >= export->product->field_expiry ||
+           failure_set(&export->failure, CTL_REFUSED,
+                       "some hash fields have expiry times, which need a "
+                       "--target of redis-7.4, valkey-9.0 or later");
+}
+
 static bool
 write_item(void *context, const struct rdb_item *item)
 {
@@ -224,9 +270,7 @@ write_item(void *context, const struct rdb_item *item)
         return export->writer.body.buf.used < BUFFER_BYTES ||
                write_body(export, false);
     export->tally.keys[export->key.type]++;
-    export->version =
-        (uint32_t)max_u64(export->version, export->writer.version);
-    return write_body(export, true);
+    return note_version(export) && write_body(export, true);
 }
 
 static bool
@@ -284,6 +328,7 @@ write_preamble(struct export *export)
 static void
 report(const struct export *export)
 {
+    bool is_padded = export->writer.is_padded;
     struct buf out = {0};
     struct json json;
 
@@ -292,7 +337,8 @@ report(const struct export *export)
         json_bool(&json, "ok", true);
         json_text(&json, "file", export->path);
         json_int(&json, "bytes", (int64_t) export->flushed);
-        json_int(&json, "rdb_version", export->version);
+        json_int(&json, "rdb_version", final_version(export));
+        key_report_json(&export->boundary_keys, &json, "version_dependent");
         tally_json(&export->tally, &json);
         json_int(&json, "elapsed_ms", meter_elapsed_ms(&export->meter));
         json_finish(&json);
@@ -301,7 +347,7 @@ report(const struct export *export)
         tally_write(&export->tally, &out);
         buf_must_printf(&out, " to %s: %s, RDB version %u.\n", export->path,
                         table_size((int64_t) export->flushed).text,
-                        export->version);
+                        final_version(export));
     }
     if (export->version > RDB_VERSION_REDIS_7_0) {
         meter_note(
@@ -309,6 +355,15 @@ report(const struct export *export)
             export->ctl->is_for_valkey
                 ? "Valkey 9"
                 : "Redis 7.4 or later; for Valkey, use --valkey");
+    }
+    if (export->boundary_keys.total > 0) {
+        meter_note("warning: Redis 8.8 and Valkey 9.1 changed the encoding of "
+                   "these streams. The file is for %s; %s server can crash on "
+                   "it. For such a server, export again with --target %s",
+                   is_padded ? "earlier versions" : "those versions and later",
+                   is_padded ? "a later" : "an earlier",
+                   is_padded ? "redis-8.8 or valkey-9.1"
+                             : "redis-X.Y or valkey-X.Y");
     }
     ctl_print(&out);
 }
@@ -319,7 +374,9 @@ export_run(struct ctl *ctl)
     struct export export = {
         .ctl = ctl,
         .fd = -1,
+        .product = ctl->is_for_valkey ? &valkey : &redis,
         .version = RDB_VERSION_REDIS_7_0,
+        .boundary_keys = {.printed_max = PRINTED_KEYS_MAX},
         .db = UINT64_MAX,
         .writer = {.dialect =
                        ctl->is_for_valkey ? RDB_FOR_VALKEY : RDB_FOR_REDIS,
@@ -329,6 +386,9 @@ export_run(struct ctl *ctl)
 
     if (ctl->word_count != 1) return ctl_usage(ctl);
     export.path = ctl->words[0];
+    export.writer.is_padded =
+        ctl->target_version != 0 &&
+        ctl->target_version < export.product->unpadded_words;
     meter_init(&export.meter);
     is_ok = create_file(&export) &&
             pipeline_open_ring(&export.ring, ctl, &export.failure) &&
@@ -343,6 +403,7 @@ export_run(struct ctl *ctl)
     }
     pipeline_close(&export.ring);
     rdb_writer_deinit(&export.writer);
+    key_report_deinit(&export.boundary_keys);
     buf_deinit(&export.out.buf);
     return is_ok
                ? CTL_OK

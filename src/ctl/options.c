@@ -119,36 +119,77 @@ read_place(struct ctl *ctl, const char *at, size_t size)
     return read_port(ctl, port);
 }
 
-/* redis[s]://[user[:password]@]host[:port][/db] */
-static bool
-read_url(struct ctl *ctl, const char *url)
+/* Return what follows the scheme, or NULL. */
+static const char *
+read_scheme(struct ctl *ctl, const char *url)
 {
-    const char *at = url, *slash, *sign;
+    static const struct {
+        const char *prefix;
+        bool is_tls;
+    } schemes[] = {{"redis://", false},
+                   {"rediss://", true},
+                   {"valkey://", false},
+                   {"valkeys://", true},
+                   {"kula://", false}};
+    size_t i;
+
+    for (i = 0; i < ARRAY_LEN(schemes); i++) {
+        size_t size = strlen(schemes[i].prefix);
+
+        if (strncasecmp(url, schemes[i].prefix, size) != 0) continue;
+        if (schemes[i].is_tls) ctl->tls.is_on = true;
+        return url + size;
+    }
+    return NULL;
+}
+
+/* [user]:password, or one word for resolve_login() */
+static void
+read_login(struct ctl *ctl, const char *at, size_t size)
+{
+    const char *colon = memchr(at, ':', size);
+    size_t user = colon != NULL ? (size_t)(colon - at) : 0;
+
+    mem_free(ctl->url_login);
+    ctl->url_login = NULL;
+    if (colon == NULL && size > 0) set_part(&ctl->url_login, at, size);
+    if (user > 0) set_part(&ctl->user, at, user);
+    if (colon != NULL && size > 1)
+        set_part(&ctl->password, colon + 1, size - user - 1);
+}
+
+/* As in redis-cli, a single word before the @ is the password. If the password
+ * comes from an option or the environment, the word is the user. */
+static void
+resolve_login(struct ctl *ctl)
+{
+    char **part = ctl->password == NULL ? &ctl->password : &ctl->user;
+
+    if (*part != NULL) return;
+    *part = ctl->url_login;
+    ctl->url_login = NULL;
+}
+
+/* scheme://[login@][host][:port][/db][?query]; redis-cli ignores a query too */
+static bool
+read_url(struct ctl *ctl, const char *url, int64_t db_max)
+{
+    const char *at = read_scheme(ctl, url), *sign;
+    struct bytes db = {0};
     size_t size;
 
-    if (strncmp(at, "rediss://", 9) == 0)
-        ctl->tls.is_on = true;
-    else if (strncmp(at, "redis://", 8) != 0 && strncmp(at, "kula://", 7) != 0)
-        return false;
-    at = strstr(at, "://") + 3;
-    slash = strchr(at, '/');
-    size = slash != NULL ? (size_t)(slash - at) : strlen(at);
-    sign = memrchr(at, '@', size);
+    if (at == NULL) return false;
+    sign = strrchr(at, '@');
     if (sign != NULL) {
-        size_t login = (size_t)(sign - at);
-        const char *colon = memchr(at, ':', login);
-        size_t user = colon != NULL ? (size_t)(colon - at) : login;
-
-        if (user > 0) set_part(&ctl->user, at, user);
-        if (colon != NULL)
-            set_part(&ctl->password, colon + 1, login - user - 1);
-        size -= login + 1;
+        read_login(ctl, at, (size_t)(sign - at));
         at = sign + 1;
     }
-    if (slash != NULL && slash[1] != '\0' &&
-        !read_number(slash + 1, 0, DB_MAX, &ctl->db)) {
+    size = strcspn(at, "/?");
+    if (at[size] == '/')
+        db = bytes_of(at + size + 1, strcspn(at + size + 1, "/?"));
+    if (db.size > 0 &&
+        !(number_parse_int(db, &ctl->db) && ctl->db >= 0 && ctl->db <= db_max))
         return false;
-    }
     return read_place(ctl, at, size);
 }
 
@@ -166,6 +207,30 @@ read_color(enum color *color, const char *text)
         return true;
     }
     return false;
+}
+
+/* redis-MAJOR.MINOR[.PATCH] or the same with valkey, from 7.0 on */
+static bool
+read_target(struct ctl *ctl, const char *text)
+{
+    enum { PART_MAX = 99, MAJOR_MIN = 7 };
+    int64_t parts[3] = {0};
+    uint32_t count = 0;
+
+    ctl->is_for_valkey = !strncasecmp(text, "valkey-", 7);
+    if (!ctl->is_for_valkey && strncasecmp(text, "redis-", 6) != 0)
+        return false;
+    text = strchr(text, '-');
+    while (*text != '\0' && count < ARRAY_LEN(parts)) {
+        struct bytes part = bytes_of(text + 1, strcspn(text + 1, "."));
+
+        if (!number_parse_int(part, &parts[count]) || parts[count] < 0 ||
+            parts[count++] > PART_MAX)
+            return false;
+        text = part.data + part.size;
+    }
+    ctl->target_version = 100 * parts[0] + parts[1];
+    return *text == '\0' && count >= 2 && parts[0] >= MAJOR_MIN;
 }
 
 enum option {
@@ -198,6 +263,7 @@ enum option {
     OPTION_AUTOSCALE,
     OPTION_FOLLOW,
     OPTION_VALKEY,
+    OPTION_TARGET,
     OPTION_HELP,
     OPTION_VERSION,
 };
@@ -243,6 +309,7 @@ static const struct {
     {"--autoscale", OPTION_AUTOSCALE, NOTHING},
     {"--follow", OPTION_FOLLOW, NOTHING},
     {"--valkey", OPTION_VALKEY, NOTHING},
+    {"--target", OPTION_TARGET, VALUE},
     {"--help", OPTION_HELP, NOTHING},
     {"--version", OPTION_VERSION, NOTHING},
 };
@@ -268,7 +335,7 @@ apply(struct parse *parse, enum option option, const char *value)
         ctl->base_port = ctl->port;
         return true;
     case OPTION_SOCKET: ctl->socket_path = value; return value[0] != '\0';
-    case OPTION_URL: return read_url(ctl, value);
+    case OPTION_URL: return read_url(ctl, value, DB_MAX);
     case OPTION_USER: set_text(&ctl->user, value, strlen(value)); return true;
     case OPTION_PASS:
         set_text(&ctl->password, value, strlen(value));
@@ -306,6 +373,7 @@ apply(struct parse *parse, enum option option, const char *value)
     case OPTION_AUTOSCALE: ctl->is_autoscale = true; return true;
     case OPTION_FOLLOW: ctl->is_following = true; return true;
     case OPTION_VALKEY: ctl->is_for_valkey = true; return true;
+    case OPTION_TARGET: return read_target(ctl, value);
     case OPTION_HELP: parse->wants_help = true; return true;
     case OPTION_VERSION: parse->wants_version = true; return true;
     }
@@ -388,7 +456,7 @@ take_environment(struct ctl *ctl)
 
     if (password[0] != '\0')
         set_text(&ctl->password, password, strlen(password));
-    if (url[0] != '\0' && !read_url(ctl, url))
+    if (url[0] != '\0' && !read_url(ctl, url, DB_MAX))
         return usage(ctl, "invalid URL", "KULA_URL");
     return CTL_OK;
 }
@@ -469,6 +537,7 @@ options_read(struct ctl *ctl, int argc, char **argv)
             take_word(&parse, arg);
         }
     }
+    resolve_login(ctl);
     ctl->has_color = has_color(parse.color) && !ctl->is_json;
     memcpy(ctl->tls.first_host, ctl->host, sizeof(ctl->host));
     if (code == CTL_OK) code = find_private_key(ctl);
@@ -492,7 +561,9 @@ options_of_source(struct ctl *source, const struct ctl *ctl, const char *url)
     source->tls.first_host[0] = '\0';
     if (password[0] != '\0')
         set_text(&source->password, password, strlen(password));
-    return read_url(source, url);
+    if (!read_url(source, url, INT32_MAX)) return false;
+    resolve_login(source);
+    return true;
 }
 
 void
@@ -501,4 +572,5 @@ options_deinit(struct ctl *ctl)
     mem_free(ctl->words);
     mem_free(ctl->user);
     mem_free(ctl->password);
+    mem_free(ctl->url_login);
 }

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "ctl/meter.h"
 #include "ring/slot.h"
 
 #include <stdlib.h>
@@ -31,7 +32,12 @@ source_open(struct source *source, const struct ctl *ctl, const char *url,
     if (!options_of_source(&source->ctl, ctl, url))
         return failure_set(
             failure, CTL_USAGE,
-            "the source must be redis[s]://[USER:PASSWORD@]HOST[:PORT]");
+            "the source must be redis[s]://[[USER:]PASSWORD@]HOST[:PORT], or "
+            "the same with valkey[s]://");
+    if (source->ctl.db != 0)
+        meter_note("the database in the URL is ignored: this verb covers all "
+                   "databases");
+    source->ctl.db = 0;
     if (!pipeline_open(&source->pipeline, &source->ctl, "source", failure))
         return false;
     info = ask_info(source, "default");

@@ -215,15 +215,20 @@ compact_next_int(struct compact *compact)
 
 /* ---- writing a listpack ---- */
 
-/* Redis derives the width from the size, and widens one short of each limit. */
+/* A reader derives the width from the size, so it must be the one it expects.
+ */
 static void
 end_word(struct listpack *listpack, size_t start)
 {
     uint64_t size = listpack->words.buf.used - start;
-    uint32_t shift = size > 127 ? 7 : 0;
+    uint32_t shift = 0;
 
-    while (shift > 0 && (size + 1) >> (shift + 7) != 0)
+    while (size >> (shift + 7) != 0)
         shift += 7;
+    if (shift > 0 && (size + 1) >> (shift + 7) != 0) {
+        listpack->has_boundary_word = true;
+        if (listpack->is_padded) shift += 7;
+    }
     rdb_output_little(&listpack->words, size >> shift, 1);
     for (; shift > 0; shift -= 7)
         rdb_output_little(&listpack->words, size >> (shift - 7) | 0x80, 1);

@@ -45,10 +45,13 @@ int64_t compact_next_int(struct compact *compact);
 /* Return true if all words were read and the data is well formed. */
 bool compact_is_done(const struct compact *compact);
 
-/* The words of a listpack under construction, without its frame. */
+/* The words of a listpack under construction, without its frame. The README
+ * explains boundary words. */
 struct listpack {
     struct rdb_output words;
     uint64_t count;
+    bool is_padded;         /* for Redis before 8.8 and Valkey before 9.1 */
+    bool has_boundary_word; /* stays set after listpack_write() */
 };
 
 void listpack_add(struct listpack *listpack, struct bytes text);

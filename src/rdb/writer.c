@@ -29,7 +29,12 @@ begin(struct rdb_writer *writer, const struct rdb_key *key)
     writer->version = RDB_VERSION_REDIS_7_0;
     writer->count = writer->body.buf.used = 0;
     writer->body.has_failed = false;
-    if (key->type == TYPE_STREAM) stream_writer_deinit(&writer->stream);
+    writer->has_boundary_word = false;
+    if (key->type == TYPE_STREAM) {
+        stream_writer_deinit(&writer->stream);
+        writer->stream.head.is_padded = writer->is_padded;
+        writer->stream.entries.is_padded = writer->is_padded;
+    }
     if (key->type == TYPE_STREAM && writer->dialect == RDB_FOR_KULA) {
         writer->type = RDB_TYPE_STREAM_3;
         writer->version = RDB_VERSION_REDIS_7_4;
@@ -62,6 +67,22 @@ add_element(struct rdb_writer *writer, const struct element *element)
         rdb_output_little(out, expire_ms != 0 ? expire_ms : UINT64_MAX, 8);
 }
 
+/* The version makes older servers refuse a word that would crash them. */
+static void
+end_stream(struct rdb_writer *writer)
+{
+    struct stream_writer *stream = &writer->stream;
+
+    stream_writer_finish(stream, &writer->body);
+    writer->count = stream->node_count;
+    writer->has_boundary_word =
+        stream->head.has_boundary_word || stream->entries.has_boundary_word;
+    if (writer->has_boundary_word && !writer->is_padded)
+        writer->version = writer->dialect == RDB_FOR_VALKEY
+                              ? RDB_VERSION_VALKEY_9
+                              : RDB_VERSION_REDIS_8_8;
+}
+
 bool
 rdb_writer_add(void *context, const struct rdb_item *item)
 {
@@ -77,8 +98,7 @@ rdb_writer_add(void *context, const struct rdb_item *item)
         stream_writer_add(&writer->stream, item, &writer->body);
     } else if (writer->type == RDB_TYPE_STREAM_2 ||
                writer->type == RDB_TYPE_STREAM_3) {
-        stream_writer_finish(&writer->stream, &writer->body);
-        writer->count = writer->stream.node_count;
+        end_stream(writer);
     }
     return !writer->body.has_failed;
 }

@@ -16,12 +16,16 @@ enum rdb_dialect {
     RDB_FOR_KULA,   /* also keeps the active times of consumers */
 };
 
-/* Zero it and set `dialect` and `body.compresses`. It can be reused. */
+/* Zero it and set `dialect`, `is_padded` and `body.compresses`. It can be
+ * reused. */
 struct rdb_writer {
     enum rdb_dialect dialect;
+    bool is_padded;         /* see struct listpack */
+    bool has_boundary_word; /* known after KEY_END */
     struct rdb_output body;
-    uint8_t type;     /* enum rdb_type */
-    uint32_t version; /* the oldest that has this type, at least Redis 7.0's */
+    uint8_t type; /* enum rdb_type */
+    uint32_t
+        version; /* the oldest whose servers read it, at least Redis 7.0's */
     uint64_t count;
     struct stream_writer stream;
 };

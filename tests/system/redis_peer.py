@@ -68,6 +68,13 @@ class Redis:
     def has(self, command):
         return self.call("COMMAND", "INFO", command) != [None]
 
+    def release(self):
+        """Return the product and version, such as "valkey-9.1.0"."""
+        info = dict(line.split(":", 1) for line in
+                    self.call("INFO", "server").decode().splitlines()[1:])
+        name = "valkey" if "valkey_version" in info else "redis"
+        return f"{name}-{info[name + '_version']}"
+
     def save(self):
         self.call("SAVE")
         return self.file

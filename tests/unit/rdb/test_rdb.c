@@ -90,7 +90,7 @@ CASE(rdb, metadata_is_skipped_in_both_dialects)
                   "at offset 10: unknown type 22 in RDB version 12");
 }
 
-/* Redis and Valkey may disagree on the width at 2^14 - 1. */
+/* Servers disagree on the width at 2^14 - 1. */
 CASE(rdb, a_backward_length_may_be_padded)
 {
     CHECK_RECORDS("REDIS0011", "\x14\1s\x0b" "\x0b\0\0\0\1\0" "\x81q\0\x82" "\xff",
@@ -99,6 +99,64 @@ CASE(rdb, a_backward_length_may_be_padded)
                   "set 0/s@0:at offset 23: invalid listpack");
 }
 /* clang-format on */
+
+#define EMPTY_FILE "REDIS0011\xff\0\0\0\0\0\0\0\0"
+#define MARK "0123456789abcdef0123456789abcdef01234567"
+#define MORE_DATA ": more data follows the RDB data, as in an append-only file"
+
+CASE(rdb, only_a_transfer_mark_may_follow_the_checksum)
+{
+    check_file(BYTES_LIT(EMPTY_FILE MARK), "");
+    check_file(BYTES_LIT(EMPTY_FILE MARK "8"), "at offset 58" MORE_DATA);
+    check_file(BYTES_LIT(EMPTY_FILE "*1\r\n"), "at offset 18" MORE_DATA);
+}
+
+/* Write one word of `size` bytes, including its head, and read it again. */
+static void
+check_backward_length(size_t size, bool is_padded, size_t width,
+                      bool is_boundary)
+{
+    struct listpack words = {.is_padded = is_padded}, none = {0};
+    size_t length = size - (size < 4098 ? 2 : 5);
+    struct buf text = {0}, room = {0};
+    struct rdb_output out = {0};
+    struct compact_word word;
+    struct rdb_input input;
+    struct compact compact;
+
+    buf_must_reserve(&text, length);
+    text.used = length;
+    memset(text.data, 'a', length);
+    listpack_add(&words, buf_bytes(&text));
+    cr_assert_eq(words.words.buf.used, size + width);
+    cr_assert_eq(words.has_boundary_word, is_boundary);
+    listpack_write(&out, &words, &none);
+    buf_deinit(&words.words.buf);
+    input = rdb_input_of_bytes(buf_bytes(&out.buf));
+    compact_open(&compact, COMPACT_LISTPACK, rdb_input_string(&input, &room));
+    cr_assert(bytes_equal(compact_next(&compact, &word), buf_bytes(&text)));
+    cr_assert(compact_is_done(&compact));
+    buf_deinit(&text);
+    buf_deinit(&room);
+    buf_deinit(&out.buf);
+}
+
+CASE(rdb, only_boundary_words_depend_on_the_reader)
+{
+    size_t width;
+    int is_padded;
+
+    for (is_padded = 0; is_padded <= 1; is_padded++) {
+        for (width = 1; width <= 3; width++) {
+            size_t limit = ((size_t)1 << 7 * width) - 1;
+
+            check_backward_length(limit - 1, is_padded, width, false);
+            check_backward_length(limit, is_padded,
+                                  width + (is_padded && width > 1), width > 1);
+            check_backward_length(limit + 1, is_padded, width + 1, false);
+        }
+    }
+}
 
 /* A stream with two nodes, and a group whose consumers own entries in turn. */
 static bool

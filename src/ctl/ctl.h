@@ -26,6 +26,8 @@ enum ctl_exit {
 
 enum { CTL_HOST_MAX = 256, CTL_ERROR_MAX = 512 };
 
+enum ctl_method { METHOD_AUTO, METHOD_PSYNC, METHOD_SCAN };
+
 struct ctl_verb;
 
 /* The texts are arguments of the command line; NULL: not given. */
@@ -58,6 +60,7 @@ struct ctl {
     bool is_confirmed, is_dry_run, is_forced, is_autoscale;
     bool is_source; /* the server of import or compare, not a node */
     bool is_following, is_for_valkey;
+    enum ctl_method method; /* import */
     int64_t target_version; /* export: 100 * major + minor; 0: not given */
     bool is_json, has_color;
 };
@@ -113,7 +116,9 @@ struct ctl {
     X(UPGRADE, "upgrade", "status | finalize [--yes] [--dry-run] [--force]",   \
       upgrade_run, "Show or raise the ring's feature level.")                  \
     X(IMPORT, "import",                                                        \
-      "FILE | - | URL [--follow] [--yes] [--dry-run] [--wait[=SECONDS]]",      \
+      "FILE | - | URL [--follow [--force]] [--method auto|psync|scan] "        \
+      "[--yes] "                                                               \
+      "[--dry-run] [--wait[=SECONDS]]",                                        \
       import_run, "Load an RDB file, or copy a running Redis.")                \
     X(EXPORT, "export",                                                        \
       "FILE [--target redis-X.Y|valkey-X.Y | --valkey] [--wait[=SECONDS]]",    \

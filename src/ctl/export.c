@@ -277,7 +277,7 @@ static bool
 write_keys(void *context, const struct key_name *keys, uint32_t count)
 {
     struct export *export = context;
-    struct fetch fetch = {.ring = &export->ring,
+    struct fetch fetch = {.server = &export->ring,
                           .visit = write_item,
                           .discard = discard_key,
                           .context = export};

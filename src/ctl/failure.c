@@ -21,3 +21,14 @@ failure_no_memory(struct failure *failure)
 {
     return failure_set(failure, CTL_NEGATIVE, "out of memory");
 }
+
+bool
+failure_start_thread(struct failure *failure, pthread_t *thread,
+                     void *(*run)(void *), void *argument)
+{
+    int error = pthread_create(thread, NULL, run, argument);
+
+    return error == 0 ||
+           failure_set(failure, CTL_NEGATIVE, "cannot start a thread: %s",
+                       strerror(error));
+}

@@ -6,6 +6,8 @@
 
 #include "ctl/ctl.h"
 
+#include <pthread.h>
+
 struct failure {
     int code; /* enum ctl_exit; CTL_OK: none */
     char text[CTL_ERROR_MAX];
@@ -15,5 +17,8 @@ struct failure {
 bool failure_set(struct failure *failure, int code, const char *format, ...)
     PRINTF_LIKE(3, 4);
 bool failure_no_memory(struct failure *failure);
+/* Start a thread, or set the failure and return false. */
+bool failure_start_thread(struct failure *failure, pthread_t *thread,
+                          void *(*run)(void *), void *argument);
 
 #endif

@@ -30,9 +30,9 @@ visit_names(const redisReply *names, uint32_t db, fetch_key_visitor *visit,
     return true;
 }
 
-static bool
-scan_database(struct pipeline *server, uint32_t db, fetch_key_visitor *visit,
-              void *context)
+bool
+fetch_scan_database(struct pipeline *server, uint32_t db,
+                    fetch_key_visitor *visit, void *context)
 {
     struct bytes cursor = BYTES_LIT("0");
     redisReply *step = NULL;
@@ -61,7 +61,20 @@ fetch_scan(struct pipeline *server, fetch_key_visitor *visit, void *context)
     uint32_t db;
 
     for (db = 0; db < server->db_count; db++) {
-        if (!scan_database(server, db, visit, context)) return false;
+        if (!fetch_scan_database(server, db, visit, context)) return false;
+    }
+    return true;
+}
+
+bool
+fetch_each(const struct key_list *list, fetch_key_visitor *visit, void *context)
+{
+    uint32_t at;
+
+    for (at = 0; at < list->count; at += FETCH_KEYS_MAX) {
+        if (!visit(context, list->keys + at,
+                   (uint32_t)min_u64(list->count - at, FETCH_KEYS_MAX)))
+            return false;
     }
     return true;
 }
@@ -106,12 +119,13 @@ visit_piece(struct batch *batch, const redisReply *piece, bool is_first)
 
     batch->is_first = is_first;
     batch->is_last = is_last_piece(piece);
-    if (!pipeline_expect(fetch->ring, piece, REDIS_REPLY_ARRAY)) return false;
+    if (!pipeline_expect(fetch->server, piece, REDIS_REPLY_ARRAY)) return false;
     return (rdb_open_payload(&input,
                              value_bytes(value_at(piece, AT_PAYLOAD))) &&
             rdb_read_payload(&input, key, pass_item, batch)) ||
-           failure_set(fetch->ring->failure, CTL_DAMAGED,
-                       "a value from the ring: %s", input.error);
+           failure_set(fetch->server->failure, CTL_DAMAGED,
+                       "a value from the %s: %s", fetch->server->name,
+                       input.error);
 }
 
 static redisReply *
@@ -120,7 +134,7 @@ ask_piece(const struct batch *batch, struct bytes cursor)
     const struct key_name *key = &batch->keys[batch->fetch->index];
 
     return pipeline_call(
-        batch->fetch->ring, (uint32_t)key->db,
+        batch->fetch->server, (uint32_t)key->db,
         PIPELINE_WORDS(BYTES_LIT("KULA.DUMP"), key->name, cursor));
 }
 
@@ -146,7 +160,7 @@ fetch_large(struct batch *batch)
         piece = ask_piece(batch, BYTES_LIT("all"));
     }
     freeReplyObject(piece);
-    return batch->fetch->ring->failure->code == CTL_OK;
+    return batch->fetch->server->failure->code == CTL_OK;
 }
 
 static bool
@@ -170,11 +184,12 @@ fetch_values(struct fetch *fetch, const struct key_name *keys, uint32_t count)
 
     ASSERT(count <= FETCH_KEYS_MAX);
     for (i = 0; i < count; i++) {
+        if (keys[i].db >= fetch->server->db_count) continue;
         pipeline_add(
-            fetch->ring, (uint32_t)keys[i].db, i,
+            fetch->server, (uint32_t)keys[i].db, i,
             PIPELINE_WORDS(BYTES_LIT("KULA.DUMP"), keys[i].name, FIRST_CURSOR));
     }
-    if (!pipeline_run(fetch->ring, RETRY_REST, take_first_piece, &batch))
+    if (!pipeline_run(fetch->server, RETRY_REST, take_first_piece, &batch))
         return false;
     for (fetch->index = 0; fetch->index < count; fetch->index++) {
         if (batch.is_large[fetch->index] && !fetch_large(&batch)) return false;

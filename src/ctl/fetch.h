@@ -18,9 +18,15 @@ typedef bool fetch_key_visitor(void *context, const struct key_name *keys,
  * visitor may use the pipeline. A ring lists no key twice. */
 bool fetch_scan(struct pipeline *server, fetch_key_visitor *visit,
                 void *context);
+bool fetch_scan_database(struct pipeline *server, uint32_t db,
+                         fetch_key_visitor *visit, void *context);
+
+/* Visit the keys of a list, FETCH_KEYS_MAX at a time. */
+bool fetch_each(const struct key_list *list, fetch_key_visitor *visit,
+                void *context);
 
 struct fetch {
-    struct pipeline *ring;
+    struct pipeline *server;
     rdb_visitor *visit;
     /* Forget the items since the last KEY; that key was deleted or starts
      * again. */
@@ -29,7 +35,8 @@ struct fetch {
     uint32_t index; /* of the key that is being visited */
 };
 
-/* Visit those of at most FETCH_KEYS_MAX keys that exist, in any order. */
+/* Visit those of at most FETCH_KEYS_MAX keys that exist, in any order. The
+ * server must be Kula. */
 bool fetch_values(struct fetch *fetch, const struct key_name *keys,
                   uint32_t count);
 

@@ -10,6 +10,7 @@
  */
 #include "ctl/import.h"
 
+#include "ctl/cut_over.h"
 #include "ctl/psync.h"
 #include "ctl/replay.h"
 #include "ctl/table.h"
@@ -18,17 +19,15 @@
 #include "resp/parse.h"
 
 #include <inttypes.h>
-#include <signal.h>
 #include <stdio.h>
-#include <unistd.h>
 
 enum {
     IDLE_MS = 20,
     SAMPLE_MS = 200,
-    QUIET_MS = 1000, /* without writes, before a cut-over completes */
     LATE_MS = 1000,
     SAMPLES_MAX = 16384,
     SNAPSHOTS_MAX = 10,
+    BREAKS_MAX = 3,
 };
 
 /* The source had written up to `offset` at that time. */
@@ -51,16 +50,6 @@ struct follow {
 };
 
 enum ending { ENDED_DONE, ENDED_FAILED, ENDED_BROKEN, ENDED_STALE };
-
-static volatile sig_atomic_t wants_cut_over;
-
-static void
-on_signal(int number)
-{
-    (void)number;
-    if (wants_cut_over) _exit(CTL_INTERRUPTED);
-    wants_cut_over = 1;
-}
 
 /* ---- the lag ---- */
 
@@ -101,7 +90,8 @@ static void
 show_lag(struct follow *follow)
 {
     int64_t behind = follow->newest.offset - follow->import->offset;
-    bool is_busy = wait_now_ms() - follow->replay.last_write_ms < QUIET_MS;
+    bool is_busy =
+        wait_now_ms() - follow->replay.last_write_ms < CUT_OVER_QUIET_MS;
 
     meter_show(
         &follow->import->meter,
@@ -116,14 +106,11 @@ show_lag(struct follow *follow)
 static bool
 has_cut_over(struct follow *follow)
 {
-    if (wants_cut_over && follow->cut_over_ms == 0) {
-        follow->cut_over_ms = wait_now_ms();
-        meter_note("cutting over when the source has taken no write for a "
-                   "second; Ctrl-C again gives up");
-    }
+    follow->cut_over_ms = cut_over_requested_ms();
     return follow->cut_over_ms != 0 &&
            follow->reached_ms > follow->cut_over_ms &&
-           follow->reached_ms >= follow->replay.last_write_ms + QUIET_MS &&
+           follow->reached_ms >=
+               follow->replay.last_write_ms + CUT_OVER_QUIET_MS &&
            follow->import->offset == follow->psync.offset;
 }
 
@@ -217,12 +204,6 @@ end_replay(struct follow *follow)
     follow->has_replay = false;
 }
 
-static bool
-owns_ring(const struct follow *follow)
-{
-    return follow->import->was_empty && !follow->source->is_cluster;
-}
-
 /* A source with another history has restarted or failed over, and may be empty.
  */
 static bool
@@ -233,7 +214,7 @@ start_over(struct follow *follow, const char *old_id)
 
     if (import->snapshots >= SNAPSHOTS_MAX)
         obstacle = "that has happened too often";
-    if (!owns_ring(follow)) obstacle = "the ring may hold other keys too";
+    if (!import->owns_ring) obstacle = "the ring may hold other keys too";
     if (strcmp(old_id, follow->psync.id) != 0)
         obstacle = "the source has restarted or failed over";
     if (obstacle != NULL) {
@@ -252,19 +233,6 @@ start_over(struct follow *follow, const char *old_id)
     return import->failure.code == CTL_OK;
 }
 
-static void
-begin_following(struct follow *follow)
-{
-    struct sigaction action = {.sa_handler = on_signal, .sa_flags = SA_RESTART};
-
-    (void)sigaction(SIGINT, &action, NULL);
-    (void)sigaction(SIGTERM, &action, NULL);
-    meter_note("copied %" PRIu64 " keys. To cut over, stop the source's "
-               "writers and press Ctrl-C or send SIGTERM",
-               tally_keys(&follow->import->loader.tally));
-    meter_hurry(&follow->import->meter);
-}
-
 static enum ending
 copy_snapshot(struct follow *follow)
 {
@@ -276,7 +244,7 @@ copy_snapshot(struct follow *follow)
     if (import->ctl->is_following) {
         replay_init(&follow->replay, follow->source, &import->ring,
                     &import->skipped);
-        follow->replay.owns_ring = owns_ring(follow);
+        follow->replay.owns_ring = import->owns_ring;
         follow->has_replay = true;
     }
     if (!psync_read_snapshot(&follow->psync, load_item, follow))
@@ -286,30 +254,44 @@ copy_snapshot(struct follow *follow)
     follow->samples.used = 0;
     follow->reached_ms = 0;
     if (!take_sample(follow, start_ms)) return ENDED_FAILED;
-    begin_following(follow);
+    cut_over_offer(&import->meter, tally_keys(&import->loader.tally));
     return apply_stream(follow);
 }
 
 /* ---- connections ---- */
 
+/* A proxy may close the connection instead of answering PSYNC with an error. */
 static enum psync_start
 connect_source(struct follow *follow, bool resumes)
 {
-    int64_t deadline_ms = pipeline_deadline_ms(follow->import->ctl);
+    struct import *import = follow->import;
+    const struct peer *peer = &follow->psync.peer;
+    int64_t deadline_ms = pipeline_deadline_ms(import->ctl);
+    bool may_scan =
+        import->ctl->method == METHOD_AUTO && import->snapshots == 0;
     enum psync_start start;
+    uint32_t breaks = 0;
 
     while ((start = psync_open(&follow->psync, resumes,
-                               follow->import->ctl->is_following)) ==
-           PSYNC_LATER) {
-        meter_show(&follow->import->meter, "waiting for the source: %s",
-                   follow->psync.peer.error);
+                               import->ctl->is_following)) == PSYNC_LATER) {
+        breaks += follow->psync.is_broken;
+        if (may_scan && breaks == BREAKS_MAX) break;
+        meter_show(&import->meter, "waiting for the source: %s", peer->error);
         if (wait_pause(deadline_ms)) continue;
-        (void)failure_set(&follow->import->failure, CTL_NO_CONNECTION,
-                          "gave up on the source: %s",
-                          follow->psync.peer.error);
+        (void)failure_set(&import->failure, CTL_NO_CONNECTION,
+                          "gave up on the source: %s", peer->error);
         return PSYNC_FAILED;
     }
-    return start;
+    if (start != PSYNC_REFUSED && start != PSYNC_LATER) return start;
+    if (may_scan) {
+        meter_note("copying with SCAN, because the source refuses PSYNC: %s",
+                   peer->error);
+        import->uses_scan = true;
+        return PSYNC_REFUSED;
+    }
+    (void)failure_set(&import->failure, peer->code,
+                      "the source refuses PSYNC: %s", peer->error);
+    return PSYNC_FAILED;
 }
 
 static enum ending
@@ -321,6 +303,7 @@ run_connection(struct follow *follow, bool resumes)
     memcpy(old_id, follow->psync.id, sizeof(old_id));
     start = connect_source(follow, resumes);
     if (start == PSYNC_FAILED) return ENDED_FAILED;
+    if (start == PSYNC_REFUSED) return ENDED_DONE;
     if (start == PSYNC_RESUMED && resumes) {
         follow->import->resumptions++;
         meter_note("resumed the stream at offset %" PRId64,

@@ -1,6 +1,6 @@
 /*
- * The verb import: checks, RDB files, and the report. follow.c copies a running
- * Redis.
+ * The verb import: checks, RDB files, and the report. follow.c or scan_import.c
+ * copies a running server.
  */
 #include "ctl/import.h"
 
@@ -177,7 +177,13 @@ write_json(const struct import *import, int code, int64_t evictions,
     json_int(&json, "other_problems", (int64_t)import->loader.other_problems);
     json_int(&json, "evictions", evictions);
     json_int(&json, "elapsed_ms", meter_elapsed_ms(&import->meter));
+    json_text(&json, "method",
+              !source_is_url(import->ctl->words[0]) ? "file"
+              : import->uses_scan                   ? "scan"
+                                                    : "psync");
     if (import->ctl->is_following) {
+        json_int(&json, "passes", (int64_t)import->passes);
+        json_int(&json, "repaired", (int64_t)import->repaired);
         json_int(&json, "offset", import->offset);
         json_int(&json, "commands", (int64_t)import->commands);
         json_int(&json, "recopied", (int64_t)import->recopied);
@@ -201,7 +207,12 @@ write_text(const struct import *import, struct buf *out)
         buf_must_printf(out, "Skipped: %" PRIu64 "; see the messages above.\n",
                         import->skipped.total + import->loader.other_problems);
     }
-    if (import->ctl->is_following) {
+    if (import->ctl->is_following && import->uses_scan) {
+        buf_must_printf(out,
+                        "Copied %" PRIu64 " later changes. Compared all keys "
+                        "and repaired %" PRIu64 ": clients can switch now.\n",
+                        import->recopied, import->repaired);
+    } else if (import->ctl->is_following) {
         buf_must_printf(out,
                         "Applied %" PRIu64
                         " later commands. The ring has caught up with the "
@@ -235,6 +246,15 @@ report(const struct import *import, int64_t evictions)
     return code;
 }
 
+static void
+copy_server(struct import *import, struct source *source)
+{
+    import->owns_ring = import->was_empty && !source->is_cluster;
+    import->uses_scan = import->ctl->method == METHOD_SCAN;
+    if (!import->uses_scan && !follow_run(import, source)) return;
+    if (import->uses_scan) (void)scan_import_run(import, source);
+}
+
 /* One of `file` and `source` is open, or the failure is set. */
 static int
 run_from(struct import *import, struct file *file, struct source *source)
@@ -247,7 +267,7 @@ run_from(struct import *import, struct file *file, struct source *source)
         return import->failure.code != CTL_OK ? report(import, 0) : code;
     evictions = count_evictions(import);
     if (source != NULL) {
-        (void)follow_run(import, source);
+        copy_server(import, source);
     } else if (file != NULL && check_file(file) &&
                read_file(file, loader_add, &import->loader)) {
         (void)loader_flush(&import->loader);
@@ -270,6 +290,8 @@ import_run(struct ctl *ctl)
     if (ctl->is_following && (ctl->is_dry_run || !source_is_url(ctl->words[0])))
         return ctl_fail(ctl, CTL_USAGE,
                         "--follow needs a redis:// URL, and has no --dry-run");
+    if (ctl->method != METHOD_AUTO && !source_is_url(ctl->words[0]))
+        return ctl_fail(ctl, CTL_USAGE, "--method needs a redis:// URL");
     meter_init(&import.meter);
     if (source_is_url(ctl->words[0])) {
         (void)source_open(&source, ctl, ctl->words[0], &import.failure);

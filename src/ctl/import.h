@@ -1,5 +1,5 @@
 /*
- * import.h - the state of `kula-ctl import`, shared by its two kinds of source.
+ * import.h - the state of `kula-ctl import`, shared by its kinds of source.
  */
 #ifndef CTL_IMPORT_H
 #define CTL_IMPORT_H
@@ -14,14 +14,22 @@ struct import {
     struct meter meter;
     struct pipeline ring; /* not opened for --dry-run */
     bool was_empty;
+    bool owns_ring; /* all its keys come from the source */
+    bool uses_scan;
     struct key_report skipped;
     struct loader loader;
     /* of --follow */
     uint64_t commands, recopied, resumptions, snapshots;
     int64_t offset;
+    uint64_t passes, repaired; /* of comparisons, with SCAN */
 };
 
-/* Copy a running Redis. Returns false after setting the failure. */
+/* Both return false after setting the failure. */
+
+/* Copy a running Redis as its replica. If it refuses that and the method is
+ * METHOD_AUTO, only set uses_scan. */
 bool follow_run(struct import *import, struct source *source);
+/* Copy it as an ordinary client. */
+bool scan_import_run(struct import *import, struct source *source);
 
 #endif

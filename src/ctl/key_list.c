@@ -1,5 +1,6 @@
 #include "ctl/key_list.h"
 
+#include "base/hash.h"
 #include "base/memory.h"
 #include "ctl/meter.h"
 #include "ctl/segment.h"
@@ -7,7 +8,19 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { PRINTED_NAME_BYTES = 256 };
+enum { PRINTED_NAME_BYTES = 256, KEY_OVERHEAD = 64 };
+
+uint64_t
+key_name_hash(struct key_name key)
+{
+    return hash_mix(hash_plain(key.name), key.db);
+}
+
+bool
+key_name_equal(struct key_name a, struct key_name b)
+{
+    return a.db == b.db && bytes_equal(a.name, b.name);
+}
 
 void
 key_list_add(struct key_list *list, struct key_name key)
@@ -19,6 +32,7 @@ key_list_add(struct key_list *list, struct key_name key)
     key.name.data =
         mem_must_text(key.name.size > 0 ? key.name.data : "", key.name.size);
     list->keys[list->count++] = key;
+    list->bytes += key.name.size + KEY_OVERHEAD;
 }
 
 void
@@ -26,6 +40,7 @@ key_list_clear(struct key_list *list)
 {
     while (list->count > 0)
         mem_free((void *)(uintptr_t)list->keys[--list->count].name.data);
+    list->bytes = 0;
 }
 
 void
@@ -44,9 +59,7 @@ key_report_add(struct key_report *report, const char *what, struct key_name key,
     uint32_t i;
 
     for (i = 0; i < listed->count; i++) {
-        if (listed->keys[i].db == key.db &&
-            bytes_equal(listed->keys[i].name, key.name))
-            return false;
+        if (key_name_equal(listed->keys[i], key)) return false;
     }
     report->total++;
     if (listed->count < KEY_REPORT_MAX) {

@@ -15,7 +15,11 @@ struct key_name {
 struct key_list {
     struct key_name *keys; /* the names are owned copies */
     uint32_t count, room;
+    uint64_t bytes; /* of memory, roughly */
 };
+
+uint64_t key_name_hash(struct key_name key);
+bool key_name_equal(struct key_name a, struct key_name b);
 
 void key_list_add(struct key_list *list, struct key_name key);
 void key_list_clear(struct key_list *list);

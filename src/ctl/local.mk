@@ -6,11 +6,19 @@ src_kula_ctl_SOURCES = \
 	src/ctl/config.c \
 	src/ctl/config.h \
 	src/ctl/config_change.c \
+	src/ctl/copier.c \
+	src/ctl/copier.h \
 	src/ctl/ctl.c \
 	src/ctl/ctl.h \
+	src/ctl/cut_over.c \
+	src/ctl/cut_over.h \
 	src/ctl/demo.c \
 	src/ctl/demo_traffic.c \
 	src/ctl/demo_traffic.h \
+	src/ctl/differ.c \
+	src/ctl/differ.h \
+	src/ctl/digest.c \
+	src/ctl/digest.h \
 	src/ctl/disk.c \
 	src/ctl/events.c \
 	src/ctl/events.h \
@@ -29,13 +37,19 @@ src_kula_ctl_SOURCES = \
 	src/ctl/json.h \
 	src/ctl/key_list.c \
 	src/ctl/key_list.h \
+	src/ctl/libraries.c \
+	src/ctl/libraries.h \
 	src/ctl/loader.c \
 	src/ctl/loader.h \
 	src/ctl/log_check.c \
 	src/ctl/maintenance.c \
 	src/ctl/meter.c \
 	src/ctl/meter.h \
+	src/ctl/name_log.c \
+	src/ctl/name_log.h \
 	src/ctl/nodes.c \
+	src/ctl/notify_setting.c \
+	src/ctl/notify_setting.h \
 	src/ctl/options.c \
 	src/ctl/peer.c \
 	src/ctl/peer.h \
@@ -51,15 +65,20 @@ src_kula_ctl_SOURCES = \
 	src/ctl/replay.c \
 	src/ctl/replay.h \
 	src/ctl/ring.c \
+	src/ctl/scan_import.c \
 	src/ctl/segment.c \
 	src/ctl/segment.h \
 	src/ctl/source.c \
 	src/ctl/source.h \
+	src/ctl/source_read.c \
+	src/ctl/source_read.h \
 	src/ctl/spool.c \
 	src/ctl/spool.h \
 	src/ctl/status.c \
 	src/ctl/status_dc.c \
 	src/ctl/status_dc.h \
+	src/ctl/subscription.c \
+	src/ctl/subscription.h \
 	src/ctl/table.c \
 	src/ctl/table.h \
 	src/ctl/tally.c \

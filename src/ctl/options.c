@@ -195,18 +195,36 @@ read_url(struct ctl *ctl, const char *url, int64_t db_max)
 
 enum color { COLOR_AUTO, COLOR_ALWAYS, COLOR_NEVER };
 
+/* Return the index of `text` among the names, which end with NULL; or -1. */
+static int
+read_choice(const char *text, const char *const *names)
+{
+    int i;
+
+    for (i = 0; names[i] != NULL; i++) {
+        if (strcmp(names[i], text) == 0) return i;
+    }
+    return -1;
+}
+
 static bool
 read_color(enum color *color, const char *text)
 {
-    static const char *const names[] = {"auto", "always", "never"};
-    uint32_t i;
+    int index =
+        read_choice(text, (const char *[]){"auto", "always", "never", NULL});
 
-    for (i = 0; i < ARRAY_LEN(names); i++) {
-        if (strcmp(names[i], text) != 0) continue;
-        *color = (enum color)i;
-        return true;
-    }
-    return false;
+    if (index >= 0) *color = (enum color)index;
+    return index >= 0;
+}
+
+static bool
+read_method(struct ctl *ctl, const char *text)
+{
+    int index =
+        read_choice(text, (const char *[]){"auto", "psync", "scan", NULL});
+
+    if (index >= 0) ctl->method = (enum ctl_method)index;
+    return index >= 0;
 }
 
 /* redis-MAJOR.MINOR[.PATCH] or the same with valkey, from 7.0 on */
@@ -262,6 +280,7 @@ enum option {
     OPTION_FORCE,
     OPTION_AUTOSCALE,
     OPTION_FOLLOW,
+    OPTION_METHOD,
     OPTION_VALKEY,
     OPTION_TARGET,
     OPTION_HELP,
@@ -308,6 +327,7 @@ static const struct {
     {"--force", OPTION_FORCE, NOTHING},
     {"--autoscale", OPTION_AUTOSCALE, NOTHING},
     {"--follow", OPTION_FOLLOW, NOTHING},
+    {"--method", OPTION_METHOD, VALUE},
     {"--valkey", OPTION_VALKEY, NOTHING},
     {"--target", OPTION_TARGET, VALUE},
     {"--help", OPTION_HELP, NOTHING},
@@ -372,6 +392,7 @@ apply(struct parse *parse, enum option option, const char *value)
     case OPTION_FORCE: ctl->is_forced = true; return true;
     case OPTION_AUTOSCALE: ctl->is_autoscale = true; return true;
     case OPTION_FOLLOW: ctl->is_following = true; return true;
+    case OPTION_METHOD: return read_method(ctl, value);
     case OPTION_VALKEY: ctl->is_for_valkey = true; return true;
     case OPTION_TARGET: return read_target(ctl, value);
     case OPTION_HELP: parse->wants_help = true; return true;

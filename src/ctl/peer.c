@@ -285,3 +285,25 @@ peer_read(struct peer *peer, char *out, size_t size, int wait_ms)
     if (got < 0 && errno == EINTR) return 0;
     return got > 0 ? got : -1;
 }
+
+redisReply *
+peer_poll(struct peer *peer, int wait_ms)
+{
+    redisContext *context = peer->context;
+    char chunk[16 * 1024];
+    void *reply = NULL;
+    int64_t size = 0;
+
+    if (context == NULL) return NULL;
+    if (redisGetReplyFromReader(context, &reply) == REDIS_OK && reply == NULL)
+        size = peer_read(peer, chunk, sizeof(chunk), wait_ms);
+    if (size > 0) {
+        (void)redisReaderFeed(context->reader, chunk, (size_t)size);
+        (void)redisGetReplyFromReader(context, &reply);
+    }
+    if (reply == NULL && (size < 0 || context->err != 0)) {
+        (void)fails(peer, CTL_NO_CONNECTION, "", "the connection broke");
+        peer_close(peer);
+    }
+    return reply;
+}

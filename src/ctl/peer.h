@@ -49,6 +49,9 @@ void peer_send(struct peer *peer, struct bytes commands);
 /* Return the next reply, which may be an error reply. NULL: the connection is
  * closed; code and error say why. */
 redisReply *peer_receive(struct peer *peer);
+/* The same, but return NULL if no reply is complete after one wait of up to
+ * `wait_ms`. The connection is then still open unless `context` is NULL. */
+redisReply *peer_poll(struct peer *peer, int wait_ms);
 /* Read bytes that are not replies. Return how many, 0 if none came within
  * `wait_ms`, or -1 at the end. */
 int64_t peer_read(struct peer *peer, char *out, size_t size, int wait_ms);

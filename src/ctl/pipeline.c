@@ -106,7 +106,7 @@ send_rest(struct pipeline *pipeline, size_t first)
 {
     size_t from = step_at(pipeline, first)->at, i;
     uint32_t selected = pipeline->selected;
-    char select[32];
+    char select[48];
 
     for (i = first; i < step_count(pipeline); i++) {
         const struct pipeline_step *step = step_at(pipeline, i);
@@ -116,7 +116,7 @@ send_rest(struct pipeline *pipeline, size_t first)
                   bytes_of(pipeline->commands.data + from, step->at - from));
         (void)snprintf(select, sizeof(select),
                        "*2\r\n$6\r\nSELECT\r\n$%d\r\n%u\r\n",
-                       selected > 9 ? 2 : 1, selected);
+                       snprintf(NULL, 0, "%u", selected), selected);
         peer_send(&pipeline->peer, bytes_str(select));
         from = step->at;
     }
@@ -179,24 +179,33 @@ attempt(struct pipeline *pipeline, struct run *run)
 
 /* ---- retries ---- */
 
+bool
+pipeline_dial(const struct pipeline *pipeline, uint32_t attempt,
+              struct peer *peer)
+{
+    uint32_t index = attempt % (pipeline->members.count + 1);
+    struct ctl contact = *pipeline->ctl;
+
+    if (index > 0)
+        gather_contact(&contact, &pipeline->members.nodes[index - 1]);
+    contact.db = 0;
+    if (peer_open_first(peer, &contact)) return true;
+    peer_close(peer);
+    return false;
+}
+
 static bool
 connect_contact(struct pipeline *pipeline)
 {
-    struct ctl contact = *pipeline->ctl;
-    int64_t patience_ms;
+    int64_t patience_ms = pipeline_deadline_ms(pipeline->ctl) - wait_now_ms();
 
-    if (pipeline->contact > 0)
-        gather_contact(&contact,
-                       &pipeline->members.nodes[pipeline->contact - 1]);
-    contact.db = pipeline->selected = 0;
-    if (!peer_open_first(&pipeline->peer, &contact)) {
-        peer_close(&pipeline->peer);
+    pipeline->selected = 0;
+    if (!pipeline_dial(pipeline, pipeline->contact, &pipeline->peer))
         return false;
-    }
-    patience_ms = pipeline_deadline_ms(&contact) - wait_now_ms();
-    if (patience_ms > contact.timeout_ms)
+    if (patience_ms > pipeline->ctl->timeout_ms)
         peer_set_timeout(&pipeline->peer, patience_ms);
-    return true;
+    return pipeline->on_connect == NULL ||
+           pipeline->on_connect(pipeline->context);
 }
 
 static bool

@@ -12,7 +12,7 @@
 #include "ctl/failure.h"
 #include "ctl/gather.h"
 
-enum { PIPELINE_ANY_DB = 255 }; /* send no SELECT for this command */
+enum { PIPELINE_ANY_DB = INT32_MAX }; /* send no SELECT for this command */
 
 #define PIPELINE_WORDS(...)                                                    \
     (const struct bytes[]){__VA_ARGS__},                                       \
@@ -33,6 +33,9 @@ struct pipeline {
     uint32_t selected, db_count;
     uint64_t request_bytes_max; /* of one command */
     struct buf commands, steps;
+    /* Optional. Runs after each reconnection, and may use `peer` directly. */
+    bool (*on_connect)(void *context);
+    void *context;
 };
 
 enum pipeline_retry {
@@ -55,7 +58,13 @@ bool pipeline_open_ring(struct pipeline *pipeline, const struct ctl *ctl,
                         struct failure *failure);
 void pipeline_close(struct pipeline *pipeline);
 
-/* `db` must be below db_count. */
+/* Open another connection to the same server or ring. Successive values of
+ * `attempt` go through its nodes. Any thread may call this. On failure the peer
+ * is closed, and says why. */
+bool pipeline_dial(const struct pipeline *pipeline, uint32_t attempt,
+                   struct peer *peer);
+
+/* The server must have the database `db`. */
 void pipeline_add(struct pipeline *pipeline, uint32_t db, uint32_t tag,
                   const struct bytes *words, uint32_t count);
 bool pipeline_is_full(const struct pipeline *pipeline);

@@ -207,16 +207,14 @@ read_answer(struct psync *psync)
         (void)sscanf(line, "+CONTINUE %40s", psync->id);
         return PSYNC_RESUMED;
     }
+    (void)snprintf(psync->peer.error, sizeof(psync->peer.error), "%s",
+                   psync->is_broken ? "the connection broke" : line + 1);
     if (psync->is_broken || !strncmp(line, "-LOADING", 8) ||
-        !strncmp(line, "-NOMASTERLINK", 13) || !strncmp(line, "-BUSY", 5)) {
-        (void)snprintf(psync->peer.error, sizeof(psync->peer.error), "%s",
-                       psync->is_broken ? "the connection broke" : line + 1);
+        !strncmp(line, "-NOMASTERLINK", 13) || !strncmp(line, "-BUSY", 5))
         return PSYNC_LATER;
-    }
     code = peer_code_of(line + 1);
-    (void)failure_set(psync->failure, code == CTL_NO_AUTH ? code : CTL_REFUSED,
-                      "the source refuses PSYNC: %s", line + 1);
-    return PSYNC_FAILED;
+    psync->peer.code = code == CTL_NO_AUTH ? code : CTL_REFUSED;
+    return PSYNC_REFUSED;
 }
 
 enum psync_start
@@ -224,7 +222,6 @@ psync_open(struct psync *psync, bool resumes, bool wants_stream)
 {
     const struct ctl *ctl = &psync->source->ctl;
     struct peer *peer = &psync->peer;
-    int error;
 
     psync_close(psync);
     if (!peer_open(peer, ctl, ctl->host, ctl->port, ctl->timeout_ms))
@@ -240,12 +237,10 @@ psync_open(struct psync *psync, bool resumes, bool wants_stream)
     psync->acknowledged = 0;
     psync->wants_stream = wants_stream;
     psync->is_answered = false;
-    error = pthread_create(&psync->thread, NULL, receive_all, psync);
-    psync->is_open = error == 0;
+    psync->is_open = failure_start_thread(psync->failure, &psync->thread,
+                                          receive_all, psync);
     if (psync->is_open) return read_answer(psync);
     spool_deinit(&psync->spool);
-    (void)failure_set(psync->failure, CTL_NEGATIVE, "cannot start a thread: %s",
-                      strerror(error));
     return PSYNC_FAILED;
 }
 

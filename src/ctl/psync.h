@@ -16,9 +16,10 @@
 enum { PSYNC_ID_BYTES = 40, PSYNC_CHUNK_BYTES = 64 * 1024 };
 
 enum psync_start {
-    PSYNC_FAILED, /* the failure is set */
-    PSYNC_LATER,  /* peer.error says why */
-    PSYNC_FULL,   /* a snapshot follows */
+    PSYNC_FAILED,  /* the failure is set */
+    PSYNC_LATER,   /* peer.error says why */
+    PSYNC_REFUSED, /* peer.error and peer.code say why */
+    PSYNC_FULL,    /* a snapshot follows */
     PSYNC_RESUMED,
 };
 

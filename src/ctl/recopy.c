@@ -2,12 +2,10 @@
 
 #include "base/memory.h"
 #include "ctl/wait.h"
-#include "rdb/reader.h"
 
 #include <search.h>
 
 enum {
-    BATCH_KEYS = 256,
     BYTES_MAX = 512 * 1024 * 1024,
     WANTED_MAX = 4096, /* more do not wait */
     REST_FACTOR = 4, /* the source rests this many times as long as it dumps */
@@ -17,7 +15,7 @@ struct recopy_entry {
     struct key_name key; /* first, for compare_keys() */
     TAILQ_ENTRY(recopy_entry) link;
     bool is_copied;
-    int64_t offset;
+    struct source_span span;
     char name[];
 };
 
@@ -37,8 +35,10 @@ void
 recopy_init(struct recopy *recopy, struct source *source, struct pipeline *ring,
             struct key_report *skipped)
 {
-    *recopy = (struct recopy){.source = source,
-                              .loader = {.ring = ring, .skipped = skipped}};
+    *recopy = (struct recopy){.loader = {.ring = ring, .skipped = skipped},
+                              .copier = {.source = source,
+                                         .loader = &recopy->loader,
+                                         .deletes = true}};
     TAILQ_INIT(&recopy->wanted);
     TAILQ_INIT(&recopy->copied);
 }
@@ -106,7 +106,8 @@ recopy_covers(struct recopy *recopy, const struct key_name *keys,
         const struct recopy_entry *entry = find(recopy, &keys[i]);
 
         listed += entry != NULL;
-        copied += entry != NULL && entry->is_copied;
+        copied += entry != NULL && entry->is_copied &&
+                  recopy->offset <= entry->span.first;
     }
     if (listed > 0 && copied < count) recopy_want(recopy, keys, count);
     return listed > 0;
@@ -124,7 +125,8 @@ recopy_advance(struct recopy *recopy, int64_t offset)
 {
     struct recopy_entry *entry = TAILQ_FIRST(&recopy->copied), *next;
 
-    for (; entry != NULL && entry->offset < offset; entry = next) {
+    recopy->offset = offset;
+    for (; entry != NULL && entry->span.last < offset; entry = next) {
         next = TAILQ_NEXT(entry, link);
         TAILQ_REMOVE(&recopy->copied, entry, link);
         (void)tdelete(entry, &recopy->tree, compare_keys);
@@ -143,67 +145,30 @@ recopy_want_all_again(struct recopy *recopy)
 /* ---- copying ---- */
 
 static bool
-load_item(void *context, const struct rdb_item *item)
-{
-    struct recopy *recopy = context;
-
-    return recopy->observe(recopy->context, item) &&
-           loader_add(&recopy->loader, item);
-}
-
-/* A value that the loader leaves out must not leave the old one in place. */
-static bool
-load_value(struct recopy *recopy, struct key_name key,
-           const struct source_value *value)
-{
-    struct rdb_key head = {
-        .name = key.name, .db = key.db, .expire_ms = value->expire_ms};
-    struct loader *loader = &recopy->loader;
-    struct rdb_input input;
-
-    if (value->is_moved)
-        return failure_set(
-            loader->ring->failure, CTL_REFUSED,
-            "a slot has moved to another node of the source's cluster");
-    loader->piece_count = 0;
-    if (value->payload.size > 0 &&
-        !(rdb_open_payload(&input, value->payload) &&
-          rdb_read_payload(&input, head, load_item, recopy))) {
-        if (input.status == RDB_STOPPED) return false;
-        (void)key_report_add(loader->skipped, "skipped", key, input.error);
-        loader->piece_count = 0;
-    }
-    if (loader->piece_count == 0) loader_delete(loader, key);
-    return true;
-}
-
-static bool
 copy_some(struct recopy *recopy, int64_t *source_ms)
 {
     const struct recopy_entry *next = TAILQ_FIRST(&recopy->wanted);
-    struct key_name keys[BATCH_KEYS];
+    struct source_span spans[FETCH_KEYS_MAX];
+    struct key_name keys[FETCH_KEYS_MAX];
     int64_t start_ms = wait_now_ms();
-    struct source_value values[BATCH_KEYS];
     uint32_t count = 0, i;
-    bool is_ok;
 
-    for (; next != NULL && count < BATCH_KEYS; next = TAILQ_NEXT(next, link))
+    for (; next != NULL && count < FETCH_KEYS_MAX;
+         next = TAILQ_NEXT(next, link))
         keys[count++] = next->key;
-    is_ok = source_dump(recopy->source, keys, count, values);
+    if (!copier_run(&recopy->copier, keys, count, spans)) return false;
     *source_ms += wait_now_ms() - start_ms;
-    for (i = 0; i < count && is_ok; i++) {
+    for (i = 0; i < count; i++) {
         struct recopy_entry *entry = TAILQ_FIRST(&recopy->wanted);
 
         TAILQ_REMOVE(&recopy->wanted, entry, link);
         TAILQ_INSERT_TAIL(&recopy->copied, entry, link);
         entry->is_copied = true;
-        entry->offset = values[i].offset;
+        entry->span = spans[i];
         recopy->wanted_count--;
         recopy->total++;
-        is_ok = load_value(recopy, keys[i], &values[i]);
     }
-    source_release(values, count);
-    return is_ok && loader_flush(&recopy->loader);
+    return loader_flush(&recopy->loader);
 }
 
 bool

@@ -7,13 +7,13 @@
  * there
  *
  * The commands of a listed key are not applied: a WANTED key will get their
- * effects with its copy, and a COPIED one has them already.
+ * effects with its copy, and a COPIED one has them already. A command that ran
+ * while the key was being read makes it WANTED again.
  */
 #ifndef CTL_RECOPY_H
 #define CTL_RECOPY_H
 
-#include "ctl/loader.h"
-#include "ctl/source.h"
+#include "ctl/copier.h"
 
 #include <sys/queue.h>
 
@@ -21,11 +21,10 @@ TAILQ_HEAD(recopy_queue, recopy_entry);
 
 /* Must not be moved. */
 struct recopy {
-    struct source *source;
     struct loader loader;
-    rdb_visitor *observe; /* also sees what is copied */
-    void *context;
-    void *tree; /* of tsearch() */
+    struct copier copier;
+    int64_t offset; /* where the current command ends */
+    void *tree;     /* of tsearch() */
     struct recopy_queue wanted, copied;
     uint64_t wanted_count, bytes, total;
     int64_t due_ms;
@@ -37,9 +36,8 @@ void recopy_deinit(struct recopy *recopy);
 
 void recopy_want(struct recopy *recopy, const struct key_name *keys,
                  uint32_t count);
-/* Return true if a command on these keys must not be applied. Unless all of
- * them are COPIED, all become WANTED, so that they are copied at one instant.
- */
+/* Return true if a command on these keys must not be applied. Unless the
+ * copies of all of them include it, all become WANTED. */
 bool recopy_covers(struct recopy *recopy, const struct key_name *keys,
                    uint32_t count);
 /* A command on these keys was applied. If one is WANTED, the others may now be

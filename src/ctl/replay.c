@@ -82,8 +82,8 @@ replay_init(struct replay *replay, struct source *source, struct pipeline *ring,
                               .ring = ring,
                               .expiring = mem_must_zero(FILTER_BITS / 8)};
     recopy_init(&replay->recopy, source, ring, skipped);
-    replay->recopy.observe = replay_observe;
-    replay->recopy.context = replay;
+    replay->recopy.copier.observe = replay_observe;
+    replay->recopy.copier.context = replay;
 }
 
 void

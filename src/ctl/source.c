@@ -1,9 +1,9 @@
 #include "ctl/source.h"
 
+#include "base/hash.h"
 #include "base/memory.h"
-#include "base/number.h"
 #include "ctl/meter.h"
-#include "ring/slot.h"
+#include "ctl/wait.h"
 
 #include <stdlib.h>
 
@@ -20,6 +20,95 @@ ask_info(struct source *source, const char *section)
 {
     return pipeline_call(&source->pipeline, PIPELINE_ANY_DB,
                          PIPELINE_WORDS(BYTES_LIT("INFO"), bytes_str(section)));
+}
+
+/* ---- restarts ---- */
+
+/* A Kula node keeps its run_id across restarts. */
+static uint64_t
+process_of(const redisReply *info)
+{
+    return hash_mix(hash_plain(value_info(info, "run_id")),
+                    hash_plain(value_info(info, "process_id")));
+}
+
+/* Add the process to `found`. Return true if it ran when the source was pinned.
+ * In containers only the uptime can tell, because process IDs repeat. */
+static bool
+note_process(const struct source *source, const redisReply *info,
+             struct buf *found)
+{
+    const uint64_t *known = (void *)source->processes.data;
+    size_t count = source->processes.used / sizeof(*known), i;
+    uint64_t process = process_of(info);
+
+    if (info == NULL) return false;
+    buf_must_add(found, &process, sizeof(process));
+    if (source->is_kula && value_info_int(info, "uptime_in_seconds") + 2 <
+                               (wait_now_ms() - source->pinned_ms) / 1000)
+        return false;
+    for (i = 0; i < count; i++) {
+        if (known[i] == process) return true;
+    }
+    return false;
+}
+
+/* Pin the processes that run now. Return true if one was pinned before. */
+static bool
+pin_processes(struct source *source, const redisReply *info)
+{
+    struct gather *members = &source->pipeline.members;
+    struct buf found = {0};
+    bool has_survivor = note_process(source, info, &found);
+    uint32_t i;
+
+    for (i = 0; i < members->count; i++) {
+        gather_ask(&members->nodes[i], &source->ctl, 2,
+                   (const char *[]){"INFO", "server"});
+        if (note_process(source, members->nodes[i].answer, &found))
+            has_survivor = true;
+    }
+    buf_deinit(&source->processes);
+    source->processes = found;
+    source->pinned_ms = wait_now_ms();
+    return has_survivor;
+}
+
+bool
+source_pin(struct source *source)
+{
+    redisReply *info = ask_info(source, "server");
+
+    if (info == NULL) return false;
+    (void)pin_processes(source, info);
+    freeReplyObject(info);
+    return true;
+}
+
+/* ---- connections ---- */
+
+/* Without READONLY, a replica in a cluster redirects every read. */
+static bool
+prepare_connection(void *context)
+{
+    struct source *source = context;
+    struct peer *peer = &source->pipeline.peer;
+    redisReply *info;
+    bool is_same;
+
+    if (source->is_cluster)
+        freeReplyObject(peer_call(peer, 1, (const char *[]){"READONLY"}));
+    if (source->processes.used == 0) return true;
+    info = peer_call(peer, 2, (const char *[]){"INFO", "server"});
+    if (info == NULL) {
+        peer_close(peer);
+        return false;
+    }
+    is_same = pin_processes(source, info);
+    freeReplyObject(info);
+    return is_same || failure_set(source->pipeline.failure, CTL_REFUSED,
+                                  "the source has restarted or failed over; "
+                                  "the ring was left as it is");
 }
 
 bool
@@ -45,8 +134,14 @@ source_open(struct source *source, const struct ctl *ctl, const char *url,
     source->has_exact_expiry =
         strtol(value_info(info, "redis_version").data, NULL, 10) >= 7;
     source->is_cluster = value_info_int(info, "cluster_enabled") != 0;
+    source->is_kula =
+        !source->is_cluster && value_info(info, "kula_version").size > 0;
     freeReplyObject(info);
-    return true;
+    if (source->is_kula) /* optional: the user may lack the permission */
+        (void)gather_run(&source->pipeline.members, &source->ctl, 0, NULL);
+    source->pipeline.on_connect = prepare_connection;
+    source->pipeline.context = source;
+    return prepare_connection(source);
 }
 
 void
@@ -55,6 +150,7 @@ source_close(struct source *source)
     pipeline_close(&source->pipeline);
     options_deinit(&source->ctl);
     buf_deinit(&source->commands);
+    buf_deinit(&source->processes);
 }
 
 bool
@@ -78,158 +174,6 @@ source_is_saving(struct source *source, bool *is_saving)
                  value_info_int(info, "aof_rewrite_in_progress") != 0;
     freeReplyObject(info);
     return true;
-}
-
-/* ---- values ---- */
-
-struct dump {
-    struct source *source;
-    const struct key_name *keys;
-    uint32_t count;
-    struct source_value *values;
-};
-
-/* Return the end of the transaction that starts with key `first`. */
-static uint32_t
-transaction_end(const struct dump *dump, uint32_t first)
-{
-    uint32_t end = first + 1;
-
-    while (end < dump->count &&
-           (!dump->source->is_cluster ||
-            slot_of(dump->keys[end].name) == slot_of(dump->keys[first].name)))
-        end++;
-    return end;
-}
-
-static bool
-changes_db(const struct dump *dump, uint32_t index)
-{
-    return index == 0 ? dump->source->pipeline.db_count > 1
-                      : dump->keys[index].db != dump->keys[index - 1].db;
-}
-
-/* A command's tag is twice the index of the first key, plus one for EXEC. */
-static void
-queue_transaction(const struct dump *dump, uint32_t first, uint32_t end)
-{
-    struct bytes expiry =
-        bytes_str(dump->source->has_exact_expiry ? "PEXPIRETIME" : "PTTL");
-    struct pipeline *pipeline = &dump->source->pipeline;
-    uint32_t tag = 2 * first, i;
-    char db[NUMBER_INT_ROOM];
-
-    pipeline_add(pipeline, PIPELINE_ANY_DB, tag,
-                 PIPELINE_WORDS(BYTES_LIT("MULTI")));
-    pipeline_add(pipeline, PIPELINE_ANY_DB, tag,
-                 PIPELINE_WORDS(BYTES_LIT("INFO"), BYTES_LIT("replication")));
-    pipeline_add(pipeline, PIPELINE_ANY_DB, tag,
-                 PIPELINE_WORDS(BYTES_LIT("TIME")));
-    for (i = first; i < end; i++) {
-        const struct key_name *key = &dump->keys[i];
-
-        if (changes_db(dump, i)) {
-            pipeline_add(
-                pipeline, PIPELINE_ANY_DB, tag,
-                PIPELINE_WORDS(
-                    BYTES_LIT("SELECT"),
-                    bytes_of(db, number_format_int(db, (int64_t)key->db))));
-        }
-        pipeline_add(pipeline, PIPELINE_ANY_DB, tag,
-                     PIPELINE_WORDS(BYTES_LIT("DUMP"), key->name));
-        pipeline_add(pipeline, PIPELINE_ANY_DB, tag,
-                     PIPELINE_WORDS(expiry, key->name));
-    }
-    pipeline_add(pipeline, PIPELINE_ANY_DB, tag + 1,
-                 PIPELINE_WORDS(BYTES_LIT("EXEC")));
-}
-
-static int64_t
-time_part(const redisReply *time, size_t index)
-{
-    int64_t value;
-
-    return number_parse_int(value_bytes(value_at(time, index)), &value) ? value
-                                                                        : 0;
-}
-
-static void
-read_values(const struct dump *dump, uint32_t first, const redisReply *result)
-{
-    const redisReply *time = value_at(result, 1);
-    int64_t base_ms =
-        dump->source->has_exact_expiry
-            ? 0
-            : time_part(time, 0) * 1000 + time_part(time, 1) / 1000;
-    int64_t offset = value_info_int(value_at(result, 0), "master_repl_offset");
-    uint32_t end = transaction_end(dump, first), i;
-    size_t at = 2;
-
-    for (i = first; i < end; i++) {
-        struct source_value *value = &dump->values[i];
-        int64_t expiry;
-
-        at += changes_db(dump, i);
-        value->payload = value_bytes(value_at(result, at++));
-        expiry = value_number(value_at(result, at++));
-        if (expiry == -2) value->payload.size = 0; /* it has just expired */
-        value->expire_ms = expiry >= 0 ? base_ms + expiry : 0;
-        value->offset = offset;
-    }
-}
-
-static bool
-take_reply(void *context, const struct pipeline_step *step, redisReply **reply)
-{
-    const struct dump *dump = context;
-    struct pipeline *pipeline = &dump->source->pipeline;
-    uint32_t first = step->tag / 2, i;
-    struct source_value *value = &dump->values[first];
-
-    if (value_is_error(*reply, "MOVED ")) {
-        for (i = transaction_end(dump, first); i > first; i--)
-            dump->values[i - 1].is_moved = true;
-    }
-    if (value->is_moved) return true;
-    if (step->tag % 2 == 0)
-        return pipeline_expect(pipeline, *reply, REDIS_REPLY_STATUS);
-    if (!pipeline_expect(pipeline, *reply, REDIS_REPLY_ARRAY)) return false;
-    for (i = 0; i < value_count(*reply); i++) {
-        if (!pipeline_expect(pipeline, (*reply)->element[i],
-                             (*reply)->element[i]->type))
-            return false;
-    }
-    freeReplyObject(value->reply); /* of an earlier attempt */
-    value->reply = *reply;
-    *reply = NULL;
-    read_values(dump, first, value->reply);
-    return true;
-}
-
-bool
-source_dump(struct source *source, const struct key_name *keys, uint32_t count,
-            struct source_value *values)
-{
-    struct dump dump = {source, keys, count, values};
-    uint32_t first, end;
-
-    memset(values, 0, count * sizeof(*values));
-    for (first = 0; first < count; first = end) {
-        end = transaction_end(&dump, first);
-        queue_transaction(&dump, first, end);
-    }
-    if (!pipeline_run(&source->pipeline, RETRY_ALL, take_reply, &dump))
-        return false;
-    if (source->pipeline.db_count > 1)
-        source->pipeline.selected = PIPELINE_ANY_DB;
-    return true;
-}
-
-void
-source_release(struct source_value *values, uint32_t count)
-{
-    while (count > 0)
-        freeReplyObject(values[--count].reply);
 }
 
 /* ---- the keys of a command ---- */

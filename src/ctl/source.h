@@ -13,15 +13,11 @@ struct source {
     struct pipeline pipeline;
     bool has_exact_expiry; /* Redis 7 or later; else times are relative */
     bool is_cluster;
-    struct buf commands; /* the cache of source_find_keys() */
-};
-
-struct source_value {
-    struct bytes payload; /* of DUMP; empty if the key is absent */
-    int64_t expire_ms;
-    int64_t offset;    /* in the replication stream, when it was read */
-    bool is_moved;     /* the key belongs to another node of a cluster */
-    redisReply *reply; /* owned or NULL; holds this payload and later ones */
+    bool is_kula;         /* a whole ring, whose other nodes can take over */
+    struct buf commands;  /* the cache of source_find_keys() */
+    struct buf processes; /* after source_pin(): hashes of their identities */
+    int64_t pinned_ms;
+    uint32_t batch_keys; /* for source_read.c */
 };
 
 static inline bool
@@ -40,11 +36,10 @@ void source_close(struct source *source);
 bool source_offset(struct source *source, int64_t *offset);
 /* Find out whether the source is writing a snapshot or an append-only file. */
 bool source_is_saving(struct source *source, bool *is_saving);
-/* Read the keys at one instant; in a cluster, each run of keys with one slot.
- * source_release() must follow in any case. */
-bool source_dump(struct source *source, const struct key_name *keys,
-                 uint32_t count, struct source_value *values);
-void source_release(struct source_value *values, uint32_t count);
+/* From now on, fail if a reconnection finds that the source has restarted or
+ * failed over: it may have lost its keys, and SCAN cursors are invalid. A ring
+ * has restarted if all its nodes have. */
+bool source_pin(struct source *source);
 /* Add the keys that a command names. */
 bool source_find_keys(struct source *source, uint64_t db,
                       const struct bytes *args, uint32_t count,

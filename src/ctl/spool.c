@@ -14,29 +14,38 @@
 
 enum { CAPACITY_MIN = 1024 * 1024, KEPT_BYTES = 16 * 1024 * 1024 };
 
-bool
-spool_init(struct spool *spool, struct failure *failure)
+int
+spool_create_file(uint64_t *capacity, struct failure *failure)
 {
     const char *directory = getenv("TMPDIR");
     struct statvfs disk = {0};
     char path[PATH_MAX];
+    int fd;
 
     if (directory == NULL || directory[0] == '\0') directory = "/var/tmp";
     (void)snprintf(path, sizeof(path), "%s/kula-ctl.XXXXXX", directory);
-    *spool = (struct spool){.fd = mkostemp(path, O_CLOEXEC),
-                            .mutex = PTHREAD_MUTEX_INITIALIZER,
-                            .changed = PTHREAD_COND_INITIALIZER};
-    if (spool->fd < 0) {
-        return failure_set(
+    fd = mkostemp(path, O_CLOEXEC);
+    if (fd < 0) {
+        (void)failure_set(
             failure, CTL_NO_FILE,
             "cannot create a temporary file in %s: %s; set TMPDIR", directory,
             strerror(errno));
+        return -1;
     }
     (void)unlink(path);
-    (void)fstatvfs(spool->fd, &disk);
-    spool->capacity =
+    (void)fstatvfs(fd, &disk);
+    *capacity =
         max_u64((uint64_t)disk.f_bavail * disk.f_frsize / 2, CAPACITY_MIN);
-    return true;
+    return fd;
+}
+
+bool
+spool_init(struct spool *spool, struct failure *failure)
+{
+    *spool = (struct spool){.mutex = PTHREAD_MUTEX_INITIALIZER,
+                            .changed = PTHREAD_COND_INITIALIZER};
+    spool->fd = spool_create_file(&spool->capacity, failure);
+    return spool->fd >= 0;
 }
 
 void

@@ -21,6 +21,9 @@ struct spool {
     int error; /* errno of a failed read or write */
 };
 
+/* Create such a file. Returns -1 after setting the failure. */
+int spool_create_file(uint64_t *capacity, struct failure *failure);
+
 bool spool_init(struct spool *spool, struct failure *failure);
 /* No thread may be using it. */
 void spool_deinit(struct spool *spool);

@@ -1,4 +1,8 @@
-"""kula-ctl import --follow, against a real Redis."""
+"""kula-ctl import --follow, against a real Redis or another ring.
+
+KULA_PREVIOUS_SERVER names the kula-server of commit PREVIOUS. Without it, the
+`full` test builds it from git.
+"""
 
 import contextlib
 import json
@@ -11,9 +15,15 @@ import time
 import pytest
 import redis
 
-from harness import CTL, TIMEOUT, wait_for
+from harness import CTL, SERVER, TIMEOUT, pairs, wait_for
 from redis_peer import LIBRARY, PEERS, REDIS, connect, contents, fill
+from test_migration import report
+from test_upgrade import old_server
 
+PREVIOUS = "cb986b6"
+EVENTS = "notify-keyspace-events"
+NO_PSYNC = "--rename-command", "PSYNC", ""
+NO_CONFIG = *NO_PSYNC, "--rename-command", "CONFIG", ""
 # K is one of a few keys of that family, M a member and N a number.
 WRITES = """
     SET sK N; SET sK N EX 5000; SET sK N KEEPTTL XX; INCR sK; INCRBY cK N;
@@ -37,7 +47,8 @@ class Follower:
         with log.open("w") as errors:
             self.process = subprocess.Popen(
                 [CTL, "-p", str(node.port), "import", source.url, "--follow",
-                 "--json", *options], stdout=subprocess.PIPE, stderr=errors)
+                 "--json", *map(str, options)], stdout=subprocess.PIPE,
+                stderr=errors)
 
     def wait_for(self, text, count=1):
         def has_said():
@@ -59,9 +70,9 @@ class Follower:
         assert self.process.returncode == code, self.log_path.read_text()
         return json.loads(output)
 
-    def cut_over(self):
+    def cut_over(self, code=0):
         self.process.send_signal(signal.SIGINT)
-        return self.result(0)
+        return self.result(code)
 
 
 @pytest.fixture
@@ -233,7 +244,8 @@ def test_other_data_is_never_flushed(follow, start_redis, start_node):
 
 
 @pytest.mark.full
-def test_one_node_of_a_cluster(follow, start_redis, start_node):
+@pytest.mark.parametrize("method", ["psync", "scan"])
+def test_one_node_of_a_cluster(follow, start_redis, start_node, method):
     node = start_node()
     source, other = (start_redis("--cluster-enabled", "yes") for _ in "ab")
     source.call("CLUSTER", "ADDSLOTSRANGE", 0, 8191)
@@ -241,13 +253,13 @@ def test_one_node_of_a_cluster(follow, start_redis, start_node):
     source.call("CLUSTER", "MEET", "127.0.0.1", other.port)
     wait_for(lambda: source.call("SET", "{b}1", 1))
     wait_for(lambda: other.call("SET", "a", 1))
-    follower = follow(node, source)
+    follower = follow(node, source, "--method", method)
     assert node.ctl("import", other.url, "--yes").returncode == 0
     with follower.paused():
         source.call("SET", "{c}1", 2)
         for tag in "{b}", "{c}":
             source.call("COPY", tag + "1", tag + "2")
-    assert follower.cut_over()["recopied"] == 4
+    assert follower.cut_over()["recopied"] == {"psync": 4, "scan": 3}[method]
     assert "EQUAL: 4 keys" in node.ctl("compare", source.url).stdout
     assert "EQUAL: 1 keys" in node.ctl("compare", other.url).stdout
 
@@ -269,12 +281,220 @@ def test_migration_through_a_partition(follow, start_redis, start_ring):
     assert stable_contents(ring[1]) == stable_contents(source)
 
 
-def test_cut_over_waits_for_the_writers(follow, start_redis, start_node):
+@pytest.mark.parametrize("method", ["psync", "scan"])
+def test_cut_over_waits_for_the_writers(follow, start_redis, start_node,
+                                        method):
     source, node = start_redis("--repl-diskless-sync", "no"), start_node()
     with Writer(source):
-        follower = follow(node, source)
+        follower = follow(node, source, "--method", method)
         wait_for(lambda: node.call("EXISTS", "scripted"))
         follower.process.terminate()
         follower.wait_for("the source still takes writes")
         follower.process.terminate()
         assert follower.process.wait(TIMEOUT) == 130
+    assert source.call("CONFIG", "GET", EVENTS)[1] == b""
+
+
+@pytest.mark.parametrize("method", ["psync", "scan"])
+def test_source_above_maxmemory(follow, start_redis, start_node, method):
+    source, node = start_redis("--repl-diskless-sync", "no"), start_node()
+    fill(source)
+    follower = follow(node, source, "--method", method)
+    source.call("CONFIG", "SET", "maxmemory", 1)
+    source.call("MOVE", "list:large", 1)
+    assert follower.cut_over()["recopied"] == 2
+    assert report(node, "compare", source.url)["keys"] == len(contents(source))
+
+
+def test_key_that_changes_while_it_is_copied(follow, start_redis, start_node):
+    """Long names spread the DUMPs of one batch over many reads of the source,
+    between which it serves the writer."""
+    source, node = start_redis("--repl-diskless-sync", "no"), start_node()
+    names = [f"{index}{'n' * 8000}" for index in range(100)]
+    source.call("MSET", *(word for name in names for word in (name, 0)))
+    follower = follow(node, source)
+    pipe = connect(source).pipeline(transaction=False)
+    for _ in range(3):
+        for name in names:
+            pipe.copy(name, "copy", replace=True)
+        for name in names * 10:
+            pipe.incr(name)
+        pipe.execute()
+    assert follower.cut_over()["recopied"] > len(names)
+    assert contents(node) == contents(source)
+
+
+# ---- without PSYNC ----
+
+@pytest.mark.parametrize("program", [
+    REDIS, *(pytest.param(peer, marks=pytest.mark.full) for peer in PEERS)])
+def test_scan_under_writes(follow, start_redis, start_ring, program):
+    source = start_redis(*NO_PSYNC, f"--{EVENTS}", "Kxm", program=program)
+    ring, before = start_ring(3), source.call("CONFIG", "GET", EVENTS)
+    fill(source, 500, source.has("HPEXPIREAT"), source.has("FUNCTION"))
+    with Writer(source) as writer:
+        follower = follow(ring[0], source).wait_for("changed the source's")
+        writer.go_on(50)
+        with follower.paused():
+            source.call("CLIENT", "KILL", "TYPE", "pubsub")
+            source.call("RENAME", "list:small", "renamed in the gap")
+        wait_for(lambda: ring[1].call("EXISTS", "renamed in the gap")
+                 and not ring[1].call("EXISTS", "list:small"))
+        source.call("HSET", "announced", "field", 1)
+        wait_for(lambda: ring[1].call("EXISTS", "announced"))
+        writer.go_on(50)
+    assert follower.cut_over()["method"] == "scan"
+    assert source.call("CONFIG", "GET", EVENTS) == before
+    assert report(ring[2], "compare", source.url)["different"] == 0
+    if source.has("PEXPIRETIME"):
+        assert contents(ring[2], False) == contents(source, False)
+
+
+@pytest.mark.sanitize
+def test_cut_over_repairs_silent_changes(follow, start_redis, start_node):
+    source, node = start_redis(*NO_PSYNC), start_node()
+    fill(source, 6000, functions=True)
+    follower = follow(node, source)
+    assert node.call("FCALL", "answer", 0) == 42
+    connect(source, 15).execute_command("FLUSHDB")
+    source.call("XCLAIM", "stream:large", "workers", "bob", 0, "1-2000")
+    source.call("SWAPDB", 0, 1)
+    source.call("FUNCTION", "DELETE", "shop")
+    source.call("FUNCTION", "LOAD",
+                LIBRARY.replace("shop", "other").replace("42", "43"))
+    source.call("CONFIG", "SET", EVENTS, "")
+    source.call("SET", "unannounced", 1, "PX", 9000000)
+    result = follower.cut_over()
+    assert result["passes"] == 1 and result["repaired"] > 50
+    assert contents(node) == contents(source)
+    assert node.call("FCALL", "answer", 0) == 43
+    assert source.call("CONFIG", "GET", EVENTS)[1] == b""
+
+
+def test_cut_over_waits_for_silent_writers(follow, start_redis, start_node):
+    source, node = start_redis(*NO_PSYNC), start_node()
+    fill(source)
+    follower = follow(node, source)
+
+    def claim_until_noticed():
+        source.call("XCLAIM", "stream:large", "workers", "bob", 0, "1-2000")
+        return "will start again" in follower.log_path.read_text()
+
+    claim_until_noticed()
+    follower.process.terminate()
+    wait_for(claim_until_noticed)
+    assert follower.result(0)["passes"] >= 2
+    assert contents(node) == contents(source)
+
+
+@pytest.mark.sanitize
+def test_scan_deletes_only_its_own_keys(follow, start_redis, start_node):
+    source = start_redis(*NO_PSYNC, "--databases", 200)
+    node = start_node()
+    node.call("SET", "foreign", 1)
+    source.call("MSET", *range(2000))
+    follower = follow(node, source, "--yes")
+    source.call("SET", "later", 1)
+    wait_for(lambda: node.call("EXISTS", "later"))
+    source.call("FLUSHALL")
+    connect(source, 150).execute_command("SET", "far", 1)
+    result = follower.cut_over(1)
+    assert [row["db"] for row in result["skipped_keys"]] == [150]
+    assert node.call("KEYS", "*") == ["foreign"]
+
+
+def test_scan_does_not_follow_a_restart(follow, start_redis, start_node):
+    source, node = start_redis(*NO_PSYNC), start_node()
+    source.call("SET", "key", 1)
+    follower = follow(node, source)
+    source.close()
+    source.start()
+    assert "restarted" in follower.result(8)["error"]
+    assert node.call("GET", "key") == "1"
+
+
+@pytest.mark.sanitize
+def test_scan_without_config(follow, start_redis, start_node):
+    node = start_node()
+    silent = start_redis(*NO_CONFIG, f"--{EVENTS}", "Eg$")
+    error = report(node, "import", silent.url, "--follow", "--timeout", 1,
+                   code=8)["error"]
+    assert EVENTS in error and silent.call("DBSIZE") == 0
+    source = start_redis(*NO_CONFIG, f"--{EVENTS}", "KA")
+    follower = follow(node, source)
+    source.call("RPUSH", "list", 1)
+    wait_for(lambda: node.call("EXISTS", "list"))
+    follower.cut_over()
+    assert node.call("KEYS", "*") == ["list"] and source.call("DBSIZE") == 1
+
+
+def test_scan_as_a_reader(follow, start_redis, start_node):
+    source, node = start_redis(), start_node()
+    fill(source, functions=True)
+    source.call("ACL", "SETUSER", "reader", "on", ">secret", "~*", "+info",
+                "+select", "+scan", "+dump", "+pttl", "+pexpiretime",
+                "+function|list")
+    source.url = source.url.replace("//", "//reader:secret@")
+    assert "PSYNC" in report(node, "import", source.url, "--method", "psync",
+                             code=4)["error"]
+    plan = report(node, "import", source.url, "--dry-run")
+    done = report(node, "import", source.url)
+    assert done["method"] == "scan" and done["libraries"] == 1
+    assert plan["types"] == done["types"] and contents(node) == contents(source)
+    command = "import", source.url, "--follow", "--yes"
+    assert "PSUBSCRIBE" in report(node, *command, code=4)["error"]
+    source.call("ACL", "SETUSER", "reader", "+psubscribe", "+ping",
+                "&__key*@*__:*")
+    assert EVENTS in report(node, *command, code=8)["error"]
+    source.call("ACL", "SETUSER", "reader", "+config|get")
+    assert "CONFIG SET is refused" in report(node, *command, code=8)["error"]
+    follower = follow(node, source, "--yes", "--force")
+    source.call("RENAME", "list:small", "renamed")
+    assert follower.cut_over()["repaired"] == 2
+    assert contents(node) == contents(source)
+
+
+@pytest.mark.full
+def test_more_changes_than_fit_in_memory(follow, start_redis, start_node):
+    source = start_redis(*NO_PSYNC, "--client-output-buffer-limit",
+                         "pubsub 0 0 0")
+    node = start_node()
+    follower = follow(node, source)
+    node.pause()
+    for index in range(800):
+        source.call("SET", f"{index}{'n' * 100000}", 1)
+    wait_for(lambda: b" omem=0 " in source.call("CLIENT", "LIST", "TYPE",
+                                                "pubsub"))
+    node.resume()
+    follower.wait_for("notifications were lost")
+    wait_for(lambda: node.call("DBSIZE") == 800)
+    assert follower.cut_over()["passes"] == 2
+
+
+@pytest.mark.parametrize("is_previous", [
+    False, pytest.param(True, marks=pytest.mark.full)])
+def test_follow_another_ring(follow, make_ring, start_node, tmp_path_factory,
+                             is_previous):
+    server = SERVER if not is_previous else old_server(
+        PREVIOUS, "KULA_PREVIOUS_SERVER", tmp_path_factory.mktemp("previous"))
+    ring, node = make_ring(3), start_node()
+    for member in ring:
+        member.server = server
+    contact, source, _ = ring.start()
+    contact.url = f"redis://127.0.0.1:{contact.port}"
+    assert "this ring" in report(source, "import", contact.url, "--follow",
+                                 code=2)["error"]
+    fill(source, 6000, field_expiry=True, functions=True)
+    with Writer(source) as writer:
+        follower = follow(node, contact)
+        writer.go_on(30)
+    source.call("SET", "announced", 1)
+    wait_for(lambda: node.call("EXISTS", "announced"))
+    contact.stop()
+    source.call("DEL", "announced")
+    connect(source, 15).execute_command("FLUSHDB")
+    assert follower.cut_over()["method"] == "scan"
+    assert contents(node) == contents(source)
+    assert node.call("FCALL", "answer", 0) == 42
+    setting = pairs(pairs(source.call("KULA.CONFIG", "LIST"))[EVENTS])
+    assert setting["value"] == "" and "ring_value" not in setting

@@ -222,6 +222,30 @@ def test_compare_counts_what_it_does_not_name(start_node, start_redis):
     assert "and 30 more" in result.stderr
 
 
+def test_compare_never_takes_an_unread_key_as_equal(start_node, start_redis):
+    node = start_node()
+    primary, replica, empty = (start_redis("--cluster-enabled", "yes",
+                                           "--repl-diskless-sync", "no")
+                               for _ in range(3))
+    primary.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    for server in replica, empty:
+        server.call("CLUSTER", "MEET", "127.0.0.1", primary.port)
+    wait_for(lambda: replica.call("CLUSTER", "REPLICATE",
+                                  primary.call("CLUSTER", "MYID")))
+    wait_for(lambda: primary.call("SET", "key", "theirs"))
+    for server in replica, empty:
+        wait_for(lambda: b"state:ok" in server.call("CLUSTER", "INFO"))
+    wait_for(lambda: replica.call("DBSIZE"))
+    node.call("SET", "key", "ours")
+    assert report(node, "compare", replica.url, code=1)["different"] == 1
+    assert "nothing was compared" in report(node, "compare", empty.url,
+                                            code=1)["error"]
+    node.call("SET", "key", "theirs")
+    assert report(node, "compare", replica.url)["keys"] == 1
+    replica.call("ACL", "SETUSER", "default", "-readonly")
+    assert "READONLY" in report(node, "compare", replica.url, code=8)["error"]
+
+
 def test_advice_for_an_unreachable_source(start_node, start_redis):
     result = start_node().ctl("import", start_redis(start=False).url)
     assert result.returncode == 3

@@ -21,15 +21,14 @@ RELEASE = "1b8e980"
 LEVEL = 3
 
 
-@pytest.fixture(scope="module")
-def released(tmp_path_factory):
-    if os.environ.get("KULA_RELEASED_SERVER"):
-        return Path(os.environ["KULA_RELEASED_SERVER"]).resolve()
-    top = tmp_path_factory.mktemp("released")
+def old_server(commit, variable, top):
+    """Return the server that the variable names, or build it in `top`."""
+    if os.environ.get(variable):
+        return Path(os.environ[variable]).resolve()
     if not shutil.which("git") or run(
-            "git", "archive", "-o", top / "source.tar", RELEASE,
+            "git", "archive", "-o", top / "source.tar", commit,
             cwd=TOP).returncode != 0:
-        pytest.skip(f"needs commit {RELEASE} or KULA_RELEASED_SERVER")
+        pytest.skip(f"needs commit {commit} or {variable}")
     environment = {name: value for name, value in os.environ.items()
                    if not name.startswith(("MAKE", "MFLAGS"))}
     for command in (["tar", "xf", "source.tar"], ["autoreconf", "-i"],
@@ -38,6 +37,12 @@ def released(tmp_path_factory):
         result = run(*command, cwd=top, env=environment, timeout=20 * TIMEOUT)
         assert result.returncode == 0, result.stdout + result.stderr
     return top / "src/kula-server"
+
+
+@pytest.fixture(scope="module")
+def released(tmp_path_factory):
+    return old_server(RELEASE, "KULA_RELEASED_SERVER",
+                      tmp_path_factory.mktemp("released"))
 
 
 def feature(node):

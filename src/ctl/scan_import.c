@@ -1,0 +1,438 @@
+/*
+ * Copy a running server as an ordinary client.
+ *
+ *     subscribe --> copy --> follow --signal, quiet--> final pass --> done
+ *                            |  ^ ^                        |
+ *                        gap v  | +------- a write --------+
+ *                            pass
+ *
+ * A notification only names a key. The key is then copied whole, so the order
+ * and number of notifications do not matter.
+ *
+ * Notifications can be lost, and FLUSHDB, SWAPDB, XACK and others send none. So
+ * the result rests on the final pass. It compares every key of the source, then
+ * looks for keys that only the ring has, and copies what differs. Those keys
+ * are compared again after a quiet second. One that still differs has either
+ * changed in the source, which repeats the pass, or cannot be stored and is
+ * skipped.
+ *
+ * If the ring may hold other keys, only those in the name log can be deleted.
+ */
+#include "ctl/import.h"
+
+#include "ctl/copier.h"
+#include "ctl/cut_over.h"
+#include "ctl/differ.h"
+#include "ctl/libraries.h"
+#include "ctl/name_log.h"
+#include "ctl/notify_setting.h"
+#include "ctl/subscription.h"
+#include "ctl/wait.h"
+
+#include <inttypes.h>
+#include <poll.h>
+
+enum {
+    IDLE_MS = 20,
+    REST_MAX_MS = 5000,
+    WAITING_MAX = 4096, /* more changed keys do not wait for the rest to end */
+    SUSPECT_BYTES_MAX = 16 * 1024 * 1024,
+};
+
+struct scan_import {
+    struct import *import;
+    struct source *source;
+    struct subscription subscription;
+    struct notify_setting setting;
+    struct libraries libraries;
+    struct name_log names; /* unused if the import owns the ring */
+    struct loader loader;  /* for all but the first copy of a key */
+    int64_t due_ms;        /* of the next copy of changed keys */
+    int64_t applied_ms;    /* the ring has the changes announced until then */
+    int64_t heard_ms, deadline_ms;
+    int64_t quiet_from_ms; /* a silent write was found then */
+    uint64_t gaps;         /* that a pass has covered */
+
+    /* the pass */
+    struct differ differ;
+    bool is_final, is_void; /* void: the source took a write meanwhile */
+    uint64_t writes, compared;
+    struct key_list differing; /* of the current batch */
+    struct key_list suspects;  /* repaired, and not yet compared again */
+    struct buf fingerprints;   /* of the suspects */
+    uint32_t rechecked;
+};
+
+static bool
+has_failed(const struct scan_import *scan)
+{
+    return scan->import->failure.code != CTL_OK;
+}
+
+/* ---- copying ---- */
+
+static bool
+copy_keys(struct scan_import *scan, struct loader *loader,
+          const struct key_name *keys, uint32_t count)
+{
+    const struct import *import = scan->import;
+    struct copier copier = {.source = scan->source,
+                            .loader = loader,
+                            .deletes = loader == &scan->loader};
+
+    return (!import->ctl->is_following || import->owns_ring ||
+            name_log_add(&scan->names, keys, count)) &&
+           copier_run(&copier, keys, count, NULL) && loader_flush(loader);
+}
+
+static bool
+copy_again(void *context, const struct key_name *keys, uint32_t count)
+{
+    struct scan_import *scan = context;
+
+    return copy_keys(scan, &scan->loader, keys, count);
+}
+
+/* Afterwards the source rests for as long as this took. Meanwhile the changes
+ * of a hot key add up to one copy, and a scan makes progress. */
+static bool
+copy_changes(struct scan_import *scan)
+{
+    int64_t heard_ms = subscription_state(&scan->subscription).heard_ms;
+    struct key_list changed = subscription_take(&scan->subscription);
+    int64_t start_ms = wait_now_ms();
+    bool is_ok = fetch_each(&changed, copy_again, scan);
+
+    scan->import->recopied += changed.count;
+    key_list_deinit(&changed);
+    scan->applied_ms = heard_ms;
+    scan->due_ms =
+        wait_now_ms() +
+        (int64_t)min_u64((uint64_t)(wait_now_ms() - start_ms), REST_MAX_MS);
+    return is_ok;
+}
+
+static bool
+copy_due_changes(struct scan_import *scan)
+{
+    return wait_now_ms() < scan->due_ms || copy_changes(scan);
+}
+
+static bool
+copy_listed(void *context, const struct key_name *keys, uint32_t count)
+{
+    struct scan_import *scan = context;
+    struct import *import = scan->import;
+
+    meter_show(&import->meter, "copying: %" PRIu64 " keys",
+               tally_keys(&import->loader.tally));
+    return copy_keys(scan, &import->loader, keys, count) &&
+           (!import->ctl->is_following || copy_due_changes(scan));
+}
+
+/* ---- waiting ---- */
+
+/* Pause briefly. Fail if the subscription has been silent for too long. */
+static bool
+pause_briefly(struct scan_import *scan)
+{
+    struct subscription_state state = subscription_state(&scan->subscription);
+
+    if (state.heard_ms != scan->heard_ms) {
+        scan->heard_ms = state.heard_ms;
+        scan->deadline_ms = pipeline_deadline_ms(scan->import->ctl);
+    }
+    if (!state.is_connected && wait_now_ms() > scan->deadline_ms)
+        return failure_set(&scan->import->failure, CTL_NO_CONNECTION,
+                           "gave up on the source: cannot subscribe to its "
+                           "notifications again");
+    (void)poll(NULL, 0, IDLE_MS);
+    return true;
+}
+
+/* A pass after a gap gives way to the final one. */
+static bool
+is_pass_valid(struct scan_import *scan)
+{
+    struct subscription_state state = subscription_state(&scan->subscription);
+
+    if (scan->is_final
+            ? state.writes != scan->writes || state.gaps != scan->gaps
+            : cut_over_requested_ms() != 0)
+        scan->is_void = true;
+    return !scan->is_void;
+}
+
+/* Read the notifications up to a time, and copy their keys. */
+static bool
+catch_up(struct scan_import *scan, int64_t until_ms)
+{
+    while (subscription_state(&scan->subscription).heard_ms <= until_ms) {
+        if (!is_pass_valid(scan) || !pause_briefly(scan)) return false;
+    }
+    return copy_changes(scan) && is_pass_valid(scan);
+}
+
+/* ---- passes; false means a failure, or else that the pass is void ---- */
+
+static void
+note_difference(void *context, const struct difference *difference)
+{
+    struct scan_import *scan = context;
+
+    if (difference->is_unsupported) {
+        (void)key_report_add(&scan->import->skipped, "skipped", difference->key,
+                             difference->reason);
+        return;
+    }
+    key_list_add(&scan->differing, difference->key);
+    if (!scan->is_final) return;
+    key_list_add(&scan->suspects, difference->key);
+    buf_must_add(&scan->fingerprints, &difference->fingerprint,
+                 sizeof(difference->fingerprint));
+}
+
+static void
+note_lasting_difference(void *context, const struct difference *difference)
+{
+    struct scan_import *scan = context;
+    const uint64_t *fingerprints = (void *)scan->fingerprints.data;
+
+    if (fingerprints[scan->rechecked + difference->index] !=
+        difference->fingerprint) {
+        scan->is_void = true;
+        scan->quiet_from_ms = wait_now_ms();
+    } else {
+        (void)key_report_add(
+            &scan->import->skipped, "skipped", difference->key,
+            "the ring does not keep the value that was copied");
+    }
+}
+
+static bool
+recheck_some(void *context, const struct key_name *keys, uint32_t count)
+{
+    struct scan_import *scan = context;
+    struct differ differ = scan->differ;
+
+    differ.report = note_lasting_difference;
+    if (!differ_values(&differ, keys, count)) return false;
+    scan->rechecked += count;
+    return is_pass_valid(scan);
+}
+
+static void
+forget_suspects(struct scan_import *scan)
+{
+    key_list_clear(&scan->suspects);
+    scan->fingerprints.used = 0;
+    scan->rechecked = 0;
+}
+
+static bool
+recheck(struct scan_import *scan)
+{
+    bool is_ok = scan->suspects.count == 0 ||
+                 (catch_up(scan, wait_now_ms() + CUT_OVER_QUIET_MS) &&
+                  fetch_each(&scan->suspects, recheck_some, scan));
+
+    forget_suspects(scan);
+    return is_ok;
+}
+
+static bool
+repair(struct scan_import *scan, uint32_t compared)
+{
+    bool is_ok = fetch_each(&scan->differing, copy_again, scan);
+
+    scan->import->repaired += scan->differing.count;
+    key_list_clear(&scan->differing);
+    scan->compared += compared;
+    meter_show(&scan->import->meter,
+               "%s: checked %" PRIu64 " names, repaired %" PRIu64 " keys",
+               scan->is_final ? "cutting over" : "comparing", scan->compared,
+               scan->import->repaired);
+    return is_ok && copy_due_changes(scan) && is_pass_valid(scan) &&
+           (scan->suspects.bytes < SUSPECT_BYTES_MAX || recheck(scan));
+}
+
+static bool
+repair_values(void *context, const struct key_name *keys, uint32_t count)
+{
+    struct scan_import *scan = context;
+
+    return differ_values(&scan->differ, keys, count) && repair(scan, count);
+}
+
+static bool
+repair_extra_keys(void *context, const struct key_name *keys, uint32_t count)
+{
+    struct scan_import *scan = context;
+
+    return differ_extra_keys(&scan->differ, keys, count) && repair(scan, count);
+}
+
+/* `state` must have been read before the call. */
+static bool
+run_pass(struct scan_import *scan, struct subscription_state state,
+         bool is_final)
+{
+    struct import *import = scan->import;
+
+    import->passes++;
+    scan->is_final = is_final;
+    scan->is_void = false;
+    scan->writes = state.writes;
+    scan->gaps = state.gaps;
+    scan->compared = 0;
+    forget_suspects(scan);
+    return source_scan(scan->source, repair_values, scan) &&
+           (import->owns_ring
+                ? fetch_scan(&import->ring, repair_extra_keys, scan)
+                : name_log_each(&scan->names, repair_extra_keys, scan)) &&
+           recheck(scan) &&
+           libraries_copy(&scan->libraries, scan->source, &import->loader);
+}
+
+/* ---- following ---- */
+
+static bool
+is_quiet(const struct scan_import *scan, struct subscription_state state)
+{
+    return state.is_connected &&
+           state.heard_ms >= state.write_ms + CUT_OVER_QUIET_MS &&
+           state.heard_ms >= scan->quiet_from_ms + CUT_OVER_QUIET_MS;
+}
+
+static bool
+try_cut_over(struct scan_import *scan, struct subscription_state state)
+{
+    uint32_t changes = scan->setting.changes;
+
+    if (!notify_setting_renew(&scan->setting)) return false;
+    if (scan->setting.changes != changes) {
+        scan->quiet_from_ms = wait_now_ms();
+        return false;
+    }
+    meter_note("comparing all keys; keep the writers stopped");
+    if (copy_changes(scan) && run_pass(scan, state, true) &&
+        catch_up(scan, wait_now_ms()))
+        return true;
+    if (!has_failed(scan))
+        meter_note("the source still takes writes; the comparison will start "
+                   "again");
+    return false;
+}
+
+static void
+show_lag(struct scan_import *scan, struct subscription_state state,
+         bool is_cutting_over)
+{
+    meter_show(&scan->import->meter,
+               "%s: lag %u keys, %.1f s; %" PRIu64 " changes copied%s",
+               is_cutting_over ? "cutting over" : "following", state.waiting,
+               (double)(wait_now_ms() - scan->applied_ms) / 1000,
+               scan->import->recopied,
+               is_cutting_over && !is_quiet(scan, state)
+                   ? "; the source still takes writes"
+                   : "");
+}
+
+static void
+follow(struct scan_import *scan)
+{
+    struct import *import = scan->import;
+
+    cut_over_offer(&import->meter, tally_keys(&import->loader.tally));
+    while (!has_failed(scan) && pause_briefly(scan)) {
+        int64_t requested_ms = cut_over_requested_ms();
+        struct subscription_state state =
+            subscription_state(&scan->subscription);
+
+        if (requested_ms != 0 && state.heard_ms > requested_ms &&
+            is_quiet(scan, state)) {
+            if (try_cut_over(scan, state)) return;
+        } else if (requested_ms == 0 && state.is_connected &&
+                   state.gaps != scan->gaps) {
+            meter_note("notifications were lost; comparing all keys");
+            if (notify_setting_renew(&scan->setting))
+                (void)run_pass(scan, state, false);
+        } else if (state.waiting >= WAITING_MAX ? copy_changes(scan)
+                                                : copy_due_changes(scan)) {
+            show_lag(scan, state, requested_ms != 0);
+        }
+    }
+}
+
+/* ---- starting ---- */
+
+/* Each copy would cause a notification, and so another copy. A ring that was
+ * restored from copied directories has the same ids, at other addresses. */
+static bool
+check_rings_differ(struct scan_import *scan)
+{
+    const struct gather *theirs = &scan->source->pipeline.members;
+    uint32_t i;
+
+    for (i = 0; i < theirs->count; i++) {
+        const struct gathered *node = &theirs->nodes[i];
+        const struct gathered *ours =
+            gather_by_number(&scan->import->ring.members, node->number);
+
+        if (ours != NULL && !strcmp(ours->address, node->address) &&
+            value_is(ours->row, "id", value_text(node->row, "id")))
+            return failure_set(&scan->import->failure, CTL_USAGE,
+                               "the source is a node of this ring");
+    }
+    return true;
+}
+
+static bool
+prepare_following(struct scan_import *scan)
+{
+    struct import *import = scan->import;
+
+    scan->applied_ms = wait_now_ms();
+    return (import->owns_ring ||
+            name_log_open(&scan->names, &import->failure)) &&
+           subscription_start(&scan->subscription, &scan->source->pipeline) &&
+           notify_setting_enable(&scan->setting, scan->source,
+                                 import->ctl->is_forced);
+}
+
+bool
+scan_import_run(struct import *import, struct source *source)
+{
+    bool is_following = import->ctl->is_following;
+    struct scan_import scan = {
+        .import = import,
+        .source = source,
+        .loader = {.ring = &import->ring, .skipped = &import->skipped},
+        .differ = {.ring = &import->ring,
+                   .source = source,
+                   .covers_deliveries = true,
+                   .report = note_difference,
+                   .context = &scan},
+    };
+
+    if (check_rings_differ(&scan) && source_pin(source) &&
+        (!is_following || prepare_following(&scan)) &&
+        libraries_copy(&scan.libraries, source, &import->loader) &&
+        source_scan(source, copy_listed, &scan)) {
+        if (is_following) {
+            follow(&scan);
+        } else {
+            meter_note("the copy is not from one instant; if the source takes "
+                       "writes, use --follow");
+        }
+    }
+    subscription_stop(&scan.subscription);
+    cut_over_clean_up();
+    name_log_close(&scan.names);
+    libraries_deinit(&scan.libraries);
+    loader_deinit(&scan.loader);
+    key_list_deinit(&scan.differing);
+    key_list_deinit(&scan.suspects);
+    buf_deinit(&scan.fingerprints);
+    return !has_failed(&scan);
+}

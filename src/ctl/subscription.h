@@ -1,0 +1,57 @@
+/*
+ * subscription.h - collect the names of changed keys from the source's keyspace
+ * notifications.
+ *
+ * A thread reads them, so the source never buffers for a slow ring. It
+ * subscribes again when the connection breaks. That is a gap, and so is an
+ * overflow of the list of names.
+ */
+#ifndef CTL_SUBSCRIPTION_H
+#define CTL_SUBSCRIPTION_H
+
+#include "ctl/source.h"
+
+#include <pthread.h>
+
+struct subscription_state {
+    int64_t heard_ms; /* the notifications up to this time have been read */
+    int64_t write_ms; /* of the last write, not counting deletions */
+    uint64_t writes;  /* a new connection counts as one */
+    uint64_t gaps;
+    uint32_t waiting; /* names in the list */
+    bool is_connected;
+};
+
+/* Zero it before subscription_start(). */
+struct subscription {
+    const struct pipeline *source;
+    struct peer peer;
+    pthread_t thread;
+    bool is_running;
+    _Atomic bool is_stopping;
+
+    pthread_mutex_t mutex; /* for the rest */
+    struct subscription_state state;
+    struct key_list changed;
+    uint32_t *positions; /* in `changed`, by hash; may be out of date */
+    bool is_overflowing;
+};
+
+/* Returns false after setting the failure. subscription_stop() must follow in
+ * any case. */
+bool subscription_start(struct subscription *subscription,
+                        const struct pipeline *source);
+void subscription_stop(struct subscription *subscription);
+struct subscription_state subscription_state(struct subscription *subscription);
+/* Move the names to the caller, who frees them. A name can repeat. */
+struct key_list subscription_take(struct subscription *subscription);
+
+/* Subscribe on a connection of the caller's, who must close it. Returns false
+ * after setting the failure. */
+bool subscription_open(const struct pipeline *source, struct peer *peer);
+/* Return false unless the message is a notification. The results point into it.
+ */
+bool subscription_parse(const redisReply *message, struct key_name *key,
+                        struct bytes *event);
+
+#endif

@@ -50,6 +50,8 @@ src_libkulaos_a_SOURCES += \
 	src/os/tls.h \
 	src/os/tls_context.c \
 	src/os/tls_context.h \
+	src/os/tls_expiry.c \
+	src/os/tls_expiry.h \
 	src/os/turn.c \
 	src/os/value_reads.c \
 	src/os/value_reads.h \

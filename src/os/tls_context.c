@@ -7,7 +7,6 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
-#include <time.h>
 
 const char *
 tls_context_take_error(void)
@@ -256,15 +255,4 @@ void
 tls_context_free(tls_context *context)
 {
     SSL_CTX_free(context);
-}
-
-int64_t
-tls_context_expiry_s(const tls_context *context)
-{
-    const X509 *own = SSL_CTX_get0_certificate(context);
-    struct tm end;
-
-    if (own == NULL || ASN1_TIME_to_tm(X509_get0_notAfter(own), &end) != 1)
-        return 0;
-    return timegm(&end);
 }

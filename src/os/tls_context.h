@@ -40,8 +40,6 @@ typedef struct ssl_ctx_st tls_context;
 tls_context *tls_context_new(const struct tls_options *options,
                              char why[TLS_WHY_BYTES]);
 void tls_context_free(tls_context *context); /* NULL is fine */
-/* Unix time at which the certificate expires; 0 if there is none. */
-int64_t tls_context_expiry_s(const tls_context *context);
 
 /* Return the root cause in this thread's OpenSSL error queue, and clear it. */
 const char *tls_context_take_error(void);

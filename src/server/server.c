@@ -179,7 +179,7 @@ on_config_refused(void *self, enum setting id)
     const struct server *server = self;
     char why[TLS_WHY_BYTES];
 
-    if (settings_is_tls(id) && !tls_setup_check(server->settings, why)) {
+    if (settings_is_tls(id) && !tls_setup_check_change(&server->tls, why)) {
         log_line(LOG_LEVEL_WARNING, "CONFIG SET: %s", why);
         return "Unable to update TLS configuration. Check server logs.";
     }
@@ -400,7 +400,8 @@ tick_tls(struct server *server, struct process_facts *facts)
     struct loop_tls_counts counts = loops_tls_counts(server->loops);
 
     tls_setup_tick(&server->tls, clock_mono_ms());
-    atomic_store(&facts->tls_expiry_s, atomic_load(&server->tls.expiry_s));
+    atomic_store(&facts->tls_expiry_s,
+                 atomic_load(&server->tls.expiry.first_s));
     atomic_store(&facts->tls_failures, counts.failures);
     atomic_store(&facts->tls_links, counts.tls_links);
     atomic_store(&facts->plain_links, counts.plain_links);

@@ -126,15 +126,28 @@ options_for(enum loop_tls_role role, const struct settings *settings,
     return options;
 }
 
-/* The caller frees the contexts, also after a failure. */
+/* A single Redis often has tls-replication without any replica. Its certificate
+ * need not suit the bus then. */
 static bool
-make_contexts(const struct settings *settings, struct loop_tls *tls, char *why)
+needs_bus(const struct settings *settings, bool has_links)
+{
+    return has_links ||
+           settings_int(settings, SETTING_TLS_CLUSTER) != BUS_TLS_NO ||
+           !settings_is_default(settings, SETTING_RING_SEEDS);
+}
+
+/* The caller frees the contexts, also after a failure. On success, `why` is
+ * empty or says why other nodes would refuse this one. */
+static bool
+make_contexts(const struct settings *settings, bool has_links,
+              struct loop_tls *tls, char *why)
 {
     char *texts[TEXT_COUNT];
     const char *missing;
     bool is_ok;
     int i;
 
+    why[0] = '\0';
     *tls = (struct loop_tls){.bus = bus_mode(settings)};
     if (!tls_setup_is_on(settings)) return true;
     for (i = 0; i < TEXT_COUNT; i++)
@@ -151,6 +164,11 @@ make_contexts(const struct settings *settings, struct loop_tls *tls, char *why)
                 : tls->bus == BUS_TLS_NO)
             continue;
         tls->contexts[i] = tls_context_new(&options, why);
+        if (tls->contexts[i] == NULL && options.checks_own_chain &&
+            !needs_bus(settings, has_links)) {
+            options.checks_own_chain = false;
+            tls->contexts[i] = tls_context_new(&options, why);
+        }
         is_ok = tls->contexts[i] != NULL;
     }
     for (i = 0; i < TEXT_COUNT; i++)
@@ -167,14 +185,20 @@ free_contexts(struct loop_tls *tls)
         tls_context_free(tls->contexts[i]);
 }
 
-bool
-tls_setup_check(const struct settings *settings, char why[TLS_WHY_BYTES])
+static bool
+check(const struct settings *settings, bool has_links, char *why)
 {
     struct loop_tls tls;
-    bool is_ok = make_contexts(settings, &tls, why);
+    bool is_ok = make_contexts(settings, has_links, &tls, why);
 
     free_contexts(&tls);
     return is_ok;
+}
+
+bool
+tls_setup_check(const struct settings *settings, char why[TLS_WHY_BYTES])
+{
+    return check(settings, false, why);
 }
 
 static uint64_t
@@ -197,8 +221,8 @@ hash_files(const struct settings *settings)
     return hash_plain(bytes_of((const char *)facts, sizeof(facts)));
 }
 
-static int64_t
-first_expiry_s(const struct loop_tls *tls)
+static void
+watch_expiry(struct tls_setup *setup, const struct loop_tls *tls)
 {
     int64_t first = 0;
     int i;
@@ -207,10 +231,25 @@ first_expiry_s(const struct loop_tls *tls)
         int64_t expiry;
 
         if (tls->contexts[i] == NULL) continue;
-        expiry = tls_context_expiry_s(tls->contexts[i]);
+        expiry = tls_expiry_of(tls->contexts[i]);
         if (first == 0 || expiry < first) first = expiry;
+        tls_expiry_watch_peers(tls->contexts[i], &setup->expiry);
     }
-    return first;
+    atomic_store(&setup->expiry.first_s, first);
+}
+
+static bool
+has_links(const struct tls_setup *setup)
+{
+    struct loop_tls_counts counts = loops_tls_counts(setup->loops);
+
+    return counts.tls_links + counts.plain_links > 0;
+}
+
+bool
+tls_setup_check_change(const struct tls_setup *setup, char why[TLS_WHY_BYTES])
+{
+    return check(setup->settings, has_links(setup), why);
 }
 
 bool
@@ -222,9 +261,9 @@ tls_setup_load(struct tls_setup *setup)
 
     lock_take(&setup->lock);
     atomic_store(&setup->files, hash_files(setup->settings));
-    is_ok = make_contexts(setup->settings, &tls, why);
+    is_ok = make_contexts(setup->settings, has_links(setup), &tls, why);
     if (is_ok) {
-        atomic_store(&setup->expiry_s, first_expiry_s(&tls));
+        watch_expiry(setup, &tls);
         loops_swap_tls(setup->loops, &tls);
     }
     lock_drop(&setup->lock);
@@ -233,6 +272,8 @@ tls_setup_load(struct tls_setup *setup)
         log_line(LOG_LEVEL_WARNING, "TLS certificates not loaded: %s", why);
     else if (tls_setup_is_on(setup->settings))
         log_line(LOG_LEVEL_NOTICE, "TLS certificates loaded");
+    if (is_ok && why[0] != '\0')
+        log_line(LOG_LEVEL_WARNING, "this node cannot form a ring: %s", why);
     return is_ok;
 }
 

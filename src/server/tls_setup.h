@@ -7,12 +7,13 @@
 
 #include "base/lock.h"
 #include "os/loop.h"
+#include "os/tls_expiry.h"
 
 struct tls_setup {
     const struct settings *settings;
     struct loops *loops;
     struct lock lock;         /* orders reloads */
-    _Atomic int64_t expiry_s; /* of the certificate that expires first */
+    struct tls_expiry expiry; /* of the certificate that expires first */
     _Atomic uint64_t files;   /* a hash of their status at the last load */
     int64_t checked_ms;       /* worker 0: for tls-auto-reload-interval */
 };
@@ -20,6 +21,10 @@ struct tls_setup {
 bool tls_setup_is_on(const struct settings *settings);
 /* Return false, and the reason, if the directives could not be applied. */
 bool tls_setup_check(const struct settings *settings, char why[TLS_WHY_BYTES]);
+/* The same for a running node, which may have peers although it has no seeds.
+ */
+bool tls_setup_check_change(const struct tls_setup *setup,
+                            char why[TLS_WHY_BYTES]);
 /* Read the files and use them for new connections. On failure, log the reason,
  * change nothing and return false. Any thread. */
 bool tls_setup_load(struct tls_setup *setup);

@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
-from certificates import Identity, openssl
+from certificates import NEW_KEY, Identity, openssl
 from harness import CTL, SERVER, TIMEOUT, run, wait_for
 from ports import free_port
 from steady_load import SteadyLoad
@@ -333,6 +333,73 @@ def test_certificates_reload(start_secure, authority, expired, tmp_path):
     install(authority.node)
     old.config_set("tls-auto-reload-interval", 1)
     wait_for(lambda: served_name(node, authority) == "node")
+
+
+def certify(directory, name, days, issuer=None):
+    """Make a certificate that may also sign others."""
+    made = Identity(directory / f"{name}.crt", directory / f"{name}.key")
+    openssl("req", "-x509", *NEW_KEY, "-noenc", "-days", days,
+            "-subj", f"/CN={name}", "-keyout", made.key, "-out", made.cert,
+            *(["-CA", issuer.cert, "-CAkey", issuer.key] if issuer else []))
+    return made
+
+
+def test_expiry_covers_the_certificates_in_use(make_node, tmp_path):
+    root, clients, unused = (certify(tmp_path, *facts) for facts in [
+        ("root", 50), ("clients", 20), ("unused", 5)])
+    renewed = Identity(tmp_path / "renewed.crt", root.key)
+    openssl("req", "-x509", "-key", root.key, "-days", 70, "-subj", "/CN=root",
+            "-out", renewed.cert)
+    middle = certify(tmp_path, "middle", 30, root)
+    direct, indirect = (certify(tmp_path, name, 90, issuer) for name, issuer
+                        in [("direct", root), ("indirect", middle)])
+    port = free_port()
+    node = make_node("--tls-port", port, "--tls-cert-file", "chain",
+                     "--tls-key-file", "key", "--tls-ca-cert-file", "trusted")
+
+    def days_left():
+        return round(node.info("tls")["tls_cert_expires_in_seconds"] / 86400)
+
+    for chain, trusted, days in [
+            ([direct], [root], 50),
+            ([indirect, middle], [root], 30),
+            ([direct, root], [root, renewed], 70),
+            ([direct], [unused, clients], 20),
+            ([direct], [unused, clients, root], 50)]:
+        shutil.copy(chain[0].key, node.dir / "key")
+        for name, parts in ("chain", chain), ("trusted", trusted):
+            (node.dir / name).write_text(
+                "".join(part.cert.read_text() for part in parts))
+        if node.is_running():
+            node.process.send_signal(signal.SIGHUP)
+        else:
+            node.start()
+        wait_for(lambda: days_left() == days, f"{days} days")
+
+    context = ssl.create_default_context(cafile=root.cert)
+    context.check_hostname = False
+    context.load_cert_chain(*certify(tmp_path, "app", 1, clients))
+    with connect(port, context) as connection:
+        assert ping(connection) == b"+PONG\r\n"
+    wait_for(lambda: days_left() == 20, "the CA of the client")
+
+
+def test_tls_replication_needs_a_bus_certificate_only_in_a_ring(
+        start_secure, make_node, authority):
+    server_only = authority.issue("server only", usage="serverAuth")
+    options = "--tls-replication", "yes"
+    unfit = *options, *authority.server_options(server_only)
+    assert "cannot form a ring" in start_secure(*unfit).log()
+    check = run(SERVER, "--check-config", *unfit,
+                "--ring-seeds", f"127.0.0.1:{free_port()}")
+    assert "unusable client certificate" in check.stderr
+
+    first = start_secure(*options)
+    start_secure(*options, "--ring-seeds", f"127.0.0.1:{first.bus_port}")
+    wait_for(lambda: links(first)[0] > 0)
+    with pytest.raises(redis.ResponseError, match="Unable to update TLS"):
+        first.call("CONFIG SET", "tls-cert-file", str(server_only.cert),
+                   "tls-key-file", str(server_only.key))
 
 
 # ---- kula-ctl and the bus ----

@@ -1,4 +1,6 @@
 src_libkula_a_SOURCES += \
+	src/command/acl/absent.c \
+	src/command/acl/absent.h \
 	src/command/acl/acl_table.c \
 	src/command/acl/category.c \
 	src/command/acl/category.h \

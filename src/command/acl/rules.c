@@ -6,6 +6,7 @@
 #include "command/acl/rules.h"
 
 #include "base/memory.h"
+#include "command/acl/absent.h"
 #include "command/acl/category.h"
 #include "config/choices.h"
 
@@ -14,14 +15,6 @@
 static const char SYNTAX[] = "Syntax error";
 static const char UNKNOWN[] = "Unknown command or category name in ACL";
 static const char TOO_LARGE[] = "The rules of a user are limited to 64 KiB";
-
-/* Rules written for Redis may name these. They have no effect. */
-static const char *const absent_commands[] = {
-    "failover",      "lolwut",      "migrate",     "module",
-    "module|help",   "module|list", "module|load", "module|loadex",
-    "module|unload", "pfdebug",     "pfselftest",  "restore-asking",
-    "waitaof",
-};
 
 /* ---- lists of words ---- */
 
@@ -164,16 +157,6 @@ find_command(struct bytes name)
     return spec != NULL && !(spec->flags & CMD_INTERNAL) ? spec : NULL;
 }
 
-static bool
-is_absent_command(struct bytes name)
-{
-    size_t i;
-
-    for (i = 0; i < ARRAY_LEN(absent_commands); i++)
-        if (bytes_is_nocase(name, absent_commands[i])) return true;
-    return false;
-}
-
 /* "select|0": a command that has no subcommands, with its first argument. */
 static const char *
 allow_first_arg(struct selector *selector, struct bytes name)
@@ -203,7 +186,7 @@ set_commands(struct selector *selector, struct bytes name, bool is_allowed)
     uint32_t i;
 
     if (category == NULL && named == NULL) {
-        if (is_absent_command(name)) return NULL;
+        if (absent_has(name)) return NULL;
         return is_allowed ? allow_first_arg(selector, name) : UNKNOWN;
     }
     for (i = 0; i < cmd_count(); i++) {
@@ -239,6 +222,14 @@ add_command_rule(struct selector *selector, struct bytes rule,
 
 /* ---- selectors ---- */
 
+/* Valkey's rules. Ignoring them would grant more than they allow. */
+static bool
+limits_databases(struct bytes rule)
+{
+    return bytes_is_nocase(rule, "resetdbs") ||
+           bytes_is_nocase(bytes_of(rule.data, min_u64(rule.size, 3)), "db=");
+}
+
 static const char *
 apply_to_selector(struct selector *selector, struct bytes rule,
                   struct rules_options options)
@@ -263,6 +254,9 @@ apply_to_selector(struct selector *selector, struct bytes rule,
         return add_channels(selector, rule);
     } else if (rule.data[0] == '+' || rule.data[0] == '-') {
         return add_command_rule(selector, rule, options);
+    } else if (limits_databases(rule)) {
+        return "Kula cannot limit a user to certain databases; use key "
+               "patterns instead of db= and resetdbs";
     } else if (!bytes_is_nocase(rule, "alldbs")) { /* Valkey writes it */
         return SYNTAX;
     }

@@ -18,7 +18,8 @@ struct reading {
     struct user_list *list;
     struct buf *problems;
     uint32_t problem_count;
-    const char *place; /* "FILE:LINE" */
+    const char *place;  /* "FILE:LINE" */
+    const char *oddity; /* a character of the line that misleads, or NULL */
 };
 
 static struct reading
@@ -38,7 +39,11 @@ report(struct reading *reading, const char *rule, const char *reason)
     /* Anything else may be a password, or the rest of one. */
     if (rule[0] != '\0' && strchr("+-~%&", rule[0]) != NULL)
         buf_must_printf(reading->problems, "'%s': ", rule);
-    buf_must_printf(reading->problems, "%s\n", reason);
+    buf_must_printf(reading->problems, "%s", reason);
+    if (reading->oddity != NULL)
+        buf_must_printf(reading->problems, " (the line contains %s)",
+                        reading->oddity);
+    buf_must_add(reading->problems, "\n", 1);
 }
 
 static void
@@ -85,6 +90,7 @@ read_line(struct reading *reading, struct bytes line, bool is_quoted)
     int count = 0;
     char *copy;
 
+    reading->oddity = text_file_confusable(line);
     if (line.size > 4 * USER_TEXT_MAX) {
         report(reading, "", "the line is too long");
         return;

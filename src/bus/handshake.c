@@ -26,8 +26,9 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
-/* Handshake versions. Both use the same frames. */
-enum { VERSION_LOWEST = 1, VERSION_NORMAL_SECRET = 2, VERSION_HIGHEST = 2 };
+/* Handshake versions. Only a node that has link_keys offers the third. */
+enum { VERSION_LOWEST = 1, VERSION_NORMAL_SECRET = 2, VERSION_MORE_KEYS = 3 };
+enum key { KEY_SECRET, KEY_SEED, KEY_PASSWORD, KEY_COUNT };
 enum role { ROLE_CALLER = 1, ROLE_ANSWERER = 2 };
 
 static const char proof_label[] = "kula bus";
@@ -42,6 +43,18 @@ struct hello {
 };
 
 static const struct node_id nobody;
+
+static uint8_t
+highest_version(const struct link *link)
+{
+    return link->ring->keys != NULL ? VERSION_MORE_KEYS : VERSION_NORMAL_SECRET;
+}
+
+static uint32_t
+key_count(uint8_t version)
+{
+    return version >= VERSION_MORE_KEYS ? KEY_COUNT : 1;
+}
 
 /* ---- refusing ---- */
 
@@ -122,7 +135,7 @@ put_life(struct buf *out, const struct node_life *life)
 /* Version 2 ignores what editors add to a secret. Version 1 uses the exact
  * bytes, so an existing ring can be upgraded node by node. */
 static struct bytes
-proof_key(const struct link *link, char buffer[LINK_SECRET_MAX])
+secret_key(const struct link *link, char buffer[LINK_SECRET_MAX])
 {
     struct bytes exact = bytes_of(link->ring->secret, link->ring->secret_bytes);
     struct bytes normal = text_file_normalize(exact, buffer);
@@ -132,14 +145,29 @@ proof_key(const struct link *link, char buffer[LINK_SECRET_MAX])
                                                                      : exact;
 }
 
+static struct bytes
+proof_key(const struct link *link, enum key key, char buffer[LINK_SECRET_MAX])
+{
+    struct link_keys *keys = link->ring->keys;
+    size_t size;
+
+    if (key == KEY_SECRET) return secret_key(link, buffer);
+    size = key == KEY_SEED ? sizeof(keys->seed) : sizeof(keys->password);
+    lock_take(&keys->lock);
+    memcpy(buffer, key == KEY_SEED ? (void *)keys->seed : keys->password, size);
+    lock_drop(&keys->lock);
+    return bytes_of(buffer, size);
+}
+
 /* The proof of the side with `role` in this link's handshake. */
 static bool
-make_proof(const struct link *link, enum role role, uint8_t proof[PROOF_BYTES])
+make_proof(const struct link *link, enum role role, enum key key,
+           uint8_t proof[PROOF_BYTES])
 {
     const struct link_ring *ring = link->ring;
     bool is_caller = link->is_caller;
     struct buf text = {0};
-    char key[LINK_SECRET_MAX];
+    char buffer[LINK_SECRET_MAX];
     bool is_made;
 
     wire_put_raw(&text, bytes_str(proof_label));
@@ -154,19 +182,27 @@ make_proof(const struct link *link, enum role role, uint8_t proof[PROOF_BYTES])
     put_nonce(&text, is_caller ? link->peer_nonce : link->own_nonce);
     put_life(&text, is_caller ? &ring->life : &link->peer_life);
     put_life(&text, is_caller ? &link->peer_life : &ring->life);
-    is_made = proof_make(proof_key(link, key), buf_bytes(&text), proof);
+    is_made = proof_make(proof_key(link, key, buffer), buf_bytes(&text), proof);
     buf_deinit(&text);
     return is_made;
 }
 
-/* Is this the proof of the side with `role`? */
-static bool
-is_proved(const struct link *link, enum role role, struct bytes shown)
+/* Return the key that the side with `role` has proved, or KEY_COUNT. The
+ * answerer shows a proof for each key, and the caller one for any of them. */
+static enum key
+proved_key(const struct link *link, enum role role, struct bytes shown)
 {
     uint8_t proof[PROOF_BYTES];
+    enum key key;
 
-    return shown.size == PROOF_BYTES && make_proof(link, role, proof) &&
-           proof_equal(proof, (const uint8_t *)shown.data);
+    for (key = 0; key < key_count(link->version); key++) {
+        size_t at = role == ROLE_ANSWERER ? (size_t)key * PROOF_BYTES : 0;
+
+        if (make_proof(link, role, key, proof) &&
+            proof_equal(proof, (const uint8_t *)shown.data + at))
+            return key;
+    }
+    return KEY_COUNT;
 }
 
 /* ---- writing ---- */
@@ -190,11 +226,11 @@ handshake_start(struct link *link, int64_t now_ms, int64_t wall_ms)
     ASSERT(link->state == LINK_NEW);
     link->state = LINK_GREETING;
     link->versions[0] = VERSION_LOWEST;
-    link->versions[1] = VERSION_HIGHEST;
+    link->versions[1] = highest_version(link);
 
     place = begin(link, FRAME_HELLO, now_ms, wall_ms);
     wire_put_u8(out, VERSION_LOWEST);
-    wire_put_u8(out, VERSION_HIGHEST);
+    wire_put_u8(out, highest_version(link));
     wire_put_bytes(out, bytes_str(link->ring->name));
     put_id(out, &link->ring->self);
     put_id(out, link->expects_peer ? &link->peer : &nobody);
@@ -208,11 +244,11 @@ handshake_start(struct link *link, int64_t now_ms, int64_t wall_ms)
 
 /* The PROOF, or the end of a CHALLENGE. False: no memory for it. */
 static bool
-put_proof(struct link *link, enum role role)
+put_proof(struct link *link, enum role role, enum key key)
 {
     uint8_t proof[PROOF_BYTES];
 
-    if (!make_proof(link, role, proof)) return false;
+    if (!make_proof(link, role, key, proof)) return false;
     wire_put_raw(&link->out, bytes_of(proof, PROOF_BYTES));
     return true;
 }
@@ -222,12 +258,14 @@ write_challenge(struct link *link, int64_t now_ms, int64_t wall_ms)
 {
     struct buf *out = &link->out;
     size_t place = begin(link, FRAME_CHALLENGE, now_ms, wall_ms);
+    enum key key;
 
     wire_put_u8(out, link->version);
     put_id(out, &link->ring->self);
     put_nonce(out, link->own_nonce);
     put_life(out, &link->ring->life);
-    if (!put_proof(link, ROLE_ANSWERER)) {
+    for (key = 0; key < key_count(link->version); key++) {
+        if (put_proof(link, ROLE_ANSWERER, key)) continue;
         out->used = place;
         link_break(link, "no memory for a proof");
         return;
@@ -237,11 +275,11 @@ write_challenge(struct link *link, int64_t now_ms, int64_t wall_ms)
 }
 
 static void
-write_proof(struct link *link, int64_t now_ms, int64_t wall_ms)
+write_proof(struct link *link, enum key key, int64_t now_ms, int64_t wall_ms)
 {
     size_t place = begin(link, FRAME_PROOF, now_ms, wall_ms);
 
-    if (!put_proof(link, ROLE_CALLER)) {
+    if (!put_proof(link, ROLE_CALLER, key)) {
         link->out.used = place;
         link_break(link, "no memory for a proof");
         return;
@@ -301,7 +339,7 @@ refuse_version(struct link *link, const struct hello *hello, int64_t wall_ms)
                    "no version in common: the caller supports %u to %u, the "
                    "receiver %u to %u",
                    hello->lowest, hello->highest, (unsigned)VERSION_LOWEST,
-                   (unsigned)VERSION_HIGHEST);
+                   (unsigned)highest_version(link));
     handshake_refuse(link, LINK_REFUSED_VERSION, reason, wall_ms);
 }
 
@@ -358,7 +396,8 @@ on_hello(struct link *link, struct bytes payload, int64_t now_ms,
         handshake_refuse(link, LINK_REFUSED_FORMAT, NULL, wall_ms);
         return;
     }
-    if (hello.lowest > VERSION_HIGHEST || hello.highest < VERSION_LOWEST) {
+    if (hello.lowest > highest_version(link) ||
+        hello.highest < VERSION_LOWEST) {
         refuse_version(link, &hello, wall_ms);
         return;
     }
@@ -381,8 +420,7 @@ on_hello(struct link *link, struct bytes payload, int64_t now_ms,
         refuse_id(link, &link->peer, &hello.from, wall_ms);
         return;
     }
-    link->version =
-        hello.highest < VERSION_HIGHEST ? hello.highest : VERSION_HIGHEST;
+    link->version = (uint8_t)min_u64(hello.highest, highest_version(link));
     link->versions[0] = hello.lowest;
     link->versions[1] = hello.highest;
     link->peer = hello.from;
@@ -401,10 +439,12 @@ on_challenge(struct link *link, struct bytes payload, int64_t now_ms,
     struct node_id id = take_id(&reader);
     struct bytes nonce = wire_take(&reader, LINK_NONCE_BYTES);
     struct node_life life = take_life(&reader);
-    struct bytes proof = wire_take(&reader, PROOF_BYTES);
+    struct bytes proofs =
+        wire_take(&reader, (size_t)key_count(version) * PROOF_BYTES);
+    enum key key;
 
     if (!wire_is_done(&reader) || version < VERSION_LOWEST ||
-        version > VERSION_HIGHEST || node_id_equal(&id, &nobody)) {
+        version > highest_version(link) || node_id_equal(&id, &nobody)) {
         handshake_refuse(link, LINK_REFUSED_FORMAT, NULL, wall_ms);
         return;
     }
@@ -416,7 +456,8 @@ on_challenge(struct link *link, struct bytes payload, int64_t now_ms,
     link->peer = id;
     link->peer_life = life;
     memcpy(link->peer_nonce, nonce.data, LINK_NONCE_BYTES);
-    if (!is_proved(link, ROLE_ANSWERER, proof)) {
+    key = proved_key(link, ROLE_ANSWERER, proofs);
+    if (key == KEY_COUNT) {
         handshake_refuse(link, LINK_REFUSED_SECRET, NULL, wall_ms);
         return;
     }
@@ -426,7 +467,7 @@ on_challenge(struct link *link, struct bytes payload, int64_t now_ms,
         handshake_refuse(link, LINK_REFUSED_SELF, NULL, wall_ms);
         return;
     }
-    write_proof(link, now_ms, wall_ms);
+    write_proof(link, key, now_ms, wall_ms);
 }
 
 /* Step 3, the answerer's side of it. */
@@ -440,7 +481,7 @@ on_proof(struct link *link, struct bytes payload, int64_t now_ms,
         handshake_refuse(link, LINK_REFUSED_FORMAT, NULL, wall_ms);
         return;
     }
-    if (!is_proved(link, ROLE_CALLER, payload)) {
+    if (proved_key(link, ROLE_CALLER, payload) == KEY_COUNT) {
         handshake_refuse(link, LINK_REFUSED_SECRET, NULL, wall_ms);
         return;
     }

@@ -13,7 +13,7 @@
  *
  * A proof is HMAC-SHA256 (RFC 2104) with the ring's secret over role, versions,
  * ring name, both ids, nonces and lives. Without a secret (loopback only) the
- * key is empty. src/bus/README has it to the byte.
+ * keys are those of link_keys. src/bus/README has it to the byte.
  *
  * Copies and their acknowledgements: each direction numbers its COPY frames
  * from 1; the receiver answers with ACK {how many, counted from the start} once
@@ -25,12 +25,14 @@
 #ifndef BUS_LINK_H
 #define BUS_LINK_H
 
+#include "base/lock.h"
 #include "base/node_id.h"
 #include "bus/frame.h"
 
 enum {
     LINK_NONCE_BYTES = 32,
     LINK_SECRET_MAX = 1024,
+    LINK_SEED_BYTES = 32,
     LINK_RING_NAME_MAX = 64,
     LINK_REPLICAS_MAX = 1000,
     LINK_REASON_MAX = 200,
@@ -49,6 +51,15 @@ enum {
     LINK_LARGE_PER_MS = 16 * 1024, /* bytes */
 };
 
+/* Without a ring secret, `secret` is the requirepass that a node started with,
+ * so it can differ between members. Either of these keys is then accepted too.
+ */
+struct link_keys {
+    struct lock lock;
+    uint8_t seed[LINK_SEED_BYTES]; /* the ring's hash seed, for members */
+    char password[64]; /* hash of the requirepass in force, for new nodes */
+};
+
 /* What both sides of a ring agree on. Borrowed, outlives the links. */
 struct link_ring {
     char name[LINK_RING_NAME_MAX + 1];
@@ -56,6 +67,8 @@ struct link_ring {
     _Atomic bool has_agreed_replicas;     /* which override the setting */
     uint8_t secret[LINK_SECRET_MAX];
     uint32_t secret_bytes;
+    bool lacks_secret;      /* no ring secret is configured */
+    struct link_keys *keys; /* NULL: only `secret` is accepted */
     struct node_id self;
     struct node_life life; /* of this process */
 };

@@ -81,11 +81,12 @@ struct client {
     uint32_t flags; /* enum client_flag */
     uint32_t db;
     uint64_t users_generation; /* when `user` was looked up: acl/login.h */
-    struct user *user; /* a reference; NULL: an unchanged default user. A
-                          proxy's is valid only with CLIENT_RESTRICTED. */
-    bool awaits_user;  /* its certificate names one that may yet arrive */
-    uint8_t proto;     /* 2 or 3 */
-    char *name;        /* owned; NULL: none */
+    struct user *user;     /* a reference; NULL: an unchanged default user. A
+                              proxy's is valid only with CLIENT_RESTRICTED. */
+    bool awaits_user;      /* its certificate names one that may yet arrive */
+    uint8_t proto;         /* 2 or 3 */
+    uint32_t password_tag; /* of the requirepass at its login; 0: none */
+    char *name;            /* owned; NULL: none */
     char *lib_name, *lib_version;          /* owned; NULL: none */
     char address[112], local_address[112]; /* "ip:port", "[v6]:port", path:0 */
     int fd;                                /* for CLIENT LIST only */

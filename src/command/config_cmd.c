@@ -248,7 +248,7 @@ reply_done(struct cmd_call *call, const enum setting *ids, uint32_t count)
     while (count > 0 && ids[count - 1] != SETTING_REQUIREPASS)
         count--;
     if (count > 0)
-        changes_follow_requirepass(call);
+        changes_set_requirepass(call, call->args[1 + 2 * count]);
     else
         reply_ok(call->reply);
 }

@@ -14,6 +14,8 @@ src_libkula_a_SOURCES += \
 	src/command/acl/login.h \
 	src/command/acl/permit.c \
 	src/command/acl/permit.h \
+	src/command/acl/requirepass.c \
+	src/command/acl/requirepass.h \
 	src/command/acl/rules.c \
 	src/command/acl/rules.h \
 	src/command/acl/state.h \

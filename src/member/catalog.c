@@ -64,8 +64,8 @@ size_of(const struct catalog_record *record)
     return HEAD_BYTES + record->name.size + record->value.size;
 }
 
-static void
-put_record(struct buf *out, const struct catalog_record *record)
+void
+catalog_encode_record(struct buf *out, const struct catalog_record *record)
 {
     wire_put_u8(out, record->kind);
     wire_put_u8(out, record->is_deleted);
@@ -327,6 +327,27 @@ catalog_demote(struct catalog *catalog)
     lock_drop(&catalog->lock);
 }
 
+void
+catalog_forget(struct catalog *catalog, enum catalog_kind kind)
+{
+    size_t kept = 0, i;
+
+    lock_take(&catalog->lock);
+    for (i = 0; i < catalog->count; i++) {
+        struct catalog_record *record = catalog->records[i];
+
+        if (record->kind != kind) {
+            catalog->records[kept++] = record;
+        } else {
+            catalog->bytes -= size_of(record);
+            catalog_release(record);
+        }
+    }
+    if (kept < catalog->count) atomic_fetch_add(&catalog->generation, 1);
+    catalog->count = kept;
+    lock_drop(&catalog->lock);
+}
+
 /* ---- changes ---- */
 
 static void
@@ -337,7 +358,7 @@ put_versioned(struct catalog *catalog, struct buf *change,
     catalog->highest = max_u64(catalog->highest + 1, (uint64_t)wall_ms);
     record->version = catalog->highest;
     lock_drop(&catalog->lock);
-    put_record(change, record);
+    catalog_encode_record(change, record);
 }
 
 void
@@ -462,7 +483,7 @@ catalog_encode(struct catalog *catalog, struct buf *out)
 
     lock_take(&catalog->lock);
     for (i = 0; i < catalog->count; i++)
-        put_record(out, catalog->records[i]);
+        catalog_encode_record(out, catalog->records[i]);
     lock_drop(&catalog->lock);
 }
 

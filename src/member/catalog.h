@@ -25,6 +25,8 @@ enum catalog_kind {
     CATALOG_SCRIPTS = 2,   /* no records, only the time of SCRIPT FLUSH */
     CATALOG_USERS = 3,     /* command/acl/users.h */
     CATALOG_USER_FILES = 4,
+    CATALOG_NODE_PASSWORDS = 5, /* command/acl/requirepass.h */
+    CATALOG_RING_PASSWORD = 6,
 };
 
 enum {
@@ -65,6 +67,8 @@ bool catalog_merge(struct catalog *catalog, struct bytes records);
 /* On joining another ring: forget deletions, and let the other records lose to
  * any of that ring's. */
 void catalog_demote(struct catalog *catalog);
+/* Remove a kind from this node only. Peers that have it will send it again. */
+void catalog_forget(struct catalog *catalog, enum catalog_kind kind);
 
 /* Rises with every change; starts at 0. */
 uint64_t catalog_generation(const struct catalog *catalog);
@@ -81,6 +85,8 @@ struct catalog_record **catalog_list(struct catalog *catalog,
 struct catalog_record *catalog_retain(struct catalog_record *record);
 void catalog_release(struct catalog_record *record);
 
+void catalog_encode_record(struct buf *out,
+                           const struct catalog_record *record);
 void catalog_encode(struct catalog *catalog, struct buf *out);
 /* `out` must be empty. */
 void catalog_encode_file(struct catalog *catalog, struct buf *out);

@@ -1,7 +1,10 @@
 #include "node/access.h"
 
+#include "base/log_line.h"
+#include "base/memory.h"
 #include "command/acl/denials.h"
 #include "command/acl/login.h"
+#include "command/acl/requirepass.h"
 #include "command/acl/users.h"
 #include "config/choices.h"
 #include "node/feature.h"
@@ -24,6 +27,57 @@ access_start(struct node *node, const struct node_config *config)
         node_adopt_users(node, config->users, config->store.wall_ms);
 }
 
+static void
+adopt_requirepass(struct node *node)
+{
+    char *password = settings_text(node->shared.settings, SETTING_REQUIREPASS);
+
+    requirepass_adopt(&node->shared, bytes_str(password),
+                      node->workers[0].env->wall_ms);
+    mem_free(password);
+}
+
+/* Give the bus the keys that it accepts if the ring has no secret. */
+static void
+set_bus_seed(struct node *node, const uint8_t seed[LINK_SEED_BYTES])
+{
+    struct link_keys *keys = &node->access.keys;
+
+    lock_take(&keys->lock);
+    memcpy(keys->seed, seed, sizeof(keys->seed));
+    lock_drop(&keys->lock);
+}
+
+static void
+set_bus_password(struct node *node)
+{
+    struct link_keys *keys = &node->access.keys;
+
+    _Static_assert(sizeof(keys->password) == USER_HASH_BYTES, "a hash");
+    lock_take(&keys->lock);
+    (void)requirepass_get(&node->shared, keys->password);
+    lock_drop(&keys->lock);
+}
+
+void
+access_begin(struct node *node)
+{
+    struct ring *ring = node->ring;
+    uint8_t seed[LINK_SEED_BYTES];
+
+    /* Like Redis, a node without peers returns to its configuration. */
+    if (ring == NULL || members_count(ring->members) <= 1) {
+        catalog_forget(node->catalog.catalog, CATALOG_NODE_PASSWORDS);
+        catalog_forget(node->catalog.catalog, CATALOG_RING_PASSWORD);
+    }
+    adopt_requirepass(node);
+    if (ring == NULL || !ring->link.lacks_secret) return;
+    members_hash_seed(ring->members, seed);
+    set_bus_seed(node, seed);
+    set_bus_password(node);
+    ring->link.keys = &node->access.keys;
+}
+
 void
 access_end(struct node *node)
 {
@@ -36,6 +90,15 @@ node_adopt_users(struct node *node, const struct user_list *users,
                  int64_t wall_ms)
 {
     users_adopt_file(&node->shared.users, users, wall_ms);
+}
+
+void
+access_reload_password(struct node *node, struct bytes password,
+                       int64_t wall_ms)
+{
+    if (node->ring == NULL || atomic_load(&node->ring->replica->is_alone))
+        catalog_forget(node->catalog.catalog, CATALOG_RING_PASSWORD);
+    requirepass_adopt(&node->shared, password, wall_ms);
 }
 
 /* ---- connections ---- */
@@ -79,17 +142,25 @@ static bool
 update(struct node *node)
 {
     const struct access *access = &node->access;
-    bool is_awaited = access->is_new && access->comparisons < COMPARISONS_MAX &&
-                      access->heard_version >
-                          catalog_newest(node->catalog.catalog, CATALOG_USERS);
+    struct catalog *catalog = node->catalog.catalog;
+    bool is_awaited =
+        access->is_new && access->comparisons < COMPARISONS_MAX &&
+        (access->heard_users > catalog_newest(catalog, CATALOG_USERS) ||
+         access->heard_password >
+             catalog_newest(catalog, CATALOG_RING_PASSWORD));
 
     users_refresh(&node->shared.users);
+    if (requirepass_refresh(&node->shared) && node->ring != NULL &&
+        (access->is_new || atomic_load(&node->ring->replica->is_alone)))
+        users_recheck_logins(&node->shared.users);
     users_set_awaited(&node->shared.users, is_awaited);
+    set_bus_password(node);
     return is_awaited;
 }
 
-uint64_t
-access_version(struct node *node)
+/* Return the version for which a peer should wait, or 0. */
+static uint64_t
+version_of(struct node *node, enum catalog_kind kind)
 {
     const struct ring *ring = node->ring;
 
@@ -98,16 +169,40 @@ access_version(struct node *node)
         (ring->is_first_run && !atomic_load(&ring->is_active) &&
          atomic_load(&node->shared.is_loading)))
         return 0;
-    return catalog_newest(node->catalog.catalog, CATALOG_USERS);
+    return catalog_newest(node->catalog.catalog, kind);
 }
 
 void
-access_hear(struct node *node, uint64_t version)
+access_announce(struct node *node, struct buf *out)
+{
+    uint64_t users = version_of(node, CATALOG_USERS);
+    struct buf records = {0};
+
+    if (users == 0 &&
+        atomic_load(&node->shared.users.requirepass.announcement) == 0)
+        return;
+    wire_put_u64(out, users);
+    wire_put_u64(out, version_of(node, CATALOG_RING_PASSWORD));
+    requirepass_announce(&node->shared, &records);
+    wire_put_bytes(out, buf_bytes(&records));
+    buf_deinit(&records);
+}
+
+void
+access_hear(struct node *node, struct bytes announcement)
 {
     struct access *access = &node->access;
+    struct wire_reader reader = wire_reader(announcement);
+    uint64_t users = wire_u64(&reader), password = wire_u64(&reader);
+    struct bytes records = wire_bytes(&reader);
 
     lock_take(&access->lock);
-    access->heard_version = max_u64(access->heard_version, version);
+    access->heard_users = max_u64(access->heard_users, users);
+    /* An older release names only the users. */
+    if (!reader.is_bad) {
+        access->heard_password = max_u64(access->heard_password, password);
+        (void)catalog_merge(node->catalog.catalog, records);
+    }
     (void)update(node);
     lock_drop(&access->lock);
 }
@@ -128,8 +223,62 @@ access_join(struct node *node)
     lock_take(&node->access.lock);
     node->access.is_new = true;
     node->access.comparisons = 0;
+    /* A CONFIG SET from before the join counts as this node's configuration. */
+    catalog_forget(node->catalog.catalog, CATALOG_RING_PASSWORD);
+    adopt_requirepass(node);
     (void)update(node);
+    users_recheck_logins(&node->shared.users);
     lock_drop(&node->access.lock);
+    set_bus_seed(node, node->ring->hash_seed);
+}
+
+/* The catalog does not reach a node that is still joining, or any node below
+ * feature level 3. So tell every link when the passwords change. */
+static void
+announce_passwords(struct worker *worker)
+{
+    uint64_t announcement =
+        atomic_load(&worker->node->shared.users.requirepass.announcement);
+    struct bus_link *link;
+
+    if (worker->bus == NULL || announcement == worker->announced_passwords)
+        return;
+    worker->announced_passwords = announcement;
+    set_bus_password(worker->node);
+    for (link = worker->bus->links; link != NULL; link = link->next)
+        if (bus_is_open(link)) feature_announce(worker, link);
+}
+
+static bool
+is_default_user_open(struct cmd_shared *shared)
+{
+    struct user *user;
+    bool has_commands;
+
+    if (!login_is_open(shared)) return false;
+    user = users_find(&shared->users, BYTES_LIT("default"));
+    has_commands = user == NULL || user->selector_count > 1 ||
+                   user->selectors[0].starts_with_all ||
+                   user->selectors[0].command_rules.used > 0;
+    user_release(user);
+    return has_commands;
+}
+
+static void
+warn_if_open(struct node *node)
+{
+    struct cmd_shared *shared = &node->shared;
+    bool is_open =
+        !settings_text_is(shared->settings, SETTING_ACLFILE, BYTES_LIT("")) &&
+        is_default_user_open(shared);
+
+    if (is_open && !node->access.has_warned) {
+        log_line(LOG_LEVEL_WARNING,
+                 "aclfile is set, but the default user needs no password, so "
+                 "any client can run commands; give it a password or add "
+                 "'user default off' to the file");
+    }
+    node->access.has_warned = is_open;
 }
 
 void
@@ -139,9 +288,10 @@ access_tick(struct worker *worker)
     struct access *access = &node->access;
 
     access_review(worker);
-    if (worker->index != 0 || node->ring == NULL ||
-        atomic_load(&node->shared.is_loading))
-        return;
+    announce_passwords(worker);
+    if (worker->index != 0 || atomic_load(&node->shared.is_loading)) return;
+    if (!login_is_provisional(&node->shared)) warn_if_open(node);
+    if (node->ring == NULL) return;
     lock_take(&access->lock);
     if (access->is_new &&
         (!update(node) || atomic_load(&node->ring->replica->is_alone))) {

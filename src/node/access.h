@@ -5,23 +5,34 @@
  * A node that has just started or joined may lack users, or even think that the
  * default user is open. So the first frame of each link names the version of
  * the sender's newest user record. Until this node has one as new, its clients
- * get LOADING. A ring without users never waits.
+ * get LOADING. A ring without users never waits. CONFIG SET requirepass is
+ * awaited in the same way. The passwords of the nodes' configurations are in
+ * that frame, so they arrive before any data can, at every feature level.
  */
 #ifndef NODE_ACCESS_H
 #define NODE_ACCESS_H
 
+#include "bus/link.h"
 #include "node/node.h"
 
 struct access {
     struct lock lock;
-    uint64_t heard_version; /* the highest that a peer has named */
-    uint32_t comparisons;   /* of the catalog, while users are awaited */
-    bool is_new;            /* it has not yet served this ring with its users */
+    /* The highest versions that a peer has named. */
+    uint64_t heard_users, heard_password;
+    uint32_t comparisons; /* of the catalog, while users are awaited */
+    bool is_new;          /* it has not yet served this ring with its users */
+    bool has_warned;      /* worker 0: about an open default user */
     char name[NODE_NAME_BYTES];
+    struct link_keys keys;
 };
 
 void access_start(struct node *node, const struct node_config *config);
+/* Call once the node has its ring, or is known to have none. */
+void access_begin(struct node *node);
 void access_end(struct node *node);
+/* A reload has found another requirepass in this node's files. */
+void access_reload_password(struct node *node, struct bytes password,
+                            int64_t wall_ms);
 
 void access_open(struct worker *worker, struct client *client,
                  const struct open_info *info);
@@ -29,9 +40,10 @@ void access_open(struct worker *worker, struct client *client,
 void access_review(struct worker *worker);
 void access_tick(struct worker *worker);
 
-/* Return the version to name on a new link, or 0. */
-uint64_t access_version(struct node *node);
-void access_hear(struct node *node, uint64_t version);
+/* Append this node's part of a FEATURES frame; it may be empty. */
+void access_announce(struct node *node, struct buf *out);
+/* Take a peer's part. */
+void access_hear(struct node *node, struct bytes announcement);
 /* The catalog may have changed. `is_comparison`: a peer has answered one. */
 void access_follow_catalog(struct node *node, bool is_comparison);
 /* The node has joined another ring, and has demoted its catalog. */

@@ -85,15 +85,15 @@ feature_update(struct ring *ring)
 void
 feature_announce(struct worker *worker, struct bus_link *link)
 {
-    uint64_t users_version = access_version(worker->node);
-    char payload[9] = {FEATURE_LEVEL_MAX};
-    struct frame frame = {
-        .type = FRAME_FEATURES,
-        .payload = bytes_of(payload, users_version != 0 ? sizeof(payload) : 1)};
+    struct frame frame = {.type = FRAME_FEATURES};
+    struct buf payload = {0};
 
-    bytes_put_little(payload + 1, users_version, 8);
-    link->peer_level = FEATURE_LEVEL_RELEASE_1;
+    wire_put_u8(&payload, FEATURE_LEVEL_MAX);
+    access_announce(worker->node, &payload);
+    frame.payload = buf_bytes(&payload);
+    if (link->peer_level == 0) link->peer_level = FEATURE_LEVEL_RELEASE_1;
     bus_write(worker, link, &frame, false);
+    buf_deinit(&payload);
 }
 
 void
@@ -105,7 +105,8 @@ feature_frame(struct worker *worker, struct bus_link *link,
     else
         link->peer_level = (uint8_t)frame->payload.data[0];
     if (frame->payload.size >= 9)
-        access_hear(worker->node, bytes_little(frame->payload.data + 1, 8));
+        access_hear(worker->node,
+                    bytes_of(frame->payload.data + 1, frame->payload.size - 1));
 }
 
 bool

@@ -29,8 +29,8 @@ const char *feature_refusal(const struct ring *ring, uint32_t needed);
 
 /* Read the level from the ring-wide settings. The ring lock is held. */
 void feature_update(struct ring *ring);
-/* Announce the supported level, and access_version(). Must be the first frame
- * on an open link. */
+/* Announce the supported level, and access_announce(). Must be the first frame
+ * on an open link, and may be repeated. */
 void feature_announce(struct worker *worker, struct bus_link *link);
 void feature_frame(struct worker *worker, struct bus_link *link,
                    const struct frame *frame);

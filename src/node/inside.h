@@ -109,7 +109,8 @@ struct worker {
     struct mailbag mailbag;
     struct queries queries;
     struct messages messages;
-    uint64_t users_generation; /* access_review() */
+    uint64_t users_generation;    /* access_review() */
+    uint64_t announced_passwords; /* access_tick() */
 };
 
 enum log_state {

@@ -388,6 +388,7 @@ node_new(const struct node_config *config)
     } else {
         lone_begin(node);
     }
+    access_begin(node);
     pinned_start(node, config->store.wall_ms);
     shard_view_start(node);
     return node;

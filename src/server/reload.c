@@ -1,7 +1,10 @@
 #include "server/reload.h"
 
+#include "base/err.h"
 #include "base/log_line.h"
 #include "base/memory.h"
+#include "command/acl/login.h"
+#include "node/access.h"
 #include "node/own_call.h"
 #include "os/clock.h"
 #include "server/acl_file.h"
@@ -17,6 +20,7 @@ struct changes {
     struct bytes args[2 + 2 * SETTING_COUNT];
     uint32_t arg_count;
     struct buf values[SETTING_COUNT];
+    bool has_password; /* requirepass differs */
 };
 
 static bool
@@ -90,7 +94,7 @@ reload_note_rewrite(struct reload *reload)
 
 static void
 find_changes(const struct reload *reload, const struct settings *settings,
-             struct changes *changes)
+             struct cmd_shared *shared, struct changes *changes)
 {
     enum setting id;
 
@@ -107,6 +111,12 @@ find_changes(const struct reload *reload, const struct settings *settings,
             log_line(LOG_LEVEL_WARNING, "reload: changing %s needs a restart",
                      settings_name(id));
             continue;
+        }
+        if (id == SETTING_REQUIREPASS) {
+            changes->has_password = true;
+            /* CONFIG SET would change it on all nodes at once. That is needed
+             * only to replace passwords that came from ACL rules. */
+            if (login_uses_requirepass(shared)) continue;
         }
         changes->args[changes->arg_count++] = bytes_str(settings_name(id));
         changes->args[changes->arg_count++] = buf_bytes(value);
@@ -133,16 +143,31 @@ apply_changes(struct worker *worker, const struct changes *changes,
     return is_ok;
 }
 
+static void
+apply_password(struct node *node, struct bytes password)
+{
+    struct cmd_shared *shared = node_shared(node);
+    char why[SETTING_WHY_BYTES];
+
+    if (!settings_text_is(shared->settings, SETTING_REQUIREPASS, password) &&
+        settings_set(shared->settings, SETTING_REQUIREPASS, &password, 1,
+                     why) == ERR_OK)
+        log_line(LOG_LEVEL_NOTICE, "reload: changed requirepass");
+    access_reload_password(node, password, (int64_t)(clock_wall_us() / 1000));
+}
+
 static bool
 apply_settings(struct reload *reload, const struct settings *settings,
-               struct worker *worker, struct buf *problems)
+               struct node *node, struct buf *problems)
 {
     struct changes *changes = mem_must_zero(sizeof(*changes));
     enum setting id;
     bool is_ok;
 
-    find_changes(reload, settings, changes);
-    is_ok = apply_changes(worker, changes, problems);
+    find_changes(reload, settings, node_shared(node), changes);
+    is_ok = apply_changes(node_worker(node, 0), changes, problems);
+    if (is_ok && changes->has_password)
+        apply_password(node, buf_bytes(&changes->values[SETTING_REQUIREPASS]));
     if (is_ok) remember(reload, settings, false);
     for (id = 0; id < SETTING_COUNT; id++)
         buf_deinit(&changes->values[id]);
@@ -168,10 +193,9 @@ apply_all(struct reload *reload, const struct settings *settings,
           struct node *node, struct buf *problems)
 {
     struct user_list users = {0};
-    bool is_ok =
-        acl_file_load(node_shared(node)->settings, settings, AT_FDCWD, &users,
-                      problems) == 0 &&
-        apply_settings(reload, settings, node_worker(node, 0), problems);
+    bool is_ok = acl_file_load(node_shared(node)->settings, settings, AT_FDCWD,
+                               &users, problems) == 0 &&
+                 apply_settings(reload, settings, node, problems);
 
     if (is_ok)
         node_adopt_users(node, &users, (int64_t)(clock_wall_us() / 1000));

@@ -160,7 +160,8 @@ take_password(struct link_ring *link, const struct settings *settings)
     char *password = settings_text(settings, SETTING_REQUIREPASS);
     size_t size = strlen(password);
 
-    if (link->secret_bytes == 0) {
+    link->lacks_secret = link->secret_bytes == 0;
+    if (link->lacks_secret) {
         if (size > LINK_SECRET_MAX) size = LINK_SECRET_MAX;
         memcpy(link->secret, password, size);
         link->secret_bytes = (uint32_t)size;

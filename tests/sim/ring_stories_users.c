@@ -23,11 +23,14 @@ users_at(struct sim *sim, uint32_t node)
 
 CASE(users, a_node_that_joins_or_returns_is_never_open)
 {
-    for (uint64_t seed = 1; seed <= 4; seed++) {
+    for (uint64_t seed = 1; seed <= 8; seed++) {
         struct sim *sim = ring_with_spares(NODES, 4, seed);
 
         sim_crash(sim, 3, false);
-        SAYS(sim, 0, "ACL SETUSER default >secret", OK);
+        SAYS(sim, 0,
+             seed <= 4 ? "ACL SETUSER default >secret"
+                       : "CONFIG SET requirepass secret",
+             OK);
         for (uint32_t node = 3; node < NODES; node++) {
             const char *reply = "";
 

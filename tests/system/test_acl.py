@@ -11,6 +11,7 @@ import redis
 from redis.exceptions import NoPermissionError
 
 from harness import CTL, SERVER, TOP, pairs, run, wait_for
+from redis_peer import PEERS
 
 APP = ["on", ">secret", "~app:*", "&app:*", "+@all", "-@dangerous", "+sort"]
 RUN = "return redis.call(unpack(ARGV))"
@@ -234,6 +235,51 @@ def test_acl_file(make_node):
     node.call("ACL", "SAVE")
     assert file.read_text().splitlines() == node.call("ACL", "LIST")
     assert "user b on" in file.read_text()
+
+
+def test_rules_may_name_commands_that_kula_lacks(make_node):
+    rules = ("+@all -@array -@json -delex -hotkeys|get -commandlog -vadd "
+             "-client|capa -json.set (resetchannels -@all +script|show)")
+    node = make_node("--aclfile", "users.acl")
+    file = node.dir / "users.acl"
+    file.write_text(f"user app on >secret ~* alldbs {rules.upper()}\n")
+    node.start().call("ACL", "SAVE")
+    assert rules in file.read_text()
+    assert rules in node.restart().call("ACL", "LIST")[0]
+    assert login(node).execute_command("CLIENT", "ID") > 0
+    for typo in "-@arrays", "-delexx", "+hotkeys|got", "-jsno.set", "-json.":
+        with pytest.raises(redis.ResponseError, match="Unknown command"):
+            setuser(node, "app", typo)
+    for rule in "db=0,1", "resetdbs":
+        with pytest.raises(redis.ResponseError, match="certain databases"):
+            setuser(node, "app", rule)
+    file.write_text("user app on\u00a0-delex\n", "utf-8")
+    with pytest.raises(redis.ResponseError, match="acl:1: .*line contains"):
+        node.call("ACL", "LOAD")
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("server", PEERS)
+def test_every_name_of_a_peer_is_accepted(start_node, start_redis, server):
+    peer = start_redis(program=server)
+    names = peer.call("COMMAND", "LIST") + [
+        b"@" + name for name in peer.call("ACL", "CAT")]
+    assert len(names) > 300
+    setuser(start_node(), "app", *(b"-" + name for name in names))
+
+
+def test_acl_file_that_leaves_the_default_user_open_is_reported(make_node):
+    warning = "the default user needs no password"
+    node = make_node("--aclfile", "users.acl")
+    file = node.dir / "users.acl"
+    file.write_text("user default on >secret +@all\n")
+    admin = login(node.start(), "default")
+    assert warning not in node.log()
+    file.write_text("user app on >secret +@all\n")
+    wait_for(lambda: admin.execute_command("ACL", "LOAD"))
+    wait_for(lambda: node.log().count(warning) == 1)
+    node.restart()
+    wait_for(lambda: node.log().count(warning) == 2)
 
 
 def test_user_line_ends_a_lockout(start_node):

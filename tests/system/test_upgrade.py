@@ -16,6 +16,7 @@ from harness import SERVER, TIMEOUT, TOP, pairs, run, wait_for
 from sample_data import change, dump, fill
 from steady_load import SteadyLoad
 from test_cluster_clients import DATA, check_shards, cluster_client, enable
+from test_requirepass import SECRET, call, expect, set_password
 
 RELEASE = "1b8e980"
 LEVEL = 3
@@ -173,3 +174,24 @@ def test_cluster_port_beside_released_nodes(make_ring, released):
     assert not check_shards(ring[:2])
     assert cluster_client(ring[0]).mget_nonatomic(DATA) == list(DATA.values())
     assert "malformed" not in ring[2].log()
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("has_secret", [False, True])
+def test_upgrade_with_a_password(make_ring, released, has_secret):
+    """With a secret, the last node has no password once it is upgraded."""
+    ring = make_ring(3, "--appendonly", "yes", *(SECRET if has_secret else []))
+    for node in ring:
+        node.server, node.ctl_options = released, ["--pass", "a"]
+        node.options += ["--requirepass", "a"]
+    call(ring.start()[0], "a", "SET", "key", "value")
+    if has_secret:
+        del ring[2].options[-2:]
+    for node in ring:
+        node.server = SERVER
+        expect([node.restart(), *ring], "a")
+        ring.wait_healthy()
+    wait_for(lambda: call(ring[0], "a", "KULA.FEATURE", "RAISE"))
+    wait_for(lambda: call(ring[0], "a", "HSET", "hash", "field", 1))
+    set_password(ring[0], "a", "b")
+    expect(ring, "b")

@@ -4,12 +4,12 @@
  */
 #include "command/acl/changes.h"
 
-#include "base/err.h"
-#include "base/memory.h"
 #include "command/acl/login.h"
+#include "command/acl/requirepass.h"
 #include "command/acl/rules.h"
 #include "command/acl/user_file.h"
 #include "command/collections.h"
+#include "member/catalog.h"
 
 #define DEFAULT_NAME BYTES_LIT("default")
 
@@ -19,20 +19,15 @@ users_of(const struct cmd_call *call)
     return &call->env->shared->users;
 }
 
-/* Replace the user's passwords by requirepass. */
+/* Make this hash the user's only password. NULL makes it `nopass`. */
 static void
-take_requirepass(const struct cmd_shared *shared, struct user *user)
+set_password(struct user *user, const char *hash)
 {
-    char *password = settings_text(shared->settings, SETTING_REQUIREPASS);
-    char hash[USER_HASH_BYTES + 1];
-
-    user->is_nopass = password[0] == '\0';
+    user->is_nopass = hash == NULL;
     user->hashes.used = 0;
-    user_hash_password(bytes_str(password), hash);
-    hash[USER_HASH_BYTES] = ' ';
-    if (!user->is_nopass) buf_must_add(&user->hashes, hash, sizeof(hash));
+    if (hash != NULL)
+        buf_must_printf(&user->hashes, "%.*s ", (int)USER_HASH_BYTES, hash);
     user_seal(user);
-    mem_free(password);
 }
 
 static bool
@@ -42,16 +37,18 @@ follows_requirepass(const struct user *user)
 }
 
 struct user *
-changes_view(const struct cmd_shared *shared, const struct user *user)
+changes_view(struct cmd_shared *shared, const struct user *user)
 {
     struct user *view = rules_rebuild(user->name, buf_bytes(&user->text));
+    char hash[USER_HASH_BYTES];
 
-    if (follows_requirepass(user)) take_requirepass(shared, view);
+    if (follows_requirepass(user) && requirepass_get(shared, hash))
+        set_password(view, hash);
     return view;
 }
 
 void
-changes_describe(const struct cmd_shared *shared, const struct user *user,
+changes_describe(struct cmd_shared *shared, const struct user *user,
                  struct buf *out)
 {
     struct user *view =
@@ -107,6 +104,7 @@ end_change(struct cmd_call *call, struct buf *change)
     bool is_empty = change->used == 0;
     bool is_done = is_empty || users_commit(users, change);
 
+    (void)requirepass_refresh(call->env->shared);
     lock_drop(&users->change_lock);
     if (!is_done) {
         reply_error(call->reply,
@@ -135,25 +133,21 @@ reply_rules_error(struct reply *reply, const struct rules_error *error)
 }
 
 /* Rules that leave the passwords alone keep the default user on requirepass,
- * and `nopass` clears it. */
+ * and `nopass` removes it from the ring. */
 static void
-reconcile_requirepass(struct cmd_shared *shared, const struct user *old,
-                      struct user *user)
+reconcile_requirepass(const struct cmd_call *call, const struct user *old,
+                      struct user *user, struct buf *change)
 {
+    struct cmd_shared *shared = call->env->shared;
     struct user *before = changes_view(shared, old);
-    char why[SETTING_WHY_BYTES];
 
     if (user->is_nopass) {
-        if (!settings_text_is(shared->settings, SETTING_REQUIREPASS,
-                              BYTES_LIT("")))
-            (void)!settings_set(shared->settings, SETTING_REQUIREPASS,
-                                &BYTES_LIT(""), 1, why);
+        if (!before->is_nopass)
+            requirepass_put(shared, change, BYTES_LIT(""), call->wall_ms);
     } else if (old->is_nopass && !before->is_nopass &&
                bytes_equal(buf_bytes(&before->hashes),
                            buf_bytes(&user->hashes))) {
-        user->is_nopass = true;
-        user->hashes.used = 0;
-        user_seal(user);
+        set_password(user, NULL);
     }
     user_release(before);
 }
@@ -183,7 +177,7 @@ changes_setuser(struct cmd_call *call)
     is_valid =
         rules_apply(user, call->args + 3, call->arg_count - 3, options, &error);
     if (is_valid && old != NULL && bytes_equal(name, DEFAULT_NAME))
-        reconcile_requirepass(shared, old, user);
+        reconcile_requirepass(call, old, user, &change);
     if (is_valid)
         users_put(&shared->users, &change, user, call->wall_ms);
     else
@@ -220,24 +214,50 @@ changes_deluser(struct cmd_call *call)
     user_list_deinit(&deleted);
 }
 
-void
-changes_follow_requirepass(struct cmd_call *call)
-{
-    struct users *users = users_of(call);
-    struct buf change = {0};
-    struct user *old;
+/* ---- CONFIG SET requirepass ---- */
 
-    lock_take(&users->change_lock);
-    old = users_find(users, DEFAULT_NAME);
+/* Append a change that replaces the passwords which ACL rules have given the
+ * default user. */
+static void
+replace_default_passwords(const struct cmd_call *call, struct bytes password,
+                          struct buf *change)
+{
+    struct user *old = users_find(users_of(call), DEFAULT_NAME);
+    char hash[USER_HASH_BYTES];
+
     if (old != NULL && !old->is_nopass) {
         struct user *user = changes_view(call->env->shared, old);
 
-        take_requirepass(call->env->shared, user);
-        users_put(users, &change, user, call->wall_ms);
+        user_hash_password(password, hash);
+        set_password(user, password.size > 0 ? hash : NULL);
+        users_put(users_of(call), change, user, call->wall_ms);
         user_release(user);
     }
     user_release(old);
-    if (end_change(call, &change)) reply_ok(call->reply);
+}
+
+void
+changes_set_requirepass(struct cmd_call *call, struct bytes password)
+{
+    struct cmd_shared *shared = call->env->shared;
+    bool is_shared = cmd_has_collections(call);
+    struct buf change = {0};
+
+    lock_take(&shared->users.change_lock);
+    /* Below feature level 3, nodes exchange only their own passwords. */
+    if (is_shared)
+        requirepass_put(shared, &change, password, call->wall_ms);
+    else
+        requirepass_adopt(shared, password, call->wall_ms);
+    replace_default_passwords(call, password, &change);
+    /* The change is small, and a full catalog must not keep a ring open. */
+    (void)catalog_merge(shared->users.catalog, buf_bytes(&change));
+    users_refresh(&shared->users);
+    (void)requirepass_refresh(shared);
+    lock_drop(&shared->users.change_lock);
+    if (is_shared && change.used > 0) publish(call, buf_bytes(&change));
+    buf_deinit(&change);
+    reply_ok(call->reply);
 }
 
 /* ---- LOAD, SAVE ---- */

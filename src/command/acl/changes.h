@@ -10,16 +10,15 @@ void changes_setuser(struct cmd_call *call);
 void changes_deluser(struct cmd_call *call);
 void changes_load(struct cmd_call *call);
 void changes_save(struct cmd_call *call);
-/* After CONFIG SET requirepass: it replaces any passwords that ACL rules gave
- * the default user. Replies for CONFIG SET. */
-void changes_follow_requirepass(struct cmd_call *call);
+/* Give the whole ring this password. It also replaces any passwords that ACL
+ * rules gave the default user. Replies for CONFIG SET. */
+void changes_set_requirepass(struct cmd_call *call, struct bytes password);
 
 /* Return a new user like `user`, as clients see it: requirepass, where it
  * applies, is one of its passwords. */
-struct user *changes_view(const struct cmd_shared *shared,
-                          const struct user *user);
+struct user *changes_view(struct cmd_shared *shared, const struct user *user);
 /* Append its line of ACL LIST, without a line ending. */
-void changes_describe(const struct cmd_shared *shared, const struct user *user,
+void changes_describe(struct cmd_shared *shared, const struct user *user,
                       struct buf *out);
 
 #endif

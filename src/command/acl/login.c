@@ -1,7 +1,9 @@
 #include "command/acl/login.h"
 
+#include "base/hash.h"
 #include "command/acl/check.h"
 #include "command/acl/denials.h"
+#include "command/acl/requirepass.h"
 #include "command/acl/users.h"
 #include "command/subscriber.h"
 
@@ -12,6 +14,8 @@ struct found {
     struct user *user; /* a reference, or NULL */
     uint64_t generation;
     bool is_awaited;
+    bool has_requirepass;
+    char requirepass[USER_HASH_BYTES];
 };
 
 static struct found
@@ -21,7 +25,22 @@ find(struct cmd_shared *shared, struct bytes name)
 
     found.is_awaited = atomic_load(&shared->users.is_awaited);
     found.user = users_find(&shared->users, name);
+    found.has_requirepass = requirepass_get(shared, found.requirepass);
     return found;
+}
+
+/* Return a tag of requirepass if it is this user's password, or else 0. */
+static uint32_t
+password_tag(const struct found *found)
+{
+    const struct user *user = found->user;
+
+    if (!found->has_requirepass ||
+        (user != NULL &&
+         (!user->is_nopass || !bytes_equal(user->name, DEFAULT_NAME))))
+        return 0;
+    return (uint32_t)hash_plain(bytes_of(found->requirepass, USER_HASH_BYTES)) |
+           1;
 }
 
 static void
@@ -43,75 +62,84 @@ login_is_provisional(const struct cmd_shared *shared)
            atomic_load(&shared->users.is_awaited);
 }
 
+/* `found` is the default user. */
 static bool
-has_requirepass(const struct cmd_shared *shared)
+needs_password(const struct found *found)
 {
-    return !settings_text_is(shared->settings, SETTING_REQUIREPASS,
-                             BYTES_LIT(""));
-}
-
-/* `user` is the default user, or NULL. */
-static bool
-needs_password(const struct cmd_shared *shared, const struct user *user)
-{
-    return (user != NULL && !user->is_nopass) || has_requirepass(shared);
+    return (found->user != NULL && !found->user->is_nopass) ||
+           found->has_requirepass;
 }
 
 static bool
-is_open(const struct cmd_shared *shared, const struct user *user)
+is_open(const struct found *found)
 {
-    return (user == NULL || user->is_on) && !needs_password(shared, user);
+    return (found->user == NULL || found->user->is_on) &&
+           !needs_password(found);
 }
 
 bool
 login_has_default_password(struct cmd_shared *shared)
 {
+    struct found found = find(shared, DEFAULT_NAME);
+    bool has = needs_password(&found);
+
+    user_release(found.user);
+    return has;
+}
+
+bool
+login_uses_requirepass(struct cmd_shared *shared)
+{
     struct user *user = users_find(&shared->users, DEFAULT_NAME);
-    bool has = needs_password(shared, user);
+    bool uses = user == NULL || user->is_nopass;
 
     user_release(user);
-    return has;
+    return uses;
 }
 
 bool
 login_is_open(struct cmd_shared *shared)
 {
-    struct user *user = users_find(&shared->users, DEFAULT_NAME);
-    bool is = is_open(shared, user);
+    struct found found = find(shared, DEFAULT_NAME);
+    bool is = is_open(&found);
 
-    user_release(user);
+    user_release(found.user);
     return is;
 }
 
 void
 login_reset(struct cmd_env *env, struct client *client)
 {
-    bind_user(client, find(env->shared, DEFAULT_NAME));
+    struct found found = find(env->shared, DEFAULT_NAME);
+
+    bind_user(client, found);
+    client->password_tag = 0;
     client->flags &= ~(uint32_t)CLIENT_AUTHENTICATED;
-    if (is_open(env->shared, client->user))
-        client->flags |= CLIENT_AUTHENTICATED;
+    if (is_open(&found)) client->flags |= CLIENT_AUTHENTICATED;
 }
 
 static bool
-accepts(const struct cmd_shared *shared, const struct user *user,
-        struct bytes name, struct bytes password)
+accepts(const struct found *found, struct bytes name, struct bytes password)
 {
+    const struct user *user = found->user;
+
     if (user != NULL && !user->is_on) return false;
     if (user != NULL && !user->is_nopass)
-        return user_has_password(user, password);
+        return user_password_is_in(buf_bytes(&user->hashes), password);
     if (!bytes_equal(name, DEFAULT_NAME)) return user != NULL;
-    return !has_requirepass(shared) ||
-           settings_text_is(shared->settings, SETTING_REQUIREPASS, password);
+    return !found->has_requirepass ||
+           user_password_is_in(bytes_of(found->requirepass, USER_HASH_BYTES),
+                               password);
 }
 
 bool
 login_accepts(struct cmd_shared *shared, struct bytes name,
               struct bytes password)
 {
-    struct user *user = users_find(&shared->users, name);
-    bool is_accepted = accepts(shared, user, name, password);
+    struct found found = find(shared, name);
+    bool is_accepted = accepts(&found, name, password);
 
-    user_release(user);
+    user_release(found.user);
     return is_accepted;
 }
 
@@ -133,8 +161,9 @@ login_with_password(struct cmd_call *call, struct bytes name,
     bool is_early = may_learn(call->env->shared, found, name);
     bool is_in_multi = call->is_in_exec || (call->client->flags & CLIENT_MULTI);
 
-    if (accepts(call->env->shared, found.user, name, password)) {
+    if (accepts(&found, name, password)) {
         bind_user(call->client, found);
+        call->client->password_tag = password_tag(&found);
         call->client->flags |= CLIENT_AUTHENTICATED;
         call->client->awaits_user = false;
         return true;
@@ -170,6 +199,7 @@ login_with_certificate(struct cmd_env *env, struct client *client,
         return;
     }
     bind_user(client, found);
+    client->password_tag = password_tag(&found);
     client->flags |= CLIENT_AUTHENTICATED;
 }
 
@@ -204,7 +234,7 @@ credentials(const struct user *user)
  * would have refused, or the other way round. */
 static bool
 is_still_valid(const struct cmd_shared *shared, const struct client *client,
-               const struct user *user)
+               const struct found *found)
 {
     bool have_arrived = client->users_generation <
                         atomic_load(&shared->users.arrived_generation);
@@ -213,7 +243,9 @@ is_still_valid(const struct cmd_shared *shared, const struct client *client,
     if (!(client->flags & CLIENT_AUTHENTICATED) ||
         !(have_arrived || login_is_provisional(shared)))
         return true;
-    return bytes_equal(credentials(client->user), credentials(user));
+    return bytes_equal(credentials(client->user), credentials(found->user)) &&
+           (password_tag(found) == 0 ||
+            password_tag(found) == client->password_tag);
 }
 
 bool
@@ -226,7 +258,7 @@ login_review(struct cmd_env *env, struct client *client)
     bool exists = client->user == NULL || bytes_equal(name, DEFAULT_NAME) ||
                   (user != NULL && user->birth == client->user->birth);
 
-    if (!exists || !is_still_valid(env->shared, client, user)) {
+    if (!exists || !is_still_valid(env->shared, client, &found)) {
         user_release(found.user);
         client->users_generation = found.generation;
         return false;

@@ -4,7 +4,7 @@
  * A client holds a reference to its user. CLIENT_RESTRICTED is set unless that
  * user may do anything, and sends its commands through permit.h.
  *
- * While the default user is `nopass`, the node's requirepass is its password.
+ * While the default user is `nopass`, requirepass.h decides its password.
  */
 #ifndef COMMAND_ACL_LOGIN_H
 #define COMMAND_ACL_LOGIN_H
@@ -21,6 +21,8 @@ bool login_accepts(struct cmd_shared *shared, struct bytes name,
                    struct bytes password);
 /* Return true if the default user has a password, even if it is off. */
 bool login_has_default_password(struct cmd_shared *shared);
+/* Return false if ACL rules, and not requirepass, decide its passwords. */
+bool login_uses_requirepass(struct cmd_shared *shared);
 /* Return true if a new connection is logged in without AUTH. */
 bool login_is_open(struct cmd_shared *shared);
 /* Make it a client of the default user, logged in if login_is_open(). */

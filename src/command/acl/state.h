@@ -12,6 +12,16 @@ struct catalog;
 struct denial;
 struct user_entry;
 
+enum { USER_HASH_BYTES = 64 }; /* SHA-256 of a password, in hexadecimal */
+
+/* See requirepass.h. A hash of zeros means no password. */
+struct requirepass {
+    struct lock lock; /* taken before the catalog's */
+    char configured[USER_HASH_BYTES], in_force[USER_HASH_BYTES];
+    uint64_t catalog_generation;
+    _Atomic uint64_t announcement; /* changes when peers must be told */
+};
+
 struct users {
     struct catalog *catalog;    /* borrowed */
     struct bytes node_name;     /* borrowed; names this node's own record */
@@ -25,6 +35,7 @@ struct users {
      * joined. Clients get LOADING until they arrive. */
     _Atomic bool is_awaited;
     _Atomic uint64_t arrived_generation; /* when that last ended */
+    struct requirepass requirepass;
 };
 
 /* ACL LOG, newest first. */

@@ -76,14 +76,14 @@ user_hash_password(struct bytes password, char hash[USER_HASH_BYTES])
 }
 
 bool
-user_has_password(const struct user *user, struct bytes password)
+user_password_is_in(struct bytes hashes, struct bytes password)
 {
-    struct bytes rest = buf_bytes(&user->hashes), known;
+    struct bytes known;
     char hash[USER_HASH_BYTES];
     bool has = false;
 
     user_hash_password(password, hash);
-    while (user_next_word(&rest, &known))
+    while (user_next_word(&hashes, &known))
         has |= CRYPTO_memcmp(known.data, hash, sizeof(hash)) == 0;
     return has;
 }

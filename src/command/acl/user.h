@@ -12,7 +12,6 @@
 #include "command/command.h"
 
 enum {
-    USER_HASH_BYTES = 64, /* SHA-256 of a password, in hexadecimal */
     USER_NAME_MAX = 1024,
     USER_TEXT_MAX = 64 * 1024, /* of a description */
     USER_COMMAND_WORDS = CMD_SPECS_MAX / 64,
@@ -73,8 +72,8 @@ struct selector *user_add_selector(struct user *user);
 void user_drop_selectors(struct user *user, uint32_t count);
 
 void user_hash_password(struct bytes password, char hash[USER_HASH_BYTES]);
-/* Takes the same time whichever bytes differ. Ignores is_nopass. */
-bool user_has_password(const struct user *user, struct bytes password);
+/* `hashes` are words. Takes the same time whichever bytes differ. */
+bool user_password_is_in(struct bytes hashes, struct bytes password);
 
 /* Append the parts of a selector, as ACL GETUSER shows them. */
 void user_describe_commands(const struct selector *selector, struct buf *out);

@@ -170,6 +170,16 @@ users_set_awaited(struct users *users, bool is_awaited)
     lock_drop(&users->lock);
 }
 
+void
+users_recheck_logins(struct users *users)
+{
+    lock_take(&users->lock);
+    atomic_store(&users->arrived_generation,
+                 atomic_load(&users->generation) + 1);
+    atomic_fetch_add(&users->generation, 1);
+    lock_drop(&users->lock);
+}
+
 struct user *
 users_find(struct users *users, struct bytes name)
 {

@@ -27,6 +27,8 @@ void users_deinit(struct users *users);
 /* Call after the catalog may have changed. */
 void users_refresh(struct users *users);
 void users_set_awaited(struct users *users, bool is_awaited);
+/* Review the logins made so far, as when awaited users have arrived. */
+void users_recheck_logins(struct users *users);
 
 /* Return a reference, or NULL, also for a default user that was never changed.
  */

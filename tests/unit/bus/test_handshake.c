@@ -481,6 +481,33 @@ CASE(handshake, the_highest_version_in_common_is_taken)
     }
 }
 
+CASE(handshake, without_a_ring_secret_any_one_key_is_enough)
+{
+    for (uint32_t row = 0; row < 16; row++) {
+        bool same_secret = row & 1, same_seed = row & 2;
+        bool same_password = row & 4, is_older = row & 8;
+        struct link_keys first = {.seed = {1}, .password = "a"};
+        struct link_keys second = {.seed = {same_seed ? 1 : 2},
+                                   .password = {same_password ? 'a' : 'b'}};
+        bool opens = same_secret || (!is_older && (same_seed || same_password));
+
+        for (uint32_t turn = 0; turn < 2; turn++) {
+            struct pair pair;
+
+            pair_init(&pair);
+            (turn ? &pair.caller_ring : &pair.answerer_ring)->keys = &first;
+            (turn ? &pair.answerer_ring : &pair.caller_ring)->keys =
+                is_older ? NULL : &second;
+            if (!same_secret) pair.caller_ring.secret[0] ^= 1;
+            link_start(&pair.caller, 0, PAIR_WALL_MS);
+            pair_carry(&pair);
+            cr_expect(opens == (pair.caller.state == LINK_OPEN), "%u", row);
+            cr_expect(opens == (pair.answerer.state == LINK_OPEN), "%u", row);
+            pair_deinit(&pair);
+        }
+    }
+}
+
 CASE(handshake, only_version_1_proves_the_blanks_of_a_secret)
 {
     for (uint8_t version = 1; version <= 2; version++) {

@@ -23,6 +23,36 @@
 #include "command/notify.h"
 #include "command/pubsub.h"
 #include "persist/journal.h"
+#include "resp/count.h"
+
+/* Return true if the handler has written the replies that it owes since
+ * `start`. One too few or too many would shift all later ones. */
+static inline bool
+has_replied(const struct cmd_call *call, size_t start)
+{
+    const uint32_t silent = CLIENT_WAITING | CLIENT_CLOSE | CLIENT_REPLY_OFF |
+                            CLIENT_REPLY_SKIP_NEXT;
+    int64_t count;
+
+    if (call->reply->is_broken || (call->spec->flags & CMD_INTERNAL) ||
+        call->is_refused || call->is_fetching ||
+        (call->nest != NULL && call->nest->is_abandoned))
+        return true;
+    count = resp_count(buf_rest(&call->reply->out, start));
+    if (count == 0) return (call->client->flags & silent) != 0;
+    return count == 1 ||
+           (count > 1 && (pubsub_changes_subscriptions(call->spec) ||
+                          call->spec->run == multi_exec));
+}
+
+static inline void
+run_spec(struct cmd_call *call)
+{
+    size_t start = call->reply->out.used;
+
+    call->spec->run(call);
+    ASSERT_SLOW(has_replied(call, start));
+}
 
 static inline void
 run_and_commit(struct cmd_call *call)
@@ -33,7 +63,7 @@ run_and_commit(struct cmd_call *call)
         local_nest_run(call);
         return;
     }
-    call->spec->run(call);
+    run_spec(call);
     if (UNLIKELY(call->env->txn.is_open)) (void)cmd_commit(call, start);
 }
 
@@ -162,7 +192,7 @@ run_unlocked(struct cmd_call *call, bool has_key)
         run_guarded(call);
         store_unlock(call->store, slot);
     } else if (spec->key_shape == CMD_KEYS_NONE) {
-        spec->run(call);
+        run_spec(call);
     } else {
         run_many(call);
     }

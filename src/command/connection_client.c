@@ -130,8 +130,10 @@ admin_client_reply(struct cmd_call *call)
         reply_ok(call->reply);
     } else if (cmd_arg_is(call, 2, "off")) {
         *flags |= CLIENT_REPLY_OFF;
+        if (call->is_in_exec) reply_ok(call->reply); /* EXEC has counted it */
     } else if (cmd_arg_is(call, 2, "skip")) {
         if (!(*flags & CLIENT_REPLY_OFF)) *flags |= CLIENT_REPLY_SKIP_NEXT;
+        if (call->is_in_exec) reply_ok(call->reply);
     } else {
         admin_syntax_error(call);
     }

@@ -392,7 +392,7 @@ get_keys(struct cmd_call *call, bool with_flags)
         return;
     }
     count = keys_of(call, &spec, places);
-    if (count > 0) reply_array(call->reply, count);
+    if (count >= 0) reply_array(call->reply, count);
     for (i = 0; i < count; i++) {
         if (with_flags) reply_array(call->reply, 2);
         reply_bulk(call->reply, args[places[i]]);

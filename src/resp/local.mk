@@ -1,4 +1,6 @@
 src_libkula_a_SOURCES += \
+	src/resp/count.c \
+	src/resp/count.h \
 	src/resp/parse.c \
 	src/resp/parse.h \
 	src/resp/reply.c \

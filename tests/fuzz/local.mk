@@ -284,3 +284,20 @@ tests_fuzz_fuzz_pull_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_fuzz_pull_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_pull_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
+
+check_PROGRAMS += tests/fuzz/replay_commands
+unsanitized_programs += tests/fuzz/replay_commands
+tests_fuzz_replay_commands_SOURCES = \
+	tests/fuzz/fuzz_commands.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_commands_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_commands_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/commands
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_commands
+tests_fuzz_fuzz_commands_SOURCES = tests/fuzz/fuzz_commands.c
+tests_fuzz_fuzz_commands_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_commands_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_commands_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif

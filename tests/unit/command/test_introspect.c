@@ -43,6 +43,8 @@ CASE(introspect, keys_are_found)
 
     ANSWERS(talk, "COMMAND GETKEYS mset a 1 b 2",
             "*2\r\n$1\r\na\r\n$1\r\nb\r\n");
+    ANSWERS(talk, "COMMAND GETKEYS eval x 0", "*0\r\n");
+    ANSWERS(talk, "COMMAND GETKEYSANDFLAGS fcall_ro x 0", "*0\r\n");
     ANSWERS(talk, "COMMAND GETKEYS foo bar",
             "-ERR Invalid command specified\r\n");
     ANSWERS(talk, "COMMAND GETKEYS ping x",

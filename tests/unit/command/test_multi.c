@@ -287,3 +287,15 @@ CASE(client, list_by_id_is_in_order_over_all_workers)
     cr_expect(at != NULL, "%s", text);
     talk_end(&talk);
 }
+
+CASE(multi, client_reply_leaves_no_gap_in_the_reply_of_exec)
+{
+    struct talk talk;
+    struct talk_peer *peer;
+
+    talk_start(&talk, 1);
+    peer = talk_open(&talk, 0);
+    SAYS(peer, "MULTI\r\nCLIENT REPLY SKIP\r\nEXEC\r\nECHO a\r\nECHO b\r\n",
+         "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n$1\r\nb\r\n");
+    talk_end(&talk);
+}

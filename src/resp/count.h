@@ -1,0 +1,13 @@
+/*
+ * count.h - count the replies in a run of RESP2 or RESP3 bytes.
+ */
+#ifndef RESP_COUNT_H
+#define RESP_COUNT_H
+
+#include "base/bytes.h"
+
+/* Return the number of top-level values, or -1 if one is malformed or
+ * incomplete. */
+int64_t resp_count(struct bytes text);
+
+#endif

@@ -41,11 +41,21 @@ raise_by(struct error_stats *stats, struct bytes prefix, uint64_t delta)
         memory_order_relaxed);
 }
 
+/* A script chooses its error code, which becomes part of a field name in INFO.
+ */
 void
 error_stats_note(struct error_stats *stats, struct bytes prefix)
 {
+    char name[ERROR_PREFIX_MAX];
+    size_t i;
+
     prefix = first_word(prefix);
-    if (prefix.size > 0) raise_by(stats, prefix, 1);
+    for (i = 0; i < prefix.size; i++) {
+        unsigned char c = (unsigned char)prefix.data[i];
+
+        name[i] = c > '~' || strchr(":#,=", c) != NULL ? '_' : (char)c;
+    }
+    if (prefix.size > 0) raise_by(stats, bytes_of(name, prefix.size), 1);
 }
 
 void

@@ -68,10 +68,14 @@ put_int(struct info *info, const char *name, int64_t value)
     buf_must_printf(info->out, "%s:%lld\r\n", name, (long long)value);
 }
 
+/* A value may be a path, which must not end the line. */
 static void
 put(struct info *info, const char *name, const char *value)
 {
-    buf_must_printf(info->out, "%s:%s\r\n", name, value);
+    buf_must_printf(info->out, "%s:", name);
+    for (; *value != '\0'; value++)
+        buf_must_add(info->out, (unsigned char)*value < ' ' ? "_" : value, 1);
+    buf_must_add(info->out, "\r\n", 2);
 }
 
 static void

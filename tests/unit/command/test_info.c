@@ -161,3 +161,14 @@ CASE(info, the_largest_buffers_are_forgotten_after_some_seconds)
         eq(i64, field(talk, "clients", "client_recent_max_input_buffer"), 0));
     talk_free(talk);
 }
+
+CASE(info, text_from_users_cannot_add_fields_or_lines)
+{
+    struct talk *talk = talk_new(NULL);
+
+    ANSWER_HAS(talk, "EVAL \"return {err='a:b,c=#\\xff failed'}\" 0", "-a:b");
+    ANSWER_HAS(talk, "INFO errorstats", "\nerrorstat_a_b_c___:count=1\r\n");
+    strcpy(node_shared(talk->node)->facts.config_file, "/a\r\nrole:slave");
+    ANSWER_HAS(talk, "INFO server", "\nconfig_file:/a__role:slave\r\n");
+    talk_free(talk);
+}

@@ -33,6 +33,16 @@ bytes_equal(struct bytes a, struct bytes b)
     return a.size == b.size && (a.size == 0 || !memcmp(a.data, b.data, a.size));
 }
 
+/* As memcmp. A prefix comes before the longer text. */
+static inline int
+bytes_compare(struct bytes a, struct bytes b)
+{
+    size_t size = a.size < b.size ? a.size : b.size;
+    int order = size > 0 ? memcmp(a.data, b.data, size) : 0;
+
+    return order != 0 ? order : (a.size > b.size) - (a.size < b.size);
+}
+
 /* ASCII only; `lower` must already be in lower case. */
 static inline bool
 bytes_is_nocase(struct bytes a, const char *lower)

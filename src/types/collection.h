@@ -58,7 +58,8 @@ bool collection_at(const struct collection *collection, uint64_t rank,
 enum collection_key { BY_SCORE, BY_NAME, BY_SCORE_AND_NAME };
 
 /* Count the elements of a sorted set or stream that sort before `bound`, and
- * with `or_equal` those equal to it. BY_NAME assumes equal scores. */
+ * with `or_equal` those equal to it. BY_NAME assumes that names rise
+ * with ranks. */
 uint64_t collection_rank(const struct collection *collection,
                          enum collection_key key, const struct element *bound,
                          bool or_equal);

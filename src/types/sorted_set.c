@@ -208,6 +208,37 @@ remove_range(struct collection *collection, uint64_t rank, uint64_t count)
     tree_remove(&collection->elements, collection->pool, &cursor, count);
 }
 
+static struct bytes
+entry_at(const struct collection *collection, uint64_t rank)
+{
+    struct tree_cursor cursor;
+
+    tree_seek(&collection->elements, rank, &cursor);
+    return tree_entry(&cursor);
+}
+
+/* Binary search for a set with different scores, whose tree keys do not help.
+ */
+static uint64_t
+search_name(const struct collection *collection, struct bytes name,
+            bool or_equal)
+{
+    uint64_t low = 0, high = collection->elements.count;
+
+    while (low < high) {
+        uint64_t middle = low + (high - low) / 2;
+        int order = bytes_compare(
+            layout_after(entry_at(collection, middle), SCORE_BYTES), name);
+
+        if (order < 0 || (order == 0 && or_equal)) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
 static uint64_t
 rank_of(const struct collection *collection, enum collection_key by,
         const struct element *bound, bool or_equal)
@@ -219,8 +250,11 @@ rank_of(const struct collection *collection, enum collection_key by,
 
     if (collection->elements.count == 0) return 0;
     if (by == BY_NAME) {
-        tree_seek(&collection->elements, 0, &cursor);
-        score = read_sortable(tree_entry(&cursor));
+        uint64_t last = collection->elements.count - 1;
+
+        score = read_sortable(entry_at(collection, 0));
+        if (score != read_sortable(entry_at(collection, last)))
+            return search_name(collection, bound->name, or_equal);
     }
     key = by == BY_SCORE ? layout_number_key(score + or_equal, BYTES_LIT(""))
                          : layout_number_key(score, bound->name);

@@ -130,15 +130,6 @@ prefix_of(struct bytes key)
     return prefix;
 }
 
-static int
-compare_bytes(struct bytes a, struct bytes b)
-{
-    size_t size = min_u64(a.size, b.size);
-    int order = size > 0 ? memcmp(a.data, b.data, size) : 0;
-
-    return order != 0 ? order : (a.size > b.size) - (a.size < b.size);
-}
-
 /* Compare a stored key with one that has the same prefix. */
 static int
 compare_rest(struct bytes stored, const struct tree_key *key)
@@ -147,7 +138,7 @@ compare_rest(struct bytes stored, const struct tree_key *key)
 
     if (stored.size < head) return -1;
     if (head > 0) stored = bytes_of(stored.data + head, stored.size - head);
-    return compare_bytes(stored, key->name);
+    return bytes_compare(stored, key->name);
 }
 
 static struct bytes
@@ -761,7 +752,7 @@ leaf_ok(struct check *check, const struct leaf *leaf)
         struct bytes key = key_of(check->tree, entry);
 
         if (check->is_sorted && check->has_last &&
-            compare_bytes(check->last, key) >= 0) {
+            bytes_compare(check->last, key) >= 0) {
             return false;
         }
         check->last = key;

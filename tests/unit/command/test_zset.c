@@ -1,5 +1,7 @@
 #include "play.h"
 
+#include <stdio.h>
+
 static enum write_class
 class_of(const char *command, const char *word)
 {
@@ -91,5 +93,23 @@ CASE(zset, combined_scores_are_never_nan)
     play("ZDIFF 2 a s WITHSCORES", "*4 $1 x $4 -inf $1 z $1 5");
     play("ZINTERCARD 2 a s", ":1");
     play("ZUNION 9223372036854775807 a", SYNTAX);
+    play_end();
+}
+
+CASE(zset, ranges_of_names_work_when_scores_rise_with_the_names)
+{
+    char line[64];
+
+    play_begin();
+    for (int i = 100; i < 1000; i++) {
+        (void)snprintf(line, sizeof(line), "ZADD z %d n%d", i / 3, i);
+        play(line, ":1");
+        if (i == 109) play("ZLEXCOUNT z [n102 (n108", ":6");
+    }
+    play("ZRANGEBYLEX z (n500 [n502", "*2 $4 n501 $4 n502");
+    play("ZREVRANGEBYLEX z (n502 [n5", "*2 $4 n501 $4 n500");
+    play("ZLEXCOUNT z [a [z", ":900");
+    play("ZREMRANGEBYLEX z [n2 (n9", ":700");
+    play("ZRANGE z [n199 [n900 BYLEX", "*2 $4 n199 $4 n900");
     play_end();
 }

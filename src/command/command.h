@@ -526,11 +526,12 @@ const struct cmd_spec *cmd_find_name(struct bytes name); /* "client|list" */
  */
 void cmd_run(struct cmd_call *call, bool has_key);
 
-/*
- * True if the command changes something, or may: CLIENT PAUSE WRITE holds it
- * back. EXEC does if a queued command does.
- */
+/* True if the command changes something, or may. EXEC does if a queued command
+ * does. */
 bool cmd_may_write(const struct cmd_call *call);
+/* Return true if CLIENT PAUSE WRITE holds the command back: it may write, and
+ * not just through scripts that are flagged no-writes. Its arity is right. */
+bool cmd_is_paused_write(const struct cmd_call *call);
 
 /* NULL, or what is in the way of writes that take room: "maxmemory",
  * "disk-max-bytes", or the disk's error. */

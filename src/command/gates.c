@@ -12,6 +12,7 @@
 #include "command/multi.h"
 #include "command/packed.h"
 #include "command/pubsub.h"
+#include "command/scripting.h"
 #include "command/tracking.h"
 
 #include <stdio.h>
@@ -488,6 +489,32 @@ cmd_may_write(const struct cmd_call *call)
     if (call->spec != NULL && call->spec->run == multi_exec)
         flags |= multi_flags(call->client);
     return (flags & (CMD_WRITE | CMD_MAY_REPLICATE)) != 0;
+}
+
+static bool
+writes_unless_flagged(const struct cmd_env *env, const struct cmd_spec *spec,
+                      const struct bytes *args)
+{
+    return (spec->flags & (CMD_WRITE | CMD_MAY_REPLICATE)) &&
+           !((spec->flags & (CMD_NESTS | CMD_INTERNAL)) == CMD_NESTS &&
+             env->shared->scripting->has_no_writes(env, spec, args[1]));
+}
+
+bool
+cmd_is_paused_write(const struct cmd_call *call)
+{
+    const struct client *client = call->client;
+    const struct cmd_spec *spec = call->spec;
+    uint32_t count, i;
+
+    if (spec->run != multi_exec || client->multi == NULL)
+        return writes_unless_flagged(call->env, spec, call->args);
+    for (i = 0; i < packed_count(client); i++) {
+        const struct bytes *args = packed_at(client, i, &spec, &count);
+
+        if (writes_unless_flagged(call->env, spec, args)) return true;
+    }
+    return false;
 }
 
 const char *

@@ -4,10 +4,12 @@
 #ifndef COMMAND_SCRIPTING_H
 #define COMMAND_SCRIPTING_H
 
-#include "base/base.h"
+#include "base/bytes.h"
 
 struct cmd_call;
+struct cmd_env;
 struct cmd_shared;
+struct cmd_spec;
 
 struct scripting_stats {
     uint64_t lua_bytes; /* of all interpreters */
@@ -33,6 +35,10 @@ struct scripting {
     void (*function_load)(struct cmd_call *call);
     void (*function_restore)(struct cmd_call *call);
     void (*function_stats)(struct cmd_call *call);
+    /* Return true if the script that `argument` of EVAL, EVALSHA or FCALL
+     * stands for is known here, and is flagged no-writes. */
+    bool (*has_no_writes)(const struct cmd_env *env,
+                          const struct cmd_spec *spec, struct bytes argument);
     void (*stats)(const struct cmd_call *call, struct scripting_stats *stats);
 };
 

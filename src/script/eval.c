@@ -142,16 +142,44 @@ eval_load(struct cmd_call *call)
     cache_release(script);
 }
 
+/* Return a new reference, or NULL. */
+static struct script *
+find_script(const struct cmd_env *env, struct bytes digest)
+{
+    struct sha1 sha1;
+
+    return sha1_parse(digest, &sha1) ? cache_find(cache_of(env), &sha1, NULL)
+                                     : NULL;
+}
+
+uint32_t
+eval_source_flags(struct bytes source)
+{
+    struct reply error;
+    uint32_t flags;
+
+    reply_init(&error);
+    if (!shebang_of_script(source, &flags, &error)) flags = 0;
+    reply_deinit(&error);
+    return flags;
+}
+
+uint32_t
+eval_digest_flags(const struct cmd_env *env, struct bytes digest)
+{
+    struct script *script = find_script(env, digest);
+    uint32_t flags = script != NULL ? script->flags : 0;
+
+    cache_release(script);
+    return flags;
+}
+
 static bool
 is_cached(const struct cmd_env *env, struct bytes digest)
 {
-    struct script *script = NULL;
-    struct sha1 sha1;
-    bool is_found;
+    struct script *script = find_script(env, digest);
+    bool is_found = script != NULL;
 
-    if (sha1_parse(digest, &sha1))
-        script = cache_find(cache_of(env), &sha1, NULL);
-    is_found = script != NULL;
     cache_release(script);
     return is_found;
 }

@@ -31,6 +31,25 @@ kill_busy(struct cmd_call *call)
                                    .finish = finish_kill});
 }
 
+static uint32_t
+flags_of(const struct cmd_env *env, const struct cmd_spec *spec,
+         struct bytes argument)
+{
+    const struct function *function;
+
+    if (scripting_is_eval(spec)) return eval_source_flags(argument);
+    if (scripting_is_evalsha(spec)) return eval_digest_flags(env, argument);
+    function = functions_find(&state_of(env)->functions, argument);
+    return function != NULL ? function->flags : 0;
+}
+
+static bool
+has_no_writes(const struct cmd_env *env, const struct cmd_spec *spec,
+              struct bytes argument)
+{
+    return (flags_of(env, spec, argument) & SCRIPT_NO_WRITES) != 0;
+}
+
 static void
 gather_stats(const struct cmd_call *call, struct scripting_stats *stats)
 {
@@ -68,6 +87,7 @@ static const struct scripting scripting = {
     .function_load = fcall_load,
     .function_restore = fcall_restore,
     .function_stats = fcall_stats,
+    .has_no_writes = has_no_writes,
     .stats = gather_stats,
 };
 

@@ -226,3 +226,28 @@ CASE(functions, a_library_calls_no_command_and_a_function_registers_none)
     IS_ERROR(SEND(talk, "FCALL", "f", "0"), "only be called on FUNCTION LOAD");
     talk_free(talk);
 }
+
+CASE(script, a_write_pause_lets_scripts_without_writes_run)
+{
+    const char *script = "#!lua flags=no-writes\nreturn 7";
+    struct talk *talk = talk_new(NULL);
+    char digest[41] = "";
+
+    memcpy(digest, SEND(talk, "SCRIPT", "LOAD", script) + 5, 40);
+    (void)SEND(talk, "FUNCTION", "LOAD",
+               "#!lua name=l\n"
+               "local function f() return 7 end "
+               "redis.register_function('writer', f) "
+               "redis.register_function{function_name='reader', callback=f, "
+               "flags={'no-writes'}}");
+    ANSWERS(talk, "CLIENT PAUSE 100000 WRITE", "+OK\r\n");
+    RETURNS(talk, script, ":7\r\n");
+    cr_expect(eq(str, SEND(talk, "EVALSHA", digest, "0"), ":7\r\n"));
+    ANSWERS(talk, "FCALL reader 0", ":7\r\n");
+    ANSWERS(talk, "MULTI\r\nFCALL reader 0", "+OK\r\n+QUEUED\r\n");
+    cr_expect(eq(str, SEND(talk, "EXEC"), "*1\r\n:7\r\n"));
+    ANSWERS(talk, "FCALL writer 0", "");
+    talk->session = talk_open(talk, "127.0.0.1:50001");
+    ANSWERS(talk, "EVAL 'return 7' 0", "");
+    talk_free(talk);
+}

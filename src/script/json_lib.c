@@ -5,6 +5,8 @@
  */
 #include "script/libraries.h"
 
+#include "script/json_arrays.h"
+
 #include <limits.h>
 #include <lua-cjson.h>
 #include <math.h>
@@ -14,13 +16,14 @@ enum {
     TEXT_BYTES_MAX = 128 << 20,
     VALUE_BYTES = 24, /* enough for a number, or for punctuation */
     NULL_BYTES = 5,
-    SPARSE_GETTER = 3, /* upvalue of guard_encode */
+    GETTER = 3, /* upvalue of guard_encode and guard_decode: their setting */
 };
 
 struct measure {
     lua_State *lua;
     struct vm *vm;
     size_t bytes; /* an upper bound for the JSON text */
+    bool has_empty_array;
 };
 
 static void
@@ -51,7 +54,7 @@ fills_holes(lua_State *lua, double length, double count)
 {
     double ratio, safe;
 
-    lua_pushvalue(lua, lua_upvalueindex(SPARSE_GETTER));
+    lua_pushvalue(lua, lua_upvalueindex(GETTER));
     lua_call(lua, 0, 3);
     ratio = lua_tonumber(lua, -2);
     safe = lua_tonumber(lua, -1);
@@ -82,6 +85,7 @@ measure_table(struct measure *measure, int table, uint32_t depth)
         measure_value(measure, top, depth);
         lua_pop(lua, 1);
     }
+    measure->has_empty_array |= count == 0 && json_arrays_is_marked(lua, table);
     if (is_array && length > count && fills_holes(lua, length, count)) {
         add_bytes(measure, (size_t)(length - count) * NULL_BYTES);
     } else if (!is_array || length != count) {
@@ -101,20 +105,27 @@ measure_value(struct measure *measure, int index, uint32_t depth)
     add_bytes(measure, bytes);
 }
 
-/* Call the original with the one argument, and stop the job only afterwards. */
-static int
-call_deferred(lua_State *lua, struct bytes input)
+/* Call the original with the top of the stack, and stop the job only
+ * afterwards. Push its result and return true, or push its error. */
+static bool
+try_deferred(lua_State *lua, struct bytes input)
 {
     struct vm *vm = vm_of(lua);
     int status;
 
     lua_pushvalue(lua, lua_upvalueindex(2));
-    lua_pushvalue(lua, 1);
+    lua_pushvalue(lua, -2);
     vm->defers_stop = true;
     vm->input = input;
     status = lua_pcall(lua, 1, 1, 0);
     vm_end_deferral(vm);
-    if (status == 0) return 1;
+    return status == 0;
+}
+
+static int
+call_deferred(lua_State *lua, struct bytes input)
+{
+    if (try_deferred(lua, input)) return 1;
     if (lua_isstring(lua, -1)) {
         luaL_where(lua, 1);
         lua_insert(lua, -2);
@@ -126,12 +137,26 @@ call_deferred(lua_State *lua, struct bytes input)
 static int
 guard_encode(lua_State *lua)
 {
-    struct measure measure = {lua, vm_of(lua), 0};
+    struct measure measure = {.lua = lua, .vm = vm_of(lua)};
 
     luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
     measure_value(&measure, 1, 0);
     vm_require(measure.vm, measure.bytes);
-    return call_deferred(lua, bytes_of(NULL, 0));
+    (void)call_deferred(lua, bytes_of(NULL, 0));
+    if (measure.has_empty_array) json_arrays_restore(lua, 1);
+    return 1;
+}
+
+static bool
+marks_arrays(lua_State *lua)
+{
+    bool is_on;
+
+    lua_pushvalue(lua, lua_upvalueindex(GETTER));
+    lua_call(lua, 0, 1);
+    is_on = lua_toboolean(lua, -1);
+    lua_pop(lua, 1);
+    return is_on;
 }
 
 static int
@@ -142,6 +167,14 @@ guard_decode(lua_State *lua)
     luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
     text = vm_check_bytes(lua, 1);
     luaL_argcheck(lua, text.size <= TEXT_BYTES_MAX, 1, "string too long");
+    if (marks_arrays(lua)) {
+        json_arrays_push_padded(lua, text);
+        if (try_deferred(lua, vm_to_bytes(lua, -1))) {
+            json_arrays_mark(lua);
+            return 1;
+        }
+        lua_settop(lua, 1); /* fail again, with the original's positions */
+    }
     return call_deferred(lua, text);
 }
 
@@ -165,6 +198,23 @@ guard_decode_depth(lua_State *lua)
         lua_replace(lua, 1);
     }
     return guard_setting(lua);
+}
+
+/* cjson.decode_array_with_array_mt. Its upvalue is the setting. */
+static int
+set_array_marks(lua_State *lua)
+{
+    static const char *const states[] = {"off", "on", NULL};
+
+    if (!lua_isnoneornil(lua, 1)) {
+        lua_pushboolean(lua, lua_isboolean(lua, 1)
+                                 ? lua_toboolean(lua, 1)
+                                 : luaL_checkoption(lua, 1, NULL, states));
+        lua_replace(lua, lua_upvalueindex(1));
+        vm_of(lua)->json_depth = 0;
+    }
+    lua_pushvalue(lua, lua_upvalueindex(1));
+    return 1;
 }
 
 /* A kept buffer would not count towards the memory limit. */
@@ -198,11 +248,23 @@ set_defaults(lua_State *lua)
     set_option(lua, "encode_number_precision", false, 14);
     set_option(lua, "encode_invalid_numbers", true, 0);
     set_option(lua, "decode_invalid_numbers", true, 1);
+    set_option(lua, "decode_array_with_array_mt", true, 0);
     lua_getfield(lua, -1, "encode_sparse_array");
     lua_pushboolean(lua, 0);
     lua_pushinteger(lua, 2);
     lua_pushinteger(lua, 10);
     lua_call(lua, 3, 0);
+}
+
+static void
+guard_with_getter(lua_State *lua, const char *name, lua_CFunction guard,
+                  const char *getter)
+{
+    lua_pushnil(lua);
+    lua_getfield(lua, -2, name);
+    lua_getfield(lua, -3, getter);
+    lua_pushcclosure(lua, guard, GETTER);
+    lua_setfield(lua, -2, name);
 }
 
 static int
@@ -217,13 +279,13 @@ new_instance(lua_State *lua)
 
     libraries_load(lua, luaopen_cjson, "cjson");
     set_option(lua, "encode_keep_buffer", true, 0);
+    lua_pushboolean(lua, 0);
+    lua_pushcclosure(lua, set_array_marks, 1);
+    lua_setfield(lua, -2, "decode_array_with_array_mt");
     set_defaults(lua);
-    lua_pushnil(lua);
-    lua_getfield(lua, -2, "encode");
-    lua_getfield(lua, -3, "encode_sparse_array");
-    lua_pushcclosure(lua, guard_encode, SPARSE_GETTER);
-    lua_setfield(lua, -2, "encode");
-    libraries_guard(lua, "decode", guard_decode);
+    guard_with_getter(lua, "encode", guard_encode, "encode_sparse_array");
+    guard_with_getter(lua, "decode", guard_decode,
+                      "decode_array_with_array_mt");
     libraries_guard(lua, "decode_max_depth", guard_decode_depth);
     for (i = 0; i < ARRAY_LEN(settings); i++)
         libraries_guard(lua, settings[i], guard_setting);

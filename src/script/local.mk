@@ -13,6 +13,8 @@ src_libkula_a_SOURCES += \
 	src/script/handlers.h \
 	src/script/interpreter.c \
 	src/script/interpreter.h \
+	src/script/json_arrays.c \
+	src/script/json_arrays.h \
 	src/script/json_lib.c \
 	src/script/libraries.h \
 	src/script/msgpack_lib.c \

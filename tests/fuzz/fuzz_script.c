@@ -56,9 +56,15 @@ static const char checks[] =
     "    assert(not (ok and fixed) or #packed == size)\n"
     "  end,\n"
     "  function(_, _, text)\n"
+    "    local marking = cjson.new()\n"
+    "    marking.decode_array_with_array_mt(true)\n"
     "    local ok, value = pcall(cjson.decode, text)\n"
+    "    local also, marked = pcall(marking.decode, text)\n"
+    "    assert(ok == also)\n"
     "    if ok then ok, text = pcall(cjson.encode, value) end\n"
-    "    if ok then cjson.decode(text) end\n"
+    "    if not ok then return end\n"
+    "    cjson.decode(text)\n"
+    "    assert(#cjson.encode(cjson.decode(cjson.encode(marked))) == #text)\n"
     "  end,\n"
     "}\n";
 

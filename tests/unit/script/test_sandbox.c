@@ -235,3 +235,24 @@ CASE(sandbox, a_failed_allocation_fails_only_its_script)
         talk_free(talk);
     }
 }
+
+CASE(sandbox, cjson_can_keep_empty_arrays)
+{
+    struct talk *talk = talk_new(NULL);
+
+    PASSES(talk,
+           "assert(cjson.decode_array_with_array_mt(true) == true) "
+           "for _, text in ipairs{'[]', '{}', '[{},[],[[],{}],null,[1]]', "
+           "    '{\"[\\\\\"{}\":[[\"]\",\"{\"],{\"a\":[]}]}', '7'} do "
+           "  assert(cjson.encode(cjson.decode(text)) == text, text) "
+           "end "
+           "local list = cjson.decode(' [ [ ] , 2 ] ') "
+           "assert(#list == 2 and getmetatable(list[1]).__is_cjson_array) "
+           "assert(cjson.encode({[3] = list[1], [1] = {}}) == '[{},null,[]]') "
+           "assert(cjson.encode(cjson.new().decode('[]')) == '{}')");
+    FAILS(talk, "cjson.decode_array_with_array_mt('on') cjson.decode('[[],]')",
+          "at character 5");
+    PASSES(talk, "assert(cjson.decode_array_with_array_mt() == false) "
+                 "assert(cjson.encode(cjson.decode('[]')) == '{}')");
+    talk_free(talk);
+}

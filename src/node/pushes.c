@@ -5,15 +5,25 @@
 #include "node/pushes.h"
 
 #include "base/err.h"
+#include "bus/wire.h"
 #include "command/subscriber.h"
 #include "node/inside.h"
 
+#include <stdlib.h>
+
 #define INVALIDATE_CHANNEL "__redis__:invalidate"
+
+/* A changed key that matches a prefix of BCAST. */
+struct broadcast {
+    struct bytes prefix, key;
+    uint64_t writer;
+};
 
 struct pusher {
     struct worker *worker;
     struct session *running;
     struct reply text;
+    struct buf broadcasts; /* struct broadcast, until the items end */
 };
 
 /* ---- one client ---- */
@@ -87,11 +97,24 @@ subscriber_at(struct chain *link)
                         topics);
 }
 
-/* ---- invalidations; a NULL key means all keys ---- */
+/* ---- invalidations ---- */
 
 static void
+reply_names(struct reply *text, struct bytes names)
+{
+    struct wire_reader reader = wire_reader(names);
+    size_t place = reply_defer(text);
+    int64_t count = 0;
+
+    for (; reader.at < reader.end && !reader.is_bad; count++)
+        reply_bulk(text, wire_bytes(&reader));
+    reply_set_array(text, place, count);
+}
+
+/* `keys` is the notice that names them, or NULL for all keys. */
+static void
 push_invalidation(struct pusher *pusher, struct client *client,
-                  const struct bytes *key)
+                  const struct item *keys)
 {
     struct reply *text;
 
@@ -103,11 +126,13 @@ push_invalidation(struct pusher *pusher, struct client *client,
     } else {
         return;
     }
-    if (key != NULL) {
-        reply_array(text, 1);
-        reply_bulk(text, *key);
-    } else {
+    if (keys == NULL) {
         reply_null(text);
+    } else if (keys->tag == NOTICE_KEYS) {
+        reply_names(text, keys->data);
+    } else {
+        reply_array(text, 1);
+        reply_bulk(text, keys->name);
     }
     push(pusher, client);
 }
@@ -124,17 +149,21 @@ break_redirect(struct pusher *pusher, struct subscriber *subscriber)
 
 static void
 invalidate(struct pusher *pusher, struct subscriber *subscriber,
-           const struct bytes *key)
+           const struct item *keys)
 {
     struct client *client = subscriber->client;
     struct item notice = {.type = ITEM_NOTICE,
-                          .tag = key != NULL ? NOTICE_KEY : NOTICE_FLUSH,
+                          .tag = NOTICE_FLUSH,
                           .number = client->id,
                           .client = subscriber->redirect};
 
-    if (key != NULL) notice.name = *key;
+    if (keys != NULL) {
+        notice.tag = keys->tag == NOTICE_KEYS ? NOTICE_KEYS : NOTICE_KEY;
+        notice.name = keys->name;
+        notice.data = keys->data;
+    }
     if (subscriber->redirect == 0) {
-        if (client->proto == 3) push_invalidation(pusher, client, key);
+        if (client->proto == 3) push_invalidation(pusher, client, keys);
     } else if ((subscriber->tracking & TRACKING_BROKEN) ||
                !hub_notify(pusher->worker->env->shared->hub, &notice)) {
         break_redirect(pusher, subscriber);
@@ -149,7 +178,7 @@ on_notice(struct pusher *pusher, const struct item *notice)
 
     if (client == NULL) return;
     if (notice->tag == NOTICE_OWN_KEY) {
-        if (is_tracking) invalidate(pusher, client->subscriber, &notice->name);
+        if (is_tracking) invalidate(pusher, client->subscriber, notice);
     } else if (notice->tag == NOTICE_DETACHED) {
         if (is_tracking && client->subscriber->redirect == notice->number)
             break_redirect(pusher, client->subscriber);
@@ -157,8 +186,10 @@ on_notice(struct pusher *pusher, const struct item *notice)
         if ((notice->number ^ client->id) >> HUB_CLIENT_ID_BITS != 0)
             subscriber_of(pusher->worker->env, client)->is_remote_target = true;
         if (notice->tag == NOTICE_ATTACH) return;
-        push_invalidation(pusher, client,
-                          notice->tag == NOTICE_KEY ? &notice->name : NULL);
+        push_invalidation(
+            pusher, client,
+            notice->tag == NOTICE_KEY || notice->tag == NOTICE_KEYS ? notice
+                                                                    : NULL);
     }
 }
 
@@ -182,30 +213,92 @@ on_flush(struct pusher *pusher, const struct item *flush)
     }
 }
 
-/* ---- topics ---- */
+/* ---- BCAST: one sorted list of distinct keys for each prefix ---- */
+
+/* The matches have one prefix, and are sorted by key. Without memory for the
+ * list, the client is told to drop all keys. */
+static void
+send_list(struct pusher *pusher, struct subscriber *one,
+          const struct broadcast *matches, size_t count)
+{
+    struct item keys = {.tag = NOTICE_KEY};
+    struct buf names = {0};
+    size_t listed = 0, i;
+
+    for (i = 0; i < count; i++) {
+        if (((one->tracking & TRACKING_NOLOOP) &&
+             one->client->id == matches[i].writer) ||
+            (listed > 0 && bytes_equal(keys.name, matches[i].key)))
+            continue;
+        keys.name = matches[i].key;
+        if (buf_reserve(&names, keys.name.size + 10) != ERR_OK) break;
+        wire_put_bytes(&names, keys.name);
+        listed++;
+    }
+    if (listed > 1)
+        keys = (struct item){.tag = NOTICE_KEYS, .data = buf_bytes(&names)};
+    if (i < count || listed > 0)
+        invalidate(pusher, one, i < count ? NULL : &keys);
+    buf_deinit(&names);
+}
 
 static void
-on_prefix(struct pusher *pusher, const struct topic *topic,
-          const struct item *match)
+send_prefix(struct pusher *pusher, const struct broadcast *matches,
+            size_t count)
 {
+    const struct topic *topic =
+        topics_find(pusher->worker->env->topics, TOPIC_PREFIX, matches->prefix);
     struct chain *link;
 
-    CHAIN_FOR(link, &topic->interests) {
-        struct subscriber *one = subscriber_at(link);
+    if (topic == NULL) return;
+    CHAIN_FOR(link, &topic->interests)
+        send_list(pusher, subscriber_at(link), matches, count);
+}
 
-        if (!(one->tracking & TRACKING_NOLOOP) ||
-            one->client->id != match->client)
-            invalidate(pusher, one, &match->name);
+static int
+compare_broadcasts(const void *left, const void *right)
+{
+    const struct broadcast *a = left, *b = right;
+    int order = bytes_compare(a->prefix, b->prefix);
+
+    return order != 0 ? order : bytes_compare(a->key, b->key);
+}
+
+static void
+send_broadcasts(struct pusher *pusher)
+{
+    struct broadcast *all = (void *)pusher->broadcasts.data;
+    size_t count = pusher->broadcasts.used / sizeof(*all), first, end;
+
+    if (count > 1) qsort(all, count, sizeof(*all), compare_broadcasts);
+    for (first = 0; first < count; first = end) {
+        end = first + 1;
+        while (end < count && bytes_equal(all[end].prefix, all[first].prefix))
+            end++;
+        send_prefix(pusher, all + first, end - first);
     }
 }
 
 static void
-on_message(struct pusher *pusher, const struct topic *topic,
-           const struct item *match)
+on_prefix(struct pusher *pusher, const struct item *match)
 {
+    const struct broadcast one = {match->topic, match->name, match->client};
+
+    if (buf_add(&pusher->broadcasts, &one, sizeof(one)) != ERR_OK)
+        send_prefix(pusher, &one, 1);
+}
+
+/* ---- messages ---- */
+
+static void
+on_message(struct pusher *pusher, const struct item *match)
+{
+    const struct topic *topic = topics_find(
+        pusher->worker->env->topics, (enum topic_kind)match->tag, match->topic);
     struct chain *link;
     struct reply *text;
 
+    if (topic == NULL) return;
     if (topic->kind == TOPIC_PATTERN) {
         text = begin(pusher, 2, 4, "pmessage");
         reply_bulk(text, topic->name);
@@ -224,17 +317,6 @@ on_message(struct pusher *pusher, const struct topic *topic,
     }
 }
 
-static void
-on_match(struct pusher *pusher, const struct item *match)
-{
-    const struct topic *topic = topics_find(
-        pusher->worker->env->topics, (enum topic_kind)match->tag, match->topic);
-
-    if (topic == NULL) return;
-    (topic->kind == TOPIC_PREFIX ? on_prefix : on_message)(pusher, topic,
-                                                           match);
-}
-
 void
 pushes_deliver(struct worker *worker, struct bytes items,
                struct session *running)
@@ -244,9 +326,12 @@ pushes_deliver(struct worker *worker, struct bytes items,
 
     reply_init(&pusher.text);
     while (item_read(&items, &item) == ITEM_READ) {
-        if (item.type == ITEM_MATCH) on_match(&pusher, &item);
+        if (item.type == ITEM_MATCH)
+            (item.tag == TOPIC_PREFIX ? on_prefix : on_message)(&pusher, &item);
         if (item.type == ITEM_NOTICE) on_notice(&pusher, &item);
         if (item.type == ITEM_FLUSH) on_flush(&pusher, &item);
     }
+    send_broadcasts(&pusher);
+    buf_deinit(&pusher.broadcasts);
     reply_deinit(&pusher.text);
 }

@@ -44,6 +44,9 @@ enum notice_kind {
     NOTICE_FLUSH = 2,    /* a redirected flush */
     NOTICE_ATTACH = 3,   /* a client of another node redirects to it */
     NOTICE_DETACHED = 4, /* its own target, `number`, is gone */
+    /* Several redirected keys; data: their names as bus/wire.h's bytes. An
+     * older node takes it for NOTICE_FLUSH. */
+    NOTICE_KEYS = 5,
 };
 
 struct item {

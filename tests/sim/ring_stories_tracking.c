@@ -70,6 +70,31 @@ CASE(tracking, an_own_write_invalidates_with_its_reply_unless_noloop)
     sim_free(sim);
 }
 
+CASE(tracking, bcast_sends_one_list_for_each_prefix)
+{
+    struct sim *sim = five_nodes(&SLOPPY, 2);
+    struct peer *target = peer_open(sim, 3, 0), *direct, *redirected;
+    char line[64];
+
+    peer_send(target, "CLIENT ID");
+    (void)snprintf(line, sizeof(line), "BCAST REDIRECT %.20s",
+                   peer_next(target, PROMPT_MS));
+    ASKS(target, "SUBSCRIBE __redis__:invalidate",
+         "subscribe __redis__:invalidate 1");
+    redirected = tracker(sim, 1, line);
+    direct = tracker(sim, 2, "BCAST PREFIX a PREFIX b");
+    SAYS(sim, 0, "MSET a{t}2 v b{t} v a{t}1 v c{t} v a{t}2 w", "+OK\r\n");
+    HEARS(direct, "invalidate a{t}1 a{t}2");
+    HEARS(direct, "invalidate b{t}");
+    HEARS(target, "message __redis__:invalidate a{t}1 a{t}2 b{t} c{t}");
+    HEARS_NOTHING(direct);
+    HEARS_NOTHING(target);
+    peer_close(direct);
+    peer_close(redirected);
+    peer_close(target);
+    sim_free(sim);
+}
+
 CASE(tracking, expiry_and_flush_invalidate)
 {
     struct sim *sim = five_nodes(&SLOPPY, 3);
@@ -177,7 +202,8 @@ cache_poll(struct cache *cache)
         if (strcmp(text, "invalidate nil") == 0) {
             memset(cache->values, 0, sizeof(cache->values));
         } else if (strncmp(text, "invalidate k", 12) == 0) {
-            cache->values[text[12] - '0'][0] = '\0';
+            for (text += 10; (text = strstr(text, " k")) != NULL; text++)
+                cache->values[text[2] - '0'][0] = '\0';
         } else {
             cr_assert(cache->asked >= 0, "%s", text);
             if (strncmp(text, "NOQUORUM", 8) != 0)

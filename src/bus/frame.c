@@ -246,6 +246,7 @@ frame_is_known(uint8_t type)
     case FRAME_READ:
     case FRAME_PEEK:
     case FRAME_PEEK_ANSWER:
+    case FRAME_MONITOR:
     case FRAME_TENURE:
     case FRAME_PROMISE:
     case FRAME_DIGESTS:

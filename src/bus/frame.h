@@ -68,6 +68,7 @@ enum frame_type {
     FRAME_READ = 28,  /* coord/direct_read.h */
     FRAME_PEEK = 29,
     FRAME_PEEK_ANSWER = 30,
+    FRAME_MONITOR = 31, /* coord/script_monitor.h */
     /* replica/ and repair/: tenures, comparison */
     FRAME_TENURE = 32,
     FRAME_PROMISE = 33,

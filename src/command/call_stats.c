@@ -36,9 +36,11 @@ call_stats_note_slow(struct cmd_call *call, uint64_t duration_us)
     latency_note_call(call, duration_us);
 }
 
-static bool
-is_monitored(const struct cmd_call *call)
+bool
+cmd_is_monitored(const struct cmd_call *call)
 {
+    if ((call->client->flags & CLIENT_PROXY) && call->env->router != NULL)
+        return (call->client->flags & CLIENT_MONITORED) != 0;
     return atomic_load_explicit(&call->env->shared->monitor_count,
                                 memory_order_relaxed) > 0;
 }
@@ -50,7 +52,7 @@ cmd_feed_monitors(struct cmd_call *call)
 {
     uint32_t flags = call->spec->flags;
 
-    if (UNLIKELY(is_monitored(call)) &&
+    if (UNLIKELY(cmd_is_monitored(call)) &&
         (flags & CMD_NESTS ? call->env->router != NULL
                            : !(flags & (CMD_SKIP_MONITOR | CMD_ADMIN))))
         call->env->shared->host->feed(call);
@@ -59,7 +61,7 @@ cmd_feed_monitors(struct cmd_call *call)
 void
 cmd_feed_script(struct cmd_call *call)
 {
-    if (UNLIKELY(is_monitored(call)) && call->env->router == NULL &&
+    if (UNLIKELY(cmd_is_monitored(call)) && call->env->router == NULL &&
         (call->spec->flags & CMD_NESTS))
         call->env->shared->host->feed(call);
 }

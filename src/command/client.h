@@ -36,6 +36,7 @@ enum client_flag {
         1 << 22, /* WAITING until other nodes know of a change */
     CLIENT_HAS_OUTBOX = 1 << 23, /* its command has added to the outbox */
     CLIENT_LFU = 1 << 27, /* of a proxy: its client's node has an LFU policy */
+    CLIENT_MONITORED = 1 << 25,  /* likewise: that node has a monitor */
     CLIENT_RESTRICTED = 1 << 24, /* its commands are checked: acl/permit.h */
     /* The next command waits until all that are under way have ended. */
     CLIENT_BARRIER = 1 << 28,

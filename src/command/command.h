@@ -590,6 +590,8 @@ cmd_is_over_all_keys(const struct cmd_spec *spec)
     return (spec->flags & CMD_WHOLE) || spec->route == CMD_ROUTE_READ_ALL;
 }
 
+/* Return true if the node that the client asked has a monitor. */
+bool cmd_is_monitored(const struct cmd_call *call);
 /* Tells MONITOR of a client's command; a router does so itself, as the command
  * may be run elsewhere, or more than once. */
 void cmd_feed_monitors(struct cmd_call *call);

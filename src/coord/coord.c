@@ -30,6 +30,7 @@
 #include "coord/proxy.h"
 #include "coord/quorum_read.h"
 #include "coord/replies.h"
+#include "coord/script_monitor.h"
 #include "coord/slot_waits.h"
 #include "coord/standin.h"
 #include "coord/start.h"
@@ -132,6 +133,15 @@ static void
 router_expect(void *self, uint32_t slot)
 {
     prefetch_slot(self, slot);
+}
+
+void
+coord_show_script_line(struct coord *coord, const struct cmd_call *call,
+                       struct bytes line)
+{
+    const struct op *op = cross_op_of(call->nest);
+
+    script_monitor_show(coord, op != NULL ? &op->asker : &coord->asker, line);
 }
 
 /* ---- creation ---- */
@@ -331,6 +341,7 @@ handle_frame(struct coord *coord, struct link *link, const struct frame *frame)
     case FRAME_LEND: lend_request(coord, link, frame); break;
     case FRAME_BACK: lend_returned(coord, link, frame); break;
     case FRAME_LEASE: participant_frame(coord, link, frame); break;
+    case FRAME_MONITOR: script_monitor_frame(coord, link, frame); break;
     case FRAME_OUTBOX:
         op_outbox_frame(coord, op_find(coord, frame->request_id),
                         frame->payload);

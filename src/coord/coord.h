@@ -28,6 +28,8 @@ struct coord_effects {
      */
     void (*send_items)(void *self, struct bytes items, struct hub_route route,
                        struct client *sender);
+    /* Show a line to this node's monitors. Unused outside a ring. */
+    void (*monitor)(void *self, struct bytes line);
     void *self;
 };
 
@@ -40,6 +42,10 @@ struct coord_config {
 struct coord *coord_new(const struct coord_config *config);
 /* Call it after all sessions are closed and all links are lost. */
 void coord_free(struct coord *coord);
+
+/* Pass MONITOR's line for a script's command to the node of its client. */
+void coord_show_script_line(struct coord *coord, const struct cmd_call *call,
+                            struct bytes line);
 
 /* ---- links ---- */
 /* A link with member `number` has opened. Takes over link->coord_data. */

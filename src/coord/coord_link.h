@@ -47,6 +47,7 @@ struct coord_link {
     bool last_copy_taken;  /* this node accepted the peer's latest copy */
     uint32_t hints_out;    /* hints in flight */
     int64_t full_until_ms; /* it lacked space, and gets no copy before then */
+    uint64_t monitored_request; /* script_monitor.h */
     struct pace versions, requests;
     struct buf held; /* held_frames.c */
     size_t held_at;

@@ -94,6 +94,12 @@ script_roll_back(struct nest *nest)
 static const struct nest_ops CROSS_OPS = {
     .run = script_run, .pause = script_pause, .roll_back = script_roll_back};
 
+const struct op *
+cross_op_of(struct nest *nest)
+{
+    return nest->ops == &CROSS_OPS ? cross_of(nest)->op : NULL;
+}
+
 static void
 run_script(struct cross *cross, struct cmd_call *call)
 {

@@ -22,6 +22,8 @@ WARN_UNUSED struct outcome cross_run(struct coord *coord,
 WARN_UNUSED struct outcome cross_resume(struct coord *coord, struct op *op);
 /* The op's timer has fired. */
 WARN_UNUSED struct outcome cross_timer(struct coord *coord, struct op *op);
+/* Return the op of the transaction, or NULL if the nest is a local one. */
+const struct op *cross_op_of(struct nest *nest);
 /* Unwind all transactions, and free the fibers. */
 void cross_free_all(struct coord *coord);
 

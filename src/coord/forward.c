@@ -13,6 +13,7 @@
 #include "coord/outcome.h"
 #include "coord/parts.h"
 #include "coord/replies.h"
+#include "coord/script_monitor.h"
 #include "coord/state.h"
 #include "coord/wait_track.h"
 
@@ -63,8 +64,11 @@ send_request(struct coord *coord, const struct op *op, struct link *link,
                          : 0,
     };
     uint8_t flags = flags_of(coord, op);
-    size_t place = link_begin(link, &frame, coord_wall(coord));
+    size_t place;
 
+    if (UNLIKELY(op->flags & CLIENT_MONITORED))
+        script_monitor_ask(coord, op, link);
+    place = link_begin(link, &frame, coord_wall(coord));
     wire_put_u8(&link->out, op->asker.hops);
     wire_put_u8(&link->out, op->proto);
     wire_put_u8(&link->out, op->db);

@@ -101,6 +101,8 @@ src_libkula_a_SOURCES += \
 	src/coord/scatter_gather.h \
 	src/coord/scope.c \
 	src/coord/scope.h \
+	src/coord/script_monitor.c \
+	src/coord/script_monitor.h \
 	src/coord/slot_waits.c \
 	src/coord/slot_waits.h \
 	src/coord/standin.c \

@@ -190,6 +190,8 @@ new_op(struct coord *coord, const struct cmd_call *call)
     op->spec = call->spec;
     op->flags = call->client->flags & CLIENT_NO_TOUCH;
     if (cmd_sees_lfu(coord->env, call->client)) op->flags |= CLIENT_LFU;
+    if (UNLIKELY(op->spec->flags & CMD_NESTS) && cmd_is_monitored(call))
+        op->flags |= CLIENT_MONITORED;
     /* so that transactions and scripts see the whole ring */
     if (UNLIKELY(call->client->flags & CLIENT_CLUSTER) &&
         (op->spec->route == CMD_ROUTE_READ_ALL ||
@@ -362,7 +364,8 @@ op_take_over(struct op *op, const struct client *client)
 {
     op->proto = client->proto;
     op->own = client->quorum;
-    op->flags = (op->flags & CLIENT_LFU) | (client->flags & CLIENT_NO_TOUCH);
+    op->flags = (op->flags & (CLIENT_LFU | CLIENT_MONITORED)) |
+                (client->flags & CLIENT_NO_TOUCH);
     if (client->flags & CLIENT_REPLY_OFF) op->is_silent = true;
 }
 

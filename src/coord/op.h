@@ -166,7 +166,7 @@ struct op {
 
     /* The command, and the state of its connection. */
     const struct cmd_spec *spec;
-    uint32_t flags;    /* CLIENT_NO_TOUCH, CLIENT_LFU */
+    uint32_t flags;    /* CLIENT_NO_TOUCH, CLIENT_LFU, CLIENT_MONITORED */
     struct quorum own; /* the connection's overrides */
     uint8_t proto, db;
     bool is_write;

@@ -180,6 +180,8 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
               (head.flags & REQUEST_NO_TOUCH ? CLIENT_NO_TOUCH : 0) |
                   (head.flags & REQUEST_LFU ? CLIENT_LFU : 0),
               own);
+    if (UNLIKELY(frame->request_id == coord_link_of(link)->monitored_request))
+        coord->proxy.flags |= CLIENT_MONITORED;
     if (UNLIKELY(head.flags & REQUEST_USER))
         restrict_proxy(
             coord, users_with_rights(&coord->env->shared->users, name, rights));

@@ -492,7 +492,7 @@ on_frame_reading(struct worker *worker, struct bus_link *link,
     if (frame->type == FRAME_READY) {
         be_ready(worker, link);
     } else if ((frame->type == FRAME_REPLY || frame->type == FRAME_COPY ||
-                frame->type == FRAME_OUTBOX) &&
+                frame->type == FRAME_OUTBOX || frame->type == FRAME_MONITOR) &&
                link->number != 0) {
         /* Without a map the copy is refused. Breaking the link instead would
          * fail the writes that this node has forwarded. */

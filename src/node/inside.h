@@ -174,6 +174,7 @@ void clients_job_deinit(struct clients_job *job);
 
 /* monitor.c */
 void monitor_feed(struct cmd_call *call);
+void monitor_show(void *worker, struct bytes line); /* on all workers */
 void monitor_push(struct worker *worker, struct bytes line);
 
 /* disk_limit.c: each tick, worker 0; the log, and what lives in it */

@@ -12,6 +12,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "command/admin.h"
+#include "coord/coord.h"
 
 #include <inttypes.h>
 
@@ -113,34 +114,46 @@ monitor_push(struct worker *worker, struct bytes line)
 }
 
 void
-monitor_feed(struct cmd_call *call)
+monitor_show(void *self, struct bytes line)
 {
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = self;
     struct node *node = worker->node;
-    uint32_t monitors = call->client->flags & CLIENT_MONITOR;
-    struct buf line = {0};
     uint32_t i;
 
-    if (buf_reserve(&line, line_room(call)) != ERR_OK) return;
-    make_line(call, &line);
-    /* In a ring a command is shown before it runs. */
-    if (call->spec->run == admin_reset) call->client->flags &= ~monitors;
     for (i = 0; i < node->worker_count; i++) {
         struct message *message;
 
         if (atomic_load(&node->workers[i].monitor_count) == 0) continue;
         if (i == worker->index) {
-            monitor_push(worker, buf_bytes(&line));
+            monitor_push(worker, line);
             continue;
         }
         message = mem_must_zero(sizeof(*message));
         message->kind = MESSAGE_MONITOR;
         message->origin = worker->index;
-        if (buf_add(&message->line, line.data, line.used) != ERR_OK) {
+        if (buf_add(&message->line, line.data, line.size) != ERR_OK) {
             message_free(message);
             continue;
         }
         inside_post(worker, i, message);
+    }
+}
+
+void
+monitor_feed(struct cmd_call *call)
+{
+    struct worker *worker = inside_worker(call);
+    uint32_t monitors = call->client->flags & CLIENT_MONITOR;
+    struct buf line = {0};
+
+    if (buf_reserve(&line, line_room(call)) != ERR_OK) return;
+    make_line(call, &line);
+    /* In a ring a command is shown before it runs. */
+    if (call->spec->run == admin_reset) call->client->flags &= ~monitors;
+    if (call->is_in_script && call->nest != NULL && call->env->router != NULL) {
+        coord_show_script_line(worker->coord, call, buf_bytes(&line));
+    } else {
+        monitor_show(worker, buf_bytes(&line));
     }
     call->client->flags |= monitors;
     buf_deinit(&line);

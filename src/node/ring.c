@@ -589,7 +589,7 @@ ring_begin(struct node *node)
             .replica = node->ring->replica,
             .env = worker->env,
             .effects = {coord_link, coord_wake, coord_finished, coord_exchange,
-                        messages_send, worker},
+                        messages_send, monitor_show, worker},
         };
 
         worker->bus = bus_new(worker);

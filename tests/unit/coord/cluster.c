@@ -209,7 +209,7 @@ start_node(uint32_t number)
         .replica = world->nodes[number].replica,
         .env = &node->env,
         .effects = {find_link, ignore_link, ignore_client, ignore_number,
-                    ignore_items, node},
+                    ignore_items, NULL, node},
     };
     uint32_t i;
 

@@ -33,7 +33,8 @@ struct branch {
     struct buf missing; /* names of keys that were claimed in vain */
     struct bytes *args; /* owned; of the present command */
     bool writes;
-    bool has_failed; /* for lack of memory, or a malformed command */
+    bool has_failed;   /* for lack of memory, or a malformed command */
+    bool is_too_large; /* or for the limit of effects.h */
 };
 
 static void
@@ -259,6 +260,20 @@ end_answer(struct branch *branch, size_t start, size_t outbox)
     end_block(reply, start);
 }
 
+/* Answers count once they are more than the client could be sent. */
+static bool
+has_room(struct branch *branch, const struct cmd_call *inner)
+{
+    uint64_t most = inner->env->limits.out_normal.hard_bytes;
+    size_t answers = inner->reply->out.used;
+
+    branch->is_too_large =
+        !effects_have_room(inner,
+                           most > 0 && answers > most ? answers - most : 0) ||
+        !effects_may_grow(inner);
+    return !branch->is_too_large;
+}
+
 static void
 run_command(struct branch *branch, const struct branch_command *command)
 {
@@ -280,7 +295,7 @@ run_command(struct branch *branch, const struct branch_command *command)
     reply_number(reply, 0, 1);
     start = begin_block(reply);
     if (put_imports(branch, command->imports) &&
-        make_call(branch, command, &inner)) {
+        make_call(branch, command, &inner) && has_room(branch, &inner)) {
         cmd_run_located(&inner);
         branch->has_failed |= reply->out.used >= start + 4 &&
                               memcmp(reply->out.data + start, "-OOM", 4) == 0;
@@ -310,6 +325,7 @@ run_commands(struct branch *branch)
     uint8_t proto = call->client->proto;
     struct branch_command command;
 
+    effects_begin(call, false);
     key_locks_swap(call->env);
     while (!branch->has_failed && branch_read_command(&reader, &command))
         run_command(branch, &command);
@@ -354,11 +370,15 @@ swap_out(struct branch *branch)
     uint32_t i;
 
     for (i = 0; i < branch->real.set.count; i++) {
-        branch->has_failed |=
-            !saved_keys_save(call->stage, call->store,
-                             &branch->real.set.keys[i], COPY_TO_RESTORE);
+        branch->has_failed |= !saved_keys_stage(call->stage, call->store,
+                                                &branch->real.set.keys[i],
+                                                &branch->real.copies[i]);
     }
     saved_keys_restore(&branch->real, call->store);
+    if (call->stage->staged_bytes >
+        call->stage->staged_largest +
+            effects_limit(call->env, branch->head.flags & BRANCH_SCRIPT))
+        branch->has_failed = branch->is_too_large = true;
 }
 
 static void
@@ -437,7 +457,8 @@ run_branch(struct cmd_call *call)
     if (result == BRANCH_OK) (call->stage != NULL ? stage : commit)(&branch);
     if (branch.has_failed) {
         call->reply->out.used = start;
-        reply_result(call->reply, BRANCH_NO_MEMORY);
+        reply_result(call->reply,
+                     branch.is_too_large ? BRANCH_TOO_LARGE : BRANCH_NO_MEMORY);
     }
     key_set_deinit(&branch.own);
     saved_keys_deinit(&branch.real);

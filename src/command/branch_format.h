@@ -57,6 +57,7 @@ enum branch_result {
     BRANCH_CONFLICT,  /* another transaction has a slot */
     BRANCH_LOST,      /* this is not the primary, or the leases have ended */
     BRANCH_NO_MEMORY, /* nothing has changed */
+    BRANCH_TOO_LARGE, /* likewise; see effects.h */
 };
 
 enum { BRANCH_TAG = '#' };

@@ -290,7 +290,7 @@ cmd_run_held(struct cmd_call *call)
         call->nest->ops->run(call->nest, call);
         return;
     }
-    if (cmd_locate(call, false)) {
+    if (effects_may_grow(call) && cmd_locate(call, false)) {
         cmd_run_located(call);
     } else {
         reply_error(call->reply, GATES_OOM_TEXT);

@@ -22,6 +22,7 @@
 #include "base/rng.h"
 #include "command/acl/state.h"
 #include "command/client.h"
+#include "command/effects.h"
 #include "command/error_stats.h"
 #include "command/hot_keys.h"
 #include "command/peer_query.h"
@@ -428,6 +429,7 @@ struct cmd_env {
     struct rng rng;            /* for SPOP and the like; seeded by the node */
     struct cmd_limits limits;  /* cmd_env_refresh() */
     struct txn txn;            /* see collections.h */
+    struct effects effects;    /* of the running script or transaction */
     struct topics *topics;     /* of its clients: subscriber.h */
     struct chain subscribers;
     struct buf handler_events; /* notify.c */

@@ -91,6 +91,8 @@ src_libkula_a_SOURCES += \
 	src/command/debug.c \
 	src/command/disk_values.c \
 	src/command/disk_values.h \
+	src/command/effects.c \
+	src/command/effects.h \
 	src/command/env.c \
 	src/command/error_stats.c \
 	src/command/error_stats.h \

@@ -6,6 +6,9 @@
  *     the slot is leased, or the
  *     guard refuses the key         undo; the coordinator takes over
  *
+ * The coordinator also takes over when the effects outgrow their limit. It may
+ * get by with less, because it drops writes that later ones replace.
+ *
  * A key is saved before the first command that may write it.
  */
 #include "command/nest.h"
@@ -238,11 +241,22 @@ prepare_keys(struct local_nest *local, struct cmd_call *call)
 }
 
 static void
+check_effects(struct local_nest *local, const struct cmd_call *call)
+{
+    if (!(call->spec->flags & (CMD_WRITE | CMD_MAY_REPLICATE)) ||
+        LIKELY(effects_have_room(call, 0) && effects_may_grow(call)))
+        return;
+    if (may_hand_over(local)) hand_over(local);
+    local->nest.is_abandoned = true;
+}
+
+static void
 run(struct nest *nest, struct cmd_call *call)
 {
     struct local_nest *local = local_of(nest);
 
     add_work(local, 1);
+    check_effects(local, call);
     if (nest->is_abandoned || !admit_keyless(local, call->spec) ||
         !prepare_keys(local, call))
         return;
@@ -309,6 +323,7 @@ local_nest_run(struct cmd_call *call)
         data_no_memory(call);
         return;
     }
+    if (!call->all_held) effects_begin(call, call->spec->flags & CMD_NESTS);
     call->nest = &local->nest;
     key_locks_swap(call->env);
     begin_savepoint(local);

@@ -303,6 +303,7 @@ run_queue(struct cmd_call *call, const struct multi_state *multi)
     uint32_t i;
 
     call->client->running = multi;
+    effects_begin(call, false);
     reply_array(call->reply, multi->count);
     for (i = 0; i < multi->count; i++) {
         const struct queued *queued = &multi->queue[i];

@@ -208,7 +208,10 @@ packed_run(struct cmd_call *call)
         return;
     }
     reply_array(call->reply, reader.command_count);
-    if (call->nest == NULL) key_locks_swap(call->env);
+    if (call->nest == NULL) {
+        effects_begin(call, false);
+        key_locks_swap(call->env);
+    }
     run_commands(call, &reader);
     if (call->nest == NULL) key_locks_swap(call->env);
     call->client->db = db;

@@ -242,8 +242,6 @@ static void
 begin_attempt(struct cross *cross, uint8_t proto)
 {
     struct coord *coord = cross->coord;
-    const struct store_key *keys;
-    uint32_t count, i;
 
     cross->ending = CROSS_RUNNING;
     cross->nest.is_abandoned = cross->is_rolled_back = false;
@@ -253,13 +251,10 @@ begin_attempt(struct cross *cross, uint8_t proto)
     cross->client.db = cross->op->db;
     cross_reset(cross);
     if (cross->is_cancelled) cross_abandon(cross, CROSS_FAILED);
-    if (!cmd_locate(&cross->call, false)) cross_no_memory(cross);
-    if (!cross_is_running(cross)) return;
-    if (!coord_is_alone(coord) && quorum_is_lost(coord, &cross->call))
+    cross_add_declared_keys(cross);
+    if (cross_is_running(cross) && !coord_is_alone(coord) &&
+        quorum_is_lost(coord, &cross->call))
         cross_abandon(cross, CROSS_FAILED);
-    keys = cmd_located_keys(&cross->call, &count);
-    for (i = 0; i < count; i++)
-        (void)cross_add_key(cross, &keys[i]);
 }
 
 static void

@@ -7,6 +7,7 @@
 #include "command/outbox.h"
 #include "command/span.h"
 #include "coord/cross_commit.h"
+#include "coord/cross_effects.h"
 #include "coord/cross_stage.h"
 
 /* A key of the command that is being planned. */
@@ -82,7 +83,7 @@ static void
 put_result(struct cross *cross, const struct cross_result *result,
            struct reply *reply)
 {
-    const struct cross_step *steps = &cross_steps(cross)[result->first_step];
+    struct cross_step *steps = &cross_steps(cross)[result->first_step];
     struct bytes text = extent_bytes(&cross->answers, steps[0].reply);
     bool is_error = false;
     uint32_t i;
@@ -96,6 +97,8 @@ put_result(struct cross *cross, const struct cross_result *result,
         is_error = true;
         text = part;
     }
+    for (i = 0; i < result->steps && is_error; i++)
+        steps[i].is_overwrite = false;
     if (is_error && steps[0].site != CROSS_NOWHERE)
         note_error(cross, result->spec, text);
     if (result->is_split && !is_error) {
@@ -150,6 +153,9 @@ new_step(const struct cross *cross, const struct cmd_call *call, uint32_t site)
         .db = (uint8_t)call->client->db,
         .proto = call->reply->proto,
         .is_write = site != CROSS_NOWHERE && (flags & CMD_WRITE),
+        .is_overwrite = (flags & CMD_WRITE) &&
+                        write_class_of(call->spec, call->args,
+                                       call->arg_count) >= WRITE_DELETE,
         .is_random = (flags & CMD_RANDOM) != 0,
         /* as in Redis, a script that has begun to write may finish */
         .needs_room = call->is_in_script &&
@@ -236,6 +242,8 @@ run_across_ring(struct cross *cross, const struct cmd_call *call)
     struct parts *parts = parts_new(JOIN_TRANSACTION, call->reply->proto);
 
     if (is_split) split_transaction(cross);
+    /* A loop of SCAN and DEL would otherwise lease all its keys each time. */
+    if (is_split && cross_is_running(cross)) cross_forget_keys(cross);
     parts_add_command(parts, RING_NOBODY, call->client->db, call->args,
                       call->arg_count);
     if (!cross_round(cross, parts)) return;
@@ -503,6 +511,7 @@ cross_plan(struct cross *cross, struct cmd_call *call)
     const struct store_key *keys;
     uint32_t count, i;
 
+    cross_effects_check(cross);
     if (!cmd_locate(call, false)) cross_no_memory(cross);
     if (!cross_is_running(cross)) return;
     call->env->ticks = ticks_now();

@@ -121,6 +121,7 @@ request_check(struct cross *cross, struct bytes reply, struct wire_reader *rest)
         break;
     case BRANCH_CONFLICT: cross_abandon(cross, CROSS_RESTART); break;
     case BRANCH_NO_MEMORY: cross_no_memory(cross); break;
+    case BRANCH_TOO_LARGE: cross_too_large(cross); break;
     default: cross_abandon(cross, CROSS_RETRY); break;
     }
     return false;

@@ -32,6 +32,12 @@ cross_no_memory(struct cross *cross)
     cross_answer(cross, BYTES_LIT("-" GATES_OOM_TEXT "\r\n"));
 }
 
+void
+cross_too_large(struct cross *cross)
+{
+    cross_answer(cross, BYTES_LIT("-" EFFECTS_TEXT "\r\n"));
+}
+
 bool
 cross_reserve(struct cross *cross, struct buf *buf, size_t size)
 {
@@ -78,6 +84,28 @@ cross_add_key(struct cross *cross, const struct store_key *key)
     if (at == CROSS_COUNT(cross_key, cross->keys))
         buf_must_add(&cross->keys, &fresh, sizeof(fresh));
     return cross_is_running(cross) ? at : KEY_SET_NONE;
+}
+
+void
+cross_add_declared_keys(struct cross *cross)
+{
+    uint32_t selected = cross->client.db, count, i;
+    const struct store_key *keys;
+
+    cross->client.db = cross->op->db;
+    if (!cmd_locate(&cross->call, false)) cross_no_memory(cross);
+    cross->client.db = selected;
+    keys = cmd_located_keys(&cross->call, &count);
+    for (i = 0; i < count && cross_is_running(cross); i++)
+        (void)cross_add_key(cross, &keys[i]);
+}
+
+void
+cross_forget_keys(struct cross *cross)
+{
+    key_set_clear(&cross->key_set);
+    cross->keys.used = 0;
+    cross_add_declared_keys(cross);
 }
 
 /* Return false if the slot's primary cannot be asked. */
@@ -203,6 +231,8 @@ cross_reset(struct cross *cross)
     cross->moves.used = cross->step_keys.used = 0;
     cross->log.used = cross->answers.used = 0;
     cross->first_pending = 0;
+    cross->compacted_bytes = 0;
+    cross->effects = (struct effects_meter){0};
     for (i = 0; i < cross->key_set.count; i++)
         cross_keys(cross)[i] = (struct cross_key){.site = CROSS_NOWHERE};
 }

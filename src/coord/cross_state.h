@@ -49,7 +49,8 @@ struct cross_step {
     struct extent reply, outbox; /* in cross->answers */
     uint8_t db, proto;
     bool is_write, is_random, needs_room;
-    bool is_twin; /* repeats the step before it, at another site */
+    bool is_overwrite; /* it leaves nothing of its keys' earlier values */
+    bool is_twin;      /* repeats the step before it, at another site */
     bool is_answered;
     bool lacks_keys; /* `reply` has their names */
 };
@@ -105,6 +106,8 @@ struct cross {
     struct buf log, answers, outbox;
     uint32_t first_pending; /* earlier steps have been staged */
     uint32_t mark;
+    struct effects_meter effects; /* cross_effects.h */
+    size_t compacted_bytes;
 };
 
 /* The arrays in buffers. Adding an item may move the others. */
@@ -143,6 +146,7 @@ void cross_abandon(struct cross *cross, enum cross_ending ending);
 /* The same with CROSS_ANSWERED. */
 void cross_answer(struct cross *cross, struct bytes reply);
 void cross_no_memory(struct cross *cross);
+void cross_too_large(struct cross *cross);
 /* Make space for `size` bytes and a few fields, or abandon the attempt and
  * return false. */
 bool cross_reserve(struct cross *cross, struct buf *buf, size_t size);
@@ -164,6 +168,11 @@ bool cross_round(struct cross *cross, struct parts *parts);
 void cross_sleep(struct cross *cross, uint32_t delay_ms);
 /* Renew or end all branches. */
 void cross_tell_sites(struct cross *cross, bool keeps);
+/* Drop the keys that the outermost command does not name. No step or plan may
+ * refer to any key. */
+void cross_forget_keys(struct cross *cross);
+/* Locate cross->call, and add the keys that it names. */
+void cross_add_declared_keys(struct cross *cross);
 /* End all branches, and start afresh with the same keys. */
 void cross_reset(struct cross *cross);
 

@@ -22,6 +22,8 @@ src_libkula_a_SOURCES += \
 	src/coord/cross.h \
 	src/coord/cross_commit.c \
 	src/coord/cross_commit.h \
+	src/coord/cross_effects.c \
+	src/coord/cross_effects.h \
 	src/coord/cross_plan.c \
 	src/coord/cross_plan.h \
 	src/coord/cross_request.c \

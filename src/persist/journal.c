@@ -241,6 +241,14 @@ journal_group_mark(const struct store *store, uint32_t member)
     return group->frames.used;
 }
 
+size_t
+journal_group_bytes(const struct store *store, uint32_t member)
+{
+    const struct group *group = group_of(store, member);
+
+    return group != NULL ? group->frames.used : 0;
+}
+
 void
 journal_group_discard(struct store *store, uint32_t member, size_t mark)
 {

@@ -40,6 +40,8 @@ void journal_group_extend(struct store *store, uint32_t member, uint32_t slot);
  * keys since that position. The caller undoes them in the store. */
 size_t journal_group_mark(const struct store *store, uint32_t member);
 void journal_group_discard(struct store *store, uint32_t member, size_t mark);
+/* Return the size of the frames that the group has collected. */
+size_t journal_group_bytes(const struct store *store, uint32_t member);
 /* Log nothing about a locked slot, whose changes are undone before it is
  * unmuted. */
 void journal_mute(struct store *store, uint32_t slot, bool is_muted);

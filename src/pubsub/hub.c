@@ -247,6 +247,26 @@ hub_receivers(struct hub *hub, enum topic_kind kind, struct bytes channel)
     return count;
 }
 
+bool
+hub_may_be_heard(struct hub *hub, enum topic_kind kind, struct bytes channel)
+{
+    struct chain *link;
+    bool is_unknown, has_topic;
+
+    lock_take(&hub->lock);
+    is_unknown = hub->is_joining;
+    CHAIN_FOR(link, &hub->peers)
+        is_unknown |= PEER_OF(link)->reach != HUB_SILENT &&
+                      PEER_OF(link)->seen_ticket == 0;
+    has_topic = topics_find(&hub->topics, kind, channel) != NULL;
+    CHAIN_FOR(link, &hub->topics.kinds[TOPIC_PATTERN])
+        has_topic |= kind == TOPIC_CHANNEL &&
+                     glob_match(TOPIC_OF(link)->name, channel, false);
+    lock_drop(&hub->lock);
+    if (is_unknown) hub_activate(hub);
+    return is_unknown || has_topic;
+}
+
 uint64_t
 hub_list(struct hub *hub, enum topic_kind kind, bool is_local,
          void (*visit)(void *self, struct bytes name), void *self)

@@ -63,6 +63,10 @@ void hub_trim_tracked(struct hub *hub, uint64_t most);
 /* How many would receive a message on this channel, patterns included. */
 uint64_t hub_receivers(struct hub *hub, enum topic_kind kind,
                        struct bytes channel);
+/* Return false if it is certain that no node has a subscriber for the channel,
+ * reachable or not. While that is unknown, it opens feeds to find out. */
+bool hub_may_be_heard(struct hub *hub, enum topic_kind kind,
+                      struct bytes channel);
 /* With is_local, these two leave out the subscribers of other nodes. */
 uint64_t hub_subscribers(struct hub *hub, enum topic_kind kind,
                          struct bytes name, bool is_local);

@@ -104,6 +104,22 @@ entry_copy_put(struct entry_copy *copy, struct store *store,
     entry_copy_drop(copy);
 }
 
+static size_t
+indirect_bytes(const struct entry_copy *copy)
+{
+    return copy->is_indirect
+               ? object_indirect((const void *)copy->image.data).memory_bytes
+               : 0;
+}
+
+size_t
+entry_copy_bytes(const struct entry_copy *copy, const struct entry_copy *base)
+{
+    size_t own = indirect_bytes(copy), shared = indirect_bytes(base);
+
+    return copy->image.used + (own > shared ? own - shared : 0);
+}
+
 void
 entry_copy_drop(struct entry_copy *copy)
 {

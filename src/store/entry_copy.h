@@ -23,6 +23,7 @@ struct entry_copy {
     struct collection collection; /* a snapshot, if is_indirect */
     struct buf *patches;          /* owned; see struct blob */
     struct stamp removed;         /* of the slot */
+    size_t staged_bytes;          /* see saved_keys_stage() */
     bool is_indirect;
 };
 
@@ -33,6 +34,10 @@ WARN_UNUSED bool entry_copy_make(struct entry_copy *copy, struct store *store,
 /* Replace the key's entry by the copy, which is then empty. */
 void entry_copy_put(struct entry_copy *copy, struct store *store,
                     const struct store_key *key);
+/* Return the memory that the copy takes beside `base`, an earlier copy of the
+ * same key. A collection is taken to share all of that one's elements. */
+size_t entry_copy_bytes(const struct entry_copy *copy,
+                        const struct entry_copy *base);
 /* Empty the copy. Needs no lock unless it was made with COPY_TO_UNDO. */
 void entry_copy_drop(struct entry_copy *copy);
 void entry_copy_deinit(struct entry_copy *copy);

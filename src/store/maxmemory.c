@@ -113,14 +113,35 @@ empty_a_slab(struct store *store)
 
 /* ---- room ---- */
 
+static inline int64_t
+data_bytes(const struct store *store)
+{
+    return (int64_t)heap_taken_bytes(store->heap) +
+           (int64_t)pool_bytes(&store->pool) +
+           atomic_load_explicit(&store->table_bytes, memory_order_relaxed);
+}
+
 static int64_t
 used_bytes(const struct store *store)
 {
     return atomic_load_explicit(&store->evictor.other_bytes,
                                 memory_order_relaxed) +
-           (int64_t)heap_taken_bytes(store->heap) +
-           (int64_t)pool_bytes(&store->pool) +
-           atomic_load_explicit(&store->table_bytes, memory_order_relaxed);
+           data_bytes(store);
+}
+
+int64_t
+store_data_bytes(const struct store *store)
+{
+    return data_bytes(store);
+}
+
+bool
+store_is_over_maxmemory(const struct store *store)
+{
+    uint64_t max_bytes =
+        atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
+
+    return max_bytes > 0 && used_bytes(store) > (int64_t)max_bytes;
 }
 
 /* What may be used: clients' buffers grow before anything can go for them, and

@@ -46,6 +46,16 @@ write_context_discard(struct context_mark mark)
     if (mark.context != NULL) mark.context->count = mark.count;
 }
 
+size_t
+write_context_bytes(const struct store *store, uint32_t slot)
+{
+    struct context_mark mark = write_context_mark(store, slot);
+
+    return mark.count > 0 ? mark.context->bytes.used +
+                                mark.count * sizeof(struct captured_change)
+                          : 0;
+}
+
 void
 write_context_reset(struct write_context *context)
 {

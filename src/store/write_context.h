@@ -46,6 +46,8 @@ struct context_mark write_context_mark(const struct store *store,
                                        uint32_t slot);
 /* Drop the changes that were captured since. */
 void write_context_discard(struct context_mark mark);
+/* Return the memory of the changes that the slot's context has captured. */
+size_t write_context_bytes(const struct store *store, uint32_t slot);
 /* Drop the captured changes. */
 void write_context_reset(struct write_context *context);
 void write_context_deinit(struct write_context *context);

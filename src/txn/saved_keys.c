@@ -59,6 +59,22 @@ saved_keys_save(struct saved_keys *saved, struct store *store,
     return false;
 }
 
+bool
+saved_keys_stage(struct saved_keys *saved, struct store *store,
+                 const struct store_key *key, const struct entry_copy *real)
+{
+    bool is_new = !saved_keys_has(saved, key);
+    struct entry_copy *copy;
+
+    if (!saved_keys_save(saved, store, key, COPY_TO_RESTORE)) return false;
+    copy = &saved->copies[key_set_find(&saved->set, key)];
+    if (!is_new) saved->staged_bytes -= copy->staged_bytes;
+    copy->staged_bytes = entry_copy_bytes(copy, real);
+    saved->staged_bytes += copy->staged_bytes;
+    saved->staged_largest = max_u64(saved->staged_largest, copy->staged_bytes);
+    return true;
+}
+
 void
 saved_keys_put(struct saved_keys *saved, struct store *store,
                const struct store_key *key)

@@ -14,6 +14,7 @@ struct saved_keys {
     struct key_set set;
     struct entry_copy *copies; /* owned; by position in the set */
     uint32_t room;
+    size_t staged_bytes, staged_largest; /* see saved_keys_stage() */
 };
 
 /* Drop all copies. */
@@ -31,6 +32,11 @@ saved_keys_has(const struct saved_keys *saved, const struct store_key *key)
 WARN_UNUSED bool saved_keys_save(struct saved_keys *saved, struct store *store,
                                  const struct store_key *key,
                                  enum copy_purpose purpose);
+/* The same for a staged entry, whose real one is `real`. It counts the memory
+ * of all staged entries, and notes the largest so far. */
+WARN_UNUSED bool saved_keys_stage(struct saved_keys *saved, struct store *store,
+                                  const struct store_key *key,
+                                  const struct entry_copy *real);
 /* Put the key's copy into the store, if there is one. It must be saved again
  * before the next call for that key. */
 void saved_keys_put(struct saved_keys *saved, struct store *store,

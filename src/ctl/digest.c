@@ -75,6 +75,9 @@ digest_add(struct digest *digest, const struct rdb_item *item)
     case RDB_CONSUMER:
         digest->consumer =
             hash_mix(digest->group, hash_plain(item->consumer.name));
+        /* The empty name also stands for entries that XNACK released. */
+        if (item->consumer.name.size > 0)
+            digest->deliveries += digest->consumer;
         break;
     case RDB_PENDING:
         digest->sum += hash_id(digest->consumer, item->pending.id);

@@ -12,7 +12,7 @@ struct digest {
     enum value_type type;
     int64_t expire_ms;
     uint64_t sum;
-    uint64_t deliveries; /* counts and times of a stream's pending entries */
+    uint64_t deliveries; /* a stream's consumers, delivery counts and times */
     const char *problem; /* why it cannot be compared */
     uint64_t rank, group, consumer;
 };

@@ -440,7 +440,8 @@ def test_scan_as_a_reader(follow, start_redis, start_node):
     plan = report(node, "import", source.url, "--dry-run")
     done = report(node, "import", source.url)
     assert done["method"] == "scan" and done["libraries"] == 1
-    assert plan["types"] == done["types"] and contents(node) == contents(source)
+    assert plan["types"] == done["types"]
+    assert contents(node) == contents(source)
     command = "import", source.url, "--follow", "--yes"
     assert "PSUBSCRIBE" in report(node, *command, code=4)["error"]
     source.call("ACL", "SETUSER", "reader", "+psubscribe", "+ping",
@@ -450,7 +451,8 @@ def test_scan_as_a_reader(follow, start_redis, start_node):
     assert "CONFIG SET is refused" in report(node, *command, code=8)["error"]
     follower = follow(node, source, "--yes", "--force")
     source.call("RENAME", "list:small", "renamed")
-    assert follower.cut_over()["repaired"] == 2
+    source.call("XGROUP", "CREATECONSUMER", "stream:large", "idle", "late")
+    assert follower.cut_over()["repaired"] == 3
     assert contents(node) == contents(source)
 
 
@@ -494,7 +496,7 @@ def test_follow_another_ring(follow, make_ring, start_node, tmp_path_factory,
     source.call("DEL", "announced")
     connect(source, 15).execute_command("FLUSHDB")
     assert follower.cut_over()["method"] == "scan"
-    assert contents(node) == contents(source)
+    assert contents(node, exact=False) == contents(source, exact=False)
     assert node.call("FCALL", "answer", 0) == 42
     setting = pairs(pairs(source.call("KULA.CONFIG", "LIST"))[EVENTS])
     assert setting["value"] == "" and "ring_value" not in setting

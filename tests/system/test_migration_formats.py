@@ -42,9 +42,10 @@ def test_url_forms(start_redis, start_node):
         result = node.ctl("compare", form.format(source.port))
         assert result.returncode == 0, result.stderr
     assert "database in the URL is ignored" in result.stderr
-    assert run(CTL, "-p", node.port, "compare",
-               f"redis://a%40b@127.0.0.1:{source.port}",
-               env={**os.environ, "KULA_SOURCE_AUTH": "secret"}).returncode == 0
+    named = run(CTL, "-p", node.port, "compare",
+                f"redis://a%40b@127.0.0.1:{source.port}",
+                env={**os.environ, "KULA_SOURCE_AUTH": "secret"})
+    assert named.returncode == 0
     plain = node.ctl("compare", f"valkeys://127.0.0.1:{source.port}",
                      "--timeout", 0.2)
     assert plain.returncode == 3 and "TLS" in plain.stderr
@@ -91,7 +92,8 @@ def test_snapshot_outlasts_the_sources_last_write(start_redis, start_node):
     for index in range(25):
         source.call("SET", index, os.urandom(100000))
     with slow_link(source.port) as port:
-        assert report(node, "import", f"redis://127.0.0.1:{port}")["keys"] == 25
+        result = report(node, "import", f"redis://127.0.0.1:{port}")
+    assert result["keys"] == 25
 
 
 def fill_streams(server, lengths):
@@ -114,10 +116,22 @@ def test_listpack_boundaries(start_redis, start_node, program):
     assert contents(node) == expected
     strict = "--sanitize-dump-payload", "yes"
     target = start_redis(*strict, program=program, start=False)
-    exported = report(node, "export", target.file, "--target", source.release())
+    exported = report(node, "export", target.file, "--target",
+                      source.release())
     assert {row["key"] for row in exported["version_dependent_keys"]} == {
         "value:16378", "name:16378", "value:2097146", "name:2097146"}
     assert contents(target.start()) == expected
+    # With that option, a server refuses the other encoding.
+    refusals = 0
+    for release in "redis-7.0", "valkey-9.1", "redis-8.8":
+        other = start_redis(*strict, program=program, start=False)
+        report(node, "export", other.file, "--target", release)
+        try:
+            assert contents(other.start()) == expected
+        except AssertionError:
+            assert other.process.poll() == 1
+            refusals += 1
+    assert refusals in (1, 2)
     # A payload is either refused or readable.
     for _, key in expected:
         try:
@@ -147,5 +161,6 @@ def test_a_boundary_word_is_announced(start_redis, start_node):
         assert node.ctl("export", old.file, "--target", target).returncode == 2
     node.call("HSETEX", "hash", "EX", 1000, "FIELDS", 1, "field", "value")
     assert report(node, "export", old.file)["rdb_version"] == 14
-    refused = report(node, "export", old.file, "--target", "valkey-8.1", code=8)
+    refused = report(node, "export", old.file, "--target", "valkey-8.1",
+                     code=8)
     assert "expiry" in refused["error"]

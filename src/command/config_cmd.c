@@ -242,15 +242,15 @@ announce_all(struct cmd_call *call, const enum setting *ids, uint32_t count)
     }
 }
 
-static void
-reply_done(struct cmd_call *call, const enum setting *ids, uint32_t count)
+/* Return the command's value for requirepass, or NULL. */
+static const struct bytes *
+find_password(const struct cmd_call *call, const enum setting *ids,
+              uint32_t count)
 {
-    while (count > 0 && ids[count - 1] != SETTING_REQUIREPASS)
-        count--;
-    if (count > 0)
-        changes_set_requirepass(call, call->args[1 + 2 * count]);
-    else
-        reply_ok(call->reply);
+    while (count-- > 0)
+        if (ids[count] == SETTING_REQUIREPASS)
+            return &call->args[3 + 2 * count];
+    return NULL;
 }
 
 /* All of it, or nothing: there may be no log to be had. */
@@ -260,10 +260,17 @@ apply(struct cmd_call *call, const struct settings_backup *backup,
 {
     struct cmd_shared *shared = call->env->shared;
     bool wants_log = settings_int(shared->settings, SETTING_APPENDONLY) != 0;
+    const struct bytes *password = find_password(call, ids, count);
+    struct cmd_call announcer = *call;
 
-    announce_all(call, ids, count);
+    /* A reply can wait for only one thing, and a new password matters most. */
+    if (password != NULL && password->size > 0) announcer.is_in_exec = true;
+    announce_all(&announcer, ids, count);
     if (!wants_log || settings_int(shared->settings, SETTING_APPENDONLY) != 0) {
-        reply_done(call, ids, count);
+        if (password != NULL)
+            changes_set_requirepass(call, *password);
+        else
+            reply_ok(call->reply);
         return;
     }
     settings_restore(shared->settings, backup);

@@ -81,6 +81,18 @@ def test_config_set_reaches_every_node(make_ring):
     assert call(configured, None, "CONFIG", "GET", "requirepass")[1] == ""
 
 
+def test_config_set_with_another_directive_that_waits_for_peers(make_ring):
+    ring = start(make_ring(2), None, None)
+    client = ring[0].client()
+    for password, events in ("a", "KEA"), ("", ""), ("b", "Kg"):
+        replies = client.pipeline(transaction=False).execute_command(
+            "CONFIG", "SET", "notify-keyspace-events", events,
+            "requirepass", password).get("key").execute()
+        assert replies == ["OK", "value"]
+        expect(ring, password or None)
+        client = ring[0].client(password=password or None)
+
+
 def test_replaced_password_stays_invalid_after_restarts(make_ring):
     """There is no ring secret, so the password also authenticates nodes."""
     ring = start(make_ring(3), "a", "a", "a")

@@ -74,6 +74,8 @@ publish(struct cmd_call *call, struct bytes change)
         asker.is_in_exec = true; /* there is no session that could wait */
     else if (!login_review(call->env, call->client))
         call->client->flags |= CLIENT_CLOSE; /* after its reply */
+    /* Another directive of the same CONFIG SET may hold the reply already. */
+    if (call->client->flags & CLIENT_WAITING) asker.is_in_exec = true;
     call->env->shared->host->ask_peers(&asker, &query);
 }
 

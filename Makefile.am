@@ -9,6 +9,7 @@
 #   make check-sanitize  for a build with AddressSanitizer
 #   make check-threads   for a build with ThreadSanitizer
 #   make check-bugs   the simulator must find planted bugs
+#   make check-debian the installation instructions on a minimal Debian 12
 #   make check-long   long versions: more seeds, longer streams
 #   make deb          the Debian package, in the build folder
 #   make lint         layers, symbols, cycles, format, static analysis, scripts

@@ -1,2 +1,9 @@
-check_scripts += $(patsubst $(top_srcdir)/%,%, \
-	$(wildcard $(top_srcdir)/tests/system/test_*.py))
+debian_tests = tests/system/test_package.py
+check_scripts += $(filter-out $(debian_tests),$(patsubst $(top_srcdir)/%,%, \
+	$(wildcard $(top_srcdir)/tests/system/test_*.py)))
+
+# These tests make their own builds, and outlast the usual time limit.
+check-debian:
+	@KULA_FULL=1 KULA_TEST_TIMEOUT=7200 $(RUN_TESTS) $(debian_tests)
+
+.PHONY: check-debian

@@ -1,23 +1,43 @@
-"""Install the Debian package on a clean Debian 12, and boot that system.
+"""Follow the installation instructions on a minimal Debian 12.
 
-It needs root and a Debian mirror. package_guest has the checks.
+A developer's machine hides missing packages. So each test starts from its own
+copy of a debootstrap system, and has only what its commands install. It needs
+root and a Debian mirror. `make check-debian` runs this file.
 """
 
+import json
 import os
 import platform
+import re
+import shlex
 import shutil
 from pathlib import Path
 
 import pytest
 
-from harness import SERVER, TOP, run
+from debian_root import Root, check
+from harness import TOP, free_port
+from ports import FIRST, LAST
 from test_docs import code_blocks
 
 pytestmark = pytest.mark.full
-BUILD = SERVER.parents[1]
-TOOLS = ("dh", "debootstrap", "mke2fs", "qemu-system-x86_64")
-INSTALL = """export DEBIAN_FRONTEND=noninteractive
-install="apt-get install -y --no-install-recommends"
+# Every configure script reads this file after its arguments. Optimisation takes
+# most of a build's time and needs no further package. Without it, gcc gives
+# false warnings.
+NO_OPTIMISATION = "/usr/local/etc/config.site", "CFLAGS='-O0 -w'\n"
+# The other test programs use the same libraries as this one.
+PROGRAM = "tests/unit/config/test_config"
+# Together these use every package of the default run, except clang-tidy.
+TESTS = """
+    unit/config/test_config process/test_config process/test_process
+    run-clients-ring run-differ-events system/test_admin
+    system/test_applications system/test_discovery system/test_health
+    system/test_syscall_errors system/test_tooling
+    lint/format lint/layers lint/cycles
+""".split()
+# Any other reason to skip a test means that a package is missing.
+HARMLESS_SKIP = re.compile("--full|root may write|IPv6|io_uring|file system")
+INSTALL = """install="apt-get install -y --no-install-recommends"
 apt-get update
 $install /root/kula.deb
 kula-server --version
@@ -32,52 +52,151 @@ TTYPath=/dev/ttyS0
 """
 
 
-def check(*command):
-    result = run(*command, timeout=1200)
-    assert result.returncode == 0, result.stdout + result.stderr
-    return result.stdout
+@pytest.fixture(scope="module")
+def new_root(tmp_path_factory):
+    """new_root() returns a fresh minimal system."""
+    if os.geteuid() != 0 or not shutil.which("debootstrap"):
+        pytest.skip("needs root and debootstrap")
+    folder = tmp_path_factory.mktemp("debian")
+    roots = [Root(folder / "minimal")]
 
+    def make():
+        roots.append(roots[0].copy(folder / f"copy{len(roots)}"))
+        return roots[-1]
 
-def install_system(root, package):
-    """apt must find the libraries from the package's own dependencies."""
-    # The mounts of debootstrap end with its namespace, even if it is killed.
-    check("unshare", "--mount", "debootstrap", "--variant=minbase", "bookworm",
-          root)
-    (root / "etc/apt/apt.conf.d/90host").write_text(
-        check("apt-config", "dump", "--no-empty", "Acquire::http",
-              "Acquire::Check-Date", "Acquire::Check-Valid-Until"))
-    shutil.copy(package, root / "root/kula.deb")
-    check("chroot", root, "env", "-u", "TMPDIR", "sh", "-ec", INSTALL)
-
-
-def boot(root, image):
-    """Run package_guest, and return the serial console's output."""
-    shutil.copy(TOP / "tests/system/package_guest", root / "root")
-    (root / "root/manual").write_text(
-        code_blocks("deployment.md", "Run under systemd", "sh")[0])
-    (root / "etc/systemd/system/guest.service").write_text(UNIT)
-    check("mke2fs", "-q", "-t", "ext4", "-d", root, image, "4G")
-    kernel, = root.glob("boot/vmlinuz-*")
-    initrd, = root.glob("boot/initrd.img-*")
-    return check(
-        "qemu-system-x86_64", "-cpu", "max", "-m", 2048, "-nographic",
-        "-no-reboot", "-nic", "none", "-kernel", kernel, "-initrd", initrd,
-        "-drive", f"file={image},format=raw,if=virtio", "-append",
-        "root=/dev/vda rw quiet panic=-1 console=ttyS0 "
-        "systemd.unit=guest.service")
-
-
-def test_package_runs_a_ring_under_systemd(tmp_path):
-    if (os.geteuid() != 0 or platform.machine() != "x86_64"
-            or "bookworm" not in Path("/etc/os-release").read_text()
-            or not all(map(shutil.which, TOOLS))):
-        pytest.skip(f"needs root on Debian 12 for amd64, and {TOOLS}")
-    package = Path(check("make", "-s", "--no-print-directory", "-C", BUILD,
-                         "deb").splitlines()[-1])
-    root, image = tmp_path / "root", tmp_path / "disk.img"
     try:
-        install_system(root, package)
-        output = boot(root, image)
+        roots[0].bootstrap().write(*NO_OPTIMISATION)
+        yield make
     finally:
-        run("rm", "-rf", "--one-file-system", root, image)
+        for root in roots:
+            root.remove()
+
+
+class Stage:
+    """One stage of the Dockerfile, run in a Root in place of a container."""
+
+    def __init__(self, root):
+        self.root = root
+        self.config = {"WORKDIR": "/"}
+
+    def apply(self, instruction, argument, stages):
+        if instruction == "RUN":
+            assert "USER" not in self.config
+            self.root.run(argument, self.config["WORKDIR"])
+        elif instruction != "COPY":
+            assert instruction in ("WORKDIR", "USER", "ENTRYPOINT", "VOLUME",
+                                   "EXPOSE")
+            self.config[instruction] = argument
+        elif argument.startswith("--from="):
+            name, pattern, target = argument.removeprefix("--from=").split()
+            file, = stages[name].root.path.glob(pattern.lstrip("/"))
+            shutil.copy(file, self.root.file(target))
+        else:
+            source, target = argument.split()
+            assert source == "."
+            self.root.add_sources(target)
+
+
+@pytest.fixture(scope="module")
+def stages(new_root):
+    """The built stages of the Dockerfile, by name. The last one is "image"."""
+    text = (TOP / "utils/container/Dockerfile").read_text().replace("\\\n", "")
+    built = {}
+    for instruction, argument in re.findall(r"^([A-Z]+) (.*)", text, re.M):
+        if instruction == "FROM":
+            base, _, name = argument.partition(" AS ")
+            assert base == "debian:12-slim"
+            stage = built[name or "image"] = Stage(new_root())
+        else:
+            stage.apply(instruction, argument, built)
+    return built
+
+
+def test_dockerfile_makes_an_image_that_serves(stages):
+    image, port = stages["image"], free_port()
+    user, group = image.config["USER"].split(":")
+    server = shlex.join(json.loads(image.config["ENTRYPOINT"]))
+    image.root.run(
+        f"setpriv --reuid {user} --regid {group} --clear-groups {server} "
+        f"--port {port} --daemonize yes --pidfile pid\n"
+        f"kula-ctl -p {port} status --wait", image.config["WORKDIR"])
+    identity = image.root.file(image.config["VOLUME"]) / "kula.node"
+    assert identity.stat().st_uid == int(user)
+
+
+def boot(root):
+    """Run package_guest, and return the serial console's output."""
+    shutil.copy(TOP / "tests/system/package_guest", root.file("/root"))
+    root.write("/root/manual",
+               code_blocks("deployment.md", "Run under systemd", "sh")[0])
+    root.write("/etc/systemd/system/guest.service", UNIT)
+    kernel, = root.path.glob("boot/vmlinuz-*")
+    initrd, = root.path.glob("boot/initrd.img-*")
+    disk = root.path.with_suffix(".img")
+    try:
+        check("mke2fs", "-q", "-t", "ext4", "-d", root.path, disk, "4G")
+        return check(
+            "qemu-system-x86_64", "-cpu", "max", "-m", 2048, "-nographic",
+            "-no-reboot", "-nic", "none", "-kernel", kernel, "-initrd", initrd,
+            "-drive", f"file={disk},format=raw,if=virtio", "-append",
+            "root=/dev/vda rw quiet panic=-1 console=ttyS0 "
+            "systemd.unit=guest.service")
+    finally:
+        disk.unlink(missing_ok=True)
+
+
+@pytest.mark.skipif(
+    platform.machine() != "x86_64" or not shutil.which("qemu-system-x86_64"),
+    reason="needs amd64 and qemu-system-x86_64")
+def test_package_runs_a_ring_under_systemd(new_root, stages):
+    """apt must find the libraries from the package's own dependencies."""
+    root = new_root()
+    package, = stages["build"].root.path.glob("kula/kula_*.deb")
+    shutil.copy(package, root.file("/root/kula.deb"))
+    root.run(INSTALL, DEBIAN_FRONTEND="noninteractive")
+    output = boot(root)
     assert "\npackage test: passed" in output, output
+
+
+@pytest.fixture(scope="module")
+def clone(new_root):
+    """A system with the sources in /kula. utils/test installs all that
+    utils/start does, so it can follow it in the same system."""
+    root = new_root()
+    root.add_sources("/kula")
+    return root
+
+
+def test_start_command(clone):
+    port = free_port(3)
+    clone.run(f"""utils/start --port {port} --admin-port 0
+        src/kula-ctl -p {port} status --wait --nodes 3
+        redis-cli -p {port} set greeting hello
+        redis-cli -p {port + 2} get greeting >/root/reply
+        utils/stop""", "/kula")
+    assert clone.file("/root/reply").read_text() == "hello\n"
+
+
+def share_npm_settings(root):
+    """Let npm reach its registry in the same way as on the host."""
+    if not shutil.which("npm"):
+        return
+    settings = f"registry={check('npm', 'config', 'get', 'registry')}"
+    authorities = Path(check("npm", "config", "get", "cafile").strip())
+    if authorities.is_file():
+        root.write("/root/npm.pem", authorities.read_text())
+        settings += "cafile=/root/npm.pem\n"
+    root.write("/root/.npmrc", settings)
+
+
+def test_test_command(clone):
+    share_npm_settings(clone)
+    clone.run("utils/test", "/kula", KULA_ONLY="|".join(TESTS), CI="true",
+              MAKEFLAGS=f"check_PROGRAMS={PROGRAM}",
+              KULA_TEST_PORTS=f"{FIRST}-{LAST}")
+    results = clone.file("/kula/build/test.results").read_text().splitlines()
+    assert not [line for line in results if line.startswith("skipped")
+                and not HARMLESS_SKIP.search(line)]
+    for test in TESTS:
+        assert any(line.startswith("passed") and test in line
+                   for line in results), test

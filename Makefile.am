@@ -124,6 +124,7 @@ include tests/unit/session/local.mk
 include tests/unit/node/local.mk
 include tests/unit/os/local.mk
 include tests/sim/local.mk
+include tests/model/local.mk
 include tests/fuzz/local.mk
 include tests/process/local.mk
 include tests/system/local.mk

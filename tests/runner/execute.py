@@ -48,7 +48,8 @@ ENVIRONMENT = {
 
 def kind_of(test):
     """Tests of real servers mostly wait. The others keep a core busy."""
-    compute = ("tests/unit/", "tests/sim/", "tests/fuzz/", "utils/lint/")
+    compute = ("tests/unit/", "tests/sim/", "tests/fuzz/", "tests/model/",
+               "utils/lint/")
     return "compute" if test.startswith(compute) else "servers"
 
 

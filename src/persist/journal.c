@@ -6,6 +6,7 @@
 #include "persist/journal.h"
 
 #include "base/memory.h"
+#include "persist/coalesce.h"
 #include "persist/journal_format.h"
 #include "store/lookup.h"
 #include "store/observer.h"
@@ -17,14 +18,17 @@ enum {
     EXPIRY_LEAST = 256, /* a smaller object is written whole */
     KEY_SMALL = 512,
     GROUP_MOST = 64 * 1024 * 1024, /* bytes; more is appended in parts */
-    ROOM_LEAST = 16 * 1024,        /* smaller objects find room */
+    COALESCE_FROM = 1024 * 1024,
+    ROOM_LEAST = 16 * 1024, /* smaller objects find room */
 };
 
 struct group {
     struct buf frames;
     const uint16_t *slots; /* borrowed */
     uint32_t slot_count;
-    bool is_marked; /* it may be discarded, so nothing is appended early */
+    bool is_marked;   /* it may be discarded, so nothing is appended early */
+    size_t last_mark; /* frames before it must stay where they are */
+    size_t coalesced; /* its size after the last coalesce_frames() */
 };
 
 struct journal {
@@ -145,7 +149,7 @@ append_group(struct store *store, struct group *group)
 
     while (rest.size > 0)
         rest = append_some(store, group, rest);
-    group->frames.used = 0;
+    group->frames.used = group->coalesced = 0;
 }
 
 static void
@@ -154,6 +158,10 @@ group_add(struct store *store, struct group *group,
 {
     struct buf *frames = &group->frames;
 
+    if (UNLIKELY(frames->used > COALESCE_FROM + 2 * group->coalesced)) {
+        coalesce_frames(store, frames, group->last_mark);
+        group->coalesced = frames->used;
+    }
     if (frames->used + frame->payload.size > GROUP_MOST && !group->is_marked)
         append_group(store, group);
     wire_put_u16(frames, frame->slot);
@@ -238,6 +246,7 @@ journal_group_mark(const struct store *store, uint32_t member)
 
     if (group == NULL) return 0;
     group->is_marked = true;
+    group->last_mark = group->frames.used;
     return group->frames.used;
 }
 
@@ -258,7 +267,7 @@ journal_group_discard(struct store *store, uint32_t member, size_t mark)
 
     if (group == NULL) return;
     reader.rest = buf_rest(&group->frames, mark);
-    group->frames.used = mark;
+    group->frames.used = group->last_mark = mark;
     while (reader.rest.data != NULL) {
         const char *from = reader.rest.data;
 

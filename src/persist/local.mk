@@ -1,4 +1,6 @@
 src_libkula_a_SOURCES += \
+	src/persist/coalesce.c \
+	src/persist/coalesce.h \
 	src/persist/collection_recovery.c \
 	src/persist/collection_recovery.h \
 	src/persist/compaction.c \

@@ -260,13 +260,15 @@ end_answer(struct branch *branch, size_t start, size_t outbox)
     end_block(reply, start);
 }
 
-/* Answers count once they are more than the client could be sent. */
+/* Answers count once they are more than the client could be sent. A commit at
+ * one of several primaries is never refused, because the others go ahead. */
 static bool
 has_room(struct branch *branch, const struct cmd_call *inner)
 {
     uint64_t most = inner->env->limits.out_normal.hard_bytes;
     size_t answers = inner->reply->out.used;
 
+    if (branch->head.flags & BRANCH_ONE_OF_MANY) return true;
     branch->is_too_large =
         !effects_have_room(inner,
                            most > 0 && answers > most ? answers - most : 0) ||

@@ -6,8 +6,8 @@
  *     the slot is leased, or the
  *     guard refuses the key         undo; the coordinator takes over
  *
- * The coordinator also takes over when the effects outgrow their limit. It may
- * get by with less, because it drops writes that later ones replace.
+ * The coordinator also takes over when the effects get large, because it can
+ * compact them.
  *
  * A key is saved before the first command that may write it.
  */
@@ -29,6 +29,9 @@
 /* A command is handed over after LONG_US, if it has also done WORK_LEAST: the
  * thread may just have been preempted. A nested command is one unit of work. */
 enum { LONG_US = 10 * 1000, WORK_LEAST = 1000, WORK_OF_PAUSE = 250 };
+
+/* It is also handed over once it buffers this much. */
+enum { EFFECTS_MOST = 8 * 1024 * 1024 };
 
 /* A state that can be restored. */
 struct savepoint {
@@ -324,6 +327,8 @@ local_nest_run(struct cmd_call *call)
         return;
     }
     if (!call->all_held) effects_begin(call, call->spec->flags & CMD_NESTS);
+    if (may_hand_over(local) && call->env->effects.limit > EFFECTS_MOST)
+        call->env->effects.limit = EFFECTS_MOST;
     call->nest = &local->nest;
     key_locks_swap(call->env);
     begin_savepoint(local);

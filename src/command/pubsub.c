@@ -160,9 +160,7 @@ publish(struct cmd_call *call, enum topic_kind kind)
         if (UNLIKELY(sent.is_congested)) shared->host->throttle(call);
     } else {
         sent.receivers = hub_receivers(shared->hub, kind, message.name);
-        if ((sent.receivers > 0 || !call->is_in_script ||
-             hub_may_be_heard(shared->hub, kind, message.name)) &&
-            !outbox_add(call, &message)) {
+        if (!outbox_add(call, &message)) {
             data_no_memory(call);
             return;
         }

@@ -14,7 +14,9 @@
 #include "command/packed.h"
 #include "coord/coord_link.h"
 #include "coord/cross_commit.h"
+#include "coord/cross_effects.h"
 #include "coord/cross_plan.h"
+#include "coord/cross_snapshot.h"
 #include "coord/cross_stage.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
@@ -73,6 +75,9 @@ script_run(struct nest *nest, struct cmd_call *call)
     cross_plan(cross, call);
     cross_stage(cross, NULL, 0);
     cross_reply(cross, call->reply);
+    if (LIKELY(!cross_effects_are_due(cross))) return;
+    cross_snapshot(cross);
+    cross_effects_compact(cross);
 }
 
 static void

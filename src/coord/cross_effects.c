@@ -5,8 +5,9 @@
 #include "coord/cross_effects.h"
 
 #include "command/notify.h"
+#include "pubsub/hub.h"
 
-enum { COMPACT_FROM_BYTES = 1024 * 1024 };
+enum { COMPACT_FROM_BYTES = 256 * 1024, SIFT_FROM_BYTES = 8 * 1024 * 1024 };
 
 static size_t
 step_bytes(const struct cross *cross)
@@ -67,29 +68,60 @@ keep_writes(struct cross *cross)
     cross->first_pending = kept;
 }
 
-/* All steps must have been answered. Keyspace events come from the commit, so
- * they need every step. */
-static bool
-should_compact(const struct cross *cross)
+/* Keyspace events come from the commit, so they need every step. */
+bool
+cross_effects_are_due(const struct cross *cross)
 {
     return step_bytes(cross) >
                COMPACT_FROM_BYTES + 2 * cross->compacted_bytes &&
-           cross->results.used == 0 &&
            !(notify_listening(cross->coord->env) & ~(uint32_t)HUB_TRACKING);
+}
+
+void
+cross_effects_compact(struct cross *cross)
+{
+    if (!cross_is_running(cross)) return;
+    ASSERT(cross->results.used == 0);
+    find_needless_writes(cross);
+    keep_writes(cross);
+    cross->compacted_bytes = step_bytes(cross);
+}
+
+static bool
+may_be_heard(const void *cross, const struct item *item)
+{
+    const struct coord *coord = ((const struct cross *)cross)->coord;
+
+    return item->type != ITEM_MESSAGE ||
+           hub_may_be_heard(coord->env->shared->hub, (enum topic_kind)item->tag,
+                            item->name);
+}
+
+/* A last resort: a client that subscribes before the commit misses them. */
+static void
+drop_unheard_messages(struct cross *cross)
+{
+    struct hub *hub = cross->coord->env->shared->hub;
+
+    hub_activate(hub);
+    while (hub_is_syncing(hub) && cross_is_running(cross))
+        cross_sleep(cross, 1);
+    item_select(&cross->outbox, 0, may_be_heard, cross);
+    cross->sifted_bytes = cross->outbox.used;
 }
 
 void
 cross_effects_check(struct cross *cross)
 {
+    size_t limit =
+        effects_limit(cross->coord->env, cross->flags & BRANCH_SCRIPT);
+
     if (!cross_is_running(cross)) return;
-    if (should_compact(cross)) {
-        find_needless_writes(cross);
-        keep_writes(cross);
-        cross->compacted_bytes = step_bytes(cross);
-    }
-    if (!effects_fit(
-            &cross->effects,
-            step_bytes(cross) + cross->keys.used + cross->outbox.used,
-            effects_limit(cross->coord->env, cross->flags & BRANCH_SCRIPT)))
+    if (cross->outbox.used >
+        2 * cross->sifted_bytes + min_u64(limit / 2, SIFT_FROM_BYTES))
+        drop_unheard_messages(cross);
+    if (!effects_fit(&cross->effects,
+                     step_bytes(cross) + cross->keys.used + cross->outbox.used,
+                     limit))
         cross_too_large(cross);
 }

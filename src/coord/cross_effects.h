@@ -7,8 +7,13 @@
 
 #include "coord/cross_state.h"
 
-/* Call it before each command. It may drop steps whose keys have all been
- * overwritten since. If the rest is too large, it abandons the attempt. */
+/* Call it before each command. It abandons an attempt that buffers too much. */
 void cross_effects_check(struct cross *cross);
+
+/* Return true if the steps have grown enough to be compacted. */
+bool cross_effects_are_due(const struct cross *cross);
+/* Drop the steps whose keys have all been overwritten since. No reply may be
+ * outstanding. */
+void cross_effects_compact(struct cross *cross);
 
 #endif

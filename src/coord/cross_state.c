@@ -231,7 +231,7 @@ cross_reset(struct cross *cross)
     cross->moves.used = cross->step_keys.used = 0;
     cross->log.used = cross->answers.used = 0;
     cross->first_pending = 0;
-    cross->compacted_bytes = 0;
+    cross->compacted_bytes = cross->sifted_bytes = 0;
     cross->effects = (struct effects_meter){0};
     for (i = 0; i < cross->key_set.count; i++)
         cross_keys(cross)[i] = (struct cross_key){.site = CROSS_NOWHERE};

@@ -35,6 +35,7 @@ struct cross_key {
     uint32_t mark; /* the last request that listed it */
     uint64_t version, bytes;
     struct watch_token watch;
+    size_t step_bytes; /* used by cross_snapshot.c alone */
     bool is_leased;
     bool is_seen; /* the transaction depends on `version` */
     bool is_watched;
@@ -106,8 +107,8 @@ struct cross {
     struct buf log, answers, outbox;
     uint32_t first_pending; /* earlier steps have been staged */
     uint32_t mark;
-    struct effects_meter effects; /* cross_effects.h */
-    size_t compacted_bytes;
+    struct effects_meter effects;         /* cross_effects.h */
+    size_t compacted_bytes, sifted_bytes; /* what was left the last time */
 };
 
 /* The arrays in buffers. Adding an item may move the others. */

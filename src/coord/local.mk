@@ -28,6 +28,8 @@ src_libkula_a_SOURCES += \
 	src/coord/cross_plan.h \
 	src/coord/cross_request.c \
 	src/coord/cross_request.h \
+	src/coord/cross_snapshot.c \
+	src/coord/cross_snapshot.h \
 	src/coord/cross_stage.c \
 	src/coord/cross_stage.h \
 	src/coord/cross_state.c \

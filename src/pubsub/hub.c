@@ -263,7 +263,6 @@ hub_may_be_heard(struct hub *hub, enum topic_kind kind, struct bytes channel)
         has_topic |= kind == TOPIC_CHANNEL &&
                      glob_match(TOPIC_OF(link)->name, channel, false);
     lock_drop(&hub->lock);
-    if (is_unknown) hub_activate(hub);
     return is_unknown || has_topic;
 }
 

@@ -64,7 +64,7 @@ void hub_trim_tracked(struct hub *hub, uint64_t most);
 uint64_t hub_receivers(struct hub *hub, enum topic_kind kind,
                        struct bytes channel);
 /* Return false if it is certain that no node has a subscriber for the channel,
- * reachable or not. While that is unknown, it opens feeds to find out. */
+ * reachable or not. That needs open feeds: see hub_activate(). */
 bool hub_may_be_heard(struct hub *hub, enum topic_kind kind,
                       struct bytes channel);
 /* With is_local, these two leave out the subscribers of other nodes. */

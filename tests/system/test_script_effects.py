@@ -57,7 +57,8 @@ def test_effects_stay_within_the_limits(nodes):
 
 @pytest.mark.parametrize("count", [1, 4])
 def test_a_transaction_cannot_grow_far_beyond_maxmemory(start_ring, count):
-    ring = start_ring(count, *LIMITS, "--maxmemory", "40mb")
+    ring = start_ring(count, *LIMITS, "--maxmemory", "40mb",
+                      "--write-quorum", 1)
     pipeline = ring[0].client().pipeline()
     pipeline.set("{a}source", "x" * 1000000)
     for i in range(600):
@@ -91,6 +92,115 @@ def test_dropping_overwritten_writes_changes_no_result(start_ring):
         [str(i) for i in range(1, 41)]
     assert client.lrange("to", 0, -1) == [str(i) for i in range(31, 41)]
     assert not client.exists("from")
+
+
+RANDOM_WRITES = """
+local state, replies = tonumber(ARGV[1]), {}
+local function below(limit)
+  state = state * 16807 % 2147483647
+  return state % limit
+end
+for i = 1, 6000 do
+  local n, v = below(5), ('v'):rep(below(1800)) .. i
+  local forms = {
+    {'HSET', 'h', n, v}, {'HDEL', 'h', n}, {'ZADD', 'z', i / 8, n},
+    {'ZINCRBY', 'z', 0.5, n}, {'RPUSH', 'l', v}, {'LTRIM', 'l', -3, -1},
+    {'SADD', 's', n}, {'SREM', 's', n}, {'INCRBY', 'c', n}, {'PFADD', 'p', n},
+    {'SETRANGE', 't', n, v}, {'PEXPIREAT', 't', 4000000000000 + i},
+    {'XADD', 'x', 'MAXLEN', 3, i .. '-1', 'f', v}, {'PERSIST', 't'},
+    {'XGROUP', 'CREATE', 'x', 'g', 0}, {'XACK', 'x', 'g', i - n .. '-1'},
+    {'XREADGROUP', 'GROUP', 'g', n, 'STREAMS', 'x', '>'},
+  }
+  local form = forms[below(#forms) + 1]
+  if below(1500) == 0 then form = {'LMOVE', 'l', 'm', 'LEFT', 'LEFT'} end
+  local reply = redis.pcall(unpack(form))
+  replies[i] = type(reply) == 'table' and #reply or tostring(reply)
+end
+return redis.sha1hex(table.concat(replies, ' '))"""
+READ_ALL = ["HGETALL h", "ZRANGE z 0 -1", "ZSCORE z 1", "LRANGE l 0 -1",
+            "LRANGE m 0 -1", "SMEMBERS s", "GET c", "PFCOUNT p", "GET t",
+            "PEXPIRETIME t", "XRANGE x - +", "XPENDING x g"]
+
+
+def test_compacted_scripts_end_as_in_redis(start_ring, start_redis):
+    """Without compaction, the script's commands exceed this limit."""
+    ring = start_ring(4, "--script-max-memory", "1mb")
+    results = []
+    for server in (start_redis(), ring[0]):
+        client = redis.Redis(port=server.port)
+        results.append([client.eval(RANDOM_WRITES, 0, 7)])
+        results[-1] += [client.execute_command(*line.split())
+                        for line in READ_ALL]
+    assert results[0] == results[1]
+
+
+@pytest.mark.parametrize("count", [1, 4])
+def test_many_changes_to_few_keys_evict_nothing(start_ring, count):
+    ring = start_ring(count, "--maxmemory", "64mb", "--appendonly", "yes",
+                      "--maxmemory-policy", "allkeys-lru")
+    client = ring[0].client()
+    client.mset({f"cached{i}": i for i in range(1000)})
+    client.hset("hash", "old", "kept")
+    client.pexpireat("hash", 4000000000000)
+    client.eval(loop("""
+        redis.call('HSET', 'hash', 'f', v .. i)
+        redis.call('INCR', 'counter')
+        redis.call('SELECT', 1)
+        redis.call('RPUSH', 'queue', v)
+        redis.call('LPOP', 'queue')
+        redis.call('XADD', 'stream', 'MAXLEN', 2, i .. '-1', 'f', v)
+        redis.call('SELECT', 0)""", 700), 0)
+    for node in ring:
+        node.kill()
+    ring.start()
+    client, other = ring[0].client(), ring[0].client(db=1)
+    assert client.dbsize() == 1002 and client.get("counter") == "700"
+    assert client.hgetall("hash") == {"old": "kept", "f": "x" * 100000 + "700"}
+    assert client.execute_command("PEXPIRETIME", "hash") == 4000000000000
+    assert other.keys() == ["stream"]
+    assert [entry[0] for entry in other.xrange("stream")] == ["699-1", "700-1"]
+
+
+def test_a_transaction_logs_a_rewritten_key_once(start_node):
+    node = start_node(*LIMITS, "--appendonly", "yes")
+    pipeline = node.client().pipeline()
+    pipeline.set("source", "x" * 500000).set("early", 1)
+    for i in range(1000):
+        pipeline.copy("source", "copy", replace=True).incr("counter")
+        if i % 100 == 0:
+            pipeline.pexpireat("copy", 4000000000000).rpush("list", i)
+    pipeline.pexpireat("copy", 4000000000001).delete("early").execute()
+    assert peak_megabytes(node) <= 100 + 16 + 8
+    client = node.restart().client()
+    assert sorted(client.keys()) == ["copy", "counter", "list", "source"]
+    assert client.get("counter") == "1000" and client.llen("list") == 10
+    assert client.get("copy") == "x" * 500000
+    assert client.execute_command("PEXPIRETIME", "copy") == 4000000000001
+
+
+def test_the_limit_never_refuses_only_a_part_of_a_commit(start_ring):
+    ring = start_ring(4, "--appendonly", "yes", "--script-max-memory", "1mb",
+                      "--client-query-buffer-limit", "1mb")
+    client = ring[0].client()
+    client.set("{a}source", "x" * 10000)
+    pipeline = client.pipeline()
+    for i in range(400):
+        pipeline.set(f"other{i % 20}", i).copy("{a}source", f"{{a}}{i}")
+    assert all(pipeline.execute())
+    assert client.dbsize() == 421
+
+
+def test_a_message_reaches_who_subscribes_before_the_commit(start_node):
+    node = start_node()
+    runner = node.client().connection
+    runner.send_command(
+        "EVAL", "redis.call('PUBLISH', 'done', 'yes') "
+        "while redis.call('PUBSUB', 'NUMSUB', 'done')[2] == 0 do end", 0)
+    wait_for(lambda: node.info("stats")["busy_scripts"], "the script")
+    subscriber = node.client().pubsub()
+    subscriber.subscribe("done")
+    assert subscriber.get_message(timeout=90)["type"] == "subscribe"
+    assert subscriber.get_message(timeout=90)["data"] == "yes"
 
 
 def test_a_value_above_the_limit_can_still_be_moved(start_ring):

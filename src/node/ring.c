@@ -225,7 +225,12 @@ ring_log_refusal(struct ring *ring, const struct bus_link *link)
     const char *text = link_refusal_text(link->link.refusal);
     /* most reasons begin with that, or are nothing else */
     bool has_text = strncmp(link->link.reason, text, strlen(text)) == 0;
-    char line[BUS_ADDRESS_MAX + LINK_REASON_MAX + 128];
+    const char *hint =
+        link->link.refusal == LINK_REFUSED_SECRET && ring->link.lacks_secret
+            ? "; this node has no ring secret, so both nodes need the same "
+              "requirepass, or the same ring-secret"
+            : "";
+    char line[BUS_ADDRESS_MAX + LINK_REASON_MAX + 256];
     bool is_known = false;
     uint32_t i;
 
@@ -238,14 +243,14 @@ ring_log_refusal(struct ring *ring, const struct bus_link *link)
     }
     lock_drop(&ring->lock);
     if (is_known) return;
-    (void)snprintf(line, sizeof(line), "bus: %s %s %s: %s%s%s",
+    (void)snprintf(line, sizeof(line), "bus: %s %s %s: %s%s%s%s",
                    link->link.was_refused_by_peer ? "refused by" : "refused",
                    link->link.is_caller             ? "the node at"
                    : link->link.was_refused_by_peer ? "the caller from"
                                                     : "a connection from",
                    link->address, has_text ? "" : text,
                    has_text || link->link.reason[0] == '\0' ? "" : ": ",
-                   link->link.reason);
+                   link->link.reason, hint);
     ring_log(ring, line);
 }
 

@@ -134,6 +134,35 @@ def test_rolling_rotation_through_files(make_ring):
     expect(ring, "c")
 
 
+def edit(nodes, password):
+    for node in nodes:
+        configure(node, password)
+        reload(node)
+
+
+@pytest.mark.parametrize("own", ["c", None, "a", "b"])
+def test_joining_node_does_not_revive_a_retired_password(make_ring, own):
+    ring = start(make_ring(2, *SECRET), "b", "b")
+    set_password(ring[0], "b", "a")
+    expect(ring, "a")
+    edit(ring[:1], "c")
+    expect(ring, "c", "a")
+    expect([ring[1].restart()], "a")
+    edit(ring[1:], "c")
+    expect(ring, "c")
+    new, = ring.add()
+    configure(new, own)
+    new.start(wait=False)
+    expect(ring, "c")
+    expect([new.restart(wait=False)], "c")
+    reload(new)
+    expect(ring, "c")
+
+    # Only a password from the node's own file outlasts the next rotation.
+    edit(ring[:2], "a")
+    expect(ring, "a", "a", "c" if own == "c" else "a")
+
+
 @pytest.mark.sanitize
 def test_node_without_a_password_is_never_open(make_ring):
     ring = start(make_ring(2, *SECRET), "a", "a")
@@ -168,8 +197,20 @@ def test_bus_without_a_secret_refuses_other_passwords(make_ring):
     for node, password in zip(ring.add(2), (None, "b")):
         configure(node, password)
         node.start(wait=False)
-        wait_for(lambda: "secret" in node.log().partition("bus on port")[2])
+        wait_for(lambda: "need the same requirepass" in node.log())
     assert len(call(ring[0], "a", "KULA.NODES")) == 1
+
+
+def test_bus_without_a_secret_is_open_after_a_removal(make_ring):
+    ring = start(make_ring(5), *"aaaaa")
+    set_password(ring[0], "a", "b")
+    expect(ring, "b")
+    set_password(ring[0], "b", None)
+    expect(ring, None)
+    new, = ring.add()
+    new.start()
+    expect(ring, None)
+    assert "uses that of node" not in new.log()
 
 
 def test_new_password_of_a_joining_node_outranks_a_removal(make_ring):

@@ -53,6 +53,17 @@ node_hash(const struct catalog_record *record)
     return bytes_of(record->value.data + 8, USER_HASH_BYTES);
 }
 
+/* Return true if the node has served with the password of the last CONFIG SET
+ * in place of its own. */
+static bool
+has_followed(const struct survey *survey, const struct catalog_record *record)
+{
+    enum { AT = 8 + USER_HASH_BYTES };
+
+    return record != NULL && record->value.size >= AT + 8 &&
+           bytes_little(record->value.data + AT, 8) == survey->ring_version;
+}
+
 /* Return true if the node has a password that CONFIG SET has not overridden. A
  * removal overrides only the passwords that it knew of, so a node that joins
  * with a new one is not opened. */
@@ -112,28 +123,17 @@ survey_deinit(struct survey *survey)
 
 /* ---- this node's password ---- */
 
-/* Publish the configured password, unless the node's record has it. An edit
- * does not bring back a password that CONFIG SET has replaced by another: it
- * may be a CONFIG REWRITE from before that. The lock is held. */
-static void
-publish_own(struct users *users, int64_t wall_ms)
+static bool
+is_current_on_any_node(const struct survey *survey, struct bytes hash)
 {
-    struct survey survey = survey_take(users);
-    struct bytes hash = hash_in(users->requirepass.configured);
-    struct buf value = {0}, change = {0};
-    bool is_replaced =
-        survey.ring_hash.size > 0 && has_hash(survey.replaced, hash);
+    size_t i;
 
-    if (!bytes_equal(node_hash(survey.own), hash)) {
-        wire_put_u64(&value, is_replaced ? 0 : survey.ring_version);
-        wire_put_raw(&value, hash);
-        catalog_put(users->catalog, &change, CATALOG_NODE_PASSWORDS,
-                    users->node_name, buf_bytes(&value), wall_ms);
-        (void)catalog_merge(users->catalog, buf_bytes(&change));
+    for (i = 0; i < survey->node_count; i++) {
+        if (is_current(survey, survey->nodes[i]) &&
+            bytes_equal(node_hash(survey->nodes[i]), hash))
+            return true;
     }
-    buf_deinit(&change);
-    buf_deinit(&value);
-    survey_deinit(&survey);
+    return false;
 }
 
 static struct bytes
@@ -142,9 +142,55 @@ choose(const struct survey *survey, struct bytes own)
     if (own.size > 0 &&
         (survey->ring_version == 0 || is_current(survey, survey->own)))
         return own;
-    if (survey->newest == NULL || (own.size > 0 && survey->ring_hash.size > 0))
+    if (survey->newest == NULL || has_followed(survey, survey->own))
         return survey->ring_hash;
     return node_hash(survey->newest);
+}
+
+/* Write this node's record to `value` if it has to change. */
+static void
+revise_own(const struct survey *survey, struct bytes own, struct buf *value)
+{
+    if (!bytes_equal(node_hash(survey->own), own)) {
+        /* An edit does not bring back a password that CONFIG SET has replaced
+         * by another: it may be a CONFIG REWRITE from before that. */
+        bool is_replaced =
+            survey->ring_hash.size > 0 && has_hash(survey->replaced, own);
+
+        wire_put_u64(value, is_replaced ? 0 : survey->ring_version);
+        wire_put_raw(value, own);
+        return;
+    }
+    if (own.size == 0 || is_current(survey, survey->own)) return;
+    if (is_current_on_any_node(survey, own)) {
+        /* The node read its file before it knew of the CONFIG SET. */
+        wire_put_u64(value, survey->ring_version);
+        wire_put_raw(value, own);
+    } else if (survey->ring_hash.size > 0 &&
+               !has_followed(survey, survey->own) &&
+               bytes_equal(choose(survey, own), survey->ring_hash)) {
+        wire_put_u64(value, 0);
+        wire_put_raw(value, own);
+        wire_put_u64(value, survey->ring_version);
+    }
+}
+
+/* Bring this node's record up to date. The lock is held. */
+static void
+publish_own(struct users *users, int64_t wall_ms)
+{
+    struct survey survey = survey_take(users);
+    struct buf value = {0}, change = {0};
+
+    revise_own(&survey, hash_in(users->requirepass.configured), &value);
+    if (value.used > 0) {
+        catalog_put(users->catalog, &change, CATALOG_NODE_PASSWORDS,
+                    users->node_name, buf_bytes(&value), wall_ms);
+        (void)catalog_merge(users->catalog, buf_bytes(&change));
+    }
+    buf_deinit(&change);
+    buf_deinit(&value);
+    survey_deinit(&survey);
 }
 
 static void
@@ -296,8 +342,14 @@ void
 requirepass_announce(struct cmd_shared *shared, struct buf *out)
 {
     struct survey survey = survey_take(&shared->users);
+    /* A joining node does not know of a removal yet. It would adopt the removed
+     * password, and a bus without a secret would then refuse it. */
+    bool is_removed = survey.ring_hash.size == 0 &&
+                      node_hash(survey.own).size > 0 &&
+                      !is_current(&survey, survey.own);
 
-    if (survey.own != NULL) catalog_encode_record(out, survey.own);
+    if (survey.own != NULL && !is_removed)
+        catalog_encode_record(out, survey.own);
     if (survey.newest != NULL && survey.newest != survey.own)
         catalog_encode_record(out, survey.newest);
     survey_deinit(&survey);

@@ -2,19 +2,23 @@
  * requirepass.h - decide which requirepass is in force on this node.
  *
  * Each node publishes the password of its configuration. CONFIG SET publishes
- * one for the whole ring, which overrides a node's own until that is edited.
- * A node uses the first of these that exists:
+ * one for the whole ring, which overrides a node's own until that is edited,
+ * or until another node is edited to the same password. A node uses the first
+ * of these that exists:
  *
  *     1  its own password, unless that is overridden
- *     2  the password of CONFIG SET, if that has overridden its own
+ *     2  the password of CONFIG SET, if it already uses that instead of its own
  *     3  the newest password of another node that is not overridden
  *     4  the password of CONFIG SET
  *
  * So nodes may differ during a rolling rotation, but none is open while another
- * has a password. The catalog holds only hashes, of USER_HASH_BYTES each:
+ * has a password, and a new node does not revive a password that edits have
+ * retired. The catalog holds only hashes, of USER_HASH_BYTES each:
  *
  *     CATALOG_NODE_PASSWORDS  node's id  u64 version of the CONFIG SET that the
- *                                        edit came after, or 0 | [hash]
+ *                                        edit came after, or 0 | [hash] |
+ *                                        [u64 version of the CONFIG SET whose
+ *                                        password the node uses instead]
  *     CATALOG_RING_PASSWORD   "ring"     bytes hash; empty after a removal |
  *                                        the hashes that it has replaced
  *

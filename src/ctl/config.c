@@ -4,6 +4,7 @@
  */
 #include "ctl/config.h"
 
+#include "base/memory.h"
 #include "config/settings.h"
 #include "ctl/gather.h"
 #include "ctl/table.h"
@@ -43,6 +44,8 @@ struct row {
     const struct gather *gather;
     const char *name;
     const char *ring_value; /* NULL: none */
+    /* For requirepass: each node's ACL GETUSER default. Otherwise NULL. */
+    const struct gathered *users;
 };
 
 static bool
@@ -55,12 +58,55 @@ matches(const char *const *patterns, size_t count, const char *name)
     return false;
 }
 
+/* Return the hash of the password in force, "" if there is none, or NULL if the
+ * node did not tell. */
+static const char *
+password_hash(const struct gathered *user)
+{
+    const redisReply *hashes = value_find(user->answer, "passwords");
+
+    if (hashes == NULL) return NULL;
+    return hashes->elements > 0 ? hashes->element[0]->str : "";
+}
+
+static void
+free_users(struct gathered *users, uint32_t count)
+{
+    while (users != NULL && count > 0)
+        freeReplyObject(users[--count].answer);
+    mem_free(users);
+}
+
+/* CONFIG GET shows a node's own requirepass, which may not be in force. Ask for
+ * the default user instead. Return NULL if a node that is up does not tell. */
+static struct gathered *
+ask_users(const struct ctl *ctl, const struct gather *gather)
+{
+    struct gathered *users =
+        mem_must_array(NULL, gather->count, sizeof(*users));
+    uint32_t i;
+
+    for (i = 0; i < gather->count; i++) {
+        users[i] = gather->nodes[i];
+        users[i].answer = NULL;
+        if (gather->nodes[i].answer == NULL) continue;
+        gather_ask(&users[i], ctl, 3,
+                   (const char *[]){"ACL", "GETUSER", "default"});
+        if (password_hash(&users[i]) == NULL) {
+            free_users(users, i + 1);
+            return NULL;
+        }
+    }
+    return users;
+}
+
 /* NULL if the node did not answer or lacks the setting. */
 static const char *
 node_value(const struct row *row, uint32_t index)
 {
     const redisReply *all = row->gather->nodes[index].answer;
 
+    if (row->users != NULL) return password_hash(&row->users[index]);
     return value_find(all, row->name) != NULL ? value_text(all, row->name)
                                               : NULL;
 }
@@ -204,13 +250,16 @@ report(const struct ctl *ctl, const struct gather *gather, struct buf *out)
 {
     redisReply *ring =
         peer_try(ctl, 2, (const char *[]){"KULA.CONFIG", "LIST"});
+    struct gathered *users =
+        is_selected(ctl, SETTING_REQUIREPASS) ? ask_users(ctl, gather) : NULL;
     struct row rows[SETTING_COUNT];
     uint32_t count = 0;
     enum setting id;
     bool is_ok;
 
     for (id = 0; id < SETTING_COUNT; id++) {
-        struct row row = {gather, settings_name(id), NULL};
+        struct row row = {gather, settings_name(id), NULL,
+                          id == SETTING_REQUIREPASS ? users : NULL};
         const redisReply *shared = value_find(ring, row.name);
 
         if (value_find(shared, "ring_value") != NULL)
@@ -222,6 +271,7 @@ report(const struct ctl *ctl, const struct gather *gather, struct buf *out)
     is_ok = gather->missing == 0 && is_diff(ctl) == (count == 0);
     write_rows(ctl, rows, count, is_ok, out);
     if (!ctl->is_json) gather_put_missing(gather, out);
+    free_users(users, gather->count);
     freeReplyObject(ring);
     return is_ok ? CTL_OK : CTL_NEGATIVE;
 }

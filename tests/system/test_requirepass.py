@@ -213,6 +213,30 @@ def test_bus_without_a_secret_is_open_after_a_removal(make_ring):
     assert "uses that of node" not in new.log()
 
 
+def test_ctl_config_follows_the_password_in_force(make_ring):
+    ring = start(make_ring(2, *SECRET), "a", None)
+
+    def config(password, *words):
+        return ring[0].ctl("--pass", password, "config", *words)
+
+    expect(ring, "a")
+    assert config("a", "diff", "requirepass").returncode == 0
+    refusal = config("a", "set", "requirepass", "b")
+    assert refusal.returncode != 0
+    assert "use CONFIG SET requirepass" in refusal.stderr
+    set_password(ring[0], "a", "b")
+    expect(ring, "b")
+    assert config("b", "diff", "requirepass").returncode == 0
+    assert config("b", "get", "requirepass").stdout.count("(hidden)") == 1
+
+    call(ring[0], "b", "ACL", "SETUSER", "admin", "on", ">x", "+@all")
+    edit(ring[:1], "c")
+    edit(ring[1:], "d")
+    diff = ring[0].ctl("--user", "admin", "--pass", "x",
+                       "config", "diff", "requirepass")
+    assert (diff.returncode, diff.stdout.count("(hidden)")) == (1, 2)
+
+
 def test_new_password_of_a_joining_node_outranks_a_removal(make_ring):
     ring = start(make_ring(2, *SECRET), "a", "a")
     set_password(ring[0], "a", None)

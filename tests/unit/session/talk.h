@@ -7,6 +7,7 @@
 #define UNIT_SESSION_TALK_H
 
 #include "base/ticks.h"
+#include "node/access.h"
 #include "node/inside.h"
 #include "support/case.h"
 
@@ -100,6 +101,8 @@ talk_set(struct talk *talk, enum setting id, const char *value)
     if (count == 0) args[count++] = bytes_of("", 0); /* as `requirepass ""` */
     cr_assert(settings_set(talk->settings, id, args, (uint32_t)count, why) == 0,
               "%s", why);
+    if (id == SETTING_REQUIREPASS)
+        access_reload_password(talk->node, args[0], 1800000000000);
     for (uint32_t i = 0; i < talk->workers; i++)
         cmd_env_refresh(node_worker(talk->node, i)->env);
 }

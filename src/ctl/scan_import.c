@@ -34,6 +34,7 @@
 
 enum {
     IDLE_MS = 20,
+    CHECK_MS = 1000,
     REST_MAX_MS = 5000,
     WAITING_MAX = 4096, /* more changed keys do not wait for the rest to end */
     SUSPECT_BYTES_MAX = 16 * 1024 * 1024,
@@ -50,6 +51,7 @@ struct scan_import {
     int64_t due_ms;        /* of the next copy of changed keys */
     int64_t applied_ms;    /* the ring has the changes announced until then */
     int64_t heard_ms, deadline_ms;
+    int64_t checked_ms;    /* of the last periodic check of the source */
     int64_t quiet_from_ms; /* a silent write was found then */
     uint64_t gaps;         /* that a pass has covered */
 
@@ -71,6 +73,7 @@ has_failed(const struct scan_import *scan)
 
 /* ---- copying ---- */
 
+/* Deletions stay queued until the check has vouched for the reads. */
 static bool
 copy_keys(struct scan_import *scan, struct loader *loader,
           const struct key_name *keys, uint32_t count)
@@ -82,7 +85,8 @@ copy_keys(struct scan_import *scan, struct loader *loader,
 
     return (!import->ctl->is_following || import->owns_ring ||
             name_log_add(&scan->names, keys, count)) &&
-           copier_run(&copier, keys, count, NULL) && loader_flush(loader);
+           copier_run(&copier, keys, count, NULL) &&
+           source_check_history(scan->source) && loader_flush(loader);
 }
 
 static bool
@@ -148,6 +152,16 @@ pause_briefly(struct scan_import *scan)
                            "notifications again");
     (void)poll(NULL, 0, IDLE_MS);
     return true;
+}
+
+/* The source remembers only one earlier replication ID, so each failover has to
+ * be seen. */
+static bool
+watch_source(struct scan_import *scan)
+{
+    if (wait_now_ms() - scan->checked_ms < CHECK_MS) return true;
+    scan->checked_ms = wait_now_ms();
+    return source_check_history(scan->source);
 }
 
 /* A pass after a gap gives way to the final one. */
@@ -269,7 +283,15 @@ repair_extra_keys(void *context, const struct key_name *keys, uint32_t count)
 {
     struct scan_import *scan = context;
 
-    return differ_extra_keys(&scan->differ, keys, count) && repair(scan, count);
+    if (!differ_extra_keys(&scan->differ, keys, count)) return false;
+    if (scan->differing.count == 0) return repair(scan, count);
+    if (!source_check_history(scan->source)) return false;
+    /* A replica whose full resync broke is empty, but still has the old ID. */
+    if (scan->source->is_link_down)
+        return failure_set(&scan->import->failure, CTL_REFUSED,
+                           "the source lacks keys that were copied, and its "
+                           "link to its primary is down; the ring keeps them");
+    return repair(scan, count);
 }
 
 /* `state` must have been read before the call. */
@@ -286,11 +308,12 @@ run_pass(struct scan_import *scan, struct subscription_state state,
     scan->gaps = state.gaps;
     scan->compared = 0;
     forget_suspects(scan);
-    return source_scan(scan->source, repair_values, scan) &&
+    return source_check_history(scan->source) &&
+           source_scan(scan->source, repair_values, scan) &&
            (import->owns_ring
                 ? fetch_scan(&import->ring, repair_extra_keys, scan)
                 : name_log_each(&scan->names, repair_extra_keys, scan)) &&
-           recheck(scan) &&
+           recheck(scan) && source_check_history(scan->source) &&
            libraries_copy(&scan->libraries, scan->source, &import->loader);
 }
 
@@ -316,7 +339,7 @@ try_cut_over(struct scan_import *scan, struct subscription_state state)
     }
     meter_note("comparing all keys; keep the writers stopped");
     if (copy_changes(scan) && run_pass(scan, state, true) &&
-        catch_up(scan, wait_now_ms()))
+        catch_up(scan, wait_now_ms()) && source_check_history(scan->source))
         return true;
     if (!has_failed(scan))
         meter_note("the source still takes writes; the comparison will start "
@@ -344,7 +367,7 @@ follow(struct scan_import *scan)
     struct import *import = scan->import;
 
     cut_over_offer(&import->meter, tally_keys(&import->loader.tally));
-    while (!has_failed(scan) && pause_briefly(scan)) {
+    while (!has_failed(scan) && pause_briefly(scan) && watch_source(scan)) {
         int64_t requested_ms = cut_over_requested_ms();
         struct subscription_state state =
             subscription_state(&scan->subscription);
@@ -418,7 +441,8 @@ scan_import_run(struct import *import, struct source *source)
     if (check_rings_differ(&scan) && source_pin(source) &&
         (!is_following || prepare_following(&scan)) &&
         libraries_copy(&scan.libraries, source, &import->loader) &&
-        source_scan(source, copy_listed, &scan)) {
+        source_scan(source, copy_listed, &scan) &&
+        source_check_history(source)) {
         if (is_following) {
             follow(&scan);
         } else {

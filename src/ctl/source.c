@@ -74,6 +74,51 @@ pin_processes(struct source *source, const redisReply *info)
     return has_survivor;
 }
 
+static bool
+continues_history(const struct source *source, const redisReply *info)
+{
+    struct bytes previous = value_info(info, "master_replid2");
+
+    if (hash_plain(value_info(info, "master_replid")) == source->history ||
+        hash_plain(previous) == source->history)
+        return true;
+    /* A primary takes a new ID, and clears the previous one, whenever it
+     * creates or frees its backlog. */
+    return !source->is_replica &&
+           bytes_is_nocase(value_info(info, "role"), "master") &&
+           strspn(previous.data, "0") == previous.size;
+}
+
+/* A ring replicates from no other server, and each node has its own ID. */
+static bool
+pin_history(struct source *source, bool must_continue)
+{
+    redisReply *info;
+    bool is_ok;
+
+    if (source->is_kula) return true;
+    info = pipeline_try(
+        &source->pipeline, PIPELINE_ANY_DB,
+        PIPELINE_WORDS(BYTES_LIT("INFO"), BYTES_LIT("replication")));
+    if (info == NULL) return false;
+    is_ok = !must_continue || continues_history(source, info);
+    source->history = hash_plain(value_info(info, "master_replid"));
+    source->is_replica = value_info(info, "master_link_status").size > 0;
+    source->is_link_down =
+        bytes_is_nocase(value_info(info, "master_link_status"), "down");
+    freeReplyObject(info);
+    return is_ok ||
+           failure_set(source->pipeline.failure, CTL_REFUSED,
+                       "the source's primary has restarted or been replaced; "
+                       "the ring was left as it is");
+}
+
+bool
+source_check_history(struct source *source)
+{
+    return pin_history(source, true);
+}
+
 bool
 source_pin(struct source *source)
 {
@@ -82,7 +127,7 @@ source_pin(struct source *source)
     if (info == NULL) return false;
     (void)pin_processes(source, info);
     freeReplyObject(info);
-    return true;
+    return pin_history(source, false);
 }
 
 /* ---- connections ---- */

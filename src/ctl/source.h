@@ -17,7 +17,9 @@ struct source {
     struct buf commands;  /* the cache of source_find_keys() */
     struct buf processes; /* after source_pin(): hashes of their identities */
     int64_t pinned_ms;
-    uint32_t batch_keys; /* for source_read.c */
+    uint64_t history; /* after source_pin(): the hash of master_replid */
+    bool is_replica, is_link_down; /* at the last pin or check */
+    uint32_t batch_keys;           /* for source_read.c */
 };
 
 static inline bool
@@ -40,6 +42,10 @@ bool source_is_saving(struct source *source, bool *is_saving);
  * failed over: it may have lost its keys, and SCAN cursors are invalid. A ring
  * has restarted if all its nodes have. */
 bool source_pin(struct source *source);
+/* Fail if replication has replaced the data of a pinned source, as when its
+ * primary restarts empty. That breaks no connection. Success vouches for the
+ * reads before the call. */
+bool source_check_history(struct source *source);
 /* Add the keys that a command names. */
 bool source_find_keys(struct source *source, uint64_t db,
                       const struct bytes *args, uint32_t count,

@@ -413,6 +413,59 @@ def test_scan_does_not_follow_a_restart(follow, start_redis, start_node):
     assert node.call("GET", "key") == "1"
 
 
+def start_replica(start_redis, primary):
+    replica = start_redis("--replicaof", "127.0.0.1", primary.port)
+    wait_for(lambda: b"link_status:up" in replica.call("INFO", "replication"))
+    return replica
+
+
+def test_scan_of_a_replica_whose_primary_restarts(follow, start_redis,
+                                                  start_node):
+    primary, node = start_redis(), start_node()
+    primary.call("SET", "key", 1)
+    source = start_replica(start_redis, primary)
+    follower = follow(node, source, "--method", "scan")
+    with follower.paused():
+        primary.close()
+        primary.file.unlink(missing_ok=True)
+        primary.start()
+        wait_for(lambda: source.call("DBSIZE") == 0)
+        follower.process.terminate()
+    assert "restarted" in follower.result(8)["error"]
+    assert node.call("GET", "key") == "1"
+
+
+def test_scan_of_a_replica_emptied_without_a_link(follow, start_redis,
+                                                  start_node):
+    primary, node = start_redis(), start_node()
+    primary.call("SET", "key", 1)
+    source = start_replica(start_redis, primary)
+    follower = follow(node, source, "--method", "scan")
+    primary.close()
+    wait_for(lambda: b"link_status:down" in source.call("INFO", "replication"))
+    source.call("CONFIG", "SET", "replica-read-only", "no")
+    source.call("FLUSHALL")
+    assert "is down" in follower.cut_over(8)["error"]
+    assert node.call("GET", "key") == "1"
+
+
+@pytest.mark.parametrize("event", ["first replica", "promotion"])
+def test_scan_accepts_a_new_id_for_the_same_data(follow, start_redis,
+                                                 start_node, event):
+    source, node = start_redis(), start_node()
+    source.call("SET", "key", 1)
+    if event == "promotion":
+        source = start_replica(start_redis, source)
+    follower = follow(node, source, "--method", "scan")
+    if event == "promotion":
+        source.call("REPLICAOF", "NO", "ONE")
+    else:
+        start_replica(start_redis, source)
+    source.call("RENAME", "key", "renamed")
+    follower.cut_over()
+    assert node.call("KEYS", "*") == ["renamed"]
+
+
 @pytest.mark.sanitize
 def test_scan_without_config(follow, start_redis, start_node):
     node = start_node()

@@ -11,12 +11,12 @@
  *
  * Notifications can be lost, and FLUSHDB, SWAPDB, XACK and others send none. So
  * the result rests on the final pass. It compares every key of the source, then
- * looks for keys that only the ring has, and copies what differs. Those keys
+ * looks for copied keys that it has lost, and copies what differs. Those keys
  * are compared again after a quiet second. One that still differs has either
  * changed in the source, which repeats the pass, or cannot be stored and is
  * skipped.
  *
- * If the ring may hold other keys, only those in the name log can be deleted.
+ * Others may write to the ring, so only keys in the name log can be deleted.
  */
 #include "ctl/import.h"
 
@@ -46,7 +46,7 @@ struct scan_import {
     struct subscription subscription;
     struct notify_setting setting;
     struct libraries libraries;
-    struct name_log names; /* unused if the import owns the ring */
+    struct name_log names; /* of the keys that were copied */
     struct loader loader;  /* for all but the first copy of a key */
     int64_t due_ms;        /* of the next copy of changed keys */
     int64_t applied_ms;    /* the ring has the changes announced until then */
@@ -83,7 +83,7 @@ copy_keys(struct scan_import *scan, struct loader *loader,
                             .loader = loader,
                             .deletes = loader == &scan->loader};
 
-    return (!import->ctl->is_following || import->owns_ring ||
+    return (!import->ctl->is_following ||
             name_log_add(&scan->names, keys, count)) &&
            copier_run(&copier, keys, count, NULL) &&
            source_check_history(scan->source) && loader_flush(loader);
@@ -310,9 +310,7 @@ run_pass(struct scan_import *scan, struct subscription_state state,
     forget_suspects(scan);
     return source_check_history(scan->source) &&
            source_scan(scan->source, repair_values, scan) &&
-           (import->owns_ring
-                ? fetch_scan(&import->ring, repair_extra_keys, scan)
-                : name_log_each(&scan->names, repair_extra_keys, scan)) &&
+           name_log_each(&scan->names, repair_extra_keys, scan) &&
            recheck(scan) && source_check_history(scan->source) &&
            libraries_copy(&scan->libraries, scan->source, &import->loader);
 }
@@ -416,8 +414,7 @@ prepare_following(struct scan_import *scan)
     struct import *import = scan->import;
 
     scan->applied_ms = wait_now_ms();
-    return (import->owns_ring ||
-            name_log_open(&scan->names, &import->failure)) &&
+    return name_log_open(&scan->names, &import->failure) &&
            subscription_start(&scan->subscription, &scan->source->pipeline) &&
            notify_setting_enable(&scan->setting, scan->source,
                                  import->ctl->is_forced);

@@ -466,6 +466,18 @@ def test_scan_accepts_a_new_id_for_the_same_data(follow, start_redis,
     assert node.call("KEYS", "*") == ["renamed"]
 
 
+def test_scan_leaves_the_keys_of_a_later_import(follow, start_redis,
+                                                start_node):
+    source, other, node = start_redis(*NO_PSYNC), start_redis(), start_node()
+    source.call("SET", "own", 1)
+    other.call("SET", "foreign", 1)
+    follower = follow(node, source)
+    report(node, "import", other.url, "--yes")
+    source.call("FLUSHALL")
+    follower.cut_over()
+    assert node.call("KEYS", "*") == ["foreign"]
+
+
 @pytest.mark.sanitize
 def test_scan_without_config(follow, start_redis, start_node):
     node = start_node()

@@ -48,7 +48,8 @@ struct ctl {
     const char *socket_path; /* NULL: TCP */
     char *user, *password;   /* owned; NULL: none */
     char *url_login;         /* owned; only for options.c */
-    struct ctl_tls tls;      /* for TCP connections */
+    bool may_be_user;   /* the password is a URL's single word before the @ */
+    struct ctl_tls tls; /* for TCP connections */
     int64_t db;
     int64_t timeout_ms; /* for each answer */
     int64_t wait_ms;    /* --wait; -1: no */

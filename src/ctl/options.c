@@ -166,6 +166,8 @@ resolve_login(struct ctl *ctl)
     char **part = ctl->password == NULL ? &ctl->password : &ctl->user;
 
     if (*part != NULL) return;
+    ctl->may_be_user =
+        ctl->url_login != NULL && ctl->user == NULL && ctl->password == NULL;
     *part = ctl->url_login;
     ctl->url_login = NULL;
 }

@@ -102,6 +102,26 @@ says_yes(struct peer *peer, int count, const char **words)
     return true;
 }
 
+/* The URL's single word was refused as a password, so it may name a user. As
+ * with --user alone, a server that needs no login gets none. A failure keeps
+ * the first error. */
+static bool
+enter_as_user(struct peer *peer, const char *user)
+{
+    char refusal[sizeof(peer->error)];
+
+    if (peer->code != CTL_NO_AUTH) return false;
+    memcpy(refusal, peer->error, sizeof(refusal));
+    if (says_yes(peer, 1, (const char *[]){"PING"}) ||
+        starts_with(peer->error, "NOPERM") ||
+        says_yes(peer, 3, (const char *[]){"AUTH", user, ""})) {
+        peer->code = CTL_OK;
+        peer->error[0] = '\0';
+        return true;
+    }
+    return fails(peer, CTL_NO_AUTH, "", refusal);
+}
+
 static bool
 greet(struct peer *peer, const struct ctl *ctl)
 {
@@ -111,7 +131,9 @@ greet(struct peer *peer, const struct ctl *ctl)
 
     if (ctl->password != NULL) {
         words[first] = "AUTH";
-        if (!says_yes(peer, 3 - first, words + first)) return false;
+        if (!says_yes(peer, 3 - first, words + first) &&
+            !(ctl->may_be_user && enter_as_user(peer, ctl->password)))
+            return false;
     }
     if (ctl->db == 0) return true;
     (void)snprintf(db, sizeof(db), "%lld", (long long)ctl->db);

@@ -56,6 +56,21 @@ def test_url_forms(start_redis, start_node):
                "version").returncode == 0
 
 
+def test_url_with_a_user_and_no_password(start_redis, start_node):
+    def version(word):
+        return run(CTL, "-u", f"redis://{word}@127.0.0.1:{node.port}",
+                   "version").returncode
+
+    source, node = start_redis(password="secret"), start_node()
+    for server in source, node:
+        server.call("ACL", "SETUSER", "bob", "on", "nopass", "~*", "+@all")
+    report(node, "import", source.url.replace("//", "//bob@"))
+    assert version("bob") == 0
+    node.call("ACL", "SETUSER", "default", ">secret")
+    assert list(map(version, ["bob", "secret", "wrong", ":bob"])) == [
+        0, 0, 4, 4]
+
+
 @contextlib.contextmanager
 def slow_link(port):
     """Yield a port that relays to `port`, and passes replies at 1 MB/s."""

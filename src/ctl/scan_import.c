@@ -35,6 +35,7 @@
 enum {
     IDLE_MS = 20,
     CHECK_MS = 1000,
+    EXPIRY_TOLERANCE_MS = 2000, /* between the source's clock and the ring's */
     REST_MAX_MS = 5000,
     WAITING_MAX = 4096, /* more changed keys do not wait for the rest to end */
     SUSPECT_BYTES_MAX = 16 * 1024 * 1024,
@@ -97,6 +98,40 @@ copy_again(void *context, const struct key_name *keys, uint32_t count)
     return copy_keys(scan, &scan->loader, keys, count);
 }
 
+static bool
+note_lifetime(void *context, const struct pipeline_step *step,
+              redisReply **reply)
+{
+    enum { NO_EXPIRY = -1 };
+    struct scan_import *scan = context;
+    int64_t left_ms = value_number(*reply);
+
+    (void)step;
+    if (left_ms == NO_EXPIRY || left_ms > EXPIRY_TOLERANCE_MS) {
+        scan->quiet_from_ms = wait_now_ms();
+        if (scan->is_final) scan->is_void = true;
+    }
+    return true;
+}
+
+/* A replica announces expiry and DEL alike. The change was a write if the
+ * ring's copy is not about to expire. */
+static bool
+copy_changed(void *context, const struct key_name *keys, uint32_t count)
+{
+    struct scan_import *scan = context;
+    struct pipeline *ring = &scan->import->ring;
+    uint32_t i;
+
+    for (i = 0; i < count && scan->subscription.is_replica; i++) {
+        if (keys[i].db < ring->db_count)
+            pipeline_add(ring, (uint32_t)keys[i].db, 0,
+                         PIPELINE_WORDS(BYTES_LIT("PTTL"), keys[i].name));
+    }
+    return pipeline_run(ring, RETRY_REST, note_lifetime, scan) &&
+           copy_again(scan, keys, count);
+}
+
 /* Afterwards the source rests for as long as this took. Meanwhile the changes
  * of a hot key add up to one copy, and a scan makes progress. */
 static bool
@@ -105,7 +140,7 @@ copy_changes(struct scan_import *scan)
     int64_t heard_ms = subscription_state(&scan->subscription).heard_ms;
     struct key_list changed = subscription_take(&scan->subscription);
     int64_t start_ms = wait_now_ms();
-    bool is_ok = fetch_each(&changed, copy_again, scan);
+    bool is_ok = fetch_each(&changed, copy_changed, scan);
 
     scan->import->recopied += changed.count;
     key_list_deinit(&changed);
@@ -161,7 +196,9 @@ watch_source(struct scan_import *scan)
 {
     if (wait_now_ms() - scan->checked_ms < CHECK_MS) return true;
     scan->checked_ms = wait_now_ms();
-    return source_check_history(scan->source);
+    if (!source_check_history(scan->source)) return false;
+    scan->subscription.is_replica = scan->source->is_replica;
+    return true;
 }
 
 /* A pass after a gap gives way to the final one. */
@@ -335,9 +372,10 @@ try_cut_over(struct scan_import *scan, struct subscription_state state)
         scan->quiet_from_ms = wait_now_ms();
         return false;
     }
+    if (!copy_changes(scan) || !is_quiet(scan, state)) return false;
     meter_note("comparing all keys; keep the writers stopped");
-    if (copy_changes(scan) && run_pass(scan, state, true) &&
-        catch_up(scan, wait_now_ms()) && source_check_history(scan->source))
+    if (run_pass(scan, state, true) && catch_up(scan, wait_now_ms()) &&
+        source_check_history(scan->source))
         return true;
     if (!has_failed(scan))
         meter_note("the source still takes writes; the comparison will start "

@@ -48,13 +48,25 @@ subscription_parse(const redisReply *message, struct key_name *key,
     return true;
 }
 
-/* The source causes these by itself, so they do not prove that writers run. */
+/* The source causes some events by itself, so they do not prove that writers
+ * run. "del" is one of them when it follows the expiry of a hash's last field.
+ */
 static bool
-is_deletion(struct bytes event)
+is_write(struct subscription *subscription, struct key_name key,
+         struct bytes event)
 {
-    return bytes_is_nocase(event, "del") || bytes_is_nocase(event, "expired") ||
-           bytes_is_nocase(event, "evicted") ||
-           bytes_is_nocase(event, "hexpired");
+    uint64_t hash = key_name_hash(key);
+    uint64_t *expiring = &subscription->expiring[hash % SUBSCRIPTION_EXPIRING];
+
+    if (bytes_is_nocase(event, "hexpired")) {
+        *expiring = hash;
+        return false;
+    }
+    if (bytes_is_nocase(event, "del"))
+        return *expiring != hash && !subscription->is_replica;
+    if (*expiring == hash) *expiring = 0;
+    return !bytes_is_nocase(event, "expired") &&
+           !bytes_is_nocase(event, "evicted");
 }
 
 /* The next two functions need the mutex. */
@@ -94,7 +106,7 @@ take_message(struct subscription *subscription, const redisReply *message)
         bytes_is_nocase(event, "keymiss"))
         return;
     (void)pthread_mutex_lock(&subscription->mutex);
-    if (!is_deletion(event)) note_write(subscription);
+    if (is_write(subscription, key, event)) note_write(subscription);
     note_key(subscription, key);
     (void)pthread_mutex_unlock(&subscription->mutex);
 }

@@ -13,9 +13,11 @@
 
 #include <pthread.h>
 
+enum { SUBSCRIPTION_EXPIRING = 1024 };
+
 struct subscription_state {
     int64_t heard_ms; /* the notifications up to this time have been read */
-    int64_t write_ms; /* of the last write, not counting deletions */
+    int64_t write_ms; /* of the last write, not counting expiry or eviction */
     uint64_t writes;  /* a new connection counts as one */
     uint64_t gaps;
     uint32_t waiting; /* names in the list */
@@ -29,6 +31,11 @@ struct subscription {
     pthread_t thread;
     bool is_running;
     _Atomic bool is_stopping;
+    /* Set by the caller. A replica announces expiry as "del", so that event is
+     * then not counted as a write. */
+    _Atomic bool is_replica;
+    uint64_t
+        expiring[SUBSCRIPTION_EXPIRING]; /* keys after "hexpired", by hash */
 
     pthread_mutex_t mutex; /* for the rest */
     struct subscription_state state;

@@ -478,6 +478,48 @@ def test_scan_leaves_the_keys_of_a_later_import(follow, start_redis,
     assert node.call("KEYS", "*") == ["foreign"]
 
 
+@pytest.mark.parametrize("is_replica", [False, True])
+def test_scan_cut_over_waits_for_deletions(follow, start_redis, start_node,
+                                           is_replica):
+    primary, node = start_redis(), start_node()
+    primary.call("MSET", *range(20000))
+    source = start_replica(start_redis, primary) if is_replica else primary
+    follower = follow(node, source, "--method", "scan")
+    names = iter(range(0, 20000, 2))
+
+    def delete_until_noticed():
+        primary.call("DEL", next(names))
+        log = follower.log_path.read_text()
+        assert follower.process.poll() is None, log
+        return "the source still takes writes" in log
+
+    follower.process.terminate()
+    wait_for(delete_until_noticed)
+    follower.result(0)
+    assert node.call("DBSIZE") == primary.call("DBSIZE")
+
+
+@pytest.mark.parametrize("kind", ["primary", "replica", "hash fields"])
+def test_scan_cut_over_ignores_expiry(follow, start_redis, start_node, kind):
+    node = start_node()
+    source = start_node() if kind == "hash fields" else start_redis()
+    source.url = f"redis://127.0.0.1:{source.port}"
+    pipe = connect(source).pipeline(transaction=False)
+    # Something expires every 100 ms, for longer than the test waits.
+    for ms in range(100, int(TIMEOUT * 2000), 100):
+        if kind == "hash fields":
+            pipe.execute_command("HSETEX", ms, "PX", ms, "FIELDS", 1, "f", 1)
+        else:
+            pipe.execute_command("SET", ms, 1, "PX", ms)
+    pipe.execute()
+    if kind != "hash fields":
+        source.call("CONFIG", "SET", "hz", 500)
+    if kind == "replica":
+        source = start_replica(start_redis, source)
+    follow(node, source, "--method", "scan").cut_over()
+    assert node.call("DBSIZE") > 0
+
+
 @pytest.mark.sanitize
 def test_scan_without_config(follow, start_redis, start_node):
     node = start_node()

@@ -189,6 +189,7 @@ write_json(const struct import *import, int code, int64_t evictions,
         json_int(&json, "recopied", (int64_t)import->recopied);
         json_int(&json, "resumptions", (int64_t)import->resumptions);
         json_int(&json, "snapshots", (int64_t)import->snapshots);
+        json_bool(&json, "source_link_down", import->is_link_down);
     }
     json_finish(&json);
 }
@@ -196,6 +197,11 @@ write_json(const struct import *import, int code, int64_t evictions,
 static void
 write_text(const struct import *import, struct buf *out)
 {
+    const char *advice =
+        import->is_link_down
+            ? "check the source's primary before clients switch"
+            : "clients can switch now";
+
     buf_must_printf(out,
                     import->ctl->is_dry_run ? "Would import " : "Imported ");
     tally_write(&import->loader.tally, out);
@@ -210,15 +216,14 @@ write_text(const struct import *import, struct buf *out)
     if (import->ctl->is_following && import->uses_scan) {
         buf_must_printf(out,
                         "Copied %" PRIu64 " later changes. Compared all keys "
-                        "and repaired %" PRIu64 ": clients can switch now.\n",
-                        import->recopied, import->repaired);
+                        "and repaired %" PRIu64 ": %s.\n",
+                        import->recopied, import->repaired, advice);
     } else if (import->ctl->is_following) {
         buf_must_printf(out,
                         "Applied %" PRIu64
                         " later commands. The ring has caught up with the "
-                        "source at offset %" PRId64
-                        ": clients can switch now.\n",
-                        import->commands, import->offset);
+                        "source at offset %" PRId64 ": %s.\n",
+                        import->commands, import->offset, advice);
     }
 }
 
@@ -252,7 +257,12 @@ copy_server(struct import *import, struct source *source)
     import->owns_ring = import->was_empty && !source->is_cluster;
     import->uses_scan = import->ctl->method == METHOD_SCAN;
     if (!import->uses_scan && !follow_run(import, source)) return;
-    if (import->uses_scan) (void)scan_import_run(import, source);
+    if (import->uses_scan && !scan_import_run(import, source)) return;
+    if (import->ctl->is_following &&
+        source_is_link_down(source, &import->is_link_down) &&
+        import->is_link_down)
+        meter_note("warning: the source is a replica whose link to its primary "
+                   "is down; the ring may lack the primary's latest writes");
 }
 
 /* One of `file` and `source` is open, or the failure is set. */

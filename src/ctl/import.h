@@ -21,6 +21,7 @@ struct import {
     /* of --follow */
     uint64_t commands, recopied, resumptions, snapshots;
     int64_t offset;
+    bool is_link_down; /* of the source to its primary, at the cut-over */
     uint64_t passes, repaired; /* of comparisons, with SCAN */
 };
 

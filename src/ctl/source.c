@@ -210,6 +210,14 @@ source_offset(struct source *source, int64_t *offset)
 }
 
 bool
+source_is_link_down(struct source *source, bool *is_down)
+{
+    if (!pin_history(source, false)) return false;
+    *is_down = source->is_link_down;
+    return true;
+}
+
+bool
 source_is_saving(struct source *source, bool *is_saving)
 {
     redisReply *info = ask_info(source, "persistence");

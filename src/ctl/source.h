@@ -38,6 +38,8 @@ void source_close(struct source *source);
 bool source_offset(struct source *source, int64_t *offset);
 /* Find out whether the source is writing a snapshot or an append-only file. */
 bool source_is_saving(struct source *source, bool *is_saving);
+/* Find out whether the source is a replica that has lost its primary. */
+bool source_is_link_down(struct source *source, bool *is_down);
 /* From now on, fail if a reconnection finds that the source has restarted or
  * failed over: it may have lost its keys, and SCAN cursors are invalid. A ring
  * has restarted if all its nodes have. */

@@ -520,6 +520,20 @@ def test_scan_cut_over_ignores_expiry(follow, start_redis, start_node, kind):
     assert node.call("DBSIZE") > 0
 
 
+@pytest.mark.parametrize("method", ["psync", "scan"])
+def test_cut_over_warns_of_a_lost_primary(follow, start_redis, start_node,
+                                          method):
+    primary, node = start_redis("--repl-diskless-sync", "no"), start_node()
+    primary.call("SET", "key", 1)
+    source = start_replica(start_redis, primary)
+    source.call("CONFIG", "SET", "repl-diskless-sync", "no")
+    follower = follow(node, source, "--method", method)
+    primary.close()
+    wait_for(lambda: b"link_status:down" in source.call("INFO", "replication"))
+    assert follower.cut_over()["source_link_down"]
+    assert "link to its primary is down" in follower.log_path.read_text()
+
+
 @pytest.mark.sanitize
 def test_scan_without_config(follow, start_redis, start_node):
     node = start_node()

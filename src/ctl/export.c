@@ -48,6 +48,7 @@ struct export
     uint32_t version; /* without regard to boundary words */
     struct key_report
         boundary_keys; /* streams with such words; see rdb/README */
+    struct key_report refused_keys; /* hashes that the target cannot load */
     uint64_t db;
     /* the key in progress */
     struct rdb_key key;
@@ -236,6 +237,15 @@ write_body(struct export *export, bool is_complete)
     return write_at(export, export->head_at);
 }
 
+static bool
+check_target(struct export *export)
+{
+    return export->refused_keys.total == 0 ||
+           failure_set(&export->failure, CTL_REFUSED,
+                       "some hash fields have expiry times, which need a "
+                       "--target of redis-7.4, valkey-9.0 or later");
+}
+
 /* Record which servers can read the key that has just been completed. */
 static bool
 note_version(struct export *export)
@@ -251,11 +261,14 @@ note_version(struct export *export)
     }
     export->version =
         (uint32_t)max_u64(export->version, export->writer.version);
-    return export->version == RDB_VERSION_REDIS_7_0 || target == 0 ||
-           target >= export->product->field_expiry ||
-           failure_set(&export->failure, CTL_REFUSED,
-                       "some hash fields have expiry times, which need a "
-                       "--target of redis-7.4, valkey-9.0 or later");
+    if (export->writer.version <= RDB_VERSION_REDIS_7_0 || target == 0 ||
+        target >= export->product->field_expiry)
+        return true;
+    (void)key_report_add(&export->refused_keys, "cannot export",
+                         (struct key_name){export->key.db, export->key.name},
+                         "a hash field has an expiry time");
+    return export->refused_keys.total < PRINTED_KEYS_MAX ||
+           check_target(export);
 }
 
 static bool
@@ -394,7 +407,7 @@ export_run(struct ctl *ctl)
             pipeline_open_ring(&export.ring, ctl, &export.failure) &&
             write_preamble(&export) &&
             fetch_scan(&export.ring, write_keys, &export) &&
-            finish_file(&export);
+            check_target(&export) && finish_file(&export);
     meter_clear();
     if (is_ok) report(&export);
     if (export.fd >= 0) {
@@ -404,6 +417,7 @@ export_run(struct ctl *ctl)
     pipeline_close(&export.ring);
     rdb_writer_deinit(&export.writer);
     key_report_deinit(&export.boundary_keys);
+    key_report_deinit(&export.refused_keys);
     buf_deinit(&export.out.buf);
     return is_ok
                ? CTL_OK

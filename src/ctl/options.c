@@ -446,9 +446,12 @@ take_option(struct parse *parse)
                         "for a time limit, or put --wait last",
                         parse->argv[parse->at + 1]);
     }
-    if (!apply(parse, rows[i].option, value))
-        return usage(parse->ctl, "invalid value for option", arg);
-    return CTL_OK;
+    if (apply(parse, rows[i].option, value)) return CTL_OK;
+    if (rows[i].option == OPTION_TARGET)
+        return ctl_fail(parse->ctl, CTL_USAGE,
+                        "invalid value for option: --target takes "
+                        "redis-X.Y[.Z] or valkey-X.Y[.Z], from 7.0 on");
+    return usage(parse->ctl, "invalid value for option", arg);
 }
 
 static void

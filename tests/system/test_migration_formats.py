@@ -179,3 +179,18 @@ def test_a_boundary_word_is_announced(start_redis, start_node):
     refused = report(node, "export", old.file, "--target", "valkey-8.1",
                      code=8)
     assert "expiry" in refused["error"]
+
+
+def test_target_errors_say_what_is_wrong(start_node, tmp_path):
+    node, file = start_node(), tmp_path / "refused.rdb"
+    invalid = node.ctl("export", file, "--target", "7.0")
+    assert invalid.returncode == 2 and "valkey-X.Y" in invalid.stderr
+    for n in range(30):
+        node.call("HSET", f"plain:{n}", "field", 1)
+    for count in 2, 30:
+        for n in range(count):
+            node.call("HSETEX", f"timed:{n}", "EX", 1000, "FIELDS", 1, "f", 1)
+        result = node.ctl("export", file, "--target", "redis-7.0")
+        assert result.returncode == 8 and not file.exists()
+        assert result.stderr.count("timed:") == min(count, 20)
+        assert "plain:" not in result.stderr

@@ -416,6 +416,9 @@ def test_scan_does_not_follow_a_restart(follow, start_redis, start_node):
 def start_replica(start_redis, primary):
     replica = start_redis("--replicaof", "127.0.0.1", primary.port)
     wait_for(lambda: b"link_status:up" in replica.call("INFO", "replication"))
+    primary.call("SET", "streaming", 1)
+    primary.call("DEL", "streaming")
+    assert primary.call("WAIT", 1, TIMEOUT * 1000) == 1
     return replica
 
 
@@ -493,6 +496,7 @@ def test_scan_cut_over_waits_for_deletions(follow, start_redis, start_node,
         assert follower.process.poll() is None, log
         return "the source still takes writes" in log
 
+    wait_for(lambda: delete_until_noticed() or not node.call("EXISTS", 0))
     follower.process.terminate()
     wait_for(delete_until_noticed)
     follower.result(0)
@@ -516,7 +520,10 @@ def test_scan_cut_over_ignores_expiry(follow, start_redis, start_node, kind):
         source.call("CONFIG", "SET", "hz", 500)
     if kind == "replica":
         source = start_replica(start_redis, source)
-    follow(node, source, "--method", "scan").cut_over()
+    follower = follow(node, source, "--method", "scan")
+    before = source.call("DBSIZE")
+    wait_for(lambda: source.call("DBSIZE") < before - 3)
+    follower.cut_over()
     assert node.call("DBSIZE") > 0
 
 

@@ -1,5 +1,7 @@
 """A password protects the whole ring."""
 
+import shutil
+
 import pytest
 import redis
 
@@ -163,6 +165,21 @@ def test_joining_node_does_not_revive_a_retired_password(make_ring, own):
     expect(ring, "a", "a", "c" if own == "c" else "a")
 
 
+@pytest.mark.parametrize("own", ["c", "b"])
+def test_replacement_does_not_revive_a_retired_password(make_ring, own):
+    """The lost node still used the password of CONFIG SET."""
+    ring = start(make_ring(3, *SECRET, "--node-timeout-ms", 1000), *"bbb")
+    set_password(ring[0], "b", "a")
+    edit(ring[:2], "c")
+    expect(ring, "c", "c", "a")
+    ring[2].kill()
+    shutil.rmtree(ring[2].dir)
+    ring[2].dir.mkdir()
+    configure(ring[2], own)
+    ring[2].start(wait=False)
+    expect(ring, "c")
+
+
 @pytest.mark.sanitize
 def test_node_without_a_password_is_never_open(make_ring):
     ring = start(make_ring(2, *SECRET), "a", "a")
@@ -211,6 +228,7 @@ def test_bus_without_a_secret_is_open_after_a_removal(make_ring):
     new.start()
     expect(ring, None)
     assert "uses that of node" not in new.log()
+    assert "wrong secret" not in new.log()
 
 
 def test_ctl_config_follows_the_password_in_force(make_ring):

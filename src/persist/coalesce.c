@@ -66,7 +66,7 @@ list_versions(const struct store *store, const struct buf *frames, size_t from,
 static void
 remove_replaced(struct buf *frames, const struct version *all, size_t count)
 {
-    size_t read = all->at, written = all->at, i;
+    size_t read = all->at, written = read, i;
 
     for (i = 0; i <= count; i++) {
         size_t end = i < count ? all[i].at : frames->used;

@@ -107,8 +107,7 @@ def test_prometheus_scrapes_a_ring(make_ring, start_prometheus):
     client.set("key", "value")
     with pytest.raises(redis.ResponseError):
         client.execute_command("NOSUCH")
-    for node in ring:
-        node.call("CONFIG", "SET", "requirepass", "secret")
+    ring[0].call("CONFIG", "SET", "requirepass", "secret")
     query = start_prometheus([admin.address for admin in admins], "secret")
     wait_for(lambda: len(query("up == 1")) == 3, "three targets")
     wait_for(lambda: query("sum(redis_db_keys) == 3"), "three copies")

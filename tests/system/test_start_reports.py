@@ -67,7 +67,12 @@ def test_timeout_is_extended_while_dump_rdb_is_read(make_node, systemd):
     os.mkfifo(dump)
     node.start(wait=False, env=systemd.env)
     systemd.expect_new_extension()
-    dump.write_bytes(RDB)
+    with dump.open("wb") as first_pass:
+        # The second pass gets its own pipe, so that closing this one is not
+        # taken for the end of its data.
+        dump.unlink()
+        os.mkfifo(dump)
+        first_pass.write(RDB)
     wait_for(lambda: node.info("persistence")["loading"])
     systemd.expect_new_extension()
     dump.write_bytes(RDB)

@@ -54,6 +54,9 @@ void
 log_clean_pause(struct log *log, uint64_t done, bool lacks_room)
 {
     lock_take(&log->lock);
+    if (log->releaser != NULL && log->clean.is_in_use &&
+        log_is_release_due(log->clean.done, done))
+        log->releaser(bytes_of(log->clean.memory, done));
     log->clean.done = done;
     log->clean.is_in_use = false;
     log->clean.lacks_room = lacks_room;

@@ -95,6 +95,9 @@ struct log {
 
     log_writer *writer;
     void *writer_self;
+    log_releaser *releaser; /* NULL: segments stay mapped */
+    uint64_t unsynced_max;  /* 0: no limit */
+    uint64_t tried;         /* a sync was tried below this position */
     int write_error;  /* nothing is appended until a trial write succeeds */
     int64_t write_ms; /* time of the next trial */
 
@@ -137,6 +140,7 @@ struct log {
     _Atomic bool is_refusing, wants_thread, makes_room;
     _Atomic bool refuses_growth;     /* log_may_grow */
     uint64_t wait_bytes, file_bytes; /* log_config; all files as they are now */
+    _Atomic bool is_congested;
     _Atomic bool is_behind; /* the next segment is late, this one nearly full */
 };
 
@@ -195,6 +199,13 @@ log_is_missing(const struct log *log)
 {
     return log->missed_hold.from != UINT64_MAX &&
            log->missed_hold.until == UINT64_MAX;
+}
+/* Return true if half of the limit on unsynced bytes is used. */
+static inline bool
+log_is_sync_urgent(const struct log *log)
+{
+    return log->unsynced_max > 0 &&
+           log->position - log->tried > log->unsynced_max / 2;
 }
 /* Whether writers had better wait. */
 void log_look_behind(struct log *log);

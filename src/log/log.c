@@ -40,7 +40,7 @@ log_new(const struct log_config *config)
     log->disk_free = UINT64_MAX;
     log->wait_bytes = config->wait_bytes;
     log->rng.state = config->seed;
-    log->position = log->began_at = config->position;
+    log->position = log->began_at = log->tried = config->position;
     atomic_init(&log->published, config->position);
     atomic_init(&log->synced, config->position);
     log->missed_hold.from = log->lost_hold.from = UINT64_MAX;
@@ -106,6 +106,12 @@ log_set_writer(struct log *log, log_writer *writer, void *self)
 {
     log->writer = writer;
     log->writer_self = self;
+}
+
+void
+log_set_releaser(struct log *log, log_releaser *releaser)
+{
+    log->releaser = releaser;
 }
 
 /* ---- writing to a segment ---- */
@@ -306,6 +312,19 @@ find_room(struct log *log, uint64_t size)
     return log->current;
 }
 
+/* Return false if the frame is missed. Pages are released first, because the
+ * segment may be closed as soon as a large frame has been copied. */
+static inline bool
+put_frame(struct log *log, struct segment *segment,
+          const struct log_frame *frame, uint32_t check)
+{
+    uint64_t end = segment->used + LOG_FRAME_BYTES + frame->payload.size;
+
+    if (log->releaser != NULL && log_is_release_due(segment->used, end))
+        log->releaser(bytes_of(segment->memory, segment->used));
+    return copy_frame(log, segment, frame, check);
+}
+
 uint64_t
 log_put(struct log *log, const struct log_frame *frame, uint32_t check,
         const uint16_t *slots, uint32_t slot_count)
@@ -314,7 +333,7 @@ log_put(struct log *log, const struct log_frame *frame, uint32_t check,
         find_room(log, LOG_FRAME_BYTES + frame->payload.size);
     uint64_t at = segment != NULL ? segment->used : 0;
 
-    if (UNLIKELY(segment == NULL || !copy_frame(log, segment, frame, check))) {
+    if (UNLIKELY(segment == NULL || !put_frame(log, segment, frame, check))) {
         miss(log, slots, slot_count);
         log_judge(log);
         return 0;
@@ -323,6 +342,12 @@ log_put(struct log *log, const struct log_frame *frame, uint32_t check,
     if (UNLIKELY(segment->size - segment->used <
                  log->segment_bytes / LATE_SHARE)) {
         log_look_behind(log);
+    }
+    if (UNLIKELY(log_is_sync_urgent(log))) {
+        log_look_behind(log);
+        if (!log->was_sync) /* otherwise the thread is awake */
+            atomic_store_explicit(&log->wants_thread, true,
+                                  memory_order_relaxed);
     }
     return log_place(segment->id, at + LOG_FRAME_BYTES);
 }
@@ -386,9 +411,16 @@ log_makes_room(const struct log *log)
 }
 
 bool
+log_is_congested(const struct log *log)
+{
+    return atomic_load_explicit(&log->is_congested, memory_order_relaxed);
+}
+
+bool
 log_is_behind(const struct log *log)
 {
-    return atomic_load_explicit(&log->is_behind, memory_order_relaxed);
+    return atomic_load_explicit(&log->is_behind, memory_order_relaxed) ||
+           log_is_congested(log);
 }
 
 int

@@ -26,6 +26,7 @@
 
 enum {
     LOG_SEGMENT_BYTES = 64 * 1024 * 1024,
+    LOG_RELEASE_BYTES = 512 * 1024, /* unmapped at a time; see log_releaser */
 };
 
 #define LOG_NO_SLOT UINT32_MAX
@@ -42,6 +43,18 @@ enum log_policy { /* appendfsync; the order of the setting's names in config/ */
  * by any thread that appends. */
 typedef int log_writer(void *self, uint64_t id, char *memory, uint64_t at,
                        const struct bytes *head, const struct bytes *body);
+
+/* Unmap the pages of `used`, the start of a mapped segment. They stay in the
+ * page cache, and a later access maps them again. Called by any thread. */
+typedef void log_releaser(struct bytes used);
+
+/* Return true if a reader or writer that moved from `from` to `to` should
+ * release the pages behind it. */
+static inline bool
+log_is_release_due(uint64_t from, uint64_t to)
+{
+    return from / LOG_RELEASE_BYTES != to / LOG_RELEASE_BYTES;
+}
 
 /* What recovery found when the process started. */
 struct log_damage {
@@ -83,7 +96,18 @@ void log_set_policy(struct log *log, enum log_policy policy);
 /* Replace the default writer, a plain copy. Call it before the first task. */
 void log_set_writer(struct log *log, log_writer *writer, void *self);
 
+/* Keep only a few pages of each segment mapped. Call it before the first task.
+ */
+void log_set_releaser(struct log *log, log_releaser *releaser);
+
 /* ---- any thread ---- */
+
+/* Limit the bytes that are not yet synced, and so cannot leave the page cache.
+ * A sync starts at half of `bytes`, whatever the policy. 0: no limit. */
+void log_limit_unsynced(struct log *log, uint64_t bytes);
+/* Return true while that limit is exceeded. log_is_behind() is then true too.
+ */
+bool log_is_congested(const struct log *log);
 
 /*
  * The slot of the frame is locked by the caller (LOG_ANY_SLOT: all that the

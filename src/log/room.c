@@ -111,10 +111,26 @@ log_look_behind(struct log *log)
     bool is_late =
         log_spare(log) == NULL && left < log->segment_bytes / LATE_SHARE;
     bool is_long = log->wait_bytes > 0 && log->file_bytes > log->wait_bytes;
+    bool is_congested =
+        log->unsynced_max > 0 && log->position - log->tried > log->unsynced_max;
 
+    atomic_store_explicit(&log->is_congested, is_congested,
+                          memory_order_relaxed);
     /* a disk that refuses is another matter: log_judge */
     atomic_store_explicit(&log->is_behind,
                           (is_late || is_long || may_be_the_last(log)) &&
                               !log->has_failed_make && log->write_error == 0,
                           memory_order_relaxed);
+}
+
+void
+log_limit_unsynced(struct log *log, uint64_t bytes)
+{
+    lock_take(&log->lock);
+    if (log->unsynced_max != bytes) {
+        log->unsynced_max = bytes;
+        log_look_behind(log);
+        atomic_store(&log->wants_thread, true);
+    }
+    lock_drop(&log->lock);
 }

@@ -92,8 +92,10 @@ cut_by(struct hold *hold, uint64_t position)
 static void
 publish(struct log *log)
 {
-    uint64_t to = cut_by(&log->lost_hold, reached(log));
+    uint64_t to;
 
+    log->tried = reached(log);
+    to = cut_by(&log->lost_hold, log->tried);
     to = cut_by(&log->missed_hold, to);
     if (to > log_synced(log))
         atomic_store_explicit(&log->synced, to, memory_order_release);
@@ -142,6 +144,7 @@ sync_time(const struct log *log, const struct segment *segment, int64_t now_ms)
 
     if (!log_is_unsynced(segment)) return INT64_MAX;
     if (segment->state == FULL || policy == LOG_SYNC_ALWAYS ||
+        log_is_sync_urgent(log) ||
         log->must_sync > position_of(segment, segment->synced)) {
         return now_ms;
     }
@@ -198,6 +201,7 @@ next_touch(struct log *log, struct log_task *task)
         struct segment *segment = log->segments[i - 1];
 
         if (segment->state != CURRENT && segment->state != SPARE) break;
+        if (segment->state == SPARE && log->releaser != NULL) continue;
         if (segment->touched >= segment->size ||
             segment->used + TOUCH_BYTES / 2 <= segment->touched) {
             continue;

@@ -26,6 +26,8 @@ enum {
     SEGMENTS_MORE = 2,             /* above `waits` */
     EVICT_STEP = 16 * 1024 * 1024, /* each tick */
     PATIENCE_TICKS = 10,
+    UNSYNCED_SHARE = 8, /* of maxmemory */
+    UNSYNCED_MIN = 8 * 1024 * 1024,
 };
 
 static uint64_t
@@ -58,6 +60,15 @@ uint64_t
 disk_limit_capacity(const struct settings *settings)
 {
     return below_most(settings, SEGMENTS_SPARE) / 5 * 4;
+}
+
+uint64_t
+disk_limit_unsynced(const struct settings *settings)
+{
+    uint64_t memory = (uint64_t)settings_int(settings, SETTING_MAXMEMORY);
+
+    if (most_bytes(settings) == 0 || memory == 0) return 0;
+    return max_u64(memory / UNSYNCED_SHARE, UNSYNCED_MIN);
 }
 
 void

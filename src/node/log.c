@@ -22,6 +22,7 @@
 #include "command/info.h"
 #include "command/save.h"
 #include "coord/coord.h"
+#include "node/disk_limit.h"
 #include "node/inside.h"
 #include "persist/journal.h"
 #include "replica/tenure_history.h"
@@ -371,6 +372,7 @@ go_on(struct worker *worker, struct log *log)
         if (log_clean_begin(log) == ERR_OK) begin(worker, LOG_CLEANING);
         return;
     }
+    if (log_is_congested(log)) return;
     log_stats(log, &stats); /* log_synced() stands still after a failed sync */
     if (stats.unsynced > UNSYNCED_MOST && !log_is_behind(log)) {
         log_force_sync(log); /* with appendfsync no nobody else does */
@@ -680,6 +682,7 @@ look_after_log(struct worker *worker, struct log *log)
 
     log_stats(log, &stats);
     look_at_save(worker, log, state, &stats);
+    log_limit_unsynced(log, disk_limit_unsynced(worker->node->shared.settings));
     disk_limit_tick(worker, &stats, live_bytes(worker));
     write_missed(worker, log);
     /* the disk lost a part of what a rewrite has written: begin again */

@@ -27,6 +27,8 @@ src_libkulaos_a_SOURCES += \
 	src/os/log_manifest.h \
 	src/os/mapped_file.c \
 	src/os/mapped_file.h \
+	src/os/log_pages.c \
+	src/os/log_pages.h \
 	src/os/log_reads.c \
 	src/os/log_reads.h \
 	src/os/loop.c \

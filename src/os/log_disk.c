@@ -14,6 +14,7 @@
 #include "os/clock.h"
 #include "os/crash.h"
 #include "os/log_manifest.h"
+#include "os/log_pages.h"
 #include "os/log_reads.h"
 #include "os/mapped_file.h"
 #include "os/signals.h"
@@ -31,13 +32,7 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <sys/uio.h>
 #include <unistd.h>
-
-#ifndef MADV_POPULATE_WRITE /* Linux 5.14; others answer EINVAL */
-#define MADV_POPULATE_READ 22
-#define MADV_POPULATE_WRITE 23
-#endif
 
 #define SNAPSHOT "snapshot"
 #define SNAPSHOT_NEW "snapshot.new"
@@ -65,6 +60,7 @@ struct log_disk {
     int told_error;      /* what the server's log said last */
     uint64_t told_stays; /* the same: a segment that stays */
     bool is_snapshot;
+    bool releases_pages;
     uint64_t
         unsafe_id; /* no segment up to this one counts as kept; 0: all do */
 };
@@ -377,56 +373,27 @@ log_disk_map(const struct log_disk *disk, const struct log_disk_file *file,
     return map(disk, file, 0, bytes);
 }
 
-/* Zeros in the place of a page that can't be read: damage, as the log's reader
- * sees it. */
-static void
-blank(char *page, uint64_t size)
+void
+log_disk_release(const struct log_disk *disk, struct bytes part)
 {
-    (void)mmap(page, size, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED,
-               -1, 0);
-}
-
-/* How many pages from there on can be read: the kernel copies a byte of each,
- * and where it can't, nobody gets a SIGBUS. Up to PROBES, or `bytes`. */
-static uint64_t
-readable_pages(const struct log_disk *disk, char *from, uint64_t bytes)
-{
-    enum { PROBES = 256 };
-    struct iovec pages[PROBES];
-    char copies[PROBES];
-    struct iovec to = {copies, PROBES};
-    uint64_t count = 0, at;
-    ssize_t got;
-
-    for (at = 0; at < bytes && count < PROBES; at += disk->page)
-        pages[count++] = (struct iovec){from + at, 1};
-    got = process_vm_readv(getpid(), &to, 1, pages, count, 0);
-    if (got >= 0) return (uint64_t)got;
-    return errno == EFAULT ? 0 : count; /* else it must not be asked */
+    if (disk->releases_pages && part.size > 0) log_pages_release(part);
 }
 
 int
 log_disk_read(const struct log_disk *disk, struct bytes part)
 {
-    uint64_t into = (uintptr_t)part.data % disk->page, at = 0;
-    bool is_whole = true;
-    char *from;
+    size_t step = disk->releases_pages ? LOG_RELEASE_BYTES : part.size, at;
+    int err = ERR_OK;
 
-    if (part.size == 0) return ERR_OK;
-    from = (char *)(uintptr_t)part.data - into;
-    part.size += into;
-    if (madvise(from, part.size, MADV_POPULATE_READ) == 0) return ERR_OK;
-    while (at < part.size) {
-        uint64_t good = readable_pages(disk, from + at, part.size - at);
+    for (at = 0; at < part.size; at += step) {
+        size_t size = min_u64(step, part.size - at);
 
-        at += good * disk->page;
-        if (good > 0) continue;
-        blank(from + at, disk->page);
-        is_whole = false;
-        at += disk->page;
+        if (log_pages_read(bytes_of(part.data + at, size)) != ERR_OK)
+            err = ERR_SYSTEM;
+        log_disk_release(disk, bytes_of(part.data, at + size));
     }
-    if (!is_whole) errno = EIO;
-    return is_whole ? ERR_OK : ERR_SYSTEM;
+    if (err != ERR_OK) errno = EIO;
+    return err;
 }
 
 int
@@ -657,7 +624,7 @@ add_footer(const struct log_disk *disk, struct log_task *task)
     if (log_disk_read(disk, segment) != ERR_OK) return; /* a damaged one */
     fd = open_segment(disk, task->id, O_RDWR);
     if (fd < 0) return;
-    to = disk->footer(segment, write_at, &fd);
+    to = disk->footer(segment, log_pages_release, write_at, &fd);
     (void)close(fd);
     if (to > 0) task->to = to;
 }
@@ -711,8 +678,10 @@ read_part(const struct log_disk *disk, const struct log_task *task)
 {
     struct bytes part =
         bytes_of(task->memory + task->from, task->to - task->from);
+    int error = log_disk_read(disk, part) != ERR_OK ? errno : 0;
 
-    return log_disk_read(disk, part) != ERR_OK ? errno : 0;
+    log_disk_release(disk, bytes_of(task->memory, task->to));
+    return error;
 }
 
 /* ---- snapshots ---- */
@@ -955,6 +924,7 @@ log_disk_start(struct log_disk *disk, struct log *log,
     disk->log = log;
     mapped_file_init();
     log_set_writer(log, write_segment, disk);
+    if (disk->releases_pages) log_set_releaser(log, log_pages_release);
     disk->moved = moved;
     disk->self = self;
     if (log_disk_has(disk, LOG_DISK_UNSAFE))
@@ -971,6 +941,12 @@ void
 log_disk_set_footer(struct log_disk *disk, log_disk_footer *footer)
 {
     disk->footer = footer;
+}
+
+void
+log_disk_limit_mapping(struct log_disk *disk)
+{
+    disk->releases_pages = true;
 }
 
 void

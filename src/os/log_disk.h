@@ -82,6 +82,11 @@ WARN_UNUSED int log_disk_map(const struct log_disk *disk,
 /* A part of it is about to be read: what the disk can't give is zeros then, and
  * no SIGBUS. ERR_SYSTEM, errno: there is such a thing. */
 int log_disk_read(const struct log_disk *disk, struct bytes part);
+/* For the disk tier: unmap pages soon after use, so that segments add little to
+ * resident memory. Call it before any segment is mapped. */
+void log_disk_limit_mapping(struct log_disk *disk);
+/* In that mode, unmap the pages of `part`. They can still be read. */
+void log_disk_release(const struct log_disk *disk, struct bytes part);
 /* The segment has another name, too, with LOG_DISK_ASIDE behind it, under which
  * it stays when it is removed. ERR_SYSTEM: errno. */
 #define LOG_DISK_ASIDE ".unread"
@@ -109,7 +114,7 @@ WARN_UNUSED int log_disk_start(struct log_disk *disk, struct log *log,
                                void (*moved)(void *self), void *self);
 /* What is written behind segments as they are closed (footer_write());
  * before the thread is started. */
-typedef uint64_t log_disk_footer(struct bytes segment,
+typedef uint64_t log_disk_footer(struct bytes segment, log_releaser *release,
                                  bool (*write)(void *self, uint64_t at,
                                                struct bytes bytes),
                                  void *self);

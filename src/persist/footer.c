@@ -29,6 +29,7 @@ struct footer {
     struct log_reader reader;
     struct buf piece; /* a frame: its head is made in the end */
     uint64_t at;      /* where in the file it belongs */
+    log_releaser *release;
     bool (*write)(void *self, uint64_t at, struct bytes bytes);
     void *self;
 };
@@ -144,16 +145,20 @@ put_all(struct footer *footer)
             !is_worth_it(footer)) {
             return false;
         }
+        if (footer->release != NULL &&
+            log_is_release_due(reader->frame_at, reader->at))
+            footer->release(bytes_of(reader->bytes.data, reader->at));
     }
     return what == LOG_READ_DONE && reader->is_ended;
 }
 
 uint64_t
-footer_write(struct bytes segment,
+footer_write(struct bytes segment, log_releaser *release,
              bool (*write)(void *self, uint64_t at, struct bytes bytes),
              void *self)
 {
-    struct footer footer = {.at = segment.size, .write = write, .self = self};
+    struct footer footer = {
+        .at = segment.size, .release = release, .write = write, .self = self};
     char last[LOG_FOOTER_BYTES];
     uint64_t bytes = 0;
     bool is_hurt;

@@ -4,12 +4,12 @@
 #ifndef PERSIST_FOOTER_H
 #define PERSIST_FOOTER_H
 
-#include "base/bytes.h"
+#include "log/log.h"
 
 /* Append a footer to a segment that ends with its END frame. Return the new
  * file size, or 0 if `write` failed or the footer would not be much smaller
- * than the segment. */
-uint64_t footer_write(struct bytes segment,
+ * than the segment. `release` may be NULL. */
+uint64_t footer_write(struct bytes segment, log_releaser *release,
                       bool (*write)(void *self, uint64_t at,
                                     struct bytes bytes),
                       void *self);

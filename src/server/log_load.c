@@ -78,6 +78,7 @@ struct part {
     uint32_t frame_count;
     bool is_short;       /* they are of a footer */
     uint64_t done_bytes; /* in the segments before */
+    size_t released;     /* offset of the last release of pages */
     uint64_t said_percent;
     int64_t said_ms;
     pthread_t thread;
@@ -173,6 +174,7 @@ log_load_new(struct log_load **out, const struct log_disk *disk,
             read_ends(disk, segment);
             segment->footer = log_take_footer(&segment->bytes);
             err = check_head(segment, &load->files[i], why);
+            log_disk_release(disk, segment->file);
         } else {
             (void)refuse(why, &load->files[i], strerror(errno));
         }
@@ -302,7 +304,7 @@ put_batch(struct part *part)
                        part->all->wall_ms);
     }
     part->frame_count = 0;
-    store_tier_room(store, part->all->wall_ms);
+    store_tier_room(store, (int64_t)(clock_wall_us() / 1000));
 }
 
 /* Thread 0 speaks for all: they are about as far. */
@@ -371,6 +373,16 @@ discard_earlier(struct part *part, uint32_t at, uint64_t offset, uint32_t slot)
         load->discarded_segments = at + 1;
 }
 
+/* Apply the batch and unmap what has been read, if enough has. */
+static void
+release_behind(struct part *part, const struct log_reader *reader)
+{
+    if (LIKELY(!log_is_release_due(part->released, reader->at))) return;
+    finish_batch(part);
+    log_disk_release(part->all->disk, bytes_of(reader->bytes.data, reader->at));
+    part->released = reader->at;
+}
+
 /* A frame of this thread's slots: into the batch, if it is whole. */
 static bool
 take_frame(struct part *part, const struct log_frame *frame)
@@ -416,6 +428,7 @@ read_frames(struct part *part, uint32_t at)
             is_mine = is_first || frame.slot != LOG_ANY_SLOT;
             discard_earlier(part, at, part->reader.frame_at, frame.slot);
         }
+        release_behind(part, &part->reader);
     }
     if (is_first && part->reader.is_ended) {
         segment->has_end = true;
@@ -482,8 +495,10 @@ read_footer(struct part *part, uint32_t at)
     if (!begin_footer(load, at, &reader)) return false;
     part->is_short = true;
     while (!atomic_load_explicit(&load->is_stopping, memory_order_relaxed) &&
-           log_reader_next(&reader, &frame, &range) == LOG_READ_FRAME)
+           log_reader_next(&reader, &frame, &range) == LOG_READ_FRAME) {
         read_short(part, &frame);
+        release_behind(part, &reader);
+    }
     finish_batch(part);
     part->is_short = false;
     if (part->load.part == 0) {
@@ -546,6 +561,7 @@ read_segment(struct part *part, uint32_t at)
         segment->end = segment->file.size;
     part->done_bytes += segment->bytes.size;
     part->reader.at = 0;
+    log_disk_release(part->all->disk, segment->file);
     if (atomic_fetch_sub(&segment->readers, 1) > 1) return;
     log_disk_unmap(segment->file);
     segment->file = bytes_of(NULL, 0);

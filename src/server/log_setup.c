@@ -91,6 +91,7 @@ open_disk(struct log_setup *setup)
                  "replace the commit log in '%s'; use another appenddirname",
                  name);
     }
+    if (err == ERR_OK && has_tier(setup)) log_disk_limit_mapping(setup->disk);
     mem_free(name);
     return err;
 }

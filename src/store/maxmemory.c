@@ -372,6 +372,11 @@ store_tier_room(struct store *store, int64_t wall_ms)
     if (LIKELY(look_at_room(store, max_bytes, 0).is_enough)) return;
     lock_take(&store->evictor.lock);
     while (!look_at_room(store, max_bytes, 0).is_enough) {
+        if (store->pool.garbage_count > 0) {
+            (void)tree_sweep(&store->pool, SWEEP_NODES);
+            continue;
+        }
+        search.enough = search.bytes + BATCH_BYTES;
         if (look_at_room(store, max_bytes, 0).can_purge) {
             heap_purge(store->heap);
             continue;
@@ -445,7 +450,10 @@ store_relieve(struct store *store, int64_t wall_ms)
     struct store_pressure pressure = {.max_bytes =
                                           atomic_load(&evictor->max_bytes)};
 
-    if (atomic_load(&evictor->policy) == POLICY_NOEVICTION) return pressure;
+    if (atomic_load(&evictor->policy) == POLICY_NOEVICTION) {
+        store_tier_room(store, wall_ms);
+        return pressure;
+    }
     if ((store_make_room(store, 0, wall_ms) != ERR_OK ||
          atomic_load(&evictor->is_deferred)) &&
         !store_is_disk_full(store))

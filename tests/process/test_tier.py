@@ -24,6 +24,7 @@ KEYS = 1_500_000 if LONG else 150_000
 SIZE = 1000
 MEMORY = KEYS * SIZE // 3
 BATCH = 500
+MAPPED = 32 * MIB  # the program, its libraries and a few pages of the log
 OOM = b"-OOM command not allowed when used memory > 'maxmemory'."
 LOST = b"-ERR the value of a key can't be read from disk; DEL or SET it"
 
@@ -42,6 +43,11 @@ class Server(disk_peer.Life):
         """Without pages of files, which the kernel may take at any time."""
         with open(f"/proc/{self.process.pid}/status") as file:
             return 1024 * int(re.search(r"RssAnon:\s+(\d+)", file.read())[1])
+
+    def peak_bytes(self):
+        """The most that was ever resident, mapped files included."""
+        with open(f"/proc/{self.process.pid}/status") as file:
+            return 1024 * int(re.search(r"VmHWM:\s+(\d+)", file.read())[1])
 
     def fits_in(self, limit):
         """Freed pages go back to the kernel in the background."""
@@ -123,6 +129,8 @@ def test_larger_than_memory(folder):
         look_at_many(client)
         check(server.fits_in(MEMORY),
               "memory holds", server.private_bytes() / MEMORY)
+        check(server.peak_bytes() < MEMORY + MAPPED,
+              "the log adds little to resident memory", server.peak_bytes())
     server.end(signal.SIGKILL)
     server = Server(folder, MEMORY, 20 * MEMORY, "--appendonly", "yes")
     left = re.search(r"\((\d+) of them left on disk", server.log())
@@ -135,6 +143,8 @@ def test_larger_than_memory(folder):
         check(server.fits_in(MEMORY),
               "memory holds after a start", server.private_bytes() / MEMORY)
         check(figure(client, "disk_read_errors") == 0, "nothing is damaged")
+        check(server.peak_bytes() < MEMORY + MAPPED,
+              "recovery adds little to resident memory", server.peak_bytes())
     server.end()
     server = disk_peer.Life(folder, "--maxmemory", MEMORY, "--appendonly", "yes",
                             "--maxmemory-policy", "allkeys-lru", wait=False)

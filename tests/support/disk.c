@@ -118,8 +118,8 @@ close_file(struct disk *disk, struct log_task *task)
     if (disk->footer != NULL) {
         longer.memory = mem_must(task->to);
         memcpy(longer.memory, task->memory, task->to);
-        if (disk->footer(bytes_of(task->memory, task->to), write_at, &longer) >
-            0) {
+        if (disk->footer(bytes_of(task->memory, task->to), NULL, write_at,
+                         &longer) > 0) {
             drop_file(file);
             file->memory = longer.memory;
             file->bytes = task->to = longer.bytes;

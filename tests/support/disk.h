@@ -28,7 +28,7 @@ struct disk {
     uint64_t room_bytes;           /* ENOSPC for more; 0: any number */
     int errors[LOG_TASK_DONE + 1]; /* an errno that tasks of a kind fail with */
     /* footer_write(), or NULL: segments get no footer */
-    uint64_t (*footer)(struct bytes segment,
+    uint64_t (*footer)(struct bytes segment, log_releaser *release,
                        bool (*write)(void *self, uint64_t at,
                                      struct bytes bytes),
                        void *self);

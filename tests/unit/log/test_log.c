@@ -106,6 +106,31 @@ disk_says(struct disk *disk, const char *wanted)
     return is_right;
 }
 
+/* ---- the limit on unsynced bytes ---- */
+
+Test(log, unsynced_bytes_start_a_sync_and_then_hold_writers)
+{
+    struct world world = make_world(LOG_SYNC_NO);
+    struct log_task task;
+
+    log_limit_unsynced(world.log, 16000);
+    (void)say(&world, 1, 6000);
+    cr_expect(next(&world).kind == LOG_TASK_WAIT);
+    (void)say(&world, 2, 6000);
+    cr_expect(log_wants_thread(world.log) && !log_is_behind(world.log));
+    task = next(&world);
+    cr_assert(task.kind == LOG_TASK_SYNC);
+    (void)say(&world, 3, 6000);
+    cr_expect(log_is_congested(world.log) && log_is_behind(world.log));
+    done(&world, &task);
+    cr_expect(log_is_behind(world.log) == false);
+    (void)say(&world, 4, 12000);
+    cr_expect(log_is_behind(world.log));
+    log_limit_unsynced(world.log, 0);
+    cr_expect(log_is_behind(world.log) == false);
+    drop_world(&world);
+}
+
 /* ---- failed writes ---- */
 
 /* Fails once `*self` writes have succeeded. */

@@ -99,6 +99,8 @@ src_libkula_a_SOURCES += \
 	src/coord/replies.h \
 	src/coord/reply_merge.c \
 	src/coord/reply_merge.h \
+	src/coord/resend.c \
+	src/coord/resend.h \
 	src/coord/route.c \
 	src/coord/route.h \
 	src/coord/scatter_gather.c \

@@ -48,3 +48,22 @@ src_libkula_a_SOURCES += \
 	src/replica/uncommitted.h \
 	src/replica/wants.c \
 	src/replica/wants.h
+
+src_libkula_a_SOURCES += \
+	src/replica/set/byte_queue.c \
+	src/replica/set/byte_queue.h \
+	src/replica/set/commit.c \
+	src/replica/set/copy.c \
+	src/replica/set/election.c \
+	src/replica/set/follow.c \
+	src/replica/set/message.c \
+	src/replica/set/message.h \
+	src/replica/set/peers.c \
+	src/replica/set/read.c \
+	src/replica/set/sessions.c \
+	src/replica/set/sessions.h \
+	src/replica/set/set.c \
+	src/replica/set/set.h \
+	src/replica/set/state.h \
+	src/replica/set/stream.c
+EXTRA_DIST += src/replica/set/README

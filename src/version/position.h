@@ -13,17 +13,20 @@ struct position {
     uint64_t index;
 };
 
-static inline bool position_equal(struct position a, struct position b)
+static inline bool
+position_equal(struct position a, struct position b)
 {
     return a.tenure == b.tenure && a.index == b.index;
 }
 
-static inline bool position_less(struct position a, struct position b)
+static inline bool
+position_less(struct position a, struct position b)
 {
     return a.tenure != b.tenure ? a.tenure < b.tenure : a.index < b.index;
 }
 
-static inline struct position position_max(struct position a, struct position b)
+static inline struct position
+position_max(struct position a, struct position b)
 {
     return position_less(a, b) ? b : a;
 }

@@ -1,0 +1,130 @@
+/*
+ * copy.c - this owner's copy of the log: its position, backlog and checkpoints.
+ */
+#include "replica/set/state.h"
+
+#include "base/err.h"
+
+enum { CHECKPOINT_FORMAT = 1 };
+
+void
+set_copy_save(struct rset *set)
+{
+    set->own->synced = set->own->position;
+    set->options.host->save(set->options.context);
+}
+
+void
+set_copy_jump(struct rset *set, struct position position)
+{
+    byte_queue_clear(&set->backlog);
+    set->base = position;
+    set->own->position = position;
+    set->own->synced = position;
+    set->own->commit = 0;
+}
+
+bool
+set_entry_follows(const struct set_entry *entry, struct position position)
+{
+    return entry->position.index == position.index + 1 &&
+           entry->previous_tenure == position.tenure;
+}
+
+void
+set_copy_add(struct rset *set, const struct set_entry *entry,
+             struct bytes header)
+{
+    ASSERT(set_entry_follows(entry, set->own->position));
+    ASSERT(!set->own->is_repairing);
+    set_sessions_record(&set->sessions, entry);
+    byte_queue_push(&set->backlog, entry->position.tenure, header,
+                    entry->changes);
+    set->own->position = entry->position;
+    if (!set->options.waits_for_sync) set->own->synced = entry->position;
+    set->options.host->log(set->options.context, entry->position, header,
+                           entry->changes);
+}
+
+void
+set_copy_append(struct rset *set, struct set_entry *entry)
+{
+    struct buf header = {0};
+
+    ASSERT(set->own->role == SET_PRIMARY);
+    entry->position.tenure = set->own->promise;
+    entry->position.index = set->own->position.index + 1;
+    entry->previous_tenure = set->own->position.tenure;
+    set_entry_write_header(entry, &header);
+    set_copy_add(set, entry, buf_bytes(&header));
+    buf_deinit(&header);
+}
+
+bool
+set_copy_continues(const struct rset *set, struct position position)
+{
+    if (position.index <= set->base.index)
+        return position_equal(position, set->base);
+    return position.index <= set->own->position.index &&
+           byte_queue_at(&set->backlog, position.index - set->base.index - 1)
+                   ->tag == position.tenure;
+}
+
+/* The part of a status that outlasts a restart. */
+static struct set_status
+durable_part(const struct set_status *status)
+{
+    return (struct set_status){.promise = status->promise,
+                               .position = status->position,
+                               .floor = status->floor,
+                               .may_have_lost = status->may_have_lost,
+                               .is_repairing = status->is_repairing};
+}
+
+void
+rset_checkpoint(const struct rset *set, struct buf *out)
+{
+    struct set_status status = durable_part(set->own);
+
+    wire_put_u8(out, CHECKPOINT_FORMAT);
+    for (uint32_t i = 0; i < set->options.owners; i++)
+        wire_put_varint(out, set->owners[i].run);
+    set_status_write(&status, out);
+    set_sessions_write(&set->sessions, out);
+}
+
+int
+rset_restore(struct rset *set, struct bytes checkpoint)
+{
+    struct wire_reader in = wire_reader(checkpoint);
+    uint8_t format = wire_u8(&in);
+    uint64_t runs[RING_OWNERS_MAX] = {0};
+    struct set_status status;
+
+    for (uint32_t i = 0; i < set->options.owners; i++)
+        runs[i] = wire_varint(&in);
+    status = set_status_read(&in);
+    if (in.is_bad || format != CHECKPOINT_FORMAT ||
+        !set_sessions_read(&set->sessions, wire_rest(&in)))
+        return ERR_SYNTAX;
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        if (i != set->options.self) set->owners[i].run = runs[i];
+    }
+    *set->own = durable_part(&status);
+    set_copy_jump(set, status.position);
+    return ERR_OK;
+}
+
+int
+rset_replay(struct rset *set, struct bytes header)
+{
+    struct set_entry entry;
+
+    if (!set_entry_read(header, &entry) || set->own->is_repairing ||
+        !set_entry_follows(&entry, set->own->position) ||
+        entry.position.tenure > set->own->promise)
+        return ERR_SYNTAX;
+    set_sessions_record(&set->sessions, &entry);
+    set_copy_jump(set, entry.position);
+    return ERR_OK;
+}

@@ -1,0 +1,236 @@
+/*
+ * election.c - promises, votes and the choice of a primary.
+ *
+ * A vote is a status whose promise is the candidate's tenure. An owner stands
+ * only if the statuses say that it would win, and withdraws when they say that
+ * it cannot. Of two rivals, the one with the lower tenure yields. So elections
+ * need no timers.
+ */
+#include "replica/set/state.h"
+
+/* Groups of owners are bit masks. */
+static bool
+includes(uint32_t group, uint32_t owner)
+{
+    return (group >> owner) & 1;
+}
+
+static uint32_t
+size_of(uint32_t group)
+{
+    return (uint32_t)__builtin_popcount(group);
+}
+
+/* Return true if the votes prove that `candidate` has every committed entry.
+ * The group must also be large enough to commit. */
+static bool
+has_quorum(const struct rset *set, uint32_t group, uint32_t candidate)
+{
+    const struct set_status *own = &set->owners[candidate].status;
+    uint32_t votes = 0;
+
+    if (!set_status_is_whole(own)) return false;
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        const struct set_status *voter = &set->owners[i].status;
+
+        votes += includes(group, i) && !voter->may_have_lost &&
+                 !position_less(own->position, set_status_claim(voter));
+    }
+    return votes >= set_election_quorum(set) &&
+           size_of(group) >= set->options.quorum;
+}
+
+static bool
+is_better(const struct set_status *a, const struct set_status *b)
+{
+    if (position_equal(a->position, b->position))
+        return !a->is_repairing && b->is_repairing;
+    return position_less(b->position, a->position);
+}
+
+/* When every owner has answered and none can prove that it has all committed
+ * entries, waiting gains nothing. The best copy that remains goes on. */
+static bool
+is_last_resort(const struct rset *set, uint32_t group)
+{
+    if (size_of(group) < set->options.owners) return false;
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        if (has_quorum(set, group, i) ||
+            is_better(&set->owners[i].status, set->own))
+            return false;
+    }
+    return true;
+}
+
+static bool
+wins_with(const struct rset *set, uint32_t group)
+{
+    return has_quorum(set, group, set->options.self) ||
+           is_last_resort(set, group);
+}
+
+/* The reachable owners whose leader's role is at most `leader`. */
+static uint32_t
+reachable(const struct rset *set, enum set_role leader)
+{
+    uint32_t group = 1U << set->options.self;
+
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        const struct set_owner *owner = &set->owners[i];
+
+        if (owner->is_reachable && owner->is_heard &&
+            owner->status.leader <= leader)
+            group |= 1U << i;
+    }
+    return group;
+}
+
+static uint32_t
+voters(const struct rset *set)
+{
+    uint32_t group = 0;
+
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        if (set->owners[i].status.promise == set->own->promise)
+            group |= 1U << i;
+    }
+    return group;
+}
+
+static uint64_t
+highest_promise(const struct rset *set)
+{
+    uint64_t highest = 0;
+
+    for (uint32_t i = 0; i < set->options.owners; i++)
+        highest = max_u64(highest, set->owners[i].status.promise);
+    return highest;
+}
+
+/* Return true if we are stopping, and an owner that stays has all we have. */
+static bool
+has_handed_over(const struct rset *set)
+{
+    if (!set->own->is_stopping) return false;
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        const struct set_status *status = &set->owners[i].status;
+
+        if (set->owners[i].is_heard && set->owners[i].is_reachable &&
+            !status->is_stopping && set_status_is_whole(status) &&
+            !position_less(status->synced, set_status_claim(set->own)))
+            return true;
+    }
+    return false;
+}
+
+static void
+take_role(struct rset *set, enum set_role role)
+{
+    uint32_t leader;
+
+    set->own->role = role;
+    leader = set_peers_leader(set);
+    set->own->leader = leader == RSET_NO_OWNER
+                           ? SET_FOLLOWER
+                           : set->owners[leader].status.role;
+}
+
+static void
+promise(struct rset *set, uint64_t tenure, enum set_role role)
+{
+    ASSERT(tenure > set->own->promise);
+    set->own->promise = tenure;
+    set->is_receiving = false; /* a repair belongs to one tenure */
+    set->recovery_end = (struct position){0};
+    take_role(set, role);
+    set_copy_save(set);
+}
+
+/* A copy under repair has every write that it acknowledged, and parts of others
+ * that never were. It becomes the start of a new log, which no other copy
+ * matches, and its record of requests cannot be trusted. */
+static void
+continue_from_mixed_copy(struct rset *set)
+{
+    struct set_status *own = set->own;
+
+    own->is_repairing = false;
+    set_copy_jump(set,
+                  (struct position){own->promise, own->position.index + 1});
+    set_sessions_clear(&set->sessions);
+    set->sessions.mixed_tenure = own->promise;
+    set_copy_save(set);
+}
+
+static void
+begin_tenure(struct rset *set)
+{
+    struct set_entry first = {.kind = SET_ENTRY_FIRST};
+
+    take_role(set, SET_PRIMARY);
+    for (uint32_t i = 0; i < set->options.owners; i++)
+        set->owners[i].stream.state = STREAM_NONE;
+    if (set->own->is_repairing) continue_from_mixed_copy(set);
+    set_copy_append(set, &first);
+    set->first_index = first.position.index;
+    if (!set->own->may_have_lost) return;
+    set->own->may_have_lost = false;
+    set_copy_save(set);
+}
+
+static bool
+may_keep_role(const struct rset *set)
+{
+    if (highest_promise(set) > set->own->promise || has_handed_over(set))
+        return false;
+    if (set->own->role == SET_PRIMARY)
+        return size_of(reachable(set, SET_PRIMARY)) >= set->options.quorum;
+    return wins_with(set, voters(set) | reachable(set, SET_CANDIDATE));
+}
+
+/* Follow a later primary. Vote for a later candidate only without a primary, so
+ * that an owner with a bad link cannot depose one that works. */
+static void
+follow_later_tenures(struct rset *set)
+{
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        const struct set_status *status = &set->owners[i].status;
+
+        if (status->promise <= set->own->promise) continue;
+        if (status->role == SET_PRIMARY ||
+            (status->role == SET_CANDIDATE && set->own->leader != SET_PRIMARY))
+            promise(set, status->promise, SET_FOLLOWER);
+    }
+}
+
+static void
+stand(struct rset *set)
+{
+    uint64_t highest = highest_promise(set);
+    uint64_t tenure =
+        set->options.host->new_tenure(set->options.context, highest);
+
+    if (tenure > highest) promise(set, tenure, SET_CANDIDATE);
+}
+
+void
+set_election_advance(struct rset *set)
+{
+    const struct set_status *own = set->own;
+
+    take_role(set, own->role != SET_FOLLOWER && may_keep_role(set)
+                       ? own->role
+                       : SET_FOLLOWER);
+    follow_later_tenures(set);
+    if (own->leader == SET_FOLLOWER && !has_handed_over(set) &&
+        wins_with(set, reachable(set, SET_FOLLOWER)))
+        stand(set);
+    if (own->role == SET_CANDIDATE && wins_with(set, voters(set)))
+        begin_tenure(set);
+}
+
+bool
+rset_may_stop(const struct rset *set)
+{
+    return set->own->role == SET_FOLLOWER && has_handed_over(set);
+}

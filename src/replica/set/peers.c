@@ -1,0 +1,115 @@
+/*
+ * peers.c - tell the other owners our status, and keep theirs.
+ */
+#include "replica/set/state.h"
+
+uint32_t
+set_peers_leader(const struct rset *set)
+{
+    if (set->own->role != SET_FOLLOWER) return set->options.self;
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        const struct set_owner *owner = &set->owners[i];
+
+        if (owner->is_reachable && owner->status.role != SET_FOLLOWER &&
+            owner->status.promise == set->own->promise)
+            return i;
+    }
+    return RSET_NO_OWNER;
+}
+
+uint64_t
+set_peers_ask(struct rset *set, uint32_t owner)
+{
+    set->owners[owner].round = ++set->round;
+    return set->round;
+}
+
+bool
+set_peers_has_news(const struct rset *set, uint32_t to)
+{
+    const struct set_owner *owner = &set->owners[to];
+    const struct set_status *own = set->own, *told = &owner->told;
+
+    if (owner->must_tell || told->round != owner->round ||
+        told->echo != owner->status.round || told->promise != own->promise ||
+        told->role != own->role || told->leader != own->leader ||
+        told->may_have_lost != own->may_have_lost ||
+        told->is_repairing != own->is_repairing ||
+        told->is_stopping != own->is_stopping)
+        return true;
+    if (own->role == SET_PRIMARY) {
+        if (told->commit != own->commit || told->trimmed != own->trimmed)
+            return true;
+    } else if (own->leader == SET_PRIMARY && set_peers_leader(set) != to) {
+        return false; /* followers do not need each other's progress */
+    }
+    return !position_equal(told->position, own->position) ||
+           !position_equal(told->synced, own->synced);
+}
+
+void
+set_peers_send(struct rset *set, uint32_t to, enum set_body kind,
+               struct bytes body)
+{
+    struct set_owner *owner = &set->owners[to];
+    struct set_message message = {
+        .sequence = ++owner->sent, .status = *set->own, .kind = kind};
+    struct buf out = {0};
+
+    for (uint32_t i = 0; i < set->options.owners; i++)
+        message.runs[i] = set->owners[i].run;
+    message.status.round = owner->round;
+    message.status.echo = owner->status.round;
+    owner->told = message.status;
+    owner->must_tell = false;
+    set_message_write(&message, set->options.owners, &out);
+    wire_put_raw(&out, body);
+    set->options.host->send(set->options.context, to, buf_bytes(&out));
+    buf_deinit(&out);
+}
+
+/* An earlier run's votes and acknowledgements stop counting. Runs travel with
+ * every message, so that no quorum can mix such a vote with that of an owner
+ * which has helped the later run to recover. */
+static void
+learn_runs(struct rset *set, const uint64_t *runs)
+{
+    bool has_learned = false;
+
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        struct set_owner *owner = &set->owners[i];
+
+        if (runs[i] <= owner->run || i == set->options.self) continue;
+        *owner = (struct set_owner){.run = runs[i],
+                                    .is_reachable = owner->is_reachable,
+                                    .must_tell = true,
+                                    .sent = owner->sent,
+                                    .round = owner->round};
+        has_learned = true;
+    }
+    if (has_learned) set_copy_save(set);
+}
+
+bool
+set_peers_hear(struct rset *set, uint32_t from,
+               const struct set_message *message)
+{
+    struct set_owner *owner = &set->owners[from];
+
+    learn_runs(set, message->runs);
+    if (message->runs[from] != owner->run ||
+        message->runs[set->options.self] != set->options.run ||
+        message->sequence <= owner->received)
+        return false;
+    if (message->sequence != owner->received + 1) {
+        /* A piece may be missing, in either direction. */
+        owner->stream.state = STREAM_NONE;
+        if (message->status.role == SET_PRIMARY &&
+            message->status.promise == set->own->promise)
+            set->is_receiving = false;
+    }
+    owner->received = message->sequence;
+    owner->status = message->status;
+    owner->is_heard = true;
+    return true;
+}

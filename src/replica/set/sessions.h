@@ -1,0 +1,43 @@
+/*
+ * sessions.h - the requests that a log contains, and their remembered replies.
+ *
+ * Only entries change this table, so it is the same on all copies at one
+ * position. It has one record for each worker that has written to the set.
+ */
+#ifndef REPLICA_SET_SESSIONS_H
+#define REPLICA_SET_SESSIONS_H
+
+#include "replica/set/byte_queue.h"
+#include "replica/set/message.h"
+
+struct set_session {
+    uint32_t id;
+    uint64_t run;
+    uint64_t executed; /* the last request in the log */
+    struct byte_queue
+        replies; /* of the last requests, tagged with their indexes */
+};
+
+struct set_sessions {
+    struct set_session *all; /* sorted by id */
+    size_t count;
+    size_t reply_bytes;
+    /* Requests first sent before this tenure may have run without a trace. */
+    uint64_t mixed_tenure;
+};
+
+void set_sessions_clear(struct set_sessions *sessions);
+void set_sessions_record(struct set_sessions *sessions,
+                         const struct set_entry *entry);
+/* `reply` and `index` are set for a duplicate. */
+enum rset_admission set_sessions_admit(const struct set_sessions *sessions,
+                                       const struct rset_request *request,
+                                       size_t replies_max, struct bytes *reply,
+                                       uint64_t *index);
+
+void set_sessions_write(const struct set_sessions *sessions, struct buf *out);
+/* Replace `sessions`. Returns false and leaves them if `bytes` is malformed. */
+WARN_UNUSED bool set_sessions_read(struct set_sessions *sessions,
+                                   struct bytes bytes);
+
+#endif

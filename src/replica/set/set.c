@@ -1,0 +1,244 @@
+/*
+ * set.c - take the host's events, let each rule react, and check the
+ * invariants.
+ */
+#include "replica/set/state.h"
+
+#include "base/err.h"
+#include "base/memory.h"
+
+_Static_assert(RING_OWNERS_MAX <= 32, "groups of owners are 32-bit masks");
+
+static void
+check_invariants(const struct rset *set)
+{
+    const struct set_status *own = set->own;
+
+    ASSERT(own->position.tenure <= own->promise);
+    ASSERT(own->floor.tenure <= own->promise);
+    ASSERT(!position_less(own->position, own->synced));
+    ASSERT(own->commit <= own->position.index);
+    ASSERT(set->base.index + set->backlog.count == own->position.index);
+    ASSERT(!own->is_repairing || (set->backlog.count == 0 && own->commit == 0));
+    if (set->is_receiving) {
+        ASSERT(own->is_repairing && own->role == SET_FOLLOWER);
+        ASSERT(set->cursor.tenure == own->promise);
+    }
+    if (own->role == SET_PRIMARY) {
+        ASSERT(set_status_is_whole(own));
+        ASSERT(own->position.tenure == own->promise);
+    }
+}
+
+/* The rules depend only on the state, not on the event that changed it. */
+static void
+advance(struct rset *set)
+{
+    set_follow_recover(set);
+    set_election_advance(set);
+    set_commit_advance(set);
+    check_invariants(set);
+}
+
+struct rset *
+rset_new(const struct rset_options *options)
+{
+    struct rset *set;
+    struct set_owner *self;
+
+    ASSERT(options->owners <= RING_OWNERS_MAX);
+    ASSERT(options->self < options->owners && options->run > 0);
+    ASSERT(options->quorum >= 1 && options->quorum <= options->owners / 2 + 1);
+    set = mem_must_zero(sizeof(*set) + options->owners * sizeof(*self));
+    set->options = *options;
+    self = &set->owners[options->self];
+    self->run = options->run;
+    self->is_heard = self->is_reachable = true;
+    set->own = &self->status;
+    return set;
+}
+
+void
+rset_free(struct rset *set)
+{
+    if (set == NULL) return;
+    set_sessions_clear(&set->sessions);
+    byte_queue_clear(&set->backlog);
+    mem_free(set);
+}
+
+void
+rset_start(struct rset *set, enum rset_start how)
+{
+    struct set_status *own = set->own;
+
+    if (how == RSET_STOPPED || how == RSET_DAMAGED) {
+        own->floor = set_status_claim(own);
+        own->is_repairing = how == RSET_DAMAGED;
+        set_sessions_clear(&set->sessions);
+        set_copy_jump(set, (struct position){0});
+    }
+    own->may_have_lost |= how == RSET_TRUNCATED || how == RSET_DAMAGED;
+    set_copy_save(set);
+    for (uint32_t i = 0; i < set->options.owners; i++)
+        set->owners[i].must_tell = true;
+    advance(set);
+}
+
+void
+rset_stop(struct rset *set)
+{
+    set->own->is_stopping = true;
+    advance(set);
+}
+
+static bool
+is_peer(const struct rset *set, uint32_t owner)
+{
+    return owner < set->options.owners && owner != set->options.self;
+}
+
+void
+rset_reachable(struct rset *set, uint32_t owner, bool is_reachable)
+{
+    ASSERT(is_peer(set, owner));
+    set->owners[owner].is_reachable = is_reachable;
+    advance(set);
+}
+
+void
+rset_link_reset(struct rset *set, uint32_t owner)
+{
+    ASSERT(is_peer(set, owner));
+    set->owners[owner].must_tell = true;
+    set->owners[owner].stream.state = STREAM_NONE;
+}
+
+int
+rset_receive(struct rset *set, uint32_t from, struct bytes bytes)
+{
+    const struct set_owner *owner = &set->owners[from];
+    struct set_message message;
+    int error = ERR_OK;
+
+    ASSERT(is_peer(set, from));
+    if (!set_message_read(bytes, set->options.owners, &message))
+        return ERR_SYNTAX;
+    if (set_peers_hear(set, from, &message)) {
+        set_election_advance(set);
+        if (set_follow_is_primary(set, from)) {
+            error = set_follow_receive(set, from, &message);
+        } else if (message.kind == SET_BODY_PIECE &&
+                   set_stream_is_repairing(set, from) &&
+                   owner->status.echo >= owner->stream.round) {
+            set->options.host->receive_piece(set->options.context, from,
+                                             message.body);
+        }
+    }
+    advance(set);
+    return error;
+}
+
+void
+rset_synced(struct rset *set, struct position position)
+{
+    ASSERT(!position_less(set->own->position, position));
+    set->own->synced = position_max(set->own->synced, position);
+    advance(set);
+}
+
+void
+rset_flush(struct rset *set, uint32_t to, size_t budget)
+{
+    ASSERT(is_peer(set, to));
+    if (set->own->role == SET_PRIMARY) set_stream_flush(set, to, budget);
+    if (set_peers_has_news(set, to))
+        set_peers_send(set, to, SET_BODY_ENTRIES, bytes_of(NULL, 0));
+}
+
+bool
+rset_send_piece(struct rset *set, uint32_t to, struct bytes piece)
+{
+    ASSERT(is_peer(set, to));
+    if (set->own->role == SET_PRIMARY)
+        return set_stream_send(set, to, SET_BODY_PIECE, piece);
+    if (!set->is_receiving || !set_follow_is_primary(set, to)) return false;
+    set_peers_send(set, to, SET_BODY_PIECE, piece);
+    return true;
+}
+
+void
+rset_end_repair(struct rset *set, uint32_t follower)
+{
+    ASSERT(is_peer(set, follower));
+    (void)set_stream_send(set, follower, SET_BODY_END, bytes_of(NULL, 0));
+}
+
+bool
+rset_may_append(const struct rset *set)
+{
+    return set->own->role == SET_PRIMARY && !set->own->is_stopping &&
+           set->backlog.bytes <= set->options.backlog_max;
+}
+
+enum rset_admission
+rset_admit(const struct rset *set, const struct rset_request *request,
+           struct bytes *reply, struct rset_ticket *ticket)
+{
+    if (!rset_may_append(set)) return RSET_REFUSED;
+    ticket->repairs = set->repairs;
+    return set_sessions_admit(&set->sessions, request, set->options.replies_max,
+                              reply, &ticket->index);
+}
+
+static struct rset_ticket
+append(struct rset *set, struct set_entry *entry)
+{
+    ASSERT(rset_may_append(set));
+    set_copy_append(set, entry);
+    set_commit_advance(set);
+    check_invariants(set);
+    return (struct rset_ticket){set->repairs, entry->position.index};
+}
+
+struct rset_ticket
+rset_append(struct rset *set, const struct rset_request *request,
+            struct bytes reply, struct bytes changes)
+{
+    struct set_entry entry = {.kind = SET_ENTRY_OWN, .changes = changes};
+
+    if (request != NULL) {
+        entry.kind = SET_ENTRY_REQUEST;
+        entry.request = *request;
+        entry.reply = reply;
+    }
+    return append(set, &entry);
+}
+
+void
+rset_release(struct rset *set, const struct rset_request *request)
+{
+    struct set_entry entry = {.kind = SET_ENTRY_RELEASE, .request = *request};
+
+    (void)append(set, &entry);
+}
+
+struct rset_info
+rset_info(const struct rset *set)
+{
+    const struct set_status *own = set->own;
+
+    return (struct rset_info){
+        .primary =
+            own->leader == SET_PRIMARY ? set_peers_leader(set) : RSET_NO_OWNER,
+        .tenure = own->promise,
+        .position = own->position,
+        .commit = own->commit,
+        .is_repairing = own->is_repairing,
+        .is_whole = set_status_is_whole(own),
+        .repairs = set->repairs,
+        .mixed_tenure = set->sessions.mixed_tenure,
+        .backlog_bytes = set->backlog.bytes,
+        .reply_bytes = set->sessions.reply_bytes,
+    };
+}

@@ -1,0 +1,191 @@
+/*
+ * set.h - one owner's part in the log of one replica set.
+ *
+ * This is a state machine without I/O, clocks or locks. Its host keeps the
+ * keys, the commit log and the links, and calls it from one thread at a time.
+ * Owners are numbered from 0 in the same way on every node. README describes
+ * the protocol.
+ */
+#ifndef REPLICA_SET_SET_H
+#define REPLICA_SET_SET_H
+
+#include "base/buf.h"
+#include "version/position.h"
+
+struct rset;
+
+enum { RSET_NO_OWNER = UINT8_MAX };
+
+/* Callbacks may call only the functions that take a const set, and those under
+ * "Repair". The bytes that they receive are borrowed. */
+struct rset_host {
+    /* Deliver a message to rset_receive() at owner `to`, in order. Call
+     * rset_link_reset() if any message may have been lost. */
+    void (*send)(void *context, uint32_t to, struct bytes message);
+    /* Return a tenure greater than `above` that no node has ever used. */
+    uint64_t (*new_tenure)(void *context, uint64_t above);
+    /* Apply an entry's changes to the keys. Under repair, apply a change set
+     * only to its base version, and otherwise fetch the key again. */
+    void (*apply)(void *context, struct bytes changes);
+    /* Add an entry to the commit log. rset_replay() needs its header. */
+    void (*log)(void *context, struct position position, struct bytes header,
+                struct bytes changes);
+    /* Add rset_checkpoint() to the commit log. It and everything before it must
+     * be durable before a later message leaves or a later change is. */
+    void (*save)(void *context);
+
+    /* At the primary: start comparing keys with `follower`. This replaces any
+     * earlier comparison. Keys must be replaced one by one, never cleared. */
+    void (*begin_repair)(void *context, uint32_t follower);
+    /* At either end: a piece from rset_send_piece(). */
+    void (*receive_piece)(void *context, uint32_t from, struct bytes piece);
+    /* At the follower: return false if a key has yet to be fetched again. The
+     * primary must then call rset_end_repair() once more. */
+    bool (*has_all_keys)(void *context);
+};
+
+struct rset_options {
+    const struct rset_host *host;
+    void *context;
+    uint32_t owners;
+    uint32_t quorum; /* owners that commit an entry; at most a majority */
+    uint32_t self;
+    uint64_t run;        /* greater than for any earlier rset_new() here */
+    size_t backlog_max;  /* bytes of entries kept for followers */
+    size_t replies_max;  /* bytes of replies kept for each session */
+    bool waits_for_sync; /* an entry counts here only after rset_synced() */
+};
+
+/* ---- Starting and stopping ---- */
+
+enum rset_start {
+    /* All that this owner has acknowledged is here, or the set is new. */
+    RSET_INTACT,
+    /* The keys are gone. The checkpoint was taken as rset_may_stop() returned
+     * true, and has not been used for another start. */
+    RSET_STOPPED,
+    /* The keys are those of the last entry replayed, if any. Later entries and
+     * checkpoints may be lost. */
+    RSET_TRUNCATED,
+    /* Any key may be missing. */
+    RSET_DAMAGED,
+};
+
+struct rset *rset_new(const struct rset_options *options);
+void rset_free(struct rset *set);
+/* Before rset_start(), load the last checkpoint and then the entries logged
+ * after it. After ERR_SYNTAX, start with RSET_DAMAGED. */
+WARN_UNUSED int rset_restore(struct rset *set, struct bytes checkpoint);
+WARN_UNUSED int rset_replay(struct rset *set, struct bytes header);
+/* All other owners start as unreachable. */
+void rset_start(struct rset *set, enum rset_start how);
+void rset_checkpoint(const struct rset *set, struct buf *out);
+
+/* Refuse writes, and step down once another owner is up to date. */
+void rset_stop(struct rset *set);
+bool rset_may_stop(const struct rset *set);
+
+/* ---- Events ---- */
+
+/* The failure detector's verdict. It affects progress, never safety. */
+void rset_reachable(struct rset *set, uint32_t owner, bool is_reachable);
+void rset_link_reset(struct rset *set, uint32_t owner);
+/* ERR_SYNTAX: the message is malformed, and the link should be reset. */
+WARN_UNUSED int rset_receive(struct rset *set, uint32_t from,
+                             struct bytes message);
+/* The commit log is durable through `position`. */
+void rset_synced(struct rset *set, struct position position);
+/* Send what is due to `to`, with entries until they reach `budget` bytes. Call
+ * this for each owner after a batch of other calls, and when a link drains. */
+void rset_flush(struct rset *set, uint32_t to, size_t budget);
+
+/* ---- Writes ---- */
+
+/* A session is one coordinator's ordered stream of writes to this set. */
+struct rset_request {
+    uint32_t session;  /* names a node and one of its workers */
+    uint64_t run;      /* a later run replaces the session */
+    uint64_t sequence; /* 1, 2, 3 ... */
+    uint64_t answered; /* requests through this one need no reply */
+    uint64_t since;    /* the tenure to which it was first sent */
+};
+
+/* A point in this copy's history, for a reply that depends on it. */
+struct rset_ticket {
+    uint64_t repairs;
+    uint64_t index;
+};
+
+enum rset_admission {
+    RSET_EXECUTE,   /* execute it, and then call rset_append() */
+    RSET_DUPLICATE, /* it has run; send `reply` when `ticket` commits */
+    RSET_UNCERTAIN, /* it may have run, and must not run now */
+    RSET_REFUSED,   /* not now or not here; the coordinator resends it */
+};
+
+enum rset_outcome {
+    RSET_PENDING,
+    RSET_COMMITTED,
+    RSET_SUPERSEDED, /* a repair has begun; resend the write or read again */
+};
+
+/* Return true at a primary that has capacity for another entry. */
+bool rset_may_append(const struct rset *set);
+/* `reply` is valid until the set next changes. */
+enum rset_admission rset_admit(const struct rset *set,
+                               const struct rset_request *request,
+                               struct bytes *reply, struct rset_ticket *ticket);
+/* Log a write that the host has executed, even if it changed nothing. `request`
+ * is NULL for the primary's own writes, such as evictions. */
+struct rset_ticket rset_append(struct rset *set,
+                               const struct rset_request *request,
+                               struct bytes reply, struct bytes changes);
+/* Free a session's replies through `request->answered`, for a coordinator that
+ * is idle or silent. Requires rset_may_append(). */
+void rset_release(struct rset *set, const struct rset_request *request);
+/* `copies` above the commit quorum waits for more, at the primary only. */
+enum rset_outcome rset_outcome(const struct rset *set,
+                               struct rset_ticket ticket, uint32_t copies);
+
+/* ---- Reads ---- */
+
+struct rset_read {
+    uint64_t round;
+    uint32_t copies;
+    bool is_confirmed;
+    struct position needs;
+};
+
+/* One of these serves all reads that arrived before the call. They see every
+ * committed write if `copies` is at least owners - quorum + 1. */
+struct rset_read rset_begin_read(struct rset *set, uint32_t copies);
+/* Return true if the keys may be looked up now. The reply then waits until
+ * `ticket` commits, or the ticket of the last entry that wrote those keys. */
+bool rset_poll_read(struct rset *set, struct rset_read *read,
+                    struct rset_ticket *ticket);
+
+/* ---- Repair ---- */
+
+/* Send part of the comparison. Keys in it must be the current ones. Returns
+ * false if the repair with that owner has ended or was abandoned. */
+bool rset_send_piece(struct rset *set, uint32_t to, struct bytes piece);
+/* At the primary: every difference has been sent. */
+void rset_end_repair(struct rset *set, uint32_t follower);
+
+/* ---- State ---- */
+
+struct rset_info {
+    uint32_t primary; /* a reachable one, or RSET_NO_OWNER */
+    uint64_t tenure;  /* the highest that this owner has promised */
+    struct position position;
+    uint64_t commit;
+    bool is_repairing;
+    bool is_whole; /* a prefix of the log, with all that it has acknowledged */
+    uint64_t repairs;
+    uint64_t mixed_tenure; /* the last that began from a copy under repair */
+    size_t backlog_bytes, reply_bytes;
+};
+
+struct rset_info rset_info(const struct rset *set);
+
+#endif

@@ -1,0 +1,129 @@
+/*
+ * state.h - the state of a set, and the functions that its files share.
+ */
+#ifndef REPLICA_SET_STATE_H
+#define REPLICA_SET_STATE_H
+
+#include "replica/set/sessions.h"
+
+/* What a primary sends to one follower. */
+struct set_stream {
+    enum {
+        STREAM_NONE,
+        STREAM_PROBING, /* waiting for a status that echoes `round` */
+        STREAM_ENTRIES,
+        STREAM_REPAIR, /* entries and pieces; it began in `round` */
+    } state;
+    uint64_t round;
+    uint64_t sent; /* the last index */
+};
+
+struct set_owner {
+    struct set_status status; /* its latest; zeroed unless `is_heard` */
+    uint64_t run;
+    bool is_heard; /* in that run, and after it learned of our run */
+    bool is_reachable;
+    uint64_t received; /* the sequence of its last message */
+
+    struct set_status told; /* the last status sent to it */
+    bool must_tell;
+    uint64_t sent;  /* the sequence of our last message */
+    uint64_t round; /* the last that we asked it to echo */
+    struct set_stream stream;
+};
+
+struct rset {
+    struct rset_options options;
+    struct set_status *own; /* the status of owners[self] */
+    struct set_sessions sessions;
+    struct byte_queue backlog; /* the last entries, tagged with their tenures */
+    struct position base;      /* the position before the backlog */
+    uint64_t round;
+    uint64_t repairs;
+    uint64_t first_index; /* at a primary: that of its tenure's first entry */
+
+    /* A repair is under way, and has applied entries through `cursor`. */
+    bool is_receiving;
+    struct position cursor;
+    /* If entries may be lost: the primary's log end as it learned of our run.
+     */
+    struct position recovery_end;
+
+    struct set_owner owners[];
+};
+
+/* The owners that meet every commit quorum. */
+static inline uint32_t
+set_election_quorum(const struct rset *set)
+{
+    return set->options.owners - set->options.quorum + 1;
+}
+
+/* No entry that an owner has acknowledged is later than this, unless it may
+ * have lost some. It votes and answers reads with this position. */
+static inline struct position
+set_status_claim(const struct set_status *status)
+{
+    return position_max(status->position, status->floor);
+}
+
+static inline bool
+set_status_is_whole(const struct set_status *status)
+{
+    return !status->may_have_lost && !status->is_repairing &&
+           !position_less(status->position, status->floor);
+}
+
+/* ---- copy.c: this owner's copy of the log ---- */
+
+void set_copy_save(struct rset *set);
+/* Continue from `position`, with an empty backlog. */
+void set_copy_jump(struct rset *set, struct position position);
+bool set_entry_follows(const struct set_entry *entry, struct position position);
+/* Record and log the entry that follows this copy's position. */
+void set_copy_add(struct rset *set, const struct set_entry *entry,
+                  struct bytes header);
+/* At the primary: give `entry` the next position, and add it. */
+void set_copy_append(struct rset *set, struct set_entry *entry);
+/* Return true if the backlog has every entry after `position`. */
+bool set_copy_continues(const struct rset *set, struct position position);
+
+/* ---- commit.c ---- */
+
+/* Advance the commit index, and trim the backlog. */
+void set_commit_advance(struct rset *set);
+
+/* ---- peers.c: statuses in both directions ---- */
+
+/* Return the reachable owner that holds our promise, or RSET_NO_OWNER. */
+uint32_t set_peers_leader(const struct rset *set);
+/* Have `owner` answer with a status that echoes a new round. */
+uint64_t set_peers_ask(struct rset *set, uint32_t owner);
+bool set_peers_has_news(const struct rset *set, uint32_t to);
+void set_peers_send(struct rset *set, uint32_t to, enum set_body kind,
+                    struct bytes body);
+/* Take the message's status. Returns false if the message must be ignored. */
+bool set_peers_hear(struct rset *set, uint32_t from,
+                    const struct set_message *message);
+
+/* ---- election.c ---- */
+
+void set_election_advance(struct rset *set);
+
+/* ---- stream.c: the primary's side of replication and repair ---- */
+
+void set_stream_flush(struct rset *set, uint32_t to, size_t budget);
+bool set_stream_is_repairing(const struct rset *set, uint32_t follower);
+/* Send a piece or the end of a repair. Returns false if there is no repair. */
+bool set_stream_send(struct rset *set, uint32_t to, enum set_body kind,
+                     struct bytes body);
+
+/* ---- follow.c: the follower's side ---- */
+
+bool set_follow_is_primary(const struct rset *set, uint32_t owner);
+WARN_UNUSED int set_follow_receive(struct rset *set, uint32_t from,
+                                   const struct set_message *message);
+/* End the doubt about lost entries, if the other owners allow it. */
+void set_follow_recover(struct rset *set);
+
+#endif

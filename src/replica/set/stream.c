@@ -1,0 +1,129 @@
+/*
+ * stream.c - the primary's side of replication: send each follower the entries
+ * that it lacks, or repair it if the backlog does not continue its copy.
+ */
+#include "replica/set/state.h"
+
+static bool
+needs_repair(const struct rset *set, const struct set_status *status)
+{
+    return status->is_repairing || !set_copy_continues(set, status->position);
+}
+
+/* Return true if `other` should be relied on for a commit before `follower` is
+ * overwritten. The copy that is furthest behind is overwritten first. */
+static bool
+goes_before(const struct rset *set, uint32_t other, uint32_t follower)
+{
+    const struct set_owner *owner = &set->owners[other];
+    struct position position = set->owners[follower].status.position;
+
+    if (!owner->is_reachable || owner->status.promise != set->own->promise ||
+        owner->status.may_have_lost)
+        return false;
+    if (owner->status.is_repairing || !needs_repair(set, &owner->status))
+        return true;
+    return position_equal(owner->status.position, position)
+               ? other < follower
+               : position_less(owner->status.position, position);
+}
+
+/* Until this tenure commits, a follower may have the only other whole copy of a
+ * committed entry. It is overwritten only if no commit is possible without. */
+static bool
+may_overwrite(const struct rset *set, uint32_t follower)
+{
+    uint32_t others = 0;
+
+    if (!set_status_is_whole(&set->owners[follower].status) ||
+        set->own->commit >= set->first_index)
+        return true;
+    for (uint32_t i = 0; i < set->options.owners; i++)
+        others += i != follower && goes_before(set, i, follower);
+    return others < set->options.quorum;
+}
+
+static void
+begin_repair(struct rset *set, uint32_t to)
+{
+    struct buf sessions = {0};
+
+    set->owners[to].stream = (struct set_stream){
+        .state = STREAM_REPAIR,
+        .round = set_peers_ask(set, to),
+        .sent = set->own->position.index,
+    };
+    set_sessions_write(&set->sessions, &sessions);
+    set_peers_send(set, to, SET_BODY_BEGIN, buf_bytes(&sessions));
+    buf_deinit(&sessions);
+    set->options.host->begin_repair(set->options.context, to);
+}
+
+/* Decide only by a status that is newer than all that was sent before. */
+static void
+choose(struct rset *set, uint32_t to)
+{
+    const struct set_status *status = &set->owners[to].status;
+    struct set_stream *stream = &set->owners[to].stream;
+
+    if (stream->state == STREAM_NONE ||
+        (stream->state != STREAM_PROBING && stream->sent < set->base.index)) {
+        *stream = (struct set_stream){.state = STREAM_PROBING,
+                                      .round = set_peers_ask(set, to)};
+    }
+    if (status->echo < stream->round || status->promise != set->own->promise)
+        return;
+    if (stream->state == STREAM_REPAIR && !status->is_repairing)
+        stream->state = STREAM_ENTRIES;
+    if (stream->state != STREAM_PROBING) return;
+    if (!needs_repair(set, status)) {
+        stream->state = STREAM_ENTRIES;
+        stream->sent = status->position.index;
+    } else if (may_overwrite(set, to)) {
+        begin_repair(set, to);
+    }
+}
+
+static void
+send_entries(struct rset *set, uint32_t to, size_t budget)
+{
+    struct set_stream *stream = &set->owners[to].stream;
+    struct buf body = {0};
+
+    while (stream->sent < set->own->position.index && body.used < budget) {
+        wire_put_bytes(&body, byte_queue_get(&set->backlog,
+                                             stream->sent - set->base.index));
+        stream->sent++;
+    }
+    if (body.used > 0)
+        set_peers_send(set, to, SET_BODY_ENTRIES, buf_bytes(&body));
+    buf_deinit(&body);
+}
+
+void
+set_stream_flush(struct rset *set, uint32_t to, size_t budget)
+{
+    choose(set, to);
+    if (set->owners[to].stream.state != STREAM_PROBING)
+        send_entries(set, to, budget);
+}
+
+bool
+set_stream_is_repairing(const struct rset *set, uint32_t follower)
+{
+    const struct set_stream *stream = &set->owners[follower].stream;
+
+    return set->own->role == SET_PRIMARY && stream->state == STREAM_REPAIR &&
+           stream->sent >= set->base.index;
+}
+
+/* A piece travels behind every entry that it reflects. */
+bool
+set_stream_send(struct rset *set, uint32_t to, enum set_body kind,
+                struct bytes body)
+{
+    if (!set_stream_is_repairing(set, to)) return false;
+    send_entries(set, to, SIZE_MAX);
+    set_peers_send(set, to, kind, body);
+    return true;
+}

@@ -301,3 +301,19 @@ tests_fuzz_fuzz_commands_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_fuzz_commands_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_commands_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
+
+check_PROGRAMS += tests/fuzz/replay_replica_set
+tests_fuzz_replay_replica_set_SOURCES = \
+	tests/fuzz/fuzz_replica_set.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_replica_set_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_replica_set_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/replica_set
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_replica_set
+tests_fuzz_fuzz_replica_set_SOURCES = tests/fuzz/fuzz_replica_set.c
+tests_fuzz_fuzz_replica_set_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_replica_set_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_replica_set_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif

@@ -87,6 +87,18 @@ tests_sim_atomic_swarm_SOURCES = tests/sim/atomic_swarm.c tests/sim/atomic.h \
 tests_sim_atomic_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_atomic_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
+# One replica set of src/replica/set, without nodes.
+set_world_sources = tests/sim/set_world.c tests/sim/set_world.h \
+	tests/sim/set_owner.c tests/sim/set_clients.c tests/sim/check_set.c
+check_PROGRAMS += tests/sim/set_swarm
+tests_sim_set_swarm_SOURCES = tests/sim/set_swarm.c $(set_world_sources)
+tests_sim_set_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_set_swarm_LDADD = $(PLAIN_LDADD)
+check_PROGRAMS += tests/sim/set_stories
+tests_sim_set_stories_SOURCES = tests/sim/set_stories.c $(set_world_sources)
+tests_sim_set_stories_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_set_stories_LDADD = $(PLAIN_LDADD)
+
 EXTRA_DIST += tests/sim/README tests/sim/check-bugs tests/sim/bugs_short \
 	tests/sim/log_long tests/sim/gossip_long tests/sim/bugs
 check_scripts += tests/sim/bugs_short
@@ -95,10 +107,10 @@ check_long_scripts += tests/sim/check-bugs tests/sim/log_long \
 
 # What tests/sim/check-bugs compiles and links with.
 print-bug-commands:
-	@echo '$(CC) $(tests_sim_ring_swarm_CPPFLAGS) $(CPPFLAGS) $(AM_CFLAGS) $(CFLAGS)'
+	@echo '$(CC) $(tests_sim_$(SWARM)_CPPFLAGS) $(CPPFLAGS) $(AM_CFLAGS) $(CFLAGS)'
 	@echo '$(CCLD) $(AM_CFLAGS) $(CFLAGS) $(AM_LDFLAGS) $(LDFLAGS)'
-	@echo '$(tests_sim_ring_swarm_OBJECTS)'
-	@echo '$(tests_sim_ring_swarm_LDADD) $(LIBS)'
+	@echo '$(tests_sim_$(SWARM)_OBJECTS)'
+	@echo '$(tests_sim_$(SWARM)_LDADD) $(LIBS)'
 .PHONY: print-bug-commands
 
 check-swarm: tests/sim/swarm tests/sim/log_swarm tests/sim/ring_swarm \

@@ -1,0 +1,120 @@
+/*
+ * One owner of a set of three reads a checkpoint, a logged entry and then any
+ * number of messages. None may break an invariant, and the owner's own
+ * checkpoints must always load.
+ *
+ *     u8 how it starts, bytes checkpoint, bytes entry, { u8 event, bytes } ...
+ */
+#include "bus/wire.h"
+#include "replica/set/set.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+enum { FROM_FIRST, FROM_SECOND, WRITE, STOP, EVENTS };
+
+static void
+ignore_message(void *context, uint32_t owner, struct bytes bytes)
+{
+    (void)context, (void)owner, (void)bytes;
+}
+
+static uint64_t
+next_tenure(void *context, uint64_t above)
+{
+    (void)context;
+    return above + 1;
+}
+
+static void
+ignore_changes(void *context, struct bytes changes)
+{
+    (void)context, (void)changes;
+}
+
+static void
+ignore_entry(void *context, struct position position, struct bytes header,
+             struct bytes changes)
+{
+    (void)context, (void)position, (void)header, (void)changes;
+}
+
+static void
+ignore_save(void *context)
+{
+    (void)context;
+}
+
+static void
+ignore_repair(void *context, uint32_t follower)
+{
+    (void)context, (void)follower;
+}
+
+static bool
+has_all_keys(void *context)
+{
+    (void)context;
+    return true;
+}
+
+static void
+handle(struct rset *set, uint32_t event, struct bytes bytes)
+{
+    struct rset_request request = {.session = 7, .run = 1, .sequence = 3};
+    struct rset_ticket ticket;
+    struct rset_read read;
+    struct bytes reply;
+
+    if (event == STOP) {
+        rset_stop(set);
+    } else if (event != WRITE) {
+        if (rset_receive(set, event, bytes) != 0) rset_link_reset(set, event);
+    } else if (rset_admit(set, &request, &reply, &ticket) == RSET_EXECUTE) {
+        (void)rset_append(set, &request, bytes, bytes);
+    }
+    read = rset_begin_read(set, 2);
+    if (rset_poll_read(set, &read, &ticket)) (void)rset_outcome(set, ticket, 3);
+    for (uint32_t owner = 0; owner < 2; owner++) {
+        rset_flush(set, owner, 100);
+        (void)rset_send_piece(set, owner, bytes);
+    }
+}
+
+int
+LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    static const struct rset_host host = {
+        ignore_message, next_tenure,   ignore_changes, ignore_entry,
+        ignore_save,    ignore_repair, ignore_message, has_all_keys};
+    static const struct rset_options options = {.host = &host,
+                                                .owners = 3,
+                                                .quorum = 2,
+                                                .self = 2,
+                                                .run = 1,
+                                                .backlog_max = 100,
+                                                .replies_max = 100};
+    struct wire_reader in = wire_reader(bytes_of(data, size));
+    enum rset_start how = (enum rset_start)(wire_u8(&in) % (RSET_DAMAGED + 1));
+    struct bytes checkpoint = wire_bytes(&in), entry = wire_bytes(&in);
+    struct rset *set = rset_new(&options), *again = rset_new(&options);
+    struct buf saved = {0};
+
+    if ((checkpoint.size > 0 && rset_restore(set, checkpoint) != 0) ||
+        (entry.size > 0 && rset_replay(set, entry) != 0))
+        how = RSET_DAMAGED;
+    rset_start(set, how);
+    rset_reachable(set, 0, true);
+    rset_reachable(set, 1, true);
+    while (!in.is_bad) {
+        uint32_t event = wire_u8(&in) % EVENTS;
+
+        handle(set, event, wire_bytes(&in));
+    }
+    rset_checkpoint(set, &saved);
+    ASSERT(rset_restore(again, buf_bytes(&saved)) == 0);
+    ASSERT(position_equal(rset_info(again).position, rset_info(set).position));
+    buf_deinit(&saved);
+    rset_free(again);
+    rset_free(set);
+    return 0;
+}

@@ -1,0 +1,254 @@
+/*
+ * set_clients.c - each owner's pipelined writes and quorum reads, and their
+ * execution at the primary.
+ */
+#include "set_world.h"
+
+/* A conditional write changes its keys only if the first has an even version.
+ */
+struct command {
+    uint8_t keys[2];
+    uint8_t is_conditional;
+};
+
+struct request {
+    struct rset_request id;
+    uint64_t attempt;
+    struct command command;
+};
+
+struct answer {
+    struct rset_request id;
+    uint64_t attempt;
+    enum rset_admission admission;
+    struct keys reply; /* the versions that the write made or saw */
+};
+
+void
+client_write(struct owner *node)
+{
+    struct world *world = node->world;
+    struct command command = {.is_conditional = world_random(world, 3) == 0};
+
+    command.keys[0] = (uint8_t)world_random(world, KEYS);
+    command.keys[1] =
+        (uint8_t)((command.keys[0] + 1 + world_random(world, KEYS - 1)) % KEYS);
+    (void)resend_add(&node->resend, bytes_of(&command, sizeof(command)));
+}
+
+static void
+begin_read(struct owner *node, struct reader *reader)
+{
+    const struct rset_options *options = &node->world->options;
+
+    reader->state = READ_ASKING;
+    reader->read =
+        rset_begin_read(node->set, options->owners - options->quorum + 1);
+}
+
+void
+client_read(struct owner *node)
+{
+    struct reader *reader = &node->readers[world_random(node->world, READERS)];
+
+    if (reader->state != READ_IDLE) return;
+    reader->at_least = node->world->committed;
+    begin_read(node, reader);
+}
+
+void
+client_retire(struct owner *primary, struct owner *coordinator)
+{
+    struct rset_request all = {.session = coordinator->id,
+                               .run = coordinator->run,
+                               .answered = UINT64_MAX};
+
+    if (!rset_may_append(primary->set)) return;
+    rset_release(primary->set, &all);
+    coordinator->is_retired = true;
+}
+
+static void
+send_answer(struct owner *node, const struct answer *answer)
+{
+    world_send(node, answer->id.session, TRAFFIC_ANSWER,
+               bytes_of(answer, sizeof(*answer)));
+}
+
+static void
+execute(struct owner *node, const struct request *request,
+        struct waiter *waiter)
+{
+    const struct command *command = &request->command;
+    bool writes = !command->is_conditional ||
+                  node->keys.version[command->keys[0]] % 2 == 0;
+    struct buf changes = {0};
+
+    for (size_t i = 0; i < ARRAY_LEN(command->keys); i++) {
+        uint32_t key = command->keys[i];
+
+        if (writes) owner_change_key(node, key, &request->id, &changes);
+        waiter->reply.version[key] = node->keys.version[key];
+    }
+    waiter->ticket = rset_append(
+        node->set, &request->id,
+        bytes_of(&waiter->reply, sizeof(waiter->reply)), buf_bytes(&changes));
+    buf_deinit(&changes);
+}
+
+static void
+receive_request(struct owner *node, const struct request *request)
+{
+    struct waiter waiter = {.request = request->id};
+    struct answer answer = {.id = request->id, .attempt = request->attempt};
+    struct bytes reply = {0};
+
+    answer.admission =
+        node->waiter_count == WAITERS_MAX
+            ? RSET_REFUSED
+            : rset_admit(node->set, &request->id, &reply, &waiter.ticket);
+    if (answer.admission == RSET_EXECUTE) {
+        execute(node, request, &waiter);
+    } else if (answer.admission == RSET_DUPLICATE) {
+        ASSERT(reply.size == sizeof(waiter.reply));
+        memcpy(&waiter.reply, reply.data, reply.size);
+        node->world->totals.duplicates++;
+    } else {
+        send_answer(node, &answer);
+        return;
+    }
+    node->waiters[node->waiter_count++] = waiter;
+}
+
+static void
+receive_answer(struct owner *node, const struct answer *answer)
+{
+    struct world *world = node->world;
+
+    if (answer->id.run != node->run) return;
+    if (answer->admission == RSET_REFUSED) {
+        resend_refused(&node->resend, answer->attempt);
+        return;
+    }
+    if (!resend_finish(&node->resend, answer->id.sequence)) return;
+    if (answer->admission != RSET_UNCERTAIN) {
+        world->totals.writes++;
+        return;
+    }
+    world->totals.uncertain++;
+    if (!node->is_retired && world->totals.mixed == 0)
+        world_fail(world, "a write ended as UNCERTAIN");
+}
+
+void
+client_receive(struct owner *node, enum traffic traffic, struct bytes message)
+{
+    union {
+        struct request request;
+        struct answer answer;
+    } as;
+
+    ASSERT(message.size <= sizeof(as));
+    memcpy(&as, message.data, message.size);
+    if (traffic == TRAFFIC_REQUEST) {
+        receive_request(node, &as.request);
+    } else {
+        receive_answer(node, &as.answer);
+    }
+}
+
+static bool
+release_replies(struct owner *node)
+{
+    uint32_t before = node->waiter_count;
+
+    node->waiter_count = 0;
+    for (uint32_t i = 0; i < before; i++) {
+        const struct waiter *waiter = &node->waiters[i];
+        enum rset_outcome outcome = rset_outcome(node->set, waiter->ticket, 0);
+
+        if (outcome == RSET_PENDING)
+            node->waiters[node->waiter_count++] = *waiter;
+        if (outcome != RSET_COMMITTED) continue;
+        check_committed(node->world, &waiter->reply);
+        send_answer(node, &(struct answer){.id = waiter->request,
+                                           .admission = RSET_EXECUTE,
+                                           .reply = waiter->reply});
+    }
+    return node->waiter_count < before;
+}
+
+static bool
+send_requests(struct owner *node)
+{
+    struct rset_info info = rset_info(node->set);
+    uint64_t tenure = info.primary == RSET_NO_OWNER ? 0 : info.tenure;
+    struct request request = {0};
+    struct bytes command;
+    bool has_sent = false;
+
+    if (node->route != info.primary || node->resend.tenure != tenure) {
+        node->route = info.primary;
+        resend_route(&node->resend, tenure);
+    }
+    while (resend_next(&node->resend, &request.id, &command)) {
+        request.attempt = node->resend.attempt;
+        memcpy(&request.command, command.data, sizeof(request.command));
+        world_send(node, node->route, TRAFFIC_REQUEST,
+                   bytes_of(&request, sizeof(request)));
+        has_sent = true;
+    }
+    return has_sent;
+}
+
+static void
+finish_read(struct world *world, struct reader *reader)
+{
+    reader->state = READ_IDLE;
+    world->totals.reads++;
+    check_committed(world, &reader->result);
+    for (uint32_t key = 0; key < KEYS && !world->has_lost_too_much; key++) {
+        if (!check_includes(world, reader->result.version[key],
+                            reader->at_least.version[key]))
+            world_fail(world, "a read missed a committed write");
+    }
+}
+
+static bool
+step_reader(struct owner *node, struct reader *reader)
+{
+    enum rset_outcome outcome;
+
+    if (reader->state == READ_IDLE) return false;
+    if (reader->state == READ_ASKING) {
+        if (!rset_poll_read(node->set, &reader->read, &reader->ticket))
+            return false;
+        reader->result = node->keys;
+        reader->state = READ_LOOKED_UP;
+        return true;
+    }
+    outcome = rset_outcome(node->set, reader->ticket, 0);
+    if (outcome == RSET_COMMITTED) finish_read(node->world, reader);
+    if (outcome == RSET_SUPERSEDED) begin_read(node, reader);
+    return outcome != RSET_PENDING;
+}
+
+bool
+client_step(struct owner *node)
+{
+    bool has_acted = release_replies(node);
+
+    has_acted |= send_requests(node);
+    for (uint32_t i = 0; i < READERS; i++)
+        has_acted |= step_reader(node, &node->readers[i]);
+    return has_acted;
+}
+
+bool
+client_is_waiting(const struct owner *node)
+{
+    for (uint32_t i = 0; i < READERS; i++) {
+        if (node->readers[i].state != READ_IDLE) return true;
+    }
+    return node->resend.commands.count > 0;
+}

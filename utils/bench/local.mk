@@ -9,6 +9,8 @@ utils_bench_kula_load_SOURCES = \
 	utils/bench/wire.c utils/bench/wire.h
 utils_bench_kula_load_LDADD = -lm
 check_helpers += utils/bench/kula-load
+noinst_PROGRAMS += utils/bench/kula-write-path
+utils_bench_kula_write_path_SOURCES = utils/bench/write_path.c
 check_long_scripts += utils/bench/check
 EXTRA_DIST += \
 	utils/bench/README \

@@ -5,6 +5,13 @@ src_libkula_a_SOURCES += \
 	src/ring/map.c \
 	src/ring/map.h \
 	src/ring/pick.c \
+	src/ring/primaries.c \
+	src/ring/primaries.h \
 	src/ring/replicas.c \
+	src/ring/set_codec.c \
+	src/ring/set_table.c \
+	src/ring/set_table.h \
+	src/ring/sets.c \
+	src/ring/sets.h \
 	src/ring/slot.c \
 	src/ring/slot.h

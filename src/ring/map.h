@@ -110,6 +110,8 @@ ring_map_agreed(const struct ring_member *members, uint32_t count,
 /* The layout's epoch, or 0 for a map made by ring_map_new. */
 uint64_t ring_map_epoch(const struct ring_map *map);
 bool ring_map_has_member(const struct ring_map *map, uint32_t number);
+/* The hash of a member's data centre. The map must have the member. */
+uint64_t ring_map_dc(const struct ring_map *map, uint32_t number);
 /* The slot's owners once all joins and changes in progress have finished. */
 const struct ring_list *ring_map_target(const struct ring_map *map,
                                         uint32_t slot);

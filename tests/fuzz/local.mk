@@ -173,6 +173,22 @@ tests_fuzz_fuzz_layout_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_layout_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
+check_PROGRAMS += tests/fuzz/replay_ring_sets
+tests_fuzz_replay_ring_sets_SOURCES = \
+	tests/fuzz/fuzz_ring_sets.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_ring_sets_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_ring_sets_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/ring_sets
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_ring_sets
+tests_fuzz_fuzz_ring_sets_SOURCES = tests/fuzz/fuzz_ring_sets.c
+tests_fuzz_fuzz_ring_sets_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_ring_sets_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_ring_sets_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
 check_PROGRAMS += tests/fuzz/replay_gossip
 tests_fuzz_replay_gossip_SOURCES = \
 	tests/fuzz/fuzz_gossip.c \

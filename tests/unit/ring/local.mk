@@ -6,6 +6,7 @@ tests_unit_ring_test_ring_SOURCES = \
 	tests/unit/ring/make.h \
 	tests/unit/ring/test_map.c \
 	tests/unit/ring/test_pick.c \
+	tests/unit/ring/test_sets.c \
 	tests/unit/ring/test_slot.c
 tests_unit_ring_test_ring_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_unit_ring_test_ring_LDADD = $(TEST_LDADD)

@@ -154,13 +154,15 @@ put_a_ahead(struct world *world)
 static void
 the_last_other_copy_is_overwritten_last(struct world *world)
 {
+    uint64_t repairs = rset_info(b->set).repairs;
+
     put_a_ahead(world);
     world_hold(world, a->id, c->id, false);
     world_hold(world, a->id, b->id, true);
     run_until_repairing(c);
     world_hold(world, a->id, b->id, false);
     world_settle(world);
-    EXPECT(world, is_primary(a) && rset_info(b->set).repairs == 0);
+    EXPECT(world, is_primary(a) && rset_info(b->set).repairs == repairs);
     a->is_comparison_paused = false;
 }
 

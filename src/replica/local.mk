@@ -52,6 +52,8 @@ src_libkula_a_SOURCES += \
 src_libkula_a_SOURCES += \
 	src/replica/set/byte_queue.c \
 	src/replica/set/byte_queue.h \
+	src/replica/set/channel.c \
+	src/replica/set/channel.h \
 	src/replica/set/commit.c \
 	src/replica/set/copy.c \
 	src/replica/set/election.c \
@@ -65,5 +67,7 @@ src_libkula_a_SOURCES += \
 	src/replica/set/set.c \
 	src/replica/set/set.h \
 	src/replica/set/state.h \
-	src/replica/set/stream.c
+	src/replica/set/stream.c \
+	src/replica/set/table.c \
+	src/replica/set/table.h
 EXTRA_DIST += src/replica/set/README

@@ -1,16 +1,17 @@
 /*
  * One owner of a set of three reads a checkpoint, a logged entry and then any
- * number of messages. None may break an invariant, and the owner's own
- * checkpoints must always load.
+ * number of messages and frames. None may break an invariant, and the owner's
+ * own checkpoints must always load.
  *
  *     u8 how it starts, bytes checkpoint, bytes entry, { u8 event, bytes } ...
  */
 #include "bus/wire.h"
+#include "replica/set/channel.h"
 #include "replica/set/set.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-enum { FROM_FIRST, FROM_SECOND, WRITE, STOP, EVENTS };
+enum { FROM_FIRST, FROM_SECOND, WRITE, STOP, FRAME, EVENTS };
 
 static void
 ignore_message(void *context, uint32_t owner, struct bytes bytes)
@@ -80,40 +81,60 @@ handle(struct rset *set, uint32_t event, struct bytes bytes)
     }
 }
 
+static void
+handle_frame(struct rset *set, struct channel *channel, struct bytes frame)
+{
+    struct bytes message;
+    uint64_t id;
+
+    if (channel_add_frame(channel, frame) != 0) return;
+    while (channel_take(channel, 1000, &id, &message) > 0)
+        handle(set, FROM_FIRST, message);
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct rset_host host = {
-        ignore_message, next_tenure,   ignore_changes, ignore_entry,
-        ignore_save,    ignore_repair, ignore_message, has_all_keys};
-    static const struct rset_options options = {.host = &host,
-                                                .owners = 3,
-                                                .quorum = 2,
-                                                .self = 2,
-                                                .run = 1,
-                                                .backlog_max = 100,
-                                                .replies_max = 100};
+        next_tenure,   ignore_changes, ignore_entry, ignore_save,
+        ignore_repair, ignore_message, has_all_keys};
+    static const struct rset_options options = {
+        .links = {.send = ignore_message},
+        .host = &host,
+        .owners = 3,
+        .quorum = 2,
+        .self = 2,
+        .run = 1,
+        .backlog_max = 100,
+        .replies_max = 100};
     struct wire_reader in = wire_reader(bytes_of(data, size));
     enum rset_start how = (enum rset_start)(wire_u8(&in) % (RSET_DAMAGED + 1));
     struct bytes checkpoint = wire_bytes(&in), entry = wire_bytes(&in);
     struct rset *set = rset_new(&options), *again = rset_new(&options);
+    struct channel channel = {0};
     struct buf saved = {0};
 
     if ((checkpoint.size > 0 && rset_restore(set, checkpoint) != 0) ||
         (entry.size > 0 && rset_replay(set, entry) != 0))
         how = RSET_DAMAGED;
     rset_start(set, how);
+    rset_prefer(set, size % 2 == 0);
     rset_reachable(set, 0, true);
     rset_reachable(set, 1, true);
     while (!in.is_bad) {
         uint32_t event = wire_u8(&in) % EVENTS;
 
-        handle(set, event, wire_bytes(&in));
+        if (event == FRAME) {
+            handle_frame(set, &channel, wire_bytes(&in));
+        } else {
+            handle(set, event, wire_bytes(&in));
+        }
     }
     rset_checkpoint(set, &saved);
     ASSERT(rset_restore(again, buf_bytes(&saved)) == 0);
     ASSERT(position_equal(rset_info(again).position, rset_info(set).position));
     buf_deinit(&saved);
+    channel_deinit(&channel);
     rset_free(again);
     rset_free(set);
     return 0;

@@ -118,6 +118,8 @@ check_converged(struct world *world)
         if (!info.is_whole || info.commit != info.position.index ||
             !position_equal(info.position, rset_info(primary->set).position))
             world_fail(world, "owner %u has not caught up", node->id);
+        if (node->id == world->preferred && node != primary)
+            world_fail(world, "the preferred owner does not lead");
         if (client_is_waiting(node))
             world_fail(world, "a client of owner %u still waits", node->id);
         if (info.backlog_bytes > (is_complete ? 0 : world->options.backlog_max))

@@ -98,6 +98,10 @@ check_PROGRAMS += tests/sim/set_stories
 tests_sim_set_stories_SOURCES = tests/sim/set_stories.c $(set_world_sources)
 tests_sim_set_stories_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_set_stories_LDADD = $(PLAIN_LDADD)
+check_PROGRAMS += tests/sim/set_table
+tests_sim_set_table_SOURCES = tests/sim/set_table.c
+tests_sim_set_table_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_set_table_LDADD = $(PLAIN_LDADD)
 
 EXTRA_DIST += tests/sim/README tests/sim/check-bugs tests/sim/bugs_short \
 	tests/sim/log_long tests/sim/gossip_long tests/sim/bugs

@@ -200,7 +200,6 @@ void
 owner_start(struct owner *node)
 {
     static const struct rset_host host = {
-        .send = on_send,
         .new_tenure = on_new_tenure,
         .apply = on_apply,
         .log = on_log,
@@ -211,6 +210,7 @@ owner_start(struct owner *node)
     };
     struct rset_options options = node->world->options;
 
+    options.links = (struct rset_links){.send = on_send, .context = node};
     options.host = &host;
     options.context = node;
     options.self = node->id;
@@ -221,6 +221,7 @@ owner_start(struct owner *node)
     node->route = RSET_NO_OWNER;
     recover(node);
     rset_start(node->set, node->next_start);
+    rset_prefer(node->set, node->id == node->world->preferred);
     world_trace(node, "has started");
     check_owner(node);
 }

@@ -18,6 +18,7 @@ world_new(uint64_t seed, const struct rset_options *options)
 
     world->rng.state = seed;
     world->options = *options;
+    world->preferred = RSET_NO_OWNER;
     buf_must_add(&world->versions, &none, sizeof(none));
     FOR_NODES(world, node) {
         node->world = world;

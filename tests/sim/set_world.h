@@ -88,6 +88,7 @@ struct world {
     struct rset_options options;
     struct owner nodes[NODES_MAX];
     struct link links[NODES_MAX][NODES_MAX];
+    uint32_t preferred; /* as the primary; may be RSET_NO_OWNER */
     bool is_noisy;
 
     struct buf versions; /* of struct version */

@@ -61,14 +61,13 @@ unneeded(const struct rset *set)
 
 /* Uncommitted entries always stay. So a follower that falls behind the backlog
  * has nothing that a commit quorum of other owners lacks. */
-static void
-trim(struct rset *set)
+void
+set_commit_trim(struct rset *set, size_t backlog_bytes)
 {
     uint64_t through = unneeded(set);
 
     while (set->base.index < set->own->commit &&
-           (set->base.index < through ||
-            set->backlog.bytes > set->options.backlog_max)) {
+           (set->base.index < through || set->backlog.bytes > backlog_bytes)) {
         set->base.tenure = byte_queue_at(&set->backlog, 0)->tag;
         set->base.index++;
         byte_queue_pop(&set->backlog);
@@ -86,7 +85,7 @@ set_commit_advance(struct rset *set)
         own->commit = max_u64(own->commit,
                               min_u64(known_commit(set), own->position.index));
     }
-    trim(set);
+    set_commit_trim(set, set->options.backlog_max);
 }
 
 enum rset_outcome

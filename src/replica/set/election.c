@@ -107,20 +107,53 @@ highest_promise(const struct rset *set)
     return highest;
 }
 
-/* Return true if we are stopping, and an owner that stays has all we have. */
+/* Return the reachable owner that should lead instead of us, if any. */
+static const struct set_owner *
+preferred_owner(const struct rset *set)
+{
+    if (set->own->wants_to_lead) return NULL;
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        const struct set_owner *owner = &set->owners[i];
+
+        if (owner->is_reachable && owner->status.wants_to_lead) return owner;
+    }
+    return NULL;
+}
+
+static bool
+can_take_over(const struct rset *set, const struct set_owner *owner)
+{
+    const struct set_status *status = &owner->status;
+
+    return owner->is_heard && owner->is_reachable && !status->is_stopping &&
+           set_status_is_whole(status) &&
+           !position_less(status->synced, set_status_claim(set->own));
+}
+
+/* Return true if an owner that should replace us has all that we have. */
 static bool
 has_handed_over(const struct rset *set)
 {
-    if (!set->own->is_stopping) return false;
-    for (uint32_t i = 0; i < set->options.owners; i++) {
-        const struct set_status *status = &set->owners[i].status;
+    const struct set_owner *preferred = preferred_owner(set);
 
-        if (set->owners[i].is_heard && set->owners[i].is_reachable &&
-            !status->is_stopping && set_status_is_whole(status) &&
-            !position_less(status->synced, set_status_claim(set->own)))
-            return true;
+    if (!set->own->is_stopping)
+        return preferred != NULL && can_take_over(set, preferred);
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        if (can_take_over(set, &set->owners[i])) return true;
     }
     return false;
+}
+
+/* The pause for a preferred owner starts only when it has been sent everything,
+ * and so lasts about one round trip. */
+bool
+set_election_is_yielding(const struct rset *set)
+{
+    const struct set_owner *preferred = preferred_owner(set);
+
+    return set->own->is_stopping ||
+           (preferred != NULL && preferred->stream.state == STREAM_ENTRIES &&
+            preferred->stream.sent == set->own->position.index);
 }
 
 static void
@@ -216,14 +249,17 @@ stand(struct rset *set)
 void
 set_election_advance(struct rset *set)
 {
-    const struct set_status *own = set->own;
+    struct set_status *own = set->own;
 
     take_role(set, own->role != SET_FOLLOWER && may_keep_role(set)
                        ? own->role
                        : SET_FOLLOWER);
     follow_later_tenures(set);
-    if (own->leader == SET_FOLLOWER && !has_handed_over(set) &&
-        wins_with(set, reachable(set, SET_FOLLOWER)))
+    own->wants_to_lead =
+        set->is_preferred && !own->is_stopping &&
+        has_quorum(set, reachable(set, SET_PRIMARY), set->options.self);
+    if (own->leader == SET_FOLLOWER && preferred_owner(set) == NULL &&
+        !has_handed_over(set) && wins_with(set, reachable(set, SET_FOLLOWER)))
         stand(set);
     if (own->role == SET_CANDIDATE && wins_with(set, voters(set)))
         begin_tenure(set);
@@ -232,5 +268,6 @@ set_election_advance(struct rset *set)
 bool
 rset_may_stop(const struct rset *set)
 {
-    return set->own->role == SET_FOLLOWER && has_handed_over(set);
+    return set->own->is_stopping && set->own->role == SET_FOLLOWER &&
+           has_handed_over(set);
 }

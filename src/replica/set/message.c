@@ -1,6 +1,12 @@
 #include "replica/set/message.h"
 
-enum { MAY_HAVE_LOST = 1, IS_REPAIRING = 2, IS_STOPPING = 4, ALL_FLAGS = 7 };
+enum {
+    MAY_HAVE_LOST = 1,
+    IS_REPAIRING = 2,
+    IS_STOPPING = 4,
+    WANTS_TO_LEAD = 8,
+    ALL_FLAGS = 15
+};
 
 /* Far above any real index, and far from overflow. */
 #define INDEX_MAX (UINT64_C(1) << 62)
@@ -47,7 +53,8 @@ set_status_write(const struct set_status *status, struct buf *out)
     wire_put_varint(out, status->leader);
     wire_put_varint(out, (status->may_have_lost ? MAY_HAVE_LOST : 0U) |
                              (status->is_repairing ? IS_REPAIRING : 0U) |
-                             (status->is_stopping ? IS_STOPPING : 0U));
+                             (status->is_stopping ? IS_STOPPING : 0U) |
+                             (status->wants_to_lead ? WANTS_TO_LEAD : 0U));
 }
 
 struct set_status
@@ -69,6 +76,7 @@ set_status_read(struct wire_reader *in)
     status.may_have_lost = flags & MAY_HAVE_LOST;
     status.is_repairing = flags & IS_REPAIRING;
     status.is_stopping = flags & IS_STOPPING;
+    status.wants_to_lead = flags & WANTS_TO_LEAD;
     if (status.role == SET_PRIMARY && status.position.tenure != status.promise)
         in->is_bad = true;
     return status;

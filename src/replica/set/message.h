@@ -26,6 +26,7 @@ struct set_status {
     enum set_role role;
     enum set_role leader; /* the role of the promise's holder, if reachable */
     bool may_have_lost, is_repairing, is_stopping;
+    bool wants_to_lead; /* it is preferred, and would win an election */
 };
 
 enum set_body {

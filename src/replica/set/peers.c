@@ -24,6 +24,15 @@ set_peers_ask(struct rset *set, uint32_t owner)
     return set->round;
 }
 
+void
+set_peers_changed(const struct rset *set)
+{
+    const struct rset_links *links = &set->options.links;
+
+    if (links->changed != NULL)
+        links->changed(links->context, set->backlog.bytes);
+}
+
 bool
 set_peers_has_news(const struct rset *set, uint32_t to)
 {
@@ -35,7 +44,8 @@ set_peers_has_news(const struct rset *set, uint32_t to)
         told->role != own->role || told->leader != own->leader ||
         told->may_have_lost != own->may_have_lost ||
         told->is_repairing != own->is_repairing ||
-        told->is_stopping != own->is_stopping)
+        told->is_stopping != own->is_stopping ||
+        told->wants_to_lead != own->wants_to_lead)
         return true;
     if (own->role == SET_PRIMARY) {
         if (told->commit != own->commit || told->trimmed != own->trimmed)
@@ -64,7 +74,7 @@ set_peers_send(struct rset *set, uint32_t to, enum set_body kind,
     owner->must_tell = false;
     set_message_write(&message, set->options.owners, &out);
     wire_put_raw(&out, body);
-    set->options.host->send(set->options.context, to, buf_bytes(&out));
+    set->options.links.send(set->options.links.context, to, buf_bytes(&out));
     buf_deinit(&out);
 }
 

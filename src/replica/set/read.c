@@ -31,8 +31,10 @@ ask(struct rset *set, const struct rset_read *read)
 
         if (index == self || !owner->is_reachable || !can_answer(owner))
             continue;
-        if (owner->round < read->round) owner->round = set->round;
         asked++;
+        if (owner->round >= read->round) continue;
+        owner->round = set->round;
+        set_peers_changed(set);
     }
 }
 

@@ -30,6 +30,13 @@ check_invariants(const struct rset *set)
     }
 }
 
+static void
+report_change(const struct rset *set)
+{
+    check_invariants(set);
+    set_peers_changed(set);
+}
+
 /* The rules depend only on the state, not on the event that changed it. */
 static void
 advance(struct rset *set)
@@ -37,7 +44,7 @@ advance(struct rset *set)
     set_follow_recover(set);
     set_election_advance(set);
     set_commit_advance(set);
-    check_invariants(set);
+    report_change(set);
 }
 
 struct rset *
@@ -92,6 +99,20 @@ rset_stop(struct rset *set)
     advance(set);
 }
 
+void
+rset_prefer(struct rset *set, bool is_preferred)
+{
+    set->is_preferred = is_preferred;
+    advance(set);
+}
+
+void
+rset_trim(struct rset *set, size_t backlog_bytes)
+{
+    set_commit_trim(set, backlog_bytes);
+    report_change(set);
+}
+
 static bool
 is_peer(const struct rset *set, uint32_t owner)
 {
@@ -112,6 +133,7 @@ rset_link_reset(struct rset *set, uint32_t owner)
     ASSERT(is_peer(set, owner));
     set->owners[owner].must_tell = true;
     set->owners[owner].stream.state = STREAM_NONE;
+    report_change(set);
 }
 
 int
@@ -177,7 +199,7 @@ rset_end_repair(struct rset *set, uint32_t follower)
 bool
 rset_may_append(const struct rset *set)
 {
-    return set->own->role == SET_PRIMARY && !set->own->is_stopping &&
+    return set->own->role == SET_PRIMARY && !set_election_is_yielding(set) &&
            set->backlog.bytes <= set->options.backlog_max;
 }
 
@@ -197,7 +219,7 @@ append(struct rset *set, struct set_entry *entry)
     ASSERT(rset_may_append(set));
     set_copy_append(set, entry);
     set_commit_advance(set);
-    check_invariants(set);
+    report_change(set);
     return (struct rset_ticket){set->repairs, entry->position.index};
 }
 

@@ -19,9 +19,6 @@ enum { RSET_NO_OWNER = UINT8_MAX };
 /* Callbacks may call only the functions that take a const set, and those under
  * "Repair". The bytes that they receive are borrowed. */
 struct rset_host {
-    /* Deliver a message to rset_receive() at owner `to`, in order. Call
-     * rset_link_reset() if any message may have been lost. */
-    void (*send)(void *context, uint32_t to, struct bytes message);
     /* Return a tenure greater than `above` that no node has ever used. */
     uint64_t (*new_tenure)(void *context, uint64_t above);
     /* Apply an entry's changes to the keys. Under repair, apply a change set
@@ -44,7 +41,18 @@ struct rset_host {
     bool (*has_all_keys)(void *context);
 };
 
+/* table.h provides these for all sets of a node. */
+struct rset_links {
+    /* Deliver a message to rset_receive() at owner `to`, in order. Call
+     * rset_link_reset() if any message may have been lost. */
+    void (*send)(void *context, uint32_t to, struct bytes message);
+    /* Optional: rset_flush() may have something to send. */
+    void (*changed)(void *context, size_t backlog_bytes);
+    void *context;
+};
+
 struct rset_options {
+    struct rset_links links;
     const struct rset_host *host;
     void *context;
     uint32_t owners;
@@ -87,6 +95,10 @@ bool rset_may_stop(const struct rset *set);
 
 /* ---- Events ---- */
 
+/* A preferred owner becomes the primary once it has caught up. */
+void rset_prefer(struct rset *set, bool is_preferred);
+/* Drop committed entries until the backlog has at most this size. */
+void rset_trim(struct rset *set, size_t backlog_bytes);
 /* The failure detector's verdict. It affects progress, never safety. */
 void rset_reachable(struct rset *set, uint32_t owner, bool is_reachable);
 void rset_link_reset(struct rset *set, uint32_t owner);

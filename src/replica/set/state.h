@@ -40,6 +40,7 @@ struct rset {
     struct position base;      /* the position before the backlog */
     uint64_t round;
     uint64_t repairs;
+    bool is_preferred;
     uint64_t first_index; /* at a primary: that of its tenure's first entry */
 
     /* A repair is under way, and has applied entries through `cursor`. */
@@ -92,6 +93,7 @@ bool set_copy_continues(const struct rset *set, struct position position);
 
 /* Advance the commit index, and trim the backlog. */
 void set_commit_advance(struct rset *set);
+void set_commit_trim(struct rset *set, size_t backlog_bytes);
 
 /* ---- peers.c: statuses in both directions ---- */
 
@@ -99,6 +101,8 @@ void set_commit_advance(struct rset *set);
 uint32_t set_peers_leader(const struct rset *set);
 /* Have `owner` answer with a status that echoes a new round. */
 uint64_t set_peers_ask(struct rset *set, uint32_t owner);
+/* Tell the links that a flush may be due. */
+void set_peers_changed(const struct rset *set);
 bool set_peers_has_news(const struct rset *set, uint32_t to);
 void set_peers_send(struct rset *set, uint32_t to, enum set_body kind,
                     struct bytes body);
@@ -109,6 +113,9 @@ bool set_peers_hear(struct rset *set, uint32_t from,
 /* ---- election.c ---- */
 
 void set_election_advance(struct rset *set);
+/* Return true if the primary takes no writes because it is about to step down.
+ */
+bool set_election_is_yielding(const struct rset *set);
 
 /* ---- stream.c: the primary's side of replication and repair ---- */
 

@@ -21,7 +21,7 @@ struct answer {
     struct rset_request id;
     uint64_t attempt;
     enum rset_admission admission;
-    struct keys reply; /* the versions that the write made or saw */
+    struct reply reply;
 };
 
 void
@@ -59,13 +59,15 @@ client_read(struct owner *node)
 void
 client_retire(struct owner *primary, struct owner *coordinator)
 {
-    struct rset_request all = {.session = coordinator->id,
-                               .run = coordinator->run,
-                               .answered = UINT64_MAX};
+    struct rset_request last;
 
-    if (!rset_may_append(primary->set)) return;
-    rset_release(primary->set, &all);
-    coordinator->is_retired = true;
+    for (size_t i = 0; rset_session(primary->set, i, &last); i++) {
+        if (last.session != coordinator->id || !rset_may_append(primary->set))
+            continue;
+        last.answered = last.sequence;
+        rset_release(primary->set, &last);
+        coordinator->is_retired |= last.run == coordinator->run;
+    }
 }
 
 static void
@@ -84,12 +86,16 @@ execute(struct owner *node, const struct request *request,
                   node->keys.version[command->keys[0]] % 2 == 0;
     struct buf changes = {0};
 
-    for (size_t i = 0; i < ARRAY_LEN(command->keys); i++) {
-        uint32_t key = command->keys[i];
+    for (uint32_t key = 0; key < KEYS; key++) {
+        bool is_named = key == command->keys[0] || key == command->keys[1];
+        bool is_journal = key == 0 && node->world->has_journal;
 
-        if (writes) owner_change_key(node, key, &request->id, &changes);
-        waiter->reply.version[key] = node->keys.version[key];
+        if (is_journal || (is_named && writes))
+            owner_change_key(node, key, &request->id, &changes);
+        if (is_journal || is_named)
+            waiter->reply.keys.version[key] = node->keys.version[key];
     }
+    waiter->reply.sequence = request->id.sequence;
     waiter->ticket = rset_append(
         node->set, &request->id,
         bytes_of(&waiter->reply, sizeof(waiter->reply)), buf_bytes(&changes));
@@ -133,6 +139,8 @@ receive_answer(struct owner *node, const struct answer *answer)
     if (!resend_finish(&node->resend, answer->id.sequence)) return;
     if (answer->admission != RSET_UNCERTAIN) {
         world->totals.writes++;
+        if (answer->reply.sequence != answer->id.sequence)
+            world_fail(world, "a write got the reply of another");
         return;
     }
     world->totals.uncertain++;
@@ -170,7 +178,7 @@ release_replies(struct owner *node)
         if (outcome == RSET_PENDING)
             node->waiters[node->waiter_count++] = *waiter;
         if (outcome != RSET_COMMITTED) continue;
-        check_committed(node->world, &waiter->reply);
+        check_committed(node->world, &waiter->reply.keys);
         send_answer(node, &(struct answer){.id = waiter->request,
                                            .admission = RSET_EXECUTE,
                                            .reply = waiter->reply});

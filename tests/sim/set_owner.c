@@ -142,7 +142,7 @@ owner_compare_key(struct owner *node, uint32_t follower)
     while (!(*uncompared & 1U << piece.key));
     piece.version = node->keys.version[piece.key];
     *uncompared &= ~(1U << piece.key);
-    if (rset_info(node->set).primary != node->id ||
+    if (!rset_info(node->set).holds_tenure ||
         !rset_send_piece(node->set, follower,
                          bytes_of(&piece, sizeof(piece)))) {
         *uncompared = 0;
@@ -233,17 +233,19 @@ loses_data(const struct world *world, enum restart how)
                                 : how != RESTART_CRASH;
 }
 
-/* An orderly stop is safe even if one copy commits, because it hands over. */
+/* Any number of orderly stops are safe, because each hands over. */
 bool
 owner_may_lose(const struct owner *node, enum restart how)
 {
     uint32_t others = 0;
+    bool is_orderly = how == RESTART_ORDERLY;
 
     if (!loses_data(node->world, how)) return true;
-    FOR_NODES(node->world, other)
+    FOR_NODES(node->world, other) {
         others += other != node && other->has_lost;
-    return others + 1 < node->world->options.quorum ||
-           (how == RESTART_ORDERLY && others == 0);
+        is_orderly &= !other->has_lost || other->has_handed_over;
+    }
+    return is_orderly || others + 1 < node->world->options.quorum;
 }
 
 static void
@@ -266,8 +268,11 @@ owner_stop(struct owner *node, enum restart how)
                                          "is damaged", "stops"};
     struct world *world = node->world;
     uint32_t unsynced = (uint32_t)(node->disk.count - node->synced_records);
-    bool loses = loses_data(world, how);
+    bool loses;
 
+    if (how == RESTART_ORDERLY && world->options.waits_for_sync)
+        how = RESTART_CRASH;
+    loses = loses_data(world, how);
     world_trace(node, events[how]);
     world->has_lost_too_much |= !owner_may_lose(node, how);
     world->has_lost_any |= loses;
@@ -285,6 +290,8 @@ owner_stop(struct owner *node, enum restart how)
         .last_tenure = node->last_tenure,
         .disk = node->disk,
         .has_lost = node->has_lost || loses,
+        .has_handed_over = (how == RESTART_ORDERLY || !loses) &&
+                           (!node->has_lost || node->has_handed_over),
         .next_start = how == RESTART_ORDERLY   ? RSET_STOPPED
                       : how == RESTART_DAMAGED ? RSET_DAMAGED
                       : loses                  ? RSET_TRUNCATED

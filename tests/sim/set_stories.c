@@ -237,28 +237,111 @@ an_orderly_stop_hands_over(struct world *world)
     restart(a, RESTART_ORDERLY);
 }
 
+static void
+two_owners_stop_at_once(struct world *world)
+{
+    world_isolate(world, c->id, true);
+    write_at(a);
+    rset_stop(a->set);
+    rset_stop(b->set);
+    EXPECT(world, !rset_may_stop(a->set) && !rset_may_stop(b->set));
+    world_settle(world);
+    EXPECT(world, !rset_may_stop(a->set) && !rset_may_stop(b->set));
+    world_isolate(world, c->id, false);
+    world_settle(world);
+    EXPECT(world, rset_may_stop(a->set) && rset_may_stop(b->set));
+    restart(a, RESTART_ORDERLY);
+    restart(b, RESTART_ORDERLY);
+}
+
+static void
+damaged_copies_outrank_an_old_one(struct world *world)
+{
+    struct keys keys;
+    uint32_t kept = 0;
+
+    world_isolate(world, c->id, true);
+    world->has_journal = true;
+    write_at(a);
+    write_at(a);
+    keys = a->keys;
+    restart(a, RESTART_DAMAGED);
+    restart(b, RESTART_DAMAGED);
+    lose_messages(a, c);
+    world_isolate(world, c->id, false);
+    world_settle(world);
+    for (uint32_t key = 0; key < KEYS; key++)
+        kept += c->keys.version[key] == keys.version[key];
+    EXPECT(world, kept >= KEYS - 1 && rset_info(c->set).mixed_tenure != 0);
+}
+
+/* Two of four owners can commit, but cannot elect. */
+static void
+a_primary_outlasts_a_suspicion(struct world *world)
+{
+    world_isolate(world, c->id, true);
+    world_isolate(world, d->id, true);
+    write_at(b);
+    suspect(a, b);
+    EXPECT(world, !rset_may_append(a->set));
+    write_at(b);
+}
+
+/* A reaches B, which cannot recover, and C. C, D and E are a quorum. */
+static void
+a_primary_that_cannot_commit_is_replaced(struct world *world)
+{
+    world_isolate(world, a->id, true);
+    world_isolate(world, b->id, true);
+    world_hold(world, a->id, b->id, false);
+    world_hold(world, a->id, c->id, false);
+    restart(b, RESTART_EMPTY);
+    write_at(c);
+}
+
+static void
+a_run_that_goes_back_is_reported(struct world *world)
+{
+    uint64_t run;
+
+    restart(b, RESTART_CRASH);
+    world_settle(world);
+    run = b->run;
+    b->run = 0;
+    restart(b, RESTART_EMPTY);
+    world_settle(world);
+    EXPECT(world, rset_info(b->set).later_run == run);
+    b->run = run;
+    restart(b, RESTART_CRASH);
+}
+
 struct story {
     const char *name;
     void (*tell)(struct world *world);
-    uint32_t owners;
+    uint32_t owners, quorum;
 };
 
-#define STORY(name, owners)                                                    \
+#define STORY(name, owners, quorum)                                            \
     {                                                                          \
-#name, name, owners                                                    \
+#name, name, owners, quorum                                            \
     }
 
 static const struct story stories[] = {
-    STORY(no_election_by_an_empty_copy, 3),
-    STORY(no_recovery_from_a_replaced_primary, 3),
-    STORY(no_election_by_a_forgotten_vote, 5),
-    STORY(one_bad_link_causes_no_election, 3),
-    STORY(the_last_other_copy_is_overwritten_last, 3),
-    STORY(writes_survive_in_a_copy_under_repair, 3),
-    STORY(a_larger_write_quorum_waits, 3),
-    STORY(a_write_takes_one_round_trip, 3),
-    STORY(the_uncommitted_tail_has_a_limit, 3),
-    STORY(an_orderly_stop_hands_over, 3),
+    STORY(no_election_by_an_empty_copy, 3, 2),
+    STORY(no_recovery_from_a_replaced_primary, 3, 2),
+    STORY(no_election_by_a_forgotten_vote, 5, 3),
+    STORY(one_bad_link_causes_no_election, 3, 2),
+    STORY(the_last_other_copy_is_overwritten_last, 3, 2),
+    STORY(writes_survive_in_a_copy_under_repair, 3, 2),
+    STORY(a_larger_write_quorum_waits, 3, 2),
+    STORY(a_write_takes_one_round_trip, 3, 2),
+    STORY(the_uncommitted_tail_has_a_limit, 3, 2),
+    STORY(an_orderly_stop_hands_over, 3, 2),
+    STORY(two_owners_stop_at_once, 3, 2),
+    STORY(damaged_copies_outrank_an_old_one, 3, 2),
+    STORY(a_primary_outlasts_a_suspicion, 4, 2),
+    STORY(a_primary_that_cannot_commit_is_replaced, 5, 3),
+    STORY(a_run_that_goes_back_is_reported, 3, 2),
 };
 
 static void
@@ -266,7 +349,7 @@ run(struct plain *tally, const struct story *story, uint64_t seed,
     bool is_noisy)
 {
     struct rset_options options = {.owners = story->owners,
-                                   .quorum = story->owners / 2 + 1,
+                                   .quorum = story->quorum,
                                    .backlog_max = 4096,
                                    .replies_max = 4096};
     struct world *world = world_new(seed, &options);

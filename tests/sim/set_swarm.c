@@ -247,6 +247,7 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
     bool is_known_to_be_new = world_random(world, 4) > 0;
 
     world->is_noisy = is_noisy;
+    world->has_journal = world_random(world, 2);
     if (world_random(world, 2)) world->preferred = any_node(world)->id;
     FOR_NODES(world, node) {
         node->next_start = is_known_to_be_new ? RSET_INTACT : RSET_TRUNCATED;

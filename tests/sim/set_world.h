@@ -23,11 +23,16 @@ struct version {
     struct rset_request writer;
 };
 
+struct reply {
+    uint64_t sequence;
+    struct keys keys; /* the versions that the write made or saw */
+};
+
 /* A reply that waits for its commit. */
 struct waiter {
     struct rset_ticket ticket;
     struct rset_request request;
-    struct keys reply;
+    struct reply reply;
 };
 
 struct reader {
@@ -53,7 +58,8 @@ struct owner {
     struct keys keys;
     enum rset_start next_start;
     bool is_stopping;
-    bool has_lost; /* and is not whole again yet */
+    bool has_lost;        /* and is not whole again yet */
+    bool has_handed_over; /* what it has lost */
     bool hears[NODES_MAX];
     bool is_detector_slow; /* it notices no failure */
 
@@ -89,6 +95,7 @@ struct world {
     struct owner nodes[NODES_MAX];
     struct link links[NODES_MAX][NODES_MAX];
     uint32_t preferred; /* as the primary; may be RSET_NO_OWNER */
+    bool has_journal;   /* every request also writes key 0 */
     bool is_noisy;
 
     struct buf versions; /* of struct version */

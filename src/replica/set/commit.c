@@ -94,8 +94,7 @@ rset_outcome(const struct rset *set, struct rset_ticket ticket, uint32_t copies)
     if (ticket.repairs != set->repairs) return RSET_SUPERSEDED;
     if (ticket.index > set->own->commit) return RSET_PENDING;
     if (copies <= set->options.quorum) return RSET_COMMITTED;
-    return set->own->role == SET_PRIMARY &&
-                   copies_of(set, ticket.index) >= copies
-               ? RSET_COMMITTED
-               : RSET_PENDING;
+    if (set->own->role != SET_PRIMARY) return RSET_SUPERSEDED;
+    return copies_of(set, ticket.index) >= copies ? RSET_COMMITTED
+                                                  : RSET_PENDING;
 }

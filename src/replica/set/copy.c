@@ -78,7 +78,8 @@ durable_part(const struct set_status *status)
                                .position = status->position,
                                .floor = status->floor,
                                .may_have_lost = status->may_have_lost,
-                               .is_repairing = status->is_repairing};
+                               .is_repairing = status->is_repairing,
+                               .is_damaged = status->is_damaged};
 }
 
 void

@@ -40,11 +40,25 @@ has_quorum(const struct rset *set, uint32_t group, uint32_t candidate)
            size_of(group) >= set->options.quorum;
 }
 
+/* While fewer than a commit quorum have lost anything, an undamaged copy has
+ * every committed entry. Otherwise a damaged one may have the most. */
 static bool
-is_better(const struct set_status *a, const struct set_status *b)
+is_better(const struct rset *set, const struct set_status *a,
+          const struct set_status *b)
 {
+    uint32_t losses = 0;
+
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        const struct set_status *status = &set->owners[i].status;
+
+        losses += status->may_have_lost ||
+                  position_less(status->position, status->floor);
+    }
+    if (a->is_damaged != b->is_damaged && losses < set->options.quorum)
+        return b->is_damaged;
     if (position_equal(a->position, b->position))
-        return !a->is_repairing && b->is_repairing;
+        return a->is_repairing + a->is_damaged <
+               b->is_repairing + b->is_damaged;
     return position_less(b->position, a->position);
 }
 
@@ -56,7 +70,7 @@ is_last_resort(const struct rset *set, uint32_t group)
     if (size_of(group) < set->options.owners) return false;
     for (uint32_t i = 0; i < set->options.owners; i++) {
         if (has_quorum(set, group, i) ||
-            is_better(&set->owners[i].status, set->own))
+            is_better(set, &set->owners[i].status, set->own))
             return false;
     }
     return true;
@@ -120,14 +134,15 @@ preferred_owner(const struct rset *set)
     return NULL;
 }
 
+/* Of two owners that stop at once, neither may rely on the other. */
 static bool
 can_take_over(const struct rset *set, const struct set_owner *owner)
 {
     const struct set_status *status = &owner->status;
 
     return owner->is_heard && owner->is_reachable && !status->is_stopping &&
-           set_status_is_whole(status) &&
-           !position_less(status->synced, set_status_claim(set->own));
+           status->echo >= set->stop_round && set_status_is_whole(status) &&
+           !position_less(status->position, set_status_claim(set->own));
 }
 
 /* Return true if an owner that should replace us has all that we have. */
@@ -156,16 +171,34 @@ set_election_is_yielding(const struct rset *set)
             preferred->stream.sent == set->own->position.index);
 }
 
+/* Owners that may have lost entries count if the group lets them recover. */
+static bool
+can_commit(const struct rset *set, uint32_t group)
+{
+    uint32_t reliable = 0;
+
+    for (uint32_t i = 0; i < set->options.owners; i++)
+        reliable += includes(group, i) && !set->owners[i].status.may_have_lost;
+    return size_of(group) >= set->options.quorum &&
+           (reliable >=
+                min_u64(set->options.quorum, set_election_quorum(set)) ||
+            size_of(group) == set->options.owners);
+}
+
+/* A primary that cannot commit frees its followers to elect another. It keeps
+ * its tenure meanwhile, because a commit may need fewer owners than that. */
 static void
 take_role(struct rset *set, enum set_role role)
 {
+    struct set_status *own = set->own;
     uint32_t leader;
 
-    set->own->role = role;
+    own->role = own->leader = role;
     leader = set_peers_leader(set);
-    set->own->leader = leader == RSET_NO_OWNER
-                           ? SET_FOLLOWER
-                           : set->owners[leader].status.role;
+    if (leader != RSET_NO_OWNER)
+        own->leader = set->owners[leader].status.leader;
+    if (role == SET_PRIMARY && !can_commit(set, reachable(set, SET_PRIMARY)))
+        own->leader = SET_FOLLOWER;
 }
 
 static void
@@ -187,7 +220,7 @@ continue_from_mixed_copy(struct rset *set)
 {
     struct set_status *own = set->own;
 
-    own->is_repairing = false;
+    own->is_repairing = own->is_damaged = false;
     set_copy_jump(set,
                   (struct position){own->promise, own->position.index + 1});
     set_sessions_clear(&set->sessions);
@@ -216,9 +249,8 @@ may_keep_role(const struct rset *set)
 {
     if (highest_promise(set) > set->own->promise || has_handed_over(set))
         return false;
-    if (set->own->role == SET_PRIMARY)
-        return size_of(reachable(set, SET_PRIMARY)) >= set->options.quorum;
-    return wins_with(set, voters(set) | reachable(set, SET_CANDIDATE));
+    return set->own->role == SET_PRIMARY ||
+           wins_with(set, voters(set) | reachable(set, SET_CANDIDATE));
 }
 
 /* Follow a later primary. Vote for a later candidate only without a primary, so
@@ -258,8 +290,9 @@ set_election_advance(struct rset *set)
     own->wants_to_lead =
         set->is_preferred && !own->is_stopping &&
         has_quorum(set, reachable(set, SET_PRIMARY), set->options.self);
-    if (own->leader == SET_FOLLOWER && preferred_owner(set) == NULL &&
-        !has_handed_over(set) && wins_with(set, reachable(set, SET_FOLLOWER)))
+    if (own->role == SET_FOLLOWER && own->leader == SET_FOLLOWER &&
+        preferred_owner(set) == NULL && !has_handed_over(set) &&
+        wins_with(set, reachable(set, SET_FOLLOWER)))
         stand(set);
     if (own->role == SET_CANDIDATE && wins_with(set, voters(set)))
         begin_tenure(set);

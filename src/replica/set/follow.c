@@ -72,7 +72,7 @@ end_repair(struct rset *set)
 {
     if (!set->options.host->has_all_keys(set->options.context)) return;
     set->is_receiving = false;
-    set->own->is_repairing = false;
+    set->own->is_repairing = set->own->is_damaged = false;
     set_copy_jump(set, set->cursor);
     set_copy_save(set);
 }

@@ -5,7 +5,8 @@ enum {
     IS_REPAIRING = 2,
     IS_STOPPING = 4,
     WANTS_TO_LEAD = 8,
-    ALL_FLAGS = 15
+    IS_DAMAGED = 16,
+    ALL_FLAGS = 31
 };
 
 /* Far above any real index, and far from overflow. */
@@ -54,6 +55,7 @@ set_status_write(const struct set_status *status, struct buf *out)
     wire_put_varint(out, (status->may_have_lost ? MAY_HAVE_LOST : 0U) |
                              (status->is_repairing ? IS_REPAIRING : 0U) |
                              (status->is_stopping ? IS_STOPPING : 0U) |
+                             (status->is_damaged ? IS_DAMAGED : 0U) |
                              (status->wants_to_lead ? WANTS_TO_LEAD : 0U));
 }
 
@@ -76,6 +78,7 @@ set_status_read(struct wire_reader *in)
     status.may_have_lost = flags & MAY_HAVE_LOST;
     status.is_repairing = flags & IS_REPAIRING;
     status.is_stopping = flags & IS_STOPPING;
+    status.is_damaged = flags & IS_DAMAGED;
     status.wants_to_lead = flags & WANTS_TO_LEAD;
     if (status.role == SET_PRIMARY && status.position.tenure != status.promise)
         in->is_bad = true;

@@ -24,8 +24,10 @@ struct set_status {
     uint64_t round;   /* a new number asks for a fresh status */
     uint64_t echo;    /* the receiver's last round */
     enum set_role role;
-    enum set_role leader; /* the role of the promise's holder, if reachable */
+    enum set_role
+        leader; /* of the promise's holder, if reachable and at work */
     bool may_have_lost, is_repairing, is_stopping;
+    bool is_damaged;    /* it lacks keys that its position includes */
     bool wants_to_lead; /* it is preferred, and would win an election */
 };
 

@@ -107,6 +107,8 @@ set_peers_hear(struct rset *set, uint32_t from,
     struct set_owner *owner = &set->owners[from];
 
     learn_runs(set, message->runs);
+    if (message->runs[set->options.self] > set->options.run)
+        set->later_run = message->runs[set->options.self];
     if (message->runs[from] != owner->run ||
         message->runs[set->options.self] != set->options.run ||
         message->sequence <= owner->received)

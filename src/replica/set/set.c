@@ -79,12 +79,13 @@ rset_start(struct rset *set, enum rset_start how)
 {
     struct set_status *own = set->own;
 
-    if (how == RSET_STOPPED || how == RSET_DAMAGED) {
+    if (how == RSET_STOPPED) {
         own->floor = set_status_claim(own);
-        own->is_repairing = how == RSET_DAMAGED;
+        own->is_repairing = own->is_damaged = false;
         set_sessions_clear(&set->sessions);
         set_copy_jump(set, (struct position){0});
     }
+    if (how == RSET_DAMAGED) own->is_repairing = own->is_damaged = true;
     own->may_have_lost |= how == RSET_TRUNCATED || how == RSET_DAMAGED;
     set_copy_save(set);
     for (uint32_t i = 0; i < set->options.owners; i++)
@@ -96,6 +97,9 @@ void
 rset_stop(struct rset *set)
 {
     set->own->is_stopping = true;
+    set->stop_round = ++set->round;
+    for (uint32_t i = 0; i < set->options.owners; i++)
+        set->owners[i].round = set->round;
     advance(set);
 }
 
@@ -173,6 +177,7 @@ void
 rset_flush(struct rset *set, uint32_t to, size_t budget)
 {
     ASSERT(is_peer(set, to));
+    if (budget == 0) return;
     if (set->own->role == SET_PRIMARY) set_stream_flush(set, to, budget);
     if (set_peers_has_news(set, to))
         set_peers_send(set, to, SET_BODY_ENTRIES, bytes_of(NULL, 0));
@@ -199,7 +204,8 @@ rset_end_repair(struct rset *set, uint32_t follower)
 bool
 rset_may_append(const struct rset *set)
 {
-    return set->own->role == SET_PRIMARY && !set_election_is_yielding(set) &&
+    return set->own->role == SET_PRIMARY && set->own->leader == SET_PRIMARY &&
+           !set_election_is_yielding(set) &&
            set->backlog.bytes <= set->options.backlog_max;
 }
 
@@ -216,7 +222,6 @@ rset_admit(const struct rset *set, const struct rset_request *request,
 static struct rset_ticket
 append(struct rset *set, struct set_entry *entry)
 {
-    ASSERT(rset_may_append(set));
     set_copy_append(set, entry);
     set_commit_advance(set);
     report_change(set);
@@ -245,6 +250,22 @@ rset_release(struct rset *set, const struct rset_request *request)
     (void)append(set, &entry);
 }
 
+bool
+rset_session(const struct rset *set, size_t index, struct rset_request *last)
+{
+    const struct set_session *session;
+
+    if (index >= set->sessions.count) return false;
+    session = &set->sessions.all[index];
+    *last = (struct rset_request){
+        .session = session->id,
+        .run = session->run,
+        .sequence = session->executed,
+        .answered = session->executed - session->replies.count,
+    };
+    return true;
+}
+
 struct rset_info
 rset_info(const struct rset *set)
 {
@@ -253,12 +274,14 @@ rset_info(const struct rset *set)
     return (struct rset_info){
         .primary =
             own->leader == SET_PRIMARY ? set_peers_leader(set) : RSET_NO_OWNER,
+        .holds_tenure = own->role == SET_PRIMARY,
         .tenure = own->promise,
         .position = own->position,
         .commit = own->commit,
         .is_repairing = own->is_repairing,
         .is_whole = set_status_is_whole(own),
         .repairs = set->repairs,
+        .later_run = set->later_run,
         .mixed_tenure = set->sessions.mixed_tenure,
         .backlog_bytes = set->backlog.bytes,
         .reply_bytes = set->sessions.reply_bytes,

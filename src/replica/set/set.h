@@ -22,13 +22,16 @@ struct rset_host {
     /* Return a tenure greater than `above` that no node has ever used. */
     uint64_t (*new_tenure)(void *context, uint64_t above);
     /* Apply an entry's changes to the keys. Under repair, apply a change set
-     * only to its base version, and otherwise fetch the key again. */
+     * only to its base version, and otherwise fetch the key again. `log` is
+     * not called then: the host logs each key that it changes, also by a piece,
+     * so that the next checkpoint covers it. */
     void (*apply)(void *context, struct bytes changes);
     /* Add an entry to the commit log. rset_replay() needs its header. */
     void (*log)(void *context, struct position position, struct bytes header,
                 struct bytes changes);
-    /* Add rset_checkpoint() to the commit log. It and everything before it must
-     * be durable before a later message leaves or a later change is. */
+    /* Add rset_checkpoint() to the commit log. It and all before it must be
+     * durable before any later message or client's reply leaves, and before
+     * any later change is durable. */
     void (*save)(void *context);
 
     /* At the primary: start comparing keys with `follower`. This replaces any
@@ -69,8 +72,8 @@ struct rset_options {
 enum rset_start {
     /* All that this owner has acknowledged is here, or the set is new. */
     RSET_INTACT,
-    /* The keys are gone. The checkpoint was taken as rset_may_stop() returned
-     * true, and has not been used for another start. */
+    /* The keys are gone. The checkpoint was the last act of the previous run,
+     * and has not been used for another start. Not with waits_for_sync. */
     RSET_STOPPED,
     /* The keys are those of the last entry replayed, if any. Later entries and
      * checkpoints may be lost. */
@@ -91,6 +94,9 @@ void rset_checkpoint(const struct rset *set, struct buf *out);
 
 /* Refuse writes, and step down once another owner is up to date. */
 void rset_stop(struct rset *set);
+/* Return true if an owner that stays has all our entries. That never happens if
+ * all stop, so the host also has a deadline. Stopping earlier without a commit
+ * log loses a copy. */
 bool rset_may_stop(const struct rset *set);
 
 /* ---- Events ---- */
@@ -108,7 +114,8 @@ WARN_UNUSED int rset_receive(struct rset *set, uint32_t from,
 /* The commit log is durable through `position`. */
 void rset_synced(struct rset *set, struct position position);
 /* Send what is due to `to`, with entries until they reach `budget` bytes. Call
- * this for each owner after a batch of other calls, and when a link drains. */
+ * this for each owner after a batch of other calls, and when a link drains.
+ * With a budget of 0, for a full link, nothing is sent. */
 void rset_flush(struct rset *set, uint32_t to, size_t budget);
 
 /* ---- Writes ---- */
@@ -138,12 +145,14 @@ enum rset_admission {
 enum rset_outcome {
     RSET_PENDING,
     RSET_COMMITTED,
-    RSET_SUPERSEDED, /* a repair has begun; resend the write or read again */
+    RSET_SUPERSEDED, /* it cannot be told here; resend, or read again */
 };
 
 /* Return true at a primary that has capacity for another entry. */
 bool rset_may_append(const struct rset *set);
-/* `reply` is valid until the set next changes. */
+/* `reply` is valid until the set next changes. Between RSET_EXECUTE and its
+ * rset_append(), the only calls that may change the set are other sessions'
+ * rset_append(). So workers can execute at the same time. */
 enum rset_admission rset_admit(const struct rset *set,
                                const struct rset_request *request,
                                struct bytes *reply, struct rset_ticket *ticket);
@@ -155,6 +164,10 @@ struct rset_ticket rset_append(struct rset *set,
 /* Free a session's replies through `request->answered`, for a coordinator that
  * is idle or silent. Requires rset_may_append(). */
 void rset_release(struct rset *set, const struct rset_request *request);
+/* Get the last request of session number `index`, with `answered` set to the
+ * last one released. Returns false after the last session. */
+bool rset_session(const struct rset *set, size_t index,
+                  struct rset_request *last);
 /* `copies` above the commit quorum waits for more, at the primary only. */
 enum rset_outcome rset_outcome(const struct rset *set,
                                struct rset_ticket ticket, uint32_t copies);
@@ -172,7 +185,7 @@ struct rset_read {
  * committed write if `copies` is at least owners - quorum + 1. */
 struct rset_read rset_begin_read(struct rset *set, uint32_t copies);
 /* Return true if the keys may be looked up now. The reply then waits until
- * `ticket` commits, or the ticket of the last entry that wrote those keys. */
+ * `ticket` commits. */
 bool rset_poll_read(struct rset *set, struct rset_read *read,
                     struct rset_ticket *ticket);
 
@@ -187,13 +200,17 @@ void rset_end_repair(struct rset *set, uint32_t follower);
 /* ---- State ---- */
 
 struct rset_info {
-    uint32_t primary; /* a reachable one, or RSET_NO_OWNER */
-    uint64_t tenure;  /* the highest that this owner has promised */
+    uint32_t primary;  /* a reachable one that can commit, or RSET_NO_OWNER */
+    bool holds_tenure; /* this is a primary, even if it cannot commit now */
+    uint64_t tenure;   /* the highest that this owner has promised */
     struct position position;
     uint64_t commit;
     bool is_repairing;
     bool is_whole; /* a prefix of the log, with all that it has acknowledged */
     uint64_t repairs;
+    /* If not 0, others know this later run of ours and ignore us. The host must
+     * start the set again with a greater one. */
+    uint64_t later_run;
     uint64_t mixed_tenure; /* the last that began from a copy under repair */
     size_t backlog_bytes, reply_bytes;
 };

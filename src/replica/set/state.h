@@ -41,6 +41,8 @@ struct rset {
     uint64_t round;
     uint64_t repairs;
     bool is_preferred;
+    uint64_t stop_round; /* statuses that echo it know that we are stopping */
+    uint64_t later_run;
     uint64_t first_index; /* at a primary: that of its tenure's first entry */
 
     /* A repair is under way, and has applied entries through `cursor`. */

@@ -105,9 +105,12 @@ mem_must(size_t size)
 void *
 mem_must_zero(size_t size)
 {
-    void *block = mem_must(size);
+    void *block;
 
-    memset(block, 0, size);
+    ASSERT(size > 0);
+    /* unlike memset, calloc does not make unused pages resident */
+    block = counted(calloc(1, size));
+    if (block == NULL) out_of_memory(size);
     return block;
 }
 
@@ -160,6 +163,16 @@ mem_try_pages(size_t size, size_t align)
 
     if (block != NULL) (void)madvise(block, size, MADV_HUGEPAGE);
     return block;
+}
+
+void *
+mem_must_pages(size_t size, size_t align)
+{
+    void *block = NULL;
+
+    if (posix_memalign(&block, align, size) != 0) out_of_memory(size);
+    (void)madvise(block, size, MADV_HUGEPAGE);
+    return counted(block);
 }
 
 void *

@@ -25,6 +25,8 @@ WARN_UNUSED void *mem_must_array(void *old, size_t count, size_t size);
 WARN_UNUSED void *mem_try_aligned(size_t size, size_t align);
 /* As mem_try_aligned, for big areas: asks the kernel for huge pages. */
 WARN_UNUSED void *mem_try_pages(size_t size, size_t align);
+/* As mem_try_pages; aborts when there is no memory. */
+void *mem_must_pages(size_t size, size_t align);
 /* For tables that are read at random: one of 512 KiB or more begins a huge page
  * and has no other blocks beside it. */
 WARN_UNUSED void *mem_try_table(size_t size);

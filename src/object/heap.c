@@ -7,90 +7,36 @@
  * Every class in use holds a slab at least, 8 MiB in all: in a heap that may
  * not grow to several times that, groups of classes share their largest one.
  *
+ * Blocks have a second set of classes. A growing leaf passes through all of
+ * them, so a small heap uses only four or eight for each power of two.
+ *
  * A slab is in one of four places: in its class's ring of slabs with free
  * cells, nowhere (full), draining, or idle in its chunk's mask.
  *
  * Locks: one per class for its slabs; one for chunks. A class lock may be
  * held when the chunk lock is taken, never the other way round.
  */
-#include "object/heap.h"
+#include "object/heap_state.h"
 
 #include "base/err.h"
-#include "base/lock.h"
 #include "base/memory.h"
 
 #include <string.h>
 
-enum {
-    SLAB_HEADER = 64,
-    CHUNK_SLABS = 32,
-    CLASS_SMALL = 64, /* classes up to 1 KiB */
-    CELLS_MOST_ABOVE = 62,
-    CELLS_LEAST_ABOVE = 4,
-    CLASS_COUNT = CLASS_SMALL + CELLS_MOST_ABOVE - CELLS_LEAST_ABOVE + 1,
-    COARSE_BELOW = 64 * 1024 * 1024,   /* limit: a fourth of the classes */
-    COARSEST_BELOW = 24 * 1024 * 1024, /* an eighth */
-    DRAIN_LOOK = 32,                   /* slabs looked at for the sparsest */
-    IDLE_KEEP = CHUNK_SLABS, /* idle slabs kept when a chunk could go */
-    LARGE_CLASSES = 4 * 64,  /* four for each power of two */
-    STOCK_CELLS = 64,        /* taken at once, at most ... */
-    STOCK_PART = 4,          /* ... and that part of a slab */
-};
-
-struct free_cell {
-    struct free_cell *next;
-};
-
-struct heap_slab {
-    struct heap_slab *next, *prev; /* in its class's ring; NULL: not there */
-    struct free_cell *free;
-    uint32_t cell_bytes;
-    uint16_t cells; /* that fit */
-    uint16_t fresh; /* cells never used yet: the last `fresh` ones */
-    uint16_t used;  /* live cells */
-    uint16_t index; /* in its chunk */
-    uint32_t chunk_at;
-    bool is_draining;
-    uint32_t class_at;
-    _Atomic uint16_t *owner;
-    char *first; /* cell 0 */
-};
-
-_Static_assert(sizeof(struct heap_slab) <= SLAB_HEADER, "slab header");
-
-struct class_state {
-    _Alignas(64) struct lock lock;
-    struct heap_slab *open; /* ring of slabs with free cells */
-    uint64_t slabs, used;   /* draining ones included */
-    uint32_t cell_bytes;
-    uint32_t cells_per_slab;
-};
-
-struct chunk {
-    char *base;         /* HEAP_CHUNK_BYTES, aligned to as much */
-    uint32_t idle_mask; /* bit i: slab i belongs to no class */
-    uint32_t away_mask; /* of those: trimmed, not resident */
-};
-
-/* Cells that one of the threads which fill the heap has taken in advance. */
-struct stock {
-    _Alignas(64) struct free_cell *cells[CLASS_COUNT];
-};
-
-struct heap {
-    struct class_state classes[CLASS_COUNT];
-    _Alignas(64) struct lock lock; /* chunks */
-    struct chunk *chunks;
-    size_t chunk_count, chunk_room;
-    size_t chunk_hint; /* no chunk below this has an idle slab */
-    _Atomic uint64_t taken_bytes, idle_bytes, away_bytes, free_cell_bytes;
-    _Atomic uint64_t released_bytes;  /* the sum of `released` */
-    uint64_t released[LARGE_CLASSES]; /* bytes; under the chunk lock */
-    _Atomic uint32_t coarse; /* class indices are taken with these bits set */
-    bool is_shared;
-    struct stock *stocks; /* owned; NULL: nobody fills it */
-    uint32_t stock_count;
-};
+/* Let AddressSanitizer see the use of a freed block. */
+#if defined(__SANITIZE_ADDRESS__)
+#define WITH_ASAN 1
+#elif defined(__has_feature)
+#if __has_feature(address_sanitizer)
+#define WITH_ASAN 1
+#endif
+#endif
+#ifdef WITH_ASAN
+#include <sanitizer/asan_interface.h>
+#else
+#define ASAN_POISON_MEMORY_REGION(start, size) ((void)0)
+#define ASAN_UNPOISON_MEMORY_REGION(start, size) ((void)0)
+#endif
 
 static inline uint32_t
 class_of(size_t size)
@@ -168,8 +114,8 @@ heap_new(bool is_shared)
     if (heap == NULL) return NULL;
     memset(heap, 0, sizeof(*heap));
     heap->is_shared = is_shared;
-    for (i = 0; i < CLASS_COUNT; i++) {
-        heap->classes[i].cell_bytes = class_cell_bytes(i);
+    for (i = 0; i < ALL_CLASSES; i++) {
+        heap->classes[i].cell_bytes = class_cell_bytes(i % CLASS_COUNT);
         heap->classes[i].cells_per_slab =
             class_cells(heap->classes[i].cell_bytes);
     }
@@ -190,9 +136,10 @@ heap_free(struct heap *heap)
 }
 
 static bool
-chunk_add(struct heap *heap)
+chunk_add(struct heap *heap, bool is_required)
 {
-    char *base = mem_try_pages(HEAP_CHUNK_BYTES, HEAP_CHUNK_BYTES);
+    char *base = (is_required ? mem_must_pages : mem_try_pages)(
+        HEAP_CHUNK_BYTES, HEAP_CHUNK_BYTES);
     size_t at;
 
     if (base == NULL) return false;
@@ -202,7 +149,8 @@ chunk_add(struct heap *heap)
     if (at == heap->chunk_room) {
         size_t room = heap->chunk_room * 2 + 16;
         struct chunk *more =
-            mem_try_resize(heap->chunks, room * sizeof(*heap->chunks));
+            is_required ? mem_must_array(heap->chunks, room, sizeof(*more))
+                        : mem_try_resize(heap->chunks, room * sizeof(*more));
 
         if (more == NULL) {
             mem_free(base);
@@ -234,7 +182,7 @@ chunk_drop(struct heap *heap, struct chunk *chunk)
 
 /* An idle slab, lowest chunk first so that high ones can empty. */
 static struct heap_slab *
-slab_take(struct heap *heap)
+slab_take(struct heap *heap, bool is_required)
 {
     struct heap_slab *slab = NULL;
     struct chunk *chunk;
@@ -247,7 +195,7 @@ slab_take(struct heap *heap)
             heap->chunk_hint++;
         }
         if (heap->chunk_hint < heap->chunk_count) break;
-        if (!chunk_add(heap)) goto out;
+        if (!chunk_add(heap, is_required)) goto out;
     }
     chunk = &heap->chunks[heap->chunk_hint];
     index = (uint32_t)__builtin_ctz(chunk->idle_mask);
@@ -277,6 +225,7 @@ slab_give(struct heap *heap, struct heap_slab *slab)
     char *base = (char *)slab - (size_t)slab->index * HEAP_SLAB_BYTES;
     size_t at = slab->chunk_at;
 
+    ASAN_UNPOISON_MEMORY_REGION(slab, HEAP_SLAB_BYTES);
     enter(heap, &heap->lock);
     ASSERT(at < heap->chunk_count && heap->chunks[at].base == base);
     heap->chunks[at].idle_mask |= 1u << slab->index;
@@ -292,31 +241,40 @@ slab_give(struct heap *heap, struct heap_slab *slab)
 }
 
 static void
-ring_add(struct class_state *class, struct heap_slab *slab)
+ring_add(struct heap_slab **ring, struct heap_slab *slab)
 {
-    if (class->open == NULL) {
+    if (*ring == NULL) {
         slab->next = slab->prev = slab;
-        class->open = slab;
+        *ring = slab;
         return;
     }
-    slab->next = class->open;
-    slab->prev = class->open->prev;
+    slab->next = *ring;
+    slab->prev = (*ring)->prev;
     slab->prev->next = slab;
     slab->next->prev = slab;
 }
 
 static void
-ring_remove(struct class_state *class, struct heap_slab *slab)
+ring_remove(struct heap_slab **ring, struct heap_slab *slab)
 {
     ASSERT(slab->next != NULL && slab->prev != NULL);
     if (slab->next == slab) {
-        class->open = NULL;
+        *ring = NULL;
     } else {
         slab->prev->next = slab->next;
         slab->next->prev = slab->prev;
-        if (class->open == slab) class->open = slab->next;
+        if (*ring == slab) *ring = slab->next;
     }
     slab->next = slab->prev = NULL;
+}
+
+/* Take an empty slab, which is in no ring, from its class. */
+static void
+slab_uncount(struct heap *heap, const struct heap_slab *slab)
+{
+    heap->classes[slab->class_at].slabs--;
+    tally(heap, &heap->free_cell_bytes,
+          -((uint64_t)slab->cells * slab->cell_bytes));
 }
 
 static void
@@ -353,11 +311,11 @@ cell_take(struct heap *heap, uint32_t class_at, uint32_t owner)
     void *cell;
 
     if (UNLIKELY(slab == NULL)) {
-        slab = slab_take(heap);
+        slab = slab_take(heap, class_at >= CLASS_COUNT);
         if (slab == NULL) return NULL;
         slab_set_up(slab, class_at, class);
         class->slabs++;
-        ring_add(class, slab);
+        ring_add(&class->open, slab);
         tally(heap, &heap->free_cell_bytes,
               (uint64_t)slab->cells * slab->cell_bytes);
     }
@@ -372,7 +330,7 @@ cell_take(struct heap *heap, uint32_t class_at, uint32_t owner)
     }
     slab->used++;
     class->used++;
-    if (slab->used == slab->cells) ring_remove(class, slab);
+    if (slab->used == slab->cells) ring_remove(&class->open, slab);
     atomic_store_explicit(&slab->owner[cell_index(slab, cell)], (uint16_t)owner,
                           memory_order_relaxed);
     return cell;
@@ -476,10 +434,23 @@ count_large(struct heap *heap, uint64_t bytes, bool is_taken)
     leave(heap, &heap->lock);
 }
 
+static inline void *
+class_take(struct heap *heap, uint32_t class_at, uint32_t owner)
+{
+    struct class_state *class = &heap->classes[class_at];
+    void *cell;
+
+    enter(heap, &class->lock);
+    cell = cell_take(heap, class_at, owner);
+    if (cell != NULL)
+        tally(heap, &heap->free_cell_bytes, -(uint64_t) class->cell_bytes);
+    leave(heap, &class->lock);
+    return cell;
+}
+
 void *
 heap_take(struct heap *heap, size_t size, uint32_t slot)
 {
-    struct class_state *class;
     void *cell;
     uint32_t class_at;
 
@@ -493,13 +464,7 @@ heap_take(struct heap *heap, size_t size, uint32_t slot)
                atomic_load_explicit(&heap->coarse, memory_order_relaxed);
     if (UNLIKELY(class_at >= CLASS_COUNT)) class_at = CLASS_COUNT - 1;
     if (UNLIKELY(heap->stocks != NULL)) return stock_take(heap, class_at, slot);
-    class = &heap->classes[class_at];
-    enter(heap, &class->lock);
-    cell = cell_take(heap, class_at, slot);
-    if (cell != NULL)
-        tally(heap, &heap->free_cell_bytes, -(uint64_t) class->cell_bytes);
-    leave(heap, &class->lock);
-    return cell;
+    return class_take(heap, class_at, slot);
 }
 
 void
@@ -523,16 +488,19 @@ heap_give(struct heap *heap, void *cell, size_t size)
                           memory_order_relaxed);
     entry->next = slab->free;
     slab->free = entry;
-    if (slab->used == slab->cells && !slab->is_draining) ring_add(class, slab);
+    if (slab->used == slab->cells && !slab->is_draining)
+        ring_add(&class->open, slab);
     slab->used--;
     class->used--;
     tally(heap, &heap->free_cell_bytes, slab->cell_bytes);
     if (slab->used == 0 && !slab->is_draining && class->open != NULL &&
         class->open->next != class->open) { /* never the class's last */
-        ring_remove(class, slab);
-        class->slabs--;
-        tally(heap, &heap->free_cell_bytes,
-              -((uint64_t)slab->cells * slab->cell_bytes));
+        ring_remove(&class->open, slab);
+        slab_uncount(heap, slab);
+        is_idle = true;
+    } else if (slab->used == 0 && slab->is_draining && slab->next != NULL) {
+        ring_remove(&class->evacuated, slab);
+        slab_uncount(heap, slab);
         is_idle = true;
     }
     leave(heap, &class->lock);
@@ -706,7 +674,7 @@ heap_drain_begin(struct heap *heap)
     }
     if (best != NULL) {
         class->open = slab != NULL ? slab : class->open; /* look on there */
-        ring_remove(class, best);
+        ring_remove(&class->open, best);
         best->is_draining = true;
     }
     leave(heap, &class->lock);
@@ -723,11 +691,9 @@ heap_drain_end(struct heap *heap, struct heap_slab *slab)
     slab->is_draining = false;
     is_idle = slab->used == 0;
     if (is_idle) {
-        class->slabs--;
-        tally(heap, &heap->free_cell_bytes,
-              -((uint64_t)slab->cells * slab->cell_bytes));
+        slab_uncount(heap, slab);
     } else if (slab->used < slab->cells) {
-        ring_add(class, slab);
+        ring_add(&class->open, slab);
     }
     leave(heap, &class->lock);
     if (is_idle) slab_give(heap, slab);
@@ -758,100 +724,227 @@ heap_share(struct heap *heap, bool is_shared)
     heap->is_shared = is_shared;
 }
 
-/* ---- structural check ---- */
+/* ---- blocks ---- */
 
-static bool
-slab_ok(const struct heap_slab *slab, uint32_t index, uint64_t *ring)
+static inline uint32_t
+block_class_of(const struct heap *heap, size_t size)
 {
-    const struct free_cell *cell;
-    uint32_t owned = 0, listed = 0, i;
+    enum { CLASS_256 = 31, CLASS_2048 = 94, CLASS_4096 = 110, CELLS_0 = 126 };
+    uint64_t taken = heap_taken_bytes(heap);
+    uint32_t at = class_of(size);
+    uint32_t step = taken < BLOCKS_COARSEST_BELOW ? 4
+                    : taken < BLOCKS_COARSE_BELOW ? 2
+                                                  : 1;
 
-    if (slab->index != index || slab->class_at >= CLASS_COUNT) return false;
-    for (i = 0; i < slab->cells; i++)
-        owned += heap_slab_owner(slab, i) != HEAP_OWNER_FREE;
-    for (cell = slab->free; cell != NULL; cell = cell->next) {
-        if (listed++ == slab->cells) return false; /* a loop */
+    if (at < CLASS_SMALL) {
+        at |= (at <= CLASS_256 ? 2 * step : step) - 1;
+    } else {
+        /* round the cells of a slab down to a multiple of the step */
+        if (at <= CLASS_2048) step *= 2;
+        if (at > CLASS_4096) step = (step + 1) / 2;
+        at += (CELLS_0 - at) & (step - 1);
     }
-    if (slab->next != NULL) {
-        (*ring)++;
-        if (slab->next->prev != slab || slab->prev->next != slab) return false;
-    }
-    return owned == slab->used && listed + slab->fresh + owned == slab->cells &&
-           (slab->next != NULL) ==
-               (slab->used < slab->cells && !slab->is_draining);
+    return CLASS_COUNT + at;
 }
 
-struct census {
-    uint64_t slabs[CLASS_COUNT], used[CLASS_COUNT], in_rings;
-    uint64_t taken, idle, away, free_cell;
-};
+size_t
+heap_block_bytes(const struct heap *heap, size_t size)
+{
+    if (size > HEAP_CELL_MAX) return mem_good_size(size);
+    return heap->classes[block_class_of(heap, size)].cell_bytes;
+}
 
-static bool
-chunk_ok(const struct chunk *chunk, size_t at, struct census *census)
+static void
+count_large_block(struct heap *heap, uint64_t bytes, bool is_taken)
+{
+    count_large(heap, bytes, is_taken);
+    tally(heap, &heap->large_block_bytes, is_taken ? bytes : -bytes);
+}
+
+static void *
+resize_large_block(struct heap *heap, void *old, size_t size)
+{
+    uint64_t had = old != NULL ? mem_room(old) : 0;
+    void *block = size <= HEAP_BLOCK_MUST_BYTES ? mem_must_array(old, 1, size)
+                                                : mem_try_resize(old, size);
+
+    if (block == NULL) return NULL;
+    if (had > 0) count_large_block(heap, had, false);
+    count_large_block(heap, mem_room(block), true);
+    return block;
+}
+
+void *
+heap_block_resize(struct heap *heap, void *old, size_t had, size_t size)
+{
+    void *block;
+
+    if (LIKELY(size <= HEAP_CELL_MAX)) {
+        block = class_take(heap, block_class_of(heap, size), 0);
+        ASAN_UNPOISON_MEMORY_REGION(block, size);
+    } else if (had > HEAP_CELL_MAX) {
+        return resize_large_block(heap, old, size);
+    } else {
+        block = resize_large_block(heap, NULL, size);
+    }
+    if (block != NULL && old != NULL) {
+        memcpy(block, old, min_u64(had, size));
+        heap_block_give(heap, old, had);
+    }
+    return block;
+}
+
+void
+heap_block_give(struct heap *heap, void *block, size_t size)
+{
+    if (UNLIKELY(size > HEAP_CELL_MAX)) {
+        tally(heap, &heap->large_block_bytes, -(uint64_t)mem_room(block));
+    } else {
+        ASAN_POISON_MEMORY_REGION((struct free_cell *)block + 1,
+                                  size - sizeof(struct free_cell));
+    }
+    heap_give(heap, block, size);
+}
+
+/* The class's lock is held. */
+static void
+evacuate_slab(struct heap *heap, struct class_state *class,
+              struct heap_slab *slab)
+{
+    ring_remove(&class->open, slab);
+    if (slab->used == 0) {
+        slab_uncount(heap, slab);
+        slab_give(heap, slab);
+    } else {
+        ring_add(&class->evacuated, slab);
+        slab->is_draining = true;
+    }
+}
+
+void
+heap_retire_block_slabs(struct heap *heap)
 {
     uint32_t i;
 
-    if (chunk->away_mask & ~chunk->idle_mask) return false;
-    census->away += (uint64_t)__builtin_popcount(chunk->away_mask);
-    census->idle +=
-        (uint64_t)__builtin_popcount(chunk->idle_mask & ~chunk->away_mask);
-    for (i = 0; i < CHUNK_SLABS; i++) {
-        const struct heap_slab *slab =
-            (const void *)(chunk->base + (size_t)i * HEAP_SLAB_BYTES);
+    for (i = CLASS_COUNT; i < ALL_CLASSES; i++) {
+        struct class_state *class = &heap->classes[i];
 
-        if (chunk->idle_mask & 1u << i) continue;
-        if (slab->chunk_at != at || !slab_ok(slab, i, &census->in_rings))
-            return false;
-        census->taken++;
-        census->slabs[slab->class_at]++;
-        census->used[slab->class_at] += slab->used;
-        census->free_cell +=
-            (uint64_t)(slab->cells - slab->used) * slab->cell_bytes;
+        enter(heap, &class->lock);
+        if (class->open != NULL && class->open->used == 0)
+            evacuate_slab(heap, class, class->open);
+        leave(heap, &class->lock);
     }
-    return true;
 }
 
-static bool
-classes_ok(const struct heap *heap, const struct census *census)
+/* The slabs that a class could do without. It keeps a free cell, or its next
+ * block would take a slab again. */
+static uint64_t
+spare_slabs(const struct class_state *class)
 {
-    uint64_t in_rings = 0;
+    uint64_t cells = class->slabs * class->cells_per_slab - class->used;
+
+    return cells > 0 ? (cells - 1) / class->cells_per_slab : 0;
+}
+
+struct heap_blocks
+heap_count_blocks(struct heap *heap)
+{
+    struct heap_blocks blocks = {0};
     uint32_t i;
 
-    for (i = 0; i < CLASS_COUNT; i++) {
-        const struct class_state *class = &heap->classes[i];
-        const struct heap_slab *slab = class->open;
+    for (i = CLASS_COUNT; i < ALL_CLASSES; i++) {
+        struct class_state *class = &heap->classes[i];
 
-        if (class->slabs != census->slabs[i] || class->used != census->used[i])
-            return false;
-        while (slab != NULL) {
-            if (slab->class_at != i || ++in_rings > census->in_rings)
-                return false;
-            slab = slab->next != class->open ? slab->next : NULL;
-        }
+        enter(heap, &class->lock);
+        blocks.count += class->used;
+        blocks.spare_bytes += spare_slabs(class) * HEAP_SLAB_BYTES;
+        leave(heap, &class->lock);
     }
-    return in_rings == census->in_rings;
+    return blocks;
 }
 
-bool
-heap_ok(const struct heap *heap, uint64_t large_bytes)
+static uint32_t
+fill_level(const struct heap_slab *slab)
 {
-    struct census census = {0};
-    size_t at;
+    return (uint32_t)slab->used * FILL_LEVELS / slab->cells;
+}
 
-    for (at = 0; at < heap->chunk_count; at++) {
-        const struct chunk *chunk = &heap->chunks[at];
+/* Mark the `wanted` sparsest slabs, found by a counting sort. */
+static void
+evacuate_class(struct heap *heap, struct class_state *class, uint64_t wanted)
+{
+    uint64_t counts[FILL_LEVELS] = {0}, open = 0;
+    struct heap_slab *slab = class->open;
+    uint32_t level;
 
-        if (chunk->base == NULL) {
-            if (chunk->idle_mask != 0) return false;
-            continue;
-        }
-        if (at < heap->chunk_hint && chunk->idle_mask != 0) return false;
-        if (!chunk_ok(chunk, at, &census)) return false;
+    do {
+        counts[fill_level(slab)]++;
+        open++;
+        slab = slab->next;
+    } while (slab != class->open);
+    for (level = 0; level < FILL_LEVELS; level++) {
+        counts[level] = min_u64(counts[level], wanted);
+        wanted -= counts[level];
     }
-    return classes_ok(heap, &census) &&
-           heap_taken_bytes(heap) ==
-               census.taken * HEAP_SLAB_BYTES + large_bytes &&
-           heap_idle_bytes(heap) == census.idle * HEAP_SLAB_BYTES &&
-           heap_away_bytes(heap) == census.away * HEAP_SLAB_BYTES &&
-           heap_free_cell_bytes(heap) == census.free_cell;
+    for (; open > 0; open--) {
+        struct heap_slab *next = slab->next;
+
+        if (counts[fill_level(slab)] > 0) {
+            counts[fill_level(slab)]--;
+            evacuate_slab(heap, class, slab);
+        }
+        slab = next;
+    }
+}
+
+void
+heap_evacuate_begin(struct heap *heap)
+{
+    uint32_t i;
+
+    for (i = CLASS_COUNT; i < ALL_CLASSES; i++) {
+        struct class_state *class = &heap->classes[i];
+
+        enter(heap, &class->lock);
+        if (spare_slabs(class) > 0)
+            evacuate_class(heap, class, spare_slabs(class));
+        leave(heap, &class->lock);
+    }
+}
+
+uint64_t
+heap_evacuate_end(struct heap *heap)
+{
+    uint64_t bytes = 0;
+    uint32_t i;
+
+    for (i = CLASS_COUNT; i < ALL_CLASSES; i++) {
+        struct class_state *class = &heap->classes[i];
+
+        enter(heap, &class->lock);
+        while (class->evacuated != NULL) {
+            struct heap_slab *slab = class->evacuated;
+
+            ring_remove(&class->evacuated, slab);
+            ring_add(&class->open, slab);
+            slab->is_draining = false;
+            bytes += HEAP_SLAB_BYTES;
+        }
+        leave(heap, &class->lock);
+    }
+    return bytes;
+}
+
+void *
+heap_block_evacuate(struct heap *heap, void *block, size_t size)
+{
+    void *moved;
+
+    if (size > HEAP_CELL_MAX || LIKELY(!slab_of(block)->is_draining))
+        return block;
+    moved = class_take(heap, slab_of(block)->class_at, 0);
+    ASAN_UNPOISON_MEMORY_REGION(moved, size);
+    memcpy(moved, block, size);
+    heap_block_give(heap, block, size);
+    return moved;
 }

@@ -13,6 +13,9 @@
  * The owner lets a mover find the lock under which the object is stable: an
  * owner changes only under its slot's lock. Objects above HEAP_CELL_MAX go to
  * the general allocator and are never moved.
+ *
+ * A *block* is a part of a collection. Blocks have slabs of their own, and no
+ * owner: they are moved by following the pointers that lead to them.
  */
 #ifndef OBJECT_HEAP_H
 #define OBJECT_HEAP_H
@@ -23,6 +26,7 @@ enum {
     HEAP_SLAB_BYTES = 64 * 1024,
     HEAP_CHUNK_BYTES = 32 * HEAP_SLAB_BYTES,
     HEAP_CELL_MAX = 16360, /* four to a slab */
+    HEAP_BLOCK_MUST_BYTES = 64 * 1024,
     HEAP_OWNER_FREE = 0xffff,
 };
 
@@ -57,7 +61,7 @@ size_t heap_cell_bytes(size_t size);
  * classes. This function and the byte counts below are thread-safe. */
 void heap_set_limit(struct heap *heap, uint64_t bytes);
 
-/* Slabs in use, plus large objects. */
+/* Slabs in use, plus large objects and blocks. */
 uint64_t heap_taken_bytes(const struct heap *heap);
 /* The free cells within those slabs. */
 uint64_t heap_free_cell_bytes(const struct heap *heap);
@@ -86,6 +90,33 @@ uint32_t heap_slab_cells(const struct heap_slab *slab);
 /* The slot that owns a cell. Only a hint unless that slot is locked. */
 uint32_t heap_slab_owner(const struct heap_slab *slab, uint32_t index);
 void *heap_slab_cell(struct heap_slab *slab, uint32_t index);
+
+/* Round a size up to what a block of that size occupies. */
+size_t heap_block_bytes(const struct heap *heap, size_t size);
+/* Like realloc. `had` is the size of `old`, or 0. Only a size above
+ * HEAP_BLOCK_MUST_BYTES can fail; `old` is then intact. */
+WARN_UNUSED void *heap_block_resize(struct heap *heap, void *old, size_t had,
+                                    size_t size);
+void heap_block_give(struct heap *heap, void *block, size_t size);
+/* A class keeps an empty slab for its next block. Make those slabs idle. */
+void heap_retire_block_slabs(struct heap *heap);
+
+struct heap_blocks {
+    uint64_t count;       /* of blocks in slabs */
+    uint64_t spare_bytes; /* of the slabs that an evacuation could empty */
+};
+struct heap_blocks heap_count_blocks(struct heap *heap);
+
+/* Defragmentation of blocks: stop allocating from the sparsest slabs, as many
+ * as the free cells of the others can replace. The caller then offers every
+ * block to heap_block_evacuate(), which returns its address, possibly a new
+ * one. A slab is idle once its last block has left; heap_evacuate_end() puts
+ * the rest back into use, and returns their bytes. The caller must serialize
+ * these three functions. */
+void heap_evacuate_begin(struct heap *heap);
+WARN_UNUSED void *heap_block_evacuate(struct heap *heap, void *block,
+                                      size_t size);
+uint64_t heap_evacuate_end(struct heap *heap);
 
 /* Check lists, owners and byte counts. `large_bytes` is the memory of live
  * objects above HEAP_CELL_MAX. No other thread may be using the heap. */

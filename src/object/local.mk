@@ -4,6 +4,8 @@ src_libkula_a_SOURCES += \
 	src/object/checksum.h \
 	src/object/heap.c \
 	src/object/heap.h \
+	src/object/heap_check.c \
+	src/object/heap_state.h \
 	src/object/limits.h \
 	src/object/mapped_heap.c \
 	src/object/mapped_heap.h \

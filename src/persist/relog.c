@@ -26,6 +26,7 @@ relog_defer(struct store *store, uint32_t slot, const struct object *object)
                             .old_place = object_place(object)};
     buf_must_add(&relog->name, name.data, name.size);
     relog->key = store_key(store, object_db(object), buf_bytes(&relog->name));
+    object_indirect(object).collection->is_anchored = true;
     layout_share(&relog->snapshot, collection);
     ASSERT(relog->key.slot == slot);
     /* now, so that every later change set follows it in the log */

@@ -1,6 +1,7 @@
 #include "store/collection_entry.h"
 
 #include "store/causality.h"
+#include "store/collection_view.h"
 #include "store/counts.h"
 #include "store/entry.h"
 #include "store/field_expiry.h"
@@ -113,21 +114,6 @@ put_inline(struct store *store, struct found *found,
     return object != NULL;
 }
 
-static struct object_indirect
-indirect_of(struct collection *collection)
-{
-    struct bytes text = collection_bytes(collection);
-
-    return (struct object_indirect){
-        .collection = collection,
-        .overlay_version = overlay_version(collection),
-        .memory_bytes = layout_memory(collection),
-        .text = text.data,
-        .text_size = (uint32_t)text.size,
-        .type = collection->type,
-    };
-}
-
 /* The value is padded by the optional fields that the object lacks. Its size
  * thus never changes, and an update needs no memory. Does not log. */
 static struct object *
@@ -135,7 +121,7 @@ put_indirect(struct store *store, struct found *found,
              const struct store_key *key, struct collection *collection,
              uint64_t place)
 {
-    struct object_indirect indirect = indirect_of(collection);
+    struct object_indirect indirect = collection_view_indirect(collection);
     struct bytes part = bytes_of(&indirect, sizeof(indirect));
     struct draft draft = draft_of(store, collection);
     struct object *object;
@@ -250,6 +236,8 @@ collection_entry_ok(const struct object *object)
     collection = indirect.collection;
     return collection->stamp.bits == object->stamp.bits &&
            indirect.overlay_version == overlay_version(collection) &&
+           (collection->blob == NULL ||
+            indirect.text == collection->blob->data) &&
            indirect.text_size == collection_bytes(collection).size &&
            tree_ok(&collection->elements,
                    collection->is_hashed || collection->type == TYPE_ZSET ||

@@ -2,6 +2,7 @@
 
 #include "store/state.h"
 #include "types/image.h"
+#include "types/overlay.h"
 
 struct collection *
 collection_view_empty(struct collection_view *view, struct store *store,
@@ -30,6 +31,30 @@ collection_view_close(struct collection_view *view)
 {
     if (view->collection == &view->local) layout_deinit(&view->local);
     view->collection = NULL;
+}
+
+struct object_indirect
+collection_view_indirect(struct collection *collection)
+{
+    struct bytes text = collection_bytes(collection);
+
+    return (struct object_indirect){
+        .collection = collection,
+        .overlay_version = overlay_version(collection),
+        .memory_bytes = layout_memory(collection),
+        .text = text.data,
+        .text_size = (uint32_t)text.size,
+        .type = collection->type,
+    };
+}
+
+void
+collection_view_refresh(struct object *object, struct collection *collection)
+{
+    struct object_indirect indirect = collection_view_indirect(collection);
+    size_t offset = (size_t)(object_value(object).data - (char *)object);
+
+    memcpy((char *)object + offset, &indirect, sizeof(indirect));
 }
 
 int64_t

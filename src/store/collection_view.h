@@ -26,6 +26,13 @@ struct collection *collection_view_empty(struct collection_view *view,
                                          enum value_type type);
 void collection_view_close(struct collection_view *view);
 
+/* The value of the object that holds an indirect collection. */
+struct object_indirect collection_view_indirect(struct collection *collection);
+/* The object's indirect collection has moved in memory or changed in size, and
+ * is the same to clients. Update what the object repeats about it. */
+void collection_view_refresh(struct object *object,
+                             struct collection *collection);
+
 /* The expiry time that was set on a key of any type. A hash whose fields all
  * expire has an earlier object_expiry_ms(). */
 int64_t store_key_expiry_ms(const struct object *object);

@@ -6,6 +6,8 @@ src_libkula_a_SOURCES += \
 	src/store/clock.h \
 	src/store/collection_changes.c \
 	src/store/collection_changes.h \
+	src/store/collection_defrag.c \
+	src/store/collection_defrag.h \
 	src/store/collection_edit.c \
 	src/store/collection_edit.h \
 	src/store/collection_entry.c \

@@ -2,7 +2,7 @@
  * Enforce maxmemory: account for memory, empty sparse slabs, and call evict.c.
  *
  * used     = other (resident, neither heap nor tables; learnt with each tick)
- *            + heap slabs and large objects + collections + tables
+ *            + heap slabs, large objects and large blocks + tables
  * resident = used + idle slabs; grows by whole chunks (huge pages)
  *            + large objects released, as long as the allocator keeps pages
  * aim      = what used may be: maxmemory less some room for clients' buffers
@@ -11,7 +11,8 @@
  * idle memory or free cells, so no command has to evict while it holds a lock.
  * Free cells serve only their own size class. When whole slabs run short, the
  * sparsest slab of the class with most free cells is emptied by moving its
- * objects; only when no class could lose a slab is more evicted for it.
+ * objects, and then collections are defragmented (collection_defrag.h). Only
+ * when neither can free a slab is more evicted for it.
  *
  * One call's work is bounded, so no client waits for a whole turn of a hand:
  * a search that has judged many entries in vain takes warmer ones, too, and
@@ -20,6 +21,7 @@
 #include "store/state.h"
 
 #include "base/err.h"
+#include "store/collection_defrag.h"
 #include "store/collection_tidy.h"
 #include "store/compression.h"
 #include "store/evict.h"
@@ -117,7 +119,6 @@ static inline int64_t
 data_bytes(const struct store *store)
 {
     return (int64_t)heap_taken_bytes(store->heap) +
-           (int64_t)pool_bytes(&store->pool) +
            atomic_load_explicit(&store->table_bytes, memory_order_relaxed);
 }
 
@@ -133,6 +134,14 @@ int64_t
 store_data_bytes(const struct store *store)
 {
     return data_bytes(store);
+}
+
+/* Work towards a free slab. Return false if none can be gained. */
+static bool
+defragment(struct store *store)
+{
+    return empty_a_slab(store) ||
+           collection_defrag_step(store, (uint64_t)data_bytes(store));
 }
 
 bool
@@ -198,8 +207,8 @@ look_at_room(const struct store *store, uint64_t max_bytes, size_t bytes)
     int64_t reserve = reserve_bytes(max_bytes);
     int64_t idle = (int64_t)heap_idle_bytes(store->heap);
     int64_t released = (int64_t)heap_released_bytes(store->heap);
-    int64_t headroom =
-        aim_bytes(max_bytes) - used_bytes(store) - idle - released;
+    int64_t headroom = aim_bytes(max_bytes) + collection_defrag_credit(store) -
+                       used_bytes(store) - idle - released;
     int64_t slack = idle + growth(store, headroom);
     int64_t cells = (int64_t)heap_free_cell_bytes(store->heap);
     bool is_large = bytes > HEAP_CELL_MAX;
@@ -209,11 +218,10 @@ look_at_room(const struct store *store, uint64_t max_bytes, size_t bytes)
     room.has_slabs = slack >= reserve / 2 && !room.must_trim &&
                      (!is_large || headroom >= (int64_t)bytes);
     room.can_purge = !room.has_slabs && released >= reserve / 2 && released > 0;
+    if (is_large && !has_reusable(max_bytes, headroom + idle + released, bytes))
+        room.has_slabs = false;
     room.is_enough =
-        room.has_slabs &&
-        slack + cells + released >= reserve + (int64_t)bytes &&
-        (!is_large ||
-         has_reusable(max_bytes, headroom + idle + released, bytes));
+        room.has_slabs && slack + cells + released >= reserve + (int64_t)bytes;
     return room;
 }
 
@@ -313,7 +321,7 @@ find_room(struct store *store, uint64_t max_bytes, size_t bytes,
             heap_trim(store->heap, UINT32_MAX);
             continue;
         }
-        if (!room.has_slabs && empty_a_slab(store)) continue;
+        if (!room.has_slabs && defragment(store)) continue;
         to_disk.enough = to_disk.bytes + bytes + BATCH_BYTES;
         search.enough = search.bytes + bytes + BATCH_BYTES;
         if (send_batch(store, &to_disk, batch)) continue;
@@ -381,7 +389,7 @@ store_tier_room(struct store *store, int64_t wall_ms)
             heap_purge(store->heap);
             continue;
         }
-        if (!look_at_room(store, max_bytes, 0).has_slabs && empty_a_slab(store))
+        if (!look_at_room(store, max_bytes, 0).has_slabs && defragment(store))
             continue;
         if (!send_batch(store, &search, EVICT_BATCH_MOST)) break;
     }
@@ -512,7 +520,6 @@ store_measure(struct store *store, uint64_t rss_bytes)
 {
     int64_t known =
         (int64_t)heap_taken_bytes(store->heap) +
-        (int64_t)pool_bytes(&store->pool) +
         (int64_t)heap_idle_bytes(store->heap) +
         (int64_t)heap_released_bytes(store->heap) +
         atomic_load_explicit(&store->table_bytes, memory_order_relaxed);
@@ -543,6 +550,9 @@ store_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
         tombstone_purge(store, budget * PURGE_TIMES, wall_ms);
     if (store->tier == NULL) compression_tick(store);
     collection_tidy(store, wall_ms);
+    lock_take(&store->evictor.lock);
+    collection_defrag_tick(store, (uint64_t)data_bytes(store));
+    lock_drop(&store->evictor.lock);
     give_back(store, rss_bytes, max_bytes);
     for (i = 0; max_bytes > 0 && i < TICK_STEPS; i++) {
         if (store_make_room(store, 0, wall_ms) != ERR_OK) break; /* as it is */
@@ -556,8 +566,7 @@ store_stats(const struct store *store, struct store_stats *stats)
 {
     stats->expired = atomic_load(&store->expired);
     stats->evicted = atomic_load(&store->evicted);
-    stats->heap_bytes =
-        heap_taken_bytes(store->heap) + pool_bytes(&store->pool);
+    stats->heap_bytes = heap_taken_bytes(store->heap);
     stats->spare_bytes = heap_free_cell_bytes(store->heap);
     stats->object_bytes = stats->heap_bytes - stats->spare_bytes;
     stats->spare_bytes +=

@@ -17,7 +17,7 @@
 #include "object/mapped_heap.h"
 #include "store/replicate.h"
 #include "store/table.h"
-#include "types/pool.h"
+#include "types/layout.h"
 
 #include <stdatomic.h>
 
@@ -35,6 +35,18 @@ struct slot {
 /* A cursor that sweeps all tables, like the hand of CLOCK. */
 struct hand {
     uint32_t slot, table, bucket;
+};
+
+/* A pass of collection_defrag.c. Guarded by the evictor's lock. */
+struct defrag {
+    bool is_active;
+    struct hand hand;
+    uint32_t entry;                  /* in the hand's bucket */
+    struct layout_position position; /* in that entry's collection */
+    uint64_t work, expected_work;    /* in entries and blocks visited */
+    uint64_t expected_bytes;         /* that the pass will free */
+    uint64_t stuck_bytes;            /* that the last pass could not free */
+    _Atomic int64_t credit_bytes;    /* see collection_defrag.h */
 };
 
 struct evictor {
@@ -125,6 +137,7 @@ struct store {
     uint32_t expire_hand;    /* the slot where active expiry continues */
     uint32_t expire_table;   /* and the table in its directory */
     struct evictor evictor;
+    struct defrag defrag;
     _Alignas(64) _Atomic int64_t keys[STORE_DBS];
     _Atomic int64_t expires[STORE_DBS];
     _Alignas(64) _Atomic int64_t table_bytes;

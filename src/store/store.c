@@ -45,6 +45,7 @@ store_new(const struct store_config *config)
         mem_free(store);
         return NULL;
     }
+    store->pool.heap = store->heap;
     memset(store->slots, 0, store->slot_count * sizeof(struct slot));
     store->needs_tidying = mem_must_zero(store->slot_count);
     store->changes = mem_must_zero(store->slot_count * sizeof(*store->changes));
@@ -68,6 +69,7 @@ store_free(struct store *store)
     store->observer = NULL;
     for (i = 0; i < store->slot_count; i++) {
         flush_entries(store, &store->slots[i], -1, STAMP_EPOCH_MS);
+        slot_drop_directory(&store->slots[i]); /* if deletions emptied it */
         if (store->ring != NULL) mem_free(store->ring->slots[i].floors);
     }
     if (store->ring != NULL) mem_free(store->ring->slots);

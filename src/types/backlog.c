@@ -4,7 +4,6 @@
  */
 #include "types/backlog.h"
 
-#include "base/memory.h"
 #include "types/change_set.h"
 
 static struct wire_reader
@@ -38,7 +37,8 @@ reserve(struct collection *collection, size_t size, size_t limit)
     if (backlog->used + size > limit) trim(backlog, limit / 2);
     if (backlog->used + size <= backlog->room && backlog->room / 2 <= limit)
         return true;
-    room = mem_good_size(min_u64(2 * (backlog->used + size), limit));
+    room = pool_good_size(collection->pool,
+                          min_u64(2 * (backlog->used + size), limit));
     data = pool_resize(collection->pool, backlog->data, backlog->room, room);
     if (data == NULL) return false;
     backlog->data = data;

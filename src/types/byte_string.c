@@ -13,7 +13,7 @@ reserve(struct collection *collection, size_t size)
 {
     struct blob *old = collection->blob, *blob;
     bool is_private = old != NULL && tree_node_is_private(&old->node);
-    size_t room = mem_good_size(sizeof(*blob) + size);
+    size_t room = pool_good_size(collection->pool, sizeof(*blob) + size);
     size_t old_room = old != NULL && is_private ? old->room : 0;
 
     if (sizeof(*blob) + size <= old_room) return old;

@@ -91,6 +91,7 @@ layout_move_to_heap(struct collection *from)
 
     *to = *from;
     to->change = NULL;
+    to->is_anchored = false;
     if (to->elements.root != NULL && to->elements.root->refs == 0)
         to->elements = tree_share(&from->elements, from->pool);
     layout_init(from, to->pool, to->type);
@@ -103,6 +104,56 @@ layout_destroy(struct collection *collection)
     if (collection == NULL) return;
     layout_deinit(collection);
     pool_give(collection->pool, collection, sizeof(*collection));
+}
+
+static void
+evacuate_parts(struct collection *collection)
+{
+    struct heap *heap = collection->pool->heap;
+    struct backlog *backlog = collection->backlog;
+    struct blob *blob = collection->blob;
+
+    if (blob != NULL && tree_node_is_private(&blob->node))
+        collection->blob = heap_block_evacuate(heap, blob, blob->room);
+    if (collection->overlay != NULL) {
+        collection->overlay = heap_block_evacuate(heap, collection->overlay,
+                                                  sizeof(struct overlay));
+    }
+    if (backlog == NULL) return;
+    if (backlog->data != NULL)
+        backlog->data = heap_block_evacuate(heap, backlog->data, backlog->room);
+    collection->backlog = heap_block_evacuate(heap, backlog, sizeof(*backlog));
+}
+
+/* Return the collection's trees in turn, and then NULL. */
+static struct tree *
+tree_at(struct collection *collection, uint32_t index)
+{
+    if (index == 0) return &collection->elements;
+    if (index == 1) return &collection->index;
+    return index == 2 && collection->overlay != NULL
+               ? &collection->overlay->marks
+               : NULL;
+}
+
+bool
+layout_evacuate(struct collection **collection,
+                struct layout_position *position, int64_t *budget)
+{
+    struct pool *pool = (*collection)->pool;
+    struct tree *tree;
+
+    --*budget;
+    if (!(*collection)->is_anchored) {
+        *collection =
+            heap_block_evacuate(pool->heap, *collection, sizeof(**collection));
+    }
+    evacuate_parts(*collection);
+    while ((tree = tree_at(*collection, position->tree)) != NULL) {
+        if (!tree_evacuate(tree, pool, &position->rank, budget)) return false;
+        *position = (struct layout_position){.tree = position->tree + 1};
+    }
+    return true;
 }
 
 bool

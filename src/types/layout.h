@@ -74,7 +74,8 @@ struct collection {
     uint8_t type;           /* enum value_type */
     bool is_hashed;         /* a map that has outgrown one leaf */
     bool is_revocable;      /* of the last fenced write; see struct change */
-    bool has_failed;
+    bool has_failed : 1;
+    bool is_anchored : 1; /* it is known by its address, and must not move */
 };
 
 static inline bool
@@ -91,6 +92,17 @@ void layout_share(struct collection *to, const struct collection *from);
 /* Move a collection into a block of the pool, leaving `from` empty. */
 struct collection *layout_move_to_heap(struct collection *from);
 void layout_destroy(struct collection *collection); /* NULL is fine */
+
+/* How far layout_evacuate() has come. Zero is the start. */
+struct layout_position {
+    uint32_t tree;
+    uint64_t rank;
+};
+
+/* Defragment a collection that is in a block of the pool, as tree_evacuate()
+ * does. *collection and its blob may get new addresses. */
+bool layout_evacuate(struct collection **collection,
+                     struct layout_position *position, int64_t *budget);
 
 void layout_drop_overlay(struct collection *collection);
 void layout_drop_backlog(struct collection *collection);

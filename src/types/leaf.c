@@ -1,10 +1,10 @@
 /*
- * A leaf is allocated in the allocator's size classes, and changes class when
+ * A leaf is allocated in the pool's size classes, and changes class when
  * it outgrows one or falls well below it.
  */
 #include "types/leaf.h"
 
-#include "base/memory.h"
+enum { SMALL_ENTRY_BYTES = 40, GROWTH_SHARE = 16 };
 
 void
 leaf_borrow(struct leaf *leaf, struct bytes bytes, uint32_t count)
@@ -39,7 +39,7 @@ leaf_release(struct pool *pool, struct leaf *leaf)
 static struct leaf *
 allocate(struct pool *pool, struct leaf *old, size_t size)
 {
-    size_t room = mem_good_size(sizeof(*old) + size);
+    size_t room = pool_good_size(pool, sizeof(*old) + size);
     struct leaf *leaf =
         pool_resize(pool, old, old != NULL ? old->room : 0, room);
 
@@ -61,6 +61,9 @@ leaf_reserve(struct pool *pool, struct leaf *leaf, size_t size)
             needed + needed / 2 + 64 < leaf->room && needed < POOL_MUST_BYTES;
 
         if (needed <= leaf->room && !is_wasteful) return leaf;
+        /* small entries would otherwise move the leaf at almost every write */
+        if (!is_wasteful && size - leaf->size < SMALL_ENTRY_BYTES)
+            size += size / GROWTH_SHARE;
         return allocate(pool, leaf, size);
     }
     copy = allocate(pool, NULL, size);

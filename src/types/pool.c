@@ -1,10 +1,8 @@
-/*
- * Blocks come from the general allocator. Callers pass sizes that are already
- * rounded to its classes, so the count is close to resident memory.
- */
 #include "types/pool.h"
 
 #include "base/memory.h"
+
+#include <string.h>
 
 void
 pool_init(struct pool *pool, const struct hash_key *hash_key)
@@ -31,12 +29,24 @@ count(struct pool *pool, int64_t bytes)
     atomic_fetch_add_explicit(&pool->bytes, bytes, memory_order_relaxed);
 }
 
+size_t
+pool_good_size(const struct pool *pool, size_t size)
+{
+    return pool->heap != NULL ? heap_block_bytes(pool->heap, size)
+                              : mem_good_size(size);
+}
+
 void *
 pool_resize(struct pool *pool, void *old, size_t had, size_t size)
 {
-    void *block = size <= POOL_MUST_BYTES ? mem_must_array(old, 1, size)
-                                          : mem_try_resize(old, size);
+    void *block;
 
+    if (LIKELY(pool->heap != NULL)) {
+        block = heap_block_resize(pool->heap, old, had, size);
+    } else {
+        block = size <= POOL_MUST_BYTES ? mem_must_array(old, 1, size)
+                                        : mem_try_resize(old, size);
+    }
     if (block != NULL) count(pool, (int64_t)size - (int64_t)had);
     return block;
 }
@@ -45,8 +55,7 @@ void *
 pool_take(struct pool *pool, size_t size)
 {
     ASSERT(size <= POOL_MUST_BYTES);
-    count(pool, (int64_t)size);
-    return mem_must_zero(size);
+    return memset(pool_resize(pool, NULL, 0, size), 0, size);
 }
 
 void
@@ -54,7 +63,11 @@ pool_give(struct pool *pool, void *block, size_t size)
 {
     if (block == NULL) return;
     count(pool, -(int64_t)size);
-    mem_free(block);
+    if (LIKELY(pool->heap != NULL)) {
+        heap_block_give(pool->heap, block, size);
+    } else {
+        mem_free(block);
+    }
 }
 
 void

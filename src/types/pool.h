@@ -1,21 +1,24 @@
 /*
  * pool.h - memory for the collections of one store.
  *
- * The pool counts what its blocks occupy, so that maxmemory covers them. It
- * also queues large trees, which are freed a piece at a time (tree_sweep).
- * Any thread may call these functions.
+ * A store's pool takes its blocks from the store's heap, so that maxmemory
+ * covers them and they can be defragmented. It also queues large trees, which
+ * are freed a piece at a time (tree_sweep). Any thread that may use the heap
+ * may call these functions.
  */
 #ifndef TYPES_POOL_H
 #define TYPES_POOL_H
 
 #include "base/hash.h"
 #include "base/lock.h"
+#include "object/heap.h"
 
 /* Requests up to this size cannot fail. */
-enum { POOL_MUST_BYTES = 64 * 1024 };
+enum { POOL_MUST_BYTES = HEAP_BLOCK_MUST_BYTES };
 
 struct pool {
     const struct hash_key *hash_key; /* borrowed; orders hashed elements */
+    struct heap *heap; /* borrowed; NULL: use the general allocator */
     _Atomic int64_t bytes;
     struct lock lock;
     void **garbage; /* owned */
@@ -28,6 +31,8 @@ void pool_init(struct pool *pool, const struct hash_key *hash_key);
 void pool_deinit(struct pool *pool);
 uint64_t pool_bytes(const struct pool *pool);
 
+/* Round a size up to what a block of that size occupies. */
+size_t pool_good_size(const struct pool *pool, size_t size);
 /* Like realloc. `had` is the size of `old`, or 0. Return NULL, leaving `old`
  * intact, if a size above POOL_MUST_BYTES is not available. */
 WARN_UNUSED void *pool_resize(struct pool *pool, void *old, size_t had,

@@ -11,6 +11,8 @@
 
 #include "bus/wire.h"
 
+enum { LEAF_ENTRIES_WANTED = 24 };
+
 struct branch {
     struct tree_node node;
     uint64_t prefixes[TREE_FANOUT];
@@ -516,6 +518,17 @@ has_space(const struct tree *tree, const struct leaf *leaf, size_t size)
                             leaf->size + size + 2 <= tree->leaf_bytes);
 }
 
+/* Widen the leaves of a tree with large entries. Each leaf costs about 50 bytes
+ * of header and branch, which too few entries would share. */
+static void
+fit_leaves_to_entries(struct tree *tree)
+{
+    uint64_t wanted = LEAF_ENTRIES_WANTED * tree->bytes / tree->count;
+
+    if (wanted > tree->leaf_bytes)
+        tree->leaf_bytes = (uint16_t)min_u64(wanted, TREE_LEAF_LARGE);
+}
+
 /* Return true if an entry for a full leaf should start a leaf of its own. */
 static bool
 starts_leaf(const struct tree *tree, const struct tree_cursor *cursor,
@@ -558,6 +571,7 @@ tree_insert(struct tree *tree, struct pool *pool, struct tree_cursor *cursor,
         size += parts[i].size;
     if (tree->count == UINT32_MAX) return false;
     own_path(tree, pool, cursor);
+    if (!has_space(tree, cursor->leaf, size)) fit_leaves_to_entries(tree);
     while (!has_space(tree, cursor->leaf, size) &&
            !starts_leaf(tree, cursor, size)) {
         split_leaf(tree, pool, cursor,
@@ -731,6 +745,57 @@ tree_remove(struct tree *tree, struct pool *pool, struct tree_cursor *cursor,
         count -= here;
         if (count > 0) tree_seek(tree, rank, cursor);
     }
+}
+
+/* ---- defragmenting ---- */
+
+static void
+evacuate_leaf(struct heap *heap, struct tree_node **link)
+{
+    struct leaf *leaf = (struct leaf *)*link;
+    struct leaf *moved = heap_block_evacuate(heap, leaf, leaf->room);
+
+    if (moved == leaf) return;
+    moved->bytes = (char *)(moved + 1);
+    *link = &moved->node;
+}
+
+/* The node's entries begin at the rank `first`. */
+static bool
+evacuate(struct heap *heap, struct tree_node **link, uint64_t first,
+         uint64_t *rank, int64_t *budget)
+{
+    struct branch *branch;
+    uint32_t i;
+
+    --*budget;
+    if (!tree_node_is_private(*link)) return true;
+    if ((*link)->height == 0) {
+        evacuate_leaf(heap, link);
+        return true;
+    }
+    branch = heap_block_evacuate(heap, *link, sizeof(*branch));
+    *link = &branch->node;
+    for (i = 0; i < branch->node.count; i++)
+        __builtin_prefetch(branch->children[i]);
+    for (i = 0; i < branch->node.count; first += branch->counts[i++]) {
+        if (first + branch->counts[i] <= *rank) continue;
+        if (*budget <= 0 && first > *rank) {
+            *rank = first;
+            return false;
+        }
+        if (!evacuate(heap, &branch->children[i], first, rank, budget))
+            return false;
+    }
+    return true;
+}
+
+bool
+tree_evacuate(struct tree *tree, struct pool *pool, uint64_t *rank,
+              int64_t *budget)
+{
+    return tree->root == NULL ||
+           evacuate(pool->heap, &tree->root, 0, rank, budget);
 }
 
 /* ---- checking ---- */

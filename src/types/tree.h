@@ -130,6 +130,13 @@ WARN_UNUSED char *tree_resize(struct tree *tree, struct pool *pool,
 void tree_remove(struct tree *tree, struct pool *pool,
                  struct tree_cursor *cursor, uint64_t count);
 
+/* Move the tree's nodes out of the slabs that the pool's heap is evacuating,
+ * from the leaf that has *rank on. Shared nodes stay. Each node visited costs
+ * one of *budget. Return true at the end of the tree; otherwise *rank is where
+ * to continue. */
+bool tree_evacuate(struct tree *tree, struct pool *pool, uint64_t *rank,
+                   int64_t *budget);
+
 /* Check counts and sizes, and the order if `is_sorted`. */
 bool tree_ok(const struct tree *tree, bool is_sorted);
 

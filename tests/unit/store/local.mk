@@ -9,6 +9,7 @@ tests_unit_store_test_store_SOURCES = \
 	tests/unit/store/make.h \
 	tests/unit/store/ring.h \
 	tests/unit/store/test_collections.c \
+	tests/unit/store/test_defrag.c \
 	tests/unit/store/test_fault.c \
 	tests/unit/store/test_memory.c \
 	tests/unit/store/test_merge.c \
@@ -28,3 +29,9 @@ thread_tests += tests/unit/store/threads
 tests_unit_store_threads_SOURCES = tests/unit/store/threads.c
 tests_unit_store_threads_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_unit_store_threads_LDADD = $(PLAIN_LDADD)
+
+check_PROGRAMS += tests/unit/store/defrag_threads
+thread_tests += tests/unit/store/defrag_threads
+tests_unit_store_defrag_threads_SOURCES = tests/unit/store/defrag_threads.c
+tests_unit_store_defrag_threads_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_unit_store_defrag_threads_LDADD = $(PLAIN_LDADD)

@@ -104,7 +104,13 @@ wins_tie(const struct merge *merge)
     const struct summary *local = &merge->local.summary;
     const struct summary *incoming = &merge->incoming.summary;
 
-    if (incoming->type == TYPE_STRING) return false;
+    /* A write that empties a hash here may leave expired fields on an owner
+     * that has not freed them yet. That owner then makes a plain tombstone. */
+    if (incoming->type == TYPE_STRING) {
+        return local->type == TYPE_HASH && merge->local.collection != NULL &&
+               merge->local.collection->elements.count == 0 &&
+               incoming->stamp.bits == local->stamp.bits;
+    }
     if (merge->is_damaged) return true;
     if (local->floor.bits != incoming->floor.bits)
         return incoming->floor.bits > local->floor.bits;

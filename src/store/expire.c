@@ -19,6 +19,7 @@
 
 enum {
     DROP_COST = 8,    /* dropping one takes as long as looking at so many */
+    FIELDS_MIN = 64,  /* freed in a table, even if the budget is spent */
     WORTH_SHARE = 10, /* if more of what was looked at had expired, there is
                        * much to be gained by going on */
 };
@@ -119,24 +120,27 @@ expire_table(struct store *store, struct slot *slot, struct table *table,
     return next;
 }
 
-/* Returns the time of the next expiry of a hash field. */
+/* Frees expired hash fields; returns the time of the next expiry of one. */
 static uint32_t
 expire_fields(struct store *store, uint32_t at, struct table *table,
-              uint32_t now)
+              uint32_t now, struct expiry *expiry)
 {
+    uint32_t allowed = FIELDS_MIN + expiry->budget / DROP_COST, left = allowed;
     uint32_t next = EXPIRE_NEVER, b, i;
 
     for (b = 0; b < table->bucket_count; b++) {
         for (i = 0; i < BUCKET_ENTRIES; i++) {
             uint64_t entry = table->buckets[b].entry[i];
             uint32_t tick =
-                entry == 0
-                    ? EXPIRE_NEVER
-                    : field_expiry_visit(store, at, entry_object(entry), now);
+                entry == 0 ? EXPIRE_NEVER
+                           : field_expiry_visit(store, at, entry_object(entry),
+                                                now, &left);
 
             if (tick < next) next = tick;
         }
     }
+    expiry->dropped += allowed - left;
+    budget_spend(&expiry->budget, (allowed - left) * DROP_COST);
     table->has_field_expiry = next != EXPIRE_NEVER;
     return next;
 }
@@ -164,7 +168,12 @@ expire_slot(struct store *store, uint32_t at, uint32_t now,
             table->expire_at = expire_table(store, slot, table, expiry);
             if (table->has_field_expiry) {
                 table->expire_at = (uint32_t)min_u64(
-                    table->expire_at, expire_fields(store, at, table, now));
+                    table->expire_at,
+                    expire_fields(store, at, table, now, expiry));
+            }
+            if (table->expire_at < now && expiry->budget == 0) {
+                store->expire_table = index;
+                return false;
             }
         }
         if (table->expire_at < next) next = table->expire_at;

@@ -1,15 +1,21 @@
 #include "store/field_expiry.h"
 
+#include "store/collection_view.h"
 #include "store/observer.h"
 #include "store/slot.h"
 #include "types/type_ops.h"
+
+static int64_t
+start_ms(uint32_t tick)
+{
+    return STAMP_EPOCH_MS + (int64_t)tick * EXPIRE_TICK_MS;
+}
 
 /* Return the earliest expiry time that has not been reported, or 0. */
 static int64_t
 next_ms(const struct collection *hash)
 {
-    return hash_next_expiry_ms(
-        hash, STAMP_EPOCH_MS + (int64_t)hash->reported_tick * EXPIRE_TICK_MS);
+    return hash_next_expiry_ms(hash, start_ms(hash->reported_tick));
 }
 
 void
@@ -17,20 +23,17 @@ field_expiry_note(struct store *store, uint32_t slot, struct table *table,
                   struct collection *hash)
 {
     uint32_t now = atomic_load(&store->expire_now);
-    int64_t due_ms;
 
     /* It is new here, or the clock was set back. */
     if (hash->reported_tick == 0 || hash->reported_tick > now)
         hash->reported_tick = now;
-    due_ms = next_ms(hash);
-    if (due_ms == 0) return;
     table->has_field_expiry = true;
-    slot_note_expiry(store, slot, table, due_ms);
+    slot_note_expiry(store, slot, table, hash_next_expiry_ms(hash, 0));
 }
 
 uint32_t
-field_expiry_visit(struct store *store, uint32_t slot,
-                   const struct object *object, uint32_t now)
+field_expiry_visit(struct store *store, uint32_t slot, struct object *object,
+                   uint32_t now, uint32_t *allowance)
 {
     struct collection *hash;
     int64_t due_ms;
@@ -42,8 +45,12 @@ field_expiry_visit(struct store *store, uint32_t slot,
     if (due_ms != 0 && expire_tick(due_ms) < now) {
         listener_lost(store, LOSS_FIELDS, slot, object);
         hash->reported_tick = now;
-        due_ms = next_ms(hash);
     }
+    *allowance -= (uint32_t)hash_purge_expired(hash, start_ms(now), *allowance);
+    collection_view_refresh(object, hash);
+    if (hash->index.count == 0) store->needs_tidying[slot] = true;
+    /* the last field goes with the key */
+    due_ms = hash->elements.count > 1 ? hash_next_expiry_ms(hash, 0) : 0;
     return due_ms != 0 ? expire_tick(due_ms) : EXPIRE_NEVER;
 }
 

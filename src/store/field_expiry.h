@@ -1,9 +1,14 @@
 /*
- * field_expiry.h - tell the listener when hash fields have expired.
+ * field_expiry.h - report and free hash fields that have expired.
  *
- * Such fields are hidden, not removed, so nothing else marks the moment. A hash
- * remembers the tick through which it has reported them, and active expiry
- * visits its table when the next one is due.
+ * Such fields are hidden at once. Active expiry visits the hash's table when
+ * one is due, tells the listener, and frees it. A hash remembers the tick
+ * through which it has reported, because freeing may take several visits.
+ *
+ * Each owner frees fields by its own clock, after the allowed clock skew. That
+ * is not a write: the version and the marks stay, and nothing is logged or
+ * replicated. Change sets address fields by name and carry their expiry times,
+ * so they apply either way, and a field that arrives again is still expired.
  */
 #ifndef STORE_FIELD_EXPIRY_H
 #define STORE_FIELD_EXPIRY_H
@@ -20,10 +25,12 @@ field_expiry_is_used(const struct collection *collection)
 /* A hash that uses field expiry has been stored in this table. */
 void field_expiry_note(struct store *store, uint32_t slot, struct table *table,
                        struct collection *hash);
-/* Report the fields of any live object that expired before the tick `now`.
- * Return the tick of its next one, or EXPIRE_NEVER. */
+/* Report the fields of any object that expired before the tick `now`, and free
+ * up to *allowance of them, which is reduced. Return the tick of the first
+ * field that is left to free, or EXPIRE_NEVER. */
 uint32_t field_expiry_visit(struct store *store, uint32_t slot,
-                            const struct object *object, uint32_t now);
+                            struct object *object, uint32_t now,
+                            uint32_t *allowance);
 /* A write is about to remove the expired fields. */
 void field_expiry_before_removal(const struct store *store,
                                  const struct store_key *key,

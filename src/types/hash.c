@@ -231,6 +231,26 @@ hash_expired_count(const struct collection *collection, int64_t now_ms)
     return tree_rank(&cursor);
 }
 
+uint64_t
+hash_purge_expired(struct collection *collection, int64_t now_ms, uint64_t most)
+{
+    uint64_t count = min_u64(hash_expired_count(collection, now_ms), most), i;
+    struct tree_cursor due, cursor;
+    struct tree_key key;
+
+    count = min_u64(count, collection->elements.count - 1);
+    tree_seek(&collection->index, 0, &due);
+    for (i = 0; i < count; i++) {
+        if (i > 0) tree_step(&due, false);
+        if (locate(collection, layout_after(tree_entry(&due), EXPIRY_BYTES),
+                   &key, &cursor))
+            tree_remove(&collection->elements, collection->pool, &cursor, 1);
+    }
+    tree_seek(&collection->index, 0, &due);
+    tree_remove(&collection->index, collection->pool, &due, count);
+    return count;
+}
+
 struct bytes
 hash_first_expiring(const struct collection *collection)
 {

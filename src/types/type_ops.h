@@ -52,6 +52,10 @@ type_ops_of(const struct collection *collection)
 /* Count the hash fields that expired before `now_ms`. */
 uint64_t hash_expired_count(const struct collection *collection,
                             int64_t now_ms);
+/* Free up to `most` of those fields, but not the hash's last field. This is not
+ * a write: it records nothing and leaves no mark. Return their number. */
+uint64_t hash_purge_expired(struct collection *collection, int64_t now_ms,
+                            uint64_t most);
 /* Return the name of the field that expires first. One must exist. */
 struct bytes hash_first_expiring(const struct collection *collection);
 /* Return the earliest expiry time from `from_ms` on, or 0 if there is none. */

@@ -1,0 +1,186 @@
+/* Each owner frees expired hash fields by itself, and none of them returns. */
+#include "collections.h"
+#include "store/collection_changes.h"
+#include "store/state.h"
+#include "store/write_context.h"
+#include "support/case.h"
+
+enum { FIELDS = 1000, LIVE = FIELDS, BUDGET = 1000 };
+
+#define DUE (WALL + 1000)
+#define LATER (DUE + SKEW + 500)
+
+/* With `expire_ms` below 0, the fields are removed. */
+static void
+write_fields(struct store *store, uint32_t first, uint32_t count,
+             int64_t expire_ms, int64_t wall_ms)
+{
+    static const char value[500];
+    struct store_key key = make_key(store, 0, "h");
+    struct collection_edit edit;
+    struct collection *hash =
+        edit_begin(&edit, store, &key, TYPE_HASH, wall_ms);
+    uint32_t name;
+
+    for (name = first; name < first + count; name++) {
+        struct element field = {.name = bytes_of(&name, sizeof(name)),
+                                .value = bytes_of(value, sizeof(value)),
+                                .expire_ms = expire_ms};
+
+        if (expire_ms < 0) {
+            (void)collection_remove(hash, field.name);
+        } else {
+            (void)collection_put(hash, &field);
+        }
+    }
+    edit_commit(&edit, store);
+}
+
+static struct store *
+with_fields(struct store *store)
+{
+    write_fields(store, LIVE, 1, 0, WALL);
+    write_fields(store, 0, FIELDS, DUE, WALL);
+    return store;
+}
+
+/* Expired fields included. */
+static uint32_t
+stored_count(struct store *store)
+{
+    struct store_key key = make_key(store, 0, "h");
+    struct collection_view view;
+    uint32_t count =
+        collection_view_open(&view, store,
+                             store_get(store, &key, STORE_NO_TOUCH, WALL))
+            ->elements.count;
+
+    collection_view_close(&view);
+    return count;
+}
+
+/* Return the number of calls that it took. */
+static uint32_t
+expire(struct store *store, int64_t wall_ms)
+{
+    uint32_t calls = 1;
+
+    while (store_expire(store, BUDGET, wall_ms))
+        cr_assert(calls++ < FIELDS);
+    return calls;
+}
+
+CASE(field_expiry, fields_are_freed_in_steps_without_a_write)
+{
+    struct store *store = with_fields(make_store(4, true));
+    struct store_key key = make_key(store, 0, "h");
+    uint64_t version, digest;
+
+    write_fields(store, 0, 2, LATER + 1000, WALL);
+    version = store_version(store, &key);
+    digest = contents_digest(store, &key, LATER);
+    (void)expire(store, DUE);
+    store_pause_expiry(store, true);
+    (void)expire(store, LATER);
+    cr_expect(eq(u32, stored_count(store), FIELDS + 1));
+    store_pause_expiry(store, false);
+    cr_expect(gt(u32, expire(store, LATER), 3));
+    cr_expect(eq(u32, stored_count(store), 3));
+    cr_expect(eq(u64, contents_digest(store, &key, LATER), digest));
+    (void)store_tick(store, 0, BUDGET, LATER + 2000);
+    cr_expect(eq(u32, stored_count(store), 1));
+    cr_expect(lt(u64, pool_bytes(&store->pool), 2000));
+    cr_expect(eq(u64, store_version(store, &key), version));
+    cr_expect(store_ok(store));
+    store_free(store);
+}
+
+CASE(field_expiry, owners_wait_for_the_skew_and_free_late_arrivals)
+{
+    struct store *a = with_fields(ring_store(1, 1)), *b = ring_store(1, 2);
+    struct store *whole = with_fields(ring_store(1, 1));
+    struct store_key key = make_key(a, 0, "h");
+
+    (void)expire(a, DUE + SKEW);
+    cr_expect(eq(u32, stored_count(a), FIELDS + 1));
+    (void)expire(a, LATER);
+    cr_expect(eq(u32, stored_count(a), 1));
+    cr_expect(eq(u64, a->slots[0].digest, whole->slots[0].digest));
+    /* as in a pull, or a replay of the log */
+    (void)expire(b, LATER);
+    whole->is_held = true;
+    cr_assert(copy_key(whole, b, "h", LATER, NULL) == STORE_STORED);
+    (void)copy_key(whole, a, "h", LATER, NULL);
+    cr_expect(eq(u64, contents_digest(b, &key, LATER),
+                 contents_digest(a, &key, LATER)));
+    (void)expire(b, LATER);
+    cr_expect(stored_count(a) == 1 && stored_count(b) == 1);
+    store_free(a);
+    store_free(b);
+    store_free(whole);
+}
+
+CASE(field_expiry, an_older_concurrent_write_does_not_return)
+{
+    struct store *a = ring_store(1, 1), *b = ring_store(1, 2);
+    struct write_context context = {.mode = CHANGE_UNFENCED};
+    struct store_key key = make_key(a, 0, "h");
+
+    write_fields(a, LIVE, 1, 0, WALL);
+    cr_assert(copy_key(a, b, "h", WALL, NULL) == STORE_STORED);
+    store_set_write_context(a, 0, &context);
+    store_set_write_context(b, 0, &context);
+    write_fields(b, 0, 1, 0, WALL + 1);
+    write_fields(a, 0, 1, DUE, WALL + 2);
+    (void)expire(a, LATER);
+    cr_assert(eq(u32, stored_count(a), 1));
+    (void)copy_key(b, a, "h", LATER, NULL);
+    (void)copy_key(a, b, "h", LATER, NULL);
+    cr_expect(stored_count(a) == 1 && stored_count(b) == 1);
+    cr_expect(eq(u64, store_version(a, &key), store_version(b, &key)));
+    store_free(a);
+    store_free(b);
+    write_context_deinit(&context);
+}
+
+/* One of a primary and a follower has freed the fields when a write comes. */
+static void
+write_between(enum change_mode mode, uint32_t freed, bool empties)
+{
+    struct store *stores[2] = {with_fields(ring_store(1, 1)),
+                               with_fields(ring_store(1, 1))};
+    struct write_context context = {.mode = mode};
+    struct store_key key = make_key(stores[0], 0, "h");
+    uint32_t i;
+
+    (void)expire(stores[freed], LATER);
+    store_set_write_context(stores[0], 0, &context);
+    write_fields(stores[0], empties ? LIVE : 0, 1, empties ? -1 : 0, LATER);
+    cr_assert(collection_changes_apply(stores[1], &key,
+                                       buf_bytes(&context.bytes),
+                                       LATER) == STORE_STORED);
+    for (i = 0; i < 2; i++) {
+        cr_expect(empties == (contents_digest(stores[i], &key, LATER) == 0));
+        (void)expire(stores[i], LATER + 1000);
+    }
+    for (i = 0; empties && i < 2; i++)
+        (void)copy_key(stores[i], stores[1 - i], "h", LATER + 1000, NULL);
+    cr_expect(eq(u64, stores[0]->slots[0].digest, stores[1]->slots[0].digest),
+              "mode %u, freed on %u, empties %u", mode, freed, empties);
+    for (i = 0; i < 2; i++) {
+        if (!empties) cr_expect(eq(u32, stored_count(stores[i]), 2));
+        cr_expect(store_ok(stores[i]));
+        store_free(stores[i]);
+    }
+    write_context_deinit(&context);
+}
+
+CASE(field_expiry, owners_converge_whichever_has_freed_them)
+{
+    uint32_t mode, i;
+
+    for (mode = CHANGE_FENCED; mode <= CHANGE_UNSHIELDED; mode++) {
+        for (i = 0; i < 4; i++)
+            write_between(mode, i % 2, i / 2);
+    }
+}

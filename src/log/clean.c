@@ -74,6 +74,7 @@ log_clean_end(struct log *log, bool is_whole)
     clean->is_over = true;
     if (is_whole) {
         log->remove_below = clean->id + 1;
+        log_order_mark(log, 0);
         log->remove_when = log_position(log); /* what was missed included */
         log->must_sync = log->position;
         log->stats.cleaned++;

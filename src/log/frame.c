@@ -12,6 +12,7 @@ enum {
     AT_SALT = 24,
     SALTS = 3,
     AT_TRACKED = 48,
+    AT_PREVIOUS = 52,
     AT_CHECK = 56,
     AT_FOOTER_ID = 8,
     ORDER = 0x01020304,
@@ -47,6 +48,21 @@ bool
 frame_head_is_tracked(const char head[LOG_HEAD_BYTES])
 {
     return (head[AT_TRACKED] & 1) != 0;
+}
+
+void
+frame_order_head(char head[LOG_HEAD_BYTES], uint64_t previous_id)
+{
+    head[AT_TRACKED] |= 2;
+    bytes_put_little(head + AT_PREVIOUS, previous_id, 4);
+    bytes_put_little(head + AT_CHECK, hash_plain(bytes_of(head, AT_CHECK)), 8);
+}
+
+bool
+frame_head_is_ordered(const char head[LOG_HEAD_BYTES], uint64_t *previous_id)
+{
+    *previous_id = bytes_little(head + AT_PREVIOUS, 4);
+    return (head[AT_TRACKED] & 2) != 0;
 }
 
 /* Odd, so that zeros are no mark. */
@@ -246,12 +262,26 @@ log_reader_next(struct log_reader *reader, struct log_frame *frame,
         }
         reader->frame_at = at;
         reader->at = at + LOG_FRAME_BYTES + frame->payload.size;
-        if (LIKELY(frame->kind > LOG_KIND_OPEN)) return LOG_READ_FRAME;
+        if (LIKELY(frame->kind > LOG_KIND_MARK)) return LOG_READ_FRAME;
         if (frame->kind == LOG_KIND_OPEN) continue;
         if (!is_whole(reader, at, frame)) reader->hurt_from = at;
         if (frame->kind == LOG_KIND_END) reader->is_ended = true;
     }
     return end_reading(reader, range);
+}
+
+bool
+log_reader_next_any(struct log_reader *reader, struct log_frame *frame)
+{
+    if (reader->is_ended) return false;
+    if (!read_frame(reader, reader->at, frame)) {
+        reader->at = find_frame(reader, reader->at + 1);
+        if (!read_frame(reader, reader->at, frame)) return false;
+    }
+    reader->frame_at = reader->at;
+    reader->at += LOG_FRAME_BYTES + frame->payload.size;
+    reader->is_ended = frame->kind == LOG_KIND_END;
+    return true;
 }
 
 bool

@@ -5,7 +5,9 @@
  *   8    u32 version (1)        12  u32 0x01020304, as the machine writes it
  *   16   u64 number of the segment
  *   24   u64 salt               32  salt again     40  and again
- *   48   u64 1: tracked         56  u64 XXH3 of the bytes before
+ *   48   u32 flags: 1 tracked, 2 ordered (prefix.h)
+ *   52   u32 if ordered, the previous segment of this process run, or 0
+ *   56   u64 XXH3 of the bytes before
  *   64   frames, one behind the other; what follows the last is zero, or
  *        behind an END: a footer
  *
@@ -43,6 +45,7 @@ enum log_kind {
     LOG_KIND_END = 1,  /* the segment is whole; nothing follows */
     LOG_KIND_PAD = 2,  /* skip its payload */
     LOG_KIND_OPEN = 3, /* the same: the process ended while it was written */
+    LOG_KIND_MARK = 4, /* the same, except for prefix.h */
     /* what else there is belongs to who writes it */
     LOG_KIND_FREE = 8,
 };
@@ -58,6 +61,10 @@ void frame_put_head(char out[LOG_HEAD_BYTES], uint64_t id, uint64_t salt);
  * Older versions write zero there and ignore the field. */
 void frame_track_head(char head[LOG_HEAD_BYTES]);
 bool frame_head_is_tracked(const char head[LOG_HEAD_BYTES]);
+/* Mark a head as part of an ordered log, and read that back. */
+void frame_order_head(char head[LOG_HEAD_BYTES], uint64_t previous_id);
+bool frame_head_is_ordered(const char head[LOG_HEAD_BYTES],
+                           uint64_t *previous_id);
 
 uint32_t frame_check(struct bytes payload);
 /* Head of a frame at `at` of its segment; the payload follows. */
@@ -109,6 +116,9 @@ bool log_is_unused(struct bytes bytes);
 /* `range` is set with DAMAGE and TORN. */
 enum log_read log_reader_next(struct log_reader *reader,
                               struct log_frame *frame, struct log_range *range);
+/* Like log_reader_next(), but also return the log's own kinds, and pass over
+ * damage silently. Return false at the end. */
+bool log_reader_next_any(struct log_reader *reader, struct log_frame *frame);
 void frame_put_footer(char out[LOG_FOOTER_BYTES], uint64_t id, uint64_t from);
 /* `file` is a segment with all that is behind it; its frames are what is left
  * of it. Where the footer's frames are, which nobody has looked at; an empty

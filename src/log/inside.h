@@ -17,6 +17,7 @@
 #include "base/lock.h"
 #include "base/rng.h"
 #include "log/log.h"
+#include "log/mark.h"
 #include "ring/slot.h"
 
 #include <stdatomic.h>
@@ -77,6 +78,16 @@ struct cleaning {
     bool is_over;
 };
 
+/* The state of order.h. All zero in a log that is not ordered. */
+struct order {
+    bool is_on;
+    bool is_due;           /* a mark must precede the next frame */
+    struct log_mark start; /* the first mark of this run */
+    uint64_t started_at;   /* the position behind it; 0: not yet written */
+    uint64_t marked_id, marked_synced; /* of the last mark before a sync */
+    uint64_t debts;                    /* log_append_or_owe */
+};
+
 struct log {
     struct lock lock;
     struct segment *current; /* NULL: none yet, or closed */
@@ -113,6 +124,7 @@ struct log {
     uint64_t link_next, link_below;     /* a snapshot's; 0: none */
 
     struct cleaning clean;
+    struct order order;
 
     int64_t sync_began_ms;
     /* the disk refused: not again before */
@@ -167,6 +179,14 @@ log_is_large(const struct log *log, uint64_t bytes)
 {
     return LOG_HEAD_BYTES + bytes + LOG_FRAME_BYTES > log_least_bytes(log);
 }
+/* The space that a payload needs, including a COPIED mark behind it. */
+static inline uint64_t
+log_payload_room(const struct log *log, uint64_t bytes)
+{
+    return UNLIKELY(bytes > COPY_UNDER_LOCK && log->order.is_on)
+               ? bytes + LOG_FRAME_BYTES + 8
+               : bytes;
+}
 /* Segments that went, or were cut, have made room for a new one. */
 static inline bool
 log_is_replaceable(const struct log *log)
@@ -188,6 +208,22 @@ log_is_unsynced(const struct segment *segment)
 {
     return segment->used > LOG_HEAD_BYTES && segment->synced < segment->used;
 }
+/* Record that a frame of these slots is not in the log. */
+void log_miss(struct log *log, const uint16_t *slots, uint32_t count);
+
+/* order.c; these do nothing unless the log is ordered. */
+/* Write the mark that is due. Return false if it still is. */
+bool log_order_catch_up(struct log *log);
+/* Frames are missing from here on. */
+void log_order_missed(struct log *log);
+/* The OPEN frame at `place` is complete. Return false if the mark that says so
+ * is missed, in which case the frame must count as missed too. */
+bool log_order_copied(struct log *log, uint64_t place);
+/* Append a mark with the log's present state. It may be missed. */
+void log_order_mark(struct log *log, uint8_t flags);
+/* The same, if it has news and fits into the current segment. */
+void log_order_before_sync(struct log *log);
+
 /* room.c. Writes are refused before there is no room for those under way, and
  * while the disk fails to keep them. */
 void log_judge(struct log *log);

@@ -7,5 +7,11 @@ src_libkula_a_SOURCES += \
 	src/log/log.h \
 	src/log/manifest.c \
 	src/log/manifest.h \
+	src/log/mark.c \
+	src/log/mark.h \
+	src/log/order.c \
+	src/log/order.h \
+	src/log/prefix.c \
+	src/log/prefix.h \
 	src/log/room.c \
 	src/log/thread.c

@@ -178,7 +178,10 @@ log_spare(const struct log *log)
 bool
 log_end_segment(struct log *log, struct segment *segment)
 {
-    const struct log_frame end = {.kind = LOG_KIND_END};
+    const struct log_frame end = {
+        .kind = LOG_KIND_END,
+        .flags =
+            log->order.is_on && log_is_missing(log) ? LOG_MARK_MISSING : 0};
 
     segment->has_end = log_put_in(log, segment, &end);
     return segment->has_end;
@@ -198,6 +201,8 @@ log_switch(struct log *log, uint64_t size)
     next->salt = rng_next(&log->rng) | 1;
     frame_put_head(head, next->id, next->salt);
     frame_track_head(head);
+    if (log->order.is_on)
+        frame_order_head(head, log->current != NULL ? log->current->id : 0);
     if (!write_bytes(log, next, 0, bytes_of(head, sizeof(head)),
                      bytes_of(NULL, 0)))
         return false;
@@ -221,9 +226,10 @@ has_room(const struct segment *segment, uint64_t size)
            segment->size - segment->used >= size + LOG_FRAME_BYTES;
 }
 
-static NOINLINE void
-miss(struct log *log, const uint16_t *slots, uint32_t count)
+NOINLINE void
+log_miss(struct log *log, const uint16_t *slots, uint32_t count)
 {
+    bool was_missing = log_is_missing(log);
     uint32_t i;
 
     if (log->missed_hold.from == UINT64_MAX)
@@ -237,6 +243,7 @@ miss(struct log *log, const uint16_t *slots, uint32_t count)
         if (!(*word & bit)) log->missed_count++;
         *word |= bit;
     }
+    if (!was_missing) log_order_missed(log);
     /* whoever waits for it waits for more than there is */
     atomic_store_explicit(&log->published, log->position + 1,
                           memory_order_release);
@@ -272,7 +279,7 @@ copy_outside(struct log *log, struct segment *segment,
         ;
     log->copying[i] = log->copying[--log->copy_count];
     if (error != 0) fail_write(log, error);
-    return error == 0;
+    return error == 0 && log_order_copied(log, log_place(segment->id, at));
 }
 
 static inline bool
@@ -305,6 +312,7 @@ static struct segment *
 find_room(struct log *log, uint64_t size)
 {
     if (UNLIKELY(log->write_error != 0)) return NULL;
+    if (UNLIKELY(log->order.is_due) && !log_order_catch_up(log)) return NULL;
     if (UNLIKELY(!has_room(log->current, size)) && !log_switch(log, size))
         return NULL;
     if (UNLIKELY(is_to_wake(log, log->current)))
@@ -329,12 +337,12 @@ uint64_t
 log_put(struct log *log, const struct log_frame *frame, uint32_t check,
         const uint16_t *slots, uint32_t slot_count)
 {
-    struct segment *segment =
-        find_room(log, LOG_FRAME_BYTES + frame->payload.size);
+    struct segment *segment = find_room(
+        log, LOG_FRAME_BYTES + log_payload_room(log, frame->payload.size));
     uint64_t at = segment != NULL ? segment->used : 0;
 
     if (UNLIKELY(segment == NULL || !put_frame(log, segment, frame, check))) {
-        miss(log, slots, slot_count);
+        log_miss(log, slots, slot_count);
         log_judge(log);
         return 0;
     }

@@ -138,7 +138,7 @@ enum log_room {
     LOG_ROOM_NONE, /* the disk has no room for as much */
 };
 /* Of one frame with so many bytes of payload; others may be quicker. */
-enum log_room log_room_for(struct log *log, uint64_t bytes);
+enum log_room log_room_for(struct log *log, uint64_t payload_bytes);
 /* False: the disk is full, and what is left is for removals, and for cleaning
  * what they leave. Or a value has grown beyond what it has room for, and was
  * missed: until that goes nothing is to grow. */

@@ -174,6 +174,7 @@ next_sync(struct log *log, int64_t now_ms, struct log_task *task)
             wake_at(task, at);
             return false;
         }
+        log_order_before_sync(log);
         if (segment->state == CURRENT &&
             atomic_load(&log->policy) != LOG_SYNC_ALWAYS)
             turn_page(log, segment);
@@ -451,6 +452,7 @@ log_next(struct log *log, int64_t now_ms, struct log_task *task)
     if (now_ms >= log->large_ms)
         log->large_error = 0; /* it may be tried again */
     if (log->write_error != 0) retry_write(log, now_ms, task);
+    if (log->order.is_due) (void)log_order_catch_up(log);
     is_found =
         log->was_sync
             ? next_but_sync(log, now_ms, task) || next_sync(log, now_ms, task)
@@ -661,7 +663,14 @@ end_hold(struct log *log, struct hold *hold)
     static const struct log_frame nothing = {.kind = LOG_KIND_PAD};
 
     hold->until = log->must_sync = log->position + 1;
-    log_put(log, &nothing, frame_check(nothing.payload), NULL, 0);
+    if (!log->order.is_on) {
+        log_put(log, &nothing, frame_check(nothing.payload), NULL, 0);
+        return;
+    }
+    log_order_mark(log, 0);
+    /* recovery accepts a rewrite only once nothing is missing */
+    if (hold == &log->lost_hold && log_is_missing(log))
+        log->missed_hold.from = min_u64(log->missed_hold.from, hold->from);
 }
 
 /* One of the missed slots, which are not none. */
@@ -689,7 +698,8 @@ log_take_missed(struct log *log)
         if (log->wanted == 0 && log->write_error == 0 &&
             (log_spare(log) != NULL || log->has_failed_make))
             slot = take_slot(log);
-    } else if (log_is_missing(log) && log->write_error == 0) {
+    } else if (log_is_missing(log) && log->write_error == 0 &&
+               log->order.debts == 0) {
         end_hold(log, &log->missed_hold);
         end_write_failure(log);
         log_judge(log);
@@ -725,6 +735,7 @@ log_rewrite_end(struct log *log)
         log->stats.rewrites++;
         log->stats.base_bytes = bytes_from(log, log->rewrite_from);
         log->remove_below = log->rewrite_from;
+        if (log->lost_hold.from == UINT64_MAX) log_order_mark(log, 0);
         log->remove_when = log_position(log); /* what was missed included */
         log->must_sync = log->position;
         if (log->lost_hold.from != UINT64_MAX) end_hold(log, &log->lost_hold);
@@ -746,9 +757,10 @@ log_switch_segment(struct log *log)
 }
 
 enum log_room
-log_room_for(struct log *log, uint64_t bytes)
+log_room_for(struct log *log, uint64_t payload_bytes)
 {
     const struct segment *current, *ahead;
+    uint64_t bytes = log_payload_room(log, payload_bytes);
     uint64_t size = bytes + 2 * LOG_FRAME_BYTES; /* and the segment's END */
     bool is_large = log_is_large(log, bytes + LOG_FRAME_BYTES);
     enum log_room room = LOG_ROOM_SOON;
@@ -869,6 +881,7 @@ void
 log_close(struct log *log)
 {
     lock_take(&log->lock);
+    log_order_mark(log, LOG_MARK_STOP);
     log->is_closing = true;
     if (log->current != NULL) { /* now, so that a sync of it is due */
         (void)log_end_segment(log, log->current);

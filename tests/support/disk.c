@@ -248,6 +248,24 @@ disk_crash(struct disk *disk, bool has_lost_power)
 
 /* ---- the next life ---- */
 
+/* An intact frame may end in zeros. */
+static uint64_t
+end_of_frames(const struct disk_file *file)
+{
+    struct log_reader reader;
+    struct log_frame frame;
+    uint64_t end = 0;
+    bool is_hurt;
+
+    if (log_reader_init(&reader, bytes_of(file->memory, file->bytes),
+                        &is_hurt) != ERR_OK)
+        return 0;
+    while (log_reader_next_any(&reader, &frame)) {
+        if (log_reader_is_ok(&reader, &frame)) end = reader.at;
+    }
+    return end;
+}
+
 /* Pages behind its data that were never written to. */
 static void
 cut_unused(struct disk_file *file)
@@ -256,6 +274,7 @@ cut_unused(struct disk_file *file)
 
     while (end > 0 && file->memory[end - 1] == '\0')
         end--;
+    end = max_u64(end, end_of_frames(file));
     bytes = (end + DISK_PAGE - 1) / DISK_PAGE * DISK_PAGE;
     if (bytes < file->bytes) file->bytes = bytes;
 }

@@ -1,0 +1,40 @@
+/*
+ * order.h - write a log of which recovery keeps an exact prefix (prefix.h).
+ *
+ * An ordered log links its segments and appends marks (mark.h). A log is not
+ * ordered unless log_keep_order() is called.
+ */
+#ifndef LOG_ORDER_H
+#define LOG_ORDER_H
+
+#include "log/log.h"
+#include "log/prefix.h"
+
+/* Continue behind a finished prefix, and make its cut permanent. Call it before
+ * the first task or append. The adopted segments must be durable. */
+void log_keep_order(struct log *log, const struct log_prefix *prefix);
+
+/* Return true once this run's first mark is durable. Until then the next
+ * recovery may not notice this run, nor that its frames are lost. */
+bool log_has_started(struct log *log);
+
+struct log_receipt {
+    uint64_t place; /* as from log_append(); 0: missed */
+    uint64_t until; /* it is durable once log_synced() is not below */
+    /* The next recovery keeps the frame or reports a loss. False before
+     * log_has_started(), and from a missed frame or a failed sync until that is
+     * made up for. */
+    bool is_covered;
+};
+
+/* Append a frame that rewriting its slots cannot replace. If it is missed, the
+ * caller owes a replacement, and log_synced() stands still until log_repay(). A
+ * frame above the size limit is missed too. */
+struct log_receipt log_append_or_owe(struct log *log,
+                                     const struct log_frame *frame,
+                                     const uint16_t *slots,
+                                     uint32_t slot_count);
+/* So many missed frames have been replaced. */
+void log_repay(struct log *log, uint64_t count);
+
+#endif

@@ -1,0 +1,48 @@
+/*
+ * prefix.h - find the frames of an ordered log (order.h) that recovery keeps.
+ *
+ * Scan all segments once, then replay only the frames that log_prefix_keeps()
+ * accepts. Unless there is damage, these are the log as it was at one moment,
+ * at or after log_synced(). Segments from before the log was ordered are kept.
+ */
+#ifndef LOG_PREFIX_H
+#define LOG_PREFIX_H
+
+#include "base/buf.h"
+#include "log/mark.h"
+
+/* Start with zeros in all but the first field. */
+struct log_prefix {
+    uint64_t boot; /* of the machine now; 0: unknown, so it has rebooted */
+
+    /* The results of log_prefix_finish(). */
+    uint64_t base; /* segments below this one are obsolete */
+    uint64_t cut;  /* frames from this place on are void */
+    enum log_loss loss;
+
+    /* Private. The arrays take less memory than the frames behind them. */
+    struct buf starts, events;
+    uint64_t end;       /* the place behind the last frame */
+    uint64_t ended_id;  /* the last segment, if its END was read */
+    uint64_t synced;    /* the highest place that is known to be durable */
+    uint64_t last_boot; /* of the last mark */
+    uint64_t last_base; /* the highest in `events` */
+    uint64_t stop;      /* the place of the last run's STOP, or 0 */
+    bool is_ordered, is_missing;
+};
+
+void log_prefix_deinit(struct log_prefix *prefix);
+
+/* Call for each segment, in ascending order of `id`, and then finish. */
+void log_prefix_scan(struct log_prefix *prefix, uint64_t id,
+                     struct bytes segment);
+void log_prefix_finish(struct log_prefix *prefix);
+
+/* `place` is where the frame begins. Thread-safe. */
+bool log_prefix_keeps(const struct log_prefix *prefix, uint64_t place);
+/* Return the worst loss that any recovery after `place` has found, including
+ * this one. A crash right after a recovery therefore hides nothing. */
+enum log_loss log_prefix_loss_since(const struct log_prefix *prefix,
+                                    uint64_t place);
+
+#endif

@@ -2,6 +2,7 @@
 
 #include "bus/wire.h"
 #include "persist/journal_format.h"
+#include "persist/set_format.h"
 #include "ring/slot.h"
 #include "types/change_set.h"
 
@@ -105,6 +106,7 @@ inspect_frame(const struct log_frame *frame,
 {
     struct journal_reader group = {frame->payload};
     struct frame_summary summary;
+    struct set_record record;
     struct log_frame inner;
     bool makes_sense = true;
 
@@ -116,6 +118,7 @@ inspect_frame(const struct log_frame *frame,
     summary = (struct frame_summary){.kind = frame->kind, .slot = frame->slot};
     fn(self, &summary);
     while (journal_next(&group, &inner)) {
+        if (set_format_read_row(&inner, &record)) continue;
         if (!read_one(&inner, &summary)) makes_sense = false;
         fn(self, &summary);
     }

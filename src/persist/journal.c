@@ -96,8 +96,8 @@ place_collection(struct store *store, const struct log_frame *frame,
 }
 
 /* The objects of a group that was appended at `place` are there now. */
-static void
-place_group(struct store *store, struct bytes frames, uint64_t place)
+void
+journal_place_group(struct store *store, struct bytes frames, uint64_t place)
 {
     struct journal_reader reader = {frames};
     struct log_frame frame;
@@ -135,9 +135,9 @@ append_some(struct store *store, const struct group *group, struct bytes frames)
     place = log_append(journal_of(store)->log, &frame, group->slots,
                        group->slot_count);
     if (place > 0) {
-        place_group(store,
-                    bytes_of(frames.data, frames.size - reader.rest.size),
-                    place - (uint64_t)(frame.payload.data - frames.data));
+        journal_place_group(
+            store, bytes_of(frames.data, frames.size - reader.rest.size),
+            place - (uint64_t)(frame.payload.data - frames.data));
     }
     return reader.rest;
 }
@@ -206,21 +206,41 @@ journal_group_begin(struct store *store, const uint16_t *slots, uint32_t count)
     }
 }
 
-void
-journal_group_end(struct store *store, const uint16_t *slots, uint32_t count)
+static struct group *
+detach_group(struct store *store, const uint16_t *slots, uint32_t count)
 {
     struct journal *journal = journal_of(store);
     struct group *group;
     uint32_t i;
 
-    if (journal == NULL || count == 0) return;
+    if (journal == NULL || count == 0) return NULL;
     group = journal->groups[slots[0]];
-    if (group == NULL) return; /* the log was opened in between */
+    if (group == NULL) return NULL; /* the log was opened in between */
     for (i = 0; i < count; i++)
         journal->groups[slots[i]] = NULL;
+    return group;
+}
+
+void
+journal_group_end(struct store *store, const uint16_t *slots, uint32_t count)
+{
+    struct group *group = detach_group(store, slots, count);
+
+    if (group == NULL) return;
     append_group(store, group);
     buf_deinit(&group->frames);
     mem_free(group);
+}
+
+struct buf
+journal_group_take(struct store *store, const uint16_t *slots, uint32_t count)
+{
+    struct group *group = detach_group(store, slots, count);
+    struct buf frames = {0};
+
+    if (group != NULL) frames = group->frames;
+    mem_free(group);
+    return frames;
 }
 
 static struct group *

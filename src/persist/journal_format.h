@@ -30,6 +30,8 @@
  *                  (types/image.h). Flag 1: the last piece, at which the image
  *                  replaces the key. Flag 2, on piece 0: the key's CHANGE
  * frames between the pieces apply to the image.
+ *
+ * set_format.h defines the kinds from 64 on.
  */
 #ifndef PERSIST_JOURNAL_FORMAT_H
 #define PERSIST_JOURNAL_FORMAT_H

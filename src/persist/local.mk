@@ -20,4 +20,10 @@ src_libkula_a_SOURCES += \
 	src/persist/relog.c \
 	src/persist/relog.h \
 	src/persist/rewrite.c \
-	src/persist/rewrite.h
+	src/persist/rewrite.h \
+	src/persist/set_format.c \
+	src/persist/set_format.h \
+	src/persist/set_log.c \
+	src/persist/set_log.h \
+	src/persist/set_recovery.c \
+	src/persist/set_recovery.h

@@ -6,7 +6,8 @@
  * The first byte: bit 0: the store is in a ring; bit 1: it keeps siblings; bit
  * 2: the rest is not a segment but {kind, flags, u16 size, payload} rows, of
  * which one is made, with the checksums that no fuzzer guesses; bit 3: the rows
- * are a footer's, and there is a disk tier.
+ * are a footer's, and there is a disk tier; bit 4: the segment made of rows is
+ * ordered; bit 5: the machine has rebooted.
  */
 #include "base/hash.h"
 #include "log/manifest.h"
@@ -14,6 +15,7 @@
 #include "persist/disk_tier.h"
 #include "persist/journal_format.h"
 #include "persist/recovery.h"
+#include "persist/set_recovery.h"
 #include "store/replicate.h"
 
 #include "base/buf.h"
@@ -71,12 +73,13 @@ mend_object(struct bytes payload)
 }
 
 static void
-wrap(struct buf *out, struct bytes input)
+wrap(struct buf *out, struct bytes input, bool is_ordered)
 {
     char head[LOG_HEAD_BYTES];
     size_t at = 0;
 
     frame_put_head(head, 1, SALT);
+    if (is_ordered) frame_order_head(head, 0);
     buf_must_add(out, head, sizeof(head));
     while (input.size - at >= ROW_HEAD) {
         const char *row = input.data + at;
@@ -121,6 +124,51 @@ load(struct store *store, struct bytes segment)
         }
     }
     recovery_deinit(&load);
+}
+
+/* Unless damage is reported, a set's entries lead from its checkpoint to its
+ * position. */
+static void
+check_set(const struct recovered_set *set)
+{
+    struct wire_reader entries = wire_reader(buf_bytes(&set->entries));
+    struct position last = set->checkpoint, position;
+    struct bytes header;
+
+    while (set_recovery_next_entry(&entries, &position, &header)) {
+        check(position.index == last.index + 1 || set->loss == LOG_LOSS_DAMAGE);
+        last = position;
+    }
+    check(position_equal(last, set->position));
+}
+
+/* The bytes serve as two segments, so that marks can refer to another. */
+static void
+load_sets(struct bytes segment, bool has_rebooted)
+{
+    struct set_recovery recovery = {.prefix.boot = has_rebooted ? 0 : 1};
+    struct log_reader reader;
+    struct log_frame frame;
+    bool is_hurt;
+    size_t i;
+
+    for (i = 1; i <= 2; i++)
+        log_prefix_scan(&recovery.prefix, i, segment);
+    log_prefix_finish(&recovery.prefix);
+    for (i = 1; i <= 2; i++) {
+        if (log_reader_init(&reader, segment, &is_hurt) != ERR_OK) break;
+        reader.id = i;
+        while (log_reader_next_any(&reader, &frame))
+            (void)set_recovery_read(&recovery, &reader, &frame);
+    }
+    set_recovery_finish(&recovery);
+    for (i = 0; i < recovery.count; i++) {
+        const struct recovered_set *set = &recovery.sets[i];
+
+        check(set_recovery_find(&recovery, set->id) == set);
+        check_set(set);
+    }
+    set_recovery_deinit(&recovery);
 }
 
 static size_t
@@ -195,9 +243,11 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (data[0] & 8) {
         load_rows(store, segment);
     } else if (data[0] & 4) {
-        wrap(&wrapped, segment);
+        wrap(&wrapped, segment, data[0] & 16);
+        load_sets(buf_bytes(&wrapped), data[0] & 32);
         load(store, buf_bytes(&wrapped));
     } else {
+        load_sets(segment, data[0] & 32);
         load(store, segment);
     }
     check(store_ok(store));

@@ -28,6 +28,12 @@ tests_sim_log_swarm_SOURCES = tests/sim/log_swarm.c \
 tests_sim_log_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_log_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
+check_PROGRAMS += tests/sim/set_log_swarm
+tests_sim_set_log_swarm_SOURCES = tests/sim/set_log_swarm.c \
+	tests/support/set_bed.c tests/support/set_bed.h
+tests_sim_set_log_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_set_log_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
+
 check_PROGRAMS += tests/sim/ring_stories tests/sim/ring_swarm
 tests_sim_ring_stories_SOURCES = \
 	tests/sim/log_stories.c \

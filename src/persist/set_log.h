@@ -1,0 +1,77 @@
+/*
+ * set_log.h - append the entries and checkpoints of replica sets to the commit
+ * log.
+ *
+ * Any thread may call these functions, but only one at a time for each
+ * logged_set, in position order. A set's first checkpoint must be durable
+ * before its owner acknowledges anything. Otherwise a power loss can remove
+ * every trace of the set.
+ */
+#ifndef PERSIST_SET_LOG_H
+#define PERSIST_SET_LOG_H
+
+#include "log/log.h"
+#include "persist/set_recovery.h"
+#include "store/store.h"
+
+struct set_log;
+struct logged_set;
+
+/* Make `log` ordered (log/order.h), before its first task. The caller also
+ * attaches it to the store's journal. Both are borrowed. Every recovered set is
+ * opened, and its `logged` is set. */
+struct set_log *set_log_new(struct store *store, struct log *log,
+                            struct set_recovery *recovery);
+void set_log_free(struct set_log *sets); /* with all sets; accepts NULL */
+
+/* Open a set that is not open, at position zero. This writes nothing. */
+struct logged_set *set_log_open(struct set_log *sets, uint64_t id);
+/* Log that the set no longer exists, and free it. Its keys are not touched.
+ * Return false if the log has missed that: the set is then still open. */
+WARN_UNUSED bool set_log_forget(struct logged_set *set);
+
+/*
+ * Log the store's changes between begin and append as one entry, whose index
+ * must follow the set's last. The slots are as for journal_group_begin(), and
+ * there may be none. journal_group_extend() and journal_group_discard() work.
+ *
+ * Return false if a crash now might lose the entry without recovery reporting a
+ * loss: the log has not started, or the disk is full or failing. Such an entry
+ * must not count as stored before it is synced.
+ */
+void set_log_begin(struct set_log *sets, const uint16_t *slots, uint32_t count);
+bool set_log_append(struct logged_set *set, const uint16_t *slots,
+                    uint32_t count, struct position position,
+                    struct bytes header);
+
+/* Log a checkpoint, and ask for a sync whatever the policy. The store must be
+ * at `position`, unless the blob says that the set is under repair. Return its
+ * number, which rises with each checkpoint of this logged_set. */
+uint64_t set_log_checkpoint(struct logged_set *set, struct position position,
+                            struct bytes blob);
+
+/* What is durable of a set, together with all earlier frames of the log. */
+struct set_synced {
+    uint64_t id;
+    struct position position; /* falls if a checkpoint has moved it back */
+    uint64_t checkpoint;      /* its number; 0: none since the set was opened */
+};
+
+/* Get up to `room` sets that have advanced since they were last reported, and
+ * return their count. Call it when log_synced() has risen. Idle sets are not
+ * visited. */
+uint32_t set_log_take_synced(struct set_log *sets, struct set_synced *out,
+                             uint32_t room);
+
+/*
+ * Get the ids of up to `room` sets that must write a checkpoint or be
+ * forgotten, and return their count. Those are the sets with a missed record,
+ * and those that still need a record in a segment below `below_id`.
+ *
+ * Call it with 0 while log_has_missed(). Before log_clean_end() or
+ * log_rewrite_end() gives segments up, it must have returned 0 for them.
+ */
+uint32_t set_log_wanted(struct set_log *sets, uint64_t below_id, uint64_t *ids,
+                        uint32_t room);
+
+#endif

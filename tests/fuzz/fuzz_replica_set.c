@@ -96,8 +96,14 @@ int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct rset_host host = {
-        next_tenure,   ignore_changes, ignore_entry, ignore_save,
-        ignore_repair, ignore_message, has_all_keys};
+        .new_tenure = next_tenure,
+        .apply = ignore_changes,
+        .log = ignore_entry,
+        .save = ignore_save,
+        .begin_repair = ignore_repair,
+        .receive_piece = ignore_message,
+        .has_all_keys = has_all_keys,
+    };
     static const struct rset_options options = {
         .links = {.send = ignore_message},
         .host = &host,

@@ -108,6 +108,11 @@ check_PROGRAMS += tests/sim/set_table
 tests_sim_set_table_SOURCES = tests/sim/set_table.c
 tests_sim_set_table_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_set_table_LDADD = $(PLAIN_LDADD)
+check_PROGRAMS += tests/sim/move_swarm
+tests_sim_move_swarm_SOURCES = tests/sim/move_swarm.c tests/sim/move_node.c \
+	tests/sim/move_world.h
+tests_sim_move_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_move_swarm_LDADD = $(PLAIN_LDADD)
 
 EXTRA_DIST += tests/sim/README tests/sim/check-bugs tests/sim/bugs_short \
 	tests/sim/log_long tests/sim/gossip_long tests/sim/bugs

@@ -111,8 +111,14 @@ static void
 add_copy(uint32_t id, uint32_t self)
 {
     static const struct rset_host callbacks = {
-        on_new_tenure,   on_apply, on_log, on_save,
-        on_begin_repair, on_piece, on_end};
+        .new_tenure = on_new_tenure,
+        .apply = on_apply,
+        .log = on_log,
+        .save = on_save,
+        .begin_repair = on_begin_repair,
+        .receive_piece = on_piece,
+        .has_all_keys = on_end,
+    };
     struct host *host = &hosts[members[id][self]];
     struct copy *copy = &host->copies[id];
     struct rset_options options = {.host = &callbacks,

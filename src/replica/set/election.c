@@ -206,6 +206,7 @@ promise(struct rset *set, uint64_t tenure, enum set_role role)
 {
     ASSERT(tenure > set->own->promise);
     set->own->promise = tenure;
+    set->own->is_blocked = false;
     set->is_receiving = false; /* a repair belongs to one tenure */
     set->recovery_end = (struct position){0};
     take_role(set, role);
@@ -225,6 +226,9 @@ continue_from_mixed_copy(struct rset *set)
                   (struct position){own->promise, own->position.index + 1});
     set_sessions_clear(&set->sessions);
     set->sessions.mixed_tenure = own->promise;
+    if (set->options.host->lead_from_mixed_copy != NULL)
+        set->options.host->lead_from_mixed_copy(set->options.context,
+                                                own->position);
     set_copy_save(set);
 }
 

@@ -7,7 +7,8 @@
 static bool
 needs_repair(const struct rset *set, const struct set_status *status)
 {
-    return status->is_repairing || !set_copy_continues(set, status->position);
+    return status->is_repairing || status->is_blocked ||
+           !set_copy_continues(set, status->position);
 }
 
 /* Return true if `other` should be relied on for a commit before `follower` is
@@ -28,16 +29,18 @@ goes_before(const struct rset *set, uint32_t other, uint32_t follower)
                : position_less(owner->status.position, position);
 }
 
-/* Until this tenure commits, a follower may have the only other whole copy of a
- * committed entry. It is overwritten only if no commit is possible without. */
+/* Until an entry commits without a follower, it may have the only other whole
+ * copy of an earlier one. It is overwritten only if a commit needs that. */
 static bool
 may_overwrite(const struct rset *set, uint32_t follower)
 {
+    const struct set_status *status = &set->owners[follower].status;
+    uint64_t lacks = status->position.tenure == set->own->promise
+                         ? status->position.index + 1
+                         : set->first_index;
     uint32_t others = 0;
 
-    if (!set_status_is_whole(&set->owners[follower].status) ||
-        set->own->commit >= set->first_index)
-        return true;
+    if (!set_status_is_whole(status) || set->own->commit >= lacks) return true;
     for (uint32_t i = 0; i < set->options.owners; i++)
         others += i != follower && goes_before(set, i, follower);
     return others < set->options.quorum;
@@ -67,6 +70,7 @@ choose(struct rset *set, uint32_t to)
     struct set_stream *stream = &set->owners[to].stream;
 
     if (stream->state == STREAM_NONE ||
+        (stream->state == STREAM_ENTRIES && status->is_blocked) ||
         (stream->state != STREAM_PROBING && stream->sent < set->base.index)) {
         *stream = (struct set_stream){.state = STREAM_PROBING,
                                       .round = set_peers_ask(set, to)};

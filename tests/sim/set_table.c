@@ -215,26 +215,31 @@ write_to(uint32_t id, size_t size)
     return true;
 }
 
+static void
+check_set(uint32_t id)
+{
+    const struct copy *primary = &hosts[members[id][0]].copies[id];
+
+    PLAIN_CHECK(&tally, primary_of(id) == primary, "set %u", id);
+    for (uint32_t i = 0; i < OWNERS; i++) {
+        const struct copy *copy = &hosts[members[id][i]].copies[id];
+        struct rset_info info = rset_info(copy->set);
+
+        PLAIN_CHECK(&tally,
+                    copy->key == primary->key && info.is_whole &&
+                        info.commit == info.position.index &&
+                        info.backlog_bytes == 0,
+                    "set %u, owner %u", id, i);
+    }
+}
+
 /* Every set converges, is led by its preferred owner, and falls silent. */
 static void
 end(void)
 {
     settle();
-    for (uint32_t id = 0; id < SETS; id++) {
-        const struct copy *primary = &hosts[members[id][0]].copies[id];
-
-        PLAIN_CHECK(&tally, primary_of(id) == primary, "set %u", id);
-        for (uint32_t i = 0; i < OWNERS; i++) {
-            const struct copy *copy = &hosts[members[id][i]].copies[id];
-            struct rset_info info = rset_info(copy->set);
-
-            PLAIN_CHECK(&tally,
-                        copy->key == primary->key && info.is_whole &&
-                            info.commit == info.position.index &&
-                            info.backlog_bytes == 0,
-                        "set %u, owner %u", id, i);
-        }
-    }
+    for (uint32_t id = 0; id < SETS; id++)
+        check_set(id);
     PLAIN_CHECK(&tally, largest_frame <= FRAME_MAX + FRAME_HEADER_MAX, "size");
     for (uint32_t i = 0; i < NODES; i++)
         rset_table_free(hosts[i].table);

@@ -31,6 +31,7 @@ EXTRA_DIST += \
 	utils/bench/restart \
 	utils/bench/ring \
 	utils/bench/scripts \
+	utils/bench/shift \
 	utils/bench/tier \
 	utils/bench/tls \
 	utils/bench/publish \

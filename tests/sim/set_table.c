@@ -220,7 +220,7 @@ check_set(uint32_t id)
 {
     const struct copy *primary = &hosts[members[id][0]].copies[id];
 
-    PLAIN_CHECK(&tally, primary_of(id) == primary, "set %u", id);
+    PLAIN_CHECK(&tally, rset_may_append(primary->set), "set %u", id);
     for (uint32_t i = 0; i < OWNERS; i++) {
         const struct copy *copy = &hosts[members[id][i]].copies[id];
         struct rset_info info = rset_info(copy->set);

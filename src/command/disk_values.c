@@ -109,7 +109,8 @@ disk_values_prepare(struct cmd_call *call)
         if (env->passing != NULL) return true;
     }
     store_unlock(call->store, call->key.slot);
-    if (store_make_room(call->store, away.bytes, call->wall_ms) == ERR_OK) {
+    if (!away.is_collection &&
+        store_make_room(call->store, away.bytes, call->wall_ms) == ERR_OK) {
         store_lock(call->store, call->key.slot);
         if (disk_tier_fetch_cached(call->store, &call->key, &away)) return true;
         store_unlock(call->store, call->key.slot);

@@ -236,8 +236,9 @@ cmd_waits_for_log(const struct cmd_call *call)
         atomic_load_explicit(&call->env->shared->log, memory_order_acquire);
 
     if (LIKELY(log == NULL)) return false;
-    if (UNLIKELY(log_is_behind(log)) && call->spec != NULL &&
-        cmd_may_write(call) && !store_is_disk_full(call->store)) {
+    if (UNLIKELY(log_is_behind(log) || store_tier_is_behind(call->store)) &&
+        call->spec != NULL && cmd_may_write(call) &&
+        !store_is_disk_full(call->store)) {
         return true; /* else it is refused */
     }
     return room_of(call, log) == LOG_ROOM_SOON;

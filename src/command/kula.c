@@ -12,6 +12,7 @@
 #include "base/number.h"
 #include "store/replicate.h"
 #include "store/sibling_set.h"
+#include "types/image.h"
 #include "version/counter.h"
 
 static void
@@ -33,13 +34,21 @@ put_stamp(struct reply *reply, struct stamp stamp)
     reply_bulkf(reply, "%llu", (unsigned long long)stamp.bits);
 }
 
+/* A collection that is on disk has no source, but a header. */
+static enum value_type
+indirect_type(const struct record *record)
+{
+    return record->source != NULL ? collection_type(record->source)
+                                  : image_type(record->value);
+}
+
 static const char *
 kind_of(const struct record *record)
 {
     if (record->kind != RECORD_VALUE) return "tombstone";
     if (record_is_stub(record)) return "stub";
     if (record->form == FORM_INDIRECT)
-        return value_type_name(collection_type(record->source));
+        return value_type_name(indirect_type(record));
     if (record->form == FORM_INLINE)
         return value_type_name(record_inline_type(record));
     return record_is_counter(record) ? "counter" : "string";
@@ -48,8 +57,7 @@ kind_of(const struct record *record)
 static void
 put_value(struct reply *reply, const struct record *record)
 {
-    if (record->form == FORM_INDIRECT &&
-        collection_type(record->source) == TYPE_BYTES) {
+    if (record->form == FORM_INDIRECT && indirect_type(record) == TYPE_BYTES) {
         reply_bulk(reply, collection_bytes(record->source));
     } else if (record->kind != RECORD_VALUE || record_is_stub(record) ||
                record_is_collection(record)) {
@@ -262,9 +270,8 @@ kula_siblings(struct cmd_call *call)
         reply_array(call->reply, 0);
         return;
     }
-    if (record.form == FORM_INLINE ||
-        (record.form == FORM_INDIRECT &&
-         collection_type(record.source) != TYPE_BYTES)) {
+    if (record.form == FORM_INLINE || (record.form == FORM_INDIRECT &&
+                                       indirect_type(&record) != TYPE_BYTES)) {
         data_wrong_type(call);
         return;
     }

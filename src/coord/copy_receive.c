@@ -20,6 +20,7 @@
 #include "replica/tenure_history.h"
 #include "replica/uncommitted.h"
 #include "replica/wants.h"
+#include "store/cold_collection.h"
 #include "store/collection_changes.h"
 #include "version/vector.h"
 
@@ -259,6 +260,8 @@ check_base(struct coord *coord, const struct incoming *incoming, uint8_t flags,
         return may_wait && is_early_header(coord, incoming, flags) ? WAIT : 0;
     }
     if (LIKELY(record->kind != RECORD_CHANGES)) return 0;
+    if (cold_defer(coord->store, &incoming->key))
+        return may_wait ? WAIT : NACK_LATER;
     fit = collection_changes_fit(coord->store, &incoming->key, record->value,
                                  &base);
     if (fit == CHANGES_FIT) return 0;

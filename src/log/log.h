@@ -179,6 +179,9 @@ void log_rewrite_end(struct log *log);
 uint64_t log_switch_segment(struct log *log);
 /* So many bytes can be appended now without missing any; false: soon. */
 bool log_has_room(struct log *log, uint64_t bytes);
+/* Return true if several frames of `bytes` in total can be appended now. Unlike
+ * log_has_room, this never asks for a larger segment. */
+bool log_fits(struct log *log, uint64_t bytes);
 /* Two segments are ready beside the present one: so many are needed where old
  * ones are cleaned on purpose, or writers could end without any. */
 enum log_room log_room_to_clean(struct log *log);

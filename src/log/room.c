@@ -134,3 +134,18 @@ log_limit_unsynced(struct log *log, uint64_t bytes)
     }
     lock_drop(&log->lock);
 }
+
+bool
+log_fits(struct log *log, uint64_t bytes)
+{
+    const struct segment *current;
+    bool fits;
+
+    lock_take(&log->lock);
+    current = log->current;
+    fits = log->write_error == 0 &&
+           ((current != NULL && (current->size - current->used) / 2 > bytes) ||
+            (log_spare(log) != NULL && log->segment_bytes / 2 > bytes));
+    lock_drop(&log->lock);
+    return fits;
+}

@@ -7,6 +7,8 @@
  *        ^                                                     |
  *        +---- the session runs it again <-- back in memory <--+
  *
+ * A collection is read and decoded one piece per turn, without a lock.
+ *
  * In a ring the command belongs to an op of coord/, which tries again. What was
  * read in vain is remembered meanwhile: once there is nothing else left to
  * read, the command runs, finds out by itself, and other owners are asked.
@@ -16,12 +18,15 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "coord/coord.h"
+#include "store/cold_collection.h"
 
 enum {
     TRIES_MAX = 3, /* then the command reads by itself: memory is too short for
                     * what it needs to stay until its turn */
     BYTES_MAX = 256 * 1024 * 1024, /* being read for one worker */
     VAIN_MS = 2000,                /* an op of coord/ has ended by then */
+    LOAD_SHARE = 32,    /* of maxmemory, for the collections being loaded */
+    LOAD_CHARGE = 4096, /* towards BYTES_MAX, to limit those that wait */
 };
 
 struct waiter {
@@ -36,12 +41,39 @@ struct fetch {
     struct store_key key;   /* its name is owned */
     struct disk_extent away;
     struct waiter *waiters; /* owned */
+    /* For a collection: */
+    struct fetch *next_load;
+    struct cold_load *load; /* owned; NULL until its turn has come */
 };
 
 static struct fetch **
 chain_of(struct worker *worker, uint64_t place)
 {
     return &worker->fetches[(place >> 4 ^ place >> 32) % FETCH_CHAINS];
+}
+
+static bool
+prepare_read(struct fetch *fetch, uint64_t place, uint32_t bytes)
+{
+    fetch->read = (struct value_read){
+        .place = place, .bytes = bytes, .out = mem_try(bytes)};
+    return fetch->read.out != NULL;
+}
+
+static uint64_t
+charge_of(const struct disk_extent *away)
+{
+    return away->is_collection ? LOAD_CHARGE : away->bytes;
+}
+
+static void
+queue_load(struct worker *worker, struct fetch *fetch)
+{
+    struct fetch **end = &worker->loads;
+
+    while (*end != NULL)
+        end = &(*end)->next_load;
+    *end = fetch;
 }
 
 static struct fetch *
@@ -54,12 +86,10 @@ begin_fetch(struct worker *worker, const struct store_key *key,
     for (fetch = *chain; fetch != NULL; fetch = fetch->next) {
         if (fetch->away.place == away->place) return fetch;
     }
-    if (worker->fetch_bytes + away->bytes > BYTES_MAX) return NULL;
+    if (worker->fetch_bytes + charge_of(away) > BYTES_MAX) return NULL;
     fetch = mem_must_zero(sizeof(*fetch));
-    fetch->read = (struct value_read){.place = away->place,
-                                      .bytes = away->bytes,
-                                      .out = mem_try(away->bytes)};
-    if (fetch->read.out == NULL) {
+    if (!away->is_collection &&
+        !prepare_read(fetch, away->place, away->bytes)) {
         mem_free(fetch);
         return NULL;
     }
@@ -69,8 +99,12 @@ begin_fetch(struct worker *worker, const struct store_key *key,
     fetch->away = *away;
     fetch->next = *chain;
     *chain = fetch;
-    worker->fetch_bytes += away->bytes;
-    effects->read(effects->self, worker->index, &fetch->read);
+    worker->fetch_bytes += charge_of(away);
+    if (away->is_collection) {
+        queue_load(worker, fetch);
+    } else {
+        effects->read(effects->self, worker->index, &fetch->read);
+    }
     return fetch;
 }
 
@@ -155,30 +189,149 @@ fetch_free(struct fetch *fetch)
         void *out;
     } name = {.in = fetch->key.name.data};
 
+    if (fetch->load != NULL) cold_load_deinit(fetch->load);
+    mem_free(fetch->load);
     mem_free(name.out);
     mem_free(fetch->read.out);
     mem_free(fetch);
+}
+
+static void
+end_fetch(struct worker *worker, struct fetch *fetch, bool is_back)
+{
+    struct fetch **at = chain_of(worker, fetch->away.place);
+
+    while (*at != fetch)
+        at = &(*at)->next;
+    *at = fetch->next;
+    if (fetch->away.is_collection) {
+        for (at = &worker->loads; *at != fetch;)
+            at = &(*at)->next_load;
+        *at = fetch->next_load;
+    }
+    worker->fetch_bytes -= charge_of(&fetch->away);
+    if (!is_back) note_in_vain(worker, fetch->away.place);
+    tell_waiters(worker, fetch);
+    if (worker->coord != NULL) coord_changed(worker->coord);
+    fetch_free(fetch);
+}
+
+/* The command needs the collection even if no room can be made. */
+static void
+take_piece(struct worker *worker, struct fetch *fetch, struct bytes data)
+{
+    struct store *store = worker->env->shared->store;
+    struct cold_piece next;
+
+    cold_load_add(fetch->load, store, data);
+    mem_free(fetch->read.out);
+    fetch->read.out = NULL;
+    store_tier_room(store, worker->env->wall_ms);
+    if (cold_load_next(fetch->load, &next)) return;
+    end_fetch(worker, fetch,
+              disk_tier_finish_load(store, &fetch->key, fetch->load));
 }
 
 void
 worker_fetched(struct worker *worker, struct value_read *read, size_t got)
 {
     struct fetch *fetch = (struct fetch *)(void *)read;
-    struct fetch **at = chain_of(worker, fetch->away.place);
     struct store *store = worker->env->shared->store;
 
-    while (*at != fetch)
-        at = &(*at)->next;
-    *at = fetch->next;
-    worker->fetch_bytes -= fetch->away.bytes;
-    if (store_make_room(store, got, worker->env->wall_ms) != ERR_OK ||
-        !disk_tier_finish_fetch(store, &fetch->key, &fetch->away,
-                                bytes_of(read->out, got))) {
-        note_in_vain(worker, fetch->away.place);
+    if (fetch->away.is_collection) {
+        take_piece(worker, fetch, bytes_of(read->out, got));
+        return;
     }
-    tell_waiters(worker, fetch);
-    if (worker->coord != NULL) coord_changed(worker->coord);
-    fetch_free(fetch);
+    end_fetch(worker, fetch,
+              store_make_room(store, got, worker->env->wall_ms) == ERR_OK &&
+                  disk_tier_finish_fetch(store, &fetch->key, &fetch->away,
+                                         bytes_of(read->out, got)));
+}
+
+/* Ask for a collection's next piece, unless one is being read. */
+static void
+read_next_piece(struct worker *worker, struct fetch *fetch)
+{
+    const struct node_effects *effects = &worker->node->effects;
+    struct cold_piece piece;
+    struct cold_load load;
+
+    if (fetch->read.out != NULL) return;
+    if (fetch->load == NULL) {
+        if (!disk_tier_begin_load(worker->env->shared->store, &fetch->key,
+                                  &load)) {
+            end_fetch(worker, fetch, true);
+            return;
+        }
+        fetch->load = mem_must(sizeof(load));
+        *fetch->load = load;
+    }
+    if (cold_load_next(fetch->load, &piece) &&
+        prepare_read(fetch, piece.place, piece.bytes)) {
+        effects->read(effects->self, worker->index, &fetch->read);
+    } else {
+        end_fetch(worker, fetch, false);
+    }
+}
+
+/* Partly loaded collections cannot leave memory. Small ones therefore share a
+ * budget, and beside them one larger collection is loaded at a time. */
+static void
+advance_loads(struct worker *worker)
+{
+    uint64_t budget = (uint64_t)settings_int(worker->env->shared->settings,
+                                             SETTING_MAXMEMORY) /
+                      LOAD_SHARE / worker->node->worker_count;
+    struct fetch *fetch, *next;
+    bool has_large = false;
+    uint64_t small_bytes = 0;
+
+    for (fetch = worker->loads; fetch != NULL; fetch = next) {
+        bool is_due;
+
+        next = fetch->next_load;
+        if (fetch->away.bytes > budget) {
+            is_due = !has_large;
+            has_large = true;
+        } else {
+            small_bytes += fetch->away.bytes;
+            is_due = small_bytes <= budget;
+        }
+        if (is_due || fetch->load != NULL) read_next_piece(worker, fetch);
+    }
+}
+
+/* Begin the loads that copies from other nodes wait for. */
+static void
+take_requests(struct worker *worker)
+{
+    struct store *store = worker->env->shared->store;
+    struct disk_extent away;
+    struct buf name = {0};
+    struct store_key key;
+
+    while (disk_tier_take_request(store, &key, &name, &away)) {
+        if (worker->node->effects.read != NULL &&
+            begin_fetch(worker, &key, &away) != NULL)
+            continue;
+        store_lock(store, key.slot);
+        (void)disk_tier_fetch(store, &key, worker->env->wall_ms);
+        store_unlock(store, key.slot);
+    }
+    buf_deinit(&name);
+}
+
+void
+fetch_turn_end(struct worker *worker)
+{
+    if (worker->bus != NULL &&
+        store_external_count(worker->env->shared->store) > 0)
+        take_requests(worker);
+    /* until a read is under way, whose end brings another turn */
+    while (UNLIKELY(worker->loads != NULL)) {
+        advance_loads(worker);
+        if (worker->loads != NULL && worker->loads->read.out != NULL) break;
+    }
 }
 
 void
@@ -203,6 +356,7 @@ fetch_end(struct worker *worker)
 {
     uint32_t i;
 
+    worker->loads = NULL;
     for (i = 0; i < FETCH_CHAINS; i++) {
         while (worker->fetches[i] != NULL) {
             struct fetch *fetch = worker->fetches[i];

@@ -91,6 +91,7 @@ struct worker {
     struct coord *coord;            /* likewise */
     struct fetch *fetches[FETCH_CHAINS]; /* owned; by place: fetch.c */
     uint64_t fetch_bytes;                /* being read */
+    struct fetch *loads; /* those of collections, oldest first */
     /* places of values that were read and are not back; forgotten together */
     uint64_t vain_places[FETCH_VAIN_MOST];
     uint32_t vain_count;
@@ -185,6 +186,7 @@ void disk_limit_tick(struct worker *worker, const struct log_stats *stats,
 bool host_fetch(struct cmd_call *call, const struct store_key *key,
                 const struct disk_extent *away);
 void fetch_forget(struct worker *worker, const struct session *session);
+void fetch_turn_end(struct worker *worker);
 void fetch_end(struct worker *worker); /* the loop has ended, too */
 
 /* flush.c */

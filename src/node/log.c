@@ -150,26 +150,31 @@ hold_release(struct worker *worker)
     }
 }
 
+/* Make a worker take a turn. For any thread. */
+static void
+wake_worker(struct node *node, uint32_t index)
+{
+    struct worker *worker = &node->workers[index];
+    struct message *message;
+
+    if (atomic_exchange(&worker->is_told, true)) return;
+    message = mem_must_zero(sizeof(*message));
+    message->kind = MESSAGE_SYNCED;
+    message->to = index;
+    if (node->effects.post(node->effects.self, index, index, message)) return;
+    atomic_store(&worker->is_told, false); /* its next tick looks */
+    message_free(message);
+}
+
 void
 node_log_moved(struct node *node)
 {
     uint32_t i;
 
     for (i = 0; i < node->worker_count; i++) {
-        struct worker *worker = &node->workers[i];
-        struct message *message;
-
-        if (atomic_load(&worker->held_count) == 0 &&
-            !atomic_load(&worker->waits_for_log)) {
-            continue;
-        }
-        if (atomic_exchange(&worker->is_told, true)) continue;
-        message = mem_must_zero(sizeof(*message));
-        message->kind = MESSAGE_SYNCED;
-        message->to = i;
-        if (node->effects.post(node->effects.self, i, i, message)) continue;
-        atomic_store(&worker->is_told, false); /* its next tick looks */
-        message_free(message);
+        if (atomic_load(&node->workers[i].held_count) > 0 ||
+            atomic_load(&node->workers[i].waits_for_log))
+            wake_worker(node, i);
     }
 }
 
@@ -431,6 +436,20 @@ note_disk(struct worker *worker, const struct log *log)
     ring_leave(worker);
 }
 
+/* Worker 0 logs the collection that is to leave memory. */
+static void
+spill_on(struct worker *worker, const struct log *log)
+{
+    struct store *store = worker->env->shared->store;
+
+    if (worker->index != 0) {
+        wake_worker(worker->node, 0);
+    } else if (!log_is_congested(log) || store_is_over_maxmemory(store)) {
+        disk_tier_step(store, (store_tier_is_behind(store) ? SLICES_LATE : 1) *
+                                  SLICE_BYTES);
+    }
+}
+
 void
 log_turn_end(struct worker *worker)
 {
@@ -441,6 +460,8 @@ log_turn_end(struct worker *worker)
         if (worker->node->ring != NULL) note_disk(worker, log);
     }
     if (log == NULL) return;
+    if (UNLIKELY(store_tier_is_busy(worker->env->shared->store)))
+        spill_on(worker, log);
     if (UNLIKELY(has_upkeep(worker, log))) go_on(worker, log);
     if (worker->bus != NULL) {
         atomic_store(&worker->waits_for_log,
@@ -461,6 +482,9 @@ log_deadline_ms(const struct worker *worker)
         log_synced(worker->strict_log) != worker->synced_seen) {
         return worker->env->now_ms;
     }
+    if (log != NULL && worker->index == 0 &&
+        store_tier_is_busy(worker->env->shared->store))
+        return worker->env->now_ms + SLICE_EVERY_MS;
     return log != NULL && has_upkeep(worker, log)
                ? worker->node->log_upkeep.next_ms
                : INT64_MAX;

@@ -782,7 +782,8 @@ paused_until_ms(const struct worker *worker)
     if (until_ms > worker->env->now_ms) return until_ms;
     if (messages_holds_back(worker)) return worker->env->now_ms + 1;
     /* its thread may be done with the next segment at any time */
-    return log != NULL && (log_is_behind(log) || log_makes_room(log))
+    return log != NULL && (log_is_behind(log) || log_makes_room(log) ||
+                           store_tier_is_behind(shared->store))
                ? worker->env->now_ms + 1
                : 0;
 }
@@ -866,6 +867,7 @@ worker_turn_end(struct worker *worker)
     if (UNLIKELY(worker->queries.has_unsent)) queries_advance(worker);
     (worker->bus != NULL ? ring_turn_end : lone_turn_end)(worker);
     messages_turn_end(worker);
+    fetch_turn_end(worker);
     log_turn_end(worker);
 }
 

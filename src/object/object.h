@@ -45,7 +45,7 @@ enum object_location {
     LOCATION_OTHER_OWNERS, /* a stub: u32 value bytes, u32 checksum */
 };
 
-enum { OBJECT_STUB_BYTES = 8 };
+enum { OBJECT_STUB_BYTES = 8, OBJECT_COLD_TYPE_AT = 4 };
 
 /* Encoding and location as stored in three bits of objects and records. Only
  * code that builds or validates those formats uses it; all other code calls the
@@ -241,10 +241,21 @@ object_inline_type(uint32_t flags)
     return (enum value_type)(1 + (flags >> OBJECT_TYPE_SHIFT & 3));
 }
 
+/* Return true for an indirect collection that is on disk. It has the form of
+ * an inline one, but a longer value (store/cold_collection.h). */
+static inline bool
+object_is_cold_collection(const struct object *object)
+{
+    return UNLIKELY(object_form(object) == FORM_INLINE_EXTERNAL) &&
+           object_value(object).size > OBJECT_STUB_BYTES;
+}
+
 static inline enum value_type
 object_stored_type(const struct object *object)
 {
     if (LIKELY(!object_is_collection(object))) return TYPE_STRING;
+    if (object_is_cold_collection(object))
+        return (enum value_type)object_value(object).data[OBJECT_COLD_TYPE_AT];
     if (!object_is_indirect(object)) return object_inline_type(object->flags);
     return (enum value_type)object_indirect(object).type;
 }

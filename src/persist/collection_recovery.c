@@ -8,6 +8,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "persist/journal_format.h"
+#include "store/cold_collection.h"
 #include "store/collection_changes.h"
 #include "store/collection_entry.h"
 #include "store/lookup.h"
@@ -24,6 +25,8 @@ struct assembly {
     bool is_relogged;
     struct collection collection;
     struct summary summary;
+    struct buf pieces;  /* store/cold_collection.h */
+    bool lacks_places;  /* so that list is of no use */
     struct buf changes; /* logged between the pieces of a relogged collection */
 };
 
@@ -32,6 +35,7 @@ free_assembly(struct assembly *assembly)
 {
     layout_deinit(&assembly->collection);
     buf_deinit(&assembly->changes);
+    buf_deinit(&assembly->pieces);
     mem_free(assembly);
 }
 
@@ -105,6 +109,8 @@ install(struct store *store, const struct store_key *key,
     if (!image_is_complete(&assembly->collection, &assembly->summary))
         return ERR_SYNTAX;
     store_learn(store, key->slot, assembly->collection.stamp);
+    if (!assembly->lacks_places)
+        cold_note_image(&assembly->collection, buf_bytes(&assembly->pieces));
     if (!collection_entry_put(store, &found, key, &assembly->collection,
                               PLACE_INDIRECTLY, assembly->place)) {
         return ERR_MEMORY;
@@ -125,7 +131,7 @@ read_frame(struct store *store, const struct log_frame *frame,
 int
 collection_recovery_piece(struct store *store, struct assembly **list,
                           const struct log_frame *frame, uint64_t place,
-                          int64_t wall_ms)
+                          uint64_t payload_place, int64_t wall_ms)
 {
     struct journal_collection piece;
     struct assembly *assembly;
@@ -146,6 +152,13 @@ collection_recovery_piece(struct store *store, struct assembly **list,
                                &assembly->summary)) {
             err = ERR_SYNTAX;
         }
+    }
+    assembly->lacks_places |= store->tier == NULL || payload_place == 0;
+    if (!assembly->lacks_places && piece.data.size > 0) {
+        cold_pieces_add(&assembly->pieces,
+                        payload_place +
+                            (uint64_t)(piece.data.data - frame->payload.data),
+                        piece.data);
     }
     if (err == ERR_OK &&
         !change_set_run(&assembly->collection, wire_rest(&reader)))

@@ -14,9 +14,11 @@
 /* The collections whose last piece has not been read yet. Starts as NULL. */
 struct assembly;
 
+/* `payload_place` is where the payload can be read, or 0. `place` is that of
+ * the frame, or an earlier one of its segment, or 0. */
 int collection_recovery_piece(struct store *store, struct assembly **list,
                               const struct log_frame *frame, uint64_t place,
-                              int64_t wall_ms);
+                              uint64_t payload_place, int64_t wall_ms);
 int collection_recovery_change(struct store *store, struct assembly **list,
                                const struct log_frame *frame, int64_t wall_ms);
 void collection_recovery_end(struct assembly **list);

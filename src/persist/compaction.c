@@ -98,7 +98,8 @@ keep_collection(struct store *store, struct compaction *compaction,
     store_lock(store, key.slot);
     found = lookup_key(store, &key);
     if (found.place.bucket != NULL && journal_log(store) != NULL &&
-        object_is_indirect(place_object(found.place))) {
+        (object_is_indirect(place_object(found.place)) ||
+         object_is_cold_collection(place_object(found.place)))) {
         struct object *object = place_object(found.place);
 
         if (!(object->flags & OBJECT_PLACED))

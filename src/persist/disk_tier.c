@@ -16,7 +16,10 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "object/checksum.h"
+#include "persist/journal.h"
 #include "persist/journal_format.h"
+#include "persist/relog.h"
+#include "store/cold_collection.h"
 #include "store/compression.h"
 #include "store/counts.h"
 #include "store/entry.h"
@@ -25,6 +28,7 @@
 #include "store/lookup.h"
 #include "store/observer.h"
 #include "store/slot.h"
+#include "types/image.h"
 
 #include <string.h>
 
@@ -33,6 +37,13 @@ enum {
     HEAD_SLACK = 32,   /* optional parts that an object may have lost since */
     READ_SMALL = 4096, /* read without asking for memory */
     KEY_SHORT = 255,   /* without OBJECT_WIDE */
+    SPILL_AT_ONCE = 2 * 1024 * 1024, /* a larger image is logged in steps */
+    REQUESTS_MAX = 64,
+};
+
+struct key_hash {
+    uint64_t hash;
+    uint32_t slot;
 };
 
 struct disk_tier {
@@ -41,6 +52,13 @@ struct disk_tier {
     /* Guarded by the evictor's lock: */
     uint32_t page_hand;   /* next slot whose headers are paged out */
     int64_t page_vain_ms; /* when paging out last found nothing */
+    /* Set under the evictor's lock; disk_tier_step's while is_tier_busy: */
+    struct key_hash leaving;
+    bool is_logging;
+    /* Collections to load in the background: */
+    struct lock request_lock;
+    struct key_hash requests[REQUESTS_MAX];
+    _Atomic uint32_t request_count;
 };
 
 /* NULL without a disk tier. */
@@ -124,13 +142,102 @@ can_spill(const struct object *object)
            object_value(object).size >= AWAY_LEAST;
 }
 
+static bool
+may_log(const struct store *store)
+{
+    return journal_log(store) != NULL && !store->is_filling &&
+           !store_is_disk_full(store) && log_may_grow(journal_log(store)) &&
+           log_may_write(journal_log(store));
+}
+
+/* Return true if the collection can leave memory once it has been logged. */
+static bool
+needs_logging(const struct object *object)
+{
+    const struct collection *collection = object_indirect(object).collection;
+
+    return (collection->logged == NULL || object_place(object) == 0) &&
+           (object->flags & OBJECT_PLACED) && cold_is_possible(collection);
+}
+
+/* Return false if the image is too large for that, or for the free space. */
+static bool
+log_at_once(struct store *store, struct found *found)
+{
+    struct object *object = place_object(found->place);
+    uint64_t bytes = image_bytes(object_indirect(object).collection);
+
+    if (bytes > SPILL_AT_ONCE ||
+        !log_fits(journal_log(store), bytes + object_bytes(object)))
+        return false;
+    observer_write(store, slot_index(store, found->slot), object);
+    return true;
+}
+
+static bool
+spill_collection(struct store *store, struct found *found)
+{
+    const struct object *object = place_object(found->place);
+    struct disk_tier *tier = tier_of(store);
+
+    if (needs_logging(object) && may_log(store) && !log_at_once(store, found) &&
+        !store_tier_is_busy(store)) {
+        tier->leaving = (struct key_hash){lookup_object_hash(store, object),
+                                          slot_index(store, found->slot)};
+        tier->is_logging = false;
+        atomic_store(&store->is_tier_busy, true);
+    }
+    return cold_leave(store, found);
+}
+
+/* Return true if the entry has left memory, or will not: a collection that
+ * changes while it is logged is not cold. No relog is under way. */
+static bool
+advance_leaving(struct store *store, struct found *found)
+{
+    struct disk_tier *tier = tier_of(store);
+    struct object *object =
+        found->place.bucket != NULL ? place_object(found->place) : NULL;
+
+    if (object == NULL || !object_is_indirect(object)) return true;
+    if (needs_logging(object) && !tier->is_logging) {
+        if (!journal_has_room(store, object)) return false;
+        tier->is_logging = true;
+        if (relog_defer(store, tier->leaving.slot, object)) return false;
+        observer_write(store, tier->leaving.slot, object);
+    }
+    (void)cold_leave(store, found);
+    return true;
+}
+
+void
+disk_tier_step(struct store *store, uint64_t bytes)
+{
+    const struct key_hash key = tier_of(store)->leaving;
+    uint64_t written = 0;
+    bool is_idle = relog_step(store, bytes, &written), is_over = true;
+    struct found found;
+
+    store_lock(store, key.slot);
+    found = lookup_by_hash(store, key.slot, key.hash);
+    if (may_log(store)) {
+        is_over = is_idle && advance_leaving(store, &found);
+    } else if (tier_of(store)->is_logging && !is_idle) {
+        journal_end_relog(journal_relog(store)); /* to free its snapshot */
+    }
+    store_unlock(store, key.slot);
+    if (is_over) atomic_store(&store->is_tier_busy, false);
+}
+
 bool
 disk_tier_spill(struct store *store, struct found *found)
 {
     const struct object *object = place_object(found->place);
     uint32_t size;
 
-    if (store->tier == NULL || !can_spill(object)) return false;
+    if (store->tier == NULL) return false;
+    if (object_is_indirect(object)) return spill_collection(store, found);
+    if (!can_spill(object)) return false;
     size = (uint32_t)object_bytes(object) + HEAD_SLACK;
     return entry_convert(store, found, FORM_EXTERNAL, bytes_of(&size, 4)) !=
            NULL;
@@ -252,6 +359,8 @@ disk_tier_relog(struct store *store, uint32_t slot, struct object *object,
     uint64_t size;
 
     ASSERT(key.slot == slot && found.place.bucket != NULL);
+    if (object_is_cold_collection(object))
+        return relog_cold(store, &key, object);
     object = bytes.size > 0 ? bring_back(store, &found, bytes)
                             : read_back(store, &found);
     if (object == NULL) return 0;
@@ -274,6 +383,7 @@ look_at_head(void *context, struct object *head)
     const struct disk_tier_io *tier = &tier_of(look->store)->io;
 
     if (look->is_out || !mapped_heap_has(look->store->heads, head)) return;
+    look->extent->is_collection = false;
     look->extent->bytes = (uint32_t)mapped_heap_reach(look->store->heads, head);
     look->is_out = tier->is_out(tier->heads.self, head, look->extent->bytes,
                                 &look->extent->place);
@@ -308,9 +418,22 @@ disk_tier_locate(struct store *store, const struct store_key *key,
         return false;
     object = place_object(found.place);
     if (object_is_stub(object)) return false;
-    extent->place = object_place(object);
+    extent->is_collection = object_is_cold_collection(object);
+    extent->place = extent->is_collection
+                        ? cold_pieces_at(cold_pieces(object), 0).place
+                        : object_place(object);
     extent->bytes = object_external_bytes(object);
     return true;
+}
+
+/* The read that has caused the load does not count as a second access. */
+static void
+note_arrival(struct found *found)
+{
+    uint32_t heat = place_heat(found->place);
+
+    if (heat == HEAT_FRESH) place_set_heat(found->place, HEAT_ARRIVED);
+    if (heat == HEAT_MAIN) place_set_heat(found->place, HEAT_RETURNED);
 }
 
 /* For a command that comes now. */
@@ -320,13 +443,9 @@ fetch_ahead(struct store *store, struct found *found, struct bytes bytes)
     const struct object *object = bytes.size > 0
                                       ? bring_back(store, found, bytes)
                                       : fetch_object(store, found);
-    uint32_t heat;
 
-    if (object == NULL) return false;
-    heat = place_heat(found->place);
-    if (heat == HEAT_FRESH) place_set_heat(found->place, HEAT_ARRIVED);
-    if (heat == HEAT_MAIN) place_set_heat(found->place, HEAT_RETURNED);
-    return true;
+    if (object != NULL) note_arrival(found);
+    return object != NULL;
 }
 
 bool
@@ -351,7 +470,7 @@ disk_tier_fetch_cached(struct store *store, const struct store_key *key,
     if (found.place.bucket == NULL || place_heat(found.place) != HEAT_EXTERNAL)
         return true;
     return store->tier != NULL && tier_of(store)->io.read_cached != NULL &&
-           extent->bytes <= sizeof(room) &&
+           !extent->is_collection && extent->bytes <= sizeof(room) &&
            object_place(place_object(found.place)) == extent->place &&
            tier_of(store)->io.read_cached(tier_of(store)->io.self,
                                           extent->place, room, extent->bytes) &&
@@ -402,7 +521,8 @@ disk_tier_read_through(struct store *store, const struct store_key *key,
     away = place_object(found.place);
     size = object_external_bytes(away);
     if (store->tier == NULL || tier_of(store)->io.read_cached == NULL ||
-        size > sizeof(read) || object_is_hidden(away, wall_ms) ||
+        size > sizeof(read) || object_is_cold_collection(away) ||
+        object_is_hidden(away, wall_ms) ||
         is_worth_memory(store, key->hash, size) ||
         !tier_of(store)->io.read_cached(tier_of(store)->io.self,
                                         object_place(away), read, size) ||
@@ -441,7 +561,108 @@ disk_tier_finish_fetch(struct store *store, const struct store_key *key,
     return is_there;
 }
 
+/* ---- collections ---- */
+
+bool
+disk_tier_begin_load(struct store *store, const struct store_key *key,
+                     struct cold_load *load)
+{
+    struct found found;
+    bool is_cold;
+
+    store_lock(store, key->slot);
+    found = lookup_key(store, key);
+    is_cold = found.place.bucket != NULL &&
+              object_is_cold_collection(place_object(found.place));
+    if (is_cold) cold_load_begin(load, store, place_object(found.place));
+    store_unlock(store, key->slot);
+    return is_cold;
+}
+
+bool
+disk_tier_finish_load(struct store *store, const struct store_key *key,
+                      struct cold_load *load)
+{
+    struct found found;
+    bool is_fine = true;
+
+    store_lock(store, key->slot);
+    found = lookup_key(store, key);
+    if (found.place.bucket != NULL &&
+        place_heat(found.place) == HEAT_EXTERNAL) {
+        is_fine = cold_load_finish(load, store, &found);
+        note_arrival(&found);
+    }
+    store_unlock(store, key->slot);
+    return is_fine;
+}
+
+static bool
+request_load(struct store *store, const struct store_key *key)
+{
+    struct disk_tier *tier = tier_of(store);
+    uint32_t i = 0;
+
+    lock_take(&tier->request_lock);
+    while (i < tier->request_count && tier->requests[i].hash != key->hash)
+        i++;
+    if (i == tier->request_count && i < REQUESTS_MAX) {
+        tier->requests[i] = (struct key_hash){key->hash, key->slot};
+        tier->request_count++;
+    }
+    lock_drop(&tier->request_lock);
+    return i < REQUESTS_MAX;
+}
+
+static bool
+pop_request(struct disk_tier *tier, struct key_hash *out)
+{
+    bool has_any;
+
+    if (LIKELY(tier == NULL || tier->request_count == 0)) return false;
+    lock_take(&tier->request_lock);
+    has_any = tier->request_count > 0;
+    if (has_any) *out = tier->requests[--tier->request_count];
+    lock_drop(&tier->request_lock);
+    return has_any;
+}
+
+bool
+disk_tier_take_request(struct store *store, struct store_key *key,
+                       struct buf *name, struct disk_extent *extent)
+{
+    struct key_hash wanted;
+    bool is_found = false;
+
+    while (!is_found && pop_request(tier_of(store), &wanted)) {
+        struct found found;
+
+        store_lock(store, wanted.slot);
+        found = lookup_by_hash(store, wanted.slot, wanted.hash);
+        if (found.place.bucket != NULL) {
+            const struct object *object = place_object(found.place);
+
+            name->used = 0;
+            buf_must_add(name, object_key(object).data,
+                         object_key(object).size);
+            *key = (struct store_key){.name = buf_bytes(name),
+                                      .hash = wanted.hash,
+                                      .slot = wanted.slot,
+                                      .db = object_db(object)};
+            is_found = disk_tier_locate(store, key, extent);
+        }
+        store_unlock(store, wanted.slot);
+    }
+    return is_found;
+}
+
 /* ---- attaching ---- */
+
+static size_t
+read_log(struct store *store, uint64_t place, char *out, size_t size)
+{
+    return tier_of(store)->io.read(tier_of(store)->io.self, place, out, size);
+}
 
 static void
 free_tier(struct store_tier *hooks)
@@ -456,6 +677,8 @@ disk_tier_attach(struct store *store, const struct disk_tier_io *io)
         .spill = disk_tier_spill,
         .load = read_back,
         .page_out = page_out_some,
+        .read = read_log,
+        .request = request_load,
         .free = free_tier,
     };
     struct disk_tier *tier;

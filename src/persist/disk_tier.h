@@ -10,6 +10,8 @@
 #include "object/mapped_heap.h"
 #include "store/tier.h"
 
+struct cold_load;
+
 /* Access to the disk. The callbacks run on any thread, with a slot locked. */
 struct disk_tier_io {
     /* Read up to `size` bytes of the log at `place`. Return the number read. */
@@ -33,6 +35,7 @@ void disk_tier_attach(struct store *store, const struct disk_tier_io *io);
 struct disk_extent {
     uint64_t place;
     uint32_t bytes;
+    bool is_collection; /* it is read in pieces; `place` is that of the first */
 };
 
 /* Return true, and what to read, if the key's value is on disk. */
@@ -56,6 +59,18 @@ bool disk_tier_finish_fetch(struct store *store, const struct store_key *key,
                             const struct disk_extent *extent,
                             struct bytes bytes);
 
+/* Start reading a collection in pieces. Return false if it is no longer cold.
+ * These two take the slot's lock themselves; finishing returns like
+ * cold_load_finish. */
+bool disk_tier_begin_load(struct store *store, const struct store_key *key,
+                          struct cold_load *load);
+bool disk_tier_finish_load(struct store *store, const struct store_key *key,
+                           struct cold_load *load);
+/* Take a key that cold_defer() has asked for, with its name in `name`. Return
+ * false if there is none. No slot lock may be held. */
+bool disk_tier_take_request(struct store *store, struct store_key *key,
+                            struct buf *name, struct disk_extent *extent);
+
 enum { DISK_TIER_BUFFER_BYTES = 16 * 1024 };
 
 /* Storage for a temporary object that has a value but no key. */
@@ -77,6 +92,10 @@ struct object *disk_tier_read_through(struct store *store,
 
 /* Drop the entry's value from memory. Return false if it must stay. */
 bool disk_tier_spill(struct store *store, struct found *found);
+
+/* While store_tier_is_busy(), log about `bytes` more of the collection that is
+ * to leave memory. For the thread that compacts; no slot lock may be held. */
+void disk_tier_step(struct store *store, uint64_t bytes);
 
 enum { DISK_TIER_HEADER_MAX = 16 + 24 + 255 + 4 };
 

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "persist/coalesce.h"
 #include "persist/journal_format.h"
+#include "store/cold_collection.h"
 #include "store/lookup.h"
 #include "store/observer.h"
 #include "types/image.h"
@@ -323,6 +324,7 @@ journal_piece(struct store *store, const struct store_key *key,
         .slot = (uint16_t)key->slot, .kind = JOURNAL_PIECE, .flags = flags};
     struct buf payload = {0};
     uint64_t place;
+    size_t lead;
 
     if (pieces->count == 0) {
         pieces->id = atomic_fetch_add(&journal_of(store)->next_id, 1);
@@ -332,10 +334,13 @@ journal_piece(struct store *store, const struct store_key *key,
     put_key(&payload, key->db, key->name);
     wire_put_u64(&payload, pieces->id);
     wire_put_u32(&payload, pieces->count);
+    lead = payload.used;
     if (first != NULL) image_write_header(first, &payload);
     wire_put_raw(&payload, operations);
     frame.payload = buf_bytes(&payload);
     place = journal_append(store, &frame);
+    if (pieces->list != NULL)
+        cold_pieces_add(pieces->list, place + lead, buf_rest(&payload, lead));
     buf_deinit(&payload);
     if (pieces->count++ == 0 || place == 0) pieces->first_place = place;
     return pieces->first_place;
@@ -361,6 +366,8 @@ journal_end_relog(struct relog *relog)
     if (!relog->is_active) return;
     layout_deinit(&relog->snapshot);
     buf_deinit(&relog->name);
+    buf_deinit(&relog->list);
+    buf_deinit(&relog->cold);
     relog->is_active = false;
 }
 
@@ -368,14 +375,15 @@ journal_end_relog(struct relog *relog)
 static uint64_t
 append_image(struct store *store, uint32_t slot, const struct object *object)
 {
-    const struct collection *collection = object_indirect(object).collection;
+    struct collection *collection = object_indirect(object).collection;
     const struct store_key key = {
         .name = object_key(object), .slot = slot, .db = object_db(object)};
     enum image_progress progress;
-    struct piece_log pieces = {0};
-    struct buf piece = {0};
+    struct buf piece = {0}, list = {0};
+    struct piece_log pieces = {.list = store->tier != NULL ? &list : NULL};
     uint64_t position = 0;
 
+    layout_drop_logged(collection);
     if (journal_of(store)->is_muted[slot]) return 0;
     do {
         piece.used = 0;
@@ -386,7 +394,9 @@ append_image(struct store *store, uint32_t slot, const struct object *object)
             store, &key, &pieces, pieces.count == 0 ? collection : NULL,
             buf_bytes(&piece), progress == IMAGE_DONE ? JOURNAL_IS_LAST : 0);
     } while (progress == IMAGE_MORE);
+    if (pieces.first_place != 0) cold_note_image(collection, buf_bytes(&list));
     buf_deinit(&piece);
+    buf_deinit(&list);
     return pieces.first_place;
 }
 
@@ -543,12 +553,24 @@ on_wipe(struct store *store, uint32_t slot, int32_t db)
 }
 
 bool
+journal_is_long_copy(const struct object *object)
+{
+    enum { AT_ONCE = 256 * 1024 };
+
+    return object_external_bytes(object) > AT_ONCE &&
+           cold_pieces_count(cold_pieces(object)) > 1;
+}
+
+bool
 journal_has_room(const struct store *store, const struct object *object)
 {
     uint64_t size =
         LOG_FRAME_BYTES + object_bytes(object) + object_external_bytes(object);
 
-    if (object_is_indirect(object)) {
+    if (object_is_cold_collection(object) && journal_is_long_copy(object)) {
+        size = LOG_FRAME_BYTES + object_bytes(object) +
+               cold_pieces_at(cold_pieces(object), 0).bytes;
+    } else if (object_is_indirect(object)) {
         size += min_u64(image_bytes(object_indirect(object).collection),
                         JOURNAL_PIECE_BYTES);
     }

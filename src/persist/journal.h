@@ -63,6 +63,8 @@ bool journal_has_room(const struct store *store, const struct object *object);
 
 /* ---- collections ---- */
 
+/* Return true if a cold collection is too large to be copied at once. */
+bool journal_is_long_copy(const struct object *object);
 /* Append the next PIECE frame, which starts with the image header of `first` if
  * that is not NULL. Return the place of piece 0, or 0 if a piece was missed. */
 uint64_t journal_piece(struct store *store, const struct store_key *key,
@@ -81,6 +83,8 @@ struct relog {
     struct collection snapshot;
     uint64_t position, old_place;
     struct piece_log pieces;
+    struct buf list; /* of the pieces written so far */
+    struct buf cold; /* of those to copy, instead of a snapshot; or empty */
 };
 
 /* Return NULL without a log. Needs any slot's lock. */

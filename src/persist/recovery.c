@@ -460,6 +460,29 @@ load_tenure(struct store *store, uint32_t slot, struct wire_reader *reader)
     return ERR_OK;
 }
 
+static uint64_t
+place_of(const struct log_reader *reader, const struct log_frame *frame)
+{
+    return log_place(reader->id,
+                     (uint64_t)(frame->payload.data - reader->bytes.data));
+}
+
+/* A footer repeats a piece, but not its place. The copy is then read instead,
+ * and the start of the segment stands for the frame. */
+static int
+load_piece(struct store *store, struct recovery *recovery,
+           const struct log_frame *frame, uint64_t place, int64_t wall_ms)
+{
+    uint64_t payload_place = place;
+
+    if (place == 0 && recovery->footer != NULL) {
+        place = log_place(recovery->footer->id, 1);
+        payload_place = place_of(recovery->footer, frame);
+    }
+    return collection_recovery_piece(store, &recovery->assemblies, frame, place,
+                                     payload_place, wall_ms);
+}
+
 static int
 load_one(struct store *store, struct recovery *recovery,
          const struct log_frame *frame, uint64_t place, int64_t wall_ms)
@@ -485,8 +508,7 @@ load_one(struct store *store, struct recovery *recovery,
         return collection_recovery_change(store, &recovery->assemblies, frame,
                                           wall_ms);
     case JOURNAL_PIECE:
-        return collection_recovery_piece(store, &recovery->assemblies, frame,
-                                         place, wall_ms);
+        return load_piece(store, recovery, frame, place, wall_ms);
     default: return ERR_SYNTAX;
     }
 }
@@ -540,13 +562,6 @@ load_counted(struct store *store, struct recovery *recovery,
     recovery->bytes += frame->payload.size;
     recovery->unknown += err == ERR_SYNTAX;
     if (err == ERR_MEMORY) recovery->is_full = true;
-}
-
-static uint64_t
-place_of(const struct log_reader *reader, const struct log_frame *frame)
-{
-    return log_place(reader->id,
-                     (uint64_t)(frame->payload.data - reader->bytes.data));
 }
 
 void

@@ -23,7 +23,8 @@ struct recovery {
     uint64_t unknown; /* intact frames that could not be understood */
     bool is_full;     /* memory ran out */
     const struct store_key *key; /* the next frame's recovery_key(), or NULL */
-    struct assembly *assemblies; /* collection_recovery.h */
+    const struct log_reader *footer; /* that is being applied; may be NULL */
+    struct assembly *assemblies;     /* collection_recovery.h */
 };
 
 /* Call after the last frame. */

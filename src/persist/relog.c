@@ -1,31 +1,103 @@
 /*
  * The entry keeps its old place until the last piece is written. If the place
  * changes before that, the key was deleted or logged whole, and the snapshot is
- * abandoned.
+ * abandoned. A cold collection may be loaded and changed while it is copied.
  */
 #include "persist/relog.h"
 
 #include "base/memory.h"
 #include "persist/journal.h"
+#include "store/cold_collection.h"
 #include "store/lookup.h"
 #include "types/image.h"
 
-bool
-relog_defer(struct store *store, uint32_t slot, const struct object *object)
+static void
+begin(struct relog *relog, struct store *store, const struct object *object)
 {
     struct bytes name = object_key(object);
+
+    *relog =
+        (struct relog){.is_active = true, .old_place = object_place(object)};
+    if (store->tier != NULL) relog->pieces.list = &relog->list;
+    buf_must_add(&relog->name, name.data, name.size);
+    relog->key = store_key(store, object_db(object), buf_bytes(&relog->name));
+}
+
+/* Copy the next of a cold collection's pieces. Return false if it is unreadable
+ * or the log missed it. */
+static bool
+copy_piece(struct store *store, const struct store_key *key,
+           struct object *object, struct bytes from, struct piece_log *to,
+           uint8_t flags)
+{
+    struct buf data = {0};
+    bool is_copied = cold_pieces_read(store, from, to->count, &data);
+
+    if (to->count + 1 == cold_pieces_count(from)) flags |= JOURNAL_IS_LAST;
+    if (is_copied) {
+        is_copied =
+            journal_piece(store, key, to, NULL, buf_bytes(&data), flags) != 0;
+    } else if (object_is_cold_collection(object)) {
+        cold_note_damage(store, object);
+    } else {
+        layout_drop_logged(object_indirect(object).collection);
+    }
+    buf_deinit(&data);
+    return is_copied;
+}
+
+uint64_t
+relog_cold(struct store *store, const struct store_key *key,
+           struct object *object)
+{
+    struct bytes from = cold_pieces(object);
+    struct buf list = {0};
+    struct piece_log to = {.list = &list};
+    bool is_copied = true;
+
+    while (is_copied && to.count < cold_pieces_count(from))
+        is_copied = copy_piece(store, key, object, from, &to, 0);
+    if (is_copied) {
+        cold_move(object, buf_bytes(&list));
+        memcpy(object_place_at(object), &to.first_place, 8);
+    }
+    buf_deinit(&list);
+    return is_copied ? LOG_FRAME_BYTES + object_external_bytes(object) : 0;
+}
+
+/* A damaged one is left to relog_cold(), whose caller reports the failure. */
+static bool
+defer_cold(struct store *store, struct relog *relog, struct object *object)
+{
+    struct bytes pieces = cold_pieces(object);
+
+    if (!journal_is_long_copy(object) || cold_head(object).is_damaged)
+        return false;
+    if (relog->is_active) return true;
+    begin(relog, store, object);
+    layout_init(&relog->snapshot, &store->pool, object_stored_type(object));
+    relog->snapshot.stamp = object->stamp;
+    buf_must_add(&relog->cold, pieces.data, pieces.size);
+    if (!copy_piece(store, &relog->key, object, pieces, &relog->pieces,
+                    JOURNAL_IS_RELOGGED))
+        journal_end_relog(relog);
+    return true;
+}
+
+bool
+relog_defer(struct store *store, uint32_t slot, struct object *object)
+{
     const struct collection *collection;
     struct relog *relog = journal_relog(store);
 
+    if (object_is_cold_collection(object))
+        return defer_cold(store, relog, object);
     if (!object_is_indirect(object)) return false;
     collection = object_indirect(object).collection;
     if (image_bytes(collection) <= JOURNAL_PIECE_BYTES) return false;
     if (relog->is_active) return true;
-    *relog = (struct relog){.is_active = true,
-                            .source = collection,
-                            .old_place = object_place(object)};
-    buf_must_add(&relog->name, name.data, name.size);
-    relog->key = store_key(store, object_db(object), buf_bytes(&relog->name));
+    begin(relog, store, object);
+    relog->source = collection;
     object_indirect(object).collection->is_anchored = true;
     layout_share(&relog->snapshot, collection);
     ASSERT(relog->key.slot == slot);
@@ -45,11 +117,55 @@ find_source(struct store *store, const struct relog *relog)
     struct object *object =
         found.place.bucket != NULL ? place_object(found.place) : NULL;
 
-    return object != NULL && object_is_indirect(object) &&
-                   object_indirect(object).collection == relog->source &&
-                   object_place(object) == relog->old_place
+    if (object == NULL || object_place(object) != relog->old_place) return NULL;
+    if (relog->cold.used > 0) {
+        return object_is_indirect(object) || object_is_cold_collection(object)
+                   ? object
+                   : NULL;
+    }
+    return object_is_indirect(object) &&
+                   object_indirect(object).collection == relog->source
                ? object
                : NULL;
+}
+
+/* The last piece has been written. The old ones may go with their segment. */
+static void
+adopt_pieces(const struct relog *relog, struct object *object)
+{
+    bool is_current =
+        object->stamp.bits == relog->snapshot.stamp.bits &&
+        (relog->cold.used > 0 || cold_is_possible(&relog->snapshot));
+
+    if (object->flags & OBJECT_PLACED)
+        memcpy(object_place_at(object), &relog->pieces.first_place, 8);
+    if (object_is_cold_collection(object)) {
+        cold_move(object, buf_bytes(&relog->list));
+    } else {
+        cold_note_image(object_indirect(object).collection,
+                        is_current ? buf_bytes(&relog->list)
+                                   : bytes_of(NULL, 0));
+    }
+}
+
+/* Like write_piece(), for a collection that was cold at the start. */
+static uint64_t
+write_cold_piece(struct store *store, struct relog *relog)
+{
+    struct object *object = find_source(store, relog);
+    struct bytes from = buf_bytes(&relog->cold);
+    uint64_t size =
+        cold_pieces_at(from, relog->pieces.count).bytes + relog->name.used + 64;
+
+    if (!log_has_room(journal_log(store), size)) return 0;
+    if (object == NULL ||
+        !copy_piece(store, &relog->key, object, from, &relog->pieces, 0)) {
+        journal_end_relog(relog);
+    } else if (relog->pieces.count == cold_pieces_count(from)) {
+        adopt_pieces(relog, object);
+        journal_end_relog(relog);
+    }
+    return size;
 }
 
 /* Return the bytes written, or 0 if the log has no room now. */
@@ -76,8 +192,7 @@ write_piece(struct store *store, struct relog *relog)
                               progress == IMAGE_DONE ? JOURNAL_IS_LAST : 0);
     }
     buf_deinit(&piece);
-    if (place != 0 && progress == IMAGE_DONE && (object->flags & OBJECT_PLACED))
-        memcpy(object_place_at(object), &place, sizeof(place));
+    if (place != 0 && progress == IMAGE_DONE) adopt_pieces(relog, object);
     if (place == 0 || progress == IMAGE_DONE) journal_end_relog(relog);
     return size;
 }
@@ -101,7 +216,10 @@ relog_step(struct store *store, uint64_t bytes, uint64_t *written)
         if (!is_active || *written >= until) break;
         store_lock(store, slot);
         relog = journal_relog(store);
-        if (relog != NULL && relog->is_active) size = write_piece(store, relog);
+        if (relog != NULL && relog->is_active) {
+            size = relog->cold.used > 0 ? write_cold_piece(store, relog)
+                                        : write_piece(store, relog);
+        }
         store_unlock(store, slot);
         *written += size;
     }

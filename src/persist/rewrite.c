@@ -53,16 +53,16 @@ write_one(void *context, struct object *object)
         return;
     if (!(object->flags & OBJECT_PLACED)) /* older than the log */
         object = entry_add_place(writer->store, writer->slot, object);
+    if (relog_defer(writer->store, writer->slot, object)) {
+        writer->is_short = true;
+        return;
+    }
     if (object_is_external(object)) {
         uint64_t bytes = disk_tier_relog(writer->store, writer->slot, object,
                                          bytes_of(NULL, 0));
 
         writer->bytes += bytes;
         writer->unread += bytes == 0;
-        return;
-    }
-    if (relog_defer(writer->store, writer->slot, object)) {
-        writer->is_short = true;
         return;
     }
     observer_write(writer->store, writer->slot, object);

@@ -6,6 +6,7 @@
 #include "persist/journal.h"
 #include "repair/pull_serve.h"
 #include "repair/slot_locks.h"
+#include "store/cold_collection.h"
 #include "store/collection_changes.h"
 
 enum { RETRIES_MAX = 32 };
@@ -135,6 +136,8 @@ check_entry(struct keeper *keeper, struct pull *pull, const struct entry *entry)
         return key == pull->keys[0] ? RESULT_FAILED : RESULT_DONE;
     if (!entry->record.is_header || !needs_value(keeper, pull, entry))
         return RESULT_DONE;
+    if (entry->has_changes && cold_defer(keeper->replica->store, &entry->key))
+        return RESULT_FAILED;
     if (key == NULL) {
         key = pull_add_key(pull, &entry->key);
         if (key == NULL) return RESULT_FAILED;

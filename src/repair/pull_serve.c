@@ -9,6 +9,7 @@
 #include "repair/slot_locks.h"
 #include "replica/tenure_history.h"
 #include "replica/uncommitted.h"
+#include "store/cold_collection.h"
 #include "types/backlog.h"
 #include "types/change_set.h"
 #include "types/image.h"
@@ -23,6 +24,7 @@ struct snapshot {
     struct stamp tenure;
     int64_t used_ms;
     struct collection collection;
+    struct buf cold; /* the pieces on disk, instead of `collection` */
 };
 
 /* Guarded by replica->snapshot_lock. */
@@ -37,6 +39,7 @@ static void
 drop(struct snapshot *snapshot)
 {
     if (snapshot->id != 0) layout_deinit(&snapshot->collection);
+    buf_deinit(&snapshot->cold);
     snapshot->id = 0;
 }
 
@@ -55,8 +58,9 @@ find(struct replica *replica, uint64_t id)
 /* Return the new snapshot's id, or 0. The slot is locked. */
 static uint64_t
 take_snapshot(struct replica *replica, struct key_version key,
-              const struct collection *collection, int64_t wall_ms)
+              const struct record *record, int64_t wall_ms)
 {
+    struct bytes cold = cold_pieces_of(replica->store, key.slot, key.hash);
     struct snapshot *snapshot;
     uint64_t id = 0;
 
@@ -70,14 +74,34 @@ take_snapshot(struct replica *replica, struct key_version key,
     if (snapshot != NULL) {
         snapshot->id = id = ++replica->snapshots->last_id;
         snapshot->key = key;
-        snapshot->key.newest = collection->stamp;
-        snapshot->tenure =
-            replica_tenure_of(replica, key.slot, collection->stamp);
+        snapshot->key.newest = record->stamp;
+        snapshot->tenure = replica_tenure_of(replica, key.slot, record->stamp);
         snapshot->used_ms = wall_ms;
-        layout_share(&snapshot->collection, collection);
+        snapshot->collection = (struct collection){0};
+        if (record->source != NULL) {
+            layout_share(&snapshot->collection, record->source);
+        } else {
+            buf_must_add(&snapshot->cold, cold.data, cold.size);
+        }
     }
     lock_drop(&replica->snapshot_lock);
     return id;
+}
+
+/* The position of a cold collection counts its pieces. */
+static enum image_progress
+write_image(struct store *store, const struct snapshot *snapshot,
+            uint64_t *position, struct buf *out)
+{
+    struct bytes cold = buf_bytes(&snapshot->cold);
+
+    if (cold.size > 0) {
+        if (!cold_pieces_read(store, cold, *position, out))
+            return IMAGE_NO_MEMORY;
+        return ++*position < cold_pieces_count(cold) ? IMAGE_MORE : IMAGE_DONE;
+    }
+    if (*position == 0) image_write_header(&snapshot->collection, out);
+    return image_write(&snapshot->collection, position, PIECE_BYTES, out);
 }
 
 static void
@@ -93,8 +117,7 @@ write_piece(struct replica *replica, struct snapshot *snapshot,
     fields = out->used;
     wire_put_u64(out, 0);
     wire_put_u8(out, PIECE_MORE);
-    if (position == 0) image_write_header(&snapshot->collection, out);
-    progress = image_write(&snapshot->collection, &position, PIECE_BYTES, out);
+    progress = write_image(replica->store, snapshot, &position, out);
     bytes_put_little(out->data + fields, position, 8);
     if (progress == IMAGE_DONE) {
         out->data[fields + 8] = uncommitted_is_withheld(replica, snapshot->key)
@@ -107,18 +130,19 @@ write_piece(struct replica *replica, struct snapshot *snapshot,
     wire_put_u8(out, PULL_REFUSED);
 }
 
-/* Return the key's collection if it is a large one. The slot is locked. */
-static struct collection *
-pin_large(struct replica *replica, struct key_version key, int64_t wall_ms)
+/* Return true, and its header, if the key is a large collection. The slot is
+ * locked. */
+static bool
+pin_large(struct replica *replica, struct key_version key, int64_t wall_ms,
+          struct record *record)
 {
-    struct record record;
-
     replica_note_shown(replica, key.slot);
-    if (!store_head_of(replica->store, key.slot, key.hash, wall_ms, &record) ||
-        !record.is_header)
-        return NULL;
-    backlog_pin(record.source, wall_ms + SNAPSHOT_MS);
-    return record.source;
+    if (!store_head_of(replica->store, key.slot, key.hash, wall_ms, record) ||
+        !record->is_header)
+        return false;
+    if (record->source != NULL)
+        backlog_pin(record->source, wall_ms + SNAPSHOT_MS);
+    return true;
 }
 
 static bool
@@ -126,9 +150,10 @@ serve_piece(struct replica *replica, struct wire_reader *reader,
             int64_t wall_ms, struct buf *out)
 {
     struct key_version key = {.slot = wire_u16(reader)};
-    const struct collection *collection;
     struct snapshot *snapshot;
+    struct record header;
     uint64_t id, position;
+    bool is_large;
 
     key.hash = wire_u64(reader);
     id = wire_u64(reader);
@@ -137,9 +162,8 @@ serve_piece(struct replica *replica, struct wire_reader *reader,
         (id == 0 && position != 0))
         return false;
     store_lock(replica->store, key.slot);
-    collection = pin_large(replica, key, wall_ms);
-    if (id == 0 && collection != NULL)
-        id = take_snapshot(replica, key, collection, wall_ms);
+    is_large = pin_large(replica, key, wall_ms, &header);
+    if (id == 0 && is_large) id = take_snapshot(replica, key, &header, wall_ms);
     store_unlock(replica->store, key.slot);
     lock_take(&replica->snapshot_lock);
     snapshot = id != 0 ? find(replica, id) : NULL;
@@ -147,8 +171,7 @@ serve_piece(struct replica *replica, struct wire_reader *reader,
         snapshot->used_ms = wall_ms;
         write_piece(replica, snapshot, position, out);
     } else {
-        wire_put_u8(out,
-                    id == 0 && collection == NULL ? PULL_ABSENT : PULL_REFUSED);
+        wire_put_u8(out, id == 0 && !is_large ? PULL_ABSENT : PULL_REFUSED);
     }
     lock_drop(&replica->snapshot_lock);
     return true;
@@ -183,7 +206,9 @@ find_changes(const struct request *request, uint32_t at,
     struct wire_reader reader;
     struct change_set set;
 
-    if (at >= request->asked_count || !header->is_header) return false;
+    if (at >= request->asked_count || !header->is_header ||
+        header->source == NULL)
+        return false;
     record_begin(out, RECORD_CHANGES, header->db, header->key, STAMP_NEVER);
     if (!backlog_since(header->source, request->keys[at].newest,
                        request->overlays[at], bytes, &out->value, has_more))
@@ -204,9 +229,7 @@ put_first_changes(struct replica *replica, const struct request *request,
     bool is_far = false;
 
     store_lock(replica->store, key.slot);
-    if (pin_large(replica, key, request->wall_ms) != NULL &&
-        store_head_of(replica->store, key.slot, key.hash, request->wall_ms,
-                      &header) &&
+    if (pin_large(replica, key, request->wall_ms, &header) &&
         find_changes(request, at, &header, PIECE_BYTES, &changes, &is_far)) {
         key.newest = changes.stamp;
         is_far = is_far && !uncommitted_is_withheld(replica, key);
@@ -259,7 +282,7 @@ put_keys(struct replica *replica, const struct request *request, bool *is_large,
         struct record record, changes;
         bool has_more;
 
-        (void)pin_large(replica, key, request->wall_ms);
+        (void)pin_large(replica, key, request->wall_ms, &record);
         if (store_record_of(replica->store, key.slot, key.hash,
                             request->wall_ms, &record)) {
             put_record(replica, key.slot, &record, out);

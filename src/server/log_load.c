@@ -494,6 +494,7 @@ read_footer(struct part *part, uint32_t at)
 
     if (!begin_footer(load, at, &reader)) return false;
     part->is_short = true;
+    part->load.footer = &reader;
     while (!atomic_load_explicit(&load->is_stopping, memory_order_relaxed) &&
            log_reader_next(&reader, &frame, &range) == LOG_READ_FRAME) {
         read_short(part, &frame);
@@ -501,6 +502,7 @@ read_footer(struct part *part, uint32_t at)
     }
     finish_batch(part);
     part->is_short = false;
+    part->load.footer = NULL;
     if (part->load.part == 0) {
         segment->has_end = true; /* a footer comes behind it */
         atomic_fetch_add(&load->facts->left_bytes,

@@ -7,6 +7,7 @@
 #include "store/field_expiry.h"
 #include "store/horizon.h"
 #include "store/observer.h"
+#include "store/slot.h"
 #include "store/tombstone.h"
 #include "types/backlog.h"
 #include "types/image.h"
@@ -201,6 +202,7 @@ collection_entry_update(struct store *store, struct found *found,
     struct object *object = place_object(found->place);
     struct collection *collection = object_indirect(object).collection;
 
+    layout_drop_logged(collection);
     note_revocable(store, key->slot, collection);
     if (is_deleted(collection)) {
         delete_entry(store, found, key, collection->stamp);
@@ -219,6 +221,27 @@ collection_entry_update(struct store *store, struct found *found,
     } else if (store->observer != NULL) {
         store->observer->change(store, key->slot, object, change_set);
     }
+}
+
+bool
+collection_entry_restore(struct store *store, struct found *found,
+                         struct collection *collection)
+{
+    struct collection *owned = layout_move_to_heap(collection);
+    const struct object_indirect indirect = collection_view_indirect(owned);
+    char value[sizeof(indirect) + 8] = {0}; /* padded as by put_indirect() */
+
+    memcpy(value, &indirect, sizeof(indirect));
+    if (entry_convert(store, found, FORM_INDIRECT,
+                      bytes_of(value, owned->expire_ms != 0 ? sizeof(indirect)
+                                                            : sizeof(value))) ==
+        NULL) {
+        layout_destroy(owned);
+        return false;
+    }
+    if (image_fits_inline(owned))
+        store->needs_tidying[slot_index(store, found->slot)] = true;
+    return true;
 }
 
 bool

@@ -39,6 +39,12 @@ void collection_entry_update(struct store *store, struct found *found,
                              const struct store_key *key,
                              struct bytes change_set);
 
+/* Give a cold entry its collection back, leaving `collection` empty. This is no
+ * change to the key. Return false without memory. */
+WARN_UNUSED bool collection_entry_restore(struct store *store,
+                                          struct found *found,
+                                          struct collection *collection);
+
 /* Check a collection's object against its elements. */
 bool collection_entry_ok(const struct object *object);
 

@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "store/causality.h"
+#include "store/cold_collection.h"
 #include "store/collection_changes.h"
 #include "store/collection_entry.h"
 #include "store/collection_view.h"
@@ -33,6 +34,7 @@ struct merge {
     const struct record *record; /* NULL: the collection came in pieces */
     struct piece_log *pieces;    /* NULL once it differs from them */
     bool is_damaged;             /* the local collection cannot be read */
+    bool is_cold;                /* it is on disk, and has only a summary */
     int64_t wall_ms;
     struct stamp by;
 };
@@ -59,6 +61,20 @@ plain_summary(struct stamp stamp, struct bytes vector, bool is_counter)
 }
 
 static void
+load_local(struct merge *merge)
+{
+    struct object *object = place_object(merge->found.place);
+
+    if (!object_is_readable(object))
+        object = fetch_object(merge->store, &merge->found);
+    merge->is_damaged = object == NULL;
+    if (object == NULL) return;
+    merge->local.collection =
+        collection_view_open(&merge->view, merge->store, object);
+    merge->local.summary = overlay_summary(merge->local.collection);
+}
+
+static void
 open_local(struct merge *merge)
 {
     struct object *object;
@@ -70,13 +86,13 @@ open_local(struct merge *merge)
                                          object_is_counter(object));
     if (!object_is_collection(object)) return;
     merge->local.summary.type = object_stored_type(object);
-    if (!object_is_readable(object))
-        object = fetch_object(merge->store, &merge->found);
-    merge->is_damaged = object == NULL;
-    if (object == NULL) return;
-    merge->local.collection =
-        collection_view_open(&merge->view, merge->store, object);
-    merge->local.summary = overlay_summary(merge->local.collection);
+    merge->is_cold =
+        object_is_cold_collection(object) && !cold_head(object).is_damaged;
+    if (merge->is_cold) {
+        merge->local.summary = cold_summary(merge->store, object);
+    } else {
+        load_local(merge);
+    }
 }
 
 /* ---- deciding ---- */
@@ -226,6 +242,9 @@ keep_local(struct merge *merge, bool is_incoming_void)
     enum store_outcome outcome = STORE_COVERED;
     struct collection copy;
 
+    if (merge->is_cold && type_is_map(local->type) &&
+        (has_cells(incoming) || incoming->type != local->type))
+        load_local(merge);
     if (may_absorb(local, incoming)) {
         if (merge->incoming.collection == NULL) return STORE_PENDING;
         if (merge->is_damaged) return STORE_FULL;

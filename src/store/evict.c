@@ -30,8 +30,9 @@ enum {
     FRESH_SHARE = 10,   /* one in so many entries may be FRESH or AGED */
     SAMPLE_LEAST = 32,  /* candidates from which that share is estimated */
     SAMPLE_MOST = 4096,
-    SAMPLE_SHARE = 16, /* between those bounds, this part of all keys */
-    LAPS_SWITCH = 2,   /* laps without a victim until the hands alternate */
+    SAMPLE_SHARE = 16,  /* between those bounds, this part of all keys */
+    SPARSE_SHARE = 128, /* of a lap without a victim: both hands move */
+    LAPS_SWITCH = 2,    /* laps without a victim until the hands alternate */
     REST_MS = 100,  /* of the main hand, after a gentle search has given up */
     LAPS_MOST = 16, /* enough for alternating hands to cool any entry */
 };
@@ -69,14 +70,30 @@ leave_tombstone(struct store *store, struct found *found, struct object *object,
     return true;
 }
 
+/* A large collection that is being written would have to come back at once.
+ * One that takes half of the memory would do so after every write. */
+static bool
+is_in_use(const struct store *store, const struct object *object,
+          const struct search *search)
+{
+    enum { LARGE_BYTES = 2 * 1024 * 1024, RECENT_MS = 1000 };
+    uint64_t bytes = object_total_bytes(object);
+    int64_t idle_ms = search->wall_ms - stamp_wall_ms(object->stamp);
+
+    return object_is_indirect(object) && bytes > LARGE_BYTES &&
+           idle_ms > -RECENT_MS && idle_ms < RECENT_MS &&
+           (!search->is_hurried ||
+            bytes > atomic_load(&store->evictor.max_bytes) / 2);
+}
+
 /* To disk. False: it has to stay. */
 static bool
 spill(struct store *store, struct found *found, struct search *search)
 {
     struct object *object = place_object(found->place);
-    size_t bytes = object_bytes(object);
-    uint64_t hash;
+    uint64_t bytes = object_total_bytes(object), hash;
 
+    if (is_in_use(store, object, search)) return false;
     if (heat_of(found->place) < HEAT_MAIN) {
         hash = lookup_object_hash(store, object);
         heat_add_ghost(store, hash);
@@ -86,7 +103,7 @@ spill(struct store *store, struct found *found, struct search *search)
     search->passed = 0;
     search->bytes += bytes;
     if (!mapped_heap_has(store->heads, object))
-        search->bytes -= object_bytes(object);
+        search->bytes -= min_u64(bytes, object_bytes(object));
     return true;
 }
 
@@ -178,6 +195,7 @@ hurry_of(const struct search *search)
 {
     uint64_t fair = PATIENCE + search->evicted * PATIENCE_EACH;
 
+    if (UNLIKELY(search->is_hurried)) return HEAT_TOP;
     if (LIKELY(search->seen < fair)) return 0;
     return (uint32_t)min_u64((search->seen - fair) / PATIENCE + 1, HEAT_TOP);
 }
@@ -454,6 +472,9 @@ is_fresh_turn(struct store *store, const struct search *search, uint64_t total)
         evictor->sampled /= 2;
         evictor->sampled_fresh /= 2;
     }
+    /* A tenth of few entries is very few, and the main hand would never move */
+    if (search->is_sparse && search->passed > store->slot_count / SPARSE_SHARE)
+        return search->sweeps % 2 != 0;
     if (search->passed > (uint64_t)store->slot_count * LAPS_SWITCH)
         return search->passed / store->slot_count % 2 != 0;
     if (is_restricted(store, search))

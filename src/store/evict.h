@@ -23,6 +23,8 @@ struct search {
      * laps would cool the hot keys before anyone can read them again. */
     bool is_gentle;
     bool is_to_disk;   /* move values to disk instead of evicting keys */
+    bool is_sparse;    /* collections take much of the memory, in few entries */
+    bool is_hurried;   /* take any entry, however warm */
     bool spares_stubs; /* keep stubs, which take little memory */
     /* keep objects in this heap, which takes no memory; may be NULL */
     const struct mapped_heap *spares;

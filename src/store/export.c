@@ -3,6 +3,7 @@
  */
 #include "store/state.h"
 
+#include "store/cold_collection.h"
 #include "store/collection_entry.h"
 #include "store/fetch.h"
 #include "store/join.h"
@@ -35,6 +36,14 @@ export_indirect(const struct store *store, const struct object *object,
         !store->is_held && collection_entry_is_large(record->source);
 }
 
+/* The record of a large collection is its header, which needs no disk. */
+static bool
+has_cold_header(const struct object *object)
+{
+    return object_is_cold_collection(object) && cold_head(object).is_large &&
+           !cold_head(object).is_damaged;
+}
+
 /* An expired value is exported as a tombstone. */
 static void
 export_object(const struct store *store, const struct object *object,
@@ -60,6 +69,13 @@ export_object(const struct store *store, const struct object *object,
     if (object_is_hidden(object, wall_ms)) {
         record->kind = RECORD_TOMBSTONE;
         record->stamp = cells_tombstone_stamp(object);
+        return;
+    }
+    if (object_is_cold_collection(object)) {
+        record->form = FORM_INDIRECT;
+        record->value = cold_header(object);
+        record->is_header = has_cold_header(object);
+        record->lacks_value = !record->is_header;
         return;
     }
     record->lacks_value =
@@ -108,7 +124,7 @@ export_with_value(struct store *store, struct found *found, int64_t wall_ms,
     struct object *object = place_object(found->place);
 
     if (!object_is_readable(object) && !object_is_stub(object) &&
-        !object_is_expired(object, wall_ms)) {
+        !has_cold_header(object) && !object_is_expired(object, wall_ms)) {
         object = fetch_object(store, found);
     }
     if (object == NULL) return false;

@@ -1,6 +1,7 @@
 #include "store/fetch.h"
 
 #include "object/checksum.h"
+#include "store/cold_collection.h"
 #include "store/compression.h"
 #include "store/entry.h"
 #include "store/observer.h"
@@ -13,6 +14,7 @@ fetch_object(struct store *store, struct found *found)
 {
     struct object *object = place_object(found->place);
 
+    if (object_is_cold_collection(object)) return cold_fetch(store, found);
     switch (object_location(object)) {
     case LOCATION_MEMORY: break;
     case LOCATION_DISK: object = store->tier->load(store, found); break;

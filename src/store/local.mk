@@ -4,6 +4,8 @@ src_libkula_a_SOURCES += \
 	src/store/check.c \
 	src/store/clock.c \
 	src/store/clock.h \
+	src/store/cold_collection.c \
+	src/store/cold_collection.h \
 	src/store/collection_changes.c \
 	src/store/collection_changes.h \
 	src/store/collection_defrag.c \

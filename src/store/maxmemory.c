@@ -47,6 +47,7 @@ enum {
     PURGE_TIMES = 10, /* as many entries: only tombstones are looked at */
     TICK_STEPS = 16,
     SWEEP_NODES = 1024, /* of deleted collections, between looks at the room */
+    SPARSE_SHARE = 8,   /* of the data in collections: see search.is_sparse */
     EVICT_BATCH = 16,
     EVICT_EACH = 1024,        /* one more in a batch for so many bytes wanted */
     EVICT_BATCH_MOST = 512,   /* evictions between two looks at what is free */
@@ -225,6 +226,21 @@ look_at_room(const struct store *store, uint64_t max_bytes, size_t bytes)
     return room;
 }
 
+/* Memory may be full of a few collections. One of them is then a good result,
+ * and the hands may run out of laps before any is cold. */
+static uint32_t
+send_collections(struct store *store, struct search *search, uint32_t sent,
+                 uint32_t wanted)
+{
+    if (sent >= wanted || !search->is_sparse) return sent;
+    if (sent == 0 && !store_tier_is_busy(store)) {
+        search->is_hurried = true;
+        sent = evict_batch(store, search, 1);
+        search->is_hurried = false;
+    }
+    return sent > 0 ? wanted : 0;
+}
+
 /* Values leave memory. False: none is left that can, or so few that looking for
  * them takes too long: then nobody looks for a while, longer each time. */
 static bool
@@ -232,18 +248,30 @@ send_batch(struct store *store, struct search *search, uint32_t wanted)
 {
     struct evictor *evictor = &store->evictor;
     int64_t waited_ms = search->wall_ms - evictor->vain_ms;
-    uint64_t before = search->sweeps;
+    uint64_t before = search->sweeps, pool = pool_bytes(&store->pool);
     uint32_t sent;
 
-    if (store->tier == NULL) return false;
-    if (waited_ms >= 0 && waited_ms < evictor->vain_pause_ms) return false;
+    if (store->tier == NULL || store_tier_is_behind(store)) return false;
+    atomic_store(&store->is_tier_behind, false);
+    if (waited_ms >= 0 && waited_ms < evictor->vain_pause_ms &&
+        pool < evictor->vain_pool_bytes + STEP_BYTES)
+        return false;
+    search->is_sparse = (int64_t)pool > data_bytes(store) / SPARSE_SHARE;
     sent = evict_batch(store, search, wanted);
+    sent = send_collections(store, search, sent, wanted);
+    if (sent < wanted && store_tier_is_busy(store)) {
+        atomic_store(&store->is_tier_spent, false);
+        atomic_store(&store->is_tier_behind, sent == 0);
+        evictor->vain_pause_ms = 0;
+        return sent > 0;
+    }
     atomic_store_explicit(&store->is_tier_spent, sent < wanted,
                           memory_order_relaxed);
     if (sent >= wanted) {
         evictor->vain_pause_ms = 0;
     } else {
         evictor->vain_ms = search->wall_ms;
+        evictor->vain_pool_bytes = pool_bytes(&store->pool);
         evictor->vain_pause_ms = evictor->vain_pause_ms * 2 +
                                  (int64_t)(search->sweeps - before) / SWEEPS_MS;
         if (evictor->vain_pause_ms > VAIN_MOST_MS)
@@ -325,6 +353,8 @@ find_room(struct store *store, uint64_t max_bytes, size_t bytes,
         to_disk.enough = to_disk.bytes + bytes + BATCH_BYTES;
         search.enough = search.bytes + bytes + BATCH_BYTES;
         if (send_batch(store, &to_disk, batch)) continue;
+        /* the flag alone, because the collection may have left just now */
+        if (atomic_load(&store->is_tier_behind)) return ERR_OK;
         if (has_tier && store->tier->page_out(store, wall_ms)) continue;
         if (may_overshoot(store, max_bytes, bytes, policy) ||
             has_repaid(store, &search, max_bytes, bytes))
@@ -355,6 +385,18 @@ store_make_room(struct store *store, size_t bytes, int64_t wall_ms)
     err = find_room(store, max_bytes, bytes, wall_ms);
     lock_drop(&store->evictor.lock);
     return err;
+}
+
+bool
+store_tier_is_busy(const struct store *store)
+{
+    return atomic_load_explicit(&store->is_tier_busy, memory_order_acquire);
+}
+
+bool
+store_tier_is_behind(const struct store *store)
+{
+    return store_tier_is_busy(store) && atomic_load(&store->is_tier_behind);
 }
 
 bool

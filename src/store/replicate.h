@@ -75,6 +75,7 @@ bool store_look(struct store *store, const struct store_key *key,
 struct piece_log {
     uint64_t id, first_place;
     uint32_t count, epoch;
+    struct buf *list; /* receives them (cold_collection.h); may be NULL */
 };
 
 enum store_outcome {

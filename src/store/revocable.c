@@ -1,5 +1,6 @@
 #include "store/revocable.h"
 
+#include "store/cold_collection.h"
 #include "store/collection_view.h"
 #include "store/lookup.h"
 #include "store/replicate.h"
@@ -29,6 +30,8 @@ is_revocable(struct store *store, const struct object *object)
                object_newest(object).bits == object->stamp.bits &&
                vector_is_revocable(object_vector(object));
     }
+    if (object_is_cold_collection(object))
+        return cold_summary(store, object).is_revocable;
     if (!object_is_readable(object)) return false;
     collection = collection_view_open(&view, store, object);
     is = collection->is_revocable && overlay_version(collection) == 0;

@@ -61,7 +61,8 @@ struct evictor {
     /* When a search last found too few values to move to disk, and how long to
      * wait before the next search. */
     int64_t vain_ms, vain_pause_ms;
-    int64_t gave_up_ms; /* see search.is_gentle */
+    uint64_t vain_pool_bytes; /* of collections then; growth ends the pause */
+    int64_t gave_up_ms;       /* see search.is_gentle */
     /* Candidates that the hands saw recently, and the FRESH or AGED of them. */
     uint32_t sampled, sampled_fresh;
     _Atomic uint64_t pressure_bytes; /* see pressure.h */
@@ -147,6 +148,7 @@ struct store {
     _Atomic int64_t paged_count; /* objects in `heads` */
     _Atomic bool is_disk_full;
     _Atomic bool is_tier_spent; /* too few values are left to move to disk */
+    _Atomic bool is_tier_busy, is_tier_behind; /* see tier.h */
     _Atomic uint64_t fetched, unreadable;
     _Atomic bool compresses;
     _Atomic bool is_expiry_paused;

@@ -21,6 +21,11 @@ struct store_tier {
     /* Move some headers to the mapped heap. Return false if none moved. Only
      * the evictor's lock is held. */
     bool (*page_out)(struct store *store, int64_t wall_ms);
+    /* Read up to `size` bytes of the log. Return the number read. */
+    size_t (*read)(struct store *store, uint64_t place, char *out, size_t size);
+    /* Have the key's value loaded in the background. Return false if too many
+     * are waiting. The slot is locked. */
+    bool (*request)(struct store *store, const struct store_key *key);
     void (*free)(struct store_tier *tier);
 };
 
@@ -29,6 +34,12 @@ struct store_tier {
 void store_tier_room(struct store *store, int64_t wall_ms);
 /* Return true if `bytes` of new objects would force values to disk. */
 bool store_tier_lacks(const struct store *store, uint64_t bytes);
+
+/* Return true while a collection is being logged in the background, so that it
+ * can leave memory. */
+bool store_tier_is_busy(const struct store *store);
+/* Return true if writers must wait for that, since nothing else can leave. */
+bool store_tier_is_behind(const struct store *store);
 
 /* While the disk is full, writes that add data are refused. Thread-safe. */
 void store_set_disk_full(struct store *store, bool is_full);

@@ -76,6 +76,12 @@ image_read_header(struct wire_reader *reader, struct pool *pool,
            summary->floor.bits <= newest && summary->newest_mark.bits <= newest;
 }
 
+enum value_type
+image_type(struct bytes header)
+{
+    return (enum value_type)(header.data[0] & FLAG_TYPE);
+}
+
 bool
 image_is_complete(const struct collection *collection,
                   const struct summary *summary)

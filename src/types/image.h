@@ -27,6 +27,8 @@ void image_write_header(const struct collection *collection, struct buf *out);
  * either case. `summary` describes the complete collection. */
 bool image_read_header(struct wire_reader *reader, struct pool *pool,
                        struct collection *out, struct summary *summary);
+/* The type in a valid header. */
+enum value_type image_type(struct bytes header);
 /* Return true if a filled collection matches its header. */
 bool image_is_complete(const struct collection *collection,
                        const struct summary *summary);

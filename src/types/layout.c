@@ -13,6 +13,8 @@
  */
 #include "types/layout.h"
 
+#include "base/memory.h"
+
 void
 layout_init(struct collection *collection, struct pool *pool,
             enum value_type type)
@@ -50,6 +52,14 @@ layout_drop_backlog(struct collection *collection)
 }
 
 void
+layout_drop_logged(struct collection *collection)
+{
+    if (LIKELY(collection->logged == NULL)) return;
+    mem_free(collection->logged);
+    collection->logged = NULL;
+}
+
+void
 layout_drop_blob(struct collection *collection)
 {
     struct blob *blob = collection->blob;
@@ -67,6 +77,7 @@ layout_deinit(struct collection *collection)
     layout_drop_blob(collection);
     layout_drop_overlay(collection);
     layout_drop_backlog(collection);
+    layout_drop_logged(collection);
 }
 
 void
@@ -76,6 +87,7 @@ layout_share(struct collection *to, const struct collection *from)
     to->elements = tree_share(&from->elements, from->pool);
     to->index = tree_share(&from->index, from->pool);
     to->backlog = NULL;
+    to->logged = NULL;
     to->change = NULL;
     if (from->blob != NULL) atomic_fetch_add(&from->blob->node.refs, 1);
     if (from->overlay == NULL) return;

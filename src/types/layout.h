@@ -39,6 +39,12 @@ struct backlog {
     int64_t pinned_until_ms;
 };
 
+/* Where the commit log has the present image; see store/cold_collection.h. */
+struct logged_image {
+    size_t size;
+    char pieces[];
+};
+
 /* The numbers are part of the log and bus formats. */
 enum change_mode {
     CHANGE_FENCED,     /* under a full tenure */
@@ -65,11 +71,12 @@ struct collection {
     struct blob *blob;
     struct overlay *overlay;
     struct backlog *backlog;
-    struct change *change; /* NULL while an image is loaded */
-    struct stamp stamp;    /* of the newest write */
-    struct stamp horizon;  /* unfenced writes up to here are obsolete */
-    int64_t expire_ms;     /* of the key; 0: never */
-    int64_t now_ms;        /* hash fields that expired before this are hidden */
+    struct logged_image *logged; /* not part of a snapshot */
+    struct change *change;       /* NULL while an image is loaded */
+    struct stamp stamp;          /* of the newest write */
+    struct stamp horizon;        /* unfenced writes up to here are obsolete */
+    int64_t expire_ms;           /* of the key; 0: never */
+    int64_t now_ms; /* hash fields that expired before this are hidden */
     uint32_t reported_tick; /* local to a node: store/field_expiry.h */
     uint8_t type;           /* enum value_type */
     bool is_hashed;         /* a map that has outgrown one leaf */
@@ -106,6 +113,7 @@ bool layout_evacuate(struct collection **collection,
 
 void layout_drop_overlay(struct collection *collection);
 void layout_drop_backlog(struct collection *collection);
+void layout_drop_logged(struct collection *collection);
 void layout_drop_blob(struct collection *collection);
 
 /* Return true if the elements fit one leaf and need no index. */

@@ -6,6 +6,7 @@ tests_unit_persist_test_persist_SOURCES = \
 	tests/support/fault.h \
 	tests/unit/bus/golden.c \
 	tests/unit/bus/golden.h \
+	tests/unit/persist/test_cold_collections.c \
 	tests/unit/persist/test_disk_tier.c \
 	tests/unit/persist/test_journal.c \
 	tests/unit/persist/tier_bed.h

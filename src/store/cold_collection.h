@@ -1,0 +1,100 @@
+/*
+ * cold_collection.h - indirect collections that are only in the commit log.
+ *
+ * The log holds a collection's image (types/image.h) in pieces. While that
+ * image is current, the collection keeps a list of them, and can leave memory
+ * without a write. Its object then holds a cold_head and that list.
+ *
+ * A function that takes an object or an entry requires the slot's lock.
+ */
+#ifndef STORE_COLD_COLLECTION_H
+#define STORE_COLD_COLLECTION_H
+
+#include "store/store.h"
+#include "types/overlay.h"
+
+struct found;
+
+struct cold_piece {
+    uint64_t place; /* of the image's bytes, not of their frame */
+    uint32_t bytes, check;
+};
+
+/* The start of a cold object's value. object.h reads the first two members. */
+struct cold_head {
+    uint32_t bytes;  /* of all pieces, at most UINT32_MAX */
+    uint8_t type;    /* enum value_type */
+    bool is_large;   /* collection_entry_is_large() */
+    bool is_damaged; /* the last read failed */
+    uint8_t header_bytes;
+    char header[32]; /* of the image */
+};
+
+/* ---- lists of pieces ---- */
+
+void cold_pieces_add(struct buf *pieces, uint64_t place, struct bytes data);
+static inline size_t
+cold_pieces_count(struct bytes pieces)
+{
+    return pieces.size / sizeof(struct cold_piece);
+}
+struct cold_piece cold_pieces_at(struct bytes pieces, size_t index);
+/* Append a piece to `out`, waiting for the disk. Return false, and append
+ * nothing, if it does not exist, is damaged or memory runs out. */
+bool cold_pieces_read(struct store *store, struct bytes pieces, size_t index,
+                      struct buf *out);
+
+/* ---- leaving memory ---- */
+
+/* Return false for collections that need background work (an overlay, or fields
+ * that expire), and for strings. */
+bool cold_is_possible(const struct collection *collection);
+/* The collection's present image is in these pieces; none: it is unknown. */
+void cold_note_image(struct collection *collection, struct bytes pieces);
+/* Free the entry's collection. Return false if the log lacks its present image,
+ * or memory runs out. */
+bool cold_leave(struct store *store, struct found *found);
+
+/* ---- cold objects ---- */
+
+struct cold_head cold_head(const struct object *object);
+struct bytes cold_header(const struct object *object);
+struct bytes cold_pieces(const struct object *object);
+struct summary cold_summary(struct store *store, const struct object *object);
+/* The pieces have been copied to new places. */
+void cold_move(struct object *object, struct bytes pieces);
+void cold_note_damage(struct store *store, struct object *object);
+/* Return the pieces of the key with this hash; none if it is not cold. */
+struct bytes cold_pieces_of(struct store *store, uint32_t slot, uint64_t hash);
+
+/* ---- returning to memory ---- */
+
+/* A collection that is being rebuilt. Only begin and finish need a lock. */
+struct cold_load {
+    struct buf pieces;
+    size_t done; /* pieces */
+    bool has_failed;
+    struct collection collection;
+    struct summary summary;
+};
+
+void cold_load_begin(struct cold_load *load, struct store *store,
+                     const struct object *object);
+/* Return false if there is nothing more to read. */
+bool cold_load_next(const struct cold_load *load, struct cold_piece *piece);
+/* Check and decode what was read for that piece. */
+void cold_load_add(struct cold_load *load, struct store *store,
+                   struct bytes data);
+/* Put the collection in place. Return false if the entry's own pieces are
+ * damaged or memory runs out; do nothing if the entry has changed meanwhile. */
+bool cold_load_finish(struct cold_load *load, struct store *store,
+                      struct found *found);
+void cold_load_deinit(struct cold_load *load);
+
+/* Load the entry's collection, waiting for the disk. Return NULL on failure. */
+struct object *cold_fetch(struct store *store, struct found *found);
+/* Return true if the key's collection is too large to wait for. It is then
+ * loaded in the background, and the caller tries again later. */
+bool cold_defer(struct store *store, const struct store_key *key);
+
+#endif

@@ -1,0 +1,176 @@
+"""Large collections in the disk tier, on one node and in a ring."""
+
+import re
+from contextlib import suppress
+from pathlib import Path
+
+import pytest
+import redis
+from harness import wait_for
+
+MIB = 1024 * 1024
+KINDS = ("hash", "set", "zset", "list", "stream")
+TIER = ("--maxmemory", "64mb", "--disk-max-bytes", "1gb",
+        "--appendonly", "yes")
+
+
+def values(key, first, last):
+    return [f"{i:08d}{key}".ljust(1000, ".") for i in range(first, last)]
+
+
+def add(client, key, first, last):
+    kind, pipe = key.split(":")[0], client.pipeline(transaction=False)
+    for at in range(first, last, 500):
+        some = values(key, at, min(at + 500, last))
+        if kind == "hash":
+            pipe.hset(key, mapping={value[:8]: value for value in some})
+        elif kind == "set":
+            pipe.sadd(key, *some)
+        elif kind == "zset":
+            pipe.zadd(key, {value: int(value[:8]) for value in some})
+        elif kind == "list":
+            pipe.rpush(key, *some)
+        else:
+            for value in some:
+                pipe.xadd(key, {"field": value})
+        pipe.execute()
+
+
+def read(client, key):
+    return {
+        "hash": lambda: sorted(client.hvals(key)),
+        "set": lambda: sorted(client.smembers(key)),
+        "zset": lambda: client.zrange(key, 0, -1),
+        "list": lambda: client.lrange(key, 0, -1),
+        "stream": lambda: [entry["field"] for _, entry in client.xrange(key)],
+    }[key.split(":")[0]]()
+
+
+def check(client, sizes):
+    for key, size in sizes.items():
+        is_right = read(client, key) == values(key, 0, size)
+        assert is_right, key
+
+
+def fill(client, sizes):
+    for key, size in sizes.items():
+        add(client, key, 0, size)
+
+
+def push_out(nodes):
+    """Lower maxmemory until every key is on disk."""
+    for node in nodes:
+        node.call("CONFIG", "SET", "maxmemory", "2mb")
+    for node in nodes:
+        wait_for(lambda node=node: node.info()["disk_only_keys"]
+                 == node.info()["db0"]["keys"])
+    for node in nodes:
+        node.call("CONFIG", "SET", "maxmemory", "64mb")
+
+
+def peak_bytes(node):
+    status = Path(f"/proc/{node.process.pid}/status").read_text("ascii")
+    return 1024 * int(re.findall(r"VmHWM:\s+(\d+)", status)[0])
+
+
+def is_sanitized(node):
+    return node.info()["mem_allocator"] == "libc"
+
+
+def test_collections_larger_than_memory_survive_a_kill(start_node):
+    node = start_node(*TIER)
+    if is_sanitized(node):
+        pytest.skip("a sanitizer's memory is not what the server asks for")
+    client = node.client()
+    sizes = {f"{kind}:{size}": size for kind in KINDS for size in (10, 300)}
+    sizes |= {f"list:large{i}": 6000 for i in range(12)}
+    fill(client, sizes)
+    client.xgroup_create("stream:300", "group", 0)
+    client.xreadgroup("group", "reader", {"stream:300": ">"}, count=7)
+    client.expire("hash:300", 5000)
+    assert peak_bytes(node) < 88 * MIB
+    push_out([node])
+    node.kill()
+    client = node.start().client()
+    wait_for(client.dbsize)
+    assert peak_bytes(node) < 88 * MIB
+    push_out([node])
+    reads = node.info()["disk_reads"]
+    assert [client.type(f"{kind}:300") for kind in KINDS] == list(KINDS)
+    assert 4000 < client.ttl("hash:300") <= 5000
+    assert node.info()["disk_reads"] == reads
+    check(client, {key: size for key, size in sizes.items() if size < 1000})
+    assert node.info()["disk_reads"] >= reads + len(KINDS)
+    assert client.xpending("stream:300", "group")["pending"] == 7
+    check(client, {"list:large0": 6000})
+    assert node.info()["disk_read_errors"] == 0
+
+
+@pytest.mark.full
+def test_other_clients_are_served_while_a_collection_loads(start_node):
+    node = start_node(*TIER, "--io-threads", 1)
+    if is_sanitized(node):
+        pytest.skip("a sanitizer's memory is not what the server asks for")
+    client, other = node.client(), node.client()
+    add(client, "list:huge", 0, 15000)
+    push_out([node])
+    reads = node.info()["disk_reads"]
+    # Both requests are waiting when the worker next looks at its sockets.
+    node.pause()
+    client.connection.send_command("LLEN", "list:huge")
+    other.connection.send_command("INFO", "persistence")
+    node.resume()
+    assert f"disk_reads:{reads}\r\n" in other.connection.read_response()
+    assert client.connection.read_response() == 15000
+    assert node.info()["disk_reads"] == reads + 1
+
+
+def damage(node, text):
+    for path in node.dir.glob("appendonlydir/*.log"):
+        with suppress(FileNotFoundError), path.open("r+b") as file:
+            for match in re.finditer(re.escape(text.encode()), file.read()):
+                file.seek(match.start())
+                file.write(b"!")
+
+
+@pytest.mark.full
+def test_damaged_collection_is_an_error(start_node):
+    node = start_node(*TIER)
+    if is_sanitized(node):
+        pytest.skip("a sanitizer's memory is not what the server asks for")
+    client = node.client()
+    add(client, "list:damaged", 0, 1000)
+    push_out([node])
+    damage(node, "00000500list:damaged")
+    with pytest.raises(redis.ResponseError, match="can't be read from disk"):
+        client.llen("list:damaged")
+    assert client.delete("list:damaged") == 1
+
+
+@pytest.mark.full
+def test_ring_changes_moves_and_repairs_cold_collections(start_ring):
+    ring = start_ring(3, *TIER)
+    if is_sanitized(ring[0]):
+        pytest.skip("a sanitizer's memory is not what the server asks for")
+    client = ring[0].client()
+    sizes = {f"{kind}:{size}": size
+             for kind in KINDS for size in (10, 100, 900)}
+    sizes["list:huge"] = 12000
+    fill(client, sizes)
+    push_out(ring)
+    for key, size in sizes.items():
+        # Writes get OOM until gossip has spread the restored maxmemory.
+        wait_for(lambda key=key, size=size:
+                 add(client, key, size, size + 1) is None)
+        sizes[key] += 1
+    ring.wait_healthy()
+    push_out(ring)
+    damage(ring[0], "00000500list:900")
+    for node in ring:
+        assert peak_bytes(node) < 96 * MIB
+        wait_for(lambda node=node: node.call("LLEN", "list:900") == 901)
+    push_out(ring)
+    ring.add()[0].start()
+    ring.wait_healthy()
+    ring[1].kill()
+    check(ring[3].client(), sizes)

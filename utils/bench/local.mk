@@ -33,6 +33,7 @@ EXTRA_DIST += \
 	utils/bench/scripts \
 	utils/bench/shift \
 	utils/bench/tier \
+	utils/bench/tier-ring \
 	utils/bench/tls \
 	utils/bench/publish \
 	utils/bench/types \

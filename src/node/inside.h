@@ -386,6 +386,7 @@ struct ring {
     struct link_ring link;
     struct ring_replicas replicas;
     uint8_t hash_seed[32]; /* the store's */
+    int64_t confirmed_ms;  /* worker 0: see timing_confirm_time() */
     struct lock lock;      /* of what follows */
     struct members *members;
     struct topology *topology;

@@ -2,6 +2,7 @@
 
 #include "coord/coord.h"
 #include "node/inside.h"
+#include "store/replicate.h"
 
 #include <inttypes.h>
 
@@ -52,6 +53,26 @@ largest_skew_ms(const struct bus *bus)
             max_u64(largest, (uint64_t)(skew_ms < 0 ? -skew_ms : skew_ms));
     }
     return largest;
+}
+
+void
+timing_confirm_time(struct worker *worker, int64_t elapsed_ms)
+{
+    const struct bus *bus = worker->bus;
+    struct ring *ring = worker->node->ring;
+    int64_t latest_ms = 0;
+
+    for (uint32_t i = 0; i < bus->peer_count; i++) {
+        const struct bus_link *dialled = bus->peers[i]->dial.link;
+
+        if (bus_is_open(dialled) && dialled->link.peer_wall_ms > latest_ms)
+            latest_ms = dialled->link.peer_wall_ms;
+    }
+    if (bus->peer_count == 0) latest_ms = worker->env->wall_ms;
+    if (latest_ms == 0 && ring->confirmed_ms > 0)
+        latest_ms = ring->confirmed_ms + elapsed_ms;
+    ring->confirmed_ms = latest_ms;
+    store_confirm_time(worker->node->shared.store, latest_ms);
 }
 
 void

@@ -9,6 +9,7 @@
  * before anybody hears of it: at the end of the turn, before the links' output.
  */
 #include "node/inside.h"
+#include "node/timing.h"
 
 #include "base/memory.h"
 #include "bus/wire.h"
@@ -344,6 +345,7 @@ publish_load(struct worker *worker)
     members_set_load(ring->members, &load);
     ring_leave(worker);
     set_purge_bound(worker);
+    timing_confirm_time(worker, since_ms);
     evict_second(worker);
     scaler_second(worker, load.ops_per_s);
     overfull_second(worker);

@@ -2,6 +2,7 @@
 
 #include "store/collection_view.h"
 #include "store/observer.h"
+#include "store/replicate.h"
 #include "store/slot.h"
 #include "types/type_ops.h"
 
@@ -9,6 +10,25 @@ static int64_t
 start_ms(uint32_t tick)
 {
     return STAMP_EPOCH_MS + (int64_t)tick * EXPIRE_TICK_MS;
+}
+
+void
+store_confirm_time(struct store *store, int64_t wall_ms)
+{
+    atomic_store(&store->ring->confirmed_ms, wall_ms);
+}
+
+/* Fields that expired before this time may be freed. */
+static int64_t
+purge_ms(const struct store *store, uint32_t now)
+{
+    int64_t confirmed_ms;
+
+    if (store->ring == NULL) return start_ms(now);
+    confirmed_ms =
+        atomic_load(&store->ring->confirmed_ms) - store->ring->skew_ms;
+    if (confirmed_ms < 0) return 0;
+    return confirmed_ms < start_ms(now) ? confirmed_ms : start_ms(now);
 }
 
 /* Return the earliest expiry time that has not been reported, or 0. */
@@ -46,7 +66,8 @@ field_expiry_visit(struct store *store, uint32_t slot, struct object *object,
         listener_lost(store, LOSS_FIELDS, slot, object);
         hash->reported_tick = now;
     }
-    *allowance -= (uint32_t)hash_purge_expired(hash, start_ms(now), *allowance);
+    *allowance -=
+        (uint32_t)hash_purge_expired(hash, purge_ms(store, now), *allowance);
     collection_view_refresh(object, hash);
     if (hash->index.count == 0) store->needs_tidying[slot] = true;
     /* the last field goes with the key */

@@ -5,10 +5,11 @@
  * one is due, tells the listener, and frees it. A hash remembers the tick
  * through which it has reported, because freeing may take several visits.
  *
- * Each owner frees fields by its own clock, after the allowed clock skew. That
- * is not a write: the version and the marks stay, and nothing is logged or
- * replicated. Change sets address fields by name and carry their expiry times,
- * so they apply either way, and a field that arrives again is still expired.
+ * Each owner frees a field by itself, once its own clock and another node's are
+ * past the expiry by the allowed clock skew. That is not a write: the version
+ * and the marks stay, and nothing is logged or replicated. Change sets address
+ * fields by name and carry their expiry times, so they apply either way, and a
+ * field that arrives again is still expired.
  */
 #ifndef STORE_FIELD_EXPIRY_H
 #define STORE_FIELD_EXPIRY_H

@@ -148,6 +148,9 @@ struct stamp store_forgotten(const struct store *store, uint32_t slot);
  */
 void store_set_purge_bound(struct store *store, struct stamp stamp);
 struct stamp store_purge_bound(const struct store *store);
+/* Record a time that another node's clock has reached. Hash fields are freed
+ * only up to it, because repair cannot restore them. Unlocked. */
+void store_confirm_time(struct store *store, int64_t wall_ms);
 
 /* Drop a slot's entries, floors and horizons without leaving tombstones. Its
  * clock stays. */

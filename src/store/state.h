@@ -46,6 +46,7 @@ struct defrag {
     uint64_t work, expected_work;    /* in entries and blocks visited */
     uint64_t expected_bytes;         /* that the pass will free */
     uint64_t stuck_bytes;            /* that the last pass could not free */
+    uint64_t rest_ticks;             /* until stuck_bytes decays */
     _Atomic int64_t credit_bytes;    /* see collection_defrag.h */
 };
 
@@ -94,6 +95,7 @@ struct ring {
     int64_t skew_ms;
     uint32_t purge_slot, purge_table; /* where the next purge continues */
     _Atomic uint64_t purge_bound;
+    _Atomic int64_t confirmed_ms; /* see store_confirm_time() */
     _Atomic int64_t tombstones, tombstone_bytes;
     _Atomic uint64_t equal_stamps, conflicts, siblings_lost, damaged;
 };

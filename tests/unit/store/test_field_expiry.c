@@ -65,6 +65,7 @@ expire(struct store *store, int64_t wall_ms)
 {
     uint32_t calls = 1;
 
+    if (store->ring != NULL) store_confirm_time(store, wall_ms);
     while (store_expire(store, BUDGET, wall_ms))
         cr_assert(calls++ < FIELDS);
     return calls;
@@ -118,6 +119,19 @@ CASE(field_expiry, owners_wait_for_the_skew_and_free_late_arrivals)
     store_free(a);
     store_free(b);
     store_free(whole);
+}
+
+CASE(field_expiry, one_clock_that_jumps_ahead_frees_nothing)
+{
+    struct store *store = with_fields(ring_store(1, 1));
+
+    (void)store_expire(store, BUDGET, LATER);
+    store_confirm_time(store, DUE);
+    (void)store_expire(store, BUDGET, LATER);
+    cr_expect(eq(u32, stored_count(store), FIELDS + 1));
+    (void)expire(store, LATER);
+    cr_expect(eq(u32, stored_count(store), 1));
+    store_free(store);
 }
 
 CASE(field_expiry, an_older_concurrent_write_does_not_return)

@@ -45,6 +45,7 @@ static void
 end(struct store *store)
 {
     store->defrag.stuck_bytes = heap_evacuate_end(store->heap);
+    store->defrag.rest_ticks = store->defrag.work / STEP_WORK;
     store->defrag.is_active = false;
     atomic_store(&store->defrag.credit_bytes, 0);
 }
@@ -138,7 +139,11 @@ collection_defrag_tick(struct store *store, uint64_t data_bytes)
     uint32_t i;
 
     heap_retire_block_slabs(store->heap);
-    defrag->stuck_bytes -= defrag->stuck_bytes / STUCK_DECAY_SHARE;
+    if (defrag->rest_ticks > 0) {
+        defrag->rest_ticks--; /* so useless passes cost one step per tick */
+    } else {
+        defrag->stuck_bytes -= defrag->stuck_bytes / STUCK_DECAY_SHARE;
+    }
     if (!defrag->is_active && !begin(store, data_bytes, TICK_SHARE)) return;
     for (i = 0; i < TICK_STEPS && defrag->is_active; i++)
         step(store);

@@ -139,10 +139,13 @@ store_data_bytes(const struct store *store)
 
 /* Work towards a free slab. Return false if none can be gained. */
 static bool
-defragment(struct store *store)
+defragment(struct store *store, uint32_t *steps)
 {
+    enum { STEPS_MAX = 32 }; /* in one call; the tick continues the pass */
+
     return empty_a_slab(store) ||
-           collection_defrag_step(store, (uint64_t)data_bytes(store));
+           ((*steps)++ < STEPS_MAX &&
+            collection_defrag_step(store, (uint64_t)data_bytes(store)));
 }
 
 bool
@@ -316,6 +319,7 @@ find_room(struct store *store, uint64_t max_bytes, size_t bytes,
     uint32_t policy =
         atomic_load_explicit(&store->evictor.policy, memory_order_relaxed);
     bool has_tier = store->tier != NULL;
+    uint32_t steps = 0;
     uint32_t round, batch = (uint32_t)min_u64(EVICT_BATCH + bytes / EVICT_EACH,
                                               EVICT_BATCH_MOST);
     struct search search = {
@@ -349,7 +353,7 @@ find_room(struct store *store, uint64_t max_bytes, size_t bytes,
             heap_trim(store->heap, UINT32_MAX);
             continue;
         }
-        if (!room.has_slabs && defragment(store)) continue;
+        if (!room.has_slabs && defragment(store, &steps)) continue;
         to_disk.enough = to_disk.bytes + bytes + BATCH_BYTES;
         search.enough = search.bytes + bytes + BATCH_BYTES;
         if (send_batch(store, &to_disk, batch)) continue;
@@ -417,6 +421,7 @@ store_tier_room(struct store *store, int64_t wall_ms)
         atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
     struct search search = {
         .policy = POLICY_ALLKEYS_LRU, .wall_ms = wall_ms, .is_to_disk = true};
+    uint32_t steps = 0;
 
     if (store->tier == NULL || max_bytes == 0) return;
     if (LIKELY(look_at_room(store, max_bytes, 0).is_enough)) return;
@@ -431,7 +436,8 @@ store_tier_room(struct store *store, int64_t wall_ms)
             heap_purge(store->heap);
             continue;
         }
-        if (!look_at_room(store, max_bytes, 0).has_slabs && defragment(store))
+        if (!look_at_room(store, max_bytes, 0).has_slabs &&
+            defragment(store, &steps))
             continue;
         if (!send_batch(store, &search, EVICT_BATCH_MOST)) break;
     }

@@ -2,6 +2,7 @@
 #include "collections.h"
 #include "store/collection_defrag.h"
 #include "store/entry_copy.h"
+#include "store/state.h"
 #include "store/write_context.h"
 #include "support/case.h"
 
@@ -203,6 +204,23 @@ CASE(defrag, shared_nodes_stay_until_their_snapshots_end)
     tick(store, 100);
     cr_expect(le(u64, taken(store), before / 3));
     cr_expect(eq(u64, digest_of(store, KEYS), digest));
+    store_free(store);
+}
+
+CASE(defrag, one_call_does_only_a_part_of_a_long_pass)
+{
+    enum { STRINGS = 100000, LISTS = 400 };
+    struct store *store = make_store(64, true);
+    uint32_t i;
+
+    for (i = 0; i < LISTS; i++)
+        cr_assert(put(store, i, (struct shape){TYPE_LIST, 4, 3000}));
+    thin_out(store, LISTS, 4);
+    for (i = LISTS; i < LISTS + STRINGS; i++)
+        cr_assert(put(store, i, (struct shape){TYPE_STRING, 1, 8}));
+    store_limit(store, 2 * MIB, POLICY_NOEVICTION);
+    cr_expect(store_make_room(store, 0, WALL) != 0);
+    cr_expect(store->defrag.is_active);
     store_free(store);
 }
 

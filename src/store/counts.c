@@ -60,6 +60,8 @@ counts_add_tombstone(struct store *store, uint32_t slot,
     struct ring *ring = store->ring;
 
     ring->slots[slot].tombstones += (uint32_t)delta;
+    ring->slots[slot].tombstone_sum +=
+        (uint64_t)delta * hash_mix(object->stamp.bits, 0);
     if (delta > 0) note_least(&ring->slots[slot], object_newest(object).bits);
     atomic_fetch_add_explicit(&ring->tombstones, delta, memory_order_relaxed);
     atomic_fetch_add_explicit(&ring->tombstone_bytes,

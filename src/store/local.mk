@@ -53,6 +53,8 @@ src_libkula_a_SOURCES += \
 	src/store/merge.c \
 	src/store/merge.h \
 	src/store/observer.h \
+	src/store/overwrite.c \
+	src/store/overwrite.h \
 	src/store/pinning.c \
 	src/store/pinning.h \
 	src/store/pressure.h \

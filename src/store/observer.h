@@ -11,6 +11,9 @@
 #include "store/collection_view.h"
 #include "store/state.h"
 
+/* For wipe(): drop only the floors and horizons. The log stores this number. */
+enum { OBSERVER_WIPE_FLOORS = 254 };
+
 struct store_observer {
     /* An entry has a new version. The observer sets the object's place. */
     void (*write)(struct store *store, uint32_t slot, struct object *object);

@@ -85,6 +85,7 @@ struct ring_slot {
     uint64_t walk_least;    /* the next `least`, while a purge computes it */
     struct stamp purged;    /* the newest stamp that was purged */
     struct stamp revocable; /* of the last such version of a collection */
+    uint64_t tombstone_sum; /* see store_tombstone_digest() */
     uint32_t tombstones;
     uint32_t stubs;
     struct write_context *context; /* of the running command, or NULL */

@@ -16,6 +16,7 @@
 #include "ring/slot.h"
 #include "store/lookup.h"
 #include "store/observer.h"
+#include "store/overwrite.h"
 #include "support/case.h"
 #include "support/disk.h"
 #include "support/scaled.h"
@@ -677,6 +678,46 @@ CASE(journal, a_store_alone_is_read_back_as_it_was)
 CASE(journal, a_store_in_a_ring_is_read_back_as_it_was)
 {
     live(RING);
+}
+
+/* Versions, floors and horizons fall, as in a one-way repair. */
+CASE(journal, overwritten_keys_and_floors_are_read_back_as_they_were)
+{
+    struct world world;
+    char name[400];
+
+    _Static_assert(OBSERVER_WIPE_FLOORS - JOURNAL_FLOORS == 0, "one format");
+    begin(&world, RING | COLLECTIONS | NO_TROUBLE);
+    for (uint32_t i = 1; i <= 3000; i++) {
+        struct store_key key = any_key(&world, world.store, name);
+        struct slot_stamps stamps = store_slot_stamps(world.other, key.slot);
+        struct record record;
+        struct buf bytes = {0};
+
+        if (i % 20 == 0) {
+            store_raise_floor(world.store, key.slot, key.db,
+                              store_mint(world.store, key.slot, WALL), WALL);
+        }
+        if (i % 40 == 0) overwrite_slot_stamps(world.store, key.slot, &stamps);
+        change(&world);
+        if (store_record(world.other, &key, 0, &record)) {
+            struct wire_reader reader;
+
+            record.is_header = false;
+            record_write(&bytes, &record);
+            reader = wire_reader(buf_bytes(&bytes));
+            cr_assert(record_read(&reader, &record));
+            cr_assert(overwrite_key(world.store, &key, &record, WALL));
+        } else {
+            overwrite_remove(world.store, key.slot, key.hash);
+        }
+        buf_deinit(&bytes);
+        look_after(&world);
+        world.wall_ms++;
+        if (i % 500 == 0) read_back(&world);
+    }
+    cr_assert(world.cleaned > 0);
+    end(&world);
 }
 
 CASE(journal, siblings_are_read_back_as_they_were)

@@ -1,0 +1,226 @@
+#include "store/overwrite.h"
+
+#include "base/err.h"
+#include "object/siblings.h"
+#include "store/collection_changes.h"
+#include "store/collection_entry.h"
+#include "store/entry.h"
+#include "store/flush.h"
+#include "store/lookup.h"
+#include "store/observer.h"
+#include "types/change_set.h"
+#include "types/image.h"
+
+uint64_t
+store_tombstone_digest(const struct store *store, uint32_t slot)
+{
+    return store->ring->slots[slot].tombstone_sum;
+}
+
+/* ---- floors and horizons ---- */
+
+struct slot_stamps
+store_slot_stamps(const struct store *store, uint32_t slot)
+{
+    struct slot_stamps stamps;
+
+    for (uint32_t db = 0; db < STORE_DBS; db++)
+        stamps.all[db] = store_floor(store, slot, db);
+    stamps.all[SLOT_STAMP_REPAIRED] = store_repaired(store, slot);
+    stamps.all[SLOT_STAMP_FORGOTTEN] = store_forgotten(store, slot);
+    stamps.all[SLOT_STAMP_EVICTED] = store_evicted(store, slot);
+    stamps.all[SLOT_STAMP_PURGED] = store->ring->slots[slot].purged;
+    return stamps;
+}
+
+void
+overwrite_slot_stamps(struct store *store, uint32_t slot,
+                      const struct slot_stamps *stamps)
+{
+    struct slot_stamps old = store_slot_stamps(store, slot);
+    struct ring_slot *ring = &store->ring->slots[slot];
+    const struct stamp *all = stamps->all;
+    bool falls = false;
+
+    for (uint32_t i = 0; i < SLOT_STAMPS; i++) {
+        falls |= all[i].bits < old.all[i].bits;
+        store_learn(store, slot, all[i]);
+    }
+    if (falls) {
+        observer_wipe(store, slot, OBSERVER_WIPE_FLOORS);
+        flush_reset_floors(store, slot);
+    }
+    for (uint32_t db = 0; db < STORE_DBS; db++) {
+        if (all[db].bits != 0) store_raise_floor(store, slot, db, all[db], 0);
+    }
+    atomic_store(&ring->repaired, all[SLOT_STAMP_REPAIRED].bits);
+    atomic_store(&ring->forgotten, all[SLOT_STAMP_FORGOTTEN].bits);
+    store_log_forgotten(store, slot);
+    store_raise_evicted(store, slot, all[SLOT_STAMP_EVICTED]);
+    ring->purged = all[SLOT_STAMP_PURGED];
+}
+
+/* Keep the slot's invariants for a new version. A floor that would hide it is
+ * one that the other copy does not have. */
+static void
+admit(struct store *store, const struct store_key *key, struct stamp newest)
+{
+    store_learn(store, key->slot, newest);
+    if (newest.bits <= store_floor(store, key->slot, key->db).bits) {
+        struct slot_stamps stamps = store_slot_stamps(store, key->slot);
+
+        stamps.all[key->db] = STAMP_NEVER;
+        overwrite_slot_stamps(store, key->slot, &stamps);
+    }
+}
+
+/* ---- whole values ---- */
+
+void
+overwrite_remove(struct store *store, uint32_t slot, uint64_t hash)
+{
+    struct found found = lookup_by_hash(store, slot, hash);
+
+    if (found.place.bucket == NULL) return;
+    observer_remove(store, slot, place_object(found.place), false);
+    entry_drop(store, &found, place_object(found.place), hash, 0);
+}
+
+bool
+overwrite_collection(struct store *store, const struct store_key *key,
+                     struct collection *collection)
+{
+    struct found found;
+
+    admit(store, key, collection->stamp);
+    found = lookup_key(store, key);
+    return collection_entry_put(store, &found, key, collection, PLACE_COMPACTLY,
+                                0);
+}
+
+static bool
+put_image(struct store *store, const struct store_key *key, struct bytes image)
+{
+    struct wire_reader reader = wire_reader(image);
+    struct collection collection;
+    struct summary summary;
+    bool is_stored =
+        image_read_header(&reader, &store->pool, &collection, &summary) &&
+        change_set_run(&collection, wire_rest(&reader)) &&
+        image_is_complete(&collection, &summary) &&
+        overwrite_collection(store, key, &collection);
+
+    layout_deinit(&collection);
+    return is_stored;
+}
+
+static bool
+put_object(struct store *store, const struct store_key *key,
+           const struct record *record)
+{
+    const struct tail tail = {.vector = record->vector,
+                              .siblings = record->siblings};
+    const struct draft draft = {
+        .form = record->form,
+        .is_raw = record->is_raw,
+        .is_text = record->is_text,
+        .is_tombstone = record->kind == RECORD_TOMBSTONE,
+        .parts = &record->value,
+        .part_count = 1,
+        .value_bytes = record->value.size,
+        .expire_ms = record->expire_ms,
+        .expire_stamp = record->expire_stamp,
+        .has_expiry = record->has_expiry,
+        .stamp = record->stamp,
+        .tail = tail.vector.size + tail.siblings.size > 0 ? &tail : NULL,
+    };
+    uint64_t newest = max_u64(record->stamp.bits, record->expire_stamp.bits);
+    struct object *object;
+    struct found found;
+
+    admit(store, key,
+          (struct stamp){max_u64(newest, siblings_newest(tail.siblings).bits)});
+    found = lookup_key(store, key);
+    object = entry_put(store, &found, key, &draft);
+    if (object != NULL) entry_seal(store, &found, key, object);
+    return object != NULL;
+}
+
+static bool
+put_whole(struct store *store, const struct store_key *key,
+          const struct record *record)
+{
+    if (record_is_stub(record) || record->is_header || record->floor.bits != 0)
+        return false;
+    if (record->form == FORM_INDIRECT)
+        return put_image(store, key, record->value);
+    if (record->form == FORM_INLINE &&
+        !image_inline_ok(record_inline_type(record), record->value))
+        return false;
+    return put_object(store, key, record);
+}
+
+/* ---- changes to one version ---- */
+
+static bool
+put_expiry(struct store *store, const struct store_key *key,
+           const struct record *record)
+{
+    struct found found = lookup_key(store, key);
+    const struct object *object;
+
+    if (found.place.bucket == NULL) return false;
+    object = place_object(found.place);
+    if (object_version(object) != record->before ||
+        object_is_collection(object) || (object->flags & OBJECT_TOMBSTONE) ||
+        record->expire_stamp.bits <= object_newest(object).bits)
+        return false;
+    store_learn(store, key->slot, record->expire_stamp);
+    return entry_put_expiry(store, &found, key, record->expire_ms,
+                            record->expire_stamp) == ERR_OK;
+}
+
+/* A merge would also apply an unfenced change to a later base. */
+static bool
+has_base(struct store *store, const struct store_key *key,
+         const struct change_set *set)
+{
+    struct found found = lookup_key(store, key);
+    const struct object *object;
+
+    if (found.place.bucket == NULL) return false;
+    object = place_object(found.place);
+    if (set->mode == CHANGE_UNFENCED && object_is_indirect(object)) {
+        return overlay_summary(object_indirect(object).collection).base.bits ==
+               set->base.bits;
+    }
+    return object->stamp.bits == set->base.bits &&
+           set->stamp.bits > object_newest(object).bits;
+}
+
+static bool
+put_changes(struct store *store, const struct store_key *key,
+            struct bytes changes, int64_t wall_ms)
+{
+    struct wire_reader reader = wire_reader(changes);
+    struct change_set set;
+
+    while (!wire_is_done(&reader)) {
+        if (!change_set_read(&reader, &set) || !has_base(store, key, &set) ||
+            collection_changes_apply(store, key, set.whole, wall_ms) !=
+                STORE_STORED)
+            return false;
+    }
+    return true;
+}
+
+bool
+overwrite_key(struct store *store, const struct store_key *key,
+              const struct record *record, int64_t wall_ms)
+{
+    if (record->kind == RECORD_CHANGES)
+        return put_changes(store, key, record->value, wall_ms);
+    if (record->kind == RECORD_EXPIRY) return put_expiry(store, key, record);
+    return (record->kind == RECORD_VALUE || record->kind == RECORD_TOMBSTONE) &&
+           put_whole(store, key, record);
+}

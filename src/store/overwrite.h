@@ -1,0 +1,46 @@
+/*
+ * overwrite.h - make keys and slots equal to another copy's, without merging.
+ *
+ * Stamps decide nothing here: an older version replaces a newer one. The store
+ * must be in a ring, and the slot locked.
+ */
+#ifndef STORE_OVERWRITE_H
+#define STORE_OVERWRITE_H
+
+#include "store/replicate.h"
+
+/* Apply a VALUE or TOMBSTONE to any version, and CHANGES or an EXPIRY only to
+ * their base version. Return false for another base, a stub, a header, a
+ * malformed collection or lack of memory. */
+WARN_UNUSED bool overwrite_key(struct store *store, const struct store_key *key,
+                               const struct record *record, int64_t wall_ms);
+/* The caller still releases the collection. Return false without memory. */
+WARN_UNUSED bool overwrite_collection(struct store *store,
+                                      const struct store_key *key,
+                                      struct collection *collection);
+/* Remove the entry, if any, without leaving a tombstone. */
+void overwrite_remove(struct store *store, uint32_t slot, uint64_t hash);
+
+/* A slot's stamps: one floor for each database, and then its horizons. */
+enum {
+    SLOT_STAMP_REPAIRED = STORE_DBS,
+    SLOT_STAMP_FORGOTTEN,
+    SLOT_STAMP_EVICTED,
+    SLOT_STAMP_PURGED,
+    SLOT_STAMPS,
+};
+
+struct slot_stamps {
+    struct stamp all[SLOT_STAMPS];
+};
+
+struct slot_stamps store_slot_stamps(const struct store *store, uint32_t slot);
+/* Stamps may fall. A floor that rises removes the keys below it. */
+void overwrite_slot_stamps(struct store *store, uint32_t slot,
+                           const struct slot_stamps *stamps);
+
+/* An expired collection or empty string and its tombstone count the same in
+ * store_digest(). This digest of the slot's tombstones tells them apart. */
+uint64_t store_tombstone_digest(const struct store *store, uint32_t slot);
+
+#endif

@@ -301,6 +301,22 @@ tests_fuzz_fuzz_pull_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_pull_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
+check_PROGRAMS += tests/fuzz/replay_oneway
+tests_fuzz_replay_oneway_SOURCES = \
+	tests/fuzz/fuzz_oneway.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_oneway_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_oneway_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/oneway
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_oneway
+tests_fuzz_fuzz_oneway_SOURCES = tests/fuzz/fuzz_oneway.c
+tests_fuzz_fuzz_oneway_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_oneway_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_oneway_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
 check_PROGRAMS += tests/fuzz/replay_commands
 unsanitized_programs += tests/fuzz/replay_commands
 tests_fuzz_replay_commands_SOURCES = \

@@ -114,6 +114,15 @@ tests_sim_move_swarm_SOURCES = tests/sim/move_swarm.c tests/sim/move_node.c \
 tests_sim_move_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_move_swarm_LDADD = $(PLAIN_LDADD)
 
+# One-way repair of real stores.
+oneway_world_sources = tests/sim/oneway_world.c tests/sim/oneway_world.h \
+	tests/sim/oneway_writes.c
+check_PROGRAMS += tests/sim/oneway_swarm
+tests_sim_oneway_swarm_SOURCES = tests/sim/oneway_swarm.c \
+	tests/sim/oneway_stories.c $(oneway_world_sources)
+tests_sim_oneway_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_oneway_swarm_LDADD = $(PLAIN_LDADD)
+
 EXTRA_DIST += tests/sim/README tests/sim/check-bugs tests/sim/bugs_short \
 	tests/sim/log_long tests/sim/gossip_long tests/sim/bugs
 check_scripts += tests/sim/bugs_short

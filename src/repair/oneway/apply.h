@@ -1,0 +1,16 @@
+/*
+ * apply.h - apply the changes of one entry or piece, under all of their locks.
+ */
+#ifndef REPAIR_ONEWAY_APPLY_H
+#define REPAIR_ONEWAY_APPLY_H
+
+#include "repair/oneway/staging.h"
+
+/* ERR_SYNTAX: the changes are malformed or name another slot; none was applied.
+ * ERR_STATE: some could not be applied; the others were. `staging` may be NULL.
+ */
+WARN_UNUSED int repair_apply(const struct repair_scope *scope,
+                             struct bytes changes, struct staging *staging,
+                             int64_t wall_ms);
+
+#endif

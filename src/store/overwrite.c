@@ -5,6 +5,7 @@
 #include "store/collection_changes.h"
 #include "store/collection_entry.h"
 #include "store/entry.h"
+#include "store/fetch.h"
 #include "store/flush.h"
 #include "store/lookup.h"
 #include "store/observer.h"
@@ -75,6 +76,20 @@ admit(struct store *store, const struct store_key *key, struct stamp newest)
 }
 
 /* ---- whole values ---- */
+
+bool
+overwrite_export(struct store *store, uint32_t slot, uint64_t hash,
+                 struct record *record)
+{
+    struct found found = lookup_by_hash(store, slot, hash);
+
+    /* At time 0, nothing has expired. */
+    if (found.place.bucket == NULL || fetch_object(store, &found) == NULL ||
+        !store_head_of(store, slot, hash, 0, record))
+        return false;
+    record->is_header = false;
+    return true;
+}
 
 void
 overwrite_remove(struct store *store, uint32_t slot, uint64_t hash)

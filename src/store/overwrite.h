@@ -18,6 +18,10 @@ WARN_UNUSED bool overwrite_key(struct store *store, const struct store_key *key,
 WARN_UNUSED bool overwrite_collection(struct store *store,
                                       const struct store_key *key,
                                       struct collection *collection);
+/* Export an entry for overwrite_key(): whole, and even if it has expired.
+ * Return false if there is none, or it is a stub or cannot be loaded. */
+bool overwrite_export(struct store *store, uint32_t slot, uint64_t hash,
+                      struct record *record);
 /* Remove the entry, if any, without leaving a tombstone. */
 void overwrite_remove(struct store *store, uint32_t slot, uint64_t hash);
 

@@ -6,10 +6,7 @@ changes_put_key(struct buf *out, struct store *store, uint32_t slot,
 {
     struct record record;
 
-    /* At time 0, nothing has expired. */
-    if (store_record_of(store, slot, hash, 0, &record)) {
-        if (record_is_stub(&record)) return false;
-        record.is_header = false;
+    if (overwrite_export(store, slot, hash, &record)) {
         record_write(out, &record);
         return true;
     }

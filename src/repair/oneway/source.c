@@ -213,7 +213,7 @@ put_string_chunk(struct repair_source *source, uint32_t slot, uint64_t hash)
     struct buf *piece = &source->piece;
     struct record record;
 
-    if (!store_record_of(source->scope.store, slot, hash, 0, &record) ||
+    if (!overwrite_export(source->scope.store, slot, hash, &record) ||
         record.kind != RECORD_VALUE || !record_is_plain_string(&record) ||
         record.stamp.bits != source->stamp.bits) {
         source->transfer = TRANSFER_NONE;
@@ -280,8 +280,7 @@ put_keys(struct repair_source *source, struct request *request)
 
         if (piece->used >= CHUNK_BYTES) return true;
         store_lock(store, slot);
-        if (store_record_of(store, slot, hash, 0, &record) &&
-            is_large(&record)) {
+        if (overwrite_export(store, slot, hash, &record) && is_large(&record)) {
             if (piece->used == 1) {
                 begin_transfer(source, &record);
                 request->keys_sent++;

@@ -5,6 +5,7 @@
 #include "persist/footer.h"
 #include "persist/recovery.h"
 #include "store/cold_collection.h"
+#include "store/overwrite.h"
 #include "support/case.h"
 #include "support/scaled.h"
 #include "tier_bed.h"
@@ -384,5 +385,31 @@ CASE(cold_collections, headers_are_exported_and_merged_without_a_read)
     buf_deinit(&cold);
     buf_deinit(&name);
     store_free(store);
+    bed_end(&bed);
+}
+
+CASE(cold_collections, a_cold_collection_is_exported_whole_for_overwriting)
+{
+    struct store *store = ring_store(SLOTS, 1), *copy = ring_store(SLOTS, 2);
+    const struct store_key key = key_at(store, 0);
+    struct wire_reader reader;
+    struct record record;
+    struct buf bytes = {0};
+    struct bed bed;
+
+    bed_begin(&bed, store);
+    grow(store, &bed, 0, 20, WALL);
+    make_cold(&bed, &key);
+    cr_assert(overwrite_export(store, key.slot, key.hash, &record));
+    record_write(&bytes, &record);
+    reader = wire_reader(buf_bytes(&bytes));
+    cr_assert(record_read(&reader, &record));
+    cr_assert(overwrite_key(copy, &key, &record, WALL));
+    make_cold(&bed, &key);
+    expect_equal(store, copy, WALL);
+    buf_deinit(&bytes);
+    journal_attach(store, NULL);
+    store_free(store);
+    store_free(copy);
     bed_end(&bed);
 }

@@ -62,6 +62,7 @@ timing_confirm_time(struct worker *worker, int64_t elapsed_ms)
     struct ring *ring = worker->node->ring;
     int64_t latest_ms = 0;
 
+    if (!ring->is_joined) return;
     for (uint32_t i = 0; i < bus->peer_count; i++) {
         const struct bus_link *dialled = bus->peers[i]->dial.link;
 

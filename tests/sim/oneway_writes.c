@@ -207,11 +207,15 @@ change_key(struct write *write)
 {
     struct world *world = write->node->world;
     struct store *store = write->store;
+    uint64_t digest = store_digest(store, write->key.slot);
     const struct object *live =
         store_get(store, &write->key, STORE_TOUCH, write->wall_ms);
     int64_t soon = write->wall_ms + 1 + world_random(world, 5000);
     uint32_t choice = world_random(world, 200);
 
+    /* The lookup has expired one sibling. That is a change of its own. */
+    if (live != NULL && store_digest(store, write->key.slot) != digest)
+        put_key(write);
     if (choice < 10) {
         set_string(write, world_random(world, 300), choice < 4 ? soon : 0);
     } else if (choice < 14) {

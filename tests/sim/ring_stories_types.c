@@ -743,3 +743,20 @@ CASE(ring_types, a_ring_has_no_collections_until_its_feature_level_is_raised)
     cr_assert(copy_at(&scene, 2, "k").is_collection);
     finish(&scene);
 }
+
+CASE(ring_types, a_clock_that_jumps_ahead_loses_no_field)
+{
+    enum { JUMP_MS = 2 * 3600 * 1000 };
+    struct sim *sim = ring_of(&STRICT, 3, 131);
+
+    SAYS(sim, 0, "HSET h keep 1 a 1", ":2\r\n");
+    SAYS(sim, 0, "HEXPIRE h 3600 FIELDS 1 a", "*1\r\n:1\r\n");
+    (void)sim_run_for(sim, 2000);
+    sim_clock_jump(sim, 1, JUMP_MS);
+    (void)sim_run_for(sim, 2500);
+    sim_clock_jump(sim, 1, -JUMP_MS);
+    (void)sim_run_for(sim, 5000);
+    for (uint32_t node = 0; node < 3; node++)
+        SAYS_SOON(sim, node, "HLEN h", ":2\r\n");
+    sim_free(sim);
+}

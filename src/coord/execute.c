@@ -103,6 +103,7 @@ note_before(struct coord *coord, const struct store_key *key, uint32_t at)
     touched->version = sight.version;
     touched->newest = touched->previous = sight.newest;
     touched->is_before_kept = !sight.record.lacks_value &&
+                              !sight.record.is_header &&
                               sight.record.source == NULL &&
                               sight.record.value.size <= OP_BEFORE_MAX &&
                               sight.record.key.size <= OP_BEFORE_MAX;

@@ -65,15 +65,31 @@ relog_cold(struct store *store, const struct store_key *key,
     return is_copied ? LOG_FRAME_BYTES + object_external_bytes(object) : 0;
 }
 
-/* A damaged one is left to relog_cold(), whose caller reports the failure. */
+static bool
+is_readable(struct store *store, struct bytes pieces)
+{
+    struct buf data = {0};
+    size_t read = 0;
+
+    while (cold_pieces_read(store, pieces, read, &data)) {
+        data.used = 0;
+        read++;
+    }
+    buf_deinit(&data);
+    return read == cold_pieces_count(pieces);
+}
+
+/* One that is still unreadable is left to relog_cold(), whose caller reports
+ * the failure. After a passing error it is copied in steps like any other. */
 static bool
 defer_cold(struct store *store, struct relog *relog, struct object *object)
 {
     struct bytes pieces = cold_pieces(object);
 
-    if (!journal_is_long_copy(object) || cold_head(object).is_damaged)
-        return false;
+    if (!journal_is_long_copy(object)) return false;
     if (relog->is_active) return true;
+    if (cold_head(object).is_damaged && !is_readable(store, pieces))
+        return false;
     begin(relog, store, object);
     layout_init(&relog->snapshot, &store->pool, object_stored_type(object));
     relog->snapshot.stamp = object->stamp;

@@ -4,6 +4,7 @@
  */
 #include "persist/footer.h"
 #include "persist/recovery.h"
+#include "persist/relog.h"
 #include "store/cold_collection.h"
 #include "store/overwrite.h"
 #include "support/case.h"
@@ -355,6 +356,24 @@ CASE(cold_collections, damage_is_an_error_and_keeps_the_segment)
     cr_expect(bed.clean.is_damaged);
     bed.flips_at = 0;
     cr_expect(disk_tier_fetch(store, &key, WALL) && store_ok(store));
+    store_free(store);
+    bed_end(&bed);
+}
+
+CASE(cold_collections, are_copied_in_steps_after_a_passing_read_error)
+{
+    struct store *store = make_store(SLOTS, true);
+    const struct store_key key = key_at(store, 3);
+    struct bed bed;
+
+    bed_begin(&bed, store);
+    grow(store, &bed, 3, LONG_ELEMENTS, WALL);
+    make_cold(&bed, &key);
+    bed.flips_at = 20000;
+    cr_expect(disk_tier_fetch(store, &key, WALL) == false);
+    cr_expect(not(relog_defer(store, key.slot, object_at(store, &key))));
+    bed.flips_at = 0;
+    cr_expect(relog_defer(store, key.slot, object_at(store, &key)));
     store_free(store);
     bed_end(&bed);
 }

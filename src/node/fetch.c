@@ -44,6 +44,7 @@ struct fetch {
     /* For a collection: */
     struct fetch *next_load;
     struct cold_load *load; /* owned; NULL until its turn has come */
+    bool is_huge;           /* it has set the node's is_loading_huge */
 };
 
 static struct fetch **
@@ -208,6 +209,7 @@ end_fetch(struct worker *worker, struct fetch *fetch, bool is_back)
         for (at = &worker->loads; *at != fetch;)
             at = &(*at)->next_load;
         *at = fetch->next_load;
+        if (fetch->is_huge) atomic_store(&worker->node->is_loading_huge, false);
     }
     worker->fetch_bytes -= charge_of(&fetch->away);
     if (!is_back) note_in_vain(worker, fetch->away.place);
@@ -275,13 +277,17 @@ read_next_piece(struct worker *worker, struct fetch *fetch)
 }
 
 /* Partly loaded collections cannot leave memory. Small ones therefore share a
- * budget, and beside them one larger collection is loaded at a time. */
-static void
+ * budget, and beside them a worker loads one larger collection at a time. The
+ * whole node loads only one that exceeds the budgets of all workers together.
+ * Returns true if the oldest load waits for that, until a later turn. */
+static bool
 advance_loads(struct worker *worker)
 {
-    uint64_t budget = (uint64_t)settings_int(worker->env->shared->settings,
-                                             SETTING_MAXMEMORY) /
-                      LOAD_SHARE / worker->node->worker_count;
+    uint64_t node_budget = (uint64_t)settings_int(worker->env->shared->settings,
+                                                  SETTING_MAXMEMORY) /
+                           LOAD_SHARE;
+    uint64_t budget = node_budget / worker->node->worker_count;
+    bool is_waiting = false;
     struct fetch *fetch, *next;
     bool has_large = false;
     uint64_t small_bytes = 0;
@@ -297,8 +303,15 @@ advance_loads(struct worker *worker)
             small_bytes += fetch->away.bytes;
             is_due = small_bytes <= budget;
         }
+        if (is_due && fetch->away.bytes > node_budget && !fetch->is_huge) {
+            fetch->is_huge =
+                !atomic_exchange(&worker->node->is_loading_huge, true);
+            is_due = fetch->is_huge;
+            is_waiting |= !is_due && fetch == worker->loads;
+        }
         if (is_due || fetch->load != NULL) read_next_piece(worker, fetch);
     }
+    return is_waiting;
 }
 
 /* Begin the loads that copies from other nodes wait for. */
@@ -329,7 +342,7 @@ fetch_turn_end(struct worker *worker)
         take_requests(worker);
     /* until a read is under way, whose end brings another turn */
     while (UNLIKELY(worker->loads != NULL)) {
-        advance_loads(worker);
+        if (advance_loads(worker)) break;
         if (worker->loads != NULL && worker->loads->read.out != NULL) break;
     }
 }

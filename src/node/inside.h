@@ -154,6 +154,7 @@ struct node {
     struct access access;
     _Atomic uint32_t own_number;     /* in the ring, for client ids */
     _Atomic bool has_repaired_floor; /* messages.c */
+    _Atomic bool is_loading_huge;    /* see fetch.c */
     _Atomic uint32_t loads;     /* node_begin_load calls that have not ended */
     uint64_t told_unreadable;   /* log.c: store_unreadable() */
     int64_t tell_unreadable_ms; /* not again before */

@@ -229,7 +229,9 @@ cold_load_begin(struct cold_load *load, struct store *store,
 {
     struct bytes pieces = cold_pieces(object);
 
-    *load = (struct cold_load){0};
+    *load =
+        (struct cold_load){.store = store, .bytes = cold_head(object).bytes};
+    atomic_fetch_add(&store->loading_bytes, load->bytes);
     buf_must_add(&load->pieces, pieces.data, pieces.size);
     layout_init(&load->collection, &store->pool, object_stored_type(object));
     load->collection.stamp = object->stamp;
@@ -296,6 +298,7 @@ void
 cold_load_deinit(struct cold_load *load)
 {
     layout_deinit(&load->collection);
+    atomic_fetch_sub(&load->store->loading_bytes, load->bytes);
     buf_deinit(&load->pieces);
 }
 

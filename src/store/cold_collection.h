@@ -71,6 +71,8 @@ struct bytes cold_pieces_of(struct store *store, uint32_t slot, uint64_t hash);
 
 /* A collection that is being rebuilt. Only begin and finish need a lock. */
 struct cold_load {
+    struct store *store;
+    uint32_t bytes; /* of all pieces */
     struct buf pieces;
     size_t done; /* pieces */
     bool has_failed;

@@ -300,6 +300,19 @@ may_overshoot(const struct store *store, uint64_t max_bytes, size_t bytes,
            fits_overshoot(store, max_bytes, bytes);
 }
 
+/* A collection that is being loaded cannot leave memory, but soon can. No key
+ * is evicted and no write refused for it. */
+static bool
+fits_after_loads(const struct store *store, uint64_t max_bytes, size_t bytes)
+{
+    enum { DECODED_TIMES = 3 }; /* its size on disk */
+    uint64_t loading = atomic_load(&store->loading_bytes);
+
+    return loading > 0 &&
+           used_bytes(store) + (int64_t)bytes <=
+               aim_bytes(max_bytes) + (int64_t)(DECODED_TIMES * loading);
+}
+
 /* Above the limit, a write in a ring frees only a multiple of its own size, and
  * store_relieve does the rest. A full step for every write of a turn would keep
  * the worker from its peers until their requests time out. */
@@ -360,7 +373,8 @@ find_room(struct store *store, uint64_t max_bytes, size_t bytes,
         /* the flag alone, because the collection may have left just now */
         if (atomic_load(&store->is_tier_behind)) return ERR_OK;
         if (has_tier && store->tier->page_out(store, wall_ms)) continue;
-        if (may_overshoot(store, max_bytes, bytes, policy) ||
+        if (fits_after_loads(store, max_bytes, bytes) ||
+            may_overshoot(store, max_bytes, bytes, policy) ||
             has_repaid(store, &search, max_bytes, bytes))
             return ERR_OK;
         /* while owners change, this node may lead only a few keys */

@@ -148,7 +148,8 @@ struct store {
     _Atomic uint64_t expired, evicted, relocations;
     _Atomic int64_t external_count, disk_bytes; /* the count includes stubs */
     _Atomic int64_t stub_count;
-    _Atomic int64_t paged_count; /* objects in `heads` */
+    _Atomic int64_t paged_count;    /* objects in `heads` */
+    _Atomic uint64_t loading_bytes; /* on disk, of the cold_loads under way */
     _Atomic bool is_disk_full;
     _Atomic bool is_tier_spent; /* too few values are left to move to disk */
     _Atomic bool is_tier_busy, is_tier_behind; /* see tier.h */

@@ -125,6 +125,28 @@ def test_other_clients_are_served_while_a_collection_loads(start_node):
     assert node.info()["disk_reads"] == reads + 1
 
 
+@pytest.mark.full
+def test_concurrent_readers_of_a_cold_collection_evict_nothing(start_node):
+    node = start_node(*TIER, "--io-threads", 4)
+    if is_sanitized(node):
+        pytest.skip("a sanitizer's memory is not what the server asks for")
+    client = node.client()
+    client.config_set("maxmemory-policy", "noeviction")
+    client.mset({f"string:{i}": "v" * 500 for i in range(500)})
+    add(client, "list:huge", 0, 20000)
+    push_out([node])
+    client.config_set("maxmemory-policy", "allkeys-lru")
+    readers = [node.client() for _ in range(12)]
+    for reader in readers:
+        reader.connection.send_command("LLEN", "list:huge")
+    for reader in readers:
+        wait_for(lambda reader=reader: client.set("other", "value")
+                 and reader.connection.can_read())
+        assert reader.connection.read_response() == 20000
+    assert node.info()["evicted_keys"] == 0
+    assert peak_bytes(node) < 96 * MIB
+
+
 def damage(node, text):
     for path in node.dir.glob("appendonlydir/*.log"):
         with suppress(FileNotFoundError), path.open("r+b") as file:

@@ -165,5 +165,6 @@ tests_sim_autoscale_SOURCES = tests/sim/autoscale.c
 tests_sim_autoscale_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_autoscale_LDADD = $(TEST_LDADD)
 
-unsanitized_programs += tests/sim/autoscale tests/sim/gossip \
+unsanitized_programs += tests/sim/atomic_swarm tests/sim/autoscale \
+	tests/sim/bank_swarm tests/sim/gossip \
 	tests/sim/log_swarm tests/sim/ring_stories

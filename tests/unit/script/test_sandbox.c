@@ -115,6 +115,8 @@ CASE(sandbox, nothing_outlasts_the_time_limit)
     };
     struct talk *talk = talk_new(set_tight_limits);
 
+    cr_expect(strstr(EVAL(talk, FOREVER), TOO_LONG) != NULL);
+    ticks_off = false; /* counting work instead takes seconds for some */
     for (size_t i = 0; i < ARRAY_LEN(endless); i++) {
         cr_expect(strstr(EVAL(talk, endless[i]), TOO_LONG) != NULL, "%s: %s",
                   endless[i], talk->answer);
@@ -128,6 +130,7 @@ CASE(sandbox, loading_has_a_time_limit)
 {
     struct talk *talk = talk_new(NULL);
 
+    ticks_off = false;
     IS_ERROR(
         SEND(talk, "FUNCTION", "LOAD",
              "#!lua name=l\nwhile true do pcall(string.rep, 'a', 9999) end"),

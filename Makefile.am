@@ -154,7 +154,7 @@ plain_programs = $(filter-out $(call full_only,$(sanitize_programs)), \
 hot_folders = base version ring resp bus log object types store persist \
 	replica repair
 hot_objects = $(foreach folder,$(hot_folders),src/$(folder)/%.o)
-$(hot_objects) tests/support/%.o: AM_CFLAGS += -O1
+$(hot_objects) src/config/line.o tests/support/%.o: AM_CFLAGS += -O1
 
 thread_programs = $(filter $(check_PROGRAMS) $(check_helpers), \
 	$(thread_tests) $(check_helpers))

@@ -138,6 +138,10 @@ PKG_CHECK_MODULES([HIREDIS], [hiredis >= 0.14.0],
   [use_hiredis=yes], [use_hiredis=no])
 PKG_CHECK_MODULES([CRITERION], [criterion >= 2.4.0],
   [use_criterion=yes], [use_criterion=no])
+dnl See tests/support/case.h.
+KULA_TRY_LINK_FLAGS([CRITERION_LIBS], [
+  -Wl,--export-dynamic-symbol=mbedtls_x509_crt_parse_file
+  -Wl,--export-dynamic-symbol=mbedtls_x509_crt_parse_path])
 
 dnl Optimising across files saves a tenth of the processor time (utils/bench/ring).
 dnl Tests are many programs that each link the libraries: for them the objects

@@ -28,10 +28,8 @@ ENVIRONMENT = {
     "KULA_PYTHON": "/usr/bin/python3",
     "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
     "PYTHONDONTWRITEBYTECODE": "1",
-    # Criterion's libraries scan all system certificates with strstr for each
-    # case. Intercepting it takes a third of the time of most cases.
     "ASAN_OPTIONS": "allocator_may_return_null=1:use_sigaltstack=0:"
-                    "detect_stack_use_after_return=1:intercept_strstr=0",
+                    "detect_stack_use_after_return=1",
     "LSAN_OPTIONS": "print_suppressions=0:suppressions="
                     f'"{Path(__file__).resolve().with_name("leaks.supp")}"',
     "UBSAN_OPTIONS": "print_stacktrace=1",
@@ -44,6 +42,10 @@ ENVIRONMENT = {
     "KULA_TOP_SRCDIR": str(SOURCE),
     "KULA_TOP_BUILDDIR": str(BUILD),
 }
+
+# Page faults take a quarter of a simulation's time without huge pages. Servers
+# keep their own settings, because tests measure their resident memory.
+SIMULATOR_MALLOC = "thp:always,dirty_decay_ms:-1,oversize_threshold:0"
 
 
 def kind_of(test):
@@ -137,9 +139,14 @@ class Runner:
         path = BUILD / test if (BUILD / test).exists() else SOURCE / test
         is_pytest = test.startswith("tests/system/")
         command = self.pytest_command(path, junit) if is_pytest else [path]
+        if is_pytest and (self.marker or "").isidentifier() and (
+                f"mark.{self.marker}" not in path.read_text()):
+            return []
         environment = {**ENVIRONMENT, "CRITERION_OUTPUTS": f"xml:{junit}"}
         if kind_of(test) == "compute":
             command = ["nice", "-n", "5", *command]
+        if test.startswith(("tests/sim/", "tests/unit/store/test_")):
+            environment.setdefault("MALLOC_CONF", SIMULATOR_MALLOC)
         if test.startswith("redis-compat/"):
             environment["KULA_PORTS"] = str(free_port(COMPAT_PORTS))
 

@@ -22,6 +22,26 @@
 #pragma GCC optimize("Og")
 #endif
 
+/*
+ * Criterion starts libgit2 in every case, only to print differences, and
+ * libgit2 then parses all system certificates. These replacements skip that.
+ */
+__attribute__((weak)) int
+mbedtls_x509_crt_parse_file(void *chain, const char *path)
+{
+    (void)chain;
+    (void)path;
+    return 0;
+}
+
+__attribute__((weak)) int
+mbedtls_x509_crt_parse_path(void *chain, const char *path)
+{
+    (void)chain;
+    (void)path;
+    return 0;
+}
+
 #define CASE(suite, name)                                                      \
     static void suite##_##name##_body(void);                                   \
     Test(suite, name)                                                          \

@@ -21,6 +21,12 @@ from steady_load import SteadyLoad
 LOOPS = pytest.mark.parametrize("loop", ["epoll", "io_uring"])
 
 
+@pytest.fixture(autouse=True)
+def no_system_certificates(monkeypatch):
+    """redis-py would load them all for each connection."""
+    monkeypatch.setenv("SSL_CERT_FILE", os.devnull)
+
+
 @pytest.fixture(scope="module")
 def expired(authority):
     return authority.issue("expired", days=0)

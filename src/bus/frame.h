@@ -92,6 +92,7 @@ enum frame_type {
     FRAME_MAIL = 60,   /* node/mail.h */
     FRAME_FEED = 85,   /* pubsub/feed.h */
     FRAME_OUTBOX = 86, /* coord/op_outbox.h */
+    FRAME_BUSY = 99,   /* bus/busy.h */
 };
 
 struct frame {

@@ -189,7 +189,21 @@ link_silence_ms(const struct link *link, int64_t now_ms)
     return now_ms - since_ms;
 }
 
+void
+link_excuse(struct link *link, int64_t now_ms)
+{
+    if (link->asked_ms == 0 || link->is_excused) return;
+    if (link->patient_ms < now_ms) link->patient_ms = now_ms;
+    link->is_excused = link->pinged_ms >= link->asked_ms;
+}
+
 /* ---- writing ---- */
+
+static size_t
+buffered(const struct link *link)
+{
+    return link->out.used - link->out_at;
+}
 
 void
 link_end_batch(struct link *link)
@@ -399,7 +413,7 @@ write_switch(struct link *link, enum link_switch next, int64_t now_ms,
              int64_t wall_ms)
 {
     write_empty(link, FRAME_TLS_SWITCH, 0, true, now_ms, wall_ms);
-    link->plain_unsent = link_unsent(link);
+    link->plain_unsent = buffered(link);
     link->tls_switch = next;
 }
 
@@ -417,7 +431,7 @@ link_output(struct link *link)
     size_t size;
 
     link_end_batch(link);
-    size = is_output_held(link) ? link->plain_unsent : link_unsent(link);
+    size = is_output_held(link) ? link->plain_unsent : buffered(link);
     if (size == 0) return bytes_of(NULL, 0);
     return bytes_of(link->out.data + link->out_at, size);
 }
@@ -427,7 +441,7 @@ link_sent(struct link *link, size_t bytes)
 {
     struct buf *out = &link->out;
 
-    ASSERT(bytes <= link_unsent(link) && link->batch_parts == 0);
+    ASSERT(bytes <= buffered(link) && link->batch_parts == 0);
     if (UNLIKELY(is_output_held(link))) link->plain_unsent -= bytes;
     link->out_at += bytes;
     if (link->out_at == out->used) {
@@ -442,12 +456,27 @@ link_sent(struct link *link, size_t bytes)
     }
 }
 
+size_t
+link_hand_over(struct link *link, struct buf *to)
+{
+    size_t at = link->out_at;
+
+    ASSERT(link_may_interject(link) && link->batch_parts == 0);
+    ASSERT(to->room == 0);
+    link->handed_over = buffered(link);
+    *to = link->out;
+    link->out = (struct buf){0};
+    link->out_at = 0;
+    return at;
+}
+
 /* ---- reading ---- */
 
 static void
 note_sign(struct link *link)
 {
     link->asked_ms = 0;
+    link->is_excused = false;
     link->signs++;
 }
 
@@ -537,6 +566,11 @@ on_open_frame(struct link *link, const struct link_events *events,
     case FRAME_TLS_OFFER:
     case FRAME_TLS_SWITCH:
         on_tls_frame(link, frame->type, now_ms, wall_ms);
+        break;
+    case FRAME_BUSY:
+        link->busy_ms = now_ms;
+        link->last_ask_ms = now_ms; /* PING early if these frames stop */
+        events->on_frame(events->self, link, frame);
         break;
     case FRAME_ACK: on_ack(link, events, frame->payload, wall_ms); break;
     case FRAME_BATCH:

@@ -115,7 +115,8 @@ struct link {
     struct buf in;       /* the start of an unfinished frame */
     struct buf out;      /* to be sent */
     size_t out_at;
-    bool accepts_tls; /* set by the loop: TLS_OFFER is to be accepted */
+    size_t handed_over; /* set by the loop: unsent bytes of link_hand_over */
+    bool accepts_tls;   /* set by the loop: TLS_OFFER is to be accepted */
     enum link_switch tls_switch;
     size_t plain_unsent; /* output up to and including TLS_SWITCH */
     size_t out_largest;  /* frame since all was sent */
@@ -132,6 +133,8 @@ struct link {
     int64_t heard_ms;      /* monotonic: the last bytes came */
     int64_t asked_ms;      /* the oldest thing that wants a sign of life,
                             * 0: nothing is awaited */
+    int64_t busy_ms;       /* the last BUSY frame came; 0: none has */
+    bool is_excused;       /* link_excuse has no effect until the next sign */
     uint64_t signs;        /* of life, so far: frames but PINGs. Who only asks
                             * may not hear us */
     int64_t sent_ms;       /* the last frame was written */
@@ -207,6 +210,9 @@ void link_turn(struct link *link, uint64_t copies, int64_t now_ms,
 void link_tick(struct link *link, int64_t now_ms, int64_t wall_ms);
 /* How long the peer has owed us a sign of life, ms; 0 if it owes none. */
 int64_t link_silence_ms(const struct link *link, int64_t now_ms);
+/* This worker was busy, so its questions may have left late or not at all.
+ * Restart the count of silence, until the peer has had a PING to answer. */
+void link_excuse(struct link *link, int64_t now_ms);
 /* How late a frame is, ms: its age by wall clocks less the smallest ever seen
  * on this link. 0 or more. */
 int64_t link_frame_age_ms(const struct link *link, const struct frame *frame,
@@ -231,8 +237,17 @@ void link_sent(struct link *link, size_t bytes);
 static inline size_t
 link_unsent(const struct link *link)
 {
-    return link->out.used - link->out_at;
+    return link->out.used - link->out_at + link->handed_over;
 }
+/* Return true if another frame may be sent once link_output has been. */
+static inline bool
+link_may_interject(const struct link *link)
+{
+    return link->state == LINK_OPEN && link->tls_switch < LINK_SWITCH_SENT;
+}
+/* Move the output to `to`, which holds no memory, and return the offset of its
+ * unsent part. Call it after link_sent, if link_may_interject. */
+size_t link_hand_over(struct link *link, struct buf *to);
 /* Ends it: state BROKEN; the loop closes the connection in this turn, after
  * sending what is there (REFUSED). reason: static, or NULL. */
 void link_break(struct link *link, const char *reason);

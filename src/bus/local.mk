@@ -1,4 +1,5 @@
 src_libkula_a_SOURCES += \
+	src/bus/busy.h \
 	src/bus/frame.c \
 	src/bus/frame.h \
 	src/bus/handshake.c \

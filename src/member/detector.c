@@ -261,6 +261,28 @@ detector_tick(struct members *members)
 
 /* ---- what others say ---- */
 
+/* Heartbeats count time, so the estimate never passes the member's own. */
+void
+members_heard_busy(struct members *members, const struct node_id *id,
+                   const struct node_life *life, int64_t now_ms,
+                   int64_t wall_ms)
+{
+    struct member *member = rows_find(members, id);
+    int64_t moved_ms, beats;
+
+    if (member == NULL || member == members->self || !rows_is_live(member) ||
+        member->is_down || node_life_compare(&member->life, life) != 0)
+        return;
+    members_note_time(members, now_ms, wall_ms);
+    moved_ms = member->pulse->moved_ms;
+    beats = (members->now_ms - moved_ms) / BEAT_MS;
+    if (moved_ms == 0 || beats <= 0) return;
+    members_step_begin(members);
+    rows_beat(members, member, member->pulse->heartbeat + (uint64_t)beats);
+    member->pulse->moved_ms = moved_ms + beats * BEAT_MS;
+    members_step_end(members);
+}
+
 /* We live: a later heartbeat is enough against a suspicion, a verdict needs a
  * new incarnation. */
 static void

@@ -215,6 +215,7 @@ struct members {
     bool has_saved_facts; /* this node's own were read from kula.members */
 
     int64_t now_ms, wall_ms, started_ms, ticked_ms, grace_ms;
+    int64_t busy_ms;     /* of members_was_busy, since the last tick */
     int64_t mass_ms;     /* is_mass was true last */
     uint64_t beat_extra; /* heartbeats beyond what time gives */
     int64_t gave_up_ms;  /* a ring of its own, for another; 0: never */

@@ -176,6 +176,14 @@ void members_exchange(struct members *members, const struct node_id *with,
  * witness, never as a verdict. */
 void members_reached(struct members *members, const struct node_id *id,
                      bool is_reached, int64_t now_ms);
+/* That run of a member is alive, but may be too busy to gossip. Advance its
+ * heartbeat by the time that has passed; gossip spreads it from here. */
+void members_heard_busy(struct members *members, const struct node_id *id,
+                        const struct node_life *life, int64_t now_ms,
+                        int64_t wall_ms);
+/* This node's next tick is late by `busy_ms`, but its peers heard from it
+ * meanwhile, so that time is no outage. */
+void members_was_busy(struct members *members, int64_t busy_ms);
 /* This node can execute no writes for now (its disk is full): it is on
  * probation until it has been able to for a while. */
 void members_hinder(struct members *members, bool is_hindered);

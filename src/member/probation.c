@@ -180,13 +180,20 @@ watch_links(struct members *members)
 }
 
 void
+members_was_busy(struct members *members, int64_t busy_ms)
+{
+    members->busy_ms += busy_ms;
+}
+
+void
 probation_tick(struct members *members)
 {
     struct probation *probation = &members->probation;
     bool is_cut = is_cut_off(members);
 
     if (members->self->number == 0) return;
-    if (members->now_ms - members->ticked_ms > MEMBER_TICK_MS + STILL_MS)
+    if (members->now_ms - members->ticked_ms - members->busy_ms >
+        MEMBER_TICK_MS + STILL_MS)
         probation_away(members, "stood still");
     if (is_cut && !probation->is_cut) probation_away(members, "was cut off");
     if (is_cut || probation->is_hindered)

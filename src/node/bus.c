@@ -18,6 +18,7 @@
 
 #include "base/memory.h"
 #include "coord/coord.h"
+#include "node/busy.h"
 #include "node/feature.h"
 #include "repair/answer.h"
 #include "repair/keeper.h"
@@ -522,6 +523,10 @@ on_frame(void *self, struct link *base, const struct frame *frame)
     }
     if (UNLIKELY(inside_is_reading(worker))) {
         on_frame_reading(worker, link, frame);
+        return;
+    }
+    if (frame->type == FRAME_BUSY) {
+        busy_peer_heard(worker, base);
         return;
     }
     if (frame->type == FRAME_MAIL) {

@@ -6,6 +6,8 @@ src_libkula_a_SOURCES += \
 	src/node/blocked.c \
 	src/node/blocked.h \
 	src/node/bus.c \
+	src/node/busy.c \
+	src/node/busy.h \
 	src/node/catalog_sync.c \
 	src/node/catalog_sync.h \
 	src/node/clients.c \

@@ -135,6 +135,9 @@ void node_adopt_users(struct node *node, const struct user_list *users,
 
 /* Starts a turn: the time until the next one. */
 void worker_turn(struct worker *worker, int64_t now_ms, uint64_t wall_us);
+/* After worker_turn: the watchdog answered for this worker's links during
+ * `busy_ms` of the previous turn (bus/busy.h). */
+void worker_was_busy(struct worker *worker, int64_t busy_ms);
 
 /* Stop the node: hand over its work unless is_immediate, then cause the
  * shutdown effect. Returns false if that has happened already. */

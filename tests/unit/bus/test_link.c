@@ -593,6 +593,32 @@ CASE(link, silence_counts_from_the_first_question)
     pair_deinit(&pair);
 }
 
+CASE(link, a_long_turn_excuses_the_peer_until_it_has_had_a_ping)
+{
+    struct frame frame = {.type = FRAME_REQUEST};
+    struct pair pair;
+
+    pair_init(&pair);
+    pair_open(&pair);
+    pair.now_ms = 100;
+    pair_send(&pair, &pair.caller, &frame, NOTHING, true);
+    pair.now_ms = 3000;
+    link_excuse(&pair.caller, pair.now_ms);
+    cr_expect(eq(i64, link_silence_ms(&pair.caller, 3100), 100));
+    pair_tick(&pair, &pair.caller); /* its PING leaves after this turn */
+    link_excuse(&pair.caller, 6000);
+    cr_expect(eq(i64, link_silence_ms(&pair.caller, 6100), 100));
+    link_excuse(&pair.caller, 9000);
+    cr_expect(eq(i64, link_silence_ms(&pair.caller, 9000), 3000));
+
+    pair.now_ms = 9000;
+    pair_carry(&pair);
+    pair_send(&pair, &pair.caller, &frame, NOTHING, true);
+    link_excuse(&pair.caller, 12000);
+    cr_expect(eq(i64, link_silence_ms(&pair.caller, 12000), 0));
+    pair_deinit(&pair);
+}
+
 CASE(link, who_awaits_something_pings_sooner_and_again)
 {
     struct frame frame = {.type = FRAME_TENURE};

@@ -17,6 +17,15 @@
 #include "coord/state.h"
 #include "coord/wait_replicas.h"
 
+/* A busy peer keeps its slots and will answer, so wait for it. */
+static bool
+awaits_busy_peer(const struct coord *coord, const struct op *op)
+{
+    return op->step == STEP_FORWARDED && op->asked_count > 0 &&
+           op->asked[0]->busy_ms != 0 &&
+           coord_now(coord) - op->asked[0]->busy_ms < LINK_SILENT_MS;
+}
+
 /* Deadlines are not in the order of age: a peer's request has less time left
  * than an older one of a client. */
 static void
@@ -26,8 +35,11 @@ time_out(struct coord *coord, int64_t now_ms)
 
     coord->deadline_ms = INT64_MAX;
     for (; op != NULL; op = next) {
-        int64_t due_ms = op->asker.deadline_ms;
+        int64_t due_ms;
 
+        if (op->asker.deadline_ms <= now_ms && awaits_busy_peer(coord, op))
+            op_extend_now(coord, op, 0);
+        due_ms = op->asker.deadline_ms;
         next = op->newer;
         if (op->step == STEP_DONE) continue;
         if (op->step == STEP_PARTS && due_ms <= now_ms) {

@@ -60,6 +60,7 @@ struct sim_conn {
 
 struct sim_worker {
     int64_t deadline_ms; /* an EVENT_TURN is on its way for then; 0: none */
+    int64_t busy_ms;     /* for worker_was_busy in its next turn */
     uint64_t *woken;     /* owned; ids of bus sides with something to send */
     uint32_t woken_count, woken_room;
 };
@@ -86,6 +87,9 @@ struct sim_node {
     uint64_t life; /* counts starts */
     int64_t offset_ms, drift_ppm;
     int64_t paused_until_ms;
+    bool is_busy;                       /* the pause is one of sim_busy */
+    int64_t busy_from_ms, busy_wall_ms; /* when that turn began */
+    int64_t watchdog_ms;                /* its next round */
     uint32_t index;
     bool is_down;     /* it wants to be shut down */
     bool is_crashing; /* its effects go nowhere */
@@ -162,6 +166,8 @@ void net_wake(struct sim *sim, uint32_t node, uint32_t worker,
               struct link *link);
 void net_flush(struct sim *sim, uint32_t node, uint32_t worker);
 void net_event(struct sim *sim, const struct event *event);
+/* One round of a busy node's watchdog. */
+void net_answer_busy(struct sim *sim, uint32_t node);
 /* The node's ends are gone; called before it is freed. */
 void net_node_gone(struct sim *sim, uint32_t node, bool silent);
 

@@ -17,6 +17,7 @@
 #include "sim/inside.h"
 
 #include "base/memory.h"
+#include "bus/busy.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -311,6 +312,43 @@ net_flush(struct sim *sim, uint32_t node, uint32_t worker)
         if (side->link != NULL) pump(sim, side);
     }
     mine->woken_count = 0;
+}
+
+static void
+answer_busy(struct sim *sim, struct side *from)
+{
+    const struct sim_node *node = &sim->nodes[from->node];
+    struct side *to = other_of(from);
+    bool has_unread = from->count > 0 && !is_cut(sim, to, from) &&
+                      from->pieces[0].ready_ms <= sim->now_ms;
+    struct buf frame = {0};
+
+    if (!busy_is_owed(node->busy_from_ms, from->link->heard_ms, has_unread))
+        return;
+    if (link_unsent(from->link) > 0) {
+        pump(sim, from);
+    } else if (to->bytes_coming < WINDOW) {
+        busy_write(&frame, node->busy_wall_ms);
+        add_piece(sim, to, buf_bytes(&frame));
+        buf_deinit(&frame);
+    }
+}
+
+void
+net_answer_busy(struct sim *sim, uint32_t node)
+{
+    struct net *net = sim->net;
+    uint32_t i, k;
+
+    for (i = 0; i < net->room; i++) {
+        for (k = 0; k < 2 && net->conns[i] != NULL; k++) {
+            struct side *side = &net->conns[i]->sides[k];
+
+            if (side->node == node && side->link != NULL &&
+                link_may_interject(side->link))
+                answer_busy(sim, side);
+        }
+    }
 }
 
 /* ---- connecting ---- */

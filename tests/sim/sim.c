@@ -228,6 +228,10 @@ inside_turn(struct sim *sim, uint32_t node, uint32_t at)
     if (is_in_turn(sim, node, at)) return worker;
     if (sim->turn.is_open) finish_turn(sim);
     worker_turn(worker, sim->now_ms, (uint64_t)sim_wall_ms(sim, node) * 1000);
+    if (sim->nodes[node].workers[at].busy_ms > 0) {
+        worker_was_busy(worker, sim->nodes[node].workers[at].busy_ms);
+        sim->nodes[node].workers[at].busy_ms = 0;
+    }
     if (sim->net != NULL || sim->config.log != NULL) {
         sim->turn = (struct sim_turn){
             .is_open = true, .node = node, .worker = at, .at_ms = sim->now_ms};

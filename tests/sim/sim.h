@@ -152,6 +152,9 @@ void sim_wipe(struct sim *sim, uint32_t node);
 void sim_copy(struct sim *sim, uint32_t from, uint32_t to);
 /* Nothing reaches it until then; clocks go on, all that came is kept. */
 void sim_pause(struct sim *sim, uint32_t node, int64_t until_ms);
+/* All its workers are in one long turn until then. It is paused, but its
+ * watchdog keeps the links alive (bus/busy.h). sim_pause stops that too. */
+void sim_busy(struct sim *sim, uint32_t node, int64_t until_ms);
 bool sim_is_paused(const struct sim *sim, uint32_t node);
 void sim_clock_jump(struct sim *sim, uint32_t node, int64_t by_ms);
 /* Bytes from one node to another stall, or go on again. */

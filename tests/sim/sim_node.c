@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "bus/busy.h"
 #include "node/inside.h"
 
 #include <stdio.h>
@@ -387,8 +388,11 @@ end(struct sim *sim, uint32_t index, bool silent)
     log_node_forget(sim, index);
     sim->turn.is_open = false;
     node->is_crashing = false;
-    for (i = 0; i < WORKERS_MAX; i++)
+    node->is_busy = false;
+    for (i = 0; i < WORKERS_MAX; i++) {
         node->workers[i].woken_count = 0;
+        node->workers[i].busy_ms = 0;
+    }
 }
 
 void
@@ -468,6 +472,41 @@ void
 sim_pause(struct sim *sim, uint32_t index, int64_t until_ms)
 {
     sim->nodes[index].paused_until_ms = until_ms;
+    sim->nodes[index].is_busy = false;
+}
+
+static void
+watchdog_round(void *context)
+{
+    struct sim_node *node = context;
+    struct sim *sim = node->sim;
+    uint32_t i;
+
+    if (!node->is_busy || sim->now_ms != node->watchdog_ms ||
+        !sim_is_paused(sim, node->index) ||
+        sim->now_ms - node->busy_from_ms >= BUSY_STUCK_MS)
+        return;
+    if (sim->net != NULL) net_answer_busy(sim, node->index);
+    for (i = 0; i < sim->config.workers; i++)
+        node->workers[i].busy_ms += BUSY_ROUND_MS;
+    node->watchdog_ms += BUSY_ROUND_MS;
+    sim_at(sim, node->watchdog_ms, watchdog_round, node);
+}
+
+void
+sim_busy(struct sim *sim, uint32_t index, int64_t until_ms)
+{
+    struct sim_node *node = &sim->nodes[index];
+    bool is_same_turn = node->is_busy && sim_is_paused(sim, index);
+
+    if (node->node == NULL) return;
+    node->paused_until_ms = until_ms;
+    if (is_same_turn) return;
+    node->is_busy = true;
+    node->busy_from_ms = sim->now_ms;
+    node->busy_wall_ms = sim_wall_ms(sim, index);
+    node->watchdog_ms = sim->now_ms + BUSY_ROUND_MS;
+    sim_at(sim, node->watchdog_ms, watchdog_round, node);
 }
 
 bool

@@ -36,6 +36,7 @@ src_libkulaos_a_SOURCES += \
 	src/os/loop_inside.h \
 	src/os/loop_tls.c \
 	src/os/peer.c \
+	src/os/peer_send.c \
 	src/os/process.c \
 	src/os/process.h \
 	src/os/rdb_file.c \
@@ -57,5 +58,6 @@ src_libkulaos_a_SOURCES += \
 	src/os/turn.c \
 	src/os/value_reads.c \
 	src/os/value_reads.h \
+	src/os/watchdog.c \
 	src/os/yield.h
 EXTRA_DIST += src/os/README

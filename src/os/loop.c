@@ -187,6 +187,7 @@ serve_until_stopped(struct loop *loop)
            (loop->conns != NULL && loop->now_ms < loop->stop_by_ms)) {
         turn_run(loop);
     }
+    atomic_store(&loop->turn_ms, 0);
     while (loop->conns != NULL)
         conn_close(loop, loop->conns);
     handshake_tick(loop);
@@ -244,10 +245,21 @@ start_threads(struct loops *all, uint32_t *started)
     return ERR_OK;
 }
 
+static bool
+has_bus(const struct loops *all)
+{
+    uint32_t i;
+
+    for (i = 0; i < all->listening_count; i++)
+        if (all->listening[i].listener.is_bus) return true;
+    return false;
+}
+
 int
 loops_run(struct loops *all, struct node *node, int signal_fd)
 {
     struct loop *first = &all->loops[0];
+    struct watchdog *watchdog = NULL;
     uint32_t started = 1, i;
     int err = ERR_OK, kept;
 
@@ -259,6 +271,10 @@ loops_run(struct loops *all, struct node *node, int signal_fd)
     if (!watch(first, &first->signal_source)) err = ERR_SYSTEM;
     lock_take(&all->start_lock);
     if (err == ERR_OK) err = start_threads(all, &started);
+    if (err == ERR_OK && has_bus(all)) {
+        watchdog = watchdog_start(all);
+        if (watchdog == NULL) err = ERR_SYSTEM;
+    }
     kept = errno;
     if (err != ERR_OK)
         loops_stop(all);
@@ -269,6 +285,7 @@ loops_run(struct loops *all, struct node *node, int signal_fd)
     for (i = 1; i < started; i++) {
         (void)pthread_join(all->loops[i].thread, NULL);
     }
+    watchdog_stop(watchdog);
     for (i = 0; i < all->worker_count; i++)
         sweep(&all->loops[i]);
     /* The next server may start while this one frees its keys. */

@@ -6,7 +6,9 @@
  *   handshake.c   accepted connections during their TLS handshake
  *   conn.c    one connection: receive, run, send, close
  *   batch.c   the same for all readable connections of a turn at once
- *   peer.c    connections to other nodes: accepted, called, sent, closed
+ *   peer.c    connections to other nodes: accepted, called, closed
+ *   peer_send.c   their output, which the watchdog shares
+ *   watchdog.c    signs of life for workers that are in a long turn
  */
 #ifndef OS_LOOP_INSIDE_H
 #define OS_LOOP_INSIDE_H
@@ -100,6 +102,13 @@ struct peer {
     uint64_t ticket;    /* of its look-up */
     union socket_end ends[LOOP_ENDS_MAX];
     uint32_t end_count, end_at;
+    _Atomic int64_t heard_ms; /* the turn that last received from it */
+    /* Under the loop's wire_lock, as are the socket's sending side and `tls`
+     * while is_watched. */
+    bool is_watched; /* the watchdog may send `rest`, and frames after it */
+    struct buf rest; /* precedes the link's output; ends with a whole frame */
+    size_t rest_at;
+    int64_t sent_wall_ms; /* of the turn that last took the link's output */
 };
 
 struct listening {
@@ -109,6 +118,7 @@ struct listening {
 
 struct batch;
 struct handshake;
+struct watchdog;
 
 struct handshake_queue {
     struct handshake *oldest, *newest;
@@ -128,6 +138,10 @@ struct loop {
     int64_t complained_ms; /* about connections that can't be accepted */
     bool is_stopping;
     int64_t now_ms, next_tick_ms, stop_by_ms;
+    int64_t wall_ms;         /* of this turn */
+    _Atomic int64_t turn_ms; /* when this turn began; 0 while it waits */
+    _Atomic int64_t busy_ms; /* added by the watchdog, for worker_was_busy */
+    struct lock wire_lock;   /* guards changes to `peers`; see struct peer */
     struct source inbox_source, signal_source;
     struct conn *conns, *woken, *dead;
     struct peer *peers, *woken_peers, *dead_peers;
@@ -241,5 +255,21 @@ void peer_tick(struct loop *loop);
 /* The end: no new ones from here on. */
 void peer_close_all(struct loop *loop);
 void peer_bury(struct loop *loop);
+
+/* ---- peer_send.c ---- */
+/* Send what the socket takes, and set is_full. False: the connection is gone.
+ */
+bool peer_send(struct loop *loop, struct peer *peer);
+/* Send the output of many plain links in one system call. peer_send handles
+ * what is left, including errors. */
+void peer_send_woken(struct loop *loop);
+/* On the watchdog's thread: give a sign of life on each link that is owed one.
+ */
+void peer_send_busy(struct loop *loop, int64_t turn_ms);
+
+/* ---- watchdog.c ---- */
+/* Start the thread. Return NULL, with errno, if that fails. */
+struct watchdog *watchdog_start(struct loops *all);
+void watchdog_stop(struct watchdog *watchdog); /* NULL is fine */
 
 #endif

@@ -25,7 +25,6 @@
 
 #include "base/log_line.h"
 #include "base/memory.h"
-#include "os/batch.h"
 #include "os/clock.h"
 
 #include <errno.h>
@@ -45,9 +44,11 @@ peer_new(struct loop *loop, struct link *link, int fd)
     peer->source = (struct source){SOURCE_PEER, fd};
     peer->link = link;
     peer->allowed_ms = loop->now_ms;
+    lock_take(&loop->wire_lock);
     peer->next = loop->peers;
     if (peer->next != NULL) peer->next->prev = peer;
     loop->peers = peer;
+    lock_drop(&loop->wire_lock);
     link->loop_data = peer;
     atomic_fetch_add(&loop->peer_count, 1);
     return peer;
@@ -89,11 +90,14 @@ peer_close(struct loop *loop, struct peer *peer)
     struct link *link = peer->link;
 
     ASSERT(link != NULL);
-    close_socket(peer);
-    peer->link = NULL;
+    lock_take(&loop->wire_lock);
     if (peer->prev != NULL) peer->prev->next = peer->next;
     if (peer->prev == NULL) loop->peers = peer->next;
     if (peer->next != NULL) peer->next->prev = peer->prev;
+    lock_drop(&loop->wire_lock);
+    close_socket(peer);
+    buf_deinit(&peer->rest);
+    peer->link = NULL;
     peer->next_dead = loop->dead_peers;
     loop->dead_peers = peer;
     atomic_fetch_sub(&loop->peer_count, 1);
@@ -373,8 +377,13 @@ receive(struct loop *loop, struct peer *peer)
         return;
     }
     input = bytes_of(to, (size_t)got);
-    if (peer->tls != NULL)
+    atomic_store_explicit(&peer->heard_ms, loop->now_ms, memory_order_relaxed);
+    if (peer->tls != NULL) {
+        lock_take(&loop->wire_lock);
         status = tls_decrypt(peer->tls, to, (size_t)got, &input);
+        if (status != TLS_OK) peer->is_watched = false;
+        lock_drop(&loop->wire_lock);
+    }
     peer->link->accepts_tls =
         peer->tls == NULL && atomic_load(&loop->all->bus_tls) != BUS_TLS_NO;
     worker_bus_input(loop->worker, peer->link, input);
@@ -410,30 +419,6 @@ peer_event(struct loop *loop, struct peer *peer, uint32_t events)
     if (events & (EPOLLIN | EPOLLERR | EPOLLHUP)) receive(loop, peer);
 }
 
-/* False: the connection is gone. */
-static bool
-send_some(struct peer *peer)
-{
-    struct bytes out = link_output(peer->link);
-    ssize_t sent;
-
-    if (peer->tls != NULL) {
-        sent = tls_send(peer->tls, &out, 1);
-        if (sent > 0) link_sent(peer->link, (size_t)sent);
-        peer->is_full = tls_has_unsent(peer->tls);
-        return sent >= 0;
-    }
-    if (out.size == 0) return true;
-    sent = send(peer->source.fd, out.data, out.size, MSG_NOSIGNAL);
-    if (sent < 0) {
-        peer->is_full = true;
-        return errno == EAGAIN || errno == EINTR || errno == ENOBUFS;
-    }
-    link_sent(peer->link, (size_t)sent);
-    peer->is_full = (size_t)sent < out.size;
-    return true;
-}
-
 static void
 flush(struct loop *loop, struct peer *peer)
 {
@@ -442,7 +427,7 @@ flush(struct loop *loop, struct peer *peer)
     bool is_there = true;
 
     if (peer->state == PEER_OPEN && (is_broken || !peer->is_full))
-        is_there = send_some(peer);
+        is_there = peer_send(loop, peer);
     if (is_broken || !is_there) {
         peer_close(loop, peer);
         return;
@@ -472,38 +457,12 @@ loops_bus_wake(struct loops *all, uint32_t worker, struct link *link)
 
 /* ---- the turn ---- */
 
-/* Send the output of many plain links in one system call. flush() handles what
- * is left, including errors. */
-static void
-send_together(struct loop *loop, struct peer *peer)
-{
-    struct batch_send sends[BATCH_MAX];
-    struct peer *peers[BATCH_MAX];
-    uint32_t count = 0, i;
-
-    for (; peer != NULL && count < BATCH_MAX; peer = peer->next_woken) {
-        if (peer->link == NULL || peer->state != PEER_OPEN ||
-            peer->tls != NULL || peer->is_full)
-            continue;
-        sends[count].fd = peer->source.fd;
-        sends[count].bytes = link_output(peer->link);
-        if (sends[count].bytes.size > 0) peers[count++] = peer;
-    }
-    if (count < 2) return;
-    batch_send(loop, sends, count);
-    for (i = 0; i < count; i++) {
-        if (sends[i].result <= 0) continue;
-        link_sent(peers[i]->link, (size_t)sends[i].result);
-        peers[i]->is_full = (size_t)sends[i].result < sends[i].bytes.size;
-    }
-}
-
 void
 peer_flush_woken(struct loop *loop)
 {
     struct peer *peer = loop->woken_peers;
 
-    if (loop->batch != NULL) send_together(loop, peer);
+    if (loop->batch != NULL) peer_send_woken(loop);
     loop->woken_peers = NULL; /* those woken from here on: in the next turn */
     while (peer != NULL) {
         struct peer *next = peer->next_woken;

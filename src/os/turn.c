@@ -376,12 +376,31 @@ maybe_yield(struct loop *loop)
     yield_charge(&loop->yield, clock_mono_us() - start_us);
 }
 
+static bool
+was_long(const struct loop *loop)
+{
+    return atomic_load_explicit(&loop->busy_ms, memory_order_relaxed) != 0;
+}
+
+static void
+begin_turn(struct loop *loop)
+{
+    uint64_t wall_us = clock_wall_us();
+
+    loop->now_ms = clock_mono_ms();
+    loop->wall_ms = (int64_t)(wall_us / 1000);
+    atomic_store_explicit(&loop->turn_ms, loop->now_ms, memory_order_relaxed);
+    worker_turn(loop->worker, loop->now_ms, wall_us);
+    if (UNLIKELY(was_long(loop)))
+        worker_was_busy(loop->worker, atomic_exchange(&loop->busy_ms, 0));
+}
+
 /*
  * Other nodes bring answers for clients, and clients who have an answer say the
  * next thing at once. So where both have sent something, a turn for the nodes
  * comes first, then one for the clients; and what links have to send waits from
  * one to the other. That makes few large batches for other nodes out of many
- * small ones.
+ * small ones. Output that has already waited for a long turn is not held.
  */
 void
 turn_run(struct loop *loop)
@@ -391,11 +410,11 @@ turn_run(struct loop *loop)
     int count, served = 0;
 
     maybe_yield(loop);
+    atomic_store_explicit(&loop->turn_ms, 0, memory_order_relaxed);
     count = epoll_wait(loop->epoll_fd, events, LOOP_EVENTS_MAX, wait_ms(loop));
     loop->is_busy = count > 0;
     if (loop->is_busy) loop->yield.events += (uint32_t)count;
-    loop->now_ms = clock_mono_ms();
-    worker_turn(loop->worker, loop->now_ms, clock_wall_us());
+    begin_turn(loop);
     loop->handshakes[0].steps = loop->handshakes[1].steps = 0;
     if (loop->has_failed_peers) peer_close_failed(loop);
     if (may_hold) served = serve_peers(loop, events, count);
@@ -409,7 +428,8 @@ turn_run(struct loop *loop)
         may_hold && ((served > 0 && served < count) || is_many(loop->woken));
     /* Sessions first: what they have to tell other nodes goes along. */
     if (loop->woken != NULL) run_woken(loop);
-    if (loop->woken_peers != NULL && !loop->is_held) peer_flush_woken(loop);
+    if (loop->woken_peers != NULL && (!loop->is_held || was_long(loop)))
+        peer_flush_woken(loop);
     if (UNLIKELY(atomic_load_explicit(&loop->all->is_stopping,
                                       memory_order_relaxed)) &&
         !loop->is_stopping) {

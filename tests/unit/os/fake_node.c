@@ -172,6 +172,12 @@ worker_turn(struct worker *worker, int64_t now_ms, uint64_t wall_us)
     (void)wall_us;
 }
 
+void
+worker_was_busy(struct worker *worker, int64_t busy_ms)
+{
+    worker->busy_ms += busy_ms;
+}
+
 int64_t
 worker_deadline_ms(const struct worker *worker)
 {

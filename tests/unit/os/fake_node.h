@@ -22,6 +22,7 @@ struct worker {
     struct fake_link links[FAKE_LINKS_MAX];
     uint32_t link_count;
     uint32_t turn_count, tick_count;
+    int64_t busy_ms; /* the sum of worker_was_busy */
     bool refuses;
     void (*step)(struct worker *worker);
     void *self;

@@ -14,7 +14,8 @@ tests_unit_os_test_os_LDADD = $(TEST_LDADD)
 tests_unit_os_test_peer_SOURCES = \
 	tests/unit/os/fake_node.c \
 	tests/unit/os/fake_node.h \
-	tests/unit/os/test_peer.c
+	tests/unit/os/test_peer.c \
+	tests/unit/os/test_watchdog.c
 tests_unit_os_test_peer_CPPFLAGS = $(TEST_CPPFLAGS) \
 	-I$(top_srcdir)/tests/unit/os
 tests_unit_os_test_peer_LDADD = $(TEST_LDADD)

@@ -304,14 +304,15 @@ cell_index(const struct heap_slab *slab, const void *cell)
 
 /* The class's lock is held; the caller counts it as taken. */
 static inline void *
-cell_take(struct heap *heap, uint32_t class_at, uint32_t owner)
+cell_take(struct heap *heap, uint32_t class_at, uint32_t owner,
+          bool is_required)
 {
     struct class_state *class = &heap->classes[class_at];
     struct heap_slab *slab = class->open;
     void *cell;
 
     if (UNLIKELY(slab == NULL)) {
-        slab = slab_take(heap, class_at >= CLASS_COUNT);
+        slab = slab_take(heap, is_required);
         if (slab == NULL) return NULL;
         slab_set_up(slab, class_at, class);
         class->slabs++;
@@ -385,7 +386,8 @@ stock_up(struct heap *heap, uint32_t class_at, struct free_cell **end)
     if (most > STOCK_CELLS) most = STOCK_CELLS;
     enter(heap, &class->lock);
     while (count < most) {
-        struct free_cell *cell = cell_take(heap, class_at, HEAP_OWNER_FREE);
+        struct free_cell *cell =
+            cell_take(heap, class_at, HEAP_OWNER_FREE, false);
 
         if (cell == NULL) break;
         cell->next = NULL;
@@ -435,13 +437,14 @@ count_large(struct heap *heap, uint64_t bytes, bool is_taken)
 }
 
 static inline void *
-class_take(struct heap *heap, uint32_t class_at, uint32_t owner)
+class_take(struct heap *heap, uint32_t class_at, uint32_t owner,
+           bool is_required)
 {
     struct class_state *class = &heap->classes[class_at];
     void *cell;
 
     enter(heap, &class->lock);
-    cell = cell_take(heap, class_at, owner);
+    cell = cell_take(heap, class_at, owner, is_required);
     if (cell != NULL)
         tally(heap, &heap->free_cell_bytes, -(uint64_t) class->cell_bytes);
     leave(heap, &class->lock);
@@ -464,7 +467,7 @@ heap_take(struct heap *heap, size_t size, uint32_t slot)
                atomic_load_explicit(&heap->coarse, memory_order_relaxed);
     if (UNLIKELY(class_at >= CLASS_COUNT)) class_at = CLASS_COUNT - 1;
     if (UNLIKELY(heap->stocks != NULL)) return stock_take(heap, class_at, slot);
-    return class_take(heap, class_at, slot);
+    return class_take(heap, class_at, slot, false);
 }
 
 void
@@ -780,7 +783,7 @@ heap_block_resize(struct heap *heap, void *old, size_t had, size_t size)
     void *block;
 
     if (LIKELY(size <= HEAP_CELL_MAX)) {
-        block = class_take(heap, block_class_of(heap, size), 0);
+        block = class_take(heap, block_class_of(heap, size), 0, true);
         ASAN_UNPOISON_MEMORY_REGION(block, size);
     } else if (had > HEAP_CELL_MAX) {
         return resize_large_block(heap, old, size);
@@ -942,7 +945,8 @@ heap_block_evacuate(struct heap *heap, void *block, size_t size)
 
     if (size > HEAP_CELL_MAX || LIKELY(!slab_of(block)->is_draining))
         return block;
-    moved = class_take(heap, slab_of(block)->class_at, 0);
+    moved = class_take(heap, slab_of(block)->class_at, 0, false);
+    if (moved == NULL) return block;
     ASAN_UNPOISON_MEMORY_REGION(moved, size);
     memcpy(moved, block, size);
     heap_block_give(heap, block, size);

@@ -110,9 +110,9 @@ struct heap_blocks heap_count_blocks(struct heap *heap);
 /* Defragmentation of blocks: stop allocating from the sparsest slabs, as many
  * as the free cells of the others can replace. The caller then offers every
  * block to heap_block_evacuate(), which returns its address, possibly a new
- * one. A slab is idle once its last block has left; heap_evacuate_end() puts
- * the rest back into use, and returns their bytes. The caller must serialize
- * these three functions. */
+ * one. A block stays if there is no memory to move it to. A slab is idle once
+ * its last block has left; heap_evacuate_end() puts the rest back into use, and
+ * returns their bytes. The caller must serialize these three functions. */
 void heap_evacuate_begin(struct heap *heap);
 WARN_UNUSED void *heap_block_evacuate(struct heap *heap, void *block,
                                       size_t size);

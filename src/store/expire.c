@@ -20,6 +20,7 @@
 enum {
     DROP_COST = 8,    /* dropping one takes as long as looking at so many */
     FIELDS_MIN = 64,  /* freed in a table, even if the budget is spent */
+    FIELDS_EACH = 4,  /* and in each further hash of that table */
     WORTH_SHARE = 10, /* if more of what was looked at had expired, there is
                        * much to be gained by going on */
 };
@@ -125,44 +126,45 @@ static uint32_t
 expire_fields(struct store *store, uint32_t at, struct table *table,
               uint32_t now, struct expiry *expiry)
 {
-    uint32_t allowed = FIELDS_MIN + expiry->budget / DROP_COST, left = allowed;
+    uint32_t allowed = FIELDS_MIN + expiry->budget / DROP_COST, freed = 0;
     uint32_t next = EXPIRE_NEVER, b, i;
 
     for (b = 0; b < table->bucket_count; b++) {
         for (i = 0; i < BUCKET_ENTRIES; i++) {
             uint64_t entry = table->buckets[b].entry[i];
-            uint32_t tick =
-                entry == 0 ? EXPIRE_NEVER
-                           : field_expiry_visit(store, at, entry_object(entry),
-                                                now, &left);
+            uint32_t share, left, tick;
 
+            if (entry == 0) continue;
+            share = left =
+                freed + FIELDS_EACH < allowed ? allowed - freed : FIELDS_EACH;
+            tick =
+                field_expiry_visit(store, at, entry_object(entry), now, &left);
+            freed += share - left;
             if (tick < next) next = tick;
         }
     }
-    expiry->dropped += allowed - left;
-    budget_spend(&expiry->budget, (allowed - left) * DROP_COST);
+    expiry->dropped += freed;
+    budget_spend(&expiry->budget, freed * DROP_COST);
     table->has_field_expiry = next != EXPIRE_NEVER;
     return next;
 }
 
-/* Goes on with what is due in one slot, from the table where the last tick
- * ended; false if the budget ended first. Always starting with the first table
- * would starve the last ones of a slot that holds more than a budget. */
+/* Expire what is due in a slot's tables, starting at the index `from`. Return
+ * false if the budget ended first. The next call then starts after the last
+ * table that had a turn, so one with a huge hash cannot starve the others. */
 static bool
-expire_slot(struct store *store, uint32_t at, uint32_t now,
+expire_slot(struct store *store, uint32_t at, uint32_t from, uint32_t now,
             struct expiry *expiry)
 {
     struct slot *slot = &store->slots[at];
     uint32_t count = slot_table_count(slot), next = EXPIRE_NEVER, i;
-    uint32_t from = at == store->expire_hand ? store->expire_table : 0;
 
     for (i = 0; i < count; i++) {
-        uint32_t index = (from + i) & (count - 1);
-        struct table *table = slot_table(slot, index);
+        struct table *table = slot_table(slot, i);
 
-        if (table->expire_at < now) {
+        if (i >= from && table->expire_at < now) {
             if (expiry->budget == 0) {
-                store->expire_table = index;
+                store->expire_table = i;
                 return false;
             }
             table->expire_at = expire_table(store, slot, table, expiry);
@@ -172,7 +174,7 @@ expire_slot(struct store *store, uint32_t at, uint32_t now,
                     expire_fields(store, at, table, now, expiry));
             }
             if (table->expire_at < now && expiry->budget == 0) {
-                store->expire_table = index;
+                store->expire_table = i + 1;
                 return false;
             }
         }
@@ -186,14 +188,15 @@ bool
 store_expire(struct store *store, uint32_t budget, int64_t wall_ms)
 {
     struct expiry expiry = {.budget = budget, .wall_ms = wall_ms};
-    uint32_t now, i;
+    uint32_t from = store->expire_table, now, i;
 
     if (atomic_load(&store->is_expiry_paused)) return false;
     if (store->ring != NULL) expiry.wall_ms -= store->ring->skew_ms;
     now = expire_tick(expiry.wall_ms);
     atomic_store(&store->expire_now, now);
 
-    for (i = 0; i < store->slot_count; i++) {
+    /* The first slot may be entered in the middle, so it also comes last. */
+    for (i = 0; i < store->slot_count + (from > 0); i++) {
         uint32_t at = (store->expire_hand + i) & (store->slot_count - 1);
         bool is_done;
 
@@ -202,14 +205,15 @@ store_expire(struct store *store, uint32_t budget, int64_t wall_ms)
             continue;
         }
         store_lock(store, at);
-        is_done =
-            store_is_leased(store, at) || expire_slot(store, at, now, &expiry);
+        is_done = store_is_leased(store, at) ||
+                  expire_slot(store, at, i == 0 ? from : 0, now, &expiry);
         store_unlock(store, at);
         if (!is_done) {
             store->expire_hand = at;
             return expiry.dropped > expiry.looked / WORTH_SHARE;
         }
     }
+    store->expire_table = 0;
     return false;
 }
 

@@ -113,6 +113,16 @@ unfenced_count(const struct side *side)
                : 0;
 }
 
+/* A write that empties a hash on one owner may leave expired fields on another,
+ * which then makes a plain tombstone. That wins on both sides. */
+static bool
+yields_to_tombstone(const struct side *side, const struct summary *other)
+{
+    return other->type == TYPE_STRING && side->summary.type == TYPE_HASH &&
+           side->collection != NULL && side->collection->elements.count == 0 &&
+           side->summary.stamp.bits == other->stamp.bits;
+}
+
 /* Of two copies of one base, either would do. Absorb the fewer marks. */
 static bool
 wins_tie(const struct merge *merge)
@@ -120,13 +130,9 @@ wins_tie(const struct merge *merge)
     const struct summary *local = &merge->local.summary;
     const struct summary *incoming = &merge->incoming.summary;
 
-    /* A write that empties a hash here may leave expired fields on an owner
-     * that has not freed them yet. That owner then makes a plain tombstone. */
-    if (incoming->type == TYPE_STRING) {
-        return local->type == TYPE_HASH && merge->local.collection != NULL &&
-               merge->local.collection->elements.count == 0 &&
-               incoming->stamp.bits == local->stamp.bits;
-    }
+    if (incoming->type == TYPE_STRING)
+        return yields_to_tombstone(&merge->local, incoming);
+    if (yields_to_tombstone(&merge->incoming, local)) return false;
     if (merge->is_damaged) return true;
     if (local->floor.bits != incoming->floor.bits)
         return incoming->floor.bits > local->floor.bits;

@@ -1,9 +1,13 @@
 /* Each owner frees expired hash fields by itself, and none of them returns. */
 #include "collections.h"
 #include "store/collection_changes.h"
+#include "store/collection_merge.h"
 #include "store/state.h"
 #include "store/write_context.h"
 #include "support/case.h"
+#include "types/overlay.h"
+
+#include <stdio.h>
 
 enum { FIELDS = 1000, LIVE = FIELDS, BUDGET = 1000 };
 
@@ -12,11 +16,11 @@ enum { FIELDS = 1000, LIVE = FIELDS, BUDGET = 1000 };
 
 /* With `expire_ms` below 0, the fields are removed. */
 static void
-write_fields(struct store *store, uint32_t first, uint32_t count,
-             int64_t expire_ms, int64_t wall_ms)
+write_hash(struct store *store, const char *key_name, uint32_t first,
+           uint32_t count, int64_t expire_ms, int64_t wall_ms)
 {
     static const char value[500];
-    struct store_key key = make_key(store, 0, "h");
+    struct store_key key = make_key(store, 0, key_name);
     struct collection_edit edit;
     struct collection *hash =
         edit_begin(&edit, store, &key, TYPE_HASH, wall_ms);
@@ -36,6 +40,13 @@ write_fields(struct store *store, uint32_t first, uint32_t count,
     edit_commit(&edit, store);
 }
 
+static void
+write_fields(struct store *store, uint32_t first, uint32_t count,
+             int64_t expire_ms, int64_t wall_ms)
+{
+    write_hash(store, "h", first, count, expire_ms, wall_ms);
+}
+
 static struct store *
 with_fields(struct store *store)
 {
@@ -46,9 +57,9 @@ with_fields(struct store *store)
 
 /* Expired fields included. */
 static uint32_t
-stored_count(struct store *store)
+count_of(struct store *store, const char *name)
 {
-    struct store_key key = make_key(store, 0, "h");
+    struct store_key key = make_key(store, 0, name);
     struct collection_view view;
     uint32_t count =
         collection_view_open(&view, store,
@@ -57,6 +68,12 @@ stored_count(struct store *store)
 
     collection_view_close(&view);
     return count;
+}
+
+static uint32_t
+stored_count(struct store *store)
+{
+    return count_of(store, "h");
 }
 
 /* Return the number of calls that it took. */
@@ -93,6 +110,53 @@ CASE(field_expiry, fields_are_freed_in_steps_without_a_write)
     cr_expect(lt(u64, pool_bytes(&store->pool), 2000));
     cr_expect(eq(u64, store_version(store, &key), version));
     cr_expect(store_ok(store));
+    store_free(store);
+}
+
+/* With one slot, the other keys are in further tables of its directory. */
+static void
+expire_beside_a_huge_hash(uint32_t slots, uint32_t keys)
+{
+    struct store *store = make_store(slots, true);
+    char name[16];
+    uint32_t i;
+
+    write_fields(store, 0, 20 * FIELDS, DUE, WALL);
+    write_fields(store, 20 * FIELDS, 1, 0, WALL);
+    for (i = 0; i < keys; i++) {
+        struct store_key key;
+
+        (void)snprintf(name, sizeof(name), "%u", i);
+        key = make_key(store, 0, name);
+        put_text(store, name, "v", WALL);
+        cr_assert(store_set_expiry(store, &key, LATER + 500, WALL) == ERR_OK);
+    }
+    (void)store_expire(store, BUDGET, LATER);
+    for (i = 0; i < 100; i++)
+        (void)store_expire(store, BUDGET, LATER + 1000);
+    cr_expect(eq(u64, store_count(store, 0), 1));
+    cr_expect(gt(u32, stored_count(store), FIELDS), "it is still being freed");
+    while (store_expire(store, 100 * BUDGET, LATER + 1000))
+        ;
+    cr_expect(eq(u32, stored_count(store), 1));
+    store_free(store);
+}
+
+CASE(field_expiry, a_huge_hash_does_not_delay_other_keys)
+{
+    expire_beside_a_huge_hash(16, 200);
+    expire_beside_a_huge_hash(1, 3000);
+}
+
+CASE(field_expiry, hashes_in_one_table_all_make_progress)
+{
+    struct store *store = with_fields(make_store(1, true));
+
+    write_hash(store, "other", LIVE, 1, 0, WALL);
+    write_hash(store, "other", 0, FIELDS, DUE, WALL);
+    cr_expect(store_expire(store, BUDGET, LATER));
+    cr_expect(lt(u32, count_of(store, "h"), FIELDS));
+    cr_expect(lt(u32, count_of(store, "other"), FIELDS));
     store_free(store);
 }
 
@@ -197,4 +261,37 @@ CASE(field_expiry, owners_converge_whichever_has_freed_them)
         for (i = 0; i < 4; i++)
             write_between(mode, i % 2, i / 2);
     }
+}
+
+/* Each side sends its record before it gets the other's. */
+CASE(field_expiry, a_tombstone_and_an_emptied_hash_do_not_swap)
+{
+    struct store *a = ring_store(1, 1), *b = ring_store(1, 2);
+    struct store_key key = make_key(a, 0, "h");
+    struct buf from_a, from_b;
+    struct collection emptied;
+    struct overlay *overlay;
+    struct stamp floor = store_mint(a, 0, WALL);
+    uint64_t digest;
+
+    put_text(a, "h", "v", WALL);
+    cr_assert(store_delete(a, &key, WALL));
+    digest = store_digest(a, 0);
+    layout_init(&emptied, store_pool(b), TYPE_HASH);
+    emptied.stamp = store_newest(a, &key);
+    overlay = overlay_ensure(&emptied); /* it once absorbed a deletion */
+    overlay->floor = overlay->newest = overlay->unmarked = floor;
+    cr_assert(collection_merge_whole(b, &key, &emptied, NULL, NULL, WALL) ==
+              STORE_STORED);
+    layout_deinit(&emptied);
+    cr_assert(ne(u64, store_digest(b, 0), digest));
+    from_a = record_bytes_of(a, &key, WALL);
+    from_b = record_bytes_of(b, &key, WALL);
+    cr_expect(merge_bytes(a, buf_bytes(&from_b), WALL, NULL) == STORE_COVERED);
+    cr_expect(merge_bytes(b, buf_bytes(&from_a), WALL, NULL) == STORE_STORED);
+    cr_expect(store_digest(a, 0) == digest && store_digest(b, 0) == digest);
+    buf_deinit(&from_a);
+    buf_deinit(&from_b);
+    store_free(a);
+    store_free(b);
 }

@@ -364,6 +364,7 @@ void
 journal_end_relog(struct relog *relog)
 {
     if (!relog->is_active) return;
+    atomic_store(&relog->snapshot.pool->anchored, NULL);
     layout_deinit(&relog->snapshot);
     buf_deinit(&relog->name);
     buf_deinit(&relog->list);

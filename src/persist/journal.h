@@ -79,7 +79,6 @@ struct relog {
     bool is_active;
     struct store_key key;
     struct buf name;
-    const struct collection *source; /* only compared */
     struct collection snapshot;
     uint64_t position, old_place;
     struct piece_log pieces;

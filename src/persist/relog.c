@@ -113,8 +113,7 @@ relog_defer(struct store *store, uint32_t slot, struct object *object)
     if (image_bytes(collection) <= JOURNAL_PIECE_BYTES) return false;
     if (relog->is_active) return true;
     begin(relog, store, object);
-    relog->source = collection;
-    object_indirect(object).collection->is_anchored = true;
+    atomic_store(&store->pool.anchored, collection);
     layout_share(&relog->snapshot, collection);
     ASSERT(relog->key.slot == slot);
     /* now, so that every later change set follows it in the log */
@@ -139,8 +138,8 @@ find_source(struct store *store, const struct relog *relog)
                    ? object
                    : NULL;
     }
-    return object_is_indirect(object) &&
-                   object_indirect(object).collection == relog->source
+    return object_is_indirect(object) && object_indirect(object).collection ==
+                                             atomic_load(&store->pool.anchored)
                ? object
                : NULL;
 }

@@ -66,7 +66,6 @@ attach_collection(struct entry_copy *copy, struct collection *present)
             copy->collection.backlog = present->backlog;
             present->backlog = NULL;
         }
-        if (present->is_anchored) copy->collection.is_anchored = true;
         layout_deinit(present);
         *present = copy->collection;
     }

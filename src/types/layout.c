@@ -103,7 +103,6 @@ layout_move_to_heap(struct collection *from)
 
     *to = *from;
     to->change = NULL;
-    to->is_anchored = false;
     if (to->elements.root != NULL && to->elements.root->refs == 0)
         to->elements = tree_share(&from->elements, from->pool);
     layout_init(from, to->pool, to->type);
@@ -156,7 +155,7 @@ layout_evacuate(struct collection **collection,
     struct tree *tree;
 
     --*budget;
-    if (!(*collection)->is_anchored) {
+    if (*collection != atomic_load(&pool->anchored)) {
         *collection =
             heap_block_evacuate(pool->heap, *collection, sizeof(**collection));
     }

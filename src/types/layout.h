@@ -82,7 +82,6 @@ struct collection {
     bool is_hashed;         /* a map that has outgrown one leaf */
     bool is_revocable;      /* of the last fenced write; see struct change */
     bool has_failed : 1;
-    bool is_anchored : 1; /* it is known by its address, and must not move */
 };
 
 static inline bool

@@ -20,6 +20,8 @@ struct pool {
     const struct hash_key *hash_key; /* borrowed; orders hashed elements */
     struct heap *heap; /* borrowed; NULL: use the general allocator */
     _Atomic int64_t bytes;
+    /* A collection that is known by its address, and must not move; or NULL. */
+    const struct collection *_Atomic anchored;
     struct lock lock;
     void **garbage; /* owned */
     _Atomic uint32_t garbage_count;

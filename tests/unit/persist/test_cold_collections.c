@@ -378,6 +378,56 @@ CASE(cold_collections, are_copied_in_steps_after_a_passing_read_error)
     bed_end(&bed);
 }
 
+/* Have the collection's own block moved, unless it is anchored. Return true if
+ * it has a new address. */
+static bool
+try_to_move(struct store *store, const struct store_key *key)
+{
+    struct object *object = object_at(store, key);
+    struct collection *old = object_indirect(object).collection, *now = old;
+    int64_t budget = INT64_MAX;
+
+    heap_evacuate_begin(store->heap);
+    cr_assert(layout_evacuate(&now, &(struct layout_position){0}, &budget));
+    collection_view_refresh(object, now);
+    (void)heap_evacuate_end(store->heap);
+    return now != old;
+}
+
+CASE(cold_collections, one_keeps_its_address_only_while_it_is_logged_again)
+{
+    enum { BLOCKS = 4 * HEAP_SLAB_BYTES / sizeof(struct collection) };
+    const size_t size = sizeof(struct collection);
+    struct store *store = make_store(SLOTS, true);
+    const struct store_key key = key_at(store, 3);
+    uint64_t place, written = 0;
+    void *blocks[BLOCKS];
+    struct bed bed;
+    uint32_t i;
+
+    bed_begin(&bed, store);
+    grow(store, &bed, 3, LONG_ELEMENTS, WALL);
+    for (i = 0; i < BLOCKS; i++)
+        blocks[i] = pool_take(&store->pool, size);
+    for (i = 0; i < BLOCKS * 3 / 4; i++) /* its slab becomes the sparsest */
+        if (i < BLOCKS / 4 || i % 4 == 0) {
+            pool_give(&store->pool, blocks[i], size);
+            blocks[i] = NULL;
+        }
+    place = object_place(object_at(store, &key));
+    cr_assert(relog_defer(store, key.slot, object_at(store, &key)));
+    do {
+        cr_assert(not(try_to_move(store, &key)));
+        (void)disk_work(bed.disk, bed.log, bed.now_ms);
+    } while (!relog_step(store, 1, &written));
+    cr_expect(ne(u64, object_place(object_at(store, &key)), place));
+    cr_expect(try_to_move(store, &key));
+    for (i = 0; i < BLOCKS; i++)
+        pool_give(&store->pool, blocks[i], size);
+    store_free(store);
+    bed_end(&bed);
+}
+
 CASE(cold_collections, headers_are_exported_and_merged_without_a_read)
 {
     struct store *store = ring_store(SLOTS, 1);

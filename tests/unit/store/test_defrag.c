@@ -5,6 +5,7 @@
 #include "store/state.h"
 #include "store/write_context.h"
 #include "support/case.h"
+#include "support/fault.h"
 
 #include <stdio.h>
 
@@ -251,34 +252,63 @@ CASE(defrag, empty_slabs_do_not_keep_passes_going)
     store_free(store);
 }
 
-static struct collection *
-collection_at_key(struct store *store, uint32_t number)
+CASE(defrag, a_block_stays_if_there_is_no_memory_to_move_it_to)
 {
-    char name[16];
-    struct store_key key = key_at(store, name, number);
+    enum { BLOCKS = 400, SIZE = 4000, EACH = 4 };
+    struct heap *heap = heap_new(false);
+    uint32_t i;
+    void *blocks[BLOCKS];
+    uint64_t before;
 
-    return object_indirect(store_get(store, &key, STORE_NO_TOUCH, WALL))
-        .collection;
+    for (i = 0; i < BLOCKS; i++)
+        blocks[i] = heap_block_resize(heap, NULL, 0, SIZE);
+    for (i = 0; i < BLOCKS; i++)
+        if (i % EACH != 0) heap_block_give(heap, blocks[i], SIZE);
+    heap_evacuate_begin(heap);
+    for (i = 1; i < BLOCKS; i += EACH) /* writes take the free cells */
+        blocks[i] = heap_block_resize(heap, NULL, 0, SIZE);
+    fault_begin(1);
+    while (heap_take(heap, 100, 0) != NULL) /* and the idle slabs */
+        ;
+    before = mem_live_bytes();
+    for (i = 0; i < BLOCKS; i += EACH) {
+        memset(blocks[i], 'x', SIZE);
+        blocks[i] = heap_block_evacuate(heap, blocks[i], SIZE);
+        cr_assert(memchr(blocks[i], 0, SIZE) == NULL);
+    }
+    cr_expect(fault_end());
+    cr_expect(eq(u64, mem_live_bytes(), before));
+    cr_expect(gt(u64, heap_evacuate_end(heap), 0));
+    heap_free(heap);
 }
 
-CASE(defrag, an_anchored_collection_keeps_its_address)
+CASE(defrag, useless_passes_cost_about_one_step_per_tick)
 {
-    enum { KEYS = 8000, EACH = 100 };
-    struct store *store = make_store(4, true);
-    struct collection *before[KEYS / EACH];
-    uint32_t moved[2] = {0}, i;
+    enum { STRINGS = 100000, LISTS = 1200, EACH = 4, TICKS = 200 };
+    struct store *store = make_store(64, true);
+    struct entry_copy copies[LISTS / EACH] = {0};
+    uint32_t busy_ticks = 0, i;
+    char name[16];
 
-    for (i = 0; i < KEYS; i++)
-        cr_assert(put(store, i, (struct shape){TYPE_STREAM, 1, 20}));
-    thin_out(store, KEYS, EACH);
-    for (i = 0; i < KEYS / EACH; i++) {
-        before[i] = collection_at_key(store, i * EACH);
-        before[i]->is_anchored = i % 2;
+    for (i = 0; i < LISTS; i++)
+        cr_assert(put(store, i, (struct shape){TYPE_LIST, 4, 3000}));
+    thin_out(store, LISTS, EACH);
+    for (i = 0; i < LISTS / EACH; i++) { /* snapshots keep them in place */
+        struct store_key key = key_at(store, name, i * EACH);
+
+        cr_assert(entry_copy_make(&copies[i], store, &key, COPY_TO_RESTORE));
     }
-    tick(store, 1);
-    for (i = 0; i < KEYS / EACH; i++)
-        moved[i % 2] += collection_at_key(store, i * EACH) != before[i];
-    cr_expect(moved[0] > 0 && moved[1] == 0);
+    for (i = LISTS; i < LISTS + STRINGS; i++)
+        cr_assert(put(store, i, (struct shape){TYPE_STRING, 1, 8}));
+    for (i = 0; i < TICKS; i++) {
+        tick(store, 1);
+        busy_ticks += store->defrag.is_active;
+    }
+    /* A busy tick has 16 steps, and a pass keeps three ticks busy. */
+    cr_expect(gt(u32, busy_ticks, 3), "passes are tried again");
+    cr_expect(le(u32, busy_ticks, TICKS / 16 + 3));
+    for (i = 0; i < LISTS / EACH; i++)
+        entry_copy_deinit(&copies[i]);
     store_free(store);
 }
 

@@ -6,9 +6,15 @@ tests_unit_persist_test_persist_SOURCES = \
 	tests/support/fault.h \
 	tests/unit/bus/golden.c \
 	tests/unit/bus/golden.h \
+	tests/unit/persist/journal_world.c \
+	tests/unit/persist/journal_world.h \
 	tests/unit/persist/test_cold_collections.c \
+	tests/unit/persist/test_compaction.c \
 	tests/unit/persist/test_disk_tier.c \
+	tests/unit/persist/test_format.c \
 	tests/unit/persist/test_journal.c \
+	tests/unit/persist/test_other_node.c \
+	tests/unit/persist/test_truncation.c \
 	tests/unit/persist/tier_bed.h
 tests_unit_persist_test_persist_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_unit_persist_test_persist_LDADD = $(TEST_LDADD)

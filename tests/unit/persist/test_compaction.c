@@ -1,0 +1,60 @@
+/* Compaction of a closed log, and of a value larger than a segment. */
+#include "journal_world.h"
+
+static struct bytes
+first_segment(const struct world *world)
+{
+    const struct disk_file *file = &world->disk->files[0];
+
+    return bytes_of(file->memory, file->bytes);
+}
+
+CASE(journal, a_log_that_was_closed_is_not_cleaned_on)
+{
+    struct compaction clean = {0};
+    struct world world;
+    struct store_key key;
+
+    world_begin(&world, ALONE);
+    key = make_key(world.store, 0, "key");
+    cr_assert(store_put_plain(world.store, &key, BYTES_LIT("value"), WALL) ==
+              ERR_OK);
+    journal_attach(world.store, NULL);
+    cr_expect(
+        compaction_step(world.store, &clean, first_segment(&world), SEGMENT));
+    cr_expect(clean.bytes == 0 && !clean.is_damaged);
+    world_end(&world);
+}
+
+/* Others would wait for it, and all of its slot would be written once more. */
+CASE(journal, a_value_larger_than_a_segment_is_cleaned_without_missing_it)
+{
+    char *value = mem_must_zero(3 * SEGMENT);
+    struct log_stats before, after;
+    struct world world;
+    struct store_key key;
+    uint32_t i;
+
+    world_begin(&world, ALONE);
+    key = make_key(world.store, 0, "key");
+    cr_assert(store_put_plain(world.store, &key, bytes_of(value, 3 * SEGMENT),
+                              WALL) == ERR_OK);
+    for (i = 0; i < 10; i++) {
+        (void)disk_work(world.disk, world.log, world.now_ms);
+        (void)world_write_missed(&world);
+    }
+    cr_assert(log_has_missed(world.log) == false);
+    log_stats(world.log, &before);
+    for (i = 0; i < 100 && world.cleaned < 5; i++) {
+        world.now_ms += 100;
+        (void)log_switch_segment(world.log);
+        (void)disk_work(world.disk, world.log, world.now_ms);
+        world_clean(&world);
+        (void)world_write_missed(&world);
+    }
+    log_stats(world.log, &after);
+    cr_expect(eq(u64, after.missed, before.missed));
+    cr_expect(eq(u32, (uint32_t)world.cleaned, 5));
+    mem_free(value);
+    world_end(&world);
+}

@@ -78,6 +78,7 @@ include src/base/local.mk
 include src/config/local.mk
 include src/version/local.mk
 include src/ring/local.mk
+include src/diagnosis/local.mk
 include src/resp/local.mk
 include src/bus/local.mk
 include src/log/local.mk
@@ -105,6 +106,7 @@ include tests/unit/base/local.mk
 include tests/unit/config/local.mk
 include tests/unit/version/local.mk
 include tests/unit/ring/local.mk
+include tests/unit/diagnosis/local.mk
 include tests/unit/resp/local.mk
 include tests/unit/bus/local.mk
 include tests/unit/log/local.mk

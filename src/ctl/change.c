@@ -52,11 +52,25 @@ struct change {
 
 /* ---- output ---- */
 
+/* An older node reports no weights. */
+static void
+put_weight(struct table *table, const redisReply *node)
+{
+    const char *before = value_text(node, "weight_before");
+
+    if (value_is(node, "weight_after", before) ||
+        value_bool(node, "is_removed"))
+        table_put(table, TABLE_PLAIN, "%s", before[0] != '\0' ? before : "-");
+    else
+        table_put(table, TABLE_PLAIN, "%s -> %s", before,
+                  value_text(node, "weight_after"));
+}
+
 static void
 print_plan(const struct change *change)
 {
-    static const char *const heads[] = {">NODE", "NAME", "ADDRESS", ">OWNS NOW",
-                                        ">AFTER"};
+    static const char *const heads[] = {">NODE",     "NAME",   "ADDRESS",
+                                        ">OWNS NOW", ">AFTER", "WEIGHT"};
     const redisReply *plan = change->plan, *nodes = value_find(plan, "nodes");
     const redisReply *warnings = value_find(plan, "warnings");
     struct buf out = {0};
@@ -83,6 +97,7 @@ print_plan(const struct change *change)
                 &table, TABLE_PLAIN, "%s",
                 table_share(value_int(node, "slots_after"), SLOT_COUNT).text);
         }
+        put_weight(&table, node);
     }
     table_write(&table, &out);
     table_deinit(&table);
@@ -126,6 +141,8 @@ write_json(const struct change *change, struct buf *out)
         json_text(&json, "address", value_text(node, "address"));
         json_int(&json, "slots_before", value_int(node, "slots_before"));
         json_int(&json, "slots_after", value_int(node, "slots_after"));
+        json_decimal(&json, "weight_before", value_text(node, "weight_before"));
+        json_decimal(&json, "weight_after", value_text(node, "weight_after"));
         json_bool(&json, "removed", value_bool(node, "is_removed"));
         json_close(&json, '}');
     }

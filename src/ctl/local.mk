@@ -77,6 +77,8 @@ src_kula_ctl_SOURCES = \
 	src/ctl/status.c \
 	src/ctl/status_dc.c \
 	src/ctl/status_dc.h \
+	src/ctl/status_findings.c \
+	src/ctl/status_findings.h \
 	src/ctl/subscription.c \
 	src/ctl/subscription.h \
 	src/ctl/table.c \

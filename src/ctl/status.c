@@ -10,6 +10,7 @@
 #include "ctl/gather.h"
 #include "ctl/json.h"
 #include "ctl/status_dc.h"
+#include "ctl/status_findings.h"
 #include "ctl/table.h"
 #include "ctl/wait.h"
 
@@ -94,31 +95,30 @@ state_of(const struct status *status, const struct gathered *node)
 
 /* ---- what is wrong ---- */
 
+#define LABEL(node) (status_findings_label((node)->row).text)
+
 static void
 check_state(struct status *status, const struct gathered *node)
 {
     struct table_text state = state_of(status, node);
-    long long number = (long long)node->number;
 
     /* on probation it has all its copies, and serves them */
     if (!is_normal(&state) && strcmp(state.text, "PROBATION") != 0) {
-        problem(status, "node %lld (%s) is %s", number, node->address,
+        problem(status, "%s (%s) is %s", LABEL(node), node->address,
                 state.text);
     }
     if (node->answer == NULL)
-        problem(status, "node %lld: %s", number, node->error);
+        problem(status, "%s: %s", LABEL(node), node->error);
     if (value_is(node->answer, "standing", "twin")) {
         problem(status,
-                "node %lld: another node has its id (a copied data "
+                "%s: another node has its id (a copied data "
                 "directory?); this one refuses requests",
-                number);
+                LABEL(node));
     } else if (value_bool(node->answer, "loading")) {
-        problem(status, "node %lld is loading: it is not yet in a ring",
-                number);
+        problem(status, "%s is loading: it is not yet in a ring", LABEL(node));
     } else if (value_is(node->answer, "standing", "cut-off")) {
-        problem(status,
-                "node %lld has not reached any other node since it started",
-                number);
+        problem(status, "%s has not reached any other node since it started",
+                LABEL(node));
     }
 }
 
@@ -128,9 +128,8 @@ check_room(struct status *status, const struct gathered *node)
     const char *why = value_text(node->answer, "refuses_writes");
 
     if (why[0] == '\0') return;
-    problem(status, "node %lld (%s) refuses writes: %s%s",
-            (long long)node->number, node->address, why,
-            strstr(why, "max") != NULL ? " is reached" : "");
+    problem(status, "%s (%s) refuses writes: %s%s", LABEL(node), node->address,
+            why, strstr(why, "max") != NULL ? " is reached" : "");
 }
 
 static void
@@ -149,8 +148,8 @@ check_figures(struct status *status, const struct gathered *node)
         int64_t value = value_int(own_row(node), rows[i].name);
 
         if (value == 0) continue;
-        problem(status, "node %lld (%s): %lld %s", (long long)node->number,
-                node->address, (long long)value, rows[i].text);
+        problem(status, "%s (%s): %lld %s", LABEL(node), node->address,
+                (long long)value, rows[i].text);
     }
 }
 
@@ -164,14 +163,14 @@ check_partial(struct status *status, const struct gathered *node)
 
     for (i = 0; slots > 0 && i < value_count(rows); i++) {
         if (!value_is(rows->element[i], "health", "down")) continue;
-        buf_must_printf(&down, "%s%lld", down.used > 0 ? ", " : "",
-                        (long long)value_int(rows->element[i], "number"));
+        buf_must_printf(&down, "%s%s", down.used > 0 ? ", " : "",
+                        status_findings_label(rows->element[i]).text);
     }
     if (down.used > 0) {
         problem(status,
-                "node %lld may lack writes: safe conditional writes to %lld "
-                "slots can be refused until node %.*s returns or is removed",
-                (long long)node->number, slots, (int)down.used, down.data);
+                "%s may lack writes: safe conditional writes to %lld "
+                "slots can be refused until %.*s returns or is removed",
+                LABEL(node), slots, (int)down.used, down.data);
     }
     buf_deinit(&down);
 }
@@ -184,8 +183,7 @@ check_policy(struct status *status, const struct gathered *node)
     const char *its = value_text(node->answer, "maxmemory_policy");
 
     if (its[0] == '\0' || ours[0] == '\0' || strcmp(its, ours) == 0) return;
-    problem(status, "node %lld has another maxmemory-policy: %s",
-            (long long)node->number, its);
+    problem(status, "%s has another maxmemory-policy: %s", LABEL(node), its);
 }
 
 /* Nodes with different homes forward writes to each other. */
@@ -201,8 +199,7 @@ check_home(struct status *status, const struct gathered *node)
     if (!value_is(node->answer, "scope", value_text(first, "scope")) ||
         !value_is(node->answer, "home_datacenter",
                   value_text(first, "home_datacenter"))) {
-        problem(status, "node %lld has another scope or home-datacenter",
-                (long long)node->number);
+        problem(status, "%s has another scope or home-datacenter", LABEL(node));
     }
 }
 
@@ -211,9 +208,9 @@ check_datacenter(struct status *status, const struct gathered *node)
 {
     if (!value_bool(node->answer, "outside_replicas")) return;
     problem(status,
-            "node %lld (%s) gets no slots: replicas does not name its data "
+            "%s (%s) gets no slots: replicas does not name its data "
             "centre '%s'",
-            (long long)node->number, node->address,
+            LABEL(node), node->address,
             value_text(own_row(node), "datacenter"));
 }
 
@@ -229,27 +226,27 @@ check_view(struct status *status, const struct gathered *node)
     if (value_is(own_row(node), "phase", "fresh")) return;
     for (i = 0; i < value_count(rows); i++) {
         const redisReply *row = rows->element[i];
-        long long other = (long long)value_int(row, "number");
+        const redisReply *known = value_node(first, value_int(row, "number"));
+        struct status_label other = status_findings_label(row);
 
         if (value_bool(row, "self") || value_is(row, "health", "removed") ||
             value_is(row, "phase", "fresh"))
             continue;
-        if (!value_is(row, "health", "up") && !node->is_first) {
-            problem(status, "node %lld sees node %lld as %s",
-                    (long long)node->number, other, value_text(row, "health"));
+        if (!value_is(row, "health", "up") &&
+            !value_is(known, "health", value_text(row, "health")) &&
+            !node->is_first) {
+            problem(status, "%s sees %s as %s", LABEL(node), other.text,
+                    value_text(row, "health"));
         } else if (value_is(row, "health", "up") &&
                    !value_bool(row, "reachable")) {
-            problem(
-                status,
-                "node %lld can't reach node %lld (bus address %s port %lld)",
-                (long long)node->number, other, value_text(row, "host"),
-                (long long)value_int(row, "bus_port"));
+            problem(status, "%s can't reach %s (bus address %s port %lld)",
+                    LABEL(node), other.text, value_text(row, "host"),
+                    (long long)value_int(row, "bus_port"));
         }
     }
     if (node->answer != NULL && strcmp(value_text(node->answer, "map_hash"),
                                        value_text(first, "map_hash")) != 0) {
-        problem(status, "node %lld has a different ring map",
-                (long long)node->number);
+        problem(status, "%s has a different ring map", LABEL(node));
     }
 }
 
@@ -276,8 +273,8 @@ check_ring(struct status *status)
                 value_text(first, "home_datacenter"));
     }
     if (least < wanted) {
-        problem(status, "some slots have %lld copies, not %lld",
-                (long long)least, (long long)wanted);
+        problem(status, "some slots have %lld cop%s, not %lld",
+                (long long)least, least == 1 ? "y" : "ies", (long long)wanted);
     }
 }
 
@@ -357,12 +354,9 @@ put_quorums(const struct status *status, struct buf *out)
     long long least = (long long)value_int(first, "copies_least");
     long long most = (long long)value_int(first, "copies_most");
 
-    if (least == most) {
-        buf_must_printf(out, "N_eff %lld", least);
-    } else {
-        buf_must_printf(out, "N_eff %lld to %lld", least, most);
-    }
-    buf_must_printf(out, " of N %lld, R %lld, W %lld, %s quorums\n",
+    buf_must_printf(out, "Reachable copies of each key: %lld", least);
+    if (least != most) buf_must_printf(out, " to %lld", most);
+    buf_must_printf(out, " of %lld. Read quorum %lld, write quorum %lld, %s.\n",
                     (long long)value_int(first, "replicas"),
                     (long long)value_int(first, "read_quorum"),
                     (long long)value_int(first, "write_quorum"),
@@ -455,6 +449,7 @@ write_text(const struct status *status, struct buf *out)
     if (has_names(status)) heads[columns++] = "NAME";
     if (status_dc_has_several(&status->gather)) heads[columns++] = "DATACENTER";
     put_verdict(status, out);
+    status_findings_write_text(&status->gather, status->ctl, out);
     put_quorums(status, out);
     table_init(&table, heads, columns, status->ctl->has_color);
     for (i = 0; i < status->gather.count; i++)
@@ -539,6 +534,7 @@ write_json(const struct status *status, struct buf *out)
         at += strlen(at) + 1;
     }
     json_close(&json, ']');
+    status_findings_write_json(&status->gather, status->ctl, &json);
     json_open(&json, "nodes", '[');
     for (i = 0; i < status->gather.count; i++)
         json_node(status, &status->gather.nodes[i], &json);

@@ -25,6 +25,8 @@ src_libkula_a_SOURCES += \
 	src/node/feature.c \
 	src/node/feature.h \
 	src/node/fetch.c \
+	src/node/findings.c \
+	src/node/findings.h \
 	src/node/flush.c \
 	src/node/health.c \
 	src/node/inside.h \

@@ -12,6 +12,7 @@
 #include "command/admin.h"
 #include "command/info.h"
 #include "coord/coord.h"
+#include "node/findings.h"
 #include "node/inside.h"
 #include "node/timing.h"
 #include "repair/held.h"
@@ -719,7 +720,7 @@ put_status(struct report *report)
     struct buf policy = {0};
 
     if (report->ring == NULL) report->least = report->most = 1;
-    reply_map(report->reply, FACT_PAIRS + 18 + DATACENTERS_PAIRS);
+    reply_map(report->reply, FACT_PAIRS + 19 + DATACENTERS_PAIRS);
     put_facts(report);
     put_bool(report, "enabled", report->ring != NULL);
     put_text(report, "standing", state);
@@ -748,6 +749,8 @@ put_status(struct report *report)
     put_nodes(report);
     put_int(report, "partial_slots", partial_slots(report));
     datacenters_status(report->ring, report->reply);
+    reply_bulk_str(report->reply, "findings");
+    findings_reply(report->ring, refuses, report->reply);
 }
 
 /* ---- INFO ---- */

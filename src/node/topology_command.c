@@ -9,6 +9,7 @@
 #include "base/number.h"
 #include "member/layout.h"
 #include "node/control.h"
+#include "node/findings.h"
 #include "node/inside.h"
 #include "topology/gauges.h"
 #include "topology/topology.h"
@@ -166,6 +167,18 @@ estimate_bytes(const struct members *members, const struct movement *movement)
     return (uint64_t)((double)bytes / (double)slots * (double)movement->copies);
 }
 
+static void
+put_weight(struct reply *reply, const char *name, const struct layout *layout,
+           const struct member_view *view)
+{
+    const struct layout_member *member =
+        layout != NULL ? layout_find(layout, view->number) : NULL;
+
+    reply_bulk_str(reply, name);
+    reply_bulkf(reply, "%g",
+                member != NULL ? member->target.weight : view->facts->weight);
+}
+
 /* `plan` is NULL for STATUS. */
 static void
 put_nodes(struct reply *reply, const struct ring *ring,
@@ -182,7 +195,7 @@ put_nodes(struct reply *reply, const struct ring *ring,
             (!is_member(&view) && (plan == NULL || movement->now[number] == 0)))
             continue;
         count++;
-        reply_map(reply, 6);
+        reply_map(reply, plan != NULL ? 8 : 6);
         control_put_int(reply, "number", number);
         control_put_text(reply, "name", view.extras->name);
         reply_bulk_str(reply, "address");
@@ -195,6 +208,9 @@ put_nodes(struct reply *reply, const struct ring *ring,
             control_put_int(reply, "is_removed",
                             member != NULL ? member->is_leaving
                                            : layout_is_removed(plan, number));
+            put_weight(reply, "weight_before", members_layout(ring->members),
+                       &view);
+            put_weight(reply, "weight_after", plan, &view);
         } else {
             control_put_text(reply, "role",
                              topology_role(ring->topology, &view));
@@ -233,7 +249,8 @@ run_status(struct reply *reply, const struct ring *ring)
     put_nodes(reply, ring, &movement, NULL);
 }
 
-/* Say what the ring gives up when W stops being a majority of N. */
+/* Say what the ring gives up when W stops being a majority of N, or when the
+ * racks become uneven. */
 static void
 put_warnings(struct reply *reply, const struct ring *ring,
              const struct layout *plan)
@@ -246,9 +263,11 @@ put_warnings(struct reply *reply, const struct ring *ring,
     bool loses_locks = !is_safe && upkeep_is_conditional_safe(ring, before);
     bool needs_more =
         (is_safe || is_strict) && after > before && 2 * w <= after;
+    uint32_t count = (uint32_t)loses_locks + needs_more;
+    size_t place;
 
     reply_bulk_str(reply, "warnings");
-    reply_array(reply, (int64_t)loses_locks + needs_more);
+    place = reply_defer(reply);
     if (loses_locks)
         reply_bulk_str(reply, "conditional-writes auto will mean available, so "
                               "a partition can grant a lock twice; set it to "
@@ -259,6 +278,8 @@ put_warnings(struct reply *reply, const struct ring *ring,
             is_strict ? "strict writes"
                       : "safe conditional writes (locks, queues, scripts)",
             replica_overlap(after, w), after);
+    count += findings_reply_for_plan(ring, plan, reply);
+    reply_set_array(reply, place, count);
 }
 
 static void

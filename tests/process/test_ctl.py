@@ -394,7 +394,8 @@ def look_at_all_verbs(port):
     check(code == 0 and lines and lines[0].startswith("HEALTHY: ring test-ctl,"
                                                       " 3 nodes, 3 copies"),
           "the verdict", (code, out, err))
-    check("N_eff 3 of N 3, R 2, W 2" in out, "N_eff", out)
+    check("each key: 3 of 3. Read quorum 2, write quorum 2" in out, "copies",
+          out)
     check(out.count(" UP ") == 3 and out.count("100.0%") == 6,
           "three nodes own and vouch for all slots", out)
     code, report = ctl_json("-p", port, "status", "--wait=60")
@@ -545,6 +546,9 @@ def test_ring():
     code, out, _ = ctl("-p", nodes[0].port, "status")
     check(code == 1 and f"({dead}) is DOWN" in out.splitlines()[0],
           "the verdict says so", out)
+    check("under 2 stricter prefix rules, at worst on all keys" in out and
+          "\nNo other command fails, but all keys" in out and
+          "\nRestart node " in out, "consequence and remedy", out)
     code, report = ctl_json("-p", nodes[0].port, "hints")
     check(code == 5 and report["ok"] is False, "hints: one does not answer",
           report)
@@ -574,7 +578,7 @@ def test_datacenters():
 
     def has_one_problem():
         out = ctl("-p", ports[0], "status", "--nodes", 4)[1]
-        return "N_eff 3 of N 4" in out and re.match(
+        return "each key: 3 of 4." in out and re.match(
             r"NOT HEALTHY: .* does not name its data centre 'c'\n", out)
 
     check(wait_until(has_one_problem, 60), "as many copies as there can be",

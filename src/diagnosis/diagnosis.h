@@ -1,0 +1,59 @@
+/*
+ * diagnosis.h - describe a ring's state as sentences for an operator.
+ */
+#ifndef DIAGNOSIS_DIAGNOSIS_H
+#define DIAGNOSIS_DIAGNOSIS_H
+
+#include "diagnosis/impact.h"
+
+enum { DIAGNOSIS_NAME_BYTES = 65 };
+
+/* A numbered member that has not been removed. */
+struct diagnosis_member {
+    uint32_t number;
+    uint32_t slots; /* that it owns once running changes have finished */
+    uint64_t dc;    /* ring_name_hash */
+    char name[DIAGNOSIS_NAME_BYTES], rack[DIAGNOSIS_NAME_BYTES];
+    bool is_self, is_spare, is_reachable;
+    bool is_failed; /* SUSPECT or DOWN */
+};
+
+struct diagnosis_input {
+    const struct ring_map *map;
+    const struct ring_replicas *replicas;
+    const struct diagnosis_member *members; /* in the order to list them */
+    uint32_t member_count;
+    struct impact_quorums quorums;
+    const struct impact_quorums *rules; /* in effect for each prefix rule */
+    uint32_t rule_count;
+    const char *refuses_writes; /* why this node does, or NULL */
+};
+
+struct finding {
+    /* "failing": commands fail; "working": they do not, despite an outage;
+     * "fix": how to end the outage; "full": this node refuses writes;
+     * "warning": the ring works, but is badly laid out. */
+    const char *kind;
+    uint32_t classes;    /* bitmap of the enum impact_class that fail */
+    uint32_t slots;      /* that it is about */
+    const char *text;    /* whole sentences in printable ASCII */
+    const char *command; /* that the text ends by recommending, or "" */
+};
+
+/* The finding is borrowed for the call. */
+struct diagnosis_sink {
+    void (*take)(void *self, const struct finding *finding);
+    void *self;
+};
+
+/* Report every finding, the most urgent first. A sound ring has none. */
+void diagnosis_run(const struct diagnosis_input *input,
+                   const struct diagnosis_sink *sink);
+/* Report only the warning about racks. Uses `map` for its number of slots, and
+ * `members`. */
+void diagnosis_check_racks(const struct diagnosis_input *input,
+                           const struct diagnosis_sink *sink);
+/* A word for JSON, such as "conditional-writes". */
+const char *diagnosis_class_name(enum impact_class which);
+
+#endif

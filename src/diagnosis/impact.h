@@ -1,0 +1,39 @@
+/*
+ * impact.h - predict which commands fail while some nodes are unreachable.
+ */
+#ifndef DIAGNOSIS_IMPACT_H
+#define DIAGNOSIS_IMPACT_H
+
+#include "ring/map.h"
+
+enum impact_class {
+    IMPACT_READS,
+    IMPACT_BLIND_WRITES,     /* a stand-in can run them: SET, DEL, INCR */
+    IMPACT_MERGEABLE_WRITES, /* the others, which need an owner: HSET, EXPIRE */
+    IMPACT_CONDITIONAL_WRITES,
+    /* These two need every slot. */
+    IMPACT_LISTING, /* KEYS, DBSIZE */
+    IMPACT_FLUSH,
+    IMPACT_CLASSES,
+    IMPACT_KEYED_CLASSES = IMPACT_LISTING,
+};
+
+struct impact_quorums {
+    uint64_t home_dc; /* hash of the home data centre's name; 0: none */
+    uint8_t r, w;
+    uint8_t holders; /* owners that keep the values; 0: all */
+    bool is_strict, is_conditional_safe, is_per_datacenter;
+};
+
+struct impact {
+    uint32_t failing[IMPACT_CLASSES]; /* slots */
+    uint32_t affected;                /* slots where any keyed class fails */
+    uint32_t degraded;                /* slots with an unreachable owner */
+    uint32_t at_risk; /* the most slots that one more failure would affect */
+};
+
+/* `is_up` has RING_NUMBERS elements, indexed by node number. */
+struct impact impact_measure(const struct ring_map *map, const bool *is_up,
+                             const struct impact_quorums *quorums);
+
+#endif

@@ -1,0 +1,232 @@
+#include "diagnosis/diagnosis.h"
+
+#include "base/buf.h"
+#include "support/case.h"
+
+#include <stdio.h>
+
+enum { NODES_MAX = 8, SLOTS = 64 };
+
+/* Nodes have one token each, at equal distances. With four nodes and three
+ * copies, each quarter of the slots lacks a different node. */
+struct bed {
+    struct ring_replicas replicas;
+    struct diagnosis_member members[NODES_MAX];
+    struct diagnosis_input input;
+    char report[2048];
+};
+
+/* One letter per node: its rack. Upper case is a second data centre, and '-' is
+ * a spare. */
+static void
+bed_init(struct bed *bed, const char *racks)
+{
+    uint32_t i;
+
+    *bed = (struct bed){.replicas.count = 3};
+    for (i = 0; racks[i] != '\0'; i++) {
+        bed->members[i] = (struct diagnosis_member){.number = i + 1,
+                                                    .dc = racks[i] < 'a',
+                                                    .rack = {racks[i]},
+                                                    .is_self = i == 0,
+                                                    .is_spare = racks[i] == '-',
+                                                    .is_reachable = true};
+        (void)snprintf(bed->members[i].name, DIAGNOSIS_NAME_BYTES, "c%u", i);
+    }
+    bed->input = (struct diagnosis_input){
+        .replicas = &bed->replicas,
+        .members = bed->members,
+        .member_count = i,
+        .quorums = {.r = 2, .w = 2, .is_conditional_safe = true}};
+}
+
+static void
+fail(struct bed *bed, uint32_t index)
+{
+    bed->members[index].is_reachable = false;
+    bed->members[index].is_failed = true;
+}
+
+static void
+take(void *self, const struct finding *finding)
+{
+    struct bed *bed = self;
+    size_t used = strlen(bed->report);
+
+    (void)snprintf(bed->report + used, sizeof(bed->report) - used, "%s%s%s\n",
+                   finding->text, finding->command[0] != '\0' ? " " : "",
+                   finding->command);
+}
+
+static const char *
+diagnose(struct bed *bed)
+{
+    struct ring_member placed[NODES_MAX];
+    uint16_t tokens[NODES_MAX];
+    uint32_t count = 0, i;
+    struct ring_map *map;
+
+    while (bed->members[count].number != 0 && !bed->members[count].is_spare)
+        count++;
+    for (i = 0; i < count; i++) {
+        const struct diagnosis_member *member = &bed->members[i];
+
+        tokens[i] = (uint16_t)(i * SLOTS / count);
+        placed[i] = (struct ring_member){.number = member->number,
+                                         .dc = member->dc,
+                                         .rack = (uint64_t)member->rack[0],
+                                         .status = RING_NORMAL,
+                                         .tokens = &tokens[i],
+                                         .token_count = 1};
+    }
+    bed->input.map = map = ring_map_new(placed, count, &bed->replicas, SLOTS);
+    for (i = 0; i < count; i++)
+        bed->members[i].slots = ring_map_owned(map, i + 1);
+    bed->report[0] = '\0';
+    diagnosis_run(&bed->input, &(struct diagnosis_sink){take, bed});
+    ring_map_free(map);
+    return bed->report;
+}
+
+static void
+expect(struct bed *bed, const char *part)
+{
+    cr_assert(strstr(diagnose(bed), part) != NULL, "'%s' is not in:\n%s", part,
+              bed->report);
+}
+
+CASE(diagnosis, follows_a_ring_down_to_its_last_node)
+{
+    struct bed bed;
+
+    bed_init(&bed, "abcd");
+    cr_assert_str_eq(diagnose(&bed), "");
+    fail(&bed, 3);
+    cr_assert_str_eq(
+        diagnose(&bed),
+        "No command fails, but 75.0% of the keys have an unreachable copy. "
+        "One more failure could stop commands on 50.0% of the keys.\n"
+        "Restart c3, or restore the network. If it is lost for good, remove "
+        "it: kula-ctl remove c3\n");
+    fail(&bed, 2);
+    expect(&bed, "Reads and conditional writes (SET NX, lists, scripts) fail "
+                 "on 50.0% of the keys.\nFLUSHDB and FLUSHALL fail.\nPlain");
+    expect(&bed, "kula-ctl remove c2 c3 --force\n");
+    bed.input.quorums.is_strict = true;
+    expect(&bed, "Reads and writes fail on 50.0% of the keys.");
+    bed.input.quorums.is_strict = false;
+    fail(&bed, 1);
+    expect(&bed, "Reads and writes fail on all keys.\nKEYS, DBSIZE, FLUSHDB");
+}
+
+CASE(diagnosis, advises_no_removal_that_would_be_refused)
+{
+    struct bed bed;
+
+    bed_init(&bed, "abc");
+    bed.members[2].is_reachable = false;
+    expect(&bed, "Restart c2, or restore the network.\n");
+    fail(&bed, 2);
+    expect(&bed, "start an empty node with its node-name or address.\n");
+    bed_init(&bed, "abc-");
+    fail(&bed, 2);
+    expect(&bed, "kula-ctl replace c2 c3\n");
+    bed_init(&bed, "abc-");
+    fail(&bed, 3);
+    expect(&bed, "No command fails.\n");
+    expect(&bed, "kula-ctl remove c3\n");
+}
+
+CASE(diagnosis, uses_the_number_if_the_name_would_mislead)
+{
+    static const char *const names[] = {"", "2", "c0", "-x", "a;b", "\033[m"};
+    struct bed bed;
+    size_t i;
+
+    for (i = 0; i < ARRAY_LEN(names); i++) {
+        bed_init(&bed, "abcd");
+        fail(&bed, 3);
+        (void)snprintf(bed.members[3].name, DIAGNOSIS_NAME_BYTES, "%s",
+                       names[i]);
+        expect(&bed, "Restart node 4,");
+        expect(&bed, "kula-ctl remove 4\n");
+    }
+}
+
+CASE(diagnosis, knows_prefix_rules)
+{
+    struct impact_quorums rule;
+    struct bed bed;
+
+    bed_init(&bed, "abcd");
+    fail(&bed, 3);
+    rule = bed.input.quorums;
+    bed.input.rules = &rule;
+    bed.input.rule_count = 1;
+    expect(&bed, "No command fails");
+    rule.holders = 1;
+    expect(&bed, "Reads fail on 25.0% of the keys under 1 stricter prefix");
+    rule.r = 3;
+    expect(&bed, "Reads fail on 75.0% of the keys under 1 stricter prefix");
+    expect(&bed, "No other command fails");
+}
+
+CASE(diagnosis, counts_each_data_centre_if_the_scope_says_so)
+{
+    struct bed bed;
+
+    bed_init(&bed, "abAB");
+    bed.replicas =
+        (struct ring_replicas){.dc_count = 2, .dcs = {{0, 2}, {1, 2}}};
+    fail(&bed, 3);
+    expect(&bed, "No command fails");
+    expect(&bed, "start an empty node");
+    bed.input.quorums.is_per_datacenter = true;
+    expect(&bed, "Reads and writes fail on all keys.");
+}
+
+CASE(diagnosis, half_of_the_owners_cannot_replace_the_home)
+{
+    struct bed bed;
+
+    bed_init(&bed, "abAB");
+    bed.replicas =
+        (struct ring_replicas){.dc_count = 2, .dcs = {{0, 2}, {1, 2}}};
+    bed.input.quorums.home_dc = 1;
+    fail(&bed, 2);
+    fail(&bed, 3);
+    expect(&bed,
+           "Conditional writes (SET NX, lists, scripts) fail on all keys");
+}
+
+CASE(diagnosis, warns_only_of_racks_that_limit_the_ring)
+{
+    static const char *const even[] = {"abc",    "aab",  "aaaaa", "aabbcc",
+                                       "aabbbb", "abcd", "abc-",  "aabcd"};
+    struct bed bed;
+    size_t i;
+
+    for (i = 0; i < ARRAY_LEN(even); i++) {
+        bed_init(&bed, even[i]);
+        cr_assert_str_eq(diagnose(&bed), "", "%s: %s", even[i], bed.report);
+    }
+    bed_init(&bed, "aabbc");
+    expect(&bed, "c4 is alone in its rack and holds every key");
+    expect(&bed, "Add a node to rack c.");
+    bed_init(&bed, "abcc");
+    expect(&bed, "Add a node to each of the racks a and b.");
+}
+
+CASE(diagnosis, names_the_limit_of_a_full_node)
+{
+    struct bed bed;
+
+    bed_init(&bed, "abcd");
+    bed.input.refuses_writes = "maxmemory";
+    expect(&bed, "can fail on 75.0% of the keys, because c0 has reached");
+    expect(&bed, "kula-ctl config set maxmemory SIZE\n");
+    bed.input.refuses_writes = "disk-max-bytes";
+    expect(&bed, "restart it with a higher limit.\n");
+    bed.input.refuses_writes = "No space left on device";
+    expect(&bed, "c0 cannot write its commit log");
+}

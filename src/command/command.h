@@ -27,6 +27,7 @@
 #include "command/hot_keys.h"
 #include "command/peer_query.h"
 #include "command/prefix.h"
+#include "command/prefix_memory.h"
 #include "command/rates.h"
 #include "command/routing.h"
 #include "command/write_class.h"
@@ -372,9 +373,10 @@ struct cmd_shared {
     struct hub_signals hub_signals;
     struct users users;
     struct denials denials;
-    struct leases leases;     /* own lock inside */
-    struct rates rates;       /* sampled by worker 0: info_sample() */
-    struct hot_keys hot_keys; /* own lock inside */
+    struct leases leases;               /* own lock inside */
+    struct rates rates;                 /* sampled by worker 0: info_sample() */
+    struct hot_keys hot_keys;           /* own lock inside */
+    struct prefix_memory prefix_memory; /* likewise */
 };
 
 /* A class of client-output-buffer-limit; 0: no limit. */

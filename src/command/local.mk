@@ -143,6 +143,8 @@ src_libkula_a_SOURCES += \
 	src/command/peer_query.h \
 	src/command/prefix.c \
 	src/command/prefix.h \
+	src/command/prefix_memory.c \
+	src/command/prefix_memory.h \
 	src/command/pubsub.c \
 	src/command/pubsub.h \
 	src/command/quorum.h \

@@ -88,6 +88,8 @@ struct ctl {
     X(DISK, "disk", "", disk_run,                                              \
       "Show commit log and disk tier usage on each node.")                     \
     X(TOP, "top", "[COUNT]", top_run, "List the most used keys.")              \
+    X(MEMORY, "memory", "", memory_run,                                        \
+      "List the key prefixes that use the most memory.")                       \
     X(LEAVE, "leave", "NODE ..." CTL_CHANGE_OPTIONS, change_run,               \
       "Move the data off live nodes and remove them.")                         \
     X(REMOVE, "remove", "NODE ..." CTL_CHANGE_OPTIONS, change_run,             \

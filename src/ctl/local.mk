@@ -43,6 +43,7 @@ src_kula_ctl_SOURCES = \
 	src/ctl/loader.h \
 	src/ctl/log_check.c \
 	src/ctl/maintenance.c \
+	src/ctl/memory.c \
 	src/ctl/meter.c \
 	src/ctl/meter.h \
 	src/ctl/name_log.c \

@@ -435,6 +435,7 @@ node_free(struct node *node)
     leases_deinit(&node->shared.leases);
     hub_free(node->shared.hub);
     waiters_free(node->shared.waiters);
+    prefix_memory_deinit(&node->shared.prefix_memory);
     slowlog_free(node->shared.slowlog);
     latency_free(node->shared.latency);
     mem_free(node->shared.envs);
@@ -896,6 +897,7 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
     } else {
         note_expiry(worker, store_tick(env->shared->store, rss_bytes,
                                        EXPIRE_BUDGET, env->wall_ms));
+        prefix_memory_tick(env);
     }
     info_sample(env->shared, env->now_ms);
 }

@@ -77,6 +77,8 @@ src_libkula_a_SOURCES += \
 	src/store/store.c \
 	src/store/store.h \
 	src/store/stubs.c \
+	src/store/sweep.c \
+	src/store/sweep.h \
 	src/store/table.c \
 	src/store/table.h \
 	src/store/tier.h \

@@ -22,6 +22,7 @@ tests_unit_command_test_command_SOURCES = \
 	tests/unit/command/test_list.c \
 	tests/unit/command/test_multi.c \
 	tests/unit/command/test_server.c \
+	tests/unit/command/test_prefix_memory.c \
 	tests/unit/command/test_quorum.c \
 	tests/unit/command/test_set.c \
 	tests/unit/command/test_slowlog.c \

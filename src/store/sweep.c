@@ -1,0 +1,40 @@
+#include "store/sweep.h"
+
+#include "store/slot.h"
+#include "store/table.h"
+
+struct visitor {
+    int64_t wall_ms;
+    store_visit *visit;
+    void *context;
+};
+
+static void
+visit_if_live(void *self, struct object *object)
+{
+    const struct visitor *visitor = self;
+
+    if (!object_is_hidden(object, visitor->wall_ms))
+        visitor->visit(visitor->context, object);
+}
+
+bool
+sweep_step(struct store *store, struct sweep *at, uint32_t budget,
+           int64_t wall_ms, store_visit *visit, void *context)
+{
+    struct visitor visitor = {wall_ms, visit, context};
+    uint32_t seen = 0;
+
+    while (at->slot < store->slot_count && seen < budget &&
+           store_try_lock(store, at->slot)) {
+        const struct table *table =
+            slot_table_of(&store->slots[at->slot], at->hash);
+
+        table_visit_tags(table, 0, 0x10000, visit_if_live, &visitor);
+        seen += table->used > 0 ? table->used : 1;
+        at->hash = (at->hash | UINT64_MAX >> table->depth) + 1;
+        store_unlock(store, at->slot);
+        at->slot += at->hash == 0;
+    }
+    return at->slot == store->slot_count;
+}

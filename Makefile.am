@@ -125,6 +125,7 @@ include tests/unit/script/local.mk
 include tests/unit/session/local.mk
 include tests/unit/node/local.mk
 include tests/unit/os/local.mk
+include tests/unit/admin/local.mk
 include tests/sim/local.mk
 include tests/model/local.mk
 include tests/fuzz/local.mk

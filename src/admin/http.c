@@ -36,6 +36,7 @@ struct site {
 struct http {
     struct event_base *base;
     struct connections *connections;
+    struct recorder *recorder;
     struct requests *requests;
     struct event *stop;
     int stop_fd;
@@ -209,7 +210,8 @@ make_loop(struct http *http, struct node *node, struct loops *loops)
     if (http->stop_fd >= 0) http->base = event_base_new();
     if (http->base == NULL) return false;
     http->connections = connections_new(http->base);
-    http->requests = requests_new(http->base, node, loops);
+    http->recorder = recorder_new(http->base, node, loops);
+    http->requests = requests_new(http->base, node, loops, http->recorder);
     http->stop =
         event_new(http->base, http->stop_fd, EV_READ, on_stop, http->base);
     return http->requests != NULL && http->stop != NULL &&
@@ -259,6 +261,7 @@ http_free(struct http *http)
     http_stop(http);
     connections_free(http->connections);
     requests_free(http->requests);
+    recorder_free(http->recorder);
     if (http->stop != NULL) event_free(http->stop);
     if (http->base != NULL) event_base_free(http->base);
     if (http->stop_fd >= 0) (void)close(http->stop_fd);

@@ -34,6 +34,7 @@ struct job {
 struct requests {
     struct node *node;
     struct loops *loops;
+    const struct recorder *recorder;
     int wake_fd;
     struct event *wake, *timer;
     uint64_t resume_us; /* monotonic; nothing is posted earlier */
@@ -85,13 +86,13 @@ should_challenge(const struct job *job)
 }
 
 static void
-answer(struct job *job)
+answer(const struct requests *all, struct job *job)
 {
     struct observation *observation = &job->observation;
 
     switch (observation->outcome) {
     case OBSERVE_DONE:
-        job->route->send(job->request, job->route, observation);
+        job->route->send(job->request, job->route, observation, all->recorder);
         break;
     case OBSERVE_WRONG_PASSWORD:
         refuse(job, STATUS_UNAUTHORIZED, "wrong user name or password");
@@ -144,7 +145,7 @@ advance_job(struct requests *all, struct job *job)
     if (atomic_load(&job->is_done)) {
         all->posted_count--;
         pause_after(all, job);
-        if (job->request != NULL) answer(job);
+        if (job->request != NULL) answer(all, job);
         return false;
     }
     if (clock_mono_ms() >= job->deadline_ms)
@@ -264,7 +265,7 @@ start_job(struct requests *all, struct evhttp_request *request,
         refuse(job, STATUS_BAD_REQUEST, "the query must be ?name=KEY");
     } else if (observation->observer == OBSERVER_TRUSTED &&
                (observation->reports | observation->ring_reports) == 0) {
-        answer(job);
+        answer(all, job);
     } else if (all->count == REQUESTS_MAX) {
         refuse(job, STATUS_UNAVAILABLE, "too many requests");
     } else {
@@ -293,7 +294,8 @@ requests_serve(struct requests *all, struct evhttp_request *request,
 }
 
 struct requests *
-requests_new(struct event_base *base, struct node *node, struct loops *loops)
+requests_new(struct event_base *base, struct node *node, struct loops *loops,
+             const struct recorder *recorder)
 {
     int wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     struct requests *all;
@@ -302,6 +304,7 @@ requests_new(struct event_base *base, struct node *node, struct loops *loops)
     all = mem_must_zero(sizeof(*all));
     all->node = node;
     all->loops = loops;
+    all->recorder = recorder;
     all->wake_fd = wake_fd;
     all->wake = event_new(base, wake_fd, EV_READ | EV_PERSIST, on_event, all);
     all->timer = evtimer_new(base, on_event, all);

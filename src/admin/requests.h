@@ -5,6 +5,7 @@
 #ifndef ADMIN_REQUESTS_H
 #define ADMIN_REQUESTS_H
 
+#include "admin/recorder.h"
 #include "os/loop.h"
 
 #include <event2/event.h>
@@ -20,7 +21,8 @@ struct requests;
 
 /* NULL and errno if there is no file descriptor. */
 struct requests *requests_new(struct event_base *base, struct node *node,
-                              struct loops *loops);
+                              struct loops *loops,
+                              const struct recorder *recorder);
 /* Answer what is open with 503. Call it before evhttp_free. */
 void requests_abandon(struct requests *all);
 /* The node must not deliver anything afterwards. NULL is fine. */

@@ -8,6 +8,9 @@
 #define API "/api/v1/"
 #define OPENMETRICS "application/openmetrics-text"
 
+/* Who may see the members and the events also gets their transitions. */
+enum { WITH_TRANSITIONS = REPORT_STATUS | REPORT_EVENTS };
+
 const char *
 routes_path(struct evhttp_request *request)
 {
@@ -19,13 +22,15 @@ routes_path(struct evhttp_request *request)
 
 static void
 send_file(struct evhttp_request *request, const struct route *route,
-          const struct observation *observation)
+          const struct observation *observation,
+          const struct recorder *recorder)
 {
     const char *path = routes_path(request);
     const struct embedded_file *file = embedded_files;
 
     (void)route;
     (void)observation;
+    (void)recorder;
     if (strcmp(path, "/") == 0) path = "/index.html";
     while (file->path != NULL && strcmp(file->path, path) != 0)
         file++;
@@ -38,16 +43,19 @@ send_file(struct evhttp_request *request, const struct route *route,
 
 static void
 send_to_console(struct evhttp_request *request, const struct route *route,
-                const struct observation *observation)
+                const struct observation *observation,
+                const struct recorder *recorder)
 {
     (void)route;
     (void)observation;
+    (void)recorder;
     response_redirect(request, "./");
 }
 
 static void
 send_metrics(struct evhttp_request *request, const struct route *route,
-             const struct observation *observation)
+             const struct observation *observation,
+             const struct recorder *recorder)
 {
     json_t *reports = document_reports(buf_bytes(&observation->replies));
     const char *accept =
@@ -56,6 +64,7 @@ send_metrics(struct evhttp_request *request, const struct route *route,
     struct buf text = {0};
 
     (void)route;
+    (void)recorder;
     prometheus_write(reports, is_openmetrics, &text);
     response_send(request, STATUS_OK,
                   is_openmetrics ? OPENMETRICS "; version=1.0.0; charset=utf-8"
@@ -67,20 +76,38 @@ send_metrics(struct evhttp_request *request, const struct route *route,
 
 static void
 send_reports(struct evhttp_request *request, const struct route *route,
-             const struct observation *observation)
+             const struct observation *observation,
+             const struct recorder *recorder)
 {
     json_t *body = document_reports(buf_bytes(&observation->replies));
 
     if (route->ring_reports != 0)
         (void)json_object_set_new(
             body, "nodes", document_answers(buf_bytes(&observation->answers)));
+    if ((route->reports & WITH_TRANSITIONS) == WITH_TRANSITIONS)
+        (void)json_object_set_new(body, "transitions",
+                                  recorder_transitions(recorder));
+    response_json(request, route->path + strlen(API), body);
+    json_decref(body);
+}
+
+/* The route's report only proves that the user may see INFO. */
+static void
+send_history(struct evhttp_request *request, const struct route *route,
+             const struct observation *observation,
+             const struct recorder *recorder)
+{
+    json_t *body = json_pack("{s:o}", "history", recorder_history(recorder));
+
+    (void)observation;
     response_json(request, route->path + strlen(API), body);
     json_decref(body);
 }
 
 static void send_index(struct evhttp_request *request,
                        const struct route *route,
-                       const struct observation *observation);
+                       const struct observation *observation,
+                       const struct recorder *recorder);
 
 static const struct route routes[] = {
     {"/metrics", send_metrics,
@@ -101,21 +128,25 @@ static const struct route routes[] = {
     {API "overview", send_reports,
      REPORT_STATUS | REPORT_TOPOLOGY | REPORT_EVENTS | REPORT_SCALE,
      REPORT_BRIEF_INFO | REPORT_JOBS | REPORT_LATENCY, ROUTE_OPEN},
+    {API "history", send_history, REPORT_BRIEF_INFO, 0, ROUTE_OPEN},
     {API "slowlog", send_reports, 0, REPORT_SLOWLOG, ROUTE_PRIVATE},
     {API "hotkeys", send_reports, 0, REPORT_HOT_KEYS, ROUTE_PRIVATE},
+    {API "prefixmemory", send_reports, 0, REPORT_PREFIX_MEMORY, ROUTE_PRIVATE},
     {API "key", send_reports, REPORT_PLACEMENT, REPORT_COPY, ROUTE_PRIVATE},
     {NULL, send_file, 0, 0, ROUTE_OPEN},
 };
 
 static void
 send_index(struct evhttp_request *request, const struct route *route,
-           const struct observation *observation)
+           const struct observation *observation,
+           const struct recorder *recorder)
 {
     json_t *paths = json_array(), *body = json_pack("{s:o}", "paths", paths);
 
     (void)observation;
+    (void)recorder;
     for (route = routes; route->path != NULL; route++) {
-        if (route->send == send_reports)
+        if (route->send == send_reports || route->send == send_history)
             (void)json_array_append_new(paths, json_string(route->path));
     }
     response_json(request, "index", body);

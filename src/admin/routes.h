@@ -5,6 +5,7 @@
 #ifndef ADMIN_ROUTES_H
 #define ADMIN_ROUTES_H
 
+#include "admin/recorder.h"
 #include "admin/response.h"
 #include "node/observe.h"
 
@@ -18,7 +19,8 @@ enum route_access {
 struct route {
     const char *path;
     void (*send)(struct evhttp_request *request, const struct route *route,
-                 const struct observation *observation);
+                 const struct observation *observation,
+                 const struct recorder *recorder);
     uint32_t reports, ring_reports;
     enum route_access access;
 };

@@ -8,7 +8,7 @@
 #include "node/own_call.h"
 
 enum {
-    WORDS_MAX = 7,
+    WORDS_MAX = 8,
     GATHER_MS = 1000,
     ANSWERS_BYTES_MAX = 16 << 20, /* later answers are dropped */
 };
@@ -22,7 +22,8 @@ static const struct report {
     {REPORT_INFO, "info", {"info", "everything"}, false},
     {REPORT_BRIEF_INFO,
      "info",
-     {"info", "server", "clients", "memory", "stats", "errorstats", "ring"},
+     {"info", "server", "clients", "memory", "stats", "errorstats", "ring",
+      "cpu"},
      false},
     {REPORT_STATUS, "status", {"kula.status"}, false},
     {REPORT_MAP, "ring", {"kula.ring"}, false},
@@ -38,6 +39,8 @@ static const struct report {
     {REPORT_PLACEMENT, "placement", {"kula.ring", "key"}, true},
     {REPORT_COPY, "copy", {"kula.version"}, true},
     {REPORT_HOT_KEYS, "hotkeys", {"kula.hotkeys", "50"}, false},
+    {REPORT_PREFIX_MEMORY, "prefixmemory", {"kula.prefixmemory"}, false},
+    {REPORT_MEMBERS, "members", {"kula.nodes"}, false},
 };
 
 void

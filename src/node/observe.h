@@ -33,6 +33,8 @@ enum observe_report {
     REPORT_PLACEMENT = 1 << 13, /* of the key */
     REPORT_COPY = 1 << 14,      /* of the key */
     REPORT_HOT_KEYS = 1 << 15,
+    REPORT_PREFIX_MEMORY = 1 << 16,
+    REPORT_MEMBERS = 1 << 17,
 };
 
 enum observer {

@@ -3,6 +3,7 @@
  * a node's reports, which must become valid JSON and lines of metrics.
  */
 #include "admin/access.h"
+#include "admin/history.h"
 #include "admin/prometheus.h"
 #include "base/memory.h"
 
@@ -51,6 +52,23 @@ check_metrics(json_t *reports)
     buf_deinit(&text);
 }
 
+/* Each node's answer is also taken as the successor of the one before. */
+static void
+check_history(const json_t *answers)
+{
+    struct history *history = history_new();
+    size_t i;
+
+    for (i = 0; i < json_array_size(answers); i++) {
+        json_t *one = json_pack("[O]", json_array_get(answers, i));
+
+        history_add(history, one, 0);
+        json_decref(one);
+    }
+    json_decref(history_points(history, 0));
+    history_free(history);
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -61,6 +79,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check_headers(input);
     answers = document_answers(input);
     check_json(answers);
+    check_history(answers);
     reports = document_reports(input);
     if (reports != NULL) {
         check_json(reports);

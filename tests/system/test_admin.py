@@ -219,7 +219,8 @@ def test_loopback_hides_only_users_data(start_admin):
     admin = start_admin("--requirepass", PASSWORD)
     for path in ("/", "/metrics", "/api/v1/overview"):
         assert admin.status(path) == 200
-    for path in ("/api/v1/slowlog", "/api/v1/key?name=a", "/api/v1/hotkeys"):
+    for path in ("/api/v1/slowlog", "/api/v1/key?name=a", "/api/v1/hotkeys",
+                 "/api/v1/prefixmemory"):
         response = admin.request(path)
         assert response.status == 401
         assert response.getheader("WWW-Authenticate").startswith("Basic ")

@@ -50,7 +50,7 @@ class Page:
     def check_layouts(self, name):
         """Nothing may scroll sideways, on a phone or on a desktop."""
         for scheme in ("light", "dark"):
-            for width, height in ((375, 2700), (1280, 1250)):
+            for width, height in ((375, 3600), (1280, 1700)):
                 self.emulate(scheme, width, height)
                 wait_for(lambda: self.driver.execute_script(
                     "return [...document.querySelectorAll('html, .scroll')]"
@@ -113,13 +113,18 @@ def traffic():
 
 def test_killed_node_is_marked_down(make_ring, traffic, page):
     ring = make_ring(5, "--ring-name", "shop", "--maxmemory", "1gb")
+    for index, node in enumerate(ring):
+        node.options += ["--node-name", f"cache-{index}"]
     admin = start_with_admin(ring)[0]
     traffic(ring[1])
     page.driver.get(f"http://{admin.address}/")
     page.wait_text("#verdict", "Healthy")
+    assert page.texts("#nodes .node") == [f"cache-{i}" for i in range(5)]
+    assert page.texts("#ring .member text") == list("01234")
     assert page.texts("#nodes .badge") == ["up"] * 5
     for chart, value in (("traffic", "^[1-9]"), ("latency", r"^\d.* [µm]s"),
-                         ("hits", r"^7\d"), ("memory", r"^\d.* MiB")):
+                         ("hits", r"^7\d"), ("memory", r"^\d.* MiB"),
+                         ("cpu", r"^\d.*%"), ("evictions", "^0 0$")):
         page.wait_text(f"#{chart} strong", value)
     number = next(node["number"]
                   for node in admin.api("status")["status"]["nodes"]
@@ -133,11 +138,23 @@ def test_killed_node_is_marked_down(make_ring, traffic, page):
 
     ring[4].kill()
     page.wait_text(f'#ring [data-node="{number}"] .state', "^down$")
-    assert page.texts("#nodes .badge")[number - 1] == "down"
+    assert page.texts("#nodes .badge")[4] == "down"
     assert page.text("#verdict") == "Degraded"
-    assert f"Node {number} is down." in page.texts("#problems li")
+    assert "cache-4 is down." in page.texts("#problems li")
+    assert page.text("#findings").startswith("No command fails")
+    assert page.texts("#findings code") == ["kula-ctl remove cache-4"]
+    assert not re.search(r"[Nn]ode \d", page.text("body"))
     page.wait_text("#placement .badge", "no answer")
     page.check_layouts("down")
+
+    # A page that is opened later still shows what has happened.
+    points = admin.api("history")["history"]["points"]
+    assert any(point.get("commands_per_s", 0) > 10 for point in points)
+    page.driver.refresh()
+    page.wait_text("#events", "cache-4 went down")
+    assert page.driver.execute_script(
+        "return document.querySelector('#memory .line').getAttribute('d')"
+    ).count("L") >= len(points) - 1
 
     ring[0].kill()
     page.wait_text("#verdict", "Node unreachable")
@@ -150,6 +167,7 @@ def test_killed_node_is_marked_down(make_ring, traffic, page):
 
 def test_transfer_and_event_appear(make_ring, page):
     ring = make_ring(4)
+    ring[3].options += ["--node-name", "last"]
     admin = start_with_admin(ring)[0]
     client = ring[0].client()
     for key in range(2000):
@@ -160,12 +178,17 @@ def test_transfer_and_event_appear(make_ring, page):
     assert result.returncode == 0, result.stdout + result.stderr
     page.wait_text("#transfers", r"is receiving slots.* of [\d,]+ slots")
     page.wait_text("#nodes", "leaving")
-    page.wait_text("#events", "leave")
+    page.wait_text("#events", "leave last")
     page.check_layouts("transfer")
     wait_for(lambda: admin.metrics().get('kula_job_eta_seconds{kind="fill"}'))
     assert 0 < admin.metrics()['kula_job_progress_ratio{kind="fill"}'] < 1
     client.config_set("transfer-rate", "1gb")
     page.wait_text("#transfers", "No data is moving")
+    page.wait_text("#events", "last is no longer a member")
+    new, = ring.add()
+    new.options += ["--node-name", "new"]
+    new.start()
+    page.wait_text("#events", "new joined the ring")
 
 
 def test_names_stay_text(make_node, page):
@@ -174,6 +197,7 @@ def test_names_stay_text(make_node, page):
     client = admin.node.start().client(client_name=name)
     client.set(HOSTILE, b"\xff\x1b" + b"x" * 200)
     client.get("a\u202eb")
+    client.set("<b>\u202e:<img src=x>:1", "x" * 5000)
     page.driver.get(f"http://{admin.address}/")
     page.look_up(HOSTILE)
     page.wait_text("#placement .badge", "^string$")
@@ -185,6 +209,10 @@ def test_names_stay_text(make_node, page):
         client.strlen(HOSTILE)
     page.wait_text("#hotkeys", "Reads/s")
     assert page.texts("#hotkeys code") == [HOSTILE]
+    page.wait_text("#sampled", "All nodes")
+    page.wait_text("#prefixmemory", "Share")
+    assert page.texts("#prefixmemory code")[:2] == [
+        "<b>\\u202e:", "<b>\\u202e:<img src=x>:"]
     assert page.texts("main img, main b") == []
     assert "owned" not in page.driver.title
     assert page.driver.execute_script(
@@ -202,6 +230,7 @@ def test_sign_in(make_node, page, bind):
         page.driver.get(f"http://{admin.address}/")
         page.wait_text("#slowlog a", "Sign in")
         page.wait_text("#hotkeys a", "Sign in")
+        page.wait_text("#prefixmemory a", "Sign in")
         assert page.text("#verdict") == "Healthy"
     page.driver.get(f"http://default:secret@{admin.address}/login")
     page.wait_text("#slowlog", "No slow commands")

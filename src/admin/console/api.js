@@ -32,6 +32,9 @@
  * @property {number} copies_least
  * @property {string} refuses_writes
  * @property {Member[]} nodes
+ * @property {Finding[]} findings
+ *
+ * @typedef {{kind: string, text: string, command: string}} Finding
  *
  * @typedef {object} Job KULA.JOBS
  * @property {string} kind
@@ -48,6 +51,7 @@
  * @property {Fields} clients
  * @property {Fields} memory
  * @property {Fields} stats
+ * @property {Fields} [cpu] Older nodes do not send it.
  * @property {Record<string, {count: number}>} errorstats
  * @property {Record<string, Fields>} ring Only the histograms are used.
  *
@@ -60,7 +64,14 @@
  * @typedef {{time_ms: number, source: string, action: string, text: string}}
  *     RingEvent
  *
+ * @typedef {{time_ms: number, action: string, number: number}} Transition
+ *
+ * @typedef {{time_ms: number} & Partial<Fields>} Figures A point of history.
+ * @typedef {{interval_ms: number, points: Figures[]}} History
+ *
  * @typedef {object} Overview
+ * @property {number} time_ms
+ * @property {Transition[]} transitions
  * @property {Status} status
  * @property {NodeReport[]} nodes Those that answered.
  * @property {RingEvent[]} [events]
@@ -90,6 +101,16 @@
  * @property {number} writes_per_s
  *
  * @typedef {{nodes: {hotkeys?: HotKey[]}[]}} HotKeys
+ *
+ * @typedef {{prefix: string, parent: string, bytes: number, keys: number}}
+ *     PrefixUsage
+ *
+ * @typedef {object} PrefixMemory KULA.PREFIXMEMORY
+ * @property {boolean} complete
+ * @property {number} sampled_keys
+ * @property {number} keys
+ * @property {number} bytes
+ * @property {PrefixUsage[]} prefixes
  *
  * @typedef {object} KeyReport
  * @property {{slot: number, owners: number[], primary: number}} placement

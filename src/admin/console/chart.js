@@ -1,4 +1,4 @@
-/** A line chart of the last minutes, with the latest values as its legend. */
+/** A line chart over time, with the latest values as its legend. */
 
 import {coloured, fill, html, svg} from "./dom.js";
 import {duration, time} from "./format.js";
@@ -6,8 +6,6 @@ import {duration, time} from "./format.js";
 /** @typedef {{at: number, values: number[]}} Point */
 
 const SPAN_MIN_MS = 20 * 1000;
-const SPAN_MAX_MS = 10 * 60 * 1000;
-const GAP_MS = 10 * 1000; // no line is drawn across a longer pause
 const HEIGHT = 120;
 const TOP = 6;
 const BOTTOM = HEIGHT - 18;
@@ -41,6 +39,7 @@ export class Chart {
         this.base = base;
         /** @type {Point[]} */
         this.points = [];
+        this.gapMs = 0;
         this.pointerX = NaN;
         this.legend = html("div", "legend");
         this.plot = svg("svg", {"aria-hidden": "true"});
@@ -51,12 +50,13 @@ export class Chart {
         addEventListener("resize", () => this.draw());
     }
 
-    /** @param {...number} values One for each series; NaN leaves a gap. */
-    add(...values) {
-        const at = Date.now();
-
-        this.points = this.points.filter(point => at - point.at <= SPAN_MAX_MS);
-        this.points.push({at, values});
+    /**
+     * @param {Point[]} points With a value for each series; NaN leaves a gap.
+     * @param {number} gapMs No line is drawn across a longer pause.
+     */
+    show(points, gapMs) {
+        this.points = points;
+        this.gapMs = gapMs;
         this.draw();
     }
 
@@ -82,7 +82,7 @@ export class Chart {
                 lastAt = -Infinity;
                 continue;
             }
-            if (point.at - lastAt > GAP_MS) runs.push([]);
+            if (point.at - lastAt > this.gapMs) runs.push([]);
             runs[runs.length - 1].push(point);
             lastAt = point.at;
         }

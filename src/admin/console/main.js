@@ -1,23 +1,19 @@
 /** Poll the node and update the page. */
 
 import {ApiError, get} from "./api.js";
-import {Chart} from "./chart.js";
+import * as charts from "./charts.js";
 import {byId, fill, html} from "./dom.js";
 import * as format from "./format.js";
 import * as model from "./model.js";
+import {labelOf, learnNames} from "./names.js";
 import * as panels from "./panels.js";
 import {drawRing} from "./ring.js";
 
 /** @typedef {import("./api.js").Overview} Overview */
 
 const POLL_MS = 2000;
+const HISTORY_MS = 30000;
 const PROBLEMS_SHOWN = 6;
-
-const traffic = new Chart(byId("traffic"), ["All", "Errors"], format.count);
-const latency = new Chart(byId("latency"), ["Median", "p99"], format.micros);
-const hits = new Chart(byId("hits"), ["Hits"], format.percent);
-const memory =
-    new Chart(byId("memory"), ["Resident", "Data"], format.bytes, 1024);
 
 /** @type {model.RingNode[]} */
 let nodes = [];
@@ -28,6 +24,7 @@ let placement;
 /** @type {string | undefined} The key that was last looked up. */
 let watchedKey;
 let updatedAt = 0;
+let historyAt = -Infinity;
 /** @type {Set<string>} The cards that this user may not see. */
 const forbidden = new Set();
 
@@ -45,14 +42,21 @@ function showVerdict(tone, text) {
 function showHealth(overview) {
     const problems = model.problemsOf(overview, nodes);
     const hidden = problems.splice(PROBLEMS_SHOWN).length;
-    const tone = nodes.some(node => node.tone === "bad") ? "bad" : "warn";
+    const failed = nodes.filter(node => node.tone === "bad").length;
+    const tone = failed > 0 ? "bad" : "warn";
     const list = byId("problems");
+    const {findings} = overview.status;
+    const fails = findings.some(({kind}) => kind === "failing");
 
     if (hidden > 0) problems.push(`And ${hidden} more.`);
     list.hidden = problems.length === 0;
-    list.className = `notice ${tone}`;
-    fill(list, ...problems.map(text => html("li", "", text)));
+    byId("health").hidden = list.hidden && findings.length === 0;
+    byId("health").className = `notice ${tone}`;
+    panels.showFindings(findings);
+    fill(list, ...problems.map((text, index) =>
+        html("li", index < Math.max(failed, 1) ? "lead" : "", text)));
     if (overview.status.loading) showVerdict("warn", "Starting");
+    else if (fails) showVerdict("bad", "Commands fail");
     else if (list.hidden) showVerdict("good", "Healthy");
     else showVerdict(tone, tone === "bad" ? "Degraded" : "Needs attention");
 }
@@ -65,23 +69,16 @@ function showHeader({status}) {
         ["", "kula"].includes(status.name) ? "" : `/ ${status.name}`);
     if (!self) return;
     fill(byId("viewpoint"),
-        `As seen by node ${self.number} at ${format.time(updatedAt)}`);
+        `As seen by ${labelOf(self)} at ${format.time(updatedAt)}`);
     fill(byId("version"), `Kula ${self.version}`);
 }
 
 /** @param {Overview} overview */
 function showCharts(overview) {
-    const found = model.totalRate(nodes, "hits");
     const limit = model.totalMemory(nodes, "maxmemory");
     const answered = nodes.filter(node => node.report).length;
 
-    traffic.add(model.totalRate(nodes, "commands"),
-        model.totalRate(nodes, "errors"));
-    latency.add(model.latencyQuantile(nodes, 0.5),
-        model.latencyQuantile(nodes, 0.99));
-    hits.add(found / (found + model.totalRate(nodes, "misses")));
-    memory.add(model.totalMemory(nodes, "used_memory_rss"),
-        model.totalMemory(nodes, "used_memory_dataset"));
+    charts.addPoint(model.figuresOf(overview, nodes));
     fill(byId("latency-kind"), model.measuresQuorums(overview)
         ? "Commands across nodes" : "Execution time");
     fill(byId("memory-limit"), format.plural(answered, "node") +
@@ -117,6 +114,11 @@ async function updateOverview() {
         if (!status.enabled) ring.ranges = [[0, ring.slots - 1, [0], 0]];
         Object.assign(map, ring);
     }
+    if (performance.now() - historyAt > HISTORY_MS) {
+        historyAt = performance.now();
+        charts.setHistory((await get("history")).history);
+    }
+    learnNames(status.nodes);
     nodes = model.nodesOf(overview, nodes);
     updatedAt = Date.now();
     showHeader(overview);
@@ -177,6 +179,7 @@ async function poll() {
         await updateKey();
         await updatePrivate("slowlog", panels.showSlowLog);
         await updatePrivate("hotkeys", panels.showHotKeys);
+        await updatePrivate("prefixmemory", panels.showPrefixMemory);
     } catch (error) {
         showConnection(error);
     }

@@ -1,6 +1,7 @@
 /** Derive node states, rates and problems from successive overviews. */
 
 import {plural} from "./format.js";
+import {labelOf} from "./names.js";
 
 /**
  * @typedef {import("./api.js").Overview} Overview
@@ -12,6 +13,9 @@ import {plural} from "./format.js";
  * @property {number} errors
  * @property {number} hits
  * @property {number} misses
+ * @property {number} evicted
+ * @property {number} expired
+ * @property {number} cpu In cores; NaN for an older node.
  * @property {string[]} refusals Error prefixes that indicate a fault.
  * @property {Map<number, number>} latency Counts by upper bound, in us.
  *
@@ -79,6 +83,9 @@ function activityOf(now, before, ofQuorums) {
     /** @type {(info: typeof a, prefix: string) => number} */
     const errors = (info, prefix) =>
         (info.errorstats[`errorstat_${prefix}`] || {count: 0}).count;
+    /** @param {typeof a} info */
+    const cpu = info =>
+        info.cpu ? info.cpu.used_cpu_user + info.cpu.used_cpu_sys : NaN;
     const commands = rate("total_commands_processed");
     const latency = new Map();
 
@@ -92,6 +99,9 @@ function activityOf(now, before, ofQuorums) {
         errors: rate("total_error_replies"),
         hits: rate("keyspace_hits"),
         misses: rate("keyspace_misses"),
+        evicted: rate("evicted_keys"),
+        expired: rate("expired_keys"),
+        cpu: (cpu(a) - cpu(b)) / seconds,
         refusals: FAULTS.filter(name => errors(a, name) > errors(b, name)),
         latency,
     };
@@ -120,6 +130,14 @@ function toneOf(state) {
 }
 
 /**
+ * @param {import("./api.js").Member} a
+ * @param {import("./api.js").Member} b
+ */
+function byLabel(a, b) {
+    return labelOf(a).localeCompare(labelOf(b), "en", {numeric: true});
+}
+
+/**
  * @param {Overview} overview
  * @param {RingNode[]} previous The last result.
  * @returns {RingNode[]}
@@ -129,7 +147,7 @@ export function nodesOf(overview, previous) {
     const members = overview.status.nodes.filter(
         member => member.health !== "removed");
 
-    return members.sort((a, b) => a.number - b.number).map(member => {
+    return members.sort(byLabel).map(member => {
         /** @param {{number: number}} other */
         const isSame = other => other.number === member.number;
         const report = overview.nodes.find(isSame);
@@ -145,10 +163,10 @@ export function nodesOf(overview, previous) {
 
 /**
  * @param {RingNode[]} nodes
- * @param {"commands" | "errors" | "hits" | "misses"} name
+ * @param {Exclude<keyof Activity, "refusals" | "latency">} name
  * @returns {number} NaN if no node has a rate yet.
  */
-export function totalRate(nodes, name) {
+function totalRate(nodes, name) {
     const rates = nodes.flatMap(({activity}) => activity ? activity[name] : []);
 
     return rates.length > 0 ? rates.reduce((a, b) => a + b) : NaN;
@@ -170,7 +188,7 @@ export function totalMemory(nodes, name) {
  * @param {number} fraction
  * @returns {number} Microseconds; NaN without requests.
  */
-export function latencyQuantile(nodes, fraction) {
+function latencyQuantile(nodes, fraction) {
     const merged = new Map();
 
     for (const {activity} of nodes) {
@@ -188,13 +206,43 @@ export function latencyQuantile(nodes, fraction) {
     return NaN;
 }
 
+/**
+ * A point like those of the server's history (admin/history.c).
+ *
+ * @param {Overview} overview
+ * @param {RingNode[]} nodes
+ * @returns {import("./api.js").Figures}
+ */
+export function figuresOf(overview, nodes) {
+    const cpus = nodes.map(({activity}) => activity ? activity.cpu : NaN)
+        .filter(Number.isFinite);
+
+    return {
+        time_ms: overview.time_ms,
+        commands_per_s: totalRate(nodes, "commands"),
+        errors_per_s: totalRate(nodes, "errors"),
+        hits_per_s: totalRate(nodes, "hits"),
+        misses_per_s: totalRate(nodes, "misses"),
+        evicted_per_s: totalRate(nodes, "evicted"),
+        expired_per_s: totalRate(nodes, "expired"),
+        cpu_mean: cpus.reduce((a, b) => a + b, 0) / cpus.length,
+        cpu_busiest: cpus.length > 0 ? Math.max(...cpus) : NaN,
+        resident_bytes: totalMemory(nodes, "used_memory_rss"),
+        dataset_bytes: totalMemory(nodes, "used_memory_dataset"),
+        latency_median_us: latencyQuantile(nodes, 0.5),
+        latency_p99_us: latencyQuantile(nodes, 0.99),
+    };
+}
+
 /** @param {RingNode} node */
-function nodeProblem({number, state, tone, activity}) {
+function nodeProblem(node) {
+    const {state, tone, activity} = node;
+
     if (tone !== "good") {
-        return `Node ${number} is ${state.replace(/^prob/, "on prob")}.`;
+        return `${labelOf(node)} is ${state.replace(/^prob/, "on prob")}.`;
     }
     return activity && activity.refusals.length > 0
-        ? `Node ${number} answers ${activity.refusals.join(" and ")}.` : "";
+        ? `${labelOf(node)} answers ${activity.refusals.join(" and ")}.` : "";
 }
 
 /**
@@ -203,7 +251,6 @@ function nodeProblem({number, state, tone, activity}) {
  * @returns {string[]} The most important first.
  */
 export function problemsOf({status}, nodes) {
-    const {copies_least: least, copies_wanted: wanted} = status;
     const live = nodes.filter(node => node.tone !== "bad");
     const hints = live.reduce((sum, node) => sum + node.hints, 0);
     const unsettled = live.reduce((sum, node) => sum + node.unsettled, 0);
@@ -215,8 +262,6 @@ export function problemsOf({status}, nodes) {
         ...nodes.filter(node => node.tone === "bad").map(nodeProblem),
         status.refuses_writes &&
             `This node refuses writes: ${status.refuses_writes}.`,
-        least < wanted
-            ? `Some slots have ${least} of ${wanted} copies in reach.` : "",
         ...live.map(nodeProblem),
         unsettled > 0 ? `${plural(unsettled, "slot")} to sync.` : "",
         hints > 0 ? `${plural(hints, "hinted write")} to deliver.` : "",

@@ -2,6 +2,7 @@
 
 import {badge, byId, coloured, empty, fill, html, table} from "./dom.js";
 import * as format from "./format.js";
+import {labelOf, nameOf, withNames} from "./names.js";
 
 /**
  * @typedef {import("./model.js").RingNode} RingNode
@@ -13,10 +14,33 @@ const SLOW_ENTRIES = 50;
 const HOT_KEYS = 10;
 const HOT_KEY_NAME_BYTES = 128; // the server truncates longer names
 const ARGUMENT_LENGTH = 64;
+const PREFIXES = 10;
+const CHILD_PREFIXES = 3;
+const CHILD_SHARE_LEAST = 0.05; // of its parent
 
-/** @param {number} number */
-function nodeName(number) {
-    return coloured(html("span", "node", `Node ${number}`), number);
+/** @type {Record<string, string[]>} Tone and text, by action. */
+const TRANSITIONS = {
+    started: ["", "started and began this record"],
+    suspect: ["bad", "stopped answering"],
+    down: ["bad", "went down"],
+    up: ["good", "is back"],
+    restarted: ["warn", "restarted"],
+    joining: ["warn", "began to join"],
+    joined: ["good", "joined the ring"],
+    probation: ["warn", "was put on probation"],
+    stable: ["good", "left probation"],
+    removed: ["", "is no longer a member"],
+};
+
+/**
+ * @param {number} number
+ * @param {string} label
+ */
+function nodeName(number, label = nameOf(number)) {
+    const element = coloured(html("span", "node", label), number);
+
+    element.title = `Number ${number} in logs and in kula-ctl`;
+    return element;
 }
 
 /** @param {string} text */
@@ -61,11 +85,12 @@ export function address({host, port}) {
  */
 export function showNodes(status, nodes) {
     fill(byId("quorum"), !status.enabled ? "" :
-        `N ${status.replicas}, R ${status.read_quorum}, ` +
-        `W ${status.write_quorum}, ${status.quorum_mode} quorums`);
+        `${status.replicas} ${status.replicas === 1 ? "copy" : "copies"}, ` +
+        `read quorum ${status.read_quorum}, ` +
+        `write quorum ${status.write_quorum}, ${status.quorum_mode}`);
     fill(byId("nodes"), table([
-        ["Node", "", node => [nodeName(node.number),
-            html("small", "", node.name || address(node))]],
+        ["Node", "", node => [nodeName(node.number, labelOf(node)),
+            html("small", "", address(node))]],
         ["State", "", node => badge(node.tone, node.state)],
         ["Rack", "wide", node => [node.rack,
             html("small", "", node.datacenter)]],
@@ -76,6 +101,8 @@ export function showNodes(status, nodes) {
             node => format.count(field(node, "clients", "connected_clients"))],
         ["Cmd/s", "number",
             ({activity}) => format.count(activity ? activity.commands : NaN)],
+        ["CPU", "number medium",
+            ({activity}) => format.percent(activity ? activity.cpu : NaN)],
         ["Memory", "number",
             node => format.bytes(field(node, "memory", "used_memory_rss"))],
     ], nodes));
@@ -108,24 +135,39 @@ export function showTransfers({nodes, topology}) {
     const rows = nodes.flatMap(({number, jobs}) =>
         jobs && jobs.kind !== "none" ? transfer(number, jobs) : []);
 
-    fill(byId("change"), topology ? topology.description : "");
+    fill(byId("change"), topology ? withNames(topology.description) : "");
     fill(byId("transfers"),
         ...rows.length > 0 ? rows : [empty("No data is moving.")]);
 }
 
+/** @param {import("./api.js").Finding[]} findings */
+export function showFindings(findings) {
+    fill(byId("findings"), ...findings.map(({kind, text, command}) =>
+        html("li", kind, text, ...command ? [" ", code(command)] : [])));
+}
+
 /** @param {Overview} overview */
-export function showEvents({events = [], scale}) {
-    const rows = events.map(event => entry([
-        html("strong", "", event.action),
-        badge("", event.source),
-        html("small", "", format.time(event.time_ms)),
-    ], html("p", "", event.text))).reverse();
+export function showEvents({events = [], transitions, scale}) {
+    const changes = events.map(event =>
+        ({...event, tone: "", text: withNames(event.text)}));
+    const seen = transitions.map(({time_ms, action, number}) => {
+        const [tone, text] = TRANSITIONS[action] || ["", action];
+
+        return {time_ms, action, tone, source: "",
+            text: `${nameOf(number)} ${text}`};
+    });
+    const rows = [...changes, ...seen].sort((a, b) => a.time_ms - b.time_ms)
+        .map(event => entry([
+            badge(event.tone, event.action),
+            html("p", "", event.text, " ", html("small", "", event.source)),
+            html("small", "", format.time(event.time_ms)),
+        ])).reverse();
 
     fill(byId("autoscale"), !scale || scale.mode === "no" ? "Autoscaling is off"
         : `Autoscaling${scale.mode === "yes" ? "" : " (dry run)"}: ` +
-          scale.state);
+          withNames(scale.state));
     fill(byId("events"),
-        ...rows.length > 0 ? rows : [empty("No changes have been recorded.")]);
+        ...rows.length > 0 ? rows : [empty("Nothing has happened yet.")]);
 }
 
 /** @param {import("./api.js").SlowLogs} logs */
@@ -170,6 +212,63 @@ export function showHotKeys({nodes}) {
         ], rows.slice(0, HOT_KEYS)));
 }
 
+/**
+ * Add up the nodes' rows. Return the largest prefixes, each followed by its
+ * largest longer ones.
+ *
+ * @param {import("./api.js").PrefixMemory[]} reports
+ */
+function rankPrefixes(reports) {
+    /** @type {Map<string, import("./api.js").PrefixUsage>} */
+    const sums = new Map();
+
+    for (const row of reports.flatMap(({prefixes}) => prefixes)) {
+        const {bytes, keys} = sums.get(row.prefix) || {bytes: 0, keys: 0};
+
+        sums.set(row.prefix,
+            {...row, bytes: bytes + row.bytes, keys: keys + row.keys});
+    }
+    const rows = [...sums.values()].sort((a, b) => b.bytes - a.bytes);
+
+    return rows.filter(row => !row.parent).slice(0, PREFIXES).flatMap(top => [
+        top,
+        ...rows.filter(row => row.parent && row.parent === top.prefix &&
+            row.bytes >= top.bytes * CHILD_SHARE_LEAST)
+            .slice(0, CHILD_PREFIXES),
+    ]);
+}
+
+/** @param {{nodes: {prefixmemory?: import("./api.js").PrefixMemory}[]}} all */
+export function showPrefixMemory({nodes}) {
+    const reports = nodes.flatMap(({prefixmemory}) => prefixmemory || []);
+    /** @param {"bytes" | "keys" | "sampled_keys"} name */
+    const total = name => reports.reduce((sum, row) => sum + row[name], 0);
+    const isComplete = reports.every(report => report.complete);
+    const rows = rankPrefixes(reports);
+    /** @param {import("./api.js").PrefixUsage} row */
+    const bar = ({bytes, parent}) => {
+        const part = coloured(html("div", ""), parent ? 7 : 1);
+
+        part.style.width = `${100 * bytes / total("bytes")}%`;
+        return html("div", "bar", part);
+    };
+
+    fill(byId("sampled"), isComplete || rows.length === 0
+        ? "All nodes, every copy" : "Every copy, estimated from " +
+          `${format.percent(total("sampled_keys") / total("keys"))} of keys`);
+    fill(byId("prefixmemory"), rows.length === 0
+        ? empty(isComplete ? "There are no keys." : "Sampling\u2026")
+        : table([
+            ["Prefix", "", ({prefix, parent}) => html("div",
+                parent ? "child" : "", prefix ? code(prefix) : "No prefix")],
+            ["", "share medium", bar],
+            ["Share", "number",
+                row => format.percent(row.bytes / total("bytes"))],
+            ["Memory", "number", row => format.bytes(row.bytes)],
+            ["Keys", "number medium", row => format.count(row.keys)],
+        ], rows));
+}
+
 /** @param {{kind: string} | undefined} copy */
 function describeCopy(copy) {
     /** @type {Record<string, string>} */
@@ -195,7 +294,7 @@ export function showKey(key, {placement, nodes}, members) {
     fill(byId("placement"),
         html("p", "", code(key), ` is in slot ${slot}.`),
         table([
-            ["Node", "", nodeName],
+            ["Node", "", number => nodeName(number)],
             ["Address", "medium", number =>
                 members.filter(node => node.number === number).map(address)],
             ["Role", "", number => {

@@ -1,6 +1,7 @@
 /** The picture of the ring: slots on the inner circle, nodes around it. */
 
 import {byId, coloured, fill, svg} from "./dom.js";
+import {labelOf, shortLabelOf} from "./names.js";
 
 /**
  * @typedef {import("./model.js").RingNode} RingNode
@@ -66,11 +67,14 @@ function marker(node, turn, size) {
         "transform": `translate(${x} ${y})`,
         "data-node": node.number,
         "data-state": node.state,
-    }, svg("title", {}, `Node ${node.number}: ${node.state}`),
+    }, svg("title", {}, `${labelOf(node)}: ${node.state}`),
     svg("circle", {r: size}));
 
     if (size >= 8) {
-        group.append(svg("text", {"font-size": size * 0.9}, `${node.number}`));
+        const label = shortLabelOf(node);
+
+        group.append(svg("text",
+            {"font-size": size * (label.length > 2 ? 0.65 : 0.9)}, label));
     }
     if (node.state !== "up" && size >= 14) {
         group.append(svg("text",

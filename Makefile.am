@@ -97,6 +97,7 @@ include src/repair/local.mk
 include src/topology/local.mk
 include src/coord/local.mk
 include src/session/local.mk
+include src/failover/local.mk
 include src/node/local.mk
 include src/os/local.mk
 include src/admin/local.mk

@@ -72,6 +72,12 @@ void admin_wait(struct cmd_call *call);
 
 /* ---- shared by them ---- */
 
+/* HELLO with another way to log in, which replies if it fails. */
+typedef bool admin_login(struct cmd_call *call, struct bytes user,
+                         struct bytes password);
+void admin_hello_with(struct cmd_call *call, admin_login *log_in,
+                      bool (*is_logged_in)(const struct cmd_call *call));
+void admin_pong(struct cmd_call *call, bool is_subscribed);
 /* "-ERR syntax error" */
 void admin_syntax_error(struct cmd_call *call);
 /* "-ERR unknown subcommand or wrong number of arguments for 'X'...", where

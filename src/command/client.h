@@ -30,6 +30,7 @@ enum client_flag {
     CLIENT_READONLY = 1 << 16,   /* reads of this node's copies are not MOVED */
     CLIENT_ASKING = 1 << 17,     /* nor is the next command */
     CLIENT_PIPELINED = 1 << 18,  /* it has sent several commands at once */
+    CLIENT_SENTINEL = 1 << 19,   /* came over sentinel-port */
     CLIENT_SUBSCRIBED = 1 << 20, /* to a channel or pattern */
     CLIENT_TRACKING = 1 << 21,
     CLIENT_CONFIRMING =
@@ -72,8 +73,18 @@ struct client_redirects {
     bool is_info, follows_info; /* this command is INFO; the last one was */
 };
 
+enum moves_mode { MOVES_OFF, MOVES_ENDPOINT, MOVES_NO_ENDPOINT };
+
+/* CLIENT MAINT_NOTIFICATIONS. */
+struct client_moves {
+    uint8_t mode; /* enum moves_mode */
+    bool is_told; /* MOVING was sent, at told_ms */
+    int64_t told_ms;
+};
+
 struct multi_state;
 struct op;
+struct sentinel_client;
 struct subscriber;
 struct user;
 
@@ -111,9 +122,18 @@ struct client {
     size_t query_used, query_room, out_used, out_room;
     uint64_t net_in, net_out, commands;
     struct client_redirects redirects;
+    struct client_moves moves;
+    struct sentinel_client *sentinel; /* failover/sentinel.h; or NULL */
 };
 
 void client_init(struct client *client, uint64_t id, int64_t now_ms);
 void client_deinit(struct client *client);
+
+/* Return the host of "ip:port" or "[v6]:port". */
+struct bytes client_host(const char *address);
+/* Return the host at which this client can reach a node that announces `host`.
+ * A node that announces nothing or loopback is on this machine, so a client
+ * from elsewhere gets the address that it has connected to. */
+struct bytes client_route(const struct client *client, const char *host);
 
 #endif

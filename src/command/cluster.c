@@ -44,32 +44,17 @@ master_of(const struct shard_table *table, uint32_t slot)
     return node;
 }
 
-static bool
-is_loopback(const char *host)
-{
-    return strncmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0;
-}
-
 struct host {
     char text[MEMBER_ADDRESS_MAX + 1];
 };
 
-/* A node that announces loopback is on this machine. A client from elsewhere
- * gets the address that it has connected to. */
 static struct host
 host_of(const struct cmd_call *call, const struct shard_node *node)
 {
-    const char *local = call->client->local_address, *end = strrchr(local, ':');
-    int bracket = local[0] == '[';
+    struct bytes route = client_route(call->client, node->host);
     struct host host = {""};
 
-    if (end != NULL) {
-        (void)snprintf(host.text, sizeof(host.text), "%.*s",
-                       (int)(end - local) - 2 * bracket, local + bracket);
-    }
-    if (node->host[0] != '\0' &&
-        (!is_loopback(node->host) || is_loopback(host.text)))
-        memcpy(host.text, node->host, sizeof(host.text));
+    memcpy(host.text, route.data, route.size);
     return host;
 }
 

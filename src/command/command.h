@@ -220,6 +220,8 @@ struct cmd_host {
     const char *(*pubsub_gate)(struct cmd_call *call);
     /* Between a client's commands: send the outbox, append pushes. */
     void (*after_command)(struct cmd_env *env, struct client *client);
+    /* Answer any request of a client with CLIENT_SENTINEL. */
+    void (*sentinel)(struct cmd_call *call);
     uint16_t (*node_number)(const struct cmd_call *call);
     /* Query the other nodes. The client's reply waits for the query to end,
      * except inside EXEC. */
@@ -358,6 +360,7 @@ struct cmd_shared {
     _Atomic bool is_twin;    /* and never will be: another has its id */
     /* No key can be served here: INFO does not report role:master. */
     _Atomic bool is_unavailable;
+    _Atomic bool has_movable_clients; /* one has ever asked for MOVING */
     /* The ring's feature level does not allow collections yet. */
     _Atomic bool lacks_collections;
     /* A bit for each slot that must not grow: node/overfull.h. */

@@ -9,6 +9,7 @@
 #include "command/acl/login.h"
 #include "command/cluster.h"
 #include "command/info.h"
+#include "command/maintenance.h"
 #include "command/multi.h"
 #include "command/subscriber.h"
 
@@ -71,6 +72,7 @@ admin_auth(struct cmd_call *call)
         return;
     }
     if (login_with_password(call, user, call->args[has_user ? 2 : 1])) {
+        maintenance_note_change(call->client);
         reply_ok(call->reply);
     }
 }
@@ -79,8 +81,9 @@ static void
 hello_facts(struct cmd_call *call)
 {
     struct reply *reply = call->reply;
+    bool is_sentinel = call->client->flags & CLIENT_SENTINEL;
 
-    reply_map(reply, 7);
+    reply_map(reply, is_sentinel ? 6 : 7);
     reply_bulk_str(reply, "server");
     reply_bulk_str(reply, "redis");
     reply_bulk_str(reply, "version");
@@ -90,9 +93,14 @@ hello_facts(struct cmd_call *call)
     reply_bulk_str(reply, "id");
     reply_int(reply, (int64_t)call->client->id);
     reply_bulk_str(reply, "mode");
-    reply_bulk_str(reply, cluster_is_client(call) ? "cluster" : "standalone");
-    reply_bulk_str(reply, "role");
-    reply_bulk_str(reply, "master");
+    if (is_sentinel) {
+        reply_bulk_str(reply, "sentinel");
+    } else {
+        reply_bulk_str(reply,
+                       cluster_is_client(call) ? "cluster" : "standalone");
+        reply_bulk_str(reply, "role");
+        reply_bulk_str(reply, "master");
+    }
     reply_bulk_str(reply, "modules");
     reply_array(reply, 0);
 }
@@ -116,7 +124,7 @@ hello_proto(struct cmd_call *call, int64_t *proto)
 /* Each option takes effect as it is read: one that is wrong does not undo
  * those before it. */
 static bool
-hello_options(struct cmd_call *call)
+hello_options(struct cmd_call *call, admin_login *log_in)
 {
     uint32_t at = 2;
 
@@ -124,8 +132,7 @@ hello_options(struct cmd_call *call)
         uint32_t left = call->arg_count - 1 - at;
 
         if (cmd_arg_is(call, at, "auth") && left >= 2) {
-            if (!login_with_password(call, call->args[at + 1],
-                                     call->args[at + 2]))
+            if (!log_in(call, call->args[at + 1], call->args[at + 2]))
                 return false;
             at += 3;
         } else if (cmd_arg_is(call, at, "setname") && left >= 1) {
@@ -144,14 +151,14 @@ hello_options(struct cmd_call *call)
     return true;
 }
 
-/* HELLO [protover [AUTH username password] [SETNAME clientname]] */
 void
-admin_hello(struct cmd_call *call)
+admin_hello_with(struct cmd_call *call, admin_login *log_in,
+                 bool (*is_logged_in)(const struct cmd_call *call))
 {
     int64_t proto;
 
-    if (!hello_proto(call, &proto) || !hello_options(call)) return;
-    if (cmd_needs_auth(call)) {
+    if (!hello_proto(call, &proto) || !hello_options(call, log_in)) return;
+    if (!is_logged_in(call)) {
         reply_error(call->reply,
                     "NOAUTH HELLO must be called with the client already "
                     "authenticated, otherwise the HELLO AUTH <user> <pass> "
@@ -166,15 +173,26 @@ admin_hello(struct cmd_call *call)
     hello_facts(call);
 }
 
-/* PING [message] */
+static bool
+has_login(const struct cmd_call *call)
+{
+    return !cmd_needs_auth(call);
+}
+
+/* HELLO [protover [AUTH username password] [SETNAME clientname]] */
 void
-admin_ping(struct cmd_call *call)
+admin_hello(struct cmd_call *call)
+{
+    admin_hello_with(call, login_with_password, has_login);
+}
+
+void
+admin_pong(struct cmd_call *call, bool is_subscribed)
 {
     if (call->arg_count > 2) {
         reply_error(call->reply,
                     "ERR wrong number of arguments for 'ping' command");
-    } else if ((call->client->flags & CLIENT_SUBSCRIBED) &&
-               call->client->proto == 2) {
+    } else if (is_subscribed && call->client->proto == 2) {
         reply_array(call->reply, 2);
         reply_bulk_str(call->reply, "pong");
         reply_bulk(call->reply,
@@ -184,6 +202,13 @@ admin_ping(struct cmd_call *call)
     } else {
         reply_status(call->reply, "PONG");
     }
+}
+
+/* PING [message] */
+void
+admin_ping(struct cmd_call *call)
+{
+    admin_pong(call, (call->client->flags & CLIENT_SUBSCRIBED) != 0);
 }
 
 /* ECHO message */
@@ -211,6 +236,7 @@ admin_select(struct cmd_call *call)
         reply_error(call->reply, "ERR DB index is out of range");
         return;
     }
+    if (call->client->db != db) maintenance_note_change(call->client);
     call->client->db = (uint32_t)db;
     reply_ok(call->reply);
 }
@@ -241,6 +267,7 @@ admin_reset(struct cmd_call *call)
     client->db = 0;
     client->proto = 2;
     client->quorum = (struct quorum){0};
+    client->moves.mode = MOVES_OFF;
     call->reply->proto = 2;
     admin_set_text(&client->name, bytes_of(NULL, 0));
     reply_status(call->reply, "RESET");

@@ -3,6 +3,7 @@
  */
 #include "command/admin.h"
 #include "command/cluster.h"
+#include "command/maintenance.h"
 #include "command/tracking.h"
 
 const struct cmd_spec cmd_connection_table[] = {
@@ -193,6 +194,17 @@ const struct cmd_spec cmd_connection_table[] = {
      .summary = "Describes connections, one per line.",
      .syntax = "[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID client-id "
                "[client-id ...]]"},
+    {.name = "client|maint_notifications",
+     .group = "connection",
+     .args_min = 3,
+     .args_max = CMD_ARGS_ANY,
+     .flags = CMD_NOSCRIPT | CMD_LOADING | CMD_STALE,
+     .run = maintenance_command,
+     .acl = "slow connection",
+     .since = "8.0.0",
+     .complexity = "O(1)",
+     .summary = "Asks for a MOVING push before this node stops or leaves.",
+     .syntax = "<ON | OFF> [MOVING-ENDPOINT-TYPE type]"},
     {.name = "client|no-evict",
      .group = "connection",
      .args_min = 3,

@@ -411,6 +411,10 @@ passes_slowly(struct cmd_call *call)
 {
     const struct cmd_spec *spec = call->spec;
 
+    if (call->client->flags & CLIENT_SENTINEL) {
+        call->env->shared->host->sentinel(call);
+        return false;
+    }
     if (spec == NULL || (spec->flags & CMD_INTERNAL)) {
         call->spec = NULL;
         reject_unknown(call);
@@ -466,7 +470,7 @@ gates_pass(struct cmd_call *call)
     const uint32_t watched = CLIENT_AUTHENTICATED | CLIENT_MULTI |
                              CLIENT_MONITOR | CLIENT_SUBSCRIBED |
                              CLIENT_TRACKING | CLIENT_RESTRICTED |
-                             CLIENT_CLUSTER;
+                             CLIENT_CLUSTER | CLIENT_SENTINEL;
 
     if (UNLIKELY(
             spec == NULL ||

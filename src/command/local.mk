@@ -125,6 +125,8 @@ src_libkula_a_SOURCES += \
 	src/command/latency_histogram.c \
 	src/command/lcs.c \
 	src/command/local_nest.c \
+	src/command/maintenance.c \
+	src/command/maintenance.h \
 	src/command/memory_cmd.c \
 	src/command/multi.c \
 	src/command/multi.h \

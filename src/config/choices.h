@@ -39,6 +39,7 @@
     X(DATABASES, "none", "0", "1", "2", "3", "4", "5", "6", "7", "8", "9",     \
       "10", "11", "12", "13", "14", "15")                                      \
     X(RING_ROLE, "member", "spare")                                            \
+    X(PLANNED_MOVES, "auto", "yes", "no")                                      \
     X(AUTOSCALE, "no", "yes", "dry-run")                                       \
     X(DISCONNECT, "none", "blocking", "all")                                   \
     X(ORDER, "loose", "strict")
@@ -113,6 +114,12 @@ enum disconnect_choice { DISCONNECT_NONE, DISCONNECT_BLOCKING, DISCONNECT_ALL };
 
 /* ring-role: a spare owns no slots until it is promoted. */
 enum ring_role_choice { RING_ROLE_MEMBER, RING_ROLE_SPARE };
+
+enum planned_moves_choice {
+    PLANNED_MOVES_AUTO,
+    PLANNED_MOVES_YES,
+    PLANNED_MOVES_NO,
+};
 
 enum autoscale_choice { AUTOSCALE_NO, AUTOSCALE_YES, AUTOSCALE_DRY_RUN };
 

@@ -32,6 +32,7 @@
     DIRECTIVES_QUORUM(X)                                                       \
     DIRECTIVES_TOPOLOGY(X)                                                     \
     DIRECTIVES_CLUSTER(X)                                                      \
+    DIRECTIVES_FAILOVER(X)                                                     \
     DIRECTIVES_TLS(X)                                                          \
     DIRECTIVES_NEWER(X)                                                        \
     DIRECTIVES_OTHER(X)
@@ -252,6 +253,15 @@ X(SCALE_COOLDOWN, "scale-cooldown", INT, WORKS, 0, "300", 0, 604800, NONE, NONE)
 X(SCALE_OUT_COMMAND, "scale-out-command", TEXT, WORKS, F_FIXED, "", 0, 0, NONE, NONE) \
 X(SCALE_IN_COMMAND, "scale-in-command", TEXT, WORKS, F_FIXED, "", 0, 0, NONE, NONE) \
 X(SCALE_COMMAND_TIMEOUT, "scale-command-timeout", INT, WORKS, F_FIXED, "300", 1, 86400, NONE, NONE)
+
+#define DIRECTIVES_FAILOVER(X) \
+X(SENTINEL_PORT, "sentinel-port", INT, WORKS, F_FIXED, "0", 0, 65535, NONE, NONE) \
+X(SENTINEL_MASTER_NAMES, "sentinel-master-names", OTHER, WORKS, 0, "mymaster", 0, 0, NONE, NONE) \
+X(SENTINEL_REQUIREPASS, "sentinel-requirepass", TEXT, WORKS, 0, "", 0, 0, NONE, NONE) \
+X(SENTINEL_ANNOUNCE_PORT, "sentinel-announce-port", INT, WORKS, F_FIXED, "0", 0, 65535, NONE, NONE) \
+X(CLIENT_ANNOUNCE_ADDRESS, "client-announce-address", ADDRESS, WORKS, F_FIXED, "", 0, 0, NONE, NONE) \
+X(CLIENT_ANNOUNCE_PORT, "client-announce-port", INT, WORKS, F_FIXED, "0", 0, 65535, NONE, NONE) \
+X(PLANNED_MOVES, "planned-moves", ENUM, WORKS, F_FIXED, "auto", 0, 0, PLANNED_MOVES, NONE)
 
 #define DIRECTIVES_CLUSTER(X) \
 X(CLUSTER_CLIENT_PORT, "cluster-client-port", INT, WORKS, F_FIXED, "0", 0, 65535, NONE, NONE) \

@@ -23,7 +23,7 @@ static const struct {
 } refused[] = {
     {"loadmodule", "modules are not supported: remove the line"},
     {"loadmodule-ex", "modules are not supported: remove the line"},
-    {"sentinel", "this is not a sentinel: remove the line"},
+    {"sentinel", "remove the line; for Sentinel clients, set sentinel-port"},
 };
 
 struct loading {

@@ -44,6 +44,7 @@ put_round(struct members *members, const struct member *about)
     codec_beats(members);
     rumour_put_news(members, false, about);
     codec_loads(members);
+    endpoints_put(members, &members->out, RELAYED_EXTRAS);
     extras_put(members, &members->out, RELAYED_EXTRAS);
 }
 
@@ -111,6 +112,7 @@ exchange_all_records(struct members *members, const struct node_id *to,
     codec_section_end(&members->out, place);
     codec_records(members, &at);
     codec_beats(members);
+    endpoints_put(members, &members->out, members->count);
     extras_put(members, &members->out, members->count);
     layout_gossip_put(members, &members->out);
     if (members->settings_version > 0) codec_settings(members);

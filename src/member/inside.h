@@ -102,6 +102,8 @@ struct member {
     struct member_extras extras;
     uint64_t extras_version;   /* its heartbeat when it sent them; 0: none */
     struct member_facts facts; /* tokens and served are owned */
+    struct member_endpoint endpoint;
+    uint64_t endpoint_version; /* as extras_version */
 };
 
 struct seed {
@@ -338,6 +340,7 @@ enum section {
     SECTION_LAYOUT = 12,
     SECTION_MESSAGE = 13,
     SECTION_VOTE = 14, /* only in kula.members */
+    SECTION_ENDPOINTS = 15,
 };
 enum news_kind { NEWS_SUSPECT = 1, NEWS_DOWN = 2 };
 struct head {
@@ -378,6 +381,14 @@ uint64_t codec_unzigzag(uint64_t base, uint64_t coded);
  */
 void extras_put(struct members *members, struct buf *out, uint32_t others);
 bool extras_take(struct members *members, struct bytes body);
+
+/* ---- endpoints.c ---- */
+/* Append the section ENDPOINTS for the rows that extras_put() takes next. */
+void endpoints_put(const struct members *members, struct buf *out,
+                   uint32_t others);
+bool endpoints_take(struct members *members, uint32_t sender,
+                    struct bytes body);
+const struct member_endpoint *endpoints_of(const struct member *member);
 
 /* ---- layout_gossip.c ---- */
 void layout_gossip_put(const struct members *members, struct buf *out);

@@ -4,6 +4,7 @@ src_libkula_a_SOURCES += \
 	src/member/claim.c \
 	src/member/codec.c \
 	src/member/detector.c \
+	src/member/endpoints.c \
 	src/member/exchange.c \
 	src/member/extras.c \
 	src/member/facts.c \

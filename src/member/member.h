@@ -80,6 +80,19 @@ struct member_extras {
     uint64_t gauges[MEMBER_GAUGES]; /* load figures, opaque to this module */
 };
 
+enum endpoint_state {
+    ENDPOINT_SERVING,
+    ENDPOINT_STOPPING,
+    ENDPOINT_UNAVAILABLE, /* it can serve no key */
+};
+
+/* Where clients are sent to reach a member. A port of 0 means none. */
+struct member_endpoint {
+    char host[MEMBER_ADDRESS_MAX + 1]; /* "": that of its facts */
+    uint16_t port, tls_port, sentinel_port;
+    uint8_t state; /* enum endpoint_state */
+};
+
 /* A member as others see it. Borrowed until the next step. */
 struct member_view {
     struct node_id id;
@@ -87,6 +100,7 @@ struct member_view {
     enum member_health health;
     const struct member_facts *facts;
     const struct member_extras *extras;
+    const struct member_endpoint *endpoint; /* NULL: it announces none */
     uint64_t incarnation, heartbeat;
     int64_t began_ms;    /* wall time, by its own clock: its present life */
     int64_t heard_ms;    /* monotonic: its heartbeat moved last */
@@ -242,6 +256,8 @@ void members_set_profile(struct members *members, struct bytes name,
                          uint16_t cluster_port);
 void members_set_gauges(struct members *members,
                         const uint64_t gauges[MEMBER_GAUGES]);
+void members_set_endpoint(struct members *members,
+                          const struct member_endpoint *endpoint);
 
 enum member_standing {
     MEMBERS_LOADING,  /* fresh, and no numbered member has been heard */

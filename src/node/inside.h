@@ -160,6 +160,7 @@ struct node {
     int64_t tell_unreadable_ms; /* not again before */
     struct pinned pinned;
     struct shard_view *shard_view; /* owned; NULL: no cluster-client-port */
+    struct failover *failover;     /* owned; NULL: it directs no clients */
 };
 
 struct worker *inside_worker(const struct cmd_call *call);

@@ -22,6 +22,8 @@ src_libkula_a_SOURCES += \
 	src/node/events.c \
 	src/node/events.h \
 	src/node/evict.c \
+	src/node/failover_host.c \
+	src/node/failover_host.h \
 	src/node/feature.c \
 	src/node/feature.h \
 	src/node/fetch.c \

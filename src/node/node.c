@@ -18,7 +18,9 @@
 #include "command/multi.h"
 #include "command/slowlog.h"
 #include "coord/coord.h"
+#include "failover/sentinel.h"
 #include "node/control.h"
+#include "node/failover_host.h"
 #include "node/lone.h"
 #include "node/observe.h"
 #include "node/report.h"
@@ -231,6 +233,7 @@ static const struct cmd_host host = {
     .throttle = messages_throttle,
     .pubsub_gate = messages_gate,
     .after_command = messages_after_command,
+    .sentinel = failover_host_sentinel,
     .node_number = host_node_number,
     .ask_peers = queries_ask_peers,
     .await_peers = queries_await_peers,
@@ -391,6 +394,7 @@ node_new(const struct node_config *config)
     access_begin(node);
     pinned_start(node, config->store.wall_ms);
     shard_view_start(node);
+    failover_host_start(node);
     return node;
 }
 
@@ -427,6 +431,7 @@ node_free(struct node *node)
     for (i = 0; i < node->worker_count; i++)
         worker_deinit(&node->workers[i]);
     shard_view_end(node);
+    failover_host_end(node);
     ring_free(node->ring);
     scripts_deinit(&node->shared);
     access_end(node);
@@ -518,6 +523,7 @@ worker_open(struct worker *worker, const struct open_info *info,
     messages_open(worker, session);
     session->client.fd = info->fd;
     if (info->is_cluster) session->client.flags |= CLIENT_CLUSTER;
+    if (info->is_sentinel) sentinel_open(&session->client);
     if (info->is_unix) session->client.flags |= CLIENT_UNIX;
     access_open(worker, &session->client, info);
     copy_address(session->client.address, info->address);
@@ -586,6 +592,7 @@ worker_close(struct worker *worker, struct session *session)
                                      &session->client);
     if (session->blocked != NULL) blocked_forget(session);
     messages_close(worker, session);
+    sentinel_close(&session->client);
     if (session->is_monitor) drop_monitor(worker, session);
     if (session->client.flags & CLIENT_MONITOR)
         atomic_fetch_sub(&worker->env->shared->monitor_count, 1);
@@ -819,7 +826,8 @@ look_after(struct worker *worker, struct session *session, int64_t timeout_ms)
     if (timeout_ms > 0 && idle_ms > timeout_ms &&
         !(client->flags &
           (CLIENT_MONITOR | CLIENT_SUBSCRIBED | CLIENT_WAITING)) &&
-        client->ops == NULL && !session->is_postponed) {
+        client->ops == NULL && !session->is_postponed &&
+        !sentinel_is_subscribed(client)) {
         client->flags |= CLIENT_KILLED;
     }
     /* or others have made room for what it has to ask */
@@ -884,6 +892,7 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
     scripts_tick(env);
     queries_tick(worker);
     messages_tick(worker);
+    failover_host_tick(worker); /* sees a leave before the ring ends it */
     if (worker->bus != NULL) ring_tick(worker);
     log_tick(worker);
     if (worker->index != 0) return;

@@ -145,8 +145,9 @@ bool worker_stop(struct worker *worker, bool is_immediate);
 bool node_is_stopping(const struct node *node); /* any thread */
 
 struct open_info {
-    int fd;          /* for CLIENT LIST */
-    bool is_cluster; /* came over cluster-client-port */
+    int fd;           /* for CLIENT LIST */
+    bool is_cluster;  /* came over cluster-client-port */
+    bool is_sentinel; /* came over sentinel-port */
     bool is_unix;
     bool is_loopback;                    /* protected mode lets these in */
     const char *address, *local_address; /* "ip:port" */

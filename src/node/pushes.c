@@ -67,6 +67,13 @@ push(struct pusher *pusher, struct client *client)
         disconnect(pusher, session);
 }
 
+void
+pushes_send(struct worker *worker, struct session *session,
+            const struct reply *text)
+{
+    push(&(struct pusher){.worker = worker, .text = *text}, &session->client);
+}
+
 static struct reply *
 begin(struct pusher *pusher, uint8_t proto, int64_t count, const char *kind)
 {

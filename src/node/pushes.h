@@ -12,5 +12,8 @@ struct worker;
  * commands. */
 void pushes_deliver(struct worker *worker, struct bytes items,
                     struct session *running);
+/* Push complete frames to a client, between turns. */
+void pushes_send(struct worker *worker, struct session *session,
+                 const struct reply *text);
 
 #endif

@@ -22,6 +22,7 @@
 #include "node/inside.h"
 
 #include "coord/coord.h"
+#include "node/failover_host.h"
 #include "node/feature.h"
 #include "node/shard_view.h"
 #include "replica/dirty.h"
@@ -267,6 +268,8 @@ pending_handover(struct worker *worker)
         return "primaries";
     if (shard_view_has_clients(worker->node, worker->env->now_ms))
         return "cluster clients";
+    if (failover_host_has_clients(worker->node, worker->env->now_ms))
+        return "clients that were sent MOVING";
     return NULL;
 }
 

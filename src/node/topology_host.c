@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "member/layout.h"
 #include "node/events.h"
+#include "node/failover_host.h"
 #include "node/feature.h"
 #include "node/inside.h"
 #include "node/shard_view.h"
@@ -66,7 +67,8 @@ measure_progress(const struct ring *ring, int64_t now_ms)
     if (backlog.incomplete == 0 && atomic_load(&ring->replica->lacking) == 0)
         progress |= TOPOLOGY_IN_SYNC;
     if (backlog.kept == 0 && held_hint_count(ring->replica) == 0 &&
-        !shard_view_delays_leave(ring->node, now_ms))
+        !shard_view_delays_leave(ring->node, now_ms) &&
+        !failover_host_has_clients(ring->node, now_ms))
         progress |= TOPOLOGY_DRAINED;
     return progress;
 }

@@ -49,6 +49,7 @@ open_session(struct loop *loop, const struct arrival *arrival, struct tls *tls)
     struct session *session;
 
     info.is_cluster = arrival->listener->is_cluster;
+    info.is_sentinel = arrival->listener->is_sentinel;
     if (info.is_unix) {
         /* As Redis shows these: the path, and a port of 0. */
         (void)snprintf(peer, sizeof(peer), "%.100s:0", arrival->listener->name);

@@ -230,13 +230,14 @@ check_admin(struct preflight *check)
         report(check, SETTING_ADMIN_PORT, "must differ from port");
 }
 
+/* For cluster-client-port and sentinel-port. */
 static void
-check_cluster(struct preflight *check)
+check_extra_port(struct preflight *check, enum setting id)
 {
     static const enum setting others[] = {SETTING_PORT, SETTING_TLS_PORT,
                                           SETTING_BUS_PORT, SETTING_ADMIN_PORT};
     const struct settings *settings = check->settings;
-    int64_t port = settings_int(settings, SETTING_CLUSTER_CLIENT_PORT);
+    int64_t port = settings_int(settings, id);
     bool is_taken = settings_int(settings, SETTING_BUS_PORT) == 0 &&
                     port == settings_main_port(settings) + BUS_PORT_OFFSET;
     size_t i;
@@ -245,11 +246,13 @@ check_cluster(struct preflight *check)
     for (i = 0; i < ARRAY_LEN(others); i++)
         is_taken |= port == settings_int(settings, others[i]);
     if (settings_main_port(settings) == 0) {
-        report(check, SETTING_CLUSTER_CLIENT_PORT,
-               "needs port or tls-port too");
+        report(check, id, "needs port or tls-port too");
     } else if (is_taken) {
-        report(check, SETTING_CLUSTER_CLIENT_PORT,
+        report(check, id,
                "must differ from port, tls-port, bus-port and admin-port");
+    } else if (id == SETTING_SENTINEL_PORT &&
+               port == settings_int(settings, SETTING_CLUSTER_CLIENT_PORT)) {
+        report(check, id, "must differ from cluster-client-port");
     }
 }
 
@@ -333,7 +336,8 @@ preflight_config(const struct settings *settings, struct buf *problems)
         report(&check, SETTING_BIND,
                "give at least one address, or set port 0");
     if (has_bus(settings)) check_bus(&check);
-    check_cluster(&check);
+    check_extra_port(&check, SETTING_CLUSTER_CLIENT_PORT);
+    check_extra_port(&check, SETTING_SENTINEL_PORT);
     if (settings_int(settings, SETTING_ADMIN_PORT) != 0) check_admin(&check);
     if (renames_of(settings) != NULL)
         check_renames(&check, renames_of(settings));

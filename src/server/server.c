@@ -668,6 +668,8 @@ announce(struct server *server)
     int64_t tls_port = settings_int(server->settings, SETTING_TLS_PORT);
     int64_t cluster_port =
         settings_int(server->settings, SETTING_CLUSTER_CLIENT_PORT);
+    int64_t sentinel_port =
+        settings_int(server->settings, SETTING_SENTINEL_PORT);
     uint32_t kept = settings_kept_count(server->settings);
     int64_t limit = settings_int(server->settings, SETTING_MAXMEMORY);
 
@@ -689,6 +691,9 @@ announce(struct server *server)
     if (cluster_port != 0)
         log_line(LOG_LEVEL_NOTICE, "Cluster clients on port %" PRId64,
                  cluster_port);
+    if (sentinel_port != 0)
+        log_line(LOG_LEVEL_NOTICE, "Sentinel clients on port %" PRId64,
+                 sentinel_port);
 }
 
 static void

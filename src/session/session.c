@@ -272,6 +272,7 @@ is_held_back(struct session *session, const struct cmd_call *call)
          (int64_t)call->arg_count > spec->args_max)) {
         return false;
     }
+    if (session->client.flags & CLIENT_SENTINEL) return false;
     if (only_writes && !cmd_is_paused_write(call)) return false;
     if (!session->is_paused) metric_add(&call->env->metrics.clients_blocked, 1);
     session->is_postponed = session->is_paused = true;

@@ -6,10 +6,12 @@
  *
  * The mode selects the protocol, and whether the command runs directly, in
  * MULTI or in a script. An argument's byte selects a key, a value or a keyword
- * of the row's synopsis. Every prefix of the arguments is sent.
+ * of the row's synopsis. Every prefix of the arguments is sent. The same is
+ * done with the commands of the Sentinel port.
  */
+#include "base/err.h"
 #include "base/ticks.h"
-#include "command/pubsub.h"
+#include "node/failover_host.h"
 #include "node/inside.h"
 #include "resp/count.h"
 
@@ -75,6 +77,7 @@ struct rig {
     struct session *session;
     struct buf heard;
     int64_t now_ms;
+    bool is_sentinel; /* the port that it connects to */
 };
 
 static bool
@@ -132,8 +135,12 @@ rig_init(struct rig *rig)
                     .config_changed = changed,
                     .self = rig},
     };
+    char why[SETTING_WHY_BYTES];
 
     ticks_off = true;
+    if (settings_set(config.settings, SETTING_SENTINEL_PORT,
+                     &BYTES_LIT("26379"), 1, why) != ERR_OK)
+        abort();
     settings_freeze(config.settings);
     *rig = (struct rig){.settings = config.settings};
     rig->node = node_new(&config);
@@ -144,8 +151,10 @@ rig_init(struct rig *rig)
 static void
 reconnect(struct rig *rig)
 {
-    const struct open_info info = {
-        .is_loopback = true, .address = "a:1", .local_address = "b:1"};
+    const struct open_info info = {.is_sentinel = rig->is_sentinel,
+                                   .is_loopback = true,
+                                   .address = "a:1",
+                                   .local_address = "b:1"};
     const char *refusal;
 
     if (rig->session != NULL) worker_close(rig->worker, rig->session);
@@ -242,8 +251,9 @@ is_right(const struct rig *rig, const struct cmd_spec *spec, int64_t count)
     if (count == 0)
         return (rig->session->client.flags & silent) ||
                is_named(spec, "shutdown");
-    return count == 1 || (count > 1 && (pubsub_changes_subscriptions(spec) ||
-                                        is_named(spec, "monitor")));
+    return count == 1 ||
+           (count > 1 && (strstr(spec->name, "subscribe") != NULL ||
+                          is_named(spec, "monitor")));
 }
 
 static void
@@ -288,6 +298,45 @@ try_row(struct rig *rig, const struct cmd_spec *spec, uint8_t mode,
     }
 }
 
+static void
+try_sentinel(struct rig *rig, uint8_t mode, struct bytes recipe)
+{
+    static const char *const names[] = {
+        "auth",
+        "client|setname",
+        "hello",
+        "info",
+        "ping",
+        "psubscribe",
+        "punsubscribe",
+        "role",
+        "sentinel",
+        "sentinel|ckquorum",
+        "sentinel|get-master-addr-by-name",
+        "sentinel|help",
+        "sentinel|master",
+        "sentinel|masters",
+        "sentinel|myid",
+        "sentinel|replicas",
+        "sentinel|sentinels",
+        "subscribe",
+        "unsubscribe",
+    };
+    size_t i, size;
+
+    failover_host_tick(rig->worker);
+    rig->is_sentinel = true;
+    for (i = 0; i < ARRAY_LEN(names); i++) {
+        const struct cmd_spec spec = {.name = names[i],
+                                      .syntax = "AUTH SETNAME SERVER SENTINEL"};
+
+        for (size = 0; size <= recipe.size; size++) {
+            try_request(rig, &spec, (uint8_t)(mode - mode % ROUTES),
+                        bytes_of(recipe.data, size));
+        }
+    }
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -299,6 +348,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (i = 0; i < cmd_count(); i++)
         try_row(&rig, cmd_at(i), data[0],
                 bytes_of(data + 1, min_u64(size - 1, ARGS_MAX)));
+    try_sentinel(&rig, data[0],
+                 bytes_of(data + 1, min_u64(size - 1, ARGS_MAX)));
     node_free(rig.node);
     settings_free(rig.settings);
     buf_deinit(&rig.heard);

@@ -180,9 +180,7 @@ login_with_password(struct cmd_call *call, struct bytes name,
                           .context = is_in_multi ? "multi" : "toplevel",
                           .object = call->args[0],
                           .user = name});
-    reply_error(
-        call->reply,
-        "WRONGPASS invalid username-password pair or user is disabled.");
+    reply_error(call->reply, LOGIN_WRONGPASS_TEXT);
     return false;
 }
 

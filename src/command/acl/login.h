@@ -14,6 +14,9 @@
 #define LOGIN_LOADING_TEXT                                                     \
     "LOADING this node does not have the ring's users yet"
 
+#define LOGIN_WRONGPASS_TEXT                                                   \
+    "WRONGPASS invalid username-password pair or user is disabled."
+
 /* Return true while this node may lack users that its ring has. */
 bool login_is_provisional(const struct cmd_shared *shared);
 /* Return true if AUTH would succeed. */

@@ -141,9 +141,8 @@ CASE(connection, unknown_subcommands_are_named)
 {
     struct talk *talk = talk_new(NULL);
 
-    ANSWERS(talk, "CLIENT MAINT_NOTIFICATIONS ON",
-            "-ERR unknown subcommand 'MAINT_NOTIFICATIONS'. Try CLIENT "
-            "HELP.\r\n");
+    ANSWERS(talk, "CLIENT NO_SUCH_THING ON",
+            "-ERR unknown subcommand 'NO_SUCH_THING'. Try CLIENT HELP.\r\n");
     ANSWERS(talk, "CLIENT",
             "-ERR wrong number of arguments for 'client' command\r\n");
     ANSWERS(talk, "CLIENT PAUSE 0 WRITE x",

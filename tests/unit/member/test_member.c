@@ -490,3 +490,54 @@ CASE(member, what_a_member_may_hold_is_unknown_until_it_says_so)
     cr_expect(eq(u64, view.facts->oldest_held, 0));
     bench_deinit(&bench);
 }
+
+/* ---- endpoints ---- */
+
+/* `from` says that node 2 had this state at a heartbeat. */
+static void
+give_endpoint(struct bench *bench, const struct bench_peer *from,
+              uint64_t heartbeat, enum endpoint_state state)
+{
+    struct buf payload = bench_head(bench, from, 0);
+    size_t place = codec_section(&payload, SECTION_ENDPOINTS);
+
+    wire_put_varint(&payload, 2);
+    wire_put_varint(&payload, heartbeat);
+    wire_put_bytes(&payload, BYTES_LIT("b.example"));
+    wire_put_u16(&payload, 7001);
+    wire_put_u16(&payload, 0);
+    wire_put_u16(&payload, 7002);
+    wire_put_u8(&payload, (uint8_t)state);
+    codec_section_end(&payload, place);
+    bench_give(bench, from->id, FRAME_GOSSIP_FACTS, 0, buf_bytes(&payload));
+    buf_deinit(&payload);
+}
+
+CASE(member, only_its_owner_changes_an_endpoint_between_heartbeats)
+{
+    struct bench_peer owner = bench_peer(20, 2), relay = bench_peer(30, 3);
+    struct member_view view;
+    struct bench bench;
+
+    bench_init(&bench, 9);
+    bench_start(&bench);
+    bench_run(&bench, 100);
+    bench_meet(&bench, &owner);
+    bench_meet(&bench, &relay);
+    cr_assert(bench_view(&bench, 2, &view) && view.endpoint == NULL);
+
+    give_endpoint(&bench, &relay, 50, ENDPOINT_SERVING);
+    give_endpoint(&bench, &owner, 50, ENDPOINT_STOPPING);
+    give_endpoint(&bench, &relay, 50, ENDPOINT_SERVING);
+    give_endpoint(&bench, &owner, 49, ENDPOINT_SERVING);
+    cr_assert(bench_view(&bench, 2, &view) && view.endpoint != NULL);
+    cr_expect(strcmp(view.endpoint->host, "b.example") == 0);
+    cr_expect(eq(int, view.endpoint->port, 7001));
+    cr_expect(eq(int, view.endpoint->sentinel_port, 7002));
+    cr_expect(eq(int, view.endpoint->state, ENDPOINT_STOPPING));
+
+    /* It was restarted without sentinel-port, and sends only extras now. */
+    bench.members->by_number[2]->extras_version = 500;
+    cr_expect(bench_view(&bench, 2, &view) && view.endpoint == NULL);
+    bench_deinit(&bench);
+}

@@ -556,6 +556,7 @@ def test_start_script():
     os.chmod(tree + "/deps/install", 0o755)
     with open(tree + "/utils/start", "r+") as file:
         text = file.read().replace("8379", str(free_port(5)))
+        text = text.replace("26379", str(free_port(5)))
         file.seek(0)
         file.write(text)
     port = free_port(5)

@@ -16,6 +16,7 @@ from pathlib import Path
 
 import pytest
 import redis
+from redis.sentinel import Sentinel
 
 from harness import CTL, SERVER, TOP, run, wait_for
 from ports import BUS_ABOVE, free_port
@@ -62,7 +63,7 @@ def make_built_clone(root, port):
     start = root / "utils/start"
     start.chmod(0o755)
     start.write_text(re.sub(
-        "[68]379", lambda m: str(port if m[0] == "6379" else free_port(3)),
+        "(2?6|8)379", lambda m: str(port if m[0] == "6379" else free_port(3)),
         start.read_text()))
     for program in (SERVER, CTL):
         (root / "src" / program.name).symlink_to(program)
@@ -92,6 +93,9 @@ def test_readme_demo(root):
             console = re.search(r"http://\S+", output)[0]
             with urllib.request.urlopen(console) as page:
                 assert b"<title>Kula" in page.read()
+            sentinel = Sentinel([re.search(r"(\S+):(\d+) +a Sentinel",
+                                           output).groups()])
+            assert wait_for(lambda: sentinel.master_for("mymaster").ping())
 
 
 class Hosts:
@@ -100,13 +104,15 @@ class Hosts:
     def __init__(self, root):
         self.root = root
         self.port = free_port()
+        self.aliases = {"6379": self.port, "16379": self.port + BUS_ABOVE,
+                        "8379": free_port(), "26379": free_port()}
         self.addresses = ["127.0.2.1", "127.0.2.2", "127.0.2.3"]
         self.env = {**os.environ,
                     "PATH": f"{SERVER.parent}:{os.environ['PATH']}"}
 
     def localize(self, text):
-        ports = {"6379": self.port, "16379": self.port + BUS_ABOVE}
-        text = re.sub(r"\b1?6379\b", lambda m: str(ports[m[0]]), text)
+        text = re.sub(rf"\b({'|'.join(self.aliases)})\b",
+                      lambda m: str(self.aliases[m[0]]), text)
         return text.replace("10.0.0.", "127.0.2.")
 
     def run_on(self, address, block):
@@ -165,22 +171,87 @@ def test_add_node_back_up_and_restore(hosts):
     assert "HEALTHY: ring shop, 3 nodes" in output
 
 
-def test_proxy_configuration(hosts):
+def test_proxy_works_with_tls_and_users(root, make_node, authority):
     haproxy = shutil.which("haproxy", path=os.environ["PATH"] + ":/usr/sbin")
     if not haproxy:
         pytest.skip("haproxy is not installed")
-    block, = code_blocks("deployment.md", "Connect clients", "haproxy")
-    config, log = hosts.root / "haproxy.cfg", hosts.root / "haproxy.log"
+    hosts = Hosts(root)
+    directives, = code_blocks("connecting.md", "A proxy", "conf")
+    block, = code_blocks("connecting.md", "A proxy", "haproxy")
+    node = make_node("--user", "default", "off",
+                     "--user", "app", "on", ">secret", "~*", "+@all")
+    node.host, node.port = hosts.addresses[0], hosts.port
+    for line in hosts.localize(directives).splitlines():
+        node.options += f"--{line}".replace("*", node.host).split()
+    authority.secure(node).client_options.update(username="app",
+                                                 password="secret")
+    node.start().call("SET", "greeting", "hello")
+    config, log = root / "haproxy.cfg", root / "haproxy.log"
     config.write_text(hosts.localize(block) + "    option log-health-checks\n")
     with log.open("w") as output, subprocess.Popen(
-            [haproxy, "-db", "-n", "100", "-f", config], env=hosts.env,
+            [haproxy, "-db", "-n", "100", "-f", config],
             stderr=output) as proxy:
         try:
-            wait_for(lambda: log.read_text().count("succeeded") >= 3,
-                     "the health checks to pass")
-            assert hosts.client("127.0.2.9").get("greeting") == "hello"
+            wait_for(lambda: "kula1 succeeded" in log.read_text(),
+                     "the health check to pass")
+            wait_for(lambda: log.read_text().count("is DOWN") == 2,
+                     "the absent nodes to be avoided")
+            assert redis.Redis("127.0.2.9", hosts.port, **node.client_options
+                               ).get("greeting") == b"hello"
         finally:
             proxy.kill()
+
+
+class PackagedHosts(Hosts):
+    """Hosts with the package, and an operator who ends the import."""
+
+    def run_on(self, address, block):
+        for folder in ("etc/kula", "root", "var/lib/kula"):
+            (self.root / address / folder).mkdir(parents=True, exist_ok=True)
+        return super().run_on(address, r"""
+            chown() { :; }
+            systemctl() {
+                kula-server /etc/kula/kula.conf --dir /var/lib/kula \
+                    --bind $ADDRESS --bus-bind $ADDRESS --io-threads 2 \
+                    --daemonize yes --pidfile kula.pid --logfile server.log
+            }
+            kula-ctl() {
+                [[ $* == *--follow ]] || { command kula-ctl "$@"; return; }
+                env kula-ctl "$@" 2>import.log &
+                until grep -q 'To cut over' import.log; do
+                    kill -0 $!
+                    sleep 0.05
+                done
+                kill $!
+                wait $!
+            }
+        """ + block)
+
+
+@pytest.mark.full
+def test_from_a_live_redis_to_a_secured_ring(root, start_redis, monkeypatch):
+    page = "from-redis.md"
+    source = start_redis()
+    source.call("SET", "greeting", "hello")
+    hosts = PackagedHosts(root)
+    hosts.aliases["10.0.0.9:6379"] = f"127.0.0.1:{source.port}"
+    hosts.follow(page, "Start the ring")
+    assert "HEALTHY" in hosts.follow(page, "Copy the data")
+    names = {"PASSWORD": hosts.follow(page, "Connect the application").strip()}
+    monkeypatch.chdir(root / hosts.addresses[0] / "etc/kula")
+    example, = code_blocks(page, "Connect the application", "python")
+    exec(hosts.localize(example), names)
+    cache = names["cache"]
+    assert wait_for(lambda: cache.get("greeting")) == b"hello"
+    assert cache.role()[0] == b"master"
+    with pytest.raises(redis.exceptions.NoPermissionError):
+        cache.config_get("ring-secret")
+    host, port = names["sentinel"].discover_master("mymaster")
+    with pytest.raises(redis.AuthenticationError):
+        redis.Redis(host, port, **names["tls"]).ping()
+    os.kill(int((root / host / "var/lib/kula/kula.pid").read_text()),
+            signal.SIGKILL)
+    assert wait_for(lambda: cache.get("greeting")) == b"hello"
 
 
 def test_pages_are_listed_installed_and_linked():

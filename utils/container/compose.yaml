@@ -53,6 +53,10 @@ configs:
       bus-bind *
       admin-bind *
       admin-port 8379
+      # For other containers: the Sentinels are kula1:26379 to kula3:26379.
+      sentinel-port 26379
+      # Clients on the host could not follow a move to the name kula2.
+      planned-moves no
       requirepass '${KULA_PASSWORD:?}'
       ring-secret '${KULA_RING_SECRET:?}'
       ring-seeds kula1:16379 kula2:16379 kula3:16379

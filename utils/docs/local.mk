@@ -4,10 +4,12 @@ dist_doc_DATA += \
 	utils/docs/autoscaling.md \
 	utils/docs/benchmarks.md \
 	utils/docs/cluster-clients.md \
+	utils/docs/connecting.md \
 	utils/docs/consistency.md \
 	utils/docs/console.png \
 	utils/docs/data-centres.md \
 	utils/docs/deployment.md \
+	utils/docs/from-redis.md \
 	utils/docs/limits.md \
 	utils/docs/membership.md \
 	utils/docs/migration.md \

@@ -10,9 +10,12 @@ class Wire:
     """A RESP connection that shows pushes. Maps are flat lists, and errors are
     strings that start with "-"."""
 
-    def __init__(self, port, source="127.0.0.1"):
+    def __init__(self, port, source="127.0.0.1", tls=None):
         self.socket = socket.create_connection(("127.0.0.1", port), TIMEOUT,
                                                (source, 0))
+        if tls:
+            self.socket = tls.wrap_socket(self.socket,
+                                          server_hostname="127.0.0.1")
         self.file = self.socket.makefile("rb")
 
     def call(self, *words):

@@ -106,8 +106,8 @@ def test_only_the_clients_of_a_dead_node_are_switched(ring):
     assert staying.call("PING") == ["pong", ""]
 
 
-def movable(node, *setup, kind="internal-ip"):
-    wire = Wire(node.port)
+def movable(node, *setup, kind="internal-ip", tls=None):
+    wire = Wire(node.tls_port if tls else node.port, tls=tls)
     wire.call("HELLO", 3)
     wire.call("CLIENT", "SETINFO", "LIB-NAME", "node-redis")
     assert wire.call("CLIENT", "MAINT_NOTIFICATIONS", "ON",
@@ -146,6 +146,21 @@ def test_moving_precedes_a_stop(ring):
     assert "no longer waiting" not in node.log()
     for wire in bound:
         assert b"MOVING" not in wire.file.read()
+
+
+@pytest.mark.full
+def test_moving_names_the_same_kind_of_port(make_ring, authority):
+    node, other = ring = make_ring(2, "--planned-moves", "yes",
+                                   *authority.server_options())
+    for one in ring:
+        one.tls_port = free_port()
+        one.options += ["--tls-port", one.tls_port]
+    ring.start()
+    plain = movable(node)
+    secure = movable(node, tls=authority.context(authority.user))
+    node.process.terminate()
+    assert plain.read()[3] == f"{other.host}:{other.port}"
+    assert secure.read()[3] == f"{other.host}:{other.tls_port}"
 
 
 @pytest.mark.full

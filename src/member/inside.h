@@ -198,6 +198,7 @@ struct members {
 
     struct seed seeds[MEMBER_SEED_TABLE_MAX];
     uint32_t seed_count, configured_seeds, bootstrap_expect;
+    bool is_ordered;
     struct founding founding;
     struct claim claim;
     struct probation probation;

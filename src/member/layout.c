@@ -25,6 +25,8 @@ layout_free(struct layout *layout)
         free_shares(&layout->members[i]);
     mem_free(layout->members);
     mem_free(layout->current);
+    ring_sets_free(layout->sets);
+    ring_sets_free(layout->sets_before);
     mem_free(layout);
 }
 
@@ -184,6 +186,17 @@ put_lists(struct buf *out, const struct layout *layout)
     }
 }
 
+static void
+put_sets(struct buf *out, const struct ring_sets *sets)
+{
+    struct buf table = {0};
+
+    if (sets == NULL) return;
+    ring_sets_encode(sets, &table);
+    wire_put_bytes(out, buf_bytes(&table));
+    buf_deinit(&table);
+}
+
 void
 layout_encode(const struct layout *layout, struct buf *out)
 {
@@ -214,6 +227,8 @@ layout_encode(const struct layout *layout, struct buf *out)
     }
     wire_put_u8(out, layout->current != NULL);
     if (layout->current != NULL) put_lists(out, layout);
+    put_sets(out, layout->sets);
+    put_sets(out, layout->sets_before);
 }
 
 /* ---- decoding ---- */
@@ -299,6 +314,18 @@ take_lists(struct wire_reader *reader, struct layout *layout)
     }
 }
 
+/* Return NULL at the end of the layout. */
+static struct ring_sets *
+take_sets(struct wire_reader *reader, uint32_t slot_count, uint64_t epoch_max)
+{
+    struct ring_sets *sets;
+
+    if (reader->is_bad || wire_is_done(reader)) return NULL;
+    sets = ring_sets_decode(wire_bytes(reader), slot_count);
+    if (sets == NULL || sets->epoch > epoch_max) reader->is_bad = true;
+    return sets;
+}
+
 struct layout *
 layout_decode(struct bytes bytes, uint32_t slot_count)
 {
@@ -319,6 +346,11 @@ layout_decode(struct bytes bytes, uint32_t slot_count)
         layout_remove(layout, number);
     take_members(&reader, layout);
     if (wire_u8(&reader) != 0) take_lists(&reader, layout);
+    layout->sets = take_sets(&reader, slot_count, layout->epoch);
+    if (layout->sets != NULL) {
+        layout->sets_before =
+            take_sets(&reader, slot_count, layout->sets->epoch - 1);
+    }
     if (wire_is_done(&reader) && layout->epoch <= INT64_MAX) return layout;
     layout_free(layout);
     return NULL;

@@ -9,6 +9,7 @@
 #define MEMBER_LAYOUT_H
 
 #include "member/member.h"
+#include "ring/sets.h"
 
 enum { LAYOUT_CHANGES = 4, LAYOUT_TEXT_BYTES = 256 };
 
@@ -35,6 +36,9 @@ struct layout {
     uint32_t count;
     uint64_t removed[RING_NUMBERS / 64];
     struct ring_list *current; /* owned, by slot; NULL: no change in progress */
+    /* Owned; with ordered replication only. The generation before is kept
+     * until its sets have handed over their slots. */
+    struct ring_sets *sets, *sets_before;
     uint64_t
         changes[LAYOUT_CHANGES]; /* ids of the last requests, newest first */
     uint8_t kind, source;        /* of the newest */

@@ -172,7 +172,9 @@ layout_gossip_awaits_place(const struct members *members)
 {
     struct member_view self, other;
 
-    if (members->layout != NULL || members->self->extras.is_spare) return true;
+    if (members->layout != NULL || members->self->extras.is_spare ||
+        members->is_ordered)
+        return true;
     if (members->listener == NULL) return false;
     return members_awaits_earlier(members) ||
            (members_find(members, &members->self->id, &self) &&

@@ -127,6 +127,7 @@ struct member_config {
                                 * don't count */
     uint32_t bootstrap_expect; /* nodes needed to found a ring; 0: any */
     int64_t node_timeout_ms;   /* node-timeout-ms */
+    bool is_ordered;           /* every join goes through the layout */
     uint64_t rng_seed;
     struct bytes saved; /* what `save` was given last; may be empty */
 };

@@ -89,6 +89,7 @@ members_new(const struct member_config *config,
     members->timeout_ms = config->node_timeout_ms;
     members->seed_count = members->configured_seeds = config->seed_count;
     members->bootstrap_expect = config->bootstrap_expect;
+    members->is_ordered = config->is_ordered;
     memcpy(members->hash_seed, config->hash_seed, 32);
     members->now_ms = members->started_ms = members->ticked_ms = now_ms;
     members->wall_ms = wall_ms;

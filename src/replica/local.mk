@@ -66,8 +66,6 @@ src_libkula_a_SOURCES += \
 	src/replica/set/sessions.h \
 	src/replica/set/set.c \
 	src/replica/set/set.h \
-	src/replica/set/slot_move.c \
-	src/replica/set/slot_move.h \
 	src/replica/set/state.h \
 	src/replica/set/stream.c \
 	src/replica/set/table.c \

@@ -9,8 +9,7 @@
 static bool
 continues_run(const struct ring_sets *table, uint32_t slot)
 {
-    return table->of_slot[slot] == table->of_slot[slot - 1] &&
-           table->move_numbers[slot] == table->move_numbers[slot - 1];
+    return table->of_slot[slot] == table->of_slot[slot - 1];
 }
 
 void
@@ -25,8 +24,8 @@ ring_sets_encode(const struct ring_sets *table, struct buf *out)
     for (uint32_t i = 0; i < table->count; i++) {
         const struct ring_set *set = &table->sets[i];
 
-        wire_put_varint(out, table->epoch - set->epoch);
         wire_put_varint(out, set->member_count);
+        wire_put_varint(out, set->quorum);
         wire_put_varint(out, set->preferred);
         for (uint32_t j = 0; j < set->member_count; j++)
             wire_put_varint(out, set->members[j]);
@@ -35,7 +34,6 @@ ring_sets_encode(const struct ring_sets *table, struct buf *out)
         if (slot < table->slot_count && continues_run(table, slot)) continue;
         wire_put_varint(out, slot - first);
         wire_put_varint(out, table->of_slot[first]);
-        wire_put_varint(out, table->move_numbers[first]);
         first = slot;
     }
 }
@@ -52,24 +50,19 @@ read_in_range(struct wire_reader *reader, uint64_t low, uint64_t high)
 }
 
 static void
-read_set(struct wire_reader *reader, struct ring_sets *table, uint32_t index)
+read_set(struct wire_reader *reader, struct ring_set *set)
 {
-    struct ring_set *set = &table->sets[index];
     uint64_t number = RING_NOBODY;
 
-    set->epoch = table->epoch - read_in_range(reader, 0, table->epoch);
     set->member_count = (uint8_t)read_in_range(reader, 1, RING_OWNERS_MAX);
+    set->quorum = (uint8_t)read_in_range(reader, 1, set->member_count / 2U + 1);
     set->preferred = (uint8_t)read_in_range(reader, 0, set->member_count - 1u);
-    set->quorum = set_table_quorum(table, set);
     for (uint32_t i = 0; i < set->member_count; i++) {
         number = read_in_range(reader, number + 1, RING_NUMBERS - 1);
         set->members[i] = (uint16_t)number;
     }
-    if (index > 0 && set_table_compare(set - 1, set) >= 0)
-        reader->is_bad = true;
 }
 
-/* A slot moves at most once in an epoch, which bounds its move number. */
 static void
 read_slots(struct wire_reader *reader, struct ring_sets *table)
 {
@@ -79,34 +72,28 @@ read_slots(struct wire_reader *reader, struct ring_sets *table)
         uint32_t first = slot;
         uint64_t length = read_in_range(reader, 1, table->slot_count - slot);
         uint64_t index = read_in_range(reader, 0, table->count - 1);
-        uint64_t move_number = read_in_range(reader, 0, table->epoch);
 
         for (; slot < first + length; slot++) {
             table->of_slot[slot] = (uint16_t)index;
-            table->move_numbers[slot] = move_number;
         }
         if (first > 0 && continues_run(table, first)) reader->is_bad = true;
     }
 }
 
-/* Return false if a set has no slot, or shares its id with another. */
 static bool
-has_valid_sets(const struct ring_sets *table)
+has_empty_set(const struct ring_sets *table)
 {
     for (uint32_t i = 0; i < table->count; i++) {
-        const struct ring_set *set = &table->sets[i];
-
-        if (set->slot_count == 0 || ring_sets_find(table, set->id) != set)
-            return false;
+        if (table->sets[i].slot_count == 0) return true;
     }
-    return true;
+    return false;
 }
 
 struct ring_sets *
 ring_sets_decode(struct bytes bytes, uint32_t slot_count)
 {
     struct wire_reader reader = wire_reader(bytes);
-    uint64_t epoch = read_in_range(&reader, 0, INT64_MAX);
+    uint64_t epoch = read_in_range(&reader, 1, SET_TABLE_EPOCH_MAX);
     struct ring_set_rules rules = {.home_dc = wire_u64(&reader)};
     struct ring_sets *table;
 
@@ -116,11 +103,11 @@ ring_sets_decode(struct bytes bytes, uint32_t slot_count)
     table->epoch = epoch;
     table->rules = rules;
     for (uint32_t i = 0; i < table->count && !reader.is_bad; i++)
-        read_set(&reader, table, i);
+        read_set(&reader, &table->sets[i]);
     read_slots(&reader, table);
     if (wire_is_done(&reader)) {
         set_table_index(table);
-        if (has_valid_sets(table)) return table;
+        if (!has_empty_set(table)) return table;
     }
     ring_sets_free(table);
     return NULL;

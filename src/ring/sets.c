@@ -1,5 +1,6 @@
 /*
- * Derive the next table of replica sets, and compare two tables.
+ * Derive the next generation of replica sets. Each slot gets a description of
+ * its next set, and slots with equal descriptions are grouped.
  */
 #include "ring/sets.h"
 
@@ -9,166 +10,269 @@
 
 #include <stdlib.h>
 
-/* Return a set in which only the members are filled in. */
-static struct ring_set
-members_of(const struct ring_list *list)
+/* Node numbers, ascending, then 0. */
+struct group {
+    uint16_t members[RING_OWNERS_MAX];
+    uint16_t count;
+};
+
+/* Compared as bytes, so it has no padding. */
+struct description {
+    struct group group;
+    uint16_t quorum;
+    /* In a split: the previous set, and the members that the slot will keep. */
+    uint16_t origin;
+    struct group kept;
+};
+
+enum step {
+    STEP_SORT,  /* split sets whose slots will keep different members */
+    STEP_ADD,   /* split sets, and add members */
+    STEP_MERGE, /* drop members, and merge sets */
+};
+
+static bool
+has_member(const struct group *group, uint32_t number)
 {
-    struct ring_set set = {.member_count = list->count};
-
-    for (uint32_t i = 0; i < list->count; i++) {
-        uint32_t at = i;
-
-        for (; at > 0 && set.members[at - 1] > list->owners[i]; at--)
-            set.members[at] = set.members[at - 1];
-        set.members[at] = list->owners[i];
+    for (uint32_t i = 0; i < group->count; i++) {
+        if (group->members[i] == number) return true;
     }
-    return set;
+    return false;
 }
 
-static const struct ring_set *
-find_members(const struct ring_sets *table, const struct ring_set *members)
-{
-    return bsearch(members, table->sets, table->count, sizeof(*table->sets),
-                   set_table_compare);
-}
-
-/* Return a table with only members and of_slot, or NULL if a slot has no owner.
- */
-static struct ring_sets *
-group_slots(const struct ring_map *map)
-{
-    uint32_t slot_count = ring_map_slot_count(map), runs = 0, count = 0;
-    struct ring_set *sets = mem_must_array(NULL, slot_count, sizeof(*sets));
-    struct ring_sets *table = NULL;
-
-    for (uint32_t slot = 0; slot < slot_count; slot++) {
-        const struct ring_list *list = ring_map_list(map, slot);
-
-        if (slot == 0 || list != ring_map_list(map, slot - 1))
-            sets[runs++] = members_of(list);
-    }
-    qsort(sets, runs, sizeof(*sets), set_table_compare);
-    for (uint32_t i = 0; i < runs; i++) {
-        if (count == 0 || set_table_compare(&sets[count - 1], &sets[i]) != 0)
-            sets[count++] = sets[i];
-    }
-    if (count > 0 && sets[0].member_count > 0) {
-        table = set_table_new(slot_count, count);
-        memcpy(table->sets, sets, count * sizeof(*sets));
-        for (uint32_t slot = 0; slot < slot_count; slot++) {
-            struct ring_set members = members_of(ring_map_list(map, slot));
-
-            table->of_slot[slot] =
-                (uint16_t)(find_members(table, &members) - table->sets);
-        }
-    }
-    mem_free(sets);
-    return table;
-}
-
-/* A set continues only if the previous table has its members and quorum. One
- * that was ever without slots therefore returns with another identity. */
 static void
-identify(struct ring_set *set, const struct ring_sets *table,
-         const struct ring_sets *previous)
+add_member(struct group *group, uint16_t number)
 {
-    const struct ring_set *old =
-        previous != NULL ? find_members(previous, set) : NULL;
+    uint32_t at = group->count;
 
-    set->quorum = set_table_quorum(table, set);
-    set->epoch =
-        old != NULL && old->quorum == set->quorum ? old->epoch : table->epoch;
-    set->preferred = old != NULL ? old->preferred : PRIMARY_UNCHOSEN;
+    if (at == RING_OWNERS_MAX || has_member(group, number)) return;
+    for (group->count++; at > 0 && group->members[at - 1] > number; at--)
+        group->members[at] = group->members[at - 1];
+    group->members[at] = number;
 }
 
 static bool
-is_in_other_set(const struct ring_sets *a, const struct ring_sets *b,
-                uint32_t slot)
+is_same_group(const struct group *a, const struct group *b)
 {
-    return ring_sets_of_slot(a, slot)->id != ring_sets_of_slot(b, slot)->id;
+    return memcmp(a, b, sizeof(*a)) == 0;
+}
+
+static struct group
+present_members(const struct ring_sets *table, uint32_t slot)
+{
+    struct group group = {.count = 0};
+
+    if (table != NULL) {
+        const struct ring_set *set = ring_sets_of_slot(table, slot);
+
+        memcpy(group.members, set->members, sizeof(group.members));
+        group.count = set->member_count;
+    }
+    return group;
+}
+
+/* Removed nodes are not wanted, unless the slot has no other. If the group is
+ * full, an owner that is about to leave gives way to the pending one. */
+static struct group
+wanted_members(const struct ring_sets *table, const struct ring_map *map,
+               uint32_t slot)
+{
+    const struct ring_list *list = ring_map_list(map, slot);
+    struct group group = {.count = 0};
+
+    if (list->pending != RING_NOBODY) add_member(&group, list->pending);
+    for (uint32_t leaving = 0; leaving < 2; leaving++) {
+        for (uint32_t i = 0; i < list->count; i++) {
+            if (ring_map_has_member(map, list->owners[i]) &&
+                (leaving || ring_map_will_own(map, slot, list->owners[i])))
+                add_member(&group, list->owners[i]);
+        }
+    }
+    return group.count > 0 ? group : present_members(table, slot);
+}
+
+/* The present members that are wanted, or all if none is. */
+static struct group
+kept_members(const struct group *present, const struct group *wanted)
+{
+    struct group kept = {.count = 0};
+
+    for (uint32_t i = 0; i < present->count; i++) {
+        if (has_member(wanted, present->members[i]))
+            add_member(&kept, present->members[i]);
+    }
+    return kept.count > 0 ? kept : *present;
+}
+
+/* Members are dropped before any is added. */
+static enum step
+choose_step(const struct ring_sets *previous, const struct ring_map *map)
+{
+    struct group *kept_by_set =
+        mem_must_zero(previous->count * sizeof(*kept_by_set));
+    bool is_mixed = false, drops = false, adds = false;
+
+    for (uint32_t slot = 0; slot < previous->slot_count; slot++) {
+        struct group present = present_members(previous, slot);
+        struct group wanted = wanted_members(previous, map, slot);
+        struct group kept = kept_members(&present, &wanted);
+        struct group *of_set = &kept_by_set[previous->of_slot[slot]];
+
+        is_mixed |= of_set->count > 0 && !is_same_group(of_set, &kept);
+        drops |= !is_same_group(&kept, &present);
+        adds |= !is_same_group(&kept, &wanted);
+        *of_set = kept;
+    }
+    mem_free(kept_by_set);
+    if (is_mixed) return STEP_SORT;
+    return adds && !drops ? STEP_ADD : STEP_MERGE;
+}
+
+/* A new member has no copy yet, so it does not raise the quorum. */
+static struct description
+describe(const struct ring_sets *previous, const struct ring_map *map,
+         uint32_t slot, enum step step, uint32_t write_quorum)
+{
+    struct group present = present_members(previous, slot);
+    struct group wanted = wanted_members(previous, map, slot);
+    struct group kept =
+        previous != NULL ? kept_members(&present, &wanted) : wanted;
+    struct description next = {.group = step == STEP_MERGE ? kept : present};
+
+    next.quorum = (uint16_t)min_u64(write_quorum, next.group.count / 2U + 1);
+    if (step == STEP_MERGE) return next;
+    next.origin = previous->of_slot[slot];
+    next.kept = kept;
+    for (uint32_t i = 0; step == STEP_ADD && i < wanted.count; i++)
+        add_member(&next.group, wanted.members[i]);
+    return next;
+}
+
+static int
+compare_descriptions(const void *left, const void *right)
+{
+    return memcmp(left, right, sizeof(struct description));
+}
+
+/* Return the distinct descriptions, sorted. */
+static struct description *
+distinct(const struct description *of_slot, uint32_t slot_count,
+         uint32_t *count)
+{
+    struct description *all = mem_must_array(NULL, slot_count, sizeof(*all));
+    uint32_t runs = 0;
+
+    for (uint32_t slot = 0; slot < slot_count; slot++) {
+        if (runs == 0 ||
+            compare_descriptions(&all[runs - 1], &of_slot[slot]) != 0)
+            all[runs++] = of_slot[slot];
+    }
+    qsort(all, runs, sizeof(*all), compare_descriptions);
+    *count = 1;
+    for (uint32_t i = 1; i < runs; i++) {
+        if (compare_descriptions(&all[*count - 1], &all[i]) != 0)
+            all[(*count)++] = all[i];
+    }
+    return all;
+}
+
+static struct ring_sets *
+group_slots(const struct description *of_slot, uint32_t slot_count)
+{
+    uint32_t count;
+    struct description *all = distinct(of_slot, slot_count, &count);
+    struct ring_sets *table = set_table_new(slot_count, count);
+
+    for (uint32_t i = 0; i < count; i++) {
+        struct ring_set *set = &table->sets[i];
+
+        memcpy(set->members, all[i].group.members, sizeof(set->members));
+        set->member_count = (uint8_t)all[i].group.count;
+        set->quorum = (uint8_t)all[i].quorum;
+        set->preferred = PRIMARY_UNCHOSEN;
+    }
+    for (uint32_t slot = 0; slot < slot_count; slot++) {
+        const struct description *found = bsearch(
+            &of_slot[slot], all, count, sizeof(*all), compare_descriptions);
+
+        table->of_slot[slot] = (uint16_t)(found - all);
+    }
+    mem_free(all);
+    return table;
+}
+
+/* Each set starts from the preferred primary of one of its slots. */
+static void
+inherit_primaries(struct ring_sets *table, const struct ring_sets *previous)
+{
+    for (uint32_t slot = 0; slot < table->slot_count; slot++) {
+        const struct ring_set *old = ring_sets_of_slot(previous, slot);
+        struct ring_set *set = &table->sets[table->of_slot[slot]];
+        int index = ring_set_member_index(set, old->members[old->preferred]);
+
+        if (index >= 0) set->preferred = (uint8_t)index;
+    }
+}
+
+static bool
+is_unchanged(const struct ring_sets *table, const struct ring_sets *previous)
+{
+    if (table->count != previous->count ||
+        table->rules.home_dc != previous->rules.home_dc ||
+        table->rules.write_quorum != previous->rules.write_quorum)
+        return false;
+    for (uint32_t slot = 0; slot < table->slot_count; slot++) {
+        const struct ring_set *set = ring_sets_of_slot(table, slot);
+        const struct ring_set *old = ring_sets_of_slot(previous, slot);
+
+        if (set->quorum != old->quorum ||
+            memcmp(set->members, old->members, sizeof(set->members)) != 0)
+            return false;
+    }
+    return true;
 }
 
 struct ring_sets *
 ring_sets_next(const struct ring_sets *previous, const struct ring_map *map,
-               struct ring_set_rules rules)
+               struct ring_set_rules rules, uint64_t epoch)
 {
-    struct ring_sets *table = group_slots(map);
+    uint32_t slot_count = ring_map_slot_count(map);
+    enum step step = previous != NULL ? choose_step(previous, map) : STEP_MERGE;
+    struct description *of_slot =
+        mem_must_array(NULL, slot_count, sizeof(*of_slot));
+    struct ring_sets *table = NULL;
+    bool has_owners = true;
 
     ASSERT(rules.write_quorum > 0 && rules.write_quorum <= RING_OWNERS_MAX);
-    if (table == NULL) return NULL;
-    table->epoch = ring_map_epoch(map);
-    table->rules = rules;
-    for (uint32_t i = 0; i < table->count; i++)
-        identify(&table->sets[i], table, previous);
-    set_table_index(table);
-    primaries_choose(table, map);
-    if (previous == NULL) return table;
-
-    ASSERT(previous->epoch < table->epoch);
-    ASSERT(previous->slot_count == table->slot_count);
-    for (uint32_t slot = 0; slot < table->slot_count; slot++) {
-        table->move_numbers[slot] = previous->move_numbers[slot] +
-                                    is_in_other_set(previous, table, slot);
+    ASSERT(epoch > (previous != NULL ? previous->epoch : 0));
+    for (uint32_t slot = 0; slot < slot_count; slot++) {
+        of_slot[slot] = describe(previous, map, slot, step, rules.write_quorum);
+        has_owners &= of_slot[slot].group.count > 0;
     }
+    if (has_owners && epoch <= SET_TABLE_EPOCH_MAX)
+        table = group_slots(of_slot, slot_count);
+    mem_free(of_slot);
+    if (table == NULL) return NULL;
+    table->epoch = epoch;
+    table->rules = rules;
+    if (previous != NULL && is_unchanged(table, previous)) {
+        ring_sets_free(table);
+        return NULL;
+    }
+    set_table_index(table);
+    if (previous != NULL) inherit_primaries(table, previous);
+    primaries_choose(table, map);
     return table;
 }
 
-/* The slots of one move differ only in the low 16 bits of this key. */
-static uint64_t
-move_key(uint64_t from, uint64_t to, bool is_direct, uint32_t slot)
+bool
+ring_sets_match(const struct ring_sets *table, const struct ring_map *map)
 {
-    return from << 48 | to << 32 | (uint64_t)is_direct << 16 | slot;
-}
+    for (uint32_t slot = 0; slot < table->slot_count; slot++) {
+        struct group present = present_members(table, slot);
+        struct group wanted = wanted_members(table, map, slot);
 
-static int
-compare_keys(const void *left, const void *right)
-{
-    uint64_t a = *(const uint64_t *)left, b = *(const uint64_t *)right;
-
-    return (a > b) - (a < b);
-}
-
-struct ring_moves
-ring_moves_between(const struct ring_sets *before,
-                   const struct ring_sets *after)
-{
-    uint64_t *keys = mem_must_array(NULL, after->slot_count, sizeof(*keys));
-    struct ring_moves result = {0};
-    uint32_t count = 0;
-
-    ASSERT(before->slot_count == after->slot_count);
-    for (uint32_t slot = 0; slot < after->slot_count; slot++) {
-        uint64_t steps = after->move_numbers[slot] - before->move_numbers[slot];
-        bool is_elsewhere = is_in_other_set(before, after, slot);
-
-        if (steps == 0 && !is_elsewhere) continue;
-        keys[count++] = move_key(before->of_slot[slot], after->of_slot[slot],
-                                 steps == 1 && is_elsewhere, slot);
+        if (!is_same_group(&present, &wanted)) return false;
     }
-    qsort(keys, count, sizeof(*keys), compare_keys);
-    result.slots = mem_must_array(NULL, count + 1, sizeof(*result.slots));
-    result.moves = mem_must_array(NULL, count + 1, sizeof(*result.moves));
-    for (uint32_t i = 0; i < count; i++) {
-        uint16_t slot = (uint16_t)keys[i];
-
-        if (i == 0 || keys[i] >> 16 != keys[i - 1] >> 16) {
-            result.moves[result.count++] =
-                (struct ring_move){.from = ring_sets_of_slot(before, slot),
-                                   .to = ring_sets_of_slot(after, slot),
-                                   .is_direct = keys[i] >> 16 & 1,
-                                   .slots = &result.slots[i]};
-        }
-        result.slots[i] = slot;
-        result.moves[result.count - 1].slot_count++;
-    }
-    mem_free(keys);
-    return result;
-}
-
-void
-ring_moves_deinit(struct ring_moves *moves)
-{
-    mem_free(moves->moves);
-    mem_free(moves->slots);
-    *moves = (struct ring_moves){0};
+    return true;
 }

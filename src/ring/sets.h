@@ -1,9 +1,8 @@
 /*
- * sets.h - the replica sets of one epoch: the slots, grouped by their owners.
+ * sets.h - one generation of replica sets: the slots, grouped by their members.
  *
- * A table depends on the tables before it, so a node that has missed an epoch
- * cannot derive it. The proposer of a layout derives the table, and the other
- * nodes decode it. The README has the rules and the encoding.
+ * A table depends on the one before it, so it is part of the agreed layout. The
+ * README has the rules and the encoding.
  */
 #ifndef RING_SETS_H
 #define RING_SETS_H
@@ -11,16 +10,17 @@
 #include "base/buf.h"
 #include "ring/map.h"
 
-/* The limit of an encoded table: a header, and one set and run per slot. */
-enum { RING_SETS_BYTES_MAX = 22 + SLOT_COUNT * (27 + 13) };
+enum {
+    /* The limit of an encoded table: a header, and one set and run per slot. */
+    RING_SETS_BYTES_MAX = 22 + SLOT_COUNT * (19 + 6),
+    RING_SET_INDEX_BITS = 14,
+};
 
 struct ring_set {
-    uint64_t id;    /* a hash of members, quorum and epoch; never 0 */
-    uint64_t epoch; /* the epoch that created the set */
+    uint64_t id; /* the table's epoch and the set's index; never 0 */
     uint16_t members[RING_OWNERS_MAX]; /* node numbers, ascending, then 0 */
     uint8_t member_count;
-    uint8_t quorum; /* members that commit an entry: min(W, majority) */
-    /* These two may differ in the next table. */
+    uint8_t quorum;    /* members that commit an entry */
     uint8_t preferred; /* the preferred primary, as an index into members */
     uint32_t slot_count;
 };
@@ -34,22 +34,30 @@ struct ring_set_rules {
 /* Immutable, so threads may share it. Every slot is in one set, and every set
  * has a slot. */
 struct ring_sets {
-    uint64_t epoch;
+    uint64_t epoch; /* of the layout that introduced it; names the generation */
     struct ring_set_rules rules;
     uint32_t slot_count, count;
-    struct ring_set *sets;  /* in lexicographic order of their members */
-    uint16_t *of_slot;      /* index into sets */
-    uint64_t *move_numbers; /* by slot: how often it has changed sets */
-    uint16_t *by_id;        /* indexes into sets, in order of id */
+    struct ring_set *sets;
+    uint16_t *of_slot; /* index into sets */
 };
 
-/* Derive the table for the map's epoch from the map's current owners.
- * `previous` is NULL for a ring's first table. Otherwise it has as many slots
- * and a lower epoch. Return NULL if a slot has no owner. */
+/*
+ * Derive the next generation on the way to the map's current and pending
+ * owners. Return NULL if `previous` has arrived, or if a slot has never had an
+ * owner. `previous` is NULL for a ring's first table. Otherwise it has as many
+ * slots, an epoch below `epoch`, and live members that all have their copies.
+ *
+ * A generation either splits sets and may add members, or merges sets and may
+ * drop members.
+ */
 struct ring_sets *ring_sets_next(const struct ring_sets *previous,
                                  const struct ring_map *map,
-                                 struct ring_set_rules rules);
-void ring_sets_free(struct ring_sets *table); /* accepts NULL */
+                                 struct ring_set_rules rules, uint64_t epoch);
+/* Return true if each slot's members are its current and pending owners. */
+bool ring_sets_match(const struct ring_sets *table, const struct ring_map *map);
+/* Both accept NULL. */
+struct ring_sets *ring_sets_copy(const struct ring_sets *table);
+void ring_sets_free(struct ring_sets *table);
 
 static inline const struct ring_set *
 ring_sets_of_slot(const struct ring_sets *table, uint32_t slot)
@@ -58,7 +66,19 @@ ring_sets_of_slot(const struct ring_sets *table, uint32_t slot)
     return &table->sets[table->of_slot[slot]];
 }
 
-/* Return NULL if the table has no such set. */
+static inline uint64_t
+ring_set_epoch(uint64_t id)
+{
+    return id >> RING_SET_INDEX_BITS;
+}
+
+static inline uint32_t
+ring_set_index(uint64_t id)
+{
+    return id & ((1U << RING_SET_INDEX_BITS) - 1);
+}
+
+/* Return NULL if the table is NULL or has no such set. */
 const struct ring_set *ring_sets_find(const struct ring_sets *table,
                                       uint64_t id);
 /* Return the node's index in set->members, or -1. */
@@ -68,26 +88,5 @@ int ring_set_member_index(const struct ring_set *set, uint32_t number);
 void ring_sets_encode(const struct ring_sets *table, struct buf *out);
 /* Return NULL if the bytes are malformed, or not for this many slots. */
 struct ring_sets *ring_sets_decode(struct bytes bytes, uint32_t slot_count);
-
-/* Slots that were in one set and are now in another. */
-struct ring_move {
-    const struct ring_set *from, *to; /* borrowed from the two tables */
-    /* False if the slots have moved more than once between the tables. `from`
-     * did not hand them to `to` then, and may be the same set. */
-    bool is_direct;
-    const uint16_t *slots; /* ascending */
-    uint32_t slot_count;
-};
-
-struct ring_moves {
-    struct ring_move *moves; /* in order of from, to and is_direct */
-    uint32_t count;
-    uint16_t *slots; /* the storage of the moves' slots */
-};
-
-/* List the moves between a table and any later one. */
-struct ring_moves ring_moves_between(const struct ring_sets *before,
-                                     const struct ring_sets *after);
-void ring_moves_deinit(struct ring_moves *moves);
 
 #endif

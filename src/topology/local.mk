@@ -2,6 +2,8 @@ src_libkula_a_SOURCES += \
 	src/topology/autoscale.c \
 	src/topology/autoscale.h \
 	src/topology/gauges.h \
+	src/topology/generations.c \
+	src/topology/generations.h \
 	src/topology/heal.c \
 	src/topology/heal.h \
 	src/topology/plan.c \

@@ -54,8 +54,8 @@ topology_kind_name(enum topology_kind kind)
     return kind < TOPOLOGY_KINDS ? names[kind] : "change";
 }
 
-static bool
-is_up(const struct members *members, uint32_t number)
+bool
+plan_is_up(const struct members *members, uint32_t number)
 {
     struct member_view view;
 
@@ -126,7 +126,7 @@ add_named_nodes(struct planner *planner)
 static bool
 drain(struct planner *planner, struct layout_member *member, bool is_leaving)
 {
-    if (!is_up(planner->members, member->number))
+    if (!plan_is_up(planner->members, member->number))
         return refuse(planner, "node %u is down; start it, or use remove",
                       member->number);
     if (member->is_leaving)
@@ -141,7 +141,7 @@ drain(struct planner *planner, struct layout_member *member, bool is_leaving)
 static bool
 remove_dead(struct planner *planner, const struct layout_member *member)
 {
-    if (is_up(planner->members, member->number))
+    if (plan_is_up(planner->members, member->number))
         return refuse(planner,
                       "node %u is up; use leave to move its data first, or "
                       "wait until it is DOWN if it has just failed",
@@ -156,7 +156,7 @@ remove_dead(struct planner *planner, const struct layout_member *member)
 static bool
 can_receive(struct planner *planner, const struct layout_member *member)
 {
-    if (!is_up(planner->members, member->number))
+    if (!plan_is_up(planner->members, member->number))
         return refuse(planner, "node %u is down", member->number);
     if (member->is_leaving)
         return refuse(planner, "node %u is leaving", member->number);
@@ -190,7 +190,7 @@ replace(struct planner *planner)
     const uint16_t *nodes = planner->request->nodes;
     struct layout_member *old = layout_find(planner->draft, nodes[0]);
     struct layout_member *heir = layout_find(planner->draft, nodes[1]);
-    bool is_dead = !is_up(planner->members, old->number);
+    bool is_dead = !plan_is_up(planner->members, old->number);
 
     if (!can_receive(planner, heir)) return false;
     if (heir->target.token_count == 0) {
@@ -380,7 +380,7 @@ count_down(const struct planner *planner, uint32_t *last)
     for (i = 0; i < planner->draft->count; i++) {
         const struct layout_member *member = &planner->draft->members[i];
 
-        if (!member->is_active || is_up(planner->members, member->number))
+        if (!member->is_active || plan_is_up(planner->members, member->number))
             continue;
         *last = member->number;
         count++;
@@ -411,7 +411,7 @@ are_overdue(const struct planner *planner, uint32_t copies)
     for (i = 0; i < planner->draft->count; i++) {
         const struct layout_member *member = &planner->draft->members[i];
 
-        if (is_up(planner->members, member->number))
+        if (plan_is_up(planner->members, member->number))
             up++;
         else if (member->is_active &&
                  !is_silent_for(planner, member->number, wait_ms))
@@ -460,7 +460,7 @@ check_majority(struct planner *planner)
                       "a majority of the members is not up; start them, or "
                       "force their removal if they are lost for good");
     for (i = 0; i < planner->draft->count; i++)
-        up += is_up(planner->members, planner->draft->members[i].number);
+        up += plan_is_up(planner->members, planner->draft->members[i].number);
     if (2 * up <= planner->draft->count)
         return refuse(planner, "a majority would still be missing; remove all "
                                "lost members at once");
@@ -732,8 +732,9 @@ finish(struct layout *layout)
     }
 }
 
-static bool
-are_live_members_ready(const struct members *members, const uint8_t *progress)
+bool
+plan_are_live_members_ready(const struct members *members,
+                            const uint8_t *progress)
 {
     const struct layout *layout = members_layout(members);
     const uint8_t ready = TOPOLOGY_FILLED | TOPOLOGY_IN_SYNC;
@@ -742,7 +743,7 @@ are_live_members_ready(const struct members *members, const uint8_t *progress)
     for (i = 0; i < layout->count; i++) {
         uint32_t number = layout->members[i].number;
 
-        if (layout->members[i].is_active && is_up(members, number) &&
+        if (layout->members[i].is_active && plan_is_up(members, number) &&
             (progress[number] & ready) != ready)
             return false;
     }
@@ -759,7 +760,7 @@ plan_step(const struct members *members, const uint8_t *progress)
     uint32_t i;
 
     if (layout == NULL || layout->current == NULL ||
-        !are_live_members_ready(members, progress))
+        !plan_are_live_members_ready(members, progress))
         return NULL;
     map = layout_map(layout);
     next = layout_copy(layout);
@@ -767,7 +768,7 @@ plan_step(const struct members *members, const uint8_t *progress)
     for (i = 0; i < layout->slot_count; i++) {
         const struct ring_list *now = ring_map_list(map, i);
 
-        if (now->pending != RING_NOBODY && !is_up(members, now->pending))
+        if (now->pending != RING_NOBODY && !plan_is_up(members, now->pending))
             is_ready = false;
         has_arrived &= ring_list_same_owners(now, ring_map_target(map, i));
         next->current[i] = next_list(layout, now, ring_map_target(map, i));

@@ -21,5 +21,9 @@ struct layout *plan_step(const struct members *members,
 /* Return true if the member holds no slots and can be promoted. */
 bool plan_is_spare(const struct members *members,
                    const struct member_view *view);
+bool plan_is_up(const struct members *members, uint32_t number);
+/* Return true if all live members with slots are filled and in sync. */
+bool plan_are_live_members_ready(const struct members *members,
+                                 const uint8_t *progress);
 
 #endif

@@ -6,6 +6,7 @@
 #include "topology/topology.h"
 
 #include "base/memory.h"
+#include "topology/generations.h"
 #include "topology/heal.h"
 #include "topology/vote.h"
 
@@ -78,10 +79,13 @@ commit(void *self, struct layout *layout)
     struct topology *topology = self;
     const struct layout *old = members_layout(topology->members);
     bool is_new = old == NULL || old->changes[0] != layout->changes[0];
+    /* A new generation of replica sets is no event by itself. */
+    bool is_of_sets = layout->sets != NULL &&
+                      (old == NULL || (!is_new && old->current == NULL));
 
     members_commit(topology->members, layout);
     notice_layout(topology);
-    if (!is_new && layout->current != NULL) return;
+    if (is_of_sets || (!is_new && layout->current != NULL)) return;
     topology->effects.event(
         topology->effects.self,
         layout->source < TOPOLOGY_SOURCES ? (enum topology_source)layout->source
@@ -293,7 +297,10 @@ lead(struct topology *topology)
     struct layout *next;
 
     if (heal(topology)) return;
-    next = plan_step(topology->members, topology->progress);
+    next = topology->input.is_ordered
+               ? generations_step(topology->members, &topology->input,
+                                  topology->progress)
+               : plan_step(topology->members, topology->progress);
     if (next != NULL) put_to_vote(topology, next);
 }
 
@@ -307,7 +314,9 @@ report(struct topology *topology, const struct member_view *self,
     uint8_t message[2] = {VOTE_PROGRESS, (uint8_t)(input->progress | REPORTED)};
 
     if (topology->epoch == 0 || input->map_epoch != topology->epoch) return;
-    if (!is_changing(topology) && !members_is_newcomer(topology->members, self))
+    if (!is_changing(topology) &&
+        !generations_are_changing(topology->members, input) &&
+        !members_is_newcomer(topology->members, self))
         return;
     if (topology->progress[self->number] == message[1] &&
         input->now_ms < topology->next_report_ms)
@@ -331,7 +340,7 @@ continue_joining(struct topology *topology, const struct member_view *self)
             members_set_phase(members, MEMBER_NORMAL);
         return;
     }
-    if (!members_is_newcomer(members, self) ||
+    if (topology->input.is_ordered || !members_is_newcomer(members, self) ||
         (topology->input.refusal == NULL &&
          members_predecessor(members, self, &old)))
         return;
@@ -391,7 +400,8 @@ topology_is_busy(const struct topology *topology)
         if (view.health == MEMBER_UP && view.facts->phase == MEMBER_JOINING)
             return true;
     }
-    return topology->outcome == TOPOLOGY_PENDING || is_changing(topology);
+    return topology->outcome == TOPOLOGY_PENDING || is_changing(topology) ||
+           generations_are_changing(topology->members, &topology->input);
 }
 
 bool

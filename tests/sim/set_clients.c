@@ -113,6 +113,7 @@ receive_request(struct owner *node, const struct request *request)
         node->waiter_count == WAITERS_MAX
             ? RSET_REFUSED
             : rset_admit(node->set, &request->id, &reply, &waiter.ticket);
+    if (answer.admission == RSET_EARLY) answer.admission = RSET_REFUSED;
     if (answer.admission == RSET_EXECUTE) {
         execute(node, request, &waiter);
     } else if (answer.admission == RSET_DUPLICATE) {

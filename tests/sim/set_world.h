@@ -9,8 +9,8 @@
 #define SIM_SET_WORLD_H
 
 #include "base/rng.h"
-#include "coord/resend.h"
 #include "ring/map.h"
+#include "set_resend.h"
 
 enum { KEYS = 4, WAITERS_MAX = 64, READERS = 2, NODES_MAX = RING_OWNERS_MAX };
 

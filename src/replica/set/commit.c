@@ -54,8 +54,10 @@ unneeded(const struct rset *set)
 
     if (leader == RSET_NO_OWNER) return 0;
     if (leader != set->options.self) return set->owners[leader].status.trimmed;
-    for (uint32_t i = 0; i < set->options.owners; i++)
-        index = min_u64(index, acknowledged(set, i));
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        if (!set_is_removed(set, i))
+            index = min_u64(index, acknowledged(set, i));
+    }
     return index;
 }
 

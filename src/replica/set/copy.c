@@ -82,8 +82,9 @@ durable_part(const struct set_status *status)
                                .is_damaged = status->is_damaged};
 }
 
-void
-rset_checkpoint(const struct rset *set, struct buf *out)
+static void
+write_checkpoint(const struct rset *set, const struct set_sessions *sessions,
+                 struct buf *out)
 {
     struct set_status status = durable_part(set->own);
 
@@ -91,7 +92,19 @@ rset_checkpoint(const struct rset *set, struct buf *out)
     for (uint32_t i = 0; i < set->options.owners; i++)
         wire_put_varint(out, set->owners[i].run);
     set_status_write(&status, out);
-    set_sessions_write(&set->sessions, out);
+    set_sessions_write(sessions, out);
+}
+
+void
+rset_checkpoint(const struct rset *set, struct buf *out)
+{
+    write_checkpoint(set, &set->sessions, out);
+}
+
+void
+rset_checkpoint_stop(const struct rset *set, struct buf *out)
+{
+    write_checkpoint(set, &(struct set_sessions){0}, out);
 }
 
 int

@@ -67,7 +67,7 @@ is_better(const struct rset *set, const struct set_status *a,
 static bool
 is_last_resort(const struct rset *set, uint32_t group)
 {
-    if (size_of(group) < set->options.owners) return false;
+    if (size_of(group) < set_remaining(set)) return false;
     for (uint32_t i = 0; i < set->options.owners; i++) {
         if (has_quorum(set, group, i) ||
             is_better(set, &set->owners[i].status, set->own))
@@ -182,7 +182,7 @@ can_commit(const struct rset *set, uint32_t group)
     return size_of(group) >= set->options.quorum &&
            (reliable >=
                 min_u64(set->options.quorum, set_election_quorum(set)) ||
-            size_of(group) == set->options.owners);
+            size_of(group) == set_remaining(set));
 }
 
 /* A primary that cannot commit frees its followers to elect another. It keeps

@@ -125,7 +125,7 @@ is_tenure_confirmed(const struct rset *set)
         reliable += !owner->status.may_have_lost;
     }
     return reliable >= set_election_quorum(set) ||
-           answers == set->options.owners - 1;
+           answers == set_remaining(set) - 1;
 }
 
 void

@@ -144,7 +144,7 @@ set_entry_read(struct bytes bytes, struct set_entry *entry)
     struct wire_reader in = wire_reader(bytes);
 
     *entry = (struct set_entry){0};
-    entry->kind = (enum set_entry_kind)read_at_most(&in, SET_ENTRY_RELEASE);
+    entry->kind = (enum set_entry_kind)read_at_most(&in, SET_ENTRY_SEAL);
     entry->position = read_position(&in, UINT64_MAX);
     entry->previous_tenure = entry->kind == SET_ENTRY_FIRST
                                  ? read_at_most(&in, entry->position.tenure)

@@ -52,6 +52,7 @@ enum set_entry_kind {
     SET_ENTRY_OWN,     /* changes */
     SET_ENTRY_REQUEST, /* request, reply and changes */
     SET_ENTRY_RELEASE, /* request */
+    SET_ENTRY_SEAL,    /* empty; no change follows */
 };
 
 struct set_entry {

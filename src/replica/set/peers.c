@@ -90,7 +90,9 @@ learn_runs(struct rset *set, const uint64_t *runs)
     for (uint32_t i = 0; i < set->options.owners; i++) {
         struct set_owner *owner = &set->owners[i];
 
-        if (runs[i] <= owner->run || i == set->options.self) continue;
+        if (runs[i] <= owner->run || i == set->options.self ||
+            set_is_removed(set, i))
+            continue;
         *owner = (struct set_owner){.run = runs[i],
                                     .is_reachable = owner->is_reachable,
                                     .must_tell = true,

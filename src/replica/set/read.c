@@ -8,7 +8,9 @@ struct rset_read
 rset_begin_read(struct rset *set, uint32_t copies)
 {
     ASSERT(copies >= 1 && copies <= set->options.owners);
-    return (struct rset_read){.round = ++set->round, .copies = copies};
+    return (struct rset_read){
+        .round = ++set->round,
+        .copies = (uint32_t)min_u64(copies, set_remaining(set))};
 }
 
 static bool

@@ -46,11 +46,60 @@ find_or_add(struct set_sessions *sessions, uint32_t id)
     return session;
 }
 
-/* The last request whose reply has been freed. */
+enum { SEQUENCE_BYTES = 8 };
+
 static uint64_t
-released(const struct set_session *session)
+sequence_at(const struct set_session *session, size_t at)
 {
-    return session->executed - session->replies.count;
+    return bytes_little(byte_queue_at(&session->replies, at)->data,
+                        SEQUENCE_BYTES);
+}
+
+static struct bytes
+reply_at(const struct set_session *session, size_t at)
+{
+    struct bytes item = byte_queue_get(&session->replies, at);
+
+    return bytes_of(item.data + SEQUENCE_BYTES, item.size - SEQUENCE_BYTES);
+}
+
+static void
+add_reply(struct set_session *session, uint64_t sequence, uint64_t index,
+          struct bytes reply)
+{
+    uint8_t head[SEQUENCE_BYTES];
+
+    for (uint32_t i = 0; i < SEQUENCE_BYTES; i++)
+        head[i] = (uint8_t)(sequence >> 8 * i);
+    byte_queue_push(&session->replies, index, bytes_of(head, sizeof(head)),
+                    reply);
+}
+
+/* Requests usually run in order, which gives a reply's place at once. */
+static bool
+find_reply(const struct set_session *session, uint64_t sequence, size_t *at)
+{
+    size_t count = session->replies.count;
+
+    if (sequence > session->highest || count == 0) return false;
+    *at = sequence - sequence_at(session, 0);
+    if (*at < count && sequence_at(session, *at) == sequence) return true;
+    for (*at = count; (*at)-- > 0;) {
+        if (sequence_at(session, *at) == sequence) return true;
+    }
+    return false;
+}
+
+/* Return true if the request that this one follows has run, or is released. */
+static bool
+has_its_turn(const struct set_session *session,
+             const struct rset_request *request)
+{
+    size_t at;
+
+    return request->after <= max_u64(session->released, request->answered) ||
+           (find_reply(session, request->after, &at) &&
+            reply_at(session, at).size > 0);
 }
 
 void
@@ -69,6 +118,7 @@ set_sessions_record(struct set_sessions *sessions,
     const struct rset_request *request = &entry->request;
     struct set_session *session;
 
+    if (entry->kind == SET_ENTRY_SEAL) sessions->seal = entry->position;
     if (entry->kind != SET_ENTRY_REQUEST && entry->kind != SET_ENTRY_RELEASE)
         return;
     session = find_or_add(sessions, request->session);
@@ -78,14 +128,14 @@ set_sessions_record(struct set_sessions *sessions,
         byte_queue_clear(&session->replies);
         *session = (struct set_session){.id = session->id, .run = request->run};
     }
-    while (session->replies.count > 0 && released(session) < request->answered)
+    session->released = max_u64(session->released, request->answered);
+    while (session->replies.count > 0 &&
+           sequence_at(session, 0) <= session->released)
         byte_queue_pop(&session->replies);
-    if (entry->kind == SET_ENTRY_REQUEST && request->sequence > 0) {
-        if (request->sequence != session->executed + 1)
-            byte_queue_clear(&session->replies);
-        session->executed = request->sequence;
-        byte_queue_push(&session->replies, entry->position.index, entry->reply,
-                        bytes_of(NULL, 0));
+    if (entry->kind == SET_ENTRY_REQUEST) {
+        session->highest = max_u64(session->highest, request->sequence);
+        add_reply(session, request->sequence, entry->position.index,
+                  entry->reply);
     }
     sessions->reply_bytes += session->replies.bytes;
 }
@@ -97,23 +147,26 @@ set_sessions_admit(const struct set_sessions *sessions,
 {
     static const struct set_session unknown;
     const struct set_session *session = find(sessions, request->session);
+    size_t at;
 
     if (session == NULL || session->run < request->run) session = &unknown;
-    if (request->run < session->run || request->sequence <= released(session) ||
+    if (request->run < session->run || request->sequence <= session->released ||
         request->since < sessions->mixed_tenure)
         return RSET_UNCERTAIN;
-    if (request->sequence <= session->executed) {
-        size_t at = request->sequence - released(session) - 1;
-
-        *reply = byte_queue_get(&session->replies, at);
+    if (find_reply(session, request->sequence, &at)) {
+        *reply = reply_at(session, at);
         *index = byte_queue_at(&session->replies, at)->tag;
         return RSET_DUPLICATE;
     }
-    if (request->sequence != max_u64(session->executed, request->answered) + 1)
-        return RSET_REFUSED;
+    if (sessions->seal.index > 0) {
+        *index = sessions->seal.index;
+        return RSET_SEALED;
+    }
+    if (!has_its_turn(session, request)) return RSET_EARLY;
     /* Over budget, a session continues once it has seen all of its replies. */
     if (session->replies.bytes > replies_max &&
-        request->answered < session->executed)
+        request->answered < session->highest &&
+        request->sequence > session->highest)
         return RSET_REFUSED;
     return RSET_EXECUTE;
 }
@@ -122,16 +175,20 @@ void
 set_sessions_write(const struct set_sessions *sessions, struct buf *out)
 {
     wire_put_varint(out, sessions->mixed_tenure);
+    wire_put_varint(out, sessions->seal.tenure);
+    wire_put_varint(out, sessions->seal.index);
     for (size_t i = 0; i < sessions->count; i++) {
         const struct set_session *session = &sessions->all[i];
 
         wire_put_varint(out, session->id);
         wire_put_varint(out, session->run);
-        wire_put_varint(out, session->executed);
+        wire_put_varint(out, session->released);
+        wire_put_varint(out, session->highest);
         wire_put_varint(out, session->replies.count);
         for (size_t j = 0; j < session->replies.count; j++) {
             wire_put_varint(out, byte_queue_at(&session->replies, j)->tag);
-            wire_put_bytes(out, byte_queue_get(&session->replies, j));
+            wire_put_varint(out, sequence_at(session, j));
+            wire_put_bytes(out, reply_at(session, j));
         }
     }
 }
@@ -146,14 +203,13 @@ read_session(struct set_sessions *sessions, struct wire_reader *in)
         return false;
     session = find_or_add(sessions, (uint32_t)id);
     session->run = wire_varint(in);
-    session->executed = wire_varint(in);
+    session->released = wire_varint(in);
+    session->highest = wire_varint(in);
     count = wire_varint(in);
-    if (count > session->executed) return false;
     while (session->replies.count < count && !in->is_bad) {
-        uint64_t index = wire_varint(in);
+        uint64_t index = wire_varint(in), sequence = wire_varint(in);
 
-        byte_queue_push(&session->replies, index, wire_bytes(in),
-                        bytes_of(NULL, 0));
+        add_reply(session, sequence, index, wire_bytes(in));
     }
     sessions->reply_bytes += session->replies.bytes;
     return !in->is_bad;
@@ -165,6 +221,8 @@ set_sessions_read(struct set_sessions *sessions, struct bytes bytes)
     struct wire_reader in = wire_reader(bytes);
     struct set_sessions read = {.mixed_tenure = wire_varint(&in)};
 
+    read.seal.tenure = wire_varint(&in);
+    read.seal.index = wire_varint(&in);
     while (!wire_is_done(&in)) {
         if (!read_session(&read, &in)) {
             set_sessions_clear(&read);

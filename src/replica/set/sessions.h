@@ -13,9 +13,10 @@
 struct set_session {
     uint32_t id;
     uint64_t run;
-    uint64_t executed; /* the last request in the log */
-    struct byte_queue
-        replies; /* of the last requests, tagged with their indexes */
+    uint64_t released; /* requests through this one can no longer run */
+    uint64_t highest;  /* the highest request in the log */
+    /* In log order, tagged with their indexes: u64 sequence, reply. */
+    struct byte_queue replies;
 };
 
 struct set_sessions {
@@ -24,6 +25,7 @@ struct set_sessions {
     size_t reply_bytes;
     /* Requests first sent before this tenure may have run without a trace. */
     uint64_t mixed_tenure;
+    struct position seal; /* zero until the set is sealed */
 };
 
 void set_sessions_clear(struct set_sessions *sessions);

@@ -75,6 +75,14 @@ rset_free(struct rset *set)
 }
 
 void
+rset_inherit(struct rset *set, struct position base)
+{
+    ASSERT(base.index > 0 && set->own->promise == 0);
+    set->own->promise = base.tenure;
+    set_copy_jump(set, base);
+}
+
+void
 rset_start(struct rset *set, enum rset_start how)
 {
     struct set_status *own = set->own;
@@ -86,6 +94,7 @@ rset_start(struct rset *set, enum rset_start how)
         set_copy_jump(set, (struct position){0});
     }
     if (how == RSET_DAMAGED) own->is_repairing = own->is_damaged = true;
+    own->is_repairing |= how == RSET_UNFILLED;
     own->may_have_lost |= how == RSET_TRUNCATED || how == RSET_DAMAGED;
     set_copy_save(set);
     for (uint32_t i = 0; i < set->options.owners; i++)
@@ -96,10 +105,18 @@ rset_start(struct rset *set, enum rset_start how)
 void
 rset_stop(struct rset *set)
 {
+    if (set->own->is_stopping) return;
     set->own->is_stopping = true;
     set->stop_round = ++set->round;
     for (uint32_t i = 0; i < set->options.owners; i++)
         set->owners[i].round = set->round;
+    advance(set);
+}
+
+void
+rset_resume(struct rset *set)
+{
+    set->own->is_stopping = false;
     advance(set);
 }
 
@@ -127,7 +144,25 @@ void
 rset_reachable(struct rset *set, uint32_t owner, bool is_reachable)
 {
     ASSERT(is_peer(set, owner));
-    set->owners[owner].is_reachable = is_reachable;
+    set->owners[owner].is_reachable =
+        is_reachable && !set_is_removed(set, owner);
+    advance(set);
+}
+
+/* With fewer owners left than the commit quorum, all of them commit. */
+void
+rset_remove(struct rset *set, uint32_t owner)
+{
+    ASSERT(is_peer(set, owner));
+    set->removed |= 1U << owner;
+    set->owners[owner] = (struct set_owner){
+        .run = set->owners[owner].run,
+        .status = {.may_have_lost = true,
+                   .is_repairing = true,
+                   .is_damaged = true},
+    };
+    set->options.quorum =
+        (uint32_t)min_u64(set->options.quorum, set_remaining(set));
     advance(set);
 }
 
@@ -148,6 +183,7 @@ rset_receive(struct rset *set, uint32_t from, struct bytes bytes)
     int error = ERR_OK;
 
     ASSERT(is_peer(set, from));
+    if (set_is_removed(set, from)) return ERR_OK;
     if (!set_message_read(bytes, set->options.owners, &message))
         return ERR_SYNTAX;
     if (set_peers_hear(set, from, &message)) {
@@ -177,7 +213,7 @@ void
 rset_flush(struct rset *set, uint32_t to, size_t budget)
 {
     ASSERT(is_peer(set, to));
-    if (budget == 0) return;
+    if (budget == 0 || set_is_removed(set, to)) return;
     if (set->own->role == SET_PRIMARY) set_stream_flush(set, to, budget);
     if (set_peers_has_news(set, to))
         set_peers_send(set, to, SET_BODY_ENTRIES, bytes_of(NULL, 0));
@@ -201,19 +237,25 @@ rset_end_repair(struct rset *set, uint32_t follower)
     (void)set_stream_send(set, follower, SET_BODY_END, bytes_of(NULL, 0));
 }
 
-bool
-rset_may_append(const struct rset *set)
+static bool
+takes_requests(const struct rset *set)
 {
     return set->own->role == SET_PRIMARY && set->own->leader == SET_PRIMARY &&
            !set_election_is_yielding(set) &&
            set->backlog.bytes <= set->options.backlog_max;
 }
 
+bool
+rset_may_append(const struct rset *set)
+{
+    return takes_requests(set) && set->sessions.seal.index == 0;
+}
+
 enum rset_admission
 rset_admit(const struct rset *set, const struct rset_request *request,
            struct bytes *reply, struct rset_ticket *ticket)
 {
-    if (!rset_may_append(set)) return RSET_REFUSED;
+    if (!takes_requests(set)) return RSET_REFUSED;
     ticket->repairs = set->repairs;
     return set_sessions_admit(&set->sessions, request, set->options.replies_max,
                               reply, &ticket->index);
@@ -243,6 +285,15 @@ rset_append(struct rset *set, const struct rset_request *request,
 }
 
 void
+rset_seal(struct rset *set)
+{
+    struct set_entry entry = {.kind = SET_ENTRY_SEAL};
+
+    ASSERT(set->sessions.seal.index == 0);
+    (void)append(set, &entry);
+}
+
+void
 rset_release(struct rset *set, const struct rset_request *request)
 {
     struct set_entry entry = {.kind = SET_ENTRY_RELEASE, .request = *request};
@@ -260,8 +311,9 @@ rset_session(const struct rset *set, size_t index, struct rset_request *last)
     *last = (struct rset_request){
         .session = session->id,
         .run = session->run,
-        .sequence = session->executed,
-        .answered = session->executed - session->replies.count,
+        .sequence = session->highest,
+        .answered =
+            session->replies.count > 0 ? session->released : session->highest,
     };
     return true;
 }
@@ -275,9 +327,14 @@ rset_info(const struct rset *set)
         .primary =
             own->leader == SET_PRIMARY ? set_peers_leader(set) : RSET_NO_OWNER,
         .holds_tenure = own->role == SET_PRIMARY,
+        .is_established = own->role == SET_PRIMARY &&
+                          own->leader == SET_PRIMARY &&
+                          own->commit >= set->first_index,
         .tenure = own->promise,
         .position = own->position,
         .commit = own->commit,
+        .seal = set->sessions.seal,
+        .may_have_lost = own->may_have_lost,
         .is_repairing = own->is_repairing,
         .is_whole = set_status_is_whole(own),
         .repairs = set->repairs,

@@ -86,6 +86,9 @@ enum rset_start {
     RSET_TRUNCATED,
     /* Any key may be missing. */
     RSET_DAMAGED,
+    /* This owner has never run the set, and lacks the keys that it began with.
+     */
+    RSET_UNFILLED,
 };
 
 struct rset *rset_new(const struct rset_options *options);
@@ -94,12 +97,19 @@ void rset_free(struct rset *set);
  * after it. After ERR_SYNTAX, start with RSET_DAMAGED. */
 WARN_UNUSED int rset_restore(struct rset *set, struct bytes checkpoint);
 WARN_UNUSED int rset_replay(struct rset *set, struct bytes header);
+/* Before rset_start() of a set that continues sealed ones: the keys are theirs.
+ * `base` is not zero, and differs if any of the seals does. */
+void rset_inherit(struct rset *set, struct position base);
 /* All other owners start as unreachable. */
 void rset_start(struct rset *set, enum rset_start how);
 void rset_checkpoint(const struct rset *set, struct buf *out);
+/* The same without the remembered replies, which RSET_STOPPED does not use. */
+void rset_checkpoint_stop(const struct rset *set, struct buf *out);
 
 /* Refuse writes, and step down once another owner is up to date. */
 void rset_stop(struct rset *set);
+/* Undo rset_stop(). */
+void rset_resume(struct rset *set);
 /* Return true if an owner that stays has all our entries. That never happens if
  * all stop, so the host also has a deadline. Stopping earlier without a commit
  * log loses a copy. */
@@ -113,6 +123,9 @@ void rset_prefer(struct rset *set, bool is_preferred);
 void rset_trim(struct rset *set, size_t backlog_bytes);
 /* The failure detector's verdict. It affects progress, never safety. */
 void rset_reachable(struct rset *set, uint32_t owner, bool is_reachable);
+/* The ring has removed this owner for good. The set no longer waits for it, and
+ * loses what only removed owners had. */
+void rset_remove(struct rset *set, uint32_t owner);
 void rset_link_reset(struct rset *set, uint32_t owner);
 /* ERR_SYNTAX: the message is malformed, and the link should be reset. */
 WARN_UNUSED int rset_receive(struct rset *set, uint32_t from,
@@ -126,11 +139,12 @@ void rset_flush(struct rset *set, uint32_t to, size_t budget);
 
 /* ---- Writes ---- */
 
-/* A session is one coordinator's ordered stream of writes to this set. */
+/* A session is one coordinator's stream of writes to this set. */
 struct rset_request {
     uint32_t session;  /* names a node and one of its workers */
     uint64_t run;      /* a later run replaces the session */
     uint64_t sequence; /* 1, 2, 3 ... */
+    uint64_t after;    /* an earlier request that must run first, or 0 */
     uint64_t answered; /* requests through this one need no reply */
     uint64_t since;    /* the tenure to which it was first sent */
 };
@@ -146,6 +160,8 @@ enum rset_admission {
     RSET_DUPLICATE, /* it has run; send `reply` when `ticket` commits */
     RSET_UNCERTAIN, /* it may have run, and must not run now */
     RSET_REFUSED,   /* not now or not here; the coordinator resends it */
+    RSET_EARLY,     /* request->after has not run */
+    RSET_SEALED,    /* once `ticket` commits, it can never run in this set */
 };
 
 enum rset_outcome {
@@ -154,7 +170,7 @@ enum rset_outcome {
     RSET_SUPERSEDED, /* it cannot be told here; resend, or read again */
 };
 
-/* Return true at a primary that has capacity for another entry. */
+/* Return true at a primary that has capacity for another entry, and no seal. */
 bool rset_may_append(const struct rset *set);
 /* `reply` is valid until the set next changes. Between RSET_EXECUTE and its
  * rset_append(), the only calls that may change the set are other sessions'
@@ -163,14 +179,18 @@ enum rset_admission rset_admit(const struct rset *set,
                                const struct rset_request *request,
                                struct bytes *reply, struct rset_ticket *ticket);
 /* Log a write that the host has executed, even if it changed nothing. `request`
- * is NULL for the primary's own writes, such as evictions. */
+ * is NULL for the primary's own writes, such as evictions. An empty reply
+ * cancels the request: neither it nor any that must follow it will run. */
 struct rset_ticket rset_append(struct rset *set,
                                const struct rset_request *request,
                                struct bytes reply, struct bytes changes);
+/* End the set's writes, so that others can take its slots. Requires
+ * rset_may_append(). */
+void rset_seal(struct rset *set);
 /* Free a session's replies through `request->answered`, for a coordinator that
  * is idle or silent. Requires rset_may_append(). */
 void rset_release(struct rset *set, const struct rset_request *request);
-/* Get the last request of session number `index`, with `answered` set to the
+/* Get the highest request of session number `index`, with `answered` set to the
  * last one released. Returns false after the last session. */
 bool rset_session(const struct rset *set, size_t index,
                   struct rset_request *last);
@@ -206,11 +226,14 @@ void rset_end_repair(struct rset *set, uint32_t follower);
 /* ---- State ---- */
 
 struct rset_info {
-    uint32_t primary;  /* a reachable one that can commit, or RSET_NO_OWNER */
-    bool holds_tenure; /* this is a primary, even if it cannot commit now */
-    uint64_t tenure;   /* the highest that this owner has promised */
+    uint32_t primary;    /* a reachable one that can commit, or RSET_NO_OWNER */
+    bool holds_tenure;   /* this is a primary, even if it cannot commit now */
+    bool is_established; /* it is `primary`, and its tenure has committed */
+    uint64_t tenure;     /* the highest that this owner has promised */
     struct position position;
     uint64_t commit;
+    struct position seal; /* zero if the log has none */
+    bool may_have_lost;
     bool is_repairing;
     bool is_whole; /* a prefix of the log, with all that it has acknowledged */
     uint64_t repairs;

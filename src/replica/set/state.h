@@ -40,6 +40,7 @@ struct rset {
     struct position base;      /* the position before the backlog */
     uint64_t round;
     uint64_t repairs;
+    uint32_t removed; /* a bit for each owner */
     bool is_preferred;
     uint64_t stop_round; /* statuses that echo it know that we are stopping */
     uint64_t later_run;
@@ -54,6 +55,18 @@ struct rset {
 
     struct set_owner owners[];
 };
+
+static inline bool
+set_is_removed(const struct rset *set, uint32_t owner)
+{
+    return set->removed >> owner & 1;
+}
+
+static inline uint32_t
+set_remaining(const struct rset *set)
+{
+    return set->options.owners - (uint32_t)__builtin_popcount(set->removed);
+}
 
 /* The owners that meet every commit quorum. */
 static inline uint32_t

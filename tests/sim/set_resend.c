@@ -1,4 +1,4 @@
-#include "coord/resend.h"
+#include "set_resend.h"
 
 /* A command's tag is one of these, or the tenure to which it was first sent. */
 #define UNSENT UINT64_C(0)
@@ -42,6 +42,7 @@ resend_next(struct resend *resend, struct rset_request *request,
         *request = (struct rset_request){.session = resend->session,
                                          .run = resend->run,
                                          .sequence = resend->sent,
+                                         .after = resend->sent - 1,
                                          .answered = resend->answered,
                                          .since = item->tag};
         *command = bytes_of(item->data, item->size);

@@ -1,12 +1,13 @@
 /*
- * resend.h - one worker's unanswered writes to one replica set.
+ * set_resend.h - a simulated coordinator's unanswered writes to one replica
+ * set.
  *
  * They are sent in order, and again from the first after any change of route.
  * The set recognises those that it has run (replica/set/sessions.h), so each
  * takes effect once.
  */
-#ifndef COORD_RESEND_H
-#define COORD_RESEND_H
+#ifndef SIM_SET_RESEND_H
+#define SIM_SET_RESEND_H
 
 #include "replica/set/byte_queue.h"
 #include "replica/set/set.h"

@@ -1,0 +1,123 @@
+#include "topology/generations.h"
+
+#include "base/memory.h"
+#include "member/layout.h"
+#include "topology/plan.h"
+
+static struct ring_set_rules
+rules_of(const struct topology_input *input)
+{
+    return (struct ring_set_rules){
+        .write_quorum = (uint32_t)min_u64(input->write_quorum, RING_OWNERS_MAX),
+        .home_dc = input->home_dc};
+}
+
+bool
+generations_are_changing(const struct members *members,
+                         const struct topology_input *input)
+{
+    const struct layout *layout = members_layout(members);
+    struct ring_set_rules rules = rules_of(input);
+
+    return layout != NULL && layout->sets != NULL &&
+           (layout->current != NULL || layout->sets_before != NULL ||
+            layout->sets->rules.write_quorum != rules.write_quorum ||
+            layout->sets->rules.home_dc != rules.home_dc);
+}
+
+/* The founder makes the first layout when a second node has a number. */
+static struct layout *
+first_layout(const struct members *members, const struct topology_input *input)
+{
+    struct layout *layout =
+        members_is_alone(members) ? NULL : members_draft(members);
+    struct ring_map *map;
+
+    if (layout == NULL) return NULL;
+    mem_free(layout->current);
+    layout->current = NULL;
+    layout->epoch = 1;
+    map = layout_map(layout);
+    layout->sets = ring_sets_next(NULL, map, rules_of(input), layout->epoch);
+    ring_map_free(map);
+    return layout;
+}
+
+/* Only its own members know whether a set is running. So each needs a commit
+ * quorum of live ones, or all that are not removed. */
+static bool
+has_live_quorums(const struct members *members, const struct layout *layout,
+                 const struct ring_sets *sets)
+{
+    for (uint32_t i = 0; i < sets->count; i++) {
+        const struct ring_set *set = &sets->sets[i];
+        uint32_t remaining = 0, live = 0;
+
+        for (uint32_t j = 0; j < set->member_count; j++) {
+            remaining += !layout_is_removed(layout, set->members[j]);
+            live += plan_is_up(members, set->members[j]);
+        }
+        if (live < min_u64(set->quorum, remaining)) return false;
+    }
+    return true;
+}
+
+/* Return the layout with the next generation, or without the previous one. */
+static struct layout *
+advance_sets(const struct members *members, const struct topology_input *input,
+             const struct ring_map *map)
+{
+    const struct layout *layout = members_layout(members);
+    struct ring_sets *sets =
+        ring_sets_next(layout->sets, map, rules_of(input), layout->epoch + 1);
+    struct layout *next;
+
+    if (sets != NULL && !has_live_quorums(members, layout, sets)) {
+        ring_sets_free(sets);
+        sets = NULL;
+    }
+    if (sets == NULL && layout->sets_before == NULL) return NULL;
+    next = layout_copy(layout);
+    next->epoch++;
+    ring_sets_free(next->sets_before);
+    next->sets_before = NULL;
+    if (sets != NULL) {
+        next->sets_before = next->sets;
+        next->sets = sets;
+    }
+    return next;
+}
+
+static bool
+has_pending_owners(const struct ring_map *map)
+{
+    for (uint32_t slot = 0; slot < ring_map_slot_count(map); slot++) {
+        if (ring_map_list(map, slot)->pending != RING_NOBODY) return true;
+    }
+    return false;
+}
+
+struct layout *
+generations_step(const struct members *members,
+                 const struct topology_input *input, const uint8_t *progress)
+{
+    const struct layout *layout = members_layout(members);
+    struct layout *next = NULL;
+    struct ring_map *map;
+    bool has_arrived;
+
+    if (layout == NULL) return first_layout(members, input);
+    if (!generations_are_changing(members, input) ||
+        !plan_are_live_members_ready(members, progress) ||
+        !has_live_quorums(members, layout, layout->sets))
+        return NULL;
+    map = layout_map(layout);
+    has_arrived = ring_sets_match(layout->sets, map);
+    /* Filled owners enter first, which saves a generation. */
+    if (has_arrived && has_pending_owners(map))
+        next = plan_step(members, progress);
+    if (next == NULL) next = advance_sets(members, input, map);
+    if (next == NULL && has_arrived) next = plan_step(members, progress);
+    ring_map_free(map);
+    return next;
+}

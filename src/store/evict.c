@@ -13,6 +13,7 @@
 #include "store/horizon.h"
 #include "store/lookup.h"
 #include "store/observer.h"
+#include "store/order.h"
 #include "store/replicate.h"
 #include "store/slot.h"
 #include "store/store.h"
@@ -131,6 +132,7 @@ evict(struct store *store, struct found *found, struct search *search)
                                   skips_tombstones(store));
 
     listener_lost(store, LOSS_EVICTED, slot, object);
+    order_note_dropped(store, slot, hash);
     search->bytes += object_total_bytes(object);
     search->disk_bytes +=
         object_total_bytes(object) + object_external_bytes(object);
@@ -165,7 +167,8 @@ may_evict(const struct store *store, const struct search *search, uint32_t slot)
 {
     if (store->slots[slot].used == 0) return false;
     if (search->is_to_disk) return true;
-    if (store_is_leased(store, slot)) return false;
+    if (store_is_leased(store, slot) || !order_may_drop(store, slot))
+        return false;
     if (search->may != NULL && !search->may(search->self, slot)) return false;
     return store->hooks.may_evict == NULL ||
            store->hooks.may_evict(store->hooks.self, slot);
@@ -580,6 +583,12 @@ store_evict(struct store *store, uint32_t slot, uint64_t hash,
     entry_drop(store, &found, object, hash, wall_ms);
     atomic_fetch_add_explicit(&store->evicted, 1, memory_order_relaxed);
     return true;
+}
+
+void
+store_set_order(struct store *store, const struct store_order *order)
+{
+    atomic_store(&store->order, order);
 }
 
 void

@@ -12,6 +12,7 @@
 #include "store/lookup.h"
 #include "store/merge.h"
 #include "store/observer.h"
+#include "store/order.h"
 #include "store/slot.h"
 #include "store/store.h"
 #include "store/table.h"
@@ -45,6 +46,7 @@ end_expired(struct store *store, struct found *found, struct object *object,
 
     key.slot = slot_index(store, found->slot);
     listener_lost(store, LOSS_EXPIRED, key.slot, object);
+    order_note_dropped(store, key.slot, hash);
     if (object->flags & OBJECT_SIBLINGS) {
         if (!merge_prune_siblings(store, found, hash, true))
             entry_unlink(store, found, place_object(found->place), hash,
@@ -69,7 +71,8 @@ void
 expire_on_access(struct store *store, struct found *found,
                  struct object *object, uint64_t hash, int64_t wall_ms)
 {
-    if (atomic_load(&store->is_expiry_paused)) return;
+    if (atomic_load(&store->is_expiry_paused) || order_of_store(store) != NULL)
+        return;
     if (store->ring != NULL) {
         if (object->flags & OBJECT_TOMBSTONE) return;
         if (!object_is_expired(object, wall_ms - store->ring->skew_ms)) return;
@@ -87,6 +90,7 @@ expire_table(struct store *store, struct slot *slot, struct table *table,
     int64_t wall_ms = expiry->wall_ms;
     uint32_t next = EXPIRE_NEVER, b, i;
     uint32_t used = table->used, dropped = 0;
+    bool may_drop = order_may_drop(store, slot_index(store, slot));
 
     for (b = 0; b < table->bucket_count; b++) {
         table_prefetch_objects(table, b);
@@ -98,7 +102,7 @@ expire_table(struct store *store, struct slot *slot, struct table *table,
 
             if (!place_has_expiry(found.place)) continue;
             object = place_object(found.place);
-            if (object_is_expired(object, wall_ms)) {
+            if (may_drop && object_is_expired(object, wall_ms)) {
                 end_expired(store, &found, object,
                             lookup_object_hash(store, object), wall_ms);
                 dropped++;
@@ -184,8 +188,8 @@ expire_slot(struct store *store, uint32_t at, uint32_t from, uint32_t now,
     return true;
 }
 
-bool
-store_expire(struct store *store, uint32_t budget, int64_t wall_ms)
+static bool
+expire_due(struct store *store, uint32_t budget, int64_t wall_ms)
 {
     struct expiry expiry = {.budget = budget, .wall_ms = wall_ms};
     uint32_t from = store->expire_table, now, i;
@@ -215,6 +219,16 @@ store_expire(struct store *store, uint32_t budget, int64_t wall_ms)
     }
     store->expire_table = 0;
     return false;
+}
+
+bool
+store_expire(struct store *store, uint32_t budget, int64_t wall_ms)
+{
+    const struct store_order *order = order_begin(store);
+    bool has_more = expire_due(store, budget, wall_ms);
+
+    order_end(order);
+    return has_more;
 }
 
 void

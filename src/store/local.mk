@@ -53,6 +53,7 @@ src_libkula_a_SOURCES += \
 	src/store/merge.c \
 	src/store/merge.h \
 	src/store/observer.h \
+	src/store/order.h \
 	src/store/overwrite.c \
 	src/store/overwrite.h \
 	src/store/pinning.c \

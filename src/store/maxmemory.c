@@ -26,6 +26,7 @@
 #include "store/compression.h"
 #include "store/evict.h"
 #include "store/lookup.h"
+#include "store/order.h"
 #include "store/pressure.h"
 #include "store/replicate.h"
 #include "store/slot.h"
@@ -395,13 +396,16 @@ store_make_room(struct store *store, size_t bytes, int64_t wall_ms)
 {
     uint64_t max_bytes =
         atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
+    const struct store_order *order;
     int err;
 
     if (max_bytes == 0) return ERR_OK;
     if (LIKELY(look_at_room(store, max_bytes, bytes).is_enough)) return ERR_OK;
+    order = order_begin(store);
     lock_take(&store->evictor.lock);
     err = find_room(store, max_bytes, bytes, wall_ms);
     lock_drop(&store->evictor.lock);
+    order_end(order);
     return err;
 }
 
@@ -472,12 +476,14 @@ store_evict_bytes(struct store *store, uint64_t bytes,
                             .is_gentle = true, /* the request is repeated */
                             .enough = bytes,
                             .spares = store->heads};
+    const struct store_order *order = order_begin(store);
 
     lock_take(&store->evictor.lock);
     while (search.bytes < bytes &&
            evict_batch(store, &search, EVICT_BATCH) > 0) {
     }
     lock_drop(&store->evictor.lock);
+    order_end(order);
     return search.bytes;
 }
 
@@ -487,12 +493,14 @@ store_evict_from_disk(struct store *store, uint64_t bytes, int64_t wall_ms)
     struct search search = {.policy = atomic_load_explicit(
                                 &store->evictor.policy, memory_order_relaxed),
                             .wall_ms = wall_ms};
+    const struct store_order *order = order_begin(store);
 
     lock_take(&store->evictor.lock);
     while (search.disk_bytes < bytes &&
            evict_batch(store, &search, EVICT_BATCH) > 0) {
     }
     lock_drop(&store->evictor.lock);
+    order_end(order);
     return search.disk_bytes;
 }
 
@@ -608,8 +616,12 @@ store_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
     store_measure(store, rss_bytes);
     heap_age_released(store->heap);
     has_more = store_expire(store, budget, wall_ms);
-    if (store->ring != NULL)
+    if (store->ring != NULL) {
+        const struct store_order *order = order_begin(store);
+
         tombstone_purge(store, budget * PURGE_TIMES, wall_ms);
+        order_end(order);
+    }
     if (store->tier == NULL) compression_tick(store);
     collection_tidy(store, wall_ms);
     lock_take(&store->evictor.lock);

@@ -169,6 +169,19 @@ struct store_evict_hooks {
     void *self;
     bool (*skips_tombstones)(void *self);
 };
+/* With ordered replication, whoever logs the writes also decides when the store
+ * may drop keys by itself (order.h). */
+struct store_order {
+    /* No lock of the store is held. After false, `end` is not called. */
+    bool (*begin)(void *self);
+    /* These two run with the slot locked. */
+    bool (*may_drop)(void *self, uint32_t slot);
+    void (*dropped)(void *self, uint32_t slot, uint64_t hash);
+    void (*end)(void *self);
+    void *self;
+};
+/* `order` is borrowed for as long as the store is used. Thread-safe. */
+void store_set_order(struct store *store, const struct store_order *order);
 /* Return true if the policy evicts only keys with an expiry. */
 bool store_evicts_volatile(const struct store *store);
 void store_set_evict_hooks(struct store *store,

@@ -128,9 +128,10 @@ struct store {
     bool is_filling;                 /* recovery is running */
     bool keeps_places;               /* new objects get OBJECT_PLACED */
     struct store_evict_hooks hooks;
-    struct store_rules rules;       /* `of` NULL: none */
-    struct store_tenures tenures;   /* functions NULL: none */
-    struct store_listener listener; /* `changed` NULL: none */
+    const struct store_order *_Atomic order; /* NULL: none */
+    struct store_rules rules;                /* `of` NULL: none */
+    struct store_tenures tenures;            /* functions NULL: none */
+    struct store_listener listener;          /* `changed` NULL: none */
     struct hash_key hash_key;
     struct pool pool; /* memory of indirect collections */
     bool is_held;     /* a stand-in's copies, which are always sent whole */

@@ -5,6 +5,7 @@
 #include "store/horizon.h"
 #include "store/lookup.h"
 #include "store/observer.h"
+#include "store/order.h"
 #include "store/slot.h"
 #include "store/store.h"
 #include "store/table.h"
@@ -48,7 +49,7 @@ purge_table(struct store *store, struct slot *slot, struct table *table,
             struct found found = {
                 slot, table, {&table->buckets[b], i}, 0, false};
             struct object *object;
-            uint64_t newest;
+            uint64_t newest, hash;
 
             if (found.place.bucket->entry[i] == 0) continue;
             if (place_heat(found.place) != HEAT_TOMBSTONE) continue;
@@ -60,8 +61,9 @@ purge_table(struct store *store, struct slot *slot, struct table *table,
             }
             horizon_note_purged(ring, newest, object_expiry_ms(object),
                                 wall_ms);
-            entry_unlink(store, &found, object,
-                         lookup_object_hash(store, object), wall_ms);
+            hash = lookup_object_hash(store, object);
+            order_note_dropped(store, slot_index(store, slot), hash);
+            entry_unlink(store, &found, object, hash, wall_ms);
             gone++;
         }
     }
@@ -107,7 +109,8 @@ tombstone_purge(struct store *store, uint32_t budget, int64_t wall_ms)
 
         if (atomic_load_explicit(&ring->slots[at].least,
                                  memory_order_relaxed) <=
-            horizon_purge_limit(store, at, wall_ms)) {
+                horizon_purge_limit(store, at, wall_ms) &&
+            order_may_drop(store, at)) {
             store_lock(store, at);
             is_done = purge_slot(store, at, &budget, wall_ms);
             store_unlock(store, at);

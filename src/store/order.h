@@ -1,0 +1,49 @@
+/*
+ * order.h - keys that the store drops by itself, when replication is ordered.
+ *
+ * Expiry, purging and eviction then happen only between begin and end, and only
+ * in the slots that `may_drop` accepts. An access leaves an expired key alone.
+ */
+#ifndef STORE_ORDER_H
+#define STORE_ORDER_H
+
+#include "store/state.h"
+
+static inline const struct store_order *
+order_of_store(const struct store *store)
+{
+    return atomic_load_explicit(&store->order, memory_order_acquire);
+}
+
+/* Call it with no lock of the store, and pass the result to order_end(). */
+static inline const struct store_order *
+order_begin(const struct store *store)
+{
+    const struct store_order *order = order_of_store(store);
+
+    return order != NULL && order->begin(order->self) ? order : NULL;
+}
+
+static inline void
+order_end(const struct store_order *order)
+{
+    if (order != NULL) order->end(order->self);
+}
+
+static inline bool
+order_may_drop(const struct store *store, uint32_t slot)
+{
+    const struct store_order *order = order_of_store(store);
+
+    return order == NULL || order->may_drop(order->self, slot);
+}
+
+static inline void
+order_note_dropped(const struct store *store, uint32_t slot, uint64_t hash)
+{
+    const struct store_order *order = order_of_store(store);
+
+    if (order != NULL) order->dropped(order->self, slot, hash);
+}
+
+#endif

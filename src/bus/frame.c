@@ -261,6 +261,8 @@ frame_is_known(uint8_t type)
     case FRAME_VALUES_ANSWER:
     case FRAME_PULL:
     case FRAME_PULL_ANSWER:
+    case FRAME_SETS:
+    case FRAME_PRIMARIES:
     case FRAME_GOSSIP:
     case FRAME_GOSSIP_ANSWER:
     case FRAME_GOSSIP_FACTS:

@@ -83,6 +83,9 @@ enum frame_type {
     FRAME_VALUES_ANSWER = 43,
     FRAME_PULL = 44, /* the next part of a large collection, please */
     FRAME_PULL_ANSWER = 45,
+    /* sets/ */
+    FRAME_SETS = 46,      /* replica/set/channel.h */
+    FRAME_PRIMARIES = 47, /* sets/directory.h */
     /* member/ */
     FRAME_GOSSIP = 48,
     FRAME_GOSSIP_ANSWER = 49,

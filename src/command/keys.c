@@ -587,7 +587,7 @@ const struct cmd_spec cmd_keys_table[] = {
      .summary = "Deletes all keys of all databases.",
      .syntax = "[ASYNC | SYNC]"},
     {.name = "kula.flush", .group = "server",
-     .args_min = 2, .args_max = 4,
+     .args_min = 2, .args_max = 5,
      .flags = CMD_WRITE | CMD_INTERNAL,
      .classify = write_class_overwrite,
      .route = CMD_ROUTE_PEER_FLUSH,

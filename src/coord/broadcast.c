@@ -7,6 +7,7 @@
 #include "command/cluster.h"
 #include "coord/coord_link.h"
 #include "coord/parts.h"
+#include "coord/route.h"
 
 static size_t
 bitmap_bytes(uint32_t slot_count)
@@ -33,7 +34,9 @@ assign_reader(struct coord *coord, uint32_t slot, bool is_shard)
 {
     const struct ring_list *list =
         ring_map_list(replica_map(coord->replica), slot);
-    uint32_t primary = replica_primary(coord->replica, list), i;
+    uint32_t primary = route_primary(coord, slot), i;
+
+    if (coord_is_ordered(coord)) return primary;
 
     /* An older primary could not restrict itself to a shard. */
     if (is_shard && atomic_load(&coord->env->shared->lacks_collections) &&
@@ -74,7 +77,6 @@ struct parts *
 broadcast_parts(struct coord *coord, const struct cmd_call *call,
                 enum join join, const struct bytes *args, uint32_t arg_count)
 {
-    const struct ring_map *map = replica_map(coord->replica);
     const struct op *op = coord->op;
     struct parts *parts = parts_new(join, call->client->proto);
     struct bytes name = bytes_str(call->spec->peer_command);
@@ -90,9 +92,8 @@ broadcast_parts(struct coord *coord, const struct cmd_call *call,
 
         if (foreign != NULL && shards_has(foreign, slot)) continue;
         parts->slot_count++;
-        number =
-            assigns ? assign_reader(coord, slot, foreign != NULL)
-                    : replica_primary(coord->replica, ring_map_list(map, slot));
+        number = assigns ? assign_reader(coord, slot, foreign != NULL)
+                         : route_primary(coord, slot);
         if (number == RING_NOBODY) continue;
         for (i = 0; i < parts->count && parts->part[i].number != number; i++)
             ;

@@ -24,6 +24,7 @@
 #include "coord/loans.h"
 #include "coord/op.h"
 #include "coord/op_outbox.h"
+#include "coord/ordered/turn.h"
 #include "coord/outcome.h"
 #include "coord/participant.h"
 #include "coord/prefetch.h"
@@ -37,6 +38,7 @@
 #include "coord/state.h"
 #include "coord/timers.h"
 #include "coord/wait_replicas.h"
+#include "sets/sets.h"
 
 enum {
     TIMEOUT_MS = 1000,
@@ -155,6 +157,9 @@ coord_new(const struct coord_config *config)
     coord->store = config->env->shared->store;
     coord->env = config->env;
     coord->effects = config->effects;
+    coord->ordered.sets = config->sets;
+    if (config->sets != NULL)
+        coord->ordered.run = sets_status(config->sets)->run;
     coord->retry_ms = coord->deadline_ms = INT64_MAX;
     coord->timeout_ms = TIMEOUT_MS;
     coord->proxy.flags = CLIENT_AUTHENTICATED | CLIENT_PROXY;
@@ -198,6 +203,7 @@ coord_free(struct coord *coord)
     slot_waits_deinit(&coord->waits);
     mem_free(coord->noops.slots);
     execute_deinit(coord);
+    set_turn_deinit(coord);
     mem_free(coord->versions);
     mem_free(coord->due);
     mem_free(coord->awaits);
@@ -285,6 +291,7 @@ answer_lost(struct coord *coord, struct op *op, const struct link *link)
     case STEP_RETRY:
     case STEP_PARTS:
     case STEP_AWAIT:
+    case STEP_IN_SET:
     case STEP_DONE: break;
     }
     return outcome_none();
@@ -470,6 +477,7 @@ coord_turn(struct coord *coord)
     if (coord->branches != NULL) participant_turn(coord);
     if (lease_queue_take_ready(coord)) coord->retry_ms = coord_now(coord);
     if (coord->lendings != NULL) lend_turn(coord);
+    if (coord_is_ordered(coord)) set_turn_run(coord);
     if (coord->oldest != NULL) timers_turn(coord);
     if (coord->replica != NULL) handoff_turn(coord);
     op_outbox_turn(coord);
@@ -505,7 +513,7 @@ coord_deadline_ms(const struct coord *coord)
 
     /* since the turn's end */
     if (coord->due_count > 0 || coord->workers_to_wake != 0 ||
-        lease_queue_has_ready(coord))
+        lease_queue_has_ready(coord) || set_turn_is_due(coord))
         return 0;
     if (coord->hedge_ms < at) at = coord->hedge_ms;
     if (coord->deadline_ms < at) at = coord->deadline_ms;

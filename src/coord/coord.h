@@ -14,6 +14,7 @@
 #include "replica/replica.h"
 
 struct coord;
+struct sets;
 
 struct coord_effects {
     /* Return this worker's open link to a member, or NULL. */
@@ -35,6 +36,7 @@ struct coord_effects {
 
 struct coord_config {
     struct replica *replica; /* NULL: the node has no bus, and stays alone */
+    struct sets *sets; /* NULL: the ring does not use ordered replication */
     struct cmd_env *env;
     struct coord_effects effects;
 };
@@ -117,6 +119,8 @@ struct coord_stats {
     _Atomic uint64_t hedged_reads, hedged_wins;
     _Atomic uint64_t hints_sent, hints_taken, hints_delivered;
     _Atomic uint64_t acted; /* writes that ran here for the owners */
+    /* No request to a replica set before this generation is open. */
+    _Atomic uint64_t finished_epoch;
 };
 const struct coord_stats *coord_stats(const struct coord *coord);
 

@@ -22,6 +22,7 @@
 #include "coord/forward.h"
 #include "coord/loans.h"
 #include "coord/op_outbox.h"
+#include "coord/ordered/turn.h"
 #include "coord/ordering.h"
 #include "coord/quorum.h"
 #include "coord/route.h"
@@ -308,7 +309,10 @@ run_transaction(void *argument)
         if (cross->ending == CROSS_RESTART) continue;
         if (give_up_ms == INT64_MAX)
             give_up_ms = coord_now(coord) + coord->timeout_ms;
-        if (coord_now(coord) >= give_up_ms) return;
+        if (coord_now(coord) >= give_up_ms &&
+            !(coord_is_ordered(coord) &&
+              set_turn_is_disturbed(coord, cross->op)))
+            return;
         cross_sleep(cross, RETRY_MS);
     }
 }

@@ -5,6 +5,7 @@
 #include "command/gates.h"
 #include "coord/coord_link.h"
 #include "coord/participant.h"
+#include "coord/route.h"
 
 /* Of any one buffer. A request must fit a frame. */
 #define BUFFER_BYTES_MAX ((size_t)1 << 30)
@@ -117,8 +118,7 @@ find_primary(const struct coord *coord, uint32_t slot, uint32_t *number)
     *number = RING_NOBODY;
     if (coord_is_alone(coord)) return true;
     map = replica_map(coord->replica);
-    if (map != NULL)
-        *number = replica_primary(coord->replica, ring_map_list(map, slot));
+    if (map != NULL) *number = route_primary(coord, slot);
     return *number != RING_NOBODY && coord_link_is_usable(coord, *number);
 }
 
@@ -126,12 +126,8 @@ static bool
 has_same_owners(const struct coord *coord, const struct cross_site *a,
                 const struct cross_site *b)
 {
-    const struct ring_map *map;
-
-    if (a->number == RING_NOBODY) return true;
-    map = replica_map(coord->replica);
-    return ring_list_same_owners(ring_map_list(map, a->slot),
-                                 ring_map_list(map, b->slot));
+    return a->number == RING_NOBODY ||
+           route_are_together(coord, a->slot, b->slot);
 }
 
 bool

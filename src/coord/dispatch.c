@@ -9,6 +9,7 @@
 #include "coord/op.h"
 #include "coord/op_outbox.h"
 #include "coord/op_stats.h"
+#include "coord/ordered/verdict.h"
 #include "coord/outcome.h"
 #include "coord/parking.h"
 #include "coord/proxy.h"
@@ -24,6 +25,9 @@ finish(struct coord *coord, struct op *op)
 {
     struct asker *asker = &op->asker;
     bool is_told = op->step == STEP_COPIES && op_write(op)->is_told;
+    enum reply_status status =
+        coord_is_ordered(coord) ? (enum reply_status)verdict_finish(coord, op)
+                                : REPLY_DONE;
     struct outcome next = outcome_none();
 
     if (op_has(op, OP_HAS_RUN)) replies_check_logged(coord, op);
@@ -37,8 +41,9 @@ finish(struct coord *coord, struct op *op)
         op->weight = 0;
         if (!is_told) {
             replies_send(coord, asker->link, asker->request_id,
-                         op_has(op, OP_PASSED_ON) ? REPLY_ELSEWHERE
-                                                  : REPLY_DONE,
+                         status == REPLY_DONE && op_has(op, OP_PASSED_ON)
+                             ? REPLY_ELSEWHERE
+                             : status,
                          buf_bytes(&op->reply), op->spent);
         }
         asker->link = NULL;
@@ -54,7 +59,7 @@ static NOINLINE struct outcome
 run_again(struct coord *coord, struct op *op)
 {
     if (op->step != STEP_RETRY) op_wait(coord, op, 0);
-    stat_add(&coord->stats.retries);
+    if (!op->set.is_confirmed) stat_add(&coord->stats.retries);
     op_renew_id(op);
     op->retry_ms = INT64_MAX;
     return proxy_run_op(coord, op);

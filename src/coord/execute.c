@@ -488,9 +488,8 @@ execute_deinit(struct coord *coord)
 
 /* ---- after the handler ---- */
 
-/* Replace a reply that exceeded the client's limit or the available memory. */
-static void
-check_reply_size(const struct cmd_call *call, size_t start)
+void
+execute_check_reply(const struct cmd_call *call, size_t start)
 {
     struct reply *reply = call->reply;
 
@@ -500,12 +499,13 @@ check_reply_size(const struct cmd_call *call, size_t start)
     reply_error(reply, reply_limit_error(call->spec->flags & CMD_WRITE));
 }
 
-static void
-take_reply(struct op *op, const struct cmd_call *call, size_t start)
+void
+execute_take_reply(struct op *op, const struct cmd_call *call, size_t start)
 {
-    check_reply_size(call, start);
+    execute_check_reply(call, start);
     op_set_reply(op, buf_rest(&call->reply->out, start));
     op->spent += op_stats_spent(call);
+    if (call->is_counted) op->is_uncounted = false;
     if (UNLIKELY(outbox_mark(call->env) > 0))
         outbox_take(call->env, 0, &op->outbox);
     call->reply->out.used = start;
@@ -521,10 +521,10 @@ execute_finish(struct coord *coord, struct cmd_call *call, size_t start)
         (asker->client == NULL || asker->client->ops != NULL))
         (void)op_for_call(coord, call);
     if (coord->op != NULL) { /* a part always has one */
-        take_reply(coord->op, call, start);
+        execute_take_reply(coord->op, call, start);
         return outcome_of(coord->op, OUTCOME_DONE);
     }
-    check_reply_size(call, start);
+    execute_check_reply(call, start);
     if (asker->client != NULL) {
         stat_add(&coord->stats.ops_local);
     } else {
@@ -544,14 +544,21 @@ execute_refuse(struct coord *coord, struct cmd_call *call, const char *text)
     return execute_finish(coord, call, start);
 }
 
+static void
+reply_branch_result(struct cmd_call *call, enum branch_result why)
+{
+    const char bytes[] = {BRANCH_TAG, (char)why};
+
+    reply_raw(call->reply, bytes_of(bytes, sizeof(bytes)));
+}
+
 struct outcome
 execute_refuse_branch(struct coord *coord, struct cmd_call *call,
                       enum branch_result why)
 {
-    const char bytes[] = {BRANCH_TAG, (char)why};
     size_t start = call->reply->out.used;
 
-    reply_raw(call->reply, bytes_of(bytes, sizeof(bytes)));
+    reply_branch_result(call, why);
     return execute_finish(coord, call, start);
 }
 
@@ -566,6 +573,14 @@ has_lost_lease(const struct cmd_call *call)
             return true;
     }
     return false;
+}
+
+bool
+execute_refuse_lost_lease(struct cmd_call *call)
+{
+    if (!has_lost_lease(call)) return false;
+    reply_branch_result(call, BRANCH_LOST);
+    return true;
 }
 
 static void
@@ -600,8 +615,8 @@ execute_not_now(struct coord *coord, struct cmd_call *call)
     }
     if (has_lost_lease(call))
         return execute_refuse_branch(coord, call, BRANCH_LOST);
-    if (coord_is_alone(coord) || replica_map(coord->replica) == NULL ||
-        parking_is_needed(coord, op))
+    if (coord_is_alone(coord) || coord_is_ordered(coord) ||
+        replica_map(coord->replica) == NULL || parking_is_needed(coord, op))
         return outcome_wait(op, RETRY_MS);
     if (quorum_is_lost(coord, call)) return outcome_of(op, OUTCOME_FAILED);
     switch (coord->exec.obstacle) {
@@ -655,7 +670,7 @@ ask_others(struct coord *coord, struct cmd_call *call, size_t start, uint32_t r)
     bool has_args = op_keep_call(coord, call);
     struct op *op = coord->op;
 
-    take_reply(op, call, start);
+    execute_take_reply(op, call, start);
     if (!has_args) return outcome_of(op, OUTCOME_FAILED);
     keep_touched(coord, op);
     if (op->is_write && may_pipeline(coord, op)) {
@@ -732,7 +747,7 @@ execute_keep(struct coord *coord, struct cmd_call *call, size_t start)
     if (call->arg_count < 16 && coord->exec.records.used <= OP_ARGS_KEEP)
         (void)op_keep_call(coord, call);
     op = op_for_call(coord, call);
-    take_reply(op, call, start);
+    execute_take_reply(op, call, start);
     keep_touched(coord, op);
     if (UNLIKELY(is_one_of_many(call))) op_mark(op, OP_ONE_OF_MANY);
     wait_track_note(op, NULL, false, coord_wall(coord));
@@ -815,7 +830,8 @@ execute_stage(struct coord *coord, struct cmd_call *call, bool will_write)
 {
     size_t start = call->reply->out.used;
 
-    if (coord_is_alone(coord)) return execute_local(coord, call);
+    if (coord_is_alone(coord) || coord_is_ordered(coord))
+        return execute_local(coord, call);
     execute_forget(coord);
     coord->exec.quorum = quorum_of_call(coord, call);
     coord->exec.lacks_owners = false;

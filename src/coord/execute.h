@@ -48,6 +48,13 @@ WARN_UNUSED struct outcome execute_refuse_branch(struct coord *coord,
 
 /* ---- for modules with their own way of writing ---- */
 
+/* Replace a reply that exceeded the client's limit or the available memory. */
+void execute_check_reply(const struct cmd_call *call, size_t start);
+/* Move the reply and the outbox into the op. */
+void execute_take_reply(struct op *op, const struct cmd_call *call,
+                        size_t start);
+/* Reply and return true if the call is a branch whose lease another has. */
+bool execute_refuse_lost_lease(struct cmd_call *call);
 /* Clear coord->exec, except for the quorum and lacks_owners. */
 void execute_forget(struct coord *coord);
 /* Return true if the tenure allows a write with coord->exec.quorum. Otherwise

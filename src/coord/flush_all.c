@@ -10,6 +10,8 @@
 #include "coord/loans.h"
 #include "coord/op.h"
 #include "coord/op_outbox.h"
+#include "coord/ordered/flush.h"
+#include "coord/ordered/route.h"
 #include "coord/quorum.h"
 #include "coord/replicate.h"
 #include "coord/state.h"
@@ -74,9 +76,13 @@ flush_all_run(struct coord *coord, struct cmd_call *call, int64_t db)
     args[0] = bytes_of(text[0], number_format_int(text[0], db));
     args[1] = bytes_of(text[1], number_format_int(text[1], from));
     args[2] = bytes_of(text[2], number_format_int(text[2], until));
-    parts = broadcast_parts(coord, call, JOIN_ALL, args, is_whole ? 1 : 3);
-    parts->flushed = from;
-    parts->until = until;
+    if (coord_is_ordered(coord)) {
+        parts = set_flush_parts(coord, call, db, from, until);
+    } else {
+        parts = broadcast_parts(coord, call, JOIN_ALL, args, is_whole ? 1 : 3);
+        parts->flushed = from;
+        parts->until = until;
+    }
     (void)op_keep_call(coord, call);
     op_outbox_flush(coord->op);
     return op_scatter(coord, coord->op, parts);
@@ -188,6 +194,7 @@ flush_all_serve(struct coord *coord, struct cmd_call *call)
     struct op *op;
     uint32_t count;
 
+    if (coord_is_ordered(coord)) return set_route_flush(coord, call);
     if (!number_parse_int(call->args[1], &db) || db < -1 || db >= STORE_DBS ||
         (has_range && (!number_parse_int(call->args[2], &from) ||
                        !number_parse_int(call->args[3], &until) || from < 0 ||

@@ -10,6 +10,8 @@
 #include "coord/hedge.h"
 #include "coord/loans.h"
 #include "coord/op.h"
+#include "coord/ordered/request.h"
+#include "coord/ordered/verdict.h"
 #include "coord/outcome.h"
 #include "coord/parts.h"
 #include "coord/replies.h"
@@ -69,6 +71,7 @@ send_request(struct coord *coord, const struct op *op, struct link *link,
     if (UNLIKELY(op->flags & CLIENT_MONITORED))
         script_monitor_ask(coord, op, link);
     place = link_begin(link, &frame, coord_wall(coord));
+    if (coord_is_ordered(coord)) request_put_set(&link->out, &op->set);
     wire_put_u8(&link->out, op->asker.hops);
     wire_put_u8(&link->out, op->proto);
     wire_put_u8(&link->out, op->db);
@@ -183,6 +186,19 @@ not_run(struct op *op, uint32_t self, uint32_t delay_ms)
     return outcome_of(op, OUTCOME_DONE);
 }
 
+static struct outcome
+take_verdict(struct coord *coord, struct op *op, const struct frame *frame,
+             uint8_t status, struct bytes text)
+{
+    op->spent = frame->list_hash;
+    op_set_reply(op, text);
+    op_set_step(coord, op, STEP_RETRY); /* no attempt is under way */
+    if (status < SET_NOT_RUN)
+        status = status == REPLY_AGAIN || status == REPLY_LATE ? SET_AGAIN
+                                                               : SET_DONE;
+    return verdict_apply(coord, op, (enum verdict_of_set)status);
+}
+
 struct outcome
 forward_answer(struct coord *coord, struct link *link,
                const struct frame *frame)
@@ -192,7 +208,8 @@ forward_answer(struct coord *coord, struct link *link,
     uint8_t status = wire_u8(&reader);
     struct bytes text = wire_rest(&reader);
 
-    if (reader.is_bad || status > REPLY_UNCONFIRMED) {
+    if (reader.is_bad ||
+        status > (coord_is_ordered(coord) ? SET_IN_DOUBT : REPLY_UNCONFIRMED)) {
         link_break(link, "malformed REPLY frame");
         return outcome_none();
     }
@@ -202,6 +219,7 @@ forward_answer(struct coord *coord, struct link *link,
                       (uint32_t)min_u64(frame->list_hash, REPLY_MORE_MAX_MS));
     if (status == REPLY_WAITING || !op_forget_asked(op, link))
         return outcome_none();
+    if (op->set.id != 0) return take_verdict(coord, op, frame, status, text);
     if (op->is_write && status != REPLY_AGAIN && status != REPLY_LATE)
         wait_track_note(op, link, status == REPLY_ELSEWHERE, coord_wall(coord));
     if (op_forward(op)->may_hedge)
@@ -247,6 +265,7 @@ forward_answer(struct coord *coord, struct link *link,
 struct outcome
 forward_link_lost(struct coord *coord, struct op *op)
 {
+    if (op->set.id != 0) return verdict_apply(coord, op, SET_IN_DOUBT);
     if (op->is_write) return outcome_of(op, OUTCOME_FAILED);
     return not_run(op, coord->replica->self, 0);
 }

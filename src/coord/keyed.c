@@ -6,9 +6,23 @@
 #include "coord/execute.h"
 #include "coord/forward.h"
 #include "coord/multi_key.h"
+#include "coord/ordered/route.h"
 #include "coord/route.h"
 #include "coord/standin.h"
 #include "coord/state.h"
+#include "sets/sets.h"
+
+static struct outcome
+run_in_set(struct coord *coord, struct cmd_call *call)
+{
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+
+    if (set_route_is_bound(coord) || route_has_one_list(coord, keys, count))
+        return set_route_run(coord, call,
+                             sets_id(coord->ordered.sets, keys[0].slot));
+    return multi_key_run(coord, call);
+}
 
 struct outcome
 keyed_run(struct coord *coord, struct cmd_call *call)
@@ -20,6 +34,8 @@ keyed_run(struct coord *coord, struct cmd_call *call)
     (void)cmd_located_keys(call, &count);
     if (UNLIKELY(count == 0 || coord_is_alone(coord)))
         return execute_local(coord, call);
+    if (coord_is_ordered(coord) && replica_map(coord->replica) != NULL)
+        return run_in_set(coord, call);
     place = route_place(coord, call, is_write);
     switch (place.kind) {
     case PLACE_HERE:

@@ -25,6 +25,10 @@ owns_all(const struct coord *coord)
 {
     const struct replica *replica = coord->replica;
 
+    for (uint32_t slot = 0;
+         coord_is_ordered(coord) && slot < replica->slot_count; slot++) {
+        if (!route_has_whole_slot(coord, slot)) return false;
+    }
     return ring_map_owned(replica_map(replica), replica->self) ==
                replica->slot_count &&
            atomic_load_explicit(&replica->unsettled, memory_order_relaxed) == 0;
@@ -159,18 +163,12 @@ visit_slots(struct coord *coord, const struct cmd_call *call, uint32_t from,
 
     for (i = 0; i < replica->slot_count; i++) {
         uint32_t slot = (from + i) % replica->slot_count;
-        const struct ring_list *list =
-            ring_map_list(replica_map(replica), slot);
-        bool is_settled;
 
         if (found->assigned.size > 0
                 ? !broadcast_is_assigned(found->assigned, slot)
-                : replica_primary(replica, list) != replica->self)
+                : route_primary(coord, slot) != replica->self)
             continue;
-        store_lock(coord->store, slot);
-        is_settled = replica_is_settled(replica, slot);
-        store_unlock(coord->store, slot);
-        if (!is_settled || !ring_list_owns(list, replica->self)) {
+        if (!route_has_whole_slot(coord, slot)) {
             found->is_partial = true;
             break;
         }
@@ -362,16 +360,14 @@ whole_until(const struct coord *coord, const _Atomic uint64_t *skipped,
             uint32_t slot)
 {
     enum { STEP_SLOTS = 256 };
-    const struct ring_map *map = replica_map(coord->replica);
-    uint32_t end = coord->replica->slot_count, self = coord->replica->self;
+    uint32_t end = coord->replica->slot_count;
     uint32_t used = 0;
     bool is_settled = true;
 
     for (; slot < end && used < STEP_SLOTS && is_settled; slot += is_settled) {
         if (skipped != NULL && shards_has(skipped, slot)) continue;
+        is_settled = route_has_whole_slot(coord, slot);
         store_lock(coord->store, slot);
-        is_settled = ring_list_owns(ring_map_list(map, slot), self) &&
-                     replica_is_settled(coord->replica, slot);
         used += store_slot_entries(coord->store, slot) > 0;
         store_unlock(coord->store, slot);
     }
@@ -430,7 +426,6 @@ scan_here(struct coord *coord, struct cmd_call *call)
 struct outcome
 keyspace_scan(struct coord *coord, struct cmd_call *call)
 {
-    const struct ring_map *map = replica_map(coord->replica);
     uint32_t slot, number;
     uint64_t cursor;
 
@@ -451,7 +446,7 @@ keyspace_scan(struct coord *coord, struct cmd_call *call)
     if (slot >= coord->replica->slot_count) return execute_local(coord, call);
     call->scan_end = whole_until(coord, cluster_foreign_slots(call), slot);
     if (call->scan_end > slot) return scan_here(coord, call);
-    number = replica_primary(coord->replica, ring_map_list(map, slot));
+    number = route_primary(coord, slot);
     if (number == RING_NOBODY || !coord_link_is_usable(coord, number) ||
         number == coord->replica->self || !route_may_pass_on(coord)) {
         return route_wait(coord, call);

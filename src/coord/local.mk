@@ -99,8 +99,6 @@ src_libkula_a_SOURCES += \
 	src/coord/replies.h \
 	src/coord/reply_merge.c \
 	src/coord/reply_merge.h \
-	src/coord/resend.c \
-	src/coord/resend.h \
 	src/coord/route.c \
 	src/coord/route.h \
 	src/coord/scatter_gather.c \
@@ -128,3 +126,28 @@ src_libkula_a_SOURCES += \
 	src/coord/write_groups.h \
 	src/coord/write_retry.c \
 	src/coord/write_retry.h
+src_libkula_a_SOURCES += \
+	src/coord/ordered/await.c \
+	src/coord/ordered/await.h \
+	src/coord/ordered/changes.c \
+	src/coord/ordered/changes.h \
+	src/coord/ordered/client_order.c \
+	src/coord/ordered/client_order.h \
+	src/coord/ordered/flush.c \
+	src/coord/ordered/flush.h \
+	src/coord/ordered/read.c \
+	src/coord/ordered/read.h \
+	src/coord/ordered/request.h \
+	src/coord/ordered/route.c \
+	src/coord/ordered/route.h \
+	src/coord/ordered/sequences.c \
+	src/coord/ordered/sequences.h \
+	src/coord/ordered/state.h \
+	src/coord/ordered/turn.c \
+	src/coord/ordered/turn.h \
+	src/coord/ordered/verdict.c \
+	src/coord/ordered/verdict.h \
+	src/coord/ordered/waiting.c \
+	src/coord/ordered/waiting.h \
+	src/coord/ordered/write.c \
+	src/coord/ordered/write.h

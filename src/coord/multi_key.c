@@ -16,6 +16,7 @@
 #include "coord/primary_reads.h"
 #include "coord/quorum.h"
 #include "coord/route.h"
+#include "sets/sets.h"
 
 /* ---- split by key ---- */
 
@@ -45,6 +46,36 @@ part_for(struct parts *parts, const struct cmd_call *call, uint32_t number,
     return part;
 }
 
+static struct part *
+part_of_set(struct parts *parts, const struct cmd_call *call, uint64_t set)
+{
+    struct part *part;
+
+    for (uint32_t i = 0; i < parts->count; i++) {
+        if (parts->part[i].set == set) return &parts->part[i];
+    }
+    part = part_for(parts, call, RING_NOBODY, NULL);
+    if (part != NULL) part->set = set;
+    return part;
+}
+
+/* Return NULL if the key cannot be placed now. */
+static struct part *
+part_of_key(struct coord *coord, struct parts *parts,
+            const struct cmd_call *one)
+{
+    const struct ring_map *map = replica_map(coord->replica);
+    uint32_t slot = one->keys->slot;
+    struct place place;
+
+    if (coord_is_ordered(coord))
+        return part_of_set(parts, one, sets_id(coord->ordered.sets, slot));
+    place = route_place(coord, one, (one->spec->flags & CMD_WRITE) != 0);
+    if (place.kind == PLACE_NOWHERE || place.kind == PLACE_BEHIND) return NULL;
+    return part_for(parts, one, place.number,
+                    place.is_standin ? NULL : ring_map_list(map, slot));
+}
+
 static enum join
 split_join(const struct cmd_spec *spec)
 {
@@ -56,8 +87,6 @@ split_join(const struct cmd_spec *spec)
 static struct parts *
 split(struct coord *coord, const struct cmd_call *call)
 {
-    const struct ring_map *map = replica_map(coord->replica);
-    bool is_write = (call->spec->flags & CMD_WRITE) != 0;
     struct parts *parts =
         parts_new(split_join(call->spec), call->client->proto);
     uint32_t i;
@@ -67,18 +96,11 @@ split(struct coord *coord, const struct cmd_call *call)
         mem_must_array(NULL, call->key_count, sizeof(*parts->part_of));
     for (i = 0; i < call->key_count; i++) {
         struct cmd_call one = *call;
-        struct place place;
         struct part *part;
 
         one.keys = &call->keys[i];
         one.key_count = 1;
-        place = route_place(coord, &one, is_write);
-        part = place.kind == PLACE_NOWHERE || place.kind == PLACE_BEHIND
-                   ? NULL
-                   : part_for(parts, call, place.number,
-                              place.is_standin
-                                  ? NULL
-                                  : ring_map_list(map, one.keys->slot));
+        part = part_of_key(coord, parts, &one);
         if (part == NULL) {
             parts_free(parts);
             return NULL;
@@ -251,6 +273,10 @@ may_split(const struct coord *coord, const struct cmd_call *call)
 struct outcome
 multi_key_run(struct coord *coord, struct cmd_call *call)
 {
-    return may_split(coord, call) ? run_split(coord, call)
-                                  : run_together(coord, call);
+    if (may_split(coord, call)) return run_split(coord, call);
+    if (!coord_is_ordered(coord)) return run_together(coord, call);
+    /* The set of a branch has been split since it was staged. */
+    return call->lease_owner != 0 || call->spec->route == CMD_ROUTE_COMMIT
+               ? execute_refuse_branch(coord, call, BRANCH_LOST)
+               : cross_run(coord, call);
 }

@@ -35,7 +35,8 @@ static const char text_uncertain[] =
 static const uint16_t transitions[] = {
     [STEP_FREE] = TO(RETRY),
     [STEP_RETRY] = TO(RETRY) | TO(FORWARDED) | TO(FETCHING) | TO(BORROWING) |
-                   TO(COPIES) | TO(VERSIONS) | TO(PARTS) | TO(AWAIT) | TO(DONE),
+                   TO(COPIES) | TO(VERSIONS) | TO(PARTS) | TO(AWAIT) |
+                   TO(IN_SET) | TO(DONE),
     [STEP_FORWARDED] = TO(RETRY) | TO(DONE),
     [STEP_FETCHING] = TO(RETRY) | TO(DONE),
     [STEP_BORROWING] = TO(RETRY) | TO(DONE),
@@ -43,6 +44,7 @@ static const uint16_t transitions[] = {
     [STEP_VERSIONS] = TO(RETRY) | TO(DONE),
     [STEP_PARTS] = TO(RETRY) | TO(DONE),
     [STEP_AWAIT] = TO(DONE),
+    [STEP_IN_SET] = TO(RETRY) | TO(DONE),
     [STEP_DONE] = TO(FREE),
 };
 
@@ -204,6 +206,7 @@ new_op(struct coord *coord, const struct cmd_call *call)
     op->is_silent = (call->client->flags & silent) != 0;
     memset(&op->history, 0,
            offsetof(struct op, touched) - offsetof(struct op, history));
+    if (coord_is_ordered(coord)) op->set = (struct op_set){0};
     if (UNLIKELY(call->client->flags & CLIENT_RESTRICTED))
         keep_user(op, call->client);
     op->touched = &op->one;

@@ -19,6 +19,7 @@
 
 #include "bus/link.h"
 #include "command/command.h"
+#include "coord/ordered/state.h"
 #include "coord/outcome.h"
 #include "ring/map.h"
 
@@ -34,6 +35,7 @@ enum op_step {
     STEP_VERSIONS,  /* read here and waits for R: quorum_read.c */
     STEP_PARTS,     /* waits for its parts: scatter_gather.c */
     STEP_AWAIT,     /* waits for replicas to catch up: wait_replicas.c */
+    STEP_IN_SET,    /* waits for a commit or a read: ordered/waiting.c */
     STEP_DONE,      /* the reply is complete */
 };
 
@@ -206,6 +208,8 @@ struct op {
         struct await *await;       /* STEP_AWAIT; owned, one allocation */
     } as;
 
+    struct op_set set; /* with ordered replication */
+
     /* Buffers. The pool reuses their memory. */
     struct buf args; /* in wire form */
     struct buf reply;
@@ -253,6 +257,7 @@ op_waits(const struct op *op, enum op_step step)
         return (op->is_write || (op->history & OP_CROSS)) && op->asker.hops > 0;
     case STEP_COPIES:
     case STEP_AWAIT:
+    case STEP_IN_SET:
     case STEP_DONE:
     case STEP_FREE: return false;
     }

@@ -7,6 +7,7 @@
 #include "coord/coord_link.h"
 #include "coord/noop_writes.h"
 #include "coord/op.h"
+#include "coord/ordered/client_order.h"
 #include "coord/parts.h"
 #include "coord/slot_waits.h"
 #include "coord/state.h"
@@ -136,6 +137,7 @@ order_of(const struct coord *coord, uint32_t slot, bool is_write, bool may_pass)
                 return ORDER_WAIT;
             break;
         case STEP_AWAIT:
+        case STEP_IN_SET:
         case STEP_DONE:
         case STEP_FREE: break;
         }
@@ -174,6 +176,11 @@ ordering_is_free(const struct coord *coord, const struct cmd_call *call)
     const struct store_key *keys = cmd_located_keys(call, &count);
 
     if (skips_order(coord)) return true;
+    if (coord_is_ordered(coord)) {
+        uint64_t after;
+
+        return client_order_allows(coord->op, &after) && after == 0;
+    }
     for (i = 0; i < count; i++) {
         if (order_of(coord, keys[i].slot, is_write, false) != ORDER_FREE ||
             is_asked(coord, keys[i].slot)) {

@@ -4,6 +4,7 @@
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/lease_queue.h"
+#include "coord/route.h"
 #include "pubsub/chain.h"
 #include "txn/saved_keys.h"
 
@@ -82,8 +83,7 @@ leads_all(const struct coord *coord, const struct cmd_call *call)
         const struct ring_map *map = replica_map(replica);
 
         if (map == NULL ||
-            replica_primary(replica, ring_map_list(map, call->keys[i].slot)) !=
-                replica->self)
+            route_primary(coord, call->keys[i].slot) != replica->self)
             return false;
     }
     return true;

@@ -84,7 +84,7 @@ bool
 parts_is_remote(const struct parts *parts, uint32_t at, uint32_t self)
 {
     return parts->join >= JOIN_ALL && parts->part[at].number != self &&
-           (parts->join != JOIN_TRANSACTION ||
+           ((parts->join != JOIN_TRANSACTION && parts->join != JOIN_ALL) ||
             parts->part[at].number != RING_NOBODY);
 }
 

@@ -39,6 +39,7 @@ struct part {
     struct buf reply;
     size_t at;                    /* how much of it the merge has consumed */
     const struct ring_list *list; /* of its first key */
+    uint64_t set;                 /* of its keys, with ordered replication */
     uint8_t db;
 };
 

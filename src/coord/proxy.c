@@ -11,6 +11,7 @@
 #include "coord/execute.h"
 #include "coord/frames.h"
 #include "coord/op.h"
+#include "coord/ordered/request.h"
 #include "coord/outcome.h"
 #include "coord/prefetch.h"
 #include "coord/replies.h"
@@ -89,7 +90,8 @@ run_call(struct coord *coord, struct cmd_call *call)
     coord->reply.most =
         start + (is_branch ? REPLY_MOST : coord_reply_most(coord));
     coord->env->ticks = ticks_now();
-    if (!has_run && !is_branch &&
+    /* A set logs such a refusal: ordered/write.c. */
+    if (!has_run && !is_branch && !coord_is_ordered(coord) &&
         (((call->spec->flags & CMD_DENYOOM) && !cmd_check_room(call)) ||
          ((call->spec->flags & CMD_WRITE) && !cmd_check_log(call)))) {
         return execute_finish(coord, call, start);
@@ -151,6 +153,8 @@ struct outcome
 proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
 {
     struct wire_reader reader = wire_reader(frame->payload);
+    struct op_set set = coord_is_ordered(coord) ? request_read_set(&reader)
+                                                : (struct op_set){0};
     struct request_head head = request_read_head(&reader);
     struct quorum own = {.r = head.r, .w = head.w};
     uint32_t count = (uint32_t)head.arg_count;
@@ -200,10 +204,17 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
     coord->op = NULL;
     coord->reply.out.used = 0;
     stat_add(&coord->stats.ops_served);
+    if (set.is_foreign) {
+        if (!(call.spec->flags & CMD_WRITE)) return malformed(link);
+        op_for_call(coord, &call)->set = set;
+        if (!op_keep_args(coord->op, &call))
+            return op_error(coord, coord->op, "ERR out of memory");
+    }
     /* If it were refused, the client's next command could overtake it. */
     if (UNLIKELY(coord_link_is_backlogged(link)))
         return route_wait_behind(coord, &call);
-    if (UNLIKELY(!lists_agree(coord, frame, &call))) {
+    if (UNLIKELY(!coord_is_ordered(coord) &&
+                 !lists_agree(coord, frame, &call))) {
         coord->effects.exchange(coord->effects.self,
                                 coord_link_of(link)->number);
         return route_wait_behind(coord, &call);

@@ -21,6 +21,7 @@ enum reply_status {
     REPLY_ELSEWHERE = 4,   /* done, and other nodes ran some of it */
     REPLY_WAITING = 5,     /* it needs more time; another REPLY follows */
     REPLY_UNCONFIRMED = 6, /* to READ; the u64 version that was read follows */
+    /* Higher ones are in enum verdict_of_set. */
 };
 
 enum { REPLY_MORE_MAX_MS = 10 * 60 * 1000 };

@@ -13,6 +13,7 @@
 #include "coord/quorum.h"
 #include "coord/scope.h"
 #include "coord/state.h"
+#include "sets/sets.h"
 
 enum { ACTING_AFTER_MS = 100 }; /* without an owner, before a stand-in acts */
 
@@ -30,6 +31,25 @@ route_is_for_primary(const struct coord *coord, uint32_t slot)
            coord->asker.hops < HOPS_QUICK;
 }
 
+uint32_t
+route_primary(const struct coord *coord, uint32_t slot)
+{
+    if (coord_is_ordered(coord)) return sets_primary(coord->ordered.sets, slot);
+    return replica_primary(coord->replica,
+                           ring_map_list(replica_map(coord->replica), slot));
+}
+
+bool
+route_are_together(const struct coord *coord, uint32_t slot, uint32_t other)
+{
+    const struct ring_map *map = replica_map(coord->replica);
+    const struct sets *sets = coord->ordered.sets;
+
+    if (sets != NULL) return sets_id(sets, slot) == sets_id(sets, other);
+    return ring_list_same_owners(ring_map_list(map, slot),
+                                 ring_map_list(map, other));
+}
+
 bool
 route_has_one_list(const struct coord *coord, const struct store_key *keys,
                    uint32_t count)
@@ -38,10 +58,8 @@ route_has_one_list(const struct coord *coord, const struct store_key *keys,
     uint32_t i;
 
     for (i = 1; map != NULL && i < count; i++) {
-        if (!ring_list_same_owners(ring_map_list(map, keys[0].slot),
-                                   ring_map_list(map, keys[i].slot))) {
+        if (!route_are_together(coord, keys[0].slot, keys[i].slot))
             return false;
-        }
     }
     return true;
 }
@@ -56,7 +74,7 @@ route_avoids_loans(const struct coord *coord, const struct store_key *keys,
     uint32_t primary, i;
 
     if (LIKELY(atomic_load(&replica->scope) <= SCOPE_ALL) || map == NULL ||
-        count < 2)
+        count < 2 || coord_is_ordered(coord))
         return false;
     first = ring_map_list(map, keys[0].slot);
     if (replica_each_total(coord->replica, first, 1) < 2)
@@ -77,7 +95,8 @@ route_home(const struct coord *coord, const struct cmd_call *call)
     uint32_t count, number;
     const struct store_key *keys = cmd_located_keys(call, &count);
 
-    if (coord_is_alone(coord) || coord->asker.client == NULL ||
+    if (coord_is_alone(coord) || coord_is_ordered(coord) ||
+        coord->asker.client == NULL ||
         !(replica_health(replica, replica->self) & PEER_AWAY))
         return RING_NOBODY;
     number =
@@ -97,6 +116,17 @@ is_settled(const struct coord *coord, uint32_t slot)
     is = replica_is_settled(coord->replica, slot);
     store_unlock(coord->store, slot);
     return is;
+}
+
+/* In a set, only the primary is certain to have all acknowledged writes. */
+bool
+route_has_whole_slot(const struct coord *coord, uint32_t slot)
+{
+    if (coord_is_ordered(coord))
+        return route_primary(coord, slot) == coord_self(coord);
+    return ring_list_owns(ring_map_list(replica_map(coord->replica), slot),
+                          coord_self(coord)) &&
+           is_settled(coord, slot);
 }
 
 static struct pace *

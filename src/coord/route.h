@@ -44,6 +44,13 @@ struct place route_place(struct coord *coord, const struct cmd_call *call,
 bool route_may_pass_on(const struct coord *coord);
 /* Return true if a read of the slot must go to its primary: primary_reads.h. */
 bool route_is_for_primary(const struct coord *coord, uint32_t slot);
+/* Return the slot's primary, or RING_NOBODY. The node must have a map. */
+uint32_t route_primary(const struct coord *coord, uint32_t slot);
+/* Return true if the slots have the same owners, or the same replica set. */
+bool route_are_together(const struct coord *coord, uint32_t slot,
+                        uint32_t other);
+/* Return true if this node's copy of the slot may serve KEYS and the like. */
+bool route_has_whole_slot(const struct coord *coord, uint32_t slot);
 /* Return true if all keys have the same owners. A node without a map leaves
  * that check to the peer that it asks. */
 bool route_has_one_list(const struct coord *coord, const struct store_key *keys,

@@ -152,6 +152,8 @@ struct coord {
     struct store_key expected[FRAME_BATCH_PARTS];
     uint32_t expected_count, expected_at;
 
+    struct ordered ordered; /* ordered/ */
+
     /* proxy.c */
     struct client proxy; /* runs commands for peers, parts and retries */
     struct reply reply;  /* its reply buffer */
@@ -174,6 +176,13 @@ static inline bool
 coord_is_alone(const struct coord *coord)
 {
     return coord->env->router == NULL;
+}
+
+/* Return true if the ring uses ordered replication. */
+static inline bool
+coord_is_ordered(const struct coord *coord)
+{
+    return coord->ordered.sets != NULL;
 }
 
 static inline uint32_t

@@ -11,6 +11,7 @@
 #include "coord/hedge.h"
 #include "coord/loans.h"
 #include "coord/op.h"
+#include "coord/ordered/turn.h"
 #include "coord/outcome.h"
 #include "coord/quorum_read.h"
 #include "coord/slot_waits.h"
@@ -44,6 +45,9 @@ time_out(struct coord *coord, int64_t now_ms)
         if (op->step == STEP_DONE) continue;
         if (op->step == STEP_PARTS && due_ms <= now_ms) {
             due_ms = now_ms + RETRY_MS; /* its parts time out themselves */
+        } else if (due_ms <= now_ms && coord_is_ordered(coord) &&
+                   set_turn_extends(coord, op)) {
+            due_ms = op->asker.deadline_ms;
         } else if (due_ms <= now_ms) {
             dispatch(coord, outcome_of(op, OUTCOME_FAILED));
             continue;
@@ -74,6 +78,7 @@ fire(struct coord *coord, struct op *op)
     case STEP_FORWARDED:
     case STEP_FETCHING:
     case STEP_BORROWING:
+    case STEP_IN_SET:
     case STEP_AWAIT: break;
     }
     return outcome_none();

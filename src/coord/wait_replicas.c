@@ -8,8 +8,10 @@
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/op.h"
+#include "coord/ordered/await.h"
 #include "coord/outcome.h"
 #include "coord/parts.h"
+#include "coord/route.h"
 #include "coord/state.h"
 #include "coord/wait_track.h"
 #include "replica/dirty.h"
@@ -39,6 +41,7 @@ struct await {
     uint64_t led;        /* this node's entry in the asker's led_by(), or 0 */
     uint32_t slot_count; /* 0: all that this node owns, or leads if is_moved */
     uint16_t slots[CLIENT_WROTE_MAX];
+    uint32_t mark_count; /* with ordered replication: marks follow the links */
     uint32_t count;
     struct await_link links[];
 };
@@ -100,25 +103,24 @@ repaired_until(const struct coord *coord, uint32_t slot)
 /* Return, by member number, a checksum of the slots that each member leads. The
  * caller frees it. */
 static uint64_t *
-led_by(const struct replica *replica)
+led_by(const struct coord *coord)
 {
-    const struct ring_map *map = replica_map(replica);
+    const struct replica *replica = coord->replica;
     uint64_t *led = mem_must_zero(RING_NUMBERS * sizeof(*led));
     uint32_t slot;
 
     for (slot = 0; slot < replica->slot_count; slot++) {
-        led[replica_primary(replica, ring_map_list(map, slot))] +=
-            slots_mix(slot, 1);
+        led[route_primary(coord, slot)] += slots_mix(slot, 1);
     }
     return led;
 }
 
 /* If the nodes disagreed, a slot might be counted by nobody. */
 static bool
-agrees_on_led(const struct replica *replica, uint64_t asked)
+agrees_on_led(const struct coord *coord, uint64_t asked)
 {
-    uint64_t *led = led_by(replica);
-    bool agrees = led[replica->self] == asked;
+    uint64_t *led = led_by(coord);
+    bool agrees = led[coord_self(coord)] == asked;
 
     mem_free(led);
     return agrees;
@@ -154,7 +156,11 @@ count_all(const struct coord *coord, struct await *await)
 {
     uint32_t least = RING_OWNERS_MAX, slot, i;
 
-    if (await->led != 0 && !agrees_on_led(coord->replica, await->led)) return 0;
+    if (await->led != 0 && !agrees_on_led(coord, await->led)) return 0;
+    if (coord_is_ordered(coord))
+        return set_await_count(coord,
+                               (const void *)(await->links + await->count),
+                               await->mark_count);
     for (i = 0; i < await->slot_count; i++) {
         uint32_t have = count_slot(coord, await, await->slots[i]);
 
@@ -254,6 +260,27 @@ read_question(const struct coord *coord, const struct cmd_call *call,
     return true;
 }
 
+/* Return the await, which has moved. */
+static struct await *
+add_marks(const struct coord *coord, struct await *await)
+{
+    size_t size = sizeof(*await) + await->count * sizeof(*await->links);
+    struct buf marks = {0};
+
+    for (uint32_t i = 0; i < await->slot_count; i++)
+        set_await_mark(coord, await->slots[i], &marks);
+    for (uint32_t slot = 0;
+         await->slot_count == 0 && slot < coord->replica->slot_count; slot++) {
+        if (route_primary(coord, slot) == coord_self(coord))
+            set_await_mark(coord, slot, &marks);
+    }
+    await = mem_must_array(await, size + marks.used, 1);
+    await->mark_count = (uint32_t)(marks.used / sizeof(struct set_mark));
+    if (marks.used > 0) memcpy((char *)await + size, marks.data, marks.used);
+    buf_deinit(&marks);
+    return await;
+}
+
 struct outcome
 wait_replicas_serve(struct coord *coord, struct cmd_call *call)
 {
@@ -264,6 +291,7 @@ wait_replicas_serve(struct coord *coord, struct cmd_call *call)
     op->as.await = new_await(coord);
     if (!read_question(coord, call, op_await(op)))
         return op_error(coord, op, "ERR malformed request from another node");
+    if (coord_is_ordered(coord)) op->as.await = add_marks(coord, op_await(op));
     outcome = wait_replicas_poll(coord, op);
     if (outcome.kind == OUTCOME_NONE) {
         coord->awaits = mem_must_array(coord->awaits, coord->await_count + 1,
@@ -349,7 +377,7 @@ static void
 add_all_primaries(const struct coord *coord, struct parts *parts,
                   const struct client_wrote *wrote, uint32_t wanted, int64_t ms)
 {
-    uint64_t *led = led_by(coord->replica);
+    uint64_t *led = led_by(coord);
     struct question question;
     uint32_t number;
 
@@ -366,7 +394,6 @@ static void
 add_primaries(const struct coord *coord, struct parts *parts,
               const struct client_wrote *wrote, uint32_t wanted, int64_t ms)
 {
-    const struct ring_map *map = replica_map(coord->replica);
     struct question question;
     uint32_t i;
 
@@ -375,9 +402,8 @@ add_primaries(const struct coord *coord, struct parts *parts,
 
         begin(&question, wanted, ms, wrote->wall_ms, true, 0);
         put_number(&question, slot);
-        parts_add_command(
-            parts, replica_primary(coord->replica, ring_map_list(map, slot)), 0,
-            question.args, question.count);
+        parts_add_command(parts, route_primary(coord, slot), 0, question.args,
+                          question.count);
     }
 }
 

@@ -30,6 +30,7 @@
 #include "pubsub/chain.h"
 #include "resp/quorum_error.h"
 #include "resp/reply_limit.h"
+#include "sets/sets.h"
 
 enum { PROBE_MS = 1000, SOON_MS = 100 };
 
@@ -720,6 +721,8 @@ view_ring(const struct worker *worker)
     uint64_t view = map != NULL ? ring_map_hash(map) : 0;
     uint32_t i;
 
+    if (worker->node->ring->sets != NULL)
+        view += sets_status(worker->node->ring->sets)->changes;
     for (i = 0; i < worker->bus->peer_count; i++) {
         view = hash_mix(view,
                         replica_health(replica, worker->bus->peers[i]->number));

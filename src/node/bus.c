@@ -20,6 +20,7 @@
 #include "coord/coord.h"
 #include "node/busy.h"
 #include "node/feature.h"
+#include "node/sets_host.h"
 #include "repair/answer.h"
 #include "repair/keeper.h"
 #include "replica/relay.h"
@@ -105,6 +106,7 @@ lose(struct worker *worker, struct bus_link *link)
     }
     if (link->peer != NULL) {
         if (link->peer->answered == link) link->peer->answered = NULL;
+        if (link->peer->sets_link == link) link->peer->sets_link = NULL;
         if (link->peer->dial.link == link)
             bus_dial_later(worker, &link->peer->dial, was_good);
         if (link->open_ms > 0 && !link->is_surplus && !link->is_tentative) {
@@ -519,6 +521,11 @@ on_frame(void *self, struct link *base, const struct frame *frame)
     }
     if (UNLIKELY(frame->type == FRAME_CLOSING || frame->type == FRAME_CLOSED)) {
         stop_frame(worker, link, frame->type);
+        return;
+    }
+    if ((frame->type == FRAME_SETS || frame->type == FRAME_PRIMARIES) &&
+        worker->node->ring->sets != NULL) {
+        sets_host_frame(worker, link, frame);
         return;
     }
     if (UNLIKELY(inside_is_reading(worker))) {

@@ -24,6 +24,7 @@
 #include "bus/wire.h"
 #include "node/feature.h"
 #include "repair/range.h"
+#include "sets/sets.h"
 #include "store/pressure.h"
 
 enum {
@@ -94,6 +95,8 @@ may_evict(void *self, uint32_t slot)
 {
     const struct ring *ring = self;
 
+    if (ring->sets != NULL)
+        return sets_primary(ring->sets, slot) == ring->replica->self;
     return ring->replica->slots[slot].tenure == TENURE_HELD;
 }
 
@@ -103,6 +106,7 @@ skips_tombstones(void *self)
 {
     const struct ring *ring = self;
 
+    if (ring->sets != NULL) return true;
     return atomic_load(&ring->replica->has_pressure) &&
            feature_level(ring) > FEATURE_LEVEL_RELEASE_1;
 }
@@ -113,6 +117,7 @@ evicted(void *self, uint32_t slot, uint64_t hash, struct stamp newest)
     struct evictions *evictions = ((struct ring *)self)->evictions;
     struct queue *queue = &evictions->queue;
 
+    if (((struct ring *)self)->sets != NULL) return; /* it becomes an entry */
     lock_take(&evictions->lock);
     if (queue->count == queue->room && queue->room < QUEUE_MAX) {
         queue->room = queue->room > 0 ? queue->room * 2 : STEP_KEYS;
@@ -290,7 +295,7 @@ count_slot(struct ring *ring, uint32_t slot, const struct ring_list *list)
     keys = store_slot_entries(replica->store, slot) -
            store_slot_tombstones(replica->store, slot);
     store_unlock(replica->store, slot);
-    primary = is_led ? replica->self : replica_primary(replica, list);
+    primary = is_led ? replica->self : ring_primary(ring, slot);
     if (primary == replica->self && !is_led) return;
     evictions->fellows[primary].led++;
     evictions->fellows[primary].keys += keys;

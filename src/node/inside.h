@@ -63,6 +63,7 @@ struct bus;
 struct coord;
 struct fetch;
 struct keeper;
+struct sets;
 struct ring;
 
 enum { FETCH_CHAINS = 256, FETCH_VAIN_MOST = 32 };
@@ -263,7 +264,8 @@ struct bus_peer {
     struct bus_dial dial;
     struct bus_link *answered; /* newest OPEN one that it dialled, or NULL */
     /* worker 0 */
-    bool is_up;           /* PEER_REACHABLE was set and not yet missed */
+    struct bus_link *sets_link; /* that has carried the last frame of sets/ */
+    bool is_up;                 /* PEER_REACHABLE was set and not yet missed */
     bool is_doubted;      /* another link broke: nothing was heard since */
     int64_t gossip_ms;    /* it said last what it thinks of this node; 0 */
     uint32_t seen_health; /* what the keeper was told of */
@@ -384,6 +386,7 @@ struct feature_state {
 /* What the workers share. */
 struct ring {
     struct node *node;
+    struct sets *sets; /* owned; NULL without ordered replication */
     struct replica *replica;
     struct link_ring link;
     struct ring_replicas replicas;
@@ -435,6 +438,8 @@ struct ring {
     /* worker 0 */
     struct scaler *scaler; /* owned */
     struct evictions *evictions;
+    uint64_t sets_layout_epoch, sets_epoch; /* that the sets have followed */
+    uint32_t sets_health_epoch;
     struct keeper *keeper;
     bool is_first_run;     /* this process started without a ring */
     bool has_safe_default; /* the ring was founded with safe conditional writes
@@ -544,6 +549,8 @@ int64_t ring_deadline_ms(const struct worker *worker);
 /* A link says so: go round this peer at once; or no more. */
 void ring_unreachable(struct worker *worker, struct bus_peer *peer);
 void ring_reachable(struct worker *worker, struct bus_peer *peer);
+/* Return the slot's primary, or RING_NOBODY. The node must have a map. */
+uint32_t ring_primary(const struct ring *ring, uint32_t slot);
 void ring_log(struct ring *ring, const char *line);
 /* One refusal, once for each address and reason. */
 void ring_log_refusal(struct ring *ring, const struct bus_link *link);

@@ -69,6 +69,8 @@ src_libkula_a_SOURCES += \
 	src/node/safe_to_stop.c \
 	src/node/scaler.c \
 	src/node/scaler.h \
+	src/node/sets_host.c \
+	src/node/sets_host.h \
 	src/node/settle.c \
 	src/node/shard_view.c \
 	src/node/shard_view.h \

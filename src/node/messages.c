@@ -247,8 +247,7 @@ is_primary(const struct node *node, uint32_t slot)
         node->ring != NULL ? node->ring->replica : NULL;
     const struct ring_map *map = replica != NULL ? replica_map(replica) : NULL;
 
-    return map == NULL ||
-           replica_primary(replica, ring_map_list(map, slot)) == replica->self;
+    return map == NULL || ring_primary(node->ring, slot) == replica->self;
 }
 
 static void

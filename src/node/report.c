@@ -538,7 +538,7 @@ put_slot(struct report *report)
     struct stamp repaired;
     uint32_t entries;
 
-    if (list != NULL) primary = replica_primary(report->replica, list);
+    if (list != NULL) primary = ring_primary(report->ring, slot);
     store_lock(store, slot);
     if (report->replica != NULL) {
         state = report->replica->slots[slot];

@@ -21,6 +21,7 @@
 #include "base/memory.h"
 #include "bus/wire.h"
 #include "replica/loan.h"
+#include "sets/sets.h"
 
 enum { WAIT_MAX_MS = 3000, ABOVE_MS = 2, HEAD_BYTES = 24 };
 
@@ -66,15 +67,19 @@ node_stopped(struct node *node, uint64_t log_fingerprint)
     const struct ring_map *map;
     struct buf out = {0};
     int64_t top_ms;
+    bool is_saved;
 
     if (ring == NULL || !ring->is_joined || atomic_load(&ring->is_twin) ||
         (map = replica_map(ring->replica)) == NULL)
         return;
     top_ms = stamp_wall_ms((struct stamp){highest_stamp(ring)});
     wire_put_u64(&out, stamp_next(STAMP_NEVER, top_ms + ABOVE_MS, 0).bits);
-    if (effects->save(effects->self, NODE_FILE_CEILING, buf_bytes(&out)) &&
-        log_fingerprint != 0 &&
-        !atomic_load(&node->shared.log_facts.is_partial)) {
+    is_saved = effects->save(effects->self, NODE_FILE_CEILING, buf_bytes(&out));
+    if (is_saved && ring->sets != NULL) {
+        sets_write_stopped(ring->sets, &out);
+        (void)effects->save(effects->self, NODE_FILE_STOPPED, buf_bytes(&out));
+    } else if (is_saved && log_fingerprint != 0 &&
+               !atomic_load(&node->shared.log_facts.is_partial)) {
         wire_put_u64(&out, log_fingerprint);
         wire_put_u64(&out, ring_map_hash(map));
         put_whole_slots(ring->replica, &out);

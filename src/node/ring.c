@@ -14,6 +14,7 @@
 #include "coord/coord.h"
 #include "node/feature.h"
 #include "node/ring_config.h"
+#include "node/sets_host.h"
 #include "node/topology_host.h"
 #include "repair/held.h"
 #include "repair/keeper.h"
@@ -254,6 +255,15 @@ ring_log_refusal(struct ring *ring, const struct bus_link *link)
     ring_log(ring, line);
 }
 
+uint32_t
+ring_primary(const struct ring *ring, uint32_t slot)
+{
+    if (ring->sets != NULL && !atomic_load(&ring->replica->is_alone))
+        return sets_primary(ring->sets, slot);
+    return replica_primary(ring->replica,
+                           ring_map_list(replica_map(ring->replica), slot));
+}
+
 /* ---- reachability ---- */
 
 void
@@ -321,6 +331,7 @@ ring_tick(struct worker *worker)
     is_removed = members_self_is_removed(ring->members);
     ring_leave(worker);
     if (is_removed) stop_removed(worker);
+    if (ring->sets != NULL) sets_host_tick(worker);
     upkeep_tick(worker);
     topology_host_tick(worker);
 }
@@ -413,14 +424,17 @@ ring_turn_end(struct worker *worker)
     bus_check(worker);
     catch_up(worker);
     if (worker->index == 0) {
-        ring_tell_keeper(worker);
-        upkeep_keeper(worker);
+        if (ring->sets == NULL) {
+            ring_tell_keeper(worker);
+            upkeep_keeper(worker);
+        }
         evict_ship(worker);
         send_letters(worker);
         ring_settle(worker); /* what the keeper published */
         catch_up(worker);
     }
     coord_turn(worker->coord);
+    if (ring->sets != NULL) sets_host_turn_end(worker);
     if (coord_has_freed(worker->coord) && worker->node->worker_count > 1)
         ring_raise(worker);
     ring_rouse_holders(worker);
@@ -447,10 +461,15 @@ ring_deadline_ms(const struct worker *worker)
 
     if (stop_ms < deadline_ms) deadline_ms = stop_ms;
     if (bus->wake_ms < deadline_ms) deadline_ms = bus->wake_ms;
-    if (bus->due_count > 0) deadline_ms = now_ms;
+    if (bus->due_count > 0 ||
+        (ring->sets != NULL && !inside_is_reading(worker) &&
+         bus->epoch != atomic_load(&ring->epoch)))
+        deadline_ms = now_ms;
     if (worker->index != 0 || inside_is_reading(worker)) return deadline_ms;
     if (atomic_load(&ring->is_active) && replica_map(ring->replica) != NULL) {
-        int64_t keeper_ms = keeper_deadline_ms(ring->keeper);
+        int64_t keeper_ms = ring->sets != NULL
+                                ? sets_deadline_ms(ring->sets)
+                                : keeper_deadline_ms(ring->keeper);
 
         if (keeper_ms < deadline_ms) deadline_ms = keeper_ms;
     }
@@ -524,7 +543,7 @@ member_was_down(void *self)
     struct member_view view;
 
     if (atomic_load(&ring->replica->is_alone)) return;
-    replica_doubt_all(ring->replica);
+    if (ring->sets == NULL) replica_doubt_all(ring->replica);
     if (members_find(ring->members, &ring->link.self, &view) &&
         view.facts->phase == MEMBER_NORMAL)
         members_set_phase(ring->members, MEMBER_RETURNING);
@@ -574,6 +593,7 @@ ring_new(struct node *node, const struct node_config *config)
     replica_log_tenures(ring->replica);
     ring->replica->self = config->store.node;
     upkeep_start(ring, config);
+    if (from->member.is_ordered) sets_host_start(ring, config);
     atomic_store(&node->shared.is_loading, true);
     ring->is_stale = true;
     start_members(ring, config);
@@ -592,6 +612,7 @@ ring_begin(struct node *node)
         struct worker *worker = &node->workers[i];
         struct coord_config config = {
             .replica = node->ring->replica,
+            .sets = node->ring->sets,
             .env = worker->env,
             .effects = {coord_link, coord_wake, coord_finished, coord_exchange,
                         messages_send, monitor_show, worker},
@@ -624,6 +645,7 @@ ring_free(struct ring *ring)
     if (ring == NULL) return;
     mem_free(ring->scaler);
     evict_free(ring->evictions);
+    sets_free(ring->sets);
     keeper_free(ring->keeper);
     topology_free(ring->topology);
     members_free(ring->members);

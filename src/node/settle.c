@@ -14,6 +14,7 @@
 #include "node/inside.h"
 
 #include "base/memory.h"
+#include "node/sets_host.h"
 #include "repair/held.h"
 #include "repair/keeper.h"
 
@@ -81,7 +82,7 @@ set_health(struct worker *worker)
         _Atomic uint8_t *at = &ring->replica->health[i];
         uint8_t now = atomic_load(at), want = health[i] & mask;
 
-        if (is_gone[i]) {
+        if (is_gone[i] && ring->sets == NULL) {
             keeper_member_removed(ring->keeper, i);
             held_pass_all(ring->replica, i, worker->env->wall_ms);
         }
@@ -385,7 +386,9 @@ take_map(struct worker *worker, const struct standing *now)
         members_flush(ring->members);
     ring_leave(worker);
     if (to == NULL) return from != NULL;
-    if (from == NULL || ring_map_hash(from) != ring_map_hash(to)) {
+    if (ring->sets != NULL) {
+        sets_host_follow(worker);
+    } else if (from == NULL || ring_map_hash(from) != ring_map_hash(to)) {
         keeper_remap(ring->keeper, from, to, from == NULL && now->is_alone,
                      env->now_ms, env->wall_ms);
         if (from == NULL) restart_trust_slots(ring, to);

@@ -24,6 +24,7 @@
 #include "coord/coord.h"
 #include "node/failover_host.h"
 #include "node/feature.h"
+#include "node/sets_host.h"
 #include "node/shard_view.h"
 #include "replica/dirty.h"
 #include "replica/give.h"
@@ -211,7 +212,11 @@ begin_handover(struct worker *worker)
     uint32_t i;
 
     ring->stop.began_ms = worker->env->now_ms;
-    keeper_resign(ring->keeper);
+    if (ring->sets != NULL) {
+        sets_host_stop(worker, true);
+    } else {
+        keeper_resign(ring->keeper);
+    }
     coord_flush_hints(worker->coord, true);
     ring_enter(worker, NULL);
     if (members_find(ring->members, &ring->link.self, &view) &&
@@ -236,7 +241,11 @@ undo_handover(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
 
-    keeper_resume(ring->keeper);
+    if (ring->sets != NULL) {
+        sets_host_stop(worker, false);
+    } else {
+        keeper_resume(ring->keeper);
+    }
     ring->keeper_is_due = true;
     coord_flush_hints(worker->coord, false);
     ring_enter(worker, NULL);
@@ -264,7 +273,9 @@ pending_handover(struct worker *worker)
             replica_dirty_count(replica, number) > 0)
             return "writes that other owners lack";
     }
-    if (ring->is_stale || !keeper_has_resigned(ring->keeper))
+    if (ring->is_stale ||
+        !(ring->sets != NULL ? sets_host_may_stop(ring)
+                             : keeper_has_resigned(ring->keeper)))
         return "primaries";
     if (shard_view_has_clients(worker->node, worker->env->now_ms))
         return "cluster clients";

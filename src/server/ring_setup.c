@@ -32,7 +32,7 @@ enum {
     PORT_MAX = 65535,
     MEMBERS_BYTES_MAX = 64 << 20,
     CEILING_BYTES = 8,
-    STOPPED_BYTES_MAX = 4096,
+    STOPPED_BYTES_MAX = 8 << 20,
     WEIGHT_STEPS_MAX = 64, /* quarters */
 };
 
@@ -376,6 +376,8 @@ fill_members(struct ring_setup *setup, const struct settings *settings,
     member->node_timeout_ms = settings_int(settings, SETTING_NODE_TIMEOUT_MS);
     member->bootstrap_expect =
         (uint32_t)settings_int(settings, SETTING_BOOTSTRAP_EXPECT);
+    member->is_ordered =
+        settings_int(settings, SETTING_ORDERED_REPLICATION) != 0;
     member->saved = buf_bytes(&setup->saved);
     process_random(&member->rng_seed, sizeof(member->rng_seed));
     show(settings, SETTING_RING_SEEDS, &text);

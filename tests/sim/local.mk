@@ -96,7 +96,8 @@ tests_sim_atomic_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
 # One replica set of src/replica/set, without nodes.
 set_world_sources = tests/sim/set_world.c tests/sim/set_world.h \
-	tests/sim/set_owner.c tests/sim/set_clients.c tests/sim/check_set.c
+	tests/sim/set_owner.c tests/sim/set_clients.c tests/sim/check_set.c \
+	tests/sim/set_resend.c tests/sim/set_resend.h
 check_PROGRAMS += tests/sim/set_swarm
 tests_sim_set_swarm_SOURCES = tests/sim/set_swarm.c $(set_world_sources)
 tests_sim_set_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
@@ -109,11 +110,6 @@ check_PROGRAMS += tests/sim/set_table
 tests_sim_set_table_SOURCES = tests/sim/set_table.c
 tests_sim_set_table_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_set_table_LDADD = $(PLAIN_LDADD)
-check_PROGRAMS += tests/sim/move_swarm
-tests_sim_move_swarm_SOURCES = tests/sim/move_swarm.c tests/sim/move_node.c \
-	tests/sim/move_world.h
-tests_sim_move_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
-tests_sim_move_swarm_LDADD = $(PLAIN_LDADD)
 
 # One-way repair of real stores.
 oneway_world_sources = tests/sim/oneway_world.c tests/sim/oneway_world.h \
@@ -169,3 +165,12 @@ tests_sim_autoscale_LDADD = $(TEST_LDADD)
 unsanitized_programs += tests/sim/atomic_swarm tests/sim/autoscale \
 	tests/sim/bank_swarm tests/sim/gossip \
 	tests/sim/log_swarm tests/sim/ring_stories
+
+# Whole nodes with ordered replication.
+ordered_world_sources = tests/sim/ordered_world.c tests/sim/ordered_world.h \
+	tests/sim/ordered_clients.c
+check_PROGRAMS += tests/sim/ordered_swarm
+tests_sim_ordered_swarm_SOURCES = tests/sim/ordered_swarm.c \
+	$(ordered_world_sources)
+tests_sim_ordered_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_ordered_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)

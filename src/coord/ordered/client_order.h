@@ -1,0 +1,17 @@
+/*
+ * client_order.h - keep a connection's commands on one slot in their order.
+ *
+ * A write names the earlier write that it follows, and the set runs it only
+ * after that one. So writes are pipelined, whatever way each of them takes. In
+ * any other pair with a write, the later command waits for the earlier's reply.
+ */
+#ifndef COORD_ORDERED_CLIENT_ORDER_H
+#define COORD_ORDERED_CLIENT_ORDER_H
+
+#include "coord/op.h"
+
+/* Return false if the op must wait. Otherwise set *after to the request in
+ * op->set.id that it follows, or 0. The op's slots must have been noted. */
+bool client_order_allows(const struct op *op, uint64_t *after);
+
+#endif

@@ -1,0 +1,142 @@
+#include "coord/ordered/read.h"
+
+#include "coord/coord_link.h"
+#include "coord/execute.h"
+#include "coord/ordered/waiting.h"
+#include "coord/quorum.h"
+
+struct read_plan {
+    uint32_t copies;   /* members whose positions count, this one included */
+    bool is_of_tenure; /* they are enough only while this node is the primary */
+    bool is_local;     /* R = 1: whatever this copy has */
+};
+
+/* A read that overlaps the ring's writes must overlap this set's commits,
+ * although the set may have a further member. At the primary, it is enough to
+ * overlap the set's elections. */
+static struct read_plan
+plan_read(const struct coord *coord, const struct local_set *local,
+          bool is_primary)
+{
+    const struct ring_set *set = local->set;
+    const struct ring_list *list =
+        ring_map_list(replica_map(coord->replica), coord->op->touched->slot);
+    uint32_t r = replica_cut(coord->exec.quorum.r, list);
+    uint32_t least =
+        replica_overlap(list->count, replica_w(coord->replica, list));
+    uint32_t overlap = replica_overlap(set->member_count, set->quorum);
+    struct read_plan plan = {.copies = (uint32_t)min_u64(r, set->member_count)};
+
+    if (r < least) {
+        plan.is_local = r == 1;
+    } else if (r == least && is_primary && set->quorum < overlap) {
+        plan = (struct read_plan){.copies = set->quorum, .is_of_tenure = true};
+    } else {
+        plan.copies = (uint32_t)max_u64(plan.copies, overlap);
+    }
+    return plan;
+}
+
+static bool
+reaches(const struct coord *coord, const struct ring_set *set, uint32_t copies)
+{
+    uint32_t usable = 0;
+
+    for (uint32_t i = 0; i < set->member_count && usable < copies; i++)
+        usable += coord_link_is_usable(coord, set->members[i]);
+    return usable >= copies;
+}
+
+static bool
+enter(void *self, struct cmd_call *call)
+{
+    (void)self, (void)call;
+    return true;
+}
+
+static void
+leave(void *self, struct cmd_call *call)
+{
+    (void)self, (void)call;
+}
+
+static bool
+extend(void *self, struct cmd_call *call)
+{
+    const struct coord *coord = self;
+    struct cmd_call one = *call;
+
+    one.keys = &call->keys[call->key_count - 1];
+    one.key_count = 1;
+    return sets_has_slot(coord->ordered.local, one.keys->slot) &&
+           quorum_of_call(coord, &one).r <= coord->exec.quorum.r;
+}
+
+static struct outcome
+look_up(struct coord *coord, struct cmd_call *call, struct local_set *local,
+        bool is_local)
+{
+    const struct cmd_guard guard = {enter, leave, coord, NULL, extend};
+    size_t start = call->reply->out.used;
+    struct op *op = coord->op;
+    bool has_run;
+
+    coord->ordered.local = local;
+    call->guard = &guard;
+    has_run = cmd_execute(call, true);
+    call->guard = NULL;
+    if (!has_run && call->is_spanning) {
+        op_mark(op, OP_CROSS);
+        return outcome_of(op, OUTCOME_RUN_AGAIN);
+    }
+    if (!has_run && !execute_refuse_lost_lease(call))
+        return outcome_wait(op, RETRY_MS); /* a lease, or a value on disk */
+    execute_take_reply(op, call, start);
+    op->set.verdict = SET_DONE;
+    return is_local ? outcome_of(op, OUTCOME_DONE) : waiting_poll(coord, op);
+}
+
+static bool
+run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
+{
+    struct op_set *set = &coord->op->set;
+    struct local_set *local = sets_find(coord->ordered.sets, set->id);
+    struct rset_info info;
+    struct read_plan plan;
+
+    if (local == NULL) return false;
+    info = rset_info(local->log);
+    plan = plan_read(coord, local, info.holds_tenure);
+    if (!info.is_whole || info.seal.index != 0 ||
+        (!info.holds_tenure && info.primary != RSET_NO_OWNER &&
+         coord_now(coord) < local->primary_reads_ms))
+        return false;
+    if (!plan.is_local && (info.primary == RSET_NO_OWNER ||
+                           !reaches(coord, local->set, plan.copies)))
+        return false;
+    if (!plan.is_local && !(set->is_confirmed && set->run == local->run)) {
+        set->run = local->run;
+        set->tenure = plan.is_of_tenure ? info.tenure : 0;
+        set->read = rset_begin_read(local->log, plan.copies);
+        set->is_confirmed = false;
+        sets_note_read(coord->ordered.sets);
+    }
+    set->is_in_round =
+        !plan.is_local && !rset_poll_read(local->log, &set->read, &set->ticket);
+    *outcome = set->is_in_round ? waiting_poll(coord, coord->op)
+                                : look_up(coord, call, local, plan.is_local);
+    return true;
+}
+
+bool
+set_read_run(struct coord *coord, struct cmd_call *call,
+             struct outcome *outcome)
+{
+    bool is_served;
+
+    coord->exec.quorum = quorum_of_call(coord, call);
+    waiting_lock(coord);
+    is_served = run_locked(coord, call, outcome);
+    sets_leave(coord->ordered.sets);
+    return is_served;
+}

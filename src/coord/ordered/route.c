@@ -1,0 +1,164 @@
+#include "coord/ordered/route.h"
+
+#include "coord/coord_link.h"
+#include "coord/execute.h"
+#include "coord/forward.h"
+#include "coord/ordered/client_order.h"
+#include "coord/ordered/flush.h"
+#include "coord/ordered/read.h"
+#include "coord/ordered/sequences.h"
+#include "coord/ordered/verdict.h"
+#include "coord/ordered/waiting.h"
+#include "coord/ordered/write.h"
+#include "coord/quorum.h"
+
+enum { HOPS_MAX = 2 };
+
+static bool
+find_route(const struct coord *coord, uint64_t id, struct set_route *route)
+{
+    bool is_known;
+
+    waiting_lock(coord);
+    is_known = sets_route(coord->ordered.sets, id, route);
+    sets_leave(coord->ordered.sets);
+    return is_known;
+}
+
+static bool
+is_other_and_usable(const struct coord *coord, uint32_t number)
+{
+    return number != RING_NOBODY && number != coord_self(coord) &&
+           coord_link_is_usable(coord, number);
+}
+
+/* Another member helps only if this node has lost sight of one. */
+static uint32_t
+choose_relay(const struct coord *coord, const struct ring_set *set)
+{
+    uint32_t first = coord->op->set.tries++, relay = RING_NOBODY;
+    bool is_partitioned = false;
+
+    for (uint32_t i = 0; i < set->member_count; i++) {
+        uint32_t number = set->members[(first + i) % set->member_count];
+
+        is_partitioned |= !coord_link_is_usable(coord, number);
+        if (is_other_and_usable(coord, number)) relay = number;
+    }
+    return is_partitioned ? relay : RING_NOBODY;
+}
+
+/* Return true for an op that only passes through this node. */
+static bool
+is_guest(const struct op *op)
+{
+    return op->is_write ? op->set.is_foreign : op->asker.hops > 0;
+}
+
+static struct outcome
+pass_on(struct coord *coord, struct cmd_call *call,
+        const struct set_route *route)
+{
+    const struct ring_set *set = &route->set;
+    struct op *op = coord->op;
+    uint32_t target = route->primary;
+
+    if (!is_other_and_usable(coord, target))
+        target = is_guest(op) ? RING_NOBODY : choose_relay(coord, set);
+    if (is_guest(op) && (target == RING_NOBODY || op->asker.hops >= HOPS_MAX))
+        return verdict_apply(coord, op, SET_AGAIN);
+    if (route->primary == RING_NOBODY &&
+        quorum_survivors(coord, set->members, set->member_count) <
+            (op->is_write
+                 ? set->quorum
+                 : min_u64(set->quorum, quorum_of_call(coord, call).r)))
+        return outcome_of(op, OUTCOME_FAILED);
+    if (target == RING_NOBODY ||
+        coord_link_is_backlogged(coord_link_to(coord, target)))
+        return outcome_wait(op, RETRY_MS);
+    return forward_call(coord, call, target, false);
+}
+
+/* `since` is 0 until an attempt is in doubt, and then the tenure that was known
+ * before that attempt. */
+static void
+note_attempt(struct op *op, uint64_t tenure)
+{
+    if (!op_has(op, OP_HAS_RUN)) op->set.first_tenure = max_u64(tenure, 1);
+    op->set.request.since = op_has(op, OP_HAS_RUN) ? op->set.first_tenure : 0;
+}
+
+static struct outcome
+run_write(struct coord *coord, struct cmd_call *call)
+{
+    struct op *op = coord->op;
+    struct set_route route;
+
+    if (!op->set.is_foreign && !sequences_refresh(coord, op)) {
+        if (!op_has(op, OP_HAS_RUN))
+            return verdict_apply(coord, op, SET_CANCELLED);
+        op->set.must_cancel = true; /* an earlier attempt may still arrive */
+    }
+    if (!find_route(coord, op->set.id, &route)) {
+        return op->set.is_foreign || !op_has(op, OP_HAS_RUN)
+                   ? verdict_apply(coord, op, SET_AGAIN)
+                   : outcome_of(op, OUTCOME_FAILED);
+    }
+    if (!op->set.is_foreign) note_attempt(op, route.tenure);
+    return route.primary == coord_self(coord) ? set_write_run(coord, call)
+                                              : pass_on(coord, call, &route);
+}
+
+static struct outcome
+run_read(struct coord *coord, struct cmd_call *call)
+{
+    struct outcome outcome;
+    struct set_route route;
+
+    if (set_read_run(coord, call, &outcome)) return outcome;
+    coord->op->set.is_confirmed = false;
+    if (!find_route(coord, coord->op->set.id, &route))
+        return outcome_wait(coord->op, RETRY_MS);
+    return pass_on(coord, call, &route);
+}
+
+bool
+set_route_is_bound(const struct coord *coord)
+{
+    return coord->op != NULL && coord->op->set.request.sequence != 0;
+}
+
+struct outcome
+set_route_run(struct coord *coord, struct cmd_call *call, uint64_t id)
+{
+    struct op *op = op_for_call(coord, call);
+    uint64_t after = 0;
+
+    if (op->arg_count == 0 && !op_keep_args(op, call))
+        return op_error(coord, op, "ERR out of memory");
+    if (op->touched_count == 0) op_note_slots(op, call);
+    if (set_route_is_bound(coord)) return run_write(coord, call);
+    if (op->set.id != id) op->set.is_confirmed = false;
+    op->set.id = id;
+    if (id == 0 || (!op->set.is_confirmed && !client_order_allows(op, &after)))
+        return outcome_wait(op, RETRY_MS);
+    if (!op->is_write) return run_read(coord, call);
+    return sequences_open(coord, op, after) ? run_write(coord, call)
+                                            : outcome_wait(op, RETRY_MS);
+}
+
+struct outcome
+set_route_flush(struct coord *coord, struct cmd_call *call)
+{
+    uint64_t id = set_flush_target(coord, call);
+    size_t start = call->reply->out.used;
+
+    if (id == 0)
+        return execute_refuse(coord, call,
+                              "ERR malformed request from another node");
+    if (set_route_is_bound(coord) ||
+        ring_set_epoch(id) == sets_status(coord->ordered.sets)->epoch)
+        return set_route_run(coord, call, id);
+    reply_raw(call->reply, PARTS_UNANSWERED); /* the round is repeated */
+    return execute_finish(coord, call, start);
+}

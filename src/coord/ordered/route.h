@@ -1,0 +1,24 @@
+/*
+ * route.h - take a command whose keys are in one set to a member that can run
+ * it.
+ *
+ *     a write   at the primary
+ *     a read    here if this node has a whole copy, otherwise at the primary
+ *
+ * A node that cannot reach the primary sends both through another member.
+ */
+#ifndef COORD_ORDERED_ROUTE_H
+#define COORD_ORDERED_ROUTE_H
+
+#include "coord/op.h"
+
+/* Return true if the call's op has a number, and so must stay with its set. */
+bool set_route_is_bound(const struct coord *coord);
+/* `id` is the set of the call's keys, or 0 if that is not known yet. */
+WARN_UNUSED struct outcome set_route_run(struct coord *coord,
+                                         struct cmd_call *call, uint64_t id);
+/* Serve kula.flush. */
+WARN_UNUSED struct outcome set_route_flush(struct coord *coord,
+                                           struct cmd_call *call);
+
+#endif

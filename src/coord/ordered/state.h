@@ -1,0 +1,69 @@
+/*
+ * state.h - what ordered replication adds to an operation and to a coordinator.
+ */
+#ifndef COORD_ORDERED_STATE_H
+#define COORD_ORDERED_STATE_H
+
+#include "pubsub/hash_index.h"
+#include "replica/set/set.h"
+
+/* How an attempt to run a command in a set has ended. These are also statuses
+ * of a REPLY (replies.h). */
+enum verdict_of_set {
+    SET_DONE = 0,      /* the reply stands */
+    SET_AGAIN = 2,     /* not run; try again */
+    SET_NOT_RUN = 7,   /* not run, and the reply says why */
+    SET_CANCELLED = 8, /* this request has not run and never will */
+    SET_SPANNING = 9,  /* the same, and it needs a cross-node transaction */
+    SET_IN_DOUBT = 10, /* it may have run; send it again */
+};
+
+struct op_set {
+    uint64_t id;                 /* of the set; 0: not routed yet */
+    struct rset_request request; /* of a write; sequence 0: it has none */
+    bool is_foreign;             /* another node has numbered it */
+    bool must_cancel;      /* the request that it follows will never run */
+    uint8_t tries;         /* picks the member that relays it */
+    uint8_t holds;         /* how often it has come too early */
+    uint64_t first_tenure; /* that was known before it was in doubt */
+    int64_t doubted_ms;    /* when an attempt was last lost */
+
+    /* In STEP_IN_SET. */
+    bool is_in_round;  /* a read waits for positions, and then runs */
+    bool is_confirmed; /* that has happened */
+    uint8_t verdict;   /* once the ticket commits; later, for a peer's REPLY */
+    uint8_t copies;    /* if the write needs more than the commit quorum */
+    uint64_t run;      /* of this node's copy */
+    uint64_t tenure;   /* that this node must keep; 0: none */
+    struct rset_ticket ticket;
+    struct rset_read read;
+};
+
+/* A key of the write that is executing, and its version before. */
+struct written_key {
+    uint64_t hash, version;
+    uint32_t at; /* among the call's keys */
+};
+
+struct ordered {
+    struct sets *sets; /* NULL: the ring does not use ordered replication */
+    uint64_t run;      /* of this node's requests */
+
+    /* sequences.c */
+    struct hash_index sequences_by_set;
+    struct sequences *sequences; /* owned */
+
+    /* waiting.c */
+    struct buf waiting; /* uint64_t ids of the ops in STEP_IN_SET */
+    uint64_t progress;  /* of the sets, when those were last polled */
+    int64_t turn_ms, stalled_ms;
+
+    /* write.c and changes.c */
+    struct local_set *local; /* that is executing */
+    size_t reply_start;
+    bool has_appended;
+    struct buf written; /* struct written_key */
+    struct buf changes;
+};
+
+#endif

@@ -1,0 +1,139 @@
+#include "coord/ordered/turn.h"
+
+#include "coord/coord_link.h"
+#include "coord/dispatch.h"
+#include "coord/forward.h"
+#include "coord/ordered/sequences.h"
+#include "coord/ordered/waiting.h"
+
+enum {
+    STALL_MS = 300,    /* between two turns; ticks come every 100 ms */
+    TIMEOUTS_MAX = 30, /* that a flapping ring can add up to */
+    BUFFER_KEPT = 1 << 20,
+};
+
+static bool
+is_peer_usable(const struct coord *coord, const struct op *op)
+{
+    return op->asked_count > 0 &&
+           coord_link_is_usable(coord, coord_link_of(op->asked[0])->number);
+}
+
+/* A silent peer's link stays open for a while, but its requests go elsewhere.
+ */
+static void
+leave_silent_peers(struct coord *coord)
+{
+    struct buf ids = {0};
+
+    for (const struct op *op = coord->oldest; op != NULL; op = op->newer) {
+        if (op->step == STEP_FORWARDED && !is_peer_usable(coord, op))
+            buf_must_add(&ids, &op->id, sizeof(op->id));
+    }
+    for (size_t at = 0; at < ids.used; at += sizeof(uint64_t)) {
+        struct op *op = op_find(coord, *(uint64_t *)(void *)(ids.data + at));
+
+        if (op != NULL && op->step == STEP_FORWARDED)
+            dispatch(coord, forward_link_lost(coord, op));
+    }
+    buf_deinit(&ids);
+}
+
+/* An op that goes on waiting adds itself to the list again. */
+static void
+poll_waiting(struct coord *coord)
+{
+    struct buf *waiting = &coord->ordered.waiting;
+    size_t end = waiting->used;
+
+    for (size_t at = 0; at < end; at += sizeof(uint64_t)) {
+        struct op *op =
+            op_find(coord, *(uint64_t *)(void *)(waiting->data + at));
+        struct outcome outcome;
+
+        if (op == NULL || op->step != STEP_IN_SET) continue;
+        waiting_lock(coord);
+        outcome = waiting_poll(coord, op);
+        sets_leave(coord->ordered.sets);
+        dispatch(coord, outcome);
+    }
+    waiting->used -= end;
+    memmove(waiting->data, waiting->data + end, waiting->used);
+}
+
+void
+set_turn_run(struct coord *coord)
+{
+    struct ordered *ordered = &coord->ordered;
+    const struct sets_status *status = sets_status(ordered->sets);
+    uint64_t epoch = status->epoch, progress = status->progress;
+
+    if (coord_now(coord) - ordered->turn_ms > STALL_MS)
+        ordered->stalled_ms = coord_now(coord);
+    ordered->turn_ms = coord_now(coord);
+    if (coord->is_changed) leave_silent_peers(coord);
+    if (ordered->waiting.used > 0 && progress != ordered->progress) {
+        ordered->progress = progress;
+        poll_waiting(coord);
+    }
+    if (coord->stats.finished_epoch != epoch && sequences_retire(coord, epoch))
+        coord->stats.finished_epoch = epoch;
+    if (ordered->changes.room > BUFFER_KEPT) buf_deinit(&ordered->changes);
+}
+
+bool
+set_turn_is_due(const struct coord *coord)
+{
+    const struct ordered *ordered = &coord->ordered;
+
+    return ordered->waiting.used > 0 &&
+           sets_status(ordered->sets)->progress != ordered->progress;
+}
+
+static bool
+has_asker(const struct op *op)
+{
+    return op->asker.client != NULL || op->asker.link != NULL ||
+           op->asker.parent != NULL;
+}
+
+/* Return until when the op may be waiting for an election. */
+static int64_t
+disturbed_until_ms(const struct coord *coord, const struct op *op)
+{
+    const struct ordered *ordered = &coord->ordered;
+    int64_t since_ms = sets_status(ordered->sets)->disturbed_ms;
+    int64_t age_ms = coord_wall(coord) - (int64_t)(op->began_us / 1000);
+
+    if (!has_asker(op) || age_ms > TIMEOUTS_MAX * coord->timeout_ms) return 0;
+    if (ordered->stalled_ms > since_ms) since_ms = ordered->stalled_ms;
+    if (op->set.doubted_ms > since_ms) since_ms = op->set.doubted_ms;
+    return since_ms + coord->timeout_ms;
+}
+
+bool
+set_turn_is_disturbed(const struct coord *coord, const struct op *op)
+{
+    return coord_now(coord) < disturbed_until_ms(coord, op);
+}
+
+/* A responsive peer answers by its own deadline. */
+bool
+set_turn_extends(struct coord *coord, struct op *op)
+{
+    bool is_at_peer = op->step == STEP_FORWARDED && is_peer_usable(coord, op);
+
+    if (!is_at_peer && !set_turn_is_disturbed(coord, op)) return false;
+    op_extend_now(coord, op, 0);
+    if (!is_at_peer) op->asker.deadline_ms = disturbed_until_ms(coord, op);
+    return true;
+}
+
+void
+set_turn_deinit(struct coord *coord)
+{
+    sequences_free(coord);
+    buf_deinit(&coord->ordered.waiting);
+    buf_deinit(&coord->ordered.written);
+    buf_deinit(&coord->ordered.changes);
+}

@@ -1,0 +1,48 @@
+#include "coord/ordered/waiting.h"
+
+#include "coord/ordered/verdict.h"
+
+static struct outcome
+go_on_waiting(struct coord *coord, struct op *op)
+{
+    if (op->step != STEP_IN_SET) op_set_step(coord, op, STEP_IN_SET);
+    op->retry_ms = INT64_MAX;
+    buf_must_add(&coord->ordered.waiting, &op->id, sizeof(op->id));
+    sets_await(coord->ordered.sets, coord->env->worker);
+    return outcome_none();
+}
+
+/* Without a primary this copy would not advance, but another might. */
+static bool
+can_complete(const struct op *op, const struct rset_info *info)
+{
+    if (op->set.tenure != 0)
+        return info->holds_tenure && info->tenure == op->set.tenure;
+    return info->is_whole && info->primary != RSET_NO_OWNER;
+}
+
+struct outcome
+waiting_poll(struct coord *coord, struct op *op)
+{
+    struct op_set *set = &op->set;
+    struct local_set *local = sets_find(coord->ordered.sets, set->id);
+    enum rset_outcome outcome = RSET_PENDING;
+    struct rset_info info;
+
+    if (local == NULL || local->run != set->run)
+        return verdict_apply(coord, op, SET_IN_DOUBT);
+    if (!set->is_in_round) {
+        outcome = rset_outcome(local->log, set->ticket, set->copies);
+        if (outcome == RSET_COMMITTED)
+            return verdict_apply(coord, op, set->verdict);
+    }
+    info = rset_info(local->log);
+    if (outcome == RSET_SUPERSEDED || !can_complete(op, &info))
+        return verdict_apply(coord, op, SET_IN_DOUBT);
+    if (!set->is_in_round ||
+        !rset_poll_read(local->log, &set->read, &set->ticket))
+        return go_on_waiting(coord, op);
+    set->is_in_round = false;
+    set->is_confirmed = true;
+    return outcome_of(op, OUTCOME_RUN_AGAIN);
+}

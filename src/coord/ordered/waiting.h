@@ -1,0 +1,25 @@
+/*
+ * waiting.h - STEP_IN_SET: wait for a set that runs on this node.
+ *
+ * A read first waits for a round of positions. Any command then waits for the
+ * commit of what it wrote or saw. These functions need the sets' lock.
+ */
+#ifndef COORD_ORDERED_WAITING_H
+#define COORD_ORDERED_WAITING_H
+
+#include "coord/op.h"
+#include "coord/state.h"
+#include "sets/access.h"
+
+static inline void
+waiting_lock(const struct coord *coord)
+{
+    sets_enter(coord->ordered.sets,
+               (struct sets_time){coord_now(coord), coord_wall(coord)});
+}
+
+/* Look at an op whose op->set describes the wait. If it must go on waiting, it
+ * is in STEP_IN_SET afterwards. */
+WARN_UNUSED struct outcome waiting_poll(struct coord *coord, struct op *op);
+
+#endif

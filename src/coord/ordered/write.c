@@ -1,0 +1,239 @@
+/*
+ * Every reply of a write is logged with an entry, even an error. A later write
+ * of the connection relies on that entry, and so does a resend.
+ */
+#include "coord/ordered/write.h"
+
+#include "coord/coord_link.h"
+#include "coord/execute.h"
+#include "coord/ordered/changes.h"
+#include "coord/ordered/flush.h"
+#include "coord/ordered/verdict.h"
+#include "coord/ordered/waiting.h"
+#include "coord/quorum.h"
+#include "coord/slot_waits.h"
+
+enum { HOLD_MS = 1, HOLDS_MAX = 20 };
+
+/* ---- Executing ---- */
+
+static void
+append(struct coord *coord, struct bytes reply, struct bytes changes)
+{
+    struct op_set *set = &coord->op->set;
+
+    set->ticket =
+        local_set_append(coord->ordered.local, &set->request, reply, changes);
+    coord->ordered.has_appended = true;
+}
+
+static void
+append_reply(struct coord *coord, const struct cmd_call *call,
+             struct bytes changes)
+{
+    size_t start = coord->ordered.reply_start;
+
+    execute_check_reply(call, start);
+    append(coord, buf_rest(&call->reply->out, start), changes);
+}
+
+static bool
+enter(void *self, struct cmd_call *call)
+{
+    write_changes_begin(self, call);
+    return true;
+}
+
+static bool
+extend(void *self, struct cmd_call *call)
+{
+    struct coord *coord = self;
+    struct cmd_call one = *call;
+
+    one.keys = &call->keys[call->key_count - 1];
+    one.key_count = 1;
+    if (!sets_has_slot(coord->ordered.local, one.keys->slot) ||
+        quorum_of_call(coord, &one).w > coord->exec.quorum.w)
+        return false;
+    write_changes_extend(coord, call);
+    return true;
+}
+
+/* A script that needs more slots has been undone. */
+static void
+leave(void *self, struct cmd_call *call)
+{
+    struct coord *coord = self;
+
+    if (!write_changes_end(coord, call))
+        coord->ordered.local->is_damaged = true;
+    if (!call->wants_slots && !call->is_spanning && !call->is_refused)
+        append_reply(coord, call, buf_bytes(&coord->ordered.changes));
+}
+
+/* With an entry afterwards, the call has its reply unless it is spanning. */
+static void
+execute(struct coord *coord, struct cmd_call *call, bool is_refused)
+{
+    const struct cmd_guard guard = {enter, leave, coord, NULL, extend};
+    const struct bytes nothing = bytes_of(NULL, 0);
+    struct op_set *set = &coord->op->set;
+    bool has_reply = true;
+
+    if (set->must_cancel) {
+        set->verdict = SET_CANCELLED;
+        append(coord, nothing, nothing);
+        return;
+    }
+    if (!is_refused && call->spec->route == CMD_ROUTE_PEER_FLUSH) {
+        set_flush_execute(coord, call, coord->ordered.local);
+        append_reply(coord, call, buf_bytes(&coord->ordered.changes));
+        return;
+    }
+    if (!is_refused) {
+        call->guard = &guard;
+        call->wants_slots = false;
+        has_reply = cmd_execute(call, true);
+        call->guard = NULL;
+    }
+    if (coord->ordered.has_appended) return;
+    if (!has_reply && call->is_spanning) {
+        set->verdict = SET_SPANNING;
+        append(coord, nothing, nothing);
+    } else if (has_reply || execute_refuse_lost_lease(call)) {
+        append_reply(coord, call, nothing);
+    }
+}
+
+/* ---- Admission ---- */
+
+/* Return false if a W above the commit quorum cannot be met now. */
+static bool
+count_copies(struct coord *coord, const struct local_set *local)
+{
+    const struct ring_set *set = local->set;
+    const struct op *op = coord->op;
+    uint32_t slot = op->touched_count > 0 ? op->touched->slot : local->slots[0];
+    uint32_t w = replica_cut(coord->exec.quorum.w,
+                             ring_map_list(replica_map(coord->replica), slot));
+    uint32_t usable = 0;
+
+    coord->op->set.copies = (uint8_t)w;
+    if (w <= set->quorum) return true;
+    for (uint32_t i = 0; i < set->member_count; i++)
+        usable += coord_link_is_usable(coord, set->members[i]);
+    return usable >= w;
+}
+
+static bool
+has_all_slots(const struct op *op, const struct local_set *local)
+{
+    for (uint32_t i = 0; i < op->touched_count; i++) {
+        if (!sets_has_slot(local, op->touched[i].slot)) return false;
+    }
+    return true;
+}
+
+/* Return true if the write that this one follows may be waiting here. */
+static bool
+may_be_behind(const struct coord *coord, const struct op *op)
+{
+    for (uint32_t i = 0; i < op->touched_count; i++) {
+        if (slot_waits_has_others(coord, op->touched[i].slot)) return true;
+    }
+    return false;
+}
+
+static enum rset_admission
+admit(struct coord *coord, const struct local_set *local, struct bytes *reply)
+{
+    struct op_set *set = &coord->op->set;
+    struct rset_request request = set->request;
+
+    /* A first attempt cannot have run in any earlier tenure. */
+    if (request.since == 0) request.since = UINT64_MAX;
+    if (set->must_cancel) request.after = 0;
+    if (!count_copies(coord, local)) return RSET_REFUSED;
+    return rset_admit(local->log, &request, reply, &set->ticket);
+}
+
+static struct outcome
+await_commit(struct coord *coord, struct op *op, const struct local_set *local)
+{
+    op->set.run = local->run;
+    op->set.tenure = rset_info(local->log).tenure;
+    op->set.is_in_round = false;
+    return waiting_poll(coord, op);
+}
+
+static struct outcome
+run_admitted(struct coord *coord, struct cmd_call *call,
+             struct local_set *local, bool is_refused)
+{
+    struct op *op = coord->op;
+
+    if (!local_set_may_write(local)) return outcome_wait(op, HOLD_MS);
+    coord->ordered.local = local;
+    coord->ordered.has_appended = false;
+    execute(coord, call, is_refused);
+    if (!coord->ordered.has_appended) /* a lease, or a value on disk */
+        return outcome_wait(op, RETRY_MS);
+    execute_take_reply(op, call, coord->ordered.reply_start);
+    op_mark(op, OP_HAS_RUN);
+    return await_commit(coord, op, local);
+}
+
+static struct outcome
+run_locked(struct coord *coord, struct cmd_call *call, bool is_refused)
+{
+    struct op *op = coord->op;
+    struct local_set *local = sets_find(coord->ordered.sets, op->set.id);
+    struct bytes reply = {0};
+
+    if (local == NULL || !rset_info(local->log).holds_tenure)
+        return verdict_apply(coord, op, SET_AGAIN);
+    if (!has_all_slots(op, local))
+        return op_error(coord, op, "ERR malformed request from another node");
+    op->set.verdict = SET_DONE;
+    switch (admit(coord, local, &reply)) {
+    case RSET_EXECUTE: return run_admitted(coord, call, local, is_refused);
+    case RSET_DUPLICATE:
+        if (reply.size == 0) op->set.verdict = SET_CANCELLED;
+        op_set_reply(op, reply);
+        op_mark(op, OP_HAS_RUN);
+        return await_commit(coord, op, local);
+    case RSET_SEALED:
+        op->set.verdict = SET_CANCELLED;
+        op->set.copies = 0;
+        return await_commit(coord, op, local);
+    case RSET_UNCERTAIN:
+        op_mark(op, OP_HAS_RUN);
+        return outcome_of(op, OUTCOME_FAILED);
+    case RSET_EARLY:
+        if (may_be_behind(coord, op) && op->set.holds++ < HOLDS_MAX) break;
+        return verdict_apply(coord, op, SET_AGAIN);
+    case RSET_REFUSED: break;
+    }
+    return outcome_wait(op, HOLD_MS);
+}
+
+struct outcome
+set_write_run(struct coord *coord, struct cmd_call *call)
+{
+    size_t start = call->reply->out.used;
+    struct outcome outcome;
+    /* Eviction takes the lock, so it comes first. A branch was checked when it
+     * was staged. */
+    bool is_refused =
+        !op_is_branch(coord->op) &&
+        (((call->spec->flags & CMD_DENYOOM) && !cmd_check_room(call)) ||
+         !cmd_check_log(call));
+
+    coord->exec.quorum = quorum_of_call(coord, call);
+    coord->ordered.reply_start = start;
+    waiting_lock(coord);
+    outcome = run_locked(coord, call, is_refused);
+    sets_leave(coord->ordered.sets);
+    call->reply->out.used = start;
+    return outcome;
+}

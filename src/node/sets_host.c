@@ -1,0 +1,224 @@
+#include "node/sets_host.h"
+
+#include "coord/coord.h"
+#include "member/layout.h"
+#include "replica/give.h"
+#include "topology/topology.h"
+
+enum {
+    BACKLOG_SHARE = 32, /* of maxmemory */
+    BACKLOG_MIN = 1 << 20,
+    BACKLOG_MAX = 64 << 20,
+    CEILING_BYTES = 8, /* at the start of NODE_FILE_STOPPED */
+};
+
+static struct sets_time
+time_of(const struct worker *worker)
+{
+    return (struct sets_time){worker->env->now_ms, worker->env->wall_ms};
+}
+
+/* ---- Links ---- */
+
+static size_t
+unsent_to(void *context, uint16_t node, bool *is_new)
+{
+    struct worker *worker = &((struct ring *)context)->node->workers[0];
+    struct link *link = bus_link_to(worker, node);
+    struct bus_peer *peer = worker->bus->by_number[node];
+
+    if (link == NULL) return SIZE_MAX;
+    *is_new = peer->sets_link != link->owner;
+    peer->sets_link = link->owner;
+    return link_unsent(link);
+}
+
+static void
+send_to(void *context, uint16_t node, uint8_t type, struct bytes payload)
+{
+    struct worker *worker = &((struct ring *)context)->node->workers[0];
+    struct bus_link *link = worker->bus->by_number[node]->sets_link;
+
+    if (bus_is_open(link))
+        bus_write(worker, link,
+                  &(struct frame){.type = type, .payload = payload}, true);
+}
+
+static void
+log_text(void *context, const char *line)
+{
+    ring_log(context, line);
+}
+
+void
+sets_host_frame(struct worker *worker, struct bus_link *link,
+                const struct frame *frame)
+{
+    /* The sender must learn that the frame was not taken. */
+    if (link->number == 0 || inside_is_reading(worker) ||
+        !sets_receive(worker->node->ring->sets, link->number, frame,
+                      time_of(worker)))
+        link_break(&link->link, "a frame of the replica sets was not taken");
+}
+
+/* ---- Starting and stopping ---- */
+
+static size_t
+backlog_bytes(const struct ring *ring)
+{
+    uint64_t max_bytes = (uint64_t)upkeep_setting(ring, SETTING_MAXMEMORY);
+
+    return max_bytes == 0
+               ? BACKLOG_MAX
+               : min_u64(max_u64(max_bytes / BACKLOG_SHARE, BACKLOG_MIN),
+                         BACKLOG_MAX);
+}
+
+/* The record of a stop is valid until a later run raises the ceiling, which it
+ * does before it sends anything. */
+void
+sets_host_start(struct ring *ring, const struct node_config *config)
+{
+    struct wire_reader stopped = wire_reader(config->ring->stopped);
+    bool is_valid = config->ring->stopped.size > CEILING_BYTES &&
+                    wire_u64(&stopped) == ring->past.bits;
+
+    ring->sets = sets_new(&(struct sets_config){
+        .store = ring->node->shared.store,
+        .links = {unsent_to, send_to, ring},
+        .log = log_text,
+        .log_context = ring,
+        .ceiling = ring->past,
+        .backlog_max = backlog_bytes(ring),
+        .stopped = is_valid ? wire_rest(&stopped) : bytes_of(NULL, 0),
+        .wall_ms = config->store.wall_ms,
+    });
+}
+
+void
+sets_host_stop(struct worker *worker, bool is_stopping)
+{
+    sets_stop(worker->node->ring->sets, is_stopping, time_of(worker));
+}
+
+static bool
+stays(const void *context, uint32_t node)
+{
+    return keeper_may_inherit(context, node);
+}
+
+bool
+sets_host_may_stop(const struct ring *ring)
+{
+    return sets_may_stop(ring->sets, stays, ring->replica);
+}
+
+/* ---- Members ---- */
+
+/* A node that forgot a generation could take one that it has run for new. */
+void
+sets_host_follow(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    struct sets_layout next = {.self = ring->replica->self};
+    const struct layout *layout;
+
+    ring_enter(worker, NULL);
+    layout = members_layout(ring->members);
+    if (layout != NULL && layout->sets != NULL &&
+        layout->epoch != ring->sets_layout_epoch) {
+        members_flush(ring->members);
+        ring->sets_layout_epoch = layout->epoch;
+        ring->sets_epoch = layout->sets->epoch;
+        next.table = ring_sets_copy(layout->sets);
+        next.before = ring_sets_copy(layout->sets_before);
+        memcpy(next.removed, layout->removed, sizeof(next.removed));
+    }
+    ring_leave(worker);
+    if (next.table != NULL) sets_follow(ring->sets, &next, time_of(worker));
+    if (next.table != NULL || replica_map(ring->replica) == NULL)
+        sets_host_tick(worker);
+}
+
+static void
+pass_on_health(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    uint32_t epoch = atomic_load(&ring->epoch);
+
+    if (epoch == ring->sets_health_epoch) return;
+    ring->sets_health_epoch = epoch;
+    for (uint32_t i = 0; i < worker->bus->peer_count; i++) {
+        uint32_t number = worker->bus->peers[i]->number;
+
+        if (number == 0) continue;
+        sets_reachable(ring->sets, number,
+                       replica_health(ring->replica, number) & PEER_REACHABLE,
+                       time_of(worker));
+    }
+    sets_allow_leading(
+        ring->sets,
+        !(replica_health(ring->replica, ring->replica->self) & PEER_PASSIVE),
+        time_of(worker));
+}
+
+/* ---- Turns ---- */
+
+void
+sets_host_turn_end(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    uint64_t workers;
+
+    if (worker->index == 0) {
+        pass_on_health(worker);
+        if (sets_turn(ring->sets, time_of(worker))) ring_raise(worker);
+    } else if (sets_are_due(ring->sets)) {
+        ring_rouse(worker, 0);
+    }
+    workers = sets_take_workers_to_wake(ring->sets);
+    for (; workers != 0; workers &= workers - 1)
+        ring_rouse(worker, (uint32_t)__builtin_ctzll(workers));
+}
+
+/* A node that waits for its place in the ring has no slot in sync. */
+void
+sets_host_tick(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    uint32_t unsettled = ring->replica->slot_count;
+    struct member_view self;
+
+    if (ring->sets_epoch != 0) sets_tick(ring->sets, time_of(worker));
+    ring_enter(worker, NULL);
+    if (members_is_alone(ring->members)) {
+        unsettled = 0;
+    } else if (ring->sets_epoch != 0 &&
+               members_find(ring->members, &ring->link.self, &self) &&
+               !members_is_newcomer(ring->members, &self)) {
+        unsettled = sets_status(ring->sets)->unsettled;
+        if (unsettled == 0 && self.facts->phase == MEMBER_RETURNING &&
+            !node_is_stopping(worker->node))
+            members_set_phase(ring->members, MEMBER_NORMAL);
+    }
+    ring_leave(worker);
+    atomic_store(&ring->replica->unsettled, unsettled);
+}
+
+/* The generation before must last until this node's requests to it have ended.
+ */
+uint8_t
+sets_host_progress(const struct ring *ring)
+{
+    const struct sets_status *status = sets_status(ring->sets);
+    const struct node *node = ring->node;
+
+    for (uint32_t i = 0; i < node->worker_count; i++) {
+        if (coord_stats(node->workers[i].coord)->finished_epoch !=
+            ring->sets_epoch)
+            return 0;
+    }
+    if (status->unsettled > 0) return 0;
+    return TOPOLOGY_FILLED | TOPOLOGY_IN_SYNC |
+           (status->count == 0 && !status->has_strays ? TOPOLOGY_DRAINED : 0);
+}

@@ -1,0 +1,29 @@
+/*
+ * sets_host.h - connect a node's replica sets (sets/) to its links and members.
+ *
+ * Call these functions only if ring->sets is not NULL.
+ */
+#ifndef NODE_SETS_HOST_H
+#define NODE_SETS_HOST_H
+
+#include "node/inside.h"
+#include "sets/sets.h"
+
+/* Create ring->sets. */
+void sets_host_start(struct ring *ring, const struct node_config *config);
+/* Any worker. */
+void sets_host_frame(struct worker *worker, struct bus_link *link,
+                     const struct frame *frame);
+void sets_host_turn_end(struct worker *worker);
+
+/* The others are for worker 0. */
+
+/* Follow the present layout. */
+void sets_host_follow(struct worker *worker);
+void sets_host_tick(struct worker *worker);
+/* Return bits of enum topology_progress, as of the last tick. */
+uint8_t sets_host_progress(const struct ring *ring);
+void sets_host_stop(struct worker *worker, bool is_stopping);
+bool sets_host_may_stop(const struct ring *ring);
+
+#endif

@@ -1,0 +1,33 @@
+/*
+ * access.h - a node's sets, as a command uses them.
+ *
+ * Call these functions between sets_enter() and sets_leave(). A local_set is
+ * valid until then. A command executes in between too.
+ */
+#ifndef SETS_ACCESS_H
+#define SETS_ACCESS_H
+
+#include "sets/local_set.h"
+
+void sets_enter(struct sets *sets, struct sets_time time);
+void sets_leave(struct sets *sets);
+
+struct set_route {
+    struct ring_set set;
+    uint32_t primary;        /* a reachable one, or RING_NOBODY */
+    uint64_t tenure;         /* the highest that is known to have begun */
+    struct local_set *local; /* NULL if it does not run here */
+};
+
+/* Return false if the set is in neither of the two generations. */
+bool sets_route(const struct sets *sets, uint64_t id, struct set_route *route);
+/* Return NULL if it does not run here. */
+struct local_set *sets_find(const struct sets *sets, uint64_t id);
+/* Return true if the set has the slot. */
+bool sets_has_slot(const struct local_set *local, uint32_t slot);
+/* Have the worker woken when a commit or a read may have completed. */
+void sets_await(struct sets *sets, uint32_t worker);
+/* A read has begun, and its question must be sent. */
+void sets_note_read(struct sets *sets);
+
+#endif

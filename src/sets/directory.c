@@ -1,0 +1,176 @@
+#include "sets/directory.h"
+
+#include "base/memory.h"
+#include "bus/wire.h"
+#include "sets/guard.h"
+
+enum { ITEM_BYTES = 16, ITEMS_MAX = 2 * SLOT_COUNT };
+
+struct sets_peer *
+directory_peer(struct sets *sets, uint32_t node)
+{
+    for (uint32_t i = 0; i < sets->peer_count; i++) {
+        if (sets->peers[i].node == node) return &sets->peers[i];
+    }
+    sets->peers =
+        mem_must_array(sets->peers, sets->peer_count + 1, sizeof(*sets->peers));
+    sets->peers[sets->peer_count] = (struct sets_peer){.node = (uint16_t)node};
+    return &sets->peers[sets->peer_count++];
+}
+
+bool
+directory_receive(struct sets *sets, uint32_t node, struct bytes payload)
+{
+    struct sets_peer *peer = directory_peer(sets, node);
+    struct wire_reader reader = wire_reader(payload);
+    uint64_t stamp = wire_u64(&reader);
+    struct bytes items = wire_rest(&reader);
+
+    if (reader.is_bad || items.size % ITEM_BYTES != 0 ||
+        items.size / ITEM_BYTES > ITEMS_MAX)
+        return false;
+    if (stamp < peer->heard) return true; /* from a link that was replaced */
+    peer->heard = stamp;
+    peer->announcement.used = 0;
+    wire_put_raw(&peer->announcement, items);
+    sets->has_heard = true;
+    return true;
+}
+
+static void
+forget_announced(const struct generation *generation)
+{
+    for (uint32_t i = 0;
+         generation->table != NULL && i < generation->table->count; i++)
+        generation->views[i].announced = RING_NOBODY;
+}
+
+static void
+read_announcement(struct sets *sets, const struct sets_peer *peer)
+{
+    struct wire_reader reader = wire_reader(buf_bytes(&peer->announcement));
+
+    while (!wire_is_done(&reader)) {
+        struct set_view *view = sets_view(sets, wire_u64(&reader));
+        uint64_t tenure = wire_u64(&reader);
+
+        if (view == NULL) continue;
+        if (view->established_ms == 0)
+            view->established_ms = sets->time.now_ms | 1;
+        if (peer->is_reachable &&
+            (view->announced == RING_NOBODY || tenure >= view->tenure))
+            view->announced = peer->node;
+        view->tenure = max_u64(view->tenure, tenure);
+    }
+}
+
+void
+directory_read(struct sets *sets)
+{
+    if (!sets->has_heard) return;
+    forget_announced(&sets->present);
+    forget_announced(&sets->before);
+    for (uint32_t i = 0; i < sets->peer_count; i++)
+        read_announcement(sets, &sets->peers[i]);
+}
+
+/* A member's own view is more recent than any announcement. */
+static bool
+update_primary(struct set_view *view)
+{
+    uint16_t known = view->primary;
+
+    view->primary = view->announced;
+    if (view->local != NULL) {
+        struct rset_info info = rset_info(view->local->log);
+
+        if (info.primary != RSET_NO_OWNER) {
+            view->primary = view->local->set->members[info.primary];
+            view->tenure = max_u64(view->tenure, info.tenure);
+        }
+    }
+    return view->primary != known;
+}
+
+static bool
+update_primaries(const struct sets *sets, const struct generation *generation)
+{
+    bool has_changed = false;
+
+    if (sets->has_heard && generation->table != NULL) {
+        for (uint32_t i = 0; i < generation->table->count; i++)
+            has_changed |= update_primary(&generation->views[i]);
+    }
+    for (uint32_t i = 0; i < generation->own_count; i++)
+        has_changed |= update_primary(&generation->views[generation->own[i]]);
+    return has_changed;
+}
+
+static void
+publish_slots(struct sets *sets)
+{
+    const struct generation *present = &sets->present;
+
+    for (uint32_t slot = 0; slot < present->table->slot_count; slot++) {
+        uint32_t index = present->table->of_slot[slot];
+
+        atomic_store_explicit(&sets->ids[slot], present->table->sets[index].id,
+                              memory_order_relaxed);
+        atomic_store_explicit(&sets->primaries[slot],
+                              present->views[index].primary,
+                              memory_order_relaxed);
+    }
+    sets->status.total = present->table->count;
+    sets->status.epoch = present->table->epoch;
+}
+
+static bool
+update_announcement(struct sets *sets)
+{
+    struct buf *list = &sets->changes;
+    const struct local_set *local;
+
+    list->used = 0;
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
+        struct rset_info info = rset_info(local->log);
+
+        if (!info.is_established) continue;
+        wire_put_u64(list, local->set->id);
+        wire_put_u64(list, info.tenure);
+    }
+    if (sets->announced != 0 &&
+        bytes_equal(buf_bytes(list), buf_rest(&sets->announcement, 8)))
+        return false;
+    sets->announced = guard_mint(sets, 0);
+    sets->announcement.used = 0;
+    wire_put_u64(&sets->announcement, sets->announced);
+    wire_put_raw(&sets->announcement, buf_bytes(list));
+    return true;
+}
+
+bool
+directory_publish(struct sets *sets)
+{
+    const struct ring_sets *table = sets->present.table;
+    bool has_changed = update_announcement(sets);
+
+    has_changed |= update_primaries(sets, &sets->before);
+    has_changed |= update_primaries(sets, &sets->present);
+    sets->has_heard = false;
+    if (table == NULL || (!has_changed && table->epoch == sets->status.epoch))
+        return false;
+    publish_slots(sets);
+    sets->status.changes++;
+    return true;
+}
+
+void
+directory_tell(struct sets *sets, struct sets_peer *peer)
+{
+    const struct sets_links *links = &sets->config.links;
+
+    if (peer->told == sets->announced) return;
+    peer->told = sets->announced;
+    links->send(links->context, peer->node, FRAME_PRIMARIES,
+                buf_bytes(&sets->announcement));
+}

@@ -1,0 +1,25 @@
+/*
+ * directory.h - which node leads each set. The lock must be held.
+ *
+ * A node tells all others the sets in which its tenure has committed, whenever
+ * that list changes and on every new link. This is a hint for routing. It also
+ * tells a member that a set has begun without it.
+ *
+ *     PRIMARIES payload: u64 stamp of the list | { u64 set, u64 tenure } ...
+ */
+#ifndef SETS_DIRECTORY_H
+#define SETS_DIRECTORY_H
+
+#include "sets/state.h"
+
+struct sets_peer *directory_peer(struct sets *sets, uint32_t node);
+/* Return false if the payload is malformed. */
+bool directory_receive(struct sets *sets, uint32_t node, struct bytes payload);
+/* Take in the peers' lists, if one of them or a peer's health has changed. */
+void directory_read(struct sets *sets);
+/* Update this node's list and the slots' primaries. Return true if any of those
+ * has changed. */
+bool directory_publish(struct sets *sets);
+void directory_tell(struct sets *sets, struct sets_peer *peer);
+
+#endif

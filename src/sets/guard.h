@@ -1,0 +1,30 @@
+/*
+ * guard.h - the lock of a node's sets, and what follows a change under it.
+ */
+#ifndef SETS_GUARD_H
+#define SETS_GUARD_H
+
+#include "sets/state.h"
+
+void guard_enter(struct sets *sets, struct sets_time time);
+void guard_leave(struct sets *sets);
+
+/* The store calls back from any thread, with or without the lock. */
+enum guard_hold {
+    GUARD_FREE,     /* this thread does not have the lock */
+    GUARD_HELD,     /* it has, for a command or an event */
+    GUARD_DROPPING, /* it has, so that the store can drop keys */
+};
+
+enum guard_hold guard_hold(void);
+void guard_enter_to_drop(struct sets *sets);
+
+/* Something may have to be sent. */
+void guard_note_due(struct sets *sets);
+/* A commit or a read may have completed. */
+void guard_note_progress(struct sets *sets);
+
+/* Return a stamp for a run or tenure, above `above` and all earlier ones. */
+uint64_t guard_mint(struct sets *sets, uint64_t above);
+
+#endif

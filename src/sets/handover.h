@@ -1,0 +1,18 @@
+/*
+ * handover.h - pass the slots from one generation of sets to the next. README
+ * has the rules. The lock must be held.
+ */
+#ifndef SETS_HANDOVER_H
+#define SETS_HANDOVER_H
+
+#include "sets/state.h"
+
+/* Take ownership of a layout's tables. Return true if the generation is new. */
+bool handover_follow(struct sets *sets, struct ring_sets *table,
+                     struct ring_sets *before);
+/* Seal the sets of the generation before, and start their successors. Return
+ * when to call it again at the latest. */
+int64_t handover_advance(struct sets *sets);
+void handover_end(struct sets *sets);
+
+#endif

@@ -1,0 +1,283 @@
+#include "sets/local_set.h"
+
+#include "base/memory.h"
+#include "bus/wire.h"
+#include "sets/guard.h"
+
+#include <stdio.h>
+
+enum { REPLIES_MAX = 16 << 20, PRIMARY_READS_MS = 2000 };
+
+static void
+log_event(const struct local_set *local, const char *what)
+{
+    const struct sets_config *config = &local->sets->config;
+    char line[160];
+
+    (void)snprintf(line, sizeof(line), "replica set %llu.%u: %s",
+                   (unsigned long long)ring_set_epoch(local->set->id),
+                   ring_set_index(local->set->id), what);
+    config->log(config->log_context, line);
+}
+
+static void
+raise_horizon(const struct local_set *local, struct stamp horizon)
+{
+    struct store *store = local->sets->config.store;
+
+    for (uint32_t i = 0; i < local->set->slot_count; i++) {
+        store_lock(store, local->slots[i]);
+        store_set_repaired(store, local->slots[i], horizon, horizon);
+        store_unlock(store, local->slots[i]);
+    }
+}
+
+/* ---- The log's callbacks ---- */
+
+static uint64_t
+on_new_tenure(void *context, uint64_t above)
+{
+    struct local_set *local = context;
+
+    local->sets->status.elections++;
+    return above >> 63 == 0 ? guard_mint(local->sets, above) : 0;
+}
+
+static void
+on_apply(void *context, struct bytes changes)
+{
+    struct local_set *local = context;
+    struct sets_time time = local->sets->time;
+    struct wire_reader reader = wire_reader(changes);
+    uint8_t flags = wire_u8(&reader);
+    struct stamp horizon = {flags & LOCAL_SET_HORIZON ? wire_u64(&reader) : 0};
+
+    if (local->is_handed_over || local->is_damaged) return;
+    local->has_changed = true;
+    if (flags & LOCAL_SET_ONE_OF_MANY)
+        local->primary_reads_ms = time.now_ms + PRIMARY_READS_MS;
+    if (horizon.bits != 0) raise_horizon(local, horizon);
+    if (reader.is_bad ||
+        oneway_apply(local->oneway, wire_rest(&reader), time.wall_ms) != ERR_OK)
+        local->is_damaged = true;
+}
+
+/* Without a commit log, a run's entries and checkpoints end with it. */
+static void
+on_log(void *context, struct position position, struct bytes header,
+       struct bytes changes)
+{
+    (void)context, (void)position, (void)header, (void)changes;
+}
+
+static void
+on_save(void *context)
+{
+    (void)context;
+}
+
+static void
+on_begin_repair(void *context, uint32_t follower)
+{
+    struct local_set *local = context;
+
+    if (local->oneway == NULL) return;
+    local->repairing |= 1U << follower;
+    local->sets->status.repairs++;
+    oneway_begin_repair(local->oneway, follower);
+}
+
+static void
+on_piece(void *context, uint32_t from, struct bytes piece)
+{
+    struct local_set *local = context;
+    bool is_source = rset_info(local->log).holds_tenure;
+
+    if (local->oneway == NULL || (local->is_handed_over && !is_source)) return;
+    if (is_source) {
+        local->repairing |= 1U << from;
+    } else {
+        local->has_changed = true;
+    }
+    if (oneway_receive_piece(local->oneway, from, piece) != ERR_OK)
+        local->sets->has_bad_piece = true;
+}
+
+static bool
+on_has_all_keys(void *context)
+{
+    struct local_set *local = context;
+
+    return !local->is_handed_over && !local->is_damaged &&
+           oneway_has_all_keys(local->oneway);
+}
+
+static void
+on_mixed_copy(void *context, struct position start)
+{
+    struct local_set *local = context;
+
+    (void)start;
+    local->has_changed = true;
+    if (local->set->member_count > 1)
+        log_event(local,
+                  "no member has a whole copy; continuing from this one");
+}
+
+static const struct rset_host host = {
+    .new_tenure = on_new_tenure,
+    .apply = on_apply,
+    .log = on_log,
+    .save = on_save,
+    .begin_repair = on_begin_repair,
+    .receive_piece = on_piece,
+    .has_all_keys = on_has_all_keys,
+    .lead_from_mixed_copy = on_mixed_copy,
+};
+
+/* ---- Starting and ending ---- */
+
+static void
+start_log(struct local_set *local, struct local_start start)
+{
+    struct sets *sets = local->sets;
+    const struct ring_set *set = local->set;
+    const struct repair_scope scope = {sets->config.store, local->slots,
+                                       set->slot_count};
+    const struct rset_options options = {
+        .host = &host,
+        .context = local,
+        .owners = set->member_count,
+        .quorum = set->quorum,
+        .self = local->self,
+        .run = guard_mint(sets, local->run),
+        .backlog_max = sets->config.backlog_max,
+        .replies_max = REPLIES_MAX,
+    };
+
+    local->run = options.run;
+    local->base_index = start.base.index;
+    local->removed = local->repairing = 0;
+    local->is_damaged = false;
+    local->has_changed = start.base.index == 0;
+    local->log = rset_table_add(sets->table, set->id, set->members, &options);
+    local->oneway = oneway_new(local->log, &scope);
+    if (start.base.index > 0) rset_inherit(local->log, start.base);
+    if (start.how == RSET_STOPPED &&
+        rset_restore(local->log, start.checkpoint) != ERR_OK)
+        start.how = RSET_DAMAGED;
+    rset_start(local->log, start.how);
+    rset_table_attach(sets->table, set->id);
+    local_set_refresh(local);
+    guard_note_progress(sets);
+}
+
+static void
+end_log(struct local_set *local)
+{
+    oneway_free(local->oneway);
+    rset_table_remove(local->sets->table, local->set->id);
+}
+
+struct local_set *
+local_set_new(struct sets *sets, const struct ring_sets *table, uint32_t index,
+              struct local_start start)
+{
+    struct local_set *local = mem_must_zero(sizeof(*local));
+    uint32_t count = 0;
+
+    local->sets = sets;
+    local->set = &table->sets[index];
+    local->self = (uint32_t)ring_set_member_index(local->set, sets->self);
+    local->slots =
+        mem_must_array(NULL, local->set->slot_count, sizeof(*local->slots));
+    for (uint32_t slot = 0; slot < table->slot_count; slot++) {
+        if (table->of_slot[slot] == index) local->slots[count++] = slot;
+    }
+    start_log(local, start);
+    return local;
+}
+
+void
+local_set_free(struct local_set *local)
+{
+    if (local == NULL) return;
+    end_log(local);
+    guard_note_progress(local->sets);
+    buf_deinit(&local->idle);
+    mem_free(local->slots);
+    mem_free(local);
+}
+
+void
+local_set_refresh(struct local_set *local)
+{
+    const struct sets *sets = local->sets;
+    const struct ring_set *set = local->set;
+
+    for (uint32_t i = 0; i < set->member_count; i++) {
+        uint32_t node = set->members[i];
+
+        if (i == local->self || (local->removed >> i & 1) ||
+            !(sets->removed[node / 64] >> node % 64 & 1))
+            continue;
+        local->removed |= 1U << i;
+        rset_remove(local->log, i);
+    }
+    rset_prefer(local->log, sets->may_lead && set->preferred == local->self);
+    if (sets->is_stopping) {
+        rset_stop(local->log);
+    } else {
+        rset_resume(local->log);
+    }
+}
+
+void
+local_set_check(struct local_set *local)
+{
+    uint64_t later_run = rset_info(local->log).later_run;
+
+    if (!local->is_damaged && later_run == 0) return;
+    if (later_run >> 63 != 0) return; /* no stamp is above it */
+    log_event(local, local->is_damaged
+                         ? "an entry did not apply; this copy will be repaired"
+                         : "a later run is known; this copy will be repaired");
+    local->sets->status.damaged += local->is_damaged;
+    local->run = max_u64(local->run, later_run);
+    end_log(local);
+    start_log(local, (struct local_start){.how = RSET_DAMAGED});
+}
+
+/* ---- Writes ---- */
+
+/* Until a new set has committed, its predecessors may need its keys as they
+ * were, to repair a member. */
+bool
+local_set_may_write(const struct local_set *local)
+{
+    return rset_may_append(local->log) && !local->is_handed_over &&
+           rset_info(local->log).is_established;
+}
+
+struct rset_ticket
+local_set_append(struct local_set *local, const struct rset_request *request,
+                 struct bytes reply, struct bytes changes)
+{
+    local->has_changed |= changes.size > 0;
+    guard_note_due(local->sets);
+    return rset_append(local->log, request, reply, changes);
+}
+
+void
+local_set_raise_horizon(struct local_set *local, struct stamp horizon)
+{
+    struct buf *changes = &local->sets->changes;
+
+    changes->used = 0;
+    wire_put_u8(changes, LOCAL_SET_HORIZON);
+    wire_put_u64(changes, horizon.bits);
+    raise_horizon(local, horizon);
+    local->horizon_index =
+        local_set_append(local, NULL, bytes_of(NULL, 0), buf_bytes(changes))
+            .index;
+}

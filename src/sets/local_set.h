@@ -1,0 +1,49 @@
+/*
+ * local_set.h - one set's log on this node's store. The lock must be held.
+ *
+ * The changes of an entry are empty, or:
+ *
+ *     u8 enum local_set_flag | with HORIZON: u64 stamp |
+ * repair/oneway/changes.h
+ */
+#ifndef SETS_LOCAL_SET_H
+#define SETS_LOCAL_SET_H
+
+#include "sets/state.h"
+
+enum local_set_flag {
+    /* One of a transaction's commits in several sets. Only the primary knows
+     * when the others have followed, so it serves the set's reads for a while.
+     */
+    LOCAL_SET_ONE_OF_MANY = 1,
+    /* Tombstones up to the stamp may be purged in all of the set's slots. */
+    LOCAL_SET_HORIZON = 2,
+};
+
+struct local_start {
+    enum rset_start how;
+    struct position base;    /* zero: this node lacks the keys of the start */
+    struct bytes checkpoint; /* with RSET_STOPPED */
+};
+
+struct local_set *local_set_new(struct sets *sets,
+                                const struct ring_sets *table, uint32_t index,
+                                struct local_start start);
+void local_set_free(struct local_set *local); /* accepts NULL */
+
+/* Pass on the node's state: removals, whether it may lead, and its stop. */
+void local_set_refresh(struct local_set *local);
+/* Start again as a damaged copy if an entry did not apply, or if the other
+ * members know a later run. */
+void local_set_check(struct local_set *local);
+
+/* Return true at a primary that may execute a write now. */
+bool local_set_may_write(const struct local_set *local);
+/* Log changes that the primary has made. `request` is NULL for its own. */
+struct rset_ticket local_set_append(struct local_set *local,
+                                    const struct rset_request *request,
+                                    struct bytes reply, struct bytes changes);
+/* At the primary: let tombstones up to `horizon` be purged. */
+void local_set_raise_horizon(struct local_set *local, struct stamp horizon);
+
+#endif

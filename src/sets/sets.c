@@ -1,0 +1,369 @@
+/*
+ * The events of a node's sets. Any worker may receive a frame or append an
+ * entry. One worker sends, so each peer gets the entries over one link.
+ */
+#include "sets/sets.h"
+
+#include "base/memory.h"
+#include "bus/wire.h"
+#include "sets/directory.h"
+#include "sets/guard.h"
+#include "sets/handover.h"
+#include "sets/local_set.h"
+#include "sets/upkeep.h"
+
+enum {
+    FRAME_BYTES = 128 * 1024,
+    UNSENT_MAX = 2 << 20, /* on a link, before it gets another frame */
+    REPAIR_UNSENT_MAX = 256 * 1024, /* the same for a repair's piece */
+    REPAIR_STEPS = 16,              /* for one follower in one turn */
+    POLL_MS = 1,
+};
+
+static void
+send_frame(void *context, uint16_t node, struct bytes frame)
+{
+    const struct sets_links *links = &((struct sets *)context)->config.links;
+
+    links->send(links->context, node, FRAME_SETS, frame);
+}
+
+struct sets *
+sets_new(const struct sets_config *config)
+{
+    struct sets *sets = mem_must_zero(sizeof(*sets));
+    uint32_t slot_count = store_slot_count(config->store);
+
+    sets->config = *config;
+    sets->time.wall_ms = config->wall_ms;
+    sets->stamp = config->ceiling;
+    sets->deadline_ms = INT64_MAX;
+    sets->status.has_strays = true;
+    wire_put_raw(&sets->stopped, config->stopped);
+    sets->ids = mem_must_zero(slot_count * sizeof(*sets->ids));
+    sets->primaries = mem_must_zero(slot_count * sizeof(*sets->primaries));
+    sets->status.run = guard_mint(sets, 0);
+    sets->table = rset_table_new(&(struct rset_table_options){
+        .send = send_frame,
+        .context = sets,
+        .run = sets->status.run,
+        .frame_max = FRAME_BYTES,
+        .message_max = SIZE_MAX / 2,
+        .backlog_max = config->backlog_max,
+    });
+    return sets;
+}
+
+void
+sets_free(struct sets *sets)
+{
+    if (sets == NULL) return;
+    store_set_order(sets->config.store, NULL);
+    handover_end(sets);
+    rset_table_free(sets->table);
+    for (uint32_t i = 0; i < sets->peer_count; i++)
+        buf_deinit(&sets->peers[i].announcement);
+    mem_free(sets->peers);
+    buf_deinit(&sets->stopped);
+    buf_deinit(&sets->changes);
+    buf_deinit(&sets->announcement);
+    buf_deinit(&sets->dropped);
+    mem_free(sets->ids);
+    mem_free(sets->primaries);
+    mem_free(sets);
+}
+
+/* ---- Events ---- */
+
+static void
+refresh_all(struct sets *sets)
+{
+    struct local_set *local;
+
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));)
+        local_set_refresh(local);
+    guard_note_progress(sets);
+}
+
+static void
+check_all(struct sets *sets)
+{
+    struct local_set *local;
+
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));)
+        local_set_check(local);
+}
+
+void
+sets_follow(struct sets *sets, const struct sets_layout *layout,
+            struct sets_time time)
+{
+    guard_enter(sets, time);
+    if (sets->self == RING_NOBODY) sets_upkeep_attach(sets);
+    sets->self = layout->self;
+    memcpy(sets->removed, layout->removed, sizeof(sets->removed));
+    if (handover_follow(sets, layout->table, layout->before)) {
+        sets->has_heard = true;
+        sets->stray_slot = 0;
+        sets->status.has_strays = true;
+        sets->status.disturbed_ms = time.now_ms;
+    }
+    refresh_all(sets);
+    guard_leave(sets);
+}
+
+void
+sets_reachable(struct sets *sets, uint32_t node, bool is_reachable,
+               struct sets_time time)
+{
+    struct sets_peer *peer;
+
+    guard_enter(sets, time);
+    peer = directory_peer(sets, node);
+    if (peer->is_reachable != is_reachable) {
+        peer->is_reachable = is_reachable;
+        sets->has_heard = true;
+        if (!is_reachable) sets->status.disturbed_ms = time.now_ms;
+        rset_table_reachable(sets->table, peer->node, is_reachable);
+        guard_note_progress(sets);
+    }
+    guard_leave(sets);
+}
+
+void
+sets_allow_leading(struct sets *sets, bool may_lead, struct sets_time time)
+{
+    guard_enter(sets, time);
+    if (sets->may_lead != may_lead) {
+        sets->may_lead = may_lead;
+        refresh_all(sets);
+    }
+    guard_leave(sets);
+}
+
+bool
+sets_receive(struct sets *sets, uint32_t node, const struct frame *frame,
+             struct sets_time time)
+{
+    bool is_ok;
+
+    guard_enter(sets, time);
+    if (frame->type == FRAME_PRIMARIES) {
+        is_ok = directory_receive(sets, node, frame->payload);
+    } else {
+        sets->has_bad_piece = false;
+        is_ok = rset_table_receive(sets->table, (uint16_t)node,
+                                   frame->payload) == ERR_OK &&
+                !sets->has_bad_piece;
+        /* before a damaged copy acknowledges or serves anything */
+        check_all(sets);
+    }
+    guard_note_progress(sets);
+    guard_leave(sets);
+    return is_ok;
+}
+
+/* ---- Turns ---- */
+
+static void
+call_again(struct sets *sets, int64_t at_ms)
+{
+    if (at_ms < sets->deadline_ms) sets->deadline_ms = at_ms;
+}
+
+static void
+repair_follower(struct local_set *local, uint32_t follower, size_t unsent)
+{
+    struct sets *sets = local->sets;
+    uint16_t node = local->set->members[follower];
+    enum repair_step step = REPAIR_WORKED;
+    uint32_t steps = 0;
+
+    for (; step == REPAIR_WORKED && steps < REPAIR_STEPS &&
+           unsent + rset_table_unsent(sets->table, node) < REPAIR_UNSENT_MAX;
+         steps++)
+        step = oneway_step(local->oneway, follower);
+    if (step == REPAIR_IDLE || step == REPAIR_ABANDONED) {
+        local->repairing &= ~(1U << follower);
+    } else {
+        bool is_stuck = steps == 0 || step == REPAIR_NO_VALUE;
+
+        call_again(sets, sets->time.now_ms + (is_stuck ? POLL_MS : 0));
+    }
+}
+
+static void
+repair_peer(struct sets *sets, uint32_t node, size_t unsent)
+{
+    struct local_set *local;
+
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
+        int follower = local->repairing != 0 && local->oneway != NULL
+                           ? ring_set_member_index(local->set, node)
+                           : -1;
+
+        if (follower >= 0 && (local->repairing >> follower & 1))
+            repair_follower(local, (uint32_t)follower, unsent);
+    }
+}
+
+static void
+serve_peer(struct sets *sets, struct sets_peer *peer)
+{
+    const struct sets_links *links = &sets->config.links;
+    bool is_new = false;
+    size_t unsent = links->unsent(links->context, peer->node, &is_new);
+
+    if (unsent == SIZE_MAX) return;
+    if (is_new) {
+        peer->told = 0;
+        rset_table_link_reset(sets->table, peer->node);
+    }
+    repair_peer(sets, peer->node, unsent);
+    while (unsent < UNSENT_MAX && rset_table_flush(sets->table, peer->node))
+        unsent = links->unsent(links->context, peer->node, &is_new);
+    if (unsent >= UNSENT_MAX) call_again(sets, sets->time.now_ms + POLL_MS);
+    directory_tell(sets, peer);
+}
+
+bool
+sets_are_due(const struct sets *sets)
+{
+    return atomic_load_explicit(&sets->is_due, memory_order_relaxed);
+}
+
+bool
+sets_turn(struct sets *sets, struct sets_time time)
+{
+    bool has_changed;
+
+    if (!sets_are_due(sets) && time.now_ms < sets->deadline_ms) return false;
+    guard_enter(sets, time);
+    directory_read(sets);
+    sets->deadline_ms = handover_advance(sets);
+    has_changed = directory_publish(sets);
+    atomic_store_explicit(&sets->is_due, false, memory_order_relaxed);
+    for (uint32_t i = 0; i < sets->peer_count; i++) {
+        if (sets->peers[i].is_reachable) serve_peer(sets, &sets->peers[i]);
+    }
+    /* Each set refuses writes by itself when its uncommitted entries fill it.
+     */
+    (void)rset_table_trim(sets->table);
+    guard_leave(sets);
+    return has_changed;
+}
+
+int64_t
+sets_deadline_ms(const struct sets *sets)
+{
+    return sets_are_due(sets) ? 0 : atomic_load(&sets->deadline_ms);
+}
+
+/* A set is running once a tenure has committed in it. */
+static void
+update_status(struct sets *sets)
+{
+    const struct generation *present = &sets->present;
+    uint32_t led = 0, unsettled = 0;
+    uint64_t backlog_bytes = 0;
+
+    for (uint32_t i = 0; i < present->own_count; i++) {
+        const struct local_set *local = present->views[present->own[i]].local;
+        struct rset_info info = {.primary = RSET_NO_OWNER};
+
+        if (local != NULL) info = rset_info(local->log);
+        led += info.is_established;
+        backlog_bytes += info.backlog_bytes;
+        if (local == NULL || !info.is_whole || info.primary == RSET_NO_OWNER ||
+            info.commit == 0 || info.commit == local->base_index)
+            unsettled += present->table->sets[present->own[i]].slot_count;
+    }
+    sets->status.count = present->own_count;
+    sets->status.led = led;
+    sets->status.unsettled = unsettled;
+    sets->status.backlog_bytes = backlog_bytes;
+}
+
+void
+sets_tick(struct sets *sets, struct sets_time time)
+{
+    guard_enter(sets, time);
+    check_all(sets);
+    sets_upkeep_tick(sets);
+    update_status(sets);
+    guard_note_progress(sets);
+    guard_leave(sets);
+}
+
+uint64_t
+sets_take_workers_to_wake(struct sets *sets)
+{
+    if (atomic_load_explicit(&sets->workers_to_wake, memory_order_relaxed) == 0)
+        return 0;
+    return atomic_exchange(&sets->workers_to_wake, 0);
+}
+
+/* ---- Stopping ---- */
+
+void
+sets_stop(struct sets *sets, bool is_stopping, struct sets_time time)
+{
+    guard_enter(sets, time);
+    sets->is_stopping = is_stopping;
+    refresh_all(sets);
+    guard_leave(sets);
+}
+
+bool
+sets_may_stop(struct sets *sets,
+              bool (*stays)(const void *context, uint32_t node),
+              const void *context)
+{
+    const struct local_set *local;
+    bool may_stop = true;
+
+    lock_take(&sets->lock);
+    for (uint32_t at = 0; may_stop && (local = sets_next_local(sets, &at));) {
+        if (local->is_handed_over || rset_may_stop(local->log)) continue;
+        for (uint32_t i = 0; i < local->set->member_count; i++) {
+            if (i != local->self && stays(context, local->set->members[i]))
+                may_stop = false;
+        }
+    }
+    lock_drop(&sets->lock);
+    return may_stop;
+}
+
+/* For each set: u64 id | bytes checkpoint. */
+void
+sets_write_stopped(struct sets *sets, struct buf *out)
+{
+    const struct local_set *local;
+
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
+        sets->changes.used = 0;
+        rset_checkpoint_stop(local->log, &sets->changes);
+        wire_put_u64(out, local->set->id);
+        wire_put_bytes(out, buf_bytes(&sets->changes));
+    }
+}
+
+/* ---- State ---- */
+
+uint64_t
+sets_id(const struct sets *sets, uint32_t slot)
+{
+    return atomic_load_explicit(&sets->ids[slot], memory_order_relaxed);
+}
+
+uint32_t
+sets_primary(const struct sets *sets, uint32_t slot)
+{
+    return atomic_load_explicit(&sets->primaries[slot], memory_order_relaxed);
+}
+
+const struct sets_status *
+sets_status(const struct sets *sets)
+{
+    return &sets->status;
+}

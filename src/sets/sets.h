@@ -1,0 +1,116 @@
+/*
+ * sets.h - one node's replica sets, on its store.
+ *
+ * One lock guards all of them. It is held while a command executes, so an entry
+ * has exactly the changes between two positions. Take it before any slot's
+ * lock. The functions here take it themselves; access.h is for commands.
+ */
+#ifndef SETS_SETS_H
+#define SETS_SETS_H
+
+#include "bus/frame.h"
+#include "ring/sets.h"
+#include "store/replicate.h"
+
+struct sets;
+
+/* Called with the lock held, and only from sets_turn(). */
+struct sets_links {
+    /* Return the unsent bytes on the link to a reachable node, or SIZE_MAX if
+     * there is none. Sets *is_new if it is not the link that was last used. */
+    size_t (*unsent)(void *context, uint16_t node, bool *is_new);
+    void (*send)(void *context, uint16_t node, uint8_t type,
+                 struct bytes payload);
+    void *context;
+};
+
+struct sets_config {
+    struct store *store;
+    struct sets_links links;
+    /* Any thread, with the lock held. */
+    void (*log)(void *context, const char *line);
+    void *log_context;
+    struct stamp ceiling; /* above all stamps of earlier runs */
+    size_t backlog_max;   /* bytes, for all sets together */
+    struct bytes stopped; /* from sets_write_stopped(), if it is still valid */
+    int64_t wall_ms;
+};
+
+struct sets_time {
+    int64_t now_ms, wall_ms;
+};
+
+struct sets *sets_new(const struct sets_config *config);
+void sets_free(struct sets *sets); /* accepts NULL */
+
+/* ---- Events ---- */
+
+/* What a layout says about the sets. */
+struct sets_layout {
+    uint32_t self;                    /* this node's number; always the same */
+    struct ring_sets *table, *before; /* `before` may be NULL */
+    uint64_t removed[RING_NUMBERS / 64];
+};
+
+/* Takes ownership of the tables. The layout must have been saved. The first
+ * call also takes over the store's expiry, purging and eviction. */
+void sets_follow(struct sets *sets, const struct sets_layout *layout,
+                 struct sets_time time);
+void sets_reachable(struct sets *sets, uint32_t node, bool is_reachable,
+                    struct sets_time time);
+/* Take the primary's role in the sets that prefer this node. */
+void sets_allow_leading(struct sets *sets, bool may_lead,
+                        struct sets_time time);
+/* Handle SETS or PRIMARIES. Return false if the link must be reset. */
+WARN_UNUSED bool sets_receive(struct sets *sets, uint32_t node,
+                              const struct frame *frame, struct sets_time time);
+
+/* Return true if sets_turn() has something to do. Needs no lock. */
+bool sets_are_due(const struct sets *sets);
+/* Advance handovers and repairs, and send. Always call it from the same thread.
+ * Return true if a slot's set or primary has changed. */
+bool sets_turn(struct sets *sets, struct sets_time time);
+/* The monotonic time at which sets_turn() is due at the latest. */
+int64_t sets_deadline_ms(const struct sets *sets);
+/* Housekeeping, about every 100 ms. */
+void sets_tick(struct sets *sets, struct sets_time time);
+/* Return a bitmap of the workers whose commands may go on now. */
+uint64_t sets_take_workers_to_wake(struct sets *sets);
+
+/* ---- Stopping ---- */
+
+void sets_stop(struct sets *sets, bool is_stopping, struct sets_time time);
+/* Return true if each set has been handed to another member, or has none for
+ * which `stays` is true. */
+bool sets_may_stop(struct sets *sets,
+                   bool (*stays)(const void *context, uint32_t node),
+                   const void *context);
+/* Append what lets the next run vote without its keys. This must be the run's
+ * last use of the sets. */
+void sets_write_stopped(struct sets *sets, struct buf *out);
+
+/* ---- State; needs no lock ---- */
+
+/* Both return 0 while it is unknown. */
+uint64_t sets_id(const struct sets *sets, uint32_t slot);
+uint32_t sets_primary(const struct sets *sets, uint32_t slot);
+
+struct sets_status {
+    uint64_t run;
+    _Atomic uint64_t progress;  /* rises when a commit or a read may complete */
+    _Atomic uint64_t epoch;     /* of the present generation */
+    _Atomic uint64_t changes;   /* rises with any slot's set or primary */
+    _Atomic uint32_t total;     /* sets of that generation */
+    _Atomic uint32_t count;     /* of those, with this node */
+    _Atomic uint32_t led;       /* of those, with it as the primary */
+    _Atomic uint32_t unsettled; /* slots of those that are not running here */
+    _Atomic bool has_strays;    /* it may still hold other slots' keys */
+    _Atomic uint64_t elections, repairs, backlog_bytes;
+    _Atomic uint64_t damaged; /* copies at which an entry did not apply */
+    /* When a peer last became unreachable or a generation began; monotonic. */
+    _Atomic int64_t disturbed_ms;
+};
+
+const struct sets_status *sets_status(const struct sets *sets);
+
+#endif

@@ -1,0 +1,138 @@
+/*
+ * state.h - the data of a node's replica sets, guarded by `lock`.
+ */
+#ifndef SETS_STATE_H
+#define SETS_STATE_H
+
+#include "base/err.h"
+#include "base/lock.h"
+#include "repair/oneway/oneway.h"
+#include "replica/set/table.h"
+#include "sets/sets.h"
+
+/* This node's copy of one set. */
+struct local_set {
+    struct sets *sets;
+    const struct ring_set *set; /* in its generation's table */
+    uint32_t self;              /* this node's index in set->members */
+    uint32_t *slots;            /* owned, ascending */
+    struct rset *log;
+    struct oneway *oneway; /* NULL once successors have changed the keys */
+    uint64_t run;
+    uint64_t base_index; /* where its log began, if that is known here */
+    uint32_t removed;    /* the members that `log` knows to be removed */
+    uint32_t repairing;  /* the members that it may be repairing */
+    bool is_damaged;     /* an entry did not apply */
+    bool has_changed;    /* its keys are no longer those that it began with */
+    bool is_handed_over; /* its successors run here, and have the keys */
+    int64_t primary_reads_ms; /* see LOCAL_SET_ONE_OF_MANY */
+
+    /* At the primary. */
+    uint64_t horizon_index; /* the position of the last new horizon */
+    struct buf idle;        /* struct rset_request: sessions a while ago */
+};
+
+/* What this node knows of any set. */
+struct set_view {
+    struct local_set *local; /* owned; NULL if it does not run here */
+    uint64_t tenure;         /* the highest that a primary has announced */
+    uint16_t announced;      /* that primary, if it is reachable */
+    uint16_t primary;
+    /* In the present generation, one predecessor. In the one before, one
+     * successor. Every such pair is recorded on at least one side. */
+    uint16_t kin;
+    int64_t established_ms; /* when it was first announced; 0: never */
+};
+
+struct generation {
+    struct ring_sets *table; /* owned; NULL: none */
+    struct set_view *views;  /* owned; by the sets' indexes */
+    uint16_t *own;           /* owned; the indexes of the sets with this node */
+    uint32_t own_count;
+    bool may_have_run; /* in an earlier run of this node */
+};
+
+struct sets_peer {
+    uint16_t node;
+    bool is_reachable;
+    uint64_t told;           /* the last announcement sent to it */
+    uint64_t heard;          /* its last announcement */
+    struct buf announcement; /* the sets of that one */
+};
+
+/* A key that the store has dropped by itself. */
+struct dropped_key {
+    uint64_t hash;
+    uint32_t slot;
+};
+
+struct sets {
+    struct lock lock;
+    struct sets_config config;
+    uint32_t self;
+    struct store_order order;
+    struct sets_time time;
+    struct stamp stamp; /* the last run or tenure */
+    struct rset_table *table;
+    struct generation present, before;
+    uint64_t removed[RING_NUMBERS / 64];
+    struct sets_peer *peers; /* owned */
+    uint32_t peer_count;
+    bool may_lead, is_stopping;
+    bool has_bad_piece;
+    struct buf stopped; /* until the first table has been followed */
+    struct buf changes; /* scratch for an entry */
+
+    /* directory.c */
+    struct buf announcement;
+    uint64_t announced;    /* a stamp that names it */
+    bool has_heard;        /* the peers' announcements must be read again */
+    _Atomic uint64_t *ids; /* owned, by slot */
+    _Atomic uint16_t *primaries; /* likewise */
+
+    /* upkeep.c */
+    struct buf dropped; /* struct dropped_key */
+    uint32_t stray_slot;
+    int64_t horizon_ms, release_ms;
+
+    _Atomic bool is_due;
+    _Atomic int64_t deadline_ms;
+    _Atomic uint64_t waiting_workers, workers_to_wake;
+    struct sets_status status;
+};
+
+static inline struct set_view *
+generation_view(const struct generation *generation, uint64_t id)
+{
+    return ring_sets_find(generation->table, id) != NULL
+               ? &generation->views[ring_set_index(id)]
+               : NULL;
+}
+
+static inline struct set_view *
+sets_view(const struct sets *sets, uint64_t id)
+{
+    struct set_view *view = generation_view(&sets->present, id);
+
+    return view != NULL ? view : generation_view(&sets->before, id);
+}
+
+/* Iterate from *at = 0 over the running sets of both generations. */
+static inline struct local_set *
+sets_next_local(const struct sets *sets, uint32_t *at)
+{
+    const struct generation *present = &sets->present, *before = &sets->before;
+
+    while (*at < present->own_count + before->own_count) {
+        uint32_t i = (*at)++;
+        struct local_set *local =
+            i < present->own_count
+                ? present->views[present->own[i]].local
+                : before->views[before->own[i - present->own_count]].local;
+
+        if (local != NULL) return local;
+    }
+    return NULL;
+}
+
+#endif

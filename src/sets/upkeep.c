@@ -1,0 +1,186 @@
+#include "sets/upkeep.h"
+
+#include "bus/wire.h"
+#include "repair/oneway/changes.h"
+#include "sets/guard.h"
+#include "sets/local_set.h"
+
+enum {
+    HORIZON_MS = 5000,
+    RELEASE_MS = 60 * 1000, /* after one to two of these, a session is idle */
+    STRAY_ENTRIES = 20 * 1000, /* dropped in one tick */
+    BUFFER_KEPT = 1 << 20,
+};
+
+/* ---- Keys that the store drops ---- */
+
+static struct local_set *
+local_of_slot(const struct sets *sets, uint32_t slot)
+{
+    const struct generation *present = &sets->present;
+
+    return present->table != NULL
+               ? present->views[present->table->of_slot[slot]].local
+               : NULL;
+}
+
+/* A command may ask for memory while it executes. Nothing is evicted then. */
+static bool
+begin_dropping(void *context)
+{
+    if (guard_hold() != GUARD_FREE) return false;
+    guard_enter_to_drop(context);
+    return true;
+}
+
+static bool
+may_drop(void *context, uint32_t slot)
+{
+    const struct local_set *local =
+        guard_hold() == GUARD_DROPPING ? local_of_slot(context, slot) : NULL;
+
+    return local != NULL && local_set_may_write(local);
+}
+
+static void
+note_dropped(void *context, uint32_t slot, uint64_t hash)
+{
+    struct sets *sets = context;
+    const struct dropped_key key = {hash, slot};
+
+    buf_must_add(&sets->dropped, &key, sizeof(key));
+}
+
+/* Log the first keys that are in one set, and return their number. A slot's
+ * stamps follow its keys, because dropping a key can raise them. */
+static size_t
+log_dropped(struct sets *sets, const struct dropped_key *keys, size_t count)
+{
+    struct local_set *local = local_of_slot(sets, keys[0].slot);
+    struct store *store = sets->config.store;
+    size_t i = 0;
+
+    sets->changes.used = 0;
+    wire_put_u8(&sets->changes, 0);
+    for (; i < count && local_of_slot(sets, keys[i].slot) == local; i++) {
+        uint32_t slot = keys[i].slot;
+        bool is_written;
+
+        store_lock(store, slot);
+        is_written = changes_put_key(&sets->changes, store, slot, keys[i].hash);
+        if (i + 1 == count || keys[i + 1].slot != slot)
+            changes_put_stamps(&sets->changes, store, slot);
+        store_unlock(store, slot);
+        local->is_damaged |= !is_written;
+    }
+    (void)local_set_append(local, NULL, bytes_of(NULL, 0),
+                           buf_bytes(&sets->changes));
+    return i;
+}
+
+static void
+end_dropping(void *context)
+{
+    struct sets *sets = context;
+    const struct dropped_key *keys = (const void *)sets->dropped.data;
+    size_t count = sets->dropped.used / sizeof(*keys);
+
+    for (size_t done = 0; done < count;)
+        done += log_dropped(sets, keys + done, count - done);
+    sets->dropped.used = 0;
+    guard_leave(sets);
+}
+
+void
+sets_upkeep_attach(struct sets *sets)
+{
+    sets->order = (struct store_order){begin_dropping, may_drop, note_dropped,
+                                       end_dropping, sets};
+    store_set_order(sets->config.store, &sets->order);
+}
+
+/* ---- Ticks ---- */
+
+/* The store keeps each tombstone for a while longer by itself. */
+static void
+raise_horizon(struct local_set *local)
+{
+    const struct sets *sets = local->sets;
+
+    if (rset_info(local->log).position.index != local->horizon_index) {
+        local_set_raise_horizon(local,
+                                stamp_next(STAMP_NEVER, sets->time.wall_ms, 0));
+    }
+}
+
+static bool
+was_idle(const struct local_set *local, const struct rset_request *now)
+{
+    const struct rset_request *then = (const void *)local->idle.data;
+
+    for (size_t i = 0; i < local->idle.used / sizeof(*then); i++) {
+        if (then[i].session == now->session)
+            return then[i].run == now->run && then[i].sequence == now->sequence;
+    }
+    return false;
+}
+
+static void
+release_idle_sessions(struct local_set *local)
+{
+    struct buf waiting = {0};
+    struct rset_request last;
+
+    for (size_t i = 0; rset_session(local->log, i, &last); i++) {
+        if (last.answered >= last.sequence) continue;
+        if (was_idle(local, &last) && local_set_may_write(local)) {
+            last.answered = last.sequence;
+            rset_release(local->log, &last);
+        } else {
+            buf_must_add(&waiting, &last, sizeof(last));
+        }
+    }
+    buf_deinit(&local->idle);
+    local->idle = waiting;
+}
+
+/* Until the handover has ended, a set of the generation before may need them.
+ */
+static void
+drop_strays(struct sets *sets)
+{
+    const struct ring_sets *table = sets->present.table;
+    struct store *store = sets->config.store;
+    uint64_t dropped = 0;
+
+    if (table == NULL || sets->before.table != NULL) return;
+    while (sets->stray_slot < table->slot_count && dropped < STRAY_ENTRIES) {
+        uint32_t slot = sets->stray_slot++;
+
+        if (local_of_slot(sets, slot) != NULL) continue;
+        store_lock(store, slot);
+        dropped += store_slot_entries(store, slot);
+        store_forget_slot(store, slot);
+        store_unlock(store, slot);
+    }
+    sets->status.has_strays = sets->stray_slot < table->slot_count;
+}
+
+void
+sets_upkeep_tick(struct sets *sets)
+{
+    int64_t now_ms = sets->time.now_ms;
+    struct local_set *local;
+
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
+        if (!local_set_may_write(local)) continue;
+        if (now_ms >= sets->release_ms) release_idle_sessions(local);
+        if (now_ms >= sets->horizon_ms && local_set_may_write(local))
+            raise_horizon(local);
+    }
+    if (now_ms >= sets->release_ms) sets->release_ms = now_ms + RELEASE_MS;
+    if (now_ms >= sets->horizon_ms) sets->horizon_ms = now_ms + HORIZON_MS;
+    drop_strays(sets);
+    if (sets->changes.room > BUFFER_KEPT) buf_deinit(&sets->changes);
+    if (sets->dropped.room > BUFFER_KEPT) buf_deinit(&sets->dropped);
+}

@@ -1,0 +1,44 @@
+/*
+ * ordered_world.h - a ring with ordered replication, its clients and oracles.
+ */
+#ifndef SIM_ORDERED_WORLD_H
+#define SIM_ORDERED_WORLD_H
+
+#include "sim/sim.h"
+
+enum { ORDERED_NODES_MAX = 7 };
+
+struct ordered_world {
+    struct sim *sim;
+    struct sim_ring ring;
+    uint32_t nodes; /* that exist; some may be down */
+    /* A bit for each node whose clients may get errors. */
+    uint32_t disturbed;
+    char failure[200]; /* the first; empty: none */
+    struct ordered_clients *clients;
+    uint64_t replies, errors;
+    int64_t longest_ms; /* that a client of an undisturbed node has waited */
+};
+
+/* `world` has its ring and node count. `started` of the nodes start at once. */
+void ordered_start(struct ordered_world *world, uint64_t seed, uint32_t workers,
+                   uint32_t started, bool is_noisy);
+void ordered_fail(struct ordered_world *world, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Run until all nodes that are up have whole copies and no change is left.
+ * Return false, as a failure, if that does not happen. */
+bool ordered_settle(struct ordered_world *world);
+/* Run until every node that is up has the same keys as the other members. */
+void ordered_check_copies(struct ordered_world *world);
+/* Return true if `node` knows that member `number` is leaving or removed. */
+bool ordered_is_dismissed(const struct ordered_world *world, uint32_t node,
+                          uint32_t number);
+/* The number of the node in the ring, or 0. */
+uint32_t ordered_number(const struct ordered_world *world, uint32_t node);
+
+/* ordered_clients.c */
+void ordered_clients_start(struct ordered_world *world);
+/* Stop the clients, and check the final counters and the queue. */
+void ordered_clients_end(struct ordered_world *world);
+
+#endif

@@ -440,6 +440,8 @@ struct ring {
     struct evictions *evictions;
     uint64_t sets_layout_epoch, sets_epoch; /* that the sets have followed */
     uint32_t sets_health_epoch;
+    int64_t sets_transfer_ms;     /* when no repair was last seen, */
+    uint64_t sets_transfer_bytes; /* and the bytes received until then */
     struct keeper *keeper;
     bool is_first_run;     /* this process started without a ring */
     bool has_safe_default; /* the ring was founded with safe conditional writes

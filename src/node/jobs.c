@@ -6,14 +6,18 @@
 #include "command/admin.h"
 #include "node/control.h"
 #include "node/inside.h"
+#include "node/sets_host.h"
 
 void
 jobs_tick(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
     struct transfer_progress progress =
-        transfer_tick(ring->keeper, upkeep_setting(ring, SETTING_TRANSFER_RATE),
-                      worker->env->now_ms);
+        ring->sets != NULL
+            ? sets_host_transfer(worker)
+            : transfer_tick(ring->keeper,
+                            upkeep_setting(ring, SETTING_TRANSFER_RATE),
+                            worker->env->now_ms);
 
     lock_take(&ring->lock);
     ring->transfer = progress;

@@ -18,6 +18,7 @@
 #include "repair/held.h"
 #include "repair/keeper.h"
 #include "replica/dirty.h"
+#include "sets/sets.h"
 
 static const char *const phases[] = {
     [MEMBER_FRESH] = "fresh",         [MEMBER_JOINING] = "joining",
@@ -861,6 +862,16 @@ info_coord(struct report *report)
 }
 
 static void
+info_sets(struct report *report, const struct sets_status *status)
+{
+    line(report, "replica_sets", status->count);
+    line(report, "replica_sets_led", status->led);
+    line(report, "replica_set_elections", status->elections);
+    line(report, "replica_set_repairs", status->repairs);
+    line(report, "replica_set_backlog_bytes", status->backlog_bytes);
+}
+
+static void
 info_replica(struct report *report)
 {
     const struct replica *replica = report->replica;
@@ -877,6 +888,8 @@ info_replica(struct report *report)
     line(report, "ring_unsettled", figures.unsettled);
     line(report, "ring_partial_slots", partial_slots(report));
     line(report, "ring_dirty_slots", figures.dirty);
+    if (report->ring != NULL && report->ring->sets != NULL)
+        info_sets(report, sets_status(report->ring->sets));
     line(report, "replication_n", copies(report));
     line(report, "replication_r",
          replica != NULL ? load_32(&replica->read_quorum) : 1);

@@ -322,6 +322,7 @@ ring_tick(struct worker *worker)
     coord_set_timeout(worker->coord,
                       upkeep_setting(ring, SETTING_QUORUM_TIMEOUT_MS));
     datacenters_tick(worker);
+    if (ring->sets != NULL) sets_host_note_busy_peers(worker);
     if (worker->index != 0) return;
     restart_tick(worker);
     if (inside_is_reading(worker)) return;

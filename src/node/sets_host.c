@@ -181,6 +181,46 @@ sets_host_turn_end(struct worker *worker)
         ring_rouse(worker, (uint32_t)__builtin_ctzll(workers));
 }
 
+void
+sets_host_note_busy_peers(struct worker *worker)
+{
+    int64_t now_ms = worker->env->now_ms;
+
+    for (const struct bus_link *link = worker->bus->links; link != NULL;
+         link = link->next) {
+        if (link->link.busy_ms != 0 &&
+            now_ms - link->link.busy_ms < LINK_SILENT_MS)
+            sets_note_delay(worker->node->ring->sets, now_ms);
+    }
+}
+
+/* Bytes and time count from the first tick that finds a repair. */
+struct transfer_progress
+sets_host_transfer(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    const struct sets_status *status = sets_status(ring->sets);
+    const struct ring_map *map = replica_map(ring->replica);
+    int64_t now_ms = worker->env->now_ms;
+    struct transfer_progress progress = {
+        .slots_left = status->unfilled,
+        .slots_done = status->slots - status->unfilled,
+        .is_resync =
+            map != NULL && ring_map_pending(map, ring->replica->self) == 0,
+    };
+
+    if (progress.slots_left == 0 || ring->sets_transfer_ms == 0) {
+        ring->sets_transfer_ms = now_ms;
+        ring->sets_transfer_bytes = status->received_bytes;
+    }
+    if (progress.slots_left == 0) return (struct transfer_progress){0};
+    progress.bytes = status->received_bytes - ring->sets_transfer_bytes;
+    progress.active_ms = now_ms - ring->sets_transfer_ms;
+    progress.rate =
+        progress.bytes * 1000 / max_u64((uint64_t)progress.active_ms, 1);
+    return progress;
+}
+
 /* A node that waits for its place in the ring has no slot in sync. */
 void
 sets_host_tick(struct worker *worker)
@@ -189,7 +229,10 @@ sets_host_tick(struct worker *worker)
     uint32_t unsettled = ring->replica->slot_count;
     struct member_view self;
 
-    if (ring->sets_epoch != 0) sets_tick(ring->sets, time_of(worker));
+    if (ring->sets_epoch != 0)
+        sets_tick(ring->sets,
+                  (uint64_t)upkeep_setting(ring, SETTING_TRANSFER_RATE),
+                  time_of(worker));
     ring_enter(worker, NULL);
     if (members_is_alone(ring->members)) {
         unsettled = 0;

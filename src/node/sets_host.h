@@ -15,12 +15,14 @@ void sets_host_start(struct ring *ring, const struct node_config *config);
 void sets_host_frame(struct worker *worker, struct bus_link *link,
                      const struct frame *frame);
 void sets_host_turn_end(struct worker *worker);
+void sets_host_note_busy_peers(struct worker *worker); /* on each tick */
 
 /* The others are for worker 0. */
 
 /* Follow the present layout. */
 void sets_host_follow(struct worker *worker);
 void sets_host_tick(struct worker *worker);
+struct transfer_progress sets_host_transfer(struct worker *worker);
 /* Return bits of enum topology_progress, as of the last tick. */
 uint8_t sets_host_progress(const struct ring *ring);
 void sets_host_stop(struct worker *worker, bool is_stopping);

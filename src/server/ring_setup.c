@@ -243,6 +243,36 @@ fill_facts(struct member_facts *facts, const struct settings *settings,
 
 /* ---- the last life ---- */
 
+/* The two kinds of replication can share neither a ring nor a data directory.
+ */
+static int
+separate_cores(struct ring_setup *setup, const struct settings *settings)
+{
+    static const char marker[] = "kula.ordered", suffix[] = "+ordered";
+    char why[SMALL_FILE_WHY], *name = setup->ring.link.name;
+    bool is_marked = faccessat(setup->dir_fd, marker, F_OK, 0) == 0;
+
+    if (settings_int(settings, SETTING_ORDERED_REPLICATION) == 0) {
+        return is_marked ? refuse("this data directory needs "
+                                  "'experimental-ordered-replication yes'")
+                         : ERR_OK;
+    }
+    if (settings_int(settings, SETTING_APPENDONLY) != 0)
+        return refuse("experimental-ordered-replication does not work with "
+                      "appendonly yet");
+    if (!is_marked && setup->saved.used > 0)
+        return refuse(
+            "experimental-ordered-replication needs a new data directory");
+    if (strlen(name) + strlen(suffix) > LINK_RING_NAME_MAX)
+        return refuse(
+            "ring-name is too long for experimental-ordered-replication");
+    memcpy(name + strlen(name), suffix, sizeof(suffix));
+    if (is_marked ||
+        small_file_save(setup->dir_fd, marker, BYTES_LIT(""), why) == ERR_OK)
+        return ERR_OK;
+    return refuse(why);
+}
+
 static int
 load_saved(struct ring_setup *setup)
 {
@@ -455,6 +485,7 @@ ring_setup_init(struct ring_setup *setup, const struct settings *settings,
     if (err == ERR_OK) sort_words(link->replicas);
     memcpy(link->self.bytes, identity->node_id, NODE_ID_BYTES);
     if (err == ERR_OK) err = load_saved(setup);
+    if (err == ERR_OK) err = separate_cores(setup, settings);
     if (err == ERR_OK)
         err = fill_facts(&setup->ring.member.facts, settings, &bus);
     if (err == ERR_OK) err = fill_members(setup, settings, identity);

@@ -183,6 +183,10 @@ on_config_refused(void *self, enum setting id)
         log_line(LOG_LEVEL_WARNING, "CONFIG SET: %s", why);
         return "Unable to update TLS configuration. Check server logs.";
     }
+    if (id == SETTING_APPENDONLY && settings_int(server->settings, id) != 0 &&
+        settings_int(server->settings, SETTING_ORDERED_REPLICATION) != 0)
+        return "experimental-ordered-replication does not work with appendonly "
+               "yet";
     return id == SETTING_DIR ? prepare_refuses_directory(server->settings)
                              : NULL;
 }

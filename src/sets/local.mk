@@ -9,6 +9,8 @@ src_libkula_a_SOURCES += \
 	src/sets/handover.h \
 	src/sets/local_set.c \
 	src/sets/local_set.h \
+	src/sets/repairs.c \
+	src/sets/repairs.h \
 	src/sets/sets.c \
 	src/sets/sets.h \
 	src/sets/state.h \

@@ -98,6 +98,7 @@ on_piece(void *context, uint32_t from, struct bytes piece)
         local->repairing |= 1U << from;
     } else {
         local->has_changed = true;
+        local->sets->status.received_bytes += piece.size;
     }
     if (oneway_receive_piece(local->oneway, from, piece) != ERR_OK)
         local->sets->has_bad_piece = true;

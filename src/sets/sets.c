@@ -10,13 +10,12 @@
 #include "sets/guard.h"
 #include "sets/handover.h"
 #include "sets/local_set.h"
+#include "sets/repairs.h"
 #include "sets/upkeep.h"
 
 enum {
     FRAME_BYTES = 128 * 1024,
     UNSENT_MAX = 2 << 20, /* on a link, before it gets another frame */
-    REPAIR_UNSENT_MAX = 256 * 1024, /* the same for a repair's piece */
-    REPAIR_STEPS = 16,              /* for one follower in one turn */
     POLL_MS = 1,
 };
 
@@ -172,42 +171,6 @@ call_again(struct sets *sets, int64_t at_ms)
 }
 
 static void
-repair_follower(struct local_set *local, uint32_t follower, size_t unsent)
-{
-    struct sets *sets = local->sets;
-    uint16_t node = local->set->members[follower];
-    enum repair_step step = REPAIR_WORKED;
-    uint32_t steps = 0;
-
-    for (; step == REPAIR_WORKED && steps < REPAIR_STEPS &&
-           unsent + rset_table_unsent(sets->table, node) < REPAIR_UNSENT_MAX;
-         steps++)
-        step = oneway_step(local->oneway, follower);
-    if (step == REPAIR_IDLE || step == REPAIR_ABANDONED) {
-        local->repairing &= ~(1U << follower);
-    } else {
-        bool is_stuck = steps == 0 || step == REPAIR_NO_VALUE;
-
-        call_again(sets, sets->time.now_ms + (is_stuck ? POLL_MS : 0));
-    }
-}
-
-static void
-repair_peer(struct sets *sets, uint32_t node, size_t unsent)
-{
-    struct local_set *local;
-
-    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
-        int follower = local->repairing != 0 && local->oneway != NULL
-                           ? ring_set_member_index(local->set, node)
-                           : -1;
-
-        if (follower >= 0 && (local->repairing >> follower & 1))
-            repair_follower(local, (uint32_t)follower, unsent);
-    }
-}
-
-static void
 serve_peer(struct sets *sets, struct sets_peer *peer)
 {
     const struct sets_links *links = &sets->config.links;
@@ -219,7 +182,7 @@ serve_peer(struct sets *sets, struct sets_peer *peer)
         peer->told = 0;
         rset_table_link_reset(sets->table, peer->node);
     }
-    repair_peer(sets, peer->node, unsent);
+    call_again(sets, repairs_serve(sets, peer->node, unsent));
     while (unsent < UNSENT_MAX && rset_table_flush(sets->table, peer->node))
         unsent = links->unsent(links->context, peer->node, &is_new);
     if (unsent >= UNSENT_MAX) call_again(sets, sets->time.now_ms + POLL_MS);
@@ -264,35 +227,52 @@ static void
 update_status(struct sets *sets)
 {
     const struct generation *present = &sets->present;
-    uint32_t led = 0, unsettled = 0;
+    uint32_t led = 0, unsettled = 0, slots = 0, unfilled = 0;
     uint64_t backlog_bytes = 0;
 
     for (uint32_t i = 0; i < present->own_count; i++) {
         const struct local_set *local = present->views[present->own[i]].local;
+        uint32_t count = present->table->sets[present->own[i]].slot_count;
         struct rset_info info = {.primary = RSET_NO_OWNER};
 
         if (local != NULL) info = rset_info(local->log);
         led += info.is_established;
+        slots += count;
+        if (info.is_repairing) unfilled += count;
         backlog_bytes += info.backlog_bytes;
         if (local == NULL || !info.is_whole || info.primary == RSET_NO_OWNER ||
             info.commit == 0 || info.commit == local->base_index)
-            unsettled += present->table->sets[present->own[i]].slot_count;
+            unsettled += count;
     }
     sets->status.count = present->own_count;
     sets->status.led = led;
+    sets->status.slots = slots;
+    sets->status.unfilled = unfilled;
     sets->status.unsettled = unsettled;
     sets->status.backlog_bytes = backlog_bytes;
 }
 
 void
-sets_tick(struct sets *sets, struct sets_time time)
+sets_tick(struct sets *sets, uint64_t repair_rate, struct sets_time time)
 {
+    struct local_set *local;
+
     guard_enter(sets, time);
+    for (uint32_t at = 0; repair_rate != sets->repair_rate &&
+                          (local = sets_next_local(sets, &at));)
+        memset(local->resume_us, 0, sizeof(local->resume_us));
+    sets->repair_rate = repair_rate;
     check_all(sets);
     sets_upkeep_tick(sets);
     update_status(sets);
     guard_note_progress(sets);
     guard_leave(sets);
+}
+
+void
+sets_note_delay(struct sets *sets, int64_t now_ms)
+{
+    sets->status.disturbed_ms = now_ms;
 }
 
 uint64_t

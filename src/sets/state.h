@@ -28,6 +28,7 @@ struct local_set {
     int64_t primary_reads_ms; /* see LOCAL_SET_ONE_OF_MANY */
 
     /* At the primary. */
+    int64_t resume_us[RING_OWNERS_MAX]; /* of each follower's repair */
     uint64_t horizon_index; /* the position of the last new horizon */
     struct buf idle;        /* struct rset_request: sessions a while ago */
 };
@@ -78,6 +79,7 @@ struct sets {
     uint64_t removed[RING_NUMBERS / 64];
     struct sets_peer *peers; /* owned */
     uint32_t peer_count;
+    uint64_t repair_rate;
     bool may_lead, is_stopping;
     bool has_bad_piece;
     struct buf stopped; /* until the first table has been followed */

@@ -146,12 +146,12 @@ disturb(struct run *run)
     struct sim *sim = run->world.sim;
     uint32_t node = pick(run, run->members);
     uint32_t other = pick(run, run->members & ~(1U << node));
-    uint32_t kind = roll(run, 8);
+    uint32_t kind = roll(run, 9);
 
     if (run->is_noisy)
         printf("%lld: event %u, nodes %u and %u\n", (long long)sim_now_ms(sim),
                kind, node, other);
-    if (kind > 1) run->world.disturbed |= 1U << node;
+    if (kind > 1 && kind != 6) run->world.disturbed |= 1U << node;
     switch (kind) {
     case 0: sim_reset_between(sim, node, other); break;
     case 1:
@@ -178,6 +178,10 @@ disturb(struct run *run)
         await_exit(run, node);
         wait_up_to(run, PAUSE_MAX_MS);
         if (!sim_is_up(sim, node)) sim_start(sim, node);
+        break;
+    case 6:
+        sim_busy(sim, node, sim_now_ms(sim) + 1 + roll(run, PAUSE_MAX_MS));
+        (void)sim_run_for(sim, PAUSE_MAX_MS);
         break;
     default: change_members(run, node);
     }

@@ -83,14 +83,14 @@ ordered_is_dismissed(const struct ordered_world *world, uint32_t node,
 
 /* Return what the node is still doing, or NULL. */
 static const char *
-unrest(const struct ring *ring, uint64_t *epoch)
+unrest(const struct ring *ring, bool is_only, uint64_t *epoch)
 {
     const struct layout *layout = members_layout(ring->members);
     const struct sets_status *status = sets_status(ring->sets);
     struct member_view self;
 
-    if (atomic_load(&ring->node->shared.is_loading) || layout == NULL)
-        return "has no layout";
+    if (atomic_load(&ring->node->shared.is_loading)) return "is loading";
+    if (layout == NULL) return is_only ? NULL : "has no layout";
     if (*epoch != 0 && layout->epoch != *epoch) return "has another layout";
     *epoch = layout->epoch;
     if (!members_find(ring->members, &ring->link.self, &self) ||
@@ -113,7 +113,10 @@ ordered_settle(struct ordered_world *world)
     int64_t until_ms = sim_now_ms(world->sim) + SETTLE_MS;
     uint32_t quiet_steps = 0, node = 0;
     const char *why = NULL;
+    uint32_t up = 0;
 
+    for (uint32_t i = 0; i < world->nodes; i++)
+        up += sim_is_up(world->sim, i);
     while (quiet_steps < 3 && sim_now_ms(world->sim) < until_ms) {
         uint64_t epoch = 0;
 
@@ -122,7 +125,7 @@ ordered_settle(struct ordered_world *world)
         for (node = 0; node < world->nodes && why == NULL; node++) {
             const struct ring *ring = ring_of_node(world, node);
 
-            if (ring != NULL) why = unrest(ring, &epoch);
+            if (ring != NULL) why = unrest(ring, up == 1, &epoch);
         }
         quiet_steps = why == NULL ? quiet_steps + 1 : 0;
     }

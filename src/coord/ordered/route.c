@@ -140,8 +140,11 @@ set_route_run(struct coord *coord, struct cmd_call *call, uint64_t id)
     if (set_route_is_bound(coord)) return run_write(coord, call);
     if (op->set.id != id) op->set.is_confirmed = false;
     op->set.id = id;
-    if (id == 0 || (!op->set.is_confirmed && !client_order_allows(op, &after)))
+    if (id == 0) return outcome_wait(op, RETRY_MS);
+    if (!op->set.is_confirmed && !client_order_allows(op, &after)) {
+        op->set.delayed_ms = coord_now(coord);
         return outcome_wait(op, RETRY_MS);
+    }
     if (!op->is_write) return run_read(coord, call);
     return sequences_open(coord, op, after) ? run_write(coord, call)
                                             : outcome_wait(op, RETRY_MS);

@@ -26,7 +26,7 @@ struct op_set {
     uint8_t tries;         /* picks the member that relays it */
     uint8_t holds;         /* how often it has come too early */
     uint64_t first_tenure; /* that was known before it was in doubt */
-    int64_t doubted_ms;    /* when an attempt was last lost */
+    int64_t delayed_ms;    /* its timeout counts from here at the earliest */
 
     /* In STEP_IN_SET. */
     bool is_in_round;  /* a read waits for positions, and then runs */

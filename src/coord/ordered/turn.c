@@ -107,7 +107,7 @@ disturbed_until_ms(const struct coord *coord, const struct op *op)
 
     if (!has_asker(op) || age_ms > TIMEOUTS_MAX * coord->timeout_ms) return 0;
     if (ordered->stalled_ms > since_ms) since_ms = ordered->stalled_ms;
-    if (op->set.doubted_ms > since_ms) since_ms = op->set.doubted_ms;
+    if (op->set.delayed_ms > since_ms) since_ms = op->set.delayed_ms;
     return since_ms + coord->timeout_ms;
 }
 

@@ -35,7 +35,7 @@ verdict_apply(struct coord *coord, struct op *op, enum verdict_of_set verdict)
 {
     bool may_have_run = op_has(op, OP_HAS_RUN);
 
-    if (verdict == SET_IN_DOUBT) op->set.doubted_ms = coord_now(coord);
+    if (verdict == SET_IN_DOUBT) op->set.delayed_ms = coord_now(coord);
     if (!op->is_write) return apply_to_read(op, verdict);
     if (op->set.is_foreign) return pass_back(op, verdict);
     switch (verdict) {

@@ -239,6 +239,18 @@ class Ring:
                     self.delays[link] = seconds
                     self._open(*link)
 
+    def reset(self, node, until):
+        """Keep breaking the connections to a node while `until` runs."""
+        target = self.nodes.index(node)
+        links = [(source, target) for source in range(len(self))
+                 if source != target]
+        for source, target in links:
+            self._order({"rule": "shorten", "from": source, "to": target,
+                         "seconds": 0.2})
+        until()
+        for link in links:
+            self._open(*link)
+
     def heal(self):
         while self.cuts:
             self._open(*self.cuts.pop())

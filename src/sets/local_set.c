@@ -57,6 +57,12 @@ on_apply(void *context, struct bytes changes)
     if (flags & LOCAL_SET_ONE_OF_MANY)
         local->primary_reads_ms = time.now_ms + PRIMARY_READS_MS;
     if (horizon.bits != 0) raise_horizon(local, horizon);
+    if (flags & LOCAL_SET_DROPS) {
+        uint64_t expired = wire_varint(&reader);
+
+        store_count_drops(local->sets->config.store, expired,
+                          wire_varint(&reader));
+    }
     if (reader.is_bad ||
         oneway_apply(local->oneway, wire_rest(&reader), time.wall_ms) != ERR_OK)
         local->is_damaged = true;

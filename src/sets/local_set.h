@@ -4,7 +4,7 @@
  * The changes of an entry are empty, or:
  *
  *     u8 enum local_set_flag | with HORIZON: u64 stamp |
- * repair/oneway/changes.h
+ *     with DROPS: varint expired, varint evicted | repair/oneway/changes.h
  */
 #ifndef SETS_LOCAL_SET_H
 #define SETS_LOCAL_SET_H
@@ -18,6 +18,8 @@ enum local_set_flag {
     LOCAL_SET_ONE_OF_MANY = 1,
     /* Tombstones up to the stamp may be purged in all of the set's slots. */
     LOCAL_SET_HORIZON = 2,
+    /* Keys that no command has removed. Every copy counts them for INFO. */
+    LOCAL_SET_DROPS = 4,
 };
 
 struct local_start {

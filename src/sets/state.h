@@ -65,6 +65,7 @@ struct sets_peer {
 struct dropped_key {
     uint64_t hash;
     uint32_t slot;
+    enum store_drop why;
 };
 
 struct sets {

@@ -43,10 +43,10 @@ may_drop(void *context, uint32_t slot)
 }
 
 static void
-note_dropped(void *context, uint32_t slot, uint64_t hash)
+note_dropped(void *context, uint32_t slot, uint64_t hash, enum store_drop why)
 {
     struct sets *sets = context;
-    const struct dropped_key key = {hash, slot};
+    const struct dropped_key key = {hash, slot, why};
 
     buf_must_add(&sets->dropped, &key, sizeof(key));
 }
@@ -58,24 +58,29 @@ log_dropped(struct sets *sets, const struct dropped_key *keys, size_t count)
 {
     struct local_set *local = local_of_slot(sets, keys[0].slot);
     struct store *store = sets->config.store;
-    size_t i = 0;
+    uint64_t drops[DROP_PURGED + 1] = {0};
+    size_t end = 0;
 
+    for (; end < count && local_of_slot(sets, keys[end].slot) == local; end++)
+        drops[keys[end].why]++;
     sets->changes.used = 0;
-    wire_put_u8(&sets->changes, 0);
-    for (; i < count && local_of_slot(sets, keys[i].slot) == local; i++) {
+    wire_put_u8(&sets->changes, LOCAL_SET_DROPS);
+    wire_put_varint(&sets->changes, drops[DROP_EXPIRED]);
+    wire_put_varint(&sets->changes, drops[DROP_EVICTED]);
+    for (size_t i = 0; i < end; i++) {
         uint32_t slot = keys[i].slot;
         bool is_written;
 
         store_lock(store, slot);
         is_written = changes_put_key(&sets->changes, store, slot, keys[i].hash);
-        if (i + 1 == count || keys[i + 1].slot != slot)
+        if (i + 1 == end || keys[i + 1].slot != slot)
             changes_put_stamps(&sets->changes, store, slot);
         store_unlock(store, slot);
         local->is_damaged |= !is_written;
     }
     (void)local_set_append(local, NULL, bytes_of(NULL, 0),
                            buf_bytes(&sets->changes));
-    return i;
+    return end;
 }
 
 static void

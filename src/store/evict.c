@@ -132,7 +132,7 @@ evict(struct store *store, struct found *found, struct search *search)
                                   skips_tombstones(store));
 
     listener_lost(store, LOSS_EVICTED, slot, object);
-    order_note_dropped(store, slot, hash);
+    order_note_dropped(store, slot, hash, DROP_EVICTED);
     search->bytes += object_total_bytes(object);
     search->disk_bytes +=
         object_total_bytes(object) + object_external_bytes(object);
@@ -583,6 +583,13 @@ store_evict(struct store *store, uint32_t slot, uint64_t hash,
     entry_drop(store, &found, object, hash, wall_ms);
     atomic_fetch_add_explicit(&store->evicted, 1, memory_order_relaxed);
     return true;
+}
+
+void
+store_count_drops(struct store *store, uint64_t expired, uint64_t evicted)
+{
+    atomic_fetch_add(&store->expired, expired);
+    atomic_fetch_add(&store->evicted, evicted);
 }
 
 void

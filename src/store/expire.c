@@ -46,7 +46,7 @@ end_expired(struct store *store, struct found *found, struct object *object,
 
     key.slot = slot_index(store, found->slot);
     listener_lost(store, LOSS_EXPIRED, key.slot, object);
-    order_note_dropped(store, key.slot, hash);
+    order_note_dropped(store, key.slot, hash, DROP_EXPIRED);
     if (object->flags & OBJECT_SIBLINGS) {
         if (!merge_prune_siblings(store, found, hash, true))
             entry_unlink(store, found, place_object(found->place), hash,

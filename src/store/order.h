@@ -39,11 +39,12 @@ order_may_drop(const struct store *store, uint32_t slot)
 }
 
 static inline void
-order_note_dropped(const struct store *store, uint32_t slot, uint64_t hash)
+order_note_dropped(const struct store *store, uint32_t slot, uint64_t hash,
+                   enum store_drop why)
 {
     const struct store_order *order = order_of_store(store);
 
-    if (order != NULL) order->dropped(order->self, slot, hash);
+    if (order != NULL) order->dropped(order->self, slot, hash, why);
 }
 
 #endif

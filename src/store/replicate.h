@@ -169,6 +169,10 @@ struct store_evict_hooks {
     void *self;
     bool (*skips_tombstones)(void *self);
 };
+enum store_drop { DROP_EXPIRED, DROP_EVICTED, DROP_PURGED };
+/* Count keys that the primary has dropped in this node's statistics. Unlocked.
+ */
+void store_count_drops(struct store *store, uint64_t expired, uint64_t evicted);
 /* With ordered replication, whoever logs the writes also decides when the store
  * may drop keys by itself (order.h). */
 struct store_order {
@@ -176,7 +180,8 @@ struct store_order {
     bool (*begin)(void *self);
     /* These two run with the slot locked. */
     bool (*may_drop)(void *self, uint32_t slot);
-    void (*dropped)(void *self, uint32_t slot, uint64_t hash);
+    void (*dropped)(void *self, uint32_t slot, uint64_t hash,
+                    enum store_drop why);
     void (*end)(void *self);
     void *self;
 };

@@ -62,7 +62,8 @@ purge_table(struct store *store, struct slot *slot, struct table *table,
             horizon_note_purged(ring, newest, object_expiry_ms(object),
                                 wall_ms);
             hash = lookup_object_hash(store, object);
-            order_note_dropped(store, slot_index(store, slot), hash);
+            order_note_dropped(store, slot_index(store, slot), hash,
+                               DROP_PURGED);
             entry_unlink(store, &found, object, hash, wall_ms);
             gone++;
         }

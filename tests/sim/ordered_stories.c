@@ -273,7 +273,6 @@ CASE(ordered, a_follower_that_is_behind_does_not_expire_keys)
 CASE(ordered, only_primaries_evict_and_every_copy_follows)
 {
     struct sim *sim = start(5, 5);
-    uint64_t evicted = 0;
 
     for (uint32_t node = 0; node < 5; node++) {
         struct store_stats stats;
@@ -287,8 +286,7 @@ CASE(ordered, only_primaries_evict_and_every_copy_follows)
         struct store_stats stats;
 
         store_stats(sim_store(sim, node), &stats);
-        evicted += stats.evicted;
+        cr_assert(stats.evicted > 500, "node %u", node);
     }
-    cr_assert(evicted > 1000);
     end();
 }

@@ -151,3 +151,4 @@ src_libkula_a_SOURCES += \
 	src/coord/ordered/waiting.h \
 	src/coord/ordered/write.c \
 	src/coord/ordered/write.h
+EXTRA_DIST += src/coord/ordered/README

@@ -206,7 +206,6 @@ promise(struct rset *set, uint64_t tenure, enum set_role role)
 {
     ASSERT(tenure > set->own->promise);
     set->own->promise = tenure;
-    set->own->is_blocked = false;
     set->is_receiving = false; /* a repair belongs to one tenure */
     set->recovery_end = (struct position){0};
     take_role(set, role);

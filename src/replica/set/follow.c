@@ -25,15 +25,8 @@ take_entry(struct rset *set, const struct set_entry *entry, struct bytes bytes)
     if (!set_entry_follows(entry,
                            is_repairing ? set->cursor : set->own->position))
         return;
-    if (entry->changes.size > 0) {
-        const struct rset_host *host = set->options.host;
-
-        set->own->is_blocked |=
-            !is_repairing && host->can_apply != NULL &&
-            !host->can_apply(set->options.context, entry->changes);
-        if (set->own->is_blocked) return;
-        host->apply(set->options.context, entry->changes);
-    }
+    if (entry->changes.size > 0)
+        set->options.host->apply(set->options.context, entry->changes);
     if (is_repairing) {
         set_sessions_record(&set->sessions, entry);
         set->cursor = entry->position;
@@ -69,7 +62,6 @@ begin_repair(struct rset *set, const struct set_message *message)
     set->cursor = message->status.position;
     set->repairs++;
     set->own->is_repairing = true;
-    set->own->is_blocked = false;
     set_copy_jump(set, set->own->position);
     set_copy_save(set);
     return ERR_OK;

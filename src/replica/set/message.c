@@ -6,8 +6,7 @@ enum {
     IS_STOPPING = 4,
     WANTS_TO_LEAD = 8,
     IS_DAMAGED = 16,
-    IS_BLOCKED = 32,
-    ALL_FLAGS = 63
+    ALL_FLAGS = 31
 };
 
 /* Far above any real index, and far from overflow. */
@@ -56,7 +55,6 @@ set_status_write(const struct set_status *status, struct buf *out)
     wire_put_varint(out, (status->may_have_lost ? MAY_HAVE_LOST : 0U) |
                              (status->is_repairing ? IS_REPAIRING : 0U) |
                              (status->is_stopping ? IS_STOPPING : 0U) |
-                             (status->is_blocked ? IS_BLOCKED : 0U) |
                              (status->is_damaged ? IS_DAMAGED : 0U) |
                              (status->wants_to_lead ? WANTS_TO_LEAD : 0U));
 }
@@ -80,7 +78,6 @@ set_status_read(struct wire_reader *in)
     status.may_have_lost = flags & MAY_HAVE_LOST;
     status.is_repairing = flags & IS_REPAIRING;
     status.is_stopping = flags & IS_STOPPING;
-    status.is_blocked = flags & IS_BLOCKED;
     status.is_damaged = flags & IS_DAMAGED;
     status.wants_to_lead = flags & WANTS_TO_LEAD;
     if (status.role == SET_PRIMARY && status.position.tenure != status.promise)

@@ -28,7 +28,6 @@ struct set_status {
         leader; /* of the promise's holder, if reachable and at work */
     bool may_have_lost, is_repairing, is_stopping;
     bool is_damaged;    /* it lacks keys that its position includes */
-    bool is_blocked;    /* it cannot apply the next entry */
     bool wants_to_lead; /* it is preferred, and would win an election */
 };
 

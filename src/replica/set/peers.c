@@ -45,7 +45,7 @@ set_peers_has_news(const struct rset *set, uint32_t to)
         told->may_have_lost != own->may_have_lost ||
         told->is_repairing != own->is_repairing ||
         told->is_stopping != own->is_stopping ||
-        told->is_blocked != own->is_blocked ||
+
         told->wants_to_lead != own->wants_to_lead)
         return true;
     if (own->role == SET_PRIMARY) {

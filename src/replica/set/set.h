@@ -42,9 +42,6 @@ struct rset_host {
     /* At the follower: return false if a key has yet to be fetched again. The
      * primary must then call rset_end_repair() once more. */
     bool (*has_all_keys)(void *context);
-    /* Optional. Return false if a whole copy lacks what these changes need,
-     * such as the keys of a slot that they adopt. It is then repaired. */
-    bool (*can_apply)(void *context, struct bytes changes);
     /* Optional. This copy, whose repair never ended, starts a new log at
      * `start`. */
     void (*lead_from_mixed_copy)(void *context, struct position start);

@@ -7,8 +7,7 @@
 static bool
 needs_repair(const struct rset *set, const struct set_status *status)
 {
-    return status->is_repairing || status->is_blocked ||
-           !set_copy_continues(set, status->position);
+    return status->is_repairing || !set_copy_continues(set, status->position);
 }
 
 /* Return true if `other` should be relied on for a commit before `follower` is
@@ -70,7 +69,7 @@ choose(struct rset *set, uint32_t to)
     struct set_stream *stream = &set->owners[to].stream;
 
     if (stream->state == STREAM_NONE ||
-        (stream->state == STREAM_ENTRIES && status->is_blocked) ||
+
         (stream->state != STREAM_PROBING && stream->sent < set->base.index)) {
         *stream = (struct set_stream){.state = STREAM_PROBING,
                                       .round = set_peers_ask(set, to)};

@@ -121,6 +121,7 @@ include tests/unit/pubsub/local.mk
 include tests/unit/member/local.mk
 include tests/unit/replica/local.mk
 include tests/unit/repair/local.mk
+include tests/unit/topology/local.mk
 include tests/unit/coord/local.mk
 include tests/unit/command/local.mk
 include tests/unit/script/local.mk

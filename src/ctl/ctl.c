@@ -109,6 +109,7 @@ static const char options_text[] =
     "NODE is a node number, a node-name or HOST:PORT.\n"
     "To add a node, start kula-server with ring-seeds and an empty dir.\n"
     "Environment: KULA_URL (as -u), REDISCLI_AUTH (password), NO_COLOR,\n"
+    "  KULA_CACERT, KULA_CERT, KULA_KEY, KULA_SNI (as the TLS options),\n"
     "  KULA_SOURCE_AUTH (password of the Redis in import and compare)\n"
     "Exit codes: 0 success, 1 not healthy or check failed, 2 usage, 3 cannot\n"
     "  connect, 4 authentication failed, 5 timed out, or only some nodes\n"

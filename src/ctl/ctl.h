@@ -50,15 +50,17 @@ struct ctl {
     char *url_login;         /* owned; only for options.c */
     bool may_be_user;   /* the password is a URL's single word before the @ */
     struct ctl_tls tls; /* for TCP connections */
+    struct ctl_tls source_tls; /* the same, without the environment's part */
     int64_t db;
     int64_t timeout_ms; /* for each answer */
     int64_t wait_ms;    /* --wait; -1: no */
+    int64_t reserve_s;  /* --reserve; 0: no */
     int64_t nodes;      /* status: so many are expected; 0: any */
     const char *key;    /* ring; NULL: all slots */
     int64_t base_port;  /* demo; 0: any */
     bool wants_keys;    /* log check: list them */
     bool is_wait_plain; /* --wait had no value */
-    bool is_confirmed, is_dry_run, is_forced, is_autoscale;
+    bool is_confirmed, is_dry_run, is_forced, is_autoscale, is_release;
     bool is_source; /* the server of import or compare, not a node */
     bool is_following, is_for_valkey;
     enum ctl_method method; /* import */
@@ -75,6 +77,8 @@ struct ctl {
 #define CTL_VERBS(X)                                                           \
     X(STATUS, "status", "[--wait[=SECONDS]] [--nodes N]", status_run,          \
       "Check the ring's health and list its nodes.")                           \
+    X(READY, "ready", "[--wait[=SECONDS]]", ready_run,                         \
+      "Check that the contacted node can serve keys.")                         \
     X(RING, "ring", "[--key KEY]", ring_run,                                   \
       "Show slot ownership, or compare the replicas of KEY.")                  \
     X(NODES, "nodes", "", nodes_run,                                           \
@@ -114,7 +118,8 @@ struct ctl {
       "List ring changes and scaling decisions with their reasons.")           \
     X(AUTOSCALE, "autoscale", "", autoscale_run,                               \
       "Show load, marks and what the autoscaler waits for.")                   \
-    X(SAFE_TO_STOP, "safe-to-stop", "[NODE] [--wait[=SECONDS]]",               \
+    X(SAFE_TO_STOP, "safe-to-stop",                                            \
+      "[NODE] [--reserve[=SECONDS] | --release] [--wait[=SECONDS]]",           \
       safe_to_stop_run, "Check that the ring can do without a node.")          \
     X(UPGRADE, "upgrade", "status | finalize [--yes] [--dry-run] [--force]",   \
       upgrade_run, "Show or raise the ring's feature level.")                  \

@@ -61,6 +61,7 @@ src_kula_ctl_SOURCES = \
 	src/ctl/progress.h \
 	src/ctl/psync.c \
 	src/ctl/psync.h \
+	src/ctl/ready.c \
 	src/ctl/recopy.c \
 	src/ctl/recopy.h \
 	src/ctl/replay.c \

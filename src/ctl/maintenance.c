@@ -4,6 +4,8 @@
 #include "ctl/gather.h"
 #include "ctl/wait.h"
 
+#include <stdio.h>
+
 static int
 print_safety(const struct ctl *ctl, const struct gathered *node)
 {
@@ -16,6 +18,7 @@ print_safety(const struct ctl *ctl, const struct gathered *node)
         json_begin(&json, &out, "safe-to-stop");
         json_bool(&json, "ok", is_safe);
         json_bool(&json, "safe", is_safe);
+        json_int(&json, "reserved_s", is_safe ? ctl->reserve_s : 0);
         json_int(&json, "number", node->number);
         json_text(&json, "address", node->address);
         gather_json_strings(&json, "reasons", reasons);
@@ -25,23 +28,73 @@ print_safety(const struct ctl *ctl, const struct gathered *node)
                         is_safe ? "SAFE" : "NOT SAFE", (long long)node->number,
                         node->address);
         gather_put_strings(reasons, &out);
+        if (is_safe && ctl->reserve_s > 0)
+            buf_must_printf(&out, "Reserved: stop it within %lld s.\n",
+                            (long long)ctl->reserve_s);
     }
     ctl_print(&out);
     if (is_safe) return CTL_OK;
     return ctl->wait_ms >= 0 ? CTL_TIMED_OUT : CTL_NEGATIVE;
 }
 
+static bool
+lacks_permits(const struct gathered *node)
+{
+    return node->answer == NULL &&
+           strstr(node->error, "wrong number of arguments") != NULL;
+}
+
+static int
+report_no_answer(const struct ctl *ctl, const struct gathered *node)
+{
+    if (lacks_permits(node))
+        return ctl_fail(ctl, CTL_REFUSED,
+                        "node %lld runs a release without permits; use "
+                        "safe-to-stop without --reserve or --release",
+                        (long long)node->number);
+    return ctl_fail(ctl, node->code, "node %lld: %s", (long long)node->number,
+                    node->error);
+}
+
+static int
+release_permit(const struct ctl *ctl, struct gathered *node)
+{
+    struct buf out = {0};
+    struct json json;
+
+    gather_ask(node, ctl, 2, (const char *[]){"KULA.SAFETOSTOP", "RELEASE"});
+    if (node->answer == NULL) return report_no_answer(ctl, node);
+    if (ctl->is_json) {
+        json_begin(&json, &out, "safe-to-stop");
+        json_bool(&json, "ok", true);
+        json_int(&json, "number", node->number);
+        json_text(&json, "address", node->address);
+        json_finish(&json);
+    } else {
+        buf_must_printf(&out, "Node %lld (%s) holds no permit now.\n",
+                        (long long)node->number, node->address);
+    }
+    ctl_print(&out);
+    return CTL_OK;
+}
+
 static int
 check_safety(const struct ctl *ctl, struct gathered *node)
 {
     int64_t deadline_ms = wait_now_ms() + ctl->wait_ms;
+    /* A round that is pending at the deadline is given time to end. */
+    int64_t pending_ms = deadline_ms + ctl->timeout_ms;
+    char seconds[24];
+    const char *words[] = {"KULA.SAFETOSTOP", "RESERVE", seconds};
 
+    (void)snprintf(seconds, sizeof(seconds), "%lld", (long long)ctl->reserve_s);
     do {
-        gather_ask(node, ctl, 1, (const char *[]){"KULA.SAFETOSTOP"});
-    } while (!value_bool(node->answer, "safe") && wait_pause(deadline_ms));
-    if (node->answer != NULL) return print_safety(ctl, node);
-    return ctl_fail(ctl, node->code, "node %lld: %s", (long long)node->number,
-                    node->error);
+        gather_ask(node, ctl, ctl->reserve_s > 0 ? 3 : 1, words);
+    } while (!value_bool(node->answer, "safe") && !lacks_permits(node) &&
+             wait_pause(value_bool(node->answer, "pending") ? pending_ms
+                                                            : deadline_ms));
+    return node->answer != NULL ? print_safety(ctl, node)
+                                : report_no_answer(ctl, node);
 }
 
 int
@@ -51,11 +104,14 @@ safe_to_stop_run(struct ctl *ctl)
     struct gather gather;
     int code;
 
-    if (ctl->word_count > 1) return ctl_usage(ctl);
+    if (ctl->word_count > 1 || (ctl->is_release && ctl->reserve_s > 0))
+        return ctl_usage(ctl);
     if (gather_run(&gather, ctl, 0, NULL)) {
         node = gather_find(&gather, ctl,
                            ctl->word_count > 0 ? ctl->words[0] : NULL);
-        code = node != NULL ? check_safety(ctl, node) : CTL_USAGE;
+        code = node == NULL      ? CTL_USAGE
+               : ctl->is_release ? release_permit(ctl, node)
+                                 : check_safety(ctl, node);
     } else {
         code = ctl_fail(ctl, gather.code, "%s", gather.error);
     }

@@ -15,6 +15,8 @@ enum {
     PORT_USUAL = 6379,
     TIMEOUT_MS = 5000,
     WAIT_MS = 60 * 1000,
+    RESERVE_S = 30,
+    RESERVE_S_MAX = 3600,
     SECONDS_MAX = 24 * 3600,
     DB_MAX = 15,
 };
@@ -274,6 +276,8 @@ enum option {
     OPTION_COLOR,
     OPTION_TIMEOUT,
     OPTION_WAIT,
+    OPTION_RESERVE,
+    OPTION_RELEASE,
     OPTION_NODES,
     OPTION_KEY,
     OPTION_KEYS,
@@ -323,6 +327,8 @@ static const struct {
     {"--nodes", OPTION_NODES, VALUE},
     {"--key", OPTION_KEY, VALUE},
     {"--port", OPTION_PORT, VALUE},
+    {"--reserve", OPTION_RESERVE, PERHAPS},
+    {"--release", OPTION_RELEASE, NOTHING},
     {"--keys", OPTION_KEYS, NOTHING},
     {"--yes", OPTION_YES, NOTHING},
     {"--dry-run", OPTION_DRY_RUN, NOTHING},
@@ -380,6 +386,11 @@ apply(struct parse *parse, enum option option, const char *value)
         ctl->wait_ms = WAIT_MS;
         ctl->is_wait_plain = value[0] == '\0';
         return value[0] == '\0' || read_ms(value, &ctl->wait_ms);
+    case OPTION_RESERVE:
+        ctl->reserve_s = RESERVE_S;
+        return value[0] == '\0' ||
+               read_number(value, 1, RESERVE_S_MAX, &ctl->reserve_s);
+    case OPTION_RELEASE: ctl->is_release = true; return true;
     case OPTION_NODES: return read_number(value, 1, 4000, &ctl->nodes);
     case OPTION_KEY:
         /* As in redis-cli, the --key that follows --cert is its private key. */
@@ -439,12 +450,12 @@ take_option(struct parse *parse)
         if (parse->at + 1 >= parse->argc)
             return usage(parse->ctl, "needs a value", arg);
         value = parse->argv[++parse->at];
-    } else if (rows[i].option == OPTION_WAIT && is_number_next(parse)) {
+    } else if (rows[i].takes == PERHAPS && is_number_next(parse)) {
         /* Otherwise "leave 4 --wait 5" would also take out node 5. */
         return ctl_fail(parse->ctl, CTL_USAGE,
-                        "a number after --wait is ambiguous: write --wait=%s "
-                        "for a time limit, or put --wait last",
-                        parse->argv[parse->at + 1]);
+                        "a number after %s is ambiguous: write %s=%s "
+                        "for a time limit, or put %s last",
+                        arg, arg, parse->argv[parse->at + 1], arg);
     }
     if (apply(parse, rows[i].option, value)) return CTL_OK;
     if (rows[i].option == OPTION_TARGET)
@@ -485,6 +496,27 @@ take_environment(struct ctl *ctl)
     if (url[0] != '\0' && !read_url(ctl, url, DB_MAX))
         return usage(ctl, "invalid URL", "KULA_URL");
     return CTL_OK;
+}
+
+static void
+default_from_env(const char **option, const char *name)
+{
+    if (*option == NULL && env(name)[0] != '\0') *option = env(name);
+}
+
+/* These describe the ring, so the source of an import does not get them. */
+static void
+take_tls_environment(struct ctl *ctl)
+{
+    struct ctl_tls *tls = &ctl->tls;
+
+    ctl->source_tls = *tls;
+    if (tls->ca_directory == NULL)
+        default_from_env(&tls->ca_file, "KULA_CACERT");
+    default_from_env(&tls->sni, "KULA_SNI");
+    if (tls->cert_file != NULL) return;
+    default_from_env(&tls->cert_file, "KULA_CERT");
+    default_from_env(&tls->key_file, "KULA_KEY");
 }
 
 static bool
@@ -567,6 +599,9 @@ options_read(struct ctl *ctl, int argc, char **argv)
     ctl->has_color = has_color(parse.color) && !ctl->is_json;
     memcpy(ctl->tls.first_host, ctl->host, sizeof(ctl->host));
     if (code == CTL_OK) code = find_private_key(ctl);
+    take_tls_environment(ctl);
+    if (code == CTL_OK && !ctl->tls.cert_file != !ctl->tls.key_file)
+        code = usage(ctl, "set both or neither", "KULA_CERT, KULA_KEY");
     return code == CTL_OK ? find_verb(&parse) : code;
 }
 
@@ -582,7 +617,7 @@ options_of_source(struct ctl *source, const struct ctl *ctl, const char *url)
                            .wait_ms = ctl->wait_ms,
                            .is_wait_plain = ctl->is_wait_plain,
                            .is_source = true};
-    source->tls = ctl->tls;
+    source->tls = ctl->source_tls;
     source->tls.is_on = false; /* the URL decides */
     source->tls.first_host[0] = '\0';
     if (password[0] != '\0')

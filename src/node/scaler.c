@@ -95,7 +95,7 @@ static uint64_t
 own_flags(const struct ring *ring)
 {
     const struct settings *settings = ring->node->shared.settings;
-    uint64_t flags = FLAG_VALID;
+    uint64_t flags = FLAG_VALID | FLAG_PERMITS;
 
     if (atomic_load(&ring->replica->unsettled) == 0 &&
         atomic_load(&ring->replica->lacking) == 0)

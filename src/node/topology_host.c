@@ -111,6 +111,8 @@ topology_host_tick(struct worker *worker)
             upkeep_setting(ring, SETTING_CONDITIONAL_WRITES) ==
                 CONDITIONAL_AUTO,
         .refusal = feature_refusal(ring, FEATURE_LEVEL_TOPOLOGY),
+        .is_elastic = upkeep_setting(ring, SETTING_BOOTSTRAP_EXPECT) > 0,
+        .is_stopping = node_is_stopping(worker->node),
     };
     bool is_busy;
 
@@ -125,4 +127,10 @@ topology_host_tick(struct worker *worker)
     topology_tick(ring->topology, &input);
     adopt_replicas(ring);
     ring_leave(worker);
+}
+
+bool
+topology_host_is_removed(const struct node *node)
+{
+    return node->ring != NULL && members_self_is_removed(node->ring->members);
 }

@@ -6,6 +6,7 @@
 
 #include "topology/topology.h"
 
+struct node;
 struct ring;
 struct worker;
 
@@ -13,5 +14,7 @@ struct worker;
 void topology_host_start(struct ring *ring);
 /* Call on worker 0 in every tick, without the ring lock. */
 void topology_host_tick(struct worker *worker);
+/* Return true if the ring has removed this node. Call after the workers end. */
+bool topology_host_is_removed(const struct node *node);
 
 #endif

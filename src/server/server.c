@@ -17,6 +17,7 @@
 #include "base/memory.h"
 #include "config/choices.h"
 #include "node/feature.h"
+#include "node/topology_host.h"
 #include "os/chore.h"
 #include "os/clock.h"
 #include "os/crash.h"
@@ -25,6 +26,7 @@
 #include "os/loop.h"
 #include "os/process.h"
 #include "os/signals.h"
+#include "os/small_file.h"
 #include "server/acl_file.h"
 #include "server/config_file.h"
 #include "server/identity.h"
@@ -713,6 +715,19 @@ on_loaded(void *self, bool is_ok)
     }
 }
 
+/* Tell a start script that this directory can never join the ring again. */
+static void
+mark_removed(const struct server *server)
+{
+    char why[SMALL_FILE_WHY];
+
+    if (small_file_save(server->identity.dir_fd, "kula.removed",
+                        BYTES_LIT("This node was removed from its ring. To "
+                                  "join again, empty this directory.\n"),
+                        why) != ERR_OK)
+        log_line(LOG_LEVEL_WARNING, "cannot save kula.removed: %s", why);
+}
+
 static int
 serve(struct server *server)
 {
@@ -734,6 +749,7 @@ serve(struct server *server)
     chore_free(server->saver); /* it may be writing the ceiling */
     server->saver = NULL;
     node_stopped(server->node, server->log.fingerprint);
+    if (topology_host_is_removed(server->node)) mark_removed(server);
     remove_files(server);
     return atomic_load(&server->has_failed) ? ERR_STATE : err;
 }

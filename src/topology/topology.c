@@ -6,8 +6,10 @@
 #include "topology/topology.h"
 
 #include "base/memory.h"
+#include "topology/gauges.h"
 #include "topology/generations.h"
 #include "topology/heal.h"
+#include "topology/stop_permit.h"
 #include "topology/vote.h"
 
 #include <stdio.h>
@@ -30,6 +32,7 @@ struct topology {
     struct topology_input input;
     struct rng rng;
     struct vote vote;
+    struct stop_permit permit;
     /* reset by each new layout */
     uint64_t epoch;
     uint8_t progress[RING_NUMBERS];
@@ -101,10 +104,18 @@ receive(void *self, uint32_t from, struct bytes message)
     struct topology *topology = self;
 
     notice_layout(topology);
+    if (message.size > 0 && (uint8_t)message.data[0] >= PERMIT_REQUEST)
+        return stop_permit_receive(&topology->permit, from, message);
     if (message.size != 2 || message.data[0] != VOTE_PROGRESS)
         return vote_receive(&topology->vote, from, message);
     topology->progress[from] = (uint8_t)message.data[1];
     return true;
+}
+
+static void
+send_to_member(void *self, uint32_t to, struct bytes message)
+{
+    members_tell(self, to, message);
 }
 
 struct topology *
@@ -118,6 +129,9 @@ topology_new(struct members *members, const struct topology_effects *effects)
     topology->rng.state = members_life(members).nonce;
     topology->vote.decided = commit;
     topology->vote.self = topology;
+    topology->permit.send = send_to_member;
+    topology->permit.self = members;
+    topology->permit.round = members_life(members).nonce;
     members_listen(members, receive, topology);
     return topology;
 }
@@ -283,6 +297,8 @@ heal(struct topology *topology)
             return true;
     }
     topology->newcomers = 0;
+    if (heal_first_layout(topology->members, input, &request))
+        return submit_automatic(topology, &request);
     if (!heal_admissions(topology->members, topology->progress, &request))
         return false;
     /* Nodes that start together join together, which moves less data. */
@@ -368,6 +384,9 @@ topology_tick(struct topology *topology, const struct topology_input *input)
         topology->input.refusal = "this node is not a member of the ring";
         return;
     }
+    stop_permit_tick(&topology->permit, input->now_ms,
+                     !input->is_stopping &&
+                         self.facts->phase != MEMBER_RETURNING);
     if (self.facts->phase == MEMBER_JOINING) continue_joining(topology, &self);
     report(topology, &self, leader);
     if (saved->accepted == 0) topology->unvoted_ms = input->now_ms;
@@ -379,6 +398,36 @@ topology_tick(struct topology *topology, const struct topology_input *input)
         else if (leader == self.number)
             lead(topology);
     }
+}
+
+/* ---- the permit to stop ---- */
+
+struct stop_permit *
+topology_permit(struct topology *topology)
+{
+    return &topology->permit;
+}
+
+void
+topology_seek_permit(struct topology *topology, int64_t now_ms)
+{
+    uint8_t peers[RING_NUMBERS] = {0};
+    struct member_view view;
+    uint32_t i;
+
+    if (topology->permit.state != PERMIT_NONE) return;
+    for (i = 0; members_at(topology->members, i, &view); i++) {
+        /* An older release neither answers nor holds a permit. The flag is in
+         * a gauge because such nodes relay those unchanged. */
+        bool is_older = (view.extras->gauges[GAUGE_FLAGS] &
+                         (FLAG_VALID | FLAG_PERMITS)) == FLAG_VALID;
+
+        if (view.is_self || view.number == 0 || view.health != MEMBER_UP)
+            continue;
+        peers[view.number] = is_older ? PERMIT_PEER_AGREED : PERMIT_PEER_ASKED;
+    }
+    stop_permit_ask(&topology->permit, members_self_number(topology->members),
+                    peers, now_ms);
 }
 
 /* ---- queries ---- */

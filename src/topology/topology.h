@@ -71,6 +71,9 @@ struct topology_input {
     const char *refusal;     /* static text if changes are disabled, or NULL */
     uint64_t map_epoch;      /* of the layout that `progress` refers to */
     uint8_t progress;
+    bool is_stopping;
+    bool is_elastic; /* many nodes may join at once, so agree on a layout early
+                      */
 };
 
 struct topology_effects {
@@ -83,6 +86,7 @@ struct topology_effects {
 
 struct topology;
 struct layout;
+struct stop_permit;
 
 struct topology *topology_new(struct members *members,
                               const struct topology_effects *effects);
@@ -109,6 +113,10 @@ const char *topology_role(const struct topology *topology,
                           const struct member_view *view);
 bool topology_is_spare(const struct topology *topology,
                        const struct member_view *view);
+/* This node's permit to stop (stop_permit.h). topology_tick drives it. */
+struct stop_permit *topology_permit(struct topology *topology);
+/* Ask the live members for the permit, unless it is held or being sought. */
+void topology_seek_permit(struct topology *topology, int64_t now_ms);
 const char *topology_kind_name(enum topology_kind kind);
 
 #endif

@@ -125,6 +125,22 @@ tests_fuzz_fuzz_log_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_log_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
+check_PROGRAMS += tests/fuzz/replay_permit
+tests_fuzz_replay_permit_SOURCES = \
+	tests/fuzz/fuzz_permit.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_permit_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_permit_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/permit
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_permit
+tests_fuzz_fuzz_permit_SOURCES = tests/fuzz/fuzz_permit.c
+tests_fuzz_fuzz_permit_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_permit_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_permit_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
 check_PROGRAMS += tests/fuzz/replay_scale_task
 tests_fuzz_replay_scale_task_SOURCES = \
 	tests/fuzz/fuzz_scale_task.c \

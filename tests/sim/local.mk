@@ -57,6 +57,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/ring_stories_load.c \
 	tests/sim/ring_stories_nodes.c \
 	tests/sim/ring_stories_partitions.c \
+	tests/sim/ring_stories_permit.c \
 	tests/sim/ring_stories_pubsub.c \
 	tests/sim/ring_stories_pipelines.c \
 	tests/sim/ring_stories_quorum.c \

@@ -104,6 +104,24 @@ CASE(topology, half_the_ring_leaves_under_load)
     ends_with(sim, 3);
 }
 
+CASE(topology, a_ring_with_bootstrap_expect_votes_on_every_later_join)
+{
+    struct sim_ring ring = SLOPPY;
+    struct sim *sim = filled_ring(&ring, 3, NULL);
+    uint32_t i;
+
+    cr_assert(members_epoch(sim_members(sim, 0)) == 0);
+    for (i = 0; i < 3; i++)
+        configure(sim, i, SETTING_BOOTSTRAP_EXPECT, "3");
+    await_layout(sim, 0);
+    becomes_quiet(sim, 3, QUIET_MS);
+    for (i = 3; i < 6; i++)
+        sim_start(sim, i);
+    becomes_quiet(sim, 6, QUIET_MS);
+    cr_assert(members_layout(sim_members(sim, 0))->count == 6);
+    ends_with(sim, 6);
+}
+
 CASE(topology, unsafe_and_malformed_changes_are_refused)
 {
     struct sim_ring ring = SLOPPY;

@@ -18,7 +18,7 @@ x-node: &node
   environment:
     REDISCLI_AUTH: ${KULA_PASSWORD:?}
   healthcheck:
-    test: [CMD, kula-ctl, -p, "6379", status, --nodes, "3"]
+    test: [CMD, kula-ctl, -p, "6379", ready]
     interval: 5s
     start_period: 1m
   mem_limit: 1g # maxmemory is 80 % of this

@@ -41,3 +41,5 @@ sanitize_scripts += tests/process/ring_bus.py tests/process/hostile.py \
 	tests/process/test_config.py \
 	$(if $(filter 1,$(KULA_FULL)),tests/process/test_log.py \
 	    tests/process/test_save.py)
+
+check_long_scripts += tests/process/helm_long

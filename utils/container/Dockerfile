@@ -14,10 +14,12 @@ RUN deps/install --yes --group build,deb \
 
 FROM debian:12-slim
 COPY --from=build /kula/kula_*.deb /tmp/
+# The Helm chart's scripts need curl and jq, and its test needs redis-cli.
 RUN useradd --uid 10001 --user-group --no-create-home kula \
     && install -d -o kula -g kula /data \
     && apt-get update \
     && apt-get install -y --no-install-recommends /tmp/kula_*.deb \
+        curl jq redis-tools \
     && rm -rf /tmp/kula_*.deb /var/lib/apt/lists/*
 USER 10001:10001
 WORKDIR /data

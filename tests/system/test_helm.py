@@ -1,0 +1,244 @@
+"""The Helm chart, installed through a real API server on loopback.
+
+The real StatefulSet controller creates and deletes the pods. kubelet.py runs
+their command lines, probes and hooks as plain processes.
+"""
+
+import json
+import os
+import shutil
+
+import pytest
+
+from containers import running_engine
+from control_plane import ControlPlane
+from harness import TIMEOUT, TOP, pairs, wait_for
+from kubelet import HOSTS, Kubelet, passes
+from steady_load import SteadyLoad
+
+pytestmark = pytest.mark.full
+soak = pytest.mark.skipif(not os.environ.get("KULA_LONG"),
+                          reason="run by tests/process/helm_long")
+CHART = TOP / "utils/helm/kula"
+KEYS = {f"key:{i}": f"value:{i}" for i in range(2000)}
+# A busy test machine must not look like a failure.
+QUICK = {"preStopDelaySeconds": 0,
+         "config": "io-threads 1\nquorum-timeout-ms 10000\n"}
+EVERYTHING = {
+    "tls": {"enabled": True, "authClients": True}, "rack": "zone",
+    "autoscaling": {"enabled": True}, "persistence": {"storageClass": "fast"},
+    "image": {"tag": 1, "pullSecrets": [{"name": "registry"}]},
+    "spread": {"zones": "DoNotSchedule"},
+    "service": {"type": "LoadBalancer", "annotations": {"a": "b"}},
+    "networkPolicy": {"clients": [{"podSelector": {}}],
+                      "monitors": [{"namespaceSelector": {}}]},
+    "monitoring": {
+        "serviceMonitor": True, "labels": {"release": "prometheus"},
+        "rules": (TOP / "utils/monitoring/alerts.yml").read_text(),
+        "dashboard": (TOP / "utils/monitoring/dashboard.json").read_text()},
+    "podLabels": {"a": "b"}, "podAnnotations": {"a": "b"},
+    "nodeSelector": {"a": "b"}, "tolerations": [{"operator": "Exists"}],
+    "affinity": {"podAntiAffinity": {}},
+    "priorityClassName": "system-cluster-critical"}
+LEAST = {
+    "replicaCount": 1, "copies": 1, "persistence": {"enabled": False},
+    "auth": {"enabled": False, "existingSecret": "mine"},
+    "podDisruptionBudget": {"enabled": False},
+    "networkPolicy": {"enabled": False}}
+
+
+def define_monitoring_kind(plane, kind):
+    """The operator's own schemas are not available, so accept any fields."""
+    plural, group = f"{kind.lower()}s", "monitoring.coreos.com"
+    path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+    plane.api("POST", path, {
+        "metadata": {"name": f"{plural}.{group}"},
+        "spec": {"group": group, "scope": "Namespaced",
+                 "names": {"kind": kind, "plural": plural},
+                 "versions": [{
+                     "name": "v1", "served": True, "storage": True,
+                     "schema": {"openAPIV3Schema": {
+                         "type": "object",
+                         "x-kubernetes-preserve-unknown-fields": True}}}]}})
+
+
+@pytest.fixture(scope="module")
+def plane(tmp_path_factory):
+    plane = ControlPlane(tmp_path_factory.mktemp("plane"))
+    try:
+        plane.start()
+        for kind in "ServiceMonitor", "PrometheusRule":
+            define_monitoring_kind(plane, kind)
+        for i in range(HOSTS):
+            plane.api("POST", "/api/v1/nodes", {"metadata": {
+                "name": f"host{i}",
+                "labels": {"topology.kubernetes.io/zone": f"zone{i}"}}})
+        yield plane
+    finally:
+        plane.close()
+
+
+class Release:
+    def __init__(self, kubelet):
+        self.kubelet = kubelet
+
+    def run(self, program, *arguments, **options):
+        return self.kubelet.plane.run(program, "-n", self.kubelet.namespace,
+                                      *arguments, **options)
+
+    def apply(self, **values):
+        self.run("helm", "upgrade", "--install", "kula", CHART, "-f", "-",
+                 input=json.dumps({**QUICK, **values}))
+
+    def scale(self, count):
+        """Use the scale subresource, as an autoscaler does."""
+        self.run("kubectl", "scale", "statefulset/kula", f"--replicas={count}")
+
+    def wait_for(self, condition):
+        wait_for(lambda: self.kubelet.failure or condition())
+        assert not self.kubelet.failure, self.kubelet.failure
+
+    def wait_healthy(self, count):
+        """Return the pods once they are the ring's only members."""
+        names = [f"kula-{i}" for i in range(count)]
+        self.wait_for(lambda: set(self.kubelet.pods) == set(names))
+        pods = [self.kubelet.pods[name] for name in names]
+        status = pods[0].run("kula-ctl", "status", "--nodes", str(count),
+                             f"--wait={TIMEOUT}")
+        assert status.returncode == 0, status.stdout + status.stderr
+        return pods
+
+
+@pytest.fixture
+def release(plane, tmp_path):
+    for program in "curl", "jq", "redis-cli":
+        if not shutil.which(program):
+            pytest.skip(f"{program} is not installed")
+    namespace = tmp_path.name.replace("_", "-")
+    plane.create_namespace(namespace)
+    with running_engine(tmp_path) as engine:
+        with Kubelet(plane, engine, namespace) as kubelet:
+            yield Release(kubelet)
+
+
+def read_keys(pod):
+    return dict(zip(KEYS, pod.client().mget(list(KEYS))))
+
+
+@pytest.mark.parametrize("name, values, kinds", [
+    ("usual", {}, {"PodDisruptionBudget", "NetworkPolicy", "Secret"}),
+    ("everything", EVERYTHING, {"HorizontalPodAutoscaler", "ServiceMonitor",
+                                "PrometheusRule", "ClusterRole"}),
+    ("least", LEAST, set())], ids=["usual", "everything", "least"])
+def test_lint_and_the_api_server_accept_it(plane, name, values, kinds):
+    given = {"input": json.dumps(values)}
+    plane.run("helm", "lint", "--strict", CHART, "-f", "-", **given)
+    rendered = plane.run("helm", "template", "cache",
+                         CHART, "-n", name, "-f", "-", **given)
+    plane.create_namespace(name)
+    created = plane.run("kubectl", "create", "--validate=strict", "-f", "-",
+                        "--warnings-as-errors", "-o", "jsonpath={.kind} ",
+                        input=rendered)
+    assert {*created.split()} >= kinds | {"StatefulSet", "Service", "Pod"}
+
+
+@pytest.mark.parametrize("setting, message", [
+    ("replicaCount=2", "2 pods cannot hold 3 copies"),
+    ("replicas=5", "replicas"),
+    ("auth.enabled=false,monitoring.serviceMonitor=true", "needs auth")])
+def test_bad_values_are_refused(plane, setting, message):
+    result = plane.attempt("helm", "template", CHART, "--set", setting)
+    assert result.returncode != 0 and message in result.stderr
+
+
+def test_the_replica_count_grows_and_shrinks_the_ring(release):
+    release.apply()
+    first = release.wait_healthy(3)
+    assert first[0].client().mset(KEYS)
+    with SteadyLoad(first) as load:
+        load.wait_for_progress()
+        release.wait_for(lambda: pairs(
+            first[0].call("KULA.TOPOLOGY", "STATUS"))["epoch"] > 1)
+        release.apply(replicaCount=7)
+        grown = release.wait_healthy(7)
+        assert all(pod.call("INFO", "keyspace") for pod in grown)
+        release.scale(3)
+        assert release.wait_healthy(3) == first
+        load.wait_for_progress()
+    assert load.errors == [] and load.wrong == []
+    load.check_data(first[0])
+    assert read_keys(first[1]) == KEYS
+    assert all((pod.data / "kula.removed").exists() for pod in grown[3:])
+
+    # A pod within the count restarts as the same member.
+    release.run("kubectl", "delete", "pod/kula-1", "--wait=false")
+    release.wait_for(lambda: first[1] in release.kubelet.ended)
+    assert "Reserved" in first[1].log()
+    assert not (first[1].data / "kula.removed").exists()
+    release.run("helm", "test", "kula")
+
+
+@soak
+def test_a_dead_surplus_pod_and_reused_volumes(release):
+    release.apply(replicaCount=5)
+    pods = release.wait_healthy(5)
+    assert pods[0].client().mset(KEYS)
+    release.kubelet.down.add("kula-4")
+    pods[4].process.kill()
+    release.scale(3)
+    assert read_keys(release.wait_healthy(3)[0]) == KEYS
+
+    # One node left by itself. The other learns of its removal when it starts.
+    release.kubelet.down.clear()
+    release.scale(5)
+    for old, new in zip(pods[3:], release.wait_healthy(5)[3:]):
+        assert new.data == old.data and "emptying" in new.log()
+        assert read_keys(new) == KEYS
+
+    release.scale(0)
+    release.wait_for(lambda: not release.kubelet.pods)
+    release.scale(5)
+    assert read_keys(release.wait_healthy(5)[0]) == KEYS
+
+
+@soak
+def test_one_pod_without_a_password_and_an_autoscalers_count(release):
+    values = {"copies": 1, "auth": {"enabled": False},
+              "autoscaling": {"enabled": True, "minReplicas": 1}}
+    release.apply(**values)
+    assert release.wait_healthy(1)[0].client().mset(KEYS)
+    release.scale(2)
+    pods = release.wait_healthy(2)
+    release.apply(**values)
+    assert release.run("kubectl", "get", "statefulset/kula", "-o",
+                       "jsonpath={.spec.replicas}") == "2"
+    release.scale(1)
+    assert release.wait_healthy(1) == pods[:1] and read_keys(pods[0]) == KEYS
+
+
+@soak
+def test_pods_without_volumes_that_end_together_take_turns(release):
+    release.apply(persistence={"enabled": False}, rack="zone",
+                  tls={"enabled": True, "authClients": True},
+                  auth={"password": "a \"pass\" $word\\ 'é'"})
+
+    def connect():
+        pods = release.wait_healthy(3)
+        tls = pods[0].root / "run/kula/tls"
+        pods[0].client_options = {
+            "ssl": True, "ssl_ca_certs": tls / "ca.crt",
+            "ssl_certfile": tls / "tls.crt", "ssl_keyfile": tls / "tls.key"}
+        return pods[0]
+
+    pod = connect()
+    assert pod.client().mset(KEYS)
+    assert pod.client().config_get("rack") == {"rack": "zone0"}
+    spec, = json.loads(release.run("kubectl", "get", "pod/kula-0", "-o",
+                                   "json"))["spec"]["containers"]
+    assert passes(pod, spec, "livenessProbe")
+    assert passes(pod, spec, "readinessProbe")
+    release.run("kubectl", "delete", "pods", "--all", "--wait=false")
+    release.wait_for(lambda: len(release.kubelet.ended) == 3)
+    assert read_keys(connect()) == KEYS
+    assert all("Reserved" in old.log() for old in release.kubelet.ended)
+    release.run("helm", "test", "kula")

@@ -1,0 +1,41 @@
+#!/bin/sh
+# Start a pod's node in the data directory. Arguments go to kula-server.
+set -eu
+# shellcheck source=/dev/null
+. /etc/kula/api.sh
+
+# The volume is from a node that left in a scale-down, or that the ring removed.
+# The marker goes last, so that an interrupted run is repeated.
+if [ -e kula.removed ]; then
+    echo "start: this volume's node was removed from the ring; emptying it"
+    find . -mindepth 1 -maxdepth 1 ! -name kula.removed ! -name lost+found \
+        -exec rm -rf {} +
+    rm kula.removed
+fi
+
+rack=$HOST_NAME
+if [ "$RACK_KIND" = zone ]; then
+    node=$(api_get "/api/v1/nodes/$HOST_NAME")
+    rack=$(printf %s "$node" |
+        jq -r '.metadata.labels["topology.kubernetes.io/zone"] // ""')
+    if [ -z "$rack" ]; then
+        echo "start: $HOST_NAME has no label topology.kubernetes.io/zone" >&2
+        exit 1
+    fi
+fi
+# A rack's name has at most 64 bytes, and a host's can have 253.
+[ ${#rack} -le 64 ] || rack=$(printf %s "$rack" | sha256sum | cut -c 1-32)
+
+# Every byte of the password is escaped, so it can contain anything.
+(
+    umask 077
+    if [ -n "${REDISCLI_AUTH-}" ]; then
+        printf 'requirepass "%s"\n' "$(printf %s "$REDISCLI_AUTH" |
+            od -An -v -tx1 | tr -d '\n' | sed 's/ /\\x/g')"
+    elif [ -n "${REDISCLI_AUTH+set}" ]; then
+        echo "start: the Secret's password is empty" >&2
+        exit 1
+    fi >/run/kula/private/password.conf
+)
+
+exec kula-server /etc/kula/kula.conf --node-name "$POD_NAME" --rack "$rack" "$@"

@@ -1,0 +1,10 @@
+apiVersion: v1
+kind: ConfigMap
+{{ include "kula.metadata" (list . "") }}
+data:
+  kula.conf: |
+    {{- include "kula.conf" . | nindent 4 }}
+  {{- /* More than half of the pods, so that only one ring forms. */}}
+  bootstrap.conf: |
+    bootstrap-expect {{ max .Values.copies (add1 (div (include "kula.size" .) 2)) }}
+  {{- (.Files.Glob "files/*.sh").AsConfig | nindent 2 }}

@@ -1,0 +1,45 @@
+{{- if .Values.monitoring.serviceMonitor }}
+{{- if not .Values.auth.enabled }}
+{{- fail "monitoring.serviceMonitor needs auth.enabled: a node serves metrics to other hosts only with a password" }}
+{{- end }}
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+{{ include "kula.metadata" (list . "") }}
+    {{- with .Values.monitoring.labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "kula.selector" . | nindent 6 }}
+  endpoints:
+    - port: admin
+      authorization:
+        type: Bearer
+        credentials: {name: {{ include "kula.secret" . }}, key: password}
+      # The alert rules expect one job per ring, with a name that starts with kula.
+      relabelings:
+        - action: replace
+          targetLabel: job
+          replacement: kula/{{ .Release.Namespace }}/{{ .Release.Name }}
+{{- end }}
+{{- if .Values.monitoring.rules }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+{{ include "kula.metadata" (list . "") }}
+    {{- with .Values.monitoring.labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+spec:
+  {{- .Values.monitoring.rules | nindent 2 }}
+{{- end }}
+{{- if .Values.monitoring.dashboard }}
+---
+apiVersion: v1
+kind: ConfigMap
+{{ include "kula.metadata" (list . "-dashboard") }}
+    grafana_dashboard: "1"
+data:
+  kula.json: {{ toJson .Values.monitoring.dashboard }}
+{{- end }}

@@ -1,0 +1,132 @@
+{{- $name := include "kula.name" . }}
+{{- $replicas := include "kula.size" . }}
+{{- if .Values.autoscaling.enabled }}
+{{- /* Keep the autoscaler's count. Without the field, it could fall to 1. */}}
+{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $replicas = max $replicas (dig "spec" "replicas" 0 $live) }}
+{{- end -}}
+apiVersion: apps/v1
+kind: StatefulSet
+{{ include "kula.metadata" (list . "") }}
+spec:
+  serviceName: {{ $name }}-nodes
+  replicas: {{ $replicas }}
+  # No pod is ready until several have met. Surplus pods also leave together.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels:
+      {{- include "kula.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- merge (include "kula.selector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
+      annotations:
+        {{- merge (dict "checksum/config" (include "kula.conf" . | sha256sum)) .Values.podAnnotations | toYaml | nindent 8 }}
+    spec:
+      {{- include "kula.pod" . | nindent 6 }}
+      serviceAccountName: {{ $name }}
+      terminationGracePeriodSeconds: {{ int .Values.terminationGracePeriodSeconds }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ . }}
+      {{- end }}
+      {{- with .Values.affinity }}
+      affinity: {{ toJson . }}
+      {{- end }}
+      topologySpreadConstraints:
+        {{- range $key, $policy := dict "kubernetes.io/hostname" .Values.spread.hosts "topology.kubernetes.io/zone" .Values.spread.zones }}
+        - maxSkew: 1
+          topologyKey: {{ $key }}
+          whenUnsatisfiable: {{ $policy }}
+          labelSelector:
+            matchLabels:
+              {{- include "kula.selector" $ | nindent 14 }}
+        {{- end }}
+      containers:
+        - name: kula
+          {{- include "kula.container" . | nindent 10 }}
+          workingDir: /data
+          command: [sh, /etc/kula/start.sh]
+          args:
+            - --announce-address
+            - $(POD_NAME).{{ include "kula.nodesHost" . }}
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: POD_NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: HOST_NAME
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            - {name: RACK_KIND, value: {{ .Values.rack }}}
+            {{- include "kula.clientEnv" (list . "127.0.0.1") | nindent 12 }}
+          ports:
+            - {name: client, containerPort: 6379}
+            - {name: admin, containerPort: 8379}
+            - {name: bus, containerPort: 16379}
+          livenessProbe:
+            httpGet: {path: /healthz, port: admin}
+            timeoutSeconds: 5
+            failureThreshold: 6
+            terminationGracePeriodSeconds: 30
+          readinessProbe:
+            httpGet: {path: /readyz, port: admin}
+            timeoutSeconds: 2
+            periodSeconds: 2
+          lifecycle:
+            preStop:
+              exec:
+                # 20 s are left for the stop itself. The output goes to the log.
+                command:
+                  - sh
+                  - -c
+                  - >-
+                    exec sh /etc/kula/pre-stop.sh {{ int .Values.preStopDelaySeconds }}
+                    {{ sub .Values.terminationGracePeriodSeconds 20 }} >>/proc/1/fd/1 2>&1
+          resources: {{ toJson .Values.resources }}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: config, mountPath: /etc/kula}
+            - {name: secret, mountPath: /run/kula/secret}
+            - {name: private, mountPath: /run/kula/private}
+            - {name: api, mountPath: /run/kula/api}
+            {{- if .Values.tls.enabled }}
+            - {name: tls, mountPath: /run/kula/tls}
+            {{- end }}
+      volumes:
+        - name: config
+          configMap: {name: {{ $name }}}
+        - name: secret
+          secret:
+            secretName: {{ include "kula.secret" . }}
+            defaultMode: 288 # 0440
+            items: [{key: ring-secret, path: ring-secret}]
+        - name: private
+          emptyDir: {medium: Memory, sizeLimit: 1Mi}
+        - name: api
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap:
+                  name: kube-root-ca.crt
+                  items: [{key: ca.crt, path: ca.crt}]
+        {{- if .Values.tls.enabled }}
+        - name: tls
+          secret: {secretName: {{ include "kula.tlsSecret" . }}, defaultMode: 288}
+        {{- end }}
+        {{- if not .Values.persistence.enabled }}
+        - name: data
+          emptyDir: {}
+        {{- end }}
+  {{- if .Values.persistence.enabled }}
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.persistence.storageClass }}
+        storageClassName: {{ . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ .Values.persistence.size | quote }}}
+  {{- end }}

@@ -1,0 +1,41 @@
+# `helm test`: the ring is healthy, and a key can be written through the Service.
+apiVersion: v1
+kind: Pod
+metadata:
+  name: {{ include "kula.name" . }}-test
+  namespace: {{ .Release.Namespace | quote }}
+  # The Services must not select this pod.
+  labels:
+    app.kubernetes.io/name: kula-test
+    app.kubernetes.io/instance: {{ .Release.Name | quote }}
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation
+spec:
+  {{- include "kula.pod" . | nindent 2 }}
+  serviceAccountName: {{ include "kula.name" . }}
+  restartPolicy: Never
+  containers:
+    - name: test
+      {{- include "kula.container" . | nindent 6 }}
+      command:
+        - sh
+        - -ec
+        - |
+          kula-ctl status --wait=120
+          set -- -u "$KULA_URL"
+          {{- if .Values.tls.enabled }} --cacert "$KULA_CACERT" --cert "$KULA_CERT" --key "$KULA_KEY"{{ end }}
+          test "`redis-cli "$@" SET kula:helm-test passed EX 60`" = OK
+          test "`redis-cli "$@" GETDEL kula:helm-test`" = passed
+      env:
+        {{- include "kula.clientEnv" (list . (include "kula.host" .)) | nindent 8 }}
+      resources:
+        requests: {cpu: 50m, memory: 64Mi}
+        limits: {cpu: 500m, memory: 64Mi}
+      {{- if .Values.tls.enabled }}
+      volumeMounts:
+        - {name: tls, mountPath: /run/kula/tls}
+  volumes:
+    - name: tls
+      secret: {secretName: {{ include "kula.tlsSecret" . }}, defaultMode: 288}
+      {{- end }}

@@ -1,0 +1,103 @@
+# The manual's page kubernetes.md explains these values.
+
+image:
+  # Your build of utils/container/Dockerfile.
+  repository: kula
+  tag: latest
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# Nodes in the ring. Change it to grow or shrink.
+replicaCount: 3
+# Copies of each key. On a running ring, use `kula-ctl replicas` first.
+copies: 3
+
+# More lines of kula.conf. A change restarts the pods one at a time.
+config: |
+  maxmemory-policy allkeys-lru
+
+# maxmemory is 80 % of the memory limit. There is a worker per CPU of the limit.
+resources:
+  requests: {cpu: "1", memory: 1Gi}
+  limits: {cpu: "2", memory: 1Gi}
+
+persistence:
+  # With false, there are no volumes and no commit log.
+  enabled: true
+  size: 10Gi
+  storageClass: ""
+
+auth:
+  # With false, clients need no password.
+  enabled: true
+  # Generated if empty.
+  password: ""
+  # A Secret with the keys `password` and `ring-secret`, in place of the chart's.
+  existingSecret: ""
+
+tls:
+  # Encrypts the client ports and the traffic between nodes.
+  enabled: false
+  # A Secret with tls.crt, tls.key and ca.crt. Generated if empty.
+  existingSecret: ""
+  # Require a certificate from clients.
+  authClients: false
+
+# Copies of a key go to different racks. A rack is a `host` or a `zone`.
+# `zone` needs a ClusterRole that reads nodes. Choose before the first install.
+rack: host
+# Pods are spread over hosts and zones. With DoNotSchedule, that is required.
+spread:
+  hosts: ScheduleAnyway
+  zones: ScheduleAnyway
+
+service:
+  type: ClusterIP
+  annotations: {}
+clusterDomain: cluster.local
+
+# The time that a pod has to get its permit to stop, or to move its data away.
+terminationGracePeriodSeconds: 600
+# A terminating pod first waits this long for the Service to stop using it.
+preStopDelaySeconds: 3
+
+podDisruptionBudget:
+  enabled: true
+
+# A HorizontalPodAutoscaler, which replaces replicaCount.
+autoscaling:
+  enabled: false
+  minReplicas: 3
+  maxReplicas: 9
+  # Percent of the CPU request.
+  targetCPUUtilization: 70
+
+networkPolicy:
+  # Only the ring's pods can reach the bus port.
+  enabled: true
+  # NetworkPolicy peers for the client ports and the admin port. Empty: anyone.
+  clients: []
+  monitors: []
+
+monitoring:
+  # A ServiceMonitor for the Prometheus operator.
+  serviceMonitor: false
+  # --set-file monitoring.rules=utils/monitoring/alerts.yml
+  rules: ""
+  # --set-file monitoring.dashboard=utils/monitoring/dashboard.json
+  dashboard: ""
+  # For the ServiceMonitor and the PrometheusRule.
+  labels: {}
+
+podAnnotations: {}
+podLabels: {}
+podSecurityContext:
+  runAsNonRoot: true
+  fsGroup: 10001
+  # Otherwise every start makes the data files group-writable.
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+nodeSelector: {}
+tolerations: []
+affinity: {}
+priorityClassName: ""

@@ -81,9 +81,9 @@ class Container:
         except OSError:
             return False
 
-    def client(self, port=6379, **options):
+    def client(self, **options):
         return redis.Redis(
-            self.address, self.engine.ports[port], socket_timeout=TIMEOUT,
+            self.address, self.engine.ports[6379], socket_timeout=TIMEOUT,
             password=self.env.get("REDISCLI_AUTH"), decode_responses=True,
             **self.client_options, **options)
 

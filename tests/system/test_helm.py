@@ -9,6 +9,7 @@ import os
 import shutil
 
 import pytest
+import redis
 
 from containers import running_engine
 from control_plane import ControlPlane
@@ -43,7 +44,7 @@ EVERYTHING = {
 LEAST = {
     "replicaCount": 1, "copies": 1, "persistence": {"enabled": False},
     "auth": {"enabled": False, "existingSecret": "mine"},
-    "podDisruptionBudget": {"enabled": False},
+    "podDisruptionBudget": {"enabled": False}, "sentinel": {"enabled": False},
     "networkPolicy": {"enabled": False}}
 
 
@@ -155,6 +156,9 @@ def test_the_replica_count_grows_and_shrinks_the_ring(release):
     release.apply()
     first = release.wait_healthy(3)
     assert first[0].client().mset(KEYS)
+    sentinel = redis.Redis(first[0].address, first[0].engine.ports[26379])
+    master = wait_for(lambda: sentinel.sentinel_masters()["mymaster"])
+    assert any(master["ip"] in pod.names for pod in first)
     with SteadyLoad(first) as load:
         load.wait_for_progress()
         release.wait_for(lambda: pairs(

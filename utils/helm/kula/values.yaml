@@ -43,6 +43,14 @@ tls:
   # Require a certificate from clients.
   authClients: false
 
+sentinel:
+  # Every node answers the Sentinel protocol on port 26379.
+  enabled: true
+  # redis-py needs its master name here. Other clients can use any.
+  masterNames: [mymaster]
+# Send clients to another pod before one stops. They must reach every pod.
+plannedMoves: false
+
 # Copies of a key go to different racks. A rack is a `host` or a `zone`.
 # `zone` needs a ClusterRole that reads nodes. Choose before the first install.
 rack: host

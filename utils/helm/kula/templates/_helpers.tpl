@@ -114,6 +114,11 @@ port 6379
 {{- if not .Values.auth.enabled }}
 protected-mode no
 {{- end }}
+{{- if .Values.sentinel.enabled }}
+sentinel-port 26379
+sentinel-master-names {{ join " " .Values.sentinel.masterNames }}
+{{- end }}
+planned-moves {{ .Values.plannedMoves | ternary "yes" "no" }}
 ring-name {{ include "kula.name" . }}
 ring-secret-file /run/kula/secret/ring-secret
 ring-seeds {{ include "kula.nodesHost" . }}:16379

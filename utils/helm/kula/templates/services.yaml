@@ -10,6 +10,9 @@ spec:
     {{- include "kula.selector" . | nindent 4 }}
   ports:
     - {name: client, port: 6379}
+    {{- if .Values.sentinel.enabled }}
+    - {name: sentinel, port: 26379}
+    {{- end }}
 ---
 # Nodes find each other through this name, also while they start or leave.
 apiVersion: v1

@@ -62,6 +62,9 @@ spec:
             - {name: client, containerPort: 6379}
             - {name: admin, containerPort: 8379}
             - {name: bus, containerPort: 16379}
+            {{- if .Values.sentinel.enabled }}
+            - {name: sentinel, containerPort: 26379}
+            {{- end }}
           livenessProbe:
             httpGet: {path: /healthz, port: admin}
             timeoutSeconds: 5

@@ -54,6 +54,7 @@ void admin_memory_stats(struct cmd_call *call);
 void admin_memory_usage(struct cmd_call *call);
 void admin_monitor(struct cmd_call *call);
 void admin_save(struct cmd_call *call);
+void admin_waitaof(struct cmd_call *call);
 void admin_bgsave(struct cmd_call *call);
 void admin_bgrewriteaof(struct cmd_call *call);
 void admin_ping(struct cmd_call *call);

@@ -173,6 +173,9 @@ struct cmd_host {
     void (*sleep)(struct cmd_call *call, int64_t until_ms);
     /* the reply to SAVE comes when the save has ended */
     void (*wait_for_save)(struct cmd_call *call);
+    /* WAITAOF with valid arguments. It replies, at once or by `until_ms`. */
+    void (*wait_for_sync)(struct cmd_call *call, bool is_wanted,
+                          int64_t until_ms);
     /* FLUSHALL (db < 0) and FLUSHDB: their reply comes when the keys are gone,
      * and others go on meanwhile */
     void (*flush)(struct cmd_call *call, int32_t db);
@@ -322,6 +325,12 @@ struct log_facts {
     _Atomic uint64_t saved_bytes, saving_bytes; /* of the last, the next one */
     _Atomic uint64_t saved_changes, saving_changes; /* store_changes() */
     _Atomic uint64_t saves_before; /* of the log, when the next one began */
+    /* Without appendonly; see command/save_rules.h. */
+    _Atomic bool can_open;     /* the server can open a log just for a save */
+    _Atomic bool is_on_demand; /* it has no other log */
+    _Atomic bool is_reloaded;  /* the next start would load the snapshot */
+    _Atomic bool was_flushed;  /* since the last save began */
+    _Atomic bool saves_at_exit;
 };
 
 struct slowlog;

@@ -12,6 +12,7 @@
 #include "command/multi.h"
 #include "command/packed.h"
 #include "command/pubsub.h"
+#include "command/save_rules.h"
 #include "command/scripting.h"
 #include "command/tracking.h"
 
@@ -259,6 +260,7 @@ passes_log(struct cmd_call *call)
 {
     struct log *log =
         atomic_load_explicit(&call->env->shared->log, memory_order_acquire);
+    const struct log_facts *facts = &call->env->shared->log_facts;
     char text[96];
 
     if ((call->spec->flags & CMD_RENEWS) &&
@@ -266,10 +268,17 @@ passes_log(struct cmd_call *call)
         reject(call, GATES_OOM_TEXT);
         return false;
     }
+    if (UNLIKELY(atomic_load(&facts->save_failed)) &&
+        is_disk_in_the_way(call) && save_rules_have_failed(call->env->shared)) {
+        reject(call, "MISCONF Errors writing the snapshot; writes are refused "
+                     "until a save succeeds (stop-writes-on-bgsave-error). "
+                     "Check the server's log.");
+        return false;
+    }
     if (LIKELY(log == NULL) ||
         LIKELY(log_may_write(log) && room_of(call, log) != LOG_ROOM_NONE &&
                (log_may_grow(log) || !(call->spec->flags & CMD_DENYOOM))) ||
-        !is_disk_in_the_way(call)) {
+        atomic_load(&facts->is_on_demand) || !is_disk_in_the_way(call)) {
         return true;
     }
     (void)snprintf(
@@ -283,6 +292,8 @@ bool
 cmd_check_log(struct cmd_call *call)
 {
     if (LIKELY(!(call->spec->flags & CMD_RENEWS) &&
+               !atomic_load_explicit(&call->env->shared->log_facts.save_failed,
+                                     memory_order_relaxed) &&
                atomic_load_explicit(&call->env->shared->log,
                                     memory_order_relaxed) == NULL))
         return true;
@@ -298,6 +309,7 @@ gates_check_logged(struct cmd_call *call, size_t start, bool is_write)
     if (LIKELY(log == NULL) || !is_write ||
         LIKELY(log_failed_at(log) == LOG_NO_FAILURE) ||
         call->reply->out.used <= start ||
+        atomic_load(&call->env->shared->log_facts.is_on_demand) ||
         settings_int(call->env->shared->settings,
                      SETTING_STOP_WRITES_ON_BGSAVE_ERROR) == 0) {
         return;
@@ -530,6 +542,9 @@ cmd_refuses_writes(const struct cmd_env *env)
         atomic_load_explicit(&shared->log, memory_order_acquire);
 
     if (store_is_disk_full(shared->store)) return "disk-max-bytes";
+    if (save_rules_have_failed(shared) &&
+        settings_int(shared->settings, SETTING_STOP_WRITES_ON_BGSAVE_ERROR))
+        return "the last save failed";
     if (log != NULL && !log_may_write(log) &&
         settings_int(shared->settings, SETTING_STOP_WRITES_ON_BGSAVE_ERROR)) {
         return log_error_text(log);

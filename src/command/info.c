@@ -418,8 +418,9 @@ static void
 info_persistence(struct info *info)
 {
     const struct log_facts *facts = &info->shared->log_facts;
-    struct log *log = atomic_load(&info->shared->log);
-    bool is_rewriting = atomic_load(&facts->is_rewriting);
+    bool is_on_demand = atomic_load(&facts->is_on_demand);
+    struct log *log = is_on_demand ? NULL : atomic_load(&info->shared->log);
+    bool is_rewriting = !is_on_demand && atomic_load(&facts->is_rewriting);
     struct log_stats stats = {0};
 
     if (log != NULL) log_stats(log, &stats);

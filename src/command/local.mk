@@ -155,6 +155,8 @@ src_libkula_a_SOURCES += \
 	src/command/routing.h \
 	src/command/save.c \
 	src/command/save.h \
+	src/command/save_rules.c \
+	src/command/save_rules.h \
 	src/command/saved_call.c \
 	src/command/saved_call.h \
 	src/command/script_table.c \

@@ -6,7 +6,27 @@
 #include "command/save.h"
 
 #include "base/err.h"
+#include "base/number.h"
 #include "command/admin.h"
+
+static bool
+claim(struct log_facts *facts, int64_t now_ms)
+{
+    int state = SAVE_NONE;
+
+    if (!atomic_compare_exchange_strong(&facts->save_state, &state, SAVE_ASKED))
+        return false;
+    atomic_store(&facts->save_began_ms, now_ms);
+    return true;
+}
+
+bool
+save_schedule(struct cmd_shared *shared, int64_t now_ms)
+{
+    if (!claim(&shared->log_facts, now_ms)) return false;
+    atomic_store(&shared->log_facts.save_state, SAVE_WAITS);
+    return true;
+}
 
 bool
 save_begin(struct cmd_shared *shared, struct log *log)
@@ -14,6 +34,7 @@ save_begin(struct cmd_shared *shared, struct log *log)
     struct log_facts *facts = &shared->log_facts;
     struct log_stats stats;
 
+    atomic_store(&facts->was_flushed, false);
     log_stats(log, &stats);
     atomic_store(&facts->saves_before, stats.snapshots);
     atomic_store(&facts->saving_bytes, stats.bytes);
@@ -63,18 +84,20 @@ ask_save(struct cmd_call *call, bool may_wait)
 {
     struct log_facts *facts = &call->env->shared->log_facts;
     struct log *log = log_of(call);
-    int state = SAVE_NONE;
+    bool is_on_demand = atomic_load(&facts->is_on_demand);
 
-    if (log == NULL) {
+    if (log == NULL && !is_on_demand) {
         reply_error(call->reply, no_log);
         return false;
     }
-    if (!atomic_compare_exchange_strong(&facts->save_state, &state,
-                                        SAVE_ASKED)) {
+    if (!claim(facts, call->env->now_ms)) {
         reply_error(call->reply, "ERR Background save already in progress");
         return false;
     }
-    atomic_store(&facts->save_began_ms, call->env->now_ms);
+    if (is_on_demand) {
+        atomic_store(&facts->save_state, SAVE_WAITS);
+        return true;
+    }
     if (atomic_load(&facts->is_partial) && !may_wait) {
         reply_error(call->reply, busy);
     } else if (save_begin(call->env->shared, log)) {
@@ -108,7 +131,8 @@ admin_bgsave(struct cmd_call *call)
         admin_syntax_error(call);
     } else if (ask_save(call, may_wait || call->is_in_exec)) {
         reply_status(call->reply,
-                     call->is_in_exec || atomic_load(&facts->is_partial)
+                     call->is_in_exec || (atomic_load(&facts->is_partial) &&
+                                          !atomic_load(&facts->is_on_demand))
                          ? "Background saving scheduled"
                          : "Background saving started");
     }
@@ -123,7 +147,7 @@ admin_bgrewriteaof(struct cmd_call *call)
     struct log_facts *facts = &call->env->shared->log_facts;
     bool waits = call->is_in_exec || save_state(call->env->shared) != SAVE_NONE;
 
-    if (log_of(call) == NULL) {
+    if (log_of(call) == NULL || atomic_load(&facts->is_on_demand)) {
         reply_error(call->reply, no_log);
     } else if (atomic_load(&facts->is_rewriting) ||
                (atomic_exchange(&facts->wants_rewrite, true) && !waits)) {
@@ -133,5 +157,36 @@ admin_bgrewriteaof(struct cmd_call *call)
         reply_status(call->reply,
                      waits ? "Background append only file rewriting scheduled"
                            : "Background append only file rewriting started");
+    }
+}
+
+/* WAITAOF numlocal numreplicas timeout */
+void
+admin_waitaof(struct cmd_call *call)
+{
+    const struct cmd_env *env = call->env;
+    int64_t local, replicas, timeout_ms;
+
+    if (!cmd_int_arg(call, 1, &local)) return;
+    if (local < 0 || local > 1) {
+        reply_error(call->reply,
+                    "ERR value is out of range, value must between 0 and 1");
+    } else if (!number_parse_int(call->args[2], &replicas) || replicas < 0) {
+        reply_error(call->reply, "ERR value is out of range, must be positive");
+    } else if (!number_parse_int(call->args[3], &timeout_ms)) {
+        reply_error(call->reply,
+                    "ERR timeout is not an integer or out of range");
+    } else if (timeout_ms < 0) {
+        reply_error(call->reply, "ERR timeout is negative");
+    } else if (timeout_ms > INT64_MAX - env->wall_ms) {
+        reply_error(call->reply, "ERR timeout is out of range");
+    } else if (local > 0 &&
+               settings_int(env->shared->settings, SETTING_APPENDONLY) == 0) {
+        reply_error(call->reply, "ERR WAITAOF cannot be used when numlocal is "
+                                 "set but appendonly is disabled.");
+    } else {
+        env->shared->host->wait_for_sync(
+            call, local > 0 && !call->is_in_exec,
+            timeout_ms > 0 ? env->now_ms + timeout_ms : INT64_MAX);
     }
 }

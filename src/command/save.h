@@ -7,7 +7,8 @@
  *                                        room to begin with, at the moment
  *
  * Who has taken it to ASKED begins it; WAITS and RUNS are looked after by
- * worker 0 (node/log.c).
+ * worker 0 (node/log.c). On a node without a log every save WAITS, while
+ * node/save.c opens one for it and all keys are written there.
  */
 #ifndef COMMAND_SAVE_H
 #define COMMAND_SAVE_H
@@ -22,6 +23,8 @@ save_state(const struct cmd_shared *shared)
     return (enum save_state)atomic_load(&shared->log_facts.save_state);
 }
 
+/* Go from NONE to WAITS. Return false if a save is under way. */
+bool save_schedule(struct cmd_shared *shared, int64_t now_ms);
 /* Begins what is ASKED or WAITS: it RUNS. False: not now; log_error() may say
  * why. */
 bool save_begin(struct cmd_shared *shared, struct log *log);

@@ -4,6 +4,7 @@
  * that probe.
  */
 #include "command/admin.h"
+#include "command/save_rules.h"
 
 #include <stdio.h>
 
@@ -137,7 +138,8 @@ is_kept(const struct cmd_shared *shared)
 {
     const struct log *log = atomic_load(&shared->log);
 
-    if (atomic_load(&shared->loading.is_on)) return true;
+    if (atomic_load(&shared->loading.is_on) || save_rules_can_apply(shared))
+        return true;
     return log != NULL && log_error(log) == 0 &&
            !atomic_load(&shared->log_facts.is_partial) &&
            settings_int(shared->settings, SETTING_APPENDONLY) != 0;

@@ -17,8 +17,7 @@ SETTING_CHOICES(CHOICES_ARRAY)
 /* clang-format off */
 #define REASON_NONE NULL
 #define REASON_NOT_YET "not supported yet"
-#define REASON_OWN_SAVES "the commit log (appendonly) persists keys; " \
-    "snapshots are taken only by SAVE and BGSAVE"
+#define REASON_OWN_SAVES "snapshots have the format of the commit log"
 #define REASON_OWN_FILES "the commit log has its own format and compaction"
 #define REASON_OWN_CHECKS "RDB data is always checked in full, whatever its version"
 #define REASON_NO_REPLICAS "there are no masters and replicas here"

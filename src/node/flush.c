@@ -18,6 +18,13 @@ struct flush {
     uint32_t slot; /* those below are done */
 };
 
+/* As in Redis, save rules follow FLUSHALL with a save at once. */
+static void
+note_end(const struct cmd_env *env, int32_t db)
+{
+    if (db < 0) atomic_store(&env->shared->log_facts.was_flushed, true);
+}
+
 void
 host_flush(struct cmd_call *call, int32_t db)
 {
@@ -26,6 +33,7 @@ host_flush(struct cmd_call *call, int32_t db)
     uint32_t slot = 0;
 
     if (store_flush_some(call->store, db, &slot, TURN_KEYS, call->wall_ms)) {
+        note_end(call->env, db);
         notify_flush(call);
         reply_ok(call->reply);
         return;
@@ -60,6 +68,7 @@ flush_turn_end(struct worker *worker)
         return;
     }
     worker->flushes = flush->next;
+    note_end(env, flush->db);
     hub_send_one(env->shared->hub, &(struct item){.type = ITEM_FLUSH});
     if (flush->session != NULL) {
         session_finish(flush->session, worker->env, BYTES_LIT("+OK\r\n"));

@@ -18,6 +18,8 @@
 #include "node/node.h"
 #include "node/pinned.h"
 #include "node/queries.h"
+#include "node/save.h"
+#include "node/wait_sync.h"
 #include "persist/compaction.h"
 #include "persist/disk_tier.h"
 #include "persist/rewrite.h"
@@ -97,6 +99,7 @@ struct worker {
     uint64_t vain_places[FETCH_VAIN_MOST];
     uint32_t vain_count;
     int64_t vain_until_ms;
+    struct sync_waits sync_waits;
     struct flush *flushes;  /* owned; under way: flush.c */
     uint32_t saver_count;   /* sessions that wait for a save */
     struct log *strict_log; /* of this turn: replies wait for it; or NULL */
@@ -150,6 +153,7 @@ struct node {
     struct worker *workers;
     uint32_t worker_count;
     struct ring *ring; /* NULL: alone for ever */
+    struct saving saving;
     struct upkeep_log log_upkeep;
     struct catalog_sync catalog;
     struct access access;
@@ -207,7 +211,6 @@ void hold_release(struct worker *worker);
 void log_turn(struct worker *worker);
 void log_turn_end(struct worker *worker);
 void log_tick(struct worker *worker);
-void host_wait_for_save(struct cmd_call *call);
 int64_t log_deadline_ms(const struct worker *worker);
 
 /* The store belongs to those who read the log back. */

@@ -67,6 +67,8 @@ src_libkula_a_SOURCES += \
 	src/node/ring_config.c \
 	src/node/ring_config.h \
 	src/node/safe_to_stop.c \
+	src/node/save.c \
+	src/node/save.h \
 	src/node/scaler.c \
 	src/node/scaler.h \
 	src/node/sets_host.c \
@@ -81,5 +83,7 @@ src_libkula_a_SOURCES += \
 	src/node/topology_host.c \
 	src/node/topology_host.h \
 	src/node/upkeep.c \
+	src/node/wait_sync.c \
+	src/node/wait_sync.h \
 	src/node/wakeups.c \
 	src/node/wakeups.h

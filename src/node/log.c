@@ -173,6 +173,7 @@ node_log_moved(struct node *node)
 
     for (i = 0; i < node->worker_count; i++) {
         if (atomic_load(&node->workers[i].held_count) > 0 ||
+            atomic_load(&node->workers[i].sync_waits.has_any) ||
             atomic_load(&node->workers[i].waits_for_log))
             wake_worker(node, i);
     }
@@ -214,6 +215,8 @@ log_turn(struct worker *worker)
     if (UNLIKELY(worker->has_lost_log) && !had_lost)
         drop_waiting_clients(worker);
     if (UNLIKELY(worker->held != NULL)) hold_release(worker);
+    if (UNLIKELY(atomic_load(&worker->sync_waits.has_any)))
+        wait_sync_turn(worker);
 }
 
 static void
@@ -249,7 +252,8 @@ finish_rewrite(struct worker *worker, struct log *log)
     log_rewrite_end(log);
     upkeep->state = LOG_IDLE;
     atomic_store(&worker->node->shared.log_facts.is_partial, false);
-    atomic_fetch_add(&worker->node->shared.log_facts.rewrites, 1);
+    if (!atomic_load(&worker->node->shared.log_facts.is_on_demand))
+        atomic_fetch_add(&worker->node->shared.log_facts.rewrites, 1);
     note_rewrite_end(worker);
 }
 
@@ -490,38 +494,6 @@ log_deadline_ms(const struct worker *worker)
                : INT64_MAX;
 }
 
-/* ---- SAVE ---- */
-
-void
-host_wait_for_save(struct cmd_call *call)
-{
-    struct session *session = inside_session(call);
-
-    session->waits_for_save = true;
-    call->client->flags |= CLIENT_WAITING;
-    inside_worker(call)->saver_count++;
-}
-
-static void
-answer_savers(struct worker *worker)
-{
-    const struct log_facts *facts = &worker->node->shared.log_facts;
-    struct bytes reply =
-        atomic_load(&facts->save_failed)
-            ? BYTES_LIT("-ERR Errors while saving, see the log file\r\n")
-            : BYTES_LIT("+OK\r\n");
-    struct session *session;
-
-    if (save_state(&worker->node->shared) != SAVE_NONE) return;
-    for (session = worker->first; session != NULL; session = session->next) {
-        if (!session->waits_for_save) continue;
-        session->waits_for_save = false;
-        worker->saver_count--;
-        session_finish(session, worker->env, reply);
-        inside_wake(worker, session);
-    }
-}
-
 /* ---- now and then: rewriting and saving are worker 0's ---- */
 
 static uint64_t
@@ -751,11 +723,10 @@ log_tick(struct worker *worker)
         tell_unreadable(worker);
         if (log != NULL) {
             look_after_log(worker, log);
-        } else if (save_state(&worker->node->shared) > SAVE_ASKED) {
+        } else if (save_state(&worker->node->shared) == SAVE_RUNS) {
             save_end(worker->env, false);
         }
     }
-    if (UNLIKELY(worker->saver_count > 0)) answer_savers(worker);
 }
 
 /* ---- the start ---- */

@@ -212,11 +212,12 @@ static const struct cmd_host host = {
     .monitor = host_monitor,
     .pause = host_pause,
     .sleep = host_sleep,
-    .wait_for_save = host_wait_for_save,
+    .wait_for_save = save_wait_command,
+    .wait_for_sync = wait_sync_command,
     .flush = host_flush,
     .fetch = host_fetch,
-    .shutdown = stop_command,
-    .abort_shutdown = stop_abort_command,
+    .shutdown = save_stop_command,
+    .abort_shutdown = save_abort_command,
     .config_rewrite = host_config_rewrite,
     .read_acl_file = access_read_file,
     .write_acl_file = access_write_file,
@@ -895,6 +896,8 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
     failover_host_tick(worker); /* sees a leave before the ring ends it */
     if (worker->bus != NULL) ring_tick(worker);
     log_tick(worker);
+    save_tick(worker);
+    if (atomic_load(&worker->sync_waits.has_any)) wait_sync_tick(worker);
     if (worker->index != 0) return;
     shard_view_tick(worker->node, env->now_ms);
     mem_decay();

@@ -84,6 +84,9 @@ struct node_effects {
     void (*read)(void *self, uint32_t worker, struct value_read *read);
     /* log_wants_thread(): the log's thread is to look again; may be NULL */
     void (*log_kick)(void *self);
+    /* Worker 0, if log_facts.can_open: the temporary log of node/save.h. */
+    bool (*open_save_log)(void *self);
+    void (*close_save_log)(void *self);
     /* Worker 0: look up a seed's name. If it returns true, worker_seed_resolved
      * follows in a later turn. NULL: names go to bus_connect unresolved. */
     bool (*resolve_seed)(void *self, uint32_t seed, const char *host);

@@ -47,6 +47,8 @@ src_libkulaos_a_SOURCES += \
 	src/os/signals.h \
 	src/os/small_file.c \
 	src/os/small_file.h \
+	src/os/snapshot_dir.c \
+	src/os/snapshot_dir.h \
 	src/os/socket.c \
 	src/os/socket.h \
 	src/os/tls.c \

@@ -18,6 +18,7 @@
 #include "os/log_reads.h"
 #include "os/mapped_file.h"
 #include "os/signals.h"
+#include "os/snapshot_dir.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -33,10 +34,6 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
-
-#define SNAPSHOT "snapshot"
-#define SNAPSHOT_NEW "snapshot.new"
-#define SNAPSHOT_OLD "snapshot.old"
 
 enum { RELEASE_BYTES = 1024 * 1024 }; /* so many synced pages at a time */
 
@@ -281,7 +278,8 @@ log_disk_retire(const struct log_disk *disk, uint64_t last_id)
 
 static const char *const notes[] = {[LOG_DISK_KEPT] = "kept",
                                     [LOG_DISK_UNSAFE] = "unsafe",
-                                    [LOG_DISK_TIER] = "tier"};
+                                    [LOG_DISK_TIER] = "tier",
+                                    [LOG_DISK_AUTOLOAD] = SNAPSHOT_AUTOLOAD};
 
 static bool
 is_note(const char *name)
@@ -694,6 +692,8 @@ note_in_snapshot(const struct log_disk *disk, int dir_fd)
 
     if (error == 0 && log_disk_has(disk, LOG_DISK_TIER))
         error = make_note(dir_fd, LOG_DISK_TIER);
+    if (error == 0 && !log_disk_has(disk, LOG_DISK_KEPT))
+        error = make_note(dir_fd, LOG_DISK_AUTOLOAD);
     return error;
 }
 
@@ -722,6 +722,12 @@ remove_snapshot(int data_fd, const char *name)
     (void)closedir(dir);
     if (error == 0 && unlinkat(data_fd, name, AT_REMOVEDIR) < 0) error = errno;
     return error;
+}
+
+void
+log_disk_remove_temporary(int data_fd)
+{
+    (void)remove_snapshot(data_fd, SNAPSHOT_TEMPORARY);
 }
 
 static int

@@ -44,6 +44,7 @@ enum log_disk_note {
                       * the disk has not may still be in the kernel's memory,
                       * and look well. The thread sees to it */
     LOG_DISK_TIER, /* memory may have no room for all of it: see log_setup.c */
+    LOG_DISK_AUTOLOAD, /* in a snapshot of a log that is not KEPT */
 };
 bool log_disk_has(const struct log_disk *disk, enum log_disk_note note);
 /* ERR_SYSTEM: errno. */
@@ -53,6 +54,9 @@ int log_disk_note(const struct log_disk *disk, enum log_disk_note note,
 bool log_disk_is_snapshot(const struct log_disk *disk);
 /* For reading single values: log_reads.h. */
 struct log_reads *log_disk_reads(struct log_disk *disk);
+
+/* Remove SNAPSHOT_TEMPORARY with its log. */
+void log_disk_remove_temporary(int data_fd);
 
 /* ---- before the thread is started ---- */
 

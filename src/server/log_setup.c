@@ -10,8 +10,11 @@
 #include "base/hash.h"
 #include "base/log_line.h"
 #include "base/memory.h"
+#include "command/info.h"
+#include "command/save_rules.h"
 #include "node/catalog_sync.h"
 #include "node/log.h"
+#include "node/save.h"
 #include "os/clock.h"
 #include "os/crash.h"
 #include "os/file_memory.h"
@@ -19,6 +22,7 @@
 #include "os/loop.h"
 #include "os/process.h"
 #include "os/signals.h"
+#include "os/snapshot_dir.h"
 #include "persist/disk_tier.h"
 #include "persist/footer.h"
 #include "persist/recovery.h"
@@ -28,6 +32,25 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
+
+enum {
+    PATIENCE_MS = 10 * 1000, /* for free space, when stopping */
+    TEMPORARY_SEGMENT_BYTES_MIN = 4 * 1024 * 1024,
+};
+
+static struct log_facts *
+facts_of(const struct log_setup *setup)
+{
+    return &node_shared(setup->node)->log_facts;
+}
+
+/* Where the log is, or is being loaded from. */
+static struct log_disk *
+disk_in_use(const struct log_setup *setup)
+{
+    return setup->temporary != NULL ? setup->temporary : setup->disk;
+}
 
 static bool
 is_kept(const struct log_setup *setup)
@@ -142,35 +165,158 @@ open_log(struct log_setup *setup, const struct log_disk_file *files,
     count_on(setup, files, count);
     config.next_id = setup->next_id;
     node_size_log(setup->settings, &config);
+    if (setup->temporary != NULL) { /* spare segments take disk space */
+        uint64_t live = info_live_bytes(node_shared(setup->node)->store);
+
+        config.policy = LOG_SYNC_NO;
+        while (config.segment_bytes > live / 8 &&
+               config.segment_bytes > TEMPORARY_SEGMENT_BYTES_MIN)
+            config.segment_bytes /= 2;
+    }
     process_random(&config.seed, sizeof(config.seed));
     setup->log = log_new(&config);
     for (i = 0; i < count; i++)
         log_adopt(setup->log, files[i].id, files[i].bytes, files[i].has_end);
-    if (log_disk_start(setup->disk, setup->log, moved, setup) != ERR_OK) {
+    if (log_disk_start(disk_in_use(setup), setup->log, moved, setup) !=
+        ERR_OK) {
         log_line(LOG_LEVEL_WARNING, "cannot start the commit log thread: %s",
                  strerror(errno));
         log_free(setup->log);
         setup->log = NULL;
         return ERR_SYSTEM;
     }
-    note_kept(setup);
+    if (setup->temporary == NULL) {
+        note_kept(setup);
+        atomic_store(&facts_of(setup)->is_on_demand, false);
+    }
+    atomic_store(&setup->kicked, disk_in_use(setup));
     node_set_log(setup->node, setup->log, is_new);
     return ERR_OK;
 }
 
-/* The lock is held. */
+static uint64_t
+turns_of(const struct log_setup *setup, uint32_t worker)
+{
+    return metric_get(&node_shared(setup->node)->envs[worker].metrics.turns);
+}
+
+static bool
+is_unused(const struct log_setup *setup, const struct retired_log *retired)
+{
+    uint32_t i;
+
+    for (i = 0; i < setup->worker_count; i++) {
+        /* the turn that had begun may have fetched the log late */
+        if (turns_of(setup, i) < retired->turns[i] + 3) return false;
+    }
+    return true;
+}
+
+static void
+free_retired(struct retired_log **link)
+{
+    while (*link != NULL) {
+        struct retired_log *retired = *link;
+
+        *link = retired->next;
+        log_free(retired->log);
+        log_disk_free(retired->disk);
+        mem_free(retired);
+    }
+}
+
+/* Also free the earlier ones that no worker can see any more. */
+static void
+retire(struct log_setup *setup)
+{
+    struct retired_log *retired = mem_must_zero(
+        sizeof(*retired) + setup->worker_count * sizeof(*retired->turns));
+    struct retired_log **link = &setup->retired;
+    uint32_t i;
+
+    while (*link != NULL && !is_unused(setup, *link))
+        link = &(*link)->next;
+    free_retired(link);
+    retired->next = setup->retired;
+    retired->log = setup->log;
+    retired->disk = setup->temporary;
+    for (i = 0; i < setup->worker_count; i++)
+        retired->turns[i] = turns_of(setup, i);
+    setup->retired = retired;
+    setup->log = NULL;
+    setup->temporary = NULL;
+}
+
+/* The lock is held. A temporary log is removed. */
 static void
 close_log(struct log_setup *setup)
 {
-    if (setup->log == NULL) return;
-    node_set_log(setup->node, NULL, false);
-    log_disk_stop(setup->disk);
-    setup->next_id = log_next_id(setup->log);
-    setup->position = log_position(setup->log);
-    setup->old_logs = mem_must_array(setup->old_logs, setup->old_count + 1,
-                                     sizeof(struct log *));
-    setup->old_logs[setup->old_count++] = setup->log;
-    setup->log = NULL;
+    struct log_facts *facts = facts_of(setup);
+
+    if (setup->log != NULL) {
+        node_set_log(setup->node, NULL, false);
+        log_disk_stop(disk_in_use(setup));
+        atomic_store(&setup->kicked, NULL);
+        setup->next_id = log_next_id(setup->log);
+        setup->position = log_position(setup->log);
+    }
+    if (setup->temporary != NULL) log_disk_remove_temporary(setup->dir_fd);
+    if (setup->log != NULL || setup->temporary != NULL) retire(setup);
+    atomic_store(&facts->is_on_demand, atomic_load(&facts->can_open));
+}
+
+static int
+make_temporary(struct log_setup *setup)
+{
+    log_disk_remove_temporary(setup->dir_fd);
+    if (log_disk_open(&setup->temporary, setup->dir_fd, SNAPSHOT_TEMPORARY) ==
+        ERR_OK)
+        return ERR_OK;
+    log_line(LOG_LEVEL_WARNING, "Cannot create the directory '%s': %s",
+             SNAPSHOT_TEMPORARY, strerror(errno));
+    return ERR_SYSTEM;
+}
+
+bool
+log_setup_open_temporary(struct log_setup *setup)
+{
+    bool is_open;
+
+    lock_take(&setup->lock);
+    if (setup->log == NULL && setup->load == NULL &&
+        make_temporary(setup) == ERR_OK &&
+        open_log(setup, NULL, 0, true) != ERR_OK)
+        close_log(setup);
+    is_open = setup->log != NULL;
+    lock_drop(&setup->lock);
+    return is_open;
+}
+
+static void
+report_save(const struct log_setup *setup)
+{
+    struct log_stats stats;
+    int error = log_error(setup->log);
+
+    if (!atomic_load(&facts_of(setup)->save_failed)) {
+        log_line(LOG_LEVEL_NOTICE, "Snapshot saved");
+        return;
+    }
+    log_stats(setup->log, &stats);
+    if (error == 0) error = stats.snapshot_error;
+    log_line(LOG_LEVEL_WARNING, "Cannot save a snapshot: %s",
+             strerror(error != 0 ? error : ENOSPC));
+}
+
+void
+log_setup_close_temporary(struct log_setup *setup)
+{
+    lock_take(&setup->lock);
+    if (setup->temporary != NULL && setup->log != NULL) {
+        report_save(setup);
+        close_log(setup);
+    }
+    lock_drop(&setup->lock);
 }
 
 /* What lies there is of a time when other things were true. */
@@ -206,6 +352,10 @@ begin_anew(struct log_setup *setup)
 static void
 follow_settings(struct log_setup *setup)
 {
+    if (setup->temporary != NULL) {
+        if (!is_wanted(setup)) return;
+        close_log(setup); /* a save that still waits goes on with the new log */
+    }
     if (!is_wanted(setup)) {
         close_log(setup);
         note_kept(setup);
@@ -233,7 +383,9 @@ log_setup_changed(struct log_setup *setup)
 void
 log_setup_kick(struct log_setup *setup)
 {
-    log_disk_kick(setup->disk);
+    struct log_disk *disk = atomic_load(&setup->kicked);
+
+    if (disk != NULL) log_disk_kick(disk);
 }
 
 /* ---- the start ---- */
@@ -323,7 +475,7 @@ is_too_much(const struct log_setup *setup)
     uint32_t count, i;
     bool is_safe;
 
-    if (has_tier(setup) || !log_disk_has(setup->disk, LOG_DISK_TIER))
+    if (has_tier(setup) || !log_disk_has(disk_in_use(setup), LOG_DISK_TIER))
         return false;
     files = log_load_files(setup->load, &count, &is_safe);
     for (i = 0; i < count; i++)
@@ -333,8 +485,8 @@ is_too_much(const struct log_setup *setup)
              "cannot start: disk-max-bytes is 0, and the log's %" PRIu64
              " MiB may exceed maxmemory: start with --disk-max-bytes or a "
              "larger --maxmemory; to evict what does not fit, remove the file "
-             "'tier' in the log's directory",
-             bytes >> 20);
+             "'tier' in the %s's directory",
+             bytes >> 20, setup->loads_snapshot ? "snapshot" : "log");
     return true;
 }
 
@@ -355,6 +507,7 @@ begin_rdb(struct log_setup *setup)
     if (err == ERR_OK && setup->rdb.has_old_log)
         err = log_disk_note(setup->disk, LOG_DISK_KEPT, false);
     if (err != ERR_OK) return err;
+    if (setup->loads_snapshot) rdb_load_deinit(&setup->rdb);
     if (setup->rdb.name == NULL) return rdb_load_end(&setup->rdb);
     rdb_load_libraries(&setup->rdb);
     (void)catalog_sync_save(setup->node);
@@ -366,39 +519,79 @@ begin_rdb(struct log_setup *setup)
     return ERR_OK;
 }
 
-int
-log_setup_begin(struct log_setup *setup)
+/* Decide whether this run can take snapshots, and loads the last one. */
+static void
+plan_snapshots(struct log_setup *setup)
+{
+    char *name = settings_text(setup->settings, SETTING_APPENDDIRNAME);
+    struct log_facts *facts = facts_of(setup);
+    bool is_ordered =
+        settings_int(setup->settings, SETTING_ORDERED_REPLICATION) != 0;
+    bool can_open = !is_ordered && !snapshot_dir_is_reserved(name);
+    bool is_writable = faccessat(setup->dir_fd, ".", W_OK, 0) == 0;
+    bool is_in_ring = save_was_in_ring(setup->node);
+    bool has_snapshot = can_open && snapshot_dir_find_autoload(setup->dir_fd);
+
+    mem_free(name);
+    if (can_open) log_disk_remove_temporary(setup->dir_fd);
+    facts->can_open = facts->is_on_demand = can_open;
+    facts->is_reloaded = can_open && is_writable && !is_in_ring;
+    setup->loads_snapshot = has_snapshot && !is_kept(setup) && !is_in_ring;
+    if (has_snapshot && !setup->loads_snapshot) {
+        log_line(
+            LOG_LEVEL_WARNING, "The directory '" SNAPSHOT "' is not loaded: %s",
+            is_kept(setup)
+                ? "with appendonly yes, only the commit log is. To convert "
+                  "a snapshot, load it with appendonly no and use CONFIG "
+                  "SET appendonly yes"
+                : "in a ring, it could bring deleted keys back");
+    }
+    if (!(can_open && is_writable) && !is_kept(setup) &&
+        save_rules_exist(setup->settings)) {
+        log_line(LOG_LEVEL_WARNING,
+                 "save has no effect, and all data is lost at a restart: %s",
+                 can_open ? "the data directory is not writable"
+                 : is_ordered
+                     ? "experimental-ordered-replication takes no snapshots"
+                     : "snapshots need the directory that appenddirname names");
+    }
+}
+
+/* Recovery may rename and truncate files, so it works on links to them. */
+static int
+link_snapshot(struct log_setup *setup)
+{
+    char *name = settings_text(setup->settings, SETTING_APPENDDIRNAME);
+    int err = has_tier(setup) ? remove_log(setup) : make_temporary(setup);
+
+    if (err == ERR_OK)
+        err = snapshot_dir_link(setup->dir_fd,
+                                has_tier(setup) ? name : SNAPSHOT_TEMPORARY);
+    if (err != ERR_OK) {
+        log_line(LOG_LEVEL_WARNING,
+                 "cannot start: cannot load the directory '" SNAPSHOT
+                 "': %s; move it away to do without it",
+                 strerror(errno));
+    }
+    mem_free(name);
+    return err;
+}
+
+static int
+prepare_load(struct log_setup *setup)
 {
     char why[LOG_LOAD_WHY];
     struct log_survey survey;
-    int err;
+    int err = log_survey_segments(disk_in_use(setup),
+                                  node_has_replicas(setup->node), &survey);
 
-    setup->next_id = 1;
-    err = begin_rdb(setup);
-    if (err != ERR_OK) return err;
-    tell_ignored(setup);
-    if (!is_wanted(setup)) return ERR_OK;
-    err = open_disk(setup);
-    if (err != ERR_OK) return err;
-    if (has_tier(setup)) begin_tier(setup);
-    if (!is_kept(setup) && log_disk_has(setup->disk, LOG_DISK_KEPT)) {
-        log_line(LOG_LEVEL_WARNING,
-                 "cannot start: appendonly no with disk-max-bytes would delete "
-                 "the existing commit log: start with --appendonly yes, or "
-                 "move the log away");
-        return ERR_STATE;
-    }
-    if (setup->rdb.name != NULL) return open_log(setup, NULL, 0, false);
-    if (!is_kept(setup)) return begin_anew(setup);
-    setup->fingerprint = take_fingerprint(setup);
-    err = log_survey_segments(setup->disk, node_has_replicas(setup->node),
-                              &survey);
     if (err != ERR_OK) return err;
     setup->damage.lost_segments = survey.lost_segments;
     setup->next_id = survey.last_id + 1;
-    err = log_load_new(&setup->load, setup->disk, why);
+    err = log_load_new(&setup->load, disk_in_use(setup), why);
     if (err != ERR_OK) {
-        log_line(LOG_LEVEL_WARNING, "cannot start: the log: %s", why);
+        log_line(LOG_LEVEL_WARNING, "cannot start: the %s: %s",
+                 setup->loads_snapshot ? "snapshot" : "log", why);
         return err;
     }
     if (is_too_much(setup)) return ERR_STATE;
@@ -408,6 +601,38 @@ log_setup_begin(struct log_setup *setup)
     return ERR_OK;
 }
 
+int
+log_setup_begin(struct log_setup *setup)
+{
+    int err;
+
+    setup->next_id = 1;
+    plan_snapshots(setup);
+    err = begin_rdb(setup);
+    if (err != ERR_OK) return err;
+    tell_ignored(setup);
+    if (is_wanted(setup)) err = open_disk(setup);
+    if (err != ERR_OK) return err;
+    if (has_tier(setup)) begin_tier(setup);
+    if (has_tier(setup) && !is_kept(setup) &&
+        log_disk_has(setup->disk, LOG_DISK_KEPT)) {
+        log_line(LOG_LEVEL_WARNING,
+                 "cannot start: appendonly no with disk-max-bytes would delete "
+                 "the existing commit log: start with --appendonly yes, or "
+                 "move the log away");
+        return ERR_STATE;
+    }
+    if (setup->loads_snapshot) {
+        err = link_snapshot(setup);
+        return err == ERR_OK ? prepare_load(setup) : err;
+    }
+    if (!is_wanted(setup)) return ERR_OK;
+    if (setup->rdb.name != NULL) return open_log(setup, NULL, 0, false);
+    if (!is_kept(setup)) return begin_anew(setup);
+    setup->fingerprint = take_fingerprint(setup);
+    return prepare_load(setup);
+}
+
 static void
 tell_end(const struct log_setup *setup, int err, int64_t took_ms)
 {
@@ -415,13 +640,15 @@ tell_end(const struct log_setup *setup, int err, int64_t took_ms)
 
     if (err == ERR_OK) {
         log_line(LOG_LEVEL_NOTICE,
-                 "Commit log loaded: %" PRIu64 " entries, %" PRIu64
-                 " MiB (%" PRIu64 " of them left on disk), %.3f seconds",
+                 "%s loaded: %" PRIu64 " entries, %" PRIu64 " MiB (%" PRIu64
+                 " of them left on disk), %.3f seconds",
+                 setup->loads_snapshot ? "Snapshot" : "Commit log",
                  atomic_load(&facts->frames),
                  atomic_load(&facts->total_bytes) >> 20,
                  atomic_load(&facts->left_bytes) >> 20, (double)took_ms / 1000);
     } else if (err != ERR_STATE) {
-        log_line(LOG_LEVEL_WARNING, "Cannot load the commit log: %s",
+        log_line(LOG_LEVEL_WARNING, "Cannot load the %s: %s",
+                 setup->loads_snapshot ? "snapshot" : "commit log",
                  err == ERR_MEMORY ? "it does not fit into memory"
                                    : strerror(errno));
     }
@@ -469,10 +696,16 @@ loader_main(void *argument)
             setup->damage.lost_segments == 0)
             node_loaded_intact(setup->node, setup->fingerprint);
         /* CONFIG SET appendonly no may have come meanwhile */
-        if (is_wanted(setup)) err = open_log(setup, files, count, !is_kept);
+        if (is_wanted(setup) && setup->temporary == NULL)
+            err = open_log(setup, files, count, !is_kept);
     }
     log_load_free(setup->load);
     setup->load = NULL;
+    if (setup->temporary != NULL) {
+        close_log(setup);
+        setup->damage = (struct log_damage){0};
+        if (err == ERR_OK) follow_settings(setup);
+    }
     lock_drop(&setup->lock);
     if (err == ERR_OK) node_end_load(setup->node);
     if (err != ERR_STATE) setup->loaded(setup->self, err == ERR_OK);
@@ -517,12 +750,11 @@ log_setup_load(struct log_setup *setup)
 static void
 finish(struct log_setup *setup)
 {
-    enum { PATIENCE_MS = 10 * 1000 };
     int64_t until_ms = clock_mono_ms() + PATIENCE_MS;
 
     while (setup->log != NULL && !node_finish_log(setup->node) &&
            log_error(setup->log) == 0 && clock_mono_ms() < until_ms) {
-        log_disk_kick(setup->disk);
+        log_setup_kick(setup);
         clock_rest(1000);
     }
     if (setup->log != NULL && log_has_missed(setup->log)) {
@@ -532,9 +764,35 @@ finish(struct log_setup *setup)
     }
 }
 
-void
+/* Clients were served during the save that preceded the stop. Its log has their
+ * writes, so only the links are made again. */
+static bool
+take_last_snapshot(struct log_setup *setup)
+{
+    int64_t until_ms = clock_mono_ms() + PATIENCE_MS;
+    struct log_stats before, after;
+
+    if (setup->log == NULL) return false;
+    do {
+        log_setup_kick(setup);
+        clock_rest(1000);
+        log_stats(setup->log, &before);
+        if (before.is_snapshotting) until_ms = clock_mono_ms() + PATIENCE_MS;
+        if (log_error(setup->log) != 0 || clock_mono_ms() > until_ms)
+            return false;
+    } while (before.is_snapshotting || log_snapshot(setup->log) != ERR_OK);
+    do {
+        log_setup_kick(setup);
+        clock_rest(1000);
+        log_stats(setup->log, &after);
+    } while (after.is_snapshotting);
+    return after.snapshots > before.snapshots;
+}
+
+bool
 log_setup_end(struct log_setup *setup)
 {
+    bool is_saved = true;
     struct log *log;
 
     lock_take(&setup->lock);
@@ -543,24 +801,30 @@ log_setup_end(struct log_setup *setup)
     lock_drop(&setup->lock);
     if (setup->has_loader) (void)pthread_join(setup->loader, NULL);
     setup->has_loader = false;
-    finish(setup);
+    if (setup->temporary == NULL || facts_of(setup)->saves_at_exit)
+        finish(setup);
+    if (facts_of(setup)->saves_at_exit && !is_kept(setup)) {
+        is_saved = take_last_snapshot(setup);
+        log_line(is_saved ? LOG_LEVEL_NOTICE : LOG_LEVEL_WARNING,
+                 is_saved ? "Snapshot saved"
+                          : "The snapshot lacks the writes of the last moments "
+                            "before the stop; check the disk");
+    }
     log = setup->log;
     close_log(setup);
     setup->fingerprint = log != NULL && is_kept(setup) && log_is_complete(log)
                              ? take_fingerprint(setup)
                              : 0;
+    return is_saved;
 }
 
 void
 log_setup_deinit(struct log_setup *setup)
 {
-    uint32_t i;
-
-    for (i = 0; i < setup->old_count; i++)
-        log_free(setup->old_logs[i]);
-    mem_free(setup->old_logs);
+    free_retired(&setup->retired);
     log_load_free(setup->load);
     rdb_load_deinit(&setup->rdb);
     log_disk_free(setup->disk);
+    log_disk_free(setup->temporary);
     file_memory_free(setup->heads);
 }

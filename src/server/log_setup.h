@@ -1,6 +1,7 @@
 /*
  * log_setup.h - appendonly: reads the log back at the start, opens it for
- * writing, and follows CONFIG SET.
+ * writing, and follows CONFIG SET. Without appendonly it loads the last
+ * snapshot instead, and provides the temporary log of node/save.h.
  */
 #ifndef SERVER_LOG_SETUP_H
 #define SERVER_LOG_SETUP_H
@@ -13,6 +14,14 @@
 #include "server/rdb_load.h"
 
 #include <pthread.h>
+
+/* A closed log. Workers may look at it until each has begun a new turn. */
+struct retired_log {
+    struct retired_log *next;
+    struct log *log;
+    struct log_disk *disk; /* of a temporary one, or NULL */
+    uint64_t turns[];      /* of each worker, when it was closed */
+};
 
 struct log_setup {
     struct settings *settings; /* borrowed, as all that follows */
@@ -31,8 +40,11 @@ struct log_setup {
     struct log *log;           /* NULL: nothing is logged */
     uint64_t next_id;          /* of the next log's first segment */
     uint64_t position;         /* where the next log's positions begin */
-    struct log **old_logs;     /* owned array: workers may still look at them */
-    uint32_t old_count;
+    struct log_disk
+        *temporary; /* in place of `disk`, for a snapshot; or NULL */
+    struct log_disk *_Atomic kicked; /* whichever `log` is on */
+    struct retired_log *retired;     /* owned */
+    bool loads_snapshot;
     struct log_load *load; /* NULL: nothing is being read */
     struct rdb_load rdb;   /* prepared before log_setup_begin */
     struct log_damage damage;
@@ -54,8 +66,12 @@ WARN_UNUSED bool log_setup_load(struct log_setup *setup);
 void log_setup_changed(struct log_setup *setup);
 /* node_effects.log_kick */
 void log_setup_kick(struct log_setup *setup);
-/* No worker runs any more: the log is written and closed. */
-void log_setup_end(struct log_setup *setup);
+/* node_effects.open_save_log and close_save_log */
+bool log_setup_open_temporary(struct log_setup *setup);
+void log_setup_close_temporary(struct log_setup *setup);
+/* No worker runs any more: the log is written and closed. Return false if the
+ * last snapshot was wanted and has failed. */
+WARN_UNUSED bool log_setup_end(struct log_setup *setup);
 /* The node is gone, too. */
 void log_setup_deinit(struct log_setup *setup);
 

@@ -7,6 +7,8 @@
 #include "base/err.h"
 #include "base/log_line.h"
 #include "base/memory.h"
+#include "command/save.h"
+#include "command/save_rules.h"
 #include "os/clock.h"
 #include "os/log_disk.h"
 #include "os/rdb_file.h"
@@ -342,10 +344,11 @@ report(const struct loading *loading, int64_t took_ms)
              " had expired, %" PRIu64 " were skipped, %" PRIu64 " were evicted",
              loading->loaded, load->name, (double)took_ms / 1000,
              loading->expired, loading->skipped, stats.evicted);
-    if (settings_int(load->shared->settings, SETTING_APPENDONLY) == 0) {
+    if (settings_int(load->shared->settings, SETTING_APPENDONLY) == 0 &&
+        !save_rules_apply(load->shared)) {
         log_line(LOG_LEVEL_WARNING,
                  "%s is neither updated nor loaded again: set appendonly yes "
-                 "to keep the data across restarts",
+                 "or a save rule to keep the data across restarts",
                  load->name);
     }
 }
@@ -374,6 +377,16 @@ read_file(struct loading *loading, struct rdb_input *input)
     (void)close(loading->file.fd);
 }
 
+/* The file is not loaded again, so save rules need a snapshot of its keys. */
+static void
+save_loaded(const struct rdb_load *load)
+{
+    if (!save_rules_apply(load->shared)) return;
+    (void)save_schedule(load->shared, clock_mono_ms());
+    while (save_state(load->shared) != SAVE_NONE && !load->is_stopped)
+        clock_rest(REST_US);
+}
+
 int
 rdb_load_run(struct rdb_load *load)
 {
@@ -394,5 +407,6 @@ rdb_load_run(struct rdb_load *load)
         return ERR_SYSTEM;
     }
     report(&loading, clock_mono_ms() - start_ms);
-    return rdb_load_end(load);
+    save_loaded(load);
+    return load->is_stopped ? ERR_STATE : rdb_load_end(load);
 }

@@ -17,6 +17,7 @@
 #include "base/memory.h"
 #include "config/choices.h"
 #include "node/feature.h"
+#include "node/save.h"
 #include "node/topology_host.h"
 #include "os/chore.h"
 #include "os/clock.h"
@@ -70,6 +71,7 @@ struct server {
     uint64_t program_bytes; /* resident pages of files without a log */
     int daemon_fd, signal_fd;
     bool has_pid_file;
+    bool is_unsaved;         /* the snapshot at its stop has failed */
     _Atomic bool has_failed; /* while it was serving already */
 };
 
@@ -321,6 +323,18 @@ on_log_kick(void *self)
     log_setup_kick(&server->log);
 }
 
+static bool
+on_open_save_log(void *self)
+{
+    return log_setup_open_temporary(&((struct server *)self)->log);
+}
+
+static void
+on_close_save_log(void *self)
+{
+    log_setup_close_temporary(&((struct server *)self)->log);
+}
+
 static void
 on_log(void *self, const char *line)
 {
@@ -350,10 +364,12 @@ stop_on_signal(struct server *server, int number)
     int64_t options = settings_int(
         server->settings, number == SIGINT ? SETTING_SHUTDOWN_ON_SIGINT
                                            : SETTING_SHUTDOWN_ON_SIGTERM);
-    bool is_immediate = (options & SHUTDOWN_NOW) != 0 ||
-                        (number == SIGINT && node_is_stopping(server->node));
+    bool insists = number == SIGINT && (node_is_stopping(server->node) ||
+                                        save_is_stopping(server->node));
 
-    (void)worker_stop(node_worker(server->node, 0), is_immediate);
+    if (!insists && save_before_stop(server->node, options)) return;
+    (void)worker_stop(node_worker(server->node, 0),
+                      insists || (options & SHUTDOWN_NOW) != 0);
 }
 
 static void
@@ -584,6 +600,8 @@ make_node(struct server *server)
                     .random = on_random,
                     .read = on_read,
                     .log_kick = on_log_kick,
+                    .open_save_log = on_open_save_log,
+                    .close_save_log = on_close_save_log,
                     .log = on_log,
                     .hook_start = on_hook_start,
                     .hook_poll = on_hook_poll,
@@ -652,22 +670,6 @@ remove_files(struct server *server)
     mem_free(socket_path);
 }
 
-/* What most users of Redis keep their keys with. */
-static void
-tell_about_save(const struct settings *settings)
-{
-    struct buf times = {0};
-
-    settings_show(settings, SETTING_SAVE, &times);
-    if (settings_is_set(settings, SETTING_SAVE) && times.used > 0 &&
-        settings_int(settings, SETTING_APPENDONLY) == 0) {
-        log_line(LOG_LEVEL_WARNING,
-                 "save has no effect in Kula: set appendonly yes to keep data "
-                 "across restarts");
-    }
-    buf_deinit(&times);
-}
-
 static void
 announce(struct server *server)
 {
@@ -679,7 +681,6 @@ announce(struct server *server)
     uint32_t kept = settings_kept_count(server->settings);
     int64_t limit = settings_int(server->settings, SETTING_MAXMEMORY);
 
-    tell_about_save(server->settings);
     if (kept > 0) {
         log_line(LOG_LEVEL_NOTICE,
                  "%" PRIu32 " directive%s of the configuration %s no effect "
@@ -745,7 +746,7 @@ serve(struct server *server)
     }
     start_timer_stop(server->start_timer);
     http_stop(server->http);
-    log_setup_end(&server->log);
+    server->is_unsaved = !log_setup_end(&server->log);
     chore_free(server->saver); /* it may be writing the ceiling */
     server->saver = NULL;
     node_stopped(server->node, server->log.fingerprint);
@@ -848,7 +849,9 @@ enter_and_serve(struct server *server)
     } else if (!strcmp(supervised_by(settings), "upstart")) {
         process_upstart_stop();
     }
-    return start_and_serve(server) == ERR_OK ? SERVER_OK : SERVER_FAILED;
+    return start_and_serve(server) == ERR_OK && !server->is_unsaved
+               ? SERVER_OK
+               : SERVER_FAILED;
 }
 
 int

@@ -83,7 +83,11 @@ struct session {
     bool is_unsynced;    /* `out` has got replies that may have to wait */
     uint8_t hold;        /* enum session_hold */
     uint64_t held_until; /* log_synced() */
-    void *loop_data;     /* the loop's own: descriptor, lists */
+
+    uint64_t sync_position; /* that WAITAOF waits for */
+    int64_t sync_until_ms;  /* its deadline; 0: it does not wait */
+
+    void *loop_data;             /* the loop's own: descriptor, lists */
     struct session *next, *prev; /* the worker's list of sessions */
     struct session *backlog_next, *backlog_prev;
     struct session *held_next, *held_prev; /* in the order of held_until */

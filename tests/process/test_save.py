@@ -188,15 +188,13 @@ def test_log_closed_and_opened():
 def test_replies_without_a_log():
     server = start()
     client = server.client()
-    for name in ("SAVE", "BGSAVE", "BGREWRITEAOF"):
-        reply = client(name)
-        check(reply.startswith("-ERR nothing to save"), name, reply)
-    check(client("SHUTDOWN", "SAVE") ==
-          "-ERR Errors trying to SHUTDOWN. Check logs.", "SHUTDOWN SAVE")
-    check(client("PING") == "+PONG", "it is still there")
+    reply = client("BGREWRITEAOF")
+    check(reply.startswith("-ERR nothing to save"), "BGREWRITEAOF", reply)
+    check(client("SAVE") == "+OK", "SAVE")
+    check(client("BGSAVE") == "+Background saving started", "BGSAVE")
     check(client("BGSAVE", "NOW") == "-ERR syntax error", "BGSAVE NOW")
     client.send("SHUTDOWN", "SAVE", "FORCE")
-    check(server.wait() == 0, "unless it is forced")
+    check(server.wait() == 0, "SHUTDOWN SAVE FORCE")
 
 
 def test_requests_that_meet():

@@ -188,7 +188,8 @@ def test_cause_is_shown_once_if_the_log_is_the_terminal(daemon):
 
 
 def test_successful_start_prints_no_warnings(daemon):
-    result = run(*daemon.command("--save", "60 1"))
+    result = run(*daemon.command("--save", "60 1",
+                                 "--appenddirname", "snapshot"))
     assert (result.returncode, result.stdout, result.stderr) == (0, "", "")
     assert "save has no effect" in daemon.log()
 

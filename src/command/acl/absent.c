@@ -15,7 +15,7 @@ static const char names[] =
     "lolwut migrate module module|help module|list module|load module|loadex "
     "module|unload msetex pfdebug pfselftest restore-asking script|show "
     "trimslots vadd vcard vdim vemb vgetattr vinfo vismember vlinks "
-    "vrandmember vrange vrem vsetattr vsim waitaof xackdel xcfgset xdelex "
+    "vrandmember vrange vrem vsetattr vsim xackdel xcfgset xdelex "
     "xidmprecord xnack ";
 
 /* The modules that come with Redis 8. Any command of theirs is accepted. */

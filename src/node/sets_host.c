@@ -136,8 +136,7 @@ sets_host_follow(struct worker *worker)
     }
     ring_leave(worker);
     if (next.table != NULL) sets_follow(ring->sets, &next, time_of(worker));
-    if (next.table != NULL || replica_map(ring->replica) == NULL)
-        sets_host_tick(worker);
+    if (next.table != NULL || ring->sets_epoch == 0) sets_host_tick(worker);
 }
 
 static void
@@ -230,7 +229,7 @@ sets_host_tick(struct worker *worker)
     struct member_view self;
 
     if (ring->sets_epoch != 0)
-        sets_tick(ring->sets,
+        sets_tick(ring->sets, replica_map(ring->replica),
                   (uint64_t)upkeep_setting(ring, SETTING_TRANSFER_RATE),
                   time_of(worker));
     ring_enter(worker, NULL);

@@ -386,9 +386,8 @@ take_map(struct worker *worker, const struct standing *now)
         members_flush(ring->members);
     ring_leave(worker);
     if (to == NULL) return from != NULL;
-    if (ring->sets != NULL) {
-        sets_host_follow(worker);
-    } else if (from == NULL || ring_map_hash(from) != ring_map_hash(to)) {
+    if (ring->sets == NULL &&
+        (from == NULL || ring_map_hash(from) != ring_map_hash(to))) {
         keeper_remap(ring->keeper, from, to, from == NULL && now->is_alone,
                      env->now_ms, env->wall_ms);
         if (from == NULL) restart_trust_slots(ring, to);
@@ -396,6 +395,7 @@ take_map(struct worker *worker, const struct standing *now)
     }
     atomic_store_explicit(&replica->map, to, memory_order_release);
     retire(ring, from);
+    if (ring->sets != NULL) sets_host_follow(worker);
     return true;
 }
 

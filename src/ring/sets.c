@@ -141,6 +141,9 @@ describe(const struct ring_sets *previous, const struct ring_map *map,
 
     next.quorum = (uint16_t)min_u64(write_quorum, next.group.count / 2U + 1);
     if (step == STEP_MERGE) return next;
+    /* A member that is about to be dropped may have no copy either. */
+    if (step == STEP_SORT)
+        next.quorum = ring_sets_of_slot(previous, slot)->quorum;
     next.origin = previous->of_slot[slot];
     next.kept = kept;
     for (uint32_t i = 0; step == STEP_ADD && i < wanted.count; i++)

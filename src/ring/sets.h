@@ -45,7 +45,8 @@ struct ring_sets {
  * Derive the next generation on the way to the map's current and pending
  * owners. Return NULL if `previous` has arrived, or if a slot has never had an
  * owner. `previous` is NULL for a ring's first table. Otherwise it has as many
- * slots, an epoch below `epoch`, and live members that all have their copies.
+ * slots, an epoch below `epoch`, and its live members have all copies that the
+ * map wants of them.
  *
  * A generation either splits sets and may add members, or merges sets and may
  * drop members.

@@ -223,25 +223,52 @@ sets_deadline_ms(const struct sets *sets)
 }
 
 /* A set is running once a tenure has committed in it. */
+static bool
+is_settled(const struct local_set *local)
+{
+    struct rset_info info = rset_info(local->log);
+
+    return info.is_whole && info.primary != RSET_NO_OWNER && info.commit != 0 &&
+           info.commit != local->base_index;
+}
+
+/* A cancelled join need not wait until the node has been filled. */
+static bool
+is_superfluous(const struct sets *sets, const struct set_view *view,
+               const struct ring_map *map)
+{
+    for (uint32_t i = 0; i < view->local->set->slot_count; i++) {
+        const struct ring_list *list =
+            ring_map_list(map, view->local->slots[i]);
+
+        if (list->pending == sets->self || ring_list_owns(list, sets->self))
+            return false;
+    }
+    return view->established_ms != 0;
+}
+
 static void
-update_status(struct sets *sets)
+update_status(struct sets *sets, const struct ring_map *map)
 {
     const struct generation *present = &sets->present;
     uint32_t led = 0, unsettled = 0, slots = 0, unfilled = 0;
     uint64_t backlog_bytes = 0;
 
     for (uint32_t i = 0; i < present->own_count; i++) {
-        const struct local_set *local = present->views[present->own[i]].local;
+        const struct set_view *view = &present->views[present->own[i]];
         uint32_t count = present->table->sets[present->own[i]].slot_count;
-        struct rset_info info = {.primary = RSET_NO_OWNER};
+        struct rset_info info;
 
-        if (local != NULL) info = rset_info(local->log);
-        led += info.is_established;
         slots += count;
-        if (info.is_repairing) unfilled += count;
+        if (view->local == NULL) {
+            unsettled += count;
+            continue;
+        }
+        info = rset_info(view->local->log);
+        led += info.is_established;
         backlog_bytes += info.backlog_bytes;
-        if (local == NULL || !info.is_whole || info.primary == RSET_NO_OWNER ||
-            info.commit == 0 || info.commit == local->base_index)
+        if (info.is_repairing) unfilled += count;
+        if (!is_settled(view->local) && !is_superfluous(sets, view, map))
             unsettled += count;
     }
     sets->status.count = present->own_count;
@@ -253,7 +280,8 @@ update_status(struct sets *sets)
 }
 
 void
-sets_tick(struct sets *sets, uint64_t repair_rate, struct sets_time time)
+sets_tick(struct sets *sets, const struct ring_map *map, uint64_t repair_rate,
+          struct sets_time time)
 {
     struct local_set *local;
 
@@ -264,7 +292,7 @@ sets_tick(struct sets *sets, uint64_t repair_rate, struct sets_time time)
     sets->repair_rate = repair_rate;
     check_all(sets);
     sets_upkeep_tick(sets);
-    update_status(sets);
+    update_status(sets, map);
     guard_note_progress(sets);
     guard_leave(sets);
 }

@@ -72,9 +72,11 @@ bool sets_are_due(const struct sets *sets);
 bool sets_turn(struct sets *sets, struct sets_time time);
 /* The monotonic time at which sets_turn() is due at the latest. */
 int64_t sets_deadline_ms(const struct sets *sets);
-/* Housekeeping, about every 100 ms. `repair_rate` limits the bytes per second
- * that one node receives; 0: no limit. */
-void sets_tick(struct sets *sets, uint64_t repair_rate, struct sets_time time);
+/* Housekeeping, about every 100 ms. `map` says which copies are wanted.
+ * `repair_rate` limits the bytes per second that one node receives; 0: no
+ * limit. */
+void sets_tick(struct sets *sets, const struct ring_map *map,
+               uint64_t repair_rate, struct sets_time time);
 /* A peer is busy with a slow command, so timeouts start again. Needs no lock.
  */
 void sets_note_delay(struct sets *sets, int64_t now_ms);
@@ -108,7 +110,7 @@ struct sets_status {
     _Atomic uint32_t count;     /* of those, with this node */
     _Atomic uint32_t led;       /* of those, with it as the primary */
     _Atomic uint32_t slots;     /* of the sets with this node */
-    _Atomic uint32_t unsettled; /* of those, not in a whole and running copy */
+    _Atomic uint32_t unsettled; /* of those, wanted but not whole and running */
     _Atomic uint32_t unfilled;  /* of those, being repaired */
     _Atomic uint64_t received_bytes; /* by repairs */
     _Atomic bool has_strays;         /* it may still hold other slots' keys */

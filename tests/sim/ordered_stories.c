@@ -190,6 +190,7 @@ CASE(ordered, a_limited_join_takes_its_time_and_can_be_cancelled)
     cr_assert(sim_call(sim, 0, "KULA.TOPOLOGY APPLY CANCEL")[0] != '-');
     cr_assert(ordered_settle(&world), "%s", world.failure);
     cr_assert(store_count(sim_store(sim, 3), 0) == 0);
+    cr_assert(sets_status(sets_at(3))->received_bytes < 150 * 1000);
     SAYS(sim, 3, "DBSIZE", ":301\r\n");
     end();
 }

@@ -282,6 +282,8 @@ struct cmd_guard {
     enum cmd_lost (*lost)(void *self, bool is_stub);
     /* Enter for one more key, the call's last. Return false to refuse it. */
     bool (*extend)(void *self, struct cmd_call *call);
+    /* A long script loses much by starting again as a transaction. */
+    bool is_patient;
 };
 
 /* Facts about the process that the loop refreshes with each tick. */

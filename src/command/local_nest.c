@@ -32,6 +32,8 @@ enum { LONG_US = 10 * 1000, WORK_LEAST = 1000, WORK_OF_PAUSE = 250 };
 
 /* It is also handed over once it buffers this much. */
 enum { EFFECTS_MOST = 8 * 1024 * 1024 };
+/* A patient guard multiplies the time and the effects. */
+enum { PATIENT_TIME = 100, PATIENT_EFFECTS = 8 };
 
 /* A state that can be restored. */
 struct savepoint {
@@ -61,6 +63,12 @@ static bool
 may_hand_over(const struct local_nest *local)
 {
     return local->outer->env->coordinator != NULL && !local->outer->all_held;
+}
+
+static bool
+is_patient(const struct cmd_call *outer)
+{
+    return outer->guard != NULL && outer->guard->is_patient;
 }
 
 static void
@@ -203,10 +211,13 @@ admit_keyless(struct local_nest *local, const struct cmd_spec *spec)
 static void
 add_work(struct local_nest *local, uint32_t work)
 {
+    double long_us =
+        is_patient(local->outer) ? PATIENT_TIME * LONG_US : LONG_US;
+
     local->work += work;
     if (LIKELY(local->work < WORK_LEAST) || !may_hand_over(local)) return;
     if (ticks_off ||
-        (double)(ticks_now() - local->started_ticks) > LONG_US * ticks_per_us)
+        (double)(ticks_now() - local->started_ticks) > long_us * ticks_per_us)
         hand_over(local);
 }
 
@@ -315,6 +326,8 @@ local_nest_run(struct cmd_call *call)
     struct local_nest *local = local_for(call->env);
     size_t start = call->reply->out.used;
     uint32_t errors = call->reply->errors;
+    size_t effects_most =
+        is_patient(call) ? PATIENT_EFFECTS * EFFECTS_MOST : EFFECTS_MOST;
 
     local->outer = call;
     local->nest.is_abandoned = false;
@@ -327,8 +340,8 @@ local_nest_run(struct cmd_call *call)
         return;
     }
     if (!call->all_held) effects_begin(call, call->spec->flags & CMD_NESTS);
-    if (may_hand_over(local) && call->env->effects.limit > EFFECTS_MOST)
-        call->env->effects.limit = EFFECTS_MOST;
+    if (may_hand_over(local) && call->env->effects.limit > effects_most)
+        call->env->effects.limit = effects_most;
     call->nest = &local->nest;
     key_locks_swap(call->env);
     begin_savepoint(local);

@@ -466,12 +466,12 @@ lost_value(void *self, bool is_stub)
 void
 execute_init(struct coord *coord)
 {
-    coord->guard_write = (struct cmd_guard){enter_write, leave_write, coord,
-                                            lost_value, extend_write};
-    coord->guard_read = (struct cmd_guard){enter_read, leave_read, coord,
-                                           lost_value, extend_read};
-    coord->guard_stage =
-        (struct cmd_guard){enter_stage, leave_stage, coord, lost_value, NULL};
+    coord->guard_write = (struct cmd_guard){enter_write, leave_write,  coord,
+                                            lost_value,  extend_write, false};
+    coord->guard_read = (struct cmd_guard){enter_read, leave_read,  coord,
+                                           lost_value, extend_read, false};
+    coord->guard_stage = (struct cmd_guard){enter_stage, leave_stage, coord,
+                                            lost_value,  NULL,        false};
 }
 
 void

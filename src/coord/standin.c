@@ -111,9 +111,9 @@ void
 standin_init(struct coord *coord)
 {
     coord->guard_standin_write =
-        (struct cmd_guard){enter_write, leave_write, coord, NULL, NULL};
+        (struct cmd_guard){enter_write, leave_write, coord, NULL, NULL, false};
     coord->guard_standin_read =
-        (struct cmd_guard){enter_read, leave_read, coord, NULL, NULL};
+        (struct cmd_guard){enter_read, leave_read, coord, NULL, NULL, false};
 }
 
 struct outcome

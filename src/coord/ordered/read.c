@@ -76,7 +76,7 @@ static struct outcome
 look_up(struct coord *coord, struct cmd_call *call, struct local_set *local,
         bool is_local)
 {
-    const struct cmd_guard guard = {enter, leave, coord, NULL, extend};
+    const struct cmd_guard guard = {enter, leave, coord, NULL, extend, true};
     size_t start = call->reply->out.used;
     struct op *op = coord->op;
     bool has_run;

@@ -4,6 +4,7 @@
  */
 #include "coord/ordered/write.h"
 
+#include "command/gates.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/ordered/changes.h"
@@ -75,7 +76,7 @@ leave(void *self, struct cmd_call *call)
 static void
 execute(struct coord *coord, struct cmd_call *call, bool is_refused)
 {
-    const struct cmd_guard guard = {enter, leave, coord, NULL, extend};
+    const struct cmd_guard guard = {enter, leave, coord, NULL, extend, true};
     const struct bytes nothing = bytes_of(NULL, 0);
     struct op_set *set = &coord->op->set;
     bool has_reply = true;
@@ -229,6 +230,7 @@ set_write_run(struct coord *coord, struct cmd_call *call)
         (((call->spec->flags & CMD_DENYOOM) && !cmd_check_room(call)) ||
          !cmd_check_log(call));
 
+    if (call->spec->flags & CMD_ANY_KEYS) (void)gates_has_room(call);
     coord->exec.quorum = quorum_of_call(coord, call);
     coord->ordered.reply_start = start;
     waiting_lock(coord);

@@ -140,6 +140,30 @@ CASE(ordered, after_a_crash_without_data_the_set_waits_for_its_absent_owner)
     end();
 }
 
+CASE(ordered, with_two_of_five_dead_only_sloppy_reads_reach_every_key)
+{
+    struct sim *sim = start(5, 5);
+    uint32_t refused = 0;
+
+    fill(0, 100, 1);
+    sim_crash(sim, 3, false);
+    sim_crash(sim, 4, true);
+    (void)sim_run_for(sim, 5000);
+    sim_say(sim, 0, 0, "KULA.QUORUM MODE strict\r\n");
+    HEARS(sim, 0, 1, "+OK\r\n");
+    for (uint32_t i = 0; i < 100; i++) {
+        char line[32], reply[32];
+
+        (void)snprintf(line, sizeof(line), "GET key:%u", i);
+        (void)snprintf(reply, sizeof(reply), "$%u\r\n%u\r\n", i < 10 ? 1U : 2U,
+                       i);
+        SAYS(sim, i % 3, line, reply);
+        refused += strncmp(sim_call_on(sim, 0, 0, line), "-NOQUORUM", 9) == 0;
+    }
+    cr_assert(refused > 0);
+    sim_free(sim);
+}
+
 CASE(ordered, a_forced_removal_continues_from_the_last_copy)
 {
     struct sim *sim = start(3, 3);

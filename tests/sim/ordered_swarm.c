@@ -198,11 +198,14 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
 
     running = seed;
     world->nodes = started + 1;
-    world->ring = (struct sim_ring){.replicas = 3,
-                                    .read_quorum = 2,
-                                    .write_quorum = 2,
-                                    .net_delay_ms = 1 + (int64_t)(seed % 5),
-                                    .clock_offset_ms = 100};
+    world->ring = (struct sim_ring){
+        .replicas = 3,
+        .read_quorum = 2,
+        .write_quorum = 2,
+        .is_strict = run.is_rough, /* a sloppy read may be stale */
+
+        .net_delay_ms = 1 + (int64_t)(seed % 5),
+        .clock_offset_ms = 100};
     run.members = (1U << started) - 1;
     ordered_start(world, seed, 1 + (uint32_t)(seed / 6 % 3), started, is_noisy);
     if (run.is_rough) {

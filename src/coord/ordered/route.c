@@ -55,6 +55,21 @@ is_guest(const struct op *op)
     return op->is_write ? op->set.is_foreign : op->asker.hops > 0;
 }
 
+/* Return true if too few members survive for waiting to make sense. */
+static bool
+is_hopeless(const struct coord *coord, const struct cmd_call *call,
+            const struct ring_set *set)
+{
+    struct quorum quorum = quorum_of_call(coord, call);
+    uint32_t needed = set->quorum;
+
+    if (!coord->op->is_write)
+        needed = quorum.mode == MODE_STRICT
+                     ? (uint32_t)min_u64(needed, quorum.r)
+                     : 1;
+    return quorum_survivors(coord, set->members, set->member_count) < needed;
+}
+
 static struct outcome
 pass_on(struct coord *coord, struct cmd_call *call,
         const struct set_route *route)
@@ -67,11 +82,7 @@ pass_on(struct coord *coord, struct cmd_call *call,
         target = is_guest(op) ? RING_NOBODY : choose_relay(coord, set);
     if (is_guest(op) && (target == RING_NOBODY || op->asker.hops >= HOPS_MAX))
         return verdict_apply(coord, op, SET_AGAIN);
-    if (route->primary == RING_NOBODY &&
-        quorum_survivors(coord, set->members, set->member_count) <
-            (op->is_write
-                 ? set->quorum
-                 : min_u64(set->quorum, quorum_of_call(coord, call).r)))
+    if (route->primary == RING_NOBODY && is_hopeless(coord, call, set))
         return outcome_of(op, OUTCOME_FAILED);
     if (target == RING_NOBODY ||
         coord_link_is_backlogged(coord_link_to(coord, target)))

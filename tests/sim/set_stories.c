@@ -275,6 +275,25 @@ damaged_copies_outrank_an_old_one(struct world *world)
     EXPECT(world, kept >= KEYS - 1 && rset_info(c->set).mixed_tenure != 0);
 }
 
+/* Another set may already continue from the seal. */
+static void
+a_mixed_copy_keeps_its_seal(struct world *world)
+{
+    struct position seal;
+
+    world_isolate(world, c->id, true);
+    rset_seal(a->set);
+    world_settle(world);
+    seal = rset_info(a->set).seal;
+    restart(a, RESTART_DAMAGED);
+    restart(b, RESTART_DAMAGED);
+    lose_messages(a, c);
+    world_isolate(world, c->id, false);
+    world_settle(world);
+    EXPECT(world, rset_info(c->set).mixed_tenure != 0);
+    EXPECT(world, position_equal(rset_info(c->set).seal, seal));
+}
+
 /* Two of four owners can commit, but cannot elect. */
 static void
 a_primary_outlasts_a_suspicion(struct world *world)
@@ -339,6 +358,7 @@ static const struct story stories[] = {
     STORY(an_orderly_stop_hands_over, 3, 2),
     STORY(two_owners_stop_at_once, 3, 2),
     STORY(damaged_copies_outrank_an_old_one, 3, 2),
+    STORY(a_mixed_copy_keeps_its_seal, 3, 2),
     STORY(a_primary_outlasts_a_suspicion, 4, 2),
     STORY(a_primary_that_cannot_commit_is_replaced, 5, 3),
     STORY(a_run_that_goes_back_is_reported, 3, 2),
@@ -368,7 +388,7 @@ run(struct plain *tally, const struct story *story, uint64_t seed,
         owner->is_detector_slow = false;
         world_isolate(world, owner->id, false);
     }
-    write_at(c);
+    if (rset_info(c->set).seal.index == 0) write_at(c);
     check_converged(world);
     PLAIN_CHECK(tally, !world->failure[0],
                 "%s\n  %s\nreplay: tests/sim/set_stories --seed %llu --count 1",

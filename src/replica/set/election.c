@@ -214,16 +214,21 @@ promise(struct rset *set, uint64_t tenure, enum set_role role)
 
 /* A copy under repair has every write that it acknowledged, and parts of others
  * that never were. It becomes the start of a new log, which no other copy
- * matches, and its record of requests cannot be trusted. */
+ * matches, and its record of requests cannot be trusted. A seal that it has
+ * acknowledged stays, because other sets may already continue from it. */
 static void
 continue_from_mixed_copy(struct rset *set)
 {
     struct set_status *own = set->own;
+    struct position seal = set->sessions.seal;
 
+    if (position_less(own->position, seal) || own->position.index < seal.index)
+        seal = (struct position){0};
     own->is_repairing = own->is_damaged = false;
     set_copy_jump(set,
                   (struct position){own->promise, own->position.index + 1});
     set_sessions_clear(&set->sessions);
+    set->sessions.seal = seal;
     set->sessions.mixed_tenure = own->promise;
     if (set->options.host->lead_from_mixed_copy != NULL)
         set->options.host->lead_from_mixed_copy(set->options.context,

@@ -251,6 +251,8 @@ collection_edit_commit(struct collection_edit *edit, struct store *store)
     struct write_context *context = context_of(store, edit->key.slot);
     struct collection *collection = edit->view.collection;
     struct found found = lookup_key(store, &edit->key);
+    bool is_first_string_edit =
+        collection == &edit->view.local && collection->type == TYPE_BYTES;
     bool is_stored = true;
 
     if (edit->kind == EDIT_REPLACE) {
@@ -270,6 +272,8 @@ collection_edit_commit(struct collection_edit *edit, struct store *store)
             store, &found, &edit->key, collection,
             edit->is_busy ? PLACE_CHANGED : PLACE_COMPACTLY, 0);
     }
+    if (context != NULL && context->is_self_contained && is_first_string_edit)
+        edit->operations.used = 0;
     if (context != NULL && is_stored)
         write_context_capture(context, edit->key.hash,
                               buf_bytes(&edit->operations));

@@ -27,6 +27,9 @@ struct write_context {
     /* A list, stream or edited string does not merge, so its expiry must not be
      * changed without a full tenure. */
     bool protects_sequences;
+    /* The receiver cannot ask for a base that it lacks. A plain string may have
+     * been written just now, so its first edit is captured as a whole value. */
+    bool is_self_contained;
     struct captured_change *changes; /* owned; in the order they were made */
     uint32_t count, room;
     struct buf bytes;

@@ -27,6 +27,7 @@ write_changes_begin(struct coord *coord, const struct cmd_call *call)
 
     if (context->count > 0) write_context_reset(context);
     context->mode = CHANGE_FENCED;
+    context->is_self_contained = true;
     coord->exec.is_sorted = false;
     coord->ordered.written.used = 0;
     for (uint32_t i = 0; i < count; i++)

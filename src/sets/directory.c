@@ -57,7 +57,7 @@ read_announcement(struct sets *sets, const struct sets_peer *peer)
         if (view == NULL) continue;
         if (view->established_ms == 0)
             view->established_ms = sets->time.now_ms | 1;
-        if (peer->is_reachable &&
+        if (tenure != 0 && peer->is_reachable &&
             (view->announced == RING_NOBODY || tenure >= view->tenure))
             view->announced = peer->node;
         view->tenure = max_u64(view->tenure, tenure);
@@ -124,6 +124,8 @@ publish_slots(struct sets *sets)
     sets->status.epoch = present->table->epoch;
 }
 
+/* Tenure 0 says that a set's predecessors can no longer repair from here. Their
+ * members must not wait for that: the set may need them to elect a primary. */
 static bool
 update_announcement(struct sets *sets)
 {
@@ -134,9 +136,10 @@ update_announcement(struct sets *sets)
     for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
         struct rset_info info = rset_info(local->log);
 
-        if (!info.is_established) continue;
+        if (!info.is_established && !(local->is_heir && local->has_changed))
+            continue;
         wire_put_u64(list, local->set->id);
-        wire_put_u64(list, info.tenure);
+        wire_put_u64(list, info.is_established ? info.tenure : 0);
     }
     if (sets->announced != 0 &&
         bytes_equal(buf_bytes(list), buf_rest(&sets->announcement, 8)))

@@ -85,16 +85,24 @@ find_checkpoint(const struct sets *sets, uint64_t id, struct bytes *checkpoint)
     return false;
 }
 
+/* If no whole copy remains, a member with a predecessor's keys outranks an
+ * empty one. Neither starts at zero, which a restart would take for a whole
+ * copy. */
 static void
-start_unfilled(struct sets *sets, struct generation *generation, uint32_t index)
+start_unfilled(struct sets *sets, struct generation *generation, uint32_t index,
+               bool is_heir)
 {
-    struct local_start start = {.how = RSET_UNFILLED};
+    struct local_start start = {
+        .how = RSET_UNFILLED, .base.index = 1 + is_heir, .is_heir = is_heir};
 
     if (generation->may_have_run) {
-        start.how = find_checkpoint(sets, generation->table->sets[index].id,
-                                    &start.checkpoint)
-                        ? RSET_STOPPED
-                        : RSET_DAMAGED;
+        start.base.index = 0;
+        start.how = RSET_DAMAGED;
+        if (find_checkpoint(sets, generation->table->sets[index].id,
+                            &start.checkpoint)) {
+            start.how = RSET_STOPPED;
+            start.is_heir = false;
+        }
     }
     generation->views[index].local =
         local_set_new(sets, generation->table, index, start);
@@ -105,7 +113,7 @@ start_remaining(struct sets *sets, struct generation *generation)
 {
     for (uint32_t i = 0; i < generation->own_count; i++) {
         if (generation->views[generation->own[i]].local == NULL)
-            start_unfilled(sets, generation, generation->own[i]);
+            start_unfilled(sets, generation, generation->own[i], false);
     }
 }
 
@@ -114,12 +122,14 @@ static void
 give_up(struct sets *sets, uint32_t index)
 {
     struct set_view *from;
+    bool is_heir = false;
 
     for (uint32_t at = 0; (from = next_predecessor(sets, index, &at));) {
         local_set_free(from->local);
         from->local = NULL;
+        is_heir = true;
     }
-    start_unfilled(sets, &sets->present, index);
+    start_unfilled(sets, &sets->present, index, is_heir);
 }
 
 /* A set's earlier run outranks its predecessors. */
@@ -218,7 +228,8 @@ inherit(struct sets *sets, uint32_t index, struct position base)
     struct generation *present = &sets->present;
     const struct local_start start = {
         .how = present->may_have_run ? RSET_TRUNCATED : RSET_INTACT,
-        .base = base};
+        .base = base,
+        .is_heir = true};
     struct set_view *from;
 
     for (uint32_t at = 0; (from = next_predecessor(sets, index, &at));)

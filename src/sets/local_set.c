@@ -163,10 +163,10 @@ start_log(struct local_set *local, struct local_start start)
     };
 
     local->run = options.run;
-    local->base_index = start.base.index;
+    local->base_index = start.base.tenure > 0 ? start.base.index : 0;
     local->removed = local->repairing = 0;
     local->is_damaged = false;
-    local->has_changed = start.base.index == 0;
+    local->has_changed = local->base_index == 0;
     local->log = rset_table_add(sets->table, set->id, set->members, &options);
     local->oneway = oneway_new(local->log, &scope);
     if (start.base.index > 0) rset_inherit(local->log, start.base);
@@ -195,6 +195,7 @@ local_set_new(struct sets *sets, const struct ring_sets *table, uint32_t index,
 
     local->sets = sets;
     local->set = &table->sets[index];
+    local->is_heir = start.is_heir;
     local->self = (uint32_t)ring_set_member_index(local->set, sets->self);
     local->slots =
         mem_must_array(NULL, local->set->slot_count, sizeof(*local->slots));

@@ -24,7 +24,8 @@ enum local_set_flag {
 
 struct local_start {
     enum rset_start how;
-    struct position base;    /* zero: this node lacks the keys of the start */
+    struct position base;    /* see rset_inherit(); zero: none */
+    bool is_heir;            /* see struct local_set */
     struct bytes checkpoint; /* with RSET_STOPPED */
 };
 

@@ -24,6 +24,7 @@ struct local_set {
     uint32_t repairing;  /* the members that it may be repairing */
     bool is_damaged;     /* an entry did not apply */
     bool has_changed;    /* its keys are no longer those that it began with */
+    bool is_heir;        /* it took the place of this node's predecessors */
     bool is_handed_over; /* its successors run here, and have the keys */
     int64_t primary_reads_ms; /* see LOCAL_SET_ONE_OF_MANY */
 

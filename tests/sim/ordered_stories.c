@@ -219,6 +219,61 @@ CASE(ordered, a_limited_join_takes_its_time_and_can_be_cancelled)
     end();
 }
 
+/* The restarted members cannot be repaired in the sets before the join. Of the
+ * other two, the old one is behind, and the new one has nearly nothing. */
+static void
+lose_both_whole_copies_during_a_join(uint32_t late)
+{
+    struct sim *sim = start(3, 4);
+    uint32_t whole[] = {(late + 1) % 3, (late + 2) % 3};
+
+    fill(0, 300, 1000);
+    SAYS(sim, 0, "CONFIG SET transfer-rate 1kb", "+OK\r\n");
+    sim_partition(sim, 1U << late, 15U & ~(1U << late));
+    /* Its log diverges, so entries alone cannot bring it up to date. */
+    for (uint32_t i = 0; i < 20; i++) {
+        char line[32];
+
+        (void)snprintf(line, sizeof(line), "SET key:%u x\r\n", i);
+        sim_say(sim, late, 0, line);
+    }
+    (void)sim_run_for(sim, 40000);
+    fill(whole[0], 300, 1001);
+    sim_start(sim, 3);
+    (void)sim_run_for(sim, 8000);
+    for (uint32_t i = 0; i < 2; i++)
+        sim_reset_between(sim, whole[i], late);
+    sim_heal(sim);
+    (void)sim_run_for(sim, 3000);
+    for (uint32_t i = 0; i < 2; i++)
+        sim_crash(sim, whole[i], false);
+    for (uint32_t i = 0; i < 2; i++)
+        sim_start(sim, whole[i]);
+    SAYS(sim, late, "CONFIG SET transfer-rate 0", "+OK\r\n");
+    cr_assert(ordered_settle(&world), "%s", world.failure);
+    SAYS(sim, 3, "DBSIZE", ":300\r\n");
+    end();
+}
+
+CASE(ordered, an_old_member_that_is_behind_outranks_a_new_one)
+{
+    for (uint32_t late = 0; late < 3; late++)
+        lose_both_whole_copies_during_a_join(late);
+}
+
+CASE(ordered, a_transaction_can_write_a_string_and_edit_it)
+{
+    struct sim *sim = start(3, 3);
+
+    sim_say(sim, 0, 0, "MULTI\r\nSETBIT s 999999 1\r\nAPPEND s a\r\nEXEC\r\n");
+    HEARS(sim, 0, 4, "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:0\r\n:125001\r\n");
+    for (uint32_t node = 0; node < 3; node++) {
+        SAYS(sim, node, "STRLEN s", ":125001\r\n");
+        cr_assert(sets_status(sets_at(node))->damaged == 0);
+    }
+    end();
+}
+
 CASE(ordered, commands_over_all_keys_cover_every_set)
 {
     struct sim *sim = start(5, 5);

@@ -95,7 +95,8 @@ void rset_free(struct rset *set);
 WARN_UNUSED int rset_restore(struct rset *set, struct bytes checkpoint);
 WARN_UNUSED int rset_replay(struct rset *set, struct bytes header);
 /* Before rset_start() of a set that continues sealed ones: the keys are theirs.
- * `base` is not zero, and differs if any of the seals does. */
+ * `base` is not zero, and differs if any of the seals does. With RSET_UNFILLED
+ * its tenure is 0, and its index only ranks the copies that are not whole. */
 void rset_inherit(struct rset *set, struct position base);
 /* All other owners start as unreachable. */
 void rset_start(struct rset *set, enum rset_start how);
@@ -139,6 +140,7 @@ void rset_flush(struct rset *set, uint32_t to, size_t budget);
 /* A session is one coordinator's stream of writes to this set. */
 struct rset_request {
     uint32_t session;  /* names a node and one of its workers */
+    bool is_urgent;    /* others wait for it; only for rset_admit() */
     uint64_t run;      /* a later run replaces the session */
     uint64_t sequence; /* 1, 2, 3 ... */
     uint64_t after;    /* an earlier request that must run first, or 0 */

@@ -195,7 +195,8 @@ flush_all_serve(struct coord *coord, struct cmd_call *call)
     uint32_t count;
 
     if (coord_is_ordered(coord)) return set_route_flush(coord, call);
-    if (!number_parse_int(call->args[1], &db) || db < -1 || db >= STORE_DBS ||
+    if (call->arg_count > 4 || !number_parse_int(call->args[1], &db) ||
+        db < -1 || db >= STORE_DBS ||
         (has_range && (!number_parse_int(call->args[2], &from) ||
                        !number_parse_int(call->args[3], &until) || from < 0 ||
                        until > coord->replica->slot_count))) {

@@ -17,6 +17,7 @@ enum {
     CLIENTS = 2 * ORDERED_NODES_MAX,
     COUNTERS = 3,
     PIPELINE_MAX = 8,
+    OWN_STRINGS = 8,
     VALUES_MAX = 1 << 18,
     THINK_MS = 60,
 };
@@ -48,7 +49,8 @@ struct caller {
     bool is_excused; /* its node was disturbed during this pipeline */
     bool has_failed; /* so its own keys are unknown */
     uint32_t keys;   /* names its own keys */
-    int64_t length, total;
+    int64_t length, total, value;
+    int64_t last[COUNTERS]; /* that it was told */
 };
 
 struct counter {
@@ -81,7 +83,7 @@ write_own(struct caller *client, struct buf *out, uint64_t choice)
 {
     uint32_t name = client->keys * CLIENTS + client->id;
 
-    switch (choice % 8) {
+    switch (choice % 10) {
     case 0:
     case 1:
         buf_must_printf(out, "RPUSH list%u x\r\n", name);
@@ -95,10 +97,22 @@ write_own(struct caller *client, struct buf *out, uint64_t choice)
                         name, (long long)client->total);
         return (struct command){KIND_OWN, 0, ++client->total};
     case 5:
-        if (choice / 8 % 4 > 0) break;
+        if (choice / 10 % 4 > 0) break;
         buf_must_printf(out, "EVAL %s 1 {%u}n other%u\r\n", SPANNING_SCRIPT,
                         name, name);
         return (struct command){KIND_SPANNING, 0, ++client->total};
+    case 6:
+        client->value++;
+        buf_must_printf(out, "MSET");
+        for (uint32_t i = 0; i < OWN_STRINGS; i++)
+            buf_must_printf(out, " s%u:%u %lld", name, i,
+                            (long long)client->value);
+        buf_must_printf(out, "\r\n");
+        return (struct command){KIND_OWN, 0, 0};
+    case 7:
+        buf_must_printf(out, "GET s%u:%u\r\n", name,
+                        (unsigned)(choice / 10 % OWN_STRINGS));
+        return (struct command){KIND_OWN, 0, client->value};
     default: break;
     }
     buf_must_printf(out, "INCR {%u}n\r\n", name);
@@ -179,19 +193,22 @@ take_job(struct ordered_clients *all, int64_t job)
 }
 
 static void
-take_count(struct ordered_clients *all, const struct command *command,
-           int64_t value)
+take_count(struct caller *client, const struct command *command, int64_t value)
 {
+    struct ordered_clients *all = client->all;
+    int64_t least = (int64_t)max_u64((uint64_t)command->expected,
+                                     (uint64_t)client->last[command->counter]);
     struct counter *counter = &all->counters[command->counter];
     bool is_incr = command->kind == KIND_INCR;
 
-    if (value < command->expected + is_incr || value >= VALUES_MAX ||
+    if (value < least + is_incr || value >= VALUES_MAX ||
         (is_incr && counter->seen[value])) {
         ordered_fail(all->world, "%s counter%u returned %lld after %lld",
                      is_incr ? "INCR" : "GET", command->counter,
-                     (long long)value, (long long)command->expected);
+                     (long long)value, (long long)least);
         return;
     }
+    client->last[command->counter] = value;
     counter->seen[value] |= is_incr;
     counter->done += is_incr;
     if (value > counter->highest) counter->highest = value;
@@ -237,7 +254,7 @@ take_reply(struct caller *client, const struct command *command,
     if (reply.data[0] == '-') {
         take_error(client, command, reply);
     } else if (command->kind == KIND_INCR || command->kind == KIND_GET) {
-        take_count(all, command, value);
+        take_count(client, command, value);
     } else if (command->kind == KIND_PUSH) {
         all->job[command->expected].is_pushed = true;
     } else if (command->kind == KIND_POP) {
@@ -304,7 +321,7 @@ send_pipeline(struct caller *client)
 
     if (client->has_failed) {
         client->keys++;
-        client->length = client->total = 0;
+        client->length = client->total = client->value = 0;
     }
     client->has_failed = client->is_excused = false;
     note_disturbance(client);

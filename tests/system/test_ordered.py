@@ -129,6 +129,18 @@ def test_many_faults(start_ring, count, faults):
     print("longest pauses in seconds:", run_faults(ring, home, faults))
 
 
+def test_pipelined_writes_with_large_replies(start_ring):
+    ring, _ = start_ordered(start_ring, 3)
+    element = "x" * (1 << 20)
+    for node in list(ring)[:2]:
+        client = node.client()
+        client.rpush("jobs", *[element] * 24)
+        pipeline = client.pipeline(transaction=False)
+        for _ in range(24):
+            pipeline.lpop("jobs")
+        assert pipeline.execute() == [element] * 24
+
+
 def test_a_data_directory_keeps_its_kind_of_replication(make_node):
     for options, other, refusal in [
             (ORDERED, (), "needs 'experimental-ordered-replication yes'"),

@@ -12,14 +12,13 @@ has_any_slots(const struct op *op)
            (op->spec->flags & CMD_WHOLE) != 0;
 }
 
-/* `latest` is the last of the earlier writes so far. Naming it covers the
+/* Only a write can pass, because a read may run on another copy or run again.
+ * `latest` is the last of the earlier writes so far. Naming it covers the
  * others only if it follows them. */
 static bool
 may_pass(const struct op *op, const struct op *earlier,
          const struct op **latest)
 {
-    if (!op->is_write && !earlier->is_write)
-        return earlier->step != STEP_RETRY && earlier->step != STEP_PARTS;
     if (!op->is_write || earlier->set.request.sequence == 0 ||
         earlier->set.id != op->set.id)
         return false;
@@ -42,10 +41,12 @@ shares_a_slot(const struct op *op, const struct op *other)
 bool
 client_order_allows(const struct op *op, uint64_t *after)
 {
-    const struct op *own = op->asker.parent != NULL ? op->asker.parent : op;
-    struct client *client = own->asker.client;
-    const struct op *latest = NULL;
+    const struct op *own = op, *latest = NULL;
+    struct client *client;
 
+    while (own->asker.parent != NULL) /* a part splits again with its set */
+        own = own->asker.parent;
+    client = own->asker.client;
     *after = 0;
     if (client == NULL || client->ops == own || op_is_branch(op) ||
         (op->touched_count == 1 &&

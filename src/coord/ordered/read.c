@@ -120,6 +120,10 @@ run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
     struct read_plan plan;
 
     if (local == NULL) return false;
+    if (!waiting_has_all_slots(coord->op, local)) {
+        *outcome = outcome_wait(coord->op, RETRY_MS);
+        return true;
+    }
     info = rset_info(local->log);
     plan = plan_read(coord, local, info.holds_tenure);
     plan.is_local |=

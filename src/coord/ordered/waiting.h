@@ -22,4 +22,14 @@ waiting_lock(const struct coord *coord)
  * is in STEP_IN_SET afterwards. */
 WARN_UNUSED struct outcome waiting_poll(struct coord *coord, struct op *op);
 
+/* A set can split between a command's routing and its execution. */
+static inline bool
+waiting_has_all_slots(const struct op *op, const struct local_set *local)
+{
+    for (uint32_t i = 0; i < op->touched_count; i++) {
+        if (!sets_has_slot(local, op->touched[i].slot)) return false;
+    }
+    return true;
+}
+
 #endif

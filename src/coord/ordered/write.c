@@ -66,10 +66,11 @@ leave(void *self, struct cmd_call *call)
 {
     struct coord *coord = self;
 
-    if (!write_changes_end(coord, call))
+    if (!write_changes_end(coord, call)) {
         coord->ordered.local->is_damaged = true;
-    if (!call->wants_slots && !call->is_spanning && !call->is_refused)
+    } else if (!call->wants_slots && !call->is_spanning && !call->is_refused) {
         append_reply(coord, call, buf_bytes(&coord->ordered.changes));
+    }
 }
 
 /* With an entry afterwards, the call has its reply unless it is spanning. */
@@ -97,7 +98,7 @@ execute(struct coord *coord, struct cmd_call *call, bool is_refused)
         has_reply = cmd_execute(call, true);
         call->guard = NULL;
     }
-    if (coord->ordered.has_appended) return;
+    if (coord->ordered.has_appended || coord->ordered.local->is_damaged) return;
     if (!has_reply && call->is_spanning) {
         set->verdict = SET_SPANNING;
         append(coord, nothing, nothing);
@@ -126,15 +127,6 @@ count_copies(struct coord *coord, const struct local_set *local)
     return usable >= w;
 }
 
-static bool
-has_all_slots(const struct op *op, const struct local_set *local)
-{
-    for (uint32_t i = 0; i < op->touched_count; i++) {
-        if (!sets_has_slot(local, op->touched[i].slot)) return false;
-    }
-    return true;
-}
-
 /* Return true if the write that this one follows may be waiting here. */
 static bool
 may_be_behind(const struct coord *coord, const struct op *op)
@@ -154,6 +146,7 @@ admit(struct coord *coord, const struct local_set *local, struct bytes *reply)
     /* A first attempt cannot have run in any earlier tenure. */
     if (request.since == 0) request.since = UINT64_MAX;
     if (set->must_cancel) request.after = 0;
+    request.is_urgent = set->must_cancel || op_is_branch(coord->op);
     if (!count_copies(coord, local)) return RSET_REFUSED;
     return rset_admit(local->log, &request, reply, &set->ticket);
 }
@@ -177,6 +170,7 @@ run_admitted(struct coord *coord, struct cmd_call *call,
     coord->ordered.local = local;
     coord->ordered.has_appended = false;
     execute(coord, call, is_refused);
+    if (local->is_damaged) local_set_check(local); /* another member runs it */
     if (!coord->ordered.has_appended) /* a lease, or a value on disk */
         return outcome_wait(op, RETRY_MS);
     execute_take_reply(op, call, coord->ordered.reply_start);
@@ -193,8 +187,8 @@ run_locked(struct coord *coord, struct cmd_call *call, bool is_refused)
 
     if (local == NULL || !rset_info(local->log).holds_tenure)
         return verdict_apply(coord, op, SET_AGAIN);
-    if (!has_all_slots(op, local))
-        return op_error(coord, op, "ERR malformed request from another node");
+    if (!waiting_has_all_slots(op, local))
+        return verdict_apply(coord, op, SET_CANCELLED);
     op->set.verdict = SET_DONE;
     switch (admit(coord, local, &reply)) {
     case RSET_EXECUTE: return run_admitted(coord, call, local, is_refused);
@@ -211,10 +205,13 @@ run_locked(struct coord *coord, struct cmd_call *call, bool is_refused)
         op_mark(op, OP_HAS_RUN);
         return outcome_of(op, OUTCOME_FAILED);
     case RSET_EARLY:
-        if (may_be_behind(coord, op) && op->set.holds++ < HOLDS_MAX) break;
+        if (may_be_behind(coord, op)) break;
         return verdict_apply(coord, op, SET_AGAIN);
     case RSET_REFUSED: break;
     }
+    /* Only its own node can send it again with a later `answered`. */
+    if (op->set.holds == HOLDS_MAX) return verdict_apply(coord, op, SET_AGAIN);
+    op->set.holds++;
     return outcome_wait(op, HOLD_MS);
 }
 

@@ -163,9 +163,10 @@ set_sessions_admit(const struct set_sessions *sessions,
         return RSET_SEALED;
     }
     if (!has_its_turn(session, request)) return RSET_EARLY;
-    /* Over budget, a session continues once it has seen all of its replies. */
-    if (session->replies.bytes > replies_max &&
-        request->answered < session->highest &&
+    /* Over budget, a session continues once it has seen all of its replies. A
+     * request that holds back `answered` cannot wait for that. */
+    if (session->replies.bytes > replies_max && request->after == 0 &&
+        !request->is_urgent && request->answered < session->highest &&
         request->sequence > session->highest)
         return RSET_REFUSED;
     return RSET_EXECUTE;

@@ -3,8 +3,9 @@
  *
  *   u64 boot | u64 synced | u64 base | u8 loss
  *
- * A mark with LOG_MARK_MISSING may have no payload. An END frame can carry that
- * flag too. The payload of LOG_MARK_COPIED is the u64 place of a frame.
+ * The marks of a step have no payload, and one with LOG_MARK_MISSING may have
+ * none. An END frame can carry that flag too. The payload of LOG_MARK_COPIED is
+ * the u64 place of a frame.
  */
 #ifndef LOG_MARK_H
 #define LOG_MARK_H
@@ -18,6 +19,8 @@ enum {
     LOG_MARK_START = 2,   /* precedes all data of a process run */
     LOG_MARK_STOP = 4,    /* follows all data of a process run */
     LOG_MARK_COPIED = 8,  /* a frame that was written as OPEN is complete */
+    LOG_MARK_BEGIN = 16,  /* recovery keeps later frames only with ... */
+    LOG_MARK_COMMIT = 32, /* ... this mark */
 };
 
 /* What a recovery may lack, in ascending order of severity. */

@@ -179,6 +179,47 @@ log_has_started(struct log *log)
     return has;
 }
 
+static bool
+is_covered(const struct log *log)
+{
+    return has_started(log) && !log_is_missing(log) &&
+           log->lost_hold.from == UINT64_MAX;
+}
+
+bool
+log_is_covered(struct log *log)
+{
+    bool is;
+
+    lock_take(&log->lock);
+    is = is_covered(log);
+    lock_drop(&log->lock);
+    return is;
+}
+
+static void
+mark_step(struct log *log, uint8_t flag)
+{
+    struct log_frame frame;
+
+    lock_take(&log->lock);
+    frame = frame_of(log, flag, bytes_of(NULL, 0));
+    (void)log_put(log, &frame, frame_check(frame.payload), NULL, 0);
+    lock_drop(&log->lock);
+}
+
+void
+log_begin_step(struct log *log)
+{
+    mark_step(log, LOG_MARK_BEGIN);
+}
+
+void
+log_end_step(struct log *log)
+{
+    mark_step(log, LOG_MARK_COMMIT);
+}
+
 struct log_receipt
 log_append_or_owe(struct log *log, const struct log_frame *frame,
                   const uint16_t *slots, uint32_t slot_count)
@@ -196,8 +237,7 @@ log_append_or_owe(struct log *log, const struct log_frame *frame,
     }
     log->order.debts += receipt.place == 0;
     receipt.until = log_position(log);
-    receipt.is_covered = has_started(log) && !log_is_missing(log) &&
-                         log->lost_hold.from == UINT64_MAX;
+    receipt.is_covered = is_covered(log);
     lock_drop(&log->lock);
     return receipt;
 }

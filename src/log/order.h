@@ -18,6 +18,19 @@ void log_keep_order(struct log *log, const struct log_prefix *prefix);
  * recovery may not notice this run, nor that its frames are lost. */
 bool log_has_started(struct log *log);
 
+/* Return true if the next recovery keeps all frames so far, or reports a loss.
+ */
+bool log_is_covered(struct log *log);
+
+/*
+ * Recovery keeps all or none of the frames between these calls, whichever
+ * thread appends them. None of them is durable until the end of the step is.
+ * Steps do not overlap, and none may be open during log_take_missed(),
+ * log_clean_end() or log_rewrite_end().
+ */
+void log_begin_step(struct log *log);
+void log_end_step(struct log *log);
+
 struct log_receipt {
     uint64_t place; /* as from log_append(); 0: missed */
     uint64_t until; /* it is durable once log_synced() is not below */

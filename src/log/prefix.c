@@ -19,6 +19,7 @@ enum event_kind {
 struct event {
     enum event_kind kind;
     uint64_t place, value;
+    uint64_t step; /* that was open then, or 0 */
 };
 
 /* A process run began at `place`, and declared the frames from `cut` on void.
@@ -55,9 +56,11 @@ static void
 add_event(struct log_prefix *prefix, enum event_kind kind, uint64_t place,
           uint64_t value)
 {
-    const struct event event = {kind, place, value};
+    const struct event event = {kind, place, value, prefix->step};
 
     buf_must_add(&prefix->events, &event, sizeof(event));
+    /* The end of the step may be among the frames that are absent. */
+    if (kind == EVENT_GAP || kind == EVENT_HEALED) prefix->step = 0;
 }
 
 /* The new run has judged all that came before. Only gaps in the frames that it
@@ -81,7 +84,7 @@ scan_start(struct log_prefix *prefix, const struct log_mark *mark,
     buf_must_add(&prefix->starts, &start, sizeof(start));
     prefix->synced = place;
     prefix->base = prefix->last_base = min_u64(mark->base, place >> 32);
-    prefix->stop = 0;
+    prefix->stop = prefix->step = 0;
     prefix->is_missing = false;
 }
 
@@ -125,6 +128,8 @@ scan_mark(struct log_prefix *prefix, const struct log_frame *frame,
     if (is_missing != prefix->is_missing)
         add_event(prefix, is_missing ? EVENT_MISSING : EVENT_HEALED, place, 0);
     prefix->is_missing = is_missing;
+    if (frame->flags & LOG_MARK_BEGIN) prefix->step = place;
+    if (frame->flags & LOG_MARK_COMMIT) prefix->step = 0;
 }
 
 /* `is_linked`: no frame can be absent between prefix->end and this segment.
@@ -166,6 +171,7 @@ log_prefix_scan(struct log_prefix *prefix, uint64_t id, struct bytes segment)
     uint64_t previous, ended_id = prefix->ended_id;
     bool is_hurt, is_linked;
 
+    prefix->last_id = id;
     /* the next segment's link shows whether this one had frames */
     if (log_reader_init(&reader, segment, &is_hurt) != ERR_OK ||
         reader.salt == 0)
@@ -194,28 +200,36 @@ has_rebooted(const struct log_prefix *prefix)
     return prefix->boot == 0 || prefix->boot != prefix->last_boot;
 }
 
+struct cut {
+    uint64_t place;
+    uint64_t step; /* that is open there, or 0 */
+    bool is_at_gap;
+};
+
 /* Return where the log must be cut if it begins with segment `base`. */
-static uint64_t
-find_cut(const struct log_prefix *prefix, uint64_t base, bool *is_at_gap)
+static struct cut
+find_cut(const struct log_prefix *prefix, uint64_t base)
 {
     uint64_t from = max_u64(prefix->synced, log_place(base, 0));
-    uint64_t missing = UINT64_MAX;
+    struct cut cut = {prefix->end, prefix->step, false};
+    const struct event *missing = NULL;
     size_t count, i;
     const struct event *events = events_of(prefix, &count);
 
-    *is_at_gap = true;
-    for (i = 0; i < count; i++) {
+    for (i = 0; i < count && !cut.is_at_gap; i++) {
         const struct event *event = &events[i];
 
-        if (event->kind == EVENT_GAP && event->value > from)
-            return min_u64(missing, max_u64(event->place, prefix->synced));
+        if (event->kind == EVENT_GAP && event->value > from) {
+            cut = event->place < prefix->synced
+                      ? (struct cut){prefix->synced, 0, true}
+                      : (struct cut){event->place, event->step, true};
+        }
         if (event->place < from) continue;
-        if (event->kind == EVENT_MISSING)
-            missing = min_u64(missing, event->place);
-        if (event->kind == EVENT_HEALED) missing = UINT64_MAX;
+        if (event->kind == EVENT_MISSING && missing == NULL) missing = event;
+        if (event->kind == EVENT_HEALED) missing = NULL;
     }
-    *is_at_gap = false;
-    return min_u64(missing, prefix->end);
+    if (missing == NULL || missing->place > cut.place) return cut;
+    return (struct cut){missing->place, missing->step, cut.is_at_gap};
 }
 
 /* A base counts only if all frames from there to its mark are kept. */
@@ -224,13 +238,12 @@ choose_base(struct log_prefix *prefix)
 {
     size_t count;
     const struct event *events = events_of(prefix, &count);
-    bool is_at_gap;
 
     while (count-- > 0) {
         const struct event *event = &events[count];
 
         if (event->kind == EVENT_BASE &&
-            find_cut(prefix, event->value, &is_at_gap) > event->place) {
+            find_cut(prefix, event->value).place > event->place) {
             prefix->base = event->value;
             return;
         }
@@ -254,17 +267,18 @@ has_synced_gap(const struct log_prefix *prefix)
 void
 log_prefix_finish(struct log_prefix *prefix)
 {
-    bool is_at_gap;
+    struct cut cut;
 
     if (!prefix->is_ordered) {
         prefix->cut = UINT64_MAX;
         return;
     }
     choose_base(prefix);
-    prefix->cut = find_cut(prefix, prefix->base, &is_at_gap);
-    if (has_synced_gap(prefix) || (is_at_gap && !has_rebooted(prefix))) {
+    cut = find_cut(prefix, prefix->base);
+    prefix->cut = cut.step != 0 ? cut.step : cut.place;
+    if (has_synced_gap(prefix) || (cut.is_at_gap && !has_rebooted(prefix))) {
         prefix->loss = LOG_LOSS_DAMAGE;
-    } else if (prefix->cut < prefix->end ||
+    } else if (cut.place < prefix->end ||
                (has_rebooted(prefix) && prefix->stop == 0)) {
         prefix->loss = LOG_LOSS_UNSYNCED;
     }
@@ -272,6 +286,19 @@ log_prefix_finish(struct log_prefix *prefix)
 }
 
 /* ---- results ---- */
+
+bool
+log_prefix_is_snapshot(const struct log_prefix *prefix)
+{
+    return prefix->is_ordered && prefix->ended_id == prefix->last_id &&
+           prefix->stop == 0;
+}
+
+uint64_t
+log_prefix_scanned(const struct log_prefix *prefix)
+{
+    return prefix->end >> 32 == prefix->last_id ? (uint32_t)prefix->end : 0;
+}
 
 bool
 log_prefix_keeps(const struct log_prefix *prefix, uint64_t place)

@@ -28,6 +28,8 @@ struct log_prefix {
     uint64_t last_boot; /* of the last mark */
     uint64_t last_base; /* the highest in `events` */
     uint64_t stop;      /* the place of the last run's STOP, or 0 */
+    uint64_t step;      /* the place of the open step's BEGIN, or 0 */
+    uint64_t last_id;   /* of the last segment, even if it is unused */
     bool is_ordered, is_missing;
 };
 
@@ -37,6 +39,13 @@ void log_prefix_deinit(struct log_prefix *prefix);
 void log_prefix_scan(struct log_prefix *prefix, uint64_t id,
                      struct bytes segment);
 void log_prefix_finish(struct log_prefix *prefix);
+
+/* Return true if the log ends with a full segment although its run went on. A
+ * crash leaves the next segment's file, so this is a snapshot. */
+bool log_prefix_is_snapshot(const struct log_prefix *prefix);
+/* Return the offset behind the last frame or mark of the segment that has just
+ * been scanned; 0 if it has none, or is not ordered. */
+uint64_t log_prefix_scanned(const struct log_prefix *prefix);
 
 /* `place` is where the frame begins. Thread-safe. */
 bool log_prefix_keeps(const struct log_prefix *prefix, uint64_t place);

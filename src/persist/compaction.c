@@ -14,6 +14,7 @@
 #include "store/evict.h"
 #include "store/lookup.h"
 #include "store/observer.h"
+#include "store/order.h"
 #include "store/slot.h"
 
 /* An object may not know its place: one that is older than the log, or was read
@@ -212,9 +213,9 @@ keep_all(struct store *store, struct compaction *compaction,
     return bytes;
 }
 
-bool
-compaction_step(struct store *store, struct compaction *compaction,
-                struct bytes segment, uint64_t bytes)
+static bool
+step(struct store *store, struct compaction *compaction, struct bytes segment,
+     uint64_t bytes)
 {
     struct log_reader *reader = &compaction->reader, before;
     uint64_t until = reader->at + bytes;
@@ -260,4 +261,16 @@ compaction_step(struct store *store, struct compaction *compaction,
         }
     }
     return false;
+}
+
+bool
+compaction_step(struct store *store, struct compaction *compaction,
+                struct bytes segment, uint64_t bytes)
+{
+    const struct store_order *order =
+        compaction->evicts_disk_values ? order_begin(store) : NULL;
+    bool is_over = step(store, compaction, segment, bytes);
+
+    order_end(order);
+    return is_over;
 }

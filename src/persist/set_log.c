@@ -17,7 +17,7 @@
 enum { UNSYNCED_MAX = 256 };
 
 struct unsynced {
-    uint64_t until; /* a position of the log */
+    uint64_t until; /* a position of the log; UINT64_MAX in an open step */
     struct set_synced state;
 };
 
@@ -39,6 +39,7 @@ struct set_log {
     struct logged_set **all; /* owned, as are the sets */
     size_t count, room;
     struct logged_set *unsynced; /* the sets that have such records */
+    bool is_in_step;
 };
 
 /* ---- opening and closing ---- */
@@ -61,6 +62,14 @@ add_set(struct set_log *sets, uint64_t id, uint64_t place)
     return set;
 }
 
+static struct unsynced *
+last_unsynced(const struct logged_set *set)
+{
+    return (struct unsynced *)(void *)(set->unsynced.data +
+                                       set->unsynced.used) -
+           1;
+}
+
 static void
 add_unsynced(struct logged_set *set, uint64_t until)
 {
@@ -69,9 +78,10 @@ add_unsynced(struct logged_set *set, uint64_t until)
     if (set->unsynced.used == 0) {
         set->next_unsynced = set->owner->unsynced;
         set->owner->unsynced = set;
-    }
-    if (set->unsynced.used == UNSYNCED_MAX * sizeof(record))
+    } else if (set->unsynced.used == UNSYNCED_MAX * sizeof(record) ||
+               last_unsynced(set)->until == UINT64_MAX) {
         set->unsynced.used -= sizeof(record);
+    }
     buf_must_add(&set->unsynced, &record, sizeof(record));
 }
 
@@ -151,7 +161,7 @@ append(struct logged_set *set, enum set_record_kind kind, struct bytes data,
         repaid = set->debts;
         set->debts = 0;
     }
-    add_unsynced(set, receipt.until);
+    add_unsynced(set, sets->is_in_step ? UINT64_MAX : receipt.until);
     lock_drop(&sets->lock);
     if (repaid > 0) log_repay(sets->log, repaid);
     return receipt;
@@ -175,6 +185,28 @@ set_log_append(struct logged_set *set, const uint16_t *slots, uint32_t count,
     ASSERT(position.tenure >= set->last.position.tenure);
     set->last.position = position;
     return append(set, SET_RECORD_ENTRY, header, slots, count).is_covered;
+}
+
+void
+set_log_begin_step(struct set_log *sets)
+{
+    sets->is_in_step = true;
+    log_begin_step(sets->log);
+}
+
+void
+set_log_end_step(struct set_log *sets)
+{
+    struct logged_set *set;
+    uint64_t until;
+
+    log_end_step(sets->log);
+    until = log_position(sets->log);
+    lock_take(&sets->lock);
+    sets->is_in_step = false;
+    for (set = sets->unsynced; set != NULL; set = set->next_unsynced)
+        last_unsynced(set)->until = min_u64(last_unsynced(set)->until, until);
+    lock_drop(&sets->lock);
 }
 
 uint64_t

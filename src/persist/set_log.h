@@ -44,6 +44,11 @@ bool set_log_append(struct logged_set *set, const uint16_t *slots,
                     uint32_t count, struct position position,
                     struct bytes header);
 
+/* Make all frames and records between these calls one step (log/order.h). The
+ * changes need no set_log_begin() then, and no slot stays locked. */
+void set_log_begin_step(struct set_log *sets);
+void set_log_end_step(struct set_log *sets);
+
 /* Log a checkpoint, and ask for a sync whatever the policy. The store must be
  * at `position`, unless the blob says that the set is under repair. Return its
  * number, which rises with each checkpoint of this logged_set. */

@@ -474,3 +474,55 @@ CASE(set_log, the_format_is_stable_and_can_be_inspected)
                                                 bed.disk->files[0].bytes)));
     end(&bed);
 }
+
+/* A step that sets the key of that number, outside of any group. */
+static void
+begin_step(struct set_bed *bed, struct logged_set *set, uint64_t index)
+{
+    set_log_begin_step(bed->sets);
+    put(bed, index, BYTES_LIT("value"));
+    cr_assert(set_log_append(set, NULL, 0, (struct position){1, index},
+                             BYTES_LIT("h")));
+}
+
+CASE(set_log, an_open_step_is_neither_synced_nor_recovered)
+{
+    struct set_bed bed;
+    struct logged_set *set = begin(&bed);
+    const struct recovered_set *found;
+    struct set_synced synced;
+
+    begin_step(&bed, set, 1);
+    set_log_end_step(bed.sets);
+    begin_step(&bed, set, 2);
+    set_bed_sync(&bed);
+    set_bed_sync(&bed);
+    cr_assert(set_log_take_synced(bed.sets, &synced, 1) == 1);
+    cr_expect(synced.position.index == 1);
+    for (uint32_t i = 0; i < 2; i++) {
+        found = restart(&bed, false);
+        cr_expect(found->position.index == 1 && found->loss == LOG_LOSS_NONE);
+        cr_expect(has(&bed, 1) && !has(&bed, 2));
+    }
+    end(&bed);
+}
+
+CASE(set_log, a_gap_takes_its_whole_step_with_it)
+{
+    struct set_bed bed;
+    struct logged_set *set = begin(&bed);
+    const struct recovered_set *found;
+    uint64_t place;
+
+    begin_step(&bed, set, 1);
+    set_log_end_step(bed.sets);
+    begin_step(&bed, set, 2);
+    place = log_here(bed.log);
+    put(&bed, 3, BYTES_LIT("value"));
+    set_log_end_step(bed.sets);
+    erase_frame(&bed, place);
+    found = restart(&bed, true);
+    cr_expect(found->position.index == 1 && found->loss == LOG_LOSS_UNSYNCED);
+    cr_expect(has(&bed, 1) && !has(&bed, 2));
+    end(&bed);
+}

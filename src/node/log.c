@@ -26,6 +26,7 @@
 #include "node/inside.h"
 #include "persist/journal.h"
 #include "replica/tenure_history.h"
+#include "sets/storage.h"
 #include "store/tier.h"
 
 #include <inttypes.h>
@@ -47,6 +48,60 @@ log_of(const struct worker *worker)
 {
     return atomic_load_explicit(&worker->node->shared.log,
                                 memory_order_acquire);
+}
+
+/* ---- replica sets ---- */
+
+/* Return NULL unless they are kept in the log. */
+static struct sets *
+sets_of(const struct node *node)
+{
+    struct sets *sets = node->ring != NULL ? node->ring->sets : NULL;
+
+    return sets != NULL && sets_have_log(sets) ? sets : NULL;
+}
+
+static struct sets_time
+time_of(const struct worker *worker)
+{
+    return (struct sets_time){worker->env->now_ms, worker->env->wall_ms};
+}
+
+static bool
+hold_sets(const struct worker *worker, uint64_t below_id)
+{
+    struct sets *sets = sets_of(worker->node);
+
+    return sets == NULL || sets_hold_log(sets, below_id, time_of(worker));
+}
+
+static void
+release_sets(const struct worker *worker)
+{
+    if (sets_of(worker->node) != NULL) sets_release_log(sets_of(worker->node));
+}
+
+/* Give up the segments that compaction or a rewrite has replaced. Return false
+ * if a replica set still needs one; the caller then tries again later. */
+static bool
+give_up_segments(struct worker *worker, struct log *log)
+{
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+    bool is_all = upkeep->state == LOG_REWRITING, is_free;
+
+    if (upkeep->rewrite.lost > 0 && sets_of(worker->node) != NULL)
+        sets_note_lost_values(sets_of(worker->node), time_of(worker));
+    is_free = hold_sets(worker, is_all ? upkeep->rewrite.since >> 32
+                                       : (log_first(log) >> 32) + 1);
+    if (!is_free) {
+        upkeep->next_ms += ROOM_EVERY_MS;
+    } else if (is_all) {
+        log_rewrite_end(log);
+    } else {
+        log_clean_end(log, true);
+    }
+    release_sets(worker);
+    return is_free;
 }
 
 /* ---- replies that wait ---- */
@@ -177,6 +232,8 @@ node_log_moved(struct node *node)
             atomic_load(&node->workers[i].waits_for_log))
             wake_worker(node, i);
     }
+    if (sets_of(node) != NULL && sets_are_due(sets_of(node)))
+        wake_worker(node, 0);
 }
 
 /* ---- turns ---- */
@@ -247,9 +304,9 @@ finish_rewrite(struct worker *worker, struct log *log)
 {
     struct upkeep_log *upkeep = &worker->node->log_upkeep;
 
+    if (!give_up_segments(worker, log)) return;
     if (upkeep->rewrite.lost > 0) tell_lost(worker, upkeep->rewrite.lost);
     log_count_rewritten(log, upkeep->rewrite.bytes);
-    log_rewrite_end(log);
     upkeep->state = LOG_IDLE;
     atomic_store(&worker->node->shared.log_facts.is_partial, false);
     if (!atomic_load(&worker->node->shared.log_facts.is_on_demand))
@@ -273,6 +330,7 @@ finish_cleaning(struct worker *worker, struct log *log)
     struct log_stats stats;
 
     log_count_rewritten(log, upkeep->clean.bytes);
+    upkeep->clean.bytes = 0;
     if (upkeep->clean.is_damaged) {
         log_stats(log, &stats);
         upkeep->rewrite =
@@ -282,8 +340,11 @@ finish_cleaning(struct worker *worker, struct log *log)
         log_clean_pause(log, 0, upkeep->clean.lacks_room);
         return;
     }
-    log_clean_end(log, true);
-    upkeep->state = LOG_IDLE;
+    if (give_up_segments(worker, log)) {
+        upkeep->state = LOG_IDLE;
+    } else {
+        log_clean_pause(log, upkeep->clean.reader.at, false);
+    }
 }
 
 /* Unless all is still to be written. */
@@ -301,9 +362,9 @@ finish_rescue(struct worker *worker, struct log *log)
 {
     struct upkeep_log *upkeep = &worker->node->log_upkeep;
 
+    if (!give_up_segments(worker, log)) return;
     if (upkeep->rewrite.lost > 0) tell_lost(worker, upkeep->rewrite.lost);
     log_count_rewritten(log, upkeep->rewrite.bytes);
-    log_clean_end(log, true);
     upkeep->state = LOG_IDLE;
     be_whole(worker);
 }
@@ -629,7 +690,7 @@ look_at_save(struct worker *worker, struct log *log, enum save_state state,
 /* What found no room when it was changed; no more of it than there is room for
  * now, since it would be missed again. */
 static void
-write_missed(struct worker *worker, struct log *log)
+rewrite_missed(struct worker *worker, struct log *log)
 {
     struct upkeep_log *upkeep = &worker->node->log_upkeep;
     uint32_t i;
@@ -655,6 +716,15 @@ write_missed(struct worker *worker, struct log *log)
             upkeep->missed.bytes - bytes < SLICE_BYTES)
             return;
     }
+}
+
+static void
+write_missed(struct worker *worker, struct log *log)
+{
+    if (!worker->node->log_upkeep.has_missed && !log_has_missed(log)) return;
+    (void)hold_sets(worker, 0);
+    rewrite_missed(worker, log);
+    release_sets(worker);
 }
 
 bool

@@ -10,4 +10,14 @@
  * Call it before the workers run. */
 bool node_has_replicas(const struct node *node);
 
+struct set_recovery;
+
+/* Return true if the node runs replica sets. A log that it keeps across
+ * restarts must then be read with persist/set_recovery.h. */
+bool node_is_ordered(const struct node *node);
+/* Give such a node its log, before the log's first task and node_set_log().
+ * Takes ownership of the finished `recovery`. */
+void node_order_log(struct node *node, struct log *log,
+                    struct set_recovery *recovery, int64_t wall_ms);
+
 #endif

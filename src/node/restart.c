@@ -21,7 +21,7 @@
 #include "base/memory.h"
 #include "bus/wire.h"
 #include "replica/loan.h"
-#include "sets/sets.h"
+#include "sets/storage.h"
 
 enum { WAIT_MAX_MS = 3000, ABOVE_MS = 2, HEAD_BYTES = 24 };
 
@@ -75,6 +75,7 @@ node_stopped(struct node *node, uint64_t log_fingerprint)
     top_ms = stamp_wall_ms((struct stamp){highest_stamp(ring)});
     wire_put_u64(&out, stamp_next(STAMP_NEVER, top_ms + ABOVE_MS, 0).bits);
     is_saved = effects->save(effects->self, NODE_FILE_CEILING, buf_bytes(&out));
+    if (ring->sets != NULL && sets_have_log(ring->sets)) is_saved = false;
     if (is_saved && ring->sets != NULL) {
         sets_write_stopped(ring->sets, &out);
         (void)effects->save(effects->self, NODE_FILE_STOPPED, buf_bytes(&out));

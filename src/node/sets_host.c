@@ -2,7 +2,9 @@
 
 #include "coord/coord.h"
 #include "member/layout.h"
+#include "node/log.h"
 #include "replica/give.h"
+#include "sets/storage.h"
 #include "topology/topology.h"
 
 enum {
@@ -74,25 +76,54 @@ backlog_bytes(const struct ring *ring)
                          BACKLOG_MAX);
 }
 
+static void
+save_run(void *context, uint64_t run)
+{
+    const struct node_effects *effects =
+        &((struct ring *)context)->node->effects;
+    char stamp[CEILING_BYTES];
+
+    bytes_put_little(stamp, run, sizeof(stamp));
+    (void)effects->save(effects->self, NODE_FILE_STOPPED,
+                        bytes_of(stamp, sizeof(stamp)));
+}
+
 /* The record of a stop is valid until a later run raises the ceiling, which it
- * does before it sends anything. */
+ * does before it sends anything. A run replaces it by its own stamp. */
 void
 sets_host_start(struct ring *ring, const struct node_config *config)
 {
     struct wire_reader stopped = wire_reader(config->ring->stopped);
+    uint64_t last_run = wire_u64(&stopped);
     bool is_valid = config->ring->stopped.size > CEILING_BYTES &&
-                    wire_u64(&stopped) == ring->past.bits;
+                    last_run == ring->past.bits;
 
     ring->sets = sets_new(&(struct sets_config){
         .store = ring->node->shared.store,
         .links = {unsent_to, send_to, ring},
         .log = log_text,
+        .save_run = save_run,
         .log_context = ring,
+        .last_run = last_run >> 63 == 0 ? last_run : 0,
         .ceiling = ring->past,
         .backlog_max = backlog_bytes(ring),
         .stopped = is_valid ? wire_rest(&stopped) : bytes_of(NULL, 0),
         .wall_ms = config->store.wall_ms,
     });
+}
+
+bool
+node_is_ordered(const struct node *node)
+{
+    return node->ring != NULL && node->ring->sets != NULL;
+}
+
+void
+node_order_log(struct node *node, struct log *log,
+               struct set_recovery *recovery, int64_t wall_ms)
+{
+    sets_open_log(node->ring->sets, log, recovery,
+                  (struct sets_time){.wall_ms = wall_ms});
 }
 
 void
@@ -136,6 +167,8 @@ sets_host_follow(struct worker *worker)
     }
     ring_leave(worker);
     if (next.table != NULL) sets_follow(ring->sets, &next, time_of(worker));
+    sets_note_alone(ring->sets, atomic_load(&ring->replica->is_alone),
+                    time_of(worker));
     if (next.table != NULL || ring->sets_epoch == 0) sets_host_tick(worker);
 }
 

@@ -22,6 +22,7 @@
 #include "os/signals.h"
 #include "persist/journal_format.h"
 #include "persist/recovery.h"
+#include "persist/set_recovery.h"
 #include "store/replicate.h"
 #include "store/tier.h"
 
@@ -44,6 +45,7 @@ struct segment {
     struct bytes bytes;      /* without its footer */
     struct log_range footer; /* empty: none */
     uint64_t end;            /* what follows is empty; thread 0 */
+    uint64_t marks_end;      /* likewise, for the marks of an ordered log */
     uint64_t synced;         /* entries below it were once intact on disk */
     bool has_no_head;        /* nothing in it can be found */
     bool has_end;            /* thread 0 */
@@ -62,6 +64,8 @@ struct log_load {
     int64_t wall_ms;
     bool is_kept; /* what has been read is safe on disk */
     bool has_replicas;
+    struct set_recovery *sets; /* NULL: the log is not ordered */
+    bool has_lost_segments;
     _Atomic bool has_discarded;
     uint32_t discarded_segments; /* the oldest ones, in all slots; thread 0 */
     uint32_t delay_us;
@@ -210,6 +214,14 @@ log_load_expect(struct log_load *load, const struct manifest *manifest,
         load->segments[i].synced =
             entry->bytes - (entry->has_end ? LOG_FRAME_BYTES : 0);
     }
+}
+
+void
+log_load_order(struct log_load *load, struct set_recovery *recovery,
+               bool has_lost_segments)
+{
+    load->sets = recovery;
+    load->has_lost_segments = has_lost_segments;
 }
 
 void
@@ -383,6 +395,18 @@ release_behind(struct part *part, const struct log_reader *reader)
     part->released = reader->at;
 }
 
+/* Every thread looks at each group, and the first notes the sets' records. */
+static bool
+is_in_prefix(const struct part *part, const struct log_frame *frame)
+{
+    struct set_recovery *sets = part->all->sets;
+    const struct log_reader *reader = &part->reader;
+
+    if (part->load.part == 0) return set_recovery_read(sets, reader, frame);
+    return log_prefix_keeps(&sets->prefix,
+                            log_place(reader->id, reader->frame_at));
+}
+
 /* A frame of this thread's slots: into the batch, if it is whole. */
 static bool
 take_frame(struct part *part, const struct log_frame *frame)
@@ -391,6 +415,7 @@ take_frame(struct part *part, const struct log_frame *frame)
         log_reader_damaged(&part->reader);
         return false;
     }
+    if (part->all->sets != NULL && !is_in_prefix(part, frame)) return true;
     part->frames[part->frame_count++] = *frame;
     if (part->frame_count == BATCH) finish_batch(part);
     return true;
@@ -461,7 +486,7 @@ footer_of(const struct segment *segment)
 static bool
 is_footer_enough(const struct part *part, const struct segment *segment)
 {
-    return segment->footer.to > 0 &&
+    return segment->footer.to > 0 && part->all->sets == NULL &&
            store_tier_lacks(part->all->store, rest_bytes(part));
 }
 
@@ -559,6 +584,8 @@ read_segment(struct part *part, uint32_t at)
         expect_segment(part, at + 1);
     if (!is_footer_enough(part, segment) || !read_footer(part, at))
         read_whole(part, at);
+    if (part->load.part == 0)
+        segment->end = max_u64(segment->end, segment->marks_end);
     if (part->load.part == 0 && segment->footer.to > 0)
         segment->end = segment->file.size;
     part->done_bytes += segment->bytes.size;
@@ -583,6 +610,50 @@ thread_main(void *argument)
     }
     crash_thread_end();
     return NULL;
+}
+
+/* ---- an ordered log ---- */
+
+static void
+find_prefix(struct log_load *load)
+{
+    struct log_prefix *prefix = &load->sets->prefix;
+    uint32_t i;
+
+    for (i = 0; i < load->count && !atomic_load(&load->is_stopping); i++) {
+        struct segment *segment = &load->segments[i];
+
+        read_part(load->disk, segment, segment->file);
+        log_prefix_scan(prefix, load->files[i].id, segment->file);
+        segment->marks_end = log_prefix_scanned(prefix);
+        log_disk_release(load->disk, segment->file);
+    }
+    log_prefix_finish(prefix);
+}
+
+static bool
+has_unread(const struct log_load *load)
+{
+    uint32_t i;
+
+    for (i = 0; i < load->count; i++) {
+        if (atomic_load(&load->segments[i].is_unread)) return true;
+    }
+    return false;
+}
+
+/* Add the losses that the frames themselves do not show. */
+static void
+finish_sets(struct log_load *load, bool is_incomplete)
+{
+    struct log_prefix *prefix = &load->sets->prefix;
+    struct store_stats stats;
+
+    store_stats(load->store, &stats);
+    if (is_incomplete || load->has_lost_segments || stats.evicted > 0 ||
+        log_prefix_is_snapshot(prefix))
+        prefix->loss = LOG_LOSS_DAMAGE;
+    set_recovery_finish(load->sets);
 }
 
 /* ---- all of it ---- */
@@ -678,7 +749,7 @@ static int
 sum_up(struct log_load *load, const struct part *parts, uint32_t count)
 {
     uint64_t unknown = 0;
-    bool is_full = false;
+    bool is_full = false, is_unread = has_unread(load);
     uint32_t i;
 
     for (i = 0; i < count; i++) {
@@ -696,6 +767,8 @@ sum_up(struct log_load *load, const struct part *parts, uint32_t count)
     if (is_full) return ERR_MEMORY;
     if (atomic_load(&load->has_discarded)) keep_discarded(load);
     load->is_kept = tidy(load);
+    if (load->sets != NULL)
+        finish_sets(load, unknown > 0 || is_unread || !load->is_kept);
     return ERR_OK;
 }
 
@@ -744,6 +817,7 @@ log_load_run(struct log_load *load, struct store *store,
     load->store = store;
     load->facts = facts;
     begin(load, thread_count);
+    if (load->sets != NULL) find_prefix(load);
     for (started = 0; started < thread_count; started++) {
         struct part *part = &parts[started];
         int code;

@@ -13,6 +13,7 @@
 enum { LOG_LOAD_WHY = 256, LOG_LOAD_THREADS_MAX = 8 };
 
 struct log_load;
+struct set_recovery;
 
 /* Looks at the heads of all segments. ERR_SYNTAX: one is not of this log or of
  * another version; ERR_SYSTEM: one cannot be read; `why` says which. */
@@ -24,6 +25,10 @@ void log_load_free(struct log_load *load); /* NULL is fine */
  * discards the earlier entries that the lost frames may have deleted. */
 void log_load_expect(struct log_load *load, const struct manifest *manifest,
                      bool has_replicas);
+/* Keep only a prefix of an ordered log, and finish `recovery` (borrowed) with
+ * its replica sets. NULL: the log is not ordered. */
+void log_load_order(struct log_load *load, struct set_recovery *recovery,
+                    bool has_lost_segments);
 /* key-load-delay: microseconds for each entry, to see what happens meanwhile.
  */
 void log_load_delay(struct log_load *load, uint32_t delay_us);

@@ -26,10 +26,12 @@
 #include "persist/disk_tier.h"
 #include "persist/footer.h"
 #include "persist/recovery.h"
+#include "persist/set_recovery.h"
 #include "server/log_survey.h"
 #include "store/tier.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
@@ -55,6 +57,7 @@ disk_in_use(const struct log_setup *setup)
 static bool
 is_kept(const struct log_setup *setup)
 {
+    if (node_is_ordered(setup->node)) return setup->is_ordered;
     return settings_int(setup->settings, SETTING_APPENDONLY) != 0;
 }
 
@@ -152,48 +155,6 @@ count_on(struct log_setup *setup, const struct log_disk_file *files,
         setup->next_id = files[count - 1].id + 1;
 }
 
-/* The lock is held. `files` are there already. */
-static int
-open_log(struct log_setup *setup, const struct log_disk_file *files,
-         uint32_t count, bool is_new)
-{
-    struct log_config config = {.position = setup->position,
-                                .damage = setup->damage,
-                                .policy = policy(setup)};
-    uint32_t i;
-
-    count_on(setup, files, count);
-    config.next_id = setup->next_id;
-    node_size_log(setup->settings, &config);
-    if (setup->temporary != NULL) { /* spare segments take disk space */
-        uint64_t live = info_live_bytes(node_shared(setup->node)->store);
-
-        config.policy = LOG_SYNC_NO;
-        while (config.segment_bytes > live / 8 &&
-               config.segment_bytes > TEMPORARY_SEGMENT_BYTES_MIN)
-            config.segment_bytes /= 2;
-    }
-    process_random(&config.seed, sizeof(config.seed));
-    setup->log = log_new(&config);
-    for (i = 0; i < count; i++)
-        log_adopt(setup->log, files[i].id, files[i].bytes, files[i].has_end);
-    if (log_disk_start(disk_in_use(setup), setup->log, moved, setup) !=
-        ERR_OK) {
-        log_line(LOG_LEVEL_WARNING, "cannot start the commit log thread: %s",
-                 strerror(errno));
-        log_free(setup->log);
-        setup->log = NULL;
-        return ERR_SYSTEM;
-    }
-    if (setup->temporary == NULL) {
-        note_kept(setup);
-        atomic_store(&facts_of(setup)->is_on_demand, false);
-    }
-    atomic_store(&setup->kicked, disk_in_use(setup));
-    node_set_log(setup->node, setup->log, is_new);
-    return ERR_OK;
-}
-
 static uint64_t
 turns_of(const struct log_setup *setup, uint32_t worker)
 {
@@ -245,6 +206,54 @@ retire(struct log_setup *setup)
     setup->retired = retired;
     setup->log = NULL;
     setup->temporary = NULL;
+}
+
+/* The lock is held. `files` are there already. */
+static int
+open_log(struct log_setup *setup, const struct log_disk_file *files,
+         uint32_t count, bool is_new)
+{
+    struct log_config config = {.position = setup->position,
+                                .damage = setup->damage,
+                                .policy = policy(setup)};
+    uint32_t i;
+
+    count_on(setup, files, count);
+    config.next_id = setup->next_id;
+    node_size_log(setup->settings, &config);
+    if (setup->temporary != NULL) { /* spare segments take disk space */
+        uint64_t live = info_live_bytes(node_shared(setup->node)->store);
+
+        config.policy = LOG_SYNC_NO;
+        while (config.segment_bytes > live / 8 &&
+               config.segment_bytes > TEMPORARY_SEGMENT_BYTES_MIN)
+            config.segment_bytes /= 2;
+    }
+    process_random(&config.seed, sizeof(config.seed));
+    setup->log = log_new(&config);
+    for (i = 0; i < count; i++)
+        log_adopt(setup->log, files[i].id, files[i].bytes, files[i].has_end);
+    if (setup->recovery != NULL) {
+        node_order_log(setup->node, setup->log, setup->recovery,
+                       (int64_t)(clock_wall_us() / 1000));
+        setup->recovery = NULL;
+    }
+    if (log_disk_start(disk_in_use(setup), setup->log, moved, setup) !=
+        ERR_OK) {
+        log_line(LOG_LEVEL_WARNING, "cannot start the commit log thread: %s",
+                 strerror(errno));
+        if (setup->is_ordered) retire(setup); /* the replica sets have it */
+        log_free(setup->log);
+        setup->log = NULL;
+        return ERR_SYSTEM;
+    }
+    if (setup->temporary == NULL) {
+        note_kept(setup);
+        atomic_store(&facts_of(setup)->is_on_demand, false);
+    }
+    atomic_store(&setup->kicked, disk_in_use(setup));
+    node_set_log(setup->node, setup->log, is_new);
+    return ERR_OK;
 }
 
 /* The lock is held. A temporary log is removed. */
@@ -380,6 +389,13 @@ log_setup_changed(struct log_setup *setup)
     lock_drop(&setup->lock);
 }
 
+bool
+log_setup_needs_restart(const struct log_setup *setup)
+{
+    return is_kept(setup) !=
+           (settings_int(setup->settings, SETTING_APPENDONLY) != 0);
+}
+
 void
 log_setup_kick(struct log_setup *setup)
 {
@@ -461,7 +477,7 @@ begin_tier(struct log_setup *setup)
     }
     disk_tier_attach(node_shared(setup->node)->store, &tier);
     loops_read_from(setup->loops, reads);
-    log_disk_set_footer(setup->disk, footer_write);
+    if (!setup->is_ordered) log_disk_set_footer(setup->disk, footer_write);
 }
 
 /* Values were on disk alone, and now all have to be in memory: most would be
@@ -552,7 +568,7 @@ plan_snapshots(struct log_setup *setup)
                  "save has no effect, and all data is lost at a restart: %s",
                  can_open ? "the data directory is not writable"
                  : is_ordered
-                     ? "experimental-ordered-replication takes no snapshots"
+                     ? "experimental-ordered-replication needs appendonly yes"
                      : "snapshots need the directory that appenddirname names");
     }
 }
@@ -595,10 +611,37 @@ prepare_load(struct log_setup *setup)
         return err;
     }
     if (is_too_much(setup)) return ERR_STATE;
+    /* One-way repair removes surplus keys, so nothing need be discarded. */
     log_load_expect(setup->load, survey.manifest,
-                    node_has_replicas(setup->node));
+                    node_has_replicas(setup->node) && !setup->is_ordered);
+    log_load_order(setup->load, setup->recovery, survey.lost_segments > 0);
     node_begin_load(setup->node);
     return ERR_OK;
+}
+
+/* Return 0 if the kernel does not tell. Every start then counts as a reboot. */
+static uint64_t
+read_boot_id(void)
+{
+    int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
+    char text[64];
+    ssize_t size = fd >= 0 ? read(fd, text, sizeof(text)) : 0;
+    uint64_t hash = 0;
+
+    if (fd >= 0) (void)close(fd);
+    for (ssize_t i = 0; i < size; i++)
+        hash = hash_mix(hash, (uint8_t)text[i]) | 1;
+    return hash;
+}
+
+static void
+begin_order(struct log_setup *setup)
+{
+    setup->is_ordered = node_is_ordered(setup->node) &&
+                        settings_int(setup->settings, SETTING_APPENDONLY) != 0;
+    if (!setup->is_ordered) return;
+    setup->recovery = mem_must_zero(sizeof(*setup->recovery));
+    setup->recovery->prefix.boot = read_boot_id();
 }
 
 int
@@ -607,6 +650,7 @@ log_setup_begin(struct log_setup *setup)
     int err;
 
     setup->next_id = 1;
+    begin_order(setup);
     plan_snapshots(setup);
     err = begin_rdb(setup);
     if (err != ERR_OK) return err;
@@ -823,6 +867,8 @@ log_setup_deinit(struct log_setup *setup)
 {
     free_retired(&setup->retired);
     log_load_free(setup->load);
+    if (setup->recovery != NULL) set_recovery_deinit(setup->recovery);
+    mem_free(setup->recovery);
     rdb_load_deinit(&setup->rdb);
     log_disk_free(setup->disk);
     log_disk_free(setup->temporary);

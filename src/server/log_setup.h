@@ -51,6 +51,8 @@ struct log_setup {
     /* Of the log's files: as found at the start; after log_setup_end, as left.
      * 0 if they lack a change. */
     uint64_t fingerprint;
+    bool is_ordered; /* the log keeps replica sets; set at the start */
+    struct set_recovery *recovery; /* owned, until such a log is opened */
     pthread_t loader;
     bool has_loader;
 };
@@ -64,6 +66,8 @@ WARN_UNUSED int log_setup_begin(struct log_setup *setup);
 WARN_UNUSED bool log_setup_load(struct log_setup *setup);
 /* CONFIG SET of appendonly, appendfsync; any thread. */
 void log_setup_changed(struct log_setup *setup);
+/* Return true if appendonly has a value that this run cannot follow. */
+bool log_setup_needs_restart(const struct log_setup *setup);
 /* node_effects.log_kick */
 void log_setup_kick(struct log_setup *setup);
 /* node_effects.open_save_log and close_save_log */

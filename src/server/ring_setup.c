@@ -257,9 +257,6 @@ separate_cores(struct ring_setup *setup, const struct settings *settings)
                                   "'experimental-ordered-replication yes'")
                          : ERR_OK;
     }
-    if (settings_int(settings, SETTING_APPENDONLY) != 0)
-        return refuse("experimental-ordered-replication does not work with "
-                      "appendonly yet");
     if (!is_marked && setup->saved.used > 0)
         return refuse(
             "experimental-ordered-replication needs a new data directory");

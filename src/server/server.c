@@ -187,10 +187,9 @@ on_config_refused(void *self, enum setting id)
         log_line(LOG_LEVEL_WARNING, "CONFIG SET: %s", why);
         return "Unable to update TLS configuration. Check server logs.";
     }
-    if (id == SETTING_APPENDONLY && settings_int(server->settings, id) != 0 &&
-        settings_int(server->settings, SETTING_ORDERED_REPLICATION) != 0)
-        return "experimental-ordered-replication does not work with appendonly "
-               "yet";
+    if (id == SETTING_APPENDONLY && log_setup_needs_restart(&server->log))
+        return "with experimental-ordered-replication it can be changed only "
+               "by a restart";
     return id == SETTING_DIR ? prepare_refuses_directory(server->settings)
                              : NULL;
 }

@@ -1,5 +1,6 @@
 #include "sets/access.h"
 
+#include "sets/durable.h"
 #include "sets/guard.h"
 
 void
@@ -52,6 +53,18 @@ sets_has_slot(const struct local_set *local, uint32_t slot)
         generation_of(local->sets, local->set->id);
 
     return ring_sets_of_slot(generation->table, slot) == local->set;
+}
+
+void
+sets_begin_write(struct sets *sets)
+{
+    durable_begin(sets);
+}
+
+bool
+sets_are_saving(const struct sets *sets)
+{
+    return durable_is_saving(sets);
 }
 
 void

@@ -25,6 +25,11 @@ bool sets_route(const struct sets *sets, uint64_t id, struct set_route *route);
 struct local_set *sets_find(const struct sets *sets, uint64_t id);
 /* Return true if the set has the slot. */
 bool sets_has_slot(const struct local_set *local, uint32_t slot);
+/* Call before a write executes, so that a crash keeps its changes only with its
+ * entry. */
+void sets_begin_write(struct sets *sets);
+/* Return true while a commit may rest on a checkpoint that is not durable. */
+bool sets_are_saving(const struct sets *sets);
 /* Have the worker woken when a commit or a read may have completed. */
 void sets_await(struct sets *sets, uint32_t worker);
 /* A read has begun, and its question must be sent. */

@@ -18,6 +18,28 @@ directory_peer(struct sets *sets, uint32_t node)
     return &sets->peers[sets->peer_count++];
 }
 
+void
+directory_pass_on(struct sets *sets, const struct sets_peer *peer)
+{
+    rset_table_reachable(sets->table, peer->node,
+                         peer->is_reachable && !peer->is_mute &&
+                             !sets->is_mute);
+    guard_note_progress(sets);
+}
+
+void
+directory_set_mute(struct sets *sets, bool is_mute)
+{
+    if (sets->is_mute == is_mute) return;
+    sets->is_mute = is_mute;
+    sets->config.log(sets->config.log_context,
+                     is_mute ? "replica sets: the commit log cannot be synced; "
+                               "the other members go on without this node"
+                             : "replica sets: the commit log is synced again");
+    for (uint32_t i = 0; i < sets->peer_count; i++)
+        directory_pass_on(sets, &sets->peers[i]);
+}
+
 bool
 directory_receive(struct sets *sets, uint32_t node, struct bytes payload)
 {
@@ -25,6 +47,7 @@ directory_receive(struct sets *sets, uint32_t node, struct bytes payload)
     struct wire_reader reader = wire_reader(payload);
     uint64_t stamp = wire_u64(&reader);
     struct bytes items = wire_rest(&reader);
+    bool is_mute = items.size == ITEM_BYTES && bytes_little(items.data, 8) == 0;
 
     if (reader.is_bad || items.size % ITEM_BYTES != 0 ||
         items.size / ITEM_BYTES > ITEMS_MAX)
@@ -34,6 +57,10 @@ directory_receive(struct sets *sets, uint32_t node, struct bytes payload)
     peer->announcement.used = 0;
     wire_put_raw(&peer->announcement, items);
     sets->has_heard = true;
+    if (peer->is_mute == is_mute) return true;
+    peer->is_mute = is_mute;
+    if (is_mute) sets->status.disturbed_ms = sets->time.now_ms;
+    directory_pass_on(sets, peer);
     return true;
 }
 
@@ -140,6 +167,11 @@ update_announcement(struct sets *sets)
             continue;
         wire_put_u64(list, local->set->id);
         wire_put_u64(list, info.is_established ? info.tenure : 0);
+    }
+    if (sets->is_mute) {
+        list->used = 0;
+        wire_put_u64(list, 0);
+        wire_put_u64(list, 0);
     }
     if (sets->announced != 0 &&
         bytes_equal(buf_bytes(list), buf_rest(&sets->announcement, 8)))

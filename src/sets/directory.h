@@ -6,6 +6,8 @@
  * tells a member that a set has begun without it.
  *
  *     PRIMARIES payload: u64 stamp of the list | { u64 set, u64 tenure } ...
+ *
+ * A list of set 0 alone says that the sender is mute.
  */
 #ifndef SETS_DIRECTORY_H
 #define SETS_DIRECTORY_H
@@ -21,5 +23,11 @@ void directory_read(struct sets *sets);
  * has changed. */
 bool directory_publish(struct sets *sets);
 void directory_tell(struct sets *sets, struct sets_peer *peer);
+
+/* Tell the sets whether the peer counts as reachable. */
+void directory_pass_on(struct sets *sets, const struct sets_peer *peer);
+/* A mute node announces only that fact. It and its peers then count each other
+ * as unreachable. */
+void directory_set_mute(struct sets *sets, bool is_mute);
 
 #endif

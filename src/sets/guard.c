@@ -1,5 +1,7 @@
 #include "sets/guard.h"
 
+#include "sets/durable.h"
+
 static _Thread_local enum guard_hold hold;
 
 void
@@ -21,8 +23,15 @@ guard_enter_to_drop(struct sets *sets)
 }
 
 void
+guard_commit(struct sets *sets)
+{
+    if (durable_commit(sets)) guard_note_progress(sets);
+}
+
+void
 guard_leave(struct sets *sets)
 {
+    guard_commit(sets);
     hold = GUARD_FREE;
     lock_drop(&sets->lock);
 }

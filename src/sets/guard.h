@@ -7,6 +7,8 @@
 #include "sets/state.h"
 
 void guard_enter(struct sets *sets, struct sets_time time);
+/* Both end the step in the commit log, if one is open. */
+void guard_commit(struct sets *sets);
 void guard_leave(struct sets *sets);
 
 /* The store calls back from any thread, with or without the lock. */

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "bus/wire.h"
 #include "sets/local_set.h"
+#include "sets/recovered.h"
 
 /* How long a whole copy waits for a seal that others have already built on.
  * This only saves a repair. */
@@ -18,7 +19,8 @@ new_generation(const struct sets *sets, struct ring_sets *table,
         .table = table,
         .views = mem_must_zero(table->count * sizeof(struct set_view)),
         .own = mem_must_array(NULL, table->count, sizeof(uint16_t)),
-        .may_have_run = may_have_run,
+        .may_have_run =
+            may_have_run && recovered_may_have_run(sets, table->epoch),
     };
 
     for (uint32_t i = 0; i < table->count; i++) {
@@ -95,7 +97,9 @@ start_unfilled(struct sets *sets, struct generation *generation, uint32_t index,
     struct local_start start = {
         .how = RSET_UNFILLED, .base.index = 1 + is_heir, .is_heir = is_heir};
 
-    if (generation->may_have_run) {
+    if (recovered_find(sets, generation->table->sets[index].id, &start)) {
+        start.is_heir = is_heir;
+    } else if (generation->may_have_run) {
         start.base.index = 0;
         start.how = RSET_DAMAGED;
         if (find_checkpoint(sets, generation->table->sets[index].id,
@@ -132,18 +136,42 @@ give_up(struct sets *sets, uint32_t index)
     start_unfilled(sets, &sets->present, index, is_heir);
 }
 
+/* A predecessor that the log has forgotten was given up. The others go on
+ * voting, for the members that still wait for their seals. */
+static void
+resume_recovered(struct sets *sets, uint32_t index)
+{
+    struct local_start start;
+    struct set_view *from;
+    bool is_heir = false;
+
+    for (uint32_t at = 0; (from = next_predecessor(sets, index, &at));) {
+        is_heir = true;
+        if (from->local == NULL) continue;
+        from->local->is_handed_over = true;
+        if (recovered_find(sets, from->local->set->id, &start)) continue;
+        local_set_free(from->local);
+        from->local = NULL;
+    }
+    start_unfilled(sets, &sets->present, index, is_heir);
+}
+
 /* A set's earlier run outranks its predecessors. */
 static void
 resume_stopped(struct sets *sets)
 {
     struct generation *present = &sets->present;
-    struct bytes checkpoint;
+    struct local_start start;
 
     for (uint32_t i = 0; i < present->own_count; i++) {
         uint32_t index = present->own[i];
+        uint64_t id = present->table->sets[index].id;
 
-        if (find_checkpoint(sets, present->table->sets[index].id, &checkpoint))
+        if (recovered_find(sets, id, &start)) {
+            resume_recovered(sets, index);
+        } else if (find_checkpoint(sets, id, &start.checkpoint)) {
             give_up(sets, index);
+        }
     }
 }
 
@@ -157,6 +185,7 @@ handover_follow(struct sets *sets, struct ring_sets *table,
     /* A forced recovery can return to an earlier generation. */
     bool may_have_run = known == NULL || known->epoch > table->epoch;
 
+    if (known == NULL) recovered_judge(sets, table, before);
     if (is_new || before == NULL) end_generation(&sets->before);
     if (!is_new) {
         ring_sets_free(table);

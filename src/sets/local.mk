@@ -3,17 +3,23 @@ src_libkula_a_SOURCES += \
 	src/sets/access.h \
 	src/sets/directory.c \
 	src/sets/directory.h \
+	src/sets/durable.c \
+	src/sets/durable.h \
 	src/sets/guard.c \
 	src/sets/guard.h \
 	src/sets/handover.c \
 	src/sets/handover.h \
 	src/sets/local_set.c \
 	src/sets/local_set.h \
+	src/sets/recovered.c \
+	src/sets/recovered.h \
 	src/sets/repairs.c \
 	src/sets/repairs.h \
 	src/sets/sets.c \
 	src/sets/sets.h \
 	src/sets/state.h \
+	src/sets/storage.c \
+	src/sets/storage.h \
 	src/sets/upkeep.c \
 	src/sets/upkeep.h
 EXTRA_DIST += src/sets/README

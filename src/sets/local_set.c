@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "bus/wire.h"
+#include "sets/durable.h"
 #include "sets/guard.h"
 
 #include <stdio.h>
@@ -53,6 +54,7 @@ on_apply(void *context, struct bytes changes)
     struct stamp horizon = {flags & LOCAL_SET_HORIZON ? wire_u64(&reader) : 0};
 
     if (local->is_handed_over || local->is_damaged) return;
+    durable_begin(local->sets);
     local->has_changed = true;
     if (flags & LOCAL_SET_ONE_OF_MANY)
         local->primary_reads_ms = time.now_ms + PRIMARY_READS_MS;
@@ -68,18 +70,22 @@ on_apply(void *context, struct bytes changes)
         local->is_damaged = true;
 }
 
-/* Without a commit log, a run's entries and checkpoints end with it. */
+/* The store has logged the changes, in the same step. */
 static void
 on_log(void *context, struct position position, struct bytes header,
        struct bytes changes)
 {
-    (void)context, (void)position, (void)header, (void)changes;
+    (void)changes;
+    durable_append(context, position, header);
 }
 
 static void
 on_save(void *context)
 {
-    (void)context;
+    struct local_set *local = context;
+
+    local->has_voted |= rset_info(local->log).tenure != local->first_promise;
+    durable_save(local);
 }
 
 static void
@@ -144,6 +150,21 @@ static const struct rset_host host = {
 
 /* ---- Starting and ending ---- */
 
+/* A damaged copy keeps what position it can, in case no other is better. */
+static bool
+restore(struct local_set *local, const struct local_start *start)
+{
+    struct wire_reader entries = wire_reader(start->entries);
+    struct position position;
+    struct bytes header;
+
+    if (rset_restore(local->log, start->checkpoint) != ERR_OK) return false;
+    while (set_recovery_next_entry(&entries, &position, &header)) {
+        if (rset_replay(local->log, header) != ERR_OK) return false;
+    }
+    return true;
+}
+
 static void
 start_log(struct local_set *local, struct local_start start)
 {
@@ -160,19 +181,24 @@ start_log(struct local_set *local, struct local_start start)
         .run = guard_mint(sets, local->run),
         .backlog_max = sets->config.backlog_max,
         .replies_max = REPLIES_MAX,
+        .waits_for_sync = local->stored != NULL,
     };
 
     local->run = options.run;
     local->base_index = start.base.tenure > 0 ? start.base.index : 0;
     local->removed = local->repairing = 0;
     local->is_damaged = false;
-    local->has_changed = local->base_index == 0;
+    local->has_changed =
+        start.is_recovered ? start.has_changed : local->base_index == 0;
     local->log = rset_table_add(sets->table, set->id, set->members, &options);
     local->oneway = oneway_new(local->log, &scope);
     if (start.base.index > 0) rset_inherit(local->log, start.base);
-    if (start.how == RSET_STOPPED &&
-        rset_restore(local->log, start.checkpoint) != ERR_OK)
+    if ((start.how == RSET_STOPPED || start.is_recovered) &&
+        !restore(local, &start)) {
         start.how = RSET_DAMAGED;
+        local->has_changed = true;
+    }
+    local->first_promise = rset_info(local->log).tenure;
     rset_start(local->log, start.how);
     rset_table_attach(sets->table, set->id);
     local_set_refresh(local);
@@ -202,6 +228,8 @@ local_set_new(struct sets *sets, const struct ring_sets *table, uint32_t index,
     for (uint32_t slot = 0; slot < table->slot_count; slot++) {
         if (table->of_slot[slot] == index) local->slots[count++] = slot;
     }
+    local->has_voted = start.has_voted;
+    durable_attach(local);
     start_log(local, start);
     return local;
 }
@@ -210,6 +238,7 @@ void
 local_set_free(struct local_set *local)
 {
     if (local == NULL) return;
+    durable_detach(local);
     end_log(local);
     guard_note_progress(local->sets);
     buf_deinit(&local->idle);
@@ -281,6 +310,7 @@ local_set_raise_horizon(struct local_set *local, struct stamp horizon)
 {
     struct buf *changes = &local->sets->changes;
 
+    durable_begin(local->sets);
     changes->used = 0;
     wire_put_u8(changes, LOCAL_SET_HORIZON);
     wire_put_u64(changes, horizon.bits);

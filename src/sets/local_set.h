@@ -26,7 +26,11 @@ struct local_start {
     enum rset_start how;
     struct position base;    /* see rset_inherit(); zero: none */
     bool is_heir;            /* see struct local_set */
-    struct bytes checkpoint; /* with RSET_STOPPED */
+    struct bytes checkpoint; /* with RSET_STOPPED, or if it is recovered */
+
+    bool is_recovered;           /* from the commit log, with these: */
+    struct bytes entries;        /* after the checkpoint (set_recovery.h) */
+    bool has_voted, has_changed; /* see struct local_set */
 };
 
 struct local_set *local_set_new(struct sets *sets,

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "bus/wire.h"
 #include "sets/directory.h"
+#include "sets/durable.h"
 #include "sets/guard.h"
 #include "sets/handover.h"
 #include "sets/local_set.h"
@@ -17,6 +18,7 @@ enum {
     FRAME_BYTES = 128 * 1024,
     UNSENT_MAX = 2 << 20, /* on a link, before it gets another frame */
     POLL_MS = 1,
+    MUTE_MS = 2000, /* for a checkpoint, before the others stop waiting */
 };
 
 static void
@@ -35,7 +37,7 @@ sets_new(const struct sets_config *config)
 
     sets->config = *config;
     sets->time.wall_ms = config->wall_ms;
-    sets->stamp = config->ceiling;
+    sets->stamp.bits = max_u64(config->ceiling.bits, config->last_run);
     sets->deadline_ms = INT64_MAX;
     sets->status.has_strays = true;
     wire_put_raw(&sets->stopped, config->stopped);
@@ -58,6 +60,7 @@ sets_free(struct sets *sets)
 {
     if (sets == NULL) return;
     store_set_order(sets->config.store, NULL);
+    durable_close(sets);
     handover_end(sets);
     rset_table_free(sets->table);
     for (uint32_t i = 0; i < sets->peer_count; i++)
@@ -107,6 +110,7 @@ sets_follow(struct sets *sets, const struct sets_layout *layout,
         sets->status.has_strays = true;
         sets->status.disturbed_ms = time.now_ms;
     }
+    durable_end_recovery(sets);
     refresh_all(sets);
     guard_leave(sets);
 }
@@ -123,8 +127,7 @@ sets_reachable(struct sets *sets, uint32_t node, bool is_reachable,
         peer->is_reachable = is_reachable;
         sets->has_heard = true;
         if (!is_reachable) sets->status.disturbed_ms = time.now_ms;
-        rset_table_reachable(sets->table, peer->node, is_reachable);
-        guard_note_progress(sets);
+        directory_pass_on(sets, peer);
     }
     guard_leave(sets);
 }
@@ -182,6 +185,10 @@ serve_peer(struct sets *sets, struct sets_peer *peer)
         peer->told = 0;
         rset_table_link_reset(sets->table, peer->node);
     }
+    if (durable_is_saving(sets)) {
+        if (sets->is_mute) directory_tell(sets, peer);
+        return;
+    }
     call_again(sets, repairs_serve(sets, peer->node, unsent));
     while (unsent < UNSENT_MAX && rset_table_flush(sets->table, peer->node))
         unsent = links->unsent(links->context, peer->node, &is_new);
@@ -189,10 +196,25 @@ serve_peer(struct sets *sets, struct sets_peer *peer)
     directory_tell(sets, peer);
 }
 
+static void
+follow_log(struct sets *sets)
+{
+    if (durable_poll(sets)) guard_note_progress(sets);
+    directory_set_mute(
+        sets, durable_is_saving(sets) && sets->durable->barrier != 0 &&
+                  sets->time.now_ms - sets->durable->barrier_ms > MUTE_MS);
+    if (sets->has_saved_run || sets->self == RING_NOBODY ||
+        durable_is_saving(sets))
+        return;
+    sets->has_saved_run = true;
+    sets->config.save_run(sets->config.log_context, sets->status.run);
+}
+
 bool
 sets_are_due(const struct sets *sets)
 {
-    return atomic_load_explicit(&sets->is_due, memory_order_relaxed);
+    return atomic_load_explicit(&sets->is_due, memory_order_relaxed) ||
+           durable_is_due(sets);
 }
 
 bool
@@ -202,8 +224,10 @@ sets_turn(struct sets *sets, struct sets_time time)
 
     if (!sets_are_due(sets) && time.now_ms < sets->deadline_ms) return false;
     guard_enter(sets, time);
+    follow_log(sets);
     directory_read(sets);
     sets->deadline_ms = handover_advance(sets);
+    guard_commit(sets);
     has_changed = directory_publish(sets);
     atomic_store_explicit(&sets->is_due, false, memory_order_relaxed);
     for (uint32_t i = 0; i < sets->peer_count; i++) {

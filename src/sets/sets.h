@@ -29,7 +29,12 @@ struct sets_config {
     struct sets_links links;
     /* Any thread, with the lock held. */
     void (*log)(void *context, const char *line);
-    void *log_context;
+    /* Called once, before the first frame leaves. The next run gets the stamp,
+     * or a later one, as `last_run`. It shows if a commit log is out of date.
+     */
+    void (*save_run)(void *context, uint64_t run);
+    void *log_context;    /* for both */
+    uint64_t last_run;    /* 0: none */
     struct stamp ceiling; /* above all stamps of earlier runs */
     size_t backlog_max;   /* bytes, for all sets together */
     struct bytes stopped; /* from sets_write_stopped(), if it is still valid */

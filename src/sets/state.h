@@ -17,12 +17,15 @@ struct local_set {
     uint32_t self;              /* this node's index in set->members */
     uint32_t *slots;            /* owned, ascending */
     struct rset *log;
-    struct oneway *oneway; /* NULL once successors have changed the keys */
+    struct oneway *oneway;     /* NULL once successors have changed the keys */
+    struct stored_set *stored; /* NULL without a commit log */
     uint64_t run;
-    uint64_t base_index; /* where its log began, if that is known here */
-    uint32_t removed;    /* the members that `log` knows to be removed */
-    uint32_t repairing;  /* the members that it may be repairing */
-    bool is_damaged;     /* an entry did not apply */
+    uint64_t first_promise; /* that it started with */
+    bool has_voted;         /* in this run or an earlier one */
+    uint64_t base_index;    /* where its log began, if that is known here */
+    uint32_t removed;       /* the members that `log` knows to be removed */
+    uint32_t repairing;     /* the members that it may be repairing */
+    bool is_damaged;        /* an entry did not apply */
     bool has_changed;    /* its keys are no longer those that it began with */
     bool is_heir;        /* it took the place of this node's predecessors */
     bool is_handed_over; /* its successors run here, and have the keys */
@@ -57,6 +60,7 @@ struct generation {
 struct sets_peer {
     uint16_t node;
     bool is_reachable;
+    bool is_mute;
     uint64_t told;           /* the last announcement sent to it */
     uint64_t heard;          /* its last announcement */
     struct buf announcement; /* the sets of that one */
@@ -77,6 +81,7 @@ struct sets {
     struct sets_time time;
     struct stamp stamp; /* the last run or tenure */
     struct rset_table *table;
+    struct durable *_Atomic durable; /* owned; NULL without a commit log */
     struct generation present, before;
     uint64_t removed[RING_NUMBERS / 64];
     struct sets_peer *peers; /* owned */
@@ -84,6 +89,8 @@ struct sets {
     uint64_t repair_rate;
     bool may_lead, is_stopping;
     bool has_bad_piece;
+    bool is_mute;       /* it has long been waiting for its disk */
+    bool has_saved_run; /* see sets_config */
     struct buf stopped; /* until the first table has been followed */
     struct buf changes; /* scratch for an entry */
 

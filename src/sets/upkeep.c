@@ -2,6 +2,7 @@
 
 #include "bus/wire.h"
 #include "repair/oneway/changes.h"
+#include "sets/durable.h"
 #include "sets/guard.h"
 #include "sets/local_set.h"
 
@@ -42,12 +43,16 @@ may_drop(void *context, uint32_t slot)
     return local != NULL && local_set_may_write(local);
 }
 
+/* A recovered copy must lack the key too, as the other copies do. */
 static void
 note_dropped(void *context, uint32_t slot, uint64_t hash, enum store_drop why)
 {
     struct sets *sets = context;
     const struct dropped_key key = {hash, slot, why};
 
+    durable_begin(sets);
+    if (sets->durable != NULL)
+        overwrite_log_removal(sets->config.store, slot, hash);
     buf_must_add(&sets->dropped, &key, sizeof(key));
 }
 
@@ -72,6 +77,8 @@ log_dropped(struct sets *sets, const struct dropped_key *keys, size_t count)
         bool is_written;
 
         store_lock(store, slot);
+        if (sets->durable != NULL)
+            overwrite_log_remains(store, slot, keys[i].hash);
         is_written = changes_put_key(&sets->changes, store, slot, keys[i].hash);
         if (i + 1 == end || keys[i + 1].slot != slot)
             changes_put_stamps(&sets->changes, store, slot);

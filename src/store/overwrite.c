@@ -101,6 +101,24 @@ overwrite_remove(struct store *store, uint32_t slot, uint64_t hash)
     entry_drop(store, &found, place_object(found.place), hash, 0);
 }
 
+void
+overwrite_log_removal(struct store *store, uint32_t slot, uint64_t hash)
+{
+    struct found found = lookup_by_hash(store, slot, hash);
+
+    if (found.place.bucket != NULL)
+        observer_remove(store, slot, place_object(found.place), false);
+}
+
+void
+overwrite_log_remains(struct store *store, uint32_t slot, uint64_t hash)
+{
+    struct found found = lookup_by_hash(store, slot, hash);
+
+    if (found.place.bucket != NULL)
+        observer_write(store, slot, place_object(found.place));
+}
+
 bool
 overwrite_collection(struct store *store, const struct store_key *key,
                      struct collection *collection)

@@ -24,6 +24,11 @@ bool overwrite_export(struct store *store, uint32_t slot, uint64_t hash,
                       struct record *record);
 /* Remove the entry, if any, without leaving a tombstone. */
 void overwrite_remove(struct store *store, uint32_t slot, uint64_t hash);
+/* The store tells its observer nothing of expiry and purging. Call the first of
+ * these before such a drop, and the second for the tombstone that it may leave.
+ */
+void overwrite_log_removal(struct store *store, uint32_t slot, uint64_t hash);
+void overwrite_log_remains(struct store *store, uint32_t slot, uint64_t hash);
 
 /* A slot's stamps: one floor for each database, and then its horizons. */
 enum {

@@ -33,7 +33,7 @@ waiting_poll(struct coord *coord, struct op *op)
         return verdict_apply(coord, op, SET_IN_DOUBT);
     if (!set->is_in_round) {
         outcome = rset_outcome(local->log, set->ticket, set->copies);
-        if (outcome == RSET_COMMITTED)
+        if (outcome == RSET_COMMITTED && !sets_are_saving(coord->ordered.sets))
             return verdict_apply(coord, op, set->verdict);
     }
     info = rset_info(local->log);

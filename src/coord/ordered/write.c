@@ -169,6 +169,7 @@ run_admitted(struct coord *coord, struct cmd_call *call,
     if (!local_set_may_write(local)) return outcome_wait(op, HOLD_MS);
     coord->ordered.local = local;
     coord->ordered.has_appended = false;
+    sets_begin_write(coord->ordered.sets);
     execute(coord, call, is_refused);
     if (local->is_damaged) local_set_check(local); /* another member runs it */
     if (!coord->ordered.has_appended) /* a lease, or a value on disk */

@@ -1,0 +1,33 @@
+/*
+ * storage.h - a node's sets and its commit log, for node/.
+ *
+ * These functions take the lock themselves.
+ */
+#ifndef SETS_STORAGE_H
+#define SETS_STORAGE_H
+
+#include "log/log.h"
+#include "persist/set_recovery.h"
+#include "sets/sets.h"
+
+/* Keep the sets in `log`, which is borrowed and has had no task yet. Takes
+ * ownership of the finished `recovery`. Call it before sets_follow(). */
+void sets_open_log(struct sets *sets, struct log *log,
+                   struct set_recovery *recovery, struct sets_time time);
+bool sets_have_log(const struct sets *sets);
+/* A lone node changes its keys without entries. */
+void sets_note_alone(struct sets *sets, bool is_alone, struct sets_time time);
+/* The log has lost values that memory lacks too. Every later recovery of this
+ * run's sets starts them as damaged, so they are never a repair's source. */
+void sets_note_lost_values(struct sets *sets, struct sets_time time);
+
+/*
+ * Log the checkpoints that the log needs, and keep the lock, so that no step is
+ * open until sets_release_log(). Missed frames are made up for, and segments
+ * are given up, only in between. Return false if a set still has a missed
+ * record, or needs a segment below `below_id`; the lock is held all the same.
+ */
+bool sets_hold_log(struct sets *sets, uint64_t below_id, struct sets_time time);
+void sets_release_log(struct sets *sets);
+
+#endif

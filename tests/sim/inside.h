@@ -74,6 +74,8 @@ struct sim_log_state {
     uint64_t digests; /* of its slots */
     int64_t wake_ms;  /* an EVENT_LOG is on its way for then; 0: none */
     struct recovery load;
+    struct set_recovery *sets; /* owned while an ordered log is loading */
+    uint64_t reboots;
     struct disk_found found; /* when this life began */
     uint64_t synced;         /* when the last one ended */
     struct log_stats stats;
@@ -154,6 +156,8 @@ void log_node_kick(struct sim *sim, uint32_t node);
 uint64_t log_node_close(struct sim *sim, uint32_t node);
 void log_node_crash(struct sim *sim, uint32_t node, bool has_lost_power);
 void log_node_forget(struct sim *sim, uint32_t node);
+/* A hash of the digests of all slots. */
+uint64_t log_node_digest(struct sim *sim, uint32_t node);
 void log_node_wipe(struct sim *sim, uint32_t node);
 
 /* net.c */

@@ -122,8 +122,9 @@ tests_sim_oneway_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_oneway_swarm_LDADD = $(PLAIN_LDADD)
 
 EXTRA_DIST += tests/sim/README tests/sim/check-bugs tests/sim/bugs_short \
-	tests/sim/log_long tests/sim/gossip_long tests/sim/bugs
-check_scripts += tests/sim/bugs_short
+	tests/sim/log_long tests/sim/gossip_long tests/sim/bugs \
+	tests/sim/ordered_log_short
+check_scripts += tests/sim/bugs_short tests/sim/ordered_log_short
 check_long_scripts += tests/sim/check-bugs tests/sim/log_long \
 	tests/sim/gossip_long
 
@@ -169,7 +170,7 @@ unsanitized_programs += tests/sim/atomic_swarm tests/sim/autoscale \
 
 # Whole nodes with ordered replication.
 ordered_world_sources = tests/sim/ordered_world.c tests/sim/ordered_world.h \
-	tests/sim/ordered_clients.c
+	tests/sim/ordered_clients.c tests/sim/ordered_crashes.c
 check_PROGRAMS += tests/sim/ordered_swarm
 tests_sim_ordered_swarm_SOURCES = tests/sim/ordered_swarm.c \
 	$(ordered_world_sources)
@@ -177,6 +178,6 @@ tests_sim_ordered_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ordered_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/ordered_stories
 tests_sim_ordered_stories_SOURCES = tests/sim/ordered_stories.c \
-	$(ordered_world_sources)
+	tests/sim/ordered_stories_log.c $(ordered_world_sources)
 tests_sim_ordered_stories_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ordered_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)

@@ -7,6 +7,8 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "node/log.h"
+#include "persist/set_recovery.h"
 
 #include <errno.h>
 
@@ -59,8 +61,8 @@ begin_task(struct sim *sim, uint32_t node)
     push(sim, node, sim->now_ms + (int64_t)rng_below(&sim->rng, most + 1));
 }
 
-static uint64_t
-digests(struct sim *sim, uint32_t node)
+uint64_t
+log_node_digest(struct sim *sim, uint32_t node)
 {
     struct store *store = sim_store(sim, node);
     uint64_t sum = 0;
@@ -84,9 +86,12 @@ end_load(struct sim *sim, uint32_t index)
     const struct sim_log *config = sim->config.log;
     struct node *node = sim->nodes[index].node;
 
-    ASSERT(digests(sim, index) == state->digests);
+    ASSERT(log_node_digest(sim, index) == state->digests);
     node_loaded_intact(node, fingerprint(state->disk));
     state->log = disk_log(state->disk, config->segment_bytes, config->policy);
+    if (state->sets != NULL)
+        node_order_log(node, state->log, state->sets, sim_wall_ms(sim, index));
+    state->sets = NULL;
     (void)disk_work(state->disk, state->log, sim->now_ms);
     state->is_loading = state->is_busy = false;
     state->wake_ms = 0;
@@ -129,10 +134,27 @@ load_frame(void *self, const struct log_reader *reader,
     struct sim_node *node = self;
     struct store *store = node_shared(node->node)->store;
 
+    if (node->log.sets != NULL &&
+        !set_recovery_read(node->log.sets, reader, frame))
+        return;
     if (recovery_wants(store, &node->log.load, frame)) {
         recovery_apply(store, &node->log.load, reader, frame,
                        sim_wall_ms(node->sim, node->index));
     }
+}
+
+static void
+find_prefix(struct sim_log_state *state)
+{
+    const struct disk *disk = state->disk;
+
+    state->sets = mem_must_zero(sizeof(*state->sets));
+    state->sets->prefix.boot = state->reboots + 1;
+    for (uint32_t i = 0; i < disk->count; i++) {
+        log_prefix_scan(&state->sets->prefix, disk->files[i].id,
+                        bytes_of(disk->files[i].memory, disk->files[i].bytes));
+    }
+    log_prefix_finish(&state->sets->prefix);
 }
 
 void
@@ -147,10 +169,12 @@ log_node_start(struct sim *sim, uint32_t index)
     disk_start(state->disk);
     node_begin_load(node->node);
     state->load = (struct recovery){.parts = 1};
+    if (node_is_ordered(node->node)) find_prefix(state);
     disk_read(state->disk, &state->found, load_frame, node);
+    if (state->sets != NULL) set_recovery_finish(state->sets);
     recovery_deinit(&state->load);
     ASSERT(state->load.unknown == 0);
-    state->digests = digests(sim, index);
+    state->digests = log_node_digest(sim, index);
     state->is_loading = true;
     state->wake_ms = 0;
     if (config->load_most_ms == 0) {
@@ -184,6 +208,10 @@ log_node_crash(struct sim *sim, uint32_t node, bool has_lost_power)
     struct sim_log_state *state = state_of(sim, node);
 
     state->is_loading = false;
+    state->reboots += has_lost_power;
+    if (state->sets != NULL) set_recovery_deinit(state->sets);
+    mem_free(state->sets);
+    state->sets = NULL;
     if (state->log == NULL) return;
     state->synced = log_synced(state->log);
     log_stats(state->log, &state->stats);

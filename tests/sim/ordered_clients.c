@@ -229,9 +229,11 @@ take_error(struct caller *client, const struct command *command,
 {
     struct ordered_world *world = client->all->world;
     bool is_uncertain = strncmp(reply.data, "-UNCERTAIN", 10) == 0;
-    bool is_refusal = strncmp(reply.data, "-NOQUORUM", 9) == 0 ||
-                      strncmp(reply.data, "-LOADING", 8) == 0 ||
-                      strncmp(reply.data, "-BUSY", 5) == 0;
+    bool is_refusal =
+        strncmp(reply.data, "-NOQUORUM", 9) == 0 ||
+        strncmp(reply.data, "-LOADING", 8) == 0 ||
+        strncmp(reply.data, "-BUSY", 5) == 0 ||
+        (world->log != NULL && strncmp(reply.data, "-MISCONF", 8) == 0);
 
     world->errors++;
     client->has_failed = true;
@@ -253,6 +255,8 @@ take_reply(struct caller *client, const struct command *command,
     all->world->replies++;
     if (reply.data[0] == '-') {
         take_error(client, command, reply);
+    } else if (all->world->may_lose) {
+        return;
     } else if (command->kind == KIND_INCR || command->kind == KIND_GET) {
         take_count(client, command, value);
     } else if (command->kind == KIND_PUSH) {
@@ -423,7 +427,7 @@ ordered_clients_end(struct ordered_world *world)
         disconnect(&all->clients[i]);
         buf_deinit(&all->clients[i].in);
     }
-    if (world->failure[0] == '\0') check_totals(all);
+    if (world->failure[0] == '\0' && !world->may_lose) check_totals(all);
     mem_free(all);
     world->clients = NULL;
 }

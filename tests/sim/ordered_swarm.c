@@ -1,11 +1,15 @@
 /*
  * ordered_swarm.c - whole nodes with ordered replication, under random faults.
  *
- *     ordered_swarm [--seed N] [--count N] [--noisy 1]
+ *     ordered_swarm [--seed N] [--count N] [--failures N] [--log 1] [--noisy 1]
  *
  * With an even seed, one node at a time fails, joins or leaves, and the clients
  * of all others must get no error. With an odd seed, partitions and pauses come
  * on top of that, and errors are allowed. No seed loses a write or repeats one.
+ *
+ * --log adds commit logs and ordered_crashes.c. Each seed ends with a power
+ * loss of all nodes. Unless appendfsync is always, the copies need only agree
+ * then.
  */
 #include "sim/ordered_world.h"
 #include "support/plain.h"
@@ -189,14 +193,20 @@ disturb(struct run *run)
 /* ---- A seed ---- */
 
 static void
-run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
+run_seed(struct plain *tally, uint64_t seed, bool has_log, bool is_noisy,
          struct ordered_world *totals)
 {
     struct run run = {.is_rough = seed % 2 == 1, .is_noisy = is_noisy};
     struct ordered_world *world = &run.world;
     uint32_t started = 3 + (uint32_t)(seed / 2 % 3);
+    const struct sim_log log = {
+        .policy = (enum log_policy)((seed / 2 + seed / 6) % 3),
+        .segment_bytes = 128 * 1024,
+        .task_most_ms = 1 + (int64_t)(seed % 7),
+        .load_most_ms = 200 * (int64_t)(seed / 4 % 2)};
 
     running = seed;
+    world->log = has_log ? &log : NULL;
     world->nodes = started + 1;
     world->ring = (struct sim_ring){
         .replicas = 3,
@@ -216,9 +226,15 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
     for (uint32_t i = 0; i < EVENTS && world->failure[0] == '\0'; i++) {
         wait_up_to(&run, 500);
         disturb(&run);
+        if (has_log) ordered_crash(world);
         (void)ordered_settle(world);
         (void)sim_run_for(world->sim, 200);
         if (!run.is_rough) world->disturbed = 0;
+    }
+    if (has_log && world->failure[0] == '\0') {
+        world->disturbed = UINT32_MAX;
+        change_members(&run, pick(&run, run.members));
+        ordered_cut_power(world);
     }
     run.is_calm = true;
     (void)sim_run_for(world->sim, 1500);
@@ -226,8 +242,9 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
     ordered_clients_end(world);
     if (world->failure[0] == '\0') ordered_check_copies(world);
     PLAIN_CHECK(tally, world->failure[0] == '\0',
-                "%s\nreplay: tests/sim/ordered_swarm --seed %llu --count 1",
-                world->failure, (unsigned long long)seed);
+                "%s\nreplay: tests/sim/ordered_swarm --seed %llu --count 1%s",
+                world->failure, (unsigned long long)seed,
+                has_log ? " --log 1" : "");
     totals->replies += world->replies;
     totals->errors += world->errors;
     if (world->longest_ms > totals->longest_ms)
@@ -240,6 +257,8 @@ main(int argc, char **argv)
 {
     uint64_t seed = plain_option(argc, argv, "--seed", 1);
     uint64_t count = plain_option(argc, argv, "--count", DEFAULT_SEEDS);
+    uint64_t failures = plain_option(argc, argv, "--failures", FAILURES_MAX);
+    bool has_log = plain_option(argc, argv, "--log", 0) != 0;
     bool is_noisy = plain_option(argc, argv, "--noisy", 0) != 0;
     struct ordered_world totals = {0};
     struct plain tally = {0};
@@ -247,8 +266,8 @@ main(int argc, char **argv)
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     (void)signal(SIGABRT, on_signal);
     (void)signal(SIGSEGV, on_signal);
-    for (uint64_t i = 0; i < count && tally.failed < FAILURES_MAX; i++)
-        run_seed(&tally, seed + i, is_noisy, &totals);
+    for (uint64_t i = 0; i < count && tally.failed < failures; i++)
+        run_seed(&tally, seed + i, has_log, is_noisy, &totals);
     printf(
         "%llu replies, %llu of them errors; the longest undisturbed pipeline "
         "took %lld ms\n",

@@ -34,7 +34,10 @@ ordered_start(struct ordered_world *world, uint64_t seed, uint32_t workers,
                                               .nodes = world->nodes,
                                               .workers = workers,
                                               .delay_most_ms = 2,
-                                              .ring = &world->ring});
+                                              .ring = &world->ring,
+                                              .log = world->log});
+    if (world->log != NULL)
+        sim_set_setting(world->sim, SETTING_AUTO_AOF_REWRITE_MIN_SIZE, "200kb");
     if (is_noisy) sim_be_noisy(world->sim);
     end_stopped_nodes(world->sim);
     (void)ordered_settle(world);

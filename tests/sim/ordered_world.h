@@ -11,7 +11,9 @@ enum { ORDERED_NODES_MAX = 7 };
 struct ordered_world {
     struct sim *sim;
     struct sim_ring ring;
-    uint32_t nodes; /* that exist; some may be down */
+    const struct sim_log *log; /* NULL: no commit log */
+    bool may_lose;             /* acknowledged writes, from now on */
+    uint32_t nodes;            /* that exist; some may be down */
     /* A bit for each node whose clients may get errors. */
     uint32_t disturbed;
     char failure[200]; /* the first; empty: none */
@@ -35,6 +37,12 @@ bool ordered_is_dismissed(const struct ordered_world *world, uint32_t node,
                           uint32_t number);
 /* The number of the node in the ring, or 0. */
 uint32_t ordered_number(const struct ordered_world *world, uint32_t node);
+
+/* ordered_crashes.c; these need a commit log. */
+/* Perhaps crash two nodes or all, without losing an acknowledged write. */
+void ordered_crash(struct ordered_world *world);
+/* All nodes lose power, if possible in a handover, and start again. */
+void ordered_cut_power(struct ordered_world *world);
 
 /* ordered_clients.c */
 void ordered_clients_start(struct ordered_world *world);

@@ -1,0 +1,211 @@
+/*
+ * Scripted scenarios of ordered replication with commit logs.
+ */
+#include "node/inside.h"
+#include "sets/sets.h"
+#include "sim/inside.h"
+#include "sim/ordered_world.h"
+#include "sim/story.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+static struct ordered_world world;
+static struct sim_log config;
+
+static void
+settle(void)
+{
+    cr_assert(ordered_settle(&world), "%s", world.failure);
+}
+
+static struct sim *
+start(uint32_t started, enum log_policy policy)
+{
+    config = (struct sim_log){
+        .policy = policy, .segment_bytes = 64 * 1024, .task_most_ms = 3};
+    world = (struct ordered_world){.nodes = 3,
+                                   .log = &config,
+                                   .ring = {.replicas = 3,
+                                            .read_quorum = 2,
+                                            .write_quorum = 2,
+                                            .net_delay_ms = 2}};
+    ordered_start(&world, 1, 2, started, getenv("SIM_NOISY") != NULL);
+    settle();
+    return world.sim;
+}
+
+static void
+end(void)
+{
+    settle();
+    ordered_check_copies(&world);
+    cr_assert(world.failure[0] == '\0', "%s", world.failure);
+    sim_free(world.sim);
+}
+
+static const struct sets_status *
+status_at(uint32_t node)
+{
+    return sets_status(sim_node(world.sim, node)->ring->sets);
+}
+
+/* Three nodes have one set. */
+static uint32_t
+leader(void)
+{
+    uint32_t node = 0;
+
+    while (node < world.nodes &&
+           (!sim_is_up(world.sim, node) || status_at(node)->led == 0))
+        node++;
+    cr_assert(node < world.nodes);
+    return node;
+}
+
+/* Return how many keys were acknowledged before the first error. */
+static uint32_t
+fill(uint32_t node, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        char line[2048];
+
+        (void)snprintf(line, sizeof(line), "SET key:%u %01000u", i, i);
+        if (sim_call(world.sim, node, line)[0] != '+') return i;
+    }
+    return count;
+}
+
+static void
+restart_all(bool has_lost_power)
+{
+    for (uint32_t node = 0; node < world.nodes; node++)
+        sim_crash(world.sim, node, has_lost_power);
+    for (uint32_t node = 0; node < world.nodes; node++)
+        sim_start(world.sim, node);
+}
+
+CASE(ordered_log, a_killed_follower_catches_up_without_a_repair)
+{
+    struct sim *sim = start(3, LOG_SYNC_NO);
+    uint32_t primary = leader(), follower = (primary + 1) % 3;
+    uint64_t repairs = status_at(primary)->repairs;
+
+    sim_crash(sim, follower, false);
+    cr_assert(fill(primary, 20) == 20);
+    sim_start(sim, follower);
+    settle();
+    cr_assert(status_at(primary)->repairs == repairs);
+    cr_assert(store_count(sim_store(sim, follower), 0) == 20);
+    end();
+}
+
+CASE(ordered_log, a_primary_recovers_no_key_that_it_has_expired_or_purged)
+{
+    struct sim *sim = start(3, LOG_SYNC_NO);
+    uint32_t primary = leader();
+    uint64_t empty = log_node_digest(sim, primary);
+
+    SAYS(sim, primary, "MSET a 1 b 2", "+OK\r\n");
+    SAYS(sim, primary, "DEL a", ":1\r\n");
+    SAYS(sim, primary, "PEXPIRE b 1", ":1\r\n");
+    (void)sim_run_for(sim, 1000);
+    ordered_check_copies(&world);
+    cr_assert(log_node_digest(sim, primary) == empty);
+    sim_crash(sim, primary, false);
+    sim_start(sim, primary);
+    cr_assert(log_node_digest(sim, primary) == empty);
+    end();
+}
+
+CASE(ordered_log, the_keys_of_a_single_node_survive_growth_and_restarts)
+{
+    struct sim *sim = start(1, LOG_SYNC_EVERYSEC);
+
+    cr_assert(fill(0, 100) == 100);
+    sim_crash(sim, 0, false);
+    for (uint32_t node = 0; node < 3; node++) {
+        sim_start(sim, node);
+        settle();
+    }
+    restart_all(false);
+    settle();
+    for (uint32_t node = 0; node < 3; node++)
+        cr_assert(store_count(sim_store(sim, node), 0) == 100);
+    end();
+}
+
+CASE(ordered_log, compaction_goes_on_and_keeps_the_positions)
+{
+    struct sim *sim = start(3, LOG_SYNC_EVERYSEC);
+    uint64_t first = log_first(sim_log(sim, 0));
+
+    for (uint32_t i = 0; i < 40; i++)
+        cr_assert(fill(0, 10) == 10);
+    (void)sim_run_for(sim, 2000);
+    cr_assert(log_first(sim_log(sim, 0)) > first);
+    sim_crash(sim, 2, false);
+    sim_crash(sim, 0, false);
+    sim_start(sim, 0);
+    settle();
+    SAYS(sim, 0, "DEL key:9", ":1\r\n");
+    sim_start(sim, 2);
+    end();
+}
+
+CASE(ordered_log, full_disks_acknowledge_only_what_they_have_stored)
+{
+    struct sim *sim = start(3, LOG_SYNC_NO);
+    uint32_t primary = leader(), a = (primary + 1) % 3, b = (primary + 2) % 3;
+    uint32_t count;
+
+    sim_disk(sim, a)->errors[LOG_TASK_MAKE] = ENOSPC;
+    sim_disk(sim, b)->errors[LOG_TASK_MAKE] = ENOSPC;
+    count = fill(primary, 2000);
+    cr_assert(count > 0 && count < 2000);
+    sim_disk(sim, a)->errors[LOG_TASK_MAKE] = 0;
+    sim_disk(sim, b)->errors[LOG_TASK_MAKE] = 0;
+    restart_all(false);
+    cr_assert(max_u64(store_count(sim_store(sim, a), 0),
+                      store_count(sim_store(sim, b), 0)) >= count);
+    end();
+}
+
+/* The primary must save the follower's new run, and cannot. */
+CASE(ordered_log, the_others_go_on_without_a_primary_that_cannot_sync)
+{
+    struct sim *sim = start(3, LOG_SYNC_EVERYSEC);
+    uint32_t primary = leader(), follower = (primary + 1) % 3;
+
+    sim_disk(sim, primary)->errors[LOG_TASK_SYNC] = EIO;
+    sim_crash(sim, follower, false);
+    sim_start(sim, follower);
+    (void)sim_run_for(sim, 8000);
+    cr_assert(leader() != primary);
+    SAYS(sim, follower, "INCR n", ":1\r\n");
+    SAYS(sim, primary, "GET n", "$1\r\n1\r\n");
+    sim_disk(sim, primary)->errors[LOG_TASK_SYNC] = 0;
+    end();
+}
+
+/* The absent owner has the only other copy of the lock. */
+CASE(ordered_log, a_power_loss_counts_as_a_loss_once_always_is_turned_off)
+{
+    struct sim *sim = start(3, LOG_SYNC_ALWAYS);
+    uint32_t primary = leader(), second = (primary + 1) % 3;
+    uint32_t third = (primary + 2) % 3;
+
+    log_set_policy(sim_log(sim, second), LOG_SYNC_NO);
+    sim_crash(sim, third, false);
+    SAYS(sim, primary, "SET lock mine NX", "+OK\r\n");
+    sim_crash(sim, primary, false);
+    sim_crash(sim, second, true);
+    sim_start(sim, second);
+    sim_start(sim, third);
+    (void)sim_run_for(sim, 8000);
+    cr_assert(status_at(second)->led + status_at(third)->led == 0);
+    sim_start(sim, primary);
+    settle();
+    SAYS(sim, third, "GET lock", "$4\r\nmine\r\n");
+    end();
+}

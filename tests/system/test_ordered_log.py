@@ -1,0 +1,121 @@
+"""Ordered replication with the commit log."""
+
+import shutil
+import threading
+
+import pytest
+import redis
+
+from harness import wait_for
+
+LOGGED = ("--experimental-ordered-replication", "yes", "--appendonly", "yes")
+DAMAGED = "the commit log is damaged or out of date"
+MOVE = """
+redis.call('RPUSH', KEYS[1], ARGV[1])
+return redis.call('INCR', KEYS[2])"""
+
+
+def kill_under_load(ring):
+    """Kill all nodes at once, and return the last acknowledged count."""
+    counts = []
+
+    def write():
+        client = ring[0].client(retry=None)
+        try:
+            while True:
+                pipeline = client.pipeline(transaction=False)
+                for _ in range(20):
+                    pipeline.eval(MOVE, 2, "{a}jobs", "{a}n", "x")
+                counts.append(pipeline.execute()[-1])
+        except redis.RedisError:
+            pass
+
+    thread = threading.Thread(target=write)
+    thread.start()
+    try:
+        wait_for(lambda: len(counts) >= 10, "writes")
+    finally:
+        for node in ring:
+            node.process.kill()
+        for node in ring:
+            node.kill()
+        thread.join()
+    return counts[-1]
+
+
+def check_kill(ring):
+    acknowledged = kill_under_load(ring)
+    ring.start()
+    count = int(ring[1].call("GET", "{a}n"))
+    assert acknowledged <= count <= acknowledged + 20
+    assert ring[2].call("LLEN", "{a}jobs") == count
+    assert not any(DAMAGED in node.log() for node in ring)
+
+
+def test_the_whole_ring_is_killed(start_ring):
+    ring = start_ring(3, *LOGGED)
+    with pytest.raises(redis.ResponseError, match="only by a restart"):
+        ring[0].call("CONFIG", "SET", "appendonly", "no")
+    check_kill(ring)
+
+
+@pytest.mark.full
+def test_a_kill_after_a_rewrite_with_appendfsync_always(start_ring):
+    ring = start_ring(3, *LOGGED, "--appendfsync", "always")
+    ring[0].call("SET", "early", "v")
+    for node in ring:
+        node.call("BGREWRITEAOF")
+    for node in ring:
+        wait_for(lambda node=node: node.info()["aof_rewrites"], "a rewrite")
+    check_kill(ring)
+    assert ring[0].call("GET", "early") == "v"
+
+
+def run_without_the_log(ring, node):
+    node.options += ["--appendonly", "no"]
+    node.restart()
+    ring.wait_healthy()
+    ring[0].call("SET", "k", "new")
+    node.stop()
+    node.options += ["--appendonly", "yes"]
+
+
+def restore_a_snapshot(ring, node):
+    node.call("SAVE")
+    ring[0].call("SET", "k", "new")
+    node.stop()
+    shutil.rmtree(node.dir / "appendonlydir")
+    (node.dir / "snapshot").rename(node.dir / "appendonlydir")
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("outdate", [run_without_the_log, restore_a_snapshot])
+def test_a_log_that_is_out_of_date_is_not_trusted(start_ring, outdate):
+    ring = start_ring(3, *LOGGED)
+    ring[0].call("SET", "k", "old")
+    outdate(ring, ring[2])
+    ring.start()
+    assert DAMAGED in ring[2].log()
+    assert ring[2].call("GET", "k") == "new"
+
+
+@pytest.mark.full
+def test_values_on_disk_are_changed_and_recovered(start_ring):
+    ring = start_ring(3, *LOGGED, "--maxmemory", "48mb",
+                      "--disk-max-bytes", "1gb", "--rdbcompression", "no")
+    client = ring[0].client()
+    fields = {f"f{i}": 1000 * "v" for i in range(500)}
+    keys = [f"hash{i}" for i in range(140)]
+    for key in keys:
+        client.hset(key, mapping=fields)
+    for node in ring:
+        wait_for(lambda node=node: node.info()["disk_only_keys"], "the tier")
+    for key in keys:
+        assert client.hset(key, "last", key) == 1
+    for node in ring:
+        node.kill()
+    ring.start()
+    for node in ring:
+        assert "did not apply" not in node.log() and DAMAGED not in node.log()
+        client = node.client()
+        assert [client.hget(key, "last") for key in keys] == keys

@@ -239,17 +239,9 @@ class Ring:
                     self.delays[link] = seconds
                     self._open(*link)
 
-    def reset(self, node, until):
-        """Keep breaking the connections to a node while `until` runs."""
-        target = self.nodes.index(node)
-        links = [(source, target) for source in range(len(self))
-                 if source != target]
-        for source, target in links:
-            self._order({"rule": "shorten", "from": source, "to": target,
-                         "seconds": 0.2})
-        until()
-        for link in links:
-            self._open(*link)
+    def reset(self, node):
+        """Break a node's bus connections. It can connect again at once."""
+        self._order({"cut": self.nodes.index(node)})
 
     def heal(self):
         while self.cuts:

@@ -69,7 +69,8 @@ def freeze(ring, victim, load):
 
 
 def reset_links(ring, victim, load):
-    ring.reset(victim, until=load.advance)
+    ring.reset(victim)
+    load.advance()
 
 
 def restart(ring, victim, load):

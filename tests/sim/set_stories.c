@@ -214,6 +214,20 @@ a_write_takes_one_round_trip(struct world *world)
 }
 
 static void
+an_overdue_read_asks_every_owner(struct world *world)
+{
+    struct rset_read read = rset_begin_read(b->set, 2);
+    struct rset_ticket ticket;
+
+    EXPECT(world, !rset_poll_read(b->set, &read, &ticket));
+    read.is_overdue = true;
+    EXPECT(world, !rset_poll_read(b->set, &read, &ticket));
+    world_tell(b, c);
+    world_tell(c, b);
+    EXPECT(world, rset_poll_read(b->set, &read, &ticket));
+}
+
+static void
 the_uncommitted_tail_has_a_limit(struct world *world)
 {
     for (int i = 0; i < STEPS_MAX && rset_may_append(a->set); i++)
@@ -354,6 +368,7 @@ static const struct story stories[] = {
     STORY(writes_survive_in_a_copy_under_repair, 3, 2),
     STORY(a_larger_write_quorum_waits, 3, 2),
     STORY(a_write_takes_one_round_trip, 3, 2),
+    STORY(an_overdue_read_asks_every_owner, 3, 2),
     STORY(the_uncommitted_tail_has_a_limit, 3, 2),
     STORY(an_orderly_stop_hands_over, 3, 2),
     STORY(two_owners_stop_at_once, 3, 2),

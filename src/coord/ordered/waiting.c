@@ -2,6 +2,8 @@
 
 #include "coord/ordered/verdict.h"
 
+enum { OVERDUE_MS = 50 };
+
 static struct outcome
 go_on_waiting(struct coord *coord, struct op *op)
 {
@@ -39,6 +41,8 @@ waiting_poll(struct coord *coord, struct op *op)
     info = rset_info(local->log);
     if (outcome == RSET_SUPERSEDED || !can_complete(op, &info))
         return verdict_apply(coord, op, SET_IN_DOUBT);
+    set->read.is_overdue =
+        coord_wall(coord) - (int64_t)(op->began_us / 1000) > OVERDUE_MS;
     if (!set->is_in_round ||
         !rset_poll_read(local->log, &set->read, &set->ticket))
         return go_on_waiting(coord, op);

@@ -19,7 +19,8 @@ can_answer(const struct set_owner *owner)
     return owner->is_heard && !owner->status.may_have_lost;
 }
 
-/* Ask as few owners as the read needs, the primary first. */
+/* Ask as few owners as the read needs, the primary first. An owner that we hear
+ * may not hear us, so an overdue read asks all. */
 static void
 ask(struct rset *set, const struct rset_read *read)
 {
@@ -27,7 +28,8 @@ ask(struct rset *set, const struct rset_read *read)
     uint32_t leader = set_peers_leader(set), asked = 1;
     uint32_t first = leader == RSET_NO_OWNER ? self : leader;
 
-    for (uint32_t i = 0; i < owners && asked < read->copies; i++) {
+    for (uint32_t i = 0;
+         i < owners && (asked < read->copies || read->is_overdue); i++) {
         uint32_t index = (first + i) % owners;
         struct set_owner *owner = &set->owners[index];
 

@@ -204,6 +204,7 @@ struct rset_read {
     uint32_t copies;
     bool is_confirmed;
     struct position needs;
+    bool is_overdue; /* set by the host; every owner is then asked */
 };
 
 /* One of these serves all reads that arrived before the call. They see every

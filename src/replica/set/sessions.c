@@ -164,9 +164,10 @@ set_sessions_admit(const struct set_sessions *sessions,
     }
     if (!has_its_turn(session, request)) return RSET_EARLY;
     /* Over budget, a session continues once it has seen all of its replies. A
-     * request that holds back `answered` cannot wait for that. */
-    if (session->replies.bytes > replies_max && request->after == 0 &&
-        !request->is_urgent && request->answered < session->highest &&
+     * request that alone holds back `answered` cannot wait for that. */
+    if (session->replies.bytes > replies_max && !request->is_urgent &&
+        request->after != request->answered + 1 &&
+        request->answered < session->highest &&
         request->sequence > session->highest)
         return RSET_REFUSED;
     return RSET_EXECUTE;

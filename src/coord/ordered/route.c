@@ -77,6 +77,7 @@ pass_on(struct coord *coord, struct cmd_call *call,
     const struct ring_set *set = &route->set;
     struct op *op = coord->op;
     uint32_t target = route->primary;
+    int64_t until_ms;
 
     if (!is_other_and_usable(coord, target))
         target = is_guest(op) ? RING_NOBODY : choose_relay(coord, set);
@@ -87,6 +88,9 @@ pass_on(struct coord *coord, struct cmd_call *call,
     if (target == RING_NOBODY ||
         coord_link_is_backlogged(coord_link_to(coord, target)))
         return outcome_wait(op, RETRY_MS);
+    /* The peer gets what remains of the deadline, and cannot know of delays. */
+    until_ms = waiting_disturbed_until_ms(coord, op);
+    if (op->asker.deadline_ms < until_ms) op->asker.deadline_ms = until_ms;
     return forward_call(coord, call, target, false);
 }
 

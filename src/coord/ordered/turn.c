@@ -7,8 +7,7 @@
 #include "coord/ordered/waiting.h"
 
 enum {
-    STALL_MS = 300,    /* between two turns; ticks come every 100 ms */
-    TIMEOUTS_MAX = 30, /* that a flapping ring can add up to */
+    STALL_MS = 300, /* between two turns; ticks come every 100 ms */
     BUFFER_KEPT = 1 << 20,
 };
 
@@ -90,31 +89,10 @@ set_turn_is_due(const struct coord *coord)
            sets_status(ordered->sets)->progress != ordered->progress;
 }
 
-static bool
-has_asker(const struct op *op)
-{
-    return op->asker.client != NULL || op->asker.link != NULL ||
-           op->asker.parent != NULL;
-}
-
-/* Return until when the op may be waiting for an election. */
-static int64_t
-disturbed_until_ms(const struct coord *coord, const struct op *op)
-{
-    const struct ordered *ordered = &coord->ordered;
-    int64_t since_ms = sets_status(ordered->sets)->disturbed_ms;
-    int64_t age_ms = coord_wall(coord) - (int64_t)(op->began_us / 1000);
-
-    if (!has_asker(op) || age_ms > TIMEOUTS_MAX * coord->timeout_ms) return 0;
-    if (ordered->stalled_ms > since_ms) since_ms = ordered->stalled_ms;
-    if (op->set.delayed_ms > since_ms) since_ms = op->set.delayed_ms;
-    return since_ms + coord->timeout_ms;
-}
-
 bool
 set_turn_is_disturbed(const struct coord *coord, const struct op *op)
 {
-    return coord_now(coord) < disturbed_until_ms(coord, op);
+    return coord_now(coord) < waiting_disturbed_until_ms(coord, op);
 }
 
 /* A responsive peer answers by its own deadline. */
@@ -125,7 +103,8 @@ set_turn_extends(struct coord *coord, struct op *op)
 
     if (!is_at_peer && !set_turn_is_disturbed(coord, op)) return false;
     op_extend_now(coord, op, 0);
-    if (!is_at_peer) op->asker.deadline_ms = disturbed_until_ms(coord, op);
+    if (!is_at_peer)
+        op->asker.deadline_ms = waiting_disturbed_until_ms(coord, op);
     return true;
 }
 

@@ -2,7 +2,10 @@
 
 #include "coord/ordered/verdict.h"
 
-enum { OVERDUE_MS = 50 };
+enum {
+    OVERDUE_MS = 50,
+    TIMEOUTS_MAX = 30, /* that a flapping ring can add up to */
+};
 
 static struct outcome
 go_on_waiting(struct coord *coord, struct op *op)
@@ -49,4 +52,24 @@ waiting_poll(struct coord *coord, struct op *op)
     set->is_in_round = false;
     set->is_confirmed = true;
     return outcome_of(op, OUTCOME_RUN_AGAIN);
+}
+
+static bool
+has_asker(const struct op *op)
+{
+    return op->asker.client != NULL || op->asker.link != NULL ||
+           op->asker.parent != NULL;
+}
+
+int64_t
+waiting_disturbed_until_ms(const struct coord *coord, const struct op *op)
+{
+    const struct ordered *ordered = &coord->ordered;
+    int64_t since_ms = sets_status(ordered->sets)->disturbed_ms;
+    int64_t age_ms = coord_wall(coord) - (int64_t)(op->began_us / 1000);
+
+    if (!has_asker(op) || age_ms > TIMEOUTS_MAX * coord->timeout_ms) return 0;
+    if (ordered->stalled_ms > since_ms) since_ms = ordered->stalled_ms;
+    if (op->set.delayed_ms > since_ms) since_ms = op->set.delayed_ms;
+    return since_ms + coord->timeout_ms;
 }

@@ -22,6 +22,11 @@ waiting_lock(const struct coord *coord)
  * is in STEP_IN_SET afterwards. */
 WARN_UNUSED struct outcome waiting_poll(struct coord *coord, struct op *op);
 
+/* Return until when the op may be waiting for an election, or for its turn.
+ * This needs no lock. */
+int64_t waiting_disturbed_until_ms(const struct coord *coord,
+                                   const struct op *op);
+
 /* A set can split between a command's routing and its execution. */
 static inline bool
 waiting_has_all_slots(const struct op *op, const struct local_set *local)

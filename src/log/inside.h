@@ -128,7 +128,7 @@ struct log {
 
     int64_t sync_began_ms;
     /* the disk refused: not again before */
-    int64_t make_ms, make_large_ms, remove_ms;
+    int64_t make_ms, make_large_ms, remove_ms, sync_ms;
     int64_t rest_ms;      /* no rewriting before; 0: it may begin */
     uint64_t must_sync;   /* whatever the policy */
     bool was_sync;        /* the last task: others first now */

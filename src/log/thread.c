@@ -143,6 +143,9 @@ sync_time(const struct log *log, const struct segment *segment, int64_t now_ms)
         &log->policy, memory_order_relaxed);
 
     if (!log_is_unsynced(segment)) return INT64_MAX;
+    /* Each failure abandons the current segment for a new one. */
+    if (segment->state == CURRENT && now_ms < log->sync_ms && !log->is_closing)
+        return log->sync_ms;
     if (segment->state == FULL || policy == LOG_SYNC_ALWAYS ||
         log_is_sync_urgent(log) ||
         log->must_sync > position_of(segment, segment->synced)) {
@@ -554,6 +557,7 @@ lost(struct log *log, struct segment *segment, int error, int64_t now_ms)
     log->rewrite_from = log->rewrite_next = 0;
     log->stats.is_rewriting = false;
     log->rest_ms = now_ms + REST_MS;
+    log->sync_ms = now_ms + RETRY_MS;
     if (segment->id < log->link_below) end_snapshot(log, error);
     if (segment->state == CURRENT) (void)log_switch(log, 0);
 }

@@ -614,6 +614,19 @@ CASE(log, what_a_failed_sync_has_lost_counts_when_all_is_written_anew)
     drop_world(&world);
 }
 
+CASE(log, failing_syncs_do_not_fill_the_disk_with_segments)
+{
+    struct world world = make_world(LOG_SYNC_ALWAYS);
+
+    world.disk->errors[LOG_TASK_SYNC] = EIO;
+    for (int i = 0; i < 100; i++) {
+        (void)say(&world, 1, 10);
+        (void)work(&world);
+    }
+    cr_expect(world.disk->count < 12, "%u segments", world.disk->count);
+    drop_world(&world);
+}
+
 CASE(log, a_rewrite_that_was_lost_in_part_does_not_count)
 {
     struct world world = make_world(LOG_SYNC_ALWAYS);

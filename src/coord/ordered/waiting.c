@@ -46,6 +46,9 @@ waiting_poll(struct coord *coord, struct op *op)
         return verdict_apply(coord, op, SET_IN_DOUBT);
     set->read.is_overdue =
         coord_wall(coord) - (int64_t)(op->began_us / 1000) > OVERDUE_MS;
+    /* A quorum has answered, and only the primary's entries are late. */
+    if (set->is_in_round && set->read.is_confirmed)
+        set->delayed_ms = coord_now(coord);
     if (!set->is_in_round ||
         !rset_poll_read(local->log, &set->read, &set->ticket))
         return go_on_waiting(coord, op);

@@ -110,6 +110,7 @@ struct node_ring {
     int64_t repair_ms;    /* between rounds of anti-entropy; 0: 2 s */
     uint32_t lean_least;  /* bytes of a value that not all owners need keep; 0:
                            * 64 */
+    bool joins_copies;    /* see sets_config */
 };
 
 enum { NODE_NAME_BYTES = 16 };

@@ -39,6 +39,9 @@ struct sets_config {
     size_t backlog_max;   /* bytes, for all sets together */
     struct bytes stopped; /* from sets_write_stopped(), if it is still valid */
     int64_t wall_ms;
+    /* The keys are from a release without a log. Deliver them to the primaries
+     * as provisional writes, until has_undelivered is false. */
+    bool joins_copies;
 };
 
 struct sets_time {
@@ -119,6 +122,7 @@ struct sets_status {
     _Atomic uint32_t unfilled;  /* of those, being repaired */
     _Atomic uint64_t received_bytes; /* by repairs */
     _Atomic bool has_strays;         /* it may still hold other slots' keys */
+    _Atomic bool has_undelivered;    /* provisional writes, not yet committed */
     _Atomic uint64_t elections, repairs, backlog_bytes;
     _Atomic uint64_t damaged; /* copies at which an entry did not apply */
     /* When a peer last failed or was busy, or a generation began; monotonic. */

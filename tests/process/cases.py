@@ -1,10 +1,13 @@
-"""Report the test cases of a script to tests/run."""
+"""Select the test cases of a script, and report them to tests/run."""
 
 import contextlib
 import os
 import time
 
 FULL = "1" in (os.environ.get("KULA_FULL"), os.environ.get("KULA_LONG"))
+ORDERED = os.environ.get("KULA_TEST_ORDERED") == "1"
+# For every server under test.
+MODE_OPTIONS = ["--experimental-ordered-replication", "yes"] if ORDERED else []
 
 
 class Skipped(BaseException):

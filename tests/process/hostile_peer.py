@@ -14,6 +14,7 @@ import tempfile
 import threading
 import time
 
+from cases import MODE_OPTIONS
 from ports import free_port
 
 SERVER = os.path.abspath(os.environ.get("KULA_SERVER") or os.path.join(
@@ -162,7 +163,8 @@ class Server:
             self.process = subprocess.Popen(
                 [program, "--port", str(self.port), "--bind", "127.0.0.1",
                  "--dir", self.folder.name, "--save", "",
-                 *map(str, options)],
+                 *map(str, options),
+                 *(MODE_OPTIONS if program == SERVER else [])],
                 env=environment, stdin=subprocess.DEVNULL, stdout=log,
                 stderr=subprocess.STDOUT)
         servers.append(self)

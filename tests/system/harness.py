@@ -12,6 +12,7 @@ from pathlib import Path
 
 import redis
 
+from cases import MODE_OPTIONS
 from ports import BUS_ABOVE, free_port
 
 TOP = Path(__file__).resolve().parents[2]
@@ -75,6 +76,8 @@ class Node:
         command = [self.server, "--port", self.port, "--dir", self.dir,
                    "--bind", self.host, "--io-threads", 2,
                    "--enable-debug-command", "yes", *self.options]
+        if self.server == SERVER:
+            command += MODE_OPTIONS
         with self.log_path.open("ab") as log:
             self.process = subprocess.Popen(
                 list(map(str, command)), stdin=subprocess.DEVNULL, stdout=log,

@@ -43,7 +43,7 @@ enum log_disk_note {
     LOG_DISK_UNSAFE, /* a sync has failed, and not all is written anew yet. What
                       * the disk has not may still be in the kernel's memory,
                       * and look well. The thread sees to it */
-    LOG_DISK_TIER, /* memory may have no room for all of it: see log_setup.c */
+    LOG_DISK_TIER, /* memory may have no room for all of it: see log_start.c */
     LOG_DISK_AUTOLOAD, /* in a snapshot of a log that is not KEPT */
 };
 bool log_disk_has(const struct log_disk *disk, enum log_disk_note note);

@@ -1,6 +1,7 @@
 #include "os/process.h"
 
 #include "base/err.h"
+#include "base/hash.h"
 #include "base/log_line.h"
 #include "os/cgroup.h"
 #include "os/log_file.h"
@@ -118,6 +119,18 @@ process_os_name(char *out, size_t room)
     }
     (void)snprintf(out, room, "%s %s %s", name.sysname, name.release,
                    name.machine);
+}
+
+uint64_t
+process_boot_id(void)
+{
+    char text[FILE_ROOM];
+    uint64_t hash = 0;
+
+    if (!read_small("/proc/sys/kernel/random/boot_id", text)) return 0;
+    for (const char *at = text; *at != '\0'; at++)
+        hash = hash_mix(hash, (uint8_t)*at) | 1;
+    return hash;
 }
 
 void

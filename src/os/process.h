@@ -27,6 +27,8 @@ uint64_t process_memory_limit(void);
 uint64_t process_memory_total(void);          /* RAM */
 uint32_t process_core_count(void);            /* by affinity and CPU quota */
 void process_os_name(char *out, size_t room); /* "Linux 6.1.0 x86_64" */
+/* Return a hash of the kernel's boot id, or 0 if it is unknown. */
+uint64_t process_boot_id(void);
 /* Fills `out` from the kernel's generator; aborts if there is none. */
 void process_random(void *out, size_t size);
 

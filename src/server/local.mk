@@ -7,8 +7,14 @@ src_libkulaos_a_SOURCES += \
 	src/server/identity.h \
 	src/server/log_load.c \
 	src/server/log_load.h \
+	src/server/log_loader.c \
+	src/server/log_loader.h \
 	src/server/log_setup.c \
 	src/server/log_setup.h \
+	src/server/log_start.c \
+	src/server/log_start.h \
+	src/server/log_stop.c \
+	src/server/log_stop.h \
 	src/server/log_survey.c \
 	src/server/log_survey.h \
 	src/server/options.c \

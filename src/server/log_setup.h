@@ -1,7 +1,6 @@
 /*
- * log_setup.h - appendonly: reads the log back at the start, opens it for
- * writing, and follows CONFIG SET. Without appendonly it loads the last
- * snapshot instead, and provides the temporary log of node/save.h.
+ * log_setup.h - open and close the commit log, follow CONFIG SET, and provide
+ * the temporary log of node/save.h.
  */
 #ifndef SERVER_LOG_SETUP_H
 #define SERVER_LOG_SETUP_H
@@ -46,9 +45,9 @@ struct log_setup {
     struct retired_log *retired;     /* owned */
     bool loads_snapshot;
     struct log_load *load; /* NULL: nothing is being read */
-    struct rdb_load rdb;   /* prepared before log_setup_begin */
+    struct rdb_load rdb;   /* prepared before log_start_prepare */
     struct log_damage damage;
-    /* Of the log's files: as found at the start; after log_setup_end, as left.
+    /* Of the log's files: as found at the start; after log_stop, as left.
      * 0 if they lack a change. */
     uint64_t fingerprint;
     bool is_ordered; /* the log keeps replica sets; set at the start */
@@ -57,13 +56,6 @@ struct log_setup {
     bool has_loader;
 };
 
-/* The fields up to `self` are set. Before the loops run; with appendonly the
- * node is LOADING from here on. Anything but ERR_OK ends the start; the log
- * says why. log_setup_end need not follow then. */
-WARN_UNUSED int log_setup_begin(struct log_setup *setup);
-/* Starts reading the log back; false: there is nothing to wait for, `loaded`
- * will not be called. */
-WARN_UNUSED bool log_setup_load(struct log_setup *setup);
 /* CONFIG SET of appendonly, appendfsync; any thread. */
 void log_setup_changed(struct log_setup *setup);
 /* Return true if appendonly has a value that this run cannot follow. */
@@ -73,10 +65,41 @@ void log_setup_kick(struct log_setup *setup);
 /* node_effects.open_save_log and close_save_log */
 bool log_setup_open_temporary(struct log_setup *setup);
 void log_setup_close_temporary(struct log_setup *setup);
-/* No worker runs any more: the log is written and closed. Return false if the
- * last snapshot was wanted and has failed. */
-WARN_UNUSED bool log_setup_end(struct log_setup *setup);
 /* The node is gone, too. */
 void log_setup_deinit(struct log_setup *setup);
+
+/* ---- For log_start, log_loader and log_stop ---- */
+
+struct log_facts *log_setup_facts(const struct log_setup *setup);
+/* Return the directory that the log is in, or is being loaded from. */
+struct log_disk *log_setup_disk(const struct log_setup *setup);
+/* Return true if the next start loads the log. */
+bool log_setup_is_kept(const struct log_setup *setup);
+bool log_setup_has_tier(const struct log_setup *setup);
+/* Return true if either of these two needs a log. */
+bool log_setup_is_wanted(const struct log_setup *setup);
+/* Hash the ids and sizes of the segments. Return 0 if they cannot be listed. */
+uint64_t log_setup_fingerprint(const struct log_setup *setup);
+
+/* The rest need the lock once other threads run. They log why they fail. */
+
+WARN_UNUSED int log_setup_open_disk(struct log_setup *setup);
+WARN_UNUSED int log_setup_make_temporary(struct log_setup *setup);
+/* Never reuse the ids of these segments, since objects remember places. */
+void log_setup_skip_ids(struct log_setup *setup,
+                        const struct log_disk_file *files, uint32_t count);
+/* Open the log after its existing `files`. With `is_new`, the whole store is
+ * then written to it. */
+WARN_UNUSED int log_setup_open(struct log_setup *setup,
+                               const struct log_disk_file *files,
+                               uint32_t count, bool is_new);
+/* Delete the log's files. */
+WARN_UNUSED int log_setup_remove(struct log_setup *setup);
+/* Delete them, and open a new log. */
+WARN_UNUSED int log_setup_open_empty(struct log_setup *setup);
+/* A temporary log is also deleted. */
+void log_setup_close(struct log_setup *setup);
+/* Open or close the log as the settings require. */
+void log_setup_follow_settings(struct log_setup *setup);
 
 #endif

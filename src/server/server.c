@@ -31,7 +31,9 @@
 #include "server/acl_file.h"
 #include "server/config_file.h"
 #include "server/identity.h"
-#include "server/log_setup.h"
+#include "server/log_loader.h"
+#include "server/log_start.h"
+#include "server/log_stop.h"
 #include "server/preflight.h"
 #include "server/prepare.h"
 #include "server/reload.h"
@@ -516,7 +518,7 @@ on_started(void *self)
         process_leave_terminal();
         log_file_take_stderr();
     }
-    if (!log_setup_load(&server->log)) tell_ready(server);
+    if (!log_loader_start(&server->log)) tell_ready(server);
 }
 
 static int
@@ -745,7 +747,7 @@ serve(struct server *server)
     }
     start_timer_stop(server->start_timer);
     http_stop(server->http);
-    server->is_unsaved = !log_setup_end(&server->log);
+    server->is_unsaved = !log_stop(&server->log);
     chore_free(server->saver); /* it may be writing the ceiling */
     server->saver = NULL;
     node_stopped(server->node, server->log.fingerprint);
@@ -764,7 +766,7 @@ begin_log(struct server *server)
     server->log.loaded = on_loaded;
     server->log.self = server;
     server->log.loops = server->loops;
-    return log_setup_begin(&server->log);
+    return log_start_prepare(&server->log);
 }
 
 /*

@@ -22,10 +22,10 @@ void sets_note_alone(struct sets *sets, bool is_alone, struct sets_time time);
 void sets_note_lost_values(struct sets *sets, struct sets_time time);
 
 /*
- * Log the checkpoints that the log needs, and keep the lock, so that no step is
- * open until sets_release_log(). Missed frames are made up for, and segments
- * are given up, only in between. Return false if a set still has a missed
- * record, or needs a segment below `below_id`; the lock is held all the same.
+ * Write the checkpoints that the log asks for, and return with the lock held.
+ * No step is open until sets_release_log(), so the caller can rewrite missed
+ * frames and delete segments. Return false if a set still has an unwritten
+ * record, or needs a segment below `below_id`. The lock is held in either case.
  */
 bool sets_hold_log(struct sets *sets, uint64_t below_id, struct sets_time time);
 void sets_release_log(struct sets *sets);

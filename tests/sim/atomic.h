@@ -50,6 +50,7 @@ struct atomic_config {
     uint32_t think_ms;              /* the longest pause between pipelines */
     uint32_t large_bytes; /* initial size of the large collections; may be 0 */
     bool is_noisy;
+    struct availability *availability; /* may be NULL */
 };
 
 struct atomic_totals {

@@ -22,7 +22,8 @@ struct writer {
     struct atomic *load;
     struct sim_conn *conn;
     struct buf got, out;
-    uint32_t index;
+    uint32_t index, node;
+    int64_t sent_ms;
     uint32_t next, end; /* the requests that await replies */
 };
 
@@ -334,6 +335,11 @@ take_reply(struct writer *client, struct bytes reply)
                          reply.data),
                    reply.data);
         }
+        availability_judge(
+            load->history.config.availability,
+            &(struct answered_command){.node = client->node,
+                                       .sent_ms = client->sent_ms,
+                                       .reply = reply});
         if (is_error(reply, "NOQUORUM") || is_error(reply, "ERR no such key"))
             request->end = REQUEST_REFUSED;
         else if (reply.data[0] != '-')
@@ -390,6 +396,7 @@ connect_anywhere(struct writer *client)
     if (client->end == 0 && client->index < load->history.config.near_clients)
         node = load->history.config.primary;
     if (sim_life(load->sim, node) != load->first_life) return false;
+    client->node = node;
     client->conn =
         sim_connect(load->sim, node, pick(load, sim_workers(load->sim)), client,
                     NULL, on_bytes);
@@ -414,6 +421,7 @@ send_pipeline(void *context)
     }
     client->next = client->end = history->count;
     client->out.used = 0;
+    client->sent_ms = sim_now_ms(load->sim);
     if (is_new) say(client, "SELECT %u", history->config.db);
     for (; depth > 0; depth--) {
         do {

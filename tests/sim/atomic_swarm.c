@@ -4,7 +4,7 @@
  * must converge and leak nothing.
  *
  *     atomic_swarm [--seed FIRST] [--count SEEDS] [--noisy 1] [--failures MOST]
- *                  [--exempt 0]
+ *                  [--exempt 0] [--ordered 1]
  *
  * A seed uses a random subset of the clients' jobs and one disturbance:
  *
@@ -14,8 +14,10 @@
  * After a reset, a follower may replace the primary before the crash. The
  * manual then allows some writes to be applied in part
  * (utils/docs/transactions.md), and so do the oracles, unless --exempt is 0.
+ * Ordered replication has no exemptions, and availability.h applies.
  */
 #include "base/memory.h"
+#include "sets/access.h"
 #include "sim/atomic.h"
 #include "store/store.h"
 #include "support/plain.h"
@@ -67,7 +69,7 @@ struct world {
 };
 
 struct run {
-    bool is_noisy, has_exemptions;
+    bool is_noisy, is_ordered, has_exemptions;
     struct plain tally;
     struct atomic_totals totals;
     uint64_t replaced, exempt; /* seeds */
@@ -126,17 +128,23 @@ owners_of(const struct world *world, char tag)
                          slot_of_tag(world, tag));
 }
 
+static uint32_t
+primary_of(const struct world *world, char tag)
+{
+    return world->ring.is_ordered
+               ? sets_primary(sim_sets(world->sim, 0), slot_of_tag(world, tag))
+               : replica_primary(sim_replica(world->sim, 0),
+                                 owners_of(world, tag));
+}
+
 static void
 choose_tags(struct world *world)
 {
-    const struct replica *replica = sim_replica(world->sim, 0);
     char *tags = world->clients.tags, tag = (char)('a' + roll(world, 6));
-    uint32_t primary = replica_primary(replica, owners_of(world, tag)),
-             count = 0;
+    uint32_t primary = primary_of(world, tag), count = 0;
 
     for (; tag <= 'z' && count < world->tag_count; tag++) {
-        if (world->has_loans ||
-            replica_primary(replica, owners_of(world, tag)) == primary)
+        if (world->has_loans || primary_of(world, tag) == primary)
             tags[count++] = tag;
     }
 }
@@ -145,7 +153,6 @@ choose_tags(struct world *world)
 static void
 find_owners(struct world *world)
 {
-    const struct replica *replica = sim_replica(world->sim, 0);
     const struct ring_list *list = owners_of(world, world->clients.tags[0]);
     uint32_t first = roll(world, FOLLOWERS), found = 0, node, i;
 
@@ -154,7 +161,7 @@ find_owners(struct world *world)
 
         for (i = 0; i < list->count; i++) {
             if (list->owners[i] != number) continue;
-            if (number == replica_primary(replica, list))
+            if (number == primary_of(world, world->clients.tags[0]))
                 world->primary = node;
             else
                 world->followers[(first + found++) % FOLLOWERS] = node;
@@ -332,6 +339,16 @@ disturb(struct world *world)
 
 /* ---- one seed ---- */
 
+static uint32_t
+count_entries(const struct world *world, uint32_t node)
+{
+    const struct sets *sets = sim_sets(world->sim, node);
+    const struct local_set *local = sets_find(
+        sets, sets_id(sets, slot_of_tag(world, world->clients.tags[0])));
+
+    return local != NULL ? (uint32_t)rset_info(local->log).position.index : 0;
+}
+
 /* Count the changes that other nodes have made to the followers' copies. */
 static uint32_t
 count_merges(const struct world *world)
@@ -343,6 +360,8 @@ count_merges(const struct world *world)
         const struct replica *replica =
             sim_replica(world->sim, world->followers[i]);
 
+        if (world->ring.is_ordered)
+            count += count_entries(world, world->followers[i]);
         for (tag = world->clients.tags; *tag != '\0'; tag++)
             count += replica->slots[slot_of_tag(world, *tag)].merged;
     }
@@ -380,9 +399,12 @@ work(struct world *world, struct run *run)
     choose_tags(world);
     find_owners(world);
     world->clients.primary = world->primary;
+    if (world->ring.is_ordered)
+        world->clients.availability =
+            availability_new(world->sim, world->config.nodes, &world->verdict);
     world->load = atomic_open(world->sim, &world->clients, &world->verdict);
     (void)sim_run_for(world->sim, 20 + roll(world, 40));
-    if (!world->has_loans) watch_tenures(world);
+    if (!world->has_loans && !world->ring.is_ordered) watch_tenures(world);
     disturb(world);
     wait_for_crash(world);
     tell(world, is_silent ? "lose the host of" : "crash", world->primary);
@@ -408,6 +430,7 @@ work(struct world *world, struct run *run)
         run->has_exemptions &&
         (has_one_slot(world) ? world->has_lost_rival : world->rivals != 0);
     atomic_end(world->load, may_split, &run->totals);
+    availability_free(world->clients.availability);
     run->replaced += world->rivals != 0;
     run->exempt += may_split;
 }
@@ -439,15 +462,15 @@ plan_jobs(struct world *world)
     }
     /* A sloppy ring may take a short tenure after an outage. Mergeable writes
      * then merge key by key. */
-    if (!world->ring.is_strict && world->disturbance == OUTAGE &&
-        jobs >> ATOMIC_MARK_MERGEABLE & 1)
+    if (!world->ring.is_strict && !world->ring.is_ordered &&
+        world->disturbance == OUTAGE && jobs >> ATOMIC_MARK_MERGEABLE & 1)
         jobs =
             (jobs & ~(1u << ATOMIC_MARK_MERGEABLE)) | 1u << ATOMIC_MARK_MULTI;
     return jobs;
 }
 
 static void
-plan(struct world *world)
+plan(struct world *world, bool is_ordered)
 {
     static const enum disturbance disturbances[] = {
         NONE,  LOSS, LOSS,       LOSS,       LOSS,  RESETS,
@@ -464,6 +487,7 @@ plan(struct world *world)
     config->ring = &world->ring;
     world->ring =
         (struct sim_ring){.replicas = 3, .read_quorum = 2, .write_quorum = 2};
+    world->ring.is_ordered = is_ordered;
     world->ring.is_strict = roll(world, 2) == 0;
     world->ring.net_delay_ms = 1 + roll(world, 6);
     world->log = (struct sim_log){
@@ -501,7 +525,7 @@ run_seed(struct run *run, uint64_t seed)
     const struct atomic_config *clients = &world.clients;
     uint64_t blocks = mem_live_count();
 
-    plan(&world);
+    plan(&world, run->is_ordered);
     world.sim = sim_new(&world.config);
     if (run->is_noisy) sim_be_noisy(world.sim);
     settle(&world, 3);
@@ -548,9 +572,11 @@ main(int argc, char **argv)
     uint64_t seed = plain_option(argc, argv, "--seed", 1);
     uint64_t end = seed + plain_option(argc, argv, "--count", DEFAULT_SEEDS);
     uint64_t failures = plain_option(argc, argv, "--failures", FAILURES_MAX);
-    struct run run = {.is_noisy = plain_option(argc, argv, "--noisy", 0) != 0,
-                      .has_exemptions =
-                          plain_option(argc, argv, "--exempt", 1) != 0};
+    struct run run = {
+        .is_noisy = plain_option(argc, argv, "--noisy", 0) != 0,
+        .is_ordered =
+            plain_option(argc, argv, "--ordered", sim_orders_all()) != 0,
+        .has_exemptions = plain_option(argc, argv, "--exempt", 1) != 0};
 
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     (void)signal(SIGABRT, on_signal);

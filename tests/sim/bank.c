@@ -63,7 +63,7 @@ struct teller {
     struct bank *bank;
     struct sim_conn *conn;
     struct buf got, out;
-    uint32_t index, awaited; /* replies */
+    uint32_t index, node, awaited; /* replies */
     enum job job;
     uint32_t step, transfer, batch, audited, first_read;
     int64_t first_value, sent_ms;
@@ -131,6 +131,10 @@ ending_of(const struct teller *teller, struct bytes reply)
                     reply.data);
     if (!begins(reply, "-"))
         return begins(reply, "*-1") ? ENDED_REFUSED : ENDED_DONE;
+    availability_judge(bank->config.availability,
+                       &(struct answered_command){teller->node, teller->sent_ms,
+                                                  teller->job < JOB_PAIR_READ,
+                                                  reply});
     if (!bank->config.has_faults ||
         (!is_refused && !begins(reply, "-UNCERTAIN")))
         verdict_add(bank->verdict, "job %d at %lld ms: %.*s", teller->job,
@@ -301,8 +305,9 @@ say_move(struct teller *teller)
 
     for (i = 0; i < 2; i++)
         (void)snprintf(names[i], sizeof(names[i]), "list%u", pick(bank, LISTS));
-    teller->may_lose_token =
-        !bank->config.has_only_crashes && have_one_list(bank, names);
+    teller->may_lose_token = !bank->config.has_only_crashes &&
+                             !bank->config.is_ordered &&
+                             have_one_list(bank, names);
     say(teller,
         pick(bank, 3) == 0 ? "BRPOPLPUSH %s %s 0.05" : "LMOVE %s %s LEFT RIGHT",
         names[0], names[1]);
@@ -372,7 +377,8 @@ end_job(struct teller *teller, enum ending ending)
         new_batch(teller);
     }
     if (teller->job == JOB_MOVE && ending == ENDED_UNKNOWN) {
-        bank->unknown_moves++;
+        bank->unknown_moves +=
+            !(bank->config.is_ordered && bank->config.has_one_list);
         bank->may_be_lost += teller->may_lose_token;
     }
     if (teller->job == JOB_PLAIN_WRITE) {
@@ -499,8 +505,10 @@ begin_job(void *context)
     struct bank *bank = teller->bank;
 
     if (teller->conn == NULL) {
-        teller->conn = sim_connect(bank->sim, pick(bank, bank->config.nodes),
-                                   pick(bank, sim_workers(bank->sim)), teller,
+        uint32_t worker = pick(bank, sim_workers(bank->sim));
+
+        teller->node = pick(bank, bank->config.nodes);
+        teller->conn = sim_connect(bank->sim, teller->node, worker, teller,
                                    NULL, on_bytes);
         if (teller->conn == NULL) {
             sim_at(bank->sim, sim_now_ms(bank->sim) + 50, begin_job, teller);
@@ -639,7 +647,8 @@ check_account(struct bank *bank, uint32_t account)
 static void
 check_transfers(struct bank *bank)
 {
-    bool is_atomic = bank->config.has_one_list && bank->config.has_only_crashes;
+    bool is_atomic = bank->config.has_one_list &&
+                     (bank->config.has_only_crashes || bank->config.is_ordered);
     uint64_t plain = 0;
     uint32_t i;
 

@@ -15,6 +15,9 @@
  *  5. Without faults, a plain read that sees a transaction is followed by reads
  *     that see it too.
  *  6. Without faults there is no error, and no command waits for long.
+ *
+ * With ordered replication, no fault splits a write within one owner list, and
+ * availability.h applies.
  */
 #ifndef SIM_BANK_H
 #define SIM_BANK_H
@@ -25,6 +28,8 @@ struct bank_config {
     uint32_t nodes, clients, accounts;
     uint32_t db;
     bool has_faults, has_only_crashes, has_one_list, is_noisy;
+    bool is_ordered;
+    struct availability *availability; /* may be NULL */
 };
 
 struct bank_totals {

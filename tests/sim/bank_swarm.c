@@ -2,7 +2,7 @@
  * Transactions under random faults. bank.h has the clients and their oracles.
  * In addition, the ring must converge, end every lease and leak nothing.
  *
- *     bank_swarm [--seed FIRST] [--count SEEDS] [--noisy 1]
+ *     bank_swarm [--seed FIRST] [--count SEEDS] [--noisy 1] [--ordered 1]
  *
  * Seeds from 1000000000 on have two data centres and scope local.
  */
@@ -195,6 +195,7 @@ plan(struct world *world, struct sim_config *config, struct sim_ring *ring)
         .replicas = 3,
         .read_quorum = 2,
         .write_quorum = 2,
+        .is_ordered = bank->is_ordered,
         .is_strict = roll(world, 3) == 0,
         .started = world->present,
         .net_delay_ms = 1 + roll(world, 2),
@@ -220,14 +221,14 @@ add_datacenters(struct world *world, struct sim_config *config,
 }
 
 static void
-run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
+run_seed(struct plain *tally, uint64_t seed, struct bank_config options,
          struct bank_totals *totals)
 {
     static const struct sim_log log = {.policy = LOG_SYNC_ALWAYS,
                                        .segment_bytes = 128 * 1024,
                                        .task_most_ms = 1,
                                        .load_most_ms = 200};
-    struct world world = {.dice = {seed}, .bank.is_noisy = is_noisy};
+    struct world world = {.dice = {seed}, .bank = options};
     struct sim_config config = {
         .seed = seed, .delay_most_ms = 1, .rouse_most_ms = 1};
     uint64_t blocks = mem_live_count();
@@ -239,12 +240,16 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
     world.sim = sim_new(&config);
     if (seed >= DATACENTERS_FROM) /* W is not a majority */
         sim_set_setting(world.sim, SETTING_CONDITIONAL_WRITES, "safe");
-    if (is_noisy) sim_be_noisy(world.sim);
+    if (options.is_noisy) sim_be_noisy(world.sim);
     settle(&world, NULL);
     if (world.bank.db != 0 &&
         sim_call(world.sim, 0, "CONFIG SET pinned-databases 1")[0] != '+')
         verdict_add(&world.verdict, "the database was not pinned");
+    if (options.is_ordered && world.bank.nodes > 1 && seed < DATACENTERS_FROM)
+        world.bank.availability =
+            availability_new(world.sim, world.bank.nodes, &world.verdict);
     if (world.verdict.count == 0) work(&world, totals);
+    availability_free(world.bank.availability);
     sim_free(world.sim);
     PLAIN_CHECK(tally, world.verdict.count == 0,
                 "--seed %llu (%u nodes%s%s%s)\n%.*s", (unsigned long long)seed,
@@ -277,7 +282,10 @@ main(int argc, char **argv)
 {
     uint64_t seed = plain_option(argc, argv, "--seed", 1), i;
     uint64_t count = plain_option(argc, argv, "--count", DEFAULT_SEEDS);
-    bool is_noisy = plain_option(argc, argv, "--noisy", 0) != 0;
+    const struct bank_config options = {
+        .is_noisy = plain_option(argc, argv, "--noisy", 0) != 0,
+        .is_ordered =
+            plain_option(argc, argv, "--ordered", sim_orders_all()) != 0};
     struct bank_totals totals = {0};
     struct plain tally = {0};
 
@@ -286,15 +294,15 @@ main(int argc, char **argv)
     (void)signal(SIGSEGV, on_signal);
     for (i = 0; i < count && tally.failed < FAILURES_MAX; i++) {
         running = seed + i;
-        run_seed(&tally, running, is_noisy, &totals);
+        run_seed(&tally, running, options, &totals);
     }
     for (i = 0; argc == 1 && i < ARRAY_LEN(once_failed); i++) {
         running = once_failed[i];
-        run_seed(&tally, running, false, &totals);
+        run_seed(&tally, running, options, &totals);
     }
     for (i = 0; argc == 1 && i < DATACENTER_SEEDS; i++) {
         running = DATACENTERS_FROM + i;
-        run_seed(&tally, running, false, &totals);
+        run_seed(&tally, running, options, &totals);
     }
     printf("%llu jobs done, %llu refused or aborted, %llu of unknown outcome\n",
            (unsigned long long)totals.done, (unsigned long long)totals.refused,

@@ -57,6 +57,8 @@ void check_siblings(const struct history *history, uint32_t key,
  * marks or copies for others. `why` (may be NULL) gets the first thing that is
  * not so. */
 bool check_is_quiet(struct sim *sim, uint32_t nodes, char why[120]);
+/* Return what a node's replica sets are still doing, or NULL. */
+const char *check_sets_unrest(struct sim *sim, uint32_t node);
 /* The owners of each slot have the same records; structure of the stores. */
 void check_contents(struct sim *sim, uint32_t nodes, struct verdict *verdict);
 /* Backlogs and queues have kept within their limits. */
@@ -65,7 +67,8 @@ void check_limits(struct sim *sim, struct verdict *verdict);
 /*
  * Versions on one replica, looked at now and then. One may go back only if
  * nobody was told that it is there: a write that all owners refused is put
- * back, one out of tenure loses. Counters never go back.
+ * back, one out of tenure loses. Counters go back only in a replica set, and
+ * only by increments that were not acknowledged.
  */
 struct check_versions;
 struct check_versions *check_versions_new(struct sim *sim,

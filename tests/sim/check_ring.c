@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "member/layout.h"
 #include "node/inside.h"
+#include "sets/sets.h"
 #include "store/replicate.h"
 #include "topology/topology.h"
 #include "types/image.h"
@@ -26,6 +27,23 @@ held_count(const struct replica *replica)
     for (slot = 0; slot < replica->slot_count; slot++)
         count += store_slot_entries(replica->held, slot);
     return count;
+}
+
+const char *
+check_sets_unrest(struct sim *sim, uint32_t node)
+{
+    const struct layout *layout = members_layout(sim_members(sim, node));
+    const struct sets *sets = sim_sets(sim, node);
+    const struct sets_status *status = sets_status(sets);
+
+    if (layout == NULL) return "has no layout";
+    if (status->unsettled > 0) return "has unsettled slots";
+    if (status->epoch != layout->sets->epoch || status->has_strays)
+        return "is in a handover";
+    for (uint32_t slot = 0; slot < layout->slot_count; slot++) {
+        if (sets_primary(sets, slot) == RING_NOBODY) return "knows no primary";
+    }
+    return NULL;
 }
 
 /* What is not quiet about one node; NULL: nothing. */
@@ -65,7 +83,7 @@ unrest(struct sim *sim, uint32_t node, uint32_t nodes, uint64_t *map_hash)
     if (atomic_load(&replica->lacking) > 0) return "lacks values";
     if (atomic_load(&replica->dirty_slots) > 0) return "has dirty slots";
     if (held_count(replica) > 0) return "holds copies for others";
-    return NULL;
+    return sim_sets(sim, node) != NULL ? check_sets_unrest(sim, node) : NULL;
 }
 
 bool
@@ -368,6 +386,9 @@ check_contents(struct sim *sim, uint32_t nodes, struct verdict *verdict)
     for (i = 0; i < nodes; i++) {
         if (!store_ok(sim_store(sim, i)))
             verdict_add(verdict, "node %u: the store is damaged", i);
+        if (sim_sets(sim, i) != NULL &&
+            sets_status(sim_sets(sim, i))->damaged > 0)
+            verdict_add(verdict, "node %u: an entry did not apply", i);
     }
 }
 

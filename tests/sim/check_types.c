@@ -60,7 +60,7 @@ raise_to(int64_t *at_ms, int64_t ms)
 static bool
 may_tear(const struct trial *trial)
 {
-    return trial->key->is_split;
+    return trial->key->is_split && !trial->rules->has_one_set;
 }
 
 /* ---- deletions of the whole key ---- */

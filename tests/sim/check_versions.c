@@ -12,7 +12,9 @@
 #include "sim/check.h"
 
 #include "base/memory.h"
+#include "base/number.h"
 #include "store/sibling_set.h"
+#include "version/counter.h"
 
 #include <stdio.h>
 
@@ -29,8 +31,10 @@ struct dots {
 
 struct seen {
     struct stamp newest;
-    uint64_t value; /* 0: removed, expired */
-    int64_t at_ms;  /* when it was last looked at */
+    uint64_t value;   /* 0: removed, expired */
+    int64_t at_ms;    /* when it was last looked at */
+    int64_t since_ms; /* when this version was first seen */
+    int64_t count;    /* of a counter */
     struct buf words;
 };
 
@@ -146,6 +150,16 @@ owns_copy(struct sim *sim, uint32_t node, const struct store_key *key)
            ring_list_owns(ring_map_list(map, key->slot), replica->self);
 }
 
+static int64_t
+count_of(const struct record *record)
+{
+    int64_t count = 0;
+
+    if (record->form == FORM_COUNTER) return counter_sum(record->value);
+    (void)number_parse_int(record->value, &count);
+    return count;
+}
+
 /* What the node has; false: nothing, or it owns no copy. */
 static bool
 read_now(const struct look *look, struct seen *now)
@@ -166,7 +180,9 @@ read_now(const struct look *look, struct seen *now)
             now->newest = STAMP_NEVER; /* nothing to be seen */
         else if (look->family == LIST)
             buf_must_add(&now->words, record.value.data, record.value.size);
-        else if (look->family != COUNTER)
+        else if (look->family == COUNTER)
+            now->count = count_of(&record);
+        else
             now->value = history_value(record.value);
         if (look->family == REGISTER) note_dots(look->versions, &record);
     }
@@ -272,6 +288,26 @@ has_lost_words(const struct look *look, const struct seen *before,
     return false;
 }
 
+/* A copy in a replica set may give up a tail that has lost an election. */
+static bool
+has_lost_increments(const struct look *look, const struct seen *before,
+                    const struct seen *now)
+{
+    const struct history *history = look->versions->history;
+    int64_t least = 0;
+
+    if (sim_sets(look->versions->sim, look->node) == NULL) return true;
+    for (uint32_t i = 0; i < history->count; i++) {
+        const struct item *item = &history->items[i];
+
+        if (item->kind == ITEM_ADD && item->key == look->key &&
+            item->outcome == OUTCOME_DONE &&
+            item->replied_ms < before->since_ms)
+            least += item->amount;
+    }
+    return now->count < least && now->count < before->count;
+}
+
 static void
 look_at(const struct look *look, struct seen *before)
 {
@@ -285,7 +321,7 @@ look_at(const struct look *look, struct seen *before)
     if (now.newest.bits == 0) return; /* forgotten, which old ones may be */
     if (now.newest.bits < before->newest.bits) {
         switch (look->family) {
-        case COUNTER: is_fault = true; break;
+        case COUNTER: is_fault = has_lost_increments(look, before, &now); break;
         case LIST: is_fault = has_lost_words(look, before, &now); break;
         case REGISTER:
         case LOCK:
@@ -317,6 +353,8 @@ look_at(const struct look *look, struct seen *before)
     /* what a value has become by expiring is still that write */
     if (now.newest.bits == before->newest.bits && now.value == 0)
         now.value = before->value;
+    now.since_ms =
+        now.newest.bits == before->newest.bits ? before->since_ms : now.at_ms;
     forget(before);
     *before = now;
 }

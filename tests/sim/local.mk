@@ -6,6 +6,7 @@ tests_sim_libsim_a_SOURCES = tests/sim/sim.c tests/sim/sim_node.c \
 	tests/support/disk.c tests/support/disk.h \
 	tests/sim/ring_client.c tests/sim/ring_client.h \
 	tests/sim/check.c tests/sim/check_ring.c tests/sim/check_versions.c \
+	tests/sim/availability.c tests/sim/availability.h \
 	tests/sim/check.h tests/sim/probes.c tests/sim/probes.h \
 	tests/sim/types_client.c tests/sim/types_client.h \
 	tests/sim/types_commands.c tests/sim/types_commands.h \

@@ -3,6 +3,7 @@
 #include "member/layout.h"
 #include "node/inside.h"
 #include "sets/sets.h"
+#include "sim/check.h"
 #include "sim/inside.h"
 #include "store/overwrite.h"
 #include "topology/topology.h"
@@ -86,10 +87,10 @@ ordered_is_dismissed(const struct ordered_world *world, uint32_t node,
 
 /* Return what the node is still doing, or NULL. */
 static const char *
-unrest(const struct ring *ring, bool is_only, uint64_t *epoch)
+unrest(struct sim *sim, uint32_t node, bool is_only, uint64_t *epoch)
 {
+    const struct ring *ring = sim_node(sim, node)->ring;
     const struct layout *layout = members_layout(ring->members);
-    const struct sets_status *status = sets_status(ring->sets);
     struct member_view self;
 
     if (atomic_load(&ring->node->shared.is_loading)) return "is loading";
@@ -99,15 +100,8 @@ unrest(const struct ring *ring, bool is_only, uint64_t *epoch)
     if (!members_find(ring->members, &ring->link.self, &self) ||
         self.facts->phase != MEMBER_NORMAL || node_is_stopping(ring->node))
         return "is not NORMAL";
-    if (status->unsettled > 0) return "has unsettled slots";
     if (topology_is_busy(ring->topology)) return "is in a change";
-    if (status->epoch != layout->sets->epoch || status->has_strays)
-        return "is in a handover";
-    for (uint32_t slot = 0; slot < layout->slot_count; slot++) {
-        if (sets_primary(ring->sets, slot) == RING_NOBODY)
-            return "knows no primary";
-    }
-    return NULL;
+    return check_sets_unrest(sim, node);
 }
 
 bool
@@ -126,9 +120,8 @@ ordered_settle(struct ordered_world *world)
         (void)sim_run_for(world->sim, STEP_MS);
         why = NULL;
         for (node = 0; node < world->nodes && why == NULL; node++) {
-            const struct ring *ring = ring_of_node(world, node);
-
-            if (ring != NULL) why = unrest(ring, up == 1, &epoch);
+            if (sim_is_up(world->sim, node))
+                why = unrest(world->sim, node, up == 1, &epoch);
         }
         quiet_steps = why == NULL ? quiet_steps + 1 : 0;
     }

@@ -1,6 +1,7 @@
 #include "sim/probes.h"
 
 #include "base/memory.h"
+#include "sets/sets.h"
 
 #include <stdio.h>
 
@@ -70,6 +71,15 @@ are_linked(struct sim *sim, uint32_t a, uint32_t b)
     return a == b || (!sim_is_cut(sim, a, b) && !sim_is_cut(sim, b, a));
 }
 
+static bool
+is_settled(struct sim *sim, uint32_t node, uint32_t slot)
+{
+    const struct sets *sets = sim_sets(sim, node);
+
+    return sets != NULL ? sets_status(sets)->unsettled == 0
+                        : replica_is_settled(sim_replica(sim, node), slot);
+}
+
 /* Return true if `nodes` have W owners of each of the list's data centres. */
 static bool
 covers_datacenters(struct sim *sim, const struct replica *replica,
@@ -113,7 +123,7 @@ reaches_quorum(const struct probes *probes, const struct probe *probe)
         owners[count++] = node;
         for (i = 0; (is_strict || is_each) && i < count; i++) {
             if (!are_linked(sim, owners[i], node) ||
-                !replica_is_settled(sim_replica(sim, node), slot)) {
+                !is_settled(sim, node, slot)) {
                 return false;
             }
         }
@@ -172,7 +182,7 @@ finish_write(struct probes *probes, struct probe *probe)
     if (probe->reply[0] != '+' && probe->reply[0] != ':') {
         if (probe->must_succeed &&
             probe->sent_ms > probes->fault_ms + PROBES_RECOVERY_MS) {
-            if (!probe->is_retry &&
+            if (!probe->is_retry && !config->forbids_retries &&
                 (strncmp(probe->reply, "-NOQUORUM", 9) == 0 ||
                  (probe->acked == 1 && probe->reply[1] == 'U'))) {
                 probe->is_retry = true;

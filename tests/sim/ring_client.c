@@ -11,6 +11,7 @@ struct pending {
     uint32_t first, count; /* items */
     uint32_t ignored;      /* replies before its own */
     int64_t sent_ms;
+    bool is_transaction;
 };
 
 struct ring_client {
@@ -388,10 +389,12 @@ send_one(struct ring_client *client, struct buf *out)
     pending->first = config->history->count;
     pending->sent_ms = sim_now_ms(config->sim);
     pending->ignored = 0;
+    pending->is_transaction = false;
     switch (family) {
     case REGISTER:
         if (config->several > 0 && rng_below(rng, config->several) == 0) {
             pending->ignored = several_command(client, out, rng);
+            pending->is_transaction = true;
         } else {
             register_command(client, out, rng);
         }
@@ -546,6 +549,10 @@ take_reply(struct ring_client *client, struct bytes reply)
     struct item *items = history->items + pending->first;
     uint32_t i;
 
+    availability_judge(
+        client->all->config.availability,
+        &(struct answered_command){client->node, pending->sent_ms,
+                                   pending->is_transaction, reply});
     if (pending->ignored > 0) {
         pending->ignored--;
         return;

@@ -16,7 +16,7 @@
 #ifndef SIM_RING_CLIENT_H
 #define SIM_RING_CLIENT_H
 
-#include "sim/sim.h"
+#include "sim/availability.h"
 
 enum family { REGISTER, COUNTER, LOCK, LIST, EXPIRING, FAMILIES };
 
@@ -66,6 +66,7 @@ struct ring_clients;
 struct ring_clients_config {
     struct sim *sim;
     struct history *history;
+    struct availability *availability; /* NULL: any command may fail */
     uint32_t clients, nodes, workers;
     uint32_t keys;         /* of each family */
     uint32_t families;     /* bits: 1 << family */

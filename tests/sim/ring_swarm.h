@@ -27,6 +27,7 @@ struct swarm_options {
     bool logs;           /* appendonly yes */
     bool types;          /* the clients use collections instead of strings */
     bool datacenters;    /* a WAN, scopes and a home */
+    bool ordered;        /* experimental-ordered-replication */
 };
 
 /* What a seed is about. */
@@ -55,7 +56,8 @@ struct world {
     struct ring_clients *clients;
     struct types_clients *types; /* NULL: none in this run */
     struct check_versions *versions;
-    struct probes *probes; /* NULL: none in this run */
+    struct probes *probes;             /* NULL: none in this run */
+    struct availability *availability; /* likewise */
     struct churn churn;
     struct check_rules rules;
     struct verdict verdict;

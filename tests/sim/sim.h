@@ -90,6 +90,8 @@ typedef void sim_on_bytes(void *context, struct sim_conn *conn,
 typedef void sim_on_executed(void *context, struct sim_conn *conn,
                              struct bytes fresh, int64_t wall_ms);
 
+/* Return true if SIM_ORDERED=1, which gives every ring ordered replication. */
+bool sim_orders_all(void);
 struct sim *sim_new(const struct sim_config *config);
 void sim_free(struct sim *sim);
 
@@ -102,6 +104,8 @@ struct node *sim_node(struct sim *sim, uint32_t node);
 struct store *sim_store(struct sim *sim, uint32_t node);
 /* What the node's coordinator and keeper share; NULL: not one of a ring. */
 struct replica *sim_replica(struct sim *sim, uint32_t node);
+/* NULL without ordered replication. */
+struct sets *sim_sets(struct sim *sim, uint32_t node);
 struct members *sim_members(struct sim *sim, uint32_t node);
 /* Of node 0; in a ring of all nodes. */
 void sim_set_setting(struct sim *sim, enum setting id, const char *value);

@@ -261,6 +261,14 @@ inside_node_init(struct sim *sim, uint32_t index)
     node->drift_ppm = either_way(&sim->rng, ring->drift_ppm);
 }
 
+bool
+sim_orders_all(void)
+{
+    const char *value = getenv("SIM_ORDERED");
+
+    return value != NULL && value[0] == '1';
+}
+
 /* The ring as this node's configuration and files have it. */
 static void
 ring_config(struct sim_node *node, struct node_ring *out)
@@ -297,7 +305,7 @@ ring_config(struct sim_node *node, struct node_ring *out)
     }
     member->seed_count = seeds;
     member->node_timeout_ms = 3000;
-    member->is_ordered = ring->is_ordered;
+    member->is_ordered = ring->is_ordered || sim_orders_all();
     member->rng_seed = rng_next(&sim->rng);
     member->saved = buf_bytes(&node->files[NODE_FILE_MEMBERS]);
     (void)snprintf(out->link.name, sizeof(out->link.name), "sim");
@@ -551,6 +559,14 @@ sim_replica(struct sim *sim, uint32_t index)
     struct node *node = sim->nodes[index].node;
 
     return node->ring != NULL ? node->ring->replica : NULL;
+}
+
+struct sets *
+sim_sets(struct sim *sim, uint32_t index)
+{
+    struct node *node = sim->nodes[index].node;
+
+    return node->ring != NULL ? node->ring->sets : NULL;
 }
 
 struct members *

@@ -3,6 +3,8 @@
  */
 #include "sim/story.h"
 
+#include "sets/sets.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -98,7 +100,10 @@ primary_of(struct sim *sim, uint32_t seen_from, uint32_t nodes, const char *key)
     uint32_t slot =
                  store_key(sim_store(sim, seen_from), 0, bytes_str(key)).slot,
              i;
-    uint32_t number = replica_primary(replica, ring_map_list(map, slot));
+    const struct sets *sets = sim_sets(sim, seen_from);
+    uint32_t number = sets != NULL
+                          ? sets_primary(sets, slot)
+                          : replica_primary(replica, ring_map_list(map, slot));
 
     for (i = 0; i < nodes; i++) {
         if (sim_is_up(sim, i) &&
@@ -124,6 +129,12 @@ owners_of(struct sim *sim, uint32_t nodes, const char *key, uint32_t out[3])
             if (members_self_number(sim_members(sim, k)) == list->owners[i])
                 out[i] = k;
         }
+    }
+    k = sim_sets(sim, 0) != NULL ? primary_of(sim, 0, nodes, key) : out[0];
+    for (i = 2; i > 0; i--) {
+        if (out[i] != k) continue;
+        out[i] = out[i - 1];
+        out[i - 1] = k;
     }
 }
 
@@ -191,7 +202,7 @@ crowd_end(struct crowd *crowd, uint32_t nodes, bool healthy)
 {
     struct check_rules rules = {.keys = 4,
                                 .reads_are_fresh = true,
-                                .reads_are_linear = healthy,
+                                .reads_are_linear = healthy || sim_orders_all(),
                                 .locks_are_exclusive = true,
                                 .keeps_last_write = true,
                                 .expiry_slack_ms = 500};

@@ -36,6 +36,16 @@ extern const struct sim_log QUICK;
     cr_assert(strncmp(sim_call(sim, node, line), word, strlen(word)) == 0,     \
               "node %u: %s", node, line)
 
+/* A story of a mechanism that ordered replication does not have. */
+#define OLD_CORE_CASE(suite, name)                                             \
+    static void suite##_##name##_old(void);                                    \
+    CASE(suite, name)                                                          \
+    {                                                                          \
+        if (sim_orders_all()) cr_skip_test("not with ordered replication");    \
+        suite##_##name##_old();                                                \
+    }                                                                          \
+    static void suite##_##name##_old(void)
+
 void becomes_quiet(struct sim *sim, uint32_t nodes, int64_t most_ms);
 /* Quiet, and the owners have the same. */
 void is_equal(struct sim *sim, uint32_t nodes);
@@ -50,7 +60,7 @@ struct sim *ring_with_spares(uint32_t nodes, uint32_t started, uint64_t seed);
 /* The node that acts as the key's primary, as node `seen_from` sees it. */
 uint32_t primary_of(struct sim *sim, uint32_t seen_from, uint32_t nodes,
                     const char *key);
-/* The nodes that own the key, in their order, of a quiet ring. */
+/* The nodes that own the key, its primary first, of a quiet ring. */
 void owners_of(struct sim *sim, uint32_t nodes, const char *key,
                uint32_t out[3]);
 /* key:0, key:1 ... = value0, value1 ... */

@@ -44,6 +44,11 @@ note_answer(struct types_clients *all, const struct types_request *request,
     enum types_answer answer =
         types_take_reply(request, reply, sim_now_ms(all->config.sim));
 
+    availability_judge(all->config.availability,
+                       &(struct answered_command){
+                           request->base.node, request->base.invoked_ms,
+                           all->history.keys[request->base.key].is_split,
+                           reply});
     if (answer == ANSWER_FINE ||
         (answer == ANSWER_UNAVAILABLE && all->config.allows_errors &&
          !request->base.is_final)) {

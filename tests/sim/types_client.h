@@ -14,6 +14,7 @@ struct types_config {
     uint64_t seed;
     uint32_t nodes, clients;
     struct types_rules rules;
+    struct availability *availability; /* may be NULL */
     bool has_conditionals; /* conditional writes are exclusive in this ring */
     bool has_quorums;      /* some clients choose their own R and W */
     bool has_flushes;

@@ -210,8 +210,10 @@ class Memcached(Server):
             return link.recv(64).startswith(b"VERSION")
 
 
-def start(name, options=(), threads=1, cores=(0,), memory_mib=16384):
-    """Starts `kula`, `redis` or `memcached` with further options."""
+def start(name, options=(), threads=1, cores=(0,), memory_mib=16384,
+          program=None):
+    """Starts `kula`, `redis` or `memcached` with further options. `program`
+    is a command line that replaces the binary of the first two."""
     port, folder = free_port(), tempfile.mkdtemp(prefix="kula-bench-")
     try:
         if name == "memcached":
@@ -221,10 +223,10 @@ def start(name, options=(), threads=1, cores=(0,), memory_mib=16384):
             if os.geteuid() == 0:
                 command += ["-u", "root"]
             return Memcached(name, command, port, folder, cores)
-        binary = (find_binary("REDIS_SERVER", "redis-server")
-                  if name == "redis"
-                  else find_binary("KULA_SERVER", "src/kula-server"))
-        command = [binary, "--port", str(port), "--bind", "127.0.0.1",
+        program = program or [find_binary("REDIS_SERVER", "redis-server")
+                              if name == "redis" else
+                              find_binary("KULA_SERVER", "src/kula-server")]
+        command = [*program, "--port", str(port), "--bind", "127.0.0.1",
                    "--dir", folder, "--save", "",
                    "--io-threads", str(threads), *map(str, options)]
         return Server(name, command, port, folder, cores)
@@ -273,7 +275,7 @@ class Relay:
 
 
 def start_ring(stack, read, write, address_of=None, count=3, options=(),
-               cores=(0,), has_cluster_port=False, datacenters=1):
+               cores=(0,), has_cluster_port=False, datacenters=1, program=None):
     """`count` nodes, healthy, that end with the stack. address_of gives
     each, by its number and bus port, an address that others know it by.
     Node i is in data centre i % datacenters, and each has three copies."""
@@ -287,7 +289,7 @@ def start_ring(stack, read, write, address_of=None, count=3, options=(),
     nodes = []
     for host, port in zip(hosts, ports):
         folder = tempfile.mkdtemp(prefix="kula-bench-")
-        command = [find_binary("KULA_SERVER", "src/kula-server"),
+        command = [*(program or [find_binary("KULA_SERVER", "src/kula-server")]),
                    "--port", str(port), "--bind", *{"127.0.0.1", host},
                    "--bus-bind", "127.0.0.1", "--announce-address", host,
                    "--dir", folder, "--io-threads", "1", "--maxmemory", "2gb",

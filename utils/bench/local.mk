@@ -20,6 +20,7 @@ EXTRA_DIST += \
 	utils/bench/exercise \
 	utils/bench/full-ring \
 	utils/bench/hitratio \
+	utils/bench/instructions \
 	utils/bench/jobs \
 	utils/bench/limit \
 	utils/bench/memory \

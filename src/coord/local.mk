@@ -140,6 +140,8 @@ src_libkula_a_SOURCES += \
 	src/coord/ordered/request.h \
 	src/coord/ordered/route.c \
 	src/coord/ordered/route.h \
+	src/coord/ordered/scope.c \
+	src/coord/ordered/scope.h \
 	src/coord/ordered/sequences.c \
 	src/coord/ordered/sequences.h \
 	src/coord/ordered/state.h \

@@ -9,6 +9,7 @@
 #include "node/inside.h"
 #include "repair/hints.h"
 #include "replica/dirty.h"
+#include "sets/lag.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -44,6 +45,15 @@ update(struct ring *ring, uint32_t number, int64_t now_ms)
                  *behind_ms != 0 ? now_ms - *behind_ms : 0);
 }
 
+static void
+update_from_sets(struct ring *ring, uint32_t number)
+{
+    struct sets_lag lag = sets_lag_of(ring->sets, number);
+
+    atomic_store(&ring->lag.in_flight_ms[number], lag.ms);
+    atomic_store(&ring->lag.dirty_slots[number], lag.dirty_slots);
+}
+
 /* Marks and hints stop counting at once, so that the lag agrees with the dirty
  * slots that are reported beside it. */
 static int64_t
@@ -69,8 +79,11 @@ datacenters_tick(struct worker *worker)
     if (worker->index != 0 || now_ms < ring->lag.next_ms) return;
     ring->lag.next_ms = now_ms + UPDATE_MS;
     for (i = 0; i < bus->peer_count; i++) {
-        if (bus->by_number[bus->peers[i]->number] == bus->peers[i])
-            update(ring, bus->peers[i]->number, now_ms);
+        uint32_t number = bus->peers[i]->number;
+
+        if (bus->by_number[number] != bus->peers[i]) continue;
+        update(ring, number, now_ms);
+        if (ring->sets != NULL) update_from_sets(ring, number);
     }
 }
 
@@ -92,7 +105,8 @@ add_member(const struct ring *ring, const struct member_view *view,
     dc->reachable +=
         view->is_self ||
         (replica_health(ring->replica, view->number) & PEER_REACHABLE) != 0;
-    dc->dirty_slots += replica_dirty_count(ring->replica, view->number);
+    dc->dirty_slots += replica_dirty_count(ring->replica, view->number) +
+                       atomic_load(&ring->lag.dirty_slots[view->number]);
     if (lag_ms > dc->lag_ms) dc->lag_ms = lag_ms;
 }
 

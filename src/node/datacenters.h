@@ -3,7 +3,7 @@
  *
  * A member's lag is the age of the oldest change that this node has for it: an
  * unacknowledged copy, a dirty mark or a hint. A data centre's lag is that of
- * its slowest member.
+ * its slowest member. With ordered replication, sets/lag.h measures it.
  */
 #ifndef NODE_DATACENTERS_H
 #define NODE_DATACENTERS_H
@@ -23,7 +23,8 @@ struct lag_state {
     _Atomic int64_t marked_ms[RING_NUMBERS]; /* the age of its marks or hints */
     int64_t
         behind_ms[RING_NUMBERS]; /* since when it has marks or hints, or 0 */
-    int64_t next_ms;             /* the end of this period */
+    _Atomic uint32_t dirty_slots[RING_NUMBERS]; /* in replica sets */
+    int64_t next_ms;                            /* the end of this period */
 };
 
 /* Sample this worker's links. Worker 0 also updates the lag. */

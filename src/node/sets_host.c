@@ -177,7 +177,7 @@ static void
 pass_on_health(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
-    uint32_t epoch = atomic_load(&ring->epoch);
+    uint32_t epoch = atomic_load(&ring->epoch), own;
 
     if (epoch == ring->sets_health_epoch) return;
     ring->sets_health_epoch = epoch;
@@ -189,10 +189,10 @@ pass_on_health(struct worker *worker)
                        replica_health(ring->replica, number) & PEER_REACHABLE,
                        time_of(worker));
     }
-    sets_allow_leading(
-        ring->sets,
-        !(replica_health(ring->replica, ring->replica->self) & PEER_PASSIVE),
-        time_of(worker));
+    own = replica_health(ring->replica, ring->replica->self);
+    sets_allow_leading(ring->sets, !(own & PEER_PASSIVE),
+                       atomic_load(&ring->home_dc) != 0 && !(own & PEER_AWAY),
+                       time_of(worker));
 }
 
 /* ---- Turns ---- */

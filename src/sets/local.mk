@@ -9,6 +9,8 @@ src_libkula_a_SOURCES += \
 	src/sets/guard.h \
 	src/sets/handover.c \
 	src/sets/handover.h \
+	src/sets/lag.c \
+	src/sets/lag.h \
 	src/sets/local_set.c \
 	src/sets/local_set.h \
 	src/sets/recovered.c \

@@ -246,6 +246,14 @@ local_set_free(struct local_set *local)
     mem_free(local);
 }
 
+static enum rset_rank
+rank_in(const struct local_set *local)
+{
+    if (!local->sets->may_lead) return RSET_ANY;
+    if (local->set->preferred == local->self) return RSET_FIRST_CHOICE;
+    return local->sets->is_at_home ? RSET_PREFERRED : RSET_ANY;
+}
+
 void
 local_set_refresh(struct local_set *local)
 {
@@ -261,7 +269,7 @@ local_set_refresh(struct local_set *local)
         local->removed |= 1U << i;
         rset_remove(local->log, i);
     }
-    rset_prefer(local->log, sets->may_lead && set->preferred == local->self);
+    rset_prefer(local->log, rank_in(local));
     if (sets->is_stopping) {
         rset_stop(local->log);
     } else {

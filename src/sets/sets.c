@@ -10,6 +10,7 @@
 #include "sets/durable.h"
 #include "sets/guard.h"
 #include "sets/handover.h"
+#include "sets/lag.h"
 #include "sets/local_set.h"
 #include "sets/repairs.h"
 #include "sets/upkeep.h"
@@ -133,10 +134,12 @@ sets_reachable(struct sets *sets, uint32_t node, bool is_reachable,
 }
 
 void
-sets_allow_leading(struct sets *sets, bool may_lead, struct sets_time time)
+sets_allow_leading(struct sets *sets, bool may_lead, bool is_at_home,
+                   struct sets_time time)
 {
     guard_enter(sets, time);
-    if (sets->may_lead != may_lead) {
+    if (sets->may_lead != may_lead || sets->is_at_home != is_at_home) {
+        sets->is_at_home = is_at_home;
         sets->may_lead = may_lead;
         refresh_all(sets);
     }
@@ -229,6 +232,7 @@ sets_turn(struct sets *sets, struct sets_time time)
     sets->deadline_ms = handover_advance(sets);
     guard_commit(sets);
     has_changed = directory_publish(sets);
+    sets_lag_sample(sets);
     atomic_store_explicit(&sets->is_due, false, memory_order_relaxed);
     for (uint32_t i = 0; i < sets->peer_count; i++) {
         if (sets->peers[i].is_reachable) serve_peer(sets, &sets->peers[i]);

@@ -66,8 +66,9 @@ void sets_follow(struct sets *sets, const struct sets_layout *layout,
                  struct sets_time time);
 void sets_reachable(struct sets *sets, uint32_t node, bool is_reachable,
                     struct sets_time time);
-/* Take the primary's role in the sets that prefer this node. */
-void sets_allow_leading(struct sets *sets, bool may_lead,
+/* Take the primary's role in the sets that prefer this node. A node in the home
+ * data centre also takes it from any node elsewhere. */
+void sets_allow_leading(struct sets *sets, bool may_lead, bool is_at_home,
                         struct sets_time time);
 /* Handle SETS or PRIMARIES. Return false if the link must be reset. */
 WARN_UNUSED bool sets_receive(struct sets *sets, uint32_t node,

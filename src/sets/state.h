@@ -10,6 +10,13 @@
 #include "replica/set/table.h"
 #include "sets/sets.h"
 
+/* The position that is being timed for one follower; see lag.h. */
+struct lag_probe {
+    uint64_t index; /* 0: the follower lacks nothing */
+    int64_t since_ms;
+    int64_t took_ms; /* for the position before */
+};
+
 /* This node's copy of one set. */
 struct local_set {
     struct sets *sets;
@@ -33,6 +40,7 @@ struct local_set {
 
     /* At the primary. */
     int64_t resume_us[RING_OWNERS_MAX]; /* of each follower's repair */
+    struct lag_probe lag[RING_OWNERS_MAX];
     uint64_t horizon_index; /* the position of the last new horizon */
     struct buf idle;        /* struct rset_request: sessions a while ago */
 };
@@ -87,7 +95,8 @@ struct sets {
     struct sets_peer *peers; /* owned */
     uint32_t peer_count;
     uint64_t repair_rate;
-    bool may_lead, is_stopping;
+    int64_t lag_ms; /* when lag.c samples next */
+    bool may_lead, is_at_home, is_stopping;
     bool has_bad_piece;
     bool is_mute;       /* it has long been waiting for its disk */
     bool has_saved_run; /* see sets_config */

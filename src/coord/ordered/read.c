@@ -2,6 +2,7 @@
 
 #include "coord/coord_link.h"
 #include "coord/execute.h"
+#include "coord/ordered/scope.h"
 #include "coord/ordered/waiting.h"
 #include "coord/quorum.h"
 
@@ -34,6 +35,7 @@ plan_read(const struct coord *coord, const struct local_set *local,
     } else {
         plan.copies = (uint32_t)max_u64(plan.copies, overlap);
     }
+    plan.is_local &= coord->exec.quorum.scope != SCOPE_EACH;
     return plan;
 }
 
@@ -139,6 +141,7 @@ run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
         set->run = local->run;
         set->tenure = plan.is_of_tenure ? info.tenure : 0;
         set->read = rset_begin_read(local->log, plan.copies);
+        set_scope_begin_read(coord, local);
         set->is_confirmed = false;
         sets_note_read(coord->ordered.sets);
     }

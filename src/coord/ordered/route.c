@@ -6,6 +6,7 @@
 #include "coord/ordered/client_order.h"
 #include "coord/ordered/flush.h"
 #include "coord/ordered/read.h"
+#include "coord/ordered/scope.h"
 #include "coord/ordered/sequences.h"
 #include "coord/ordered/verdict.h"
 #include "coord/ordered/waiting.h"
@@ -156,6 +157,7 @@ set_route_run(struct coord *coord, struct cmd_call *call, uint64_t id)
     if (op->set.id != id) op->set.is_confirmed = false;
     op->set.id = id;
     if (id == 0) return outcome_wait(op, RETRY_MS);
+    if (set_scope_is_lost(coord, call)) return outcome_of(op, OUTCOME_FAILED);
     if (!op->set.is_confirmed && !client_order_allows(op, &after)) {
         op->set.delayed_ms = coord_now(coord);
         return outcome_wait(op, RETRY_MS);

@@ -37,6 +37,8 @@ struct op_set {
     uint64_t tenure;   /* that this node must keep; 0: none */
     struct rset_ticket ticket;
     struct rset_read read;
+    struct rset_scope scope; /* of a write */
+    int64_t scope_late_ms;   /* when remote members may replace local ones */
 };
 
 /* A key of the write that is executing, and its version before. */

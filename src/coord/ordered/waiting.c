@@ -1,5 +1,6 @@
 #include "coord/ordered/waiting.h"
 
+#include "coord/ordered/scope.h"
 #include "coord/ordered/verdict.h"
 
 enum {
@@ -38,7 +39,9 @@ waiting_poll(struct coord *coord, struct op *op)
         return verdict_apply(coord, op, SET_IN_DOUBT);
     if (!set->is_in_round) {
         outcome = rset_outcome(local->log, set->ticket, set->copies);
-        if (outcome == RSET_COMMITTED && !sets_are_saving(coord->ordered.sets))
+        if (outcome == RSET_COMMITTED &&
+            !sets_are_saving(coord->ordered.sets) &&
+            set_scope_has_copies(coord, op, local))
             return verdict_apply(coord, op, set->verdict);
     }
     info = rset_info(local->log);
@@ -46,6 +49,7 @@ waiting_poll(struct coord *coord, struct op *op)
         return verdict_apply(coord, op, SET_IN_DOUBT);
     set->read.is_overdue =
         coord_wall(coord) - (int64_t)(op->began_us / 1000) > OVERDUE_MS;
+    if (set->is_in_round) set_scope_poll_read(coord, op);
     /* A quorum has answered, and only the primary's entries are late. */
     if (set->is_in_round && set->read.is_confirmed)
         set->delayed_ms = coord_now(coord);

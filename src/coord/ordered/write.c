@@ -9,6 +9,7 @@
 #include "coord/execute.h"
 #include "coord/ordered/changes.h"
 #include "coord/ordered/flush.h"
+#include "coord/ordered/scope.h"
 #include "coord/ordered/verdict.h"
 #include "coord/ordered/waiting.h"
 #include "coord/quorum.h"
@@ -148,6 +149,7 @@ admit(struct coord *coord, const struct local_set *local, struct bytes *reply)
     if (set->must_cancel) request.after = 0;
     request.is_urgent = set->must_cancel || op_is_branch(coord->op);
     if (!count_copies(coord, local)) return RSET_REFUSED;
+    if (!set_scope_begin_write(coord, local)) return RSET_REFUSED;
     return rset_admit(local->log, &request, reply, &set->ticket);
 }
 

@@ -100,3 +100,30 @@ rset_outcome(const struct rset *set, struct rset_ticket ticket, uint32_t copies)
     return copies_of(set, ticket.index) >= copies ? RSET_COMMITTED
                                                   : RSET_PENDING;
 }
+
+struct rset_follower
+rset_follower(const struct rset *set, uint32_t owner)
+{
+    const struct set_owner *follower = &set->owners[owner];
+
+    return (struct rset_follower){
+        .acknowledged = acknowledged(set, owner),
+        .keeps_up = follower->is_reachable && follower->is_heard &&
+                    set_status_is_whole(&follower->status),
+    };
+}
+
+bool
+rset_is_in_scope(const struct rset *set, struct rset_ticket ticket,
+                 const struct rset_scope *scope)
+{
+    uint32_t have = 0, able = 0;
+
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        struct rset_follower follower = rset_follower(set, i);
+
+        have |= (uint32_t)(follower.acknowledged >= ticket.index) << i;
+        able |= (uint32_t)follower.keeps_up << i;
+    }
+    return set_scope_is_met(set, scope, have, able);
+}

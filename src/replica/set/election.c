@@ -125,13 +125,20 @@ highest_promise(const struct rset *set)
 static const struct set_owner *
 preferred_owner(const struct rset *set)
 {
-    if (set->own->wants_to_lead) return NULL;
+    const struct set_owner *best = NULL;
+    /* A primary needs no election, so it keeps its rank without the votes. */
+    uint32_t rank = set->own->role == SET_PRIMARY ? (uint32_t)set->rank
+                                                  : set->own->wants_to_lead;
+
     for (uint32_t i = 0; i < set->options.owners; i++) {
         const struct set_owner *owner = &set->owners[i];
 
-        if (owner->is_reachable && owner->status.wants_to_lead) return owner;
+        if (!owner->is_reachable || owner->status.wants_to_lead <= rank)
+            continue;
+        best = owner;
+        rank = owner->status.wants_to_lead;
     }
-    return NULL;
+    return best;
 }
 
 /* Of two owners that stop at once, neither may rely on the other. */
@@ -295,9 +302,10 @@ set_election_advance(struct rset *set)
                        ? own->role
                        : SET_FOLLOWER);
     follow_later_tenures(set);
-    own->wants_to_lead =
-        set->is_preferred && !own->is_stopping &&
-        has_quorum(set, reachable(set, SET_PRIMARY), set->options.self);
+    own->wants_to_lead = RSET_ANY;
+    if (set->rank != RSET_ANY && !own->is_stopping &&
+        has_quorum(set, reachable(set, SET_PRIMARY), set->options.self))
+        own->wants_to_lead = (uint8_t)set->rank;
     if (own->role == SET_FOLLOWER && own->leader == SET_FOLLOWER &&
         preferred_owner(set) == NULL && !has_handed_over(set) &&
         wins_with(set, reachable(set, SET_FOLLOWER)))

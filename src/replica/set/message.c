@@ -6,7 +6,8 @@ enum {
     IS_STOPPING = 4,
     WANTS_TO_LEAD = 8,
     IS_DAMAGED = 16,
-    ALL_FLAGS = 31
+    IS_FIRST_CHOICE = 32,
+    ALL_FLAGS = 63
 };
 
 /* Far above any real index, and far from overflow. */
@@ -56,7 +57,10 @@ set_status_write(const struct set_status *status, struct buf *out)
                              (status->is_repairing ? IS_REPAIRING : 0U) |
                              (status->is_stopping ? IS_STOPPING : 0U) |
                              (status->is_damaged ? IS_DAMAGED : 0U) |
-                             (status->wants_to_lead ? WANTS_TO_LEAD : 0U));
+                             (status->wants_to_lead ? WANTS_TO_LEAD : 0U) |
+                             (status->wants_to_lead == RSET_FIRST_CHOICE
+                                  ? IS_FIRST_CHOICE
+                                  : 0U));
 }
 
 struct set_status
@@ -79,7 +83,9 @@ set_status_read(struct wire_reader *in)
     status.is_repairing = flags & IS_REPAIRING;
     status.is_stopping = flags & IS_STOPPING;
     status.is_damaged = flags & IS_DAMAGED;
-    status.wants_to_lead = flags & WANTS_TO_LEAD;
+    if (flags & WANTS_TO_LEAD)
+        status.wants_to_lead =
+            flags & IS_FIRST_CHOICE ? RSET_FIRST_CHOICE : RSET_PREFERRED;
     if (status.role == SET_PRIMARY && status.position.tenure != status.promise)
         in->is_bad = true;
     return status;

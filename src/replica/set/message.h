@@ -27,8 +27,8 @@ struct set_status {
     enum set_role
         leader; /* of the promise's holder, if reachable and at work */
     bool may_have_lost, is_repairing, is_stopping;
-    bool is_damaged;    /* it lacks keys that its position includes */
-    bool wants_to_lead; /* it is preferred, and would win an election */
+    bool is_damaged;       /* it lacks keys that its position includes */
+    uint8_t wants_to_lead; /* its enum rset_rank, if it would win an election */
 };
 
 enum set_body {

@@ -19,23 +19,54 @@ can_answer(const struct set_owner *owner)
     return owner->is_heard && !owner->status.may_have_lost;
 }
 
-/* Ask as few owners as the read needs, the primary first. An owner that we hear
- * may not hear us, so an overdue read asks all. */
+static uint32_t
+able_owners(const struct rset *set)
+{
+    uint32_t able = 0;
+
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        if (set->owners[i].is_reachable && can_answer(&set->owners[i]))
+            able |= 1U << i;
+    }
+    return able;
+}
+
+/* Return up to `count` of the `candidates`, the primary first. */
+static uint32_t
+pick(const struct rset *set, uint32_t candidates, uint32_t count)
+{
+    uint32_t leader = set_peers_leader(set), picked = 0;
+    uint32_t index = leader == RSET_NO_OWNER ? set->options.self : leader;
+
+    while (count > 0 && picked != candidates) {
+        if (candidates >> index & 1) {
+            picked |= 1U << index;
+            count--;
+        }
+        if (++index == set->options.owners) index = 0;
+    }
+    return picked;
+}
+
+/* Ask as few owners as the read needs. An owner that we hear may not hear us,
+ * so an overdue read asks all. */
 static void
 ask(struct rset *set, const struct rset_read *read)
 {
-    uint32_t owners = set->options.owners, self = set->options.self;
-    uint32_t leader = set_peers_leader(set), asked = 1;
-    uint32_t first = leader == RSET_NO_OWNER ? self : leader;
+    const struct rset_scope *scope = &read->scope;
+    uint32_t able = able_owners(set), self = 1U << set->options.self;
+    uint32_t asked = read->is_overdue ? able | self : self, count;
 
-    for (uint32_t i = 0;
-         i < owners && (asked < read->copies || read->is_overdue); i++) {
-        uint32_t index = (first + i) % owners;
-        struct set_owner *owner = &set->owners[index];
+    for (uint32_t group = 0; group < scope->group_count; group++) {
+        asked |= pick(set, able & ~asked & scope->groups[group],
+                      set_scope_lacks(set, scope, group, asked, able));
+    }
+    count = (uint32_t)__builtin_popcount(asked);
+    if (count < read->copies)
+        asked |= pick(set, able & ~asked, read->copies - count);
+    for (asked &= ~self; asked != 0; asked &= asked - 1) {
+        struct set_owner *owner = &set->owners[__builtin_ctz(asked)];
 
-        if (index == self || !owner->is_reachable || !can_answer(owner))
-            continue;
-        asked++;
         if (owner->round >= read->round) continue;
         owner->round = set->round;
         set_peers_changed(set);
@@ -45,7 +76,7 @@ ask(struct rset *set, const struct rset_read *read)
 static void
 confirm(const struct rset *set, struct rset_read *read)
 {
-    uint32_t answers = 0;
+    uint32_t answers = 0, have = 0;
 
     read->needs = (struct position){0};
     for (uint32_t i = 0; i < set->options.owners; i++) {
@@ -55,10 +86,15 @@ confirm(const struct rset *set, struct rset_read *read)
             (i != set->options.self && owner->status.echo < read->round))
             continue;
         answers++;
+        have |= 1U << i;
         read->needs =
             position_max(read->needs, set_status_claim(&owner->status));
     }
-    read->is_confirmed = answers >= read->copies;
+    read->has_copies = answers >= read->copies;
+    read->is_confirmed =
+        read->has_copies &&
+        (read->scope.group_count == 0 ||
+         set_scope_is_met(set, &read->scope, have, able_owners(set)));
 }
 
 bool

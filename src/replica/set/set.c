@@ -7,7 +7,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 
-_Static_assert(RING_OWNERS_MAX <= 32, "groups of owners are 32-bit masks");
+_Static_assert(RING_OWNERS_MAX <= 8, "a scope's groups are 8-bit masks");
 
 static void
 check_invariants(const struct rset *set)
@@ -121,9 +121,9 @@ rset_resume(struct rset *set)
 }
 
 void
-rset_prefer(struct rset *set, bool is_preferred)
+rset_prefer(struct rset *set, enum rset_rank rank)
 {
-    set->is_preferred = is_preferred;
+    set->rank = rank;
     advance(set);
 }
 

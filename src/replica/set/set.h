@@ -14,7 +14,7 @@
 
 struct rset;
 
-enum { RSET_NO_OWNER = UINT8_MAX };
+enum { RSET_NO_OWNER = UINT8_MAX, RSET_GROUPS_MAX = 8 };
 
 /* Callbacks may call only the functions that take a const set, and those under
  * "Repair". The bytes that they receive are borrowed. */
@@ -115,8 +115,10 @@ bool rset_may_stop(const struct rset *set);
 
 /* ---- Events ---- */
 
-/* A preferred owner becomes the primary once it has caught up. */
-void rset_prefer(struct rset *set, bool is_preferred);
+enum rset_rank { RSET_ANY, RSET_PREFERRED, RSET_FIRST_CHOICE };
+
+/* An owner that has caught up replaces a primary of a lower rank. */
+void rset_prefer(struct rset *set, enum rset_rank rank);
 /* Drop committed entries until the backlog has at most this size. */
 void rset_trim(struct rset *set, size_t backlog_bytes);
 /* The failure detector's verdict. It affects progress, never safety. */
@@ -197,14 +199,30 @@ bool rset_session(const struct rset *set, size_t index,
 enum rset_outcome rset_outcome(const struct rset *set,
                                struct rset_ticket ticket, uint32_t copies);
 
+/* ---- Scopes ---- */
+
+/* Asks for `copies` in each group of owners, or for all that a group has. */
+struct rset_scope {
+    uint8_t groups[RSET_GROUPS_MAX]; /* bit masks */
+    uint8_t group_count;
+    uint8_t copies;
+    bool is_preference; /* owners that are unable to answer are left out */
+};
+
+/* At the primary: return true if the scope has acknowledged `ticket`. */
+bool rset_is_in_scope(const struct rset *set, struct rset_ticket ticket,
+                      const struct rset_scope *scope);
+
 /* ---- Reads ---- */
 
 struct rset_read {
     uint64_t round;
     uint32_t copies;
-    bool is_confirmed;
+    bool has_copies;   /* that many owners have answered */
+    bool is_confirmed; /* and they satisfy the scope */
     struct position needs;
-    bool is_overdue; /* set by the host; every owner is then asked */
+    struct rset_scope scope; /* set by the host */
+    bool is_overdue;         /* set by the host; every owner is then asked */
 };
 
 /* One of these serves all reads that arrived before the call. They see every
@@ -245,5 +263,13 @@ struct rset_info {
 };
 
 struct rset_info rset_info(const struct rset *set);
+
+/* Another owner, as the primary sees it. */
+struct rset_follower {
+    uint64_t acknowledged; /* an index */
+    bool keeps_up;         /* it is reachable and has a whole copy */
+};
+
+struct rset_follower rset_follower(const struct rset *set, uint32_t owner);
 
 #endif

@@ -41,7 +41,7 @@ struct rset {
     uint64_t round;
     uint64_t repairs;
     uint32_t removed; /* a bit for each owner */
-    bool is_preferred;
+    enum rset_rank rank;
     uint64_t stop_round; /* statuses that echo it know that we are stopping */
     uint64_t later_run;
     uint64_t first_index; /* at a primary: that of its tenure's first entry */
@@ -88,6 +88,30 @@ set_status_is_whole(const struct set_status *status)
 {
     return !status->may_have_lost && !status->is_repairing &&
            !position_less(status->position, status->floor);
+}
+
+/* Return how many more owners of a scope's group must join those in `have`. */
+static inline uint32_t
+set_scope_lacks(const struct rset *set, const struct rset_scope *scope,
+                uint32_t group, uint32_t have, uint32_t able)
+{
+    uint32_t owners = scope->groups[group] & ~set->removed &
+                      (scope->is_preference ? able | have : UINT32_MAX);
+    uint32_t needed =
+        (uint32_t)min_u64(scope->copies, (uint32_t)__builtin_popcount(owners));
+    uint32_t found = (uint32_t)__builtin_popcount(owners & have);
+
+    return found < needed ? needed - found : 0;
+}
+
+static inline bool
+set_scope_is_met(const struct rset *set, const struct rset_scope *scope,
+                 uint32_t have, uint32_t able)
+{
+    for (uint32_t group = 0; group < scope->group_count; group++) {
+        if (set_scope_lacks(set, scope, group, have, able) > 0) return false;
+    }
+    return true;
 }
 
 /* ---- copy.c: this owner's copy of the log ---- */

@@ -8,18 +8,22 @@ enum { VARINT_BYTES_MAX = 10 };
 uint64_t
 wire_varint_slowly(struct wire_reader *reader)
 {
+    const uint8_t *at = (const uint8_t *)reader->at;
+    size_t most = reader->is_bad ? 0 : (size_t)(reader->end - reader->at);
     uint64_t value = 0;
-    uint32_t i;
 
-    for (i = 0; i < VARINT_BYTES_MAX; i++) {
-        uint64_t byte = wire_u8(reader);
+#pragma GCC unroll 10
+    for (uint32_t i = 0; i < VARINT_BYTES_MAX; i++) {
+        uint64_t byte;
 
-        if (reader->is_bad) return 0;
+        if (i == most) break;
+        byte = at[i];
         value |= (byte & 0x7f) << (7 * i);
         if (byte & 0x80) continue;
         /* one way to write each number: no zeros on top, no bit beyond 64 */
         if ((i > 0 && byte == 0) || (i == VARINT_BYTES_MAX - 1 && byte > 1))
             break;
+        reader->at += i + 1;
         return value;
     }
     reader->is_bad = true;
@@ -45,7 +49,9 @@ wire_rest(struct wire_reader *reader)
 void
 wire_put_varint_slowly(struct buf *out, uint64_t value)
 {
-    uint8_t bytes[VARINT_BYTES_MAX];
+    uint8_t spare[VARINT_BYTES_MAX];
+    bool fits = out->room - out->used >= VARINT_BYTES_MAX;
+    uint8_t *bytes = fits ? (uint8_t *)out->data + out->used : spare;
     size_t count = 0;
 
     while (value >= 0x80) {
@@ -53,7 +59,11 @@ wire_put_varint_slowly(struct buf *out, uint64_t value)
         value >>= 7;
     }
     bytes[count++] = (uint8_t)value;
-    buf_must_add(out, bytes, count);
+    if (fits) {
+        out->used += count;
+    } else {
+        buf_must_add(out, bytes, count);
+    }
 }
 
 void

@@ -7,6 +7,7 @@
 #include "bus/wire.h"
 #include "coord/frames.h"
 #include "coord/op.h"
+#include "coord/ordered/request.h"
 
 static bool
 key_of_copy(const struct coord *coord, struct bytes payload,
@@ -32,9 +33,11 @@ key_of_request(const struct coord *coord, struct bytes payload,
                struct store_key *key)
 {
     struct wire_reader reader = wire_reader(payload);
-    struct request_head head = request_read_head(&reader);
+    struct request_head head;
     struct bytes name;
 
+    if (coord_is_ordered(coord)) (void)request_read_set(&reader);
+    head = request_read_head(&reader);
     if (head.arg_count < 2) return false;
     (void)wire_bytes(&reader); /* the command's name */
     name = wire_bytes(&reader);

@@ -34,6 +34,27 @@ visit_slots(const struct slot_set *set, struct store *store,
     }
 }
 
+static bool
+apply_item(struct store *store, const struct change_item *item,
+           struct staging *staging, int64_t wall_ms)
+{
+    if (staging != NULL) staging_note(staging, item);
+    return changes_apply(store, item, wall_ms);
+}
+
+static int
+apply_only_item(struct store *store, const struct change_item *item,
+                struct staging *staging, int64_t wall_ms)
+{
+    bool is_applied;
+
+    store_lock(store, item->key.slot);
+    is_applied = apply_item(store, item, staging, wall_ms);
+    store_unlock(store, item->key.slot);
+    return is_applied ? ERR_OK : ERR_STATE;
+}
+
+/* Several items are decoded twice, because all their slots are locked first. */
 int
 repair_apply(const struct repair_scope *scope, struct bytes changes,
              struct staging *staging, int64_t wall_ms)
@@ -44,18 +65,20 @@ repair_apply(const struct repair_scope *scope, struct bytes changes,
     int error = ERR_OK;
 
     memset(slots.used, 0, sizeof(slots.used));
-    while (!wire_is_done(&reader)) {
+    for (bool is_first = true; !wire_is_done(&reader); is_first = false) {
         if (!changes_read(&reader, scope->store, &item) ||
             !scope_has(scope, item.key.slot))
             return ERR_SYNTAX;
+        if (is_first && wire_is_done(&reader))
+            return apply_only_item(scope->store, &item, staging, wall_ms);
         add_slot(&slots, item.key.slot);
     }
     visit_slots(&slots, scope->store, store_lock);
     reader = wire_reader(changes);
     while (!wire_is_done(&reader) &&
            changes_read(&reader, scope->store, &item)) {
-        if (staging != NULL) staging_note(staging, &item);
-        if (!changes_apply(scope->store, &item, wall_ms)) error = ERR_STATE;
+        if (!apply_item(scope->store, &item, staging, wall_ms))
+            error = ERR_STATE;
     }
     visit_slots(&slots, scope->store, store_unlock);
     return error;

@@ -4,6 +4,8 @@
  */
 #include "replica/set/state.h"
 
+#include "base/memory.h"
+
 static bool
 needs_repair(const struct rset *set, const struct set_status *status)
 {
@@ -92,7 +94,15 @@ send_entries(struct rset *set, uint32_t to, size_t budget)
 {
     struct set_stream *stream = &set->owners[to].stream;
     struct buf body = {0};
+    size_t size = 0;
 
+    /* Growing would copy the entries several times. */
+    for (uint64_t i = stream->sent;
+         i < set->own->position.index && size < budget; i++)
+        size += byte_queue_at(&set->backlog, i - set->base.index)->size + 10;
+    if (size == 0) return;
+    body.data = mem_must(size);
+    body.room = size;
     while (stream->sent < set->own->position.index && body.used < budget) {
         wire_put_bytes(&body, byte_queue_get(&set->backlog,
                                              stream->sent - set->base.index));

@@ -286,11 +286,12 @@ def start_ring(stack, read, write, address_of=None, count=3, options=(),
     seeds = [f"{host}:{port + BUS_ABOVE}" for host, port in zip(hosts, ports)]
     replicas = ([f"dc{i + 1}:3" for i in range(datacenters)]
                 if datacenters > 1 else ["3"])
+    program = program or [find_binary("KULA_SERVER", "src/kula-server")]
     nodes = []
     for host, port in zip(hosts, ports):
         folder = tempfile.mkdtemp(prefix="kula-bench-")
-        command = [*(program or [find_binary("KULA_SERVER", "src/kula-server")]),
-                   "--port", str(port), "--bind", *{"127.0.0.1", host},
+        command = [*program, "--port", str(port),
+                   "--bind", *{"127.0.0.1", host},
                    "--bus-bind", "127.0.0.1", "--announce-address", host,
                    "--dir", folder, "--io-threads", "1", "--maxmemory", "2gb",
                    "--ring-seeds", *seeds, "--replicas", *replicas,

@@ -72,7 +72,8 @@ present_members(const struct ring_sets *table, uint32_t slot)
 }
 
 /* Removed nodes are not wanted, unless the slot has no other. If the group is
- * full, an owner that is about to leave gives way to the pending one. */
+ * full, an owner that is about to leave gives way to the pending one. That one
+ * has no keys, so it is in a first table only if the slot has no owner. */
 static struct group
 wanted_members(const struct ring_sets *table, const struct ring_map *map,
                uint32_t slot)
@@ -80,7 +81,8 @@ wanted_members(const struct ring_sets *table, const struct ring_map *map,
     const struct ring_list *list = ring_map_list(map, slot);
     struct group group = {.count = 0};
 
-    if (list->pending != RING_NOBODY) add_member(&group, list->pending);
+    if (list->pending != RING_NOBODY && table != NULL)
+        add_member(&group, list->pending);
     for (uint32_t leaving = 0; leaving < 2; leaving++) {
         for (uint32_t i = 0; i < list->count; i++) {
             if (ring_map_has_member(map, list->owners[i]) &&
@@ -88,6 +90,8 @@ wanted_members(const struct ring_sets *table, const struct ring_map *map,
                 add_member(&group, list->owners[i]);
         }
     }
+    if (group.count == 0 && list->pending != RING_NOBODY)
+        add_member(&group, list->pending);
     return group.count > 0 ? group : present_members(table, slot);
 }
 

@@ -25,22 +25,39 @@ generations_are_changing(const struct members *members,
             layout->sets->rules.home_dc != rules.home_dc);
 }
 
-/* The founder makes the first layout when a second node has a number. */
-static struct layout *
-first_layout(const struct members *members, const struct topology_input *input)
+static bool
+has_arrived_everywhere(const struct ring_map *map)
 {
+    for (uint32_t slot = 0; slot < ring_map_slot_count(map); slot++) {
+        if (!ring_list_same_owners(ring_map_list(map, slot),
+                                   ring_map_target(map, slot)))
+            return false;
+    }
+    return true;
+}
+
+/* The founder makes the first sets when a second node has a number. In a ring
+ * of release 0.1, they are the slots' present owners, and a change goes on. */
+static struct layout *
+first_sets(const struct members *members, const struct topology_input *input)
+{
+    const struct layout *old = members_layout(members);
     struct layout *layout =
         members_is_alone(members) ? NULL : members_draft(members);
     struct ring_map *map;
 
     if (layout == NULL) return NULL;
-    mem_free(layout->current);
-    layout->current = NULL;
-    layout->epoch = 1;
+    layout->epoch++;
     map = layout_map(layout);
     layout->sets = ring_sets_next(NULL, map, rules_of(input), layout->epoch);
+    if (old != NULL ? old->current == NULL : has_arrived_everywhere(map)) {
+        mem_free(layout->current);
+        layout->current = NULL;
+    }
     ring_map_free(map);
-    return layout;
+    if (layout->sets != NULL) return layout;
+    layout_free(layout);
+    return NULL;
 }
 
 /* Only its own members know whether a set is running. So each needs a commit
@@ -106,7 +123,8 @@ generations_step(const struct members *members,
     struct ring_map *map;
     bool has_arrived;
 
-    if (layout == NULL) return first_layout(members, input);
+    if (layout == NULL || layout->sets == NULL)
+        return first_sets(members, input);
     if (!generations_are_changing(members, input) ||
         !plan_are_live_members_ready(members, progress) ||
         !has_live_quorums(members, layout, layout->sets))

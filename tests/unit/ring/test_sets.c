@@ -443,3 +443,23 @@ CASE(sets, the_largest_table_fits_the_limit)
     ring_sets_free(round_trip(table, RING_SETS_BYTES_MAX));
     ring_sets_free(table);
 }
+
+CASE(sets, a_first_table_has_no_pending_owners)
+{
+    struct make *make = small_ring(4, 3, 1);
+    struct ring_list current[SMALL];
+    struct ring_sets *table;
+    struct ring_map *map;
+
+    for (uint32_t slot = 0; slot < SMALL; slot++)
+        current[slot] = (struct ring_list){.owners = {1, 2, 3}, .count = 3};
+    map = agreed(make, current, 1);
+    cr_assert(gt(u32, ring_map_pending(map, 4), 0));
+    table = ring_sets_next(NULL, map, usual, 1);
+    cr_assert(eq(u32, table->count, 1));
+    cr_expect(eq(u32, table->sets[0].member_count, 3));
+    cr_expect(lt(int, ring_set_member_index(&table->sets[0], 4), 0));
+    ring_sets_free(table);
+    ring_map_free(map);
+    make_free(make);
+}

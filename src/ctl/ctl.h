@@ -121,8 +121,10 @@ struct ctl {
     X(SAFE_TO_STOP, "safe-to-stop",                                            \
       "[NODE] [--reserve[=SECONDS] | --release] [--wait[=SECONDS]]",           \
       safe_to_stop_run, "Check that the ring can do without a node.")          \
-    X(UPGRADE, "upgrade", "status | finalize [--yes] [--dry-run] [--force]",   \
-      upgrade_run, "Show or raise the ring's feature level.")                  \
+    X(UPGRADE, "upgrade",                                                      \
+      "status | finalize [--yes] [--dry-run] [--force] | "                     \
+      "prepare" CTL_CHANGE_OPTIONS,                                            \
+      upgrade_run, "Show or raise the feature level; stop a 0.1 ring.")        \
     X(IMPORT, "import",                                                        \
       "FILE | - | URL [--follow [--force]] [--method auto|psync|scan] "        \
       "[--yes] "                                                               \

@@ -38,13 +38,23 @@ keep_error(struct gathered *node, const struct peer *peer)
     (void)snprintf(node->error, sizeof(node->error), "%s", peer->error);
 }
 
-void
-gather_ask(struct gathered *node, const struct ctl *ctl, int count,
-           const char **words)
+bool
+gather_open(struct peer *peer, const struct ctl *ctl,
+            const struct gathered *node)
 {
     int64_t timeout_ms = ctl->timeout_ms < OTHERS_TIMEOUT_MS
                              ? ctl->timeout_ms
                              : OTHERS_TIMEOUT_MS;
+
+    if (node->is_first) return peer_open_first(peer, ctl);
+    return peer_open(peer, ctl, host_of(ctl, node->row),
+                     (uint16_t)port_of(ctl, node->row), timeout_ms);
+}
+
+void
+gather_ask(struct gathered *node, const struct ctl *ctl, int count,
+           const char **words)
+{
     int64_t port = port_of(ctl, node->row);
     struct peer peer;
 
@@ -63,11 +73,8 @@ gather_ask(struct gathered *node, const struct ctl *ctl, int count,
                        "it serves only TLS; use --tls");
         return;
     }
-    if (node->is_first ? peer_open_first(&peer, ctl)
-                       : peer_open(&peer, ctl, host_of(ctl, node->row),
-                                   (uint16_t)port, timeout_ms)) {
+    if (gather_open(&peer, ctl, node))
         node->answer = peer_call(&peer, count, words);
-    }
     if (node->answer == NULL) keep_error(node, &peer);
     peer_close(&peer);
 }

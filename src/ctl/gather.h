@@ -34,6 +34,9 @@ struct gather {
 bool gather_run(struct gather *gather, const struct ctl *ctl, int count,
                 const char **words);
 void gather_deinit(struct gather *gather);
+/* Connect to one node, as peer_open() does. */
+bool gather_open(struct peer *peer, const struct ctl *ctl,
+                 const struct gathered *node);
 /* Ask one node, replacing its previous answer. */
 void gather_ask(struct gathered *node, const struct ctl *ctl, int count,
                 const char **words);

@@ -77,6 +77,7 @@ src_kula_ctl_SOURCES = \
 	src/ctl/spool.c \
 	src/ctl/spool.h \
 	src/ctl/status.c \
+	src/ctl/status.h \
 	src/ctl/status_dc.c \
 	src/ctl/status_dc.h \
 	src/ctl/status_findings.c \
@@ -90,6 +91,8 @@ src_kula_ctl_SOURCES = \
 	src/ctl/top.c \
 	src/ctl/tunnel.c \
 	src/ctl/tunnel.h \
+	src/ctl/upgrade_prepare.c \
+	src/ctl/upgrade_prepare.h \
 	src/ctl/value.c \
 	src/ctl/value.h \
 	src/ctl/wait.c \

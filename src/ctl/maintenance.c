@@ -2,6 +2,7 @@
  * The verbs for rolling restarts: safe-to-stop and upgrade.
  */
 #include "ctl/gather.h"
+#include "ctl/upgrade_prepare.h"
 #include "ctl/wait.h"
 
 #include <stdio.h>
@@ -183,6 +184,8 @@ upgrade_run(struct ctl *ctl)
     redisReply *state = NULL;
     int code;
 
+    if (ctl->word_count == 1 && !strcmp(action, "prepare"))
+        return upgrade_prepare_run(ctl);
     if (ctl->word_count > 1 || (!raises && strcmp(action, "status") != 0))
         return ctl_usage(ctl);
     code = peer_request(ctl, 1, words, &state);

@@ -279,6 +279,17 @@ peer_send(struct peer *peer, struct bytes commands)
                                           commands.size);
 }
 
+void
+peer_flush(struct peer *peer)
+{
+    int is_done = 0;
+
+    while (peer->context != NULL && !is_done) {
+        if (redisBufferWrite(peer->context, &is_done) != REDIS_OK)
+            lose_connection(peer, "");
+    }
+}
+
 redisReply *
 peer_receive(struct peer *peer)
 {

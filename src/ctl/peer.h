@@ -44,8 +44,10 @@ int peer_code_of(const char *error);
 /* ---- pipelines and replication ---- */
 
 void peer_set_timeout(struct peer *peer, int64_t timeout_ms);
-/* Queue encoded commands. The next two functions send them. */
+/* Queue encoded commands. The next three functions send them. */
 void peer_send(struct peer *peer, struct bytes commands);
+/* Send them now. A failure closes the connection. */
+void peer_flush(struct peer *peer);
 /* Return the next reply, which may be an error reply. NULL: the connection is
  * closed; code and error say why. */
 redisReply *peer_receive(struct peer *peer);

@@ -7,6 +7,8 @@
  * unsettled, no slot dirty, no hint kept; all have the same map, and take
  * writes.
  */
+#include "ctl/status.h"
+
 #include "ctl/gather.h"
 #include "ctl/json.h"
 #include "ctl/status_dc.h"
@@ -564,6 +566,19 @@ status_deinit(struct status *status)
     freeReplyObject(status->topology);
     freeReplyObject(status->feature);
     buf_deinit(&status->problems);
+}
+
+bool
+status_is_healthy(const struct ctl *ctl, char first[CTL_ERROR_MAX])
+{
+    struct status status;
+    int code = look(&status, ctl);
+
+    (void)snprintf(first, CTL_ERROR_MAX, "%s",
+                   status.problem_count > 0 ? status.problems.data
+                                            : status.gather.error);
+    status_deinit(&status);
+    return code == CTL_OK;
 }
 
 /* A password will not become right by waiting. */

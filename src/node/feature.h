@@ -14,7 +14,8 @@ enum {
     FEATURE_LEVEL_RELEASE_1 = 1,
     FEATURE_LEVEL_TOPOLOGY = 2,    /* leave, remove, replace, weights, spares */
     FEATURE_LEVEL_COLLECTIONS = 3, /* data types, change sets, blocking */
-    FEATURE_LEVEL_MAX = FEATURE_LEVEL_COLLECTIONS,
+    FEATURE_LEVEL_ORDERED = 4, /* has its own bus protocol; never raised to */
+    FEATURE_LEVEL_MAX = FEATURE_LEVEL_ORDERED,
 };
 
 struct bus_link;

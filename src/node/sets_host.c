@@ -119,6 +119,18 @@ node_is_ordered(const struct node *node)
     return node->ring != NULL && node->ring->sets != NULL;
 }
 
+bool
+node_has_joined_copies(const struct node *node)
+{
+    const struct ring *ring = node->ring;
+
+    if (atomic_load(&node->shared.is_loading)) return false;
+    if (ring == NULL || atomic_load(&ring->replica->is_alone)) return true;
+    return ring->sets_epoch != 0 &&
+           atomic_load(&ring->replica->unsettled) == 0 &&
+           !sets_status(ring->sets)->has_undelivered;
+}
+
 void
 node_order_log(struct node *node, struct log *log,
                struct set_recovery *recovery, int64_t wall_ms)

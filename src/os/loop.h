@@ -52,6 +52,8 @@ void loops_keepalive(struct loops *loops, int64_t seconds);
 /* Set the source address of future bus connections; "" lets the kernel choose.
  * Logs a warning if it is unusable. Any thread; blocks to resolve a name. */
 void loops_set_source(struct loops *loops, const char *host);
+/* Begin a bus connection from that source, as socket_connect() does. */
+int loops_connect(struct loops *all, const union socket_end *end);
 
 enum loop_tls_role {
     LOOP_TLS_CLIENTS,
@@ -69,6 +71,10 @@ struct loop_tls {
  * links to other nodes change to TLS or are closed as it demands. Any thread.
  */
 void loops_swap_tls(struct loops *loops, struct loop_tls *tls);
+
+/* Return NULL if the role is not in use, or without memory. */
+struct tls *loops_new_tls(struct loops *all, enum loop_tls_role role, int fd);
+enum bus_tls loops_bus_tls(const struct loops *all);
 
 /* Say whether the ring's feature level allows TLS_OFFER frames. */
 void loops_allow_tls_offers(struct loops *loops, bool is_allowed);

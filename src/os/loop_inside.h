@@ -195,9 +195,6 @@ struct loops {
 };
 
 /* ---- loop_tls.c ---- */
-/* Return NULL if the role is not in use, or without memory. */
-struct tls *loops_new_tls(struct loops *all, enum loop_tls_role role, int fd);
-
 /* Count a TLS failure, and log it unless another was logged lately. */
 void loop_report_tls(struct loop *loop, bool is_bus, int fd, const char *why);
 

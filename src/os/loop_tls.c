@@ -30,6 +30,12 @@ loops_allow_tls_offers(struct loops *all, bool is_allowed)
     atomic_store(&all->may_offer_tls, is_allowed);
 }
 
+enum bus_tls
+loops_bus_tls(const struct loops *all)
+{
+    return atomic_load(&all->bus_tls);
+}
+
 struct tls *
 loops_new_tls(struct loops *all, enum loop_tls_role role, int fd)
 {

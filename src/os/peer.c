@@ -170,8 +170,8 @@ loops_set_source(struct loops *all, const char *host)
 
 /* A loopback source cannot reach another machine, and a bus without a secret
  * accepts only loopback sources. So the source must match the destination. */
-static int
-connect_to(struct loops *all, const union socket_end *end)
+int
+loops_connect(struct loops *all, const union socket_end *end)
 {
     union socket_end source;
     bool has_source = false;
@@ -194,7 +194,7 @@ try_next(struct loop *loop, struct peer *peer)
 {
     close_socket(peer);
     while (peer->end_at < peer->end_count) {
-        peer->source.fd = connect_to(loop->all, &peer->ends[peer->end_at++]);
+        peer->source.fd = loops_connect(loop->all, &peer->ends[peer->end_at++]);
         if (peer->source.fd < 0) continue;
         peer->state = PEER_CONNECTING;
         peer->late_ms = loop->now_ms + LOOP_CONNECT_MS;

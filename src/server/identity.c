@@ -188,6 +188,17 @@ identity_load(struct identity *identity, const char *dir, char why[256])
     return err;
 }
 
+bool
+identity_peek(struct identity *identity)
+{
+    int fd = open(FILE_NAME, O_RDONLY | O_CLOEXEC);
+    char why[256];
+    bool is_valid = fd >= 0 && read_file(identity, fd, why) == ERR_OK;
+
+    if (fd >= 0) (void)close(fd);
+    return is_valid;
+}
+
 int
 identity_set_version(struct identity *identity, uint32_t version, char why[256])
 {

@@ -44,6 +44,10 @@ struct identity {
 WARN_UNUSED int identity_load(struct identity *identity, const char *dir,
                               char why[256]);
 
+/* Read the current directory's file without locking or creating anything.
+ * Return false if there is no valid one. */
+bool identity_peek(struct identity *identity);
+
 /* Rewrite the file durably if its version differs. */
 WARN_UNUSED int identity_set_version(struct identity *identity,
                                      uint32_t version, char why[256]);

@@ -23,6 +23,8 @@ src_libkulaos_a_SOURCES += \
 	src/server/preflight.h \
 	src/server/prepare.c \
 	src/server/prepare.h \
+	src/server/probe.c \
+	src/server/probe.h \
 	src/server/rdb_load.c \
 	src/server/rdb_load.h \
 	src/server/reload.c \
@@ -40,5 +42,7 @@ src_libkulaos_a_SOURCES += \
 	src/server/start_timer.c \
 	src/server/start_timer.h \
 	src/server/tls_setup.c \
-	src/server/tls_setup.h
+	src/server/tls_setup.h \
+	src/server/upgrade.c \
+	src/server/upgrade.h
 EXTRA_DIST += src/server/README

@@ -30,7 +30,6 @@
 enum {
     BUS_PORT_ABOVE = 10000, /* bus-port 0: so far above `port` */
     PORT_MAX = 65535,
-    MEMBERS_BYTES_MAX = 64 << 20,
     CEILING_BYTES = 8,
     STOPPED_BYTES_MAX = 8 << 20,
     WEIGHT_STEPS_MAX = 64, /* quarters */
@@ -42,6 +41,12 @@ static const char *const file_names[] = {
     [NODE_FILE_STOPPED] = "kula.stopped",
     [NODE_FILE_CATALOG] = LOG_DISK_CATALOG,
 };
+
+const char *
+ring_setup_file_name(enum node_file file)
+{
+    return file_names[file];
+}
 
 static int
 refuse(const char *text)
@@ -243,33 +248,6 @@ fill_facts(struct member_facts *facts, const struct settings *settings,
 
 /* ---- the last life ---- */
 
-/* The two kinds of replication can share neither a ring nor a data directory.
- */
-static int
-separate_cores(struct ring_setup *setup, const struct settings *settings)
-{
-    static const char marker[] = "kula.ordered", suffix[] = "+ordered";
-    char why[SMALL_FILE_WHY], *name = setup->ring.link.name;
-    bool is_marked = faccessat(setup->dir_fd, marker, F_OK, 0) == 0;
-
-    if (settings_int(settings, SETTING_ORDERED_REPLICATION) == 0) {
-        return is_marked ? refuse("this data directory needs "
-                                  "'experimental-ordered-replication yes'")
-                         : ERR_OK;
-    }
-    if (!is_marked && setup->saved.used > 0)
-        return refuse(
-            "experimental-ordered-replication needs a new data directory");
-    if (strlen(name) + strlen(suffix) > LINK_RING_NAME_MAX)
-        return refuse(
-            "ring-name is too long for experimental-ordered-replication");
-    memcpy(name + strlen(name), suffix, sizeof(suffix));
-    if (is_marked ||
-        small_file_save(setup->dir_fd, marker, BYTES_LIT(""), why) == ERR_OK)
-        return ERR_OK;
-    return refuse(why);
-}
-
 static int
 load_saved(struct ring_setup *setup)
 {
@@ -278,7 +256,7 @@ load_saved(struct ring_setup *setup)
     int err;
 
     err = small_file_load(setup->dir_fd, file_names[NODE_FILE_MEMBERS],
-                          MEMBERS_BYTES_MAX, &setup->saved, why);
+                          RING_SETUP_MEMBERS_MAX, &setup->saved, why);
     if (err == ERR_UNKNOWN) err = ERR_OK;
     if (err != ERR_OK) return refuse(why);
     if (setup->saved.used > 0 &&
@@ -482,7 +460,6 @@ ring_setup_init(struct ring_setup *setup, const struct settings *settings,
     if (err == ERR_OK) sort_words(link->replicas);
     memcpy(link->self.bytes, identity->node_id, NODE_ID_BYTES);
     if (err == ERR_OK) err = load_saved(setup);
-    if (err == ERR_OK) err = separate_cores(setup, settings);
     if (err == ERR_OK)
         err = fill_facts(&setup->ring.member.facts, settings, &bus);
     if (err == ERR_OK) err = fill_members(setup, settings, identity);

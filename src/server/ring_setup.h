@@ -16,6 +16,8 @@
 #include "os/loop.h"
 #include "server/identity.h"
 
+enum { RING_SETUP_MEMBERS_MAX = 64 << 20 }; /* bytes of kula.members */
+
 struct ring_setup {
     struct node_ring ring;
     bool has_bus; /* false: no port for it; this node stays alone */
@@ -36,6 +38,7 @@ WARN_UNUSED int ring_setup_init(struct ring_setup *setup,
 void ring_setup_deinit(struct ring_setup *setup);
 /* Apply bind-source-addr to future bus connections; any thread. */
 void ring_setup_source(const struct settings *settings, struct loops *loops);
+const char *ring_setup_file_name(enum node_file file);
 /* node_effects.save; any thread. */
 bool ring_setup_save(struct ring_setup *setup, enum node_file file,
                      struct bytes bytes);

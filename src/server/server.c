@@ -3,8 +3,8 @@
  *
  *   1. directory, log          problems go to standard error until here
  *   2. background, limits
- *   3. identity                kula.node
- *   4. loops, listeners, bus   a taken port ends it here
+ *   3. loops, identity         a running ring of release 0.1 ends it here
+ *   4. listeners, bus          a taken port ends it here
  *   5. node, pid file, workers, data, "Ready", supervisor
  *   6. serve; then all of it backwards
  */
@@ -41,6 +41,7 @@
 #include "server/start_errors.h"
 #include "server/start_timer.h"
 #include "server/tls_setup.h"
+#include "server/upgrade.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -61,6 +62,7 @@ struct server {
     struct chore *saver; /* of what its node wants to be kept */
     struct log_setup log;
     struct tls_setup tls;
+    struct upgrade upgrade;
     struct user_list users; /* of its files, as at the start */
     struct hook hook;
     struct http *http;
@@ -73,6 +75,7 @@ struct server {
     uint64_t program_bytes; /* resident pages of files without a log */
     int daemon_fd, signal_fd;
     bool has_pid_file;
+    bool is_serving;         /* the workers have been started */
     bool is_unsaved;         /* the snapshot at its stop has failed */
     _Atomic bool has_failed; /* while it was serving already */
 };
@@ -438,6 +441,7 @@ on_tick(void *self)
     struct process_use use;
 
     tick_tls(server, facts);
+    if (server->is_serving) upgrade_tick(&server->upgrade, server->node);
     process_use(&use);
     leave_out_log(server, &use);
     atomic_store_explicit(&facts->rss_bytes, use.rss_bytes,
@@ -534,8 +538,14 @@ make_loops(struct server *server)
     }
     server->tls.settings = server->settings;
     server->tls.loops = server->loops;
-    if (!tls_setup_load(&server->tls)) return ERR_STATE;
-    err = prepare_listeners(server->settings, server->loops);
+    return tls_setup_load(&server->tls) ? ERR_OK : ERR_STATE;
+}
+
+static int
+open_ports(struct server *server)
+{
+    int err = prepare_listeners(server->settings, server->loops);
+
     if (err != ERR_OK) return err;
     err = ring_setup_init(&server->ring, server->settings, &server->identity,
                           server->loops);
@@ -740,6 +750,7 @@ serve(struct server *server)
     announce(server);
     node_await_ceiling(server->node, clock_mono_ms(),
                        (int64_t)(clock_wall_us() / 1000));
+    server->is_serving = true;
     err = loops_run(server->loops, server->node, server->signal_fd);
     if (err != ERR_OK) {
         log_line(LOG_LEVEL_WARNING, "cannot start the workers: %s",
@@ -806,10 +817,16 @@ start_and_serve(struct server *server)
     if (server->start_timer == NULL) return report_errno("create a thread");
     prepare_limits(server->settings);
     clock_calibrate_ticks();
-    rdb_load_prepare(&server->log.rdb, server->settings);
-    err = load_identity(server);
+    err = make_loops(server);
+    if (err == ERR_OK)
+        err = upgrade_check(&server->upgrade, server->settings, server->loops);
+    if (err == ERR_OK) rdb_load_prepare(&server->log.rdb, server->settings);
+    if (err == ERR_OK) err = load_identity(server);
     if (err == ERR_OK) err = load_users(server);
-    if (err == ERR_OK) err = make_loops(server);
+    if (err == ERR_OK) err = open_ports(server);
+    if (err == ERR_OK)
+        err = upgrade_begin(&server->upgrade, server->settings,
+                            &server->identity, &server->ring.ring);
     if (err == ERR_OK) err = make_saver(server);
     if (err == ERR_OK) {
         make_node(server);

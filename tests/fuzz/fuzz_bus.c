@@ -10,6 +10,7 @@
 #include "bus/link.h"
 
 #include "base/rng.h"
+#include "bus/handshake.h"
 
 #include <stdlib.h>
 
@@ -185,6 +186,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         wrap(&wrapped, input);
         input = buf_bytes(&wrapped);
     }
+    (void)handshake_read_probe(input);
     run(&one, &ring, is_open, input, input.size + 1, &whole);
     run(&other, &ring, is_open, input, 1 + (data[0] >> 2) + input.size / 512,
         &pieces);

@@ -1,8 +1,4 @@
-"""kula-ctl import --follow, against a real Redis or another ring.
-
-KULA_PREVIOUS_SERVER names the kula-server of commit PREVIOUS. Without it, the
-`full` test builds it from git.
-"""
+"""kula-ctl import --follow, against a real Redis or another ring."""
 
 import contextlib
 import json
@@ -17,10 +13,10 @@ import redis
 
 from harness import CTL, SERVER, TIMEOUT, pairs, wait_for
 from redis_peer import LIBRARY, PEERS, REDIS, connect, contents, fill
+from releases import PREVIOUS, old_server
 from test_migration import report
-from test_upgrade import old_server
+from test_upgrade import ORDERED
 
-PREVIOUS = "cb986b6"
 EVENTS = "notify-keyspace-events"
 NO_PSYNC = "--rename-command", "PSYNC", ""
 NO_CONFIG = *NO_PSYNC, "--rename-command", "CONFIG", ""
@@ -603,11 +599,11 @@ def test_more_changes_than_fit_in_memory(follow, start_redis, start_node):
 
 @pytest.mark.parametrize("is_previous", [
     False, pytest.param(True, marks=pytest.mark.full)])
-def test_follow_another_ring(follow, make_ring, start_node, tmp_path_factory,
-                             is_previous):
-    server = SERVER if not is_previous else old_server(
-        PREVIOUS, "KULA_PREVIOUS_SERVER", tmp_path_factory.mktemp("previous"))
-    ring, node = make_ring(3), start_node()
+def test_follow_another_ring(follow, make_ring, start_node, start_ring,
+                             tmp_path_factory, is_previous):
+    server = old_server(PREVIOUS, tmp_path_factory) if is_previous else SERVER
+    ring = make_ring(3)
+    node = start_ring(3, *ORDERED)[0] if is_previous else start_node()
     for member in ring:
         member.server = server
     contact, source, _ = ring.start()

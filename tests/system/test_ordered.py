@@ -142,13 +142,9 @@ def test_pipelined_writes_with_large_replies(start_ring):
         assert pipeline.execute() == [element] * 24
 
 
-def test_a_data_directory_keeps_its_kind_of_replication(make_node):
-    for options, other, refusal in [
-            (ORDERED, (), "needs 'experimental-ordered-replication yes'"),
-            ((), ORDERED, "needs a new data directory")]:
-        node = make_node(*options).start()
-        node.call("SET", "k", "v")
-        node.stop()
-        node.options = list(other)
-        assert node.start(wait=False).process.wait(TIMEOUT) != 0
-        assert refusal in node.log()
+def test_a_data_directory_keeps_ordered_replication(make_node):
+    node = make_node(*ORDERED).start()
+    node.stop()
+    node.options = []
+    assert node.start(wait=False).process.wait(TIMEOUT) != 0
+    assert "needs 'experimental-ordered-replication yes'" in node.log()

@@ -7,7 +7,7 @@ import pytest
 import redis
 
 from harness import pairs, wait_for
-from test_upgrade import restore
+from releases import restore
 
 POLICY = "maxmemory-policy"
 
@@ -82,9 +82,9 @@ def test_refusals_change_nothing_and_secrets_stay_hidden(start_ring):
     assert secret.encode() not in (node.dir / "kula.members").read_bytes()
 
 
-def test_scopes_wait_for_the_upgrade(make_node, tmp_path):
+def test_scopes_wait_for_the_upgrade(make_node):
     node = make_node("--appendonly", "yes", "--scope", "local")
-    restore(node, "format1", tmp_path)
+    restore(node, "format1")
     assert node.start().info("ring")["replication_scope"] == "all"
     for command in ("CONFIG SET scope each", "CONFIG SET home-datacenter dc1",
                     "KULA.QUORUM SCOPE each", "KULA.PREFIX SET a scope each"):
@@ -94,9 +94,9 @@ def test_scopes_wait_for_the_upgrade(make_node, tmp_path):
     wait_for(lambda: node.info("ring")["replication_scope"] == "local")
 
 
-def test_new_prefix_option_waits_for_the_upgrade(make_node, tmp_path):
+def test_new_prefix_option_waits_for_the_upgrade(make_node):
     node = make_node("--appendonly", "yes")
-    restore(node, "format1", tmp_path)
+    restore(node, "format1")
     rule = ("KULA.PREFIX", "SET", "lock:", "conditional-writes", "safe")
     assert "not finalized" in node.start().ctl("status").stdout
     assert node.ctl("upgrade", "finalize").returncode == 2

@@ -1,197 +1,207 @@
-"""Feature levels, and a rolling upgrade from the first release.
+"""The upgrade from release 0.1 to ordered replication.
 
-KULA_RELEASED_SERVER names that release's kula-server. Without it, the `full`
-tests build it from git.
+tests/golden/ring-COMMIT.tar.xz holds the data directories of a ring of three
+that this commit's server wrote. That of the first release was killed, and the
+other was stopped by `kula-ctl upgrade prepare`. Neither has an agreed layout.
 """
 
-import os
-import shutil
-import tarfile
-from pathlib import Path
+import json
 
 import pytest
-import redis
 
-from harness import SERVER, TIMEOUT, TOP, pairs, run, wait_for
+from harness import SERVER, TIMEOUT, lasting_ring, pairs, wait_for
+from releases import (FIRST, PREVIOUS, STRINGS, check_all, old_server, restore,
+                      write_all)
 from sample_data import change, dump, fill
-from steady_load import SteadyLoad
-from test_cluster_clients import DATA, check_shards, cluster_client, enable
-from test_requirepass import SECRET, call, expect, set_password
 
-RELEASE = "1b8e980"
-LEVEL = 3
-
-
-def old_server(commit, variable, top):
-    """Return the server that the variable names, or build it in `top`."""
-    if os.environ.get(variable):
-        return Path(os.environ[variable]).resolve()
-    if not shutil.which("git") or run(
-            "git", "archive", "-o", top / "source.tar", commit,
-            cwd=TOP).returncode != 0:
-        pytest.skip(f"needs commit {commit} or {variable}")
-    environment = {name: value for name, value in os.environ.items()
-                   if not name.startswith(("MAKE", "MFLAGS"))}
-    for command in (["tar", "xf", "source.tar"], ["autoreconf", "-i"],
-                    ["./configure", "--disable-lto", "CFLAGS=-O1"],
-                    ["make", f"-j{os.cpu_count()}", "src/kula-server"]):
-        result = run(*command, cwd=top, env=environment, timeout=20 * TIMEOUT)
-        assert result.returncode == 0, result.stdout + result.stderr
-    return top / "src/kula-server"
+ORDERED = ["--experimental-ordered-replication", "yes"]
+LOGGED = ["--appendonly", "yes"]
+WARNING = "a deleted key may return"
 
 
 @pytest.fixture(scope="module")
-def released(tmp_path_factory):
-    return old_server(RELEASE, "KULA_RELEASED_SERVER",
-                      tmp_path_factory.mktemp("released"))
+def collections(tmp_path_factory):
+    with lasting_ring(tmp_path_factory.mktemp("collections"), 1) as ring:
+        client = ring.start()[0].client()
+        fill(client)
+        change(client)
+        return dump(client)
 
 
-def feature(node):
-    return pairs(node.call("KULA.FEATURE"))
+@pytest.fixture
+def old_ring(make_ring, tmp_path_factory):
+    def start(commit, count, *options):
+        ring = make_ring(count, *options)
+        for node in ring:
+            node.server = old_server(commit, tmp_path_factory)
+        return ring.start()
+
+    return start
 
 
-def restore(node, fixture, tmp_path):
-    with tarfile.open(TOP / f"tests/golden/{fixture}.tar.xz") as archive:
-        archive.extractall(tmp_path / fixture)
-    shutil.copytree(tmp_path / fixture / "single", node.dir,
-                    dirs_exist_ok=True)
-
-
-def finalize(nodes):
-    wait_for(lambda: nodes[0].call("KULA.FEATURE", "RAISE"), "the raise")
+def switch(nodes):
     for node in nodes:
-        wait_for(lambda: feature(node)["level"] == LEVEL, "the new level")
-        assert f"\nversion {LEVEL}\n" in (node.dir / "kula.node").read_text()
+        node.server = SERVER
+        node.options += ORDERED
 
 
-def test_new_ring_starts_at_the_highest_level(start_node):
-    node = start_node()
-    wait_for(lambda: feature(node)["level"] == feature(node)["supported"])
-    with pytest.raises(redis.ResponseError, match="usage"):
-        node.call("KULA.FEATURE", "LOWER")
+def finish(ring):
+    ring.start()
+    for node in ring:
+        wait_for(lambda: not (node.dir / "kula.upgrade").exists(), "the join")
+        assert "upgrade: converting" in node.log()
+    return ring
 
 
-def test_old_ring_keeps_its_level_until_raised(make_node, tmp_path):
-    node = make_node("--appendonly", "yes")
-    restore(node, "format1", tmp_path)
-    identity = (node.dir / "kula.node").read_text()
-    assert feature(node.start().restart())["level"] == 1
-    assert (node.dir / "kula.node").read_text() == identity
-    with pytest.raises(redis.ResponseError, match="upgrade finalize"):
-        node.call("HSET", "new hash", "field", "value")
-    with pytest.raises(redis.ResponseError, match="upgrade finalize"):
-        node.call("ACL", "SETUSER", "app")
-    node.options += ["--user", "local", "on", ">secret"]
-    assert node.restart().call("AUTH", "local", "secret")
-    assert not (node.dir / "kula.catalog").exists()
-    finalize([node])
-    assert node.call("HSET", "new hash", "field", "value") == 1
-    assert feature(node.restart())["level"] == LEVEL
-    assert node.call("GET", "text") == "changed"
+def prepare(ring, *options, code=0):
+    result = ring[0].ctl("upgrade", "prepare", "--yes", "--json", *options)
+    assert result.returncode == code, result.stderr
+    if code == 0 and "--dry-run" not in options:
+        assert [node.process.wait(TIMEOUT) for node in ring] == [0] * len(ring)
+    return json.loads(result.stdout)
 
 
-def test_level_2_directory_opens(make_node, tmp_path):
-    """level2.tar.xz holds the node files of format1 after the raise."""
-    node = make_node("--appendonly", "yes")
-    restore(node, "format1", tmp_path)
-    restore(node, "level2", tmp_path)
-    identity = (node.dir / "kula.node").read_text()
-    assert feature(node.start())["level"] == 2
-    assert node.id() in identity
-    assert node.call("GET", "text") == "changed"
+def kill(nodes):
+    for node in nodes:
+        node.pause()
+    for node in nodes:
+        node.kill()
 
 
-def test_level_3_directory_opens(make_node, start_node, tmp_path):
-    expected = start_node().client()
-    fill(expected)
-    change(expected)
-    node = make_node("--appendonly", "yes")
-    restore(node, "level3", tmp_path)
-    assert feature(node.start())["level"] == 3
-    assert dump(node.client()) == dump(expected)
-    assert node.call("FCALL", "answer", 0) == 42
-    assert node.call("CONFIG", "GET", "pinned-databases")[1] == "1"
-    assert node.client(db=1).get("pinned") == "value"
-    reader = node.client(username="reader", password="secret")
-    assert reader.get("bytes:small") == expected.get("bytes:small")
+def files(node):
+    return {path: (path.stat().st_mtime_ns, path.stat().st_size)
+            for path in [node.dir, *node.dir.rglob("*")]}
+
+
+@pytest.mark.sanitize
+@pytest.mark.parametrize("commit, options", [
+    pytest.param(FIRST, LOGGED, marks=pytest.mark.full), (PREVIOUS, [])])
+def test_ring_fixture(make_ring, collections, commit, options):
+    ring = make_ring(3, *ORDERED, *options)
+    for index, node in enumerate(ring):
+        restore(node, f"ring-{commit}", f"node{index}")
+    identities = [(node.dir / "kula.node").read_text() for node in ring]
+    check_all(finish(ring), commit, collections)
+    for node, identity in zip(ring, identities):
+        assert node.id() in identity
+        assert (WARNING in node.log()) == (commit == FIRST)
+    assert ring[0].call("HINCRBY", "new hash", "field", 1) == 1
+    assert "up to date" in ring[0].ctl("upgrade", "finalize").stdout
+    assert "needs no preparation" in prepare(ring, code=8)["error"]
+
+
+@pytest.mark.parametrize("fixtures", [
+    ["format1"], ["format1", "level2"], ["level3"]], ids="+".join)
+def test_single_node_fixture(make_node, collections, fixtures):
+    node = make_node(*ORDERED, *LOGGED)
+    for fixture in fixtures:
+        restore(node, fixture)
+    for _ in range(2):
+        assert pairs(node.restart().call("KULA.FEATURE"))["level"] == 4
+        if "level3" in fixtures:
+            assert dump(node.client()) == collections
+            assert node.call("FCALL", "answer", 0) == 42
+            assert node.client(db=1).get("pinned") == "value"
+            assert node.call("AUTH", "reader", "secret")
+        else:
+            assert node.call("GET", "text") == "changed"
+        wait_for(lambda: not (node.dir / "kula.upgrade").exists())
+    assert "\nversion 4\n" in (node.dir / "kula.node").read_text()
+    assert WARNING not in node.log()
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("appendonly", ["yes", "no"])
-def test_rolling_upgrade(make_ring, released, appendonly):
-    ring = make_ring(3, "--appendonly", appendonly)
-    for node in ring:
-        node.server = released
-    ring.start()
-    data = {f"key{i}": str(i) * (i % 50) for i in range(5000)}
-    ring[0].client().mset(data)
-
-    def switch(node, server):
-        node.server = server
-        load.restart(node)
-        for other in ring:
-            wait_for(lambda: all(
-                member["phase"].lower() in ("normal", "probation")
-                for member in map(pairs, other.call("KULA.NODES"))))
-
-    with SteadyLoad(ring) as load:
-        switch(ring[0], SERVER)
-        with pytest.raises(redis.ResponseError, match="cannot raise"):
-            ring[0].call("KULA.FEATURE", "RAISE", "FORCE")
-        assert len(feature(ring[0])["blockers"]) == 2
-        switch(ring[0], released)
-        for node in ring:
-            switch(node, SERVER)
-        assert feature(ring[0])["level"] == 1
-        finalize(ring)
-    # The first release has no graceful stop.
-    print(len(load.errors), "errors in", sum(load.rounds.values()), "rounds")
-    assert all(error.startswith("UNCERTAIN") for error in load.errors)
-    assert load.wrong == []
-    for node in ring:
-        load.check_data(node)
-        assert node.client().mget(list(data)) == list(data.values())
+@pytest.mark.parametrize("commit, count, stop", [
+    (FIRST, 1, "kill"), (FIRST, 3, "prepare"), (PREVIOUS, 1, "kill"),
+    (PREVIOUS, 1, "prepare"), (PREVIOUS, 5, "prepare")])
+def test_restart(old_ring, collections, commit, count, stop):
+    ring = old_ring(commit, count, *(LOGGED if stop == "kill" else []))
+    write_all(ring, commit)
+    if stop == "kill":
+        kill(ring)
+    else:
+        assert prepare(ring, "--dry-run")["dry_run"]
+        assert ring[0].info()["aof_enabled"] == 0
+        assert prepare(ring, "--wait")["stopped"] == count
+    old = ring[0].server
+    switch(ring)
+    check_all(finish(ring), commit, collections)
+    assert commit == FIRST or not any(WARNING in node.log() for node in ring)
 
     ring[0].stop()
-    ring[0].server = released
+    ring[0].server = old
+    del ring[0].options[-len(ORDERED):]
     assert ring[0].start(wait=False).process.wait(TIMEOUT) == 1
-    joiner, = ring.add()
-    joiner.server = released
-    joiner.start(wait=False)
-    wait_for(lambda: "needs a newer kula-server" in joiner.log(), "a refusal")
 
 
 @pytest.mark.full
-def test_cluster_port_beside_released_nodes(make_ring, released):
-    ring = make_ring(3)
-    for node in ring:
-        node.server = released
-    ring.start()[0].client().mset(DATA)
+def test_log_of_an_earlier_run_is_not_loaded(old_ring):
+    node, = ring = old_ring(PREVIOUS, 1, *LOGGED)
+    node.call("SET", "stale", 1)
+    del node.options[-len(LOGGED):]
+    node.restart().stop()
+    switch(ring)
+    assert finish(ring)[0].call("DBSIZE") == 0
+
+
+@pytest.mark.full
+def test_interrupted_upgrade(old_ring, collections):
+    ring = old_ring(PREVIOUS, 3)
+    write_all(ring, PREVIOUS)
+    prepare(ring, "--wait")
+    switch(ring)
+    # Alone, a node converts its directory but cannot finish.
+    ring[0].start(wait=False)
+    wait_for(lambda: "Commit log loaded" in ring[0].log())
+    kill(ring[:1])
+    assert (ring[0].dir / "kula.upgrade").exists()
     for node in ring[:2]:
-        node.server = SERVER
-        enable(node).restart()
-        ring.wait_healthy()
-    assert not check_shards(ring[:2])
-    assert cluster_client(ring[0]).mget_nonatomic(DATA) == list(DATA.values())
-    assert "malformed" not in ring[2].log()
+        node.start(wait=False)
+    wait_for(lambda: ring[0].info()["replica_sets"] > 0, "the first sets")
+    kill(ring[:2])
+    check_all(finish(ring), PREVIOUS, collections)
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("has_secret", [False, True])
-def test_upgrade_with_a_password(make_ring, released, has_secret):
-    """With a secret, the last node has no password once it is upgraded."""
-    ring = make_ring(3, "--appendonly", "yes", *(SECRET if has_secret else []))
+def test_ring_that_is_killed_during_a_join(old_ring):
+    ring = old_ring(PREVIOUS, 3, *LOGGED)
+    data = {key: value * 50 for key, value in STRINGS.items()}
+    ring[0].client().mset(data)
+    assert ring[0].ctl("weight", 1, 2, "--yes", "--wait").returncode == 0
+    assert ring[0].ctl("jobs", "throttle", "1kb").returncode == 0
+    joiner, = ring.add()
+    joiner.server = ring[0].server
+    joiner.start(wait=False)
+    wait_for(lambda: pairs(joiner.call("KULA.STATUS"))["pending"] > 0)
+    kill(ring)
+    switch(ring)
     for node in ring:
-        node.server, node.ctl_options = released, ["--pass", "a"]
-        node.options += ["--requirepass", "a"]
-    call(ring.start()[0], "a", "SET", "key", "value")
-    if has_secret:
-        del ring[2].options[-2:]
-    for node in ring:
-        node.server = SERVER
-        expect([node.restart(), *ring], "a")
-        ring.wait_healthy()
-    wait_for(lambda: call(ring[0], "a", "KULA.FEATURE", "RAISE"))
-    wait_for(lambda: call(ring[0], "a", "HSET", "hash", "field", 1))
-    set_password(ring[0], "a", "b")
-    expect(ring, "b")
+        node.start(wait=False)
+    wait_for(lambda: ring[0].ctl("jobs", "throttle", "off").returncode == 0)
+    for node in finish(ring):
+        assert node.client().mget(list(data)) == list(data.values())
+        assert WARNING in node.log()
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("commit, uses_tls", [(FIRST, False),
+                                              (PREVIOUS, True)])
+def test_new_binary_beside_an_old_ring(old_ring, make_node, authority, commit,
+                                       uses_tls):
+    tls = [*authority.server_options(), "--tls-cluster", "yes"] * uses_tls
+    ring = old_ring(commit, 3, *LOGGED, *tls)
+    ring[0].client().mset(STRINGS)
+    member, old = ring[2], ring[2].server
+    member.stop()
+    options = member.options
+    for node in member, make_node("--ring-seeds", ring.seeds[0], *tls):
+        node.server, node.options = SERVER, node.options + ORDERED
+        before = files(node)
+        assert node.start(wait=False).process.wait(TIMEOUT) == 1
+        assert "kula-ctl upgrade prepare" in node.log()
+        assert files(node) == before
+    assert "not healthy" in prepare(ring, code=8)["error"]
+    assert len(ring[0].call("KULA.NODES")) == 3
+    member.server, member.options = old, options
+    ring.start()
+    assert member.client().mget(list(STRINGS)) == list(STRINGS.values())

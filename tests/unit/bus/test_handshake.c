@@ -1,5 +1,6 @@
 #include "bus/link.h"
 
+#include "bus/handshake.h"
 #include "bus/wire.h"
 #include "golden.h"
 #include "pair.h"
@@ -794,4 +795,54 @@ CASE(handshake, its_time_begins_when_the_connection_stands)
     pair_tick(&pair, &pair.caller);
     cr_expect(eq(int, (int)pair.caller.refusal, LINK_REFUSED_TIME));
     pair_deinit(&pair);
+}
+
+CASE(handshake, ordered_replication_links_only_to_its_like)
+{
+    for (uint32_t sides = 1; sides <= 3; sides++) {
+        struct pair pair;
+
+        pair_init(&pair);
+        pair.caller_ring.is_ordered = sides & 1;
+        pair.answerer_ring.is_ordered = sides & 2;
+        link_start(&pair.caller, 0, PAIR_WALL_MS);
+        pair_carry(&pair);
+        if (sides == 3) {
+            cr_expect(eq(int, (int)pair.caller.state, LINK_OPEN));
+            cr_expect(eq(u8, pair.caller.version, 4));
+        } else {
+            expect_refused(&pair.answerer, &pair.caller, LINK_REFUSED_VERSION);
+        }
+        pair_deinit(&pair);
+    }
+}
+
+CASE(handshake, a_probe_finds_only_an_old_node_of_its_ring)
+{
+    static const struct {
+        const char *ring;
+        bool is_ordered;
+        enum handshake_answer expected;
+    } rows[] = {
+        {"home", false, HANDSHAKE_UNORDERED},
+        {"home", true, HANDSHAKE_OTHER},
+        {"other", false, HANDSHAKE_OTHER},
+    };
+
+    for (uint32_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct buf probe = {0};
+        struct bytes answer;
+        struct pair pair;
+
+        pair_init(&pair);
+        pair.answerer_ring.is_ordered = rows[i].is_ordered;
+        handshake_write_probe(&probe, rows[i].ring, PAIR_WALL_MS);
+        pair_feed(&pair, &pair.answerer, buf_bytes(&probe));
+        answer = link_output(&pair.answerer);
+        cr_expect(handshake_read_probe(answer) == rows[i].expected);
+        answer.size--;
+        cr_expect(handshake_read_probe(answer) == HANDSHAKE_INCOMPLETE);
+        buf_deinit(&probe);
+        pair_deinit(&pair);
+    }
 }

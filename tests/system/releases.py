@@ -1,0 +1,102 @@
+"""The servers of earlier releases, and a data set to upgrade.
+
+KULA_RELEASED_SERVER and KULA_PREVIOUS_SERVER name the kula-server of the two
+commits below. Without them, the `full` tests build those from git.
+
+The ring fixtures in tests/golden hold what write_all() writes. Do not alter
+that.
+"""
+
+import os
+import shutil
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from harness import TIMEOUT, TOP, pairs, run, wait_for
+from sample_data import FAR_MS, change, dump, fill
+
+FIRST, PREVIOUS = "1b8e980", "cb986b6"
+VARIABLES = {FIRST: "KULA_RELEASED_SERVER", PREVIOUS: "KULA_PREVIOUS_SERVER"}
+STRINGS = {f"key{i}": str(i) * (i % 20) for i in range(2000)}
+LIBRARY = """#!lua name=upgraded
+redis.register_function('answer', function() return 42 end)"""
+
+
+def old_server(commit, tmp_path_factory):
+    if os.environ.get(VARIABLES[commit]):
+        return Path(os.environ[VARIABLES[commit]]).resolve()
+    top = tmp_path_factory.getbasetemp() / commit
+    if (top / "src/kula-server").exists():
+        return top / "src/kula-server"
+    top.mkdir(exist_ok=True)
+    if not shutil.which("git") or run(
+            "git", "archive", "-o", top / "source.tar", commit,
+            cwd=TOP).returncode != 0:
+        pytest.skip(f"needs commit {commit} or {VARIABLES[commit]}")
+    environment = {name: value for name, value in os.environ.items()
+                   if not name.startswith(("MAKE", "MFLAGS"))}
+    for command in (["tar", "xf", "source.tar"], ["autoreconf", "-i"],
+                    ["./configure", "--disable-lto", "CFLAGS=-O1"],
+                    ["make", f"-j{os.cpu_count()}", "src/kula-server"]):
+        result = run(*command, cwd=top, env=environment, timeout=20 * TIMEOUT)
+        assert result.returncode == 0, result.stdout + result.stderr
+    return top / "src/kula-server"
+
+
+def restore(node, fixture, name="single"):
+    """Copy one data directory of a fixture over the node's."""
+    folder = node.dir.parent / fixture
+    if not folder.exists():
+        with tarfile.open(TOP / f"tests/golden/{fixture}.tar.xz") as archive:
+            archive.extractall(folder)
+    shutil.copytree(folder / name, node.dir, dirs_exist_ok=True)
+
+
+def write_all(nodes, commit):
+    """Write everything that the release can store."""
+    client = nodes[0].client()
+    client.mset({**STRINGS, "deleted": 1})
+    client.delete("deleted")
+    client.pexpireat("key1", FAR_MS)
+    for node in nodes:
+        node.call("INCRBY", "counter", 10)
+    nodes[0].client(db=3).set("other", "database")
+    client.execute_command("KULA.PREFIX", "SET", "rule:", "R", 1)
+    client.config_set("read-quorum", 3)
+    if commit != FIRST:
+        fill(client)
+        change(client)
+        client.execute_command("FUNCTION", "LOAD", LIBRARY)
+        client.execute_command("ACL", "SETUSER", "reader", "on", ">secret",
+                               "~*", "+get")
+    for node in nodes:
+        wait_for(lambda: has_ring_state(node, commit), "the ring's state")
+        wait_for(lambda: all(
+            word in (node.dir / "kula.members").read_bytes()
+            for word in (b"read-quorum", b"prefix:")), "the saved settings")
+
+
+def has_ring_state(node, commit):
+    return (node.call("CONFIG", "GET", "read-quorum")[1] == "3"
+            and "rule:" in str(node.call("KULA.PREFIX", "LIST"))
+            and (commit == FIRST or node.call("FCALL", "answer", 0) == 42
+                 and "reader" in node.call("ACL", "USERS")))
+
+
+def check_all(nodes, commit, collections):
+    """`collections` is the dump() of a server after fill() and change()."""
+    for node in nodes:
+        client = node.client()
+        assert has_ring_state(node, commit)
+        assert client.mget(list(STRINGS)) == list(STRINGS.values())
+        assert not client.exists("deleted")
+        assert node.call("PEXPIRETIME", "key1") == FAR_MS
+        assert node.client(db=3).get("other") == "database"
+        assert client.get("counter") == str(10 * len(nodes))
+        assert pairs(node.call("KULA.FEATURE"))["level"] == 4
+        if commit != FIRST:
+            assert dump(client) == collections
+            reader = node.client(username="reader", password="secret")
+            assert reader.get("key1") == STRINGS["key1"]

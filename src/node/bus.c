@@ -647,14 +647,36 @@ note_heard(struct worker *worker, const struct bus_link *link)
     worker->bus->wake_ms = worker->env->now_ms; /* to be judged at once */
 }
 
+/* On a slow link, PINGs and answers wait behind a set's entries. If that broke
+ * the link, the same entries would start again on the next one. So part of a
+ * frame is a sign of life, and earns the sender one: the last ACK again. */
+static void
+note_progress(struct worker *worker, struct link *link, int64_t before_ms)
+{
+    enum { EVERY_MS = LINK_PING_MS / 2 };
+    struct frame frame = {.type = FRAME_ACK};
+    int64_t now_ms = worker->env->now_ms;
+    size_t place;
+
+    if (link->patient_ms < now_ms) link->patient_ms = now_ms;
+    if (before_ms / EVERY_MS == now_ms / EVERY_MS) return;
+    place = link_begin(link, &frame, worker->env->wall_ms);
+    wire_put_u64(&link->out, link->acks_sent);
+    link_end(link, place, false, now_ms);
+}
+
 void
 worker_bus_input(struct worker *worker, struct link *link, struct bytes bytes)
 {
     struct link_events events = {on_open, on_frame, on_batch, on_ack, worker};
     struct cmd_env *env = worker->env;
     uint64_t signs = link->signs;
+    int64_t heard_ms = link->heard_ms;
 
     link_input(link, &events, bytes, env->now_ms, env->wall_ms);
+    if (link->in.used > 0 && link->state == LINK_OPEN &&
+        worker->node->ring->sets != NULL)
+        note_progress(worker, link, heard_ms);
     note_pong(worker, of_link(link));
     look_at(worker, of_link(link));
     if (link->signs == signs) return;

@@ -56,6 +56,16 @@ time_out(struct coord *coord, int64_t now_ms)
     }
 }
 
+/* Return true if a blocked client left while another node had its attempt, and
+ * that node did not run it. It must not take an element now. */
+static bool
+is_abandoned_attempt(const struct op *op)
+{
+    return (op->spec->flags & CMD_ATTEMPT) && !op_has(op, OP_HAS_RUN) &&
+           op->asker.client == NULL && op->asker.link == NULL &&
+           op->asker.parent == NULL;
+}
+
 /* What a step does when its timer fires. */
 static struct outcome
 fire(struct coord *coord, struct op *op)
@@ -63,6 +73,8 @@ fire(struct coord *coord, struct op *op)
     op->retry_ms = INT64_MAX;
     switch (op->step) {
     case STEP_RETRY:
+        if (coord_is_ordered(coord) && is_abandoned_attempt(op))
+            return outcome_of(op, OUTCOME_FAILED);
         if (coord_link_is_backlogged(op->asker.link))
             return outcome_wait(op, RETRY_MS);
         return outcome_of(op, OUTCOME_RUN_AGAIN);

@@ -6,6 +6,7 @@
 #include "sim/story.h"
 
 #include "base/memory.h"
+#include "sets/sets.h"
 #include "store/lookup.h"
 #include "store/tier.h"
 
@@ -531,11 +532,12 @@ read_nothing(void *self, uint64_t place, char *out, size_t size)
     return 0;
 }
 
+static const struct disk_tier_io broken = {.read = read_nothing};
+
 /* Values may go to disk, and none comes back from there. */
 static struct sim *
 ring_with_broken_disks(uint64_t seed)
 {
-    static const struct disk_tier_io broken = {.read = read_nothing};
     struct sim *sim = ring_with_logs(&STRICT, 3, seed, &QUICK);
     uint32_t i;
 
@@ -564,6 +566,30 @@ lose_value(struct sim *sim, uint32_t node, const char *name)
     found = lookup_key(store, &key);
     cr_assert(found.place.bucket != NULL && disk_tier_spill(store, &found));
     store_unlock(store, key.slot);
+}
+
+/* EXPIRE runs without the value, but its entry needs it. */
+CASE(log_stories, a_write_that_its_primary_cannot_encode_runs_on_another_member)
+{
+    struct sim_ring ring = STRICT;
+    struct sim *sim;
+    uint32_t primary;
+
+    ring.is_ordered = true;
+    sim = ring_with_logs(&ring, 3, 404, &QUICK);
+    primary = primary_of(sim, 0, 3, "k");
+    disk_tier_attach(sim_store(sim, primary), &broken);
+    set_long(sim, primary, "k");
+    (void)sim_run_for(sim, 1000);
+    lose_value(sim, primary, "k");
+    SAYS(sim, primary, "EXPIRE k 10000 NX", ":1\r\n");
+    cr_assert(sets_status(sim_sets(sim, primary))->damaged == 1);
+    becomes_quiet(sim, 3, QUIET_MS);
+    for (uint32_t node = 0; node < 3; node++) {
+        SAYS(sim, node, "STRLEN k", ":100\r\n");
+        SAYS(sim, node, "EXPIRE k 10000 NX", ":0\r\n");
+    }
+    sim_free(sim);
 }
 
 CASE(log_stories, what_one_disk_has_lost_comes_back_from_another_node)

@@ -2,7 +2,7 @@
  * Scripted scenarios of ordered replication on whole nodes.
  */
 #include "node/inside.h"
-#include "sets/sets.h"
+#include "sets/state.h"
 #include "sim/ordered_world.h"
 #include "sim/story.h"
 
@@ -83,6 +83,43 @@ CASE(ordered, a_write_whose_reply_was_lost_runs_once)
     SAYS(sim, client, "LLEN jobs", ":2\r\n");
     sim_heal(sim);
     sim_start(sim, primary);
+    end();
+}
+
+/* Routing takes no lock, so it can see two slots in a set that has split by the
+ * time of the execution. This keeps that view in place for a while. */
+CASE(ordered, a_command_does_not_run_in_a_set_that_lacks_one_of_its_slots)
+{
+    struct sim *sim = start(5, 5);
+    uint32_t node = leader(0, "a");
+    struct store *store = sim_store(sim, node);
+    struct sets *sets = sim_sets(sim, node);
+    uint32_t first = store_key(store, 0, BYTES_LIT("a")).slot, second;
+    char other[2] = "a", line[32];
+    uint64_t id;
+
+    do {
+        other[0]++;
+        cr_assert(other[0] <= 'z');
+        second = store_key(store, 0, bytes_str(other)).slot;
+        id = sets_id(sets, second);
+    } while (sets_view(sets, id)->local != NULL);
+    (void)snprintf(line, sizeof(line), "MSET a 1 %s 2", other);
+    SAYS(sim, node, line, "+OK\r\n");
+    sets->ids[second] = sets_id(sets, first);
+    (void)snprintf(line, sizeof(line), "MGET a %s\r\n", other);
+    sim_say(sim, node, 0, line);
+    (void)sim_run_for(sim, 50);
+    sets->ids[second] = id;
+    HEARS(sim, node, 1, "*2\r\n$1\r\n1\r\n$1\r\n2\r\n");
+    sets->ids[second] = sets_id(sets, first);
+    (void)snprintf(line, sizeof(line), "RENAME a %s\r\nGET %s\r\n", other,
+                   other);
+    sim_say(sim, node, 0, line);
+    (void)sim_run_for(sim, 50);
+    cr_assert(store_slot_entries(store, second) == 0);
+    sets->ids[second] = id;
+    HEARS(sim, node, 2, "+OK\r\n$1\r\n1\r\n");
     end();
 }
 

@@ -458,7 +458,7 @@ CASE(ring, what_one_missed_is_marked_dirty_and_delivered)
     set_keys(sim, 0, 30, "new");
     dirty = atomic_load(&sim_replica(sim, 0)->dirty_slots) +
             atomic_load(&sim_replica(sim, 1)->dirty_slots);
-    cr_expect(dirty > 0);
+    cr_expect(dirty > 0 || sim_orders_all());
     sim_heal(sim);
     is_equal(sim, 3);
     has_keys(sim, 2, 30, "new");

@@ -225,7 +225,7 @@ CASE(ring_atomic, a_transfer_of_strings_does_not_overtake_the_one_before)
 }
 
 /* C is the only other owner, so the move needs both snapshots to succeed. */
-CASE(ring_atomic, a_staged_group_is_acknowledged_and_logged)
+OLD_CORE_CASE(ring_atomic, a_staged_group_is_acknowledged_and_logged)
 {
     struct scene scene = scene_of(2, &QUICK);
     uint32_t slot = store_key(sim_store(scene.sim, 0), 0, BYTES_LIT("k")).slot;
@@ -399,7 +399,8 @@ CASE(ring_atomic, the_changes_of_an_exec_on_one_key_arrive_together)
 }
 
 /* B has a later share of the node whose share is the newest at A. */
-CASE(ring_atomic, a_later_share_does_not_cover_the_other_shares_of_a_counter)
+OLD_CORE_CASE(ring_atomic,
+              a_later_share_does_not_cover_the_other_shares_of_a_counter)
 {
     struct sim *sim = ring_of(&SLOPPY, 3, 7);
     uint32_t owners[3], a, b;

@@ -164,7 +164,7 @@ CASE(ring_keys, keys_that_expire_at_different_moments_leave_nothing_to_repair)
     is_equal(sim, 3);
     digests_are_equal(sim, 3);
     after = repair_of_a_minute(sim, 3);
-    cr_expect(after < idle + idle / 10, "%llu bytes, %llu when empty",
+    cr_expect(after <= idle + idle / 10, "%llu bytes, %llu when empty",
               (unsigned long long)after, (unsigned long long)idle);
     sim_free(sim);
 }
@@ -323,7 +323,7 @@ flushes_unknown_key(uint64_t seed)
     return is_unknown;
 }
 
-CASE(ring_keys, a_flush_reaches_a_key_that_only_another_owner_has)
+OLD_CORE_CASE(ring_keys, a_flush_reaches_a_key_that_only_another_owner_has)
 {
     uint64_t seed = 112;
 

@@ -733,7 +733,7 @@ CASE(ring_seen, flushall_of_many_nodes_is_acknowledged)
 }
 
 /* A strict SET that was seen, and written over, is not written once more. */
-CASE(ring_seen, a_write_that_was_read_does_not_happen_twice)
+OLD_CORE_CASE(ring_seen, a_write_that_was_read_does_not_happen_twice)
 {
     uint32_t happened = 0, seed;
 

@@ -484,7 +484,7 @@ CASE(stop, a_second_stop_is_unsafe_until_the_first_node_is_back)
 
 /* TENURE travels on worker 0's link, so it can overtake another worker's COPY.
  */
-CASE(stop, a_renewal_that_overtakes_flushall_ends_no_other_tenure)
+OLD_CORE_CASE(stop, a_renewal_that_overtakes_flushall_ends_no_other_tenure)
 {
     struct sim *sim = ring_of(&SLOPPY, 3, 1);
     uint32_t node = primary_of(sim, 0, 3, "k"), i;

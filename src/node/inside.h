@@ -368,7 +368,8 @@ enum stop_stage {
 
 struct stop_state {
     _Atomic enum stop_stage stage;
-    _Atomic uint64_t idle_workers; /* a bit per worker that has finished */
+    _Atomic uint64_t idle_workers;    /* a bit per worker that has finished */
+    _Atomic uint64_t drained_workers; /* likewise; see drain() */
     _Atomic uint32_t aborts;
     _Atomic bool is_removed;   /* from the ring */
     int64_t began_ms, next_ms; /* worker 0 */
@@ -445,6 +446,7 @@ struct ring {
     uint32_t sets_health_epoch;
     int64_t sets_transfer_ms;     /* when no repair was last seen, */
     uint64_t sets_transfer_bytes; /* and the bytes received until then */
+    uint32_t sets_transfer_slots, sets_transfer_left;
     struct keeper *keeper;
     bool is_first_run;     /* this process started without a ring */
     bool has_safe_default; /* the ring was founded with safe conditional writes

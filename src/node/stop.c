@@ -14,7 +14,9 @@
  * CLOSING   No further client command starts. Each link carries CLOSING. The
  *           peer stops using the link, and answers CLOSED once all writes that
  *           it sent there have their replies. A level 1 peer does not answer,
- *           and gets a fixed time instead.
+ *           and gets a fixed time instead. In replica sets, a peer also stops
+ *           sending entries and positions, which this node's own commands
+ *           need. So all workers finish those before any link carries CLOSING.
  *
  * Nothing waits for a peer that is unreachable or is stopping too, so a whole
  * ring stops as quickly as one node.
@@ -185,17 +187,48 @@ close_link(struct worker *worker, struct bus_link *link)
     return link->own_close == CLOSE_DONE || link->is_silent;
 }
 
+static uint64_t
+all_workers(const struct node *node)
+{
+    return UINT64_MAX >> (64 - node->worker_count);
+}
+
+static bool
+has_staying_peer(const struct worker *worker)
+{
+    for (uint32_t i = 0; i < worker->bus->peer_count; i++) {
+        if (keeper_may_inherit(worker->node->ring->replica,
+                               worker->bus->peers[i]->number))
+            return true;
+    }
+    return false;
+}
+
+/* Return true once every worker has finished its clients' commands. Requests
+ * that arrive later are resent elsewhere by their own nodes. */
+static bool
+drain(struct worker *worker)
+{
+    _Atomic uint64_t *drained = &worker->node->ring->stop.drained_workers;
+
+    if (coord_is_idle(worker->coord) || !has_staying_peer(worker))
+        atomic_fetch_or(drained, UINT64_C(1) << worker->index);
+    return atomic_load(drained) == all_workers(worker->node);
+}
+
 static void
 close_worker(struct worker *worker)
 {
     struct cmd_shared *shared = &worker->node->shared;
     _Atomic uint64_t *idle = &worker->node->ring->stop.idle_workers;
     uint64_t bit = UINT64_C(1) << worker->index;
-    bool is_idle = coord_is_idle(worker->coord);
+    bool is_ordered = worker->node->ring->sets != NULL;
+    bool is_idle = is_ordered || coord_is_idle(worker->coord);
     struct bus_link *link;
 
     atomic_store(&shared->pause_only_writes, false);
     atomic_store(&shared->pause_until_ms, INT64_MAX);
+    if (is_ordered && !drain(worker)) return;
     for (link = worker->bus->links; link != NULL; link = link->next)
         is_idle &= close_link(worker, link);
     if (is_idle)
@@ -315,7 +348,6 @@ advance(struct worker *worker)
     struct ring *ring = node->ring;
     int64_t limit_ms = upkeep_setting(ring, SETTING_SHUTDOWN_TIMEOUT) * 1000;
     int64_t elapsed_ms = worker->env->now_ms - ring->stop.began_ms;
-    uint64_t all = UINT64_MAX >> (64 - node->worker_count);
     const char *pending;
 
     if (worker->env->now_ms < ring->stop.next_ms) return;
@@ -330,7 +362,7 @@ advance(struct worker *worker)
         (void)move(worker, STOP_HANDOVER, STOP_CLOSING);
         break;
     case STOP_CLOSING:
-        if (atomic_load(&ring->stop.idle_workers) != all &&
+        if (atomic_load(&ring->stop.idle_workers) != all_workers(node) &&
             reaches_any(worker)) {
             if (elapsed_ms < limit_ms) break;
             log_timeout(ring, "requests in flight");

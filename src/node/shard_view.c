@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "command/shards.h"
 #include "node/inside.h"
+#include "sets/sets.h"
 
 #include <stdio.h>
 
@@ -29,6 +30,7 @@ struct shard_view {
 /* The nodes of one update. */
 struct roster {
     const struct replica *replica;
+    const struct sets *sets; /* NULL without ordered replication */
     uint32_t self;
     struct shard_node *nodes; /* owned, until it is published */
     uint32_t count;
@@ -90,6 +92,7 @@ list_members(struct ring *ring, struct roster *roster)
 
     lock_take(&ring->lock);
     roster->replica = ring->replica;
+    roster->sets = ring->sets;
     roster->self = members_self_number(ring->members);
     roster->nodes = mem_must_zero((members_count(ring->members) + 1) *
                                   sizeof(*roster->nodes));
@@ -126,19 +129,34 @@ roster_new(struct node *node)
 
 /* ---- slots ---- */
 
+/* Return the elected primary of a slot's replica set, if clients may use it. */
+static uint32_t
+elected_master(const struct roster *roster, uint32_t slot)
+{
+    uint32_t number =
+        roster->sets != NULL ? sets_primary(roster->sets, slot) : RING_NOBODY;
+
+    return roster->is_usable[number] &&
+                   !(replica_health(roster->replica, number) & PEER_PASSIVE)
+               ? number
+               : RING_NOBODY;
+}
+
 /* Nodes with the same facts make the same choice. */
 static uint16_t
-choose_master(const struct roster *roster, const struct ring_list *list)
+choose_master(const struct roster *roster, uint32_t slot,
+              const struct ring_list *list)
 {
     struct ring_list usable = *list;
-    uint32_t number, i;
+    uint32_t number = elected_master(roster, slot), i;
 
     usable.count = 0;
     for (i = 0; i < list->count; i++) {
         if (roster->is_usable[list->owners[i]])
             usable.owners[usable.count++] = list->owners[i];
     }
-    number = replica_primary(roster->replica, &usable);
+    if (number == RING_NOBODY)
+        number = replica_primary(roster->replica, &usable);
     if (number == RING_NOBODY && roster->active_count > 0)
         number = roster->active[list->hash % roster->active_count];
     return number == roster->self ? SHARD_SELF : (uint16_t)number;
@@ -157,7 +175,7 @@ assign_slots(struct shard_view *view, const struct roster *roster,
     for (slot = 0; slot < count; slot++) {
         const struct ring_list *list = ring_map_list(map, slot);
 
-        view->masters[slot] = choose_master(roster, list);
+        view->masters[slot] = choose_master(roster, slot, list);
         if (view->masters[slot] != view->shards.table.masters[slot]) {
             view->redirect_ms[slot] = now_ms + SHARD_SETTLE_MS;
             view->latest_ms = view->redirect_ms[slot];

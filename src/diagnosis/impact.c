@@ -61,6 +61,20 @@ usual_primary(const struct scene *scene, const struct ring_list *list)
     return 1;
 }
 
+/* A replica set that cannot commit serves sloppy reads from any owner, and
+ * stand-ins count towards R. */
+static bool
+can_read(const struct scene *scene, const struct ring_list *list, uint32_t up,
+         uint32_t stores)
+{
+    const struct impact_quorums *quorums = scene->quorums;
+
+    if (has_quorum(scene, list, up, quorums->r)) return true;
+    return quorums->has_sets && !quorums->is_strict && up != 0 &&
+           size_of(up) < min_u64(quorums->w, list->count / 2U + 1) &&
+           stores >= quorums->r;
+}
+
 /* Return a bitmap of enum impact_class. */
 static uint32_t
 failing_classes(const struct scene *scene, const struct ring_list *list,
@@ -79,7 +93,7 @@ failing_classes(const struct scene *scene, const struct ring_list *list,
                      : quorums->is_per_datacenter ? has_w
                                                   : stores >= w;
     const bool works[IMPACT_CLASSES] = {
-        [IMPACT_READS] = has_value && has_quorum(scene, list, up, quorums->r),
+        [IMPACT_READS] = has_value && can_read(scene, list, up, stores),
         [IMPACT_BLIND_WRITES] = is_stored,
         [IMPACT_MERGEABLE_WRITES] = is_stored && up != 0,
         [IMPACT_CONDITIONAL_WRITES] =

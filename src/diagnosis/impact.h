@@ -23,6 +23,7 @@ struct impact_quorums {
     uint8_t r, w;
     uint8_t holders; /* owners that keep the values; 0: all */
     bool is_strict, is_conditional_safe, is_per_datacenter;
+    bool has_sets; /* the ring uses ordered replication */
 };
 
 struct impact {

@@ -7,6 +7,7 @@ import shlex
 import pytest
 import redis
 
+from cases import ORDERED
 from harness import CTL, TIMEOUT, pairs, run, wait_for
 
 pytestmark = pytest.mark.full
@@ -118,13 +119,15 @@ def test_five_nodes_lose_one_and_then_two(make_ring):
     assert ring[0].ctl("remove", "cache-4", "--dry-run").returncode == 0
 
     kill(ring, 3)
-    assert failing() == {"reads", "conditional-writes"}
-    share = measured(ring[0])["reads"] * 1000 // SLOTS / 10
+    # In a replica set, stand-ins count towards R.
+    reads = set() if ORDERED else {"reads"}
+    assert failing() == reads | {"conditional-writes"}
+    share = measured(ring[0])["conditional-writes"] * 1000 // SLOTS / 10
     assert f" fail on {share}% of the keys.\n" in ring[0].ctl("status").stdout
     assert share <= float(re.search(r"stop commands on ([\d.]+)%",
                                     result.stdout)[1])
     configure(ring, "conditional-writes", "available")
-    wait_for(lambda: failing() == {"reads"})
+    wait_for(lambda: failing() == reads)
     configure(ring, "quorum-mode", "strict")
     wait_for(lambda: failing() == set(PROBES))
     assert "--force" in follow_advice(ring[0])

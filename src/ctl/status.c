@@ -160,20 +160,25 @@ check_partial(struct status *status, const struct gathered *node)
 {
     const redisReply *rows = value_find(node->answer, "nodes");
     long long slots = (long long)value_int(node->answer, "partial_slots");
-    struct buf down = {0};
+    struct buf down = {0}, numbers = {0};
     size_t i;
 
     for (i = 0; slots > 0 && i < value_count(rows); i++) {
         if (!value_is(rows->element[i], "health", "down")) continue;
         buf_must_printf(&down, "%s%s", down.used > 0 ? ", " : "",
                         status_findings_label(rows->element[i]).text);
+        buf_must_printf(&numbers, " %lld",
+                        (long long)value_int(rows->element[i], "number"));
     }
     if (down.used > 0) {
         problem(status,
                 "%s may lack writes: safe conditional writes to %lld "
-                "slots can be refused until %.*s returns or is removed",
-                LABEL(node), slots, (int)down.used, down.data);
+                "slots can be refused until %.*s returns or is removed "
+                "with `kula-ctl remove%.*s --force`",
+                LABEL(node), slots, (int)down.used, down.data,
+                (int)numbers.used, numbers.data);
     }
+    buf_deinit(&numbers);
     buf_deinit(&down);
 }
 

@@ -209,6 +209,8 @@ partial_slots(const struct report *report)
     if (report->map == NULL || report->replica == NULL ||
         report->least >= ring_map_copies(report->map))
         return 0;
+    if (report->ring->sets != NULL)
+        return sets_status(report->ring->sets)->doubted;
     for (slot = 0; slot < ring_map_slot_count(report->map); slot++) {
         const struct slot_state *state = &report->replica->slots[slot];
 
@@ -877,6 +879,9 @@ info_replica(struct report *report)
     const struct replica *replica = report->replica;
     struct figures figures = own_figures(report);
     uint32_t slots = store_slot_count(report->call->store);
+    uint64_t set_bytes = report->ring != NULL && report->ring->sets != NULL
+                             ? sets_status(report->ring->sets)->sent_bytes
+                             : 0;
     struct store_ring_stats stats;
 
     store_ring_stats(report->call->store, &stats);
@@ -900,9 +905,10 @@ info_replica(struct report *report)
     line(report, "repair_keys",
          replica != NULL ? load_64(&replica->repaired_keys) : 0);
     line(report, "repair_bytes",
-         replica != NULL ? load_64(&replica->repair_bytes) : 0);
+         replica != NULL ? load_64(&replica->repair_bytes) + set_bytes : 0);
     line(report, "repair_record_bytes",
-         replica != NULL ? load_64(&replica->record_bytes_sent) : 0);
+         replica != NULL ? load_64(&replica->record_bytes_sent) + set_bytes
+                         : 0);
     line(report, "conflicts", stats.conflicts);
     line(report, "siblings_lost", stats.siblings_lost);
     line(report, "stale_writes",

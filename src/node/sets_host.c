@@ -257,9 +257,18 @@ sets_host_transfer(struct worker *worker)
     if (progress.slots_left == 0 || ring->sets_transfer_ms == 0) {
         ring->sets_transfer_ms = now_ms;
         ring->sets_transfer_bytes = status->received_bytes;
+        ring->sets_transfer_slots = ring->sets_transfer_left = 0;
     }
     if (progress.slots_left == 0) return (struct transfer_progress){0};
     progress.bytes = status->received_bytes - ring->sets_transfer_bytes;
+    /* Sets begin their repairs at different times. */
+    if (progress.slots_left > ring->sets_transfer_left)
+        ring->sets_transfer_slots +=
+            progress.slots_left - ring->sets_transfer_left;
+    ring->sets_transfer_left = progress.slots_left;
+    if (ring->sets_transfer_slots > progress.slots_left)
+        progress.bytes_left = progress.bytes * progress.slots_left /
+                              (ring->sets_transfer_slots - progress.slots_left);
     progress.active_ms = now_ms - ring->sets_transfer_ms;
     progress.rate =
         progress.bytes * 1000 / max_u64((uint64_t)progress.active_ms, 1);

@@ -59,6 +59,8 @@ serve_follower(struct local_set *local, uint32_t follower, size_t unsent)
             local->repairing &= ~(1U << follower);
             return INT64_MAX;
         }
+        sets->status.sent_bytes +=
+            rset_table_unsent(sets->table, node) - queued;
         if (!is_limited) continue;
         if (*resume_us < now_ms * 1000) *resume_us = now_ms * 1000;
         *resume_us += pause_us(local, node,

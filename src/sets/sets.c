@@ -279,7 +279,7 @@ static void
 update_status(struct sets *sets, const struct ring_map *map)
 {
     const struct generation *present = &sets->present;
-    uint32_t led = 0, unsettled = 0, slots = 0, unfilled = 0;
+    uint32_t led = 0, unsettled = 0, slots = 0, unfilled = 0, doubted = 0;
     uint64_t backlog_bytes = 0;
 
     for (uint32_t i = 0; i < present->own_count; i++) {
@@ -295,7 +295,10 @@ update_status(struct sets *sets, const struct ring_map *map)
         info = rset_info(view->local->log);
         led += info.is_established;
         backlog_bytes += info.backlog_bytes;
-        if (info.is_repairing) unfilled += count;
+        if (info.is_repairing && view->local->oneway != NULL)
+            unfilled += oneway_slots_left(view->local->oneway);
+        if (info.may_have_lost && info.primary == RSET_NO_OWNER)
+            doubted += count;
         if (!is_settled(view->local) && !is_superfluous(sets, view, map))
             unsettled += count;
     }
@@ -303,6 +306,7 @@ update_status(struct sets *sets, const struct ring_map *map)
     sets->status.led = led;
     sets->status.slots = slots;
     sets->status.unfilled = unfilled;
+    sets->status.doubted = doubted;
     sets->status.unsettled = unsettled;
     sets->status.backlog_bytes = backlog_bytes;
 }

@@ -120,10 +120,12 @@ struct sets_status {
     _Atomic uint32_t led;       /* of those, with it as the primary */
     _Atomic uint32_t slots;     /* of the sets with this node */
     _Atomic uint32_t unsettled; /* of those, wanted but not whole and running */
-    _Atomic uint32_t unfilled;  /* of those, being repaired */
-    _Atomic uint64_t received_bytes; /* by repairs */
-    _Atomic bool has_strays;         /* it may still hold other slots' keys */
-    _Atomic bool has_undelivered;    /* provisional writes, not yet committed */
+    _Atomic uint32_t unfilled;  /* of those, yet to be repaired */
+    /* Of those, without a primary while this node may have lost entries. */
+    _Atomic uint32_t doubted;
+    _Atomic uint64_t received_bytes, sent_bytes; /* by repairs */
+    _Atomic bool has_strays;      /* it may still hold other slots' keys */
+    _Atomic bool has_undelivered; /* provisional writes, not yet committed */
     _Atomic uint64_t elections, repairs, backlog_bytes;
     _Atomic uint64_t damaged; /* copies at which an entry did not apply */
     /* When a peer last failed or was busy, or a generation began; monotonic. */

@@ -264,6 +264,8 @@ def test_status_explains_refused_conditional_writes(start_ring):
     emptied.kill()
     emptied.start()
     wait_for(lambda: emptied.info("ring")["ring_partial_slots"] == SLOTS)
-    assert f"conditional writes to {SLOTS} slots" in first.ctl("status").stdout
-    change(first, "remove", address(dead), "--force")
+    advice = wait_for(lambda: re.search(
+        f"conditional writes to {SLOTS} slots.*`kula-ctl (remove .*)`",
+        first.ctl("status").stdout))
+    change(first, *advice[1].split())
     assert wait_for(lambda: first.call("SET", "lock", 1, "NX"))

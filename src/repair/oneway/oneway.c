@@ -150,3 +150,10 @@ oneway_has_all_keys(struct oneway *oneway)
     drop_sink(oneway);
     return true;
 }
+
+uint32_t
+oneway_slots_left(const struct oneway *oneway)
+{
+    return oneway->sink != NULL ? repair_sink_slots_left(oneway->sink)
+                                : oneway->scope.slot_count;
+}

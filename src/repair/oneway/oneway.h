@@ -26,6 +26,8 @@ void oneway_begin_repair(struct oneway *oneway, uint32_t follower);
 WARN_UNUSED int oneway_receive_piece(struct oneway *oneway, uint32_t from,
                                      struct bytes piece);
 bool oneway_has_all_keys(struct oneway *oneway);
+/* For a copy under repair: estimate the slots that it lacks. Never 0. */
+uint32_t oneway_slots_left(const struct oneway *oneway);
 
 /* Send at most one piece to a follower. Every write that has been executed on
  * the set's slots must have been appended, and none may run during the call.

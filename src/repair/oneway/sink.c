@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "repair/oneway/apply.h"
+#include "ring/slot.h"
 
 /* A request is sent only while no finer one waits. So a queue holds at most the
  * results of one window. */
@@ -22,6 +23,7 @@ struct repair_sink {
     struct repair_link link;
     bool has_started;
     bool is_comparing;
+    uint64_t passes;              /* that have begun */
     bool has_differed;            /* since this pass began */
     struct buf queues[ASK_KINDS]; /* stacks of struct hash_range */
     struct task asked[WINDOW];    /* a ring */
@@ -107,6 +109,7 @@ static void
 begin_pass(struct repair_sink *sink)
 {
     sink->is_comparing = true;
+    sink->passes++;
     sink->has_differed = false;
     for (uint32_t index = 0; index < sink->scope.slot_count; index += SPAN)
         push(sink, ASK_GROUPS, (struct hash_range){index, 0, UINT64_MAX});
@@ -320,4 +323,42 @@ repair_sink_finish(struct repair_sink *sink)
     if (!sink->has_differed) return true;
     advance(sink);
     return false;
+}
+
+/* ---- progress ---- */
+
+static void
+mark_slots(const struct repair_sink *sink, enum piece_kind kind, uint32_t index,
+           uint64_t *marks)
+{
+    uint32_t width = kind == ASK_GROUPS ? SPAN : kind == ASK_SLOTS ? FANOUT : 1;
+    uint32_t end = (uint32_t)min_u64(index + width, sink->scope.slot_count);
+
+    for (; index < end; index++)
+        marks[index / 64] |= UINT64_C(1) << index % 64;
+}
+
+uint32_t
+repair_sink_slots_left(const struct repair_sink *sink)
+{
+    uint64_t marks[SLOT_COUNT / 64] = {0};
+    uint32_t left = 0;
+
+    if (sink->passes != 1)
+        return sink->passes == 0 ? sink->scope.slot_count : 1;
+    for (uint32_t i = 0; i < sink->count; i++) {
+        const struct task *task = &sink->asked[(sink->first + i) % WINDOW];
+
+        mark_slots(sink, task->kind, task->range.index, marks);
+    }
+    for (uint32_t kind = 0; kind < ASK_KINDS; kind++) {
+        const struct buf *queue = &sink->queues[kind];
+        const struct hash_range *ranges = (const void *)queue->data;
+
+        for (size_t i = 0; i < queue->used / sizeof(*ranges); i++)
+            mark_slots(sink, kind, ranges[i].index, marks);
+    }
+    for (uint32_t i = 0; i < ARRAY_LEN(marks); i++)
+        left += (uint32_t)__builtin_popcountll(marks[i]);
+    return (uint32_t)max_u64(left, 1);
 }

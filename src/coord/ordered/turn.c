@@ -19,14 +19,16 @@ is_peer_usable(const struct coord *coord, const struct op *op)
 }
 
 /* A silent peer's link stays open for a while, but its requests go elsewhere.
- */
+ * A write from before this node knew its sets has no number. It cannot be sent
+ * again, so it waits for its reply. */
 static void
 leave_silent_peers(struct coord *coord)
 {
     struct buf ids = {0};
 
     for (const struct op *op = coord->oldest; op != NULL; op = op->newer) {
-        if (op->step == STEP_FORWARDED && !is_peer_usable(coord, op))
+        if (op->step == STEP_FORWARDED && (op->set.id != 0 || !op->is_write) &&
+            !is_peer_usable(coord, op))
             buf_must_add(&ids, &op->id, sizeof(op->id));
     }
     for (size_t at = 0; at < ids.used; at += sizeof(uint64_t)) {

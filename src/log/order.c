@@ -179,20 +179,14 @@ log_has_started(struct log *log)
     return has;
 }
 
-static bool
-is_covered(const struct log *log)
-{
-    return has_started(log) && !log_is_missing(log) &&
-           log->lost_hold.from == UINT64_MAX;
-}
-
 bool
 log_is_covered(struct log *log)
 {
     bool is;
 
     lock_take(&log->lock);
-    is = is_covered(log);
+    is = has_started(log) && !log_is_missing(log) &&
+         log->lost_hold.from == UINT64_MAX;
     lock_drop(&log->lock);
     return is;
 }
@@ -221,8 +215,7 @@ log_end_step(struct log *log)
 }
 
 struct log_receipt
-log_append_or_owe(struct log *log, const struct log_frame *frame,
-                  const uint16_t *slots, uint32_t slot_count)
+log_append_or_owe(struct log *log, const struct log_frame *frame)
 {
     bool is_too_large = frame->payload.size > UINT32_MAX - 2 * PAGE;
     uint32_t check = is_too_large ? 0 : frame_check(frame->payload);
@@ -231,13 +224,12 @@ log_append_or_owe(struct log *log, const struct log_frame *frame,
     ASSERT(log->order.is_on);
     lock_take(&log->lock);
     if (is_too_large) {
-        log_miss(log, slots, slot_count);
+        log_miss(log, NULL, 0);
     } else {
-        receipt.place = log_put(log, frame, check, slots, slot_count);
+        receipt.place = log_put(log, frame, check, NULL, 0);
     }
     log->order.debts += receipt.place == 0;
     receipt.until = log_position(log);
-    receipt.is_covered = is_covered(log);
     lock_drop(&log->lock);
     return receipt;
 }

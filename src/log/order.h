@@ -19,7 +19,8 @@ void log_keep_order(struct log *log, const struct log_prefix *prefix);
 bool log_has_started(struct log *log);
 
 /* Return true if the next recovery keeps all frames so far, or reports a loss.
- */
+ * It is false before log_has_started(), and from a missed frame or a failed
+ * sync until that is made up for. */
 bool log_is_covered(struct log *log);
 
 /*
@@ -34,19 +35,13 @@ void log_end_step(struct log *log);
 struct log_receipt {
     uint64_t place; /* as from log_append(); 0: missed */
     uint64_t until; /* it is durable once log_synced() is not below */
-    /* The next recovery keeps the frame or reports a loss. False before
-     * log_has_started(), and from a missed frame or a failed sync until that is
-     * made up for. */
-    bool is_covered;
 };
 
 /* Append a frame that rewriting its slots cannot replace. If it is missed, the
  * caller owes a replacement, and log_synced() stands still until log_repay(). A
  * frame above the size limit is missed too. */
 struct log_receipt log_append_or_owe(struct log *log,
-                                     const struct log_frame *frame,
-                                     const uint16_t *slots,
-                                     uint32_t slot_count);
+                                     const struct log_frame *frame);
 /* So many missed frames have been replaced. */
 void log_repay(struct log *log, uint64_t count);
 

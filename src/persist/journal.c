@@ -97,8 +97,8 @@ place_collection(struct store *store, const struct log_frame *frame,
 }
 
 /* The objects of a group that was appended at `place` are there now. */
-void
-journal_place_group(struct store *store, struct bytes frames, uint64_t place)
+static void
+place_group(struct store *store, struct bytes frames, uint64_t place)
 {
     struct journal_reader reader = {frames};
     struct log_frame frame;
@@ -136,9 +136,9 @@ append_some(struct store *store, const struct group *group, struct bytes frames)
     place = log_append(journal_of(store)->log, &frame, group->slots,
                        group->slot_count);
     if (place > 0) {
-        journal_place_group(
-            store, bytes_of(frames.data, frames.size - reader.rest.size),
-            place - (uint64_t)(frame.payload.data - frames.data));
+        place_group(store,
+                    bytes_of(frames.data, frames.size - reader.rest.size),
+                    place - (uint64_t)(frame.payload.data - frames.data));
     }
     return reader.rest;
 }
@@ -231,17 +231,6 @@ journal_group_end(struct store *store, const uint16_t *slots, uint32_t count)
     append_group(store, group);
     buf_deinit(&group->frames);
     mem_free(group);
-}
-
-struct buf
-journal_group_take(struct store *store, const uint16_t *slots, uint32_t count)
-{
-    struct group *group = detach_group(store, slots, count);
-    struct buf frames = {0};
-
-    if (group != NULL) frames = group->frames;
-    mem_free(group);
-    return frames;
 }
 
 static struct group *

@@ -33,12 +33,6 @@ void journal_group_begin(struct store *store, const uint16_t *slots,
                          uint32_t count);
 void journal_group_end(struct store *store, const uint16_t *slots,
                        uint32_t count);
-/* End a group without appending it, and return its frames. The caller owns
- * them, appends them as a GROUP, and reports that payload's place. */
-struct buf journal_group_take(struct store *store, const uint16_t *slots,
-                              uint32_t count);
-void journal_place_group(struct store *store, struct bytes frames,
-                         uint64_t place);
 /* The array of the open group of `member` has gained `slot`, which is locked.
  */
 void journal_group_extend(struct store *store, uint32_t member, uint32_t slot);

@@ -2,7 +2,7 @@
  * set_format.h - the records of replica sets in the commit log.
  *
  * A record is the last row of a GROUP frame (journal_format.h) that has flag 1.
- * The rows before it are the changes of an entry. Its slot is LOG_ANY_SLOT, so
+ * Its slot is LOG_ANY_SLOT, so
  * the store's recovery and compaction pass over it. Its payload is
  *
  *    u64 set | u64 tenure | varint index | data

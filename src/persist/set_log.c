@@ -8,7 +8,6 @@
 #include "base/lock.h"
 #include "base/memory.h"
 #include "log/order.h"
-#include "persist/journal.h"
 #include "persist/set_format.h"
 
 #include <string.h>
@@ -33,7 +32,6 @@ struct logged_set {
 };
 
 struct set_log {
-    struct store *store;
     struct log *log;
     struct lock lock;
     struct logged_set **all; /* owned, as are the sets */
@@ -86,12 +84,11 @@ add_unsynced(struct logged_set *set, uint64_t until)
 }
 
 struct set_log *
-set_log_new(struct store *store, struct log *log, struct set_recovery *recovery)
+set_log_new(struct log *log, struct set_recovery *recovery)
 {
     struct set_log *sets = mem_must_zero(sizeof(*sets));
     size_t i;
 
-    sets->store = store;
     sets->log = log;
     log_keep_order(log, &recovery->prefix);
     for (i = 0; i < recovery->count; i++) {
@@ -137,21 +134,18 @@ set_log_open(struct set_log *sets, uint64_t id)
 
 /* ---- appending ---- */
 
-static struct log_receipt
-append(struct logged_set *set, enum set_record_kind kind, struct bytes data,
-       const uint16_t *slots, uint32_t count)
+/* Return false if the log has missed the record. */
+static bool
+append(struct logged_set *set, enum set_record_kind kind, struct bytes data)
 {
     const struct set_record record = {kind, set->last.id, set->last.position,
                                       data};
     struct set_log *sets = set->owner;
-    struct buf rows = journal_group_take(sets->store, slots, count);
+    struct buf rows = {0};
     const struct log_frame frame = set_format_write(&rows, &record);
-    struct log_receipt receipt =
-        log_append_or_owe(sets->log, &frame, slots, count);
+    struct log_receipt receipt = log_append_or_owe(sets->log, &frame);
     uint64_t repaid = 0;
 
-    if (receipt.place != 0)
-        journal_place_group(sets->store, frame.payload, receipt.place);
     buf_deinit(&rows);
     lock_take(&sets->lock);
     if (receipt.place == 0) {
@@ -164,27 +158,17 @@ append(struct logged_set *set, enum set_record_kind kind, struct bytes data,
     add_unsynced(set, sets->is_in_step ? UINT64_MAX : receipt.until);
     lock_drop(&sets->lock);
     if (repaid > 0) log_repay(sets->log, repaid);
-    return receipt;
+    return receipt.place != 0;
 }
 
 void
-set_log_begin(struct set_log *sets, const uint16_t *slots, uint32_t count)
-{
-    if (count == 0) return;
-    ASSERT(journal_log(sets->store) == sets->log);
-    journal_group_begin(sets->store, slots, count);
-    /* a marked group is never appended in parts */
-    (void)journal_group_mark(sets->store, slots[0]);
-}
-
-bool
-set_log_append(struct logged_set *set, const uint16_t *slots, uint32_t count,
-               struct position position, struct bytes header)
+set_log_append(struct logged_set *set, struct position position,
+               struct bytes header)
 {
     ASSERT(position.index == set->last.position.index + 1);
     ASSERT(position.tenure >= set->last.position.tenure);
     set->last.position = position;
-    return append(set, SET_RECORD_ENTRY, header, slots, count).is_covered;
+    (void)append(set, SET_RECORD_ENTRY, header);
 }
 
 void
@@ -215,7 +199,7 @@ set_log_checkpoint(struct logged_set *set, struct position position,
 {
     set->last.position = position;
     set->last.checkpoint++;
-    (void)append(set, SET_RECORD_CHECKPOINT, blob, NULL, 0);
+    (void)append(set, SET_RECORD_CHECKPOINT, blob);
     log_force_sync(set->owner->log);
     return set->last.checkpoint;
 }
@@ -226,8 +210,7 @@ set_log_forget(struct logged_set *set)
     struct set_log *sets = set->owner;
     struct logged_set **link = &sets->unsynced;
 
-    if (append(set, SET_RECORD_FORGET, bytes_of(NULL, 0), NULL, 0).place == 0)
-        return false;
+    if (!append(set, SET_RECORD_FORGET, bytes_of(NULL, 0))) return false;
     lock_take(&sets->lock);
     while (*link != NULL && *link != set)
         link = &(*link)->next_unsynced;

@@ -12,16 +12,14 @@
 
 #include "log/log.h"
 #include "persist/set_recovery.h"
-#include "store/store.h"
 
 struct set_log;
 struct logged_set;
 
 /* Make `log` ordered (log/order.h), before its first task. The caller also
- * attaches it to the store's journal. Both are borrowed. Every recovered set is
+ * attaches it to the store's journal. It is borrowed. Every recovered set is
  * opened, and its `logged` is set. */
-struct set_log *set_log_new(struct store *store, struct log *log,
-                            struct set_recovery *recovery);
+struct set_log *set_log_new(struct log *log, struct set_recovery *recovery);
 void set_log_free(struct set_log *sets); /* with all sets; accepts NULL */
 
 /* Open a set that is not open, at position zero. This writes nothing. */
@@ -30,22 +28,13 @@ struct logged_set *set_log_open(struct set_log *sets, uint64_t id);
  * Return false if the log has missed that: the set is then still open. */
 WARN_UNUSED bool set_log_forget(struct logged_set *set);
 
-/*
- * Log the store's changes between begin and append as one entry, whose index
- * must follow the set's last. The slots are as for journal_group_begin(), and
- * there may be none. journal_group_extend() and journal_group_discard() work.
- *
- * Return false if a crash now might lose the entry without recovery reporting a
- * loss: the log has not started, or the disk is full or failing. Such an entry
- * must not count as stored before it is synced.
- */
-void set_log_begin(struct set_log *sets, const uint16_t *slots, uint32_t count);
-bool set_log_append(struct logged_set *set, const uint16_t *slots,
-                    uint32_t count, struct position position,
+/* Log an entry, whose index must follow the set's last. The store logs its
+ * changes, in the same step. It may count as stored once it is synced, or if
+ * log_is_covered() after the step. */
+void set_log_append(struct logged_set *set, struct position position,
                     struct bytes header);
 
-/* Make all frames and records between these calls one step (log/order.h). The
- * changes need no set_log_begin() then, and no slot stays locked. */
+/* Make all frames and records between these calls one step (log/order.h). */
 void set_log_begin_step(struct set_log *sets);
 void set_log_end_step(struct set_log *sets);
 

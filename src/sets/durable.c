@@ -48,7 +48,7 @@ durable_open(struct sets *sets, struct log *log, struct set_recovery *recovery)
 
     durable->log = log;
     durable->is_strict = log_is_strict(log);
-    durable->set_log = set_log_new(sets->config.store, log, recovery);
+    durable->set_log = set_log_new(log, recovery);
     durable->recovery = recovery;
     for (size_t i = 0; i < recovery->count; i++)
         (void)add_stored(durable, recovery->sets[i].id,
@@ -155,7 +155,7 @@ durable_append(struct local_set *local, struct position position,
     if (stored == NULL) return;
     touch(local->sets->durable, stored);
     stored->entry_bytes += ENTRY_BYTES + header.size;
-    (void)set_log_append(stored->logged, NULL, 0, position, header);
+    set_log_append(stored->logged, position, header);
 }
 
 static uint64_t

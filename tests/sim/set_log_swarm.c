@@ -70,7 +70,7 @@ struct world {
         struct log_task task;
         bool has_task, has_missed, has_crashed, has_lost_power;
         bool is_exposed; /* the disk failed, so a loss may go unreported */
-        bool has_stopped, had_missed, wants_rewrite;
+        bool has_stopped, had_missed, wants_rewrite, is_in_step;
         uint32_t writers, stall;
         enum upkeep upkeep;
         bool is_done; /* upkeep waits only for checkpoints */
@@ -203,16 +203,14 @@ write_checkpoint(struct world *world, struct set *set, struct step *step)
 static void
 write_entry(struct world *world, struct set *set)
 {
-    uint32_t changes = roll(world, 4) * world->set_count, count = 0, slot;
-    uint16_t slots[SET_BED_SLOTS] = {0};
+    uint32_t changes = roll(world, 4) * world->set_count;
     char data[DATA_MAX];
     struct bytes header;
     struct step *step;
+    bool is_outermost = !world->run.is_in_step;
 
-    for (slot = 0; slot < SET_BED_SLOTS && changes > 0; slot++) {
-        if (owns(world, set, slot)) slots[count++] = (uint16_t)slot;
-    }
-    set_log_begin(world->bed.sets, slots, count);
+    world->run.is_in_step = true;
+    if (is_outermost) set_log_begin_step(world->bed.sets);
     while (changes-- > 0)
         change_key(world, set);
     step = add_step(world, set, ENTRY);
@@ -220,9 +218,13 @@ write_entry(struct world *world, struct set *set)
     step->position.index++;
     header = make_data(world, set->last, data);
     step->data_hash = hash_plain(header);
-    if (set_log_append(set->logged, slots, count, step->position, header) &&
-        !world->run.has_crashed)
-        set->covered = set->last;
+    set_log_append(set->logged, step->position, header);
+    if (is_outermost) {
+        set_log_end_step(world->bed.sets);
+        world->run.is_in_step = false;
+        if (log_is_covered(world->bed.log) && !world->run.has_crashed)
+            set->covered = set->last;
+    }
     world->totals->entries++;
 }
 

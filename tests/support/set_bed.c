@@ -63,7 +63,7 @@ set_bed_start(struct set_bed *bed)
     disk_start(bed->disk);
     recover(bed);
     bed->log = disk_log(bed->disk, bed->segment_bytes, bed->policy);
-    bed->sets = set_log_new(bed->store, bed->log, &bed->recovery);
+    bed->sets = set_log_new(bed->log, &bed->recovery);
     journal_attach(bed->store, bed->log);
 }
 

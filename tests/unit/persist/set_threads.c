@@ -16,8 +16,8 @@ static const char *const names[SETS] = {"a", "b"};
 
 struct world {
     struct set_bed bed;
+    struct lock lock; /* steps do not overlap */
     struct set {
-        struct lock lock;
         struct logged_set *logged;
         struct position position;
         uint64_t synced;
@@ -35,18 +35,19 @@ write_entry(struct world *world, uint32_t id, size_t header_size)
     const uint16_t slot = (uint16_t)key.slot;
     struct set *set = &world->sets[id];
 
+    lock_take(&world->lock);
     store_lock(store, slot);
-    lock_take(&set->lock);
     set->position.index++;
-    set_log_begin(world->bed.sets, &slot, 1);
+    set_log_begin_step(world->bed.sets);
     ASSERT(store_put_plain(store, &key, bytes_of(&set->position.index, 8),
                            SET_BED_WALL_MS) == ERR_OK);
-    ASSERT(set_log_append(set->logged, &slot, 1, set->position,
-                          bytes_of(header, header_size)));
+    set_log_append(set->logged, set->position, bytes_of(header, header_size));
     if (set->position.index % 100 == 0)
         (void)set_log_checkpoint(set->logged, set->position, BYTES_LIT("blob"));
-    lock_drop(&set->lock);
     store_unlock(store, slot);
+    set_log_end_step(world->bed.sets);
+    ASSERT(log_is_covered(world->bed.log));
+    lock_drop(&world->lock);
 }
 
 static void *

@@ -15,8 +15,6 @@
 
 enum { SEGMENT = 16 * 1024, SET = 7 };
 
-static const uint16_t all_slots[SET_BED_SLOTS] = {0, 1, 2, 3, 4, 5, 6, 7};
-
 static struct logged_set *
 begin(struct set_bed *bed)
 {
@@ -78,10 +76,11 @@ append(struct set_bed *bed, struct logged_set *set, uint64_t index, size_t size)
     static char header[4 * SEGMENT];
 
     memset(header, 'h', size);
-    set_log_begin(bed->sets, all_slots, SET_BED_SLOTS);
+    set_log_begin_step(bed->sets);
     put(bed, index, BYTES_LIT("value"));
-    return set_log_append(set, all_slots, SET_BED_SLOTS,
-                          (struct position){1, index}, bytes_of(header, size));
+    set_log_append(set, (struct position){1, index}, bytes_of(header, size));
+    set_log_end_step(bed->sets);
+    return log_is_covered(bed->log);
 }
 
 static struct disk_file *
@@ -126,8 +125,7 @@ CASE(set_log, recovery_gives_the_last_checkpoint_and_the_headers_after_it)
     cr_assert(append(&bed, set, 1, 3));
     (void)set_log_checkpoint(set, (struct position){1, 50}, BYTES_LIT("new"));
     cr_assert(append(&bed, set, 51, 0));
-    cr_assert(
-        set_log_append(set, NULL, 0, (struct position){2, 52}, BYTES_LIT("e")));
+    set_log_append(set, (struct position){2, 52}, BYTES_LIT("e"));
     found = restart(&bed, false);
     cr_assert(found->loss == LOG_LOSS_NONE && found->checkpoint.index == 50);
     cr_expect(bytes_equal(buf_bytes(&found->blob), BYTES_LIT("new")));
@@ -299,8 +297,8 @@ CASE(set_log, a_missed_record_holds_syncs_until_a_checkpoint_replaces_it)
     struct set_synced synced;
     uint64_t id;
 
-    cr_expect(not(
-        set_log_append(set, NULL, 0, first, bytes_of(header, sizeof(header)))));
+    set_log_append(set, first, bytes_of(header, sizeof(header)));
+    cr_assert(not(log_is_covered(bed.log)));
     set_bed_sync(&bed);
     cr_assert(log_take_missed(bed.log) == LOG_NO_SLOT);
     set_bed_sync(&bed);
@@ -328,8 +326,9 @@ CASE(set_log, a_rewrite_does_not_end_a_failed_sync_while_a_frame_is_missing)
     bed.disk->errors[LOG_TASK_SYNC] = 0;
     while (log_rewrite_begin(bed.log) == 0)
         set_bed_sync(&bed);
-    cr_assert(not(set_log_append(set, NULL, 0, (struct position){1, 2},
-                                 bytes_of(header, sizeof(header)))));
+    set_log_append(set, (struct position){1, 2},
+                   bytes_of(header, sizeof(header)));
+    cr_assert(not(log_is_covered(bed.log)));
     (void)set_log_checkpoint(set, (struct position){1, 2}, BYTES_LIT(""));
     log_rewrite_end(bed.log);
     set_bed_sync(&bed);
@@ -337,36 +336,6 @@ CASE(set_log, a_rewrite_does_not_end_a_failed_sync_while_a_frame_is_missing)
     cr_assert(log_take_missed(bed.log) == LOG_NO_SLOT);
     set_bed_sync(&bed);
     cr_expect(log_is_complete(bed.log));
-    end(&bed);
-}
-
-static void
-count_frame(void *self, const struct log_reader *reader,
-            const struct log_frame *frame)
-{
-    (void)reader;
-    *(uint32_t *)self += set_format_has_record(frame) ? 1 : 1000;
-}
-
-CASE(set_log, an_entry_is_one_frame_even_above_the_size_of_a_group)
-{
-    enum { VALUE = 33 * 1024 * 1024 };
-    char *value = mem_must_zero(VALUE);
-    struct set_bed bed;
-    struct logged_set *set = begin(&bed);
-    struct disk_found found;
-    uint32_t frames = 0;
-
-    cr_assert(log_room_for(bed.log, 2 * VALUE + 1000) == LOG_ROOM_SOON);
-    set_bed_sync(&bed);
-    set_log_begin(bed.sets, all_slots, SET_BED_SLOTS);
-    put(&bed, 1, bytes_of(value, VALUE));
-    put(&bed, 2, bytes_of(value, VALUE));
-    cr_assert(set_log_append(set, all_slots, SET_BED_SLOTS,
-                             (struct position){1, 1}, BYTES_LIT("")));
-    disk_read(bed.disk, &found, count_frame, &frames);
-    cr_expect(frames == 1);
-    mem_free(value);
     end(&bed);
 }
 
@@ -463,8 +432,7 @@ CASE(set_log, the_format_is_stable_and_can_be_inspected)
     set_bed_sync(&bed);
     set = set_log_open(bed.sets, SET);
     (void)set_log_checkpoint(set, (struct position){2, 300}, BYTES_LIT("blob"));
-    cr_assert(set_log_append(set, NULL, 0, (struct position){2, 301},
-                             BYTES_LIT("header")));
+    set_log_append(set, (struct position){2, 301}, BYTES_LIT("header"));
     cr_assert(set_log_forget(set));
     log_close(bed.log);
     set_bed_sync(&bed);
@@ -481,8 +449,7 @@ begin_step(struct set_bed *bed, struct logged_set *set, uint64_t index)
 {
     set_log_begin_step(bed->sets);
     put(bed, index, BYTES_LIT("value"));
-    cr_assert(set_log_append(set, NULL, 0, (struct position){1, index},
-                             BYTES_LIT("h")));
+    set_log_append(set, (struct position){1, index}, BYTES_LIT("h"));
 }
 
 CASE(set_log, an_open_step_is_neither_synced_nor_recovered)

@@ -321,7 +321,7 @@ bring_back(struct store *store, struct found *found, struct bytes bytes)
     struct journal_image image;
 
     if (!journal_image(bytes, &image) || !is_version_of(object, &image)) {
-        atomic_fetch_add_explicit(&store->unreadable, 1, memory_order_relaxed);
+        store_note_unreadable(store, object);
         return NULL;
     }
     atomic_fetch_add_explicit(&store->fetched, 1, memory_order_relaxed);

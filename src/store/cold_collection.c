@@ -200,7 +200,7 @@ void
 cold_note_damage(struct store *store, struct object *object)
 {
     value_of(object)[offsetof(struct cold_head, is_damaged)] = true;
-    atomic_fetch_add_explicit(&store->unreadable, 1, memory_order_relaxed);
+    store_note_unreadable(store, object);
 }
 
 static struct object *

@@ -146,6 +146,34 @@ store_unreadable(const struct store *store)
     return atomic_load_explicit(&store->unreadable, memory_order_relaxed);
 }
 
+void
+store_note_unreadable(struct store *store, const struct object *object)
+{
+    struct store_key key =
+        store_key(store, object_db(object), object_key(object));
+
+    key.name = bytes_of(NULL, 0);
+    atomic_fetch_add_explicit(&store->unreadable, 1, memory_order_relaxed);
+    lock_take(&store->unreadable_lock);
+    if (store->unreadable_key_count < UNREADABLE_KEYS_MAX)
+        store->unreadable_keys[store->unreadable_key_count++] = key;
+    lock_drop(&store->unreadable_lock);
+}
+
+uint32_t
+store_take_unreadable(struct store *store,
+                      struct store_key out[UNREADABLE_KEYS_MAX])
+{
+    uint32_t count;
+
+    lock_take(&store->unreadable_lock);
+    count = store->unreadable_key_count;
+    memcpy(out, store->unreadable_keys, count * sizeof(*out));
+    store->unreadable_key_count = 0;
+    lock_drop(&store->unreadable_lock);
+    return count;
+}
+
 uint64_t
 store_changes(const struct store *store)
 {

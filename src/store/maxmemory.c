@@ -59,6 +59,7 @@ enum {
     IDLE_MUCH = 8 * 1024 * 1024,
     TRIM_SLABS = 64,     /* each tick */
     OVERSHOOT_SHARE = 8, /* of maxmemory, while waiting for peers to evict */
+    MINOR_SHARE = 4,     /* of maxmemory: see is_data_minor */
     REPAY_TIMES =
         8, /* above the limit, a write frees this multiple of itself */
     REUSE_FROM = 16 * HEAP_CHUNK_BYTES, /* least maxmemory: see has_reusable */
@@ -245,6 +246,30 @@ send_collections(struct store *store, struct search *search, uint32_t sent,
     return sent > 0 ? wanted : 0;
 }
 
+/*
+ * Return true if a shortage is not worth any key. The buffers of a replica set
+ * can fill memory for a moment. A key whose value is on disk frees about 60
+ * bytes, so evicting for them would remove nearly all keys.
+ */
+static bool
+is_data_minor(const struct store *store)
+{
+    uint64_t max_bytes = atomic_load(&store->evictor.max_bytes);
+
+    return store->tier != NULL && atomic_load(&store->order) != NULL &&
+           data_bytes(store) < (int64_t)(max_bytes / MINOR_SHARE);
+}
+
+/* New values end the pause after a search that found too few. */
+static bool
+has_new_values(const struct store *store)
+{
+    const struct evictor *evictor = &store->evictor;
+
+    return pool_bytes(&store->pool) >= evictor->vain_pool_bytes + STEP_BYTES ||
+           (evictor->was_data_minor && !is_data_minor(store));
+}
+
 /* Values leave memory. False: none is left that can, or so few that looking for
  * them takes too long: then nobody looks for a while, longer each time. */
 static bool
@@ -258,7 +283,7 @@ send_batch(struct store *store, struct search *search, uint32_t wanted)
     if (store->tier == NULL || store_tier_is_behind(store)) return false;
     atomic_store(&store->is_tier_behind, false);
     if (waited_ms >= 0 && waited_ms < evictor->vain_pause_ms &&
-        pool < evictor->vain_pool_bytes + STEP_BYTES)
+        !has_new_values(store))
         return false;
     search->is_sparse = (int64_t)pool > data_bytes(store) / SPARSE_SHARE;
     sent = evict_batch(store, search, wanted);
@@ -276,6 +301,7 @@ send_batch(struct store *store, struct search *search, uint32_t wanted)
     } else {
         evictor->vain_ms = search->wall_ms;
         evictor->vain_pool_bytes = pool_bytes(&store->pool);
+        evictor->was_data_minor = is_data_minor(store);
         evictor->vain_pause_ms = evictor->vain_pause_ms * 2 +
                                  (int64_t)(search->sweeps - before) / SWEEPS_MS;
         if (evictor->vain_pause_ms > VAIN_MOST_MS)
@@ -374,7 +400,7 @@ find_room(struct store *store, uint64_t max_bytes, size_t bytes,
         /* the flag alone, because the collection may have left just now */
         if (atomic_load(&store->is_tier_behind)) return ERR_OK;
         if (has_tier && store->tier->page_out(store, wall_ms)) continue;
-        if (fits_after_loads(store, max_bytes, bytes) ||
+        if (is_data_minor(store) || fits_after_loads(store, max_bytes, bytes) ||
             may_overshoot(store, max_bytes, bytes, policy) ||
             has_repaid(store, &search, max_bytes, bytes))
             return ERR_OK;
@@ -516,7 +542,9 @@ store_short_bytes(const struct store *store)
         !atomic_load_explicit(&store->is_tier_spent, memory_order_relaxed)) {
         return 0; /* values go to disk: nobody has to lose a key for that */
     }
-    if (max_bytes == 0 || look_at_room(store, max_bytes, 0).is_enough) return 0;
+    if (max_bytes == 0 || is_data_minor(store) ||
+        look_at_room(store, max_bytes, 0).is_enough)
+        return 0;
     over = used_bytes(store) + reserve_bytes(max_bytes) - aim_bytes(max_bytes);
     return over > 0 ? (uint64_t)over : (uint64_t)reserve_bytes(max_bytes);
 }

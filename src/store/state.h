@@ -17,6 +17,7 @@
 #include "object/mapped_heap.h"
 #include "store/replicate.h"
 #include "store/table.h"
+#include "store/tier.h"
 #include "types/layout.h"
 
 #include <stdatomic.h>
@@ -63,6 +64,7 @@ struct evictor {
      * wait before the next search. */
     int64_t vain_ms, vain_pause_ms;
     uint64_t vain_pool_bytes; /* of collections then; growth ends the pause */
+    bool was_data_minor;      /* at vain_ms */
     int64_t gave_up_ms;       /* see search.is_gentle */
     /* Candidates that the hands saw recently, and the FRESH or AGED of them. */
     uint32_t sampled, sampled_fresh;
@@ -155,6 +157,9 @@ struct store {
     _Atomic bool is_tier_spent; /* too few values are left to move to disk */
     _Atomic bool is_tier_busy, is_tier_behind; /* see tier.h */
     _Atomic uint64_t fetched, unreadable;
+    struct lock unreadable_lock; /* of the next two; taken last */
+    struct store_key unreadable_keys[UNREADABLE_KEYS_MAX];
+    uint32_t unreadable_key_count;
     _Atomic bool compresses;
     _Atomic bool is_expiry_paused;
     _Atomic uint32_t expire_now; /* the tick of the last store_expire() */

@@ -60,5 +60,11 @@ uint64_t store_disk_bytes(const struct store *store);
 /* Totals since startup: values read from disk, and values found damaged. */
 uint64_t store_fetched(const struct store *store);
 uint64_t store_unreadable(const struct store *store);
+/* Count a failed read, and remember its key unless the list is full. */
+void store_note_unreadable(struct store *store, const struct object *object);
+enum { UNREADABLE_KEYS_MAX = 128 };
+/* Empty that list into `out`, and return its length. The keys have no names. */
+uint32_t store_take_unreadable(struct store *store,
+                               struct store_key out[UNREADABLE_KEYS_MAX]);
 
 #endif

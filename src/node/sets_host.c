@@ -200,6 +200,10 @@ pass_on_health(struct worker *worker)
         sets_reachable(ring->sets, number,
                        replica_health(ring->replica, number) & PEER_REACHABLE,
                        time_of(worker));
+        sets_note_hindered(ring->sets, number,
+                           replica_health(ring->replica, number) &
+                               PEER_PROBATION,
+                           time_of(worker));
     }
     own = replica_health(ring->replica, ring->replica->self);
     sets_allow_leading(ring->sets, !(own & PEER_PASSIVE),

@@ -157,9 +157,7 @@ plan_snapshots(struct log_setup *setup)
 {
     char *name = settings_text(setup->settings, SETTING_APPENDDIRNAME);
     struct log_facts *facts = log_setup_facts(setup);
-    bool is_ordered =
-        settings_int(setup->settings, SETTING_ORDERED_REPLICATION) != 0;
-    bool can_open = !is_ordered && !snapshot_dir_is_reserved(name);
+    bool can_open = !snapshot_dir_is_reserved(name);
     bool is_writable = faccessat(setup->dir_fd, ".", W_OK, 0) == 0;
     bool is_in_ring = save_was_in_ring(setup->node);
     bool has_snapshot = can_open && snapshot_dir_find_autoload(setup->dir_fd);
@@ -183,9 +181,8 @@ plan_snapshots(struct log_setup *setup)
         save_rules_exist(setup->settings)) {
         log_line(LOG_LEVEL_WARNING,
                  "save has no effect, and all data is lost at a restart: %s",
-                 can_open ? "the data directory is not writable"
-                 : is_ordered
-                     ? "experimental-ordered-replication needs appendonly yes"
+                 can_open
+                     ? "the data directory is not writable"
                      : "snapshots need the directory that appenddirname names");
     }
 }

@@ -17,6 +17,8 @@ src_libkula_a_SOURCES += \
 	src/sets/recovered.h \
 	src/sets/repairs.c \
 	src/sets/repairs.h \
+	src/sets/scrub.c \
+	src/sets/scrub.h \
 	src/sets/sets.c \
 	src/sets/sets.h \
 	src/sets/state.h \

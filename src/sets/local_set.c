@@ -246,12 +246,34 @@ local_set_free(struct local_set *local)
     mem_free(local);
 }
 
+static bool
+has_hindered_member(const struct local_set *local)
+{
+    const struct sets *sets = local->sets;
+
+    for (uint32_t i = 0; i < sets->peer_count; i++) {
+        if (sets->peers[i].is_hindered && sets->peers[i].is_reachable &&
+            ring_set_member_index(local->set, sets->peers[i].node) >= 0)
+            return true;
+    }
+    return false;
+}
+
+/* A hindered primary hands over to any member of a higher rank. With a home
+ * data centre, only the members there have one. */
 static enum rset_rank
 rank_in(const struct local_set *local)
 {
-    if (!local->sets->may_lead) return RSET_ANY;
+    const struct sets *sets = local->sets;
+    const struct ring_sets *table = sets->present.table;
+
+    if (!sets->may_lead) return RSET_ANY;
     if (local->set->preferred == local->self) return RSET_FIRST_CHOICE;
-    return local->sets->is_at_home ? RSET_PREFERRED : RSET_ANY;
+    if (sets->is_at_home) return RSET_PREFERRED;
+    return table != NULL && table->rules.home_dc == 0 &&
+                   has_hindered_member(local)
+               ? RSET_PREFERRED
+               : RSET_ANY;
 }
 
 void
@@ -284,9 +306,11 @@ local_set_check(struct local_set *local)
 
     if (!local->is_damaged && later_run == 0) return;
     if (later_run >> 63 != 0) return; /* no stamp is above it */
-    log_event(local, local->is_damaged
-                         ? "an entry did not apply; this copy will be repaired"
-                         : "a later run is known; this copy will be repaired");
+    log_event(local,
+              local->is_damaged
+                  ? "a key is lost, or an entry did not apply; this copy "
+                    "will be repaired"
+                  : "a later run is known; this copy will be repaired");
     local->sets->status.damaged += local->is_damaged;
     local->run = max_u64(local->run, later_run);
     end_log(local);

@@ -13,6 +13,7 @@
 #include "sets/lag.h"
 #include "sets/local_set.h"
 #include "sets/repairs.h"
+#include "sets/scrub.h"
 #include "sets/upkeep.h"
 
 enum {
@@ -129,6 +130,22 @@ sets_reachable(struct sets *sets, uint32_t node, bool is_reachable,
         sets->has_heard = true;
         if (!is_reachable) sets->status.disturbed_ms = time.now_ms;
         directory_pass_on(sets, peer);
+        refresh_all(sets);
+    }
+    guard_leave(sets);
+}
+
+void
+sets_note_hindered(struct sets *sets, uint32_t node, bool is_hindered,
+                   struct sets_time time)
+{
+    struct sets_peer *peer;
+
+    guard_enter(sets, time);
+    peer = directory_peer(sets, node);
+    if (peer->is_hindered != is_hindered) {
+        peer->is_hindered = is_hindered;
+        refresh_all(sets);
     }
     guard_leave(sets);
 }
@@ -322,6 +339,7 @@ sets_tick(struct sets *sets, const struct ring_map *map, uint64_t repair_rate,
                           (local = sets_next_local(sets, &at));)
         memset(local->resume_us, 0, sizeof(local->resume_us));
     sets->repair_rate = repair_rate;
+    sets_scrub_tick(sets);
     check_all(sets);
     sets_upkeep_tick(sets);
     update_status(sets, map);

@@ -66,6 +66,9 @@ void sets_follow(struct sets *sets, const struct sets_layout *layout,
                  struct sets_time time);
 void sets_reachable(struct sets *sets, uint32_t node, bool is_reachable,
                     struct sets_time time);
+/* A peer is on probation, as when its disk is full. Others lead its sets. */
+void sets_note_hindered(struct sets *sets, uint32_t node, bool is_hindered,
+                        struct sets_time time);
 /* Take the primary's role in the sets that prefer this node. A node in the home
  * data centre also takes it from any node elsewhere. */
 void sets_allow_leading(struct sets *sets, bool may_lead, bool is_at_home,
@@ -127,7 +130,7 @@ struct sets_status {
     _Atomic bool has_strays;      /* it may still hold other slots' keys */
     _Atomic bool has_undelivered; /* provisional writes, not yet committed */
     _Atomic uint64_t elections, repairs, backlog_bytes;
-    _Atomic uint64_t damaged; /* copies at which an entry did not apply */
+    _Atomic uint64_t damaged; /* copies that were found damaged */
     /* When a peer last failed or was busy, or a generation began; monotonic. */
     _Atomic int64_t disturbed_ms;
 };

@@ -32,7 +32,7 @@ struct local_set {
     uint64_t base_index;    /* where its log began, if that is known here */
     uint32_t removed;       /* the members that `log` knows to be removed */
     uint32_t repairing;     /* the members that it may be repairing */
-    bool is_damaged;        /* an entry did not apply */
+    bool is_damaged;        /* an entry did not apply, or a key is lost */
     bool has_changed;    /* its keys are no longer those that it began with */
     bool is_heir;        /* it took the place of this node's predecessors */
     bool is_handed_over; /* its successors run here, and have the keys */
@@ -69,6 +69,7 @@ struct sets_peer {
     uint16_t node;
     bool is_reachable;
     bool is_mute;
+    bool is_hindered;        /* it should not lead, as when its disk is full */
     uint64_t told;           /* the last announcement sent to it */
     uint64_t heard;          /* its last announcement */
     struct buf announcement; /* the sets of that one */
@@ -109,6 +110,10 @@ struct sets {
     bool has_heard;        /* the peers' announcements must be read again */
     _Atomic uint64_t *ids; /* owned, by slot */
     _Atomic uint16_t *primaries; /* likewise */
+
+    /* scrub.c */
+    uint32_t scrub_slot;
+    int64_t scrub_ms;
 
     /* upkeep.c */
     struct buf dropped; /* struct dropped_key */

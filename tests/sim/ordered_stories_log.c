@@ -2,10 +2,11 @@
  * Scripted scenarios of ordered replication with commit logs.
  */
 #include "node/inside.h"
-#include "sets/sets.h"
+#include "sets/state.h"
 #include "sim/inside.h"
 #include "sim/ordered_world.h"
 #include "sim/story.h"
+#include "store/replicate.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -207,5 +208,68 @@ CASE(ordered_log, a_power_loss_counts_as_a_loss_once_always_is_turned_off)
     sim_start(sim, primary);
     settle();
     SAYS(sim, third, "GET lock", "$4\r\nmine\r\n");
+    end();
+}
+
+/* The disks fail only once they are asked to sync this write. */
+CASE(ordered_log, with_always_a_follower_acknowledges_only_after_its_sync)
+{
+    struct sim *sim = start(3, LOG_SYNC_ALWAYS);
+    uint32_t primary = leader(), a = (primary + 1) % 3, b = (primary + 2) % 3;
+
+    cr_assert(fill(primary, 1) == 1);
+    (void)sim_run_for(sim, 100);
+    sim_disk(sim, a)->errors[LOG_TASK_SYNC] = EIO;
+    sim_disk(sim, b)->errors[LOG_TASK_SYNC] = EIO;
+    cr_assert(sim_call(sim, primary, "SET lock mine NX")[0] != '+');
+    sim_disk(sim, a)->errors[LOG_TASK_SYNC] = 0;
+    sim_disk(sim, b)->errors[LOG_TASK_SYNC] = 0;
+    end();
+}
+
+CASE(ordered_log, a_primary_with_a_full_disk_hands_over)
+{
+    struct sim *sim = start(3, LOG_SYNC_NO);
+    uint32_t primary = leader(), follower = (primary + 1) % 3;
+
+    sim_disk(sim, primary)->errors[LOG_TASK_MAKE] = ENOSPC;
+    (void)fill(follower, 500);
+    (void)sim_run_for(sim, 3000);
+    cr_assert(leader() != primary);
+    cr_assert(fill(follower, 500) == 500);
+    sim_disk(sim, primary)->errors[LOG_TASK_MAKE] = 0;
+    end();
+}
+
+static void
+damage_and_wait(uint32_t node,
+                bool (*damage)(struct store *, const struct store_key *))
+{
+    struct store *store = sim_store(world.sim, node);
+    const struct store_key key = store_key(store, 0, BYTES_LIT("k"));
+
+    SAYS(world.sim, node, "SET k value", "+OK\r\n");
+    (void)sim_run_for(world.sim, 100);
+    store_lock(store, key.slot);
+    cr_assert(damage(store, &key));
+    store_unlock(store, key.slot);
+    for (uint32_t s = 0; s < 60 && status_at(node)->damaged == 0; s++)
+        (void)sim_run_for(world.sim, 1000);
+    cr_assert(status_at(node)->damaged == 1);
+    /* The oracle still refuses any other damage. */
+    sim_node(world.sim, node)->ring->sets->status.damaged--;
+    settle();
+    for (uint32_t i = 0; i < world.nodes; i++)
+        SAYS(world.sim, i, "GET k", "$5\r\nvalue\r\n");
+}
+
+CASE(ordered_log, the_scrub_repairs_a_primary_and_a_follower)
+{
+    uint32_t primary;
+
+    (void)start(3, LOG_SYNC_NO);
+    primary = leader();
+    damage_and_wait(primary, store_damage_drop);
+    damage_and_wait((primary + 1) % 3, store_damage_flip);
     end();
 }

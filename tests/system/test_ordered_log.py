@@ -1,5 +1,6 @@
 """Ordered replication with the commit log."""
 
+import os
 import shutil
 import threading
 
@@ -119,3 +120,28 @@ def test_values_on_disk_are_changed_and_recovered(start_ring):
         assert "did not apply" not in node.log() and DAMAGED not in node.log()
         client = node.client()
         assert [client.hget(key, "last") for key in keys] == keys
+
+
+@pytest.mark.full
+def test_buffers_evict_no_key_while_the_disk_has_space(start_ring):
+    ring = start_ring(3, *LOGGED, "--maxmemory", "32mb", "--disk-max-bytes",
+                      "1gb", "--maxmemory-policy", "allkeys-lru")
+    client, value = ring[0].client(decode_responses=False), os.urandom(20_000)
+    for batch in range(12):
+        pipeline = client.pipeline(transaction=False)
+        for i in range(400):
+            pipeline.set(f"{batch}:{i}", value)
+        pipeline.execute()
+    assert [node.info()["evicted_keys"] for node in ring] == [0, 0, 0]
+    for node in ring:
+        node.kill()
+    client = ring.start()[1].client(decode_responses=False)
+    assert client.dbsize() == 4800 and client.get("11:399") == value
+
+
+def test_a_single_node_without_a_log_loads_its_snapshot(start_node):
+    node = start_node("--experimental-ordered-replication", "yes")
+    node.call("SET", "k", "v")
+    node.call("SAVE")
+    node.kill()
+    assert node.start().call("GET", "k") == "v"

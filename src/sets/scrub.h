@@ -1,0 +1,17 @@
+/*
+ * scrub.h - find this node's damaged keys, and have their sets repaired.
+ *
+ * A copy that drops a key is no longer whole. It is marked as damaged under the
+ * same hold of the lock, so a primary steps down before a repair could remove
+ * that key from the other copies.
+ */
+#ifndef SETS_SCRUB_H
+#define SETS_SCRUB_H
+
+#include "sets/state.h"
+
+/* Drop the values that could not be read, and verify the next slots. The lock
+ * must be held, and local_set_check() must follow before it is released. */
+void sets_scrub_tick(struct sets *sets);
+
+#endif

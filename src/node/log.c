@@ -52,13 +52,11 @@ log_of(const struct worker *worker)
 
 /* ---- replica sets ---- */
 
-/* Return NULL unless they are kept in the log. */
+/* Return NULL without ordered replication. */
 static struct sets *
 sets_of(const struct node *node)
 {
-    struct sets *sets = node->ring != NULL ? node->ring->sets : NULL;
-
-    return sets != NULL && sets_have_log(sets) ? sets : NULL;
+    return node->ring != NULL ? node->ring->sets : NULL;
 }
 
 static struct sets_time
@@ -91,6 +89,8 @@ give_up_segments(struct worker *worker, struct log *log)
 
     if (upkeep->rewrite.lost > 0 && sets_of(worker->node) != NULL)
         sets_note_lost_values(sets_of(worker->node), time_of(worker));
+    if (is_all && sets_of(worker->node) != NULL)
+        sets_note_log_filled(sets_of(worker->node), log, time_of(worker));
     is_free = hold_sets(worker, is_all ? upkeep->rewrite.since >> 32
                                        : (log_first(log) >> 32) + 1);
     if (!is_free) {

@@ -22,5 +22,10 @@ bool node_has_joined_copies(const struct node *node);
  * Takes ownership of the finished `recovery`. */
 void node_order_log(struct node *node, struct log *log,
                     struct set_recovery *recovery, int64_t wall_ms);
+/* The same for CONFIG SET appendonly yes, with an empty log and recovery. */
+void node_begin_ordered_log(struct node *node, struct log *log,
+                            struct set_recovery *recovery, int64_t wall_ms);
+/* Call before such a log is closed while the node runs. */
+void node_end_ordered_log(struct node *node, int64_t wall_ms);
 
 #endif

@@ -140,6 +140,20 @@ node_order_log(struct node *node, struct log *log,
 }
 
 void
+node_begin_ordered_log(struct node *node, struct log *log,
+                       struct set_recovery *recovery, int64_t wall_ms)
+{
+    sets_begin_log(node->ring->sets, log, recovery,
+                   (struct sets_time){.wall_ms = wall_ms});
+}
+
+void
+node_end_ordered_log(struct node *node, int64_t wall_ms)
+{
+    sets_close_log(node->ring->sets, (struct sets_time){.wall_ms = wall_ms});
+}
+
+void
 sets_host_stop(struct worker *worker, bool is_stopping)
 {
     sets_stop(worker->node->ring->sets, is_stopping, time_of(worker));

@@ -178,6 +178,23 @@ retire(struct log_setup *setup)
     setup->temporary = NULL;
 }
 
+static int64_t
+wall_ms(void)
+{
+    return (int64_t)(clock_wall_us() / 1000);
+}
+
+static struct set_recovery *
+empty_recovery(void)
+{
+    struct set_recovery *recovery = mem_must_zero(sizeof(*recovery));
+
+    recovery->prefix.boot = process_boot_id();
+    log_prefix_finish(&recovery->prefix);
+    set_recovery_finish(recovery);
+    return recovery;
+}
+
 int
 log_setup_open(struct log_setup *setup, const struct log_disk_file *files,
                uint32_t count, bool is_new)
@@ -203,9 +220,11 @@ log_setup_open(struct log_setup *setup, const struct log_disk_file *files,
     for (i = 0; i < count; i++)
         log_adopt(setup->log, files[i].id, files[i].bytes, files[i].has_end);
     if (setup->recovery != NULL) {
-        node_order_log(setup->node, setup->log, setup->recovery,
-                       (int64_t)(clock_wall_us() / 1000));
+        node_order_log(setup->node, setup->log, setup->recovery, wall_ms());
         setup->recovery = NULL;
+    } else if (setup->is_ordered) {
+        node_begin_ordered_log(setup->node, setup->log, empty_recovery(),
+                               wall_ms());
     }
     if (log_disk_start(log_setup_disk(setup), setup->log, moved, setup) !=
         ERR_OK) {
@@ -324,9 +343,22 @@ log_setup_open_empty(struct log_setup *setup)
     return err == ERR_OK ? log_setup_open(setup, NULL, 0, true) : err;
 }
 
+/* A disk tier's log is open already, and cannot change its kind. */
+static void
+follow_order(struct log_setup *setup)
+{
+    bool is_kept = settings_int(setup->settings, SETTING_APPENDONLY) != 0;
+
+    if (!node_is_ordered(setup->node) || log_setup_has_tier(setup)) return;
+    if (setup->is_ordered && !is_kept)
+        node_end_ordered_log(setup->node, wall_ms());
+    setup->is_ordered = is_kept;
+}
+
 void
 log_setup_follow_settings(struct log_setup *setup)
 {
+    follow_order(setup);
     if (setup->temporary != NULL) {
         if (!log_setup_is_wanted(setup)) return;
         log_setup_close(
@@ -342,6 +374,7 @@ log_setup_follow_settings(struct log_setup *setup)
     } else if (log_setup_open_empty(setup) != ERR_OK &&
                settings_compute(setup->settings, SETTING_APPENDONLY,
                                 bytes_str("no")) == ERR_OK) {
+        follow_order(setup);
         log_line(LOG_LEVEL_WARNING,
                  "Cannot open the commit log; appendonly was reset to no");
     }
@@ -356,11 +389,19 @@ log_setup_changed(struct log_setup *setup)
     lock_drop(&setup->lock);
 }
 
-bool
-log_setup_needs_restart(const struct log_setup *setup)
+const char *
+log_setup_refusal(const struct log_setup *setup)
 {
-    return log_setup_is_kept(setup) !=
-           (settings_int(setup->settings, SETTING_APPENDONLY) != 0);
+    if (!node_is_ordered(setup->node) ||
+        setup->is_ordered ==
+            (settings_int(setup->settings, SETTING_APPENDONLY) != 0))
+        return NULL;
+    if (log_setup_has_tier(setup))
+        return "with experimental-ordered-replication and disk-max-bytes it "
+               "can be changed only by a restart";
+    return atomic_load(&node_shared(setup->node)->loading.is_on)
+               ? "it cannot be changed while the data is being loaded"
+               : NULL;
 }
 
 void

@@ -50,7 +50,7 @@ struct log_setup {
     /* Of the log's files: as found at the start; after log_stop, as left.
      * 0 if they lack a change. */
     uint64_t fingerprint;
-    bool is_ordered; /* the log keeps replica sets; set at the start */
+    _Atomic bool is_ordered;       /* the log keeps replica sets */
     struct set_recovery *recovery; /* owned, until such a log is opened */
     pthread_t loader;
     bool has_loader;
@@ -58,8 +58,8 @@ struct log_setup {
 
 /* CONFIG SET of appendonly, appendfsync; any thread. */
 void log_setup_changed(struct log_setup *setup);
-/* Return true if appendonly has a value that this run cannot follow. */
-bool log_setup_needs_restart(const struct log_setup *setup);
+/* Return why the new value of appendonly cannot be followed, or NULL. */
+const char *log_setup_refusal(const struct log_setup *setup);
 /* node_effects.log_kick */
 void log_setup_kick(struct log_setup *setup);
 /* node_effects.open_save_log and close_save_log */

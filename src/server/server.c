@@ -192,9 +192,7 @@ on_config_refused(void *self, enum setting id)
         log_line(LOG_LEVEL_WARNING, "CONFIG SET: %s", why);
         return "Unable to update TLS configuration. Check server logs.";
     }
-    if (id == SETTING_APPENDONLY && log_setup_needs_restart(&server->log))
-        return "with experimental-ordered-replication it can be changed only "
-               "by a restart";
+    if (id == SETTING_APPENDONLY) return log_setup_refusal(&server->log);
     return id == SETTING_DIR ? prepare_refuses_directory(server->settings)
                              : NULL;
 }

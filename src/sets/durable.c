@@ -44,9 +44,13 @@ find_stored(struct durable *durable, uint64_t id)
 void
 durable_open(struct sets *sets, struct log *log, struct set_recovery *recovery)
 {
-    struct durable *durable = mem_must_zero(sizeof(*durable));
+    struct durable *durable = sets->durable_memory;
 
+    if (durable == NULL)
+        durable = sets->durable_memory = mem_must_zero(sizeof(*durable));
     durable->log = log;
+    durable->awaited = durable->synced = 0;
+    durable->has_direct_writes = sets->is_alone;
     durable->is_strict = log_is_strict(log);
     durable->set_log = set_log_new(log, recovery);
     durable->recovery = recovery;
@@ -81,7 +85,10 @@ durable_close(struct sets *sets)
     set_log_free(durable->set_log);
     free_recovery(durable);
     buf_deinit(&durable->scratch);
-    mem_free(durable);
+    durable->touched = NULL;
+    durable->barrier = 0;
+    durable->is_in_step = durable->wants_barrier = false;
+    durable->has_lost_values = durable->is_filling = false;
 }
 
 /* A step must not hold a lone node's own writes, which it could take back. */
@@ -163,7 +170,8 @@ checkpoint(struct durable *durable, struct stored_set *stored)
 {
     const struct local_set *local = stored->local;
     struct buf *out = &durable->scratch;
-    bool is_damaged = local->is_damaged || durable->has_lost_values;
+    bool is_damaged =
+        local->is_damaged || durable->has_lost_values || durable->is_filling;
     uint64_t number;
 
     touch(durable, stored);
@@ -172,7 +180,7 @@ checkpoint(struct durable *durable, struct stored_set *stored)
                          (local->has_voted ? DURABLE_VOTED : 0) |
                          (local->has_changed ? DURABLE_CHANGED : 0) |
                          (is_damaged ? DURABLE_DAMAGED : 0));
-    wire_put_u64(out, local->sets->status.run);
+    wire_put_u64(out, local->sets->logged_run);
     wire_put_u64(out, durable->ran_through);
     rset_checkpoint(local->log, out);
     stored->entry_bytes = 0;

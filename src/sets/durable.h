@@ -30,7 +30,7 @@ struct stored_set {
 };
 
 struct durable {
-    struct log *log; /* borrowed */
+    struct log *_Atomic log; /* borrowed */
     struct set_log *set_log;
     struct set_recovery *recovery; /* owned; NULL once the sets have started */
     struct stored_set *all, *touched; /* owned; those of this step */
@@ -43,6 +43,7 @@ struct durable {
     bool is_strict;         /* appendfsync always */
     bool has_direct_writes; /* a lone node also writes outside the lock */
     bool has_lost_values;
+    bool is_filling; /* opened in this run, and still without the older keys */
     _Atomic uint64_t synced; /* log_synced() at the last durable_poll() */
 };
 

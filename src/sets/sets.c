@@ -45,7 +45,7 @@ sets_new(const struct sets_config *config)
     wire_put_raw(&sets->stopped, config->stopped);
     sets->ids = mem_must_zero(slot_count * sizeof(*sets->ids));
     sets->primaries = mem_must_zero(slot_count * sizeof(*sets->primaries));
-    sets->status.run = guard_mint(sets, 0);
+    sets->logged_run = sets->status.run = guard_mint(sets, 0);
     sets->table = rset_table_new(&(struct rset_table_options){
         .send = send_frame,
         .context = sets,
@@ -63,6 +63,7 @@ sets_free(struct sets *sets)
     if (sets == NULL) return;
     store_set_order(sets->config.store, NULL);
     durable_close(sets);
+    mem_free(sets->durable_memory);
     handover_end(sets);
     rset_table_free(sets->table);
     for (uint32_t i = 0; i < sets->peer_count; i++)
@@ -227,7 +228,7 @@ follow_log(struct sets *sets)
         durable_is_saving(sets))
         return;
     sets->has_saved_run = true;
-    sets->config.save_run(sets->config.log_context, sets->status.run);
+    sets->config.save_run(sets->config.log_context, sets->logged_run);
 }
 
 bool

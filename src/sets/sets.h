@@ -29,8 +29,9 @@ struct sets_config {
     struct sets_links links;
     /* Any thread, with the lock held. */
     void (*log)(void *context, const char *line);
-    /* Called once, before the first frame leaves. The next run gets the stamp,
-     * or a later one, as `last_run`. It shows if a commit log is out of date.
+    /* Called before the first frame leaves, and when the commit log is closed.
+     * The next run gets the stamp, or a later one, as `last_run`. It shows if a
+     * commit log is out of date.
      */
     void (*save_run)(void *context, uint64_t run);
     void *log_context;    /* for both */

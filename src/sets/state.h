@@ -90,7 +90,11 @@ struct sets {
     struct sets_time time;
     struct stamp stamp; /* the last run or tenure */
     struct rset_table *table;
-    struct durable *_Atomic durable; /* owned; NULL without a commit log */
+    struct durable *_Atomic durable; /* NULL without a commit log */
+    /* Owned. It outlives its log, because durable_is_due() takes no lock. */
+    struct durable *durable_memory;
+    uint64_t logged_run; /* names checkpoints; rises when the log is closed */
+    bool is_alone;
     struct generation present, before;
     uint64_t removed[RING_NUMBERS / 64];
     struct sets_peer *peers; /* owned */

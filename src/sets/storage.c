@@ -15,6 +15,58 @@ sets_open_log(struct sets *sets, struct log *log, struct set_recovery *recovery,
     guard_leave(sets);
 }
 
+void
+sets_begin_log(struct sets *sets, struct log *log,
+               struct set_recovery *recovery, struct sets_time time)
+{
+    struct local_set *local;
+
+    guard_enter(sets, time);
+    durable_open(sets, log, recovery);
+    durable_end_recovery(sets);
+    sets->durable->is_filling = true;
+    if (sets->present.table != NULL)
+        sets->durable->ran_through = sets->present.table->epoch;
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
+        durable_attach(local);
+        rset_wait_for_sync(local->log, true);
+        durable_save(local);
+    }
+    guard_leave(sets);
+}
+
+void
+sets_note_log_filled(struct sets *sets, const struct log *log,
+                     struct sets_time time)
+{
+    struct durable *durable;
+
+    guard_enter(sets, time);
+    durable = sets->durable;
+    if (durable != NULL && durable->log == log && durable->is_filling) {
+        durable->is_filling = false;
+        durable_serve(sets, UINT64_MAX);
+    }
+    guard_leave(sets);
+}
+
+/* The new stamp shows a later run that the log's checkpoints are out of date.
+ */
+void
+sets_close_log(struct sets *sets, struct sets_time time)
+{
+    struct local_set *local;
+
+    guard_enter(sets, time);
+    sets->logged_run = guard_mint(sets, 0);
+    sets->config.save_run(sets->config.log_context, sets->logged_run);
+    durable_close(sets);
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));)
+        rset_wait_for_sync(local->log, false);
+    guard_note_progress(sets);
+    guard_leave(sets);
+}
+
 bool
 sets_have_log(const struct sets *sets)
 {
@@ -25,10 +77,10 @@ sets_have_log(const struct sets *sets)
 void
 sets_note_alone(struct sets *sets, bool is_alone, struct sets_time time)
 {
-    if (sets->durable == NULL) return;
     guard_enter(sets, time);
-    sets->durable->has_direct_writes = is_alone;
-    if (is_alone && sets->self == RING_NOBODY) {
+    sets->is_alone = is_alone;
+    if (sets->durable != NULL) sets->durable->has_direct_writes = is_alone;
+    if (sets->durable != NULL && is_alone && sets->self == RING_NOBODY) {
         store_set_order(sets->config.store, NULL);
         durable_end_recovery(sets);
     }
@@ -38,9 +90,8 @@ sets_note_alone(struct sets *sets, bool is_alone, struct sets_time time)
 void
 sets_note_lost_values(struct sets *sets, struct sets_time time)
 {
-    if (sets->durable == NULL) return;
     guard_enter(sets, time);
-    sets->durable->has_lost_values = true;
+    if (sets->durable != NULL) sets->durable->has_lost_values = true;
     durable_serve(sets, UINT64_MAX);
     guard_leave(sets);
 }

@@ -14,6 +14,14 @@
  * ownership of the finished `recovery`. Call it before sets_follow(). */
 void sets_open_log(struct sets *sets, struct log *log,
                    struct set_recovery *recovery, struct sets_time time);
+/* The same for a new, empty log while the sets run. Recovery treats its copies
+ * as damaged until sets_note_log_filled() says that it has all keys. */
+void sets_begin_log(struct sets *sets, struct log *log,
+                    struct set_recovery *recovery, struct sets_time time);
+void sets_note_log_filled(struct sets *sets, const struct log *log,
+                          struct sets_time time);
+/* Go on without the log. No later run trusts it. */
+void sets_close_log(struct sets *sets, struct sets_time time);
 bool sets_have_log(const struct sets *sets);
 /* A lone node changes its keys without entries. */
 void sets_note_alone(struct sets *sets, bool is_alone, struct sets_time time);

@@ -54,10 +54,29 @@ def check_kill(ring):
 
 
 def test_the_whole_ring_is_killed(start_ring):
-    ring = start_ring(3, *LOGGED)
-    with pytest.raises(redis.ResponseError, match="only by a restart"):
-        ring[0].call("CONFIG", "SET", "appendonly", "no")
+    check_kill(start_ring(3, *LOGGED))
+
+
+def turn_log_on(node):
+    rewrites = node.info()["aof_rewrites"]
+    node.call("CONFIG", "SET", "appendonly", "yes")
+    wait_for(lambda: node.info()["aof_rewrites"] > rewrites, "a full log")
+    node.options += ["--appendonly", "yes"]
+
+
+@pytest.mark.full
+def test_the_log_is_turned_on_while_the_ring_runs(start_ring):
+    ring = start_ring(3, *LOGGED, "--appendonly", "no", "--appendfsync",
+                      "always")
+    for value in "first", "second":
+        for node in ring:
+            node.call("CONFIG", "SET", "appendonly", "no")
+        ring[0].call("SET", "early", value)
+        for node in ring:
+            turn_log_on(node)
     check_kill(ring)
+    assert ring[0].call("GET", "early") == "second"
+    assert not any("no member has a whole" in node.log() for node in ring)
 
 
 @pytest.mark.full
@@ -81,6 +100,12 @@ def run_without_the_log(ring, node):
     node.options += ["--appendonly", "yes"]
 
 
+def turn_the_log_off(ring, node):
+    node.call("CONFIG", "SET", "appendonly", "no")
+    ring[0].call("SET", "k", "new")
+    node.kill()
+
+
 def restore_a_snapshot(ring, node):
     node.call("SAVE")
     ring[0].call("SET", "k", "new")
@@ -90,7 +115,8 @@ def restore_a_snapshot(ring, node):
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("outdate", [run_without_the_log, restore_a_snapshot])
+@pytest.mark.parametrize("outdate", [
+    run_without_the_log, turn_the_log_off, restore_a_snapshot])
 def test_a_log_that_is_out_of_date_is_not_trusted(start_ring, outdate):
     ring = start_ring(3, *LOGGED)
     ring[0].call("SET", "k", "old")

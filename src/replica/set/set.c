@@ -210,6 +210,13 @@ rset_synced(struct rset *set, struct position position)
 }
 
 void
+rset_wait_for_sync(struct rset *set, bool waits)
+{
+    set->options.waits_for_sync = waits;
+    if (!waits) rset_synced(set, set->own->position);
+}
+
+void
 rset_flush(struct rset *set, uint32_t to, size_t budget)
 {
     ASSERT(is_peer(set, to));

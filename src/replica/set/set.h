@@ -130,6 +130,8 @@ void rset_link_reset(struct rset *set, uint32_t owner);
 /* ERR_SYNTAX: the message is malformed, and the link should be reset. */
 WARN_UNUSED int rset_receive(struct rset *set, uint32_t from,
                              struct bytes message);
+/* The host has opened or closed its commit log: see waits_for_sync. */
+void rset_wait_for_sync(struct rset *set, bool waits);
 /* The commit log is durable through `position`. */
 void rset_synced(struct rset *set, struct position position);
 /* Send what is due to `to`, with entries until they reach `budget` bytes. Call

@@ -6,6 +6,7 @@ import shutil
 
 import pytest
 
+from cases import ORDERED
 from harness import CTL, run, wait_for
 
 
@@ -182,7 +183,9 @@ def test_corrupt_deletion_is_not_undone(make_ring, in_header):
     for node in ring.start():
         assert contents(node) == EXPECTED
     assert ring[0].call("KULA.LOCAL", "early") is not None
-    assert len(list(segment.parent.glob("*.unread"))) == 2 * in_header
+    # One-way repair removes surplus keys, so no segment need be set aside.
+    unread = 2 if in_header and not ORDERED else 0
+    assert len(list(segment.parent.glob("*.unread"))) == unread
 
 
 def test_torn_writes_on_all_owners_keep_earlier_keys(start_ring):

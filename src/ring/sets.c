@@ -10,6 +10,8 @@
 
 #include <stdlib.h>
 
+enum { FOUNDER = 1 }; /* its node number */
+
 /* Node numbers, ascending, then 0. */
 struct group {
     uint16_t members[RING_OWNERS_MAX];
@@ -71,6 +73,18 @@ present_members(const struct ring_sets *table, uint32_t slot)
     return group;
 }
 
+/* `replicas` may not name the founder's data centre. The founder then keeps the
+ * slots until they have owners. */
+static struct group
+founder_without_copies(const struct ring_map *map)
+{
+    struct group group = {.count = 0};
+
+    if (ring_map_has_member(map, FOUNDER) && ring_map_holds_none(map, FOUNDER))
+        add_member(&group, FOUNDER);
+    return group;
+}
+
 /* Removed nodes are not wanted, unless the slot has no other. If the group is
  * full, an owner that is about to leave gives way to the pending one. That one
  * has no keys, so it is in a first table only if the slot has no owner. */
@@ -92,7 +106,9 @@ wanted_members(const struct ring_sets *table, const struct ring_map *map,
     }
     if (group.count == 0 && list->pending != RING_NOBODY)
         add_member(&group, list->pending);
-    return group.count > 0 ? group : present_members(table, slot);
+    if (group.count > 0) return group;
+    return table != NULL ? present_members(table, slot)
+                         : founder_without_copies(map);
 }
 
 /* The present members that are wanted, or all if none is. */

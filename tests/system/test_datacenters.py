@@ -107,6 +107,21 @@ def test_a_node_outside_replicas_is_a_problem(make_ring):
     assert sorted(row[-1] for row in rows) == ["east", "wset"]
 
 
+@pytest.mark.full
+def test_a_founder_outside_replicas_gives_up_its_slots(make_ring):
+    ring = make_ring(1, "--replicas", "east:1", "--read-quorum", 1,
+                     "--write-quorum", 1, "--bootstrap-expect", 1)
+    ring[0].options += ["--datacenter", "wset"]
+    ring[0].start(wait=False)
+    wait_for(lambda: "founded ring" in ring[0].log())
+    (east,) = ring.add()
+    east.options += ["--datacenter", "east"]
+    east.start(wait=False)
+    wait_for(lambda: re.match(r"NOT HEALTHY: .* its data centre 'wset'\n",
+                              east.ctl("status").stdout))
+    wait_for(lambda: east.call("SET", "key", "value"))
+
+
 def test_adding_one_as_the_manual_says(start_ring):
     ring = start_ring(1, "--replicas", 1, "--read-quorum", 1,
                       "--write-quorum", 1, "--bootstrap-expect", 1)

@@ -321,7 +321,8 @@ bring_back(struct store *store, struct found *found, struct bytes bytes)
     struct journal_image image;
 
     if (!journal_image(bytes, &image) || !is_version_of(object, &image)) {
-        store_note_unreadable(store, object);
+        store_note_unreadable(
+            store, store_key(store, object_db(object), object_key(object)));
         return NULL;
     }
     atomic_fetch_add_explicit(&store->fetched, 1, memory_order_relaxed);

@@ -200,7 +200,8 @@ void
 cold_note_damage(struct store *store, struct object *object)
 {
     value_of(object)[offsetof(struct cold_head, is_damaged)] = true;
-    store_note_unreadable(store, object);
+    store_note_unreadable(
+        store, store_key(store, object_db(object), object_key(object)));
 }
 
 static struct object *

@@ -147,11 +147,8 @@ store_unreadable(const struct store *store)
 }
 
 void
-store_note_unreadable(struct store *store, const struct object *object)
+store_note_unreadable(struct store *store, struct store_key key)
 {
-    struct store_key key =
-        store_key(store, object_db(object), object_key(object));
-
     key.name = bytes_of(NULL, 0);
     atomic_fetch_add_explicit(&store->unreadable, 1, memory_order_relaxed);
     lock_take(&store->unreadable_lock);

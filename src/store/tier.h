@@ -61,7 +61,7 @@ uint64_t store_disk_bytes(const struct store *store);
 uint64_t store_fetched(const struct store *store);
 uint64_t store_unreadable(const struct store *store);
 /* Count a failed read, and remember its key unless the list is full. */
-void store_note_unreadable(struct store *store, const struct object *object);
+void store_note_unreadable(struct store *store, struct store_key key);
 enum { UNREADABLE_KEYS_MAX = 128 };
 /* Empty that list into `out`, and return its length. The keys have no names. */
 uint32_t store_take_unreadable(struct store *store,

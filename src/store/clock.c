@@ -1,11 +1,37 @@
 #include "store/clock.h"
 
+#include "store/order.h"
 #include "store/replicate.h"
+#include "store/write_context.h"
+
+bool
+clock_marks_stamps(const struct store *store, uint32_t slot)
+{
+    const struct write_context *context;
+
+    if (store->ring == NULL) return false;
+    context = store->ring->slots[slot].context;
+    return order_of_store(store) != NULL ||
+           (context != NULL && context->is_provisional);
+}
+
+static struct stamp
+marked(const struct store *store, const struct slot *slot)
+{
+    uint32_t at = (uint32_t)(slot - store->slots);
+    const struct write_context *context = store->ring->slots[at].context;
+
+    return clock_marks_stamps(store, at)
+               ? stamp_marked(slot->clock,
+                              context != NULL && context->is_provisional)
+               : slot->clock;
+}
 
 struct stamp
 clock_mint(struct store *store, struct slot *slot, int64_t wall_ms)
 {
     slot->clock = stamp_next(slot->clock, wall_ms, store->node);
+    if (store->ring != NULL) slot->clock = marked(store, slot);
     if (UNLIKELY(slot->clock.bits > atomic_load_explicit(&store->stamp_mark,
                                                          memory_order_relaxed)))
         store_note_stamp(store, slot->clock);

@@ -59,6 +59,8 @@ src_libkula_a_SOURCES += \
 	src/store/pinning.c \
 	src/store/pinning.h \
 	src/store/pressure.h \
+	src/store/provisional.c \
+	src/store/provisional.h \
 	src/store/ranges.c \
 	src/store/read.c \
 	src/store/replicate.h \

@@ -30,6 +30,7 @@ struct write_context {
     /* The receiver cannot ask for a base that it lacks. A plain string may have
      * been written just now, so its first edit is captured as a whole value. */
     bool is_self_contained;
+    bool is_provisional;             /* see stamp_is_provisional() */
     struct captured_change *changes; /* owned; in the order they were made */
     uint32_t count, room;
     struct buf bytes;

@@ -244,8 +244,39 @@ counter_rebase(struct bytes value, int64_t base, struct stamp stamp,
 }
 
 size_t
+counter_provisional(struct bytes value, struct stamp since, uint8_t *out,
+                    struct stamp *oldest)
+{
+    struct stamp base = counter_base_stamp(value);
+    bool has_base = stamp_is_provisional(base) && base.bits > since.bits;
+    size_t count = share_count(value), kept = 0;
+
+    *oldest = has_base ? base : STAMP_NEVER;
+    for (size_t i = 0; i < count; i++) {
+        struct share share = share_get(value, i);
+
+        if (!stamp_is_provisional((struct stamp){share.birth}) ||
+            share.stamp <= since.bits)
+            continue;
+        if (oldest->bits == 0) oldest->bits = share.birth;
+        share_put(out, kept++, share);
+    }
+    has_base |= stamp_node(base) == 0;
+    counter_begin(out, has_base ? counter_base(value) : 0,
+                  has_base ? base : STAMP_NEVER);
+    return COUNTER_BASE_BYTES + kept * COUNTER_SHARE_BYTES;
+}
+
+size_t
 counter_add(struct bytes value, int64_t delta, struct stamp stamp,
             struct stamp life, uint8_t *out)
+{
+    return counter_add_marked(value, delta, stamp, life, false, out);
+}
+
+size_t
+counter_add_marked(struct bytes value, int64_t delta, struct stamp stamp,
+                   struct stamp life, bool has_marks, uint8_t *out)
 {
     size_t count = share_count(value), size = value.size, i;
     struct share share;
@@ -256,6 +287,9 @@ counter_add(struct bytes value, int64_t delta, struct stamp stamp,
         share = share_get(value, i - 1);
         if (share.birth < life.bits) break;
         if (stamp_node((struct stamp){share.birth}) != stamp_node(stamp))
+            continue;
+        if (has_marks && stamp_is_provisional((struct stamp){share.birth}) !=
+                             stamp_is_provisional(stamp))
             continue;
         share.stamp = stamp.bits;
         share.amount = (int64_t)((uint64_t)share.amount + (uint64_t)delta);

@@ -68,6 +68,14 @@ size_t counter_rebase(struct bytes value, int64_t base, struct stamp stamp,
  */
 size_t counter_add(struct bytes value, int64_t delta, struct stamp stamp,
                    struct stamp life, uint8_t *out);
+/* With `has_marks`, provisional increments have a share of their own. */
+size_t counter_add_marked(struct bytes value, int64_t delta, struct stamp stamp,
+                          struct stamp life, bool has_marks, uint8_t *out);
+/* Keep only what provisional writes after `since` have made. A base that no
+ * node wrote stays too, because it ends an expired counter. Set *oldest to the
+ * first such write, or STAMP_NEVER. `out` has COUNTER_BYTES_MAX bytes. */
+size_t counter_provisional(struct bytes value, struct stamp since, uint8_t *out,
+                           struct stamp *oldest);
 
 /*
  * Merges two copies of one counter: the base with the larger stamp, and of

@@ -59,4 +59,20 @@ stamp_next(struct stamp last, int64_t wall_ms, uint32_t node)
     return (struct stamp){tick << STAMP_NODE_BITS | node};
 }
 
+/* With ordered replication, an odd counter marks a provisional write. */
+static inline bool
+stamp_is_provisional(struct stamp stamp)
+{
+    return stamp.bits >> STAMP_NODE_BITS & 1;
+}
+
+/* Return the stamp, or its successor, with that mark set or clear. */
+static inline struct stamp
+stamp_marked(struct stamp stamp, bool is_provisional)
+{
+    if (stamp_is_provisional(stamp) != is_provisional)
+        stamp.bits += UINT64_C(1) << STAMP_NODE_BITS;
+    return stamp;
+}
+
 #endif

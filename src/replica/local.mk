@@ -58,6 +58,7 @@ src_libkula_a_SOURCES += \
 	src/replica/set/copy.c \
 	src/replica/set/election.c \
 	src/replica/set/follow.c \
+	src/replica/set/fork.c \
 	src/replica/set/message.c \
 	src/replica/set/message.h \
 	src/replica/set/peers.c \

@@ -61,14 +61,22 @@ unneeded(const struct rset *set)
     return index;
 }
 
-/* Uncommitted entries always stay. So a follower that falls behind the backlog
- * has nothing that a commit quorum of other owners lacks. */
+/* Uncommitted entries stay. So a follower that falls behind the backlog has
+ * nothing that a commit quorum of other owners lacks. Only a stalled primary
+ * drops them, since it may take provisional writes for hours, and its followers
+ * do likewise. */
 void
 set_commit_trim(struct rset *set, size_t backlog_bytes)
 {
-    uint64_t through = unneeded(set);
+    uint64_t through = unneeded(set), limit = set->own->commit;
 
-    while (set->base.index < set->own->commit &&
+    if (set->is_stalled) {
+        limit = set->own->position.index;
+    } else if (set->own->role == SET_FOLLOWER && through > limit &&
+               set->own->position.tenure == set->own->promise) {
+        limit = min_u64(through, set->own->position.index);
+    }
+    while (set->base.index < limit &&
            (set->base.index < through || set->backlog.bytes > backlog_bytes)) {
         set->base.tenure = byte_queue_at(&set->backlog, 0)->tag;
         set->base.index++;

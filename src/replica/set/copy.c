@@ -79,6 +79,7 @@ durable_part(const struct set_status *status)
                                .floor = status->floor,
                                .may_have_lost = status->may_have_lost,
                                .is_repairing = status->is_repairing,
+                               .is_forked = status->is_forked,
                                .is_damaged = status->is_damaged};
 }
 

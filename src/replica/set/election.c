@@ -29,7 +29,8 @@ has_quorum(const struct rset *set, uint32_t group, uint32_t candidate)
     const struct set_status *own = &set->owners[candidate].status;
     uint32_t votes = 0;
 
-    if (!set_status_is_whole(own)) return false;
+    if (!set_status_is_whole(own) && (!own->is_forked || own->may_have_lost))
+        return false;
     for (uint32_t i = 0; i < set->options.owners; i++) {
         const struct set_status *voter = &set->owners[i].status;
 
@@ -57,8 +58,8 @@ is_better(const struct rset *set, const struct set_status *a,
     if (a->is_damaged != b->is_damaged && losses < set->options.quorum)
         return b->is_damaged;
     if (position_equal(a->position, b->position))
-        return a->is_repairing + a->is_damaged <
-               b->is_repairing + b->is_damaged;
+        return 2 * (a->is_repairing + a->is_damaged) - a->is_forked <
+               2 * (b->is_repairing + b->is_damaged) - b->is_forked;
     return position_less(b->position, a->position);
 }
 
@@ -97,6 +98,32 @@ reachable(const struct rset *set, enum set_role leader)
             group |= 1U << i;
     }
     return group;
+}
+
+bool
+set_election_is_possible(const struct rset *set)
+{
+    uint32_t group = reachable(set, SET_PRIMARY);
+
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        if (includes(group, i) &&
+            (set->owners[i].status.leader == SET_PRIMARY ||
+             has_quorum(set, group, i)))
+            return true;
+    }
+    return size_of(group) >= set_remaining(set);
+}
+
+/* All other copies would have to be repaired from a forked one. */
+static bool
+defers_to_whole_copy(const struct rset *set, uint32_t group)
+{
+    for (uint32_t i = 0; set->own->is_forked && i < set->options.owners; i++) {
+        if (includes(group, i) && set_status_is_whole(&set->owners[i].status) &&
+            has_quorum(set, group, i))
+            return true;
+    }
+    return false;
 }
 
 static uint32_t
@@ -213,6 +240,7 @@ promise(struct rset *set, uint64_t tenure, enum set_role role)
 {
     ASSERT(tenure > set->own->promise);
     set->own->promise = tenure;
+    set->own->is_withholding = set->has_provisional;
     set->is_receiving = false; /* a repair belongs to one tenure */
     set->recovery_end = (struct position){0};
     take_role(set, role);
@@ -243,6 +271,18 @@ continue_from_mixed_copy(struct rset *set)
     set_copy_save(set);
 }
 
+/* Its provisional writes become part of a log that no other copy matches. */
+static void
+continue_from_forked_copy(struct rset *set)
+{
+    struct set_status *own = set->own;
+
+    own->is_repairing = own->is_forked = false;
+    set_copy_jump(set,
+                  (struct position){own->promise, own->position.index + 1});
+    set_copy_save(set);
+}
+
 static void
 begin_tenure(struct rset *set)
 {
@@ -251,6 +291,7 @@ begin_tenure(struct rset *set)
     take_role(set, SET_PRIMARY);
     for (uint32_t i = 0; i < set->options.owners; i++)
         set->owners[i].stream.state = STREAM_NONE;
+    if (set->own->is_forked) continue_from_forked_copy(set);
     if (set->own->is_repairing) continue_from_mixed_copy(set);
     set_copy_append(set, &first);
     set->first_index = first.position.index;
@@ -303,11 +344,12 @@ set_election_advance(struct rset *set)
                        : SET_FOLLOWER);
     follow_later_tenures(set);
     own->wants_to_lead = RSET_ANY;
-    if (set->rank != RSET_ANY && !own->is_stopping &&
+    if (set->rank != RSET_ANY && !own->is_stopping && !own->is_forked &&
         has_quorum(set, reachable(set, SET_PRIMARY), set->options.self))
         own->wants_to_lead = (uint8_t)set->rank;
     if (own->role == SET_FOLLOWER && own->leader == SET_FOLLOWER &&
         preferred_owner(set) == NULL && !has_handed_over(set) &&
+        !defers_to_whole_copy(set, reachable(set, SET_FOLLOWER)) &&
         wins_with(set, reachable(set, SET_FOLLOWER)))
         stand(set);
     if (own->role == SET_CANDIDATE && wins_with(set, voters(set)))

@@ -57,7 +57,12 @@ take_entries(struct rset *set, struct bytes body)
 static int
 begin_repair(struct rset *set, const struct set_message *message)
 {
+    if (set->own->is_withholding) {
+        set_peers_restart_streams(set);
+        return ERR_OK;
+    }
     if (!set_sessions_read(&set->sessions, message->body)) return ERR_SYNTAX;
+    set->own->is_forked = false;
     set->is_receiving = true;
     set->cursor = message->status.position;
     set->repairs++;

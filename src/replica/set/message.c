@@ -7,7 +7,9 @@ enum {
     WANTS_TO_LEAD = 8,
     IS_DAMAGED = 16,
     IS_FIRST_CHOICE = 32,
-    ALL_FLAGS = 63
+    IS_FORKED = 64,
+    IS_WITHHOLDING = 128,
+    ALL_FLAGS = 255
 };
 
 /* Far above any real index, and far from overflow. */
@@ -57,6 +59,8 @@ set_status_write(const struct set_status *status, struct buf *out)
                              (status->is_repairing ? IS_REPAIRING : 0U) |
                              (status->is_stopping ? IS_STOPPING : 0U) |
                              (status->is_damaged ? IS_DAMAGED : 0U) |
+                             (status->is_forked ? IS_FORKED : 0U) |
+                             (status->is_withholding ? IS_WITHHOLDING : 0U) |
                              (status->wants_to_lead ? WANTS_TO_LEAD : 0U) |
                              (status->wants_to_lead == RSET_FIRST_CHOICE
                                   ? IS_FIRST_CHOICE
@@ -83,6 +87,8 @@ set_status_read(struct wire_reader *in)
     status.is_repairing = flags & IS_REPAIRING;
     status.is_stopping = flags & IS_STOPPING;
     status.is_damaged = flags & IS_DAMAGED;
+    status.is_forked = flags & IS_FORKED;
+    status.is_withholding = flags & IS_WITHHOLDING;
     if (flags & WANTS_TO_LEAD)
         status.wants_to_lead =
             flags & IS_FIRST_CHOICE ? RSET_FIRST_CHOICE : RSET_PREFERRED;

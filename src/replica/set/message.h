@@ -27,7 +27,9 @@ struct set_status {
     enum set_role
         leader; /* of the promise's holder, if reachable and at work */
     bool may_have_lost, is_repairing, is_stopping;
-    bool is_damaged;       /* it lacks keys that its position includes */
+    bool is_damaged;     /* it lacks keys that its position includes */
+    bool is_forked;      /* is_repairing, but only provisional writes differ */
+    bool is_withholding; /* it must deliver those before it is repaired */
     uint8_t wants_to_lead; /* its enum rset_rank, if it would win an election */
 };
 

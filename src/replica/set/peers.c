@@ -24,6 +24,16 @@ set_peers_ask(struct rset *set, uint32_t owner)
     return set->round;
 }
 
+/* A gap in the sequence has that effect. */
+void
+set_peers_restart_streams(struct rset *set)
+{
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        set->owners[i].sent++;
+        set->owners[i].must_tell = true;
+    }
+}
+
 void
 set_peers_changed(const struct rset *set)
 {
@@ -45,7 +55,8 @@ set_peers_has_news(const struct rset *set, uint32_t to)
         told->may_have_lost != own->may_have_lost ||
         told->is_repairing != own->is_repairing ||
         told->is_stopping != own->is_stopping ||
-
+        told->is_forked != own->is_forked ||
+        told->is_withholding != own->is_withholding ||
         told->wants_to_lead != own->wants_to_lead)
         return true;
     if (own->role == SET_PRIMARY) {

@@ -20,7 +20,9 @@ check_invariants(const struct rset *set)
     ASSERT(own->commit <= own->position.index);
     ASSERT(set->base.index + set->backlog.count == own->position.index);
     ASSERT(!own->is_repairing || (set->backlog.count == 0 && own->commit == 0));
+    ASSERT(!own->is_forked || (own->is_repairing && !own->is_damaged));
     if (set->is_receiving) {
+        ASSERT(!own->is_forked && !own->is_withholding);
         ASSERT(own->is_repairing && own->role == SET_FOLLOWER);
         ASSERT(set->cursor.tenure == own->promise);
     }
@@ -43,6 +45,7 @@ advance(struct rset *set)
 {
     set_follow_recover(set);
     set_election_advance(set);
+    set->is_stalled = set_fork_is_stalled(set);
     set_commit_advance(set);
     report_change(set);
 }
@@ -89,12 +92,13 @@ rset_start(struct rset *set, enum rset_start how)
 
     if (how == RSET_STOPPED) {
         own->floor = set_status_claim(own);
-        own->is_repairing = own->is_damaged = false;
+        own->is_repairing = own->is_damaged = own->is_forked = false;
         set_sessions_clear(&set->sessions);
         set_copy_jump(set, (struct position){0});
     }
     if (how == RSET_DAMAGED) own->is_repairing = own->is_damaged = true;
     own->is_repairing |= how == RSET_UNFILLED;
+    own->is_forked &= own->is_repairing && !own->is_damaged;
     own->may_have_lost |= how == RSET_TRUNCATED || how == RSET_DAMAGED;
     set_copy_save(set);
     for (uint32_t i = 0; i < set->options.owners; i++)
@@ -132,6 +136,39 @@ rset_trim(struct rset *set, size_t backlog_bytes)
 {
     set_commit_trim(set, backlog_bytes);
     report_change(set);
+}
+
+void
+rset_withhold(struct rset *set, bool has_provisional, uint64_t delivered_to)
+{
+    bool is_withholding =
+        has_provisional && !set->is_receiving &&
+        (delivered_to == 0 || delivered_to != set->own->promise);
+
+    set->has_provisional = has_provisional;
+    if (set->own->is_withholding == is_withholding) return;
+    set->own->is_withholding = is_withholding;
+    report_change(set);
+}
+
+void
+rset_fork(struct rset *set)
+{
+    struct set_status *own = set->own;
+    bool is_detached = own->is_repairing && !set->is_receiving;
+
+    ASSERT(own->role != SET_PRIMARY);
+    set->is_receiving = false;
+    rset_withhold(set, true, 0);
+    if (is_detached) return;
+    own->is_forked =
+        !own->is_repairing && !position_less(own->position, own->floor);
+    own->is_repairing = true;
+    set->repairs++;
+    set_copy_jump(set, own->position);
+    set_copy_save(set);
+    set_peers_restart_streams(set);
+    advance(set);
 }
 
 static bool
@@ -248,7 +285,7 @@ static bool
 takes_requests(const struct rset *set)
 {
     return set->own->role == SET_PRIMARY && set->own->leader == SET_PRIMARY &&
-           !set_election_is_yielding(set) &&
+           !set->is_stalled && !set_election_is_yielding(set) &&
            set->backlog.bytes <= set->options.backlog_max;
 }
 

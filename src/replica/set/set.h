@@ -235,6 +235,30 @@ struct rset_read rset_begin_read(struct rset *set, uint32_t copies);
 bool rset_poll_read(struct rset *set, struct rset_read *read,
                     struct rset_ticket *ticket);
 
+/* ---- Without a quorum ---- */
+
+struct rset_outage {
+    /* The owner that should take provisional writes. RSET_NO_OWNER: the set can
+     * commit or elect, or a reachable primary decides that. */
+    uint32_t acting;
+    uint32_t
+        holder;    /* the reachable holder of our promise, if it was elected */
+    bool has_keys; /* this copy is as good as any that can be expected */
+    bool is_detached; /* it neither follows the log nor is being repaired */
+    bool may_append;  /* at a primary, even if it is stalled or its backlog full
+                       */
+};
+
+struct rset_outage rset_outage(const struct rset *set);
+/* Say whether the keys have provisional writes that may not have committed, and
+ * which tenure's primary has them all. No other primary may repair this copy.
+ */
+void rset_withhold(struct rset *set, bool has_provisional,
+                   uint64_t delivered_to);
+/* Call before changing the keys without an entry; not at a primary. The copy
+ * goes on voting and standing with its position, and needs a repair. */
+void rset_fork(struct rset *set);
+
 /* ---- Repair ---- */
 
 /* Send part of the comparison. Keys in it must be the current ones. Returns

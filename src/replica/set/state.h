@@ -46,6 +46,9 @@ struct rset {
     uint64_t later_run;
     uint64_t first_index; /* at a primary: that of its tenure's first entry */
 
+    bool has_provisional; /* see rset_withhold() */
+    bool is_stalled;      /* a primary that has no commit quorum to send to */
+
     /* A repair is under way, and has applied entries through `cursor`. */
     bool is_receiving;
     struct position cursor;
@@ -140,6 +143,8 @@ void set_commit_trim(struct rset *set, size_t backlog_bytes);
 uint32_t set_peers_leader(const struct rset *set);
 /* Have `owner` answer with a status that echoes a new round. */
 uint64_t set_peers_ask(struct rset *set, uint32_t owner);
+/* Have the primary decide again how this copy catches up. */
+void set_peers_restart_streams(struct rset *set);
 /* Tell the links that a flush may be due. */
 void set_peers_changed(const struct rset *set);
 bool set_peers_has_news(const struct rset *set, uint32_t to);
@@ -152,9 +157,15 @@ bool set_peers_hear(struct rset *set, uint32_t from,
 /* ---- election.c ---- */
 
 void set_election_advance(struct rset *set);
+/* Return true if a reachable owner has a primary, or one can be elected. */
+bool set_election_is_possible(const struct rset *set);
 /* Return true if the primary takes no writes because it is about to step down.
  */
 bool set_election_is_yielding(const struct rset *set);
+
+/* ---- fork.c: what happens without a quorum ---- */
+
+bool set_fork_is_stalled(const struct rset *set);
 
 /* ---- stream.c: the primary's side of replication and repair ---- */
 

@@ -84,7 +84,7 @@ choose(struct rset *set, uint32_t to)
     if (!needs_repair(set, status)) {
         stream->state = STREAM_ENTRIES;
         stream->sent = status->position.index;
-    } else if (may_overwrite(set, to)) {
+    } else if (!status->is_withholding && may_overwrite(set, to)) {
         begin_repair(set, to);
     }
 }

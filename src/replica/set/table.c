@@ -238,11 +238,20 @@ rset_table_receive(struct rset_table *table, uint16_t node, struct bytes frame)
         const struct row *row = find_row(table, id);
         uint32_t owner = owner_of(row, node);
 
+        if (id == 0 && row == NULL && table->options.receive != NULL &&
+            !table->options.receive(table->options.context, node, message))
+            error = ERR_SYNTAX;
         if (row != NULL && owner != RSET_NO_OWNER &&
             rset_receive(row->set, owner, message) != ERR_OK)
             error = ERR_SYNTAX;
     }
     return taken < 0 ? taken : error;
+}
+
+void
+rset_table_send(struct rset_table *table, uint16_t node, struct bytes message)
+{
+    channel_put(&peer_of(table, node)->channel, 0, message);
 }
 
 bool

@@ -16,6 +16,8 @@ struct rset_table_options {
     /* Deliver a frame to rset_table_receive() at `node`, in order. Call
      * rset_table_link_reset() if any may have been lost. */
     void (*send)(void *context, uint16_t node, struct bytes frame);
+    /* Optional. Take a message of rset_table_send(); false: it is malformed. */
+    bool (*receive)(void *context, uint16_t node, struct bytes message);
     void *context;
     uint64_t run;       /* greater than in any earlier table of this node */
     size_t frame_max;   /* bytes, besides a header of at most 30 */
@@ -43,6 +45,9 @@ void rset_table_link_reset(struct rset_table *table, uint16_t node);
 /* After an error, the link should be reset. */
 WARN_UNUSED int rset_table_receive(struct rset_table *table, uint16_t node,
                                    struct bytes frame);
+/* Add a message of the host to the stream. */
+void rset_table_send(struct rset_table *table, uint16_t node,
+                     struct bytes message);
 /* Send at most one frame to `node`. Returns false if nothing was due. */
 bool rset_table_flush(struct rset_table *table, uint16_t node);
 

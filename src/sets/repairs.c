@@ -19,7 +19,8 @@ is_urgent(const struct local_set *local, uint32_t follower)
         others += member >= 0 && (uint32_t)member != follower &&
                   sets->peers[i].is_reachable;
     }
-    return others < local->set->quorum || !rset_info(local->log).is_established;
+    return others < local->set->quorum ||
+           rset_outage(local->log).acting == local->self;
 }
 
 /* The rate is for the follower's node, whose sets share it by their slots. */

@@ -241,7 +241,7 @@ CASE(ordered, a_limited_join_takes_its_time_and_can_be_cancelled)
 {
     struct sim *sim = start(3, 4);
 
-    fill(0, 300, 1000);
+    fill(0, 1000, 1000);
     SAYS(sim, 0, "CONFIG SET transfer-rate 10kb", "+OK\r\n");
     sim_start(sim, 3);
     (void)sim_run_for(sim, 8000);
@@ -251,8 +251,9 @@ CASE(ordered, a_limited_join_takes_its_time_and_can_be_cancelled)
     cr_assert(sim_call(sim, 0, "KULA.TOPOLOGY APPLY CANCEL")[0] != '-');
     cr_assert(ordered_settle(&world), "%s", world.failure);
     cr_assert(store_count(sim_store(sim, 3), 0) == 0);
-    cr_assert(sets_status(sets_at(3))->received_bytes < 150 * 1000);
-    SAYS(sim, 3, "DBSIZE", ":301\r\n");
+    /* Each generation's primary may send a first piece at once. */
+    cr_assert(sets_status(sets_at(3))->received_bytes < 400 * 1000);
+    SAYS(sim, 3, "DBSIZE", ":1001\r\n");
     end();
 }
 

@@ -90,13 +90,12 @@ CASE(ordered_log, a_killed_follower_catches_up_without_a_repair)
 {
     struct sim *sim = start(3, LOG_SYNC_NO);
     uint32_t primary = leader(), follower = (primary + 1) % 3;
-    uint64_t repairs = status_at(primary)->repairs;
 
     sim_crash(sim, follower, false);
     cr_assert(fill(primary, 20) == 20);
     sim_start(sim, follower);
     settle();
-    cr_assert(status_at(primary)->repairs == repairs);
+    cr_assert(status_at(follower)->received_bytes == 0);
     cr_assert(store_count(sim_store(sim, follower), 0) == 20);
     end();
 }

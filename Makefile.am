@@ -94,6 +94,7 @@ include src/command/local.mk
 include src/script/local.mk
 include src/replica/local.mk
 include src/repair/local.mk
+include src/provisional/local.mk
 include src/sets/local.mk
 include src/topology/local.mk
 include src/coord/local.mk

@@ -18,6 +18,8 @@ run_in_set(struct coord *coord, struct cmd_call *call)
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
 
+    if (UNLIKELY(coord->op != NULL && op_has(coord->op, OP_KEY_BY_KEY)))
+        return multi_key_run(coord, call);
     if (set_route_is_bound(coord) || route_has_one_list(coord, keys, count))
         return set_route_run(coord, call,
                              sets_id(coord->ordered.sets, keys[0].slot));

@@ -144,6 +144,8 @@ src_libkula_a_SOURCES += \
 	src/coord/ordered/scope.h \
 	src/coord/ordered/sequences.c \
 	src/coord/ordered/sequences.h \
+	src/coord/ordered/sloppy.c \
+	src/coord/ordered/sloppy.h \
 	src/coord/ordered/state.h \
 	src/coord/ordered/turn.c \
 	src/coord/ordered/turn.h \

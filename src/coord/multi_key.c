@@ -68,6 +68,9 @@ part_of_key(struct coord *coord, struct parts *parts,
     uint32_t slot = one->keys->slot;
     struct place place;
 
+    if (coord_is_ordered(coord) && coord->op != NULL &&
+        op_has(coord->op, OP_KEY_BY_KEY))
+        return part_for(parts, one, RING_NOBODY, NULL);
     if (coord_is_ordered(coord))
         return part_of_set(parts, one, sets_id(coord->ordered.sets, slot));
     place = route_place(coord, one, (one->spec->flags & CMD_WRITE) != 0);

@@ -91,6 +91,7 @@ enum op_history {
     OP_OWNS_CLIENT = 1 << 8,  /* an EXEC that may change its connection */
     OP_HAS_BRANCH = 1 << 9,   /* a KULA.STAGE that has found its branch */
     OP_ONE_OF_MANY = 1 << 10, /* see BRANCH_ONE_OF_MANY */
+    OP_KEY_BY_KEY = 1 << 12,  /* a stand-in runs it, one key at a time */
     OP_NOT_DIRECT = 1 << 11,  /* a direct read found different versions */
 };
 

@@ -95,8 +95,7 @@ may_evict(void *self, uint32_t slot)
 {
     const struct ring *ring = self;
 
-    if (ring->sets != NULL)
-        return sets_primary(ring->sets, slot) == ring->replica->self;
+    if (ring->sets != NULL) return sets_may_evict(ring->sets, slot);
     return ring->replica->slots[slot].tenure == TENURE_HELD;
 }
 

@@ -444,7 +444,9 @@ struct ring {
     struct evictions *evictions;
     uint64_t sets_layout_epoch, sets_epoch; /* that the sets have followed */
     uint32_t sets_health_epoch;
-    int64_t sets_transfer_ms;     /* when no repair was last seen, */
+    int64_t sets_transfer_ms;            /* when no repair was last seen, */
+    struct stamp sets_committed_through; /* on all members */
+    int64_t sets_forks_ms;        /* until when other nodes may have forks */
     uint64_t sets_transfer_bytes; /* and the bytes received until then */
     uint32_t sets_transfer_slots, sets_transfer_left;
     struct keeper *keeper;

@@ -14,6 +14,7 @@
 #include "coord/coord.h"
 #include "node/findings.h"
 #include "node/inside.h"
+#include "node/sets_host.h"
 #include "node/timing.h"
 #include "repair/held.h"
 #include "repair/keeper.h"
@@ -191,7 +192,7 @@ own_figures(const struct report *report)
     figures.ops_per_s =
         rates_get(&report->call->env->shared->rates, RATE_COMMANDS);
     if (report->replica == NULL) return figures;
-    figures.hints = held_hint_count(report->replica);
+    figures.hints = sets_host_hint_count(report->ring);
     figures.dirty = load_32(&report->replica->dirty_slots);
     figures.unsettled = load_32(&report->replica->unsettled) +
                         load_32(&report->replica->lacking);
@@ -584,6 +585,8 @@ hint_bytes(const struct report *report)
     struct store_stats stats = {0};
     struct store *held;
 
+    if (report->ring != NULL && report->ring->sets != NULL)
+        return sets_status(report->ring->sets)->hint_bytes;
     if (hints == NULL) return 0;
     held = atomic_load_explicit(&report->replica->held, memory_order_acquire);
     if (held != NULL) store_stats(held, &stats);
@@ -599,7 +602,8 @@ put_hints(struct report *report)
     size_t place;
 
     reply_map(report->reply, 6);
-    put_int(report, "total", hints != NULL ? hints_count(hints) : 0);
+    put_int(report, "total",
+            report->ring != NULL ? sets_host_hint_count(report->ring) : 0);
     put_int(report, "bytes", hint_bytes(report));
     put_int(report, "max_bytes",
             report->replica != NULL ? load_64(&report->replica->hints_max_bytes)

@@ -9,6 +9,7 @@
 #include "base/number.h"
 #include "node/control.h"
 #include "node/inside.h"
+#include "node/sets_host.h"
 #include "repair/held.h"
 #include "replica/datacenters.h"
 #include "replica/give.h"
@@ -105,7 +106,7 @@ check_node(const struct ring *ring, const uint8_t *peers,
         return;
     }
     check_slots(ring, peers, map, reasons);
-    add(reasons, held_hint_count(ring->replica),
+    add(reasons, sets_host_hint_count(ring),
         "hints on this node are not delivered yet");
 }
 

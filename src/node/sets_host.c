@@ -3,6 +3,7 @@
 #include "coord/coord.h"
 #include "member/layout.h"
 #include "node/log.h"
+#include "repair/held.h"
 #include "replica/give.h"
 #include "sets/storage.h"
 #include "topology/topology.h"
@@ -11,6 +12,8 @@ enum {
     BACKLOG_SHARE = 32, /* of maxmemory */
     BACKLOG_MIN = 1 << 20,
     BACKLOG_MAX = 64 << 20,
+    PRESSURE_WAIT_MS = 2 * 60 * 1000, /* in place of forget-after */
+    FORKS_LINGER_MS = 30 * 1000,
     CEILING_BYTES = 8, /* at the start of NODE_FILE_STOPPED */
 };
 
@@ -225,6 +228,13 @@ pass_on_health(struct worker *worker)
                        time_of(worker));
 }
 
+uint64_t
+sets_host_hint_count(const struct ring *ring)
+{
+    return ring->sets != NULL ? sets_status(ring->sets)->hint_count
+                              : held_hint_count(ring->replica);
+}
+
 /* ---- Turns ---- */
 
 void
@@ -293,6 +303,53 @@ sets_host_transfer(struct worker *worker)
     return progress;
 }
 
+/* Return the stamp up to which the ring waits for no provisional write. */
+static struct stamp
+horizon_of(const struct ring *ring, int64_t wall_ms)
+{
+    int64_t wait_ms = atomic_load(&ring->replica->forget_ms);
+
+    if (atomic_load(&ring->replica->has_pressure) && wait_ms > PRESSURE_WAIT_MS)
+        wait_ms = PRESSURE_WAIT_MS;
+    return (struct stamp){
+        max_u64(ring->sets_committed_through.bits,
+                stamp_next(STAMP_NEVER, wall_ms - wait_ms, 0).bits)};
+}
+
+/* Another side needs W nodes. After a partition, its writes take a while. */
+static void
+pass_on_limits(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    const struct replica *replica = ring->replica;
+    struct sets_time time = time_of(worker);
+    uint32_t absent = 0, present = 1;
+
+    for (uint32_t i = 0; i < worker->bus->peer_count; i++) {
+        uint32_t number = worker->bus->peers[i]->number;
+        bool is_present = replica_health(replica, number) & PEER_REACHABLE;
+
+        absent += number != 0 && !is_present;
+        present += number != 0 && is_present;
+    }
+    if (absent >= atomic_load(&replica->write_quorum) ||
+        (time.now_ms < ring->sets_forks_ms && absent == 0 &&
+         stamp_wall_ms(ring->sets_committed_through) <
+             time.wall_ms - FORKS_LINGER_MS))
+        ring->sets_forks_ms = time.now_ms + FORKS_LINGER_MS;
+    sets_set_limits(
+        ring->sets,
+        &(struct sets_limits){
+            .hints_max_bytes = atomic_load(&replica->hints_max_bytes),
+            .horizon = horizon_of(ring, time.wall_ms),
+            .may_have_forks = time.now_ms < ring->sets_forks_ms,
+            .has_pressure = atomic_load(&replica->has_pressure),
+            .is_sloppy = !atomic_load(&replica->is_strict) &&
+                         present >= atomic_load(&replica->read_quorum),
+        },
+        time);
+}
+
 /* A node that waits for its place in the ring has no slot in sync. */
 void
 sets_host_tick(struct worker *worker)
@@ -301,6 +358,7 @@ sets_host_tick(struct worker *worker)
     uint32_t unsettled = ring->replica->slot_count;
     struct member_view self;
 
+    pass_on_limits(worker);
     if (ring->sets_epoch != 0)
         sets_tick(ring->sets, replica_map(ring->replica),
                   (uint64_t)upkeep_setting(ring, SETTING_TRANSFER_RATE),
@@ -335,5 +393,7 @@ sets_host_progress(const struct ring *ring)
     }
     if (status->unsettled > 0) return 0;
     return TOPOLOGY_FILLED | TOPOLOGY_IN_SYNC |
-           (status->count == 0 && !status->has_strays ? TOPOLOGY_DRAINED : 0);
+           (status->count == 0 && !status->has_strays && status->hint_count == 0
+                ? TOPOLOGY_DRAINED
+                : 0);
 }

@@ -28,4 +28,7 @@ uint8_t sets_host_progress(const struct ring *ring);
 void sets_host_stop(struct worker *worker, bool is_stopping);
 bool sets_host_may_stop(const struct ring *ring);
 
+/* The hints that this node keeps, with either kind of replication. */
+uint64_t sets_host_hint_count(const struct ring *ring);
+
 #endif

@@ -17,9 +17,11 @@
 #include "node/jobs.h"
 #include "node/overfull.h"
 #include "node/scaler.h"
+#include "node/sets_host.h"
 #include "repair/held.h"
 #include "repair/keeper.h"
 #include "replica/downtime.h"
+#include "sets/sets.h"
 
 #include <string.h>
 
@@ -249,6 +251,7 @@ oldest_held(const struct ring *ring)
 {
     struct hints *hints = atomic_load(&ring->replica->hints);
 
+    if (ring->sets != NULL) return sets_status(ring->sets)->committed_through;
     if (ring->has_strays || ring->stray_map == 0) return 0; /* or not known */
     return hints != NULL ? hints_oldest(hints) : UINT64_MAX;
 }
@@ -295,8 +298,10 @@ set_purge_bound(struct worker *worker)
             view.number == 0 || view.health == MEMBER_REMOVED) {
             continue;
         }
-        is_forgotten[view.number] = downtime_is_exceeded(
-            ring->keeper, view.number, worker->env->now_ms);
+        is_forgotten[view.number] =
+            ring->sets == NULL &&
+            downtime_is_exceeded(ring->keeper, view.number,
+                                 worker->env->now_ms);
         if (is_forgotten[view.number]) continue;
         bound = min_u64(bound, bound_of(&view, worker->env));
     }
@@ -309,6 +314,10 @@ set_purge_bound(struct worker *worker)
                        bound_of(&view, worker->env));
     }
     ring_leave(worker);
+    if (ring->sets != NULL) {
+        ring->sets_committed_through.bits = bound;
+        bound = UINT64_MAX; /* the sets' horizons decide */
+    }
     store_set_purge_bound(ring->node->shared.store, (struct stamp){bound});
 }
 
@@ -335,7 +344,7 @@ publish_load(struct worker *worker)
     if (commands < ring->load_commands) ring->load_commands = 0;
     load.ops_per_s =
         (commands - ring->load_commands) * 1000 / (uint64_t)since_ms;
-    load.hint_count = held_hint_count(replica);
+    load.hint_count = sets_host_hint_count(ring);
     load.dirty_slots = atomic_load(&replica->dirty_slots);
     load.unsettled_slots =
         atomic_load(&replica->unsettled) + atomic_load(&replica->lacking);

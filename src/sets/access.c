@@ -32,6 +32,7 @@ sets_route(const struct sets *sets, uint64_t id, struct set_route *route)
     *route = (struct set_route){
         .set = generation->table->sets[ring_set_index(id)],
         .primary = view->primary,
+        .acting = set_view_acting(view),
         .tenure = view->tenure,
         .local = view->local,
     };

@@ -15,6 +15,7 @@ void sets_leave(struct sets *sets);
 struct set_route {
     struct ring_set set;
     uint32_t primary;        /* a reachable one, or RING_NOBODY */
+    uint32_t acting;         /* see set_view_acting() */
     uint64_t tenure;         /* the highest that is known to have begun */
     struct local_set *local; /* NULL if it does not run here */
 };

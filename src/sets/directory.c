@@ -3,6 +3,9 @@
 #include "base/memory.h"
 #include "bus/wire.h"
 #include "sets/guard.h"
+#include "sets/local_set.h"
+
+#define TOP_BIT (UINT64_C(1) << 63)
 
 enum { ITEM_BYTES = 16, ITEMS_MAX = 2 * SLOT_COUNT };
 
@@ -16,6 +19,15 @@ directory_peer(struct sets *sets, uint32_t node)
         mem_must_array(sets->peers, sets->peer_count + 1, sizeof(*sets->peers));
     sets->peers[sets->peer_count] = (struct sets_peer){.node = (uint16_t)node};
     return &sets->peers[sets->peer_count++];
+}
+
+bool
+directory_is_isolated(const struct sets *sets)
+{
+    for (uint32_t i = 0; i < sets->peer_count; i++) {
+        if (sets->peers[i].is_reachable) return false;
+    }
+    return true;
 }
 
 void
@@ -69,7 +81,20 @@ forget_announced(const struct generation *generation)
 {
     for (uint32_t i = 0;
          generation->table != NULL && i < generation->table->count; i++)
-        generation->views[i].announced = RING_NOBODY;
+        generation->views[i].announced = generation->views[i].acting =
+            RING_NOBODY;
+}
+
+/* Of two nodes that act, prefer one with keys, and then the later one. */
+static void
+note_acting(struct set_view *view, uint16_t node, uint64_t term, bool is_blind)
+{
+    if (view->acting != RING_NOBODY &&
+        (is_blind != view->is_blind ? is_blind : term < view->acting_term))
+        return;
+    view->acting = node;
+    view->acting_term = term;
+    view->is_blind = is_blind;
 }
 
 static void
@@ -78,10 +103,15 @@ read_announcement(struct sets *sets, const struct sets_peer *peer)
     struct wire_reader reader = wire_reader(buf_bytes(&peer->announcement));
 
     while (!wire_is_done(&reader)) {
-        struct set_view *view = sets_view(sets, wire_u64(&reader));
-        uint64_t tenure = wire_u64(&reader);
+        uint64_t id = wire_u64(&reader), tenure = wire_u64(&reader);
+        struct set_view *view = sets_view(sets, id & ~TOP_BIT);
 
         if (view == NULL) continue;
+        if (tenure & TOP_BIT) {
+            if (peer->is_reachable)
+                note_acting(view, peer->node, tenure & ~TOP_BIT, id & TOP_BIT);
+            continue;
+        }
         if (view->established_ms == 0)
             view->established_ms = sets->time.now_ms | 1;
         if (tenure != 0 && peer->is_reachable &&
@@ -103,33 +133,54 @@ directory_read(struct sets *sets)
 
 /* A member's own view is more recent than any announcement. */
 static bool
-update_primary(struct set_view *view)
+update_primary(struct sets *sets, struct set_view *view)
 {
-    uint16_t known = view->primary;
+    const struct local_set *local = view->local;
+    uint32_t known = view->primary, shown;
+    bool has_changed;
 
     view->primary = view->announced;
-    if (view->local != NULL) {
-        struct rset_info info = rset_info(view->local->log);
+    if (view->acting == sets->self) {
+        view->acting = RING_NOBODY;
+        if (local == NULL || local->acting_term == 0) sets->must_reread = true;
+    }
+    if (local != NULL) {
+        struct rset_info info = rset_info(local->log);
 
         if (info.primary != RSET_NO_OWNER) {
-            view->primary = view->local->set->members[info.primary];
+            view->primary = local->set->members[info.primary];
             view->tenure = max_u64(view->tenure, info.tenure);
         }
+        if (local->acting_term != 0) {
+            view->acting = RING_NOBODY;
+            note_acting(view, (uint16_t)sets->self, local->acting_term,
+                        local->is_blind);
+        }
     }
-    return view->primary != known;
+    shown = view->primary;
+    if (set_view_acting(view) == RING_NOBODY) {
+        if (shown != RING_NOBODY) shown |= SLOT_IS_ORDERED;
+    } else if (sets->sloppy.limits.is_sloppy && !view->is_blind) {
+        shown = view->acting;
+    }
+    if (local != NULL && local_set_drops_alone(local)) shown |= SLOT_IS_FORKED;
+    has_changed = view->primary != known || view->published != shown;
+    view->published = (uint16_t)shown;
+    return has_changed;
 }
 
 static bool
-update_primaries(const struct sets *sets, const struct generation *generation)
+update_primaries(struct sets *sets, const struct generation *generation)
 {
     bool has_changed = false;
 
     if (sets->has_heard && generation->table != NULL) {
         for (uint32_t i = 0; i < generation->table->count; i++)
-            has_changed |= update_primary(&generation->views[i]);
+            has_changed |= update_primary(sets, &generation->views[i]);
     }
     for (uint32_t i = 0; i < generation->own_count; i++)
-        has_changed |= update_primary(&generation->views[generation->own[i]]);
+        has_changed |=
+            update_primary(sets, &generation->views[generation->own[i]]);
     return has_changed;
 }
 
@@ -144,7 +195,7 @@ publish_slots(struct sets *sets)
         atomic_store_explicit(&sets->ids[slot], present->table->sets[index].id,
                               memory_order_relaxed);
         atomic_store_explicit(&sets->primaries[slot],
-                              present->views[index].primary,
+                              present->views[index].published,
                               memory_order_relaxed);
     }
     sets->status.total = present->table->count;
@@ -163,6 +214,12 @@ update_announcement(struct sets *sets)
     for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
         struct rset_info info = rset_info(local->log);
 
+        if (local->acting_term != 0) {
+            wire_put_u64(list,
+                         local->set->id | (local->is_blind ? TOP_BIT : 0));
+            wire_put_u64(list, local->acting_term | TOP_BIT);
+            info.is_established = false;
+        }
         if (!info.is_established && !(local->is_heir && local->has_changed))
             continue;
         wire_put_u64(list, local->set->id);
@@ -191,7 +248,8 @@ directory_publish(struct sets *sets)
 
     has_changed |= update_primaries(sets, &sets->before);
     has_changed |= update_primaries(sets, &sets->present);
-    sets->has_heard = false;
+    sets->has_heard = sets->must_reread;
+    sets->must_reread = false;
     if (table == NULL || (!has_changed && table->epoch == sets->status.epoch))
         return false;
     publish_slots(sets);

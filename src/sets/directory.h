@@ -7,6 +7,10 @@
  *
  *     PRIMARIES payload: u64 stamp of the list | { u64 set, u64 tenure } ...
  *
+ * A node that acts for a set lists its term in place of the tenure, and sets
+ * the highest bit of that. If it has no keys, it does the same to the set's
+ * number.
+ *
  * A list of set 0 alone says that the sender is mute.
  */
 #ifndef SETS_DIRECTORY_H
@@ -24,6 +28,8 @@ void directory_read(struct sets *sets);
 bool directory_publish(struct sets *sets);
 void directory_tell(struct sets *sets, struct sets_peer *peer);
 
+/* Return true if no peer is reachable. */
+bool directory_is_isolated(const struct sets *sets);
 /* Tell the sets whether the peer counts as reachable. */
 void directory_pass_on(struct sets *sets, const struct sets_peer *peer);
 /* A mute node announces only that fact. It and its peers then count each other

@@ -5,8 +5,12 @@ src_libkula_a_SOURCES += \
 	src/sets/directory.h \
 	src/sets/durable.c \
 	src/sets/durable.h \
+	src/sets/forks.c \
+	src/sets/forks.h \
 	src/sets/guard.c \
 	src/sets/guard.h \
+	src/sets/handoff.c \
+	src/sets/handoff.h \
 	src/sets/handover.c \
 	src/sets/handover.h \
 	src/sets/lag.c \
@@ -21,6 +25,8 @@ src_libkula_a_SOURCES += \
 	src/sets/scrub.h \
 	src/sets/sets.c \
 	src/sets/sets.h \
+	src/sets/sloppy.c \
+	src/sets/sloppy.h \
 	src/sets/state.h \
 	src/sets/storage.c \
 	src/sets/storage.h \

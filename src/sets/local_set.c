@@ -184,6 +184,11 @@ start_log(struct local_set *local, struct local_start start)
         .waits_for_sync = local->stored != NULL,
     };
 
+    /* Its keys are from a release without a log, and it has never voted. */
+    bool is_old_copy = sets->config.joins_copies && local->run == 0 &&
+                       !start.is_recovered && sets->before.table == NULL &&
+                       start.how != RSET_STOPPED;
+
     local->run = options.run;
     local->base_index = start.base.tenure > 0 ? start.base.index : 0;
     local->removed = local->repairing = 0;
@@ -199,7 +204,13 @@ start_log(struct local_set *local, struct local_start start)
         local->has_changed = true;
     }
     local->first_promise = rset_info(local->log).tenure;
-    rset_start(local->log, start.how);
+    local->acting_term = 0;
+    local->has_provisional =
+        !delivery_is_done(&sets->sloppy.keys, local->slots, set->slot_count, 0);
+    rset_withhold(local->log, local->has_provisional, 0);
+    rset_start(local->log, is_old_copy ? RSET_INTACT : start.how);
+    if (is_old_copy && !rset_info(local->log).holds_tenure)
+        rset_fork(local->log);
     rset_table_attach(sets->table, set->id);
     local_set_refresh(local);
     guard_note_progress(sets);
@@ -328,6 +339,12 @@ local_set_may_write(const struct local_set *local)
            rset_info(local->log).is_established;
 }
 
+bool
+local_set_drops_alone(const struct local_set *local)
+{
+    return local->has_provisional && rset_outage(local->log).is_detached;
+}
+
 struct rset_ticket
 local_set_append(struct local_set *local, const struct rset_request *request,
                  struct bytes reply, struct bytes changes)
@@ -347,6 +364,7 @@ local_set_raise_horizon(struct local_set *local, struct stamp horizon)
     wire_put_u8(changes, LOCAL_SET_HORIZON);
     wire_put_u64(changes, horizon.bits);
     raise_horizon(local, horizon);
+    if (!rset_info(local->log).holds_tenure) return;
     local->horizon_index =
         local_set_append(local, NULL, bytes_of(NULL, 0), buf_bytes(changes))
             .index;

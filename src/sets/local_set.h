@@ -46,11 +46,14 @@ void local_set_check(struct local_set *local);
 
 /* Return true at a primary that may execute a write now. */
 bool local_set_may_write(const struct local_set *local);
+/* Return true if the copy has left the log, and so expires and evicts its keys
+ * without entries. */
+bool local_set_drops_alone(const struct local_set *local);
 /* Log changes that the primary has made. `request` is NULL for its own. */
 struct rset_ticket local_set_append(struct local_set *local,
                                     const struct rset_request *request,
                                     struct bytes reply, struct bytes changes);
-/* At the primary: let tombstones up to `horizon` be purged. */
+/* At the primary or such a copy: let tombstones up to `horizon` be purged. */
 void local_set_raise_horizon(struct local_set *local, struct stamp horizon);
 
 #endif

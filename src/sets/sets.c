@@ -8,7 +8,9 @@
 #include "bus/wire.h"
 #include "sets/directory.h"
 #include "sets/durable.h"
+#include "sets/forks.h"
 #include "sets/guard.h"
+#include "sets/handoff.h"
 #include "sets/handover.h"
 #include "sets/lag.h"
 #include "sets/local_set.h"
@@ -31,6 +33,12 @@ send_frame(void *context, uint16_t node, struct bytes frame)
     links->send(links->context, node, FRAME_SETS, frame);
 }
 
+static bool
+receive_cells(void *context, uint16_t node, struct bytes message)
+{
+    return forks_receive(context, node, message);
+}
+
 struct sets *
 sets_new(const struct sets_config *config)
 {
@@ -48,12 +56,14 @@ sets_new(const struct sets_config *config)
     sets->logged_run = sets->status.run = guard_mint(sets, 0);
     sets->table = rset_table_new(&(struct rset_table_options){
         .send = send_frame,
+        .receive = receive_cells,
         .context = sets,
         .run = sets->status.run,
         .frame_max = FRAME_BYTES,
         .message_max = SIZE_MAX / 2,
         .backlog_max = config->backlog_max,
     });
+    sets_handoff_init(sets);
     return sets;
 }
 
@@ -65,6 +75,7 @@ sets_free(struct sets *sets)
     durable_close(sets);
     mem_free(sets->durable_memory);
     handover_end(sets);
+    sets_handoff_deinit(sets);
     rset_table_free(sets->table);
     for (uint32_t i = 0; i < sets->peer_count; i++)
         buf_deinit(&sets->peers[i].announcement);
@@ -104,7 +115,10 @@ sets_follow(struct sets *sets, const struct sets_layout *layout,
             struct sets_time time)
 {
     guard_enter(sets, time);
-    if (sets->self == RING_NOBODY) sets_upkeep_attach(sets);
+    if (sets->self == RING_NOBODY) {
+        sets_upkeep_attach(sets);
+        sets_handoff_recover(sets);
+    }
     sets->self = layout->self;
     memcpy(sets->removed, layout->removed, sizeof(sets->removed));
     if (handover_follow(sets, layout->table, layout->before)) {
@@ -127,6 +141,8 @@ sets_reachable(struct sets *sets, uint32_t node, bool is_reachable,
     guard_enter(sets, time);
     peer = directory_peer(sets, node);
     if (peer->is_reachable != is_reachable) {
+        if (is_reachable && directory_is_isolated(sets))
+            sets->sloppy.returned_ms = time.now_ms;
         peer->is_reachable = is_reachable;
         sets->has_heard = true;
         if (!is_reachable) sets->status.disturbed_ms = time.now_ms;
@@ -248,6 +264,7 @@ sets_turn(struct sets *sets, struct sets_time time)
     follow_log(sets);
     directory_read(sets);
     sets->deadline_ms = handover_advance(sets);
+    call_again(sets, sets_handoff_turn(sets));
     guard_commit(sets);
     has_changed = directory_publish(sets);
     sets_lag_sample(sets);
@@ -342,9 +359,22 @@ sets_tick(struct sets *sets, const struct ring_map *map, uint64_t repair_rate,
     sets->repair_rate = repair_rate;
     sets_scrub_tick(sets);
     check_all(sets);
+    sets_handoff_tick(sets);
     sets_upkeep_tick(sets);
     update_status(sets, map);
     guard_note_progress(sets);
+    guard_leave(sets);
+}
+
+void
+sets_set_limits(struct sets *sets, const struct sets_limits *limits,
+                struct sets_time time)
+{
+    guard_enter(sets, time);
+    sets->has_heard |= limits->is_sloppy != sets->sloppy.limits.is_sloppy;
+    sets->sloppy.limits = *limits;
+    sets->status.may_have_forks = limits->may_have_forks;
+    sets->sloppy.hint_store.max_bytes = limits->hints_max_bytes;
     guard_leave(sets);
 }
 
@@ -389,6 +419,7 @@ sets_may_stop(struct sets *sets,
                 may_stop = false;
         }
     }
+    may_stop &= sets->sloppy.hints.passes == NULL;
     lock_drop(&sets->lock);
     return may_stop;
 }
@@ -415,10 +446,29 @@ sets_id(const struct sets *sets, uint32_t slot)
     return atomic_load_explicit(&sets->ids[slot], memory_order_relaxed);
 }
 
+static uint32_t
+published(const struct sets *sets, uint32_t slot)
+{
+    return atomic_load_explicit(&sets->primaries[slot], memory_order_relaxed);
+}
+
 uint32_t
 sets_primary(const struct sets *sets, uint32_t slot)
 {
-    return atomic_load_explicit(&sets->primaries[slot], memory_order_relaxed);
+    return published(sets, slot) % RING_NUMBERS;
+}
+
+bool
+sets_is_ordered(const struct sets *sets, uint32_t slot)
+{
+    return published(sets, slot) & SLOT_IS_ORDERED;
+}
+
+bool
+sets_may_evict(const struct sets *sets, uint32_t slot)
+{
+    return (published(sets, slot) & SLOT_IS_FORKED) ||
+           sets_primary(sets, slot) == sets->self;
 }
 
 const struct sets_status *

@@ -90,6 +90,18 @@ int64_t sets_deadline_ms(const struct sets *sets);
  * limit. */
 void sets_tick(struct sets *sets, const struct ring_map *map,
                uint64_t repair_rate, struct sets_time time);
+/* What the node's settings and peers say about provisional writes. */
+struct sets_limits {
+    uint64_t hints_max_bytes;
+    /* Tombstones up to this stamp are no longer needed by any node's writes. */
+    struct stamp horizon;
+    bool may_have_forks; /* others may take or hold provisional writes */
+    bool has_pressure;   /* tombstones take too much memory */
+    bool is_sloppy;      /* sloppy reads of the whole keyspace are allowed */
+};
+
+void sets_set_limits(struct sets *sets, const struct sets_limits *limits,
+                     struct sets_time time);
 /* A peer is busy with a slow command, so timeouts start again. Needs no lock.
  */
 void sets_note_delay(struct sets *sets, int64_t now_ms);
@@ -113,6 +125,10 @@ void sets_write_stopped(struct sets *sets, struct buf *out);
 /* Both return 0 while it is unknown. */
 uint64_t sets_id(const struct sets *sets, uint32_t slot);
 uint32_t sets_primary(const struct sets *sets, uint32_t slot);
+/* Return false if the slot has no primary, or one that only acts for it. */
+bool sets_is_ordered(const struct sets *sets, uint32_t slot);
+/* Return true if this node decides which of the slot's keys are evicted. */
+bool sets_may_evict(const struct sets *sets, uint32_t slot);
 
 struct sets_status {
     uint64_t run;
@@ -130,6 +146,11 @@ struct sets_status {
     _Atomic uint64_t received_bytes, sent_bytes; /* by repairs */
     _Atomic bool has_strays;      /* it may still hold other slots' keys */
     _Atomic bool has_undelivered; /* provisional writes, not yet committed */
+    /* Its provisional writes up to this stamp have committed. */
+    _Atomic uint64_t committed_through;
+    _Atomic bool may_have_forks; /* see sets_limits */
+    _Atomic uint64_t provisional_writes;
+    _Atomic uint64_t hint_count, hint_bytes, hints_taken, hints_delivered;
     _Atomic uint64_t elections, repairs, backlog_bytes;
     _Atomic uint64_t damaged; /* copies that were found damaged */
     /* When a peer last failed or was busy, or a generation began; monotonic. */

@@ -6,6 +6,9 @@
 
 #include "base/err.h"
 #include "base/lock.h"
+#include "provisional/copies.h"
+#include "provisional/delivery.h"
+#include "provisional/hints.h"
 #include "repair/oneway/oneway.h"
 #include "replica/set/table.h"
 #include "sets/sets.h"
@@ -38,7 +41,14 @@ struct local_set {
     bool is_handed_over; /* its successors run here, and have the keys */
     int64_t primary_reads_ms; /* see LOCAL_SET_ONE_OF_MANY */
 
+    /* Without a quorum. */
+    bool has_provisional; /* one of its slots is not clean */
+    bool is_blind;        /* it acts without the keys */
+    uint64_t acting_term; /* 0: this node does not act for the set */
+    int64_t stalled_ms;   /* since when it should */
+
     /* At the primary. */
+    int64_t written_ms; /* wall time; the horizon has yet to pass it */
     int64_t resume_us[RING_OWNERS_MAX]; /* of each follower's repair */
     struct lag_probe lag[RING_OWNERS_MAX];
     uint64_t horizon_index; /* the position of the last new horizon */
@@ -51,10 +61,29 @@ struct set_view {
     uint64_t tenure;         /* the highest that a primary has announced */
     uint16_t announced;      /* that primary, if it is reachable */
     uint16_t primary;
+    uint16_t acting;    /* a reachable node that takes provisional writes */
+    uint16_t published; /* see sets->primaries */
+    bool is_blind;      /* `acting` has no keys */
+    uint64_t acting_term;
     /* In the present generation, one predecessor. In the one before, one
      * successor. Every such pair is recorded on at least one side. */
     uint16_t kin;
     int64_t established_ms; /* when it was first announced; 0: never */
+};
+
+/* A primary that can commit comes before any other node that acts. */
+static inline uint32_t
+set_view_acting(const struct set_view *view)
+{
+    return view->primary == RING_NOBODY || view->primary == view->acting
+               ? view->acting
+               : RING_NOBODY;
+}
+
+/* Flags in sets->primaries. */
+enum {
+    SLOT_IS_ORDERED = 0x4000, /* its primary can commit */
+    SLOT_IS_FORKED = 0x8000,  /* this node drops its keys by itself */
 };
 
 struct generation {
@@ -70,6 +99,7 @@ struct sets_peer {
     bool is_reachable;
     bool is_mute;
     bool is_hindered;        /* it should not lead, as when its disk is full */
+    int64_t full_ms;         /* when it last refused a hint; 0: never */
     uint64_t told;           /* the last announcement sent to it */
     uint64_t heard;          /* its last announcement */
     struct buf announcement; /* the sets of that one */
@@ -80,6 +110,22 @@ struct dropped_key {
     uint64_t hash;
     uint32_t slot;
     enum store_drop why;
+};
+
+/* This node's provisional writes: forks.c, handoff.c and sloppy.c. */
+struct sloppy {
+    struct sets_limits limits;
+    struct hint_store hint_store;
+    struct delivery keys, hints; /* of the node's store, and of that one */
+    struct delivery_host keys_host, hints_host;
+    struct stamp
+        since; /* it has none up to this stamp that has not committed */
+    struct hash_index shipments;
+    struct buf answers; /* that wait; forks.c */
+    struct buf to_self; /* messages, each with its length */
+    uint64_t last_id;
+    int64_t returned_ms; /* when this node last found its first peer */
+    int64_t withhold_ms;
 };
 
 struct sets {
@@ -108,10 +154,13 @@ struct sets {
     struct buf stopped; /* until the first table has been followed */
     struct buf changes; /* scratch for an entry */
 
+    struct sloppy sloppy;
+
     /* directory.c */
     struct buf announcement;
     uint64_t announced;    /* a stamp that names it */
     bool has_heard;        /* the peers' announcements must be read again */
+    bool must_reread;      /* in the next turn */
     _Atomic uint64_t *ids; /* owned, by slot */
     _Atomic uint16_t *primaries; /* likewise */
 

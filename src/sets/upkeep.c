@@ -35,12 +35,19 @@ begin_dropping(void *context)
 }
 
 static bool
+may_change_keys(const struct local_set *local)
+{
+    return local_set_may_write(local) || local_set_drops_alone(local) ||
+           (local->acting_term != 0 && rset_outage(local->log).may_append);
+}
+
+static bool
 may_drop(void *context, uint32_t slot)
 {
     const struct local_set *local =
         guard_hold() == GUARD_DROPPING ? local_of_slot(context, slot) : NULL;
 
-    return local != NULL && local_set_may_write(local);
+    return local != NULL && may_change_keys(local);
 }
 
 /* A recovered copy must lack the key too, as the other copies do. */
@@ -85,8 +92,9 @@ log_dropped(struct sets *sets, const struct dropped_key *keys, size_t count)
         store_unlock(store, slot);
         local->is_damaged |= !is_written;
     }
-    (void)local_set_append(local, NULL, bytes_of(NULL, 0),
-                           buf_bytes(&sets->changes));
+    if (rset_info(local->log).holds_tenure)
+        (void)local_set_append(local, NULL, bytes_of(NULL, 0),
+                               buf_bytes(&sets->changes));
     return end;
 }
 
@@ -113,16 +121,29 @@ sets_upkeep_attach(struct sets *sets)
 
 /* ---- Ticks ---- */
 
-/* The store keeps each tombstone for a while longer by itself. */
+/* The store keeps each tombstone for a while longer by itself. Without a
+ * quorum, purging one may undo a deletion, and so counts as an eviction. */
 static void
 raise_horizon(struct local_set *local)
 {
     const struct sets *sets = local->sets;
+    const struct sets_limits *limits = &sets->sloppy.limits;
+    struct store *store = sets->config.store;
+    struct stamp known = store_forgotten(store, local->slots[0]);
+    struct stamp horizon = stamp_next(STAMP_NEVER, sets->time.wall_ms, 0);
 
-    if (rset_info(local->log).position.index != local->horizon_index) {
-        local_set_raise_horizon(local,
-                                stamp_next(STAMP_NEVER, sets->time.wall_ms, 0));
+    if (local_set_may_write(local)) {
+        horizon.bits = min_u64(horizon.bits, limits->horizon.bits);
+    } else if (!limits->has_pressure || !store_may_evict_key(store, true)) {
+        return;
     }
+    if (rset_info(local->log).position.index != local->horizon_index ||
+        limits->has_pressure) {
+        local->horizon_index = rset_info(local->log).position.index;
+        local->written_ms = sets->time.wall_ms + HORIZON_MS;
+    }
+    if (horizon.bits > known.bits && stamp_wall_ms(known) <= local->written_ms)
+        local_set_raise_horizon(local, horizon);
 }
 
 static bool
@@ -170,6 +191,10 @@ drop_strays(struct sets *sets)
         uint32_t slot = sets->stray_slot++;
 
         if (local_of_slot(sets, slot) != NULL) continue;
+        if (!delivery_is_clean(&sets->sloppy.keys, slot)) {
+            sets->stray_slot = slot;
+            break;
+        }
         store_lock(store, slot);
         dropped += store_slot_entries(store, slot);
         store_forget_slot(store, slot);
@@ -185,9 +210,9 @@ sets_upkeep_tick(struct sets *sets)
     struct local_set *local;
 
     for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
-        if (!local_set_may_write(local)) continue;
-        if (now_ms >= sets->release_ms) release_idle_sessions(local);
-        if (now_ms >= sets->horizon_ms && local_set_may_write(local))
+        if (now_ms >= sets->release_ms && local_set_may_write(local))
+            release_idle_sessions(local);
+        if (now_ms >= sets->horizon_ms && may_change_keys(local))
             raise_horizon(local);
     }
     if (now_ms >= sets->release_ms) sets->release_ms = now_ms + RELEASE_MS;

@@ -83,6 +83,10 @@ unrest(struct sim *sim, uint32_t node, uint32_t nodes, uint64_t *map_hash)
     if (atomic_load(&replica->lacking) > 0) return "lacks values";
     if (atomic_load(&replica->dirty_slots) > 0) return "has dirty slots";
     if (held_count(replica) > 0) return "holds copies for others";
+    if (sim_sets(sim, node) != NULL &&
+        (sets_status(sim_sets(sim, node))->has_undelivered ||
+         sets_status(sim_sets(sim, node))->hint_count > 0))
+        return "has undelivered provisional writes";
     return sim_sets(sim, node) != NULL ? check_sets_unrest(sim, node) : NULL;
 }
 

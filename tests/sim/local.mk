@@ -181,6 +181,6 @@ tests_sim_ordered_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/ordered_stories
 tests_sim_ordered_stories_SOURCES = tests/sim/ordered_stories.c \
 	tests/sim/ordered_stories_datacenters.c \
-	tests/sim/ordered_stories_log.c $(ordered_world_sources)
+	tests/sim/ordered_stories_forks.c tests/sim/ordered_stories_log.c $(ordered_world_sources)
 tests_sim_ordered_stories_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ordered_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)

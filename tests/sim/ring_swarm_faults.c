@@ -8,6 +8,7 @@
 #include "sim/ring_swarm.h"
 
 #include "repair/held.h"
+#include "sets/sets.h"
 
 #include <stdio.h>
 
@@ -29,6 +30,8 @@ may_lose_hints(struct world *world, uint32_t node)
 {
     struct hints *hints = atomic_load(&sim_replica(world->sim, node)->hints);
 
+    if (sim_sets(world->sim, node) != NULL)
+        return sets_status(sim_sets(world->sim, node))->hint_count == 0;
     return (world->plan.has_rounds && !world->plan.writes_alone) ||
            hints == NULL || hints_count(hints) == 0;
 }

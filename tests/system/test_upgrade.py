@@ -205,3 +205,20 @@ def test_new_binary_beside_an_old_ring(old_ring, make_node, authority, commit,
     member.server, member.options = old, options
     ring.start()
     assert member.client().mget(list(STRINGS)) == list(STRINGS.values())
+
+
+@pytest.mark.full
+def test_copies_that_differ_are_merged(old_ring):
+    ring = old_ring(PREVIOUS, 3, *LOGGED, "--node-timeout-ms", 1000)
+    kill(ring)
+    for index, node in enumerate(ring):
+        client = node.start().client()
+        client.execute_command("KULA.QUORUM", "R", 1, "W", 1)
+        wait_for(lambda: client.set(f"only{index}", index))
+        client.set("shared", index)
+        node.kill()
+    switch(ring)
+    for node in finish(ring):
+        assert node.client().mget("only0", "only1", "only2", "shared") == \
+            ["0", "1", "2", "2"]
+        assert WARNING in node.log()

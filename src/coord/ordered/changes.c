@@ -1,6 +1,7 @@
 #include "coord/ordered/changes.h"
 
 #include "command/branch_format.h"
+#include "command/gates.h"
 #include "coord/capture.h"
 #include "coord/state.h"
 #include "repair/oneway/changes.h"
@@ -12,21 +13,36 @@ static void
 note_key(struct coord *coord, const struct store_key *keys, uint32_t at)
 {
     const struct written_key written = {
-        keys[at].hash, store_version(coord->store, &keys[at]), at};
+        keys[at].hash, store_version(coord->ordered.store, &keys[at]), at};
 
     buf_must_add(&coord->ordered.written, &written, sizeof(written));
-    store_set_write_context(coord->store, keys[at].slot, &coord->exec.context);
+    store_set_write_context(coord->ordered.store, keys[at].slot,
+                            &coord->exec.context);
 }
 
 void
-write_changes_begin(struct coord *coord, const struct cmd_call *call)
+write_changes_begin(struct coord *coord, const struct cmd_call *call,
+                    bool is_provisional)
 {
+    const struct replica *replica = coord->replica;
+    bool has_rivals =
+        is_provisional ||
+        atomic_load_explicit(&sets_status(coord->ordered.sets)->may_have_forks,
+                             memory_order_relaxed);
     struct write_context *context = &coord->exec.context;
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
 
     if (context->count > 0) write_context_reset(context);
-    context->mode = CHANGE_FENCED;
+    context->mode = has_rivals ? CHANGE_MARKED : CHANGE_FENCED;
+    if (is_provisional) context->mode = CHANGE_UNFENCED;
+    context->is_provisional = is_provisional;
+    context->protects_sequences =
+        is_provisional && atomic_load(&replica->is_conditional_safe);
+    call->env->marks_absent_deletes =
+        has_rivals &&
+        (call->store != coord->store || !atomic_load(&replica->has_pressure));
+    coord->ordered.store = call->store;
     context->is_self_contained = true;
     coord->exec.is_sorted = false;
     coord->ordered.written.used = 0;
@@ -67,12 +83,12 @@ put_key(struct coord *coord, const struct cmd_call *call,
     struct buf *out = &coord->ordered.changes;
     struct touched touched = {.hash = key->hash};
     struct store_sight sight;
-    bool exists = store_look(coord->store, key, 0, &sight);
+    bool exists = store_look(coord->ordered.store, key, 0, &sight);
 
     if ((exists ? sight.version : 0) == before) return true;
     if (out->used == 0) wire_put_u8(out, flags_of(call));
     if (!exists || sight.record.lacks_value)
-        return changes_put_key(out, coord->store, key->slot, key->hash);
+        return changes_put_key(out, coord->ordered.store, key->slot, key->hash);
     if (record_is_collection(&sight.record))
         capture_record(coord, &touched, &sight.record);
     record_write(out, &sight.record);
@@ -93,10 +109,22 @@ write_changes_end(struct coord *coord, const struct cmd_call *call)
     for (size_t i = 0; i < count; i++) {
         const struct store_key *key = &keys[written[i].at];
 
-        store_set_write_context(coord->store, key->slot, NULL);
+        store_set_write_context(coord->ordered.store, key->slot, NULL);
         if (i == 0 || written[i - 1].hash != key->hash ||
             keys[written[i - 1].at].slot != key->slot)
             is_complete &= put_key(coord, call, key, written[i].version);
     }
     return is_complete;
+}
+
+bool
+write_changes_admit(struct cmd_call *call)
+{
+    bool is_admitted =
+        cmd_route_is_branch(call->spec->route) ||
+        ((!(call->spec->flags & CMD_DENYOOM) || cmd_check_room(call)) &&
+         cmd_check_log(call));
+
+    if (call->spec->flags & CMD_ANY_KEYS) (void)gates_has_room(call);
+    return is_admitted;
 }

@@ -10,10 +10,16 @@
 
 #include "coord/op.h"
 
-void write_changes_begin(struct coord *coord, const struct cmd_call *call);
+void write_changes_begin(struct coord *coord, const struct cmd_call *call,
+                         bool is_provisional);
 /* The command has gained its last key. */
 void write_changes_extend(struct coord *coord, const struct cmd_call *call);
 /* Return false if a changed value could not be read. */
 bool write_changes_end(struct coord *coord, const struct cmd_call *call);
+
+/* Return false, with an error as the reply, if memory or the commit log has no
+ * space. Eviction takes the sets' lock, so call this before. A branch was
+ * checked when it was staged. */
+bool write_changes_admit(struct cmd_call *call);
 
 #endif

@@ -79,7 +79,9 @@ flush_slot(struct coord *coord, uint32_t slot, int64_t db)
     struct record record = {.kind = RECORD_FLOOR, .slot = slot};
 
     store_lock(coord->store, slot);
+    store_set_write_context(coord->store, slot, &coord->exec.context);
     record.stamp = store_mint(coord->store, slot, coord_wall(coord));
+    store_set_write_context(coord->store, slot, NULL);
     for (uint32_t i = 0; i < STORE_DBS; i++) {
         if (db >= 0 ? db != i : i > 0 && store_count(coord->store, i) == 0)
             continue;
@@ -93,12 +95,13 @@ flush_slot(struct coord *coord, uint32_t slot, int64_t db)
 
 void
 set_flush_execute(struct coord *coord, struct cmd_call *call,
-                  const struct local_set *local)
+                  const struct local_set *local, bool is_provisional)
 {
     struct flush flush = {0};
     uint32_t served = 0;
 
     (void)read_flush(coord, call, &flush);
+    coord->exec.context.is_provisional = is_provisional;
     coord->ordered.changes.used = 0;
     wire_put_u8(&coord->ordered.changes, 0);
     for (uint32_t i = 0; i < local->set->slot_count; i++) {

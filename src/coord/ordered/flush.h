@@ -21,6 +21,6 @@ uint64_t set_flush_target(const struct coord *coord,
                           const struct cmd_call *call);
 /* Run it, reply, and fill coord->ordered.changes. The lock must be held. */
 void set_flush_execute(struct coord *coord, struct cmd_call *call,
-                       const struct local_set *local);
+                       const struct local_set *local, bool is_provisional);
 
 #endif

@@ -49,21 +49,6 @@ reaches(const struct coord *coord, const struct ring_set *set, uint32_t copies)
     return usable >= copies;
 }
 
-/* The failure detector has given up on the set's quorum. Other nodes then stand
- * in for the missing answers, so a node that is cut off alone serves nothing.
- */
-static bool
-may_be_sloppy(const struct coord *coord, const struct ring_set *set)
-{
-    uint16_t standins[STANDINS_MAX];
-    uint32_t owners = quorum_survivors(coord, set->members, set->member_count);
-
-    return coord->exec.quorum.mode != MODE_STRICT && owners < set->quorum &&
-           owners + quorum_standins(coord, coord->op->touched->slot, standins,
-                                    STANDINS_MAX) >=
-               coord->exec.quorum.r;
-}
-
 static bool
 enter(void *self, struct cmd_call *call)
 {
@@ -128,8 +113,6 @@ run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
     }
     info = rset_info(local->log);
     plan = plan_read(coord, local, info.holds_tenure);
-    plan.is_local |=
-        info.primary == RSET_NO_OWNER && may_be_sloppy(coord, local->set);
     if (!info.is_whole || info.seal.index != 0 ||
         (!info.holds_tenure && info.primary != RSET_NO_OWNER &&
          coord_now(coord) < local->primary_reads_ms))

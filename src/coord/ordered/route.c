@@ -8,6 +8,7 @@
 #include "coord/ordered/read.h"
 #include "coord/ordered/scope.h"
 #include "coord/ordered/sequences.h"
+#include "coord/ordered/sloppy.h"
 #include "coord/ordered/verdict.h"
 #include "coord/ordered/waiting.h"
 #include "coord/ordered/write.h"
@@ -61,14 +62,13 @@ static bool
 is_hopeless(const struct coord *coord, const struct cmd_call *call,
             const struct ring_set *set)
 {
-    struct quorum quorum = quorum_of_call(coord, call);
     uint32_t needed = set->quorum;
 
     if (!coord->op->is_write)
-        needed = quorum.mode == MODE_STRICT
-                     ? (uint32_t)min_u64(needed, quorum.r)
-                     : 1;
-    return quorum_survivors(coord, set->members, set->member_count) < needed;
+        needed = (uint32_t)min_u64(needed, quorum_of_call(coord, call).r);
+    return quorum_survivors(coord, set->members, set->member_count) < needed &&
+           ((coord->op->is_write && op_has(coord->op, OP_HAS_RUN)) ||
+            !sloppy_has_hope(coord, call, set));
 }
 
 static struct outcome
@@ -120,6 +120,9 @@ run_write(struct coord *coord, struct cmd_call *call)
                    ? verdict_apply(coord, op, SET_AGAIN)
                    : outcome_of(op, OUTCOME_FAILED);
     }
+    if (!op->set.is_foreign && !op_has(op, OP_HAS_RUN) &&
+        sloppy_executor(coord, call, &route) != RING_NOBODY)
+        return verdict_apply(coord, op, SET_CANCELLED);
     if (!op->set.is_foreign) note_attempt(op, route.tenure);
     return route.primary == coord_self(coord) ? set_write_run(coord, call)
                                               : pass_on(coord, call, &route);
@@ -138,6 +141,35 @@ run_read(struct coord *coord, struct cmd_call *call)
     return pass_on(coord, call, &route);
 }
 
+/* Return true if the command goes on without a quorum. It then waits for its
+ * connection's earlier writes, since it has no number that could follow them.
+ */
+static bool
+try_sloppy(struct coord *coord, struct cmd_call *call, bool is_behind,
+           struct outcome *outcome)
+{
+    struct op *op = coord->op;
+    struct set_route route;
+    uint32_t executor;
+
+    if (!find_route(coord, op->set.id, &route)) return false;
+    executor = sloppy_executor(coord, call, &route);
+    if (executor == RING_NOBODY) return false;
+    op->set.is_confirmed = false;
+    if (is_behind) op->set.delayed_ms = coord_now(coord);
+    if (!is_behind && executor == coord_self(coord)) {
+        *outcome = sloppy_run(coord, call, &route);
+    } else if (is_behind || op->asker.hops >= HOPS_MAX ||
+               !coord_link_is_usable(coord, executor) ||
+               coord_link_is_backlogged(coord_link_to(coord, executor))) {
+        *outcome = outcome_wait(op, RETRY_MS);
+    } else {
+        op->set.id = 0; /* its reply is no verdict of the set */
+        *outcome = forward_call(coord, call, executor, false);
+    }
+    return true;
+}
+
 bool
 set_route_is_bound(const struct coord *coord)
 {
@@ -148,6 +180,7 @@ struct outcome
 set_route_run(struct coord *coord, struct cmd_call *call, uint64_t id)
 {
     struct op *op = op_for_call(coord, call);
+    struct outcome outcome;
     uint64_t after = 0;
 
     if (op->arg_count == 0 && !op_keep_args(op, call))
@@ -162,6 +195,10 @@ set_route_run(struct coord *coord, struct cmd_call *call, uint64_t id)
         op->set.delayed_ms = coord_now(coord);
         return outcome_wait(op, RETRY_MS);
     }
+    if (UNLIKELY(op->touched_count == 0 ||
+                 !sets_is_ordered(coord->ordered.sets, op->touched->slot)) &&
+        try_sloppy(coord, call, after != 0, &outcome))
+        return outcome;
     if (!op->is_write) return run_read(coord, call);
     return sequences_open(coord, op, after) ? run_write(coord, call)
                                             : outcome_wait(op, RETRY_MS);

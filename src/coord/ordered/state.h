@@ -37,8 +37,9 @@ struct op_set {
     uint64_t tenure;   /* that this node must keep; 0: none */
     struct rset_ticket ticket;
     struct rset_read read;
-    struct rset_scope scope; /* of a write */
-    int64_t scope_late_ms;   /* when remote members may replace local ones */
+    struct shipment *shipment; /* of a provisional write; see sets/sloppy.h */
+    struct rset_scope scope;   /* of a write */
+    int64_t scope_late_ms;     /* when remote members may replace local ones */
 };
 
 /* A key of the write that is executing, and its version before. */
@@ -62,6 +63,7 @@ struct ordered {
 
     /* write.c and changes.c */
     struct local_set *local; /* that is executing */
+    struct store *store;     /* the node's, or that of its hints */
     size_t reply_start;
     bool has_appended;
     struct buf written; /* struct written_key */

@@ -4,6 +4,8 @@
 #include "coord/ordered/sequences.h"
 #include "coord/state.h"
 #include "coord/wait_track.h"
+#include "sets/access.h"
+#include "sets/sloppy.h"
 
 enum { AGAIN_MS = 2 };
 
@@ -66,6 +68,13 @@ verdict_finish(struct coord *coord, struct op *op)
 {
     bool may_have_run = op_has(op, OP_HAS_RUN) || op->step == STEP_FORWARDED;
 
+    if (UNLIKELY(op->set.shipment != NULL)) {
+        sets_enter(coord->ordered.sets,
+                   (struct sets_time){coord_now(coord), coord_wall(coord)});
+        sloppy_end(coord->ordered.sets, op->set.shipment);
+        sets_leave(coord->ordered.sets);
+        op->set.shipment = NULL;
+    }
     if (op->set.request.sequence == 0) /* it had a verdict, or needs none */
         return op->set.is_foreign || op->set.verdict == SET_AGAIN
                    ? op->set.verdict

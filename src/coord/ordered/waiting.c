@@ -2,6 +2,8 @@
 
 #include "coord/ordered/scope.h"
 #include "coord/ordered/verdict.h"
+#include "coord/wait_track.h"
+#include "sets/sloppy.h"
 
 enum {
     OVERDUE_MS = 50,
@@ -35,6 +37,14 @@ waiting_poll(struct coord *coord, struct op *op)
     enum rset_outcome outcome = RSET_PENDING;
     struct rset_info info;
 
+    if (set->shipment != NULL) {
+        if (!sloppy_poll(coord->ordered.sets, set->shipment))
+            return go_on_waiting(coord, op);
+        sloppy_end(coord->ordered.sets, set->shipment);
+        set->shipment = NULL;
+        wait_track_note(op, NULL, true, coord_wall(coord));
+        return outcome_of(op, OUTCOME_DONE);
+    }
     if (local == NULL || local->run != set->run)
         return verdict_apply(coord, op, SET_IN_DOUBT);
     if (!set->is_in_round) {

@@ -4,7 +4,6 @@
  */
 #include "coord/ordered/write.h"
 
-#include "command/gates.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/ordered/changes.h"
@@ -42,7 +41,7 @@ append_reply(struct coord *coord, const struct cmd_call *call,
 static bool
 enter(void *self, struct cmd_call *call)
 {
-    write_changes_begin(self, call);
+    write_changes_begin(self, call, false);
     return true;
 }
 
@@ -89,7 +88,7 @@ execute(struct coord *coord, struct cmd_call *call, bool is_refused)
         return;
     }
     if (!is_refused && call->spec->route == CMD_ROUTE_PEER_FLUSH) {
-        set_flush_execute(coord, call, coord->ordered.local);
+        set_flush_execute(coord, call, coord->ordered.local, false);
         append_reply(coord, call, buf_bytes(&coord->ordered.changes));
         return;
     }
@@ -223,14 +222,8 @@ set_write_run(struct coord *coord, struct cmd_call *call)
 {
     size_t start = call->reply->out.used;
     struct outcome outcome;
-    /* Eviction takes the lock, so it comes first. A branch was checked when it
-     * was staged. */
-    bool is_refused =
-        !op_is_branch(coord->op) &&
-        (((call->spec->flags & CMD_DENYOOM) && !cmd_check_room(call)) ||
-         !cmd_check_log(call));
+    bool is_refused = !write_changes_admit(call);
 
-    if (call->spec->flags & CMD_ANY_KEYS) (void)gates_has_room(call);
     coord->exec.quorum = quorum_of_call(coord, call);
     coord->ordered.reply_start = start;
     waiting_lock(coord);

@@ -1,0 +1,26 @@
+/*
+ * sloppy.h - route and run a command whose set has no quorum.
+ *
+ * Such a command has no number, so it is sent at most once. provisional/README
+ * describes what becomes of its changes.
+ */
+#ifndef COORD_ORDERED_SLOPPY_H
+#define COORD_ORDERED_SLOPPY_H
+
+#include "coord/outcome.h"
+#include "coord/state.h"
+#include "sets/access.h"
+
+/* Return true if the failure detector leaves the command enough nodes to run
+ * without a quorum of the set. */
+bool sloppy_has_hope(const struct coord *coord, const struct cmd_call *call,
+                     const struct ring_set *set);
+/* Return the node that should run it so now, or RING_NOBODY. */
+uint32_t sloppy_executor(const struct coord *coord, const struct cmd_call *call,
+                         const struct set_route *route);
+/* Run it on this node, which is that executor. */
+WARN_UNUSED struct outcome sloppy_run(struct coord *coord,
+                                      struct cmd_call *call,
+                                      const struct set_route *route);
+
+#endif

@@ -1,0 +1,41 @@
+/*
+ * sloppy.h - run a command without a quorum of its set.
+ *
+ * Call these functions between sets_enter() and sets_leave(), as in access.h.
+ */
+#ifndef SETS_SLOPPY_H
+#define SETS_SLOPPY_H
+
+#include "sets/state.h"
+
+/* Where a provisional write runs on this node. */
+struct sloppy_site {
+    struct sets *sets;
+    uint64_t set;
+    struct local_set *local; /* NULL: among the hints, without the keys */
+};
+
+/* Return false if this node does not act for the set. */
+bool sloppy_site_find(struct sets *sets, uint64_t set,
+                      struct sloppy_site *site);
+/* Return true if this node is alone, or its links may still be opening after
+ * that. The sets that it cannot reach yet probably have their quorums. */
+bool sloppy_is_returning(const struct sets *sets);
+/* Return true if the node has lately refused a hint. */
+bool sloppy_is_full(struct sets *sets, uint16_t node);
+
+/* Return the store in which a write of `bytes` runs, or NULL if it is full. */
+struct store *sloppy_begin_write(const struct sloppy_site *site, size_t bytes);
+/* For each of the write's slots, before it runs. */
+void sloppy_prepare_slot(const struct sloppy_site *site, uint32_t slot);
+/* Start to send the changes, which are in the format of an entry. The caller
+ * has appended them if it is the primary. Return NULL if a value cannot be
+ * loaded. */
+struct shipment *sloppy_ship(const struct sloppy_site *site,
+                             const struct copy_plan *plan,
+                             struct bytes changes);
+/* Return true once the write is stored often enough. */
+bool sloppy_poll(struct sets *sets, struct shipment *shipment);
+void sloppy_end(struct sets *sets, struct shipment *shipment);
+
+#endif

@@ -1,0 +1,267 @@
+/*
+ * Scripted scenarios of writes without a quorum of owners.
+ */
+#include "node/inside.h"
+#include "sets/sets.h"
+#include "sim/ordered_world.h"
+#include "sim/story.h"
+
+#include <stdio.h>
+
+enum { KEYS = 40, ALL = 31, MINORITY = 3, MAJORITY = ALL & ~MINORITY };
+
+static struct ordered_world world;
+
+static struct sim *
+start(struct sim_ring ring, uint32_t nodes, const struct sim_log *log)
+{
+    world = (struct ordered_world){.nodes = nodes, .ring = ring, .log = log};
+    ordered_start(&world, 1, 2, nodes, getenv("SIM_NOISY") != NULL);
+    cr_assert(world.failure[0] == '\0', "%s", world.failure);
+    return world.sim;
+}
+
+static const struct sim_ring usual = {
+    .replicas = 3, .read_quorum = 2, .write_quorum = 2, .net_delay_ms = 2};
+
+static bool
+has_delivered(uint32_t node)
+{
+    const struct sets_status *status =
+        sets_status(sim_node(world.sim, node)->ring->sets);
+
+    return !status->has_undelivered && status->hint_count == 0;
+}
+
+static void
+heal(void)
+{
+    sim_heal(world.sim);
+    cr_assert(ordered_settle(&world), "%s", world.failure);
+    for (uint32_t node = 0; node < world.nodes; node++) {
+        for (uint32_t i = 0; i < 100 && !has_delivered(node); i++)
+            (void)sim_run_for(world.sim, 100);
+        cr_assert(has_delivered(node), "node %u has not delivered", node);
+    }
+}
+
+static void
+end(void)
+{
+    ordered_check_copies(&world);
+    cr_assert(world.failure[0] == '\0', "%s", world.failure);
+    sim_free(world.sim);
+}
+
+/* Run `command key:I rest` for every key. Return how many replies are `reply`;
+ * all others must be NOQUORUM. */
+static uint32_t
+count_replies(uint32_t node, const char *command, const char *rest,
+              const char *reply)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < KEYS; i++) {
+        char line[128];
+        const char *got;
+
+        (void)snprintf(line, sizeof(line), "%s%u %s", command, i, rest);
+        got = sim_call(world.sim, node, line);
+        count += strcmp(got, reply) == 0;
+        cr_assert(strcmp(got, reply) == 0 || strncmp(got, "-NOQUORUM", 9) == 0,
+                  "%s: %s", line, got);
+    }
+    return count;
+}
+
+#define ALL_SAY(...) cr_assert(eq(u32, count_replies(__VA_ARGS__), KEYS))
+
+static void
+split(void)
+{
+    sim_partition(world.sim, MINORITY, MAJORITY);
+    (void)sim_run_for(world.sim, 10000);
+}
+
+CASE(forks, with_two_of_five_dead_every_key_is_written_and_read)
+{
+    struct sim *sim = start(usual, 5, NULL);
+
+    ALL_SAY(0, "SET old:", "1", "+OK\r\n");
+    sim_crash(sim, 3, false);
+    sim_crash(sim, 4, true);
+    (void)sim_run_for(sim, 10000);
+    ALL_SAY(0, "INCR old:", "", ":2\r\n");
+    ALL_SAY(1, "HSET new:", "f v", ":1\r\n");
+    ALL_SAY(2, "GET old:", "", "$1\r\n2\r\n");
+    cr_assert(count_replies(0, "SET lock:", "x NX", "+OK\r\n") < KEYS);
+    sim_start(sim, 3);
+    sim_start(sim, 4);
+    heal();
+    ALL_SAY(4, "GET old:", "", "$1\r\n2\r\n");
+    ALL_SAY(3, "HGET new:", "f", "$1\r\nv\r\n");
+    end();
+}
+
+CASE(forks, both_sides_of_a_partition_merge)
+{
+    start(usual, 5, NULL);
+    ALL_SAY(0, "SET n:", "10", "+OK\r\n");
+    ALL_SAY(0, "SET gone:", "old", "+OK\r\n");
+    ALL_SAY(0, "SET last:", "old", "+OK\r\n");
+    split();
+    for (uint32_t i = 0; i < KEYS; i++) {
+        char line[64];
+
+        (void)snprintf(line, sizeof(line), "INCR n:%u", i);
+        cr_assert(sim_call(world.sim, 0, line)[0] == ':');
+        cr_assert(sim_call(world.sim, 4, line)[0] == ':');
+        (void)snprintf(line, sizeof(line), "DEL gone:%u", i);
+        cr_assert(sim_call(world.sim, 1, line)[0] == ':');
+    }
+    ALL_SAY(4, "SET last:", "first", "+OK\r\n");
+    ALL_SAY(0, "SET last:", "second", "+OK\r\n");
+    ALL_SAY(1, "GET last:", "", "$6\r\nsecond\r\n");
+    heal();
+    ALL_SAY(2, "GET n:", "", "$2\r\n12\r\n");
+    ALL_SAY(2, "GET gone:", "", "$-1\r\n");
+    ALL_SAY(2, "GET last:", "", "$6\r\nsecond\r\n");
+    end();
+}
+
+CASE(forks, elements_of_both_sides_survive_and_removed_ones_stay_removed)
+{
+    uint32_t written, members = 0;
+
+    start(usual, 5, NULL);
+    ALL_SAY(0, "SADD s:", "kept removed", ":2\r\n");
+    split();
+    written = count_replies(0, "SADD s:", "west", ":1\r\n");
+    ALL_SAY(4, "SREM s:", "removed", ":1\r\n");
+    ALL_SAY(4, "SADD s:", "east", ":1\r\n");
+    heal();
+    ALL_SAY(2, "SMISMEMBER s:", "kept removed east",
+            "*3\r\n:1\r\n:0\r\n:1\r\n");
+    for (uint32_t i = 0; i < KEYS; i++) {
+        char line[64];
+
+        (void)snprintf(line, sizeof(line), "SISMEMBER s:%u west", i);
+        members += sim_call(world.sim, 2, line)[1] == '1';
+    }
+    cr_assert(written > KEYS / 2 && members == written);
+    end();
+}
+
+CASE(forks, a_tombstone_outlasts_the_fork)
+{
+    start(usual, 5, NULL);
+    ALL_SAY(0, "SET k:", "old", "+OK\r\n");
+    split();
+    ALL_SAY(0, "SET k:", "forked", "+OK\r\n");
+    ALL_SAY(0, "SET new:", "forked", "+OK\r\n");
+    ALL_SAY(4, "DEL k:", "", ":1\r\n");
+    (void)sim_run_for(world.sim, 50000);
+    heal();
+    ALL_SAY(2, "GET k:", "", "$-1\r\n");
+    ALL_SAY(2, "GET new:", "", "$6\r\nforked\r\n");
+    end();
+}
+
+CASE(forks, a_write_survives_the_loss_of_the_node_that_ran_it)
+{
+    struct sim *sim = start(usual, 5, NULL);
+
+    split();
+    ALL_SAY(0, "SET k:", "v", "+OK\r\n");
+    sim_crash(sim, 0, false);
+    sim_start(sim, 0);
+    heal();
+    ALL_SAY(4, "GET k:", "", "$1\r\nv\r\n");
+    end();
+}
+
+CASE(forks, a_node_that_is_alone_refuses)
+{
+    struct sim *sim = start(usual, 3, NULL);
+
+    SAYS(sim, 0, "SET k v", "+OK\r\n");
+    sim_partition(sim, 1, 6);
+    (void)sim_run_for(sim, 10000);
+    REFUSES(sim, 0, "SET k w", "-NOQUORUM");
+    REFUSES(sim, 0, "GET k", "-NOQUORUM");
+    heal();
+    SAYS(sim, 0, "GET k", "$1\r\nv\r\n");
+    end();
+}
+
+CASE(forks, a_data_centre_goes_on_alone_and_keeps_its_writes_in_its_logs)
+{
+    static const struct sim_log log = {.policy = LOG_SYNC_ALWAYS,
+                                       .segment_bytes = 64 * 1024,
+                                       .task_most_ms = 2};
+    struct sim_ring ring = usual;
+    struct sim *sim;
+
+    ring.datacenters = 2;
+    ring.wan_delay_ms = 20;
+    ring.scope = "local";
+    ring.home = "dc1";
+    sim = start(ring, 6, &log);
+    ALL_SAY(0, "SET n:", "10", "+OK\r\n");
+    (void)sim_run_for(sim, 1000);
+    sim_partition(sim, 0x15, 0x2a);
+    (void)sim_run_for(sim, 10000);
+    ALL_SAY(0, "INCR n:", "", ":11\r\n");
+    ALL_SAY(1, "INCRBY n:", "5", ":15\r\n");
+    ALL_SAY(3, "RPUSH list:", "a", ":1\r\n");
+    ALL_SAY(5, "RPUSH list:", "b", ":2\r\n");
+    for (uint32_t node = 1; node < 6; node += 2)
+        sim_crash(sim, node, true);
+    for (uint32_t node = 1; node < 6; node += 2)
+        sim_start(sim, node);
+    heal();
+    ALL_SAY(2, "GET n:", "", "$2\r\n16\r\n");
+    ALL_SAY(2, "LLEN list:", "", ":2\r\n");
+    end();
+}
+
+CASE(forks, concurrent_strings_become_siblings)
+{
+    struct sim_ring ring = usual;
+    uint32_t pairs = 0;
+
+    ring.keeps_siblings = true;
+    start(ring, 5, NULL);
+    ALL_SAY(0, "SET k:", "old", "+OK\r\n");
+    split();
+    ALL_SAY(0, "SET k:", "west", "+OK\r\n");
+    ALL_SAY(4, "SET k:", "east", "+OK\r\n");
+    heal();
+    for (uint32_t i = 0; i < KEYS; i++) {
+        char line[64];
+        const char *got;
+
+        (void)snprintf(line, sizeof(line), "KULA.SIBLINGS k:%u", i);
+        got = sim_call(world.sim, 2, line);
+        pairs += strstr(got, "west") != NULL && strstr(got, "east") != NULL;
+    }
+    cr_assert(eq(u32, pairs, KEYS));
+    end();
+}
+
+CASE(forks, stand_ins_run_commands_with_several_keys)
+{
+    start(usual, 5, NULL);
+    split();
+    for (uint32_t i = 0; i < KEYS; i++) {
+        char line[64];
+
+        (void)snprintf(line, sizeof(line), "MSET {%u}a 1 {%u}b 2", i, i);
+        SAYS(world.sim, 0, line, "+OK\r\n");
+        (void)snprintf(line, sizeof(line), "MGET {%u}a {%u}b", i, i);
+        SAYS(world.sim, 1, line, "*2\r\n$1\r\n1\r\n$1\r\n2\r\n");
+    }
+    heal();
+    SAYS(world.sim, 4, "DBSIZE", ":80\r\n");
+    end();
+}

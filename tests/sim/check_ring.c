@@ -38,6 +38,7 @@ check_sets_unrest(struct sim *sim, uint32_t node)
 
     if (layout == NULL) return "has no layout";
     if (status->unsettled > 0) return "has unsettled slots";
+    if (status->backlog_bytes > 0) return "has entries that a member lacks";
     if (status->epoch != layout->sets->epoch || status->has_strays)
         return "is in a handover";
     for (uint32_t slot = 0; slot < layout->slot_count; slot++) {

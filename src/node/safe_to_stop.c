@@ -13,6 +13,7 @@
 #include "repair/held.h"
 #include "replica/datacenters.h"
 #include "replica/give.h"
+#include "sets/sets.h"
 #include "topology/stop_permit.h"
 #include "topology/topology.h"
 
@@ -108,6 +109,9 @@ check_node(const struct ring *ring, const uint8_t *peers,
     check_slots(ring, peers, map, reasons);
     add(reasons, sets_host_hint_count(ring),
         "hints on this node are not delivered yet");
+    add(reasons, ring->sets != NULL && sets_status(ring->sets)->has_undelivered,
+        "node has writes that were made without a quorum and have not "
+        "committed");
 }
 
 /* Write a map that has `more` further fields. */

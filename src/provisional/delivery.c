@@ -20,10 +20,12 @@ enum {
 struct delivery_pass {
     struct delivery_pass *next;
     struct delivery_target target;
-    uint64_t id;
+    uint64_t id; /* of its first message; answers count only in order */
     uint32_t first_slot, slot;
     uint64_t hash; /* where the slot goes on; 0: it has not begun */
-    uint32_t unanswered;
+    uint32_t answered, unanswered;
+    uint32_t
+        starts[BATCHES_MAX]; /* the first slots of the unanswered batches */
     bool is_confirming;
     int64_t heard_ms;
 };
@@ -61,13 +63,14 @@ end_pass(struct delivery *delivery, struct delivery_pass **link)
 {
     struct delivery_pass *pass = *link;
     uint32_t slot_count = store_slot_count(delivery->store);
+    uint32_t slot = pass->unanswered > 0
+                        ? pass->starts[pass->answered % BATCHES_MAX]
+                        : pass->slot;
 
-    if (!pass->is_confirming &&
-        (pass->unanswered > 0 || pass->slot < slot_count)) {
-        for (uint32_t slot = 0; slot < slot_count; slot++) {
-            if (term_of(delivery, slot) == pass->target.term)
-                delivery->slots[slot] = UNDELIVERED;
-        }
+    for (; !pass->is_confirming && slot <= pass->slot && slot < slot_count;
+         slot++) {
+        if (term_of(delivery, slot) == pass->target.term)
+            delivery->slots[slot] = UNDELIVERED;
     }
     *link = pass->next;
     mem_free(pass);
@@ -186,7 +189,7 @@ send_message(struct delivery *delivery, struct delivery_pass *pass,
 {
     const struct cells_links *links = &delivery->host->links;
 
-    message.id = pass->id;
+    message.id = pass->id + pass->answered + pass->unanswered;
     message.set = pass->target.set;
     message.term = pass->target.term;
     if (pass->unanswered++ == 0) pass->heard_ms = now_ms;
@@ -200,6 +203,8 @@ send_batch(struct delivery *delivery, struct delivery_pass *pass,
     uint32_t slot_count = store_slot_count(delivery->store), lists = 0;
     struct buf cells = {0};
 
+    pass->starts[(pass->answered + pass->unanswered) % BATCHES_MAX] =
+        pass->slot;
     while (pass->slot < slot_count && lists < LISTS_PER_BATCH &&
            cells.used < BATCH_BYTES) {
         if (pass->hash == 0 && !claim_slot(delivery, pass)) {
@@ -284,6 +289,7 @@ delivery_advance(struct delivery *delivery, struct stamp since, int64_t now_ms)
             (pass->slot < store_slot_count(delivery->store) &&
              pass->unanswered < BATCHES_MAX))
             next_ms = now_ms;
+        delivery->busy_until_ms = now_ms + 2 * SURVEY_MS;
         link = &pass->next;
     }
     return next_ms;
@@ -308,11 +314,12 @@ delivery_answer(struct delivery *delivery, const struct cells_message *answer,
 {
     struct delivery_pass **link = &delivery->passes, *pass;
 
-    while (*link != NULL && (*link)->id != answer->id)
+    while (*link != NULL && (*link)->id + (*link)->answered != answer->id)
         link = &(*link)->next;
     pass = *link;
     if (pass == NULL || pass->unanswered == 0) return;
     if (answer->kind == CELLS_TAKEN) {
+        pass->answered++;
         pass->unanswered--;
         pass->heard_ms = now_ms;
         if (!pass->is_confirming) return;

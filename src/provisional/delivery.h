@@ -21,6 +21,7 @@ struct delivery_host {
     struct delivery_target (*target)(void *context, uint32_t slot);
     /* The slot's provisional writes have committed, and it is clean now. */
     void (*release)(void *context, uint32_t slot);
+    /* Return the first of 2^24 unused ids. */
     uint64_t (*new_id)(void *context);
     struct cells_links links;
 };
@@ -33,6 +34,7 @@ struct delivery {
     uint8_t copies; /* that a commit must have; 0: the set's quorum */
     struct delivery_pass *passes;
     int64_t survey_ms;
+    int64_t busy_until_ms; /* a pass is under way, or may be about to begin */
     uint64_t delivered_count; /* of keys, ever */
 };
 

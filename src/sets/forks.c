@@ -266,6 +266,7 @@ take_batch(struct local_set *local, uint16_t node,
     }
 }
 
+/* What a sealed set has taken is not in its log, so it confirms nothing. */
 static void
 take_question(struct sets *sets, uint16_t node,
               const struct cells_message *message)
@@ -276,7 +277,8 @@ take_question(struct sets *sets, uint16_t node,
     if (local != NULL && message->kind == CELLS_BATCH) {
         take_batch(local, node, message);
     } else if (local != NULL && rset_info(local->log).is_whole &&
-               rset_info(local->log).position.tenure == message->term) {
+               rset_info(local->log).position.tenure == message->term &&
+               (node == sets->self || rset_info(local->log).seal.index == 0)) {
         answer_later(sets, node, message, local);
     } else {
         send_answer(sets, node, message->id, CELLS_REFUSED);

@@ -1,5 +1,6 @@
 #include "sets/handoff.h"
 
+#include "base/hash.h"
 #include "sets/directory.h"
 #include "sets/durable.h"
 #include "sets/forks.h"
@@ -45,7 +46,11 @@ unsent_to(void *context, uint16_t node)
 static uint64_t
 new_id(void *context)
 {
-    return ++((struct sets *)context)->sloppy.last_id;
+    struct sloppy *sloppy = &((struct sets *)context)->sloppy;
+    uint64_t first = sloppy->last_id + 1;
+
+    sloppy->last_id += 1 << 24;
+    return first;
 }
 
 /* ---- Targets ---- */
@@ -153,7 +158,7 @@ sets_handoff_init(struct sets *sets)
     sloppy->keys.host = &sloppy->keys_host;
     sloppy->keys.store = sets->config.store;
     sloppy->hints.host = &sloppy->hints_host;
-    sloppy->last_id = sets->status.run;
+    sloppy->last_id = hash_mix(sets->status.run, 1); /* not an earlier run's */
     sets->status.has_undelivered = sets->config.joins_copies;
 }
 

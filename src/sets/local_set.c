@@ -342,7 +342,9 @@ local_set_may_write(const struct local_set *local)
 bool
 local_set_drops_alone(const struct local_set *local)
 {
-    return local->has_provisional && rset_outage(local->log).is_detached;
+    return (local->has_provisional ||
+            (local->acting_term != 0 && !local->is_blind)) &&
+           rset_outage(local->log).is_detached;
 }
 
 struct rset_ticket

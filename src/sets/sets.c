@@ -419,7 +419,8 @@ sets_may_stop(struct sets *sets,
                 may_stop = false;
         }
     }
-    may_stop &= sets->sloppy.hints.passes == NULL;
+    may_stop &= sets->time.now_ms >= sets->sloppy.hints.busy_until_ms &&
+                sets->time.now_ms >= sets->sloppy.keys.busy_until_ms;
     lock_drop(&sets->lock);
     return may_stop;
 }

@@ -134,7 +134,7 @@ raise_horizon(struct local_set *local)
 
     if (local_set_may_write(local)) {
         horizon.bits = min_u64(horizon.bits, limits->horizon.bits);
-    } else if (!limits->has_pressure || !store_may_evict_key(store, true)) {
+    } else if (!limits->has_pressure || !store_may_evict_key(store, false)) {
         return;
     }
     if (rset_info(local->log).position.index != local->horizon_index ||

@@ -38,7 +38,6 @@ check_sets_unrest(struct sim *sim, uint32_t node)
 
     if (layout == NULL) return "has no layout";
     if (status->unsettled > 0) return "has unsettled slots";
-    if (status->backlog_bytes > 0) return "has entries that a member lacks";
     if (status->epoch != layout->sets->epoch || status->has_strays)
         return "is in a handover";
     for (uint32_t slot = 0; slot < layout->slot_count; slot++) {
@@ -88,6 +87,9 @@ unrest(struct sim *sim, uint32_t node, uint32_t nodes, uint64_t *map_hash)
         (sets_status(sim_sets(sim, node))->has_undelivered ||
          sets_status(sim_sets(sim, node))->hint_count > 0))
         return "has undelivered provisional writes";
+    if (sim_sets(sim, node) != NULL &&
+        sets_status(sim_sets(sim, node))->backlog_bytes > 0)
+        return "has entries that a member lacks";
     return sim_sets(sim, node) != NULL ? check_sets_unrest(sim, node) : NULL;
 }
 

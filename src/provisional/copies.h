@@ -15,6 +15,7 @@ enum { COPY_NODES_MAX = 16 };
 struct copy_plan {
     uint16_t nodes[COPY_NODES_MAX];
     uint8_t count;
+    uint8_t copies; /* the write's W */
     uint8_t needed; /* that must take it */
     uint8_t wanted; /* the first so many get it even if they are not needed */
 };

@@ -125,7 +125,7 @@ sloppy_ship(const struct sloppy_site *site, const struct copy_plan *plan,
     struct sets *sets = site->sets;
     struct sloppy *sloppy = &sets->sloppy;
     struct cells_message message = {.kind = CELLS_COPY,
-                                    .copies = (uint8_t)(plan->needed + 1),
+                                    .copies = plan->copies,
                                     .id = ++sloppy->last_id,
                                     .set = site->set,
                                     .since = sloppy->since};

@@ -283,3 +283,26 @@ CASE(forks, a_copy_that_is_full_before_it_forks_evicts)
     ALL_SAY(0, "SET new:", "v", "+OK\r\n");
     sim_free(sim);
 }
+
+CASE(forks, stand_ins_count_towards_a_quorum_of_all_owners)
+{
+    struct sim_ring ring = usual;
+    uint64_t hints = 0;
+    struct sim *sim;
+
+    ring.read_quorum = ring.write_quorum = 3;
+    sim = start(ring, 5, NULL);
+    sim_crash(sim, 4, false);
+    (void)sim_run_for(sim, 10000);
+    ALL_SAY(0, "INCR n:", "", ":1\r\n");
+    ALL_SAY(1, "INCR n:", "", ":2\r\n");
+    (void)sim_run_for(sim, 5000);
+    ALL_SAY(2, "GET n:", "", "$1\r\n2\r\n");
+    for (uint32_t node = 0; node < 4; node++)
+        hints += sets_status(sim_node(sim, node)->ring->sets)->hint_count;
+    cr_assert(hints > KEYS / 4);
+    sim_start(sim, 4);
+    heal();
+    ALL_SAY(4, "GET n:", "", "$1\r\n2\r\n");
+    end();
+}

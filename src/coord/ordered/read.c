@@ -3,6 +3,7 @@
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/ordered/scope.h"
+#include "coord/ordered/sloppy.h"
 #include "coord/ordered/waiting.h"
 #include "coord/quorum.h"
 
@@ -11,6 +12,16 @@ struct read_plan {
     bool is_of_tenure; /* they are enough only while this node is the primary */
     bool is_local;     /* whatever this copy has will do */
 };
+
+static bool
+reaches(const struct coord *coord, const struct ring_set *set, uint32_t copies)
+{
+    uint32_t usable = 0;
+
+    for (uint32_t i = 0; i < set->member_count && usable < copies; i++)
+        usable += coord_link_is_usable(coord, set->members[i]);
+    return usable >= copies;
+}
 
 /* A read that overlaps the ring's writes must overlap this set's commits,
  * although the set may have a further member. At the primary, it is enough to
@@ -35,18 +46,14 @@ plan_read(const struct coord *coord, const struct local_set *local,
     } else {
         plan.copies = (uint32_t)max_u64(plan.copies, overlap);
     }
+    if (UNLIKELY(plan.copies > overlap) && !reaches(coord, set, plan.copies)) {
+        struct copy_plan standins;
+
+        if (sloppy_make_up(coord, set, plan.copies, &standins) >= overlap)
+            plan.copies = overlap;
+    }
     plan.is_local &= coord->exec.quorum.scope != SCOPE_EACH;
     return plan;
-}
-
-static bool
-reaches(const struct coord *coord, const struct ring_set *set, uint32_t copies)
-{
-    uint32_t usable = 0;
-
-    for (uint32_t i = 0; i < set->member_count && usable < copies; i++)
-        usable += coord_link_is_usable(coord, set->members[i]);
-    return usable >= copies;
 }
 
 static bool

@@ -112,6 +112,31 @@ sloppy_executor(const struct coord *coord, const struct cmd_call *call,
                : RING_NOBODY;
 }
 
+uint32_t
+sloppy_make_up(const struct coord *coord, const struct ring_set *set,
+               uint32_t needed, struct copy_plan *plan)
+{
+    struct quorum quorum = coord->exec.quorum;
+    uint16_t standins[STANDINS_MAX];
+    uint32_t members = 0, count;
+
+    if (quorum.mode == MODE_STRICT || quorum.scope == SCOPE_EACH ||
+        coord->op->touched_count == 0)
+        return 0;
+    for (uint32_t i = 0; i < set->member_count; i++)
+        members += coord_link_is_usable(coord, set->members[i]);
+    count = quorum_standins(coord, first_slot(coord), standins, STANDINS_MAX);
+    *plan = (struct copy_plan){.needed = (uint8_t)(needed - members),
+                               .copies = (uint8_t)needed};
+    for (uint32_t i = 0; i < count; i++) {
+        if (ring_set_member_index(set, standins[i]) < 0 &&
+            !sloppy_is_full(coord->ordered.sets, standins[i]))
+            plan->nodes[plan->count++] = standins[i];
+    }
+    return members >= set->quorum && members + plan->count >= needed ? members
+                                                                     : 0;
+}
+
 /* ---- Reads ---- */
 
 /* Without the keys, only a whole value or a deletion is known. A counter has
@@ -297,6 +322,7 @@ run_locked(struct coord *coord, struct cmd_call *call,
         execute_take_reply(op, call, coord->ordered.reply_start);
         return outcome_of(op, OUTCOME_DONE);
     }
+    plan.copies = (uint8_t)needed;
     plan.needed = (uint8_t)(needed - 1);
     if (site.local == NULL || rset_info(site.local->log).holds_tenure)
         plan.wanted = 0;

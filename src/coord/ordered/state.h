@@ -4,6 +4,7 @@
 #ifndef COORD_ORDERED_STATE_H
 #define COORD_ORDERED_STATE_H
 
+#include "provisional/copies.h"
 #include "pubsub/hash_index.h"
 #include "replica/set/set.h"
 
@@ -66,7 +67,8 @@ struct ordered {
     struct store *store;     /* the node's, or that of its hints */
     size_t reply_start;
     bool has_appended;
-    struct buf written; /* struct written_key */
+    struct copy_plan standins; /* for a W above the usable members */
+    struct buf written;        /* struct written_key */
     struct buf changes;
 };
 

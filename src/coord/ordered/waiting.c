@@ -42,8 +42,10 @@ waiting_poll(struct coord *coord, struct op *op)
             return go_on_waiting(coord, op);
         sloppy_end(coord->ordered.sets, set->shipment);
         set->shipment = NULL;
-        wait_track_note(op, NULL, true, coord_wall(coord));
-        return outcome_of(op, OUTCOME_DONE);
+        if (set->request.sequence == 0) { /* it waits for no commit */
+            wait_track_note(op, NULL, true, coord_wall(coord));
+            return outcome_of(op, OUTCOME_DONE);
+        }
     }
     if (local == NULL || local->run != set->run)
         return verdict_apply(coord, op, SET_IN_DOUBT);

@@ -9,10 +9,12 @@
 #include "coord/ordered/changes.h"
 #include "coord/ordered/flush.h"
 #include "coord/ordered/scope.h"
+#include "coord/ordered/sloppy.h"
 #include "coord/ordered/verdict.h"
 #include "coord/ordered/waiting.h"
 #include "coord/quorum.h"
 #include "coord/slot_waits.h"
+#include "sets/sloppy.h"
 
 enum { HOLD_MS = 1, HOLDS_MAX = 20 };
 
@@ -41,7 +43,9 @@ append_reply(struct coord *coord, const struct cmd_call *call,
 static bool
 enter(void *self, struct cmd_call *call)
 {
-    write_changes_begin(self, call, false);
+    struct coord *coord = self;
+
+    write_changes_begin(coord, call, coord->ordered.standins.needed > 0);
     return true;
 }
 
@@ -119,12 +123,18 @@ count_copies(struct coord *coord, const struct local_set *local)
     uint32_t w = replica_cut(coord->exec.quorum.w,
                              ring_map_list(replica_map(coord->replica), slot));
     uint32_t usable = 0;
+    struct copy_plan standins;
 
     coord->op->set.copies = (uint8_t)w;
+    coord->ordered.standins.needed = 0;
     if (w <= set->quorum) return true;
     for (uint32_t i = 0; i < set->member_count; i++)
         usable += coord_link_is_usable(coord, set->members[i]);
-    return usable >= w;
+    if (usable >= w) return true;
+    if (sloppy_make_up(coord, set, w, &standins) == 0) return false;
+    coord->op->set.copies = (uint8_t)usable;
+    coord->ordered.standins = standins;
+    return true;
 }
 
 /* Return true if the write that this one follows may be waiting here. */
@@ -161,6 +171,24 @@ await_commit(struct coord *coord, struct op *op, const struct local_set *local)
     return waiting_poll(coord, op);
 }
 
+/* The write's cells are provisional, so that stand-ins can deliver them. Return
+ * false if they cannot be sent. */
+static bool
+ship_to_standins(struct coord *coord, struct local_set *local)
+{
+    const struct sloppy_site site = {coord->ordered.sets, local->set->id,
+                                     local};
+    struct op_set *set = &coord->op->set;
+
+    if (LIKELY(coord->ordered.standins.needed == 0) ||
+        coord->ordered.changes.used <= 1 || set->verdict != SET_DONE)
+        return true;
+    (void)sloppy_begin_write(&site, 0);
+    set->shipment = sloppy_ship(&site, &coord->ordered.standins,
+                                buf_bytes(&coord->ordered.changes));
+    return set->shipment != NULL;
+}
+
 static struct outcome
 run_admitted(struct coord *coord, struct cmd_call *call,
              struct local_set *local, bool is_refused)
@@ -170,6 +198,7 @@ run_admitted(struct coord *coord, struct cmd_call *call,
     if (!local_set_may_write(local)) return outcome_wait(op, HOLD_MS);
     coord->ordered.local = local;
     coord->ordered.has_appended = false;
+    coord->ordered.changes.used = 0;
     sets_begin_write(coord->ordered.sets);
     execute(coord, call, is_refused);
     if (local->is_damaged) local_set_check(local); /* another member runs it */
@@ -177,6 +206,7 @@ run_admitted(struct coord *coord, struct cmd_call *call,
         return outcome_wait(op, RETRY_MS);
     execute_take_reply(op, call, coord->ordered.reply_start);
     op_mark(op, OP_HAS_RUN);
+    if (!ship_to_standins(coord, local)) return outcome_of(op, OUTCOME_FAILED);
     return await_commit(coord, op, local);
 }
 

@@ -266,18 +266,18 @@ CASE(forks, stand_ins_run_commands_with_several_keys)
     end();
 }
 
-CASE(forks, a_copy_that_is_full_before_it_forks_evicts)
+CASE(forks, a_full_ring_takes_writes_without_a_quorum)
 {
     struct sim *sim = start(usual, 5, NULL);
     struct store_stats stats;
 
-    ALL_SAY(0, "SETRANGE old:", "200000 x", ":200001\r\n");
+    ALL_SAY(0, "SETRANGE old:", "500000 x", ":500001\r\n");
     for (uint32_t node = 2; node < 5; node++)
         sim_crash(sim, node, false);
     (void)sim_run_for(sim, 10000);
     for (uint32_t node = 0; node < 2; node++) {
         store_stats(sim_store(sim, node), &stats);
-        store_limit(sim_store(sim, node), stats.used_bytes - (3 << 20),
+        store_limit(sim_store(sim, node), stats.used_bytes - (8 << 20),
                     POLICY_ALLKEYS_LRU);
     }
     ALL_SAY(0, "SET new:", "v", "+OK\r\n");

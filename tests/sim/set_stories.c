@@ -320,6 +320,23 @@ a_primary_outlasts_a_suspicion(struct world *world)
     write_at(b);
 }
 
+static void
+a_forked_copy_is_repaired_only_after_its_delivery(struct world *world)
+{
+    uint64_t repairs;
+
+    write_at(a);
+    rset_fork(c->set);
+    repairs = rset_info(c->set).repairs;
+    for (int i = 0; i < 1000; i++)
+        world_step(world);
+    EXPECT(world, rset_info(c->set).repairs == repairs);
+    EXPECT(world, !rset_info(c->set).is_whole);
+    rset_withhold(c->set, true, rset_info(a->set).tenure);
+    write_at(a);
+    EXPECT(world, rset_info(c->set).is_whole);
+}
+
 /* A reaches B, which cannot recover, and C. C, D and E are a quorum. */
 static void
 a_primary_that_cannot_commit_is_replaced(struct world *world)
@@ -376,6 +393,7 @@ static const struct story stories[] = {
     STORY(a_mixed_copy_keeps_its_seal, 3, 2),
     STORY(a_primary_outlasts_a_suspicion, 4, 2),
     STORY(a_primary_that_cannot_commit_is_replaced, 5, 3),
+    STORY(a_forked_copy_is_repaired_only_after_its_delivery, 3, 2),
     STORY(a_run_that_goes_back_is_reported, 3, 2),
 };
 

@@ -192,7 +192,8 @@ def test_requirepass_is_the_default_users_password(start_node):
     node = start_node("--requirepass", "first",
                       "--user", "default", "on", "nopass", "~*", "+@all")
     admin = login(node, "default", "first")
-    admin.execute_command("ACL", "SETUSER", "default", "-keys")
+    wait_for(lambda: admin.execute_command("ACL", "SETUSER", "default",
+                                           "-keys"))
     node.options = ["--requirepass", "second", *node.options[2:]]
     node.restart()
     assert not accepts(node, "default", "first")

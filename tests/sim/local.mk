@@ -168,7 +168,7 @@ tests_sim_autoscale_LDADD = $(TEST_LDADD)
 
 unsanitized_programs += tests/sim/atomic_swarm tests/sim/autoscale \
 	tests/sim/bank_swarm tests/sim/gossip \
-	tests/sim/log_swarm tests/sim/ring_stories
+	tests/sim/log_swarm tests/sim/ordered_stories tests/sim/ring_stories
 
 # Whole nodes with ordered replication.
 ordered_world_sources = tests/sim/ordered_world.c tests/sim/ordered_world.h \

@@ -5,7 +5,7 @@ import os
 import time
 
 FULL = "1" in (os.environ.get("KULA_FULL"), os.environ.get("KULA_LONG"))
-ORDERED = os.environ.get("KULA_TEST_ORDERED") == "1"
+ORDERED = True
 # For every server under test.
 MODE_OPTIONS = ["--experimental-ordered-replication", "yes"] if ORDERED else []
 

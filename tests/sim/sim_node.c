@@ -264,9 +264,7 @@ inside_node_init(struct sim *sim, uint32_t index)
 bool
 sim_orders_all(void)
 {
-    const char *value = getenv("SIM_ORDERED");
-
-    return value != NULL && value[0] == '1';
+    return true;
 }
 
 /* The ring as this node's configuration and files have it. */

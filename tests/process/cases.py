@@ -5,9 +5,6 @@ import os
 import time
 
 FULL = "1" in (os.environ.get("KULA_FULL"), os.environ.get("KULA_LONG"))
-ORDERED = True
-# For every server under test.
-MODE_OPTIONS = ["--experimental-ordered-replication", "yes"] if ORDERED else []
 
 
 class Skipped(BaseException):

@@ -9,7 +9,7 @@ import tempfile
 sys.dont_write_bytecode = True
 
 import hostile_peer as peer
-from cases import MODE_OPTIONS, reported
+from cases import reported
 from hostile_peer import check
 from ports import free_port
 
@@ -25,8 +25,7 @@ class Life:
         with open(self.path, "wb") as log:
             self.process = subprocess.Popen(
                 [peer.SERVER, "--port", str(self.port), "--bind", "127.0.0.1",
-                 "--dir", folder, "--save", "", *map(str, options),
-                 *MODE_OPTIONS],
+                 "--dir", folder, "--save", "", *map(str, options)],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT)
         peer.servers.append(self)
         if wait:

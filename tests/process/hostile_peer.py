@@ -14,7 +14,6 @@ import tempfile
 import threading
 import time
 
-from cases import MODE_OPTIONS
 from ports import free_port
 
 SERVER = os.path.abspath(os.environ.get("KULA_SERVER") or os.path.join(
@@ -163,8 +162,7 @@ class Server:
             self.process = subprocess.Popen(
                 [program, "--port", str(self.port), "--bind", "127.0.0.1",
                  "--dir", self.folder.name, "--save", "",
-                 *map(str, options),
-                 *(MODE_OPTIONS if program == SERVER else [])],
+                 *map(str, options)],
                 env=environment, stdin=subprocess.DEVNULL, stdout=log,
                 stderr=subprocess.STDOUT)
         servers.append(self)

@@ -18,7 +18,6 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import test_process as base  # noqa: E402
-from cases import MODE_OPTIONS  # noqa: E402
 from ports import BUS_ABOVE, free_port  # noqa: E402
 
 check = base.check
@@ -146,7 +145,7 @@ class Node:
                       self.announced != "127.0.0.1" else [])]
             if self.announced != "127.0.0.1":
                 words += ["--announce-address", self.announced]
-        words += self.ring.options + MODE_OPTIONS
+        words += self.ring.options
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
                 list(map(str, words)), stdin=subprocess.DEVNULL, stdout=log,

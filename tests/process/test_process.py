@@ -16,7 +16,7 @@ import time
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
-from cases import MODE_OPTIONS, reported, skip  # noqa: E402
+from cases import reported, skip  # noqa: E402
 from ports import free_port  # noqa: E402
 
 SERVER = os.path.abspath(os.environ.get("KULA_SERVER", "src/kula-server"))
@@ -100,7 +100,7 @@ class Server:
         self.dir = dir or tempfile.mkdtemp(dir=root)
         self.process = subprocess.Popen(
             [SERVER, "--port", str(self.port), "--dir", self.dir,
-             *map(str, options), *MODE_OPTIONS],
+             *map(str, options)],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT)
         self.lines = []

@@ -12,7 +12,6 @@ from pathlib import Path
 
 import redis
 
-from cases import MODE_OPTIONS
 from ports import BUS_ABOVE, free_port
 
 TOP = Path(__file__).resolve().parents[2]
@@ -76,8 +75,6 @@ class Node:
         command = [self.server, "--port", self.port, "--dir", self.dir,
                    "--bind", self.host, "--io-threads", 2,
                    "--enable-debug-command", "yes", *self.options]
-        if self.server == SERVER:
-            command += MODE_OPTIONS
         with self.log_path.open("ab") as log:
             self.process = subprocess.Popen(
                 list(map(str, command)), stdin=subprocess.DEVNULL, stdout=log,

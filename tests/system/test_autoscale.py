@@ -12,7 +12,6 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
-from cases import MODE_OPTIONS
 from harness import CTL, SERVER, TIMEOUT, TOP, wait_for
 from ports import free_port
 
@@ -145,7 +144,7 @@ def test_example_hook_starts_and_stops_a_node(start_ring, tmp_path):
     pool = tmp_path / "pool"
     hook = shlex.join(map(str, [TOP / "utils/autoscale-local", "--port",
                                 free_port(), pool, SERVER, "--rack", "new",
-                                "--quorum-timeout-ms", 10000, *MODE_OPTIONS]))
+                                "--quorum-timeout-ms", 10000]))
     ring = start_ring(3, *BY_TRAFFIC, "--scale-out-command", hook,
                       "--scale-in-command", hook)
     try:

@@ -7,7 +7,6 @@ import shlex
 import pytest
 
 from admin_port import basic
-from cases import MODE_OPTIONS
 from containers import running_engine
 from harness import TOP, wait_for
 
@@ -43,7 +42,7 @@ def test_compose_file(engine):
                               in service["environment"].items()})
         container.command = [
             *json.loads(entry), *shlex.split(service["command"]),
-            "--quorum-timeout-ms", "10000", "--io-threads", "2", *MODE_OPTIONS]
+            "--quorum-timeout-ms", "10000", "--io-threads", "2"]
         checks[container] = service["healthcheck"]["test"][1:]
     engine.publish_names()
     nodes = engine.containers

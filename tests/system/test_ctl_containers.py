@@ -32,21 +32,6 @@ def test_one_permit_at_a_time_and_readiness_of_survivors(start_ring):
     assert first.ctl("ready").returncode == 1
 
 
-@pytest.mark.full
-def test_permits_beside_nodes_of_the_previous_release(make_ring):
-    if not os.environ.get("KULA_PREVIOUS_SERVER"):
-        pytest.skip("needs KULA_PREVIOUS_SERVER")
-    old, first, second = ring = make_ring(3)
-    old.server = os.environ["KULA_PREVIOUS_SERVER"]
-    ring.start()
-    assert old.ctl("safe-to-stop", "--reserve", WAIT).returncode == 8
-    assert first.ctl("safe-to-stop", "--reserve=600", WAIT).returncode == 0
-    assert second.ctl("safe-to-stop", "--reserve").returncode == 1
-    first.restart()
-    assert second.ctl("safe-to-stop", "--reserve", WAIT).returncode == 0
-    ring.wait_healthy()
-
-
 def test_a_node_without_its_ring_is_not_ready(make_ring):
     node = make_ring(3)[0].start(wait=False)
     wait_for(lambda: "has not found its ring" in node.ctl("ready").stderr)

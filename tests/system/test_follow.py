@@ -15,7 +15,6 @@ from harness import CTL, SERVER, TIMEOUT, pairs, wait_for
 from redis_peer import LIBRARY, PEERS, REDIS, connect, contents, fill
 from releases import PREVIOUS, old_server
 from test_migration import report
-from test_upgrade import ORDERED
 
 EVENTS = "notify-keyspace-events"
 NO_PSYNC = "--rename-command", "PSYNC", ""
@@ -603,7 +602,7 @@ def test_follow_another_ring(follow, make_ring, start_node, start_ring,
                              tmp_path_factory, is_previous):
     server = old_server(PREVIOUS, tmp_path_factory) if is_previous else SERVER
     ring = make_ring(3)
-    node = start_ring(3, *ORDERED)[0] if is_previous else start_node()
+    node = start_ring(3)[0] if is_previous else start_node()
     for member in ring:
         member.server = server
     contact, source, _ = ring.start()

@@ -6,7 +6,6 @@ import shutil
 
 import pytest
 
-from cases import ORDERED
 from harness import CTL, run, wait_for
 
 
@@ -184,8 +183,7 @@ def test_corrupt_deletion_is_not_undone(make_ring, in_header):
         assert contents(node) == EXPECTED
     assert ring[0].call("KULA.LOCAL", "early") is not None
     # One-way repair removes surplus keys, so no segment need be set aside.
-    unread = 2 if in_header and not ORDERED else 0
-    assert len(list(segment.parent.glob("*.unread"))) == unread
+    assert not list(segment.parent.glob("*.unread"))
 
 
 def test_torn_writes_on_all_owners_keep_earlier_keys(start_ring):

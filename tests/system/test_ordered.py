@@ -10,7 +10,6 @@ import redis
 
 from harness import TIMEOUT, wait_for
 
-ORDERED = ("--experimental-ordered-replication", "yes")
 TAGS = [f"{{{i}}}" for i in range(8)]
 MOVE = """
 redis.call('RPUSH', KEYS[1], ARGV[1])
@@ -113,7 +112,7 @@ def run_faults(ring, home, faults):
 
 def start_ordered(start_ring, count, **how):
     """Return the ring, and the node that leads the fewest sets."""
-    ring = start_ring(count, *ORDERED, "--quorum-timeout-ms", 1000, **how)
+    ring = start_ring(count, "--quorum-timeout-ms", 1000, **how)
     return ring, min(ring, key=lambda node: node.info()["replica_sets_led"])
 
 
@@ -140,11 +139,3 @@ def test_pipelined_writes_with_large_replies(start_ring):
         for _ in range(24):
             pipeline.lpop("jobs")
         assert pipeline.execute() == [element] * 24
-
-
-def test_a_data_directory_keeps_ordered_replication(make_node):
-    node = make_node(*ORDERED).start()
-    node.stop()
-    node.options = []
-    assert node.start(wait=False).process.wait(TIMEOUT) != 0
-    assert "needs 'experimental-ordered-replication yes'" in node.log()

@@ -10,7 +10,6 @@ import pytest
 
 from harness import wait_for
 
-ORDERED = ("--experimental-ordered-replication", "yes")
 SECONDS = int(os.environ.get("KULA_FORK_SECONDS", 15))
 MAXMEMORY = 64 << 20
 BATCH = 200
@@ -18,7 +17,7 @@ BATCH = 200
 
 @pytest.mark.full
 def test_a_fork_carries_load_at_maxmemory_and_converges(start_ring):
-    ring = start_ring(5, *ORDERED, "--maxmemory", MAXMEMORY,
+    ring = start_ring(5, "--maxmemory", MAXMEMORY,
                       "--maxmemory-policy", "allkeys-lru")
     for node in ring[3:]:
         node.kill()

@@ -9,7 +9,7 @@ import redis
 
 from harness import wait_for
 
-LOGGED = ("--experimental-ordered-replication", "yes", "--appendonly", "yes")
+LOGGED = ("--appendonly", "yes")
 DAMAGED = "the commit log is damaged or out of date"
 MOVE = """
 redis.call('RPUSH', KEYS[1], ARGV[1])
@@ -166,7 +166,7 @@ def test_buffers_evict_no_key_while_the_disk_has_space(start_ring):
 
 
 def test_a_single_node_without_a_log_loads_its_snapshot(start_node):
-    node = start_node("--experimental-ordered-replication", "yes")
+    node = start_node()
     node.call("SET", "k", "v")
     node.call("SAVE")
     node.kill()

@@ -5,7 +5,6 @@ import signal
 
 import pytest
 
-from cases import MODE_OPTIONS
 from harness import SERVER, wait_for
 
 pytestmark = pytest.mark.sanitize
@@ -19,7 +18,6 @@ def use_file(node, directory, text):
     node.server.write_text(
         f'#!/bin/sh\ncd "{directory}" && exec "{SERVER}" kula.conf "$@"\n')
     node.server.chmod(0o755)
-    node.options += MODE_OPTIONS
     return directory / "kula.conf"
 
 

@@ -7,7 +7,6 @@ import pytest
 import redis
 
 from harness import pairs, wait_for
-from releases import restore
 
 POLICY = "maxmemory-policy"
 
@@ -80,28 +79,3 @@ def test_refusals_change_nothing_and_secrets_stay_hidden(start_ring):
     assert "(hidden)" in shown
     assert secret not in f"{shown}{listed}{config(node, 'get', '*')}"
     assert secret.encode() not in (node.dir / "kula.members").read_bytes()
-
-
-def test_scopes_wait_for_the_upgrade(make_node):
-    node = make_node("--appendonly", "yes", "--scope", "local")
-    restore(node, "format1")
-    assert node.start().info("ring")["replication_scope"] == "all"
-    for command in ("CONFIG SET scope each", "CONFIG SET home-datacenter dc1",
-                    "KULA.QUORUM SCOPE each", "KULA.PREFIX SET a scope each"):
-        with pytest.raises(redis.ResponseError, match="upgrade finalize"):
-            node.call(*command.split())
-    assert node.ctl("upgrade", "finalize", "--yes").returncode == 0
-    wait_for(lambda: node.info("ring")["replication_scope"] == "local")
-
-
-def test_new_prefix_option_waits_for_the_upgrade(make_node):
-    node = make_node("--appendonly", "yes")
-    restore(node, "format1")
-    rule = ("KULA.PREFIX", "SET", "lock:", "conditional-writes", "safe")
-    assert "not finalized" in node.start().ctl("status").stdout
-    assert node.ctl("upgrade", "finalize").returncode == 2
-    assert node.ctl("upgrade", "finalize", "--dry-run").returncode == 0
-    with pytest.raises(redis.ResponseError, match="upgrade finalize"):
-        node.call(*rule)
-    assert "up to date" in node.ctl("upgrade", "finalize", "--yes").stdout
-    assert node.call(*rule)

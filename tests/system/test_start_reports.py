@@ -9,7 +9,6 @@ import subprocess
 
 import pytest
 
-from cases import MODE_OPTIONS
 from harness import (BUS_ABOVE, CRASH, SERVER, TIMEOUT, free_port, run,
                      wait_for)
 
@@ -104,7 +103,7 @@ class Daemon:
         return list(map(str, [
             SERVER, "--port", self.port, "--bind", "127.0.0.1", "--dir",
             self.dir, "--daemonize", "yes", "--pidfile", "pid", "--logfile",
-            "log", *options, *MODE_OPTIONS]))
+            "log", *options]))
 
     def log(self):
         return (self.dir / "log").read_text()

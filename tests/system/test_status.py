@@ -7,7 +7,6 @@ import shlex
 import pytest
 import redis
 
-from cases import ORDERED
 from harness import CTL, TIMEOUT, pairs, run, wait_for
 
 pytestmark = pytest.mark.full
@@ -120,8 +119,7 @@ def test_five_nodes_lose_one_and_then_two(make_ring):
 
     kill(ring, 3)
     # In a replica set, stand-ins count towards R.
-    reads = set() if ORDERED else {"reads"}
-    assert failing() == reads | {"conditional-writes"}
+    assert failing() == {"conditional-writes"}
     share = measured(ring[0])["conditional-writes"] * 1000 // SLOTS / 10
     assert f" fail on {share}% of the keys.\n" in ring[0].ctl("status").stdout
     assert share <= float(re.search(r"stop commands on ([\d.]+)%",

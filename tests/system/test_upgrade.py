@@ -8,13 +8,14 @@ other was stopped by `kula-ctl upgrade prepare`. Neither has an agreed layout.
 import json
 
 import pytest
+import redis
 
 from harness import SERVER, TIMEOUT, lasting_ring, pairs, wait_for
 from releases import (FIRST, PREVIOUS, STRINGS, check_all, old_server, restore,
                       write_all)
 from sample_data import change, dump, fill
+from test_requirepass import call, expect, set_password
 
-ORDERED = ["--experimental-ordered-replication", "yes"]
 LOGGED = ["--appendonly", "yes"]
 WARNING = "a deleted key may return"
 
@@ -42,7 +43,6 @@ def old_ring(make_ring, tmp_path_factory):
 def switch(nodes):
     for node in nodes:
         node.server = SERVER
-        node.options += ORDERED
 
 
 def finish(ring):
@@ -73,11 +73,22 @@ def files(node):
             for path in [node.dir, *node.dir.rglob("*")]}
 
 
+def test_new_ring_is_at_the_highest_level(start_node):
+    node = start_node()
+    feature = pairs(node.call("KULA.FEATURE"))
+    assert feature["level"] == feature["supported"]
+    with pytest.raises(redis.ResponseError, match="usage"):
+        node.call("KULA.FEATURE", "LOWER")
+    for words in ["status"], ["finalize", "--dry-run"], ["finalize", "--yes"]:
+        result = node.ctl("upgrade", *words)
+        assert result.returncode == 0 and "up to date" in result.stdout
+
+
 @pytest.mark.sanitize
 @pytest.mark.parametrize("commit, options", [
     pytest.param(FIRST, LOGGED, marks=pytest.mark.full), (PREVIOUS, [])])
 def test_ring_fixture(make_ring, collections, commit, options):
-    ring = make_ring(3, *ORDERED, *options)
+    ring = make_ring(3, *options)
     for index, node in enumerate(ring):
         restore(node, f"ring-{commit}", f"node{index}")
     identities = [(node.dir / "kula.node").read_text() for node in ring]
@@ -93,7 +104,7 @@ def test_ring_fixture(make_ring, collections, commit, options):
 @pytest.mark.parametrize("fixtures", [
     ["format1"], ["format1", "level2"], ["level3"]], ids="+".join)
 def test_single_node_fixture(make_node, collections, fixtures):
-    node = make_node(*ORDERED, *LOGGED)
+    node = make_node(*LOGGED)
     for fixture in fixtures:
         restore(node, fixture)
     for _ in range(2):
@@ -130,8 +141,22 @@ def test_restart(old_ring, collections, commit, count, stop):
 
     ring[0].stop()
     ring[0].server = old
-    del ring[0].options[-len(ORDERED):]
     assert ring[0].start(wait=False).process.wait(TIMEOUT) == 1
+
+
+@pytest.mark.full
+def test_upgrade_with_a_password(make_ring, tmp_path_factory):
+    ring = make_ring(3, "--requirepass", "a")
+    for node in ring:
+        node.server = old_server(FIRST, tmp_path_factory)
+        node.ctl_options = ["--pass", "a"]
+    call(ring.start()[0], "a", "SET", "key", "value")
+    prepare(ring, "--wait")
+    switch(ring)
+    expect(finish(ring), "a")
+    set_password(ring[0], "a", "b")
+    expect(ring, "b")
+    assert call(ring[1], "b", "GET", "key") == "value"
 
 
 @pytest.mark.full
@@ -193,16 +218,15 @@ def test_new_binary_beside_an_old_ring(old_ring, make_node, authority, commit,
     ring[0].client().mset(STRINGS)
     member, old = ring[2], ring[2].server
     member.stop()
-    options = member.options
     for node in member, make_node("--ring-seeds", ring.seeds[0], *tls):
-        node.server, node.options = SERVER, node.options + ORDERED
+        node.server = SERVER
         before = files(node)
         assert node.start(wait=False).process.wait(TIMEOUT) == 1
         assert "kula-ctl upgrade prepare" in node.log()
         assert files(node) == before
     assert "not healthy" in prepare(ring, code=8)["error"]
     assert len(ring[0].call("KULA.NODES")) == 3
-    member.server, member.options = old, options
+    member.server = old
     ring.start()
     assert member.client().mget(list(STRINGS)) == list(STRINGS.values())
 

@@ -67,9 +67,7 @@ void atomic_pace(struct atomic *load, uint32_t think_ms);
 /* Send no more requests. */
 void atomic_close(struct atomic *load);
 /* Check the final values, add to `totals` and free `load`. The ring must be
- * quiet, and the simulation must not run afterwards. With `may_split`, a write
- * of unknown outcome may have been applied in part. */
-void atomic_end(struct atomic *load, bool may_split,
-                struct atomic_totals *totals);
+ * quiet, and the simulation must not run afterwards. */
+void atomic_end(struct atomic *load, struct atomic_totals *totals);
 
 #endif

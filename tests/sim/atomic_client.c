@@ -548,7 +548,7 @@ atomic_close(struct atomic *load)
 }
 
 void
-atomic_end(struct atomic *load, bool may_split, struct atomic_totals *totals)
+atomic_end(struct atomic *load, struct atomic_totals *totals)
 {
     const struct atomic_history *history = &load->history;
     uint32_t i;
@@ -563,7 +563,7 @@ atomic_end(struct atomic *load, bool may_split, struct atomic_totals *totals)
         buf_deinit(&client->out);
     }
     select_db(load);
-    check_atomic(load->sim, history, may_split, load->verdict);
+    check_atomic(load->sim, history, load->verdict);
     for (i = load->first_request; i < history->count; i++) {
         totals->done += history->requests[i].end == REQUEST_DONE;
         totals->refused += history->requests[i].end == REQUEST_REFUSED;

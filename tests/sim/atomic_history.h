@@ -51,6 +51,6 @@ struct atomic_history {
 
 /* Read all keys through node 0 and compare them with the history. */
 void check_atomic(struct sim *sim, const struct atomic_history *history,
-                  bool may_split, struct verdict *verdict);
+                  struct verdict *verdict);
 
 #endif

@@ -4,17 +4,13 @@
  * must converge and leak nothing.
  *
  *     atomic_swarm [--seed FIRST] [--count SEEDS] [--noisy 1] [--failures MOST]
- *                  [--exempt 0] [--ordered 1]
  *
  * A seed uses a random subset of the clients' jobs and one disturbance:
  *
  *     clients start --> followers miss copies --> 0 to 150 ms --> crash
  *         --> clients use the survivors --> restart --> convergence --> oracles
  *
- * After a reset, a follower may replace the primary before the crash. The
- * manual then allows some writes to be applied in part
- * (utils/docs/transactions.md), and so do the oracles, unless --exempt is 0.
- * Ordered replication has no exemptions, and availability.h applies.
+ * No write may be applied in part, and availability.h applies.
  */
 #include "base/memory.h"
 #include "sets/access.h"
@@ -62,17 +58,13 @@ struct world {
     enum disturbance disturbance;
     uint32_t primary, followers[FOLLOWERS];
     uint32_t tag_count;
-    bool has_loans; /* the keys may have several primaries */
-    bool has_crashed;
-    uint32_t rivals;     /* bit i: node i has replaced the primary */
-    bool has_lost_rival; /* and one of them was replaced in turn */
+    bool has_any_primary; /* the tags are chosen whatever their primaries */
 };
 
 struct run {
-    bool is_noisy, is_ordered, has_exemptions;
+    bool is_noisy;
     struct plain tally;
     struct atomic_totals totals;
-    uint64_t replaced, exempt; /* seeds */
 };
 
 static uint32_t
@@ -131,10 +123,7 @@ owners_of(const struct world *world, char tag)
 static uint32_t
 primary_of(const struct world *world, char tag)
 {
-    return world->ring.is_ordered
-               ? sets_primary(sim_sets(world->sim, 0), slot_of_tag(world, tag))
-               : replica_primary(sim_replica(world->sim, 0),
-                                 owners_of(world, tag));
+    return sets_primary(sim_sets(world->sim, 0), slot_of_tag(world, tag));
 }
 
 static void
@@ -144,7 +133,7 @@ choose_tags(struct world *world)
     uint32_t primary = primary_of(world, tag), count = 0;
 
     for (; tag <= 'z' && count < world->tag_count; tag++) {
-        if (world->has_loans || primary_of(world, tag) == primary)
+        if (world->has_any_primary || primary_of(world, tag) == primary)
             tags[count++] = tag;
     }
 }
@@ -168,66 +157,6 @@ find_owners(struct world *world)
         }
     }
     ASSERT(found == FOLLOWERS);
-}
-
-/* Return true if the primary has a tenure that is newer than a follower's. */
-static bool
-has_new_tenure(const struct world *world, char tag)
-{
-    uint32_t slot = slot_of_tag(world, tag), i;
-    const struct slot_state *state =
-        &sim_replica(world->sim, world->primary)->slots[slot];
-    bool has = false;
-
-    for (i = 0; i < FOLLOWERS && state->tenure != TENURE_NONE; i++) {
-        const struct slot_state *rival;
-
-        if (!sim_is_up(world->sim, world->followers[i])) continue;
-        rival = &sim_replica(world->sim, world->followers[i])->slots[slot];
-        has |= rival->tenure != TENURE_NONE &&
-               rival->promised.bits < state->promised.bits;
-    }
-    return has;
-}
-
-/* Until the crash, look every millisecond for a tenure on a follower. */
-static void
-watch_tenures(void *context)
-{
-    struct world *world = context;
-    const char *tag;
-    uint32_t i;
-
-    if (world->has_crashed) return;
-    for (i = 0; i < FOLLOWERS; i++) {
-        uint32_t node = world->followers[i];
-        bool has_tenure = false;
-
-        if (!sim_is_up(world->sim, node)) continue;
-        for (tag = world->clients.tags; *tag != '\0'; tag++) {
-            has_tenure |= sim_replica(world->sim, node)
-                              ->slots[slot_of_tag(world, *tag)]
-                              .tenure != TENURE_NONE;
-        }
-        if (has_tenure && (world->rivals >> node & 1) == 0) {
-            tell(world, "the tenure is with", node);
-            world->rivals |= 1u << node;
-        } else if (!has_tenure && world->rivals >> node & 1 &&
-                   !world->has_lost_rival) {
-            tell(world, "the tenure has left", node);
-            world->has_lost_rival = true;
-        }
-    }
-    /* it may have been replaced in turn without knowing it yet */
-    for (tag = world->clients.tags; world->rivals != 0 && *tag != '\0'; tag++)
-        world->has_lost_rival |= has_new_tenure(world, *tag);
-    sim_at(world->sim, sim_now_ms(world->sim) + 1, watch_tenures, world);
-}
-
-static bool
-has_one_slot(const struct world *world)
-{
-    return world->tag_count == 1 || world->clients.db != 0;
 }
 
 /* ---- disturbances ---- */
@@ -349,23 +278,11 @@ count_entries(const struct world *world, uint32_t node)
     return local != NULL ? (uint32_t)rset_info(local->log).position.index : 0;
 }
 
-/* Count the changes that other nodes have made to the followers' copies. */
 static uint32_t
-count_merges(const struct world *world)
+count_arrivals(const struct world *world)
 {
-    uint32_t count = 0, i;
-    const char *tag;
-
-    for (i = 0; i < FOLLOWERS; i++) {
-        const struct replica *replica =
-            sim_replica(world->sim, world->followers[i]);
-
-        if (world->ring.is_ordered)
-            count += count_entries(world, world->followers[i]);
-        for (tag = world->clients.tags; *tag != '\0'; tag++)
-            count += replica->slots[slot_of_tag(world, *tag)].merged;
-    }
-    return count;
+    return count_entries(world, world->followers[0]) +
+           count_entries(world, world->followers[1]);
 }
 
 /* Wait for the moment of the crash. Most seeds choose one at which the
@@ -382,10 +299,10 @@ wait_for_crash(struct world *world)
     }
     if (world->disturbance != LOSS) wait_up_to(world, WINDOW_MS / 3);
     while (arrivals > 0 && sim_now_ms(world->sim) < until_ms) {
-        uint32_t before = count_merges(world);
+        uint32_t before = count_arrivals(world);
 
         (void)sim_run_for(world->sim, 1);
-        arrivals -= count_merges(world) != before;
+        arrivals -= count_arrivals(world) != before;
     }
     wait_up_to(world, 2);
 }
@@ -393,18 +310,16 @@ wait_for_crash(struct world *world)
 static void
 work(struct world *world, struct run *run)
 {
-    bool is_silent = roll(world, 3) == 0, may_split;
+    bool is_silent = roll(world, 3) == 0;
     uint32_t i;
 
     choose_tags(world);
     find_owners(world);
     world->clients.primary = world->primary;
-    if (world->ring.is_ordered)
-        world->clients.availability =
-            availability_new(world->sim, world->config.nodes, &world->verdict);
+    world->clients.availability =
+        availability_new(world->sim, world->config.nodes, &world->verdict);
     world->load = atomic_open(world->sim, &world->clients, &world->verdict);
     (void)sim_run_for(world->sim, 20 + roll(world, 40));
-    if (!world->has_loans && !world->ring.is_ordered) watch_tenures(world);
     disturb(world);
     wait_for_crash(world);
     tell(world, is_silent ? "lose the host of" : "crash", world->primary);
@@ -413,7 +328,6 @@ work(struct world *world, struct run *run)
             sim_reset_between(world->sim, world->primary, world->followers[i]);
     }
     sim_crash(world->sim, world->primary, is_silent);
-    world->has_crashed = true;
     sim_heal(world->sim);
     for (i = 0; i < FOLLOWERS && world->disturbance == SLOW; i++)
         sim_slow(world->sim, world->primary, world->followers[i], 1);
@@ -426,13 +340,8 @@ work(struct world *world, struct run *run)
     atomic_close(world->load);
     settle(world, QUIET_STEPS);
     check_contents(world->sim, world->config.nodes, &world->verdict);
-    may_split =
-        run->has_exemptions &&
-        (has_one_slot(world) ? world->has_lost_rival : world->rivals != 0);
-    atomic_end(world->load, may_split, &run->totals);
+    atomic_end(world->load, &run->totals);
     availability_free(world->clients.availability);
-    run->replaced += world->rivals != 0;
-    run->exempt += may_split;
 }
 
 /* Choose a few kinds of data, so that the keys in use are hot. */
@@ -460,17 +369,11 @@ plan_jobs(struct world *world)
         jobs |= kinds[kind].always;
         jobs |= kinds[kind].sometimes & roll(world, 1u << ATOMIC_JOBS);
     }
-    /* A sloppy ring may take a short tenure after an outage. Mergeable writes
-     * then merge key by key. */
-    if (!world->ring.is_strict && !world->ring.is_ordered &&
-        world->disturbance == OUTAGE && jobs >> ATOMIC_MARK_MERGEABLE & 1)
-        jobs =
-            (jobs & ~(1u << ATOMIC_MARK_MERGEABLE)) | 1u << ATOMIC_MARK_MULTI;
     return jobs;
 }
 
 static void
-plan(struct world *world, bool is_ordered)
+plan(struct world *world)
 {
     static const enum disturbance disturbances[] = {
         NONE,  LOSS, LOSS,       LOSS,       LOSS,  RESETS,
@@ -487,7 +390,6 @@ plan(struct world *world, bool is_ordered)
     config->ring = &world->ring;
     world->ring =
         (struct sim_ring){.replicas = 3, .read_quorum = 2, .write_quorum = 2};
-    world->ring.is_ordered = is_ordered;
     world->ring.is_strict = roll(world, 2) == 0;
     world->ring.net_delay_ms = 1 + roll(world, 6);
     world->log = (struct sim_log){
@@ -509,12 +411,7 @@ plan(struct world *world, bool is_ordered)
     world->tag_count = 1;
     if (clients->db != 0 || (config->nodes == 3 && roll(world, 3) == 0))
         world->tag_count = 2 + roll(world, ATOMIC_TAGS_MAX - 1);
-    /* watch_tenures() cannot tell a loan from a takeover, so loans go only with
-     * disturbances that replace no primary. */
-    world->has_loans =
-        !has_one_slot(world) && roll(world, 4) != 0 &&
-        (world->disturbance == NONE || world->disturbance == OVERTAKING ||
-         world->disturbance == STALL || world->disturbance == SLOW);
+    world->has_any_primary = roll(world, 4) != 0;
 }
 
 static void
@@ -525,7 +422,7 @@ run_seed(struct run *run, uint64_t seed)
     const struct atomic_config *clients = &world.clients;
     uint64_t blocks = mem_live_count();
 
-    plan(&world, run->is_ordered);
+    plan(&world);
     world.sim = sim_new(&world.config);
     if (run->is_noisy) sim_be_noisy(world.sim);
     settle(&world, 3);
@@ -534,20 +431,17 @@ run_seed(struct run *run, uint64_t seed)
         verdict_add(&world.verdict, "the database was not pinned");
     if (world.verdict.count == 0) work(&world, run);
     sim_free(world.sim);
-    PLAIN_CHECK(
-        &run->tally, world.verdict.count == 0,
-        "--seed %llu (%u nodes, %u workers, %s%s, %s, %u KB, %s%s)\n%.*s",
-        (unsigned long long)seed, clients->nodes, world.config.workers,
-        world.ring.is_strict ? "strict" : "sloppy",
-        world.config.log != NULL ? ", logs" : "",
-        clients->db != 0       ? "pinned"
-        : world.tag_count == 1 ? "one slot"
-                               : "several slots",
-        clients->large_bytes / 1000, disturbance_names[world.disturbance],
-        world.has_lost_rival ? ", primary replaced twice"
-        : world.rivals != 0  ? ", primary replaced"
-                             : "",
-        (int)world.verdict.text.used, world.verdict.text.data);
+    PLAIN_CHECK(&run->tally, world.verdict.count == 0,
+                "--seed %llu (%u nodes, %u workers, %s%s, %s, %u KB, %s)\n%.*s",
+                (unsigned long long)seed, clients->nodes, world.config.workers,
+                world.ring.is_strict ? "strict" : "sloppy",
+                world.config.log != NULL ? ", logs" : "",
+                clients->db != 0       ? "pinned"
+                : world.tag_count == 1 ? "one slot"
+                                       : "several slots",
+                clients->large_bytes / 1000,
+                disturbance_names[world.disturbance],
+                (int)world.verdict.text.used, world.verdict.text.data);
     verdict_deinit(&world.verdict);
     if (mem_live_count() != blocks)
         PLAIN_CHECK(&run->tally, false, "--seed %llu leaks",
@@ -572,11 +466,7 @@ main(int argc, char **argv)
     uint64_t seed = plain_option(argc, argv, "--seed", 1);
     uint64_t end = seed + plain_option(argc, argv, "--count", DEFAULT_SEEDS);
     uint64_t failures = plain_option(argc, argv, "--failures", FAILURES_MAX);
-    struct run run = {
-        .is_noisy = plain_option(argc, argv, "--noisy", 0) != 0,
-        .is_ordered =
-            plain_option(argc, argv, "--ordered", sim_orders_all()) != 0,
-        .has_exemptions = plain_option(argc, argv, "--exempt", 1) != 0};
+    struct run run = {.is_noisy = plain_option(argc, argv, "--noisy", 0) != 0};
 
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     (void)signal(SIGABRT, on_signal);
@@ -588,8 +478,5 @@ main(int argc, char **argv)
            (unsigned long long)run.totals.done,
            (unsigned long long)run.totals.refused,
            (unsigned long long)run.totals.unknown);
-    printf(
-        "%llu seeds replaced the primary before its crash, %llu are exempt\n",
-        (unsigned long long)run.replaced, (unsigned long long)run.exempt);
     return plain_end(&run.tally);
 }

@@ -5,7 +5,7 @@
  * commit and to elect. Those must be running, in sync and linked to each other.
  * The simulated network decides that, not what the nodes believe. Once a node
  * has been served for some seconds, its clients must get no quorum error,
- * whatever else fails. This needs ordered replication and the ring's quorums.
+ * whatever else fails. This needs the ring's quorums.
  */
 #ifndef SIM_AVAILABILITY_H
 #define SIM_AVAILABILITY_H

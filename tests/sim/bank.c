@@ -1,7 +1,6 @@
 #include "sim/bank.h"
 
 #include "base/memory.h"
-#include "replica/replica.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -67,7 +66,7 @@ struct teller {
     enum job job;
     uint32_t step, transfer, batch, audited, first_read;
     int64_t first_value, sent_ms;
-    bool is_busy, is_last, has_stopped, may_lose_token;
+    bool is_busy, is_last, has_stopped;
 };
 
 struct bank {
@@ -78,7 +77,7 @@ struct bank {
     struct transfer *transfers;
     struct batch *batches;
     uint32_t transfer_count, batch_count;
-    uint64_t plain_done, plain_unknown, unknown_moves, may_be_lost;
+    uint64_t plain_done, plain_unknown, unknown_moves;
     struct bank_totals totals;
     bool is_closing;
 };
@@ -272,30 +271,6 @@ say_audit(struct teller *teller)
     say(teller, "EXEC");
 }
 
-static bool
-have_one_list(const struct bank *bank, char names[2][16])
-{
-    uint32_t node, i;
-
-    for (node = 0; node < bank->config.nodes; node++) {
-        const struct ring_list *lists[2];
-        const struct ring_map *map;
-
-        if (!sim_is_up(bank->sim, node)) continue;
-        map = replica_map(sim_replica(bank->sim, node));
-        for (i = 0; map != NULL && i < 2; i++) {
-            struct store_key key =
-                store_key(sim_store(bank->sim, node), bank->config.db,
-                          bytes_str(names[i]));
-
-            lists[i] = ring_map_list(map, key.slot);
-        }
-        if (map != NULL && ring_list_same_owners(lists[0], lists[1]))
-            return true;
-    }
-    return false;
-}
-
 static void
 say_move(struct teller *teller)
 {
@@ -305,9 +280,6 @@ say_move(struct teller *teller)
 
     for (i = 0; i < 2; i++)
         (void)snprintf(names[i], sizeof(names[i]), "list%u", pick(bank, LISTS));
-    teller->may_lose_token = !bank->config.has_only_crashes &&
-                             !bank->config.is_ordered &&
-                             have_one_list(bank, names);
     say(teller,
         pick(bank, 3) == 0 ? "BRPOPLPUSH %s %s 0.05" : "LMOVE %s %s LEFT RIGHT",
         names[0], names[1]);
@@ -376,11 +348,8 @@ end_job(struct teller *teller, enum ending ending)
         bank->batches[teller->batch].is_tainted = true;
         new_batch(teller);
     }
-    if (teller->job == JOB_MOVE && ending == ENDED_UNKNOWN) {
-        bank->unknown_moves +=
-            !(bank->config.is_ordered && bank->config.has_one_list);
-        bank->may_be_lost += teller->may_lose_token;
-    }
+    if (teller->job == JOB_MOVE && ending == ENDED_UNKNOWN)
+        bank->unknown_moves += !bank->config.has_one_list;
     if (teller->job == JOB_PLAIN_WRITE) {
         bank->plain_done += ending == ENDED_DONE;
         bank->plain_unknown += ending == ENDED_UNKNOWN;
@@ -647,8 +616,6 @@ check_account(struct bank *bank, uint32_t account)
 static void
 check_transfers(struct bank *bank)
 {
-    bool is_atomic = bank->config.has_one_list &&
-                     (bank->config.has_only_crashes || bank->config.is_ordered);
     uint64_t plain = 0;
     uint32_t i;
 
@@ -663,7 +630,7 @@ check_transfers(struct bank *bank)
         const struct transfer *transfer = &bank->transfers[i];
 
         if (transfer->ending == ENDED_UNKNOWN
-                ? transfer->entries == 1 && is_atomic
+                ? transfer->entries == 1 && bank->config.has_one_list
                 : transfer->entries != (transfer->ending == ENDED_DONE ? 2 : 0))
             verdict_add(bank->verdict, "t%u ended as %d and has %u entries", i,
                         transfer->ending, transfer->entries);
@@ -690,8 +657,7 @@ check_tokens(struct bank *bank)
     }
     for (i = 0; i < TOKENS; i++)
         lost += found[i] == 0;
-    if (lost > bank->may_be_lost)
-        verdict_add(bank->verdict, "%u tokens are lost", lost);
+    if (lost > 0) verdict_add(bank->verdict, "%u tokens are lost", lost);
     if (total > TOKENS + bank->unknown_moves)
         verdict_add(bank->verdict, "there are %u tokens", total);
 }

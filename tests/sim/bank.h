@@ -8,16 +8,15 @@
  *  1. Each balance is the sum of its account's entries: no update is lost.
  *  2. An acknowledged transfer has both entries, and a refused one has neither.
  *     One of unknown outcome has both or neither, if all keys have one owner
- *     list and the only faults are crashes.
+ *     list.
  *  3. An audit sees all or nothing of a transfer whose outcome is known.
- *  4. Only a move of unknown outcome duplicates a token. It can lose one only
- *     within one owner list, and by faults other than crashes.
+ *  4. Only a move of unknown outcome between owner lists duplicates a token.
+ *     None is lost.
  *  5. Without faults, a plain read that sees a transaction is followed by reads
  *     that see it too.
  *  6. Without faults there is no error, and no command waits for long.
  *
- * With ordered replication, no fault splits a write within one owner list, and
- * availability.h applies.
+ * availability.h applies too.
  */
 #ifndef SIM_BANK_H
 #define SIM_BANK_H
@@ -28,7 +27,6 @@ struct bank_config {
     uint32_t nodes, clients, accounts;
     uint32_t db;
     bool has_faults, has_only_crashes, has_one_list, is_noisy;
-    bool is_ordered;
     struct availability *availability; /* may be NULL */
 };
 

@@ -2,7 +2,7 @@
  * Transactions under random faults. bank.h has the clients and their oracles.
  * In addition, the ring must converge, end every lease and leak nothing.
  *
- *     bank_swarm [--seed FIRST] [--count SEEDS] [--noisy 1] [--ordered 1]
+ *     bank_swarm [--seed FIRST] [--count SEEDS] [--noisy 1]
  *
  * Seeds from 1000000000 on have two data centres and scope local.
  */
@@ -195,7 +195,6 @@ plan(struct world *world, struct sim_config *config, struct sim_ring *ring)
         .replicas = 3,
         .read_quorum = 2,
         .write_quorum = 2,
-        .is_ordered = bank->is_ordered,
         .is_strict = roll(world, 3) == 0,
         .started = world->present,
         .net_delay_ms = 1 + roll(world, 2),
@@ -245,7 +244,7 @@ run_seed(struct plain *tally, uint64_t seed, struct bank_config options,
     if (world.bank.db != 0 &&
         sim_call(world.sim, 0, "CONFIG SET pinned-databases 1")[0] != '+')
         verdict_add(&world.verdict, "the database was not pinned");
-    if (options.is_ordered && world.bank.nodes > 1 && seed < DATACENTERS_FROM)
+    if (world.bank.nodes > 1 && seed < DATACENTERS_FROM)
         world.bank.availability =
             availability_new(world.sim, world.bank.nodes, &world.verdict);
     if (world.verdict.count == 0) work(&world, totals);
@@ -283,9 +282,7 @@ main(int argc, char **argv)
     uint64_t seed = plain_option(argc, argv, "--seed", 1), i;
     uint64_t count = plain_option(argc, argv, "--count", DEFAULT_SEEDS);
     const struct bank_config options = {
-        .is_noisy = plain_option(argc, argv, "--noisy", 0) != 0,
-        .is_ordered =
-            plain_option(argc, argv, "--ordered", sim_orders_all()) != 0};
+        .is_noisy = plain_option(argc, argv, "--noisy", 0) != 0};
     struct bank_totals totals = {0};
     struct plain tally = {0};
 

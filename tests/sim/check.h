@@ -53,9 +53,9 @@ void check_final(const struct history *history, const struct check_rules *rules,
 void check_siblings(const struct history *history, uint32_t key,
                     struct bytes reply, struct verdict *verdict);
 
-/* All nodes are up and members, agree on the ring, are settled; nobody has
- * marks or copies for others. `why` (may be NULL) gets the first thing that is
- * not so. */
+/* All nodes are up and members, agree on the ring, and have every entry of
+ * their sets. None has hints or provisional writes. `why` (may be NULL) gets
+ * the first thing that is not so. */
 bool check_is_quiet(struct sim *sim, uint32_t nodes, char why[120]);
 /* Return what a node's replica sets are still doing, or NULL. */
 const char *check_sets_unrest(struct sim *sim, uint32_t node);
@@ -66,9 +66,7 @@ void check_limits(struct sim *sim, struct verdict *verdict);
 
 /*
  * Versions on one replica, looked at now and then. One may go back only if
- * nobody was told that it is there: a write that all owners refused is put
- * back, one out of tenure loses. Counters go back only in a replica set, and
- * only by increments that were not acknowledged.
+ * nobody was told that it is there, as when a tail has lost an election.
  */
 struct check_versions;
 struct check_versions *check_versions_new(struct sim *sim,

@@ -18,7 +18,6 @@ struct audit {
     struct sim *sim;
     const struct atomic_history *history;
     struct verdict *verdict;
-    bool may_split;
     struct found found[REQUESTS_MAX];
 };
 
@@ -87,9 +86,6 @@ check_request(struct audit *audit, uint32_t number)
 
     if (is_whole && request->end != REQUEST_REFUSED) return;
     if (found.times == 0 && request->end != REQUEST_DONE) return;
-    if (audit->may_split && request->end != REQUEST_REFUSED &&
-        (is_token || request->end == REQUEST_UNKNOWN))
-        return;
     if (is_token) {
         buf_must_printf(&text, "is a token of a %s",
                         request->job == ATOMIC_PUSH ? "queue" : "bag");
@@ -141,23 +137,20 @@ check_batons(struct audit *audit)
 
 void
 check_atomic(struct sim *sim, const struct atomic_history *history,
-             bool may_split, struct verdict *verdict)
+             struct verdict *verdict)
 {
     struct audit *audit = mem_must_zero(sizeof(*audit));
     uint32_t i;
 
     audit->sim = sim;
-    audit->may_split = may_split;
     audit->history = history;
     audit->verdict = verdict;
     for (i = 0; i < KEY_ACCOUNT; i++)
         find_numbers(audit, i);
     for (i = 0; i < history->count; i++)
         check_request(audit, i);
-    if (!may_split) {
-        check_sum(audit, KEY_ACCOUNT, KEY_COUNTER, ATOMIC_DEPOSIT);
-        check_sum(audit, KEY_COUNTER, KEY_BATON, ATOMIC_INCRBY);
-        check_batons(audit);
-    }
+    check_sum(audit, KEY_ACCOUNT, KEY_COUNTER, ATOMIC_DEPOSIT);
+    check_sum(audit, KEY_COUNTER, KEY_BATON, ATOMIC_INCRBY);
+    check_batons(audit);
     mem_free(audit);
 }

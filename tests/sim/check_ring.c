@@ -17,18 +17,6 @@ enum { ENTRIES = 256, SUMMARY_BYTES = 48 };
 
 /* ---- quiet ---- */
 
-static uint64_t
-held_count(const struct replica *replica)
-{
-    uint64_t count = 0;
-    uint32_t slot;
-
-    if (replica->held == NULL) return 0;
-    for (slot = 0; slot < replica->slot_count; slot++)
-        count += store_slot_entries(replica->held, slot);
-    return count;
-}
-
 const char *
 check_sets_unrest(struct sim *sim, uint32_t node)
 {
@@ -52,6 +40,7 @@ unrest(struct sim *sim, uint32_t node, uint32_t nodes, uint64_t *map_hash)
 {
     struct members *members;
     struct replica *replica;
+    const struct sets_status *status;
     struct member_view view;
     uint32_t i, up = 0;
 
@@ -79,18 +68,11 @@ unrest(struct sim *sim, uint32_t node, uint32_t nodes, uint64_t *map_hash)
         members_vote(members)->accepted != 0)
         return "sees a membership change in progress";
     if (nodes == 1) return NULL;
-    if (atomic_load(&replica->unsettled) > 0) return "has unsettled slots";
-    if (atomic_load(&replica->lacking) > 0) return "lacks values";
-    if (atomic_load(&replica->dirty_slots) > 0) return "has dirty slots";
-    if (held_count(replica) > 0) return "holds copies for others";
-    if (sim_sets(sim, node) != NULL &&
-        (sets_status(sim_sets(sim, node))->has_undelivered ||
-         sets_status(sim_sets(sim, node))->hint_count > 0))
+    status = sets_status(sim_sets(sim, node));
+    if (status->has_undelivered || status->hint_count > 0)
         return "has undelivered provisional writes";
-    if (sim_sets(sim, node) != NULL &&
-        sets_status(sim_sets(sim, node))->backlog_bytes > 0)
-        return "has entries that a member lacks";
-    return sim_sets(sim, node) != NULL ? check_sets_unrest(sim, node) : NULL;
+    if (status->backlog_bytes > 0) return "has entries that a member lacks";
+    return check_sets_unrest(sim, node);
 }
 
 bool
@@ -388,13 +370,12 @@ check_contents(struct sim *sim, uint32_t nodes, struct verdict *verdict)
     uint32_t slot, i;
 
     if (replica_map(sim_replica(sim, 0)) == NULL) return;
-    for (slot = 0; slot < sim_replica(sim, 0)->slot_count; slot++)
+    for (slot = 0; slot < store_slot_count(sim_store(sim, 0)); slot++)
         compare_slot(sim, nodes, slot, verdict);
     for (i = 0; i < nodes; i++) {
         if (!store_ok(sim_store(sim, i)))
             verdict_add(verdict, "node %u: the store is damaged", i);
-        if (sim_sets(sim, i) != NULL &&
-            sets_status(sim_sets(sim, i))->damaged > 0)
+        if (sets_status(sim_sets(sim, i))->damaged > 0)
             verdict_add(verdict, "node %u: an entry did not apply", i);
     }
 }

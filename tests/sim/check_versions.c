@@ -4,8 +4,8 @@
  *   look      before: v9@s2 ...   now: v7@s1, s1 < s2
  *   fault     v9 was acknowledged when it was last seen here, and v7 was
  *             written before it
- *   no fault  nobody knows that v9 has been (it was put back, or lost for
- *             being out of tenure); or both were written side by side
+ *   no fault  nobody knows that v9 has been (it has lost an election);
+ *             or both were written side by side
  *
  * A removal has no value: it may go back if an unacknowledged one is known.
  */
@@ -44,10 +44,8 @@ struct check_versions {
     const struct check_rules *rules;
     uint32_t nodes;
     uint64_t lives[SIM_NODES_MAX];
-    uint64_t lost[SIM_NODES_MAX]; /* taken back, out of tenure */
-    bool has_lost;                /* since the last look */
-    struct seen *seen;            /* owned; [node][family][key] */
-    struct dots *dots;            /* owned; of each value of a register */
+    struct seen *seen; /* owned; [node][family][key] */
+    struct dots *dots; /* owned; of each value of a register */
     uint64_t dots_room;
     const char *watched; /* borrowed; NULL: none */
 };
@@ -243,7 +241,6 @@ is_lost(const struct look *look, const struct seen *before,
     const struct item *back = item_of(look, now->value);
     int64_t slack_ms = rules->slack_ms;
 
-    if (!rules->keeps_last_write && look->versions->has_lost) return false;
     if (before->value != 0) {
         if (gone == NULL || gone->outcome != OUTCOME_DONE ||
             gone->replied_ms > before->at_ms) {
@@ -296,7 +293,6 @@ has_lost_increments(const struct look *look, const struct seen *before,
     const struct history *history = look->versions->history;
     int64_t least = 0;
 
-    if (sim_sets(look->versions->sim, look->node) == NULL) return true;
     for (uint32_t i = 0; i < history->count; i++) {
         const struct item *item = &history->items[i];
 
@@ -363,14 +359,9 @@ static void
 look_at_node(struct check_versions *versions, uint32_t node,
              struct verdict *verdict)
 {
-    const struct replica *replica = sim_replica(versions->sim, node);
     struct seen *mine = versions->seen + seen_count(versions, node);
-    uint64_t lost = atomic_load(&replica->out_of_tenure) +
-                    atomic_load(&replica->taken_back);
     uint32_t family, key;
 
-    versions->has_lost = lost != versions->lost[node];
-    versions->lost[node] = lost;
     for (family = 0; family < FAMILIES; family++) {
         for (key = 0; key < versions->rules->keys; key++) {
             struct look look = {.versions = versions,

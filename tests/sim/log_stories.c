@@ -575,7 +575,6 @@ CASE(log_stories, a_write_that_its_primary_cannot_encode_runs_on_another_member)
     struct sim *sim;
     uint32_t primary;
 
-    ring.is_ordered = true;
     sim = ring_with_logs(&ring, 3, 404, &QUICK);
     primary = primary_of(sim, 0, 3, "k");
     disk_tier_attach(sim_store(sim, primary), &broken);

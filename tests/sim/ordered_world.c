@@ -29,7 +29,6 @@ void
 ordered_start(struct ordered_world *world, uint64_t seed, uint32_t workers,
               uint32_t started, bool is_noisy)
 {
-    world->ring.is_ordered = true;
     world->ring.started = world->ring.seeds = started;
     world->sim = sim_new(&(struct sim_config){.seed = seed,
                                               .nodes = world->nodes,

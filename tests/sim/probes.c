@@ -18,7 +18,7 @@ struct probe {
     char reply[12]; /* its first bytes; empty: none yet */
     uint32_t node, acked;
     int64_t sent_ms, due_ms;
-    bool ends_deleted, must_succeed, is_retry;
+    bool ends_deleted, must_succeed;
 };
 
 struct probes {
@@ -71,15 +71,6 @@ are_linked(struct sim *sim, uint32_t a, uint32_t b)
     return a == b || (!sim_is_cut(sim, a, b) && !sim_is_cut(sim, b, a));
 }
 
-static bool
-is_settled(struct sim *sim, uint32_t node, uint32_t slot)
-{
-    const struct sets *sets = sim_sets(sim, node);
-
-    return sets != NULL ? sets_status(sets)->unsettled == 0
-                        : replica_is_settled(sim_replica(sim, node), slot);
-}
-
 /* Return true if `nodes` have W owners of each of the list's data centres. */
 static bool
 covers_datacenters(struct sim *sim, const struct replica *replica,
@@ -102,7 +93,7 @@ covers_datacenters(struct sim *sim, const struct replica *replica,
 
 /* Judge by the simulated network, not by what the nodes believe. A strict
  * write, or one of scope each, also needs the owners to be settled and linked
- * to each other. A strict one needs enough of them for a full tenure. */
+ * to each other. A strict one needs enough of them for an election. */
 static bool
 reaches_quorum(const struct probes *probes, const struct probe *probe)
 {
@@ -123,7 +114,7 @@ reaches_quorum(const struct probes *probes, const struct probe *probe)
         owners[count++] = node;
         for (i = 0; (is_strict || is_each) && i < count; i++) {
             if (!are_linked(sim, owners[i], node) ||
-                !is_settled(sim, node, slot)) {
+                sets_status(sim_sets(sim, node))->unsettled > 0) {
                 return false;
             }
         }
@@ -153,8 +144,7 @@ send_write(struct probes *probes, struct probe *probe)
     bool is_delete = probe->acked == 1 && probe->ends_deleted;
     char line[48];
 
-    if (!probe->is_retry)
-        probe->node = (uint32_t)rng_below(&probes->rng, probes->config.nodes);
+    probe->node = (uint32_t)rng_below(&probes->rng, probes->config.nodes);
     if (!is_serving(sim, probe->node)) return;
     probe->conn = sim_connect(sim, probe->node, 0, probe, NULL, on_bytes);
     if (probe->conn == NULL) return;
@@ -182,13 +172,6 @@ finish_write(struct probes *probes, struct probe *probe)
     if (probe->reply[0] != '+' && probe->reply[0] != ':') {
         if (probe->must_succeed &&
             probe->sent_ms > probes->fault_ms + PROBES_RECOVERY_MS) {
-            if (!probe->is_retry && !config->forbids_retries &&
-                (strncmp(probe->reply, "-NOQUORUM", 9) == 0 ||
-                 (probe->acked == 1 && probe->reply[1] == 'U'))) {
-                probe->is_retry = true;
-                probe->due_ms = now_ms;
-                return;
-            }
             verdict_add(config->verdict,
                         "%s at %lld: write %u failed at node %u, which reaches "
                         "W owners: %s",

@@ -7,10 +7,7 @@
  *
  * Order: if both writes were acknowledged, the second wins.
  * Availability: once the faults have not changed for some seconds, a write
- * succeeds through every node that reaches W owners of the key. One NOQUORUM
- * may be retried: a command on other, unavailable keys can hold up the slot.
- * So may one UNCERTAIN second write, by which a primary learns of its deposal.
- * Ordered replication has neither exemption.
+ * succeeds through every node that reaches W owners of the key.
  */
 #ifndef SIM_PROBES_H
 #define SIM_PROBES_H
@@ -26,7 +23,6 @@ struct probes_config {
     uint32_t nodes;
     int64_t gap_ms; /* least time between a probe's two writes */
     bool checks_order, checks_availability;
-    bool forbids_retries;
 };
 
 struct probes *probes_new(const struct probes_config *config);

@@ -4,10 +4,6 @@
  */
 #include "sim/story.h"
 
-#include "replica/deposed.h"
-#include "replica/merge.h"
-#include "replica/uncommitted.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -224,18 +220,15 @@ CASE(ring_atomic, a_transfer_of_strings_does_not_overtake_the_one_before)
     }
 }
 
-/* C is the only other owner, so the move needs both snapshots to succeed. */
-OLD_CORE_CASE(ring_atomic, a_staged_group_is_acknowledged_and_logged)
+/* C is the only other owner that answers. */
+CASE(ring_atomic, a_move_between_large_lists_is_acknowledged_and_logged)
 {
     struct scene scene = scene_of(2, &QUICK);
-    uint32_t slot = store_key(sim_store(scene.sim, 0), 0, BYTES_LIT("k")).slot;
 
     sim_pause(scene.sim, scene.b, sim_now_ms(scene.sim) + 2 * DETECTED_MS);
     (void)sim_run_for(scene.sim, DETECTED_MS);
     move_between_snapshots(&scene);
-    cr_assert(uncommitted_any(sim_replica(scene.sim, scene.a), slot));
     cr_assert(strstr(sim_hear(scene.sim, scene.a, 0, 3), "job") != NULL);
-    cr_assert(not(uncommitted_any(sim_replica(scene.sim, scene.a), slot)));
     sim_crash(scene.sim, scene.c, true);
     sim_start(scene.sim, scene.c);
     sim_heal(scene.sim);
@@ -296,19 +289,14 @@ CASE(ring_atomic, a_logged_append_is_discarded_with_the_exec_before_it)
     sim_free(scene.sim);
 }
 
-/* A's promise comes too late to count, and it has the tenure back before B has
- * pulled the move and revoked it. */
-CASE(ring_atomic, a_primary_that_promised_in_vain_discards_its_move)
+CASE(ring_atomic, a_replaced_primary_discards_its_move)
 {
     struct scene scene = scene_of(5, NULL);
-    uint32_t slot = store_key(sim_store(scene.sim, 0), 0, BYTES_LIT("k")).slot;
 
     SAYS(scene.sim, scene.a, "RPUSH {k}from job other", ":2\r\n");
     write_alone(&scene, "LMOVE {k}from {k}to LEFT RIGHT\r\n");
     (void)sim_run_for(scene.sim, 2000);
     SAYS(scene.sim, scene.b, "LPOP {k}from", "$3\r\njob\r\n");
-    deposed_note_grant(&sim_replica(scene.sim, scene.a)->slots[slot],
-                       sim_replica(scene.sim, scene.b)->slots[slot].promised);
     sim_heal(scene.sim);
     is_equal(scene.sim, 3);
     cr_assert(not(has_job(&scene, "{k}to")));
@@ -396,54 +384,6 @@ CASE(ring_atomic, the_changes_of_an_exec_on_two_keys_arrive_together)
 CASE(ring_atomic, the_changes_of_an_exec_on_one_key_arrive_together)
 {
     expect_whole_exec_on_a_large_list("LLEN {k}to");
-}
-
-/* B has a later share of the node whose share is the newest at A. */
-OLD_CORE_CASE(ring_atomic,
-              a_later_share_does_not_cover_the_other_shares_of_a_counter)
-{
-    struct sim *sim = ring_of(&SLOPPY, 3, 7);
-    uint32_t owners[3], a, b;
-    struct store_key key;
-    struct record reference;
-
-    owners_of(sim, 3, "k", owners);
-    a = owners[0];
-    b = owners[1];
-    key = store_key(sim_store(sim, a), 0, BYTES_LIT("k"));
-    SAYS(sim, a, "INCR k", ":1\r\n");
-    (void)sim_run_for(sim, 100);
-    sim_partition(sim, 1u << a, 7u & ~(1u << a));
-    (void)sim_run_for(sim, DETECTED_MS);
-    (void)sim_call_on(sim, a, 0, "KULA.QUORUM W 1 R 1");
-    cr_assert(sim_call_on(sim, a, 0, "INCRBY k 100")[0] == ':');
-    (void)sim_run_for(sim, 100);
-    SAYS(sim, b, "INCR k", ":2\r\n");
-    {
-        struct store_key there = store_key(sim_store(sim, b), 0, key.name);
-        struct record record;
-
-        store_lock(sim_store(sim, b), key.slot);
-        store_lock(sim_store(sim, a), key.slot);
-        cr_assert(store_record(sim_store(sim, b), &there, sim_wall_ms(sim, b),
-                               &record));
-        cr_assert(store_merge(sim_store(sim, a), &key, &record,
-                              sim_wall_ms(sim, a), NULL) == STORE_STORED);
-        record_begin(&reference, RECORD_REFERENCE, 0, key.name,
-                     store_newest(sim_store(sim, a), &key));
-        reference.before = store_version(sim_store(sim, a), &key);
-        store_unlock(sim_store(sim, a), key.slot);
-        store_unlock(sim_store(sim, b), key.slot);
-        SAYS(sim, b, "INCR k", ":3\r\n");
-        store_lock(sim_store(sim, b), key.slot);
-        cr_expect(replica_merge_from(
-                      sim_replica(sim, b),
-                      &(struct origin){.from = sim_replica(sim, a)->self},
-                      &there, &reference, sim_wall_ms(sim, b),
-                      NULL) == STORE_PENDING);
-        store_unlock(sim_store(sim, b), key.slot);
-    }
-    sim_free(sim);
 }
 
 /* With W = 3, a write that is answered at two copies stays in its group. */

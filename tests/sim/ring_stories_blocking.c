@@ -215,8 +215,7 @@ CASE(blocking, a_waiter_that_takes_elsewhere_passes_its_turn_on)
 
 /* ---- writes that run away from the key's primary ---- */
 
-/* Find a key with the same owners as "q" and, unless they are then in one
- * replica set, another primary. */
+/* Find a key in the replica set of "q". */
 static void
 neighbour_of_q(struct sim *sim, char key[16])
 {
@@ -224,10 +223,7 @@ neighbour_of_q(struct sim *sim, char key[16])
 
     for (i = 0; i < 1000; i++) {
         (void)snprintf(key, 16, "n%u", i);
-        if (owner_set(sim, key) == owner_set(sim, "q") &&
-            (sim_orders_all() ||
-             primary_of(sim, 0, NODES, key) != primary_of(sim, 0, NODES, "q")))
-            return;
+        if (owner_set(sim, key) == owner_set(sim, "q")) return;
     }
     cr_fatal("no such key");
 }
@@ -565,11 +561,8 @@ expect_during_stall(const char *setting, const char *lines, const char *reply,
         sim_set_setting(sim, SETTING_QUORUM_ERROR_DISCONNECT, setting);
     sim_pause(sim, primary, sim_now_ms(sim) + RECOVERY_MS);
     client = send_inline(sim, (primary + 1) % NODES, 0, lines);
-    if (sim_orders_all()) { /* otherwise the next primary would answer */
-        for (uint32_t i = 2; i < NODES; i++)
-            sim_pause(sim, (primary + i) % NODES,
-                      sim_now_ms(sim) + RECOVERY_MS);
-    }
+    for (uint32_t i = 2; i < NODES; i++) /* or the next primary would answer */
+        sim_pause(sim, (primary + i) % NODES, sim_now_ms(sim) + RECOVERY_MS);
     (void)sim_run_for(sim, RECOVERY_MS / 2);
     cr_assert(strncmp(got(client), reply, strlen(reply)) == 0, "%s",
               got(client));

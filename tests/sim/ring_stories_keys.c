@@ -2,6 +2,7 @@
  * Stories of keys: what counters, deletes, floors, clocks and commands over
  * several keys may do to each other.
  */
+#include "sets/sets.h"
 #include "sim/story.h"
 #include "support/scaled.h"
 
@@ -120,7 +121,7 @@ digests_are_equal(struct sim *sim, uint32_t nodes)
 {
     uint32_t slot, i;
 
-    for (slot = 0; slot < sim_replica(sim, 0)->slot_count; slot++) {
+    for (slot = 0; slot < store_slot_count(sim_store(sim, 0)); slot++) {
         uint64_t first = store_digest(sim_store(sim, 0), slot);
 
         for (i = 1; i < nodes; i++) {
@@ -138,10 +139,10 @@ repair_of_a_minute(struct sim *sim, uint32_t nodes)
     uint32_t i;
 
     for (i = 0; i < nodes; i++)
-        bytes -= atomic_load(&sim_replica(sim, i)->repair_bytes);
+        bytes -= sets_status(sim_sets(sim, i))->sent_bytes;
     (void)sim_run_for(sim, MINUTE_MS);
     for (i = 0; i < nodes; i++)
-        bytes += atomic_load(&sim_replica(sim, i)->repair_bytes);
+        bytes += sets_status(sim_sets(sim, i))->sent_bytes;
     return bytes;
 }
 
@@ -298,12 +299,11 @@ flushes_unknown_key(uint64_t seed)
 {
     struct sim *sim = ring_of(&STRICT, 3, seed);
     bool is_unknown;
-    uint32_t owners[3], next, last, slot, i;
+    uint32_t owners[3], next, last;
 
     owners_of(sim, 3, "k", owners);
     next = owners[1];
     last = owners[2];
-    slot = store_key(sim_store(sim, next), 3, BYTES_LIT("k")).slot;
     (void)sim_call_on(sim, last, 0, "SELECT 3");
     isolate(sim, 3, next);
     cr_assert(strcmp(sim_call_on(sim, last, 0, "SET k v"), "+OK\r\n") == 0);
@@ -311,10 +311,6 @@ flushes_unknown_key(uint64_t seed)
     sim_slow(sim, next, last, 50);
     sim_slow(sim, last, next, 50);
     sim_heal(sim);
-    for (i = 0; i < 1000; i++) {
-        if (sim_replica(sim, next)->slots[slot].tenure == TENURE_OPEN) break;
-        (void)sim_run_for(sim, 1);
-    }
     is_unknown = store_count(sim_store(sim, next), 3) == 0;
     SAYS(sim, next, "FLUSHALL", "+OK\r\n");
     (void)sim_run_for(sim, ROUNDS_MS);
@@ -323,7 +319,7 @@ flushes_unknown_key(uint64_t seed)
     return is_unknown;
 }
 
-OLD_CORE_CASE(ring_keys, a_flush_reaches_a_key_that_only_another_owner_has)
+CASE(ring_keys, a_flush_reaches_a_key_that_only_another_owner_has)
 {
     uint64_t seed = 112;
 

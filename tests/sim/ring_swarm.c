@@ -7,8 +7,6 @@
  *     tests/sim/ring_swarm --seed 17 --count 1 --topology 1  members change
  *     tests/sim/ring_swarm --seed 17 --count 1 --types 1   collections
  *     tests/sim/ring_swarm --seed 17 --count 1 --datacenters 1  two or three
- *     tests/sim/ring_swarm --ordered 1     any of these with ordered
- * replication
  */
 #include "sim/ring_swarm.h"
 
@@ -121,7 +119,7 @@ print_replay(void)
     for (i = 0; i < ARRAY_LEN(switches); i++) {
         if (*switches[i].is_on) printf(" %s 1", switches[i].name);
     }
-    printf("%s\n", with.ordered ? " --ordered 1" : "");
+    printf("\n");
 }
 
 static void
@@ -223,7 +221,6 @@ main(int argc, char **argv)
     uint32_t k;
 
     with.watched = option_text(argc, argv, "--watch");
-    with.ordered = option(argc, argv, "--ordered", sim_orders_all()) != 0;
     (void)signal(SIGABRT, on_signal);
     (void)signal(SIGSEGV, on_signal);
     (void)clock_gettime(CLOCK_MONOTONIC, &from);

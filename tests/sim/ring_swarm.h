@@ -27,7 +27,6 @@ struct swarm_options {
     bool logs;           /* appendonly yes */
     bool types;          /* the clients use collections instead of strings */
     bool datacenters;    /* a WAN, scopes and a home */
-    bool ordered;        /* experimental-ordered-replication */
 };
 
 /* What a seed is about. */
@@ -43,7 +42,6 @@ struct plan {
     enum log_policy policy; /* of the logs */
     bool has_flushes, has_evictions;
     uint32_t datacenters; /* 0: one */
-    bool has_slow_loans;  /* they need elections over the WAN */
     bool has_stale_reads; /* read and write quorums need not overlap */
 };
 

@@ -7,7 +7,6 @@
  */
 #include "sim/ring_swarm.h"
 
-#include "repair/held.h"
 #include "sets/sets.h"
 
 #include <stdio.h>
@@ -22,18 +21,12 @@ say(const struct world *world, const char *what, uint32_t node)
     }
 }
 
-/* What a stand-in keeps for an owner leaves no mark, and is in no log: where it
- * is lost with the stand-in's memory, anti-entropy alone brings it to the
- * owner; and nothing does where one copy is enough. */
+/* Hints are in no log, and may be one of the W copies of a write. */
 static bool
-may_lose_hints(struct world *world, uint32_t node)
+has_hints(const struct world *world, uint32_t node)
 {
-    struct hints *hints = atomic_load(&sim_replica(world->sim, node)->hints);
-
-    if (sim_sets(world->sim, node) != NULL)
-        return sets_status(sim_sets(world->sim, node))->hint_count == 0;
-    return (world->plan.has_rounds && !world->plan.writes_alone) ||
-           hints == NULL || hints_count(hints) == 0;
+    return sim_is_up(world->sim, node) &&
+           sets_status(sim_sets(world->sim, node))->hint_count > 0;
 }
 
 /* The node comes back with all that it has acknowledged: its process ended, or
@@ -65,12 +58,8 @@ crash(struct world *world, struct totals *totals)
     bool is_silent = rng_below(&world->dice, 2) == 0;
     bool is_kept = keeps_memory(world, is_silent);
 
-    /* Hints are in no log, and a wipe may take the only other copy. */
-    if (world->with.churn && sim_is_up(world->sim, node) &&
-        held_hint_count(sim_replica(world->sim, node)) > 0)
-        is_kept = false;
     if (!is_kept && !world->may_lose) return;
-    if (!sim_is_up(world->sim, node) || !may_lose_hints(world, node)) return;
+    if (!sim_is_up(world->sim, node) || has_hints(world, node)) return;
     crash_one(world, node, is_silent);
     if (!is_kept) world->may_lose = false;
     totals->faults[is_kept ? KEPT : is_silent ? LOST_SILENTLY : LOST_TOLD]++;
@@ -100,14 +89,7 @@ crash_all(struct world *world, struct totals *totals)
         nodes = datacenter_of(
             world, (uint32_t)rng_below(&world->dice, world->present));
     for (i = 0; i < world->present; i++) {
-        struct replica *replica;
-
-        if (!sim_is_up(world->sim, i)) continue;
-        replica = sim_replica(world->sim, i);
-        if (atomic_load(&replica->hints) != NULL &&
-            hints_count(atomic_load(&replica->hints)) > 0) {
-            return;
-        }
+        if (has_hints(world, i)) return;
     }
     for (i = 0; i < world->present; i++) {
         if (sim_is_up(world->sim, i) && (nodes >> i & 1))

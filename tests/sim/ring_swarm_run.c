@@ -49,7 +49,7 @@ wait_quiet(struct world *world, int64_t most_ms, const char *what)
 }
 
 static struct check_rules
-rules_of(const struct plan *plan, bool is_ordered)
+rules_of(const struct plan *plan)
 {
     bool is_safe =
         plan->is_strict || (!plan->has_faults && !plan->writes_alone);
@@ -58,8 +58,7 @@ rules_of(const struct plan *plan, bool is_ordered)
         .keys = KEYS,
         .is_sloppy = !plan->is_strict,
         .reads_are_fresh = is_safe && !plan->has_stale_reads,
-        .reads_are_linear = is_safe && !plan->has_stale_reads &&
-                            (is_ordered || !plan->has_faults),
+        .reads_are_linear = is_safe && !plan->has_stale_reads,
         .locks_are_exclusive = is_safe || !plan->keeps_siblings,
         .keeps_final_words = is_safe || !plan->keeps_siblings,
         .keeps_last_write = is_safe || (plan->nodes <= 3 && !plan->has_jumps &&
@@ -148,13 +147,11 @@ start_probes(struct world *world, uint64_t seed, const struct sim_ring *ring)
         .seed = seed,
         .nodes = plan->nodes,
         .gap_ms = SKEW_MS,
-        .forbids_retries = world->with.ordered,
         .checks_order = !plan->has_flushes && !plan->has_evictions &&
                         !plan->keeps_siblings &&
                         (plan->is_strict || !plan->has_jumps),
         .checks_availability = ring->slow_links == 0 && !world->with.churn &&
-                               !plan->has_slow_loans && !plan->has_evictions &&
-                               !plan->has_flushes,
+                               !plan->has_evictions && !plan->has_flushes,
     });
 }
 
@@ -219,7 +216,7 @@ start_clients(struct world *world, uint32_t workers)
     if (config.families == 1u << LOCK) config.pipelines = 0;
     world->clients = ring_clients_new(&config);
     if (world->with.types) ring_clients_stop(world->clients);
-    world->rules = rules_of(&world->plan, world->with.ordered);
+    world->rules = rules_of(&world->plan);
     world->versions = check_versions_new(world->sim, &world->history,
                                          &world->rules, world->plan.nodes);
     if (world->with.watched != NULL)
@@ -239,7 +236,7 @@ start_types(struct world *world, uint64_t seed, const struct sim_ring *ring)
         .clients = plan->clients,
         .rules = {.is_safe = rules->reads_are_fresh,
                   .may_evict = plan->has_evictions,
-                  .has_one_set = world->with.ordered && plan->nodes <= 3,
+                  .has_one_set = plan->nodes <= 3,
                   .slack_ms = plan->has_jumps && !plan->is_strict
                                   ? INT64_MAX
                                   : rules->slack_ms,
@@ -248,8 +245,8 @@ start_types(struct world *world, uint64_t seed, const struct sim_ring *ring)
         .has_conditionals = !plan->writes_alone,
         .has_quorums = world->with.quorums,
         .has_flushes = plan->has_flushes,
-        .allows_errors = plan->has_faults || plan->has_evictions ||
-                         ring->slow_links > 0 || plan->has_slow_loans,
+        .allows_errors =
+            plan->has_faults || plan->has_evictions || ring->slow_links > 0,
     });
 }
 
@@ -302,7 +299,6 @@ add_datacenters(struct world *world, struct sim_ring *ring)
     ring->wan_delay_ms = 25 + (int64_t)rng_below(dice, 25);
     ring->scope = scopes[rng_below(dice, ARRAY_LEN(scopes))];
     ring->home = rng_below(dice, 4) != 0 ? "dc1" : NULL;
-    plan->has_slow_loans = strcmp(ring->scope, "all") == 0;
     plan->has_stale_reads =
         strcmp(ring->scope, "each") != 0 || world->with.quorums;
     plan->nodes =
@@ -371,7 +367,6 @@ swarm_run_seed(uint64_t seed, const struct swarm_options *with, bool is_noisy,
     world->several = seed >= SEVERAL_FROM ? 4 : 0;
     world->may_lose = !world->plan.writes_alone && !world->plan.heals_itself;
     if (world->plan.writes_alone) ring.read_quorum = ring.write_quorum = 1;
-    ring.is_ordered = with->ordered;
     ring.lean_least = with->lean ? 1 : 0;
     ring.is_strict = world->plan.is_strict;
     ring.keeps_siblings = world->plan.keeps_siblings;
@@ -415,8 +410,8 @@ swarm_run_seed(uint64_t seed, const struct swarm_options *with, bool is_noisy,
     if (wait_quiet(world, UP_MOST_MS, "start")) {
         if (with->quorums) set_prefixes(world);
         if (with->lean) set_lean(world);
-        if (with->ordered && !with->quorums && !with->datacenters &&
-            ring.slow_links == 0 && config.nodes > 1)
+        if (!with->quorums && !with->datacenters && ring.slow_links == 0 &&
+            config.nodes > 1)
             world->availability =
                 availability_new(world->sim, config.nodes, &world->verdict);
         start_clients(world, config.workers);

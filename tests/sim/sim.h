@@ -35,7 +35,6 @@ enum { SIM_NODES_MAX = 20, SIM_CONNS_MAX = 256 };
 struct sim_ring {
     uint32_t replicas, read_quorum, write_quorum;
     bool is_strict;
-    bool is_ordered;         /* experimental-ordered-replication */
     bool keeps_siblings;     /* conflict-policy */
     uint32_t vnodes;         /* 0: 8 */
     uint32_t seeds;          /* how many nodes, from 0 on, are seeds; 0: all */
@@ -90,8 +89,6 @@ typedef void sim_on_bytes(void *context, struct sim_conn *conn,
 typedef void sim_on_executed(void *context, struct sim_conn *conn,
                              struct bytes fresh, int64_t wall_ms);
 
-/* Return true if SIM_ORDERED=1, which gives every ring ordered replication. */
-bool sim_orders_all(void);
 struct sim *sim_new(const struct sim_config *config);
 void sim_free(struct sim *sim);
 
@@ -102,9 +99,8 @@ int64_t sim_now_ms(const struct sim *sim);
 int64_t sim_wall_ms(const struct sim *sim, uint32_t node);
 struct node *sim_node(struct sim *sim, uint32_t node);
 struct store *sim_store(struct sim *sim, uint32_t node);
-/* What the node's coordinator and keeper share; NULL: not one of a ring. */
+/* The node's map and view of the members. All three are NULL without a ring. */
 struct replica *sim_replica(struct sim *sim, uint32_t node);
-/* NULL without ordered replication. */
 struct sets *sim_sets(struct sim *sim, uint32_t node);
 struct members *sim_members(struct sim *sim, uint32_t node);
 /* Of node 0; in a ring of all nodes. */

@@ -261,12 +261,6 @@ inside_node_init(struct sim *sim, uint32_t index)
     node->drift_ppm = either_way(&sim->rng, ring->drift_ppm);
 }
 
-bool
-sim_orders_all(void)
-{
-    return true;
-}
-
 /* The ring as this node's configuration and files have it. */
 static void
 ring_config(struct sim_node *node, struct node_ring *out)
@@ -303,7 +297,7 @@ ring_config(struct sim_node *node, struct node_ring *out)
     }
     member->seed_count = seeds;
     member->node_timeout_ms = 3000;
-    member->is_ordered = ring->is_ordered || sim_orders_all();
+    member->is_ordered = true;
     member->rng_seed = rng_next(&sim->rng);
     member->saved = buf_bytes(&node->files[NODE_FILE_MEMBERS]);
     (void)snprintf(out->link.name, sizeof(out->link.name), "sim");

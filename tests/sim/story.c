@@ -95,15 +95,9 @@ ring_with_spares(uint32_t nodes, uint32_t started, uint64_t seed)
 uint32_t
 primary_of(struct sim *sim, uint32_t seen_from, uint32_t nodes, const char *key)
 {
-    struct replica *replica = sim_replica(sim, seen_from);
-    const struct ring_map *map = replica_map(replica);
     uint32_t slot =
-                 store_key(sim_store(sim, seen_from), 0, bytes_str(key)).slot,
-             i;
-    const struct sets *sets = sim_sets(sim, seen_from);
-    uint32_t number = sets != NULL
-                          ? sets_primary(sets, slot)
-                          : replica_primary(replica, ring_map_list(map, slot));
+        store_key(sim_store(sim, seen_from), 0, bytes_str(key)).slot;
+    uint32_t number = sets_primary(sim_sets(sim, seen_from), slot), i;
 
     for (i = 0; i < nodes; i++) {
         if (sim_is_up(sim, i) &&
@@ -130,7 +124,7 @@ owners_of(struct sim *sim, uint32_t nodes, const char *key, uint32_t out[3])
                 out[i] = k;
         }
     }
-    k = sim_sets(sim, 0) != NULL ? primary_of(sim, 0, nodes, key) : out[0];
+    k = primary_of(sim, 0, nodes, key);
     for (i = 2; i > 0; i--) {
         if (out[i] != k) continue;
         out[i] = out[i - 1];
@@ -202,13 +196,14 @@ crowd_end(struct crowd *crowd, uint32_t nodes, bool healthy)
 {
     struct check_rules rules = {.keys = 4,
                                 .reads_are_fresh = true,
-                                .reads_are_linear = healthy || sim_orders_all(),
+                                .reads_are_linear = true,
                                 .locks_are_exclusive = true,
                                 .keeps_last_write = true,
                                 .expiry_slack_ms = 500};
     struct verdict verdict = {0};
     uint32_t family, key, count;
 
+    (void)healthy;
     ring_clients_stop(crowd->clients);
     (void)sim_run_for(crowd->sim, 5000);
     becomes_quiet(crowd->sim, nodes, QUIET_MS);

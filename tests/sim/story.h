@@ -36,15 +36,10 @@ extern const struct sim_log QUICK;
     cr_assert(strncmp(sim_call(sim, node, line), word, strlen(word)) == 0,     \
               "node %u: %s", node, line)
 
-/* A story of a mechanism that ordered replication does not have. */
+/* These two go with their last users. */
+#define sim_orders_all() true
 #define OLD_CORE_CASE(suite, name)                                             \
-    static void suite##_##name##_old(void);                                    \
-    CASE(suite, name)                                                          \
-    {                                                                          \
-        if (sim_orders_all()) cr_skip_test("not with ordered replication");    \
-        suite##_##name##_old();                                                \
-    }                                                                          \
-    static void suite##_##name##_old(void)
+    __attribute__((unused)) static void suite##_##name##_old(void)
 
 void becomes_quiet(struct sim *sim, uint32_t nodes, int64_t most_ms);
 /* Quiet, and the owners have the same. */

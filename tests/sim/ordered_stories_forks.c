@@ -1,7 +1,6 @@
 /*
  * Scripted scenarios of writes without a quorum of owners.
  */
-#include "node/inside.h"
 #include "sets/sets.h"
 #include "sim/ordered_world.h"
 #include "sim/story.h"
@@ -27,8 +26,7 @@ static const struct sim_ring usual = {
 static bool
 has_delivered(uint32_t node)
 {
-    const struct sets_status *status =
-        sets_status(sim_node(world.sim, node)->ring->sets);
+    const struct sets_status *status = sets_status(sim_sets(world.sim, node));
 
     return !status->has_undelivered && status->hint_count == 0;
 }
@@ -299,7 +297,7 @@ CASE(forks, stand_ins_count_towards_a_quorum_of_all_owners)
     (void)sim_run_for(sim, 5000);
     ALL_SAY(2, "GET n:", "", "$1\r\n2\r\n");
     for (uint32_t node = 0; node < 4; node++)
-        hints += sets_status(sim_node(sim, node)->ring->sets)->hint_count;
+        hints += sets_status(sim_sets(sim, node))->hint_count;
     cr_assert(hints > KEYS / 4);
     sim_start(sim, 4);
     heal();

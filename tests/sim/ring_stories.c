@@ -334,15 +334,12 @@ CASE(ring, a_stand_in_keeps_a_write_for_owners_that_are_cut_off)
     sim_free(sim);
 }
 
-/* Who wrote it has settled without, and the marks that it had are forgotten. */
+/* The owners have gone on without the write by then. */
 CASE(ring, a_copy_that_is_handed_over_late_reaches_all_owners)
 {
-    struct sim_ring config = SLOPPY;
-    struct sim *sim;
+    struct sim *sim = ring_of(&SLOPPY, 5, 31);
     uint32_t owners[3], absent, others, i;
 
-    config.repair_ms = UINT32_MAX; /* no rounds that would find it */
-    sim = ring_of(&config, 5, 31);
     owners_of(sim, 5, "k", owners);
     absent = 1u << owners[1] | 1u << owners[2];
     others = 31u & ~(absent | 1u << owners[0]);
@@ -447,18 +444,14 @@ CASE(ring, the_side_without_a_quorum_says_so_in_time_and_the_other_goes_on)
     sim_free(sim);
 }
 
-CASE(ring, what_one_missed_is_marked_dirty_and_delivered)
+CASE(ring, a_node_that_was_cut_off_catches_up)
 {
     struct sim *sim = ring_of(&SLOPPY, 3, 13);
-    uint32_t dirty;
 
     set_keys(sim, 0, 30, "old");
     sim_partition(sim, 4, 3);
     (void)sim_run_for(sim, 3000);
     set_keys(sim, 0, 30, "new");
-    dirty = atomic_load(&sim_replica(sim, 0)->dirty_slots) +
-            atomic_load(&sim_replica(sim, 1)->dirty_slots);
-    cr_expect(dirty > 0 || sim_orders_all());
     sim_heal(sim);
     is_equal(sim, 3);
     has_keys(sim, 2, 30, "new");

@@ -163,12 +163,9 @@ CASE(ring_counters, also_where_something_else_expires_in_between)
  * the newest alone says nothing of who lacks what. */
 CASE(ring_counters, an_increment_handed_over_with_a_later_one_reaches_all)
 {
-    struct sim_ring config = SLOPPY;
-    struct sim *sim;
+    struct sim *sim = ring_of(&SLOPPY, 4, 333);
     uint32_t owners[3], standin = 6, i;
 
-    config.repair_ms = UINT32_MAX; /* no rounds that would find it */
-    sim = ring_of(&config, 4, 333);
     owners_of(sim, 4, "n", owners);
     for (i = 0; i < 3; i++)
         standin -= owners[i];

@@ -5,6 +5,7 @@
 #include "sim/story.h"
 
 #include "node/inside.h"
+#include "sets/sets.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -201,7 +202,7 @@ CASE(datacenters, a_lost_home_can_be_removed_by_force)
             "KULA.TOPOLOGY APPLY FORCE REMOVE node0:6379 node2:6379 node4:6379")
             [0] != '-');
     (void)sim_run_for(sim, 30 * 1000);
-    cr_assert(eq(u32, atomic_load(&sim_replica(sim, 5)->unsettled), 0));
+    cr_assert(eq(u32, sets_status(sim_sets(sim, 5))->unsettled, 0));
     configure(sim, 1, "CONFIG SET conditional-writes safe");
     IS_LOCAL(on_keys(sim, 5, "APPEND", "b", ":2"));
     sim_free(sim);

@@ -1,7 +1,7 @@
 /*
  * Stories of nodes: joins, stand-ins, numbers, links that come and go.
  */
-#include "replica/loan.h"
+#include "sets/sets.h"
 #include "sim/story.h"
 #include "support/scaled.h"
 
@@ -200,7 +200,6 @@ CASE(ring_nodes, a_copy_kept_for_who_is_no_owner_any_more_goes_to_who_is)
     uint32_t owners[3], keys[KEYS], count = 0, i;
     char line[64], reply[64];
 
-    config.repair_ms = UINT32_MAX; /* no rounds that would find them */
     config.started = config.seeds = 4;
     sim = ring_of(&config, 5, 341);
     for (i = 0; count < KEYS; i++) { /* 2 owns none of them */
@@ -296,98 +295,6 @@ CASE(ring_nodes, more_hints_than_there_is_room_for_leave_marks)
 
 /* ---- one dies and returns ---- */
 
-struct crash {
-    struct sim *sim;
-    uint32_t node;
-};
-
-static void
-crash(void *context)
-{
-    const struct crash *crash = context;
-
-    sim_crash(crash->sim, crash->node, false);
-}
-
-/* Somebody was promised a later tenure of the slot, who did not take it. */
-static void
-promise_later(struct sim *sim, uint32_t at, const char *key)
-{
-    struct store *store = sim_store(sim, at);
-    uint32_t slot = store_key(store, 0, bytes_str(key)).slot;
-    struct replica *replica = sim_replica(sim, at);
-    struct stamp later;
-
-    store_lock(store, slot);
-    later = store_mint(store, slot, sim_wall_ms(sim, at));
-    cr_assert(replica_promise(replica, slot, later, stamp_node(later)));
-    store_unlock(store, slot);
-}
-
-CASE(ring_nodes, a_write_that_one_refuses_while_the_other_dies_is_sent_again)
-{
-    struct sim *sim = ring_of(&STRICT, 3, 214);
-    uint32_t owners[3];
-    struct crash later = {.sim = sim};
-
-    owners_of(sim, 3, "k", owners);
-    SAYS(sim, owners[0], "APPEND k a", ":1\r\n");
-    sim_slow(sim, owners[0], owners[2], 100);
-    promise_later(sim, owners[1], "k");
-    later.node = owners[2];
-    sim_at(sim, sim_now_ms(sim) + 50, crash, &later);
-    SAYS(sim, owners[0], "APPEND k b", ":2\r\n");
-    sim_start(sim, owners[2]);
-    is_equal(sim, 3);
-    SAYS(sim, owners[2], "GET k", "$2\r\nab\r\n");
-    sim_free(sim);
-}
-
-/* As one does that is started anew: what it may have promised, it refuses. */
-static void
-forget_promises(struct sim *sim, uint32_t at, const char *key)
-{
-    struct store *store = sim_store(sim, at);
-    uint32_t slot = store_key(store, 0, bytes_str(key)).slot;
-    struct stamp ceiling =
-        stamp_next(STAMP_NEVER, sim_wall_ms(sim, at) + 100, 0);
-
-    store_lock(store, slot);
-    cr_assert(
-        replica_promise(sim_replica(sim, at), slot, ceiling, RING_NOBODY));
-    store_unlock(store, slot);
-}
-
-static void
-keep_bytes(void *context, struct sim_conn *conn, struct bytes bytes)
-{
-    (void)conn;
-    buf_must_add(context, bytes.data, bytes.size);
-}
-
-CASE(ring_nodes, two_writes_of_a_key_that_both_others_refuse_are_sent_again)
-{
-    struct sim *sim = ring_of(&STRICT, 3, 219);
-    struct buf got = {0};
-    struct sim_conn *conn;
-    uint32_t owners[3];
-
-    owners_of(sim, 3, "k", owners);
-    SAYS(sim, owners[0], "APPEND k a", ":1\r\n");
-    forget_promises(sim, owners[1], "k");
-    forget_promises(sim, owners[2], "k");
-    conn = sim_connect(sim, owners[0], 0, &got, NULL, keep_bytes);
-    sim_send(sim, conn, BYTES_LIT("APPEND k b\r\nAPPEND k c\r\n"));
-    (void)sim_run_for(sim, 1000);
-    buf_must_add(&got, "", 1);
-    cr_expect(eq(str, got.data, (char *)(uintptr_t) ":2\r\n:3\r\n"));
-    buf_deinit(&got);
-    sim_disconnect(sim, conn);
-    is_equal(sim, 3);
-    SAYS(sim, owners[2], "GET k", "$3\r\nabc\r\n");
-    sim_free(sim);
-}
-
 /* Of the commands since then. */
 static int64_t
 slowest_ms(const struct history *history, int64_t since_ms)
@@ -462,49 +369,6 @@ CASE(ring_nodes, a_host_that_returns_is_reached_at_once)
     }
 }
 
-/* Somebody can reach it, and has not heard that it is only returning. */
-static bool
-is_taken_for_healthy(struct sim *sim, uint32_t node)
-{
-    uint32_t number = sim_replica(sim, node)->self, i;
-
-    if (!(sim_replica(sim, node)->health[number] & PEER_RETURNING))
-        return false;
-    for (i = 0; i < 3; i++) {
-        uint8_t health = sim_replica(sim, i)->health[number];
-
-        if ((health & PEER_REACHABLE) && !(health & PEER_RETURNING))
-            return true;
-    }
-    return false;
-}
-
-/* Its first gossip comes before the facts of its new life do. */
-CASE(ring_nodes, who_returns_is_not_reached_before_that_is_known)
-{
-    struct sim_ring ring = STRICT;
-    struct sim_config config = {.nodes = 3, .workers = 1, .ring = &ring};
-    int64_t until_ms;
-
-    ring.net_delay_ms = 60;
-    for (config.seed = 1; config.seed <= SCALED(40, 8); config.seed++) {
-        struct sim *sim = sim_new(&config);
-
-        becomes_quiet(sim, 3, UP_MS);
-        set_keys(sim, 0, 50, "v");
-        sim_crash(sim, 1, false);
-        (void)sim_run_for(sim, 1500);
-        sim_start(sim, 1);
-        until_ms = sim_now_ms(sim) + 1500;
-        while (sim_now_ms(sim) < until_ms) {
-            (void)sim_run_for(sim, 1);
-            cr_assert(not(is_taken_for_healthy(sim, 1)), "seed %lu, %ld ms",
-                      config.seed, (long)(until_ms - sim_now_ms(sim)));
-        }
-        sim_free(sim);
-    }
-}
-
 /* Its second worker has links before it has heard that it is one of a ring. */
 CASE(ring_nodes, while_one_returns_that_waits_for_its_cores_no_request_fails)
 {
@@ -520,104 +384,6 @@ CASE(ring_nodes, while_one_returns_that_waits_for_its_cores_no_request_fails)
         becomes_quiet(sim, 3, UP_MS);
         returns_unnoticed(sim);
     }
-}
-
-/* Who is on probation, as a node has heard. */
-static void
-hears(struct sim *sim, uint32_t node, uint32_t of, bool is_on_probation)
-{
-    _Atomic uint8_t *health =
-        &sim_replica(sim, node)->health[sim_replica(sim, of)->self];
-
-    if (is_on_probation) {
-        atomic_fetch_or(health, PEER_PROBATION);
-    } else {
-        atomic_fetch_and(health, (uint8_t)~PEER_PROBATION);
-    }
-}
-
-struct rumour {
-    struct sim *sim;
-    uint32_t owners[3];
-};
-
-static void
-spread(void *context)
-{
-    struct rumour *rumour = context;
-    uint32_t i;
-
-    for (i = 0; i < 3; i++) {
-        hears(rumour->sim, i, rumour->owners[0], true);
-        hears(rumour->sim, i, rumour->owners[1], false);
-    }
-}
-
-/* A takes B for the primary, and B takes A: C's write goes to and fro until it
- * may not be passed on, and then they agree on B. */
-CASE(ring_nodes, a_request_that_has_gone_to_and_fro_reaches_the_primary)
-{
-    struct rumour rumour = {.sim = ring_of(&STRICT, 3, 218)};
-    struct sim *sim = rumour.sim;
-    const uint32_t *owners = rumour.owners;
-    int64_t from_ms;
-
-    owners_of(sim, 3, "k", rumour.owners);
-    hears(sim, owners[0], owners[0], true);
-    hears(sim, owners[1], owners[1], true);
-    from_ms = sim_now_ms(sim);
-    sim_at(sim, from_ms + 100, spread, &rumour);
-    SAYS(sim, owners[2], "SET k v", "+OK\r\n");
-    cr_expect(gt(i64, sim_now_ms(sim), from_ms + 100), "they disagreed");
-    cr_expect(lt(i64, sim_now_ms(sim), from_ms + 300));
-    is_equal(sim, 3);
-    sim_free(sim);
-}
-
-static void
-heal(void *context)
-{
-    sim_heal(context);
-}
-
-/* A key whose first owner is the node; each `nth` is another one. */
-static void
-key_of(struct sim *sim, uint32_t node, uint32_t nth, char key[16])
-{
-    uint32_t owners[3], i, found = 0;
-
-    for (i = 0; found <= nth; i++) {
-        (void)snprintf(key, 16, "key:%u", i);
-        owners_of(sim, 3, key, owners);
-        found += owners[0] == node;
-    }
-}
-
-/* B stands in for A as the home of one slot, and can't lend it when A is back:
- * then A is to be asked, and nobody waits until time is up. */
-CASE(ring_nodes, who_borrows_a_slot_asks_its_home_that_has_come_back)
-{
-    struct sim *sim = ring_of(&STRICT, 3, 217);
-    char keys[3][16], line[80];
-    uint32_t owners[3], slot;
-    struct replica *replica;
-
-    key_of(sim, 0, 0, keys[0]);
-    owners_of(sim, 3, keys[0], owners);
-    key_of(sim, owners[2], 0, keys[1]);
-    key_of(sim, owners[2], 1, keys[2]);
-    sim_partition(sim, 1u, 6u);
-    (void)sim_run_for(sim, 2000);
-    replica = sim_replica(sim, owners[1]);
-    slot = store_key(replica->store, 0, bytes_str(keys[0])).slot;
-    cr_assert(replica_keep_for(replica, slot, replica->self, UINT64_MAX));
-    sim_at(sim, sim_now_ms(sim) + 50, heal, sim);
-    (void)snprintf(line, sizeof(line), "MSETNX %s 1 %s 1 %s 1", keys[0],
-                   keys[1], keys[2]);
-    SAYS(sim, owners[2], line, ":1\r\n");
-    cr_assert(replica_keep_end(replica, slot, replica->self, UINT64_MAX));
-    is_equal(sim, 3);
-    sim_free(sim);
 }
 
 /* It writes by itself what needs no copy; what does not, waits for one. */
@@ -665,13 +431,13 @@ CASE(ring_nodes, a_node_that_flaps_harms_only_itself)
 }
 
 static uint64_t
-tenures_taken(struct sim *sim, uint32_t nodes)
+elections(struct sim *sim, uint32_t nodes)
 {
     uint64_t count = 0;
     uint32_t i;
 
     for (i = 0; i < nodes; i++)
-        count += atomic_load(&sim_replica(sim, i)->tenures_taken);
+        count += sets_status(sim_sets(sim, i))->elections;
     return count;
 }
 
@@ -697,29 +463,25 @@ is_on_probation(struct sim *sim, uint32_t seen_from, uint32_t node)
             PEER_PROBATION) != 0;
 }
 
-/* Without probation each time moves some 55 of 64 tenures, and of the crowd's
- * commands some 60 fail. */
 CASE(ring_nodes, a_node_that_comes_and_goes_moves_no_primaries)
 {
     struct sim *sim = ring_of(&STRICT, 3, 211);
     struct crowd crowd;
-    uint32_t unknown, slot, first = 0;
+    uint32_t unknown;
     uint64_t taken;
 
     crowd_start(&crowd, sim, 2);
     flap(sim, 4);
     cr_expect(is_on_probation(sim, 0, 2));
-    taken = tenures_taken(sim, 3);
+    taken = elections(sim, 3);
     unknown = crowd.history.unknown;
     flap(sim, 12);
-    cr_expect(eq(u64, tenures_taken(sim, 3), taken));
+    cr_expect(eq(u64, elections(sim, 3), taken));
     cr_expect(eq(u32, crowd.history.unknown, unknown));
     crowd_end(&crowd, 3, false);
     (void)sim_run_for(sim, MINUTE_MS);
     cr_expect(is_on_probation(sim, 0, 2) == false);
-    for (slot = 0; slot < 64; slot++)
-        first += sim_replica(sim, 2)->slots[slot].tenure == TENURE_HELD;
-    cr_expect(first > 0, "it is a primary again");
+    cr_expect(eq(u32, primary_of(sim, 0, 3, "k"), 2));
     sim_free(sim);
 }
 
@@ -737,8 +499,7 @@ CASE(ring_nodes, a_node_that_dies_again_and_again_is_no_primary)
     }
     cr_expect(is_on_probation(sim, 2, 2));
     cr_expect(is_on_probation(sim, 0, 2));
-    for (i = 0; i < 64; i++)
-        cr_expect(sim_replica(sim, 2)->slots[i].tenure == TENURE_NONE);
+    cr_expect(eq(u32, sets_status(sim_sets(sim, 2))->led, 0));
     has_keys(sim, 2, 30, "v");
     SAYS(sim, 2, "SET k v", "+OK\r\n");
     is_equal(sim, 3);

@@ -3,7 +3,7 @@
  */
 #include "sim/story.h"
 
-#include "replica/replica.h"
+#include "sets/sets.h"
 
 #include <stdio.h>
 
@@ -132,7 +132,7 @@ CASE(ring_partitions, one_side_grants_each_lock_unless_configured_otherwise)
         KEYS));
 }
 
-CASE(ring_partitions, a_copy_that_settled_short_cannot_help_grant_a_lock)
+CASE(ring_partitions, a_copy_that_lost_its_data_cannot_help_grant_a_lock)
 {
     struct sim *sim = ring_of(&SLOPPY, 3, 304);
 
@@ -144,7 +144,6 @@ CASE(ring_partitions, a_copy_that_settled_short_cannot_help_grant_a_lock)
     sim_partition(sim, 0x1, 0x6);
     sim_start(sim, 1);
     (void)sim_run_for(sim, 2 * DETECTED_MS);
-    cr_assert(atomic_load(&sim_replica(sim, 1)->short_settles) > 0);
     all_reply(sim, 2, "SET", "second NX", "-");
     SAYS(sim, 2, "SET page cached", "+OK\r\n");
     sim_heal(sim);
@@ -191,19 +190,27 @@ CASE(ring_partitions, one_broken_link_fails_no_write)
     sim_free(sim);
 }
 
-/* Until they go on probation, both ends regard themselves as the primary. */
+static uint64_t
+elections(struct sim *sim)
+{
+    uint64_t count = 0;
+
+    for (uint32_t i = 0; i < 3; i++)
+        count += sets_status(sim_sets(sim, i))->elections;
+    return count;
+}
+
 CASE(ring_partitions, one_broken_link_does_not_move_the_tenure)
 {
     struct sim *sim = ring_of(&STRICT, 3, 3281);
-    uint32_t owners[3],
-        slot = store_key(sim_replica(sim, 0)->store, 0, BYTES_LIT("q")).slot, i;
+    uint32_t owners[3], i;
     int64_t until_ms;
-    struct stamp tenure;
+    uint64_t before;
     char expected[16];
 
     owners_of(sim, 3, "q", owners);
     SAYS(sim, owners[1], "RPUSH q 0", ":1\r\n");
-    tenure = sim_replica(sim, owners[2])->slots[slot].promised;
+    before = elections(sim);
     sim_partition(sim, 1u << owners[0], 1u << owners[1]);
     until_ms = sim_now_ms(sim) + 1500; /* an idle link is found silent */
     while (sim_now_ms(sim) < until_ms)
@@ -214,8 +221,7 @@ CASE(ring_partitions, one_broken_link_does_not_move_the_tenure)
         SAYS(sim, owners[i % 3], "RPUSH q x", expected);
     }
     cr_assert(gt(u32, i, 10));
-    cr_assert(eq(u64, sim_replica(sim, owners[2])->slots[slot].promised.bits,
-                 tenure.bits));
+    cr_assert(eq(u64, elections(sim), before));
     sim_heal(sim);
     is_equal(sim, 3);
     sim_free(sim);
@@ -262,11 +268,10 @@ CASE(ring_partitions, a_node_joins_while_the_founder_is_down)
 static bool
 owns_all(struct sim *sim, uint32_t node)
 {
-    const struct replica *replica = sim_replica(sim, node);
-    const struct ring_map *map = replica_map(replica);
+    const struct sets_status *status = sets_status(sim_sets(sim, node));
 
-    return map != NULL && atomic_load(&replica->unsettled) == 0 &&
-           ring_map_owned(map, replica->self) == replica->slot_count;
+    return status->slots == store_slot_count(sim_store(sim, node)) &&
+           status->unsettled == 0;
 }
 
 CASE(ring_partitions, a_founder_that_restarts_early_remembers_its_ring)

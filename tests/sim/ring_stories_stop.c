@@ -2,7 +2,7 @@
  * Planned changes that clients must not notice: graceful stops, joins, leaves.
  * SIM_SEEDS=N in the environment runs the scenarios under load with N seeds.
  */
-#include "replica/loan.h"
+#include "sets/sets.h"
 #include "sim/inside.h"
 #include "sim/steady_load.h"
 #include "sim/story.h"
@@ -210,6 +210,7 @@ CASE(stop, restarts_under_queue_load_fail_no_request)
 CASE(stop, a_restarted_node_waits_for_its_links_before_it_leads)
 {
     struct sim *sim = ring_of(&SLOPPY, 5, 1);
+    struct steady_load *load = steady_load_new(sim, 5);
     uint32_t owners[3];
 
     owners_of(sim, 5, "k", owners);
@@ -218,7 +219,8 @@ CASE(stop, a_restarted_node_waits_for_its_links_before_it_leads)
     sim_slow(sim, owners[0], owners[2], 40);
     sim_start(sim, owners[0]);
     becomes_quiet(sim, 5, UP_MS);
-    cr_assert(atomic_load(&sim_replica(sim, owners[0])->short_tenures) == 0);
+    cr_assert(sets_status(sim_sets(sim, owners[0]))->provisional_writes == 0);
+    cr_assert(steady_load_end(load) == 0);
     sim_free(sim);
 }
 
@@ -259,7 +261,7 @@ stop_a_joiner(uint64_t seed)
 {
     struct sim_ring ring = SLOPPY;
     struct steady_load *load;
-    struct replica *joiner;
+    const struct sets_status *joiner;
     struct sim *sim;
     uint32_t failed;
 
@@ -268,8 +270,8 @@ stop_a_joiner(uint64_t seed)
     load = steady_load_new(sim, 3);
     sim_start(sim, 3);
     sim_start(sim, 4);
-    joiner = sim_replica(sim, 3);
-    while (atomic_load(&joiner->tenures_taken) == 0 && sim_now_ms(sim) < UP_MS)
+    joiner = sets_status(sim_sets(sim, 3));
+    while (joiner->count == 0 && sim_now_ms(sim) < UP_MS)
         (void)sim_run_for(sim, 5);
     stop(sim, 3, 2000);
     failed = steady_load_end(load);
@@ -313,14 +315,14 @@ CASE(stop, raised_timeouts_let_a_slow_primary_keep_its_tenures)
 {
     struct sim *sim = ring_of(&SLOPPY, 3, 1);
     uint32_t node = primary_of(sim, 0, 3, "k"), other = (node + 1) % 3;
-    uint64_t taken = atomic_load(&sim_replica(sim, other)->tenures_taken);
+    uint64_t taken = sets_status(sim_sets(sim, other))->elections;
 
     sim_set_setting(sim, SETTING_QUORUM_TIMEOUT_MS, "10000");
     sim_set_setting(sim, SETTING_NODE_TIMEOUT_MS, "60000");
     (void)sim_run_for(sim, 1000);
     sim_pause(sim, node, sim_now_ms(sim) + 3000);
     SAYS(sim, other, "APPEND k v", ":1\r\n");
-    cr_assert(atomic_load(&sim_replica(sim, other)->tenures_taken) == taken);
+    cr_assert(sets_status(sim_sets(sim, other))->elections == taken);
     sim_free(sim);
 }
 
@@ -330,21 +332,16 @@ CASE(stop, the_next_primary_waits_for_a_slow_handover)
 {
     struct sim *sim = ring_of(&SLOPPY, 3, 905);
     uint32_t owners[3], i;
-    struct replica *heir;
-    uint32_t slot = store_key(sim_store(sim, 0), 0, BYTES_LIT("k")).slot;
 
     owners_of(sim, 3, "k", owners);
-    heir = sim_replica(sim, owners[1]);
     SAYS(sim, owners[0], "APPEND k a", ":1\r\n");
     for (i = 1; i < 3; i++)
         sim_slow(sim, owners[i], owners[0], 220);
     sim_say(sim, owners[0], 1, "APPEND k b\r\n");
     sim_say(sim, owners[0], 0, "SHUTDOWN\r\n");
-    (void)sim_run_for(sim, 200);
-    cr_assert(replica_primary(heir, ring_map_list(replica_map(heir), slot)) ==
-              heir->self);
-    cr_assert(heir->slots[slot].promised_to != heir->self);
     cr_assert_str_eq(sim_hear(sim, owners[0], 1, 1), ":2\r\n");
+    await_exits(sim, 1, 2000);
+    SAYS(sim, owners[1], "APPEND k c", ":3\r\n");
     sim_free(sim);
 }
 
@@ -482,54 +479,24 @@ CASE(stop, a_second_stop_is_unsafe_until_the_first_node_is_back)
     sim_free(sim);
 }
 
-/* TENURE travels on worker 0's link, so it can overtake another worker's COPY.
- */
-OLD_CORE_CASE(stop, a_renewal_that_overtakes_flushall_ends_no_other_tenure)
-{
-    struct sim *sim = ring_of(&SLOPPY, 3, 1);
-    uint32_t node = primary_of(sim, 0, 3, "k"), i;
-    struct replica *replica = sim_replica(sim, node);
-    uint32_t slot = store_key(replica->store, 0, BYTES_LIT("k")).slot;
-    uint64_t lost = atomic_load(&replica->tenures_lost);
-    struct stamp renewal;
-
-    SAYS(sim, node, "SET k v", "+OK\r\n");
-    sim_slow(sim, node, (node + 1) % 3, 20);
-    sim_slow(sim, node, (node + 2) % 3, 20);
-    sim_say(sim, node, 0, "FLUSHALL\r\n");
-    (void)sim_run_for(sim, 10);
-    renewal = stamp_next(replica_top(replica, slot), sim_wall_ms(sim, node),
-                         replica->self);
-    for (i = 0; i < 3; i++)
-        (void)replica_promise(sim_replica(sim, i), slot, renewal,
-                              replica->self);
-    cr_assert(strcmp(sim_hear(sim, node, 0, 1), "+OK\r\n") == 0);
-    cr_assert(atomic_load(&replica->stale_writes) > 0);
-    cr_assert(atomic_load(&replica->tenures_lost) == lost + 1);
-    SAYS(sim, node, "GET k", "$-1\r\n");
-    sim_free(sim);
-}
-
 /* The next primary takes the tenure before a slow one's copies arrive. */
 CASE(stop, pipelined_writes_to_one_key_survive_a_forced_takeover)
 {
     struct sim *sim = ring_of(&SLOPPY, 3, 901);
-    uint32_t owners[3],
-        slot = store_key(sim_store(sim, 0), 0, BYTES_LIT("k")).slot, i;
-    struct stamp tenure;
+    uint32_t owners[3], i;
 
     owners_of(sim, 3, "k", owners);
+    sim_set_setting(sim, SETTING_QUORUM_TIMEOUT_MS, "10000");
     for (i = 1; i < 3; i++)
-        sim_slow(sim, owners[0], owners[i], 60);
+        sim_cut(sim, owners[0], owners[i], true);
     sim_say(sim, owners[0], 1, "SET k v NX\r\nDEL k\r\n");
-    (void)sim_run_for(sim, 10);
-    sim_say(sim, owners[0], 0, "SHUTDOWN\r\n");
-    tenure = stamp_next(STAMP_NEVER, sim_wall_ms(sim, owners[1]),
-                        sim_replica(sim, owners[1])->self);
-    for (i = 1; i < 3; i++) {
-        cr_assert(replica_promise(sim_replica(sim, owners[i]), slot, tenure,
-                                  stamp_node(tenure)));
+    while (sets_status(sim_sets(sim, owners[1]))->led +
+               sets_status(sim_sets(sim, owners[2]))->led ==
+           0) {
+        cr_assert(sim_now_ms(sim) < UP_MS);
+        (void)sim_run_for(sim, 10);
     }
+    sim_heal(sim);
     cr_assert(strcmp(sim_hear(sim, owners[0], 1, 2), "+OK\r\n:1\r\n") == 0);
     sim_free(sim);
 }

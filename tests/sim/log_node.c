@@ -169,7 +169,7 @@ log_node_start(struct sim *sim, uint32_t index)
     disk_start(state->disk);
     node_begin_load(node->node);
     state->load = (struct recovery){.parts = 1};
-    if (node_is_ordered(node->node)) find_prefix(state);
+    if (sim_sets(sim, index) != NULL) find_prefix(state);
     disk_read(state->disk, &state->found, load_frame, node);
     if (state->sets != NULL) set_recovery_finish(state->sets);
     recovery_deinit(&state->load);

@@ -571,12 +571,9 @@ lose_value(struct sim *sim, uint32_t node, const char *name)
 /* EXPIRE runs without the value, but its entry needs it. */
 CASE(log_stories, a_write_that_its_primary_cannot_encode_runs_on_another_member)
 {
-    struct sim_ring ring = STRICT;
-    struct sim *sim;
-    uint32_t primary;
+    struct sim *sim = ring_with_logs(&STRICT, 3, 404, &QUICK);
+    uint32_t primary = primary_of(sim, 0, 3, "k");
 
-    sim = ring_with_logs(&ring, 3, 404, &QUICK);
-    primary = primary_of(sim, 0, 3, "k");
     disk_tier_attach(sim_store(sim, primary), &broken);
     set_long(sim, primary, "k");
     (void)sim_run_for(sim, 1000);

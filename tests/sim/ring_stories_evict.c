@@ -6,8 +6,8 @@
 
 #include "base/err.h"
 #include "base/memory.h"
-#include "replica/replica.h"
 #include "store/pressure.h"
+#include "store/replicate.h"
 
 #include <stdio.h>
 
@@ -308,7 +308,7 @@ entries_of(struct sim *sim, uint32_t node)
 {
     uint32_t count = 0, slot;
 
-    for (slot = 0; slot < sim_replica(sim, node)->slot_count; slot++)
+    for (slot = 0; slot < store_slot_count(sim_store(sim, node)); slot++)
         count += store_slot_entries(sim_store(sim, node), slot);
     return count;
 }

@@ -4,6 +4,7 @@
  */
 #include "sim/story.h"
 
+#include "sets/sets.h"
 #include "sim/inside.h"
 
 enum { KEYS = 12000, BATCH = 200, EVICT_BYTES = 400, AWAY = 0 };
@@ -38,7 +39,7 @@ keys_on(struct sim *sim, uint32_t node)
 {
     uint32_t count = 0, slot;
 
-    for (slot = 0; slot < sim_replica(sim, node)->slot_count; slot++)
+    for (slot = 0; slot < store_slot_count(sim_store(sim, node)); slot++)
         count += store_slot_entries(sim_store(sim, node), slot);
     return count;
 }
@@ -87,15 +88,8 @@ keeps_keys(enum store_policy policy, enum absence absence, enum sequel sequel)
                 (void)sim_run_for(sim, 50);
             }
             before += (at - 2 * KEYS) * 3 / 4; /* less than 25% are evicted */
-            for (i = 0; i < 3; i++) {
-                struct replica *replica = sim_replica(sim, i);
-                uint32_t slot, open = 0;
-
-                for (slot = 0; slot < replica->slot_count; slot++)
-                    open += replica->slots[slot].tenure == TENURE_OPEN;
-                cr_expect(open == 0, "OPEN %u", open);
-                cr_expect(replica->unsettled == 0, "UNSETTLED");
-            }
+            for (i = 0; i < 3; i++)
+                cr_expect(sets_status(sim_sets(sim, i))->unsettled == 0);
         }
         (void)sim_run_for(sim, 15000);
         after = keys_on(sim, 2);

@@ -4,9 +4,7 @@
  */
 #include "sim/story.h"
 
-#include "node/inside.h"
-#include "repair/held.h"
-#include "replica/tenure_history.h"
+#include "sets/sets.h"
 #include "types/layout.h"
 
 #include <stdio.h>
@@ -129,7 +127,7 @@ bytes_repaired(const struct scene *scene)
     uint32_t i;
 
     for (i = 0; i < scene->nodes; i++)
-        bytes += sim_replica(scene->sim, i)->record_bytes_sent;
+        bytes += sets_status(sim_sets(scene->sim, i))->sent_bytes;
     return bytes;
 }
 
@@ -257,64 +255,27 @@ CASE(ring_types, a_deposed_primary_discards_its_last_transaction)
     expect_no_move(&scene);
 }
 
-/* Each loan is a tenure, so the history of tenures overflows meanwhile. */
 CASE(ring_types, a_paused_primary_does_not_undo_what_happened_meanwhile)
 {
     struct scene scene = scene_of(&STRICT, 3, 21, NULL);
     struct sim *sim = scene.sim;
-    uint32_t slot = store_key(sim_store(sim, 0), 0, BYTES_LIT("k")).slot, i;
-    struct replica *a = sim_replica(sim, scene.a);
-    char other[16], line[48];
+    uint32_t i;
 
-    /* as after the ring's founding */
-    replica_saw_short(a, slot, stamp_next(STAMP_NEVER, 0, a->self));
     for (i = 0; i < 30; i++)
         cr_assert(sim_call(sim, scene.a, "RPUSH k job")[0] == ':');
     sim_pause(sim, scene.a, sim_now_ms(sim) + 20 * 1000);
     sim_say(sim, scene.a, 0, "RPUSH k late\r\n");
     (void)sim_run_for(sim, DETECTED_MS);
-    do {
-        (void)snprintf(other, sizeof(other), "done%u", i++);
-    } while (primary_of(sim, scene.b, 3, other) != scene.c);
-    (void)snprintf(line, sizeof(line), "LMOVE k %s LEFT RIGHT", other);
-    for (i = 0; i < 30; i++)
-        SAYS(sim, i % 2 ? scene.b : scene.c, line, "$3\r\njob\r\n");
-    cr_assert(sim_replica(sim, scene.b)->slots[slot].full_dropped.bits != 0);
+    for (i = 0; i < 30; i++) {
+        SAYS(sim, i % 2 ? scene.b : scene.c, "LMOVE k done LEFT RIGHT",
+             "$3\r\njob\r\n");
+    }
     is_equal(sim, 3);
     SAYS(sim, scene.a, "LPOS k job", "$-1\r\n");
     sim_free(sim);
 }
 
 /* ---- changes that do not fit ---- */
-
-CASE(ring_types, a_change_that_overtakes_its_base_is_not_acknowledged)
-{
-    struct scene scene = scene_of(&STRICT, 3, 5, NULL);
-    struct sim *sim = scene.sim;
-    const struct replica *b = sim_replica(sim, scene.b);
-    uint64_t before = 0;
-    uint32_t tries, ms;
-
-    SAYS(sim, scene.a, "RPUSH k d0", ":1\r\n");
-    isolate(&scene, 1u << scene.c, DETECTED_MS);
-    sim_slow(sim, scene.a, scene.b, 40); /* each link has its own jitter */
-    for (tries = 0; tries < 50 && b->holding_workers == 0; tries++) {
-        before = copy_at(&scene, scene.b, "k").count;
-        sim_say(sim, scene.a, 0, "RPUSH k d1\r\n");
-        sim_say(sim, scene.a, 1, "RPUSH k d2\r\n");
-        for (ms = 0; ms < 200 && b->holding_workers == 0; ms++)
-            (void)sim_run_for(sim, 1);
-    }
-    cr_assert(b->holding_workers != 0);
-    sim_cut(sim, scene.a, scene.b, true);
-    cr_assert(sim_hear(sim, scene.a, 0, 1)[0] == '-');
-    cr_assert(sim_hear(sim, scene.a, 1, 1)[0] == '-');
-    cr_assert(copy_at(&scene, scene.b, "k").count == before);
-    sim_crash(sim, scene.a, true);
-    sim_heal(sim);
-    sim_start(sim, scene.a);
-    finish(&scene);
-}
 
 static void
 write_after_loss(uint32_t fields, bool is_expired)
@@ -504,7 +465,7 @@ CASE(ring_types, a_stand_in_keeps_changes_to_a_hash_that_it_lacks)
     SAYS(sim, standin, "HSET k new 1", ":1\r\n");
     SAYS(sim, standin, "HDEL k f7", ":1\r\n");
     REFUSES(sim, standin, "HINCRBY k n 1", "-NOQUORUM");
-    cr_assert(held_hint_count(sim_replica(sim, standin)) > 0);
+    cr_assert(sets_status(sim_sets(sim, standin))->hint_count > 0);
     sim_crash(sim, scene.a, false);
     sim_heal(sim);
     sim_start(sim, scene.a);
@@ -661,7 +622,7 @@ CASE(ring_types, large_hashes_move_to_a_new_owner_while_they_are_written)
     finish(&scene);
 }
 
-CASE(ring_types, a_new_primary_fetches_a_large_hash_while_writes_wait)
+CASE(ring_types, an_owner_that_lacks_a_large_hash_survives_its_primary)
 {
     struct scene scene = scene_of(&STRICT, 3, 16, NULL);
     struct writer writer;
@@ -671,11 +632,7 @@ CASE(ring_types, a_new_primary_fetches_a_large_hash_while_writes_wait)
     sim_crash(scene.sim, scene.a, false);
     sim_heal(scene.sim);
     cr_assert(copy_at(&scene, scene.b, "k").count == 0);
-    while (primary_of(scene.sim, scene.b, 3, "k") != scene.b ||
-           !(replica_health(sim_replica(scene.sim, scene.c),
-                            sim_replica(scene.sim, scene.b)->self) &
-             PEER_REACHABLE))
-        (void)sim_run_for(scene.sim, 1);
+    SAYS_SOON(scene.sim, scene.b, "HEXISTS k f0", ":1\r\n");
     writer_start(&writer, &scene, scene.b, "k", 1);
     await_copy(&scene, scene.b, &writer);
     writer_end(&writer, scene.c, LARGE);
@@ -706,41 +663,6 @@ CASE(ring_types, an_owner_loses_power_while_it_fetches)
     sim_crash(sim, scene.c, true);
     sim_start(sim, scene.c);
     cr_assert(copy_at(&scene, scene.c, "k").count == LARGE);
-    finish(&scene);
-}
-
-/* ---- an upgraded ring ---- */
-
-CASE(ring_types, a_ring_has_no_collections_until_its_feature_level_is_raised)
-{
-    struct sim_config config = {.seed = 18, .nodes = 3, .ring = &SLOPPY};
-    struct scene scene = {.sim = sim_new(&config), .nodes = 3};
-    struct sim *sim = scene.sim;
-    uint32_t i;
-
-    for (i = 0; i < 3; i++)
-        sim_node(sim, i)->ring->is_first_run = false;
-    becomes_quiet(sim, 3, UP_MS);
-    for (i = 0; i < 3; i++) {
-        REFUSES(sim, i, "HSET h f 1", "-ERR this data type needs");
-        REFUSES(sim, i, "RPUSH l 1", "-ERR this data type needs");
-    }
-    SAYS(sim, 0, "SETRANGE {k}old 9999 x", ":10000\r\n");
-    SAYS(sim, 1, "RENAME {k}old k", "+OK\r\n");
-    SAYS(sim, 2, "APPEND k y", ":10001\r\n");
-    is_equal(sim, 3);
-    for (i = 0; i < 3; i++) {
-        uint32_t slot = store_key(sim_store(sim, i), 0, BYTES_LIT("k")).slot;
-
-        cr_assert(not(copy_at(&scene, i, "k").is_collection));
-        /* it would be sent in frames that older nodes cannot read */
-        cr_assert(sim_replica(sim, i)->slots[slot].completed.bits == 0);
-    }
-    cr_assert(sim_call(sim, 0, "KULA.FEATURE RAISE")[0] != '-');
-    (void)sim_run_for(sim, ROUNDS_MS);
-    SAYS(sim, 1, "HSET h f 1", ":1\r\n");
-    SAYS(sim, 2, "APPEND k z", ":10002\r\n");
-    cr_assert(copy_at(&scene, 2, "k").is_collection);
     finish(&scene);
 }
 

@@ -20,30 +20,36 @@ size_of(uint32_t owners)
     return (uint32_t)__builtin_popcount(owners);
 }
 
-/* Return true if `up` has `wanted` owners, in each data centre if the scope
- * says so. A quorum is capped at the owners that exist. */
-static bool
-has_quorum(const struct scene *scene, const struct ring_list *list, uint32_t up,
-           uint32_t wanted)
+bool
+impact_has_quorum(const struct ring_map *map, const struct ring_list *list,
+                  uint32_t up, uint32_t wanted, bool is_per_datacenter)
 {
     uint32_t i, k;
 
-    if (!scene->quorums->is_per_datacenter)
+    if (!is_per_datacenter)
         return up != 0 && size_of(up) >= min_u64(wanted, list->count);
     for (i = 0; i < list->count; i++) {
         uint32_t group = 0;
 
         /* A removed owner has no data centre any more. */
-        if (!ring_map_has_member(scene->map, list->owners[i])) continue;
+        if (!ring_map_has_member(map, list->owners[i])) continue;
         for (k = 0; k < list->count; k++) {
-            if (ring_map_has_member(scene->map, list->owners[k]) &&
-                ring_map_dc(scene->map, list->owners[k]) ==
-                    ring_map_dc(scene->map, list->owners[i]))
+            if (ring_map_has_member(map, list->owners[k]) &&
+                ring_map_dc(map, list->owners[k]) ==
+                    ring_map_dc(map, list->owners[i]))
                 group |= 1U << k;
         }
         if (size_of(group & up) < min_u64(wanted, size_of(group))) return false;
     }
     return up != 0;
+}
+
+static bool
+has_quorum(const struct scene *scene, const struct ring_list *list, uint32_t up,
+           uint32_t wanted)
+{
+    return impact_has_quorum(scene->map, list, up, wanted,
+                             scene->quorums->is_per_datacenter);
 }
 
 /* Return the owner that is the primary while all are up. */
@@ -70,7 +76,7 @@ can_read(const struct scene *scene, const struct ring_list *list, uint32_t up,
     const struct impact_quorums *quorums = scene->quorums;
 
     if (has_quorum(scene, list, up, quorums->r)) return true;
-    return quorums->has_sets && !quorums->is_strict && up != 0 &&
+    return !quorums->is_strict && up != 0 &&
            size_of(up) < min_u64(quorums->w, list->count / 2U + 1) &&
            stores >= quorums->r;
 }

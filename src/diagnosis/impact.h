@@ -23,7 +23,6 @@ struct impact_quorums {
     uint8_t r, w;
     uint8_t holders; /* owners that keep the values; 0: all */
     bool is_strict, is_conditional_safe, is_per_datacenter;
-    bool has_sets; /* the ring uses ordered replication */
 };
 
 struct impact {
@@ -33,6 +32,11 @@ struct impact {
     uint32_t at_risk; /* the most slots that one more failure would affect */
 };
 
+/* Return true if `wanted` owners are up, in each data centre if that is asked.
+ * A quorum is capped at the owners that exist. `up` is a bitmap of positions in
+ * the list. */
+bool impact_has_quorum(const struct ring_map *map, const struct ring_list *list,
+                       uint32_t up, uint32_t wanted, bool is_per_datacenter);
 /* `is_up` has RING_NUMBERS elements, indexed by node number. */
 struct impact impact_measure(const struct ring_map *map, const bool *is_up,
                              const struct impact_quorums *quorums);

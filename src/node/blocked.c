@@ -721,8 +721,7 @@ view_ring(const struct worker *worker)
     uint64_t view = map != NULL ? ring_map_hash(map) : 0;
     uint32_t i;
 
-    if (worker->node->ring->sets != NULL)
-        view += sets_status(worker->node->ring->sets)->changes;
+    view += sets_status(worker->node->ring->sets)->changes;
     for (i = 0; i < worker->bus->peer_count; i++) {
         view = hash_mix(view,
                         replica_health(replica, worker->bus->peers[i]->number));

@@ -5,11 +5,9 @@
 
 #include "base/memory.h"
 #include "command/admin.h"
-#include "coord/coord.h"
 #include "node/inside.h"
-#include "repair/hints.h"
-#include "replica/dirty.h"
 #include "sets/lag.h"
+#include "sets/summary.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,54 +17,6 @@ enum { UPDATE_MS = 200 };
 
 /* ---- measuring ---- */
 
-static bool
-is_behind(struct replica *replica, uint32_t number)
-{
-    struct hints *hints = atomic_load(&replica->hints);
-
-    return replica_dirty_count(replica, number) > 0 ||
-           (hints != NULL && hints_count_of(hints, number) > 0);
-}
-
-static void
-update(struct ring *ring, uint32_t number, int64_t now_ms)
-{
-    struct lag_state *lag = &ring->lag;
-    int64_t sampled_ms = atomic_exchange(&lag->sampled_ms[number], 0);
-    int64_t last_ms = atomic_exchange(&lag->in_flight_ms[number], sampled_ms);
-    int64_t *behind_ms = &lag->behind_ms[number];
-
-    if (!is_behind(ring->replica, number)) {
-        *behind_ms = 0;
-    } else if (*behind_ms == 0) { /* copies in flight have become marks */
-        *behind_ms = now_ms - (sampled_ms > last_ms ? sampled_ms : last_ms);
-    }
-    atomic_store(&lag->marked_ms[number],
-                 *behind_ms != 0 ? now_ms - *behind_ms : 0);
-}
-
-static void
-update_from_sets(struct ring *ring, uint32_t number)
-{
-    struct sets_lag lag = sets_lag_of(ring->sets, number);
-
-    atomic_store(&ring->lag.in_flight_ms[number], lag.ms);
-    atomic_store(&ring->lag.dirty_slots[number], lag.dirty_slots);
-}
-
-/* Marks and hints stop counting at once, so that the lag agrees with the dirty
- * slots that are reported beside it. */
-static int64_t
-lag_of(const struct ring *ring, uint32_t number)
-{
-    int64_t in_flight_ms = atomic_load(&ring->lag.in_flight_ms[number]);
-    int64_t marked_ms = atomic_load(&ring->lag.marked_ms[number]);
-
-    return marked_ms > in_flight_ms && is_behind(ring->replica, number)
-               ? marked_ms
-               : in_flight_ms;
-}
-
 void
 datacenters_tick(struct worker *worker)
 {
@@ -75,15 +25,13 @@ datacenters_tick(struct worker *worker)
     int64_t now_ms = worker->env->now_ms;
     uint32_t i;
 
-    coord_sample_lag(worker->coord, ring->lag.sampled_ms);
     if (worker->index != 0 || now_ms < ring->lag.next_ms) return;
     ring->lag.next_ms = now_ms + UPDATE_MS;
     for (i = 0; i < bus->peer_count; i++) {
         uint32_t number = bus->peers[i]->number;
 
         if (bus->by_number[number] != bus->peers[i]) continue;
-        update(ring, number, now_ms);
-        if (ring->sets != NULL) update_from_sets(ring, number);
+        atomic_store(&ring->lag.ms[number], sets_lag_ms(ring->sets, number));
     }
 }
 
@@ -99,14 +47,13 @@ static void
 add_member(const struct ring *ring, const struct member_view *view,
            struct datacenter *dc)
 {
-    int64_t lag_ms = lag_of(ring, view->number);
+    int64_t lag_ms = atomic_load(&ring->lag.ms[view->number]);
 
     dc->nodes++;
     dc->reachable +=
         view->is_self ||
         (replica_health(ring->replica, view->number) & PEER_REACHABLE) != 0;
-    dc->dirty_slots += replica_dirty_count(ring->replica, view->number) +
-                       atomic_load(&ring->lag.dirty_slots[view->number]);
+    dc->dirty_slots += summary_of_peer(ring->sets, view->number).dirty_slots;
     if (lag_ms > dc->lag_ms) dc->lag_ms = lag_ms;
 }
 

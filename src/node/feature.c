@@ -34,21 +34,7 @@ feature_refusal(const struct ring *ring, uint32_t needed)
 }
 
 static uint32_t
-lowest_level(const struct ring *ring)
-{
-    return ring->link.is_ordered ? FEATURE_LEVEL_ORDERED
-                                 : FEATURE_LEVEL_RELEASE_1;
-}
-
-static uint32_t
-highest_level(const struct ring *ring)
-{
-    return ring->link.is_ordered ? FEATURE_LEVEL_MAX
-                                 : FEATURE_LEVEL_COLLECTIONS;
-}
-
-static uint32_t
-level_in(const struct ring *ring, struct bytes settings)
+level_in(struct bytes settings)
 {
     struct pairs *pairs = mem_must_zero(sizeof(*pairs));
     uint64_t level;
@@ -56,17 +42,17 @@ level_in(const struct ring *ring, struct bytes settings)
     pairs_take(pairs, settings);
     level = pairs_version(pairs, BYTES_LIT(LINE_NAME));
     mem_free(pairs);
-    return (uint32_t)min_u64(max_u64(level, lowest_level(ring)),
-                             highest_level(ring));
+    return (uint32_t)min_u64(max_u64(level, FEATURE_LEVEL_ORDERED),
+                             FEATURE_LEVEL_MAX);
 }
 
 /* The next agreed_take publishes the line. The ring lock is held. */
 static void
 propose_highest(struct ring *ring)
 {
-    if (level_in(ring, buf_bytes(&ring->agreed_text)) < highest_level(ring))
+    if (level_in(buf_bytes(&ring->agreed_text)) < FEATURE_LEVEL_MAX)
         buf_must_printf(&ring->agreed_text, LINE_NAME " %u on\n",
-                        highest_level(ring));
+                        FEATURE_LEVEL_MAX);
 }
 
 void
@@ -82,7 +68,7 @@ feature_update(struct ring *ring)
     if (version == ring->feature.settings_version && feature_level(ring) != 0)
         return;
     ring->feature.settings_version = version;
-    level = level_in(ring, settings);
+    level = level_in(settings);
     if (level == feature_level(ring)) return;
     /* The level falls only if an empty one-node ring yields to an older one. */
     if (effects->require_level != NULL && members_has_ring(ring->members))
@@ -102,11 +88,10 @@ feature_announce(struct worker *worker, struct bus_link *link)
     struct frame frame = {.type = FRAME_FEATURES};
     struct buf payload = {0};
 
-    wire_put_u8(&payload, (uint8_t)highest_level(worker->node->ring));
+    wire_put_u8(&payload, FEATURE_LEVEL_MAX);
     access_announce(worker->node, &payload);
     frame.payload = buf_bytes(&payload);
-    if (link->peer_level == 0)
-        link->peer_level = (uint8_t)lowest_level(worker->node->ring);
+    if (link->peer_level == 0) link->peer_level = FEATURE_LEVEL_ORDERED;
     bus_write(worker, link, &frame, false);
     buf_deinit(&payload);
 }
@@ -151,7 +136,7 @@ is_blocker(const struct ring *ring, uint32_t index, char *out, size_t room)
     else if (!(replica_health(ring->replica, view.number) & PEER_REACHABLE))
         problem = "is unreachable";
     else if (atomic_load(&ring->feature.supported[view.number]) >=
-             highest_level(ring))
+             FEATURE_LEVEL_MAX)
         return false;
     (void)snprintf(out, room, "node %u (%s:%u) %s", view.number,
                    view.facts->host, view.facts->port, problem);
@@ -164,13 +149,13 @@ reply_levels(struct reply *reply, const struct ring *ring)
     uint32_t total = members_count(ring->members), count = 0, i;
     char(*texts)[BLOCKER_BYTES] = mem_must_array(NULL, total, BLOCKER_BYTES);
 
-    for (i = 0; i < total && feature_level(ring) < highest_level(ring); i++)
+    for (i = 0; i < total && feature_level(ring) < FEATURE_LEVEL_MAX; i++)
         count += is_blocker(ring, i, texts[count], BLOCKER_BYTES);
     reply_map(reply, 3);
     reply_bulk_str(reply, "level");
     reply_int(reply, feature_level(ring));
     reply_bulk_str(reply, "supported");
-    reply_int(reply, highest_level(ring));
+    reply_int(reply, FEATURE_LEVEL_MAX);
     reply_bulk_str(reply, "blockers");
     reply_array(reply, count);
     for (i = 0; i < count; i++)
@@ -199,7 +184,7 @@ raise_level(struct reply *reply, struct ring *ring, bool is_forced)
         reply_error(reply, "LOADING this node is still starting; retry");
         return;
     }
-    for (i = 0; i < total && feature_level(ring) < highest_level(ring); i++) {
+    for (i = 0; i < total && feature_level(ring) < FEATURE_LEVEL_MAX; i++) {
         if (is_forced && is_down(ring, i)) continue;
         if (!is_blocker(ring, i, text, sizeof(text))) continue;
         reply_errorf(reply, "ERR cannot raise the feature level: %s", text);

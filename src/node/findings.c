@@ -80,7 +80,6 @@ ring_quorums(const struct ring *ring)
         .is_strict = atomic_load(&replica->is_strict),
         .is_conditional_safe = atomic_load(&replica->is_conditional_safe),
         .is_per_datacenter = atomic_load(&replica->scope) == SCOPE_EACH,
-        .has_sets = ring->sets != NULL,
     };
 }
 

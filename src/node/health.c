@@ -8,7 +8,7 @@
  */
 #include "node/inside.h"
 
-#include "replica/datacenters.h"
+#include "diagnosis/impact.h"
 
 #include <stdio.h>
 
@@ -95,10 +95,11 @@ has_quorum(const struct replica *replica, const struct ring_list *list,
         up |= 1u << i;
     }
     if (atomic_load(&replica->scope) == SCOPE_EACH &&
-        replica_each_lacking(replica, list, r < w ? r : w, up) != 0)
+        !impact_has_quorum(replica_map(replica), list, up, r < w ? r : w, true))
         return false;
     if (owners_up >= r) return true;
-    if (!atomic_load(&replica->is_strict)) return members_up >= w;
+    if (!atomic_load(&replica->is_strict))
+        return members_up >= w || (owners_up > 0 && members_up >= r);
     return owners_up >= w && owners_up + w > list->count;
 }
 

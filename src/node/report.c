@@ -1,8 +1,8 @@
 /*
  * Facts of three owners are put together here: what nodes say of themselves
- * (members, under the ring's lock), what this node knows of its slots (replica,
- * atomics and slot locks), and what follows from the facts (the map, which no
- * one frees during a turn).
+ * (members, under the ring's lock), what this node knows of its replica sets
+ * (sets/summary.h), and what follows from the facts (the map, which no one
+ * frees during a turn).
  *
  * A node without a ring answers as a ring of one whose slots are all its own.
  */
@@ -14,12 +14,8 @@
 #include "coord/coord.h"
 #include "node/findings.h"
 #include "node/inside.h"
-#include "node/sets_host.h"
 #include "node/timing.h"
-#include "repair/held.h"
-#include "repair/keeper.h"
-#include "replica/dirty.h"
-#include "sets/sets.h"
+#include "sets/summary.h"
 
 static const char *const phases[] = {
     [MEMBER_FRESH] = "fresh",         [MEMBER_JOINING] = "joining",
@@ -41,24 +37,20 @@ static const char *const standings[] = {
     [MEMBERS_TWIN] = "twin",
 };
 
-static const char *const tenures[] = {
-    [TENURE_NONE] = "none",
-    [TENURE_OPEN] = "open",
-    [TENURE_HELD] = "held",
-};
-
 /* What one report is made from. */
 struct report {
     struct cmd_call *call;
     struct reply *reply;
     struct node *node;
-    struct ring *ring;          /* NULL: alone */
-    struct replica *replica;    /* likewise */
-    const struct ring_map *map; /* NULL: alone, or not placed yet */
-    struct share *shares;       /* owned; by number; NULL: not counted */
-    uint32_t self;              /* own number, once there is a map */
-    uint32_t least, most;       /* copies of a slot in reach, over all */
-    uint32_t pending_slots;     /* that wait for a newcomer */
+    struct ring *ring;                /* NULL: alone */
+    struct replica *replica;          /* likewise */
+    const struct sets_status *status; /* all zero if alone */
+    struct summary_totals totals;     /* likewise */
+    const struct ring_map *map;       /* NULL: alone, or not placed yet */
+    struct share *shares;             /* owned; by number; NULL: not counted */
+    uint32_t self;                    /* own number, once there is a map */
+    uint32_t least, most;             /* copies of a slot in reach, over all */
+    uint32_t pending_slots;           /* that wait for a newcomer */
 };
 
 struct share {
@@ -68,12 +60,18 @@ struct share {
 static void
 report_init(struct report *report, struct cmd_call *call)
 {
+    static const struct sets_status no_sets;
     struct node *node = call->env->shared->host_self;
 
-    *report = (struct report){
-        .call = call, .reply = call->reply, .node = node, .ring = node->ring};
+    *report = (struct report){.call = call,
+                              .reply = call->reply,
+                              .node = node,
+                              .ring = node->ring,
+                              .status = &no_sets};
     if (report->ring == NULL) return;
     report->replica = report->ring->replica;
+    report->status = sets_status(report->ring->sets);
+    report->totals = summary_totals(report->ring->sets);
     report->map = replica_map(report->replica);
     if (report->map != NULL) report->self = report->replica->self;
 }
@@ -192,34 +190,20 @@ own_figures(const struct report *report)
     figures.ops_per_s =
         rates_get(&report->call->env->shared->rates, RATE_COMMANDS);
     if (report->replica == NULL) return figures;
-    figures.hints = sets_host_hint_count(report->ring);
-    figures.dirty = load_32(&report->replica->dirty_slots);
-    figures.unsettled = load_32(&report->replica->unsettled) +
-                        load_32(&report->replica->lacking);
+    figures.hints = report->status->hint_count;
+    figures.dirty = report->totals.dirty_slots;
+    figures.unsettled = load_32(&report->replica->unsettled);
     return figures;
 }
 
-/* Count the owned slots that settled without a DOWN owner. The walk is skipped
- * while all owners are reachable. Call after count_shares. */
+/* Count the owned slots that wait for an absent owner because this node may
+ * have lost writes. Call after count_shares. */
 static uint32_t
 partial_slots(const struct report *report)
 {
-    struct store *store = report->call->store;
-    uint32_t count = 0, slot;
-
-    if (report->map == NULL || report->replica == NULL ||
-        report->least >= ring_map_copies(report->map))
+    if (report->map == NULL || report->least >= ring_map_copies(report->map))
         return 0;
-    if (report->ring->sets != NULL)
-        return sets_status(report->ring->sets)->doubted;
-    for (slot = 0; slot < ring_map_slot_count(report->map); slot++) {
-        const struct slot_state *state = &report->replica->slots[slot];
-
-        store_lock(store, slot);
-        count += state->is_settled && state->is_partial;
-        store_unlock(store, slot);
-    }
-    return count;
+    return report->status->doubted;
 }
 
 /* ---- nodes ---- */
@@ -511,23 +495,22 @@ put_standins(struct report *report)
     put_numbers(report->reply, numbers, count);
 }
 
+static struct summary_set
+set_of(const struct report *report)
+{
+    if (report->ring == NULL || atomic_load(&report->replica->is_alone))
+        return (struct summary_set){.is_settled = true};
+    return summary_of_slot(report->ring->sets, report->call->key.slot);
+}
+
 /* Owners of the slot that may lack what was written to it here. */
 static void
 put_dirty_targets(struct report *report)
 {
-    const struct ring_list *list = list_of(report);
-    uint16_t numbers[RING_OWNERS_MAX];
-    uint32_t count = 0, i;
+    struct summary_set set = set_of(report);
 
-    if (report->replica == NULL) list = NULL;
-    for (i = 0; list != NULL && i < list->count; i++) {
-        if (replica_is_dirty(report->replica, list->owners[i],
-                             report->call->key.slot)) {
-            numbers[count++] = list->owners[i];
-        }
-    }
     reply_bulk_str(report->reply, "dirty");
-    put_numbers(report->reply, numbers, count);
+    put_numbers(report->reply, set.dirty, set.dirty_count);
 }
 
 enum { SLOT_PAIRS = 11 };
@@ -537,17 +520,13 @@ put_slot(struct report *report)
 {
     uint32_t slot = report->call->key.slot, primary = RING_NOBODY;
     const struct ring_list *list = list_of(report);
-    struct slot_state state = {.is_settled = true};
+    struct summary_set set = set_of(report);
     struct store *store = report->call->store;
     struct stamp repaired;
     uint32_t entries;
 
     if (list != NULL) primary = ring_primary(report->ring, slot);
     store_lock(store, slot);
-    if (report->replica != NULL) {
-        state = report->replica->slots[slot];
-        state.is_settled = replica_is_settled(report->replica, slot);
-    }
     repaired = store_repaired(store, slot);
     entries = store_slot_entries(store, slot);
     store_unlock(store, slot);
@@ -559,10 +538,13 @@ put_slot(struct report *report)
     put_int(report, "primary", primary);
     reply_bulk_str(report->reply, "tenure");
     reply_map(report->reply, 3);
-    put_bits(report, "stamp", state.promised.bits);
-    put_int(report, "holder", state.promised_to);
-    put_text(report, "state", tenures[state.tenure]);
-    put_bool(report, "settled", state.is_settled);
+    put_bits(report, "stamp", set.tenure);
+    put_int(report, "holder", set.holder);
+    put_text(report, "state",
+             set.has_committed  ? "held"
+             : set.holds_tenure ? "open"
+                                : "none");
+    put_bool(report, "settled", set.is_settled);
     put_dirty_targets(report);
     put_int(report, "entries", entries);
     put_bits(report, "repaired_through", repaired.bits);
@@ -570,133 +552,74 @@ put_slot(struct report *report)
 
 /* ---- hints, repair ---- */
 
-static struct hints *
-all_hints(const struct report *report)
+/* Write the peers that have hints waiting, or else those with dirty slots. */
+static void
+put_peers(struct report *report, bool is_hints)
 {
-    if (report->replica == NULL) return NULL;
-    return atomic_load_explicit(&report->replica->hints, memory_order_acquire);
-}
+    size_t place = reply_defer(report->reply);
+    uint32_t number, count = 0;
 
-/* Of the kept copies, and of what points at them. */
-static uint64_t
-hint_bytes(const struct report *report)
-{
-    struct hints *hints = all_hints(report);
-    struct store_stats stats = {0};
-    struct store *held;
+    for (number = 1; report->ring != NULL && number < RING_NUMBERS; number++) {
+        struct summary_peer peer = summary_of_peer(report->ring->sets, number);
+        uint64_t amount = is_hints ? peer.hints : peer.dirty_slots;
 
-    if (report->ring != NULL && report->ring->sets != NULL)
-        return sets_status(report->ring->sets)->hint_bytes;
-    if (hints == NULL) return 0;
-    held = atomic_load_explicit(&report->replica->held, memory_order_acquire);
-    if (held != NULL) store_stats(held, &stats);
-    return stats.object_bytes + hints_count(hints) * HINT_BYTES;
+        if (amount == 0) continue;
+        reply_map(report->reply, 2);
+        put_int(report, "number", number);
+        put_int(report, is_hints ? "count" : "slots", amount);
+        count++;
+    }
+    reply_set_array(report->reply, place, count);
 }
 
 static void
 put_hints(struct report *report)
 {
-    struct hints *hints = all_hints(report);
-    uint64_t oldest = hints != NULL ? hints_oldest(hints) : UINT64_MAX;
-    uint32_t target, count = 0;
-    size_t place;
+    int64_t oldest_ms = report->totals.oldest_hint_ms;
 
     reply_map(report->reply, 6);
-    put_int(report, "total",
-            report->ring != NULL ? sets_host_hint_count(report->ring) : 0);
-    put_int(report, "bytes", hint_bytes(report));
+    put_int(report, "total", report->status->hint_count);
+    put_int(report, "bytes", report->status->hint_bytes);
     put_int(report, "max_bytes",
             report->replica != NULL ? load_64(&report->replica->hints_max_bytes)
                                     : 0);
-    put_bits(report, "oldest", oldest == UINT64_MAX ? 0 : oldest);
-    put_int(report, "oldest_ms",
-            oldest == UINT64_MAX
-                ? 0
-                : (uint64_t)stamp_wall_ms((struct stamp){oldest}));
+    put_bits(report, "oldest",
+             oldest_ms != 0 ? stamp_next(STAMP_NEVER, oldest_ms, 0).bits : 0);
+    put_int(report, "oldest_ms", (uint64_t)oldest_ms);
     reply_bulk_str(report->reply, "targets");
-    place = reply_defer(report->reply);
-    target = hints != NULL ? hints_target(hints, 1) : RING_NOBODY;
-    while (target != RING_NOBODY) {
-        reply_map(report->reply, 2);
-        put_int(report, "number", target);
-        put_int(report, "count", hints_count_of(hints, target));
-        count++;
-        target = hints_target(hints, target + 1);
-    }
-    reply_set_array(report->reply, place, count);
+    put_peers(report, true);
 }
-
-static void
-put_dirty_peers(struct report *report)
-{
-    size_t place;
-    uint32_t number, count = 0;
-
-    reply_bulk_str(report->reply, "dirty");
-    place = reply_defer(report->reply);
-    for (number = 1; report->replica != NULL && number < RING_NUMBERS;
-         number++) {
-        uint32_t slots = replica_dirty_count(report->replica, number);
-
-        if (slots == 0) continue;
-        reply_map(report->reply, 2);
-        put_int(report, "number", number);
-        put_int(report, "slots", slots);
-        count++;
-    }
-    reply_set_array(report->reply, place, count);
-}
-
-static void
-put_keeper(struct report *report)
-{
-    struct keeper_status status = {0};
-    int64_t ago_ms = -1;
-
-    if (report->ring != NULL) {
-        lock_take(&report->ring->lock);
-        status = report->ring->keeper_seen;
-        lock_drop(&report->ring->lock);
-    }
-    if (status.last_round_ms != 0)
-        ago_ms = report->call->env->now_ms - status.last_round_ms;
-    put_bool(report, "comparing", status.is_comparing);
-    put_int(report, "rounds", status.rounds);
-    admin_pair_int(report->reply, "last_round_ago_ms", ago_ms);
-    put_int(report, "slots_differing", status.slots_differing);
-    put_int(report, "keys_sent", status.keys_sent);
-    put_int(report, "keys_received", status.keys_received);
-    put_int(report, "bytes_sent", status.bytes_sent);
-    put_int(report, "waiting_settle", status.waiting_settle);
-    put_int(report, "waiting_tenure", status.waiting_tenure);
-}
-
-/* Counters of replica/, by name. */
-#define COUNTERS(X)                                                            \
-    X(repaired_keys)                                                           \
-    X(repair_bytes)                                                            \
-    X(read_repairs)                                                            \
-    X(short_tenures)                                                           \
-    X(short_settles)                                                           \
-    X(tenures_taken)                                                           \
-    X(tenures_lost)                                                            \
-    X(stale_writes)
 
 static void
 put_repair(struct report *report)
 {
-    const struct replica *replica = report->replica;
+    /* Of mechanisms that earlier releases had. */
+    static const char *const retired[] = {"read_repairs", "short_tenures",
+                                          "short_settles", "tenures_lost",
+                                          "stale_writes"};
+    const struct sets_status *status = report->status;
     struct store_ring_stats stats;
+    uint32_t i;
 
     store_ring_stats(report->call->store, &stats);
-    reply_map(report->reply, 9 + 8 + 2);
-    put_keeper(report);
-#define PUT(name)                                                              \
-    put_int(report, #name, replica != NULL ? load_64(&replica->name) : 0);
-    COUNTERS(PUT)
-#undef PUT
+    reply_map(report->reply, 14 + ARRAY_LEN(retired));
+    put_bool(report, "comparing", report->totals.is_repairing);
+    put_int(report, "rounds", status->repairs);
+    admin_pair_int(report->reply, "last_round_ago_ms", -1);
+    put_int(report, "slots_differing", 0);
+    put_int(report, "keys_sent", 0);
+    put_int(report, "keys_received", 0);
+    put_int(report, "bytes_sent", status->sent_bytes);
+    put_int(report, "waiting_settle", status->unsettled);
+    put_int(report, "waiting_tenure", report->totals.leaderless);
+    put_int(report, "repaired_keys", 0);
+    put_int(report, "repair_bytes", status->sent_bytes);
+    put_int(report, "tenures_taken", status->elections);
+    for (i = 0; i < ARRAY_LEN(retired); i++)
+        put_int(report, retired[i], 0);
     put_int(report, "conflicts", stats.conflicts);
-    put_dirty_peers(report);
+    reply_bulk_str(report->reply, "dirty");
+    put_peers(report, false);
 }
 
 /* ---- the verdict's inputs ---- */
@@ -832,22 +755,12 @@ info_coord(struct report *report)
         {"quorum_failures", offsetof(struct coord_stats, noquorum)},
         {"uncertain_writes", offsetof(struct coord_stats, uncertain)},
         {"retries", offsetof(struct coord_stats, retries)},
-        {"fetches", offsetof(struct coord_stats, fetches)},
-        {"read_repairs", offsetof(struct coord_stats, read_repairs)},
-        {"copies_sent", offsetof(struct coord_stats, copies_sent)},
-        {"copies_taken", offsetof(struct coord_stats, copies_taken)},
         {"exec_spanning", offsetof(struct coord_stats, exec_spanning)},
         {"cross_transactions",
          offsetof(struct coord_stats, cross_transactions)},
         {"transaction_restarts",
          offsetof(struct coord_stats, transaction_restarts)},
-        {"loans", offsetof(struct coord_stats, loans)},
         {"hedged_reads", offsetof(struct coord_stats, hedged_reads)},
-        {"hedged_wins", offsetof(struct coord_stats, hedged_wins)},
-        {"hints_sent", offsetof(struct coord_stats, hints_sent)},
-        {"hints_taken", offsetof(struct coord_stats, hints_taken)},
-        {"hints_delivered", offsetof(struct coord_stats, hints_delivered)},
-        {"standin_writes", offsetof(struct coord_stats, acted)},
     };
     uint32_t i, worker;
 
@@ -868,13 +781,33 @@ info_coord(struct report *report)
 }
 
 static void
-info_sets(struct report *report, const struct sets_status *status)
+info_sets(struct report *report)
 {
+    /* Of mechanisms that earlier releases had. */
+    static const char *const retired[] = {"fetches",      "read_repairs",
+                                          "loans",        "hedged_wins",
+                                          "stale_writes", "short_tenures"};
+    const struct sets_status *status = report->status;
+    uint32_t i;
+
     line(report, "replica_sets", status->count);
     line(report, "replica_sets_led", status->led);
     line(report, "replica_set_elections", status->elections);
     line(report, "replica_set_repairs", status->repairs);
     line(report, "replica_set_backlog_bytes", status->backlog_bytes);
+    line(report, "copies_sent", report->totals.entries_sent);
+    line(report, "copies_taken", report->totals.entries_applied);
+    line(report, "standin_writes", status->standin_writes);
+    line(report, "hints_sent", status->hints_sent);
+    line(report, "hints_taken", status->hints_taken);
+    line(report, "hints_delivered", status->hints_delivered);
+    line(report, "hints_pending_count", status->hint_count);
+    line(report, "hints_pending_bytes", status->hint_bytes);
+    line(report, "repair_keys", 0);
+    line(report, "repair_bytes", status->sent_bytes);
+    line(report, "repair_record_bytes", status->sent_bytes);
+    for (i = 0; i < ARRAY_LEN(retired); i++)
+        line(report, retired[i], 0);
 }
 
 static void
@@ -883,9 +816,6 @@ info_replica(struct report *report)
     const struct replica *replica = report->replica;
     struct figures figures = own_figures(report);
     uint32_t slots = store_slot_count(report->call->store);
-    uint64_t set_bytes = report->ring != NULL && report->ring->sets != NULL
-                             ? sets_status(report->ring->sets)->sent_bytes
-                             : 0;
     struct store_ring_stats stats;
 
     store_ring_stats(report->call->store, &stats);
@@ -897,28 +827,13 @@ info_replica(struct report *report)
     line(report, "ring_unsettled", figures.unsettled);
     line(report, "ring_partial_slots", partial_slots(report));
     line(report, "ring_dirty_slots", figures.dirty);
-    if (report->ring != NULL && report->ring->sets != NULL)
-        info_sets(report, sets_status(report->ring->sets));
     line(report, "replication_n", copies(report));
     line(report, "replication_r",
          replica != NULL ? load_32(&replica->read_quorum) : 1);
     line(report, "replication_w",
          replica != NULL ? load_32(&replica->write_quorum) : 1);
-    line(report, "hints_pending_count", figures.hints);
-    line(report, "hints_pending_bytes", hint_bytes(report));
-    line(report, "repair_keys",
-         replica != NULL ? load_64(&replica->repaired_keys) : 0);
-    line(report, "repair_bytes",
-         replica != NULL ? load_64(&replica->repair_bytes) + set_bytes : 0);
-    line(report, "repair_record_bytes",
-         replica != NULL ? load_64(&replica->record_bytes_sent) + set_bytes
-                         : 0);
     line(report, "conflicts", stats.conflicts);
     line(report, "siblings_lost", stats.siblings_lost);
-    line(report, "stale_writes",
-         replica != NULL ? load_64(&replica->stale_writes) : 0);
-    line(report, "short_tenures",
-         replica != NULL ? load_64(&replica->short_tenures) : 0);
     line(report, "conditional_writes_safe",
          replica != NULL && atomic_load(&replica->is_conditional_safe));
 }
@@ -932,6 +847,7 @@ put_info(struct report *report)
     info_members(report);
     info_gossip(report);
     info_replica(report);
+    info_sets(report);
     datacenters_info(report->ring, &report->call->env->scratch);
     info_coord(report);
     timing_info(inside_worker(report->call), &report->call->env->scratch);

@@ -7,12 +7,9 @@
  * client repeats it while the reply says `pending`.
  */
 #include "base/number.h"
+#include "diagnosis/impact.h"
 #include "node/control.h"
 #include "node/inside.h"
-#include "node/sets_host.h"
-#include "repair/held.h"
-#include "replica/datacenters.h"
-#include "replica/give.h"
 #include "sets/sets.h"
 #include "topology/stop_permit.h"
 #include "topology/topology.h"
@@ -39,7 +36,8 @@ static bool
 is_serving(const struct ring *ring, const uint8_t *peers, uint32_t number)
 {
     if (peers != NULL && peers[number] != PERMIT_PEER_AGREED) return false;
-    return keeper_may_inherit(ring->replica, number) &&
+    return (replica_health(ring->replica, number) &
+            (PEER_REACHABLE | PEER_RETURNING)) == PEER_REACHABLE &&
            health_is_linked(ring, number);
 }
 
@@ -63,7 +61,8 @@ keeps_quorum(const struct ring *ring, const uint8_t *peers,
     others = (uint32_t)__builtin_popcount(serving);
     if (others < w || others < r) return false;
     if (atomic_load(&replica->scope) == SCOPE_EACH &&
-        replica_each_lacking(replica, list, r > w ? r : w, serving) != 0)
+        !impact_has_quorum(replica_map(replica), list, serving, r > w ? r : w,
+                           true))
         return false;
     return !atomic_load(&replica->is_strict) ||
            others >= replica_overlap(list->count, w);
@@ -107,9 +106,9 @@ check_node(const struct ring *ring, const uint8_t *peers,
         return;
     }
     check_slots(ring, peers, map, reasons);
-    add(reasons, sets_host_hint_count(ring),
+    add(reasons, sets_status(ring->sets)->hint_count,
         "hints on this node are not delivered yet");
-    add(reasons, ring->sets != NULL && sets_status(ring->sets)->has_undelivered,
+    add(reasons, sets_status(ring->sets)->has_undelivered,
         "node has writes that were made without a quorum and have not "
         "committed");
 }

@@ -30,7 +30,7 @@ struct shard_view {
 /* The nodes of one update. */
 struct roster {
     const struct replica *replica;
-    const struct sets *sets; /* NULL without ordered replication */
+    const struct sets *sets;
     uint32_t self;
     struct shard_node *nodes; /* owned, until it is published */
     uint32_t count;
@@ -133,8 +133,7 @@ roster_new(struct node *node)
 static uint32_t
 elected_master(const struct roster *roster, uint32_t slot)
 {
-    uint32_t number =
-        roster->sets != NULL ? sets_primary(roster->sets, slot) : RING_NOBODY;
+    uint32_t number = sets_primary(roster->sets, slot);
 
     return roster->is_usable[number] &&
                    !(replica_health(roster->replica, number) & PEER_PASSIVE)

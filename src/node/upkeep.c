@@ -22,6 +22,7 @@
 #include "repair/keeper.h"
 #include "replica/downtime.h"
 #include "sets/sets.h"
+#include "sets/summary.h"
 
 #include <string.h>
 
@@ -345,7 +346,7 @@ publish_load(struct worker *worker)
     load.ops_per_s =
         (commands - ring->load_commands) * 1000 / (uint64_t)since_ms;
     load.hint_count = sets_host_hint_count(ring);
-    load.dirty_slots = atomic_load(&replica->dirty_slots);
+    load.dirty_slots = summary_totals(ring->sets).dirty_slots;
     load.unsettled_slots =
         atomic_load(&replica->unsettled) + atomic_load(&replica->lacking);
     ring->load_commands = commands;

@@ -20,8 +20,14 @@ static void
 send_cells(void *context, uint16_t node, const struct cells_message *message)
 {
     struct sets *sets = context;
+    const struct ring_set *set =
+        message->kind == CELLS_COPY
+            ? ring_sets_find(sets->present.table, message->set)
+            : NULL;
     struct buf bytes = {0};
 
+    if (set != NULL && ring_set_member_index(set, node) < 0)
+        sets->status.hints_sent++;
     cells_message_write(message, &bytes);
     if (node == sets->self) {
         wire_put_bytes(&sets->sloppy.to_self, buf_bytes(&bytes));

@@ -35,32 +35,37 @@ sets_lag_sample(struct sets *sets)
         sample(local, sets->time.now_ms);
 }
 
-static void
-add_set(const struct local_set *local, uint32_t member, struct sets_lag *lag)
+static bool
+is_behind(const struct local_set *local, uint32_t member)
 {
-    const struct lag_probe *probe = &local->lag[member];
-    int64_t ms = local->sets->time.now_ms - probe->since_ms;
-
-    if (probe->index == 0 || (local->removed >> member & 1)) return;
-    if (probe->took_ms > ms) ms = probe->took_ms;
-    if (ms > lag->ms) lag->ms = ms;
-    if (!rset_follower(local->log, member).keeps_up)
-        lag->dirty_slots += local->set->slot_count;
+    return local->lag[member].index != 0 && member != local->self &&
+           !(local->removed >> member & 1) && !local->is_handed_over;
 }
 
-struct sets_lag
-sets_lag_of(struct sets *sets, uint32_t node)
+bool
+sets_lag_is_dirty(const struct local_set *local, uint32_t member)
 {
-    struct sets_lag lag = {0};
+    return is_behind(local, member) &&
+           !rset_follower(local->log, member).keeps_up;
+}
+
+int64_t
+sets_lag_ms(struct sets *sets, uint32_t node)
+{
     const struct local_set *local;
+    int64_t ms = 0;
 
     lock_take(&sets->lock);
     for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
         int member = ring_set_member_index(local->set, node);
+        const struct lag_probe *probe;
 
-        if (member >= 0 && !local->is_handed_over)
-            add_set(local, (uint32_t)member, &lag);
+        if (member < 0 || !is_behind(local, (uint32_t)member)) continue;
+        probe = &local->lag[member];
+        if (probe->took_ms > ms) ms = probe->took_ms;
+        if (sets->time.now_ms - probe->since_ms > ms)
+            ms = sets->time.now_ms - probe->since_ms;
     }
     lock_drop(&sets->lock);
-    return lag;
+    return ms;
 }

@@ -12,12 +12,13 @@
 /* Advance the measurements. The lock must be held. */
 void sets_lag_sample(struct sets *sets);
 
-struct sets_lag {
-    int64_t ms;           /* about the age of the oldest entry that it lacks */
-    uint32_t dirty_slots; /* of sets in which it lacks entries and gets none */
-};
+struct local_set;
 
-/* Return a node's lag in the sets that this node leads. Takes the lock. */
-struct sets_lag sets_lag_of(struct sets *sets, uint32_t node);
+/* At the primary: return true if the member lacks entries and gets none. The
+ * lock must be held. */
+bool sets_lag_is_dirty(const struct local_set *local, uint32_t member);
+/* Return about the age of the oldest entry that a node lacks, in the sets that
+ * this node leads. Takes the lock. */
+int64_t sets_lag_ms(struct sets *sets, uint32_t node);
 
 #endif

@@ -30,6 +30,8 @@ src_libkula_a_SOURCES += \
 	src/sets/state.h \
 	src/sets/storage.c \
 	src/sets/storage.h \
+	src/sets/summary.c \
+	src/sets/summary.h \
 	src/sets/upkeep.c \
 	src/sets/upkeep.h
 EXTRA_DIST += src/sets/README

@@ -56,6 +56,7 @@ on_apply(void *context, struct bytes changes)
     if (local->is_handed_over || local->is_damaged) return;
     durable_begin(local->sets);
     local->has_changed = true;
+    local->sets->entries_applied++;
     if (flags & LOCAL_SET_ONE_OF_MANY)
         local->primary_reads_ms = time.now_ms + PRIMARY_READS_MS;
     if (horizon.bits != 0) raise_horizon(local, horizon);
@@ -328,6 +329,16 @@ local_set_check(struct local_set *local)
     start_log(local, (struct local_start){.how = RSET_DAMAGED});
 }
 
+/* A set is running once a tenure has committed in it. */
+bool
+local_set_is_settled(const struct local_set *local)
+{
+    struct rset_info info = rset_info(local->log);
+
+    return info.is_whole && info.primary != RSET_NO_OWNER && info.commit != 0 &&
+           info.commit != local->base_index;
+}
+
 /* ---- Writes ---- */
 
 /* Until a new set has committed, its predecessors may need its keys as they
@@ -352,6 +363,7 @@ local_set_append(struct local_set *local, const struct rset_request *request,
                  struct bytes reply, struct bytes changes)
 {
     local->has_changed |= changes.size > 0;
+    local->sets->entries_sent += local->set->member_count - 1U;
     guard_note_due(local->sets);
     return rset_append(local->log, request, reply, changes);
 }

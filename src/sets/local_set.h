@@ -43,6 +43,8 @@ void local_set_refresh(struct local_set *local);
 /* Start again as a damaged copy if an entry did not apply, or if the other
  * members know a later run. */
 void local_set_check(struct local_set *local);
+/* Return true if the copy is whole, and its set is running. */
+bool local_set_is_settled(const struct local_set *local);
 
 /* Return true at a primary that may execute a write now. */
 bool local_set_may_write(const struct local_set *local);

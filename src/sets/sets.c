@@ -16,6 +16,7 @@
 #include "sets/local_set.h"
 #include "sets/repairs.h"
 #include "sets/scrub.h"
+#include "sets/summary.h"
 #include "sets/upkeep.h"
 
 enum {
@@ -64,6 +65,7 @@ sets_new(const struct sets_config *config)
         .backlog_max = config->backlog_max,
     });
     sets_handoff_init(sets);
+    sets->summary = summary_new();
     return sets;
 }
 
@@ -84,6 +86,7 @@ sets_free(struct sets *sets)
     buf_deinit(&sets->changes);
     buf_deinit(&sets->announcement);
     buf_deinit(&sets->dropped);
+    summary_free(sets->summary);
     mem_free(sets->ids);
     mem_free(sets->primaries);
     mem_free(sets);
@@ -285,16 +288,6 @@ sets_deadline_ms(const struct sets *sets)
     return sets_are_due(sets) ? 0 : atomic_load(&sets->deadline_ms);
 }
 
-/* A set is running once a tenure has committed in it. */
-static bool
-is_settled(const struct local_set *local)
-{
-    struct rset_info info = rset_info(local->log);
-
-    return info.is_whole && info.primary != RSET_NO_OWNER && info.commit != 0 &&
-           info.commit != local->base_index;
-}
-
 /* A cancelled join need not wait until the node has been filled. */
 static bool
 is_superfluous(const struct sets *sets, const struct set_view *view,
@@ -334,7 +327,8 @@ update_status(struct sets *sets, const struct ring_map *map)
             unfilled += oneway_slots_left(view->local->oneway);
         if (info.may_have_lost && info.primary == RSET_NO_OWNER)
             doubted += count;
-        if (!is_settled(view->local) && !is_superfluous(sets, view, map))
+        if (!local_set_is_settled(view->local) &&
+            !is_superfluous(sets, view, map))
             unsettled += count;
     }
     sets->status.count = present->own_count;
@@ -362,6 +356,7 @@ sets_tick(struct sets *sets, const struct ring_map *map, uint64_t repair_rate,
     sets_handoff_tick(sets);
     sets_upkeep_tick(sets);
     update_status(sets, map);
+    summary_update(sets);
     guard_note_progress(sets);
     guard_leave(sets);
 }

@@ -148,8 +148,9 @@ struct sets_status {
     _Atomic bool has_undelivered; /* provisional writes, not yet committed */
     /* Its provisional writes up to this stamp have committed. */
     _Atomic uint64_t committed_through;
-    _Atomic bool may_have_forks; /* see sets_limits */
-    _Atomic uint64_t provisional_writes;
+    _Atomic bool may_have_forks;     /* see sets_limits */
+    _Atomic uint64_t standin_writes; /* provisional, and run without the keys */
+    _Atomic uint64_t provisional_writes, hints_sent;
     _Atomic uint64_t hint_count, hint_bytes, hints_taken, hints_delivered;
     _Atomic uint64_t elections, repairs, backlog_bytes;
     _Atomic uint64_t damaged; /* copies that were found damaged */

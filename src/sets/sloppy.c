@@ -145,6 +145,7 @@ sloppy_ship(const struct sloppy_site *site, const struct copy_plan *plan,
                                 store_of(site));
         shipment->log_position = forks_log_position(sets);
         sets->status.provisional_writes++;
+        sets->status.standin_writes += site->local == NULL;
     }
     buf_deinit(&cells);
     guard_note_due(sets);

@@ -164,6 +164,10 @@ struct sets {
     _Atomic uint64_t *ids; /* owned, by slot */
     _Atomic uint16_t *primaries; /* likewise */
 
+    /* summary.c */
+    struct summary *summary; /* owned */
+    uint64_t entries_sent, entries_applied;
+
     /* scrub.c */
     uint32_t scrub_slot;
     int64_t scrub_ms;

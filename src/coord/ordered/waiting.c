@@ -36,6 +36,7 @@ waiting_poll(struct coord *coord, struct op *op)
     struct local_set *local = sets_find(coord->ordered.sets, set->id);
     enum rset_outcome outcome = RSET_PENDING;
     struct rset_info info;
+    bool was_overdue;
 
     if (set->shipment != NULL) {
         if (!sloppy_poll(coord->ordered.sets, set->shipment))
@@ -59,8 +60,12 @@ waiting_poll(struct coord *coord, struct op *op)
     info = rset_info(local->log);
     if (outcome == RSET_SUPERSEDED || !can_complete(op, &info))
         return verdict_apply(coord, op, SET_IN_DOUBT);
+    was_overdue = set->read.is_overdue;
     set->read.is_overdue =
         coord_wall(coord) - (int64_t)(op->began_us / 1000) > OVERDUE_MS;
+    if (set->is_in_round && set->read.is_overdue && !was_overdue &&
+        !set->read.is_confirmed)
+        stat_add(&coord->stats.hedged_reads);
     if (set->is_in_round) set_scope_poll_read(coord, op);
     /* A quorum has answered, and only the primary's entries are late. */
     if (set->is_in_round && set->read.is_confirmed)

@@ -131,7 +131,7 @@ frame_part_begin(struct buf *out, const struct frame *part)
 static size_t
 fields_bytes(uint32_t bits)
 {
-    if (bits == 0) return 0; /* of most: copies */
+    if (bits == 0) return 0;
     return (bits & PART_REQUEST ? 8u : 0u) + (bits & PART_LIST ? 4u : 0u) +
            (bits & PART_TIMEOUT ? 4u : 0u);
 }
@@ -223,7 +223,7 @@ frame_is_known(uint8_t type)
     case FRAME_REFUSED:
     case FRAME_PING:
     case FRAME_PONG:
-    case FRAME_ACK:
+    case FRAME_PROGRESS:
     case FRAME_BATCH:
     case FRAME_READY:
     case FRAME_FEATURES:
@@ -234,33 +234,9 @@ frame_is_known(uint8_t type)
     case FRAME_BUSY:
     case FRAME_REQUEST:
     case FRAME_REPLY:
-    case FRAME_COPY:
-    case FRAME_NACK:
-    case FRAME_VERSIONS:
-    case FRAME_VERSIONS_ANSWER:
-    case FRAME_FETCH:
-    case FRAME_RECORDS:
-    case FRAME_LEND:
-    case FRAME_LENT:
     case FRAME_LEASE:
-    case FRAME_BACK:
-    case FRAME_READ:
-    case FRAME_PEEK:
-    case FRAME_PEEK_ANSWER:
     case FRAME_MONITOR:
-    case FRAME_TENURE:
-    case FRAME_PROMISE:
-    case FRAME_DIGESTS:
-    case FRAME_DIGESTS_ANSWER:
-    case FRAME_RANGE:
-    case FRAME_RANGE_ANSWER:
-    case FRAME_REPAIRED:
     case FRAME_EVICT:
-    case FRAME_GIVE:
-    case FRAME_VALUES:
-    case FRAME_VALUES_ANSWER:
-    case FRAME_PULL:
-    case FRAME_PULL_ANSWER:
     case FRAME_SETS:
     case FRAME_PRIMARIES:
     case FRAME_GOSSIP:

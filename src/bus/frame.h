@@ -36,7 +36,7 @@ enum {
 };
 
 enum frame_type {
-    /* link.h: the handshake, life signs, acknowledgements */
+    /* link.h: the handshake, signs of life */
     FRAME_HELLO = 1,
     FRAME_CHALLENGE = 2,
     FRAME_PROOF = 3,
@@ -44,7 +44,7 @@ enum frame_type {
     FRAME_REFUSED = 5,
     FRAME_PING = 6,
     FRAME_PONG = 7,
-    FRAME_ACK = 8,
+    FRAME_PROGRESS = 8, /* part of a frame has arrived */
     FRAME_BATCH = 9,
     FRAME_READY = 10,    /* node/: frames about keys are taken from now on */
     FRAME_FEATURES = 11, /* node/feature.c: the highest supported level */
@@ -53,36 +53,11 @@ enum frame_type {
     FRAME_TLS_OFFER = 14, /* link.h: an open link changes to TLS */
     FRAME_TLS_SWITCH = 15,
     /* coord/: commands and quorums */
-    FRAME_REQUEST = 16,  /* a command to be run by the receiver */
-    FRAME_REPLY = 17,    /* what it replied */
-    FRAME_COPY = 18,     /* records for an owner; acknowledged by count */
-    FRAME_NACK = 19,     /* a copy was not taken, and why */
-    FRAME_VERSIONS = 20, /* are these the newest versions you know? */
-    FRAME_VERSIONS_ANSWER = 21,
-    FRAME_FETCH = 22, /* records of these keys, please */
-    FRAME_RECORDS = 23,
-    FRAME_LEND = 24, /* tenures of these slots, for one command, please */
-    FRAME_LENT = 25,
-    FRAME_BACK = 26,  /* they are yours again */
-    FRAME_LEASE = 27, /* renews or ends a transaction's leases */
-    FRAME_READ = 28,  /* coord/direct_read.h */
-    FRAME_PEEK = 29,
-    FRAME_PEEK_ANSWER = 30,
+    FRAME_REQUEST = 16, /* a command to be run by the receiver */
+    FRAME_REPLY = 17,   /* what it replied */
+    FRAME_LEASE = 27,   /* renews or ends a transaction's leases */
     FRAME_MONITOR = 31, /* coord/script_monitor.h */
-    /* replica/ and repair/: tenures, comparison */
-    FRAME_TENURE = 32,
-    FRAME_PROMISE = 33,
-    FRAME_DIGESTS = 34,
-    FRAME_DIGESTS_ANSWER = 35,
-    FRAME_RANGE = 36,
-    FRAME_RANGE_ANSWER = 37,
-    FRAME_REPAIRED = 38,
-    FRAME_EVICT = 39,
-    FRAME_GIVE = 40,   /* these tenures are yours */
-    FRAME_VALUES = 42, /* have you all of these, and may I have some? */
-    FRAME_VALUES_ANSWER = 43,
-    FRAME_PULL = 44, /* the next part of a large collection, please */
-    FRAME_PULL_ANSWER = 45,
+    FRAME_EVICT = 39,   /* node/evict.c */
     /* sets/ */
     FRAME_SETS = 46,      /* replica/set/channel.h */
     FRAME_PRIMARIES = 47, /* sets/directory.h */

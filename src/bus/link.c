@@ -15,9 +15,8 @@
 #include "bus/wire.h"
 
 enum {
-    ROOM_STEP = 64 * 1024, /* first room for an unfinished frame */
-    ROOM_KEPT = 64 * 1024, /* more is given back when it is empty */
-    ACK_BYTES = 8,
+    ROOM_STEP = 64 * 1024,    /* first room for an unfinished frame */
+    ROOM_KEPT = 64 * 1024,    /* more is given back when it is empty */
     SKEW_EASE_MS = 10 * 1000, /* time in which skew_ms rises by 1 */
     CLOCK_STEP_MS = 1000,     /* a wall clock that moves by more was set */
 };
@@ -275,24 +274,6 @@ note_size(struct link *link, size_t size, int64_t now_ms)
 }
 
 void
-link_allow_crossing(struct link *link, size_t size, int64_t now_ms)
-{
-    enum { SLOW_BYTES_PER_MS = 32, MOST_MS = 60 * 1000 };
-    int64_t until_ms =
-        now_ms + (int64_t)min_u64(size / SLOW_BYTES_PER_MS, MOST_MS);
-
-    if (link->crossing_ms < until_ms) link->crossing_ms = until_ms;
-    link->crossing_copy = link->copies_sent;
-}
-
-bool
-link_is_crossing(const struct link *link, int64_t now_ms)
-{
-    return now_ms < link->crossing_ms &&
-           link->copies_acked < link->crossing_copy;
-}
-
-void
 link_end(struct link *link, size_t place, bool is_asking, int64_t now_ms)
 {
     struct buf *out = &link->out;
@@ -308,7 +289,6 @@ link_end(struct link *link, size_t place, bool is_asking, int64_t now_ms)
     note_size(link, out->used - place, now_ms);
     if (is_part) {
         frame_part_end(out, place);
-        if (out->data[place] == FRAME_COPY) link->copies_sent++;
         if (link->batch_parts == FRAME_BATCH_PARTS ||
             out->used - link->batch >= FRAME_BATCH_BYTES) {
             link_end_batch(link);
@@ -332,27 +312,13 @@ write_empty(struct link *link, enum frame_type type, uint64_t request_id,
     link_end(link, place, is_asking, now_ms);
 }
 
-void
-link_turn(struct link *link, uint64_t copies, int64_t now_ms, int64_t wall_ms)
-{
-    struct frame frame = {.type = FRAME_ACK};
-    size_t place;
-
-    if (link->state != LINK_OPEN || link->acks_sent >= copies) return;
-    place = link_begin(link, &frame, wall_ms);
-    wire_put_u64(&link->out, copies);
-    link_end(link, place, false, now_ms);
-    link->acks_sent = copies;
-}
-
-/* Something may still be awaited: the link sees copies and their ACKs, but
- * not which answer belongs to which question. */
+/* Something may still be awaited: the link does not see which answer belongs to
+ * which question. */
 static bool
 is_awaiting(const struct link *link, int64_t now_ms)
 {
-    return link->asked_ms != 0 || link->copies_acked < link->copies_sent ||
-           (link->last_ask_ms != 0 &&
-            now_ms - link->last_ask_ms < LINK_ASKED_MS);
+    return link->asked_ms != 0 || (link->last_ask_ms != 0 &&
+                                   now_ms - link->last_ask_ms < LINK_ASKED_MS);
 }
 
 void
@@ -488,22 +454,6 @@ bad_frame(struct link *link, const char *reason, int64_t wall_ms)
 }
 
 static void
-on_ack(struct link *link, const struct link_events *events,
-       struct bytes payload, int64_t wall_ms)
-{
-    struct wire_reader reader = wire_reader(payload);
-    uint64_t count = wire_u64(&reader);
-
-    if (!wire_is_done(&reader) || count < link->copies_acked ||
-        count > link->copies_sent) {
-        bad_frame(link, "an ACK of what was not sent", wall_ms);
-        return;
-    }
-    link->copies_acked = count;
-    events->on_ack(events->self, link);
-}
-
-static void
 on_batch(struct link *link, const struct link_events *events,
          const struct frame *batch, int64_t wall_ms)
 {
@@ -518,7 +468,6 @@ on_batch(struct link *link, const struct link_events *events,
     events->on_batch(events->self, link, parts, count);
     for (i = 0; i < count && link->state == LINK_OPEN; i++) {
         if (!frame_is_known(parts[i].type)) continue;
-        if (parts[i].type == FRAME_COPY) link->copies_taken++;
         events->on_frame(events->self, link, &parts[i]);
     }
     if (rest.size > 0 && link->state == LINK_OPEN)
@@ -563,6 +512,7 @@ on_open_frame(struct link *link, const struct link_events *events,
         else
             note_pong(link, frame, now_ms, wall_ms);
         break;
+    case FRAME_PROGRESS: break;
     case FRAME_TLS_OFFER:
     case FRAME_TLS_SWITCH:
         on_tls_frame(link, frame->type, now_ms, wall_ms);
@@ -572,7 +522,6 @@ on_open_frame(struct link *link, const struct link_events *events,
         link->last_ask_ms = now_ms; /* PING early if these frames stop */
         events->on_frame(events->self, link, frame);
         break;
-    case FRAME_ACK: on_ack(link, events, frame->payload, wall_ms); break;
     case FRAME_BATCH:
         link->wants_clock = true;
         on_batch(link, events, frame, wall_ms);

@@ -15,11 +15,6 @@
  * ring name, both ids, nonces and lives. Without a secret (loopback only) the
  * keys are those of link_keys. src/bus/README has it to the byte.
  *
- * Copies and their acknowledgements: each direction numbers its COPY frames
- * from 1; the receiver answers with ACK {how many, counted from the start} once
- * per turn, and with NACK {number, why} for one that it did not take. What is
- * not acknowledged when the link breaks was perhaps stored.
- *
  *   NEW -> GREETING -> OPEN -> BROKEN
  */
 #ifndef BUS_LINK_H
@@ -124,10 +119,7 @@ struct link {
     int64_t grace_ms; /* added to the limits on silence and on the handshake */
     int64_t patient_ms; /* monotonic: until then the peer may be busy with what
                          * it was sent, and silence says nothing */
-    /* Silence does not break it before this time or this copy's ACK. */
-    int64_t crossing_ms;
-    uint64_t crossing_copy;
-    size_t batch; /* where in `out` the batch begins that is not ended */
+    size_t batch;       /* where in `out` the batch begins that is not ended */
     uint32_t batch_parts;  /* in it; 0: there is none */
     int64_t batch_wall_ms; /* its wall time, and so its parts' */
     int64_t opened_ms;     /* monotonic: NEW or GREETING since */
@@ -143,10 +135,8 @@ struct link {
     int64_t pinged_ms;     /* the last PING was */
     uint64_t ponged_id;    /* of the last PONG; for link_ping's caller */
     int64_t last_ask_ms;   /* the last link_end(is_asking); 0: none */
-    uint64_t copies_sent, copies_acked; /* COPY frames; acked by ACK */
-    uint64_t copies_taken, acks_sent;   /* COPY frames received; told */
-    int64_t skew_ms; /* smallest (our wall - frame's wall) so far:
-                      * clock difference plus best delay */
+    int64_t skew_ms;       /* smallest (our wall - frame's wall) so far:
+                            * clock difference plus best delay */
     bool has_skew;
     bool wants_clock;      /* something whose age counts came since the PING */
     int64_t skew_eased_ms; /* monotonic: skew_ms last rose by itself */
@@ -167,11 +157,10 @@ void link_start(struct link *link, int64_t now_ms, int64_t wall_ms);
 
 /*
  * Feeds bytes; on_frame is called for each whole frame of an OPEN link that
- * the link does not deal with itself (handshake, PING, PONG and ACK are dealt
- * with; an ACK raises copies_acked, then on_ack is called). Frames of unknown
- * types are skipped. A frame's payload is borrowed until on_frame returns.
- * on_frame may write to the link, and may call link_break. After the handshake
- * on_open is called once. A bad frame breaks the link.
+ * the link does not deal with itself (handshake, PING, PONG and PROGRESS).
+ * Frames of unknown types are skipped. A frame's payload is borrowed until
+ * on_frame returns. on_frame may write to the link, and may call link_break.
+ * After the handshake on_open is called once. A bad frame breaks the link.
  */
 struct link_events {
     void (*on_open)(void *self, struct link *link);
@@ -180,7 +169,6 @@ struct link_events {
      * are not to be looked at any more */
     void (*on_batch)(void *self, struct link *link, const struct frame *parts,
                      uint32_t count);
-    void (*on_ack)(void *self, struct link *link);
     void *self;
 };
 void link_input(struct link *link, const struct link_events *events,
@@ -188,25 +176,17 @@ void link_input(struct link *link, const struct link_events *events,
 
 /*
  * Writing frames to an OPEN link: the payload goes to link->out between begin
- * and end. link_begin fills in wall time; a COPY is counted by link_end. What
+ * and end. link_begin fills in wall time. What
  * coord/ writes (frame_is_batched) is gathered in batches; the order stays.
  * is_asking: an answer is expected, so silence from now on means something.
  */
 size_t link_begin(struct link *link, struct frame *frame, int64_t wall_ms);
 void link_end(struct link *link, size_t place, bool is_asking, int64_t now_ms);
-/* The COPY just written would be resent on every new link, so it must be able
- * to cross a slow one. The peer still counts as silent meanwhile. */
-void link_allow_crossing(struct link *link, size_t size, int64_t now_ms);
-bool link_is_crossing(const struct link *link, int64_t now_ms);
 /* Let the peer read the frames so far without waiting for the next one. */
 void link_end_batch(struct link *link);
 /* A PING beyond those that the link sends itself. id: has LINK_PING_OWN. */
 #define LINK_PING_OWN (UINT64_C(1) << 63)
 void link_ping(struct link *link, uint64_t id, int64_t now_ms, int64_t wall_ms);
-/* Once per turn: an ACK if copies were taken since the last; `copies` of them,
- * counted from the start, are where they have to be. */
-void link_turn(struct link *link, uint64_t copies, int64_t now_ms,
-               int64_t wall_ms);
 /* Every 100 ms or so: PING after silence; the handshake's time-out. */
 void link_tick(struct link *link, int64_t now_ms, int64_t wall_ms);
 /* How long the peer has owed us a sign of life, ms; 0 if it owes none. */

@@ -57,12 +57,9 @@ struct watched {
 enum { CLIENT_WROTE_MAX = 8 };
 
 struct client_wrote {
-    int64_t wall_ms;                  /* the last time */
-    uint64_t links[CLIENT_WROTE_MAX]; /* to who ran it: serials; 0: here */
     uint16_t slots[CLIENT_WROTE_MAX];
-    uint8_t ran_by[CLIENT_WROTE_MAX]; /* of each slot: bits, links */
-    uint8_t link_count, slot_count;
-    bool is_more_slots, is_more_links; /* than these */
+    uint8_t slot_count;
+    bool is_more_slots; /* than these */
 };
 
 /* What cluster_compat.c remembers of a cluster client. */

@@ -628,7 +628,7 @@ const struct cmd_spec cmd_keys_table[] = {
      .summary = "RANDOMKEY on its way to a primary.",
      .syntax = ""},
     {.name = "kula.wait", .group = "server",
-     .args_min = 6, .args_max = CMD_ARGS_ANY,
+     .args_min = 4, .args_max = CMD_ARGS_ANY,
      .flags = CMD_READONLY | CMD_INTERNAL,
      .route = CMD_ROUTE_PEER_WAIT,
      .run = run_between_nodes, .acl = "read slow",

@@ -233,7 +233,6 @@ X(PINNED_DATABASES, "pinned-databases", CHOICES, WORKS, 0, "none", 0, 0, DATABAS
 X(QUORUM_ERROR_DISCONNECT, "quorum-error-disconnect", ENUM, WORKS, 0, "blocking", 0, 0, DISCONNECT, NONE) \
 X(MULTI_KEY_ISOLATION, "multi-key-isolation", BOOL, WORKS, 0, "no", 0, 1, NONE, NONE) \
 X(PIPELINE_ORDER, "pipeline-order", ENUM, WORKS, 0, "loose", 0, 0, ORDER, NONE) \
-X(ORDERED_REPLICATION, "experimental-ordered-replication", BOOL, WORKS, F_FIXED, "yes", 0, 1, NONE, NONE)
 
 #define DIRECTIVES_TOPOLOGY(X) \
 X(NODE_NAME, "node-name", NAME, WORKS, F_FIXED, "", 0, 0, NONE, NONE) \

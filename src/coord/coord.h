@@ -23,8 +23,6 @@ struct coord_effects {
     void (*wake)(void *self, struct link *link);
     /* The client has replies to collect. Called only from coord_turn(). */
     void (*finished)(void *self, struct client *client);
-    /* The peer's membership facts differ from this node's: exchange them. */
-    void (*exchange)(void *self, uint32_t number);
     /* Pass items to hub_send(). Slow `sender` down if necessary, unless NULL.
      */
     void (*send_items)(void *self, struct bytes items, struct hub_route route,
@@ -36,7 +34,7 @@ struct coord_effects {
 
 struct coord_config {
     struct replica *replica; /* NULL: the node has no bus, and stays alone */
-    struct sets *sets; /* NULL: the ring does not use ordered replication */
+    struct sets *sets;       /* likewise */
     struct cmd_env *env;
     struct coord_effects effects;
 };
@@ -61,21 +59,14 @@ void coord_frame(struct coord *coord, struct link *link,
  * with a count of 0 afterwards, while the batch's bytes are still valid. */
 void coord_expect(struct coord *coord, const struct frame *parts,
                   uint32_t part_count);
-/* Return how many of the link's copies may be acknowledged. */
-uint64_t coord_copies_handled(const struct link *link);
-/* Return a bitmap of the workers whose held copies may apply now, or whose ops
- * have reached their turn for a lease. */
-uint64_t coord_holders_to_wake(struct coord *coord);
-/* link->copies_acked has risen. */
-void coord_acked(struct coord *coord, struct link *link);
+/* Return a bitmap of the workers whose ops have reached their turn for a lease.
+ */
+uint64_t coord_workers_to_wake(struct coord *coord);
 
-/* The map, a peer's health or a tenure has changed: retry waiting ops. */
+/* The map, a peer's health or a primary has changed: retry waiting ops. */
 void coord_changed(struct coord *coord);
 /* Run timeouts and retries. Call it after all events of a turn. */
 void coord_turn(struct coord *coord);
-/* Return true if a slot has come free since the last call. The node's other
- * workers must then get coord_changed(). */
-bool coord_has_freed(struct coord *coord);
 /* Return true if replies wait for the log. A turn is due when it has synced. */
 bool coord_waits_for_log(const struct coord *coord);
 /* Return the monotonic time at which a turn is due, or INT64_MAX. */
@@ -87,18 +78,11 @@ void coord_set_timeout(struct coord *coord, int64_t timeout_ms);
  * Routing does not stop while any op is live. */
 void coord_set_active(struct coord *coord, bool is_active);
 
-/* For each linked member, raise lag_ms[number] to the age of its oldest
- * unacknowledged write. */
-void coord_sample_lag(const struct coord *coord, _Atomic int64_t *lag_ms);
-
 /* ---- graceful stop ---- */
-/* Return true if no command or copy is in flight. WAIT does not count. */
+/* Return true if no command is in flight. WAIT does not count. */
 bool coord_is_idle(const struct coord *coord);
 /* Return true if losing the link now could leave a write in doubt. */
 bool coord_needs_link(const struct coord *coord, const struct link *link);
-/* Worker 0: while on, hints for unreachable owners go to the other owners. */
-void coord_flush_hints(struct coord *coord, bool is_on);
-bool coord_has_hints_to_flush(const struct coord *coord);
 
 enum { COORD_BUCKETS = 20, COORD_FIRST_BUCKET_US = 32 };
 

@@ -6,21 +6,18 @@
 #include "base/hash.h"
 #include "coord/state.h"
 
-struct coord_link *
+void
 coord_link_attach(struct coord *coord, struct link *link, uint32_t number)
 {
     struct coord_link *to = mem_must_zero(sizeof(*to));
 
     ASSERT(link->coord_data == NULL);
     to->number = number;
-    to->first = link->copies_sent;
     to->link = link;
-    to->serial = ++coord->serial;
     to->next = coord->links;
     if (to->next != NULL) to->next->prev = to;
     coord->links = to;
     link->coord_data = to;
-    return to;
 }
 
 void
@@ -31,34 +28,8 @@ coord_link_detach(struct coord *coord, struct link *link)
     if (to->next != NULL) to->next->prev = to->prev;
     if (to->prev != NULL) to->prev->next = to->next;
     if (to->prev == NULL) coord->links = to->next;
-    mem_free(to->sent);
     mem_free(to);
     link->coord_data = NULL;
-}
-
-struct sent_copy *
-coord_link_push(const struct link *link, struct op *op)
-{
-    struct coord_link *to = coord_link_of(link);
-    struct sent_copy *copy;
-    uint64_t waiting = link->copies_sent - to->first; /* before this one */
-
-    if (waiting + 1 >= to->room) {
-        uint32_t room = to->room > 0 ? 2 * to->room : 64;
-        struct sent_copy *sent = mem_must_array(NULL, room, sizeof(*sent));
-        uint64_t i;
-
-        ASSERT(waiting == 0 || to->room > 0);
-        for (i = to->first; i < to->first + waiting; i++)
-            sent[i & (room - 1)] = *coord_link_sent_at(to, i);
-        mem_free(to->sent);
-        to->sent = sent;
-        to->room = room;
-    }
-    copy = coord_link_sent_at(to, link->copies_sent);
-    *copy = (struct sent_copy){.op = op, .run = op != NULL ? op->run : 0};
-    if (op != NULL) op->out++;
-    return copy;
 }
 
 bool
@@ -70,23 +41,10 @@ coord_link_is_usable(const struct coord *coord, uint32_t number)
 }
 
 bool
-coord_link_has_room(const struct coord *coord, uint32_t number)
-{
-    const struct link *link;
-
-    if (number == coord->replica->self) return true;
-    if (!(replica_health(coord->replica, number) & PEER_REACHABLE))
-        return false;
-    link = coord_link_to(coord, number);
-    return link != NULL && link_unsent(link) <= COPIES_UNSENT_MOST &&
-           coord_link_of(link)->full_until_ms <= coord_now(coord);
-}
-
-bool
 coord_link_is_backlogged(const struct link *link)
 {
     return link != NULL &&
-           link_unsent(link) + coord_link_of(link)->owed > COPIES_UNSENT_MOST;
+           link_unsent(link) + coord_link_of(link)->owed > BACKLOG_BYTES;
 }
 
 /* Return the entry of the peer's data centre. Return NULL if that is this
@@ -137,8 +95,8 @@ is_answering(const struct coord *coord, const struct coord_link *link)
     return coord_link_to(coord, link->number) == link->link &&
            link_silence_ms(link->link, coord_now(coord)) <
                LINK_SILENT_MS + link->link->grace_ms &&
-           link_unsent(link->link) <= COPIES_UNSENT_MOST &&
-           link->full_until_ms <= coord_now(coord);
+           link_unsent(link->link) <= BACKLOG_BYTES &&
+           link->loading_until_ms <= coord_now(coord);
 }
 
 uint32_t

@@ -20,10 +20,9 @@
 #include "coord/cross_stage.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
-#include "coord/loans.h"
 #include "coord/op_outbox.h"
+#include "coord/ordered/client_order.h"
 #include "coord/ordered/turn.h"
-#include "coord/ordering.h"
 #include "coord/quorum.h"
 #include "coord/route.h"
 #include "resp/reply_limit.h"
@@ -310,8 +309,7 @@ run_transaction(void *argument)
         if (give_up_ms == INT64_MAX)
             give_up_ms = coord_now(coord) + coord->timeout_ms;
         if (coord_now(coord) >= give_up_ms &&
-            !(coord_is_ordered(coord) &&
-              set_turn_is_disturbed(coord, cross->op)))
+            !(coord_has_bus(coord) && set_turn_is_disturbed(coord, cross->op)))
             return;
         cross_sleep(cross, RETRY_MS);
     }
@@ -467,13 +465,6 @@ cross_timer(struct coord *coord, struct op *op)
     return outcome_none();
 }
 
-bool
-cross_is_allowed(const struct coord *coord)
-{
-    return coord_is_alone(coord) ||
-           !atomic_load(&coord->env->shared->lacks_collections);
-}
-
 /* A node that is loading leaves it to a peer. */
 static struct outcome
 pass_on(struct coord *coord, struct cmd_call *call)
@@ -481,8 +472,18 @@ pass_on(struct coord *coord, struct cmd_call *call)
     uint32_t number = coord_link_pick(coord, 0);
 
     if (number != RING_NOBODY && !op_has(coord->op, OP_OWNS_CLIENT))
-        return forward_call(coord, call, number, false);
+        return forward_call(coord, call, number);
     return execute_refuse(coord, call, "LOADING this node is starting; retry");
+}
+
+/* Return true if no earlier command of the client on its slots is unanswered.
+ */
+static bool
+is_first_in_line(const struct op *op)
+{
+    uint64_t after;
+
+    return client_order_allows(op, &after) && after == 0;
 }
 
 struct outcome
@@ -490,17 +491,8 @@ cross_run(struct coord *coord, struct cmd_call *call)
 {
     bool has_args = op_keep_call(coord, call);
     struct op *op = coord->op;
-    uint32_t home;
 
     if (!has_args) return op_error(coord, op, "ERR out of memory");
-    if (op->loans != NULL) loans_end(coord, op);
-    if (!cross_is_allowed(coord)) {
-        return op_error(
-            coord, op,
-            "ERR keys on several nodes need a higher feature level; "
-            "upgrade every node, then run 'kula-ctl upgrade "
-            "finalize'");
-    }
     op_mark(op, OP_CROSS);
     op_note_slots(op, call);
     /* Later commands have to wait, and the session keeps them more cheaply. */
@@ -508,10 +500,8 @@ cross_run(struct coord *coord, struct cmd_call *call)
     if (!coord_is_alone(coord) && replica_map(coord->replica) == NULL)
         return pass_on(coord, call);
     if (coord->cross_count == CROSSES_MAX ||
-        (!coord_is_alone(coord) && !ordering_is_free(coord, call)))
+        (!coord_is_alone(coord) && !is_first_in_line(op)))
         return outcome_wait(op, RETRY_MS);
-    home = op_has(op, OP_OWNS_CLIENT) ? RING_NOBODY : route_home(coord, call);
-    if (home != RING_NOBODY) return forward_call(coord, call, home, false);
     if (!cross_new(coord, op, call))
         return op_error(coord, op, "ERR out of memory");
     stat_add(&coord->stats.cross_transactions);

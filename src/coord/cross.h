@@ -13,8 +13,6 @@
 
 #include "coord/state.h"
 
-/* Return true if the ring's feature level allows it. */
-bool cross_is_allowed(const struct coord *coord);
 /* Start the call as a transaction, once its client's earlier commands allow. */
 WARN_UNUSED struct outcome cross_run(struct coord *coord,
                                      struct cmd_call *call);

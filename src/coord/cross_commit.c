@@ -177,11 +177,8 @@ cross_commit(struct cross *cross)
     struct request request = {0};
 
     if (!cross_is_running(cross)) return;
-    if (writers > 1 &&
-        route_has_one_list(cross->coord, cross->key_set.keys,
-                           cross->key_set.count) &&
-        !route_avoids_loans(cross->coord, cross->key_set.keys,
-                            cross->key_set.count)) {
+    if (writers > 1 && route_has_one_list(cross->coord, cross->key_set.keys,
+                                          cross->key_set.count)) {
         make_request(cross, &request, CROSS_NOWHERE);
         commit_round(cross, &request, 1);
         return;

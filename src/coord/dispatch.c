@@ -13,21 +13,16 @@
 #include "coord/outcome.h"
 #include "coord/parking.h"
 #include "coord/proxy.h"
-#include "coord/quorum_read.h"
 #include "coord/replies.h"
 #include "coord/scatter_gather.h"
 #include "coord/state.h"
-#include "coord/write_retry.h"
 
 /* Deliver the reply. Return the outcome of the op's parent, if it has one. */
 static struct outcome
 finish(struct coord *coord, struct op *op)
 {
     struct asker *asker = &op->asker;
-    bool is_told = op->step == STEP_COPIES && op_write(op)->is_told;
-    enum reply_status status =
-        coord_is_ordered(coord) ? (enum reply_status)verdict_finish(coord, op)
-                                : REPLY_DONE;
+    enum reply_status status = (enum reply_status)verdict_finish(coord, op);
     struct outcome next = outcome_none();
 
     if (op_has(op, OP_HAS_RUN)) replies_check_logged(coord, op);
@@ -39,13 +34,8 @@ finish(struct coord *coord, struct op *op)
     } else if (asker->link != NULL) {
         coord_link_of(asker->link)->owed -= op->weight;
         op->weight = 0;
-        if (!is_told) {
-            replies_send(coord, asker->link, asker->request_id,
-                         status == REPLY_DONE && op_has(op, OP_PASSED_ON)
-                             ? REPLY_ELSEWHERE
-                             : status,
-                         buf_bytes(&op->reply), op->spent);
-        }
+        replies_send(coord, asker->link, asker->request_id, status,
+                     buf_bytes(&op->reply), op->spent);
         asker->link = NULL;
     } else if (asker->parent != NULL) {
         next = scatter_gather_collect(op);
@@ -83,10 +73,6 @@ dispatch_apply(struct coord *coord, struct outcome outcome)
     for (;;) {
         struct op *op = outcome.op;
 
-        if (UNLIKELY(outcome.kind == OUTCOME_WAIT ||
-                     outcome.kind == OUTCOME_RUN_AGAIN) &&
-            op->is_pipelined)
-            outcome = quorum_read_restart(coord, outcome);
         switch (outcome.kind) {
         case OUTCOME_NONE: return;
         case OUTCOME_DONE: outcome = finish(coord, op); break;
@@ -95,9 +81,7 @@ dispatch_apply(struct coord *coord, struct outcome outcome)
             outcome = parking_wait(coord, op, outcome.delay_ms);
             break;
         case OUTCOME_RUN_AGAIN: outcome = run_again(coord, op); break;
-        case OUTCOME_RESEND: outcome = write_retry_resend(coord, op); break;
         case OUTCOME_SCATTER: outcome = scatter(coord, op); break;
-        case OUTCOME_RELEASE: op_release(coord, op); return;
         }
     }
 }

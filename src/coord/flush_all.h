@@ -1,7 +1,7 @@
 /*
  * flush_all.h - FLUSHALL and FLUSHDB in a ring.
  *
- * Each primary raises the floors of its slots and replicates them. The command
+ * Each replica set logs new floors for its slots (ordered/flush.h). The command
  * is repeated until every slot has been served. With many keys it covers one
  * range of slots per round, so that other clients are served in between.
  */
@@ -13,8 +13,5 @@
 /* Start the next round. A negative `db` means all databases. */
 WARN_UNUSED struct outcome flush_all_run(struct coord *coord,
                                          struct cmd_call *call, int64_t db);
-/* Serve `kula.flush database [from until]`. */
-WARN_UNUSED struct outcome flush_all_serve(struct coord *coord,
-                                           struct cmd_call *call);
 
 #endif

@@ -5,10 +5,7 @@
 
 #include "command/acl/user.h"
 #include "coord/coord_link.h"
-#include "coord/direct_read.h"
 #include "coord/frames.h"
-#include "coord/hedge.h"
-#include "coord/loans.h"
 #include "coord/op.h"
 #include "coord/ordered/request.h"
 #include "coord/ordered/verdict.h"
@@ -18,6 +15,8 @@
 #include "coord/script_monitor.h"
 #include "coord/state.h"
 #include "coord/wait_track.h"
+
+enum { LOADING_MS = 500 }; /* until a peer without a map is asked again */
 
 /* ---- asking ---- */
 
@@ -34,44 +33,32 @@ time_left(const struct coord *coord, const struct op *op)
 }
 
 static uint8_t
-flags_of(const struct coord *coord, const struct op *op)
+flags_of(const struct op *op)
 {
     uint8_t flags = op->flags & CLIENT_NO_TOUCH ? REQUEST_NO_TOUCH : 0;
 
-    if (replica_map(coord->replica) == NULL) flags |= REQUEST_LOADING;
-    if ((op->flags & CLIENT_LFU) &&
-        !atomic_load(&coord->env->shared->lacks_collections))
-        flags |= REQUEST_LFU;
+    if (op->flags & CLIENT_LFU) flags |= REQUEST_LFU;
     if (op->own.mode == MODE_SLOPPY) flags |= REQUEST_SLOPPY;
     if (op->own.mode == MODE_STRICT) flags |= REQUEST_STRICT;
-    /* Below level 3 users cannot change, so a queued command stays allowed. */
-    if (UNLIKELY(op->user != NULL) &&
-        ((op->spec->flags & CMD_NESTS) ||
-         !atomic_load(&coord->env->shared->lacks_collections)))
-        flags |= REQUEST_USER;
+    if (UNLIKELY(op->user != NULL)) flags |= REQUEST_USER;
     return (uint8_t)(flags | op->own.scope << REQUEST_SCOPE_SHIFT);
 }
 
 static void
-send_request(struct coord *coord, const struct op *op, struct link *link,
-             enum frame_type type)
+send_request(struct coord *coord, const struct op *op, struct link *link)
 {
-    const struct ring_map *map = replica_map(coord->replica);
     struct frame frame = {
-        .type = (uint8_t)type,
+        .type = FRAME_REQUEST,
         .request_id = op->id,
         .timeout_ms = time_left(coord, op),
-        .list_hash = op->touched_count > 0 && map != NULL
-                         ? ring_map_list(map, op->touched[0].slot)->hash
-                         : 0,
     };
-    uint8_t flags = flags_of(coord, op);
+    uint8_t flags = flags_of(op);
     size_t place;
 
     if (UNLIKELY(op->flags & CLIENT_MONITORED))
         script_monitor_ask(coord, op, link);
     place = link_begin(link, &frame, coord_wall(coord));
-    if (coord_is_ordered(coord)) request_put_set(&link->out, &op->set);
+    request_put_set(&link->out, &op->set);
     wire_put_u8(&link->out, op->asker.hops);
     wire_put_u8(&link->out, op->proto);
     wire_put_u8(&link->out, op->db);
@@ -89,58 +76,19 @@ send_request(struct coord *coord, const struct op *op, struct link *link,
 }
 
 struct outcome
-forward_call(struct coord *coord, struct cmd_call *call, uint32_t number,
-             bool may_hedge)
+forward_call(struct coord *coord, struct cmd_call *call, uint32_t number)
 {
     struct link *link = coord_link_to(coord, number);
     struct op *op = op_for_call(coord, call);
-    struct link *witness;
 
     ASSERT(link != NULL);
     if (op->arg_count == 0 && !op_keep_args(op, call))
         return op_error(coord, op, "ERR out of memory");
-    if (op->loans != NULL) loans_end(coord, op);
     op_note_slots(op, call);
     op_set_step(coord, op, STEP_FORWARDED);
-    *op_forward(op) =
-        (struct op_forward){.hedge = hedge_none(), .may_hedge = may_hedge};
-    op->asked[0] = link;
-    op->asked_count = 1;
-    witness = may_hedge ? direct_read_witness(coord, call, op, number) : NULL;
-    send_request(coord, op, link, witness != NULL ? FRAME_READ : FRAME_REQUEST);
-    if (may_hedge)
-        hedge_asked(coord, &op_forward(op)->hedge,
-                    &coord_link_of(link)->requests);
-    if (witness != NULL) direct_read_ask(coord, op, witness);
+    op->asked = link;
+    send_request(coord, op, link);
     return outcome_none();
-}
-
-bool
-forward_hedge(struct coord *coord, struct op *op)
-{
-    const struct ring_list *list =
-        ring_map_list(replica_map(coord->replica), op->touched[0].slot);
-    uint32_t i;
-
-    for (i = 0; i < list->count; i++) {
-        uint32_t number = list->owners[i];
-        struct link *link;
-
-        if (number == coord->replica->self ||
-            !coord_link_is_usable(coord, number) ||
-            !op_is_owned_by(coord, op, number)) {
-            continue;
-        }
-        link = coord_link_to(coord, number);
-        if (op_has_asked(op, link)) continue;
-        op->asked[op->asked_count++] = link;
-        op_forward(op)->hedge.extra = (uint16_t)number;
-        send_request(coord, op, link, FRAME_REQUEST);
-        hedge_asked(coord, &op_forward(op)->hedge,
-                    &coord_link_of(link)->requests);
-        return true;
-    }
-    return false;
 }
 
 /* ---- the answer ---- */
@@ -208,8 +156,7 @@ forward_answer(struct coord *coord, struct link *link,
     uint8_t status = wire_u8(&reader);
     struct bytes text = wire_rest(&reader);
 
-    if (reader.is_bad ||
-        status > (coord_is_ordered(coord) ? SET_IN_DOUBT : REPLY_UNCONFIRMED)) {
+    if (reader.is_bad || status > SET_IN_DOUBT) {
         link_break(link, "malformed REPLY frame");
         return outcome_none();
     }
@@ -217,48 +164,24 @@ forward_answer(struct coord *coord, struct link *link,
     if (status == REPLY_WAITING)
         op_extend_now(coord, op,
                       (uint32_t)min_u64(frame->list_hash, REPLY_MORE_MAX_MS));
-    if (status == REPLY_WAITING || !op_forget_asked(op, link))
-        return outcome_none();
+    if (status == REPLY_WAITING || op->asked != link) return outcome_none();
+    op->asked = NULL;
     if (op->set.id != 0) return take_verdict(coord, op, frame, status, text);
-    if (op->is_write && status != REPLY_AGAIN && status != REPLY_LATE)
-        wait_track_note(op, link, status == REPLY_ELSEWHERE, coord_wall(coord));
-    if (op_forward(op)->may_hedge)
-        hedge_answered(coord, &op_forward(op)->hedge, link,
-                       &coord_link_of(link)->requests);
     op->spent = frame->list_hash;
-    if (op_forward(op)->is_direct &&
-        coord_link_of(link)->number != op_forward(op)->hedge.extra &&
-        (status == REPLY_AGAIN || status == REPLY_LATE))
-        op->asked_count = 0; /* the witness alone is of no use */
-    switch ((enum reply_status)status) {
-    case REPLY_UNCONFIRMED: return direct_read_reply(op, link, text);
-    case REPLY_DONE:
-    case REPLY_ELSEWHERE:
+    if (status == REPLY_DONE) {
+        if (op->is_write) wait_track_note(op);
         if (UNLIKELY(is_half_true(op, text)))
             return outcome_of(op, OUTCOME_FAILED);
         op_set_reply(op, text);
         return outcome_of(op, OUTCOME_DONE);
-    case REPLY_EXECUTED:
-        if (!coord_link_of(link)->last_copy_taken) { /* DONE will follow */
-            op->asked[op->asked_count++] = link;
-            return outcome_none();
-        }
-        op_set_reply(op, text);
-        return outcome_of(op, OUTCOME_DONE);
-    case REPLY_LATE:
-        if (op->asked_count > 0) break;     /* a hedged read */
+    }
+    if (status == REPLY_LATE) {
         op_set_step(coord, op, STEP_RETRY); /* so it is not UNCERTAIN */
         /* A clock may have jumped. Retry if no later command can have run. */
         if (!is_clients_last(op)) return outcome_of(op, OUTCOME_FAILED);
-        break;
-    case REPLY_WAITING: break;
-    case REPLY_AGAIN:
-        /* this node is loading, and that one has no map either */
-        if (replica_map(coord->replica) == NULL)
-            coord_link_of(link)->full_until_ms = coord_now(coord) + FULL_MS;
-        break;
+    } else if (replica_map(coord->replica) == NULL) {
+        coord_link_of(link)->loading_until_ms = coord_now(coord) + LOADING_MS;
     }
-    if (op->asked_count > 0) return outcome_none();
     return not_run(op, coord->replica->self, RETRY_MS);
 }
 

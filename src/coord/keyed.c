@@ -1,14 +1,11 @@
-/*
- * Each place has its own module.
- */
 #include "coord/keyed.h"
 
+#include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
 #include "coord/multi_key.h"
 #include "coord/ordered/route.h"
 #include "coord/route.h"
-#include "coord/standin.h"
 #include "coord/state.h"
 #include "sets/sets.h"
 
@@ -26,33 +23,48 @@ run_in_set(struct coord *coord, struct cmd_call *call)
     return multi_key_run(coord, call);
 }
 
+/* Without request numbers, only reads may overtake each other. */
+static bool
+is_behind(const struct coord *coord, uint32_t slot, bool is_write)
+{
+    const struct client *client = coord->asker.client;
+    const struct op *op = client != NULL ? client->ops : NULL;
+
+    for (; op != NULL && op != coord->op; op = op->next) {
+        if (op->step != STEP_DONE && (is_write || op->is_write) &&
+            op_has_slot(op, slot))
+            return true;
+    }
+    return false;
+}
+
+/* A node that has no map yet leaves the routing to a peer. */
+static struct outcome
+run_at_any_peer(struct coord *coord, struct cmd_call *call)
+{
+    uint32_t count, number;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+
+    for (uint32_t i = 0; i < count; i++) {
+        if (is_behind(coord, keys[i].slot, call->spec->flags & CMD_WRITE))
+            return route_wait(coord, call);
+    }
+    number = coord_link_pick(coord, count > 0 ? keys[0].slot : 0);
+    if (number != RING_NOBODY) return forward_call(coord, call, number);
+    /* Loading takes longer than a client would wait. */
+    return execute_refuse(
+        coord, call,
+        "LOADING this node is starting and reaches no other; retry");
+}
+
 struct outcome
 keyed_run(struct coord *coord, struct cmd_call *call)
 {
-    bool is_write = (call->spec->flags & CMD_WRITE) != 0;
-    struct place place;
     uint32_t count;
 
     (void)cmd_located_keys(call, &count);
     if (UNLIKELY(count == 0 || coord_is_alone(coord)))
         return execute_local(coord, call);
-    if (coord_is_ordered(coord) && replica_map(coord->replica) != NULL)
-        return run_in_set(coord, call);
-    place = route_place(coord, call, is_write);
-    switch (place.kind) {
-    case PLACE_HERE:
-        return is_write ? execute_write(coord, call)
-                        : execute_read(coord, call);
-    case PLACE_THERE:
-        return forward_call(coord, call, place.number, place.may_hedge);
-    case PLACE_ACTING: return standin_run(coord, call);
-    case PLACE_PARTS: return multi_key_run(coord, call);
-    case PLACE_BEHIND: return route_wait_behind(coord, call);
-    case PLACE_NOWHERE: break;
-    }
-    if (replica_map(coord->replica) != NULL) return route_wait(coord, call);
-    /* loading takes longer than a client would wait */
-    return execute_refuse(
-        coord, call,
-        "LOADING this node is starting and reaches no other; retry");
+    return replica_map(coord->replica) != NULL ? run_in_set(coord, call)
+                                               : run_at_any_peer(coord, call);
 }

@@ -1,5 +1,5 @@
 /*
- * keyed.h - take a command to the place that route.c chooses for its keys.
+ * keyed.h - start a command that has keys.
  */
 #ifndef COORD_KEYED_H
 #define COORD_KEYED_H

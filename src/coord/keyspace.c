@@ -8,13 +8,11 @@
 #include "base/hash.h"
 #include "base/number.h"
 #include "command/cluster.h"
-#include "command/collections.h"
 #include "command/data/scan.h"
 #include "coord/broadcast.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
-#include "coord/loans.h"
 #include "coord/op.h"
 #include "coord/parts.h"
 #include "coord/route.h"
@@ -23,15 +21,10 @@
 static bool
 owns_all(const struct coord *coord)
 {
-    const struct replica *replica = coord->replica;
-
-    for (uint32_t slot = 0;
-         coord_is_ordered(coord) && slot < replica->slot_count; slot++) {
+    for (uint32_t slot = 0; slot < coord->replica->slot_count; slot++) {
         if (!route_has_whole_slot(coord, slot)) return false;
     }
-    return ring_map_owned(replica_map(replica), replica->self) ==
-               replica->slot_count &&
-           atomic_load_explicit(&replica->unsettled, memory_order_relaxed) == 0;
+    return true;
 }
 
 /* ---- one node's share ---- */
@@ -240,27 +233,6 @@ scan_few(struct coord *coord, const struct cmd_call *call,
                : 0;
 }
 
-/* A borrower's write can be acknowledged before this node has it. Return true
- * if the call should wait for a loan to end. Some slot may always be on loan,
- * so it waits only a little longer than one lasts. */
-static bool
-awaits_loan(struct coord *coord, struct cmd_call *call)
-{
-    bool is_lent = false;
-    uint32_t slot;
-
-    for (slot = 0; slot < coord->replica->slot_count && !is_lent; slot++) {
-        store_lock(coord->store, slot);
-        is_lent = coord->replica->slots[slot].is_handed_over;
-        store_unlock(coord->store, slot);
-    }
-    if (!is_lent || !op_keep_call(coord, call)) return false;
-    if (coord->op->parked_ms == 0) coord->op->parked_ms = coord_now(coord);
-    return coord_now(coord) - coord->op->parked_ms <
-           (int64_t)min_u64((uint64_t)2 * LOAN_LINGER_MS,
-                            (uint64_t)coord->timeout_ms / 4);
-}
-
 /* The internal command starts at word `at`. An assignment precedes it unless
  * that is 0. */
 static struct outcome
@@ -282,8 +254,6 @@ serve(struct coord *coord, struct cmd_call *call, uint32_t at)
         return execute_refuse(coord, call,
                               "ERR malformed request from another node");
     }
-    if (spec->merge == CMD_MERGE_CONCAT && awaits_loan(coord, call))
-        return loans_wait(coord, coord->op);
     if (at > 0) found.assigned = call->args[at - 1];
     if (spec->merge == CMD_MERGE_SUM) {
         slots = visit_slots(coord, call, 0, look_how_many, &found);
@@ -340,11 +310,6 @@ keyspace_read(struct coord *coord, struct cmd_call *call)
     if ((parent == NULL || parent->cross == NULL) && owns_all(coord) &&
         !cluster_is_client(call))
         return execute_local(coord, call);
-    if (cluster_is_client(call) && coord->op != NULL &&
-        coord->op->parts != NULL && coord->op->parts->is_legacy)
-        return op_error(coord, coord->op,
-                        "ERR an older node holds keys of this shard; finish "
-                        "the upgrade or use the ordinary port");
     parts = broadcast_parts(coord, call, join_of(call->spec), call->args + 1,
                             call->arg_count - 1);
     (void)op_keep_call(coord, call);
@@ -393,7 +358,6 @@ may_end_at_once(const struct coord *coord, struct cmd_call *call)
     size_t start = call->reply->out.used;
     struct scan_options options;
 
-    if (!cmd_has_collections(call)) return false;
     if (scan_parse_options(call, 2, &options))
         return store_count(coord->store, call->client->db) <=
                (uint64_t)options.count;
@@ -451,5 +415,5 @@ keyspace_scan(struct coord *coord, struct cmd_call *call)
         number == coord->replica->self || !route_may_pass_on(coord)) {
         return route_wait(coord, call);
     }
-    return forward_call(coord, call, number, false);
+    return forward_call(coord, call, number);
 }

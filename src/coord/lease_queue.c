@@ -1,7 +1,5 @@
 #include "coord/lease_queue.h"
 
-enum { STUCK_MS = 100 };
-
 uint64_t
 lease_queue_ticket(struct coord *coord, struct op *op)
 {
@@ -53,19 +51,4 @@ lease_queue_take_ready(struct coord *coord)
     if (LIKELY(!lease_queue_has_ready(coord))) return false;
     atomic_fetch_and(&lease_table(coord)->ready_workers, ~own_bit(coord));
     return true;
-}
-
-bool
-lease_queue_is_stuck(const struct coord *coord, const uint16_t *slots,
-                     uint32_t count)
-{
-    uint32_t i;
-
-    for (i = 0; i < count && leases_any(lease_table(coord)); i++) {
-        struct holder holder = leases_holder(lease_table(coord), slots[i]);
-
-        if (holder.owner != 0 && coord_now(coord) - holder.since_ms > STUCK_MS)
-            return true;
-    }
-    return false;
 }

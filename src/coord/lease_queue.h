@@ -24,9 +24,5 @@ void lease_queue_leave(struct coord *coord, struct lease **lease);
 bool lease_queue_has_ready(const struct coord *coord);
 /* The same, and forget it. */
 bool lease_queue_take_ready(struct coord *coord);
-/* Return true if a transaction has held one of the slots for so long that a
- * loan should give way to a cross-node transaction, which can wait longer. */
-bool lease_queue_is_stuck(const struct coord *coord, const uint16_t *slots,
-                          uint32_t count);
 
 #endif

@@ -1,9 +1,5 @@
 src_libkula_a_SOURCES += \
-	src/coord/acks.c \
-	src/coord/acks.h \
 	src/coord/admission.h \
-	src/coord/borrow.c \
-	src/coord/borrow.h \
 	src/coord/broadcast.c \
 	src/coord/broadcast.h \
 	src/coord/capture.c \
@@ -16,8 +12,6 @@ src_libkula_a_SOURCES += \
 	src/coord/coord.h \
 	src/coord/coord_link.c \
 	src/coord/coord_link.h \
-	src/coord/copy_receive.c \
-	src/coord/copy_receive.h \
 	src/coord/cross.c \
 	src/coord/cross.h \
 	src/coord/cross_commit.c \
@@ -34,47 +28,29 @@ src_libkula_a_SOURCES += \
 	src/coord/cross_stage.h \
 	src/coord/cross_state.c \
 	src/coord/cross_state.h \
-	src/coord/direct_read.c \
-	src/coord/direct_read.h \
 	src/coord/dispatch.c \
 	src/coord/dispatch.h \
 	src/coord/execute.c \
 	src/coord/execute.h \
-	src/coord/fetch.c \
-	src/coord/fetch.h \
 	src/coord/flush_all.c \
 	src/coord/flush_all.h \
 	src/coord/forward.c \
 	src/coord/forward.h \
 	src/coord/frames.h \
-	src/coord/handoff.c \
-	src/coord/handoff.h \
-	src/coord/hedge.c \
-	src/coord/hedge.h \
-	src/coord/held_frames.c \
-	src/coord/held_frames.h \
 	src/coord/keyed.c \
 	src/coord/keyed.h \
 	src/coord/keyspace.c \
 	src/coord/keyspace.h \
 	src/coord/lease_queue.c \
 	src/coord/lease_queue.h \
-	src/coord/lend.c \
-	src/coord/lend.h \
-	src/coord/loans.c \
-	src/coord/loans.h \
 	src/coord/multi_key.c \
 	src/coord/multi_key.h \
-	src/coord/noop_writes.c \
-	src/coord/noop_writes.h \
 	src/coord/op.c \
 	src/coord/op.h \
 	src/coord/op_outbox.c \
 	src/coord/op_outbox.h \
 	src/coord/op_stats.c \
 	src/coord/op_stats.h \
-	src/coord/ordering.c \
-	src/coord/ordering.h \
 	src/coord/outcome.h \
 	src/coord/parking.c \
 	src/coord/parking.h \
@@ -82,19 +58,12 @@ src_libkula_a_SOURCES += \
 	src/coord/participant.h \
 	src/coord/parts.c \
 	src/coord/parts.h \
-	src/coord/peer_ops.h \
 	src/coord/prefetch.c \
 	src/coord/prefetch.h \
-	src/coord/primary_reads.c \
-	src/coord/primary_reads.h \
 	src/coord/proxy.c \
 	src/coord/proxy.h \
 	src/coord/quorum.c \
 	src/coord/quorum.h \
-	src/coord/quorum_read.c \
-	src/coord/quorum_read.h \
-	src/coord/replicate.c \
-	src/coord/replicate.h \
 	src/coord/replies.c \
 	src/coord/replies.h \
 	src/coord/reply_merge.c \
@@ -103,14 +72,10 @@ src_libkula_a_SOURCES += \
 	src/coord/route.h \
 	src/coord/scatter_gather.c \
 	src/coord/scatter_gather.h \
-	src/coord/scope.c \
-	src/coord/scope.h \
 	src/coord/script_monitor.c \
 	src/coord/script_monitor.h \
 	src/coord/slot_waits.c \
 	src/coord/slot_waits.h \
-	src/coord/standin.c \
-	src/coord/standin.h \
 	src/coord/start.c \
 	src/coord/start.h \
 	src/coord/state.h \
@@ -121,11 +86,7 @@ src_libkula_a_SOURCES += \
 	src/coord/wait_replicas.c \
 	src/coord/wait_replicas.h \
 	src/coord/wait_track.c \
-	src/coord/wait_track.h \
-	src/coord/write_groups.c \
-	src/coord/write_groups.h \
-	src/coord/write_retry.c \
-	src/coord/write_retry.h
+	src/coord/wait_track.h
 src_libkula_a_SOURCES += \
 	src/coord/ordered/await.c \
 	src/coord/ordered/await.h \

@@ -10,8 +10,6 @@
 #include "command/packed.h"
 #include "coord/coord_link.h"
 #include "coord/lease_queue.h"
-#include "coord/loans.h"
-#include "coord/noop_writes.h"
 #include "coord/op_outbox.h"
 #include "coord/outcome.h"
 #include "coord/parts.h"
@@ -34,14 +32,9 @@ static const char text_uncertain[] =
 
 static const uint16_t transitions[] = {
     [STEP_FREE] = TO(RETRY),
-    [STEP_RETRY] = TO(RETRY) | TO(FORWARDED) | TO(FETCHING) | TO(BORROWING) |
-                   TO(COPIES) | TO(VERSIONS) | TO(PARTS) | TO(AWAIT) |
+    [STEP_RETRY] = TO(RETRY) | TO(FORWARDED) | TO(PARTS) | TO(AWAIT) |
                    TO(IN_SET) | TO(DONE),
     [STEP_FORWARDED] = TO(RETRY) | TO(DONE),
-    [STEP_FETCHING] = TO(RETRY) | TO(DONE),
-    [STEP_BORROWING] = TO(RETRY) | TO(DONE),
-    [STEP_COPIES] = TO(RETRY) | TO(DONE),
-    [STEP_VERSIONS] = TO(RETRY) | TO(DONE),
     [STEP_PARTS] = TO(RETRY) | TO(DONE),
     [STEP_AWAIT] = TO(DONE),
     [STEP_IN_SET] = TO(RETRY) | TO(DONE),
@@ -54,17 +47,11 @@ op_may_change_step(enum op_step from, enum op_step to)
     return (transitions[from] >> to & 1) != 0;
 }
 
-/* Return false if the op's present step needs only this data centre. The scope
- * of a forwarded command is not kept, so the ring's is assumed. */
+/* Return false if commands need only this data centre. An op's own scope is not
+ * kept, so the ring's is assumed. */
 static bool
-may_cross_wan(const struct coord *coord, const struct op *op)
+may_cross_wan(const struct replica *replica)
 {
-    const struct replica *replica = coord->replica;
-
-    if (op->step == STEP_COPIES)
-        return op_write(op)->quorum.scope != SCOPE_LOCAL;
-    if (op->step == STEP_VERSIONS)
-        return op_read(op)->quorum.scope != SCOPE_LOCAL;
     return atomic_load(&replica->scope) != SCOPE_LOCAL ||
            (replica_health(replica, replica->self) & PEER_AWAY) != 0;
 }
@@ -81,22 +68,17 @@ op_set_step(struct coord *coord, struct op *op, enum op_step step)
     if (op_waits(op, op->step)) coord->waiting_count--;
     if (UNLIKELY(op->waits_in != WAITS_ANYWHERE))
         slot_waits_leave(&coord->waits, op);
-    if (op->step == STEP_VERSIONS && op->is_pipelined)
-        noop_writes_leave(coord, op, step);
     if (op_waits(op, step)) {
         coord->waiting_count++;
         if (op->touched_count == 1) slot_waits_enter(&coord->waits, op);
     }
-    peer_ops_update(&coord->peer_ops, op, step);
     if (UNLIKELY(op->waiter != NULL) && step != STEP_RETRY)
         lease_queue_leave(coord, &op->waiter);
-    if (step == STEP_COPIES) op->is_unacked = true;
     if (step == STEP_DONE)
         admission_leave(&coord->admission,
                         UNLIKELY(coord->admission.more_eighths > 0) &&
-                            may_cross_wan(coord, op));
-    if (op->step == STEP_COPIES) loans_answered(coord, op, step);
-    if (op->step == STEP_AWAIT) mem_free(op_await(op));
+                            may_cross_wan(coord->replica));
+    if (op->step == STEP_AWAIT) mem_free(op->await);
     op->step = step;
 }
 
@@ -112,7 +94,7 @@ op_wait(struct coord *coord, struct op *op, uint32_t delay_ms)
 {
     op_set_step(coord, op, STEP_RETRY);
     op_set_timer(coord, op, delay_ms);
-    op->asked_count = 0;
+    op->asked = NULL;
     op->reply.used = 0;
     op_outbox_void(op);
     op_weigh(op);
@@ -206,7 +188,7 @@ new_op(struct coord *coord, const struct cmd_call *call)
     op->is_silent = (call->client->flags & silent) != 0;
     memset(&op->history, 0,
            offsetof(struct op, touched) - offsetof(struct op, history));
-    if (coord_is_ordered(coord)) op->set = (struct op_set){0};
+    op->set = (struct op_set){0};
     if (UNLIKELY(call->client->flags & CLIENT_RESTRICTED))
         keep_user(op, call->client);
     op->touched = &op->one;
@@ -319,8 +301,8 @@ join_slots(uint64_t *slots, const struct op *op, bool must_meet)
     return !must_meet;
 }
 
-/* Later requests on the link wait for this op's slots (ordering.c), so they
- * need as much time. */
+/* Later requests on the link wait for this op's slots (ordered/write.c), so
+ * they need as much time. */
 static void
 extend_followers(struct coord *coord, const struct op *first, uint32_t more_ms)
 {
@@ -448,7 +430,6 @@ op_error(struct coord *coord, struct op *op, const char *text)
 {
     op->reply.used = 0;
     buf_must_printf(&op->reply, "-%s\r\n", text);
-    if (op->step == STEP_COPIES) op_write(op)->is_told = false;
     op_outbox_void(op);
     if (op->asker.client != NULL && !op->is_uncounted &&
         !(op->spec->flags & CMD_ATTEMPT)) {
@@ -470,7 +451,7 @@ op_fail(struct coord *coord, struct op *op)
     return op_error(coord, op, op->is_write ? text_write : text_read);
 }
 
-/* ---- slots and peers ---- */
+/* ---- slots ---- */
 
 void
 op_note_slots(struct op *op, const struct cmd_call *call)
@@ -487,44 +468,6 @@ op_note_slots(struct op *op, const struct cmd_call *call)
             .slot = keys[i].slot, .db = keys[i].db, .hash = keys[i].hash};
     }
     op->touched_count = count;
-    op->is_fetched = false;
-}
-
-bool
-op_is_owned_by(const struct coord *coord, const struct op *op, uint32_t number)
-{
-    const struct ring_map *map = replica_map(coord->replica);
-    uint32_t i;
-
-    for (i = 0; i < op->touched_count; i++) {
-        if (!ring_list_owns(ring_map_list(map, op->touched[i].slot), number))
-            return false;
-    }
-    return true;
-}
-
-bool
-op_has_asked(const struct op *op, const struct link *link)
-{
-    uint32_t i;
-
-    for (i = 0; i < op->asked_count; i++) {
-        if (op->asked[i] == link) return true;
-    }
-    return false;
-}
-
-bool
-op_forget_asked(struct op *op, const struct link *link)
-{
-    uint32_t i;
-
-    for (i = 0; i < op->asked_count; i++) {
-        if (op->asked[i] != link) continue;
-        op->asked[i] = op->asked[--op->asked_count];
-        return true;
-    }
-    return false;
 }
 
 /* ---- the end ---- */
@@ -576,9 +519,7 @@ op_end(struct coord *coord, struct op *op)
     if (op->asker.client != NULL) count_latency(coord, op);
     op_set_step(coord, op, STEP_DONE);
     op->retry_ms = INT64_MAX;
-    op->asked_count = 0;
-    if (op->loans != NULL && op->out > 0)
-        op_set_timer(coord, op, LOAN_LINGER_MS);
+    op->asked = NULL;
     if (coord->waiting_count > 0) wake_behind(coord, op);
 }
 
@@ -601,7 +542,6 @@ free_op(struct coord *coord, struct op *op)
     }
     if (op->args.room > 4096) buf_deinit(&op->args);
     if (op->reply.room > 4096) buf_deinit(&op->reply);
-    if (op->before.room > 4096) buf_deinit(&op->before);
     if (op->behind.room > 0) buf_deinit(&op->behind);
     if (UNLIKELY(op->outbox.room > 4096)) buf_deinit(&op->outbox);
     op_set_step(coord, op, STEP_FREE);
@@ -612,10 +552,7 @@ free_op(struct coord *coord, struct op *op)
 void
 op_release(struct coord *coord, struct op *op)
 {
-    if (op->out > 0 || op->step != STEP_DONE) return;
-    if (op->is_unacked) loans_acked(coord, op);
-    if (op->loans != NULL) loans_end(coord, op);
-    if (op->asker.client == NULL) free_op(coord, op);
+    if (op->step == STEP_DONE && op->asker.client == NULL) free_op(coord, op);
 }
 
 void
@@ -627,16 +564,12 @@ op_free_pool(struct coord *coord)
         struct op *op = coord->pool[i];
 
         if (op->touched != &op->one) mem_free(op->touched);
-        if (op->step == STEP_AWAIT) mem_free(op_await(op));
+        if (op->step == STEP_AWAIT) mem_free(op->await);
         user_release(op->user);
-        mem_free(op->acked_by);
         lease_queue_leave(coord, &op->waiter);
-        if (op->loans != NULL) lease_queue_leave(coord, &op->loans->lease);
-        mem_free(op->loans);
         parts_free(op->parts);
         buf_deinit(&op->args);
         buf_deinit(&op->reply);
-        buf_deinit(&op->before);
         buf_deinit(&op->behind);
         buf_deinit(&op->outbox);
         mem_free(op);

@@ -148,7 +148,7 @@ op_outbox_turn(struct coord *coord)
 
     coord->is_tracking = is_tracking;
     for (op = coord->oldest; has_begun && op != NULL; op = op->newer) {
-        op->is_untracked = op->step == STEP_COPIES &&
+        op->is_untracked = op->step == STEP_IN_SET && op->is_write &&
                            op->spec->route != CMD_ROUTE_PEER_FLUSH &&
                            !has_invalidation(op);
         coord->has_untracked |= op->is_untracked;

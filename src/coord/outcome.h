@@ -19,9 +19,7 @@ enum outcome_kind {
     OUTCOME_FAILED, /* reply with NOQUORUM or UNCERTAIN */
     OUTCOME_WAIT,   /* route and run the command again after delay_ms */
     OUTCOME_RUN_AGAIN, /* the same, at once */
-    OUTCOME_RESEND,    /* send the write's copies again */
     OUTCOME_SCATTER,   /* start the parts that can start */
-    OUTCOME_RELEASE,   /* a copy was resolved: free the op if it was the last */
 };
 
 struct outcome {

@@ -23,11 +23,10 @@ oldest_holder(const struct coord *coord, const struct op *op)
     return oldest;
 }
 
-bool
-parking_is_needed(const struct coord *coord, const struct op *op)
+static bool
+must_park(const struct coord *coord, const struct op *op)
 {
-    return op->loans == NULL && !op_is_branch(op) &&
-           oldest_holder(coord, op).owner != 0;
+    return !op_is_branch(op) && oldest_holder(coord, op).owner != 0;
 }
 
 static bool
@@ -65,11 +64,11 @@ parking_wait(struct coord *coord, struct op *op, uint32_t delay_ms)
     struct holder holder;
 
     op_wait(coord, op, delay_ms);
-    if (!wants_lease && op->waiter == NULL && parking_is_needed(coord, op))
+    if (!wants_lease && op->waiter == NULL && must_park(coord, op))
         op->waiter = lease_queue_enter(
             coord, op, (struct lease_request){.kind = LEASE_COMMAND});
     /* Look again after entering: a release before that has woken nobody. */
-    if (!wants_lease && !parking_is_needed(coord, op)) {
+    if (!wants_lease && !must_park(coord, op)) {
         if (op->waiter != NULL) lease_queue_leave(coord, &op->waiter);
         return outcome_none();
     }

@@ -11,8 +11,6 @@
 
 #include "coord/state.h"
 
-/* Return true if a transaction has leased one of the op's slots. */
-bool parking_is_needed(const struct coord *coord, const struct op *op);
 /* Carry out OUTCOME_WAIT, and park the op if that is needed. */
 WARN_UNUSED struct outcome parking_wait(struct coord *coord, struct op *op,
                                         uint32_t delay_ms);

@@ -145,7 +145,7 @@ participant_stage(struct coord *coord, struct cmd_call *call)
         ((head.flags & BRANCH_WRITES) && !cmd_check_log(call)))
         return execute_finish(coord, call, start);
     call->stage = &branch->staged;
-    return execute_stage(coord, call, (head.flags & BRANCH_WRITES) != 0);
+    return execute_local(coord, call);
 }
 
 /* ---- renewal and end ---- */

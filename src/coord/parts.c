@@ -39,8 +39,7 @@ parts_add(struct parts *parts, uint32_t number)
 {
     struct part *part;
 
-    if (parts->count == PARTS_MAX && parts->join != JOIN_SEQUENCE &&
-        parts->join != JOIN_TRANSACTION)
+    if (parts->count == PARTS_MAX && parts->join != JOIN_TRANSACTION)
         return NULL;
     if (parts->count == parts->room) {
         parts->room = parts->room > 0 ? 2 * parts->room : 4;
@@ -77,7 +76,7 @@ parts_add_command(struct parts *parts, uint32_t number, uint32_t db,
 bool
 parts_is_sequential(const struct parts *parts)
 {
-    return parts->join >= JOIN_SEQUENCE && parts->join <= JOIN_WATCH;
+    return parts->join >= JOIN_STEPS && parts->join <= JOIN_WATCH;
 }
 
 bool

@@ -16,9 +16,8 @@ enum join {
     JOIN_VALUES, /* arrays: their elements, in the order of the keys */
     JOIN_OK,
     /* One after another, each routed like a client's command. */
-    JOIN_SEQUENCE, /* an array of the replies */
-    JOIN_STEPS,    /* steps of a SCAN: the last reply */
-    JOIN_WATCH,    /* one KULA.WATCH: see transaction.h */
+    JOIN_STEPS, /* steps of a SCAN: the last reply */
+    JOIN_WATCH, /* one KULA.WATCH: see transaction.h */
     /* In parallel, each at the node that it names. */
     JOIN_ALL,   /* {slots served, 0}: OK */
     JOIN_COUNT, /* {slots served, integer}: their sum */
@@ -37,9 +36,8 @@ struct part {
     struct buf args; /* in wire form; moves to its op when it starts */
     uint32_t arg_count;
     struct buf reply;
-    size_t at;                    /* how much of it the merge has consumed */
-    const struct ring_list *list; /* of its first key */
-    uint64_t set;                 /* of its keys, with ordered replication */
+    size_t at;    /* how much of it the merge has consumed */
+    uint64_t set; /* of its keys */
     uint8_t db;
 };
 
@@ -53,7 +51,6 @@ struct parts {
     uint32_t key_count;
     uint8_t proto;
     bool is_starting;     /* the dispatcher is starting parts */
-    bool is_legacy;       /* an older node takes part: see broadcast.h */
     uint32_t here;        /* how many finished as soon as they were started */
     uint64_t reply_bytes; /* expected, if they are many */
     uint32_t slot_count;  /* of a broadcast read: how many it must serve */

@@ -10,25 +10,6 @@
 #include "coord/ordered/request.h"
 
 static bool
-key_of_copy(const struct coord *coord, struct bytes payload,
-            struct store_key *key)
-{
-    struct wire_reader reader = wire_reader(payload);
-    uint8_t flags = wire_u8(&reader);
-    uint64_t db;
-    struct bytes name;
-
-    if (flags & COPY_HINT) return false;
-    (void)wire_varint(&reader);   /* how many */
-    (void)wire_take(&reader, 14); /* list hash, tenure; kind, flags */
-    db = wire_varint(&reader);
-    name = wire_bytes(&reader);
-    if (reader.is_bad || db >= STORE_DBS) return false;
-    *key = store_key(coord->store, (uint32_t)db, name);
-    return true;
-}
-
-static bool
 key_of_request(const struct coord *coord, struct bytes payload,
                struct store_key *key)
 {
@@ -36,7 +17,7 @@ key_of_request(const struct coord *coord, struct bytes payload,
     struct request_head head;
     struct bytes name;
 
-    if (coord_is_ordered(coord)) (void)request_read_set(&reader);
+    (void)request_read_set(&reader);
     head = request_read_head(&reader);
     if (head.arg_count < 2) return false;
     (void)wire_bytes(&reader); /* the command's name */
@@ -44,21 +25,6 @@ key_of_request(const struct coord *coord, struct bytes payload,
     if (reader.is_bad || head.db >= STORE_DBS) return false;
     *key = store_key(coord->store, head.db, name);
     return true;
-}
-
-static bool
-key_of_query(const struct coord *coord, const struct frame *frame,
-             struct store_key *key)
-{
-    struct wire_reader reader = wire_reader(frame->payload);
-    uint64_t slot;
-
-    if (frame->type == FRAME_VERSIONS)
-        (void)wire_varint(&reader); /* how many */
-    slot = wire_varint(&reader);
-    *key =
-        (struct store_key){.hash = wire_u64(&reader), .slot = (uint32_t)slot};
-    return !reader.is_bad && slot < coord->replica->slot_count;
 }
 
 static void
@@ -74,16 +40,8 @@ key_of(const struct coord *coord, const struct frame *frame,
        struct store_key *key)
 {
     switch (frame->type) {
-    case FRAME_COPY: return key_of_copy(coord, frame->payload, key);
-    case FRAME_REQUEST:
-    case FRAME_READ: return key_of_request(coord, frame->payload, key);
-    case FRAME_VERSIONS:
-    case FRAME_PEEK: return key_of_query(coord, frame, key);
-    case FRAME_PEEK_ANSWER:
-    case FRAME_REPLY:
-    case FRAME_VERSIONS_ANSWER:
-        expect_op(coord, frame->request_id);
-        return false;
+    case FRAME_REQUEST: return key_of_request(coord, frame->payload, key);
+    case FRAME_REPLY: expect_op(coord, frame->request_id); return false;
     default: return false;
     }
 }
@@ -113,8 +71,6 @@ prefetch_slot(const struct coord *coord, uint32_t slot)
 {
     const struct ring_map *map = replica_map(coord->replica);
 
-    __builtin_prefetch(&coord->replica->slots[slot], 1);
-    __builtin_prefetch(&coord->replica->under_way[slot], 1);
     __builtin_prefetch(&coord->waits.in[slot]);
     if (map != NULL) ring_map_prefetch(map, slot);
 }

@@ -84,14 +84,13 @@ run_call(struct coord *coord, struct cmd_call *call)
     /* a branch is checked when it is staged */
     bool is_branch = cmd_route_is_branch(call->spec->route);
 
-    coord->asker.is_unordered = is_branch;
     coord->reply.proto = coord->proxy.proto;
     coord->reply.errors = 0;
     coord->reply.most =
         start + (is_branch ? REPLY_MOST : coord_reply_most(coord));
     coord->env->ticks = ticks_now();
     /* A set logs such a refusal: ordered/write.c. */
-    if (!has_run && !is_branch && !coord_is_ordered(coord) &&
+    if (!has_run && !is_branch && coord_is_alone(coord) &&
         (((call->spec->flags & CMD_DENYOOM) && !cmd_check_room(call)) ||
          ((call->spec->flags & CMD_WRITE) && !cmd_check_log(call)))) {
         return execute_finish(coord, call, start);
@@ -122,18 +121,6 @@ is_for_peers(const struct cmd_spec *spec)
            (spec->flags & (CMD_INTERNAL | CMD_WHOLE)) != 0;
 }
 
-static bool
-lists_agree(const struct coord *coord, const struct frame *frame,
-            const struct cmd_call *call)
-{
-    const struct ring_map *map = replica_map(coord->replica);
-    uint32_t count;
-    const struct store_key *keys = cmd_located_keys(call, &count);
-
-    return frame->list_hash == 0 || count == 0 ||
-           ring_map_list(map, keys[0].slot)->hash == frame->list_hash;
-}
-
 static struct outcome
 refuse(struct coord *coord, struct link *link, const struct frame *frame,
        enum reply_status why)
@@ -153,8 +140,7 @@ struct outcome
 proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
 {
     struct wire_reader reader = wire_reader(frame->payload);
-    struct op_set set = coord_is_ordered(coord) ? request_read_set(&reader)
-                                                : (struct op_set){0};
+    struct op_set set = request_read_set(&reader);
     struct request_head head = request_read_head(&reader);
     struct quorum own = {.r = head.r, .w = head.w};
     uint32_t count = (uint32_t)head.arg_count;
@@ -196,8 +182,6 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
         .link = link,
         .request_id = frame->request_id,
         .hops = (uint8_t)(head.hops + 1),
-        .is_loading = (head.flags & REQUEST_LOADING) != 0,
-        .is_direct = frame->type == FRAME_READ,
         .rested_ms = coord_now(coord) + HOPS_REST_MS,
         .deadline_ms = coord_now(coord) + frame->timeout_ms - age,
     };
@@ -212,12 +196,6 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
     }
     /* If it were refused, the client's next command could overtake it. */
     if (UNLIKELY(coord_link_is_backlogged(link)))
-        return route_wait_behind(coord, &call);
-    if (UNLIKELY(!coord_is_ordered(coord) &&
-                 !lists_agree(coord, frame, &call))) {
-        coord->effects.exchange(coord->effects.self,
-                                coord_link_of(link)->number);
-        return route_wait_behind(coord, &call);
-    }
+        return route_wait(coord, &call);
     return run_call(coord, &call);
 }

@@ -1,14 +1,7 @@
-/*
- * "Can reach" asks about open links and decides whether a write runs now. "Is
- * lost" asks the failure detector and decides whether it is worth waiting.
- */
 #include "coord/quorum.h"
 
 #include "coord/coord_link.h"
-#include "coord/scope.h"
 #include "coord/state.h"
-
-enum { UNFILLABLE_MS = 1000 }; /* then the survivors are asked again first */
 
 /* ---- what is needed ---- */
 
@@ -98,8 +91,8 @@ quorum_needs_no_copy(const struct cmd_call *call)
 
 /* ---- what can be reached now ---- */
 
-bool
-quorum_is_standin_fit(const struct coord *coord, uint32_t number)
+static bool
+is_standin_fit(const struct coord *coord, uint32_t number)
 {
     return number != coord->replica->self &&
            coord_link_is_usable(coord, number) &&
@@ -117,73 +110,10 @@ quorum_standins(const struct coord *coord, uint32_t slot, uint16_t *out,
 
     for (i = 0; i < count && fit < room; i++) {
         if (numbers[i] == coord->replica->self ||
-            quorum_is_standin_fit(coord, numbers[i]))
+            is_standin_fit(coord, numbers[i]))
             out[fit++] = numbers[i];
     }
     return fit;
-}
-
-static uint32_t
-standins_count(const struct coord *coord, uint32_t slot)
-{
-    uint16_t fit[STANDINS_MAX];
-    uint32_t count = quorum_standins(coord, slot, fit, STANDINS_MAX), i;
-    uint32_t others = 0;
-
-    for (i = 0; i < count; i++)
-        others += fit[i] != coord->replica->self;
-    return others;
-}
-
-/* Count the owners that can be sent a copy now, up to `most`. */
-static uint32_t
-owners_with_room(const struct coord *coord, const struct ring_list *list,
-                 uint32_t most)
-{
-    uint32_t reached = 0, i;
-
-    for (i = 0; i < list->count && reached < most; i++)
-        reached += coord_link_has_room(coord, list->owners[i]);
-    return reached;
-}
-
-bool
-quorum_lacks_owners(const struct coord *coord, uint32_t slot)
-{
-    const struct ring_list *list =
-        ring_map_list(replica_map(coord->replica), slot);
-    uint32_t w = replica_w(coord->replica, list);
-
-    return owners_with_room(coord, list, w) < w;
-}
-
-bool
-quorum_can_reach(struct coord *coord, const struct cmd_call *call)
-{
-    const struct ring_map *map = replica_map(coord->replica);
-    uint32_t count, i;
-    const struct store_key *keys = cmd_located_keys(call, &count);
-
-    coord->exec.lacks_owners = false;
-    for (i = 0; i < count; i++) {
-        const struct ring_list *list = ring_map_list(map, keys[i].slot);
-        uint32_t w = replica_cut(coord->exec.quorum.w, list);
-        uint32_t ring_w = replica_w(coord->replica, list);
-        uint32_t reached =
-            owners_with_room(coord, list, w > ring_w ? w : ring_w);
-
-        if (coord->exec.quorum.mode != MODE_STRICT) {
-            coord->exec.lacks_owners |= reached < ring_w;
-            if (reached < w) reached += standins_count(coord, keys[i].slot);
-        }
-        if (reached < w) return false;
-        if (UNLIKELY(coord->exec.quorum.scope == SCOPE_EACH) &&
-            replica_each_lacking(
-                coord->replica, list, w,
-                scope_select(coord, list, coord_link_has_room)) != 0)
-            return false;
-    }
-    return true;
 }
 
 /* ---- what survives ---- */
@@ -207,22 +137,6 @@ quorum_survivors(const struct coord *coord, const uint16_t *numbers,
     return survivors;
 }
 
-/* Return true if the surviving owners have just failed to grant a full tenure.
- * A write that waited for one would hold up those behind it in its slot. */
-static bool
-is_unfillable(const struct coord *coord, uint32_t slot)
-{
-    const struct slot_state *state = &coord->replica->slots[slot];
-    bool is;
-
-    store_lock(coord->store, slot);
-    is = state->tenure != TENURE_NONE && state->is_lacking &&
-         state->is_unfillable &&
-         coord_wall(coord) < stamp_wall_ms(state->promised) + UNFILLABLE_MS;
-    store_unlock(coord->store, slot);
-    return is;
-}
-
 static bool
 is_lost_in(const struct coord *coord, const struct cmd_call *call,
            struct quorum quorum, uint32_t slot)
@@ -234,15 +148,10 @@ is_lost_in(const struct coord *coord, const struct cmd_call *call,
     uint16_t standins[STANDINS_MAX];
 
     if (owners == list->count) return false;
-    if (quorum.scope == SCOPE_EACH &&
-        replica_each_lacking(
-            coord->replica, list, call->spec->flags & CMD_WRITE ? w : quorum.r,
-            scope_select(coord, list, quorum_is_survivor)) != 0)
-        return true;
     if (!(call->spec->flags & CMD_WRITE))
         return owners < replica_cut(quorum.r, list);
     if (quorum.mode == MODE_STRICT) {
-        return owners < w || is_unfillable(coord, slot) ||
+        return owners < w ||
                owners < replica_overlap(list->count,
                                         replica_w(coord->replica, list));
     }

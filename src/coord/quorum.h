@@ -16,13 +16,6 @@ struct quorum quorum_of_call(const struct coord *coord,
 /* Return true if the write can run without a current copy of its keys. */
 bool quorum_needs_no_copy(const struct cmd_call *call);
 
-/* Return true if each written slot has W (of coord->exec.quorum) nodes that can
- * be sent a copy now, this one included. Sets coord->exec.lacks_owners. */
-bool quorum_can_reach(struct coord *coord, const struct cmd_call *call);
-/* Return true if fewer owners than the ring's W can be sent a copy now. */
-bool quorum_lacks_owners(const struct coord *coord, uint32_t slot);
-/* Return true if another member can serve as a stand-in now. */
-bool quorum_is_standin_fit(const struct coord *coord, uint32_t number);
 /* List the slot's usable stand-ins in order, this node included. */
 uint32_t quorum_standins(const struct coord *coord, uint32_t slot,
                          uint16_t *out, uint32_t room);
@@ -35,16 +28,5 @@ uint32_t quorum_survivors(const struct coord *coord, const uint16_t *numbers,
 /* Return true if too few members survive for this node to run the command, so
  * that waiting is pointless. */
 bool quorum_is_lost(const struct coord *coord, const struct cmd_call *call);
-
-/* Return true if a write with this quorum runs as under a short tenure. With
- * W = N every tenure is short, but W copies exclude other holders by
- * themselves. The slot must be locked. */
-static inline bool
-quorum_is_short(const struct coord *coord, struct quorum quorum, uint32_t slot)
-{
-    const struct slot_state *state = &coord->replica->slots[slot];
-
-    return state->is_short && state->is_lacking && quorum.mode != MODE_STRICT;
-}
 
 #endif

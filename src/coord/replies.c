@@ -1,9 +1,7 @@
 /*
- * With `appendfsync always` a copy counts only when it is on disk. The reply of
- * the executing node counts as its copy, and a read may show what others have
- * just written. So a REPLY is held ("parked") until everything appended before
- * it is synced. Copies leave at once, so that the disks work in parallel.
- * REPLY_EXECUTED is not used then: it refers to the frame just before it.
+ * With `appendfsync always`, a reply may show writes that are not on disk here
+ * yet. So a REPLY is held ("parked") until everything appended before it is
+ * synced.
  */
 #include "coord/replies.h"
 
@@ -62,12 +60,6 @@ replies_check_logged(const struct coord *coord, struct op *op)
                     log_error_text(log));
 }
 
-bool
-replies_may_be_held(const struct coord *coord)
-{
-    return strict_log(coord) != NULL;
-}
-
 /* Return false if the reply need not wait. */
 static bool
 park(struct coord *coord, struct link *link, uint64_t request_id,
@@ -112,11 +104,22 @@ write_reply(struct coord *coord, struct link *link, uint64_t request_id,
     coord->effects.wake(coord->effects.self, link);
 }
 
+/* Return the extra time for a large reply. It covers rebuilding a collection.
+ */
+static uint32_t
+extra_ms(size_t bytes)
+{
+    enum { LARGE_BYTES = 1 << 20, BYTES_PER_MS = 2048 };
+
+    if (LIKELY(bytes < LARGE_BYTES)) return 0;
+    return (uint32_t)min_u64(bytes / BYTES_PER_MS, REPLY_MORE_MAX_MS);
+}
+
 void
 replies_send(struct coord *coord, struct link *link, uint64_t request_id,
              enum reply_status status, struct bytes text, uint32_t spent)
 {
-    uint32_t more_ms = replies_more_ms(coord, text.size);
+    uint32_t more_ms = extra_ms(text.size);
 
     if (more_ms > 0)
         write_reply(coord, link, request_id, REPLY_WAITING, BYTES_LIT(""),
@@ -145,8 +148,7 @@ replies_turn(struct coord *coord)
     while (*at != NULL && (log == NULL || may_send(coord, log, (*at)->until))) {
         struct parked *parked = *at;
 
-        if (parked->link != NULL &&
-            link_unsent(parked->link) > COPIES_UNSENT_MOST) {
+        if (parked->link != NULL && link_unsent(parked->link) > BACKLOG_BYTES) {
             last = parked;
             at = &parked->next;
             continue;

@@ -5,7 +5,7 @@
  * REPLY_AGAIN, REPLY_LATE and REPLY_WAITING)
  *
  * The frame's list hash field has the time spent on the command, in units of
- * 100 ns. Older nodes send 0, and ignore it. In REPLY_WAITING it has the
+ * 100 ns. In REPLY_WAITING it has the
  * milliseconds that the asker is to wait beyond a new timeout.
  */
 #ifndef COORD_REPLIES_H
@@ -15,34 +15,16 @@
 
 enum reply_status {
     REPLY_DONE = 0,
-    REPLY_EXECUTED = 1,    /* done if the asker accepted the preceding copy */
-    REPLY_AGAIN = 2,       /* not run: this node cannot route it yet */
-    REPLY_LATE = 3,        /* not run: the deadline has passed */
-    REPLY_ELSEWHERE = 4,   /* done, and other nodes ran some of it */
-    REPLY_WAITING = 5,     /* it needs more time; another REPLY follows */
-    REPLY_UNCONFIRMED = 6, /* to READ; the u64 version that was read follows */
+    REPLY_AGAIN = 2,   /* not run: this node cannot route it yet */
+    REPLY_LATE = 3,    /* not run: the deadline has passed */
+    REPLY_WAITING = 5, /* it needs more time; another REPLY follows */
     /* Higher ones are in enum verdict_of_set. */
 };
 
 enum { REPLY_MORE_MAX_MS = 10 * 60 * 1000 };
 
-/* Return the extra time for a value that a command has produced, or 0 if it is
- * small or the ring has older nodes. It covers rebuilding a collection. */
-static inline uint32_t
-replies_more_ms(const struct coord *coord, size_t bytes)
-{
-    enum { LARGE_BYTES = 1 << 20, BYTES_PER_MS = 2048 };
-
-    if (LIKELY(bytes < LARGE_BYTES) ||
-        atomic_load(&coord->env->shared->lacks_collections))
-        return 0;
-    return (uint32_t)min_u64(bytes / BYTES_PER_MS, REPLY_MORE_MAX_MS);
-}
-
 void replies_send(struct coord *coord, struct link *link, uint64_t request_id,
                   enum reply_status status, struct bytes text, uint32_t spent);
-/* Return true if replies may have to wait for a sync. */
-bool replies_may_be_held(const struct coord *coord);
 /* Replace the reply of a write that ran here if the log has failed. */
 void replies_check_logged(const struct coord *coord, struct op *op);
 /* Send the held replies that the log now covers. */

@@ -231,7 +231,6 @@ reply_merge(struct parts *parts, uint64_t dice, struct buf *out)
     case JOIN_VALUES: join_values(parts, out); break;
     case JOIN_OK:
     case JOIN_ALL: buf_must_printf(out, "+OK\r\n"); break;
-    case JOIN_SEQUENCE: concatenate(parts, parts->count, out); break;
     case JOIN_STEPS: join_steps(parts, out); break;
     case JOIN_WATCH:
     case JOIN_TRANSACTION: break; /* their modules read the replies */

@@ -5,7 +5,6 @@
 #include "coord/scatter_gather.h"
 
 #include "base/hash.h"
-#include "coord/broadcast.h"
 #include "coord/coord_link.h"
 #include "coord/cross.h"
 #include "coord/forward.h"
@@ -26,22 +25,11 @@ enum {
 
 /* ---- scattering ---- */
 
+/* The parent's deadline may be far off for WAIT, and is extended by each round
+ * of a transaction. */
 static bool
-has_failed(const struct part *part)
+has_own_deadline(const struct parts *parts)
 {
-    struct bytes reply = buf_bytes(&part->reply);
-
-    return reply.size > 4 && (memcmp(reply.data, "-NOQ", 4) == 0 ||
-                              memcmp(reply.data, "-UNC", 4) == 0);
-}
-
-/* Parts of WAIT have their own deadline, because the parent's may be far off.
- * So does each command of a sequence, until one has timed out. */
-static bool
-has_own_deadline(const struct parts *parts, uint32_t at)
-{
-    if (parts->join == JOIN_SEQUENCE)
-        return at == 0 || !has_failed(&parts->part[at - 1]);
     return parts->join == JOIN_LEAST || parts->join == JOIN_TRANSACTION;
 }
 
@@ -105,7 +93,7 @@ new_part(struct coord *coord, struct op *parent, uint32_t at,
     };
     if (spec != NULL) asker->deadline_ms += op_extra_ms(call);
     if (asker->deadline_ms > parent->asker.deadline_ms &&
-        !has_own_deadline(parent->parts, at))
+        !has_own_deadline(parent->parts))
         asker->deadline_ms = parent->asker.deadline_ms;
     coord->op = NULL;
     op = op_for_call(coord, call);
@@ -126,7 +114,7 @@ scatter_gather_start_next(struct coord *coord, struct op *op)
     if (!parts_is_remote(op->parts, at, coord_self(coord)))
         return proxy_run_op(coord, part);
     if (coord_link_is_usable(coord, number))
-        return forward_call(coord, &call, number, false);
+        return forward_call(coord, &call, number);
     if (part->is_write) return outcome_of(part, OUTCOME_FAILED);
     op_set_reply(part, PARTS_UNANSWERED);
     return outcome_of(part, OUTCOME_DONE);
@@ -153,10 +141,6 @@ scatter_gather_collect(const struct op *part)
 static struct outcome
 join_failed(struct op *op, const struct part *failed)
 {
-    if (broadcast_is_unsupported(buf_bytes(&failed->reply))) {
-        op->parts->is_legacy = true;
-        return outcome_wait(op, 0);
-    }
     if (op->is_write && reply_merge_may_have_run(op->parts))
         op_mark(op, OP_HAS_RUN);
     if (op_has(op, OP_HAS_RUN) || failed->reply.used == 0)

@@ -1,7 +1,7 @@
 /*
  * slot_waits.h - count waiting operations (see op_waits) by slot.
  *
- * During a failover thousands of requests may wait for a tenure. The counts
+ * During a failover thousands of requests may wait for a primary. The counts
  * tell a new request whether any of its slot is ahead of it, and let a finished
  * one wake only those of its own slots.
  */

@@ -8,6 +8,7 @@
 #include "coord/flush_all.h"
 #include "coord/keyed.h"
 #include "coord/keyspace.h"
+#include "coord/ordered/route.h"
 #include "coord/participant.h"
 #include "coord/transaction.h"
 #include "coord/wait_replicas.h"
@@ -27,7 +28,7 @@ start_keyless(struct coord *coord, struct cmd_call *call)
     case CMD_ROUTE_FLUSH_ALL: return flush_all_run(coord, call, -1);
     case CMD_ROUTE_WAIT: return wait_replicas_run(coord, call);
     case CMD_ROUTE_PEER_READ: return keyspace_serve(coord, call);
-    case CMD_ROUTE_PEER_FLUSH: return flush_all_serve(coord, call);
+    case CMD_ROUTE_PEER_FLUSH: return set_route_flush(coord, call);
     case CMD_ROUTE_PEER_WAIT: return wait_replicas_serve(coord, call);
     case CMD_ROUTE_BY_KEYS:
     case CMD_ROUTE_SPLIT:

@@ -7,13 +7,9 @@
 #include "coord/coord_link.h"
 #include "coord/cross.h"
 #include "coord/dispatch.h"
-#include "coord/forward.h"
-#include "coord/hedge.h"
-#include "coord/loans.h"
 #include "coord/op.h"
 #include "coord/ordered/turn.h"
 #include "coord/outcome.h"
-#include "coord/quorum_read.h"
 #include "coord/slot_waits.h"
 #include "coord/state.h"
 #include "coord/wait_replicas.h"
@@ -22,9 +18,8 @@
 static bool
 awaits_busy_peer(const struct coord *coord, const struct op *op)
 {
-    return op->step == STEP_FORWARDED && op->asked_count > 0 &&
-           op->asked[0]->busy_ms != 0 &&
-           coord_now(coord) - op->asked[0]->busy_ms < LINK_SILENT_MS;
+    return op->asked != NULL && op->asked->busy_ms != 0 &&
+           coord_now(coord) - op->asked->busy_ms < LINK_SILENT_MS;
 }
 
 /* Deadlines are not in the order of age: a peer's request has less time left
@@ -45,7 +40,7 @@ time_out(struct coord *coord, int64_t now_ms)
         if (op->step == STEP_DONE) continue;
         if (op->step == STEP_PARTS && due_ms <= now_ms) {
             due_ms = now_ms + RETRY_MS; /* its parts time out themselves */
-        } else if (due_ms <= now_ms && coord_is_ordered(coord) &&
+        } else if (due_ms <= now_ms && coord_has_bus(coord) &&
                    set_turn_extends(coord, op)) {
             due_ms = op->asker.deadline_ms;
         } else if (due_ms <= now_ms) {
@@ -73,23 +68,16 @@ fire(struct coord *coord, struct op *op)
     op->retry_ms = INT64_MAX;
     switch (op->step) {
     case STEP_RETRY:
-        if (coord_is_ordered(coord) && is_abandoned_attempt(op))
-            return outcome_of(op, OUTCOME_FAILED);
+        if (is_abandoned_attempt(op)) return outcome_of(op, OUTCOME_FAILED);
         if (coord_link_is_backlogged(op->asker.link))
             return outcome_wait(op, RETRY_MS);
         return outcome_of(op, OUTCOME_RUN_AGAIN);
-    case STEP_COPIES: return outcome_of(op, OUTCOME_RESEND);
-    case STEP_VERSIONS: return quorum_read_ask(coord, op);
-    case STEP_DONE: /* stop waiting for its last copies */
-        if (op->loans != NULL) loans_end(coord, op);
-        break;
     case STEP_PARTS:
         if (op->cross != NULL) return cross_timer(coord, op);
         break;
     case STEP_FREE:
     case STEP_FORWARDED:
-    case STEP_FETCHING:
-    case STEP_BORROWING:
+    case STEP_DONE:
     case STEP_IN_SET:
     case STEP_AWAIT: break;
     }
@@ -101,10 +89,6 @@ static bool
 is_woken(struct coord *coord, const struct op *op, bool is_all)
 {
     if (UNLIKELY(op->waiter != NULL)) return leases_is_ready(op->waiter);
-    if (op->step == STEP_DONE) return false;
-    if (op->loans != NULL && op->loans->lease != NULL &&
-        leases_is_ready(op->loans->lease))
-        return true;
     return (is_all && op->cross == NULL) ||
            slot_waits_is_woken(&coord->waits, op);
 }
@@ -132,36 +116,6 @@ retry(struct coord *coord, int64_t now_ms)
     }
 }
 
-static void
-hedge_one(struct coord *coord, struct op *op, struct op_hedge *hedge)
-{
-    if (!hedge_is_allowed(coord, op, hedge)) return;
-    if (op->step == STEP_FORWARDED ? forward_hedge(coord, op)
-                                   : quorum_read_hedge(coord, op))
-        hedge_spend(coord);
-}
-
-/* Stop at the first op that asked just now: nearly all younger ones asked even
- * later. */
-static void
-hedge_late(struct coord *coord, int64_t now_ms)
-{
-    struct op *op;
-
-    coord->hedge_ms = INT64_MAX;
-    for (op = coord->oldest; op != NULL; op = op->newer) {
-        struct op_hedge *hedge = hedge_of(op);
-
-        if (hedge == NULL) continue;
-        if (hedge->late_ms <= now_ms) {
-            hedge_one(coord, op, hedge);
-        } else if (hedge->late_ms < coord->hedge_ms) {
-            coord->hedge_ms = hedge->late_ms;
-            if (now_ms - hedge->asked_ms < HEDGE_LEAST_MS) return;
-        }
-    }
-}
-
 void
 timers_turn(struct coord *coord)
 {
@@ -169,7 +123,6 @@ timers_turn(struct coord *coord)
 
     if (coord->deadline_ms <= now_ms) time_out(coord, now_ms);
     if (coord->is_changed || coord->retry_ms <= now_ms) retry(coord, now_ms);
-    if (coord->hedge_ms <= now_ms) hedge_late(coord, now_ms);
 }
 
 void

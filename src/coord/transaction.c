@@ -3,7 +3,6 @@
  */
 #include "coord/transaction.h"
 
-#include "base/number.h"
 #include "command/call_stats.h"
 #include "command/multi.h"
 #include "command/packed.h"
@@ -18,21 +17,6 @@
 
 #define ABORTED "EXECABORT Transaction discarded because of: "
 
-static bool
-owns_keys(const struct coord *coord, const struct cmd_call *call)
-{
-    const struct ring_map *map = replica_map(coord->replica);
-    uint32_t count, i;
-    const struct store_key *keys = cmd_located_keys(call, &count);
-
-    for (i = 0; map != NULL && i < count; i++) {
-        if (!ring_list_owns(ring_map_list(map, keys[i].slot),
-                            coord->replica->self))
-            return false;
-    }
-    return map != NULL;
-}
-
 struct outcome
 transaction_watch(struct coord *coord, struct cmd_call *call)
 {
@@ -42,11 +26,6 @@ transaction_watch(struct coord *coord, struct cmd_call *call)
     /* Not left to the handler, which would first wait for leased keys. */
     if (call->client->flags & CLIENT_MULTI)
         return execute_refuse(coord, call, MULTI_WATCH_TEXT);
-    if (!cross_is_allowed(coord)) {
-        if (owns_keys(coord, call)) return execute_local(coord, call);
-        return execute_refuse(coord, call,
-                              "ERR WATCH needs a node that owns the keys");
-    }
     if (!op_keep_call(coord, call))
         return op_error(coord, coord->op, "ERR out of memory");
     call->client->flags |= CLIENT_BARRIER;
@@ -113,31 +92,6 @@ abort_exec(struct coord *coord, struct cmd_call *call, const char *text)
     return execute_refuse(coord, call, text);
 }
 
-static struct outcome
-run_sequence(struct coord *coord, struct cmd_call *call)
-{
-    struct client *client = call->client;
-    struct parts *parts;
-    uint32_t db = client->db, i;
-
-    parts = parts_new(JOIN_SEQUENCE, client->proto);
-    for (i = 0; i < packed_count(client); i++) {
-        const struct cmd_spec *spec;
-        uint32_t arg_count;
-        const struct bytes *args = packed_at(client, i, &spec, &arg_count);
-        int64_t to;
-
-        parts_add_command(parts, RING_NOBODY, db, args, arg_count);
-        if (spec->route == CMD_ROUTE_SELECT && number_parse_int(args[1], &to) &&
-            to >= 0 && to < STORE_DBS) {
-            db = (uint32_t)to;
-        }
-    }
-    packed_leave(call);
-    call->is_counted = true; /* below feature level 3 its parts are not */
-    return op_scatter(coord, op_for_call(coord, call), parts);
-}
-
 static bool
 refuses_spanning(const struct coord *coord)
 {
@@ -145,37 +99,20 @@ refuses_spanning(const struct coord *coord)
            SPANNING_REFUSE;
 }
 
-/* Keys that only avoid loans are routed as one command, which can be passed to
- * the home data centre. But they too may commit in parts. */
-static bool
-is_spanning(const struct coord *coord, const struct cmd_call *packed)
-{
-    return !route_has_one_list(coord, packed->keys, packed->key_count) ||
-           (route_avoids_loans(coord, packed->keys, packed->key_count) &&
-            refuses_spanning(coord));
-}
-
 /* Run a transaction that one node cannot run as one command. */
 static struct outcome
 run_spanning(struct coord *coord, struct cmd_call *call,
-             struct cmd_call *packed, bool is_mixed)
+             struct cmd_call *packed)
 {
     struct client *client = call->client;
     struct outcome outcome;
 
-    if (client->watched_count > 0 && !cross_is_allowed(coord)) {
-        return abort_exec(
-            coord, call,
-            is_mixed ? ABORTED "watched keys and commands over all keys"
-                     : ABORTED "watched keys with different owners");
-    }
     if (!coord_is_alone(coord) && refuses_spanning(coord)) {
         return abort_exec(coord, call,
                           ABORTED
                           "keys with different owners (exec-spanning refuse)");
     }
     stat_add(&coord->stats.exec_spanning);
-    if (!cross_is_allowed(coord)) return run_sequence(coord, call);
     if (!op_keep_call(coord, packed)) {
         outcome = op_error(coord, coord->op, "ERR out of memory");
     } else {
@@ -203,8 +140,9 @@ run_packed(struct coord *coord, struct cmd_call *call, bool is_mixed)
     if (!cmd_locate(&packed, false)) {
         outcome = abort_exec(coord, call, ABORTED "out of memory");
     } else if (is_mixed ||
-               (!coord_is_alone(coord) && is_spanning(coord, &packed))) {
-        outcome = run_spanning(coord, call, &packed, is_mixed);
+               (!coord_is_alone(coord) &&
+                !route_has_one_list(coord, packed.keys, packed.key_count))) {
+        outcome = run_spanning(coord, call, &packed);
     } else {
         outcome = keyed_run(coord, &packed);
         call->is_taken = packed.is_taken;

@@ -2,7 +2,7 @@
  * The links of one worker: opening, frames in, silence, losing.
  *
  *   frame type   16 .. 31   coord/ of this worker
- *                32 .. 47   questions: answered here; answers: the keeper's
+ *                32 .. 47   the replica sets, and eviction
  *                48 .. 63   members, under the ring's lock
  *
  * coord/ knows a link from the moment that it is open, its peer has a number
@@ -21,9 +21,6 @@
 #include "node/busy.h"
 #include "node/feature.h"
 #include "node/sets_host.h"
-#include "repair/answer.h"
-#include "repair/keeper.h"
-#include "replica/relay.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -445,47 +442,6 @@ on_open(void *self, struct link *base)
 
 /* ---- frames ---- */
 
-static bool
-is_keepers(uint8_t type)
-{
-    return type == FRAME_PROMISE || type == FRAME_DIGESTS_ANSWER ||
-           type == FRAME_RANGE_ANSWER || type == FRAME_VALUES_ANSWER ||
-           type == FRAME_PULL_ANSWER;
-}
-
-static void
-on_replica_frame(struct worker *worker, struct bus_link *link,
-                 const struct frame *frame)
-{
-    struct ring *ring = worker->node->ring;
-    struct cmd_env *env = worker->env;
-    struct buf *out = &worker->bus->scratch;
-    struct frame answer = {.request_id = frame->request_id};
-
-    if (is_keepers(frame->type)) {
-        if (worker->index != 0) return;
-        keeper_frame(ring->keeper, link->number, frame, env->now_ms,
-                     env->wall_ms);
-        ring->keeper_is_due = true;
-        return;
-    }
-    /* Who does not hear us would not hear of the promise either, which would
-     * only end the tenure that another took in its place. */
-    if (frame->type == FRAME_TENURE &&
-        atomic_load(&ring->is_deaf[link->number])) {
-        return;
-    }
-    out->used = 0;
-    if (!keeper_answer(ring->replica, link->number, frame, env->wall_ms, out,
-                       &answer.type)) {
-        link_break(&link->link, "malformed frame");
-        return;
-    }
-    answer.payload = buf_bytes(out);
-    if (answer.type != 0) bus_write(worker, link, &answer, false);
-    if (out->room > BUS_KEPT_MAX) buf_deinit(out);
-}
-
 /* Nobody takes this node for one that is there: it only asks. Of the ring's
  * news it hears once it can answer. */
 static void
@@ -494,14 +450,10 @@ on_frame_reading(struct worker *worker, struct bus_link *link,
 {
     if (frame->type == FRAME_READY) {
         be_ready(worker, link);
-    } else if ((frame->type == FRAME_REPLY || frame->type == FRAME_COPY ||
-                frame->type == FRAME_OUTBOX || frame->type == FRAME_MONITOR) &&
+    } else if ((frame->type == FRAME_REPLY || frame->type == FRAME_OUTBOX ||
+                frame->type == FRAME_MONITOR) &&
                link->number != 0) {
-        /* Without a map the copy is refused. Breaking the link instead would
-         * fail the writes that this node has forwarded. */
         coord_frame(worker->coord, &link->link, frame);
-    } else if (frame->type == FRAME_COPY) {
-        link_break(&link->link, "a copy while loading");
     }
 }
 
@@ -523,8 +475,7 @@ on_frame(void *self, struct link *base, const struct frame *frame)
         stop_frame(worker, link, frame->type);
         return;
     }
-    if ((frame->type == FRAME_SETS || frame->type == FRAME_PRIMARIES) &&
-        worker->node->ring->sets != NULL) {
+    if (frame->type == FRAME_SETS || frame->type == FRAME_PRIMARIES) {
         sets_host_frame(worker, link, frame);
         return;
     }
@@ -548,18 +499,15 @@ on_frame(void *self, struct link *base, const struct frame *frame)
         be_ready(worker, link);
         return;
     }
-    if (link->number == 0) {
-        /* not one of ours yet, or no more; the link would acknowledge it */
-        if (frame->type == FRAME_COPY) link_break(base, "an early copy");
-        return;
-    }
+    if (link->number == 0) return; /* not one of ours yet, or no more */
     if (frame->type == FRAME_FEED) {
         messages_frame(worker, link, frame);
     } else if ((frame->type >= 16 && frame->type < 32) ||
                frame->type == FRAME_OUTBOX) {
         coord_frame(worker->coord, base, frame);
-    } else if (frame->type >= 32 && frame->type < 48) {
-        on_replica_frame(worker, link, frame);
+    } else if (frame->type == FRAME_EVICT &&
+               !evict_frame(worker->node->ring, link->number, frame->payload)) {
+        link_break(base, "malformed EVICT frame");
     }
 }
 
@@ -571,14 +519,6 @@ on_batch(void *self, struct link *base, const struct frame *parts,
 
     if (of_link(base)->number != 0 && !inside_is_reading(worker))
         coord_expect(worker->coord, parts, count);
-}
-
-static void
-on_ack(void *self, struct link *base)
-{
-    struct worker *worker = self;
-
-    if (of_link(base)->number != 0) coord_acked(worker->coord, base);
 }
 
 /* ---- events ---- */
@@ -649,39 +589,35 @@ note_heard(struct worker *worker, const struct bus_link *link)
 
 /* On a slow link, PINGs and answers wait behind a set's entries. If that broke
  * the link, the same entries would start again on the next one. So part of a
- * frame is a sign of life, and earns the sender one: the last ACK again. */
+ * frame is a sign of life, and earns the sender one. */
 static void
 note_progress(struct worker *worker, struct link *link, int64_t before_ms)
 {
     enum { EVERY_MS = LINK_PING_MS / 2 };
-    struct frame frame = {.type = FRAME_ACK};
+    struct frame frame = {.type = FRAME_PROGRESS};
     int64_t now_ms = worker->env->now_ms;
     size_t place;
 
     if (link->patient_ms < now_ms) link->patient_ms = now_ms;
     if (before_ms / EVERY_MS == now_ms / EVERY_MS) return;
     place = link_begin(link, &frame, worker->env->wall_ms);
-    wire_put_u64(&link->out, link->acks_sent);
     link_end(link, place, false, now_ms);
 }
 
 void
 worker_bus_input(struct worker *worker, struct link *link, struct bytes bytes)
 {
-    struct link_events events = {on_open, on_frame, on_batch, on_ack, worker};
+    struct link_events events = {on_open, on_frame, on_batch, worker};
     struct cmd_env *env = worker->env;
     uint64_t signs = link->signs;
     int64_t heard_ms = link->heard_ms;
 
     link_input(link, &events, bytes, env->now_ms, env->wall_ms);
-    if (link->in.used > 0 && link->state == LINK_OPEN &&
-        worker->node->ring->sets != NULL)
+    if (link->in.used > 0 && link->state == LINK_OPEN)
         note_progress(worker, link, heard_ms);
     note_pong(worker, of_link(link));
     look_at(worker, of_link(link));
     if (link->signs == signs) return;
-    relay_note_heard(worker->node->ring->replica, of_link(link)->number,
-                     env->wall_ms);
     if (worker->index == 0) note_heard(worker, of_link(link));
 }
 
@@ -708,7 +644,7 @@ is_known(struct worker *worker, const struct link *link)
 
 /* Worker 0: its own link to this peer says how things are. Before anything
  * about keys is said over a new link, each side hears what the other thinks of
- * it: who was taken for DOWN may have been forgotten (repair/round.c). */
+ * it. */
 static void
 judge(struct worker *worker, struct bus_peer *peer)
 {
@@ -756,14 +692,10 @@ check_silence(struct worker *worker, struct bus_link *link)
             worker->bus->wake_ms = then_ms;
         return;
     }
-    if (!link->is_silent && link->peer != NULL) {
-        if (link->number != 0)
-            atomic_store(&worker->node->ring->is_deaf[link->number], true);
+    if (!link->is_silent && link->peer != NULL)
         ring_unreachable(worker, link->peer);
-    }
     link->is_silent = true;
-    if (silent_ms >= BUS_DEAD_MS + link->link.grace_ms &&
-        !link_is_crossing(&link->link, worker->env->now_ms))
+    if (silent_ms >= BUS_DEAD_MS + link->link.grace_ms)
         bus_break(worker, link, "silent");
 }
 
@@ -801,7 +733,8 @@ drop_removed(struct worker *worker, struct bus_link *link)
 }
 
 /* LINK_SILENT_MS suits the default timeouts. It grows in proportion if both are
- * raised, or a slow node would lose its tenures although requests may wait. */
+ * raised, or a slow node would stop being a primary although requests may wait.
+ */
 static int64_t
 grace_ms(const struct ring *ring)
 {
@@ -833,41 +766,13 @@ bus_tick(struct worker *worker)
         discovery_tick(worker);
 }
 
-/* With `appendfsync always` a copy is acknowledged when it is on disk: first
- * those that came until now, then those that came while these were synced. */
-static uint64_t
-copies_kept(struct worker *worker, struct bus_link *link)
-{
-    struct log *log = worker->strict_log;
-
-    if (LIKELY(log == NULL)) return coord_copies_handled(&link->link);
-    if (link->unsynced_copies <= link->link.acks_sent) {
-        link->unsynced_copies = coord_copies_handled(&link->link);
-        link->unsynced_until = log_position(log);
-    }
-    if (link->unsynced_until <= log_synced(log)) return link->unsynced_copies;
-    worker->bus->waits_for_log = true;
-    log_ask_sync(log);
-    return link->link.acks_sent;
-}
-
+/* coord/ may have broken a link since the last look. */
 void
 bus_turn_end(struct worker *worker)
 {
-    struct cmd_env *env = worker->env;
-    struct bus_link *link;
-
-    worker->bus->waits_for_log = false;
-    for (link = worker->bus->links; link != NULL; link = link->next) {
-        /* broken by coord/ since the last look? */
+    for (struct bus_link *link = worker->bus->links; link != NULL;
+         link = link->next) {
         if (link->link.state == LINK_BROKEN && !link->is_lost)
             look_at(worker, link);
-        if (link->link.state != LINK_OPEN ||
-            link->link.copies_taken == link->link.acks_sent) {
-            continue;
-        }
-        link_turn(&link->link, copies_kept(worker, link), env->now_ms,
-                  env->wall_ms);
-        look_at(worker, link);
     }
 }

@@ -1,37 +1,24 @@
 /*
- * Eviction among the nodes of a ring.
- *
- *   any worker, short of memory --> store: slots whose tenure is held here
- *        |  each key that went, under its slot's lock
- *        v
- *   a bounded queue --worker 0, end of its turn--> EVICT to the other owners
- *
- * What the queue or a link has no room for is found by comparing the copies:
- * src/replica/evict.c.
- *
- * Volatile policies leave tombstones, which are sent in RANGE frames instead,
- * until tombstones take a twentieth of maxmemory.
+ * Eviction among the nodes of a ring. Only a slot's primary evicts its keys,
+ * and logs that as an entry (sets/upkeep.h).
  *
  * One node always reaches its limit first. If it evicted alone, its own slots
  * would drain while copies filled its memory. So it asks the other primaries to
  * evict the same fraction of their keys in the slots that it shares with them.
  * They subtract what they have just evicted for other reasons. All primaries
  * thus evict at the pace of the owner with the least memory.
+ *
+ * EVICT payload: varint bytes | varint slots that they are spread over
  */
 #include "node/inside.h"
 
 #include "base/memory.h"
 #include "bus/wire.h"
-#include "node/feature.h"
-#include "repair/range.h"
 #include "sets/sets.h"
 #include "store/pressure.h"
 
 enum {
-    QUEUE_KEPT = 16 * 1024, /* keys; a larger queue is freed after use */
-    QUEUE_MAX = 512 * 1024,
-    FRAME_KEYS = 2000,               /* of one EVICT */
-    UNSENT_MOST = LINK_OUT_HARD / 2, /* above any backlog of copies */
+    UNSENT_MOST = LINK_OUT_HARD / 2, /* above any backlog of entries */
     STEP_KEYS = 1024,                /* evicted for one member in one turn */
     ASK_SHARE = 256,         /* ask once this part of maxmemory is due ... */
     ASK_BYTES = 1024 * 1024, /* ... or this much */
@@ -39,28 +26,6 @@ enum {
     DEBT_SHARE = 8,   /* at most this part of the data is owed to one member */
     DEFER_SHARE = 16, /* a node that leads less of its keys defers eviction */
     CENSUS_MS = 250,
-};
-
-/* The keeper never uses this request id, so it ignores the answers. */
-#define UNTRACKED_REQUEST UINT64_MAX
-
-struct gone {
-    uint64_t hash;
-    struct stamp newest;
-    uint32_t slot;
-};
-
-struct queue {
-    struct gone *keys; /* owned */
-    uint32_t count, room;
-};
-
-/* A frame being built for one member. */
-struct told {
-    uint16_t number;
-    uint8_t type;   /* FRAME_EVICT or FRAME_RANGE */
-    uint32_t count; /* of keys in `keys` */
-    struct buf keys;
 };
 
 /* A member that owns slots together with this node, or this node itself. */
@@ -73,13 +38,11 @@ struct fellow {
 };
 
 struct evictions {
-    struct lock lock; /* of the queue */
-    struct queue queue;
-    _Atomic bool has_queued, has_debt;
+    /* By member: the bytes that it asks to have evicted from each shared slot.
+     */
+    _Atomic uint64_t asked_each[RING_NUMBERS];
+    _Atomic bool has_debt;
     /* worker 0 */
-    struct queue spare;
-    struct told told[RING_OWNERS_MAX * 8];
-    uint32_t told_count;
     struct fellow fellows[RING_NUMBERS]; /* by member number */
     uint32_t fellow_end;                 /* above the highest number in use */
     uint64_t keys;                       /* the sum over all fellows */
@@ -88,173 +51,13 @@ struct evictions {
     uint64_t short_bytes;     /* the shortage that they were asked to cover */
 };
 
-/* ---- the store's hooks: any worker, the slot is locked ---- */
-
+/* The store's hook: any worker, with the slot locked. */
 static bool
 may_evict(void *self, uint32_t slot)
 {
     const struct ring *ring = self;
 
-    if (ring->sets != NULL) return sets_may_evict(ring->sets, slot);
-    return ring->replica->slots[slot].tenure == TENURE_HELD;
-}
-
-/* A level 1 peer would apply evicted-through to keys without an expiry. */
-static bool
-skips_tombstones(void *self)
-{
-    const struct ring *ring = self;
-
-    if (ring->sets != NULL) return true;
-    return atomic_load(&ring->replica->has_pressure) &&
-           feature_level(ring) > FEATURE_LEVEL_RELEASE_1;
-}
-
-static void
-evicted(void *self, uint32_t slot, uint64_t hash, struct stamp newest)
-{
-    struct evictions *evictions = ((struct ring *)self)->evictions;
-    struct queue *queue = &evictions->queue;
-
-    if (((struct ring *)self)->sets != NULL) return; /* it becomes an entry */
-    lock_take(&evictions->lock);
-    if (queue->count == queue->room && queue->room < QUEUE_MAX) {
-        queue->room = queue->room > 0 ? queue->room * 2 : STEP_KEYS;
-        queue->keys =
-            mem_must_array(queue->keys, queue->room, sizeof(struct gone));
-    }
-    if (queue->count < queue->room)
-        queue->keys[queue->count++] = (struct gone){hash, newest, slot};
-    if (queue->count == 1) atomic_store(&evictions->has_queued, true);
-    lock_drop(&evictions->lock);
-}
-
-/* ---- telling the others ---- */
-
-static void
-send_frame(struct worker *worker, uint32_t number, uint8_t type,
-           struct bytes payload)
-{
-    struct frame frame = {.type = type, .payload = payload};
-    struct link *link = bus_link_to(worker, number);
-
-    if (link == NULL || link_unsent(link) > UNSENT_MOST) return;
-    if (type == FRAME_RANGE) frame.request_id = UNTRACKED_REQUEST;
-    bus_write(worker, (struct bus_link *)(void *)link, &frame, false);
-}
-
-static void
-flush_told(struct worker *worker, struct told *told)
-{
-    struct buf *out = &worker->bus->scratch;
-
-    out->used = 0;
-    wire_put_varint(out, told->count);
-    wire_put_raw(out, buf_bytes(&told->keys));
-    send_frame(worker, told->number, told->type, buf_bytes(out));
-    told->keys.used = 0;
-    told->count = 0;
-}
-
-/* The place of this member; somebody else is flushed if there is none. */
-static struct told *
-place_for(struct worker *worker, struct evictions *evictions, uint32_t number)
-{
-    const uint32_t most = RING_OWNERS_MAX * 8;
-    struct told *told;
-    uint32_t i;
-
-    for (i = 0; i < evictions->told_count; i++)
-        if (evictions->told[i].number == number) return &evictions->told[i];
-    if (evictions->told_count < most) {
-        told = &evictions->told[evictions->told_count++];
-    } else {
-        told = &evictions->told[number % most];
-        if (told->count > 0) flush_told(worker, told);
-    }
-    told->number = (uint16_t)number;
-    return told;
-}
-
-static void
-put_evicted(struct buf *out, const struct gone *gone)
-{
-    wire_put_u16(out, (uint16_t)gone->slot);
-    wire_put_u64(out, gone->hash);
-    wire_put_u64(out, gone->newest.bits);
-}
-
-/* Append a RANGE section that carries one record and compares nothing. */
-static void
-put_tombstone(struct worker *worker, struct buf *out, const struct gone *gone,
-              uint32_t list_hash)
-{
-    struct replica *replica = worker->node->ring->replica;
-    struct buf *record = &worker->bus->scratch;
-
-    record->used = 0;
-    (void)range_put_record(replica, gone->slot, gone->hash,
-                           worker->env->wall_ms, record);
-    wire_put_u16(out, (uint16_t)gone->slot);
-    wire_put_u32(out, list_hash);
-    wire_put_u64(out, 0); /* forgotten-through */
-    wire_put_u64(out, 0); /* evicted-through */
-    wire_put_u64(out, 0); /* known-through */
-    range_put_floors(replica, gone->slot, out);
-    wire_put_bytes(out, buf_bytes(record));
-    wire_put_u8(out, RANGE_NOTHING);
-}
-
-static void
-tell(struct worker *worker, const struct gone *gone)
-{
-    struct ring *ring = worker->node->ring;
-    const struct ring_list *list =
-        ring_map_list(replica_map(ring->replica), gone->slot);
-    uint8_t type = gone->newest.bits != 0 ? FRAME_EVICT : FRAME_RANGE;
-    uint32_t most = type == FRAME_EVICT ? FRAME_KEYS : RANGE_SECTIONS, i;
-
-    for (i = 0; i <= list->count; i++) {
-        uint32_t number = i < list->count ? list->owners[i] : list->pending;
-        struct told *told;
-
-        if (number == RING_NOBODY || number == ring->replica->self) continue;
-        told = place_for(worker, ring->evictions, number);
-        if (told->count > 0 && told->type != type) flush_told(worker, told);
-        told->type = type;
-        if (type == FRAME_EVICT) {
-            put_evicted(&told->keys, gone);
-        } else {
-            put_tombstone(worker, &told->keys, gone, list->hash);
-        }
-        if (++told->count == most || told->keys.used >= RANGE_FRAME_BYTES)
-            flush_told(worker, told);
-    }
-}
-
-static void
-tell_queued(struct worker *worker)
-{
-    struct evictions *evictions = worker->node->ring->evictions;
-    struct queue taken;
-    uint32_t i;
-
-    lock_take(&evictions->lock);
-    taken = evictions->queue;
-    evictions->queue = evictions->spare;
-    atomic_store(&evictions->has_queued, false);
-    lock_drop(&evictions->lock);
-    for (i = 0; i < taken.count; i++)
-        tell(worker, &taken.keys[i]);
-    if (taken.room > QUEUE_KEPT) {
-        mem_free(taken.keys);
-        taken = (struct queue){0};
-    }
-    taken.count = 0;
-    evictions->spare = taken;
-    for (i = 0; i < evictions->told_count; i++)
-        if (evictions->told[i].count > 0)
-            flush_told(worker, &evictions->told[i]);
+    return sets_may_evict(ring->sets, slot);
 }
 
 /* ---- asking, and being asked ---- */
@@ -349,6 +152,16 @@ credit_others(struct ring *ring, uint32_t number, uint64_t bytes)
     }
 }
 
+static void
+send_request(struct worker *worker, uint32_t number, struct bytes payload)
+{
+    struct link *link = bus_link_to(worker, number);
+
+    if (link == NULL || link_unsent(link) > UNSENT_MOST) return;
+    bus_write(worker, link->owner,
+              &(struct frame){.type = FRAME_EVICT, .payload = payload}, false);
+}
+
 /* Ask each other primary to evict `bytes` for every `keys` that it leads. */
 static void
 ask_others(struct worker *worker, uint64_t bytes, uint64_t keys)
@@ -362,10 +175,9 @@ ask_others(struct worker *worker, uint64_t bytes, uint64_t keys)
 
         if (fellow->keys == 0 || i == ring->replica->self) continue;
         out->used = 0;
-        wire_put_varint(out, 0);
         wire_put_varint(out, scaled(bytes, fellow->keys, keys));
         wire_put_varint(out, fellow->led);
-        send_frame(worker, i, FRAME_EVICT, buf_bytes(out));
+        send_request(worker, i, buf_bytes(out));
     }
 }
 
@@ -420,7 +232,7 @@ pay_debt(struct worker *worker, uint32_t number, uint64_t data_bytes)
     struct evictions *evictions = ring->evictions;
     struct fellow *fellow = &evictions->fellows[number];
     struct share share = {ring, number};
-    uint64_t each = atomic_exchange(&ring->replica->evict_each[number], 0);
+    uint64_t each = atomic_exchange(&evictions->asked_each[number], 0);
     uint64_t due = fellow->debt + each * fellow->shared;
     uint64_t covered = min_u64(due, fellow->credit), step, done;
 
@@ -447,7 +259,6 @@ pay_debts(struct worker *worker)
     struct store_stats stats;
     uint32_t i;
 
-    atomic_store(&ring->replica->has_evict_requests, false);
     atomic_store(&ring->evictions->has_debt, false);
     take_census(worker);
     store_stats(ring->replica->store, &stats);
@@ -457,17 +268,26 @@ pay_debts(struct worker *worker)
 
 /* ---- events ---- */
 
-static bool
-has_debts(const struct ring *ring)
+bool
+evict_frame(struct ring *ring, uint32_t from, struct bytes payload)
 {
-    return atomic_load(&ring->evictions->has_debt) ||
-           atomic_load(&ring->replica->has_evict_requests);
+    struct wire_reader reader = wire_reader(payload);
+    uint64_t bytes = min_u64(wire_varint(&reader), UINT32_MAX);
+    uint64_t slots = wire_varint(&reader);
+
+    if (!wire_is_done(&reader) || slots == 0 ||
+        slots > ring->replica->slot_count)
+        return false;
+    atomic_fetch_add(&ring->evictions->asked_each[from],
+                     (bytes + slots - 1) / slots);
+    atomic_store(&ring->evictions->has_debt, true);
+    return true;
 }
 
 bool
 evict_is_waiting(const struct ring *ring)
 {
-    return atomic_load(&ring->evictions->has_queued) || has_debts(ring);
+    return atomic_load(&ring->evictions->has_debt);
 }
 
 void
@@ -480,8 +300,7 @@ evict_ship(struct worker *worker)
     pressure = store_relieve(ring->replica->store, worker->env->wall_ms);
     if (pressure.evicted_bytes > 0) share_evictions(worker, &pressure);
     share_shortage(worker, pressure.short_bytes);
-    if (has_debts(ring)) pay_debts(worker);
-    if (atomic_load(&ring->evictions->has_queued)) tell_queued(worker);
+    if (evict_is_waiting(ring)) pay_debts(worker);
 }
 
 void
@@ -512,8 +331,7 @@ evict_tick(struct worker *worker)
 void
 evict_join(struct ring *ring)
 {
-    struct store_evict_hooks hooks = {may_evict, evicted, ring,
-                                      skips_tombstones};
+    struct store_evict_hooks hooks = {may_evict, ring};
 
     store_set_evict_hooks(ring->node->shared.store, &hooks);
 }
@@ -522,16 +340,4 @@ struct evictions *
 evict_new(void)
 {
     return mem_must_zero(sizeof(struct evictions));
-}
-
-void
-evict_free(struct evictions *evictions)
-{
-    uint32_t i;
-
-    for (i = 0; i < evictions->told_count; i++)
-        buf_deinit(&evictions->told[i].keys);
-    mem_free(evictions->queue.keys);
-    mem_free(evictions->spare.keys);
-    mem_free(evictions);
 }

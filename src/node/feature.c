@@ -74,10 +74,6 @@ feature_update(struct ring *ring)
     if (effects->require_level != NULL && members_has_ring(ring->members))
         effects->require_level(effects->self, level);
     atomic_store(&ring->feature.level, level);
-    atomic_store(&ring->node->shared.lacks_collections,
-                 level < FEATURE_LEVEL_COLLECTIONS);
-    atomic_store(&ring->replica->has_collections,
-                 level >= FEATURE_LEVEL_COLLECTIONS);
 }
 
 /* ---- links ---- */

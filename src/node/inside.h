@@ -13,6 +13,7 @@
 #include "node/blocked.h"
 #include "node/catalog_sync.h"
 #include "node/datacenters.h"
+#include "node/jobs.h"
 #include "node/mail.h"
 #include "node/messages.h"
 #include "node/node.h"
@@ -23,8 +24,7 @@
 #include "persist/compaction.h"
 #include "persist/disk_tier.h"
 #include "persist/rewrite.h"
-#include "repair/keeper.h"
-#include "repair/transfer.h"
+#include "replica/replica.h"
 
 enum message_kind {
     MESSAGE_CLIENTS, /* a CLIENT LIST or KILL on its way round the workers */
@@ -64,7 +64,6 @@ struct message {
 struct bus;
 struct coord;
 struct fetch;
-struct keeper;
 struct sets;
 struct ring;
 
@@ -269,9 +268,8 @@ struct bus_peer {
     /* worker 0 */
     struct bus_link *sets_link; /* that has carried the last frame of sets/ */
     bool is_up;                 /* PEER_REACHABLE was set and not yet missed */
-    bool is_doubted;      /* another link broke: nothing was heard since */
-    int64_t gossip_ms;    /* it said last what it thinks of this node; 0 */
-    uint32_t seen_health; /* what the keeper was told of */
+    bool is_doubted;   /* another link broke: nothing was heard since */
+    int64_t gossip_ms; /* it said last what it thinks of this node; 0 */
     /* when to log that other workers have no link to it; 0: they have */
     int64_t log_unlinked_ms;
 };
@@ -309,9 +307,6 @@ struct bus_link {
     int64_t open_ms;
     uint8_t peer_level; /* the feature level that the peer supports */
     enum link_close own_close, peer_close; /* this node stops; the peer does */
-    int64_t closing_ms;                    /* when CLOSING was sent */
-    /* of its copies so many can be acknowledged when log_synced() is there */
-    uint64_t unsynced_copies, unsynced_until;
     char address[BUS_ADDRESS_MAX];
 };
 
@@ -328,10 +323,8 @@ struct bus {
     struct buf scratch;
     int64_t checked_ms, wake_ms;
     uint32_t roster, epoch; /* of the ring, as last seen */
-    uint32_t wanted;        /* replica->wanted likewise */
     uint32_t aborts;        /* stop_state.aborts likewise */
     bool is_active;         /* coord_set_active was called */
-    bool waits_for_log;     /* acknowledgements do */
     bool owes_closed;       /* some peer_close is pending */
     struct session **due;   /* owned array: session_resume is due */
     uint32_t due_count, due_room;
@@ -375,12 +368,6 @@ struct stop_state {
     int64_t began_ms, next_ms; /* worker 0 */
 };
 
-struct restart_state {
-    struct buf record;        /* NODE_FILE_STOPPED */
-    uint64_t log_fingerprint; /* of the log that was loaded intact; 0: none */
-    int64_t wait_until_ms;    /* for the ceiling; 0: not waiting */
-};
-
 struct feature_state {
     _Atomic uint32_t level;
     _Atomic uint8_t supported[RING_NUMBERS]; /* valid while it is reachable */
@@ -390,7 +377,7 @@ struct feature_state {
 /* What the workers share. */
 struct ring {
     struct node *node;
-    struct sets *sets; /* owned; NULL without ordered replication */
+    struct sets *sets; /* owned */
     struct replica *replica;
     struct link_ring link;
     struct ring_replicas replicas;
@@ -409,7 +396,6 @@ struct ring {
     bool is_agreed_new;     /* agreed_text has lines that are not applied yet */
     struct transfer_progress transfer; /* as of the last tick: jobs.c */
     struct ring_retired *old_prefixes;
-    struct keeper_status keeper_seen; /* as of its last step: report.c */
     uint64_t logged[RING_LOGGED_MAX];
     uint32_t logged_at;
     /* atomics */
@@ -419,7 +405,6 @@ struct ring {
     _Atomic bool is_twin;    /* another process has this id; stays */
     _Atomic uint32_t epoch;  /* rises with the map and with anybody's health */
     _Atomic uint32_t roster; /* rises with the members */
-    _Atomic bool is_deaf[RING_NUMBERS];   /* owes signs of life */
     _Atomic uint32_t calls[RING_NUMBERS]; /* links that it has dialled */
     _Atomic uint32_t active_count;        /* workers whose coord/ is active */
     _Atomic uint64_t ceiling;             /* as saved */
@@ -431,7 +416,6 @@ struct ring {
     _Atomic uint64_t linked_workers[RING_NUMBERS];
     _Atomic bool is_seed[RING_NUMBERS]; /* reached through a seed address */
     struct stop_state stop;
-    struct restart_state restart;
     struct feature_state feature;
     struct lag_state lag;
     _Atomic uint64_t home_dc; /* hash of the home's name; 0: none in effect */
@@ -442,6 +426,7 @@ struct ring {
     /* worker 0 */
     struct scaler *scaler; /* owned */
     struct evictions *evictions;
+    int64_t ceiling_wait_ms;                /* restart.c; 0: not waiting */
     uint64_t sets_layout_epoch, sets_epoch; /* that the sets have followed */
     uint32_t sets_health_epoch;
     int64_t sets_transfer_ms;            /* when no repair was last seen, */
@@ -449,22 +434,16 @@ struct ring {
     int64_t sets_forks_ms;        /* until when other nodes may have forks */
     uint64_t sets_transfer_bytes; /* and the bytes received until then */
     uint32_t sets_transfer_slots, sets_transfer_left;
-    struct keeper *keeper;
     bool is_first_run;     /* this process started without a ring */
     bool has_safe_default; /* the ring was founded with safe conditional writes
                             */
-    bool keeper_is_due, is_stale, is_joined;
+    bool is_stale, is_joined;
     bool is_quieting;         /* LOADING, but a command may still be running: */
     uint64_t quiet_turns[64]; /* of each worker, when that began */
     struct ring_retired *retired;
-    uint32_t keeper_epoch;
     struct stamp past;           /* the ceiling of the last life */
     struct agreed_values agreed; /* settings of the whole ring, as agreed */
     int64_t node_timeout_ms;     /* as members have it */
-    uint64_t stray_map;  /* hash of the map whose slots are walked over */
-    uint32_t stray_slot; /* where the walk is */
-    bool is_stray_seen;  /* in this walk; see look_for_strays */
-    bool has_strays;
     uint64_t load_commands;
     int64_t load_ms;
     struct {
@@ -567,8 +546,8 @@ void ring_log_refusal(struct ring *ring, const struct bus_link *link);
 void ring_raise(struct worker *worker);
 void ring_rouse(struct worker *worker, uint32_t to); /* needs no ring */
 void ring_rouse_all(struct worker *worker);
-/* Rouse the workers that coord_holders_to_wake() names. Needs no ring. */
-void ring_rouse_holders(struct worker *worker);
+/* Rouse the workers that coord_workers_to_wake() names. Needs no ring. */
+void ring_rouse_waiters(struct worker *worker);
 /* The session is freed. */
 void ring_session_closed(struct worker *worker, const struct session *session);
 /* session_resume() of it is due at the end of the turn. */
@@ -585,16 +564,12 @@ int64_t stop_deadline_ms(const struct worker *worker);
 
 /* restart.c; worker 0. */
 void restart_tick(struct worker *worker);
-/* With the first map: mark the slots that a clean stop left whole. */
-void restart_trust_slots(struct ring *ring, const struct ring_map *map);
 
 /* settle.c: what follows when the members have changed; worker 0. */
 void ring_settle(struct worker *worker);
 void ring_free_retired(struct ring *ring);
 /* A table that others may still be reading; ring->lock is held. */
 void ring_retire_prefixes(struct ring *ring, struct prefixes *prefixes);
-/* The keeper hears whose health is another than it was. */
-void ring_tell_keeper(struct worker *worker);
 
 /* agreed.c: settings of the whole ring; worker 0. */
 void agreed_start(struct ring *ring);
@@ -607,17 +582,18 @@ void agreed_forget(struct ring *ring);
 const char *agreed_prefix(struct cmd_call *call,
                           const struct prefix_rule *rule);
 
-/* evict.c: keys that were evicted, told to their other owners. */
+/* evict.c: shares eviction among the primaries. */
 struct evictions *evict_new(void);
-void evict_free(struct evictions *evictions);
 void evict_join(struct ring *ring); /* the store is in a ring now */
+/* Handle EVICT; any worker. Return false if it is malformed. */
+bool evict_frame(struct ring *ring, uint32_t from, struct bytes payload);
 bool evict_is_waiting(const struct ring *ring);
 /* Worker 0: at the end of its turns, every second, in each tick. */
 void evict_ship(struct worker *worker);
 void evict_second(struct worker *worker);
 void evict_tick(struct worker *worker);
 
-/* upkeep.c: keeper, ceiling, load; worker 0. */
+/* upkeep.c: ceiling, settings, load; worker 0. */
 void upkeep_start(struct ring *ring, const struct node_config *config);
 /* What a directive of type number or enum says now. */
 int64_t upkeep_setting(const struct ring *ring, enum setting id);
@@ -631,6 +607,5 @@ void upkeep_take_settings(struct worker *worker);
 void upkeep_ceiling(struct worker *worker);
 /* The wall time, or one above all stamps of the last life. */
 int64_t upkeep_life_ms(const struct ring *ring, int64_t wall_ms);
-void upkeep_keeper(struct worker *worker); /* if it has something to do */
 
 #endif

@@ -12,12 +12,7 @@ void
 jobs_tick(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
-    struct transfer_progress progress =
-        ring->sets != NULL
-            ? sets_host_transfer(worker)
-            : transfer_tick(ring->keeper,
-                            upkeep_setting(ring, SETTING_TRANSFER_RATE),
-                            worker->env->now_ms);
+    struct transfer_progress progress = sets_host_transfer(worker);
 
     lock_take(&ring->lock);
     ring->transfer = progress;

@@ -25,7 +25,6 @@
 #include "node/disk_limit.h"
 #include "node/inside.h"
 #include "persist/journal.h"
-#include "replica/tenure_history.h"
 #include "sets/storage.h"
 #include "store/tier.h"
 
@@ -52,7 +51,7 @@ log_of(const struct worker *worker)
 
 /* ---- replica sets ---- */
 
-/* Return NULL without ordered replication. */
+/* Return NULL without a bus. */
 static struct sets *
 sets_of(const struct node *node)
 {
@@ -490,10 +489,8 @@ note_disk(struct worker *worker, const struct log *log)
     bool is_asked =
         log != NULL && settings_int(worker->node->shared.settings,
                                     SETTING_STOP_WRITES_ON_BGSAVE_ERROR) != 0;
-    bool is_full = is_asked && !log_may_write(log);
-    bool is_hindered = is_full || (is_asked && !log_may_grow(log));
+    bool is_hindered = is_asked && (!log_may_write(log) || !log_may_grow(log));
 
-    replica_note_disk(ring->replica, is_full);
     if (LIKELY(ring->is_hindered == is_hindered)) return;
     ring->is_hindered = is_hindered;
     ring_enter(worker, NULL);
@@ -530,8 +527,8 @@ log_turn_end(struct worker *worker)
     if (UNLIKELY(has_upkeep(worker, log))) go_on(worker, log);
     if (worker->bus != NULL) {
         atomic_store(&worker->waits_for_log,
-                     worker->bus->waits_for_log ||
-                         coord_waits_for_log(worker->coord));
+
+                     coord_waits_for_log(worker->coord));
     }
     worker->has_ended_turn = true;
     kick(worker, log);
@@ -800,6 +797,12 @@ log_tick(struct worker *worker)
 }
 
 /* ---- the start ---- */
+
+bool
+node_has_ring(const struct node *node)
+{
+    return node->ring != NULL;
+}
 
 bool
 node_has_replicas(const struct node *node)

@@ -14,7 +14,7 @@ struct set_recovery;
 
 /* Return true if the node runs replica sets. A log that it keeps across
  * restarts must then be read with persist/set_recovery.h. */
-bool node_is_ordered(const struct node *node);
+bool node_has_ring(const struct node *node);
 /* Return true once the node serves keys, its sets run, and it has nothing left
  * to deliver to them. */
 bool node_has_joined_copies(const struct node *node);

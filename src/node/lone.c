@@ -38,5 +38,5 @@ void
 lone_turn_end(struct worker *worker)
 {
     coord_turn(worker->coord);
-    ring_rouse_holders(worker);
+    ring_rouse_waiters(worker);
 }

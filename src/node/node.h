@@ -238,15 +238,12 @@ void node_size_log(const struct settings *settings, struct log_config *config);
  * this node has no links to others. Before the loops run. */
 void node_begin_load(struct node *node);
 void node_end_load(struct node *node); /* any thread */
-/* Report, before node_end_load, that the log was replayed without any loss. The
- * fingerprint is not 0, and changes whenever the log's files do. */
-void node_loaded_intact(struct node *node, uint64_t log_fingerprint);
 /* Keep the node loading, for at most 3 s, while its ceiling is in the future.
  * Call it before the loops run. */
 void node_await_ceiling(struct node *node, int64_t now_ms, int64_t wall_ms);
 /* Save what spares the next run its waits. Call it when no other thread uses
- * the node. The fingerprint is 0 unless every change is in the log, on disk. */
-void node_stopped(struct node *node, uint64_t log_fingerprint);
+ * the node.  */
+void node_stopped(struct node *node);
 /* Saves ahead of time what workers would have to wait for otherwise. Any
  * thread; who comes second waits. */
 void node_save(struct node *node, int64_t wall_ms);

@@ -68,14 +68,11 @@ read_line(struct bytes text, uint32_t *dbs)
 static void
 apply(struct node *node, uint32_t dbs, int64_t wall_ms)
 {
-    struct store *held =
-        node->ring != NULL ? atomic_load(&node->ring->replica->held) : NULL;
     char why[SETTING_WHY_BYTES];
     struct buf text = {0};
     struct bytes value;
 
     store_pin(node->shared.store, dbs, wall_ms);
-    if (held != NULL) store_pin(held, dbs, wall_ms);
     if (settings_int(node->shared.settings, SETTING_PINNED_DATABASES) == dbs)
         return;
     print_dbs(dbs, &text);

@@ -1,6 +1,6 @@
 /*
  * What the workers of one node share of the ring: members, map, health, the
- * keeper, the ceiling.
+ * replica sets, the ceiling.
  *
  * members are stepped by any worker under one lock; what they send goes over
  * the links of the worker that runs the step, or by letter to worker 0. That
@@ -16,9 +16,6 @@
 #include "node/ring_config.h"
 #include "node/sets_host.h"
 #include "node/topology_host.h"
-#include "repair/held.h"
-#include "repair/keeper.h"
-#include "replica/tenure_history.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -258,10 +255,8 @@ ring_log_refusal(struct ring *ring, const struct bus_link *link)
 uint32_t
 ring_primary(const struct ring *ring, uint32_t slot)
 {
-    if (ring->sets != NULL && !atomic_load(&ring->replica->is_alone))
-        return sets_primary(ring->sets, slot);
-    return replica_primary(ring->replica,
-                           ring_map_list(replica_map(ring->replica), slot));
+    if (atomic_load(&ring->replica->is_alone)) return ring->replica->self;
+    return sets_primary(ring->sets, slot);
 }
 
 /* ---- reachability ---- */
@@ -292,7 +287,6 @@ ring_unreachable(struct worker *worker, struct bus_peer *peer)
     before = atomic_fetch_and(&replica->health[peer->number],
                               (uint8_t)~PEER_REACHABLE);
     if (!(before & PEER_REACHABLE)) return;
-    atomic_fetch_add(&replica->wanted, 1);
     tell_reached(worker, peer, false);
     ring_raise(worker);
 }
@@ -305,8 +299,6 @@ ring_reachable(struct worker *worker, struct bus_peer *peer)
     atomic_store(&worker->node->ring->feature.supported[peer->number],
                  peer->dial.link->peer_level);
     atomic_fetch_or(&replica->health[peer->number], PEER_REACHABLE);
-    atomic_store(&worker->node->ring->is_deaf[peer->number], false);
-    atomic_fetch_add(&replica->wanted, 1);
     tell_reached(worker, peer, true);
     ring_raise(worker);
 }
@@ -322,7 +314,7 @@ ring_tick(struct worker *worker)
     coord_set_timeout(worker->coord,
                       upkeep_setting(ring, SETTING_QUORUM_TIMEOUT_MS));
     datacenters_tick(worker);
-    if (ring->sets != NULL) sets_host_note_busy_peers(worker);
+    sets_host_note_busy_peers(worker);
     if (worker->index != 0) return;
     restart_tick(worker);
     if (inside_is_reading(worker)) return;
@@ -332,7 +324,7 @@ ring_tick(struct worker *worker)
     is_removed = members_self_is_removed(ring->members);
     ring_leave(worker);
     if (is_removed) stop_removed(worker);
-    if (ring->sets != NULL) sets_host_tick(worker);
+    sets_host_tick(worker);
     upkeep_tick(worker);
     topology_host_tick(worker);
 }
@@ -392,15 +384,15 @@ end_turn_reading(struct worker *worker)
     bus_check(worker);
     catch_up(worker);
     coord_turn(worker->coord);
-    ring_rouse_holders(worker);
+    ring_rouse_waiters(worker);
     stop_turn_end(worker);
     resume_due(worker);
 }
 
 void
-ring_rouse_holders(struct worker *worker)
+ring_rouse_waiters(struct worker *worker)
 {
-    uint64_t holders = coord_holders_to_wake(worker->coord);
+    uint64_t holders = coord_workers_to_wake(worker->coord);
     uint32_t i;
 
     for (i = 0; UNLIKELY(holders != 0) && i < worker->node->worker_count; i++) {
@@ -425,26 +417,15 @@ ring_turn_end(struct worker *worker)
     bus_check(worker);
     catch_up(worker);
     if (worker->index == 0) {
-        if (ring->sets == NULL) {
-            ring_tell_keeper(worker);
-            upkeep_keeper(worker);
-        }
         evict_ship(worker);
         send_letters(worker);
-        ring_settle(worker); /* what the keeper published */
+        ring_settle(worker);
         catch_up(worker);
     }
     coord_turn(worker->coord);
-    if (ring->sets != NULL) sets_host_turn_end(worker);
-    if (coord_has_freed(worker->coord) && worker->node->worker_count > 1)
-        ring_raise(worker);
-    ring_rouse_holders(worker);
+    sets_host_turn_end(worker);
+    ring_rouse_waiters(worker);
     if (worker->index != 0 && evict_is_waiting(ring)) ring_rouse(worker, 0);
-    if (worker->index != 0 &&
-        worker->bus->wanted != atomic_load(&ring->replica->wanted)) {
-        worker->bus->wanted = atomic_load(&ring->replica->wanted);
-        ring_rouse(worker, 0);
-    }
     bus_turn_end(worker);
     stop_turn_end(worker);
     resume_due(worker);
@@ -463,16 +444,13 @@ ring_deadline_ms(const struct worker *worker)
     if (stop_ms < deadline_ms) deadline_ms = stop_ms;
     if (bus->wake_ms < deadline_ms) deadline_ms = bus->wake_ms;
     if (bus->due_count > 0 ||
-        (ring->sets != NULL && !inside_is_reading(worker) &&
-         bus->epoch != atomic_load(&ring->epoch)))
+        (!inside_is_reading(worker) && bus->epoch != atomic_load(&ring->epoch)))
         deadline_ms = now_ms;
     if (worker->index != 0 || inside_is_reading(worker)) return deadline_ms;
     if (atomic_load(&ring->is_active) && replica_map(ring->replica) != NULL) {
-        int64_t keeper_ms = ring->sets != NULL
-                                ? sets_deadline_ms(ring->sets)
-                                : keeper_deadline_ms(ring->keeper);
+        int64_t sets_ms = sets_deadline_ms(ring->sets);
 
-        if (keeper_ms < deadline_ms) deadline_ms = keeper_ms;
+        if (sets_ms < deadline_ms) deadline_ms = sets_ms;
     }
     /* the other workers are roused, and are to take one turn */
     if (ring->is_stale && now_ms + 1 < deadline_ms) deadline_ms = now_ms + 1;
@@ -526,16 +504,6 @@ coord_finished(void *self, struct client *client)
     ring_session_due(self, (struct session *)(void *)client);
 }
 
-static void
-coord_exchange(void *self, uint32_t number)
-{
-    struct worker *worker = self;
-    const struct bus_peer *peer =
-        number < RING_NUMBERS ? worker->bus->by_number[number] : NULL;
-
-    if (peer != NULL) ring_exchange(worker, NULL, &peer->id);
-}
-
 /* Nobody talks to this node about keys before it has heard this. */
 static void
 member_was_down(void *self)
@@ -544,7 +512,6 @@ member_was_down(void *self)
     struct member_view view;
 
     if (atomic_load(&ring->replica->is_alone)) return;
-    if (ring->sets == NULL) replica_doubt_all(ring->replica);
     if (members_find(ring->members, &ring->link.self, &view) &&
         view.facts->phase == MEMBER_NORMAL)
         members_set_phase(ring->members, MEMBER_RETURNING);
@@ -582,20 +549,15 @@ ring_new(struct node *node, const struct node_config *config)
     ASSERT(from->member.seed_count <= MEMBER_SEEDS_MAX);
     ring->node = node;
     ring->link = from->link;
-    ring->link.is_ordered = from->member.is_ordered;
+    ring->link.is_ordered = true;
     ring->evictions = evict_new();
     memcpy(ring->hash_seed, config->store.hash_seed, sizeof(ring->hash_seed));
-    ring->replica = replica_new(&(struct replica_config){
-        .store = node->shared.store,
-        .slot_count = config->store.slot_count,
-        .ceiling = from->ceiling,
-    });
+    ring->replica = replica_new(node->shared.store);
     if (config->ring->lean_least > 0)
         ring->replica->lean_least = config->ring->lean_least;
-    replica_log_tenures(ring->replica);
     ring->replica->self = config->store.node;
     upkeep_start(ring, config);
-    if (from->member.is_ordered) sets_host_start(ring, config);
+    sets_host_start(ring, config);
     atomic_store(&node->shared.is_loading, true);
     ring->is_stale = true;
     start_members(ring, config);
@@ -616,8 +578,8 @@ ring_begin(struct node *node)
             .replica = node->ring->replica,
             .sets = node->ring->sets,
             .env = worker->env,
-            .effects = {coord_link, coord_wake, coord_finished, coord_exchange,
-                        messages_send, monitor_show, worker},
+            .effects = {coord_link, coord_wake, coord_finished, messages_send,
+                        monitor_show, worker},
         };
 
         worker->bus = bus_new(worker);
@@ -646,9 +608,8 @@ ring_free(struct ring *ring)
 {
     if (ring == NULL) return;
     mem_free(ring->scaler);
-    evict_free(ring->evictions);
+    mem_free(ring->evictions);
     sets_free(ring->sets);
-    keeper_free(ring->keeper);
     topology_free(ring->topology);
     members_free(ring->members);
     while (ring->letters != NULL) {
@@ -660,10 +621,8 @@ ring_free(struct ring *ring)
     free_retired(ring->retired);
     free_retired(ring->old_prefixes);
     buf_deinit(&ring->agreed_text);
-    buf_deinit(&ring->restart.record);
     mem_free(atomic_exchange(&ring->node->shared.prefixes, NULL));
     ring_map_free(atomic_load(&ring->replica->map));
-    held_free(ring->replica);
-    replica_free(ring->replica);
+    mem_free(ring->replica);
     mem_free(ring);
 }

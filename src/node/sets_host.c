@@ -3,8 +3,6 @@
 #include "coord/coord.h"
 #include "member/layout.h"
 #include "node/log.h"
-#include "repair/held.h"
-#include "replica/give.h"
 #include "sets/storage.h"
 #include "topology/topology.h"
 
@@ -117,12 +115,6 @@ sets_host_start(struct ring *ring, const struct node_config *config)
 }
 
 bool
-node_is_ordered(const struct node *node)
-{
-    return node->ring != NULL && node->ring->sets != NULL;
-}
-
-bool
 node_has_joined_copies(const struct node *node)
 {
     const struct ring *ring = node->ring;
@@ -165,7 +157,7 @@ sets_host_stop(struct worker *worker, bool is_stopping)
 static bool
 stays(const void *context, uint32_t node)
 {
-    return keeper_may_inherit(context, node);
+    return replica_may_inherit(context, node);
 }
 
 bool
@@ -226,13 +218,6 @@ pass_on_health(struct worker *worker)
     sets_allow_leading(ring->sets, !(own & PEER_PASSIVE),
                        atomic_load(&ring->home_dc) != 0 && !(own & PEER_AWAY),
                        time_of(worker));
-}
-
-uint64_t
-sets_host_hint_count(const struct ring *ring)
-{
-    return ring->sets != NULL ? sets_status(ring->sets)->hint_count
-                              : held_hint_count(ring->replica);
 }
 
 /* ---- Turns ---- */

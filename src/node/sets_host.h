@@ -1,7 +1,5 @@
 /*
  * sets_host.h - connect a node's replica sets (sets/) to its links and members.
- *
- * Call these functions only if ring->sets is not NULL.
  */
 #ifndef NODE_SETS_HOST_H
 #define NODE_SETS_HOST_H
@@ -27,8 +25,5 @@ struct transfer_progress sets_host_transfer(struct worker *worker);
 uint8_t sets_host_progress(const struct ring *ring);
 void sets_host_stop(struct worker *worker, bool is_stopping);
 bool sets_host_may_stop(const struct ring *ring);
-
-/* The hints that this node keeps, with either kind of replication. */
-uint64_t sets_host_hint_count(const struct ring *ring);
 
 #endif

@@ -5,7 +5,7 @@
  *                  store_set_node
  *   2  copies      store_join_ring; a ring of one that gets its second member:
  *                  all workers coordinate before the new map is there
- *   3  map         keeper_remap, replica->map; the old one is freed when every
+ *   3  map         replica->map and the sets; the old one is freed when every
  *                  worker has begun another turn
  *   4  health      RETURNING, on probation, DOWN, JOINING of every number
  *
@@ -15,8 +15,6 @@
 
 #include "base/memory.h"
 #include "node/sets_host.h"
-#include "repair/held.h"
-#include "repair/keeper.h"
 
 #include <string.h>
 
@@ -48,7 +46,6 @@ set_health(struct worker *worker)
         PEER_PASSIVE | PEER_DOWN | PEER_JOINING | PEER_SILENT | PEER_AWAY;
     uint64_t home = atomic_load(&ring->home_dc);
     bool is_gone[RING_NUMBERS] = {false};
-    int64_t began_ms[RING_NUMBERS] = {0};
     struct member_view view;
     uint32_t self, count, i;
 
@@ -74,48 +71,17 @@ set_health(struct worker *worker)
                                                      view.number) != home) |
             128;
         is_gone[view.number] = view.health == MEMBER_REMOVED;
-        began_ms[view.number] =
-            health[view.number] & PEER_DOWN ? 0 : view.began_ms;
     }
     ring_leave(worker);
     for (i = 1; i < RING_NUMBERS; i++) {
         _Atomic uint8_t *at = &ring->replica->health[i];
         uint8_t now = atomic_load(at), want = health[i] & mask;
 
-        if (is_gone[i] && ring->sets == NULL) {
-            keeper_member_removed(ring->keeper, i);
-            held_pass_all(ring->replica, i, worker->env->wall_ms);
-        }
-        atomic_store_explicit(&ring->replica->began_ms[i], began_ms[i],
-                              memory_order_relaxed);
         if (i == self && !(now & PEER_REACHABLE))
             atomic_fetch_or(at, PEER_REACHABLE);
         if ((now & mask) == want) continue;
         atomic_fetch_or(at, want);
         atomic_fetch_and(at, (uint8_t)(want | (uint8_t)~mask));
-    }
-}
-
-/* The keeper hears whose health is another than it was. */
-void
-ring_tell_keeper(struct worker *worker)
-{
-    struct ring *ring = worker->node->ring;
-    struct bus *bus = worker->bus;
-    uint32_t epoch = atomic_load(&ring->epoch), i;
-
-    if (epoch == ring->keeper_epoch) return;
-    ring->keeper_epoch = epoch;
-    for (i = 0; i < bus->peer_count; i++) {
-        struct bus_peer *peer = bus->peers[i];
-        uint32_t health;
-
-        if (peer->number == 0) continue;
-        health = replica_health(ring->replica, peer->number);
-        if (health == peer->seen_health) continue;
-        peer->seen_health = health;
-        keeper_peer_changed(ring->keeper, peer->number, worker->env->now_ms);
-        ring->keeper_is_due = true;
     }
 }
 
@@ -375,7 +341,6 @@ take_map(struct worker *worker, const struct standing *now)
     struct ring *ring = worker->node->ring;
     struct replica *replica = ring->replica;
     struct ring_map *from = atomic_load(&replica->map), *to;
-    struct cmd_env *env = worker->env;
 
     if (from == NULL) set_first_phase(worker, now->is_alone);
     ring_enter(worker, NULL);
@@ -386,16 +351,9 @@ take_map(struct worker *worker, const struct standing *now)
         members_flush(ring->members);
     ring_leave(worker);
     if (to == NULL) return from != NULL;
-    if (ring->sets == NULL &&
-        (from == NULL || ring_map_hash(from) != ring_map_hash(to))) {
-        keeper_remap(ring->keeper, from, to, from == NULL && now->is_alone,
-                     env->now_ms, env->wall_ms);
-        if (from == NULL) restart_trust_slots(ring, to);
-        ring->keeper_is_due = true;
-    }
     atomic_store_explicit(&replica->map, to, memory_order_release);
     retire(ring, from);
-    if (ring->sets != NULL) sets_host_follow(worker);
+    sets_host_follow(worker);
     return true;
 }
 

@@ -6,17 +6,14 @@
  *      ^                         |            |
  *      +-------- ABORTED <-------+------------+  SHUTDOWN ABORT
  *
- * HANDOVER  The node publishes the phase RETURNING, which every release treats
- *           as "neither primary nor stand-in". It gives its tenures away,
- *           delivers its hints and repairs its dirty slots. Clients are still
- *           served, and cluster clients are redirected. This may take half of
- *           shutdown-timeout.
- * CLOSING   No further client command starts. Each link carries CLOSING. The
- *           peer stops using the link, and answers CLOSED once all writes that
- *           it sent there have their replies. A level 1 peer does not answer,
- *           and gets a fixed time instead. In replica sets, a peer also stops
- *           sending entries and positions, which this node's own commands
- *           need. So all workers finish those before any link carries CLOSING.
+ * HANDOVER  The node publishes the phase RETURNING, which means "neither
+ * primary nor stand-in". It brings another member of each set up to date, hands
+ * its tenures over and delivers its hints. Clients are still served, and
+ * cluster clients are redirected. This may take half of shutdown-timeout.
+ * CLOSING   No further client command starts, and all workers finish theirs.
+ *           Then each link carries CLOSING. The peer stops using the link, and
+ *           answers CLOSED once all writes that it sent there have their
+ *           replies.
  *
  * Nothing waits for a peer that is unreachable or is stopping too, so a whole
  * ring stops as quickly as one node.
@@ -25,15 +22,12 @@
 
 #include "coord/coord.h"
 #include "node/failover_host.h"
-#include "node/feature.h"
 #include "node/sets_host.h"
 #include "node/shard_view.h"
-#include "replica/dirty.h"
-#include "replica/give.h"
 
 #include <stdio.h>
 
-enum { POLL_MS = 5, LEVEL_1_GRACE_MS = 200 };
+enum { POLL_MS = 5 };
 
 static enum stop_stage
 stage_of(const struct ring *ring)
@@ -179,11 +173,8 @@ close_link(struct worker *worker, struct bus_link *link)
     if (!bus_is_open(link) || link->number == 0) return true;
     if (link->own_close == CLOSE_NONE) {
         link->own_close = CLOSE_PENDING;
-        link->closing_ms = worker->env->now_ms;
         bus_write(worker, link, &closing, false);
     }
-    if (link->peer_level == FEATURE_LEVEL_RELEASE_1)
-        return worker->env->now_ms >= link->closing_ms + LEVEL_1_GRACE_MS;
     return link->own_close == CLOSE_DONE || link->is_silent;
 }
 
@@ -197,8 +188,8 @@ static bool
 has_staying_peer(const struct worker *worker)
 {
     for (uint32_t i = 0; i < worker->bus->peer_count; i++) {
-        if (keeper_may_inherit(worker->node->ring->replica,
-                               worker->bus->peers[i]->number))
+        if (replica_may_inherit(worker->node->ring->replica,
+                                worker->bus->peers[i]->number))
             return true;
     }
     return false;
@@ -222,13 +213,12 @@ close_worker(struct worker *worker)
     struct cmd_shared *shared = &worker->node->shared;
     _Atomic uint64_t *idle = &worker->node->ring->stop.idle_workers;
     uint64_t bit = UINT64_C(1) << worker->index;
-    bool is_ordered = worker->node->ring->sets != NULL;
-    bool is_idle = is_ordered || coord_is_idle(worker->coord);
+    bool is_idle = true;
     struct bus_link *link;
 
     atomic_store(&shared->pause_only_writes, false);
     atomic_store(&shared->pause_until_ms, INT64_MAX);
-    if (is_ordered && !drain(worker)) return;
+    if (!drain(worker)) return;
     for (link = worker->bus->links; link != NULL; link = link->next)
         is_idle &= close_link(worker, link);
     if (is_idle)
@@ -245,12 +235,7 @@ begin_handover(struct worker *worker)
     uint32_t i;
 
     ring->stop.began_ms = worker->env->now_ms;
-    if (ring->sets != NULL) {
-        sets_host_stop(worker, true);
-    } else {
-        keeper_resign(ring->keeper);
-    }
-    coord_flush_hints(worker->coord, true);
+    sets_host_stop(worker, true);
     ring_enter(worker, NULL);
     if (members_find(ring->members, &ring->link.self, &view) &&
         view.health != MEMBER_REMOVED) {
@@ -268,19 +253,13 @@ begin_handover(struct worker *worker)
     (void)move(worker, STOP_REQUESTED, STOP_HANDOVER);
 }
 
-/* The keeper then publishes NORMAL, and asks for its tenures again. */
+/* The next tick publishes NORMAL again. */
 static void
 undo_handover(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
 
-    if (ring->sets != NULL) {
-        sets_host_stop(worker, false);
-    } else {
-        keeper_resume(ring->keeper);
-    }
-    ring->keeper_is_due = true;
-    coord_flush_hints(worker->coord, false);
+    sets_host_stop(worker, false);
     ring_enter(worker, NULL);
     members_hinder(ring->members, ring->is_hindered);
     ring_leave(worker);
@@ -294,22 +273,9 @@ static const char *
 pending_handover(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
-    struct replica *replica = ring->replica;
-    uint32_t i;
 
     if (atomic_load(&ring->stop.is_removed)) return NULL;
-    if (coord_has_hints_to_flush(worker->coord)) return "hints";
-    for (i = 0; i < worker->bus->peer_count; i++) {
-        uint32_t number = worker->bus->peers[i]->number;
-
-        if (keeper_may_inherit(replica, number) &&
-            replica_dirty_count(replica, number) > 0)
-            return "writes that other owners lack";
-    }
-    if (ring->is_stale ||
-        !(ring->sets != NULL ? sets_host_may_stop(ring)
-                             : keeper_has_resigned(ring->keeper)))
-        return "primaries";
+    if (ring->is_stale || !sets_host_may_stop(ring)) return "primaries";
     if (shard_view_has_clients(worker->node, worker->env->now_ms))
         return "cluster clients";
     if (failover_host_has_clients(worker->node, worker->env->now_ms))

@@ -11,8 +11,6 @@
 #include "node/inside.h"
 #include "node/sets_host.h"
 #include "node/shard_view.h"
-#include "repair/held.h"
-#include "replica/publish.h"
 
 static void
 record_event(void *self, enum topology_source source, const char *action,
@@ -61,24 +59,11 @@ topology_host_start(struct ring *ring)
 static uint8_t
 measure_progress(const struct ring *ring, int64_t now_ms)
 {
-    struct keeper_backlog backlog;
-    uint8_t progress = 0;
+    uint8_t progress = sets_host_progress(ring);
 
-    if (ring->sets != NULL) {
-        progress = sets_host_progress(ring);
-        return shard_view_delays_leave(ring->node, now_ms)
-                   ? progress & (uint8_t)~TOPOLOGY_DRAINED
-                   : progress;
-    }
-    backlog = keeper_backlog(ring->keeper);
-
-    if (backlog.unfilled == 0) progress |= TOPOLOGY_FILLED;
-    if (backlog.incomplete == 0 && atomic_load(&ring->replica->lacking) == 0)
-        progress |= TOPOLOGY_IN_SYNC;
-    if (backlog.kept == 0 && held_hint_count(ring->replica) == 0 &&
-        !shard_view_delays_leave(ring->node, now_ms) &&
-        !failover_host_has_clients(ring->node, now_ms))
-        progress |= TOPOLOGY_DRAINED;
+    if (shard_view_delays_leave(ring->node, now_ms) ||
+        failover_host_has_clients(ring->node, now_ms))
+        progress &= (uint8_t)~TOPOLOGY_DRAINED;
     return progress;
 }
 
@@ -103,7 +88,7 @@ topology_host_tick(struct worker *worker)
         .node_timeout_ms = ring->node_timeout_ms,
         .read_quorum = atomic_load(&ring->replica->read_quorum),
         .write_quorum = atomic_load(&ring->replica->write_quorum),
-        .is_ordered = ring->sets != NULL,
+        .is_ordered = true,
         .home_dc = atomic_load(&ring->home_dc),
         .has_local_quorums = has_local_quorums(ring),
         .is_safe_by_majority =

@@ -1,5 +1,5 @@
 /*
- * What worker 0 does now and then: steps the keeper, saves the ceiling, tells
+ * What worker 0 does now and then: applies settings, saves the ceiling, tells
  * the others of this node's load.
  *
  * The ceiling is a stamp above all that were minted and promised in this life.
@@ -13,14 +13,9 @@
 
 #include "base/memory.h"
 #include "bus/wire.h"
-#include "node/feature.h"
 #include "node/jobs.h"
 #include "node/overfull.h"
 #include "node/scaler.h"
-#include "node/sets_host.h"
-#include "repair/held.h"
-#include "repair/keeper.h"
-#include "replica/downtime.h"
 #include "sets/sets.h"
 #include "sets/summary.h"
 
@@ -31,88 +26,11 @@ enum {
     CEILING_ABOVE_MS = 1000,     /* and of what was minted */
     CEILING_LEAST_MS = 1500,     /* saved anew when less is left */
     CEILING_KEPT_MS = 30 * 1000, /* also without writes, after the last one */
-    STRAY_SLOTS = 1024,          /* looked at in a tick */
     LOAD_MS = 1000,
-    HELD_MS = 10 * 1000, /* a copy is not under way for longer, and no load */
-    REPAIR_MS = 2000,
+    HELD_MS = 10 * 1000,   /* a copy is not under way for longer, and no load */
     HINTS_SHARE = 10,      /* of maxmemory, unless hints-max-bytes is set */
     TOMBSTONES_SHARE = 20, /* of maxmemory, while a member is away */
 };
-
-/* ---- the keeper ---- */
-
-static bool
-keeper_send(void *self, uint32_t number, const struct frame *frame)
-{
-    struct ring *ring = self;
-    struct worker *worker = &ring->node->workers[0];
-    struct link *link = bus_link_to(worker, number);
-    bool is_asking = frame->type == FRAME_TENURE ||
-                     frame->type == FRAME_DIGESTS ||
-                     frame->type == FRAME_RANGE || frame->type == FRAME_VALUES;
-
-    if (link == NULL || link_unsent(link) > LINK_OUT_SOFT) return false;
-    bus_write(worker, (struct bus_link *)(void *)link, frame, is_asking);
-    return true;
-}
-
-static void
-keeper_served(void *self, const uint64_t *served, bool done)
-{
-    struct ring *ring = self;
-    struct worker *worker = &ring->node->workers[0];
-    /* a restart has emptied slots that were served before it */
-    bool is_settled = atomic_load(&ring->replica->unsettled) == 0;
-
-    ring_enter(worker, NULL);
-    members_set_served(ring->members, served);
-    if (done)
-        members_set_phase(ring->members,
-                          is_settled ? MEMBER_NORMAL : MEMBER_RETURNING);
-    ring_leave(worker);
-}
-
-static void
-keeper_settled(void *self)
-{
-    struct ring *ring = self;
-    struct worker *worker = &ring->node->workers[0];
-    struct member_view view;
-
-    ring_enter(worker, NULL);
-    if (members_find(ring->members, &ring->link.self, &view) &&
-        view.facts->phase == MEMBER_RETURNING) {
-        members_set_phase(ring->members, MEMBER_NORMAL);
-    }
-    ring_leave(worker);
-}
-
-static void
-keeper_log(void *self, const char *line)
-{
-    ring_log(self, line);
-}
-
-void
-upkeep_keeper(struct worker *worker)
-{
-    struct ring *ring = worker->node->ring;
-    struct cmd_env *env = worker->env;
-    uint32_t wanted = atomic_load(&ring->replica->wanted);
-
-    if (!atomic_load(&ring->is_active) || replica_map(ring->replica) == NULL)
-        return;
-    if (wanted == worker->bus->wanted && !ring->keeper_is_due &&
-        env->now_ms < keeper_deadline_ms(ring->keeper)) {
-        return;
-    }
-    worker->bus->wanted = wanted;
-    ring->keeper_is_due = false;
-    keeper_tick(ring->keeper, env->now_ms, env->wall_ms);
-    lock_take(&ring->lock);
-    keeper_status(ring->keeper, &ring->keeper_seen); /* for other workers */
-    lock_drop(&ring->lock);
-}
 
 /* ---- the ceiling ---- */
 
@@ -216,47 +134,6 @@ upkeep_key_count(const struct ring *ring)
     return count;
 }
 
-/* A copy of a slot that this node does not own lies outside its owners. The
- * slots are walked over a part at a time; a new map begins a new walk, until
- * whose end there may be any. */
-static void
-look_for_strays(struct ring *ring)
-{
-    struct store *store = ring->node->shared.store;
-    const struct ring_map *map = replica_map(ring->replica);
-    uint32_t count = store_slot_count(store), left;
-
-    if (map == NULL || !ring->is_joined) return;
-    if (ring->stray_map != ring_map_hash(map)) {
-        ring->stray_map = ring_map_hash(map);
-        ring->has_strays = true;
-        ring->stray_slot = 0;
-    }
-    for (left = count < STRAY_SLOTS ? count : STRAY_SLOTS; left > 0; left--) {
-        uint32_t slot = ring->stray_slot;
-
-        if (slot == 0) ring->is_stray_seen = false;
-        if (!ring_list_owns(ring_map_list(map, slot), ring->replica->self)) {
-            store_lock(store, slot);
-            if (store_slot_entries(store, slot) > 0) ring->is_stray_seen = true;
-            store_unlock(store, slot);
-        }
-        ring->stray_slot = (slot + 1) & (count - 1);
-        if (ring->stray_slot == 0) ring->has_strays = ring->is_stray_seen;
-    }
-}
-
-/* What this node may keep of others is not older. */
-static uint64_t
-oldest_held(const struct ring *ring)
-{
-    struct hints *hints = atomic_load(&ring->replica->hints);
-
-    if (ring->sets != NULL) return sets_status(ring->sets)->committed_through;
-    if (ring->has_strays || ring->stray_map == 0) return 0; /* or not known */
-    return hints != NULL ? hints_oldest(hints) : UINT64_MAX;
-}
-
 /* The copies of this member are not older, as far as it is known here. What it
  * was given after it told its load was younger than HELD_MS then. */
 static uint64_t
@@ -269,25 +146,12 @@ bound_of(const struct member_view *view, const struct cmd_env *env)
     return min_u64(view->facts->oldest_held, stamp_at(told_ms - HELD_MS).bits);
 }
 
-/* A forgotten member's copies do not count, but are not taken when it comes
- * back, until it has none as old any more. */
-static void
-note_forgotten(struct replica *replica, const struct member_view *view,
-               bool is_forgotten, uint64_t bound, uint64_t own_bound)
-{
-    _Atomic uint64_t *at = &replica->forgotten[view->number];
-
-    if (is_forgotten && bound > atomic_load(at)) atomic_store(at, bound);
-    if (!is_forgotten && own_bound > atomic_load(at)) atomic_store(at, 0);
-}
-
 /* Tombstones below it have no older copy anywhere outside their owners. */
 static void
 set_purge_bound(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
-    uint64_t bound = oldest_held(ring);
-    bool is_forgotten[RING_NUMBERS] = {false};
+    uint64_t bound = sets_status(ring->sets)->committed_through;
     struct member_view view;
     uint32_t count, i;
 
@@ -299,27 +163,12 @@ set_purge_bound(struct worker *worker)
             view.number == 0 || view.health == MEMBER_REMOVED) {
             continue;
         }
-        is_forgotten[view.number] =
-            ring->sets == NULL &&
-            downtime_is_exceeded(ring->keeper, view.number,
-                                 worker->env->now_ms);
-        if (is_forgotten[view.number]) continue;
         bound = min_u64(bound, bound_of(&view, worker->env));
     }
-    for (i = 0; i < count; i++) {
-        if (!members_at(ring->members, i, &view) || view.is_self ||
-            view.number == 0) {
-            continue;
-        }
-        note_forgotten(ring->replica, &view, is_forgotten[view.number], bound,
-                       bound_of(&view, worker->env));
-    }
     ring_leave(worker);
-    if (ring->sets != NULL) {
-        ring->sets_committed_through.bits = bound;
-        bound = UINT64_MAX; /* the sets' horizons decide */
-    }
-    store_set_purge_bound(ring->node->shared.store, (struct stamp){bound});
+    ring->sets_committed_through.bits = bound;
+    /* Each set's own horizon decides. */
+    store_set_purge_bound(ring->node->shared.store, (struct stamp){UINT64_MAX});
 }
 
 static void
@@ -327,7 +176,8 @@ publish_load(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
     struct replica *replica = ring->replica;
-    struct member_facts load = {.oldest_held = oldest_held(ring)};
+    struct member_facts load = {.oldest_held =
+                                    sets_status(ring->sets)->committed_through};
     int64_t since_ms = worker->env->now_ms - ring->load_ms;
     struct store_stats stats;
     uint64_t commands = 0;
@@ -345,10 +195,9 @@ publish_load(struct worker *worker)
     if (commands < ring->load_commands) ring->load_commands = 0;
     load.ops_per_s =
         (commands - ring->load_commands) * 1000 / (uint64_t)since_ms;
-    load.hint_count = sets_host_hint_count(ring);
+    load.hint_count = sets_status(ring->sets)->hint_count;
     load.dirty_slots = summary_totals(ring->sets).dirty_slots;
-    load.unsettled_slots =
-        atomic_load(&replica->unsettled) + atomic_load(&replica->lacking);
+    load.unsettled_slots = atomic_load(&replica->unsettled);
     ring->load_commands = commands;
     ring->load_ms = worker->env->now_ms;
     ring_enter(worker, NULL);
@@ -367,15 +216,13 @@ upkeep_setting(const struct ring *ring, enum setting id)
     return settings_int(ring->node->shared.settings, id);
 }
 
-/* What CONFIG SET may have changed: in members and keeper. */
+/* What CONFIG SET may have changed in members. */
 static void
 read_paces(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
     int64_t timeout_ms = upkeep_setting(ring, SETTING_NODE_TIMEOUT_MS);
 
-    keeper_set_budget(ring->keeper, (uint32_t)upkeep_setting(
-                                        ring, SETTING_BACKGROUND_BUDGET));
     if (timeout_ms == ring->node_timeout_ms) return;
     ring->node_timeout_ms = timeout_ms;
     ring_enter(worker, NULL);
@@ -393,25 +240,19 @@ upkeep_is_conditional_safe(const struct ring *ring, uint32_t copies)
            2 * upkeep_setting(ring, SETTING_WRITE_QUORUM) > copies;
 }
 
-/* Older nodes know neither setting, and would choose other primaries. */
 static void
 read_datacenters(struct ring *ring)
 {
-    int64_t scope = SCOPE_ALL;
-    uint64_t home = 0;
+    int64_t scope = SCOPE_ALL + upkeep_setting(ring, SETTING_SCOPE);
+    char *name =
+        settings_text(ring->node->shared.settings, SETTING_HOME_DATACENTER);
+    uint64_t home =
+        strcmp(name, "none") != 0 ? ring_name_hash(bytes_str(name)) : 0;
 
-    if (feature_level(ring) >= FEATURE_LEVEL_COLLECTIONS) {
-        char *name =
-            settings_text(ring->node->shared.settings, SETTING_HOME_DATACENTER);
-
-        scope += upkeep_setting(ring, SETTING_SCOPE);
-        if (strcmp(name, "none") != 0) home = ring_name_hash(bytes_str(name));
-        mem_free(name);
-    }
+    mem_free(name);
     atomic_store(&ring->replica->scope, (uint8_t)scope);
     if (atomic_exchange(&ring->home_dc, home) == home) return;
     atomic_store(&ring->is_changed, true); /* members' PEER_AWAY follows */
-    atomic_fetch_add(&ring->replica->wanted, 1);
 }
 
 /* And in what workers share. */
@@ -422,7 +263,6 @@ read_settings(struct ring *ring)
     const struct settings *settings = ring->node->shared.settings;
     bool keeps_siblings =
         upkeep_setting(ring, SETTING_CONFLICT_POLICY) == CONFLICT_SIBLINGS;
-    struct store *held = atomic_load(&replica->held);
     int64_t hints_bytes = upkeep_setting(ring, SETTING_HINTS_MAX_BYTES);
     int64_t max_bytes = settings_int(settings, SETTING_MAXMEMORY);
     struct store_ring_stats stats;
@@ -438,7 +278,6 @@ read_settings(struct ring *ring)
         upkeep_is_conditional_safe(ring, ring_replicas_total(&ring->replicas)));
     read_datacenters(ring);
     store_keep_siblings(replica->store, keeps_siblings);
-    if (held != NULL) store_keep_siblings(held, keeps_siblings);
     store_ring_stats(ring->node->shared.store, &stats);
     atomic_store(&replica->has_pressure,
                  max_bytes > 0 && stats.tombstone_bytes >
@@ -448,27 +287,12 @@ read_settings(struct ring *ring)
     if (hints_bytes <= 0) hints_bytes = max_bytes / HINTS_SHARE;
     if (hints_bytes > 0)
         atomic_store(&replica->hints_max_bytes, (uint64_t)hints_bytes);
-    if (atomic_load(&replica->hints) != NULL)
-        hints_limit(atomic_load(&replica->hints),
-                    atomic_load(&replica->hints_max_bytes));
 }
 
 void
 upkeep_start(struct ring *ring, const struct node_config *config)
 {
-    struct keeper_effects effects = {keeper_send, keeper_served, keeper_settled,
-                                     keeper_log, ring};
-    struct keeper_config keeper = {
-        .replica = ring->replica,
-        .rng_seed = config->ring->member.rng_seed,
-        .repair_ms =
-            config->ring->repair_ms > 0 ? config->ring->repair_ms : REPAIR_MS,
-        .budget_percent =
-            (uint32_t)upkeep_setting(ring, SETTING_BACKGROUND_BUDGET),
-    };
-
     ring->past = config->ring->ceiling;
-    wire_put_raw(&ring->restart.record, config->ring->stopped);
     atomic_store(&ring->ceiling, ring->past.bits);
     atomic_store(&ring->ceiling_mark, ring->past.bits);
     store_watch_stamps(ring->node->shared.store, ring->past);
@@ -476,7 +300,6 @@ upkeep_start(struct ring *ring, const struct node_config *config)
                    upkeep_life_ms(ring, config->store.wall_ms));
     agreed_start(ring);
     read_settings(ring);
-    ring->keeper = keeper_new(&keeper, &effects);
 }
 
 void
@@ -495,7 +318,6 @@ upkeep_tick(struct worker *worker)
     read_settings(ring);
     read_paces(worker);
     jobs_tick(worker);
-    look_for_strays(ring);
     evict_tick(worker);
     scaler_poll_hook(worker);
     publish_load(worker);

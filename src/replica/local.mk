@@ -1,53 +1,6 @@
 src_libkula_a_SOURCES += \
-	src/replica/candidacy.c \
-	src/replica/candidacy.h \
-	src/replica/contested.c \
-	src/replica/contested.h \
-	src/replica/datacenters.c \
-	src/replica/datacenters.h \
-	src/replica/deposed.c \
-	src/replica/deposed.h \
-	src/replica/dirty.c \
-	src/replica/dirty.h \
-	src/replica/downtime.c \
-	src/replica/downtime.h \
-	src/replica/effects.h \
-	src/replica/evict.c \
-	src/replica/evict.h \
-	src/replica/give.c \
-	src/replica/give.h \
-	src/replica/keeper_state.c \
-	src/replica/keeper_state.h \
-	src/replica/loan.c \
-	src/replica/loan.h \
-	src/replica/merge.c \
-	src/replica/merge.h \
-	src/replica/partition.c \
-	src/replica/partition.h \
-	src/replica/planner.c \
-	src/replica/planner.h \
-	src/replica/promise.c \
-	src/replica/promise.h \
-	src/replica/publish.c \
-	src/replica/publish.h \
-	src/replica/relay.c \
-	src/replica/relay.h \
-	src/replica/remap.c \
-	src/replica/remap.h \
 	src/replica/replica.c \
-	src/replica/replica.h \
-	src/replica/settle.c \
-	src/replica/settle.h \
-	src/replica/slot_groups.c \
-	src/replica/slot_groups.h \
-	src/replica/tenure.c \
-	src/replica/tenure.h \
-	src/replica/tenure_history.c \
-	src/replica/tenure_history.h \
-	src/replica/uncommitted.c \
-	src/replica/uncommitted.h \
-	src/replica/wants.c \
-	src/replica/wants.h
+	src/replica/replica.h
 
 src_libkula_a_SOURCES += \
 	src/replica/set/byte_queue.c \

@@ -72,9 +72,6 @@ loader_main(void *argument)
         files = log_load_files(setup->load, &count, &is_kept);
         log_setup_skip_ids(setup, files, count);
         setup->damage.bytes = log_load_damaged_bytes(setup->load);
-        if (is_kept && setup->damage.bytes == 0 &&
-            setup->damage.lost_segments == 0)
-            node_loaded_intact(setup->node, setup->fingerprint);
         /* CONFIG SET appendonly no may have come meanwhile */
         if (log_setup_is_wanted(setup) && setup->temporary == NULL)
             err = log_setup_open(setup, files, count, !is_kept);

@@ -38,7 +38,7 @@ log_setup_disk(const struct log_setup *setup)
 bool
 log_setup_is_kept(const struct log_setup *setup)
 {
-    if (node_is_ordered(setup->node)) return setup->is_ordered;
+    if (node_has_ring(setup->node)) return setup->is_ordered;
     return settings_int(setup->settings, SETTING_APPENDONLY) != 0;
 }
 
@@ -349,7 +349,7 @@ follow_order(struct log_setup *setup)
 {
     bool is_kept = settings_int(setup->settings, SETTING_APPENDONLY) != 0;
 
-    if (!node_is_ordered(setup->node) || log_setup_has_tier(setup)) return;
+    if (!node_has_ring(setup->node) || log_setup_has_tier(setup)) return;
     if (setup->is_ordered && !is_kept)
         node_end_ordered_log(setup->node, wall_ms());
     setup->is_ordered = is_kept;
@@ -392,7 +392,7 @@ log_setup_changed(struct log_setup *setup)
 const char *
 log_setup_refusal(const struct log_setup *setup)
 {
-    if (!node_is_ordered(setup->node) ||
+    if (!node_has_ring(setup->node) ||
         setup->is_ordered ==
             (settings_int(setup->settings, SETTING_APPENDONLY) != 0))
         return NULL;
@@ -410,20 +410,6 @@ log_setup_kick(struct log_setup *setup)
     struct log_disk *disk = atomic_load(&setup->kicked);
 
     if (disk != NULL) log_disk_kick(disk);
-}
-
-uint64_t
-log_setup_fingerprint(const struct log_setup *setup)
-{
-    struct log_disk_file *files = NULL;
-    uint32_t count = 0, i;
-    uint64_t hash = 0;
-
-    if (log_disk_list(setup->disk, &files, &count) != ERR_OK) count = 0;
-    for (i = 0; i < count; i++)
-        hash = hash_mix(hash_mix(hash, files[i].id), files[i].bytes) | 1;
-    mem_free(files);
-    return hash;
 }
 
 void

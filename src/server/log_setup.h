@@ -47,9 +47,6 @@ struct log_setup {
     struct log_load *load; /* NULL: nothing is being read */
     struct rdb_load rdb;   /* prepared before log_start_prepare */
     struct log_damage damage;
-    /* Of the log's files: as found at the start; after log_stop, as left.
-     * 0 if they lack a change. */
-    uint64_t fingerprint;
     _Atomic bool is_ordered;       /* the log keeps replica sets */
     struct set_recovery *recovery; /* owned, until such a log is opened */
     pthread_t loader;
@@ -78,8 +75,6 @@ bool log_setup_is_kept(const struct log_setup *setup);
 bool log_setup_has_tier(const struct log_setup *setup);
 /* Return true if either of these two needs a log. */
 bool log_setup_is_wanted(const struct log_setup *setup);
-/* Hash the ids and sizes of the segments. Return 0 if they cannot be listed. */
-uint64_t log_setup_fingerprint(const struct log_setup *setup);
 
 /* The rest need the lock once other threads run. They log why they fail. */
 

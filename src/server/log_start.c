@@ -238,7 +238,7 @@ prepare_load(struct log_setup *setup)
 static void
 begin_order(struct log_setup *setup)
 {
-    setup->is_ordered = node_is_ordered(setup->node) &&
+    setup->is_ordered = node_has_ring(setup->node) &&
                         settings_int(setup->settings, SETTING_APPENDONLY) != 0;
     if (!setup->is_ordered) return;
     setup->recovery = mem_must_zero(sizeof(*setup->recovery));
@@ -274,6 +274,5 @@ log_start_prepare(struct log_setup *setup)
     if (!log_setup_is_wanted(setup)) return ERR_OK;
     if (setup->rdb.name != NULL) return log_setup_open(setup, NULL, 0, false);
     if (!log_setup_is_kept(setup)) return log_setup_open_empty(setup);
-    setup->fingerprint = log_setup_fingerprint(setup);
     return prepare_load(setup);
 }

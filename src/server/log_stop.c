@@ -54,7 +54,6 @@ bool
 log_stop(struct log_setup *setup)
 {
     bool is_saved = true;
-    struct log *log;
 
     lock_take(&setup->lock);
     if (setup->load != NULL) log_load_stop(setup->load);
@@ -71,11 +70,6 @@ log_stop(struct log_setup *setup)
                           : "The snapshot lacks the writes of the last moments "
                             "before the stop; check the disk");
     }
-    log = setup->log;
     log_setup_close(setup);
-    setup->fingerprint =
-        log != NULL && log_setup_is_kept(setup) && log_is_complete(log)
-            ? log_setup_fingerprint(setup)
-            : 0;
     return is_saved;
 }

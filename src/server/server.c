@@ -759,7 +759,7 @@ serve(struct server *server)
     server->is_unsaved = !log_stop(&server->log);
     chore_free(server->saver); /* it may be writing the ceiling */
     server->saver = NULL;
-    node_stopped(server->node, server->log.fingerprint);
+    node_stopped(server->node);
     if (topology_host_is_removed(server->node)) mark_removed(server);
     remove_files(server);
     return atomic_load(&server->has_failed) ? ERR_STATE : err;

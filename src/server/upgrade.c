@@ -22,12 +22,6 @@
 #define MARKER "kula.upgrade"
 #define LOAD_LOG "load the commit log\n"
 
-static bool
-is_ordered(const struct settings *settings)
-{
-    return settings_int(settings, SETTING_ORDERED_REPLICATION) != 0;
-}
-
 static int
 refuse(const char *why)
 {
@@ -219,12 +213,7 @@ upgrade_check(struct upgrade *upgrade, const struct settings *settings,
     struct members *members;
     int err;
 
-    if (exists && identity.version >= FEATURE_LEVEL_ORDERED)
-        return is_ordered(settings)
-                   ? ERR_OK
-                   : refuse("this data directory needs "
-                            "'experimental-ordered-replication yes'");
-    if (!is_ordered(settings)) return ERR_OK;
+    if (exists && identity.version >= FEATURE_LEVEL_ORDERED) return ERR_OK;
     config = make_config(settings);
     members = exists ? read_members(config, &identity) : NULL;
     err = check_peers(settings, config, members, loops);
@@ -290,7 +279,6 @@ upgrade_begin(struct upgrade *upgrade, struct settings *settings,
 {
     int err = ERR_OK;
 
-    if (!is_ordered(settings)) return ERR_OK;
     upgrade->dir_fd = identity->dir_fd;
     if (identity->version < FEATURE_LEVEL_ORDERED) {
         err = convert(upgrade, settings, identity);

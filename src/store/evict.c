@@ -51,26 +51,6 @@ has_enough(const struct search *search)
     return search->enough > 0 && search->bytes >= search->enough;
 }
 
-/* False: there is no memory for one. */
-static bool
-leave_tombstone(struct store *store, struct found *found, struct object *object,
-                uint64_t hash, int64_t wall_ms)
-{
-    struct bytes name = object_key(object);
-    struct store_key key = {.hash = hash, .db = object_db(object)};
-    struct buf copy = {0};
-    struct tail seen;
-
-    if (buf_add(&copy, name.data, name.size) != ERR_OK) return false;
-    key.slot = slot_index(store, found->slot);
-    key.name = buf_bytes(&copy); /* the object is about to go */
-    found->tag = hash_tag(hash, found->table->depth);
-    tombstone_put(store, found, &key, clock_mint(store, found->slot, wall_ms),
-                  causality_of_write(store, found, wall_ms, &seen), false);
-    buf_deinit(&copy);
-    return true;
-}
-
 /* A large collection that is being written would have to come back at once.
  * One that takes half of the memory would do so after every write. */
 static bool
@@ -114,22 +94,13 @@ store_evicts_volatile(const struct store *store)
     return is_volatile_policy(atomic_load(&store->evictor.policy));
 }
 
-static bool
-skips_tombstones(const struct store *store)
-{
-    return store->hooks.skips_tombstones != NULL &&
-           store->hooks.skips_tombstones(store->hooks.self);
-}
-
 static void
 evict(struct store *store, struct found *found, struct search *search)
 {
     struct object *object = place_object(found->place);
     uint64_t hash = lookup_object_hash(store, object);
     uint32_t slot = slot_index(store, found->slot);
-    bool has_copies = store->hooks.evicted != NULL, is_buried = false;
-    bool is_told = has_copies && (!is_volatile_policy(search->policy) ||
-                                  skips_tombstones(store));
+    bool has_copies = store->hooks.may_evict != NULL;
 
     listener_lost(store, LOSS_EVICTED, slot, object);
     order_note_dropped(store, slot, hash, DROP_EVICTED);
@@ -142,22 +113,11 @@ evict(struct store *store, struct found *found, struct search *search)
                                   object_total_bytes(object),
                                   memory_order_relaxed);
     }
-    if (is_told) {
-        store->hooks.evicted(store->hooks.self, slot, hash,
-                             object_newest(object));
+    if (has_copies)
         (void)horizon_raise_evicted(store, slot, object_newest(object));
-    }
     if (heat_of(found->place) < HEAT_MAIN) heat_add_ghost(store, hash);
-    if (has_copies && !is_told) {
-        is_buried =
-            leave_tombstone(store, found, object, hash, search->wall_ms);
-    }
-    if (is_buried) {
-        store->hooks.evicted(store->hooks.self, slot, hash, STAMP_NEVER);
-    } else {
-        observer_remove(store, slot, object, is_told);
-        entry_unlink(store, found, object, hash, search->wall_ms);
-    }
+    observer_remove(store, slot, object, has_copies);
+    entry_unlink(store, found, object, hash, search->wall_ms);
     atomic_fetch_add_explicit(&store->evicted, 1, memory_order_relaxed);
 }
 

@@ -156,18 +156,12 @@ void store_confirm_time(struct store *store, int64_t wall_ms);
  * clock stays. */
 void store_forget_slot(struct store *store, uint32_t slot);
 
-/* In a ring, a slot's primary decides what to evict. With these hooks, the
- * store evicts only from slots that may_evict accepts, and reports each
- * eviction. Both run with the slot locked. An eviction raises evicted-through.
- * Under a volatile policy that does not cover an older version without expiry,
- * so the eviction leaves a tombstone instead and reports STAMP_NEVER, unless
- * the optional skips_tombstones returns true. Set the hooks once, unlocked. */
+/* In a ring, a slot's primary decides what to evict. With this hook, the store
+ * evicts only from slots that may_evict accepts. It runs with the slot locked.
+ * An eviction raises evicted-through. Set it once, unlocked. */
 struct store_evict_hooks {
     bool (*may_evict)(void *self, uint32_t slot);
-    void (*evicted)(void *self, uint32_t slot, uint64_t hash,
-                    struct stamp newest);
     void *self;
-    bool (*skips_tombstones)(void *self);
 };
 enum store_drop { DROP_EXPIRED, DROP_EVICTED, DROP_PURGED };
 /* Count keys that the primary has dropped in this node's statistics. Unlocked.

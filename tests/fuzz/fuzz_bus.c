@@ -14,12 +14,12 @@
 
 #include <stdlib.h>
 
-enum { WALL_MS = 1000000, COPIES_SENT = 5, ROW_HEAD = 2 };
+enum { WALL_MS = 1000000, ROW_HEAD = 2 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 struct seen {
-    uint64_t opened, acked;
+    uint64_t opened;
     struct buf frames;
 };
 
@@ -70,33 +70,17 @@ on_batch(void *self, struct link *link, const struct frame *parts,
 }
 
 static void
-on_ack(void *self, struct link *link)
-{
-    struct seen *seen = self;
-
-    check(link->copies_acked <= link->copies_sent);
-    seen->acked++;
-}
-
-static void
 open_link(struct link *link)
 {
-    uint32_t i;
-
     link->state = LINK_OPEN;
     link->version = FRAME_VERSION;
-    for (i = 0; i < COPIES_SENT; i++) {
-        struct frame copy = {.type = FRAME_COPY};
-
-        link_end(link, link_begin(link, &copy, WALL_MS), true, 1);
-    }
 }
 
 /* Feeds pieces of 1 .. step_max bytes, each from a block of its own. */
 static void
 feed(struct link *link, struct seen *seen, struct bytes input, size_t step_max)
 {
-    struct link_events events = {on_open, on_frame, on_batch, on_ack, seen};
+    struct link_events events = {on_open, on_frame, on_batch, seen};
     struct rng rng = {.state = step_max};
     size_t at = 0;
 
@@ -115,7 +99,6 @@ feed(struct link *link, struct seen *seen, struct bytes input, size_t step_max)
         check(link->in.used <= at);
         check(strnlen(link->reason, sizeof(link->reason)) <= LINK_REASON_MAX);
     }
-    link_turn(link, link->copies_taken, 1, WALL_MS);
     link_tick(link, 100000, WALL_MS);
 }
 
@@ -191,9 +174,6 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     run(&other, &ring, is_open, input, 1 + (data[0] >> 2) + input.size / 512,
         &pieces);
     check(one.state == other.state && one.refusal == other.refusal);
-    check(one.copies_taken == other.copies_taken);
-    check(one.copies_acked == other.copies_acked);
-    check(whole.acked == pieces.acked);
     check(strcmp(one.reason, other.reason) == 0);
     check(bytes_equal(buf_bytes(&whole.frames), buf_bytes(&pieces.frames)));
     check(bytes_equal(link_output(&one), link_output(&other)));

@@ -301,22 +301,6 @@ tests_fuzz_fuzz_script_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_script_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
-check_PROGRAMS += tests/fuzz/replay_pull
-tests_fuzz_replay_pull_SOURCES = \
-	tests/fuzz/fuzz_pull.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
-tests_fuzz_replay_pull_CPPFLAGS = $(TEST_CPPFLAGS)
-tests_fuzz_replay_pull_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/pull
-if FUZZ
-noinst_PROGRAMS += tests/fuzz/fuzz_pull
-tests_fuzz_fuzz_pull_SOURCES = tests/fuzz/fuzz_pull.c
-tests_fuzz_fuzz_pull_CPPFLAGS = $(TEST_CPPFLAGS)
-tests_fuzz_fuzz_pull_LDADD = $(PLAIN_LDADD)
-tests_fuzz_fuzz_pull_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
-endif
-
 check_PROGRAMS += tests/fuzz/replay_oneway
 tests_fuzz_replay_oneway_SOURCES = \
 	tests/fuzz/fuzz_oneway.c \

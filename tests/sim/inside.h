@@ -152,8 +152,7 @@ void log_node_start(struct sim *sim,
 void log_node_event(struct sim *sim, uint32_t node);
 void log_node_kick(struct sim *sim, uint32_t node);
 /* Before the node is taken to pieces, and after it. */
-/* Return the fingerprint for node_stopped. */
-uint64_t log_node_close(struct sim *sim, uint32_t node);
+void log_node_close(struct sim *sim, uint32_t node);
 void log_node_crash(struct sim *sim, uint32_t node, bool has_lost_power);
 void log_node_forget(struct sim *sim, uint32_t node);
 /* A hash of the digests of all slots. */

@@ -73,12 +73,6 @@ log_node_digest(struct sim *sim, uint32_t node)
     return sum;
 }
 
-static uint64_t
-fingerprint(const struct disk *disk)
-{
-    return disk->count > 0 ? disk->files[disk->count - 1].id : 0;
-}
-
 static void
 end_load(struct sim *sim, uint32_t index)
 {
@@ -87,7 +81,6 @@ end_load(struct sim *sim, uint32_t index)
     struct node *node = sim->nodes[index].node;
 
     ASSERT(log_node_digest(sim, index) == state->digests);
-    node_loaded_intact(node, fingerprint(state->disk));
     state->log = disk_log(state->disk, config->segment_bytes, config->policy);
     if (state->sets != NULL)
         node_order_log(node, state->log, state->sets, sim_wall_ms(sim, index));
@@ -186,12 +179,12 @@ log_node_start(struct sim *sim, uint32_t index)
              (int64_t)rng_below(&sim->rng, (uint64_t)config->load_most_ms / 2));
 }
 
-uint64_t
+void
 log_node_close(struct sim *sim, uint32_t node)
 {
     struct sim_log_state *state = state_of(sim, node);
 
-    if (state->log == NULL) return 0;
+    if (state->log == NULL) return;
     if (state->is_busy)
         log_done(state->log, &state->task,
                  disk_carry_out(state->disk, &state->task), sim->now_ms);
@@ -199,7 +192,6 @@ log_node_close(struct sim *sim, uint32_t node)
     node_set_log(sim->nodes[node].node, NULL, false);
     log_close(state->log);
     (void)disk_work(state->disk, state->log, sim->now_ms);
-    return log_is_complete(state->log) ? fingerprint(state->disk) : 0;
 }
 
 void

@@ -407,7 +407,8 @@ sim_crash(struct sim *sim, uint32_t index, bool silent)
 void
 sim_exit(struct sim *sim, uint32_t index)
 {
-    node_stopped(sim->nodes[index].node, log_node_close(sim, index));
+    log_node_close(sim, index);
+    node_stopped(sim->nodes[index].node);
     sim_crash(sim, index, false);
 }
 

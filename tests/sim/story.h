@@ -36,11 +36,6 @@ extern const struct sim_log QUICK;
     cr_assert(strncmp(sim_call(sim, node, line), word, strlen(word)) == 0,     \
               "node %u: %s", node, line)
 
-/* These two go with their last users. */
-#define sim_orders_all() true
-#define OLD_CORE_CASE(suite, name)                                             \
-    __attribute__((unused)) static void suite##_##name##_old(void)
-
 void becomes_quiet(struct sim *sim, uint32_t nodes, int64_t most_ms);
 /* Quiet, and the owners have the same. */
 void is_equal(struct sim *sim, uint32_t nodes);

@@ -81,7 +81,6 @@ put_key(struct coord *coord, const struct cmd_call *call,
         const struct store_key *key, uint64_t before)
 {
     struct buf *out = &coord->ordered.changes;
-    struct touched touched = {.hash = key->hash};
     struct store_sight sight;
     bool exists = store_look(coord->ordered.store, key, 0, &sight);
 
@@ -90,7 +89,7 @@ put_key(struct coord *coord, const struct cmd_call *call,
     if (!exists || sight.record.lacks_value)
         return changes_put_key(out, coord->ordered.store, key->slot, key->hash);
     if (record_is_collection(&sight.record))
-        capture_record(coord, &touched, &sight.record);
+        capture_record(coord, key->hash, &sight.record);
     record_write(out, &sight.record);
     return true;
 }

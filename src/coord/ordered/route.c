@@ -92,7 +92,7 @@ pass_on(struct coord *coord, struct cmd_call *call,
     /* The peer gets what remains of the deadline, and cannot know of delays. */
     until_ms = waiting_disturbed_until_ms(coord, op);
     if (op->asker.deadline_ms < until_ms) op->asker.deadline_ms = until_ms;
-    return forward_call(coord, call, target, false);
+    return forward_call(coord, call, target);
 }
 
 /* `since` is 0 until an attempt is in doubt, and then the tenure that was known
@@ -165,7 +165,7 @@ try_sloppy(struct coord *coord, struct cmd_call *call, bool is_behind,
         *outcome = outcome_wait(op, RETRY_MS);
     } else {
         op->set.id = 0; /* its reply is no verdict of the set */
-        *outcome = forward_call(coord, call, executor, false);
+        *outcome = forward_call(coord, call, executor);
     }
     return true;
 }

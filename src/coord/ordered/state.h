@@ -50,7 +50,7 @@ struct written_key {
 };
 
 struct ordered {
-    struct sets *sets; /* NULL: the ring does not use ordered replication */
+    struct sets *sets; /* NULL: the node has no bus */
     uint64_t run;      /* of this node's requests */
 
     /* sequences.c */

@@ -14,8 +14,8 @@ enum {
 static bool
 is_peer_usable(const struct coord *coord, const struct op *op)
 {
-    return op->asked_count > 0 &&
-           coord_link_is_usable(coord, coord_link_of(op->asked[0])->number);
+    return op->asked != NULL &&
+           coord_link_is_usable(coord, coord_link_of(op->asked)->number);
 }
 
 /* A silent peer's link stays open for a while, but its requests go elsewhere.

@@ -43,7 +43,7 @@ verdict_apply(struct coord *coord, struct op *op, enum verdict_of_set verdict)
     switch (verdict) {
     case SET_DONE:
         sequences_close(coord, op, false);
-        wait_track_note(op, NULL, true, coord_wall(coord));
+        wait_track_note(op);
         return outcome_of(op, OUTCOME_DONE);
     case SET_NOT_RUN:
         if (may_have_run) return outcome_of(op, OUTCOME_FAILED);

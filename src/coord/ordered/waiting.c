@@ -44,7 +44,7 @@ waiting_poll(struct coord *coord, struct op *op)
         sloppy_end(coord->ordered.sets, set->shipment);
         set->shipment = NULL;
         if (set->request.sequence == 0) { /* it waits for no commit */
-            wait_track_note(op, NULL, true, coord_wall(coord));
+            wait_track_note(op);
             return outcome_of(op, OUTCOME_DONE);
         }
     }

@@ -39,15 +39,6 @@ on_batch(void *self, struct link *link, const struct frame *parts,
 }
 
 static void
-on_ack(void *self, struct link *link)
-{
-    struct pair_seen *seen = self;
-
-    (void)link;
-    seen->acked++;
-}
-
-static void
 set_ring(struct link_ring *ring, uint8_t id)
 {
     static const char secret[] = "a secret that both know";
@@ -111,7 +102,7 @@ wall_of(const struct pair *pair, const struct link *link)
 void
 pair_feed(struct pair *pair, struct link *to, struct bytes bytes)
 {
-    struct link_events events = {on_open, on_frame, on_batch, on_ack,
+    struct link_events events = {on_open, on_frame, on_batch,
                                  to == &pair->caller ? &pair->caller_seen
                                                      : &pair->answerer_seen};
 

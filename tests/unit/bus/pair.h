@@ -11,7 +11,7 @@ enum { PAIR_WALL_MS = 1000000 }; /* wall time when now_ms is 0 */
 
 /* What a link's events have said. */
 struct pair_seen {
-    uint32_t opened, acked;
+    uint32_t opened;
     uint32_t frames, batches;
     struct frame last; /* without its payload */
     struct buf payloads;

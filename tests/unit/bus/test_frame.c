@@ -3,8 +3,11 @@
 #include "golden.h"
 #include "support/case.h"
 
+/* The codec need not know a type. */
+enum { ANY_PART = 18, ANY_TYPE = 32 };
+
 static const struct frame full = {
-    .type = FRAME_TENURE,
+    .type = ANY_TYPE,
     .request_id = 0x1122334455667788,
     .wall_ms = 1700000000123,
     .list_hash = 0xa1b2c3d4,
@@ -143,7 +146,7 @@ CASE(frame, other_bytes_are_bad_as_soon_as_they_are_seen)
 CASE(frame, of_another_version_only_a_greeting_is_understood)
 {
     static const uint8_t types[] = {FRAME_HELLO, FRAME_REFUSED, FRAME_CHALLENGE,
-                                    FRAME_PING, FRAME_COPY};
+                                    FRAME_PING, ANY_PART};
     uint32_t i;
 
     for (i = 0; i < ARRAY_LEN(types); i++) {
@@ -179,17 +182,7 @@ CASE(frame, heads_are_golden)
         {FRAME_PING, "frame-ping"},
         {FRAME_PONG, "frame-pong"},
         {FRAME_READY, "frame-ready"},
-        {FRAME_TENURE, "frame-tenure"},
-        {FRAME_PROMISE, "frame-promise"},
-        {FRAME_DIGESTS, "frame-digests"},
-        {FRAME_DIGESTS_ANSWER, "frame-digests-answer"},
-        {FRAME_RANGE, "frame-range"},
-        {FRAME_RANGE_ANSWER, "frame-range-answer"},
-        {FRAME_REPAIRED, "frame-repaired"},
         {FRAME_EVICT, "frame-evict"},
-        {FRAME_GIVE, "frame-give"},
-        {FRAME_VALUES, "frame-values"},
-        {FRAME_VALUES_ANSWER, "frame-values-answer"},
         {FRAME_GOSSIP, "frame-gossip"},
         {FRAME_GOSSIP_ANSWER, "frame-gossip-answer"},
         {FRAME_GOSSIP_FACTS, "frame-gossip-facts"},
@@ -224,7 +217,7 @@ static struct buf
 batch_written(void)
 {
     struct frame batch = {.type = FRAME_BATCH, .wall_ms = full.wall_ms};
-    struct frame request = full, copy = {.type = FRAME_COPY};
+    struct frame request = full, copy = {.type = ANY_PART};
     struct frame reply = {.type = FRAME_REPLY, .request_id = 2};
     struct buf out = {0};
     size_t place = frame_begin(&out, &batch), part;
@@ -270,7 +263,7 @@ CASE(frame, parts_come_back_as_they_were_written)
     cr_expect(eq(u64, part.tenure, 0));
     cr_expect(bytes_equal(part.payload, BYTES_LIT("payload")));
     cr_assert(frame_part_read(&batch, &rest, &part));
-    cr_expect(eq(u8, part.type, FRAME_COPY));
+    cr_expect(eq(u8, part.type, ANY_PART));
     cr_expect(eq(u64, part.request_id, 0));
     cr_expect(bytes_equal(part.payload, BYTES_LIT("copy")));
     cr_assert(frame_part_read(&batch, &rest, &part));
@@ -297,8 +290,8 @@ CASE(frame, a_part_is_read_no_further_than_its_batch)
 
 CASE(frame, parts_of_other_types_or_with_unknown_fields_are_refused)
 {
-    static const uint8_t types[] = {0,  FRAME_HELLO,  FRAME_ACK, FRAME_BATCH,
-                                    15, FRAME_TENURE, 255};
+    static const uint8_t types[] = {
+        0, FRAME_HELLO, FRAME_PROGRESS, FRAME_BATCH, 15, ANY_TYPE, 255};
     struct frame batch = {.type = FRAME_BATCH}, part;
     char bytes[6] = {0};
     struct bytes rest;
@@ -309,7 +302,7 @@ CASE(frame, parts_of_other_types_or_with_unknown_fields_are_refused)
         rest = bytes_of(bytes, sizeof(bytes));
         cr_expect(not(frame_part_read(&batch, &rest, &part)), "%u", types[i]);
     }
-    bytes[0] = FRAME_COPY;
+    bytes[0] = ANY_PART;
     rest = bytes_of(bytes, sizeof(bytes));
     cr_expect(frame_part_read(&batch, &rest, &part));
     bytes[1] = 8;

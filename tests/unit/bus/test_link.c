@@ -16,20 +16,9 @@ send_type(struct pair *pair, struct link *from, enum frame_type type,
     pair_send(pair, from, &frame, bytes_str(payload), false);
 }
 
-static void
-send_ack(struct pair *pair, struct link *from, uint64_t count)
-{
-    struct frame frame = {.type = FRAME_ACK};
-    struct buf payload = {0};
-
-    wire_put_u64(&payload, count);
-    pair_send(pair, from, &frame, buf_bytes(&payload), false);
-    buf_deinit(&payload);
-}
-
 CASE(link, frames_pass_both_ways_untouched)
 {
-    struct frame frame = {.type = FRAME_TENURE,
+    struct frame frame = {.type = FRAME_SETS,
                           .request_id = 77,
                           .list_hash = 1234,
                           .timeout_ms = 500,
@@ -44,7 +33,7 @@ CASE(link, frames_pass_both_ways_untouched)
     pair_carry(&pair);
 
     cr_expect(eq(u32, pair.answerer_seen.frames, 1));
-    cr_expect(eq(u8, pair.answerer_seen.last.type, FRAME_TENURE));
+    cr_expect(eq(u8, pair.answerer_seen.last.type, FRAME_SETS));
     cr_expect(eq(u64, pair.answerer_seen.last.request_id, 77));
     cr_expect(eq(u64, pair.answerer_seen.last.wall_ms, PAIR_WALL_MS + 50));
     cr_expect(eq(u32, pair.answerer_seen.last.list_hash, 1234));
@@ -72,10 +61,10 @@ CASE(link, the_change_to_tls_holds_output_and_loses_nothing)
     link_offer_tls(&pair.caller, 0, PAIR_WALL_MS);
     link_offer_tls(&pair.caller, 0, PAIR_WALL_MS);
     pair_carry_to(&pair, &pair.answerer);
-    send_type(&pair, &pair.caller, FRAME_COPY, "plain ");
-    send_type(&pair, &pair.answerer, FRAME_COPY, "held");
+    send_type(&pair, &pair.caller, FRAME_LEASE, "plain ");
+    send_type(&pair, &pair.answerer, FRAME_LEASE, "held");
     pair_carry_to(&pair, &pair.caller);
-    send_type(&pair, &pair.caller, FRAME_COPY, "secret");
+    send_type(&pair, &pair.caller, FRAME_LEASE, "secret");
     cr_expect(not(link_is_switching(&pair.caller)));
     pair_carry(&pair);
     cr_assert(link_is_switching(&pair.caller));
@@ -125,12 +114,11 @@ CASE(link, bytes_may_be_cut_anywhere)
         pair_open(&pair);
         pair.cut = cut;
         for (i = 0; i < 5; i++)
-            send_type(&pair, &pair.caller, FRAME_COPY, "0123456789abcdef");
+            send_type(&pair, &pair.caller, FRAME_LEASE, "0123456789abcdef");
         send_type(&pair, &pair.caller, FRAME_REPLY, "");
         pair_carry(&pair);
         cr_expect(eq(u32, pair.answerer_seen.frames, 6), "pieces of %zu", cut);
         cr_expect(eq(sz, pair.answerer_seen.payloads.used, 80));
-        cr_expect(eq(u64, pair.answerer.copies_taken, 5));
         cr_expect(eq(int, (int)pair.answerer.state, LINK_OPEN));
         pair_deinit(&pair);
     }
@@ -144,9 +132,9 @@ CASE(link, a_frame_that_has_come_whole_is_not_copied)
 
     pair_init(&pair);
     pair_open(&pair);
-    send_type(&pair, &pair.caller, FRAME_RANGE, "one");
-    send_type(&pair, &pair.caller, FRAME_RANGE, "two");
-    send_type(&pair, &pair.caller, FRAME_RANGE, "three");
+    send_type(&pair, &pair.caller, FRAME_SETS, "one");
+    send_type(&pair, &pair.caller, FRAME_SETS, "two");
+    send_type(&pair, &pair.caller, FRAME_SETS, "three");
     output = link_output(&pair.caller);
     pair_feed(&pair, &pair.answerer, bytes_of(output.data, 10));
     pair_feed(&pair, &pair.answerer,
@@ -165,7 +153,7 @@ CASE(link, a_frame_that_has_come_whole_is_not_copied)
 CASE(link, memory_follows_what_has_come_not_what_was_announced)
 {
     enum { CHUNK = 1000, COUNT = 3000 };
-    struct frame frame = {.type = FRAME_COPY};
+    struct frame frame = {.type = FRAME_LEASE};
     static char zeros[CHUNK * COUNT];
     struct bytes output;
     struct pair pair;
@@ -196,7 +184,7 @@ no_memory(size_t size)
 
 CASE(link, without_memory_for_a_frame_it_breaks)
 {
-    struct frame frame = {.type = FRAME_COPY};
+    struct frame frame = {.type = FRAME_LEASE};
     struct bytes output;
     struct pair pair;
 
@@ -218,9 +206,9 @@ CASE(link, a_damaged_frame_breaks_it_and_what_follows_is_not_read)
 
     pair_init(&pair);
     pair_open(&pair);
-    send_type(&pair, &pair.caller, FRAME_RANGE, "good");
-    send_type(&pair, &pair.caller, FRAME_RANGE, "bad");
-    send_type(&pair, &pair.caller, FRAME_RANGE, "good again");
+    send_type(&pair, &pair.caller, FRAME_SETS, "good");
+    send_type(&pair, &pair.caller, FRAME_SETS, "bad");
+    send_type(&pair, &pair.caller, FRAME_SETS, "good again");
     pair.caller.out.data[FRAME_HEAD_BYTES + 4 + 20] ^= 1;
     pair_carry_to(&pair, &pair.answerer);
     cr_expect(eq(u32, pair.answerer_seen.frames, 1));
@@ -234,7 +222,7 @@ CASE(link, a_damaged_frame_breaks_it_and_what_follows_is_not_read)
 
 CASE(link, an_impossible_length_breaks_it)
 {
-    char head[] = {'K', 'u', 1, FRAME_COPY, -1, -1, -1, -1};
+    char head[] = {'K', 'u', 1, FRAME_LEASE, -1, -1, -1, -1};
     struct pair pair;
 
     pair_init(&pair);
@@ -291,10 +279,10 @@ CASE(link, what_the_coordinator_writes_shares_a_frame_in_its_order)
 
     pair_init(&pair);
     pair_open(&pair);
-    send_type(&pair, &pair.caller, FRAME_COPY, "a");
+    send_type(&pair, &pair.caller, FRAME_LEASE, "a");
     send_type(&pair, &pair.caller, FRAME_REPLY, "b");
-    send_type(&pair, &pair.caller, FRAME_DIGESTS, "c");
-    send_type(&pair, &pair.caller, FRAME_COPY, "d");
+    send_type(&pair, &pair.caller, FRAME_SETS, "c");
+    send_type(&pair, &pair.caller, FRAME_LEASE, "d");
     pair.now_ms = 3;
     pair_send(&pair, &pair.caller, &request, BYTES_LIT("e"), true);
     cr_expect(eq(u32, frames_in(link_output(&pair.caller)), 4));
@@ -307,8 +295,6 @@ CASE(link, what_the_coordinator_writes_shares_a_frame_in_its_order)
     cr_expect(eq(u32, pair.answerer_seen.last.timeout_ms, 9));
     cr_expect(eq(u64, pair.answerer_seen.last.wall_ms, PAIR_WALL_MS + 3),
               "written later, so in a batch of its own");
-    cr_expect(eq(u64, pair.caller.copies_sent, 2));
-    cr_expect(eq(u64, pair.answerer.copies_taken, 2));
     pair_deinit(&pair);
 }
 
@@ -336,7 +322,7 @@ CASE(link, a_batch_ends_when_it_is_full)
 
 CASE(link, what_was_begun_when_it_broke_is_not_sent)
 {
-    struct frame copy = {.type = FRAME_COPY};
+    struct frame copy = {.type = FRAME_LEASE};
     struct pair pair;
     size_t place;
 
@@ -346,14 +332,12 @@ CASE(link, what_was_begun_when_it_broke_is_not_sent)
     link_break(&pair.caller, "for a test");
     link_end(&pair.caller, place, false, 0);
     cr_expect(eq(sz, link_unsent(&pair.caller), 0));
-    cr_expect(eq(u64, pair.caller.copies_sent, 0));
 
     send_type(&pair, &pair.answerer, FRAME_REPLY, "before");
     place = link_begin(&pair.answerer, &copy, PAIR_WALL_MS);
     link_break(&pair.answerer, "for a test");
     link_end(&pair.answerer, place, false, 0);
     cr_expect(eq(u32, frames_in(link_output(&pair.answerer)), 1));
-    cr_expect(eq(u64, pair.answerer.copies_sent, 0));
     pair_deinit(&pair);
 }
 
@@ -377,30 +361,30 @@ CASE(link, a_part_without_sense_or_outside_a_batch_breaks_it)
     pair_init(&pair);
     pair_open(&pair);
     feed_alone(&pair, FRAME_BATCH, NOTHING);
-    feed_alone(&pair, FRAME_BATCH, BYTES_LIT("\x12\0\1\0\0\0c"));
+    feed_alone(&pair, FRAME_BATCH, BYTES_LIT("\x11\0\1\0\0\0c"));
     cr_expect(eq(int, (int)pair.answerer.state, LINK_OPEN));
-    cr_expect(eq(u64, pair.answerer.copies_taken, 1));
-    feed_alone(&pair, FRAME_BATCH, BYTES_LIT("\x12\0\1\0\0\0c\x12\0\2\0\0\0c"));
+    cr_expect(eq(u32, pair.answerer_seen.frames, 1));
+    feed_alone(&pair, FRAME_BATCH, BYTES_LIT("\x11\0\1\0\0\0c\x11\0\2\0\0\0c"));
     cr_expect(eq(int, (int)pair.answerer.refusal, LINK_REFUSED_FORMAT));
-    cr_expect(eq(u64, pair.answerer.copies_taken, 2), "those before it are");
+    cr_expect(eq(u32, pair.answerer_seen.frames, 2), "those before it are");
     pair_deinit(&pair);
 
     pair_init(&pair);
     pair_open(&pair);
     for (i = 0; i <= FRAME_BATCH_PARTS; i++)
-        memcpy(many[i], "\x12\0\0\0\0", 6);
+        memcpy(many[i], "\x11\0\0\0\0", 6);
     feed_alone(&pair, FRAME_BATCH, bytes_of(many, 6 * FRAME_BATCH_PARTS));
     cr_expect(eq(int, (int)pair.answerer.state, LINK_OPEN));
     feed_alone(&pair, FRAME_BATCH, bytes_of(many, sizeof(many)));
     cr_expect(eq(int, (int)pair.answerer.refusal, LINK_REFUSED_FORMAT));
-    cr_expect(eq(u64, pair.answerer.copies_taken, 2 * FRAME_BATCH_PARTS));
+    cr_expect(eq(u32, pair.answerer_seen.frames, 2 * FRAME_BATCH_PARTS));
     pair_deinit(&pair);
 
     pair_init(&pair);
     pair_open(&pair);
-    feed_alone(&pair, FRAME_COPY, BYTES_LIT("c"));
+    feed_alone(&pair, FRAME_LEASE, BYTES_LIT("c"));
     cr_expect(eq(int, (int)pair.answerer.refusal, LINK_REFUSED_FORMAT));
-    cr_expect(eq(u64, pair.answerer.copies_taken, 0));
+    cr_expect(eq(u32, pair.answerer_seen.frames, 0));
     pair_deinit(&pair);
 }
 
@@ -436,86 +420,12 @@ CASE(link, a_second_handshake_breaks_it)
     }
 }
 
-/* ---- copies ---- */
-
-CASE(link, copies_are_counted_and_acknowledged_once_per_turn)
-{
-    struct pair pair;
-
-    pair_init(&pair);
-    pair_open(&pair);
-    send_type(&pair, &pair.caller, FRAME_COPY, "1");
-    send_type(&pair, &pair.caller, FRAME_REQUEST, "not a copy");
-    send_type(&pair, &pair.caller, FRAME_COPY, "2");
-    cr_expect(eq(u64, pair.caller.copies_sent, 2));
-    pair_carry(&pair);
-    cr_expect(eq(u64, pair.answerer.copies_taken, 2));
-    cr_expect(eq(u64, pair.caller.copies_acked, 0), "the turn is not over");
-
-    link_turn(&pair.answerer, pair.answerer.copies_taken, 0, PAIR_WALL_MS);
-    pair_carry(&pair);
-    cr_expect(eq(u64, pair.caller.copies_acked, 2));
-    cr_expect(eq(u32, pair.caller_seen.acked, 1));
-    cr_expect(eq(u32, pair.caller_seen.frames, 0));
-    link_turn(&pair.answerer, pair.answerer.copies_taken, 0, PAIR_WALL_MS);
-    cr_expect(eq(sz, link_unsent(&pair.answerer), 0), "nothing new");
-    pair_deinit(&pair);
-}
-
-CASE(link, an_ack_is_golden)
-{
-    struct pair pair;
-
-    pair_init(&pair);
-    pair_open(&pair);
-    send_type(&pair, &pair.caller, FRAME_COPY, "1");
-    send_type(&pair, &pair.caller, FRAME_COPY, "2");
-    pair_carry(&pair);
-    link_turn(&pair.answerer, pair.answerer.copies_taken, 0, PAIR_WALL_MS);
-    cr_expect(golden_is("frame-ack", link_output(&pair.answerer)));
-    pair_deinit(&pair);
-}
-
-CASE(link, an_ack_neither_falls_nor_runs_ahead)
-{
-    static const struct {
-        uint64_t count;
-        bool is_good;
-    } rows[] = {{3, true},  {2, true},  {4, false},
-                {1, false}, {0, false}, {UINT64_MAX, false}};
-    uint32_t i;
-
-    for (i = 0; i < ARRAY_LEN(rows); i++) {
-        struct pair pair;
-
-        pair_init(&pair);
-        pair_open(&pair);
-        send_type(&pair, &pair.caller, FRAME_COPY, "1");
-        send_type(&pair, &pair.caller, FRAME_COPY, "2");
-        send_type(&pair, &pair.caller, FRAME_COPY, "3");
-        send_ack(&pair, &pair.answerer, 2);
-        pair_carry_to(&pair, &pair.caller);
-        cr_assert(eq(u64, pair.caller.copies_acked, 2));
-        send_ack(&pair, &pair.answerer, rows[i].count);
-        pair_carry_to(&pair, &pair.caller);
-        cr_expect(eq(int, pair.caller.state == LINK_OPEN, rows[i].is_good),
-                  "row %u", i);
-        if (!rows[i].is_good)
-            cr_expect(eq(int, (int)pair.caller.refusal, LINK_REFUSED_FORMAT));
-        pair_deinit(&pair);
-    }
-}
-
 CASE(link, frames_of_its_own_have_their_size)
 {
     static const struct {
         enum frame_type type;
         const char *payload;
-    } rows[] = {{FRAME_ACK, ""},
-                {FRAME_ACK, "1234567"},
-                {FRAME_ACK, "123456789"},
-                {FRAME_PING, "x"},
-                {FRAME_PONG, "x"}};
+    } rows[] = {{FRAME_PING, "x"}, {FRAME_PONG, "x"}};
     uint32_t i;
 
     for (i = 0; i < ARRAY_LEN(rows); i++) {
@@ -621,7 +531,7 @@ CASE(link, a_long_turn_excuses_the_peer_until_it_has_had_a_ping)
 
 CASE(link, who_awaits_something_pings_sooner_and_again)
 {
-    struct frame frame = {.type = FRAME_TENURE};
+    struct frame frame = {.type = FRAME_SETS};
     struct pair pair;
     uint32_t i;
 
@@ -671,43 +581,6 @@ CASE(link, who_only_asks_may_be_deaf)
     cr_expect(ge(i64, link_silence_ms(&pair.caller, pair.now_ms), 200));
     pair_carry(&pair);
     cr_expect(eq(i64, link_silence_ms(&pair.caller, pair.now_ms), 0));
-    pair_deinit(&pair);
-}
-
-CASE(link, a_copy_that_is_not_acknowledged_is_awaited)
-{
-    struct pair pair;
-
-    pair_init(&pair);
-    pair_open(&pair);
-    send_type(&pair, &pair.caller, FRAME_COPY, "x");
-    pair_carry(&pair);
-    pair.now_ms = LINK_PING_MS;
-    pair_tick(&pair, &pair.caller);
-    pair_tick(&pair, &pair.answerer);
-    cr_expect(eq(sz, link_unsent(&pair.caller), FRAME_HEAD_BYTES));
-    cr_expect(eq(sz, link_unsent(&pair.answerer), 0));
-    pair_deinit(&pair);
-}
-
-CASE(link, a_large_copy_may_cross_until_it_is_acknowledged)
-{
-    struct pair pair;
-
-    pair_init(&pair);
-    pair_open(&pair);
-    send_type(&pair, &pair.caller, FRAME_COPY, "earlier");
-    send_type(&pair, &pair.caller, FRAME_COPY, "large");
-    link_allow_crossing(&pair.caller, 1 << 20, 0);
-    send_type(&pair, &pair.caller, FRAME_COPY, "later");
-    cr_expect(link_is_crossing(&pair.caller, 10 * 1000));
-    cr_expect(not(link_is_crossing(&pair.caller, 60 * 1000)));
-    send_ack(&pair, &pair.answerer, 1);
-    pair_carry(&pair);
-    cr_expect(link_is_crossing(&pair.caller, 1));
-    send_ack(&pair, &pair.answerer, 2);
-    pair_carry(&pair);
-    cr_expect(not(link_is_crossing(&pair.caller, 1)));
     pair_deinit(&pair);
 }
 
@@ -827,7 +700,7 @@ CASE(link, impossible_times_do_no_harm)
     pair_init(&pair);
     pair_open(&pair);
     for (i = 0; i < ARRAY_LEN(times); i++) {
-        struct frame frame = {.type = FRAME_RANGE, .wall_ms = times[i]};
+        struct frame frame = {.type = FRAME_SETS, .wall_ms = times[i]};
         struct buf out = {0};
 
         frame_write(&out, &frame);
@@ -894,7 +767,7 @@ CASE(link, sent_bytes_make_room_for_others)
 CASE(link, a_peer_that_does_not_read_is_given_up)
 {
     static char block[4 << 20];
-    struct frame frame = {.type = FRAME_COPY};
+    struct frame frame = {.type = FRAME_LEASE};
     struct pair pair;
     uint64_t count = 0;
 
@@ -908,7 +781,6 @@ CASE(link, a_peer_that_does_not_read_is_given_up)
     cr_expect(eq(int, (int)pair.caller.state, LINK_BROKEN));
     cr_expect(ne(str, pair.caller.reason, ""));
     cr_expect(eq(u64, count, 18), "64 MiB, one more, and one too much");
-    cr_expect(eq(u64, pair.caller.copies_sent, 17));
     pair_deinit(&pair);
 }
 

@@ -1,11 +1,11 @@
 /* Coordinators that receive frames with damaged payloads. */
-#include "cluster.h"
+#include "unit/node/pump.h"
 
-#include "base/memory.h"
 #include "base/rng.h"
+#include "bus/wire.h"
 #include "support/scaled.h"
 
-enum { NODES = 5, ROUNDS = 300, DAMAGE_ONE_IN = 12, EXTRA_BYTES = 8 };
+enum { ROUNDS = 150, DAMAGE_ONE_IN = 8, EXTRA_BYTES = 8 };
 
 static struct rng rng;
 static uint32_t damaged_types; /* a bit for each enum frame_type */
@@ -16,96 +16,115 @@ below(size_t bound)
     return (uint32_t)rng_below(&rng, bound);
 }
 
-/* Shorten or extend the payload, or change a byte. It gets an allocation of its
- * exact size, so that a sanitizer sees an overrun. */
+/* Shorten or extend the payload, or change a byte. */
 static void
-receive_damaged(struct coord *coord, struct link *link,
-                const struct frame *frame)
+put_damaged(struct buf *out, const struct frame *part)
 {
-    struct frame damaged = *frame;
-    size_t size = frame->payload.size, i;
-    char *data;
+    size_t size = part->payload.size, start = out->used;
 
-    if (below(DAMAGE_ONE_IN) != 0) {
-        coord_frame(coord, link, frame);
-        return;
-    }
     if (below(3) == 0) size = below(size + EXTRA_BYTES);
-    data = mem_must(max_u64(size, 1));
-    for (i = 0; i < size; i++)
-        data[i] = i < frame->payload.size ? frame->payload.data[i] : (char)i;
-    if (size == frame->payload.size && size > 0)
-        data[below(size)] = (char)below(below(2) == 0 ? 8 : 256);
-    damaged.payload = bytes_of(data, size);
-    if (frame->type < 32) damaged_types |= 1u << frame->type;
-    coord_expect(coord, &damaged, 1);
-    coord_frame(coord, link, &damaged);
-    coord_expect(coord, NULL, 0);
-    mem_free(data);
+    for (size_t i = 0; i < size; i++)
+        wire_put_u8(out, i < part->payload.size ? (uint8_t)part->payload.data[i]
+                                                : (uint8_t)i);
+    if (size == part->payload.size && size > 0)
+        out->data[start + below(size)] = (char)below(below(2) == 0 ? 8 : 256);
+    damaged_types |= 1u << part->type;
 }
 
 static void
-send_any(uint32_t at)
+put_parts(struct buf *out, const struct frame *batch)
 {
-    uint32_t a = below(8), b = below(8);
+    struct bytes rest = batch->payload;
+    struct frame part;
 
-    switch (below(10)) {
-    case 0: cluster_send(at, "SET s%u %u EX 100", a, b); break;
-    case 1: cluster_send(at, "INCR s%u", a); break;
-    case 2: cluster_send(at, "DEL s%u h%u", a, b); break;
-    case 3: cluster_send(at, "MGET s%u s%u", a, b); break;
-    case 4: cluster_send(at, "RENAME s%u s%u", a, b); break;
-    case 5: cluster_send(at, "HSET h%u f%u value", a, b); break;
-    case 6: cluster_send(at, "HGETALL h%u", a); break;
-    default: cluster_send(at, "GET s%u", a); break;
+    while (rest.size > 0 && frame_part_read(batch, &rest, &part)) {
+        size_t place = frame_part_begin(out, &part);
+
+        if (below(DAMAGE_ONE_IN) == 0) {
+            put_damaged(out, &part);
+        } else {
+            wire_put_raw(out, part.payload);
+        }
+        frame_part_end(out, place);
     }
 }
 
-/* Reconnect broken links and drop the replies. Return true if none is due. */
-static bool
-step(void)
+/* The coordinators' frames are the parts of batches. Checksums stay valid. */
+static void
+damage_batches(struct buf *bytes)
 {
-    struct buf replies = {0};
-    bool is_idle = true;
-    uint32_t at, to;
+    struct buf out = {0};
+    struct frame frame;
+    size_t used;
 
-    cluster_run(1);
-    for (at = 1; at <= NODES; at++) {
-        struct coord *coord = cluster_coord(at);
+    for (size_t at = 0; at < bytes->used; at += used) {
+        size_t place;
 
-        for (to = 1; to <= NODES; to++) {
-            if (cluster_link(at, to)->state == LINK_BROKEN)
-                cluster_reconnect(at, to);
+        cr_assert(frame_read(buf_rest(bytes, at), FRAME_PAYLOAD_MAX, &frame,
+                             &used) == FRAME_WHOLE);
+        place = frame_begin(&out, &frame);
+        if (frame.type == FRAME_BATCH) {
+            put_parts(&out, &frame);
+        } else {
+            wire_put_raw(&out, frame.payload);
         }
-        is_idle &= coord->env->router->collect(coord, cluster_client(at),
-                                               &replies, SIZE_MAX);
+        frame_end(&out, place);
     }
-    buf_deinit(&replies);
-    return is_idle;
+    buf_deinit(bytes);
+    *bytes = out;
+}
+
+static void
+send_any(struct pump_client *client)
+{
+    static const char *const commands[] = {
+        "SET s# # EX 100", "INCRBY s# #",      "DEL s# h#", "MGET s# s#",
+        "RENAME s# s#",    "HSET h# f# value", "HGET h# f#"};
+    char line[32];
+    int size = snprintf(line, sizeof(line), "%s\r\n",
+                        commands[below(ARRAY_LEN(commands))]);
+
+    for (int i = 0; i < size; i++) {
+        if (line[i] == '#') line[i] = (char)('0' + below(8));
+    }
+    worker_input(client->worker, client->session, line, (size_t)size);
+    pump_flush(client);
+}
+
+static bool
+is_all_answered(struct pump *pump)
+{
+    for (uint32_t i = 0; i < pump->client_count; i++) {
+        if (pump->clients[i].session->client.ops != NULL) return false;
+    }
+    return true;
 }
 
 CASE(damage, every_command_is_still_answered)
 {
-    const uint32_t expected = 1u << FRAME_REQUEST | 1u << FRAME_REPLY |
-                              1u << FRAME_COPY | 1u << FRAME_VERSIONS |
-                              1u << FRAME_VERSIONS_ANSWER | 1u << FRAME_READ |
-                              1u << FRAME_PEEK | 1u << FRAME_PEEK_ANSWER;
-    uint32_t seeds = is_full_run() ? SCALED(300, 50) : 10, seed, i;
+    const uint32_t expected =
+        1u << FRAME_REQUEST | 1u << FRAME_REPLY | 1u << FRAME_LEASE;
+    uint32_t seeds = is_full_run() ? SCALED(100, 20) : 3;
+    struct pump pump;
 
-    for (seed = 1; seed <= seeds; seed++) {
+    for (uint32_t seed = 1; seed <= seeds; seed++) {
         rng.state = seed;
-        cluster_begin(NODES);
-        /* the keepers would pass the damage on, and refuse each other */
-        cluster_world()->lose_every = 1;
-        cluster_set_receiver(receive_damaged);
-        for (i = 0; i < ROUNDS; i++) {
-            send_any(1 + below(NODES));
-            (void)step();
+        pump_start(&pump);
+        for (uint32_t i = 0; i < PUMP_NODES; i++) {
+            pump_run(&pump, i, 1, "");
+            cr_assert(pump_until(&pump, pump_is_whole, 20000));
+            (void)pump_client(&pump, i, i % PUMP_WORKERS);
         }
-        cluster_set_receiver(coord_frame);
-        for (i = 0; !step(); i++)
-            cr_assert(i < 60000, "seed %u leaves a command unanswered", seed);
-        cluster_end();
+        pump_time(&pump, 3000);
+        pump.alter = damage_batches;
+        for (uint32_t i = 0; i < ROUNDS; i++) {
+            send_any(&pump.clients[below(PUMP_NODES)]);
+            pump_step(&pump);
+        }
+        pump.alter = NULL;
+        cr_assert(pump_until(&pump, is_all_answered, 60000),
+                  "seed %u leaves a command unanswered", seed);
+        pump_end(&pump);
     }
     cr_expect(eq(u32, damaged_types & expected, expected));
 }

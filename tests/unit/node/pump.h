@@ -67,6 +67,7 @@ struct pump {
     int64_t now_ms;
     uint32_t replicas;
     uint64_t nonce;
+    void (*alter)(struct buf *bytes); /* whole frames in transit; may be NULL */
 };
 
 static inline void
@@ -255,6 +256,7 @@ pump_run(struct pump *pump, uint32_t place, uint32_t seeds, const char *secret)
                    place);
     member->facts.weight = 1;
     member->facts.workers = PUMP_WORKERS;
+    member->is_ordered = true;
     member->vnodes = 8;
     member->slot_count = PUMP_SLOTS;
     member->replicas.count = pump->replicas;
@@ -392,6 +394,7 @@ pump_carry(struct pump *pump, struct pump_conn *conn, uint32_t side)
         return false;
     buf_must_add(&copy, bytes.data, bytes.size);
     link_sent(conn->links[side], bytes.size);
+    if (pump->alter != NULL) pump->alter(&copy);
     worker_bus_input(pump_worker(pump, conn, 1 - side), conn->links[1 - side],
                      buf_bytes(&copy));
     buf_deinit(&copy);

@@ -119,14 +119,11 @@ CASE(ring, links_that_are_there_are_not_dialled_again)
 CASE(ring, a_node_that_is_gone_is_gone_round_at_once)
 {
     struct pump pump;
-    uint32_t wanted;
 
     start_three(&pump);
-    wanted = atomic_load(&pump_replica(&pump, 0)->wanted);
     pump_stop(&pump, 2);
     cr_expect(not(pump_health(&pump, 0, 2) & PEER_REACHABLE));
     cr_expect(not(pump_health(&pump, 1, 2) & PEER_REACHABLE));
-    cr_expect(gt(u32, atomic_load(&pump_replica(&pump, 0)->wanted), wanted));
     pump_time(&pump, 5000);
     cr_expect(not(pump_health(&pump, 0, 2) & PEER_REACHABLE));
     cr_expect(pump_health(&pump, 0, 1) & PEER_REACHABLE);
@@ -740,71 +737,6 @@ CASE(ring, a_volatile_policy_never_takes_what_has_no_expiry)
         (void)snprintf(text, sizeof(text), "STRLEN key%u\r\n", i);
         cr_expect(eq(str, pump_say(&pump, client, text), (char *)":4000\r\n"));
     }
-    pump_end(&pump);
-}
-
-CASE(ring, a_counter_that_was_evicted_begins_anew_though_others_have_it)
-{
-    struct pump pump;
-    struct store_key key;
-    uint32_t i;
-
-    start_three(&pump);
-    SAYS(pump_client(&pump, 0, 0), "INCRBY n 5", ":5\r\n");
-    key = store_key(store_of(&pump, 0), 0, bytes_str("n"));
-    for (i = 0; i < 3; i++) { /* the others have not heard of it */
-        struct replica *replica = pump_replica(&pump, i);
-
-        if (replica->slots[key.slot].tenure == TENURE_NONE) continue;
-        cr_expect(store_evict(replica->store, key.slot, key.hash,
-                              store_clock(replica->store, key.slot),
-                              wall_ms(&pump)));
-    }
-    SAYS(pump_client(&pump, 1, 0), "INCR n", ":1\r\n");
-    pump_time(&pump, 5000);
-    SAYS(pump_client(&pump, 2, 0), "GET n", "$1\r\n1\r\n");
-    cr_expect(digests_agree(&pump, 3));
-    pump_end(&pump);
-}
-
-CASE(ring, an_older_version_of_what_was_evicted_is_not_served)
-{
-    struct pump pump;
-    struct store_key key;
-    uint32_t i, stale = 3;
-    struct buf old = {0};
-    struct record record;
-
-    start_three(&pump);
-    SAYS(pump_client(&pump, 0, 0), "SET k old", "+OK\r\n");
-    pump_time(&pump, 3000);
-    key = store_key(store_of(&pump, 0), 0, bytes_str("k"));
-    for (i = 0; i < 3; i++)
-        if (pump_replica(&pump, i)->slots[key.slot].tenure == TENURE_NONE)
-            stale = i;
-    cr_assert(
-        store_record(store_of(&pump, stale), &key, wall_ms(&pump), &record));
-    record_write(&old, &record);
-    SAYS(pump_client(&pump, 1, 0), "SET k new", "+OK\r\n");
-    for (i = 0; i < 3; i++) { /* all but one evict it, and that has the old */
-        struct store *store = store_of(&pump, i);
-
-        cr_expect(store_evict(store, key.slot, key.hash,
-                              store_clock(store, key.slot), wall_ms(&pump)));
-    }
-    {
-        struct wire_reader reader = wire_reader(buf_bytes(&old));
-
-        cr_assert(record_read(&reader, &record));
-        cr_expect(store_merge(store_of(&pump, stale), &key, &record,
-                              wall_ms(&pump), NULL) == STORE_STORED);
-    }
-    for (i = 0; i < 3; i++)
-        SAYS(pump_client(&pump, i, 1), "GET k", "$-1\r\n");
-    pump_time(&pump, 5000);
-    cr_expect(digests_agree(&pump, 3));
-    cr_expect(eq(u64, store_count(store_of(&pump, stale), 0), 0));
-    buf_deinit(&old);
     pump_end(&pump);
 }
 

@@ -500,28 +500,31 @@ CASE(ring, watch_tells_apart_what_happened_to_an_absent_key)
     store_free(store);
 }
 
-struct evictions {
-    struct store *store;
-    uint32_t allowed, count;
-    bool is_wrong;
-};
-
 static bool
 may_evict(void *self, uint32_t slot)
 {
-    struct evictions *evictions = self;
+    const uint32_t *allowed = self;
 
-    return slot % evictions->allowed == 0;
+    return slot % *allowed == 0;
 }
 
-static void
-evicted(void *self, uint32_t slot, uint64_t hash, struct stamp newest)
+static uint64_t
+evicted_count(struct store *store)
 {
-    struct evictions *evictions = self;
+    struct store_stats stats;
 
-    evictions->count++;
-    if (slot % evictions->allowed != 0 || newest.bits == 0 || hash == 0)
-        evictions->is_wrong = true;
+    store_stats(store, &stats);
+    return stats.evicted;
+}
+
+static uint32_t
+entries_of_other_slots(const struct store *store)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < 64; i++)
+        count += i % 4 != 0 ? store_slot_entries(store, i) : 0;
+    return count;
 }
 
 static void
@@ -543,25 +546,22 @@ static void
 evict_where_allowed(enum store_policy policy)
 {
     struct store *store = ring_store(64, 1);
-    struct evictions evictions = {.store = store, .allowed = 4};
-    struct store_evict_hooks hooks = {may_evict, evicted, &evictions, NULL};
-    uint32_t i, held = 0;
+    uint32_t allowed = 4, i, held;
+    struct store_evict_hooks hooks = {may_evict, &allowed};
     uint64_t dead;
     int err = ERR_OK;
 
     store_set_evict_hooks(store, &hooks);
     fill(store, 20000);
     dead = tombstones(store);
+    held = entries_of_other_slots(store);
     store_limit(store, 10 * 1024 * 1024, policy);
-    for (i = 0; i < 1000 && evictions.count < 3000; i++)
+    for (i = 0; i < 1000 && evicted_count(store) < 3000; i++)
         if (store_make_room(store, 1000, WALL) != ERR_OK) break;
-    cr_expect(evictions.count > 3000);
-    cr_expect(not(evictions.is_wrong));
+    cr_expect(evicted_count(store) > 3000);
     cr_expect(eq(u64, tombstones(store), dead));
-    for (i = 0; i < 64; i++)
-        held += i % 4 != 0 ? store_slot_entries(store, i) : 0;
-    cr_expect(held > 14000, "%u", held);
-    evictions.allowed = 1000; /* slot 0 alone, and nothing is left there */
+    cr_expect(eq(u32, entries_of_other_slots(store), held));
+    allowed = 1000; /* slot 0 alone, and nothing is left there */
     for (i = 0; i < 20; i++)
         err = store_make_room(store, 1000, WALL);
     cr_expect(err == ERR_MEMORY);

@@ -26,15 +26,9 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
-/* Handshake versions. Only a node that has link_keys offers those with more
- * keys. Ordered replication has no version in common with release 0.1. */
-enum {
-    VERSION_LOWEST = 1,
-    VERSION_NORMAL_SECRET = 2,
-    VERSION_MORE_KEYS = 3,
-    VERSION_ORDERED = 4,
-    VERSION_ORDERED_MORE_KEYS = 5,
-};
+/* Handshake versions. Only a node that has link_keys offers the one with more
+ * keys. Versions 1 to 3 belong to release 0.1, which cannot share a ring. */
+enum { VERSION_LOWEST = 4, VERSION_MORE_KEYS = 5 };
 enum key { KEY_SECRET, KEY_SEED, KEY_PASSWORD, KEY_COUNT };
 enum role { ROLE_CALLER = 1, ROLE_ANSWERER = 2 };
 
@@ -52,26 +46,15 @@ struct hello {
 static const struct node_id nobody;
 
 static uint8_t
-lowest_version(const struct link *link)
-{
-    return link->ring->is_ordered ? VERSION_ORDERED : VERSION_LOWEST;
-}
-
-static uint8_t
 highest_version(const struct link *link)
 {
-    if (link->ring->is_ordered)
-        return link->ring->keys != NULL ? VERSION_ORDERED_MORE_KEYS
-                                        : VERSION_ORDERED;
-    return link->ring->keys != NULL ? VERSION_MORE_KEYS : VERSION_NORMAL_SECRET;
+    return link->ring->keys != NULL ? VERSION_MORE_KEYS : VERSION_LOWEST;
 }
 
 static uint32_t
 key_count(uint8_t version)
 {
-    return version == VERSION_MORE_KEYS || version == VERSION_ORDERED_MORE_KEYS
-               ? KEY_COUNT
-               : 1;
+    return version == VERSION_MORE_KEYS ? KEY_COUNT : 1;
 }
 
 /* ---- refusing ---- */
@@ -150,8 +133,7 @@ put_life(struct buf *out, const struct node_life *life)
     wire_put_u64(out, life->nonce);
 }
 
-/* Version 2 ignores what editors add to a secret. Version 1 uses the exact
- * bytes, so an existing ring can be upgraded node by node. */
+/* Ignore what editors add to a secret. */
 static struct bytes
 secret_key(const struct link *link, char buffer[LINK_SECRET_MAX])
 {
@@ -159,8 +141,7 @@ secret_key(const struct link *link, char buffer[LINK_SECRET_MAX])
     struct bytes normal = text_file_normalize(exact, buffer);
 
     /* A secret of blanks must not match a node that has no secret. */
-    return link->version >= VERSION_NORMAL_SECRET && normal.size > 0 ? normal
-                                                                     : exact;
+    return normal.size > 0 ? normal : exact;
 }
 
 static struct bytes
@@ -243,11 +224,11 @@ handshake_start(struct link *link, int64_t now_ms, int64_t wall_ms)
     ASSERT(link->is_caller);
     ASSERT(link->state == LINK_NEW);
     link->state = LINK_GREETING;
-    link->versions[0] = lowest_version(link);
+    link->versions[0] = VERSION_LOWEST;
     link->versions[1] = highest_version(link);
 
     place = begin(link, FRAME_HELLO, now_ms, wall_ms);
-    wire_put_u8(out, lowest_version(link));
+    wire_put_u8(out, VERSION_LOWEST);
     wire_put_u8(out, highest_version(link));
     wire_put_bytes(out, bytes_str(link->ring->name));
     put_id(out, &link->ring->self);
@@ -356,10 +337,9 @@ refuse_version(struct link *link, const struct hello *hello, int64_t wall_ms)
     (void)snprintf(reason, sizeof(reason),
                    "no version in common: the caller supports %u to %u, the "
                    "receiver %u to %u%s",
-                   hello->lowest, hello->highest,
-                   (unsigned)lowest_version(link),
+                   hello->lowest, hello->highest, (unsigned)VERSION_LOWEST,
                    (unsigned)highest_version(link),
-                   hello->highest < lowest_version(link)
+                   hello->highest < VERSION_LOWEST
                        ? "; the caller needs a newer kula-server"
                        : "");
     handshake_refuse(link, LINK_REFUSED_VERSION, reason, wall_ms);
@@ -419,7 +399,7 @@ on_hello(struct link *link, struct bytes payload, int64_t now_ms,
         return;
     }
     if (hello.lowest > highest_version(link) ||
-        hello.highest < lowest_version(link)) {
+        hello.highest < VERSION_LOWEST) {
         refuse_version(link, &hello, wall_ms);
         return;
     }
@@ -465,7 +445,7 @@ on_challenge(struct link *link, struct bytes payload, int64_t now_ms,
         wire_take(&reader, (size_t)key_count(version) * PROOF_BYTES);
     enum key key;
 
-    if (!wire_is_done(&reader) || version < lowest_version(link) ||
+    if (!wire_is_done(&reader) || version < VERSION_LOWEST ||
         version > highest_version(link) || node_id_equal(&id, &nobody)) {
         handshake_refuse(link, LINK_REFUSED_FORMAT, NULL, wall_ms);
         return;
@@ -543,7 +523,7 @@ handshake_write_probe(struct buf *out, const char *ring_name, int64_t wall_ms)
     struct frame frame = {.type = FRAME_HELLO, .wall_ms = (uint64_t)wall_ms};
     size_t place = frame_begin(out, &frame);
 
-    wire_put_u8(out, VERSION_LOWEST);
+    wire_put_u8(out, 1);
     wire_put_u8(out, UINT8_MAX);
     wire_put_bytes(out, bytes_str(ring_name));
     put_id(out, &somebody);
@@ -564,7 +544,7 @@ handshake_read_probe(struct bytes answer)
     if (result == FRAME_MORE) return HANDSHAKE_INCOMPLETE;
     return result == FRAME_WHOLE && frame.type == FRAME_CHALLENGE &&
                    frame.payload.size > 0 &&
-                   (uint8_t)frame.payload.data[0] < VERSION_ORDERED
+                   (uint8_t)frame.payload.data[0] < VERSION_LOWEST
                ? HANDSHAKE_UNORDERED
                : HANDSHAKE_OTHER;
 }

@@ -63,7 +63,6 @@ struct link_ring {
     uint8_t secret[LINK_SECRET_MAX];
     uint32_t secret_bytes;
     bool lacks_secret;      /* no ring secret is configured */
-    bool is_ordered;        /* selects the protocol versions */
     struct link_keys *keys; /* NULL: only `secret` is accepted */
     struct node_id self;
     struct node_life life; /* of this process */

@@ -53,25 +53,6 @@ cmd_open_read(struct cmd_call *call, const struct store_key *key,
     return txn_read(txn, call->store, key, object, type, call->wall_ms);
 }
 
-bool
-cmd_has_collections(const struct cmd_call *call)
-{
-    return !atomic_load_explicit(&call->env->shared->lacks_collections,
-                                 memory_order_relaxed);
-}
-
-/* A node of an older release could not read the new records. */
-bool
-cmd_check_collections(struct cmd_call *call)
-{
-    if (LIKELY(cmd_has_collections(call))) return true;
-    reply_error(
-        call->reply,
-        "ERR this data type needs a higher feature level; upgrade every "
-        "node, then run 'kula-ctl upgrade finalize'");
-    return false;
-}
-
 static bool
 may_fail(const struct cmd_call *call)
 {
@@ -97,9 +78,7 @@ cmd_open_write(struct cmd_call *call, const struct store_key *key,
         return open;
     }
     object = with_value(call, key, cmd_peek(call, key));
-    if (!is_usable(call, object, type) ||
-        (object == NULL && !cmd_check_collections(call)))
-        return NULL;
+    if (!is_usable(call, object, type)) return NULL;
     return collection_edit_begin(txn_add_edit(txn), call->store, key, object,
                                  type, may_fail(call), call->wall_ms);
 }
@@ -111,7 +90,6 @@ cmd_open_new(struct cmd_call *call, const struct store_key *key,
     const struct object *old = NULL;
     struct collection *collection;
 
-    if (!cmd_check_collections(call)) return NULL;
     if (keeps_expiry)
         old = store_get(call->store, key, STORE_NO_TOUCH | STORE_HEAD,
                         call->wall_ms);

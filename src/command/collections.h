@@ -36,10 +36,6 @@ struct collection *cmd_open_new(struct cmd_call *call,
 /* Commit now, for a handler that must know the result. All handles become
  * invalid. On failure, the reply from `reply_start` on is replaced with OOM. */
 bool cmd_commit(struct cmd_call *call, size_t reply_start);
-/* Return false while the ring's feature level does not allow collections. */
-bool cmd_has_collections(const struct cmd_call *call);
-/* The same, with an error reply. */
-bool cmd_check_collections(struct cmd_call *call);
 
 /*
  * Report that a blocking command found nothing. The handler still writes the

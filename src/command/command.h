@@ -372,8 +372,6 @@ struct cmd_shared {
     /* No key can be served here: INFO does not report role:master. */
     _Atomic bool is_unavailable;
     _Atomic bool has_movable_clients; /* one has ever asked for MOVING */
-    /* The ring's feature level does not allow collections yet. */
-    _Atomic bool lacks_collections;
     /* A bit for each slot that must not grow: node/overfull.h. */
     _Atomic bool has_overfull_slots;
     _Atomic uint64_t overfull_slots[SLOT_COUNT / 64];

@@ -161,9 +161,6 @@ why_not(const struct cmd_call *call, uint32_t at, enum setting id,
     }
     if (id == SETTING_PINNED_DATABASES && call->arg_count > 4)
         return "it must be set by itself";
-    if ((id == SETTING_SCOPE || id == SETTING_HOME_DATACENTER) &&
-        atomic_load(&call->env->shared->lacks_collections))
-        return "it needs feature level 3; run 'kula-ctl upgrade finalize'";
     if (count == SET_MAX) return "too many parameters at once";
     return NULL;
 }

@@ -51,9 +51,7 @@ cmd_sees_lfu(const struct cmd_env *env, const struct client *client)
 {
     int64_t policy;
 
-    if ((client->flags & CLIENT_PROXY) &&
-        !atomic_load(&env->shared->lacks_collections))
-        return (client->flags & CLIENT_LFU) != 0;
+    if (client->flags & CLIENT_PROXY) return (client->flags & CLIENT_LFU) != 0;
     policy = settings_int(env->shared->settings, SETTING_MAXMEMORY_POLICY);
     return policy == POLICY_ALLKEYS_LFU || policy == POLICY_VOLATILE_LFU;
 }

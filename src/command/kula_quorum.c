@@ -32,8 +32,7 @@ show_quorum(struct cmd_call *call)
         quorum_over(own, of_ring(call->env->shared->settings));
     struct reply *reply = call->reply;
     /* The reply keeps its four fields where scopes are not in use. */
-    bool has_scope = !atomic_load(&call->env->shared->lacks_collections) &&
-                     (own.scope != SCOPE_UNSET || quorum.scope != SCOPE_ALL);
+    bool has_scope = own.scope != SCOPE_UNSET || quorum.scope != SCOPE_ALL;
 
     reply_map(reply, 4 + has_scope);
     reply_bulk_str(reply, "r");
@@ -82,10 +81,6 @@ admin_kula_quorum(struct cmd_call *call)
                said.conditional != PREFIX_CONDITIONAL_UNSET) {
         reply_error(call->reply,
                     "ERR KULA.QUORUM accepts only R, W, MODE and SCOPE");
-    } else if (said.quorum.scope != SCOPE_UNSET &&
-               atomic_load(&call->env->shared->lacks_collections)) {
-        reply_error(call->reply, "ERR SCOPE needs feature level 3; run "
-                                 "'kula-ctl upgrade finalize'");
     } else {
         call->client->quorum = quorum_over(said.quorum, call->client->quorum);
         reply_ok(call->reply);

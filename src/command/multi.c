@@ -468,15 +468,6 @@ watch_one(struct client *client, const struct store_key *key,
     return true;
 }
 
-static struct watch_token
-token_of(const struct cmd_call *call, const struct store_key *key)
-{
-    if (call->env->router == NULL || cmd_has_collections(call))
-        return store_watch_token(call->store, key, call->wall_ms);
-    return (struct watch_token){store_watch(call->store, key, call->wall_ms),
-                                false};
-}
-
 void
 multi_watch_tokens(struct cmd_call *call, const struct watch_token *tokens)
 {
@@ -495,7 +486,9 @@ multi_watch_tokens(struct cmd_call *call, const struct watch_token *tokens)
             return;
         }
         if (!watch_one(client, &key,
-                       tokens != NULL ? tokens[i - 1] : token_of(call, &key))) {
+                       tokens != NULL ? tokens[i - 1]
+                                      : store_watch_token(call->store, &key,
+                                                          call->wall_ms))) {
             reply_error(call->reply, "ERR out of memory");
             return;
         }
@@ -522,7 +515,8 @@ read_tokens(struct cmd_call *call)
 
     reply_array(call->reply, call->key_count);
     for (i = 0; i < call->key_count; i++) {
-        struct watch_token token = token_of(call, &call->keys[i]);
+        struct watch_token token =
+            store_watch_token(call->store, &call->keys[i], call->wall_ms);
 
         bytes_put_little(bytes, token.value, 8);
         bytes[8] = (char)token.is_absent;

@@ -6,10 +6,6 @@
 
 #include "command/command.h"
 
-#define PUBSUB_LEVEL_TEXT                                                      \
-    "ERR Pub/Sub and client tracking need a higher feature level; upgrade "    \
-    "every node, then run 'kula-ctl upgrade finalize'"
-
 /* Return true for SUBSCRIBE, UNSUBSCRIBE and their variants. Accepts NULL. */
 bool pubsub_changes_subscriptions(const struct cmd_spec *spec);
 /* Return true if a subscribed RESP2 client may send the command. */

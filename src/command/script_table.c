@@ -14,21 +14,10 @@
 #define ALL_SHARDS "request_policy:all_shards,response_policy:all_succeeded"
 #define ONE_SHARD "request_policy:all_shards,response_policy:one_succeeded"
 
-/* Nodes of an older release could not run or share scripts. */
-static bool
-has_scripts(struct cmd_call *call)
-{
-    if (LIKELY(cmd_has_collections(call))) return true;
-    reply_error(call->reply,
-                "ERR scripts need a higher feature level; upgrade "
-                "every node, then run 'kula-ctl upgrade finalize'");
-    return false;
-}
-
 #define HANDLER(name)                                                          \
     static void run_##name(struct cmd_call *call)                              \
     {                                                                          \
-        if (has_scripts(call)) call->env->shared->scripting->name(call);       \
+        call->env->shared->scripting->name(call);                              \
     }
 
 HANDLER(eval)
@@ -57,7 +46,7 @@ scripting_is_evalsha(const struct cmd_spec *spec)
     return spec != NULL && spec->run == run_evalsha;
 }
 
-/* Return true if a FLUSH has anything to do. Otherwise reply. */
+/* Return true if a FLUSH has valid options. Otherwise reply. */
 static bool
 check_flush(struct cmd_call *call, const char *bad_option)
 {
@@ -67,8 +56,7 @@ check_flush(struct cmd_call *call, const char *bad_option)
         reply_error(call->reply, bad_option);
         return false;
     }
-    if (!cmd_has_collections(call)) reply_ok(call->reply);
-    return cmd_has_collections(call);
+    return true;
 }
 
 static void

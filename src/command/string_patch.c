@@ -12,7 +12,6 @@ is_edited_in_place(struct cmd_call *call, const struct store_key *key,
     if (object == NULL) return false;
     return object_is_indirect(object) ||
            (object_value(object).size >= IN_PLACE_BYTES_MIN &&
-            cmd_has_collections(call) &&
             store_may_edit_in_place(call->store, key, object));
 }
 

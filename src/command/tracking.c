@@ -114,7 +114,7 @@ mode_error(const struct cmd_call *call, const struct request *request)
     if (request->prefix_count + subscriber_count(client, TOPIC_PREFIX) >
         PREFIXES_PER_CLIENT)
         return "ERR a client can track at most 4096 prefixes";
-    return cmd_has_collections(call) ? NULL : PUBSUB_LEVEL_TEXT;
+    return NULL;
 }
 
 static int

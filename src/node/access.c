@@ -165,9 +165,8 @@ version_of(struct node *node, enum catalog_kind kind)
     const struct ring *ring = node->ring;
 
     /* Before a node has joined, the versions of its own users mean nothing. */
-    if (feature_level(ring) < FEATURE_LEVEL_COLLECTIONS ||
-        (ring->is_first_run && !atomic_load(&ring->is_active) &&
-         atomic_load(&node->shared.is_loading)))
+    if (ring->is_first_run && !atomic_load(&ring->is_active) &&
+        atomic_load(&node->shared.is_loading))
         return 0;
     return catalog_newest(node->catalog.catalog, kind);
 }

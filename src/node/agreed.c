@@ -23,7 +23,6 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "node/events.h"
-#include "node/feature.h"
 #include "node/inside.h"
 #include "node/ring_config.h"
 
@@ -357,12 +356,6 @@ agreed_prefix(struct cmd_call *call, const struct prefix_rule *rule)
     uint32_t before;
 
     if (ring == NULL) return "this server is not part of a ring";
-    /* A level 1 node would ignore the whole rule. */
-    if (rule->conditional != 0)
-        error = feature_refusal(ring, FEATURE_LEVEL_TOPOLOGY);
-    if (rule->quorum.scope != SCOPE_UNSET)
-        error = feature_refusal(ring, FEATURE_LEVEL_COLLECTIONS);
-    if (error != NULL) return error;
     pair.name = bytes_of(name, name_of(rule, name));
     prefix_rule_print(rule, &value);
     if (value.used > 0) pair.value = buf_bytes(&value);

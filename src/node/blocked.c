@@ -543,7 +543,7 @@ blocked_start(struct cmd_call *call, bool has_key)
     }
     /* Malformed arguments give no keys; the handler has the error for them. */
     if (!cmd_locate(call, has_key) || call->key_count == 0) return false;
-    if (cmd_check_collections(call)) start_in_ring(call);
+    start_in_ring(call);
     return true;
 }
 

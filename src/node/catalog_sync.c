@@ -1,6 +1,5 @@
 #include "node/catalog_sync.h"
 
-#include "node/feature.h"
 #include "node/inside.h"
 
 enum { COMPARE_MS = 1000, SAVE_RETRY_MS = 5000 };
@@ -25,7 +24,7 @@ catalog_sync_save(struct node *node)
     struct buf file = {0};
     bool is_saved = true;
 
-    if (effects->save == NULL || atomic_load(&node->shared.lacks_collections) ||
+    if (effects->save == NULL ||
         generation == atomic_load(&sync->saved_generation))
         return true;
     lock_take(&sync->save_lock);
@@ -118,11 +117,9 @@ catalog_sync_tick(struct worker *worker, struct buf *question)
 
     if (now_ms >= sync->next_save_ms && !catalog_sync_save(node))
         sync->next_save_ms = now_ms + SAVE_RETRY_MS;
-    if (worker->bus == NULL ||
-        (!atomic_load(&node->shared.users.is_awaited) &&
-         (catalog_generation(sync->catalog) == 0 ||
-          atomic_load(&node->shared.is_loading))) ||
-        feature_level(node->ring) < FEATURE_LEVEL_COLLECTIONS)
+    if (worker->bus == NULL || (!atomic_load(&node->shared.users.is_awaited) &&
+                                (catalog_generation(sync->catalog) == 0 ||
+                                 atomic_load(&node->shared.is_loading))))
         return 0;
     peer = choose_peer(worker, now_ms >= sync->next_compare_ms);
     if (peer == 0) return 0;

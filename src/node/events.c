@@ -13,7 +13,6 @@
 #include "base/memory.h"
 #include "node/agreed.h"
 #include "node/control.h"
-#include "node/feature.h"
 #include "node/inside.h"
 
 #include <stdarg.h>
@@ -70,7 +69,7 @@ events_record(struct worker *worker, enum event_source source,
     ring_log(ring, line);
     (void)snprintf(line, sizeof(line), "%s %s %s", sources[source], action,
                    text);
-    if (feature_level(ring) >= FEATURE_LEVEL_TOPOLOGY) replicate(worker, line);
+    replicate(worker, line);
 }
 
 static void

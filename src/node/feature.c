@@ -25,14 +25,6 @@ feature_level(const struct ring *ring)
     return atomic_load(&ring->feature.level);
 }
 
-const char *
-feature_refusal(const struct ring *ring, uint32_t needed)
-{
-    if (feature_level(ring) >= needed) return NULL;
-    return "the ring's feature level is too low; upgrade every node, then run "
-           "'kula-ctl upgrade finalize'";
-}
-
 static uint32_t
 level_in(struct bytes settings)
 {

@@ -11,10 +11,8 @@
 #include "base/base.h"
 
 enum {
-    FEATURE_LEVEL_RELEASE_1 = 1,
-    FEATURE_LEVEL_TOPOLOGY = 2,    /* leave, remove, replace, weights, spares */
-    FEATURE_LEVEL_COLLECTIONS = 3, /* data types, change sets, blocking */
-    FEATURE_LEVEL_ORDERED = 4, /* has its own bus protocol; never raised to */
+    FEATURE_LEVEL_RELEASE_1 = 1, /* levels 1 to 3 are only read from files */
+    FEATURE_LEVEL_ORDERED = 4,   /* has its own bus protocol; never raised to */
     FEATURE_LEVEL_MAX = FEATURE_LEVEL_ORDERED,
 };
 
@@ -25,8 +23,6 @@ struct worker;
 
 /* Any thread; needs no lock. */
 uint32_t feature_level(const struct ring *ring);
-/* Return NULL if the ring is at level `needed`, otherwise a static reason. */
-const char *feature_refusal(const struct ring *ring, uint32_t needed);
 
 /* Read the level from the ring-wide settings. The ring lock is held. */
 void feature_update(struct ring *ring);

@@ -6,7 +6,6 @@
 
 #include "base/err.h"
 #include "base/memory.h"
-#include "node/feature.h"
 #include "node/inside.h"
 
 enum { HEAD_BYTES_MAX = 2 + 10, BAG_BYTES_MAX = 64 << 20 };
@@ -61,7 +60,6 @@ usable_link(struct worker *worker, uint32_t node)
     struct link *link;
 
     if (ring == NULL || node >= RING_NUMBERS ||
-        feature_level(ring) < FEATURE_LEVEL_COLLECTIONS ||
         !(replica_health(ring->replica, node) & PEER_REACHABLE))
         return NULL;
     link = bus_link_to(worker, node);

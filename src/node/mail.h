@@ -3,7 +3,7 @@
  *
  * A letter is delivered at most once. Letters from one worker to one address
  * keep their order while the link lasts. Between nodes a letter is a MAIL
- * frame, which needs FEATURE_LEVEL_COLLECTIONS:
+ * frame:
  *
  *     u8 worker | u8 kind | bytes payload
  */

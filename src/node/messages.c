@@ -150,8 +150,6 @@ messages_gate(struct cmd_call *call)
     struct worker *worker = inside_worker(call);
     bool is_loading = atomic_load(&call->env->shared->is_loading);
 
-    if (UNLIKELY(!is_loading && !cmd_has_collections(call)))
-        return PUBSUB_LEVEL_TEXT;
     if (LIKELY(atomic_load(&signals_of(worker)->is_synced)) ||
         pubsub_changes_subscriptions(call->spec))
         return NULL;
@@ -299,8 +297,7 @@ messages_events_changed(struct cmd_call *call)
     struct buf line = {0};
 
     read_events(worker->node);
-    if (worker->bus == NULL || !cmd_has_collections(call) ||
-        atomic_load(&call->env->shared->is_loading))
+    if (worker->bus == NULL || atomic_load(&call->env->shared->is_loading))
         return;
     if (agreed_share(worker, SETTING_NOTIFY_KEYSPACE_EVENTS, &line)) {
         hub_announce(hub_of(worker), buf_bytes(&line));
@@ -379,10 +376,9 @@ report_members(struct worker *worker)
     const struct bus *bus = worker->bus;
     struct hub_member *members =
         mem_must_array(NULL, (size_t)bus->peer_count + 1, sizeof(*members));
-    bool is_enabled = feature_level(ring) >= FEATURE_LEVEL_COLLECTIONS;
     uint32_t count = 0, i;
 
-    for (i = 0; is_enabled && i < bus->peer_count; i++) {
+    for (i = 0; i < bus->peer_count; i++) {
         uint32_t node = bus->peers[i]->number;
 
         if (bus->by_number[node] != bus->peers[i]) continue;

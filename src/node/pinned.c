@@ -4,7 +4,6 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "node/agreed.h"
-#include "node/feature.h"
 #include "node/inside.h"
 #include "node/ring_config.h"
 #include "store/pinning.h"
@@ -108,9 +107,7 @@ pinned_start(struct node *node, int64_t wall_ms)
     struct bytes text;
 
     if (ring != NULL && !ring->is_first_run) {
-        if (!members_is_alone(ring->members) ||
-            feature_level(ring) < FEATURE_LEVEL_COLLECTIONS)
-            dbs = 0;
+        if (!members_is_alone(ring->members)) dbs = 0;
         (void)members_settings(ring->members, &text);
         (void)read_line(text, &dbs);
     }
@@ -263,13 +260,12 @@ after_check(struct bytes context, uint64_t sum, struct peer_query *next)
 
 /* Return why the change cannot begin, or NULL. */
 static const char *
-refusal(const struct cmd_call *call, const struct ring *ring)
+refusal(const struct cmd_call *call)
 {
     if (call->is_in_exec) return "it cannot be set in a transaction";
     if (atomic_load(&call->env->shared->is_loading))
         return "this node is still loading";
-    return ring != NULL ? feature_refusal(ring, FEATURE_LEVEL_COLLECTIONS)
-                        : NULL;
+    return NULL;
 }
 
 static uint32_t
@@ -291,7 +287,7 @@ pinned_set(struct cmd_call *call, struct bytes value)
     struct worker *worker = inside_worker(call);
     const struct ring *ring = worker->node->ring;
     struct repinning change = {.members = 1};
-    const char *error = refusal(call, ring);
+    const char *error = refusal(call);
     char why[SETTING_WHY_BYTES];
 
     if (value.size == 0) value = BYTES_LIT("none");

@@ -3,7 +3,6 @@
 #include "base/memory.h"
 #include "command/nested.h"
 #include "node/catalog_sync.h"
-#include "node/feature.h"
 #include "node/inside.h"
 #include "node/observe.h"
 #include "script/sharing.h"
@@ -134,9 +133,7 @@ list_peers(const struct worker *worker, struct query *query)
     const struct bus *bus = worker->bus;
     uint32_t i;
 
-    if (bus == NULL ||
-        feature_level(worker->node->ring) < FEATURE_LEVEL_COLLECTIONS)
-        return;
+    if (bus == NULL) return;
     query->peers = mem_must_array(NULL, bus->peer_count, sizeof(struct peer));
     for (i = 0; i < bus->peer_count; i++) {
         const struct bus_peer *peer = bus->peers[i];

@@ -549,7 +549,6 @@ ring_new(struct node *node, const struct node_config *config)
     ASSERT(from->member.seed_count <= MEMBER_SEEDS_MAX);
     ring->node = node;
     ring->link = from->link;
-    ring->link.is_ordered = true;
     ring->evictions = evict_new();
     memcpy(ring->hash_seed, config->store.hash_seed, sizeof(ring->hash_seed));
     ring->replica = replica_new(node->shared.store);

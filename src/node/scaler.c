@@ -11,7 +11,6 @@
 #include "node/control.h"
 #include "node/disk_limit.h"
 #include "node/events.h"
-#include "node/feature.h"
 #include "node/inside.h"
 #include "store/pressure.h"
 #include "topology/autoscale.h"
@@ -290,9 +289,7 @@ scaler_second(struct worker *worker, uint64_t ops_per_s)
     }
     gauges[SCALE_CPU] = measure_cpu(worker, ring->scaler);
     members_set_gauges(ring->members, gauges);
-    if (feature_level(ring) >= FEATURE_LEVEL_TOPOLOGY &&
-        members_self_number(ring->members) != 0)
-        step(worker);
+    if (members_self_number(ring->members) != 0) step(worker);
     ring_leave(worker);
 }
 
@@ -319,7 +316,6 @@ control_scale(struct cmd_call *call)
     static const char *const modes[] = {"no", "yes", "dry-run"};
     struct worker *worker = inside_worker(call);
     const struct ring *ring = worker->node->ring;
-    const char *refusal = feature_refusal(ring, FEATURE_LEVEL_TOPOLOGY);
     struct autoscale machine = {.state = "starting"};
     struct reply *reply = call->reply;
     struct scale_config config;
@@ -332,7 +328,7 @@ control_scale(struct cmd_call *call)
     reply_map(reply, 8);
     control_put_text(reply, "mode",
                      modes[upkeep_setting(ring, SETTING_AUTOSCALE)]);
-    control_put_text(reply, "state", refusal != NULL ? refusal : machine.state);
+    control_put_text(reply, "state", machine.state);
     control_put_int(reply, "leader", machine.policy.leader);
     control_put_int(reply, "nodes", machine.policy.owners);
     control_put_int(reply, "spares", machine.policy.spares);

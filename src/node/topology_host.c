@@ -7,7 +7,6 @@
 #include "member/layout.h"
 #include "node/events.h"
 #include "node/failover_host.h"
-#include "node/feature.h"
 #include "node/inside.h"
 #include "node/sets_host.h"
 #include "node/shard_view.h"
@@ -95,7 +94,6 @@ topology_host_tick(struct worker *worker)
             ring->has_safe_default &&
             upkeep_setting(ring, SETTING_CONDITIONAL_WRITES) ==
                 CONDITIONAL_AUTO,
-        .refusal = feature_refusal(ring, FEATURE_LEVEL_TOPOLOGY),
         .is_elastic = upkeep_setting(ring, SETTING_BOOTSTRAP_EXPECT) > 0,
         .is_stopping = node_is_stopping(worker->node),
     };

@@ -76,9 +76,6 @@ void loops_swap_tls(struct loops *loops, struct loop_tls *tls);
 struct tls *loops_new_tls(struct loops *all, enum loop_tls_role role, int fd);
 enum bus_tls loops_bus_tls(const struct loops *all);
 
-/* Say whether the ring's feature level allows TLS_OFFER frames. */
-void loops_allow_tls_offers(struct loops *loops, bool is_allowed);
-
 struct loop_tls_counts {
     uint64_t failures; /* handshakes, and connections that TLS ended */
     uint32_t tls_links, plain_links; /* open bus connections, as of a tick */

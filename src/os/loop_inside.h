@@ -184,7 +184,6 @@ struct loops {
     struct lock tls_lock; /* guards tls_contexts */
     tls_context *tls_contexts[LOOP_TLS_ROLES];
     _Atomic enum bus_tls bus_tls;
-    _Atomic bool may_offer_tls;
     _Atomic uint64_t tls_failures;
     uint32_t handshakes_max; /* of one queue */
     _Atomic int64_t keepalive_s;

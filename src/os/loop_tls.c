@@ -24,12 +24,6 @@ loops_swap_tls(struct loops *all, struct loop_tls *tls)
     lock_drop(&all->tls_lock);
 }
 
-void
-loops_allow_tls_offers(struct loops *all, bool is_allowed)
-{
-    atomic_store(&all->may_offer_tls, is_allowed);
-}
-
 enum bus_tls
 loops_bus_tls(const struct loops *all)
 {

@@ -277,7 +277,6 @@ on_require_level(void *self, uint32_t level)
     char why[256];
 
     log_line(LOG_LEVEL_NOTICE, "the ring is at feature level %" PRIu32, level);
-    loops_allow_tls_offers(server->loops, level >= FEATURE_LEVEL_COLLECTIONS);
     if (identity_set_version(&server->identity, level, why) != ERR_OK) {
         log_line(LOG_LEVEL_WARNING,
                  "%s: the feature level was not recorded; do not start an "

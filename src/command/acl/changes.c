@@ -87,12 +87,6 @@ begin_change(struct cmd_call *call)
         reply_error(call->reply, LOGIN_LOADING_TEXT);
         return false;
     }
-    if (!cmd_has_collections(call)) {
-        reply_error(call->reply,
-                    "ERR changing users needs a higher feature level; upgrade "
-                    "every node, then run 'kula-ctl upgrade finalize'");
-        return false;
-    }
     lock_take(&users_of(call)->change_lock);
     return true;
 }
@@ -242,22 +236,17 @@ void
 changes_set_requirepass(struct cmd_call *call, struct bytes password)
 {
     struct cmd_shared *shared = call->env->shared;
-    bool is_shared = cmd_has_collections(call);
     struct buf change = {0};
 
     lock_take(&shared->users.change_lock);
-    /* Below feature level 3, nodes exchange only their own passwords. */
-    if (is_shared)
-        requirepass_put(shared, &change, password, call->wall_ms);
-    else
-        requirepass_adopt(shared, password, call->wall_ms);
+    requirepass_put(shared, &change, password, call->wall_ms);
     replace_default_passwords(call, password, &change);
     /* The change is small, and a full catalog must not keep a ring open. */
     (void)catalog_merge(shared->users.catalog, buf_bytes(&change));
     users_refresh(&shared->users);
     (void)requirepass_refresh(shared);
     lock_drop(&shared->users.change_lock);
-    if (is_shared && change.used > 0) publish(call, buf_bytes(&change));
+    if (change.used > 0) publish(call, buf_bytes(&change));
     buf_deinit(&change);
     reply_ok(call->reply);
 }

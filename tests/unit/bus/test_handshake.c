@@ -80,8 +80,8 @@ CASE(handshake, both_sides_open_once_and_know_each_other)
     cr_expect(eq(u32, pair.answerer_seen.opened, 1));
     cr_expect(node_id_equal(&pair.caller.peer, &pair.answerer_ring.self));
     cr_expect(node_id_equal(&pair.answerer.peer, &pair.caller_ring.self));
-    cr_expect(eq(u8, pair.caller.version, 2));
-    cr_expect(eq(u8, pair.answerer.version, 2));
+    cr_expect(eq(u8, pair.caller.version, 4));
+    cr_expect(eq(u8, pair.answerer.version, 4));
     cr_expect(eq(str, pair.caller.reason, ""));
     pair_deinit(&pair);
 }
@@ -125,7 +125,6 @@ CASE(handshake, an_empty_secret_is_a_secret_too)
     pair_deinit(&pair);
 }
 
-/* The files are a handshake of version 1, so the caller offers only that. */
 CASE(handshake, its_frames_are_golden)
 {
     struct recording recording;
@@ -133,9 +132,6 @@ CASE(handshake, its_frames_are_golden)
 
     pair_init(&pair);
     link_start(&pair.caller, 0, PAIR_WALL_MS);
-    pair.caller.versions[1] = 1;
-    pair.caller.out.data[FRAME_HEAD_BYTES + 1] = 1;
-    frame_end(&pair.caller.out, 0);
     record_started(&pair, &recording);
     cr_expect(golden_is("handshake-hello", buf_bytes(&recording.hello)));
     cr_expect(
@@ -333,9 +329,9 @@ CASE(handshake, a_caller_checks_who_answers)
         uint8_t id, version;
         enum link_refusal refusal;
     } rows[] = {
-        {1, 1, LINK_REFUSED_ID},     {3, 1, LINK_REFUSED_ID},
-        {2, 1, LINK_REFUSED_SECRET}, {0, 1, LINK_REFUSED_FORMAT},
-        {2, 0, LINK_REFUSED_FORMAT}, {2, 3, LINK_REFUSED_FORMAT},
+        {1, 4, LINK_REFUSED_ID},     {3, 4, LINK_REFUSED_ID},
+        {2, 4, LINK_REFUSED_SECRET}, {0, 4, LINK_REFUSED_FORMAT},
+        {2, 2, LINK_REFUSED_FORMAT}, {2, 5, LINK_REFUSED_FORMAT},
     };
     uint32_t i;
 
@@ -458,10 +454,10 @@ CASE(handshake, the_highest_version_in_common_is_taken)
         uint8_t lowest, highest;
         enum link_refusal refusal;
     } rows[] = {
-        {1, 1, LINK_REFUSED_NONE},    {1, 9, LINK_REFUSED_NONE},
-        {3, 9, LINK_REFUSED_VERSION}, {255, 255, LINK_REFUSED_VERSION},
-        {0, 1, LINK_REFUSED_FORMAT},  {2, 1, LINK_REFUSED_FORMAT},
-        {0, 0, LINK_REFUSED_FORMAT},
+        {4, 4, LINK_REFUSED_NONE},        {1, 9, LINK_REFUSED_NONE},
+        {1, 3, LINK_REFUSED_VERSION},     {5, 9, LINK_REFUSED_VERSION},
+        {255, 255, LINK_REFUSED_VERSION}, {0, 1, LINK_REFUSED_FORMAT},
+        {2, 1, LINK_REFUSED_FORMAT},      {0, 0, LINK_REFUSED_FORMAT},
     };
     uint32_t i;
 
@@ -475,8 +471,7 @@ CASE(handshake, the_highest_version_in_common_is_taken)
         cr_expect(eq(int, (int)pair.answerer.refusal, (int)rows[i].refusal),
                   "row %u", i);
         if (rows[i].refusal == LINK_REFUSED_NONE)
-            cr_expect(
-                eq(u8, pair.answerer.version, rows[i].highest > 1 ? 2 : 1));
+            cr_expect(eq(u8, pair.answerer.version, 4));
         buf_deinit(&hello);
         pair_deinit(&pair);
     }
@@ -509,25 +504,16 @@ CASE(handshake, without_a_ring_secret_any_one_key_is_enough)
     }
 }
 
-CASE(handshake, only_version_1_proves_the_blanks_of_a_secret)
+CASE(handshake, blanks_after_a_secret_do_not_count)
 {
-    for (uint8_t version = 1; version <= 2; version++) {
-        struct buf hello = {0};
-        struct pair plain, padded;
-        struct link_ring *ring = &padded.answerer_ring;
+    struct pair pair;
+    struct link_ring *ring = &pair.answerer_ring;
 
-        pair_init(&plain);
-        pair_init(&padded);
-        ring->secret[ring->secret_bytes++] = ' ';
-        hello_of(&hello, 1, version, "");
-        pair_feed(&plain, &plain.answerer, buf_bytes(&hello));
-        pair_feed(&padded, &padded.answerer, buf_bytes(&hello));
-        cr_expect(bytes_equal(link_output(&plain.answerer),
-                              link_output(&padded.answerer)) == (version == 2));
-        buf_deinit(&hello);
-        pair_deinit(&plain);
-        pair_deinit(&padded);
-    }
+    pair_init(&pair);
+    ring->secret[ring->secret_bytes++] = ' ';
+    pair_open(&pair);
+    cr_expect(eq(int, (int)pair.caller.state, LINK_OPEN));
+    pair_deinit(&pair);
 }
 
 CASE(handshake, a_newer_node_may_say_more_in_its_hello)
@@ -536,7 +522,7 @@ CASE(handshake, a_newer_node_may_say_more_in_its_hello)
     struct pair pair;
 
     pair_init(&pair);
-    hello_of(&hello, 1, 3, "\013dc1:3 dc2:2, and what we do not know yet");
+    hello_of(&hello, 4, 9, "\013dc1:3 dc2:2, and what we do not know yet");
     pair_feed(&pair, &pair.answerer, buf_bytes(&hello));
     cr_expect(eq(int, (int)pair.answerer.state, LINK_GREETING));
     buf_deinit(&hello);
@@ -797,49 +783,23 @@ CASE(handshake, its_time_begins_when_the_connection_stands)
     pair_deinit(&pair);
 }
 
-CASE(handshake, ordered_replication_links_only_to_its_like)
+CASE(handshake, a_probe_finds_only_a_node_of_release_1)
 {
-    for (uint32_t sides = 1; sides <= 3; sides++) {
-        struct pair pair;
+    static const char *const rings[] = {"home", "other"};
+    struct buf old = golden_read("handshake-challenge-release-1");
 
-        pair_init(&pair);
-        pair.caller_ring.is_ordered = sides & 1;
-        pair.answerer_ring.is_ordered = sides & 2;
-        link_start(&pair.caller, 0, PAIR_WALL_MS);
-        pair_carry(&pair);
-        if (sides == 3) {
-            cr_expect(eq(int, (int)pair.caller.state, LINK_OPEN));
-            cr_expect(eq(u8, pair.caller.version, 4));
-        } else {
-            expect_refused(&pair.answerer, &pair.caller, LINK_REFUSED_VERSION);
-        }
-        pair_deinit(&pair);
-    }
-}
-
-CASE(handshake, a_probe_finds_only_an_old_node_of_its_ring)
-{
-    static const struct {
-        const char *ring;
-        bool is_ordered;
-        enum handshake_answer expected;
-    } rows[] = {
-        {"home", false, HANDSHAKE_UNORDERED},
-        {"home", true, HANDSHAKE_OTHER},
-        {"other", false, HANDSHAKE_OTHER},
-    };
-
-    for (uint32_t i = 0; i < ARRAY_LEN(rows); i++) {
+    cr_expect(handshake_read_probe(buf_bytes(&old)) == HANDSHAKE_UNORDERED);
+    buf_deinit(&old);
+    for (uint32_t i = 0; i < ARRAY_LEN(rings); i++) {
         struct buf probe = {0};
         struct bytes answer;
         struct pair pair;
 
         pair_init(&pair);
-        pair.answerer_ring.is_ordered = rows[i].is_ordered;
-        handshake_write_probe(&probe, rows[i].ring, PAIR_WALL_MS);
+        handshake_write_probe(&probe, rings[i], PAIR_WALL_MS);
         pair_feed(&pair, &pair.answerer, buf_bytes(&probe));
         answer = link_output(&pair.answerer);
-        cr_expect(handshake_read_probe(answer) == rows[i].expected);
+        cr_expect(handshake_read_probe(answer) == HANDSHAKE_OTHER);
         answer.size--;
         cr_expect(handshake_read_probe(answer) == HANDSHAKE_INCOMPLETE);
         buf_deinit(&probe);

@@ -590,6 +590,12 @@ put_hints(struct report *report)
     put_peers(report, true);
 }
 
+static uint64_t
+repaired_keys(const struct sets_status *status)
+{
+    return status->repair.keys_received + status->repair.keys_removed;
+}
+
 static void
 put_repair(struct report *report)
 {
@@ -598,21 +604,23 @@ put_repair(struct report *report)
                                           "short_settles", "tenures_lost",
                                           "stale_writes"};
     const struct sets_status *status = report->status;
+    int64_t ago_ms = report->call->env->now_ms - status->last_round_ms;
     struct store_ring_stats stats;
     uint32_t i;
 
     store_ring_stats(report->call->store, &stats);
     reply_map(report->reply, 14 + ARRAY_LEN(retired));
     put_bool(report, "comparing", report->totals.is_repairing);
-    put_int(report, "rounds", status->repairs);
-    admin_pair_int(report->reply, "last_round_ago_ms", -1);
-    put_int(report, "slots_differing", 0);
-    put_int(report, "keys_sent", 0);
-    put_int(report, "keys_received", 0);
+    put_int(report, "rounds", status->rounds);
+    admin_pair_int(report->reply, "last_round_ago_ms",
+                   status->rounds == 0 ? -1 : (ago_ms > 0 ? ago_ms : 0));
+    put_int(report, "slots_differing", status->repair.slots_differing);
+    put_int(report, "keys_sent", status->repair.keys_sent);
+    put_int(report, "keys_received", status->repair.keys_received);
     put_int(report, "bytes_sent", status->sent_bytes);
     put_int(report, "waiting_settle", status->unsettled);
     put_int(report, "waiting_tenure", report->totals.leaderless);
-    put_int(report, "repaired_keys", 0);
+    put_int(report, "repaired_keys", repaired_keys(status));
     put_int(report, "repair_bytes", status->sent_bytes);
     put_int(report, "tenures_taken", status->elections);
     for (i = 0; i < ARRAY_LEN(retired); i++)
@@ -803,7 +811,7 @@ info_sets(struct report *report)
     line(report, "hints_delivered", status->hints_delivered);
     line(report, "hints_pending_count", status->hint_count);
     line(report, "hints_pending_bytes", status->hint_bytes);
-    line(report, "repair_keys", 0);
+    line(report, "repair_keys", repaired_keys(status));
     line(report, "repair_bytes", status->sent_bytes);
     line(report, "repair_record_bytes", status->sent_bytes);
     for (i = 0; i < ARRAY_LEN(retired); i++)

@@ -110,6 +110,7 @@ sets_host_start(struct ring *ring, const struct node_config *config)
         .backlog_max = backlog_bytes(ring),
         .stopped = is_valid ? wire_rest(&stopped) : bytes_of(NULL, 0),
         .wall_ms = config->store.wall_ms,
+        .repair_ms = config->ring->repair_ms,
         .joins_copies = config->ring->joins_copies,
     });
 }

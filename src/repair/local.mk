@@ -3,6 +3,7 @@ src_libkula_a_SOURCES += \
 	src/repair/oneway/apply.h \
 	src/repair/oneway/changes.c \
 	src/repair/oneway/changes.h \
+	src/repair/oneway/counts.h \
 	src/repair/oneway/oneway.c \
 	src/repair/oneway/oneway.h \
 	src/repair/oneway/protocol.c \

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "bus/wire.h"
+#include "sets/anti_entropy.h"
 #include "sets/durable.h"
 #include "sets/guard.h"
 
@@ -66,9 +67,11 @@ on_apply(void *context, struct bytes changes)
         store_count_drops(local->sets->config.store, expired,
                           wire_varint(&reader));
     }
-    if (reader.is_bad ||
-        oneway_apply(local->oneway, wire_rest(&reader), time.wall_ms) != ERR_OK)
+    if (reader.is_bad || oneway_apply(local->oneway, wire_rest(&reader),
+                                      time.wall_ms) != ERR_OK) {
         local->is_damaged = true;
+        local->sets->status.diverged++;
+    }
 }
 
 /* The store has logged the changes, in the same step. */
@@ -117,6 +120,15 @@ on_piece(void *context, uint32_t from, struct bytes piece)
         local->sets->has_bad_piece = true;
 }
 
+static void
+on_check(void *context, uint32_t from, struct bytes check)
+{
+    struct local_set *local = context;
+
+    if (!anti_entropy_receive(local, from, check))
+        local->sets->has_bad_piece = true;
+}
+
 static bool
 on_has_all_keys(void *context)
 {
@@ -147,6 +159,7 @@ static const struct rset_host host = {
     .receive_piece = on_piece,
     .has_all_keys = on_has_all_keys,
     .lead_from_mixed_copy = on_mixed_copy,
+    .receive_check = on_check,
 };
 
 /* ---- Starting and ending ---- */
@@ -172,7 +185,7 @@ start_log(struct local_set *local, struct local_start start)
     struct sets *sets = local->sets;
     const struct ring_set *set = local->set;
     const struct repair_scope scope = {sets->config.store, local->slots,
-                                       set->slot_count};
+                                       set->slot_count, &sets->status.repair};
     const struct rset_options options = {
         .host = &host,
         .context = local,
@@ -194,6 +207,7 @@ start_log(struct local_set *local, struct local_start start)
     local->base_index = start.base.tenure > 0 ? start.base.index : 0;
     local->removed = local->repairing = 0;
     local->is_damaged = false;
+    local->comparison = (struct comparison){.since_ms = sets->time.now_ms};
     local->has_changed =
         start.is_recovered ? start.has_changed : local->base_index == 0;
     local->log = rset_table_add(sets->table, set->id, set->members, &options);

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "bus/wire.h"
+#include "sets/anti_entropy.h"
 #include "sets/directory.h"
 #include "sets/durable.h"
 #include "sets/forks.h"
@@ -352,6 +353,7 @@ sets_tick(struct sets *sets, const struct ring_map *map, uint64_t repair_rate,
         memset(local->resume_us, 0, sizeof(local->resume_us));
     sets->repair_rate = repair_rate;
     sets_scrub_tick(sets);
+    anti_entropy_tick(sets);
     check_all(sets);
     sets_handoff_tick(sets);
     sets_upkeep_tick(sets);

@@ -9,6 +9,7 @@
 #define SETS_SETS_H
 
 #include "bus/frame.h"
+#include "repair/oneway/counts.h"
 #include "ring/sets.h"
 #include "store/replicate.h"
 
@@ -40,6 +41,7 @@ struct sets_config {
     size_t backlog_max;   /* bytes, for all sets together */
     struct bytes stopped; /* from sets_write_stopped(), if it is still valid */
     int64_t wall_ms;
+    int64_t repair_ms; /* between rounds of anti-entropy; 0: the default */
     /* The keys are from a release without a log. Deliver them to the primaries
      * as provisional writes, until has_undelivered is false. */
     bool joins_copies;
@@ -154,6 +156,11 @@ struct sets_status {
     _Atomic uint64_t hint_count, hint_bytes, hints_taken, hints_delivered;
     _Atomic uint64_t elections, repairs, backlog_bytes;
     _Atomic uint64_t damaged; /* copies that were found damaged */
+    /* Entries that did not apply, and copies that anti-entropy found wrong. */
+    _Atomic uint64_t diverged;
+    _Atomic uint64_t rounds;       /* of anti-entropy */
+    _Atomic int64_t last_round_ms; /* monotonic */
+    struct repair_counts repair;
     /* When a peer last failed or was busy, or a generation began; monotonic. */
     _Atomic int64_t disturbed_ms;
 };

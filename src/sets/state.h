@@ -20,6 +20,18 @@ struct lag_probe {
     int64_t took_ms; /* for the position before */
 };
 
+/* How far the copies of a set have been compared; see anti_entropy.h. */
+struct comparison {
+    bool is_complete; /* in this node's present round */
+    /* At the primary. */
+    uint64_t id; /* of the open question; 0: none */
+    uint64_t tenure;
+    uint32_t first;           /* an index into the set's slots */
+    uint32_t asked, answered; /* members */
+    uint64_t digests[RING_OWNERS_MAX];
+    int64_t since_ms; /* the question, or the end of the last comparison */
+};
+
 /* This node's copy of one set. */
 struct local_set {
     struct sets *sets;
@@ -40,6 +52,7 @@ struct local_set {
     bool is_heir;        /* it took the place of this node's predecessors */
     bool is_handed_over; /* its successors run here, and have the keys */
     int64_t primary_reads_ms; /* see LOCAL_SET_ONE_OF_MANY */
+    struct comparison comparison;
 
     /* Without a quorum. */
     bool has_provisional; /* one of its slots is not clean */
@@ -167,6 +180,8 @@ struct sets {
     /* summary.c */
     struct summary *summary; /* owned */
     uint64_t entries_sent, entries_applied;
+
+    uint64_t last_question; /* anti_entropy.c */
 
     /* scrub.c */
     uint32_t scrub_slot;

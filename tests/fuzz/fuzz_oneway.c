@@ -191,17 +191,18 @@ int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const uint32_t slots[] = {0, 1};
+    static struct repair_counts counts;
     struct wire_reader reader = wire_reader(bytes_of(data, size));
     struct pair pair = {.rng = {1}};
 
     pair.stores[PRIMARY] = fill_store(&pair, 1);
     pair.stores[FOLLOWER] = fill_store(&pair, 2);
     pair.source = repair_source_new(
-        &(struct repair_scope){pair.stores[PRIMARY], slots, 2},
+        &(struct repair_scope){pair.stores[PRIMARY], slots, 2, &counts},
         (struct repair_link){keep_piece, &pair, FOLLOWER});
-    pair.sink =
-        repair_sink_new(&(struct repair_scope){pair.stores[FOLLOWER], slots, 2},
-                        (struct repair_link){keep_piece, &pair, PRIMARY});
+    pair.sink = repair_sink_new(
+        &(struct repair_scope){pair.stores[FOLLOWER], slots, 2, &counts},
+        (struct repair_link){keep_piece, &pair, PRIMARY});
     repair_source_start(pair.source);
     mem_set_fault(exceeds_memory);
     for (uint32_t i = 0; i < ROWS_MAX && !pair.is_refused; i++) {

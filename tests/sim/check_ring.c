@@ -375,8 +375,8 @@ check_contents(struct sim *sim, uint32_t nodes, struct verdict *verdict)
     for (i = 0; i < nodes; i++) {
         if (!store_ok(sim_store(sim, i)))
             verdict_add(verdict, "node %u: the store is damaged", i);
-        if (sets_status(sim_sets(sim, i))->damaged > 0)
-            verdict_add(verdict, "node %u: an entry did not apply", i);
+        if (sets_status(sim_sets(sim, i))->diverged > 0)
+            verdict_add(verdict, "node %u: a copy has diverged", i);
     }
 }
 

@@ -246,8 +246,9 @@ start_node(struct node *node, enum rset_start how)
         .has_all_keys = on_end,
     };
     struct world *world = node->world;
+    static struct repair_counts counts;
     const struct repair_scope scope = {node->store, world->slots,
-                                       world->slot_count};
+                                       world->slot_count, &counts};
     struct buf checkpoint = {0};
 
     if (node->set != NULL) rset_checkpoint(node->set, &checkpoint);

@@ -6,7 +6,7 @@
 #include "sim/inside.h"
 #include "sim/ordered_world.h"
 #include "sim/story.h"
-#include "store/replicate.h"
+#include "store/overwrite.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -270,5 +270,74 @@ CASE(ordered_log, the_scrub_repairs_a_primary_and_a_follower)
     primary = leader();
     damage_and_wait(primary, store_damage_drop);
     damage_and_wait((primary + 1) % 3, store_damage_flip);
+    end();
+}
+
+/* The digest follows, so only a comparison with other copies can tell. */
+static void
+remove_unnoticed(uint32_t node, const char *name)
+{
+    struct store *store = sim_store(world.sim, node);
+    const struct store_key key = store_key(store, 0, bytes_str(name));
+
+    store_lock(store, key.slot);
+    overwrite_remove(store, key.slot, key.hash);
+    store_unlock(store, key.slot);
+}
+
+/* Return the copies found wrong, and hide them from the final oracle. */
+static uint64_t
+take_diverged(void)
+{
+    uint64_t count = 0;
+
+    (void)sim_run_for(world.sim, ROUNDS_MS);
+    for (uint32_t i = 0; i < world.nodes; i++) {
+        struct sets_status *status;
+
+        if (!sim_is_up(world.sim, i)) continue;
+        status = &sim_sets(world.sim, i)->status;
+        count += status->diverged;
+        status->diverged = status->damaged = 0;
+    }
+    return count;
+}
+
+CASE(ordered_log, anti_entropy_repairs_the_copy_that_is_outvoted)
+{
+    struct sim *sim = start(3, LOG_SYNC_NO);
+    uint32_t primary = leader(), follower = (primary + 1) % 3;
+    uint64_t rounds = status_at(follower)->rounds;
+
+    SAYS(sim, primary, "MSET a 1 b 2", "+OK\r\n");
+    cr_assert(take_diverged() == 0);
+    cr_assert(status_at(follower)->rounds > rounds);
+    remove_unnoticed(follower, "a");
+    cr_assert(take_diverged() == 1);
+    cr_assert(status_at(primary)->repair.keys_sent == 1);
+    cr_assert(status_at(follower)->repair.keys_received == 1);
+    cr_assert(status_at(follower)->repair.slots_differing == 1);
+    remove_unnoticed(primary, "b");
+    cr_assert(take_diverged() == 1);
+    for (uint32_t i = 0; i < world.nodes; i++)
+        SAYS(sim, i, "EXISTS a b", ":2\r\n");
+    end();
+}
+
+CASE(ordered_log, anti_entropy_waits_for_the_deciding_vote)
+{
+    struct sim *sim = start(3, LOG_SYNC_NO);
+    uint32_t primary = leader(), absent = (primary + 1) % 3;
+
+    SAYS(sim, primary, "SET k v", "+OK\r\n");
+    (void)sim_run_for(sim, 100);
+    sim_crash(sim, absent, false);
+    remove_unnoticed(primary, "k");
+    cr_assert(take_diverged() == 0);
+    sim_start(sim, absent);
+    settle();
+    cr_assert(take_diverged() == 1);
+    for (uint32_t i = 0; i < world.nodes; i++)
+        SAYS(sim, i, "GET k", "$1\r\nv\r\n");
     end();
 }

@@ -166,8 +166,9 @@ ordered_check_copies(struct ordered_world *world)
 
         if (ring == NULL) continue;
         slot_count = store_slot_count(ring->node->shared.store);
-        if (sets_status(ring->sets)->damaged > 0)
-            ordered_fail(world, "an entry did not apply at node %u", node);
+        if (sets_status(ring->sets)->damaged > 0 ||
+            sets_status(ring->sets)->diverged > 0)
+            ordered_fail(world, "node %u has found a damaged copy", node);
         if (!store_ok(ring->node->shared.store))
             ordered_fail(world, "the store of node %u is inconsistent", node);
     }

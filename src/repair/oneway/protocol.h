@@ -4,6 +4,7 @@
 #ifndef REPAIR_ONEWAY_PROTOCOL_H
 #define REPAIR_ONEWAY_PROTOCOL_H
 
+#include "repair/oneway/counts.h"
 #include "store/replicate.h"
 
 enum {
@@ -51,6 +52,7 @@ struct repair_scope {
     struct store *store;
     const uint32_t *slots; /* ascending; borrowed */
     uint32_t slot_count;
+    struct repair_counts *counts; /* borrowed */
 };
 
 /* The way to the other end. */

@@ -16,6 +16,7 @@ enum { QUEUE_MAX = WINDOW * (FANOUT + 1) };
 struct task {
     enum piece_kind kind;
     struct hash_range range; /* for ASK_KEYS, one hash */
+    uint32_t key_count;      /* for ASK_KEYS */
 };
 
 struct repair_sink {
@@ -84,6 +85,7 @@ ask(struct repair_sink *sink, enum piece_kind kind)
     uint32_t left = kind == ASK_KEYS ? FANOUT : 1;
 
     task->kind = kind;
+    task->key_count = 0;
     piece->used = 0;
     wire_put_u8(piece, (uint8_t)kind);
     for (; left > 0 && queue->used > 0; left--) {
@@ -91,6 +93,7 @@ ask(struct repair_sink *sink, enum piece_kind kind)
         memcpy(&task->range, queue->data + queue->used, sizeof(task->range));
         wire_put_varint(piece, task->range.index);
         wire_put_u64(piece, task->range.first);
+        task->key_count += kind == ASK_KEYS;
     }
     if (kind != ASK_KEYS) wire_put_u64(piece, task->range.last);
     send_piece(sink, buf_bytes(piece));
@@ -141,6 +144,7 @@ compare_digests(struct repair_sink *sink, const struct task *task,
     for (uint32_t i = 0; i < count; i++) {
         if (wire_u64(piece) == own[i]) continue;
         sink->has_differed = true;
+        sink->scope.counts->slots_differing += task->kind == ASK_SLOTS;
         push(sink, task->kind + 1,
              (struct hash_range){task->range.index + i * width, 0, UINT64_MAX});
     }
@@ -204,6 +208,13 @@ compare_ranges(struct repair_sink *sink, const struct task *task,
     return true;
 }
 
+static void
+remove_key(const struct repair_sink *sink, uint32_t slot, uint64_t hash)
+{
+    overwrite_remove(sink->scope.store, slot, hash);
+    sink->scope.counts->keys_removed++;
+}
+
 /* Remove the keys that the primary lacks, and ask for those that differ. */
 static bool
 compare_entries(struct repair_sink *sink, const struct task *task,
@@ -229,7 +240,7 @@ compare_entries(struct repair_sink *sink, const struct task *task,
 
         if (hash > covered.last) break;
         for (; at < count && own[at].hash < hash; at++)
-            overwrite_remove(store, slot, own[at].hash);
+            remove_key(sink, slot, own[at].hash);
         is_here = at < count && own[at].hash == hash;
         if (!is_here || own[at].version != version)
             push(sink, ASK_KEYS,
@@ -237,7 +248,7 @@ compare_entries(struct repair_sink *sink, const struct task *task,
         at += is_here;
     }
     for (; at < count; at++)
-        overwrite_remove(store, slot, own[at].hash);
+        remove_key(sink, slot, own[at].hash);
     store_unlock(store, slot);
     ask_for_rest(sink, task, covered.last);
     return true;
@@ -299,6 +310,7 @@ repair_sink_receive(struct repair_sink *sink, struct bytes piece)
         if (sink->count == 0 || !take_answer(sink, task, kind, &reader))
             return false;
         if (task->kind == ASK_KEYS && kind != PIECE_KEYS_END) return true;
+        sink->scope.counts->keys_received += task->key_count;
         sink->first = (sink->first + 1) % WINDOW;
         sink->count--;
     }

@@ -294,6 +294,7 @@ put_keys(struct repair_source *source, struct request *request)
         request->keys_sent++;
     }
     piece->data[0] = PIECE_KEYS_END;
+    source->scope.counts->keys_sent += request->key_count;
     finish_request(source);
     return true;
 }

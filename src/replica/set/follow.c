@@ -100,6 +100,14 @@ set_follow_receive(struct rset *set, uint32_t from,
     case SET_BODY_END:
         if (set->is_receiving) end_repair(set);
         break;
+    case SET_BODY_CHECK:
+        if (set->options.host->receive_check != NULL &&
+            set_status_is_whole(set->own) &&
+            position_equal(set->own->position, message->status.position)) {
+            set->options.host->receive_check(set->options.context, from,
+                                             message->body);
+        }
+        break;
     }
     return ERR_OK;
 }

@@ -118,7 +118,7 @@ set_message_read(struct bytes bytes, uint32_t owners,
     for (uint32_t i = 0; i < owners; i++)
         message->runs[i] = wire_varint(&in);
     message->status = set_status_read(&in);
-    message->kind = (enum set_body)read_at_most(&in, SET_BODY_END);
+    message->kind = (enum set_body)read_at_most(&in, SET_BODY_CHECK);
     message->body = wire_rest(&in);
     return wire_is_done(&in);
 }

@@ -38,6 +38,7 @@ enum set_body {
     SET_BODY_BEGIN,   /* a repair; the sessions at the sender's position */
     SET_BODY_PIECE,   /* the host's bytes */
     SET_BODY_END,     /* of a repair */
+    SET_BODY_CHECK,   /* the host's bytes, outside a repair */
 };
 
 struct set_message {

@@ -232,6 +232,12 @@ rset_receive(struct rset *set, uint32_t from, struct bytes bytes)
                    owner->status.echo >= owner->stream.round) {
             set->options.host->receive_piece(set->options.context, from,
                                              message.body);
+        } else if (message.kind == SET_BODY_CHECK &&
+                   set->own->role == SET_PRIMARY &&
+                   owner->status.promise == set->own->promise &&
+                   set->options.host->receive_check != NULL) {
+            set->options.host->receive_check(set->options.context, from,
+                                             message.body);
         }
     }
     advance(set);
@@ -279,6 +285,24 @@ rset_end_repair(struct rset *set, uint32_t follower)
 {
     ASSERT(is_peer(set, follower));
     (void)set_stream_send(set, follower, SET_BODY_END, bytes_of(NULL, 0));
+}
+
+bool
+rset_send_check(struct rset *set, uint32_t to, struct bytes check)
+{
+    ASSERT(is_peer(set, to));
+    if (set->own->role == SET_PRIMARY)
+        return set_stream_send_check(set, to, check);
+    if (!set_follow_is_primary(set, to)) return false;
+    set_peers_send(set, to, SET_BODY_CHECK, check);
+    return true;
+}
+
+bool
+rset_repair(struct rset *set, uint32_t follower)
+{
+    ASSERT(is_peer(set, follower));
+    return set_stream_repair(set, follower);
 }
 
 static bool

@@ -45,6 +45,8 @@ struct rset_host {
     /* Optional. This copy, whose repair never ended, starts a new log at
      * `start`. */
     void (*lead_from_mixed_copy)(void *context, struct position start);
+    /* Optional, at either end: a message from rset_send_check(). */
+    void (*receive_check)(void *context, uint32_t from, struct bytes check);
 };
 
 /* table.h provides these for all sets of a node. */
@@ -266,6 +268,14 @@ void rset_fork(struct rset *set);
 bool rset_send_piece(struct rset *set, uint32_t to, struct bytes piece);
 /* At the primary: every difference has been sent. */
 void rset_end_repair(struct rset *set, uint32_t follower);
+/* Send a message between the primary and a whole follower, which gets it only
+ * at the position that the primary has now. Returns false if it was not sent.
+ */
+bool rset_send_check(struct rset *set, uint32_t to, struct bytes check);
+/* At the primary, and not in a callback: repair a whole follower whose keys are
+ * wrong. Returns false if it does not follow now, or another is under repair.
+ */
+bool rset_repair(struct rset *set, uint32_t follower);
 
 /* ---- State ---- */
 

@@ -174,6 +174,8 @@ bool set_stream_is_repairing(const struct rset *set, uint32_t follower);
 /* Send a piece or the end of a repair. Returns false if there is no repair. */
 bool set_stream_send(struct rset *set, uint32_t to, enum set_body kind,
                      struct bytes body);
+bool set_stream_send_check(struct rset *set, uint32_t to, struct bytes check);
+bool set_stream_repair(struct rset *set, uint32_t follower);
 
 /* ---- follow.c: the follower's side ---- */
 

@@ -6,6 +6,8 @@
 
 #include "base/memory.h"
 
+enum { CHECK_BEHIND_BYTES = 1 << 20 }; /* of unsent entries, at most */
+
 static bool
 needs_repair(const struct rset *set, const struct set_status *status)
 {
@@ -138,5 +140,46 @@ set_stream_send(struct rset *set, uint32_t to, enum set_body kind,
     if (!set_stream_is_repairing(set, to)) return false;
     send_entries(set, to, SIZE_MAX);
     set_peers_send(set, to, kind, body);
+    return true;
+}
+
+static bool
+is_following(const struct rset *set, uint32_t follower)
+{
+    const struct set_owner *owner = &set->owners[follower];
+
+    return set->own->role == SET_PRIMARY && owner->is_reachable &&
+           owner->stream.state == STREAM_ENTRIES &&
+           owner->stream.sent >= set->base.index &&
+           set_status_is_whole(&owner->status);
+}
+
+bool
+set_stream_send_check(struct rset *set, uint32_t to, struct bytes check)
+{
+    const struct set_owner *owner = &set->owners[to];
+    size_t behind = 0;
+
+    if (!is_following(set, to)) return false;
+    /* Count what it has not acknowledged, since that may still be queued. */
+    for (uint64_t i = max_u64(owner->status.position.index, set->base.index);
+         i < set->own->position.index; i++) {
+        behind += byte_queue_at(&set->backlog, i - set->base.index)->size;
+        if (behind > CHECK_BEHIND_BYTES) return false;
+    }
+    send_entries(set, to, SIZE_MAX);
+    set_peers_send(set, to, SET_BODY_CHECK, check);
+    return true;
+}
+
+bool
+set_stream_repair(struct rset *set, uint32_t follower)
+{
+    if (!is_following(set, follower)) return false;
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        if (set->owners[i].is_reachable && set_stream_is_repairing(set, i))
+            return false;
+    }
+    begin_repair(set, follower);
     return true;
 }

@@ -1,0 +1,14 @@
+/*
+ * counts.h - totals of a node's repairs. Any thread may read them.
+ */
+#ifndef REPAIR_ONEWAY_COUNTS_H
+#define REPAIR_ONEWAY_COUNTS_H
+
+#include <stdint.h>
+
+struct repair_counts {
+    _Atomic uint64_t keys_sent; /* as a primary */
+    _Atomic uint64_t slots_differing, keys_received, keys_removed;
+};
+
+#endif

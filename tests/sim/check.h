@@ -57,6 +57,8 @@ void check_siblings(const struct history *history, uint32_t key,
  * their sets. None has hints or provisional writes. `why` (may be NULL) gets
  * the first thing that is not so. */
 bool check_is_quiet(struct sim *sim, uint32_t nodes, char why[120]);
+/* The same while clients write: recent entries may still be on their way. */
+bool check_is_steady(struct sim *sim, uint32_t nodes, char why[120]);
 /* Return what a node's replica sets are still doing, or NULL. */
 const char *check_sets_unrest(struct sim *sim, uint32_t node);
 /* The owners of each slot have the same records; structure of the stores. */

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "member/layout.h"
 #include "node/inside.h"
+#include "sets/lag.h"
 #include "sets/sets.h"
 #include "store/replicate.h"
 #include "topology/topology.h"
@@ -13,7 +14,7 @@
 
 #include <stdio.h>
 
-enum { ENTRIES = 256, SUMMARY_BYTES = 48 };
+enum { ENTRIES = 256, SUMMARY_BYTES = 48, LAG_MS = 1000 };
 
 /* ---- quiet ---- */
 
@@ -57,6 +58,8 @@ unrest(struct sim *sim, uint32_t node, uint32_t nodes, uint64_t *map_hash)
         if (view.number == 0) return "sees a member without a number";
         if (!view.is_self && view.health != MEMBER_UP)
             return "sees a member that is not UP";
+        if (sets_lag_ms(sim_sets(sim, node), view.number) > LAG_MS)
+            return "leads a member that is behind";
         up++;
     }
     if (up != nodes) return "does not know all members";
@@ -71,12 +74,11 @@ unrest(struct sim *sim, uint32_t node, uint32_t nodes, uint64_t *map_hash)
     status = sets_status(sim_sets(sim, node));
     if (status->has_undelivered || status->hint_count > 0)
         return "has undelivered provisional writes";
-    if (status->backlog_bytes > 0) return "has entries that a member lacks";
     return check_sets_unrest(sim, node);
 }
 
-bool
-check_is_quiet(struct sim *sim, uint32_t nodes, char why[120])
+static bool
+is_at_rest(struct sim *sim, uint32_t nodes, bool is_loaded, char why[120])
 {
     uint64_t map_hash = 0;
     uint32_t i;
@@ -84,11 +86,26 @@ check_is_quiet(struct sim *sim, uint32_t nodes, char why[120])
     for (i = 0; i < nodes; i++) {
         const char *what = unrest(sim, i, nodes, &map_hash);
 
+        if (what == NULL && !is_loaded && nodes > 1 &&
+            sets_status(sim_sets(sim, i))->backlog_bytes > 0)
+            what = "has entries that a member lacks";
         if (what == NULL) continue;
         if (why != NULL) (void)snprintf(why, 120, "node %u %s", i, what);
         return false;
     }
     return true;
+}
+
+bool
+check_is_quiet(struct sim *sim, uint32_t nodes, char why[120])
+{
+    return is_at_rest(sim, nodes, false, why);
+}
+
+bool
+check_is_steady(struct sim *sim, uint32_t nodes, char why[120])
+{
+    return is_at_rest(sim, nodes, true, why);
 }
 
 /* ---- contents ---- */

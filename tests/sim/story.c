@@ -24,8 +24,9 @@ const struct sim_ring SLOPPY = {
 const struct sim_log QUICK = {
     .policy = LOG_SYNC_ALWAYS, .segment_bytes = 128 * 1024, .task_most_ms = 3};
 
-void
-becomes_quiet(struct sim *sim, uint32_t nodes, int64_t most_ms)
+static void
+await_rest(struct sim *sim, uint32_t nodes, int64_t most_ms,
+           bool (*is_at_rest)(struct sim *, uint32_t, char[TEXT]))
 {
     int64_t until_ms = sim_now_ms(sim) + most_ms;
     char why[TEXT] = "";
@@ -33,7 +34,7 @@ becomes_quiet(struct sim *sim, uint32_t nodes, int64_t most_ms)
     uint32_t looks = 0; /* in a row at which it was */
 
     while (sim_now_ms(sim) < until_ms) {
-        looks = check_is_quiet(sim, nodes, why) ? looks + 1 : 0;
+        looks = is_at_rest(sim, nodes, why) ? looks + 1 : 0;
         if (looks == QUIET_LOOKS) return;
         (void)sim_run_for(sim, 100);
     }
@@ -42,12 +43,18 @@ becomes_quiet(struct sim *sim, uint32_t nodes, int64_t most_ms)
 }
 
 void
+becomes_quiet(struct sim *sim, uint32_t nodes, int64_t most_ms)
+{
+    await_rest(sim, nodes, most_ms, check_is_steady);
+}
+
+void
 is_equal(struct sim *sim, uint32_t nodes)
 {
     struct verdict verdict = {0};
     uint32_t count;
 
-    becomes_quiet(sim, nodes, QUIET_MS);
+    await_rest(sim, nodes, QUIET_MS, check_is_quiet);
     (void)sim_run_for(sim, ROUNDS_MS);
     check_contents(sim, nodes, &verdict);
     if ((count = verdict.count) > 0)
@@ -206,7 +213,7 @@ crowd_end(struct crowd *crowd, uint32_t nodes, bool healthy)
     (void)healthy;
     ring_clients_stop(crowd->clients);
     (void)sim_run_for(crowd->sim, 5000);
-    becomes_quiet(crowd->sim, nodes, QUIET_MS);
+    await_rest(crowd->sim, nodes, QUIET_MS, check_is_quiet);
     (void)sim_run_for(crowd->sim, ROUNDS_MS);
     check_history(&crowd->history, &rules, &verdict);
     check_contents(crowd->sim, nodes, &verdict);

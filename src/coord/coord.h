@@ -97,12 +97,9 @@ struct coord_stats {
     _Atomic uint64_t ops_local, ops_remote, ops_served;
     _Atomic uint64_t throttled; /* pipelines paused by admission.h */
     _Atomic uint64_t noquorum, uncertain, retries;
-    _Atomic uint64_t fetches, read_repairs, copies_sent, copies_taken;
-    _Atomic uint64_t exec_spanning, loans;
+    _Atomic uint64_t exec_spanning;
     _Atomic uint64_t cross_transactions, transaction_restarts;
-    _Atomic uint64_t hedged_reads, hedged_wins;
-    _Atomic uint64_t hints_sent, hints_taken, hints_delivered;
-    _Atomic uint64_t acted; /* writes that ran here for the owners */
+    _Atomic uint64_t hedged_reads;
     /* No request to a replica set before this generation is open. */
     _Atomic uint64_t finished_epoch;
 };

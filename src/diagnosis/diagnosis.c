@@ -208,8 +208,8 @@ report_rules(struct writer *writer, const bool *is_up,
     uint32_t count = 0, slots = 0, failing = 0, i, k;
 
     for (i = 0; i < input->rule_count; i++) {
-        struct impact impact =
-            impact_measure(input->map, is_up, &input->rules[i]);
+        struct impact impact = impact_measure(input->map, input->primaries,
+                                              is_up, &input->rules[i]);
         uint32_t worse = 0;
 
         for (k = 0; k < IMPACT_KEYED_CLASSES; k++)
@@ -398,7 +398,8 @@ report_outage(struct writer *writer)
     if (unreachable == 0 && !is_rebuilding) return;
     for (i = 0; i < input->member_count; i++)
         is_up[input->members[i].number] = input->members[i].is_reachable;
-    impact = impact_measure(input->map, is_up, &input->quorums);
+    impact =
+        impact_measure(input->map, input->primaries, is_up, &input->quorums);
     report_failures(writer, &impact);
     has_failures = report_rules(writer, is_up, &impact);
     report_margin(writer, &impact,

@@ -20,6 +20,7 @@ struct diagnosis_member {
 
 struct diagnosis_input {
     const struct ring_map *map;
+    const uint16_t *primaries; /* by slot; see impact_measure() */
     const struct ring_replicas *replicas;
     const struct diagnosis_member *members; /* in the order to list them */
     uint32_t member_count;

@@ -11,7 +11,8 @@ enum { KEYED = (1 << IMPACT_KEYED_CLASSES) - 1 };
 struct scene {
     const struct ring_map *map;
     const struct impact_quorums *quorums;
-    uint32_t stores; /* reachable nodes that can be an owner or a stand-in */
+    uint32_t stores;  /* reachable nodes that can be an owner or a stand-in */
+    uint32_t primary; /* of the slots at hand, as a set of owners */
 };
 
 static uint32_t
@@ -52,21 +53,6 @@ has_quorum(const struct scene *scene, const struct ring_list *list, uint32_t up,
                              scene->quorums->is_per_datacenter);
 }
 
-/* Return the owner that is the primary while all are up. */
-static uint32_t
-usual_primary(const struct scene *scene, const struct ring_list *list)
-{
-    uint64_t home = scene->quorums->home_dc;
-    uint32_t i;
-
-    for (i = 0; i < list->count && home != 0; i++) {
-        if (ring_map_has_member(scene->map, list->owners[i]) &&
-            ring_map_dc(scene->map, list->owners[i]) == home)
-            return 1U << i;
-    }
-    return 1;
-}
-
 /* A replica set that cannot commit serves sloppy reads from any owner, and
  * stand-ins count towards R. */
 static bool
@@ -91,7 +77,7 @@ failing_classes(const struct scene *scene, const struct ring_list *list,
     bool has_w = has_quorum(scene, list, up, w);
     /* It takes N - W + 1 owners to elect another. */
     bool has_primary =
-        (up & usual_primary(scene, list)) != 0 || size_of(up) + w > list->count;
+        (up & scene->primary) != 0 || size_of(up) + w > list->count;
     bool has_value =
         quorums->holders == 0 || (up & ((1U << quorums->holders) - 1)) != 0;
     bool is_ordered = has_w && has_primary;
@@ -105,7 +91,7 @@ failing_classes(const struct scene *scene, const struct ring_list *list,
         [IMPACT_CONDITIONAL_WRITES] =
             quorums->is_conditional_safe ? is_ordered : is_stored && up != 0,
         [IMPACT_LISTING] = up != 0,
-        [IMPACT_FLUSH] = has_w,
+        [IMPACT_FLUSH] = is_ordered,
     };
 
     for (i = 0; i < IMPACT_CLASSES; i++)
@@ -159,10 +145,10 @@ add_slots(const struct scene *scene, const struct ring_list *list,
 }
 
 struct impact
-impact_measure(const struct ring_map *map, const bool *is_up,
-               const struct impact_quorums *quorums)
+impact_measure(const struct ring_map *map, const uint16_t *primaries,
+               const bool *is_up, const struct impact_quorums *quorums)
 {
-    const struct scene scene = {map, quorums, count_stores(map, is_up)};
+    struct scene scene = {map, quorums, count_stores(map, is_up), 0};
     uint32_t *risks = mem_must_zero(RING_NUMBERS * sizeof(*risks));
     uint32_t slots = ring_map_slot_count(map), from = 0, to;
     struct impact impact = {0};
@@ -170,7 +156,13 @@ impact_measure(const struct ring_map *map, const bool *is_up,
     for (to = 1; to <= slots; to++) {
         const struct ring_list *list = ring_map_list(map, from);
 
-        if (to < slots && ring_map_list(map, to) == list) continue;
+        if (to < slots && ring_map_list(map, to) == list &&
+            primaries[to] == primaries[from])
+            continue;
+        scene.primary = 0;
+        for (uint32_t i = 0; i < list->count; i++)
+            scene.primary |= (uint32_t)(list->owners[i] == primaries[from])
+                             << i;
         add_slots(&scene, list, is_up, to - from, &impact, risks);
         from = to;
     }

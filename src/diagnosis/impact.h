@@ -19,7 +19,6 @@ enum impact_class {
 };
 
 struct impact_quorums {
-    uint64_t home_dc; /* hash of the home data centre's name; 0: none */
     uint8_t r, w;
     uint8_t holders; /* owners that keep the values; 0: all */
     bool is_strict, is_conditional_safe, is_per_datacenter;
@@ -37,8 +36,10 @@ struct impact {
  * the list. */
 bool impact_has_quorum(const struct ring_map *map, const struct ring_list *list,
                        uint32_t up, uint32_t wanted, bool is_per_datacenter);
-/* `is_up` has RING_NUMBERS elements, indexed by node number. */
-struct impact impact_measure(const struct ring_map *map, const bool *is_up,
+/* `primaries` has each slot's elected primary, or RING_NOBODY. `is_up` has
+ * RING_NUMBERS elements, indexed by node number. */
+struct impact impact_measure(const struct ring_map *map,
+                             const uint16_t *primaries, const bool *is_up,
                              const struct impact_quorums *quorums);
 
 #endif

@@ -6,6 +6,7 @@
 #include "member/layout.h"
 #include "node/control.h"
 #include "node/inside.h"
+#include "sets/sets.h"
 #include "topology/topology.h"
 
 #include <stdio.h>
@@ -74,7 +75,6 @@ ring_quorums(const struct ring *ring)
     const struct replica *replica = ring->replica;
 
     return (struct impact_quorums){
-        .home_dc = atomic_load(&ring->home_dc),
         .r = (uint8_t)atomic_load(&replica->read_quorum),
         .w = (uint8_t)atomic_load(&replica->write_quorum),
         .is_strict = atomic_load(&replica->is_strict),
@@ -96,6 +96,19 @@ rule_quorums(struct impact_quorums quorums, const struct prefix_rule *rule)
         quorums.is_conditional_safe =
             rule->conditional == PREFIX_CONDITIONAL_SAFE;
     return quorums;
+}
+
+/* The caller frees the result. */
+static uint16_t *
+collect_primaries(const struct ring *ring, uint32_t slot_count)
+{
+    uint16_t *primaries = mem_must_zero(slot_count * sizeof(*primaries));
+
+    for (uint32_t slot = 0; slot < slot_count; slot++) {
+        if (sets_is_ordered(ring->sets, slot))
+            primaries[slot] = (uint16_t)sets_primary(ring->sets, slot);
+    }
+    return primaries;
 }
 
 static void
@@ -128,6 +141,8 @@ diagnose(struct ring *ring, struct diagnosis_input *input,
     struct impact_quorums rules[PREFIXES_MAX];
     struct diagnosis_member *members;
     struct ring_replicas replicas;
+    uint16_t *primaries =
+        collect_primaries(ring, ring_map_slot_count(input->map));
     uint32_t i;
 
     lock_take(&ring->lock);
@@ -135,6 +150,7 @@ diagnose(struct ring *ring, struct diagnosis_input *input,
     members = collect_members(ring, input);
     lock_drop(&ring->lock);
     input->replicas = &replicas;
+    input->primaries = primaries;
     input->quorums = ring_quorums(ring);
     for (i = 0; prefixes != NULL && i < prefixes->count; i++) {
         rules[i] = rule_quorums(input->quorums, &prefixes->rules[i]);
@@ -146,6 +162,7 @@ diagnose(struct ring *ring, struct diagnosis_input *input,
     input->rule_count = i;
     diagnosis_run(input, &(struct diagnosis_sink){put_finding, output});
     *input = (struct diagnosis_input){0};
+    mem_free(primaries);
     mem_free(members);
 }
 

@@ -125,7 +125,7 @@ def test_five_nodes_lose_one_and_then_two(make_ring):
     assert share <= float(re.search(r"stop commands on ([\d.]+)%",
                                     result.stdout)[1])
     configure(ring, "conditional-writes", "available")
-    wait_for(lambda: failing() == reads)
+    wait_for(lambda: not failing())
     configure(ring, "quorum-mode", "strict")
     wait_for(lambda: failing() == set(PROBES))
     assert "--force" in follow_advice(ring[0])

@@ -13,6 +13,7 @@ struct bed {
     struct ring_replicas replicas;
     struct diagnosis_member members[NODES_MAX];
     struct diagnosis_input input;
+    uint16_t primaries[SLOTS];
     char report[2048];
 };
 
@@ -35,6 +36,7 @@ bed_init(struct bed *bed, const char *racks)
     }
     bed->input = (struct diagnosis_input){
         .replicas = &bed->replicas,
+        .primaries = bed->primaries,
         .members = bed->members,
         .member_count = i,
         .quorums = {.r = 2, .w = 2, .is_conditional_safe = true}};
@@ -109,8 +111,8 @@ CASE(diagnosis, follows_a_ring_down_to_its_last_node)
         "Restart c3, or restore the network. If it is lost for good, remove "
         "it: kula-ctl remove c3\n");
     fail(&bed, 2);
-    expect(&bed, "Reads and conditional writes (SET NX, lists, scripts) fail "
-                 "on 50.0% of the keys.\nFLUSHDB and FLUSHALL fail.\nPlain");
+    expect(&bed, "Conditional writes (SET NX, lists, scripts) fail on 50.0% "
+                 "of the keys.\nFLUSHDB and FLUSHALL fail.\nPlain");
     expect(&bed, "kula-ctl remove c2 c3 --force\n");
     bed.input.quorums.is_strict = true;
     expect(&bed, "Reads and writes fail on 50.0% of the keys.");
@@ -185,18 +187,23 @@ CASE(diagnosis, counts_each_data_centre_if_the_scope_says_so)
     expect(&bed, "Reads and writes fail on all keys.");
 }
 
-CASE(diagnosis, half_of_the_owners_cannot_replace_the_home)
+CASE(diagnosis, half_of_the_owners_keep_a_primary_but_elect_none)
 {
     struct bed bed;
 
     bed_init(&bed, "abAB");
     bed.replicas =
         (struct ring_replicas){.dc_count = 2, .dcs = {{0, 2}, {1, 2}}};
-    bed.input.quorums.home_dc = 1;
     fail(&bed, 2);
     fail(&bed, 3);
     expect(&bed,
            "Conditional writes (SET NX, lists, scripts) fail on all keys");
+    for (uint32_t slot = 0; slot < SLOTS; slot++)
+        bed.primaries[slot] = slot < SLOTS / 4 ? 3 : 2;
+    expect(&bed, "scripts) fail on 25.0% of the keys");
+    for (uint32_t slot = 0; slot < SLOTS / 4; slot++)
+        bed.primaries[slot] = 1;
+    expect(&bed, "No command fails");
 }
 
 CASE(diagnosis, warns_only_of_racks_that_limit_the_ring)

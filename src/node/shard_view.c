@@ -161,6 +161,35 @@ choose_master(const struct roster *roster, uint32_t slot,
     return number == roster->self ? SHARD_SELF : (uint16_t)number;
 }
 
+/* Clients learn only of nodes that have a slot, and three nodes have a single
+ * primary. A client that knew no other node would not survive its crash. So an
+ * owner that leads nothing becomes the master of one slot, and forwards. */
+static void
+lend_slots(uint16_t *masters, const struct roster *roster,
+           const struct ring_map *map)
+{
+    uint32_t count = ring_map_slot_count(map);
+    uint16_t held[RING_NUMBERS] = {0};
+
+    for (uint32_t slot = 0; slot < count; slot++)
+        held[masters[slot]]++;
+    for (uint32_t i = 0; i < roster->active_count; i++) {
+        uint16_t number = roster->active[i];
+        uint16_t shown = number == roster->self ? SHARD_SELF : number;
+
+        for (uint32_t step = 0; step < count && held[shown] == 0; step++) {
+            uint32_t slot = count - 1 - (number + step) % count;
+
+            if (held[masters[slot]] < 2 ||
+                !ring_list_owns(ring_map_list(map, slot), number))
+                continue;
+            held[masters[slot]]--;
+            masters[slot] = shown;
+            held[shown]++;
+        }
+    }
+}
+
 static void
 assign_slots(struct shard_view *view, const struct roster *roster,
              int64_t now_ms)
@@ -171,10 +200,13 @@ assign_slots(struct shard_view *view, const struct roster *roster,
     uint64_t owned = 0;
 
     memset(view->masters, 0, sizeof(view->masters));
+    for (slot = 0; slot < count; slot++)
+        view->masters[slot] =
+            choose_master(roster, slot, ring_map_list(map, slot));
+    if (count > 0) lend_slots(view->masters, roster, map);
     for (slot = 0; slot < count; slot++) {
         const struct ring_list *list = ring_map_list(map, slot);
 
-        view->masters[slot] = choose_master(roster, slot, list);
         if (view->masters[slot] != view->shards.table.masters[slot]) {
             view->redirect_ms[slot] = now_ms + SHARD_SETTLE_MS;
             view->latest_ms = view->redirect_ms[slot];

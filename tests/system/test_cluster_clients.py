@@ -1,6 +1,7 @@
 """cluster-client-port, with plain connections and real cluster clients."""
 
 import contextlib
+import itertools
 import subprocess
 from collections import namedtuple
 
@@ -15,6 +16,10 @@ from test_applications import application, require
 
 SLOTS = 16384
 DATA = {f"key{index}": str(index) for index in range(1000)}
+# An owner that leads no replica set is the master of one of the last slots.
+DATA.update(itertools.islice(
+    ((key, key) for key in map("last{}".format, itertools.count())
+     if key_slot(key.encode()) >= SLOTS - 5), 20))
 PROGRAMS = {"redis-py": "cluster_redis_py.py", "ioredis": "cluster-ioredis.js",
             "phpredis": "cluster-phpredis.php",
             "redis-py patched": "cluster_redis_py.py patched"}

@@ -576,9 +576,9 @@ def test_datacenters():
                   "a:2 b:2", "--datacenter", place)
              for port, place in zip(ports, "aabc")]
 
-    def has_one_problem():
-        out = ctl("-p", ports[0], "status", "--nodes", 4)[1]
-        return "each key: 3 of 4." in out and re.match(
+    def has_one_problem(port=ports[0], count=4, copies=3):
+        out = ctl("-p", port, "status", "--nodes", count)[1]
+        return f"each key: {copies} of 4." in out and re.match(
             r"NOT HEALTHY: .* does not name its data centre 'c'\n", out)
 
     check(wait_until(has_one_problem, 60), "as many copies as there can be",
@@ -586,12 +586,11 @@ def test_datacenters():
     check(nodes[3].client()("SET", "k", "v") == "+OK" and
           nodes[2].client()("GET", "k") == b"v", "all nodes serve it")
     more = free_port()
-    odd = Node(more, ports, "--replicas", "a:2")
-    why = "replicas: the caller's is .a:2., the other's .a:2 b:2."
-    check(wait_until(lambda: re.search(why, odd.log())),
-          "another number is refused", odd.log())
-    check(wait_until(has_one_problem, 60), "which the ring does not mind",
-          ctl("-p", ports[0], "status"))
+    odd = Node(more, ports, "--replicas", "a:2", "--datacenter", "b")
+    for port in ports[0], more:
+        check(wait_until(lambda: has_one_problem(port, 5, 4), 60),
+              "the ring's copy count overrides that of a new node",
+              ctl("-p", port, "status"))
     stop_all([odd, *nodes])
 
 

@@ -375,12 +375,17 @@ def five_story(ring):
         client.close()
     nodes[4].kill()
     client = nodes[0].client()
-    replies = client.sure([("SET", key, key) for key in keys])
+    replies = client.sure([("SET", key, "old") for key in keys])
     check(set(replies) == {"+OK"}, "four of five nodes take all writes",
           set(map(str, replies)))
-    check(wait_until(lambda: client.sure([("SET", key, key) for key in keys])
-                     and count_hints(nodes[:4]) > 0),
-          "stand-ins keep hints for the fifth")
+    check(count_hints(nodes[:4]) == 0, "a quorum of owners needs no hints")
+    nodes[3].kill()
+    replies = client.sure([("SET", key, key) for key in keys])
+    check(set(replies) == {"+OK"}, "three of five nodes take all writes",
+          set(map(str, replies)))
+    check(wait_until(lambda: count_hints(nodes[:3]) > 0),
+          "stand-ins keep hints for the other two")
+    nodes[3].start()
     nodes[4].start()
     ring.wait_healthy("five: hints drain, the ring is healthy again")
     check(wait_until(lambda: count_hints(nodes) == 0), "no hint is left")

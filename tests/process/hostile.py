@@ -816,6 +816,12 @@ def stop(server, name, auth):
     check(not server.reports(), f"{name}: the log", server.log()[-6000:])
 
 
+# Slow cases run in one build by default: these without a sanitizer, and `noise`
+# with one.
+WELL_FORMED = (turns, watches, unread_small, client_list, write_first, churn,
+               idle, multi_many, logs)
+
+
 def main():
     chosen = os.environ.get("KULA_CASE", "").split()
     for threads in (1, 2) if peer.LONG else (2,):
@@ -823,8 +829,8 @@ def main():
             if chosen and attack.__name__ not in chosen:
                 continue
             with reported(attack.__name__, lambda: peer.failed):
-                if peer.SANITIZED and attack in (turns, watches):
-                    full_only()  # slow, and they send only well-formed input
+                if attack in (WELL_FORMED if peer.SANITIZED else (noise,)):
+                    full_only()
                 run_case(attack, *rest, threads)
     peer.finish()
 

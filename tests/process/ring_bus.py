@@ -36,6 +36,12 @@ SECRET = ["--ring-secret", rings.SECRET]
 HANG = 90  # seconds after which a wait fails
 
 
+def by_default(runs):
+    """Without --full, each case runs in one build."""
+    if not runs:
+        cases.full_only()
+
+
 def wait_for_more(nodes, counter, count):
     """Wait until an INFO counter, summed over the nodes, grows by `count`."""
     def total():
@@ -264,6 +270,7 @@ def crowd(ring, tapes):
 
 
 def test_strangers():
+    by_default(SANITIZED)
     ring = Ring(3, *SECRET, *PATIENT, way="relay", name="abused")
     try:
         ring.start()
@@ -331,6 +338,7 @@ def stray(ring, what, words, options, name="refused", dir=None):
 
 
 def test_strays():
+    by_default(not SANITIZED)
     ring = Ring(3, *SECRET, *PATIENT, name="refused")
     try:
         ring.start()
@@ -408,6 +416,7 @@ def writes(node, value):
 def test_quick_starts():
     """Killed and started at once, again and again, also elsewhere, while the
     others may still believe that it is up: nobody takes it for a copy."""
+    by_default(not SANITIZED)
     ring = Ring(3, *SECRET, *PATIENT, name="quick")
     try:
         ring.start()
@@ -446,6 +455,7 @@ def hurt_links(ring, rule, rarity, breaks):
 def test_damage():
     """Bits turn over and connections end in the middle of frames, under load:
     nothing is lost, nothing wrong is taken in."""
+    by_default(SANITIZED)
     ring = Ring(3, *SECRET, way="relay", name="damaged")
     try:
         ring.start()
@@ -472,8 +482,7 @@ def test_peer_that_does_not_read():
     """Two nodes take 60 MB of writes while the third reads nothing of what they
     send to it, but still speaks to them: the memory they need beyond the values
     is bounded, and every write succeeds, if need be after retries."""
-    if SANITIZED:
-        cases.full_only()
+    by_default(not SANITIZED)
     ring = Ring(3, *SECRET, "--maxmemory", "400mb", way="relay", name="deaf")
     try:
         ring.start()

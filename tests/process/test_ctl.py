@@ -18,7 +18,9 @@ sys.dont_write_bytecode = True
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, HERE)
 
+import cases  # noqa: E402
 import test_process as base  # noqa: E402
+from hostile_peer import SANITIZED  # noqa: E402
 from ports import free_port, is_free  # noqa: E402
 
 check, wait_until = base.check, base.wait_until
@@ -508,6 +510,8 @@ def look_at_a_key(nodes):
 
 
 def test_ring():
+    if SANITIZED:
+        cases.full_only()
     nodes = start_ring(3)
     code, out, err = ctl("-p", nodes[0].port, "status", "--wait=60", "--nodes",
                          3, seconds=120)
@@ -571,6 +575,8 @@ def test_ring():
 
 def test_datacenters():
     """Two copies in a, two in b, which has one node; c is to have none."""
+    if SANITIZED:
+        cases.full_only()
     ports = [free_port() for _ in range(4)]
     nodes = [Node(port, ports, "--replicas", "b:2 a:2" if place == "b" else
                   "a:2 b:2", "--datacenter", place)
@@ -595,6 +601,8 @@ def test_datacenters():
 
 
 def test_demo():
+    if SANITIZED:
+        cases.full_only()
     port = free_port()
     env = dict(os.environ, TMPDIR=base.root)
     demo = subprocess.Popen([CTL, "--json", "demo", "3", "-p", str(port)],

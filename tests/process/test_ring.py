@@ -244,9 +244,8 @@ def load_story(ring):
                for node in ((a, b, c) if rings.LONG else (a,))]
     if rings.LONG:
         faults += [(story.one_way, a, b, 20), (story.one_way, c, a, 20)]
-    if cases.FULL:
-        faults += [(story.kill_and_restart, node, scaled(2, 5))
-                   for node in ring.nodes]
+    faults += [(story.kill_and_restart, node, scaled(2, 5))
+               for node in ring.nodes]
     for fault in faults:
         if not story.suffers(*fault):
             break
@@ -257,6 +256,7 @@ def load_story(ring):
 
 
 def test_under_load():
+    cases.full_only()  # tests/system/test_replication.py has short cases
     with_ring(load_story, 3, way=partition_way())
 
 
@@ -533,6 +533,7 @@ def large_story(ring):
 
 
 def test_large_values():
+    cases.full_only()
     with_ring(large_story, 5, *STEADY, name="large")
 
 

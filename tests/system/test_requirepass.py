@@ -142,7 +142,9 @@ def edit(nodes, password):
         reload(node)
 
 
-@pytest.mark.parametrize("own", ["c", None, "a", "b"])
+@pytest.mark.parametrize("own", [
+    "a", *(pytest.param(own, marks=pytest.mark.full)
+           for own in ("c", None, "b"))])
 def test_joining_node_does_not_revive_a_retired_password(make_ring, own):
     ring = start(make_ring(2, *SECRET), "b", "b")
     set_password(ring[0], "b", "a")
@@ -165,7 +167,8 @@ def test_joining_node_does_not_revive_a_retired_password(make_ring, own):
     expect(ring, "a", "a", "c" if own == "c" else "a")
 
 
-@pytest.mark.parametrize("own", ["c", "b"])
+@pytest.mark.parametrize("own", [
+    pytest.param("c", marks=pytest.mark.full), "b"])
 def test_replacement_does_not_revive_a_retired_password(make_ring, own):
     """The lost node still used the password of CONFIG SET."""
     ring = start(make_ring(3, *SECRET, "--node-timeout-ms", 1000), *"bbb")
@@ -218,6 +221,7 @@ def test_bus_without_a_secret_refuses_other_passwords(make_ring):
     assert len(call(ring[0], "a", "KULA.NODES")) == 1
 
 
+@pytest.mark.full
 def test_bus_without_a_secret_is_open_after_a_removal(make_ring):
     ring = start(make_ring(5), *"aaaaa")
     set_password(ring[0], "a", "b")
@@ -255,6 +259,7 @@ def test_ctl_config_follows_the_password_in_force(make_ring):
     assert (diff.returncode, diff.stdout.count("(hidden)")) == (1, 2)
 
 
+@pytest.mark.full
 def test_new_password_of_a_joining_node_outranks_a_removal(make_ring):
     ring = start(make_ring(2, *SECRET), "a", "a")
     set_password(ring[0], "a", None)

@@ -55,7 +55,7 @@ def test_effects_stay_within_the_limits(nodes):
     assert subscriber.get_message(timeout=90)["data"] == "first"
 
 
-@pytest.mark.parametrize("count", [1, 4])
+@pytest.mark.parametrize("count", [1, pytest.param(4, marks=pytest.mark.full)])
 def test_a_transaction_cannot_grow_far_beyond_maxmemory(start_ring, count):
     ring = start_ring(count, *LIMITS, "--maxmemory", "40mb",
                       "--write-quorum", 1)
@@ -122,6 +122,7 @@ READ_ALL = ["HGETALL h", "ZRANGE z 0 -1", "ZSCORE z 1", "LRANGE l 0 -1",
             "PEXPIRETIME t", "XRANGE x - +", "XPENDING x g"]
 
 
+@pytest.mark.full
 def test_compacted_scripts_end_as_in_redis(start_ring, start_redis):
     """Without compaction, the script's commands exceed this limit."""
     ring = start_ring(4, "--script-max-memory", "1mb")
@@ -134,7 +135,7 @@ def test_compacted_scripts_end_as_in_redis(start_ring, start_redis):
     assert results[0] == results[1]
 
 
-@pytest.mark.parametrize("count", [1, 4])
+@pytest.mark.parametrize("count", [1, pytest.param(4, marks=pytest.mark.full)])
 def test_many_changes_to_few_keys_evict_nothing(start_ring, count):
     ring = start_ring(count, "--maxmemory", "64mb", "--appendonly", "yes",
                       "--maxmemory-policy", "allkeys-lru")

@@ -435,6 +435,7 @@ def test_ctl(start_secure, authority, stranger):
         assert result.returncode == 3 and message in result.stderr
 
 
+@pytest.mark.full
 def test_ctl_checks_host_names(make_ring, authority):
     def serve(node, name, hosts):
         cert, key = authority.issue(name, hosts=hosts)

@@ -60,6 +60,7 @@ def test_case_counts_once_and_fails_if_any_build_fails(runner, tmp_path):
         1, "0 passed, 1 failed, 0 skipped")
 
 
+@pytest.mark.full
 def test_only_new_scripts_are_linted(tmp_path):
     write_script(tmp_path / "utils/a", "#!/usr/bin/python3\ndef f(x): x=1")
     write_script(tmp_path / "utils/b", "#!/bin/sh\nls $1")

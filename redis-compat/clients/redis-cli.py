@@ -15,6 +15,7 @@ import termios
 import time
 
 HOST, PORT = sys.argv[1], sys.argv[2]
+KEYS = 20000 if os.environ.get("KULA_FULL") == "1" else 2000
 CLI = ["redis-cli", "-h", HOST, "-p", PORT]
 passed = failed = 0
 
@@ -86,16 +87,16 @@ def one_shot():
 
 def pipe():
     lines = [f"*3\r\n$3\r\nSET\r\n${len(f'cli:p:{i}')}\r\ncli:p:{i}\r\n$5\r\nvalue\r\n"
-             for i in range(20000)]
+             for i in range(KEYS)]
     out = run("--pipe", given="".join(lines).encode())
-    check("pipe", "errors: 0, replies: 20000" in out, out)
+    check("pipe", f"errors: 0, replies: {KEYS}" in out, out)
     out = run("--pipe", given=b"SET cli:q 1\r\nINCR cli:q\r\nNOSUCH\r\n")
     check("pipe with an error", "errors: 1, replies: 3" in out, out)
 
 
 def modes():
     out = run("--scan", "--pattern", "cli:p:*")
-    check("scan", len(set(out.split())) == 20000, out)
+    check("scan", len(set(out.split())) == KEYS, out)
     out = run("--bigkeys")
     check("bigkeys", "Sampled" in out and "Biggest string found" in out, out)
     out = run("--memkeys")
@@ -164,7 +165,7 @@ def interactive():
 def benchmark():
     names = ["ping_inline", "ping_mbulk", "set", "get", "incr", "mset"]
     for extra in ([], ["-P", "16"], ["-3"]):
-        out = run("-h", HOST, "-p", PORT, "-n", "5000", "-q", "-t",
+        out = run("-h", HOST, "-p", PORT, "-n", str(KEYS // 4), "-q", "-t",
                   ",".join(names), *extra, command=["redis-benchmark"])
         check("benchmark " + " ".join(extra),
               out.count("requests per second") == 6

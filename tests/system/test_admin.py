@@ -120,6 +120,12 @@ def test_ring_reports_follow_a_crash(make_ring):
     assert len(admin.api("jobs")["nodes"]) == 3
     assert admin.metrics()["kula_copies_reachable"] == 2
     assert admin.metrics()['redis_commands_total{cmd="set"}'] == 101
+    assert "kula_hints_pending" not in names_of(admin.metrics())
+
+    # Some keys now lack a quorum of owners, so this node stands in.
+    ring[2].kill()
+    wait_for(lambda: all(client.set(i, "value") for i in range(100))
+             and "kula_hints_pending" in names_of(admin.metrics()), "hints")
 
     # Every row of the table has a source, which a renamed field would break.
     with pytest.raises(redis.ResponseError):

@@ -36,7 +36,7 @@ keep_entry(struct store *store, struct compaction *compaction,
            struct found *found, const struct log_frame *frame)
 {
     struct object *object = place_object(found->place);
-    bool is_external = object_is_external(object);
+    bool is_external = object_location(object) == LOCATION_DISK;
     uint64_t bytes;
 
     if (is_external && compaction->evicts_disk_values &&

@@ -560,6 +560,8 @@ journal_has_room(const struct store *store, const struct object *object)
     if (object_is_cold_collection(object) && journal_is_long_copy(object)) {
         size = LOG_FRAME_BYTES + object_bytes(object) +
                cold_pieces_at(cold_pieces(object), 0).bytes;
+    } else if (object_is_stub(object)) {
+        size -= object_external_bytes(object);
     } else if (object_is_indirect(object)) {
         size += min_u64(image_bytes(object_indirect(object).collection),
                         JOURNAL_PIECE_BYTES);

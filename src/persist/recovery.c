@@ -64,6 +64,7 @@ struct image {
     struct bytes key;
     struct stamp stamp;
     struct bytes value, vector, siblings;
+    bool is_stub;
 };
 
 static bool
@@ -127,6 +128,18 @@ external_ok(const struct image *image)
            (image->flags & OBJECT_PLACED) && (image->flags & more) == 0;
 }
 
+/* It has the size and the checksum of its value. */
+static bool
+is_stub(const struct image *image, uint32_t check)
+{
+    const uint32_t more = OBJECT_SIBLINGS | OBJECT_TOMBSTONE;
+
+    return (image->flags & (OBJECT_FORM_MASK | more)) == FORM_EXTERNAL &&
+           image->value.size == OBJECT_STUB_BYTES &&
+           bytes_little(image->value.data, 4) - 1 < STORE_VALUE_MAX &&
+           bytes_little(image->value.data + 4, 4) == check;
+}
+
 /* A compressed or external one is covered by its checksum. */
 static bool
 inline_ok(const struct image *image)
@@ -173,7 +186,8 @@ read_image(struct bytes bytes, bool is_short, struct image *image)
         if (!inline_ok(image)) return false;
         form &= ~(uint32_t)FORM_INLINE;
     }
-    if (form == FORM_EXTERNAL)
+    image->is_stub = is_stub(image, check);
+    if (form == FORM_EXTERNAL && !image->is_stub)
         return is_short && external_ok(image) && wire_is_done(&reader);
     if ((image->flags & OBJECT_EXPIRY_STAMP) && !(image->flags & OBJECT_EXPIRY))
         return false;
@@ -187,7 +201,8 @@ read_image(struct bytes bytes, bool is_short, struct image *image)
         return false;
     }
     return read_tail(&reader, image) &&
-           (form == FORM_COMPRESSED || check == check_of(image));
+           (form == FORM_COMPRESSED || image->is_stub ||
+            check == check_of(image));
 }
 
 /* A whole entry that nothing leads to any more. */
@@ -216,7 +231,8 @@ load_object(struct store *store, const struct recovery *recovery, uint32_t slot,
                                 : store_key(store, image.db, image.key);
     if (!store_key_as_logged(store, &key, slot)) return ERR_SYNTAX;
     store_learn(store, slot, image.stamp);
-    if (store->ring == NULL && (image.flags & OBJECT_TOMBSTONE)) {
+    if (store->ring == NULL &&
+        (image.is_stub || image.flags & OBJECT_TOMBSTONE)) {
         drop(store, &key, wall_ms); /* of a life in a ring */
         return ERR_OK;
     }

@@ -47,8 +47,7 @@ write_one(void *context, struct object *object)
 {
     struct writer *writer = context;
 
-    writer->bytes += LOG_FRAME_BYTES;   /* looking costs, too */
-    if (object_is_stub(object)) return; /* its value is on no disk here */
+    writer->bytes += LOG_FRAME_BYTES; /* looking costs, too */
     if (object_place(object) >= writer->since || !has_room(writer, object))
         return;
     if (!(object->flags & OBJECT_PLACED)) /* older than the log */
@@ -57,7 +56,7 @@ write_one(void *context, struct object *object)
         writer->is_short = true;
         return;
     }
-    if (object_is_external(object)) {
+    if (object_location(object) == LOCATION_DISK) {
         uint64_t bytes = disk_tier_relog(writer->store, writer->slot, object,
                                          bytes_of(NULL, 0));
 

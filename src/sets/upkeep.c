@@ -115,7 +115,7 @@ void
 sets_upkeep_attach(struct sets *sets)
 {
     sets->order = (struct store_order){begin_dropping, may_drop, note_dropped,
-                                       end_dropping, sets};
+                                       end_dropping,   sets,     NULL};
     store_set_order(sets->config.store, &sets->order);
 }
 

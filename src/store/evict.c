@@ -172,7 +172,9 @@ judge(const struct search *search, struct place place, bool is_fresh_hand)
 
     if (hurry == HEAT_TOP) return true;
     if (heat == HEAT_EXTERNAL) {
-        return !search->spares_stubs &&
+        /* A stub has no heat, and its holder needs the memory. At every other
+         * visit, it lasts as long as a value that is never read. */
+        return !(search->spares_stubs && search->seen % 2 == 0) &&
                !mapped_heap_has(search->spares, place_object(place));
     }
     if (is_fresh_hand) {

@@ -25,7 +25,7 @@ struct search {
     bool is_to_disk;   /* move values to disk instead of evicting keys */
     bool is_sparse;    /* collections take much of the memory, in few entries */
     bool is_hurried;   /* take any entry, however warm */
-    bool spares_stubs; /* keep stubs, which take little memory */
+    bool spares_stubs; /* external entries are stubs; keep half of them */
     /* keep objects in this heap, which takes no memory; may be NULL */
     const struct mapped_heap *spares;
     uint64_t enough; /* a batch ends when `bytes` are as many; 0: by number */

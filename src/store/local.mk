@@ -80,6 +80,7 @@ src_libkula_a_SOURCES += \
 	src/store/store.c \
 	src/store/store.h \
 	src/store/stubs.c \
+	src/store/stubs.h \
 	src/store/sweep.c \
 	src/store/sweep.h \
 	src/store/table.c \

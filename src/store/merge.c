@@ -16,6 +16,7 @@
 #include "store/sibling_set.h"
 #include "store/slot.h"
 #include "store/store.h"
+#include "store/stubs.h"
 #include "store/table.h"
 
 /* ---- into the store ---- */
@@ -406,9 +407,9 @@ put_stub(struct store *store, struct found *found, const struct store_key *key,
     struct object *object = entry_put(store, found, key, &draft);
 
     if (object == NULL) return ERR_MEMORY;
-    object->check = (uint32_t)bytes_little(record->value.data + 4, 4);
-    found->slot->digest ^= entry_digest(key->hash, object);
-    return ERR_OK; /* the log keeps no stubs */
+    object->check = stub_check(record);
+    entry_seal(store, found, key, object);
+    return ERR_OK;
 }
 
 static NOINLINE enum store_outcome
@@ -600,7 +601,7 @@ merge_cells(struct store *store, const struct store_key *key,
     struct object *object =
         found.place.bucket != NULL ? place_object(found.place) : NULL;
     bool has_siblings = object != NULL && object->flags & OBJECT_SIBLINGS;
-    bool is_no_number = false;
+    bool lacks_text = false;
     struct join_buffer room;
 
     if (UNLIKELY(record_is_stub(record)))
@@ -609,11 +610,14 @@ merge_cells(struct store *store, const struct store_key *key,
         !can_skip_value(store, key, object, record)) {
         object = fetch_object(store, &found);
         if (object == NULL) object = fetch_from_record(store, &found, record);
-        /* a text that is kept elsewhere is no number: shares can do without */
-        is_no_number = object == NULL && is_number(record, NULL) &&
-                       object_is_stub(place_object(found.place)) &&
-                       is_of_one_write(store, key, record);
-        if (object == NULL && !is_no_number)
+        /* Neither shares nor a later write need the value of a stub. */
+        lacks_text =
+            object == NULL &&
+            (is_number(record, NULL) ||
+             record->stamp.bits > place_object(found.place)->stamp.bits) &&
+            object_is_stub(place_object(found.place)) &&
+            is_of_one_write(store, key, record);
+        if (object == NULL && !lacks_text)
             return merge_under_lost(store, &found, key, record, by);
     }
     store_learn(store, key->slot, record_newest(record));
@@ -627,8 +631,8 @@ merge_cells(struct store *store, const struct store_key *key,
         if (by != NULL) *by = beaten;
         return outcome;
     }
-    here = UNLIKELY(is_no_number) ? cells_without_text(found.place)
-                                  : cells_of_object(object);
+    here = UNLIKELY(lacks_text) ? cells_without_text(found.place)
+                                : cells_of_object(object);
     ours = cells_of_record(record, rebased);
     if (UNLIKELY(has_siblings || record->siblings.size > 0) &&
         (!fold(&here,
@@ -641,7 +645,8 @@ merge_cells(struct store *store, const struct store_key *key,
         atomic_fetch_add_explicit(&store->ring->equal_stamps, 1,
                                   memory_order_relaxed);
     if (!cells_join(&here, &ours, floor, &room, &merged)) return STORE_FULL;
-    if (UNLIKELY(is_no_number && merged.kind != CELLS_NUMBER))
+    if (UNLIKELY(lacks_text && merged.kind != CELLS_NUMBER &&
+                 merged.stamp.bits <= here.stamp.bits))
         return merge_under_lost(store, &found, key, record, by);
     if (merged.expire_ms > 0 && merged.kind != CELLS_NOTHING &&
         wall_ms - store->ring->skew_ms > merged.expire_ms) {

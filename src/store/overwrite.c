@@ -9,6 +9,8 @@
 #include "store/flush.h"
 #include "store/lookup.h"
 #include "store/observer.h"
+#include "store/order.h"
+#include "store/stubs.h"
 #include "types/change_set.h"
 #include "types/image.h"
 
@@ -84,7 +86,9 @@ overwrite_export(struct store *store, uint32_t slot, uint64_t hash,
     struct found found = lookup_by_hash(store, slot, hash);
 
     /* At time 0, nothing has expired. */
-    if (found.place.bucket == NULL || fetch_object(store, &found) == NULL ||
+    if (found.place.bucket == NULL ||
+        (!object_is_stub(place_object(found.place)) &&
+         fetch_object(store, &found) == NULL) ||
         !store_head_of(store, slot, hash, 0, record))
         return false;
     record->is_header = false;
@@ -175,16 +179,37 @@ put_object(struct store *store, const struct store_key *key,
           (struct stamp){max_u64(newest, siblings_newest(tail.siblings).bits)});
     found = lookup_key(store, key);
     object = entry_put(store, &found, key, &draft);
-    if (object != NULL) entry_seal(store, &found, key, object);
-    return object != NULL;
+    if (object == NULL) return false;
+    if (record_is_stub(record)) object->check = stub_check(record);
+    entry_seal(store, &found, key, object);
+    return true;
+}
+
+/* A copy that has the stub's value keeps it, and takes only the expiry. */
+static bool
+put_stub(struct store *store, const struct store_key *key, struct record record)
+{
+    const struct value_id id = {key->hash, record.stamp, key->slot};
+    struct bytes value;
+
+    if (stubs_find(store, id, &value) == VALUE_HERE &&
+        store_check(store, key) == stub_check(&record)) {
+        record.form = FORM_PLAIN;
+        record.value = value;
+    }
+    return put_object(store, key, &record);
 }
 
 static bool
 put_whole(struct store *store, const struct store_key *key,
           const struct record *record)
 {
-    if (record_is_stub(record) || record->is_header || record->floor.bits != 0)
-        return false;
+    const struct store_order *order = order_of_store(store);
+
+    if (record->is_header || record->floor.bits != 0) return false;
+    if (order != NULL && UNLIKELY(order->replacing != NULL))
+        order->replacing(order->self, key);
+    if (record_is_stub(record)) return put_stub(store, key, *record);
     if (record->form == FORM_INDIRECT)
         return put_image(store, key, record->value);
     if (record->form == FORM_INLINE &&

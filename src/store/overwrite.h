@@ -10,8 +10,8 @@
 #include "store/replicate.h"
 
 /* Apply a VALUE or TOMBSTONE to any version, and CHANGES or an EXPIRY only to
- * their base version. Return false for another base, a stub, a header, a
- * malformed collection or lack of memory. */
+ * their base version. A stub never replaces its own value. Return false for
+ * another base, a header, a malformed collection or lack of memory. */
 WARN_UNUSED bool overwrite_key(struct store *store, const struct store_key *key,
                                const struct record *record, int64_t wall_ms);
 /* The caller still releases the collection. Return false without memory. */
@@ -19,7 +19,7 @@ WARN_UNUSED bool overwrite_collection(struct store *store,
                                       const struct store_key *key,
                                       struct collection *collection);
 /* Export an entry for overwrite_key(): whole, and even if it has expired.
- * Return false if there is none, or it is a stub or cannot be loaded. */
+ * Return false if there is none, or its value cannot be loaded from disk. */
 bool overwrite_export(struct store *store, uint32_t slot, uint64_t hash,
                       struct record *record);
 /* Remove the entry, if any, without leaving a tombstone. */

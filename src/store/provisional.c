@@ -114,7 +114,6 @@ cell_export(struct store *store, uint32_t slot, uint64_t hash,
             return true;
         is_whole = true;
     }
-    if (record_is_stub(&record)) return true;
     if (!overwrite_export(store, slot, hash, &record)) return false;
     if (!is_whole && record_is_counter(&record)) {
         export_counter(record, since, out);
@@ -155,8 +154,7 @@ cell_read(struct wire_reader *reader, const struct store *store,
     }
     out->key = store_key(store, record->db, record->key);
     return record->kind == RECORD_TOMBSTONE || record->kind == RECORD_CHANGES ||
-           (record->kind == RECORD_VALUE && !record_is_stub(record) &&
-            !record->is_header);
+           (record->kind == RECORD_VALUE && !record->is_header);
 }
 
 void

@@ -178,6 +178,8 @@ struct store_order {
                     enum store_drop why);
     void (*end)(void *self);
     void *self;
+    /* Optional: overwrite_key() is about to replace this key's value. */
+    void (*replacing)(void *self, const struct store_key *key);
 };
 /* `order` is borrowed for as long as the store is used. Thread-safe. */
 void store_set_order(struct store *store, const struct store_order *order);
@@ -204,24 +206,11 @@ uint64_t store_evict_bytes(struct store *store, uint64_t bytes,
 /* The bytes that must be freed before the next command can run. */
 uint64_t store_short_bytes(const struct store *store);
 
-/* ---- stubs: values that only the first owners keep ---- */
+/* ---- stubs: values that only the first owners keep (stubs.h) ---- */
 
-/* Replace cold values of at least `least` bytes by stubs, if their prefix needs
- * no more copies than the `place` owners ahead of this one hold. Return how
- * many. */
-uint32_t store_thin(struct store *store, uint32_t slot, uint32_t place,
-                    uint32_t least);
 bool store_is_stub(struct store *store, const struct store_key *key);
 /* Thread-safe; needs no lock. */
 bool store_has_stubs(const struct store *store);
-/* List up to `room` hashes of stubs whose value this owner should hold, given
- * `place` owners ahead of it. Return how many. */
-uint32_t store_lacking(struct store *store, uint32_t slot, uint32_t place,
-                       int64_t wall_ms, uint64_t *hashes, uint32_t room);
-/* Delete a key whose value no owner has any more. Return false if it is not a
- * stub. */
-bool store_lose(struct store *store, uint32_t slot, uint64_t hash,
-                int64_t wall_ms);
 
 /* Drop exactly this version, even a tombstone. Return false if it is not here.
  */

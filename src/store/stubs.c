@@ -1,29 +1,26 @@
 /*
- * Values that only some owners keep. If a prefix has fewer copies than the
- * ring, the owners after the first n replace a value by a stub:
+ * If a prefix has fewer copies than the ring, the owners after the first n
+ * replace a value by a stub:
  *
  *     | header | key | u32 value bytes | u32 checksum | [vector]
  *
- * A stub has the complete version, so tenures, quorums, anti-entropy and expiry
- * treat it like the value. A record of the same version restores the value.
- * Reads are served by another owner. A node with a log keeps its values.
+ * A stub has the complete version, so digests, expiry and WATCH treat it like
+ * the value. sets/README says who keeps, fetches and deletes what.
  */
-#include "store/state.h"
+#include "store/stubs.h"
 
+#include "object/checksum.h"
 #include "store/entry.h"
+#include "store/fetch.h"
 #include "store/heat.h"
 #include "store/lookup.h"
-#include "store/replicate.h"
+#include "store/observer.h"
+#include "store/overwrite.h"
 #include "store/rules.h"
 #include "store/slot.h"
-#include "store/store.h"
 #include "store/table.h"
 
-/* Its slot would be locked for too long. */
-enum { SLOT_MOST = 50 * 1000 };
-
-/* How many owners keep the value; 0: all. So it is where writes are kept side
- * by side, as these have to be looked at. */
+/* All owners keep the values of a key that can have siblings. */
 static uint32_t
 copies_of(const struct store *store, const struct object *object)
 {
@@ -36,136 +33,31 @@ copies_of(const struct store *store, const struct object *object)
     return keeps_siblings ? 0 : rules >> STORE_RULE_COPIES_SHIFT;
 }
 
-typedef bool look_at_entry(void *context, struct found *found);
-
-/* Calls it for all entries of a locked slot until it says false. */
-static void
-for_entries(struct store *store, uint32_t slot_at, look_at_entry *look,
-            void *context)
-{
-    struct slot *slot = &store->slots[slot_at];
-    uint32_t at, b, i;
-
-    for (at = 0; slot->used > 0 && at < slot_table_count(slot);) {
-        struct table *table = slot_table(slot, at);
-
-        for (b = 0; b < table->bucket_count; b++) {
-            for (i = 0; i < BUCKET_ENTRIES; i++) {
-                struct found found = {
-                    slot, table, {&table->buckets[b], i}, 0, false};
-
-                if (found.place.bucket->entry[i] == 0) continue;
-                if (!look(context, &found)) return;
-            }
-        }
-        at = slot_next_table(slot, table, at);
-    }
-}
-
-/* ---- too many ---- */
-
-struct thinning {
-    struct store *store;
-    uint32_t place, least, count;
-};
-
-/* What is read here stays while it is: a turn without a read cools it down. */
 static bool
-is_cold(struct place place)
+is_simple_string(const struct object *object)
 {
-    uint32_t heat = heat_of(place);
-
-    if (heat <= HEAT_MAIN) return true;
-    place_set_heat(place, heat - 1);
-    return false;
+    return !object_is_counter(object) && !object_is_collection(object) &&
+           !(object->flags & (OBJECT_SIBLINGS | OBJECT_TOMBSTONE));
 }
 
-static bool
-thin(void *context, struct found *found)
+static struct lean_value
+describe(const struct store *store, uint32_t slot, const struct object *object,
+         uint32_t copies)
 {
-    struct thinning *thinning = context;
-    struct store *store = thinning->store;
-    struct object *object;
-    uint32_t copies, stub[2];
-
-    if (heat_of(found->place) > HEAT_TOP) return true;
-    object = place_object(found->place);
-    if (object_location(object) != LOCATION_MEMORY ||
-        object_is_counter(object) || object_is_collection(object) ||
-        (object->flags & OBJECT_SIBLINGS) ||
-        object_value(object).size < thinning->least) {
-        return true;
-    }
-    copies = copies_of(store, object);
-    if (copies == 0 || copies > thinning->place || !is_cold(found->place))
-        return true;
-    stub[0] = (uint32_t)object_value(object).size;
-    stub[1] = object->check;
-    if (entry_convert(store, found, FORM_EXTERNAL,
-                      bytes_of(stub, sizeof(stub))) != NULL) {
-        thinning->count++;
-    }
-    return true;
+    return (struct lean_value){
+        .id = {lookup_object_hash(store, object), object->stamp, slot},
+        .bytes = object_is_external(object)
+                     ? object_external_bytes(object)
+                     : (uint32_t)object_value(object).size,
+        .copies = copies,
+        .is_stub = object_is_stub(object),
+    };
 }
-
-uint32_t
-store_thin(struct store *store, uint32_t slot, uint32_t place, uint32_t least)
-{
-    struct thinning thinning = {store, place, least, 0};
-
-    if (store->tier != NULL || store->observer != NULL ||
-        store->slots[slot].used > SLOT_MOST) {
-        return 0;
-    }
-    for_entries(store, slot, thin, &thinning);
-    return thinning.count;
-}
-
-/* ---- too few ---- */
 
 bool
 store_has_stubs(const struct store *store)
 {
     return atomic_load_explicit(&store->stub_count, memory_order_relaxed) > 0;
-}
-
-struct lacking {
-    struct store *store;
-    uint32_t place;
-    int64_t wall_ms;
-    uint64_t *hashes;
-    uint32_t room, count;
-};
-
-static bool
-note_lacking(void *context, struct found *found)
-{
-    struct lacking *lacking = context;
-    const struct object *object;
-    uint32_t copies;
-
-    if (heat_of(found->place) != HEAT_EXTERNAL) return true;
-    object = place_object(found->place);
-    if (!object_is_stub(object) ||
-        object_is_expired(object, lacking->wall_ms)) {
-        return true;
-    }
-    copies = copies_of(lacking->store, object);
-    if (copies != 0 && copies <= lacking->place) return true;
-    lacking->hashes[lacking->count++] =
-        lookup_object_hash(lacking->store, object);
-    return lacking->count < lacking->room;
-}
-
-uint32_t
-store_lacking(struct store *store, uint32_t slot, uint32_t place,
-              int64_t wall_ms, uint64_t *hashes, uint32_t room)
-{
-    struct lacking lacking = {store, place, wall_ms, hashes, room, 0};
-
-    if (store->ring != NULL && store->ring->slots[slot].stubs > 0)
-        for_entries(store, slot, note_lacking, &lacking);
-    return lacking.count;
 }
 
 bool
@@ -178,21 +70,166 @@ store_is_stub(struct store *store, const struct store_key *key)
 }
 
 bool
-store_lose(struct store *store, uint32_t slot, uint64_t hash, int64_t wall_ms)
+stubs_are_unwanted(const struct store *store)
 {
-    struct found found = lookup_by_hash(store, slot, hash);
-    struct store_key key = {.hash = hash, .slot = slot};
+    return store->tier != NULL || store->observer != NULL;
+}
+
+uint32_t
+stubs_in_slot(const struct store *store, uint32_t slot)
+{
+    return store->ring->slots[slot].stubs;
+}
+
+/* ---- Finding ---- */
+
+/* Each scan cools a value down, so it stays while it is read more often. */
+static bool
+is_cold(struct place place)
+{
+    uint32_t heat = heat_of(place);
+
+    if (heat <= HEAT_MAIN) return true;
+    place_set_heat(place, heat - 1);
+    return false;
+}
+
+static void
+scan_entry(const struct store *store, uint32_t slot, struct place place,
+           const struct stub_scan *scan)
+{
+    const struct object *object = place_object(place);
+    bool keeps_all = stubs_are_unwanted(store), is_stub, is_kept;
+    struct lean_value value;
+    uint32_t copies;
+
+    if (heat_of(place) != HEAT_EXTERNAL &&
+        (heat_of(place) == HEAT_TOMBSTONE || keeps_all || scan->rank == 0))
+        return;
+    is_stub = object_is_stub(object);
+    if (!is_stub && (keeps_all || !is_simple_string(object) ||
+                     object_value(object).size < scan->least))
+        return;
+    copies = copies_of(store, object);
+    is_kept = keeps_all || copies == 0 || scan->rank < copies;
+    if (is_kept != is_stub || object_is_expired(object, scan->wall_ms) ||
+        (!is_stub && !is_cold(place)))
+        return;
+    value = describe(store, slot, object, copies);
+    scan->visit(scan->context, &value);
+}
+
+uint32_t
+stubs_scan(struct store *store, uint32_t slot, uint64_t *cursor,
+           const struct stub_scan *scan)
+{
+    const struct table *table;
+    uint64_t from = *cursor;
+
+    *cursor = 0;
+    if (store->slots[slot].used == 0) return 0;
+    table = slot_table_of(&store->slots[slot], from);
+    if (table->depth > 0) *cursor = (from | UINT64_MAX >> table->depth) + 1;
+    for (uint32_t b = 0; b < table->bucket_count; b++) {
+        for (uint32_t i = 0; i < BUCKET_ENTRIES; i++) {
+            if (table->buckets[b].entry[i] != 0)
+                scan_entry(store, slot, (struct place){&table->buckets[b], i},
+                           scan);
+        }
+    }
+    return table->used;
+}
+
+bool
+stubs_describe(struct store *store, const struct store_key *key,
+               int64_t wall_ms, struct lean_value *out)
+{
+    struct found found = lookup_key(store, key);
     const struct object *object;
-    struct buf name = {0};
 
     if (found.place.bucket == NULL) return false;
     object = place_object(found.place);
-    if (!object_is_stub(object) || object_is_expired(object, wall_ms))
+    if (!is_simple_string(object) || object_is_expired(object, wall_ms))
         return false;
+    *out = describe(store, key->slot, object, copies_of(store, object));
+    return out->is_stub || out->copies != 0;
+}
+
+static enum value_state
+find(struct store *store, struct value_id id, struct found *found)
+{
+    const struct object *object;
+
+    *found = lookup_by_hash(store, id.slot, id.hash);
+    if (found->place.bucket == NULL) return VALUE_NO_KEY;
+    object = place_object(found->place);
+    if (object->stamp.bits != id.stamp.bits || !is_simple_string(object))
+        return VALUE_OTHER;
+    return object_is_stub(object) ? VALUE_STUB : VALUE_HERE;
+}
+
+enum value_state
+stubs_find(struct store *store, struct value_id id, struct bytes *value)
+{
+    struct found found;
+    enum value_state state = find(store, id, &found);
+    const struct object *object;
+
+    if (state != VALUE_HERE || value == NULL) return state;
+    object = fetch_object(store, &found);
+    if (object == NULL) return VALUE_OTHER;
+    *value = object_value(object);
+    return VALUE_HERE;
+}
+
+/* ---- Changing ---- */
+
+bool
+stubs_thin(struct store *store, struct value_id id)
+{
+    const struct object *object;
+    struct found found;
+    uint32_t stub[2];
+
+    if (stubs_are_unwanted(store) || find(store, id, &found) != VALUE_HERE)
+        return false;
+    object = place_object(found.place);
+    stub[0] = (uint32_t)object_value(object).size;
+    stub[1] = object->check;
+    return stub[0] > 0 && entry_convert(store, &found, FORM_EXTERNAL,
+                                        bytes_of(stub, sizeof(stub))) != NULL;
+}
+
+bool
+stubs_fill(struct store *store, struct value_id id, struct bytes value)
+{
+    struct record record;
+    struct found found;
+
+    if (find(store, id, &found) != VALUE_STUB) return false;
+    record_begin(&record, RECORD_VALUE, 0, bytes_of(NULL, 0), id.stamp);
+    record.value = value;
+    return fetch_from_record(store, &found, &record) != NULL;
+}
+
+bool
+stubs_lose(struct store *store, struct value_id id)
+{
+    struct store_key key = {.hash = id.hash, .slot = id.slot};
+    const struct object *object;
+    struct buf name = {0};
+    struct record record;
+    struct found found;
+    bool is_lost;
+
+    if (find(store, id, &found) != VALUE_STUB) return false;
+    object = place_object(found.place);
+    buf_must_reserve(&name, object_key(object).size + 1);
     buf_must_add(&name, object_key(object).data, object_key(object).size);
     key.db = object_db(object);
-    key.name = buf_bytes(&name); /* the object is about to go */
-    (void)store_delete(store, &key, wall_ms);
+    key.name = buf_bytes(&name);
+    record_begin(&record, RECORD_TOMBSTONE, key.db, key.name, id.stamp);
+    is_lost = overwrite_key(store, &key, &record, 0);
     buf_deinit(&name);
-    return true;
+    return is_lost;
 }

@@ -352,29 +352,26 @@ a_whole_copy_reports_a_missing_base(struct plain *tally)
 }
 
 static void
-a_stub_never_replaces_a_value(struct plain *tally)
+a_repair_carries_a_stub(struct plain *tally)
 {
     struct story story;
     struct store_key key;
     struct record stub;
-    enum repair_step step;
 
     begin(&story, 1);
     key = make_key(story.primary->store, 0, "k");
-    write_string(story.follower, "k", 10, &story.ignored);
     record_begin(&stub, RECORD_VALUE, 0, key.name,
                  stamp_next(STAMP_NEVER, WALL, 9));
     stub.form = FORM_EXTERNAL;
     stub.value = bytes_of("\5\0\0\0abcd", OBJECT_STUB_BYTES);
     (void)store_merge(story.primary->store, &key, &stub, WALL, NULL);
-    PLAIN_CHECK(tally, !overwrite_key(story.follower->store, &key, &stub, WALL),
-                "the stub was stored");
-    world_restart(story.follower);
-    run_until(&story, ASK_KEYS);
-    step = oneway_step(story.primary->oneway, story.follower->id);
-    PLAIN_CHECK(tally, step == REPAIR_NO_VALUE, "the step gave %d", step);
-    write_string(story.primary, "k", 10, &story.changes);
+    record_write(&story.changes, &stub);
     commit(&story);
+    write_string(story.follower, "k", 10, &story.ignored);
+    world_restart(story.follower);
+    world_settle(&story.world);
+    PLAIN_CHECK(tally, store_is_stub(story.follower->store, &key),
+                "the follower has no stub");
     end(&story, tally);
 }
 
@@ -395,5 +392,5 @@ run_stories(struct plain *tally, uint32_t keys)
     PLAIN_CASE(tally, an_expiry_that_lost_is_undone(tally));
     PLAIN_CASE(tally, a_late_failure_prolongs_the_repair(tally));
     PLAIN_CASE(tally, a_whole_copy_reports_a_missing_base(tally));
-    PLAIN_CASE(tally, a_stub_never_replaces_a_value(tally));
+    PLAIN_CASE(tally, a_repair_carries_a_stub(tally));
 }

@@ -15,7 +15,7 @@
 /* Writers. The slot must be locked. */
 
 /* Add the key's whole entry, even if it has expired, or its removal if it has
- * none. Return false if the value is a stub or cannot be loaded. */
+ * none. Return false if the value cannot be loaded from disk. */
 WARN_UNUSED bool changes_put_key(struct buf *out, struct store *store,
                                  uint32_t slot, uint64_t hash);
 /* Add the slot's floors and horizons. */

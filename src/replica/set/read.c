@@ -33,7 +33,7 @@ able_owners(const struct rset *set)
 
 /* Return up to `count` of the `candidates`, the primary first. */
 static uint32_t
-pick(const struct rset *set, uint32_t candidates, uint32_t count)
+pick_any(const struct rset *set, uint32_t candidates, uint32_t count)
 {
     uint32_t leader = set_peers_leader(set), picked = 0;
     uint32_t index = leader == RSET_NO_OWNER ? set->options.self : leader;
@@ -46,6 +46,15 @@ pick(const struct rset *set, uint32_t candidates, uint32_t count)
         if (++index == set->options.owners) index = 0;
     }
     return picked;
+}
+
+static uint32_t
+pick(const struct rset *set, uint32_t candidates, uint32_t count)
+{
+    uint32_t quick = pick_any(set, candidates & ~set->late, count);
+
+    return quick | pick_any(set, candidates & set->late,
+                            count - (uint32_t)__builtin_popcount(quick));
 }
 
 /* Ask as few owners as the read needs. An owner that we hear may not hear us,
@@ -74,7 +83,7 @@ ask(struct rset *set, const struct rset_read *read)
 }
 
 static void
-confirm(const struct rset *set, struct rset_read *read)
+confirm(struct rset *set, struct rset_read *read)
 {
     uint32_t answers = 0, have = 0;
 
@@ -95,6 +104,7 @@ confirm(const struct rset *set, struct rset_read *read)
         read->has_copies &&
         (read->scope.group_count == 0 ||
          set_scope_is_met(set, &read->scope, have, able_owners(set)));
+    if (read->is_confirmed && read->is_overdue) set->late = ~have;
 }
 
 bool

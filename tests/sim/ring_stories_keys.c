@@ -379,12 +379,13 @@ static void
 write_that_is_passed_on(uint64_t seed, const char *before)
 {
     struct sim *sim = ring_of(&STRICT, 4, seed);
-    uint32_t owners[3], first, next, last, x = 0, i;
+    uint32_t owners[3], first, next, last, x = 0, i, slot, number;
 
     owners_of(sim, 4, "k", owners);
     first = owners[0];
     next = owners[1];
     last = owners[2];
+    number = members_self_number(sim_members(sim, first));
     while (x == first || x == next || x == last)
         x++;
     sim_crash(sim, first, false);
@@ -395,9 +396,12 @@ write_that_is_passed_on(uint64_t seed, const char *before)
         if (i != x) sim_slow(sim, i, x, 200);
     }
     sim_start(sim, first);
-    for (i = 0; i < 60000 && primary_of(sim, next, 4, "k") != first; i++)
+    slot = store_key(sim_store(sim, x), 0, BYTES_LIT("k")).slot;
+    for (i = 0; i < 60000 && sets_primary(sim_sets(sim, next), slot) != number;
+         i++)
         (void)sim_run_for(sim, 1);
-    cr_assert(eq(u32, primary_of(sim, x, 4, "k"), next));
+    cr_assert(eq(u32, primary_of(sim, next, 4, "k"), first));
+    cr_assert(sets_primary(sim_sets(sim, x), slot) != number);
     sim_cut(sim, first, last, true);
     cr_expect(strcmp(sim_call_on(sim, x, 0, "SET k w"), "+OK\r\n") == 0);
     cr_expect(strcmp(sim_call_on(sim, x, 0, "WAIT 2 500"), ":2\r\n") != 0);
@@ -705,7 +709,7 @@ CASE(ring_keys, a_transaction_whose_primary_dies_is_there_as_a_whole_or_not)
     }
 }
 
-/* ---- slots on loan ---- */
+/* ---- slots of two primaries ---- */
 
 /* A key whose primary is this node; `number` of them are left out. */
 static void
@@ -715,7 +719,7 @@ key_of_primary(struct sim *sim, uint32_t node, uint32_t number, char out[16])
 
     for (i = 0;; i++) {
         (void)snprintf(out, 16, "key%u", i);
-        if (primary_of(sim, 0, 3, out) == node && number-- == 0) return;
+        if (primary_of(sim, 0, 5, out) == node && number-- == 0) return;
     }
 }
 
@@ -743,7 +747,7 @@ has_failed(const struct buf *reply, uint32_t count)
 
 CASE(ring_keys, two_that_keep_asking_for_each_others_slots_both_get_on)
 {
-    struct sim *sim = ring_of(&STRICT, 3, 131);
+    struct sim *sim = ring_of(&STRICT, 5, 131);
     const uint32_t nodes[2] = {0, 1};
     char a[16], b[16];
     struct buf lines[2] = {{0}}, replies[2];
@@ -767,16 +771,16 @@ CASE(ring_keys, two_that_keep_asking_for_each_others_slots_both_get_on)
     }
     buf_deinit(&lines[0]);
     buf_deinit(&lines[1]);
-    is_equal(sim, 3);
+    is_equal(sim, 5);
     sim_free(sim);
 }
 
-CASE(ring_keys, what_a_node_that_dies_had_borrowed_is_written_again)
+CASE(ring_keys, what_a_node_that_dies_had_leased_is_written_again)
 {
     uint64_t seed;
 
     for (seed = 132; seed < 140; seed++) {
-        struct sim *sim = ring_of(&STRICT, 3, seed);
+        struct sim *sim = ring_of(&STRICT, 5, seed);
         struct sim_conn *conn = sim_connect(sim, 0, 0, NULL, NULL, NULL);
         struct buf line = {0};
         char a[16], b[16], text[64];
@@ -791,7 +795,7 @@ CASE(ring_keys, what_a_node_that_dies_had_borrowed_is_written_again)
         (void)snprintf(text, sizeof(text), "SET %s there", b);
         SAYS_SOON(sim, 2, text, "+OK\r\n");
         sim_start(sim, 0);
-        is_equal(sim, 3);
+        is_equal(sim, 5);
         (void)snprintf(text, sizeof(text), "GET %s", b);
         SAYS(sim, 0, text, "$5\r\nthere\r\n");
         buf_deinit(&line);

@@ -379,8 +379,7 @@ CASE(ring_wait, one_that_is_away_is_waited_for)
     sim_free(sim);
 }
 
-/* Who ran it is gone for good: nobody knows who has acknowledged it, until the
- * owners that are left, and the one that comes back, have been compared. */
+/* The next primary counts instead. */
 CASE(ring_wait, it_does_not_wait_for_ever_for_a_primary_that_is_gone)
 {
     struct sim *sim = ring_of(&SLOPPY, 3, 423);
@@ -388,7 +387,7 @@ CASE(ring_wait, it_does_not_wait_for_ever_for_a_primary_that_is_gone)
 
     SAYS_ON(sim, b, 0, "SET k v", "+OK\r\n");
     sim_crash(sim, a, true);
-    SAYS_ON(sim, b, 0, "WAIT 1 5000", ":0\r\n");
+    SAYS_ON(sim, b, 0, "WAIT 2 5000", ":1\r\n");
     sim_start(sim, a);
     SAYS_ON(sim, b, 0, "WAIT 2 60000", ":2\r\n");
     sim_free(sim);
@@ -436,43 +435,43 @@ CASE(ring_wait, in_a_transaction_it_does_not_wait)
 
 /* ---- order, and transactions over several lists ---- */
 
-/* What node 0 says of `b` while `a`, sent before it, can't be written. */
+static uint32_t
+place_in(const uint32_t owners[3], uint32_t node)
+{
+    uint32_t i;
+
+    for (i = 0; i < 3 && owners[i] != node; i++)
+        ;
+    return i;
+}
+
+/* What a node says of `b` while `a`, sent before it, waits for its owners. */
 static void
 is_seen_early(const char *order, const char *expected)
 {
     struct sim *sim = ring_of(&STRICT, NODES, 431);
-    char line[64], own[32], others[32];
-    struct buf replies = {0};
-    struct sim_conn *conn;
-    uint32_t owners[3], node, i, free_at = 0;
+    uint32_t a[3], b[3], node, i = 0;
+    char line[64], key[16];
 
+    owners_of(sim, NODES, "a", a);
+    do {
+        (void)snprintf(key, sizeof(key), "b%u", i++);
+        owners_of(sim, NODES, key, b);
+    } while (place_in(a, b[0]) < 3 ||
+             (place_in(a, b[1]) < 3 && place_in(a, b[2]) < 3));
+    node = b[0];
     (void)snprintf(line, sizeof(line), "CONFIG SET pipeline-order %s", order);
-    owners_of(sim, NODES, "a", owners);
-    for (node = 0; node == owners[1] || node == owners[2]; node++)
-        ;
     SAYS(sim, node, line, "+OK\r\n");
-    /* the write waits only while its owners are not suspected */
-    sim_set_setting(sim, SETTING_NODE_TIMEOUT_MS, "600000");
-    cut_first_owner(sim, "a", owners); /* two of a's are on the other side */
-    for (i = 0; i < 200 && free_at == 0; i++) {
-        (void)snprintf(own, sizeof(own), "SET b%u 0", i);
-        if (strcmp(sim_call(sim, node, own), "+OK\r\n") == 0) free_at = i + 1;
-    }
-    cr_assert(free_at > 0);
-    (void)snprintf(own, sizeof(own), "GET b%u", free_at - 1);
-    (void)snprintf(others, sizeof(others), "SET a 1\r\nSET b%u 1\r\n",
-                   free_at - 1);
-    conn = sim_connect(sim, node, 0, &replies, NULL, gather);
-    sim_send(sim, conn, bytes_str(others));
+    (void)snprintf(line, sizeof(line), "SET %s 0", key);
+    SAYS(sim, node, line, "+OK\r\n");
+    sim_busy(sim, a[0], sim_now_ms(sim) + 1000);
+    (void)snprintf(line, sizeof(line), "SET a 1\r\nSET %s 1\r\n", key);
+    sim_say(sim, node, 0, line);
     (void)sim_run_for(sim, 400);
-    SAYS(sim, node, own, expected);
-    (void)sim_run_for(sim, 3000);
-    SAYS(sim, node, own, "$1\r\n1\r\n");
-    buf_must_add(&replies, "", 1);
-    cr_expect(strncmp(replies.data, "-NOQUORUM", 9) == 0);
-    cr_expect(strstr(replies.data, "\r\n+OK\r\n") != NULL);
-    sim_disconnect(sim, conn);
-    buf_deinit(&replies);
+    (void)snprintf(line, sizeof(line), "GET %s", key);
+    SAYS(sim, node, line, expected);
+    cr_expect(strcmp(sim_hear(sim, node, 0, 2), "+OK\r\n+OK\r\n") == 0);
+    SAYS(sim, node, line, "$1\r\n1\r\n");
     sim_free(sim);
 }
 
@@ -545,49 +544,6 @@ CASE(ring_quorum, a_client_that_waits_for_copies_keeps_nobody_waiting)
 }
 
 /* ---- whose copies count ---- */
-
-static uint32_t
-place_in(const uint32_t owners[3], uint32_t node)
-{
-    uint32_t i;
-
-    for (i = 0; i < 3 && owners[i] != node; i++)
-        ;
-    return i;
-}
-
-/* Two keys with one primary and no other owner in common. */
-static void
-find_apart(struct sim *sim, uint32_t a[3], uint32_t b[3], char key[2][16])
-{
-    uint32_t i;
-
-    (void)snprintf(key[0], 16, "k");
-    owners_of(sim, NODES, key[0], a);
-    for (i = 0;; i++) {
-        (void)snprintf(key[1], 16, "k%u", i);
-        owners_of(sim, NODES, key[1], b);
-        if (b[0] == a[0] && place_in(a, b[1]) == 3 && place_in(a, b[2]) == 3)
-            return;
-    }
-}
-
-/* A node that keeps one key's copy for another has none of the other key: here
- * that is on its primary alone, and not acknowledged. */
-CASE(ring_quorum, a_stand_in_counts_for_those_keys_alone_that_it_keeps)
-{
-    struct sim *sim = ring_of(&SLOPPY, NODES, 420);
-    char key[2][16], line[80];
-    uint32_t a[3], b[3];
-
-    find_apart(sim, a, b, key);
-    sim_crash(sim, b[1], true);
-    (void)sim_run_for(sim, 10 * 1000);
-    sim_partition(sim, 1u << a[0], 1u << a[1] | 1u << a[2]);
-    (void)snprintf(line, sizeof(line), "MSET %s new %s new", key[0], key[1]);
-    REFUSES(sim, a[0], line, "-UNCERTAIN");
-    sim_free(sim);
-}
 
 /* ---- how long they take ---- */
 

@@ -392,6 +392,8 @@ CASE(ring_whole, a_commit_without_memory_changes_nothing)
     uint32_t done = 0, refused = 0;
     int32_t skipped = 0;
 
+    /* The buffers that carry entries must not fail, so they grow first. */
+    SAYS(sim, 0, "SETRANGE {t}large 99999 x", ":100000\r\n");
     do {
         const char *reply;
 

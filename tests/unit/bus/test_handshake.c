@@ -539,7 +539,7 @@ CASE(handshake, a_hello_of_a_newer_format_is_answered_in_ours)
     size_t used;
 
     pair_init(&pair);
-    hello_of(&hello, 3, 4, "");
+    hello_of(&hello, 6, 7, "");
     hello.data[2] = 2;
     frame_end(&hello, 0);
     pair_feed(&pair, &pair.answerer, buf_bytes(&hello));

@@ -755,7 +755,8 @@ all_have_quorum_one(struct pump *pump)
     return true;
 }
 
-/* The text that a node publishes for the ring, with N for the versions. */
+/* The text that a node publishes for the ring, without events, and with N for
+ * the versions. */
 static void
 agreed_text(struct pump *pump, uint32_t place, char *out, size_t room)
 {
@@ -765,6 +766,12 @@ agreed_text(struct pump *pump, uint32_t place, char *out, size_t room)
 
     (void)members_settings(members, &text);
     for (i = 0; i < text.size && used + 1 < room; i++) {
+        if ((used == 0 || out[used - 1] == '\n') && text.size - i > 6 &&
+            memcmp(text.data + i, "event:", 6) == 0) {
+            while (text.data[i] != '\n')
+                i++;
+            continue;
+        }
         out[used++] = text.data[i];
         if (text.data[i] != ' ' || i + 14 >= text.size) continue;
         if (text.data[i + 14] != ' ' || text.data[i + 1] != '1') continue;
@@ -778,7 +785,6 @@ CASE(ring, what_all_agree_on_is_a_text_of_lines)
 {
     static const char *const expected =
         "conditional-default 1 safe\n"
-        "feature-level 4 on\n"
         "prefix:00ff N r 1 mode sloppy\n"
         "prefix:6162 N r 2 w 3 mode strict conflict lww\n"
         "prefix:78 N -\n"

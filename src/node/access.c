@@ -171,8 +171,8 @@ version_of(struct node *node, enum catalog_kind kind)
     return catalog_newest(node->catalog.catalog, kind);
 }
 
-void
-access_announce(struct node *node, struct buf *out)
+static void
+put_announcement(struct node *node, struct buf *out)
 {
     uint64_t users = version_of(node, CATALOG_USERS);
     struct buf records = {0};
@@ -187,8 +187,8 @@ access_announce(struct node *node, struct buf *out)
     buf_deinit(&records);
 }
 
-void
-access_hear(struct node *node, struct bytes announcement)
+static void
+take_announcement(struct node *node, struct bytes announcement)
 {
     struct access *access = &node->access;
     struct wire_reader reader = wire_reader(announcement);
@@ -231,6 +231,33 @@ access_join(struct node *node)
     set_bus_seed(node, node->ring->hash_seed);
 }
 
+void
+access_send_features(struct worker *worker, struct bus_link *link)
+{
+    struct frame frame = {.type = FRAME_FEATURES};
+    struct buf payload = {0};
+
+    wire_put_u8(&payload, FEATURE_LEVEL_MAX);
+    put_announcement(worker->node, &payload);
+    frame.payload = buf_bytes(&payload);
+    if (link->peer_level == 0) link->peer_level = FEATURE_LEVEL_ORDERED;
+    bus_write(worker, link, &frame, false);
+    buf_deinit(&payload);
+}
+
+void
+access_take_features(struct worker *worker, struct bus_link *link,
+                     const struct frame *frame)
+{
+    if (frame->payload.size == 0 || frame->payload.data[0] == 0)
+        link_break(&link->link, "malformed FEATURES frame");
+    else
+        link->peer_level = (uint8_t)frame->payload.data[0];
+    if (frame->payload.size >= 9)
+        take_announcement(worker->node, bytes_of(frame->payload.data + 1,
+                                                 frame->payload.size - 1));
+}
+
 /* The catalog does not reach a node that is still joining, or any node below
  * feature level 3. So tell every link when the passwords change. */
 static void
@@ -245,7 +272,7 @@ announce_passwords(struct worker *worker)
     worker->announced_passwords = announcement;
     set_bus_password(worker->node);
     for (link = worker->bus->links; link != NULL; link = link->next)
-        if (bus_is_open(link)) feature_announce(worker, link);
+        if (bus_is_open(link)) access_send_features(worker, link);
 }
 
 static bool

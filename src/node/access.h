@@ -15,6 +15,8 @@
 #include "bus/link.h"
 #include "node/node.h"
 
+struct bus_link;
+struct frame;
 struct access {
     struct lock lock;
     /* The highest versions that a peer has named. */
@@ -40,10 +42,11 @@ void access_open(struct worker *worker, struct client *client,
 void access_review(struct worker *worker);
 void access_tick(struct worker *worker);
 
-/* Append this node's part of a FEATURES frame; it may be empty. */
-void access_announce(struct node *node, struct buf *out);
-/* Take a peer's part. */
-void access_hear(struct node *node, struct bytes announcement);
+/* Announce the supported feature level, and the versions of this node's users.
+ * This must be the first frame on an open link, and may be repeated. */
+void access_send_features(struct worker *worker, struct bus_link *link);
+void access_take_features(struct worker *worker, struct bus_link *link,
+                          const struct frame *frame);
 /* The catalog may have changed. `is_comparison`: a peer has answered one. */
 void access_follow_catalog(struct node *node, bool is_comparison);
 /* The node has joined another ring, and has demoted its catalog. */

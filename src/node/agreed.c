@@ -459,7 +459,7 @@ take_settings(struct ring *ring, const struct pairs *pairs,
     }
 }
 
-void
+bool
 agreed_take(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
@@ -480,7 +480,7 @@ agreed_take(struct worker *worker)
                   members_is_alone(ring->members);
     if (!(is_news || is_founding) || !is_of_this_ring(ring)) {
         ring_leave(worker);
-        return;
+        return false;
     }
     buf_must_add(&there, text.data, text.size);
     buf_must_add(&mine, ring->agreed_text.data, ring->agreed_text.used);
@@ -494,10 +494,10 @@ agreed_take(struct worker *worker)
     ring_leave(worker);
     take_settings(ring, pairs, &now);
     ring_config_apply(ring, pairs);
-    pinned_refresh(worker);
     mem_free(pairs);
     buf_deinit(&there);
     buf_deinit(&mine);
+    return true;
 }
 
 void

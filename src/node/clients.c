@@ -19,14 +19,6 @@
 
 #include <stdlib.h>
 
-void
-clients_job_deinit(struct clients_job *job)
-{
-    mem_free(job->ids);
-    mem_free(job->texts);
-    buf_deinit(&job->lines);
-}
-
 enum { IDS_FEW = 64 };
 
 /* Many ids of a list are picked from all lines at the end: sort_lines(). */

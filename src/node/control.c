@@ -30,17 +30,3 @@ control_run(struct cmd_call *call)
         handlers[i].run(call);
     }
 }
-
-void
-control_put_int(struct reply *reply, const char *name, uint64_t value)
-{
-    reply_bulk_str(reply, name);
-    reply_int(reply, (int64_t)value);
-}
-
-void
-control_put_text(struct reply *reply, const char *name, const char *text)
-{
-    reply_bulk_str(reply, name);
-    reply_bulk_str(reply, text);
-}

@@ -22,7 +22,18 @@ void control_scale(struct cmd_call *call);
 void control_topology(struct cmd_call *call);
 
 /* Write one field of a map. */
-void control_put_int(struct reply *reply, const char *name, uint64_t value);
-void control_put_text(struct reply *reply, const char *name, const char *text);
+static inline void
+control_put_int(struct reply *reply, const char *name, uint64_t value)
+{
+    reply_bulk_str(reply, name);
+    reply_int(reply, (int64_t)value);
+}
+
+static inline void
+control_put_text(struct reply *reply, const char *name, const char *text)
+{
+    reply_bulk_str(reply, name);
+    reply_bulk_str(reply, text);
+}
 
 #endif

@@ -17,7 +17,6 @@ enum {
 };
 
 struct bus_link;
-struct frame;
 struct ring;
 struct worker;
 
@@ -26,11 +25,7 @@ uint32_t feature_level(const struct ring *ring);
 
 /* Read the level from the ring-wide settings. The ring lock is held. */
 void feature_update(struct ring *ring);
-/* Announce the supported level, and access_announce(). Must be the first frame
- * on an open link, and may be repeated. */
-void feature_announce(struct worker *worker, struct bus_link *link);
-void feature_frame(struct worker *worker, struct bus_link *link,
-                   const struct frame *frame);
+void feature_propose_highest(struct ring *ring);
 /* Return false, and refuse the link, if its peer is too old for the ring. */
 bool feature_admits(struct worker *worker, struct bus_link *link);
 

@@ -173,11 +173,16 @@ struct session *inside_session(const struct cmd_call *call);
 void inside_wake(struct worker *worker, struct session *session);
 /* Takes the message; one that fits into no inbox now is tried again later. */
 void inside_post(struct worker *worker, uint32_t to, struct message *message);
+void inside_post_again(struct worker *worker);
+void clients_job_deinit(struct clients_job *job);
+void ring_rouse(struct worker *worker, uint32_t to);
+void ring_rouse_all(struct worker *worker);
+/* Rouse the workers that coord_workers_to_wake() names. */
+void ring_rouse_waiters(struct worker *worker);
 
 /* clients.c */
 void clients_ask(struct cmd_call *call, const struct client_query *query);
 void clients_deliver(struct worker *worker, struct message *message);
-void clients_job_deinit(struct clients_job *job);
 
 /* monitor.c */
 void monitor_feed(struct cmd_call *call);
@@ -470,9 +475,6 @@ void bus_refresh(struct worker *worker);
 /* Whoever has called any worker since is dialled at once. */
 void bus_call_back(struct worker *worker);
 void bus_dial_due(struct worker *worker);
-/* Its link is gone: when to dial again. */
-void bus_dial_later(struct worker *worker, struct bus_dial *dial,
-                    bool was_good);
 /* A member's frame: over a link that is there; worker 0 keeps it for the one
  * that it will have; false: nothing of that. */
 bool bus_send(struct worker *worker, const struct node_id *to, uint32_t seed,
@@ -513,27 +515,48 @@ void bus_write(struct worker *worker, struct bus_link *link,
                const struct frame *frame, bool is_asking);
 struct link *bus_link_to(struct worker *worker, uint32_t number);
 void bus_wake(struct worker *worker, struct link *link);
+/* Its link is gone: when to dial again. */
+void bus_dial_later(struct worker *worker, struct bus_dial *dial,
+                    bool was_good);
+void bus_look_at(struct worker *worker, struct bus_link *link);
+void bus_end_greeting(struct worker *worker, struct bus_link *link);
+
+/* bus_check.c */
 void bus_check(struct worker *worker); /* silence, dials; every 20 ms */
 void bus_tick(struct worker *worker);
 void bus_turn_end(struct worker *worker);
 
-/* ring.c */
+/* ring_turn.c */
 struct ring *ring_new(struct node *node, const struct node_config *config);
 void ring_begin(struct node *node); /* all workers are there */
-/* Before a log is read: what the members' machine knows of its last life. */
-void ring_recall(struct ring *ring);
-void ring_free(struct ring *ring); /* after the workers' buses */
-/* Around a step of members. */
-void ring_enter(struct worker *worker, struct bus_link *answering);
-void ring_leave(struct worker *worker);
-void ring_member_frame(struct worker *worker, struct bus_link *link,
-                       const struct frame *frame);
-/* Facts are exchanged with this peer; over `link` if it is not NULL. */
-void ring_exchange(struct worker *worker, struct bus_link *link,
-                   const struct node_id *with);
+void ring_free(struct ring *ring);  /* after the workers' buses */
 void ring_tick(struct worker *worker);
 void ring_turn_end(struct worker *worker);
 int64_t ring_deadline_ms(const struct worker *worker);
+
+/* ring_members.c */
+void ring_members_start(struct ring *ring,
+                        const struct node_config *node_config);
+void ring_members_end(struct ring *ring);
+void ring_members_tick(struct worker *worker);
+void ring_members_send_letters(struct worker *worker);
+void ring_member_frame(struct worker *worker, struct bus_link *link,
+                       const struct frame *frame);
+
+/* ring.c */
+/* What a directive of type number or enum says now. */
+int64_t upkeep_setting(const struct ring *ring, enum setting id);
+/* Return true if conditional-writes means `safe` with N = `copies`. */
+bool upkeep_is_conditional_safe(const struct ring *ring, uint32_t copies);
+uint64_t upkeep_key_count(const struct ring *ring);
+/* The wall time, or one above all stamps of the last life. */
+int64_t upkeep_life_ms(const struct ring *ring, int64_t wall_ms);
+/* Around a step of members. */
+void ring_enter(struct worker *worker, struct bus_link *answering);
+void ring_leave(struct worker *worker);
+/* Facts are exchanged with this peer; over `link` if it is not NULL. */
+void ring_exchange(struct worker *worker, struct bus_link *link,
+                   const struct node_id *with);
 /* A link says so: go round this peer at once; or no more. */
 void ring_unreachable(struct worker *worker, struct bus_peer *peer);
 void ring_reachable(struct worker *worker, struct bus_peer *peer);
@@ -544,10 +567,6 @@ void ring_log(struct ring *ring, const char *line);
 void ring_log_refusal(struct ring *ring, const struct bus_link *link);
 /* Everybody is to look again; all workers take a turn soon. */
 void ring_raise(struct worker *worker);
-void ring_rouse(struct worker *worker, uint32_t to); /* needs no ring */
-void ring_rouse_all(struct worker *worker);
-/* Rouse the workers that coord_workers_to_wake() names. Needs no ring. */
-void ring_rouse_waiters(struct worker *worker);
 /* The session is freed. */
 void ring_session_closed(struct worker *worker, const struct session *session);
 /* session_resume() of it is due at the end of the turn. */
@@ -567,15 +586,23 @@ void restart_tick(struct worker *worker);
 
 /* settle.c: what follows when the members have changed; worker 0. */
 void ring_settle(struct worker *worker);
+/* Before a log is read: what the members' machine knows of its last life. */
+void ring_recall(struct ring *ring);
+
+/* retired.c */
+void retired_note_turns(const struct node *node, uint64_t turns[64]);
+bool retired_have_turned(const struct node *node, const uint64_t turns[64]);
+void retired_free_all(struct ring *ring);
 void ring_free_retired(struct ring *ring);
+void ring_retire_map(struct ring *ring, struct ring_map *map);
 /* A table that others may still be reading; ring->lock is held. */
 void ring_retire_prefixes(struct ring *ring, struct prefixes *prefixes);
 
 /* agreed.c: settings of the whole ring; worker 0. */
 void agreed_start(struct ring *ring);
 /* Publishes what was set here, takes over what is news. Not before the store
- * has the ring's key. */
-void agreed_take(struct worker *worker);
+ * has the ring's key. Return false if there was no news. */
+bool agreed_take(struct worker *worker);
 /* Another ring has other ones. */
 void agreed_forget(struct ring *ring);
 /* KULA.PREFIX SET, DEL: any worker. */
@@ -595,17 +622,10 @@ void evict_tick(struct worker *worker);
 
 /* upkeep.c: ceiling, settings, load; worker 0. */
 void upkeep_start(struct ring *ring, const struct node_config *config);
-/* What a directive of type number or enum says now. */
-int64_t upkeep_setting(const struct ring *ring, enum setting id);
-/* Return true if conditional-writes means `safe` with N = `copies`. */
-bool upkeep_is_conditional_safe(const struct ring *ring, uint32_t copies);
-uint64_t upkeep_key_count(const struct ring *ring);
 void upkeep_tick(struct worker *worker);
 /* What is agreed on in the ring, and what was set here, is in force then. */
 void upkeep_take_settings(struct worker *worker);
 /* At the end of each turn, before output is sent. */
 void upkeep_ceiling(struct worker *worker);
-/* The wall time, or one above all stamps of the last life. */
-int64_t upkeep_life_ms(const struct ring *ring, int64_t wall_ms);
 
 #endif

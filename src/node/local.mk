@@ -6,6 +6,8 @@ src_libkula_a_SOURCES += \
 	src/node/blocked.c \
 	src/node/blocked.h \
 	src/node/bus.c \
+	src/node/bus_check.c \
+	src/node/bus_input.c \
 	src/node/busy.c \
 	src/node/busy.h \
 	src/node/catalog_sync.c \
@@ -26,11 +28,13 @@ src_libkula_a_SOURCES += \
 	src/node/failover_host.h \
 	src/node/feature.c \
 	src/node/feature.h \
+	src/node/feature_command.c \
 	src/node/fetch.c \
 	src/node/findings.c \
 	src/node/findings.h \
 	src/node/flush.c \
 	src/node/health.c \
+	src/node/inside.c \
 	src/node/inside.h \
 	src/node/jobs.c \
 	src/node/jobs.h \
@@ -47,6 +51,7 @@ src_libkula_a_SOURCES += \
 	src/node/node.h \
 	src/node/observe.c \
 	src/node/observe.h \
+	src/node/observe_reports.c \
 	src/node/own_call.c \
 	src/node/own_call.h \
 	src/node/overfull.c \
@@ -56,6 +61,7 @@ src_libkula_a_SOURCES += \
 	src/node/peers.c \
 	src/node/pinned.c \
 	src/node/pinned.h \
+	src/node/pinned_command.c \
 	src/node/pushes.c \
 	src/node/pushes.h \
 	src/node/queries.c \
@@ -63,9 +69,12 @@ src_libkula_a_SOURCES += \
 	src/node/report.c \
 	src/node/report.h \
 	src/node/restart.c \
+	src/node/retired.c \
 	src/node/ring.c \
 	src/node/ring_config.c \
 	src/node/ring_config.h \
+	src/node/ring_members.c \
+	src/node/ring_turn.c \
 	src/node/safe_to_stop.c \
 	src/node/save.c \
 	src/node/save.h \

@@ -60,31 +60,6 @@ static const char protected_text[] =
 
 /* ---- what commands ask of the process ---- */
 
-struct worker *
-inside_worker(const struct cmd_call *call)
-{
-    struct node *node = call->env->shared->host_self;
-
-    return &node->workers[call->env->worker];
-}
-
-struct session *
-inside_session(const struct cmd_call *call)
-{
-    /* the client is the first member of its session */
-    return (struct session *)(void *)call->client;
-}
-
-_Static_assert(offsetof(struct session, client) == 0, "see inside_session");
-
-void
-inside_wake(struct worker *worker, struct session *session)
-{
-    const struct node_effects *effects = &worker->node->effects;
-
-    effects->wake(effects->self, worker->index, session);
-}
-
 static void
 host_monitor(struct cmd_call *call)
 {
@@ -242,62 +217,6 @@ static const struct cmd_host host = {
 };
 
 /* ---- messages ---- */
-
-struct message **
-message_link(struct message *message)
-{
-    return &message->next;
-}
-
-void
-message_free(struct message *message)
-{
-    if (message == NULL) return;
-    clients_job_deinit(&message->clients);
-    buf_deinit(&message->line);
-    mem_free(message);
-}
-
-static bool
-try_post(struct worker *worker, struct message *message)
-{
-    const struct node_effects *effects = &worker->node->effects;
-
-    return effects->post(effects->self, worker->index, message->to, message);
-}
-
-void
-inside_post(struct worker *worker, uint32_t to, struct message *message)
-{
-    struct message **last = &worker->outbox;
-
-    message->to = to;
-    message->next = NULL;
-    if (worker->outbox == NULL && try_post(worker, message)) return;
-    if (message->kind == MESSAGE_MONITOR) {
-        message_free(message); /* a monitor may miss lines, not stop us */
-        return;
-    }
-    while (*last != NULL)
-        last = &(*last)->next;
-    message->next = NULL;
-    *last = message;
-}
-
-static void
-post_again(struct worker *worker)
-{
-    while (worker->outbox != NULL) {
-        struct message *message = worker->outbox, *next = message->next;
-
-        message->next = NULL;
-        if (!try_post(worker, message)) {
-            message->next = next;
-            return;
-        }
-        worker->outbox = next;
-    }
-}
 
 void
 worker_deliver(struct worker *worker, struct message *message)
@@ -811,7 +730,7 @@ worker_turn(struct worker *worker, int64_t now_ms, uint64_t wall_us)
     if (UNLIKELY(worker->sleeper_count > 0)) wake_sleepers(worker);
     if (UNLIKELY(worker->postponed_count > 0) && paused_until_ms(worker) == 0)
         resume(worker);
-    if (UNLIKELY(worker->outbox != NULL)) post_again(worker);
+    if (UNLIKELY(worker->outbox != NULL)) inside_post_again(worker);
 }
 
 /* A session's share of the housekeeping. */

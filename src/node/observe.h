@@ -78,4 +78,9 @@ void observe_start(struct worker *worker, struct observation *observation);
 void observe_answer(struct worker *worker, struct bytes question,
                     struct buf *answer);
 
+struct client;
+
+bool observe_run_reports(struct worker *worker, struct client *client,
+                         uint32_t wanted, struct bytes key, struct buf *out);
+
 #endif

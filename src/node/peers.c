@@ -278,21 +278,6 @@ bus_refresh(struct worker *worker)
 
 /* ---- dialling ---- */
 
-void
-bus_dial_later(struct worker *worker, struct bus_dial *dial, bool was_good)
-{
-    int64_t backoff_ms = was_good ? 0 : dial->backoff_ms;
-
-    dial->link = NULL;
-    if (backoff_ms < BUS_BACKOFF_MS) backoff_ms = BUS_BACKOFF_MS;
-    dial->next_ms = worker->env->now_ms + backoff_ms;
-    dial->backoff_ms = backoff_ms * 2;
-    if (dial->backoff_ms > BUS_BACKOFF_MAX_MS)
-        dial->backoff_ms = BUS_BACKOFF_MAX_MS;
-    if (dial->next_ms < worker->bus->wake_ms)
-        worker->bus->wake_ms = dial->next_ms;
-}
-
 static void
 dial(struct worker *worker, struct bus_dial *dial, struct bus_link *link,
      const char *host, uint16_t port)

@@ -9,18 +9,6 @@
 #include "store/pinning.h"
 
 #define NAME "pinned-databases"
-#define FAILED                                                                 \
-    "ERR CONFIG SET failed (possibly related to argument '" NAME "') - "
-
-/* In a query's sum, above the count of answers. */
-#define HAS_KEYS (UINT64_C(1) << 32)
-
-/* A change that is under way. */
-struct repinning {
-    uint32_t dbs, members;
-    char question[4];
-};
-
 static void
 print_dbs(uint32_t dbs, struct buf *out)
 {
@@ -33,8 +21,8 @@ print_dbs(uint32_t dbs, struct buf *out)
     if (dbs == 0) buf_must_printf(out, "none");
 }
 
-static bool
-parse_dbs(struct bytes value, uint32_t *dbs, char why[SETTING_WHY_BYTES])
+bool
+pinned_parse(struct bytes value, uint32_t *dbs, char why[SETTING_WHY_BYTES])
 {
     struct settings *trial = settings_new();
     bool is_valid;
@@ -59,7 +47,7 @@ read_line(struct bytes text, uint32_t *dbs)
 
     pairs_take(pairs, text);
     line = ring_config_find(pairs, NAME);
-    is_found = line != NULL && parse_dbs(line->value, dbs, why);
+    is_found = line != NULL && pinned_parse(line->value, dbs, why);
     mem_free(pairs);
     return is_found;
 }
@@ -206,104 +194,5 @@ uint64_t
 pinned_take(struct bytes answer)
 {
     if (answer.size != 1) return 0;
-    return answer.data[0] != 0 ? HAS_KEYS + 1 : 1;
-}
-
-static struct repinning
-change_of(struct bytes context)
-{
-    struct repinning change;
-
-    memcpy(&change, context.data, sizeof(change));
-    return change;
-}
-
-static void
-finish_set(struct cmd_env *env, struct bytes context, uint64_t sum,
-           struct reply *reply)
-{
-    (void)env;
-    if (sum >= change_of(context).members) {
-        reply_ok(reply);
-    } else {
-        reply_error(reply, "UNCERTAIN not every node has confirmed the change; "
-                           "repeat it before you use the database");
-    }
-}
-
-static void
-refuse_change(struct cmd_env *env, struct bytes context, uint64_t sum,
-              struct reply *reply)
-{
-    (void)env;
-    (void)context;
-    reply_error(reply, sum >= HAS_KEYS
-                           ? FAILED "a database can be pinned or unpinned only "
-                                    "while it is empty"
-                           : FAILED "every node of the ring must be up");
-}
-
-static bool
-after_check(struct bytes context, uint64_t sum, struct peer_query *next)
-{
-    if (sum >= HAS_KEYS || sum < change_of(context).members) return false;
-    *next = (struct peer_query){
-        .topic = TOPIC_PIN_SET,
-        .question =
-            bytes_of(context.data + offsetof(struct repinning, question), 4),
-        .includes_self = true,
-        .finish = finish_set,
-        .context = context,
-    };
-    return true;
-}
-
-/* Return why the change cannot begin, or NULL. */
-static const char *
-refusal(const struct cmd_call *call)
-{
-    if (call->is_in_exec) return "it cannot be set in a transaction";
-    if (atomic_load(&call->env->shared->is_loading))
-        return "this node is still loading";
-    return NULL;
-}
-
-static uint32_t
-count_members(struct worker *worker)
-{
-    struct member_view view;
-    uint32_t count = 0, i;
-
-    ring_enter(worker, NULL);
-    for (i = 0; members_at(worker->node->ring->members, i, &view); i++)
-        count += view.health != MEMBER_REMOVED;
-    ring_leave(worker);
-    return count;
-}
-
-void
-pinned_set(struct cmd_call *call, struct bytes value)
-{
-    struct worker *worker = inside_worker(call);
-    const struct ring *ring = worker->node->ring;
-    struct repinning change = {.members = 1};
-    const char *error = refusal(call);
-    char why[SETTING_WHY_BYTES];
-
-    if (value.size == 0) value = BYTES_LIT("none");
-    if (error == NULL && !parse_dbs(value, &change.dbs, why)) error = why;
-    if (error != NULL) {
-        reply_errorf(call->reply, FAILED "%s", error);
-        return;
-    }
-    if (ring != NULL) change.members = count_members(worker);
-    bytes_put_little(change.question, change.dbs, 4);
-    queries_ask_peers(call, &(struct peer_query){
-                                .topic = TOPIC_PIN_CHECK,
-                                .question = bytes_of(change.question, 4),
-                                .includes_self = true,
-                                .finish = refuse_change,
-                                .follow_up = after_check,
-                                .context = bytes_of(&change, sizeof(change)),
-                            });
+    return answer.data[0] != 0 ? PINNED_HAS_KEYS + 1 : 1;
 }

@@ -15,6 +15,7 @@
 
 #include "base/lock.h"
 #include "command/peer_query.h"
+#include "config/settings.h"
 
 struct cmd_call;
 struct node;
@@ -40,5 +41,11 @@ void pinned_answer(struct worker *worker, enum peer_topic topic,
                    struct bytes question, struct buf *out);
 /* Return what an answer adds to its query's sum. */
 uint64_t pinned_take(struct bytes answer);
+
+/* In a query's sum, above the count of answers. */
+#define PINNED_HAS_KEYS (UINT64_C(1) << 32)
+
+bool pinned_parse(struct bytes value, uint32_t *dbs,
+                  char why[SETTING_WHY_BYTES]);
 
 #endif

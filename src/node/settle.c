@@ -85,84 +85,6 @@ set_health(struct worker *worker)
     }
 }
 
-/* ---- turns: until nobody can be where he was ---- */
-
-static void
-note_turns(const struct node *node, uint64_t turns[64])
-{
-    uint32_t i;
-
-    for (i = 0; i < node->worker_count; i++)
-        turns[i] = atomic_load(&node->workers[i].turns);
-}
-
-/* Worker 0 itself is in nobody's command when it asks. */
-static bool
-have_turned(const struct node *node, const uint64_t turns[64])
-{
-    uint32_t i;
-
-    for (i = 1; i < node->worker_count; i++) {
-        if (atomic_load(&node->workers[i].turns) == turns[i]) return false;
-    }
-    return true;
-}
-
-static void
-retire(struct ring *ring, struct ring_map *map)
-{
-    struct ring_retired *retired;
-
-    if (map == NULL) return;
-    retired = mem_must_zero(sizeof(*retired));
-    retired->map = map;
-    note_turns(ring->node, retired->turns);
-    retired->next = ring->retired;
-    ring->retired = retired;
-}
-
-void
-ring_retire_prefixes(struct ring *ring, struct prefixes *prefixes)
-{
-    struct ring_retired *retired;
-
-    if (prefixes == NULL) return;
-    retired = mem_must_zero(sizeof(*retired));
-    retired->prefixes = prefixes;
-    note_turns(ring->node, retired->turns);
-    retired->next = ring->old_prefixes;
-    ring->old_prefixes = retired;
-    atomic_store(&ring->has_old_prefixes, true);
-}
-
-static void
-free_turned(const struct node *node, struct ring_retired **at)
-{
-    while (*at != NULL) {
-        struct ring_retired *retired = *at;
-
-        if (!have_turned(node, retired->turns)) {
-            at = &retired->next;
-            continue;
-        }
-        *at = retired->next;
-        ring_map_free(retired->map);
-        mem_free(retired->prefixes);
-        mem_free(retired);
-    }
-}
-
-void
-ring_free_retired(struct ring *ring)
-{
-    free_turned(ring->node, &ring->retired);
-    if (!atomic_load(&ring->has_old_prefixes)) return;
-    lock_take(&ring->lock);
-    free_turned(ring->node, &ring->old_prefixes);
-    atomic_store(&ring->has_old_prefixes, ring->old_prefixes != NULL);
-    lock_drop(&ring->lock);
-}
-
 /* ---- what follows from a change ---- */
 
 struct standing {
@@ -203,7 +125,8 @@ set_loading(struct ring *ring, bool is_loading)
 
     atomic_store(&shared->is_loading, is_loading);
     atomic_store(&shared->passes_on, false);
-    if (was_running && is_loading) note_turns(ring->node, ring->quiet_turns);
+    if (was_running && is_loading)
+        retired_note_turns(ring->node, ring->quiet_turns);
     ring->is_quieting = is_loading && (ring->is_quieting || was_running);
 }
 
@@ -245,7 +168,8 @@ take_identity(struct worker *worker, const struct standing *now)
         set_loading(ring, true);
         ring_rouse_all(worker);
     }
-    if (ring->is_quieting && !have_turned(ring->node, ring->quiet_turns)) {
+    if (ring->is_quieting &&
+        !retired_have_turned(ring->node, ring->quiet_turns)) {
         return false;
     }
     if (is_other_ring) {
@@ -256,7 +180,7 @@ take_identity(struct worker *worker, const struct standing *now)
         catalog_demote(ring->node->catalog.catalog);
         access_join(ring->node);
         /* the map of a ring that is no more says nothing of this one */
-        retire(ring, atomic_exchange(&replica->map, NULL));
+        ring_retire_map(ring, atomic_exchange(&replica->map, NULL));
     }
     if (now->number != replica->self) {
         /* the old number is another member's, whose link decides from now on */
@@ -352,7 +276,7 @@ take_map(struct worker *worker, const struct standing *now)
     ring_leave(worker);
     if (to == NULL) return from != NULL;
     atomic_store_explicit(&replica->map, to, memory_order_release);
-    retire(ring, from);
+    ring_retire_map(ring, from);
     sets_host_follow(worker);
     return true;
 }

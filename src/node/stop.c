@@ -48,12 +48,6 @@ move(struct worker *worker, enum stop_stage from, enum stop_stage to)
 }
 
 bool
-node_is_stopping(const struct node *node)
-{
-    return node->ring != NULL && stage_of(node->ring) >= STOP_REQUESTED;
-}
-
-bool
 worker_stop(struct worker *worker, bool is_immediate)
 {
     struct node *node = worker->node;

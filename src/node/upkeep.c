@@ -113,26 +113,7 @@ upkeep_ceiling(struct worker *worker)
     }
 }
 
-int64_t
-upkeep_life_ms(const struct ring *ring, int64_t wall_ms)
-{
-    int64_t past_ms = stamp_wall_ms(ring->past) + 1;
-
-    return ring->past.bits != 0 && past_ms > wall_ms ? past_ms : wall_ms;
-}
-
 /* ---- facts ---- */
-
-uint64_t
-upkeep_key_count(const struct ring *ring)
-{
-    uint64_t count = 0;
-    uint32_t db;
-
-    for (db = 0; db < STORE_DBS; db++)
-        count += store_count(ring->node->shared.store, db);
-    return count;
-}
 
 /* The copies of this member are not older, as far as it is known here. What it
  * was given after it told its load was younger than HELD_MS then. */
@@ -210,12 +191,6 @@ publish_load(struct worker *worker)
     overfull_second(worker);
 }
 
-int64_t
-upkeep_setting(const struct ring *ring, enum setting id)
-{
-    return settings_int(ring->node->shared.settings, id);
-}
-
 /* What CONFIG SET may have changed in members. */
 static void
 read_paces(struct worker *worker)
@@ -228,16 +203,6 @@ read_paces(struct worker *worker)
     ring_enter(worker, NULL);
     members_set_timeout(ring->members, timeout_ms);
     ring_leave(worker);
-}
-
-bool
-upkeep_is_conditional_safe(const struct ring *ring, uint32_t copies)
-{
-    int64_t choice = upkeep_setting(ring, SETTING_CONDITIONAL_WRITES);
-
-    if (choice != CONDITIONAL_AUTO) return choice == CONDITIONAL_SAFE;
-    return ring->has_safe_default &&
-           2 * upkeep_setting(ring, SETTING_WRITE_QUORUM) > copies;
 }
 
 static void
@@ -305,7 +270,7 @@ upkeep_start(struct ring *ring, const struct node_config *config)
 void
 upkeep_take_settings(struct worker *worker)
 {
-    agreed_take(worker);
+    if (agreed_take(worker)) pinned_refresh(worker);
     read_settings(worker->node->ring);
 }
 
@@ -314,8 +279,10 @@ upkeep_tick(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
 
-    if (!atomic_load(&ring->node->shared.is_loading)) agreed_take(worker);
-    read_settings(ring);
+    if (!atomic_load(&ring->node->shared.is_loading))
+        upkeep_take_settings(worker);
+    else
+        read_settings(ring);
     read_paces(worker);
     jobs_tick(worker);
     evict_tick(worker);

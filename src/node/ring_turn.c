@@ -1,0 +1,242 @@
+/*
+ * Starts the parts of a ring, and runs them in each turn and tick.
+ *
+ * A change of membership sets a flag. Worker 0 applies it at the end of its
+ * turn (settle.c). The other workers see `epoch` and `roster` rise, and look
+ * again.
+ */
+#include "node/inside.h"
+
+#include "base/memory.h"
+#include "coord/coord.h"
+#include "node/feature.h"
+#include "node/ring_config.h"
+#include "node/sets_host.h"
+#include "node/topology_host.h"
+
+#include <string.h>
+
+/* ---- turns ---- */
+
+void
+ring_tick(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+
+    bus_tick(worker);
+    coord_set_timeout(worker->coord,
+                      upkeep_setting(ring, SETTING_QUORUM_TIMEOUT_MS));
+    datacenters_tick(worker);
+    sets_host_note_busy_peers(worker);
+    if (worker->index != 0) return;
+    restart_tick(worker);
+    if (inside_is_reading(worker)) return;
+    ring_members_tick(worker);
+    sets_host_tick(worker);
+    upkeep_tick(worker);
+    topology_host_tick(worker);
+}
+
+/* What others have raised since the last turn. */
+static void
+catch_up(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    struct bus *bus = worker->bus;
+    uint32_t roster = atomic_load(&ring->roster);
+    uint32_t epoch = atomic_load(&ring->epoch);
+
+    if (bus->roster != roster) {
+        bus->roster = roster;
+        bus_refresh(worker);
+        bus->wake_ms = worker->env->now_ms;
+    }
+    if (!bus->is_active && atomic_load(&ring->is_active)) {
+        bus->is_active = true;
+        coord_set_active(worker->coord, true);
+        atomic_fetch_add(&ring->active_count, 1);
+        bus_announce_all(worker);
+        bus->wake_ms = worker->env->now_ms;
+    }
+    if (bus->epoch == epoch) return;
+    bus->epoch = epoch;
+    bus_call_back(worker);
+    /* worker 0: somebody is to be asked whether it is there */
+    bus->wake_ms = worker->env->now_ms;
+    coord_changed(worker->coord);
+}
+
+static void
+resume_due(struct worker *worker)
+{
+    struct bus *bus = worker->bus;
+    uint32_t i;
+
+    for (i = 0; i < bus->due_count; i++) {
+        /* A blocked session collects its attempt's reply in its own turn. */
+        if (bus->due[i]->blocked == NULL)
+            session_resume(bus->due[i], worker->env);
+        inside_wake(worker, bus->due[i]);
+    }
+    bus->due_count = 0;
+}
+
+/* The store belongs to those who read the log back: all that is done is to ask
+ * other nodes. */
+static void
+end_turn_reading(struct worker *worker)
+{
+    if (!atomic_load(&worker->node->shared.passes_on)) return;
+    bus_check(worker);
+    catch_up(worker);
+    coord_turn(worker->coord);
+    ring_rouse_waiters(worker);
+    stop_turn_end(worker);
+    resume_due(worker);
+}
+
+void
+ring_turn_end(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+
+    if (UNLIKELY(inside_is_reading(worker))) {
+        end_turn_reading(worker);
+        return;
+    }
+    if (worker->index == 0) {
+        ring_settle(worker);
+        if (ring->retired != NULL || atomic_load(&ring->has_old_prefixes))
+            ring_free_retired(ring);
+    }
+    bus_check(worker);
+    catch_up(worker);
+    if (worker->index == 0) {
+        evict_ship(worker);
+        ring_members_send_letters(worker);
+        ring_settle(worker);
+        catch_up(worker);
+    }
+    coord_turn(worker->coord);
+    sets_host_turn_end(worker);
+    ring_rouse_waiters(worker);
+    if (worker->index != 0 && evict_is_waiting(ring)) ring_rouse(worker, 0);
+    bus_turn_end(worker);
+    stop_turn_end(worker);
+    resume_due(worker);
+    upkeep_ceiling(worker);
+}
+
+int64_t
+ring_deadline_ms(const struct worker *worker)
+{
+    const struct ring *ring = worker->node->ring;
+    const struct bus *bus = worker->bus;
+    int64_t now_ms = worker->env->now_ms;
+    int64_t deadline_ms = coord_deadline_ms(worker->coord);
+    int64_t stop_ms = stop_deadline_ms(worker);
+
+    if (stop_ms < deadline_ms) deadline_ms = stop_ms;
+    if (bus->wake_ms < deadline_ms) deadline_ms = bus->wake_ms;
+    if (bus->due_count > 0 ||
+        (!inside_is_reading(worker) && bus->epoch != atomic_load(&ring->epoch)))
+        deadline_ms = now_ms;
+    if (worker->index != 0 || inside_is_reading(worker)) return deadline_ms;
+    if (atomic_load(&ring->is_active) && replica_map(ring->replica) != NULL) {
+        int64_t sets_ms = sets_deadline_ms(ring->sets);
+
+        if (sets_ms < deadline_ms) deadline_ms = sets_ms;
+    }
+    /* the other workers are roused, and are to take one turn */
+    if (ring->is_stale && now_ms + 1 < deadline_ms) deadline_ms = now_ms + 1;
+    return deadline_ms;
+}
+
+/* ---- coord's effects ---- */
+
+static struct link *
+coord_link(void *self, uint32_t number)
+{
+    return bus_link_to(self, number);
+}
+
+static void
+coord_wake(void *self, struct link *link)
+{
+    bus_wake(self, link);
+}
+
+static void
+coord_finished(void *self, struct client *client)
+{
+    /* the client is the first member of its session */
+    ring_session_due(self, (struct session *)(void *)client);
+}
+
+/* ---- life ---- */
+
+struct ring *
+ring_new(struct node *node, const struct node_config *config)
+{
+    const struct node_ring *from = config->ring;
+    struct ring *ring = mem_must_zero(sizeof(*ring));
+
+    ASSERT(from->member.seed_count <= MEMBER_SEEDS_MAX);
+    ring->node = node;
+    ring->link = from->link;
+    ring->evictions = evict_new();
+    memcpy(ring->hash_seed, config->store.hash_seed, sizeof(ring->hash_seed));
+    ring->replica = replica_new(node->shared.store);
+    if (config->ring->lean_least > 0)
+        ring->replica->lean_least = config->ring->lean_least;
+    ring->replica->self = config->store.node;
+    upkeep_start(ring, config);
+    sets_host_start(ring, config);
+    atomic_store(&node->shared.is_loading, true);
+    ring->is_stale = true;
+    ring_members_start(ring, config);
+    ring_config_recall(ring);
+    topology_host_start(ring);
+    feature_update(ring);
+    return ring;
+}
+
+void
+ring_begin(struct node *node)
+{
+    uint32_t i;
+
+    for (i = 0; i < node->worker_count; i++) {
+        struct worker *worker = &node->workers[i];
+        struct coord_config config = {
+            .replica = node->ring->replica,
+            .sets = node->ring->sets,
+            .env = worker->env,
+            .effects = {coord_link, coord_wake, coord_finished, messages_send,
+                        monitor_show, worker},
+        };
+
+        worker->bus = bus_new(worker);
+        worker->coord = coord_new(&config);
+        coord_set_timeout(
+            worker->coord,
+            upkeep_setting(node->ring, SETTING_QUORUM_TIMEOUT_MS));
+    }
+}
+
+void
+ring_free(struct ring *ring)
+{
+    if (ring == NULL) return;
+    mem_free(ring->scaler);
+    mem_free(ring->evictions);
+    sets_free(ring->sets);
+    topology_free(ring->topology);
+    ring_members_end(ring);
+    retired_free_all(ring);
+    buf_deinit(&ring->agreed_text);
+    mem_free(atomic_exchange(&ring->node->shared.prefixes, NULL));
+    ring_map_free(atomic_load(&ring->replica->map));
+    mem_free(ring->replica);
+    mem_free(ring);
+}

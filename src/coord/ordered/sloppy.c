@@ -104,7 +104,7 @@ sloppy_executor(const struct coord *coord, const struct cmd_call *call,
             return RING_NOBODY;
     }
     if (needs_keys(call) ||
-        (age_ms < STANDIN_AFTER_MS &&
+        (age_ms < STANDIN_AFTER_MS && coord->op->asker.hops == 0 &&
          quorum_survivors(coord, set->members, set->member_count) > 0))
         return RING_NOBODY;
     return quorum_standins(coord, first_slot(coord), &standin, 1) > 0

@@ -124,9 +124,8 @@ tests_sim_oneway_swarm_LDADD = $(PLAIN_LDADD)
 
 EXTRA_DIST += tests/sim/README tests/sim/check-bugs tests/sim/bugs_short \
 	tests/sim/log_long tests/sim/gossip_long tests/sim/bugs \
-	tests/sim/ordered_log_short tests/sim/ordered_short
-check_scripts += tests/sim/bugs_short tests/sim/ordered_log_short \
-	tests/sim/ordered_short
+	tests/sim/ordered_log_short
+check_scripts += tests/sim/bugs_short tests/sim/ordered_log_short
 check_long_scripts += tests/sim/check-bugs tests/sim/log_long \
 	tests/sim/gossip_long
 

@@ -473,6 +473,8 @@ CASE(pubsub, expired_hash_fields_are_reported_once)
     struct sim *sim = five_nodes(&SLOPPY, 16);
     struct peer *peer = subscriber(sim, 1, "SUBSCRIBE __keyspace@0__:h");
 
+    /* A write keeps expired fields while a young ring may have forks. */
+    (void)sim_run_for(sim, 70 * 1000);
     SAYS(sim, 0, "HSET h a 1 b 2 c 3 d 4", ":4\r\n");
     SAYS(sim, 0, "HPEXPIRE h 100 FIELDS 1 a", "*1\r\n:1\r\n");
     SAYS(sim, 0, "HPEXPIRE h 2000 FIELDS 1 b", "*1\r\n:1\r\n");

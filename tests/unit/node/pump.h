@@ -49,7 +49,7 @@ struct pump_node {
     struct node *node; /* NULL: it does not run */
     struct settings *settings;
     struct message *inbox[PUMP_WORKERS];
-    struct buf files[2]; /* by enum node_file */
+    struct buf files[NODE_FILES];
     struct buf log;
     uint32_t place, lives, next_worker, connects, number;
     bool has_moved; /* its address is another one, until it moves back */
@@ -344,8 +344,8 @@ pump_end(struct pump *pump)
 
     for (i = 0; i < PUMP_NODES; i++) {
         pump_stop(pump, i);
-        buf_deinit(&pump->nodes[i].files[0]);
-        buf_deinit(&pump->nodes[i].files[1]);
+        for (uint32_t file = 0; file < NODE_FILES; file++)
+            buf_deinit(&pump->nodes[i].files[file]);
         buf_deinit(&pump->nodes[i].log);
     }
 }

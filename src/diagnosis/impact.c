@@ -53,18 +53,20 @@ has_quorum(const struct scene *scene, const struct ring_list *list, uint32_t up,
                              scene->quorums->is_per_datacenter);
 }
 
-/* A replica set that cannot commit serves sloppy reads from any owner, and
- * stand-ins count towards R. */
+/* In sloppy mode, stand-ins count towards R if the owners that are up overlap
+ * every commit, or are too few to commit. */
 static bool
 can_read(const struct scene *scene, const struct ring_list *list, uint32_t up,
          uint32_t stores)
 {
     const struct impact_quorums *quorums = scene->quorums;
+    uint64_t commit = min_u64(quorums->w, list->count / 2U + 1);
 
     if (has_quorum(scene, list, up, quorums->r)) return true;
-    return !quorums->is_strict && up != 0 &&
-           size_of(up) < min_u64(quorums->w, list->count / 2U + 1) &&
-           stores >= quorums->r;
+    if (quorums->is_strict || quorums->is_per_datacenter || up == 0 ||
+        stores < quorums->r)
+        return false;
+    return size_of(up) < commit || size_of(up) + commit > list->count;
 }
 
 /* Return a bitmap of enum impact_class. */

@@ -154,7 +154,8 @@ def test_uneven_racks_weights_and_a_dead_node(make_ring):
 
     plan = first.ctl("weight", "cache-1", 0.5, "--dry-run").stdout
     assert "WEIGHT" in plan and "  1 -> 0.5\n" in plan and "uneven" in plan
-    assert first.ctl("weight", "cache-1", 0.5, "--yes").returncode == 0
+    assert first.ctl("weight", "cache-1", 0.5, "--yes",
+                     f"--wait={TIMEOUT}").returncode == 0
     plan = json.loads(first.ctl("leave", "cache-0", "--dry-run",
                                 "--json").stdout)
     assert plan["warnings"] == []
@@ -166,9 +167,11 @@ def test_uneven_racks_weights_and_a_dead_node(make_ring):
     assert "on all keys, because cache-2 has reached maxmemory" in full["text"]
     ring[2].call("CONFIG", "SET", "maxmemory", "1gb")
 
-    first.call("KULA.PREFIX", "SET", "order:", "r", 3)
+    first.call("KULA.PREFIX", "SET", "cart:", "r", 3)
+    first.call("KULA.PREFIX", "SET", "order:", "r", 3, "mode", "strict")
     ring[3].kill()
     wait_for(lambda: "\nReads fail on all keys under 1 stricter prefix rule."
              in first.ctl("status").stdout)
     with pytest.raises(redis.ResponseError, match="NOQUORUM"):
         first.call("GET", "order:1")
+    assert first.call("GET", "cart:1") is None, "a stand-in counts towards R"

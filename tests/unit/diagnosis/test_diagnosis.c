@@ -168,7 +168,10 @@ CASE(diagnosis, knows_prefix_rules)
     expect(&bed, "No command fails");
     rule.holders = 1;
     expect(&bed, "Reads fail on 25.0% of the keys under 1 stricter prefix");
+    rule.holders = 0;
     rule.r = 3;
+    expect(&bed, "No command fails");
+    rule.is_strict = true;
     expect(&bed, "Reads fail on 75.0% of the keys under 1 stricter prefix");
     expect(&bed, "No other command fails");
 }

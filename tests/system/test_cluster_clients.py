@@ -356,14 +356,17 @@ def test_redis_benchmark_runs_through_a_join_and_a_leave(make_ring):
          "set,get,incr,lpush,lpop,sadd,hset,zadd,mset"],
         stdout=subprocess.DEVNULL)
 
+    def msets():
+        return sum(node.info().get("cmdstat_mset", {"calls": 0})["calls"]
+                   for node in ring)
+
     def keeps_running():
         agree(ring)
         # Even with redirects, slots that moved are forwarded for two seconds.
         settled = seed.info()["uptime_in_seconds"] + 4
         wait_for(lambda: seed.info()["uptime_in_seconds"] >= settled)
-        before = seed.info()["cmdstat_mset"]["calls"]
-        wait_for(lambda: process.poll() is not None
-                 or seed.info()["cmdstat_mset"]["calls"] > before + 200)
+        before = msets()
+        wait_for(lambda: process.poll() is not None or msets() > before + 400)
         return process.poll() is None
 
     try:

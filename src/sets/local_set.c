@@ -338,6 +338,14 @@ local_set_check(struct local_set *local)
                     "will be repaired"
                   : "a later run is known; this copy will be repaired");
     local->sets->status.damaged += local->is_damaged;
+    if (later_run == 0) {
+        local->is_damaged = false;
+        local->has_changed = true;
+        local->acting_term = 0;
+        rset_damage(local->log);
+        guard_note_progress(local->sets);
+        return;
+    }
     local->run = max_u64(local->run, later_run);
     end_log(local);
     start_log(local, (struct local_start){.how = RSET_DAMAGED});

@@ -40,8 +40,8 @@ void local_set_free(struct local_set *local); /* accepts NULL */
 
 /* Pass on the node's state: removals, whether it may lead, and its stop. */
 void local_set_refresh(struct local_set *local);
-/* Start again as a damaged copy if an entry did not apply, or if the other
- * members know a later run. */
+/* Have the copy repaired if it is damaged, or if the other members know a later
+ * run. */
 void local_set_check(struct local_set *local);
 /* Return true if the copy is whole, and its set is running. */
 bool local_set_is_settled(const struct local_set *local);

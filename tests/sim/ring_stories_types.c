@@ -4,7 +4,7 @@
  */
 #include "sim/story.h"
 
-#include "sets/sets.h"
+#include "sets/state.h"
 #include "types/layout.h"
 
 #include <stdio.h>
@@ -107,9 +107,19 @@ copy_at(const struct scene *scene, uint32_t node, const char *name)
     return copy;
 }
 
-/* Evict k on one node, without telling the others. */
 static void
-evict_at(const struct scene *scene, uint32_t node)
+evict_at_primary(const struct scene *scene)
+{
+    struct store *store = sim_store(scene->sim, scene->a);
+
+    store_limit(store, 0, POLICY_ALLKEYS_RANDOM);
+    cr_assert(store_evict_bytes(store, 1 << 20, NULL, NULL,
+                                sim_wall_ms(scene->sim, scene->a)) > 0);
+}
+
+/* Remove k on one node, without telling the others. */
+static void
+lose_at(const struct scene *scene, uint32_t node)
 {
     struct store *store = sim_store(scene->sim, node);
     struct store_key key = store_key(store, 0, BYTES_LIT("k"));
@@ -291,10 +301,12 @@ write_after_loss(uint32_t fields, bool is_expired)
         sim_clock_jump(scene.sim, scene.b, -40 * 1000);
         SAYS(scene.sim, scene.a, "PERSIST k", ":1\r\n");
     } else {
-        evict_at(&scene, scene.b);
+        lose_at(&scene, scene.b);
     }
     SAYS(scene.sim, scene.a, "HSET k new 1", ":1\r\n");
     cr_assert(copy_at(&scene, scene.b, "k").count == fields + 1);
+    cr_assert(sim_sets(scene.sim, scene.b)->status.diverged == !is_expired);
+    sim_sets(scene.sim, scene.b)->status.diverged = 0;
     sim_heal(scene.sim);
     finish(&scene);
 }
@@ -307,7 +319,6 @@ CASE(ring_types, an_owner_that_lost_a_hash_acknowledges_only_the_whole)
     write_after_loss(LARGE, true);
 }
 
-/* The old fields are unfenced, so they would merge into any later hash. */
 CASE(ring_types, fields_from_before_a_lost_eviction_do_not_return)
 {
     struct scene scene = scene_of(&SLOPPY, 3, 7, NULL);
@@ -317,8 +328,8 @@ CASE(ring_types, fields_from_before_a_lost_eviction_do_not_return)
     SAYS(scene.sim, scene.a, "KULA.QUORUM W 2", "+OK\r\n");
     (void)sim_run_for(scene.sim, 20); /* until the copy has arrived */
     isolate(&scene, 1u << scene.b, DETECTED_MS);
-    cr_assert(copy_at(&scene, scene.b, "k").has_overlay);
-    evict_at(&scene, scene.a);
+    cr_assert(copy_at(&scene, scene.b, "k").count == 1);
+    evict_at_primary(&scene);
     SAYS(scene.sim, scene.a, "HSET k new 1", ":1\r\n");
     sim_heal(scene.sim);
     is_equal(scene.sim, 3);
@@ -326,14 +337,13 @@ CASE(ring_types, fields_from_before_a_lost_eviction_do_not_return)
     sim_free(scene.sim);
 }
 
-/* The new field is unfenced, so it would merge into the old hash. */
-CASE(ring_types, an_unfenced_write_does_not_revive_an_evicted_hash)
+CASE(ring_types, a_write_with_a_small_w_does_not_revive_an_evicted_hash)
 {
     struct scene scene = scene_of(&SLOPPY, 3, 7, NULL);
 
     SAYS(scene.sim, scene.a, "HSET k old 1", ":1\r\n");
     isolate(&scene, 1u << scene.b, DETECTED_MS);
-    evict_at(&scene, scene.a);
+    evict_at_primary(&scene);
     SAYS(scene.sim, scene.a, "KULA.QUORUM W 1", "+OK\r\n");
     SAYS(scene.sim, scene.a, "HSET k new 1", ":1\r\n");
     sim_heal(scene.sim);

@@ -248,6 +248,20 @@ owner_may_lose(const struct owner *node, enum restart how)
     return is_orderly || others + 1 < node->world->options.quorum;
 }
 
+void
+owner_damage(struct owner *node)
+{
+    struct world *world = node->world;
+
+    world_trace(node, "loses a key");
+    world->has_lost_too_much |= !owner_may_lose(node, RESTART_DAMAGED);
+    world->has_lost_any = node->has_lost = true;
+    node->has_handed_over = false;
+    node->keys.version[world_random(world, KEYS)] = 0;
+    rset_damage(node->set);
+    check_owner(node);
+}
+
 static void
 keep_records(struct owner *node, size_t count)
 {

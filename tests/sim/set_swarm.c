@@ -117,6 +117,10 @@ restart(struct owner *node, const struct plan *plan)
     if (!(plan->restarts & 1U << how) ||
         !(plan->may_lose_too_much || owner_may_lose(node, how)))
         how = RESTART_CRASH;
+    if (how == RESTART_DAMAGED && world_random(world, 2)) {
+        owner_damage(node);
+        return;
+    }
     owner_stop(node, how);
     if (world_random(world, 2)) owner_start(node);
 }

@@ -138,6 +138,8 @@ struct owner *world_primary(struct world *world);
 
 void owner_start(struct owner *node);
 void owner_stop(struct owner *node, enum restart how);
+/* Lose a key without a restart. */
+void owner_damage(struct owner *node);
 /* Return true if one more owner can lose its data without losing a commit. */
 bool owner_may_lose(const struct owner *node, enum restart how);
 bool owner_sync(struct owner *node);

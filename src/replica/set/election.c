@@ -52,7 +52,7 @@ is_better(const struct rset *set, const struct set_status *a,
     for (uint32_t i = 0; i < set->options.owners; i++) {
         const struct set_status *status = &set->owners[i].status;
 
-        losses += status->may_have_lost ||
+        losses += status->may_have_lost || status->is_damaged ||
                   position_less(status->position, status->floor);
     }
     if (a->is_damaged != b->is_damaged && losses < set->options.quorum)

@@ -171,6 +171,22 @@ rset_fork(struct rset *set)
     advance(set);
 }
 
+void
+rset_damage(struct rset *set)
+{
+    struct set_status *own = set->own;
+
+    own->role = own->leader = SET_FOLLOWER;
+    own->is_repairing = own->is_damaged = true;
+    own->is_forked = set->is_receiving = false;
+    own->is_withholding = set->has_provisional;
+    set->repairs++;
+    set_copy_jump(set, own->position);
+    set_copy_save(set);
+    set_peers_restart_streams(set);
+    advance(set);
+}
+
 static bool
 is_peer(const struct rset *set, uint32_t owner)
 {

@@ -263,6 +263,10 @@ void rset_fork(struct rset *set);
 
 /* ---- Repair ---- */
 
+/* The copy has lost a key; not in a callback. A primary steps down. The copy
+ * goes on voting with its position, and needs a repair. */
+void rset_damage(struct rset *set);
+
 /* Send part of the comparison. Keys in it must be the current ones. Returns
  * false if the repair with that owner has ended or was abandoned. */
 bool rset_send_piece(struct rset *set, uint32_t to, struct bytes piece);

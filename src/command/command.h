@@ -333,6 +333,8 @@ struct log_facts {
     _Atomic bool is_reloaded;  /* the next start would load the snapshot */
     _Atomic bool was_flushed;  /* since the last save began */
     _Atomic bool saves_at_exit;
+    /* The log of a follower that this node's writes need refuses them. */
+    _Atomic bool follower_refuses, follower_refuses_growth;
 };
 
 struct slowlog;

@@ -276,8 +276,11 @@ passes_log(struct cmd_call *call)
         return false;
     }
     if (LIKELY(log == NULL) ||
-        LIKELY(log_may_write(log) && room_of(call, log) != LOG_ROOM_NONE &&
-               (log_may_grow(log) || !(call->spec->flags & CMD_DENYOOM))) ||
+        LIKELY(log_may_write(log) && !atomic_load(&facts->follower_refuses) &&
+               room_of(call, log) != LOG_ROOM_NONE &&
+               ((log_may_grow(log) &&
+                 !atomic_load(&facts->follower_refuses_growth)) ||
+                !(call->spec->flags & CMD_DENYOOM))) ||
         atomic_load(&facts->is_on_demand) || !is_disk_in_the_way(call)) {
         return true;
     }

@@ -480,6 +480,23 @@ follow(struct worker *worker, const struct log *log)
         save_end(worker->env, false);
 }
 
+/* `full_log` is NULL unless this node's log refuses writes. */
+static void
+pass_on_disk(const struct worker *worker, const struct log *full_log)
+{
+    struct log_facts *facts = &worker->node->shared.log_facts;
+    struct sets *sets = worker->node->ring->sets;
+    enum rset_disk needed = sets_needed_disk(sets), own = RSET_DISK_FREE;
+
+    if (full_log != NULL)
+        own = log_may_write(full_log) ? RSET_DISK_NO_GROWTH : RSET_DISK_FULL;
+    sets_note_disk(sets, own, time_of(worker));
+    if (facts->follower_refuses != (needed == RSET_DISK_FULL))
+        facts->follower_refuses = needed == RSET_DISK_FULL;
+    if (facts->follower_refuses_growth != (needed != RSET_DISK_FREE))
+        facts->follower_refuses_growth = needed != RSET_DISK_FREE;
+}
+
 /* In a ring others are to execute the writes of a node whose disk is full, and
  * its copies stay as they are. */
 static void
@@ -491,6 +508,7 @@ note_disk(struct worker *worker, const struct log *log)
                                     SETTING_STOP_WRITES_ON_BGSAVE_ERROR) != 0;
     bool is_hindered = is_asked && (!log_may_write(log) || !log_may_grow(log));
 
+    if (ring->sets != NULL) pass_on_disk(worker, is_hindered ? log : NULL);
     if (LIKELY(ring->is_hindered == is_hindered)) return;
     ring->is_hindered = is_hindered;
     ring_enter(worker, NULL);

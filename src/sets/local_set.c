@@ -317,6 +317,7 @@ local_set_refresh(struct local_set *local)
         local->removed |= 1U << i;
         rset_remove(local->log, i);
     }
+    rset_note_disk(local->log, sets->disk);
     rset_prefer(local->log, rank_in(local));
     if (sets->is_stopping) {
         rset_stop(local->log);
@@ -370,6 +371,13 @@ local_set_may_write(const struct local_set *local)
 {
     return rset_may_append(local->log) && !local->is_handed_over &&
            rset_info(local->log).is_established;
+}
+
+bool
+local_set_lacks_space(const struct local_set *local)
+{
+    return local->sets->disk != RSET_DISK_FREE ||
+           rset_needed_disk(local->log) != RSET_DISK_FREE;
 }
 
 bool

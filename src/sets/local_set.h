@@ -48,6 +48,8 @@ bool local_set_is_settled(const struct local_set *local);
 
 /* Return true at a primary that may execute a write now. */
 bool local_set_may_write(const struct local_set *local);
+/* At the primary: return true if a disk that commits need is nearly full. */
+bool local_set_lacks_space(const struct local_set *local);
 /* Return true if the copy has left the log, and so expires and evicts its keys
  * without entries. */
 bool local_set_drops_alone(const struct local_set *local);

@@ -238,8 +238,22 @@ serve_peer(struct sets *sets, struct sets_peer *peer)
 }
 
 static void
+find_needed_disk(struct sets *sets)
+{
+    enum rset_disk worst = RSET_DISK_FREE;
+    const struct local_set *local;
+
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
+        if (!local->is_handed_over && rset_needed_disk(local->log) > worst)
+            worst = rset_needed_disk(local->log);
+    }
+    atomic_store_explicit(&sets->needed_disk, worst, memory_order_relaxed);
+}
+
+static void
 follow_log(struct sets *sets)
 {
+    find_needed_disk(sets);
     if (durable_poll(sets)) guard_note_progress(sets);
     directory_set_mute(
         sets, durable_is_saving(sets) && sets->durable->barrier != 0 &&

@@ -161,6 +161,7 @@ struct sets {
     uint64_t repair_rate;
     int64_t lag_ms; /* when lag.c samples next */
     bool may_lead, is_at_home, is_stopping;
+    _Atomic enum rset_disk disk, needed_disk; /* see storage.h */
     bool has_bad_piece;
     bool is_mute;       /* it has long been waiting for its disk */
     bool has_saved_run; /* see sets_config */

@@ -67,6 +67,26 @@ sets_close_log(struct sets *sets, struct sets_time time)
     guard_leave(sets);
 }
 
+void
+sets_note_disk(struct sets *sets, enum rset_disk disk, struct sets_time time)
+{
+    struct local_set *local;
+
+    if (sets->disk == disk) return;
+    guard_enter(sets, time);
+    sets->disk = disk;
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));)
+        rset_note_disk(local->log, disk);
+    guard_note_progress(sets);
+    guard_leave(sets);
+}
+
+enum rset_disk
+sets_needed_disk(const struct sets *sets)
+{
+    return atomic_load_explicit(&sets->needed_disk, memory_order_relaxed);
+}
+
 bool
 sets_have_log(const struct sets *sets)
 {

@@ -8,6 +8,7 @@
 
 #include "log/log.h"
 #include "persist/set_recovery.h"
+#include "replica/set/set.h"
 #include "sets/sets.h"
 
 /* Keep the sets in `log`, which is borrowed and has had no task yet. Takes
@@ -22,6 +23,11 @@ void sets_note_log_filled(struct sets *sets, const struct log *log,
                           struct sets_time time);
 /* Go on without the log. No later run trusts it. */
 void sets_close_log(struct sets *sets, struct sets_time time);
+/* Say what this node's commit log still takes. */
+void sets_note_disk(struct sets *sets, enum rset_disk disk,
+                    struct sets_time time);
+/* The same for the worst follower that this node's primaries need. No lock. */
+enum rset_disk sets_needed_disk(const struct sets *sets);
 bool sets_have_log(const struct sets *sets);
 /* A lone node changes its keys without entries. */
 void sets_note_alone(struct sets *sets, bool is_alone, struct sets_time time);

@@ -305,7 +305,7 @@ CASE(log_stories, a_node_whose_disk_is_full_holds_up_nobody)
         }
     }
     cr_expect(failed < 10, "%u writes failed", failed);
-    REFUSES(sim, 1, "SET k v", "-MISCONF ");
+    SAYS(sim, 1, "SET k v", "+OK\r\n"); /* the others store it */
     SAYS(sim, 1, "PING", "+PONG\r\n");
     for (i = 0; i < 50; i++) {
         (void)snprintf(line, sizeof(line), "STRLEN key:%u", i);
@@ -342,8 +342,13 @@ CASE(log_stories, nodes_whose_disks_are_full_serve_what_they_have)
                        value);
         (void)sim_call(sim, round % 3, line);
     }
-    for (k = 0; k < 3; k++)
+    for (k = 0; k < 3; k++) {
+        struct log_stats stats;
+
         REFUSES(sim, k, "SET k v", "-MISCONF");
+        log_stats(sim_log(sim, k), &stats);
+        cr_expect(eq(u64, stats.missed, 0));
+    }
     for (i = 0; i < 20; i++) {
         char reply[32], text[16];
 
@@ -358,7 +363,7 @@ CASE(log_stories, nodes_whose_disks_are_full_serve_what_they_have)
 }
 
 /* Cleaning needs what there is left, and others go on meanwhile. */
-CASE(log_stories, tenures_leave_a_full_disk_what_it_has_left)
+CASE(log_stories, entries_leave_a_full_disk_what_it_has_left)
 {
     struct sim *sim = ring_with_logs(&STRICT, 3, 413, &QUICK);
     char line[600], value[500];
@@ -367,18 +372,16 @@ CASE(log_stories, tenures_leave_a_full_disk_what_it_has_left)
 
     memset(value, 'v', sizeof(value));
     sim_disk(sim, 1)->errors[LOG_TASK_MAKE] = ENOSPC;
-    for (i = 0; log_may_write(sim_log(sim, 1)); i++) {
+    for (i = 0; log_may_grow(sim_log(sim, 1)); i++) {
         (void)snprintf(line, sizeof(line), "SET fill:%u %.*s", i % 20, 480,
                        value);
         (void)sim_call(sim, 0, line);
     }
     (void)sim_run_for(sim, 5000);
     log_stats(sim_log(sim, 1), &before);
-    for (i = 0; i < 6; i++) {
-        sim_pause(sim, i % 2 * 2, sim_now_ms(sim) + 10 * 1000);
-        (void)sim_run_for(sim, 60 * 1000);
-        set_keys(sim, 0, 50, "new");
-    }
+    for (i = 0; i < 30; i++)
+        set_keys(sim, i % 3, 50, "new");
+    has_keys(sim, 1, 50, "new");
     log_stats(sim_log(sim, 1), &after);
     cr_expect(eq(u64, after.missed, 0));
     cr_expect(eq(u64, after.appended, before.appended));

@@ -122,7 +122,7 @@ run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
     plan = plan_read(coord, local, info.holds_tenure);
     if (!info.is_whole || info.seal.index != 0 ||
         (!info.holds_tenure && info.primary != RSET_NO_OWNER &&
-         coord_now(coord) < local->primary_reads_ms))
+         (info.may_lag || coord_now(coord) < local->primary_reads_ms)))
         return false;
     if (!plan.is_local && (info.primary == RSET_NO_OWNER ||
                            !reaches(coord, local->set, plan.copies)))

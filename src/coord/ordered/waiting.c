@@ -26,7 +26,7 @@ can_complete(const struct op *op, const struct rset_info *info)
 {
     if (op->set.tenure != 0)
         return info->holds_tenure && info->tenure == op->set.tenure;
-    return info->is_whole && info->primary != RSET_NO_OWNER;
+    return info->is_whole && !info->may_lag && info->primary != RSET_NO_OWNER;
 }
 
 struct outcome

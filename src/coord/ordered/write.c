@@ -1,6 +1,7 @@
 /*
  * Every reply of a write is logged with an entry, even an error. A later write
- * of the connection relies on that entry, and so does a resend.
+ * of the connection relies on that entry, and so does a resend. Only a first
+ * attempt that a full disk refuses is not, since that would fill it further.
  */
 #include "coord/ordered/write.h"
 
@@ -196,6 +197,11 @@ run_admitted(struct coord *coord, struct cmd_call *call,
     struct op *op = coord->op;
 
     if (!local_set_may_write(local)) return outcome_wait(op, HOLD_MS);
+    if (is_refused && op->set.request.since == 0 && !op->set.must_cancel &&
+        local_set_lacks_space(local)) {
+        execute_take_reply(op, call, coord->ordered.reply_start);
+        return verdict_apply(coord, op, SET_NOT_RUN);
+    }
     coord->ordered.local = local;
     coord->ordered.has_appended = false;
     coord->ordered.changes.used = 0;

@@ -117,6 +117,7 @@ rset_follower(const struct rset *set, uint32_t owner)
     return (struct rset_follower){
         .acknowledged = acknowledged(set, owner),
         .keeps_up = follower->is_reachable && follower->is_heard &&
+                    !(set->spared >> owner & 1) &&
                     set_status_is_whole(&follower->status),
     };
 }

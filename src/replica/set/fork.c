@@ -11,20 +11,20 @@ is_present(const struct set_owner *owner)
     return owner->is_reachable && owner->is_heard;
 }
 
-bool
-set_fork_is_stalled(const struct rset *set)
+uint32_t
+set_fork_able_owners(const struct rset *set)
 {
     uint32_t able = 0;
 
-    if (set->own->role != SET_PRIMARY) return false;
     for (uint32_t i = 0; i < set->options.owners; i++) {
         const struct set_owner *owner = &set->owners[i];
 
-        able += is_present(owner) && !owner->status.may_have_lost &&
-                !owner->status.is_repairing &&
-                set_copy_continues(set, owner->status.position);
+        if (is_present(owner) && !owner->status.may_have_lost &&
+            !owner->status.is_repairing &&
+            set_copy_continues(set, owner->status.position))
+            able |= 1U << i;
     }
-    return able < set->options.quorum;
+    return able;
 }
 
 static bool

@@ -54,7 +54,7 @@ set_peers_has_news(const struct rset *set, uint32_t to)
         told->role != own->role || told->leader != own->leader ||
         told->may_have_lost != own->may_have_lost ||
         told->is_repairing != own->is_repairing ||
-        told->is_damaged != own->is_damaged ||
+        told->is_damaged != own->is_damaged || told->disk != own->disk ||
         told->is_stopping != own->is_stopping ||
         told->is_forked != own->is_forked ||
         told->is_withholding != own->is_withholding ||

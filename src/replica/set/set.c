@@ -45,7 +45,16 @@ advance(struct rset *set)
 {
     set_follow_recover(set);
     set_election_advance(set);
-    set->is_stalled = set_fork_is_stalled(set);
+    set->is_stalled = false;
+    set->spared = 0;
+    set->needed_disk = RSET_DISK_FREE;
+    if (set->own->role == SET_PRIMARY) {
+        uint32_t able = set_fork_able_owners(set);
+
+        set->is_stalled =
+            (uint32_t)__builtin_popcount(able) < set->options.quorum;
+        set_stream_spare(set, able);
+    }
     set_commit_advance(set);
     report_change(set);
 }
@@ -129,6 +138,20 @@ rset_prefer(struct rset *set, enum rset_rank rank)
 {
     set->rank = rank;
     advance(set);
+}
+
+void
+rset_note_disk(struct rset *set, enum rset_disk disk)
+{
+    if (set->own->disk == disk) return;
+    set->own->disk = (uint8_t)disk;
+    advance(set);
+}
+
+enum rset_disk
+rset_needed_disk(const struct rset *set)
+{
+    return set->needed_disk;
 }
 
 void
@@ -420,6 +443,7 @@ rset_info(const struct rset *set)
         .seal = set->sessions.seal,
         .may_have_lost = own->may_have_lost,
         .is_repairing = own->is_repairing,
+        .may_lag = own->disk != RSET_DISK_FREE && own->role != SET_PRIMARY,
         .is_whole = set_status_is_whole(own),
         .repairs = set->repairs,
         .later_run = set->later_run,

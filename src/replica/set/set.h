@@ -121,6 +121,14 @@ enum rset_rank { RSET_ANY, RSET_PREFERRED, RSET_FIRST_CHOICE };
 
 /* An owner that has caught up replaces a primary of a lower rank. */
 void rset_prefer(struct rset *set, enum rset_rank rank);
+
+/* What an owner's commit log still takes. */
+enum rset_disk { RSET_DISK_FREE, RSET_DISK_NO_GROWTH, RSET_DISK_FULL };
+
+/* A follower that is short of space gets entries only while commits need it. */
+void rset_note_disk(struct rset *set, enum rset_disk disk);
+/* At the primary: the worst among the followers that commits need. */
+enum rset_disk rset_needed_disk(const struct rset *set);
 /* Drop committed entries until the backlog has at most this size. */
 void rset_trim(struct rset *set, size_t backlog_bytes);
 /* The failure detector's verdict. It affects progress, never safety. */
@@ -293,6 +301,7 @@ struct rset_info {
     struct position seal; /* zero if the log has none */
     bool may_have_lost;
     bool is_repairing;
+    bool may_lag;  /* the primary may be holding back entries from it */
     bool is_whole; /* a prefix of the log, with all that it has acknowledged */
     uint64_t repairs;
     /* If not 0, others know this later run of ours and ignore us. The host must
@@ -307,7 +316,7 @@ struct rset_info rset_info(const struct rset *set);
 /* Another owner, as the primary sees it. */
 struct rset_follower {
     uint64_t acknowledged; /* an index */
-    bool keeps_up;         /* it is reachable and has a whole copy */
+    bool keeps_up;         /* it is reachable, whole and gets entries */
 };
 
 struct rset_follower rset_follower(const struct rset *set, uint32_t owner);

@@ -47,6 +47,10 @@ struct rset {
     uint64_t later_run;
     uint64_t first_index; /* at a primary: that of its tenure's first entry */
 
+    /* At a primary; see rset_note_disk(). */
+    uint32_t spared; /* followers that get no entries */
+    enum rset_disk needed_disk;
+
     bool has_provisional; /* see rset_withhold() */
     bool is_stalled;      /* a primary that has no commit quorum to send to */
 
@@ -166,10 +170,13 @@ bool set_election_is_yielding(const struct rset *set);
 
 /* ---- fork.c: what happens without a quorum ---- */
 
-bool set_fork_is_stalled(const struct rset *set);
+/* At the primary: the owners that can follow its backlog and acknowledge it. */
+uint32_t set_fork_able_owners(const struct rset *set);
 
 /* ---- stream.c: the primary's side of replication and repair ---- */
 
+/* Decide which followers are spared because their disks are full. */
+void set_stream_spare(struct rset *set, uint32_t able);
 void set_stream_flush(struct rset *set, uint32_t to, size_t budget);
 bool set_stream_is_repairing(const struct rset *set, uint32_t follower);
 /* Send a piece or the end of a repair. Returns false if there is no repair. */

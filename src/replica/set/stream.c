@@ -115,9 +115,51 @@ send_entries(struct rset *set, uint32_t to, size_t budget)
     buf_deinit(&body);
 }
 
+/* Return the one of these owners that is furthest behind. */
+static uint32_t
+last_of(const struct rset *set, uint32_t owners)
+{
+    uint32_t last = (uint32_t)__builtin_ctz(owners);
+
+    for (uint32_t i = last + 1; i < set->options.owners; i++) {
+        if ((owners >> i & 1) &&
+            position_less(set->owners[i].status.position,
+                          set->owners[last].status.position))
+            last = i;
+    }
+    return last;
+}
+
+/* Entries would use up the space that a follower needs for compaction. */
+void
+set_stream_spare(struct rset *set, uint32_t able)
+{
+    uint32_t full = 0;
+
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        if (i != set->options.self && set->owners[i].is_reachable &&
+            set->owners[i].status.disk != RSET_DISK_FREE)
+            full |= 1U << i;
+    }
+    while (full != 0) {
+        uint32_t follower = last_of(set, full), bit = 1U << follower;
+        struct set_owner *owner = &set->owners[follower];
+
+        full &= ~bit;
+        if ((uint32_t)__builtin_popcount(able & ~bit) >= set->options.quorum) {
+            able &= ~bit;
+            set->spared |= bit;
+            owner->stream.state = STREAM_NONE;
+        } else if (owner->status.disk > set->needed_disk) {
+            set->needed_disk = (enum rset_disk)owner->status.disk;
+        }
+    }
+}
+
 void
 set_stream_flush(struct rset *set, uint32_t to, size_t budget)
 {
+    if (set->spared >> to & 1) return;
     choose(set, to);
     if (set->owners[to].stream.state != STREAM_PROBING)
         send_entries(set, to, budget);

@@ -650,19 +650,27 @@ CASE(ring_types, an_owner_that_lacks_a_large_hash_survives_its_primary)
     finish(&scene);
 }
 
-/* Its log then has some pieces of the new value, after the old value. */
+/* It then has some pieces of the new value, and the old value. A restart has
+ * emptied the others' backlogs. */
 CASE(ring_types, an_owner_loses_power_while_it_fetches)
 {
     struct scene scene = scene_of(&SLOPPY, 3, 17, &QUICK);
     struct sim *sim = scene.sim;
-    uint64_t logged;
+    uint64_t received;
 
     fill(&scene, "k", SMALL);
     isolate(&scene, 1u << scene.c, DETECTED_MS);
     fill(&scene, "k", LARGE);
-    logged = log_position(sim_log(sim, scene.c));
+    for (uint32_t i = 0; i < 2; i++) {
+        sim_crash(sim, i == 0 ? scene.a : scene.b, false);
+        sim_start(sim, i == 0 ? scene.a : scene.b);
+    }
+    sim_set_setting(sim, SETTING_TRANSFER_RATE, "1mb");
+    (void)sim_run_for(sim, DETECTED_MS);
+    received = sim_sets(sim, scene.c)->status.received_bytes;
     sim_heal(sim);
-    while (log_synced(sim_log(sim, scene.c)) < logged + 100 * 1000) {
+    while (sim_sets(sim, scene.c)->status.received_bytes <
+           received + 100 * 1000) {
         (void)sim_run_for(sim, 1);
         cr_assert(copy_at(&scene, scene.c, "k").count == SMALL);
     }

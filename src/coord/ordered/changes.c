@@ -1,5 +1,6 @@
 #include "coord/ordered/changes.h"
 
+#include "base/err.h"
 #include "command/branch_format.h"
 #include "command/gates.h"
 #include "coord/capture.h"
@@ -8,6 +9,8 @@
 #include "sets/local_set.h"
 
 #include <stdlib.h>
+
+enum { RECORD_EXTRA_BYTES = 128 }; /* usually enough for all other fields */
 
 static void
 note_key(struct coord *coord, const struct store_key *keys, uint32_t at)
@@ -90,6 +93,9 @@ put_key(struct coord *coord, const struct cmd_call *call,
         return changes_put_key(out, coord->ordered.store, key->slot, key->hash);
     if (record_is_collection(&sight.record))
         capture_record(coord, key->hash, &sight.record);
+    if (buf_reserve(out, sight.record.value.size + key->name.size +
+                             RECORD_EXTRA_BYTES) != ERR_OK)
+        return false;
     record_write(out, &sight.record);
     return true;
 }

@@ -14,7 +14,7 @@ void write_changes_begin(struct coord *coord, const struct cmd_call *call,
                          bool is_provisional);
 /* The command has gained its last key. */
 void write_changes_extend(struct coord *coord, const struct cmd_call *call);
-/* Return false if a changed value could not be read. */
+/* Return false if a changed value could not be read, or memory ran out. */
 bool write_changes_end(struct coord *coord, const struct cmd_call *call);
 
 /* Return false, with an error as the reply, if memory or the commit log has no

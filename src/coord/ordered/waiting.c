@@ -7,7 +7,8 @@
 
 enum {
     OVERDUE_MS = 50,
-    TIMEOUTS_MAX = 30, /* that a flapping ring can add up to */
+    SLOW_BYTES = 256 * 1024, /* of entries, which may take long to send */
+    TIMEOUTS_MAX = 30,       /* that a flapping ring can add up to */
 };
 
 static struct outcome
@@ -60,6 +61,10 @@ waiting_poll(struct coord *coord, struct op *op)
     info = rset_info(local->log);
     if (outcome == RSET_SUPERSEDED || !can_complete(op, &info))
         return verdict_apply(coord, op, SET_IN_DOUBT);
+    if (info.backlog_bytes > SLOW_BYTES && info.is_established &&
+        info.commit < set->ticket.index &&
+        rset_outage(local->log).acting == RSET_NO_OWNER)
+        set->delayed_ms = coord_now(coord);
     was_overdue = set->read.is_overdue;
     set->read.is_overdue =
         coord_wall(coord) - (int64_t)(op->began_us / 1000) > OVERDUE_MS;

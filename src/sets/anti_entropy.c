@@ -45,6 +45,7 @@ send_to(const struct local_set *local, uint32_t member, uint64_t id,
     struct buf *out = &local->sets->changes;
 
     out->used = 0;
+    wire_put_u8(out, CHECK_DIGEST);
     wire_put_varint(out, id);
     wire_put_varint(out, first);
     if (digest != NULL) wire_put_u64(out, *digest);

@@ -19,6 +19,8 @@ src_libkula_a_SOURCES += \
 	src/sets/lag.h \
 	src/sets/local_set.c \
 	src/sets/local_set.h \
+	src/sets/reads.c \
+	src/sets/reads.h \
 	src/sets/recovered.c \
 	src/sets/recovered.h \
 	src/sets/repairs.c \

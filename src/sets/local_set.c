@@ -5,6 +5,7 @@
 #include "sets/anti_entropy.h"
 #include "sets/durable.h"
 #include "sets/guard.h"
+#include "sets/reads.h"
 
 #include <stdio.h>
 
@@ -124,8 +125,13 @@ static void
 on_check(void *context, uint32_t from, struct bytes check)
 {
     struct local_set *local = context;
+    struct wire_reader reader = wire_reader(check);
+    uint8_t kind = wire_u8(&reader);
+    struct bytes message = wire_rest(&reader);
 
-    if (!anti_entropy_receive(local, from, check))
+    if (reader.is_bad || kind > CHECK_READS ||
+        !(kind == CHECK_DIGEST ? anti_entropy_receive(local, from, message)
+                               : reads_receive(local, message)))
         local->sets->has_bad_piece = true;
 }
 
@@ -268,6 +274,7 @@ local_set_free(struct local_set *local)
     end_log(local);
     guard_note_progress(local->sets);
     buf_deinit(&local->idle);
+    buf_deinit(&local->reads);
     mem_free(local->slots);
     mem_free(local);
 }

@@ -15,6 +15,7 @@
 #include "sets/handover.h"
 #include "sets/lag.h"
 #include "sets/local_set.h"
+#include "sets/reads.h"
 #include "sets/repairs.h"
 #include "sets/scrub.h"
 #include "sets/summary.h"
@@ -283,6 +284,7 @@ sets_turn(struct sets *sets, struct sets_time time)
     directory_read(sets);
     sets->deadline_ms = handover_advance(sets);
     call_again(sets, sets_handoff_turn(sets));
+    call_again(sets, reads_report(sets));
     guard_commit(sets);
     has_changed = directory_publish(sets);
     sets_lag_sample(sets);

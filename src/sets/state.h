@@ -20,6 +20,9 @@ struct lag_probe {
     int64_t took_ms; /* for the position before */
 };
 
+/* The first byte of a message through rset_send_check(). */
+enum check_kind { CHECK_DIGEST, CHECK_READS };
+
 /* How far the copies of a set have been compared; see anti_entropy.h. */
 struct comparison {
     bool is_complete; /* in this node's present round */
@@ -53,6 +56,7 @@ struct local_set {
     bool is_handed_over; /* its successors run here, and have the keys */
     int64_t primary_reads_ms; /* see LOCAL_SET_ONE_OF_MANY */
     struct comparison comparison;
+    struct buf reads; /* a report that has not been sent; see reads.h */
 
     /* Without a quorum. */
     bool has_provisional; /* one of its slots is not clean */
@@ -183,6 +187,7 @@ struct sets {
     uint64_t entries_sent, entries_applied;
 
     uint64_t last_question; /* anti_entropy.c */
+    int64_t report_ms;      /* reads.c; 0: no report waits */
 
     /* scrub.c */
     uint32_t scrub_slot;

@@ -5,6 +5,7 @@
 #include "sets/durable.h"
 #include "sets/guard.h"
 #include "sets/local_set.h"
+#include "sets/reads.h"
 
 enum {
     HORIZON_MS = 5000,
@@ -111,11 +112,26 @@ end_dropping(void *context)
     guard_leave(sets);
 }
 
+static void
+note_read(void *context, uint32_t slot, uint64_t hash)
+{
+    struct sets *sets = context;
+    struct local_set *local =
+        guard_hold() == GUARD_HELD ? local_of_slot(sets, slot) : NULL;
+
+    if (local != NULL && sets->primaries[slot] % RING_NUMBERS != sets->self)
+        reads_note(local, slot, hash);
+}
+
 void
 sets_upkeep_attach(struct sets *sets)
 {
-    sets->order = (struct store_order){begin_dropping, may_drop, note_dropped,
-                                       end_dropping,   sets,     NULL};
+    sets->order = (struct store_order){.begin = begin_dropping,
+                                       .may_drop = may_drop,
+                                       .dropped = note_dropped,
+                                       .end = end_dropping,
+                                       .read = note_read,
+                                       .self = sets};
     store_set_order(sets->config.store, &sets->order);
 }
 

@@ -47,4 +47,14 @@ order_note_dropped(const struct store *store, uint32_t slot, uint64_t hash,
     if (order != NULL) order->dropped(order->self, slot, hash, why);
 }
 
+static inline void
+order_note_read(const struct store *store, const struct store_key *key)
+{
+    const struct store_order *order = order_of_store(store);
+
+    if (order != NULL && store->evictor.policy != POLICY_NOEVICTION &&
+        store->evictor.max_bytes != 0)
+        order->read(order->self, key->slot, key->hash);
+}
+
 #endif

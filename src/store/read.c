@@ -7,6 +7,7 @@
 #include "store/fetch.h"
 #include "store/heat.h"
 #include "store/lookup.h"
+#include "store/order.h"
 #include "store/replicate.h"
 #include "store/slot.h"
 #include "store/store.h"
@@ -31,6 +32,7 @@ store_get(struct store *store, const struct store_key *key,
         object = place_object(found.place);
         if (object_is_hidden(object, wall_ms)) return NULL;
     }
+    if (!(touch & STORE_NO_TOUCH)) order_note_read(store, key);
     if (!object_is_readable(object)) {
         if (!(touch & STORE_NO_TOUCH) && !object_is_external(object))
             heat_touch(store, found.place);
@@ -133,13 +135,11 @@ store_usage(struct store *store, const struct object *object)
            (object_total_bytes(object) - object_bytes(object));
 }
 
-uint64_t
-store_read_version(struct store *store, uint32_t slot, uint64_t hash)
+void
+store_note_read(struct store *store, uint32_t slot, uint64_t hash)
 {
     struct found found = lookup_by_hash(store, slot, hash);
 
-    if (found.place.bucket == NULL) return 0;
-    if (place_heat(found.place) != HEAT_TOMBSTONE)
+    if (found.place.bucket != NULL && heat_of(found.place) <= HEAT_TOP)
         heat_touch(store, found.place);
-    return object_version(place_object(found.place));
 }

@@ -177,6 +177,8 @@ struct store_order {
     void (*dropped)(void *self, uint32_t slot, uint64_t hash,
                     enum store_drop why);
     void (*end)(void *self);
+    /* A client has read a key that may be evicted. The slot is locked. */
+    void (*read)(void *self, uint32_t slot, uint64_t hash);
     void *self;
     /* Optional: overwrite_key() is about to replace this key's value. */
     void (*replacing)(void *self, const struct store_key *key);
@@ -191,8 +193,8 @@ void store_set_evict_hooks(struct store *store,
  * tombstone. Return true if it was dropped. */
 bool store_evict(struct store *store, uint32_t slot, uint64_t hash,
                  struct stamp newest, int64_t wall_ms);
-/* Count a read that another node served. Return the key's version, or 0. */
-uint64_t store_read_version(struct store *store, uint32_t slot, uint64_t hash);
+/* Count a read that another node served. */
+void store_note_read(struct store *store, uint32_t slot, uint64_t hash);
 /* Evicted-through: an absent key may have been evicted at a version up to this.
  */
 struct stamp store_evicted(const struct store *store, uint32_t slot);

@@ -176,6 +176,19 @@ CASE(ring_evict, hot_keys_survive_on_every_primary)
     finish(&cache);
 }
 
+CASE(ring_evict, keys_that_are_read_only_on_a_follower_survive)
+{
+    struct cache cache = cache_of(3, POLICY_ALLKEYS_LRU);
+    uint32_t follower = (primary_of(cache.sim, 0, 3, "key:0") + 1) % 3;
+
+    set_keys(cache.sim, 0, KEPT_KEYS, "hot");
+    for (uint32_t i = 0; i < 20; i++) {
+        has_keys(cache.sim, follower, KEPT_KEYS, "hot");
+        accepts(&cache, 4000, LIMIT / 5);
+    }
+    finish(&cache);
+}
+
 /* While owners change, a primary may be asked for more than it leads. */
 CASE(ring_evict, one_large_request_of_a_peer_spares_the_hot_keys)
 {
@@ -186,10 +199,9 @@ CASE(ring_evict, one_large_request_of_a_peer_spares_the_hot_keys)
     accepts(&cache, 2000, LIMIT / 8);
     for (i = 0; i < 15; i++)
         has_keys(cache.sim, i % 3, KEPT_KEYS, "hot");
-    for (i = 0; i < cache.nodes; i++) {
-        cr_assert(store_evict_bytes(sim_store(cache.sim, i), LIMIT, NULL, NULL,
-                                    sim_wall_ms(cache.sim, i)) > 0);
-    }
+    i = primary_of(cache.sim, 0, 3, "key:0"); /* three nodes have one set */
+    cr_assert(store_evict_bytes(sim_store(cache.sim, i), LIMIT, NULL, NULL,
+                                sim_wall_ms(cache.sim, i)) > 0);
     (void)sim_run_for(cache.sim, 100);
     has_keys(cache.sim, 1, KEPT_KEYS, "hot");
     is_equal(cache.sim, cache.nodes);
@@ -282,25 +294,23 @@ CASE(ring_evict, tombstones_of_a_volatile_policy_do_not_fill_the_memory)
 /* Two owners missed the key, and have since evicted newer ones. */
 CASE(ring_evict, a_volatile_policy_never_takes_a_lasting_key_for_evicted)
 {
-    struct cache cache = cache_of(3, POLICY_VOLATILE_LRU);
-    struct store_key key =
-        store_key(sim_store(cache.sim, 0), 0, BYTES_LIT("k"));
-    uint32_t owners[3], i;
+    struct cache cache = cache_of(5, POLICY_VOLATILE_LRU);
+    struct sim *sim = cache.sim;
+    uint32_t owners[3], others, side;
 
-    owners_of(cache.sim, 3, "k", owners);
-    SAYS(cache.sim, 0, "SET k lasting", "+OK\r\n");
-    (void)sim_run_for(cache.sim, 100);
-    for (i = 0; i < 2; i++) {
-        struct store *store = sim_store(cache.sim, owners[i]);
-
-        cr_assert(store_evict(store, key.slot, key.hash,
-                              store_clock(store, key.slot),
-                              sim_wall_ms(cache.sim, 0)));
-    }
-    (void)sim_run_for(cache.sim, ROUNDS_MS);
-    is_equal(cache.sim, 3);
-    SAYS(cache.sim, owners[0], "GET k", "$7\r\nlasting\r\n");
-    sim_free(cache.sim);
+    owners_of(sim, 5, "k", owners);
+    others = ~(1U << owners[0] | 1U << owners[1] | 1U << owners[2]);
+    side = 1U << owners[2] | (others & -others);
+    sim_partition(sim, side, 31 & ~side);
+    SAYS_SOON(sim, owners[2], "SET k lasting", "+OK\r\n");
+    (void)sim_run_for(sim, 1000);
+    SAYS(sim, owners[0], "SET {k}newer v EX 9999", "+OK\r\n");
+    cr_assert(store_evict_bytes(sim_store(sim, owners[0]), MIB, NULL, NULL,
+                                sim_wall_ms(sim, owners[0])) > 0);
+    sim_heal(sim);
+    is_equal(sim, 5);
+    SAYS(sim, owners[0], "GET k", "$7\r\nlasting\r\n");
+    sim_free(sim);
 }
 
 static uint32_t

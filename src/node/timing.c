@@ -2,6 +2,7 @@
 
 #include "coord/coord.h"
 #include "node/inside.h"
+#include "sets/sets.h"
 #include "store/replicate.h"
 
 #include <inttypes.h>
@@ -73,6 +74,9 @@ timing_confirm_time(struct worker *worker, int64_t elapsed_ms)
     if (latest_ms == 0 && ring->confirmed_ms > 0)
         latest_ms = ring->confirmed_ms + elapsed_ms;
     ring->confirmed_ms = latest_ms;
+    if (bus->peer_count > 0 &&
+        sets_status(ring->sets)->confirmed_ms < latest_ms)
+        latest_ms = sets_status(ring->sets)->confirmed_ms;
     store_confirm_time(worker->node->shared.store, latest_ms);
 }
 

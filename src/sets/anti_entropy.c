@@ -37,10 +37,9 @@ digest_from(const struct local_set *local, uint32_t first)
     return digest;
 }
 
-/* Send our answer, or a question if `digest` is NULL. */
 static bool
 send_to(const struct local_set *local, uint32_t member, uint64_t id,
-        uint32_t first, const uint64_t *digest)
+        uint32_t first, uint64_t word)
 {
     struct buf *out = &local->sets->changes;
 
@@ -48,7 +47,7 @@ send_to(const struct local_set *local, uint32_t member, uint64_t id,
     wire_put_u8(out, CHECK_DIGEST);
     wire_put_varint(out, id);
     wire_put_varint(out, first);
-    if (digest != NULL) wire_put_u64(out, *digest);
+    wire_put_u64(out, word);
     return rset_send_check(local->log, member, buf_bytes(out));
 }
 
@@ -60,15 +59,16 @@ anti_entropy_receive(struct local_set *local, uint32_t from,
     struct wire_reader reader = wire_reader(message);
     bool is_answer = rset_info(local->log).holds_tenure;
     uint64_t id = wire_varint(&reader), first = wire_varint(&reader);
-    uint64_t digest = is_answer ? wire_u64(&reader) : 0;
+    uint64_t word = wire_u64(&reader);
 
     if (!wire_is_done(&reader) || first >= local->set->slot_count) return false;
     if (is_answer && id == comparison->id) {
-        comparison->digests[from] = digest;
+        comparison->digests[from] = word;
         comparison->answered |= 1U << from;
     } else if (!is_answer && !local->is_handed_over && !local->is_damaged) {
-        digest = digest_from(local, (uint32_t)first);
-        (void)send_to(local, from, id, (uint32_t)first, &digest);
+        comparison->confirmed_ms = (int64_t)min_u64(word, INT64_MAX);
+        (void)send_to(local, from, id, (uint32_t)first,
+                      digest_from(local, (uint32_t)first));
         comparison->is_complete |=
             step_end(local, (uint32_t)first) == local->set->slot_count;
     }
@@ -155,6 +155,10 @@ end_step(struct local_set *local)
     struct comparison *comparison = &local->comparison;
 
     repair_outvoted(local);
+    if (size_of(comparison->answered) >= local->set->quorum ||
+        size_of(comparison->answered | local->removed) ==
+            local->set->member_count)
+        comparison->confirmed_ms = comparison->asked_wall_ms;
     comparison->id = 0;
     comparison->first = step_end(local, comparison->first);
     if (comparison->first < local->set->slot_count) return;
@@ -173,10 +177,12 @@ begin_step(struct local_set *local)
     comparison->id = ++local->sets->last_question;
     comparison->tenure = rset_info(local->log).tenure;
     comparison->since_ms = local->sets->time.now_ms;
+    comparison->asked_wall_ms = local->sets->time.wall_ms;
     comparison->asked = comparison->answered = 1U << local->self;
     for (uint32_t i = 0; i < local->set->member_count; i++) {
         if (i != local->self &&
-            send_to(local, i, comparison->id, comparison->first, NULL))
+            send_to(local, i, comparison->id, comparison->first,
+                    (uint64_t)comparison->confirmed_ms))
             comparison->asked |= 1U << i;
     }
     if (comparison->asked == comparison->answered) return 0;
@@ -207,6 +213,22 @@ lead(struct local_set *local, bool may_ask)
     return begin_step(local);
 }
 
+/* A copy that has left the log applies no entry before its repair. */
+static void
+publish_confirmed_time(struct sets *sets)
+{
+    const struct local_set *local;
+    int64_t least_ms = INT64_MAX;
+
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
+        if (local->comparison.confirmed_ms < least_ms &&
+            !local->is_handed_over && !rset_outage(local->log).is_detached &&
+            !(local->has_provisional && rset_info(local->log).holds_tenure))
+            least_ms = local->comparison.confirmed_ms;
+    }
+    sets->status.confirmed_ms = least_ms;
+}
+
 /* A round ends when each of this node's sets has been compared. */
 void
 anti_entropy_tick(struct sets *sets)
@@ -221,6 +243,7 @@ anti_entropy_tick(struct sets *sets)
         slots += lead(local, slots < STEP_SLOTS);
         complete += local->comparison.is_complete;
     }
+    publish_confirmed_time(sets);
     if (complete == 0 || complete < present->own_count) return;
     for (uint32_t i = 0; i < present->own_count; i++)
         present->views[present->own[i]].local->comparison.is_complete = false;

@@ -4,7 +4,12 @@
  * The primary sends a question behind its entries, so every member computes its
  * digest at the same position. Questions and answers are:
  *
- *     varint id | varint index of the first slot | in an answer: u64 digest
+ *     varint id | varint index of the first slot | u64 time or digest
+ *
+ * A question's time is when an earlier one was asked that a commit quorum has
+ * answered. No later tenure had begun then, so all entries from before that
+ * time precede the question. A copy may free the hash fields that had expired
+ * by then.
  *
  * The lock must be held.
  */

@@ -160,6 +160,7 @@ struct sets_status {
     _Atomic uint64_t diverged;
     _Atomic uint64_t rounds;       /* of anti-entropy */
     _Atomic int64_t last_round_ms; /* monotonic */
+    _Atomic int64_t confirmed_ms;  /* wall time; it has all earlier entries */
     struct repair_counts repair;
     /* When a peer last failed or was busy, or a generation began; monotonic. */
     _Atomic int64_t disturbed_ms;

@@ -25,7 +25,8 @@ enum check_kind { CHECK_DIGEST, CHECK_READS };
 
 /* How far the copies of a set have been compared; see anti_entropy.h. */
 struct comparison {
-    bool is_complete; /* in this node's present round */
+    bool is_complete;     /* in this node's present round */
+    int64_t confirmed_ms; /* wall time; the copy has all earlier entries */
     /* At the primary. */
     uint64_t id; /* of the open question; 0: none */
     uint64_t tenure;
@@ -33,6 +34,7 @@ struct comparison {
     uint32_t asked, answered; /* members */
     uint64_t digests[RING_OWNERS_MAX];
     int64_t since_ms; /* the question, or the end of the last comparison */
+    int64_t asked_wall_ms;
 };
 
 /* This node's copy of one set. */

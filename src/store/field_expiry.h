@@ -6,7 +6,8 @@
  * through which it has reported, because freeing may take several visits.
  *
  * Each owner frees a field by itself, once its own clock and another node's are
- * past the expiry by the allowed clock skew. That is not a write: the version
+ * past the expiry by the allowed clock skew, and it has all entries from before
+ * then (store_confirm_time). That is not a write: the version
  * and the marks stay, and nothing is logged or replicated. Change sets address
  * fields by name and carry their expiry times, so they apply either way, and a
  * field that arrives again is still expired.

@@ -700,3 +700,25 @@ CASE(ring_types, a_clock_that_jumps_ahead_loses_no_field)
         SAYS_SOON(sim, node, "HLEN h", ":2\r\n");
     sim_free(sim);
 }
+
+/* C still hears B, whose clock confirms its own. */
+CASE(ring_types, a_follower_that_is_behind_frees_no_field_that_was_kept)
+{
+    struct scene scene = scene_of(&STRICT, 3, 22, NULL);
+    struct sim *sim = scene.sim;
+
+    SAYS(sim, scene.a, "HSET k lasting 1 kept 1 gone 1", ":3\r\n");
+    SAYS(sim, scene.a, "HEXPIRE k 3 FIELDS 2 kept gone", "*2\r\n:1\r\n:1\r\n");
+    (void)sim_run_for(sim, 100);
+    sim_partition(sim, 1u << scene.a, 1u << scene.c);
+    SAYS(sim, scene.a, "HPERSIST k FIELDS 1 kept", "*1\r\n:1\r\n");
+    (void)sim_run_for(sim, ROUNDS_MS);
+    cr_assert(copy_at(&scene, scene.a, "k").count == 2);
+    cr_assert(copy_at(&scene, scene.c, "k").count == 3);
+    sim_heal(sim);
+    becomes_quiet(sim, 3, QUIET_MS);
+    (void)sim_run_for(sim, ROUNDS_MS);
+    cr_assert(copy_at(&scene, scene.c, "k").count == 2);
+    SAYS(sim, scene.c, "HGET k kept", "$1\r\n1\r\n");
+    finish(&scene);
+}

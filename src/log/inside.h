@@ -86,6 +86,7 @@ struct order {
     uint64_t started_at;   /* the position behind it; 0: not yet written */
     uint64_t marked_id, marked_synced; /* of the last mark before a sync */
     uint64_t debts;                    /* log_append_or_owe */
+    uint64_t unordered_id; /* the segment in use when the order began, or 0 */
 };
 
 struct log {

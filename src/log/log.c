@@ -201,8 +201,11 @@ log_switch(struct log *log, uint64_t size)
     next->salt = rng_next(&log->rng) | 1;
     frame_put_head(head, next->id, next->salt);
     frame_track_head(head);
-    if (log->order.is_on)
-        frame_order_head(head, log->current != NULL ? log->current->id : 0);
+    if (log->order.is_on) {
+        uint64_t id = log->current != NULL ? log->current->id : 0;
+
+        frame_order_head(head, id != log->order.unordered_id ? id : 0);
+    }
     if (!write_bytes(log, next, 0, bytes_of(head, sizeof(head)),
                      bytes_of(NULL, 0)))
         return false;

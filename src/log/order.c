@@ -6,15 +6,23 @@
 void
 log_keep_order(struct log *log, const struct log_prefix *prefix)
 {
-    ASSERT(log->current == NULL && !log_is_missing(log));
-    log->order = (struct order){.is_on = true,
-                                .is_due = true,
-                                .start = {.boot = prefix->boot,
-                                          .synced = prefix->cut,
-                                          .base = prefix->base,
-                                          .loss = prefix->loss}};
-    log->remove_below = prefix->base;
-    log->remove_when = UINT64_MAX; /* set with the first mark */
+    lock_take(&log->lock);
+    if (!log->order.is_on) {
+        log->order = (struct order){
+            .is_on = true,
+            .is_due = true,
+            .start = {.boot = prefix->boot,
+                      .synced = prefix->cut,
+                      .base = prefix->base,
+                      .loss = prefix->loss},
+            .unordered_id = log->current != NULL ? log->current->id : 0};
+        if (log->current == NULL) {
+            log->remove_below = prefix->base;
+            log->remove_when = UINT64_MAX; /* set with the first mark */
+        }
+        atomic_store(&log->wants_thread, true);
+    }
+    lock_drop(&log->lock);
 }
 
 /* ---- marks ---- */
@@ -35,8 +43,9 @@ fits(const struct log *log, const struct log_frame *frame)
 {
     const struct segment *current = log->current;
 
-    return current != NULL && current->size - current->used >=
-                                  2 * LOG_FRAME_BYTES + frame->payload.size;
+    return current != NULL && current->id != log->order.unordered_id &&
+           current->size - current->used >=
+               2 * LOG_FRAME_BYTES + frame->payload.size;
 }
 
 /* Borrow the space of END, so that a process that is killed on a full disk

@@ -10,8 +10,9 @@
 #include "log/log.h"
 #include "log/prefix.h"
 
-/* Continue behind a finished prefix, and make its cut permanent. Call it before
- * the first task or append. The adopted segments must be durable. */
+/* Continue behind a finished prefix, and make its cut permanent. The adopted
+ * segments must be durable. A log that is in use goes on in a new segment, and
+ * needs an empty prefix. One that is ordered already stays as it is. */
 void log_keep_order(struct log *log, const struct log_prefix *prefix);
 
 /* Return true once this run's first mark is durable. Until then the next

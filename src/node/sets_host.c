@@ -139,8 +139,11 @@ void
 node_begin_ordered_log(struct node *node, struct log *log,
                        struct set_recovery *recovery, int64_t wall_ms)
 {
-    sets_begin_log(node->ring->sets, log, recovery,
-                   (struct sets_time){.wall_ms = wall_ms});
+    const struct sets_time time = {.wall_ms = wall_ms};
+
+    sets_begin_log(node->ring->sets, log, recovery, time);
+    if (atomic_load(&node->shared.log) == log) /* it has all the keys */
+        sets_note_log_filled(node->ring->sets, log, time);
 }
 
 void

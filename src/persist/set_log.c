@@ -109,6 +109,15 @@ free_set(struct logged_set *set)
 }
 
 void
+set_log_abandon(struct set_log *sets)
+{
+    for (size_t i = 0; i < sets->count; i++) {
+        log_repay(sets->log, sets->all[i]->debts);
+        sets->all[i]->debts = 0;
+    }
+}
+
+void
 set_log_free(struct set_log *sets)
 {
     size_t i;

@@ -20,6 +20,8 @@ struct logged_set;
  * attaches it to the store's journal. It is borrowed. Every recovered set is
  * opened, and its `logged` is set. */
 struct set_log *set_log_new(struct log *log, struct set_recovery *recovery);
+/* The log stays in use without the sets, and owes none of their records. */
+void set_log_abandon(struct set_log *sets);
 void set_log_free(struct set_log *sets); /* with all sets; accepts NULL */
 
 /* Open a set that is not open, at position zero. This writes nothing. */

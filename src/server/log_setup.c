@@ -343,16 +343,20 @@ log_setup_open_empty(struct log_setup *setup)
     return err == ERR_OK ? log_setup_open(setup, NULL, 0, true) : err;
 }
 
-/* A disk tier's log is open already, and cannot change its kind. */
+/* A disk tier's log is open already, and has all the keys. */
 static void
 follow_order(struct log_setup *setup)
 {
     bool is_kept = settings_int(setup->settings, SETTING_APPENDONLY) != 0;
 
-    if (!node_has_ring(setup->node) || log_setup_has_tier(setup)) return;
-    if (setup->is_ordered && !is_kept)
-        node_end_ordered_log(setup->node, wall_ms());
+    if (!node_has_ring(setup->node) || setup->is_ordered == is_kept) return;
     setup->is_ordered = is_kept;
+    if (!is_kept) {
+        node_end_ordered_log(setup->node, wall_ms());
+    } else if (log_setup_has_tier(setup) && setup->log != NULL) {
+        node_begin_ordered_log(setup->node, setup->log, empty_recovery(),
+                               wall_ms());
+    }
 }
 
 void
@@ -396,9 +400,6 @@ log_setup_refusal(const struct log_setup *setup)
         setup->is_ordered ==
             (settings_int(setup->settings, SETTING_APPENDONLY) != 0))
         return NULL;
-    if (log_setup_has_tier(setup))
-        return "with experimental-ordered-replication and disk-max-bytes it "
-               "can be changed only by a restart";
     return atomic_load(&node_shared(setup->node)->loading.is_on)
                ? "it cannot be changed while the data is being loaded"
                : NULL;

@@ -60,6 +60,7 @@ sets_close_log(struct sets *sets, struct sets_time time)
     guard_enter(sets, time);
     sets->logged_run = guard_mint(sets, 0);
     sets->config.save_run(sets->config.log_context, sets->logged_run);
+    if (sets->durable != NULL) set_log_abandon(sets->durable->set_log);
     durable_close(sets);
     for (uint32_t at = 0; (local = sets_next_local(sets, &at));)
         rset_wait_for_sync(local->log, false);

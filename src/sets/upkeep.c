@@ -59,8 +59,7 @@ note_dropped(void *context, uint32_t slot, uint64_t hash, enum store_drop why)
     const struct dropped_key key = {hash, slot, why};
 
     durable_begin(sets);
-    if (sets->durable != NULL)
-        overwrite_log_removal(sets->config.store, slot, hash);
+    overwrite_log_removal(sets->config.store, slot, hash);
     buf_must_add(&sets->dropped, &key, sizeof(key));
 }
 
@@ -85,8 +84,7 @@ log_dropped(struct sets *sets, const struct dropped_key *keys, size_t count)
         bool is_written;
 
         store_lock(store, slot);
-        if (sets->durable != NULL)
-            overwrite_log_remains(store, slot, keys[i].hash);
+        overwrite_log_remains(store, slot, keys[i].hash);
         is_written = changes_put_key(&sets->changes, store, slot, keys[i].hash);
         if (i + 1 == end || keys[i + 1].slot != slot)
             changes_put_stamps(&sets->changes, store, slot);

@@ -57,6 +57,20 @@ def test_the_whole_ring_is_killed(start_ring):
     check_kill(start_ring(3, *LOGGED))
 
 
+def test_the_log_of_a_disk_tier_is_kept_from_now_on(start_ring):
+    ring = start_ring(3, "--disk-max-bytes", "1gb")
+    for value in "first", "second":
+        for node in ring:
+            node.call("CONFIG", "SET", "appendonly", "no")
+        ring[0].call("SET", value, value)
+        for node in ring:
+            node.call("CONFIG", "SET", "appendonly", "yes")
+    for node in ring:
+        node.options += LOGGED
+    check_kill(ring)
+    assert ring[1].call("EXISTS", "first", "second") == 2
+
+
 def turn_log_on(node):
     rewrites = node.info()["aof_rewrites"]
     node.call("CONFIG", "SET", "appendonly", "yes")

@@ -876,7 +876,7 @@ carry_out_ring(struct store *store, const struct store_key *key,
                               store_mint(store, key->slot, wall_ms), wall_ms);
         return 0;
     case 15: return give_way(store, key, change, wall_ms);
-    case 16: (void)store_read_version(store, key->slot, key->hash); return 0;
+    case 16: store_note_read(store, key->slot, key->hash); return 0;
     default: return merge(store, change, wall_ms);
     }
 }

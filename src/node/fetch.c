@@ -314,32 +314,9 @@ advance_loads(struct worker *worker)
     return is_waiting;
 }
 
-/* Begin the loads that copies from other nodes wait for. */
-static void
-take_requests(struct worker *worker)
-{
-    struct store *store = worker->env->shared->store;
-    struct disk_extent away;
-    struct buf name = {0};
-    struct store_key key;
-
-    while (disk_tier_take_request(store, &key, &name, &away)) {
-        if (worker->node->effects.read != NULL &&
-            begin_fetch(worker, &key, &away) != NULL)
-            continue;
-        store_lock(store, key.slot);
-        (void)disk_tier_fetch(store, &key, worker->env->wall_ms);
-        store_unlock(store, key.slot);
-    }
-    buf_deinit(&name);
-}
-
 void
 fetch_turn_end(struct worker *worker)
 {
-    if (worker->bus != NULL &&
-        store_external_count(worker->env->shared->store) > 0)
-        take_requests(worker);
     /* until a read is under way, whose end brings another turn */
     while (UNLIKELY(worker->loads != NULL)) {
         if (advance_loads(worker)) break;

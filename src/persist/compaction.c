@@ -1,6 +1,6 @@
 /*
- * An object is live if its entry's place is this frame. A floor, horizon or
- * tenure is live if it is still current. A deletion is never live, because no
+ * An object is live if its entry's place is this frame. A floor or horizon
+ * is live if it is still current. A deletion is never live, because no
  * older segment remains whose keys it would have to hide.
  */
 #include "persist/compaction.h"
@@ -158,20 +158,6 @@ keep_forgotten(struct store *store, const struct log_frame *frame)
     store_unlock(store, frame->slot);
 }
 
-static void
-keep_tenure(struct store *store, const struct log_frame *frame)
-{
-    struct wire_reader reader = wire_reader(frame->payload);
-    struct stamp stamp = {wire_u64(&reader)};
-    bool is_short = wire_u8(&reader) != 0;
-
-    if (store->tenures.has == NULL || frame->slot >= store->slot_count) return;
-    store_lock(store, frame->slot);
-    if (store->tenures.has(store->tenures.self, frame->slot, stamp, is_short))
-        journal_tenure(store, frame->slot, stamp, is_short);
-    store_unlock(store, frame->slot);
-}
-
 static uint64_t
 keep(struct store *store, struct compaction *compaction,
      const struct log_frame *frame, uint64_t place)
@@ -185,7 +171,6 @@ keep(struct store *store, struct compaction *compaction,
         break;
     case JOURNAL_EVICTED: keep_evicted(store, frame); break;
     case JOURNAL_FORGOTTEN: keep_forgotten(store, frame); break;
-    case JOURNAL_TENURE: keep_tenure(store, frame); break;
     default: break;
     }
     return 0;
@@ -231,9 +216,6 @@ step(struct store *store, struct compaction *compaction, struct bytes segment,
         }
         if (is_hurt)
             compaction->is_damaged = true; /* its number may be another */
-        store_lock(store, 0);
-        journal_retire(store, log_place(reader->id + 1, 0));
-        store_unlock(store, 0);
     }
     compaction->lacks_room = compaction->is_relogging = false;
     if (!relog_step(store, bytes, &compaction->bytes)) return false;

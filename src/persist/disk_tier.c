@@ -38,7 +38,6 @@ enum {
     READ_SMALL = 4096, /* read without asking for memory */
     KEY_SHORT = 255,   /* without OBJECT_WIDE */
     SPILL_AT_ONCE = 2 * 1024 * 1024, /* a larger image is logged in steps */
-    REQUESTS_MAX = 64,
 };
 
 struct key_hash {
@@ -55,10 +54,6 @@ struct disk_tier {
     /* Set under the evictor's lock; disk_tier_step's while is_tier_busy: */
     struct key_hash leaving;
     bool is_logging;
-    /* Collections to load in the background: */
-    struct lock request_lock;
-    struct key_hash requests[REQUESTS_MAX];
-    _Atomic uint32_t request_count;
 };
 
 /* NULL without a disk tier. */
@@ -598,65 +593,6 @@ disk_tier_finish_load(struct store *store, const struct store_key *key,
     return is_fine;
 }
 
-static bool
-request_load(struct store *store, const struct store_key *key)
-{
-    struct disk_tier *tier = tier_of(store);
-    uint32_t i = 0;
-
-    lock_take(&tier->request_lock);
-    while (i < tier->request_count && tier->requests[i].hash != key->hash)
-        i++;
-    if (i == tier->request_count && i < REQUESTS_MAX) {
-        tier->requests[i] = (struct key_hash){key->hash, key->slot};
-        tier->request_count++;
-    }
-    lock_drop(&tier->request_lock);
-    return i < REQUESTS_MAX;
-}
-
-static bool
-pop_request(struct disk_tier *tier, struct key_hash *out)
-{
-    bool has_any;
-
-    if (LIKELY(tier == NULL || tier->request_count == 0)) return false;
-    lock_take(&tier->request_lock);
-    has_any = tier->request_count > 0;
-    if (has_any) *out = tier->requests[--tier->request_count];
-    lock_drop(&tier->request_lock);
-    return has_any;
-}
-
-bool
-disk_tier_take_request(struct store *store, struct store_key *key,
-                       struct buf *name, struct disk_extent *extent)
-{
-    struct key_hash wanted;
-    bool is_found = false;
-
-    while (!is_found && pop_request(tier_of(store), &wanted)) {
-        struct found found;
-
-        store_lock(store, wanted.slot);
-        found = lookup_by_hash(store, wanted.slot, wanted.hash);
-        if (found.place.bucket != NULL) {
-            const struct object *object = place_object(found.place);
-
-            name->used = 0;
-            buf_must_add(name, object_key(object).data,
-                         object_key(object).size);
-            *key = (struct store_key){.name = buf_bytes(name),
-                                      .hash = wanted.hash,
-                                      .slot = wanted.slot,
-                                      .db = object_db(object)};
-            is_found = disk_tier_locate(store, key, extent);
-        }
-        store_unlock(store, wanted.slot);
-    }
-    return is_found;
-}
-
 /* ---- attaching ---- */
 
 static size_t
@@ -679,7 +615,6 @@ disk_tier_attach(struct store *store, const struct disk_tier_io *io)
         .load = read_back,
         .page_out = page_out_some,
         .read = read_log,
-        .request = request_load,
         .free = free_tier,
     };
     struct disk_tier *tier;

@@ -66,10 +66,6 @@ bool disk_tier_begin_load(struct store *store, const struct store_key *key,
                           struct cold_load *load);
 bool disk_tier_finish_load(struct store *store, const struct store_key *key,
                            struct cold_load *load);
-/* Take a key that cold_defer() has asked for, with its name in `name`. Return
- * false if there is none. No slot lock may be held. */
-bool disk_tier_take_request(struct store *store, struct store_key *key,
-                            struct buf *name, struct disk_extent *extent);
 
 enum { DISK_TIER_BUFFER_BYTES = 16 * 1024 };
 

@@ -38,7 +38,6 @@ struct journal {
     struct group **groups;    /* owned; per slot, under its lock; NULL: none */
     bool *is_muted;           /* owned; likewise */
     _Atomic uint64_t next_id; /* of PIECE frames */
-    _Atomic uint64_t retired;
     struct relog relog;
 };
 
@@ -272,21 +271,8 @@ void
 journal_group_discard(struct store *store, uint32_t member, size_t mark)
 {
     struct group *group = group_of(store, member);
-    struct journal_reader reader;
-    struct log_frame frame;
 
-    if (group == NULL) return;
-    reader.rest = buf_rest(&group->frames, mark);
-    group->frames.used = group->last_mark = mark;
-    while (reader.rest.data != NULL) {
-        const char *from = reader.rest.data;
-
-        if (!journal_next(&reader, &frame)) return;
-        if (frame.kind != JOURNAL_TENURE) continue;
-        memmove(group->frames.data + group->frames.used, from,
-                (size_t)(reader.rest.data - from));
-        group->frames.used += (size_t)(reader.rest.data - from);
-    }
+    if (group != NULL) group->frames.used = group->last_mark = mark;
 }
 
 void
@@ -317,7 +303,6 @@ journal_piece(struct store *store, const struct store_key *key,
 
     if (pieces->count == 0) {
         pieces->id = atomic_fetch_add(&journal_of(store)->next_id, 1);
-        pieces->epoch = store->observer_epoch;
     }
     buf_must_reserve(&payload, key->name.size + operations.size + 96);
     put_key(&payload, key->db, key->name);
@@ -333,14 +318,6 @@ journal_piece(struct store *store, const struct store_key *key,
     buf_deinit(&payload);
     if (pieces->count++ == 0 || place == 0) pieces->first_place = place;
     return pieces->first_place;
-}
-
-void
-journal_retire(struct store *store, uint64_t place)
-{
-    struct journal *journal = journal_of(store);
-
-    if (journal != NULL && place > journal->retired) journal->retired = place;
 }
 
 struct relog *
@@ -388,21 +365,6 @@ append_image(struct store *store, uint32_t slot, const struct object *object)
     buf_deinit(&piece);
     buf_deinit(&list);
     return pieces.first_place;
-}
-
-static uint64_t
-on_piece(struct store *store, const struct store_key *key,
-         struct piece_log *pieces, struct bytes piece)
-{
-    const struct journal *journal = journal_of(store);
-
-    if (pieces->count > 0 && (pieces->epoch != store->observer_epoch ||
-                              pieces->first_place <= journal->retired)) {
-        return 0;
-    }
-    if (pieces->count == 0 && piece.size == 0) return 0;
-    return journal_piece(store, key, pieces, NULL, piece,
-                         piece.size == 0 ? JOURNAL_IS_LAST : 0);
 }
 
 static void
@@ -500,8 +462,7 @@ append_stamp(struct store *store, uint32_t slot, enum journal_kind kind,
 
     bytes_put_little(out, stamp.bits, 8);
     out[8] = (char)(db < 0 ? JOURNAL_ALL_DBS : db);
-    frame.payload =
-        bytes_of(out, kind == JOURNAL_FLOOR || kind == JOURNAL_TENURE ? 9 : 8);
+    frame.payload = bytes_of(out, kind == JOURNAL_FLOOR ? 9 : 8);
     (void)journal_append(store, &frame);
 }
 
@@ -521,14 +482,6 @@ static void
 on_forgotten_through(struct store *store, uint32_t slot, struct stamp stamp)
 {
     append_stamp(store, slot, JOURNAL_FORGOTTEN, stamp, -1);
-}
-
-void
-journal_tenure(struct store *store, uint32_t slot, struct stamp tenure,
-               bool is_short)
-{
-    if (journal_of(store) != NULL)
-        append_stamp(store, slot, JOURNAL_TENURE, tenure, is_short);
 }
 
 static void
@@ -585,7 +538,6 @@ free_journal(struct store_observer *observer)
 static const struct store_observer OBSERVER = {
     .write = on_write,
     .change = on_change,
-    .piece = on_piece,
     .expiry = on_expiry,
     .remove = on_remove,
     .wipe = on_wipe,
@@ -615,7 +567,6 @@ journal_attach(struct store *store, struct log *log)
     store_lock_all(store);
     old = store->observer;
     store->observer = observer;
-    store->observer_epoch++;
     if (log != NULL) store->keeps_places = true;
     store_unlock_all(store);
     if (old != NULL) old->free(old);

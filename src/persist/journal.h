@@ -19,10 +19,6 @@ void journal_attach(struct store *store, struct log *log);
 /* Return the attached log, or NULL. Stable while any slot is locked. */
 struct log *journal_log(const struct store *store);
 
-/* Log a new tenure of a locked slot. Does nothing without a log. */
-void journal_tenure(struct store *store, uint32_t slot, struct stamp tenure,
-                    bool is_short);
-
 /*
  * Log the changes to these slots between begin and end as one frame, so that a
  * crash keeps all or none of them. A group above 64 MiB is split. The slots
@@ -64,9 +60,6 @@ bool journal_is_long_copy(const struct object *object);
 uint64_t journal_piece(struct store *store, const struct store_key *key,
                        struct piece_log *pieces, const struct collection *first,
                        struct bytes operations, uint8_t flags);
-/* Frames below this place are being compacted or rewritten. A collection whose
- * first piece lies there cannot be completed. Needs any slot's lock. */
-void journal_retire(struct store *store, uint64_t place);
 
 /* The state of relog.h. The journal owns it, because it ends with the log. */
 struct relog {

@@ -22,7 +22,7 @@
  *                  may be a header whose value stays on disk.
  *   17  NAMES      u32 from | u32 to | ascending u64 journal_name() hashes
  *                  The slot has no other keys whose hash starts in [from, to].
- *   18  TENURE     u64 stamp | u8 is short
+ *   18  TENURE     u64 stamp | u8 is short; only in logs of earlier releases
  *   19  FORGOTTEN  u64 forgotten-through, if it rose without an owner
  *   20  CHANGE     u8 database | varint size | key | a change set
  *   21  PIECE      u8 database | varint size | key | u64 id | u32 number | data

@@ -463,16 +463,15 @@ load_forgotten(struct store *store, uint32_t slot, struct wire_reader *reader)
     return ERR_OK;
 }
 
+/* Only earlier releases wrote these. */
 static int
-load_tenure(struct store *store, uint32_t slot, struct wire_reader *reader)
+skip_tenure(struct wire_reader *reader)
 {
     struct stamp stamp = {wire_u64(reader)};
     uint32_t is_short = wire_u8(reader);
 
     if (!wire_is_done(reader) || !is_stamp(stamp.bits) || is_short > 1)
         return ERR_SYNTAX;
-    if (store->tenures.load != NULL)
-        store->tenures.load(store->tenures.self, slot, stamp, is_short);
     return ERR_OK;
 }
 
@@ -519,7 +518,7 @@ load_one(struct store *store, struct recovery *recovery,
     case JOURNAL_ONLY: return load_only(store, slot, &reader, wall_ms);
     case JOURNAL_NAMES: return load_names(store, slot, &reader, wall_ms);
     case JOURNAL_FORGOTTEN: return load_forgotten(store, slot, &reader);
-    case JOURNAL_TENURE: return load_tenure(store, slot, &reader);
+    case JOURNAL_TENURE: return skip_tenure(&reader);
     case JOURNAL_CHANGE:
         return collection_recovery_change(store, &recovery->assemblies, frame,
                                           wall_ms);

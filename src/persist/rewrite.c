@@ -1,5 +1,5 @@
 /*
- * For each slot, write its floors, horizons and tenures, then its entries. If
+ * For each slot, write its floors and horizons, then its entries. If
  * the log may have missed a deletion, finish with the names of all its keys.
  */
 #include "persist/rewrite.h"
@@ -103,8 +103,6 @@ write_facts(struct store *store, uint32_t slot, bool is_alone)
     }
     if (evicted.bits > 0) observer_evicted_through(store, slot, evicted);
     if (forgotten.bits > 0) observer_forgotten_through(store, slot, forgotten);
-    if (store->tenures.write != NULL)
-        store->tenures.write(store->tenures.self, slot);
     journal_group_end(store, slots, 1);
 }
 
@@ -215,7 +213,6 @@ rewrite_step(struct store *store, struct log_rewrite *rewrite, uint64_t bytes)
         store_lock(store, rewrite->slot);
         if (rewrite->since == 0 && journal_log(store) != NULL)
             rewrite->since = log_here(journal_log(store));
-        journal_retire(store, rewrite->since);
         writer.since = rewrite->since;
         was_last = rewrite_some(&writer, rewrite);
         store_unlock(store, rewrite->slot);

@@ -15,7 +15,7 @@ struct log_rewrite {
     bool is_all;    /* also write NAMES, since deletions may have been lost;
                        implied by is_alone */
     uint64_t since; /* skip objects at or after this place */
-    bool has_facts; /* the slot's floors, horizons and tenures are written */
+    bool has_facts; /* the slot's floors and horizons are written */
     uint64_t from;  /* leading 32 bits of the next hash */
     uint64_t bytes; /* appended so far */
     /* For values on disk that cannot be read: */

@@ -26,7 +26,6 @@ const struct tail *
 causality_compute(const struct store *store, const struct found *found,
                   int64_t wall_ms, struct tail *tail)
 {
-    bool is_revocable = causality_is_revocable(store, found);
     struct vector *room = &tail->room;
 
     room->count = 0;
@@ -34,9 +33,7 @@ causality_compute(const struct store *store, const struct found *found,
         see_object(store, slot_index(store, found->slot),
                    place_object(found->place), wall_ms, room);
     }
-    if (is_revocable || vector_is_revocable(vector_bytes(room)))
-        vector_drop(room, 0);
-    if (is_revocable) vector_see(room, VECTOR_REVOCABLE);
+    if (vector_is_revocable(vector_bytes(room))) vector_drop(room, 0);
     tail->vector = vector_bytes(room);
     tail->siblings = bytes_of(NULL, 0);
     return room->count > 0 ? tail : NULL;

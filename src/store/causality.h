@@ -12,15 +12,6 @@ const struct tail *causality_compute(const struct store *store,
                                      const struct found *found, int64_t wall_ms,
                                      struct tail *tail);
 
-static inline bool
-causality_is_revocable(const struct store *store, const struct found *found)
-{
-    const struct write_context *context =
-        store->ring->slots[found->slot - store->slots].context;
-
-    return context != NULL && context->is_revocable;
-}
-
 /* Build in `room` the tail of a write that replaces the found entry. Return
  * NULL if the write has seen nothing from other nodes. */
 static inline const struct tail *
@@ -30,8 +21,6 @@ causality_of_write(const struct store *store, const struct found *found,
     const struct object *object;
 
     if (store->ring == NULL) return NULL;
-    if (UNLIKELY(causality_is_revocable(store, found)))
-        return causality_compute(store, found, wall_ms, room);
     if (found->place.bucket == NULL) return NULL;
     object = place_object(found->place);
     if (LIKELY((object->flags &

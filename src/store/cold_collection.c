@@ -18,8 +18,6 @@
 #include <stddef.h>
 #include <string.h>
 
-enum { WAIT_BYTES_MAX = 256 * 1024 }; /* about a millisecond of decoding */
-
 _Static_assert(offsetof(struct cold_head, type) == OBJECT_COLD_TYPE_AT &&
                    sizeof(struct cold_head) > OBJECT_STUB_BYTES,
                "object.h recognizes a cold collection");
@@ -213,15 +211,6 @@ cold_object(const struct found *found)
                : NULL;
 }
 
-struct bytes
-cold_pieces_of(struct store *store, uint32_t slot, uint64_t hash)
-{
-    const struct found found = lookup_by_hash(store, slot, hash);
-    const struct object *object = cold_object(&found);
-
-    return object != NULL ? cold_pieces(object) : bytes_of(NULL, 0);
-}
-
 /* ---- returning to memory ---- */
 
 void
@@ -321,17 +310,4 @@ cold_fetch(struct store *store, struct found *found)
     cold_load_deinit(&load);
     buf_deinit(&data);
     return cold_object(found) == NULL ? place_object(found->place) : NULL;
-}
-
-bool
-cold_defer(struct store *store, const struct store_key *key)
-{
-    const struct object *object;
-    struct found found;
-
-    if (LIKELY(store->tier == NULL)) return false;
-    found = lookup_key(store, key);
-    object = cold_object(&found);
-    return object != NULL && cold_head(object).bytes > WAIT_BYTES_MAX &&
-           !cold_head(object).is_damaged && store->tier->request(store, key);
 }

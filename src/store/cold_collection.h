@@ -64,8 +64,6 @@ struct summary cold_summary(struct store *store, const struct object *object);
 /* The pieces have been copied to new places. */
 void cold_move(struct object *object, struct bytes pieces);
 void cold_note_damage(struct store *store, struct object *object);
-/* Return the pieces of the key with this hash; none if it is not cold. */
-struct bytes cold_pieces_of(struct store *store, uint32_t slot, uint64_t hash);
 
 /* ---- returning to memory ---- */
 
@@ -95,8 +93,5 @@ void cold_load_deinit(struct cold_load *load);
 
 /* Load the entry's collection, waiting for the disk. Return NULL on failure. */
 struct object *cold_fetch(struct store *store, struct found *found);
-/* Return true if the key's collection is too large to wait for. It is then
- * loaded in the background, and the caller tries again later. */
-bool cold_defer(struct store *store, const struct store_key *key);
 
 #endif

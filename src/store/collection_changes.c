@@ -64,24 +64,6 @@ judge_step(struct store *store, const struct store_key *key,
     return collection->stamp.bits <= set->base.bits ? STEP_EARLY : STEP_FOREIGN;
 }
 
-enum changes_fit
-collection_changes_fit(struct store *store, const struct store_key *key,
-                       struct bytes changes, struct stamp *base)
-{
-    struct wire_reader reader = wire_reader(changes);
-    struct found found = lookup_key(store, key);
-    struct collection_view view;
-    struct change_set set;
-    enum step step;
-
-    if (!change_set_read(&reader, &set)) return CHANGES_FOREIGN;
-    *base = set.base;
-    step = judge_step(store, key, &found, &set, &view);
-    collection_view_close(&view);
-    if (step == STEP_APPLY || step == STEP_SKIP) return CHANGES_FIT;
-    return step == STEP_EARLY ? CHANGES_EARLY : CHANGES_FOREIGN;
-}
-
 /* Open a string that becomes TYPE_BYTES. */
 static void
 open_string(struct store *store, const struct found *found,

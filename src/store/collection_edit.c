@@ -19,7 +19,6 @@ enum {
     EXPIRED_PER_WRITE = 64,
     /* Always allowed; otherwise twice the size of the elements. */
     SHIELD_BYTES_MIN = 1024 * 1024,
-    SMALL_W_MARK_BYTES_MIN = 64 * 1024,
     OPERATIONS_KEPT = 1024 * 1024, /* bytes of buffer between commands */
 };
 
@@ -39,15 +38,10 @@ mode_of(const struct write_context *context,
         !type_is_map(collection->type)) {
         return CHANGE_FENCED;
     }
-    if (context->mode == CHANGE_UNFENCED && !context->may_be_fenced)
-        return CHANGE_UNFENCED;
-    if (overlay != NULL &&
-        overlay->marks.bytes > max_u64(context->may_be_fenced
-                                           ? SMALL_W_MARK_BYTES_MIN
-                                           : SHIELD_BYTES_MIN,
-                                       2 * collection->elements.bytes)) {
-        return context->may_be_fenced ? CHANGE_FENCED : CHANGE_UNSHIELDED;
-    }
+    if (context->mode != CHANGE_UNFENCED && overlay != NULL &&
+        overlay->marks.bytes >
+            max_u64(SHIELD_BYTES_MIN, 2 * collection->elements.bytes))
+        return CHANGE_UNSHIELDED;
     return context->mode;
 }
 
@@ -139,9 +133,6 @@ collection_edit_begin(struct collection_edit *edit, struct store *store,
     edit->change = (struct change){
         .mode = mode_of(context, collection),
         .stamp = clock_mint(store, &store->slots[key->slot], wall_ms),
-        /* a restamp has no context, and keeps the flag */
-        .is_revocable =
-            context != NULL ? context->is_revocable : collection->is_revocable,
     };
     if (edit->kind == EDIT_CHANGE &&
         (store->ring != NULL || (is_indirect && store->observer != NULL))) {
@@ -235,12 +226,10 @@ end_change(struct collection_edit *edit, struct store *store)
 static void
 stamp_replacement(struct collection_edit *edit, struct store *store)
 {
-    const struct write_context *context = context_of(store, edit->key.slot);
     struct collection *collection = edit->view.collection;
 
     collection->stamp =
         clock_mint(store, &store->slots[edit->key.slot], edit->wall_ms);
-    collection->is_revocable = context != NULL && context->is_revocable;
     if (store->ring != NULL && type_is_map(collection->type))
         collection->horizon = collection->stamp;
 }

@@ -9,7 +9,6 @@
 #include "store/observer.h"
 #include "store/slot.h"
 #include "store/tombstone.h"
-#include "types/backlog.h"
 #include "types/image.h"
 #include "types/type_ops.h"
 
@@ -141,8 +140,7 @@ put_indirect(struct store *store, struct found *found,
     if (UNLIKELY(field_expiry_is_used(collection)))
         field_expiry_note(store, key->slot, found->table, collection);
     if (!store->needs_tidying[key->slot] &&
-        (collection->overlay != NULL || collection->backlog != NULL ||
-         image_fits_inline(collection))) {
+        (collection->overlay != NULL || image_fits_inline(collection))) {
         store->needs_tidying[key->slot] = true;
     }
     return object;
@@ -159,17 +157,6 @@ goes_inline(const struct store *store, const struct collection *collection,
                                                : REWRITE_BYTES_MAX));
 }
 
-static void
-note_revocable(struct store *store, uint32_t slot,
-               const struct collection *collection)
-{
-    struct stamp *last;
-
-    if (LIKELY(!collection->is_revocable) || store->ring == NULL) return;
-    last = &store->ring->slots[slot].revocable;
-    last->bits = max_u64(last->bits, collection->stamp.bits);
-}
-
 bool
 collection_entry_put(struct store *store, struct found *found,
                      const struct store_key *key, struct collection *collection,
@@ -178,7 +165,6 @@ collection_entry_put(struct store *store, struct found *found,
     struct collection *owned;
     struct object *object;
 
-    note_revocable(store, key->slot, collection);
     if (is_deleted(collection)) {
         delete_entry(store, found, key, collection->stamp);
         return true;
@@ -203,16 +189,9 @@ collection_entry_update(struct store *store, struct found *found,
     struct collection *collection = object_indirect(object).collection;
 
     layout_drop_logged(collection);
-    note_revocable(store, key->slot, collection);
     if (is_deleted(collection)) {
         delete_entry(store, found, key, collection->stamp);
         return;
-    }
-    if (store->ring != NULL && !store->is_filling &&
-        collection_entry_is_large(collection)) {
-        backlog_add(collection, change_set);
-    } else {
-        layout_drop_backlog(collection);
     }
     object = put_indirect(store, found, key, collection, object_place(object));
     ASSERT(object != NULL);

@@ -15,7 +15,6 @@
 #include "store/lookup.h"
 #include "store/merge.h"
 #include "store/observer.h"
-#include "store/restamp.h"
 #include "store/slot.h"
 #include "types/change_set.h"
 #include "types/image.h"
@@ -31,33 +30,17 @@ struct merge {
     struct found found;
     struct collection_view view; /* of the local collection */
     struct side local, incoming;
-    const struct record *record; /* NULL: the collection came in pieces */
-    struct piece_log *pieces;    /* NULL once it differs from them */
-    bool is_damaged;             /* the local collection cannot be read */
-    bool is_cold;                /* it is on disk, and has only a summary */
+    const struct record *record;
+    bool is_damaged; /* the local collection cannot be read */
+    bool is_cold;    /* it is on disk, and has only a summary */
     int64_t wall_ms;
     struct stamp by;
 };
 
-bool
-collection_merge_applies(struct store *store, const struct store_key *key,
-                         const struct record *record)
-{
-    struct found found;
-
-    if (record_is_collection(record)) return true;
-    found = lookup_key(store, key);
-    return found.place.bucket != NULL &&
-           object_is_collection(place_object(found.place));
-}
-
 static struct summary
-plain_summary(struct stamp stamp, struct bytes vector, bool is_counter)
+plain_summary(struct stamp stamp)
 {
-    return (struct summary){.stamp = stamp,
-                            .base = stamp,
-                            .is_revocable =
-                                !is_counter && vector_is_revocable(vector)};
+    return (struct summary){.stamp = stamp, .base = stamp};
 }
 
 static void
@@ -82,8 +65,7 @@ open_local(struct merge *merge)
     merge->found = lookup_key(merge->store, merge->key);
     if (merge->found.place.bucket == NULL) return;
     object = place_object(merge->found.place);
-    merge->local.summary = plain_summary(object->stamp, object_vector(object),
-                                         object_is_counter(object));
+    merge->local.summary = plain_summary(object->stamp);
     if (!object_is_collection(object)) return;
     merge->local.summary.type = object_stored_type(object);
     merge->is_cold =
@@ -155,7 +137,7 @@ may_absorb(const struct summary *winner, const struct summary *loser)
 /* ---- storing ---- */
 
 static enum store_outcome
-put(struct merge *merge, struct collection *collection, uint64_t logged_at)
+put(struct merge *merge, struct collection *collection)
 {
     if (merge->found.place.bucket == NULL && collection->blob == NULL &&
         collection->elements.count == 0 &&
@@ -165,7 +147,7 @@ put(struct merge *merge, struct collection *collection, uint64_t logged_at)
     }
     return !collection->has_failed &&
                    collection_entry_put(merge->store, &merge->found, merge->key,
-                                        collection, PLACE_COMPACTLY, logged_at)
+                                        collection, PLACE_COMPACTLY, 0)
                ? STORE_STORED
                : STORE_FULL;
 }
@@ -183,8 +165,7 @@ put_survivors(struct merge *merge, const struct side *loser, struct stamp floor)
     rest.stamp = floor;
     overlay = overlay_ensure(&rest);
     overlay->floor = overlay->newest = floor;
-    if (overlay_absorb(&rest, loser->collection))
-        outcome = put(merge, &rest, 0);
+    if (overlay_absorb(&rest, loser->collection)) outcome = put(merge, &rest);
     layout_deinit(&rest);
     return outcome;
 }
@@ -202,11 +183,11 @@ is_ancestor(const struct collection *winner, const struct side *loser)
 
 /* Apply to a winning map what the loser did concurrently. */
 static bool
-absorb(struct collection *winner, const struct side *loser, bool is_void)
+absorb(struct collection *winner, const struct side *loser)
 {
     if (!type_is_map(winner->type)) return false;
     if (loser->summary.type != winner->type) {
-        return !is_void && !is_ancestor(winner, loser) &&
+        return !is_ancestor(winner, loser) &&
                overlay_clear(winner, loser->summary.stamp);
     }
     return loser->collection != NULL &&
@@ -214,12 +195,11 @@ absorb(struct collection *winner, const struct side *loser, bool is_void)
 }
 
 static enum store_outcome
-take_incoming(struct merge *merge, bool is_local_void)
+take_incoming(struct merge *merge)
 {
     struct collection *collection = merge->incoming.collection;
     const struct summary *incoming = &merge->incoming.summary;
     struct store *store = merge->store;
-    uint64_t logged_at = 0;
 
     if (merge->local.summary.type != incoming->type &&
         may_absorb(incoming, &merge->local.summary)) {
@@ -231,17 +211,12 @@ take_incoming(struct merge *merge, bool is_local_void)
     if (collection == NULL)
         return merge_replace(store, &merge->found, merge->key, merge->record,
                              merge->wall_ms);
-    if (!absorb(collection, &merge->local, is_local_void) &&
-        merge->pieces != NULL && store->observer != NULL &&
-        !image_fits_inline(collection)) {
-        logged_at = store->observer->piece(store, merge->key, merge->pieces,
-                                           bytes_of(NULL, 0));
-    }
-    return put(merge, collection, logged_at);
+    (void)absorb(collection, &merge->local);
+    return put(merge, collection);
 }
 
 static enum store_outcome
-keep_local(struct merge *merge, bool is_incoming_void)
+keep_local(struct merge *merge)
 {
     const struct summary *local = &merge->local.summary;
     const struct summary *incoming = &merge->incoming.summary;
@@ -260,14 +235,12 @@ keep_local(struct merge *merge, bool is_incoming_void)
     if (outcome == STORE_COVERED && merge->local.collection != NULL &&
         (has_cells(incoming) || incoming->type != local->type)) {
         layout_share(&copy, merge->local.collection);
-        if (absorb(&copy, &merge->incoming, is_incoming_void))
-            outcome = put(merge, &copy, 0);
+        if (absorb(&copy, &merge->incoming)) outcome = put(merge, &copy);
         layout_deinit(&copy);
     }
     /* A record whose last write was unfenced has been merged, not beaten. */
     if (outcome == STORE_FULL || incoming->stamp.bits != incoming->base.bits ||
-        (!is_incoming_void &&
-         stamp_node(local->base) == stamp_node(incoming->base))) {
+        stamp_node(local->base) == stamp_node(incoming->base)) {
         return outcome;
     }
     merge->by = local->stamp;
@@ -289,45 +262,28 @@ apply_floor(struct merge *merge)
     }
     if (collection != NULL && overlay_clear(collection, floor)) {
         merge->incoming.summary = overlay_summary(collection);
-        merge->pieces = NULL;
     }
     return false;
 }
 
 static enum store_outcome
-decide(struct merge *merge, const struct judge *judge)
+decide(struct merge *merge)
 {
     const struct summary *local = &merge->local.summary;
     const struct summary *incoming = &merge->incoming.summary;
-    enum verdict verdict = VERDICT_BY_STAMP;
-    bool is_tie = local->base.bits == incoming->base.bits, is_incoming;
+    bool is_tie = local->base.bits == incoming->base.bits;
+    bool is_incoming =
+        local->stamp.bits == 0 ||
+        (is_tie ? wins_tie(merge) : incoming->base.bits > local->base.bits);
 
-    if (judge != NULL && !is_tie)
-        verdict = judge->rule(judge->self, local, incoming);
-    if (verdict == VERDICT_DEFERRED) return STORE_PENDING;
-    if (verdict == VERDICT_REVOKED) {
-        collection_view_close(&merge->view);
-        if (store_restamp(merge->store, merge->key, merge->wall_ms) != ERR_OK)
-            return STORE_FULL;
-        merge->local = (struct side){0};
-        open_local(merge);
-        verdict = VERDICT_LOCAL;
-    }
-    if (verdict != VERDICT_BY_STAMP) {
-        is_incoming = verdict == VERDICT_INCOMING;
-    } else {
-        is_incoming =
-            local->stamp.bits == 0 ||
-            (is_tie ? wins_tie(merge) : incoming->base.bits > local->base.bits);
-    }
-    if (!is_incoming) return keep_local(merge, verdict == VERDICT_LOCAL);
+    if (!is_incoming) return keep_local(merge);
     if (incoming->type != TYPE_STRING && merge->incoming.collection == NULL)
         return STORE_PENDING;
-    return take_incoming(merge, verdict == VERDICT_INCOMING);
+    return take_incoming(merge);
 }
 
 static enum store_outcome
-run(struct merge *merge, const struct judge *judge)
+run(struct merge *merge)
 {
     enum store_outcome outcome;
 
@@ -335,7 +291,7 @@ run(struct merge *merge, const struct judge *judge)
     if (apply_floor(merge))
         return merge->by.bits != 0 ? STORE_BEATEN : STORE_COVERED;
     open_local(merge);
-    outcome = decide(merge, judge);
+    outcome = decide(merge);
     collection_view_close(&merge->view);
     return outcome;
 }
@@ -374,8 +330,7 @@ read_incoming(struct store *store, const struct record *record,
     struct wire_reader reader = wire_reader(record->value);
 
     if (!record_is_collection(record)) {
-        out->summary = plain_summary(record->stamp, record->vector,
-                                     record_is_counter(record));
+        out->summary = plain_summary(record->stamp);
         return true;
     }
     if (record->kind == RECORD_CHANGES)
@@ -402,8 +357,7 @@ read_incoming(struct store *store, const struct record *record,
 
 static enum store_outcome
 merge_whole(struct store *store, const struct store_key *key,
-            const struct record *record, const struct judge *judge,
-            int64_t wall_ms, struct stamp *by)
+            const struct record *record, int64_t wall_ms, struct stamp *by)
 {
     struct merge merge = {
         .store = store, .key = key, .record = record, .wall_ms = wall_ms};
@@ -413,52 +367,17 @@ merge_whole(struct store *store, const struct store_key *key,
     if (record->kind == RECORD_EXPIRY) {
         outcome = STORE_LACKING;
     } else if (read_incoming(store, record, &view, &merge.incoming)) {
-        outcome = run(&merge, judge);
+        outcome = run(&merge);
     }
     collection_view_close(&view);
     if (by != NULL) *by = merge.by;
     return outcome;
 }
 
-enum store_outcome
-collection_merge_record(struct store *store, const struct store_key *key,
-                        const struct record *record, const struct judge *judge,
-                        int64_t wall_ms, struct stamp *by)
-{
-    if (record->kind != RECORD_CHANGES || store->is_held)
-        return merge_whole(store, key, record, judge, wall_ms, by);
-    if (by != NULL) *by = (struct stamp){0};
-    return collection_changes_apply(store, key, record->value, wall_ms);
-}
-
 struct pool *
 store_pool(struct store *store)
 {
     return &store->pool;
-}
-
-void
-collection_merge_log_piece(struct store *store, const struct store_key *key,
-                           struct piece_log *pieces, struct bytes piece,
-                           bool is_first)
-{
-    if (store->observer != NULL && piece.size > 0 &&
-        (is_first || pieces->count > 0))
-        (void)store->observer->piece(store, key, pieces, piece);
-}
-
-enum store_outcome
-collection_merge_whole(struct store *store, const struct store_key *key,
-                       struct collection *incoming, struct piece_log *pieces,
-                       const struct judge *judge, int64_t wall_ms)
-{
-    struct merge merge = {.store = store,
-                          .key = key,
-                          .incoming = {overlay_summary(incoming), incoming},
-                          .pieces = pieces,
-                          .wall_ms = wall_ms};
-
-    return run(&merge, judge);
 }
 
 enum store_outcome
@@ -472,7 +391,10 @@ store_merge(struct store *store, const struct store_key *key,
     if (UNLIKELY(record_is_collection(record) ||
                  (found.place.bucket != NULL &&
                   object_is_collection(place_object(found.place))))) {
-        return collection_merge_record(store, key, record, NULL, wall_ms, by);
+        if (record->kind != RECORD_CHANGES || store->is_held)
+            return merge_whole(store, key, record, wall_ms, by);
+        if (by != NULL) *by = (struct stamp){0};
+        return collection_changes_apply(store, key, record->value, wall_ms);
     }
     return merge_string(store, &found, key, record, wall_ms, by);
 }

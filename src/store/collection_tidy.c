@@ -12,7 +12,6 @@
 
 enum {
     IDLE_MS = 2000,
-    BACKLOG_MS = 10 * 1000,
     TICK_ENTRIES = 4096,
     INLINE_COST = 8, /* in entries looked at */
     TICK_NODES = 16 * 1024,
@@ -47,7 +46,6 @@ tidy_entry(struct store *store, struct found *found, int64_t wall_ms)
     if (!object_is_indirect(object) || (object->flags & OBJECT_TOMBSTONE))
         return 1;
     collection = object_indirect(object).collection;
-    if (idle_ms > BACKLOG_MS) layout_drop_backlog(collection);
     if (collection->overlay != NULL && overlay_version(collection) == 0 &&
         collection->elements.count > 0) {
         if (overlay_is_obsolete(
@@ -59,8 +57,7 @@ tidy_entry(struct store *store, struct found *found, int64_t wall_ms)
         store_inline(store, found, collection);
         return INLINE_COST;
     }
-    if (collection->backlog != NULL || image_fits_inline(collection))
-        store->needs_tidying[slot] = true;
+    if (image_fits_inline(collection)) store->needs_tidying[slot] = true;
     return 1;
 }
 

@@ -1,7 +1,7 @@
 /*
  * collection_tidy.h - shrink collections that are no longer being written.
  *
- * Drops their backlogs and obsolete shields, and stores the small ones inline
+ * Drops their obsolete shields, and stores the small ones inline
  * again. None of that changes a key's version. Also frees deleted collections.
  */
 #ifndef STORE_COLLECTION_TIDY_H

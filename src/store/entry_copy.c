@@ -36,12 +36,8 @@ entry_copy_make(struct entry_copy *copy, struct store *store,
     if (collection == NULL) return true;
     layout_share(&copy->collection, collection);
     copy->is_indirect = true;
-    if (purpose == COPY_TO_RESTORE) {
-        copy->collection.backlog = collection->backlog;
-        collection->backlog = NULL;
-    } else if (collection->blob != NULL) {
+    if (purpose == COPY_TO_UNDO && collection->blob != NULL)
         copy->patches = byte_string_begin_undo(collection->blob);
-    }
     return true;
 }
 
@@ -61,11 +57,6 @@ attach_collection(struct entry_copy *copy, struct collection *present)
     if (present == NULL) {
         present = layout_move_to_heap(&copy->collection);
     } else {
-        if (present->stamp.bits == copy->collection.stamp.bits &&
-            copy->collection.backlog == NULL) { /* it has not changed */
-            copy->collection.backlog = present->backlog;
-            present->backlog = NULL;
-        }
         layout_deinit(present);
         *present = copy->collection;
     }

@@ -13,7 +13,7 @@
 enum copy_purpose {
     /* It is dropped or put back before the slot is unlocked. */
     COPY_TO_UNDO,
-    /* It is certain to be put back, so it takes the collection's backlog. */
+    /* It is certain to be put back. */
     COPY_TO_RESTORE,
 };
 

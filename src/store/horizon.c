@@ -134,10 +134,3 @@ store_set_purge_bound(struct store *store, struct stamp stamp)
     atomic_store_explicit(&store->ring->purge_bound, stamp.bits,
                           memory_order_relaxed);
 }
-
-struct stamp
-store_purge_bound(const struct store *store)
-{
-    return (struct stamp){
-        atomic_load_explicit(&store->ring->purge_bound, memory_order_relaxed)};
-}

@@ -64,10 +64,6 @@ src_libkula_a_SOURCES += \
 	src/store/ranges.c \
 	src/store/read.c \
 	src/store/replicate.h \
-	src/store/restamp.c \
-	src/store/restamp.h \
-	src/store/revocable.c \
-	src/store/revocable.h \
 	src/store/rules.c \
 	src/store/rules.h \
 	src/store/scan.c \

@@ -702,24 +702,6 @@ merge_replace(struct store *store, struct found *found,
     return err == ERR_OK ? STORE_STORED : STORE_FULL;
 }
 
-void
-store_give_way(struct store *store, const struct store_key *key,
-               const struct record *record, int64_t wall_ms)
-{
-    struct found found = lookup_key(store, key);
-    uint8_t rebased[COUNTER_BYTES_MAX];
-    struct cells here, ours;
-    struct object *object;
-
-    ASSERT(found.place.bucket != NULL);
-    object = place_object(found.place);
-    here = cells_of_object(object);
-    ours = cells_of_record(record, rebased);
-    if (is_conflict(store, key, &here, &ours)) count_conflict(store);
-    observer_remove(store, key->slot, object, false);
-    entry_drop(store, &found, object, key->hash, wall_ms);
-}
-
 bool
 merge_apply_floor(struct store *store, struct found *found, uint64_t hash,
                   int64_t wall_ms)

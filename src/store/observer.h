@@ -20,12 +20,6 @@ struct store_observer {
     /* An indirect collection has taken this change set. */
     void (*change)(struct store *store, uint32_t slot,
                    const struct object *object, struct bytes change_set);
-    /* Part of a collection has arrived that may replace the key later. The
-     * first piece is the header, and an empty piece puts the collection in
-     * place. Return the first piece's place, or 0 if the observer has lost any.
-     */
-    uint64_t (*piece)(struct store *store, const struct store_key *key,
-                      struct piece_log *log, struct bytes piece);
     /* Only the expiry changed. `before` is the previous object_version(). */
     void (*expiry)(struct store *store, uint32_t slot, struct object *object,
                    uint64_t before);

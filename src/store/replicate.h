@@ -71,10 +71,10 @@ struct store_sight {
 bool store_look(struct store *store, const struct store_key *key,
                 int64_t wall_ms, struct store_sight *sight);
 
-/* The log's notes on a collection that arrives in pieces. */
+/* The log's notes on a collection that it writes in pieces. */
 struct piece_log {
     uint64_t id, first_place;
-    uint32_t count, epoch;
+    uint32_t count;
     struct buf *list; /* receives them (cold_collection.h); may be NULL */
 };
 
@@ -90,11 +90,6 @@ enum store_outcome {
 enum store_outcome store_merge(struct store *store, const struct store_key *key,
                                const struct record *record, int64_t wall_ms,
                                struct stamp *by);
-
-/* Drop the existing entry because it loses to the record regardless of stamps.
- */
-void store_give_way(struct store *store, const struct store_key *key,
-                    const struct record *record, int64_t wall_ms);
 
 /* Remove all cells of a database in the slot up to `stamp`, and ignore any that
  * arrive later. A floor never falls. */
@@ -147,7 +142,6 @@ struct stamp store_forgotten(const struct store *store, uint32_t slot);
 /* Record that no non-owner in the ring holds a copy older than this. Unlocked.
  */
 void store_set_purge_bound(struct store *store, struct stamp stamp);
-struct stamp store_purge_bound(const struct store *store);
 /* Record a time that another node's clock has reached. Hash fields are freed
  * only up to it, because repair cannot restore them. Unlocked. */
 void store_confirm_time(struct store *store, int64_t wall_ms);

@@ -86,7 +86,6 @@ struct ring_slot {
     _Atomic uint64_t least;     /* lower bound on the tombstones' stamps */
     uint64_t walk_least;    /* the next `least`, while a purge computes it */
     struct stamp purged;    /* the newest stamp that was purged */
-    struct stamp revocable; /* of the last such version of a collection */
     uint64_t tombstone_sum; /* see store_tombstone_digest() */
     uint32_t tombstones;
     uint32_t stubs;
@@ -132,7 +131,6 @@ struct store {
     struct store_evict_hooks hooks;
     const struct store_order *_Atomic order; /* NULL: none */
     struct store_rules rules;                /* `of` NULL: none */
-    struct store_tenures tenures;            /* functions NULL: none */
     struct store_listener listener;          /* `changed` NULL: none */
     struct hash_key hash_key;
     struct pool pool; /* memory of indirect collections */
@@ -140,9 +138,8 @@ struct store {
     _Atomic bool *needs_tidying; /* per slot; see collection_tidy.h */
     _Atomic bool *is_leased;     /* per slot; see store_set_leased() */
     struct hand tidy_hand;
-    uint32_t observer_epoch; /* changes when the observer does */
-    uint32_t expire_hand;    /* the slot where active expiry continues */
-    uint32_t expire_table;   /* and the table in its directory */
+    uint32_t expire_hand;  /* the slot where active expiry continues */
+    uint32_t expire_table; /* and the table in its directory */
     struct evictor evictor;
     struct defrag defrag;
     _Alignas(64) _Atomic int64_t keys[STORE_DBS];

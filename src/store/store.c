@@ -174,11 +174,3 @@ store_share(struct store *store, bool is_shared)
     store->is_single = !is_shared;
     heap_share(store->heap, is_shared);
 }
-
-void
-store_set_tenures(struct store *store, const struct store_tenures *tenures)
-{
-    store_lock_all(store);
-    store->tenures = *tenures;
-    store_unlock_all(store);
-}

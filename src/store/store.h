@@ -273,22 +273,6 @@ void store_set_listener(struct store *store,
 void store_report_loss(const struct store *store, enum store_loss why,
                        const struct store_key *key);
 
-/* Callbacks into replica/, which owns the slots' tenures. The log stores them
- * with the entries, so that recovery can tell which versions were written in
- * tenure. Each runs with the slot locked. */
-struct store_tenures {
-    void (*load)(void *self, uint32_t slot, struct stamp tenure, bool is_short);
-    /* Pass each of the slot's tenures to journal_tenure(). */
-    void (*write)(void *self, uint32_t slot);
-    /* Return true if the slot still keeps this tenure. */
-    bool (*has)(const void *self, uint32_t slot, struct stamp tenure,
-                bool is_short);
-    void *self;
-};
-/* Unlocked. */
-void store_set_tenures(struct store *store,
-                       const struct store_tenures *tenures);
-
 struct store_stats {
     uint64_t expired, evicted; /* keys, since the last reset */
     uint64_t object_bytes;     /* in live objects */

@@ -23,9 +23,6 @@ struct store_tier {
     bool (*page_out)(struct store *store, int64_t wall_ms);
     /* Read up to `size` bytes of the log. Return the number read. */
     size_t (*read)(struct store *store, uint64_t place, char *out, size_t size);
-    /* Have the key's value loaded in the background. Return false if too many
-     * are waiting. The slot is locked. */
-    bool (*request)(struct store *store, const struct store_key *key);
     void (*free)(struct store_tier *tier);
 };
 

@@ -18,14 +18,8 @@ struct captured_change {
 
 struct write_context {
     enum change_mode mode; /* for hashes, sets and sorted sets */
-    /* It is unfenced only for its small W, and is fenced instead while the map
-     * has too many marks. They are then purged. */
-    bool may_be_fenced;
-    /* It changes several keys, and must not spread in part; see struct change.
-     * Marking a string or tombstone that way costs 9 bytes. */
-    bool is_revocable;
     /* A list, stream or edited string does not merge, so its expiry must not be
-     * changed without a full tenure. */
+     * changed by a provisional write. */
     bool protects_sequences;
     /* The receiver cannot ask for a base that it lacks. A plain string may have
      * been written just now, so its first edit is captured as a whole value. */

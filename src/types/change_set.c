@@ -8,7 +8,7 @@
 
 enum {
     FLAG_MODE = 0x03,
-    FLAG_REVOCABLE = 0x04,
+    FLAG_RETIRED = 0x04, /* earlier releases set it */
     FLAG_FOLDS = 0x08,
     FLAG_OVERLAY = 0x10,
     FLAG_TYPE_SHIFT = 5,
@@ -33,7 +33,6 @@ change_set_begin(struct collection *collection, struct change *change)
     change->is_changed = false;
     change->operation_count = 0;
     if (change->ops == NULL) return;
-    if (change->is_revocable) flags |= FLAG_REVOCABLE;
     if (is_unfenced && collection->overlay != NULL)
         base = collection->overlay->base;
     flags |= (version != 0 ? FLAG_OVERLAY : 0u) | (uint32_t)collection->type
@@ -56,7 +55,6 @@ advance(struct collection *collection, const struct change *change, bool folds,
     collection->stamp.bits =
         max_u64(collection->stamp.bits, change->stamp.bits);
     if (change->mode == CHANGE_UNFENCED) return;
-    collection->is_revocable = change->is_revocable;
     if (LIKELY(overlay == NULL)) return;
     overlay->base = change->stamp;
     if (change->mode == CHANGE_FENCED) overlay->unmarked = change->stamp;
@@ -93,7 +91,6 @@ change_set_read(struct wire_reader *reader, struct change_set *out)
 
     out->type = flags >> FLAG_TYPE_SHIFT;
     out->mode = flags & FLAG_MODE;
-    out->is_revocable = flags & FLAG_REVOCABLE;
     out->folds = flags & FLAG_FOLDS;
     out->base.bits = wire_u64(reader);
     out->overlay_version = flags & FLAG_OVERLAY ? wire_u64(reader) : 0;
@@ -177,9 +174,7 @@ bool
 change_set_apply(const struct change_set *set, struct collection *collection,
                  struct stamp through)
 {
-    struct change change = {.mode = set->mode,
-                            .is_revocable = set->is_revocable,
-                            .stamp = set->stamp};
+    struct change change = {.mode = set->mode, .stamp = set->stamp};
     bool is_fine;
 
     collection->change = &change;

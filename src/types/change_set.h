@@ -6,7 +6,7 @@
  *     u8 flags | u64 base | [u64 overlay version] | u64 stamp | u32 size |
  *     operations (operation.h)
  *
- *     flags  0x03 enum change_mode, 0x04 revocable, 0x08 folds the overlay,
+ *     flags  0x03 enum change_mode, 0x04 ignored, 0x08 folds the overlay,
  *            0x10 has an overlay version, 0xe0 enum value_type
  *
  * It applies only to the exact version that it was made on: the stamp `base`
@@ -22,7 +22,7 @@
 struct change_set {
     enum value_type type;
     enum change_mode mode;
-    bool is_revocable, folds;
+    bool folds;
     struct stamp base, stamp;
     uint64_t overlay_version;
     struct bytes operations;

@@ -61,12 +61,6 @@ collection_is_small(const struct collection *collection)
     return layout_is_small(collection);
 }
 
-int64_t
-collection_expiry_ms(const struct collection *collection)
-{
-    return collection->expire_ms;
-}
-
 struct bytes
 collection_bytes(const struct collection *collection)
 {

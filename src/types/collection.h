@@ -44,8 +44,6 @@ uint64_t collection_payload_bytes(const struct collection *collection);
 bool collection_has_failed(const struct collection *collection);
 /* Return true if the elements are packed into one small array. */
 bool collection_is_small(const struct collection *collection);
-/* The key's expiry time in Unix milliseconds; 0: never. */
-int64_t collection_expiry_ms(const struct collection *collection);
 /* The contents of TYPE_BYTES. */
 struct bytes collection_bytes(const struct collection *collection);
 

@@ -11,7 +11,7 @@
 
 enum {
     FLAG_TYPE = 0x07,
-    FLAG_REVOCABLE = 0x08,
+    FLAG_RETIRED = 0x08, /* earlier releases set it */
     FLAG_HORIZON = 0x10,
     FLAG_EXPIRY = 0x20,
     FLAG_OVERLAY = 0x40,
@@ -20,8 +20,7 @@ enum {
 static uint32_t
 common_flags(const struct collection *collection)
 {
-    return (collection->is_revocable ? FLAG_REVOCABLE : 0u) |
-           (collection->horizon.bits != 0 ? FLAG_HORIZON : 0u);
+    return collection->horizon.bits != 0 ? FLAG_HORIZON : 0u;
 }
 
 void
@@ -53,7 +52,6 @@ image_read_header(struct wire_reader *reader, struct pool *pool,
     uint64_t digest = 0, newest;
 
     layout_init(out, pool, flags & FLAG_TYPE);
-    out->is_revocable = flags & FLAG_REVOCABLE;
     out->stamp.bits = newest = wire_u64(reader);
     if (flags & FLAG_HORIZON) out->horizon.bits = wire_u64(reader);
     if (flags & FLAG_EXPIRY) out->expire_ms = (int64_t)wire_u64(reader);
@@ -203,7 +201,6 @@ image_borrow(struct collection *collection, struct leaf *leaf,
 {
     uint32_t count = (uint8_t)value.data[1];
 
-    collection->is_revocable = value.data[0] & FLAG_REVOCABLE;
     if (value.data[0] & FLAG_HORIZON)
         collection->horizon.bits = bytes_little(value.data + 2, 8);
     leaf_borrow(leaf, layout_after(value, lead_bytes(value)), count);
@@ -235,7 +232,7 @@ image_inline_ok(enum value_type type, struct bytes value)
     uint32_t i;
 
     if (value.size == 0 ||
-        (value.data[0] & ~(FLAG_REVOCABLE | FLAG_HORIZON)) != 0 ||
+        (value.data[0] & ~(FLAG_RETIRED | FLAG_HORIZON)) != 0 ||
         value.size <= lead_bytes(value) ||
         value.size - lead_bytes(value) > TREE_LEAF_LARGE) {
         return false;

@@ -41,17 +41,6 @@ layout_drop_overlay(struct collection *collection)
 }
 
 void
-layout_drop_backlog(struct collection *collection)
-{
-    struct backlog *backlog = collection->backlog;
-
-    if (backlog == NULL) return;
-    pool_give(collection->pool, backlog->data, backlog->room);
-    pool_give(collection->pool, backlog, sizeof(*backlog));
-    collection->backlog = NULL;
-}
-
-void
 layout_drop_logged(struct collection *collection)
 {
     if (LIKELY(collection->logged == NULL)) return;
@@ -76,7 +65,6 @@ layout_deinit(struct collection *collection)
     tree_clear(&collection->index, collection->pool);
     layout_drop_blob(collection);
     layout_drop_overlay(collection);
-    layout_drop_backlog(collection);
     layout_drop_logged(collection);
 }
 
@@ -86,7 +74,6 @@ layout_share(struct collection *to, const struct collection *from)
     *to = *from;
     to->elements = tree_share(&from->elements, from->pool);
     to->index = tree_share(&from->index, from->pool);
-    to->backlog = NULL;
     to->logged = NULL;
     to->change = NULL;
     if (from->blob != NULL) atomic_fetch_add(&from->blob->node.refs, 1);
@@ -121,7 +108,6 @@ static void
 evacuate_parts(struct collection *collection)
 {
     struct heap *heap = collection->pool->heap;
-    struct backlog *backlog = collection->backlog;
     struct blob *blob = collection->blob;
 
     if (blob != NULL && tree_node_is_private(&blob->node))
@@ -130,10 +116,6 @@ evacuate_parts(struct collection *collection)
         collection->overlay = heap_block_evacuate(heap, collection->overlay,
                                                   sizeof(struct overlay));
     }
-    if (backlog == NULL) return;
-    if (backlog->data != NULL)
-        backlog->data = heap_block_evacuate(heap, backlog->data, backlog->room);
-    collection->backlog = heap_block_evacuate(heap, backlog, sizeof(*backlog));
 }
 
 /* Return the collection's trees in turn, and then NULL. */

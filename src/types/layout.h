@@ -31,14 +31,6 @@ struct overlay {
     uint32_t hand; /* rank at which expired shields are sought */
 };
 
-/* Recent change sets, for owners that have fallen behind; see backlog.h. */
-struct backlog {
-    char *data;
-    size_t used, room;
-    size_t middle; /* the start of a change set, usually where to trim */
-    int64_t pinned_until_ms;
-};
-
 /* Where the commit log has the present image; see store/cold_collection.h. */
 struct logged_image {
     size_t size;
@@ -47,9 +39,9 @@ struct logged_image {
 
 /* The numbers are part of the log and bus formats. */
 enum change_mode {
-    CHANGE_FENCED,     /* under a full tenure */
+    CHANGE_FENCED,     /* ordered by the log */
     CHANGE_MARKED,     /* likewise, but other owners may be writing too */
-    CHANGE_UNFENCED,   /* the next primary may not learn of it in time */
+    CHANGE_UNFENCED,   /* provisional */
     CHANGE_UNSHIELDED, /* like MARKED, but there is no space for more shields */
 };
 
@@ -58,8 +50,6 @@ struct change {
     enum change_mode mode;
     struct stamp stamp;
     struct buf *ops; /* receives the operations; NULL: not recorded */
-    /* It is void unless the next full tenure finds it at its start. */
-    bool is_revocable;
     bool is_changed;
     uint64_t operation_count;
 };
@@ -70,7 +60,6 @@ struct collection {
     struct tree index;    /* sorted set: by name; hash: by expiry time */
     struct blob *blob;
     struct overlay *overlay;
-    struct backlog *backlog;
     struct logged_image *logged; /* not part of a snapshot */
     struct change *change;       /* NULL while an image is loaded */
     struct stamp stamp;          /* of the newest write */
@@ -80,7 +69,6 @@ struct collection {
     uint32_t reported_tick; /* local to a node: store/field_expiry.h */
     uint8_t type;           /* enum value_type */
     bool is_hashed;         /* a map that has outgrown one leaf */
-    bool is_revocable;      /* of the last fenced write; see struct change */
     bool has_failed : 1;
 };
 
@@ -93,7 +81,7 @@ type_is_map(uint32_t type)
 void layout_init(struct collection *collection, struct pool *pool,
                  enum value_type type);
 void layout_deinit(struct collection *collection);
-/* Make `to` a snapshot of `from` in O(1), without its backlog. */
+/* Make `to` a snapshot of `from` in O(1). */
 void layout_share(struct collection *to, const struct collection *from);
 /* Move a collection into a block of the pool, leaving `from` empty. */
 struct collection *layout_move_to_heap(struct collection *from);
@@ -111,7 +99,6 @@ bool layout_evacuate(struct collection **collection,
                      struct layout_position *position, int64_t *budget);
 
 void layout_drop_overlay(struct collection *collection);
-void layout_drop_backlog(struct collection *collection);
 void layout_drop_logged(struct collection *collection);
 void layout_drop_blob(struct collection *collection);
 
@@ -119,7 +106,7 @@ void layout_drop_blob(struct collection *collection);
 bool layout_is_small(const struct collection *collection);
 /* Return true if a small map has no space for an entry of this size. */
 bool layout_is_outgrown(const struct collection *collection, size_t size);
-/* Estimate the memory in use, without the backlog. */
+/* Estimate the memory in use. */
 uint64_t layout_memory(const struct collection *collection);
 /* The key under which a hashed map keeps `name`. */
 struct tree_key layout_hashed_key(const struct collection *collection,

@@ -1,6 +1,4 @@
 src_libkula_a_SOURCES += \
-	src/types/backlog.c \
-	src/types/backlog.h \
 	src/types/byte_string.c \
 	src/types/change_set.c \
 	src/types/change_set.h \

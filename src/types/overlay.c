@@ -13,8 +13,7 @@ overlay_summary(const struct collection *collection)
     struct summary summary = {.type = collection->type,
                               .stamp = collection->stamp,
                               .base = collection->stamp,
-                              .horizon = collection->horizon,
-                              .is_revocable = collection->is_revocable};
+                              .horizon = collection->horizon};
 
     if (overlay == NULL) return summary;
     summary.base = overlay->base;
@@ -250,7 +249,6 @@ overlay_clear(struct collection *collection, struct stamp floor)
     layout_init(&kept, collection->pool, collection->type);
     kept.stamp.bits = max_u64(collection->stamp.bits, floor.bits);
     kept.horizon = collection->horizon;
-    kept.is_revocable = collection->is_revocable;
     overlay = overlay_ensure(&kept);
     /* as in a map that was created after the deletion */
     overlay->base.bits = max_u64(

@@ -1,11 +1,11 @@
 /*
  * overlay.h - merge concurrent writes to a hash, set or sorted set.
  *
- * Writes under full tenures are totally ordered, so of two copies the one with
+ * Writes in the log are totally ordered, so of two copies the one with
  * the later *base* wins whole, as for a string. A healthy ring needs nothing
  * else, and stores no stamp per element.
  *
- * An *unfenced* write is one that the next primary may not have seen. It leaves
+ * An *unfenced* write is a provisional one. It leaves
  * a mark with its stamp for each name. When two copies meet, the winner absorbs
  * the loser's unfenced marks, name by name, if they are newer than its own. The
  * loser's elements tell whether a mark is a put or a removal.
@@ -38,7 +38,6 @@ struct summary {
     struct stamp stamp, base, floor, horizon;
     struct stamp newest_mark;
     uint64_t digest;
-    bool is_revocable;
 };
 
 struct summary overlay_summary(const struct collection *collection);

@@ -136,18 +136,6 @@ counter_see(struct bytes value, struct vector *vector)
         vector_see(vector, (struct stamp){share_get(value, i).stamp});
 }
 
-bool
-counter_is_after(struct bytes value, struct stamp stamp)
-{
-    uint64_t base = counter_base_stamp(value).bits;
-    size_t count = share_count(value), i;
-
-    if (base != 0 && base <= stamp.bits) return false;
-    for (i = 0; i < count; i++)
-        if (share_get(value, i).birth <= stamp.bits) return false;
-    return true;
-}
-
 struct stamp
 counter_newest_below(struct bytes value, uint32_t node, struct stamp floor)
 {

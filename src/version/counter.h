@@ -37,8 +37,6 @@ int64_t counter_base(struct bytes value);
 struct stamp counter_base_stamp(struct bytes value);
 /* The newest stamp in it. */
 struct stamp counter_newest(struct bytes value);
-/* Nothing in it, neither base nor share, was begun at or before `stamp`. */
-bool counter_is_after(struct bytes value, struct stamp stamp);
 /* What somebody has seen who has seen the counter. */
 void counter_see(struct bytes value, struct vector *vector);
 /* The newest stamp that this node gave to one of its shares born before

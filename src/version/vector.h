@@ -58,7 +58,7 @@ vector_bytes(const struct vector *vector)
     return bytes_of(vector->data, 8 * (size_t)vector->count);
 }
 
-/* A revocable write (types/layout.h) has this entry first. No node has number
+/* Earlier releases put this entry first in some vectors. No node has number
  * 0, so it names no write. */
 #define VECTOR_REVOCABLE ((struct stamp){UINT64_C(1) << STAMP_NODE_BITS})
 

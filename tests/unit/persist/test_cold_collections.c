@@ -432,9 +432,7 @@ CASE(cold_collections, headers_are_exported_and_merged_without_a_read)
 {
     struct store *store = ring_store(SLOTS, 1);
     const struct store_key key = key_at(store, 0);
-    struct buf warm, cold, name = {0};
-    struct disk_extent extent;
-    struct store_key wanted;
+    struct buf warm, cold;
     struct bed bed;
 
     bed_begin(&bed, store);
@@ -445,14 +443,9 @@ CASE(cold_collections, headers_are_exported_and_merged_without_a_read)
     cr_expect(bytes_equal(buf_bytes(&warm), buf_bytes(&cold)));
     cr_expect(merge_bytes(store, buf_bytes(&warm), WALL, NULL) ==
               STORE_COVERED);
-    cr_expect(cold_defer(store, &key) && cold_defer(store, &key));
-    cr_expect(disk_tier_take_request(store, &wanted, &name, &extent));
-    cr_expect(wanted.hash == key.hash && extent.is_collection);
-    cr_expect(disk_tier_take_request(store, &wanted, &name, &extent) == false);
     cr_expect(bed.reads == 0);
     buf_deinit(&warm);
     buf_deinit(&cold);
-    buf_deinit(&name);
     store_free(store);
     bed_end(&bed);
 }

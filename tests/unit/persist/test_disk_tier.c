@@ -845,19 +845,6 @@ merge(struct store *store, const struct tier_change *change, int64_t wall_ms)
                                            wall_ms, &by);
 }
 
-static uint64_t
-give_way(struct store *store, const struct store_key *key,
-         const struct tier_change *change, int64_t wall_ms)
-{
-    struct wire_reader reader = wire_reader(buf_bytes(&change->record));
-    struct record record;
-
-    if (change->record.used == 0 || !record_read(&reader, &record)) return 0;
-    if (store_version(store, key) != 0)
-        store_give_way(store, key, &record, wall_ms);
-    return 1;
-}
-
 /* Of a ring alone. */
 static uint64_t
 carry_out_ring(struct store *store, const struct store_key *key,
@@ -875,7 +862,6 @@ carry_out_ring(struct store *store, const struct store_key *key,
             store_raise_floor(store, key->slot, key->db,
                               store_mint(store, key->slot, wall_ms), wall_ms);
         return 0;
-    case 15: return give_way(store, key, change, wall_ms);
     case 16: store_note_read(store, key->slot, key->hash); return 0;
     default: return merge(store, change, wall_ms);
     }

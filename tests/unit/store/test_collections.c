@@ -304,41 +304,6 @@ CASE(collections, a_map_created_after_a_flush_keeps_older_elements_out)
     end(&world);
 }
 
-static enum verdict
-prefer_local(void *self, const struct summary *local,
-             const struct summary *incoming)
-{
-    (void)self;
-    (void)local;
-    (void)incoming;
-    return VERDICT_LOCAL;
-}
-
-/* One owner may take the deletion's stamp for that of a deposed primary. */
-CASE(collections, a_map_created_after_a_deletion_has_one_version_whoever_wins)
-{
-    const struct judge judge = {prefer_local, NULL};
-    struct world world;
-    struct record record;
-    struct buf encoded = {0};
-    struct wire_reader reader;
-
-    begin(&world, 30, 0);
-    split(&world);
-    cr_assert(store_delete(world.stores[1], &world.key, ++world.wall_ms));
-    write_name(&world, 1, 0, 7);
-    cr_assert(
-        store_record(world.stores[1], &world.key, world.wall_ms, &record));
-    record_write(&encoded, &record);
-    reader = wire_reader(buf_bytes(&encoded));
-    cr_assert(record_read(&reader, &record));
-    (void)collection_merge_record(world.stores[0], &world.key, &record, &judge,
-                                  world.wall_ms, NULL);
-    cr_expect(are_equal(&world, world.stores[0], world.stores[1]));
-    buf_deinit(&encoded);
-    end(&world);
-}
-
 static struct buf
 captured_write(struct world *world, uint32_t name)
 {

@@ -313,7 +313,7 @@ CASE(defrag, useless_passes_cost_about_one_step_per_tick)
 }
 
 /* Only one of two stores is defragmented. In a ring, with unfenced writes,
- * collections also have overlays and backlogs. */
+ * collections also have overlays. */
 CASE(defrag, writes_between_steps_see_no_difference)
 {
     enum { KEYS = 300 };

@@ -2,6 +2,7 @@
 #include "collections.h"
 #include "store/collection_changes.h"
 #include "store/collection_merge.h"
+#include "store/overwrite.h"
 #include "store/state.h"
 #include "store/write_context.h"
 #include "support/case.h"
@@ -281,8 +282,7 @@ CASE(field_expiry, a_tombstone_and_an_emptied_hash_do_not_swap)
     emptied.stamp = store_newest(a, &key);
     overlay = overlay_ensure(&emptied); /* it once absorbed a deletion */
     overlay->floor = overlay->newest = overlay->unmarked = floor;
-    cr_assert(collection_merge_whole(b, &key, &emptied, NULL, NULL, WALL) ==
-              STORE_STORED);
+    cr_assert(overwrite_collection(b, &key, &emptied));
     layout_deinit(&emptied);
     cr_assert(ne(u64, store_digest(b, 0), digest));
     from_a = record_bytes_of(a, &key, WALL);

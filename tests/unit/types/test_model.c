@@ -1,13 +1,12 @@
 /*
  * Random changes are made to a collection and to a plain array. The two must
  * agree, and so must every copy that is derived from the collection: by change
- * sets, from the backlog, from an image, and as a snapshot.
+ * sets, from an image, and as a snapshot.
  */
 #include "base/rng.h"
 #include "support/case.h"
 #include "support/fault.h"
 #include "support/scaled.h"
-#include "types/backlog.h"
 #include "types/change_set.h"
 #include "types/image.h"
 
@@ -36,7 +35,7 @@ struct model {
     struct pool pool;
     struct collection primary, replica, lagging, snapshot;
     struct rows rows, snapshot_rows;
-    uint64_t stamps, caught_up;
+    uint64_t stamps;
     uint32_t most;
 };
 
@@ -243,7 +242,6 @@ run_command(struct model *model, bool is_growing)
         change_element(model, is_growing);
     if (change_set_end(&model->primary, STAMP_NEVER)) {
         apply_all(&model->replica, buf_bytes(&ops));
-        backlog_add(&model->primary, buf_bytes(&ops));
     }
     if (model->rows.count > model->most) model->most = model->rows.count;
     buf_deinit(&ops);
@@ -359,24 +357,6 @@ copy_by_image(struct model *model, struct collection *to)
 }
 
 static void
-catch_up(struct model *model)
-{
-    struct collection *lagging = &model->lagging;
-    bool has_more = lagging->stamp.bits != model->primary.stamp.bits;
-    struct bytes sets;
-
-    while (has_more) {
-        if (!backlog_since(&model->primary, lagging->stamp, 0, 2000, &sets,
-                           &has_more)) {
-            copy_by_image(model, lagging);
-            return;
-        }
-        apply_all(lagging, sets);
-        model->caught_up++;
-    }
-}
-
-static void
 check_inline(struct model *model)
 {
     char lead[IMAGE_INLINE_LEAD_MAX];
@@ -462,11 +442,10 @@ run(enum value_type type, uint32_t names, bool has_large, uint32_t waves)
         bool is_checked = roll(model, phase / 8 + 1) == 0;
 
         run_command(model, i / phase % 2 == 0);
-        if (is_checked || roll(model, 10) == 0) catch_up(model);
+        if (is_checked) copy_by_image(model, &model->lagging);
         if (is_checked) check_all(model);
     }
     cr_assert(model->most > names / 3, "%u", model->most);
-    cr_assert(model->caught_up > 0 || names < 1000);
     model_free(model);
 }
 

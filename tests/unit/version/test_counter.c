@@ -156,19 +156,6 @@ CASE(counter, a_newer_base_ends_the_shares_born_before_it)
     cr_expect(eq(i64, counter_sum(bytes(&merged)), 101));
 }
 
-CASE(counter, it_is_as_old_as_its_oldest_part)
-{
-    struct counter counter = begin(0, 0); /* of an absent key */
-
-    add(&counter, 1, 5, 1, 5);
-    add(&counter, 1, 9, 1, 5); /* the same share */
-    cr_expect(counter_is_after(bytes(&counter), stamp(4, 1)));
-    cr_expect(not(counter_is_after(bytes(&counter), stamp(6, 1))));
-    counter = begin(7, 3);
-    cr_expect(counter_is_after(bytes(&counter), stamp(2, 1)));
-    cr_expect(not(counter_is_after(bytes(&counter), stamp(3, 1))));
-}
-
 CASE(counter, broken_encodings_are_refused)
 {
     struct counter counter = begin(0, 5), bad;

@@ -7,6 +7,7 @@
 #include "sets/state.h"
 #include "types/layout.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -619,7 +620,8 @@ CASE(ring_types, large_hashes_move_to_a_new_owner_while_they_are_written)
         writer_start(&writers[i], &scene, i, keys[i], 1);
     }
     sim_start(scene.sim, scene.nodes++);
-    while (!check_is_quiet(scene.sim, 4, NULL) && sim_now_ms(scene.sim) < UP_MS)
+    while (!check_is_steady(scene.sim, 4, NULL) &&
+           sim_now_ms(scene.sim) < UP_MS)
         (void)sim_run_for(scene.sim, 100);
     cr_assert(sim_now_ms(scene.sim) < UP_MS);
     for (i = 0; i < ARRAY_LEN(keys); i++) {
@@ -701,21 +703,22 @@ CASE(ring_types, a_clock_that_jumps_ahead_loses_no_field)
     sim_free(sim);
 }
 
-/* C still hears B, whose clock confirms its own. */
+/* C gets no entries while its disk is full, but hears the others' clocks. */
 CASE(ring_types, a_follower_that_is_behind_frees_no_field_that_was_kept)
 {
-    struct scene scene = scene_of(&STRICT, 3, 22, NULL);
+    struct scene scene = scene_of(&STRICT, 3, 22, &QUICK);
     struct sim *sim = scene.sim;
 
+    sim_disk(sim, scene.c)->errors[LOG_TASK_MAKE] = ENOSPC;
     SAYS(sim, scene.a, "HSET k lasting 1 kept 1 gone 1", ":3\r\n");
-    SAYS(sim, scene.a, "HEXPIRE k 3 FIELDS 2 kept gone", "*2\r\n:1\r\n:1\r\n");
-    (void)sim_run_for(sim, 100);
-    sim_partition(sim, 1u << scene.a, 1u << scene.c);
+    SAYS(sim, scene.a, "HEXPIRE k 5 FIELDS 2 kept gone", "*2\r\n:1\r\n:1\r\n");
+    while (log_may_grow(sim_log(sim, scene.c)))
+        fill(&scene, "other", LARGE);
     SAYS(sim, scene.a, "HPERSIST k FIELDS 1 kept", "*1\r\n:1\r\n");
-    (void)sim_run_for(sim, ROUNDS_MS);
+    (void)sim_run_for(sim, 2 * ROUNDS_MS);
     cr_assert(copy_at(&scene, scene.a, "k").count == 2);
     cr_assert(copy_at(&scene, scene.c, "k").count == 3);
-    sim_heal(sim);
+    sim_disk(sim, scene.c)->errors[LOG_TASK_MAKE] = 0;
     becomes_quiet(sim, 3, QUIET_MS);
     (void)sim_run_for(sim, ROUNDS_MS);
     cr_assert(copy_at(&scene, scene.c, "k").count == 2);

@@ -38,11 +38,12 @@ def test_bus_error_falls_back_to_plain_writes(start_node):
     node = start_node("--appendonly", "yes")
     # A store beyond the end of the file raises SIGBUS on any file system.
     os.truncate(min(node.dir.glob("appendonlydir/*.log")), 4096)
-    values = [os.urandom(70_000).hex() for _ in range(5)]
-    for key, value in enumerate(values):
-        node.call("SET", key, value)
+    # Only one write: the mark behind it lies in the file's last page,
+    # where a store is lost without a signal.
+    value = os.urandom(70_000).hex()
+    node.call("SET", "key", value)
     node.kill()
-    assert node.start().call("MGET", *range(len(values))) == values
+    assert node.start().call("GET", "key") == value
 
 
 @pytest.mark.parametrize("asked", [0, 1])

@@ -197,7 +197,7 @@ def test_names_stay_text(make_node, page):
     client = admin.node.start().client(client_name=name)
     client.set(HOSTILE, b"\xff\x1b" + b"x" * 200)
     client.get("a\u202eb")
-    client.set("<b>\u202e:<img src=x>:1", "x" * 5000)
+    client.set("<b>\u202e:<img src=x>:1", os.urandom(5000))
     page.driver.get(f"http://{admin.address}/")
     page.look_up(HOSTILE)
     page.wait_text("#placement .badge", "^string$")

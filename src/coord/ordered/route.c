@@ -138,6 +138,8 @@ run_read(struct coord *coord, struct cmd_call *call)
     coord->op->set.is_confirmed = false;
     if (!find_route(coord, coord->op->set.id, &route))
         return outcome_wait(coord->op, RETRY_MS);
+    if (!is_guest(coord->op))
+        route.primary = set_scope_reader(coord, call, &route);
     return pass_on(coord, call, &route);
 }
 

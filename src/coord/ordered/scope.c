@@ -2,7 +2,7 @@
 
 #include "coord/coord_link.h"
 #include "coord/quorum.h"
-#include "sets/local_set.h"
+#include "sets/access.h"
 
 enum { LOCAL_LATE_MS = 250 };
 
@@ -99,6 +99,29 @@ scope_in(const struct coord *coord, const struct local_set *local,
                                        .is_preference = true};
     }
     return (struct rset_scope){0};
+}
+
+uint32_t
+set_scope_reader(const struct coord *coord, const struct cmd_call *call,
+                 const struct set_route *route)
+{
+    const struct ring_set *set = &route->set;
+    uint32_t self = coord_self(coord);
+    uint64_t dc = replica_dc(coord->replica, self);
+
+    if (quorum_of_call(coord, call).scope != SCOPE_LOCAL ||
+        route->primary == RING_NOBODY ||
+        replica_dc(coord->replica, route->primary) == dc ||
+        ring_set_member_index(set, self) >= 0)
+        return route->primary;
+    for (uint32_t i = 0; i < set->member_count; i++) {
+        uint32_t number = set->members[(self + i) % set->member_count];
+
+        if (replica_dc(coord->replica, number) == dc &&
+            coord_link_is_usable(coord, number))
+            return number;
+    }
+    return route->primary;
 }
 
 void

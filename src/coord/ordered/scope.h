@@ -15,10 +15,16 @@
 #include "coord/op.h"
 
 struct local_set;
+struct set_route;
 
 /* Return true if the failure detector has given up on owners that the scope of
  * coord->op needs. Its slots must have been noted. */
 bool set_scope_is_lost(const struct coord *coord, const struct cmd_call *call);
+/* Return where a read goes that cannot run here: the primary, or under scope
+ * local a member in this data centre. */
+uint32_t set_scope_reader(const struct coord *coord,
+                          const struct cmd_call *call,
+                          const struct set_route *route);
 
 /* The others need the sets' lock. These two give coord->op the scope of
  * coord->exec.quorum. The second returns false if it cannot be met now. */

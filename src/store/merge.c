@@ -702,6 +702,26 @@ merge_replace(struct store *store, struct found *found,
     return err == ERR_OK ? STORE_STORED : STORE_FULL;
 }
 
+/* Two ordered writes never conflict. */
+void
+merge_count_replaced(struct store *store, const struct store_key *key,
+                     const struct object *object, const struct record *record)
+{
+    uint8_t rebased[COUNTER_BYTES_MAX];
+    struct cells here, over;
+
+    if (LIKELY(!stamp_is_provisional(object->stamp) &&
+               !stamp_is_provisional(record->stamp)) ||
+        !object_is_readable(object) || object_is_collection(object) ||
+        record_is_collection(record))
+        return;
+    here = cells_of_object(object);
+    over = cells_of_record(record, rebased);
+    if (here.stamp.bits < over.stamp.bits &&
+        is_conflict(store, key, &here, &over))
+        count_conflict(store);
+}
+
 bool
 merge_apply_floor(struct store *store, struct found *found, uint64_t hash,
                   int64_t wall_ms)

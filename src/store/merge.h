@@ -15,6 +15,11 @@ enum store_outcome merge_string(struct store *store, struct found *found,
 enum store_outcome merge_replace(struct store *store, struct found *found,
                                  const struct store_key *key,
                                  const struct record *record, int64_t wall_ms);
+/* Count a conflict if this node wrote `object`, and it has lost to `record` in
+ * a join at the primary. */
+void merge_count_replaced(struct store *store, const struct store_key *key,
+                          const struct object *object,
+                          const struct record *record);
 /* Drop the entry's cells that are at or below the slot's floor. Return true if
  * that removed the entry. Does not shrink the table. */
 bool merge_apply_floor(struct store *store, struct found *found, uint64_t hash,

@@ -8,6 +8,7 @@
 #include "store/fetch.h"
 #include "store/flush.h"
 #include "store/lookup.h"
+#include "store/merge.h"
 #include "store/observer.h"
 #include "store/order.h"
 #include "store/stubs.h"
@@ -178,6 +179,8 @@ put_object(struct store *store, const struct store_key *key,
     admit(store, key,
           (struct stamp){max_u64(newest, siblings_newest(tail.siblings).bits)});
     found = lookup_key(store, key);
+    if (found.place.bucket != NULL)
+        merge_count_replaced(store, key, place_object(found.place), record);
     object = entry_put(store, &found, key, &draft);
     if (object == NULL) return false;
     if (record_is_stub(record)) object->check = stub_check(record);

@@ -61,20 +61,23 @@ first_sets(const struct members *members, const struct topology_input *input)
 }
 
 /* Only its own members know whether a set is running. So each needs a commit
- * quorum of live ones, or all that are not removed. */
+ * quorum of live ones, or all that are not removed. A new set must also be able
+ * to elect its first primary. */
 static bool
 has_live_quorums(const struct members *members, const struct layout *layout,
-                 const struct ring_sets *sets)
+                 const struct ring_sets *sets, bool are_new)
 {
     for (uint32_t i = 0; i < sets->count; i++) {
         const struct ring_set *set = &sets->sets[i];
+        uint32_t voters = are_new ? set->member_count - set->quorum + 1U : 0;
         uint32_t remaining = 0, live = 0;
 
         for (uint32_t j = 0; j < set->member_count; j++) {
             remaining += !layout_is_removed(layout, set->members[j]);
             live += plan_is_up(members, set->members[j]);
         }
-        if (live < min_u64(set->quorum, remaining)) return false;
+        if (live < min_u64(max_u64(set->quorum, voters), remaining))
+            return false;
     }
     return true;
 }
@@ -89,7 +92,7 @@ advance_sets(const struct members *members, const struct topology_input *input,
         ring_sets_next(layout->sets, map, rules_of(input), layout->epoch + 1);
     struct layout *next;
 
-    if (sets != NULL && !has_live_quorums(members, layout, sets)) {
+    if (sets != NULL && !has_live_quorums(members, layout, sets, true)) {
         ring_sets_free(sets);
         sets = NULL;
     }
@@ -127,7 +130,7 @@ generations_step(const struct members *members,
         return first_sets(members, input);
     if (!generations_are_changing(members, input) ||
         !plan_are_live_members_ready(members, progress) ||
-        !has_live_quorums(members, layout, layout->sets))
+        !has_live_quorums(members, layout, layout->sets, false))
         return NULL;
     map = layout_map(layout);
     has_arrived = ring_sets_match(layout->sets, map);

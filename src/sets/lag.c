@@ -1,14 +1,33 @@
 #include "sets/lag.h"
 
-#include "sets/state.h"
+#include "sets/directory.h"
 
 enum { SAMPLE_MS = 5 };
+
+/* A fork's writes have no positions. A member that it could not reach lacks
+ * them until they are delivered, or this copy leads and the member catches up.
+ */
+static void
+sample_fork(struct local_set *local, uint64_t index, int64_t now_ms)
+{
+    for (uint32_t i = 0; i < local->set->member_count; i++) {
+        if (i != local->self && local->lag[i].index == 0 &&
+            local->acting_term != 0 &&
+            !directory_peer(local->sets, local->set->members[i])->is_reachable)
+            local->lag[i] =
+                (struct lag_probe){.index = index + 1, .since_ms = now_ms};
+    }
+}
 
 static void
 sample(struct local_set *local, int64_t now_ms)
 {
     struct rset_info info = rset_info(local->log);
 
+    if (!info.holds_tenure && local->has_provisional) {
+        sample_fork(local, info.position.index, now_ms);
+        return;
+    }
     for (uint32_t i = 0; i < local->set->member_count; i++) {
         struct lag_probe *probe = &local->lag[i];
         struct rset_follower follower = rset_follower(local->log, i);

@@ -14,11 +14,11 @@ void sets_lag_sample(struct sets *sets);
 
 struct local_set;
 
-/* At the primary: return true if the member lacks entries and gets none. The
- * lock must be held. */
+/* At the primary or a fork: return true if the member lacks entries and gets
+ * none. The lock must be held. */
 bool sets_lag_is_dirty(const struct local_set *local, uint32_t member);
 /* Return about the age of the oldest entry that a node lacks, in the sets that
- * this node leads. Takes the lock. */
+ * this node leads or acts for. Takes the lock. */
 int64_t sets_lag_ms(struct sets *sets, uint32_t node);
 
 #endif

@@ -279,13 +279,15 @@ local_set_free(struct local_set *local)
     mem_free(local);
 }
 
+/* Reachability is ignored. Members learn of it at different times, so their
+ * ranks would differ whenever the node flaps. */
 static bool
 has_hindered_member(const struct local_set *local)
 {
     const struct sets *sets = local->sets;
 
     for (uint32_t i = 0; i < sets->peer_count; i++) {
-        if (sets->peers[i].is_hindered && sets->peers[i].is_reachable &&
+        if (sets->peers[i].is_hindered &&
             ring_set_member_index(local->set, sets->peers[i].node) >= 0)
             return true;
     }

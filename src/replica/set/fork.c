@@ -45,7 +45,8 @@ acts_before(const struct set_status *a, const struct set_status *b)
     return a->is_forked && !b->is_forked;
 }
 
-/* Once a commit quorum has lost its data, an empty copy may be right. */
+/* Once a commit quorum has lost its data, an empty copy may be right. A single
+ * loss never suggests that: the others usually have more than they must. */
 struct rset_outage
 rset_outage(const struct rset *set)
 {
@@ -74,6 +75,6 @@ rset_outage(const struct rset *set)
             acts_before(status, &set->owners[outage.acting].status))
             outage.acting = i;
     }
-    outage.has_keys |= losses >= set->options.quorum;
+    outage.has_keys |= losses >= max_u64(set->options.quorum, 2);
     return outage;
 }

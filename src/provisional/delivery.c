@@ -10,6 +10,8 @@
 enum {
     SURVEY_MS = 20,
     SILENT_MS = 3000, /* without an answer, until a pass starts again */
+    SILENCES_MAX = 6,
+    FULL_MS = 1000, /* before a target without space is tried again */
     BATCH_BYTES = 128 * 1024,
     BATCHES_MAX = 8, /* that are unanswered */
     LISTED = 128,
@@ -190,6 +192,7 @@ send_message(struct delivery *delivery, struct delivery_pass *pass,
     const struct cells_links *links = &delivery->host->links;
 
     message.id = pass->id + pass->answered + pass->unanswered;
+    message.copies = pass->target.has_all ? 0 : delivery->copies;
     message.set = pass->target.set;
     message.term = pass->target.term;
     if (pass->unanswered++ == 0) pass->heard_ms = now_ms;
@@ -233,9 +236,7 @@ ask_to_confirm(struct delivery *delivery, struct delivery_pass *pass,
             delivery->slots[slot] &= ~FRESH;
     }
     pass->is_confirming = true;
-    send_message(delivery, pass,
-                 (struct cells_message){.kind = CELLS_CONFIRM,
-                                        .copies = delivery->copies},
+    send_message(delivery, pass, (struct cells_message){.kind = CELLS_CONFIRM},
                  now_ms);
 }
 
@@ -250,9 +251,13 @@ advance_pass(struct delivery *delivery, struct delivery_pass *pass,
 
     if (unsent > 0 && unsent != SIZE_MAX) pass->heard_ms = now_ms;
     if (target.term != pass->target.term ||
-        target.has_all != pass->target.has_all ||
-        (pass->unanswered > 0 && now_ms - pass->heard_ms > SILENT_MS))
+        target.has_all != pass->target.has_all)
         return false;
+    if (pass->unanswered > 0 &&
+        now_ms - pass->heard_ms > (int64_t)SILENT_MS << delivery->silences) {
+        if (delivery->silences < SILENCES_MAX) delivery->silences++;
+        return false;
+    }
     if (pass->slot < store_slot_count(delivery->store)) {
         if (pass->unanswered < BATCHES_MAX)
             send_batch(delivery, pass, since, now_ms);
@@ -270,7 +275,7 @@ delivery_advance(struct delivery *delivery, struct stamp since, int64_t now_ms)
 
     if (delivery->unclean_count == 0) {
         delivery_deinit(delivery);
-        delivery->copies = 0;
+        delivery->copies = delivery->silences = 0;
         return INT64_MAX;
     }
     if (now_ms >= delivery->survey_ms) {
@@ -318,7 +323,13 @@ delivery_answer(struct delivery *delivery, const struct cells_message *answer,
         link = &(*link)->next;
     pass = *link;
     if (pass == NULL || pass->unanswered == 0) return;
+    if (answer->kind == CELLS_LACKING) delivery->survey_ms = now_ms + FULL_MS;
+    if (answer->kind == CELLS_SEALED)
+        delivery->host->sealed(delivery->host->links.context, &pass->target);
     if (answer->kind == CELLS_TAKEN) {
+        if (delivery->passes->next == NULL &&
+            now_ms - pass->heard_ms < SILENT_MS)
+            delivery->silences = 0;
         pass->answered++;
         pass->unanswered--;
         pass->heard_ms = now_ms;

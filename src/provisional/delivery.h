@@ -23,6 +23,8 @@ struct delivery_host {
     void (*release)(void *context, uint32_t slot);
     /* Return the first of 2^24 unused ids. */
     uint64_t (*new_id)(void *context);
+    /* The primary of `target` has answered CELLS_SEALED. */
+    void (*sealed)(void *context, const struct delivery_target *target);
     struct cells_links links;
 };
 
@@ -31,7 +33,8 @@ struct delivery {
     struct store *store;
     uint64_t *slots; /* owned; NULL while all are clean */
     uint32_t unclean_count;
-    uint8_t copies; /* that a commit must have; 0: the set's quorum */
+    uint8_t copies;   /* that a commit must have; 0: the set's quorum */
+    uint8_t silences; /* each doubles the time that a pass waits for answers */
     struct delivery_pass *passes;
     int64_t survey_ms;
     int64_t busy_until_ms; /* a pass is under way, or may be about to begin */
@@ -49,6 +52,13 @@ int64_t delivery_advance(struct delivery *delivery, struct stamp since,
                          int64_t now_ms);
 void delivery_answer(struct delivery *delivery,
                      const struct cells_message *answer, int64_t now_ms);
+
+/* A write that was just noted needs so many copies. */
+static inline void
+delivery_require(struct delivery *delivery, uint8_t copies)
+{
+    if (copies > delivery->copies) delivery->copies = copies;
+}
 
 static inline bool
 delivery_is_clean(const struct delivery *delivery, uint32_t slot)

@@ -13,6 +13,19 @@ hint_store_bytes(const struct hint_store *hints)
     return stats.object_bytes;
 }
 
+struct store *
+hint_store_open(struct hint_store *hints, const struct store *keys)
+{
+    if (hints->store == NULL) hints->store = store_new_like(keys);
+    return hints->store;
+}
+
+bool
+hint_store_fits(const struct hint_store *hints, size_t bytes)
+{
+    return hint_store_bytes(hints) + bytes <= hints->max_bytes;
+}
+
 /* Return true if the slot had any hint. */
 static bool
 evict_from(struct store *store, const struct store *keys, uint32_t slot)
@@ -39,15 +52,15 @@ hint_store_make_room(struct hint_store *hints, const struct store *keys,
 {
     uint32_t slot_count = store_slot_count(keys), visited = 0;
 
-    if (hints->store == NULL) hints->store = store_new_like(keys);
-    if (hint_store_bytes(hints) + bytes <= hints->max_bytes) return true;
+    (void)hint_store_open(hints, keys);
+    if (hint_store_fits(hints, bytes)) return true;
     if (bytes > hints->max_bytes || !store_may_evict_key(keys, true))
         return false;
     for (uint32_t i = 0; i < slot_count && visited < EVICT_SLOTS; i++) {
         hints->hand = (hints->hand + 1) % slot_count;
         if (!evict_from(hints->store, keys, hints->hand)) continue;
         visited++;
-        if (hint_store_bytes(hints) + bytes <= hints->max_bytes) return true;
+        if (hint_store_fits(hints, bytes)) return true;
     }
     return false;
 }

@@ -16,5 +16,9 @@ struct hint_store {
 bool hint_store_make_room(struct hint_store *hints, const struct store *keys,
                           size_t bytes);
 uint64_t hint_store_bytes(const struct hint_store *hints);
+/* Return the store, and create it at the first call. */
+struct store *hint_store_open(struct hint_store *hints,
+                              const struct store *keys);
+bool hint_store_fits(const struct hint_store *hints, size_t bytes);
 
 #endif

@@ -16,7 +16,10 @@ enum cells_kind {
     CELLS_CONFIRM, /* answer once `copies` owners have all that you have */
     /* Answers, with the id of the question. */
     CELLS_TAKEN,
-    CELLS_LACKING, /* a change set did not apply; send the keys' cells */
+    /* A change set did not apply, so send the keys' cells. Of a batch: there
+     * is no space for it. */
+    CELLS_LACKING,
+    CELLS_SEALED, /* the primary of `term` takes no more changes */
     CELLS_REFUSED,
 };
 

@@ -88,6 +88,7 @@ outcome_of(const struct sets *sets, const struct waiting_answer *answer)
 {
     const struct set_view *view = sets_view(sets, answer->question.set);
     const struct local_set *local = view != NULL ? view->local : NULL;
+    uint64_t copies = 0;
 
     if (!forks_is_logged(sets, answer->log_position)) return RSET_PENDING;
     if (answer->ticket.index == 0) return RSET_COMMITTED;
@@ -97,7 +98,9 @@ outcome_of(const struct sets *sets, const struct waiting_answer *answer)
     if (answer->question.kind == CELLS_BATCH &&
         rset_outage(local->log).acting == local->self)
         return RSET_COMMITTED;
-    return rset_outcome(local->log, answer->ticket, answer->question.copies);
+    if (answer->question.kind == CELLS_CONFIRM)
+        copies = min_u64(answer->question.copies, local->set->member_count);
+    return rset_outcome(local->log, answer->ticket, (uint32_t)copies);
 }
 
 void
@@ -181,6 +184,7 @@ join_into_keys(struct local_set *local, const struct cells_message *message,
     struct cell cell;
 
     forks_begin(local);
+    delivery_require(&sets->sloppy.keys, message->copies);
     sets->changes.used = 0;
     wire_put_u8(&sets->changes, 0);
     while (!wire_is_done(&reader) &&
@@ -203,13 +207,10 @@ join_into_hints(struct sets *sets, const struct cells_message *message,
     bool is_joined = true;
     struct cell cell;
 
-    if (!hint_store_make_room(&sloppy->hint_store, sets->config.store,
-                              message->cells.size) &&
-        message->kind == CELLS_COPY)
-        return CELLS_REFUSED;
-    sloppy->hints.store = sloppy->hint_store.store;
-    sloppy->hints.copies =
-        (uint8_t)max_u64(sloppy->hints.copies, message->copies);
+    sloppy->hints.store =
+        hint_store_open(&sloppy->hint_store, sets->config.store);
+    sloppy->has_old_hints |= message->since.bits == SINCE_EVER.bits;
+    delivery_require(&sloppy->hints, message->copies);
     while (!wire_is_done(&reader) &&
            cell_read(&reader, sloppy->hints.store, &cell)) {
         store_lock(sloppy->hints.store, cell.key.slot);
@@ -233,8 +234,12 @@ take_copy(struct sets *sets, uint16_t node, const struct cells_message *message)
     if (local != NULL) outage = rset_outage(local->log);
     if (outage.acting == RSET_NO_OWNER || outage.holder != RSET_NO_OWNER ||
         !outage.has_keys || !has_all_slots(local, message->cells)) {
+        bool fits = hint_store_make_room(
+            &sets->sloppy.hint_store, sets->config.store, message->cells.size);
+
         send_answer(sets, node, message->id,
-                    join_into_hints(sets, message, message->term));
+                    fits ? join_into_hints(sets, message, message->term)
+                         : CELLS_REFUSED);
     } else if (join_into_keys(local, message, message->term)) {
         answer_later(sets, node, message, NULL);
     } else {
@@ -242,7 +247,9 @@ take_copy(struct sets *sets, uint16_t node, const struct cells_message *message)
     }
 }
 
-/* A sealed set takes no more changes. Its primary keeps them for the next. */
+/* Cells become hints in two cases. A fork keeps its own if its primary has
+ * sealed the set, whatever their size. An owner that acts without keys keeps
+ * other nodes' hints. */
 static void
 take_batch(struct local_set *local, uint16_t node,
            const struct cells_message *message)
@@ -253,20 +260,26 @@ take_batch(struct local_set *local, uint16_t node,
     bool is_primary = info.holds_tenure && info.tenure == message->term;
     bool is_acting = !info.holds_tenure && local->acting_term != 0 &&
                      local->acting_term == message->term &&
-                     outage.acting == local->self && outage.has_keys;
+                     outage.acting == local->self;
+    enum cells_kind answer = CELLS_REFUSED;
 
     if (is_primary && !outage.may_append) {
-        send_answer(sets, node, message->id, join_into_hints(sets, message, 0));
+        answer = CELLS_SEALED;
+    } else if (node == sets->self && local->sealed_term == message->term) {
+        answer = join_into_hints(sets, message, 0);
+    } else if (is_acting && !outage.has_keys) {
+        answer = hint_store_fits(&sets->sloppy.hint_store, message->cells.size)
+                     ? join_into_hints(sets, message, message->term)
+                     : CELLS_LACKING;
     } else if ((is_primary || is_acting) &&
                has_all_slots(local, message->cells) &&
                join_into_keys(local, message, 0)) {
         answer_later(sets, node, message, is_primary ? local : NULL);
-    } else {
-        send_answer(sets, node, message->id, CELLS_REFUSED);
+        return;
     }
+    send_answer(sets, node, message->id, answer);
 }
 
-/* What a sealed set has taken is not in its log, so it confirms nothing. */
 static void
 take_question(struct sets *sets, uint16_t node,
               const struct cells_message *message)
@@ -277,8 +290,7 @@ take_question(struct sets *sets, uint16_t node,
     if (local != NULL && message->kind == CELLS_BATCH) {
         take_batch(local, node, message);
     } else if (local != NULL && rset_info(local->log).is_whole &&
-               rset_info(local->log).position.tenure == message->term &&
-               (node == sets->self || rset_info(local->log).seal.index == 0)) {
+               rset_info(local->log).position.tenure == message->term) {
         answer_later(sets, node, message, local);
     } else {
         send_answer(sets, node, message->id, CELLS_REFUSED);

@@ -83,20 +83,17 @@ holder_of(const struct local_set *local)
                                     .node = local->set->members[holder]};
 }
 
+/* Return the node that leads or acts for the slot's present set. */
 static struct delivery_target
-target_of_hints(void *context, uint32_t slot)
+executor_of(struct sets *sets, uint32_t slot, uint32_t copies)
 {
-    struct sets *sets = context;
     uint32_t index = sets->present.table->of_slot[slot];
     const struct ring_set *set = &sets->present.table->sets[index];
     const struct set_view *view = &sets->present.views[index];
-    uint32_t copies = sets->sloppy.hints.copies;
 
     if (set_view_acting(view) != RING_NOBODY) {
         return (struct delivery_target){
-            .set = set->id,
-            .term = view->is_blind ? 0 : view->acting_term,
-            .node = view->acting};
+            .set = set->id, .term = view->acting_term, .node = view->acting};
     }
     return (struct delivery_target){
         .set = set->id,
@@ -104,6 +101,26 @@ target_of_hints(void *context, uint32_t slot)
         .node = view->primary,
         .can_confirm =
             reachable_members(sets, set) >= min_u64(copies, set->member_count)};
+}
+
+static bool
+is_blind(const struct sets *sets, uint32_t slot)
+{
+    const struct set_view *view =
+        &sets->present.views[sets->present.table->of_slot[slot]];
+
+    return set_view_acting(view) != RING_NOBODY && view->is_blind;
+}
+
+static struct delivery_target
+target_of_hints(void *context, uint32_t slot)
+{
+    struct sets *sets = context;
+    struct delivery_target target =
+        executor_of(sets, slot, sets->sloppy.hints.copies);
+
+    target.has_all = target.node == sets->self && is_blind(sets, slot);
+    return target;
 }
 
 /* A copy that is a prefix of its primary's log needs only a commit. */
@@ -114,9 +131,12 @@ target_of_keys(void *context, uint32_t slot)
     const struct generation *before = &sets->before;
     const struct local_set *local =
         sets->present.views[sets->present.table->of_slot[slot]].local;
-    struct delivery_target target = target_of_hints(sets, slot), holder;
+    struct delivery_target target = executor_of(sets, slot,
+                                                sets->sloppy.keys.copies),
+                           holder;
     struct rset_info info;
 
+    if (is_blind(sets, slot)) target.term = 0;
     if (local == NULL && target.term == 0 && before->table != NULL)
         local = before->views[before->table->of_slot[slot]].local;
     if (local == NULL) return target;
@@ -131,8 +151,19 @@ target_of_keys(void *context, uint32_t slot)
         holder.node = (uint16_t)sets->self;
         holder.has_all = true;
         holder.can_confirm = info.commit > 0 && local->acting_term == 0;
+    } else if (holder.term == local->sealed_term) {
+        holder.node = (uint16_t)sets->self; /* into its hints */
     }
     return holder;
+}
+
+static void
+note_sealed(void *context, const struct delivery_target *target)
+{
+    const struct set_view *view = sets_view(context, target->set);
+
+    if (view != NULL && view->local != NULL)
+        view->local->sealed_term = target->term;
 }
 
 static void
@@ -157,10 +188,10 @@ sets_handoff_init(struct sets *sets)
     struct sloppy *sloppy = &sets->sloppy;
     const struct cells_links links = {send_cells, unsent_to, sets};
 
-    sloppy->keys_host =
-        (struct delivery_host){target_of_keys, keep_keys, new_id, links};
-    sloppy->hints_host =
-        (struct delivery_host){target_of_hints, drop_hints, new_id, links};
+    sloppy->keys_host = (struct delivery_host){target_of_keys, keep_keys,
+                                               new_id, note_sealed, links};
+    sloppy->hints_host = (struct delivery_host){target_of_hints, drop_hints,
+                                                new_id, note_sealed, links};
     sloppy->keys.host = &sloppy->keys_host;
     sloppy->keys.store = sets->config.store;
     sloppy->hints.host = &sloppy->hints_host;
@@ -280,8 +311,12 @@ sets_handoff_turn(struct sets *sets)
         delivery_advance(&sloppy->keys,
                          sets->config.joins_copies ? SINCE_EVER : sloppy->since,
                          now_ms));
-    next_ms = earlier(next_ms,
-                      delivery_advance(&sloppy->hints, sloppy->since, now_ms));
+    sloppy->has_old_hints &= sloppy->hints.unclean_count > 0;
+    next_ms =
+        earlier(next_ms, delivery_advance(&sloppy->hints,
+                                          sloppy->has_old_hints ? SINCE_EVER
+                                                                : sloppy->since,
+                                          now_ms));
     forks_answer(sets);
     if (sets->status.has_undelivered &&
         (now_ms >= sloppy->withhold_ms || sloppy->keys.unclean_count == 0)) {

@@ -136,6 +136,8 @@ sloppy_ship(const struct sloppy_site *site, const struct copy_plan *plan,
     bool is_complete = true;
 
     if (site->local != NULL) message.term = site->local->acting_term;
+    delivery_require(site->local != NULL ? &sloppy->keys : &sloppy->hints,
+                     plan->copies);
     (void)wire_u8(&reader); /* the entry's flags */
     while (!wire_is_done(&reader) &&
            changes_read(&reader, store_of(site), &item))

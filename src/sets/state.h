@@ -65,6 +65,7 @@ struct local_set {
     bool is_blind;        /* it acts without the keys */
     uint64_t acting_term; /* 0: this node does not act for the set */
     int64_t stalled_ms;   /* since when it should */
+    uint64_t sealed_term; /* its primary refuses this copy's cells for good */
 
     /* At the primary. */
     int64_t written_ms; /* wall time; the horizon has yet to pass it */
@@ -139,6 +140,7 @@ struct sloppy {
     struct delivery_host keys_host, hints_host;
     struct stamp
         since; /* it has none up to this stamp that has not committed */
+    bool has_old_hints; /* keys of an upgrade's join have become hints */
     struct hash_index shipments;
     struct buf answers; /* that wait; forks.c */
     struct buf to_self; /* messages, each with its length */

@@ -159,8 +159,8 @@ CASE(ring_counters, also_where_something_else_expires_in_between)
     begin_apart(sim, owners, 30 * 1000);
 }
 
-/* A stand-in has an increment of a life that is over, and a later one on top:
- * the newest alone says nothing of who lacks what. */
+/* Only a stand-in has an increment of a run that is over. It delivers that
+ * while one owner is cut off. */
 CASE(ring_counters, an_increment_handed_over_with_a_later_one_reaches_all)
 {
     struct sim *sim = ring_of(&SLOPPY, 4, 333);
@@ -182,7 +182,7 @@ CASE(ring_counters, an_increment_handed_over_with_a_later_one_reaches_all)
     sim_heal(sim);
     sim_partition(sim, 1u << owners[1], 15u & ~(1u << owners[1]));
     (void)sim_run_for(sim, 5000);
-    SAYS(sim, owners[0], "INCR n", ":1\r\n");
+    SAYS(sim, owners[0], "INCR n", ":2\r\n");
     (void)sim_run_for(sim, 1000);
     sim_heal(sim);
     is_equal(sim, 4);

@@ -357,7 +357,8 @@ CASE(datacenters, primaries_follow_the_home)
 {
     static const char *const homes[] = {"dc2", "none", "nowhere", "dc1"};
     static const uint32_t expected[] = {2, 3, 3, 1}; /* a bit per data centre */
-    struct sim *sim = ring_of(&LOCAL, NODES, 409);
+    enum { SEVERAL_SETS = 8 };
+    struct sim *sim = ring_of(&LOCAL, SEVERAL_SETS, 409);
     uint32_t i, k;
 
     for (i = 0; i < ARRAY_LEN(homes); i++) {
@@ -369,7 +370,7 @@ CASE(datacenters, primaries_follow_the_home)
         configure(sim, 0, text);
         for (k = 0; k < KEYS; k++) {
             (void)snprintf(text, sizeof(text), "key:%u", k);
-            used |= 1u << primary_of(sim, k % NODES, NODES, text) % 2;
+            used |= 1u << primary_of(sim, k % NODES, SEVERAL_SETS, text) % 2;
         }
         cr_assert(eq(u32, used, expected[i]));
         (void)on_keys(sim, i, "INCR", "", ":");

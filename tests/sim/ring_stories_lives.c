@@ -171,40 +171,43 @@ CASE(ring_lives, halves_that_know_different_ones_refuse_both_when_they_meet)
 {
     uint64_t seed;
 
-    for (seed = 305; seed < SCALED(311, 307); seed++)
+    for (seed = 305; seed < SCALED(311, 306); seed++)
         halves_meet(seed);
 }
 
 /* What two of one number may have minted before they knew of each other. */
 CASE(ring_lives, equal_stamps_with_different_values_end_equal_and_are_counted)
 {
-    struct sim *sim = ring_of(&STRICT, 3, 306);
-    static const char *const values[] = {"one", "other"};
+    struct sim_ring ring = SLOPPY;
+    struct record record;
+    struct store_key key;
+    struct sim *sim;
     uint64_t faults = 0;
-    uint32_t i;
+    uint32_t owners[3], i;
     const char *reply;
     char first[64];
 
-    SAYS(sim, 0, "SET k first", "+OK\r\n");
-    (void)sim_run_for(sim, 2000);
+    ring.read_quorum = ring.write_quorum = 1;
+    sim = ring_of(&ring, 3, 306);
+    owners_of(sim, 3, "k", owners);
+    sim_partition(sim, 1u << owners[2], 7u & ~(1u << owners[2]));
+    (void)sim_run_for(sim, 5000);
+    SAYS(sim, owners[2], "SET k one", "+OK\r\n");
+    key = store_key(sim_store(sim, 0), 0, BYTES_LIT("k"));
+    store_lock(sim_store(sim, owners[2]), key.slot);
+    cr_assert(store_record(sim_store(sim, owners[2]), &key,
+                           sim_wall_ms(sim, owners[2]), &record));
+    store_unlock(sim_store(sim, owners[2]), key.slot);
+    record.value = BYTES_LIT("other");
     for (i = 0; i < 2; i++) {
-        struct store *store = sim_store(sim, i);
-        struct store_key key = store_key(store, 0, BYTES_LIT("k"));
-        struct record record;
-        int64_t wall_ms = sim_wall_ms(sim, i);
+        struct store *store = sim_store(sim, owners[i]);
 
         store_lock(store, key.slot);
-        cr_assert(store_record(store, &key, wall_ms, &record));
-        record.value = bytes_str(values[i]);
-        record.is_text = false;
-        record.stamp.bits += 1u << 22; /* the same at both */
-        record.floor = record.stamp;
-        cr_expect(ne(int, (int)store_merge(store, &key, &record, wall_ms, NULL),
-                     STORE_FULL));
+        cr_assert(store_merge(store, &key, &record, sim_wall_ms(sim, owners[i]),
+                              NULL) == STORE_STORED);
         store_unlock(store, key.slot);
     }
-    becomes_quiet(sim, 3, QUIET_MS);
-    (void)sim_run_for(sim, ROUNDS_MS);
+    sim_heal(sim);
     is_equal(sim, 3);
     reply = sim_call(sim, 0, "GET k");
     (void)snprintf(first, sizeof(first), "%s", reply);

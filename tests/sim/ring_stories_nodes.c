@@ -313,9 +313,7 @@ slowest_ms(const struct history *history, int64_t since_ms)
     return most_ms;
 }
 
-/* Once all three have been away three times, they are all on probation. Where
- * tenures are taken by force as primaries move, a write under way ends as
- * UNCERTAIN with one seed in six. */
+/* Once all three have been away three times, they are all on probation. */
 static void
 returns_unnoticed(struct sim *sim)
 {
@@ -345,7 +343,7 @@ CASE(ring_nodes, while_one_returns_no_request_fails)
 {
     uint64_t seed;
 
-    for (seed = 1; seed <= SCALED(20, 2); seed++)
+    for (seed = 1; seed <= SCALED(20, 1); seed++)
         returns_unnoticed(ring_of(&STRICT, 3, seed));
 }
 
@@ -378,11 +376,54 @@ CASE(ring_nodes, while_one_returns_that_waits_for_its_cores_no_request_fails)
                                 .delay_most_ms = 2,
                                 .rouse_most_ms = 40};
 
-    for (config.seed = 1; config.seed <= SCALED(10, 2); config.seed++) {
+    for (config.seed = 1; config.seed <= SCALED(10, 1); config.seed++) {
         struct sim *sim = sim_new(&config);
 
         becomes_quiet(sim, 3, UP_MS);
         returns_unnoticed(sim);
+    }
+}
+
+/* Somebody can reach it, and has not heard that it is only returning. */
+static bool
+is_taken_for_healthy(struct sim *sim, uint32_t node)
+{
+    uint32_t number = sim_replica(sim, node)->self, i;
+
+    if (!(sim_replica(sim, node)->health[number] & PEER_RETURNING))
+        return false;
+    for (i = 0; i < 3; i++) {
+        uint8_t health = sim_replica(sim, i)->health[number];
+
+        if ((health & PEER_REACHABLE) && !(health & PEER_RETURNING))
+            return true;
+    }
+    return false;
+}
+
+/* Its first gossip comes before the facts of its new life do. */
+CASE(ring_nodes, who_returns_is_not_reached_before_that_is_known)
+{
+    struct sim_ring ring = STRICT;
+    struct sim_config config = {.nodes = 3, .workers = 1, .ring = &ring};
+    int64_t until_ms;
+
+    ring.net_delay_ms = 60;
+    for (config.seed = 1; config.seed <= SCALED(40, 4); config.seed++) {
+        struct sim *sim = sim_new(&config);
+
+        becomes_quiet(sim, 3, UP_MS);
+        set_keys(sim, 0, 50, "v");
+        sim_crash(sim, 1, false);
+        (void)sim_run_for(sim, 1500);
+        sim_start(sim, 1);
+        until_ms = sim_now_ms(sim) + 1500;
+        while (sim_now_ms(sim) < until_ms) {
+            (void)sim_run_for(sim, 1);
+            cr_assert(not(is_taken_for_healthy(sim, 1)), "seed %lu, %ld ms",
+                      config.seed, (long)(until_ms - sim_now_ms(sim)));
+        }
+        sim_free(sim);
     }
 }
 

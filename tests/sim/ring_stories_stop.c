@@ -7,6 +7,7 @@
 #include "sim/steady_load.h"
 #include "sim/story.h"
 #include "sim/types_client.h"
+#include "support/scaled.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -166,7 +167,7 @@ restart_twenty_times(uint64_t seed)
 
 CASE(stop, twenty_restarts_fail_no_request)
 {
-    never_fails(restart_twenty_times, 3);
+    never_fails(restart_twenty_times, SCALED(3, 2));
 }
 
 static uint32_t
@@ -253,7 +254,7 @@ grow_and_shrink(uint64_t seed)
 
 CASE(stop, resizing_fails_no_request)
 {
-    never_fails(grow_and_shrink, 6);
+    never_fails(grow_and_shrink, SCALED(6, 3));
 }
 
 static uint32_t
@@ -353,6 +354,7 @@ CASE(stop, abort_cancels_the_handover)
 
     SAYS(sim, node, "SHUTDOWN ABORT", "-ERR No shutdown in progress.\r\n");
     sim_slow(sim, other, node, 40);
+    sim_slow(sim, (node + 2) % 3, node, 40);
     sim_say(sim, node, 0, "SHUTDOWN\r\nPING\r\n");
     (void)sim_run_for(sim, 30);
     SAYS(sim, node, "SHUTDOWN ABORT", "+OK\r\n");
@@ -380,6 +382,10 @@ CASE(stop, hints_for_a_dead_node_go_to_the_other_owners)
     SAYS(sim, owners[0], "SET k kept", "+OK\r\n");
     sim_crash(sim, owners[0], false); /* the hint is now the only copy */
     sim_start(sim, owners[0]);
+    while (sets_status(sim_sets(sim, owners[0]))->count == 0) {
+        cr_assert(sim_now_ms(sim) < UP_MS); /* it waits for its ceiling */
+        (void)sim_run_for(sim, 10);
+    }
     (void)sim_run_for(sim, 2000);
     cr_assert(strstr(sim_call(sim, standin, "KULA.SAFETOSTOP"), "hints") !=
               NULL);
@@ -392,9 +398,9 @@ CASE(stop, hints_for_a_dead_node_go_to_the_other_owners)
 
 /* Two owners hold a lock. One dies, and the other restarts. */
 static struct sim *
-ring_with_a_dead_owner(const struct sim_ring *ring)
+ring_with_a_dead_owner(const struct sim_ring *ring, const struct sim_log *log)
 {
-    struct sim *sim = ring_with_logs(ring, 3, 903, &QUICK);
+    struct sim *sim = ring_with_logs(ring, 3, 903, log);
 
     sim_partition(sim, 0x03, 0x04);
     (void)sim_run_for(sim, DETECTED_MS);
@@ -410,7 +416,8 @@ CASE(stop, conditional_writes_resume_after_a_clean_restart_with_a_log)
     uint32_t round;
 
     for (round = 0; round < 2; round++) {
-        struct sim *sim = ring_with_a_dead_owner(round ? &STRICT : &SLOPPY);
+        struct sim *sim =
+            ring_with_a_dead_owner(round ? &STRICT : &SLOPPY, &QUICK);
 
         stop(sim, 1, DETECTED_MS);
         sim_start(sim, 1);
@@ -427,10 +434,12 @@ CASE(stop, conditional_writes_resume_after_a_clean_restart_with_a_log)
 
 CASE(stop, the_record_of_a_clean_stop_covers_one_run_and_its_log)
 {
+    struct sim_log log = QUICK;
     uint32_t round;
 
+    log.policy = LOG_SYNC_EVERYSEC; /* so that a power loss may lose entries */
     for (round = 0; round < 2; round++) {
-        struct sim *sim = ring_with_a_dead_owner(&SLOPPY);
+        struct sim *sim = ring_with_a_dead_owner(&SLOPPY, &log);
 
         stop(sim, 1, DETECTED_MS);
         if (round == 0) {

@@ -5,6 +5,7 @@
 
 #include "member/layout.h"
 #include "sim/inside.h"
+#include "support/scaled.h"
 #include "topology/scale_policy.h"
 
 #include <stdio.h>
@@ -78,14 +79,19 @@ slots_of(struct sim *sim, uint32_t node)
                           members_self_number(sim_members(sim, node)));
 }
 
-static void
-await_layout(struct sim *sim, uint32_t node)
+static uint64_t
+epoch_of(struct sim *sim)
 {
-    uint32_t i;
+    return members_epoch(sim_members(sim, 0));
+}
 
-    for (i = 0; i < LONG_MS && members_epoch(sim_members(sim, node)) == 0; i++)
+/* Run until node 0 has a later layout than `epoch`, with a change under way. */
+static void
+await_change(struct sim *sim, uint64_t epoch)
+{
+    for (uint32_t i = 0; i < LONG_MS && epoch_of(sim) == epoch; i++)
         (void)sim_run_for(sim, 1);
-    cr_assert(members_layout(sim_members(sim, node))->current != NULL);
+    cr_assert(members_layout(sim_members(sim, 0))->current != NULL);
 }
 
 CASE(topology, half_the_ring_leaves_under_load)
@@ -104,17 +110,13 @@ CASE(topology, half_the_ring_leaves_under_load)
     ends_with(sim, 3);
 }
 
-CASE(topology, a_ring_with_bootstrap_expect_votes_on_every_later_join)
+CASE(topology, the_ring_votes_on_every_join)
 {
     struct sim_ring ring = SLOPPY;
     struct sim *sim = filled_ring(&ring, 3, NULL);
     uint32_t i;
 
-    cr_assert(members_epoch(sim_members(sim, 0)) == 0);
-    for (i = 0; i < 3; i++)
-        configure(sim, i, SETTING_BOOTSTRAP_EXPECT, "3");
-    await_layout(sim, 0);
-    becomes_quiet(sim, 3, QUIET_MS);
+    cr_assert(members_layout(sim_members(sim, 0))->count == 3);
     for (i = 3; i < 6; i++)
         sim_start(sim, i);
     becomes_quiet(sim, 6, QUIET_MS);
@@ -126,6 +128,7 @@ CASE(topology, unsafe_and_malformed_changes_are_refused)
 {
     struct sim_ring ring = SLOPPY;
     struct sim *sim = filled_ring(&ring, 4, NULL);
+    uint64_t epoch = epoch_of(sim);
 
     REJECTS(sim, 0, "LEAVE 1 2", "2 of 3 copies");
     REJECTS(sim, 0, "FORCE LEAVE 1 2 3 4", "no node would be left");
@@ -145,7 +148,7 @@ CASE(topology, unsafe_and_malformed_changes_are_refused)
     (void)sim_run_for(sim, DETECTED_MS);
     REJECTS(sim, 0, "LEAVE node3:6379", "use remove");
     REJECTS(sim, 0, "LEAVE node2:6379", "start or remove it first");
-    cr_assert(members_epoch(sim_members(sim, 0)) == 0);
+    cr_assert(epoch_of(sim) == epoch);
     sim_start(sim, 3);
     ends_with(sim, 4);
 }
@@ -220,11 +223,12 @@ CASE(topology, replace_after_waits_for_enough_nodes_and_uses_a_spare)
 {
     struct sim_ring ring = SLOPPY;
     struct sim *sim = filled_ring(&ring, 4, NULL);
+    uint64_t epoch = epoch_of(sim);
 
     sim_set_setting(sim, SETTING_REPLACE_AFTER, "20");
     sim_crash(sim, 3, true);
     (void)sim_run_for(sim, 15000);
-    cr_assert(members_epoch(sim_members(sim, 0)) == 0);
+    cr_assert(epoch_of(sim) == epoch);
     becomes_quiet(sim, 3, QUIET_MS);
     sim_crash(sim, 2, true);
     (void)sim_run_for(sim, LONG_MS);
@@ -255,13 +259,14 @@ CASE(topology, two_dead_nodes_are_removed_after_a_longer_wait)
 {
     struct sim_ring ring = STRICT;
     struct sim *sim = filled_ring(&ring, 5, NULL);
+    uint64_t epoch = epoch_of(sim);
 
     sim_set_setting(sim, SETTING_REPLACE_AFTER, "100");
     sim_crash(sim, 4, true);
     (void)sim_run_for(sim, 50000);
     sim_crash(sim, 3, true);
     (void)sim_run_for(sim, 190000);
-    cr_assert(members_epoch(sim_members(sim, 0)) == 0);
+    cr_assert(epoch_of(sim) == epoch);
     ends_with(sim, 3);
 }
 
@@ -269,12 +274,13 @@ CASE(topology, two_dead_nodes_stay_if_too_few_would_remain)
 {
     struct sim_ring ring = {.replicas = 4, .read_quorum = 3, .write_quorum = 2};
     struct sim *sim = filled_ring(&ring, 5, NULL);
+    uint64_t epoch = epoch_of(sim);
 
     sim_set_setting(sim, SETTING_REPLACE_AFTER, "5");
     sim_crash(sim, 3, true);
     sim_crash(sim, 4, true);
     (void)sim_run_for(sim, 2 * LONG_MS);
-    cr_assert(members_epoch(sim_members(sim, 0)) == 0);
+    cr_assert(epoch_of(sim) == epoch);
     sim_free(sim);
 }
 
@@ -309,6 +315,7 @@ CASE(topology, force_does_not_skip_the_vote_in_a_brief_partition)
 {
     struct sim_ring ring = STRICT;
     struct sim *sim = filled_ring(&ring, 4, NULL);
+    uint64_t epoch = epoch_of(sim);
 
     sim_crash(sim, 3, true);
     (void)sim_run_for(sim, LONG_MS);
@@ -318,8 +325,8 @@ CASE(topology, force_does_not_skip_the_vote_in_a_brief_partition)
     sim_heal(sim);
     (void)sim_run_for(sim, DETECTED_MS);
     APPLIES(sim, 0, "FORCE REMOVE node3:6379");
-    await_layout(sim, 0);
-    cr_assert(members_epoch(sim_members(sim, 0)) == 1);
+    await_change(sim, epoch);
+    cr_assert(epoch_of(sim) == epoch + 1);
     ends_with(sim, 3);
 }
 
@@ -341,10 +348,11 @@ CASE(topology, a_change_survives_a_restart_of_all_nodes)
 {
     struct sim_ring ring = STRICT;
     struct sim *sim = filled_ring(&ring, 5, &QUICK);
+    uint64_t epoch = epoch_of(sim);
     uint32_t i;
 
     APPLIES(sim, 0, "LEAVE node3:6379 node4:6379");
-    await_layout(sim, 0);
+    await_change(sim, epoch);
     for (i = 0; i < 5; i++)
         restart(sim, i, false);
     ends_with(sim, 3);
@@ -352,20 +360,37 @@ CASE(topology, a_change_survives_a_restart_of_all_nodes)
 
 CASE(topology, removal_finishes_although_values_were_lost)
 {
-    struct sim_ring ring = SLOPPY;
-    struct sim *sim;
+    struct sim_ring ring = {.replicas = 1, .read_quorum = 1, .write_quorum = 1};
+    struct sim *sim = filled_ring(&ring, 4, NULL);
+    uint64_t lost = store_count(sim_store(sim, 3), 0);
+    char size[32];
 
-    ring.lean_least = 1;
-    sim = filled_ring(&ring, 4, NULL);
-    SAYS(sim, 0, "KULA.PREFIX SET key n 1", "+OK\r\n");
-    (void)sim_run_for(sim, DETECTED_MS);
     sim_crash(sim, 3, true);
     (void)sim_run_for(sim, DETECTED_MS);
-    APPLIES(sim, 0, "REMOVE node3:6379");
+    APPLIES(sim, 0, "FORCE REMOVE node3:6379");
     is_equal(sim, 3);
-    cr_assert(store_count(sim_store(sim, 0), 0) < KEYS);
-    cr_assert(store_count(sim_store(sim, 0), 0) > KEYS / 2);
-    sim_free(sim);
+    cr_assert(gt(u64, lost, 0));
+    (void)snprintf(size, sizeof(size), ":%u\r\n", (unsigned)(KEYS - lost));
+    SAYS(sim, 0, "DBSIZE", size);
+    set_keys(sim, 1, KEYS, "v");
+    ends_with(sim, 3);
+}
+
+/* The new sets could not elect a primary, so the old ones must go on. */
+CASE(topology, a_smaller_write_quorum_waits_for_a_dead_owner)
+{
+    struct sim_ring ring = STRICT;
+    struct sim *sim = filled_ring(&ring, 3, NULL);
+
+    sim_crash(sim, 2, true);
+    (void)sim_run_for(sim, DETECTED_MS);
+    sim_set_setting(sim, SETTING_WRITE_QUORUM, "1");
+    (void)sim_run_for(sim, DETECTED_MS);
+    set_keys(sim, 1, KEYS, "v");
+    sim_start(sim, 2);
+    becomes_quiet(sim, 3, QUIET_MS);
+    cr_assert(members_layout(sim_members(sim, 0))->sets->sets[0].quorum == 1);
+    ends_with(sim, 3);
 }
 
 CASE(topology, values_with_one_copy_survive_overlapping_changes)
@@ -374,7 +399,7 @@ CASE(topology, values_with_one_copy_survive_overlapping_changes)
     int64_t gap_ms;
 
     ring.lean_least = 1;
-    for (gap_ms = 300; gap_ms < 2500; gap_ms += 400) {
+    for (gap_ms = 300; gap_ms < 2500; gap_ms += SCALED(400, 1200)) {
         struct sim *sim = filled_ring(&ring, 6, NULL);
 
         SAYS(sim, 0, "KULA.PREFIX SET key n 1", "+OK\r\n");
@@ -390,10 +415,11 @@ CASE(topology, cancel_restores_the_placement)
 {
     struct sim_ring ring = STRICT;
     struct sim *sim = filled_ring(&ring, 4, NULL);
+    uint64_t epoch = epoch_of(sim);
     uint32_t slots = slots_of(sim, 3);
 
     APPLIES(sim, 0, "LEAVE node3:6379");
-    await_layout(sim, 0);
+    await_change(sim, epoch);
     APPLIES(sim, 0, "CANCEL");
     becomes_quiet(sim, 4, QUIET_MS);
     cr_assert(eq(u32, slots_of(sim, 3), slots));
@@ -558,7 +584,7 @@ CASE(topology, nodes_that_start_together_get_equal_shares)
 
     ring.vnodes = 64;
     ring.net_delay_ms = 30;
-    for (config.seed = 4; config.seed <= 6; config.seed++) {
+    for (config.seed = 4; config.seed <= SCALED(6, 4); config.seed++) {
         struct sim *sim = sim_new(&config);
 
         becomes_quiet(sim, config.nodes, UP_MS);

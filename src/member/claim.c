@@ -300,14 +300,12 @@ win(struct members *members)
 
     members->claim.number = members->claim.arbiter = 0;
     rows_set_number(members, members->self, number);
-    if (!layout_gossip_awaits_place(members)) members_make_tokens(members);
     if (members->self->facts.phase == MEMBER_FRESH)
         members->self->facts.phase = MEMBER_JOINING;
     members_own_changed(members);
     members_judge(members);
     saved_write(members);
-    members_log(members, "members: this node is number %u, %u tokens", number,
-                members->self->facts.token_count);
+    members_log(members, "members: this node is number %u", number);
     codec_start(members, HEAD_HOT);
     place = codec_section(&members->out, SECTION_RECORDS);
     codec_put_record(members, members->self);

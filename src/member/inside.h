@@ -198,7 +198,6 @@ struct members {
 
     struct seed seeds[MEMBER_SEED_TABLE_MAX];
     uint32_t seed_count, configured_seeds, bootstrap_expect;
-    bool is_ordered;
     struct founding founding;
     struct claim claim;
     struct probation probation;
@@ -398,8 +397,6 @@ bool layout_gossip_receive(struct members *members, const struct node_id *from,
                            struct head *head, struct wire_reader sections);
 bool layout_gossip_deliver(struct members *members, const struct node_id *from,
                            const struct head *head, struct bytes message);
-/* Return true if this new member must not pick its own tokens. */
-bool layout_gossip_awaits_place(const struct members *members);
 /* The sections of kula.members: extras, layout and vote. */
 void layout_gossip_save(struct members *members, struct buf *out);
 void layout_gossip_load(struct members *members, struct bytes saved);

@@ -106,10 +106,5 @@ bool members_is_newcomer(const struct members *members,
 bool members_predecessor(const struct members *members,
                          const struct member_view *newcomer,
                          struct member_view *found);
-/* Return true while the tokens of a lower-numbered member are unknown, for at
- * most node-timeout-ms. Tokens picked without them would not balance. */
-bool members_awaits_earlier(const struct members *members);
-/* In a ring without a layout: stop waiting for a place and pick own tokens. */
-void members_place_self(struct members *members);
 
 #endif

@@ -150,47 +150,6 @@ members_predecessor(const struct members *members,
     return is_found;
 }
 
-bool
-members_awaits_earlier(const struct members *members)
-{
-    struct member_view view;
-    uint32_t i;
-
-    if (members->now_ms - members->self->numbered_ms >= members->timeout_ms)
-        return false;
-    for (i = 1; i < members->self->number; i++) {
-        if (!members_by_number(members, i, &view) ||
-            (view.health == MEMBER_UP && !view.extras->is_spare &&
-             members_is_newcomer(members, &view)))
-            return true;
-    }
-    return false;
-}
-
-bool
-layout_gossip_awaits_place(const struct members *members)
-{
-    struct member_view self, other;
-
-    if (members->layout != NULL || members->self->extras.is_spare ||
-        members->is_ordered)
-        return true;
-    if (members->listener == NULL) return false;
-    return members_awaits_earlier(members) ||
-           (members_find(members, &members->self->id, &self) &&
-            members_predecessor(members, &self, &other));
-}
-
-void
-members_place_self(struct members *members)
-{
-    members_step_begin(members);
-    members_make_tokens(members);
-    members_own_changed(members);
-    saved_write(members);
-    members_step_end(members);
-}
-
 /* ---- new layouts ---- */
 
 /* Keep the published weight and tokens true for those who display them. */

@@ -127,7 +127,6 @@ struct member_config {
                                 * don't count */
     uint32_t bootstrap_expect; /* nodes needed to found a ring; 0: any */
     int64_t node_timeout_ms;   /* node-timeout-ms */
-    bool is_ordered;           /* every join goes through the layout */
     uint64_t rng_seed;
     struct bytes saved; /* what `save` was given last; may be empty */
 };
@@ -246,9 +245,8 @@ struct node_life members_life(const struct members *members);
 bool members_knows(const struct members *members, const struct node_id *id,
                    const struct node_life *life);
 
-/* Own facts. served: bitmap of slot_count bits, copied; NULL: none. */
+/* Own facts. */
 void members_set_phase(struct members *members, enum member_phase phase);
-void members_set_served(struct members *members, const uint64_t *served);
 void members_set_load(struct members *members, const struct member_facts *load);
 
 /* Own extras. Set the profile before the first tick. */

@@ -89,7 +89,6 @@ members_new(const struct member_config *config,
     members->timeout_ms = config->node_timeout_ms;
     members->seed_count = members->configured_seeds = config->seed_count;
     members->bootstrap_expect = config->bootstrap_expect;
-    members->is_ordered = config->is_ordered;
     memcpy(members->hash_seed, config->hash_seed, 32);
     members->now_ms = members->started_ms = members->ticked_ms = now_ms;
     members->wall_ms = wall_ms;
@@ -373,29 +372,6 @@ members_set_phase(struct members *members, enum member_phase phase)
     members_step_begin(members);
     members->self->facts.phase = phase;
     members_own_changed(members);
-    members_step_end(members);
-}
-
-void
-members_set_served(struct members *members, const uint64_t *served)
-{
-    struct member_facts *facts = &members->self->facts;
-    size_t size = (size_t)(members->slot_count + 63) / 64 * 8;
-
-    if (served == NULL && facts->served == NULL) return;
-    if (served != NULL && facts->served != NULL &&
-        !memcmp(served, facts->served, size))
-        return;
-    members_step_begin(members);
-    if (served == NULL) {
-        mem_free(facts->served);
-        facts->served = NULL;
-    } else {
-        if (facts->served == NULL) facts->served = mem_must(size);
-        memcpy(facts->served, served, size);
-    }
-    members_own_changed(members);
-    saved_write(members); /* the next life must not serve less than was told */
     members_step_end(members);
 }
 

@@ -94,7 +94,7 @@ static uint64_t
 own_flags(const struct ring *ring)
 {
     const struct settings *settings = ring->node->shared.settings;
-    uint64_t flags = FLAG_VALID | FLAG_PERMITS;
+    uint64_t flags = FLAG_VALID;
 
     if (atomic_load(&ring->replica->unsettled) == 0) flags |= FLAG_SYNCED;
     if (ring->node->effects.hook_start == NULL) return flags;

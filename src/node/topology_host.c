@@ -87,14 +87,12 @@ topology_host_tick(struct worker *worker)
         .node_timeout_ms = ring->node_timeout_ms,
         .read_quorum = atomic_load(&ring->replica->read_quorum),
         .write_quorum = atomic_load(&ring->replica->write_quorum),
-        .is_ordered = true,
         .home_dc = atomic_load(&ring->home_dc),
         .has_local_quorums = has_local_quorums(ring),
         .is_safe_by_majority =
             ring->has_safe_default &&
             upkeep_setting(ring, SETTING_CONDITIONAL_WRITES) ==
                 CONDITIONAL_AUTO,
-        .is_elastic = upkeep_setting(ring, SETTING_BOOTSTRAP_EXPECT) > 0,
         .is_stopping = node_is_stopping(worker->node),
     };
     bool is_busy;

@@ -381,7 +381,6 @@ fill_members(struct ring_setup *setup, const struct settings *settings,
     member->node_timeout_ms = settings_int(settings, SETTING_NODE_TIMEOUT_MS);
     member->bootstrap_expect =
         (uint32_t)settings_int(settings, SETTING_BOOTSTRAP_EXPECT);
-    member->is_ordered = true;
     member->saved = buf_bytes(&setup->saved);
     process_random(&member->rng_seed, sizeof(member->rng_seed));
     show(settings, SETTING_RING_SEEDS, &text);

@@ -16,7 +16,6 @@ enum {
     FLAG_IN_HOOK = 8,
     FLAG_NO_EVICTION = 16,
     FLAG_OVERFULL = 32, /* store_is_overfull() */
-    FLAG_PERMITS = 64,  /* its release has permits to stop (stop_permit.h) */
 };
 
 #endif

@@ -105,28 +105,3 @@ heal_admissions(const struct members *members, const uint8_t *progress,
     }
     return request->node_count > 0;
 }
-
-bool
-heal_first_layout(const struct members *members,
-                  const struct topology_input *input,
-                  struct topology_request *request)
-{
-    uint32_t owners = 0, i;
-    struct member_view view;
-
-    if (!input->is_elastic || input->is_ordered || input->refusal != NULL ||
-        members_layout(members) != NULL)
-        return false;
-    for (i = 0; members_at(members, i, &view); i++) {
-        if (view.health == MEMBER_REMOVED) continue;
-        if (view.health != MEMBER_UP || view.facts->phase != MEMBER_NORMAL)
-            return false;
-        owners += view.facts->token_count > 0;
-    }
-    *request = (struct topology_request){
-        .kind = TOPOLOGY_JOIN,
-        .source = TOPOLOGY_SELF_HEALING,
-        .reason = "the ring has formed; from now on it votes on new nodes"};
-    return owners > 1 &&
-           owners >= ring_replicas_total(members_shape(members).replicas);
-}

@@ -18,10 +18,5 @@ bool heal_member(const struct members *members,
  * it. */
 bool heal_admissions(const struct members *members, const uint8_t *progress,
                      struct topology_request *request);
-/* Request the first layout of an elastic ring, once its founders have joined.
- */
-bool heal_first_layout(const struct members *members,
-                       const struct topology_input *input,
-                       struct topology_request *request);
 
 #endif

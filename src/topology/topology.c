@@ -6,7 +6,6 @@
 #include "topology/topology.h"
 
 #include "base/memory.h"
-#include "topology/gauges.h"
 #include "topology/generations.h"
 #include "topology/heal.h"
 #include "topology/stop_permit.h"
@@ -297,8 +296,6 @@ heal(struct topology *topology)
             return true;
     }
     topology->newcomers = 0;
-    if (heal_first_layout(topology->members, input, &request))
-        return submit_automatic(topology, &request);
     if (!heal_admissions(topology->members, topology->progress, &request))
         return false;
     /* Nodes that start together join together, which moves less data. */
@@ -313,10 +310,8 @@ lead(struct topology *topology)
     struct layout *next;
 
     if (heal(topology)) return;
-    next = topology->input.is_ordered
-               ? generations_step(topology->members, &topology->input,
-                                  topology->progress)
-               : plan_step(topology->members, topology->progress);
+    next = generations_step(topology->members, &topology->input,
+                            topology->progress);
     if (next != NULL) put_to_vote(topology, next);
 }
 
@@ -348,22 +343,11 @@ static void
 continue_joining(struct topology *topology, const struct member_view *self)
 {
     struct members *members = topology->members;
-    struct member_view old;
 
-    if (topology->epoch != 0) {
-        if (plan_is_spare(members, self) ||
-            (!members_is_newcomer(members, self) && !is_changing(topology)))
-            members_set_phase(members, MEMBER_NORMAL);
-        return;
-    }
-    if (topology->input.is_ordered || !members_is_newcomer(members, self) ||
-        (topology->input.refusal == NULL &&
-         members_predecessor(members, self, &old)))
-        return;
-    if (self->extras->is_spare)
+    if (topology->epoch != 0 &&
+        (plan_is_spare(members, self) ||
+         (!members_is_newcomer(members, self) && !is_changing(topology))))
         members_set_phase(members, MEMBER_NORMAL);
-    else if (!members_awaits_earlier(members))
-        members_place_self(members);
 }
 
 void
@@ -417,14 +401,9 @@ topology_seek_permit(struct topology *topology, int64_t now_ms)
 
     if (topology->permit.state != PERMIT_NONE) return;
     for (i = 0; members_at(topology->members, i, &view); i++) {
-        /* An older release neither answers nor holds a permit. The flag is in
-         * a gauge because such nodes relay those unchanged. */
-        bool is_older = (view.extras->gauges[GAUGE_FLAGS] &
-                         (FLAG_VALID | FLAG_PERMITS)) == FLAG_VALID;
-
         if (view.is_self || view.number == 0 || view.health != MEMBER_UP)
             continue;
-        peers[view.number] = is_older ? PERMIT_PEER_AGREED : PERMIT_PEER_ASKED;
+        peers[view.number] = PERMIT_PEER_ASKED;
     }
     stop_permit_ask(&topology->permit, members_self_number(topology->members),
                     peers, now_ms);

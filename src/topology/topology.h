@@ -63,7 +63,6 @@ enum topology_progress {
 struct topology_input {
     int64_t now_ms, replace_after_ms, node_timeout_ms;
     uint32_t read_quorum, write_quorum;
-    bool is_ordered;        /* the layout has replica sets: generations.h */
     uint64_t home_dc;       /* as in struct ring_set_rules */
     bool has_local_quorums; /* scope each, or scope local with a home */
     bool
@@ -72,8 +71,6 @@ struct topology_input {
     uint64_t map_epoch;      /* of the layout that `progress` refers to */
     uint8_t progress;
     bool is_stopping;
-    bool is_elastic; /* many nodes may join at once, so agree on a layout early
-                      */
 };
 
 struct topology_effects {

@@ -227,6 +227,19 @@ hand_over(struct world *world, struct host *node, struct event *event)
     mem_free(event->payload);
 }
 
+/* This world has no topology, so do what a layout does to a member's facts. */
+static void
+publish_tokens(struct members *members)
+{
+    if (members->self->number == 0 || members->self->facts.token_count > 0)
+        return;
+    members_step_begin(members);
+    members_make_tokens(members);
+    members_own_changed(members);
+    (void)saved_write(members);
+    members_step_end(members);
+}
+
 static void
 tick(struct world *world, struct host *node, uint32_t life)
 {
@@ -239,6 +252,7 @@ tick(struct world *world, struct host *node, uint32_t life)
     node->inbox_count = 0;
     members_tick(node->members, world_clock_ms(world, node),
                  world_wall_ms(world));
+    publish_tokens(node->members);
     if (node->is_starved) pause_us += (int64_t)rng_below(&world->rng, 1500000);
     push(world, (struct event){.at_us = world->now_us + pause_us,
                                .kind = EVENT_TICK,

@@ -29,7 +29,7 @@ static const uint64_t once_failed_topology[] = {279, 3143};
 static const uint64_t once_failed_types[] = {
     20,   280,  300,  323,       861,       917,  1087, 1294, 1567, 2047,
     302,  2368, 2551, 100000357, 100010227, 401,  1168, 1891, 3281, 4003,
-    4076, 4112, 4974, 3610,      3850,      3896, 2130, 4725, 105, 110};
+    4076, 4112, 4974, 3610,      3850,      3896, 2130, 4725, 105,  110};
 
 /* The same with --types 1 --log 1. */
 static const uint64_t once_failed_types_log[] = {20352};

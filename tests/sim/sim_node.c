@@ -297,7 +297,6 @@ ring_config(struct sim_node *node, struct node_ring *out)
     }
     member->seed_count = seeds;
     member->node_timeout_ms = 3000;
-    member->is_ordered = true;
     member->rng_seed = rng_next(&sim->rng);
     member->saved = buf_bytes(&node->files[NODE_FILE_MEMBERS]);
     (void)snprintf(out->link.name, sizeof(out->link.name), "sim");

@@ -1,6 +1,6 @@
 /*
- * handoff.h - who acts for a set without a quorum, and where this node's
- * provisional writes go. The lock must be held.
+ * handoff.h - who acts for a set without a quorum, and the turns of this
+ * node's deliveries. The lock must be held.
  */
 #ifndef SETS_HANDOFF_H
 #define SETS_HANDOFF_H

@@ -36,6 +36,8 @@ src_libkula_a_SOURCES += \
 	src/sets/storage.h \
 	src/sets/summary.c \
 	src/sets/summary.h \
+	src/sets/targets.c \
+	src/sets/targets.h \
 	src/sets/upkeep.c \
 	src/sets/upkeep.h
 EXTRA_DIST += src/sets/README

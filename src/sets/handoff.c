@@ -122,7 +122,7 @@ sets_handoff_turn(struct sets *sets)
     struct local_set *local;
 
     if (present->table == NULL) return next_ms;
-    for (uint32_t i = 0; i < present->own_count; i++) {
+    for (uint32_t i = 0; !sets->is_calm && i < present->own_count; i++) {
         local = present->views[present->own[i]].local;
         if (local != NULL) next_ms = earlier(next_ms, update_acting(local));
     }

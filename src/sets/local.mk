@@ -3,6 +3,8 @@ src_libkula_a_SOURCES += \
 	src/sets/access.h \
 	src/sets/anti_entropy.c \
 	src/sets/anti_entropy.h \
+	src/sets/calm.c \
+	src/sets/calm.h \
 	src/sets/directory.c \
 	src/sets/directory.h \
 	src/sets/durable.c \

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "bus/wire.h"
 #include "sets/anti_entropy.h"
+#include "sets/calm.h"
 #include "sets/directory.h"
 #include "sets/durable.h"
 #include "sets/forks.h"
@@ -39,6 +40,7 @@ send_frame(void *context, uint16_t node, struct bytes frame)
 static bool
 receive_cells(void *context, uint16_t node, struct bytes message)
 {
+    ((struct sets *)context)->is_calm = false;
     return forks_receive(context, node, message);
 }
 
@@ -113,6 +115,18 @@ check_all(struct sets *sets)
 
     for (uint32_t at = 0; (local = sets_next_local(sets, &at));)
         local_set_check(local);
+}
+
+static void
+check_changed(struct sets *sets)
+{
+    uint64_t id;
+
+    for (size_t i = 0; rset_table_changed(sets->table, i, &id); i++) {
+        const struct set_view *view = sets_view(sets, id);
+
+        if (view != NULL && view->local != NULL) local_set_check(view->local);
+    }
 }
 
 void
@@ -200,7 +214,7 @@ sets_receive(struct sets *sets, uint32_t node, const struct frame *frame,
                                    frame->payload) == ERR_OK &&
                 !sets->has_bad_piece;
         /* before a damaged copy acknowledges or serves anything */
-        check_all(sets);
+        (sets->is_calm ? check_changed : check_all)(sets);
     }
     guard_note_progress(sets);
     guard_leave(sets);
@@ -231,7 +245,8 @@ serve_peer(struct sets *sets, struct sets_peer *peer)
         if (sets->is_mute) directory_tell(sets, peer);
         return;
     }
-    call_again(sets, repairs_serve(sets, peer->node, unsent));
+    if (!sets->is_calm)
+        call_again(sets, repairs_serve(sets, peer->node, unsent));
     while (unsent < UNSENT_MAX && rset_table_flush(sets->table, peer->node))
         unsent = links->unsent(links->context, peer->node, &is_new);
     if (unsent >= UNSENT_MAX) call_again(sets, sets->time.now_ms + POLL_MS);
@@ -281,12 +296,14 @@ sets_turn(struct sets *sets, struct sets_time time)
     if (!sets_are_due(sets) && time.now_ms < sets->deadline_ms) return false;
     guard_enter(sets, time);
     follow_log(sets);
+    calm_review(sets);
     directory_read(sets);
     sets->deadline_ms = handover_advance(sets);
     call_again(sets, sets_handoff_turn(sets));
     call_again(sets, reads_report(sets));
     guard_commit(sets);
-    has_changed = directory_publish(sets);
+    has_changed = !sets->is_calm && directory_publish(sets);
+    if (!sets->is_calm) calm_begin(sets);
     sets_lag_sample(sets);
     atomic_store_explicit(&sets->is_due, false, memory_order_relaxed);
     for (uint32_t i = 0; i < sets->peer_count; i++) {
@@ -368,6 +385,7 @@ sets_tick(struct sets *sets, const struct ring_map *map, uint64_t repair_rate,
                           (local = sets_next_local(sets, &at));)
         memset(local->resume_us, 0, sizeof(local->resume_us));
     sets->repair_rate = repair_rate;
+    sets->is_calm = false;
     sets_scrub_tick(sets);
     anti_entropy_tick(sets);
     check_all(sets);

@@ -56,6 +56,7 @@ struct local_set {
     bool has_changed;    /* its keys are no longer those that it began with */
     bool is_heir;        /* it took the place of this node's predecessors */
     bool is_handed_over; /* its successors run here, and have the keys */
+    uint64_t calm_mark;  /* see calm.h */
     int64_t primary_reads_ms; /* see LOCAL_SET_ONE_OF_MANY */
     struct comparison comparison;
     struct buf reads; /* a report that has not been sent; see reads.h */
@@ -171,6 +172,7 @@ struct sets {
     bool may_lead, is_at_home, is_stopping;
     _Atomic enum rset_disk disk, needed_disk; /* see storage.h */
     bool has_bad_piece;
+    bool is_calm;       /* see calm.h */
     bool is_mute;       /* it has long been waiting for its disk */
     bool has_saved_run; /* see sets_config */
     struct buf stopped; /* until the first table has been followed */

@@ -19,6 +19,7 @@ struct row {
     uint32_t owners, self;
     uint16_t members[RING_OWNERS_MAX];
     bool is_due[RING_OWNERS_MAX];
+    bool is_listed; /* in `changed` */
     size_t backlog_bytes;
 };
 
@@ -28,6 +29,7 @@ struct rset_table {
     size_t row_count;
     struct peer **peers; /* by node number; NULL until first used */
     size_t peer_count;
+    struct buf changed; /* uint64_t ids */
     size_t backlog_bytes;
 };
 
@@ -113,6 +115,9 @@ on_change(void *context, size_t backlog_bytes)
     row->backlog_bytes = backlog_bytes;
     for (uint32_t i = 0; i < row->owners; i++)
         make_due(row, i);
+    if (!row->is_listed)
+        buf_must_add(&row->table->changed, &row->id, sizeof(row->id));
+    row->is_listed = true;
 }
 
 struct rset_table *
@@ -137,6 +142,7 @@ rset_table_free(struct rset_table *table)
         byte_queue_clear(&table->peers[i]->due);
         mem_free(table->peers[i]);
     }
+    buf_deinit(&table->changed);
     mem_free(table->peers);
     mem_free(table->rows);
     mem_free(table);
@@ -198,6 +204,27 @@ rset_table_find(const struct rset_table *table, uint64_t id)
     const struct row *row = find_row(table, id);
 
     return row != NULL ? row->set : NULL;
+}
+
+bool
+rset_table_changed(const struct rset_table *table, size_t index, uint64_t *id)
+{
+    if (index >= table->changed.used / sizeof(*id)) return false;
+    memcpy(id, table->changed.data + index * sizeof(*id), sizeof(*id));
+    return true;
+}
+
+void
+rset_table_forget_changes(struct rset_table *table)
+{
+    uint64_t id;
+
+    for (size_t i = 0; rset_table_changed(table, i, &id); i++) {
+        struct row *row = find_row(table, id);
+
+        if (row != NULL) row->is_listed = false;
+    }
+    table->changed.used = 0;
 }
 
 void

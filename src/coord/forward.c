@@ -7,6 +7,7 @@
 #include "coord/coord_link.h"
 #include "coord/frames.h"
 #include "coord/op.h"
+#include "coord/ordered/early_reply.h"
 #include "coord/ordered/request.h"
 #include "coord/ordered/verdict.h"
 #include "coord/outcome.h"
@@ -141,6 +142,7 @@ take_verdict(struct coord *coord, struct op *op, const struct frame *frame,
     op->spent = frame->list_hash;
     op_set_reply(op, text);
     op_set_step(coord, op, STEP_RETRY); /* no attempt is under way */
+    if (status == SET_ONCE_COMMITTED) return early_reply_take(coord, op);
     if (status < SET_NOT_RUN)
         status = status == REPLY_AGAIN || status == REPLY_LATE ? SET_AGAIN
                                                                : SET_DONE;
@@ -156,7 +158,7 @@ forward_answer(struct coord *coord, struct link *link,
     uint8_t status = wire_u8(&reader);
     struct bytes text = wire_rest(&reader);
 
-    if (reader.is_bad || status > SET_IN_DOUBT) {
+    if (reader.is_bad || status > SET_ONCE_COMMITTED) {
         link_break(link, "malformed REPLY frame");
         return outcome_none();
     }

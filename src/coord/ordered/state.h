@@ -17,6 +17,8 @@ enum verdict_of_set {
     SET_CANCELLED = 8, /* this request has not run and never will */
     SET_SPANNING = 9,  /* the same, and it needs a cross-node transaction */
     SET_IN_DOUBT = 10, /* it may have run; send it again */
+    /* The reply stands once an entry has committed; see early_reply.h. */
+    SET_ONCE_COMMITTED = 11,
 };
 
 struct op_set {
@@ -32,6 +34,7 @@ struct op_set {
     /* In STEP_IN_SET. */
     bool is_in_round;  /* a read waits for positions, and then runs */
     bool is_confirmed; /* that has happened */
+    bool is_following; /* `tenure` is that of another node, which has replied */
     uint8_t verdict;   /* once the ticket commits; later, for a peer's REPLY */
     uint8_t copies;    /* if the write needs more than the commit quorum */
     uint64_t run;      /* of this node's copy */

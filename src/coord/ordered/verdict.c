@@ -37,6 +37,7 @@ verdict_apply(struct coord *coord, struct op *op, enum verdict_of_set verdict)
 {
     bool may_have_run = op_has(op, OP_HAS_RUN);
 
+    op->set.is_following = false;
     if (verdict == SET_IN_DOUBT) op->set.delayed_ms = coord_now(coord);
     if (!op->is_write) return apply_to_read(op, verdict);
     if (op->set.is_foreign) return pass_back(op, verdict);
@@ -52,6 +53,7 @@ verdict_apply(struct coord *coord, struct op *op, enum verdict_of_set verdict)
     case SET_AGAIN:
         if (!may_have_run) sequences_close(coord, op, true);
         return outcome_wait(op, AGAIN_MS);
+    case SET_ONCE_COMMITTED:
     case SET_IN_DOUBT: op_mark(op, OP_HAS_RUN); return outcome_wait(op, 0);
     case SET_CANCELLED:
     case SET_SPANNING: break;

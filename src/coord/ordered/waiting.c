@@ -30,6 +30,28 @@ can_complete(const struct op *op, const struct rset_info *info)
     return info->is_whole && !info->may_lag && info->primary != RSET_NO_OWNER;
 }
 
+/* The primary has replied early. Only this copy's entries of its tenure show
+ * that the write has committed. */
+static struct outcome
+poll_following(struct coord *coord, struct op *op,
+               const struct local_set *local)
+{
+    struct op_set *set = &op->set;
+    struct rset_info info = rset_info(local->log);
+
+    if (info.tenure != set->tenure || !info.is_whole ||
+        info.repairs != set->ticket.repairs)
+        return verdict_apply(coord, op, SET_IN_DOUBT);
+    if (info.position.tenure == set->tenure &&
+        info.commit >= set->ticket.index &&
+        !sets_are_saving(coord->ordered.sets))
+        return verdict_apply(coord, op, SET_DONE);
+    if (info.primary == RSET_NO_OWNER)
+        return verdict_apply(coord, op, SET_IN_DOUBT);
+    set->delayed_ms = coord_now(coord);
+    return go_on_waiting(coord, op);
+}
+
 struct outcome
 waiting_poll(struct coord *coord, struct op *op)
 {
@@ -51,6 +73,7 @@ waiting_poll(struct coord *coord, struct op *op)
     }
     if (local == NULL || local->run != set->run)
         return verdict_apply(coord, op, SET_IN_DOUBT);
+    if (set->is_following) return poll_following(coord, op, local);
     if (!set->is_in_round) {
         outcome = rset_outcome(local->log, set->ticket, set->copies);
         if (outcome == RSET_COMMITTED &&

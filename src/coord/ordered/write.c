@@ -8,6 +8,7 @@
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/ordered/changes.h"
+#include "coord/ordered/early_reply.h"
 #include "coord/ordered/flush.h"
 #include "coord/ordered/scope.h"
 #include "coord/ordered/sloppy.h"
@@ -213,6 +214,7 @@ run_admitted(struct coord *coord, struct cmd_call *call,
     execute_take_reply(op, call, coord->ordered.reply_start);
     op_mark(op, OP_HAS_RUN);
     if (!ship_to_standins(coord, local)) return outcome_of(op, OUTCOME_FAILED);
+    early_reply_send(coord, op, local);
     return await_commit(coord, op, local);
 }
 

@@ -129,7 +129,8 @@ run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
         return false;
     if (!plan.is_local && !(set->is_confirmed && set->run == local->run)) {
         set->run = local->run;
-        set->tenure = plan.is_of_tenure ? info.tenure : 0;
+        set->tenure =
+            plan.is_of_tenure || info.is_established ? info.tenure : 0;
         set->read = rset_begin_read(local->log, plan.copies);
         set_scope_begin_read(coord, local);
         set->is_confirmed = false;
@@ -137,8 +138,13 @@ run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
     }
     set->is_in_round =
         !plan.is_local && !rset_poll_read(local->log, &set->read, &set->ticket);
-    *outcome = set->is_in_round ? waiting_poll(coord, coord->op)
-                                : look_up(coord, call, local, plan.is_local);
+    /* A primary has every entry, so the round only confirms its tenure. */
+    set->has_looked = set->is_in_round && info.is_established;
+    if (set->has_looked)
+        set->ticket = (struct rset_ticket){info.repairs, info.position.index};
+    *outcome = set->is_in_round && !set->has_looked
+                   ? waiting_poll(coord, coord->op)
+                   : look_up(coord, call, local, plan.is_local);
     return true;
 }
 

@@ -34,6 +34,7 @@ struct op_set {
     /* In STEP_IN_SET. */
     bool is_in_round;  /* a read waits for positions, and then runs */
     bool is_confirmed; /* that has happened */
+    bool has_looked;   /* it has run first, at a primary */
     bool is_following; /* `tenure` is that of another node, which has replied */
     uint8_t verdict;   /* once the ticket commits; later, for a peer's REPLY */
     uint8_t copies;    /* if the write needs more than the commit quorum */

@@ -30,6 +30,16 @@ can_complete(const struct op *op, const struct rset_info *info)
     return info->is_whole && !info->may_lag && info->primary != RSET_NO_OWNER;
 }
 
+static bool
+has_committed(const struct coord *coord, struct op *op,
+              const struct local_set *local)
+{
+    return rset_outcome(local->log, op->set.ticket, op->set.copies) ==
+               RSET_COMMITTED &&
+           !sets_are_saving(coord->ordered.sets) &&
+           set_scope_has_copies(coord, op, local);
+}
+
 /* The primary has replied early. Only this copy's entries of its tenure show
  * that the write has committed. */
 static struct outcome
@@ -58,6 +68,7 @@ waiting_poll(struct coord *coord, struct op *op)
     struct op_set *set = &op->set;
     struct local_set *local = sets_find(coord->ordered.sets, set->id);
     enum rset_outcome outcome = RSET_PENDING;
+    struct rset_ticket ticket;
     struct rset_info info;
     bool was_overdue;
 
@@ -75,11 +86,9 @@ waiting_poll(struct coord *coord, struct op *op)
         return verdict_apply(coord, op, SET_IN_DOUBT);
     if (set->is_following) return poll_following(coord, op, local);
     if (!set->is_in_round) {
-        outcome = rset_outcome(local->log, set->ticket, set->copies);
-        if (outcome == RSET_COMMITTED &&
-            !sets_are_saving(coord->ordered.sets) &&
-            set_scope_has_copies(coord, op, local))
+        if (has_committed(coord, op, local))
             return verdict_apply(coord, op, set->verdict);
+        outcome = rset_outcome(local->log, set->ticket, set->copies);
     }
     info = rset_info(local->log);
     if (outcome == RSET_SUPERSEDED || !can_complete(op, &info))
@@ -98,10 +107,15 @@ waiting_poll(struct coord *coord, struct op *op)
     /* A quorum has answered, and only the primary's entries are late. */
     if (set->is_in_round && set->read.is_confirmed)
         set->delayed_ms = coord_now(coord);
-    if (!set->is_in_round ||
-        !rset_poll_read(local->log, &set->read, &set->ticket))
+    if (!set->is_in_round || !rset_poll_read(local->log, &set->read, &ticket))
         return go_on_waiting(coord, op);
     set->is_in_round = false;
+    if (set->has_looked) {
+        return has_committed(coord, op, local)
+                   ? verdict_apply(coord, op, SET_DONE)
+                   : go_on_waiting(coord, op);
+    }
+    set->ticket = ticket;
     set->is_confirmed = true;
     return outcome_of(op, OUTCOME_RUN_AGAIN);
 }

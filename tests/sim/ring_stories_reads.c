@@ -452,7 +452,7 @@ CASE(ring_seen, flushall_of_many_nodes_is_acknowledged)
                             .vnodes = 64,
                             .net_delay_ms = 3};
     struct sim_config config = {.seed = 253,
-                                .nodes = SCALED(20, 10),
+                                .nodes = is_full_run() ? SCALED(20, 10) : 8,
                                 .ring = &many,
                                 .slots = 2048,
                                 .delay_most_ms = 2};

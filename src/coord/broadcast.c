@@ -51,6 +51,7 @@ broadcast_parts(struct coord *coord, const struct cmd_call *call,
         if (foreign != NULL && shards_has(foreign, slot)) continue;
         parts->slot_count++;
         number = route_primary(coord, slot);
+        parts->has_gap |= number == RING_NOBODY;
         if (number == RING_NOBODY) continue;
         for (i = 0; i < parts->count && parts->part[i].number != number; i++)
             ;

@@ -51,6 +51,7 @@ struct parts {
     uint32_t key_count;
     uint8_t proto;
     bool is_starting;     /* the dispatcher is starting parts */
+    bool has_gap;         /* a slot has no primary, so no part covers it */
     uint32_t here;        /* how many finished as soon as they were started */
     uint64_t reply_bytes; /* expected, if they are many */
     uint32_t slot_count;  /* of a broadcast read: how many it must serve */

@@ -144,7 +144,7 @@ concatenate(const struct parts *parts, int64_t count, struct buf *out)
 static bool
 join_any(const struct parts *parts, uint64_t dice, struct buf *out)
 {
-    bool is_whole = true;
+    bool is_whole = !parts->has_gap;
     uint32_t i;
 
     for (i = 0; i < parts->count; i++) {

@@ -3,8 +3,7 @@
  *
  * EXEC becomes a single command (command/packed.h). If its keys have one owner
  * list and it has nothing else, it is routed like any other. Otherwise it is a
- * cross-node transaction (cross.h), unless exec-spanning refuses it. Below
- * feature level 3 its commands then run one by one.
+ * cross-node transaction (cross.h), unless exec-spanning refuses it.
  */
 #ifndef COORD_TRANSACTION_H
 #define COORD_TRANSACTION_H

@@ -1,5 +1,5 @@
 /*
- * jobs.h - connect the keeper's transfers to settings and to KULA.JOBS.
+ * jobs.h - connect the filling of copies to settings and to KULA.JOBS.
  */
 #ifndef NODE_JOBS_H
 #define NODE_JOBS_H

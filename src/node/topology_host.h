@@ -1,5 +1,5 @@
 /*
- * topology_host.h - connects topology/ to a node's settings, keeper and events.
+ * topology_host.h - connects topology/ to a node's settings, sets and events.
  */
 #ifndef NODE_TOPOLOGY_HOST_H
 #define NODE_TOPOLOGY_HOST_H

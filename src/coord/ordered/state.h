@@ -1,5 +1,5 @@
 /*
- * state.h - what ordered replication adds to an operation and to a coordinator.
+ * state.h - what this folder adds to an operation and to a coordinator.
  */
 #ifndef COORD_ORDERED_STATE_H
 #define COORD_ORDERED_STATE_H

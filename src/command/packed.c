@@ -137,21 +137,6 @@ packed_classify(const struct bytes *args, uint32_t count)
     return WRITE_UPDATE;
 }
 
-bool
-packed_has_increment(const struct cmd_call *call)
-{
-    struct named_command command;
-    struct packed_reader reader;
-
-    if (!packed_open(&reader, call)) return false;
-    while (packed_next_command(&reader, &command)) {
-        if (write_class_of(command.spec, command.args, command.arg_count) ==
-            WRITE_INCREMENT)
-            return true;
-    }
-    return false;
-}
-
 /* ---- running ---- */
 
 static bool

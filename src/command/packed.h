@@ -59,7 +59,5 @@ void packed_run(struct cmd_call *call);
 bool packed_locate(struct cmd_call *call);
 /* A transaction is mergeable if it watches no key and all its writes are. */
 write_classifier packed_classify;
-/* Return true if one of the commands is of the INCR family. */
-bool packed_has_increment(const struct cmd_call *call);
 
 #endif

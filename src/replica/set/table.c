@@ -198,14 +198,6 @@ rset_table_remove(struct rset_table *table, uint64_t id)
             (--table->row_count - at) * sizeof(void *));
 }
 
-struct rset *
-rset_table_find(const struct rset_table *table, uint64_t id)
-{
-    const struct row *row = find_row(table, id);
-
-    return row != NULL ? row->set : NULL;
-}
-
 bool
 rset_table_changed(const struct rset_table *table, size_t index, uint64_t *id)
 {

@@ -37,7 +37,6 @@ struct rset *rset_table_add(struct rset_table *table, uint64_t id,
 /* Tell a started set which of its owners are reachable. */
 void rset_table_attach(struct rset_table *table, uint64_t id);
 void rset_table_remove(struct rset_table *table, uint64_t id);
-struct rset *rset_table_find(const struct rset_table *table, uint64_t id);
 /* List the sets that may have changed since rset_table_forget_changes(), so
  * that the host need not visit idle ones. Returns false after the last. */
 bool rset_table_changed(const struct rset_table *table, size_t index,

@@ -110,6 +110,8 @@ src_libkula_a_SOURCES += \
 	src/coord/ordered/sloppy.c \
 	src/coord/ordered/sloppy.h \
 	src/coord/ordered/state.h \
+	src/coord/ordered/stubs.c \
+	src/coord/ordered/stubs.h \
 	src/coord/ordered/turn.c \
 	src/coord/ordered/turn.h \
 	src/coord/ordered/verdict.c \

@@ -4,6 +4,7 @@
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/lease_queue.h"
+#include "coord/ordered/stubs.h"
 #include "coord/route.h"
 #include "pubsub/chain.h"
 #include "txn/saved_keys.h"
@@ -136,6 +137,8 @@ participant_stage(struct coord *coord, struct cmd_call *call)
     if (!op_has(op, OP_HAS_BRANCH)) op_note_slots(op, call);
     op_mark(op, OP_HAS_BRANCH);
     renew(coord, branch);
+    /* Other keys of its slots must not wait for a holder that is down. */
+    if (!set_stubs_stage(coord, call)) return outcome_wait(op, RETRY_MS);
     if (!take_leases(coord, op, branch, &head)) {
         return head.flags & BRANCH_MAY_WAIT
                    ? outcome_wait(op, RETRY_MS)
@@ -144,6 +147,8 @@ participant_stage(struct coord *coord, struct cmd_call *call)
     if (((head.flags & BRANCH_NEEDS_ROOM) && !cmd_check_room(call)) ||
         ((head.flags & BRANCH_WRITES) && !cmd_check_log(call)))
         return execute_finish(coord, call, start);
+    /* From now on the leases keep the values here. */
+    if (!set_stubs_stage(coord, call)) return outcome_wait(op, RETRY_MS);
     call->stage = &branch->staged;
     return execute_local(coord, call);
 }

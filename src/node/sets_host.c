@@ -101,6 +101,7 @@ sets_host_start(struct ring *ring, const struct node_config *config)
 
     ring->sets = sets_new(&(struct sets_config){
         .store = ring->node->shared.store,
+        .replica = ring->replica,
         .links = {unsent_to, send_to, ring},
         .log = log_text,
         .save_run = save_run,
@@ -380,7 +381,9 @@ sets_host_progress(const struct ring *ring)
             ring->sets_epoch)
             return 0;
     }
-    if (status->unsettled > 0) return 0;
+    if (status->unsettled > 0 ||
+        status->map_epoch != ring_map_epoch(replica_map(ring->replica)))
+        return 0;
     return TOPOLOGY_FILLED | TOPOLOGY_IN_SYNC |
            (status->count == 0 && !status->has_strays && status->hint_count == 0
                 ? TOPOLOGY_DRAINED

@@ -19,6 +19,15 @@ src_libkula_a_SOURCES += \
 	src/sets/handover.h \
 	src/sets/lag.c \
 	src/sets/lag.h \
+	src/sets/lean.c \
+	src/sets/lean.h \
+	src/sets/lean_exchange.c \
+	src/sets/lean_exchange.h \
+	src/sets/lean_message.c \
+	src/sets/lean_message.h \
+	src/sets/lean_retained.c \
+	src/sets/lean_retained.h \
+	src/sets/lean_state.h \
 	src/sets/local_set.c \
 	src/sets/local_set.h \
 	src/sets/reads.c \

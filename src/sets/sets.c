@@ -15,6 +15,9 @@
 #include "sets/handoff.h"
 #include "sets/handover.h"
 #include "sets/lag.h"
+#include "sets/lean.h"
+#include "sets/lean_exchange.h"
+#include "sets/lean_message.h"
 #include "sets/local_set.h"
 #include "sets/reads.h"
 #include "sets/repairs.h"
@@ -38,10 +41,14 @@ send_frame(void *context, uint16_t node, struct bytes frame)
 }
 
 static bool
-receive_cells(void *context, uint16_t node, struct bytes message)
+receive_message(void *context, uint16_t node, struct bytes message)
 {
-    ((struct sets *)context)->is_calm = false;
-    return forks_receive(context, node, message);
+    struct sets *sets = context;
+
+    if (lean_message_is_one(message))
+        return lean_exchange_receive(sets->lean, node, message);
+    sets->is_calm = false;
+    return forks_receive(sets, node, message);
 }
 
 struct sets *
@@ -61,7 +68,7 @@ sets_new(const struct sets_config *config)
     sets->logged_run = sets->status.run = guard_mint(sets, 0);
     sets->table = rset_table_new(&(struct rset_table_options){
         .send = send_frame,
-        .receive = receive_cells,
+        .receive = receive_message,
         .context = sets,
         .run = sets->status.run,
         .frame_max = FRAME_BYTES,
@@ -69,6 +76,7 @@ sets_new(const struct sets_config *config)
         .backlog_max = config->backlog_max,
     });
     sets_handoff_init(sets);
+    sets->lean = lean_new(sets, config->replica);
     sets->summary = summary_new();
     return sets;
 }
@@ -90,6 +98,7 @@ sets_free(struct sets *sets)
     buf_deinit(&sets->changes);
     buf_deinit(&sets->announcement);
     buf_deinit(&sets->dropped);
+    lean_free(sets->lean);
     summary_free(sets->summary);
     mem_free(sets->ids);
     mem_free(sets->primaries);
@@ -301,6 +310,7 @@ sets_turn(struct sets *sets, struct sets_time time)
     sets->deadline_ms = handover_advance(sets);
     call_again(sets, sets_handoff_turn(sets));
     call_again(sets, reads_report(sets));
+    call_again(sets, lean_turn(sets->lean));
     guard_commit(sets);
     has_changed = !sets->is_calm && directory_publish(sets);
     if (!sets->is_calm) calm_begin(sets);
@@ -361,9 +371,11 @@ update_status(struct sets *sets, const struct ring_map *map)
             unfilled += oneway_slots_left(view->local->oneway);
         if (info.may_have_lost && info.primary == RSET_NO_OWNER)
             doubted += count;
-        if (!local_set_is_settled(view->local) &&
-            !is_superfluous(sets, view, map))
+        if (local_set_is_settled(view->local)) {
+            unsettled += lean_count_unchecked(view->local);
+        } else if (!is_superfluous(sets, view, map)) {
             unsettled += count;
+        }
     }
     sets->status.count = present->own_count;
     sets->status.led = led;
@@ -371,6 +383,7 @@ update_status(struct sets *sets, const struct ring_map *map)
     sets->status.unfilled = unfilled;
     sets->status.doubted = doubted;
     sets->status.unsettled = unsettled;
+    sets->status.map_epoch = ring_map_epoch(map);
     sets->status.backlog_bytes = backlog_bytes;
 }
 
@@ -391,6 +404,7 @@ sets_tick(struct sets *sets, const struct ring_map *map, uint64_t repair_rate,
     check_all(sets);
     sets_handoff_tick(sets);
     sets_upkeep_tick(sets);
+    lean_tick(sets->lean);
     update_status(sets, map);
     summary_update(sets);
     guard_note_progress(sets);

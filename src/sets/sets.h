@@ -13,6 +13,7 @@
 #include "ring/sets.h"
 #include "store/replicate.h"
 
+struct replica;
 struct sets;
 
 /* Called with the lock held, and only from sets_turn(). */
@@ -27,6 +28,7 @@ struct sets_links {
 
 struct sets_config {
     struct store *store;
+    const struct replica *replica; /* for prefixes with fewer copies */
     struct sets_links links;
     /* Any thread, with the lock held. */
     void (*log)(void *context, const char *line);
@@ -142,6 +144,7 @@ struct sets_status {
     _Atomic uint32_t led;       /* of those, with it as the primary */
     _Atomic uint32_t slots;     /* of the sets with this node */
     _Atomic uint32_t unsettled; /* of those, wanted but not whole and running */
+    _Atomic uint64_t map_epoch; /* of the map that `unsettled` is for */
     _Atomic uint32_t unfilled;  /* of those, yet to be repaired */
     /* Of those, without a primary while this node may have lost entries. */
     _Atomic uint32_t doubted;

@@ -179,6 +179,7 @@ struct sets {
     struct buf changes; /* scratch for an entry */
 
     struct sloppy sloppy;
+    struct lean *lean; /* owned */
 
     /* directory.c */
     struct buf announcement;

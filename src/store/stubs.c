@@ -70,9 +70,9 @@ store_is_stub(struct store *store, const struct store_key *key)
 }
 
 bool
-stubs_are_unwanted(const struct store *store)
+stubs_are_allowed(const struct store *store)
 {
-    return store->tier != NULL || store->observer != NULL;
+    return store->tier == NULL && store->observer == NULL;
 }
 
 uint32_t
@@ -99,19 +99,20 @@ scan_entry(const struct store *store, uint32_t slot, struct place place,
            const struct stub_scan *scan)
 {
     const struct object *object = place_object(place);
-    bool keeps_all = stubs_are_unwanted(store), is_stub, is_kept;
+    bool may_thin = scan->rank > 0 && stubs_are_allowed(store), is_stub,
+         is_kept;
     struct lean_value value;
     uint32_t copies;
 
     if (heat_of(place) != HEAT_EXTERNAL &&
-        (heat_of(place) == HEAT_TOMBSTONE || keeps_all || scan->rank == 0))
+        (heat_of(place) == HEAT_TOMBSTONE || !may_thin))
         return;
     is_stub = object_is_stub(object);
-    if (!is_stub && (keeps_all || !is_simple_string(object) ||
+    if (!is_stub && (!may_thin || !is_simple_string(object) ||
                      object_value(object).size < scan->least))
         return;
     copies = copies_of(store, object);
-    is_kept = keeps_all || copies == 0 || scan->rank < copies;
+    is_kept = copies == 0 || scan->rank < copies;
     if (is_kept != is_stub || object_is_expired(object, scan->wall_ms) ||
         (!is_stub && !is_cold(place)))
         return;
@@ -191,7 +192,7 @@ stubs_thin(struct store *store, struct value_id id)
     struct found found;
     uint32_t stub[2];
 
-    if (stubs_are_unwanted(store) || find(store, id, &found) != VALUE_HERE)
+    if (!stubs_are_allowed(store) || find(store, id, &found) != VALUE_HERE)
         return false;
     object = place_object(found.place);
     stub[0] = (uint32_t)object_value(object).size;

@@ -38,8 +38,9 @@ stub_check(const struct record *record)
     return (uint32_t)bytes_little(record->value.data + 4, 4);
 }
 
-/* Return true if the store has a commit log, and so replaces no value. */
-bool stubs_are_unwanted(const struct store *store);
+/* Return false while the store writes a commit log or a snapshot. It then
+ * replaces no value. */
+bool stubs_are_allowed(const struct store *store);
 uint32_t stubs_in_slot(const struct store *store, uint32_t slot);
 
 /* Visit the stubs whose values this rank keeps, and the cold values that it

@@ -6,6 +6,7 @@
 #include "coord/capture.h"
 #include "coord/state.h"
 #include "repair/oneway/changes.h"
+#include "sets/lean_retained.h"
 #include "sets/local_set.h"
 
 #include <stdlib.h>
@@ -19,6 +20,10 @@ note_key(struct coord *coord, const struct store_key *keys, uint32_t at)
         keys[at].hash, store_version(coord->ordered.store, &keys[at]), at};
 
     buf_must_add(&coord->ordered.written, &written, sizeof(written));
+    if (UNLIKELY(atomic_load_explicit(&coord->replica->is_lean,
+                                      memory_order_relaxed)) &&
+        coord->ordered.store == coord->store)
+        lean_retain(coord->ordered.sets->lean, &keys[at]);
     store_set_write_context(coord->ordered.store, keys[at].slot,
                             &coord->exec.context);
 }

@@ -4,6 +4,7 @@
 #include "coord/execute.h"
 #include "coord/ordered/scope.h"
 #include "coord/ordered/sloppy.h"
+#include "coord/ordered/stubs.h"
 #include "coord/ordered/waiting.h"
 #include "coord/quorum.h"
 
@@ -59,8 +60,7 @@ plan_read(const struct coord *coord, const struct local_set *local,
 static bool
 enter(void *self, struct cmd_call *call)
 {
-    (void)self, (void)call;
-    return true;
+    return set_stubs_enter(self, call);
 }
 
 static void
@@ -78,6 +78,7 @@ extend(void *self, struct cmd_call *call)
     one.keys = &call->keys[call->key_count - 1];
     one.key_count = 1;
     return sets_has_slot(coord->ordered.local, one.keys->slot) &&
+           set_stubs_extend(call) &&
            quorum_of_call(coord, &one).r <= coord->exec.quorum.r;
 }
 
@@ -85,7 +86,8 @@ static struct outcome
 look_up(struct coord *coord, struct cmd_call *call, struct local_set *local,
         bool is_local)
 {
-    const struct cmd_guard guard = {enter, leave, coord, NULL, extend, true};
+    const struct cmd_guard guard = {enter,          leave,  coord,
+                                    set_stubs_lost, extend, true};
     size_t start = call->reply->out.used;
     struct op *op = coord->op;
     bool has_run;
@@ -98,6 +100,7 @@ look_up(struct coord *coord, struct cmd_call *call, struct local_set *local,
         op_mark(op, OP_CROSS);
         return outcome_of(op, OUTCOME_RUN_AGAIN);
     }
+    if (!has_run && op->set.awaits_value) return waiting_go_on(coord, op);
     if (!has_run && !execute_refuse_lost_lease(call))
         return outcome_wait(op, RETRY_MS); /* a lease, or a value on disk */
     execute_take_reply(op, call, start);

@@ -4,6 +4,7 @@
 #include "coord/execute.h"
 #include "coord/ordered/changes.h"
 #include "coord/ordered/flush.h"
+#include "coord/ordered/stubs.h"
 #include "coord/ordered/waiting.h"
 #include "coord/quorum.h"
 #include "sets/sloppy.h"
@@ -155,7 +156,7 @@ enter_read(void *self, struct cmd_call *call)
             (sight.record.kind == RECORD_TOMBSTONE && sight.record.has_expiry))
             return false;
     }
-    return true;
+    return set_stubs_enter(self, call);
 }
 
 static void
@@ -173,6 +174,7 @@ extend_read(void *self, struct cmd_call *call)
     one.keys = &call->keys[call->key_count - 1];
     one.key_count = 1;
     return sets_has_slot(coord->ordered.local, one.keys->slot) &&
+           set_stubs_extend(call) &&
            quorum_of_call(coord, &one).mode != MODE_STRICT;
 }
 
@@ -204,8 +206,8 @@ static struct outcome
 run_read(struct coord *coord, struct cmd_call *call,
          const struct sloppy_site *site)
 {
-    const struct cmd_guard guard = {enter_read, leave_read,  coord,
-                                    NULL,       extend_read, true};
+    const struct cmd_guard guard = {enter_read,     leave_read,  coord,
+                                    set_stubs_lost, extend_read, true};
     struct store *store = site->local != NULL
                               ? coord->store
                               : site->sets->sloppy.hint_store.store;
@@ -224,6 +226,7 @@ run_read(struct coord *coord, struct cmd_call *call,
 static bool
 enter_write(void *self, struct cmd_call *call)
 {
+    if (!set_stubs_enter(self, call)) return false;
     write_changes_begin(self, call, true);
     return true;
 }

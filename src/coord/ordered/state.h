@@ -36,6 +36,7 @@ struct op_set {
     bool is_confirmed; /* that has happened */
     bool has_looked;   /* it has run first, at a primary */
     bool is_following; /* `tenure` is that of another node, which has replied */
+    bool awaits_value; /* of a stub; it runs again after any progress */
     uint8_t verdict;   /* once the ticket commits; later, for a peer's REPLY */
     uint8_t copies;    /* if the write needs more than the commit quorum */
     uint64_t run;      /* of this node's copy */

@@ -11,8 +11,8 @@ enum {
     TIMEOUTS_MAX = 30,       /* that a flapping ring can add up to */
 };
 
-static struct outcome
-go_on_waiting(struct coord *coord, struct op *op)
+struct outcome
+waiting_go_on(struct coord *coord, struct op *op)
 {
     if (op->step != STEP_IN_SET) op_set_step(coord, op, STEP_IN_SET);
     op->retry_ms = INT64_MAX;
@@ -59,7 +59,7 @@ poll_following(struct coord *coord, struct op *op,
     if (info.primary == RSET_NO_OWNER)
         return verdict_apply(coord, op, SET_IN_DOUBT);
     set->delayed_ms = coord_now(coord);
-    return go_on_waiting(coord, op);
+    return waiting_go_on(coord, op);
 }
 
 struct outcome
@@ -72,9 +72,13 @@ waiting_poll(struct coord *coord, struct op *op)
     struct rset_info info;
     bool was_overdue;
 
+    if (UNLIKELY(set->awaits_value) && !op->is_write) {
+        set->awaits_value = false;
+        return outcome_of(op, OUTCOME_RUN_AGAIN);
+    }
     if (set->shipment != NULL) {
         if (!sloppy_poll(coord->ordered.sets, set->shipment))
-            return go_on_waiting(coord, op);
+            return waiting_go_on(coord, op);
         sloppy_end(coord->ordered.sets, set->shipment);
         set->shipment = NULL;
         if (set->request.sequence == 0) { /* it waits for no commit */
@@ -108,12 +112,12 @@ waiting_poll(struct coord *coord, struct op *op)
     if (set->is_in_round && set->read.is_confirmed)
         set->delayed_ms = coord_now(coord);
     if (!set->is_in_round || !rset_poll_read(local->log, &set->read, &ticket))
-        return go_on_waiting(coord, op);
+        return waiting_go_on(coord, op);
     set->is_in_round = false;
     if (set->has_looked) {
         return has_committed(coord, op, local)
                    ? verdict_apply(coord, op, SET_DONE)
-                   : go_on_waiting(coord, op);
+                   : waiting_go_on(coord, op);
     }
     set->ticket = ticket;
     set->is_confirmed = true;

@@ -22,6 +22,9 @@ waiting_lock(const struct coord *coord)
  * is in STEP_IN_SET afterwards. */
 WARN_UNUSED struct outcome waiting_poll(struct coord *coord, struct op *op);
 
+/* Wait in STEP_IN_SET for the next progress of the sets. */
+WARN_UNUSED struct outcome waiting_go_on(struct coord *coord, struct op *op);
+
 /* Return until when the op may be waiting for an election, or for its turn.
  * This needs no lock. */
 int64_t waiting_disturbed_until_ms(const struct coord *coord,

@@ -12,6 +12,7 @@
 #include "coord/ordered/flush.h"
 #include "coord/ordered/scope.h"
 #include "coord/ordered/sloppy.h"
+#include "coord/ordered/stubs.h"
 #include "coord/ordered/verdict.h"
 #include "coord/ordered/waiting.h"
 #include "coord/quorum.h"
@@ -47,6 +48,7 @@ enter(void *self, struct cmd_call *call)
 {
     struct coord *coord = self;
 
+    if (!set_stubs_enter(coord, call)) return false;
     write_changes_begin(coord, call, coord->ordered.standins.needed > 0);
     return true;
 }
@@ -60,6 +62,7 @@ extend(void *self, struct cmd_call *call)
     one.keys = &call->keys[call->key_count - 1];
     one.key_count = 1;
     if (!sets_has_slot(coord->ordered.local, one.keys->slot) ||
+        !set_stubs_extend(call) ||
         quorum_of_call(coord, &one).w > coord->exec.quorum.w)
         return false;
     write_changes_extend(coord, call);
@@ -209,8 +212,8 @@ run_admitted(struct coord *coord, struct cmd_call *call,
     sets_begin_write(coord->ordered.sets);
     execute(coord, call, is_refused);
     if (local->is_damaged) local_set_check(local); /* another member runs it */
-    if (!coord->ordered.has_appended) /* a lease, or a value on disk */
-        return outcome_wait(op, RETRY_MS);
+    if (!coord->ordered.has_appended) /* a lease, or a value elsewhere */
+        return outcome_wait(op, op->set.awaits_value ? HOLD_MS : RETRY_MS);
     execute_take_reply(op, call, coord->ordered.reply_start);
     op_mark(op, OP_HAS_RUN);
     if (!ship_to_standins(coord, local)) return outcome_of(op, OUTCOME_FAILED);

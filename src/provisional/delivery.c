@@ -249,7 +249,8 @@ advance_pass(struct delivery *delivery, struct delivery_pass *pass,
     struct delivery_target target = target_of(delivery, pass->first_slot);
     size_t unsent = links->unsent(links->context, pass->target.node);
 
-    if (unsent > 0 && unsent != SIZE_MAX) pass->heard_ms = now_ms;
+    /* A large batch may still be queued. Small messages always are. */
+    if (unsent >= BATCH_BYTES && unsent != SIZE_MAX) pass->heard_ms = now_ms;
     if (target.term != pass->target.term ||
         target.has_all != pass->target.has_all)
         return false;

@@ -171,7 +171,7 @@ CASE(ring_lives, halves_that_know_different_ones_refuse_both_when_they_meet)
 {
     uint64_t seed;
 
-    for (seed = 305; seed < SCALED(311, 306); seed++)
+    for (seed = 305; seed < (is_full_run() ? 311 : 306); seed++)
         halves_meet(seed);
 }
 

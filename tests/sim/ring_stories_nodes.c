@@ -343,7 +343,7 @@ CASE(ring_nodes, while_one_returns_no_request_fails)
 {
     uint64_t seed;
 
-    for (seed = 1; seed <= SCALED(20, 1); seed++)
+    for (seed = 1; seed <= (is_full_run() ? 20 : 1); seed++)
         returns_unnoticed(ring_of(&STRICT, 3, seed));
 }
 
@@ -376,7 +376,8 @@ CASE(ring_nodes, while_one_returns_that_waits_for_its_cores_no_request_fails)
                                 .delay_most_ms = 2,
                                 .rouse_most_ms = 40};
 
-    for (config.seed = 1; config.seed <= SCALED(10, 1); config.seed++) {
+    for (config.seed = 1; config.seed <= (is_full_run() ? 10 : 1);
+         config.seed++) {
         struct sim *sim = sim_new(&config);
 
         becomes_quiet(sim, 3, UP_MS);
@@ -409,7 +410,8 @@ CASE(ring_nodes, who_returns_is_not_reached_before_that_is_known)
     int64_t until_ms;
 
     ring.net_delay_ms = 60;
-    for (config.seed = 1; config.seed <= SCALED(40, 4); config.seed++) {
+    for (config.seed = 1; config.seed <= (is_full_run() ? 40 : 4);
+         config.seed++) {
         struct sim *sim = sim_new(&config);
 
         becomes_quiet(sim, 3, UP_MS);

@@ -3,7 +3,6 @@
  */
 #include "sim/story.h"
 
-#include "member/layout.h"
 #include "sets/sets.h"
 
 #include <stdio.h>
@@ -299,53 +298,4 @@ CASE(ring_partitions, a_founder_that_restarts_early_remembers_its_ring)
         REFUSES(sim, founder, "SET lock yours NX", "-NOQUORUM");
         sim_free(sim);
     }
-}
-
-static bool
-is_in_handover(struct sim *sim, uint32_t node)
-{
-    return members_layout(sim_members(sim, node))->sets_before != NULL;
-}
-
-static uint64_t
-keys_of(struct sim *sim, uint32_t node)
-{
-    return store_count(sim_store(sim, node), 0);
-}
-
-/* The primary has sealed its set, so it cannot log the forks' write. It dies as
- * soon as its repairs have removed the key from both. */
-CASE(ring_partitions, a_write_keeps_its_copies_when_it_meets_a_sealed_primary)
-{
-    struct sim_ring ring = SLOPPY;
-    uint32_t owners[3], forks;
-    struct sim *sim;
-
-    ring.write_quorum = 1;
-    sim = ring_of(&ring, 5, 307);
-    owners_of(sim, 5, "k", owners);
-    forks = 1u << owners[1] | 1u << owners[2];
-    SAYS(sim, owners[0], "CONFIG SET write-quorum 2", "+OK\r\n");
-    while (members_vote(sim_members(sim, owners[0]))->accepted == 0 &&
-           !is_in_handover(sim, owners[0]))
-        (void)sim_run_for(sim, 1);
-    sim_partition(sim, forks, 31u & ~forks);
-    (void)sim_run_for(sim, 10000);
-    cr_assert(is_in_handover(sim, owners[0]) &&
-              !is_in_handover(sim, owners[1]));
-    cr_assert_str_eq(sim_call_on(sim, owners[1], 0, "KULA.QUORUM W 2"),
-                     "+OK\r\n");
-    cr_assert_str_eq(sim_call_on(sim, owners[1], 0, "SET k v"), "+OK\r\n");
-    for (uint32_t i = 1; i < 3; i++)
-        sim_slow(sim, owners[0], owners[i], 200);
-    sim_heal(sim);
-    while (keys_of(sim, owners[1]) + keys_of(sim, owners[2]) > 0) {
-        cr_assert(sim_now_ms(sim) < UP_MS);
-        (void)sim_run_for(sim, 1);
-    }
-    sim_crash(sim, owners[0], false);
-    sim_start(sim, owners[0]);
-    is_equal(sim, 5);
-    SAYS(sim, owners[1], "GET k", "$1\r\nv\r\n");
-    sim_free(sim);
 }

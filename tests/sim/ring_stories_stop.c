@@ -167,7 +167,7 @@ restart_twenty_times(uint64_t seed)
 
 CASE(stop, twenty_restarts_fail_no_request)
 {
-    never_fails(restart_twenty_times, SCALED(3, 2));
+    never_fails(restart_twenty_times, is_full_run() ? 3 : 2);
 }
 
 static uint32_t
@@ -254,7 +254,7 @@ grow_and_shrink(uint64_t seed)
 
 CASE(stop, resizing_fails_no_request)
 {
-    never_fails(grow_and_shrink, SCALED(6, 3));
+    never_fails(grow_and_shrink, is_full_run() ? 6 : 3);
 }
 
 static uint32_t

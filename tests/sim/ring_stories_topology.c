@@ -399,7 +399,7 @@ CASE(topology, values_with_one_copy_survive_overlapping_changes)
     int64_t gap_ms;
 
     ring.lean_least = 1;
-    for (gap_ms = 300; gap_ms < 2500; gap_ms += SCALED(400, 1200)) {
+    for (gap_ms = 300; gap_ms < 2500; gap_ms += is_full_run() ? 400 : 1200) {
         struct sim *sim = filled_ring(&ring, 6, NULL);
 
         SAYS(sim, 0, "KULA.PREFIX SET key n 1", "+OK\r\n");
@@ -465,6 +465,73 @@ CASE(topology, a_spare_holds_slots_only_while_promoted)
     becomes_quiet(sim, 4, QUIET_MS);
     cr_assert(store_count(sim_store(sim, 3), 0) == 0);
     ends_with(sim, 4);
+}
+
+/* Return true if the node has voted for the next generation of sets. */
+static bool
+has_accepted_a_generation(struct sim *sim, uint32_t node)
+{
+    struct layout *layout =
+        layout_decode(buf_bytes(&members_vote(sim_members(sim, node))->value),
+                      store_slot_count(sim_store(sim, node)));
+    bool is_generation = layout != NULL && layout->sets_before != NULL;
+
+    layout_free(layout);
+    return is_generation;
+}
+
+/* The primary leaves. It seals its set while the other owners are cut off and
+ * fork, so it cannot log their write. Return true if its repairs then removed
+ * the key from both at once; it dies at that moment. */
+static bool
+heal_into_a_sealed_set(int64_t partition_ms)
+{
+    struct sim_ring ring = {.replicas = 3, .read_quorum = 1, .write_quorum = 1};
+    struct sim *sim = filled_ring(&ring, 3, NULL);
+    uint32_t owners[3], forks;
+    bool is_removed = false;
+    char line[64];
+
+    for (uint32_t i = 3; i < 5; i++) { /* they keep the majority */
+        configure(sim, i, SETTING_RING_ROLE, "spare");
+        sim_start(sim, i);
+    }
+    becomes_quiet(sim, 5, QUIET_MS);
+    owners_of(sim, 5, "k", owners);
+    forks = 1u << owners[1] | 1u << owners[2];
+    (void)snprintf(line, sizeof(line),
+                   "KULA.TOPOLOGY APPLY FORCE LEAVE node%u:6379", owners[0]);
+    expect(sim, 3, line, "slots_after");
+    while (!has_accepted_a_generation(sim, owners[0])) {
+        cr_assert(sim_now_ms(sim) < UP_MS);
+        (void)sim_run_for(sim, 1);
+    }
+    sim_partition(sim, forks, 0x1f & ~forks);
+    (void)sim_run_for(sim, partition_ms);
+    cr_assert_str_eq(sim_call_on(sim, owners[1], 0, "KULA.QUORUM W 2"),
+                     "+OK\r\n");
+    cr_assert_str_eq(sim_call_on(sim, owners[1], 0, "SET k v"), "+OK\r\n");
+    for (uint32_t i = 1; i < 3; i++)
+        sim_slow(sim, owners[0], owners[i], 200);
+    sim_heal(sim);
+    for (uint32_t i = 0; i < DETECTED_MS && !is_removed; i++) {
+        (void)sim_run_for(sim, 1);
+        is_removed = store_count(sim_store(sim, owners[1]), 0) == KEYS &&
+                     store_count(sim_store(sim, owners[2]), 0) == KEYS;
+    }
+    if (is_removed) restart(sim, owners[0], false);
+    SAYS_SOON(sim, owners[1], "GET k", "$1\r\nv\r\n");
+    sim_free(sim);
+    return is_removed;
+}
+
+CASE(topology, a_write_keeps_its_copies_when_it_meets_a_sealed_primary)
+{
+    uint32_t crashes = 0;
+
+    for (int64_t ms = DETECTED_MS; ms < DETECTED_MS + 1000; ms += 250)
+        crashes += heal_into_a_sealed_set(ms);
+    cr_assert(gt(u32, crashes, 0));
 }
 
 /* The autoscaler could otherwise take the newcomer for a spare. */
@@ -584,7 +651,8 @@ CASE(topology, nodes_that_start_together_get_equal_shares)
 
     ring.vnodes = 64;
     ring.net_delay_ms = 30;
-    for (config.seed = 4; config.seed <= SCALED(6, 4); config.seed++) {
+    for (config.seed = 4; config.seed <= (is_full_run() ? 6 : 4);
+         config.seed++) {
         struct sim *sim = sim_new(&config);
 
         becomes_quiet(sim, config.nodes, UP_MS);

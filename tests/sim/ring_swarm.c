@@ -188,7 +188,7 @@ main(int argc, char **argv)
     uint64_t most = option(argc, argv, "--failures", 10);
     bool is_noisy = option(argc, argv, "--noisy", 0) != 0;
     bool is_all = option_text(argc, argv, "--seed") == NULL;
-    bool has_once_failed = is_all && SCALED(true, false);
+    bool has_once_failed = is_all && SCALED(is_full_run(), false);
     const struct span chosen = {NULL, seed, count, options_of(argc, argv)};
     const struct span spans[] = {
         {once_failed, 0, has_once_failed ? ARRAY_LEN(once_failed) : 0, 0},

@@ -479,7 +479,7 @@ pass_on(struct coord *coord, struct cmd_call *call)
 /* Return true if no earlier command of the client on its slots is unanswered.
  */
 static bool
-is_first_in_line(const struct op *op)
+is_first_in_line(struct op *op)
 {
     uint64_t after;
 

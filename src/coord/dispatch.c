@@ -4,11 +4,13 @@
  */
 #include "coord/dispatch.h"
 
+#include "bus/wire.h"
 #include "coord/client_queue.h"
 #include "coord/coord_link.h"
 #include "coord/op.h"
 #include "coord/op_outbox.h"
 #include "coord/op_stats.h"
+#include "coord/ordered/client_order.h"
 #include "coord/ordered/verdict.h"
 #include "coord/outcome.h"
 #include "coord/parking.h"
@@ -34,6 +36,11 @@ finish(struct coord *coord, struct op *op)
     } else if (asker->link != NULL) {
         coord_link_of(asker->link)->owed -= op->weight;
         op->weight = 0;
+        if (status == REPLY_DONE && op->set.shown.index != 0) {
+            status = (enum reply_status)SET_READ;
+            wire_put_u64(&op->reply, op->set.shown.tenure);
+            wire_put_u64(&op->reply, op->set.shown.index);
+        }
         replies_send(coord, asker->link, asker->request_id, status,
                      buf_bytes(&op->reply), op->spent);
         asker->link = NULL;
@@ -75,7 +82,10 @@ dispatch_apply(struct coord *coord, struct outcome outcome)
 
         switch (outcome.kind) {
         case OUTCOME_NONE: return;
-        case OUTCOME_DONE: outcome = finish(coord, op); break;
+        case OUTCOME_DONE:
+            outcome = client_order_accepts(op) ? finish(coord, op)
+                                               : outcome_wait(op, 0);
+            break;
         case OUTCOME_FAILED: outcome = op_fail(coord, op); break;
         case OUTCOME_WAIT:
             outcome = parking_wait(coord, op, outcome.delay_ms);

@@ -17,7 +17,10 @@
 #include "coord/state.h"
 #include "coord/wait_track.h"
 
-enum { LOADING_MS = 500 }; /* until a peer without a map is asked again */
+enum {
+    LOADING_MS = 500, /* until a peer without a map is asked again */
+    SHOWN_BYTES = 16,
+};
 
 /* ---- asking ---- */
 
@@ -158,7 +161,8 @@ forward_answer(struct coord *coord, struct link *link,
     uint8_t status = wire_u8(&reader);
     struct bytes text = wire_rest(&reader);
 
-    if (reader.is_bad || status > SET_ONCE_COMMITTED) {
+    if (reader.is_bad || status > SET_READ ||
+        (status == SET_READ && text.size < SHOWN_BYTES)) {
         link_break(link, "malformed REPLY frame");
         return outcome_none();
     }
@@ -168,6 +172,13 @@ forward_answer(struct coord *coord, struct link *link,
                       (uint32_t)min_u64(frame->list_hash, REPLY_MORE_MAX_MS));
     if (status == REPLY_WAITING || op->asked != link) return outcome_none();
     op->asked = NULL;
+    if (status == SET_READ) {
+        text.size -= SHOWN_BYTES;
+        op->set.shown =
+            (struct position){bytes_little(text.data + text.size, 8),
+                              bytes_little(text.data + text.size + 8, 8)};
+        status = REPLY_DONE;
+    }
     if (op->set.id != 0) return take_verdict(coord, op, frame, status, text);
     op->spent = frame->list_hash;
     if (status == REPLY_DONE) {

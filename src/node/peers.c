@@ -2,9 +2,9 @@
  * The members as one worker sees them, and how each is dialled.
  *
  * Worker 0 dials every member, and the seeds: its links carry membership and
- * the replica sets, and decide who is reachable. The other workers dial members with
- * a number, once this node is not alone; in rings of more than BUS_ALL_PEERS
- * only those that a command was meant for.
+ * the replica sets, and decide who is reachable. The other workers dial members
+ * with a number, once this node is not alone; in rings of more than
+ * BUS_ALL_PEERS only those that a command was meant for.
  *
  *     due --dial--> link NEW, GREETING --> OPEN --> lost: due after 50 ms,
  *      ^                   |                        doubled up to 1 s

@@ -594,3 +594,28 @@ CASE(ring_quorum, object_freq_follows_the_policy_of_the_node_that_is_asked)
     }
     sim_free(sim);
 }
+
+CASE(ring_quorum, pipelined_reads_of_one_key_share_their_round_trips)
+{
+    enum { AWAY_MS = 20, READS = 50 };
+    struct sim *sim = ring_of(&STRICT, NODES, 441);
+    struct buf lines = {0};
+
+    SAYS(sim, 0, "SADD s a", ":1\r\n");
+    for (uint32_t i = 0; i < NODES * NODES; i++)
+        sim_slow(sim, i / NODES, i % NODES, AWAY_MS);
+    for (uint32_t i = 0; i < READS; i++)
+        buf_must_printf(&lines, "SISMEMBER s a\r\n");
+    buf_must_add(&lines, "", 1);
+    for (uint32_t node = 0; node < NODES; node++) {
+        int64_t from_ms = sim_now_ms(sim);
+
+        sim_say(sim, node, 0, lines.data);
+        cr_expect(eq(sz, strlen(sim_hear(sim, node, 0, READS)),
+                     READS * strlen(":1\r\n")));
+        cr_expect(lt(i64, sim_now_ms(sim) - from_ms, 10 * AWAY_MS), "node %u",
+                  node);
+    }
+    buf_deinit(&lines);
+    sim_free(sim);
+}

@@ -12,7 +12,15 @@ has_any_slots(const struct op *op)
            (op->spec->flags & CMD_WHOLE) != 0;
 }
 
-/* Only a write can pass, because a read may run on another copy or run again.
+static bool
+is_simple_read(const struct op *op)
+{
+    return !op->is_write && op->asker.parent == NULL &&
+           op->touched_count == 1 && op->spec->key_shape == CMD_KEYS_ONE &&
+           !(op->spec->flags & (CMD_NESTS | CMD_ANY_KEYS | CMD_ATTEMPT));
+}
+
+/* Only a write can pass a write, because a read may run on another copy.
  * `latest` is the last of the earlier writes so far. Naming it covers the
  * others only if it follows them. */
 static bool
@@ -39,26 +47,66 @@ shares_a_slot(const struct op *op, const struct op *other)
 }
 
 bool
-client_order_allows(const struct op *op, uint64_t *after)
+client_order_allows(struct op *op, uint64_t *after)
 {
     const struct op *own = op, *latest = NULL;
+    struct op *read = NULL;
     struct client *client;
 
     while (own->asker.parent != NULL) /* a part splits again with its set */
         own = own->asker.parent;
     client = own->asker.client;
     *after = 0;
+    op->set.shown = op->set.least = (struct position){0};
+    op->set.is_early = false;
     if (client == NULL || client->ops == own || op_is_branch(op) ||
         (op->touched_count == 1 &&
          !client_slots_may_have(client, op->touched->slot, own)))
         return true;
-    for (const struct op *earlier = client->ops; earlier != own;
+    for (struct op *earlier = client->ops; earlier != own;
          earlier = earlier->next) {
         if (earlier->step == STEP_DONE) continue;
         if (has_any_slots(earlier)) return false;
-        if (shares_a_slot(op, earlier) && !may_pass(op, earlier, &latest))
+        if (!shares_a_slot(op, earlier)) continue;
+        if (is_simple_read(op) && is_simple_read(earlier) &&
+            !op->set.must_wait) {
+            read = earlier;
+        } else if (!may_pass(op, earlier, &latest)) {
             return false;
+        }
     }
+    if (read != NULL) op->set.is_early = read->set.is_passed = true;
     if (latest != NULL) *after = latest->set.request.sequence;
+    return true;
+}
+
+/* The next command in the slot is the one that has passed this read. */
+static void
+tell_next(const struct op *op)
+{
+    struct op *next = op->next;
+
+    while (next != NULL &&
+           (next->step == STEP_DONE || !op_has_slot(next, op->touched->slot)))
+        next = next->next;
+    if (next == NULL || !next->set.is_early) return;
+    next->set.is_early = false;
+    next->set.least = op->set.shown.index != 0
+                          ? op->set.shown
+                          : (struct position){UINT64_MAX, UINT64_MAX};
+}
+
+bool
+client_order_accepts(struct op *op)
+{
+    if (op->asker.client == NULL) return true;
+    if (op->set.is_early || position_less(op->set.shown, op->set.least)) {
+        op->set.is_early = op->set.is_confirmed = false;
+        op->set.least = (struct position){0};
+        op->set.must_wait = true;
+        op->outbox.used = 0;
+        return false;
+    }
+    if (op->set.is_passed) tell_next(op);
     return true;
 }

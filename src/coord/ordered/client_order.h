@@ -4,6 +4,10 @@
  * A write names the earlier write that it follows, and the set runs it only
  * after that one. So writes are pipelined, whatever way each of them takes. In
  * any other pair with a write, the later command waits for the earlier's reply.
+ *
+ * Reads of one key are pipelined too. Each notes how far the log that it shows
+ * went. One that shows less than its predecessor, or ends before it, runs
+ * again.
  */
 #ifndef COORD_ORDERED_CLIENT_ORDER_H
 #define COORD_ORDERED_CLIENT_ORDER_H
@@ -12,6 +16,8 @@
 
 /* Return false if the op must wait. Otherwise set *after to the request in
  * op->set.id that it follows, or 0. The op's slots must have been noted. */
-bool client_order_allows(const struct op *op, uint64_t *after);
+bool client_order_allows(struct op *op, uint64_t *after);
+/* Call when an op has its reply. Return false if it must run again. */
+bool client_order_accepts(struct op *op);
 
 #endif

@@ -105,6 +105,7 @@ look_up(struct coord *coord, struct cmd_call *call, struct local_set *local,
         return outcome_wait(op, RETRY_MS); /* a lease, or a value on disk */
     execute_take_reply(op, call, start);
     op->set.verdict = SET_DONE;
+    op->set.has_looked = op->set.is_in_round;
     return is_local ? outcome_of(op, OUTCOME_DONE) : waiting_poll(coord, op);
 }
 
@@ -141,11 +142,13 @@ run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
     }
     set->is_in_round =
         !plan.is_local && !rset_poll_read(local->log, &set->read, &set->ticket);
+    set->has_looked = false;
     /* A primary has every entry, so the round only confirms its tenure. */
-    set->has_looked = set->is_in_round && info.is_established;
-    if (set->has_looked)
+    if (set->is_in_round && info.is_established)
         set->ticket = (struct rset_ticket){info.repairs, info.position.index};
-    *outcome = set->is_in_round && !set->has_looked
+    set->shown =
+        (struct position){ring_set_epoch(set->id), info.position.index};
+    *outcome = set->is_in_round && !info.is_established
                    ? waiting_poll(coord, coord->op)
                    : look_up(coord, call, local, plan.is_local);
     return true;

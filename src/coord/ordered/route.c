@@ -136,6 +136,7 @@ run_read(struct coord *coord, struct cmd_call *call)
 
     if (set_read_run(coord, call, &outcome)) return outcome;
     coord->op->set.is_confirmed = false;
+    coord->op->set.shown = (struct position){0};
     if (!find_route(coord, coord->op->set.id, &route))
         return outcome_wait(coord->op, RETRY_MS);
     if (!is_guest(coord->op))
@@ -158,6 +159,7 @@ try_sloppy(struct coord *coord, struct cmd_call *call, bool is_behind,
     executor = sloppy_executor(coord, call, &route);
     if (executor == RING_NOBODY) return false;
     op->set.is_confirmed = false;
+    op->set.shown = (struct position){0};
     if (is_behind) op->set.delayed_ms = coord_now(coord);
     if (!is_behind && executor == coord_self(coord)) {
         *outcome = sloppy_run(coord, call, &route);
@@ -199,7 +201,7 @@ set_route_run(struct coord *coord, struct cmd_call *call, uint64_t id)
     }
     if (UNLIKELY(op->touched_count == 0 ||
                  !sets_is_ordered(coord->ordered.sets, op->touched->slot)) &&
-        try_sloppy(coord, call, after != 0, &outcome))
+        try_sloppy(coord, call, after != 0 || op->set.is_early, &outcome))
         return outcome;
     if (!op->is_write) return run_read(coord, call);
     return sequences_open(coord, op, after) ? run_write(coord, call)

@@ -19,6 +19,7 @@ enum verdict_of_set {
     SET_IN_DOUBT = 10, /* it may have run; send it again */
     /* The reply stands once an entry has committed; see early_reply.h. */
     SET_ONCE_COMMITTED = 11,
+    SET_READ = 12, /* done; the reply ends with op_set.shown, as two u64 */
 };
 
 struct op_set {
@@ -30,6 +31,13 @@ struct op_set {
     uint8_t holds;         /* how often it has come too early */
     uint64_t first_tenure; /* that was known before it was in doubt */
     int64_t delayed_ms;    /* its timeout counts from here at the earliest */
+
+    /* Of a read; see client_order.h. */
+    struct position shown; /* its generation and index; zero: unknown */
+    struct position least; /* that an earlier read has shown */
+    bool is_early;         /* an earlier read has no reply yet */
+    bool is_passed;        /* a later read has not waited for this one */
+    bool must_wait;        /* it has been too early once */
 
     /* In STEP_IN_SET. */
     bool is_in_round;  /* a read waits for positions, and then runs */

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "store/pressure.h"
 #include "store/replicate.h"
+#include "support/scaled.h"
 
 #include <stdio.h>
 
@@ -112,9 +113,11 @@ finish(struct cache *cache)
 static void
 keeps_accepting(enum store_policy policy)
 {
+    bool is_common =
+        policy == POLICY_ALLKEYS_LRU || policy == POLICY_VOLATILE_LRU;
     uint32_t nodes;
 
-    for (nodes = 3; nodes <= 5; nodes += 2) {
+    for (nodes = 3; nodes <= (is_common || is_full_run() ? 5 : 3); nodes += 2) {
         struct cache cache = cache_of(nodes, policy);
 
         set_keys(cache.sim, 0, KEPT_KEYS, "no-expiry");

@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "sim/inside.h"
+#include "support/scaled.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -154,7 +155,8 @@ static void
 changes_without_errors(enum store_policy policy, bool is_join)
 {
     const char *count = getenv("SIM_SEEDS");
-    uint64_t seeds = count != NULL ? (uint64_t)atoi(count) : 4, seed;
+    uint64_t usual = is_full_run() ? 4 : 1;
+    uint64_t seeds = count != NULL ? (uint64_t)atoi(count) : usual, seed;
 
     for (seed = 1; seed <= seeds; seed++) {
         struct sim *sim = ring_with_spares(6, CLIENTS, seed);

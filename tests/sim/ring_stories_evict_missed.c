@@ -6,6 +6,7 @@
 
 #include "sets/sets.h"
 #include "sim/inside.h"
+#include "support/scaled.h"
 
 enum { KEYS = 12000, BATCH = 200, EVICT_BYTES = 400, AWAY = 0 };
 enum { TAGS = 12 }; /* so that slots are compared in several steps */
@@ -52,7 +53,7 @@ keeps_keys(enum store_policy policy, enum absence absence, enum sequel sequel)
 {
     uint64_t seed;
 
-    for (seed = 1; seed <= 6; seed++) {
+    for (seed = 1; seed <= (is_full_run() ? 6 : 2); seed++) {
         struct sim *sim = absence == RESTART
                               ? ring_with_logs(&SLOPPY, 3, seed, &QUICK)
                               : ring_of(&SLOPPY, 3, seed);

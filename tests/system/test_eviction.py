@@ -26,7 +26,8 @@ def assert_evicts(ring, size):
         wait_for(lambda: node.info()["used_memory"] <= LIMIT, "eviction")
 
 
-@pytest.mark.parametrize("policy", ["allkeys-lru", "volatile-lru"])
+@pytest.mark.parametrize("policy", [
+    "allkeys-lru", pytest.param("volatile-lru", marks=pytest.mark.full)])
 @pytest.mark.parametrize("count", [3, pytest.param(5, marks=pytest.mark.full)])
 def test_large_values_are_evicted(start_ring, count, policy):
     ring = start_ring(count, *OPTIONS, "--maxmemory-policy", policy)

@@ -53,6 +53,7 @@ def check_kill(ring):
     assert not any(DAMAGED in node.log() for node in ring)
 
 
+@pytest.mark.full
 def test_the_whole_ring_is_killed(start_ring):
     check_kill(start_ring(3, *LOGGED))
 

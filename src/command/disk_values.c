@@ -42,6 +42,7 @@ disk_values_load(struct cmd_call *call)
 {
     const struct store_key *keys = call->keys;
     uint32_t count = call->key_count, i;
+    bool is_refused = false;
 
     if (call->env->passing != NULL) return true;
     if (call->spec->key_shape == CMD_KEYS_ONE) {
@@ -49,12 +50,14 @@ disk_values_load(struct cmd_call *call)
         count = 1;
     }
     for (i = 0; i < count; i++) {
-        if (!disk_tier_fetch(call->store, &keys[i], call->wall_ms) &&
-            !can_do_without(call, &keys[i])) {
-            return false;
-        }
+        if (disk_tier_fetch(call->store, &keys[i], call->wall_ms) ||
+            can_do_without(call, &keys[i]))
+            continue;
+        if (!call->is_refused) return false;
+        is_refused = true; /* find the others too, so one repair covers all */
     }
-    return true;
+    call->is_refused |= is_refused;
+    return !is_refused;
 }
 
 /* Whoever looked at what is not even a head in memory would wait for the disk,

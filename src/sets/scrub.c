@@ -38,6 +38,30 @@ note_damage(struct local_set *local, uint32_t slot, const char *what)
     config->log(config->log_context, line);
 }
 
+static bool
+has_other_whole_copy(const struct local_set *local)
+{
+    struct rset_info info = rset_info(local->log);
+
+    if (!info.holds_tenure) return info.primary != RSET_NO_OWNER;
+    for (uint32_t i = 0; i < local->set->member_count; i++) {
+        if (i != local->self && rset_follower(local->log, i).keeps_up)
+            return true;
+    }
+    return false;
+}
+
+/* The last copy keeps serving its other keys, unless a repair needs this one.
+ */
+static bool
+may_drop_unreadable(const struct local_set *local)
+{
+    struct rset_info info = rset_info(local->log);
+
+    return has_other_whole_copy(local) ||
+           (info.holds_tenure && local->repairing != 0);
+}
+
 /* The value is read once more, since the error may have been transient. */
 static void
 drop_unreadable(struct sets *sets, struct store_key key)
@@ -46,7 +70,7 @@ drop_unreadable(struct sets *sets, struct store_key key)
     struct store *store = sets->config.store;
     struct record record;
 
-    if (local == NULL) return;
+    if (local == NULL || !may_drop_unreadable(local)) return;
     store_lock(store, key.slot);
     if (!overwrite_export(store, key.slot, key.hash, &record) &&
         store_head_of(store, key.slot, key.hash, 0, &record)) {
@@ -78,17 +102,31 @@ scrub_slots(struct sets *sets)
 }
 
 /* In a handover, a slot's keys belong to sets of two generations. */
+static bool
+is_paused(const struct sets *sets)
+{
+    for (uint32_t i = 0; i < sets->before.own_count; i++) {
+        if (sets->before.views[sets->before.own[i]].local != NULL) return true;
+    }
+    return sets->present.table == NULL;
+}
+
+bool
+sets_scrub_will_replace(const struct sets *sets, uint32_t slot)
+{
+    const struct local_set *local =
+        is_paused(sets) ? NULL : repairable(sets, slot);
+
+    return local != NULL && has_other_whole_copy(local);
+}
+
 void
 sets_scrub_tick(struct sets *sets)
 {
     struct store_key keys[UNREADABLE_KEYS_MAX];
     uint32_t count;
 
-    if (sets->present.table == NULL || sets->time.now_ms < sets->scrub_ms)
-        return;
-    for (uint32_t i = 0; i < sets->before.own_count; i++) {
-        if (sets->before.views[sets->before.own[i]].local != NULL) return;
-    }
+    if (sets->time.now_ms < sets->scrub_ms || is_paused(sets)) return;
     sets->scrub_ms = sets->time.now_ms + STEP_MS;
     count = store_take_unreadable(sets->config.store, keys);
     for (uint32_t i = 0; i < count; i++)

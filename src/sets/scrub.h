@@ -13,5 +13,8 @@
 /* Drop the values that could not be read, and verify the next slots. The lock
  * must be held, and local_set_check() must follow before it is released. */
 void sets_scrub_tick(struct sets *sets);
+/* Return true if a value of this slot that could not be read is about to be
+ * dropped, so that a command should wait and run on another member. */
+bool sets_scrub_will_replace(const struct sets *sets, uint32_t slot);
 
 #endif

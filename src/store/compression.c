@@ -19,6 +19,7 @@
 #include "store/slot.h"
 #include "store/store.h"
 #include "store/table.h"
+#include "store/tier.h"
 
 #include <string.h>
 
@@ -125,7 +126,8 @@ compression_decompress(struct store *store, struct found *found)
     if (value != NULL) {
         object = entry_convert(store, found, FORM_PLAIN, bytes_of(value, size));
     } else {
-        atomic_fetch_add_explicit(&store->unreadable, 1, memory_order_relaxed);
+        store_note_unreadable(
+            store, store_key(store, object_db(packed), object_key(packed)));
     }
     if (value != small) mem_free(value);
     return object;

@@ -597,23 +597,49 @@ CASE(log_stories, what_one_disk_has_lost_comes_back_from_another_node)
     uint32_t a = primary_of(sim, 0, 3, "k"), i;
 
     set_long(sim, a, "k");
+    SAYS(sim, a, "SET other v", "+OK\r\n");
     (void)sim_run_for(sim, 1000);
     for (i = 0; i < 3; i++) {
         lose_value(sim, i, "k");
         SAYS(sim, i, "STRLEN k", ":100\r\n");
         cr_expect(store_external_count(sim_store(sim, i)) == 0);
+        becomes_quiet(sim, 3, QUIET_MS);
     }
     (void)sim_call_on(sim, a, 0, "KULA.QUORUM R 1");
     lose_value(sim, a, "k");
     cr_expect(strcmp(sim_call_on(sim, a, 0, "STRLEN k"), ":100\r\n") == 0);
+    becomes_quiet(sim, 3, QUIET_MS);
     lose_value(sim, a, "k");
     SAYS(sim, a, "APPEND k +", ":101\r\n");
+    becomes_quiet(sim, 3, QUIET_MS);
     for (i = 0; i < 3; i++)
         lose_value(sim, i, "k");
-    REFUSES(sim, a, "STRLEN k", "-ERR the value of a key can't be read");
-    SAYS(sim, a, "KEYS k", "*1\r\n$1\r\nk\r\n");
+    (void)sim_call(sim, a, "STRLEN k"); /* the ring outlives that */
+    becomes_quiet(sim, 3, QUIET_MS);
+    SAYS(sim, a, "GET other", "$1\r\nv\r\n");
     set_long(sim, a, "k");
     SAYS(sim, a, "STRLEN k", ":100\r\n");
+    is_equal(sim, 3);
+    sim_free(sim);
+}
+
+CASE(log_stories, the_last_copy_refuses_only_the_value_that_it_cannot_read)
+{
+    struct sim *sim = ring_with_broken_disks(408);
+
+    set_long(sim, 0, "k");
+    SAYS(sim, 0, "SET other v", "+OK\r\n");
+    (void)sim_call_on(sim, 0, 0, "KULA.QUORUM R 1");
+    becomes_quiet(sim, 3, QUIET_MS);
+    sim_partition(sim, 1, 6);
+    (void)sim_run_for(sim, ROUNDS_MS);
+    lose_value(sim, 0, "k");
+    cr_assert(strstr(sim_call_on(sim, 0, 0, "GET k"), "be read") != NULL);
+    (void)sim_run_for(sim, 1000);
+    cr_assert_str_eq(sim_call_on(sim, 0, 0, "GET other"), "$1\r\nv\r\n");
+    sim_heal(sim);
+    becomes_quiet(sim, 3, QUIET_MS);
+    SAYS(sim, 0, "STRLEN k", ":100\r\n");
     is_equal(sim, 3);
     sim_free(sim);
 }
@@ -761,6 +787,7 @@ get_lost(struct sim *sim, uint32_t count)
     (void)snprintf(head, sizeof(head), "*%u\r\n$100\r\n", count);
     cr_expect(strncmp(reply, head, strlen(head)) == 0, "%.60s", reply);
     cr_expect(store_external_count(sim_store(sim, a)) == 0);
+    becomes_quiet(sim, 3, QUIET_MS);
     buf_deinit(&line);
 }
 
@@ -769,7 +796,7 @@ CASE(log_stories, all_that_a_command_lacks_comes_back_from_another_node)
     struct sim *sim = ring_with_broken_disks(407);
 
     get_lost(sim, 2);
-    get_lost(sim, 60); /* more than are remembered */
+    get_lost(sim, 60);
     sim_free(sim);
 }
 

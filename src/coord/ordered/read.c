@@ -82,12 +82,18 @@ extend(void *self, struct cmd_call *call)
            quorum_of_call(coord, &one).r <= coord->exec.quorum.r;
 }
 
+static enum cmd_lost
+lost(void *self, bool is_stub)
+{
+    return is_stub ? set_stubs_lost(self, true)
+                   : waiting_on_lost_value(self, false);
+}
+
 static struct outcome
 look_up(struct coord *coord, struct cmd_call *call, struct local_set *local,
         bool is_local)
 {
-    const struct cmd_guard guard = {enter,          leave,  coord,
-                                    set_stubs_lost, extend, true};
+    const struct cmd_guard guard = {enter, leave, coord, lost, extend, true};
     size_t start = call->reply->out.used;
     struct op *op = coord->op;
     bool has_run;

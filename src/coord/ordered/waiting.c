@@ -3,6 +3,7 @@
 #include "coord/ordered/scope.h"
 #include "coord/ordered/verdict.h"
 #include "coord/wait_track.h"
+#include "sets/scrub.h"
 #include "sets/sloppy.h"
 
 enum {
@@ -122,6 +123,17 @@ waiting_poll(struct coord *coord, struct op *op)
     set->ticket = ticket;
     set->is_confirmed = true;
     return outcome_of(op, OUTCOME_RUN_AGAIN);
+}
+
+enum cmd_lost
+waiting_on_lost_value(void *self, bool is_stub)
+{
+    const struct coord *coord = self;
+
+    return !is_stub && sets_scrub_will_replace(coord->ordered.sets,
+                                               coord->ordered.local->slots[0])
+               ? CMD_LOST_ELSEWHERE
+               : CMD_LOST;
 }
 
 static bool

@@ -40,4 +40,8 @@ waiting_has_all_slots(const struct op *op, const struct local_set *local)
     return true;
 }
 
+/* For struct cmd_guard: wait for another member if one can replace the value.
+ */
+enum cmd_lost waiting_on_lost_value(void *self, bool is_stub);
+
 #endif

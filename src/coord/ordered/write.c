@@ -86,7 +86,8 @@ leave(void *self, struct cmd_call *call)
 static void
 execute(struct coord *coord, struct cmd_call *call, bool is_refused)
 {
-    const struct cmd_guard guard = {enter, leave, coord, NULL, extend, true};
+    const struct cmd_guard guard = {enter,  leave, coord, waiting_on_lost_value,
+                                    extend, true};
     const struct bytes nothing = bytes_of(NULL, 0);
     struct op_set *set = &coord->op->set;
     bool has_reply = true;

@@ -192,6 +192,14 @@ log_prefix_scan(struct log_prefix *prefix, uint64_t id, struct bytes segment)
                               : log_place(id, 0));
 }
 
+void
+log_prefix_note_synced(struct log_prefix *prefix, uint64_t bytes)
+{
+    if (prefix->stop != 0 && prefix->stop >> 32 == prefix->last_id &&
+        (uint32_t)prefix->stop < bytes)
+        prefix->synced = max_u64(prefix->synced, prefix->stop);
+}
+
 /* ---- judging ---- */
 
 static bool

@@ -38,6 +38,9 @@ void log_prefix_deinit(struct log_prefix *prefix);
 /* Call for each segment, in ascending order of `id`, and then finish. */
 void log_prefix_scan(struct log_prefix *prefix, uint64_t id,
                      struct bytes segment);
+/* The last segment that was scanned is known to have been synced up to `bytes`.
+ * If its run stopped before that, a gap is damage, and cuts nothing off. */
+void log_prefix_note_synced(struct log_prefix *prefix, uint64_t bytes);
 void log_prefix_finish(struct log_prefix *prefix);
 
 /* Return true if the log ends with a full segment although its run went on. A

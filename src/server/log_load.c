@@ -625,6 +625,7 @@ find_prefix(struct log_load *load)
 
         read_part(load->disk, segment, segment->file);
         log_prefix_scan(prefix, load->files[i].id, segment->file);
+        log_prefix_note_synced(prefix, segment->synced);
         segment->marks_end = log_prefix_scanned(prefix);
         log_disk_release(load->disk, segment->file);
     }

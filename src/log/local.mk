@@ -14,4 +14,6 @@ src_libkula_a_SOURCES += \
 	src/log/prefix.c \
 	src/log/prefix.h \
 	src/log/room.c \
+	src/log/summary.c \
+	src/log/summary.h \
 	src/log/thread.c

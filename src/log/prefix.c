@@ -7,6 +7,7 @@
 
 #include "base/err.h"
 #include "log/log.h"
+#include "log/summary.h"
 
 enum event_kind {
     EVENT_GAP,     /* from `place` up to `value` */
@@ -164,11 +165,29 @@ scan_frames(struct log_prefix *prefix, struct log_reader *reader,
     if (reader->is_ended) prefix->ended_id = reader->id;
 }
 
-void
-log_prefix_scan(struct log_prefix *prefix, uint64_t id, struct bytes segment)
+static void
+scan_summary(struct log_prefix *prefix, uint64_t id, struct bytes summary)
+{
+    struct wire_reader marks = wire_reader(summary);
+
+    while (!wire_is_done(&marks)) {
+        struct log_frame frame;
+        uint32_t offset = log_summary_read(&marks, &frame);
+
+        if (marks.is_bad) return; /* the next segment's link shows a gap */
+        scan_mark(prefix, &frame, log_place(id, offset));
+        prefix->end = log_place(id, offset) + LOG_FRAME_BYTES;
+    }
+    prefix->ended_id = id;
+}
+
+/* With `summary`, only the segment's header is read. */
+static void
+scan_segment(struct log_prefix *prefix, uint64_t id, struct bytes segment,
+             const struct bytes *summary)
 {
     struct log_reader reader;
-    uint64_t previous, ended_id = prefix->ended_id;
+    uint64_t previous, link, ended_id = prefix->ended_id;
     bool is_hurt, is_linked;
 
     prefix->last_id = id;
@@ -187,9 +206,26 @@ log_prefix_scan(struct log_prefix *prefix, uint64_t id, struct bytes segment)
         is_linked = previous == 0;
     }
     prefix->ended_id = 0;
-    scan_frames(prefix, &reader, is_linked,
-                previous != 0 ? log_place(previous, UINT32_MAX)
-                              : log_place(id, 0));
+    link = previous != 0 ? log_place(previous, UINT32_MAX) : log_place(id, 0);
+    if (summary == NULL) {
+        scan_frames(prefix, &reader, is_linked, link);
+        return;
+    }
+    if (!is_linked) add_event(prefix, EVENT_GAP, prefix->end, link);
+    scan_summary(prefix, id, *summary);
+}
+
+void
+log_prefix_scan(struct log_prefix *prefix, uint64_t id, struct bytes segment)
+{
+    scan_segment(prefix, id, segment, NULL);
+}
+
+void
+log_prefix_scan_summary(struct log_prefix *prefix, uint64_t id,
+                        struct bytes segment, struct bytes summary)
+{
+    scan_segment(prefix, id, segment, &summary);
 }
 
 void
@@ -325,6 +361,20 @@ log_prefix_keeps(const struct log_prefix *prefix, uint64_t place)
         }
     }
     return low == count || place < starts[low].cut;
+}
+
+bool
+log_prefix_keeps_segment(const struct log_prefix *prefix, uint64_t id)
+{
+    uint64_t first = log_place(id, LOG_HEAD_BYTES);
+    size_t count;
+    const struct start *starts = starts_of(prefix, &count);
+
+    if (id < prefix->base || prefix->cut >> 32 <= id) return false;
+    for (size_t i = 0; i < count; i++) {
+        if (starts[i].cut >> 32 <= id && starts[i].place > first) return false;
+    }
+    return true;
 }
 
 enum log_loss

@@ -38,6 +38,9 @@ void log_prefix_deinit(struct log_prefix *prefix);
 /* Call for each segment, in ascending order of `id`, and then finish. */
 void log_prefix_scan(struct log_prefix *prefix, uint64_t id,
                      struct bytes segment);
+/* Instead of that, for a closed segment: scan its header and its summary.h. */
+void log_prefix_scan_summary(struct log_prefix *prefix, uint64_t id,
+                             struct bytes segment, struct bytes summary);
 /* The last segment that was scanned is known to have been synced up to `bytes`.
  * If its run stopped before that, a gap is damage, and cuts nothing off. */
 void log_prefix_note_synced(struct log_prefix *prefix, uint64_t bytes);
@@ -52,6 +55,8 @@ uint64_t log_prefix_scanned(const struct log_prefix *prefix);
 
 /* `place` is where the frame begins. Thread-safe. */
 bool log_prefix_keeps(const struct log_prefix *prefix, uint64_t place);
+/* Return true if it keeps every frame of the segment. Thread-safe. */
+bool log_prefix_keeps_segment(const struct log_prefix *prefix, uint64_t id);
 /* Return the worst loss that any recovery after `place` has found, including
  * this one. A crash right after a recovery therefore hides nothing. */
 enum log_loss log_prefix_loss_since(const struct log_prefix *prefix,

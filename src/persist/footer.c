@@ -3,7 +3,9 @@
  * recovery may leave on disk. With 1 KiB values it is a fifteenth of the
  * segment.
  *
- *     | head | frames ... | END | SHORT | SHORT | ... | offset of the footer |
+ *     | head | frames ... | END | SHORT | ... | MARK | SHORT | its offset |
+ *
+ * The MARK is the summary of an ordered segment (log/summary.h).
  *
  * A segment that is mostly keys and headers gets no footer. Its first megabyte
  * is enough to tell.
@@ -13,6 +15,7 @@
 #include "base/err.h"
 #include "bus/wire.h"
 #include "log/log.h"
+#include "log/summary.h"
 #include "persist/disk_tier.h"
 #include "persist/journal_format.h"
 
@@ -28,7 +31,8 @@ enum {
 struct footer {
     struct log_reader reader;
     struct buf piece; /* a frame: its head is made in the end */
-    uint64_t at;      /* where in the file it belongs */
+    struct log_summary summary;
+    uint64_t at; /* where in the file it belongs */
     log_releaser *release;
     bool (*write)(void *self, uint64_t at, struct bytes bytes);
     void *self;
@@ -136,12 +140,11 @@ static bool
 put_all(struct footer *footer)
 {
     struct log_reader *reader = &footer->reader;
-    struct log_range range;
     struct log_frame frame;
-    enum log_read what;
 
-    while ((what = log_reader_next(reader, &frame, &range)) == LOG_READ_FRAME) {
-        if (!log_reader_is_ok(reader, &frame) || !put_frame(footer, &frame) ||
+    while (log_reader_next_any(reader, &frame)) {
+        if (!log_summary_add(&footer->summary, reader, &frame) ||
+            (frame.kind > LOG_KIND_MARK && !put_frame(footer, &frame)) ||
             !is_worth_it(footer)) {
             return false;
         }
@@ -149,7 +152,28 @@ put_all(struct footer *footer)
             log_is_release_due(reader->frame_at, reader->at))
             footer->release(bytes_of(reader->bytes.data, reader->at));
     }
-    return what == LOG_READ_DONE && reader->is_ended;
+    return reader->is_ended;
+}
+
+/* It goes before the last SHORT, because readers pass over marks. */
+static bool
+put_summary(struct footer *footer)
+{
+    const struct log_frame frame = {.slot = LOG_ANY_SLOT,
+                                    .kind = LOG_KIND_MARK,
+                                    .payload =
+                                        buf_bytes(&footer->summary.marks)};
+    char head[LOG_FRAME_BYTES];
+    uint64_t at = footer->at, previous;
+
+    if (!frame_head_is_ordered(footer->reader.bytes.data, &previous))
+        return true;
+    frame_put(head, footer->reader.salt, at, &frame,
+              frame_check(frame.payload));
+    footer->at += sizeof(head) + frame.payload.size;
+    return footer->piece.used > LOG_FRAME_BYTES &&
+           footer->write(footer->self, at, bytes_of(head, sizeof(head))) &&
+           footer->write(footer->self, at + sizeof(head), frame.payload);
 }
 
 uint64_t
@@ -169,11 +193,13 @@ footer_write(struct bytes segment, log_releaser *release,
         return 0;
     }
     begin_piece(&footer);
-    if (put_all(&footer) && end_piece(&footer) && footer.at > segment.size) {
+    if (put_all(&footer) && put_summary(&footer) && end_piece(&footer) &&
+        footer.at > segment.size) {
         frame_put_footer(last, footer.reader.id, segment.size);
         if (write(self, footer.at, bytes_of(last, sizeof(last))))
             bytes = footer.at + sizeof(last);
     }
     buf_deinit(&footer.piece);
+    log_summary_deinit(&footer.summary);
     return bytes;
 }

@@ -91,36 +91,58 @@ set_recovery_next_entry(struct wire_reader *entries, struct position *position,
     return !entries->is_bad;
 }
 
+/* `record` is NULL if it is malformed. */
+static void
+add_record(struct set_recovery *recovery, const struct set_record *record,
+           uint64_t place)
+{
+    struct recovered_set *set;
+
+    if (record == NULL) {
+        recovery->prefix.loss = LOG_LOSS_DAMAGE;
+        return;
+    }
+    set = find_or_add(recovery, record->set);
+    if (record->kind == SET_RECORD_ENTRY) {
+        add_entry(set, record);
+    } else {
+        clear_set(set);
+    }
+    if (record->kind == SET_RECORD_FORGET) return;
+    if (record->kind == SET_RECORD_CHECKPOINT) {
+        set->has_checkpoint = true;
+        set->checkpoint = record->position;
+        wire_put_raw(&set->blob, record->data);
+    }
+    if (set->place == 0) set->place = place;
+    set->position = record->position;
+}
+
 bool
 set_recovery_read(struct set_recovery *recovery,
                   const struct log_reader *reader,
                   const struct log_frame *frame)
 {
     uint64_t place = log_place(reader->id, reader->frame_at);
-    struct recovered_set *set;
     struct set_record record;
 
     if (!log_prefix_keeps(&recovery->prefix, place)) return false;
-    if (!set_format_has_record(frame)) return true;
-    if (!set_format_read(frame, &record)) {
-        recovery->prefix.loss = LOG_LOSS_DAMAGE;
-        return true;
-    }
-    set = find_or_add(recovery, record.set);
-    if (record.kind == SET_RECORD_ENTRY) {
-        add_entry(set, &record);
-    } else {
-        clear_set(set);
-    }
-    if (record.kind == SET_RECORD_FORGET) return true;
-    if (record.kind == SET_RECORD_CHECKPOINT) {
-        set->has_checkpoint = true;
-        set->checkpoint = record.position;
-        wire_put_raw(&set->blob, record.data);
-    }
-    if (set->place == 0) set->place = place;
-    set->position = record.position;
+    if (set_format_has_record(frame))
+        add_record(recovery, set_format_read(frame, &record) ? &record : NULL,
+                   place);
     return true;
+}
+
+/* A run begins with a segment, so the place within it does not matter. */
+void
+set_recovery_read_row(struct set_recovery *recovery, uint64_t id,
+                      const struct log_frame *row)
+{
+    struct set_record record;
+
+    if (row->slot != LOG_ANY_SLOT || row->kind < SET_RECORD_ENTRY) return;
+    add_record(recovery, set_format_read_row(row, &record) ? &record : NULL,
+               log_place(id, UINT32_MAX));
 }
 
 void

@@ -45,6 +45,9 @@ void set_recovery_deinit(struct set_recovery *recovery);
 bool set_recovery_read(struct set_recovery *recovery,
                        const struct log_reader *reader,
                        const struct log_frame *frame);
+/* The same for a row in the footer of segment `id`, which the prefix keeps. */
+void set_recovery_read_row(struct set_recovery *recovery, uint64_t id,
+                           const struct log_frame *row);
 void set_recovery_finish(struct set_recovery *recovery);
 
 /* Return NULL if the log knows nothing of the set. */

@@ -22,6 +22,7 @@
 #include "os/signals.h"
 #include "persist/journal_format.h"
 #include "persist/recovery.h"
+#include "persist/set_format.h"
 #include "persist/set_recovery.h"
 #include "store/replicate.h"
 #include "store/tier.h"
@@ -47,6 +48,8 @@ struct segment {
     uint64_t end;            /* what follows is empty; thread 0 */
     uint64_t marks_end;      /* likewise, for the marks of an ordered log */
     uint64_t synced;         /* entries below it were once intact on disk */
+    bool is_summarized;      /* the prefix was found without reading it */
+    bool is_kept_in_part;    /* by the prefix, so its footer says too much */
     bool has_no_head;        /* nothing in it can be found */
     bool has_end;            /* thread 0 */
     _Atomic bool is_unread;  /* read error, so some changes are lost */
@@ -463,12 +466,17 @@ read_frames(struct part *part, uint32_t at)
 }
 
 static void
-read_short(struct part *part, const struct log_frame *frame)
+read_short(struct part *part, uint64_t id, const struct log_frame *frame)
 {
     struct journal_reader rows = {frame->payload};
     struct log_frame row;
 
     while (journal_next(&rows, &row)) {
+        if (row.kind >= SET_RECORD_ENTRY) {
+            if (part->all->sets != NULL && part->load.part == 0)
+                set_recovery_read_row(part->all->sets, id, &row);
+            continue;
+        }
         if (!recovery_wants(part->all->store, &part->load, &row)) continue;
         part->frames[part->frame_count++] = row;
         if (part->frame_count == BATCH) finish_batch(part);
@@ -486,7 +494,7 @@ footer_of(const struct segment *segment)
 static bool
 is_footer_enough(const struct part *part, const struct segment *segment)
 {
-    return segment->footer.to > 0 && part->all->sets == NULL &&
+    return segment->footer.to > 0 && !segment->is_kept_in_part &&
            store_tier_lacks(part->all->store, rest_bytes(part));
 }
 
@@ -522,7 +530,7 @@ read_footer(struct part *part, uint32_t at)
     part->load.footer = &reader;
     while (!atomic_load_explicit(&load->is_stopping, memory_order_relaxed) &&
            log_reader_next(&reader, &frame, &range) == LOG_READ_FRAME) {
-        read_short(part, &frame);
+        read_short(part, reader.id, &frame);
         release_behind(part, &reader);
     }
     finish_batch(part);
@@ -614,6 +622,32 @@ thread_main(void *argument)
 
 /* ---- an ordered log ---- */
 
+/* Return false if the segment itself must be scanned. */
+static bool
+scan_footer(struct log_load *load, uint32_t at)
+{
+    struct log_prefix *prefix = &load->sets->prefix;
+    const struct segment *segment = &load->segments[at];
+    struct log_reader reader;
+    struct log_frame frame;
+    uint64_t previous;
+
+    if (segment->footer.to == 0 || !begin_footer(load, at, &reader))
+        return false;
+    if (!frame_head_is_ordered(segment->file.data, &previous) &&
+        !prefix->is_ordered) {
+        log_prefix_scan(prefix, load->files[at].id, segment->file);
+        return true; /* that has read only its header */
+    }
+    while (log_reader_next_any(&reader, &frame)) {
+        if (frame.kind != LOG_KIND_MARK) continue;
+        log_prefix_scan_summary(prefix, load->files[at].id, segment->file,
+                                frame.payload);
+        return true;
+    }
+    return false;
+}
+
 static void
 find_prefix(struct log_load *load)
 {
@@ -623,13 +657,20 @@ find_prefix(struct log_load *load)
     for (i = 0; i < load->count && !atomic_load(&load->is_stopping); i++) {
         struct segment *segment = &load->segments[i];
 
-        read_part(load->disk, segment, segment->file);
-        log_prefix_scan(prefix, load->files[i].id, segment->file);
+        segment->is_summarized = scan_footer(load, i);
+        if (!segment->is_summarized) {
+            read_part(load->disk, segment, segment->file);
+            log_prefix_scan(prefix, load->files[i].id, segment->file);
+        }
         log_prefix_note_synced(prefix, segment->synced);
         segment->marks_end = log_prefix_scanned(prefix);
         log_disk_release(load->disk, segment->file);
     }
     log_prefix_finish(prefix);
+    for (i = 0; i < load->count; i++) {
+        load->segments[i].is_kept_in_part =
+            !log_prefix_keeps_segment(prefix, load->files[i].id);
+    }
 }
 
 static bool
@@ -639,6 +680,19 @@ has_unread(const struct log_load *load)
 
     for (i = 0; i < load->count; i++) {
         if (atomic_load(&load->segments[i].is_unread)) return true;
+    }
+    return false;
+}
+
+/* A footer does not show damage that its segment has taken since. */
+static bool
+has_damage_behind_footer(const struct log_load *load)
+{
+    for (uint32_t i = 0; i < load->count; i++) {
+        const struct segment *segment = &load->segments[i];
+
+        if (segment->is_summarized && atomic_load(&segment->is_hurt))
+            return true;
     }
     return false;
 }
@@ -750,7 +804,8 @@ static int
 sum_up(struct log_load *load, const struct part *parts, uint32_t count)
 {
     uint64_t unknown = 0;
-    bool is_full = false, is_unread = has_unread(load);
+    bool is_full = false;
+    bool is_unread = has_unread(load) || has_damage_behind_footer(load);
     uint32_t i;
 
     for (i = 0; i < count; i++) {

@@ -92,7 +92,7 @@ begin_tier(struct log_setup *setup)
     }
     disk_tier_attach(node_shared(setup->node)->store, &tier);
     loops_read_from(setup->loops, reads);
-    if (!setup->is_ordered) log_disk_set_footer(setup->disk, footer_write);
+    log_disk_set_footer(setup->disk, footer_write);
 }
 
 /* Values were on disk alone, and now all have to be in memory: most would be

@@ -154,6 +154,11 @@ load_sets(struct bytes segment, bool has_rebooted)
 
     for (i = 1; i <= 2; i++)
         log_prefix_scan(&recovery.prefix, i, segment);
+    if (segment.size > LOG_HEAD_BYTES && segment.size % 2 == 0) {
+        log_prefix_scan_summary(&recovery.prefix, 3, segment,
+                                bytes_of(segment.data + LOG_HEAD_BYTES,
+                                         segment.size - LOG_HEAD_BYTES));
+    }
     log_prefix_finish(&recovery.prefix);
     for (i = 1; i <= 2; i++) {
         if (log_reader_init(&reader, segment, &is_hurt) != ERR_OK) break;

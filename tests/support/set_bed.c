@@ -1,5 +1,7 @@
 #include "support/set_bed.h"
 
+#include "base/err.h"
+#include "log/summary.h"
 #include "persist/journal.h"
 #include "persist/recovery.h"
 
@@ -25,6 +27,42 @@ replay_frame(void *self, const struct log_reader *reader,
 }
 
 static void
+scan_by_summary(struct log_prefix *prefix, const struct disk_file *file)
+{
+    const struct bytes segment = bytes_of(file->memory, file->bytes);
+    struct log_summary summary = {0};
+    struct log_reader reader;
+    struct log_frame frame;
+    bool is_hurt;
+    bool is_whole = log_reader_init(&reader, segment, &is_hurt) == ERR_OK;
+
+    while (is_whole && log_reader_next_any(&reader, &frame))
+        is_whole = log_summary_add(&summary, &reader, &frame);
+    if (is_whole && reader.is_ended) {
+        log_prefix_scan_summary(prefix, file->id, segment,
+                                buf_bytes(&summary.marks));
+    } else {
+        log_prefix_scan(prefix, file->id, segment);
+    }
+    log_summary_deinit(&summary);
+}
+
+/* The summaries of whole segments must lead to the same prefix. */
+static void
+check_summaries(const struct disk *disk, const struct log_prefix *expected)
+{
+    struct log_prefix prefix = {.boot = expected->boot};
+
+    for (uint32_t i = 0; i < disk->count; i++)
+        scan_by_summary(&prefix, &disk->files[i]);
+    log_prefix_finish(&prefix);
+    ASSERT(prefix.cut == expected->cut && prefix.base == expected->base);
+    ASSERT(prefix.loss == expected->loss && prefix.synced == expected->synced);
+    ASSERT(prefix.starts.used == expected->starts.used);
+    log_prefix_deinit(&prefix);
+}
+
+static void
 recover(struct set_bed *bed)
 {
     struct replay replay = {bed, {{.parts = 2}, {.part = 1, .parts = 2}}};
@@ -39,6 +77,7 @@ recover(struct set_bed *bed)
         log_prefix_scan(prefix, file->id, bytes_of(file->memory, file->bytes));
     }
     log_prefix_finish(prefix);
+    check_summaries(bed->disk, prefix);
     if (bed->ignores_cut) prefix->cut = UINT64_MAX;
     disk_read(bed->disk, &found, replay_frame, &replay);
     set_recovery_finish(&bed->recovery);

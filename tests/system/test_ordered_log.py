@@ -1,6 +1,7 @@
 """Ordered replication with the commit log."""
 
 import os
+import re
 import shutil
 import threading
 
@@ -161,6 +162,27 @@ def test_values_on_disk_are_changed_and_recovered(start_ring):
         assert "did not apply" not in node.log() and DAMAGED not in node.log()
         client = node.client()
         assert [client.hget(key, "last") for key in keys] == keys
+
+
+@pytest.mark.full
+def test_a_start_from_footers_keeps_the_positions(start_ring):
+    ring = start_ring(3, *LOGGED, "--maxmemory", "48mb",
+                      "--disk-max-bytes", "1gb")
+    client, value = ring[0].client(decode_responses=False), os.urandom(3000)
+    for batch in range(200):
+        pipeline = client.pipeline(transaction=False)
+        for i in range(250):
+            pipeline.set(f"{batch}:{i}", value)
+        pipeline.execute()
+    for node in ring:
+        node.kill()
+    ring.start()
+    for node in ring:
+        assert int(re.findall(r"(\d+) of them left on disk", node.log())[-1])
+        assert node.call("DBSIZE") == 50000
+        assert node.client(decode_responses=False).get("0:0") == value
+    for node in ring:
+        assert DAMAGED not in node.log() and "repaired" not in node.log()
 
 
 @pytest.mark.full

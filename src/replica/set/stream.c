@@ -119,12 +119,13 @@ send_entries(struct rset *set, uint32_t to, size_t budget)
 static uint32_t
 last_of(const struct rset *set, uint32_t owners)
 {
-    uint32_t last = (uint32_t)__builtin_ctz(owners);
+    uint32_t last = 0;
 
-    for (uint32_t i = last + 1; i < set->options.owners; i++) {
+    for (uint32_t i = 1; i < set->options.owners; i++) {
         if ((owners >> i & 1) &&
-            position_less(set->owners[i].status.position,
-                          set->owners[last].status.position))
+            (!(owners >> last & 1) ||
+             position_less(set->owners[i].status.position,
+                           set->owners[last].status.position)))
             last = i;
     }
     return last;

@@ -192,13 +192,18 @@ put_object(struct store *store, const struct store_key *key,
 static bool
 put_stub(struct store *store, const struct store_key *key, struct record record)
 {
-    const struct value_id id = {key->hash, record.stamp, key->slot};
-    struct bytes value;
+    struct found found = lookup_key(store, key);
+    const struct object *object =
+        found.place.bucket != NULL ? place_object(found.place) : NULL;
 
-    if (stubs_find(store, id, &value) == VALUE_HERE &&
-        store_check(store, key) == stub_check(&record)) {
-        record.form = FORM_PLAIN;
-        record.value = value;
+    if (object != NULL && object->stamp.bits == record.stamp.bits &&
+        !object_is_counter(object) && !object_is_collection(object) &&
+        !(object->flags & (OBJECT_SIBLINGS | OBJECT_TOMBSTONE))) {
+        object = fetch_object(store, &found); /* NULL for a stub */
+        if (object != NULL && store_check(store, key) == stub_check(&record)) {
+            record.form = FORM_PLAIN;
+            record.value = object_value(object);
+        }
     }
     return put_object(store, key, &record);
 }

@@ -465,3 +465,45 @@ CASE(ring_seen, flushall_of_many_nodes_is_acknowledged)
     SAYS(sim, 3, "GET k", "$-1\r\n");
     sim_free(sim);
 }
+
+/* After a transaction across sets, a follower forwards its reads for a while.
+ * Its next local read then overtakes those that are on their slow way. */
+CASE(ring_seen, pipelined_reads_never_show_an_older_value)
+{
+    enum { READS = 150 };
+    struct sim *sim = ring_of(&STRICT, 5, 258);
+    uint32_t owners[3];
+    struct buf got = {0};
+    struct sim_conn *conn;
+    const char *at;
+    long last = 0;
+
+    owners_of(sim, 5, "k", owners);
+    conn = sim_connect(sim, owners[1], 0, &got, NULL, gather);
+    sim_slow(sim, owners[1], owners[0], 150);
+    sim_say(sim, owners[0], 1,
+            "MULTI\r\nINCR k\r\nINCR a\r\nINCR b\r\nINCR c\r\nEXEC\r\n");
+    cr_assert(strstr(sim_hear(sim, owners[0], 1, 6), "*4\r\n") != NULL);
+    for (uint32_t i = 0; i < READS; i++) {
+        sim_send(sim, conn, BYTES_LIT("GET k\r\n"));
+        sim_say(sim, owners[0], 1, "INCR k\r\n");
+        (void)sim_run_for(sim, 20);
+    }
+    (void)sim_run_for(sim, 3000);
+    buf_must_add(&got, "", 1);
+    at = got.data;
+    for (uint32_t i = 0; i < READS; i++) {
+        long value;
+
+        cr_assert(at[0] == '$', "%.40s", at);
+        at = strchr(at, '\n') + 1;
+        value = strtol(at, NULL, 10);
+        cr_assert(value >= last, "%ld after %ld", value, last);
+        last = value;
+        at = strchr(at, '\n') + 1;
+    }
+    cr_assert(last > READS / 2);
+    sim_disconnect(sim, conn);
+    buf_deinit(&got);
+    sim_free(sim);
+}

@@ -64,6 +64,25 @@ sloppy_begin_write(const struct sloppy_site *site, size_t bytes)
     return store_of(site);
 }
 
+bool
+sloppy_allow_eviction(struct sets *sets)
+{
+    struct local_set *local;
+    bool has_forked = false;
+
+    if (!store_may_evict_key(sets->config.store, true)) return false;
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
+        struct rset_outage outage = rset_outage(local->log);
+
+        if (local->acting_term == 0 || local->is_blind || outage.is_detached ||
+            outage.acting != local->self || rset_info(local->log).holds_tenure)
+            continue;
+        forks_begin(local);
+        sets->status.has_undelivered = has_forked = true;
+    }
+    return has_forked;
+}
+
 /* The two stores share a node number, and so must share a clock. */
 static void
 pass_clock(struct store *from, struct store *to, uint32_t slot)

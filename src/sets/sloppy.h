@@ -26,6 +26,9 @@ bool sloppy_is_full(struct sets *sets, uint16_t node);
 
 /* Return the store in which a write of `bytes` runs, or NULL if it is full. */
 struct store *sloppy_begin_write(const struct sloppy_site *site, size_t bytes);
+/* Fork every set that this node acts for, so that it can evict from all of
+ * them. Return false if that changes nothing. */
+bool sloppy_allow_eviction(struct sets *sets);
 /* For each of the write's slots, before it runs. */
 void sloppy_prepare_slot(const struct sloppy_site *site, uint32_t slot);
 /* Start to send the changes, which are in the format of an entry. The caller

@@ -317,10 +317,8 @@ run_locked(struct coord *coord, struct cmd_call *call,
     }
     coord->ordered.local = site.local;
     if (!op->is_write) return run_read(coord, call, &site);
-    if (is_refused && site.local != NULL && !site.local->has_provisional) {
-        (void)sloppy_begin_write(&site, 0); /* it can evict from now on */
-        if (op->set.holds++ == 0) return outcome_wait(op, 1);
-    }
+    if (is_refused && sloppy_allow_eviction(sets) && op->set.holds++ == 0)
+        return outcome_wait(op, 1);
     if (is_refused) {
         execute_take_reply(op, call, coord->ordered.reply_start);
         return outcome_of(op, OUTCOME_DONE);

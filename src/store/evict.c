@@ -163,18 +163,30 @@ hurry_of(const struct search *search)
     return (uint32_t)min_u64((search->seen - fair) / PATIENCE + 1, HEAT_TOP);
 }
 
+/* A stub has no heat, but a ghost if another owner has read its value. If it is
+ * spared at every other visit, it lasts as long as a value that is never read.
+ */
+static bool
+spares_stub(const struct store *store, const struct search *search,
+            struct place place)
+{
+    return search->seen % 2 == 0 ||
+           (hurry_of(search) == 0 &&
+            heat_is_ghost(store,
+                          lookup_object_hash(store, place_object(place))));
+}
+
 /* Judges one entry; true if it has to go. */
 static bool
-judge(const struct search *search, struct place place, bool is_fresh_hand)
+judge(const struct store *store, const struct search *search,
+      struct place place, bool is_fresh_hand)
 {
     uint32_t heat = heat_of(place);
     uint32_t hurry = hurry_of(search);
 
     if (hurry == HEAT_TOP) return true;
     if (heat == HEAT_EXTERNAL) {
-        /* A stub has no heat, and its holder needs the memory. At every other
-         * visit, it lasts as long as a value that is never read. */
-        return !(search->spares_stubs && search->seen % 2 == 0) &&
+        return !(search->spares_stubs && spares_stub(store, search, place)) &&
                !mapped_heap_has(search->spares, place_object(place));
     }
     if (is_fresh_hand) {
@@ -328,7 +340,7 @@ sweep(struct store *store, struct hand *hand, bool is_fresh_hand,
             if (is_volatile && !place_has_expiry(found.place)) continue;
             store->evictor.sampled++;
             store->evictor.sampled_fresh += heat_of(found.place) < HEAT_MAIN;
-            if (!judge(search, found.place, is_fresh_hand)) continue;
+            if (!judge(store, search, found.place, is_fresh_hand)) continue;
             if (!search->is_to_disk) {
                 evict(store, &found, search);
             } else if (!spill(store, &found, search)) {

@@ -140,6 +140,10 @@ store_note_read(struct store *store, uint32_t slot, uint64_t hash)
 {
     struct found found = lookup_by_hash(store, slot, hash);
 
-    if (found.place.bucket != NULL && heat_of(found.place) <= HEAT_TOP)
+    if (found.place.bucket == NULL) return;
+    if (heat_of(found.place) <= HEAT_TOP) {
         heat_touch(store, found.place);
+    } else if (store->tier == NULL && heat_of(found.place) == HEAT_EXTERNAL) {
+        heat_add_ghost(store, hash); /* see spares_stub() */
+    }
 }

@@ -108,6 +108,7 @@ lean_list_links(const struct hash_index *index, struct buf *links)
 static inline void *
 lean_link_at(const struct buf *links, size_t at)
 {
+    ASSERT(links->data != NULL);
     return ((void **)(void *)links->data)[at];
 }
 

@@ -333,6 +333,22 @@ tests_fuzz_fuzz_cells_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_cells_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
+check_PROGRAMS += tests/fuzz/replay_lean
+tests_fuzz_replay_lean_SOURCES = \
+	tests/fuzz/fuzz_lean.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_lean_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_lean_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/lean
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_lean
+tests_fuzz_fuzz_lean_SOURCES = tests/fuzz/fuzz_lean.c
+tests_fuzz_fuzz_lean_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_lean_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_lean_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
 check_PROGRAMS += tests/fuzz/replay_commands
 unsanitized_programs += tests/fuzz/replay_commands
 tests_fuzz_replay_commands_SOURCES = \

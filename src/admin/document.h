@@ -18,9 +18,9 @@ void document_init(void);
 json_t *document_text(struct bytes bytes);
 
 /*
- * Convert a RESP3 map of reports (node/observe.h) into an object. INFO becomes
- * an object of sections, and slow log entries become objects. Return NULL if
- * the bytes are not such a map.
+ * Convert a RESP3 map of reports (node/reports/observe.h) into an object. INFO
+ * becomes an object of sections, and slow log entries become objects. Return
+ * NULL if the bytes are not such a map.
  */
 json_t *document_reports(struct bytes resp);
 

@@ -9,7 +9,7 @@
 #include "admin/history.h"
 #include "admin/transitions.h"
 #include "base/memory.h"
-#include "node/observe.h"
+#include "node/reports/observe.h"
 #include "os/clock.h"
 
 enum {

@@ -7,7 +7,7 @@
 
 #include "admin/recorder.h"
 #include "admin/response.h"
-#include "node/observe.h"
+#include "node/reports/observe.h"
 
 /* What a request to a loopback listener needs. */
 enum route_access {

@@ -90,7 +90,7 @@ client_queue_behind(void *self, struct client *client, struct bytes text)
     op_weigh(client->last_op);
 }
 
-/* node/blocked.c decides for the attempts of a blocking command. */
+/* node/blocked/blocked.c decides for the attempts of a blocking command. */
 static bool
 disconnects(const struct coord *coord, const struct op *op)
 {

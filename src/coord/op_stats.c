@@ -54,7 +54,8 @@ op_stats_count(struct coord *coord, const struct op *op)
     };
     struct bytes *args = NULL;
 
-    if (op->spec->flags & CMD_ATTEMPT) return; /* node/blocked.c counts it */
+    if (op->spec->flags & CMD_ATTEMPT)
+        return; /* node/blocked/blocked.c counts it */
     if (UNLIKELY(is_packed ||
                  op->spent / OP_STATS_UNITS_PER_US >= env->limits.slow_us)) {
         call.args = args = decode_args(op);

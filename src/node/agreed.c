@@ -22,7 +22,7 @@
 
 #include "base/err.h"
 #include "base/memory.h"
-#include "node/events.h"
+#include "node/admin/events.h"
 #include "node/inside.h"
 #include "node/ring_config.h"
 

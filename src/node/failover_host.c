@@ -10,7 +10,7 @@
 #include "failover/sentinel.h"
 #include "member/layout.h"
 #include "node/inside.h"
-#include "node/pushes.h"
+#include "node/messages/pushes.h"
 
 #include <stdio.h>
 

@@ -1,10 +1,24 @@
 src_libkula_a_SOURCES += \
 	src/node/access.c \
 	src/node/access.h \
+	src/node/admin/clients.c \
+	src/node/admin/config_command.c \
+	src/node/admin/control.c \
+	src/node/admin/control.h \
+	src/node/admin/events.c \
+	src/node/admin/events.h \
+	src/node/admin/feature_command.c \
+	src/node/admin/jobs.c \
+	src/node/admin/jobs.h \
+	src/node/admin/pinned_command.c \
+	src/node/admin/safe_to_stop.c \
+	src/node/admin/topology_command.c \
 	src/node/agreed.c \
 	src/node/agreed.h \
-	src/node/blocked.c \
-	src/node/blocked.h \
+	src/node/blocked/blocked.c \
+	src/node/blocked/blocked.h \
+	src/node/blocked/wakeups.c \
+	src/node/blocked/wakeups.h \
 	src/node/bus.c \
 	src/node/bus_check.c \
 	src/node/bus_input.c \
@@ -12,48 +26,34 @@ src_libkula_a_SOURCES += \
 	src/node/busy.h \
 	src/node/catalog_sync.c \
 	src/node/catalog_sync.h \
-	src/node/clients.c \
-	src/node/config_command.c \
-	src/node/control.c \
-	src/node/control.h \
-	src/node/datacenters.c \
-	src/node/datacenters.h \
 	src/node/discovery.c \
 	src/node/disk_limit.c \
 	src/node/disk_limit.h \
-	src/node/events.c \
-	src/node/events.h \
 	src/node/evict.c \
 	src/node/failover_host.c \
 	src/node/failover_host.h \
 	src/node/feature.c \
 	src/node/feature.h \
-	src/node/feature_command.c \
 	src/node/fetch.c \
-	src/node/findings.c \
-	src/node/findings.h \
 	src/node/flush.c \
 	src/node/health.c \
 	src/node/inside.c \
 	src/node/inside.h \
-	src/node/jobs.c \
-	src/node/jobs.h \
 	src/node/log.c \
 	src/node/log.h \
 	src/node/lone.c \
 	src/node/lone.h \
-	src/node/mail.c \
-	src/node/mail.h \
-	src/node/messages.c \
-	src/node/messages.h \
-	src/node/monitor.c \
+	src/node/messages/mail.c \
+	src/node/messages/mail.h \
+	src/node/messages/messages.c \
+	src/node/messages/messages.h \
+	src/node/messages/monitor.c \
+	src/node/messages/pushes.c \
+	src/node/messages/pushes.h \
+	src/node/messages/queries.c \
+	src/node/messages/queries.h \
 	src/node/node.c \
 	src/node/node.h \
-	src/node/observe.c \
-	src/node/observe.h \
-	src/node/observe_reports.c \
-	src/node/own_call.c \
-	src/node/own_call.h \
 	src/node/overfull.c \
 	src/node/overfull.h \
 	src/node/pairs.c \
@@ -61,13 +61,19 @@ src_libkula_a_SOURCES += \
 	src/node/peers.c \
 	src/node/pinned.c \
 	src/node/pinned.h \
-	src/node/pinned_command.c \
-	src/node/pushes.c \
-	src/node/pushes.h \
-	src/node/queries.c \
-	src/node/queries.h \
-	src/node/report.c \
-	src/node/report.h \
+	src/node/reports/datacenters.c \
+	src/node/reports/datacenters.h \
+	src/node/reports/findings.c \
+	src/node/reports/findings.h \
+	src/node/reports/observe.c \
+	src/node/reports/observe.h \
+	src/node/reports/observe_reports.c \
+	src/node/reports/own_call.c \
+	src/node/reports/own_call.h \
+	src/node/reports/report.c \
+	src/node/reports/report.h \
+	src/node/reports/timing.c \
+	src/node/reports/timing.h \
 	src/node/restart.c \
 	src/node/retired.c \
 	src/node/ring.c \
@@ -75,7 +81,6 @@ src_libkula_a_SOURCES += \
 	src/node/ring_config.h \
 	src/node/ring_members.c \
 	src/node/ring_turn.c \
-	src/node/safe_to_stop.c \
 	src/node/save.c \
 	src/node/save.h \
 	src/node/scaler.c \
@@ -86,13 +91,8 @@ src_libkula_a_SOURCES += \
 	src/node/shard_view.c \
 	src/node/shard_view.h \
 	src/node/stop.c \
-	src/node/timing.c \
-	src/node/timing.h \
-	src/node/topology_command.c \
 	src/node/topology_host.c \
 	src/node/topology_host.h \
 	src/node/upkeep.c \
 	src/node/wait_sync.c \
-	src/node/wait_sync.h \
-	src/node/wakeups.c \
-	src/node/wakeups.h
+	src/node/wait_sync.h

@@ -7,10 +7,10 @@
 
 #include "base/memory.h"
 #include "command/info.h"
+#include "node/admin/control.h"
+#include "node/admin/events.h"
 #include "node/agreed.h"
-#include "node/control.h"
 #include "node/disk_limit.h"
-#include "node/events.h"
 #include "node/inside.h"
 #include "store/pressure.h"
 #include "topology/autoscale.h"

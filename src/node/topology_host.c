@@ -5,7 +5,7 @@
 
 #include "base/memory.h"
 #include "member/layout.h"
-#include "node/events.h"
+#include "node/admin/events.h"
 #include "node/failover_host.h"
 #include "node/inside.h"
 #include "node/sets_host.h"

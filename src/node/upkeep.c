@@ -9,11 +9,11 @@
  * before anybody hears of it: at the end of the turn, before the links' output.
  */
 #include "node/inside.h"
-#include "node/timing.h"
+#include "node/reports/timing.h"
 
 #include "base/memory.h"
 #include "bus/wire.h"
-#include "node/jobs.h"
+#include "node/admin/jobs.h"
 #include "node/overfull.h"
 #include "node/scaler.h"
 #include "sets/sets.h"

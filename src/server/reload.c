@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "command/acl/login.h"
 #include "node/access.h"
-#include "node/own_call.h"
+#include "node/reports/own_call.h"
 #include "os/clock.h"
 #include "server/acl_file.h"
 #include "server/config_file.h"

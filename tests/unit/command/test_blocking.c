@@ -5,7 +5,7 @@
 
 #include "base/rng.h"
 #include "command/attempt.h"
-#include "node/blocked.h"
+#include "node/blocked/blocked.h"
 #include "unit/bus/golden.h"
 
 #define POPPED(key, value) "*2\r\n$1\r\n" key "\r\n$1\r\n" value "\r\n"

@@ -1,0 +1,32 @@
+/*
+ * Dispatch the ring management commands to their handlers.
+ */
+#include "node/admin/control.h"
+
+#include "node/inside.h"
+
+static const struct {
+    const char *name;
+    void (*run)(struct cmd_call *call);
+} handlers[] = {
+    {"kula.config", control_config},         {"kula.events", control_events},
+    {"kula.feature", control_feature},       {"kula.jobs", control_jobs},
+    {"kula.safetostop", control_safetostop}, {"kula.scale", control_scale},
+    {"kula.topology", control_topology},
+};
+
+void
+control_run(struct cmd_call *call)
+{
+    size_t i = 0;
+
+    while (strcmp(handlers[i].name, call->spec->name) != 0) {
+        i++;
+        ASSERT(i < ARRAY_LEN(handlers));
+    }
+    if (inside_worker(call)->node->ring == NULL) {
+        reply_error(call->reply, "ERR this server is not part of a ring");
+    } else {
+        handlers[i].run(call);
+    }
+}

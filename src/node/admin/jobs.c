@@ -1,0 +1,49 @@
+/*
+ * KULA.JOBS: progress of the data transfer into this node.
+ */
+#include "node/admin/jobs.h"
+
+#include "command/admin.h"
+#include "node/admin/control.h"
+#include "node/inside.h"
+#include "node/sets_host.h"
+
+void
+jobs_tick(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    struct transfer_progress progress = sets_host_transfer(worker);
+
+    lock_take(&ring->lock);
+    ring->transfer = progress;
+    lock_drop(&ring->lock);
+}
+
+void
+control_jobs(struct cmd_call *call)
+{
+    struct ring *ring = inside_worker(call)->node->ring;
+    struct reply *reply = call->reply;
+    struct transfer_progress progress;
+
+    if (call->arg_count != 1) {
+        admin_syntax_error(call);
+        return;
+    }
+    lock_take(&ring->lock);
+    progress = ring->transfer;
+    lock_drop(&ring->lock);
+    reply_map(reply, 8);
+    reply_bulk_str(reply, "kind");
+    reply_bulk_str(reply, progress.slots_left == 0 ? "none"
+                          : progress.is_resync     ? "resync"
+                                                   : "fill");
+    admin_pair_int(reply, "slots_done", progress.slots_done);
+    admin_pair_int(reply, "slots_left", progress.slots_left);
+    admin_pair_int(reply, "bytes", (int64_t)progress.bytes);
+    admin_pair_int(reply, "bytes_left", (int64_t)progress.bytes_left);
+    admin_pair_int(reply, "bytes_per_s", (int64_t)progress.rate);
+    admin_pair_int(reply, "elapsed_ms", progress.active_ms);
+    admin_pair_int(reply, "limit_bytes_per_s",
+                   upkeep_setting(ring, SETTING_TRANSFER_RATE));
+}

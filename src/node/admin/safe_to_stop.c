@@ -1,0 +1,206 @@
+/*
+ * KULA.SAFETOSTOP [RESERVE seconds | RELEASE]
+ *
+ * Would every key keep its quorums, and every acknowledged write its copies, if
+ * this node stopped now? The answer uses the ring's R, W and scope. RESERVE
+ * also needs the permit of topology/stop_permit.h. It does not block: the
+ * client repeats it while the reply says `pending`.
+ */
+#include "base/number.h"
+#include "diagnosis/impact.h"
+#include "node/admin/control.h"
+#include "node/inside.h"
+#include "sets/sets.h"
+#include "topology/stop_permit.h"
+#include "topology/topology.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { REASONS_MAX = 8, REASON_BYTES = 160, PERMIT_SECONDS_MAX = 3600 };
+
+struct reasons {
+    char texts[REASONS_MAX][REASON_BYTES];
+    uint32_t count;
+};
+
+static void
+add(struct reasons *reasons, uint64_t amount, const char *text)
+{
+    if (amount == 0 || reasons->count == REASONS_MAX) return;
+    (void)snprintf(reasons->texts[reasons->count++], REASON_BYTES,
+                   "%" PRIu64 " %s", amount, text);
+}
+
+static bool
+is_serving(const struct ring *ring, const uint8_t *peers, uint32_t number)
+{
+    if (peers != NULL && peers[number] != PERMIT_PEER_AGREED) return false;
+    return (replica_health(ring->replica, number) &
+            (PEER_REACHABLE | PEER_RETURNING)) == PEER_REACHABLE &&
+           health_is_linked(ring, number);
+}
+
+/* Return true if the other owners can read, write and elect a primary. Sets
+ * *absent to an owner that does not serve, if there is one. */
+static bool
+keeps_quorum(const struct ring *ring, const uint8_t *peers,
+             const struct ring_list *list, uint32_t *absent)
+{
+    const struct replica *replica = ring->replica;
+    uint32_t w = replica_w(replica, list), r = replica_r(replica, list);
+    uint32_t serving = 0, others, i;
+
+    for (i = 0; i < list->count; i++) {
+        if (list->owners[i] == replica->self) continue;
+        if (is_serving(ring, peers, list->owners[i]))
+            serving |= 1u << i;
+        else
+            *absent = list->owners[i];
+    }
+    others = (uint32_t)__builtin_popcount(serving);
+    if (others < w || others < r) return false;
+    if (atomic_load(&replica->scope) == SCOPE_EACH &&
+        !impact_has_quorum(replica_map(replica), list, serving, r > w ? r : w,
+                           true))
+        return false;
+    return !atomic_load(&replica->is_strict) ||
+           others >= replica_overlap(list->count, w);
+}
+
+static void
+check_slots(const struct ring *ring, const uint8_t *peers,
+            const struct ring_map *map, struct reasons *reasons)
+{
+    uint32_t self = ring->replica->self, absent = RING_NOBODY;
+    uint32_t lost = 0, moving = 0, slot;
+    char text[128] =
+        "slots would lose their quorum: they have too few other owners";
+
+    for (slot = 0; slot < ring_map_slot_count(map); slot++) {
+        const struct ring_list *list = ring_map_list(map, slot);
+        bool is_owner = ring_list_owns(list, self);
+
+        lost += is_owner && !keeps_quorum(ring, peers, list, &absent);
+        moving +=
+            is_owner ? list->pending != RING_NOBODY : list->pending == self;
+    }
+    if (absent != RING_NOBODY)
+        (void)snprintf(text, sizeof(text),
+                       "slots would lose their quorum: node %u is unreachable, "
+                       "stopping or still catching up",
+                       absent);
+    add(reasons, lost, text);
+    add(reasons, moving, "slots of this node are moving to a new owner");
+}
+
+/* With `peers` of a permit, members that have not agreed count as stopped. */
+static void
+check_node(const struct ring *ring, const uint8_t *peers,
+           struct reasons *reasons)
+{
+    const struct ring_map *map = replica_map(ring->replica);
+
+    if (map == NULL) {
+        *reasons = (struct reasons){{"this node is still starting"}, 1};
+        return;
+    }
+    check_slots(ring, peers, map, reasons);
+    add(reasons, sets_status(ring->sets)->hint_count,
+        "hints on this node are not delivered yet");
+    add(reasons, sets_status(ring->sets)->has_undelivered,
+        "node has writes that were made without a quorum and have not "
+        "committed");
+}
+
+/* Write a map that has `more` further fields. */
+static void
+put_verdict(struct reply *reply, const struct reasons *reasons, uint32_t more)
+{
+    uint32_t i;
+
+    reply_map(reply, 2 + more);
+    control_put_int(reply, "safe", reasons->count == 0);
+    reply_bulk_str(reply, "reasons");
+    reply_array(reply, reasons->count);
+    for (i = 0; i < reasons->count; i++)
+        reply_bulk_str(reply, reasons->texts[i]);
+}
+
+/* Take the next step towards the permit. Adds a reason unless the permit is
+ * then held until `until_ms`. Returns true if the members have yet to answer.
+ */
+static bool
+reserve(struct worker *worker, int64_t until_ms, struct reasons *reasons)
+{
+    struct ring *ring = worker->node->ring;
+    struct stop_permit *permit = topology_permit(ring->topology), seen;
+    bool is_held;
+
+    ring_enter(worker, NULL);
+    topology_seek_permit(ring->topology, worker->env->now_ms);
+    seen = *permit;
+    ring_leave(worker);
+    if (seen.state == PERMIT_ASKING) {
+        *reasons = (struct reasons){{"other nodes have not answered yet"}, 1};
+        return true;
+    }
+    if (seen.state == PERMIT_REFUSED)
+        (void)snprintf(reasons->texts[reasons->count++], REASON_BYTES,
+                       "node %u holds or is acquiring the permit to stop",
+                       seen.rival);
+    else
+        check_node(ring, seen.peers, reasons);
+    ring_enter(worker, NULL);
+    is_held =
+        stop_permit_decide(permit, seen.round, reasons->count == 0, until_ms);
+    ring_leave(worker);
+    if (!is_held && reasons->count == 0)
+        *reasons = (struct reasons){{"the request has ended; repeat it"}, 1};
+    return false;
+}
+
+static void
+run_reserve(struct cmd_call *call)
+{
+    struct worker *worker = inside_worker(call);
+    struct reasons reasons = {0};
+    bool is_pending = false;
+    int64_t seconds;
+
+    if (!number_parse_int(call->args[2], &seconds) || seconds < 1 ||
+        seconds > PERMIT_SECONDS_MAX) {
+        reply_errorf(call->reply, "ERR a permit lasts from 1 to %d seconds",
+                     PERMIT_SECONDS_MAX);
+        return;
+    }
+    /* A node that cannot stop anyway must not keep the permit from others. */
+    check_node(worker->node->ring, NULL, &reasons);
+    if (reasons.count == 0)
+        is_pending =
+            reserve(worker, worker->env->now_ms + seconds * 1000, &reasons);
+    put_verdict(call->reply, &reasons, 1);
+    control_put_int(call->reply, "pending", is_pending);
+}
+
+void
+control_safetostop(struct cmd_call *call)
+{
+    struct worker *worker = inside_worker(call);
+    struct reasons reasons = {0};
+
+    if (call->arg_count == 1) {
+        check_node(worker->node->ring, NULL, &reasons);
+        put_verdict(call->reply, &reasons, 0);
+    } else if (call->arg_count == 3 && cmd_arg_is(call, 1, "reserve")) {
+        run_reserve(call);
+    } else if (call->arg_count == 2 && cmd_arg_is(call, 1, "release")) {
+        ring_enter(worker, NULL);
+        stop_permit_release(topology_permit(worker->node->ring->topology));
+        ring_leave(worker);
+        reply_ok(call->reply);
+    } else {
+        reply_error(call->reply,
+                    "ERR syntax: KULA.SAFETOSTOP [RESERVE seconds | RELEASE]");
+    }
+}

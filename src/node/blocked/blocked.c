@@ -1,0 +1,748 @@
+/*
+ * A blocked command is a series of passes over its keys. A pass is one attempt,
+ * or in a ring one for each key, in order, if the keys are in several slots.
+ *
+ *     start --> TAKING ---- a reply or an error ----> the client is answered
+ *                |  ^ ^                                    ^
+ *        nothing |  | +------ ready ------+                | timeout,
+ *                v  | woken               |                | CLIENT UNBLOCK
+ *               PARKED <--- nothing --- PROBING            |
+ *                |  +---- each second ----^                |
+ *                +-----------------------------------------+
+ *
+ * Events only mark a client as due and wake its session. The work is done in
+ * the session's turn, after the event loop has checked that it is connected.
+ */
+#include "node/blocked/blocked.h"
+
+#include "base/err.h"
+#include "base/hash.h"
+#include "base/memory.h"
+#include "command/acl/permit.h"
+#include "command/call_stats.h"
+#include "command/collections.h"
+#include "command/data.h"
+#include "command/gates.h"
+#include "command/saved_call.h"
+#include "config/choices.h"
+#include "node/blocked/wakeups.h"
+#include "node/inside.h"
+#include "pubsub/chain.h"
+#include "resp/quorum_error.h"
+#include "resp/reply_limit.h"
+#include "sets/sets.h"
+
+enum { PROBE_MS = 1000, SOON_MS = 100 };
+
+enum step { PARKED, PROBING, TAKING };
+enum ending { END_NONE, END_TIMEOUT, END_ERROR };
+
+/* Where the client is registered for one key. */
+struct listing {
+    uint64_t ticket; /* 0: none yet */
+    uint16_t node;
+    bool is_listed;
+};
+
+struct pass {
+    enum step step;
+    uint32_t part; /* the current key, or SAVED_CALL_WHOLE */
+    bool is_sent;  /* the attempt's reply comes through the router */
+    bool is_ready; /* a taking pass is to follow */
+    bool has_failed;
+    uint32_t gathered_count; /* streams in `gathered` */
+};
+
+struct blocked {
+    struct hash_link by_serial;
+    struct timer timer;
+    struct worker *worker;
+    struct session *session;
+    uint64_t serial;
+    struct saved_call command;
+    struct pass pass;
+    struct buf gathered;
+    int64_t deadline_ms; /* 0: the command has not asked to block */
+    enum ending ending;
+    bool is_due, is_woken;
+    struct listing listings[]; /* by key */
+};
+
+static bool
+is_retry(const struct blocked *blocked)
+{
+    return (blocked->session->client.flags & CLIENT_BLOCKED) != 0;
+}
+
+static struct waiter_id
+id_of(const struct worker *worker, uint64_t serial)
+{
+    return (struct waiter_id){serial, mail_own_node(worker),
+                              (uint8_t)worker->index};
+}
+
+/* Serials start at the wall clock, so a restarted node does not repeat them. */
+static uint64_t
+next_serial(struct worker *worker)
+{
+    uint64_t *last = &worker->blocked.last_serial;
+
+    return *last = max_u64(*last + 1, worker->env->wall_us);
+}
+
+/* ---- creation and end ---- */
+
+static struct blocked *
+blocked_new(struct cmd_call *call, uint64_t serial)
+{
+    size_t size =
+        sizeof(struct blocked) + call->key_count * sizeof(struct listing);
+    struct blocked *blocked = mem_try(size);
+
+    if (blocked != NULL) memset(blocked, 0, size);
+    if (blocked == NULL || !saved_call_init(&blocked->command, call)) {
+        mem_free(blocked);
+        data_no_memory(call);
+        return NULL;
+    }
+    blocked->worker = inside_worker(call);
+    blocked->session = inside_session(call);
+    blocked->serial = serial;
+    blocked->session->blocked = blocked;
+    call->client->flags |= CLIENT_WAITING;
+    hash_index_add(&blocked->worker->blocked.by_serial, &blocked->by_serial,
+                   hash_mix(serial, 0));
+    return blocked;
+}
+
+static void
+unlist(struct blocked *blocked, uint32_t key)
+{
+    const struct saved_call *command = &blocked->command;
+
+    if (!blocked->listings[key].is_listed) return;
+    wakeups_cancel(blocked->worker, blocked->listings[key].node,
+                   blocked->serial, blocked->session->client.db,
+                   command->args[command->first_key + key]);
+}
+
+static void
+blocked_free(struct blocked *blocked)
+{
+    struct worker *worker = blocked->worker;
+    struct client *client = &blocked->session->client;
+    uint32_t i;
+
+    for (i = 0; i < blocked->command.key_count; i++)
+        unlist(blocked, i);
+    if (is_retry(blocked))
+        metric_add(&worker->env->metrics.clients_blocked, (uint64_t)-1);
+    client->flags &=
+        ~(uint32_t)(CLIENT_WAITING | CLIENT_BLOCKED | CLIENT_REPLY_SKIPPED);
+    blocked->session->blocked = NULL;
+    timer_heap_cancel(&worker->blocked.timers, &blocked->timer);
+    hash_index_remove(&worker->blocked.by_serial, &blocked->by_serial);
+    saved_call_deinit(&blocked->command);
+    buf_deinit(&blocked->gathered);
+    mem_free(blocked);
+}
+
+/* The client's reply is in `reply` from `start` on. */
+static void
+finish(struct blocked *blocked, struct reply *reply, size_t start)
+{
+    struct session *session = blocked->session;
+    struct cmd_env *env = blocked->worker->env;
+    struct bytes text = buf_rest(&reply->out, start);
+
+    if (text.size > 0 && text.data[0] == '-') {
+        metric_add(&env->stats[blocked->command.spec->index].failed, 1);
+        metric_add(&env->metrics.error_replies, 1);
+        error_stats_note(&env->errors, text);
+    }
+    if (session->client.flags & (CLIENT_REPLY_OFF | CLIENT_REPLY_SKIPPED))
+        reply->out.used = start;
+    session->out_largest = max_u64(session->out_largest, text.size);
+    session->client.last_ms = env->now_ms;
+    session->wants_more = session->is_stalled;
+    /* Queue workers reconnect after a lost connection, but exit on an error. */
+    if (reply_is_quorum_error(buf_rest(&reply->out, start)) &&
+        settings_int(env->shared->settings, SETTING_QUORUM_ERROR_DISCONNECT) !=
+            DISCONNECT_NONE) {
+        reply->out.used = start;
+        session->client.flags |= CLIENT_CLOSE;
+        session->is_closing = true;
+        session->wants_more = false;
+    }
+    blocked_free(blocked);
+}
+
+static bool
+is_over(const struct blocked *blocked)
+{
+    return is_retry(blocked) &&
+           (blocked->ending != END_NONE ||
+            blocked->worker->env->now_ms >= blocked->deadline_ms);
+}
+
+static void
+finish_empty(struct blocked *blocked, struct reply *reply)
+{
+    size_t start = reply->out.used;
+
+    if (blocked->ending == END_ERROR) {
+        reply_error(reply, "UNBLOCKED client unblocked via CLIENT UNBLOCK");
+    } else {
+        reply_null_array(reply);
+    }
+    finish(blocked, reply, start);
+}
+
+/* ---- passes ---- */
+
+/* A move between slots may run on a node that only borrows its source. */
+static bool
+is_spanning_move(const struct blocked *blocked)
+{
+    return blocked->worker->env->router != NULL &&
+           blocked->command.spans_slots &&
+           attempt_is_move(blocked->command.spec);
+}
+
+static bool
+is_paused(const struct blocked *blocked)
+{
+    const struct cmd_env *env = blocked->worker->env;
+
+    return is_retry(blocked) &&
+           atomic_load(&env->shared->pause_until_ms) > env->now_ms &&
+           ((blocked->command.spec->flags & CMD_WRITE) ||
+            !atomic_load(&env->shared->pause_only_writes));
+}
+
+/* A node that is stopping would take an element that it may never deliver. */
+static bool
+may_attempt(const struct worker *worker)
+{
+    const struct cmd_shared *shared = worker->env->shared;
+    const struct ring *ring = worker->node->ring;
+
+    return (!atomic_load(&shared->is_loading) ||
+            (atomic_load(&shared->passes_on) && worker->env->router != NULL)) &&
+           (ring == NULL || atomic_load(&ring->stop.stage) == STOP_RUNNING);
+}
+
+static void
+begin_pass(struct blocked *blocked, enum step step)
+{
+    bool is_split = blocked->worker->env->router != NULL &&
+                    blocked->command.spans_slots &&
+                    blocked->command.key_count > 1;
+
+    blocked->pass =
+        (struct pass){.step = step, .part = is_split ? 0 : SAVED_CALL_WHOLE};
+    blocked->is_woken = false;
+}
+
+static void
+set_timer(struct blocked *blocked, int64_t due_ms)
+{
+    timer_heap_set(&blocked->worker->blocked.timers, &blocked->timer,
+                   due_ms < blocked->deadline_ms ? due_ms
+                                                 : blocked->deadline_ms);
+}
+
+static void
+park(struct blocked *blocked, int64_t delay_ms)
+{
+    struct cmd_env *env = blocked->worker->env;
+
+    if (!is_retry(blocked)) metric_add(&env->metrics.clients_blocked, 1);
+    blocked->session->client.flags |= CLIENT_BLOCKED;
+    blocked->pass.step = PARKED;
+    set_timer(blocked, env->now_ms + delay_ms);
+}
+
+static void
+finish_gathered(struct blocked *blocked, struct reply *reply)
+{
+    size_t start = reply->out.used;
+
+    (reply->proto == 2 ? reply_array : reply_map)(reply,
+                                                  blocked->pass.gathered_count);
+    reply_raw(reply, buf_bytes(&blocked->gathered));
+    finish(blocked, reply, start);
+}
+
+/* Return true if another pass has begun. */
+static bool
+end_pass(struct blocked *blocked, struct reply *reply)
+{
+    const struct pass *pass = &blocked->pass;
+    bool is_probe = pass->step == PROBING;
+
+    if (pass->gathered_count > 0) {
+        finish_gathered(blocked, reply);
+    } else if (is_over(blocked) || (!is_probe && blocked->deadline_ms == 0)) {
+        finish_empty(blocked, reply);
+    } else if (is_probe && pass->is_ready && !is_paused(blocked)) {
+        begin_pass(blocked, TAKING);
+        return true;
+    } else if (pass->has_failed || pass->is_ready) {
+        park(blocked, SOON_MS);
+    } else if (blocked->is_woken || (!is_probe && is_spanning_move(blocked))) {
+        park(blocked, 0); /* the move still has to register */
+    } else {
+        park(blocked, PROBE_MS);
+    }
+    return false;
+}
+
+/* ---- attempts ---- */
+
+static uint32_t
+first_listing(const struct blocked *blocked)
+{
+    return blocked->pass.part == SAVED_CALL_WHOLE ? 0 : blocked->pass.part;
+}
+
+static bool
+is_unlisted(const struct blocked *blocked)
+{
+    return blocked->pass.step == TAKING && is_spanning_move(blocked);
+}
+
+/* Return false without memory. */
+static bool
+take_notice(struct blocked *blocked, const struct notice *notice)
+{
+    int64_t now_ms = blocked->worker->env->now_ms;
+    uint32_t first = first_listing(blocked), i;
+    uint32_t end = blocked->pass.part == SAVED_CALL_WHOLE
+                       ? blocked->command.key_count
+                       : first + 1;
+
+    if (blocked->deadline_ms == 0) {
+        /* The clock is rounded down, and a timeout must not come early. */
+        blocked->deadline_ms =
+            notice->timeout_ms == 0 || notice->timeout_ms >= INT64_MAX - now_ms
+                ? INT64_MAX
+                : now_ms + notice->timeout_ms + 1;
+    }
+    blocked->pass.is_ready |= notice->is_ready;
+    for (i = first; i < end && !is_unlisted(blocked); i++) {
+        if (blocked->listings[i].node != notice->node) unlist(blocked, i);
+        blocked->listings[i] =
+            (struct listing){notice->ticket, notice->node, true};
+    }
+    return saved_call_rewrite(&blocked->command, blocked->pass.part,
+                              notice->rewrites);
+}
+
+static bool
+starts_with(struct bytes text, const char *prefix)
+{
+    return text.size >= strlen(prefix) &&
+           memcmp(text.data, prefix, strlen(prefix)) == 0;
+}
+
+/* Return true for an error that the client need not see. */
+static bool
+is_passing_error(const struct blocked *blocked, struct bytes text)
+{
+    bool is_write = (blocked->command.spec->flags & CMD_WRITE) != 0;
+
+    /* Entries that were delivered from other streams must reach the client. */
+    if (is_write && blocked->pass.gathered_count > 0) return true;
+    if (!is_retry(blocked)) return false;
+    if (starts_with(text, "-NOQUORUM") || starts_with(text, "-LOADING") ||
+        starts_with(text, "-BUSY "))
+        return true;
+    return blocked->pass.step == PROBING &&
+           (starts_with(text, "-UNCERTAIN") || starts_with(text, "-MISCONF"));
+}
+
+/* Keep one stream's reply. Return false without memory. */
+static bool
+gather(struct blocked *blocked, struct bytes text)
+{
+    const size_t head = sizeof("*1\r\n") - 1;
+
+    if (!starts_with(text, "*1\r\n") && !starts_with(text, "%1\r\n"))
+        return true; /* a null */
+    blocked->pass.gathered_count++;
+    return buf_add(&blocked->gathered, text.data + head, text.size - head) ==
+           ERR_OK;
+}
+
+/* Return false if the attempt's reply is the client's. */
+static bool
+absorb(struct blocked *blocked, struct reply *reply, size_t start)
+{
+    const struct cmd_spec *spec = blocked->command.spec;
+    struct bytes text = buf_rest(&reply->out, start);
+    struct notice notice;
+    bool fits = !reply->is_broken && text.size > 0;
+
+    if (fits && attempt_read_notice(text, &notice)) {
+        fits = take_notice(blocked, &notice);
+    } else if (fits && text.data[0] == '-') {
+        if (!is_passing_error(blocked, text)) return false;
+        blocked->pass.has_failed = true;
+    } else if (fits) {
+        if (blocked->pass.part == SAVED_CALL_WHOLE ||
+            !attempt_is_gathering(spec))
+            return false;
+        fits = gather(blocked, text) && blocked->gathered.used <= reply->most;
+    }
+    reply->out.used = start;
+    reply->is_broken = false;
+    if (!fits) reply_error(reply, reply_limit_error(spec->flags & CMD_WRITE));
+    return fits;
+}
+
+/* Return false if the reply is not there yet. */
+static bool
+send_attempt(struct blocked *blocked, struct reply *reply)
+{
+    const uint32_t silent = CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP;
+    struct cmd_env *env = blocked->worker->env;
+    struct client *client = &blocked->session->client;
+    uint32_t was_silent = client->flags & silent;
+    struct attempt attempt = {
+        .flags = (uint8_t)((is_retry(blocked) ? ATTEMPT_RETRY : 0) |
+                           (blocked->pass.step == PROBING ? ATTEMPT_PROBE : 0) |
+                           (is_unlisted(blocked) ? ATTEMPT_UNLISTED : 0)),
+        .id = id_of(blocked->worker, blocked->serial),
+        .ticket = blocked->listings[first_listing(blocked)].ticket,
+    };
+    struct saved_call *command = &blocked->command;
+    char header[ATTEMPT_HEADER_BYTES];
+    struct cmd_call call = {
+        .env = env,
+        .client = client,
+        .spec = attempt_wrap(&attempt, command->spec, header,
+                             command->attempt_args),
+        .args = command->attempt_args,
+        .arg_count = saved_call_select(command, blocked->pass.part),
+        .reply = reply,
+        .store = env->shared->store,
+        .wall_ms = env->wall_ms,
+    };
+
+    if (blocked->pass.step == TAKING && !cmd_check_log(&call)) return true;
+    if (env->router == NULL && cmd_execute(&call, false)) return true;
+    if (call.is_fetching) return false;
+    client->flags &= ~silent; /* or the router would drop the reply */
+    env->coordinator->run(env->coordinator->self, &call, false);
+    client->flags |= was_silent;
+    blocked->pass.is_sent = client->ops != NULL;
+    return !blocked->pass.is_sent;
+}
+
+static bool
+collect_attempt(struct blocked *blocked, struct reply *reply)
+{
+    const struct cmd_router *router = blocked->worker->env->coordinator;
+
+    blocked->pass.is_sent = !router->collect(
+        router->self, &blocked->session->client, &reply->out, SIZE_MAX);
+    return !blocked->pass.is_sent;
+}
+
+/* Return false at the end of the pass. */
+static bool
+next_part(struct blocked *blocked)
+{
+    return blocked->pass.part != SAVED_CALL_WHOLE && !is_over(blocked) &&
+           ++blocked->pass.part < blocked->command.key_count;
+}
+
+/* Run attempts until one has to be waited for, or the client is parked or
+ * answered. */
+static void
+run_pass(struct blocked *blocked, struct reply *reply)
+{
+    size_t start = reply->out.used;
+
+    while (blocked->pass.is_sent ? collect_attempt(blocked, reply)
+                                 : send_attempt(blocked, reply)) {
+        blocked->session->fetch_tries = 0;
+        if (!absorb(blocked, reply, start)) {
+            finish(blocked, reply, start);
+            return;
+        }
+        if (!next_part(blocked) && !end_pass(blocked, reply)) return;
+    }
+}
+
+/* ---- starting ---- */
+
+/* Without a router the first attempt is the client's own call, so a command
+ * that finds something allocates nothing. */
+static void
+start_alone(struct cmd_call *call, bool has_key)
+{
+    struct worker *worker = inside_worker(call);
+    struct attempt attempt = {.id = id_of(worker, next_serial(worker))};
+    struct reply *reply = call->reply;
+    size_t start = reply->out.used;
+    struct blocked *blocked = NULL;
+    bool has_run;
+
+    call->attempt = &attempt;
+    has_run = cmd_execute(call, has_key);
+    call->attempt = NULL;
+    if (has_run && attempt.is_blocked && !reply->is_broken &&
+        reply->out.data[start] != '-') {
+        reply->out.used = start;
+        blocked = blocked_new(call, attempt.id.serial);
+    } else if (has_run) {
+        gates_check_logged(call, start, cmd_may_write(call));
+    }
+    if (blocked != NULL) {
+        begin_pass(blocked, TAKING);
+        if (take_notice(blocked, &attempt.notice)) {
+            park(blocked, PROBE_MS);
+        } else {
+            data_no_memory(call);
+            finish(blocked, reply, start);
+        }
+    }
+    attempt_deinit(&attempt);
+}
+
+static void
+start_in_ring(struct cmd_call *call)
+{
+    struct blocked *blocked;
+
+    cmd_feed_monitors(call);
+    call_stats_note(call);
+    blocked = blocked_new(call, next_serial(inside_worker(call)));
+    if (blocked == NULL) return;
+    /* A move must queue at its source before it takes anything. */
+    begin_pass(blocked, is_spanning_move(blocked) ? PROBING : TAKING);
+    if (blocked->pass.part != SAVED_CALL_WHOLE &&
+        attempt_is_gathering(call->spec) && cmd_may_write(call)) {
+        /* Check every group before anything is delivered. */
+        blocked->pass.step = PROBING;
+        blocked->pass.is_ready = true;
+    }
+    run_pass(blocked, call->reply);
+}
+
+bool
+blocked_start(struct cmd_call *call, bool has_key)
+{
+    if (!attempt_is_needed(call->spec, call->args, call->arg_count))
+        return false;
+    if (call->env->router == NULL) {
+        start_alone(call, has_key);
+        if (!call->is_refused) return true; /* else a slot is leased */
+    }
+    /* Malformed arguments give no keys; the handler has the error for them. */
+    if (!cmd_locate(call, has_key) || call->key_count == 0) return false;
+    start_in_ring(call);
+    return true;
+}
+
+/* ---- events ---- */
+
+/* The user may have lost the command or a key while the client waited. */
+static bool
+is_still_permitted(struct blocked *blocked, struct reply *reply)
+{
+    struct cmd_env *env = blocked->worker->env;
+    const struct cmd_call call = {.env = env,
+                                  .client = &blocked->session->client,
+                                  .spec = blocked->command.spec,
+                                  .args = blocked->command.args,
+                                  .arg_count = blocked->command.arg_count,
+                                  .wall_ms = env->wall_ms};
+    size_t start = reply->out.used;
+    struct permit_error error;
+
+    if (!(call.client->flags & CLIENT_RESTRICTED) ||
+        permit_call(&call, PERMIT_TOP_LEVEL, &error))
+        return true;
+    reply_error(reply, error.text);
+    finish(blocked, reply, start);
+    return false;
+}
+
+void
+blocked_continue(struct worker *worker, struct session *session)
+{
+    const struct cmd_router *router = worker->env->coordinator;
+    struct blocked *blocked = session->blocked;
+    bool is_due = blocked->is_due;
+
+    access_review(worker);
+    if ((session->client.flags & CLIENT_KILLED) || session->fetches > 0) return;
+    blocked->is_due = false;
+    /* An attempt that may take an element decides the outcome itself. */
+    if (is_over(blocked) &&
+        !(blocked->pass.is_sent && blocked->pass.step == TAKING)) {
+        if (blocked->pass.is_sent)
+            router->forget(router->self, &session->client);
+        finish_empty(blocked, &worker->reply);
+        return;
+    }
+    if (blocked->pass.step == PARKED) {
+        if (!is_due || !is_still_permitted(blocked, &worker->reply)) return;
+        if (!may_attempt(worker)) {
+            park(blocked, SOON_MS);
+            return;
+        }
+        begin_pass(blocked,
+                   blocked->is_woken && !is_paused(blocked) ? TAKING : PROBING);
+        set_timer(blocked, INT64_MAX);
+    }
+    run_pass(blocked, &worker->reply);
+}
+
+static void
+make_due(struct blocked *blocked)
+{
+    blocked->is_due = true;
+    inside_wake(blocked->worker, blocked->session);
+}
+
+void
+blocked_forget(struct session *session)
+{
+    blocked_free(session->blocked);
+}
+
+bool
+blocked_unblock(struct session *session, bool is_error)
+{
+    struct blocked *blocked = session->blocked;
+
+    if (blocked == NULL || !is_retry(blocked) || is_over(blocked)) return false;
+    blocked->ending = is_error ? END_ERROR : END_TIMEOUT;
+    make_due(blocked);
+    return true;
+}
+
+/* An attempt that registers and then runs again may take an element, and so
+ * never send its notice. Only the WAKE tells of that registration. */
+static void
+note_listed(struct blocked *blocked, const struct wakeup *wake)
+{
+    const struct saved_call *command = &blocked->command;
+    uint32_t i;
+
+    for (i = 0; i < command->key_count; i++) {
+        if (!blocked->listings[i].is_listed &&
+            bytes_equal(command->args[command->first_key + i], wake->key)) {
+            blocked->listings[i] =
+                (struct listing){.node = wake->from.node, .is_listed = true};
+        }
+    }
+}
+
+static void
+on_wake(struct worker *worker, const struct wakeup *wake)
+{
+    uint64_t serial = wake->from.serial;
+    struct hash_link *link =
+        hash_index_first(&worker->blocked.by_serial, hash_mix(serial, 0));
+
+    for (; link != NULL; link = hash_index_next(link)) {
+        struct blocked *blocked = CONTAINER_OF(link, struct blocked, by_serial);
+
+        if (blocked->serial != serial) continue;
+        note_listed(blocked, wake);
+        blocked->is_woken = true;
+        make_due(blocked);
+        return;
+    }
+    wakeups_cancel(worker, wake->from.node, serial, wake->db, wake->key);
+}
+
+void
+blocked_read_mail(struct worker *worker, struct bytes letters)
+{
+    struct wire_reader reader = wire_reader(letters);
+    struct wakeup wakeup;
+    struct letter letter;
+
+    while (mail_next(worker, &reader, &letter)) {
+        if (letter.kind == MAIL_QUESTION || letter.kind == MAIL_ANSWER) {
+            queries_on_letter(worker, &letter);
+            continue;
+        }
+        if (!wakeups_decode(letter.payload, &wakeup)) continue;
+        if (letter.kind == MAIL_WAKE) on_wake(worker, &wakeup);
+        if (letter.kind == MAIL_CANCEL) wakeups_on_cancel(worker, &wakeup);
+    }
+}
+
+void
+blocked_turn_end(struct worker *worker)
+{
+    struct timer_heap *timers = &worker->blocked.timers;
+    struct timer *timer;
+
+    if (waiters_has_touched(worker->env->shared->waiters)) wakeups_send(worker);
+    if (worker->mailbag.filled != 0) {
+        struct buf own;
+
+        mail_flush(worker, &own);
+        blocked_read_mail(worker, buf_bytes(&own));
+        buf_deinit(&own);
+    }
+    while ((timer = timer_heap_first(timers)) != NULL &&
+           timer->due_ms <= worker->env->now_ms) {
+        timer_heap_cancel(timers, timer);
+        make_due(CONTAINER_OF(timer, struct blocked, timer));
+    }
+}
+
+int64_t
+blocked_deadline_ms(const struct worker *worker)
+{
+    const struct timer *timer = timer_heap_first(&worker->blocked.timers);
+
+    if (worker->mailbag.filled != 0 ||
+        waiters_has_touched(worker->env->shared->waiters))
+        return worker->env->now_ms;
+    return timer != NULL ? timer->due_ms : INT64_MAX;
+}
+
+/* Return a value that changes whenever a key's primary may have. */
+static uint64_t
+view_ring(const struct worker *worker)
+{
+    const struct replica *replica = worker->node->ring->replica;
+    const struct ring_map *map = replica_map(replica);
+    uint64_t view = map != NULL ? ring_map_hash(map) : 0;
+    uint32_t i;
+
+    view += sets_status(worker->node->ring->sets)->changes;
+    for (i = 0; i < worker->bus->peer_count; i++) {
+        view = hash_mix(view,
+                        replica_health(replica, worker->bus->peers[i]->number));
+    }
+    return view;
+}
+
+void
+blocked_tick(struct worker *worker)
+{
+    struct session *session;
+    uint64_t view;
+
+    if (worker->index == 0)
+        waiters_expire(worker->env->shared->waiters, worker->env->now_ms);
+    if (worker->blocked.by_serial.count == 0 || worker->env->router == NULL)
+        return;
+    view = view_ring(worker);
+    if (view == worker->blocked.ring_view) return;
+    worker->blocked.ring_view = view;
+    for (session = worker->first; session != NULL; session = session->next) {
+        if (session->blocked != NULL) make_due(session->blocked);
+    }
+}

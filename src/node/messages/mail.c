@@ -1,0 +1,125 @@
+/*
+ * Letters for this node's workers are collected during a turn and posted as one
+ * message each, so that waking many clients does not fill an inbox.
+ */
+#include "node/messages/mail.h"
+
+#include "base/err.h"
+#include "base/memory.h"
+#include "node/inside.h"
+
+enum { HEAD_BYTES_MAX = 2 + 10, BAG_BYTES_MAX = 64 << 20 };
+
+void
+mailbag_deinit(struct mailbag *bag)
+{
+    size_t i;
+
+    for (i = 0; i < ARRAY_LEN(bag->letters); i++)
+        buf_deinit(&bag->letters[i]);
+}
+
+uint16_t
+mail_own_node(const struct worker *worker)
+{
+    const struct ring *ring = worker->node->ring;
+
+    return ring != NULL ? (uint16_t)ring->replica->self : 0;
+}
+
+static void
+put_letter(struct buf *out, uint8_t to, enum mail_kind kind,
+           struct bytes payload)
+{
+    wire_put_u8(out, to);
+    wire_put_u8(out, (uint8_t)kind);
+    wire_put_bytes(out, payload);
+}
+
+static bool
+send_here(struct worker *worker, uint8_t to, enum mail_kind kind,
+          struct bytes payload)
+{
+    struct buf *letters;
+
+    if (to == MAIL_ANY_WORKER) to = (uint8_t)worker->index;
+    if (to >= worker->node->worker_count) return false;
+    letters = &worker->mailbag.letters[to];
+    if (letters->used > BAG_BYTES_MAX ||
+        buf_reserve(letters, HEAD_BYTES_MAX + payload.size) != ERR_OK)
+        return false;
+    put_letter(letters, to, kind, payload);
+    worker->mailbag.filled |= UINT64_C(1) << to;
+    return true;
+}
+
+static struct link *
+usable_link(struct worker *worker, uint32_t node)
+{
+    const struct ring *ring = worker->node->ring;
+    struct link *link;
+
+    if (ring == NULL || node >= RING_NUMBERS ||
+        !(replica_health(ring->replica, node) & PEER_REACHABLE))
+        return NULL;
+    link = bus_link_to(worker, node);
+    return link != NULL && link_output(link).size < LINK_OUT_SOFT ? link : NULL;
+}
+
+bool
+mail_send(struct worker *worker, struct mail_address to, enum mail_kind kind,
+          struct bytes payload)
+{
+    struct link *link;
+    size_t place;
+
+    if (to.node == mail_own_node(worker))
+        return send_here(worker, to.worker, kind, payload);
+    link = usable_link(worker, to.node);
+    if (link == NULL) return false;
+    place = link_begin(link, &(struct frame){.type = FRAME_MAIL},
+                       worker->env->wall_ms);
+    put_letter(&link->out, to.worker, kind, payload);
+    link_end(link, place, false, worker->env->now_ms);
+    bus_wake(worker, link);
+    return true;
+}
+
+void
+mail_flush(struct worker *worker, struct buf *own)
+{
+    struct mailbag *bag = &worker->mailbag;
+
+    *own = (struct buf){0};
+    while (bag->filled != 0) {
+        uint32_t to = (uint32_t)__builtin_ctzll(bag->filled);
+        struct buf letters = bag->letters[to];
+        struct message *message;
+
+        bag->filled &= bag->filled - 1;
+        bag->letters[to] = (struct buf){0};
+        if (to == worker->index) {
+            *own = letters;
+            continue;
+        }
+        message = mem_must_zero(sizeof(*message));
+        message->kind = MESSAGE_MAIL;
+        message->line = letters;
+        inside_post(worker, to, message);
+    }
+}
+
+bool
+mail_next(struct worker *worker, struct wire_reader *letters,
+          struct letter *letter)
+{
+    for (;;) {
+        uint8_t to = wire_u8(letters);
+
+        letter->kind = (enum mail_kind)wire_u8(letters);
+        letter->payload = wire_bytes(letters);
+        if (letters->is_bad) return false;
+        if (to == worker->index || to == MAIL_ANY_WORKER) return true;
+        (void)send_here(worker, to, letter->kind, letter->payload);
+    }
+}

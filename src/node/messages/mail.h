@@ -1,0 +1,59 @@
+/*
+ * mail.h - one-way messages to a worker of any node, this one included.
+ *
+ * A letter is delivered at most once. Letters from one worker to one address
+ * keep their order while the link lasts. Between nodes a letter is a MAIL
+ * frame:
+ *
+ *     u8 worker | u8 kind | bytes payload
+ */
+#ifndef NODE_MESSAGES_MAIL_H
+#define NODE_MESSAGES_MAIL_H
+
+#include "bus/wire.h"
+
+struct worker;
+
+/* The numbers are part of the bus format. Unknown kinds are ignored. */
+enum mail_kind {
+    MAIL_WAKE = 1,      /* wakeups.h */
+    MAIL_CANCEL = 2,    /* wakeups.h */
+    MAIL_QUESTION = 80, /* queries.h */
+    MAIL_ANSWER = 81,
+};
+
+enum { MAIL_ANY_WORKER = 255 };
+
+struct mail_address {
+    uint16_t node;
+    uint8_t worker;
+};
+
+/* One worker's letters to the workers of its own node. */
+struct mailbag {
+    struct buf letters[64];
+    uint64_t filled; /* a bit per worker */
+};
+
+void mailbag_deinit(struct mailbag *bag);
+
+/* This node's number; 0 if it is not part of a ring. */
+uint16_t mail_own_node(const struct worker *worker);
+/* Return false if the node cannot be reached, or its link is congested. Takes
+ * no lock and delivers nothing, so it can be called under any lock. */
+bool mail_send(struct worker *worker, struct mail_address to,
+               enum mail_kind kind, struct bytes payload);
+/* Post the letters to other workers. Move the worker's own to `own`. */
+void mail_flush(struct worker *worker, struct buf *own);
+
+struct letter {
+    enum mail_kind kind;
+    struct bytes payload;
+};
+
+/* Read the next letter for this worker. Those for other workers are passed on.
+ * Return false at the end. */
+bool mail_next(struct worker *worker, struct wire_reader *letters,
+               struct letter *letter);
+
+#endif

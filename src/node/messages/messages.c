@@ -1,0 +1,464 @@
+/*
+ * Clients wait for the hub in two ways. A reply that other nodes must confirm
+ * is held (CLIENT_CONFIRMING). A publisher is postponed, as by CLIENT PAUSE,
+ * while its messages cannot leave or the ring's subscriptions are not known.
+ */
+#include "node/messages/messages.h"
+
+#include "base/memory.h"
+#include "command/collections.h"
+#include "command/notify.h"
+#include "command/pubsub.h"
+#include "command/subscriber.h"
+#include "node/agreed.h"
+#include "node/feature.h"
+#include "node/inside.h"
+#include "node/messages/pushes.h"
+#include "node/ring_config.h"
+
+enum { ROOM_KEPT = 256 * 1024 };
+
+static struct hub *
+hub_of(const struct worker *worker)
+{
+    return worker->node->shared.hub;
+}
+
+static struct hub_signals *
+signals_of(const struct worker *worker)
+{
+    return &worker->node->shared.hub_signals;
+}
+
+static struct hub_time
+time_of(const struct worker *worker)
+{
+    return (struct hub_time){worker->env->now_ms, worker->env->wall_us};
+}
+
+static void
+read_events(struct node *node)
+{
+    hub_read_events(node->shared.hub, node->shared.settings);
+}
+
+void
+messages_start(struct node *node, const struct node_config *config)
+{
+    struct hub *hub = hub_new(node->worker_count, config->store.hash_seed,
+                              &node->shared.hub_signals);
+    uint32_t i;
+
+    node->shared.hub = hub;
+    read_events(node);
+    if (config->ring != NULL)
+        hub_set_ring(hub, &(struct hub_ring){.is_joining = true},
+                     (struct hub_time){0});
+    for (i = 0; i < node->worker_count; i++) {
+        struct worker *worker = &node->workers[i];
+
+        worker->env->topics = mem_must(sizeof(*worker->env->topics));
+        topics_init(worker->env->topics, hub_hash_key(hub));
+        chain_init(&worker->env->subscribers);
+        chain_init(&worker->messages.confirming);
+        worker->messages.ship_ms = INT64_MAX;
+    }
+}
+
+/* ---- clients ---- */
+
+void
+messages_open(struct worker *worker, struct session *session)
+{
+    struct client *client = &session->client;
+    uint64_t node = atomic_load(&worker->node->own_number);
+
+    if (node > 1) client->id |= (node - 1) << HUB_CLIENT_ID_BITS;
+    client->in_hub.id = client->id;
+    client->in_hub.worker = worker->index;
+    hub_add_client(hub_of(worker), &client->in_hub);
+}
+
+void
+messages_close(struct worker *worker, struct session *session)
+{
+    subscriber_free(worker->env, &session->client);
+    hub_remove_client(hub_of(worker), &session->client.in_hub);
+}
+
+void
+messages_confirm(struct cmd_call *call)
+{
+    struct worker *worker = inside_worker(call);
+    struct subscriber *subscriber;
+    uint64_t ticket;
+
+    if (call->is_in_exec) return;
+    ticket = hub_ticket(hub_of(worker), worker->index);
+    if (ticket == 0) return;
+    subscriber = subscriber_of(call->env, call->client);
+    subscriber->ticket = ticket;
+    chain_remove(&subscriber->in_confirming);
+    chain_append(&worker->messages.confirming, &subscriber->in_confirming);
+    call->client->flags |= CLIENT_WAITING | CLIENT_CONFIRMING;
+}
+
+static void
+finish_confirmed(struct worker *worker, uint64_t confirmed)
+{
+    struct chain *link, *next;
+
+    CHAIN_FOR_SAFE(link, next, &worker->messages.confirming) {
+        struct subscriber *one =
+            CONTAINER_OF(link, struct subscriber, in_confirming);
+        struct session *session = (struct session *)(void *)one->client;
+        struct item attach = {.type = ITEM_NOTICE,
+                              .tag = NOTICE_ATTACH,
+                              .number = one->client->id,
+                              .client = one->redirect};
+
+        if (one->ticket > confirmed) return;
+        chain_remove(link);
+        /* The feed to the target's node may have opened only now. */
+        if (one->redirect != 0 && one->ticket == one->tracking_since)
+            (void)hub_notify(hub_of(worker), &attach);
+        session->client.flags &= ~(uint32_t)CLIENT_CONFIRMING;
+        session_finish(session, worker->env, bytes_of(NULL, 0));
+        inside_wake(worker, session);
+    }
+}
+
+static void
+postpone(struct worker *worker, struct session *session)
+{
+    if (session->is_postponed) return;
+    session->is_postponed = true;
+    /* worker_input() counts the session whose turn it is */
+    if (session != worker->running) worker->postponed_count++;
+}
+
+void
+messages_throttle(struct cmd_call *call)
+{
+    postpone(inside_worker(call), inside_session(call));
+    call->client->flags |= CLIENT_HAS_OUTBOX; /* ends the batch */
+}
+
+const char *
+messages_gate(struct cmd_call *call)
+{
+    struct worker *worker = inside_worker(call);
+    bool is_loading = atomic_load(&call->env->shared->is_loading);
+
+    if (LIKELY(atomic_load(&signals_of(worker)->is_synced)) ||
+        pubsub_changes_subscriptions(call->spec))
+        return NULL;
+    if (is_loading)
+        return "LOADING this node does not know the ring's subscribers yet";
+    hub_activate(hub_of(worker));
+    postpone(worker, inside_session(call));
+    call->is_fetching = true;
+    return NULL;
+}
+
+bool
+messages_holds_back(const struct worker *worker)
+{
+    return hub_is_congested(hub_of(worker)) || hub_is_syncing(hub_of(worker));
+}
+
+/* ---- sending and delivering ---- */
+
+void
+messages_send(void *worker, struct bytes items, struct hub_route route,
+              struct client *sender)
+{
+    if (hub_send(hub_of(worker), items, route).is_congested && sender != NULL)
+        postpone(worker, (struct session *)(void *)sender);
+}
+
+static void
+send_outbox(struct worker *worker, struct client *client)
+{
+    struct buf *outbox = &worker->env->outbox;
+    struct hub_route route = {.types = UINT32_MAX,
+                              .writer = client != NULL ? client->id : 0};
+
+    if (outbox->used == 0) return;
+    messages_send(worker, buf_bytes(outbox), route, client);
+    outbox->used = 0;
+    if (outbox->room > ROOM_KEPT) buf_deinit(outbox);
+}
+
+static bool
+is_due(const struct worker *worker)
+{
+    return atomic_load(&signals_of(worker)->due) >> worker->index & 1;
+}
+
+/* A redirected invalidation passes through a queue twice. */
+static void
+deliver(struct worker *worker, struct session *running)
+{
+    struct buf *items = &worker->messages.items;
+    int round;
+
+    for (round = 0; round < 2 && is_due(worker); round++) {
+        uint64_t confirmed = hub_take(hub_of(worker), worker->index, items);
+
+        access_review(worker);
+        pushes_deliver(worker, buf_bytes(items), running);
+        items->used = 0;
+        if (items->room > ROOM_KEPT) buf_deinit(items);
+        if (running == NULL) {
+            finish_confirmed(worker, confirmed);
+        } else if (!chain_is_empty(&worker->messages.confirming)) {
+            worker->messages.may_confirm = true;
+        }
+    }
+}
+
+void
+messages_deliver(struct worker *worker)
+{
+    if (is_due(worker)) deliver(worker, NULL);
+}
+
+void
+messages_after_command(struct cmd_env *env, struct client *client)
+{
+    struct node *node = env->shared->host_self;
+    struct worker *worker = &node->workers[env->worker];
+
+    client->flags &= ~(uint32_t)CLIENT_HAS_OUTBOX;
+    send_outbox(worker, client);
+    if (client->flags & (CLIENT_SUBSCRIBED | CLIENT_TRACKING))
+        deliver(worker, (struct session *)(void *)client);
+}
+
+/* ---- keys that no command changed ---- */
+
+static bool
+is_primary(const struct node *node, uint32_t slot)
+{
+    const struct replica *replica =
+        node->ring != NULL ? node->ring->replica : NULL;
+    const struct ring_map *map = replica != NULL ? replica_map(replica) : NULL;
+
+    return map == NULL || ring_primary(node->ring, slot) == replica->self;
+}
+
+static void
+send_event(struct node *node, uint32_t kind, const char *name,
+           const struct store_key *key)
+{
+    struct item event = {.type = ITEM_EVENT,
+                         .tag = (uint8_t)key->db,
+                         .number = kind,
+                         .name = key->name,
+                         .data = bytes_str(name)};
+
+    if (atomic_load(&node->shared.hub_signals.listening) & kind)
+        hub_send_one(node->shared.hub, &event);
+}
+
+/* Every owner expires a key, but only its primary evicts it. */
+void
+messages_key_lost(void *self, enum store_loss why, const struct store_key *key)
+{
+    struct node *node = self;
+    uint32_t listening = atomic_load(&node->shared.hub_signals.listening);
+    bool is_fields = why == LOSS_FIELDS || why == LOSS_ALL_FIELDS;
+
+    if (listening == 0) return;
+    if ((why == LOSS_EXPIRED || is_fields) && !is_primary(node, key->slot))
+        return;
+    if (why == LOSS_FLOOR_REPAIRED) {
+        atomic_store(&node->has_repaired_floor, true);
+        return;
+    }
+    if (why == LOSS_EXPIRED) send_event(node, EVENTS_EXPIRED, "expired", key);
+    if (why == LOSS_EVICTED) send_event(node, EVENTS_EVICTED, "evicted", key);
+    if (is_fields) send_event(node, EVENTS_HASH, "hexpired", key);
+    if (why == LOSS_ALL_FIELDS) send_event(node, EVENTS_GENERIC, "del", key);
+    if (listening & HUB_TRACKING) {
+        hub_send_one(node->shared.hub, &(struct item){.type = ITEM_INVALIDATE,
+                                                      .name = key->name});
+    }
+}
+
+/* ---- notify-keyspace-events ---- */
+
+/* Gossip would take too long: the client's next write may be on any node. */
+void
+messages_events_changed(struct cmd_call *call)
+{
+    struct worker *worker = inside_worker(call);
+    struct buf line = {0};
+
+    read_events(worker->node);
+    if (worker->bus == NULL || atomic_load(&call->env->shared->is_loading))
+        return;
+    if (agreed_share(worker, SETTING_NOTIFY_KEYSPACE_EVENTS, &line)) {
+        hub_announce(hub_of(worker), buf_bytes(&line));
+        if (!(call->client->flags & CLIENT_PROXY)) messages_confirm(call);
+    }
+    buf_deinit(&line);
+}
+
+/* ---- feeds ---- */
+
+static void
+write_packet(struct worker *worker, struct link *link,
+             const struct feed_packet *packet)
+{
+    size_t place = link_begin(link, &(struct frame){.type = FRAME_FEED},
+                              worker->env->wall_ms);
+
+    feed_packet_write(packet, &link->out);
+    link_end(link, place, !(packet->flags & FEED_ACK), worker->env->now_ms);
+    bus_wake(worker, link);
+}
+
+void
+messages_frame(struct worker *worker, struct bus_link *link,
+               const struct frame *frame)
+{
+    struct hub_received received;
+
+    hub_receive(hub_of(worker), link->number, frame->payload, time_of(worker),
+                &received);
+    if (received.settings.used > 0) {
+        agreed_adopt(worker, SETTING_NOTIFY_KEYSPACE_EVENTS,
+                     buf_bytes(&received.settings));
+        read_events(worker->node);
+    }
+    buf_deinit(&received.settings);
+    if (received.ack.flags != 0)
+        write_packet(worker, &link->link, &received.ack);
+}
+
+static bool
+wire_has_room(void *worker, uint32_t node)
+{
+    const struct link *link = bus_link_to(worker, node);
+
+    return link != NULL && link_unsent(link) < LINK_OUT_HARD / 2;
+}
+
+static void
+wire_send(void *worker, uint32_t node, const struct feed_packet *packet)
+{
+    write_packet(worker, bus_link_to(worker, node), packet);
+}
+
+static enum hub_reach
+reach_of(const struct ring *ring, uint32_t node)
+{
+    uint32_t health = replica_health(ring->replica, node);
+
+    if (health & PEER_REACHABLE) return HUB_REACHABLE;
+    return health & (PEER_SILENT | PEER_DOWN) ? HUB_SILENT : HUB_UNREACHABLE;
+}
+
+static bool
+is_joining(const struct worker *worker)
+{
+    return atomic_load(&worker->env->shared->is_loading) &&
+           worker->bus->peer_count + worker->bus->seed_count > 0;
+}
+
+/* Below the feature level the hub has no peers, and so sends nothing. */
+static void
+report_members(struct worker *worker)
+{
+    const struct ring *ring = worker->node->ring;
+    const struct bus *bus = worker->bus;
+    struct hub_member *members =
+        mem_must_array(NULL, (size_t)bus->peer_count + 1, sizeof(*members));
+    uint32_t count = 0, i;
+
+    for (i = 0; i < bus->peer_count; i++) {
+        uint32_t node = bus->peers[i]->number;
+
+        if (bus->by_number[node] != bus->peers[i]) continue;
+        members[count++] =
+            (struct hub_member){(uint16_t)node, reach_of(ring, node)};
+    }
+    atomic_store(&worker->node->own_number, ring->replica->self);
+    hub_set_ring(hub_of(worker),
+                 &(struct hub_ring){ring->replica->self, is_joining(worker),
+                                    members, count},
+                 time_of(worker));
+    mem_free(members);
+}
+
+static void
+ship(struct worker *worker)
+{
+    const struct hub_wire wire = {wire_has_room, wire_send, worker};
+    struct messages *messages = &worker->messages;
+    const struct bus *bus = worker->bus;
+
+    if (bus != NULL) {
+        uint64_t view = ((uint64_t)bus->epoch + bus->roster +
+                         feature_level(worker->node->ring))
+                            << 1 |
+                        is_joining(worker);
+
+        if (view != messages->ring_view) report_members(worker);
+        messages->ring_view = view;
+    }
+    if (atomic_load(&signals_of(worker)->must_ship) ||
+        worker->env->now_ms >= messages->ship_ms)
+        messages->ship_ms = hub_ship(hub_of(worker), &wire, time_of(worker));
+}
+
+/* ---- time ---- */
+
+void
+messages_turn_end(struct worker *worker)
+{
+    struct hub_signals *signals = signals_of(worker);
+    uint64_t unroused;
+
+    if (UNLIKELY(worker->env->outbox.used > 0)) send_outbox(worker, NULL);
+    if (worker->index == 0) ship(worker);
+    if (UNLIKELY(worker->messages.may_confirm)) {
+        worker->messages.may_confirm = false;
+        finish_confirmed(worker, atomic_load(&signals->confirmed));
+    }
+    messages_deliver(worker);
+    if (LIKELY(atomic_load(&signals->unroused) == 0)) return;
+    for (unroused = atomic_exchange(&signals->unroused, 0); unroused != 0;
+         unroused &= unroused - 1)
+        ring_rouse(worker, (uint32_t)__builtin_ctzll(unroused));
+}
+
+void
+messages_tick(struct worker *worker)
+{
+    struct node *node = worker->node;
+
+    if (worker->index != 0) return;
+    read_events(node);
+    hub_trim_tracked(node->shared.hub,
+                     (uint64_t)settings_int(node->shared.settings,
+                                            SETTING_TRACKING_TABLE_MAX_KEYS));
+    if (atomic_exchange(&node->has_repaired_floor, false)) {
+        hub_send_one(node->shared.hub,
+                     &(struct item){.type = ITEM_FLUSH, .tag = FLUSH_MISSED});
+    }
+}
+
+int64_t
+messages_deadline_ms(const struct worker *worker)
+{
+    const struct hub_signals *signals = signals_of(worker);
+
+    if (is_due(worker) || atomic_load(&signals->unroused) != 0 ||
+        worker->env->outbox.used > 0 || worker->messages.may_confirm ||
+        (worker->index == 0 && atomic_load(&signals->must_ship)))
+        return worker->env->now_ms;
+    return worker->messages.ship_ms;
+}

@@ -1,0 +1,57 @@
+/*
+ * messages.h - connect a worker to the hub: Pub/Sub, keyspace events and
+ * client tracking. src/pubsub/README describes the protocol.
+ */
+#ifndef NODE_MESSAGES_MESSAGES_H
+#define NODE_MESSAGES_MESSAGES_H
+
+#include "session/session.h"
+
+struct bus_link;
+struct frame;
+struct node;
+struct node_config;
+struct worker;
+
+struct messages {
+    struct chain confirming; /* subscribers, by ticket */
+    struct buf items;        /* the queue, while it is delivered */
+    bool may_confirm;
+    /* worker 0 */
+    uint64_t ring_view; /* changes with the members and their health */
+    int64_t ship_ms;
+};
+
+void messages_start(struct node *node, const struct node_config *config);
+void messages_open(struct worker *worker, struct session *session);
+void messages_close(struct worker *worker, struct session *session);
+
+/* ---- for cmd_host ---- */
+void messages_confirm(struct cmd_call *call);
+void messages_throttle(struct cmd_call *call);
+const char *messages_gate(struct cmd_call *call);
+void messages_after_command(struct cmd_env *env, struct client *client);
+/* CONFIG SET notify-keyspace-events: apply it to the whole ring. */
+void messages_events_changed(struct cmd_call *call);
+
+/* ---- for coord_effects ---- */
+void messages_send(void *worker, struct bytes items, struct hub_route route,
+                   struct client *sender);
+
+/* ---- for store_listener ---- */
+void messages_key_lost(void *node, enum store_loss why,
+                       const struct store_key *key);
+
+/* ---- events ---- */
+void messages_frame(struct worker *worker, struct bus_link *link,
+                    const struct frame *frame);
+/* Return true while postponed publishers must go on waiting. */
+bool messages_holds_back(const struct worker *worker);
+/* Deliver the queue, outside any client's turn. */
+void messages_deliver(struct worker *worker);
+/* The same, then wake other workers and send the feeds. */
+void messages_turn_end(struct worker *worker);
+void messages_tick(struct worker *worker);
+int64_t messages_deadline_ms(const struct worker *worker);
+
+#endif

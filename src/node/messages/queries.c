@@ -1,0 +1,469 @@
+#include "node/messages/queries.h"
+
+#include "base/memory.h"
+#include "command/nested.h"
+#include "node/catalog_sync.h"
+#include "node/inside.h"
+#include "node/reports/observe.h"
+#include "script/sharing.h"
+
+/* Beyond these, a query is sent where it can be, but nobody waits for it. */
+enum { OPEN_MAX = 4096, OPEN_BYTES_MAX = 64 << 20 };
+
+struct peer {
+    uint16_t node;
+    bool is_sent;
+};
+
+struct query {
+    struct chain link;
+    uint64_t id, sum;
+    int64_t deadline_ms;
+    struct peer_query request; /* its bytes are in `letter` and `context` */
+    struct buf letter, context;
+    struct peer *peers; /* that have not answered */
+    uint32_t peer_count;
+    struct session *session;    /* that waits for the reply, or NULL */
+    bool *is_done;              /* of a suspended command, or NULL */
+    struct gathering gathering; /* all NULL unless from queries_gather */
+};
+
+struct head {
+    struct mail_address from;
+    uint64_t id;
+    enum peer_topic topic;
+};
+
+static struct query *
+query_at(struct chain *link)
+{
+    return CONTAINER_OF(link, struct query, link);
+}
+
+static void
+put_head(const struct worker *worker, struct buf *out, uint64_t id,
+         enum peer_topic topic)
+{
+    wire_put_u16(out, mail_own_node(worker));
+    wire_put_u8(out, (uint8_t)worker->index);
+    wire_put_u64(out, id);
+    wire_put_u8(out, (uint8_t)topic);
+}
+
+static uint64_t
+next_id(struct worker *worker)
+{
+    /* An answer to an earlier run of the process must not match. */
+    if (worker->queries.last_id == 0)
+        worker->queries.last_id = (uint64_t)worker->env->wall_ms << 20;
+    return ++worker->queries.last_id;
+}
+
+/* For no client. The answer goes to the topic all the same. */
+static void
+ask_node(struct worker *worker, uint16_t node, enum peer_topic topic,
+         struct bytes question)
+{
+    struct buf letter = {0};
+
+    put_head(worker, &letter, next_id(worker), topic);
+    wire_put_raw(&letter, question);
+    (void)mail_send(worker, (struct mail_address){node, MAIL_ANY_WORKER},
+                    MAIL_QUESTION, buf_bytes(&letter));
+    buf_deinit(&letter);
+}
+
+/* ---- topics ---- */
+
+static bool
+is_of_catalog(enum peer_topic topic)
+{
+    return topic == TOPIC_CATALOG_MERGE || topic == TOPIC_CATALOG_COMPARE;
+}
+
+static bool
+is_of_pinning(enum peer_topic topic)
+{
+    return topic == TOPIC_PIN_CHECK || topic == TOPIC_PIN_SET;
+}
+
+static void
+answer(struct worker *worker, enum peer_topic topic, struct bytes question,
+       struct buf *out)
+{
+    if (is_of_catalog(topic)) {
+        catalog_sync_answer(worker, topic, question, out);
+    } else if (is_of_pinning(topic)) {
+        pinned_answer(worker, topic, question, out);
+    } else if (topic == TOPIC_REPORTS) {
+        observe_answer(worker, question, out);
+    } else {
+        sharing_answer(worker->env, topic, question, out);
+    }
+}
+
+static uint64_t
+take(struct worker *worker, const struct head *head, struct bytes body)
+{
+    struct buf records = {0};
+
+    if (is_of_pinning(head->topic)) return pinned_take(body);
+    if (head->topic == TOPIC_REPORTS) return 0;
+    if (!is_of_catalog(head->topic))
+        return sharing_take(worker->env, head->topic, body);
+    if (catalog_sync_take(worker, head->topic, body, &records))
+        ask_node(worker, head->from.node, TOPIC_CATALOG_MERGE,
+                 buf_bytes(&records));
+    buf_deinit(&records);
+    return 0;
+}
+
+/* ---- a query's life ---- */
+
+static bool
+is_reachable(const struct worker *worker, uint32_t node)
+{
+    return node != mail_own_node(worker) &&
+           (replica_health(worker->node->ring->replica, node) & PEER_REACHABLE);
+}
+
+static void
+list_peers(const struct worker *worker, struct query *query)
+{
+    const struct bus *bus = worker->bus;
+    uint32_t i;
+
+    if (bus == NULL) return;
+    query->peers = mem_must_array(NULL, bus->peer_count, sizeof(struct peer));
+    for (i = 0; i < bus->peer_count; i++) {
+        const struct bus_peer *peer = bus->peers[i];
+
+        if (peer->number != 0 && !peer->is_gone &&
+            is_reachable(worker, peer->number))
+            query->peers[query->peer_count++] =
+                (struct peer){(uint16_t)peer->number, false};
+    }
+}
+
+static void
+send_unsent(struct worker *worker, struct query *query)
+{
+    uint32_t i;
+
+    for (i = 0; i < query->peer_count; i++) {
+        struct peer *peer = &query->peers[i];
+
+        if (peer->is_sent) continue;
+        peer->is_sent = mail_send(
+            worker, (struct mail_address){peer->node, MAIL_ANY_WORKER},
+            MAIL_QUESTION, buf_bytes(&query->letter));
+        worker->queries.has_unsent |= !peer->is_sent;
+    }
+}
+
+static struct query *
+send_query(struct worker *worker, const struct peer_query *request, uint64_t id)
+{
+    struct query *query = mem_must_zero(sizeof(*query));
+
+    query->id = id;
+    query->request = *request;
+    list_peers(worker, query);
+    if (query->peer_count > 0) {
+        put_head(worker, &query->letter, id, request->topic);
+        wire_put_raw(&query->letter, request->question);
+        send_unsent(worker, query);
+    }
+    return query;
+}
+
+static void
+free_query(struct query *query)
+{
+    buf_deinit(&query->letter);
+    buf_deinit(&query->context);
+    mem_free(query->peers);
+    mem_free(query);
+}
+
+/* Return false if there is nothing to wait for, or no room to. */
+static bool
+keep_open(struct worker *worker, struct query *query)
+{
+    struct queries *queries = &worker->queries;
+    const struct cmd_env *env = worker->env;
+
+    if (query->peer_count == 0 || queries->count == OPEN_MAX ||
+        queries->bytes > OPEN_BYTES_MAX)
+        return false;
+    wire_put_raw(&query->context, query->request.context);
+    query->deadline_ms = env->now_ms + settings_int(env->shared->settings,
+                                                    SETTING_QUORUM_TIMEOUT_MS);
+    chain_append(&queries->open, &query->link);
+    queries->count++;
+    queries->bytes += query->letter.used + query->context.used;
+    return true;
+}
+
+static uint64_t
+ask_self(struct worker *worker, const struct peer_query *request)
+{
+    const struct head head = {.topic = request->topic};
+    struct buf own = {0};
+    uint64_t sum;
+
+    answer(worker, request->topic, request->question, &own);
+    sum = take(worker, &head, buf_bytes(&own));
+    buf_deinit(&own);
+    return sum;
+}
+
+/* Return true if the session must wait. Otherwise the reply is written. */
+static bool
+begin_query(struct worker *worker, struct peer_query request,
+            struct session *session, struct reply *reply)
+{
+    uint64_t sum;
+
+    do {
+        struct query *query;
+
+        sum = request.includes_self ? ask_self(worker, &request) : 0;
+        query = send_query(worker, &request, next_id(worker));
+        query->sum = sum;
+        query->session = session;
+        if (!keep_open(worker, query)) {
+            free_query(query);
+        } else if (session != NULL) {
+            return true;
+        }
+    } while (request.follow_up != NULL &&
+             request.follow_up(request.context, sum, &request));
+    if (request.finish != NULL)
+        request.finish(worker->env, request.context, sum, reply);
+    return false;
+}
+
+static void
+reply_to_session(struct worker *worker, const struct query *query)
+{
+    const struct peer_query *request = &query->request;
+    struct bytes context = buf_bytes(&query->context);
+    struct peer_query next;
+    struct reply reply;
+    bool waits = false;
+
+    reply_init(&reply);
+    reply.proto = query->session->client.proto;
+    if (request->follow_up != NULL &&
+        request->follow_up(context, query->sum, &next)) {
+        waits = begin_query(worker, next, query->session, &reply);
+    } else if (request->finish != NULL) {
+        request->finish(worker->env, context, query->sum, &reply);
+    }
+    if (!waits) {
+        session_finish(query->session, worker->env, buf_bytes(&reply.out));
+        inside_wake(worker, query->session);
+    }
+    reply_deinit(&reply);
+}
+
+static void
+close_query(struct worker *worker, struct query *query)
+{
+    chain_remove(&query->link);
+    worker->queries.count--;
+    worker->queries.bytes -= query->letter.used + query->context.used;
+    if (query->is_done != NULL) *query->is_done = true;
+    if (query->session != NULL) reply_to_session(worker, query);
+    if (query->gathering.end != NULL)
+        query->gathering.end(query->gathering.self);
+    free_query(query);
+}
+
+void
+queries_init(struct worker *worker)
+{
+    chain_init(&worker->queries.open);
+}
+
+void
+queries_deinit(struct worker *worker)
+{
+    struct chain *open = &worker->queries.open, *link, *next;
+
+    for (link = open->next; link != open; link = next) {
+        next = link->next;
+        close_query(worker, query_at(link));
+    }
+}
+
+void
+queries_forget(struct worker *worker, const struct session *session)
+{
+    struct chain *open = &worker->queries.open, *link;
+
+    for (link = open->next; link != open; link = link->next) {
+        if (query_at(link)->session == session) query_at(link)->session = NULL;
+    }
+}
+
+void
+queries_advance(struct worker *worker)
+{
+    struct chain *open = &worker->queries.open, *link, *next;
+
+    worker->queries.has_unsent = false;
+    for (link = open->next; link != open; link = next) {
+        struct query *query = query_at(link);
+        uint32_t kept = 0, i;
+
+        next = link->next;
+        for (i = 0; i < query->peer_count; i++) {
+            if (is_reachable(worker, query->peers[i].node))
+                query->peers[kept++] = query->peers[i];
+        }
+        query->peer_count = kept;
+        if (kept == 0 || worker->env->now_ms >= query->deadline_ms) {
+            close_query(worker, query);
+        } else {
+            send_unsent(worker, query);
+        }
+    }
+}
+
+/* ---- asking ---- */
+
+void
+queries_ask_peers(struct cmd_call *call, const struct peer_query *request)
+{
+    if (begin_query(inside_worker(call), *request,
+                    call->is_in_exec ? NULL : inside_session(call),
+                    call->reply))
+        call->client->flags |= CLIENT_WAITING;
+}
+
+bool
+queries_await_peers(struct cmd_call *call, const struct peer_query *request)
+{
+    struct worker *worker = inside_worker(call);
+    struct query *query = send_query(worker, request, next_id(worker));
+    enum nested_result result = NESTED_DONE;
+    bool is_done = false;
+    uint64_t turns;
+
+    if (!keep_open(worker, query)) {
+        free_query(query);
+        return true;
+    }
+    query->is_done = &is_done;
+    do {
+        turns = atomic_load(&worker->turns);
+        result = nested_wait(call);
+    } while (!is_done && result == NESTED_DONE &&
+             turns != atomic_load(&worker->turns));
+    if (!is_done) query->is_done = NULL;
+    return result == NESTED_DONE;
+}
+
+void
+queries_tell_peers(struct cmd_call *call, enum peer_topic topic,
+                   struct bytes question)
+{
+    const struct peer_query request = {.topic = topic, .question = question};
+
+    free_query(send_query(inside_worker(call), &request, 0));
+}
+
+void
+queries_gather(struct worker *worker, enum peer_topic topic,
+               struct bytes question, int64_t timeout_ms,
+               const struct gathering *gathering)
+{
+    const struct peer_query request = {.topic = topic, .question = question};
+    struct query *query = send_query(worker, &request, next_id(worker));
+
+    if (keep_open(worker, query)) {
+        query->gathering = *gathering;
+        query->deadline_ms = worker->env->now_ms + timeout_ms;
+    } else {
+        free_query(query);
+        gathering->end(gathering->self);
+    }
+}
+
+void
+queries_tick(struct worker *worker)
+{
+    struct buf question = {0};
+    uint16_t node =
+        worker->index == 0 ? catalog_sync_tick(worker, &question) : 0;
+
+    if (node != 0)
+        ask_node(worker, node, TOPIC_CATALOG_COMPARE, buf_bytes(&question));
+    buf_deinit(&question);
+    queries_advance(worker);
+}
+
+/* ---- letters ---- */
+
+static void
+on_question(struct worker *worker, const struct head *head, struct bytes body)
+{
+    struct buf letter = {0};
+
+    put_head(worker, &letter, head->id, head->topic);
+    answer(worker, head->topic, body, &letter);
+    if (head->id != 0)
+        (void)mail_send(worker, head->from, MAIL_ANSWER, buf_bytes(&letter));
+    buf_deinit(&letter);
+}
+
+static void
+count_answer(struct worker *worker, struct query *query, uint16_t node,
+             struct bytes body, uint64_t number)
+{
+    uint32_t i = 0;
+
+    while (i < query->peer_count && query->peers[i].node != node)
+        i++;
+    if (i == query->peer_count) return;
+    query->peers[i] = query->peers[--query->peer_count];
+    query->sum += number;
+    if (query->gathering.take != NULL)
+        query->gathering.take(query->gathering.self, node, body);
+    if (query->peer_count == 0 || (query->request.ends_at_first && number > 0))
+        close_query(worker, query);
+}
+
+static void
+on_answer(struct worker *worker, const struct head *head, struct bytes body)
+{
+    struct chain *open = &worker->queries.open, *link = open->next;
+    uint64_t number = take(worker, head, body);
+
+    while (link != open && query_at(link)->id != head->id)
+        link = link->next;
+    if (link != open)
+        count_answer(worker, query_at(link), head->from.node, body, number);
+}
+
+void
+queries_on_letter(struct worker *worker, const struct letter *letter)
+{
+    struct wire_reader reader = wire_reader(letter->payload);
+    struct head head;
+    struct bytes body;
+
+    head.from.node = wire_u16(&reader);
+    head.from.worker = wire_u8(&reader);
+    head.id = wire_u64(&reader);
+    head.topic = (enum peer_topic)wire_u8(&reader);
+    body = wire_rest(&reader);
+    if (reader.is_bad) return;
+    if (letter->kind == MAIL_QUESTION) {
+        on_question(worker, &head, body);
+    } else {
+        on_answer(worker, &head, body);
+    }
+}

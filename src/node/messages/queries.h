@@ -1,0 +1,58 @@
+/*
+ * queries.h - carry out the queries of command/peer_query.h, by mail.
+ *
+ *     MAIL_QUESTION   u16 node | u8 worker | u64 id | u8 topic | question
+ *     MAIL_ANSWER     u16 node | u8 worker | u64 id | u8 topic | answer
+ *
+ * Node and worker are the sender's. A question with id 0 wants no answer.
+ */
+#ifndef NODE_MESSAGES_QUERIES_H
+#define NODE_MESSAGES_QUERIES_H
+
+#include "command/peer_query.h"
+#include "node/messages/mail.h"
+#include "pubsub/chain.h"
+
+struct cmd_call;
+struct session;
+
+/* One worker's open queries. */
+struct queries {
+    struct chain open;
+    uint32_t count;
+    size_t bytes;
+    uint64_t last_id;
+    bool has_unsent; /* some peer has no link yet */
+};
+
+void queries_init(struct worker *worker);
+void queries_deinit(struct worker *worker);
+
+/* The members of cmd_host with the same names. */
+void queries_ask_peers(struct cmd_call *call, const struct peer_query *query);
+bool queries_await_peers(struct cmd_call *call, const struct peer_query *query);
+void queries_tell_peers(struct cmd_call *call, enum peer_topic topic,
+                        struct bytes question);
+
+/* Receives the answers of queries_gather. */
+struct gathering {
+    void (*take)(void *self, uint16_t node, struct bytes answer);
+    void (*end)(void *self);
+    void *self;
+};
+
+/* Query the other nodes for no client. `end` is called exactly once, possibly
+ * before this returns. */
+void queries_gather(struct worker *worker, enum peer_topic topic,
+                    struct bytes question, int64_t timeout_ms,
+                    const struct gathering *gathering);
+
+void queries_on_letter(struct worker *worker, const struct letter *letter);
+/* The session is closing. */
+void queries_forget(struct worker *worker, const struct session *session);
+/* Send what is unsent, and end queries that nobody will answer any more. Call
+ * at the end of a turn if has_unsent. */
+void queries_advance(struct worker *worker);
+void queries_tick(struct worker *worker);
+
+#endif

@@ -1,0 +1,171 @@
+/*
+ * Lag is sampled on ticks, so requests pay nothing for it.
+ */
+#include "node/reports/datacenters.h"
+
+#include "base/memory.h"
+#include "command/admin.h"
+#include "node/inside.h"
+#include "sets/lag.h"
+#include "sets/summary.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { UPDATE_MS = 200 };
+
+/* ---- measuring ---- */
+
+void
+datacenters_tick(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    const struct bus *bus = worker->bus;
+    int64_t now_ms = worker->env->now_ms;
+    uint32_t i;
+
+    if (worker->index != 0 || now_ms < ring->lag.next_ms) return;
+    ring->lag.next_ms = now_ms + UPDATE_MS;
+    for (i = 0; i < bus->peer_count; i++) {
+        uint32_t number = bus->peers[i]->number;
+
+        if (bus->by_number[number] != bus->peers[i]) continue;
+        atomic_store(&ring->lag.ms[number], sets_lag_ms(ring->sets, number));
+    }
+}
+
+/* ---- reporting ---- */
+
+struct datacenter {
+    char name[MEMBER_NAME_MAX + 1];
+    uint32_t nodes, reachable, dirty_slots;
+    int64_t lag_ms;
+};
+
+static void
+add_member(const struct ring *ring, const struct member_view *view,
+           struct datacenter *dc)
+{
+    int64_t lag_ms = atomic_load(&ring->lag.ms[view->number]);
+
+    dc->nodes++;
+    dc->reachable +=
+        view->is_self ||
+        (replica_health(ring->replica, view->number) & PEER_REACHABLE) != 0;
+    dc->dirty_slots += summary_of_peer(ring->sets, view->number).dirty_slots;
+    if (lag_ms > dc->lag_ms) dc->lag_ms = lag_ms;
+}
+
+static int
+by_name(const void *left, const void *right)
+{
+    const struct datacenter *a = left, *b = right;
+
+    return strcmp(a->name, b->name);
+}
+
+/* Return the data centres, sorted by name. The caller frees them. */
+static struct datacenter *
+collect(struct ring *ring, uint32_t *count)
+{
+    struct datacenter *dcs;
+    struct member_view view;
+    uint32_t i, k;
+
+    *count = 0;
+    if (ring == NULL) return NULL;
+    lock_take(&ring->lock);
+    dcs = mem_must_zero((members_count(ring->members) + 1) * sizeof(*dcs));
+    for (i = 0; members_at(ring->members, i, &view); i++) {
+        if (view.health == MEMBER_REMOVED || view.number == RING_NOBODY)
+            continue;
+        for (k = 0; k < *count && strcmp(dcs[k].name, view.facts->dc) != 0; k++)
+            ;
+        if (k == *count) {
+            (void)snprintf(dcs[k].name, sizeof(dcs[k].name), "%s",
+                           view.facts->dc);
+            ++*count;
+        }
+        add_member(ring, &view, &dcs[k]);
+    }
+    lock_drop(&ring->lock);
+    qsort(dcs, *count, sizeof(*dcs), by_name);
+    return dcs;
+}
+
+static const char *
+scope_name(const struct ring *ring)
+{
+    return quorum_scope_name(
+        ring != NULL ? (enum quorum_scope)atomic_load(&ring->replica->scope)
+                     : SCOPE_ALL);
+}
+
+/* Append the name of the home in effect, if there is one. */
+static void
+show_home(const struct ring *ring, struct buf *out)
+{
+    if (ring != NULL && atomic_load(&ring->home_dc) != 0)
+        settings_show(ring->node->shared.settings, SETTING_HOME_DATACENTER,
+                      out);
+}
+
+/* Return true if `replicas` does not name this node's data centre. */
+static bool
+is_outside_replicas(const struct ring *ring)
+{
+    const struct ring_map *map =
+        ring != NULL ? replica_map(ring->replica) : NULL;
+
+    return map != NULL && ring_map_holds_none(map, ring->replica->self);
+}
+
+void
+datacenters_status(struct ring *ring, struct reply *reply)
+{
+    uint32_t count, i;
+    struct datacenter *dcs = collect(ring, &count);
+    struct buf home = {0};
+
+    reply_bulk_str(reply, "scope");
+    reply_bulk_str(reply, scope_name(ring));
+    show_home(ring, &home);
+    buf_must_add(&home, "", 1);
+    reply_bulk_str(reply, "home_datacenter");
+    reply_bulk_str(reply, home.data);
+    buf_deinit(&home);
+    admin_pair_int(reply, "outside_replicas", is_outside_replicas(ring));
+    reply_bulk_str(reply, "datacenters");
+    reply_array(reply, count);
+    for (i = 0; i < count; i++) {
+        reply_map(reply, 5);
+        reply_bulk_str(reply, "name");
+        reply_bulk_str(reply, dcs[i].name);
+        admin_pair_int(reply, "nodes", dcs[i].nodes);
+        admin_pair_int(reply, "reachable", dcs[i].reachable);
+        admin_pair_int(reply, "dirty_slots", dcs[i].dirty_slots);
+        admin_pair_int(reply, "lag_ms", dcs[i].lag_ms);
+    }
+    mem_free(dcs);
+}
+
+void
+datacenters_info(struct ring *ring, struct buf *out)
+{
+    uint32_t count, i;
+    struct datacenter *dcs = collect(ring, &count);
+
+    buf_must_printf(
+        out, "replication_scope:%s\r\nhome_datacenter:", scope_name(ring));
+    show_home(ring, out);
+    buf_must_printf(out, "\r\n");
+    for (i = 0; i < count; i++) {
+        buf_must_printf(out,
+                        "datacenter_%s:nodes=%u,reachable=%u,dirty_slots=%u,"
+                        "lag_ms=%lld\r\n",
+                        dcs[i].name, dcs[i].nodes, dcs[i].reachable,
+                        dcs[i].dirty_slots, (long long)dcs[i].lag_ms);
+    }
+    mem_free(dcs);
+}

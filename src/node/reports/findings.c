@@ -1,0 +1,210 @@
+#include "node/reports/findings.h"
+
+#include "base/memory.h"
+#include "command/prefix.h"
+#include "diagnosis/diagnosis.h"
+#include "member/layout.h"
+#include "node/admin/control.h"
+#include "node/inside.h"
+#include "sets/sets.h"
+#include "topology/topology.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+struct output {
+    struct reply *reply;
+    uint32_t count;
+};
+
+static int
+by_name(const void *one, const void *other)
+{
+    const struct diagnosis_member *a = one, *b = other;
+    int order = strcmp(a->name, b->name);
+
+    if (order != 0) return order;
+    return (a->number > b->number) - (a->number < b->number);
+}
+
+/* Fill in the members of an input that has its map. The caller frees the
+ * result. The ring lock is held. */
+static struct diagnosis_member *
+collect_members(const struct ring *ring, struct diagnosis_input *input)
+{
+    struct diagnosis_member *all =
+        mem_must_zero((members_count(ring->members) + 1) * sizeof(*all));
+    uint16_t slots[RING_NUMBERS] = {0};
+    struct member_view view;
+    uint32_t slot, i;
+
+    for (slot = 0; slot < ring_map_slot_count(input->map); slot++) {
+        const struct ring_list *list = ring_map_target(input->map, slot);
+
+        for (i = 0; i < list->count; i++)
+            slots[list->owners[i]]++;
+    }
+    for (i = 0; members_at(ring->members, i, &view); i++) {
+        struct diagnosis_member *member = &all[input->member_count];
+
+        if (view.number == RING_NOBODY || view.health == MEMBER_REMOVED)
+            continue;
+        input->member_count++;
+        member->number = view.number;
+        member->slots = slots[view.number];
+        member->dc = ring_name_hash(bytes_str(view.facts->dc));
+        member->is_self = view.is_self;
+        member->is_spare = topology_is_spare(ring->topology, &view);
+        member->is_reachable =
+            view.is_self ||
+            (replica_health(ring->replica, view.number) & PEER_REACHABLE);
+        member->is_failed = !member->is_reachable && view.health != MEMBER_UP;
+        (void)snprintf(member->name, sizeof(member->name), "%s",
+                       view.extras->name);
+        (void)snprintf(member->rack, sizeof(member->rack), "%s",
+                       view.facts->rack);
+    }
+    qsort(all, input->member_count, sizeof(*all), by_name);
+    input->members = all;
+    return all;
+}
+
+static struct impact_quorums
+ring_quorums(const struct ring *ring)
+{
+    const struct replica *replica = ring->replica;
+
+    return (struct impact_quorums){
+        .r = (uint8_t)atomic_load(&replica->read_quorum),
+        .w = (uint8_t)atomic_load(&replica->write_quorum),
+        .is_strict = atomic_load(&replica->is_strict),
+        .is_conditional_safe = atomic_load(&replica->is_conditional_safe),
+        .is_per_datacenter = atomic_load(&replica->scope) == SCOPE_EACH,
+    };
+}
+
+static struct impact_quorums
+rule_quorums(struct impact_quorums quorums, const struct prefix_rule *rule)
+{
+    if (rule->quorum.r != 0) quorums.r = rule->quorum.r;
+    if (rule->quorum.w != 0) quorums.w = rule->quorum.w;
+    if (rule->quorum.mode != MODE_NOT_SAID)
+        quorums.is_strict = rule->quorum.mode == MODE_STRICT;
+    if (rule->quorum.scope != SCOPE_UNSET)
+        quorums.is_per_datacenter = rule->quorum.scope == SCOPE_EACH;
+    if (rule->conditional != PREFIX_CONDITIONAL_UNSET)
+        quorums.is_conditional_safe =
+            rule->conditional == PREFIX_CONDITIONAL_SAFE;
+    return quorums;
+}
+
+/* The caller frees the result. */
+static uint16_t *
+collect_primaries(const struct ring *ring, uint32_t slot_count)
+{
+    uint16_t *primaries = mem_must_zero(slot_count * sizeof(*primaries));
+
+    for (uint32_t slot = 0; slot < slot_count; slot++) {
+        if (sets_is_ordered(ring->sets, slot))
+            primaries[slot] = (uint16_t)sets_primary(ring->sets, slot);
+    }
+    return primaries;
+}
+
+static void
+put_finding(void *self, const struct finding *finding)
+{
+    struct output *output = self;
+    struct reply *reply = output->reply;
+    enum impact_class which;
+
+    output->count++;
+    reply_map(reply, 5);
+    control_put_text(reply, "kind", finding->kind);
+    control_put_text(reply, "text", finding->text);
+    control_put_text(reply, "command", finding->command);
+    control_put_int(reply, "slots", finding->slots);
+    reply_bulk_str(reply, "failing");
+    reply_array(reply, __builtin_popcount(finding->classes));
+    for (which = 0; which < IMPACT_CLASSES; which++) {
+        if (finding->classes >> which & 1)
+            reply_bulk_str(reply, diagnosis_class_name(which));
+    }
+}
+
+static void
+diagnose(struct ring *ring, struct diagnosis_input *input,
+         struct output *output)
+{
+    const struct cmd_shared *shared = &ring->node->shared;
+    const struct prefixes *prefixes = atomic_load(&shared->prefixes);
+    struct impact_quorums rules[PREFIXES_MAX];
+    struct diagnosis_member *members;
+    struct ring_replicas replicas;
+    uint16_t *primaries =
+        collect_primaries(ring, ring_map_slot_count(input->map));
+    uint32_t i;
+
+    lock_take(&ring->lock);
+    replicas = ring->replicas;
+    members = collect_members(ring, input);
+    lock_drop(&ring->lock);
+    input->replicas = &replicas;
+    input->primaries = primaries;
+    input->quorums = ring_quorums(ring);
+    for (i = 0; prefixes != NULL && i < prefixes->count; i++) {
+        rules[i] = rule_quorums(input->quorums, &prefixes->rules[i]);
+        /* With a commit log, every owner keeps the values. */
+        if (atomic_load(&shared->log) == NULL)
+            rules[i].holders = prefixes->rules[i].copies;
+    }
+    input->rules = rules;
+    input->rule_count = i;
+    diagnosis_run(input, &(struct diagnosis_sink){put_finding, output});
+    *input = (struct diagnosis_input){0};
+    mem_free(primaries);
+    mem_free(members);
+}
+
+void
+findings_reply(struct ring *ring, const char *refuses_writes,
+               struct reply *reply)
+{
+    struct diagnosis_input input = {.refuses_writes = refuses_writes};
+    struct output output = {.reply = reply};
+    size_t place = reply_defer(reply);
+
+    if (ring != NULL && !atomic_load(&ring->node->shared.is_loading))
+        input.map = replica_map(ring->replica);
+    if (input.map != NULL) diagnose(ring, &input, &output);
+    reply_set_array(reply, place, output.count);
+}
+
+/* A plan's warnings have no full stop. */
+static void
+put_warning(void *self, const struct finding *finding)
+{
+    struct output *output = self;
+
+    output->count++;
+    reply_bulk(output->reply,
+               bytes_of(finding->text, strlen(finding->text) - 1));
+}
+
+uint32_t
+findings_reply_for_plan(const struct ring *ring, const struct layout *plan,
+                        struct reply *reply)
+{
+    struct ring_map *map = layout_map(plan);
+    struct diagnosis_input input = {.map = map, .replicas = &plan->replicas};
+    struct output output = {.reply = reply};
+    struct diagnosis_member *members;
+
+    if (map == NULL) return 0;
+    members = collect_members(ring, &input);
+    diagnosis_check_racks(&input,
+                          &(struct diagnosis_sink){put_warning, &output});
+    mem_free(members);
+    ring_map_free(map);
+    return output.count;
+}

@@ -1,0 +1,23 @@
+/*
+ * findings.h - run diagnosis/ on this node's view of the ring.
+ */
+#ifndef NODE_REPORTS_FINDINGS_H
+#define NODE_REPORTS_FINDINGS_H
+
+#include "base/base.h"
+
+struct layout;
+struct reply;
+struct ring;
+
+/* Write the array `findings` of KULA.STATUS. `ring` may be NULL, and so may
+ * `refuses_writes`. Takes the ring lock. */
+void findings_reply(struct ring *ring, const char *refuses_writes,
+                    struct reply *reply);
+/* Write a string for each warning about the ring as a plan would leave it, and
+ * return their number. The ring lock is held. */
+uint32_t findings_reply_for_plan(const struct ring *ring,
+                                 const struct layout *plan,
+                                 struct reply *reply);
+
+#endif

@@ -1,0 +1,893 @@
+/*
+ * Facts of three owners are put together here: what nodes say of themselves
+ * (members, under the ring's lock), what this node knows of its replica sets
+ * (sets/summary.h), and what follows from the facts (the map, which no one
+ * frees during a turn).
+ *
+ * A node without a ring answers as a ring of one whose slots are all its own.
+ */
+#include "node/reports/report.h"
+
+#include "base/memory.h"
+#include "command/admin.h"
+#include "command/info.h"
+#include "coord/coord.h"
+#include "node/inside.h"
+#include "node/reports/findings.h"
+#include "node/reports/timing.h"
+#include "sets/summary.h"
+
+static const char *const phases[] = {
+    [MEMBER_FRESH] = "fresh",         [MEMBER_JOINING] = "joining",
+    [MEMBER_RETURNING] = "returning", [MEMBER_NORMAL] = "normal",
+    [MEMBER_LEAVING] = "leaving",
+};
+
+static const char *const healths[] = {
+    [MEMBER_UP] = "up",
+    [MEMBER_SUSPECT] = "suspect",
+    [MEMBER_DOWN] = "down",
+    [MEMBER_REMOVED] = "removed",
+};
+
+static const char *const standings[] = {
+    [MEMBERS_LOADING] = "loading",
+    [MEMBERS_NUMBERED] = "numbered",
+    [MEMBERS_CUT_OFF] = "cut-off",
+    [MEMBERS_TWIN] = "twin",
+};
+
+/* What one report is made from. */
+struct report {
+    struct cmd_call *call;
+    struct reply *reply;
+    struct node *node;
+    struct ring *ring;                /* NULL: alone */
+    struct replica *replica;          /* likewise */
+    const struct sets_status *status; /* all zero if alone */
+    struct summary_totals totals;     /* likewise */
+    const struct ring_map *map;       /* NULL: alone, or not placed yet */
+    struct share *shares;             /* owned; by number; NULL: not counted */
+    uint32_t self;                    /* own number, once there is a map */
+    uint32_t least, most;             /* copies of a slot in reach, over all */
+    uint32_t pending_slots;           /* that wait for a newcomer */
+};
+
+struct share {
+    uint32_t owned, first, pending; /* slots */
+};
+
+static void
+report_init(struct report *report, struct cmd_call *call)
+{
+    static const struct sets_status no_sets;
+    struct node *node = call->env->shared->host_self;
+
+    *report = (struct report){.call = call,
+                              .reply = call->reply,
+                              .node = node,
+                              .ring = node->ring,
+                              .status = &no_sets};
+    if (report->ring == NULL) return;
+    report->replica = report->ring->replica;
+    report->status = sets_status(report->ring->sets);
+    report->totals = summary_totals(report->ring->sets);
+    report->map = replica_map(report->replica);
+    if (report->map != NULL) report->self = report->replica->self;
+}
+
+/* One walk over the map instead of one per member. */
+static void
+count_shares(struct report *report)
+{
+    uint32_t slots = report->map != NULL ? ring_map_slot_count(report->map) : 0;
+    uint32_t slot, i;
+
+    if (slots == 0) return;
+    report->shares = mem_must_zero(RING_NUMBERS * sizeof(struct share));
+    report->least = RING_OWNERS_MAX;
+    for (slot = 0; slot < slots; slot++) {
+        const struct ring_list *list = ring_map_list(report->map, slot);
+
+        uint32_t there = 0;
+
+        for (i = 0; i < list->count; i++) {
+            uint32_t owner = list->owners[i];
+
+            report->shares[owner].owned++;
+            there += owner == report->self ||
+                     (replica_health(report->replica, owner) & PEER_REACHABLE);
+        }
+        if (list->count > 0) report->shares[list->owners[0]].first++;
+        if (list->pending != RING_NOBODY) {
+            report->shares[list->pending].pending++;
+            report->pending_slots++;
+        }
+        if (there < report->least) report->least = there;
+        if (there > report->most) report->most = there;
+    }
+}
+
+static uint32_t
+load_32(const _Atomic uint32_t *value)
+{
+    return atomic_load_explicit(value, memory_order_relaxed);
+}
+
+static uint64_t
+load_64(const _Atomic uint64_t *value)
+{
+    return atomic_load_explicit(value, memory_order_relaxed);
+}
+
+/* ---- pairs of maps ---- */
+
+static void
+put_int(struct report *report, const char *name, uint64_t value)
+{
+    admin_pair_int(report->reply, name, (int64_t)value);
+}
+
+static void
+put_text(struct report *report, const char *name, const char *text)
+{
+    reply_bulk_str(report->reply, name);
+    reply_bulk_str(report->reply, text);
+}
+
+static void
+put_bool(struct report *report, const char *name, bool value)
+{
+    reply_bulk_str(report->reply, name);
+    reply_bool(report->reply, value);
+}
+
+/* 64 bits that are no quantity: text. */
+static void
+put_bits(struct report *report, const char *name, uint64_t bits)
+{
+    reply_bulk_str(report->reply, name);
+    reply_bulkf(report->reply, "%llu", (unsigned long long)bits);
+}
+
+static void
+put_numbers(struct reply *reply, const uint16_t *numbers, uint32_t count)
+{
+    uint32_t i;
+
+    reply_array(reply, count);
+    for (i = 0; i < count; i++)
+        reply_int(reply, numbers[i]);
+}
+
+/* ---- figures ---- */
+
+struct figures {
+    uint64_t hints, dirty, unsettled, keys, memory_bytes, ops_per_s;
+};
+
+static uint64_t
+all_keys(const struct report *report)
+{
+    uint64_t keys = 0;
+    uint32_t db;
+
+    for (db = 0; db < STORE_DBS; db++)
+        keys += store_count(report->call->store, db);
+    return keys;
+}
+
+/* This node's own, which are newer than what it last told others. */
+static struct figures
+own_figures(const struct report *report)
+{
+    struct store_stats stats;
+    struct figures figures = {0};
+
+    store_stats(report->call->store, &stats);
+    figures.keys = all_keys(report);
+    figures.memory_bytes = stats.used_bytes;
+    figures.ops_per_s =
+        rates_get(&report->call->env->shared->rates, RATE_COMMANDS);
+    if (report->replica == NULL) return figures;
+    figures.hints = report->status->hint_count;
+    figures.dirty = report->totals.dirty_slots;
+    figures.unsettled = load_32(&report->replica->unsettled);
+    return figures;
+}
+
+/* Count the owned slots that wait for an absent owner because this node may
+ * have lost writes. Call after count_shares. */
+static uint32_t
+partial_slots(const struct report *report)
+{
+    if (report->map == NULL || report->least >= ring_map_copies(report->map))
+        return 0;
+    return report->status->doubted;
+}
+
+/* ---- nodes ---- */
+
+static bool
+is_reachable(const struct report *report, const struct member_view *view)
+{
+    if (view->is_self) return true;
+    return view->number != RING_NOBODY &&
+           health_is_linked(report->ring, view->number) &&
+           (replica_health(report->replica, view->number) & PEER_REACHABLE);
+}
+
+enum { NODE_PAIRS = 26 };
+
+static const char *
+phase_of(const struct member_facts *facts)
+{
+    if (facts->phase == MEMBER_NORMAL && facts->is_on_probation)
+        return "probation";
+    return phases[facts->phase];
+}
+
+static void
+put_place(struct report *report, const struct member_view *view)
+{
+    const struct member_facts *facts = view->facts;
+    static const struct share nothing;
+    const struct share *share =
+        report->shares != NULL ? &report->shares[view->number] : &nothing;
+
+    put_text(report, "datacenter", facts->dc);
+    put_text(report, "rack", facts->rack);
+    put_text(report, "phase", phase_of(facts));
+    put_text(report, "health", healths[view->health]);
+    put_bool(report, "reachable", is_reachable(report, view));
+    reply_bulk_str(report->reply, "weight");
+    reply_double(report->reply, facts->weight);
+    put_int(report, "tokens", facts->token_count);
+    put_int(report, "owns", share->owned);
+    put_int(report, "first", share->first);
+    put_int(report, "pending", share->pending);
+}
+
+static void
+put_figures(struct report *report, const struct figures *figures)
+{
+    put_int(report, "unsettled", figures->unsettled);
+    put_int(report, "dirty_slots", figures->dirty);
+    put_int(report, "hints", figures->hints);
+    put_int(report, "keys", figures->keys);
+    put_int(report, "memory_bytes", figures->memory_bytes);
+    put_int(report, "ops_per_s", figures->ops_per_s);
+}
+
+static void
+put_member(struct report *report, const struct member_view *view)
+{
+    const struct member_facts *facts = view->facts;
+    struct figures figures = {
+        .hints = facts->hint_count,
+        .dirty = facts->dirty_slots,
+        .unsettled = facts->unsettled_slots,
+        .keys = facts->keys,
+        .memory_bytes = facts->memory_bytes,
+        .ops_per_s = facts->ops_per_s,
+    };
+    int64_t now_ms = report->call->env->now_ms;
+    int64_t age_ms = now_ms - view->up_since_ms;
+    char id[NODE_ID_HEX];
+
+    if (view->is_self) figures = own_figures(report);
+    node_id_hex(&view->id, id);
+    reply_map(report->reply, NODE_PAIRS);
+    put_text(report, "id", id);
+    put_int(report, "number", view->number);
+    put_text(report, "host", facts->host);
+    put_int(report, "port", facts->port);
+    put_int(report, "bus_port", facts->bus_port);
+    put_place(report, view);
+    put_figures(report, &figures);
+    put_text(report, "version", facts->version);
+    put_int(report, "age_s", age_ms > 0 ? (uint64_t)age_ms / 1000 : 0);
+    put_bool(report, "self", view->is_self);
+    put_text(report, "name", view->extras != NULL ? view->extras->name : "");
+    put_int(report, "tls_port",
+            view->extras != NULL ? view->extras->tls_port : 0);
+}
+
+/* A node without a ring: it owns all slots, and misses nothing. */
+static void
+put_alone(struct report *report)
+{
+    const struct cmd_shared *shared = report->call->env->shared;
+    uint32_t slots = store_slot_count(report->call->store);
+    struct figures figures = own_figures(report);
+    int64_t age_ms = report->call->wall_ms - shared->facts.start_wall_ms;
+    struct member_facts facts = {
+        .port = (uint16_t)settings_main_port(shared->settings),
+        .weight = 1,
+        .phase = MEMBER_NORMAL,
+    };
+    struct member_view view = {.facts = &facts, .is_self = true};
+    struct share share = {.owned = slots, .first = slots};
+
+    report->shares = &share;
+    reply_map(report->reply, NODE_PAIRS);
+    put_text(report, "id", shared->facts.run_id);
+    put_int(report, "number", 0);
+    put_text(report, "host", "");
+    put_int(report, "port", facts.port);
+    put_int(report, "bus_port", 0);
+    put_place(report, &view);
+    put_figures(report, &figures);
+    put_text(report, "version", KULA_VERSION);
+    put_int(report, "age_s", age_ms > 0 ? (uint64_t)age_ms / 1000 : 0);
+    put_bool(report, "self", true);
+    put_text(report, "name", "");
+    put_int(report, "tls_port",
+            (uint64_t)settings_int(shared->settings, SETTING_TLS_PORT));
+    report->shares = NULL;
+}
+
+static void
+put_nodes(struct report *report)
+{
+    struct members *members;
+    struct member_view view;
+    uint32_t count, i;
+
+    if (report->ring == NULL) {
+        reply_array(report->reply, 1);
+        put_alone(report);
+        return;
+    }
+    lock_take(&report->ring->lock);
+    members = report->ring->members;
+    count = members_count(members);
+    reply_array(report->reply, count);
+    for (i = 0; i < count; i++) {
+        bool is_there = members_at(members, i, &view);
+
+        ASSERT(is_there);
+        put_member(report, &view);
+    }
+    lock_drop(&report->ring->lock);
+}
+
+/* ---- the map ---- */
+
+static uint32_t
+copies(const struct report *report)
+{
+    if (report->ring == NULL) return 1;
+    return ring_replicas_total(&report->ring->replicas);
+}
+
+static const char *
+ring_name(const struct report *report)
+{
+    return report->ring != NULL ? report->ring->link.name : "";
+}
+
+enum { FACT_PAIRS = 7 };
+
+/* What the whole ring agrees on. */
+static void
+put_facts(struct report *report)
+{
+    const struct replica *replica = report->replica;
+    bool is_strict =
+        replica != NULL &&
+        atomic_load_explicit(&replica->is_strict, memory_order_relaxed);
+    uint64_t hash = report->map != NULL ? ring_map_hash(report->map) : 0;
+
+    put_text(report, "name", ring_name(report));
+    put_int(report, "slots", store_slot_count(report->call->store));
+    put_int(report, "replicas", copies(report));
+    put_int(report, "read_quorum",
+            replica != NULL ? load_32(&replica->read_quorum) : 1);
+    put_int(report, "write_quorum",
+            replica != NULL ? load_32(&replica->write_quorum) : 1);
+    put_text(report, "quorum_mode", is_strict ? "strict" : "sloppy");
+    reply_bulk_str(report->reply, "map_hash");
+    reply_bulkf(report->reply, "%016llx", (unsigned long long)hash);
+}
+
+static bool
+is_same_list(const struct ring_list *a, const struct ring_list *b)
+{
+    return a->count == b->count && a->pending == b->pending &&
+           !memcmp(a->owners, b->owners, a->count * sizeof(a->owners[0]));
+}
+
+/* [from, to, [owners], pending] for each run of slots with one list. */
+static void
+put_ranges(struct report *report)
+{
+    const struct ring_map *map = report->map;
+    uint32_t slots = map != NULL ? ring_map_slot_count(map) : 0;
+    size_t place = reply_defer(report->reply);
+    uint32_t from = 0, count = 0, to;
+
+    for (to = 1; to <= slots; to++) {
+        const struct ring_list *list = ring_map_list(map, from);
+
+        if (to < slots && is_same_list(list, ring_map_list(map, to))) continue;
+        reply_array(report->reply, 4);
+        reply_int(report->reply, from);
+        reply_int(report->reply, to - 1);
+        put_numbers(report->reply, list->owners, list->count);
+        reply_int(report->reply, list->pending);
+        count++;
+        from = to;
+    }
+    reply_set_array(report->reply, place, count);
+}
+
+static uint32_t
+member_count(const struct report *report)
+{
+    struct member_view view;
+    uint32_t count = 0, i;
+
+    if (report->ring == NULL) return 1;
+    lock_take(&report->ring->lock);
+    for (i = 0; members_at(report->ring->members, i, &view); i++) {
+        if (view.health != MEMBER_REMOVED) count++;
+    }
+    lock_drop(&report->ring->lock);
+    return count;
+}
+
+static void
+put_map(struct report *report)
+{
+    reply_map(report->reply, FACT_PAIRS + 2);
+    put_facts(report);
+    put_int(report, "members", member_count(report));
+    reply_bulk_str(report->reply, "ranges");
+    put_ranges(report);
+}
+
+/* ---- one slot ---- */
+
+static const struct ring_list *
+list_of(const struct report *report)
+{
+    uint32_t slot = report->call->key.slot;
+
+    if (report->map == NULL) return NULL;
+    return ring_map_list(report->map, slot);
+}
+
+static void
+put_owners(struct report *report)
+{
+    const struct ring_list *list = list_of(report);
+    uint16_t reachable[RING_OWNERS_MAX] = {0};
+    uint32_t count = 0, i;
+
+    if (report->replica == NULL) list = NULL;
+    for (i = 0; list != NULL && i < list->count; i++) {
+        uint32_t number = list->owners[i];
+
+        if (number == report->self ||
+            replica_health(report->replica, number) & PEER_REACHABLE) {
+            reachable[count++] = list->owners[i];
+        }
+    }
+    reply_bulk_str(report->reply, "owners");
+    put_numbers(report->reply, list != NULL ? list->owners : NULL,
+                list != NULL ? list->count : 0);
+    reply_bulk_str(report->reply, "reachable");
+    put_numbers(report->reply, reachable, count);
+}
+
+static void
+put_standins(struct report *report)
+{
+    uint16_t numbers[RING_OWNERS_MAX];
+    uint32_t count = 0;
+
+    if (report->map != NULL) {
+        count = ring_map_standins(report->map, report->call->key.slot, numbers,
+                                  RING_OWNERS_MAX);
+    }
+    reply_bulk_str(report->reply, "standins");
+    put_numbers(report->reply, numbers, count);
+}
+
+static struct summary_set
+set_of(const struct report *report)
+{
+    if (report->ring == NULL || atomic_load(&report->replica->is_alone))
+        return (struct summary_set){.is_settled = true};
+    return summary_of_slot(report->ring->sets, report->call->key.slot);
+}
+
+/* Owners of the slot that may lack what was written to it here. */
+static void
+put_dirty_targets(struct report *report)
+{
+    struct summary_set set = set_of(report);
+
+    reply_bulk_str(report->reply, "dirty");
+    put_numbers(report->reply, set.dirty, set.dirty_count);
+}
+
+enum { SLOT_PAIRS = 11 };
+
+static void
+put_slot(struct report *report)
+{
+    uint32_t slot = report->call->key.slot, primary = RING_NOBODY;
+    const struct ring_list *list = list_of(report);
+    struct summary_set set = set_of(report);
+    struct store *store = report->call->store;
+    struct stamp repaired;
+    uint32_t entries;
+
+    if (list != NULL) primary = ring_primary(report->ring, slot);
+    store_lock(store, slot);
+    repaired = store_repaired(store, slot);
+    entries = store_slot_entries(store, slot);
+    store_unlock(store, slot);
+    reply_map(report->reply, SLOT_PAIRS);
+    put_int(report, "slot", slot);
+    put_owners(report);
+    put_standins(report);
+    put_int(report, "pending", list != NULL ? list->pending : RING_NOBODY);
+    put_int(report, "primary", primary);
+    reply_bulk_str(report->reply, "tenure");
+    reply_map(report->reply, 3);
+    put_bits(report, "stamp", set.tenure);
+    put_int(report, "holder", set.holder);
+    put_text(report, "state",
+             set.has_committed  ? "held"
+             : set.holds_tenure ? "open"
+                                : "none");
+    put_bool(report, "settled", set.is_settled);
+    put_dirty_targets(report);
+    put_int(report, "entries", entries);
+    put_bits(report, "repaired_through", repaired.bits);
+}
+
+/* ---- hints, repair ---- */
+
+/* Write the peers that have hints waiting, or else those with dirty slots. */
+static void
+put_peers(struct report *report, bool is_hints)
+{
+    size_t place = reply_defer(report->reply);
+    uint32_t number, count = 0;
+
+    for (number = 1; report->ring != NULL && number < RING_NUMBERS; number++) {
+        struct summary_peer peer = summary_of_peer(report->ring->sets, number);
+        uint64_t amount = is_hints ? peer.hints : peer.dirty_slots;
+
+        if (amount == 0) continue;
+        reply_map(report->reply, 2);
+        put_int(report, "number", number);
+        put_int(report, is_hints ? "count" : "slots", amount);
+        count++;
+    }
+    reply_set_array(report->reply, place, count);
+}
+
+static void
+put_hints(struct report *report)
+{
+    int64_t oldest_ms = report->totals.oldest_hint_ms;
+
+    reply_map(report->reply, 6);
+    put_int(report, "total", report->status->hint_count);
+    put_int(report, "bytes", report->status->hint_bytes);
+    put_int(report, "max_bytes",
+            report->replica != NULL ? load_64(&report->replica->hints_max_bytes)
+                                    : 0);
+    put_bits(report, "oldest",
+             oldest_ms != 0 ? stamp_next(STAMP_NEVER, oldest_ms, 0).bits : 0);
+    put_int(report, "oldest_ms", (uint64_t)oldest_ms);
+    reply_bulk_str(report->reply, "targets");
+    put_peers(report, true);
+}
+
+static uint64_t
+repaired_keys(const struct sets_status *status)
+{
+    return status->repair.keys_received + status->repair.keys_removed;
+}
+
+static void
+put_repair(struct report *report)
+{
+    /* Of mechanisms that earlier releases had. */
+    static const char *const retired[] = {"read_repairs", "short_tenures",
+                                          "short_settles", "tenures_lost",
+                                          "stale_writes"};
+    const struct sets_status *status = report->status;
+    int64_t ago_ms = report->call->env->now_ms - status->last_round_ms;
+    struct store_ring_stats stats;
+    uint32_t i;
+
+    store_ring_stats(report->call->store, &stats);
+    reply_map(report->reply, 14 + ARRAY_LEN(retired));
+    put_bool(report, "comparing", report->totals.is_repairing);
+    put_int(report, "rounds", status->rounds);
+    admin_pair_int(report->reply, "last_round_ago_ms",
+                   status->rounds == 0 ? -1 : (ago_ms > 0 ? ago_ms : 0));
+    put_int(report, "slots_differing", status->repair.slots_differing);
+    put_int(report, "keys_sent", status->repair.keys_sent);
+    put_int(report, "keys_received", status->repair.keys_received);
+    put_int(report, "bytes_sent", status->sent_bytes);
+    put_int(report, "waiting_settle", status->unsettled);
+    put_int(report, "waiting_tenure", report->totals.leaderless);
+    put_int(report, "repaired_keys", repaired_keys(status));
+    put_int(report, "repair_bytes", status->sent_bytes);
+    put_int(report, "tenures_taken", status->elections);
+    for (i = 0; i < ARRAY_LEN(retired); i++)
+        put_int(report, retired[i], 0);
+    put_int(report, "conflicts", stats.conflicts);
+    reply_bulk_str(report->reply, "dirty");
+    put_peers(report, false);
+}
+
+/* ---- the verdict's inputs ---- */
+
+static const char *
+standing(struct report *report, uint32_t *majority)
+{
+    enum member_standing standing;
+
+    *majority = 1;
+    if (report->ring == NULL) return "alone";
+    lock_take(&report->ring->lock);
+    standing = members_standing(report->ring->members);
+    *majority = members_majority(report->ring->members);
+    lock_drop(&report->ring->lock);
+    return standings[standing];
+}
+
+static void
+put_status(struct report *report)
+{
+    struct figures figures = own_figures(report);
+    uint32_t majority;
+    const char *state = standing(report, &majority);
+
+    const struct cmd_env *env = report->call->env;
+    const char *refuses = cmd_refuses_writes(env);
+    struct buf policy = {0};
+
+    if (report->ring == NULL) report->least = report->most = 1;
+    reply_map(report->reply, FACT_PAIRS + 19 + DATACENTERS_PAIRS);
+    put_facts(report);
+    put_bool(report, "enabled", report->ring != NULL);
+    put_text(report, "standing", state);
+    put_bool(report, "loading",
+             atomic_load_explicit(&report->call->env->shared->is_loading,
+                                  memory_order_relaxed));
+    put_int(report, "number", report->self);
+    put_int(report, "members", member_count(report));
+    put_int(report, "majority", majority);
+    put_int(report, "copies_wanted",
+            report->map != NULL ? ring_map_copies(report->map) : 1);
+    put_int(report, "copies_least", report->least);
+    put_int(report, "copies_most", report->most);
+    put_int(report, "pending", report->pending_slots);
+    put_int(report, "unsettled", figures.unsettled);
+    put_int(report, "dirty_slots", figures.dirty);
+    put_int(report, "hints", figures.hints);
+    put_int(report, "max_memory_bytes",
+            (uint64_t)settings_int(env->shared->settings, SETTING_MAXMEMORY));
+    settings_show(env->shared->settings, SETTING_MAXMEMORY_POLICY, &policy);
+    reply_bulk_str(report->reply, "maxmemory_policy");
+    reply_bulk(report->reply, buf_bytes(&policy));
+    buf_deinit(&policy);
+    put_text(report, "refuses_writes", refuses != NULL ? refuses : "");
+    reply_bulk_str(report->reply, "nodes");
+    put_nodes(report);
+    put_int(report, "partial_slots", partial_slots(report));
+    datacenters_status(report->ring, report->reply);
+    reply_bulk_str(report->reply, "findings");
+    findings_reply(report->ring, refuses, report->reply);
+}
+
+/* ---- INFO ---- */
+
+static void
+line(struct report *report, const char *name, uint64_t value)
+{
+    buf_must_printf(&report->call->env->scratch, "%s:%llu\r\n", name,
+                    (unsigned long long)value);
+}
+
+static void
+info_members(struct report *report)
+{
+    uint32_t counts[MEMBER_REMOVED + 1] = {0}, joining = 0, i;
+    uint32_t probation = 0;
+    struct member_view view;
+
+    if (report->ring == NULL) {
+        counts[MEMBER_UP] = 1;
+    } else {
+        lock_take(&report->ring->lock);
+        for (i = 0; members_at(report->ring->members, i, &view); i++) {
+            counts[view.health]++;
+            if (view.health == MEMBER_REMOVED) continue;
+            if (view.facts->phase == MEMBER_JOINING) joining++;
+            if (view.facts->is_on_probation) probation++;
+        }
+        lock_drop(&report->ring->lock);
+    }
+    line(report, "ring_nodes_up", counts[MEMBER_UP]);
+    line(report, "ring_nodes_suspect", counts[MEMBER_SUSPECT]);
+    line(report, "ring_nodes_down", counts[MEMBER_DOWN]);
+    line(report, "ring_nodes_joining", joining);
+    line(report, "ring_nodes_on_probation", probation);
+}
+
+static void
+info_gossip(struct report *report)
+{
+    struct member_stats stats = {0};
+
+    if (report->ring != NULL) {
+        lock_take(&report->ring->lock);
+        members_stats(report->ring->members, &stats);
+        lock_drop(&report->ring->lock);
+    }
+    line(report, "gossip_frames_sent", stats.frames_sent);
+    line(report, "gossip_bytes_sent", stats.bytes_sent);
+    line(report, "gossip_bad_frames", stats.bad_frames);
+    line(report, "gossip_suspicions", stats.suspicions);
+    line(report, "gossip_downs", stats.downs);
+    line(report, "gossip_refutations", stats.refutations);
+    line(report, "bus_refusals",
+         report->ring != NULL ? load_64(&report->ring->refusals) : 0);
+    line(report, "bus_links_lost",
+         report->ring != NULL ? load_64(&report->ring->links_lost) : 0);
+}
+
+/* Sums over the workers' coordinators. */
+static void
+info_coord(struct report *report)
+{
+    static const struct {
+        const char *name;
+        size_t at;
+    } rows[] = {
+        {"coordinator_local", offsetof(struct coord_stats, ops_local)},
+        {"coordinator_remote", offsetof(struct coord_stats, ops_remote)},
+        {"coordinator_throttled", offsetof(struct coord_stats, throttled)},
+        {"coordinator_served", offsetof(struct coord_stats, ops_served)},
+        {"quorum_failures", offsetof(struct coord_stats, noquorum)},
+        {"uncertain_writes", offsetof(struct coord_stats, uncertain)},
+        {"retries", offsetof(struct coord_stats, retries)},
+        {"exec_spanning", offsetof(struct coord_stats, exec_spanning)},
+        {"cross_transactions",
+         offsetof(struct coord_stats, cross_transactions)},
+        {"transaction_restarts",
+         offsetof(struct coord_stats, transaction_restarts)},
+        {"hedged_reads", offsetof(struct coord_stats, hedged_reads)},
+    };
+    uint32_t i, worker;
+
+    for (i = 0; i < ARRAY_LEN(rows); i++) {
+        uint64_t sum = 0;
+
+        for (worker = 0; worker < report->node->worker_count; worker++) {
+            struct coord *coord = report->node->workers[worker].coord;
+
+            if (coord == NULL) continue;
+            sum += load_64((
+                const _Atomic uint64_t *)(const void *)((const char *)
+                                                            coord_stats(coord) +
+                                                        rows[i].at));
+        }
+        line(report, rows[i].name, sum);
+    }
+}
+
+static void
+info_sets(struct report *report)
+{
+    /* Of mechanisms that earlier releases had. */
+    static const char *const retired[] = {"fetches",      "read_repairs",
+                                          "loans",        "hedged_wins",
+                                          "stale_writes", "short_tenures"};
+    const struct sets_status *status = report->status;
+    uint32_t i;
+
+    line(report, "replica_sets", status->count);
+    line(report, "replica_sets_led", status->led);
+    line(report, "replica_set_elections", status->elections);
+    line(report, "replica_set_repairs", status->repairs);
+    line(report, "replica_set_backlog_bytes", status->backlog_bytes);
+    line(report, "copies_sent", report->totals.entries_sent);
+    line(report, "copies_taken", report->totals.entries_applied);
+    line(report, "standin_writes", status->standin_writes);
+    line(report, "hints_sent", status->hints_sent);
+    line(report, "hints_taken", status->hints_taken);
+    line(report, "hints_delivered", status->hints_delivered);
+    line(report, "hints_pending_count", status->hint_count);
+    line(report, "hints_pending_bytes", status->hint_bytes);
+    line(report, "repair_keys", repaired_keys(status));
+    line(report, "repair_bytes", status->sent_bytes);
+    line(report, "repair_record_bytes", status->sent_bytes);
+    for (i = 0; i < ARRAY_LEN(retired); i++)
+        line(report, retired[i], 0);
+}
+
+static void
+info_replica(struct report *report)
+{
+    const struct replica *replica = report->replica;
+    struct figures figures = own_figures(report);
+    uint32_t slots = store_slot_count(report->call->store);
+    struct store_ring_stats stats;
+
+    store_ring_stats(report->call->store, &stats);
+    line(report, "ring_owned",
+         report->ring == NULL     ? slots
+         : report->shares != NULL ? report->shares[report->self].owned
+                                  : 0);
+    line(report, "ring_pending", report->pending_slots);
+    line(report, "ring_unsettled", figures.unsettled);
+    line(report, "ring_partial_slots", partial_slots(report));
+    line(report, "ring_dirty_slots", figures.dirty);
+    line(report, "replication_n", copies(report));
+    line(report, "replication_r",
+         replica != NULL ? load_32(&replica->read_quorum) : 1);
+    line(report, "replication_w",
+         replica != NULL ? load_32(&replica->write_quorum) : 1);
+    line(report, "conflicts", stats.conflicts);
+    line(report, "siblings_lost", stats.siblings_lost);
+    line(report, "conditional_writes_safe",
+         replica != NULL && atomic_load(&replica->is_conditional_safe));
+}
+
+static void
+put_info(struct report *report)
+{
+    buf_must_printf(&report->call->env->scratch, "ring_name:%s\r\n",
+                    ring_name(report));
+    line(report, "ring_enabled", report->ring != NULL);
+    info_members(report);
+    info_gossip(report);
+    info_replica(report);
+    info_sets(report);
+    datacenters_info(report->ring, &report->call->env->scratch);
+    info_coord(report);
+    timing_info(inside_worker(report->call), &report->call->env->scratch);
+}
+
+void
+report_ring(struct cmd_call *call, enum cmd_ring_report what)
+{
+    struct report report;
+
+    report_init(&report, call);
+    switch (what) {
+    case CMD_RING_NODES:
+        count_shares(&report);
+        put_nodes(&report);
+        break;
+    case CMD_RING_MAP: put_map(&report); break;
+    case CMD_RING_SLOT: put_slot(&report); break;
+    case CMD_RING_OWNERS:
+        put_owners(&report);
+        put_dirty_targets(&report);
+        break;
+    case CMD_RING_HINTS: put_hints(&report); break;
+    case CMD_RING_REPAIR: put_repair(&report); break;
+    case CMD_RING_STATUS:
+        count_shares(&report);
+        put_status(&report);
+        break;
+    case CMD_RING_INFO:
+        count_shares(&report);
+        put_info(&report);
+        break;
+    }
+    mem_free(report.shares);
+}

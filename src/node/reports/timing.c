@@ -1,0 +1,90 @@
+#include "node/reports/timing.h"
+
+#include "coord/coord.h"
+#include "node/inside.h"
+#include "sets/sets.h"
+#include "store/replicate.h"
+
+#include <inttypes.h>
+
+/* coordinator_latency_read:le_32=0,le_64=5,...,calls=9,usec=700. The buckets
+ * are cumulative, and their bounds are in microseconds. */
+static void
+put_latency(const struct node *node, bool is_write, struct buf *out)
+{
+    uint64_t counts[COORD_BUCKETS] = {0}, calls = 0, total_us = 0;
+    uint32_t worker, i;
+
+    for (worker = 0; worker < node->worker_count; worker++) {
+        const struct coord *coord = node->workers[worker].coord;
+        const struct coord_latency *latency;
+
+        if (coord == NULL) continue;
+        latency = &coord_stats(coord)->latency[is_write];
+        total_us += metric_get(&latency->total_us);
+        for (i = 0; i < COORD_BUCKETS; i++)
+            counts[i] += metric_get(&latency->counts[i]);
+    }
+    buf_must_printf(out,
+                    "coordinator_latency_%s:", is_write ? "write" : "read");
+    for (i = 0; i < COORD_BUCKETS; i++) {
+        calls += counts[i];
+        if (i + 1 == COORD_BUCKETS) break;
+        buf_must_printf(out, "le_%" PRIu64 "=%" PRIu64 ",",
+                        (uint64_t)COORD_FIRST_BUCKET_US << i, calls);
+    }
+    buf_must_printf(out, "calls=%" PRIu64 ",usec=%" PRIu64 "\r\n", calls,
+                    total_us);
+}
+
+/* The estimate includes the shortest network delay. */
+static uint64_t
+largest_skew_ms(const struct bus *bus)
+{
+    uint64_t largest = 0;
+    uint32_t i;
+
+    for (i = 0; bus != NULL && i < bus->peer_count; i++) {
+        const struct bus_link *dialled = bus->peers[i]->dial.link;
+        int64_t skew_ms;
+
+        if (!bus_is_open(dialled) || !dialled->link.has_skew) continue;
+        skew_ms = dialled->link.skew_ms;
+        largest =
+            max_u64(largest, (uint64_t)(skew_ms < 0 ? -skew_ms : skew_ms));
+    }
+    return largest;
+}
+
+void
+timing_confirm_time(struct worker *worker, int64_t elapsed_ms)
+{
+    const struct bus *bus = worker->bus;
+    struct ring *ring = worker->node->ring;
+    int64_t latest_ms = 0;
+
+    if (!ring->is_joined) return;
+    for (uint32_t i = 0; i < bus->peer_count; i++) {
+        const struct bus_link *dialled = bus->peers[i]->dial.link;
+
+        if (bus_is_open(dialled) && dialled->link.peer_wall_ms > latest_ms)
+            latest_ms = dialled->link.peer_wall_ms;
+    }
+    if (bus->peer_count == 0) latest_ms = worker->env->wall_ms;
+    if (latest_ms == 0 && ring->confirmed_ms > 0)
+        latest_ms = ring->confirmed_ms + elapsed_ms;
+    ring->confirmed_ms = latest_ms;
+    if (bus->peer_count > 0 &&
+        sets_status(ring->sets)->confirmed_ms < latest_ms)
+        latest_ms = sets_status(ring->sets)->confirmed_ms;
+    store_confirm_time(worker->node->shared.store, latest_ms);
+}
+
+void
+timing_info(const struct worker *worker, struct buf *out)
+{
+    put_latency(worker->node, false, out);
+    put_latency(worker->node, true, out);
+    buf_must_printf(out, "clock_skew_ms_max:%" PRIu64 "\r\n",
+                    largest_skew_ms(worker->bus));
+}

@@ -22,7 +22,7 @@
 #include "coord/forward.h"
 #include "coord/op_outbox.h"
 #include "coord/ordered/client_order.h"
-#include "coord/ordered/turn.h"
+#include "coord/ordered/waiting.h"
 #include "coord/quorum.h"
 #include "coord/route.h"
 #include "resp/reply_limit.h"
@@ -309,7 +309,7 @@ run_transaction(void *argument)
         if (give_up_ms == INT64_MAX)
             give_up_ms = coord_now(coord) + coord->timeout_ms;
         if (coord_now(coord) >= give_up_ms &&
-            !(coord_has_bus(coord) && set_turn_is_disturbed(coord, cross->op)))
+            !(coord_has_bus(coord) && waiting_is_disturbed(coord, cross->op)))
             return;
         cross_sleep(cross, RETRY_MS);
     }

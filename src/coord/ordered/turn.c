@@ -91,19 +91,13 @@ set_turn_is_due(const struct coord *coord)
            sets_status(ordered->sets)->progress != ordered->progress;
 }
 
-bool
-set_turn_is_disturbed(const struct coord *coord, const struct op *op)
-{
-    return coord_now(coord) < waiting_disturbed_until_ms(coord, op);
-}
-
 /* A responsive peer answers by its own deadline. */
 bool
 set_turn_extends(struct coord *coord, struct op *op)
 {
     bool is_at_peer = op->step == STEP_FORWARDED && is_peer_usable(coord, op);
 
-    if (!is_at_peer && !set_turn_is_disturbed(coord, op)) return false;
+    if (!is_at_peer && !waiting_is_disturbed(coord, op)) return false;
     op_extend_now(coord, op, 0);
     if (!is_at_peer)
         op->asker.deadline_ms = waiting_disturbed_until_ms(coord, op);

@@ -8,9 +8,6 @@
 
 /* Call it once in each turn, before the timers. */
 void set_turn_run(struct coord *coord);
-/* Return true if a failure or a handover is less than a timeout ago, so that
- * a missing primary does not yet mean a missing quorum. */
-bool set_turn_is_disturbed(const struct coord *coord, const struct op *op);
 /* The op's deadline has passed. Return true if it has been given more time,
  * because it was not waiting for a missing quorum. */
 bool set_turn_extends(struct coord *coord, struct op *op);

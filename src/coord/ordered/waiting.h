@@ -30,6 +30,12 @@ WARN_UNUSED struct outcome waiting_go_on(struct coord *coord, struct op *op);
 int64_t waiting_disturbed_until_ms(const struct coord *coord,
                                    const struct op *op);
 
+static inline bool
+waiting_is_disturbed(const struct coord *coord, const struct op *op)
+{
+    return coord_now(coord) < waiting_disturbed_until_ms(coord, op);
+}
+
 /* A set can split between a command's routing and its execution. */
 static inline bool
 waiting_has_all_slots(const struct op *op, const struct local_set *local)

@@ -256,7 +256,6 @@ pump_run(struct pump *pump, uint32_t place, uint32_t seeds, const char *secret)
                    place);
     member->facts.weight = 1;
     member->facts.workers = PUMP_WORKERS;
-    member->is_ordered = true;
     member->vnodes = 8;
     member->slot_count = PUMP_SLOTS;
     member->replicas.count = pump->replicas;

@@ -348,3 +348,22 @@ CASE(ring_lean, values_follow_their_first_owners)
     has_keys(sim, 0, KEYS, "v");
     sim_free(sim);
 }
+
+/* A change of owners waits for such slots, so no old holder leaves early. */
+CASE(ring_lean, a_slot_is_unsettled_while_its_holder_lacks_a_value)
+{
+    struct sim *sim = thin_ring(&STRICT, 3, 1212);
+
+    cut_off(sim, 2);
+    (void)sim_run_for(sim, 8000);
+    cr_assert(eq(u32, sim_replica(sim, 0)->unsettled, 0));
+    SAYS(sim, 0, "KULA.PREFIX DEL key", "+OK\r\n");
+    (void)sim_run_for(sim, THINNED_MS);
+    cr_assert(sim_replica(sim, 0)->unsettled > 0);
+    sim_heal(sim);
+    (void)sim_run_for(sim, THINNED_MS);
+    is_equal(sim, 3);
+    cr_assert(eq(u64, stubs_on(sim, 3), 0));
+    has_keys(sim, 0, KEYS, "v");
+    sim_free(sim);
+}

@@ -154,14 +154,20 @@ join_cell(struct local_set *local, const struct cell *cell, struct stamp since,
     struct store *store = sets->config.store;
     uint32_t slot = cell->key.slot;
     bool is_floor = cell->record.kind == RECORD_FLOOR, is_joined;
+    bool has_changed;
     uint64_t digest, tombstones;
 
     store_lock(store, slot);
     digest = store_digest(store, slot);
     tombstones = store_tombstone_digest(store, slot);
     is_joined = cell_join(store, cell, since, sets->time.wall_ms);
-    if (entry != NULL && (digest != store_digest(store, slot) ||
-                          tombstones != store_tombstone_digest(store, slot))) {
+    has_changed = digest != store_digest(store, slot) ||
+                  tombstones != store_tombstone_digest(store, slot);
+    /* Clients that track the key may not have heard of the write itself. */
+    if (has_changed)
+        store_report_loss(store, is_floor ? LOSS_FLOOR_REPAIRED : LOSS_REPAIRED,
+                          &cell->key);
+    if (entry != NULL && has_changed) {
         if (is_floor) {
             record_write(entry, &cell->record);
         } else if (!changes_put_key(entry, store, slot, cell->key.hash)) {

@@ -6,7 +6,7 @@ import threading
 import pytest
 import redis
 
-from harness import TIMEOUT, wait_for
+from harness import TIMEOUT, pairs, wait_for
 
 INVALIDATE = "__redis__:invalidate"
 
@@ -133,6 +133,25 @@ def test_subscriptions_survive_a_partition(start_ring):
     wait_for(lambda: ring[4].call("PUBSUB NUMSUB", "news") == [("news", 1)])
     assert ring[4].call("PUBLISH", "news", "healed") == 1
     assert receive(listener)["data"] == "healed"
+
+
+@pytest.mark.full
+def test_a_write_from_a_partition_invalidates_when_it_merges(start_ring):
+    """A client can read the old value between the healing and the merge."""
+    ring = start_ring(5, relay=True)
+    _, listener = tracked_client(ring[0], ring[0], "BCAST")
+    ring.partition(ring[3:])
+    for node in ring[3:]:
+        wait_for(lambda: node.info("stats")["pubsub_feeds_lost"] >= 1)
+    names = {f"key{i}" for i in range(50)}
+    for name in names:
+        wait_for(lambda: ring[4].call("SET", name, "new"))
+    merging = {name for name in names if len(
+        pairs(ring[0].call("KULA.RING", "KEY", name))["reachable"]) >= 2}
+    assert merging
+    ring.heal()
+    while merging:
+        merging -= set(receive(listener)["data"] or [])
 
 
 @pytest.mark.full

@@ -167,7 +167,8 @@ def test_scripts_on_five_nodes(start_ring, background):
         running = background(ring[0].call, *command, 1, accounts[0])
         wait_until_busy(ring)
         assert all(node.call("PING") for node in ring)
-        assert ring[3].call(kind, "KILL") == "OK"
+        # After a second, the script starts again as a transaction.
+        assert wait_for(lambda: ring[3].call(kind, "KILL")) == "OK"
         with pytest.raises(redis.ResponseError, match="killed by user"):
             running.result()
         assert clients[1].get(accounts[0]) == "99"

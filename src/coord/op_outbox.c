@@ -140,7 +140,7 @@ has_invalidation(const struct op *op)
 }
 
 void
-op_outbox_turn(struct coord *coord)
+op_outbox_note_tracking(struct coord *coord)
 {
     bool is_tracking = (notify_listening(coord->env) & HUB_TRACKING) != 0;
     bool has_begun = is_tracking && !coord->is_tracking;
@@ -153,8 +153,14 @@ op_outbox_turn(struct coord *coord)
                            !has_invalidation(op);
         coord->has_untracked |= op->is_untracked;
     }
+}
+
+void
+op_outbox_turn(struct coord *coord)
+{
+    op_outbox_note_tracking(coord);
     if (LIKELY(!coord->has_untracked)) return;
-    for (op = coord->oldest; op != NULL; op = op->newer) {
+    for (const struct op *op = coord->oldest; op != NULL; op = op->newer) {
         if (op->is_untracked && op->step != STEP_DONE) return;
     }
     coord->has_untracked = false;

@@ -18,6 +18,9 @@
 void op_outbox_add(struct op *op, struct bytes items);
 /* The execution does not count. Only its invalidations are kept. */
 void op_outbox_void(struct op *op);
+/* If tracking has just begun, mark the open writes as having run before. Call
+ * before a write executes, or it would be marked too. */
+void op_outbox_note_tracking(struct coord *coord);
 /* Make tracking clients flush when the op ends, whatever its result. */
 void op_outbox_flush(struct op *op);
 /* The op ends. Call it before the reply is passed on. */

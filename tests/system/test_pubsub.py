@@ -122,6 +122,22 @@ def test_five_nodes_act_as_one_server(start_ring):
     assert receive(survivor)["data"] == "back"
 
 
+def test_a_write_that_changes_nothing_invalidates_nothing(start_ring):
+    """It is the first thing that a worker does after tracking has begun."""
+    ring = start_ring(3, "--node-timeout-ms", 60000)
+    for node in 5 * list(ring):
+        client, listener = tracked_client(node, node)
+        client.eval("return redis.call('GET', KEYS[1])", 1, "key")
+        client.set("key", 1)
+        data = receive(listener)["data"]
+        assert data == ["key"] or any(
+            each.info("stats")["pubsub_feeds_lost"] for each in ring)
+        client.execute_command("CLIENT TRACKING OFF")
+        listener.close()
+        for other in ring:
+            other.call("GET", "key")
+
+
 @pytest.mark.full
 def test_subscriptions_survive_a_partition(start_ring):
     ring = start_ring(5, relay=True)

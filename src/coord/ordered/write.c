@@ -7,6 +7,7 @@
 
 #include "coord/coord_link.h"
 #include "coord/execute.h"
+#include "coord/op_outbox.h"
 #include "coord/ordered/changes.h"
 #include "coord/ordered/early_reply.h"
 #include "coord/ordered/flush.h"
@@ -266,6 +267,7 @@ set_write_run(struct coord *coord, struct cmd_call *call)
     struct outcome outcome;
     bool is_refused = !write_changes_admit(call);
 
+    op_outbox_note_tracking(coord);
     coord->exec.quorum = quorum_of_call(coord, call);
     coord->ordered.reply_start = start;
     waiting_lock(coord);

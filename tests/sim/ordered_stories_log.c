@@ -312,6 +312,8 @@ CASE(ordered_log, anti_entropy_repairs_the_copy_that_is_outvoted)
     SAYS(sim, primary, "MSET a 1 b 2", "+OK\r\n");
     cr_assert(take_diverged() == 0);
     cr_assert(status_at(follower)->rounds > rounds);
+    for (uint32_t i = 0; i < world.nodes; i++)
+        cr_assert(status_at(i)->repair.slots_differing == 0);
     remove_unnoticed(follower, "a");
     cr_assert(take_diverged() == 1);
     cr_assert(status_at(primary)->repair.keys_sent == 1);

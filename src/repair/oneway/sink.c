@@ -29,6 +29,7 @@ struct repair_sink {
     struct buf queues[ASK_KINDS]; /* stacks of struct hash_range */
     struct task asked[WINDOW];    /* a ring */
     uint32_t first, count;
+    uint32_t counted; /* the last differing slot, plus 1 */
     struct staging staging;
     struct buf piece;
     struct store_entry entries[LISTING_ENTRIES];
@@ -144,7 +145,6 @@ compare_digests(struct repair_sink *sink, const struct task *task,
     for (uint32_t i = 0; i < count; i++) {
         if (wire_u64(piece) == own[i]) continue;
         sink->has_differed = true;
-        sink->scope.counts->slots_differing += task->kind == ASK_SLOTS;
         push(sink, task->kind + 1,
              (struct hash_range){task->range.index + i * width, 0, UINT64_MAX});
     }
@@ -177,6 +177,14 @@ check_pairs(struct wire_reader pairs, struct hash_range range, uint64_t *last)
     return true;
 }
 
+/* A slot counts only if its keys differ, not for its horizons. */
+static void
+count_slot(struct repair_sink *sink, uint32_t slot)
+{
+    sink->scope.counts->slots_differing += sink->counted != slot + 1;
+    sink->counted = slot + 1;
+}
+
 static bool
 compare_ranges(struct repair_sink *sink, const struct task *task,
                struct wire_reader *piece)
@@ -201,8 +209,10 @@ compare_ranges(struct repair_sink *sink, const struct task *task,
         while (at < count && sink->entries[at].hash <= part.last)
             at++;
         if (wire_u64(piece) !=
-            scope_entries_digest(sink->entries + start, at - start))
+            scope_entries_digest(sink->entries + start, at - start)) {
             push(sink, task->kind + 1, part);
+            if (task->kind == ASK_SPAN) count_slot(sink, slot);
+        }
         part.first = part.last + 1;
     } while (part.last < covered.last);
     return true;

@@ -109,7 +109,8 @@ store_heat(struct store *store, const struct store_key *key)
     struct found found = lookup_key(store, key);
 
     if (found.place.bucket == NULL) return 0;
-    if (heat_of(found.place) > HEAT_TOP) return 0; /* none, or away */
+    if (heat_of(found.place) > HEAT_TOP) return 0;   /* none, or away */
+    if (heat_of(found.place) == HEAT_AGED) return 0; /* older, but unread */
     return heat_of(found.place) * 255 / HEAT_TOP;
 }
 

@@ -5,7 +5,7 @@ import threading
 import pytest
 import redis
 
-from harness import wait_for
+from harness import pairs, wait_for
 
 
 def calls(node):
@@ -113,3 +113,12 @@ def test_changes_count_from_the_last_save(start_node):
     assert changes() == 1
     node.restart()
     assert changes() == 0
+
+
+@pytest.mark.full
+def test_an_unread_key_has_no_frequency_as_it_ages(start_node):
+    client = start_node("--maxmemory-policy", "allkeys-lfu").client()
+    client.set("key", "x" * 5000)
+    wait_for(lambda: 0 < pairs(client.execute_command(
+        "KULA.PREFIXMEMORY"))["bytes"] < 5000, "its compression")
+    assert client.object("FREQ", "key") == 0

@@ -1,6 +1,6 @@
 /*
  * Table rows of the commands that manage the ring. They need state from the
- * layers above, so node/control.c runs them through cmd_host.control.
+ * layers above, so node/admin/control.c runs them through cmd_host.control.
  */
 #include "command/admin.h"
 

@@ -1,10 +1,10 @@
 /*
  * peer_query.h - put a question to every reachable node of the ring.
  *
- * A handler passes a query to cmd_host; node/queries.c carries it out. Each
- * node answers by the topic, and each answer adds a number to the query's sum.
- * A query ends when all have answered, or after quorum-timeout-ms. Questions
- * and answers can be lost.
+ * A handler passes a query to cmd_host; node/messages/queries.c carries it out.
+ * Each node answers by the topic, and each answer adds a number to the query's
+ * sum. A query ends when all have answered, or after quorum-timeout-ms.
+ * Questions and answers can be lost.
  */
 #ifndef COMMAND_PEER_QUERY_H
 #define COMMAND_PEER_QUERY_H
@@ -23,7 +23,7 @@ enum peer_topic {
     TOPIC_SCRIPT_KILL = 6,
     TOPIC_PIN_CHECK = 20, /* node/pinned.h */
     TOPIC_PIN_SET = 21,
-    TOPIC_REPORTS = 40, /* node/observe.h */
+    TOPIC_REPORTS = 40, /* node/reports/observe.h */
 };
 
 /* The bytes are copied. */

@@ -20,14 +20,4 @@ struct key_use {
 /* Describe key number `at` of a call whose keys are located. */
 struct key_use span_key_use(const struct cmd_call *call, uint32_t at);
 
-/* Return true if the command may take something out of one key and put it into
- * another. A crash could then lose it, unless the keys have one owner list or
- * the target is committed first. */
-static inline bool
-span_may_move(const struct cmd_spec *spec)
-{
-    return spec->span == CMD_SPAN_RENAME || spec->span == CMD_SPAN_MOVE ||
-           (spec->flags & CMD_ANY_KEYS);
-}
-
 #endif

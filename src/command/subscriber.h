@@ -22,7 +22,7 @@ struct subscriber {
     struct topic_holder topics;
     struct chain in_env;
     struct client *client;
-    /* While a reply waits for other nodes; node/messages.c. */
+    /* While a reply waits for other nodes; node/messages/messages.c. */
     struct chain in_confirming;
     uint64_t ticket;
     /* With CLIENT_TRACKING. */

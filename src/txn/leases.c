@@ -50,15 +50,6 @@ leases_kind(const struct lease *lease)
     return lease->request.kind;
 }
 
-static const struct lease *
-transaction_in(const struct slot_queue *queue)
-{
-    return queue->holder != NULL &&
-                   queue->holder->request.kind == LEASE_TRANSACTION
-               ? queue->holder
-               : NULL;
-}
-
 struct holder
 leases_holder(struct leases *leases, uint32_t slot)
 {
@@ -67,7 +58,7 @@ leases_holder(struct leases *leases, uint32_t slot)
 
     if (!store_is_leased(leases->store, slot)) return holder;
     lock_take(&leases->lock);
-    lease = transaction_in(&leases->queues[slot]);
+    lease = leases->queues[slot].holder;
     if (lease != NULL) {
         holder = (struct holder){lease->request.owner, lease->since_ms,
                                  lease->request.is_script};
@@ -123,7 +114,7 @@ is_its_turn(const struct leases *leases, const struct lease *lease)
         const struct slot_queue *queue = &leases->queues[lease->places[i].slot];
 
         if (lease->request.kind == LEASE_COMMAND
-                ? transaction_in(queue) != NULL
+                ? queue->holder != NULL
                 : queue->holder != NULL || queue->first != &lease->places[i])
             return false;
     }
@@ -137,7 +128,7 @@ mark_ready(const struct leases *leases, const struct slot_queue *queue)
     const struct place_in_queue *place = queue->first;
     uint64_t workers = 0;
 
-    if (place == NULL || transaction_in(queue) != NULL) return 0;
+    if (place == NULL || queue->holder != NULL) return 0;
     do {
         struct lease *lease = place->lease;
 
@@ -180,7 +171,7 @@ leases_enter(struct leases *leases, const struct lease_request *request,
     }
     for (i = 0; i < count; i++) {
         uint32_t slot = lease->places[i].slot;
-        const struct lease *holder = transaction_in(&leases->queues[slot]);
+        const struct lease *holder = leases->queues[slot].holder;
         struct place_in_queue *place = &lease->places[lease->count];
 
         if (slot == last ||
@@ -199,17 +190,15 @@ leases_enter(struct leases *leases, const struct lease_request *request,
 static void
 set_holder(struct leases *leases, struct lease *lease, bool is_holder)
 {
-    bool is_transaction = lease->request.kind == LEASE_TRANSACTION;
     uint32_t i;
 
     for (i = 0; i < lease->count; i++) {
         uint32_t slot = lease->places[i].slot;
 
         leases->queues[slot].holder = is_holder ? lease : NULL;
-        if (is_transaction) store_set_leased(leases->store, slot, is_holder);
+        store_set_leased(leases->store, slot, is_holder);
     }
-    if (is_transaction)
-        atomic_fetch_add(&leases->held, is_holder ? 1 : UINT32_MAX);
+    atomic_fetch_add(&leases->held, is_holder ? 1 : UINT32_MAX);
 }
 
 static void

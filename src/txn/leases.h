@@ -1,13 +1,12 @@
 /*
- * leases.h - slots that a transaction or a loan holds across turns, and the
- * queues of those who wait for them.
+ * leases.h - slots that a transaction holds across turns, and the queues
+ * of those who wait for them.
  *
  * Unlike a slot's mutex, a lease may last for many round trips. There is one
  * table per node. Each lease belongs to one worker, which creates and frees it.
  *
  *     kind          is granted, or ready to run, when none of its slots
  *     transaction   is held, or has an earlier waiter
- *     loan          likewise
  *     command       is held by a transaction; it is never granted
  *
  * A lease gets all its slots at once, and all queues are ordered by one ticket
@@ -21,7 +20,7 @@
 #include "base/lock.h"
 #include "store/store.h"
 
-enum lease_kind { LEASE_TRANSACTION, LEASE_LOAN, LEASE_COMMAND };
+enum lease_kind { LEASE_TRANSACTION, LEASE_COMMAND };
 
 struct lease_request {
     enum lease_kind kind;

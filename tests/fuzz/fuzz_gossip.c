@@ -97,7 +97,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const struct topology_request request = {
         .kind = TOPOLOGY_WEIGHT, .nodes = {2}, .node_count = 1, .weight = 2};
     struct topology_input input = {.now_ms = NOW_MS,
-                                   .node_timeout_ms = TIMEOUT_MS};
+                                   .node_timeout_ms = TIMEOUT_MS,
+                                   .read_quorum = 1,
+                                   .write_quorum = 2};
     struct members *node = start_member(1), *peer = start_member(2);
     struct topology *topology = topology_new(node, &effects);
     char why[TOPOLOGY_TEXT_BYTES];

@@ -457,7 +457,7 @@ recovers_by_removals(struct sim *sim)
     sim_free(sim);
 }
 
-CASE(log_stories, a_full_disk_has_room_again_once_keys_are_removed)
+FULL_CASE(log_stories, a_full_disk_has_room_again_once_keys_are_removed)
 {
     recovers_by_removals(on_disk(&small_disk, 3));
     recovers_by_removals(on_disk(&small_disk, 4));
@@ -477,7 +477,7 @@ CASE(log_stories, a_disk_with_short_segments_has_room_again)
     recovers_by_removals(sim);
 }
 
-CASE(log_stories, a_disk_that_is_slower_than_its_writers_has_room_again)
+FULL_CASE(log_stories, a_disk_that_is_slower_than_its_writers_has_room_again)
 {
     recovers_by_removals(on_disk(&slow_disk, 4));
     recovers_by_removals(on_disk(&slow_disk, 9));
@@ -519,7 +519,7 @@ recovers_from_anything(uint64_t seed)
     sim_free(sim);
 }
 
-CASE(log_stories, a_disk_that_was_full_of_anything_has_room_again)
+FULL_CASE(log_stories, a_disk_that_was_full_of_anything_has_room_again)
 {
     recovers_from_anything(3);
     recovers_from_anything(20);
@@ -696,7 +696,7 @@ CASE(log_stories, a_failed_sync_refuses_writes_and_holds_no_reply)
     survives_a_failed_sync(ring_with_logs(&SLOPPY, 3, 6, &ALWAYS));
 }
 
-CASE(log_stories, much_is_written_anew_after_a_failed_sync)
+FULL_CASE(log_stories, much_is_written_anew_after_a_failed_sync)
 {
     static const struct sim_log large = {.policy = LOG_SYNC_EVERYSEC,
                                          .segment_bytes = 4 << 20,

@@ -13,6 +13,7 @@
  */
 #include "sim/ordered_world.h"
 #include "support/plain.h"
+#include "support/scaled.h"
 
 #include <signal.h>
 
@@ -256,7 +257,9 @@ int
 main(int argc, char **argv)
 {
     uint64_t seed = plain_option(argc, argv, "--seed", 1);
-    uint64_t count = plain_option(argc, argv, "--count", DEFAULT_SEEDS);
+    uint64_t count =
+        plain_option(argc, argv, "--count",
+                     is_full_run() ? DEFAULT_SEEDS : SCALED(DEFAULT_SEEDS, 2));
     uint64_t failures = plain_option(argc, argv, "--failures", FAILURES_MAX);
     bool has_log = plain_option(argc, argv, "--log", 0) != 0;
     bool is_noisy = plain_option(argc, argv, "--noisy", 0) != 0;

@@ -105,7 +105,7 @@ lag_ms(struct sim *sim, uint32_t nodes, const char *name)
     return most_ms;
 }
 
-CASE(datacenters, reads_and_writes_at_home_do_not_cross_the_wan)
+FULL_CASE(datacenters, reads_and_writes_at_home_do_not_cross_the_wan)
 {
     uint32_t nodes, node;
 
@@ -353,7 +353,7 @@ CASE(datacenters, safe_conditional_writes_need_a_majority_of_all_owners)
     sim_free(sim);
 }
 
-CASE(datacenters, primaries_follow_the_home)
+FULL_CASE(datacenters, primaries_follow_the_home)
 {
     static const char *const homes[] = {"dc2", "none", "nowhere", "dc1"};
     static const uint32_t expected[] = {2, 3, 3, 1}; /* a bit per data centre */

@@ -136,32 +136,32 @@ CASE(ring_evict, allkeys_lru_keeps_accepting_writes)
     keeps_accepting(POLICY_ALLKEYS_LRU);
 }
 
-CASE(ring_evict, allkeys_lfu_keeps_accepting_writes)
+FULL_CASE(ring_evict, allkeys_lfu_keeps_accepting_writes)
 {
     keeps_accepting(POLICY_ALLKEYS_LFU);
 }
 
-CASE(ring_evict, allkeys_random_keeps_accepting_writes)
+FULL_CASE(ring_evict, allkeys_random_keeps_accepting_writes)
 {
     keeps_accepting(POLICY_ALLKEYS_RANDOM);
 }
 
-CASE(ring_evict, volatile_lru_keeps_accepting_writes)
+FULL_CASE(ring_evict, volatile_lru_keeps_accepting_writes)
 {
     keeps_accepting(POLICY_VOLATILE_LRU);
 }
 
-CASE(ring_evict, volatile_lfu_keeps_accepting_writes)
+FULL_CASE(ring_evict, volatile_lfu_keeps_accepting_writes)
 {
     keeps_accepting(POLICY_VOLATILE_LFU);
 }
 
-CASE(ring_evict, volatile_random_keeps_accepting_writes)
+FULL_CASE(ring_evict, volatile_random_keeps_accepting_writes)
 {
     keeps_accepting(POLICY_VOLATILE_RANDOM);
 }
 
-CASE(ring_evict, volatile_ttl_keeps_accepting_writes)
+FULL_CASE(ring_evict, volatile_ttl_keeps_accepting_writes)
 {
     keeps_accepting(POLICY_VOLATILE_TTL);
 }
@@ -246,7 +246,7 @@ CASE(ring_evict, a_node_that_leads_none_of_its_keys_accepts_writes)
     finish(&cache);
 }
 
-CASE(ring_evict, eviction_continues_through_a_restart)
+FULL_CASE(ring_evict, eviction_continues_through_a_restart)
 {
     struct cache cache = cache_of(3, POLICY_ALLKEYS_LRU);
 
@@ -276,7 +276,7 @@ CASE(ring_evict, a_ring_full_under_noeviction_recovers_with_a_new_policy)
 }
 
 /* Node 1 is down for the second half, and returns with nothing. */
-CASE(ring_evict, tombstones_of_a_volatile_policy_do_not_fill_the_memory)
+FULL_CASE(ring_evict, tombstones_of_a_volatile_policy_do_not_fill_the_memory)
 {
     struct cache cache = cache_of(3, POLICY_VOLATILE_LRU);
     char prefix[300] = "";

@@ -184,7 +184,7 @@ CASE(ring_evict, a_leave_fails_no_write_under_allkeys_lru)
     changes_without_errors(POLICY_ALLKEYS_LRU, false);
 }
 
-CASE(ring_evict, a_join_fails_no_write_under_allkeys_random)
+FULL_CASE(ring_evict, a_join_fails_no_write_under_allkeys_random)
 {
     changes_without_errors(POLICY_ALLKEYS_RANDOM, true);
 }

@@ -117,7 +117,7 @@ CASE(ring_missed, a_restart_during_a_partition_loses_no_keys)
     keeps_keys(POLICY_ALLKEYS_RANDOM, PARTITION, OTHER_RESTARTED);
 }
 
-CASE(ring_missed, a_restart_from_the_log_loses_no_keys)
+FULL_CASE(ring_missed, a_restart_from_the_log_loses_no_keys)
 {
     keeps_keys(POLICY_ALLKEYS_RANDOM, RESTART, NOTHING);
     keeps_keys(POLICY_ALLKEYS_RANDOM, RESTART, OTHER_CRASHES);
@@ -129,7 +129,7 @@ CASE(ring_missed, one_broken_link_of_a_partition_loses_no_keys)
     keeps_keys(POLICY_ALLKEYS_RANDOM, ONE_LINK, OTHER_CRASHES);
 }
 
-CASE(ring_missed, a_return_under_load_loses_no_keys)
+FULL_CASE(ring_missed, a_return_under_load_loses_no_keys)
 {
     keeps_keys(POLICY_ALLKEYS_RANDOM, PARTITION, LOAD_GOES_ON);
     keeps_keys(POLICY_ALLKEYS_RANDOM, RESTART, LOAD_GOES_ON);

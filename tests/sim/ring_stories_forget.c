@@ -252,7 +252,7 @@ CASE(ring_forget, a_deleted_key_does_not_come_back_by_who_has_restarted)
 }
 
 /* It can't settle before the other is back. */
-CASE(ring_forget, nor_by_who_has_restarted_in_strict_mode)
+FULL_CASE(ring_forget, nor_by_who_has_restarted_in_strict_mode)
 {
     uint64_t seed;
 
@@ -434,7 +434,7 @@ CASE(ring_forget, of_two_owners_none_forgets_the_other)
 }
 
 /* A full cache for half an hour with one node down: 34. */
-CASE(ring_forget, tombstones_stay_within_their_share_while_a_node_is_away)
+FULL_CASE(ring_forget, tombstones_stay_within_their_share_while_a_node_is_away)
 {
     struct sim *sim = ring_of(&STRICT, 3, 306);
     static char line[400];

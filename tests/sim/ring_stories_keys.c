@@ -172,7 +172,8 @@ CASE(ring_keys, keys_that_expire_at_different_moments_leave_nothing_to_repair)
 
 /* ---- deletes ---- */
 
-CASE(ring_keys, a_hint_that_was_cut_off_does_not_bring_back_what_was_deleted)
+FULL_CASE(ring_keys,
+          a_hint_that_was_cut_off_does_not_bring_back_what_was_deleted)
 {
     struct sim *sim = ring_of(&SLOPPY, 5, 105);
     uint32_t owners[3], standins, i;
@@ -229,7 +230,7 @@ CASE(ring_keys, what_one_has_that_is_no_owner_any_more_does_not_come_back)
     sim_free(sim);
 }
 
-CASE(ring_keys, a_repair_that_sat_in_a_sleeper_for_an_hour_changes_nothing)
+FULL_CASE(ring_keys, a_repair_that_sat_in_a_sleeper_for_an_hour_changes_nothing)
 {
     struct sim *sim = ring_of(&STRICT, 3, 107);
     uint32_t a = primary_of(sim, 0, 3, "k"), b = (a + 1) % 3, c = (a + 2) % 3;
@@ -775,7 +776,7 @@ CASE(ring_keys, two_that_keep_asking_for_each_others_slots_both_get_on)
     sim_free(sim);
 }
 
-CASE(ring_keys, what_a_node_that_dies_had_leased_is_written_again)
+FULL_CASE(ring_keys, what_a_node_that_dies_had_leased_is_written_again)
 {
     uint64_t seed;
 

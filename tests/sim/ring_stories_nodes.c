@@ -34,7 +34,7 @@ CASE(ring_nodes, two_that_join_at_once_are_taken_in_one_by_one)
     sim_free(sim);
 }
 
-CASE(ring_nodes, a_newcomer_that_dies_stops_nobody)
+FULL_CASE(ring_nodes, a_newcomer_that_dies_stops_nobody)
 {
     struct sim_ring config = STRICT;
     struct sim *sim;
@@ -133,7 +133,7 @@ CASE(ring_nodes, those_who_join_in_two_halves_get_different_numbers)
     sim_free(sim);
 }
 
-CASE(ring_nodes, two_and_three_apart_for_long_lose_nothing)
+FULL_CASE(ring_nodes, two_and_three_apart_for_long_lose_nothing)
 {
     struct sim_ring config = STRICT;
     struct sim *sim;
@@ -549,7 +549,7 @@ CASE(ring_nodes, a_node_that_dies_again_and_again_is_no_primary)
     sim_free(sim);
 }
 
-CASE(ring_nodes, a_link_that_is_deaf_one_way_is_gone_round)
+FULL_CASE(ring_nodes, a_link_that_is_deaf_one_way_is_gone_round)
 {
     struct sim *sim = ring_of(&STRICT, 3, 208);
     struct crowd crowd;

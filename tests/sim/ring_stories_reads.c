@@ -339,7 +339,7 @@ write_twice_while_they_argue(int64_t cut_ms, int64_t wait_ms, int64_t gap_ms)
     sim_free(sim);
 }
 
-CASE(ring_seen, two_writes_keep_their_order_while_two_nodes_argue)
+FULL_CASE(ring_seen, two_writes_keep_their_order_while_two_nodes_argue)
 {
     int64_t wait_ms, gap_ms;
 
@@ -443,7 +443,7 @@ CASE(ring_seen, a_read_between_two_writes_is_not_read_again_behind_the_second)
     sim_free(sim);
 }
 
-CASE(ring_seen, flushall_of_many_nodes_is_acknowledged)
+FULL_CASE(ring_seen, flushall_of_many_nodes_is_acknowledged)
 {
     struct sim_ring many = {.replicas = 3,
                             .read_quorum = 2,

@@ -206,7 +206,7 @@ CASE(scripts, an_endless_one_in_exec_is_killed_from_another_node)
 }
 
 /* CVE-2026-23631. The ring is also freed while a script is suspended. */
-CASE(functions, a_running_one_outlives_its_library)
+FULL_CASE(functions, a_running_one_outlives_its_library)
 {
     struct sim *sim = ring_with_spares(NODES, NODES, 1);
 

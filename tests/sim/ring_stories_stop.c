@@ -252,7 +252,7 @@ grow_and_shrink(uint64_t seed)
     return failed;
 }
 
-CASE(stop, resizing_fails_no_request)
+FULL_CASE(stop, resizing_fails_no_request)
 {
     never_fails(grow_and_shrink, is_full_run() ? 6 : 3);
 }

@@ -625,7 +625,7 @@ is_balanced(struct sim *sim, uint32_t nodes, double weight)
     }
 }
 
-CASE(topology, slots_follow_the_weights)
+FULL_CASE(topology, slots_follow_the_weights)
 {
     struct sim_ring ring = SLOPPY;
     struct sim *sim;

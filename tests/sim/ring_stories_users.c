@@ -21,7 +21,7 @@ users_at(struct sim *sim, uint32_t node)
     return &node_shared(sim_node(sim, node))->users;
 }
 
-CASE(users, a_node_that_joins_or_returns_is_never_open)
+FULL_CASE(users, a_node_that_joins_or_returns_is_never_open)
 {
     for (uint64_t seed = 1; seed <= 8; seed++) {
         struct sim *sim = ring_with_spares(NODES, 4, seed);

@@ -326,7 +326,7 @@ retries(struct sim *sim)
     return strtoull(at + strlen("retries:"), NULL, 10);
 }
 
-CASE(ring_whole, an_empty_database_is_flushed_at_once_beside_a_full_one)
+FULL_CASE(ring_whole, an_empty_database_is_flushed_at_once_beside_a_full_one)
 {
     struct sim *sim = ring_of(&STRICT, 3, 355);
     uint64_t before;

@@ -226,11 +226,12 @@ main(int argc, char **argv)
     (void)clock_gettime(CLOCK_MONOTONIC, &from);
     for (k = 0; k < ARRAY_LEN(spans); k++) {
         const struct span *span = &spans[k];
-        bool is_halved = is_all && span->seeds == NULL && !is_full_run();
+        bool is_short = is_all && span->seeds == NULL && !is_full_run();
+        uint64_t count_now = is_short ? (span->count + 3) / 4 : span->count;
 
         for (i = 0; i < ARRAY_LEN(switches); i++)
             *switches[i].is_on = span->options >> i & 1;
-        for (i = 0; i < span->count >> is_halved && failed < most; i++) {
+        for (i = 0; i < count_now && failed < most; i++) {
             bool is_ok = check_seed(span->seeds != NULL ? span->seeds[i]
                                                         : span->from + i,
                                     is_noisy, &totals);

@@ -11,6 +11,8 @@
 
 #include "base/memory.h"
 
+#include "support/scaled.h"
+
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <signal.h>
@@ -61,5 +63,15 @@ mbedtls_x509_crt_parse_path(void *chain, const char *path)
         suite##_##name##_body();                                               \
     }                                                                          \
     static void suite##_##name##_body(void)
+
+/* A slow case, which runs only under utils/test --full. */
+#define FULL_CASE(suite, name)                                                 \
+    static void suite##_##name##_in_full(void);                                \
+    CASE(suite, name)                                                          \
+    {                                                                          \
+        if (!is_full_run()) cr_skip_test("needs --full");                      \
+        suite##_##name##_in_full();                                            \
+    }                                                                          \
+    static void suite##_##name##_in_full(void)
 
 #endif

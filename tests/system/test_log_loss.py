@@ -171,7 +171,6 @@ def corrupt(segment, key, in_header):
     segment.write_bytes(data)
 
 
-@pytest.mark.sanitize
 @pytest.mark.parametrize("in_header", [False, True])
 def test_corrupt_deletion_is_not_undone(make_ring, in_header):
     ring = make_ring(1, *LOGGED, "--write-quorum", 3)

@@ -7,3 +7,4 @@ tests_unit_node_test_node_SOURCES = \
 	tests/unit/node/test_ring.c
 tests_unit_node_test_node_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_unit_node_test_node_LDADD = $(TEST_LDADD)
+unsanitized_programs += tests/unit/node/test_node

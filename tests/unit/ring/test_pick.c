@@ -84,7 +84,7 @@ expect_even(struct make *make, uint32_t count, uint32_t racks, uint32_t vnodes,
 
 static const double equal[3] = {1, 1, 1};
 
-CASE(pick, a_ring_that_grows_by_one_stays_even)
+FULL_CASE(pick, a_ring_that_grows_by_one_stays_even)
 {
     uint64_t seed;
 
@@ -96,7 +96,7 @@ CASE(pick, a_ring_that_grows_by_one_stays_even)
     }
 }
 
-CASE(pick, one_copy_and_five_copies_are_even_too)
+FULL_CASE(pick, one_copy_and_five_copies_are_even_too)
 {
     struct make *one = make_new(SLOT_COUNT, 1, 9);
     struct make *five = make_new(SLOT_COUNT, 5, 9);

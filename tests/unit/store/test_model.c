@@ -417,7 +417,7 @@ CASE(model, in_a_ring_it_agrees_when_one_slot_holds_everything)
     run_model(5, true, false, true, NULL);
 }
 
-CASE(model, agrees_when_most_values_are_on_disk)
+FULL_CASE(model, agrees_when_most_values_are_on_disk)
 {
     struct bed bed;
 

@@ -103,10 +103,11 @@ write_moved(const struct cmd_call *call, uint32_t slot, bool is_reload,
     target = *master_of(&shards->table, slot);
     self = shards->table.nodes[0];
     lock_drop(&shards->lock);
-    if (target.number == SHARD_SELF) return false;
     host = host_of(call, &self);
     if (is_reload && cluster_compat_alias(host.text)) {
         target = self;
+    } else if (target.number == SHARD_SELF) {
+        return false;
     } else {
         host = host_of(call, &target);
     }
@@ -120,7 +121,6 @@ cluster_redirects(struct cmd_call *call, char error[CLUSTER_MOVED_ROOM])
 {
     struct shards *shards = call->env->shared->shards;
     uint32_t flags = call->client->flags, slot;
-    enum cluster_compat_action action;
 
     call->client->flags &= ~(uint32_t)CLIENT_ASKING;
     cluster_compat_note(call);
@@ -131,15 +131,17 @@ cluster_redirects(struct cmd_call *call, char error[CLUSTER_MOVED_ROOM])
         call->client->watched_count > 0)
         return false;
     slot = slot_of_call(call);
-    if (slot == NO_SLOT || !shards_has(shards->redirected, slot)) return false;
+    if (slot == NO_SLOT ||
+        !settings_int(call->env->shared->settings, SETTING_CLUSTER_REDIRECTS))
+        return false;
     if ((flags & CLIENT_READONLY) && (call->spec->flags & CMD_READONLY) &&
         shards_has(shards->owned, slot))
         return false;
-    if (!settings_int(call->env->shared->settings, SETTING_CLUSTER_REDIRECTS))
-        return false;
-    action = cluster_compat_decide(call, slot);
-    return action != CLUSTER_COMPAT_SERVE &&
-           write_moved(call, slot, action == CLUSTER_COMPAT_RELOAD, error);
+    if (cluster_compat_reloads(call))
+        return write_moved(call, slot, true, error);
+    return shards_has(shards->redirected, slot) &&
+           cluster_compat_redirects(call, slot) &&
+           write_moved(call, slot, false, error);
 }
 
 static void

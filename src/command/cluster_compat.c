@@ -10,7 +10,8 @@
  *
  * Every Kula node is a master, so the replica has to be an alias: another
  * spelling of a node's host. CLUSTER SLOTS lists aliases, and after each change
- * a connection's first MOVED names one. Another client may take the alias for
+ * a connection gets a MOVED that names one, even for a slot of this node: a new
+ * primary may have all slots. Another client may take the alias for
  * one more master, so this needs cluster-aliases.
  */
 #include "command/cluster_compat.h"
@@ -55,27 +56,39 @@ cluster_compat_note(const struct cmd_call *call)
                      strcmp(call->spec->name, "info") == 0;
 }
 
-enum cluster_compat_action
-cluster_compat_decide(const struct cmd_call *call, uint32_t slot)
+bool
+cluster_compat_reloads(const struct cmd_call *call)
+{
+    struct client_redirects *state = &call->client->redirects;
+    int64_t changed_ms = atomic_load(&call->env->shared->shards->changed_ms);
+    int64_t settled_ms = changed_ms + SHARD_SETTLE_MS;
+
+    /* It may have connected here only because its master had gone. The
+     * connections that it opens for the reload are younger than that. */
+    if (call->client->created_ms >= settled_ms ||
+        call->env->now_ms < settled_ms || state->reloaded_ms > changed_ms ||
+        !may_be_phpredis(call))
+        return false;
+    state->reloaded_ms = call->env->now_ms;
+    state->repeats = 0;
+    return has_aliases(call);
+}
+
+bool
+cluster_compat_redirects(const struct cmd_call *call, uint32_t slot)
 {
     struct client_redirects *state = &call->client->redirects;
     int64_t changed_ms = atomic_load(&call->env->shared->shards->changed_ms);
     int64_t now_ms = call->env->now_ms;
 
-    if (!may_be_phpredis(call)) return CLUSTER_COMPAT_MOVED;
+    if (!may_be_phpredis(call)) return true;
     /* The node from which it would reload may not know of the change yet. */
     if (has_aliases(call) && now_ms < changed_ms + SHARD_SETTLE_MS)
-        return CLUSTER_COMPAT_SERVE;
-    if (call->client->created_ms <= changed_ms &&
-        state->reloaded_ms <= changed_ms) {
-        state->reloaded_ms = now_ms;
-        state->repeats = 0;
-        if (has_aliases(call)) return CLUSTER_COMPAT_RELOAD;
-    }
-    if (state->repeats == FUTILE_REDIRECTS) return CLUSTER_COMPAT_SERVE;
+        return false;
+    if (state->repeats == FUTILE_REDIRECTS) return false;
     state->repeats = slot == state->slot ? state->repeats + 1 : 1;
     state->slot = (uint16_t)slot;
-    return CLUSTER_COMPAT_MOVED;
+    return true;
 }
 
 /* redis-py 4 sends INFO first. It would keep an alias as a master for good. */

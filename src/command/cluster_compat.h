@@ -10,18 +10,14 @@
 #include "command/command.h"
 #include "member/member.h"
 
-enum cluster_compat_action {
-    CLUSTER_COMPAT_SERVE,  /* do not redirect the command */
-    CLUSTER_COMPAT_MOVED,  /* redirect it to the slot's master */
-    CLUSTER_COMPAT_RELOAD, /* redirect it to this node's alias, if it has one */
-};
-
 /* Call this for every command of a cluster client. */
 void cluster_compat_note(const struct cmd_call *call);
 
-/* Decide about a command whose slot has another master. */
-enum cluster_compat_action cluster_compat_decide(const struct cmd_call *call,
-                                                 uint32_t slot);
+/* Return true, once after each change, if a command with keys should be
+ * redirected to this node's alias. */
+bool cluster_compat_reloads(const struct cmd_call *call);
+/* Return false to serve a command whose slot has another master. */
+bool cluster_compat_redirects(const struct cmd_call *call, uint32_t slot);
 
 /* Return true if this CLUSTER SLOTS should list aliases as replicas. */
 bool cluster_compat_lists_aliases(const struct cmd_call *call);

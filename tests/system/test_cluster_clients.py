@@ -452,6 +452,21 @@ def first_listed(ring):
     return next(node for node in ring if node.cluster_port == port)
 
 
+def test_a_new_master_of_all_slots_makes_phpredis_reload(make_ring):
+    ring = make_ring(3)
+    enable(*ring)
+    lost = first_listed(use_aliases(ring.start()))
+    survivors = [node for node in ring if node is not lost]
+    calls = [connect(node) for node in survivors]
+    lost.kill()
+    ports = agree(survivors)
+    node = first_listed(survivors)
+    call, key = calls[survivors.index(node)], key_at(ports, node)
+    moved = wait_for(lambda: error_of(call, "GET", key), "MOVED")
+    assert moved.endswith(f" ::ffff:{node.host}:{node.cluster_port}")
+    assert call("GET", key) is None
+
+
 def test_clients_survive_a_crash_and_a_return(make_ring):
     ring = make_ring(3)
     enable(*ring)

@@ -131,7 +131,7 @@ CASE(log_stories, an_expiry_is_not_lost_with_the_value_it_was_set_on)
 }
 
 /* More than a rewrite leaves unsynced, and no segment that gets full. */
-CASE(log_stories, without_syncs_a_rewrite_of_a_large_value_ends)
+FULL_CASE(log_stories, without_syncs_a_rewrite_of_a_large_value_ends)
 {
     static const struct sim_log never = {.policy = LOG_SYNC_NO,
                                          .segment_bytes = 4 * 1024 * 1024,

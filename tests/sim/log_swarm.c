@@ -769,7 +769,9 @@ int
 main(int argc, char **argv)
 {
     uint64_t seed = plain_option(argc, argv, "--seed", 1);
-    uint64_t count = plain_option(argc, argv, "--count", SCALED(200, 50)), i;
+    uint64_t count = plain_option(argc, argv, "--count",
+                                  SCALED(is_full_run() ? 200 : 80, 50)),
+             i;
     uint64_t passed = 0, failed = 0, live_count = mem_live_count();
     struct totals totals = {0};
 

@@ -208,7 +208,7 @@ CASE(datacenters, a_lost_home_can_be_removed_by_force)
     sim_free(sim);
 }
 
-CASE(datacenters, both_sides_of_a_partition_converge_and_counters_add_up)
+FULL_CASE(datacenters, both_sides_of_a_partition_converge_and_counters_add_up)
 {
     struct sim *sim = ring_of(&LOCAL, NODES, 403);
     uint32_t round;
@@ -407,7 +407,7 @@ replies_with(struct sim *sim, const char *line, const char *part)
 
 #define ADD_DC2 "REPLICAS \"dc1:3 dc2:3\""
 
-CASE(datacenters, adding_one_needs_no_force_and_keeps_locks_exclusive)
+FULL_CASE(datacenters, adding_one_needs_no_force_and_keeps_locks_exclusive)
 {
     struct sim_ring ring = LOCAL;
     struct sim *sim;

@@ -212,7 +212,7 @@ CASE(ring_evict, one_large_request_of_a_peer_spares_the_hot_keys)
 }
 
 /* Node 0 leads only hot keys, as when its other tenures are being renewed. */
-CASE(ring_evict, a_shortage_spares_the_few_keys_that_a_node_leads)
+FULL_CASE(ring_evict, a_shortage_spares_the_few_keys_that_a_node_leads)
 {
     struct cache cache = cache_of(3, POLICY_ALLKEYS_LRU);
     char prefix[16];
@@ -234,7 +234,7 @@ CASE(ring_evict, a_shortage_spares_the_few_keys_that_a_node_leads)
     finish(&cache);
 }
 
-CASE(ring_evict, a_node_that_leads_none_of_its_keys_accepts_writes)
+FULL_CASE(ring_evict, a_node_that_leads_none_of_its_keys_accepts_writes)
 {
     struct cache cache = cache_of(3, POLICY_ALLKEYS_LRU);
     char tag[] = "{a}";
@@ -260,7 +260,7 @@ FULL_CASE(ring_evict, eviction_continues_through_a_restart)
     finish(&cache);
 }
 
-CASE(ring_evict, a_ring_full_under_noeviction_recovers_with_a_new_policy)
+FULL_CASE(ring_evict, a_ring_full_under_noeviction_recovers_with_a_new_policy)
 {
     struct cache cache = cache_of(3, POLICY_NOEVICTION);
     const char *error = NULL;

@@ -174,12 +174,12 @@ changes_without_errors(enum store_policy policy, bool is_join)
     }
 }
 
-CASE(ring_evict, a_leave_fails_no_write_under_allkeys_random)
+FULL_CASE(ring_evict, a_leave_fails_no_write_under_allkeys_random)
 {
     changes_without_errors(POLICY_ALLKEYS_RANDOM, false);
 }
 
-CASE(ring_evict, a_leave_fails_no_write_under_allkeys_lru)
+FULL_CASE(ring_evict, a_leave_fails_no_write_under_allkeys_lru)
 {
     changes_without_errors(POLICY_ALLKEYS_LRU, false);
 }

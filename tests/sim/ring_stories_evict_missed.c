@@ -106,13 +106,13 @@ CASE(ring_missed, a_healed_partition_loses_no_keys)
     keeps_keys(POLICY_ALLKEYS_LRU, PARTITION, NOTHING);
 }
 
-CASE(ring_missed, a_crash_as_a_partition_heals_loses_no_keys)
+FULL_CASE(ring_missed, a_crash_as_a_partition_heals_loses_no_keys)
 {
     keeps_keys(POLICY_ALLKEYS_RANDOM, PARTITION, OTHER_CRASHES);
     keeps_keys(POLICY_ALLKEYS_LRU, PARTITION, OTHER_CRASHES);
 }
 
-CASE(ring_missed, a_restart_during_a_partition_loses_no_keys)
+FULL_CASE(ring_missed, a_restart_during_a_partition_loses_no_keys)
 {
     keeps_keys(POLICY_ALLKEYS_RANDOM, PARTITION, OTHER_RESTARTED);
 }
@@ -123,7 +123,7 @@ FULL_CASE(ring_missed, a_restart_from_the_log_loses_no_keys)
     keeps_keys(POLICY_ALLKEYS_RANDOM, RESTART, OTHER_CRASHES);
 }
 
-CASE(ring_missed, one_broken_link_of_a_partition_loses_no_keys)
+FULL_CASE(ring_missed, one_broken_link_of_a_partition_loses_no_keys)
 {
     keeps_keys(POLICY_ALLKEYS_RANDOM, ONE_LINK, NOTHING);
     keeps_keys(POLICY_ALLKEYS_RANDOM, ONE_LINK, OTHER_CRASHES);

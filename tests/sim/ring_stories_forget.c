@@ -349,7 +349,8 @@ CASE(ring_forget, who_lost_slots_while_it_was_away_brings_what_it_has)
  * that were away have alone is taken for deleted, too, even if it was
  * acknowledged (sloppy mode: with a stand-in). What they wrote after the
  * others' last comparison is newer, and stays. */
-CASE(ring_forget, what_they_alone_have_is_forgotten_where_keys_were_deleted)
+FULL_CASE(ring_forget,
+          what_they_alone_have_is_forgotten_where_keys_were_deleted)
 {
     struct sim *sim = forgetful(&SLOPPY, 5, 303);
     uint32_t owners[3], away, two, i;
@@ -378,7 +379,8 @@ CASE(ring_forget, what_they_alone_have_is_forgotten_where_keys_were_deleted)
     sim_free(sim);
 }
 
-CASE(ring_forget, a_stand_in_that_was_away_for_long_hands_over_nothing_deleted)
+FULL_CASE(ring_forget,
+          a_stand_in_that_was_away_for_long_hands_over_nothing_deleted)
 {
     struct sim *sim = forgetful(&SLOPPY, 5, 304);
     uint32_t owners[3], last, others, i;

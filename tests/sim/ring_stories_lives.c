@@ -167,7 +167,8 @@ halves_meet(uint64_t seed)
     sim_free(sim);
 }
 
-CASE(ring_lives, halves_that_know_different_ones_refuse_both_when_they_meet)
+FULL_CASE(ring_lives,
+          halves_that_know_different_ones_refuse_both_when_they_meet)
 {
     uint64_t seed;
 

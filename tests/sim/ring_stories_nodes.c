@@ -339,7 +339,7 @@ returns_unnoticed(struct sim *sim)
     sim_free(sim);
 }
 
-CASE(ring_nodes, while_one_returns_no_request_fails)
+FULL_CASE(ring_nodes, while_one_returns_no_request_fails)
 {
     uint64_t seed;
 
@@ -368,7 +368,8 @@ CASE(ring_nodes, a_host_that_returns_is_reached_at_once)
 }
 
 /* Its second worker has links before it has heard that it is one of a ring. */
-CASE(ring_nodes, while_one_returns_that_waits_for_its_cores_no_request_fails)
+FULL_CASE(ring_nodes,
+          while_one_returns_that_waits_for_its_cores_no_request_fails)
 {
     struct sim_config config = {.nodes = 3,
                                 .workers = 2,
@@ -456,7 +457,7 @@ CASE(ring_nodes, who_has_lost_a_value_and_is_alone_does_not_append_to_it)
 
 /* ---- links ---- */
 
-CASE(ring_nodes, a_node_that_flaps_harms_only_itself)
+FULL_CASE(ring_nodes, a_node_that_flaps_harms_only_itself)
 {
     struct sim *sim = ring_of(&STRICT, 3, 207);
     struct crowd crowd;
@@ -506,7 +507,7 @@ is_on_probation(struct sim *sim, uint32_t seen_from, uint32_t node)
             PEER_PROBATION) != 0;
 }
 
-CASE(ring_nodes, a_node_that_comes_and_goes_moves_no_primaries)
+FULL_CASE(ring_nodes, a_node_that_comes_and_goes_moves_no_primaries)
 {
     struct sim *sim = ring_of(&STRICT, 3, 211);
     struct crowd crowd;

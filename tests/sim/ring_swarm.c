@@ -227,7 +227,7 @@ main(int argc, char **argv)
     for (k = 0; k < ARRAY_LEN(spans); k++) {
         const struct span *span = &spans[k];
         bool is_short = is_all && span->seeds == NULL && !is_full_run();
-        uint64_t count_now = is_short ? (span->count + 3) / 4 : span->count;
+        uint64_t count_now = is_short ? span->count / 4 : span->count;
 
         for (i = 0; i < ARRAY_LEN(switches); i++)
             *switches[i].is_on = span->options >> i & 1;

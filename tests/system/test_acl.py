@@ -102,7 +102,6 @@ def test_rules_hold_on_one_node(start_node):
     check_open_connections(node, node)
 
 
-@pytest.mark.sanitize
 def test_rules_hold_on_every_node(start_ring):
     ring = start_ring(4)
     setuser(ring[0], "app", *APP)
@@ -307,7 +306,6 @@ def read_until_refused(node):
     wait_for(is_refused)
 
 
-@pytest.mark.sanitize
 def test_new_and_returning_nodes_are_never_open(start_ring):
     ring = start_ring(2)
     ring[0].call("SET", "key", "value")

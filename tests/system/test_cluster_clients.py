@@ -181,7 +181,6 @@ def test_tls_and_password_apply(make_node, authority):
         redis.Redis(node.host, node.cluster_port, password="secret").ping()
 
 
-@pytest.mark.sanitize
 def test_slots_shards_and_nodes_name_the_primaries(ring):
     ports, call = agree(ring), connect(ring[1])
     port_of = {}

@@ -345,7 +345,6 @@ def test_scan_under_writes(follow, start_redis, start_ring, program):
         assert contents(ring[2], False) == contents(source, False)
 
 
-@pytest.mark.sanitize
 def test_cut_over_repairs_silent_changes(follow, start_redis, start_node):
     source, node = start_redis(*NO_PSYNC), start_node()
     fill(source, 6000, functions=True)

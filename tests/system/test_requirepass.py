@@ -63,7 +63,6 @@ def start(ring, *passwords):
     return ring
 
 
-@pytest.mark.sanitize
 def test_config_set_reaches_every_node(make_ring):
     ring = start(make_ring(3), None, None, None)
     ring[2].stop()

@@ -116,7 +116,7 @@ CASE(pick, weights_are_followed_where_no_member_must_hold_more_than_one_copy)
     make_free(make);
 }
 
-CASE(pick, racks_that_are_evenly_filled_stay_even)
+FULL_CASE(pick, racks_that_are_evenly_filled_stay_even)
 {
     struct make *make = make_new(SLOT_COUNT, 3, 4);
     struct ring_map *map;

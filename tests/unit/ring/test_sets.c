@@ -312,7 +312,7 @@ CASE(sets, a_growing_ring_has_the_expected_sets_and_even_primaries)
 }
 
 /* Ten sets of unequal size leave little choice: the optimum is up to 110 %. */
-CASE(sets, five_nodes_have_nearly_even_primaries)
+FULL_CASE(sets, five_nodes_have_nearly_even_primaries)
 {
     for (uint64_t seed = 1; seed <= SCALED(8, 3); seed++) {
         struct make *make = make_new(SLOT_COUNT, 3, seed);

@@ -262,7 +262,7 @@ CASE(collections, unfenced_writes_merge_by_element)
     run(EXCHANGES);
 }
 
-CASE(collections, unfenced_writes_merge_with_those_of_a_full_tenure)
+FULL_CASE(collections, unfenced_writes_merge_with_those_of_a_full_tenure)
 {
     run(SHIELDED);
     run(SHIELDED | EXCHANGES);
@@ -274,7 +274,7 @@ CASE(collections, a_deletion_removes_what_was_written_before_it)
     run(DELETES | EXCHANGES);
 }
 
-CASE(collections, a_deletion_also_removes_writes_of_a_full_tenure)
+FULL_CASE(collections, a_deletion_also_removes_writes_of_a_full_tenure)
 {
     run(SHIELDED | DELETES);
     run(SHIELDED | DELETES | EXCHANGES);

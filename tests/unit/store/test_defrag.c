@@ -136,7 +136,7 @@ shift(struct shape from, struct shape to)
     store_free(fresh);
 }
 
-CASE(defrag, every_type_gives_way_to_another_type_and_size)
+FULL_CASE(defrag, every_type_gives_way_to_another_type_and_size)
 {
     static const struct shape shapes[] = {
         {TYPE_HASH, 60, 200},  {TYPE_LIST, 12, 1000}, {TYPE_SET, 40, 300},

@@ -287,7 +287,7 @@ CASE(memory, a_large_value_costs_others_no_more_than_its_room)
     store_free(store);
 }
 
-CASE(memory, a_search_among_hot_keys_gives_up_its_standards_in_time)
+FULL_CASE(memory, a_search_among_hot_keys_gives_up_its_standards_in_time)
 {
     struct store *store = make_store(1024, true);
     uint32_t i, round;

@@ -575,7 +575,10 @@ log_deadline_ms(const struct worker *worker)
 static uint64_t
 live_bytes(const struct worker *worker)
 {
-    return info_live_bytes(worker->env->shared->store);
+    const struct sets *sets = sets_of(worker->node);
+
+    return info_live_bytes(worker->env->shared->store) +
+           (sets != NULL ? sets_status(sets)->hint_bytes : 0);
 }
 
 /* More of the log is dead than auto-aof-rewrite-percentage allows, or than its

@@ -18,6 +18,9 @@
 #include "log/frame.h"
 #include "version/position.h"
 
+/* Ids from here on name no replica set, but a series of hints (sets/README). */
+#define SET_HINTS_FIRST (UINT64_C(1) << 63)
+
 enum set_record_kind {
     SET_RECORD_ENTRY = 64,
     SET_RECORD_CHECKPOINT,

@@ -91,7 +91,7 @@ set_log_new(struct log *log, struct set_recovery *recovery)
 
     sets->log = log;
     log_keep_order(log, &recovery->prefix);
-    for (i = 0; i < recovery->count; i++) {
+    for (i = 0; i < recovery->count + recovery->hint_count; i++) {
         struct recovered_set *found = &recovery->sets[i];
 
         found->logged = add_set(sets, found->id, found->place);
@@ -273,6 +273,23 @@ set_log_take_synced(struct set_log *sets, struct set_synced *out, uint32_t room)
     return count;
 }
 
+static bool
+is_wanted(const struct logged_set *set, uint64_t below_id)
+{
+    return set->debts > 0 || set->needed_id < below_id;
+}
+
+bool
+set_log_is_wanted(const struct logged_set *set, uint64_t below_id)
+{
+    bool result;
+
+    lock_take(&set->owner->lock);
+    result = is_wanted(set, below_id);
+    lock_drop(&set->owner->lock);
+    return result;
+}
+
 uint32_t
 set_log_wanted(struct set_log *sets, uint64_t below_id, uint64_t *ids,
                uint32_t room)
@@ -285,8 +302,7 @@ set_log_wanted(struct set_log *sets, uint64_t below_id, uint64_t *ids,
     for (i = 0; i < sets->count && count < room; i++) {
         const struct logged_set *set = sets->all[i];
 
-        if (set->debts > 0 || set->needed_id < below_id)
-            ids[count++] = set->last.id;
+        if (is_wanted(set, below_id)) ids[count++] = set->last.id;
     }
     lock_drop(&sets->lock);
     return count;

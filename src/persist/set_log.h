@@ -69,5 +69,7 @@ uint32_t set_log_take_synced(struct set_log *sets, struct set_synced *out,
  */
 uint32_t set_log_wanted(struct set_log *sets, uint64_t below_id, uint64_t *ids,
                         uint32_t room);
+/* The same for one set. */
+bool set_log_is_wanted(const struct logged_set *set, uint64_t below_id);
 
 #endif

@@ -19,7 +19,7 @@ set_recovery_deinit(struct set_recovery *recovery)
 {
     size_t i;
 
-    for (i = 0; i < recovery->count; i++)
+    for (i = 0; i < recovery->count + recovery->hint_count; i++)
         clear_set(&recovery->sets[i]);
     mem_free(recovery->sets);
     log_prefix_deinit(&recovery->prefix);
@@ -157,7 +157,8 @@ set_recovery_finish(struct set_recovery *recovery)
         if (set.loss == LOG_LOSS_NONE)
             set.loss = log_prefix_loss_since(&recovery->prefix, set.place);
         recovery->sets[kept++] = set;
+        recovery->hint_count += set.id >= SET_HINTS_FIRST;
     }
-    recovery->count = kept;
+    recovery->count = kept - recovery->hint_count;
     recovery->loss = log_prefix_loss_since(&recovery->prefix, 0);
 }

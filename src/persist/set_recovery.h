@@ -34,6 +34,7 @@ struct set_recovery {
     struct log_prefix prefix;
     struct recovered_set *sets; /* owned; ascending by id */
     size_t count, room;
+    size_t hint_count; /* series of hints, which follow the sets */
     /* Of any set, also one that is not listed because its records are lost. */
     enum log_loss loss;
 };

@@ -8,6 +8,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "log/order.h"
+#include "persist/set_format.h"
 
 enum {
     /* Recovery keeps the entries since a checkpoint in memory. */
@@ -205,21 +206,13 @@ void
 durable_serve(struct sets *sets, uint64_t below_id)
 {
     struct durable *durable = sets->durable;
-    uint32_t room = 1, count;
-    uint64_t *ids;
 
     if (durable == NULL || durable->recovery != NULL) return;
-    for (const struct stored_set *at = durable->all; at != NULL; at = at->next)
-        room++;
-    ids = mem_must_array(NULL, room, sizeof(*ids));
-    count = set_log_wanted(durable->set_log, below_id, ids, room);
-    for (uint32_t i = 0; i < count; i++) {
-        struct stored_set *stored = *find_stored(durable, ids[i]);
-
-        touch(durable, stored);
-        if (stored->local != NULL) (void)checkpoint(durable, stored);
+    for (struct stored_set *at = durable->all; at != NULL; at = at->next) {
+        if (!set_log_is_wanted(at->logged, below_id)) continue;
+        touch(durable, at);
+        if (at->local != NULL) (void)checkpoint(durable, at);
     }
-    mem_free(ids);
 }
 
 /* ---- Steps ---- */
@@ -342,6 +335,7 @@ take_synced(struct durable *durable)
             const struct stored_set *stored =
                 *find_stored(durable, synced[i].id);
 
+            if (synced[i].id >= SET_HINTS_FIRST) continue;
             ASSERT(stored != NULL);
             if (stored->local != NULL && synced[i].checkpoint >= stored->saved)
                 has_progress |=

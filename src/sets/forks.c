@@ -4,6 +4,7 @@
 #include "sets/directory.h"
 #include "sets/durable.h"
 #include "sets/guard.h"
+#include "sets/hint_log.h"
 #include "sets/local_set.h"
 
 enum { ANSWER_MS = 3000 }; /* then the sender has started again */
@@ -204,29 +205,15 @@ join_into_keys(struct local_set *local, const struct cells_message *message,
     return is_joined;
 }
 
-static enum cells_kind
-join_into_hints(struct sets *sets, const struct cells_message *message,
-                uint64_t term)
+static void
+take_hints(struct sets *sets, uint16_t node,
+           const struct cells_message *message, uint64_t term)
 {
-    struct sloppy *sloppy = &sets->sloppy;
-    struct wire_reader reader = wire_reader(message->cells);
-    bool is_joined = true;
-    struct cell cell;
-
-    sloppy->hints.store =
-        hint_store_open(&sloppy->hint_store, sets->config.store);
-    sloppy->has_old_hints |= message->since.bits == SINCE_EVER.bits;
-    delivery_require(&sloppy->hints, message->copies);
-    while (!wire_is_done(&reader) &&
-           cell_read(&reader, sloppy->hints.store, &cell)) {
-        store_lock(sloppy->hints.store, cell.key.slot);
-        is_joined &= cell_join(sloppy->hints.store, &cell, message->since,
-                               sets->time.wall_ms);
-        store_unlock(sloppy->hints.store, cell.key.slot);
-        delivery_note(&sloppy->hints, cell.key.slot, term);
-        sets->status.hints_taken++;
+    if (hint_log_join(sets, message, term)) {
+        answer_later(sets, node, message, NULL);
+    } else {
+        send_answer(sets, node, message->id, CELLS_LACKING);
     }
-    return is_joined ? CELLS_TAKEN : CELLS_LACKING;
 }
 
 /* An owner that follows a primary, or has no keys, is only a stand-in. */
@@ -240,14 +227,27 @@ take_copy(struct sets *sets, uint16_t node, const struct cells_message *message)
     if (local != NULL) outage = rset_outage(local->log);
     if (outage.acting == RSET_NO_OWNER || outage.holder != RSET_NO_OWNER ||
         !outage.has_keys || !has_all_slots(local, message->cells)) {
-        bool fits = hint_store_make_room(
-            &sets->sloppy.hint_store, sets->config.store, message->cells.size);
-
-        send_answer(sets, node, message->id,
-                    fits ? join_into_hints(sets, message, message->term)
-                         : CELLS_REFUSED);
+        if (sets->disk == RSET_DISK_FREE &&
+            hint_store_make_room(&sets->sloppy.hint_store, sets->config.store,
+                                 message->cells.size)) {
+            take_hints(sets, node, message, message->term);
+        } else {
+            send_answer(sets, node, message->id, CELLS_REFUSED);
+        }
     } else if (join_into_keys(local, message, message->term)) {
         answer_later(sets, node, message, NULL);
+    } else {
+        send_answer(sets, node, message->id, CELLS_LACKING);
+    }
+}
+
+static void
+take_others_hints(struct sets *sets, uint16_t node,
+                  const struct cells_message *message)
+{
+    if (sets->disk == RSET_DISK_FREE &&
+        hint_store_fits(&sets->sloppy.hint_store, message->cells.size)) {
+        take_hints(sets, node, message, message->term);
     } else {
         send_answer(sets, node, message->id, CELLS_LACKING);
     }
@@ -267,23 +267,20 @@ take_batch(struct local_set *local, uint16_t node,
     bool is_acting = !info.holds_tenure && local->acting_term != 0 &&
                      local->acting_term == message->term &&
                      outage.acting == local->self;
-    enum cells_kind answer = CELLS_REFUSED;
 
     if (is_primary && !outage.may_append) {
-        answer = CELLS_SEALED;
+        send_answer(sets, node, message->id, CELLS_SEALED);
     } else if (node == sets->self && local->sealed_term == message->term) {
-        answer = join_into_hints(sets, message, 0);
+        take_hints(sets, node, message, 0);
     } else if (is_acting && !outage.has_keys) {
-        answer = hint_store_fits(&sets->sloppy.hint_store, message->cells.size)
-                     ? join_into_hints(sets, message, message->term)
-                     : CELLS_LACKING;
+        take_others_hints(sets, node, message);
     } else if ((is_primary || is_acting) &&
                has_all_slots(local, message->cells) &&
                join_into_keys(local, message, 0)) {
         answer_later(sets, node, message, is_primary ? local : NULL);
-        return;
+    } else {
+        send_answer(sets, node, message->id, CELLS_REFUSED);
     }
-    send_answer(sets, node, message->id, answer);
 }
 
 static void

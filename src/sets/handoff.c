@@ -3,6 +3,7 @@
 #include "sets/durable.h"
 #include "sets/forks.h"
 #include "sets/guard.h"
+#include "sets/hint_log.h"
 #include "sets/targets.h"
 
 enum {
@@ -25,6 +26,7 @@ sets_handoff_deinit(struct sets *sets)
 {
     struct sloppy *sloppy = &sets->sloppy;
 
+    hint_log_close(sets);
     delivery_deinit(&sloppy->keys);
     delivery_deinit(&sloppy->hints);
     shipment_free_all(&sloppy->shipments);
@@ -38,6 +40,7 @@ sets_handoff_recover(struct sets *sets)
 {
     struct store *store = sets->config.store;
 
+    hint_log_recover(sets);
     if (!sets->config.joins_copies &&
         (sets->durable == NULL || sets->durable->recovery == NULL ||
          sets->durable->recovery->count == 0))
@@ -118,7 +121,7 @@ sets_handoff_turn(struct sets *sets)
 {
     struct sloppy *sloppy = &sets->sloppy;
     const struct generation *present = &sets->present;
-    int64_t now_ms = sets->time.now_ms, next_ms = INT64_MAX;
+    int64_t now_ms = sets->time.now_ms, next_ms = hint_log_advance(sets);
     struct local_set *local;
 
     if (present->table == NULL) return next_ms;

@@ -17,6 +17,8 @@ src_libkula_a_SOURCES += \
 	src/sets/handoff.h \
 	src/sets/handover.c \
 	src/sets/handover.h \
+	src/sets/hint_log.c \
+	src/sets/hint_log.h \
 	src/sets/lag.c \
 	src/sets/lag.h \
 	src/sets/lean.c \

@@ -5,6 +5,7 @@
 #include "sets/durable.h"
 #include "sets/forks.h"
 #include "sets/guard.h"
+#include "sets/hint_log.h"
 
 enum { FULL_MS = 1000, RETURNING_MS = 2000 };
 
@@ -161,6 +162,8 @@ sloppy_ship(const struct sloppy_site *site, const struct copy_plan *plan,
     while (!wire_is_done(&reader) &&
            changes_read(&reader, store_of(site), &item))
         is_complete &= add_cells(site, &item, &cells);
+    message.cells = buf_bytes(&cells);
+    if (site->local == NULL) hint_log_append(sets, &message);
     if (is_complete) {
         shipment = shipment_new(&sloppy->shipments, plan, &message, &cells,
                                 store_of(site));

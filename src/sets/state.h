@@ -133,10 +133,25 @@ struct dropped_key {
     enum store_drop why;
 };
 
+/* Where this node's hints are in the commit log; see hint_log.c. */
+struct hint_log {
+    struct buf series;       /* struct logged_set *, oldest first */
+    uint64_t number;         /* of the last */
+    bool is_open;            /* the last takes entries */
+    uint64_t entries, bytes; /* in it */
+    uint64_t copied_bytes;   /* of those, when it had all hints */
+    bool is_copying;
+    size_t outdated; /* the series that go when the copy is complete */
+    uint32_t slot;   /* where it goes on */
+    uint64_t hash;
+    int64_t resume_ms;
+};
+
 /* This node's provisional writes: forks.c, handoff.c and sloppy.c. */
 struct sloppy {
     struct sets_limits limits;
     struct hint_store hint_store;
+    struct hint_log log;
     struct delivery keys, hints; /* of the node's store, and of that one */
     struct delivery_host keys_host, hints_host;
     struct stamp

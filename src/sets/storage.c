@@ -2,6 +2,7 @@
 
 #include "sets/durable.h"
 #include "sets/guard.h"
+#include "sets/hint_log.h"
 #include "sets/upkeep.h"
 
 /* A recovered copy must drop no key by itself while it waits for the layout. */
@@ -12,6 +13,7 @@ sets_open_log(struct sets *sets, struct log *log, struct set_recovery *recovery,
     guard_enter(sets, time);
     if (recovery->count > 0) sets_upkeep_attach(sets);
     durable_open(sets, log, recovery);
+    hint_log_open(sets);
     guard_leave(sets);
 }
 
@@ -23,6 +25,7 @@ sets_begin_log(struct sets *sets, struct log *log,
 
     guard_enter(sets, time);
     durable_open(sets, log, recovery);
+    hint_log_open(sets);
     durable_end_recovery(sets);
     sets->durable->is_filling = true;
     if (sets->present.table != NULL)
@@ -62,6 +65,7 @@ sets_close_log(struct sets *sets, struct sets_time time)
     sets->config.save_run(sets->config.log_context, sets->logged_run);
     if (sets->durable != NULL) set_log_abandon(sets->durable->set_log);
     durable_close(sets);
+    hint_log_close(sets);
     for (uint32_t at = 0; (local = sets_next_local(sets, &at));)
         rset_wait_for_sync(local->log, false);
     guard_note_progress(sets);
@@ -125,6 +129,7 @@ sets_hold_log(struct sets *sets, uint64_t below_id, struct sets_time time)
     guard_enter(sets, time);
     if (sets->durable == NULL) return true;
     durable_serve(sets, below_id);
+    hint_log_serve(sets, below_id);
     guard_commit(sets);
     return set_log_wanted(sets->durable->set_log, below_id, &id, 1) == 0;
 }

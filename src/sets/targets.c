@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "sets/directory.h"
 #include "sets/guard.h"
+#include "sets/hint_log.h"
 
 /* ---- Links ---- */
 
@@ -165,11 +166,7 @@ keep_keys(void *context, uint32_t slot)
 static void
 drop_hints(void *context, uint32_t slot)
 {
-    struct store *store = ((struct sets *)context)->sloppy.hints.store;
-
-    store_lock(store, slot);
-    store_forget_slot(store, slot);
-    store_unlock(store, slot);
+    hint_log_drop(context, slot);
 }
 
 void

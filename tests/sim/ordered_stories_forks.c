@@ -1,10 +1,11 @@
 /*
  * Scripted scenarios of writes without a quorum of owners.
  */
-#include "sets/sets.h"
+#include "sets/access.h"
 #include "sim/ordered_world.h"
 #include "sim/story.h"
 
+#include <errno.h>
 #include <stdio.h>
 
 enum { KEYS = 40, ALL = 31, MINORITY = 3, MAJORITY = ALL & ~MINORITY };
@@ -12,13 +13,23 @@ enum { KEYS = 40, ALL = 31, MINORITY = 3, MAJORITY = ALL & ~MINORITY };
 static struct ordered_world world;
 
 static struct sim *
-start(struct sim_ring ring, uint32_t nodes, const struct sim_log *log)
+start_some(struct sim_ring ring, uint32_t nodes, uint32_t started,
+           const struct sim_log *log)
 {
     world = (struct ordered_world){.nodes = nodes, .ring = ring, .log = log};
-    ordered_start(&world, 1, 2, nodes, getenv("SIM_NOISY") != NULL);
+    ordered_start(&world, 1, 2, started, getenv("SIM_NOISY") != NULL);
     cr_assert(world.failure[0] == '\0', "%s", world.failure);
     return world.sim;
 }
+
+static struct sim *
+start(struct sim_ring ring, uint32_t nodes, const struct sim_log *log)
+{
+    return start_some(ring, nodes, nodes, log);
+}
+
+static const struct sim_log always = {
+    .policy = LOG_SYNC_ALWAYS, .segment_bytes = 64 * 1024, .task_most_ms = 2};
 
 static const struct sim_ring usual = {
     .replicas = 3, .read_quorum = 2, .write_quorum = 2, .net_delay_ms = 2};
@@ -194,9 +205,6 @@ CASE(forks, a_node_that_is_alone_refuses)
 
 CASE(forks, a_data_centre_goes_on_alone_and_keeps_its_writes_in_its_logs)
 {
-    static const struct sim_log log = {.policy = LOG_SYNC_ALWAYS,
-                                       .segment_bytes = 64 * 1024,
-                                       .task_most_ms = 2};
     struct sim_ring ring = usual;
     struct sim *sim;
 
@@ -204,7 +212,7 @@ CASE(forks, a_data_centre_goes_on_alone_and_keeps_its_writes_in_its_logs)
     ring.wan_delay_ms = 20;
     ring.scope = "local";
     ring.home = "dc1";
-    sim = start(ring, 6, &log);
+    sim = start(ring, 6, &always);
     ALL_SAY(0, "SET n:", "10", "+OK\r\n");
     (void)sim_run_for(sim, 1000);
     sim_partition(sim, 0x15, 0x2a);
@@ -302,5 +310,146 @@ CASE(forks, stand_ins_count_towards_a_quorum_of_all_owners)
     sim_start(sim, 4);
     heal();
     ALL_SAY(4, "GET n:", "", "$1\r\n2\r\n");
+    end();
+}
+
+/* ---- Hints in the commit log ---- */
+
+static uint64_t
+hints_at(uint32_t node)
+{
+    return sets_status(sim_sets(world.sim, node))->hint_count;
+}
+
+static void
+restart(uint32_t nodes, bool has_lost_power)
+{
+    for (uint32_t node = 0; node < world.nodes; node++) {
+        if (nodes >> node & 1) sim_crash(world.sim, node, has_lost_power);
+    }
+    for (uint32_t node = 0; node < world.nodes; node++) {
+        if (nodes >> node & 1) sim_start(world.sim, node);
+    }
+}
+
+/* Some of the keys have no owner on this side. */
+CASE(hints, survive_a_power_loss_of_all_their_holders)
+{
+    start(usual, 5, &always);
+    ALL_SAY(0, "SET gone:", "old", "+OK\r\n");
+    ALL_SAY(0, "SET n:", "10", "+OK\r\n");
+    split();
+    ALL_SAY(0, "SET k:", "v", "+OK\r\n");
+    for (uint32_t i = 0; i < KEYS; i++) {
+        char line[64];
+
+        (void)snprintf(line, sizeof(line), "DEL gone:%u", i);
+        cr_assert(sim_call(world.sim, 1, line)[0] == ':');
+        (void)snprintf(line, sizeof(line), "INCR n:%u", i);
+        cr_assert(sim_call(world.sim, 1, line)[0] == ':');
+    }
+    restart(MINORITY, true);
+    (void)sim_run_for(world.sim, 10000);
+    restart(MINORITY, true);
+    heal();
+    ALL_SAY(4, "GET k:", "", "$1\r\nv\r\n");
+    ALL_SAY(4, "GET gone:", "", "$-1\r\n");
+    ALL_SAY(4, "GET n:", "", "$2\r\n11\r\n");
+    restart(ALL, false);
+    for (uint32_t i = 0; i < 3000; i++) {
+        (void)sim_run_for(world.sim, 1);
+        cr_assert(hints_at(0) + hints_at(1) == 0, "delivered hints are back");
+    }
+    heal();
+    end();
+}
+
+CASE(hints, survive_compaction_and_a_failed_sync)
+{
+    struct sim *sim = start(usual, 5, &always);
+    uint64_t here;
+
+    split();
+    ALL_SAY(0, "SET k:", "v", "+OK\r\n");
+    sim_disk(sim, 1)->errors[LOG_TASK_SYNC] = EIO;
+    (void)sim_call(sim, 0, "MSET a 1 b 1 c 1 d 1 e 1 f 1");
+    sim_disk(sim, 1)->errors[LOG_TASK_SYNC] = 0;
+    (void)sim_run_for(sim, 20000);
+    for (uint32_t node = 0; node < 2; node++) {
+        here = log_here(sim_log(sim, node));
+        cr_assert(sim_call(sim, node, "BGREWRITEAOF")[0] == '+');
+        (void)sim_run_for(sim, 5000);
+        cr_assert(log_first(sim_log(sim, node)) > here);
+    }
+    restart(MINORITY, true);
+    heal();
+    ALL_SAY(4, "GET k:", "", "$1\r\nv\r\n");
+    end();
+}
+
+CASE(hints, survive_an_orderly_stop_while_the_owners_load)
+{
+    struct sim_log log = always;
+    struct sim *sim = start(usual, 5, &log);
+
+    for (uint32_t node = 2; node < 5; node++)
+        sim_crash(sim, node, false);
+    (void)sim_run_for(sim, 10000);
+    ALL_SAY(0, "SET k:", "v", "+OK\r\n");
+    log.load_most_ms = 60000;
+    sim_start(sim, 2);
+    for (uint32_t node = 0; node < 2; node++) {
+        (void)sim_call(sim, node, "SHUTDOWN");
+        (void)sim_run_for(sim, 100);
+        cr_assert(not(sim_is_up(sim, node)));
+    }
+    log.load_most_ms = 0;
+    for (uint32_t node = 0; node < 5; node++) {
+        if (!sim_is_up(sim, node)) sim_start(sim, node);
+    }
+    heal();
+    ALL_SAY(4, "GET k:", "", "$1\r\nv\r\n");
+    end();
+}
+
+/* Three nodes have one set. */
+static struct local_set *
+only_set(uint32_t node)
+{
+    const struct sets *sets = sim_sets(world.sim, node);
+
+    return sets_find(sets, sets_id(sets, 0));
+}
+
+static uint32_t
+only_primary(void)
+{
+    uint32_t node = 0;
+
+    while (node < 3 && !rset_info(only_set(node)->log).is_established)
+        node++;
+    cr_assert(node < 3);
+    return node;
+}
+
+CASE(hints, of_a_fork_at_a_sealed_primary_survive_a_kill)
+{
+    struct sim *sim = start_some(usual, 4, 3, &always);
+    uint32_t primary = only_primary(), fork = (primary + 1) % 3;
+
+    sim_partition(sim, 1U << fork, 7 & ~(1U << fork));
+    (void)sim_run_for(sim, 10000);
+    SAYS(sim, fork, "KULA.QUORUM W 1", "+OK\r\n");
+    SAYS(sim, fork, "SET k v", "+OK\r\n");
+    sets_enter(sim_sets(sim, primary), sim_sets(sim, primary)->time);
+    rset_seal(only_set(primary)->log);
+    sets_leave(sim_sets(sim, primary));
+    sim_heal(sim);
+    (void)sim_run_for(sim, 10000);
+    cr_assert(hints_at(fork) == 1 && store_count(sim_store(sim, fork), 0) == 0);
+    restart(7, false);
+    sim_start(sim, 3);
+    heal();
+    SAYS(sim, primary, "GET k", "$1\r\nv\r\n");
     end();
 }

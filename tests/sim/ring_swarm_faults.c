@@ -21,7 +21,7 @@ say(const struct world *world, const char *what, uint32_t node)
     }
 }
 
-/* Hints are in no log, and may be one of the W copies of a write. */
+/* A hint may be one of the W copies of a write. */
 static bool
 has_hints(const struct world *world, uint32_t node)
 {
@@ -59,7 +59,8 @@ crash(struct world *world, struct totals *totals)
     bool is_kept = keeps_memory(world, is_silent);
 
     if (!is_kept && !world->may_lose) return;
-    if (!sim_is_up(world->sim, node) || has_hints(world, node)) return;
+    if (!sim_is_up(world->sim, node) || (!is_kept && has_hints(world, node)))
+        return;
     crash_one(world, node, is_silent);
     if (!is_kept) world->may_lose = false;
     totals->faults[is_kept ? KEPT : is_silent ? LOST_SILENTLY : LOST_TOLD]++;
@@ -76,8 +77,7 @@ datacenter_of(const struct world *world, uint32_t node)
     return nodes;
 }
 
-/* Crash the whole ring, or one data centre. What stand-ins alone have is in no
- * log. */
+/* Crash the whole ring, or one data centre. */
 static void
 crash_all(struct world *world, struct totals *totals)
 {
@@ -88,9 +88,6 @@ crash_all(struct world *world, struct totals *totals)
     if (world->with.datacenters)
         nodes = datacenter_of(
             world, (uint32_t)rng_below(&world->dice, world->present));
-    for (i = 0; i < world->present; i++) {
-        if (has_hints(world, i)) return;
-    }
     for (i = 0; i < world->present; i++) {
         if (sim_is_up(world->sim, i) && (nodes >> i & 1))
             crash_one(world, i, is_silent);

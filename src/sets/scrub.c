@@ -58,8 +58,9 @@ may_drop_unreadable(const struct local_set *local)
 {
     struct rset_info info = rset_info(local->log);
 
-    return has_other_whole_copy(local) ||
-           (info.holds_tenure && local->repairing != 0);
+    return info.holds_tenure
+               ? rset_has_successor(local->log) || local->repairing != 0
+               : has_other_whole_copy(local);
 }
 
 /* The value is read once more, since the error may have been transient. */

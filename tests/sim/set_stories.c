@@ -289,6 +289,16 @@ damaged_copies_outrank_an_old_one(struct world *world)
     EXPECT(world, kept >= KEYS - 1 && rset_info(c->set).mixed_tenure != 0);
 }
 
+static void
+a_damaged_primary_leaves_its_last_entry_to_a_follower(struct world *world)
+{
+    world_isolate(world, c->id, true);
+    write_at(a);
+    (void)append_at(a);
+    owner_damage(a);
+    write_at(b);
+}
+
 /* Another set may already continue from the seal. */
 static void
 a_mixed_copy_keeps_its_seal(struct world *world)
@@ -390,6 +400,7 @@ static const struct story stories[] = {
     STORY(an_orderly_stop_hands_over, 3, 2),
     STORY(two_owners_stop_at_once, 3, 2),
     STORY(damaged_copies_outrank_an_old_one, 3, 2),
+    STORY(a_damaged_primary_leaves_its_last_entry_to_a_follower, 3, 2),
     STORY(a_mixed_copy_keeps_its_seal, 3, 2),
     STORY(a_primary_outlasts_a_suspicion, 4, 2),
     STORY(a_primary_that_cannot_commit_is_replaced, 5, 3),

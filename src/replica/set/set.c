@@ -199,6 +199,10 @@ rset_damage(struct rset *set)
 {
     struct set_status *own = set->own;
 
+    /* It will vote with its position, so only a copy with all its entries can
+     * win that vote. */
+    for (uint32_t i = 0; i < set->options.owners; i++)
+        set_stream_drain(set, i);
     own->role = own->leader = SET_FOLLOWER;
     own->is_repairing = own->is_damaged = true;
     own->is_forked = set->is_receiving = false;
@@ -208,6 +212,15 @@ rset_damage(struct rset *set)
     set_copy_save(set);
     set_peers_restart_streams(set);
     advance(set);
+}
+
+bool
+rset_has_successor(const struct rset *set)
+{
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        if (set_stream_is_following(set, i)) return true;
+    }
+    return false;
 }
 
 static bool

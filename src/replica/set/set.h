@@ -271,8 +271,9 @@ void rset_fork(struct rset *set);
 
 /* ---- Repair ---- */
 
-/* The copy has lost a key; not in a callback. A primary steps down. The copy
- * goes on voting with its position, and needs a repair. */
+/* The copy has lost a key; not in a callback. A primary sends its last entries
+ * and steps down. The copy goes on voting with its position, and needs a
+ * repair. */
 void rset_damage(struct rset *set);
 
 /* Send part of the comparison. Keys in it must be the current ones. Returns
@@ -320,5 +321,8 @@ struct rset_follower {
 };
 
 struct rset_follower rset_follower(const struct rset *set, uint32_t owner);
+/* At the primary: return true if rset_damage() would leave a whole follower
+ * with all entries. */
+bool rset_has_successor(const struct rset *set);
 
 #endif

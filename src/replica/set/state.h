@@ -178,6 +178,10 @@ uint32_t set_fork_able_owners(const struct rset *set);
 /* Decide which followers are spared because their disks are full. */
 void set_stream_spare(struct rset *set, uint32_t able);
 void set_stream_flush(struct rset *set, uint32_t to, size_t budget);
+/* Return true if a whole follower gets entries, and so needs no repair. */
+bool set_stream_is_following(const struct rset *set, uint32_t follower);
+/* Send such a follower all entries, whatever its link has queued. */
+void set_stream_drain(struct rset *set, uint32_t to);
 bool set_stream_is_repairing(const struct rset *set, uint32_t follower);
 /* Send a piece or the end of a repair. Returns false if there is no repair. */
 bool set_stream_send(struct rset *set, uint32_t to, enum set_body kind,

@@ -186,8 +186,8 @@ set_stream_send(struct rset *set, uint32_t to, enum set_body kind,
     return true;
 }
 
-static bool
-is_following(const struct rset *set, uint32_t follower)
+bool
+set_stream_is_following(const struct rset *set, uint32_t follower)
 {
     const struct set_owner *owner = &set->owners[follower];
 
@@ -197,13 +197,19 @@ is_following(const struct rset *set, uint32_t follower)
            set_status_is_whole(&owner->status);
 }
 
+void
+set_stream_drain(struct rset *set, uint32_t to)
+{
+    if (set_stream_is_following(set, to)) send_entries(set, to, SIZE_MAX);
+}
+
 bool
 set_stream_send_check(struct rset *set, uint32_t to, struct bytes check)
 {
     const struct set_owner *owner = &set->owners[to];
     size_t behind = 0;
 
-    if (!is_following(set, to)) return false;
+    if (!set_stream_is_following(set, to)) return false;
     /* Count what it has not acknowledged, since that may still be queued. */
     for (uint64_t i = max_u64(owner->status.position.index, set->base.index);
          i < set->own->position.index; i++) {
@@ -218,7 +224,7 @@ set_stream_send_check(struct rset *set, uint32_t to, struct bytes check)
 bool
 set_stream_repair(struct rset *set, uint32_t follower)
 {
-    if (!is_following(set, follower)) return false;
+    if (!set_stream_is_following(set, follower)) return false;
     for (uint32_t i = 0; i < set->options.owners; i++) {
         if (set->owners[i].is_reachable && set_stream_is_repairing(set, i))
             return false;

@@ -38,8 +38,7 @@ finish(struct coord *coord, struct op *op)
         op->weight = 0;
         if (status == REPLY_DONE && op->set.shown.index != 0) {
             status = (enum reply_status)SET_READ;
-            wire_put_u64(&op->reply, op->set.shown.tenure);
-            wire_put_u64(&op->reply, op->set.shown.index);
+            replies_add_position(&op->reply, op->set.shown);
         }
         replies_send(coord, asker->link, asker->request_id, status,
                      buf_bytes(&op->reply), op->spent);

@@ -17,10 +17,7 @@
 #include "coord/state.h"
 #include "coord/wait_track.h"
 
-enum {
-    LOADING_MS = 500, /* until a peer without a map is asked again */
-    SHOWN_BYTES = 16,
-};
+enum { LOADING_MS = 500 }; /* until a peer without a map is asked again */
 
 /* ---- asking ---- */
 
@@ -140,12 +137,13 @@ not_run(struct op *op, uint32_t self, uint32_t delay_ms)
 
 static struct outcome
 take_verdict(struct coord *coord, struct op *op, const struct frame *frame,
-             uint8_t status, struct bytes text)
+             uint8_t status, struct bytes text, struct position position)
 {
     op->spent = frame->list_hash;
     op_set_reply(op, text);
     op_set_step(coord, op, STEP_RETRY); /* no attempt is under way */
-    if (status == SET_ONCE_COMMITTED) return early_reply_take(coord, op);
+    if (status == SET_ONCE_COMMITTED)
+        return early_reply_take(coord, op, position);
     if (status < SET_NOT_RUN)
         status = status == REPLY_AGAIN || status == REPLY_LATE ? SET_AGAIN
                                                                : SET_DONE;
@@ -160,9 +158,11 @@ forward_answer(struct coord *coord, struct link *link,
     struct wire_reader reader = wire_reader(frame->payload);
     uint8_t status = wire_u8(&reader);
     struct bytes text = wire_rest(&reader);
+    struct position position = {0};
 
     if (reader.is_bad || status > SET_READ ||
-        (status == SET_READ && text.size < SHOWN_BYTES)) {
+        (status >= SET_ONCE_COMMITTED &&
+         !replies_take_position(&text, &position))) {
         link_break(link, "malformed REPLY frame");
         return outcome_none();
     }
@@ -173,13 +173,11 @@ forward_answer(struct coord *coord, struct link *link,
     if (status == REPLY_WAITING || op->asked != link) return outcome_none();
     op->asked = NULL;
     if (status == SET_READ) {
-        text.size -= SHOWN_BYTES;
-        op->set.shown =
-            (struct position){bytes_little(text.data + text.size, 8),
-                              bytes_little(text.data + text.size + 8, 8)};
+        op->set.shown = position;
         status = REPLY_DONE;
     }
-    if (op->set.id != 0) return take_verdict(coord, op, frame, status, text);
+    if (op->set.id != 0)
+        return take_verdict(coord, op, frame, status, text, position);
     op->spent = frame->list_hash;
     if (status == REPLY_DONE) {
         if (op->is_write) wait_track_note(op);

@@ -51,13 +51,32 @@ replies_check_logged(const struct coord *coord, struct op *op)
     const struct log *log = strict_log(coord);
 
     if (LIKELY(log == NULL) || log_failed_at(log) == LOG_NO_FAILURE ||
-        !op->is_write || !stops_on_error(coord))
+        !op->is_write || op->set.has_committed || !stops_on_error(coord))
         return;
     op->reply.used = 0;
     buf_must_printf(&op->reply,
                     "-MISCONF Errors writing to the AOF file: %s; the command "
                     "ran, but a restart may lose its changes\r\n",
                     log_error_text(log));
+}
+
+void
+replies_add_position(struct buf *text, struct position position)
+{
+    wire_put_u64(text, position.tenure);
+    wire_put_u64(text, position.index);
+}
+
+bool
+replies_take_position(struct bytes *text, struct position *position)
+{
+    enum { POSITION_BYTES = 16 };
+
+    if (text->size < POSITION_BYTES) return false;
+    text->size -= POSITION_BYTES;
+    position->tenure = bytes_little(text->data + text->size, 8);
+    position->index = bytes_little(text->data + text->size + 8, 8);
+    return true;
 }
 
 /* Return false if the reply need not wait. */

@@ -25,8 +25,14 @@ enum { REPLY_MORE_MAX_MS = 10 * 60 * 1000 };
 
 void replies_send(struct coord *coord, struct link *link, uint64_t request_id,
                   enum reply_status status, struct bytes text, uint32_t spent);
-/* Replace the reply of a write that ran here if the log has failed. */
+/* If the log has failed, replace the reply of a write that has not committed.
+ */
 void replies_check_logged(const struct coord *coord, struct op *op);
+/* Append u64 tenure | u64 index to the text of a reply. */
+void replies_add_position(struct buf *text, struct position position);
+/* Remove them again. Return false if the text is too short. */
+WARN_UNUSED bool replies_take_position(struct bytes *text,
+                                       struct position *position);
 /* Send the held replies that the log now covers. */
 void replies_turn(struct coord *coord);
 void replies_link_lost(struct coord *coord, const struct link *link);

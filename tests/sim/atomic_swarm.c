@@ -31,6 +31,11 @@ enum {
     FOLLOWERS = 2,
 };
 
+/* These run too, unless --seed is given. */
+static const uint64_t regression_seeds[] = {
+    241, 724, /* a write follows one that has ended as UNCERTAIN */
+};
+
 enum disturbance {
     NONE,
     LOSS,
@@ -474,6 +479,10 @@ main(int argc, char **argv)
     for (running = seed; running < end && run.tally.failed < failures;
          running++)
         run_seed(&run, running);
+    for (size_t i = 0; plain_option(argc, argv, "--seed", 0) == 0 &&
+                       i < ARRAY_LEN(regression_seeds);
+         i++)
+        run_seed(&run, running = regression_seeds[i]);
     printf("%llu requests done, %llu refused, %llu of unknown outcome\n",
            (unsigned long long)run.totals.done,
            (unsigned long long)run.totals.refused,

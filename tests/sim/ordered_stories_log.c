@@ -1,6 +1,7 @@
 /*
  * Scripted scenarios of ordered replication with commit logs.
  */
+#include "coord/coord.h"
 #include "node/inside.h"
 #include "sets/state.h"
 #include "sim/inside.h"
@@ -237,6 +238,68 @@ CASE(ordered_log, a_primary_with_a_full_disk_hands_over)
     cr_assert(leader() != primary);
     cr_assert(fill(follower, 500) == 500);
     sim_disk(sim, primary)->errors[LOG_TASK_MAKE] = 0;
+    end();
+}
+
+/* The primary replies early, hears of the full disk, and keeps the entry. */
+CASE(ordered_log, a_follower_whose_disk_fills_still_answers_its_clients)
+{
+    struct sim *sim = start(3, LOG_SYNC_NO);
+
+    for (uint32_t round = 0; round < 4; round++) {
+        uint32_t follower = (leader() + 1) % 3;
+
+        sim_disk(sim, follower)->errors[LOG_TASK_MAKE] = ENOSPC;
+        while (sim_sets(sim, follower)->disk == RSET_DISK_FREE) {
+            char line[2048];
+
+            (void)snprintf(line, sizeof(line), "SET k %01000u\r\n", 0);
+            for (uint32_t i = 0; i < 8; i++)
+                sim_say(sim, follower, i, line);
+            (void)sim_run_for(sim, 1);
+        }
+        (void)sim_run_for(sim, 5000);
+        for (uint32_t i = 0; i < sim_workers(sim); i++)
+            cr_assert(coord_is_idle(sim_node(sim, follower)->workers[i].coord));
+        sim_disk(sim, follower)->errors[LOG_TASK_MAKE] = 0;
+        (void)sim_run_for(sim, 5000);
+        settle();
+    }
+    end();
+}
+
+CASE(ordered_log, a_follower_with_a_full_disk_does_not_count_towards_w)
+{
+    struct sim *sim = start(3, LOG_SYNC_NO);
+    uint32_t primary = leader(), follower = (primary + 1) % 3;
+
+    sim_disk(sim, follower)->errors[LOG_TASK_MAKE] = ENOSPC;
+    cr_assert(fill(primary, 500) == 500);
+    SAYS(sim, primary, "KULA.QUORUM W 3", "+OK\r\n");
+    REFUSES(sim, primary, "SET k v", "-NOQUORUM");
+    SAYS(sim, primary, "EXISTS k", ":0\r\n");
+    sim_disk(sim, follower)->errors[LOG_TASK_MAKE] = 0;
+    end();
+}
+
+static int
+fail_write(void *self, uint64_t id, char *memory, uint64_t at,
+           const struct bytes *head, const struct bytes *body)
+{
+    (void)self, (void)id, (void)memory, (void)at, (void)head, (void)body;
+    return EIO;
+}
+
+CASE(ordered_log, a_write_that_the_others_have_committed_is_no_error)
+{
+    struct sim *sim = start(3, LOG_SYNC_ALWAYS);
+    uint32_t primary = leader(), follower = (primary + 1) % 3;
+
+    log_set_writer(sim_log(sim, follower), fail_write, NULL);
+    SAYS(sim, follower, "INCR n", ":1\r\n");
+    cr_assert(log_failed_at(sim_log(sim, follower)) != LOG_NO_FAILURE);
+    sim_crash(sim, follower, false);
+    sim_start(sim, follower);
     end();
 }
 

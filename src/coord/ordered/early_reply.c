@@ -1,12 +1,9 @@
 #include "coord/ordered/early_reply.h"
 
-#include "bus/wire.h"
 #include "coord/coord_link.h"
 #include "coord/ordered/verdict.h"
 #include "coord/ordered/waiting.h"
 #include "coord/replies.h"
-
-enum { POSITION_BYTES = 16 };
 
 /* Return true if the reply depends on nothing but the commit. A resent request
  * is answered in the usual way, so that it cannot go round for ever. */
@@ -29,6 +26,7 @@ early_reply_send(struct coord *coord, struct op *op,
     struct link *link = op->asker.link;
     struct rset_follower follower;
     struct rset_info info;
+    size_t size = op->reply.used;
     int member;
 
     if (!needs_only_commit(op, local)) return;
@@ -37,30 +35,26 @@ early_reply_send(struct coord *coord, struct op *op,
     follower = rset_follower(local->log, (uint32_t)member);
     info = rset_info(local->log);
     if (!follower.keeps_up || follower.acknowledged < info.commit) return;
-    wire_put_u64(&op->reply, info.tenure);
-    wire_put_u64(&op->reply, op->set.ticket.index);
+    replies_add_position(&op->reply,
+                         (struct position){info.tenure, op->set.ticket.index});
     coord_link_of(link)->owed -= op->weight;
     op->weight = 0;
     replies_send(coord, link, op->asker.request_id,
                  (enum reply_status)SET_ONCE_COMMITTED, buf_bytes(&op->reply),
                  op->spent);
-    op->reply.used -= POSITION_BYTES;
+    op->reply.used = size;
     op->asker.link = NULL;
 }
 
 struct outcome
-early_reply_take(struct coord *coord, struct op *op)
+early_reply_take(struct coord *coord, struct op *op, struct position position)
 {
     struct op_set *set = &op->set;
     const struct local_set *local;
-    struct wire_reader position;
     struct outcome outcome;
 
-    if (op->reply.used < POSITION_BYTES || !op->is_write || set->is_foreign)
+    if (!op->is_write || set->is_foreign)
         return verdict_apply(coord, op, SET_IN_DOUBT);
-    op->reply.used -= POSITION_BYTES;
-    position =
-        wire_reader(bytes_of(op->reply.data + op->reply.used, POSITION_BYTES));
     op_mark(op, OP_HAS_RUN);
     waiting_lock(coord);
     local = sets_find(coord->ordered.sets, set->id);
@@ -68,8 +62,8 @@ early_reply_take(struct coord *coord, struct op *op)
     set->is_in_round = false;
     set->verdict = SET_DONE;
     set->copies = 0;
-    set->tenure = wire_u64(&position);
-    set->ticket.index = wire_u64(&position);
+    set->tenure = position.tenure;
+    set->ticket.index = position.index;
     if (local != NULL) {
         set->run = local->run;
         set->ticket.repairs = rset_info(local->log).repairs;

@@ -5,7 +5,7 @@
  * has the entry. So the primary answers a follower's request at once, and that
  * node holds the reply until the entry has arrived:
  *
- *     REPLY payload: u8 SET_ONCE_COMMITTED | reply | u64 tenure | u64 index
+ *     REPLY payload: u8 SET_ONCE_COMMITTED | reply | position (replies.h)
  */
 #ifndef COORD_ORDERED_EARLY_REPLY_H
 #define COORD_ORDERED_EARLY_REPLY_H
@@ -18,8 +18,8 @@
  */
 void early_reply_send(struct coord *coord, struct op *op,
                       const struct local_set *local);
-/* At the client's node, for an op in STEP_RETRY that has the whole payload as
- * its reply. */
-WARN_UNUSED struct outcome early_reply_take(struct coord *coord, struct op *op);
+/* At the client's node, for an op in STEP_RETRY that has the reply. */
+WARN_UNUSED struct outcome early_reply_take(struct coord *coord, struct op *op,
+                                            struct position position);
 
 #endif

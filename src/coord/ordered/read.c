@@ -14,14 +14,16 @@ struct read_plan {
     bool is_local;     /* whatever this copy has will do */
 };
 
-static bool
-reaches(const struct coord *coord, const struct ring_set *set, uint32_t copies)
+/* Count the members that this node reaches, but no more than `most`. */
+static uint32_t
+count_usable(const struct coord *coord, const struct ring_set *set,
+             uint32_t most)
 {
     uint32_t usable = 0;
 
-    for (uint32_t i = 0; i < set->member_count && usable < copies; i++)
+    for (uint32_t i = 0; i < set->member_count && usable < most; i++)
         usable += coord_link_is_usable(coord, set->members[i]);
-    return usable >= copies;
+    return usable;
 }
 
 /* A read that overlaps the ring's writes must overlap this set's commits,
@@ -47,10 +49,12 @@ plan_read(const struct coord *coord, const struct local_set *local,
     } else {
         plan.copies = (uint32_t)max_u64(plan.copies, overlap);
     }
-    if (UNLIKELY(plan.copies > overlap) && !reaches(coord, set, plan.copies)) {
+    if (UNLIKELY(plan.copies > overlap)) {
+        uint32_t usable = count_usable(coord, set, plan.copies);
         struct copy_plan standins;
 
-        if (sloppy_make_up(coord, set, plan.copies, &standins) >= overlap)
+        if (usable >= overlap && usable < plan.copies &&
+            sloppy_make_up(coord, set, usable, plan.copies, &standins))
             plan.copies = overlap;
     }
     plan.is_local &= coord->exec.quorum.scope != SCOPE_EACH;
@@ -134,8 +138,9 @@ run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
         (!info.holds_tenure && info.primary != RSET_NO_OWNER &&
          (info.may_lag || coord_now(coord) < local->primary_reads_ms)))
         return false;
-    if (!plan.is_local && (info.primary == RSET_NO_OWNER ||
-                           !reaches(coord, local->set, plan.copies)))
+    if (!plan.is_local &&
+        (info.primary == RSET_NO_OWNER ||
+         count_usable(coord, local->set, plan.copies) < plan.copies))
         return false;
     if (!plan.is_local && !(set->is_confirmed && set->run == local->run)) {
         set->run = local->run;

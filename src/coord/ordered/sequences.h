@@ -13,8 +13,9 @@
 /* Give the op the next number in op->set.id. Return false if too many are open.
  */
 bool sequences_open(struct coord *coord, struct op *op, uint64_t after);
-/* The op no longer needs its number. With `is_void`, the request has not run
- * and never will. */
+/* The op no longer needs its number. With `is_void`, the request will not be
+ * sent again and may not have run, so those that follow it must be cancelled.
+ */
 void sequences_close(struct coord *coord, struct op *op, bool is_void);
 /* Update op->set.request.answered. Return false if the request that the op
  * follows is void. */

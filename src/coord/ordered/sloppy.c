@@ -113,19 +113,17 @@ sloppy_executor(const struct coord *coord, const struct cmd_call *call,
                : RING_NOBODY;
 }
 
-uint32_t
+bool
 sloppy_make_up(const struct coord *coord, const struct ring_set *set,
-               uint32_t needed, struct copy_plan *plan)
+               uint32_t members, uint32_t needed, struct copy_plan *plan)
 {
     struct quorum quorum = coord->exec.quorum;
     uint16_t standins[STANDINS_MAX];
-    uint32_t members = 0, count;
+    uint32_t count;
 
     if (quorum.mode == MODE_STRICT || quorum.scope == SCOPE_EACH ||
         coord->op->touched_count == 0)
-        return 0;
-    for (uint32_t i = 0; i < set->member_count; i++)
-        members += coord_link_is_usable(coord, set->members[i]);
+        return false;
     count = quorum_standins(coord, first_slot(coord), standins, STANDINS_MAX);
     *plan = (struct copy_plan){.needed = (uint8_t)(needed - members),
                                .copies = (uint8_t)needed};
@@ -134,8 +132,7 @@ sloppy_make_up(const struct coord *coord, const struct ring_set *set,
             !sloppy_is_full(coord->ordered.sets, standins[i]))
             plan->nodes[plan->count++] = standins[i];
     }
-    return members >= set->quorum && members + plan->count >= needed ? members
-                                                                     : 0;
+    return members >= set->quorum && members + plan->count >= needed;
 }
 
 /* ---- Reads ---- */

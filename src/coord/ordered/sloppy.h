@@ -18,11 +18,11 @@ bool sloppy_has_hope(const struct coord *coord, const struct cmd_call *call,
 /* Return the node that should run it so now, or RING_NOBODY. */
 uint32_t sloppy_executor(const struct coord *coord, const struct cmd_call *call,
                          const struct set_route *route);
-/* For a command that needs `needed` copies from a set with a quorum: return the
- * usable members if stand-ins can make up the rest, and otherwise 0. *plan is
- * for those stand-ins. Call it with the sets' lock. */
-uint32_t sloppy_make_up(const struct coord *coord, const struct ring_set *set,
-                        uint32_t needed, struct copy_plan *plan);
+/* For a command that needs `needed` copies from a set with fewer usable
+ * `members`: return true if they are a quorum, and the stand-ins in *plan can
+ * make up the rest. Call it with the sets' lock. */
+bool sloppy_make_up(const struct coord *coord, const struct ring_set *set,
+                    uint32_t members, uint32_t needed, struct copy_plan *plan);
 /* Run it on this node, which is that executor. */
 WARN_UNUSED struct outcome sloppy_run(struct coord *coord,
                                       struct cmd_call *call,

@@ -17,15 +17,16 @@ enum verdict_of_set {
     SET_CANCELLED = 8, /* this request has not run and never will */
     SET_SPANNING = 9,  /* the same, and it needs a cross-node transaction */
     SET_IN_DOUBT = 10, /* it may have run; send it again */
-    /* The reply stands once an entry has committed; see early_reply.h. */
-    SET_ONCE_COMMITTED = 11,
-    SET_READ = 12, /* done; the reply ends with op_set.shown, as two u64 */
+    /* These replies end with a position; see replies_add_position(). */
+    SET_ONCE_COMMITTED = 11, /* it stands once that has; see early_reply.h */
+    SET_READ = 12,           /* done; the position is op_set.shown */
 };
 
 struct op_set {
     uint64_t id;                 /* of the set; 0: not routed yet */
     struct rset_request request; /* of a write; sequence 0: it has none */
     bool is_foreign;             /* another node has numbered it */
+    bool has_committed;          /* whatever became of this node's log */
     bool must_cancel;      /* the request that it follows will never run */
     uint8_t tries;         /* picks the member that relays it */
     uint8_t holds;         /* how often it has come too early */

@@ -40,6 +40,7 @@ verdict_apply(struct coord *coord, struct op *op, enum verdict_of_set verdict)
     op->set.is_following = false;
     if (verdict == SET_IN_DOUBT) op->set.delayed_ms = coord_now(coord);
     if (!op->is_write) return apply_to_read(op, verdict);
+    op->set.has_committed = verdict == SET_DONE;
     if (op->set.is_foreign) return pass_back(op, verdict);
     switch (verdict) {
     case SET_READ:
@@ -83,6 +84,7 @@ verdict_finish(struct coord *coord, struct op *op)
                    ? op->set.verdict
                    : SET_DONE;
     if (op->set.is_foreign) return may_have_run ? SET_DONE : SET_NOT_RUN;
-    sequences_close(coord, op, !may_have_run);
+    /* If it has not run, the requests that follow it would wait for ever. */
+    sequences_close(coord, op, true);
     return SET_DONE;
 }

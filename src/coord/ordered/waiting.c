@@ -57,7 +57,7 @@ poll_following(struct coord *coord, struct op *op,
         info.commit >= set->ticket.index &&
         !sets_are_saving(coord->ordered.sets))
         return verdict_apply(coord, op, SET_DONE);
-    if (info.primary == RSET_NO_OWNER)
+    if (info.primary == RSET_NO_OWNER || info.may_lag)
         return verdict_apply(coord, op, SET_IN_DOUBT);
     set->delayed_ms = coord_now(coord);
     return waiting_go_on(coord, op);

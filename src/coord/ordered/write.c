@@ -135,10 +135,12 @@ count_copies(struct coord *coord, const struct local_set *local)
     coord->op->set.copies = (uint8_t)w;
     coord->ordered.standins.needed = 0;
     if (w <= set->quorum) return true;
-    for (uint32_t i = 0; i < set->member_count; i++)
-        usable += coord_link_is_usable(coord, set->members[i]);
+    for (uint32_t i = 0; i < set->member_count; i++) {
+        usable += coord_link_is_usable(coord, set->members[i]) &&
+                  rset_follower(local->log, i).keeps_up;
+    }
     if (usable >= w) return true;
-    if (sloppy_make_up(coord, set, w, &standins) == 0) return false;
+    if (!sloppy_make_up(coord, set, usable, w, &standins)) return false;
     coord->op->set.copies = (uint8_t)usable;
     coord->ordered.standins = standins;
     return true;

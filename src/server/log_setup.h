@@ -48,6 +48,7 @@ struct log_setup {
     struct rdb_load rdb;   /* prepared before log_start_prepare */
     struct log_damage damage;
     _Atomic bool is_ordered;       /* the log keeps replica sets */
+    bool joins_copies;             /* in an upgrade; see sets_config */
     struct set_recovery *recovery; /* owned, until such a log is opened */
     pthread_t loader;
     bool has_loader;

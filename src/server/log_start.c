@@ -227,9 +227,11 @@ prepare_load(struct log_setup *setup)
         return err;
     }
     if (is_too_much(setup)) return ERR_STATE;
-    /* One-way repair removes surplus keys, so nothing need be discarded. */
+    /* One-way repair removes surplus keys, so nothing need be discarded. An
+     * upgrade merges the copies instead. */
     log_load_expect(setup->load, survey.manifest,
-                    node_has_replicas(setup->node) && !setup->is_ordered);
+                    node_has_replicas(setup->node) &&
+                        (!setup->is_ordered || setup->joins_copies));
     log_load_order(setup->load, setup->recovery, survey.lost_segments > 0);
     node_begin_load(setup->node);
     return ERR_OK;

@@ -774,6 +774,7 @@ begin_log(struct server *server)
     server->log.loaded = on_loaded;
     server->log.self = server;
     server->log.loops = server->loops;
+    server->log.joins_copies = server->upgrade.is_pending;
     return log_start_prepare(&server->log);
 }
 

@@ -14,6 +14,7 @@ from harness import SERVER, TIMEOUT, lasting_ring, pairs, wait_for
 from releases import (FIRST, PREVIOUS, STRINGS, check_all, old_server, restore,
                       write_all)
 from sample_data import change, dump, fill
+from test_log_loss import EXPECTED, contents, corrupt, write_history
 from test_requirepass import call, expect, set_password
 
 LOGGED = ["--appendonly", "yes"]
@@ -246,3 +247,20 @@ def test_copies_that_differ_are_merged(old_ring):
         assert node.client().mget("only0", "only1", "only2", "shared") == \
             ["0", "1", "2", "2"]
         assert WARNING in node.log()
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("in_header", [False, True])
+def test_corrupt_deletion_is_not_undone(make_ring, tmp_path_factory, in_header):
+    ring = make_ring(1, *LOGGED, "--appendfsync", "always", "--write-quorum", 3)
+    ring[0].server = old_server(PREVIOUS, tmp_path_factory)
+    segment = write_history(ring.start()[0])[1]
+    ring.add(2)
+    for node in ring:
+        node.server = ring[0].server
+    ring.start()
+    kill(ring)
+    corrupt(segment, b"deleted", in_header)
+    switch(ring)
+    for node in finish(ring):
+        assert contents(node) == EXPECTED

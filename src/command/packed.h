@@ -6,8 +6,8 @@
  *               commands {how many arguments, argument ...}
  *
  * Numbers are decimal text. A watched key's database has 16 added if the key
- * was absent. `databases` is a mask of those that its keys may be in, which
- * only nodes below feature level 3 use. Clients can't send it.
+ * was absent. `databases` is a mask of those that its keys may be in. The
+ * receiver ignores it. Clients can't send it.
  */
 #ifndef COMMAND_PACKED_H
 #define COMMAND_PACKED_H

@@ -258,8 +258,8 @@ access_take_features(struct worker *worker, struct bus_link *link,
                                                  frame->payload.size - 1));
 }
 
-/* The catalog does not reach a node that is still joining, or any node below
- * feature level 3. So tell every link when the passwords change. */
+/* The catalog does not reach a node that is still joining. So tell every link
+ * when the passwords change. */
 static void
 announce_passwords(struct worker *worker)
 {

@@ -117,8 +117,8 @@ static int64_t
 grace_ms(const struct ring *ring)
 {
     int64_t limit_ms = (int64_t)min_u64(
-        (uint64_t)upkeep_setting(ring, SETTING_QUORUM_TIMEOUT_MS) * 2 / 5,
-        (uint64_t)upkeep_setting(ring, SETTING_NODE_TIMEOUT_MS) * 2 / 15);
+        (uint64_t)ring_setting(ring, SETTING_QUORUM_TIMEOUT_MS) * 2 / 5,
+        (uint64_t)ring_setting(ring, SETTING_NODE_TIMEOUT_MS) * 2 / 15);
 
     return limit_ms > LINK_SILENT_MS ? limit_ms - LINK_SILENT_MS : 0;
 }

@@ -34,7 +34,7 @@ struct catalog_sync {
 
 /* `file` is the saved NODE_FILE_CATALOG, or empty. */
 void catalog_sync_init(struct catalog_sync *sync, struct bytes file);
-/* Save any changes, from feature level 3. Return false if that failed. */
+/* Save any changes. Return false if that failed. */
 bool catalog_sync_save(struct node *node);
 
 void catalog_sync_answer(struct worker *worker, enum peer_topic topic,

@@ -545,12 +545,12 @@ void ring_member_frame(struct worker *worker, struct bus_link *link,
 
 /* ring.c */
 /* What a directive of type number or enum says now. */
-int64_t upkeep_setting(const struct ring *ring, enum setting id);
+int64_t ring_setting(const struct ring *ring, enum setting id);
 /* Return true if conditional-writes means `safe` with N = `copies`. */
-bool upkeep_is_conditional_safe(const struct ring *ring, uint32_t copies);
-uint64_t upkeep_key_count(const struct ring *ring);
+bool ring_is_conditional_safe(const struct ring *ring, uint32_t copies);
+uint64_t ring_key_count(const struct ring *ring);
 /* The wall time, or one above all stamps of the last life. */
-int64_t upkeep_life_ms(const struct ring *ring, int64_t wall_ms);
+int64_t ring_life_ms(const struct ring *ring, int64_t wall_ms);
 /* Around a step of members. */
 void ring_enter(struct worker *worker, struct bus_link *answering);
 void ring_leave(struct worker *worker);

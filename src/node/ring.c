@@ -179,23 +179,23 @@ ring_session_due(struct worker *worker, struct session *session)
 /* ---- state ---- */
 
 int64_t
-upkeep_setting(const struct ring *ring, enum setting id)
+ring_setting(const struct ring *ring, enum setting id)
 {
     return settings_int(ring->node->shared.settings, id);
 }
 
 bool
-upkeep_is_conditional_safe(const struct ring *ring, uint32_t copies)
+ring_is_conditional_safe(const struct ring *ring, uint32_t copies)
 {
-    int64_t choice = upkeep_setting(ring, SETTING_CONDITIONAL_WRITES);
+    int64_t choice = ring_setting(ring, SETTING_CONDITIONAL_WRITES);
 
     if (choice != CONDITIONAL_AUTO) return choice == CONDITIONAL_SAFE;
     return ring->has_safe_default &&
-           2 * upkeep_setting(ring, SETTING_WRITE_QUORUM) > copies;
+           2 * ring_setting(ring, SETTING_WRITE_QUORUM) > copies;
 }
 
 uint64_t
-upkeep_key_count(const struct ring *ring)
+ring_key_count(const struct ring *ring)
 {
     uint64_t count = 0;
     uint32_t db;
@@ -206,7 +206,7 @@ upkeep_key_count(const struct ring *ring)
 }
 
 int64_t
-upkeep_life_ms(const struct ring *ring, int64_t wall_ms)
+ring_life_ms(const struct ring *ring, int64_t wall_ms)
 {
     int64_t past_ms = stamp_wall_ms(ring->past) + 1;
 

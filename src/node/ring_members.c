@@ -20,7 +20,7 @@ note_first_write(struct ring *ring)
         members_has_ring(ring->members)) {
         return;
     }
-    if (upkeep_key_count(ring) == 0) return;
+    if (ring_key_count(ring) == 0) return;
     ring->has_wrote = true;
     members_wrote(ring->members);
 }

@@ -25,7 +25,7 @@ ring_tick(struct worker *worker)
 
     bus_tick(worker);
     coord_set_timeout(worker->coord,
-                      upkeep_setting(ring, SETTING_QUORUM_TIMEOUT_MS));
+                      ring_setting(ring, SETTING_QUORUM_TIMEOUT_MS));
     datacenters_tick(worker);
     sets_host_note_busy_peers(worker);
     if (worker->index != 0) return;
@@ -218,9 +218,8 @@ ring_begin(struct node *node)
 
         worker->bus = bus_new(worker);
         worker->coord = coord_new(&config);
-        coord_set_timeout(
-            worker->coord,
-            upkeep_setting(node->ring, SETTING_QUORUM_TIMEOUT_MS));
+        coord_set_timeout(worker->coord,
+                          ring_setting(node->ring, SETTING_QUORUM_TIMEOUT_MS));
     }
 }
 

@@ -66,8 +66,8 @@ measure_storage(const struct ring *ring, uint64_t *gauges)
 {
     const struct cmd_shared *shared = &ring->node->shared;
     bool evicts =
-        upkeep_setting(ring, SETTING_MAXMEMORY_POLICY) != POLICY_NOEVICTION;
-    uint64_t capacity = (uint64_t)upkeep_setting(ring, SETTING_MAXMEMORY), used;
+        ring_setting(ring, SETTING_MAXMEMORY_POLICY) != POLICY_NOEVICTION;
+    uint64_t capacity = (uint64_t)ring_setting(ring, SETTING_MAXMEMORY), used;
     struct store_stats stats;
 
     store_stats(shared->store, &stats);
@@ -115,25 +115,25 @@ read_config(const struct ring *ring)
         {SETTING_SCALE_OPS_HIGH, SETTING_SCALE_OPS_LOW},
         {SETTING_SCALE_MEMORY_HIGH, SETTING_SCALE_MEMORY_LOW},
     };
-    int64_t mode = upkeep_setting(ring, SETTING_AUTOSCALE);
+    int64_t mode = ring_setting(ring, SETTING_AUTOSCALE);
     struct scale_config config = {
         .is_enabled = mode != AUTOSCALE_NO,
         .is_dry_run = mode == AUTOSCALE_DRY_RUN,
         .min_nodes = (uint32_t)max_u64(
-            (uint64_t)upkeep_setting(ring, SETTING_SCALE_MIN_NODES),
+            (uint64_t)ring_setting(ring, SETTING_SCALE_MIN_NODES),
             ring_replicas_total(&ring->replicas)),
-        .max_nodes = (uint32_t)upkeep_setting(ring, SETTING_SCALE_MAX_NODES),
-        .window_ms = upkeep_setting(ring, SETTING_SCALE_WINDOW) * 1000,
-        .cooldown_ms = upkeep_setting(ring, SETTING_SCALE_COOLDOWN) * 1000,
+        .max_nodes = (uint32_t)ring_setting(ring, SETTING_SCALE_MAX_NODES),
+        .window_ms = ring_setting(ring, SETTING_SCALE_WINDOW) * 1000,
+        .cooldown_ms = ring_setting(ring, SETTING_SCALE_COOLDOWN) * 1000,
         .hook_timeout_ms =
-            upkeep_setting(ring, SETTING_SCALE_COMMAND_TIMEOUT) * 1000,
+            ring_setting(ring, SETTING_SCALE_COMMAND_TIMEOUT) * 1000,
         .node_timeout_ms = ring->node_timeout_ms,
     };
     uint32_t i;
 
     for (i = 0; i < SCALE_SIGNALS; i++) {
-        config.high[i] = (uint64_t)upkeep_setting(ring, marks[i][0]);
-        config.low[i] = (uint64_t)upkeep_setting(ring, marks[i][1]);
+        config.high[i] = (uint64_t)ring_setting(ring, marks[i][0]);
+        config.low[i] = (uint64_t)ring_setting(ring, marks[i][1]);
         if (config.low[i] == 0) config.low[i] = (config.high[i] + 1) / 2;
     }
     return config;
@@ -327,7 +327,7 @@ control_scale(struct cmd_call *call)
     ring_leave(worker);
     reply_map(reply, 8);
     control_put_text(reply, "mode",
-                     modes[upkeep_setting(ring, SETTING_AUTOSCALE)]);
+                     modes[ring_setting(ring, SETTING_AUTOSCALE)]);
     control_put_text(reply, "state", machine.state);
     control_put_int(reply, "leader", machine.policy.leader);
     control_put_int(reply, "nodes", machine.policy.owners);

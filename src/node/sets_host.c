@@ -69,7 +69,7 @@ sets_host_frame(struct worker *worker, struct bus_link *link,
 static size_t
 backlog_bytes(const struct ring *ring)
 {
-    uint64_t max_bytes = (uint64_t)upkeep_setting(ring, SETTING_MAXMEMORY);
+    uint64_t max_bytes = (uint64_t)ring_setting(ring, SETTING_MAXMEMORY);
 
     return max_bytes == 0
                ? BACKLOG_MAX
@@ -351,7 +351,7 @@ sets_host_tick(struct worker *worker)
     pass_on_limits(worker);
     if (ring->sets_epoch != 0)
         sets_tick(ring->sets, replica_map(ring->replica),
-                  (uint64_t)upkeep_setting(ring, SETTING_TRANSFER_RATE),
+                  (uint64_t)ring_setting(ring, SETTING_TRANSFER_RATE),
                   time_of(worker));
     ring_enter(worker, NULL);
     if (members_is_alone(ring->members)) {

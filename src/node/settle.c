@@ -133,7 +133,7 @@ set_loading(struct ring *ring, bool is_loading)
 static int64_t
 skew_ms(const struct ring *ring)
 {
-    return upkeep_setting(ring, SETTING_CLOCK_SKEW_MAX_MS);
+    return ring_setting(ring, SETTING_CLOCK_SKEW_MAX_MS);
 }
 
 /* What a ring of one gives up when it joins another: nothing, but what was
@@ -144,7 +144,7 @@ empty_store(struct ring *ring)
     struct store *store = ring->node->shared.store;
     uint32_t slot;
 
-    if (upkeep_key_count(ring) == 0) return;
+    if (ring_key_count(ring) == 0) return;
     store_join_ring(store, skew_ms(ring)); /* slots can be forgotten then */
     for (slot = 0; slot < store_slot_count(store); slot++) {
         store_lock(store, slot);
@@ -187,7 +187,7 @@ take_identity(struct worker *worker, const struct standing *now)
         atomic_fetch_and(&replica->health[replica->self],
                          (uint8_t)~PEER_REACHABLE);
         store_set_node(store, now->number,
-                       upkeep_life_ms(ring, worker->env->wall_ms));
+                       ring_life_ms(ring, worker->env->wall_ms));
         replica->self = now->number;
     }
     return true;
@@ -229,7 +229,7 @@ ring_recall(struct ring *ring)
     }
     if (now.number != 0 && now.number != ring->replica->self) {
         store_set_node(store, now.number,
-                       upkeep_life_ms(ring, worker->env->wall_ms));
+                       ring_life_ms(ring, worker->env->wall_ms));
         ring->replica->self = now.number;
     }
     if (members_count(ring->members) <= 1) return;

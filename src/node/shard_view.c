@@ -86,7 +86,7 @@ add_peer(struct roster *roster, const struct member_view *view)
 static void
 list_members(struct ring *ring, struct roster *roster)
 {
-    bool is_tls = upkeep_setting(ring, SETTING_TLS_PORT) != 0;
+    bool is_tls = ring_setting(ring, SETTING_TLS_PORT) != 0;
     struct member_view view;
     uint32_t number, i;
 

@@ -306,7 +306,7 @@ advance(struct worker *worker)
 {
     struct node *node = worker->node;
     struct ring *ring = node->ring;
-    int64_t limit_ms = upkeep_setting(ring, SETTING_SHUTDOWN_TIMEOUT) * 1000;
+    int64_t limit_ms = ring_setting(ring, SETTING_SHUTDOWN_TIMEOUT) * 1000;
     int64_t elapsed_ms = worker->env->now_ms - ring->stop.began_ms;
     const char *pending;
 

@@ -47,9 +47,9 @@ topology_host_start(struct ring *ring)
 
     members_set_profile(
         ring->members, bytes_str(name),
-        upkeep_setting(ring, SETTING_RING_ROLE) == RING_ROLE_SPARE,
-        (uint16_t)upkeep_setting(ring, SETTING_TLS_PORT),
-        (uint16_t)upkeep_setting(ring, SETTING_CLUSTER_CLIENT_PORT));
+        ring_setting(ring, SETTING_RING_ROLE) == RING_ROLE_SPARE,
+        (uint16_t)ring_setting(ring, SETTING_TLS_PORT),
+        (uint16_t)ring_setting(ring, SETTING_CLUSTER_CLIENT_PORT));
     mem_free(name);
     ring->topology = topology_new(ring->members, &effects);
     adopt_replicas(ring);
@@ -83,7 +83,7 @@ topology_host_tick(struct worker *worker)
     const struct ring_map *map = replica_map(ring->replica);
     struct topology_input input = {
         .now_ms = worker->env->now_ms,
-        .replace_after_ms = upkeep_setting(ring, SETTING_REPLACE_AFTER) * 1000,
+        .replace_after_ms = ring_setting(ring, SETTING_REPLACE_AFTER) * 1000,
         .node_timeout_ms = ring->node_timeout_ms,
         .read_quorum = atomic_load(&ring->replica->read_quorum),
         .write_quorum = atomic_load(&ring->replica->write_quorum),
@@ -91,8 +91,7 @@ topology_host_tick(struct worker *worker)
         .has_local_quorums = has_local_quorums(ring),
         .is_safe_by_majority =
             ring->has_safe_default &&
-            upkeep_setting(ring, SETTING_CONDITIONAL_WRITES) ==
-                CONDITIONAL_AUTO,
+            ring_setting(ring, SETTING_CONDITIONAL_WRITES) == CONDITIONAL_AUTO,
         .is_stopping = node_is_stopping(worker->node),
     };
     bool is_busy;

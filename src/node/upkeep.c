@@ -169,7 +169,7 @@ publish_load(struct worker *worker)
         commands +=
             metric_get(&ring->node->workers[i].env->metrics.commands_processed);
     }
-    load.keys = upkeep_key_count(ring);
+    load.keys = ring_key_count(ring);
     store_stats(ring->node->shared.store, &stats);
     load.memory_bytes = stats.used_bytes;
     /* CONFIG RESETSTAT restarts the counter. */
@@ -196,7 +196,7 @@ static void
 read_paces(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
-    int64_t timeout_ms = upkeep_setting(ring, SETTING_NODE_TIMEOUT_MS);
+    int64_t timeout_ms = ring_setting(ring, SETTING_NODE_TIMEOUT_MS);
 
     if (timeout_ms == ring->node_timeout_ms) return;
     ring->node_timeout_ms = timeout_ms;
@@ -208,7 +208,7 @@ read_paces(struct worker *worker)
 static void
 read_datacenters(struct ring *ring)
 {
-    int64_t scope = SCOPE_ALL + upkeep_setting(ring, SETTING_SCOPE);
+    int64_t scope = SCOPE_ALL + ring_setting(ring, SETTING_SCOPE);
     char *name =
         settings_text(ring->node->shared.settings, SETTING_HOME_DATACENTER);
     uint64_t home =
@@ -227,20 +227,20 @@ read_settings(struct ring *ring)
     struct replica *replica = ring->replica;
     const struct settings *settings = ring->node->shared.settings;
     bool keeps_siblings =
-        upkeep_setting(ring, SETTING_CONFLICT_POLICY) == CONFLICT_SIBLINGS;
-    int64_t hints_bytes = upkeep_setting(ring, SETTING_HINTS_MAX_BYTES);
+        ring_setting(ring, SETTING_CONFLICT_POLICY) == CONFLICT_SIBLINGS;
+    int64_t hints_bytes = ring_setting(ring, SETTING_HINTS_MAX_BYTES);
     int64_t max_bytes = settings_int(settings, SETTING_MAXMEMORY);
     struct store_ring_stats stats;
 
     atomic_store(&replica->read_quorum,
-                 (uint32_t)upkeep_setting(ring, SETTING_READ_QUORUM));
+                 (uint32_t)ring_setting(ring, SETTING_READ_QUORUM));
     atomic_store(&replica->write_quorum,
-                 (uint32_t)upkeep_setting(ring, SETTING_WRITE_QUORUM));
+                 (uint32_t)ring_setting(ring, SETTING_WRITE_QUORUM));
     atomic_store(&replica->is_strict,
-                 upkeep_setting(ring, SETTING_QUORUM_MODE) == QUORUM_STRICT);
+                 ring_setting(ring, SETTING_QUORUM_MODE) == QUORUM_STRICT);
     atomic_store(
         &replica->is_conditional_safe,
-        upkeep_is_conditional_safe(ring, ring_replicas_total(&ring->replicas)));
+        ring_is_conditional_safe(ring, ring_replicas_total(&ring->replicas)));
     read_datacenters(ring);
     store_keep_siblings(replica->store, keeps_siblings);
     store_ring_stats(ring->node->shared.store, &stats);
@@ -248,7 +248,7 @@ read_settings(struct ring *ring)
                  max_bytes > 0 && stats.tombstone_bytes >
                                       (uint64_t)max_bytes / TOMBSTONES_SHARE);
     atomic_store(&replica->forget_ms,
-                 upkeep_setting(ring, SETTING_FORGET_AFTER) * 1000);
+                 ring_setting(ring, SETTING_FORGET_AFTER) * 1000);
     if (hints_bytes <= 0) hints_bytes = max_bytes / HINTS_SHARE;
     if (hints_bytes > 0)
         atomic_store(&replica->hints_max_bytes, (uint64_t)hints_bytes);
@@ -262,7 +262,7 @@ upkeep_start(struct ring *ring, const struct node_config *config)
     atomic_store(&ring->ceiling_mark, ring->past.bits);
     store_watch_stamps(ring->node->shared.store, ring->past);
     store_set_node(ring->node->shared.store, config->store.node,
-                   upkeep_life_ms(ring, config->store.wall_ms));
+                   ring_life_ms(ring, config->store.wall_ms));
     agreed_start(ring);
     read_settings(ring);
 }

@@ -148,8 +148,8 @@ struct watch_token store_watch_token(struct store *store,
  */
 bool store_has_changed(struct store *store, const struct store_key *key,
                        struct watch_token token, int64_t wall_ms);
-/* A token's value without is_absent, as nodes below feature level 3 compare it.
- * For an absent key, a flush changes it too. */
+/* A token's value without is_absent, which every write of the key changes. For
+ * an absent key, a flush changes it too. */
 uint64_t store_watch(struct store *store, const struct store_key *key,
                      int64_t wall_ms);
 /* For OBJECT FREQ, heat from 0 (cold) to 255. For OBJECT IDLETIME, the seconds

@@ -45,5 +45,5 @@ control_jobs(struct cmd_call *call)
     admin_pair_int(reply, "bytes_per_s", (int64_t)progress.rate);
     admin_pair_int(reply, "elapsed_ms", progress.active_ms);
     admin_pair_int(reply, "limit_bytes_per_s",
-                   upkeep_setting(ring, SETTING_TRANSFER_RATE));
+                   ring_setting(ring, SETTING_TRANSFER_RATE));
 }

@@ -259,8 +259,8 @@ put_warnings(struct reply *reply, const struct ring *ring,
     uint32_t after = ring_replicas_total(&plan->replicas);
     uint32_t w = atomic_load(&ring->replica->write_quorum);
     bool is_strict = atomic_load(&ring->replica->is_strict);
-    bool is_safe = upkeep_is_conditional_safe(ring, after);
-    bool loses_locks = !is_safe && upkeep_is_conditional_safe(ring, before);
+    bool is_safe = ring_is_conditional_safe(ring, after);
+    bool loses_locks = !is_safe && ring_is_conditional_safe(ring, before);
     bool needs_more =
         (is_safe || is_strict) && after > before && 2 * w <= after;
     uint32_t count = (uint32_t)loses_locks + needs_more;

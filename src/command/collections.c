@@ -83,6 +83,29 @@ cmd_open_write(struct cmd_call *call, const struct store_key *key,
                                  type, may_fail(call), call->wall_ms);
 }
 
+void
+cmd_expect_large_change(struct cmd_call *call,
+                        const struct collection *collection)
+{
+    const struct txn *txn = &call->env->txn;
+    uint32_t i;
+
+    for (i = 0; i < txn->edit_count; i++) {
+        if (txn->edits[i]->view.collection == collection)
+            collection_edit_keep_undo(txn->edits[i]);
+    }
+}
+
+void
+cmd_roll_back(struct cmd_call *call)
+{
+    struct txn *txn = &call->env->txn;
+
+    if (txn->edit_count == 0) return;
+    txn->edits[0]->view.collection->has_failed = true;
+    if (txn_commit(txn, call->store)) ASSERT(false);
+}
+
 struct collection *
 cmd_open_new(struct cmd_call *call, const struct store_key *key,
              enum value_type type, bool keeps_expiry)

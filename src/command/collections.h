@@ -28,6 +28,13 @@ const struct collection *cmd_open_read(struct cmd_call *call,
 struct collection *cmd_open_write(struct cmd_call *call,
                                   const struct store_key *key,
                                   enum value_type type);
+/* Call it before the first change if small arguments will cause large changes,
+ * so that these can be rolled back. */
+void cmd_expect_large_change(struct cmd_call *call,
+                             const struct collection *collection);
+/* Undo the changes to all open collections. All handles become invalid. Each
+ * changed one must have been passed to cmd_expect_large_change(). */
+void cmd_roll_back(struct cmd_call *call);
 /* Return a separate, empty collection that replaces the key at commit, whatever
  * its type. The old value stays readable until then. */
 struct collection *cmd_open_new(struct cmd_call *call,

@@ -29,6 +29,7 @@ encoding_of(const struct collection *collection)
     struct survey survey = {0};
 
     if (type == TYPE_STREAM) return "stream";
+    if (type == TYPE_JSON || type == TYPE_BLOOM) return "raw";
     if (type == TYPE_LIST) return is_small ? "listpack" : "quicklist";
     collection_walk(collection, 0, INTSET_MAX, false, survey_element, &survey);
     if (type == TYPE_SET && !survey.has_text &&

@@ -13,14 +13,19 @@ enum value_type {
     TYPE_LIST = 4,
     TYPE_STREAM = 5,
     TYPE_BYTES = 6, /* a large string that is edited in place */
+    TYPE_JSON = 7,
+    TYPE_BLOOM = 8,
 };
+
+enum { VALUE_TYPE_COUNT = TYPE_BLOOM + 1 };
 
 /* The name that TYPE replies with. */
 static inline const char *
 value_type_name(enum value_type type)
 {
-    static const char *const names[] = {"string", "hash",   "set",   "zset",
-                                        "list",   "stream", "string"};
+    static const char *const names[] = {"string", "hash",      "set",
+                                        "zset",   "list",      "stream",
+                                        "string", "ReJSON-RL", "MBbloom--"};
 
     return names[type];
 }

@@ -148,6 +148,18 @@ collection_edit_begin(struct collection_edit *edit, struct store *store,
     return collection;
 }
 
+void
+collection_edit_keep_undo(struct collection_edit *edit)
+{
+    struct collection *collection = edit->view.collection;
+
+    if (edit->has_undo || collection == &edit->view.local ||
+        edit->change.is_changed)
+        return;
+    edit->has_undo = true;
+    layout_share(&edit->undo, collection);
+}
+
 struct collection *
 collection_edit_replace(struct collection_edit *edit, struct store *store,
                         const struct store_key *key, enum value_type type,

@@ -36,6 +36,8 @@ struct collection *
 collection_edit_begin(struct collection_edit *edit, struct store *store,
                       const struct store_key *key, const struct object *live,
                       enum value_type type, bool may_fail, int64_t wall_ms);
+/* Take the snapshot after all, unless something has been changed already. */
+void collection_edit_keep_undo(struct collection_edit *edit);
 struct collection *collection_edit_replace(struct collection_edit *edit,
                                            struct store *store,
                                            const struct store_key *key,

@@ -243,7 +243,7 @@ collection_entry_ok(const struct object *object)
            indirect.text_size == collection_bytes(collection).size &&
            tree_ok(&collection->elements,
                    collection->is_hashed || collection->type == TYPE_ZSET ||
-                       collection->type == TYPE_STREAM) &&
+                       type_is_sorted_by_name(collection->type)) &&
            tree_ok(&collection->index, true) &&
            (collection->overlay == NULL ||
             tree_ok(&collection->overlay->marks, true));

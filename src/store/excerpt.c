@@ -25,7 +25,7 @@ write_element(void *context, const struct element *element)
 {
     struct writer *writer = context;
     struct operation operation = {
-        .code = writer->type == TYPE_LIST ? OPERATION_INSERT : OPERATION_PUT,
+        .code = type_is_ranked(writer->type) ? OPERATION_INSERT : OPERATION_PUT,
         .rank = writer->count++,
         .element = *element,
     };
@@ -127,7 +127,9 @@ excerpt_put(struct store *store, const struct store_key *key,
         entry_drop(store, &found, place_object(found.place), key->hash,
                    wall_ms);
     if (excerpt.size == 0) return true;
-    if (reader.is_bad || type >= TYPE_BYTES || expire_ms < 0) return false;
+    if (reader.is_bad || type == TYPE_BYTES || type >= VALUE_TYPE_COUNT ||
+        expire_ms < 0)
+        return false;
     if (type == TYPE_STRING)
         return store_put(store, key, &write, wall_ms, NULL) == ERR_OK;
     return put_collection(store, key, (enum value_type)type, expire_ms,

@@ -18,7 +18,7 @@ enum {
 static size_t
 header_bytes(uint8_t flags)
 {
-    return flags & FLAG_OVERLAY ? 29 : 21;
+    return (flags & FLAG_OVERLAY ? 29u : 21u) + (flags >> FLAG_TYPE_SHIFT == 0);
 }
 
 void
@@ -35,9 +35,11 @@ change_set_begin(struct collection *collection, struct change *change)
     if (change->ops == NULL) return;
     if (is_unfenced && collection->overlay != NULL)
         base = collection->overlay->base;
-    flags |= (version != 0 ? FLAG_OVERLAY : 0u) | (uint32_t)collection->type
-                                                      << FLAG_TYPE_SHIFT;
+    flags |= (version != 0 ? FLAG_OVERLAY : 0u) |
+             type_short_code(collection->type) << FLAG_TYPE_SHIFT;
     wire_put_u8(change->ops, (uint8_t)flags);
+    if (flags >> FLAG_TYPE_SHIFT == 0)
+        wire_put_u8(change->ops, collection->type);
     wire_put_u64(change->ops, base.bits);
     if (version != 0) wire_put_u64(change->ops, version);
     wire_put_u64(change->ops, change->stamp.bits);
@@ -90,6 +92,7 @@ change_set_read(struct wire_reader *reader, struct change_set *out)
     uint8_t flags = wire_u8(reader);
 
     out->type = flags >> FLAG_TYPE_SHIFT;
+    if (out->type == 0) out->type = wire_u8(reader);
     out->mode = flags & FLAG_MODE;
     out->folds = flags & FLAG_FOLDS;
     out->base.bits = wire_u64(reader);
@@ -99,7 +102,8 @@ change_set_read(struct wire_reader *reader, struct change_set *out)
     if (reader->is_bad) return false;
     out->whole = bytes_of(start, (size_t)(reader->at - start));
     if (!type_is_map(out->type) && out->mode != CHANGE_FENCED) return false;
-    return out->type >= TYPE_HASH && out->type <= TYPE_BYTES &&
+    return out->type >= TYPE_HASH && out->type <= TYPE_BLOOM &&
+           type_short_code(out->type) == flags >> FLAG_TYPE_SHIFT &&
            out->base.bits < out->stamp.bits && out->stamp.bits >> 63 == 0;
 }
 

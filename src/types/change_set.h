@@ -3,11 +3,11 @@
  *
  * A change set is what is replicated and logged in place of the value:
  *
- *     u8 flags | u64 base | [u64 overlay version] | u64 stamp | u32 size |
- *     operations (operation.h)
+ *     u8 flags | [u8 type] | u64 base | [u64 overlay version] | u64 stamp |
+ *     u32 size | operations (operation.h)
  *
  *     flags  0x03 enum change_mode, 0x04 ignored, 0x08 folds the overlay,
- *            0x10 has an overlay version, 0xe0 enum value_type
+ *            0x10 has an overlay version, 0xe0 type_short_code()
  *
  * It applies only to the exact version that it was made on: the stamp `base`
  * and that overlay version. The exception is an unfenced change to a map, which

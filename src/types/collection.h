@@ -10,6 +10,8 @@
  *   list    rank           position                 value
  *   stream  name           name, as memcmp() sorts  name, value
  *
+ * A JSON document is stored like a list, and a Bloom filter like a stream.
+ *
  * A rank is a zero-based position in that order. Every type can be read by
  * rank in O(log n). Small hashes and sets keep insertion order.
  *

@@ -28,9 +28,12 @@ image_write_header(const struct collection *collection, struct buf *out)
 {
     const struct overlay *overlay = collection->overlay;
 
-    wire_put_u8(out, (uint8_t)(collection->type | common_flags(collection) |
+    wire_put_u8(out, (uint8_t)(type_short_code(collection->type) |
+                               common_flags(collection) |
                                (collection->expire_ms != 0 ? FLAG_EXPIRY : 0u) |
                                (overlay != NULL ? FLAG_OVERLAY : 0u)));
+    if (type_short_code(collection->type) == 0)
+        wire_put_u8(out, collection->type);
     wire_put_u64(out, collection->stamp.bits);
     if (collection->horizon.bits != 0)
         wire_put_u64(out, collection->horizon.bits);
@@ -49,9 +52,10 @@ image_read_header(struct wire_reader *reader, struct pool *pool,
                   struct collection *out, struct summary *summary)
 {
     uint8_t flags = wire_u8(reader);
+    uint8_t type = flags & FLAG_TYPE ? flags & FLAG_TYPE : wire_u8(reader);
     uint64_t digest = 0, newest;
 
-    layout_init(out, pool, flags & FLAG_TYPE);
+    layout_init(out, pool, type);
     out->stamp.bits = newest = wire_u64(reader);
     if (flags & FLAG_HORIZON) out->horizon.bits = wire_u64(reader);
     if (flags & FLAG_EXPIRY) out->expire_ms = (int64_t)wire_u64(reader);
@@ -69,15 +73,19 @@ image_read_header(struct wire_reader *reader, struct pool *pool,
     *summary = overlay_summary(out);
     summary->digest = digest;
     return !reader->is_bad && flags < 0x80 && out->type >= TYPE_HASH &&
-           out->type <= TYPE_BYTES && newest != 0 && newest >> 63 == 0 &&
-           out->expire_ms >= 0 && summary->base.bits <= newest &&
-           summary->floor.bits <= newest && summary->newest_mark.bits <= newest;
+           out->type <= TYPE_BLOOM &&
+           type_short_code(type) == (flags & FLAG_TYPE) && newest != 0 &&
+           newest >> 63 == 0 && out->expire_ms >= 0 &&
+           summary->base.bits <= newest && summary->floor.bits <= newest &&
+           summary->newest_mark.bits <= newest;
 }
 
 enum value_type
 image_type(struct bytes header)
 {
-    return (enum value_type)(header.data[0] & FLAG_TYPE);
+    int code = header.data[0] & FLAG_TYPE;
+
+    return (enum value_type)(code != 0 ? code : header.data[1]);
 }
 
 bool

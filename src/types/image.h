@@ -4,10 +4,10 @@
  * The general form is a header and the operations (operation.h) that build the
  * collection. It can be written and read in pieces. The header is:
  *
- *     u8 flags | u64 stamp | [u64 horizon] | [i64 expiry]
+ *     u8 flags | [u8 type] | u64 stamp | [u64 horizon] | [i64 expiry]
  *     | [u64 base | u64 unmarked | u64 floor | u64 newest mark | u64 digest]
  *
- *     flags  0x07 enum value_type, 0x08 ignored, 0x10 has a horizon,
+ *     flags  0x07 type_short_code(), 0x08 ignored, 0x10 has a horizon,
  *            0x20 has an expiry time, 0x40 has an overlay
  *
  * The inline form is the value of a small collection's object, which holds its

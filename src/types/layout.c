@@ -7,6 +7,8 @@
  *     zset    score name                         hash name -> score
  *     list    value
  *     stream  name -> value
+ *     JSON    like a list (json.h)
+ *     Bloom   like a stream (bloom.h)
  *
  * A small map is one leaf that is searched linearly. It has no hash prefixes,
  * and a small sorted set has no index.
@@ -19,7 +21,7 @@ void
 layout_init(struct collection *collection, struct pool *pool,
             enum value_type type)
 {
-    bool has_values = type == TYPE_HASH || type == TYPE_STREAM;
+    bool has_values = type_has_pairs(type);
 
     *collection = (struct collection){
         .pool = pool,

@@ -78,6 +78,35 @@ type_is_map(uint32_t type)
     return type >= TYPE_HASH && type <= TYPE_ZSET;
 }
 
+/* Return true if elements are addressed by rank alone, as in a list. */
+static inline bool
+type_is_ranked(uint32_t type)
+{
+    return type == TYPE_LIST || type == TYPE_JSON;
+}
+
+/* Return true if elements have values and are sorted by name, as in a stream.
+ */
+static inline bool
+type_is_sorted_by_name(uint32_t type)
+{
+    return type == TYPE_STREAM || type == TYPE_BLOOM;
+}
+
+static inline bool
+type_has_pairs(uint32_t type)
+{
+    return type == TYPE_HASH || type_is_sorted_by_name(type);
+}
+
+/* Change sets and images have three bits for the type. For a higher number
+ * these are 0, and the next byte holds it. */
+static inline uint32_t
+type_short_code(uint32_t type)
+{
+    return type < 8 ? type : 0;
+}
+
 void layout_init(struct collection *collection, struct pool *pool,
                  enum value_type type);
 void layout_deinit(struct collection *collection);

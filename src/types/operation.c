@@ -18,8 +18,7 @@ write_element(struct buf *out, enum value_type type,
     uint64_t score;
 
     wire_put_bytes(out, element->name);
-    if (type == TYPE_HASH || type == TYPE_STREAM)
-        wire_put_bytes(out, element->value);
+    if (type_has_pairs(type)) wire_put_bytes(out, element->value);
     if (type == TYPE_HASH) wire_put_varint(out, (uint64_t)element->expire_ms);
     if (type != TYPE_ZSET) return;
     memcpy(&score, &element->score, sizeof(score));
@@ -73,8 +72,7 @@ read_element(struct wire_reader *reader, enum value_type type,
     uint64_t score;
 
     out->name = wire_bytes(reader);
-    if (type == TYPE_HASH || type == TYPE_STREAM)
-        out->value = wire_bytes(reader);
+    if (type_has_pairs(type)) out->value = wire_bytes(reader);
     if (type == TYPE_HASH) out->expire_ms = (int64_t)wire_varint(reader);
     if (type != TYPE_ZSET) return out->expire_ms >= 0;
     score = wire_u64(reader);
@@ -119,7 +117,7 @@ read_fields(struct wire_reader *reader, const struct collection *collection,
     case OPERATION_SET:
         out->rank = wire_varint(reader);
         element->value = wire_bytes(reader);
-        return collection->type == TYPE_LIST &&
+        return type_is_ranked(collection->type) &&
                out->rank < count + (out->code == OPERATION_INSERT);
     case OPERATION_PATCH:
         out->rank = wire_varint(reader);

@@ -40,7 +40,7 @@ patch(struct collection *collection, uint64_t rank, uint32_t offset,
 
     tree_seek(&collection->elements, rank, &cursor);
     entry = tree_entry(&cursor);
-    if (collection->type == TYPE_STREAM)
+    if (type_has_pairs(collection->type))
         at += entry.size - tree_pair(entry).value.size;
     write_at(collection, &cursor, max_u64(entry.size, at + bytes.size), at,
              bytes);

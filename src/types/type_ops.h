@@ -43,8 +43,10 @@ type_ops_of(const struct collection *collection)
     case TYPE_HASH: return &hash_ops;
     case TYPE_SET: return &set_ops;
     case TYPE_ZSET: return &sorted_set_ops;
-    case TYPE_LIST: return &list_ops;
-    case TYPE_STREAM: return &stream_ops;
+    case TYPE_LIST:
+    case TYPE_JSON: return &list_ops;
+    case TYPE_STREAM:
+    case TYPE_BLOOM: return &stream_ops;
     default: return &byte_string_ops;
     }
 }

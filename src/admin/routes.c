@@ -132,6 +132,7 @@ static const struct route routes[] = {
     {API "slowlog", send_reports, 0, REPORT_SLOWLOG, ROUTE_PRIVATE},
     {API "hotkeys", send_reports, 0, REPORT_HOT_KEYS, ROUTE_PRIVATE},
     {API "prefixmemory", send_reports, 0, REPORT_PREFIX_MEMORY, ROUTE_PRIVATE},
+    {API "colocation", send_reports, REPORT_COLOCATION, 0, ROUTE_PRIVATE},
     {API "key", send_reports, REPORT_PLACEMENT, REPORT_COPY, ROUTE_PRIVATE},
     {NULL, send_file, 0, 0, ROUTE_OPEN},
 };

@@ -72,6 +72,12 @@ common_slot(const struct cmd_call *call, uint32_t *at)
     int32_t count = cmd_keys(call->spec, call->args, call->arg_count, at), i;
     uint32_t slot = count > 0 ? slot_of(call->args[at[0]]) : NO_SLOT;
 
+    /* A co-located key is not at the master of the slot that a client computes,
+     * so it is forwarded from wherever it arrives. */
+    if (count > 0 && store_has_rules(call->store) &&
+        store_key(call->store, call->client->db, call->args[at[0]]).slot !=
+            slot % store_slot_count(call->store))
+        return NO_SLOT;
     for (i = 1; i < count; i++) {
         if (slot_of(call->args[at[i]]) != slot) return NO_SLOT;
     }

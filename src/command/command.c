@@ -24,6 +24,7 @@
 #include "command/pubsub.h"
 #include "persist/journal.h"
 #include "resp/count.h"
+#include "store/moving.h"
 
 /* Return true if the handler has written the replies that it owes since
  * `start`. One too few or too many would shift all later ones. */
@@ -98,13 +99,33 @@ is_leased(const struct cmd_call *call)
     return false;
 }
 
-/* With the slots locked; a lease or the guard may refuse. */
+/* A move waits for the transactions that had leased its keys, so they commit.
+ */
+bool
+cmd_is_held(const struct cmd_call *call)
+{
+    struct leases *leases = &call->env->shared->leases;
+    bool may_finish = call->spec->route == CMD_ROUTE_COMMIT;
+    uint32_t count, i;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+
+    for (i = 0; i < count; i++) {
+        if (store_key_is_held(call->store, &keys[i]) &&
+            !(may_finish && leases_any(leases) &&
+              leases_holder(leases, keys[i].slot).owner == call->lease_owner))
+            return true;
+    }
+    return false;
+}
+
+/* With the slots locked; a lease, a move or the guard may refuse. */
 static inline void
 run_guarded(struct cmd_call *call)
 {
     const struct cmd_guard *guard = call->guard;
 
-    if (leases_any(&call->env->shared->leases) && is_leased(call)) {
+    if ((leases_any(&call->env->shared->leases) && is_leased(call)) ||
+        (cmd_keys_are_moving(call->env->shared) && cmd_is_held(call))) {
         call->is_refused = true;
     } else if (LIKELY(guard == NULL)) {
         run_whole(call);

@@ -366,6 +366,7 @@ struct cmd_shared {
     void *host_self;
     _Atomic uint64_t next_client_id;
     _Atomic uint32_t monitor_count;
+    _Atomic uint32_t move_era;      /* odd while keys may change their slots */
     _Atomic int64_t pause_until_ms; /* monotonic; 0: not paused */
     _Atomic bool pause_only_writes;
     _Atomic bool is_loading; /* not yet one of its ring: LOADING */
@@ -392,6 +393,13 @@ struct cmd_shared {
     struct hot_keys hot_keys;           /* own lock inside */
     struct prefix_memory prefix_memory; /* likewise */
 };
+
+static inline bool
+cmd_keys_are_moving(const struct cmd_shared *shared)
+{
+    return UNLIKELY(
+        atomic_load_explicit(&shared->move_era, memory_order_acquire) & 1);
+}
 
 /* A class of client-output-buffer-limit; 0: no limit. */
 struct cmd_out_limit {
@@ -564,6 +572,8 @@ void cmd_run_located(struct cmd_call *call);
  * False (and call->is_refused): the guard said no, nothing was run or replied.
  */
 bool cmd_execute(struct cmd_call *call, bool has_key);
+/* Return true if a located call must wait for a move (store/moving.h). */
+bool cmd_is_held(const struct cmd_call *call);
 /* True: values of these keys are being read, see cmd_call.is_fetching.
  * Unlocked.
  */

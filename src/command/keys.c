@@ -10,6 +10,7 @@
 #include "command/key_info.h"
 #include "command/notify.h"
 #include "store/collection_view.h"
+#include "store/moving.h"
 
 /* ---- a few keys by name ---- */
 
@@ -304,12 +305,14 @@ run_scan(struct cmd_call *call)
         !scan_parse_options(call, 2, &visit.options)) {
         return;
     }
-    cursor = store_scan(
-        call->store, call->client->db,
-        (struct store_span){cursor, call->scan_end, call->scan_skipped},
-        (uint64_t)visit.options.count, call->all_held, call->wall_ms,
-        visit_for_scan, &visit);
-    scan_finish_reply(call->reply, place, cursor, visit.count);
+    cursor =
+        store_scan(call->store, call->client->db,
+                   (struct store_span){store_scan_position(call->store, cursor),
+                                       call->scan_end, call->scan_skipped},
+                   (uint64_t)visit.options.count, call->all_held, call->wall_ms,
+                   visit_for_scan, &visit);
+    scan_finish_reply(call->reply, place,
+                      store_scan_cursor(call->store, cursor), visit.count);
 }
 
 static void
@@ -595,6 +598,23 @@ const struct cmd_spec cmd_keys_table[] = {
      .since = "1.0.0", .complexity = "O(slots)",
      .summary = "FLUSHALL and FLUSHDB on their way to a primary.",
      .syntax = "database [from until]"},
+    {.name = "kula.movekeys", .group = "server",
+     .args_min = 3, .args_max = 3,
+     .flags = CMD_WRITE | CMD_INTERNAL | CMD_SKIP_MONITOR | CMD_SKIP_SLOWLOG,
+     .route = CMD_ROUTE_PEER_MOVE,
+     .run = run_between_nodes, .acl = "write slow",
+     .since = "1.0.0", .complexity = "O(N) for N keys",
+     .summary = "Reads or drops keys whose co-location rule changes.",
+     .syntax = "head keys"},
+    {.name = "kula.takekeys", .group = "server",
+     .args_min = 3, .args_max = 3,
+     .flags = CMD_WRITE | CMD_DENYOOM | CMD_INTERNAL | CMD_SKIP_MONITOR |
+              CMD_SKIP_SLOWLOG,
+     .route = CMD_ROUTE_PEER_MOVE,
+     .run = run_between_nodes, .acl = "write slow",
+     .since = "1.0.0", .complexity = "O(N) for N keys",
+     .summary = "Stores keys in the slots that new co-location rules give.",
+     .syntax = "head keys"},
     {.name = "kula.keys", .group = "server",
      .args_min = 2, .args_max = 2,
      .flags = CMD_READONLY | CMD_INTERNAL,

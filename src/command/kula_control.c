@@ -26,6 +26,10 @@ enum { FLAGS = CMD_ADMIN | CMD_NOSCRIPT | CMD_LOADING | CMD_STALE |
     .complexity = "O(N), N nodes"
 
 const struct cmd_spec cmd_kula_control_table[] = {
+    {.name = "kula.colocate", CONTROL, .flags = FLAGS,
+     .args_min = 1, .args_max = 3,
+     .summary = "Lists, adds or deletes co-location rules.",
+     .syntax = "[subcommand [prefix]]"},
     {.name = "kula.config", CONTROL, .flags = FLAGS | CMD_SKIP_SLOWLOG,
      .args_min = 2, .args_max = CMD_ARGS_ANY,
      .summary = "Reads or changes ring-wide settings.",

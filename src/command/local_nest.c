@@ -23,6 +23,7 @@
 #include "command/outbox.h"
 #include "command/packed.h"
 #include "persist/journal.h"
+#include "store/moving.h"
 #include "store/write_context.h"
 #include "txn/saved_keys.h"
 
@@ -171,6 +172,8 @@ admit(struct nest *nest, const struct store_key *key)
         return true;
     if (outer->is_spanning || !lock_slot(local, key->slot)) return false;
     if (leases_excludes(&env->shared->leases, key->slot, 0) ||
+        (cmd_keys_are_moving(env->shared) &&
+         store_key_is_held(outer->store, key)) ||
         (env->router != NULL && guard == NULL)) {
         hand_over(local);
     } else if (!append_key(local, key)) {

@@ -21,8 +21,6 @@ enum peer_topic {
     TOPIC_SCRIPT_GET = 4,
     TOPIC_SCRIPT_FLUSH = 5,
     TOPIC_SCRIPT_KILL = 6,
-    TOPIC_PIN_CHECK = 20, /* node/pinned.h */
-    TOPIC_PIN_SET = 21,
     TOPIC_REPORTS = 40, /* node/reports/observe.h */
 };
 

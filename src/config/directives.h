@@ -230,6 +230,8 @@ X(SCOPE, "scope", ENUM, WORKS, 0, "all", 0, 0, SCOPE, NONE) \
 X(HOME_DATACENTER, "home-datacenter", NAME, WORKS, 0, "none", 1, 0, NONE, NONE) \
 X(EXEC_SPANNING, "exec-spanning", ENUM, WORKS, 0, "run", 0, 0, SPANNING, NONE) \
 X(PINNED_DATABASES, "pinned-databases", CHOICES, WORKS, 0, "none", 0, 0, DATABASES, NONE) \
+X(COLOCATION_LEARNING, "colocation-learning", BOOL, WORKS, 0, "yes", 0, 1, NONE, NONE) \
+X(COLOCATION_MAX_KEYS, "colocation-max-keys", INT, WORKS, 0, "500000", 100, INT_TOP, NONE, NONE) \
 X(QUORUM_ERROR_DISCONNECT, "quorum-error-disconnect", ENUM, WORKS, 0, "blocking", 0, 0, DISCONNECT, NONE) \
 X(MULTI_KEY_ISOLATION, "multi-key-isolation", BOOL, WORKS, 0, "no", 0, 1, NONE, NONE) \
 X(PIPELINE_ORDER, "pipeline-order", ENUM, WORKS, 0, "loose", 0, 0, ORDER, NONE) \

@@ -10,6 +10,7 @@
 #include "coord/cross.h"
 #include "coord/dispatch.h"
 #include "coord/forward.h"
+#include "coord/learning.h"
 #include "coord/lease_queue.h"
 #include "coord/op.h"
 #include "coord/op_outbox.h"
@@ -184,6 +185,7 @@ coord_free(struct coord *coord)
     slot_waits_deinit(&coord->waits);
     write_context_deinit(&coord->exec.context);
     set_turn_deinit(coord);
+    learning_free(coord->learning);
     mem_free(coord->due);
     mem_free(coord->awaits);
     mem_free(coord->args);
@@ -201,6 +203,13 @@ coord_set_active(struct coord *coord, bool is_active)
     } else if (coord->live_count == 0) {
         coord->env->router = NULL;
     }
+}
+
+bool
+coord_take_learned(struct coord *coord, struct rule_change *change)
+{
+    return coord->learning != NULL &&
+           learning_take(coord->learning, coord_now(coord), change);
 }
 
 const struct coord_stats *

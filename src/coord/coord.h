@@ -14,6 +14,7 @@
 #include "replica/replica.h"
 
 struct coord;
+struct rule_change;
 struct sets;
 
 struct coord_effects {
@@ -77,6 +78,9 @@ void coord_set_timeout(struct coord *coord, int64_t timeout_ms);
 /* Start or stop routing this worker's commands; a ring of one needs no routing.
  * Routing does not stop while any op is live. */
 void coord_set_active(struct coord *coord, bool is_active);
+
+/* Return true if its transactions suggest a co-location rule (learning.h). */
+bool coord_take_learned(struct coord *coord, struct rule_change *change);
 
 /* ---- graceful stop ---- */
 /* Return true if no command is in flight. WAIT does not count. */

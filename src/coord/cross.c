@@ -15,6 +15,7 @@
 #include "coord/coord_link.h"
 #include "coord/cross_commit.h"
 #include "coord/cross_effects.h"
+#include "coord/cross_placement.h"
 #include "coord/cross_plan.h"
 #include "coord/cross_snapshot.h"
 #include "coord/cross_stage.h"
@@ -298,6 +299,7 @@ run_transaction(void *argument)
     uint8_t proto = cross->op->proto;
 
     for (;;) {
+        cross_placement_begin(cross);
         begin_attempt(cross, proto);
         attempt(cross);
         cross_tell_sites(cross, false);
@@ -409,6 +411,7 @@ conclude(struct coord *coord, struct op *op)
         return outcome_of(op, OUTCOME_DONE);
     }
     if (!cross_is_running(cross)) return outcome_of(op, OUTCOME_FAILED);
+    cross_placement_learn(cross);
     if (op_has(op, OP_OWNS_CLIENT) && op->asker.client != NULL)
         op->asker.client->db = cross->client.db;
     op_outbox_add(op, buf_bytes(&cross->outbox));

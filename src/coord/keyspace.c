@@ -17,6 +17,7 @@
 #include "coord/parts.h"
 #include "coord/route.h"
 #include "coord/state.h"
+#include "store/moving.h"
 
 static bool
 owns_all(const struct coord *coord)
@@ -49,7 +50,9 @@ visit_slot(struct coord *coord, const struct cmd_call *call, uint32_t slot,
             if (entries[i].is_tombstone ||
                 !store_head_of(coord->store, slot, entries[i].hash,
                                coord_wall(coord), &record) ||
-                record.kind != RECORD_VALUE || record.db != call->client->db) {
+                record.kind != RECORD_VALUE || record.db != call->client->db ||
+                (store_may_have_movers(coord->store, slot) &&
+                 store_is_stray(coord->store, slot, record.db, record.key))) {
                 continue;
             }
             visit(context, record.key);
@@ -140,7 +143,8 @@ look_how_many(struct coord *coord, const struct cmd_call *call, uint32_t slot,
     }
     store_lock(coord->store, slot);
     found->count += store_slot_entries(coord->store, slot) -
-                    store_slot_tombstones(coord->store, slot);
+                    store_slot_tombstones(coord->store, slot) -
+                    store_count_strays(coord->store, slot);
     store_unlock(coord->store, slot);
     return true;
 }
@@ -308,7 +312,7 @@ keyspace_read(struct coord *coord, struct cmd_call *call)
 
     /* A transaction acts on the result, so it asks the primaries. */
     if ((parent == NULL || parent->cross == NULL) && owns_all(coord) &&
-        !cluster_is_client(call))
+        !cluster_is_client(call) && !cmd_keys_are_moving(coord->env->shared))
         return execute_local(coord, call);
     parts = broadcast_parts(coord, call, join_of(call->spec), call->args + 1,
                             call->arg_count - 1);
@@ -406,7 +410,7 @@ keyspace_scan(struct coord *coord, struct cmd_call *call)
         (coord->op->parts != NULL ||
          (coord->asker.parent != NULL && coord->asker.parent->cross != NULL)))
         return begin_steps(coord, call);
-    slot = (uint32_t)(cursor >> 32);
+    slot = (uint32_t)(store_scan_position(coord->store, cursor) >> 32);
     if (slot >= coord->replica->slot_count) return execute_local(coord, call);
     call->scan_end = whole_until(coord, cluster_foreign_slots(call), slot);
     if (call->scan_end > slot) return scan_here(coord, call);

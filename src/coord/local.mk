@@ -18,6 +18,8 @@ src_libkula_a_SOURCES += \
 	src/coord/cross_commit.h \
 	src/coord/cross_effects.c \
 	src/coord/cross_effects.h \
+	src/coord/cross_placement.c \
+	src/coord/cross_placement.h \
 	src/coord/cross_plan.c \
 	src/coord/cross_plan.h \
 	src/coord/cross_request.c \
@@ -41,6 +43,8 @@ src_libkula_a_SOURCES += \
 	src/coord/keyed.h \
 	src/coord/keyspace.c \
 	src/coord/keyspace.h \
+	src/coord/learning.c \
+	src/coord/learning.h \
 	src/coord/lease_queue.c \
 	src/coord/lease_queue.h \
 	src/coord/multi_key.c \
@@ -98,6 +102,8 @@ src_libkula_a_SOURCES += \
 	src/coord/ordered/client_order.h \
 	src/coord/ordered/flush.c \
 	src/coord/ordered/flush.h \
+	src/coord/ordered/move.c \
+	src/coord/ordered/move.h \
 	src/coord/ordered/read.c \
 	src/coord/ordered/read.h \
 	src/coord/ordered/request.h \

@@ -16,6 +16,7 @@
 #include "coord/replies.h"
 #include "coord/slot_waits.h"
 #include "coord/state.h"
+#include "store/moving.h"
 
 enum { EXTRA_BYTES_PER_MS = 16 * 1024 };
 
@@ -103,6 +104,7 @@ op_wait(struct coord *coord, struct op *op, uint32_t delay_ms)
 struct outcome
 op_scatter(struct coord *coord, struct op *op, struct parts *parts)
 {
+    if (op->parts == NULL) op->switches = store_switches(coord->store);
     parts_free(op->parts);
     op->parts = parts;
     parts->left = parts->count;
@@ -171,6 +173,7 @@ new_op(struct coord *coord, const struct cmd_call *call)
     coord->waiting_count++; /* it names no slot yet */
     op->retry_ms = INT64_MAX;
     op->began_us = coord->env->wall_us;
+    op->move_era = coord->env->shared->move_era;
     op->spec = call->spec;
     op->flags = call->client->flags & CLIENT_NO_TOUCH;
     if (cmd_sees_lfu(coord->env, call->client)) op->flags |= CLIENT_LFU;
@@ -468,6 +471,23 @@ op_note_slots(struct op *op, const struct cmd_call *call)
             .slot = keys[i].slot, .db = keys[i].db, .hash = keys[i].hash};
     }
     op->touched_count = count;
+}
+
+void
+op_follow_slots(struct op *op, const struct cmd_call *call)
+{
+    uint32_t count, i;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+
+    for (i = 0; i < count && i < op->touched_count; i++) {
+        if (keys[i].slot == op->touched[i].slot ||
+            keys[i].hash != op->touched[i].hash)
+            continue;
+        op_note_slots(op, call);
+        op_mark(op, OP_HAS_MOVED);
+        op->set.is_confirmed = false;
+        return;
+    }
 }
 
 /* ---- the end ---- */

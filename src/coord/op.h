@@ -59,6 +59,7 @@ enum op_history {
     OP_OWNS_CLIENT = 1 << 2, /* an EXEC that may change its connection */
     OP_HAS_BRANCH = 1 << 3,  /* a KULA.STAGE that has found its branch */
     OP_KEY_BY_KEY = 1 << 4,  /* a stand-in runs it, one key at a time */
+    OP_HAS_MOVED = 1 << 5,   /* one of its keys has changed its slot */
 };
 
 #define WAITS_ANYWHERE UINT32_MAX
@@ -74,6 +75,8 @@ struct op {
     int64_t retry_ms;  /* the step's timer; INT64_MAX: not set */
 
     uint64_t began_us; /* wall time */
+    uint32_t move_era; /* of struct cmd_shared, then */
+    uint32_t switches; /* store_switches(), when it began to walk all slots */
 
     /* The command, and the state of its connection. */
     const struct cmd_spec *spec;
@@ -219,6 +222,8 @@ bool op_decode_args(struct coord *coord, struct bytes wire, uint32_t count);
 struct op *op_find(struct coord *coord, uint64_t id);
 /* Replace op->touched by the call's keys, so later commands can wait for it. */
 void op_note_slots(struct op *op, const struct cmd_call *call);
+/* The same if a co-location rule has given one of them another slot. */
+void op_follow_slots(struct op *op, const struct cmd_call *call);
 /* Wake the current step after a delay. timers.c says what each step does. */
 void op_set_timer(struct coord *coord, struct op *op, uint32_t delay_ms);
 void op_set_reply(struct op *op, struct bytes reply);

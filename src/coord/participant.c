@@ -129,6 +129,7 @@ participant_stage(struct coord *coord, struct cmd_call *call)
     op = coord->op;
     branch = find(coord, head.transaction);
     if (!leads_all(coord, call) ||
+        (cmd_keys_are_moving(coord->env->shared) && cmd_is_held(call)) ||
         (branch == NULL &&
          (!(head.flags & BRANCH_FIRST) || op_has(op, OP_HAS_BRANCH) ||
           coord->branch_index.count == BRANCHES_MAX)))

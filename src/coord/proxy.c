@@ -110,6 +110,9 @@ proxy_run_op(struct coord *coord, struct op *op)
         !make_call(coord, op->arg_count, &call)) {
         return op_error(coord, op, "ERR out of memory");
     }
+    if (UNLIKELY((op->move_era & 1) ||
+                 op->move_era != coord->env->shared->move_era))
+        op_follow_slots(op, &call);
     return run_call(coord, &call);
 }
 

@@ -16,6 +16,7 @@
 #include "coord/state.h"
 #include "coord/transaction.h"
 #include "coord/wait_replicas.h"
+#include "store/moving.h"
 
 enum {
     WHOLE_WRITE_RETRY_MS = 100, /* each attempt writes all slots again */
@@ -177,6 +178,24 @@ advance_flush(struct coord *coord, struct op *op)
     return true;
 }
 
+/* Return true if a walk of all slots must begin again, because keys may have
+ * moved between its parts. No node switches before this one holds them. */
+static bool
+has_missed_keys(const struct coord *coord, struct op *op)
+{
+    enum join join = op->parts->join;
+
+    if ((join != JOIN_ALL && join != JOIN_COUNT && join != JOIN_KEYS) ||
+        (!store_is_holding(coord->store) &&
+         op->switches == store_switches(coord->store)))
+        return false;
+    op->switches = store_switches(coord->store);
+    if (join != JOIN_ALL) return true;
+    if (reply_merge_served(op->parts) > 0) op_mark(op, OP_HAS_RUN);
+    op->parts->flushed = 0;
+    return true;
+}
+
 static struct outcome
 merge_replies(struct coord *coord, struct op *op)
 {
@@ -186,6 +205,7 @@ merge_replies(struct coord *coord, struct op *op)
     const struct part *failed = reply_merge_failed_part(parts);
 
     op->reply.used = 0;
+    if (has_missed_keys(coord, op)) return outcome_wait(op, RETRY_MS);
     if (parts->join == JOIN_KEYS && op->spec->route == CMD_ROUTE_SCAN) {
         /* If some node has too many keys, the SCAN goes on in steps. */
         if (failed != NULL || reply_merge_served(parts) != parts->slot_count)

@@ -8,10 +8,21 @@
 #include "coord/flush_all.h"
 #include "coord/keyed.h"
 #include "coord/keyspace.h"
+#include "coord/ordered/move.h"
 #include "coord/ordered/route.h"
 #include "coord/participant.h"
+#include "coord/route.h"
 #include "coord/transaction.h"
 #include "coord/wait_replicas.h"
+#include "store/moving.h"
+
+static bool
+walks_all_slots(const struct cmd_spec *spec)
+{
+    return (spec->route >= CMD_ROUTE_READ_ALL &&
+            spec->route <= CMD_ROUTE_FLUSH_ALL) ||
+           spec->route == CMD_ROUTE_PEER_READ;
+}
 
 static struct outcome
 start_keyless(struct coord *coord, struct cmd_call *call)
@@ -20,6 +31,9 @@ start_keyless(struct coord *coord, struct cmd_call *call)
         return transaction_run_local(coord, call);
     if (coord_is_alone(coord) || replica_map(coord->replica) == NULL)
         return execute_local(coord, call);
+    /* Other nodes may have switched to the next rules. */
+    if (walks_all_slots(call->spec) && store_is_holding(coord->store))
+        return route_wait(coord, call);
     switch (call->spec->route) {
     case CMD_ROUTE_READ_ALL: return keyspace_read(coord, call);
     case CMD_ROUTE_SCAN: return keyspace_scan(coord, call);
@@ -30,6 +44,8 @@ start_keyless(struct coord *coord, struct cmd_call *call)
     case CMD_ROUTE_PEER_READ: return keyspace_serve(coord, call);
     case CMD_ROUTE_PEER_FLUSH: return set_route_flush(coord, call);
     case CMD_ROUTE_PEER_WAIT: return wait_replicas_serve(coord, call);
+    case CMD_ROUTE_PEER_MOVE:
+        return set_route_run(coord, call, set_move_target(call));
     case CMD_ROUTE_BY_KEYS:
     case CMD_ROUTE_SPLIT:
     case CMD_ROUTE_WATCH:

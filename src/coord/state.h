@@ -90,6 +90,9 @@ struct coord {
     struct fiber **fibers; /* owned; idle ones */
     uint32_t fiber_count;
 
+    /* cross_placement.c */
+    struct learning *learning; /* owned; NULL until needed */
+
     /* prefetch.c: keys of the current batch; their names point into it */
     struct store_key expected[FRAME_BATCH_PARTS];
     uint32_t expected_count, expected_at;

@@ -89,6 +89,8 @@ struct ctl {
       "Show anti-entropy progress on each node.")                              \
     X(PREFIXES, "prefixes", "", prefixes_run,                                  \
       "List the rules for key prefixes.")                                      \
+    X(COLOCATE, "colocate", "[add|del PREFIX]", colocate_run,                  \
+      "List or change the rules that keep keys in one slot.")                  \
     X(DISK, "disk", "", disk_run,                                              \
       "Show commit log and disk tier usage on each node.")                     \
     X(TOP, "top", "[COUNT]", top_run, "List the most used keys.")              \

@@ -2,6 +2,7 @@ if HAVE_HIREDIS
 bin_PROGRAMS += src/kula-ctl
 src_kula_ctl_SOURCES = \
 	src/ctl/change.c \
+	src/ctl/colocate.c \
 	src/ctl/compare.c \
 	src/ctl/config.c \
 	src/ctl/config.h \

@@ -222,6 +222,7 @@ struct members {
     uint64_t beat_extra; /* heartbeats beyond what time gives */
     int64_t gave_up_ms;  /* a ring of its own, for another; 0: never */
     int64_t next_exchange_ms, next_seed_ms, save_ms; /* save_ms 0: no need */
+    bool has_failed_save;
     int64_t load_told_ms;
     uint64_t load_told_hints, load_told_oldest;
     bool has_load;

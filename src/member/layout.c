@@ -27,6 +27,7 @@ layout_free(struct layout *layout)
     mem_free(layout->current);
     ring_sets_free(layout->sets);
     ring_sets_free(layout->sets_before);
+    mem_free(layout->placement);
     mem_free(layout);
 }
 
@@ -229,6 +230,10 @@ layout_encode(const struct layout *layout, struct buf *out)
     if (layout->current != NULL) put_lists(out, layout);
     put_sets(out, layout->sets);
     put_sets(out, layout->sets_before);
+    if (layout->placement == NULL) return;
+    ASSERT(layout->sets != NULL);
+    if (layout->sets_before == NULL) wire_put_varint(out, 0);
+    placement_encode(layout->placement, out);
 }
 
 /* ---- decoding ---- */
@@ -314,14 +319,17 @@ take_lists(struct wire_reader *reader, struct layout *layout)
     }
 }
 
-/* Return NULL at the end of the layout. */
+/* Return NULL at the end of the layout, or for an empty table before it. */
 static struct ring_sets *
 take_sets(struct wire_reader *reader, uint32_t slot_count, uint64_t epoch_max)
 {
     struct ring_sets *sets;
+    struct bytes table;
 
     if (reader->is_bad || wire_is_done(reader)) return NULL;
-    sets = ring_sets_decode(wire_bytes(reader), slot_count);
+    table = wire_bytes(reader);
+    if (table.size == 0 && !wire_is_done(reader)) return NULL;
+    sets = ring_sets_decode(table, slot_count);
     if (sets == NULL || sets->epoch > epoch_max) reader->is_bad = true;
     return sets;
 }
@@ -350,6 +358,10 @@ layout_decode(struct bytes bytes, uint32_t slot_count)
     if (layout->sets != NULL) {
         layout->sets_before =
             take_sets(&reader, slot_count, layout->sets->epoch - 1);
+    }
+    if (layout->sets != NULL && !reader.is_bad && !wire_is_done(&reader)) {
+        layout->placement = placement_decode(wire_rest(&reader));
+        reader.is_bad |= layout->placement == NULL;
     }
     if (wire_is_done(&reader) && layout->epoch <= INT64_MAX) return layout;
     layout_free(layout);

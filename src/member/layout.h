@@ -9,6 +9,7 @@
 #define MEMBER_LAYOUT_H
 
 #include "member/member.h"
+#include "ring/placement.h"
 #include "ring/sets.h"
 
 enum { LAYOUT_CHANGES = 4, LAYOUT_TEXT_BYTES = 256 };
@@ -39,6 +40,8 @@ struct layout {
     /* Owned; with ordered replication only. The generation before is kept
      * until its sets have handed over their slots. */
     struct ring_sets *sets, *sets_before;
+    /* Owned; NULL until the co-location rules first change. It needs `sets`. */
+    struct placement *placement;
     uint64_t
         changes[LAYOUT_CHANGES]; /* ids of the last requests, newest first */
     uint8_t kind, source;        /* of the newest */
@@ -93,6 +96,8 @@ struct member_vote {
     struct buf value;            /* the accepted layout, encoded */
 };
 struct member_vote *members_vote(struct members *members);
+/* Return false while a failed save may have left an older layout on disk. */
+bool members_has_saved_layout(const struct members *members);
 /* Return false if the vote could not be made durable. */
 bool members_save_vote(struct members *members);
 

@@ -295,6 +295,12 @@ layout_gossip_deliver(struct members *members, const struct node_id *from,
 
 /* ---- kula.members ---- */
 
+bool
+members_has_saved_layout(const struct members *members)
+{
+    return !members->has_failed_save;
+}
+
 void
 layout_gossip_save(struct members *members, struct buf *out)
 {

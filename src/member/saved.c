@@ -65,6 +65,7 @@ saved_write(struct members *members)
     put_rows(&out, members);
     wire_put_u64(&out, hash_plain(buf_bytes(&out)));
     is_kept = members->effects.save(members->effects.self, buf_bytes(&out));
+    members->has_failed_save = !is_kept;
     if (!is_kept) saved_soon(members);
     buf_deinit(&out);
     return is_kept;

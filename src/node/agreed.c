@@ -58,6 +58,8 @@ static const enum setting agreed[] = {
     SETTING_SCALE_COOLDOWN,
     SETTING_SCOPE,
     SETTING_HOME_DATACENTER,
+    SETTING_COLOCATION_LEARNING,
+    SETTING_COLOCATION_MAX_KEYS,
 };
 _Static_assert(ARRAY_LEN(agreed) <= AGREED_COUNT_MAX, "see agreed_values");
 

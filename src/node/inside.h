@@ -342,11 +342,12 @@ struct ring_letter {
     struct bus_kept kept;
 };
 
-/* Owned; one of the two is NULL. */
+/* Owned; only one of the three is set. */
 struct ring_retired {
     struct ring_retired *next;
     struct ring_map *map;
     struct prefixes *prefixes;
+    struct placement *placement;
     uint64_t turns[64]; /* of each worker, when it was retired */
 };
 
@@ -391,8 +392,9 @@ struct ring {
     struct lock lock;      /* of what follows */
     struct members *members;
     struct topology *topology;
-    struct worker *running;     /* whose step this is */
-    struct bus_link *answering; /* where its frame came in; NULL: tick */
+    struct placement_host *placement; /* owned */
+    struct worker *running;           /* whose step this is */
+    struct bus_link *answering;       /* where its frame came in; NULL: tick */
     struct ring_letter *letters, *last_letter;
     uint32_t letter_count;
     bool has_wrote;         /* members were told */
@@ -431,6 +433,7 @@ struct ring {
     /* worker 0 */
     struct scaler *scaler; /* owned */
     struct evictions *evictions;
+    uint32_t reviewed_rules;                /* rule_review.c */
     int64_t ceiling_wait_ms;                /* restart.c; 0: not waiting */
     uint64_t sets_layout_epoch, sets_epoch; /* that the sets have followed */
     uint32_t sets_health_epoch;
@@ -596,6 +599,7 @@ void retired_free_all(struct ring *ring);
 void ring_free_retired(struct ring *ring);
 void ring_retire_map(struct ring *ring, struct ring_map *map);
 /* A table that others may still be reading; ring->lock is held. */
+void ring_retire_placement(struct ring *ring, struct placement *placement);
 void ring_retire_prefixes(struct ring *ring, struct prefixes *prefixes);
 
 /* agreed.c: settings of the whole ring; worker 0. */

@@ -2,6 +2,8 @@ src_libkula_a_SOURCES += \
 	src/node/access.c \
 	src/node/access.h \
 	src/node/admin/clients.c \
+	src/node/admin/colocate_command.c \
+	src/node/admin/pinned_command.c \
 	src/node/admin/config_command.c \
 	src/node/admin/control.c \
 	src/node/admin/control.h \
@@ -10,7 +12,6 @@ src_libkula_a_SOURCES += \
 	src/node/admin/feature_command.c \
 	src/node/admin/jobs.c \
 	src/node/admin/jobs.h \
-	src/node/admin/pinned_command.c \
 	src/node/admin/safe_to_stop.c \
 	src/node/admin/topology_command.c \
 	src/node/agreed.c \
@@ -74,6 +75,8 @@ src_libkula_a_SOURCES += \
 	src/node/reports/report.h \
 	src/node/reports/timing.c \
 	src/node/reports/timing.h \
+	src/node/placement_host.c \
+	src/node/placement_host.h \
 	src/node/restart.c \
 	src/node/retired.c \
 	src/node/ring.c \
@@ -81,6 +84,8 @@ src_libkula_a_SOURCES += \
 	src/node/ring_config.h \
 	src/node/ring_members.c \
 	src/node/ring_turn.c \
+	src/node/rule_review.c \
+	src/node/rule_review.h \
 	src/node/save.c \
 	src/node/save.h \
 	src/node/scaler.c \

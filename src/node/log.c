@@ -24,8 +24,10 @@
 #include "coord/coord.h"
 #include "node/disk_limit.h"
 #include "node/inside.h"
+#include "node/placement_host.h"
 #include "persist/journal.h"
 #include "sets/storage.h"
+#include "store/moving.h"
 #include "store/tier.h"
 
 #include <inttypes.h>
@@ -850,7 +852,11 @@ void
 node_end_load(struct node *node)
 {
     if (atomic_fetch_sub(&node->loads, 1) > 1) return;
-    pinned_after_load(node);
+    if (store_placement(node->shared.store) != NULL) {
+        placement_host_after_load(node);
+    } else {
+        pinned_after_load(node);
+    }
     atomic_store(&node->shared.log_facts.saved_changes,
                  store_changes(node->shared.store));
     /* one of a ring goes on LOADING until it has found the others */

@@ -22,6 +22,7 @@
 #include "node/admin/control.h"
 #include "node/failover_host.h"
 #include "node/lone.h"
+#include "node/placement_host.h"
 #include "node/reports/observe.h"
 #include "node/reports/report.h"
 #include "node/shard_view.h"
@@ -312,7 +313,7 @@ node_new(const struct node_config *config)
         lone_begin(node);
     }
     access_begin(node);
-    pinned_start(node, config->store.wall_ms);
+    pinned_start(node);
     shard_view_start(node);
     failover_host_start(node);
     return node;
@@ -325,6 +326,8 @@ worker_deinit(struct worker *worker)
         worker_close(worker, worker->first);
     fetch_end(worker);
     flush_end(worker);
+    if (worker->index == 0 && worker->node->ring != NULL)
+        placement_host_stop(worker->node->ring);
     bus_free(worker);
     if (worker->coord != NULL) coord_free(worker->coord);
     while (worker->outbox != NULL) {

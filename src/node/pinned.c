@@ -6,6 +6,7 @@
 #include "node/agreed.h"
 #include "node/inside.h"
 #include "node/ring_config.h"
+#include "store/moving.h"
 #include "store/pinning.h"
 
 #define NAME "pinned-databases"
@@ -52,14 +53,13 @@ read_line(struct bytes text, uint32_t *dbs)
     return is_found;
 }
 
-static void
-apply(struct node *node, uint32_t dbs, int64_t wall_ms)
+void
+pinned_show(struct node *node, uint32_t dbs)
 {
     char why[SETTING_WHY_BYTES];
     struct buf text = {0};
     struct bytes value;
 
-    store_pin(node->shared.store, dbs, wall_ms);
     if (settings_int(node->shared.settings, SETTING_PINNED_DATABASES) == dbs)
         return;
     print_dbs(dbs, &text);
@@ -71,9 +71,22 @@ apply(struct node *node, uint32_t dbs, int64_t wall_ms)
     buf_deinit(&text);
 }
 
-/* Call between ring_enter and ring_leave. */
+/* In a ring, only entries change the keys. */
 static bool
-publish(struct worker *worker, uint32_t dbs)
+apply(struct node *node, uint32_t dbs)
+{
+    struct store *store = node->shared.store;
+    bool is_alone = node->ring == NULL || !atomic_load(&node->ring->is_active);
+
+    if (store_placement(store) != NULL) return true;
+    if (!store_pin(store, dbs, is_alone ? REHOME_MOVE : REHOME_DROP))
+        return false;
+    pinned_show(node, dbs);
+    return true;
+}
+
+bool
+pinned_publish(struct worker *worker, uint32_t dbs)
 {
     struct buf text = {0};
     bool is_taken;
@@ -87,7 +100,7 @@ publish(struct worker *worker, uint32_t dbs)
 /* ---- following the ring ---- */
 
 void
-pinned_start(struct node *node, int64_t wall_ms)
+pinned_start(struct node *node)
 {
     const struct ring *ring = node->ring;
     uint32_t dbs =
@@ -99,7 +112,7 @@ pinned_start(struct node *node, int64_t wall_ms)
         (void)members_settings(ring->members, &text);
         (void)read_line(text, &dbs);
     }
-    apply(node, dbs, wall_ms);
+    (void)apply(node, dbs);
 }
 
 void
@@ -118,7 +131,7 @@ pinned_after_load(struct node *node)
                                     " would place elsewhere; keeping "
                                     "their databases as they were");
     }
-    apply(node, store_pinned_dbs(store) ^ flipped, wall_ms);
+    (void)apply(node, store_pinned_dbs(store) ^ flipped);
     lock_drop(&node->pinned.lock);
 }
 
@@ -136,63 +149,49 @@ pinned_refresh(struct worker *worker)
     if (dbs != own && members_is_alone(node->ring->members) &&
         (!has_line || node->pinned.is_from_log)) {
         dbs = own;
-        (void)publish(worker, own);
+        (void)pinned_publish(worker, own);
     }
     node->pinned.is_from_log = false;
     ring_leave(worker);
-    apply(node, dbs, worker->env->wall_ms);
+    (void)apply(node, dbs);
     lock_drop(&node->pinned.lock);
 }
 
 /* ---- changing it ---- */
 
-static bool
-has_keys(const struct store *store, uint32_t dbs)
+bool
+pinned_is_alone(struct worker *worker)
 {
-    uint32_t db;
+    const struct ring *ring = worker->node->ring;
+    bool is_alone;
 
-    for (db = 0; db < STORE_DBS; db++) {
-        if ((dbs >> db & 1) && store_count(store, db) > 0) return true;
-    }
-    return false;
+    if (ring == NULL) return true;
+    ring_enter(worker, NULL);
+    is_alone = members_is_alone(ring->members);
+    ring_leave(worker);
+    return is_alone && !atomic_load(&ring->is_active) &&
+           store_placement(worker->node->shared.store) == NULL;
 }
 
-static bool
-set_here(struct worker *worker, uint32_t dbs)
+/* Other workers may have computed slots, so commands check theirs from now on.
+ */
+bool
+pinned_set_alone(struct worker *worker, uint32_t dbs)
 {
     struct node *node = worker->node;
-    bool is_set = true;
+    uint32_t old;
+    bool is_set;
 
     lock_take(&node->pinned.lock);
-    if (node->ring != NULL) {
+    old = store_pinned_dbs(node->shared.store);
+    if (dbs != old) node->shared.move_era |= 1;
+    is_set = apply(node, dbs);
+    if (is_set && node->ring != NULL) {
         ring_enter(worker, NULL);
-        is_set = publish(worker, dbs);
+        is_set = pinned_publish(worker, dbs);
         ring_leave(worker);
+        if (!is_set) (void)apply(node, old);
     }
-    if (is_set) apply(node, dbs, worker->env->wall_ms);
     lock_drop(&node->pinned.lock);
     return is_set;
-}
-
-void
-pinned_answer(struct worker *worker, enum peer_topic topic,
-              struct bytes question, struct buf *out)
-{
-    const struct store *store = worker->node->shared.store;
-    struct wire_reader reader = wire_reader(question);
-    uint32_t dbs = wire_u32(&reader);
-
-    if (!wire_is_done(&reader) || dbs >> STORE_DBS != 0) return;
-    if (topic == TOPIC_PIN_CHECK) {
-        wire_put_u8(out, has_keys(store, dbs ^ store_pinned_dbs(store)));
-    } else if (set_here(worker, dbs)) {
-        wire_put_u8(out, 0);
-    }
-}
-
-uint64_t
-pinned_take(struct bytes answer)
-{
-    if (answer.size != 1) return 0;
-    return answer.data[0] != 0 ? PINNED_HAS_KEYS + 1 : 1;
 }

@@ -1,6 +1,6 @@
 /*
- * Frees a replaced map or table of prefixes once every worker has begun another
- * turn, since a worker may use one until its turn ends.
+ * Frees a replaced map, placement or table of prefixes once every worker has
+ * begun another turn, since a worker may use one until its turn ends.
  */
 #include "node/inside.h"
 
@@ -27,17 +27,27 @@ retired_have_turned(const struct node *node, const uint64_t turns[64])
     return true;
 }
 
-void
-ring_retire_map(struct ring *ring, struct ring_map *map)
+static struct ring_retired *
+retire(struct ring *ring)
 {
-    struct ring_retired *retired;
+    struct ring_retired *retired = mem_must_zero(sizeof(*retired));
 
-    if (map == NULL) return;
-    retired = mem_must_zero(sizeof(*retired));
-    retired->map = map;
     retired_note_turns(ring->node, retired->turns);
     retired->next = ring->retired;
     ring->retired = retired;
+    return retired;
+}
+
+void
+ring_retire_map(struct ring *ring, struct ring_map *map)
+{
+    if (map != NULL) retire(ring)->map = map;
+}
+
+void
+ring_retire_placement(struct ring *ring, struct placement *placement)
+{
+    if (placement != NULL) retire(ring)->placement = placement;
 }
 
 void
@@ -67,6 +77,7 @@ free_turned(const struct node *node, struct ring_retired **at)
         *at = retired->next;
         ring_map_free(retired->map);
         mem_free(retired->prefixes);
+        mem_free(retired->placement);
         mem_free(retired);
     }
 }
@@ -90,6 +101,7 @@ free_retired(struct ring_retired *retired)
 
         ring_map_free(retired->map);
         mem_free(retired->prefixes);
+        mem_free(retired->placement);
         mem_free(retired);
         retired = next;
     }

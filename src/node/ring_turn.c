@@ -10,7 +10,9 @@
 #include "base/memory.h"
 #include "coord/coord.h"
 #include "node/feature.h"
+#include "node/placement_host.h"
 #include "node/ring_config.h"
+#include "node/rule_review.h"
 #include "node/sets_host.h"
 #include "node/topology_host.h"
 
@@ -28,6 +30,7 @@ ring_tick(struct worker *worker)
                       ring_setting(ring, SETTING_QUORUM_TIMEOUT_MS));
     datacenters_tick(worker);
     sets_host_note_busy_peers(worker);
+    rule_review_tick(worker);
     if (worker->index != 0) return;
     restart_tick(worker);
     if (inside_is_reading(worker)) return;
@@ -118,6 +121,7 @@ ring_turn_end(struct worker *worker)
         catch_up(worker);
     }
     coord_turn(worker->coord);
+    placement_host_turn(worker);
     sets_host_turn_end(worker);
     ring_rouse_waiters(worker);
     if (worker->index != 0 && evict_is_waiting(ring)) ring_rouse(worker, 0);
@@ -147,6 +151,8 @@ ring_deadline_ms(const struct worker *worker)
 
         if (sets_ms < deadline_ms) deadline_ms = sets_ms;
     }
+    if (placement_host_deadline_ms(ring) < deadline_ms)
+        deadline_ms = placement_host_deadline_ms(ring);
     /* the other workers are roused, and are to take one turn */
     if (ring->is_stale && now_ms + 1 < deadline_ms) deadline_ms = now_ms + 1;
     return deadline_ms;
@@ -169,6 +175,9 @@ coord_wake(void *self, struct link *link)
 static void
 coord_finished(void *self, struct client *client)
 {
+    struct worker *worker = self;
+
+    if (placement_host_collects(worker->node->ring, client)) return;
     /* the client is the first member of its session */
     ring_session_due(self, (struct session *)(void *)client);
 }
@@ -197,6 +206,7 @@ ring_new(struct node *node, const struct node_config *config)
     ring_members_start(ring, config);
     ring_config_recall(ring);
     topology_host_start(ring);
+    placement_host_start(ring);
     feature_update(ring);
     return ring;
 }
@@ -231,6 +241,7 @@ ring_free(struct ring *ring)
     mem_free(ring->evictions);
     sets_free(ring->sets);
     topology_free(ring->topology);
+    placement_host_free(ring);
     ring_members_end(ring);
     retired_free_all(ring);
     buf_deinit(&ring->agreed_text);

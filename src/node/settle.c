@@ -14,6 +14,7 @@
 #include "node/inside.h"
 
 #include "base/memory.h"
+#include "node/placement_host.h"
 #include "node/sets_host.h"
 
 #include <string.h>
@@ -277,6 +278,7 @@ take_map(struct worker *worker, const struct standing *now)
     if (to == NULL) return from != NULL;
     atomic_store_explicit(&replica->map, to, memory_order_release);
     ring_retire_map(ring, from);
+    placement_host_follow(worker);
     sets_host_follow(worker);
     return true;
 }

@@ -8,6 +8,7 @@
 #include "node/admin/events.h"
 #include "node/failover_host.h"
 #include "node/inside.h"
+#include "node/placement_host.h"
 #include "node/sets_host.h"
 #include "node/shard_view.h"
 
@@ -20,6 +21,33 @@ record_event(void *self, enum topology_source source, const char *action,
     const struct ring *ring = self;
 
     events_record(ring->running, sources[source], action, "%s", text);
+}
+
+static void
+record_placement(void *self, const struct placement *placement)
+{
+    const struct ring *ring = self;
+    uint8_t verb = placement->change.verb;
+    struct buf text = {0};
+
+    rule_plan_describe(placement, &text);
+    events_record(ring->running,
+                  verb == RULE_RESCUE ? EVENT_SELF_HEALING
+                  : verb < RULE_LEARN ? EVENT_OPERATOR
+                                      : EVENT_LEARNING,
+                  "colocate", "%.*s", (int)text.used, text.data);
+    buf_deinit(&text);
+    if (verb == RULE_PIN)
+        (void)pinned_publish(ring->running, placement->rules.pinned);
+}
+
+static void
+rouse_mover(void *self)
+{
+    struct ring *ring = self;
+
+    placement_host_rouse(ring);
+    if (ring->running->index != 0) ring_rouse(ring->running, 0);
 }
 
 static void
@@ -42,7 +70,8 @@ adopt_replicas(struct ring *ring)
 void
 topology_host_start(struct ring *ring)
 {
-    const struct topology_effects effects = {record_event, log_text, ring};
+    const struct topology_effects effects = {record_event, log_text, ring,
+                                             record_placement, rouse_mover};
     char *name = settings_text(ring->node->shared.settings, SETTING_NODE_NAME);
 
     members_set_profile(

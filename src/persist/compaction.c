@@ -69,8 +69,8 @@ keep_object(struct store *store, struct compaction *compaction,
     uint64_t bytes = 0;
 
     if (!journal_image(frame->payload, &image)) return 0;
-    key = store_key(store, image.db, image.key);
-    if (key.slot != frame->slot) return 0;
+    key = store_key_in(store, frame->slot, image.db, image.key);
+    if (key.slot >= store->slot_count) return 0;
     store_lock(store, key.slot);
     found = lookup_key(store, &key);
     /* the log may have been closed since the step began */
@@ -94,8 +94,8 @@ keep_collection(struct store *store, struct compaction *compaction,
     uint64_t bytes = 0;
 
     if (!journal_collection_read(frame, &piece) || piece.number > 0) return 0;
-    key = store_key(store, piece.db, piece.key);
-    if (key.slot != frame->slot) return 0;
+    key = store_key_in(store, frame->slot, piece.db, piece.key);
+    if (key.slot >= store->slot_count) return 0;
     store_lock(store, key.slot);
     found = lookup_key(store, &key);
     if (found.place.bucket != NULL && journal_log(store) != NULL &&

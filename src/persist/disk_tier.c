@@ -317,7 +317,8 @@ bring_back(struct store *store, struct found *found, struct bytes bytes)
 
     if (!journal_image(bytes, &image) || !is_version_of(object, &image)) {
         store_note_unreadable(
-            store, store_key(store, object_db(object), object_key(object)));
+            store,
+            lookup_key_of(store, slot_index(store, found->slot), object));
         return NULL;
     }
     atomic_fetch_add_explicit(&store->fetched, 1, memory_order_relaxed);
@@ -349,12 +350,11 @@ uint64_t
 disk_tier_relog(struct store *store, uint32_t slot, struct object *object,
                 struct bytes bytes)
 {
-    struct bytes name = object_key(object);
-    struct store_key key = store_key(store, object_db(object), name);
+    struct store_key key = lookup_key_of(store, slot, object);
     struct found found = lookup_key(store, &key);
     uint64_t size;
 
-    ASSERT(key.slot == slot && found.place.bucket != NULL);
+    ASSERT(found.place.bucket != NULL);
     if (object_is_cold_collection(object))
         return relog_cold(store, &key, object);
     object = bytes.size > 0 ? bring_back(store, &found, bytes)

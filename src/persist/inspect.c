@@ -12,8 +12,7 @@ static bool
 take_key(const struct log_frame *frame, uint32_t db, struct bytes key,
          struct frame_summary *summary)
 {
-    if (db >= STORE_DBS ||
-        (slot_of(key) != frame->slot && slot_of_database(db) != frame->slot))
+    if (db >= STORE_DBS || !slot_may_hold(frame->slot, SLOT_COUNT, db, key))
         return false;
     summary->db = db;
     summary->key = key;

@@ -66,7 +66,7 @@ place_entry(struct store *store, const struct log_frame *frame, uint64_t place)
     struct object *object;
 
     if (!journal_image(frame->payload, &image)) return;
-    key = store_key(store, image.db, image.key);
+    key = store_key_in(store, frame->slot, image.db, image.key);
     found = lookup_key(store, &key);
     if (found.place.bucket == NULL) return;
     object = place_object(found.place);
@@ -87,7 +87,7 @@ place_collection(struct store *store, const struct log_frame *frame,
     struct object *object;
 
     if (!journal_collection_read(frame, &piece) || piece.number > 0) return;
-    key = store_key(store, piece.db, piece.key);
+    key = store_key_in(store, frame->slot, piece.db, piece.key);
     found = lookup_key(store, &key);
     if (found.place.bucket == NULL) return;
     object = place_object(found.place);

@@ -12,7 +12,8 @@
 #include "types/image.h"
 
 static void
-begin(struct relog *relog, struct store *store, const struct object *object)
+begin(struct relog *relog, struct store *store, uint32_t slot,
+      const struct object *object)
 {
     struct bytes name = object_key(object);
 
@@ -20,7 +21,8 @@ begin(struct relog *relog, struct store *store, const struct object *object)
         (struct relog){.is_active = true, .old_place = object_place(object)};
     if (store->tier != NULL) relog->pieces.list = &relog->list;
     buf_must_add(&relog->name, name.data, name.size);
-    relog->key = store_key(store, object_db(object), buf_bytes(&relog->name));
+    relog->key =
+        store_key_in(store, slot, object_db(object), buf_bytes(&relog->name));
 }
 
 /* Copy the next of a cold collection's pieces. Return false if it is unreadable
@@ -82,7 +84,8 @@ is_readable(struct store *store, struct bytes pieces)
 /* One that is still unreadable is left to relog_cold(), whose caller reports
  * the failure. After a passing error it is copied in steps like any other. */
 static bool
-defer_cold(struct store *store, struct relog *relog, struct object *object)
+defer_cold(struct store *store, struct relog *relog, uint32_t slot,
+           struct object *object)
 {
     struct bytes pieces = cold_pieces(object);
 
@@ -90,7 +93,7 @@ defer_cold(struct store *store, struct relog *relog, struct object *object)
     if (relog->is_active) return true;
     if (cold_head(object).is_damaged && !is_readable(store, pieces))
         return false;
-    begin(relog, store, object);
+    begin(relog, store, slot, object);
     layout_init(&relog->snapshot, &store->pool, object_stored_type(object));
     relog->snapshot.stamp = object->stamp;
     buf_must_add(&relog->cold, pieces.data, pieces.size);
@@ -107,15 +110,14 @@ relog_defer(struct store *store, uint32_t slot, struct object *object)
     struct relog *relog = journal_relog(store);
 
     if (object_is_cold_collection(object))
-        return defer_cold(store, relog, object);
+        return defer_cold(store, relog, slot, object);
     if (!object_is_indirect(object)) return false;
     collection = object_indirect(object).collection;
     if (image_bytes(collection) <= JOURNAL_PIECE_BYTES) return false;
     if (relog->is_active) return true;
-    begin(relog, store, object);
+    begin(relog, store, slot, object);
     atomic_store(&store->pool.anchored, collection);
     layout_share(&relog->snapshot, collection);
-    ASSERT(relog->key.slot == slot);
     /* now, so that every later change set follows it in the log */
     if (journal_piece(store, &relog->key, &relog->pieces, &relog->snapshot,
                       bytes_of(NULL, 0), JOURNAL_IS_RELOGGED) == 0) {

@@ -57,3 +57,18 @@ slot_of(struct bytes key)
 {
     return slot_crc16(slot_tag(key)) & (SLOT_COUNT - 1);
 }
+
+bool
+slot_may_hold(uint32_t slot, uint32_t slot_count, uint32_t db, struct bytes key)
+{
+    uint32_t mask = slot_count - 1, crc = 0;
+
+    if (slot == (slot_of(key) & mask) || slot == (slot_of_database(db) & mask))
+        return true;
+    for (size_t i = 0; i < key.size; i++) {
+        crc = (crc << 8 & 0xffff) ^
+              crc16_steps[0][(crc >> 8) ^ (uint8_t)key.data[i]];
+        if (slot == (crc & mask)) return true;
+    }
+    return false;
+}

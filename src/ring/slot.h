@@ -26,4 +26,8 @@ slot_of_database(uint32_t db)
     return (db * 1021 + 511) % SLOT_COUNT;
 }
 
+/* Return true if some rule could put the key into this one of `slot_count`. */
+bool slot_may_hold(uint32_t slot, uint32_t slot_count, uint32_t db,
+                   struct bytes key);
+
 #endif

@@ -6,6 +6,7 @@
 #include "sets/guard.h"
 #include "sets/hint_log.h"
 #include "sets/local_set.h"
+#include "store/moving.h"
 
 enum { ANSWER_MS = 3000 }; /* then the sender has started again */
 
@@ -300,6 +301,22 @@ take_question(struct sets *sets, uint16_t node,
     }
 }
 
+/* The sender may have switched to rules that give such a key another slot. */
+static bool
+has_held_keys(const struct store *store, struct bytes cells)
+{
+    struct wire_reader reader = wire_reader(cells);
+    struct cell cell;
+
+    while (store_is_holding(store) && !wire_is_done(&reader) &&
+           cell_read(&reader, store, &cell)) {
+        if (cell.record.kind != RECORD_FLOOR &&
+            store_key_is_held(store, &cell.key))
+            return true;
+    }
+    return false;
+}
+
 bool
 forks_receive(struct sets *sets, uint16_t node, struct bytes bytes)
 {
@@ -310,7 +327,9 @@ forks_receive(struct sets *sets, uint16_t node, struct bytes bytes)
     if (sets->present.table == NULL) return true;
     if (message.cells.size > 0 && message.since.bits < sloppy->since.bits)
         sloppy->since = message.since;
-    if (message.kind == CELLS_COPY) {
+    if (has_held_keys(sets->config.store, message.cells)) {
+        send_answer(sets, node, message.id, CELLS_REFUSED);
+    } else if (message.kind == CELLS_COPY) {
         take_copy(sets, node, &message);
     } else if (message.kind <= CELLS_CONFIRM) {
         take_question(sets, node, &message);

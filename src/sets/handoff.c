@@ -181,7 +181,7 @@ sets_handoff_tick(struct sets *sets)
             stamp_next(STAMP_NEVER, sets->time.wall_ms - IN_FLIGHT_MS, 0);
     sets->status.committed_through = sloppy->since.bits;
     if (hints == NULL) return;
-    store_follow_settings(hints, sets->config.store, sets->time.wall_ms);
+    store_follow_settings(hints, sets->config.store);
     store_ring_stats(hints, &stats);
     for (uint32_t db = 0; db < STORE_DBS; db++)
         count += store_count(hints, db);

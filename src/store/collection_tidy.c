@@ -24,7 +24,7 @@ store_inline(struct store *store, struct found *found,
 {
     const struct object *object = place_object(found->place);
     struct store_key key =
-        store_key(store, object_db(object), object_key(object));
+        lookup_key_of(store, slot_index(store, found->slot), object);
     struct collection copy;
 
     found->tag = hash_tag(key.hash, found->table->depth);

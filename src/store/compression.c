@@ -15,6 +15,7 @@
 #include "object/checksum.h"
 #include "store/entry.h"
 #include "store/heat.h"
+#include "store/lookup.h"
 #include "store/rules.h"
 #include "store/slot.h"
 #include "store/store.h"
@@ -127,7 +128,8 @@ compression_decompress(struct store *store, struct found *found)
         object = entry_convert(store, found, FORM_PLAIN, bytes_of(value, size));
     } else {
         store_note_unreadable(
-            store, store_key(store, object_db(packed), object_key(packed)));
+            store,
+            lookup_key_of(store, slot_index(store, found->slot), packed));
     }
     if (value != small) mem_free(value);
     return object;

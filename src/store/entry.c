@@ -206,10 +206,9 @@ add_object(struct store *store, struct found *found,
 {
     struct object *object;
 
-    /* its slot was computed before the database was pinned or unpinned */
-    if (UNLIKELY(store->repinned >> key->db & 1) && !store->is_filling &&
-        lookup_slot(store, key->db, key->name) != key->slot)
-        return NULL;
+    if (UNLIKELY(store->is_moving) &&
+        lookup_is_mover(store, key->slot, key->db, key->name))
+        store->movers[key->slot] = MOVERS_SOME;
     if (slot_reserve(store, found, key) != ERR_OK) return NULL;
     object = allocate_object(store, bytes, key->slot, is_external);
     if (object == NULL) return NULL;
@@ -546,8 +545,7 @@ entry_put_expiry(struct store *store, struct found *found,
 struct object *
 entry_add_place(struct store *store, uint32_t slot, struct object *object)
 {
-    struct store_key key =
-        store_key(store, object_db(object), object_key(object));
+    struct store_key key = lookup_key_of(store, slot, object);
     struct found found = lookup_key(store, &key);
     struct bytes value;
     struct tail tail;
@@ -555,7 +553,6 @@ entry_add_place(struct store *store, uint32_t slot, struct object *object)
     uint32_t check = object->check;
     struct object *placed;
 
-    ASSERT(key.slot == slot);
     if (object_is_indirect(object)) draft.value_bytes -= 8; /* its padding */
     placed = entry_put(store, &found, &key, &draft);
     if (placed == NULL) return object; /* no memory: it goes without */

@@ -56,6 +56,8 @@ src_libkula_a_SOURCES += \
 	src/store/order.h \
 	src/store/overwrite.c \
 	src/store/overwrite.h \
+	src/store/moving.c \
+	src/store/moving.h \
 	src/store/pinning.c \
 	src/store/pinning.h \
 	src/store/pressure.h \

@@ -28,6 +28,19 @@ store_key(const struct store *store, uint32_t db, struct bytes name)
     };
 }
 
+struct store_key
+store_key_in(const struct store *store, uint32_t slot, uint32_t db,
+             struct bytes name)
+{
+    return (struct store_key){name, lookup_hash(store, db, name), slot, db};
+}
+
+bool
+store_has_rules(const struct store *store)
+{
+    return lookup_placement(store) != NULL || store_pinned_dbs(store) != 0;
+}
+
 uint32_t
 store_pinned_dbs(const struct store *store)
 {

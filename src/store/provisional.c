@@ -1,5 +1,6 @@
 #include "store/provisional.h"
 
+#include "store/moving.h"
 #include "store/overwrite.h"
 #include "store/pinning.h"
 #include "store/state.h"
@@ -105,7 +106,10 @@ cell_export(struct store *store, uint32_t slot, uint64_t hash,
     struct record record;
     bool is_whole;
 
-    if (!store_head_of(store, slot, hash, 0, &record)) return true;
+    /* Keys move only after their provisional writes have committed. */
+    if (!store_head_of(store, slot, hash, 0, &record) ||
+        store_is_stray(store, slot, record.db, record.key))
+        return true;
     is_whole = since.bits == SINCE_EVER.bits || record.siblings.size > 0;
     if (!is_whole && !record_is_counter(&record) &&
         record.form != FORM_INDIRECT) {
@@ -158,13 +162,12 @@ cell_read(struct wire_reader *reader, const struct store *store,
 }
 
 void
-store_follow_settings(struct store *like, const struct store *store,
-                      int64_t wall_ms)
+store_follow_settings(struct store *like, const struct store *store)
 {
     enum { SWEEP_NODES = 4096 };
 
     if (store_pinned_dbs(like) != store_pinned_dbs(store))
-        store_pin(like, store_pinned_dbs(store), wall_ms);
+        (void)store_pin(like, store_pinned_dbs(store), REHOME_DROP);
     store_keep_siblings(like, atomic_load(&store->keeps_siblings));
     (void)tree_sweep(&like->pool, SWEEP_NODES);
 }

@@ -42,8 +42,7 @@ WARN_UNUSED bool cell_join(struct store *store, const struct cell *cell,
 
 /* Housekeeping for a store from store_new_like(): follow the original's pinned
  * databases and conflict policy, and free deleted collections. Unlocked. */
-void store_follow_settings(struct store *like, const struct store *store,
-                           int64_t wall_ms);
+void store_follow_settings(struct store *like, const struct store *store);
 /* Return true if maxmemory-policy lets a key go. */
 bool store_may_evict_key(const struct store *store, bool has_expiry);
 

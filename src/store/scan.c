@@ -8,6 +8,7 @@
 #include "store/state.h"
 
 #include "base/err.h"
+#include "store/lookup.h"
 #include "store/slot.h"
 #include "store/store.h"
 #include "store/table.h"
@@ -15,7 +16,8 @@
 enum { LOOKS_LEAST = 10000 }; /* entries of all databases in one scan */
 
 struct scan {
-    uint32_t db;
+    const struct store *store;
+    uint32_t db, slot;
     uint64_t count, looks; /* entries of db, and of all, that are left to see */
     int64_t wall_ms;
     store_visit *visit;
@@ -29,6 +31,7 @@ visit_live(void *context, struct object *object)
 
     if (object_db(object) != scan->db) return;
     if (object_is_hidden(object, scan->wall_ms)) return;
+    if (lookup_is_stray(scan->store, scan->slot, object)) return;
     if (scan->count > 0) scan->count--;
     scan->visit(scan->context, object);
 }
@@ -73,6 +76,7 @@ store_scan(struct store *store, uint32_t db, struct store_span span,
            void *context)
 {
     struct scan scan = {
+        .store = store,
         .db = db,
         .count = count > 0 ? count : 1,
         .looks = max_u64(LOOKS_LEAST, min_u64(count, UINT64_MAX / 10) * 10),
@@ -98,6 +102,7 @@ store_scan(struct store *store, uint32_t db, struct store_span span,
             continue;
         }
         if (!all_held) store_lock(store, (uint32_t)at);
+        scan.slot = (uint32_t)at;
         from = slot->used > 0 && slot_has_db(store, (uint32_t)at, db)
                    ? scan_slot(&scan, slot, from)
                    : UINT64_C(1) << 32;
@@ -133,9 +138,10 @@ random_in_table(const struct table *table, uint32_t db, uint64_t dice,
 }
 
 static bool
-random_in_slot(struct slot *slot, uint32_t db, uint64_t dice, int64_t wall_ms,
-               struct buf *name)
+random_in_slot(struct store *store, uint32_t at, uint32_t db, uint64_t dice,
+               int64_t wall_ms, struct buf *name)
 {
+    struct slot *slot = &store->slots[at];
     uint32_t count = slot_table_count(slot), i;
 
     for (i = 0; i < count; i++) {
@@ -145,7 +151,7 @@ random_in_slot(struct slot *slot, uint32_t db, uint64_t dice, int64_t wall_ms,
             random_in_table(table, db, dice >> 16, wall_ms);
         struct bytes key;
 
-        if (object == NULL) continue;
+        if (object == NULL || lookup_is_stray(store, at, object)) continue;
         key = object_key(object);
         name->used = 0;
         return buf_add(name, key.data, key.size) == ERR_OK;
@@ -177,7 +183,7 @@ store_random(struct store *store, uint32_t db, bool all_held, int64_t wall_ms,
 
         if (!all_held) store_lock(store, at);
         if (slot->used > 0 && slot_has_db(store, at, db)) {
-            found = random_in_slot(slot, db, dice, wall_ms, name);
+            found = random_in_slot(store, at, db, dice, wall_ms, name);
         }
         if (!all_held) store_unlock(store, at);
         if (found) return true;

@@ -102,6 +102,9 @@ struct ring {
     _Atomic uint64_t equal_stamps, conflicts, siblings_lost, damaged;
 };
 
+/* Whether a slot has entries that are leaving it, or strays (moving.h). */
+enum slot_movers { MOVERS_NONE, MOVERS_UNKNOWN, MOVERS_SOME };
+
 struct store {
     struct slot *slots;
     _Atomic uint32_t *expire_at; /* per slot: the tick of its first expiry */
@@ -115,8 +118,12 @@ struct store {
     uint32_t slot_count;
     uint32_t node;
     _Atomic uint32_t pinned;    /* databases; see pinning.h */
-    uint32_t repinned;          /* those that have changed; under all locks */
     _Atomic uint32_t misplaced; /* those with misplaced frames in the log */
+    /* moving.h. A store for hints follows the placement of its origin. */
+    const struct store *origin;
+    const struct placement *_Atomic placement; /* borrowed, or NULL */
+    _Atomic uint8_t *movers; /* per slot, changed under its lock */
+    bool is_moving;          /* changes under all locks */
     bool is_single;
     _Atomic bool keeps_siblings; /* conflict-policy */
     struct stamp life;           /* when this process run began */

@@ -27,6 +27,7 @@ store_new(const struct store_config *config)
     memset(store, 0, sizeof(*store));
     store->slot_count = config->slot_count;
     store->node = config->node;
+    store->origin = store;
     store->is_single = config->is_single;
     hash_key_init(&store->hash_key, config->hash_seed);
     pool_init(&store->pool, &store->hash_key);
@@ -49,6 +50,7 @@ store_new(const struct store_config *config)
     memset(store->slots, 0, store->slot_count * sizeof(struct slot));
     store->needs_tidying = mem_must_zero(store->slot_count);
     store->changes = mem_must_zero(store->slot_count * sizeof(*store->changes));
+    store->movers = mem_must_zero(store->slot_count);
     store->is_leased = mem_must_zero(store->slot_count);
     store->dbs = mem_must_zero(store->slot_count * sizeof(uint16_t));
     for (i = 0; i < store->slot_count; i++) {
@@ -80,6 +82,7 @@ store_free(struct store *store)
     mem_free(store->needs_tidying);
     mem_free(store->changes);
     mem_free(store->is_leased);
+    mem_free(store->movers);
     heap_free(store->heap);
     mapped_heap_free(store->heads);
     if (store->tier != NULL) store->tier->free(store->tier);
@@ -160,6 +163,7 @@ store_new_like(const struct store *store)
 
     ASSERT(like != NULL);
     like->hash_key = store->hash_key;
+    like->origin = store;
     like->rules = store->rules;
     like->is_held = true;
     like->pinned = store_pinned_dbs(store);

@@ -52,6 +52,11 @@ void store_share(struct store *store, bool is_shared);
 /* ---- keys, locks and prefetching ---- */
 struct store_key store_key(const struct store *store, uint32_t db,
                            struct bytes name);
+/* The same for an entry whose slot is known, whatever the rules say now. */
+struct store_key store_key_in(const struct store *store, uint32_t slot,
+                              uint32_t db, struct bytes name);
+/* Return false if every entry is in the slot that slot_of() gives. */
+bool store_has_rules(const struct store *store);
 /* A bitmap of the databases whose keys share one slot (pinning.h). */
 uint32_t store_pinned_dbs(const struct store *store);
 uint32_t store_slot_count(const struct store *store);
@@ -137,7 +142,7 @@ uint64_t store_live_version(struct store *store, const struct store_key *key,
 
 /* What WATCH remembers. It is valid on every owner of the key. */
 struct watch_token {
-    uint64_t value; /* store_watch(); if is_absent, the slot's clock */
+    uint64_t value; /* store_watch(); if is_absent, the slot and its clock */
     bool is_absent;
 };
 struct watch_token store_watch_token(struct store *store,

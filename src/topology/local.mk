@@ -6,8 +6,15 @@ src_libkula_a_SOURCES += \
 	src/topology/generations.h \
 	src/topology/heal.c \
 	src/topology/heal.h \
+	src/topology/key_transfer.c \
+	src/topology/key_transfer.h \
+	src/topology/move_format.h \
+	src/topology/mover.c \
+	src/topology/mover.h \
 	src/topology/plan.c \
 	src/topology/plan.h \
+	src/topology/rule_plan.c \
+	src/topology/rule_plan.h \
 	src/topology/scale_policy.c \
 	src/topology/scale_policy.h \
 	src/topology/scale_task.c \

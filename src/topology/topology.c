@@ -5,9 +5,11 @@
  */
 #include "topology/topology.h"
 
+#include "base/hash.h"
 #include "base/memory.h"
 #include "topology/generations.h"
 #include "topology/heal.h"
+#include "topology/mover.h"
 #include "topology/stop_permit.h"
 #include "topology/vote.h"
 
@@ -32,6 +34,7 @@ struct topology {
     struct rng rng;
     struct vote vote;
     struct stop_permit permit;
+    struct mover mover;
     /* reset by each new layout */
     uint64_t epoch;
     uint8_t progress[RING_NUMBERS];
@@ -75,6 +78,18 @@ notice_layout(struct topology *topology)
     }
 }
 
+/* A rescue that finds nothing is no event. */
+static bool
+ends_rule_change(const struct layout *old, const struct layout *layout)
+{
+    const struct placement *next = layout->placement;
+
+    return old != NULL && old->placement != NULL && next != NULL &&
+           placement_has_next(old->placement) && !placement_has_next(next) &&
+           (next->change.verb != RULE_RESCUE ||
+            next->phase == PLACEMENT_CLEANING);
+}
+
 static void
 commit(void *self, struct layout *layout)
 {
@@ -84,9 +99,12 @@ commit(void *self, struct layout *layout)
     /* A new generation of replica sets is no event by itself. */
     bool is_of_sets = layout->sets != NULL &&
                       (old == NULL || (!is_new && old->current == NULL));
+    bool is_placed = ends_rule_change(old, layout);
 
     members_commit(topology->members, layout);
     notice_layout(topology);
+    if (is_placed && topology->effects.placed != NULL)
+        topology->effects.placed(topology->effects.self, layout->placement);
     if (is_of_sets || (!is_new && layout->current != NULL)) return;
     topology->effects.event(
         topology->effects.self,
@@ -103,6 +121,11 @@ receive(void *self, uint32_t from, struct bytes message)
     struct topology *topology = self;
 
     notice_layout(topology);
+    if (message.size > 0 && (uint8_t)message.data[0] >= MOVER_ASK) {
+        if (topology->effects.rouse != NULL)
+            topology->effects.rouse(topology->effects.self);
+        return mover_receive(&topology->mover, from, message);
+    }
     if (message.size > 0 && (uint8_t)message.data[0] >= PERMIT_REQUEST)
         return stop_permit_receive(&topology->permit, from, message);
     if (message.size != 2 || message.data[0] != VOTE_PROGRESS)
@@ -131,6 +154,9 @@ topology_new(struct members *members, const struct topology_effects *effects)
     topology->permit.send = send_to_member;
     topology->permit.self = members;
     topology->permit.round = members_life(members).nonce;
+    topology->mover.members = members;
+    topology->mover.rng.state =
+        hash_mix(members_life(members).nonce, MOVER_ASK);
     members_listen(members, receive, topology);
     return topology;
 }
@@ -382,6 +408,30 @@ topology_tick(struct topology *topology, const struct topology_input *input)
         else if (leader == self.number)
             lead(topology);
     }
+}
+
+/* ---- co-location rules ---- */
+
+struct mover *
+topology_mover(struct topology *topology)
+{
+    return &topology->mover;
+}
+
+void
+topology_move(struct topology *topology, struct mover_input input)
+{
+    struct layout *next;
+
+    notice_layout(topology);
+    input.leader = find_leader(topology);
+    input.is_busy =
+        topology->input.refusal != NULL || topology_is_busy(topology);
+    next = mover_run(&topology->mover, &input,
+                     topology->outcome != TOPOLOGY_PENDING &&
+                         topology->input.now_ms >= topology->next_round_ms &&
+                         vote_has_majority(topology->members));
+    if (next != NULL) put_to_vote(topology, next);
 }
 
 /* ---- the permit to stop ---- */

@@ -73,16 +73,24 @@ struct topology_input {
     bool is_stopping;
 };
 
+struct placement;
+
 struct topology_effects {
     /* Record a decision. Called on one node of the ring. */
     void (*event)(void *self, enum topology_source source, const char *action,
                   const char *text);
     void (*log)(void *self, const char *line);
     void *self;
+    /* Optional. A change of the co-location rules was decided, likewise. */
+    void (*placed)(void *self, const struct placement *placement);
+    /* Optional. The mover has had a message. */
+    void (*rouse)(void *self);
 };
 
 struct topology;
 struct layout;
+struct mover;
+struct mover_input;
 struct stop_permit;
 
 struct topology *topology_new(struct members *members,
@@ -114,6 +122,10 @@ bool topology_is_spare(const struct topology *topology,
 struct stop_permit *topology_permit(struct topology *topology);
 /* Ask the live members for the permit, unless it is held or being sought. */
 void topology_seek_permit(struct topology *topology, int64_t now_ms);
+/* Changes of the co-location rules (mover.h). topology_move() runs the mover,
+ * and fills in the input's last two fields. */
+struct mover *topology_mover(struct topology *topology);
+void topology_move(struct topology *topology, struct mover_input input);
 const char *topology_kind_name(enum topology_kind kind);
 
 #endif

@@ -141,6 +141,22 @@ tests_fuzz_fuzz_permit_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_permit_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
+check_PROGRAMS += tests/fuzz/replay_placement
+tests_fuzz_replay_placement_SOURCES = \
+	tests/fuzz/fuzz_placement.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_placement_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_placement_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/placement
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_placement
+tests_fuzz_fuzz_placement_SOURCES = tests/fuzz/fuzz_placement.c
+tests_fuzz_fuzz_placement_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_placement_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_placement_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
 check_PROGRAMS += tests/fuzz/replay_scale_task
 tests_fuzz_replay_scale_task_SOURCES = \
 	tests/fuzz/fuzz_scale_task.c \

@@ -15,6 +15,7 @@
 #include "base/memory.h"
 #include "sets/access.h"
 #include "sim/atomic.h"
+#include "sim/rule_fault.h"
 #include "store/store.h"
 #include "support/plain.h"
 
@@ -325,6 +326,11 @@ work(struct world *world, struct run *run)
         availability_new(world->sim, world->config.nodes, &world->verdict);
     world->load = atomic_open(world->sim, &world->clients, &world->verdict);
     (void)sim_run_for(world->sim, 20 + roll(world, 40));
+    /* Its keys have tags, so only pinning moves them. */
+    if (world->config.seed % 3 == 0 &&
+        (world->tag_count == 1 || world->config.nodes == 3))
+        sim_toggle_rule(world->sim, world->followers[0], NULL,
+                        world->clients.db);
     disturb(world);
     wait_for_crash(world);
     tell(world, is_silent ? "lose the host of" : "crash", world->primary);

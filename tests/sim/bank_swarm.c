@@ -8,6 +8,7 @@
  */
 #include "base/memory.h"
 #include "sim/bank.h"
+#include "sim/rule_fault.h"
 #include "support/plain.h"
 
 #include <signal.h>
@@ -28,7 +29,7 @@ static const uint64_t once_failed[] = {100, 345};
 
 struct world {
     struct sim *sim;
-    struct rng dice;
+    struct rng dice, rule_dice;
     struct bank_config bank;
     struct verdict verdict;
     bool has_logs, may_lose;
@@ -155,6 +156,21 @@ check_leases(struct world *world)
     }
 }
 
+/* It has dice of its own, so that a seed keeps its other faults. */
+static void
+change_rule(struct world *world)
+{
+    static const char *const prefixes[] = {"account", "account", "list",
+                                           "pair"};
+    uint64_t dice = rng_next(&world->rule_dice);
+    uint32_t node = (uint32_t)(dice >> 32) % world->present;
+
+    if (dice % 16 != 0 || world->bank.nodes == 1) return;
+    tell(world, "change a rule at", node);
+    sim_toggle_rule(world->sim, node, prefixes[dice / 16 % ARRAY_LEN(prefixes)],
+                    0);
+}
+
 static void
 work(struct world *world, struct bank_totals *totals)
 {
@@ -164,6 +180,7 @@ work(struct world *world, struct bank_totals *totals)
 
     while (sim_now_ms(world->sim) < until_ms) {
         if (world->bank.has_faults && roll(world, 12) == 0) fault(world);
+        change_rule(world);
         step(world);
     }
     bank_close(bank);
@@ -227,7 +244,8 @@ run_seed(struct plain *tally, uint64_t seed, struct bank_config options,
                                        .segment_bytes = 128 * 1024,
                                        .task_most_ms = 1,
                                        .load_most_ms = 200};
-    struct world world = {.dice = {seed}, .bank = options};
+    struct world world = {
+        .dice = {seed}, .rule_dice = {~seed}, .bank = options};
     struct sim_config config = {
         .seed = seed, .delay_most_ms = 1, .rouse_most_ms = 1};
     uint64_t blocks = mem_live_count();

@@ -8,6 +8,7 @@ tests_sim_libsim_a_SOURCES = tests/sim/sim.c tests/sim/sim_node.c \
 	tests/sim/check.c tests/sim/check_ring.c tests/sim/check_versions.c \
 	tests/sim/availability.c tests/sim/availability.h \
 	tests/sim/check.h tests/sim/probes.c tests/sim/probes.h \
+	tests/sim/rule_fault.c tests/sim/rule_fault.h \
 	tests/sim/types_client.c tests/sim/types_client.h \
 	tests/sim/types_commands.c tests/sim/types_commands.h \
 	tests/sim/types_history.h tests/sim/check_types.c
@@ -59,6 +60,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/ring_stories_nodes.c \
 	tests/sim/ring_stories_partitions.c \
 	tests/sim/ring_stories_permit.c \
+	tests/sim/ring_stories_placement.c \
 	tests/sim/ring_stories_pubsub.c \
 	tests/sim/ring_stories_pipelines.c \
 	tests/sim/ring_stories_quorum.c \

@@ -231,6 +231,7 @@ def test_sign_in(make_node, page, bind):
         page.wait_text("#slowlog a", "Sign in")
         page.wait_text("#hotkeys a", "Sign in")
         page.wait_text("#prefixmemory a", "Sign in")
+        page.wait_text("#colocation a", "Sign in")
         assert page.text("#verdict") == "Healthy"
     page.driver.get(f"http://default:secret@{admin.address}/login")
     page.wait_text("#slowlog", "No slow commands")

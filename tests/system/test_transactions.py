@@ -100,11 +100,9 @@ def test_five_nodes_act_as_one(start_ring):
     assert crossings(ring) == before
     assert client.mget(ACCOUNTS[:4]) == ["-5", "0", "0", "5"]
     assert sorted(client.scan_iter()) == ACCOUNTS[:4]
-    for value in ("none", "0 1"):
-        with pytest.raises(redis.ResponseError, match="while it is empty"):
-            client.config_set("pinned-databases", value)
-    client.flushdb()
-    assert client.config_set("pinned-databases", "none")
+    for value in ("0 1", "none"):
+        assert client.config_set("pinned-databases", value)
+        assert client.mget(ACCOUNTS[:4]) == ["-5", "0", "0", "5"]
 
 
 def test_keys_whose_common_owner_is_down(start_ring):
@@ -160,8 +158,8 @@ def test_an_endless_script_blocks_only_its_keys(start_node):
 
 def test_a_single_node_keeps_the_pinning_of_its_log(make_node):
     node = make_node("--appendonly", "yes").start()
-    node.call("CONFIG", "SET", "pinned-databases", "0")
     node.client().mset(dict.fromkeys(ACCOUNTS, 1))
+    node.call("CONFIG", "SET", "pinned-databases", "0")
     node.restart()
     assert node.client().mget(ACCOUNTS) == ["1"] * len(ACCOUNTS)
     assert node.client().config_get("pinned-databases") == {

@@ -4,6 +4,7 @@ dist_doc_DATA += \
 	utils/docs/autoscaling.md \
 	utils/docs/benchmarks.md \
 	utils/docs/cluster-clients.md \
+	utils/docs/colocation.md \
 	utils/docs/connecting.md \
 	utils/docs/consistency.md \
 	utils/docs/console.png \

@@ -112,6 +112,9 @@
  * @property {number} bytes
  * @property {PrefixUsage[]} prefixes
  *
+ * @typedef {{prefix: string, kind: string, slot?: number, primary?: number}}
+ *     ColocationRule A row of KULA.COLOCATE LIST.
+ *
  * @typedef {object} KeyReport
  * @property {{slot: number, owners: number[], primary: number}} placement
  * @property {{number: number, copy?: {kind: string, stamp: string}}[]} nodes

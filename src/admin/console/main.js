@@ -180,6 +180,7 @@ async function poll() {
         await updatePrivate("slowlog", panels.showSlowLog);
         await updatePrivate("hotkeys", panels.showHotKeys);
         await updatePrivate("prefixmemory", panels.showPrefixMemory);
+        await updatePrivate("colocation", panels.showColocation);
     } catch (error) {
         showConnection(error);
     }

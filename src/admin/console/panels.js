@@ -186,6 +186,19 @@ export function showSlowLog({nodes}) {
         ...rows.length > 0 ? rows : [empty("No slow commands.")]);
 }
 
+/** @param {{colocation?: {rules: import("./api.js").ColocationRule[]}}} all */
+export function showColocation({colocation = {rules: []}}) {
+    fill(byId("colocation"), colocation.rules.length === 0
+        ? empty("There are no rules.")
+        : table([
+            ["Prefix", "", ({prefix}) => code(prefix)],
+            ["Kind", "", ({kind}) =>
+                badge(kind === "too-large" ? "warn" : "", kind)],
+            ["Slot", "number", ({slot}) => slot === undefined ? "" : `${slot}`],
+            ["Primary", "", ({primary}) => primary ? nodeName(primary) : ""],
+        ], colocation.rules));
+}
+
 /** @param {import("./api.js").HotKeys} report */
 export function showHotKeys({nodes}) {
     /** @type {Map<string, import("./api.js").HotKey>} */

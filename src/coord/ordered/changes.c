@@ -101,7 +101,7 @@ put_key(struct coord *coord, const struct cmd_call *call,
     if (buf_reserve(out, sight.record.value.size + key->name.size +
                              RECORD_EXTRA_BYTES) != ERR_OK)
         return false;
-    record_write(out, &sight.record);
+    changes_put_record(out, coord->ordered.store, key->slot, &sight.record);
     return true;
 }
 

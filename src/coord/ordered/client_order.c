@@ -38,10 +38,31 @@ may_pass(const struct op *op, const struct op *earlier,
 }
 
 static bool
-shares_a_slot(const struct op *op, const struct op *other)
+has_key(const struct op *op, uint64_t hash)
 {
     for (uint32_t i = 0; i < op->touched_count; i++) {
-        if (op_has_slot(other, op->touched[i].slot)) return true;
+        if (op->touched[i].hash == hash) return true;
+    }
+    return false;
+}
+
+/* Return true if two of the client's ops may have one key in different slots.
+ */
+static bool
+may_have_moved(const struct op *op, const struct client *client)
+{
+    return UNLIKELY((op->move_era & 1) ||
+                    op->move_era != client->ops->move_era ||
+                    op_has(op, OP_HAS_MOVED));
+}
+
+static bool
+shares_a_slot(const struct op *op, const struct op *other, bool has_moved)
+{
+    for (uint32_t i = 0; i < op->touched_count; i++) {
+        if (op_has_slot(other, op->touched[i].slot) ||
+            (has_moved && has_key(other, op->touched[i].hash)))
+            return true;
     }
     return false;
 }
@@ -52,6 +73,7 @@ client_order_allows(struct op *op, uint64_t *after)
     const struct op *own = op, *latest = NULL;
     struct op *read = NULL;
     struct client *client;
+    bool has_moved;
 
     while (own->asker.parent != NULL) /* a part splits again with its set */
         own = own->asker.parent;
@@ -59,17 +81,18 @@ client_order_allows(struct op *op, uint64_t *after)
     *after = 0;
     op->set.shown = op->set.least = (struct position){0};
     op->set.is_early = false;
-    if (client == NULL || client->ops == own || op_is_branch(op) ||
-        (op->touched_count == 1 &&
-         !client_slots_may_have(client, op->touched->slot, own)))
+    if (client == NULL || client->ops == own || op_is_branch(op)) return true;
+    has_moved = may_have_moved(op, client);
+    if (op->touched_count == 1 && !has_moved &&
+        !client_slots_may_have(client, op->touched->slot, own))
         return true;
     for (struct op *earlier = client->ops; earlier != own;
          earlier = earlier->next) {
         if (earlier->step == STEP_DONE) continue;
         if (has_any_slots(earlier)) return false;
-        if (!shares_a_slot(op, earlier)) continue;
+        if (!shares_a_slot(op, earlier, has_moved)) continue;
         if (is_simple_read(op) && is_simple_read(earlier) &&
-            !op->set.must_wait) {
+            !op->set.must_wait && !has_moved) {
             read = earlier;
         } else if (!may_pass(op, earlier, &latest)) {
             return false;

@@ -11,6 +11,7 @@
 #include "coord/ordered/changes.h"
 #include "coord/ordered/early_reply.h"
 #include "coord/ordered/flush.h"
+#include "coord/ordered/move.h"
 #include "coord/ordered/scope.h"
 #include "coord/ordered/sloppy.h"
 #include "coord/ordered/stubs.h"
@@ -100,6 +101,11 @@ execute(struct coord *coord, struct cmd_call *call, bool is_refused)
     }
     if (!is_refused && call->spec->route == CMD_ROUTE_PEER_FLUSH) {
         set_flush_execute(coord, call, coord->ordered.local, false);
+        append_reply(coord, call, buf_bytes(&coord->ordered.changes));
+        return;
+    }
+    if (!is_refused && call->spec->route == CMD_ROUTE_PEER_MOVE) {
+        set_move_execute(coord, call, coord->ordered.local);
         append_reply(coord, call, buf_bytes(&coord->ordered.changes));
         return;
     }
@@ -234,8 +240,11 @@ run_locked(struct coord *coord, struct cmd_call *call, bool is_refused)
 
     if (local == NULL || !rset_info(local->log).holds_tenure)
         return verdict_apply(coord, op, SET_AGAIN);
-    if (!waiting_has_all_slots(op, local))
-        return verdict_apply(coord, op, SET_CANCELLED);
+    if (!waiting_has_all_slots(op, local)) {
+        if (op->set.request.since == 0)
+            return verdict_apply(coord, op, SET_CANCELLED);
+        op->set.must_cancel = true; /* unless it ran before its keys moved */
+    }
     op->set.verdict = SET_DONE;
     switch (admit(coord, local, &reply)) {
     case RSET_EXECUTE: return run_admitted(coord, call, local, is_refused);

@@ -9,10 +9,14 @@ static const struct {
     const char *name;
     void (*run)(struct cmd_call *call);
 } handlers[] = {
-    {"kula.config", control_config},         {"kula.events", control_events},
-    {"kula.feature", control_feature},       {"kula.jobs", control_jobs},
-    {"kula.safetostop", control_safetostop}, {"kula.scale", control_scale},
+    {"kula.config", control_config},
+    {"kula.events", control_events},
+    {"kula.feature", control_feature},
+    {"kula.jobs", control_jobs},
+    {"kula.safetostop", control_safetostop},
+    {"kula.scale", control_scale},
     {"kula.topology", control_topology},
+    {"kula.colocate", control_colocate},
 };
 
 void

@@ -13,6 +13,7 @@ void control_run(struct cmd_call *call);
 
 /* Each handler writes one reply. It runs on any worker with no lock held. The
  * node has a ring, but may still be loading. */
+void control_colocate(struct cmd_call *call);
 void control_config(struct cmd_call *call);
 void control_events(struct cmd_call *call);
 void control_feature(struct cmd_call *call);

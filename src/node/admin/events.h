@@ -10,7 +10,12 @@ struct worker;
 
 enum { EVENTS_MAX = 64, EVENT_TEXT_BYTES = 320 };
 
-enum event_source { EVENT_OPERATOR, EVENT_SELF_HEALING, EVENT_AUTOSCALE };
+enum event_source {
+    EVENT_OPERATOR,
+    EVENT_SELF_HEALING,
+    EVENT_AUTOSCALE,
+    EVENT_LEARNING
+};
 
 /*
  * Log an event and replicate it to all members, so only one node should record

@@ -79,6 +79,8 @@ wakeups_send(struct worker *worker)
                 waiters_take_touched(shared->waiters, &name, &waking.key);
          i++) {
         if (atomic_load(&shared->is_loading)) continue;
+        /* A rule may have moved it since it was registered. */
+        waking.key = store_key(shared->store, waking.key.db, waking.key.name);
         store_lock(shared->store, waking.key.slot);
         waking.object =
             supply_find(shared->store, &waking.key, worker->env->wall_ms);

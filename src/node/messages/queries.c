@@ -81,20 +81,12 @@ is_of_catalog(enum peer_topic topic)
     return topic == TOPIC_CATALOG_MERGE || topic == TOPIC_CATALOG_COMPARE;
 }
 
-static bool
-is_of_pinning(enum peer_topic topic)
-{
-    return topic == TOPIC_PIN_CHECK || topic == TOPIC_PIN_SET;
-}
-
 static void
 answer(struct worker *worker, enum peer_topic topic, struct bytes question,
        struct buf *out)
 {
     if (is_of_catalog(topic)) {
         catalog_sync_answer(worker, topic, question, out);
-    } else if (is_of_pinning(topic)) {
-        pinned_answer(worker, topic, question, out);
     } else if (topic == TOPIC_REPORTS) {
         observe_answer(worker, question, out);
     } else {
@@ -107,7 +99,6 @@ take(struct worker *worker, const struct head *head, struct bytes body)
 {
     struct buf records = {0};
 
-    if (is_of_pinning(head->topic)) return pinned_take(body);
     if (head->topic == TOPIC_REPORTS) return 0;
     if (!is_of_catalog(head->topic))
         return sharing_take(worker->env, head->topic, body);

@@ -35,6 +35,7 @@ enum observe_report {
     REPORT_HOT_KEYS = 1 << 15,
     REPORT_PREFIX_MEMORY = 1 << 16,
     REPORT_MEMBERS = 1 << 17,
+    REPORT_COLOCATION = 1 << 18,
 };
 
 enum observer {

@@ -36,6 +36,7 @@ static const struct report {
     {REPORT_HOT_KEYS, "hotkeys", {"kula.hotkeys", "50"}, false},
     {REPORT_PREFIX_MEMORY, "prefixmemory", {"kula.prefixmemory"}, false},
     {REPORT_MEMBERS, "members", {"kula.nodes"}, false},
+    {REPORT_COLOCATION, "colocation", {"kula.colocate", "list"}, false},
 };
 
 static bool

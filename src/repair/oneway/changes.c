@@ -1,5 +1,26 @@
 #include "repair/oneway/changes.h"
 
+#include "ring/slot.h"
+
+enum { RECORD_IN_SLOT = 0x42 };
+
+static uint32_t
+plain_slot(const struct store *store, struct bytes name)
+{
+    return slot_of(name) & (store_slot_count(store) - 1);
+}
+
+void
+changes_put_record(struct buf *out, const struct store *store, uint32_t slot,
+                   const struct record *record)
+{
+    if (store_has_rules(store) && plain_slot(store, record->key) != slot) {
+        wire_put_u8(out, RECORD_IN_SLOT);
+        wire_put_varint(out, slot);
+    }
+    record_write(out, record);
+}
+
 bool
 changes_put_key(struct buf *out, struct store *store, uint32_t slot,
                 uint64_t hash)
@@ -7,7 +28,7 @@ changes_put_key(struct buf *out, struct store *store, uint32_t slot,
     struct record record;
 
     if (overwrite_export(store, slot, hash, &record)) {
-        record_write(out, &record);
+        changes_put_record(out, store, slot, &record);
         return true;
     }
     if (store_head_of(store, slot, hash, 0, &record)) return false;
@@ -56,7 +77,8 @@ read_record(struct wire_reader *reader, const struct store *store,
     out->is_of_key = record_is_of_key(record) || record->kind == RECORD_EVICTED;
     out->key =
         record_is_of_key(record)
-            ? store_key(store, record->db, record->key)
+            ? store_key_in(store, plain_slot(store, record->key), record->db,
+                           record->key)
             : (struct store_key){.slot = record->slot, .hash = record->before};
     return record->kind != RECORD_REFERENCE && record->kind != RECORD_NOTHING;
 }
@@ -69,10 +91,15 @@ changes_read(struct wire_reader *reader, const struct store *store,
     uint8_t kind = wire_u8(&ahead);
     uint64_t slot;
 
-    if (kind != ITEM_REMOVAL && kind != ITEM_STAMPS)
+    if (kind != ITEM_REMOVAL && kind != ITEM_STAMPS && kind != RECORD_IN_SLOT)
         return read_record(reader, store, out);
     *reader = ahead;
     slot = wire_varint(reader);
+    if (kind == RECORD_IN_SLOT) {
+        if (!read_record(reader, store, out)) return false;
+        out->key.slot = (uint32_t)slot;
+        return record_is_of_key(&out->record) && slot <= UINT32_MAX;
+    }
     out->kind = kind;
     out->is_of_key = kind == ITEM_REMOVAL;
     out->key = (struct store_key){.slot = (uint32_t)slot};

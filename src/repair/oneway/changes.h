@@ -1,11 +1,14 @@
 /*
  * changes.h - the changes of a log entry, and of a repair's pieces.
  *
- * They are a sequence of records (object/record.h) and of two other items:
+ * They are a sequence of records (object/record.h) and of three other items:
  *
  *     u8 0x40 | varint slot | u64 key hash       removal without a tombstone
  *     u8 0x41 | varint slot | u32 mask | u64 for each bit
  *                                                the slot's nonzero stamps
+ *     u8 0x42 | varint slot | record             of a key outside slot_of()
+ *
+ * So a follower needs no co-location rules to apply them.
  */
 #ifndef REPAIR_ONEWAY_CHANGES_H
 #define REPAIR_ONEWAY_CHANGES_H
@@ -14,6 +17,9 @@
 
 /* Writers. The slot must be locked. */
 
+/* Add the record of a key in this slot. */
+void changes_put_record(struct buf *out, const struct store *store,
+                        uint32_t slot, const struct record *record);
 /* Add the key's whole entry, even if it has expired, or its removal if it has
  * none. Return false if the value cannot be loaded from disk. */
 WARN_UNUSED bool changes_put_key(struct buf *out, struct store *store,

@@ -26,8 +26,7 @@ scope_has(const struct repair_scope *scope, uint32_t slot)
 uint64_t
 scope_list_digest(const struct repair_scope *scope)
 {
-    uint64_t digest = hash_mix(store_key(scope->store, 0, bytes_str("k")).hash,
-                               store_pinned_dbs(scope->store));
+    uint64_t digest = store_key(scope->store, 0, bytes_str("k")).hash;
 
     for (uint32_t i = 0; i < scope->slot_count; i++)
         digest = hash_mix(digest, scope->slots[i]);

@@ -229,13 +229,14 @@ put_string_chunk(struct repair_source *source, uint32_t slot, uint64_t hash)
     } else {
         record.value = bytes_of(NULL, 0);
         wire_put_u8(piece, PIECE_STRING_END);
-        record_write(piece, &record);
+        changes_put_record(piece, source->scope.store, slot, &record);
         source->transfer = TRANSFER_NONE;
     }
 }
 
 static void
-begin_transfer(struct repair_source *source, struct record *record)
+begin_transfer(struct repair_source *source, uint32_t slot,
+               struct record *record)
 {
     source->piece.used = 0;
     source->position = 0;
@@ -246,7 +247,7 @@ begin_transfer(struct repair_source *source, struct record *record)
     layout_share(&source->snapshot, record->source);
     record->is_header = true;
     wire_put_u8(&source->piece, PIECE_IMAGE_BEGIN);
-    record_write(&source->piece, record);
+    changes_put_record(&source->piece, source->scope.store, slot, record);
 }
 
 static bool
@@ -282,7 +283,7 @@ put_keys(struct repair_source *source, struct request *request)
         store_lock(store, slot);
         if (overwrite_export(store, slot, hash, &record) && is_large(&record)) {
             if (piece->used == 1) {
-                begin_transfer(source, &record);
+                begin_transfer(source, slot, &record);
                 request->keys_sent++;
             }
             store_unlock(store, slot);

@@ -1,0 +1,28 @@
+/*
+ * learning.h - find the prefixes that are worth a co-location rule.
+ *
+ * Transactions that keep meeting on one key run one after the other anyway, so
+ * one slot costs them no parallelism. Their rule is the longest prefix of all
+ * their keys that ends in a delimiter. A queue has several such hot keys. A
+ * cache with a counter has one, and its rule is only tentative.
+ */
+#ifndef COORD_LEARNING_H
+#define COORD_LEARNING_H
+
+#include "ring/placement.h"
+#include "store/store.h"
+
+struct learning;
+
+struct learning *learning_new(void);
+void learning_free(struct learning *learning); /* accepts NULL */
+
+/* Note the distinct keys of a transaction that has written across sets. */
+void learning_note(struct learning *learning, const struct store_key *keys,
+                   uint32_t count, int64_t now_ms);
+/* Return true and fill *change if a prefix has qualified. Its count then starts
+ * again. */
+bool learning_take(struct learning *learning, int64_t now_ms,
+                   struct rule_change *change);
+
+#endif

@@ -1,0 +1,553 @@
+#include "node/placement_host.h"
+
+#include "base/memory.h"
+#include "log/log.h"
+#include "node/inside.h"
+#include "sets/sets.h"
+#include "store/moving.h"
+#include "store/pinning.h"
+#include "topology/key_transfer.h"
+#include "topology/mover.h"
+#include "topology/topology.h"
+#include "topology/vote.h"
+
+#include <stdio.h>
+
+enum {
+    POLL_MS = 2,
+    SLOW_POLL_MS = 100, /* once a phase has had nothing to do for this long: */
+    QUIET_MS = 1000,
+    SURVEY_ENTRIES = 4096, /* in one turn */
+    RESCUE_MS = 5000,      /* between requests */
+    BYTES_PER_KEY = 2048,
+    MAXMEMORY_SHARE = 4,
+};
+
+/* What this node waits for before it confirms a round. */
+struct probe {
+    uint64_t round;
+    uint64_t turns[64];
+    bool has_turned;
+    struct buf leases;     /* struct old_lease */
+    uint64_t log_position; /* 0: not known yet */
+};
+
+struct old_lease {
+    uint64_t owner;
+    uint32_t slot;
+};
+
+struct placement_host {
+    _Atomic bool is_active; /* the mover needs turns */
+    _Atomic bool has_news;  /* and one at once */
+    /* Under the ring's lock: the client that waits for the request. */
+    uint64_t client_id; /* 0: none */
+    uint32_t client_worker;
+    const char *error_lead;
+    _Atomic bool has_answer;
+
+    /* Worker 0. */
+    struct placement *applied; /* owned; the store has it */
+    uint64_t epoch;            /* of the layout that it has followed */
+    int64_t next_ms, worked_ms, rescue_ms;
+    bool needs_rescue;
+    struct survey survey;
+    struct probe probe;
+    struct key_transfer *transfer; /* owned */
+    uint64_t step_serial;
+    struct client client;
+    struct reply reply;
+};
+
+/* ---- Following the layout ---- */
+
+static void
+apply(struct ring *ring, struct placement *placement)
+{
+    struct placement_host *host = ring->placement;
+    struct cmd_shared *shared = &ring->node->shared;
+    bool is_moving = placement->phase >= PLACEMENT_HOLDING;
+
+    if (host->applied == NULL ||
+        host->applied->change.id != placement->change.id)
+        host->survey = (struct survey){0};
+    if (is_moving && !cmd_keys_are_moving(shared)) shared->move_era++;
+    store_set_placement(shared->store, placement);
+    if (placement->phase == PLACEMENT_STABLE && cmd_keys_are_moving(shared))
+        shared->move_era++;
+    ring_retire_placement(ring, host->applied);
+    host->applied = placement;
+    host->is_active = true;
+    pinned_show(ring->node, placement->rules.pinned);
+}
+
+/* Call between ring_enter and ring_leave. */
+static struct placement *
+take_placement(struct ring *ring)
+{
+    const struct layout *layout = members_layout(ring->members);
+
+    if (layout == NULL || layout->epoch == ring->placement->epoch) return NULL;
+    ring->placement->epoch = layout->epoch;
+    return layout->placement != NULL ? placement_copy(layout->placement) : NULL;
+}
+
+void
+placement_host_start(struct ring *ring)
+{
+    struct placement_host *host = ring->placement =
+        mem_must_zero(sizeof(*host));
+    struct placement *placement = take_placement(ring);
+
+    client_init(&host->client, 0, 0);
+    host->client.quorum.mode = MODE_STRICT;
+    reply_init(&host->reply);
+    if (placement != NULL) apply(ring, placement);
+}
+
+void
+placement_host_follow(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    struct placement *placement;
+
+    ring_enter(worker, NULL);
+    placement = take_placement(ring);
+    ring_leave(worker);
+    if (placement == NULL) return;
+    if (store_is_holding(worker->env->shared->store))
+        sets_note_delay(ring->sets, worker->env->now_ms);
+    apply(ring, placement);
+    ring->placement->worked_ms = ring->placement->next_ms = worker->env->now_ms;
+}
+
+/* Outside a move, strays come from a snapshot with other rules. */
+void
+placement_host_after_load(struct node *node)
+{
+    struct placement_host *host = node->ring->placement;
+    struct store *store = node->shared.store;
+
+    if (host->applied->phase >= PLACEMENT_HOLDING || !store_has_strays(store))
+        return;
+    if (!atomic_load(&node->ring->is_active)) {
+        (void)store_rehome(store, REHOME_MOVE);
+        return;
+    }
+    host->needs_rescue = true;
+    host->is_active = true;
+}
+
+/* ---- Confirming a round ---- */
+
+static void
+note_leases(struct probe *probe, struct cmd_shared *shared)
+{
+    for (uint32_t slot = 0;
+         slot < store_slot_count(shared->store) && leases_any(&shared->leases);
+         slot++) {
+        struct old_lease lease = {.slot = slot};
+
+        if (!store_is_leased(shared->store, slot)) continue;
+        lease.owner = leases_holder(&shared->leases, slot).owner;
+        if (lease.owner != 0)
+            buf_must_add(&probe->leases, &lease, sizeof(lease));
+    }
+}
+
+/* Only a transaction that has leased a key before it was held may commit it. */
+static bool
+has_old_leases(const struct probe *probe, struct cmd_shared *shared)
+{
+    const struct old_lease *leases = (const void *)probe->leases.data;
+
+    for (size_t i = 0; i < probe->leases.used / sizeof(*leases); i++) {
+        if (leases_holder(&shared->leases, leases[i].slot).owner ==
+            leases[i].owner)
+            return true;
+    }
+    return false;
+}
+
+static bool
+has_synced(struct probe *probe, const struct cmd_shared *shared)
+{
+    struct log *log = atomic_load(&shared->log);
+
+    if (log == NULL) return true;
+    if (probe->log_position == 0 || probe->log_position > log_position(log)) {
+        probe->log_position = log_position(log);
+        log_force_sync(log);
+    }
+    return log_synced(log) >= probe->log_position;
+}
+
+static bool
+is_ready(struct worker *worker, uint64_t round)
+{
+    struct node *node = worker->node;
+    struct placement_host *host = node->ring->placement;
+    const struct sets_status *status = sets_status(node->ring->sets);
+    struct probe *probe = &host->probe;
+
+    if (probe->round != round) {
+        buf_deinit(&probe->leases);
+        *probe = (struct probe){.round = round};
+        retired_note_turns(node, probe->turns);
+        ring_rouse_all(worker);
+    }
+    if (!retired_have_turned(node, probe->turns)) return false;
+    if (!probe->has_turned && host->applied->phase == PLACEMENT_HOLDING)
+        note_leases(probe, &node->shared);
+    probe->has_turned = true;
+    if (placement_has_next(host->applied) &&
+        (status->has_undelivered || status->hint_count > 0 ||
+         has_old_leases(probe, &node->shared)))
+        return false;
+    if (host->applied->phase == PLACEMENT_PENDING &&
+        (host->survey.slot < store_slot_count(node->shared.store) ||
+         atomic_load(&node->ring->replica->unsettled) > 0))
+        return false;
+    return has_synced(probe, &node->shared);
+}
+
+/* ---- Moving keys ---- */
+
+static void
+end_transfer(struct ring *ring)
+{
+    struct placement_host *host = ring->placement;
+    const struct cmd_router *router = ring->node->workers[0].env->coordinator;
+
+    if (host->transfer == NULL) return;
+    router->forget(router->self, &host->client);
+    key_transfer_free(host->transfer);
+    host->transfer = NULL;
+    reply_deinit(&host->reply);
+    reply_init(&host->reply);
+}
+
+/* Call between ring_enter and ring_leave. */
+static void
+begin_transfer(struct ring *ring, enum mover_step step)
+{
+    const struct layout *layout = members_layout(ring->members);
+    enum move_verb verb = step == MOVER_COPY     ? MOVE_READ_LEAVING
+                          : step == MOVER_RESCUE ? MOVE_READ_STRAYS
+                                                 : MOVE_DROP_STRAYS;
+
+    ring->placement->transfer =
+        key_transfer_new(verb, layout->placement->change.id, layout->sets);
+}
+
+/* Send one command in a turn, so that clients run in between. Return true at
+ * the end. */
+static bool
+run_transfer(struct worker *worker)
+{
+    struct placement_host *host = worker->node->ring->placement;
+    const struct cmd_router *router = worker->env->coordinator;
+    struct bytes args[KEY_TRANSFER_ARGS];
+    struct cmd_call call = {.env = worker->env,
+                            .client = &host->client,
+                            .args = args,
+                            .arg_count = KEY_TRANSFER_ARGS,
+                            .reply = &host->reply,
+                            .store = worker->env->shared->store,
+                            .wall_ms = worker->env->wall_ms};
+
+    if (host->client.ops != NULL &&
+        !router->collect(router->self, &host->client, &host->reply.out,
+                         SIZE_MAX))
+        return false;
+    if (host->reply.out.used > 0 || (host->client.flags & CLIENT_CLOSE))
+        key_transfer_reply(host->transfer, buf_bytes(&host->reply.out));
+    host->reply.out.used = 0;
+    host->client.flags = CLIENT_AUTHENTICATED;
+    if (!key_transfer_next(host->transfer, args)) return true;
+    call.spec = cmd_find(args, KEY_TRANSFER_ARGS);
+    router->run(router->self, &call, false);
+    return false;
+}
+
+/* A node that is the last of its ring has no sets. */
+static const char *
+move_alone(struct store *store, enum mover_step step)
+{
+    enum rehoming how = step == MOVER_COPY     ? REHOME_COPY
+                        : step == MOVER_RESCUE ? REHOME_MOVE
+                                               : REHOME_DROP;
+
+    return store_rehome(store, how) ? NULL : "a key could not be copied";
+}
+
+static void
+run_step(struct worker *worker, enum mover_step step)
+{
+    struct ring *ring = worker->node->ring;
+    struct placement_host *host = ring->placement;
+    const char *failure;
+
+    if (worker->env->router == NULL) {
+        failure = move_alone(worker->env->shared->store, step);
+    } else if (run_transfer(worker)) {
+        failure = key_transfer_failure(host->transfer);
+    } else {
+        return;
+    }
+    end_transfer(ring);
+    ring_enter(worker, NULL);
+    mover_end_step(topology_mover(ring->topology), host->step_serial, failure);
+    ring_leave(worker);
+    host->next_ms = worker->env->now_ms;
+}
+
+/* ---- Requests ---- */
+
+struct rule_limits
+placement_host_limits(const struct ring *ring)
+{
+    uint64_t keys = (uint64_t)ring_setting(ring, SETTING_COLOCATION_MAX_KEYS);
+    uint64_t memory = (uint64_t)ring_setting(ring, SETTING_MAXMEMORY);
+    struct rule_limits limits = {keys, keys * BYTES_PER_KEY};
+
+    if (memory > 0)
+        limits.bytes = min_u64(limits.bytes, memory / MAXMEMORY_SHARE);
+    return limits;
+}
+
+void
+placement_host_rouse(struct ring *ring)
+{
+    ring->placement->is_active = true;
+    ring->placement->has_news = true;
+}
+
+void
+placement_host_ask(struct cmd_call *call, const struct rule_change *change,
+                   const char *lead)
+{
+    struct worker *worker = inside_worker(call);
+    struct ring *ring = worker->node->ring;
+    struct placement_host *host = ring->placement;
+    const char *why = NULL;
+
+    ASSERT(!call->is_in_exec);
+    if (!cmd_has_connection(call)) return;
+    if (atomic_load(&call->env->shared->is_loading))
+        why = "this node is still loading";
+    ring_enter(worker, NULL);
+    if (why == NULL && host->client_id != 0)
+        why = "another client of this node is changing the rules";
+    if (why == NULL) {
+        mover_request(topology_mover(ring->topology), change,
+                      call->env->now_ms);
+        host->client_id = call->client->id;
+        host->client_worker = worker->index;
+        host->error_lead = lead;
+        call->client->flags |= CLIENT_WAITING;
+        placement_host_rouse(ring);
+    }
+    ring_leave(worker);
+    if (why != NULL) reply_errorf(call->reply, "%s%s", lead, why);
+    if (why == NULL && worker->index != 0) ring_rouse(worker, 0);
+}
+
+bool
+placement_host_is_idle(const struct ring *ring)
+{
+    return !ring->placement->is_active;
+}
+
+void
+placement_host_offer(struct worker *worker, const struct rule_change *change)
+{
+    struct ring *ring = worker->node->ring;
+    struct mover *mover = topology_mover(ring->topology);
+
+    ring_enter(worker, NULL);
+    if (ring->placement->client_id == 0 &&
+        mover->request.outcome != MOVER_WAITING) {
+        mover_request(mover, change, worker->env->now_ms);
+        placement_host_rouse(ring);
+    }
+    ring_leave(worker);
+    if (worker->index != 0) ring_rouse(worker, 0);
+}
+
+static void
+answer_client(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    struct placement_host *host = ring->placement;
+    const struct mover *mover = topology_mover(ring->topology);
+    char text[2 * PLACEMENT_TEXT_BYTES] = "+OK\r\n";
+    struct session *session = worker->first;
+    uint64_t id = 0;
+
+    ring_enter(worker, NULL);
+    if (host->has_answer && host->client_worker == worker->index) {
+        id = host->client_id;
+        host->client_id = 0;
+        host->has_answer = false;
+        if (mover->request.outcome != MOVER_DONE)
+            (void)snprintf(text, sizeof(text), "-%s%s\r\n",
+                           mover->request.outcome == MOVER_FAILED
+                               ? host->error_lead
+                               : "UNCERTAIN the change may still take effect: ",
+                           mover->request.why);
+    }
+    ring_leave(worker);
+    while (id != 0 && session != NULL && session->client.id != id)
+        session = session->next;
+    if (id == 0 || session == NULL) return;
+    session_finish(session, worker->env, bytes_str(text));
+    inside_wake(worker, session);
+}
+
+/* ---- Turns ---- */
+
+static void
+ask_for_rescue(struct worker *worker)
+{
+    struct placement_host *host = worker->node->ring->placement;
+
+    if (host->applied->phase == PLACEMENT_CLEANING) host->needs_rescue = false;
+    if (!host->needs_rescue || worker->env->now_ms < host->rescue_ms) return;
+    host->rescue_ms = worker->env->now_ms + RESCUE_MS;
+    placement_host_offer(worker, &(struct rule_change){.verb = RULE_RESCUE});
+}
+
+/* What the mover wants of this node. */
+struct orders {
+    uint64_t round, serial;
+    enum mover_step step;
+    bool has_majority;
+};
+
+/* Call between ring_enter and ring_leave. */
+static struct orders
+run_mover(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    struct placement_host *host = ring->placement;
+    struct mover *mover = topology_mover(ring->topology);
+    struct orders orders = {.has_majority = vote_has_majority(ring->members)};
+
+    topology_move(ring->topology,
+                  (struct mover_input){
+                      .now_ms = worker->env->now_ms,
+                      .wall_ms = worker->env->wall_ms,
+                      .pinned = store_pinned_dbs(worker->env->shared->store),
+                      .limits = placement_host_limits(ring)});
+    if (mover->request.change.verb == RULE_RESCUE &&
+        mover->request.outcome == MOVER_DONE)
+        host->needs_rescue = false;
+    host->has_answer =
+        host->client_id != 0 && mover->request.outcome != MOVER_WAITING;
+    host->is_active = mover_is_active(mover) || host->needs_rescue;
+    if (host->epoch != members_epoch(ring->members)) return orders;
+    orders.round = mover_probe(mover);
+    orders.step = mover_step(mover, &orders.serial);
+    if (orders.step < MOVER_COPY || orders.step > MOVER_DROP)
+        orders.step = MOVER_IDLE;
+    if (orders.step != MOVER_IDLE && host->transfer == NULL) {
+        begin_transfer(ring, orders.step);
+        host->step_serial = orders.serial;
+    }
+    return orders;
+}
+
+static void
+confirm(struct worker *worker, uint64_t round)
+{
+    struct ring *ring = worker->node->ring;
+    const struct survey *survey = &ring->placement->survey;
+
+    ring_enter(worker, NULL);
+    mover_confirm(topology_mover(ring->topology), round,
+                  &(struct mover_census){survey->keys, survey->bytes,
+                                         survey->has_strays});
+    ring_leave(worker);
+}
+
+static void
+work(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    struct placement_host *host = ring->placement;
+    struct store *store = worker->env->shared->store;
+    int64_t now_ms = worker->env->now_ms;
+    struct orders orders;
+
+    if (host->needs_rescue) ask_for_rescue(worker);
+    ring_enter(worker, NULL);
+    orders = run_mover(worker);
+    ring_leave(worker);
+    if (host->has_answer) ring_rouse_all(worker);
+    /* Held commands wait as long as the ring can end the hold. */
+    if (store_is_holding(store) && orders.has_majority)
+        sets_note_delay(ring->sets, now_ms);
+    if (host->applied != NULL && host->applied->phase != PLACEMENT_STABLE &&
+        !store_survey(store, &host->survey, SURVEY_ENTRIES))
+        host->worked_ms = now_ms;
+    if (orders.round != 0 && is_ready(worker, orders.round))
+        confirm(worker, orders.round);
+    if (orders.step != MOVER_IDLE) host->worked_ms = now_ms;
+    host->next_ms =
+        now_ms + (now_ms - host->worked_ms < QUIET_MS ? POLL_MS : SLOW_POLL_MS);
+    if (orders.step == MOVER_IDLE || orders.serial != host->step_serial) {
+        end_transfer(ring);
+    } else {
+        run_step(worker, orders.step);
+    }
+}
+
+void
+placement_host_turn(struct worker *worker)
+{
+    struct placement_host *host = worker->node->ring->placement;
+
+    if (UNLIKELY(host->is_active) && worker->index == 0 &&
+        !atomic_load(&worker->node->shared.is_loading) &&
+        (atomic_exchange(&host->has_news, false) ||
+         worker->env->now_ms >= host->next_ms))
+        work(worker);
+    if (UNLIKELY(host->has_answer)) answer_client(worker);
+}
+
+int64_t
+placement_host_deadline_ms(const struct ring *ring)
+{
+    const struct placement_host *host = ring->placement;
+
+    if (LIKELY(!host->is_active) || atomic_load(&ring->node->shared.is_loading))
+        return INT64_MAX;
+    return host->has_news ? 0 : host->next_ms;
+}
+
+bool
+placement_host_collects(struct ring *ring, const struct client *client)
+{
+    if (LIKELY(client != &ring->placement->client)) return false;
+    ring->placement->has_news = true;
+    return true;
+}
+
+void
+placement_host_stop(struct ring *ring)
+{
+    end_transfer(ring);
+}
+
+void
+placement_host_free(struct ring *ring)
+{
+    struct placement_host *host = ring->placement;
+
+    client_deinit(&host->client);
+    reply_deinit(&host->reply);
+    buf_deinit(&host->probe.leases);
+    mem_free(host->applied);
+    mem_free(host);
+}

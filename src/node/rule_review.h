@@ -1,0 +1,13 @@
+/*
+ * rule_review.h - proposes learned co-location rules, and their end.
+ */
+#ifndef NODE_RULE_REVIEW_H
+#define NODE_RULE_REVIEW_H
+
+struct worker;
+
+/* Each worker offers what its coordinator has learned. Worker 0 also weighs one
+ * of the learned rules whose slot this node leads. */
+void rule_review_tick(struct worker *worker);
+
+#endif

@@ -1,0 +1,238 @@
+/*
+ * The encoding:
+ *
+ *     u16 pinned databases | varint count |
+ *     each rule, ascending: bytes prefix | u8 kind | varint time
+ */
+#include "ring/key_rules.h"
+
+#include "ring/slot.h"
+
+_Static_assert(KEY_RULES_MAX <= 256 && KEY_RULE_BYTES <= 255, "see uint8_t");
+
+bool
+key_rule_is_pattern(struct bytes prefix)
+{
+    return prefix.size > 0 && memchr(prefix.data, '*', prefix.size) != NULL;
+}
+
+const char *
+key_rule_check(struct bytes prefix)
+{
+    if (prefix.size == 0 || prefix.size > KEY_RULE_BYTES)
+        return "a prefix must have 1 to 128 bytes";
+    for (size_t i = 0; i < prefix.size; i++) {
+        if (prefix.data[i] == '*' &&
+            (i + 1 == prefix.size || prefix.data[i + 1] == '*'))
+            return "a * must be followed by a delimiter, as in bull:*:";
+    }
+    return NULL;
+}
+
+bool
+key_rule_covers(struct bytes prefix, struct bytes key)
+{
+    return key.size >= prefix.size &&
+           bytes_equal(prefix, bytes_of(key.data, prefix.size));
+}
+
+/* ---- Matching ---- */
+
+static size_t
+match_pattern(struct bytes pattern, struct bytes key)
+{
+    size_t at = 0;
+
+    for (size_t i = 0; i < pattern.size; i++) {
+        if (pattern.data[i] == '*') {
+            while (at < key.size && key.data[at] != pattern.data[i + 1])
+                at++;
+        } else if (at == key.size || key.data[at++] != pattern.data[i]) {
+            return 0;
+        }
+    }
+    return at;
+}
+
+/* Only the last literal that is not above the key can be its prefix. */
+static size_t
+match_literals(const struct key_rules *rules, struct bytes key)
+{
+    uint32_t low = 0, high = rules->literal_count;
+    struct bytes last = {0};
+
+    while (low < high) {
+        uint32_t middle = (low + high) / 2;
+        struct bytes prefix =
+            key_rule_prefix(&rules->all[rules->literals[middle]]);
+
+        if (bytes_compare(prefix, key) <= 0) {
+            last = prefix;
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return key_rule_covers(last, key) ? last.size : 0;
+}
+
+size_t
+key_rules_match(const struct key_rules *rules, struct bytes key)
+{
+    uint8_t first = key.size > 0 ? (uint8_t)key.data[0] : 0;
+    size_t least;
+
+    if (!(rules->first_bytes[first / 64] >> first % 64 & 1)) return 0;
+    least = match_literals(rules, key);
+    for (uint32_t i = 0; i < rules->pattern_count; i++) {
+        size_t size = match_pattern(
+            key_rule_prefix(&rules->all[rules->patterns[i]]), key);
+
+        if (size > 0 && (least == 0 || size < least)) least = size;
+    }
+    return least;
+}
+
+uint32_t
+key_rules_slot(const struct key_rules *rules, uint32_t db, struct bytes key)
+{
+    struct bytes hashed;
+    size_t size;
+
+    if (UNLIKELY(rules->pinned >> db & 1)) return slot_of_database(db);
+    hashed = slot_tag(key);
+    if (hashed.size == key.size && (size = key_rules_match(rules, key)) > 0)
+        hashed.size = size;
+    return slot_crc16(hashed) % SLOT_COUNT;
+}
+
+/* ---- Editing ---- */
+
+static void
+build_index(struct key_rules *rules)
+{
+    struct bytes last = {0};
+
+    rules->literal_count = rules->pattern_count = 0;
+    memset(rules->first_bytes, 0, sizeof(rules->first_bytes));
+    for (uint32_t i = 0; i < rules->count; i++) {
+        struct bytes prefix = key_rule_prefix(&rules->all[i]);
+        uint8_t first = (uint8_t)prefix.data[0];
+
+        if (!key_rule_is_active(&rules->all[i])) continue;
+        rules->first_bytes[first / 64] |= UINT64_C(1) << first % 64;
+        if (first == '*')
+            memset(rules->first_bytes, 0xff, sizeof(rules->first_bytes));
+        if (key_rule_is_pattern(prefix)) {
+            rules->patterns[rules->pattern_count++] = (uint8_t)i;
+        } else if (last.size == 0 || !key_rule_covers(last, prefix)) {
+            rules->literals[rules->literal_count++] = (uint8_t)i;
+            last = prefix;
+        }
+    }
+}
+
+/* Return the position of the first rule that is not below the prefix. */
+static uint32_t
+position_of(const struct key_rules *rules, struct bytes prefix)
+{
+    uint32_t at = 0;
+
+    while (at < rules->count &&
+           bytes_compare(key_rule_prefix(&rules->all[at]), prefix) < 0)
+        at++;
+    return at;
+}
+
+const struct key_rule *
+key_rules_find(const struct key_rules *rules, struct bytes prefix)
+{
+    uint32_t at = position_of(rules, prefix);
+
+    return at < rules->count &&
+                   bytes_equal(key_rule_prefix(&rules->all[at]), prefix)
+               ? &rules->all[at]
+               : NULL;
+}
+
+static struct key_rule
+make_rule(struct bytes prefix, uint8_t kind, int64_t since_ms)
+{
+    struct key_rule rule = {since_ms, kind, (uint8_t)prefix.size, {0}};
+
+    ASSERT(key_rule_check(prefix) == NULL);
+    memcpy(rule.prefix, prefix.data, prefix.size);
+    return rule;
+}
+
+bool
+key_rules_put(struct key_rules *rules, struct bytes prefix,
+              enum key_rule_kind kind, int64_t since_ms)
+{
+    uint32_t at = position_of(rules, prefix);
+
+    ASSERT(kind == KEY_RULE_MANUAL || !key_rule_is_pattern(prefix));
+    if (key_rules_find(rules, prefix) == NULL) {
+        if (rules->count == KEY_RULES_MAX ||
+            (key_rule_is_pattern(prefix) &&
+             rules->pattern_count == KEY_PATTERNS_MAX))
+            return false;
+        memmove(rules->all + at + 1, rules->all + at,
+                (rules->count++ - at) * sizeof(*rules->all));
+    }
+    rules->all[at] = make_rule(prefix, (uint8_t)kind, since_ms);
+    build_index(rules);
+    return true;
+}
+
+void
+key_rules_remove(struct key_rules *rules, uint32_t at)
+{
+    ASSERT(at < rules->count);
+    memmove(rules->all + at, rules->all + at + 1,
+            (--rules->count - at) * sizeof(*rules->all));
+    build_index(rules);
+}
+
+/* ---- Encoding ---- */
+
+void
+key_rules_encode(const struct key_rules *rules, struct buf *out)
+{
+    wire_put_u16(out, (uint16_t)rules->pinned);
+    wire_put_varint(out, rules->count);
+    for (uint32_t i = 0; i < rules->count; i++) {
+        wire_put_bytes(out, key_rule_prefix(&rules->all[i]));
+        wire_put_u8(out, rules->all[i].kind);
+        wire_put_varint(out, (uint64_t)rules->all[i].since_ms);
+    }
+}
+
+void
+key_rules_decode(struct wire_reader *reader, struct key_rules *rules)
+{
+    struct bytes last = BYTES_LIT("");
+    uint32_t patterns = 0;
+    uint64_t count;
+
+    rules->pinned = wire_u16(reader);
+    count = wire_varint(reader);
+    while (rules->count < count && !reader->is_bad) {
+        struct bytes prefix = wire_bytes(reader);
+        uint8_t kind = wire_u8(reader);
+        uint64_t since_ms = wire_varint(reader);
+
+        if (reader->is_bad || count > KEY_RULES_MAX || kind >= KEY_RULE_KINDS ||
+            since_ms >> 62 != 0 || key_rule_check(prefix) != NULL ||
+            bytes_compare(last, prefix) >= 0 ||
+            (key_rule_is_pattern(prefix) &&
+             (kind != KEY_RULE_MANUAL || ++patterns > KEY_PATTERNS_MAX))) {
+            reader->is_bad = true;
+        } else {
+            rules->all[rules->count++] =
+                make_rule(prefix, kind, (int64_t)since_ms);
+            last = prefix;
+        }
+    }
+    build_index(rules);
+}

@@ -1,0 +1,265 @@
+#include "store/moving.h"
+
+#include "store/lookup.h"
+#include "store/slot.h"
+
+#include <stdlib.h>
+
+enum {
+    /* One large collection cannot be spread anyway. */
+    COUNTED_BYTES_MAX = 1 << 20,
+    /* Cursors stay below 2^53, for clients that keep them in a double. */
+    CURSOR_TAG_SHIFT = 46,
+    CURSOR_TAGS = 127,
+};
+
+const struct placement *
+store_placement(const struct store *store)
+{
+    return lookup_placement(store);
+}
+
+void
+store_set_placement(struct store *store, const struct placement *placement)
+{
+    const struct placement *old = lookup_placement(store);
+    bool is_stable = placement->phase == PLACEMENT_STABLE;
+    bool is_new = old == NULL || old->change.id != placement->change.id ||
+                  old->phase == PLACEMENT_STABLE;
+
+    store_lock_all(store);
+    atomic_store(&store->placement, placement);
+    atomic_store(&store->pinned, placement->rules.pinned);
+    store->is_moving = !is_stable;
+    for (uint32_t i = 0; i < store->slot_count && (is_stable || is_new); i++)
+        atomic_store_explicit(&store->movers[i],
+                              is_stable ? MOVERS_NONE : MOVERS_UNKNOWN,
+                              memory_order_relaxed);
+    store_unlock_all(store);
+}
+
+bool
+store_is_holding(const struct store *store)
+{
+    const struct placement *placement = lookup_placement(store);
+
+    return placement != NULL && placement->phase == PLACEMENT_HOLDING;
+}
+
+uint32_t
+store_switches(const struct store *store)
+{
+    const struct placement *placement = lookup_placement(store);
+
+    return placement != NULL ? placement->switches : 0;
+}
+
+bool
+store_key_is_held(const struct store *store, const struct store_key *key)
+{
+    const struct placement *placement = lookup_placement(store);
+
+    if (placement == NULL)
+        return lookup_slot(store, key->db, key->name) != key->slot;
+    return lookup_slot_by(store, &placement->rules, key->db, key->name) !=
+               key->slot ||
+           (placement->phase == PLACEMENT_HOLDING &&
+            lookup_slot_by(store, &placement->next, key->db, key->name) !=
+                key->slot);
+}
+
+bool
+store_is_stray(const struct store *store, uint32_t slot, uint32_t db,
+               struct bytes name)
+{
+    return lookup_placement(store) != NULL &&
+           lookup_slot(store, db, name) != slot;
+}
+
+bool
+store_may_have_movers(const struct store *store, uint32_t slot)
+{
+    return atomic_load_explicit(&store->movers[slot], memory_order_relaxed) !=
+           MOVERS_NONE;
+}
+
+/* ---- Walking a slot ---- */
+
+struct walk {
+    struct store *store;
+    uint32_t slot;
+    uint64_t from;
+    enum movers which;
+    struct buf *hashes;
+    struct survey *survey;
+    struct bytes prefix;
+};
+
+static uint32_t
+visit_table(struct walk *walk, uint64_t *from,
+            void (*visit)(void *context, struct object *object))
+{
+    const struct table *table =
+        slot_table_of(&walk->store->slots[walk->slot], *from);
+
+    walk->from = *from;
+    table_visit_tags(table, 0, 0x10000, visit, walk);
+    *from = (*from | UINT64_MAX >> table->depth) + 1;
+    return table->used;
+}
+
+static void
+weigh(struct survey *survey, const struct object *object)
+{
+    if (object->flags & OBJECT_TOMBSTONE) return;
+    survey->keys++;
+    survey->bytes +=
+        min_u64(object_total_bytes(object) + object_external_bytes(object),
+                COUNTED_BYTES_MAX);
+}
+
+static void
+survey_entry(void *context, struct object *object)
+{
+    const struct walk *walk = context;
+    struct store *store = walk->store;
+
+    if (!lookup_is_mover(store, walk->slot, object_db(object),
+                         object_key(object)))
+        return;
+    store->movers[walk->slot] = MOVERS_SOME;
+    walk->survey->has_strays |= lookup_is_stray(store, walk->slot, object);
+    weigh(walk->survey, object);
+}
+
+bool
+store_survey(struct store *store, struct survey *survey, uint32_t budget)
+{
+    struct walk walk = {.store = store, .survey = survey};
+
+    while (survey->slot < store->slot_count && budget > 0 &&
+           store_try_lock(store, survey->slot)) {
+        walk.slot = survey->slot;
+        budget_spend(&budget,
+                     1 + visit_table(&walk, &survey->hash, survey_entry));
+        if (survey->hash == 0 && store->movers[walk.slot] == MOVERS_UNKNOWN)
+            store->movers[walk.slot] = MOVERS_NONE;
+        survey->slot += survey->hash == 0;
+        store_unlock(store, walk.slot);
+    }
+    return survey->slot == store->slot_count;
+}
+
+static void
+weigh_if_matching(void *context, struct object *object)
+{
+    const struct walk *walk = context;
+
+    if (key_rule_covers(walk->prefix, object_key(object)))
+        weigh(walk->survey, object);
+}
+
+struct survey
+store_weigh_prefix(struct store *store, uint32_t slot, struct bytes prefix)
+{
+    struct survey survey = {0};
+    struct walk walk = {
+        .store = store, .slot = slot, .survey = &survey, .prefix = prefix};
+    uint64_t seen, all;
+
+    store_lock(store, slot);
+    seen = max_u64(visit_table(&walk, &survey.hash, weigh_if_matching), 1);
+    all = store->slots[slot].used;
+    store_unlock(store, slot);
+    survey.keys = survey.keys * all / seen;
+    survey.bytes = survey.bytes * all / seen;
+    return survey;
+}
+
+static void
+weigh_if_stray(void *context, struct object *object)
+{
+    const struct walk *walk = context;
+
+    if (lookup_is_stray(walk->store, walk->slot, object))
+        weigh(walk->survey, object);
+}
+
+uint32_t
+store_count_strays(struct store *store, uint32_t slot)
+{
+    struct survey survey = {0};
+    struct walk walk = {.store = store, .slot = slot, .survey = &survey};
+
+    if (!store_may_have_movers(store, slot)) return 0;
+    do {
+        (void)visit_table(&walk, &survey.hash, weigh_if_stray);
+    } while (survey.hash != 0);
+    return (uint32_t)survey.keys;
+}
+
+static void
+list_entry(void *context, struct object *object)
+{
+    const struct walk *walk = context;
+    struct bytes name = object_key(object);
+    uint32_t db = object_db(object);
+    bool is_stray = lookup_slot(walk->store, db, name) != walk->slot;
+    uint64_t hash;
+
+    if (walk->which == MOVERS_STRAY
+            ? !is_stray
+            : is_stray || !lookup_is_mover(walk->store, walk->slot, db, name))
+        return;
+    hash = lookup_hash(walk->store, db, name);
+    if (hash >= walk->from) buf_must_add(walk->hashes, &hash, sizeof(hash));
+}
+
+static int
+compare_hashes(const void *a, const void *b)
+{
+    uint64_t left = *(const uint64_t *)a, right = *(const uint64_t *)b;
+
+    return (left > right) - (left < right);
+}
+
+uint32_t
+store_list_movers(struct store *store, uint32_t slot, uint64_t *from,
+                  enum movers which, struct buf *hashes)
+{
+    struct walk walk = {
+        .store = store, .slot = slot, .which = which, .hashes = hashes};
+    uint32_t seen;
+
+    hashes->used = 0;
+    seen = visit_table(&walk, from, list_entry);
+    if (hashes->used > sizeof(uint64_t))
+        qsort(hashes->data, hashes->used / sizeof(uint64_t), sizeof(uint64_t),
+              compare_hashes);
+    return seen;
+}
+
+/* ---- Cursors ---- */
+
+static uint64_t
+cursor_tag(const struct store *store)
+{
+    uint32_t switches = store_switches(store);
+
+    return switches == 0 ? 0 : 1 + switches % CURSOR_TAGS;
+}
+
+uint64_t
+store_scan_cursor(const struct store *store, uint64_t position)
+{
+    return position != 0 ? position | cursor_tag(store) << CURSOR_TAG_SHIFT : 0;
+}
+
+uint64_t
+store_scan_position(const struct store *store, uint64_t cursor)
+{
+    uint64_t tag = cursor_tag(store), own = cursor >> CURSOR_TAG_SHIFT;
+
+    if (tag == 0 || own > CURSOR_TAGS) return cursor;
+    return own == tag ? cursor ^ tag << CURSOR_TAG_SHIFT : 0;
+}

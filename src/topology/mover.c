@@ -1,0 +1,543 @@
+/*
+ * Messages are delivered only between nodes with the same layout:
+ *
+ *     u8 11 ASK | u64 round
+ *     u8 12 READY | u64 round | varint keys | varint bytes | u8 has strays
+ *     u8 13 CHANGE | a rule_change (ring/placement.h), for the leader
+ */
+#include "topology/mover.h"
+
+#include "base/memory.h"
+#include "topology/plan.h"
+#include "topology/vote.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+enum {
+    RESEND_MS = 50,
+    RETRY_MS = 1000,            /* after a failure while CLEANING */
+    SURVEY_MS = 10 * 60 * 1000, /* for the round of PENDING */
+    HOLD_ROUND_MS = 5000,
+    REQUEST_MS = 30 * 1000, /* until the change must have begun */
+    CLEANING_MS = 5000,     /* then a request no longer waits for its end */
+};
+
+static const uint8_t PENDING_STEPS[] = {MOVER_ROUND, MOVER_PROPOSE};
+static const uint8_t HOLDING_STEPS[] = {MOVER_ROUND, MOVER_COPY, MOVER_ROUND,
+                                        MOVER_PROPOSE};
+/* The first drop needs no absent member. The second follows any late copy. */
+static const uint8_t CLEANING_STEPS[] = {MOVER_DROP, MOVER_ROUND, MOVER_DROP,
+                                         MOVER_ROUND, MOVER_PROPOSE};
+static const uint8_t RESCUE_STEPS[] = {MOVER_ROUND, MOVER_RESCUE,
+                                       MOVER_ROUND, MOVER_DROP,
+                                       MOVER_ROUND, MOVER_PROPOSE};
+static const uint8_t GIVE_UP_STEPS[] = {MOVER_PROPOSE};
+
+static const struct placement *
+placement_of(const struct mover *mover)
+{
+    const struct layout *layout = members_layout(mover->members);
+
+    return layout != NULL ? layout->placement : NULL;
+}
+
+static enum placement_phase
+phase_of(const struct mover *mover)
+{
+    const struct placement *placement = placement_of(mover);
+
+    return placement != NULL ? placement->phase : PLACEMENT_STABLE;
+}
+
+/* Nothing that was learned under one layout counts under the next. */
+static void
+notice_layout(struct mover *mover)
+{
+    if (mover->epoch == members_epoch(mover->members)) return;
+    mover->epoch = members_epoch(mover->members);
+    memset(&mover->probe, 0, sizeof(mover->probe));
+    memset(&mover->lead, 0, sizeof(mover->lead));
+}
+
+/* Return a member that is not up, or RING_NOBODY. */
+static uint32_t
+find_absent(const struct mover *mover)
+{
+    const struct layout *layout = members_layout(mover->members);
+
+    for (uint32_t i = 0; layout != NULL && i < layout->count; i++) {
+        if (!plan_is_up(mover->members, layout->members[i].number))
+            return layout->members[i].number;
+    }
+    return RING_NOBODY;
+}
+
+/* ---- Messages ---- */
+
+static bool
+take_ready(struct mover *mover, uint32_t from, struct wire_reader *reader)
+{
+    uint64_t round = wire_u64(reader), keys = wire_varint(reader);
+    uint64_t bytes = wire_varint(reader);
+    bool has_strays = wire_u8(reader) != 0;
+
+    if (!wire_is_done(reader)) return false;
+    if (mover->lead.step == NULL || *mover->lead.step != MOVER_ROUND ||
+        round != mover->lead.serial || mover->lead.has_answered[from])
+        return true;
+    mover->lead.has_answered[from] = true;
+    mover->lead.census.keys += keys;
+    mover->lead.census.bytes += bytes;
+    mover->lead.census.has_strays |= has_strays;
+    return true;
+}
+
+static void
+send_ready(struct mover *mover)
+{
+    struct buf out = {0};
+
+    wire_put_u8(&out, MOVER_READY);
+    wire_put_u64(&out, mover->probe.round);
+    wire_put_varint(&out, mover->probe.census.keys);
+    wire_put_varint(&out, mover->probe.census.bytes);
+    wire_put_u8(&out, mover->probe.census.has_strays);
+    if (mover->probe.asker == members_self_number(mover->members)) {
+        struct wire_reader reader = wire_reader(buf_rest(&out, 1));
+
+        (void)take_ready(mover, mover->probe.asker, &reader);
+    } else {
+        members_tell(mover->members, mover->probe.asker, buf_bytes(&out));
+    }
+    buf_deinit(&out);
+}
+
+static void
+take_ask(struct mover *mover, uint32_t from, uint64_t round)
+{
+    if (round != mover->probe.round) mover->probe.is_answered = false;
+    mover->probe.round = round;
+    mover->probe.asker = from;
+    if (mover->probe.is_answered) send_ready(mover);
+}
+
+bool
+mover_receive(struct mover *mover, uint32_t from, struct bytes message)
+{
+    struct wire_reader reader = wire_reader(message);
+    uint8_t type = wire_u8(&reader);
+    struct rule_change change;
+    uint64_t round;
+
+    notice_layout(mover);
+    if (type == MOVER_READY) return take_ready(mover, from, &reader);
+    if (type == MOVER_CHANGE) {
+        rule_change_decode(&reader, &change);
+        if (!wire_is_done(&reader)) return false;
+        /* An operator's request goes before the ring's own. */
+        if (mover->lead.wanted.id == 0 || change.verb < RULE_LEARN)
+            mover->lead.wanted = change;
+        return true;
+    }
+    round = wire_u64(&reader);
+    if (type != MOVER_ASK || !wire_is_done(&reader)) return false;
+    if (phase_of(mover) != PLACEMENT_STABLE) take_ask(mover, from, round);
+    return true;
+}
+
+/* Frees the message. */
+static void
+tell(struct mover *mover, uint32_t to, struct buf *message)
+{
+    if (to == members_self_number(mover->members)) {
+        (void)mover_receive(mover, to, buf_bytes(message));
+    } else {
+        members_tell(mover->members, to, buf_bytes(message));
+    }
+    buf_deinit(message);
+}
+
+uint64_t
+mover_probe(const struct mover *mover)
+{
+    return mover->epoch == members_epoch(mover->members) &&
+                   !mover->probe.is_answered
+               ? mover->probe.round
+               : 0;
+}
+
+void
+mover_confirm(struct mover *mover, uint64_t round,
+              const struct mover_census *census)
+{
+    if (round == 0 || round != mover_probe(mover) ||
+        !members_has_saved_layout(mover->members))
+        return;
+    mover->probe.is_answered = true;
+    mover->probe.census = *census;
+    send_ready(mover);
+}
+
+/* ---- The leader's steps ---- */
+
+static void
+begin_step(struct mover *mover, const uint8_t *step)
+{
+    mover->lead.step = step;
+    mover->lead.serial = rng_next(&mover->rng) | 1;
+    mover->lead.began_ms = mover->lead.next_ms = mover->input.now_ms;
+    if (*step != MOVER_ROUND) return;
+    memset(mover->lead.has_answered, 0, sizeof(mover->lead.has_answered));
+    mover->lead.census = (struct mover_census){0};
+}
+
+static void PRINTF_LIKE(2, 3)
+    give_up(struct mover *mover, const char *format, ...)
+{
+    va_list args;
+
+    ASSERT(placement_has_next(placement_of(mover)));
+    va_start(args, format);
+    (void)vsnprintf(mover->lead.failure, sizeof(mover->lead.failure), format,
+                    args);
+    va_end(args);
+    begin_step(mover, GIVE_UP_STEPS);
+}
+
+static void
+begin_phase(struct mover *mover)
+{
+    const struct placement *placement = placement_of(mover);
+    bool is_driver = placement->driver == mover->driver &&
+                     mover->driver_epoch == mover->epoch;
+
+    if (placement->phase == PLACEMENT_PENDING) {
+        begin_step(mover, PENDING_STEPS);
+    } else if (placement->phase == PLACEMENT_CLEANING) {
+        begin_step(mover, placement->change.verb == RULE_RESCUE
+                              ? RESCUE_STEPS
+                              : CLEANING_STEPS);
+    } else if (is_driver) {
+        mover->driver_epoch = 0; /* it copies at most once */
+        begin_step(mover, HOLDING_STEPS);
+    } else {
+        give_up(mover, "the ring's leader or members changed meanwhile");
+    }
+}
+
+enum mover_step
+mover_step(const struct mover *mover, uint64_t *serial)
+{
+    *serial = mover->lead.serial;
+    if (mover->epoch != members_epoch(mover->members) ||
+        mover->lead.step == NULL || mover->input.now_ms < mover->lead.began_ms)
+        return MOVER_IDLE;
+    return (enum mover_step) * mover->lead.step;
+}
+
+void
+mover_end_step(struct mover *mover, uint64_t serial, const char *failure)
+{
+    uint64_t present;
+    enum mover_step step = mover_step(mover, &present);
+
+    if (step == MOVER_IDLE || serial != present) return;
+    ASSERT(step == MOVER_COPY || step == MOVER_RESCUE || step == MOVER_DROP);
+    ASSERT((step == MOVER_COPY) == (phase_of(mover) == PLACEMENT_HOLDING));
+    if (failure == NULL) {
+        begin_step(mover, mover->lead.step + 1);
+    } else if (step == MOVER_COPY) {
+        give_up(mover, "%s", failure);
+    } else {
+        begin_step(mover, mover->lead.step);
+        mover->lead.began_ms += RETRY_MS;
+    }
+}
+
+/* Return a member that has not answered, or RING_NOBODY. */
+static uint32_t
+ask_members(struct mover *mover)
+{
+    const struct layout *layout = members_layout(mover->members);
+    bool is_due = mover->input.now_ms >= mover->lead.next_ms;
+    uint32_t missing = RING_NOBODY;
+
+    if (is_due) mover->lead.next_ms = mover->input.now_ms + RESEND_MS;
+    for (uint32_t i = 0; i < layout->count; i++) {
+        uint32_t number = layout->members[i].number;
+        struct buf out = {0};
+
+        if (mover->lead.has_answered[number]) continue;
+        missing = number;
+        if (!is_due || !plan_is_up(mover->members, number)) continue;
+        wire_put_u8(&out, MOVER_ASK);
+        wire_put_u64(&out, mover->lead.serial);
+        tell(mover, number, &out);
+    }
+    return missing;
+}
+
+static void
+run_round(struct mover *mover)
+{
+    uint32_t missing = ask_members(mover), absent = find_absent(mover);
+    enum placement_phase phase = phase_of(mover);
+    int64_t most_ms = phase == PLACEMENT_PENDING ? SURVEY_MS : HOLD_ROUND_MS;
+
+    if (missing == RING_NOBODY) {
+        begin_step(mover, mover->lead.step + 1);
+    } else if (phase == PLACEMENT_CLEANING) {
+        return;
+    } else if (absent != RING_NOBODY) {
+        give_up(mover, "node %u is not up", absent);
+    } else if (mover->input.is_busy) {
+        give_up(mover, "the ring's members are changing");
+    } else if (mover->input.now_ms - mover->lead.began_ms > most_ms) {
+        give_up(mover, "node %u did not get ready in time", missing);
+    }
+}
+
+/* ---- The next layout ---- */
+
+static void
+end_with(struct placement *placement, enum placement_phase phase)
+{
+    placement->phase = (uint8_t)phase;
+    placement->driver = 0;
+    memset(&placement->next, 0, sizeof(placement->next));
+}
+
+/* A new rule gets half the limit, so that it is not undone at once. */
+static bool
+is_too_large(const struct mover *mover, const struct layout *layout)
+{
+    struct placement *placement = layout->placement;
+    struct rule_limits limits =
+        rule_limits_of(mover->input.limits, placement->change.rule.kind);
+    uint64_t copies = layout->sets->sets[0].member_count;
+    uint64_t keys = mover->lead.census.keys / copies;
+    uint64_t bytes = mover->lead.census.bytes / copies;
+
+    if (placement->change.verb != RULE_LEARN ||
+        (keys <= limits.keys / 2 && bytes <= limits.bytes / 2))
+        return false;
+    (void)snprintf(placement->failure, sizeof(placement->failure),
+                   "its %llu keys of %llu KB are too many for one slot",
+                   (unsigned long long)keys, (unsigned long long)bytes / 1024);
+    return true;
+}
+
+/* CLEANING would drop the strays of a snapshot, so they are rescued first. The
+ * node that wanted another change asks again. */
+static void
+leave_pending(struct mover *mover, struct layout *next)
+{
+    struct placement *placement = next->placement;
+
+    if (mover->lead.census.has_strays) {
+        if (placement->change.verb != RULE_RESCUE)
+            placement->change = (struct rule_change){.id = mover->lead.serial,
+                                                     .verb = RULE_RESCUE};
+        end_with(placement, PLACEMENT_CLEANING);
+    } else if (placement->change.verb == RULE_RESCUE) {
+        end_with(placement, PLACEMENT_STABLE);
+    } else if (is_too_large(mover, next)) {
+        rule_plan_too_large(&placement->rules, &placement->change.rule,
+                            mover->input.wall_ms);
+        end_with(placement, PLACEMENT_STABLE);
+    } else {
+        placement->phase = PLACEMENT_HOLDING;
+        placement->driver = mover->driver = mover->lead.serial;
+        mover->driver_epoch = next->epoch;
+    }
+}
+
+static struct layout *
+next_phase(struct mover *mover)
+{
+    struct layout *next = layout_copy(members_layout(mover->members));
+    struct placement *placement = next->placement;
+
+    next->epoch++;
+    if (mover->lead.failure[0] != '\0') {
+        memcpy(placement->failure, mover->lead.failure, PLACEMENT_TEXT_BYTES);
+        end_with(placement, placement->phase == PLACEMENT_PENDING
+                                ? PLACEMENT_STABLE
+                                : PLACEMENT_CLEANING);
+    } else if (placement->phase == PLACEMENT_PENDING) {
+        leave_pending(mover, next);
+    } else if (placement->phase == PLACEMENT_HOLDING) {
+        ASSERT(placement->driver == mover->driver &&
+               mover->lead.step == &HOLDING_STEPS[sizeof(HOLDING_STEPS) - 1]);
+        placement->rules = placement->next;
+        placement->switches++;
+        end_with(placement, PLACEMENT_CLEANING);
+    } else {
+        end_with(placement, PLACEMENT_STABLE);
+    }
+    return next;
+}
+
+/* Return the PENDING placement that the change leads to, or NULL. */
+static struct placement *
+plan(const struct mover *mover, const struct rule_change *change,
+     const char **why)
+{
+    const struct placement *old = placement_of(mover);
+    struct placement *placement = mem_must_zero(sizeof(*placement));
+
+    placement->phase = PLACEMENT_PENDING;
+    placement->change = *change;
+    placement->rules.pinned = mover->input.pinned;
+    if (old != NULL) {
+        placement->switches = old->switches;
+        placement->rules = old->rules;
+    }
+    placement->next = placement->rules;
+    *why = NULL;
+    if (rule_plan_apply(&placement->next, change, mover->input.wall_ms, why) ==
+        RULE_PLAN_CHANGES)
+        return placement;
+    mem_free(placement);
+    return NULL;
+}
+
+static bool
+may_begin(const struct mover *mover)
+{
+    const struct layout *layout = members_layout(mover->members);
+
+    return layout != NULL && layout->sets != NULL && !mover->input.is_busy &&
+           phase_of(mover) == PLACEMENT_STABLE;
+}
+
+static struct layout *
+first_phase(struct mover *mover)
+{
+    struct placement *placement = NULL;
+    struct layout *next;
+    const char *why;
+
+    if (mover->lead.wanted.id != 0 && may_begin(mover) &&
+        find_absent(mover) == RING_NOBODY)
+        placement = plan(mover, &mover->lead.wanted, &why);
+    if (placement == NULL) return NULL;
+    next = layout_copy(members_layout(mover->members));
+    next->epoch++;
+    mem_free(next->placement);
+    next->placement = placement;
+    return next;
+}
+
+static struct layout *
+lead(struct mover *mover, bool may_propose)
+{
+    if (phase_of(mover) == PLACEMENT_STABLE)
+        return may_propose ? first_phase(mover) : NULL;
+    if (mover->lead.step == NULL) begin_phase(mover);
+    if (*mover->lead.step == MOVER_ROUND) run_round(mover);
+    return *mover->lead.step == MOVER_PROPOSE && may_propose ? next_phase(mover)
+                                                             : NULL;
+}
+
+/* ---- This node's request ---- */
+
+void
+mover_request(struct mover *mover, const struct rule_change *change,
+              int64_t now_ms)
+{
+    memset(&mover->request, 0, sizeof(mover->request));
+    mover->request.change = *change;
+    mover->request.change.id = rng_next(&mover->rng) | 1;
+    mover->request.outcome = MOVER_WAITING;
+    mover->request.since_ms = now_ms;
+}
+
+static void
+conclude(struct mover *mover, enum mover_outcome outcome, const char *why)
+{
+    mover->request.outcome = outcome;
+    (void)snprintf(mover->request.why, sizeof(mover->request.why), "%s", why);
+}
+
+static void
+send_request(struct mover *mover)
+{
+    struct placement *placement;
+    struct buf out = {0};
+    const char *why;
+
+    placement = plan(mover, &mover->request.change, &why);
+    if (placement == NULL) {
+        conclude(mover, why != NULL ? MOVER_FAILED : MOVER_DONE,
+                 why != NULL ? why : "");
+    } else if (mover->input.leader != RING_NOBODY) {
+        wire_put_u8(&out, MOVER_CHANGE);
+        rule_change_encode(&mover->request.change, &out);
+        tell(mover, mover->input.leader, &out);
+    }
+    mem_free(placement);
+}
+
+/* Every member confirms CLEANING, so this one cannot miss it. */
+static void
+follow_request(struct mover *mover)
+{
+    const struct placement *placement = placement_of(mover);
+    bool is_own =
+        placement != NULL && placement->change.id == mover->request.change.id;
+    int64_t now_ms = mover->input.now_ms;
+
+    if (is_own && !placement_has_next(placement) && !mover->request.has_ended) {
+        mover->request.has_ended = true;
+        mover->request.since_ms = now_ms;
+        memcpy(mover->request.why, placement->failure, PLACEMENT_TEXT_BYTES);
+    }
+    if (mover->request.has_ended) {
+        if (!is_own || placement->phase == PLACEMENT_STABLE ||
+            now_ms - mover->request.since_ms > CLEANING_MS)
+            mover->request.outcome =
+                mover->request.why[0] != '\0' ? MOVER_FAILED : MOVER_DONE;
+    } else if (is_own) {
+        if (!vote_has_majority(mover->members))
+            conclude(mover, MOVER_UNKNOWN, "no majority of the ring answers");
+    } else if (find_absent(mover) != RING_NOBODY) {
+        conclude(mover,
+                 mover->request.next_ms == 0 ? MOVER_FAILED : MOVER_UNKNOWN,
+                 "every node of the ring must be up");
+    } else if (now_ms - mover->request.since_ms > REQUEST_MS) {
+        conclude(mover,
+                 mover->request.next_ms == 0 ? MOVER_FAILED : MOVER_UNKNOWN,
+                 "the ring is busy with another change");
+    } else if (may_begin(mover) && now_ms >= mover->request.next_ms) {
+        mover->request.next_ms = now_ms + RESEND_MS;
+        send_request(mover);
+    }
+}
+
+struct layout *
+mover_run(struct mover *mover, const struct mover_input *input,
+          bool may_propose)
+{
+    struct layout *next = NULL;
+
+    mover->input = *input;
+    notice_layout(mover);
+    if (mover->request.outcome == MOVER_WAITING) follow_request(mover);
+    if (input->leader == members_self_number(mover->members)) {
+        next = lead(mover, may_propose);
+    } else {
+        mover->lead.step = NULL;
+        mover->lead.failure[0] = '\0';
+    }
+    mover->lead.wanted.id = 0; /* its node sends it again */
+    return next;
+}
+
+bool
+mover_is_active(const struct mover *mover)
+{
+    return phase_of(mover) != PLACEMENT_STABLE || mover->lead.wanted.id != 0 ||
+           mover->request.outcome == MOVER_WAITING;
+}

@@ -1,0 +1,162 @@
+#include "topology/rule_plan.h"
+
+enum {
+    OPERATOR_ROOM = 32,            /* rules that learning leaves free */
+    TOO_LARGE_MS = 10 * 60 * 1000, /* then the prefix is measured again */
+    TENTATIVE_SHARE = 25,
+};
+
+struct rule_limits
+rule_limits_of(struct rule_limits limits, enum key_rule_kind kind)
+{
+    if (kind != KEY_RULE_TENTATIVE) return limits;
+    return (struct rule_limits){limits.keys / TENTATIVE_SHARE,
+                                limits.bytes / TENTATIVE_SHARE};
+}
+
+static bool
+is_too_large(const struct key_rule *rule)
+{
+    return rule->kind == KEY_RULE_TOO_LARGE || rule->kind == KEY_RULE_CACHE;
+}
+
+static void
+forget_old_notes(struct key_rules *rules, int64_t wall_ms)
+{
+    for (uint32_t i = rules->count; i-- > 0;) {
+        if (is_too_large(&rules->all[i]) &&
+            wall_ms - rules->all[i].since_ms >= TOO_LARGE_MS)
+            key_rules_remove(rules, i);
+    }
+}
+
+static enum rule_plan
+refuse(const char **why, const char *text)
+{
+    *why = text;
+    return RULE_PLAN_REFUSED;
+}
+
+/* Learned rules with a longer prefix would have no effect any more. */
+static enum rule_plan
+add(struct key_rules *rules, struct bytes prefix, enum key_rule_kind kind,
+    int64_t wall_ms, const char **why)
+{
+    if (!key_rules_put(rules, prefix, kind, wall_ms))
+        return refuse(why, "a ring has at most 256 rules, 16 of them with a *");
+    for (uint32_t i = rules->count; i-- > 0;) {
+        struct bytes other = key_rule_prefix(&rules->all[i]);
+
+        if (key_rule_is_learned(&rules->all[i]) &&
+            key_rules_match(rules, other) < other.size)
+            key_rules_remove(rules, i);
+    }
+    return RULE_PLAN_CHANGES;
+}
+
+static bool
+forbids(const struct key_rule *rule, const struct key_rule *wanted)
+{
+    if (rule->kind == KEY_RULE_CACHE && wanted->kind != KEY_RULE_TENTATIVE)
+        return false;
+    return !key_rule_is_active(rule) &&
+           key_rule_covers(key_rule_prefix(wanted), key_rule_prefix(rule));
+}
+
+static enum rule_plan
+learn(struct key_rules *rules, const struct key_rule *wanted, int64_t wall_ms,
+      const char **why)
+{
+    if (key_rules_match(rules, key_rule_prefix(wanted)) > 0)
+        return RULE_PLAN_IS_MET;
+    for (uint32_t i = 0; i < rules->count; i++) {
+        if (forbids(&rules->all[i], wanted))
+            return refuse(why, "the prefix is excluded or too large");
+    }
+    if (rules->count >= KEY_RULES_MAX - OPERATOR_ROOM)
+        return refuse(why, "the ring has too many rules");
+    return add(rules, key_rule_prefix(wanted), wanted->kind, wall_ms, why);
+}
+
+/* A deleted prefix would be learned again at once, so it stays as excluded. */
+static enum rule_plan
+withdraw(struct key_rules *rules, const struct key_rule *rule, int64_t wall_ms)
+{
+    struct key_rule old = *rule;
+
+    key_rules_remove(rules, (uint32_t)(rule - rules->all));
+    if (key_rule_is_active(&old) && !key_rule_is_pattern(key_rule_prefix(&old)))
+        (void)!key_rules_put(rules, key_rule_prefix(&old), KEY_RULE_EXCLUDED,
+                             wall_ms);
+    return RULE_PLAN_CHANGES;
+}
+
+void
+rule_plan_too_large(struct key_rules *rules, const struct key_rule *rule,
+                    int64_t wall_ms)
+{
+    (void)!key_rules_put(rules, key_rule_prefix(rule),
+                         rule->kind == KEY_RULE_TENTATIVE ? KEY_RULE_CACHE
+                                                          : KEY_RULE_TOO_LARGE,
+                         wall_ms);
+}
+
+enum rule_plan
+rule_plan_apply(struct key_rules *rules, const struct rule_change *change,
+                int64_t wall_ms, const char **why)
+{
+    struct bytes prefix = key_rule_prefix(&change->rule);
+    const struct key_rule *old;
+
+    if (change->verb != RULE_DELETE) forget_old_notes(rules, wall_ms);
+    old = key_rules_find(rules, prefix);
+    switch ((enum rule_verb)change->verb) {
+    case RULE_ADD:
+        if (old != NULL && old->kind == KEY_RULE_MANUAL) break;
+        return add(rules, prefix, KEY_RULE_MANUAL, wall_ms, why);
+    case RULE_DELETE:
+        return old != NULL ? withdraw(rules, old, wall_ms)
+                           : refuse(why, "no such rule");
+    case RULE_PIN:
+        if (rules->pinned == change->pinned) break;
+        rules->pinned = change->pinned;
+        return RULE_PLAN_CHANGES;
+    case RULE_LEARN: return learn(rules, &change->rule, wall_ms, why);
+    case RULE_UNLEARN:
+        if (old == NULL || !key_rule_is_learned(old)) break;
+        rule_plan_too_large(rules, &change->rule, wall_ms);
+        return RULE_PLAN_CHANGES;
+    case RULE_RETIRE:
+        if (old == NULL || !key_rule_is_learned(old)) break;
+        key_rules_remove(rules, (uint32_t)(old - rules->all));
+        return RULE_PLAN_CHANGES;
+    case RULE_RESCUE: return RULE_PLAN_CHANGES;
+    case RULE_VERBS: break;
+    }
+    return RULE_PLAN_IS_MET;
+}
+
+void
+rule_plan_describe(const struct placement *placement, struct buf *out)
+{
+    static const char *const words[RULE_VERBS][2] = {
+        [RULE_ADD] = {"added the rule", "did not add the rule"},
+        [RULE_DELETE] = {"deleted the rule", "did not delete the rule"},
+        [RULE_PIN] = {"changed the pinned databases",
+                      "did not change the pinned databases"},
+        [RULE_LEARN] = {"learned the rule", "did not learn the rule"},
+        [RULE_UNLEARN] = {"undid the rule", "did not undo the rule"},
+        [RULE_RETIRE] = {"dropped the rule", "did not drop the rule"},
+        [RULE_RESCUE] = {"moves restored keys to their slots",
+                         "did not look for restored keys"},
+    };
+    const struct rule_change *change = &placement->change;
+    bool has_failed = placement->failure[0] != '\0';
+    const char *reason = has_failed ? placement->failure : change->reason;
+
+    buf_must_printf(out, "%s", words[change->verb][has_failed]);
+    if (change->rule.size > 0)
+        buf_must_printf(out, " \"%.*s\"", (int)change->rule.size,
+                        change->rule.prefix);
+    if (reason[0] != '\0') buf_must_printf(out, ": %s", reason);
+}

@@ -1,0 +1,16 @@
+/*
+ * rule_fault.h - a change of the co-location rules, as a fault for swarms.
+ */
+#ifndef SIM_RULE_FAULT_H
+#define SIM_RULE_FAULT_H
+
+#include "sim/sim.h"
+
+/* Have a node ask for the rule, or for its end if the node knows it. A NULL
+ * prefix pins or unpins `db` instead. It does not wait, and the ring may
+ * refuse.
+ */
+void sim_toggle_rule(struct sim *sim, uint32_t node, const char *prefix,
+                     uint32_t db);
+
+#endif

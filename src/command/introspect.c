@@ -40,7 +40,7 @@ static const char *const categories[] = {
     "list",      "hash",     "string",    "bitmap",     "hyperloglog",
     "geo",       "stream",   "pubsub",    "admin",      "fast",
     "slow",      "blocking", "dangerous", "connection", "transaction",
-    "scripting",
+    "scripting", "json",     "bloom",
 };
 
 /* True if `word` is one of the words of `text`, which `separator` divides. */

@@ -59,6 +59,7 @@ src_libkula_a_SOURCES += \
 	src/command/data/algebra.c \
 	src/command/data/arguments.c \
 	src/command/data/arguments.h \
+	src/command/data/bloom.c \
 	src/command/data/dump.c \
 	src/command/data/elements.c \
 	src/command/data/elements.h \
@@ -68,6 +69,10 @@ src_libkula_a_SOURCES += \
 	src/command/data/hash.c \
 	src/command/data/hash_expiry.c \
 	src/command/data/hyperloglog.c \
+	src/command/data/json_call.c \
+	src/command/data/json_call.h \
+	src/command/data/json_read.c \
+	src/command/data/json_write.c \
 	src/command/data/list.c \
 	src/command/data/list.h \
 	src/command/data/list_pop.c \

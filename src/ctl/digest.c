@@ -2,7 +2,9 @@
 
 #include "base/hash.h"
 #include "ctl/wait.h"
+#include "rdb/module.h"
 #include "types/hll.h"
+#include "types/layout.h"
 
 /* A HyperLogLog's encoding and cached count can differ for equal registers. */
 static uint64_t
@@ -15,6 +17,29 @@ hash_string(struct bytes text)
     return hash_plain(hll_merge(registers, text)
                           ? bytes_of(registers, sizeof(registers))
                           : text);
+}
+
+/* Servers differ in how they write a document's numbers and escapes. */
+static uint64_t
+hash_module(enum value_type type, struct bytes text)
+{
+    struct collection collection;
+    struct buf normal = {0};
+    struct pool pool;
+    const char *error;
+    uint64_t hash;
+
+    pool_init(&pool, NULL);
+    layout_init(&collection, &pool, type);
+    if (module_import(&collection, text, UINT64_MAX, &error) &&
+        module_export(&collection, &normal))
+        text = buf_bytes(&normal);
+    hash = hash_plain(text);
+    buf_deinit(&normal);
+    layout_deinit(&collection);
+    (void)tree_sweep(&pool, UINT32_MAX);
+    pool_deinit(&pool);
+    return hash;
 }
 
 static uint64_t
@@ -61,6 +86,7 @@ digest_add(struct digest *digest, const struct rdb_item *item)
                                   .expire_ms = item->key.expire_ms};
         break;
     case RDB_STRING: digest->sum = hash_string(item->text); break;
+    case RDB_MODULE: digest->sum = hash_module(digest->type, item->text); break;
     case RDB_ELEMENT:
         digest->sum += hash_element(digest, &item->element);
         break;

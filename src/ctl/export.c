@@ -46,6 +46,8 @@ struct export
     struct rdb_output out;
     const struct product *product;
     uint32_t version; /* without regard to boundary words */
+    struct key_report skipped_keys;
+    bool is_skipping; /* the present key */
     struct key_report
         boundary_keys; /* streams with such words; see rdb/README */
     struct key_report refused_keys; /* hashes that the target cannot load */
@@ -216,6 +218,7 @@ discard_key(void *context)
 {
     struct export *export = context;
 
+    if (export->is_skipping) return;
     export->flushed = min_u64(export->flushed, export->key_at);
     export->out.buf.used = export->key_at - export->flushed;
 }
@@ -276,6 +279,15 @@ write_item(void *context, const struct rdb_item *item)
 {
     struct export *export = context;
 
+    if (item->kind == RDB_KEY)
+        export->is_skipping =
+            item->key.type == TYPE_BLOOM && export->ctl->is_for_valkey;
+    if (item->kind == RDB_KEY && export->is_skipping)
+        (void)key_report_add(
+            &export->skipped_keys, "skipped",
+            (struct key_name){item->key.db, item->key.name},
+            "Valkey's Bloom filters use another hash function");
+    if (export->is_skipping) return true;
     if (!rdb_writer_add(&export->writer, item))
         return failure_no_memory(&export->failure);
     if (item->kind == RDB_KEY) begin_key(export, &item->key);
@@ -347,11 +359,12 @@ report(const struct export *export)
 
     if (export->ctl->is_json) {
         json_begin(&json, &out, "export");
-        json_bool(&json, "ok", true);
+        json_bool(&json, "ok", export->skipped_keys.total == 0);
         json_text(&json, "file", export->path);
         json_int(&json, "bytes", (int64_t) export->flushed);
         json_int(&json, "rdb_version", final_version(export));
         key_report_json(&export->boundary_keys, &json, "version_dependent");
+        key_report_json(&export->skipped_keys, &json, "skipped");
         tally_json(&export->tally, &json);
         json_int(&json, "elapsed_ms", meter_elapsed_ms(&export->meter));
         json_finish(&json);
@@ -369,6 +382,9 @@ report(const struct export *export)
                 ? "Valkey 9"
                 : "Redis 7.4 or later; for Valkey, use --valkey");
     }
+    if (export->tally.keys[TYPE_JSON] + export->tally.keys[TYPE_BLOOM] > 0)
+        meter_note("the file has JSON documents or Bloom filters, so it needs "
+                   "Kula or a server with those modules");
     if (export->boundary_keys.total > 0) {
         meter_note("warning: Redis 8.8 and Valkey 9.1 changed the encoding of "
                    "these streams. The file is for %s; %s server can crash on "
@@ -396,6 +412,7 @@ export_run(struct ctl *ctl)
                    .body.compresses = true},
     };
     bool is_ok;
+    int code;
 
     if (ctl->word_count != 1) return ctl_usage(ctl);
     export.path = ctl->words[0];
@@ -410,6 +427,7 @@ export_run(struct ctl *ctl)
             check_target(&export) && finish_file(&export);
     meter_clear();
     if (is_ok) report(&export);
+    code = export.skipped_keys.total > 0 ? CTL_NEGATIVE : CTL_OK;
     if (export.fd >= 0) {
         if (!is_ok) (void)unlink(temporary_path);
         (void)close(export.fd);
@@ -418,8 +436,9 @@ export_run(struct ctl *ctl)
     rdb_writer_deinit(&export.writer);
     key_report_deinit(&export.boundary_keys);
     key_report_deinit(&export.refused_keys);
+    key_report_deinit(&export.skipped_keys);
     buf_deinit(&export.out.buf);
-    return is_ok
-               ? CTL_OK
-               : ctl_fail(ctl, export.failure.code, "%s", export.failure.text);
+    if (!is_ok)
+        return ctl_fail(ctl, export.failure.code, "%s", export.failure.text);
+    return code;
 }

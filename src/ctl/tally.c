@@ -41,8 +41,11 @@ tally_json(const struct tally *tally, struct json *json)
 
     json_int(json, "keys", (int64_t)tally_keys(tally));
     json_open(json, "types", '{');
-    for (type = 0; type < ARRAY_LEN(tally->keys); type++)
+    for (type = 0; type < ARRAY_LEN(tally->keys); type++) {
+        if (type == TYPE_BYTES || (type > TYPE_BYTES && tally->keys[type] == 0))
+            continue;
         json_int(json, value_type_name(type), (int64_t)tally->keys[type]);
+    }
     json_close(json, '}');
     json_int(json, "libraries", (int64_t)tally->libraries);
 }

@@ -8,7 +8,7 @@
 #include "object/value_type.h"
 
 struct tally {
-    uint64_t keys[TYPE_STREAM + 1]; /* by enum value_type */
+    uint64_t keys[VALUE_TYPE_COUNT]; /* by enum value_type */
     uint64_t libraries;
 };
 

@@ -1,7 +1,8 @@
 /*
  * builder.h - add the items of a value to a collection.
  *
- * Adding the same items again changes nothing, except in a list.
+ * Adding the same items again changes nothing, except in a list. A MODULE item
+ * needs an empty collection.
  */
 #ifndef RDB_BUILDER_H
 #define RDB_BUILDER_H
@@ -12,6 +13,7 @@ struct rdb_builder {
     struct collection *collection;
     int64_t wall_ms; /* hash fields that have expired by then are left out */
     bool is_new;     /* the collection was empty: a repeated name is an error */
+    uint64_t memory_max;    /* for parsing a document; no limit at first */
     const char *error;      /* NULL after a failure means that memory ran out */
     uint64_t element_count; /* seen, including those left out */
     struct stream stream;

@@ -45,11 +45,6 @@ decoder_skip_lengths(struct decoder *decoder, uint64_t count)
 bool value_reader_check_type(struct decoder *decoder, uint32_t type);
 /* Visit decoder->key with a value of this type, which has been checked. */
 void value_reader_read(struct decoder *decoder, uint32_t type);
-/* Skip a module's ID and data, and visit SKIPPED. `key` may be NULL. */
-void value_reader_skip_module(struct decoder *decoder,
-                              const struct rdb_key *key);
-/* Skip the tagged fields that a module wrote. */
-void value_reader_skip_fields(struct decoder *decoder);
 
 /* stream_reader.c */
 void stream_reader_read(struct decoder *decoder, uint32_t type);

@@ -8,7 +8,8 @@ rdb_item_bytes(const struct rdb_item *item)
     size_t size = 0;
     uint32_t i;
 
-    if (item->kind == RDB_STRING) return item->text.size;
+    if (item->kind == RDB_STRING || item->kind == RDB_MODULE)
+        return item->text.size;
     if (item->kind == RDB_ELEMENT)
         return item->element.name.size + item->element.value.size +
                2 * WORD_OVERHEAD;

@@ -3,7 +3,7 @@
  *
  *     file     (AUX | LIBRARY | SKIPPED | key)...
  *     key      KEY value KEY_END
- *     value    STRING | ELEMENT... | ENTRY... STREAM group...
+ *     value    STRING | MODULE | ELEMENT... | ENTRY... STREAM group...
  *     group    GROUP (CONSUMER PENDING...)...
  */
 #ifndef RDB_ITEM_H
@@ -14,6 +14,7 @@
 enum rdb_item_kind {
     RDB_KEY,
     RDB_STRING,
+    RDB_MODULE, /* a document's JSON text, or a Bloom filter's dump */
     RDB_ELEMENT,
     RDB_ENTRY,
     RDB_STREAM,
@@ -56,7 +57,7 @@ struct rdb_item {
     enum rdb_item_kind kind;
     union {
         struct rdb_key key;     /* KEY */
-        struct bytes text;      /* STRING; LIBRARY: its source code */
+        struct bytes text;      /* STRING, MODULE; LIBRARY: its code */
         struct element element; /* ELEMENT; AUX: name and value */
         struct rdb_entry entry;
         struct rdb_stream stream;
@@ -66,6 +67,13 @@ struct rdb_item {
         struct rdb_skipped skipped;
     };
 };
+
+/* Return true if a value of this type is one MODULE item. */
+static inline bool
+rdb_is_module_type(enum value_type type)
+{
+    return type == TYPE_JSON || type == TYPE_BLOOM;
+}
 
 /* Return false to stop. */
 typedef bool rdb_visitor(void *context, const struct rdb_item *item);

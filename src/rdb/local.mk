@@ -11,6 +11,8 @@ src_libkula_a_SOURCES += \
 	src/rdb/input.h \
 	src/rdb/item.c \
 	src/rdb/item.h \
+	src/rdb/module.c \
+	src/rdb/module.h \
 	src/rdb/output.c \
 	src/rdb/output.h \
 	src/rdb/reader.c \

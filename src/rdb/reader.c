@@ -6,6 +6,7 @@
 #include "rdb/crc64.h"
 #include "rdb/decoder.h"
 #include "rdb/format.h"
+#include "rdb/module.h"
 
 static void
 decoder_deinit(struct decoder *decoder)
@@ -55,7 +56,7 @@ skip_key_metadata(struct decoder *decoder)
 
     while (decoder_has_next(decoder, &classes)) {
         (void)rdb_input_little(decoder->input, 4);
-        value_reader_skip_fields(decoder);
+        module_skip_fields(decoder);
     }
 }
 
@@ -119,7 +120,7 @@ read_record(struct decoder *decoder, uint32_t opcode)
         break;
     case RDB_OPCODE_AUX: read_aux(decoder); break;
     case RDB_OPCODE_LIBRARY: read_library(decoder); break;
-    case RDB_OPCODE_MODULE_AUX: value_reader_skip_module(decoder, NULL); break;
+    case RDB_OPCODE_MODULE_AUX: module_skip(decoder); break;
     case RDB_OPCODE_FREQUENCY: (void)rdb_input_little(input, 1); break;
     case RDB_OPCODE_IDLE: decoder_skip_lengths(decoder, 1); break;
     case RDB_OPCODE_DB_SIZE: decoder_skip_lengths(decoder, 2); break;

@@ -5,9 +5,9 @@
 #include "rdb/compact.h"
 #include "rdb/decoder.h"
 #include "rdb/format.h"
+#include "rdb/module.h"
 
 #include <math.h>
-#include <stdio.h>
 
 enum container {
     UNKNOWN,
@@ -16,7 +16,7 @@ enum container {
     COMPACT,   /* one string of compact.h */
     QUICKLIST, /* a length, then that many of those */
     STREAM,
-    FOREIGN, /* can only be skipped */
+    FOREIGN, /* a module's value, or an array */
 };
 
 struct encoding {
@@ -60,14 +60,6 @@ static const struct encoding encodings[] = {
 
 enum { SCORE_NAN = 253, SCORE_INFINITY = 254, SCORE_MINUS_INFINITY = 255 };
 enum { NODE_PLAIN = 1, NODE_PACKED = 2 };
-enum {
-    FIELD_END,
-    FIELD_SIGNED,
-    FIELD_UNSIGNED,
-    FIELD_FLOAT,
-    FIELD_DOUBLE,
-    FIELD_STRING
-};
 enum { ARRAY_STRING, ARRAY_INTEGER, ARRAY_DOUBLE, ARRAY_SHORT_STRING };
 
 /* ---- elements ---- */
@@ -209,41 +201,6 @@ emit_skipped(struct decoder *decoder, const struct rdb_key *key,
                                                    .skipped = {key, what}});
 }
 
-void
-value_reader_skip_fields(struct decoder *decoder)
-{
-    struct rdb_input *input = decoder->input;
-    uint64_t tag;
-
-    while ((tag = rdb_input_length(input)) != FIELD_END) {
-        if (tag == FIELD_SIGNED || tag == FIELD_UNSIGNED) {
-            (void)rdb_input_length(input);
-        } else if (tag == FIELD_FLOAT || tag == FIELD_DOUBLE) {
-            (void)rdb_input_little(input, tag == FIELD_FLOAT ? 4 : 8);
-        } else if (rdb_input_require(input, tag == FIELD_STRING,
-                                     "module data")) {
-            (void)rdb_input_string(input, &decoder->value_room);
-        }
-    }
-}
-
-/* The ID holds a name of nine base64url digits and ten bits of version. */
-void
-value_reader_skip_module(struct decoder *decoder, const struct rdb_key *key)
-{
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
-                                 "abcdefghijklmnopqrstuvwxyz0123456789-_";
-    uint64_t id = rdb_input_length(decoder->input);
-    char name[10] = {0}, what[64];
-    uint32_t i;
-
-    for (i = 0; i < sizeof(name) - 1; i++)
-        name[i] = digits[id >> (58 - 6 * i) & 63];
-    (void)snprintf(what, sizeof(what), "unsupported module type %s", name);
-    value_reader_skip_fields(decoder);
-    emit_skipped(decoder, key, what);
-}
-
 static void
 skip_array(struct decoder *decoder)
 {
@@ -312,7 +269,7 @@ value_reader_read(struct decoder *decoder, uint32_t type)
         if (type == RDB_TYPE_ARRAY) {
             skip_array(decoder);
         } else {
-            value_reader_skip_module(decoder, &decoder->key);
+            module_read(decoder);
         }
         return;
     }

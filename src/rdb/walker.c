@@ -1,11 +1,12 @@
 /*
  * A cursor is an entry ID in a stream, a rank in a list, and a scan cursor in
- * the other types.
+ * maps. A module's value is always one piece.
  */
 #include "rdb/walker.h"
 
 #include "base/err.h"
 #include "base/hash.h"
+#include "rdb/module.h"
 #include "types/layout.h"
 
 enum { ELEMENT_OVERHEAD = 8 };
@@ -151,6 +152,11 @@ rdb_walk(const struct collection *collection, struct stream_id *cursor,
     (void)emit(&walk, &key);
     if (key.key.type == TYPE_STREAM) {
         *cursor = walk_stream(&walk, collection, *cursor, budget);
+    } else if (rdb_is_module_type(key.key.type)) {
+        walk.is_ok &= module_export(collection, &walk.texts);
+        (void)emit(&walk, &(struct rdb_item){.kind = RDB_MODULE,
+                                             .text = buf_bytes(&walk.texts)});
+        *cursor = STREAM_ID_MIN;
     } else {
         *cursor = (struct stream_id){
             walk_elements(&walk, collection, cursor->ms, budget), 0};

@@ -5,6 +5,7 @@
 #include "rdb/writer.h"
 
 #include "rdb/format.h"
+#include "rdb/module.h"
 
 enum { EXPIRY_BASE_MS = 1 }; /* so that a field's distance is its time */
 
@@ -22,10 +23,12 @@ begin(struct rdb_writer *writer, const struct rdb_key *key)
         [TYPE_STRING] = RDB_TYPE_STRING, [TYPE_HASH] = RDB_TYPE_HASH,
         [TYPE_SET] = RDB_TYPE_SET,       [TYPE_ZSET] = RDB_TYPE_ZSET,
         [TYPE_LIST] = RDB_TYPE_LIST,     [TYPE_STREAM] = RDB_TYPE_STREAM_2,
-        [TYPE_BYTES] = RDB_TYPE_STRING,
+        [TYPE_BYTES] = RDB_TYPE_STRING,  [TYPE_JSON] = RDB_TYPE_MODULE,
+        [TYPE_BLOOM] = RDB_TYPE_MODULE,
     };
 
     writer->type = types[key->type];
+    writer->value_type = key->type;
     writer->version = RDB_VERSION_REDIS_7_0;
     writer->count = writer->body.buf.used = 0;
     writer->body.has_failed = false;
@@ -92,6 +95,8 @@ rdb_writer_add(void *context, const struct rdb_item *item)
         begin(writer, &item->key);
     } else if (item->kind == RDB_STRING) {
         rdb_output_string(&writer->body, item->text);
+    } else if (item->kind == RDB_MODULE) {
+        module_write(&writer->body, writer->value_type, item->text);
     } else if (item->kind == RDB_ELEMENT) {
         add_element(writer, &item->element);
     } else if (item->kind != RDB_KEY_END) {
@@ -107,7 +112,8 @@ void
 rdb_writer_head(const struct rdb_writer *writer, bool is_wide,
                 struct rdb_output *out)
 {
-    if (writer->type == RDB_TYPE_STRING) return;
+    if (writer->type == RDB_TYPE_STRING || writer->type == RDB_TYPE_MODULE)
+        return;
     if (writer->type == RDB_TYPE_HASH_EXPIRY)
         rdb_output_little(out, EXPIRY_BASE_MS, 8);
     if (is_wide) {

@@ -23,6 +23,7 @@ struct rdb_writer {
     bool is_padded;         /* see struct listpack */
     bool has_boundary_word; /* known after KEY_END */
     struct rdb_output body;
+    enum value_type value_type;
     uint8_t type; /* enum rdb_type */
     uint32_t
         version; /* the oldest whose servers read it, at least Redis 7.0's */

@@ -48,11 +48,11 @@ hll_is_sketch(struct bytes value)
                                : value.data[AT_ENCODING] == SPARSE;
 }
 
-static uint64_t
-murmur64a(struct bytes text)
+uint64_t
+hll_murmur(struct bytes text, uint64_t seed)
 {
     const uint64_t factor = UINT64_C(0xc6a4a7935bd1e995);
-    uint64_t hash = UINT64_C(0xadc83b19) ^ text.size * factor;
+    uint64_t hash = seed ^ text.size * factor;
     size_t at;
 
     for (at = 0; text.size - at >= 8; at += 8) {
@@ -69,7 +69,7 @@ murmur64a(struct bytes text)
 struct hll_register
 hll_hash(struct bytes element)
 {
-    uint64_t hash = murmur64a(element);
+    uint64_t hash = hll_murmur(element, 0xadc83b19);
     uint64_t rest = hash >> INDEX_BITS | UINT64_C(1) << RANK_BITS;
 
     return (struct hll_register){(uint32_t)(hash % HLL_REGISTERS),

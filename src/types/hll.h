@@ -42,6 +42,8 @@ struct bytes hll_empty(void);
 bool hll_is_sketch(struct bytes value);
 bool hll_is_dense(struct bytes sketch);
 /* Return the register that an element raises, and the value it gives it. */
+/* MurmurHash64A, which Bloom filters use too. */
+uint64_t hll_murmur(struct bytes text, uint64_t seed);
 struct hll_register hll_hash(struct bytes element);
 
 /* Return true if the patch is needed to raise a register of a dense sketch. */

@@ -1,4 +1,6 @@
 src_libkula_a_SOURCES += \
+	src/types/bloom.c \
+	src/types/bloom.h \
 	src/types/byte_string.c \
 	src/types/change_set.c \
 	src/types/change_set.h \
@@ -11,6 +13,19 @@ src_libkula_a_SOURCES += \
 	src/types/hll.h \
 	src/types/image.c \
 	src/types/image.h \
+	src/types/json/compare.c \
+	src/types/json/compare.h \
+	src/types/json/doc.c \
+	src/types/json/doc.h \
+	src/types/json/jsonpath.c \
+	src/types/json/jsonpath.h \
+	src/types/json/parse.c \
+	src/types/json/parse.h \
+	src/types/json/pattern.c \
+	src/types/json/pattern.h \
+	src/types/json/print.c \
+	src/types/json/print.h \
+	src/types/json/select.c \
 	src/types/layout.c \
 	src/types/layout.h \
 	src/types/leaf.c \

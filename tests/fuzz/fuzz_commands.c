@@ -62,12 +62,20 @@ static const char *const words[] = {
     "u8",
     "9223372036854775807",
     "-9223372036854775808",
+    "json",
+    "bloom",
+    "$..*",
+    "{\"a\":[\"b\"]}",
+    "\"text\"",
+    "0.1",
 };
 
 static const char fixtures[] =
-    "DEL string hash list set zset stream absent\r\n"
+    "DEL string hash list set zset stream json bloom absent\r\n"
     "SET string 10\r\nHSET hash a 1\r\nRPUSH list a b\r\nSADD set a b\r\n"
     "ZADD zset 1 a 2 b\r\nXADD stream 1-1 a 1\r\n"
+    "JSON.SET json $ '{\"a\":[1,{\"m\":true}],\"m\":\"s\"}'\r\nBF.ADD bloom "
+    "a\r\n"
     "XGROUP CREATE stream group 0\r\n";
 
 struct rig {

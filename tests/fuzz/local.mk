@@ -62,6 +62,38 @@ tests_fuzz_fuzz_glob_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_glob_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
+check_PROGRAMS += tests/fuzz/replay_json
+tests_fuzz_replay_json_SOURCES = \
+	tests/fuzz/fuzz_json.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_json_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_json_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/json
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_json
+tests_fuzz_fuzz_json_SOURCES = tests/fuzz/fuzz_json.c
+tests_fuzz_fuzz_json_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_json_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_json_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
+check_PROGRAMS += tests/fuzz/replay_jsonpath
+tests_fuzz_replay_jsonpath_SOURCES = \
+	tests/fuzz/fuzz_jsonpath.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_jsonpath_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_jsonpath_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/jsonpath
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_jsonpath
+tests_fuzz_fuzz_jsonpath_SOURCES = tests/fuzz/fuzz_jsonpath.c
+tests_fuzz_fuzz_jsonpath_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_jsonpath_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_jsonpath_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
 check_PROGRAMS += tests/fuzz/replay_number
 tests_fuzz_replay_number_SOURCES = \
 	tests/fuzz/fuzz_number.c \

@@ -6,7 +6,7 @@
 
 #include "command/command.h"
 
-enum { CATEGORY_COUNT = 21 };
+enum { CATEGORY_COUNT = 23 };
 
 /* In Redis's order. */
 extern const char *const category_names[CATEGORY_COUNT];

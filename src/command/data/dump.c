@@ -131,6 +131,7 @@ decode_item(void *context, const struct rdb_item *item)
             &value->builder,
             collection_view_empty(&value->view, call->store, value->type),
             call->wall_ms);
+        value->builder.memory_max = value->bytes_left;
     }
     return rdb_builder_add(&value->builder, item);
 }
@@ -341,7 +342,7 @@ run_restore_piece(struct cmd_call *call)
                                &position))
         return;
     if (decode(call, call->args[3], &piece)) {
-        if (piece.type == TYPE_STRING) {
+        if (piece.type == TYPE_STRING || rdb_is_module_type(piece.type)) {
             data_wrong_type(call);
         } else {
             add_piece(call, &piece, (uint64_t)position);

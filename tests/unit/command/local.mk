@@ -7,6 +7,7 @@ tests_unit_command_test_command_SOURCES = \
 	tests/unit/command/talk.h \
 	tests/unit/command/test_bitmap.c \
 	tests/unit/command/test_blocking.c \
+	tests/unit/command/test_bloom.c \
 	tests/unit/command/test_cluster_compat.c \
 	tests/unit/command/test_collection_memory.c \
 	tests/unit/command/test_command.c \
@@ -18,6 +19,7 @@ tests_unit_command_test_command_SOURCES = \
 	tests/unit/command/test_hyperloglog.c \
 	tests/unit/command/test_info.c \
 	tests/unit/command/test_introspect.c \
+	tests/unit/command/test_json.c \
 	tests/unit/command/test_keys.c \
 	tests/unit/command/test_list.c \
 	tests/unit/command/test_multi.c \

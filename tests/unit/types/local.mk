@@ -4,6 +4,7 @@ tests_unit_types_test_types_SOURCES = \
 	tests/support/fault.h \
 	tests/unit/bus/golden.c \
 	tests/unit/bus/golden.h \
+	tests/unit/types/test_json.c \
 	tests/unit/types/test_formats.c \
 	tests/unit/types/test_model.c
 tests_unit_types_test_types_CPPFLAGS = $(TEST_CPPFLAGS)

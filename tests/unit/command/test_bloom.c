@@ -1,0 +1,86 @@
+/* The expected replies follow the command references; see tests/README. */
+#include "play.h"
+
+#include "types/bloom.h"
+#include "types/layout.h"
+
+#include <stdio.h>
+
+CASE(bloom, items_are_added_once_and_filters_scale)
+{
+    play_begin();
+    play("BF.EXISTS k a", ":0");
+    play("BF.INSERT k NOCREATE ITEMS a", "-ERR not found");
+    play("BF.RESERVE k 1 10", "-ERR (0 < error rate range < 1)");
+    play("BF.RESERVE k 0.1 999999999999",
+         "-ERR the filter would exceed 256 MiB or half of maxmemory");
+    play("BF.RESERVE k 0.001 2 EXPANSION 3", "+OK");
+    play("BF.RESERVE k 0.001 2", "-ERR item exists");
+    play("BF.MADD k a b a c", "*4 :1 :1 :0 :1");
+    play("BF.MEXISTS k a c d", "*3 :1 :1 :0");
+    play("BF.INFO k CAPACITY", "*1 :8");
+    play("BF.CARD k", ":3");
+    play("BF.INSERT n CAPACITY 1 NONSCALING ITEMS a b",
+         "*2 :1 -ERR non scaling filter is full");
+    play_end();
+}
+
+/* These are the bytes of the example in Redis's reference for BF.SCANDUMP. */
+CASE(bloom, a_filter_of_redis_has_the_same_hash)
+{
+    play_begin();
+    play("BF.LOADCHUNK k 1 \""
+         "\\x01\\x00\\x00\\x00\\x00\\x00\\x00\\x00\\x01\\x00\\x00\\x00"
+         "\\x05\\x00\\x00\\x00\\x02\\x00\\x00\\x00"
+         "\\x08\\x00\\x00\\x00\\x00\\x00\\x00\\x00"
+         "\\x40\\x00\\x00\\x00\\x00\\x00\\x00\\x00"
+         "\\x01\\x00\\x00\\x00\\x00\\x00\\x00\\x00"
+         "\\x9a\\x99\\x99\\x99\\x99\\x99\\xa9\\x3f"
+         "\\x4a\\xf7\\xd4\\x9e\\xde\\xf0\\x18\\x40\\x05\\x00\\x00\\x00"
+         "\\x0a\\x00\\x00\\x00\\x00\\x00\\x00\\x00\\x00\"",
+         "+OK");
+    play("BF.LOADCHUNK k 10 x", "-ERR received bad data");
+    play("BF.LOADCHUNK k 9 \"\\x01\\x08\\x00\\x80\\x00\\x04\\x20\\x00\"",
+         "+OK");
+    play("BF.MEXISTS k item1 item2", "*2 :1 :0");
+    play_end();
+}
+
+static void
+measure(struct bloom_options options, int count, int trials)
+{
+    struct collection filter;
+    struct pool pool;
+    int wrong = 0;
+    char item[32];
+
+    pool_init(&pool, NULL);
+    layout_init(&filter, &pool, TYPE_BLOOM);
+    cr_assert(bloom_create(&filter, &options, UINT64_MAX));
+    for (int i = 0; i < count + trials; i++) {
+        (void)snprintf(item, sizeof(item), "item:%d", i);
+        if (i < count) {
+            cr_assert(bloom_add(&filter, bytes_str(item), UINT64_MAX) <=
+                      BLOOM_ADDED);
+        } else {
+            wrong += bloom_contains(&filter, bytes_str(item));
+        }
+    }
+    cr_log_info("rate %g: measured %g", options.error, (double)wrong / trials);
+    cr_expect(wrong <= options.error * trials, "%d of %d", wrong, trials);
+    layout_deinit(&filter);
+    (void)tree_sweep(&pool, UINT32_MAX);
+    pool_deinit(&pool);
+}
+
+CASE(bloom, false_positives_stay_within_the_rate)
+{
+    measure((struct bloom_options){0.01, 100, 2}, 6000, 20000);
+    measure((struct bloom_options){0.01, 5000, 0}, 5000, 50000);
+}
+
+FULL_CASE(bloom, false_positives_stay_within_low_rates)
+{
+    measure((struct bloom_options){0.001, 100000, 0}, 100000, 500000);
+    measure((struct bloom_options){0.0001, 100, 2}, 1500, 500000);
+}

@@ -10,6 +10,7 @@ dist_doc_DATA += \
 	utils/docs/console.png \
 	utils/docs/data-centres.md \
 	utils/docs/deployment.md \
+	utils/docs/documents.md \
 	utils/docs/from-redis.md \
 	utils/docs/kubernetes.md \
 	utils/docs/limits.md \

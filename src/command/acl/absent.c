@@ -3,7 +3,7 @@
 #include "command/acl/user.h"
 
 static const char names[] =
-    "@array @bloom @cms @cuckoo @json @search @tdigest @timeseries @topk "
+    "@array @cms @cuckoo @search @tdigest @timeseries @topk "
     "arcount ardel ardelrange arget argetrange argrep arinfo arinsert "
     "arlastitems arlen armget armset arnext arop arring arscan arseek arset "
     "client|capa client|import-source clusterscan "

@@ -159,6 +159,7 @@ def test_random_changes_match_a_model_after_a_crash(start_node):
         == json.dumps(model)
 
 
+@pytest.mark.full
 def test_failover_and_repair_lose_no_item(start_ring):
     ring = start_ring(3)
     expected = fill(ring[0])

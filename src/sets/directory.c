@@ -6,6 +6,7 @@
 #include "sets/local_set.h"
 
 #define TOP_BIT (UINT64_C(1) << 63)
+#define OLD_KEYS_BIT (UINT64_C(1) << 62)
 
 enum { ITEM_BYTES = 16, ITEMS_MAX = 2 * SLOT_COUNT };
 
@@ -86,16 +87,29 @@ forget_announced(const struct generation *generation)
             RING_NOBODY;
 }
 
-/* Of two nodes that act, prefer one with keys, and then the later one. */
-static void
-note_acting(struct set_view *view, uint16_t node, uint64_t term, bool is_blind)
+enum acting_keys { KEYS_NONE, KEYS_OLD, KEYS_OWN };
+
+static enum acting_keys
+keys_of(bool is_blind, bool has_old_keys)
 {
+    if (!is_blind) return KEYS_OWN;
+    return has_old_keys ? KEYS_OLD : KEYS_NONE;
+}
+
+/* Of two nodes that act, prefer the better keys, and then the later term. */
+static void
+note_acting(struct set_view *view, uint16_t node, uint64_t term,
+            enum acting_keys keys)
+{
+    enum acting_keys known = keys_of(view->is_blind, view->has_old_keys);
+
     if (view->acting != RING_NOBODY &&
-        (is_blind != view->is_blind ? is_blind : term < view->acting_term))
+        (keys != known ? keys < known : term < view->acting_term))
         return;
     view->acting = node;
     view->acting_term = term;
-    view->is_blind = is_blind;
+    view->is_blind = keys != KEYS_OWN;
+    view->has_old_keys = keys == KEYS_OLD;
 }
 
 static void
@@ -105,12 +119,13 @@ read_announcement(struct sets *sets, const struct sets_peer *peer)
 
     while (!wire_is_done(&reader)) {
         uint64_t id = wire_u64(&reader), tenure = wire_u64(&reader);
-        struct set_view *view = sets_view(sets, id & ~TOP_BIT);
+        struct set_view *view = sets_view(sets, id & ~(TOP_BIT | OLD_KEYS_BIT));
 
         if (view == NULL) continue;
         if (tenure & TOP_BIT) {
             if (peer->is_reachable)
-                note_acting(view, peer->node, tenure & ~TOP_BIT, id & TOP_BIT);
+                note_acting(view, peer->node, tenure & ~TOP_BIT,
+                            keys_of(id & TOP_BIT, id & OLD_KEYS_BIT));
             continue;
         }
         if (view->established_ms == 0)
@@ -143,7 +158,8 @@ update_primary(struct sets *sets, struct set_view *view)
     view->primary = view->announced;
     if (view->acting == sets->self) {
         view->acting = RING_NOBODY;
-        if (local == NULL || local->acting_term == 0) sets->must_reread = true;
+        if ((local != NULL ? local->acting_term : view->interim.term) == 0)
+            sets->must_reread = true;
     }
     if (local != NULL) {
         struct rset_info info = rset_info(local->log);
@@ -153,10 +169,14 @@ update_primary(struct sets *sets, struct set_view *view)
             view->tenure = max_u64(view->tenure, info.tenure);
         }
         if (local->acting_term != 0) {
-            view->acting = RING_NOBODY;
+            if (!local->is_blind || !view->has_old_keys)
+                view->acting = RING_NOBODY;
             note_acting(view, (uint16_t)sets->self, local->acting_term,
-                        local->is_blind);
+                        keys_of(local->is_blind, false));
         }
+    } else if (view->interim.term != 0) {
+        note_acting(view, (uint16_t)sets->self, view->interim.term,
+                    keys_of(true, view->interim.has_old_keys));
     }
     shown = view->primary;
     if (set_view_acting(view) == RING_NOBODY) {
@@ -203,6 +223,19 @@ publish_slots(struct sets *sets)
     sets->status.epoch = present->table->epoch;
 }
 
+static void
+list_interim_sets(const struct generation *present, struct buf *list)
+{
+    for (uint32_t i = 0; i < present->own_count; i++) {
+        const struct set_view *view = &present->views[present->own[i]];
+
+        if (view->interim.term == 0) continue;
+        wire_put_u64(list, present->table->sets[present->own[i]].id | TOP_BIT |
+                               (view->interim.has_old_keys ? OLD_KEYS_BIT : 0));
+        wire_put_u64(list, view->interim.term | TOP_BIT);
+    }
+}
+
 /* Tenure 0 says that a set's predecessors can no longer repair from here. Their
  * members must not wait for that: the set may need them to elect a primary. */
 static bool
@@ -226,6 +259,7 @@ update_announcement(struct sets *sets)
         wire_put_u64(list, local->set->id);
         wire_put_u64(list, info.is_established ? info.tenure : 0);
     }
+    list_interim_sets(&sets->present, list);
     if (sets->is_mute) {
         list->used = 0;
         wire_put_u64(list, 0);

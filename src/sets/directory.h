@@ -9,7 +9,7 @@
  *
  * A node that acts for a set lists its term in place of the tenure, and sets
  * the highest bit of that. If it has no keys, it does the same to the set's
- * number.
+ * number. The bit below that says that it can read the predecessors' keys.
  *
  * A list of set 0 alone says that the sender is mute.
  */

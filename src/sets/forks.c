@@ -293,6 +293,9 @@ take_question(struct sets *sets, uint16_t node,
 
     if (local != NULL && message->kind == CELLS_BATCH) {
         take_batch(local, node, message);
+    } else if (view != NULL && message->kind == CELLS_BATCH &&
+               view->interim.term != 0 && view->interim.term == message->term) {
+        take_others_hints(sets, node, message);
     } else if (local != NULL && rset_info(local->log).is_whole &&
                rset_info(local->log).position.tenure == message->term) {
         answer_later(sets, node, message, local);

@@ -3,6 +3,7 @@
 #include "sets/durable.h"
 #include "sets/forks.h"
 #include "sets/guard.h"
+#include "sets/handover.h"
 #include "sets/hint_log.h"
 #include "sets/targets.h"
 
@@ -82,6 +83,26 @@ update_acting(struct local_set *local)
     return INT64_MAX;
 }
 
+/* The same for a present set, whether or not it runs here. */
+static int64_t
+update_set(struct sets *sets, uint32_t index)
+{
+    struct set_view *view = &sets->present.views[index];
+    int64_t now_ms = sets->time.now_ms;
+
+    if (view->local != NULL || sets->is_mute ||
+        !handover_is_stuck(sets, index, &view->interim.has_old_keys)) {
+        view->interim.term = 0;
+        view->interim.since_ms = 0;
+        return view->local != NULL ? update_acting(view->local) : INT64_MAX;
+    }
+    if (view->interim.since_ms == 0) view->interim.since_ms = now_ms | 1;
+    if (now_ms < view->interim.since_ms + ACTING_AFTER_MS)
+        return view->interim.since_ms + ACTING_AFTER_MS;
+    if (view->interim.term == 0) view->interim.term = guard_mint(sets, 0);
+    return INT64_MAX;
+}
+
 static void
 update_withholding(struct local_set *local)
 {
@@ -125,10 +146,8 @@ sets_handoff_turn(struct sets *sets)
     struct local_set *local;
 
     if (present->table == NULL) return next_ms;
-    for (uint32_t i = 0; !sets->is_calm && i < present->own_count; i++) {
-        local = present->views[present->own[i]].local;
-        if (local != NULL) next_ms = earlier(next_ms, update_acting(local));
-    }
+    for (uint32_t i = 0; !sets->is_calm && i < present->own_count; i++)
+        next_ms = earlier(next_ms, update_set(sets, present->own[i]));
     if (sloppy->to_self.used > 0) receive_own(sets);
     next_ms = earlier(
         next_ms,

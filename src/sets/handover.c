@@ -201,6 +201,8 @@ handover_follow(struct sets *sets, struct ring_sets *table,
         }
         sets->present = new_generation(sets, table, may_have_run);
     }
+    for (uint32_t i = 0; i < sets->before.own_count; i++)
+        sets->before.views[sets->before.own[i]].interim.term = 0;
     if (sets->before.table == NULL) {
         start_remaining(sets, &sets->present);
     } else if (is_new) {
@@ -286,6 +288,30 @@ try_to_start(struct sets *sets, uint32_t index)
         give_up(sets, index);
     }
     return INT64_MAX;
+}
+
+/* The owner that would act for the predecessor may be leaving. */
+bool
+handover_is_stuck(const struct sets *sets, uint32_t index, bool *has_old_keys)
+{
+    const struct ring_set *set = &sets->present.table->sets[index];
+    const struct set_view *from;
+    bool is_stuck = false;
+
+    *has_old_keys = true;
+    for (uint32_t at = 0; (from = next_predecessor(sets, index, &at));) {
+        const struct local_set *local = from->local;
+        struct rset_outage outage;
+
+        if (local == NULL) return false;
+        outage = rset_outage(local->log);
+        *has_old_keys &= outage.has_keys;
+        is_stuck |= outage.acting != RSET_NO_OWNER &&
+                    (outage.acting == local->self ||
+                     ring_set_member_index(
+                         set, local->set->members[outage.acting]) < 0);
+    }
+    return is_stuck;
 }
 
 /* Their keys have changed, so they can no longer be the source of a repair. */

@@ -13,6 +13,10 @@ bool handover_follow(struct sets *sets, struct ring_sets *table,
 /* Seal the sets of the generation before, and start their successors. Return
  * when to call it again at the latest. */
 int64_t handover_advance(struct sets *sets);
+/* For a present set that does not run here yet: return true if a predecessor
+ * has no quorum, and this node should act meanwhile. */
+bool handover_is_stuck(const struct sets *sets, uint32_t index,
+                       bool *has_old_keys);
 void handover_end(struct sets *sets);
 
 #endif

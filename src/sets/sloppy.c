@@ -24,9 +24,15 @@ sloppy_site_find(struct sets *sets, uint64_t set, struct sloppy_site *site)
     struct local_set *local = view != NULL ? view->local : NULL;
     struct rset_outage outage;
 
+    if (local == NULL && view != NULL && view->interim.term != 0) {
+        *site =
+            (struct sloppy_site){sets, set, NULL, view->interim.has_old_keys};
+        return true;
+    }
     if (local == NULL || local->acting_term == 0) return false;
     outage = rset_outage(local->log);
-    *site = (struct sloppy_site){sets, set, local->is_blind ? NULL : local};
+    *site =
+        (struct sloppy_site){sets, set, local->is_blind ? NULL : local, false};
     if (outage.acting != local->self) return false;
     return rset_info(local->log).holds_tenure
                ? outage.may_append && !local->is_blind
@@ -82,6 +88,46 @@ sloppy_allow_eviction(struct sets *sets)
         sets->status.has_undelivered = has_forked = true;
     }
     return has_forked;
+}
+
+bool
+sloppy_has_hint(const struct sloppy_site *site, uint32_t slot, uint64_t hash)
+{
+    struct store *hints = site->sets->sloppy.hint_store.store;
+    struct record record;
+    bool is_found;
+
+    if (hints == NULL) return false;
+    store_lock(hints, slot);
+    is_found = store_head_of(hints, slot, hash, 0, &record);
+    store_unlock(hints, slot);
+    return is_found;
+}
+
+/* Its ordered writes stay here, since only provisional cells are delivered. */
+bool
+sloppy_copy_old_key(const struct sloppy_site *site, uint32_t slot,
+                    uint64_t hash)
+{
+    struct sets *sets = site->sets;
+    struct store *keys = sets->config.store;
+    struct cells_message message = {0};
+    struct buf cells = {0};
+    struct record head;
+    bool is_copied;
+
+    store_lock(keys, slot);
+    cell_export_floors(keys, slot, SINCE_EVER, &cells);
+    is_copied =
+        !(store_head_of(keys, slot, hash, 0, &head) && record_is_stub(&head)) &&
+        cell_export(keys, slot, hash, SINCE_EVER, &cells);
+    store_unlock(keys, slot);
+    message.cells = buf_bytes(&cells);
+    is_copied = is_copied &&
+                hint_store_fits(&sets->sloppy.hint_store, cells.used) &&
+                hint_log_join(sets, &message, 0);
+    buf_deinit(&cells);
+    return is_copied;
 }
 
 /* The two stores share a node number, and so must share a clock. */

@@ -13,6 +13,9 @@ struct sloppy_site {
     struct sets *sets;
     uint64_t set;
     struct local_set *local; /* NULL: among the hints, without the keys */
+    /* The node's store has the keys of the set's predecessors. They may be
+     * sealed, so a key is copied to the hints before it changes. */
+    bool has_old_keys;
 };
 
 /* Return false if this node does not act for the set. */
@@ -29,6 +32,13 @@ struct store *sloppy_begin_write(const struct sloppy_site *site, size_t bytes);
 /* Fork every set that this node acts for, so that it can evict from all of
  * them. Return false if that changes nothing. */
 bool sloppy_allow_eviction(struct sets *sets);
+/* With has_old_keys: merge the old key into the hints. Return false if it does
+ * not fit, or its value is not here. */
+bool sloppy_copy_old_key(const struct sloppy_site *site, uint32_t slot,
+                         uint64_t hash);
+/* Return true if the hints have anything for the key. */
+bool sloppy_has_hint(const struct sloppy_site *site, uint32_t slot,
+                     uint64_t hash);
 /* For each of the write's slots, before it runs. */
 void sloppy_prepare_slot(const struct sloppy_site *site, uint32_t slot);
 /* Start to send the changes, which are in the format of an entry. The caller

@@ -85,7 +85,14 @@ struct set_view {
     uint16_t acting;    /* a reachable node that takes provisional writes */
     uint16_t published; /* see sets->primaries */
     bool is_blind;      /* `acting` has no keys */
+    bool has_old_keys;  /* but it can read those of the set's predecessors */
     uint64_t acting_term;
+    /* Without `local`: this node acts for the set, whose handover is stuck. */
+    struct {
+        uint64_t term;    /* 0: it does not */
+        int64_t since_ms; /* when it first should */
+        bool has_old_keys;
+    } interim;
     /* In the present generation, one predecessor. In the one before, one
      * successor. Every such pair is recorded on at least one side. */
     uint16_t kin;

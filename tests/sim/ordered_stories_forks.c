@@ -453,3 +453,56 @@ CASE(hints, of_a_fork_at_a_sealed_primary_survive_a_kill)
     SAYS(sim, primary, "GET k", "$1\r\nv\r\n");
     end();
 }
+
+/* ---- Outages in a handover ---- */
+
+/* Node 3 joins, and two owners die before the seal has committed. */
+static void
+lose_quorum_in_a_handover(bool survives_primary, const struct sim_log *log)
+{
+    struct sim *sim = start_some(usual, 4, 3, log);
+    uint32_t primary = only_primary();
+    uint32_t survivor = survives_primary ? primary : (primary + 1) % 3;
+    uint64_t epoch = sets_status(sim_sets(sim, survivor))->epoch;
+
+    ALL_SAY(0, "SET n:", "10", "+OK\r\n");
+    ALL_SAY(0, "SET gone:", "old", "+OK\r\n");
+    ALL_SAY(0, "HSET h:", "old 1", ":1\r\n");
+    for (uint32_t node = 0; node < 3; node++) {
+        if (node != primary) sim_slow(sim, primary, node, 150);
+    }
+    sim_start(sim, 3);
+    while (sets_status(sim_sets(sim, survivor))->epoch == epoch)
+        cr_assert(sim_run_for(sim, 1) && sim_now_ms(sim) < 60000);
+    sim_partition(sim, 1U << survivor | 8, 7 & ~(1U << survivor));
+    (void)sim_run_for(sim, 10000);
+    cr_assert(only_set(survivor) == NULL);
+
+    ALL_SAY(3, "GET gone:", "", "$3\r\nold\r\n");
+    ALL_SAY(3, "DEL gone:", "", ":1\r\n");
+    ALL_SAY(3, "INCR n:", "", ":11\r\n");
+    ALL_SAY(survivor, "INCR n:", "", ":12\r\n");
+    ALL_SAY(survivor, "HSET h:", "old 1 new 2", ":1\r\n");
+    ALL_SAY(3, "HLEN h:", "", ":2\r\n");
+    ALL_SAY(3, "GET gone:", "", "$-1\r\n");
+    cr_assert(count_replies(3, "SET lock:", "x NX", "+OK\r\n") == 0);
+    if (log != NULL) restart(1U << survivor | 8, true);
+    for (uint32_t node = 0; node < 3; node++) {
+        if (node != primary) sim_slow(sim, primary, node, 1);
+    }
+    heal();
+    ALL_SAY(1, "GET n:", "", "$2\r\n12\r\n");
+    ALL_SAY(1, "HLEN h:", "", ":2\r\n");
+    ALL_SAY(1, "GET gone:", "", "$-1\r\n");
+    end();
+}
+
+CASE(forks, a_follower_serves_sloppy_requests_in_a_stuck_handover)
+{
+    lose_quorum_in_a_handover(false, NULL);
+}
+
+CASE(forks, a_sealed_primary_serves_sloppy_requests_in_a_stuck_handover)
+{
+    lose_quorum_in_a_handover(true, &always);
+}

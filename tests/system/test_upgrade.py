@@ -251,8 +251,10 @@ def test_copies_that_differ_are_merged(old_ring):
 
 @pytest.mark.full
 @pytest.mark.parametrize("in_header", [False, True])
-def test_corrupt_deletion_is_not_undone(make_ring, tmp_path_factory, in_header):
-    ring = make_ring(1, *LOGGED, "--appendfsync", "always", "--write-quorum", 3)
+def test_corrupt_deletion_is_not_undone(make_ring, tmp_path_factory,
+                                        in_header):
+    ring = make_ring(1, *LOGGED, "--appendfsync", "always",
+                     "--write-quorum", 3)
     ring[0].server = old_server(PREVIOUS, tmp_path_factory)
     segment = write_history(ring.start()[0])[1]
     ring.add(2)

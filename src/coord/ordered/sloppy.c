@@ -147,7 +147,7 @@ enter_read(void *self, struct cmd_call *call)
     const struct store_key *keys = cmd_located_keys(call, &count);
     struct store_sight sight;
 
-    for (uint32_t i = 0; coord->ordered.local == NULL && i < count; i++) {
+    for (uint32_t i = 0; coord->ordered.lacks_keys && i < count; i++) {
         if (!store_look(call->store, &keys[i], 0, &sight) ||
             !record_is_plain_string(&sight.record) ||
             (sight.record.kind == RECORD_TOMBSTONE && sight.record.has_expiry))
@@ -170,7 +170,8 @@ extend_read(void *self, struct cmd_call *call)
 
     one.keys = &call->keys[call->key_count - 1];
     one.key_count = 1;
-    return sets_has_slot(coord->ordered.local, one.keys->slot) &&
+    return coord->ordered.local != NULL &&
+           sets_has_slot(coord->ordered.local, one.keys->slot) &&
            set_stubs_extend(call) &&
            quorum_of_call(coord, &one).mode != MODE_STRICT;
 }
@@ -199,20 +200,43 @@ not_executed(struct op *op, const struct cmd_call *call)
     return outcome_of(op, OUTCOME_RUN_AGAIN);
 }
 
+static bool
+copy_old_keys(const struct op *op, const struct sloppy_site *site)
+{
+    for (uint32_t i = 0; site->has_old_keys && i < op->touched_count; i++) {
+        if (!sloppy_copy_old_key(site, op->touched[i].slot,
+                                 op->touched[i].hash))
+            return false;
+    }
+    return true;
+}
+
+/* Return NULL if no store has what the read needs. */
+static struct store *
+store_to_read(const struct coord *coord, const struct sloppy_site *site)
+{
+    const struct op *op = coord->op;
+    bool needs_hints = site->local == NULL && !site->has_old_keys;
+
+    for (uint32_t i = 0; site->has_old_keys && i < op->touched_count; i++)
+        needs_hints |=
+            sloppy_has_hint(site, op->touched[i].slot, op->touched[i].hash);
+    if (!needs_hints) return coord->store;
+    return copy_old_keys(op, site) ? site->sets->sloppy.hint_store.store : NULL;
+}
+
 static struct outcome
 run_read(struct coord *coord, struct cmd_call *call,
          const struct sloppy_site *site)
 {
     const struct cmd_guard guard = {enter_read,     leave_read,  coord,
                                     set_stubs_lost, extend_read, true};
-    struct store *store = site->local != NULL
-                              ? coord->store
-                              : site->sets->sloppy.hint_store.store;
+    struct store *store = store_to_read(coord, site);
     size_t start = call->reply->out.used;
 
     if (store == NULL || !execute(coord, call, store, &guard)) {
-        return site->local != NULL ? not_executed(coord->op, call)
-                                   : outcome_of(coord->op, OUTCOME_FAILED);
+        return store == coord->store ? not_executed(coord->op, call)
+                                     : outcome_of(coord->op, OUTCOME_FAILED);
     }
     execute_take_reply(coord->op, call, start);
     return outcome_of(coord->op, OUTCOME_DONE);
@@ -257,7 +281,8 @@ run_write(struct coord *coord, struct cmd_call *call,
     size_t start = call->reply->out.used;
     bool has_reply = true;
 
-    if (store == NULL) return outcome_of(op, OUTCOME_FAILED);
+    if (store == NULL || !copy_old_keys(op, site))
+        return outcome_of(op, OUTCOME_FAILED);
     for (uint32_t i = 0; i < op->touched_count; i++)
         sloppy_prepare_slot(site, op->touched[i].slot);
     changes->used = 0;
@@ -282,13 +307,27 @@ run_write(struct coord *coord, struct cmd_call *call,
 
 /* ---- Both ---- */
 
+/* Return true if the command names the keys that it uses, all in this set. */
+static bool
+names_keys_of(const struct coord *coord, const struct cmd_call *call,
+              uint64_t set)
+{
+    const struct op *op = coord->op;
+
+    for (uint32_t i = 0; i < op->touched_count; i++) {
+        if (sets_id(coord->ordered.sets, op->touched[i].slot) != set)
+            return false;
+    }
+    return op->touched_count > 0 && !op_is_branch(op) && !is_flush(call);
+}
+
 static struct outcome
 run_locked(struct coord *coord, struct cmd_call *call,
            const struct set_route *route, bool is_refused)
 {
     struct op *op = coord->op;
     struct sets *sets = coord->ordered.sets;
-    struct sloppy_site site = {sets, route->set.id, NULL};
+    struct sloppy_site site = {.sets = sets, .set = route->set.id};
     struct copy_plan plan = plan_copies(coord, call, &route->set);
     uint32_t needed = nodes_needed(coord, call), usable = 1;
 
@@ -303,9 +342,12 @@ run_locked(struct coord *coord, struct cmd_call *call,
          !sloppy_site_find(sets, route->set.id, &site)) ||
         (site.local != NULL && !waiting_has_all_slots(op, site.local)))
         return outcome_wait(op, RETRY_MS);
-    if (site.local == NULL && needs_keys(call))
+    site.has_old_keys =
+        site.has_old_keys && names_keys_of(coord, call, site.set);
+    coord->ordered.lacks_keys = site.local == NULL && !site.has_old_keys;
+    if (coord->ordered.lacks_keys && needs_keys(call))
         return outcome_of(op, OUTCOME_FAILED);
-    if (site.local == NULL && call->spec->key_shape == CMD_KEYS_MANY) {
+    if (coord->ordered.lacks_keys && call->spec->key_shape == CMD_KEYS_MANY) {
         if (call->key_count > 1) {
             op_mark(op, OP_KEY_BY_KEY);
             return outcome_of(op, OUTCOME_RUN_AGAIN);

@@ -81,6 +81,8 @@ struct ordered {
     struct store *store;     /* the node's, or that of its hints */
     size_t reply_start;
     bool has_appended;
+    bool lacks_keys;           /* sloppy.c: it has only hints */
+    bool is_oversized;         /* `changes` omits them; see changes.h */
     struct copy_plan standins; /* for a W above the usable members */
     struct buf written;        /* struct written_key */
     struct buf changes;

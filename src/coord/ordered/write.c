@@ -191,8 +191,8 @@ await_commit(struct coord *coord, struct op *op, const struct local_set *local)
 static bool
 ship_to_standins(struct coord *coord, struct local_set *local)
 {
-    const struct sloppy_site site = {coord->ordered.sets, local->set->id,
-                                     local};
+    const struct sloppy_site site = {coord->ordered.sets, local->set->id, local,
+                                     false};
     struct op_set *set = &coord->op->set;
 
     if (LIKELY(coord->ordered.standins.needed == 0) ||

@@ -4,6 +4,7 @@
 #include "sim/story.h"
 
 #include "pubsub/waiters.h"
+#include "store/replicate.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -336,6 +337,28 @@ CASE(blocking, waiters_keep_their_order_and_see_no_error_in_a_failover)
 {
     survives_failover(false, 408);
     survives_failover(true, 409);
+}
+
+/* The push commits, but its primary dies before it knows, and wakes nobody. */
+CASE(blocking, a_push_that_is_answered_from_the_log_wakes_its_waiter)
+{
+    struct sim *sim = five_nodes(410);
+    uint32_t owners[3], other = non_owner(sim, "q");
+    struct waiting *waiter = send_from(sim, other, 0, "BLPOP q 0"), *pusher;
+    const struct store *store;
+
+    owners_of(sim, NODES, "q", owners);
+    sim_cut(sim, owners[1], owners[0], true);
+    sim_cut(sim, owners[2], owners[0], true);
+    pusher = send_from(sim, other, 1, "RPUSH q job");
+    store = sim_store(sim, owners[1]);
+    cr_assert(store_slot_entries(
+                  store, store_key(store, 0, BYTES_LIT("q")).slot) == 1);
+    STAYS_BLOCKED(pusher, 1);
+    sim_crash(sim, owners[0], false);
+    GETS(pusher, RECOVERY_MS, ":1");
+    GETS(waiter, PROMPT_MS, "*2 $1 q $3 job");
+    sim_free(sim);
 }
 
 CASE(blocking, a_cut_off_waiter_takes_nothing_and_holds_nobody_up)

@@ -14,6 +14,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 enum { FROM_FIRST, FROM_SECOND, WRITE, STOP, FRAME, EVENTS };
 
 static void
+send_nowhere(void *context, uint32_t owner, struct bytes head,
+             struct bytes body)
+{
+    (void)context, (void)owner, (void)head, (void)body;
+}
+
+static void
 ignore_message(void *context, uint32_t owner, struct bytes bytes)
 {
     (void)context, (void)owner, (void)bytes;
@@ -104,15 +111,14 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         .receive_piece = ignore_message,
         .has_all_keys = has_all_keys,
     };
-    static const struct rset_options options = {
-        .links = {.send = ignore_message},
-        .host = &host,
-        .owners = 3,
-        .quorum = 2,
-        .self = 2,
-        .run = 1,
-        .backlog_max = 100,
-        .replies_max = 100};
+    static const struct rset_options options = {.links = {.send = send_nowhere},
+                                                .host = &host,
+                                                .owners = 3,
+                                                .quorum = 2,
+                                                .self = 2,
+                                                .run = 1,
+                                                .backlog_max = 100,
+                                                .replies_max = 100};
     struct wire_reader in = wire_reader(bytes_of(data, size));
     enum rset_start how = (enum rset_start)(wire_u8(&in) % (RSET_DAMAGED + 1));
     struct bytes checkpoint = wire_bytes(&in), entry = wire_bytes(&in);

@@ -146,11 +146,11 @@ moment_at(const struct node *node, struct position position)
 /* ---- the host ---- */
 
 static void
-on_send(void *context, uint32_t to, struct bytes message)
+on_send(void *context, uint32_t to, struct bytes head, struct bytes body)
 {
     struct node *node = context;
 
-    byte_queue_push(&node->links[to], 0, message, bytes_of(NULL, 0));
+    byte_queue_push(&node->links[to], 0, head, body);
 }
 
 static uint64_t

@@ -408,3 +408,53 @@ CASE(ordered, only_primaries_evict_and_every_copy_follows)
     }
     end();
 }
+
+static uint32_t large_left; /* allocations, until one fails */
+
+static bool
+fails_one_large(size_t size)
+{
+    return size >= 8 * 1000 * 1000 && large_left-- == 0;
+}
+
+static uint64_t
+count_repairs(void)
+{
+    uint64_t count = 0;
+
+    for (uint32_t node = 0; node < world.nodes; node++)
+        count += sets_status(sets_at(node))->repairs;
+    return count;
+}
+
+/* The copy consists of small blocks, and a link's buffer is limited. So only
+ * the entry's buffers are large. */
+CASE(ordered, an_entry_that_finds_no_memory_travels_by_repair)
+{
+    struct sim *sim = start(3, 3);
+    uint32_t repaired = 0;
+
+    for (uint32_t i = 0; i < 850; i++) {
+        char line[10100];
+
+        (void)snprintf(line, sizeof(line), "HSET big %u %010000u", i, i);
+        SAYS(sim, 0, line, ":1\r\n");
+    }
+    for (uint32_t i = 0; i < 5; i++) {
+        uint32_t client = (leader(0, "big") + i % 2) % 3;
+        uint64_t repairs = count_repairs();
+
+        large_left = i;
+        mem_set_fault(fails_one_large);
+        SAYS(sim, client, "COPY big other", ":1\r\n");
+        mem_set_fault(NULL);
+        cr_assert(ordered_settle(&world), "%s", world.failure);
+        repaired += count_repairs() > repairs;
+        for (uint32_t node = 0; node < 3; node++)
+            SAYS(sim, node, "HLEN other", ":850\r\n");
+        SAYS(sim, client, "DEL other", ":1\r\n");
+        (void)sim_run_for(sim, 200); /* the buffers are freed */
+    }
+    cr_assert(repaired >= 3, "%u", repaired);
+    end();
+}

@@ -22,9 +22,14 @@ write_record(struct owner *node, enum record record, struct bytes bytes)
 }
 
 static void
-on_send(void *context, uint32_t to, struct bytes message)
+on_send(void *context, uint32_t to, struct bytes head, struct bytes body)
 {
-    world_send(context, to, TRAFFIC_SET, message);
+    struct buf message = {0};
+
+    buf_must_add(&message, head.data, head.size);
+    buf_must_add(&message, body.data, body.size);
+    world_send(context, to, TRAFFIC_SET, buf_bytes(&message));
+    buf_deinit(&message);
 }
 
 /* Tenures are unique, but no more ordered than skewed clocks would make them.

@@ -8,10 +8,14 @@
 #include "repair/oneway/changes.h"
 #include "sets/lean_retained.h"
 #include "sets/local_set.h"
+#include "types/image.h"
 
 #include <stdlib.h>
 
-enum { RECORD_EXTRA_BYTES = 128 }; /* usually enough for all other fields */
+enum {
+    RECORD_EXTRA_BYTES = 128, /* usually enough for all other fields */
+    CHANGES_MAX = 513 << 20,  /* enough for the largest string */
+};
 
 static void
 note_key(struct coord *coord, const struct store_key *keys, uint32_t at)
@@ -53,6 +57,7 @@ write_changes_begin(struct coord *coord, const struct cmd_call *call,
     coord->ordered.store = call->store;
     context->is_self_contained = true;
     coord->exec.is_sorted = false;
+    coord->ordered.is_oversized = false;
     coord->ordered.written.used = 0;
     for (uint32_t i = 0; i < count; i++)
         note_key(coord, keys, i);
@@ -62,6 +67,25 @@ void
 write_changes_extend(struct coord *coord, const struct cmd_call *call)
 {
     note_key(coord, call->keys, call->key_count - 1);
+}
+
+/* A provisional write must reach W nodes as cells, so it cannot be omitted. */
+static bool
+reserve(struct coord *coord, const struct record *record)
+{
+    struct ordered *ordered = &coord->ordered;
+    bool may_omit = !coord->exec.context.is_provisional;
+    uint64_t size = record->key.size + record->siblings.size +
+                    RECORD_EXTRA_BYTES +
+                    (record->kind == RECORD_VALUE && record->source != NULL
+                         ? image_bytes(record->source)
+                         : record->value.size);
+    bool fits = !(may_omit && (record->is_header ||
+                               ordered->changes.used + size > CHANGES_MAX)) &&
+                buf_reserve(&ordered->changes, size) == ERR_OK;
+
+    ordered->is_oversized |= !fits && may_omit;
+    return fits;
 }
 
 /* A key that is named again comes after its first mention. */
@@ -98,9 +122,7 @@ put_key(struct coord *coord, const struct cmd_call *call,
         return changes_put_key(out, coord->ordered.store, key->slot, key->hash);
     if (record_is_collection(&sight.record))
         capture_record(coord, key->hash, &sight.record);
-    if (buf_reserve(out, sight.record.value.size + key->name.size +
-                             RECORD_EXTRA_BYTES) != ERR_OK)
-        return false;
+    if (!reserve(coord, &sight.record)) return false;
     changes_put_record(out, coord->ordered.store, key->slot, &sight.record);
     return true;
 }

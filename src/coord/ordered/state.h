@@ -82,7 +82,7 @@ struct ordered {
     size_t reply_start;
     bool has_appended;
     bool lacks_keys;           /* sloppy.c: it has only hints */
-    bool is_oversized;         /* `changes` omits them; see changes.h */
+    bool is_oversized;         /* the changes are too large for an entry */
     struct copy_plan standins; /* for a W above the usable members */
     struct buf written;        /* struct written_key */
     struct buf changes;

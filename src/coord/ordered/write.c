@@ -76,11 +76,17 @@ static void
 leave(void *self, struct cmd_call *call)
 {
     struct coord *coord = self;
+    bool is_complete = write_changes_end(coord, call);
+    bool is_undone = call->wants_slots || call->is_spanning || call->is_refused;
 
-    if (!write_changes_end(coord, call)) {
+    if (is_complete) {
+        if (!is_undone)
+            append_reply(coord, call, buf_bytes(&coord->ordered.changes));
+    } else if (coord->ordered.is_oversized && !is_undone) {
+        append_reply(coord, call, BYTES_LIT("\0")); /* only the flags */
+        rset_drop_backlog(coord->ordered.local->log);
+    } else {
         coord->ordered.local->is_damaged = true;
-    } else if (!call->wants_slots && !call->is_spanning && !call->is_refused) {
-        append_reply(coord, call, buf_bytes(&coord->ordered.changes));
     }
 }
 

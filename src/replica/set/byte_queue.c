@@ -19,12 +19,11 @@ grow(struct byte_queue *queue)
     queue->head = 0;
 }
 
-void
-byte_queue_push(struct byte_queue *queue, uint64_t tag, struct bytes first,
-                struct bytes second)
+static void
+add(struct byte_queue *queue, struct byte_queue_item *item, uint64_t tag,
+    struct bytes first, struct bytes second)
 {
     size_t size = first.size + second.size;
-    struct byte_queue_item *item = mem_must(sizeof(*item) + size);
 
     item->tag = tag;
     item->size = size;
@@ -34,6 +33,26 @@ byte_queue_push(struct byte_queue *queue, uint64_t tag, struct bytes first,
     if (queue->count == queue->capacity) grow(queue);
     queue->items[(queue->head + queue->count++) & (queue->capacity - 1)] = item;
     queue->bytes += sizeof(*item) + size;
+}
+
+void
+byte_queue_push(struct byte_queue *queue, uint64_t tag, struct bytes first,
+                struct bytes second)
+{
+    size_t size = sizeof(struct byte_queue_item) + first.size + second.size;
+
+    add(queue, mem_must(size), tag, first, second);
+}
+
+bool
+byte_queue_try_push(struct byte_queue *queue, uint64_t tag, struct bytes first,
+                    struct bytes second)
+{
+    struct byte_queue_item *item =
+        mem_try(sizeof(*item) + first.size + second.size);
+
+    if (item != NULL) add(queue, item, tag, first, second);
+    return item != NULL;
 }
 
 void

@@ -22,6 +22,9 @@ struct byte_queue {
 /* The new item holds `first` followed by `second`. */
 void byte_queue_push(struct byte_queue *queue, uint64_t tag, struct bytes first,
                      struct bytes second);
+/* The same, but return false if there is no memory for the item. */
+WARN_UNUSED bool byte_queue_try_push(struct byte_queue *queue, uint64_t tag,
+                                     struct bytes first, struct bytes second);
 void byte_queue_pop(struct byte_queue *queue);
 void byte_queue_clear(struct byte_queue *queue);
 

@@ -45,11 +45,20 @@ channel_reset(struct channel *channel)
 }
 
 void
-channel_put(struct channel *channel, uint64_t set, struct bytes message)
+channel_put(struct channel *channel, uint64_t set, struct bytes head,
+            struct bytes body)
 {
     wire_put_u64(&channel->out.bytes, set);
-    wire_put_u64(&channel->out.bytes, message.size);
-    wire_put_raw(&channel->out.bytes, message);
+    wire_put_u64(&channel->out.bytes, head.size + body.size);
+    wire_put_raw(&channel->out.bytes, head);
+    wire_put_raw(&channel->out.bytes, body);
+}
+
+/* The spare bytes keep the next small messages from growing the buffer. */
+bool
+channel_reserve(struct channel *channel, size_t size)
+{
+    return buf_reserve(&channel->out.bytes, size + KEPT_BYTES_MAX) == ERR_OK;
 }
 
 size_t

@@ -27,7 +27,10 @@ struct channel {
 void channel_deinit(struct channel *channel);
 void channel_reset(struct channel *channel);
 
-void channel_put(struct channel *channel, uint64_t set, struct bytes message);
+void channel_put(struct channel *channel, uint64_t set, struct bytes head,
+                 struct bytes body);
+/* Return false if there is no memory for a message of this size. */
+bool channel_reserve(struct channel *channel, size_t size);
 size_t channel_unsent(const struct channel *channel);
 /* Append a frame with at most `size` bytes of the stream to `frame`. */
 void channel_write_frame(struct channel *channel, size_t size,

@@ -15,11 +15,17 @@ set_copy_save(struct rset *set)
 }
 
 void
-set_copy_jump(struct rset *set, struct position position)
+set_copy_drop_backlog(struct rset *set)
 {
     byte_queue_clear(&set->backlog);
-    set->base = position;
+    set->base = set->own->position;
+}
+
+void
+set_copy_jump(struct rset *set, struct position position)
+{
     set->own->position = position;
+    set_copy_drop_backlog(set);
     set->own->synced = position;
     set->own->commit = 0;
 }
@@ -38,9 +44,10 @@ set_copy_add(struct rset *set, const struct set_entry *entry,
     ASSERT(set_entry_follows(entry, set->own->position));
     ASSERT(!set->own->is_repairing);
     set_sessions_record(&set->sessions, entry);
-    byte_queue_push(&set->backlog, entry->position.tenure, header,
-                    entry->changes);
     set->own->position = entry->position;
+    if (!byte_queue_try_push(&set->backlog, entry->position.tenure, header,
+                             entry->changes))
+        set_copy_drop_backlog(set);
     if (!set->options.waits_for_sync) set->own->synced = entry->position;
     set->options.host->log(set->options.context, entry->position, header,
                            entry->changes);

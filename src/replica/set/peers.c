@@ -70,14 +70,12 @@ set_peers_has_news(const struct rset *set, uint32_t to)
            !position_equal(told->synced, own->synced);
 }
 
-void
-set_peers_send(struct rset *set, uint32_t to, enum set_body kind,
-               struct bytes body)
+static void
+write_head(struct rset *set, uint32_t to, enum set_body kind, struct buf *out)
 {
     struct set_owner *owner = &set->owners[to];
     struct set_message message = {
         .sequence = ++owner->sent, .status = *set->own, .kind = kind};
-    struct buf out = {0};
 
     for (uint32_t i = 0; i < set->options.owners; i++)
         message.runs[i] = set->owners[i].run;
@@ -85,10 +83,36 @@ set_peers_send(struct rset *set, uint32_t to, enum set_body kind,
     message.status.echo = owner->status.round;
     owner->told = message.status;
     owner->must_tell = false;
-    set_message_write(&message, set->options.owners, &out);
-    wire_put_raw(&out, body);
-    set->options.links.send(set->options.links.context, to, buf_bytes(&out));
-    buf_deinit(&out);
+    set_message_write(&message, set->options.owners, out);
+}
+
+void
+set_peers_send(struct rset *set, uint32_t to, enum set_body kind,
+               struct bytes body)
+{
+    const struct rset_links *links = &set->options.links;
+    struct buf head = {0};
+
+    write_head(set, to, kind, &head);
+    links->send(links->context, to, buf_bytes(&head), body);
+    buf_deinit(&head);
+}
+
+/* After a failure, the gap in the sequence tells the follower. */
+bool
+set_peers_send_entry(struct rset *set, uint32_t to, struct bytes entry)
+{
+    const struct rset_links *links = &set->options.links;
+    struct buf head = {0};
+    bool fits;
+
+    write_head(set, to, SET_BODY_ENTRIES, &head);
+    wire_put_varint(&head, entry.size);
+    fits = links->reserve == NULL ||
+           links->reserve(links->context, to, head.used + entry.size);
+    if (fits) links->send(links->context, to, buf_bytes(&head), entry);
+    buf_deinit(&head);
+    return fits;
 }
 
 /* An earlier run's votes and acknowledgements stop counting. Runs travel with

@@ -405,6 +405,13 @@ rset_append(struct rset *set, const struct rset_request *request,
 }
 
 void
+rset_drop_backlog(struct rset *set)
+{
+    set_copy_drop_backlog(set);
+    advance(set);
+}
+
+void
 rset_seal(struct rset *set)
 {
     struct set_entry entry = {.kind = SET_ENTRY_SEAL};

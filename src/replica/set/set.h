@@ -51,9 +51,12 @@ struct rset_host {
 
 /* table.h provides these for all sets of a node. */
 struct rset_links {
-    /* Deliver a message to rset_receive() at owner `to`, in order. Call
-     * rset_link_reset() if any message may have been lost. */
-    void (*send)(void *context, uint32_t to, struct bytes message);
+    /* Deliver `head` and `body` as one message to rset_receive() at owner `to`,
+     * in order. Call rset_link_reset() if any message may have been lost. */
+    void (*send)(void *context, uint32_t to, struct bytes head,
+                 struct bytes body);
+    /* Optional: return false if there is no memory for a large message. */
+    bool (*reserve)(void *context, uint32_t to, size_t size);
     /* Optional: rset_flush() may have something to send. */
     void (*changed)(void *context, size_t backlog_bytes);
     void *context;
@@ -197,6 +200,9 @@ enum rset_admission rset_admit(const struct rset *set,
 struct rset_ticket rset_append(struct rset *set,
                                const struct rset_request *request,
                                struct bytes reply, struct bytes changes);
+/* Call right after appending an entry that omits its changes. The followers get
+ * them by repair, and the entry commits then. */
+void rset_drop_backlog(struct rset *set);
 /* End the set's writes, so that others can take its slots. Requires
  * rset_may_append(). */
 void rset_seal(struct rset *set);

@@ -125,6 +125,8 @@ set_scope_is_met(const struct rset *set, const struct rset_scope *scope,
 /* ---- copy.c: this owner's copy of the log ---- */
 
 void set_copy_save(struct rset *set);
+/* Followers that lack any entry so far will be repaired. */
+void set_copy_drop_backlog(struct rset *set);
 /* Continue from `position`, with an empty backlog. */
 void set_copy_jump(struct rset *set, struct position position);
 bool set_entry_follows(const struct set_entry *entry, struct position position);
@@ -155,6 +157,9 @@ void set_peers_changed(const struct rset *set);
 bool set_peers_has_news(const struct rset *set, uint32_t to);
 void set_peers_send(struct rset *set, uint32_t to, enum set_body kind,
                     struct bytes body);
+/* Send one entry without copying it first. Return false if the link has no
+ * memory for it. */
+bool set_peers_send_entry(struct rset *set, uint32_t to, struct bytes entry);
 /* Take the message's status. Returns false if the message must be ignored. */
 bool set_peers_hear(struct rset *set, uint32_t from,
                     const struct set_message *message);

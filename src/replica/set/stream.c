@@ -6,7 +6,10 @@
 
 #include "base/memory.h"
 
-enum { CHECK_BEHIND_BYTES = 1 << 20 }; /* of unsent entries, at most */
+enum {
+    CHECK_BEHIND_BYTES = 1 << 20, /* of unsent entries, at most */
+    LARGE_BYTES = 256 * 1024,     /* such an entry travels alone */
+};
 
 static bool
 needs_repair(const struct rset *set, const struct set_status *status)
@@ -91,28 +94,58 @@ choose(struct rset *set, uint32_t to)
     }
 }
 
-static void
-send_entries(struct rset *set, uint32_t to, size_t budget)
+static struct bytes
+entry_after(const struct rset *set, uint64_t index)
+{
+    return byte_queue_get(&set->backlog, index - set->base.index);
+}
+
+/* Send the next entries that are not large, and return their size. */
+static size_t
+send_batch(struct rset *set, uint32_t to, size_t budget)
 {
     struct set_stream *stream = &set->owners[to].stream;
+    uint64_t end = stream->sent;
     struct buf body = {0};
     size_t size = 0;
 
     /* Growing would copy the entries several times. */
-    for (uint64_t i = stream->sent;
-         i < set->own->position.index && size < budget; i++)
-        size += byte_queue_at(&set->backlog, i - set->base.index)->size + 10;
-    if (size == 0) return;
-    body.data = mem_must(size);
-    body.room = size;
-    while (stream->sent < set->own->position.index && body.used < budget) {
-        wire_put_bytes(&body, byte_queue_get(&set->backlog,
-                                             stream->sent - set->base.index));
-        stream->sent++;
+    while (end < set->own->position.index && size < budget &&
+           entry_after(set, end).size < LARGE_BYTES) {
+        size += entry_after(set, end++).size;
+        body.room += 10;
     }
-    if (body.used > 0)
-        set_peers_send(set, to, SET_BODY_ENTRIES, buf_bytes(&body));
+    body.room += size;
+    body.data = mem_must(body.room);
+    for (; stream->sent < end; stream->sent++)
+        wire_put_bytes(&body, entry_after(set, stream->sent));
+    set_peers_send(set, to, SET_BODY_ENTRIES, buf_bytes(&body));
     buf_deinit(&body);
+    return size;
+}
+
+/* A repair needs no memory for a whole entry, so it takes over if that fails.
+ */
+static void
+send_entries(struct rset *set, uint32_t to, size_t budget)
+{
+    struct set_stream *stream = &set->owners[to].stream;
+
+    for (size_t size = 0;
+         stream->sent < set->own->position.index && size < budget;) {
+        struct bytes entry = entry_after(set, stream->sent);
+
+        if (entry.size < LARGE_BYTES) {
+            size += send_batch(set, to, min_u64(budget - size, LARGE_BYTES));
+        } else if (set_peers_send_entry(set, to, entry)) {
+            size += entry.size;
+            stream->sent++;
+        } else {
+            set_copy_drop_backlog(set);
+            set_peers_changed(set);
+            return;
+        }
+    }
 }
 
 /* Return the one of these owners that is furthest behind. */

@@ -97,13 +97,22 @@ make_due(struct row *row, uint32_t owner)
 }
 
 static void
-on_send(void *context, uint32_t to, struct bytes message)
+on_send(void *context, uint32_t to, struct bytes head, struct bytes body)
 {
     struct row *row = context;
 
-    channel_put(&peer_of(row->table, row->members[to])->channel, row->id,
-                message);
+    channel_put(&peer_of(row->table, row->members[to])->channel, row->id, head,
+                body);
     make_due(row, to); /* it may have more */
+}
+
+static bool
+on_reserve(void *context, uint32_t to, size_t size)
+{
+    struct row *row = context;
+
+    return channel_reserve(&peer_of(row->table, row->members[to])->channel,
+                           size);
 }
 
 static void
@@ -157,7 +166,7 @@ rset_table_add(struct rset_table *table, uint64_t id, const uint16_t *members,
     size_t at = place_of(table, id);
 
     ASSERT(find_row(table, id) == NULL);
-    linked.links = (struct rset_links){on_send, on_change, row};
+    linked.links = (struct rset_links){on_send, on_reserve, on_change, row};
     row->table = table;
     row->set = rset_new(&linked);
     row->id = id;
@@ -270,7 +279,7 @@ rset_table_receive(struct rset_table *table, uint16_t node, struct bytes frame)
 void
 rset_table_send(struct rset_table *table, uint16_t node, struct bytes message)
 {
-    channel_put(&peer_of(table, node)->channel, 0, message);
+    channel_put(&peer_of(table, node)->channel, 0, bytes_of(NULL, 0), message);
 }
 
 bool

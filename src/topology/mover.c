@@ -195,9 +195,10 @@ begin_step(struct mover *mover, const uint8_t *step)
 static void PRINTF_LIKE(2, 3)
     give_up(struct mover *mover, const char *format, ...)
 {
+    const struct placement *placement = placement_of(mover);
     va_list args;
 
-    ASSERT(placement_has_next(placement_of(mover)));
+    ASSERT(placement != NULL && placement_has_next(placement));
     va_start(args, format);
     (void)vsnprintf(mover->lead.failure, sizeof(mover->lead.failure), format,
                     args);
@@ -209,9 +210,11 @@ static void
 begin_phase(struct mover *mover)
 {
     const struct placement *placement = placement_of(mover);
-    bool is_driver = placement->driver == mover->driver &&
-                     mover->driver_epoch == mover->epoch;
+    bool is_driver;
 
+    ASSERT(placement != NULL);
+    is_driver = placement->driver == mover->driver &&
+                mover->driver_epoch == mover->epoch;
     if (placement->phase == PLACEMENT_PENDING) {
         begin_step(mover, PENDING_STEPS);
     } else if (placement->phase == PLACEMENT_CLEANING) {

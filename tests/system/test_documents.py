@@ -207,6 +207,10 @@ def test_disk_tier_snapshots_and_rdb_files(start_node, make_node, tmp_path):
     restored.call("FLUSHALL")
     assert restored.ctl("import", loaded.dir / "dump.rdb").returncode == 0
     assert contents(restored) == expected
+    source = f"redis://{node.host}:{node.port}"
+    assert restored.ctl("compare", source).returncode == 0
+    restored.call("JSON.SET", "doc", "$.m5.n", 6)
+    assert restored.ctl("compare", source).returncode == 1
     partial = node.ctl("export", "--valkey", tmp_path / "valkey.rdb")
     assert partial.returncode == 1 and 'key "filter"' in partial.stderr
 

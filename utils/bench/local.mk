@@ -21,6 +21,7 @@ EXTRA_DIST += \
 	utils/bench/full-ring \
 	utils/bench/hitratio \
 	utils/bench/instructions \
+	utils/bench/documents \
 	utils/bench/jobs \
 	utils/bench/limit \
 	utils/bench/memory \

@@ -292,6 +292,7 @@ apply_one(struct json_call *json, const struct json_change *change,
     error = change->apply(json, &node, result_at(json, index));
     if (error == NULL && doc_is_too_large(json->doc))
         return "ERR " DOC_TOO_LARGE;
+    /* cppcheck-suppress returnDanglingLifetime ; errors are static */
     return error;
 }
 

@@ -181,7 +181,7 @@ convert(json_t *json, struct bytes text, struct collection *doc)
     doc_filler_begin(&conversion.filler, doc);
     add(&conversion, NULL, json);
     for (at = 0; at < conversion.queue.used; at += sizeof(json_t *)) {
-        memcpy(&json, conversion.queue.data + at, sizeof(json_t *));
+        json = *(json_t **)(void *)(conversion.queue.data + at);
         doc_filler_open_next(&conversion.filler);
         for (i = 0; i < json_array_size(json); i++)
             add(&conversion, NULL, json_array_get(json, i));

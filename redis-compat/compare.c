@@ -239,6 +239,20 @@ is_incidental(const struct tree *parent, size_t at)
                                         "radix-tree-keys radix-tree-nodes ");
 }
 
+/* Return true for a field of Redis 8 that says that a feature is not in use. */
+static bool
+is_unused_feature(const struct tree *parent, size_t at)
+{
+    struct piece name = parent->kids[at].text;
+
+    if (at + 1 >= parent->count) return false;
+    if (is_one_of(name, " idmp-duration idmp-maxsize "))
+        return piece_is(parent->kids[at + 1].raw, ":100\r\n");
+    return is_one_of(name, " nacked-count pids-tracked iids-tracked "
+                           "iids-added iids-duplicates ") &&
+           piece_is(parent->kids[at + 1].raw, ":0\r\n");
+}
+
 static bool
 is_same_stream(struct comparing *comparing, const struct tree *a,
                const struct tree *b)
@@ -249,7 +263,11 @@ is_same_stream(struct comparing *comparing, const struct tree *a,
     if (!is_same_kind(comparing, a, b)) return false;
     if (!tree_is_aggregate(a)) return differ(comparing, "different values");
     for (size_t j = 0; j < b->count; j++) {
-        if (a->count != b->count &&
+        while (a->count > b->count && is_unused_feature(a, i)) {
+            if (!excuse(comparing, RULE_UNUSED, "a field")) return false;
+            i += 2;
+        }
+        if (a->count < b->count &&
             is_one_of(b->kids[j].text, " inactive active-time ")) {
             if (!excuse(comparing, RULE_LATER, "a field")) return false;
             j++;
@@ -283,6 +301,21 @@ is_later_error(struct comparing *comparing, const struct tree *reference,
 
     return (is_reworded || is_added) &&
            excuse(comparing, RULE_LATER, "a later error");
+}
+
+/* Redis 7.0 refuses BITCOUNT without an end. */
+static bool
+is_later_option(struct comparing *comparing, const struct tree *reference,
+                const struct tree *ours)
+{
+    const struct op *op = comparing->op;
+
+    return op->count == 3 && piece_is_word(op->args[0].text, "bitcount") &&
+           piece_is(reference->raw, "-ERR syntax error\r\n") &&
+           (ours->type == ':' ||
+            piece_is(ours->raw,
+                     "-ERR value is not an integer or out of range\r\n")) &&
+           excuse(comparing, RULE_OPTIONS, "a later option");
 }
 
 /* Both refuse for the same reason, each in the words of its version. */
@@ -824,6 +857,7 @@ compare_replies(struct rules *rules, struct arena *arena, const struct op *op,
     if (tree_is_error(reference) || tree_is_error(ours)) {
         if (!is_strict_value(&comparing, reference, ours) &&
             !is_reworded_refusal(&comparing, reference, ours) &&
+            !is_later_option(&comparing, reference, ours) &&
             !is_later_error(&comparing, reference, ours)) {
             *why = "different errors";
             return false;

@@ -41,6 +41,7 @@ enum rule {
     RULE_OPTIONS = 26,  /* options that are newer than the reference */
     RULE_LATER = 31,    /* lists and streams follow Redis 7.2 */
     RULE_LAG = 34,      /* and so do the counters of groups */
+    RULE_UNUSED = 35,   /* XINFO omits the fields of unused features */
     RULE_EVENTS = 41,   /* keyspace events of a few commands */
     RULE_ACL_TEXT = 60, /* ACL refusals are worded as in Redis 7.2 */
 };

@@ -49,6 +49,9 @@ EXTRA_DIST += redis-compat/README redis-compat/DIFFERENCES \
 	redis-compat/grammar/hash-expiry.txt \
 	redis-compat/grammar/pubsub.txt \
 	redis-compat/grammar/redis8.txt \
+	redis-compat/grammar/redis8-streams.txt \
+	redis-compat/grammar/redis8-strings.txt \
+	redis-compat/grammar/valkey9.txt \
 	redis-compat/grammar/set.txt \
 	redis-compat/grammar/sort.txt \
 	redis-compat/grammar/zset.txt \

@@ -8,8 +8,10 @@
 #include "command/families.h"
 
 void admin_auth(struct cmd_call *call);
+void admin_client_capa(struct cmd_call *call);
 void admin_client_getname(struct cmd_call *call);
 void admin_client_id(struct cmd_call *call);
+void admin_client_import_source(struct cmd_call *call);
 void admin_client_info(struct cmd_call *call);
 void admin_client_kill(struct cmd_call *call);
 void admin_client_list(struct cmd_call *call);
@@ -28,6 +30,9 @@ void admin_command_getkeys(struct cmd_call *call);
 void admin_command_getkeysandflags(struct cmd_call *call);
 void admin_command_info(struct cmd_call *call);
 void admin_command_list(struct cmd_call *call);
+void admin_commandlog_get(struct cmd_call *call);
+void admin_commandlog_len(struct cmd_call *call);
+void admin_commandlog_reset(struct cmd_call *call);
 void admin_config_get(struct cmd_call *call);
 void admin_config_resetstat(struct cmd_call *call);
 void admin_config_rewrite(struct cmd_call *call);
@@ -47,11 +52,13 @@ void admin_latency_histogram(struct cmd_call *call);
 void admin_latency_history(struct cmd_call *call);
 void admin_latency_latest(struct cmd_call *call);
 void admin_latency_reset(struct cmd_call *call);
+void admin_lolwut(struct cmd_call *call);
 void admin_memory_doctor(struct cmd_call *call);
 void admin_memory_malloc_stats(struct cmd_call *call);
 void admin_memory_purge(struct cmd_call *call);
 void admin_memory_stats(struct cmd_call *call);
 void admin_memory_usage(struct cmd_call *call);
+void admin_module_list(struct cmd_call *call);
 void admin_monitor(struct cmd_call *call);
 void admin_save(struct cmd_call *call);
 void admin_waitaof(struct cmd_call *call);

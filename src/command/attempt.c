@@ -2,7 +2,8 @@
 
 #include "command/families.h"
 
-enum { NOTICE_TAG = '!', NOTICE_BYTES = 20 };
+enum { NOTICE_TAG = '!', NOTICE_BYTES = 22 };
+enum { NOTICE_READY = 1, NOTICE_HAS_RETRY = 2 };
 
 void
 attempt_deinit(struct attempt *attempt)
@@ -60,12 +61,15 @@ bool
 attempt_read_notice(struct bytes reply, struct notice *notice)
 {
     struct wire_reader reader = wire_reader(reply);
+    uint8_t flags;
 
     if (wire_u8(&reader) != NOTICE_TAG) return false;
     notice->node = wire_u16(&reader);
     notice->ticket = wire_u64(&reader);
     notice->timeout_ms = (int64_t)min_u64(wire_u64(&reader), INT64_MAX);
-    notice->is_ready = wire_u8(&reader) != 0;
+    flags = wire_u8(&reader);
+    notice->is_ready = (flags & NOTICE_READY) != 0;
+    notice->retry_ms = flags & NOTICE_HAS_RETRY ? wire_u16(&reader) : 0;
     notice->rewrites = wire_rest(&reader);
     return true;
 }
@@ -138,7 +142,10 @@ reply_notice(struct reply *reply, const struct notice *notice)
     wire_put_u16(&reply->out, notice->node);
     wire_put_u64(&reply->out, notice->ticket);
     wire_put_u64(&reply->out, (uint64_t)notice->timeout_ms);
-    wire_put_u8(&reply->out, notice->is_ready);
+    wire_put_u8(&reply->out,
+                (notice->is_ready ? NOTICE_READY : 0) |
+                    (notice->retry_ms != 0 ? NOTICE_HAS_RETRY : 0));
+    if (notice->retry_ms != 0) wire_put_u16(&reply->out, notice->retry_ms);
     wire_put_raw(&reply->out, notice->rewrites);
 }
 

@@ -8,10 +8,11 @@
  *
  * Its reply is that of the command or, if it found nothing, a notice:
  *
- *     '!' | u16 node | u64 ticket | u64 timeout ms | u8 is_ready |
- *     (u32 argument index | bytes value)...
+ *     '!' | u16 node | u64 ticket | u64 timeout ms | u8 flags |
+ *     [u16 retry ms] | (u32 argument index | bytes value)...
  *
- * The fields are those of bus/wire.h. A notice never reaches a client.
+ * Flag 1 is is_ready, and flag 2 announces the retry time. The fields are those
+ * of bus/wire.h. A notice never reaches a client.
  */
 #ifndef COMMAND_ATTEMPT_H
 #define COMMAND_ATTEMPT_H
@@ -34,7 +35,8 @@ struct notice {
     uint16_t node; /* where the client is registered */
     uint64_t ticket;
     int64_t timeout_ms;
-    bool is_ready; /* a probe saw something to take */
+    bool is_ready;     /* a probe saw something to take */
+    uint16_t retry_ms; /* when time alone may give it something; 0: never */
     struct bytes rewrites;
 };
 

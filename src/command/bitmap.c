@@ -177,13 +177,13 @@ run_bitcount(struct cmd_call *call)
     }
     if (!data_is_text(call, object)) return;
     text = object_text(object, scratch);
-    if (call->arg_count == 3 || call->arg_count > 5) {
+    if (call->arg_count > 5) {
         data_syntax_error(call);
         return;
     }
-    if (call->arg_count > 3) {
+    if (call->arg_count > 2) {
         if (!cmd_int_arg(call, 2, &first)) return;
-        if (!cmd_int_arg(call, 3, &last)) return;
+        if (call->arg_count > 3 && !cmd_int_arg(call, 3, &last)) return;
         if (first < 0 && last < 0 && first > last) {
             reply_int(call->reply, 0); /* whatever the unit says */
             return;
@@ -237,17 +237,36 @@ run_bitpos(struct cmd_call *call)
 
 /* ---- BITOP ---- */
 
-enum bit_operation { BIT_AND, BIT_OR, BIT_XOR, BIT_NOT };
+enum bit_operation {
+    BIT_AND,
+    BIT_OR,
+    BIT_XOR,
+    BIT_NOT,
+    BIT_ONE, /* in exactly one source */
+    /* These combine the first source with the union of the others. */
+    BIT_DIFF,  /* only in the first */
+    BIT_DIFF1, /* only in the others */
+    BIT_ANDOR, /* in both */
+};
 
 static bool
 operation_arg(struct cmd_call *call, enum bit_operation *operation)
 {
-    static const char *const names[] = {"and", "or", "xor", "not"};
+    static const char *const names[] = {"and", "or",   "xor",   "not",
+                                        "one", "diff", "diff1", "andor"};
+    static const char *const shown[] = {"DIFF", "DIFF1", "ANDOR"};
     size_t i;
 
     for (i = 0; i < ARRAY_LEN(names); i++) {
         if (!cmd_arg_is(call, 1, names[i])) continue;
         *operation = (enum bit_operation)i;
+        if (*operation >= BIT_DIFF && call->arg_count == 4) {
+            reply_errorf(call->reply,
+                         "ERR BITOP %s must be called with at least two source "
+                         "keys.",
+                         shown[i - BIT_DIFF]);
+            return false;
+        }
         if (*operation != BIT_NOT || call->arg_count == 4) return true;
         reply_error(call->reply, "ERR BITOP NOT must be called with a single "
                                  "source key.");
@@ -257,7 +276,8 @@ operation_arg(struct cmd_call *call, enum bit_operation *operation)
     return false;
 }
 
-/* Combines a source, which goes on in zeros, into the result. */
+/* Combines a source, which goes on in zeros, into the result. For BIT_ONE,
+ * `size` more bytes follow, with the bits that have been seen. */
 static void
 combine(enum bit_operation operation, char *result, size_t size,
         struct bytes source)
@@ -267,6 +287,7 @@ combine(enum bit_operation operation, char *result, size_t size,
     ASSERT(source.size <= size);
     switch (operation) {
     case BIT_AND:
+    case BIT_ANDOR:
         for (i = 0; i < source.size; i++)
             result[i] &= source.data[i];
         memset(result + source.size, 0, size - source.size);
@@ -282,6 +303,22 @@ combine(enum bit_operation operation, char *result, size_t size,
     case BIT_NOT:
         for (i = 0; i < source.size; i++)
             result[i] = (char)~source.data[i];
+        break;
+    case BIT_ONE:
+        for (i = 0; i < source.size; i++) {
+            result[i] = (char)((result[i] & ~source.data[i]) |
+                               (source.data[i] & ~result[size + i]));
+            result[size + i] |= source.data[i];
+        }
+        break;
+    case BIT_DIFF:
+        for (i = 0; i < source.size; i++)
+            result[i] = (char)(source.data[i] & ~result[i]);
+        memset(result + source.size, 0, size - source.size);
+        break;
+    case BIT_DIFF1:
+        for (i = 0; i < source.size; i++)
+            result[i] &= (char)~source.data[i];
         break;
     }
 }
@@ -314,8 +351,7 @@ combine_sources(struct cmd_call *call, enum bit_operation operation,
     char scratch[OBJECT_TEXT_ROOM];
     uint32_t i;
 
-    memset(result, 0, size);
-    for (i = 3; i < call->arg_count; i++) {
+    for (i = call->arg_count - 1; i >= 3; i--) {
         struct store_key key = cmd_key(call, i);
         struct object *object =
             store_get(call->store, &key, STORE_NO_TOUCH, call->wall_ms);
@@ -323,8 +359,10 @@ combine_sources(struct cmd_call *call, enum bit_operation operation,
         enum bit_operation how = operation;
 
         if (object != NULL) source = object_text(object, scratch);
-        /* the first one is copied */
-        if (i == 3 && operation != BIT_NOT) how = BIT_OR;
+        if (operation >= BIT_DIFF
+                ? i > 3
+                : operation == BIT_AND && i == call->arg_count - 1)
+            how = BIT_OR; /* into zeros, or into the union */
         combine(how, result, size, source);
     }
 }
@@ -336,7 +374,7 @@ run_bitop(struct cmd_call *call)
     struct store_write write = {.part_count = 1};
     enum bit_operation operation;
     struct store_key to = cmd_key(call, 2);
-    size_t size;
+    size_t size, room;
 
     if (!operation_arg(call, &operation)) return;
     if (!measure_sources(call, &size)) return;
@@ -346,10 +384,12 @@ run_bitop(struct cmd_call *call)
         return;
     }
     result->used = 0;
-    if (buf_reserve(result, size) != ERR_OK) {
+    room = operation == BIT_ONE ? 2 * size : size;
+    if (buf_reserve(result, room) != ERR_OK) {
         data_no_memory(call);
         return;
     }
+    memset(result->data, 0, room);
     combine_sources(call, operation, result->data, size);
     write.parts[0] = bytes_of(result->data, size);
     write.is_raw = true;
@@ -389,7 +429,7 @@ const struct cmd_spec cmd_bitmap_table[] = {
      .key_spec = "RO access", .since = "2.6.0",
      .complexity = "O(N) for N bytes looked at",
      .summary = "How many bits are set.",
-     .syntax = "key [start end [BYTE | BIT]]"},
+     .syntax = "key [start [end [BYTE | BIT]]]"},
     {.name = "bitop", .group = "bitmap",
      .args_min = 4, .args_max = CMD_ARGS_ANY,
      .flags = CMD_WRITE | CMD_DENYOOM,
@@ -399,7 +439,8 @@ const struct cmd_spec cmd_bitmap_table[] = {
      .key_spec = "OW update", .since = "2.6.0",
      .complexity = "O(N) for the longest value of N bytes",
      .summary = "Combines the bits of several values into another key.",
-     .syntax = "operation destkey key [key ...]"},
+     .syntax = "<AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destkey "
+               "key [key ...]"},
     {.name = "bitpos", .group = "bitmap",
      .args_min = 3, .args_max = CMD_ARGS_ANY,
      .flags = CMD_READONLY,

@@ -110,14 +110,30 @@ cmd_block_may_read(struct cmd_call *call, const struct store_key *key,
 
 bool
 cmd_block_may_deliver(struct cmd_call *call, const struct store_key *key,
-                      struct bytes group)
+                      struct bytes group, bool claims)
 {
-    struct refusal refusal = {.key = *key, .condition = {WAIT_GROUP, group}};
+    struct refusal refusal = {
+        .key = *key, .condition = {claims ? WAIT_CLAIM : WAIT_GROUP, group}};
 
     return call->attempt == NULL || may_use(call, &refusal);
 }
 
 /* ---- blocking ---- */
+
+void
+cmd_block_ready_in(struct cmd_call *call, int64_t delay_ms)
+{
+    uint16_t delay = (uint16_t)min_u64((uint64_t)delay_ms, UINT16_MAX);
+    struct notice *notice;
+
+    if (call->attempt == NULL) return;
+    notice = &call->attempt->notice;
+    if (delay == 0) {
+        notice->is_ready = true;
+    } else if (notice->retry_ms == 0 || delay < notice->retry_ms) {
+        notice->retry_ms = delay;
+    }
+}
 
 void
 cmd_block(struct cmd_call *call, int64_t timeout_ms)

@@ -19,9 +19,13 @@ bool cmd_block_may_take(struct cmd_call *call, const struct store_key *key,
 /* For a stream entry after an ID. */
 bool cmd_block_may_read(struct cmd_call *call, const struct store_key *key,
                         struct stream_id after);
-/* For a stream entry that the group has not delivered. */
+/* For a stream entry that the group has not delivered or, with `claims`, one
+ * that a consumer has released. */
 bool cmd_block_may_deliver(struct cmd_call *call, const struct store_key *key,
-                           struct bytes group);
+                           struct bytes group, bool claims);
+/* Say that the command may find something after this time without a write. It
+ * is then tried again, if it blocks. */
+void cmd_block_ready_in(struct cmd_call *call, int64_t delay_ms);
 
 /* Return true if the client is already blocked. */
 bool cmd_block_is_retry(const struct cmd_call *call);

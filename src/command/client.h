@@ -94,6 +94,7 @@ struct client {
                               proxy's is valid only with CLIENT_RESTRICTED. */
     bool awaits_user;      /* its certificate names one that may yet arrive */
     uint8_t proto;         /* 2 or 3 */
+    bool takes_redirects;  /* CLIENT CAPA redirect */
     uint32_t password_tag; /* of the requirepass at its login; 0: none */
     char *name;            /* owned; NULL: none */
     char *lib_name, *lib_version;          /* owned; NULL: none */

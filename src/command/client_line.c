@@ -12,8 +12,8 @@ client_line_type(const struct client *client)
     return client->flags & CLIENT_SUBSCRIBED ? "pubsub" : "normal";
 }
 
-static void
-flag_letters(const struct client *client, char out[16])
+void
+client_line_flags(const struct client *client, char out[CLIENT_LINE_FLAGS_ROOM])
 {
     static const struct {
         uint32_t flag;
@@ -64,9 +64,9 @@ client_line(const struct client *client, int64_t now_ms, struct buf *out)
     size_t out_fixed = min_u64(client->out_used, FIXED_OUT_BYTES);
     size_t out_more = client->out_used - out_fixed;
     size_t total = sizeof(*client) + client->query_room + client->out_room;
-    char flags[16];
+    char flags[CLIENT_LINE_FLAGS_ROOM];
 
-    flag_letters(client, flags);
+    client_line_flags(client, flags);
     buf_must_printf(
         out,
         "id=%llu addr=%s laddr=%s fd=%d name=%s age=%lld idle=%lld flags=%s "

@@ -15,9 +15,8 @@
 
 enum { NO_SLOT = SLOT_COUNT, FEW_ARGS = 64, FALLBACK_NODES = 3 };
 
-/* Reply with an error and return false unless this is the cluster port. */
-static bool
-is_enabled(struct cmd_call *call)
+bool
+cluster_is_enabled(struct cmd_call *call)
 {
     if (cluster_is_client(call)) return true;
     reply_error(call->reply, "ERR This instance has cluster support disabled");
@@ -153,7 +152,7 @@ cluster_redirects(struct cmd_call *call, char error[CLUSTER_MOVED_ROOM])
 static void
 set_flags(struct cmd_call *call, uint32_t set, uint32_t clear)
 {
-    if (!is_enabled(call)) return;
+    if (!cluster_is_enabled(call)) return;
     call->client->flags = (call->client->flags | set) & ~clear;
     reply_ok(call->reply);
 }
@@ -215,7 +214,7 @@ reply_with_view(struct cmd_call *call, view_writer *write)
     struct topology_view *view;
     size_t bytes;
 
-    if (!is_enabled(call)) return;
+    if (!cluster_is_enabled(call)) return;
     view = mem_must(sizeof(*view));
     lock_take(&shards->lock);
     view->table = shards->table;
@@ -256,6 +255,15 @@ end_of_group(const struct topology_view *view, const struct shard_node *node,
     return at;
 }
 
+/* One pair of a map, if the node has a zone. */
+static void
+put_zone(struct reply *reply, const struct shard_node *node)
+{
+    if (node->zone[0] == '\0') return;
+    reply_bulk_str(reply, "availability-zone");
+    reply_bulk_str(reply, node->zone);
+}
+
 static void
 put_endpoint(struct cmd_call *call, const struct shard_node *node,
              bool is_alias)
@@ -267,7 +275,8 @@ put_endpoint(struct cmd_call *call, const struct shard_node *node,
     reply_bulk_str(call->reply, host.text);
     reply_int(call->reply, node->port);
     reply_bulk_str(call->reply, id_of(call, node));
-    reply_map(call->reply, 0);
+    reply_map(call->reply, node->zone[0] != '\0');
+    put_zone(call->reply, node);
 }
 
 /* The range's replicas are the aliases of its master and of `fallbacks`. */
@@ -346,7 +355,7 @@ put_shard_node(struct cmd_call *call, const struct shard_node *node)
     struct host host = host_of(call, node);
     struct reply *reply = call->reply;
 
-    reply_map(reply, 7);
+    reply_map(reply, 7 + (node->zone[0] != '\0'));
     put_text(reply, "id", id_of(call, node));
     admin_pair_int(reply, is_tls ? "tls-port" : "port", node->port);
     put_text(reply, "ip", host.text);
@@ -354,6 +363,7 @@ put_shard_node(struct cmd_call *call, const struct shard_node *node)
     put_text(reply, "role", "master");
     admin_pair_int(reply, "replication-offset", 0);
     put_text(reply, "health", node->is_reachable ? "online" : "fail");
+    put_zone(reply, node);
 }
 
 static void
@@ -505,7 +515,8 @@ cluster_replicas(struct cmd_call *call)
 void
 cluster_keyslot(struct cmd_call *call)
 {
-    if (is_enabled(call)) reply_int(call->reply, slot_of(call->args[2]));
+    if (cluster_is_enabled(call))
+        reply_int(call->reply, slot_of(call->args[2]));
 }
 
 struct slot_keys {
@@ -523,6 +534,16 @@ take_key(void *context, const struct object *object)
     if (keys->reply != NULL) reply_bulk(keys->reply, object_key(object));
 }
 
+bool
+cluster_may_lock(struct cmd_call *call)
+{
+    if (!call->is_in_exec) return true;
+    reply_errorf(call->reply,
+                 "ERR '%s' is not allowed in a transaction or script",
+                 call->spec->name);
+    return false;
+}
+
 /* Visit the slot that args[2] names. On failure, reply and return false. */
 static bool
 visit_slot(struct cmd_call *call, struct slot_keys *keys)
@@ -538,12 +559,7 @@ visit_slot(struct cmd_call *call, struct slot_keys *keys)
                                      : "ERR Invalid slot or number of keys");
         return false;
     }
-    if (call->is_in_exec) { /* which may hold other slots' locks */
-        reply_errorf(call->reply,
-                     "ERR '%s' is not allowed in a transaction or script",
-                     call->spec->name);
-        return false;
-    }
+    if (!cluster_may_lock(call)) return false;
     span = (struct store_span){.cursor = (uint64_t)slot << 32,
                                .end = (uint32_t)slot + 1,
                                .skipped = cluster_foreign_slots(call)};
@@ -560,7 +576,7 @@ cluster_countkeysinslot(struct cmd_call *call)
 {
     struct slot_keys keys = {.most = INT64_MAX};
 
-    if (is_enabled(call) && visit_slot(call, &keys))
+    if (cluster_is_enabled(call) && visit_slot(call, &keys))
         reply_int(call->reply, keys.count);
 }
 
@@ -570,7 +586,7 @@ cluster_getkeysinslot(struct cmd_call *call)
     struct slot_keys keys = {.reply = call->reply};
     size_t place = reply_defer(call->reply);
 
-    if (is_enabled(call) && cmd_int_arg(call, 3, &keys.most) &&
+    if (cluster_is_enabled(call) && cmd_int_arg(call, 3, &keys.most) &&
         visit_slot(call, &keys))
         reply_set_array(call->reply, place, keys.count);
 }
@@ -580,13 +596,13 @@ cluster_getkeysinslot(struct cmd_call *call)
 void
 cluster_help(struct cmd_call *call)
 {
-    if (is_enabled(call)) admin_help(call);
+    if (cluster_is_enabled(call)) admin_help(call);
 }
 
 void
 cluster_unsupported(struct cmd_call *call)
 {
-    if (!is_enabled(call)) return;
+    if (!cluster_is_enabled(call)) return;
     reply_errorf(call->reply,
                  "ERR '%s' is not supported: the ring assigns slots and fails "
                  "over by itself; manage it with kula-ctl",

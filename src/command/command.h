@@ -86,6 +86,7 @@ enum cmd_flag { /* names as COMMAND INFO shows them, lower-cased */
 
 struct cmd_call;
 struct cmd_env;
+struct exchange;
 
 /*
  * A row of the command table. Each family has one constant table of rows, that
@@ -142,10 +143,9 @@ struct client_query {
     bool is_old_style; /* CLIENT KILL addr: OK or an error, not a count */
     uint64_t *ids;     /* borrowed; NULL: all */
     uint32_t id_count;
-    struct bytes address, local_address, user; /* size 0: any */
+    struct bytes tests; /* borrowed; see client_filter.h */
     /* With is_kill: end a blocking command instead of the connection. */
     enum { UNBLOCK_NONE, UNBLOCK_TIMEOUT, UNBLOCK_ERROR } unblock;
-    const char *type; /* "normal", "pubsub", "replica", "master"; NULL: any */
     bool skip_me;
 };
 
@@ -235,6 +235,9 @@ struct cmd_host {
     /* Send a question that needs no answer. */
     void (*tell_peers)(struct cmd_call *call, enum peer_topic topic,
                        struct bytes question);
+    /* For a command with CMD_NESTS: see exchange.h. Return false after
+     * NESTED_ABANDON. */
+    bool (*exchange)(struct cmd_call *call, struct exchange *exchange);
 };
 
 /*
@@ -323,6 +326,7 @@ struct log_facts {
     _Atomic bool rewrite_failed; /* the last one asked for */
     _Atomic int64_t save_began_ms, save_took_ms;
     _Atomic bool save_failed;
+    _Atomic bool wants_cancel; /* BGSAVE CANCEL */
     _Atomic uint64_t saves;
     _Atomic uint64_t saved_bytes, saving_bytes; /* of the last, the next one */
     _Atomic uint64_t saved_changes, saving_changes; /* store_changes() */
@@ -414,9 +418,11 @@ struct cmd_limits {
     uint64_t ahead_bytes; /* buffers of this worker's clients above which none
                            * is read from before its replies are read */
     uint64_t slow_us;     /* from here on the slow log and LATENCY are told */
+    uint64_t large_bytes; /* likewise for a request or reply, and COMMANDLOG */
     double us_per_tick;
     bool tracks_latency;
     bool is_pipeline_strict; /* pipeline-order strict */
+    bool ranks_by_writes;    /* an LRM policy: reads do not warm a key */
 };
 
 /* The largest buffers of one client in each of the last seconds. */

@@ -5,6 +5,7 @@
  */
 #include "command/admin.h"
 
+#include "base/memory.h"
 #include "base/number.h"
 #include "command/acl/login.h"
 #include "command/cluster.h"
@@ -82,8 +83,10 @@ hello_facts(struct cmd_call *call)
 {
     struct reply *reply = call->reply;
     bool is_sentinel = call->client->flags & CLIENT_SENTINEL;
+    char *zone =
+        settings_text(call->env->shared->settings, SETTING_AVAILABILITY_ZONE);
 
-    reply_map(reply, is_sentinel ? 6 : 7);
+    reply_map(reply, (is_sentinel ? 6 : 7) + (zone[0] != '\0'));
     reply_bulk_str(reply, "server");
     reply_bulk_str(reply, "redis");
     reply_bulk_str(reply, "version");
@@ -103,6 +106,11 @@ hello_facts(struct cmd_call *call)
     }
     reply_bulk_str(reply, "modules");
     reply_array(reply, 0);
+    if (zone[0] != '\0') {
+        reply_bulk_str(reply, "availability_zone");
+        reply_bulk_str(reply, zone);
+    }
+    mem_free(zone);
 }
 
 /* 2 or 3, or 0: as it is; else an error and false. */

@@ -6,7 +6,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
-#include "command/acl/users.h"
+#include "command/client_filter.h"
 #include "command/client_line.h"
 
 const char ADMIN_BAD_NAME[] = "ERR Client names cannot contain spaces, "
@@ -151,49 +151,26 @@ admin_client_info(struct cmd_call *call)
     reply_verbatim(call->reply, "txt", buf_bytes(line));
 }
 
-/* The name of a class of clients, or an error reply and false. */
-static bool
-type_arg(struct cmd_call *call, uint32_t at, const char **type)
+/* CLIENT CAPA capability [capability ...]; unknown ones are ignored. */
+void
+admin_client_capa(struct cmd_call *call)
 {
-    static const char *const names[][2] = {
-        {"normal", "normal"}, {"replica", "replica"}, {"slave", "replica"},
-        {"pubsub", "pubsub"}, {"master", "master"},
-    };
-    uint32_t i;
+    uint32_t at;
 
-    for (i = 0; i < ARRAY_LEN(names); i++) {
-        if (cmd_arg_is(call, at, names[i][0])) {
-            *type = names[i][1];
-            return true;
-        }
-    }
-    reply_errorf(call->reply, "ERR Unknown client type '%s'",
-                 admin_quote(call->args[at]).text);
-    return false;
+    for (at = 2; at < call->arg_count; at++)
+        call->client->takes_redirects |= cmd_arg_is(call, at, "redirect");
+    reply_ok(call->reply);
 }
 
-static bool
-ids_arg(struct cmd_call *call, uint32_t from, struct client_query *query)
+/* CLIENT IMPORT-SOURCE <ON | OFF>; import-mode is always off. */
+void
+admin_client_import_source(struct cmd_call *call)
 {
-    uint32_t count = call->arg_count - from, i;
-
-    query->ids = mem_try(count * sizeof(*query->ids));
-    if (query->ids == NULL) {
-        reply_error(call->reply, "OOM command not allowed when used memory > "
-                                 "'maxmemory'.");
-        return false;
+    if (cmd_arg_is(call, 2, "off")) {
+        reply_ok(call->reply);
+    } else {
+        reply_error(call->reply, "ERR Server is not in import mode");
     }
-    for (i = 0; i < count; i++) {
-        int64_t id;
-
-        if (!number_parse_int(call->args[from + i], &id)) {
-            reply_error(call->reply, "ERR Invalid client ID");
-            return false;
-        }
-        query->ids[i] = (uint64_t)id;
-    }
-    query->id_count = count;
-    return true;
 }
 
 static void
@@ -202,93 +179,31 @@ ask_host(struct cmd_call *call, const struct client_query *query)
     call->env->shared->host->clients(call, query);
 }
 
-/* CLIENT LIST [TYPE type | ID id [id ...]] */
+static void
+ask_with_filters(struct cmd_call *call, struct client_query query)
+{
+    struct client_filters filters = {0};
+
+    if (client_filters_parse(call, &filters, &query)) ask_host(call, &query);
+    client_filters_deinit(&filters);
+}
+
+/* CLIENT LIST [filter value ...] */
 void
 admin_client_list(struct cmd_call *call)
 {
-    struct client_query query = {0};
-
-    if (call->arg_count == 4 && cmd_arg_is(call, 2, "type")) {
-        if (!type_arg(call, 3, &query.type)) return;
-        ask_host(call, &query);
-    } else if (call->arg_count > 3 && cmd_arg_is(call, 2, "id")) {
-        if (ids_arg(call, 3, &query)) ask_host(call, &query);
-        mem_free(query.ids);
-    } else if (call->arg_count != 2) {
-        admin_syntax_error(call);
-    } else {
-        ask_host(call, &query);
-    }
+    ask_with_filters(call, (struct client_query){0});
 }
 
-/* One "option value" pair of CLIENT KILL; else an error reply and false. */
-static bool
-kill_option(struct cmd_call *call, uint32_t at, struct client_query *query,
-            uint64_t *id)
-{
-    int64_t number;
-
-    if (cmd_arg_is(call, at, "id")) {
-        if (!number_parse_int(call->args[at + 1], &number) || number < 1) {
-            reply_error(call->reply, "ERR client-id should be greater than 0");
-            return false;
-        }
-        *id = (uint64_t)number;
-        query->ids = id;
-        query->id_count = 1;
-    } else if (cmd_arg_is(call, at, "type")) {
-        return type_arg(call, at + 1, &query->type);
-    } else if (cmd_arg_is(call, at, "addr")) {
-        query->address = call->args[at + 1];
-    } else if (cmd_arg_is(call, at, "laddr")) {
-        query->local_address = call->args[at + 1];
-    } else if (cmd_arg_is(call, at, "user")) {
-        query->user = call->args[at + 1];
-        if (!users_exists(&call->env->shared->users, query->user)) {
-            reply_errorf(call->reply, "ERR No such user '%s'",
-                         admin_quote(query->user).text);
-            return false;
-        }
-    } else if (cmd_arg_is(call, at, "skipme") &&
-               cmd_arg_is(call, at + 1, "yes")) {
-        query->skip_me = true;
-    } else if (cmd_arg_is(call, at, "skipme") &&
-               cmd_arg_is(call, at + 1, "no")) {
-        query->skip_me = false;
-    } else {
-        admin_syntax_error(call);
-        return false;
-    }
-    return true;
-}
-
-/* CLIENT KILL <ip:port | option value [option value ...]> */
+/* CLIENT KILL <ip:port | filter value [filter value ...]> */
 void
 admin_client_kill(struct cmd_call *call)
 {
-    struct client_query query = {.is_kill = true};
-    uint64_t id;
-    uint32_t at;
+    bool is_old_style = call->arg_count == 3;
 
-    if (call->arg_count == 3) {
-        query.is_old_style = true;
-        query.address = call->args[2];
-        if (query.address.size == 0) {
-            reply_error(call->reply, "ERR No such client");
-            return;
-        }
-        ask_host(call, &query);
-        return;
-    }
-    query.skip_me = true;
-    for (at = 2; at < call->arg_count; at += 2) {
-        if (at + 1 == call->arg_count) {
-            admin_syntax_error(call);
-            return;
-        }
-        if (!kill_option(call, at, &query, &id)) return;
-    }
-    ask_host(call, &query);
+    ask_with_filters(call, (struct client_query){.is_kill = true,
+                                                 .is_old_style = is_old_style,
+                                                 .skip_me = !is_old_style});
 }
 
 /* CLIENT PAUSE timeout [WRITE | ALL] */

@@ -6,6 +6,14 @@
 #include "command/maintenance.h"
 #include "command/tracking.h"
 
+/* All but SKIPME, MAXAGE and IDLE also have a form that begins with NOT-. */
+#define CLIENT_FILTERS                                                         \
+    "[ID client-id [client-id ...]] [TYPE <NORMAL | MASTER | PRIMARY | "       \
+    "SLAVE | REPLICA | PUBSUB>] [USER username] [ADDR ip:port] [LADDR "        \
+    "ip:port] [SKIPME yes/no] [MAXAGE seconds] [IDLE seconds] [NAME name] "    \
+    "[FLAGS flags] [LIB-NAME name] [LIB-VER version] [DB db] [CAPA "           \
+    "capabilities] [IP ip]"
+
 const struct cmd_spec cmd_connection_table[] = {
     {.name = "ping",
      .group = "connection",
@@ -112,6 +120,17 @@ const struct cmd_spec cmd_connection_table[] = {
      .complexity = "O(1)",
      .summary = "Says whether the next command is to be tracked.",
      .syntax = "<YES | NO>"},
+    {.name = "client|capa",
+     .group = "connection",
+     .args_min = 3,
+     .args_max = CMD_ARGS_ANY,
+     .flags = CMD_NOSCRIPT | CMD_LOADING | CMD_STALE | CMD_ALLOW_BUSY,
+     .run = admin_client_capa,
+     .acl = "slow connection",
+     .since = "8.0.0",
+     .complexity = "O(1)",
+     .summary = "Declares what the client library supports.",
+     .syntax = "capability [capability ...]"},
     {.name = "client|getname",
      .group = "connection",
      .args_min = 2,
@@ -156,6 +175,17 @@ const struct cmd_spec cmd_connection_table[] = {
      .complexity = "O(1)",
      .summary = "Tells the number of this connection.",
      .syntax = ""},
+    {.name = "client|import-source",
+     .group = "connection",
+     .args_min = 3,
+     .args_max = 3,
+     .flags = CMD_NOSCRIPT | CMD_LOADING | CMD_STALE,
+     .run = admin_client_import_source,
+     .acl = "slow connection",
+     .since = "8.1.0",
+     .complexity = "O(1)",
+     .summary = "Belongs to Valkey's import-mode; only OFF is accepted.",
+     .syntax = "<ON | OFF>"},
     {.name = "client|info",
      .group = "connection",
      .args_min = 2,
@@ -178,9 +208,7 @@ const struct cmd_spec cmd_connection_table[] = {
      .since = "2.4.0",
      .complexity = "O(N), N connections",
      .summary = "Closes connections.",
-     .syntax = "<ip:port | [ID client-id] [TYPE <NORMAL | MASTER | SLAVE | "
-               "REPLICA | PUBSUB>] [USER username] [ADDR ip:port] [LADDR "
-               "ip:port] [SKIPME yes/no]>"},
+     .syntax = "<ip:port | " CLIENT_FILTERS ">"},
     {.name = "client|list",
      .group = "connection",
      .args_min = 2,
@@ -192,8 +220,7 @@ const struct cmd_spec cmd_connection_table[] = {
      .since = "2.4.0",
      .complexity = "O(N), N connections",
      .summary = "Describes connections, one per line.",
-     .syntax = "[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID client-id "
-               "[client-id ...]]"},
+     .syntax = CLIENT_FILTERS},
     {.name = "client|maint_notifications",
      .group = "connection",
      .args_min = 3,

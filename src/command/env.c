@@ -98,6 +98,16 @@ ahead_limit(const struct settings *settings)
     return min_u64(AHEAD_MOST, memory);
 }
 
+/* A threshold of -1 turns its log off, and is the greatest when unsigned. */
+static uint64_t
+large_limit(const struct settings *settings)
+{
+    return min_u64(
+        (uint64_t)settings_int(settings,
+                               SETTING_COMMANDLOG_REQUEST_LARGER_THAN),
+        (uint64_t)settings_int(settings, SETTING_COMMANDLOG_REPLY_LARGER_THAN));
+}
+
 void
 cmd_env_refresh(struct cmd_env *env)
 {
@@ -108,6 +118,9 @@ cmd_env_refresh(struct cmd_env *env)
 
     if (spike > 0) slow_us = min_u64(slow_us, (uint64_t)spike * 1000);
     env->limits.slow_us = slow_us;
+    env->limits.large_bytes = large_limit(settings);
+    env->limits.ranks_by_writes =
+        settings_int(settings, SETTING_MAXMEMORY_POLICY) >= POLICY_ALLKEYS_LRM;
     env->limits.us_per_tick = ticks_per_us > 0 ? 1 / ticks_per_us : 0;
     env->limits.tracks_latency =
         settings_int(settings, SETTING_LATENCY_TRACKING) != 0;

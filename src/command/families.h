@@ -8,6 +8,7 @@
 #include "command/command.h"
 
 extern const struct cmd_spec cmd_string_table[];
+extern const struct cmd_spec cmd_string_condition_table[];
 extern const struct cmd_spec cmd_bitmap_table[];
 extern const struct cmd_spec cmd_hyperloglog_table[];
 extern const struct cmd_spec cmd_list_table[];
@@ -20,10 +21,13 @@ extern const struct cmd_spec cmd_stream_info_table[];
 extern const struct cmd_spec cmd_json_read_table[];
 extern const struct cmd_spec cmd_json_write_table[];
 extern const struct cmd_spec cmd_bloom_table[];
+extern const struct cmd_spec cmd_stream_release_table[];
+extern const struct cmd_spec cmd_stream_idempotence_table[];
 extern const struct cmd_spec cmd_attempt_table[];
 extern const struct cmd_spec cmd_keys_table[];
 extern const struct cmd_spec cmd_algebra_table[];
 extern const struct cmd_spec cmd_dump_table[];
+extern const struct cmd_spec cmd_migrate_table[];
 extern const struct cmd_spec cmd_geo_table[];
 extern const struct cmd_spec cmd_geo_search_table[];
 extern const struct cmd_spec cmd_hash_table[];

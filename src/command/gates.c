@@ -10,6 +10,7 @@
 #include "command/acl/permit.h"
 #include "command/cluster.h"
 #include "command/multi.h"
+#include "command/nested.h"
 #include "command/packed.h"
 #include "command/pubsub.h"
 #include "command/save_rules.h"
@@ -59,12 +60,6 @@ reject_unknown(struct cmd_call *call)
     size_t used = 0;
     uint32_t i;
 
-    /* It is not in the table, whose entry would have to describe its keys. */
-    if (cmd_arg_is(call, 0, "migrate")) {
-        reject(call, "ERR migrate is not supported by this server; use "
-                     "kula-ctl export, or DUMP and RESTORE");
-        return;
-    }
     for (i = 1; i < call->arg_count && used < UNKNOWN_ARGS_MAX; i++) {
         size_t room = UNKNOWN_ARGS_MAX - used;
         size_t size = min_u64(call->args[i].size, room);
@@ -516,7 +511,7 @@ writes_unless_flagged(const struct cmd_env *env, const struct cmd_spec *spec,
                       const struct bytes *args)
 {
     return (spec->flags & (CMD_WRITE | CMD_MAY_REPLICATE)) &&
-           !((spec->flags & (CMD_NESTS | CMD_INTERNAL)) == CMD_NESTS &&
+           !(nested_is_script(spec) && !(spec->flags & CMD_INTERNAL) &&
              env->shared->scripting->has_no_writes(env, spec, args[1]));
 }
 

@@ -18,6 +18,9 @@ cmd_peek(struct cmd_call *call, const struct store_key *key)
         ASSERT(key->hash == call->key.hash); /* the value that passes is its */
         return call->env->passing;
     }
+    if (UNLIKELY(call->env->limits.ranks_by_writes) &&
+        !(call->spec->flags & CMD_WRITE))
+        touch = STORE_NO_TOUCH;
     if (call->spec->flags & CMD_HEAD) touch |= STORE_HEAD;
     return store_get(call->store, key, (enum store_touch)touch, call->wall_ms);
 }

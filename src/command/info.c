@@ -139,6 +139,17 @@ info_clients(const struct cmd_shared *shared)
 }
 
 static void
+put_zone(struct info *info)
+{
+    char *zone =
+        settings_text(info->shared->settings, SETTING_AVAILABILITY_ZONE);
+
+    zone[strcspn(zone, "\r\n")] = '\0';
+    put(info, "availability_zone", zone);
+    mem_free(zone);
+}
+
+static void
 info_server(struct info *info)
 {
     const struct process_facts *facts = &info->shared->facts;
@@ -174,6 +185,7 @@ info_server(struct info *info)
     put(info, "executable", facts->executable);
     put(info, "config_file", facts->config_file);
     put_int(info, "io_threads_active", info->shared->worker_count > 1);
+    put_zone(info);
     put(info, "server_name", "kula");
     put(info, "kula_version", KULA_VERSION);
 }

@@ -7,6 +7,7 @@
 #include "base/glob.h"
 #include "base/memory.h"
 #include "command/key_specs.h"
+#include "command/nested.h"
 
 #include <stdio.h>
 
@@ -66,7 +67,7 @@ reply_flags(struct reply *reply, const struct cmd_spec *spec)
 {
     /* A script is routed as a write, but Redis does not call it one. */
     uint32_t flags =
-        spec->flags & (spec->flags & CMD_NESTS ? ~(uint32_t)CMD_WRITE : ~0u);
+        spec->flags & (nested_is_script(spec) ? ~(uint32_t)CMD_WRITE : ~0u);
     size_t place = reply_defer(reply), i;
     int64_t count = 0;
 
@@ -166,7 +167,7 @@ reply_find_keys(struct reply *reply, const struct key_spec *key)
         begin_section(reply, "find_keys", "keynum", 3);
         admin_pair_int(reply, "keynumidx", 0);
         admin_pair_int(reply, "firstkey", 1);
-        admin_pair_int(reply, "keystep", 1);
+        admin_pair_int(reply, "keystep", key->step > 0 ? key->step : 1);
         break;
     case KEYS_UNKNOWN: begin_section(reply, "find_keys", "unknown", 0); break;
     }

@@ -35,6 +35,10 @@ static const struct {
      {{"RW access update", .first = 1,
        .notes = "A write, since the expiry may change"}}},
     {" lmpop zmpop ", {{TAKE, .first = 1, .search = KEYS_COUNTED}}},
+    {" migrate ",
+     {{TAKE, .first = 3},
+      {TAKE " incomplete", .first = -2, .last = -1, .keyword = "KEYS"}}},
+    {" msetex ", {{REPLACE, .first = 1, .search = KEYS_COUNTED, .step = 2}}},
     {" pfmerge ",
      {{"RW access insert", .first = 1}, {READ, .first = 2, .last = -1}}},
     {" rename ", {{TAKE, .first = 1}, {REPLACE, .first = 2}}},
@@ -43,7 +47,7 @@ static const struct {
      {{REPLACE, .first = 1}, {READ, .first = 2, .last = -1}}},
     {" set ",
      {{"RW access update variable_flags", .first = 1,
-       .notes = "Reads too when GET or IFEQ is given"}}},
+       .notes = "Reads too with GET or a test of the value"}}},
     {" sintercard zdiff zinter zintercard zunion ",
      {{READ, .first = 1, .search = KEYS_COUNTED}}},
     {" sinterstore ",
@@ -122,10 +126,15 @@ key_spec_flags(const struct cmd_spec *spec, const struct bytes *args,
 
     if (!strcmp(spec->name, "set")) {
         return has_word(args, arg_count, 3, "get") ||
-                       has_word(args, arg_count, 3, "ifeq")
+                       has_word(args, arg_count, 3, "ifeq") ||
+                       has_word(args, arg_count, 3, "ifne") ||
+                       has_word(args, arg_count, 3, "ifdeq") ||
+                       has_word(args, arg_count, 3, "ifdne")
                    ? "RW access update"
                    : "OW update";
     }
+    if (!strcmp(spec->name, "delex"))
+        return arg_count > 2 ? "RW delete" : "RM delete";
     if (!strcmp(spec->name, "bitfield")) {
         return has_word(args, arg_count, 2, "set") ||
                        has_word(args, arg_count, 2, "incrby")
@@ -133,7 +142,8 @@ key_spec_flags(const struct cmd_spec *spec, const struct bytes *args,
                    : "RO access";
     }
     if (count == 0) return spec->key_spec != NULL ? spec->key_spec : "";
-    while (count > 1 && (int64_t)at < specs[count - 1].first)
+    while (count > 1 &&
+           (specs[count - 1].first < 0 || (int64_t)at < specs[count - 1].first))
         count--;
     return specs[count - 1].flags;
 }

@@ -39,12 +39,15 @@ src_libkula_a_SOURCES += \
 	src/command/call_stats.h \
 	src/command/client.c \
 	src/command/client.h \
+	src/command/client_filter.c \
+	src/command/client_filter.h \
 	src/command/client_line.c \
 	src/command/client_line.h \
 	src/command/cluster.c \
 	src/command/cluster.h \
 	src/command/cluster_compat.c \
 	src/command/cluster_compat.h \
+	src/command/cluster_stats.c \
 	src/command/cluster_table.c \
 	src/command/collections.c \
 	src/command/collections.h \
@@ -76,6 +79,7 @@ src_libkula_a_SOURCES += \
 	src/command/data/list.c \
 	src/command/data/list.h \
 	src/command/data/list_pop.c \
+	src/command/data/migrate.c \
 	src/command/data/sample.c \
 	src/command/data/scan.c \
 	src/command/data/scan.h \
@@ -86,9 +90,12 @@ src_libkula_a_SOURCES += \
 	src/command/data/stream_common.h \
 	src/command/data/stream_entries.c \
 	src/command/data/stream_groups.c \
+	src/command/data/stream_idempotence.c \
+	src/command/data/stream_idempotence.h \
 	src/command/data/stream_info.c \
 	src/command/data/stream_pending.c \
 	src/command/data/stream_read.c \
+	src/command/data/stream_release.c \
 	src/command/data/zset.c \
 	src/command/data/zset.h \
 	src/command/data/zset_pop.c \
@@ -101,6 +108,7 @@ src_libkula_a_SOURCES += \
 	src/command/env.c \
 	src/command/error_stats.c \
 	src/command/error_stats.h \
+	src/command/exchange.h \
 	src/command/expire.c \
 	src/command/families.h \
 	src/command/gates.c \
@@ -174,7 +182,9 @@ src_libkula_a_SOURCES += \
 	src/command/span.c \
 	src/command/span.h \
 	src/command/string.c \
+	src/command/string_condition.c \
 	src/command/string_edit.c \
+	src/command/string_increx.c \
 	src/command/string_inside.h \
 	src/command/string_patch.c \
 	src/command/string_patch.h \

@@ -85,6 +85,14 @@ multi_flags(const struct client *client)
     return client->multi != NULL ? client->multi->flags : 0;
 }
 
+uint32_t
+multi_selected_db(const struct client *client)
+{
+    const struct multi_state *multi = client->multi;
+
+    return multi != NULL && multi->count > 0 ? multi->db : client->db;
+}
+
 static bool
 is_too_much(const struct cmd_call *call, size_t bytes)
 {
@@ -157,6 +165,9 @@ multi_queue(struct cmd_call *call)
         refuse(call, "ERR out of memory");
         return;
     }
+    multi->db = packed_db_after(
+        call, &(struct named_command){call->spec, args, call->arg_count,
+                                      multi_selected_db(call->client)});
     multi->queue[multi->count++] =
         (struct queued){call->spec, args, call->arg_count};
     multi->flags |= call->spec->flags;

@@ -36,4 +36,7 @@ enum { WATCH_TOKEN_BYTES = 9 }; /* in a reply of KULA.WATCH */
 void multi_watch_tokens(struct cmd_call *call,
                         const struct watch_token *tokens);
 
+/* Return the database in which the client's next command will run. */
+uint32_t multi_selected_db(const struct client *client);
+
 #endif

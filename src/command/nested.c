@@ -59,7 +59,8 @@ nested_call(struct cmd_call *outer, const struct bytes *args, uint32_t count,
     struct permit_error denial;
 
     if (UNLIKELY(call.client->flags & CLIENT_RESTRICTED) && error == NULL &&
-        !nest->is_abandoned && !permit_call(&call, PERMIT_SCRIPT, &denial))
+        nested_is_script(outer->spec) && !nest->is_abandoned &&
+        !permit_call(&call, PERMIT_SCRIPT, &denial))
         error = denial.text;
     if (error != NULL) {
         reply_error(&writer, error);

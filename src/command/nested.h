@@ -20,6 +20,14 @@
 
 #include "command/command.h"
 
+/* Return true for EVAL, FCALL and their variants. The commands of any other
+ * such handler are its own business, so ACL rules do not apply to them. */
+static inline bool
+nested_is_script(const struct cmd_spec *spec)
+{
+    return (spec->flags & CMD_NESTS) && (spec->flags & CMD_NO_MANDATORY_KEYS);
+}
+
 enum nested_result {
     NESTED_DONE,
     /* Return from the handler at once, without a reply. Its effects are undone.

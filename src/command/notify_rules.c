@@ -140,11 +140,17 @@ sets(struct observation *seen, const struct rule *rule)
 static void
 sets_many(struct observation *seen, const struct rule *rule)
 {
+    bool keeps_ttl = has_word(seen, seen->after_keys + 1, "keepttl");
     uint32_t i;
 
     for (i = 0; i < seen->key_count; i++) {
-        if (seen->keys[i].is_changed)
-            put(seen, rule->kind, rule->event, &seen->keys[i]);
+        struct observed_key *key = &seen->keys[i];
+
+        if (!key->is_changed) continue;
+        if (key->is_present) put(seen, rule->kind, rule->event, key);
+        if (key->has_expiry && !keeps_ttl)
+            put(seen, EVENTS_GENERIC, "expire", key);
+        if (!key->is_repeat) put_del_if_gone(seen, key);
     }
 }
 
@@ -263,6 +269,8 @@ static const struct rule rules[] = {
     {"decr", touches, EVENTS_STRING, "incrby", NULL},
     {"decrby", touches, EVENTS_STRING, "incrby", NULL},
     {"del", replaces, EVENTS_GENERIC, NULL, NULL},
+    {"delex", replaces, EVENTS_GENERIC, NULL, NULL},
+    {"delifeq", replaces, EVENTS_GENERIC, NULL, NULL},
     {"expire", replaces, EVENTS_GENERIC, "expire", NULL},
     {"expireat", replaces, EVENTS_GENERIC, "expire", NULL},
     {"geoadd", edits, EVENTS_ZSET, "zadd", NULL},
@@ -289,6 +297,7 @@ static const struct rule rules[] = {
     {"incr", touches, EVENTS_STRING, "incrby", NULL},
     {"incrby", touches, EVENTS_STRING, "incrby", NULL},
     {"incrbyfloat", touches, EVENTS_STRING, "incrbyfloat", NULL},
+    {"increx", edits, EVENTS_STRING, NULL, NULL},
     {"json.arrappend", edits, EVENTS_MODULE, "json.arrappend", NULL},
     {"json.arrinsert", edits, EVENTS_MODULE, "json.arrinsert", NULL},
     {"json.arrpop", edits, EVENTS_MODULE, "json.arrpop", NULL},
@@ -317,6 +326,7 @@ static const struct rule rules[] = {
     {"ltrim", touches, EVENTS_LIST, "ltrim", NULL},
     {"move", transfers, EVENTS_GENERIC, "move_to", "move_from"},
     {"mset", sets_many, EVENTS_STRING, "set", NULL},
+    {"msetex", sets_many, EVENTS_STRING, "set", NULL},
     {"msetnx", sets_many, EVENTS_STRING, "set", NULL},
     {"persist", replaces, EVENTS_GENERIC, "persist", NULL},
     {"pexpire", replaces, EVENTS_GENERIC, "expire", NULL},
@@ -346,16 +356,21 @@ static const struct rule rules[] = {
     {"sunionstore", replaces, EVENTS_SET, "sunionstore", NULL},
     {"unlink", replaces, EVENTS_GENERIC, NULL, NULL},
     {"xack", edits, EVENTS_STREAM, NULL, NULL},
-    {"xadd", edits, EVENTS_STREAM, "xadd", NULL},
+    {"xackdel", edits, EVENTS_STREAM, NULL, NULL},
+    {"xadd", edits, EVENTS_STREAM, NULL, NULL},
     {"xautoclaim", edits, EVENTS_STREAM, NULL, NULL},
+    {"xcfgset", edits, EVENTS_STREAM, NULL, NULL},
     {"xclaim", edits, EVENTS_STREAM, NULL, NULL},
     {"xdel", edits, EVENTS_STREAM, "xdel", NULL},
+    {"xdelex", edits, EVENTS_STREAM, NULL, NULL},
     {"xgroup|create", edits, EVENTS_STREAM, "xgroup-create", NULL},
     {"xgroup|createconsumer", edits, EVENTS_STREAM, "xgroup-createconsumer",
      NULL},
     {"xgroup|delconsumer", edits, EVENTS_STREAM, "xgroup-delconsumer", NULL},
     {"xgroup|destroy", edits, EVENTS_STREAM, "xgroup-destroy", NULL},
     {"xgroup|setid", touches, EVENTS_STREAM, "xgroup-setid", NULL},
+    {"xidmprecord", edits, EVENTS_STREAM, NULL, NULL},
+    {"xnack", edits, EVENTS_STREAM, NULL, NULL},
     {"xreadgroup", edits, EVENTS_STREAM, NULL, NULL},
     {"xsetid", touches, EVENTS_STREAM, "xsetid", NULL},
     {"xtrim", edits, EVENTS_STREAM, "xtrim", NULL},

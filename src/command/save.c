@@ -17,6 +17,7 @@ claim(struct log_facts *facts, int64_t now_ms)
     if (!atomic_compare_exchange_strong(&facts->save_state, &state, SAVE_ASKED))
         return false;
     atomic_store(&facts->save_began_ms, now_ms);
+    atomic_store(&facts->wants_cancel, false);
     return true;
 }
 
@@ -52,6 +53,7 @@ save_end(const struct cmd_env *env, bool has_come)
     struct log_facts *facts = &shared->log_facts;
 
     atomic_store(&facts->save_failed, !has_come);
+    atomic_store(&facts->wants_cancel, false);
     atomic_store(&facts->save_took_ms,
                  env->now_ms - atomic_load(&facts->save_began_ms));
     if (has_come) {
@@ -120,14 +122,34 @@ admin_save(struct cmd_call *call)
     if (ask_save(call, true)) call->env->shared->host->wait_for_save(call);
 }
 
-/* BGSAVE [SCHEDULE] */
+/* Worker 0 drops a save that WAITS. One that RUNS only makes links. */
+static void
+cancel_save(struct cmd_call *call)
+{
+    enum save_state state = save_state(call->env->shared);
+
+    if (state == SAVE_WAITS) {
+        atomic_store(&call->env->shared->log_facts.wants_cancel, true);
+        reply_status(call->reply, "Background saving cancelled");
+    } else if (state == SAVE_RUNS) {
+        reply_error(call->reply, "ERR Background saving is about to end and "
+                                 "can no longer be cancelled");
+    } else {
+        reply_error(call->reply, "ERR Background saving is currently not in "
+                                 "progress or scheduled");
+    }
+}
+
+/* BGSAVE [SCHEDULE | CANCEL] */
 void
 admin_bgsave(struct cmd_call *call)
 {
     bool may_wait = call->arg_count == 2 && cmd_arg_is(call, 1, "schedule");
     const struct log_facts *facts = &call->env->shared->log_facts;
 
-    if (call->arg_count > 1 && !may_wait) {
+    if (call->arg_count == 2 && cmd_arg_is(call, 1, "cancel")) {
+        cancel_save(call);
+    } else if (call->arg_count > 1 && !may_wait) {
         admin_syntax_error(call);
     } else if (ask_save(call, may_wait || call->is_in_exec)) {
         reply_status(call->reply,

@@ -25,6 +25,7 @@ HANDLER(evalsha)
 HANDLER(script_exists)
 HANDLER(script_kill)
 HANDLER(script_load)
+HANDLER(script_show)
 HANDLER(fcall)
 HANDLER(function_delete)
 HANDLER(function_dump)
@@ -270,6 +271,17 @@ const struct cmd_spec cmd_script_table[] = {
      .complexity = "O(N) in the size of the script.",
      .summary = "Caches a script on every node.",
      .syntax = "script"},
+    {.name = "script|show",
+     .group = "scripting",
+     .args_min = 3,
+     .args_max = 3,
+     .flags = CMD_NOSCRIPT | CMD_STALE,
+     .run = run_script_show,
+     .acl = "slow scripting",
+     .since = "8.0.0",
+     .complexity = "O(1)",
+     .summary = "Returns a cached script's source.",
+     .syntax = "sha1"},
     {.name = "function",
      .group = "scripting",
      .args_min = 2,

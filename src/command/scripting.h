@@ -26,6 +26,7 @@ struct scripting {
     void (*script_flush)(struct cmd_call *call);
     void (*script_kill)(struct cmd_call *call);
     void (*script_load)(struct cmd_call *call);
+    void (*script_show)(struct cmd_call *call);
     void (*fcall)(struct cmd_call *call);
     void (*function_delete)(struct cmd_call *call);
     void (*function_dump)(struct cmd_call *call);

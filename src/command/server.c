@@ -4,6 +4,7 @@
  * that probe.
  */
 #include "command/admin.h"
+#include "command/info.h"
 #include "command/save_rules.h"
 
 #include <stdio.h>
@@ -117,6 +118,31 @@ admin_role(struct cmd_call *call)
     reply_array(call->reply, 0);
 }
 
+/* LOLWUT [VERSION version]. Clients look for the words of the last line. */
+void
+admin_lolwut(struct cmd_call *call)
+{
+    static const char picture[] =
+        "    o---o\n"
+        "   /     \\\n"
+        "  o  Kula o\n"
+        "   \\     /\n"
+        "    o---o\n"
+        "Kula " KULA_VERSION ", as Redis ver. " KULA_REDIS_VERSION "\n";
+    int64_t version;
+
+    if (call->arg_count < 3 || !cmd_arg_is(call, 1, "version") ||
+        cmd_int_arg(call, 2, &version))
+        reply_verbatim(call->reply, "txt", bytes_str(picture));
+}
+
+/* MODULE LIST */
+void
+admin_module_list(struct cmd_call *call)
+{
+    reply_array(call->reply, 0);
+}
+
 /* MONITOR */
 void
 admin_monitor(struct cmd_call *call)
@@ -145,7 +171,8 @@ is_kept(const struct cmd_shared *shared)
            settings_int(shared->settings, SETTING_APPENDONLY) != 0;
 }
 
-/* SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [ABORT] */
+/* SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [SAFE] [FAILOVER] [ABORT]. The node
+ * checks SAFE. FAILOVER is what it does anyway: it hands over its work. */
 void
 admin_shutdown(struct cmd_call *call)
 {
@@ -158,7 +185,9 @@ admin_shutdown(struct cmd_call *call)
             nosave = true;
         } else if (cmd_arg_is(call, at, "save") && !nosave) {
             save = true;
-        } else if (cmd_arg_is(call, at, "now")) {
+        } else if (cmd_arg_is(call, at, "now") ||
+                   cmd_arg_is(call, at, "safe") ||
+                   cmd_arg_is(call, at, "failover")) {
             others = true;
         } else if (cmd_arg_is(call, at, "force")) {
             force = others = true;
@@ -182,7 +211,7 @@ admin_shutdown(struct cmd_call *call)
     }
 }
 
-/* SWAPDB, REPLCONF, PSYNC, SYNC */
+/* SWAPDB, REPLCONF, PSYNC, SYNC, MODULE LOAD */
 void
 admin_refused(struct cmd_call *call)
 {

@@ -28,6 +28,7 @@ struct shard_node {
     bool is_reachable, is_down;
     char id[SHARD_ID_BYTES + 1];       /* "": use the process's run id */
     char host[MEMBER_ADDRESS_MAX + 1]; /* may be "" */
+    char zone[MEMBER_NAME_MAX + 1];    /* likewise */
 };
 
 struct shard_table {

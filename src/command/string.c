@@ -6,7 +6,9 @@
  * first, since the object dies with the write; it is taken back if the write
  * finds no memory.
  */
+#include "base/number.h"
 #include "command/data.h"
+#include "command/data/arguments.h"
 #include "command/string_inside.h"
 
 /* The last time option of SET or GETEX; those exclude each other. */
@@ -23,8 +25,8 @@ enum expiry_option {
 struct set_options {
     enum expiry_option expiry;
     struct bytes expiry_arg; /* of EX, PX, EXAT, PXAT */
-    bool nx, xx, get, ifeq;
-    struct bytes compare; /* of IFEQ */
+    bool nx, xx, get;
+    struct string_condition condition;
 };
 
 void
@@ -142,29 +144,41 @@ parse_word(struct bytes arg, const char *name, enum expiry_option option,
     return true;
 }
 
+/* IFEQ and the like exclude each other, NX and XX. */
 static bool
-parse_set_options(const struct cmd_call *call, struct set_options *options)
+parse_condition(struct bytes arg, const struct bytes *next,
+                struct set_options *options)
+{
+    enum string_test test = string_test_of(arg), old = options->condition.test;
+
+    if (test == STRING_NO_TEST || next == NULL || options->nx || options->xx ||
+        (old != STRING_NO_TEST && old != test))
+        return false;
+    options->condition = (struct string_condition){test, *next};
+    return true;
+}
+
+/* Parse the arguments from `first` on. */
+static bool
+parse_set_options(const struct bytes *args, uint32_t count, uint32_t first,
+                  struct set_options *options)
 {
     uint32_t i;
 
     *options = (struct set_options){.expiry = OPTION_NONE};
-    for (i = 3; i < call->arg_count; i++) {
-        struct bytes arg = call->args[i];
-        const struct bytes *next =
-            i + 1 < call->arg_count ? &call->args[i + 1] : NULL;
+    for (i = first; i < count; i++) {
+        bool has_test = options->condition.test != STRING_NO_TEST;
+        const struct bytes *next = i + 1 < count ? &args[i + 1] : NULL;
+        struct bytes arg = args[i];
 
-        if (is_option(arg, "nx", !options->xx && !options->ifeq)) {
+        if (is_option(arg, "nx", !options->xx && !has_test)) {
             options->nx = true;
-        } else if (is_option(arg, "xx", !options->nx && !options->ifeq)) {
+        } else if (is_option(arg, "xx", !options->nx && !has_test)) {
             options->xx = true;
         } else if (is_option(arg, "get", true)) {
             options->get = true;
-        } else if (is_option(arg, "ifeq",
-                             next != NULL && !options->nx && !options->xx)) {
-            options->ifeq = true;
-            options->compare = *next;
-            i++;
-        } else if (parse_expiry(arg, next, options)) {
+        } else if (parse_expiry(arg, next, options) ||
+                   parse_condition(arg, next, options)) {
             i++;
         } else if (!parse_word(arg, "keepttl", OPTION_KEEPTTL, options)) {
             return false;
@@ -217,19 +231,11 @@ resolve_expiry(struct cmd_call *call, const struct set_options *options,
 
 /* ---- SET and its kin ---- */
 
-/* Whether the conditions of NX, XX and IFEQ hold for the present object. */
+/* Return true if NX or XX, whichever was given, allows the write. */
 static bool
-condition_holds(const struct set_options *options, const struct object *object)
+presence_fits(const struct set_options *options, const struct object *object)
 {
-    char scratch[OBJECT_TEXT_ROOM];
-
-    if (options->nx) return object == NULL;
-    if (options->xx) return object != NULL;
-    if (options->ifeq) {
-        return object != NULL &&
-               bytes_equal(object_text(object, scratch), options->compare);
-    }
-    return true;
+    return object != NULL ? !options->nx : !options->xx;
 }
 
 static NOINLINE void
@@ -240,21 +246,26 @@ set_with_options(struct cmd_call *call)
     struct object *old = NULL;
     struct set_options options;
     enum store_expire expire;
+    bool has_test, passes = true;
     int64_t expire_ms;
 
-    if (!parse_set_options(call, &options)) {
+    if (!parse_set_options(call->args, call->arg_count, 3, &options)) {
         data_syntax_error(call);
         return;
     }
     if (!resolve_expiry(call, &options, &expire, &expire_ms)) return;
 
-    if (options.get) {
-        if (!reply_old(call, &old)) return;
-    } else if (options.nx || options.xx || options.ifeq) {
-        old = options.ifeq ? read_whole(call) : cmd_peek(call, &call->key);
-        if (options.ifeq && old != NULL && !data_is_text(call, old)) return;
+    has_test = options.condition.test != STRING_NO_TEST;
+    if (options.get || has_test) {
+        old = read_whole(call);
+        if (old != NULL && !data_is_text(call, old)) return;
+    } else if (options.nx || options.xx) {
+        old = cmd_peek(call, &call->key);
     }
-    if (!condition_holds(&options, old)) {
+    if (has_test && !string_passes(call, options.condition, old, &passes))
+        return;
+    if (options.get) string_reply(call, old);
+    if (!passes || !presence_fits(&options, old)) {
         if (!options.get) reply_null(reply);
         return;
     }
@@ -460,6 +471,91 @@ run_msetnx(struct cmd_call *call)
     if (set_pairs(call)) reply_int(call->reply, 1);
 }
 
+/* ---- MSETEX ---- */
+
+/* Return the index behind the pairs, or 0 if their number does not fit. */
+static uint32_t
+end_of_pairs(const struct bytes *args, uint32_t count)
+{
+    int64_t pairs;
+
+    return count > 1 && number_parse_int(args[1], &pairs) && pairs > 0 &&
+                   pairs <= (count - 2) / 2
+               ? 2 + 2 * (uint32_t)pairs
+               : 0;
+}
+
+static int32_t
+find_msetex_keys(const struct bytes *args, uint32_t count, uint32_t *at)
+{
+    uint32_t end = end_of_pairs(args, count), i;
+
+    for (i = 2; i < end; i += 2)
+        *at++ = i;
+    return (int32_t)(end / 2) - 1;
+}
+
+static bool
+parse_msetex(const struct bytes *args, uint32_t count,
+             struct set_options *options)
+{
+    uint32_t end = end_of_pairs(args, count);
+
+    return end != 0 && parse_set_options(args, count, end, options) &&
+           !options->get && options->condition.test == STRING_NO_TEST;
+}
+
+static enum write_class
+classify_msetex(const struct bytes *args, uint32_t count)
+{
+    struct set_options options;
+
+    if (!parse_msetex(args, count, &options) || options.nx || options.xx)
+        return WRITE_CONDITIONAL;
+    return options.expiry == OPTION_KEEPTTL ? WRITE_UPDATE : WRITE_OVERWRITE;
+}
+
+static bool
+check_msetex(struct cmd_call *call, struct set_options *options)
+{
+    int64_t pairs;
+
+    if (!arguments_int_between(call, 1, 1, INT32_MAX,
+                               "ERR invalid numkeys value", &pairs))
+        return false;
+    if (end_of_pairs(call->args, call->arg_count) == 0)
+        return arguments_fail(call, "ERR wrong number of key-value pairs");
+    return parse_msetex(call->args, call->arg_count, options) ||
+           arguments_syntax_error(call);
+}
+
+static void
+run_msetex(struct cmd_call *call)
+{
+    uint32_t end = end_of_pairs(call->args, call->arg_count), i;
+    struct set_options options = {0};
+    enum store_expire expire;
+    int64_t expire_ms;
+
+    if (!check_msetex(call, &options) ||
+        !resolve_expiry(call, &options, &expire, &expire_ms))
+        return;
+    for (i = 2; i < end && (options.nx || options.xx); i += 2) {
+        struct store_key key = cmd_key(call, i);
+
+        if (presence_fits(&options, cmd_peek(call, &key))) continue;
+        reply_int(call->reply, 0);
+        return;
+    }
+    for (i = 2; i < end; i += 2) {
+        struct store_key key = cmd_key(call, i);
+
+        if (!string_put(call, &key, call->args[i + 1], expire, expire_ms))
+            return;
+    }
+    reply_int(call->reply, 1);
+}
+
 /* clang-format off */
 const struct cmd_spec cmd_string_table[] = {
     {.name = "get", .group = "string",
@@ -480,7 +576,8 @@ const struct cmd_spec cmd_string_table[] = {
      .key_spec = "RW access update variable_flags", .since = "1.0.0",
      .complexity = "O(1)",
      .summary = "Stores a value, on conditions and for a time if asked to.",
-     .syntax = "key value [NX | XX | IFEQ comparison-value] [GET] [EX "
+     .syntax = "key value [NX | XX | IFEQ comparison-value | IFNE "
+               "comparison-value | IFDEQ digest | IFDNE digest] [GET] [EX "
                "seconds | PX milliseconds | EXAT unix-time-seconds | "
                "PXAT unix-time-milliseconds | KEEPTTL]"},
     {.name = "setex", .group = "string",
@@ -575,6 +672,20 @@ const struct cmd_spec cmd_string_table[] = {
      .complexity = "O(N) for N keys",
      .summary = "Stores several keys at once, or none if one of them exists.",
      .syntax = "key value [key value ...]"},
+    {.name = "msetex", .group = "string",
+     .args_min = 4, .args_max = CMD_ARGS_ANY,
+     .flags = CMD_HEAD | CMD_WRITE | CMD_DENYOOM | CMD_MOVABLEKEYS,
+     .find_keys = find_msetex_keys,
+     .classify = classify_msetex,
+     .span = CMD_SPAN_EXISTS,
+     .run = run_msetex, .acl = "write string slow",
+     .tips = "request_policy:multi_shard,response_policy:all_succeeded",
+     .since = "8.4.0",
+     .complexity = "O(N) for N keys",
+     .summary = "Stores several keys at once, with one expiry time.",
+     .syntax = "numkeys key value [key value ...] [NX | XX] [EX seconds | PX "
+               "milliseconds | EXAT unix-time-seconds | PXAT "
+               "unix-time-milliseconds | KEEPTTL]"},
     {.name = "incr", .group = "string",
      .args_min = 2, .args_max = 2,
      .flags = CMD_WRITE | CMD_DENYOOM | CMD_FAST,
@@ -624,6 +735,18 @@ const struct cmd_spec cmd_string_table[] = {
      .complexity = "O(1)",
      .summary = "Adds to a number with a fraction.",
      .syntax = "key increment"},
+    {.name = "increx", .group = "string",
+     .args_min = 2, .args_max = CMD_ARGS_ANY,
+     .flags = CMD_WRITE | CMD_DENYOOM | CMD_FAST,
+     .key_first = 1, .key_last = 1, .key_step = 1,
+     .run = string_increx, .acl = "write string fast",
+     .key_spec = "RW access update", .since = "8.8.0",
+     .complexity = "O(1)",
+     .summary = "Adds to a number within bounds, and can set its expiry time.",
+     .syntax = "key [BYFLOAT float | BYINT integer] [SATURATE] [LBOUND lower] "
+               "[UBOUND upper] [EX seconds | PX milliseconds | EXAT "
+               "unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] "
+               "[ENX]"},
     {.name = "append", .group = "string",
      .args_min = 3, .args_max = 3,
      .flags = CMD_WRITE | CMD_DENYOOM | CMD_FAST,

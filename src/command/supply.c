@@ -11,6 +11,19 @@ supply_type(enum wait_kind kind)
 }
 
 static uint64_t
+count_released(const struct stream *stream, uint32_t group, uint64_t limit)
+{
+    struct stream_span span = stream_idle_through(stream, group, 0);
+    struct stream_pending pending;
+    struct stream_entry entry;
+    uint64_t count = 0;
+
+    while (count < limit && stream_idle_next(stream, group, &span, &pending))
+        count += stream_find(stream, pending.id, &entry);
+    return count;
+}
+
+static uint64_t
 count_entries(const struct collection *elements,
               const struct wait_condition *condition, uint64_t limit)
 {
@@ -24,7 +37,10 @@ count_entries(const struct collection *elements,
     }
     if (!stream_group_find(&stream, condition->detail, &group))
         return SUPPLY_UNKNOWN;
-    return stream_count_after(&stream, group.last_id, limit);
+    return stream_count_after(&stream, group.last_id, limit) +
+           (condition->kind == WAIT_CLAIM
+                ? count_released(&stream, group.handle, limit)
+                : 0);
 }
 
 const struct object *
@@ -49,7 +65,9 @@ supply_count(struct store *store, const struct object *object,
     uint64_t count;
 
     if (object == NULL || object_type(object) != type)
-        return condition->kind == WAIT_GROUP ? SUPPLY_UNKNOWN : 0;
+        return condition->kind == WAIT_GROUP || condition->kind == WAIT_CLAIM
+                   ? SUPPLY_UNKNOWN
+                   : 0;
     if (!object_is_readable(object)) return SUPPLY_UNKNOWN;
     collection = collection_view_open(&view, store, object);
     count = type == TYPE_STREAM ? count_entries(collection, condition, limit)

@@ -37,7 +37,8 @@ write_class_update(const struct bytes *args, uint32_t count)
     return WRITE_UPDATE;
 }
 
-/* NX, XX, IFEQ and GET make SET conditional. Expiry options do not. */
+/* NX, XX, GET, IFEQ and the like make SET conditional. Expiry options do not.
+ */
 enum write_class
 write_class_set(const struct bytes *args, uint32_t count)
 {

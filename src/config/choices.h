@@ -11,7 +11,8 @@
 /* The order of enum store_policy. */
 #define SETTING_CHOICES(X)                                                     \
     X(POLICY, "noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-random",    \
-      "volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl")       \
+      "volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl",       \
+      "allkeys-lrm", "volatile-lrm")                                           \
     X(SUPERVISED, "upstart", "systemd", "auto", "no")                          \
     X(LOGLEVEL, "debug", "verbose", "notice", "warning", "nothing")            \
     X(SYSLOG, "user", "local0", "local1", "local2", "local3", "local4",        \

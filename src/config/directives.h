@@ -334,7 +334,7 @@ X(REPL_RDB_CHANNEL, "repl-rdb-channel", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, N
 X(REPLICA_FULL_SYNC_BUFFER_LIMIT, "replica-full-sync-buffer-limit", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_REPLICAS) \
 X(DUAL_CHANNEL_REPLICATION_ENABLED, "dual-channel-replication-enabled", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_REPLICAS) \
 X(IMPORT_MODE, "import-mode", BOOL, LATER, F_HIDDEN, "no", 0, 1, NONE, NOT_YET) \
-X(AVAILABILITY_ZONE, "availability-zone", TEXT, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_CLUSTER) \
+X(AVAILABILITY_ZONE, "availability-zone", TEXT, WORKS, F_HIDDEN, "", 0, 0, NONE, NONE) \
 X(EXTENDED_REDIS_COMPATIBILITY, "extended-redis-compatibility", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, OTHER_SERVER) \
 X(EVENTS_PER_IO_THREAD, "events-per-io-thread", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, THREADS) \
 X(MIN_IO_THREADS_AVOID_COPY_REPLY, "min-io-threads-avoid-copy-reply", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, THREADS) \
@@ -344,10 +344,10 @@ X(ACTIVE_DEFRAG_CYCLE_US, "active-defrag-cycle-us", OTHER, KEPT, F_HIDDEN, "", 0
 X(RDB_VERSION_CHECK, "rdb-version-check", ENUM, KEPT, F_HIDDEN, "strict", 0, 0, RDB_VERSION, OWN_CHECKS) \
 X(LUA_ENABLE_INSECURE_API, "lua-enable-insecure-api", BOOL, KEPT, F_HIDDEN, "no", 0, 1, NONE, FIXED_SANDBOX) \
 X(LUA_ENABLE_DEPRECATED_API, "lua-enable-deprecated-api", BOOL, KEPT, F_HIDDEN, "no", 0, 1, NONE, FIXED_SANDBOX) \
-X(COMMANDLOG_REQUEST_LARGER_THAN, "commandlog-request-larger-than", INT, KEPT, F_HIDDEN, "1048576", -1, LONG_TOP, NONE, NO_COMMANDLOG) \
-X(COMMANDLOG_LARGE_REQUEST_MAX_LEN, "commandlog-large-request-max-len", INT, KEPT, F_HIDDEN, "128", 0, LONG_TOP, NONE, NO_COMMANDLOG) \
-X(COMMANDLOG_REPLY_LARGER_THAN, "commandlog-reply-larger-than", INT, KEPT, F_HIDDEN, "1048576", -1, LONG_TOP, NONE, NO_COMMANDLOG) \
-X(COMMANDLOG_LARGE_REPLY_MAX_LEN, "commandlog-large-reply-max-len", INT, KEPT, F_HIDDEN, "128", 0, LONG_TOP, NONE, NO_COMMANDLOG) \
+X(COMMANDLOG_REQUEST_LARGER_THAN, "commandlog-request-larger-than", INT, WORKS, F_HIDDEN, "1048576", -1, LONG_TOP, NONE, NONE) \
+X(COMMANDLOG_LARGE_REQUEST_MAX_LEN, "commandlog-large-request-max-len", INT, WORKS, F_HIDDEN, "128", 0, LONG_TOP, NONE, NONE) \
+X(COMMANDLOG_REPLY_LARGER_THAN, "commandlog-reply-larger-than", INT, WORKS, F_HIDDEN, "1048576", -1, LONG_TOP, NONE, NONE) \
+X(COMMANDLOG_LARGE_REPLY_MAX_LEN, "commandlog-large-reply-max-len", INT, WORKS, F_HIDDEN, "128", 0, LONG_TOP, NONE, NONE) \
 X(TLS_AUTH_CLIENTS_USER, "tls-auth-clients-user", ENUM, WORKS, F_HIDDEN, "off", 0, 0, CERT_USER, NONE) \
 X(TLS_AUTO_RELOAD_INTERVAL, "tls-auto-reload-interval", INT, WORKS, F_HIDDEN, "0", 0, INT_TOP, NONE, NONE) \
 X(UNIXSOCKETGROUP, "unixsocketgroup", TEXT, LATER, F_HIDDEN | F_FIXED, "", 0, 0, NONE, NOT_YET) \
@@ -360,8 +360,8 @@ X(LOG_TIMESTAMP_FORMAT, "log-timestamp-format", ENUM, LATER, F_HIDDEN, "legacy",
 X(ARRAY_SLICE_SIZE, "array-slice-size", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_TYPE) \
 X(ARRAY_SPARSE_KMAX, "array-sparse-kmax", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_TYPE) \
 X(ARRAY_SPARSE_KMIN, "array-sparse-kmin", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_TYPE) \
-X(STREAM_IDMP_DURATION, "stream-idmp-duration", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_TYPE) \
-X(STREAM_IDMP_MAXSIZE, "stream-idmp-maxsize", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_TYPE) \
+X(STREAM_IDMP_DURATION, "stream-idmp-duration", INT, WORKS, F_HIDDEN, "100", 1, 86400, NONE, NONE) \
+X(STREAM_IDMP_MAXSIZE, "stream-idmp-maxsize", INT, WORKS, F_HIDDEN, "100", 1, 10000, NONE, NONE) \
 X(KEY_MEMORY_HISTOGRAMS, "key-memory-histograms", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, OTHER_SERVER) \
 X(AOF_LOAD_CORRUPT_TAIL_MAX_SIZE, "aof-load-corrupt-tail-max-size", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, OWN_FILES) \
 X(LAZYEXPIRE_NESTED_ARBITRARY_KEYS, "lazyexpire-nested-arbitrary-keys", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, OWN_EXPIRY) \

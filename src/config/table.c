@@ -28,7 +28,6 @@ SETTING_CHOICES(CHOICES_ARRAY)
     "and set cluster-client-port"
 #define REASON_NO_MODULES "modules are not supported"
 #define REASON_FIXED_SANDBOX "the sandbox of scripts cannot be changed"
-#define REASON_NO_COMMANDLOG "only the slow log is kept"
 #define REASON_NO_TYPE "this data type is not supported yet"
 #define REASON_NO_TITLE "the process keeps its name"
 #define REASON_NO_MEMCHECK "the crash report does not test the memory"

@@ -1,6 +1,7 @@
 #include "coord/execute.h"
 
 #include "command/outbox.h"
+#include "command/slowlog.h"
 #include "coord/op.h"
 #include "coord/op_stats.h"
 #include "coord/outcome.h"
@@ -26,6 +27,9 @@ execute_take_reply(struct op *op, const struct cmd_call *call, size_t start)
     op_set_reply(op, buf_rest(&call->reply->out, start));
     op->spent += op_stats_spent(call);
     if (call->is_counted) op->is_uncounted = false;
+    if (UNLIKELY(op->reply.used >= call->env->limits.large_bytes) &&
+        call->is_counted && op->asker.client != NULL)
+        slowlog_note_large(call, 0, op->reply.used);
     if (UNLIKELY(outbox_mark(call->env) > 0))
         outbox_take(call->env, 0, &op->outbox);
     call->reply->out.used = start;

@@ -3,6 +3,7 @@
 #include "bus/wire.h"
 #include "command/call_stats.h"
 #include "command/packed.h"
+#include "command/slowlog.h"
 
 /* Return the op's arguments in memory that the caller frees, or NULL. */
 static struct bytes *
@@ -42,6 +43,7 @@ op_stats_count(struct coord *coord, const struct op *op)
     uint64_t ticks =
         (uint64_t)(op->spent * ticks_per_us / OP_STATS_UNITS_PER_US);
     bool is_packed = op->spec->run == packed_run;
+    bool is_large = op->reply.used >= env->limits.large_bytes;
     struct reply reply = {.out = op->reply,
                           .errors =
                               op->reply.used > 0 && op->reply.data[0] == '-'};
@@ -56,13 +58,14 @@ op_stats_count(struct coord *coord, const struct op *op)
 
     if (op->spec->flags & CMD_ATTEMPT)
         return; /* node/blocked/blocked.c counts it */
-    if (UNLIKELY(is_packed ||
+    if (UNLIKELY(is_packed || is_large ||
                  op->spent / OP_STATS_UNITS_PER_US >= env->limits.slow_us)) {
         call.args = args = decode_args(op);
         call.arg_count = args != NULL ? op->arg_count : 0;
     }
     if (LIKELY(!is_packed)) {
         call_stats_add(&call, ticks);
+        if (UNLIKELY(is_large)) slowlog_note_large(&call, 0, op->reply.used);
     } else if (reply.errors > 0) {
         call_stats_note_errors(
             &call, &env->stats[cmd_find_name(BYTES_LIT("exec"))->index]);

@@ -116,6 +116,8 @@ digest_add(struct digest *digest, const struct rdb_item *item)
         if (digest->problem == NULL)
             digest->problem = "Kula does not have its type";
         break;
+    case RDB_MESSAGE: /* each server expires them by itself */
+    case RDB_PRODUCERS:
     case RDB_KEY_END:
     case RDB_LIBRARY:
     case RDB_AUX: break;

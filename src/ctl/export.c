@@ -48,6 +48,8 @@ struct export
     uint32_t version; /* without regard to boundary words */
     struct key_report skipped_keys;
     bool is_skipping; /* the present key */
+    /* Streams with released entries or producers were written, or reduced. */
+    bool has_stream_extras, lost_stream_extras;
     struct key_report
         boundary_keys; /* streams with such words; see rdb/README */
     struct key_report refused_keys; /* hashes that the target cannot load */
@@ -171,6 +173,7 @@ publish_file(struct export *export)
 static uint32_t
 final_version(const struct export *export)
 {
+    if (export->has_stream_extras) return RDB_VERSION_REDIS_8_8;
     if (export->boundary_keys.total == 0 || export->writer.is_padded)
         return export->version;
     if (export->ctl->is_for_valkey) return RDB_VERSION_VALKEY_9;
@@ -255,6 +258,11 @@ note_version(struct export *export)
 {
     int64_t target = export->ctl->target_version;
 
+    if (export->writer.type == RDB_TYPE_STREAM_5) {
+        export->has_stream_extras = true;
+    } else if (export->key.has_stream_extras) {
+        export->lost_stream_extras = true;
+    }
     if (export->writer.has_boundary_word) {
         (void)key_report_add(
             &export->boundary_keys, "version-dependent",
@@ -262,6 +270,7 @@ note_version(struct export *export)
             "a stream field or value has 16378, 2097146 or 268435450 bytes");
         return true;
     }
+    if (export->key.type == TYPE_STREAM) return true;
     export->version =
         (uint32_t)max_u64(export->version, export->writer.version);
     if (export->writer.version <= RDB_VERSION_REDIS_7_0 || target == 0 ||
@@ -385,6 +394,14 @@ report(const struct export *export)
     if (export->tally.keys[TYPE_JSON] + export->tally.keys[TYPE_BLOOM] > 0)
         meter_note("the file has JSON documents or Bloom filters, so it needs "
                    "Kula or a server with those modules");
+    if (export->has_stream_extras) {
+        meter_note("some streams use XNACK or XADD IDMP, so the file needs "
+                   "Kula or Redis 8.8; for other servers, use --target");
+    } else if (export->lost_stream_extras) {
+        meter_note("the target has no XNACK or XADD IDMP: released entries "
+                   "now belong to the consumer \"\", and producers' message "
+                   "IDs were left out");
+    }
     if (export->boundary_keys.total > 0) {
         meter_note("warning: Redis 8.8 and Valkey 9.1 changed the encoding of "
                    "these streams. The file is for %s; %s server can crash on "
@@ -419,6 +436,8 @@ export_run(struct ctl *ctl)
     export.writer.is_padded =
         ctl->target_version != 0 &&
         ctl->target_version < export.product->unpadded_words;
+    export.writer.omits_stream_extras =
+        export.writer.is_padded; /* before 8.8 */
     meter_init(&export.meter);
     is_ok = create_file(&export) &&
             pipeline_open_ring(&export.ring, ctl, &export.failure) &&

@@ -4,7 +4,7 @@
  */
 #include "member/inside.h"
 
-enum { IS_SPARE = 1, HAS_TLS_PORT = 2, HAS_CLUSTER_PORT = 4 };
+enum { IS_SPARE = 1, HAS_TLS_PORT = 2, HAS_CLUSTER_PORT = 4, HAS_ZONE = 8 };
 
 void
 members_set_profile(struct members *members, struct bytes name, bool is_spare,
@@ -19,6 +19,16 @@ members_set_profile(struct members *members, struct bytes name, bool is_spare,
     extras->tls_port = tls_port;
     extras->cluster_port = cluster_port;
     members->self->extras_version = 1;
+}
+
+void
+members_set_zone(struct members *members, struct bytes zone)
+{
+    struct member_extras *extras = &members->self->extras;
+
+    memset(extras->zone, 0, sizeof(extras->zone));
+    if (zone.size > 0 && zone.size <= MEMBER_NAME_MAX)
+        memcpy(extras->zone, zone.data, zone.size);
 }
 
 void
@@ -43,11 +53,14 @@ put_entry(struct buf *out, const struct member *member, uint64_t version)
     wire_put_u8(out,
                 (member->extras.is_spare ? IS_SPARE : 0) |
                     (member->extras.tls_port != 0 ? HAS_TLS_PORT : 0) |
-                    (member->extras.cluster_port != 0 ? HAS_CLUSTER_PORT : 0));
+                    (member->extras.cluster_port != 0 ? HAS_CLUSTER_PORT : 0) |
+                    (member->extras.zone[0] != '\0' ? HAS_ZONE : 0));
     if (member->extras.tls_port != 0)
         wire_put_u16(out, member->extras.tls_port);
     if (member->extras.cluster_port != 0)
         wire_put_u16(out, member->extras.cluster_port);
+    if (member->extras.zone[0] != '\0')
+        wire_put_bytes(out, bytes_str(member->extras.zone));
     wire_put_u8(out, MEMBER_GAUGES);
     for (i = 0; i < MEMBER_GAUGES; i++)
         wire_put_varint(out, member->extras.gauges[i]);
@@ -86,6 +99,8 @@ extras_take(struct members *members, struct bytes body)
             .is_spare = flags & IS_SPARE,
             .tls_port = tls_port,
             .cluster_port = flags & HAS_CLUSTER_PORT ? wire_u16(&reader) : 0};
+        struct bytes zone =
+            flags & HAS_ZONE ? wire_bytes(&reader) : BYTES_LIT("");
         uint32_t count = wire_u8(&reader), i;
         struct member *member;
 
@@ -95,13 +110,14 @@ extras_take(struct members *members, struct bytes body)
             if (i < MEMBER_GAUGES) extras.gauges[i] = gauge;
         }
         if (reader.is_bad || number >= RING_NUMBERS || version >= COUNTS_MOST ||
-            name.size > MEMBER_NAME_MAX)
+            max_u64(name.size, zone.size) > MEMBER_NAME_MAX)
             return false;
         member = members->by_number[number];
         if (member == NULL || member == members->self ||
             version <= member->extras_version)
             continue;
         if (name.size > 0) memcpy(extras.name, name.data, name.size);
+        if (zone.size > 0) memcpy(extras.zone, zone.data, zone.size);
         if (strcmp(extras.name, member->extras.name) != 0 ||
             extras.cluster_port != member->extras.cluster_port)
             saved_soon(members);

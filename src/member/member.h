@@ -74,6 +74,7 @@ enum { MEMBER_GAUGES = 8 };
 /* Facts in a gossip section of their own, which older releases skip. */
 struct member_extras {
     char name[MEMBER_NAME_MAX + 1]; /* node-name, or "" */
+    char zone[MEMBER_NAME_MAX + 1]; /* availability-zone, or "" */
     bool is_spare;                  /* started with `ring-role spare` */
     uint16_t tls_port;              /* of clients; 0: none */
     uint16_t cluster_port;          /* cluster-client-port; 0: none */
@@ -253,6 +254,8 @@ void members_set_load(struct members *members, const struct member_facts *load);
 void members_set_profile(struct members *members, struct bytes name,
                          bool is_spare, uint16_t tls_port,
                          uint16_t cluster_port);
+/* A longer name than MEMBER_NAME_MAX is not announced. */
+void members_set_zone(struct members *members, struct bytes zone);
 void members_set_gauges(struct members *members,
                         const uint64_t gauges[MEMBER_GAUGES]);
 void members_set_endpoint(struct members *members,

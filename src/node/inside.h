@@ -41,7 +41,7 @@ enum message_kind {
 struct clients_job {
     struct client_query query;
     uint64_t *ids;      /* owned */
-    char *texts;        /* owned: address, local address, user */
+    char *texts;        /* owned: the tests */
     uint64_t client_id; /* who asked */
     uint64_t killed;
     bool kills_asker; /* who is closed once the answer is there */

@@ -215,6 +215,7 @@ static const struct cmd_host host = {
     .ask_peers = queries_ask_peers,
     .await_peers = queries_await_peers,
     .tell_peers = queries_tell_peers,
+    .exchange = queries_exchange,
 };
 
 /* ---- messages ---- */

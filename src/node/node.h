@@ -21,6 +21,7 @@
 #include "member/member.h"
 #include "session/session.h"
 
+struct errand;
 struct node;
 struct user_list;
 struct worker;
@@ -97,6 +98,10 @@ struct node_effects {
     void (*hook_start)(void *self, const char *command, struct bytes input,
                        int64_t timeout_ms);
     const char *(*hook_poll)(void *self);
+    /* Any worker: MIGRATE's connections, as in os/errand.h. May be NULL. */
+    struct errand *(*errand_start)(struct exchange *exchange);
+    bool (*errand_poll)(struct errand *errand, struct exchange *out);
+    void (*errand_release)(struct errand *errand);
     void *self;
 };
 

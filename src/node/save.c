@@ -4,6 +4,7 @@
 #include "command/save.h"
 #include "command/save_rules.h"
 #include "config/choices.h"
+#include "node/admin/control.h"
 #include "node/inside.h"
 
 enum stop_request {
@@ -67,6 +68,7 @@ save_wait_command(struct cmd_call *call)
 void
 save_stop_command(struct cmd_call *call)
 {
+    bool must_be_safe = false;
     int64_t options = 0;
     uint32_t i;
 
@@ -74,6 +76,13 @@ save_stop_command(struct cmd_call *call)
         if (cmd_arg_is(call, i, "save")) options |= SHUTDOWN_SAVE;
         if (cmd_arg_is(call, i, "nosave")) options |= SHUTDOWN_NOSAVE;
         if (cmd_arg_is(call, i, "force")) options |= SHUTDOWN_FORCE;
+        must_be_safe |= cmd_arg_is(call, i, "safe");
+    }
+    if (must_be_safe && !(options & SHUTDOWN_FORCE) &&
+        save_is_in_ring(inside_worker(call)->node) &&
+        !control_check_safe(call)) {
+        call->client->flags &= ~(uint32_t)CLIENT_CLOSE;
+        return;
     }
     if (!save_before_stop(inside_worker(call)->node, options)) {
         stop_command(call);
@@ -112,7 +121,8 @@ answer_savers(struct worker *worker)
         } else if (save_state(shared) != SAVE_NONE) {
             continue;
         } else {
-            reply = atomic_load(&shared->log_facts.save_failed)
+            reply = atomic_load(&shared->log_facts.save_failed) ||
+                            atomic_load(&shared->log_facts.wants_cancel)
                         ? "-ERR Errors while saving, see the log file\r\n"
                         : "+OK\r\n";
         }
@@ -204,6 +214,11 @@ save_tick(struct worker *worker)
     if (worker->index == 0) {
         note_ring(worker->node);
         advance_stop(worker);
+        /* This is no failure, which would make the node refuse writes. */
+        if (save_state(shared) == SAVE_WAITS &&
+            atomic_load(&shared->log_facts.wants_cancel) &&
+            !save_is_stopping(worker->node))
+            atomic_store(&shared->log_facts.save_state, SAVE_NONE);
         if (save_state(shared) == SAVE_NONE &&
             !save_is_stopping(worker->node) &&
             !atomic_load(&shared->is_loading) &&

@@ -77,6 +77,7 @@ add_peer(struct roster *roster, const struct member_view *view)
     describe(node, view);
     node->number = (uint16_t)view->number;
     node->port = view->extras->cluster_port;
+    memcpy(node->zone, view->extras->zone, sizeof(node->zone));
     node->is_down = view->health == MEMBER_DOWN;
     node->is_reachable =
         (replica_health(roster->replica, view->number) & PEER_REACHABLE) != 0;
@@ -84,13 +85,14 @@ add_peer(struct roster *roster, const struct member_view *view)
 }
 
 static void
-list_members(struct ring *ring, struct roster *roster)
+list_members(struct ring *ring, struct roster *roster, const char *zone)
 {
     bool is_tls = ring_setting(ring, SETTING_TLS_PORT) != 0;
     struct member_view view;
     uint32_t number, i;
 
     lock_take(&ring->lock);
+    members_set_zone(ring->members, bytes_str(zone));
     roster->replica = ring->replica;
     roster->sets = ring->sets;
     roster->self = members_self_number(ring->members);
@@ -114,13 +116,18 @@ static struct roster *
 roster_new(struct node *node)
 {
     struct roster *roster = mem_must_zero(sizeof(*roster));
+    char *zone =
+        settings_text(node->shared.settings, SETTING_AVAILABILITY_ZONE);
 
     roster->count = 1;
     if (node->ring != NULL) {
-        list_members(node->ring, roster);
+        list_members(node->ring, roster, zone);
     } else {
         roster->nodes = mem_must_zero(sizeof(*roster->nodes));
     }
+    if (strlen(zone) <= MEMBER_NAME_MAX)
+        memcpy(roster->nodes[0].zone, zone, strlen(zone));
+    mem_free(zone);
     roster->nodes[0].is_reachable = true;
     roster->nodes[0].port = (uint16_t)settings_int(node->shared.settings,
                                                    SETTING_CLUSTER_CLIENT_PORT);

@@ -10,6 +10,8 @@ src_libkulaos_a_SOURCES += \
 	src/os/conn.c \
 	src/os/crash.c \
 	src/os/crash.h \
+	src/os/errand.c \
+	src/os/errand.h \
 	src/os/file_memory.c \
 	src/os/file_memory.h \
 	src/os/handshake.c \

@@ -32,6 +32,7 @@ enum wait_kind {
     WAIT_SORTED_SET,
     WAIT_GROUP, /* an undelivered entry; the detail is the group's name */
     WAIT_ENTRY, /* an entry after the encoded ID; every waiter may read it */
+    WAIT_CLAIM, /* as WAIT_GROUP, or an entry that XNACK has released */
 };
 
 struct wait_condition {

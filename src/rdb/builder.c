@@ -100,6 +100,11 @@ add_consumer(struct rdb_builder *builder, const struct stream_consumer *given)
 {
     struct stream_consumer consumer;
 
+    if (given->is_nobody) {
+        builder->consumer = builder->group;
+        stream_idle_create(&builder->stream, builder->group);
+        return true;
+    }
     if (!check_name(builder, given->name)) return false;
     if (stream_consumer_open(&builder->stream, builder->group, given->name,
                              given->seen_ms, &consumer)) {
@@ -119,6 +124,29 @@ add_pending(struct rdb_builder *builder, struct stream_pending pending)
     pending.consumer = builder->consumer;
     if (!stream_pending_find(&builder->stream, pending.group, pending.id, &old))
         stream_pending_save(&builder->stream, &pending, 0);
+}
+
+/* A message with a longer name cannot be sent again, so it is left out. */
+static void
+add_message(struct stream *stream, const struct stream_message *message)
+{
+    struct stream_producers producers = STREAM_PRODUCERS_DEFAULT;
+
+    if (max_u64(message->producer.size, message->name.size) > STREAM_NAME_MAX)
+        return;
+    if (!stream_producers_find(stream, &producers))
+        stream_producers_save(stream, &producers);
+    stream_message_add(stream, message);
+}
+
+/* Redis 8 writes the defaults for every stream, and so does each piece. */
+static void
+set_producers(struct stream *stream, const struct stream_producers *producers)
+{
+    if (producers->duration_s != STREAM_DURATION_DEFAULT_S ||
+        producers->max_messages != STREAM_MESSAGES_DEFAULT ||
+        producers->added != 0)
+        stream_producers_save(stream, producers);
 }
 
 bool
@@ -143,6 +171,10 @@ rdb_builder_add(void *context, const struct rdb_item *item)
         is_ok = add_consumer(builder, &item->consumer);
     } else if (item->kind == RDB_PENDING) {
         add_pending(builder, item->pending);
+    } else if (item->kind == RDB_MESSAGE) {
+        add_message(&builder->stream, &item->message);
+    } else if (item->kind == RDB_PRODUCERS) {
+        set_producers(&builder->stream, &item->producers);
     }
     return is_ok && !collection_has_failed(builder->collection);
 }

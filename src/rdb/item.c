@@ -13,6 +13,9 @@ rdb_item_bytes(const struct rdb_item *item)
     if (item->kind == RDB_ELEMENT)
         return item->element.name.size + item->element.value.size +
                2 * WORD_OVERHEAD;
+    if (item->kind == RDB_MESSAGE)
+        return RECORD_BYTES + item->message.producer.size +
+               item->message.name.size;
     if (item->kind != RDB_ENTRY) return RECORD_BYTES;
     for (i = 0; i < item->entry.fields.count; i++)
         size += item->entry.fields.words[i].size + WORD_OVERHEAD;

@@ -4,12 +4,13 @@
  *     file     (AUX | LIBRARY | SKIPPED | key)...
  *     key      KEY value KEY_END
  *     value    STRING | MODULE | ELEMENT... | ENTRY... STREAM group...
- *     group    GROUP (CONSUMER PENDING...)...
+ * [producers] group    GROUP (CONSUMER PENDING...)... producers    MESSAGE...
+ * PRODUCERS
  */
 #ifndef RDB_ITEM_H
 #define RDB_ITEM_H
 
-#include "types/stream_group.h"
+#include "types/stream_producer.h"
 
 enum rdb_item_kind {
     RDB_KEY,
@@ -21,6 +22,8 @@ enum rdb_item_kind {
     RDB_GROUP,
     RDB_CONSUMER,
     RDB_PENDING,
+    RDB_MESSAGE,
+    RDB_PRODUCERS,
     RDB_KEY_END,
     RDB_LIBRARY,
     RDB_AUX,
@@ -33,7 +36,8 @@ struct rdb_key {
     uint64_t db;
     int64_t expire_ms; /* Unix milliseconds; 0: never */
     enum value_type type;
-    bool has_field_expiry; /* if false, no element has an expiry time */
+    bool has_field_expiry;  /* if false, no element has an expiry time */
+    bool has_stream_extras; /* if false, no released entries or producers */
 };
 
 struct rdb_entry {
@@ -64,6 +68,8 @@ struct rdb_item {
         struct stream_group group;
         struct stream_consumer consumer;
         struct stream_pending pending;
+        struct stream_message message;
+        struct stream_producers producers;
         struct rdb_skipped skipped;
     };
 };

@@ -249,14 +249,14 @@ read_consumer(struct stream_reader *reader)
     return count;
 }
 
-/* Entries that XNACK released have no owner. They go to the consumer with the
- * empty name, from which others can claim them. */
+/* Entries that XNACK released have no owner. */
 static uint64_t
 read_released(struct stream_reader *reader)
 {
-    struct rdb_item item = {
-        .kind = RDB_CONSUMER,
-        .consumer = {.name = BYTES_LIT(""), .active_ms = -1}};
+    struct rdb_item item = {.kind = RDB_CONSUMER,
+                            .consumer = {.name = BYTES_LIT(""),
+                                         .active_ms = -1,
+                                         .is_nobody = true}};
     uint64_t count = rdb_input_length(reader->input);
 
     if (count > 0 && decoder_emit(reader->decoder, &item))
@@ -286,25 +286,37 @@ read_group(struct stream_reader *reader)
     (void)rdb_input_require(input, unowned == 0, "consumer group");
 }
 
-/* The state of XADD IDMP, which Kula does not have. */
-static void
-skip_producers(struct decoder *decoder)
+static uint32_t
+read_limit(struct rdb_input *input, uint32_t most)
 {
+    return (uint32_t)min_u64(max_u64(rdb_input_length(input), 1), most);
+}
+
+/* The state of XADD IDMP. */
+static void
+read_producers(struct decoder *decoder)
+{
+    struct rdb_item item = {.kind = RDB_PRODUCERS}, one = {.kind = RDB_MESSAGE};
+    struct rdb_input *input = decoder->input;
     uint64_t producers;
 
-    decoder_skip_lengths(decoder, 2); /* limits */
-    producers = rdb_input_length(decoder->input);
+    item.producers.duration_s = read_limit(input, STREAM_DURATION_MAX_S);
+    item.producers.max_messages = read_limit(input, STREAM_MESSAGES_MAX);
+    producers = rdb_input_length(input);
     while (decoder_has_next(decoder, &producers)) {
-        uint64_t entries;
+        uint64_t messages;
 
-        (void)rdb_input_string(decoder->input, &decoder->name_room);
-        entries = rdb_input_length(decoder->input);
-        while (decoder_has_next(decoder, &entries)) {
-            (void)rdb_input_string(decoder->input, &decoder->name_room);
-            (void)read_id(decoder->input);
+        one.message.producer = rdb_input_string(input, &decoder->name_room);
+        messages = rdb_input_length(input);
+        while (decoder_has_next(decoder, &messages)) {
+            one.message.name = rdb_input_string(input, &decoder->value_room);
+            one.message.id = read_id(input);
+            (void)decoder_emit(decoder, &one);
         }
     }
-    decoder_skip_lengths(decoder, 2); /* statistics */
+    item.producers.added = min_u64(rdb_input_length(input), INT64_MAX);
+    item.producers.duplicates = min_u64(rdb_input_length(input), INT64_MAX);
+    (void)decoder_emit(decoder, &item);
 }
 
 void
@@ -320,7 +332,7 @@ stream_reader_read(struct decoder *decoder, uint32_t type)
     left = rdb_input_length(decoder->input);
     while (decoder_has_next(decoder, &left))
         read_group(&reader);
-    if (type >= RDB_TYPE_STREAM_4) skip_producers(decoder);
+    if (type >= RDB_TYPE_STREAM_4) read_producers(decoder);
     mem_free(reader.names.words);
     mem_free(reader.names.texts);
     mem_free(reader.fields.words);

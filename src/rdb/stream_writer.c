@@ -122,10 +122,21 @@ set_metadata(struct stream_writer *writer, struct rdb_stream metadata)
 static void
 close_consumer(struct stream_writer *writer)
 {
-    if (writer->consumer_count == 0) return;
+    if (writer->consumer_count == 0 || writer->is_ownerless) return;
     rdb_output_length(&writer->consumers, writer->owned_count);
     rdb_output_move(&writer->consumers, &writer->owned);
     writer->owned_count = 0;
+}
+
+static void
+open_consumer(struct stream_writer *writer,
+              const struct stream_consumer *consumer)
+{
+    writer->consumer_count++;
+    rdb_output_string(&writer->consumers, consumer->name);
+    rdb_output_little(&writer->consumers, (uint64_t)consumer->seen_ms, 8);
+    if (writer->has_active_times)
+        rdb_output_little(&writer->consumers, (uint64_t)consumer->active_ms, 8);
 }
 
 static int
@@ -154,9 +165,15 @@ close_group(struct stream_writer *writer)
     if (writer->pending.has_failed) out->has_failed = true;
     writer->pending.buf.used = 0;
     close_consumer(writer);
+    if (writer->has_nameless) open_consumer(writer, &writer->nameless);
     rdb_output_length(out, writer->consumer_count);
     rdb_output_move(out, &writer->consumers);
-    writer->consumer_count = 0;
+    if (writer->has_nameless || writer->has_extras) {
+        rdb_output_length(out, writer->ownerless_count);
+        rdb_output_move(out, &writer->ownerless);
+    }
+    writer->consumer_count = writer->ownerless_count = 0;
+    writer->is_ownerless = writer->has_nameless = false;
 }
 
 static void
@@ -174,11 +191,69 @@ add_consumer(struct stream_writer *writer,
              const struct stream_consumer *consumer)
 {
     close_consumer(writer);
-    writer->consumer_count++;
-    rdb_output_string(&writer->consumers, consumer->name);
-    rdb_output_little(&writer->consumers, (uint64_t)consumer->seen_ms, 8);
-    if (writer->has_active_times)
-        rdb_output_little(&writer->consumers, (uint64_t)consumer->active_ms, 8);
+    writer->is_ownerless =
+        writer->has_extras ? consumer->is_nobody : consumer->name.size == 0;
+    if (!writer->is_ownerless) {
+        open_consumer(writer, consumer);
+    } else if (!writer->has_extras && !writer->has_nameless) {
+        writer->has_nameless = true;
+        writer->nameless = *consumer;
+        writer->nameless.name = BYTES_LIT("");
+    }
+}
+
+static void
+add_pending(struct stream_writer *writer, const struct stream_pending *pending)
+{
+    if (writer->is_ownerless) {
+        writer->ownerless_count++;
+        put_raw_id(&writer->ownerless, pending->id);
+    } else {
+        writer->owned_count++;
+        put_raw_id(&writer->owned, pending->id);
+    }
+    rdb_output_raw(&writer->pending, bytes_of(pending, sizeof(*pending)));
+}
+
+/* ---- producers ---- */
+
+static void
+close_producer(struct stream_writer *writer)
+{
+    if (writer->message_count == 0) return;
+    writer->producer_count++;
+    rdb_output_string(&writer->producers, buf_bytes(&writer->producer.buf));
+    rdb_output_length(&writer->producers, writer->message_count);
+    rdb_output_move(&writer->producers, &writer->messages);
+    if (writer->producer.has_failed) writer->producers.has_failed = true;
+    writer->message_count = writer->producer.buf.used = 0;
+}
+
+static void
+add_message(struct stream_writer *writer, const struct stream_message *message)
+{
+    if (!bytes_equal(message->producer, buf_bytes(&writer->producer.buf)))
+        close_producer(writer);
+    if (writer->message_count++ == 0)
+        rdb_output_raw(&writer->producer, message->producer);
+    rdb_output_string(&writer->messages, message->name);
+    put_id(&writer->messages, message->id);
+}
+
+static void
+put_producers(struct stream_writer *writer, struct rdb_output *out)
+{
+    struct stream_producers limits = writer->limits.duration_s != 0
+                                         ? writer->limits
+                                         : STREAM_PRODUCERS_DEFAULT;
+
+    close_producer(writer);
+    rdb_output_length(out, limits.duration_s);
+    rdb_output_length(out, limits.max_messages);
+    rdb_output_length(out, writer->producer_count);
+    rdb_output_move(out, &writer->producers);
+    rdb_output_length(out, limits.added);
+    rdb_output_length(out, limits.duplicates);
 }
 
 /* ---- the stream ---- */
@@ -196,10 +271,11 @@ stream_writer_add(struct stream_writer *writer, const struct rdb_item *item,
     } else if (item->kind == RDB_CONSUMER) {
         add_consumer(writer, &item->consumer);
     } else if (item->kind == RDB_PENDING) {
-        writer->owned_count++;
-        put_raw_id(&writer->owned, item->pending.id);
-        rdb_output_raw(&writer->pending,
-                       bytes_of(&item->pending, sizeof(item->pending)));
+        add_pending(writer, &item->pending);
+    } else if (item->kind == RDB_MESSAGE && writer->has_extras) {
+        add_message(writer, &item->message);
+    } else if (item->kind == RDB_PRODUCERS) {
+        writer->limits = item->producers;
     }
 }
 
@@ -216,6 +292,7 @@ stream_writer_finish(struct stream_writer *writer, struct rdb_output *out)
                       max_u64(writer->metadata.entries_added, writer->length));
     rdb_output_length(out, writer->group_count);
     rdb_output_move(out, &writer->groups);
+    if (writer->has_extras) put_producers(writer, out);
 }
 
 void
@@ -228,5 +305,9 @@ stream_writer_deinit(struct stream_writer *writer)
     buf_deinit(&writer->consumers.buf);
     buf_deinit(&writer->owned.buf);
     buf_deinit(&writer->pending.buf);
+    buf_deinit(&writer->ownerless.buf);
+    buf_deinit(&writer->producers.buf);
+    buf_deinit(&writer->producer.buf);
+    buf_deinit(&writer->messages.buf);
     *writer = (struct stream_writer){0};
 }

@@ -10,6 +10,9 @@
 /* Zeroed memory is an empty stream. */
 struct stream_writer {
     bool has_active_times;
+    /* Without it, producers are left out, and released entries belong to the
+     * consumer with the empty name. */
+    bool has_extras;
     uint64_t node_count, length;
     struct stream_id first_id;
     struct rdb_stream metadata;
@@ -22,6 +25,15 @@ struct stream_writer {
     uint64_t group_count, consumer_count, owned_count;
     struct rdb_output groups, consumers, owned;
     struct rdb_output pending; /* struct stream_pending */
+    /* the entries that end the open group: see has_extras */
+    bool is_ownerless, has_nameless;
+    struct stream_consumer nameless;
+    uint64_t ownerless_count;
+    struct rdb_output ownerless;
+    /* the producers, the last of which is open */
+    struct stream_producers limits;
+    uint64_t producer_count, message_count;
+    struct rdb_output producers, producer, messages;
 };
 
 /* Full nodes are appended to `out`. */

@@ -252,6 +252,8 @@ value_reader_read(struct decoder *decoder, uint32_t type)
 
     decoder->key.type = encoding->type;
     decoder->key.has_field_expiry = encoding->has_field_expiry;
+    decoder->key.has_stream_extras =
+        encoding->type == TYPE_STREAM && type >= RDB_TYPE_STREAM_4;
     if (encoding->container != FOREIGN &&
         !decoder_emit(decoder,
                       &(struct rdb_item){.kind = RDB_KEY, .key = decoder->key}))

@@ -85,21 +85,47 @@ emit_entry(struct walk *walk, const struct stream_entry *entry)
 }
 
 static void
+walk_consumer(struct walk *walk, const struct stream *stream,
+              const struct stream_consumer *consumer)
+{
+    struct stream_span owned =
+        stream_pending_of_consumer(stream, consumer->handle, STREAM_ID_MIN);
+    struct rdb_item pending = {.kind = RDB_PENDING};
+
+    if (consumer->is_nobody && owned.count == 0) return;
+    (void)emit(walk,
+               &(struct rdb_item){.kind = RDB_CONSUMER, .consumer = *consumer});
+    while (walk->is_ok && stream_pending_next(stream, consumer->group, &owned,
+                                              &pending.pending))
+        (void)emit(walk, &pending);
+}
+
+static void
 walk_group(struct walk *walk, const struct stream *stream, uint32_t group)
 {
     struct stream_span consumers = stream_consumers(stream, group);
-    struct rdb_item consumer = {.kind = RDB_CONSUMER},
-                    pending = {.kind = RDB_PENDING};
+    struct stream_consumer consumer;
 
-    while (stream_consumer_next(stream, &consumers, &consumer.consumer) &&
-           emit(walk, &consumer)) {
-        struct stream_span owned = stream_pending_of_consumer(
-            stream, consumer.consumer.handle, STREAM_ID_MIN);
+    while (walk->is_ok && stream_consumer_next(stream, &consumers, &consumer))
+        walk_consumer(walk, stream, &consumer);
+    walk_consumer(walk, stream,
+                  &(struct stream_consumer){.name = BYTES_LIT(""),
+                                            .handle = group,
+                                            .group = group,
+                                            .active_ms = -1,
+                                            .is_nobody = true});
+}
 
-        while (walk->is_ok &&
-               stream_pending_next(stream, group, &owned, &pending.pending))
-            (void)emit(walk, &pending);
-    }
+static void
+walk_producers(struct walk *walk, const struct stream *stream)
+{
+    struct rdb_item item = {.kind = RDB_PRODUCERS}, one = {.kind = RDB_MESSAGE};
+    struct stream_span messages = stream_messages(stream);
+
+    if (!stream_producers_find(stream, &item.producers)) return;
+    while (walk->is_ok && stream_message_next(stream, &messages, &one.message))
+        (void)emit(walk, &one);
+    (void)emit(walk, &item);
 }
 
 static struct stream_id
@@ -127,6 +153,7 @@ walk_stream(struct walk *walk, const struct collection *collection,
     while (stream_group_next(&stream, &groups, &group.group) &&
            emit(walk, &group))
         walk_group(walk, &stream, group.group.handle);
+    walk_producers(walk, &stream);
     return STREAM_ID_MIN;
 }
 
@@ -139,6 +166,26 @@ has_field_expiry(const struct collection *collection)
                collection->elements.count - collection_count(collection);
 }
 
+static bool
+has_stream_extras(const struct collection *collection)
+{
+    struct stream_producers producers;
+    struct stream_group group;
+    struct stream_span groups;
+    struct stream stream;
+
+    if (collection->type != TYPE_STREAM) return false;
+    stream_open(&stream, collection);
+    groups = stream_groups(&stream);
+    while (stream.has_idle_index &&
+           stream_group_next(&stream, &groups, &group)) {
+        if (stream_pending_of_consumer(&stream, group.handle, STREAM_ID_MIN)
+                .count > 0)
+            return true;
+    }
+    return stream_producers_find(&stream, &producers);
+}
+
 bool
 rdb_walk(const struct collection *collection, struct stream_id *cursor,
          uint64_t budget, rdb_visitor *visit, void *context)
@@ -147,7 +194,8 @@ rdb_walk(const struct collection *collection, struct stream_id *cursor,
     struct rdb_item key = {
         .kind = RDB_KEY,
         .key = {.type = collection_type(collection),
-                .has_field_expiry = has_field_expiry(collection)}};
+                .has_field_expiry = has_field_expiry(collection),
+                .has_stream_extras = has_stream_extras(collection)}};
 
     (void)emit(&walk, &key);
     if (key.key.type == TYPE_STREAM) {
@@ -173,6 +221,7 @@ rdb_walk_epoch(const struct collection *collection)
     uint64_t version = collection->type == TYPE_LIST ? collection->stamp.bits
                                                      : collection->is_hashed;
 
+    version += 2 * (uint64_t)has_stream_extras(collection);
     return hash_mix(version, (uint64_t)collection->type << 1 |
                                  has_field_expiry(collection));
 }

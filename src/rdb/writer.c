@@ -38,7 +38,12 @@ begin(struct rdb_writer *writer, const struct rdb_key *key)
         writer->stream.head.is_padded = writer->is_padded;
         writer->stream.entries.is_padded = writer->is_padded;
     }
-    if (key->type == TYPE_STREAM && writer->dialect == RDB_FOR_KULA) {
+    if (key->has_stream_extras && !writer->omits_stream_extras &&
+        writer->dialect != RDB_FOR_VALKEY) {
+        writer->type = RDB_TYPE_STREAM_5;
+        writer->version = RDB_VERSION_REDIS_8_8;
+        writer->stream.has_active_times = writer->stream.has_extras = true;
+    } else if (key->type == TYPE_STREAM && writer->dialect == RDB_FOR_KULA) {
         writer->type = RDB_TYPE_STREAM_3;
         writer->version = RDB_VERSION_REDIS_7_4;
         writer->stream.has_active_times = true;
@@ -102,7 +107,8 @@ rdb_writer_add(void *context, const struct rdb_item *item)
     } else if (item->kind != RDB_KEY_END) {
         stream_writer_add(&writer->stream, item, &writer->body);
     } else if (writer->type == RDB_TYPE_STREAM_2 ||
-               writer->type == RDB_TYPE_STREAM_3) {
+               writer->type == RDB_TYPE_STREAM_3 ||
+               writer->type == RDB_TYPE_STREAM_5) {
         end_stream(writer);
     }
     return !writer->body.has_failed;

@@ -11,8 +11,8 @@
 #include "rdb/stream_writer.h"
 
 enum rdb_dialect {
-    RDB_FOR_REDIS,  /* Redis 7.0, or 7.4 for field expiry */
-    RDB_FOR_VALKEY, /* the same, but Valkey 9 for field expiry */
+    RDB_FOR_REDIS,  /* Redis 7.0; 7.4 for field expiry, 8.8 for stream extras */
+    RDB_FOR_VALKEY, /* Valkey 9 for field expiry; no stream extras */
     RDB_FOR_KULA,   /* also keeps the active times of consumers */
 };
 
@@ -20,8 +20,9 @@ enum rdb_dialect {
  * reused. */
 struct rdb_writer {
     enum rdb_dialect dialect;
-    bool is_padded;         /* see struct listpack */
-    bool has_boundary_word; /* known after KEY_END */
+    bool is_padded;           /* see struct listpack */
+    bool omits_stream_extras; /* see struct stream_writer */
+    bool has_boundary_word;   /* known after KEY_END */
     struct rdb_output body;
     enum value_type value_type;
     uint8_t type; /* enum rdb_type */

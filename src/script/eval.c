@@ -227,6 +227,38 @@ eval_exists(struct cmd_call *call)
     buf_deinit(&missing);
 }
 
+static void
+finish_show(struct cmd_env *env, struct bytes digest, uint64_t fetched,
+            struct reply *reply)
+{
+    struct script *script = find_script(env, digest);
+
+    (void)fetched;
+    if (script != NULL) {
+        reply_bulk(reply, script->source);
+    } else {
+        reply_error(reply, "NOSCRIPT No matching script.");
+    }
+    cache_release(script);
+}
+
+void
+eval_show(struct cmd_call *call)
+{
+    struct bytes digest = call->args[2];
+
+    if (digest.size != SHA1_DIGITS || is_cached(call->env, digest)) {
+        finish_show(call->env, digest, 0, call->reply);
+        return;
+    }
+    call->env->shared->host->ask_peers(
+        call, &(struct peer_query){.topic = TOPIC_SCRIPT_GET,
+                                   .question = digest,
+                                   .ends_at_first = true,
+                                   .finish = finish_show,
+                                   .context = digest});
+}
+
 void
 eval_flush(struct cmd_call *call)
 {

@@ -15,6 +15,7 @@ void eval_digest(struct cmd_call *call);
 void eval_exists(struct cmd_call *call);
 void eval_flush(struct cmd_call *call);
 void eval_load(struct cmd_call *call);
+void eval_show(struct cmd_call *call);
 /* Return a script's enum script_flag bits, or 0 if it is invalid or unknown. */
 uint32_t eval_source_flags(struct bytes source);
 uint32_t eval_digest_flags(const struct cmd_env *env, struct bytes digest);

@@ -186,9 +186,10 @@ redis_acl_check_cmd(lua_State *lua)
         return raise_error(
             lua, "ERR Wrong number of args for redis.acl_check_cmd()");
     lua_pushboolean(
-        lua, !(client->flags & CLIENT_RESTRICTED) || client->user == NULL ||
-                 check_command(client->user, spec, args, count).result ==
-                     CHECK_ALLOWED);
+        lua,
+        !(client->flags & CLIENT_RESTRICTED) || client->user == NULL ||
+            check_command(client->user, client->db, spec, args, count).result ==
+                CHECK_ALLOWED);
     return 1;
 }
 

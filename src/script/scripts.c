@@ -78,6 +78,7 @@ static const struct scripting scripting = {
     .script_flush = eval_flush,
     .script_kill = kill_busy,
     .script_load = eval_load,
+    .script_show = eval_show,
     .fcall = fcall_call,
     .function_delete = fcall_delete,
     .function_dump = fcall_dump,

@@ -22,6 +22,7 @@
 #include "os/chore.h"
 #include "os/clock.h"
 #include "os/crash.h"
+#include "os/errand.h"
 #include "os/hook.h"
 #include "os/log_file.h"
 #include "os/loop.h"
@@ -613,6 +614,9 @@ make_node(struct server *server)
                     .log = on_log,
                     .hook_start = on_hook_start,
                     .hook_poll = on_hook_poll,
+                    .errand_start = errand_start,
+                    .errand_poll = errand_poll,
+                    .errand_release = errand_release,
                     .self = server},
     };
 

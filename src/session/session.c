@@ -23,6 +23,7 @@
 #include "command/attempt.h"
 #include "command/pubsub.h"
 #include "command/scripting.h"
+#include "command/slowlog.h"
 #include "config/renames.h"
 #include "resp/reply_limit.h"
 
@@ -538,6 +539,9 @@ run_batch(struct session *session, struct cmd_env *env, struct reply *reply,
             return STOPPED;
         }
         if (UNLIKELY(session->fetch_tries > 0)) session->fetch_tries = 0;
+        if (UNLIKELY(next->end - *at + reply->out.used - start >=
+                     env->limits.large_bytes))
+            slowlog_note_large(&call, next->end - *at, reply->out.used - start);
         *at = next->end;
         if (UNLIKELY(reply->is_broken))
             refuse_reply(next->spec, env, reply, start);

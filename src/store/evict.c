@@ -41,7 +41,7 @@ enum {
 static bool
 is_volatile_policy(uint32_t policy)
 {
-    return policy >= POLICY_VOLATILE_LRU;
+    return policy >= POLICY_VOLATILE_LRU && policy != POLICY_ALLKEYS_LRM;
 }
 
 /* A few large values may be all that is wanted. */
@@ -496,7 +496,8 @@ evict_batch(struct store *store, struct search *search, uint32_t wanted)
     uint64_t total = counts_all_keys(store), left;
     bool is_heat =
         policy == POLICY_ALLKEYS_LRU || policy == POLICY_ALLKEYS_LFU ||
-        policy == POLICY_VOLATILE_LRU || policy == POLICY_VOLATILE_LFU;
+        policy == POLICY_VOLATILE_LRU || policy == POLICY_VOLATILE_LFU ||
+        policy >= POLICY_ALLKEYS_LRM;
 
     search->spares_stubs = store->tier == NULL;
     if (policy == POLICY_NOEVICTION) return 0;

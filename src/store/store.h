@@ -25,6 +25,8 @@ enum store_policy { /* the order of the setting's names in config/ */
                     POLICY_VOLATILE_LFU,
                     POLICY_VOLATILE_RANDOM,
                     POLICY_VOLATILE_TTL,
+                    POLICY_ALLKEYS_LRM, /* as LRU, but only writes count */
+                    POLICY_VOLATILE_LRM,
 };
 
 struct store;

@@ -122,6 +122,48 @@ geohash_distance_m(struct geo_point a, struct geo_point b)
     return 2 * EARTH_RADIUS_M * asin(sum < 1 ? sqrt(sum) : 1);
 }
 
+struct geo_area
+geohash_polygon(const struct geo_point *vertices, uint32_t count)
+{
+    double x = 0, y = 0, z = 0;
+    uint32_t i;
+
+    for (i = 0; i < count; i++) {
+        double east = radians(vertices[i].longitude);
+        double north = radians(vertices[i].latitude);
+
+        x += cos(north) * cos(east);
+        y += cos(north) * sin(east);
+        z += sin(north);
+    }
+    return (struct geo_area){.centre = {atan2(y, x) * (180 / PI),
+                                        atan2(z, hypot(x, y)) * (180 / PI)},
+                             .vertices = vertices,
+                             .vertex_count = count};
+}
+
+/* Count the edges that a ray from the point to the east crosses. */
+static bool
+is_in_polygon(const struct geo_area *area, struct geo_point point)
+{
+    struct geo_point from = area->vertices[area->vertex_count - 1];
+    bool is_inside = false;
+    uint32_t i;
+
+    for (i = 0; i < area->vertex_count; from = area->vertices[i++]) {
+        struct geo_point to = area->vertices[i];
+
+        if ((from.latitude > point.latitude) !=
+                (to.latitude > point.latitude) &&
+            point.longitude <
+                to.longitude + (from.longitude - to.longitude) *
+                                   (point.latitude - to.latitude) /
+                                   (from.latitude - to.latitude))
+            is_inside = !is_inside;
+    }
+    return is_inside;
+}
+
 /* A box's width is measured at the latitude of the point. */
 bool
 geohash_contains(const struct geo_area *area, struct geo_point point,
@@ -129,13 +171,15 @@ geohash_contains(const struct geo_area *area, struct geo_point point,
 {
     struct geo_point beside = {area->centre.longitude, point.latitude};
 
+    if (area->vertex_count > 0 && !is_in_polygon(area, point)) return false;
     if (area->is_box &&
         (meridian_distance_m(point, area->centre) > area->half_height_m ||
          geohash_distance_m(point, beside) > area->half_width_m)) {
         return false;
     }
     *distance_m = geohash_distance_m(area->centre, point);
-    return area->is_box || *distance_m <= area->half_width_m;
+    return area->is_box || area->vertex_count > 0 ||
+           *distance_m <= area->half_width_m;
 }
 
 /* ---- covering an area with cells ---- */
@@ -174,6 +218,27 @@ bound(const struct geo_area *area, struct span *x, struct span *y)
     *y = clip(span_around(area->centre.latitude, north, LATITUDE_MAX), 0);
 }
 
+static void
+bound_polygon(const struct geo_area *area, struct span *x, struct span *y)
+{
+    struct geo_point low = area->vertices[0], high = low;
+    uint32_t i;
+
+    for (i = 1; i < area->vertex_count; i++) {
+        struct geo_point vertex = area->vertices[i];
+
+        low = (struct geo_point){fmin(low.longitude, vertex.longitude),
+                                 fmin(low.latitude, vertex.latitude)};
+        high = (struct geo_point){fmax(high.longitude, vertex.longitude),
+                                  fmax(high.latitude, vertex.latitude)};
+    }
+    *x = span_around((low.longitude + high.longitude) / 2,
+                     (high.longitude - low.longitude) / 2, 180);
+    *y = clip(span_around((low.latitude + high.latitude) / 2,
+                          (high.latitude - low.latitude) / 2, LATITUDE_MAX),
+              0);
+}
+
 static int
 compare_cells(const void *a, const void *b)
 {
@@ -209,7 +274,7 @@ geohash_cover(const struct geo_area *area,
     struct span x, y;
     int shift = 1;
 
-    bound(area, &x, &y);
+    (area->vertex_count > 0 ? bound_polygon : bound)(area, &x, &y);
     extent =
         max_u64((uint64_t)(x.last - x.first), (uint64_t)(y.last - y.first));
     while (extent >> shift >= CELLS_PER_AXIS - 1)

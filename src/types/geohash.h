@@ -31,7 +31,14 @@ struct geo_area {
     struct geo_point centre;
     bool is_box;
     double half_width_m, half_height_m; /* of a circle: both the radius */
+    const struct geo_point *vertices;   /* of a polygon; borrowed */
+    uint32_t vertex_count;
 };
+
+/* Edges are straight in longitude and latitude, and never cross the date line.
+ * The centre is the mean of the vertices on the sphere. */
+struct geo_area geohash_polygon(const struct geo_point *vertices,
+                                uint32_t count);
 
 /* If the point is inside, return true and its distance from the centre. */
 bool geohash_contains(const struct geo_area *area, struct geo_point point,

@@ -46,6 +46,10 @@ src_libkula_a_SOURCES += \
 	src/types/stream_group.h \
 	src/types/stream_id.c \
 	src/types/stream_id.h \
+	src/types/stream_producer.c \
+	src/types/stream_producer.h \
+	src/types/stream_removal.c \
+	src/types/stream_removal.h \
 	src/types/tree.c \
 	src/types/tree.h \
 	src/types/type_ops.h

@@ -6,7 +6,8 @@ enum {
     AT_OPEN = AT_ADDED + 8,
     AT_DELETED = AT_OPEN + 1, /* appending and trimming change what precedes */
     AT_HANDLE = AT_DELETED + STREAM_ID_BYTES,
-    METADATA_BYTES = AT_HANDLE + 4,
+    METADATA_BYTES = AT_HANDLE + 4, /* without the optional byte */
+    PREFIX_BYTES_MAX = STREAM_EXTRA_BYTES + 2 + STREAM_NAME_MAX,
     BLOCK_NAME_BYTES = 1 + STREAM_ID_BYTES,
 };
 
@@ -31,6 +32,8 @@ stream_open(struct stream *stream, const struct collection *elements)
     stream->open_entries = (uint8_t)at[AT_OPEN];
     stream->max_deleted_id = stream_id_decode(at + AT_DELETED);
     stream->last_handle = (uint32_t)bytes_little(at + AT_HANDLE, 4);
+    stream->has_idle_index =
+        first.value.size > METADATA_BYTES && (at[METADATA_BYTES] & 1);
 }
 
 void
@@ -44,7 +47,7 @@ stream_open_writable(struct stream *stream, struct collection *elements)
 static void
 save_part(struct stream *stream, uint32_t from, uint32_t to)
 {
-    char value[METADATA_BYTES];
+    char value[METADATA_BYTES + 1];
 
     stream_id_encode(value, stream->last_id);
     bytes_put_little(value + AT_LENGTH, stream->length, 8);
@@ -52,12 +55,13 @@ save_part(struct stream *stream, uint32_t from, uint32_t to)
     bytes_put_little(value + AT_OPEN, stream->open_entries, 1);
     stream_id_encode(value + AT_DELETED, stream->max_deleted_id);
     bytes_put_little(value + AT_HANDLE, stream->last_handle, 4);
+    value[METADATA_BYTES] = (char)stream->has_idle_index;
     if (stream->exists) {
         collection_patch(stream->writable, 0, from,
                          bytes_of(value + from, to - from));
     } else {
         struct element metadata = {.name = BYTES_LIT("\0"),
-                                   .value = bytes_of(value, sizeof(value))};
+                                   .value = bytes_of(value, METADATA_BYTES)};
 
         (void)collection_put(stream->writable, &metadata);
     }
@@ -66,11 +70,11 @@ save_part(struct stream *stream, uint32_t from, uint32_t to)
 void
 stream_save(struct stream *stream)
 {
-    save_part(stream, 0, METADATA_BYTES);
+    save_part(stream, 0, METADATA_BYTES + (uint32_t)stream->has_idle_index);
     stream->exists = true;
 }
 
-/* ---- blocks ---- */
+/* ---- records ---- */
 
 uint64_t
 stream_rank(const struct stream *stream, struct bytes name)
@@ -78,6 +82,58 @@ stream_rank(const struct stream *stream, struct bytes name)
     return collection_rank(stream->elements, BY_NAME,
                            &(struct element){.name = name}, false);
 }
+
+struct bytes
+stream_extra_prefix(char out[STREAM_EXTRA_BYTES], enum stream_extra kind)
+{
+    out[0] = STREAM_OWNED;
+    bytes_put_little(out + 1, STREAM_EXTRA_HANDLE, 4);
+    out[5] = (char)kind;
+    return bytes_of(out, STREAM_EXTRA_BYTES);
+}
+
+struct stream_span
+stream_prefix_span(const struct stream *stream, struct bytes prefix)
+{
+    uint64_t rank = stream_rank(stream, prefix);
+    char end[PREFIX_BYTES_MAX];
+    size_t size = prefix.size;
+
+    ASSERT(size > 0 && size <= sizeof(end));
+    memcpy(end, prefix.data, size);
+    while ((uint8_t)end[size - 1] == UINT8_MAX) /* stops at the kind */
+        size--;
+    end[size - 1] = (char)((uint8_t)end[size - 1] + 1);
+    return (struct stream_span){rank, stream_rank(stream, bytes_of(end, size)) -
+                                          rank};
+}
+
+bool
+stream_span_next(const struct stream *stream, struct stream_span *span,
+                 struct element *element)
+{
+    if (span->count == 0) return false;
+    span->count--;
+    return collection_at(stream->elements, span->rank++, element);
+}
+
+void
+stream_put(struct stream *stream, struct bytes name, struct bytes value)
+{
+    (void)collection_put(stream->writable,
+                         &(struct element){.name = name, .value = value});
+}
+
+void
+stream_remove_prefix(struct stream *stream, struct bytes prefix)
+{
+    struct stream_span span = stream_prefix_span(stream, prefix);
+
+    if (span.count > 0)
+        collection_remove_range(stream->writable, span.rank, span.count);
+}
+
+/* ---- blocks ---- */
 
 static struct bytes
 block_name(char name[BLOCK_NAME_BYTES], struct stream_id base)
@@ -292,8 +348,9 @@ stream_append(struct stream *stream, struct stream_id id,
     return true;
 }
 
-bool
-stream_delete(struct stream *stream, struct stream_id id)
+/* Does not save the metadata. */
+static bool
+remove_entry(struct stream *stream, struct stream_id id)
 {
     struct stream_cursor cursor;
     struct stream_entry entry;
@@ -314,6 +371,21 @@ stream_delete(struct stream *stream, struct stream_id id)
         set_live(stream, cursor.rank, live);
     }
     stream->length--;
+    return true;
+}
+
+bool
+stream_trim_entry(struct stream *stream, struct stream_id id)
+{
+    if (!remove_entry(stream, id)) return false;
+    save_part(stream, AT_LENGTH, AT_DELETED);
+    return true;
+}
+
+bool
+stream_delete(struct stream *stream, struct stream_id id)
+{
+    if (!remove_entry(stream, id)) return false;
     if (stream_id_less(stream->max_deleted_id, id)) stream->max_deleted_id = id;
     save_part(stream, AT_LENGTH, AT_HANDLE);
     return true;

@@ -6,16 +6,30 @@
  *   name                     value
  *   0                        last ID | u64 length | u64 entries added |
  *                            u8 entries in the open block |
- *                            greatest deleted ID | u32 last handle
+ *                            greatest deleted ID | u32 last handle |
+ *                            [u8 1 if a group has an idle index]
  *   1 | group name           handle | last delivered ID | i64 entries read
  *   2 | group | name         handle | i64 seen ms | i64 active ms
  *   3 | handle               the name of that group or consumer
  *   4 | group | ID           consumer | varint delivery ms | varint deliveries
- *   5 | consumer | ID        empty; indexes kind 4 by consumer
- *   6 | base ID              a block of entries; see stream_block.h
+ * | [varint its turn in the idle index] 5 | consumer | ID        empty; indexes
+ * kind 4 by consumer 6 | base ID              a block of entries; see
+ * stream_block.h
  *
  * A handle is a 32-bit number that stands for a group or a consumer. IDs and
  * handles are big endian, and other integers are little endian.
+ * A pending entry that XNACK has released has its group as its consumer.
+ *
+ * The records of later features are of kind 5 with the handle 2^32 - 1. So they
+ * precede the blocks, and adding one changes the rank of no older record. The
+ * rest of their names is:
+ *
+ *   0 | group                        empty; the group has an idle index
+ *   0 | group | delivery ms | turn   a pending ID; both are u64, big endian
+ *   1                                u32 duration s | u32 messages a producer |
+ *                                    u64 added | u64 duplicates
+ *   2 | u16 size | producer | name   the ID of that message's entry
+ *   3 | u16 size | producer | ID | name      empty; indexes 2 by ID
  *
  * The metadata is the first element and the open block is the last, so an
  * append is two patches and no search. An empty stream still has its metadata.
@@ -38,6 +52,19 @@ enum stream_kind {
     STREAM_BLOCK,
 };
 
+enum { STREAM_NAME_MAX = 4096 };
+
+enum stream_extra {
+    STREAM_EXTRA_IDLE,
+    STREAM_EXTRA_PRODUCERS,
+    STREAM_EXTRA_MESSAGE,
+    STREAM_EXTRA_HISTORY,
+};
+
+#define STREAM_EXTRA_HANDLE UINT32_MAX
+
+enum { STREAM_EXTRA_BYTES = 6 };
+
 /* An open stream with its decoded metadata. */
 struct stream {
     const struct collection *elements;
@@ -47,6 +74,7 @@ struct stream {
     uint64_t length, entries_added;
     uint32_t open_entries; /* 0: the next entry starts a block */
     uint32_t last_handle;
+    bool has_idle_index;
 };
 
 void stream_open(struct stream *stream, const struct collection *elements);
@@ -60,6 +88,8 @@ bool stream_append(struct stream *stream, struct stream_id id,
                    struct stream_words entry, struct buf *scratch);
 /* Return true if the entry existed. */
 bool stream_delete(struct stream *stream, struct stream_id id);
+/* The same, but the ID does not count as deleted. */
+bool stream_trim_entry(struct stream *stream, struct stream_id id);
 
 /* Remove entries while there are more than max_length or they precede min_id.
  */
@@ -99,7 +129,25 @@ uint64_t stream_count_after(const struct stream *stream, struct stream_id id,
                             uint64_t limit);
 uint64_t stream_block_total(const struct stream *stream);
 
+/* ---- records, for stream_group.c and stream_producer.c ---- */
+
+/* A range of ranks to iterate over. It stays valid while elements are replaced,
+ * but not when one is added or removed before its end. */
+struct stream_span {
+    uint64_t rank, count;
+};
+
 /* Count the elements whose names sort before `name`. */
 uint64_t stream_rank(const struct stream *stream, struct bytes name);
+/* Write the start of the names of those records. */
+struct bytes stream_extra_prefix(char out[STREAM_EXTRA_BYTES],
+                                 enum stream_extra kind);
+/* Select the names that begin with a kind, and at most a producer's name. */
+struct stream_span stream_prefix_span(const struct stream *stream,
+                                      struct bytes prefix);
+bool stream_span_next(const struct stream *stream, struct stream_span *span,
+                      struct element *element);
+void stream_put(struct stream *stream, struct bytes name, struct bytes value);
+void stream_remove_prefix(struct stream *stream, struct bytes prefix);
 
 #endif

@@ -7,7 +7,9 @@ enum {
     LONG_NAME_BYTES = PREFIX_BYTES + STREAM_NAME_MAX,
     GROUP_BYTES = HANDLE_BYTES + STREAM_ID_BYTES + 8,
     CONSUMER_BYTES = HANDLE_BYTES + 8 + 8,
-    PENDING_BYTES_MAX = HANDLE_BYTES + 10 + 10,
+    PENDING_BYTES_MAX = HANDLE_BYTES + 3 * 10,
+    IDLE_PREFIX_BYTES = STREAM_EXTRA_BYTES + HANDLE_BYTES,
+    IDLE_NAME_BYTES = IDLE_PREFIX_BYTES + STREAM_ID_BYTES,
 };
 
 /* ---- names ---- */
@@ -67,11 +69,23 @@ consumer_name(char out[LONG_NAME_BYTES], uint32_t group, struct bytes name)
     return bytes_of(out, PREFIX_BYTES + name.size);
 }
 
-static void
-put(struct stream *stream, struct bytes name, struct bytes value)
+static struct bytes
+idle_prefix(char out[IDLE_PREFIX_BYTES], uint32_t group)
 {
-    (void)collection_put(stream->writable,
-                         &(struct element){.name = name, .value = value});
+    (void)stream_extra_prefix(out, STREAM_EXTRA_IDLE);
+    put_handle(out + STREAM_EXTRA_BYTES, group);
+    return bytes_of(out, IDLE_PREFIX_BYTES);
+}
+
+/* A time and a turn are encoded like an ID. */
+static struct bytes
+idle_name(char out[IDLE_NAME_BYTES], uint32_t group, int64_t delivery_ms,
+          uint64_t turn)
+{
+    (void)idle_prefix(out, group);
+    stream_id_encode(out + IDLE_PREFIX_BYTES,
+                     (struct stream_id){(uint64_t)delivery_ms, turn});
+    return bytes_of(out, IDLE_NAME_BYTES);
 }
 
 /* ---- spans ---- */
@@ -100,22 +114,12 @@ span_of(const struct stream *stream, enum stream_kind kind, uint32_t handle)
     return span_from(stream, prefix(name, kind, handle));
 }
 
-static bool
-span_next(const struct stream *stream, struct stream_span *span,
-          struct element *element)
-{
-    if (span->count == 0) return false;
-    span->count--;
-    return collection_at(stream->elements, span->rank++, element);
-}
-
 static void
 remove_span(struct stream *stream, enum stream_kind kind, uint32_t handle)
 {
-    struct stream_span span = span_of(stream, kind, handle);
+    char name[PREFIX_BYTES];
 
-    if (span.count > 0)
-        collection_remove_range(stream->writable, span.rank, span.count);
+    stream_remove_prefix(stream, prefix(name, kind, handle));
 }
 
 /* ---- handles ---- */
@@ -129,11 +133,12 @@ handle_new(struct stream *stream, struct bytes name)
     do { /* the counter may have wrapped */
         stream->last_handle++;
     } while (stream->last_handle == 0 ||
+             stream->last_handle == STREAM_EXTRA_HANDLE ||
              collection_find(stream->elements,
                              prefix(key, STREAM_HANDLE, stream->last_handle),
                              &used));
     stream_save(stream);
-    put(stream, prefix(key, STREAM_HANDLE, stream->last_handle), name);
+    stream_put(stream, prefix(key, STREAM_HANDLE, stream->last_handle), name);
     return stream->last_handle;
 }
 
@@ -182,7 +187,8 @@ stream_group_save(struct stream *stream, const struct stream_group *group)
     stream_id_encode(value + HANDLE_BYTES, group->last_id);
     bytes_put_little(value + HANDLE_BYTES + STREAM_ID_BYTES,
                      (uint64_t)group->entries_read, 8);
-    put(stream, group_name(key, group->name), bytes_of(value, sizeof(value)));
+    stream_put(stream, group_name(key, group->name),
+               bytes_of(value, sizeof(value)));
 }
 
 void
@@ -204,6 +210,8 @@ stream_group_destroy(struct stream *stream, const struct stream_group *group)
         remove_span(stream, STREAM_OWNED, consumer.handle);
         handle_free(stream, consumer.handle);
     }
+    stream_remove_prefix(stream, idle_prefix(key, group->handle));
+    remove_span(stream, STREAM_OWNED, group->handle);
     remove_span(stream, STREAM_PENDING, group->handle);
     remove_span(stream, STREAM_CONSUMER, group->handle);
     handle_free(stream, group->handle);
@@ -225,7 +233,7 @@ stream_group_next(const struct stream *stream, struct stream_span *span,
     struct element element;
     struct wire_reader name;
 
-    if (!span_next(stream, span, &element)) return false;
+    if (!stream_span_next(stream, span, &element)) return false;
     name = wire_reader(element.name);
     (void)wire_u8(&name);
     decode_group(wire_rest(&name), element.value, group);
@@ -333,8 +341,8 @@ stream_consumer_save(struct stream *stream,
     bytes_put_little(value + HANDLE_BYTES, (uint64_t)consumer->seen_ms, 8);
     bytes_put_little(value + HANDLE_BYTES + 8, (uint64_t)consumer->active_ms,
                      8);
-    put(stream, consumer_name(key, consumer->group, consumer->name),
-        bytes_of(value, sizeof(value)));
+    stream_put(stream, consumer_name(key, consumer->group, consumer->name),
+               bytes_of(value, sizeof(value)));
 }
 
 bool
@@ -359,6 +367,7 @@ stream_consumer_delete(struct stream *stream,
     struct stream_pending pending;
 
     while (stream_pending_next(stream, consumer->group, &owned, &pending)) {
+        stream_idle_remove(stream, &pending);
         if (collection_remove(
                 stream->writable,
                 id_name(key, STREAM_PENDING, consumer->group, pending.id)))
@@ -396,18 +405,20 @@ stream_consumer_next(const struct stream *stream, struct stream_span *span,
     struct element element;
     struct wire_reader name;
 
-    if (!span_next(stream, span, &element)) return false;
+    if (!stream_span_next(stream, span, &element)) return false;
     name = wire_reader(element.name);
     (void)wire_u8(&name);
     consumer->group = read_handle(&name);
     consumer->name = wire_rest(&name);
+    consumer->is_nobody = false;
     decode_consumer(element.value, consumer);
     return true;
 }
 
 /* ---- pending entries ---- */
 
-static void
+/* Return its turn in the idle index, or 0. */
+static uint64_t
 decode_pending(struct bytes value, struct stream_pending *pending)
 {
     struct wire_reader reader = wire_reader(value);
@@ -415,6 +426,7 @@ decode_pending(struct bytes value, struct stream_pending *pending)
     pending->consumer = read_handle(&reader);
     pending->delivery_ms = (int64_t)min_u64(wire_varint(&reader), INT64_MAX);
     pending->delivery_count = (int64_t)min_u64(wire_varint(&reader), INT64_MAX);
+    return wire_is_done(&reader) ? 0 : wire_varint(&reader);
 }
 
 bool
@@ -428,8 +440,30 @@ stream_pending_find(const struct stream *stream, uint32_t group,
     if (!collection_find(stream->elements,
                          id_name(key, STREAM_PENDING, group, id), &element))
         return false;
-    decode_pending(element.value, pending);
+    (void)decode_pending(element.value, pending);
     return true;
+}
+
+/* Add the entry after those with the same time, and return its turn. */
+static uint64_t
+add_to_idle_index(struct stream *stream, const struct stream_pending *pending)
+{
+    char key[IDLE_NAME_BYTES], id[STREAM_ID_BYTES];
+    uint64_t rank =
+        stream_rank(stream, idle_name(key, pending->group, pending->delivery_ms,
+                                      UINT64_MAX));
+    struct element last;
+    uint64_t turn = 1;
+
+    if (collection_at(stream->elements, rank - 1, &last) &&
+        last.name.size == sizeof(key) &&
+        memcmp(last.name.data, key, sizeof(key) - sizeof(turn)) == 0)
+        turn += stream_id_decode(last.name.data + IDLE_PREFIX_BYTES).seq;
+    stream_id_encode(id, pending->id);
+    stream_put(stream,
+               idle_name(key, pending->group, pending->delivery_ms, turn),
+               bytes_of(id, sizeof(id)));
+    return turn;
 }
 
 void
@@ -443,16 +477,22 @@ stream_pending_save(struct stream *stream, const struct stream_pending *pending,
     put_handle(bytes, pending->consumer);
     wire_put_varint(&value, (uint64_t)pending->delivery_ms);
     wire_put_varint(&value, (uint64_t)pending->delivery_count);
-    put(stream, id_name(key, STREAM_PENDING, pending->group, pending->id),
-        buf_bytes(&value));
+    if (stream_idle_exists(stream, pending->group)) {
+        if (previous != 0) stream_idle_remove(stream, pending);
+        wire_put_varint(&value, add_to_idle_index(stream, pending));
+    }
+    stream_put(stream,
+               id_name(key, STREAM_PENDING, pending->group, pending->id),
+               buf_bytes(&value));
     if (previous == pending->consumer) return;
     if (previous != 0) {
         (void)collection_remove(
             stream->writable,
             id_name(key, STREAM_OWNED, previous, pending->id));
     }
-    put(stream, id_name(key, STREAM_OWNED, pending->consumer, pending->id),
-        BYTES_LIT(""));
+    stream_put(stream,
+               id_name(key, STREAM_OWNED, pending->consumer, pending->id),
+               BYTES_LIT(""));
 }
 
 void
@@ -461,12 +501,24 @@ stream_pending_remove(struct stream *stream,
 {
     char key[ID_NAME_BYTES];
 
+    stream_idle_remove(stream, pending);
     (void)collection_remove(
         stream->writable,
         id_name(key, STREAM_PENDING, pending->group, pending->id));
     (void)collection_remove(
         stream->writable,
         id_name(key, STREAM_OWNED, pending->consumer, pending->id));
+}
+
+void
+stream_pending_release(struct stream *stream, struct stream_pending *pending)
+{
+    uint32_t previous = pending->consumer;
+
+    stream_idle_create(stream, pending->group);
+    pending->consumer = pending->group;
+    pending->delivery_ms = 0;
+    stream_pending_save(stream, pending, previous);
 }
 
 struct stream_span
@@ -495,7 +547,7 @@ stream_pending_next(const struct stream *stream, uint32_t group,
     struct wire_reader name;
     uint8_t kind;
 
-    if (!span_next(stream, span, &element)) return false;
+    if (!stream_span_next(stream, span, &element)) return false;
     name = wire_reader(element.name);
     kind = wire_u8(&name);
     (void)read_handle(&name);
@@ -503,7 +555,85 @@ stream_pending_next(const struct stream *stream, uint32_t group,
     if (kind == STREAM_OWNED) {
         (void)stream_pending_find(stream, group, pending->id, pending);
     } else {
-        decode_pending(element.value, pending);
+        (void)decode_pending(element.value, pending);
     }
     return true;
+}
+
+/* ---- the idle index ---- */
+
+bool
+stream_idle_exists(const struct stream *stream, uint32_t group)
+{
+    char key[IDLE_PREFIX_BYTES];
+    struct element element;
+
+    return stream->has_idle_index &&
+           collection_find(stream->elements, idle_prefix(key, group), &element);
+}
+
+void
+stream_idle_create(struct stream *stream, uint32_t group)
+{
+    struct stream_pending pending;
+    char key[IDLE_PREFIX_BYTES];
+    struct stream_span span;
+
+    if (stream_idle_exists(stream, group)) return;
+    stream->has_idle_index = true;
+    stream_save(stream);
+    stream_put(stream, idle_prefix(key, group), BYTES_LIT(""));
+    span = stream_pending_of_group(stream, group, STREAM_ID_MIN);
+    while (stream_pending_next(stream, group, &span, &pending))
+        stream_pending_save(stream, &pending, pending.consumer);
+}
+
+struct stream_span
+stream_idle_through(const struct stream *stream, uint32_t group,
+                    int64_t delivery_ms)
+{
+    char key[IDLE_NAME_BYTES];
+    uint64_t rank = stream_rank(stream, idle_name(key, group, 0, 0));
+
+    ASSERT(delivery_ms >= 0);
+    return (struct stream_span){
+        rank,
+        stream_rank(stream, idle_name(key, group, delivery_ms, UINT64_MAX)) -
+            rank};
+}
+
+bool
+stream_idle_next(const struct stream *stream, uint32_t group,
+                 struct stream_span *span, struct stream_pending *pending)
+{
+    struct wire_reader value;
+    struct element element;
+
+    if (!stream_span_next(stream, span, &element)) return false;
+    value = wire_reader(element.value);
+    return stream_pending_find(stream, group, read_id(&value), pending);
+}
+
+void
+stream_idle_remove(struct stream *stream, const struct stream_pending *pending)
+{
+    char key[IDLE_NAME_BYTES], id[STREAM_ID_BYTES];
+    struct bytes name;
+    struct stream_pending stored;
+    struct element element;
+    uint64_t turn;
+
+    if (!stream->has_idle_index ||
+        !collection_find(
+            stream->elements,
+            id_name(key, STREAM_PENDING, pending->group, pending->id),
+            &element))
+        return;
+    turn = decode_pending(element.value, &stored);
+    name = idle_name(key, pending->group, stored.delivery_ms, turn);
+    /* If it is out of the index already, another may have got its turn. */
+    stream_id_encode(id, pending->id);
+    if (collection_find(stream->elements, name, &element) &&
+        bytes_equal(element.value, bytes_of(id, sizeof(id))))
+        (void)collection_remove(stream->writable, name);
 }

@@ -11,7 +11,7 @@
 
 #include "types/stream.h"
 
-enum { STREAM_NAME_MAX = 4096, STREAM_COUNT_UNKNOWN = -1 };
+enum { STREAM_COUNT_UNKNOWN = -1 };
 
 struct stream_group {
     struct bytes name;
@@ -24,6 +24,7 @@ struct stream_consumer {
     struct bytes name;
     uint32_t handle, group;
     int64_t seen_ms, active_ms; /* active_ms is -1 before the first delivery */
+    bool is_nobody; /* in rdb/: it stands for the group's released entries */
 };
 
 /* An entry that was delivered and is not acknowledged. */
@@ -33,11 +34,11 @@ struct stream_pending {
     int64_t delivery_ms, delivery_count;
 };
 
-/* A range of ranks to iterate over. It stays valid while elements are replaced,
- * but not when one is added or removed before its end. */
-struct stream_span {
-    uint64_t rank, count;
-};
+static inline bool
+stream_pending_is_released(const struct stream_pending *pending)
+{
+    return pending->consumer == pending->group;
+}
 
 /* ---- groups ---- */
 
@@ -90,7 +91,12 @@ void stream_pending_save(struct stream *stream,
                          uint32_t previous);
 void stream_pending_remove(struct stream *stream,
                            const struct stream_pending *pending);
-/* Select the pending entries of a group or of a consumer, from an ID on. */
+/* Save the entry without an owner, as the next one for XREADGROUP CLAIM after
+ * those that were released earlier. */
+void stream_pending_release(struct stream *stream,
+                            struct stream_pending *pending);
+/* Select the pending entries of a group or of a consumer, from an ID on. With
+ * a group's handle, the second selects its released entries. */
 struct stream_span stream_pending_of_group(const struct stream *stream,
                                            uint32_t group,
                                            struct stream_id from);
@@ -100,5 +106,21 @@ struct stream_span stream_pending_of_consumer(const struct stream *stream,
 bool stream_pending_next(const struct stream *stream, uint32_t group,
                          struct stream_span *span,
                          struct stream_pending *pending);
+
+/* ---- the idle index ---- */
+
+/* It orders a group's pending entries by their last delivery. A group has one
+ * only once it needs it, because it adds a record to each pending entry. */
+bool stream_idle_exists(const struct stream *stream, uint32_t group);
+/* Build the index unless it exists. */
+void stream_idle_create(struct stream *stream, uint32_t group);
+/* Select the entries that were delivered up to that time, oldest first. */
+struct stream_span stream_idle_through(const struct stream *stream,
+                                       uint32_t group, int64_t delivery_ms);
+bool stream_idle_next(const struct stream *stream, uint32_t group,
+                      struct stream_span *span, struct stream_pending *pending);
+/* Take a pending entry out of the index until it is saved again. */
+void stream_idle_remove(struct stream *stream,
+                        const struct stream_pending *pending);
 
 #endif

@@ -32,8 +32,8 @@ check_same_verdicts(const struct user *a, const struct user *b,
         args[0] = bytes_str(names[i]);
         spec = cmd_find(args, count);
         if (!cmd_has_arity(spec, count)) continue;
-        ASSERT(check_command(a, spec, args, count).result ==
-               check_command(b, spec, args, count).result);
+        ASSERT(check_command(a, 1, spec, args, count).result ==
+               check_command(b, 1, spec, args, count).result);
     }
 }
 

@@ -3,7 +3,8 @@
  * Whatever they hold, reading and changing the stream ends without a crash.
  */
 #include "types/layout.h"
-#include "types/stream_group.h"
+#include "types/stream_producer.h"
+#include "types/stream_removal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -67,10 +68,26 @@ change_group(struct stream *stream)
     (void)stream_consumer_open(stream, group.handle, BYTES_LIT("c"), 1,
                                &consumer);
     stream_group_advance(stream, &group, &stream->last_id, 1);
+    (void)stream_pending_find(stream, group.handle, stream->last_id, &pending);
+    stream_pending_release(stream, &pending);
     if (stream_pending_find(stream, group.handle, group.last_id, &pending))
         stream_pending_remove(stream, &pending);
     (void)stream_consumer_delete(stream, &consumer);
     stream_group_destroy(stream, &group);
+}
+
+static void
+change_producers(struct stream *stream)
+{
+    struct stream_producers producers = STREAM_PRODUCERS_DEFAULT;
+    struct stream_message message = {BYTES_LIT("p"), BYTES_LIT("m"),
+                                     stream->last_id};
+    uint64_t count;
+
+    (void)stream_producers_find(stream, &producers);
+    stream_message_add(stream, &message);
+    (void)stream_messages_count(stream, &producers, 200000, &count);
+    stream_messages_prune(stream, &producers, message.producer, 200000);
 }
 
 static void
@@ -85,6 +102,7 @@ change_entries(struct stream *stream)
         ASSERT(stream_append(stream, id, (struct stream_words){words, 2},
                              &scratch));
     (void)stream_delete(stream, stream_edge_id(stream, false));
+    (void)stream_trim_by_policy(stream, &trim, STREAM_ONLY_ACKNOWLEDGED);
     (void)stream_trim(stream, &trim);
     trim.min_id = stream->last_id;
     (void)stream_trim(stream, &trim);
@@ -116,6 +134,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     read_entries(&stream, true);
     read_groups(&stream);
     change_group(&stream);
+    change_producers(&stream);
     change_entries(&stream);
     read_entries(&stream, true);
     layout_deinit(&elements);

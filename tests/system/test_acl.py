@@ -250,9 +250,8 @@ def test_rules_may_name_commands_that_kula_lacks(make_node):
     for typo in "-@arrays", "-delexx", "+hotkeys|got", "-jsno.set", "-json.":
         with pytest.raises(redis.ResponseError, match="Unknown command"):
             setuser(node, "app", typo)
-    for rule in "db=0,1", "resetdbs":
-        with pytest.raises(redis.ResponseError, match="certain databases"):
-            setuser(node, "app", rule)
+    with pytest.raises(redis.ResponseError, match="out of range"):
+        setuser(node, "app", "db=0,16")
     file.write_text("user app on\u00a0-delex\n", "utf-8")
     with pytest.raises(redis.ResponseError, match="acl:1: .*line contains"):
         node.call("ACL", "LOAD")

@@ -252,8 +252,8 @@ def test_advice_for_an_unreachable_source(start_node, start_redis):
     assert "source's URL" in result.stderr and "-p" not in result.stderr
 
 
-def test_migrate_is_refused(start_node):
-    with pytest.raises(redis.ResponseError, match="migrate is not supported"):
+def test_migrate_checks_the_port(start_node):
+    with pytest.raises(redis.ResponseError, match="Invalid port"):
         start_node().call("MIGRATE", "127.0.0.1", 0, "key", 0, 1000)
 
 

@@ -14,11 +14,12 @@ VALUES = ["0", "1", "2", "-1", "1.5", "", "*", "+", "-", "$", "a", "group",
 FIXTURES = ["SET string 10", "HSET hash a 1", "RPUSH list a b", "SADD set a b",
             "ZADD zset 1 a 2 b", "XADD stream 1-1 a 1",
             "XGROUP CREATE stream group 0"]
-# They wait, change the connection's replies, or change the server. The fuzz
-# target for commands covers them on one node.
+# They wait, change the connection's replies, change the server, or would
+# connect to a random host. The fuzz target for commands covers them on one
+# node.
 LEFT_OUT = re.compile(r"b[lrz]|xread|wait|.*subscribe|monitor|multi|quit|hello"
                       r"|shutdown|debug|client\|(reply|pause|kill|tracking)"
-                      r"|acl|config|kula\.")
+                      r"|acl|config|migrate|kula\.")
 
 
 def tokens(arguments):

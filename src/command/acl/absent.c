@@ -6,17 +6,12 @@ static const char names[] =
     "@array @cms @cuckoo @search @tdigest @timeseries @topk "
     "arcount ardel ardelrange arget argetrange argrep arinfo arinsert "
     "arlastitems arlen armget armset arnext arop arring arscan arseek arset "
-    "client|capa client|import-source clusterscan "
     "cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations "
-    "cluster|migrateslots cluster|migration cluster|slot-stats "
-    "cluster|syncslots commandlog commandlog|get commandlog|help "
-    "commandlog|len commandlog|reset delex delifeq digest failover hotkeys "
-    "hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop increx "
-    "lolwut migrate module module|help module|list module|load module|loadex "
-    "module|unload msetex pfdebug pfselftest restore-asking script|show "
-    "trimslots vadd vcard vdim vemb vgetattr vinfo vismember vlinks "
-    "vrandmember vrange vrem vsetattr vsim xackdel xcfgset xdelex "
-    "xidmprecord xnack ";
+    "cluster|migrateslots cluster|migration cluster|syncslots failover "
+    "hotkeys hotkeys|get hotkeys|help hotkeys|reset hotkeys|start "
+    "hotkeys|stop pfdebug pfselftest restore-asking trimslots vadd vcard vdim "
+    "vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr "
+    "vsim ";
 
 /* The modules that come with Redis 8. Any command of theirs is accepted. */
 static const char module_prefixes[] =

@@ -45,7 +45,7 @@ run_list(struct cmd_call *call)
     user_list_deinit(&list);
 }
 
-/* Three pairs of a map. */
+/* Three pairs of a map, and a fourth with limits_databases. */
 static void
 put_selector(struct cmd_call *call, const struct selector *selector)
 {
@@ -61,6 +61,10 @@ put_selector(struct cmd_call *call, const struct selector *selector)
     reply_bulk_str(call->reply, "channels");
     user_describe_channels(selector, text);
     reply_scratch(call);
+    if (!selector->limits_databases) return;
+    reply_bulk_str(call->reply, "databases");
+    user_describe_databases(selector, text);
+    reply_scratch(call);
 }
 
 static void
@@ -70,7 +74,7 @@ put_user(struct cmd_call *call, const struct user *user)
     struct reply *reply = call->reply;
     uint32_t i;
 
-    reply_map(reply, 6);
+    reply_map(reply, 6 + user->selectors[0].limits_databases);
     reply_bulk_str(reply, "flags");
     reply_set(reply, 2 + user->is_nopass);
     reply_bulk_str(reply, user->is_on ? "on" : "off");
@@ -85,7 +89,7 @@ put_user(struct cmd_call *call, const struct user *user)
     reply_bulk_str(reply, "selectors");
     reply_array(reply, user->selector_count - 1);
     for (i = 1; i < user->selector_count; i++) {
-        reply_map(reply, 3);
+        reply_map(reply, 3 + user->selectors[i].limits_databases);
         put_selector(call, &user->selectors[i]);
     }
 }
@@ -189,7 +193,7 @@ dry_run(struct cmd_call *call, const struct user *user)
                      spec->name);
         return;
     }
-    verdict = check_command(user, spec, args, count);
+    verdict = check_command(user, call->client->db, spec, args, count);
     if (verdict.result == CHECK_ALLOWED) {
         reply_ok(call->reply);
         return;

@@ -2,6 +2,8 @@
 
 #include "base/glob.h"
 #include "base/memory.h"
+#include "base/number.h"
+#include "command/acl/category.h"
 #include "command/key_specs.h"
 
 enum { ARGS_FEW = 32 };
@@ -12,6 +14,7 @@ struct request {
     uint32_t arg_count;
     const uint32_t *keys; /* argument indexes */
     uint32_t key_count;
+    uint32_t db;
 };
 
 static bool
@@ -159,6 +162,56 @@ check_subscription(const struct user *user, struct bytes name, bool is_pattern)
     return false;
 }
 
+/* ---- databases ---- */
+
+static bool
+allows_database(const struct selector *selector, int64_t db)
+{
+    /* The command itself refuses a number that is out of range. */
+    return db < 0 || db >= STORE_DBS || (selector->databases >> db & 1);
+}
+
+static bool
+uses_selected_database(const struct request *request)
+{
+    const struct cmd_spec *spec = request->spec;
+
+    return request->key_count > 0 || (spec->flags & CMD_NESTS) ||
+           cmd_is_over_all_keys(spec) || category_includes("keyspace", spec) ||
+           strstr(spec->name, "keysinslot") != NULL;
+}
+
+static bool
+names_database(const struct request *request, uint32_t at)
+{
+    const struct cmd_spec *spec = request->spec;
+
+    if (spec->route == CMD_ROUTE_SELECT) return at == 1;
+    if (!(spec->flags & CMD_OTHER_DB)) return false;
+    return strcmp(spec->name, "move") == 0
+               ? at == 2
+               : at > 3 && bytes_is_nocase(request->args[at - 1], "db");
+}
+
+/* If a database is refused, *at is the argument that names it, or else 0. */
+static bool
+allows_databases(const struct selector *selector, const struct request *request,
+                 uint32_t *at)
+{
+    int64_t db;
+
+    for (*at = 1; *at < request->arg_count; ++*at) {
+        if (names_database(request, *at) &&
+            number_parse_int(request->args[*at], &db) &&
+            !allows_database(selector, db))
+            return false;
+    }
+    *at = 0;
+    return request->spec->route != CMD_ROUTE_FLUSH_ALL &&
+           (!uses_selected_database(request) ||
+            allows_database(selector, request->db));
+}
+
 /* ---- commands ---- */
 
 static struct verdict
@@ -168,6 +221,8 @@ ask_selector(const struct selector *selector, const struct request *request)
 
     if (!allows_command(selector, request))
         return (struct verdict){.result = CHECK_COMMAND};
+    if (selector->limits_databases && !allows_databases(selector, request, &at))
+        return (struct verdict){.result = CHECK_DATABASE, .at = at};
     for (i = 0; i < request->key_count && !selector->has_all_keys; i++) {
         if (!allows_key(selector, request, request->keys[i]))
             return (struct verdict){.result = CHECK_KEY,
@@ -204,13 +259,13 @@ ask_selectors(const struct user *user, const struct request *request)
 }
 
 struct verdict
-check_command(const struct user *user, const struct cmd_spec *spec,
+check_command(const struct user *user, uint32_t db, const struct cmd_spec *spec,
               const struct bytes *args, uint32_t arg_count)
 {
     uint32_t few[ARGS_FEW];
     uint32_t *keys =
         arg_count <= ARGS_FEW ? few : mem_try(arg_count * sizeof(*keys));
-    struct request request = {spec, args, arg_count, keys, 0};
+    struct request request = {spec, args, arg_count, keys, 0, db};
     struct verdict verdict;
 
     if (keys == NULL) return (struct verdict){.result = CHECK_COMMAND};
@@ -224,6 +279,5 @@ struct bytes
 check_object(struct verdict verdict, const struct cmd_spec *spec,
              const struct bytes *args)
 {
-    return verdict.result == CHECK_COMMAND ? bytes_str(spec->name)
-                                           : args[verdict.at];
+    return verdict.at == 0 ? bytes_str(spec->name) : args[verdict.at];
 }

@@ -1,7 +1,8 @@
 /*
  * check.h - decide whether a user may run a command.
  *
- * One selector must allow all of it: the command, its keys and its channels.
+ * One selector must allow all of it: the command, its databases, its keys and
+ * its channels.
  */
 #ifndef COMMAND_ACL_CHECK_H
 #define COMMAND_ACL_CHECK_H
@@ -12,6 +13,7 @@
 enum check_result {
     CHECK_ALLOWED,
     CHECK_COMMAND,
+    CHECK_DATABASE,
     CHECK_KEY,
     CHECK_CHANNEL,
 };
@@ -24,8 +26,8 @@ struct verdict {
     bool reads_all_keys;
 };
 
-/* The arity must be right. */
-struct verdict check_command(const struct user *user,
+/* The arity must be right. `db` is the selected database. */
+struct verdict check_command(const struct user *user, uint32_t db,
                              const struct cmd_spec *spec,
                              const struct bytes *args, uint32_t arg_count);
 /* Return true if any selector allows a channel, or a pattern of PSUBSCRIBE. */

@@ -3,6 +3,7 @@
 #include "command/acl/denials.h"
 #include "command/acl/login.h"
 #include "command/data/sort.h"
+#include "command/multi.h"
 
 #include <stdio.h>
 
@@ -11,6 +12,7 @@ static const struct {
 } reasons[] = {
     [CHECK_COMMAND] = {"command",
                        "no permission to execute the command or subcommand"},
+    [CHECK_DATABASE] = {"database", "no permission to access the database"},
     [CHECK_KEY] = {"key", "no permission to touch the specified keys"},
     [CHECK_CHANNEL] = {"channel", "no permission to access one of the channels "
                                   "used as arguments"},
@@ -25,6 +27,16 @@ permit_explain(const struct user *user, struct verdict verdict,
     const char *kind = reasons[verdict.result].name;
     bool is_command = verdict.result == CHECK_COMMAND;
 
+    if (verdict.result == CHECK_DATABASE) {
+        if (names_object) {
+            buf_must_printf(
+                out, "User %s has no permissions to access database %.*s",
+                user->name.data, (int)object.size, object.data);
+        } else {
+            buf_must_printf(out, "No permissions to access database");
+        }
+        return;
+    }
     if (!is_command && !names_object) {
         buf_must_printf(out, "No permissions to access a %s", kind);
         return;
@@ -43,9 +55,9 @@ record(const struct cmd_call *call, enum permit_context context,
     bool is_in_multi =
         context == PERMIT_EXEC || (call->client->flags & CLIENT_MULTI);
 
-    metric_add(verdict.result == CHECK_COMMAND ? &metrics->denied_commands
-               : verdict.result == CHECK_KEY   ? &metrics->denied_keys
-                                               : &metrics->denied_channels,
+    metric_add(verdict.result == CHECK_COMMAND   ? &metrics->denied_commands
+               : verdict.result == CHECK_CHANNEL ? &metrics->denied_channels
+                                                 : &metrics->denied_keys,
                1);
     denials_add(call,
                 &(struct denial_facts){
@@ -104,8 +116,10 @@ permit_call(const struct cmd_call *call, enum permit_context context,
     if (client->user == NULL ||
         (context == PERMIT_EXEC && call->spec->route == CMD_ROUTE_SELECT))
         return true;
-    verdict =
-        check_command(client->user, call->spec, call->args, call->arg_count);
+    verdict = check_command(
+        client->user,
+        context == PERMIT_TOP_LEVEL ? multi_selected_db(client) : client->db,
+        call->spec, call->args, call->arg_count);
     if (verdict.result != CHECK_ALLOWED)
         return deny(call, context, verdict, error);
     /* As in Redis, SORT is queued and fails when it runs. */

@@ -6,6 +6,7 @@
 #include "command/acl/rules.h"
 
 #include "base/memory.h"
+#include "base/number.h"
 #include "command/acl/absent.h"
 #include "command/acl/category.h"
 #include "config/choices.h"
@@ -220,15 +221,32 @@ add_command_rule(struct selector *selector, struct bytes rule,
     return error == UNKNOWN && options.is_lenient ? NULL : error;
 }
 
-/* ---- selectors ---- */
+/* ---- databases, as in Valkey 9.1 ---- */
 
-/* Valkey's rules. Ignoring them would grant more than they allow. */
-static bool
-limits_databases(struct bytes rule)
+_Static_assert(STORE_DBS <= 32, "a selector has a bit for each database");
+
+/* `list` is "0,3,4". It replaces the selector's databases. */
+static const char *
+set_databases(struct selector *selector, struct bytes list)
 {
-    return bytes_is_nocase(rule, "resetdbs") ||
-           bytes_is_nocase(bytes_of(rule.data, min_u64(rule.size, 3)), "db=");
+    size_t from = 0, end;
+    int64_t db;
+
+    selector->limits_databases = true;
+    selector->databases = 0;
+    for (end = 0; end <= list.size; end++) {
+        if (end < list.size && list.data[end] != ',') continue;
+        if (!number_parse_int(bytes_of(list.data + from, end - from), &db))
+            return SYNTAX;
+        if (db < 0 || db >= STORE_DBS)
+            return "The provided database ID is out of range";
+        selector->databases |= UINT32_C(1) << db;
+        from = end + 1;
+    }
+    return NULL;
 }
+
+/* ---- selectors ---- */
 
 static const char *
 apply_to_selector(struct selector *selector, struct bytes rule,
@@ -254,10 +272,14 @@ apply_to_selector(struct selector *selector, struct bytes rule,
         return add_channels(selector, rule);
     } else if (rule.data[0] == '+' || rule.data[0] == '-') {
         return add_command_rule(selector, rule, options);
-    } else if (limits_databases(rule)) {
-        return "Kula cannot limit a user to certain databases; use key "
-               "patterns instead of db= and resetdbs";
-    } else if (!bytes_is_nocase(rule, "alldbs")) { /* Valkey writes it */
+    } else if (bytes_is_nocase(rule, "alldbs") ||
+               bytes_is_nocase(rule, "resetdbs")) {
+        selector->limits_databases = bytes_is_nocase(rule, "resetdbs");
+        selector->databases = 0;
+    } else if (rule.size >= 3 &&
+               bytes_is_nocase(bytes_of(rule.data, 3), "db=")) {
+        return set_databases(selector, user_skip(rule, 3));
+    } else {
         return SYNTAX;
     }
     return NULL;

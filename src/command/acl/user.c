@@ -132,6 +132,20 @@ user_describe_channels(const struct selector *selector, struct buf *out)
         add_word(out, start, "&", user_skip(word, 1));
 }
 
+void
+user_describe_databases(const struct selector *selector, struct buf *out)
+{
+    const char *separator = "db=";
+    uint32_t db;
+
+    if (selector->databases == 0) buf_must_printf(out, "resetdbs");
+    for (db = 0; db < STORE_DBS; db++) {
+        if (!(selector->databases >> db & 1)) continue;
+        buf_must_printf(out, "%s%u", separator, db);
+        separator = ",";
+    }
+}
+
 static void
 describe_selector(const struct selector *selector, struct buf *out)
 {
@@ -143,6 +157,10 @@ describe_selector(const struct selector *selector, struct buf *out)
     start = out->used;
     user_describe_channels(selector, out);
     if (out->used > start) buf_must_add(out, " ", 1);
+    if (selector->limits_databases) {
+        user_describe_databases(selector, out);
+        buf_must_add(out, " ", 1);
+    }
     user_describe_commands(selector, out);
 }
 
@@ -168,7 +186,7 @@ user_seal(struct user *user)
         describe_selector(&user->selectors[i], out);
         buf_must_printf(out, ")");
     }
-    user->is_unrestricted = root->starts_with_all &&
-                            root->command_rules.used == 0 &&
-                            root->has_all_keys && root->has_all_channels;
+    user->is_unrestricted =
+        root->starts_with_all && root->command_rules.used == 0 &&
+        root->has_all_keys && root->has_all_channels && !root->limits_databases;
 }

@@ -1,6 +1,6 @@
 /*
- * user.h - an ACL user: passwords, and selectors that each grant commands, keys
- * and channels.
+ * user.h - an ACL user: passwords, and selectors that each grant commands,
+ * keys, channels and databases.
  *
  * A user is built by rules.h and then sealed. From then on it is immutable, and
  * threads share it by reference count. Its description is a list of rules that
@@ -29,6 +29,8 @@ struct selector {
     bool ignores_keys; /* has_all_keys came from %R~* and %W~* */
     /* Each word is '0' + enum user_access, and a glob pattern. */
     struct buf keys, channels;
+    bool limits_databases; /* to those with a bit in `databases` */
+    uint32_t databases;
 };
 
 struct user {
@@ -79,6 +81,8 @@ bool user_password_is_in(struct bytes hashes, struct bytes password);
 void user_describe_commands(const struct selector *selector, struct buf *out);
 void user_describe_keys(const struct selector *selector, struct buf *out);
 void user_describe_channels(const struct selector *selector, struct buf *out);
+/* Only for a selector with limits_databases. */
+void user_describe_databases(const struct selector *selector, struct buf *out);
 
 /* Take the next word off a text. Return false if there is none. */
 static inline bool

@@ -14,7 +14,7 @@
 
 enum operation { UNION, INTERSECTION, DIFFERENCE };
 enum output { REPLY, STORE, COUNT };
-enum aggregate { SUM, MINIMUM, MAXIMUM };
+enum aggregate { SUM, MINIMUM, MAXIMUM, OCCURRENCES };
 
 struct source {
     const struct collection *collection;
@@ -43,9 +43,12 @@ struct algebra {
 /* ---- computing ---- */
 
 static double
-weighted(const struct source *source, const struct element *member)
+weighted(const struct algebra *algebra, const struct source *source,
+         const struct element *member)
 {
-    return source->is_set ? source->weight : source->weight * member->score;
+    return source->is_set || algebra->aggregate == OCCURRENCES
+               ? source->weight
+               : source->weight * member->score;
 }
 
 /* 0 * inf and inf - inf count as 0. */
@@ -59,7 +62,8 @@ static double
 combine(enum aggregate aggregate, double old, double score)
 {
     switch (aggregate) {
-    case SUM: break;
+    case SUM:
+    case OCCURRENCES: break;
     case MINIMUM: return score < old ? score : old;
     case MAXIMUM: return score > old ? score : old;
     }
@@ -79,7 +83,7 @@ static bool
 visit_for_intersection(void *context, const struct element *member)
 {
     struct algebra *algebra = context;
-    double score = zero_if_nan(weighted(algebra->sources, member));
+    double score = zero_if_nan(weighted(algebra, algebra->sources, member));
     struct element other;
     uint32_t i;
 
@@ -88,7 +92,8 @@ visit_for_intersection(void *context, const struct element *member)
 
         if (!collection_find(source->collection, member->name, &other))
             return true;
-        score = combine(algebra->aggregate, score, weighted(source, &other));
+        score = combine(algebra->aggregate, score,
+                        weighted(algebra, source, &other));
     }
     return emit(algebra, member->name, score);
 }
@@ -108,7 +113,8 @@ visit_for_difference(void *context, const struct element *member)
             return true;
         }
     }
-    return emit(algebra, member->name, weighted(algebra->sources, member));
+    return emit(algebra, member->name,
+                weighted(algebra, algebra->sources, member));
 }
 
 /* Return the name's place in the index, or the free place for it. */
@@ -148,7 +154,7 @@ static bool
 visit_for_union(void *context, const struct element *member)
 {
     struct algebra *algebra = context;
-    double score = zero_if_nan(weighted(algebra->walked, member));
+    double score = zero_if_nan(weighted(algebra, algebra->walked, member));
     size_t *place;
 
     if (2 * algebra->result.count >= algebra->index_size &&
@@ -191,7 +197,8 @@ visit_unless_indexed(void *context, const struct element *member)
     struct algebra *algebra = context;
 
     return *find_in_index(algebra, member->name) != 0 ||
-           emit(algebra, member->name, weighted(algebra->sources, member));
+           emit(algebra, member->name,
+                weighted(algebra, algebra->sources, member));
 }
 
 /* Many small sources are cheaper to merge than to search one by one. */
@@ -359,8 +366,10 @@ parse_weights(struct algebra *algebra, uint32_t first)
 static bool
 parse_aggregate(struct algebra *algebra, uint32_t at)
 {
-    static const char *const names[] = {
-        [SUM] = "sum", [MINIMUM] = "min", [MAXIMUM] = "max"};
+    static const char *const names[] = {[SUM] = "sum",
+                                        [MINIMUM] = "min",
+                                        [MAXIMUM] = "max",
+                                        [OCCURRENCES] = "count"};
     uint32_t i;
 
     for (i = 0; i < ARRAY_LEN(names); i++) {
@@ -575,7 +584,7 @@ const struct cmd_spec cmd_algebra_table[] = {
      .complexity = "O(N) for N members in all",
      .summary = "Returns the union of sorted sets.",
      .syntax = "numkeys key [key ...] [WEIGHTS weight [weight ...]] "
-               "[AGGREGATE <SUM | MIN | MAX>] [WITHSCORES]"},
+               "[AGGREGATE <SUM | MIN | MAX | COUNT>] [WITHSCORES]"},
     {.name = "zunionstore", .group = "sorted-set",
      .args_min = 4, .args_max = CMD_ARGS_ANY,
      .flags = CMD_WRITE | CMD_DENYOOM | CMD_MOVABLEKEYS,
@@ -587,7 +596,7 @@ const struct cmd_spec cmd_algebra_table[] = {
      .complexity = "O(N) for N members in all",
      .summary = "Stores the union of sorted sets.",
      .syntax = "destination numkeys key [key ...] [WEIGHTS weight [weight "
-               "...]] [AGGREGATE <SUM | MIN | MAX>]"},
+               "...]] [AGGREGATE <SUM | MIN | MAX | COUNT>]"},
     {.name = "sinter", .group = "set",
      .args_min = 2, .args_max = CMD_ARGS_ANY,
      .flags = CMD_READONLY,
@@ -617,7 +626,7 @@ const struct cmd_spec cmd_algebra_table[] = {
      .complexity = "O(K * N) for K keys, the smallest of size N",
      .summary = "Returns the intersection of sorted sets.",
      .syntax = "numkeys key [key ...] [WEIGHTS weight [weight ...]] "
-               "[AGGREGATE <SUM | MIN | MAX>] [WITHSCORES]"},
+               "[AGGREGATE <SUM | MIN | MAX | COUNT>] [WITHSCORES]"},
     {.name = "zinterstore", .group = "sorted-set",
      .args_min = 4, .args_max = CMD_ARGS_ANY,
      .flags = CMD_WRITE | CMD_DENYOOM | CMD_MOVABLEKEYS,
@@ -629,7 +638,7 @@ const struct cmd_spec cmd_algebra_table[] = {
      .complexity = "O(K * N) for K keys, the smallest of size N",
      .summary = "Stores the intersection of sorted sets.",
      .syntax = "destination numkeys key [key ...] [WEIGHTS weight [weight "
-               "...]] [AGGREGATE <SUM | MIN | MAX>]"},
+               "...]] [AGGREGATE <SUM | MIN | MAX | COUNT>]"},
     {.name = "sintercard", .group = "set",
      .args_min = 3, .args_max = CMD_ARGS_ANY,
      .flags = CMD_READONLY | CMD_MOVABLEKEYS,

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 enum centre { CENTRE_UNSET, CENTRE_MEMBER, CENTRE_POINT };
-enum shape { SHAPE_UNSET, SHAPE_CIRCLE, SHAPE_BOX };
+enum shape { SHAPE_UNSET, SHAPE_CIRCLE, SHAPE_BOX, SHAPE_POLYGON };
 enum order { UNSORTED, NEAREST_FIRST, FARTHEST_FIRST };
 
 struct match {
@@ -25,6 +25,7 @@ struct search {
     enum centre centre;
     enum shape shape;
     struct geo_area area;
+    struct buf vertices; /* struct geo_point */
     double unit_m;
     enum order order;
     int64_t limit; /* 0: none */
@@ -96,6 +97,37 @@ parse_box(struct search *search, uint32_t at)
     return true;
 }
 
+/* Parse the number of vertices at *at, and move *at past them. */
+static bool
+parse_polygon(struct search *search, uint32_t *at)
+{
+    struct cmd_call *call = search->call;
+    struct geo_point vertex;
+    int64_t count, i;
+
+    if (!arguments_int_between(call, (*at)++, INT64_MIN, INT64_MAX,
+                               "ERR invalid number of vertices", &count))
+        return false;
+    if (count < 3 || count > (call->arg_count - *at) / 2) {
+        return arguments_fail(
+            call, "ERR GEOSEARCH BYPOLYGON must have at least 3 vertices");
+    }
+    search->vertices.used = 0;
+    for (i = 0; i < count; i++, *at += 2) {
+        if (!geo_point_arg(call, *at, &vertex)) return false;
+        if (buf_add(&search->vertices, &vertex, sizeof(vertex)) != ERR_OK) {
+            data_no_memory(call);
+            return false;
+        }
+    }
+    search->shape = SHAPE_POLYGON;
+    search->centre = CENTRE_POINT;
+    search->unit_m = 1;
+    search->area =
+        geohash_polygon((void *)search->vertices.data, (uint32_t)count);
+    return true;
+}
+
 static bool
 parse_limit(struct search *search, uint32_t at)
 {
@@ -146,7 +178,14 @@ parse_option(struct search *search, uint32_t *at)
     uint32_t value = *at + 1;
 
     if (take(call, at, "count", 1)) return parse_limit(search, value);
-    if (search->is_geosearch) {
+    if (search->is_geosearch &&
+        (search->shape == SHAPE_POLYGON ||
+         (search->shape == SHAPE_UNSET && search->centre == CENTRE_UNSET)) &&
+        take(call, at, "bypolygon", 2)) {
+        *at = value;
+        return parse_polygon(search, at);
+    }
+    if (search->is_geosearch && search->shape != SHAPE_POLYGON) {
         if (search->centre != CENTRE_POINT && take(call, at, "frommember", 1))
             return parse_member(search, value);
         if (search->centre != CENTRE_MEMBER && take(call, at, "fromlonlat", 2))
@@ -155,7 +194,7 @@ parse_option(struct search *search, uint32_t *at)
             return parse_circle(search, value);
         if (search->shape != SHAPE_CIRCLE && take(call, at, "bybox", 3))
             return parse_box(search, value);
-    } else if ((call->spec->flags & CMD_WRITE) &&
+    } else if (!search->is_geosearch && (call->spec->flags & CMD_WRITE) &&
                (take(call, at, "store", 1) || take(call, at, "storedist", 1))) {
         search->destination = value;
         search->stores_distance = cmd_arg_is(call, value - 1, "storedist");
@@ -346,9 +385,8 @@ store_matches(const struct search *search)
 }
 
 static void
-finish(struct search *search, uint32_t first_option)
+run_search(struct search *search)
 {
-    if (!parse_options(search, first_option)) return;
     if (collection_count(search->source) > 0) find_matches(search);
     if (search->has_failed) {
         data_no_memory(search->call);
@@ -357,7 +395,14 @@ finish(struct search *search, uint32_t first_option)
     } else {
         reply_matches(search);
     }
+}
+
+static void
+finish(struct search *search, uint32_t first_option)
+{
+    if (parse_options(search, first_option)) run_search(search);
     mem_free(search->matches);
+    buf_deinit(&search->vertices);
 }
 
 /* ---- handlers ---- */
@@ -465,10 +510,11 @@ const struct cmd_spec cmd_geo_search_table[] = {
      .run = run_geosearch, .acl = "read geo slow",
      .key_spec = "RO access", .since = "6.2.0",
      .complexity = "O(log N + M log M) for M members near the area",
-     .summary = "Returns the members in a circle or box.",
-     .syntax = "key <FROMMEMBER member | FROMLONLAT longitude latitude> "
+     .summary = "Returns the members in a circle, box or polygon.",
+     .syntax = "key [FROMMEMBER member | FROMLONLAT longitude latitude] "
                "<BYRADIUS radius <M | KM | FT | MI> | BYBOX width height <M |"
-               " KM | FT | MI>> [COUNT count [ANY]] [ASC | DESC] [WITHCOORD] "
+               " KM | FT | MI> | BYPOLYGON count <longitude latitude [longitude"
+               " latitude ...]>> [COUNT count [ANY]] [ASC | DESC] [WITHCOORD] "
                "[WITHDIST] [WITHHASH]"},
     {.name = "geosearchstore", .group = "geo",
      .args_min = 8, .args_max = CMD_ARGS_ANY,
@@ -478,10 +524,11 @@ const struct cmd_spec cmd_geo_search_table[] = {
      .run = run_geosearchstore, .acl = "write geo slow",
      .since = "6.2.0",
      .complexity = "O(log N + M log M) for M members near the area",
-     .summary = "Stores the members in a circle or box.",
-     .syntax = "destination source <FROMMEMBER member | FROMLONLAT longitude "
-               "latitude> <BYRADIUS radius <M | KM | FT | MI> | BYBOX width "
-               "height <M | KM | FT | MI>> [COUNT count [ANY]] [ASC | DESC] "
+     .summary = "Stores the members in a circle, box or polygon.",
+     .syntax = "destination source [FROMMEMBER member | FROMLONLAT longitude "
+               "latitude] <BYRADIUS radius <M | KM | FT | MI> | BYBOX width "
+               "height <M | KM | FT | MI> | BYPOLYGON count <longitude latitude "
+               "[longitude latitude ...]>> [COUNT count [ANY]] [ASC | DESC] "
                "[STOREDIST]"},
     {.name = NULL},
 };

@@ -1,6 +1,7 @@
 /*
  * Hash commands with a FIELDS list: field expiry, HGETEX, HSETEX and HGETDEL.
- * They are newer than Redis 7.2; replies and errors follow Redis 8.
+ * They are newer than Redis 7.2; replies and errors follow Redis 8. The options
+ * NX and XX of HSETEX are those of Valkey 9.
  */
 #include "base/err.h"
 #include "base/number.h"
@@ -351,6 +352,7 @@ struct access_request {
     struct expire_request fields; /* its condition is FNX or FXX */
     bool is_set;                  /* HSETEX */
     bool has_expiry_option;       /* with expire_ms 0: PERSIST or KEEPTTL */
+    bool needs_key, needs_no_key; /* XX and NX */
 };
 
 /* Parse an expiry option. Return how many words it takes, or 0 after an error.
@@ -409,6 +411,13 @@ parse_access(struct cmd_call *call, struct access_request *request)
             }
             fields->condition = is_fnx ? IF_NONE : IF_ANY;
             taken = 1;
+        } else if (request->is_set &&
+                   (cmd_arg_is(call, at, "nx") || cmd_arg_is(call, at, "xx"))) {
+            request->needs_key |= cmd_arg_is(call, at, "xx");
+            request->needs_no_key |= cmd_arg_is(call, at, "nx");
+            if (request->needs_key && request->needs_no_key)
+                return arguments_syntax_error(call);
+            taken = 1;
         } else {
             taken = parse_expiry_option(call, at, request);
             if (taken == 0) return false;
@@ -458,6 +467,10 @@ run_hsetex(struct cmd_call *call)
     if (!parse_access(call, &request)) return;
     hash = cmd_open_write(call, &call->key, TYPE_HASH);
     if (hash == NULL) return;
+    if (collection_count(hash) > 0 ? request.needs_no_key : request.needs_key) {
+        reply_int(call->reply, 0);
+        return;
+    }
     end = fields->first + 2 * fields->count;
     for (at = fields->first; fields->condition != ALWAYS && at < end; at += 2) {
         if (collection_find(hash, call->args[at], &old) !=
@@ -597,7 +610,7 @@ const struct cmd_spec cmd_hash_expiry_table[] = {
      .key_spec = "RW update", .since = "8.0.0",
      .complexity = "O(log N) per field",
      .summary = "Sets fields and their expiry.",
-     .syntax = "key [FNX | FXX] [EX seconds | PX milliseconds | EXAT "
+     .syntax = "key [NX | XX] [FNX | FXX] [EX seconds | PX milliseconds | EXAT "
                "unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL] "
                "FIELDS numfields <field value [field value ...]>"},
     {.name = NULL},

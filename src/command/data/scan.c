@@ -40,12 +40,15 @@ scan_parse_cursor(struct cmd_call *call, uint32_t at, uint64_t *cursor)
 }
 
 static void run_hscan(struct cmd_call *call);
+static void run_zscan(struct cmd_call *call);
 
 bool
 scan_parse_options(struct cmd_call *call, uint32_t at,
                    struct scan_options *options)
 {
     bool takes_type = at == 2;
+    /* CLUSTERSCAN, and the parts of it that other nodes run */
+    bool takes_slot = takes_type && strcmp(call->spec->name, "scan") != 0;
 
     *options = (struct scan_options){.count = 10};
     for (; at < call->arg_count; at++) {
@@ -61,8 +64,16 @@ scan_parse_options(struct cmd_call *call, uint32_t at,
         } else if (has_value && takes_type && cmd_arg_is(call, at, "type")) {
             options->type = call->args[++at];
             options->has_type = true;
-        } else if (call->spec->run == run_hscan &&
-                   cmd_arg_is(call, at, "novalues")) {
+        } else if (has_value && takes_slot && cmd_arg_is(call, at, "slot")) {
+            options->has_slot = true;
+            if (!arguments_int_between(call, ++at, 0, SLOT_COUNT - 1,
+                                       "ERR Invalid or out of range slot",
+                                       &options->slot))
+                return false;
+        } else if ((call->spec->run == run_hscan &&
+                    cmd_arg_is(call, at, "novalues")) ||
+                   (call->spec->run == run_zscan &&
+                    cmd_arg_is(call, at, "noscores"))) {
             options->omits_values = true;
         } else {
             return arguments_syntax_error(call);
@@ -84,6 +95,8 @@ scan_matches_key(const struct scan_options *options,
     return (!options->has_type ||
             bytes_is_nocase(options->type,
                             value_type_name(object_type(object)))) &&
+           (!options->has_slot ||
+            slot_of(object_key(object)) == options->slot) &&
            scan_matches(options, object_key(object));
 }
 
@@ -206,7 +219,7 @@ const struct cmd_spec cmd_scan_table[] = {
      .key_spec = "RO access", .since = "2.8.0",
      .complexity = "O(count) per call",
      .summary = "Iterates over members and their scores.",
-     .syntax = "key cursor [MATCH pattern] [COUNT count]"},
+     .syntax = "key cursor [MATCH pattern] [COUNT count] [NOSCORES]"},
     {.name = NULL},
 };
 /* clang-format on */

@@ -8,8 +8,8 @@
 
 struct scan_options {
     struct bytes pattern, type;
-    bool has_pattern, has_type, omits_values;
-    int64_t count;
+    bool has_pattern, has_type, has_slot, omits_values;
+    int64_t count, slot;
 };
 
 /* Return false if the text is no cursor. */

@@ -60,6 +60,22 @@ stream_arg_name(struct cmd_call *call, uint32_t at)
     return false;
 }
 
+bool
+stream_is_policy(struct bytes word, enum stream_policy *policy)
+{
+    static const char *const names[] = {[STREAM_KEEP_REFERENCES] = "keepref",
+                                        [STREAM_DELETE_REFERENCES] = "delref",
+                                        [STREAM_ONLY_ACKNOWLEDGED] = "acked"};
+    size_t i;
+
+    for (i = 0; i < ARRAY_LEN(names); i++) {
+        if (!bytes_is_nocase(word, names[i])) continue;
+        *policy = (enum stream_policy)i;
+        return true;
+    }
+    return false;
+}
+
 /* ---- IDs ---- */
 
 bool
@@ -134,20 +150,45 @@ stream_reply_id(struct reply *reply, struct stream_id id)
     reply_bulk(reply, bytes_of(text, stream_id_format(text, id)));
 }
 
-void
-stream_reply_entry(struct reply *reply, const struct stream_entry *entry)
+static void
+reply_id_and_fields(struct reply *reply, const struct stream_entry *entry)
 {
     struct stream_fields fields;
     struct bytes name, value;
 
     stream_fields_open(&fields, entry);
-    reply_array(reply, 2);
     stream_reply_id(reply, entry->id);
     reply_array(reply, 2 * (int64_t)fields.count);
     while (stream_fields_next(&fields, &name, &value)) {
         reply_bulk(reply, name);
         reply_bulk(reply, value);
     }
+}
+
+void
+stream_reply_entry(struct reply *reply, const struct stream_entry *entry)
+{
+    reply_array(reply, 2);
+    reply_id_and_fields(reply, entry);
+}
+
+void
+stream_reply_delivery(struct reply *reply, const struct stream_entry *entry,
+                      int64_t idle_ms, int64_t delivery_count)
+{
+    reply_array(reply, 4);
+    reply_id_and_fields(reply, entry);
+    reply_int(reply, idle_ms);
+    reply_int(reply, delivery_count);
+}
+
+void
+stream_reply_owner(struct reply *reply, const struct stream *stream,
+                   const struct stream_pending *pending)
+{
+    reply_bulk(reply, stream_pending_is_released(pending)
+                          ? BYTES_LIT("")
+                          : stream_consumer_name(stream, pending->consumer));
 }
 
 void

@@ -7,7 +7,7 @@
 #define COMMAND_DATA_STREAM_COMMON_H
 
 #include "command/collections.h"
-#include "types/stream_group.h"
+#include "types/stream_removal.h"
 
 /* Open the command's only key. It may be absent. */
 bool stream_key_read(struct cmd_call *call, struct stream *stream);
@@ -21,6 +21,9 @@ bool stream_arg_subcommand_group(struct cmd_call *call,
                                  struct stream_group *group);
 /* Check the length of a name that is about to be stored. */
 bool stream_arg_name(struct cmd_call *call, uint32_t at);
+
+/* Return true for KEEPREF, DELREF and ACKED. Writes no reply. */
+bool stream_is_policy(struct bytes word, enum stream_policy *policy);
 
 /* Return true for "5-1" and "5". Writes no reply. */
 bool stream_is_plain_id(struct bytes text, struct stream_id *id);
@@ -37,6 +40,13 @@ bool stream_arg_interval(struct cmd_call *call, uint32_t start_at,
 
 void stream_reply_id(struct reply *reply, struct stream_id id);
 void stream_reply_entry(struct reply *reply, const struct stream_entry *entry);
+/* The same for XREADGROUP CLAIM, which adds these two figures. */
+void stream_reply_delivery(struct reply *reply,
+                           const struct stream_entry *entry, int64_t idle_ms,
+                           int64_t delivery_count);
+/* Reply with the name of its consumer, which is empty if it has none. */
+void stream_reply_owner(struct reply *reply, const struct stream *stream,
+                        const struct stream_pending *pending);
 /* Reply with an array of up to `limit` entries; 0 means all. */
 void stream_reply_entries(struct reply *reply, struct stream_cursor *cursor,
                           uint64_t limit);

@@ -4,6 +4,7 @@
 #include "command/data.h"
 #include "command/data/arguments.h"
 #include "command/data/stream_common.h"
+#include "command/data/stream_idempotence.h"
 #include "command/notify.h"
 
 enum { APPROXIMATE_LIMIT = 100 * STREAM_BLOCK_ENTRIES_MAX };
@@ -12,7 +13,9 @@ enum { APPROXIMATE_LIMIT = 100 * STREAM_BLOCK_ENTRIES_MAX };
 
 struct options {
     struct stream_trim trim;
-    bool trims, has_limit, must_exist;
+    enum stream_policy policy;
+    struct idempotence idempotence;
+    bool trims, has_limit, has_policy, must_exist;
     uint32_t at; /* the next argument */
 };
 
@@ -57,6 +60,7 @@ parse_options(struct cmd_call *call, bool is_add, struct options *options)
         uint32_t at = options->at;
         bool has_value = at + 1 < call->arg_count;
 
+        if (bytes_equal(call->args[at], BYTES_LIT("*"))) break; /* most often */
         if (has_value && cmd_arg_is(call, at, "maxlen")) {
             if (!parse_threshold(call, true, options)) return false;
         } else if (has_value && cmd_arg_is(call, at, "minid")) {
@@ -69,6 +73,13 @@ parse_options(struct cmd_call *call, bool is_add, struct options *options)
         } else if (is_add && cmd_arg_is(call, at, "nomkstream")) {
             options->must_exist = true;
             options->at++;
+        } else if (!options->has_policy &&
+                   stream_is_policy(call->args[at], &options->policy)) {
+            options->has_policy = true;
+            options->at++;
+        } else if (is_add && idempotence_is_option(call, at)) {
+            if (!idempotence_parse(call, &options->at, &options->idempotence))
+                return false;
         } else {
             break;
         }
@@ -146,6 +157,11 @@ parse_entry(struct cmd_call *call, struct options *options,
 
     if (at < call->arg_count && !parse_new_id(call, call->args[at], new_id))
         return false;
+    if (options->idempotence.is_on && at < call->arg_count &&
+        !new_id->is_auto) {
+        return arguments_fail(call, "ERR syntax error, IDMP/IDMPAUTO can be "
+                                    "used only with auto-generated IDs");
+    }
     if (!check_options(call, true, options)) return false;
     if (at + 3 > call->arg_count || (call->arg_count - at) % 2 == 0)
         return arguments_arity_error(call);
@@ -178,13 +194,22 @@ run_xadd(struct cmd_call *call)
         reply_null(call->reply);
         return;
     }
+    if (options.idempotence.is_on &&
+        idempotence_is_duplicate(call, &stream, entry, &options.idempotence)) {
+        stream_reply_id(call->reply, options.idempotence.message.id);
+        return;
+    }
     if (!complete_id(call, stream.last_id, &new_id)) return;
     if (!stream_append(&stream, new_id.id, entry, &call->env->scratch)) {
         data_no_memory(call);
         return;
     }
     data_trim_scratch(call);
-    if (options.trims && stream_trim(&stream, &options.trim) > 0)
+    if (options.idempotence.is_on)
+        idempotence_record(call, &stream, new_id.id, &options.idempotence);
+    notify_event(call, EVENTS_STREAM, "xadd", &call->key);
+    if (options.trims &&
+        stream_trim_by_policy(&stream, &options.trim, options.policy) > 0)
         notify_event(call, EVENTS_STREAM, "xtrim", &call->key);
     stream_reply_id(call->reply, new_id.id);
 }
@@ -202,8 +227,11 @@ run_xtrim(struct cmd_call *call)
         data_syntax_error(call);
         return;
     }
-    if (check_options(call, false, &options) && stream_key_write(call, &stream))
-        reply_int(call->reply, (int64_t)stream_trim(&stream, &options.trim));
+    if (!check_options(call, false, &options) ||
+        !stream_key_write(call, &stream))
+        return;
+    reply_int(call->reply, (int64_t)stream_trim_by_policy(
+                               &stream, &options.trim, options.policy));
 }
 
 static void
@@ -359,8 +387,10 @@ const struct cmd_spec cmd_stream_entries_table[] = {
      .key_spec = "RW update", .since = "5.0.0",
      .complexity = "O(1), plus O(M) for M entries trimmed",
      .summary = "Appends an entry to a stream.",
-     .syntax = "key [NOMKSTREAM] [<MAXLEN | MINID> [= | ~] threshold [LIMIT "
-               "count]] <* | id> field value [field value ...]"},
+     .syntax = "key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [IDMPAUTO "
+               "producer-id | IDMP producer-id idempotent-id] [<MAXLEN | "
+               "MINID> [= | ~] threshold [LIMIT count]] <* | id> field value "
+               "[field value ...]"},
     {.name = "xtrim", .group = "stream",
      .args_min = 4, .args_max = CMD_ARGS_ANY,
      .flags = CMD_WRITE,
@@ -370,7 +400,8 @@ const struct cmd_spec cmd_stream_entries_table[] = {
      .key_spec = "RW delete", .since = "5.0.0",
      .complexity = "O(M) for M entries removed",
      .summary = "Removes the oldest entries of a stream.",
-     .syntax = "key <MAXLEN | MINID> [= | ~] threshold [LIMIT count]"},
+     .syntax = "key <MAXLEN | MINID> [= | ~] threshold [LIMIT count] [KEEPREF "
+               "| DELREF | ACKED]"},
     {.name = "xdel", .group = "stream",
      .args_min = 3, .args_max = CMD_ARGS_ANY,
      .flags = CMD_WRITE | CMD_FAST,

@@ -1,9 +1,13 @@
 /*
  * XINFO: the state of a stream, its groups and their consumers.
+ *
+ * The fields of Redis 8 appear only where their features are in use, because
+ * some clients of Redis 7 fail on a field that they do not know.
  */
 #include "command/admin.h"
 #include "command/data/arguments.h"
 #include "command/data/stream_common.h"
+#include "types/stream_producer.h"
 
 enum { FULL_COUNT = 10 };
 
@@ -120,16 +124,17 @@ struct report {
     uint64_t limit; /* of each list of entries */
 };
 
-/* Two pairs. */
+/* Two pairs, and a third if `released` is not 0. */
 static void
 report_pending(const struct report *report, uint32_t group,
-               struct stream_span span, bool names_consumer)
+               struct stream_span span, uint64_t released, bool names_consumer)
 {
     const struct stream *stream = &report->stream;
     struct reply *reply = report->reply;
     struct stream_pending pending;
 
     pair_count(reply, "pel-count", span.count);
+    if (released > 0) pair_count(reply, "nacked-count", released);
     span.count = min_u64(span.count, report->limit);
     reply_bulk_str(reply, "pending");
     reply_array(reply, (int64_t)span.count);
@@ -137,8 +142,7 @@ report_pending(const struct report *report, uint32_t group,
            stream_pending_next(stream, group, &span, &pending)) {
         reply_array(reply, names_consumer ? 4 : 3);
         stream_reply_id(reply, pending.id);
-        if (names_consumer)
-            reply_bulk(reply, stream_consumer_name(stream, pending.consumer));
+        if (names_consumer) stream_reply_owner(reply, stream, &pending);
         reply_int(reply, pending.delivery_ms);
         reply_int(reply, pending.delivery_count);
     }
@@ -151,12 +155,15 @@ report_group(const struct report *report, const struct stream_group *group)
     struct stream_span consumers = stream_consumers(stream, group->handle);
     struct reply *reply = report->reply;
     struct stream_consumer consumer;
+    uint64_t released =
+        stream_pending_of_consumer(stream, group->handle, STREAM_ID_MIN).count;
 
-    begin_named(reply, 7, group->name);
+    begin_named(reply, 7 + (released > 0), group->name);
     reply_position(reply, stream, group);
     report_pending(
         report, group->handle,
-        stream_pending_of_group(stream, group->handle, STREAM_ID_MIN), true);
+        stream_pending_of_group(stream, group->handle, STREAM_ID_MIN), released,
+        true);
     reply_bulk_str(reply, "consumers");
     reply_array(reply, (int64_t)consumers.count);
     while (stream_consumer_next(stream, &consumers, &consumer)) {
@@ -166,7 +173,7 @@ report_group(const struct report *report, const struct stream_group *group)
         report_pending(
             report, group->handle,
             stream_pending_of_consumer(stream, consumer.handle, STREAM_ID_MIN),
-            false);
+            0, false);
     }
 }
 
@@ -202,6 +209,23 @@ report_edge(const struct report *report, const char *name, bool is_last)
     }
 }
 
+/* Six pairs. */
+static void
+report_producers(const struct cmd_call *call, const struct stream *stream,
+                 const struct stream_producers *producers)
+{
+    uint64_t producer_count;
+    uint64_t message_count = stream_messages_count(
+        stream, producers, call->wall_ms, &producer_count);
+
+    pair_count(call->reply, "idmp-duration", producers->duration_s);
+    pair_count(call->reply, "idmp-maxsize", producers->max_messages);
+    pair_count(call->reply, "pids-tracked", producer_count);
+    pair_count(call->reply, "iids-tracked", message_count);
+    pair_count(call->reply, "iids-added", producers->added);
+    pair_count(call->reply, "iids-duplicates", producers->duplicates);
+}
+
 static bool
 parse_full(struct cmd_call *call, uint64_t *limit)
 {
@@ -224,13 +248,15 @@ run_stream(struct cmd_call *call)
 {
     struct report report = {.reply = call->reply};
     const struct stream *stream = &report.stream;
-    bool is_full = call->arg_count > 3;
+    bool is_full = call->arg_count > 3, has_producers;
+    struct stream_producers producers;
     struct reply *reply = call->reply;
 
     if (!open_existing(call, &report.stream) ||
         (is_full && !parse_full(call, &report.limit)))
         return;
-    reply_map(reply, is_full ? 9 : 10);
+    has_producers = stream_producers_find(stream, &producers);
+    reply_map(reply, (is_full ? 9 : 10) + (has_producers ? 6 : 0));
     pair_count(reply, "length", stream->length);
     /* There is no radix tree. Blocks are the nearest equivalent. */
     pair_count(reply, "radix-tree-keys", stream_block_total(stream));
@@ -239,6 +265,7 @@ run_stream(struct cmd_call *call)
     pair_id(reply, "max-deleted-entry-id", stream->max_deleted_id);
     pair_count(reply, "entries-added", stream->entries_added);
     pair_id(reply, "recorded-first-entry-id", stream_edge_id(stream, false));
+    if (has_producers) report_producers(call, stream, &producers);
     if (is_full) {
         report_full(&report);
         return;

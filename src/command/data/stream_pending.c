@@ -9,6 +9,14 @@
 /* XAUTOCLAIM looks at this many pending entries for each that it may claim. */
 enum { AUTOCLAIM_ATTEMPTS = 10, AUTOCLAIM_COUNT = 100 };
 
+static bool
+is_idle(const struct cmd_call *call, const struct stream_pending *pending,
+        int64_t min_idle_ms)
+{
+    return stream_pending_is_released(pending) ||
+           stream_idle_ms(call, pending->delivery_ms) >= min_idle_ms;
+}
+
 static void
 run_xack(struct cmd_call *call)
 {
@@ -133,13 +141,13 @@ reply_listing(struct cmd_call *call, const struct stream *stream,
     while (count < listing->count && !reply->is_broken &&
            stream_pending_next(stream, group, &span, &pending) &&
            !stream_id_less(listing->last, pending.id)) {
-        int64_t idle_ms = stream_idle_ms(call, pending.delivery_ms);
-
-        if (idle_ms < listing->min_idle_ms) continue;
+        if (!is_idle(call, &pending, listing->min_idle_ms)) continue;
         reply_array(reply, 4);
         stream_reply_id(reply, pending.id);
-        reply_bulk(reply, stream_consumer_name(stream, pending.consumer));
-        reply_int(reply, idle_ms);
+        stream_reply_owner(reply, stream, &pending);
+        reply_int(reply, stream_pending_is_released(&pending)
+                             ? -1
+                             : stream_idle_ms(call, pending.delivery_ms));
         reply_int(reply, pending.delivery_count);
         count++;
     }
@@ -206,8 +214,7 @@ take(struct cmd_call *call, struct claim *claim, struct stream_pending *pending)
 {
     uint32_t previous = pending->consumer;
 
-    if (previous != 0 &&
-        stream_idle_ms(call, pending->delivery_ms) < claim->min_idle_ms)
+    if (previous != 0 && !is_idle(call, pending, claim->min_idle_ms))
         return false;
     pending->consumer = claim->consumer.handle;
     pending->delivery_ms = claim->delivery_ms;

@@ -9,14 +9,19 @@
 #include "command/data/stream_common.h"
 #include "command/notify.h"
 
-enum { SOURCES_ON_STACK = 16 };
+enum {
+    SOURCES_ON_STACK = 16,
+    CLAIM_POLL_MS =
+        100, /* the least wait for entries that are not pending yet */
+};
 
 struct request {
     bool is_group, no_ack;
     uint32_t group_at; /* the consumer follows it; 0: no GROUP */
     uint32_t first_key, key_count;
-    uint64_t count;     /* 0: no limit */
-    int64_t timeout_ms; /* -1: no BLOCK */
+    uint64_t count;      /* 0: no limit */
+    int64_t timeout_ms;  /* -1: no BLOCK */
+    int64_t min_idle_ms; /* -1: no CLAIM */
 };
 
 struct source {
@@ -36,7 +41,8 @@ find_keys(const struct bytes *args, uint32_t arg_count, uint32_t *at)
         if (bytes_is_nocase(args[i], "group")) {
             i += 3;
         } else if (bytes_is_nocase(args[i], "count") ||
-                   bytes_is_nocase(args[i], "block")) {
+                   bytes_is_nocase(args[i], "block") ||
+                   bytes_is_nocase(args[i], "claim")) {
             i += 2;
         } else if (bytes_is_nocase(args[i], "noack")) {
             i++;
@@ -72,6 +78,19 @@ needs_group(struct cmd_call *call, const struct request *request,
     return false;
 }
 
+static bool
+parse_claim(struct cmd_call *call, uint32_t at, struct request *request)
+{
+    return needs_group(call, request, "CLAIM") &&
+           arguments_int_between(
+               call, at, INT64_MIN, INT64_MAX,
+               "ERR min-idle-time is not an integer or out of range",
+               &request->min_idle_ms) &&
+           (request->min_idle_ms >= 0 ||
+            arguments_fail(call,
+                           "ERR min-idle-time must be a positive integer"));
+}
+
 /* Return the number of arguments that the option takes up, or 0. */
 static uint32_t
 parse_option(struct cmd_call *call, uint32_t at, struct request *request)
@@ -86,6 +105,8 @@ parse_option(struct cmd_call *call, uint32_t at, struct request *request)
         request->count = count > 0 ? (uint64_t)count : 0;
         return 2;
     }
+    if (values >= 1 && cmd_arg_is(call, at, "claim"))
+        return parse_claim(call, at + 1, request) ? 2 : 0;
     if (values >= 2 && cmd_arg_is(call, at, "group")) {
         request->group_at = at + 1;
         return needs_group(call, request, "GROUP") ? 3 : 0;
@@ -144,10 +165,14 @@ check_stream(struct cmd_call *call, uint32_t id_at, struct source *source)
             call, "ERR The > ID can be specified only when calling XREADGROUP "
                   "using the GROUP <group> <consumer> option.");
     }
-    if (!cmd_arg_is(call, id_at, "$"))
+    if (!cmd_arg_is(call, id_at, "$") && !cmd_arg_is(call, id_at, "+"))
         return stream_arg_id(call, id_at, &source->after);
     stream_open(&stream, source->elements);
     source->after = stream.last_id;
+    if (stream.length > 0 && cmd_arg_is(call, id_at, "+")) {
+        source->after = stream_edge_id(&stream, true);
+        (void)stream_id_decrement(&source->after);
+    }
     cmd_block_rewrite(call, id_at,
                       bytes_of(text, stream_id_format(text, source->after)));
     return true;
@@ -258,7 +283,11 @@ deliver_some(struct cmd_call *call, const struct request *request,
     stream_seek(&cursor, &reader->stream, first, STREAM_ID_MAX, false);
     while (count < min_u64(limit, ARRAY_LEN(ids)) &&
            stream_next(&cursor, &entry)) {
-        stream_reply_entry(call->reply, &entry);
+        if (request->min_idle_ms < 0) {
+            stream_reply_entry(call->reply, &entry);
+        } else {
+            stream_reply_delivery(call->reply, &entry, 0, 0);
+        }
         if (call->reply->is_broken) break;
         ids[count++] = entry.id;
     }
@@ -268,21 +297,105 @@ deliver_some(struct cmd_call *call, const struct request *request,
     return count;
 }
 
-static void
+/* Return the number of entries that were delivered. */
+static uint64_t
 deliver_new(struct cmd_call *call, const struct request *request,
-            struct reader *reader)
+            struct reader *reader, uint64_t limit)
 {
-    uint64_t limit = request->count > 0 ? request->count : UINT64_MAX;
-    size_t place = reply_defer(call->reply);
     uint64_t total = 0, count;
 
     do {
         count = deliver_some(call, request, reader, limit - total);
         total += count;
     } while (count == STREAM_BLOCK_ENTRIES_MAX);
-    reply_set_array(call->reply, place, (int64_t)total);
     stream_group_save(&reader->stream, &reader->group);
+    return total;
+}
+
+static void
+redeliver(struct cmd_call *call, struct reader *reader,
+          struct stream_pending *pending)
+{
+    uint32_t previous = pending->consumer;
+
+    pending->consumer = reader->consumer.handle;
+    pending->delivery_ms = call->wall_ms;
+    pending->delivery_count += pending->delivery_count < INT64_MAX;
+    stream_pending_save(&reader->stream, pending, previous);
+}
+
+/* Deliver pending entries that have been idle for long enough. A deleted entry
+ * stays pending, but leaves the index so that it is not visited again. */
+static uint64_t
+deliver_idle(struct cmd_call *call, const struct request *request,
+             struct reader *reader, uint64_t limit)
+{
+    int64_t through_ms = call->wall_ms - request->min_idle_ms;
+    uint32_t group = reader->group.handle;
+    struct stream *stream = &reader->stream;
+    struct stream_pending pending;
+    struct stream_entry entry;
+    struct stream_span span;
+    uint64_t count = 0;
+
+    stream_idle_create(stream, group);
+    span = stream_idle_through(stream, group, through_ms > 0 ? through_ms : 0);
+    while (count < limit && !call->reply->is_broken &&
+           stream_idle_next(stream, group, &span, &pending)) {
+        span.rank--; /* it leaves the span either way */
+        if (!stream_find(stream, pending.id, &entry)) {
+            stream_idle_remove(stream, &pending);
+            continue;
+        }
+        stream_reply_delivery(call->reply, &entry,
+                              stream_idle_ms(call, pending.delivery_ms),
+                              pending.delivery_count);
+        redeliver(call, reader, &pending);
+        count++;
+    }
+    return count;
+}
+
+/* Return how long it will be at least until deliver_idle() has something. */
+static int64_t
+claim_delay_ms(const struct cmd_call *call, const struct request *request,
+               const struct reader *reader)
+{
+    const struct stream *stream = &reader->stream;
+    uint32_t group = reader->group.handle;
+    struct stream_span span = stream_idle_through(stream, group, INT64_MAX);
+    struct stream_pending oldest;
+    int64_t delay_ms;
+
+    if (!stream_idle_exists(stream, group)) return 0;
+    if (!stream_idle_next(stream, group, &span, &oldest) ||
+        oldest.delivery_ms > call->wall_ms)
+        return (int64_t)max_u64((uint64_t)request->min_idle_ms, CLAIM_POLL_MS);
+    delay_ms = request->min_idle_ms - stream_idle_ms(call, oldest.delivery_ms);
+    return delay_ms > 0 ? delay_ms : 0;
+}
+
+/* For the ID ">". Return false, without a reply, if there is nothing. */
+static bool
+deliver_next(struct cmd_call *call, const struct request *request,
+             struct reader *reader, struct bytes key, bool may_take)
+{
+    uint64_t limit = request->count > 0 ? request->count : UINT64_MAX;
+    size_t start = call->reply->out.used, place;
+    uint64_t count = 0;
+
+    reply_key(call->reply, key);
+    place = reply_defer(call->reply);
+    if (request->min_idle_ms >= 0)
+        count = deliver_idle(call, request, reader, limit);
+    if (may_take) count += deliver_new(call, request, reader, limit - count);
+    if (count == 0 && !call->reply->is_broken) {
+        call->reply->out.used = start;
+        return false;
+    }
+    reply_set_array(call->reply, place, (int64_t)count);
     reader->consumer.active_ms = call->wall_ms;
+    return true;
 }
 
 static void
@@ -304,9 +417,7 @@ deliver_again(struct cmd_call *call, const struct request *request,
         count++;
         if (stream_find(stream, pending.id, &entry)) {
             stream_reply_entry(call->reply, &entry);
-            pending.delivery_ms = call->wall_ms;
-            pending.delivery_count += pending.delivery_count < INT64_MAX;
-            stream_pending_save(stream, &pending, pending.consumer);
+            redeliver(call, reader, &pending);
         } else {
             reply_array(call->reply, 2);
             stream_reply_id(call->reply, pending.id);
@@ -317,36 +428,48 @@ deliver_again(struct cmd_call *call, const struct request *request,
 }
 
 static bool
+serve_consumer(struct cmd_call *call, const struct request *request,
+               const struct source *source, struct reader *reader,
+               bool may_take)
+{
+    bool has_reply = true;
+
+    if (stream_consumer_open(&reader->stream, reader->group.handle,
+                             call->args[request->group_at + 1], call->wall_ms,
+                             &reader->consumer))
+        notify_event(call, EVENTS_STREAM, "xgroup-createconsumer",
+                     &source->key);
+    if (stream_id_equal(source->after, STREAM_ID_MAX)) {
+        has_reply =
+            deliver_next(call, request, reader, source->key.name, may_take);
+    } else {
+        reply_key(call->reply, source->key.name);
+        deliver_again(call, request, reader, source->after);
+    }
+    reader->consumer.seen_ms = call->wall_ms;
+    stream_consumer_save(&reader->stream, &reader->consumer);
+    return has_reply;
+}
+
+static bool
 read_group(struct cmd_call *call, const struct request *request,
            const struct source *source)
 {
-    bool is_history = !stream_id_equal(source->after, STREAM_ID_MAX);
-    bool may_take = is_history || request->timeout_ms < 0 ||
-                    cmd_block_may_deliver(call, &source->key,
-                                          call->args[request->group_at]);
+    bool may_wait = stream_id_equal(source->after, STREAM_ID_MAX) &&
+                    request->timeout_ms >= 0;
+    bool claims = request->min_idle_ms >= 0;
+    bool may_take = !may_wait || cmd_block_may_deliver(
+                                     call, &source->key,
+                                     call->args[request->group_at], claims);
     struct reader reader;
-    bool has_reply;
 
-    if (cmd_block_is_probe(call) ||
-        !open_group(call, request, &source->key, &reader))
-        return false;
-    if (stream_consumer_open(&reader.stream, reader.group.handle,
-                             call->args[request->group_at + 1], call->wall_ms,
-                             &reader.consumer))
-        notify_event(call, EVENTS_STREAM, "xgroup-createconsumer",
-                     &source->key);
-    has_reply = is_history ||
-                (may_take && stream_count_after(&reader.stream,
-                                                reader.group.last_id, 1) > 0);
-    if (has_reply) reply_key(call->reply, source->key.name);
-    if (is_history) {
-        deliver_again(call, request, &reader, source->after);
-    } else if (has_reply) {
-        deliver_new(call, request, &reader);
-    }
-    reader.consumer.seen_ms = call->wall_ms;
-    stream_consumer_save(&reader.stream, &reader.consumer);
-    return has_reply;
+    if (!open_group(call, request, &source->key, &reader)) return false;
+    if (!cmd_block_is_probe(call) &&
+        serve_consumer(call, request, source, &reader, may_take))
+        return true;
+    if (may_wait && claims)
+        cmd_block_ready_in(call, claim_delay_ms(call, request, &reader));
+    return false;
 }
 
 /* ---- both ---- */
@@ -387,7 +510,8 @@ static void
 run_read(struct cmd_call *call)
 {
     struct request request = {.is_group = (call->spec->flags & CMD_WRITE) != 0,
-                              .timeout_ms = -1};
+                              .timeout_ms = -1,
+                              .min_idle_ms = -1};
     struct source few[SOURCES_ON_STACK], *sources = few;
 
     if (!parse_request(call, &request)) return;
@@ -422,7 +546,8 @@ const struct cmd_spec cmd_stream_read_table[] = {
      .complexity = "O(M log N) for M entries returned",
      .summary = "Delivers stream entries to a consumer of a group, or waits.",
      .syntax = "GROUP group consumer [COUNT count] [BLOCK milliseconds] "
-               "[NOACK] STREAMS key [key ...] id [id ...]"},
+               "[CLAIM min-idle-time] [NOACK] STREAMS key [key ...] id "
+               "[id ...]"},
     {.name = NULL},
 };
 /* clang-format on */

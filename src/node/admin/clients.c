@@ -13,7 +13,7 @@
 
 #include "base/err.h"
 #include "base/memory.h"
-#include "command/acl/user.h"
+#include "command/client_filter.h"
 #include "command/client_line.h"
 #include "resp/reply_limit.h"
 
@@ -35,27 +35,14 @@ has_id(const struct client_query *query, uint64_t id)
 }
 
 static bool
-matches(const struct clients_job *job, const struct client *client)
+matches(const struct clients_job *job, const struct client *client,
+        int64_t now_ms)
 {
     const struct client_query *query = &job->query;
 
     if (client->flags & CLIENT_KILLED) return false;
     if (query->ids != NULL && !has_id(query, client->id)) return false;
-    if (query->address.size > 0 &&
-        !bytes_equal(query->address, bytes_str(client->address))) {
-        return false;
-    }
-    if (query->local_address.size > 0 &&
-        !bytes_equal(query->local_address, bytes_str(client->local_address))) {
-        return false;
-    }
-    if (query->user.size > 0 &&
-        !bytes_equal(query->user, user_name(client->user))) {
-        return false;
-    }
-    if (query->type != NULL &&
-        strcmp(query->type, client_line_type(client)) != 0)
-        return false;
+    if (!client_filters_pass(query->tests, client, now_ms)) return false;
     return !query->skip_me || client->id != job->client_id;
 }
 
@@ -78,7 +65,7 @@ visit(struct worker *worker, struct clients_job *job)
     for (session = worker->first; session != NULL; session = session->next) {
         struct client *client = &session->client;
 
-        if (!matches(job, client)) continue;
+        if (!matches(job, client, worker->env->now_ms)) continue;
         if (job->query.is_old_style && job->killed > 0) return;
         if (!job->query.is_kill) {
             if (is_over_limit(worker, job)) return;
@@ -213,9 +200,6 @@ static void
 copy_query(struct clients_job *job, const struct client_query *query)
 {
     struct client_query *copy = &job->query;
-    size_t size =
-        query->address.size + query->local_address.size + query->user.size;
-    char *at;
 
     *copy = *query;
     if (query->ids != NULL) {
@@ -223,17 +207,10 @@ copy_query(struct clients_job *job, const struct client_query *query)
         memcpy(job->ids, query->ids, query->id_count * sizeof(*query->ids));
         copy->ids = job->ids;
     }
-    at = job->texts = mem_must(size + 1);
-    copy->address.data = at;
-    if (query->address.size > 0)
-        memcpy(at, query->address.data, query->address.size);
-    at += query->address.size;
-    copy->local_address.data = at;
-    if (query->local_address.size > 0)
-        memcpy(at, query->local_address.data, query->local_address.size);
-    at += query->local_address.size;
-    copy->user.data = at;
-    if (query->user.size > 0) memcpy(at, query->user.data, query->user.size);
+    if (query->tests.size > 0) {
+        job->texts = mem_must_text(query->tests.data, query->tests.size);
+        copy->tests.data = job->texts;
+    }
 }
 
 void

@@ -22,6 +22,10 @@ void control_safetostop(struct cmd_call *call);
 void control_scale(struct cmd_call *call);
 void control_topology(struct cmd_call *call);
 
+/* For SHUTDOWN SAFE: return true if KULA.SAFETOSTOP would, or reply with an
+ * error. The node has a ring. */
+bool control_check_safe(struct cmd_call *call);
+
 /* Write one field of a map. */
 static inline void
 control_put_int(struct reply *reply, const char *name, uint64_t value)

@@ -183,6 +183,18 @@ run_reserve(struct cmd_call *call)
     control_put_int(call->reply, "pending", is_pending);
 }
 
+bool
+control_check_safe(struct cmd_call *call)
+{
+    struct reasons reasons = {0};
+
+    check_node(inside_worker(call)->node->ring, NULL, &reasons);
+    if (reasons.count == 0) return true;
+    reply_errorf(call->reply, "ERR Errors trying to SHUTDOWN. Not safe: %s",
+                 reasons.texts[0]);
+    return false;
+}
+
 void
 control_safetostop(struct cmd_call *call)
 {

@@ -24,6 +24,7 @@
 #include "command/data.h"
 #include "command/gates.h"
 #include "command/saved_call.h"
+#include "command/slowlog.h"
 #include "config/choices.h"
 #include "node/blocked/wakeups.h"
 #include "node/inside.h"
@@ -51,6 +52,7 @@ struct pass {
     bool is_ready; /* a taking pass is to follow */
     bool has_failed;
     uint32_t gathered_count; /* streams in `gathered` */
+    int64_t rest_ms;         /* until the next probe, if it finds nothing */
 };
 
 struct blocked {
@@ -147,6 +149,18 @@ blocked_free(struct blocked *blocked)
     mem_free(blocked);
 }
 
+/* Describe the client's own command, for those that only look at it. */
+static struct cmd_call
+call_of(const struct blocked *blocked)
+{
+    return (struct cmd_call){.env = blocked->worker->env,
+                             .client = &blocked->session->client,
+                             .spec = blocked->command.spec,
+                             .args = blocked->command.args,
+                             .arg_count = blocked->command.arg_count,
+                             .wall_ms = blocked->worker->env->wall_ms};
+}
+
 /* The client's reply is in `reply` from `start` on. */
 static void
 finish(struct blocked *blocked, struct reply *reply, size_t start)
@@ -159,6 +173,11 @@ finish(struct blocked *blocked, struct reply *reply, size_t start)
         metric_add(&env->stats[blocked->command.spec->index].failed, 1);
         metric_add(&env->metrics.error_replies, 1);
         error_stats_note(&env->errors, text);
+    }
+    if (UNLIKELY(text.size >= env->limits.large_bytes)) {
+        struct cmd_call call = call_of(blocked);
+
+        slowlog_note_large(&call, 0, text.size);
     }
     if (session->client.flags & (CLIENT_REPLY_OFF | CLIENT_REPLY_SKIPPED))
         reply->out.used = start;
@@ -239,8 +258,9 @@ begin_pass(struct blocked *blocked, enum step step)
                     blocked->command.spans_slots &&
                     blocked->command.key_count > 1;
 
-    blocked->pass =
-        (struct pass){.step = step, .part = is_split ? 0 : SAVED_CALL_WHOLE};
+    blocked->pass = (struct pass){.step = step,
+                                  .part = is_split ? 0 : SAVED_CALL_WHOLE,
+                                  .rest_ms = PROBE_MS};
     blocked->is_woken = false;
 }
 
@@ -293,7 +313,7 @@ end_pass(struct blocked *blocked, struct reply *reply)
     } else if (blocked->is_woken || (!is_probe && is_spanning_move(blocked))) {
         park(blocked, 0); /* the move still has to register */
     } else {
-        park(blocked, PROBE_MS);
+        park(blocked, pass->rest_ms);
     }
     return false;
 }
@@ -330,6 +350,8 @@ take_notice(struct blocked *blocked, const struct notice *notice)
                 : now_ms + notice->timeout_ms + 1;
     }
     blocked->pass.is_ready |= notice->is_ready;
+    if (notice->retry_ms != 0 && notice->retry_ms < blocked->pass.rest_ms)
+        blocked->pass.rest_ms = notice->retry_ms;
     for (i = first; i < end && !is_unlisted(blocked); i++) {
         if (blocked->listings[i].node != notice->node) unlist(blocked, i);
         blocked->listings[i] =
@@ -503,7 +525,7 @@ start_alone(struct cmd_call *call, bool has_key)
     if (blocked != NULL) {
         begin_pass(blocked, TAKING);
         if (take_notice(blocked, &attempt.notice)) {
-            park(blocked, PROBE_MS);
+            park(blocked, blocked->pass.rest_ms);
         } else {
             data_no_memory(call);
             finish(blocked, reply, start);
@@ -553,13 +575,7 @@ blocked_start(struct cmd_call *call, bool has_key)
 static bool
 is_still_permitted(struct blocked *blocked, struct reply *reply)
 {
-    struct cmd_env *env = blocked->worker->env;
-    const struct cmd_call call = {.env = env,
-                                  .client = &blocked->session->client,
-                                  .spec = blocked->command.spec,
-                                  .args = blocked->command.args,
-                                  .arg_count = blocked->command.arg_count,
-                                  .wall_ms = env->wall_ms};
+    const struct cmd_call call = call_of(blocked);
     size_t start = reply->out.used;
     struct permit_error error;
 

@@ -12,6 +12,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "command/admin.h"
+#include "command/slowlog.h"
 #include "coord/coord.h"
 
 #include <inttypes.h>
@@ -56,17 +57,6 @@ add_quoted(struct buf *line, struct bytes text)
     buf_must_add(line, "\"", 1);
 }
 
-/* Names and passwords of AUTH and HELLO ... AUTH. */
-static bool
-is_secret(const struct cmd_call *call, uint32_t at)
-{
-    if (at == 0) return false;
-    if (strcmp(call->spec->name, "auth") == 0) return true;
-    if (strcmp(call->spec->name, "hello") != 0 || at < 3) return false;
-    return bytes_is_nocase(call->args[at - 1], "auth") ||
-           (at >= 4 && bytes_is_nocase(call->args[at - 2], "auth"));
-}
-
 static void
 make_line(const struct cmd_call *call, struct buf *line)
 {
@@ -88,8 +78,8 @@ make_line(const struct cmd_call *call, struct buf *line)
     }
     for (i = 0; i < call->arg_count; i++) {
         buf_must_add(line, " ", 1);
-        add_quoted(line, is_secret(call, i) ? BYTES_LIT("(redacted)")
-                                            : call->args[i]);
+        add_quoted(line, slowlog_is_secret(call, i) ? BYTES_LIT("(redacted)")
+                                                    : call->args[i]);
     }
     buf_must_add(line, "\r\n", 2);
 }

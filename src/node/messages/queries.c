@@ -357,6 +357,26 @@ queries_await_peers(struct cmd_call *call, const struct peer_query *request)
     return result == NESTED_DONE;
 }
 
+/* The turn does not change if the nest cannot suspend its command. */
+bool
+queries_exchange(struct cmd_call *call, struct exchange *exchange)
+{
+    struct worker *worker = inside_worker(call);
+    const struct node_effects *effects = &worker->node->effects;
+    uint64_t turns = atomic_load(&worker->turns);
+    enum nested_result result = nested_wait(call);
+    struct errand *errand = NULL;
+
+    if (result == NESTED_DONE && effects->errand_start != NULL &&
+        turns != atomic_load(&worker->turns))
+        errand = effects->errand_start(exchange);
+    if (errand == NULL) return result == NESTED_DONE;
+    while (result == NESTED_DONE && !effects->errand_poll(errand, exchange))
+        result = nested_wait(call);
+    effects->errand_release(errand);
+    return result == NESTED_DONE;
+}
+
 void
 queries_tell_peers(struct cmd_call *call, enum peer_topic topic,
                    struct bytes question)

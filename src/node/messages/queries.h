@@ -14,6 +14,7 @@
 #include "pubsub/chain.h"
 
 struct cmd_call;
+struct exchange;
 struct session;
 
 /* One worker's open queries. */
@@ -31,6 +32,7 @@ void queries_deinit(struct worker *worker);
 /* The members of cmd_host with the same names. */
 void queries_ask_peers(struct cmd_call *call, const struct peer_query *query);
 bool queries_await_peers(struct cmd_call *call, const struct peer_query *query);
+bool queries_exchange(struct cmd_call *call, struct exchange *exchange);
 void queries_tell_peers(struct cmd_call *call, enum peer_topic topic,
                         struct bytes question);
 

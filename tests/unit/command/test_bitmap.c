@@ -42,7 +42,7 @@ CASE(bitmap, counting_bits)
     play("BITCOUNT k -2 -1", ":7");
     play("BITCOUNT k 9 20", ":0");
     play("BITCOUNT k -1 -3 nonsense", ":0");
-    play("BITCOUNT k 1", SYNTAX);
+    play("BITCOUNT k 1", ":22");
     play("BITCOUNT k 1 2 nonsense", SYNTAX);
     play("BITCOUNT k a 2", NO_INT);
     play("BITCOUNT nokey 1", ":0");

@@ -62,7 +62,9 @@ CASE(geo, the_cells_of_an_area_hold_each_of_its_points_once)
             {i % 3 ? around(&rng, 0, 180) : 180, around(&rng, 0, 85)},
             i % 2,
             size_m,
-            i % 2 ? around(&rng, size_m, size_m) : size_m};
+            i % 2 ? around(&rng, size_m, size_m) : size_m,
+            NULL,
+            0};
         struct geo_point point = {
             remainder(around(&rng, area.centre.longitude, 3 * reach), 360),
             around(&rng, area.centre.latitude, reach)};

@@ -28,9 +28,9 @@ CASE(introspect, every_write_command_has_a_rule_for_keyspace_events)
     for (i = 0; i < cmd_count(); i++) {
         const struct cmd_spec *spec = cmd_at(i);
 
-        /* A script's commands have their own rules. */
+        /* The commands that a script or MIGRATE runs have their own rules. */
         if ((spec->flags & (CMD_WRITE | CMD_INTERNAL)) != CMD_WRITE ||
-            strcmp(spec->group, "server") == 0 ||
+            (spec->flags & CMD_NESTS) || strcmp(spec->group, "server") == 0 ||
             strcmp(spec->group, "scripting") == 0)
             continue;
         cr_expect(notify_rules_has(spec), "%s", spec->name);

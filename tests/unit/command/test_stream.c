@@ -223,3 +223,44 @@ CASE(stream, lag_does_not_count_trimmed_entries)
     group_has("lag\r\n$-1");
     play_end();
 }
+
+CASE(stream, idempotent_messages_expire_and_are_freed)
+{
+    int64_t full;
+    int i;
+
+    play_begin();
+    play("XADD s IDMP p m * f v", "$15 1700000000000-0");
+    play_wait_ms(99999);
+    play("XADD s IDMP p m * f v", "$15 1700000000000-0");
+    play_wait_ms(1);
+    play("XADD s IDMP p m * f v", "$15 1700000100000-0");
+    for (i = 0; i < 2000; i++)
+        (void)run_int("XADD s MAXLEN 1 IDMP gone%d m * f v", i);
+    full = run_int("MEMORY USAGE s");
+    play_wait_ms(100000);
+    for (i = 0; i < 2000; i++)
+        (void)run_int("XADD s MAXLEN 1 IDMP p %d * f v", i);
+    cr_expect(run_int("MEMORY USAGE s") < full / 2);
+    play_end();
+}
+
+CASE(stream, claim_takes_the_longest_idle_first)
+{
+    play_begin();
+    fill(3);
+    play("XGROUP CREATE s g 0", "+OK");
+    (void)run_int("XREADGROUP GROUP g a STREAMS s >");
+    play_wait_ms(10);
+    play("XCLAIM s g a 0 1-1 JUSTID", "*1 $3 1-1");
+    play("XDEL s 1-2", ":1");
+    play_wait_ms(10);
+    play("XREADGROUP GROUP g b CLAIM 21 STREAMS s >", "*-1");
+    play("XREADGROUP GROUP g b CLAIM 10 STREAMS s >",
+         "*1 *2 $1 s *2 *4 $3 1-3 *2 $1 f $1 v :20 :1 "
+         "*4 $3 1-1 *2 $1 f $1 v :10 :1");
+    play("XGROUP DELCONSUMER s g b", ":2");
+    play("XREADGROUP GROUP g a CLAIM 0 STREAMS s >", "*-1");
+    play("XACK s g 1-2", ":1");
+    play_end();
+}

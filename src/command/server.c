@@ -136,11 +136,27 @@ admin_lolwut(struct cmd_call *call)
         reply_verbatim(call->reply, "txt", bytes_str(picture));
 }
 
-/* MODULE LIST */
+/* MODULE LIST: clients look for Redis's names before they use JSON.* or BF.*.
+ * The version, 2.6.0, is the first that has all of Kula's commands. */
 void
 admin_module_list(struct cmd_call *call)
 {
-    reply_array(call->reply, 0);
+    static const char *const names[] = {"ReJSON", "bf"};
+    struct reply *reply = call->reply;
+    size_t i;
+
+    reply_array(reply, ARRAY_LEN(names));
+    for (i = 0; i < ARRAY_LEN(names); i++) {
+        reply_map(reply, 4);
+        reply_bulk_str(reply, "name");
+        reply_bulk_str(reply, names[i]);
+        reply_bulk_str(reply, "ver");
+        reply_int(reply, 20600);
+        reply_bulk_str(reply, "path");
+        reply_bulk_str(reply, "");
+        reply_bulk_str(reply, "args");
+        reply_array(reply, 0);
+    }
 }
 
 /* MONITOR */

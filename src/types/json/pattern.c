@@ -85,8 +85,8 @@ match(const pcre2_code *code, struct bytes text, struct meter *meter)
 }
 
 bool
-pattern_search(struct pattern **cache, struct bytes source, struct bytes text,
-               int64_t *steps)
+pattern_search_text(struct pattern **cache, struct bytes source,
+                    struct bytes text, int64_t *steps)
 {
     struct meter meter = {*steps - (int64_t)(text.size / BYTES_PER_STEP), 0};
     int result = PCRE2_ERROR_NOMATCH;

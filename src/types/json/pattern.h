@@ -11,8 +11,8 @@ struct pattern;
 /* Return true if `source` matches a part of `text`. An invalid expression
  * matches nothing. *cache starts as NULL, and keeps the last one compiled. The
  * work is subtracted from *steps, which is negative if the search gave up. */
-bool pattern_search(struct pattern **cache, struct bytes source,
-                    struct bytes text, int64_t *steps);
+bool pattern_search_text(struct pattern **cache, struct bytes source,
+                         struct bytes text, int64_t *steps);
 void pattern_destroy(struct pattern *pattern); /* NULL is fine */
 
 #endif

@@ -82,8 +82,8 @@ compares(const struct search *search, struct jsonpath_node *test,
         return kind == JSONPATH_UNEQUAL;
     if (kind == JSONPATH_MATCHES)
         return left.kind == DOC_STRING && right.kind == DOC_STRING &&
-               pattern_search(&test->pattern, right.text, left.text,
-                              search->steps);
+               pattern_search_text(&test->pattern, right.text, left.text,
+                                   search->steps);
     if ((kind == JSONPATH_LESS || kind == JSONPATH_AT_MOST) &&
         doc_less(&left, &right, search->steps))
         return true;

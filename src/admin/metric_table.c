@@ -223,6 +223,14 @@ const struct metric metric_table[] = {
      "Always 0."},
     {"kula_cross_transactions_total", COUNTER, "info/ring/cross_transactions",
      1, "Transactions across owners."},
+    {"kula_transactions_prepared", GAUGE, "info/ring/transactions_prepared", 1,
+     "Transactions that have locked keys here until their outcome is known."},
+    {"kula_transactions_stuck", GAUGE, "info/ring/transactions_stuck", 1,
+     "Those that have waited for seconds, because a replica set has no "
+     "quorum."},
+    {"kula_transactions_recovered_total", COUNTER,
+     "info/ring/transactions_recovered", 1,
+     "Prepared transactions that were resolved without their coordinator."},
 
     /* Hinted handoff, repair and transfers. */
     {"kula_hints_pending", GAUGE, "hints/targets/{peer=number}/count", 1,

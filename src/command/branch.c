@@ -32,7 +32,7 @@ struct branch {
     struct saved_keys imported;
     struct buf missing; /* names of keys that were claimed in vain */
     struct bytes *args; /* owned; of the present command */
-    bool writes;
+    bool writes, wants_answers;
     bool has_failed;   /* for lack of memory, or a malformed command */
     bool is_too_large; /* or for the limit of effects.h */
 };
@@ -86,6 +86,7 @@ survey(struct branch *branch)
         const struct cmd_spec *spec = cmd_find(words, args.is_bad ? 1 : 2);
         struct branch_import import;
 
+        branch->wants_answers |= command.wants_answer;
         branch->writes |= spec != NULL && (spec->flags & CMD_WRITE);
         while (branch_read_import(&imports, &import)) {
             uint32_t slot = store_key(call->store, import.db, import.name).slot;
@@ -260,15 +261,17 @@ end_answer(struct branch *branch, size_t start, size_t outbox)
     end_block(reply, start);
 }
 
-/* Answers count once they are more than the client could be sent. A commit at
- * one of several primaries is never refused, because the others go ahead. */
+/* Answers count once they are more than the client could be sent. A commit is
+ * never refused if other sets go ahead without it. */
 static bool
 has_room(struct branch *branch, const struct cmd_call *inner)
 {
     uint64_t most = inner->env->limits.out_normal.hard_bytes;
     size_t answers = inner->reply->out.used;
 
-    if (branch->head.flags & BRANCH_ONE_OF_MANY) return true;
+    if ((branch->head.flags & BRANCH_ONE_OF_MANY) ||
+        branch->head.phase == PHASE_FINISH)
+        return true;
     branch->is_too_large =
         !effects_have_room(inner,
                            most > 0 && answers > most ? answers - most : 0) ||
@@ -309,7 +312,7 @@ run_command(struct branch *branch, const struct branch_command *command)
     /* Each primary reports the changes to its own keys, as it commits them. */
     notify_sift(call->env, outbox, call->stage == NULL ? &branch->own : NULL);
     if (call->stage == NULL) outbox = outbox_mark(call->env);
-    if (command->wants_answer) {
+    if (command->wants_answer && branch->head.phase != PHASE_FINISH) {
         end_answer(branch, start, outbox);
     } else {
         reply->out.used = first;
@@ -415,6 +418,23 @@ stage(struct branch *branch)
     mute_all(branch->call, false);
 }
 
+/* Nothing is kept, because the commands run again when it finishes. */
+static void
+prepare(struct branch *branch)
+{
+    struct cmd_call *call = branch->call;
+    struct saved_keys nothing = {0};
+
+    if (!branch->wants_answers) return;
+    call->stage = &nothing;
+    mute_all(call, true);
+    swap_in(branch);
+    run_commands(branch);
+    saved_keys_restore(&branch->real, call->store);
+    mute_all(call, false);
+    call->stage = NULL;
+}
+
 /* The commands run at the transaction's time, but need fresh stamps. */
 static void
 commit(struct branch *branch)
@@ -440,6 +460,18 @@ commit(struct branch *branch)
 static const struct nest_ops BRANCH_OPS = {.claim = claim};
 
 static void
+run_checked(struct branch *branch)
+{
+    if (branch->call->stage != NULL) {
+        stage(branch);
+    } else if (branch->head.phase == PHASE_PREPARE) {
+        prepare(branch);
+    } else {
+        commit(branch);
+    }
+}
+
+static void
 run_branch(struct cmd_call *call)
 {
     struct branch branch = {.nest.ops = &BRANCH_OPS, .call = call};
@@ -454,9 +486,10 @@ run_branch(struct cmd_call *call)
         return;
     }
     if (!survey(&branch)) return;
-    result = check_keys(&branch);
+    result =
+        branch.head.phase == PHASE_FINISH ? BRANCH_OK : check_keys(&branch);
     reply_result(call->reply, result);
-    if (result == BRANCH_OK) (call->stage != NULL ? stage : commit)(&branch);
+    if (result == BRANCH_OK) run_checked(&branch);
     if (branch.has_failed) {
         call->reply->out.used = start;
         reply_result(call->reply,
@@ -477,7 +510,9 @@ locate(struct cmd_call *call)
     struct branch_key key;
 
     if (!branch_read_head(call->args[1], &head)) return true;
-    call->lease_owner = head.transaction;
+    /* Its keys are locked, so no holder of their slots can be using them. */
+    call->lease_owner =
+        head.phase == PHASE_FINISH ? LEASE_OVERRIDE : head.transaction;
     while (branch_read_key(&head.keys, &key)) {
         struct store_key found = store_key(call->store, key.db, key.name);
 

@@ -21,11 +21,23 @@ read_db(struct wire_reader *reader)
 bool
 branch_read_head(struct bytes bytes, struct branch_head *head)
 {
-    head->keys = wire_reader(bytes);
+    *head = (struct branch_head){.keys = wire_reader(bytes)};
     head->flags = wire_u8(&head->keys);
     head->transaction = wire_u64(&head->keys);
     head->wall_ms = (int64_t)wire_u64(&head->keys);
     head->watch_ms = (int64_t)wire_u64(&head->keys);
+    if (head->flags & BRANCH_HAS_PHASE) {
+        uint8_t phase = wire_u8(&head->keys);
+
+        head->set = wire_u64(&head->keys);
+        head->fence = wire_u64(&head->keys);
+        head->others = wire_bytes(&head->keys);
+        if (phase == PHASE_NONE || phase > PHASE_ASK || head->set == 0 ||
+            head->others.size % 8 != 0 ||
+            (phase <= PHASE_DECIDE && head->others.size == 0))
+            return false;
+        head->phase = phase;
+    }
     return !head->keys.is_bad && head->watch_ms > 0 &&
            head->watch_ms < WALL_MS_MAX && head->transaction != 0 &&
            head->wall_ms > 0 && head->wall_ms < WALL_MS_MAX;
@@ -38,6 +50,31 @@ branch_write_head(struct buf *out, const struct branch_head *head)
     wire_put_u64(out, head->transaction);
     wire_put_u64(out, (uint64_t)head->wall_ms);
     wire_put_u64(out, (uint64_t)head->watch_ms);
+    if (!(head->flags & BRANCH_HAS_PHASE)) return;
+    wire_put_u8(out, (uint8_t)head->phase);
+    wire_put_u64(out, head->set);
+    wire_put_u64(out, head->fence);
+    wire_put_bytes(out, head->others);
+}
+
+enum branch_phase
+branch_phase_of(struct bytes head)
+{
+    struct branch_head read;
+
+    return branch_read_head(head, &read) ? read.phase : PHASE_NONE;
+}
+
+void
+branch_write_in_phase(struct buf *out, struct bytes head,
+                      enum branch_phase phase)
+{
+    struct branch_head read;
+
+    (void)branch_read_head(head, &read);
+    read.phase = phase;
+    branch_write_head(out, &read);
+    wire_put_raw(out, wire_rest(&read.keys));
 }
 
 bool

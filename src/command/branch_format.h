@@ -11,7 +11,9 @@
  *     KULA.CONFIRM   head ""         check the keys, as a quorum read
  *
  *     head      u8 enum branch_flag | u64 transaction | i64 Unix ms for the
- *               commands | i64 Unix ms for the watch tokens | keys...
+ *               commands | i64 Unix ms for the watch tokens | [phase] | keys...
+ *     phase     u8 enum branch_phase | u64 set | u64 fence | bytes, with a u64
+ *               for each other set
  *     key       u8 database | bytes name | u8 enum branch_key_flag |
  *               [u64 version] | [u64 watch token] | [varint ends, bytes member]
  *     commands  each: u8 wants answer | u8 database | u8 protocol |
@@ -24,6 +26,8 @@
  *     each command that wants it       u8 1 if it lacks keys | block reply, or
  *                                      those keys' names | block outbox
  *     each key with BRANCH_KEY_EXPORT  block excerpt (store/excerpt.h)
+ *
+ *     KULA.STAGE only                  u64 the node's fence
  *
  * A block is a u32 size and the data. Other fields are those of bus/wire.h.
  */
@@ -41,6 +45,18 @@ enum branch_flag {
     BRANCH_CONDITIONAL = 1 << 4, /* its write class */
     BRANCH_SCRIPT = 1 << 5,
     BRANCH_ONE_OF_MANY = 1 << 6, /* other branches commit separately */
+    BRANCH_HAS_PHASE = 1 << 7,
+};
+
+/* What KULA.COMMIT does in two-phase commit (txn/README). It then runs in the
+ * set that it names, and never on a fork. */
+enum branch_phase {
+    PHASE_NONE,
+    PHASE_PREPARE, /* check and lock the keys; answer by staging */
+    PHASE_DECIDE,  /* commit, and keep the outcome for the other sets */
+    PHASE_FINISH,  /* if it is prepared, run the commands and unlock */
+    PHASE_POLL,    /* BRANCH_OK if the set has a record, or BRANCH_UNKNOWN */
+    PHASE_ASK,     /* the same; after BRANCH_UNKNOWN it is never decided */
 };
 
 enum branch_key_flag {
@@ -58,6 +74,8 @@ enum branch_result {
     BRANCH_LOST,      /* this is not the primary, or the leases have ended */
     BRANCH_NO_MEMORY, /* nothing has changed */
     BRANCH_TOO_LARGE, /* likewise; see effects.h */
+    BRANCH_LOCKED,    /* another transaction has prepared a key */
+    BRANCH_UNKNOWN,   /* the set has no record of it, or has ended */
 };
 
 enum { BRANCH_TAG = '#' };
@@ -66,6 +84,9 @@ struct branch_head {
     uint8_t flags;
     uint64_t transaction;
     int64_t wall_ms, watch_ms;
+    enum branch_phase phase;
+    uint64_t set, fence;
+    struct bytes others; /* the set that decides, or those that prepare */
     struct wire_reader keys;
 };
 
@@ -98,6 +119,16 @@ bool branch_read_command(struct wire_reader *reader,
 bool branch_read_import(struct wire_reader *reader,
                         struct branch_import *import);
 
+/* Return PHASE_NONE if the head is malformed. */
+enum branch_phase branch_phase_of(struct bytes head);
+
+static inline bool
+branch_result_is(struct bytes reply, enum branch_result result)
+{
+    return reply.size >= 2 && reply.data[0] == BRANCH_TAG &&
+           reply.data[1] == (char)result;
+}
+
 static inline struct bytes
 branch_read_block(struct wire_reader *reader)
 {
@@ -105,6 +136,9 @@ branch_read_block(struct wire_reader *reader)
 }
 
 void branch_write_head(struct buf *out, const struct branch_head *head);
+/* Write a head that has a phase again, with another. */
+void branch_write_in_phase(struct buf *out, struct bytes head,
+                           enum branch_phase phase);
 void branch_write_key(struct buf *out, const struct branch_key *key);
 void branch_write_command(struct buf *out,
                           const struct branch_command *command);

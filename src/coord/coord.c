@@ -19,6 +19,7 @@
 #include "coord/participant.h"
 #include "coord/prefetch.h"
 #include "coord/proxy.h"
+#include "coord/recovery.h"
 #include "coord/replies.h"
 #include "coord/script_monitor.h"
 #include "coord/slot_waits.h"
@@ -313,13 +314,25 @@ coord_changed(struct coord *coord)
     coord->is_changed = true;
 }
 
+static void
+recover_transactions(struct coord *coord)
+{
+    struct outcome outcome;
+
+    while ((outcome = recovery_start(coord)).kind != OUTCOME_NONE)
+        dispatch(coord, outcome);
+}
+
 void
 coord_turn(struct coord *coord)
 {
     advance_admission(coord);
     if (coord->branches != NULL) participant_turn(coord);
     if (lease_queue_take_ready(coord)) coord->retry_ms = coord_now(coord);
-    if (coord_has_bus(coord)) set_turn_run(coord);
+    if (coord_has_bus(coord)) {
+        set_turn_run(coord);
+        recover_transactions(coord);
+    }
     if (coord->oldest != NULL) timers_turn(coord);
     op_outbox_turn(coord);
     if (UNLIKELY(coord->parked != NULL)) replies_turn(coord);

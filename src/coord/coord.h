@@ -103,6 +103,7 @@ struct coord_stats {
     _Atomic uint64_t noquorum, uncertain, retries;
     _Atomic uint64_t exec_spanning;
     _Atomic uint64_t cross_transactions, transaction_restarts;
+    _Atomic uint64_t transactions_recovered;
     _Atomic uint64_t hedged_reads;
     /* No request to a replica set before this generation is open. */
     _Atomic uint64_t finished_epoch;

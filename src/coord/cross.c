@@ -303,12 +303,12 @@ run_transaction(void *argument)
         begin_attempt(cross, proto);
         attempt(cross);
         cross_tell_sites(cross, false);
-        if (cross->has_committed ||
-            (cross->ending != CROSS_RESTART && cross->ending != CROSS_RETRY))
+        if (cross->has_committed || cross_is_running(cross) ||
+            cross->ending > CROSS_RETRY)
             return;
         stat_add(&coord->stats.transaction_restarts);
         if (cross->ending == CROSS_RESTART) continue;
-        if (give_up_ms == INT64_MAX)
+        if (give_up_ms == INT64_MAX || cross->ending == CROSS_LOCKED)
             give_up_ms = coord_now(coord) + coord->timeout_ms;
         if (coord_now(coord) >= give_up_ms &&
             !(coord_has_bus(coord) && waiting_is_disturbed(coord, cross->op)))

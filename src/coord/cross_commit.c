@@ -1,16 +1,11 @@
 #include "coord/cross_commit.h"
 
+#include "coord/cross_phases.h"
 #include "coord/cross_request.h"
 #include "coord/cross_stage.h"
 #include "coord/route.h"
 
 #include <stdlib.h>
-
-static bool
-is_checked(const struct cross_key *key)
-{
-    return key->is_seen || key->is_watched;
-}
 
 static uint32_t
 count_writers(const struct cross *cross)
@@ -46,7 +41,7 @@ confirm(struct cross *cross)
     for (; i < cross->key_set.count; i++) {
         const struct cross_key *key = &cross_keys(cross)[i];
 
-        if (is_checked(key) && !cross_sites(cross)[key->site].writes)
+        if (cross_is_checked(key) && !cross_sites(cross)[key->site].writes)
             order[count++] = (uint64_t)cross->key_set.keys[i].slot << 32 | i;
     }
     qsort(order, count, sizeof(*order), compare_numbers);
@@ -54,7 +49,7 @@ confirm(struct cross *cross)
         struct request request = {0};
         uint64_t slot = order[i] >> 32;
 
-        request_begin(cross, &request);
+        request_begin(cross, &request, (struct branch_head){0});
         for (; i < count && order[i] >> 32 == slot; i++)
             request_add_key(cross, &request, (uint32_t)order[i], true, NULL);
         request_send(cross, &request, parts, "kula.confirm", RING_NOBODY);
@@ -69,28 +64,11 @@ confirm(struct cross *cross)
 
 /* ---- sites that write ---- */
 
-/* With CROSS_NOWHERE, the request is for all sites together. */
 static void
 make_request(struct cross *cross, struct request *request, uint32_t site)
 {
-    bool is_all = site == CROSS_NOWHERE;
-    uint32_t i;
-
-    request_begin(cross, request);
-    for (i = 0; i < cross_step_count(cross); i++) {
-        const struct cross_step *step = &cross_steps(cross)[i];
-
-        if (step->site != CROSS_NOWHERE &&
-            (is_all ? !step->is_twin : step->site == site) &&
-            (step->is_write || !step->is_answered))
-            request_add_step(cross, request, i, !is_all);
-    }
-    for (i = 0; i < cross->key_set.count; i++) {
-        const struct cross_key *key = &cross_keys(cross)[i];
-
-        if (is_checked(key) && (is_all || key->site == site))
-            request_add_key(cross, request, i, true, NULL);
-    }
+    request_begin(cross, request, (struct branch_head){0});
+    request_add_site(cross, request, site);
 }
 
 /* Send and free the requests. */
@@ -177,12 +155,14 @@ cross_commit(struct cross *cross)
     struct request request = {0};
 
     if (!cross_is_running(cross)) return;
-    if (writers > 1 && route_has_one_list(cross->coord, cross->key_set.keys,
+    if (writers > 0 && route_has_one_list(cross->coord, cross->key_set.keys,
                                           cross->key_set.count)) {
-        make_request(cross, &request, CROSS_NOWHERE);
+        make_request(cross, &request,
+                     cross_site_count(cross) > 1 ? CROSS_NOWHERE : 0);
         commit_round(cross, &request, 1);
         return;
     }
+    if (writers > 0 && cross_phases_run(cross)) return;
     cross_stage_readers(cross);
     confirm(cross);
     if (writers > 0) commit_sites(cross, writers);

@@ -1,11 +1,11 @@
 /*
  * cross_commit.h - apply a transaction's steps.
  *
- *     keys with one owner list   one KULA.COMMIT, which borrows the tenures, so
- *                                that a crash keeps all of it or nothing
- *     otherwise                  confirm what the other sites have read; then
- *                                one KULA.COMMIT per site that writes, in
- *                                parallel, but a move's source after its target
+ *     keys of one set       one KULA.COMMIT
+ *     of several            two phases (cross_phases.h)
+ *     nothing is written    confirm what was read
+ *     a set is forked       the same; then one KULA.COMMIT per site that
+ * writes, in parallel, but a move's source after its target
  */
 #ifndef COORD_CROSS_COMMIT_H
 #define COORD_CROSS_COMMIT_H

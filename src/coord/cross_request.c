@@ -1,14 +1,16 @@
 #include "coord/cross_request.h"
 
 void
-request_begin(struct cross *cross, struct request *request)
+request_begin(struct cross *cross, struct request *request,
+              struct branch_head head)
 {
-    const struct branch_head head = {.transaction = cross->id,
-                                     .wall_ms = cross->wall_ms,
-                                     .watch_ms = cross->watch_ms};
-
+    head.flags =
+        cross->flags | (head.phase != PHASE_NONE ? BRANCH_HAS_PHASE : 0);
+    head.transaction = cross->id;
+    head.wall_ms = cross->wall_ms;
+    head.watch_ms = cross->watch_ms;
     request->mark = ++cross->mark;
-    request->flags = cross->flags;
+    request->flags = head.flags;
     branch_write_head(&request->head, &head);
 }
 
@@ -78,6 +80,27 @@ request_add_step(struct cross *cross, struct request *request, uint32_t at,
 }
 
 void
+request_add_site(struct cross *cross, struct request *request, uint32_t site)
+{
+    bool is_all = site == CROSS_NOWHERE;
+
+    for (uint32_t i = 0; i < cross_step_count(cross); i++) {
+        const struct cross_step *step = &cross_steps(cross)[i];
+
+        if (step->site != CROSS_NOWHERE &&
+            (is_all ? !step->is_twin : step->site == site) &&
+            (step->is_write || !step->is_answered))
+            request_add_step(cross, request, i, !is_all);
+    }
+    for (uint32_t i = 0; i < cross->key_set.count; i++) {
+        const struct cross_key *key = &cross_keys(cross)[i];
+
+        if (cross_is_checked(key) && (is_all || key->site == site))
+            request_add_key(cross, request, i, true, NULL);
+    }
+}
+
+void
 request_send(struct cross *cross, struct request *request, struct parts *round,
              const char *command, uint32_t number)
 {
@@ -120,6 +143,7 @@ request_check(struct cross *cross, struct bytes reply, struct wire_reader *rest)
                                                   : BYTES_LIT("_\r\n"));
         break;
     case BRANCH_CONFLICT: cross_abandon(cross, CROSS_RESTART); break;
+    case BRANCH_LOCKED: cross_abandon(cross, CROSS_LOCKED); break;
     case BRANCH_NO_MEMORY: cross_no_memory(cross); break;
     case BRANCH_TOO_LARGE: cross_too_large(cross); break;
     default: cross_abandon(cross, CROSS_RETRY); break;
@@ -132,7 +156,8 @@ request_was_refused(struct bytes reply)
 {
     if (reply.size == 2 && reply.data[0] == BRANCH_TAG)
         return reply.data[1] != BRANCH_OK;
-    return starts_with(reply, "-NOQUORUM") || starts_with(reply, "-LOADING");
+    return starts_with(reply, "-NOQUORUM") || starts_with(reply, "-LOADING") ||
+           starts_with(reply, "-BUSY");
 }
 
 void

@@ -15,7 +15,9 @@ struct request {
     uint8_t flags;
 };
 
-void request_begin(struct cross *cross, struct request *request);
+/* Of `head`, only the phase and its fields are used. */
+void request_begin(struct cross *cross, struct request *request,
+                   struct branch_head head);
 void request_deinit(struct request *request);
 /* List a key, unless it is listed already. Its version is checked if it has
  * been seen. `export` may be NULL. */
@@ -25,6 +27,10 @@ void request_add_key(struct cross *cross, struct request *request, uint32_t key,
  * site. */
 void request_add_step(struct cross *cross, struct request *request,
                       uint32_t step, bool has_imports);
+/* Add what a site commits: its writes, its unanswered steps and its checked
+ * keys. CROSS_NOWHERE stands for all sites together. */
+void request_add_site(struct cross *cross, struct request *request,
+                      uint32_t site);
 /* Add the request to a round, for a member or routed by keys (RING_NOBODY). */
 void request_send(struct cross *cross, struct request *request,
                   struct parts *round, const char *command, uint32_t number);

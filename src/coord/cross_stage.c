@@ -28,7 +28,8 @@ request_for(struct cross *cross, struct stage_round *round, uint32_t site)
 {
     struct request *request = &round->requests[site];
 
-    if (request->mark == 0) request_begin(cross, request);
+    if (request->mark == 0)
+        request_begin(cross, request, (struct branch_head){0});
     return request;
 }
 
@@ -121,6 +122,15 @@ fix_choice(struct cross *cross, struct cross_step *step)
 }
 
 static void
+note_fence(struct cross *cross, uint32_t number, uint64_t fence)
+{
+    for (uint32_t i = 0; i < cross_site_count(cross); i++) {
+        if (cross_sites(cross)[i].number == number)
+            cross_sites(cross)[i].fence = fence;
+    }
+}
+
+static void
 read_reply(struct cross *cross, const struct stage_round *round, uint32_t site,
            struct bytes reply)
 {
@@ -149,6 +159,7 @@ read_reply(struct cross *cross, const struct stage_round *round, uint32_t site,
         if (cross_keys(cross)[round->exports[i].key].site == site)
             round->exports[i].excerpt = branch_read_block(&rest);
     }
+    note_fence(cross, cross_sites(cross)[site].number, wire_u64(&rest));
     if (rest.is_bad) cross_abandon(cross, CROSS_FAILED);
 }
 

@@ -147,6 +147,7 @@ cross_place_key(struct cross *cross, uint32_t key)
         if (other->number != site.number) continue;
         if (has_same_owners(cross->coord, other, &site)) break;
         site.has_branch = other->has_branch;
+        site.fence = other->fence;
     }
     if (at == cross_site_count(cross))
         buf_must_add(&cross->sites, &site, sizeof(site));
@@ -194,13 +195,20 @@ cross_sleep(struct cross *cross, uint32_t delay_ms)
 void
 cross_tell_sites(struct cross *cross, bool keeps)
 {
+    const struct cross_site *settled = NULL;
     uint32_t i;
 
+    for (i = 0; i < cross_site_count(cross); i++) {
+        if (cross_sites(cross)[i].is_settled) settled = &cross_sites(cross)[i];
+    }
     for (i = 0; i < cross_site_count(cross) && !cross->is_cancelled; i++) {
         struct cross_site *site = &cross_sites(cross)[i];
+        struct branch_news news = {.transaction = cross->id, .keeps = keeps};
 
         if (!site->has_branch) continue;
-        participant_tell(cross->coord, site->number, cross->id, keeps);
+        if (settled != NULL && settled->number == site->number)
+            news.settled_set = settled->set;
+        participant_tell(cross->coord, site->number, news);
         cross_set_branch(cross, site->number, keeps);
     }
 }

@@ -25,9 +25,12 @@ struct extent {
  * with the same primary share a branch. */
 struct cross_site {
     uint32_t
-        number;    /* of the primary. RING_NOBODY: this node, which is alone */
-    uint32_t slot; /* of one of the keys */
+        number;     /* of the primary. RING_NOBODY: this node, which is alone */
+    uint32_t slot;  /* of one of the keys */
+    uint64_t fence; /* of the primary, in its last reply */
+    uint64_t set;   /* while it commits in two phases; 0: it takes no part */
     bool has_branch, writes, is_committed;
+    bool is_settled; /* it has decided, and all others have finished */
 };
 
 struct cross_key {
@@ -71,6 +74,7 @@ struct cross_move {
 enum cross_ending {
     CROSS_RUNNING,
     CROSS_RESTART,  /* at once, with the keys that it has learned */
+    CROSS_LOCKED,   /* shortly; a key's primary says when that is in vain */
     CROSS_RETRY,    /* shortly, unless it has failed for too long */
     CROSS_ANSWERED, /* nothing was written, and `verdict` is the reply */
     CROSS_FAILED,   /* NOQUORUM, or UNCERTAIN if has_committed */
@@ -125,6 +129,12 @@ cross_keys_of(const struct cross *cross, const struct cross_step *step)
 {
     return (const uint32_t *)(const void *)cross->step_keys.data +
            step->first_key;
+}
+
+static inline bool
+cross_is_checked(const struct cross_key *key)
+{
+    return key->is_seen || key->is_watched;
 }
 
 static inline struct bytes

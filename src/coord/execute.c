@@ -68,8 +68,8 @@ execute_refuse(struct coord *coord, struct cmd_call *call, const char *text)
     return execute_finish(coord, call, start);
 }
 
-static void
-reply_branch_result(struct cmd_call *call, enum branch_result why)
+void
+execute_reply_branch(struct cmd_call *call, enum branch_result why)
 {
     const char bytes[] = {BRANCH_TAG, (char)why};
 
@@ -82,7 +82,7 @@ execute_refuse_branch(struct coord *coord, struct cmd_call *call,
 {
     size_t start = call->reply->out.used;
 
-    reply_branch_result(call, why);
+    execute_reply_branch(call, why);
     return execute_finish(coord, call, start);
 }
 
@@ -103,7 +103,7 @@ bool
 execute_refuse_lost_lease(struct cmd_call *call)
 {
     if (!has_lost_lease(call)) return false;
-    reply_branch_result(call, BRANCH_LOST);
+    execute_reply_branch(call, BRANCH_LOST);
     return true;
 }
 

@@ -32,5 +32,7 @@ void execute_take_reply(struct op *op, const struct cmd_call *call,
                         size_t start);
 /* Reply and return true if the call is a branch whose lease another has. */
 bool execute_refuse_lost_lease(struct cmd_call *call);
+/* Only write the reply. */
+void execute_reply_branch(struct cmd_call *call, enum branch_result why);
 
 #endif

@@ -20,6 +20,8 @@ src_libkula_a_SOURCES += \
 	src/coord/cross_effects.h \
 	src/coord/cross_placement.c \
 	src/coord/cross_placement.h \
+	src/coord/cross_phases.c \
+	src/coord/cross_phases.h \
 	src/coord/cross_plan.c \
 	src/coord/cross_plan.h \
 	src/coord/cross_request.c \
@@ -70,6 +72,8 @@ src_libkula_a_SOURCES += \
 	src/coord/proxy.h \
 	src/coord/quorum.c \
 	src/coord/quorum.h \
+	src/coord/recovery.c \
+	src/coord/recovery.h \
 	src/coord/replies.c \
 	src/coord/replies.h \
 	src/coord/reply_merge.c \
@@ -104,6 +108,10 @@ src_libkula_a_SOURCES += \
 	src/coord/ordered/flush.h \
 	src/coord/ordered/move.c \
 	src/coord/ordered/move.h \
+	src/coord/ordered/key_locks.c \
+	src/coord/ordered/key_locks.h \
+	src/coord/ordered/phases.c \
+	src/coord/ordered/phases.h \
 	src/coord/ordered/read.c \
 	src/coord/ordered/read.h \
 	src/coord/ordered/request.h \

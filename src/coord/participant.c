@@ -4,9 +4,12 @@
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/lease_queue.h"
+#include "coord/ordered/key_locks.h"
 #include "coord/ordered/stubs.h"
+#include "coord/ordered/waiting.h"
 #include "coord/route.h"
 #include "pubsub/chain.h"
+#include "sets/transactions.h"
 #include "txn/saved_keys.h"
 
 enum { BRANCHES_MAX = 65536, SWEEP_MS = 100 };
@@ -118,6 +121,7 @@ participant_stage(struct coord *coord, struct cmd_call *call)
 {
     size_t start = call->reply->out.used;
     struct branch_head head;
+    struct outcome outcome;
     struct branch *branch;
     struct op *op;
 
@@ -145,24 +149,36 @@ participant_stage(struct coord *coord, struct cmd_call *call)
                    ? outcome_wait(op, RETRY_MS)
                    : execute_refuse_branch(coord, call, BRANCH_CONFLICT);
     }
-    if (((head.flags & BRANCH_NEEDS_ROOM) && !cmd_check_room(call)) ||
+    if (set_locks_refuse_stage(coord, call) ||
+        ((head.flags & BRANCH_NEEDS_ROOM) && !cmd_check_room(call)) ||
         ((head.flags & BRANCH_WRITES) && !cmd_check_log(call)))
         return execute_finish(coord, call, start);
     /* From now on the leases keep the values here. */
     if (!set_stubs_stage(coord, call)) return outcome_wait(op, RETRY_MS);
     call->stage = &branch->staged;
-    return execute_local(coord, call);
+    outcome = execute_local(coord, call);
+    if (outcome.kind == OUTCOME_DONE &&
+        branch_result_is(buf_bytes(&op->reply), BRANCH_OK))
+        wire_put_u64(&op->reply,
+                     coord_has_bus(coord) ? coord->ordered.sets->fence : 0);
+    return outcome;
 }
 
 /* ---- renewal and end ---- */
 
 static void
-hear(struct coord *coord, uint64_t transaction, bool keeps)
+hear(struct coord *coord, struct branch_news news)
 {
-    struct branch *branch = find(coord, transaction);
+    struct branch *branch = find(coord, news.transaction);
 
+    if (news.settled_set != 0 && coord_has_bus(coord)) {
+        waiting_lock(coord);
+        transactions_settle(coord->ordered.sets, news.settled_set,
+                            news.transaction);
+        sets_leave(coord->ordered.sets);
+    }
     if (branch == NULL) return;
-    if (keeps) {
+    if (news.keeps) {
         renew(coord, branch);
     } else {
         end(coord, branch);
@@ -170,22 +186,22 @@ hear(struct coord *coord, uint64_t transaction, bool keeps)
 }
 
 void
-participant_tell(struct coord *coord, uint32_t number, uint64_t transaction,
-                 bool keeps)
+participant_tell(struct coord *coord, uint32_t number, struct branch_news news)
 {
     struct frame frame = {.type = FRAME_LEASE};
     struct link *link;
     size_t place;
 
     if (number == RING_NOBODY || number == coord_self(coord)) {
-        hear(coord, transaction, keeps);
+        hear(coord, news);
         return;
     }
     link = coord_link_to(coord, number);
     if (link == NULL) return;
     place = link_begin(link, &frame, coord_wall(coord));
-    wire_put_u64(&link->out, transaction);
-    wire_put_u8(&link->out, keeps);
+    wire_put_u64(&link->out, news.transaction);
+    wire_put_u8(&link->out, news.keeps);
+    if (news.settled_set != 0) wire_put_u64(&link->out, news.settled_set);
     link_end(link, place, false, coord_now(coord));
     coord->effects.wake(coord->effects.self, link);
 }
@@ -195,11 +211,12 @@ participant_frame(struct coord *coord, struct link *link,
                   const struct frame *frame)
 {
     struct wire_reader reader = wire_reader(frame->payload);
-    uint64_t transaction = wire_u64(&reader);
-    bool keeps = wire_u8(&reader) != 0;
+    struct branch_news news = {.transaction = wire_u64(&reader)};
 
+    news.keeps = wire_u8(&reader) != 0;
+    if (!wire_is_done(&reader)) news.settled_set = wire_u64(&reader);
     if (wire_is_done(&reader)) {
-        hear(coord, transaction, keeps);
+        hear(coord, news);
     } else {
         link_break(link, "malformed LEASE frame");
     }

@@ -5,19 +5,27 @@
  * its first request. It ends when the coordinator says so, when their link
  * breaks, or when it has not been renewed for twice quorum-timeout-ms.
  *
- * LEASE payload: u64 transaction | u8 1: renew, 0: end. It is not answered.
+ * LEASE payload: u64 transaction | u8 1: renew, 0: end | [u64 settled set].
+ * It is not answered.
  */
 #ifndef COORD_PARTICIPANT_H
 #define COORD_PARTICIPANT_H
 
 #include "coord/state.h"
 
+struct branch_news {
+    uint64_t transaction;
+    bool keeps;
+    uint64_t
+        settled_set; /* it has decided, and all others have finished; or 0 */
+};
+
 /* Run KULA.STAGE. */
 WARN_UNUSED struct outcome participant_stage(struct coord *coord,
                                              struct cmd_call *call);
 /* Renew or end a transaction's branch at a member, or here (RING_NOBODY). */
 void participant_tell(struct coord *coord, uint32_t number,
-                      uint64_t transaction, bool keeps);
+                      struct branch_news news);
 /* Handle LEASE. */
 void participant_frame(struct coord *coord, struct link *link,
                        const struct frame *frame);

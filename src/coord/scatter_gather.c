@@ -12,6 +12,7 @@
 #include "coord/outcome.h"
 #include "coord/parts.h"
 #include "coord/proxy.h"
+#include "coord/recovery.h"
 #include "coord/reply_merge.h"
 #include "coord/state.h"
 #include "coord/transaction.h"
@@ -239,7 +240,9 @@ merge_replies(struct coord *coord, struct op *op)
 struct outcome
 scatter_gather_join(struct coord *coord, struct op *op)
 {
-    if (op->parts->join == JOIN_TRANSACTION) return cross_resume(coord, op);
+    if (op->parts->join == JOIN_TRANSACTION)
+        return op->cross != NULL ? cross_resume(coord, op)
+                                 : recovery_join(coord, op);
     if (op->parts->join == JOIN_WATCH) return transaction_watch_read(coord, op);
     return merge_replies(coord, op);
 }

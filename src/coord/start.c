@@ -9,6 +9,7 @@
 #include "coord/keyed.h"
 #include "coord/keyspace.h"
 #include "coord/ordered/move.h"
+#include "coord/ordered/phases.h"
 #include "coord/ordered/route.h"
 #include "coord/participant.h"
 #include "coord/route.h"
@@ -68,6 +69,11 @@ start_command(struct coord *coord, struct cmd_call *call)
         return cross_run(coord, call);
     if (UNLIKELY(spec->route == CMD_ROUTE_STAGE))
         return participant_stage(coord, call);
+    if (phase_of(call) != PHASE_NONE) {
+        return coord_is_alone(coord) || replica_map(coord->replica) == NULL
+                   ? execute_refuse_branch(coord, call, BRANCH_LOST)
+                   : set_route_phase(coord, call);
+    }
     if (spec->route == CMD_ROUTE_WATCH) return transaction_watch(coord, call);
     if (spec->key_shape != CMD_KEYS_NONE) return keyed_run(coord, call);
     if (spec->route == CMD_ROUTE_EXEC) return transaction_exec(coord, call);

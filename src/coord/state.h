@@ -84,6 +84,10 @@ struct coord {
     struct hash_index branch_index;
     int64_t branches_ms; /* when to look for silent ones */
 
+    /* recovery.c */
+    uint32_t recovery_count;
+    int64_t recovery_ms; /* when to look for records again */
+
     /* cross.c */
     uint32_t cross_count;
     uint64_t last_serial;

@@ -417,6 +417,29 @@ report_outage(struct writer *writer)
     emit(writer, "fix", 0, impact.degraded);
 }
 
+static bool
+is_awaited(const struct diagnosis_input *input,
+           const struct diagnosis_member *member)
+{
+    (void)input;
+    return member->is_awaited;
+}
+
+static void
+report_transactions(struct writer *writer)
+{
+    uint32_t count = writer->input->stuck_transactions;
+
+    buf_must_printf(&writer->text,
+                    "%u prepared %s stuck, and commands on %s keys get BUSY. "
+                    "The replica set of ",
+                    count, count == 1 ? "transaction is" : "transactions are",
+                    count == 1 ? "its" : "their");
+    say_names(writer, is_awaited);
+    say(writer, " needs a quorum again, or its lost members must be removed.");
+    emit(writer, "failing", 0, 0);
+}
+
 static void
 report_full(struct writer *writer, const struct diagnosis_member *self)
 {
@@ -519,6 +542,7 @@ diagnosis_run(const struct diagnosis_input *input,
     uint32_t i;
 
     report_outage(&writer);
+    if (input->stuck_transactions > 0) report_transactions(&writer);
     for (i = 0; i < input->member_count; i++) {
         if (input->members[i].is_self && input->refuses_writes != NULL)
             report_full(&writer, &input->members[i]);

@@ -15,7 +15,8 @@ struct diagnosis_member {
     uint64_t dc;    /* ring_name_hash */
     char name[DIAGNOSIS_NAME_BYTES], rack[DIAGNOSIS_NAME_BYTES];
     bool is_self, is_spare, is_reachable;
-    bool is_failed; /* SUSPECT or DOWN */
+    bool is_failed;  /* SUSPECT or DOWN */
+    bool is_awaited; /* by the oldest of `stuck_transactions` */
 };
 
 struct diagnosis_input {
@@ -28,6 +29,7 @@ struct diagnosis_input {
     const struct impact_quorums *rules; /* in effect for each prefix rule */
     uint32_t rule_count;
     const char *refuses_writes; /* why this node does, or NULL */
+    uint32_t stuck_transactions;
 };
 
 struct finding {

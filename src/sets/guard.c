@@ -68,3 +68,9 @@ guard_mint(struct sets *sets, uint64_t above)
     store_note_stamp(sets->config.store, sets->stamp);
     return sets->stamp.bits;
 }
+
+void
+guard_fence(struct sets *sets)
+{
+    sets->fence = guard_mint(sets, 0);
+}

@@ -28,5 +28,8 @@ void guard_note_progress(struct sets *sets);
 
 /* Return a stamp for a run or tenure, above `above` and all earlier ones. */
 uint64_t guard_mint(struct sets *sets, uint64_t above);
+/* Take a new fence. No transaction that has seen an earlier one is decided on
+ * this node afterwards (txn/README). */
+void guard_fence(struct sets *sets);
 
 #endif

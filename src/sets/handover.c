@@ -4,6 +4,7 @@
 #include "bus/wire.h"
 #include "sets/local_set.h"
 #include "sets/recovered.h"
+#include "sets/transactions.h"
 
 /* How long a whole copy waits for a seal that others have already built on.
  * This only saves a repair. */
@@ -327,6 +328,15 @@ supersede_predecessors(struct sets *sets, uint32_t index)
     }
 }
 
+/* A ledger does not pass to the next generation, so it must be empty. */
+static void
+seal(struct local_set *local)
+{
+    transactions_forget(local);
+    if (ledger_next(&local->ledger, NULL) == NULL && local_set_may_write(local))
+        rset_seal(local->log);
+}
+
 int64_t
 handover_advance(struct sets *sets)
 {
@@ -337,7 +347,7 @@ handover_advance(struct sets *sets)
     for (uint32_t i = 0; i < before->own_count; i++) {
         struct local_set *local = before->views[before->own[i]].local;
 
-        if (local != NULL && local_set_may_write(local)) rset_seal(local->log);
+        if (local != NULL && local_set_may_write(local)) seal(local);
     }
     for (uint32_t i = 0; i < present->own_count; i++) {
         uint32_t index = present->own[i];

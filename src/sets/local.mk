@@ -51,6 +51,8 @@ src_libkula_a_SOURCES += \
 	src/sets/summary.h \
 	src/sets/targets.c \
 	src/sets/targets.h \
+	src/sets/transactions.c \
+	src/sets/transactions.h \
 	src/sets/upkeep.c \
 	src/sets/upkeep.h
 EXTRA_DIST += src/sets/README

@@ -9,7 +9,7 @@
 
 #include <stdio.h>
 
-enum { REPLIES_MAX = 16 << 20, PRIMARY_READS_MS = 2000 };
+enum { REPLIES_MAX = 16 << 20 };
 
 static void
 log_event(const struct local_set *local, const char *what)
@@ -59,8 +59,6 @@ on_apply(void *context, struct bytes changes)
     durable_begin(local->sets);
     local->has_changed = true;
     local->sets->entries_applied++;
-    if (flags & LOCAL_SET_ONE_OF_MANY)
-        local->primary_reads_ms = time.now_ms + PRIMARY_READS_MS;
     if (horizon.bits != 0) raise_horizon(local, horizon);
     if (flags & LOCAL_SET_DROPS) {
         uint64_t expired = wire_varint(&reader);
@@ -80,8 +78,32 @@ static void
 on_log(void *context, struct position position, struct bytes header,
        struct bytes changes)
 {
+    struct local_set *local = context;
+
     (void)changes;
-    durable_append(context, position, header);
+    if (UNLIKELY(position.tenure != local->fenced_tenure)) {
+        local->fenced_tenure = position.tenure;
+        if (rset_info(local->log).holds_tenure) guard_fence(local->sets);
+    }
+    durable_append(local, position, header);
+}
+
+static void
+on_take_notes(void *context, struct bytes notes, bool replaces)
+{
+    struct local_set *local = context;
+
+    if (replaces) ledger_clear(&local->ledger);
+    if (!ledger_take(&local->ledger, notes, local->sets->time.now_ms))
+        local->is_damaged = true;
+}
+
+static void
+on_write_notes(void *context, struct buf *out)
+{
+    const struct local_set *local = context;
+
+    ledger_write(&local->ledger, out);
 }
 
 static void
@@ -166,6 +188,8 @@ static const struct rset_host host = {
     .has_all_keys = on_has_all_keys,
     .lead_from_mixed_copy = on_mixed_copy,
     .receive_check = on_check,
+    .take_notes = on_take_notes,
+    .write_notes = on_write_notes,
 };
 
 /* ---- Starting and ending ---- */
@@ -240,6 +264,7 @@ start_log(struct local_set *local, struct local_start start)
 static void
 end_log(struct local_set *local)
 {
+    ledger_clear(&local->ledger);
     oneway_free(local->oneway);
     rset_table_remove(local->sets->table, local->set->id);
 }
@@ -261,6 +286,7 @@ local_set_new(struct sets *sets, const struct ring_sets *table, uint32_t index,
         if (table->of_slot[slot] == index) local->slots[count++] = slot;
     }
     local->has_voted = start.has_voted;
+    ledger_init(&local->ledger, &sets->ledgers);
     durable_attach(local);
     start_log(local, start);
     return local;
@@ -401,10 +427,19 @@ struct rset_ticket
 local_set_append(struct local_set *local, const struct rset_request *request,
                  struct bytes reply, struct bytes changes)
 {
+    return local_set_append_notes(local, request, reply, changes,
+                                  bytes_of(NULL, 0));
+}
+
+struct rset_ticket
+local_set_append_notes(struct local_set *local,
+                       const struct rset_request *request, struct bytes reply,
+                       struct bytes changes, struct bytes notes)
+{
     local->has_changed |= changes.size > 0;
     local->sets->entries_sent += local->set->member_count - 1U;
     guard_note_due(local->sets);
-    return rset_append(local->log, request, reply, changes);
+    return rset_append_notes(local->log, request, reply, changes, notes);
 }
 
 void

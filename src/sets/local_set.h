@@ -12,10 +12,6 @@
 #include "sets/state.h"
 
 enum local_set_flag {
-    /* One of a transaction's commits in several sets. Only the primary knows
-     * when the others have followed, so it serves the set's reads for a while.
-     */
-    LOCAL_SET_ONE_OF_MANY = 1,
     /* Tombstones up to the stamp may be purged in all of the set's slots. */
     LOCAL_SET_HORIZON = 2,
     /* Keys that no command has removed. Every copy counts them for INFO. */
@@ -57,6 +53,12 @@ bool local_set_drops_alone(const struct local_set *local);
 struct rset_ticket local_set_append(struct local_set *local,
                                     const struct rset_request *request,
                                     struct bytes reply, struct bytes changes);
+/* The same, with notes for the ledger. */
+struct rset_ticket local_set_append_notes(struct local_set *local,
+                                          const struct rset_request *request,
+                                          struct bytes reply,
+                                          struct bytes changes,
+                                          struct bytes notes);
 /* At the primary or such a copy: let tombstones up to `horizon` be purged. */
 void local_set_raise_horizon(struct local_set *local, struct stamp horizon);
 

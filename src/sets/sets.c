@@ -65,6 +65,8 @@ sets_new(const struct sets_config *config)
     wire_put_raw(&sets->stopped, config->stopped);
     sets->ids = mem_must_zero(slot_count * sizeof(*sets->ids));
     sets->primaries = mem_must_zero(slot_count * sizeof(*sets->primaries));
+    sets->ledgers.slot_count = slot_count;
+    sets->ledgers.locks = mem_must_zero(slot_count * sizeof(uint32_t));
     sets->logged_run = sets->status.run = guard_mint(sets, 0);
     sets->table = rset_table_new(&(struct rset_table_options){
         .send = send_frame,
@@ -100,6 +102,7 @@ sets_free(struct sets *sets)
     buf_deinit(&sets->dropped);
     lean_free(sets->lean);
     summary_free(sets->summary);
+    mem_free(sets->ledgers.locks);
     mem_free(sets->ids);
     mem_free(sets->primaries);
     mem_free(sets);

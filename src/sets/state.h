@@ -12,6 +12,7 @@
 #include "repair/oneway/oneway.h"
 #include "replica/set/table.h"
 #include "sets/sets.h"
+#include "txn/ledger.h"
 
 /* The position that is being timed for one follower; see lag.h. */
 struct lag_probe {
@@ -57,7 +58,7 @@ struct local_set {
     bool is_heir;        /* it took the place of this node's predecessors */
     bool is_handed_over; /* its successors run here, and have the keys */
     uint64_t calm_mark;  /* see calm.h */
-    int64_t primary_reads_ms; /* see LOCAL_SET_ONE_OF_MANY */
+    struct ledger ledger;
     struct comparison comparison;
     struct buf reads; /* a report that has not been sent; see reads.h */
 
@@ -72,6 +73,8 @@ struct local_set {
     int64_t written_ms; /* wall time; the horizon has yet to pass it */
     int64_t resume_us[RING_OWNERS_MAX]; /* of each follower's repair */
     struct lag_probe lag[RING_OWNERS_MAX];
+    uint64_t fenced_tenure; /* see guard_fence() */
+    int64_t flush_ms;       /* until then, a flush waits for the prepares */
     uint64_t horizon_index; /* the position of the last new horizon */
     struct buf idle;        /* struct rset_request: sessions a while ago */
 };
@@ -217,6 +220,10 @@ struct sets {
 
     uint64_t last_question; /* anti_entropy.c */
     int64_t report_ms;      /* reads.c; 0: no report waits */
+
+    /* transactions.c */
+    struct ledger_totals ledgers;
+    _Atomic uint64_t fence;
 
     /* scrub.c */
     uint32_t scrub_slot;

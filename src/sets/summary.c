@@ -4,6 +4,8 @@
 #include "sets/lag.h"
 #include "sets/local_set.h"
 
+enum { STUCK_MS = 4000 };
+
 struct summary {
     struct lock lock;
     struct buf sets; /* struct summary_set */
@@ -24,6 +26,42 @@ summary_free(struct summary *summary)
     buf_deinit(&summary->sets);
     mem_free(summary->hinted_ms);
     mem_free(summary);
+}
+
+static void
+add_prepares(struct summary_prepares *prepares, const struct local_set *local,
+             bool has_primary)
+{
+    const struct sets *sets = local->sets;
+
+    for (const struct ledger_record *record = NULL;
+         (record = ledger_next(&local->ledger, record));) {
+        uint64_t id = ledger_set_at(&record->note, 0);
+        const struct ring_set *decider;
+
+        if (record->note.kind != LEDGER_PREPARE) continue;
+        prepares->count++;
+        if (sets->time.now_ms < record->since_ms + STUCK_MS ||
+            prepares->stuck++ > 0)
+            continue;
+        decider = ring_sets_find(sets->present.table, id);
+        if (decider == NULL) decider = ring_sets_find(sets->before.table, id);
+        prepares->awaited =
+            has_primary && decider != NULL ? *decider : *local->set;
+    }
+}
+
+static void
+add_ledgers(const struct sets *sets, struct summary_prepares *prepares)
+{
+    const struct local_set *local;
+
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
+        uint32_t primary = rset_info(local->log).primary;
+
+        if (primary == local->self || primary == RSET_NO_OWNER)
+            add_prepares(prepares, local, primary != RSET_NO_OWNER);
+    }
 }
 
 static void
@@ -118,6 +156,8 @@ summary_update(struct sets *sets)
 
         if (local != NULL) add_set(summary, local);
     }
+    if (sets->ledgers.prepares > 0)
+        add_ledgers(sets, &summary->totals.prepares);
     if (sets->status.hint_count > 0) {
         survey_hints(sets);
     } else {

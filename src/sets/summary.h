@@ -7,6 +7,7 @@
 #ifndef SETS_SUMMARY_H
 #define SETS_SUMMARY_H
 
+#include "ring/sets.h"
 #include "sets/sets.h"
 
 struct summary;
@@ -39,7 +40,16 @@ struct summary_peer {
 
 struct summary_peer summary_of_peer(const struct sets *sets, uint32_t node);
 
+/* Prepared transactions, each counted in every set that this node leads, or
+ * that has no primary. */
+struct summary_prepares {
+    uint32_t count;
+    uint32_t stuck;          /* those that are older than a few seconds */
+    struct ring_set awaited; /* the oldest one cannot finish without this set */
+};
+
 struct summary_totals {
+    struct summary_prepares prepares;
     uint32_t dirty_slots;     /* the sum over all peers */
     uint32_t leaderless;      /* slots of this node's sets without a primary */
     bool is_repairing;        /* at either end */

@@ -6,6 +6,7 @@
 #include "sets/guard.h"
 #include "sets/local_set.h"
 #include "sets/reads.h"
+#include "sets/transactions.h"
 
 enum {
     HORIZON_MS = 5000,
@@ -48,7 +49,8 @@ may_drop(void *context, uint32_t slot)
     const struct local_set *local =
         guard_hold() == GUARD_DROPPING ? local_of_slot(context, slot) : NULL;
 
-    return local != NULL && may_change_keys(local);
+    return local != NULL && may_change_keys(local) &&
+           local->sets->ledgers.locks[slot] == 0;
 }
 
 /* A recovered copy must lack the key too, as the other copies do. */
@@ -224,6 +226,8 @@ sets_upkeep_tick(struct sets *sets)
     struct local_set *local;
 
     for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
+        if (local->ledger.bytes > 0 && local_set_may_write(local))
+            transactions_forget(local);
         if (now_ms >= sets->release_ms && local_set_may_write(local))
             release_idle_sessions(local);
         if (now_ms >= sets->horizon_ms && may_change_keys(local))

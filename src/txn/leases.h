@@ -66,6 +66,9 @@ struct holder {
  * gets the slot later sees what is done under that mutex. */
 struct holder leases_holder(struct leases *leases, uint32_t slot);
 
+/* An owner that no lease excludes. A transaction's id is odd. */
+enum { LEASE_OVERRIDE = 2 };
+
 /* Return true if a transaction other than `owner` holds the slot. */
 static inline bool
 leases_excludes(struct leases *leases, uint32_t slot, uint64_t owner)
@@ -73,7 +76,7 @@ leases_excludes(struct leases *leases, uint32_t slot, uint64_t owner)
     uint64_t holder =
         leases_any(leases) ? leases_holder(leases, slot).owner : 0;
 
-    return holder != 0 && holder != owner;
+    return holder != 0 && holder != owner && owner != LEASE_OVERRIDE;
 }
 
 /* Add a request to the queues of `count` slots, which may repeat. Slots that

@@ -1,6 +1,7 @@
 #include "sim/bank.h"
 
 #include "base/memory.h"
+#include "sets/sets.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -12,12 +13,14 @@ enum {
     LISTS = 3,
     TOKENS = 12,
     NUMBERS_MAX = 2 * ACCOUNTS_MAX,
-    STARVED_MS = 2500,      /* without faults */
+    STARVED_MS = 2500, /* without faults */
+    LOOK_MS = 20,
     GIVE_UP_MS = 45 * 1000, /* longer than any fault */
 };
 
 /* A transfer also moves its amount in the field of its batch. A client begins a
- * new batch after an unknown outcome, so audits of the others stay exact. */
+ * new batch after a transfer that a fork may have taken, so audits of the
+ * others stay exact. */
 #define TRANSFER_LUA(from, to)                                                 \
     "local function add(k, x) "                                                \
     "local b = tonumber(redis.call('hget', k, 'balance') or 0) "               \
@@ -51,6 +54,7 @@ struct transfer {
     int64_t amount;
     enum ending ending;
     uint32_t entries; /* found in the end */
+    bool is_forked;
 };
 
 struct batch {
@@ -77,7 +81,9 @@ struct bank {
     struct transfer *transfers;
     struct batch *batches;
     uint32_t transfer_count, batch_count;
-    uint64_t plain_done, plain_unknown, unknown_moves;
+    uint64_t plain_done, plain_unknown;
+    int64_t forked_ms;        /* when a set last ran as a fork; 0: never */
+    uint32_t forked_accounts; /* bitmap */
     struct bank_totals totals;
     bool is_closing;
 };
@@ -335,6 +341,38 @@ say_job(struct teller *teller)
 
 static void begin_job(void *context);
 
+/* Only mergeable writes and reads run on a fork. */
+static bool
+has_met_a_fork(const struct teller *teller)
+{
+    const struct bank *bank = teller->bank;
+
+    return bank->forked_ms != 0 && bank->forked_ms + LOOK_MS >= teller->sent_ms;
+}
+
+static void
+look_for_forks(void *context)
+{
+    struct bank *bank = context;
+
+    for (uint32_t node = 0; node < bank->config.nodes; node++) {
+        const struct sets *sets =
+            sim_is_up(bank->sim, node) ? sim_sets(bank->sim, node) : NULL;
+
+        for (uint32_t slot = 0;
+             sets != NULL &&
+             slot < store_slot_count(sim_store(bank->sim, node));
+             slot++) {
+            if (!sets_is_ordered(sets, slot) &&
+                sets_primary(sets, slot) != RING_NOBODY)
+                bank->forked_ms = sim_now_ms(bank->sim);
+        }
+    }
+    if (!bank_is_idle(bank))
+        sim_at(bank->sim, sim_now_ms(bank->sim) + LOOK_MS, look_for_forks,
+               bank);
+}
+
 static void
 end_job(struct teller *teller, enum ending ending)
 {
@@ -344,12 +382,14 @@ end_job(struct teller *teller, enum ending ending)
     if (is_transfer &&
         bank->transfers[teller->transfer].ending == ENDED_UNKNOWN)
         bank->transfers[teller->transfer].ending = ending;
-    if (is_transfer && ending == ENDED_UNKNOWN) {
+    if (teller->job == JOB_MULTI && has_met_a_fork(teller)) {
+        struct transfer *transfer = &bank->transfers[teller->transfer];
+
+        transfer->is_forked = true;
+        bank->forked_accounts |= 1U << transfer->from | 1U << transfer->to;
         bank->batches[teller->batch].is_tainted = true;
         new_batch(teller);
     }
-    if (teller->job == JOB_MOVE && ending == ENDED_UNKNOWN)
-        bank->unknown_moves += !bank->config.has_one_list;
     if (teller->job == JOB_PLAIN_WRITE) {
         bank->plain_done += ending == ENDED_DONE;
         bank->plain_unknown += ending == ENDED_UNKNOWN;
@@ -398,12 +438,13 @@ take_reply(struct teller *teller, struct bytes all, struct bytes last)
         say(teller, "HGET pair%u n", 1 - teller->first_read);
         return true;
     }
-    if (teller->job == JOB_PAIR_READ && !bank->config.has_faults &&
+    if (teller->job == JOB_PAIR_READ && bank->forked_ms == 0 &&
         numbers[0] < teller->first_value)
         verdict_add(bank->verdict, "at %lld ms, read %lld after %lld",
                     (long long)sim_now_ms(bank->sim), (long long)numbers[0],
                     (long long)teller->first_value);
-    if (teller->job == JOB_AUDIT_MULTI || teller->job == JOB_AUDIT_SCRIPT) {
+    if ((teller->job == JOB_AUDIT_MULTI || teller->job == JOB_AUDIT_SCRIPT) &&
+        !has_met_a_fork(teller)) {
         for (i = 0; i < count; i++)
             sum += numbers[i];
         if (sum != 0 && bank->config.is_noisy) printf("an audit is off\n");
@@ -555,6 +596,7 @@ bank_open(struct sim *sim, const struct bank_config *config,
         sim_at(sim, sim_now_ms(sim) + i, begin_job, &bank->tellers[i]);
     }
     look_for_silence(bank);
+    if (config->has_faults && !config->is_strict) look_for_forks(bank);
     return bank;
 }
 
@@ -606,7 +648,8 @@ check_account(struct bank *bank, uint32_t account)
         sum += value;
         bank->transfers[strtoul(name + 1, NULL, 10)].entries++;
     }
-    if (sum != balance) {
+    /* A fork's increment loses to a later HSET. */
+    if (sum != balance && !(bank->forked_accounts >> account & 1)) {
         verdict_add(bank->verdict, "account%u has %lld, its entries %lld",
                     account, (long long)balance, (long long)sum);
     }
@@ -630,7 +673,8 @@ check_transfers(struct bank *bank)
         const struct transfer *transfer = &bank->transfers[i];
 
         if (transfer->ending == ENDED_UNKNOWN
-                ? transfer->entries == 1 && bank->config.has_one_list
+                ? transfer->entries == 1 &&
+                      (bank->config.has_one_list || !transfer->is_forked)
                 : transfer->entries != (transfer->ending == ENDED_DONE ? 2 : 0))
             verdict_add(bank->verdict, "t%u ended as %d and has %u entries", i,
                         transfer->ending, transfer->entries);
@@ -658,7 +702,7 @@ check_tokens(struct bank *bank)
     for (i = 0; i < TOKENS; i++)
         lost += found[i] == 0;
     if (lost > 0) verdict_add(bank->verdict, "%u tokens are lost", lost);
-    if (total > TOKENS + bank->unknown_moves)
+    if (total > TOKENS)
         verdict_add(bank->verdict, "there are %u tokens", total);
 }
 

@@ -7,16 +7,15 @@
  *
  *  1. Each balance is the sum of its account's entries: no update is lost.
  *  2. An acknowledged transfer has both entries, and a refused one has neither.
- *     One of unknown outcome has both or neither, if all keys have one owner
- *     list.
- *  3. An audit sees all or nothing of a transfer whose outcome is known.
- *  4. Only a move of unknown outcome between owner lists duplicates a token.
- *     None is lost.
- *  5. Without faults, a plain read that sees a transaction is followed by reads
- *     that see it too.
+ *     One of unknown outcome has both or neither.
+ *  3. An audit sees all or nothing of a transfer.
+ *  4. No token is duplicated or lost.
+ *  5. A plain read that sees a transaction is followed by reads that see it
+ * too.
  *  6. Without faults there is no error, and no command waits for long.
  *
- * availability.h applies too.
+ * availability.h applies too. The only exemptions are from 1, 2, 3 and 5, for a
+ * mergeable transfer or a read while some set runs as a fork.
  */
 #ifndef SIM_BANK_H
 #define SIM_BANK_H
@@ -26,7 +25,7 @@
 struct bank_config {
     uint32_t nodes, clients, accounts;
     uint32_t db;
-    bool has_faults, has_only_crashes, has_one_list, is_noisy;
+    bool has_faults, has_only_crashes, has_one_list, is_strict, is_noisy;
     struct availability *availability; /* may be NULL */
 };
 

@@ -1,12 +1,14 @@
 /*
  * Transactions under random faults. bank.h has the clients and their oracles.
- * In addition, the ring must converge, end every lease and leak nothing.
+ * In addition, the ring must converge, end every lease, empty its ledgers and
+ * leak nothing.
  *
- *     bank_swarm [--seed FIRST] [--count SEEDS] [--noisy 1]
+ *     bank_swarm [--seed FIRST] [--count SEEDS] [--nodes COUNT] [--noisy 1]
  *
  * Seeds from 1000000000 on have two data centres and scope local.
  */
 #include "base/memory.h"
+#include "sets/state.h"
 #include "sim/bank.h"
 #include "sim/rule_fault.h"
 #include "support/plain.h"
@@ -25,7 +27,7 @@ enum {
 };
 
 /* Each has found a bug. They are part of the default run. */
-static const uint64_t once_failed[] = {100, 345};
+static const uint64_t once_failed[] = {73, 89, 100, 110, 264, 345};
 
 struct world {
     struct sim *sim;
@@ -141,7 +143,9 @@ static bool
 has_lease(struct world *world, uint32_t node)
 {
     return sim_is_up(world->sim, node) &&
-           leases_any(&node_shared(sim_node(world->sim, node))->leases);
+           (leases_any(&node_shared(sim_node(world->sim, node))->leases) ||
+            (world->bank.nodes > 1 &&
+             sim_sets(world->sim, node)->ledgers.records > 0));
 }
 
 static void
@@ -152,7 +156,8 @@ check_leases(struct world *world)
     for (i = 0; i < world->present; i++) {
         if (has_lease(world, i)) (void)sim_run_for(world->sim, LEASE_MS);
         if (has_lease(world, i))
-            verdict_add(&world->verdict, "node %u still has a lease", i);
+            verdict_add(&world->verdict,
+                        "node %u still has a lease or a record", i);
     }
 }
 
@@ -195,8 +200,9 @@ plan(struct world *world, struct sim_config *config, struct sim_ring *ring)
 {
     static const uint32_t sizes[] = {1, 3, 3, 4, 5, 5, 5, 5, 6, 8};
     struct bank_config *bank = &world->bank;
+    uint32_t size = sizes[roll(world, ARRAY_LEN(sizes))];
 
-    bank->nodes = sizes[roll(world, ARRAY_LEN(sizes))];
+    if (bank->nodes == 0) bank->nodes = size;
     bank->clients = 3 + roll(world, 8);
     bank->accounts = 2 + roll(world, 7);
     bank->db = roll(world, 8) == 0;
@@ -217,6 +223,7 @@ plan(struct world *world, struct sim_config *config, struct sim_ring *ring)
         .net_delay_ms = 1 + roll(world, 2),
         .clock_offset_ms = 100 * (int64_t)roll(world, 2),
     };
+    bank->is_strict = ring->is_strict;
     config->nodes = bank->nodes;
     config->workers = 1 + roll(world, 2);
     config->ring = ring;
@@ -300,6 +307,8 @@ main(int argc, char **argv)
     uint64_t seed = plain_option(argc, argv, "--seed", 1), i;
     uint64_t count = plain_option(argc, argv, "--count", DEFAULT_SEEDS);
     const struct bank_config options = {
+        .nodes = (uint32_t)min_u64(plain_option(argc, argv, "--nodes", 0),
+                                   SIM_NODES_MAX),
         .is_noisy = plain_option(argc, argv, "--noisy", 0) != 0};
     struct bank_totals totals = {0};
     struct plain tally = {0};

@@ -1,7 +1,6 @@
 #include "coord/ordered/changes.h"
 
 #include "base/err.h"
-#include "command/branch_format.h"
 #include "command/gates.h"
 #include "coord/capture.h"
 #include "coord/state.h"
@@ -98,26 +97,16 @@ compare_keys(const void *left, const void *right)
     return (a->at > b->at) - (a->at < b->at);
 }
 
-static uint8_t
-flags_of(const struct cmd_call *call)
-{
-    return call->spec->route == CMD_ROUTE_COMMIT &&
-                   (call->args[1].data[0] & BRANCH_ONE_OF_MANY)
-               ? LOCAL_SET_ONE_OF_MANY
-               : 0;
-}
-
 /* At time 0 nothing has expired, so the key is exported as it is stored. */
 static bool
-put_key(struct coord *coord, const struct cmd_call *call,
-        const struct store_key *key, uint64_t before)
+put_key(struct coord *coord, const struct store_key *key, uint64_t before)
 {
     struct buf *out = &coord->ordered.changes;
     struct store_sight sight;
     bool exists = store_look(coord->ordered.store, key, 0, &sight);
 
     if ((exists ? sight.version : 0) == before) return true;
-    if (out->used == 0) wire_put_u8(out, flags_of(call));
+    if (out->used == 0) wire_put_u8(out, 0);
     if (!exists || sight.record.lacks_value)
         return changes_put_key(out, coord->ordered.store, key->slot, key->hash);
     if (record_is_collection(&sight.record))
@@ -144,7 +133,7 @@ write_changes_end(struct coord *coord, const struct cmd_call *call)
         store_set_write_context(coord->ordered.store, key->slot, NULL);
         if (i == 0 || written[i - 1].hash != key->hash ||
             keys[written[i - 1].at].slot != key->slot)
-            is_complete &= put_key(coord, call, key, written[i].version);
+            is_complete &= put_key(coord, key, written[i].version);
     }
     return is_complete;
 }

@@ -2,6 +2,7 @@
 
 #include "coord/coord_link.h"
 #include "coord/execute.h"
+#include "coord/ordered/key_locks.h"
 #include "coord/ordered/scope.h"
 #include "coord/ordered/sloppy.h"
 #include "coord/ordered/stubs.h"
@@ -64,7 +65,10 @@ plan_read(const struct coord *coord, const struct local_set *local,
 static bool
 enter(void *self, struct cmd_call *call)
 {
-    return set_stubs_enter(self, call);
+    const struct coord *coord = self;
+
+    return set_locks_allow(coord->ordered.local, call) &&
+           set_stubs_enter(self, call);
 }
 
 static void
@@ -82,6 +86,7 @@ extend(void *self, struct cmd_call *call)
     one.keys = &call->keys[call->key_count - 1];
     one.key_count = 1;
     return sets_has_slot(coord->ordered.local, one.keys->slot) &&
+           set_locks_allow(coord->ordered.local, &one) &&
            set_stubs_extend(call) &&
            quorum_of_call(coord, &one).r <= coord->exec.quorum.r;
 }
@@ -111,8 +116,10 @@ look_up(struct coord *coord, struct cmd_call *call, struct local_set *local,
         return outcome_of(op, OUTCOME_RUN_AGAIN);
     }
     if (!has_run && op->set.awaits_value) return waiting_go_on(coord, op);
-    if (!has_run && !execute_refuse_lost_lease(call))
-        return outcome_wait(op, RETRY_MS); /* a lease, or a value on disk */
+    if (!has_run && !execute_refuse_lost_lease(call) &&
+        !set_locks_refuse(coord, local, call))
+        return outcome_wait(op,
+                            RETRY_MS); /* a lease, a lock, or a value on disk */
     execute_take_reply(op, call, start);
     op->set.verdict = SET_DONE;
     op->set.has_looked = op->set.is_in_round;
@@ -136,7 +143,7 @@ run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
     plan = plan_read(coord, local, info.holds_tenure);
     if (!info.is_whole || info.seal.index != 0 ||
         (!info.holds_tenure && info.primary != RSET_NO_OWNER &&
-         (info.may_lag || coord_now(coord) < local->primary_reads_ms)))
+         (info.may_lag || !set_locks_allow(local, call))))
         return false;
     if (!plan.is_local &&
         (info.primary == RSET_NO_OWNER ||

@@ -13,6 +13,7 @@
 #include "coord/ordered/waiting.h"
 #include "coord/ordered/write.h"
 #include "coord/quorum.h"
+#include "sets/transactions.h"
 
 enum { HOPS_MAX = 2 };
 
@@ -222,4 +223,23 @@ set_route_flush(struct coord *coord, struct cmd_call *call)
         return set_route_run(coord, call, id);
     reply_raw(call->reply, PARTS_UNANSWERED); /* the round is repeated */
     return execute_finish(coord, call, start);
+}
+
+/* A new record would only delay the seal of an old set. */
+struct outcome
+set_route_phase(struct coord *coord, struct cmd_call *call)
+{
+    struct branch_head head;
+    bool has_ended;
+
+    (void)branch_read_head(call->args[1], &head);
+    if (set_route_is_bound(coord)) return set_route_run(coord, call, head.set);
+    if (head.phase <= PHASE_DECIDE &&
+        ring_set_epoch(head.set) != sets_status(coord->ordered.sets)->epoch)
+        return execute_refuse_branch(coord, call, BRANCH_LOST);
+    waiting_lock(coord);
+    has_ended = transactions_have_ended(coord->ordered.sets, head.set);
+    sets_leave(coord->ordered.sets);
+    return has_ended ? execute_refuse_branch(coord, call, BRANCH_UNKNOWN)
+                     : set_route_run(coord, call, head.set);
 }

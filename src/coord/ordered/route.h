@@ -20,5 +20,8 @@ WARN_UNUSED struct outcome set_route_run(struct coord *coord,
 /* Serve kula.flush. */
 WARN_UNUSED struct outcome set_route_flush(struct coord *coord,
                                            struct cmd_call *call);
+/* Run a phase of two-phase commit in the set that it names. */
+WARN_UNUSED struct outcome set_route_phase(struct coord *coord,
+                                           struct cmd_call *call);
 
 #endif

@@ -125,12 +125,14 @@ sequences_retire(struct coord *coord, uint64_t epoch)
     bool is_done = true;
 
     for (struct sequences **at = &coord->ordered.sequences; *at != NULL;) {
-        bool is_old = ring_set_epoch((*at)->set) < epoch;
+        uint64_t own = ring_set_epoch((*at)->set);
+        bool is_answered = (*at)->answered == (*at)->last;
 
-        if (is_old && (*at)->answered == (*at)->last) {
+        /* The generation before can still be asked about its transactions. */
+        if (is_answered && own < min_u64(epoch, coord->stats.finished_epoch)) {
             drop(coord, at);
         } else {
-            is_done &= !is_old;
+            is_done &= is_answered || own >= epoch;
             at = &(*at)->next;
         }
     }

@@ -4,6 +4,8 @@
 #include "coord/execute.h"
 #include "coord/ordered/changes.h"
 #include "coord/ordered/flush.h"
+#include "coord/ordered/key_locks.h"
+#include "coord/ordered/phases.h"
 #include "coord/ordered/stubs.h"
 #include "coord/ordered/waiting.h"
 #include "coord/quorum.h"
@@ -31,7 +33,9 @@ nodes_needed(const struct coord *coord, const struct cmd_call *call)
 {
     struct quorum quorum = quorum_of_call(coord, call);
 
-    if (quorum.mode == MODE_STRICT || quorum.scope == SCOPE_EACH) return 0;
+    if (quorum.mode == MODE_STRICT || quorum.scope == SCOPE_EACH ||
+        phase_of(call) != PHASE_NONE)
+        return 0;
     return replica_cut(
         coord->op->is_write ? quorum.w : quorum.r,
         ring_map_list(replica_map(coord->replica), first_slot(coord)));
@@ -153,7 +157,8 @@ enter_read(void *self, struct cmd_call *call)
             (sight.record.kind == RECORD_TOMBSTONE && sight.record.has_expiry))
             return false;
     }
-    return set_stubs_enter(self, call);
+    return set_locks_allow(coord->ordered.local, call) &&
+           set_stubs_enter(self, call);
 }
 
 static void
@@ -172,6 +177,7 @@ extend_read(void *self, struct cmd_call *call)
     one.key_count = 1;
     return coord->ordered.local != NULL &&
            sets_has_slot(coord->ordered.local, one.keys->slot) &&
+           set_locks_allow(coord->ordered.local, &one) &&
            set_stubs_extend(call) &&
            quorum_of_call(coord, &one).mode != MODE_STRICT;
 }
@@ -189,7 +195,9 @@ execute(struct coord *coord, struct cmd_call *call, struct store *store,
     has_reply = cmd_execute(call, true);
     call->guard = NULL;
     call->store = coord->store;
-    return has_reply || (!call->is_spanning && execute_refuse_lost_lease(call));
+    return has_reply || (!call->is_spanning &&
+                         (execute_refuse_lost_lease(call) ||
+                          set_locks_refuse(coord, coord->ordered.local, call)));
 }
 
 static struct outcome
@@ -247,7 +255,11 @@ run_read(struct coord *coord, struct cmd_call *call,
 static bool
 enter_write(void *self, struct cmd_call *call)
 {
-    if (!set_stubs_enter(self, call)) return false;
+    const struct coord *coord = self;
+
+    if (!set_locks_allow(coord->ordered.local, call) ||
+        !set_stubs_enter(self, call))
+        return false;
     write_changes_begin(self, call, true);
     return true;
 }

@@ -27,7 +27,9 @@ leave_silent_peers(struct coord *coord)
     struct buf ids = {0};
 
     for (const struct op *op = coord->oldest; op != NULL; op = op->newer) {
-        if (op->step == STEP_FORWARDED && (op->set.id != 0 || !op->is_write) &&
+        if (op->step == STEP_FORWARDED &&
+            (op->set.id != 0 || !op->is_write ||
+             op->spec->route == CMD_ROUTE_STAGE) &&
             !is_peer_usable(coord, op))
             buf_must_add(&ids, &op->id, sizeof(op->id));
     }

@@ -12,6 +12,8 @@
 #include "coord/ordered/early_reply.h"
 #include "coord/ordered/flush.h"
 #include "coord/ordered/move.h"
+#include "coord/ordered/key_locks.h"
+#include "coord/ordered/phases.h"
 #include "coord/ordered/scope.h"
 #include "coord/ordered/sloppy.h"
 #include "coord/ordered/stubs.h"
@@ -26,12 +28,13 @@ enum { HOLD_MS = 1, HOLDS_MAX = 20 };
 /* ---- Executing ---- */
 
 static void
-append(struct coord *coord, struct bytes reply, struct bytes changes)
+append(struct coord *coord, struct bytes reply, struct bytes changes,
+       struct bytes notes)
 {
     struct op_set *set = &coord->op->set;
 
-    set->ticket =
-        local_set_append(coord->ordered.local, &set->request, reply, changes);
+    set->ticket = local_set_append_notes(coord->ordered.local, &set->request,
+                                         reply, changes, notes);
     coord->ordered.has_appended = true;
 }
 
@@ -40,9 +43,14 @@ append_reply(struct coord *coord, const struct cmd_call *call,
              struct bytes changes)
 {
     size_t start = coord->ordered.reply_start;
+    struct buf notes = {0};
 
     execute_check_reply(call, start);
-    append(coord, buf_rest(&call->reply->out, start), changes);
+    if (UNLIKELY(call->spec->route == CMD_ROUTE_COMMIT))
+        phases_note(coord, call, buf_rest(&call->reply->out, start), &notes);
+    append(coord, buf_rest(&call->reply->out, start), changes,
+           buf_bytes(&notes));
+    if (UNLIKELY(notes.used > 0)) buf_deinit(&notes);
 }
 
 static bool
@@ -50,7 +58,9 @@ enter(void *self, struct cmd_call *call)
 {
     struct coord *coord = self;
 
-    if (!set_stubs_enter(coord, call)) return false;
+    if (!set_locks_allow(coord->ordered.local, call) ||
+        !set_stubs_enter(coord, call))
+        return false;
     write_changes_begin(coord, call, coord->ordered.standins.needed > 0);
     return true;
 }
@@ -64,6 +74,7 @@ extend(void *self, struct cmd_call *call)
     one.keys = &call->keys[call->key_count - 1];
     one.key_count = 1;
     if (!sets_has_slot(coord->ordered.local, one.keys->slot) ||
+        !set_locks_allow(coord->ordered.local, &one) ||
         !set_stubs_extend(call) ||
         quorum_of_call(coord, &one).w > coord->exec.quorum.w)
         return false;
@@ -102,10 +113,11 @@ execute(struct coord *coord, struct cmd_call *call, bool is_refused)
 
     if (set->must_cancel) {
         set->verdict = SET_CANCELLED;
-        append(coord, nothing, nothing);
+        append(coord, nothing, nothing, nothing);
         return;
     }
     if (!is_refused && call->spec->route == CMD_ROUTE_PEER_FLUSH) {
+        if (phases_delay_flush(coord, coord->ordered.local)) return;
         set_flush_execute(coord, call, coord->ordered.local, false);
         append_reply(coord, call, buf_bytes(&coord->ordered.changes));
         return;
@@ -115,7 +127,8 @@ execute(struct coord *coord, struct cmd_call *call, bool is_refused)
         append_reply(coord, call, buf_bytes(&coord->ordered.changes));
         return;
     }
-    if (!is_refused) {
+    if (!is_refused && (LIKELY(call->spec->route != CMD_ROUTE_COMMIT) ||
+                        phases_admit(coord, call))) {
         call->guard = &guard;
         call->wants_slots = false;
         has_reply = cmd_execute(call, true);
@@ -124,8 +137,9 @@ execute(struct coord *coord, struct cmd_call *call, bool is_refused)
     if (coord->ordered.has_appended || coord->ordered.local->is_damaged) return;
     if (!has_reply && call->is_spanning) {
         set->verdict = SET_SPANNING;
-        append(coord, nothing, nothing);
-    } else if (has_reply || execute_refuse_lost_lease(call)) {
+        append(coord, nothing, nothing, nothing);
+    } else if (has_reply || execute_refuse_lost_lease(call) ||
+               set_locks_refuse(coord, coord->ordered.local, call)) {
         append_reply(coord, call, nothing);
     }
 }
@@ -228,13 +242,23 @@ run_admitted(struct coord *coord, struct cmd_call *call,
     sets_begin_write(coord->ordered.sets);
     execute(coord, call, is_refused);
     if (local->is_damaged) local_set_check(local); /* another member runs it */
-    if (!coord->ordered.has_appended) /* a lease, or a value elsewhere */
+    if (!coord->ordered
+             .has_appended) /* a lease, a lock, or a value elsewhere */
         return outcome_wait(op, op->set.awaits_value ? HOLD_MS : RETRY_MS);
     execute_take_reply(op, call, coord->ordered.reply_start);
     op_mark(op, OP_HAS_RUN);
     if (!ship_to_standins(coord, local)) return outcome_of(op, OUTCOME_FAILED);
     early_reply_send(coord, op, local);
     return await_commit(coord, op, local);
+}
+
+/* A phase names its set, so it cannot be sent to another. */
+static void
+set_branch_reply(struct op *op, enum branch_result result)
+{
+    const char reply[] = {BRANCH_TAG, (char)result};
+
+    op_set_reply(op, bytes_of(reply, sizeof(reply)));
 }
 
 static struct outcome
@@ -260,7 +284,11 @@ run_locked(struct coord *coord, struct cmd_call *call, bool is_refused)
         op_mark(op, OP_HAS_RUN);
         return await_commit(coord, op, local);
     case RSET_SEALED:
-        op->set.verdict = SET_CANCELLED;
+        if (phase_of(call) == PHASE_NONE) {
+            op->set.verdict = SET_CANCELLED;
+        } else {
+            set_branch_reply(op, BRANCH_UNKNOWN);
+        }
         op->set.copies = 0;
         return await_commit(coord, op, local);
     case RSET_UNCERTAIN:

@@ -7,6 +7,7 @@
 #include "node/admin/control.h"
 #include "node/inside.h"
 #include "sets/sets.h"
+#include "sets/summary.h"
 #include "topology/topology.h"
 
 #include <stdio.h>
@@ -140,6 +141,7 @@ diagnose(struct ring *ring, struct diagnosis_input *input,
     const struct prefixes *prefixes = atomic_load(&shared->prefixes);
     struct impact_quorums rules[PREFIXES_MAX];
     struct diagnosis_member *members;
+    struct summary_prepares prepares = summary_totals(ring->sets).prepares;
     struct ring_replicas replicas;
     uint16_t *primaries =
         collect_primaries(ring, ring_map_slot_count(input->map));
@@ -149,6 +151,10 @@ diagnose(struct ring *ring, struct diagnosis_input *input,
     replicas = ring->replicas;
     members = collect_members(ring, input);
     lock_drop(&ring->lock);
+    for (i = 0; i < input->member_count; i++)
+        members[i].is_awaited =
+            ring_set_member_index(&prepares.awaited, members[i].number) >= 0;
+    input->stuck_transactions = prepares.stuck;
     input->replicas = &replicas;
     input->primaries = primaries;
     input->quorums = ring_quorums(ring);

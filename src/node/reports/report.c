@@ -768,6 +768,8 @@ info_coord(struct report *report)
          offsetof(struct coord_stats, cross_transactions)},
         {"transaction_restarts",
          offsetof(struct coord_stats, transaction_restarts)},
+        {"transactions_recovered",
+         offsetof(struct coord_stats, transactions_recovered)},
         {"hedged_reads", offsetof(struct coord_stats, hedged_reads)},
     };
     uint32_t i, worker;
@@ -803,6 +805,8 @@ info_sets(struct report *report)
     line(report, "replica_set_elections", status->elections);
     line(report, "replica_set_repairs", status->repairs);
     line(report, "replica_set_backlog_bytes", status->backlog_bytes);
+    line(report, "transactions_prepared", report->totals.prepares.count);
+    line(report, "transactions_stuck", report->totals.prepares.stuck);
     line(report, "copies_sent", report->totals.entries_sent);
     line(report, "copies_taken", report->totals.entries_applied);
     line(report, "standin_writes", status->standin_writes);

@@ -5,7 +5,7 @@
 
 #include "base/err.h"
 
-enum { CHECKPOINT_FORMAT = 1 };
+enum { FORMAT_WITHOUT_NOTES = 1, CHECKPOINT_FORMAT };
 
 void
 set_copy_save(struct rset *set)
@@ -38,12 +38,47 @@ set_entry_follows(const struct set_entry *entry, struct position position)
 }
 
 void
+set_copy_record(struct rset *set, const struct set_entry *entry)
+{
+    const struct rset_host *host = set->options.host;
+
+    set_sessions_record(&set->sessions, entry);
+    if (UNLIKELY(entry->notes.size > 0) && host->take_notes != NULL)
+        host->take_notes(set->options.context, entry->notes, false);
+}
+
+void
+set_copy_write_records(const struct rset *set, struct buf *out)
+{
+    struct buf notes = {0};
+
+    if (set->options.host->write_notes != NULL)
+        set->options.host->write_notes(set->options.context, &notes);
+    wire_put_bytes(out, buf_bytes(&notes));
+    buf_deinit(&notes);
+    set_sessions_write(&set->sessions, out);
+}
+
+bool
+set_copy_read_records(struct rset *set, struct bytes records)
+{
+    struct wire_reader in = wire_reader(records);
+    struct bytes notes = wire_bytes(&in);
+
+    if (in.is_bad || !set_sessions_read(&set->sessions, wire_rest(&in)))
+        return false;
+    if (set->options.host->take_notes != NULL)
+        set->options.host->take_notes(set->options.context, notes, true);
+    return true;
+}
+
+void
 set_copy_add(struct rset *set, const struct set_entry *entry,
              struct bytes header)
 {
     ASSERT(set_entry_follows(entry, set->own->position));
     ASSERT(!set->own->is_repairing);
-    set_sessions_record(&set->sessions, entry);
+    set_copy_record(set, entry);
     set->own->position = entry->position;
     if (!byte_queue_try_push(&set->backlog, entry->position.tenure, header,
                              entry->changes))
@@ -91,28 +126,28 @@ durable_part(const struct set_status *status)
 }
 
 static void
-write_checkpoint(const struct rset *set, const struct set_sessions *sessions,
-                 struct buf *out)
+write_head(const struct rset *set, uint8_t format, struct buf *out)
 {
     struct set_status status = durable_part(set->own);
 
-    wire_put_u8(out, CHECKPOINT_FORMAT);
+    wire_put_u8(out, format);
     for (uint32_t i = 0; i < set->options.owners; i++)
         wire_put_varint(out, set->owners[i].run);
     set_status_write(&status, out);
-    set_sessions_write(sessions, out);
 }
 
 void
 rset_checkpoint(const struct rset *set, struct buf *out)
 {
-    write_checkpoint(set, &set->sessions, out);
+    write_head(set, CHECKPOINT_FORMAT, out);
+    set_copy_write_records(set, out);
 }
 
 void
 rset_checkpoint_stop(const struct rset *set, struct buf *out)
 {
-    write_checkpoint(set, &(struct set_sessions){0}, out);
+    write_head(set, FORMAT_WITHOUT_NOTES, out);
+    set_sessions_write(&(struct set_sessions){0}, out);
 }
 
 int
@@ -126,8 +161,10 @@ rset_restore(struct rset *set, struct bytes checkpoint)
     for (uint32_t i = 0; i < set->options.owners; i++)
         runs[i] = wire_varint(&in);
     status = set_status_read(&in);
-    if (in.is_bad || format != CHECKPOINT_FORMAT ||
-        !set_sessions_read(&set->sessions, wire_rest(&in)))
+    if (in.is_bad || !(format == FORMAT_WITHOUT_NOTES
+                           ? set_sessions_read(&set->sessions, wire_rest(&in))
+                           : format == CHECKPOINT_FORMAT &&
+                                 set_copy_read_records(set, wire_rest(&in))))
         return ERR_SYNTAX;
     for (uint32_t i = 0; i < set->options.owners; i++) {
         if (i != set->options.self) set->owners[i].run = runs[i];
@@ -146,7 +183,7 @@ rset_replay(struct rset *set, struct bytes header)
         !set_entry_follows(&entry, set->own->position) ||
         entry.position.tenure > set->own->promise)
         return ERR_SYNTAX;
-    set_sessions_record(&set->sessions, &entry);
+    set_copy_record(set, &entry);
     set_copy_jump(set, entry.position);
     return ERR_OK;
 }

@@ -28,7 +28,7 @@ take_entry(struct rset *set, const struct set_entry *entry, struct bytes bytes)
     if (entry->changes.size > 0)
         set->options.host->apply(set->options.context, entry->changes);
     if (is_repairing) {
-        set_sessions_record(&set->sessions, entry);
+        set_copy_record(set, entry);
         set->cursor = entry->position;
     } else {
         bytes.size -= entry->changes.size;
@@ -61,7 +61,7 @@ begin_repair(struct rset *set, const struct set_message *message)
         set_peers_restart_streams(set);
         return ERR_OK;
     }
-    if (!set_sessions_read(&set->sessions, message->body)) return ERR_SYNTAX;
+    if (!set_copy_read_records(set, message->body)) return ERR_SYNTAX;
     set->own->is_forked = false;
     set->is_receiving = true;
     set->cursor = message->status.position;

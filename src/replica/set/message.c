@@ -126,6 +126,8 @@ set_message_read(struct bytes bytes, uint32_t owners,
     return wire_is_done(&in);
 }
 
+enum { HAS_NOTES = 8 }; /* added to an entry's kind */
+
 static bool
 has_request(const struct set_entry *entry)
 {
@@ -135,7 +137,8 @@ has_request(const struct set_entry *entry)
 void
 set_entry_write_header(const struct set_entry *entry, struct buf *out)
 {
-    wire_put_varint(out, entry->kind);
+    wire_put_varint(out,
+                    entry->kind + (entry->notes.size > 0 ? HAS_NOTES : 0U));
     write_position(entry->position, out);
     if (entry->kind == SET_ENTRY_FIRST)
         wire_put_varint(out, entry->previous_tenure);
@@ -148,15 +151,18 @@ set_entry_write_header(const struct set_entry *entry, struct buf *out)
         wire_put_varint(out, entry->request.sequence);
         wire_put_bytes(out, entry->reply);
     }
+    if (entry->notes.size > 0) wire_put_bytes(out, entry->notes);
 }
 
 bool
 set_entry_read(struct bytes bytes, struct set_entry *entry)
 {
     struct wire_reader in = wire_reader(bytes);
+    uint64_t kind = read_at_most(&in, HAS_NOTES + SET_ENTRY_REQUEST);
 
-    *entry = (struct set_entry){0};
-    entry->kind = (enum set_entry_kind)read_at_most(&in, SET_ENTRY_SEAL);
+    if (kind % HAS_NOTES > SET_ENTRY_SEAL) return false;
+    *entry =
+        (struct set_entry){.kind = (enum set_entry_kind)(kind % HAS_NOTES)};
     entry->position = read_position(&in, UINT64_MAX);
     entry->previous_tenure = entry->kind == SET_ENTRY_FIRST
                                  ? read_at_most(&in, entry->position.tenure)
@@ -169,6 +175,10 @@ set_entry_read(struct bytes bytes, struct set_entry *entry)
     if (entry->kind == SET_ENTRY_REQUEST) {
         entry->request.sequence = wire_varint(&in);
         entry->reply = wire_bytes(&in);
+    }
+    if (kind >= HAS_NOTES) {
+        entry->notes = wire_bytes(&in);
+        in.is_bad |= entry->notes.size == 0;
     }
     entry->changes = wire_rest(&in);
     return wire_is_done(&in);

@@ -36,7 +36,7 @@ struct set_status {
 
 enum set_body {
     SET_BODY_ENTRIES, /* any number, each with its length */
-    SET_BODY_BEGIN,   /* a repair; the sessions at the sender's position */
+    SET_BODY_BEGIN,   /* a repair; the sender's notes and sessions */
     SET_BODY_PIECE,   /* the host's bytes */
     SET_BODY_END,     /* of a repair */
     SET_BODY_CHECK,   /* the host's bytes, outside a repair */
@@ -64,6 +64,7 @@ struct set_entry {
     uint64_t previous_tenure;
     struct rset_request request;
     struct bytes reply, changes;
+    struct bytes notes; /* part of the header */
 };
 
 /* A status that fails set_status_read() leaves the reader bad. */

@@ -47,6 +47,13 @@ struct rset_host {
     void (*lead_from_mixed_copy)(void *context, struct position start);
     /* Optional, at either end: a message from rset_send_check(). */
     void (*receive_check)(void *context, uint32_t from, struct bytes check);
+
+    /* Optional. Notes are the host's state besides the keys. Unlike changes,
+     * they are replayed from the commit log, and are whole under repair. Take
+     * those of an entry, also at the primary, or replace all by
+     * `write_notes`'s. */
+    void (*take_notes)(void *context, struct bytes notes, bool replaces);
+    void (*write_notes)(void *context, struct buf *out);
 };
 
 /* table.h provides these for all sets of a node. */
@@ -106,7 +113,8 @@ void rset_inherit(struct rset *set, struct position base);
 /* All other owners start as unreachable. */
 void rset_start(struct rset *set, enum rset_start how);
 void rset_checkpoint(const struct rset *set, struct buf *out);
-/* The same without the remembered replies, which RSET_STOPPED does not use. */
+/* The same without remembered replies and notes, which RSET_STOPPED does not
+ * use. */
 void rset_checkpoint_stop(const struct rset *set, struct buf *out);
 
 /* Refuse writes, and step down once another owner is up to date. */
@@ -203,6 +211,11 @@ struct rset_ticket rset_append(struct rset *set,
 /* Call right after appending an entry that omits its changes. The followers get
  * them by repair, and the entry commits then. */
 void rset_drop_backlog(struct rset *set);
+/* The same, with notes for every copy's host. */
+struct rset_ticket rset_append_notes(struct rset *set,
+                                     const struct rset_request *request,
+                                     struct bytes reply, struct bytes changes,
+                                     struct bytes notes);
 /* End the set's writes, so that others can take its slots. Requires
  * rset_may_append(). */
 void rset_seal(struct rset *set);

@@ -127,6 +127,11 @@ set_scope_is_met(const struct rset *set, const struct rset_scope *scope,
 void set_copy_save(struct rset *set);
 /* Followers that lack any entry so far will be repaired. */
 void set_copy_drop_backlog(struct rset *set);
+/* Records are what a copy has besides its keys: sessions and the host's notes.
+ */
+void set_copy_record(struct rset *set, const struct set_entry *entry);
+void set_copy_write_records(const struct rset *set, struct buf *out);
+WARN_UNUSED bool set_copy_read_records(struct rset *set, struct bytes records);
 /* Continue from `position`, with an empty backlog. */
 void set_copy_jump(struct rset *set, struct position position);
 bool set_entry_follows(const struct set_entry *entry, struct position position);

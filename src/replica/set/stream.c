@@ -55,16 +55,16 @@ may_overwrite(const struct rset *set, uint32_t follower)
 static void
 begin_repair(struct rset *set, uint32_t to)
 {
-    struct buf sessions = {0};
+    struct buf records = {0};
 
     set->owners[to].stream = (struct set_stream){
         .state = STREAM_REPAIR,
         .round = set_peers_ask(set, to),
         .sent = set->own->position.index,
     };
-    set_sessions_write(&set->sessions, &sessions);
-    set_peers_send(set, to, SET_BODY_BEGIN, buf_bytes(&sessions));
-    buf_deinit(&sessions);
+    set_copy_write_records(set, &records);
+    set_peers_send(set, to, SET_BODY_BEGIN, buf_bytes(&records));
+    buf_deinit(&records);
     set->options.host->begin_repair(set->options.context, to);
 }
 

@@ -269,7 +269,8 @@ has_room(struct branch *branch, const struct cmd_call *inner)
     uint64_t most = inner->env->limits.out_normal.hard_bytes;
     size_t answers = inner->reply->out.used;
 
-    if ((branch->head.flags & BRANCH_ONE_OF_MANY) ||
+    if ((branch->call->stage == NULL &&
+         (branch->head.flags & BRANCH_ONE_OF_MANY)) ||
         branch->head.phase == PHASE_FINISH)
         return true;
     branch->is_too_large =

@@ -44,7 +44,8 @@ enum branch_flag {
     BRANCH_NEEDS_ROOM = 1 << 3,
     BRANCH_CONDITIONAL = 1 << 4, /* its write class */
     BRANCH_SCRIPT = 1 << 5,
-    BRANCH_ONE_OF_MANY = 1 << 6, /* other branches commit separately */
+    BRANCH_ONE_OF_MANY = 1 << 6, /* KULA.COMMIT: others commit separately */
+    BRANCH_RELAYED = 1 << 6,     /* KULA.STAGE: pass it on to the primary */
     BRANCH_HAS_PHASE = 1 << 7,
 };
 

@@ -115,3 +115,22 @@ coord_link_pick(const struct coord *coord, uint32_t slot)
     }
     return best;
 }
+
+uint32_t
+coord_link_relay(const struct coord *coord, const struct ring_set *set,
+                 uint32_t turn)
+{
+    uint32_t relay = RING_NOBODY;
+    bool is_partitioned = false;
+
+    for (uint32_t i = 0; i < set->member_count; i++) {
+        uint32_t number = set->members[(turn + i) % set->member_count];
+
+        if (!coord_link_is_usable(coord, number)) {
+            is_partitioned = true;
+        } else if (number != coord_self(coord)) {
+            relay = number;
+        }
+    }
+    return is_partitioned ? relay : RING_NOBODY;
+}

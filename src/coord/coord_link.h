@@ -6,6 +6,7 @@
 #define COORD_COORD_LINK_H
 
 #include "coord/state.h"
+#include "ring/sets.h"
 
 /* Unsent bytes above which a link gets no more requests or replies. */
 enum { BACKLOG_BYTES = 4 * LINK_OUT_SOFT };
@@ -31,6 +32,11 @@ coord_link_to(const struct coord *coord, uint32_t number)
 {
     return coord->effects.link(coord->effects.self, number);
 }
+
+/* Return another member to send through, or RING_NOBODY. One helps only if this
+ * node has lost sight of some member. `turn` chooses among them. */
+uint32_t coord_link_relay(const struct coord *coord, const struct ring_set *set,
+                          uint32_t turn);
 
 /* Create and free link->coord_data. */
 void coord_link_attach(struct coord *coord, struct link *link, uint32_t number);

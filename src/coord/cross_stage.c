@@ -35,6 +35,8 @@ request_for(struct cross *cross, struct stage_round *round, uint32_t site)
 
 /* ---- sending ---- */
 
+/* The number of a relay's primary is unknown. Such a site comes last, and waits
+ * only if it is the first. */
 static bool
 is_in_order(const struct cross *cross, const struct stage_round *round,
             uint32_t site)
@@ -43,7 +45,10 @@ is_in_order(const struct cross *cross, const struct stage_round *round,
     uint32_t i;
 
     for (i = 0; i < round->count; i++) {
-        if ((sites[i].has_branch && sites[i].number >= sites[site].number) ||
+        bool is_before = sites[i].number < sites[site].number &&
+                         !cross_is_relayed(&sites[site]);
+
+        if ((sites[i].has_branch && !is_before) ||
             (i != site && round->requests[i].keys.used > 0))
             return false;
     }
@@ -61,13 +66,14 @@ make_parts(struct cross *cross, struct stage_round *round)
         struct request *request = &round->requests[i];
 
         if (request->keys.used == 0) continue;
-        if (site->number != RING_NOBODY &&
-            !coord_link_is_usable(cross->coord, site->number))
+        if (site->next_hop != RING_NOBODY &&
+            !coord_link_is_usable(cross->coord, site->next_hop))
             cross_abandon(cross, CROSS_RETRY);
         if (!site->has_branch) request->flags |= BRANCH_FIRST;
+        if (cross_is_relayed(site)) request->flags |= BRANCH_RELAYED;
         if (is_in_order(cross, round, i)) request->flags |= BRANCH_MAY_WAIT;
         cross_set_branch(cross, site->number, true);
-        request_send(cross, request, parts, "kula.stage", site->number);
+        request_send(cross, request, parts, "kula.stage", site->next_hop);
     }
     for (i = 0; i < round->export_count; i++) {
         if (round->exports[i].range.ends == 0)

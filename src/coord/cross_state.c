@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "command/gates.h"
 #include "coord/coord_link.h"
+#include "coord/ordered/waiting.h"
 #include "coord/participant.h"
 #include "coord/route.h"
 
@@ -109,17 +110,36 @@ cross_forget_keys(struct cross *cross)
     cross_add_declared_keys(cross);
 }
 
+static bool
+find_relay(const struct cross *cross, struct cross_site *site)
+{
+    const struct coord *coord = cross->coord;
+    uint64_t id = sets_id(coord->ordered.sets, site->slot);
+    struct set_route route;
+    bool is_known;
+
+    waiting_lock(coord);
+    is_known = sets_route(coord->ordered.sets, id, &route);
+    sets_leave(coord->ordered.sets);
+    if (!is_known) return false;
+    site->number = RING_NUMBERS + ring_set_index(id);
+    site->next_hop = coord_link_relay(coord, &route.set, cross->attempts);
+    return site->next_hop != RING_NOBODY;
+}
+
 /* Return false if the slot's primary cannot be asked. */
 static bool
-find_primary(const struct coord *coord, uint32_t slot, uint32_t *number)
+find_primary(const struct cross *cross, struct cross_site *site)
 {
-    const struct ring_map *map;
+    const struct coord *coord = cross->coord;
 
-    *number = RING_NOBODY;
+    site->number = site->next_hop = RING_NOBODY;
     if (coord_is_alone(coord)) return true;
-    map = replica_map(coord->replica);
-    if (map != NULL) *number = route_primary(coord, slot);
-    return *number != RING_NOBODY && coord_link_is_usable(coord, *number);
+    if (replica_map(coord->replica) == NULL) return false;
+    site->number = site->next_hop = route_primary(coord, site->slot);
+    return (site->number != RING_NOBODY &&
+            coord_link_is_usable(coord, site->number)) ||
+           find_relay(cross, site);
 }
 
 static bool
@@ -137,7 +157,7 @@ cross_place_key(struct cross *cross, uint32_t key)
     uint32_t at;
 
     if (cross_keys(cross)[key].site != CROSS_NOWHERE) return true;
-    if (!find_primary(cross->coord, site.slot, &site.number)) {
+    if (!find_primary(cross, &site)) {
         cross_abandon(cross, CROSS_RETRY);
         return false;
     }
@@ -146,6 +166,8 @@ cross_place_key(struct cross *cross, uint32_t key)
 
         if (other->number != site.number) continue;
         if (has_same_owners(cross->coord, other, &site)) break;
+        if (cross_is_relayed(&site))
+            cross_abandon(cross, CROSS_RETRY); /* new sets */
         site.has_branch = other->has_branch;
         site.fence = other->fence;
     }
@@ -208,7 +230,7 @@ cross_tell_sites(struct cross *cross, bool keeps)
         if (!site->has_branch) continue;
         if (settled != NULL && settled->number == site->number)
             news.settled_set = settled->set;
-        participant_tell(cross->coord, site->number, news);
+        participant_tell(cross->coord, site->next_hop, news);
         cross_set_branch(cross, site->number, keeps);
     }
 }
@@ -230,6 +252,7 @@ cross_reset(struct cross *cross)
 
     cross_tell_sites(cross, false);
     cross->id = new_id(cross->coord);
+    cross->attempts++;
     cross->wall_ms = cross->watch_ms = coord_wall(cross->coord);
     cross->sites.used = cross->steps.used = cross->results.used = 0;
     cross->moves.used = cross->step_keys.used = 0;

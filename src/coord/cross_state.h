@@ -24,11 +24,13 @@ struct extent {
 /* The keys with one primary and one owner list. They commit together. Sites
  * with the same primary share a branch. */
 struct cross_site {
-    uint32_t
-        number;     /* of the primary. RING_NOBODY: this node, which is alone */
-    uint32_t slot;  /* of one of the keys */
-    uint64_t fence; /* of the primary, in its last reply */
-    uint64_t set;   /* while it commits in two phases; 0: it takes no part */
+    /* Of the primary. RING_NOBODY: this node, which is alone. With a relay, it
+     * is above all nodes' numbers, and differs for each set. */
+    uint32_t number;
+    uint32_t next_hop; /* the primary or the relay */
+    uint32_t slot;     /* of one of the keys */
+    uint64_t fence;    /* of the primary, in its last reply */
+    uint64_t set;      /* while it commits in two phases; 0: it takes no part */
     bool has_branch, writes, is_committed;
     bool is_settled; /* it has decided, and all others have finished */
 };
@@ -97,7 +99,8 @@ struct cross {
     struct buf killed;      /* of an EXEC: varint command, bytes reply */
     struct key_set key_set; /* grows across attempts */
     struct buf keys;        /* struct cross_key, by position in key_set */
-    bool has_committed;     /* something may have been written */
+    uint32_t attempts;
+    bool has_committed; /* something may have been written */
 
     /* The present attempt. */
     uint64_t id;
@@ -129,6 +132,12 @@ cross_keys_of(const struct cross *cross, const struct cross_step *step)
 {
     return (const uint32_t *)(const void *)cross->step_keys.data +
            step->first_key;
+}
+
+static inline bool
+cross_is_relayed(const struct cross_site *site)
+{
+    return site->number != site->next_hop;
 }
 
 static inline bool

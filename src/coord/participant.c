@@ -3,6 +3,7 @@
 #include "command/branch_format.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
+#include "coord/forward.h"
 #include "coord/lease_queue.h"
 #include "coord/ordered/key_locks.h"
 #include "coord/ordered/stubs.h"
@@ -18,6 +19,8 @@ struct branch {
     struct hash_link by_id;
     struct branch *next, **back; /* all of this worker */
     uint64_t transaction;
+    uint64_t set;    /* if it is relayed; otherwise 0 */
+    uint32_t onward; /* the primary, at a relay; otherwise RING_NOBODY */
     const struct link *link; /* NULL: the coordinator is this worker */
     int64_t until_ms;
     struct lease **leases; /* owned */
@@ -26,7 +29,7 @@ struct branch {
 };
 
 static struct branch *
-find(const struct coord *coord, uint64_t transaction)
+find(const struct coord *coord, uint64_t transaction, uint64_t set)
 {
     struct hash_link *link =
         hash_index_first(&coord->branch_index, transaction);
@@ -34,7 +37,7 @@ find(const struct coord *coord, uint64_t transaction)
     for (; link != NULL; link = hash_index_next(link)) {
         struct branch *branch = CONTAINER_OF(link, struct branch, by_id);
 
-        if (branch->transaction == transaction) return branch;
+        if (branch->set == set) return branch;
     }
     return NULL;
 }
@@ -46,11 +49,12 @@ renew(const struct coord *coord, struct branch *branch)
 }
 
 static struct branch *
-begin(struct coord *coord, uint64_t transaction)
+begin(struct coord *coord, uint64_t transaction, uint64_t set)
 {
     struct branch *branch = mem_must_zero(sizeof(*branch));
 
     branch->transaction = transaction;
+    branch->set = set;
     branch->link = coord->asker.link;
     branch->next = coord->branches;
     branch->back = &coord->branches;
@@ -58,6 +62,22 @@ begin(struct coord *coord, uint64_t transaction)
     coord->branches = branch;
     hash_index_add(&coord->branch_index, &branch->by_id, transaction);
     return branch;
+}
+
+static void
+send_news(struct coord *coord, uint32_t number, struct branch_news news)
+{
+    struct frame frame = {.type = FRAME_LEASE};
+    struct link *link = coord_link_to(coord, number);
+    size_t place;
+
+    if (link == NULL) return;
+    place = link_begin(link, &frame, coord_wall(coord));
+    wire_put_u64(&link->out, news.transaction);
+    wire_put_u8(&link->out, news.keeps);
+    if (news.settled_set != 0) wire_put_u64(&link->out, news.settled_set);
+    link_end(link, place, false, coord_now(coord));
+    coord->effects.wake(coord->effects.self, link);
 }
 
 static void
@@ -116,6 +136,33 @@ take_leases(struct coord *coord, struct op *op, struct branch *branch,
     return true;
 }
 
+/* A relay keeps to the primary that it has chosen, which has the staged keys.
+ */
+static struct branch *
+find_or_begin(struct coord *coord, const struct cmd_call *call,
+              const struct branch_head *head)
+{
+    uint32_t slot = call->keys[0].slot, onward = RING_NOBODY;
+    bool is_relayed = (head->flags & BRANCH_RELAYED) && !coord_is_alone(coord);
+    uint64_t set = is_relayed ? sets_id(coord->ordered.sets, slot) : 0;
+    struct branch *branch = find(coord, head->transaction, set);
+
+    if (branch != NULL)
+        return branch->onward != RING_NOBODY || leads_all(coord, call) ? branch
+                                                                       : NULL;
+    if (!(head->flags & BRANCH_FIRST) || op_has(coord->op, OP_HAS_BRANCH) ||
+        coord->branch_index.count == BRANCHES_MAX)
+        return NULL;
+    if (!leads_all(coord, call)) {
+        if (is_relayed && coord->asker.hops == 1)
+            onward = route_primary(coord, slot);
+        if (onward == RING_NOBODY || onward == coord_self(coord)) return NULL;
+    }
+    branch = begin(coord, head->transaction, set);
+    branch->onward = onward;
+    return branch;
+}
+
 struct outcome
 participant_stage(struct coord *coord, struct cmd_call *call)
 {
@@ -131,17 +178,17 @@ participant_stage(struct coord *coord, struct cmd_call *call)
     if (!op_keep_call(coord, call))
         return op_error(coord, coord->op, "ERR out of memory");
     op = coord->op;
-    branch = find(coord, head.transaction);
-    if (!leads_all(coord, call) ||
-        (cmd_keys_are_moving(coord->env->shared) && cmd_is_held(call)) ||
-        (branch == NULL &&
-         (!(head.flags & BRANCH_FIRST) || op_has(op, OP_HAS_BRANCH) ||
-          coord->branch_index.count == BRANCHES_MAX)))
+    if (cmd_keys_are_moving(coord->env->shared) && cmd_is_held(call))
         return execute_refuse_branch(coord, call, BRANCH_LOST);
-    if (branch == NULL) branch = begin(coord, head.transaction);
+    branch = find_or_begin(coord, call, &head);
+    if (branch == NULL || (branch->onward != RING_NOBODY &&
+                           !coord_link_is_usable(coord, branch->onward)))
+        return execute_refuse_branch(coord, call, BRANCH_LOST);
     if (!op_has(op, OP_HAS_BRANCH)) op_note_slots(op, call);
     op_mark(op, OP_HAS_BRANCH);
     renew(coord, branch);
+    if (branch->onward != RING_NOBODY)
+        return forward_call(coord, call, branch->onward);
     /* Other keys of its slots must not wait for a holder that is down. */
     if (!set_stubs_stage(coord, call)) return outcome_wait(op, RETRY_MS);
     if (!take_leases(coord, op, branch, &head)) {
@@ -166,10 +213,12 @@ participant_stage(struct coord *coord, struct cmd_call *call)
 
 /* ---- renewal and end ---- */
 
+/* Only news from a branch's own link counts, so relays cannot form a loop. */
 static void
-hear(struct coord *coord, struct branch_news news)
+hear(struct coord *coord, const struct link *from, struct branch_news news)
 {
-    struct branch *branch = find(coord, news.transaction);
+    struct hash_link *link =
+        hash_index_first(&coord->branch_index, news.transaction);
 
     if (news.settled_set != 0 && coord_has_bus(coord)) {
         waiting_lock(coord);
@@ -177,33 +226,29 @@ hear(struct coord *coord, struct branch_news news)
                             news.transaction);
         sets_leave(coord->ordered.sets);
     }
-    if (branch == NULL) return;
-    if (news.keeps) {
-        renew(coord, branch);
-    } else {
-        end(coord, branch);
+    while (link != NULL) {
+        struct branch *branch = CONTAINER_OF(link, struct branch, by_id);
+
+        link = hash_index_next(link);
+        if (branch->link != from) continue;
+        if (branch->onward != RING_NOBODY)
+            send_news(coord, branch->onward, news);
+        if (news.keeps) {
+            renew(coord, branch);
+        } else {
+            end(coord, branch);
+        }
     }
 }
 
 void
 participant_tell(struct coord *coord, uint32_t number, struct branch_news news)
 {
-    struct frame frame = {.type = FRAME_LEASE};
-    struct link *link;
-    size_t place;
-
     if (number == RING_NOBODY || number == coord_self(coord)) {
-        hear(coord, news);
-        return;
+        hear(coord, NULL, news);
+    } else {
+        send_news(coord, number, news);
     }
-    link = coord_link_to(coord, number);
-    if (link == NULL) return;
-    place = link_begin(link, &frame, coord_wall(coord));
-    wire_put_u64(&link->out, news.transaction);
-    wire_put_u8(&link->out, news.keeps);
-    if (news.settled_set != 0) wire_put_u64(&link->out, news.settled_set);
-    link_end(link, place, false, coord_now(coord));
-    coord->effects.wake(coord->effects.self, link);
 }
 
 void
@@ -216,7 +261,7 @@ participant_frame(struct coord *coord, struct link *link,
     news.keeps = wire_u8(&reader) != 0;
     if (!wire_is_done(&reader)) news.settled_set = wire_u64(&reader);
     if (wire_is_done(&reader)) {
-        hear(coord, news);
+        hear(coord, link, news);
     } else {
         link_break(link, "malformed LEASE frame");
     }

@@ -5,6 +5,9 @@
  * its first request. It ends when the coordinator says so, when their link
  * breaks, or when it has not been renewed for twice quorum-timeout-ms.
  *
+ * A coordinator that has no link to a primary uses another member of the set as
+ * a relay. Both then have a branch for that set alone.
+ *
  * LEASE payload: u64 transaction | u8 1: renew, 0: end | [u64 settled set].
  * It is not answered.
  */

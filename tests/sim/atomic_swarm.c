@@ -4,6 +4,7 @@
  * must converge and leak nothing.
  *
  *     atomic_swarm [--seed FIRST] [--count SEEDS] [--noisy 1] [--failures MOST]
+ *                  [--nodes COUNT]
  *
  * A seed uses a random subset of the clients' jobs and one disturbance:
  *
@@ -69,6 +70,7 @@ struct world {
 
 struct run {
     bool is_noisy;
+    uint32_t nodes; /* 0: the seed decides */
     struct plain tally;
     struct atomic_totals totals;
 };
@@ -384,7 +386,7 @@ plan_jobs(struct world *world)
 }
 
 static void
-plan(struct world *world)
+plan(struct world *world, uint32_t nodes)
 {
     static const enum disturbance disturbances[] = {
         NONE,  LOSS, LOSS,       LOSS,       LOSS,  RESETS,
@@ -418,11 +420,13 @@ plan(struct world *world)
     clients->large_bytes = large_bytes[roll(world, ARRAY_LEN(large_bytes))];
     clients->jobs = plan_jobs(world);
     clients->db = roll(world, 8) == 0;
-    /* Five nodes have several owner lists. */
     world->tag_count = 1;
     if (clients->db != 0 || (config->nodes == 3 && roll(world, 3) == 0))
         world->tag_count = 2 + roll(world, ATOMIC_TAGS_MAX - 1);
     world->has_any_primary = roll(world, 4) != 0;
+    if (nodes != 0) config->nodes = clients->nodes = nodes;
+    if (config->nodes > 3 && (nodes != 0 || config->seed % 2 == 0))
+        world->tag_count = 2 + roll(world, ATOMIC_TAGS_MAX - 1);
 }
 
 static void
@@ -433,7 +437,7 @@ run_seed(struct run *run, uint64_t seed)
     const struct atomic_config *clients = &world.clients;
     uint64_t blocks = mem_live_count();
 
-    plan(&world);
+    plan(&world, run->nodes);
     world.sim = sim_new(&world.config);
     if (run->is_noisy) sim_be_noisy(world.sim);
     settle(&world, 3);
@@ -477,7 +481,10 @@ main(int argc, char **argv)
     uint64_t seed = plain_option(argc, argv, "--seed", 1);
     uint64_t end = seed + plain_option(argc, argv, "--count", DEFAULT_SEEDS);
     uint64_t failures = plain_option(argc, argv, "--failures", FAILURES_MAX);
-    struct run run = {.is_noisy = plain_option(argc, argv, "--noisy", 0) != 0};
+    struct run run = {
+        .nodes = (uint32_t)min_u64(plain_option(argc, argv, "--nodes", 0),
+                                   SIM_NODES_MAX),
+        .is_noisy = plain_option(argc, argv, "--noisy", 0) != 0};
 
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     (void)signal(SIGABRT, on_signal);

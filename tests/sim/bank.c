@@ -337,24 +337,12 @@ say_job(struct teller *teller)
     }
 }
 
-/* ---- a client's life ---- */
-
-static void begin_job(void *context);
-
-/* Only mergeable writes and reads run on a fork. */
-static bool
-has_met_a_fork(const struct teller *teller)
-{
-    const struct bank *bank = teller->bank;
-
-    return bank->forked_ms != 0 && bank->forked_ms + LOOK_MS >= teller->sent_ms;
-}
+/* ---- forks ---- */
 
 static void
-look_for_forks(void *context)
+look_for_forks(struct bank *bank)
 {
-    struct bank *bank = context;
-
+    if (!bank->config.has_faults || bank->config.is_strict) return;
     for (uint32_t node = 0; node < bank->config.nodes; node++) {
         const struct sets *sets =
             sim_is_up(bank->sim, node) ? sim_sets(bank->sim, node) : NULL;
@@ -368,10 +356,29 @@ look_for_forks(void *context)
                 bank->forked_ms = sim_now_ms(bank->sim);
         }
     }
-    if (!bank_is_idle(bank))
-        sim_at(bank->sim, sim_now_ms(bank->sim) + LOOK_MS, look_for_forks,
-               bank);
 }
+
+static void
+keep_looking_for_forks(void *context)
+{
+    struct bank *bank = context;
+
+    look_for_forks(bank);
+    if (!bank_is_idle(bank))
+        sim_at(bank->sim, sim_now_ms(bank->sim) + LOOK_MS,
+               keep_looking_for_forks, bank);
+}
+
+static bool
+has_forked_since(struct bank *bank, int64_t since_ms)
+{
+    look_for_forks(bank);
+    return bank->forked_ms != 0 && bank->forked_ms + LOOK_MS >= since_ms;
+}
+
+/* ---- a client's life ---- */
+
+static void begin_job(void *context);
 
 static void
 end_job(struct teller *teller, enum ending ending)
@@ -382,7 +389,7 @@ end_job(struct teller *teller, enum ending ending)
     if (is_transfer &&
         bank->transfers[teller->transfer].ending == ENDED_UNKNOWN)
         bank->transfers[teller->transfer].ending = ending;
-    if (teller->job == JOB_MULTI && has_met_a_fork(teller)) {
+    if (teller->job == JOB_MULTI && has_forked_since(bank, teller->sent_ms)) {
         struct transfer *transfer = &bank->transfers[teller->transfer];
 
         transfer->is_forked = true;
@@ -438,13 +445,13 @@ take_reply(struct teller *teller, struct bytes all, struct bytes last)
         say(teller, "HGET pair%u n", 1 - teller->first_read);
         return true;
     }
-    if (teller->job == JOB_PAIR_READ && bank->forked_ms == 0 &&
+    if (teller->job == JOB_PAIR_READ && !has_forked_since(bank, 0) &&
         numbers[0] < teller->first_value)
         verdict_add(bank->verdict, "at %lld ms, read %lld after %lld",
                     (long long)sim_now_ms(bank->sim), (long long)numbers[0],
                     (long long)teller->first_value);
     if ((teller->job == JOB_AUDIT_MULTI || teller->job == JOB_AUDIT_SCRIPT) &&
-        !has_met_a_fork(teller)) {
+        !has_forked_since(bank, teller->sent_ms)) {
         for (i = 0; i < count; i++)
             sum += numbers[i];
         if (sum != 0 && bank->config.is_noisy) printf("an audit is off\n");
@@ -596,7 +603,7 @@ bank_open(struct sim *sim, const struct bank_config *config,
         sim_at(sim, sim_now_ms(sim) + i, begin_job, &bank->tellers[i]);
     }
     look_for_silence(bank);
-    if (config->has_faults && !config->is_strict) look_for_forks(bank);
+    keep_looking_for_forks(bank);
     return bank;
 }
 

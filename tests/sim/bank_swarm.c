@@ -34,7 +34,7 @@ struct world {
     struct rng dice, rule_dice;
     struct bank_config bank;
     struct verdict verdict;
-    bool has_logs, may_lose;
+    bool has_logs, may_lose, moves_slots;
     uint32_t present; /* nodes that have been started */
     int64_t back_ms[SIM_NODES_MAX], heal_ms;
 };
@@ -79,10 +79,24 @@ cut(struct world *world)
     world->heal_ms = sim_now_ms(world->sim) + 100 + roll(world, 5000);
 }
 
+/* Slots move, so all sets are replaced several times. It may be refused. */
+static void
+change_weight(struct world *world, uint32_t node)
+{
+    char line[64];
+
+    tell(world, "change the weight of", node);
+    (void)snprintf(line, sizeof(line), "KULA.TOPOLOGY APPLY WEIGHT %u %u",
+                   members_self_number(sim_members(world->sim, node)),
+                   1 + roll(world, 3));
+    (void)sim_call(world->sim, node, line);
+}
+
 static void
 fault(struct world *world)
 {
-    uint32_t node = roll(world, world->present), kind = roll(world, 8);
+    uint32_t node = roll(world, world->present),
+             kind = roll(world, 8 + world->moves_slots);
 
     if (kind < 2 || world->bank.has_only_crashes) {
         crash(world, node);
@@ -94,8 +108,12 @@ fault(struct world *world)
     } else if (kind == 6 && world->present < world->bank.nodes) {
         tell(world, "join", world->present);
         sim_start(world->sim, world->present++);
-    } else if (sim_is_up(world->sim, node) &&
-               !sim_is_paused(world->sim, node)) {
+    } else if (!sim_is_up(world->sim, node) ||
+               sim_is_paused(world->sim, node)) {
+        return;
+    } else if (kind == 8) {
+        change_weight(world, node);
+    } else {
         tell(world, "pause", node);
         sim_pause(world->sim, node,
                   sim_now_ms(world->sim) + 1 + roll(world, 4000));
@@ -259,6 +277,7 @@ run_seed(struct plain *tally, uint64_t seed, struct bank_config options,
     struct sim_ring ring;
 
     plan(&world, &config, &ring);
+    world.moves_slots = seed % 4 == 3;
     if (seed >= DATACENTERS_FROM) add_datacenters(&world, &config, &ring);
     if (world.has_logs) config.log = &log;
     world.sim = sim_new(&config);

@@ -46,6 +46,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/ring_stories_backlog.c \
 	tests/sim/ring_stories_blocking.c \
 	tests/sim/ring_stories_busy.c \
+	tests/sim/ring_stories_commit.c \
 	tests/sim/ring_stories_counters.c \
 	tests/sim/ring_stories_datacenters.c \
 	tests/sim/ring_stories_evict.c \

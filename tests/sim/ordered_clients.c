@@ -28,7 +28,7 @@ enum kind {
     KIND_PUSH,
     KIND_POP,
     KIND_OWN,      /* the reply is `expected` */
-    KIND_SPANNING, /* likewise, but a transaction across sets may fail */
+    KIND_SPANNING, /* likewise, in a transaction across sets */
     KIND_OTHER,
 };
 
@@ -238,8 +238,7 @@ take_error(struct caller *client, const struct command *command,
     world->errors++;
     client->has_failed = true;
     if (is_uncertain) take_unknown(client, command);
-    if (!(is_uncertain || is_refusal) ||
-        !(client->is_excused || command->kind == KIND_SPANNING))
+    if (!(is_uncertain || is_refusal) || !client->is_excused)
         ordered_fail(world, "a command of kind %d at node %u got %.*s",
                      command->kind, client->node, (int)reply.size - 2,
                      reply.data);

@@ -35,22 +35,6 @@ is_other_and_usable(const struct coord *coord, uint32_t number)
            coord_link_is_usable(coord, number);
 }
 
-/* Another member helps only if this node has lost sight of one. */
-static uint32_t
-choose_relay(const struct coord *coord, const struct ring_set *set)
-{
-    uint32_t first = coord->op->set.tries++, relay = RING_NOBODY;
-    bool is_partitioned = false;
-
-    for (uint32_t i = 0; i < set->member_count; i++) {
-        uint32_t number = set->members[(first + i) % set->member_count];
-
-        is_partitioned |= !coord_link_is_usable(coord, number);
-        if (is_other_and_usable(coord, number)) relay = number;
-    }
-    return is_partitioned ? relay : RING_NOBODY;
-}
-
 /* Return true for an op that only passes through this node. */
 static bool
 is_guest(const struct op *op)
@@ -82,7 +66,8 @@ pass_on(struct coord *coord, struct cmd_call *call,
     int64_t until_ms;
 
     if (!is_other_and_usable(coord, target))
-        target = is_guest(op) ? RING_NOBODY : choose_relay(coord, set);
+        target = is_guest(op) ? RING_NOBODY
+                              : coord_link_relay(coord, set, op->set.tries++);
     if (is_guest(op) && (target == RING_NOBODY || op->asker.hops >= HOPS_MAX))
         return verdict_apply(coord, op, SET_AGAIN);
     if (route->primary == RING_NOBODY && is_hopeless(coord, call, set))

@@ -1,0 +1,313 @@
+/*
+ * Two-phase commit. A transaction writes {a} and {b}, whose sets share no more
+ * than one node. It writes more to {a}, so that set decides.
+ */
+#include "sets/state.h"
+#include "sim/story.h"
+
+#include <stdio.h>
+
+enum { NODES = 7, WINDOW_MS = 40, RECOVERY_MS = 4000, STUCK_MS = 6000 };
+
+struct scene {
+    struct sim *sim;
+    uint32_t coordinator, a[3], b[3]; /* the primaries first */
+    char tag;                         /* of {b} */
+};
+
+static uint32_t
+mask_of(const uint32_t owners[3])
+{
+    return 1U << owners[0] | 1U << owners[1] | 1U << owners[2];
+}
+
+static struct scene
+scene_of(const struct sim_log *log)
+{
+    struct scene scene = {.sim = ring_with_logs(&SLOPPY, NODES, 1, log)};
+    uint32_t others;
+
+    owners_of(scene.sim, NODES, "a", scene.a);
+    for (scene.tag = 'b';; scene.tag++) {
+        cr_assert(scene.tag <= 'z');
+        owners_of(scene.sim, NODES, (char[]){scene.tag, '\0'}, scene.b);
+        others = ~(mask_of(scene.a) | mask_of(scene.b)) & ((1U << NODES) - 1);
+        if (!(mask_of(scene.b) & (1U << scene.a[0] | 1U << scene.a[1])) &&
+            !(mask_of(scene.a) & (1U << scene.b[0] | 1U << scene.b[1])))
+            break;
+    }
+    scene.coordinator = (uint32_t)__builtin_ctz(others);
+    return scene;
+}
+
+/* Put the tag of {b} in place of each question mark. */
+static const char *
+with_b(const struct scene *scene, const char *text)
+{
+    static char line[256];
+
+    (void)snprintf(line, sizeof(line), "%s", text);
+    for (char *at = line; (at = strchr(at, '?')) != NULL;)
+        *at = scene->tag;
+    return line;
+}
+
+static void
+begin(const struct scene *scene, const char *command_on_b)
+{
+    char lines[200];
+
+    (void)snprintf(
+        lines, sizeof(lines),
+        "MULTI\r\nINCR {a}a-key-with-a-rather-long-name\r\n%s\r\nEXEC\r\n",
+        command_on_b);
+    sim_say(scene->sim, scene->coordinator, 0, with_b(scene, lines));
+}
+
+static uint32_t
+count_records(const struct scene *scene, uint32_t node)
+{
+    return sim_is_up(scene->sim, node)
+               ? sim_sets(scene->sim, node)->ledgers.records
+               : 0;
+}
+
+/* Stop right after a quorum of these owners has a record. */
+static void
+run_until_recorded(const struct scene *scene, const uint32_t owners[3])
+{
+    for (int ms = 0; count_records(scene, owners[1]) == 0; ms++) {
+        cr_assert(ms < 1000);
+        (void)sim_run_for(scene->sim, 1);
+    }
+}
+
+/* Return true if the transaction has been applied. */
+static bool
+end_whole(const struct scene *scene, uint32_t node)
+{
+    char a[64];
+
+    (void)sim_run_for(scene->sim, RECOVERY_MS);
+    (void)snprintf(
+        a, sizeof(a), "%s",
+        sim_call(scene->sim, node, "GET {a}a-key-with-a-rather-long-name"));
+    cr_assert(strcmp(a, "$-1\r\n") == 0 || strcmp(a, "$1\r\n1\r\n") == 0, "%s",
+              a);
+    SAYS(scene->sim, node, with_b(scene, "GET {?}n"), a);
+    for (uint32_t i = 0; i < NODES; i++)
+        cr_assert(count_records(scene, i) == 0, "node %u", i);
+    sim_free(scene->sim);
+    return a[1] == '1';
+}
+
+static const char DONE[] = "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n:1\r\n";
+
+static void
+crash_primary(bool of_a, int64_t step_ms)
+{
+    for (int64_t ms = 0; ms <= WINDOW_MS; ms += step_ms) {
+        struct scene scene = scene_of(NULL);
+
+        begin(&scene, "INCR {?}n");
+        (void)sim_run_for(scene.sim, ms);
+        sim_crash(scene.sim, of_a ? scene.a[0] : scene.b[0], ms % 2 == 1);
+        cr_assert(strcmp(sim_hear(scene.sim, scene.coordinator, 0, 4), DONE) ==
+                      0,
+                  "crash at %d ms", (int)ms);
+        cr_assert(end_whole(&scene, scene.coordinator));
+    }
+}
+
+CASE(ring_commit, a_client_does_not_notice_the_crash_of_a_primary)
+{
+    crash_primary(true, 7);
+    crash_primary(false, 7);
+}
+
+FULL_CASE(ring_commit, a_primary_can_crash_at_any_moment)
+{
+    crash_primary(true, 1);
+    crash_primary(false, 1);
+}
+
+CASE(ring_commit, the_primaries_finish_for_a_dead_coordinator)
+{
+    for (int is_decided = 0; is_decided < 2; is_decided++) {
+        struct scene scene = scene_of(NULL);
+
+        begin(&scene, "INCR {?}n");
+        run_until_recorded(&scene, is_decided ? scene.a : scene.b);
+        sim_crash(scene.sim, scene.coordinator, true);
+        cr_assert(end_whole(&scene, scene.b[1]) == is_decided);
+    }
+}
+
+CASE(ring_commit, a_late_decision_is_refused_once_the_prepare_is_dropped)
+{
+    struct scene scene = scene_of(NULL);
+
+    begin(&scene, "INCR {?}n");
+    run_until_recorded(&scene, scene.b);
+    sim_slow(scene.sim, scene.coordinator, scene.a[0], 300);
+    (void)sim_run_for(scene.sim, 20);
+    sim_reset_between(scene.sim, scene.coordinator, scene.b[0]);
+    cr_assert(strcmp(sim_hear(scene.sim, scene.coordinator, 0, 4), DONE) == 0);
+    cr_assert(strstr(sim_call(scene.sim, scene.b[0], "INFO ring"),
+                     "transactions_recovered:0") == NULL);
+    cr_assert(end_whole(&scene, scene.coordinator));
+}
+
+CASE(ring_commit, prepares_and_outcomes_survive_the_crash_of_all_nodes)
+{
+    for (int is_decided = 0; is_decided < 2; is_decided++) {
+        struct scene scene = scene_of(&QUICK);
+
+        begin(&scene, "INCR {?}n");
+        run_until_recorded(&scene, is_decided ? scene.a : scene.b);
+        for (uint32_t i = 0; i < NODES; i++)
+            sim_crash(scene.sim, i, false);
+        for (uint32_t i = 0; i < NODES; i++)
+            sim_start(scene.sim, i);
+        becomes_quiet(scene.sim, NODES, QUIET_MS);
+        cr_assert(end_whole(&scene, scene.coordinator) == is_decided);
+    }
+}
+
+/* The transaction is decided, and then {a} loses its quorum. */
+static void
+get_stuck(const struct scene *scene, const char *command_on_b)
+{
+    uint32_t lost = 1U << scene->a[0] | 1U << scene->a[1];
+
+    begin(scene, command_on_b);
+    run_until_recorded(scene, scene->a);
+    sim_crash(scene->sim, scene->coordinator, false);
+    sim_partition(scene->sim, lost, ((1U << NODES) - 1) & ~lost);
+    (void)sim_run_for(scene->sim, STUCK_MS);
+}
+
+CASE(ring_commit, a_stuck_transaction_locks_only_its_keys_and_is_reported)
+{
+    struct scene scene = scene_of(NULL);
+
+    get_stuck(&scene, "INCR {?}n");
+    for (uint32_t i = 0; i < 2; i++) {
+        REFUSES(scene.sim, scene.b[i], with_b(&scene, "GET {?}n"), "-BUSY");
+        REFUSES(scene.sim, scene.b[i], with_b(&scene, "SET {?}n 5"), "-BUSY");
+        REFUSES(
+            scene.sim, scene.b[i],
+            with_b(&scene, "EVAL \"return redis.call('get','{?}n')\" 1 {?}"),
+            "-BUSY");
+        SAYS(scene.sim, scene.b[i], with_b(&scene, "SET {?}other 5"),
+             "+OK\r\n");
+    }
+    cr_assert(strstr(sim_call(scene.sim, scene.b[0], "INFO ring"),
+                     "transactions_stuck:1\r") != NULL);
+    cr_assert(strstr(sim_call(scene.sim, scene.b[0], "KULA.STATUS"),
+                     "1 prepared transaction is stuck") != NULL);
+    sim_heal(scene.sim);
+    cr_assert(end_whole(&scene, scene.b[1]));
+}
+
+CASE(ring_commit, a_repaired_copy_gets_the_prepares)
+{
+    struct scene scene = scene_of(NULL);
+
+    get_stuck(&scene, "INCR {?}n");
+    sim_crash(scene.sim, scene.b[1], false);
+    sim_start(scene.sim, scene.b[1]);
+    (void)sim_run_for(scene.sim, 2 * STUCK_MS);
+    cr_assert(sim_sets(scene.sim, scene.b[1])->ledgers.prepares == 1);
+    sim_crash(scene.sim, scene.b[0], false);
+    sim_heal(scene.sim);
+    (void)sim_run_for(scene.sim, STUCK_MS);
+    cr_assert(end_whole(&scene, scene.b[1]));
+}
+
+CASE(ring_commit, a_locked_key_does_not_expire_before_its_commands_have_run)
+{
+    struct scene scene = scene_of(NULL);
+
+    SAYS(scene.sim, 0, with_b(&scene, "SET {?}n 1 PX 1000"), "+OK\r\n");
+    get_stuck(&scene, "PERSIST {?}n");
+    (void)sim_run_for(scene.sim, 5 * STUCK_MS);
+    sim_heal(scene.sim);
+    (void)sim_run_for(scene.sim, STUCK_MS);
+    cr_assert(end_whole(&scene, scene.b[1]));
+}
+
+CASE(ring_commit, a_recovered_push_wakes_a_blocked_client)
+{
+    struct scene scene = scene_of(NULL);
+
+    sim_say(scene.sim, scene.a[1], 1, with_b(&scene, "BLPOP {?}q 0\r\n"));
+    (void)sim_run_for(scene.sim, 100);
+    begin(&scene, "RPUSH {?}q job");
+    run_until_recorded(&scene, scene.a);
+    sim_crash(scene.sim, scene.coordinator, false);
+    cr_assert(strstr(sim_hear(scene.sim, scene.a[1], 1, 1), "job") != NULL);
+    sim_free(scene.sim);
+}
+
+CASE(ring_commit, a_flush_comes_after_a_prepared_transaction)
+{
+    struct scene scene = scene_of(NULL);
+
+    begin(&scene, "INCR {?}n");
+    run_until_recorded(&scene, scene.a);
+    sim_crash(scene.sim, scene.coordinator, true);
+    SAYS(scene.sim, scene.b[0], "FLUSHALL", "+OK\r\n");
+    cr_assert(!end_whole(&scene, scene.b[0]));
+}
+
+CASE(ring_commit, slots_move_only_when_their_transactions_have_ended)
+{
+    struct scene scene = scene_of(NULL);
+
+    sim_say(scene.sim, scene.b[0], 1, "KULA.TOPOLOGY APPLY WEIGHT 1 3\r\n");
+    begin(&scene, "INCR {?}n");
+    run_until_recorded(&scene, scene.a);
+    sim_pause(scene.sim, scene.coordinator,
+              sim_now_ms(scene.sim) + RECOVERY_MS);
+    cr_assert(sim_hear(scene.sim, scene.b[0], 1, 1)[0] != '-');
+    cr_assert(strcmp(sim_hear(scene.sim, scene.coordinator, 0, 4), DONE) == 0);
+    becomes_quiet(scene.sim, NODES, QUIET_MS);
+    cr_assert(end_whole(&scene, scene.coordinator));
+}
+
+CASE(ring_commit, a_random_choice_is_the_one_in_the_reply)
+{
+    struct scene scene = scene_of(NULL);
+    const char *reply;
+    char line[32];
+
+    SAYS(scene.sim, 0,
+         with_b(&scene, "SADD {?}s a b c d e f g h i j k l m n o p"),
+         ":16\r\n");
+    for (int i = 0; i < 8; i++) {
+        begin(&scene, "SPOP {?}s");
+        reply = sim_hear(scene.sim, scene.coordinator, 0, 4);
+        (void)snprintf(line, sizeof(line), "SISMEMBER {?}s %c",
+                       reply[strlen(reply) - 3]);
+        SAYS(scene.sim, 0, with_b(&scene, line), ":0\r\n");
+    }
+    SAYS(scene.sim, 0, with_b(&scene, "SCARD {?}s"), ":8\r\n");
+    sim_free(scene.sim);
+}
+
+CASE(ring_commit, a_coordinator_needs_no_link_to_the_primaries)
+{
+    struct scene scene = scene_of(NULL);
+
+    sim_partition(scene.sim, 1U << scene.coordinator,
+                  1U << scene.a[0] | 1U << scene.b[0]);
+    (void)sim_run_for(scene.sim, RECOVERY_MS);
+    SAYS(scene.sim, scene.coordinator,
+         with_b(&scene, "EVAL \"redis.call('incr', KEYS[1]) return "
+                        "redis.call('set', KEYS[2], "
+                        "redis.call('get', KEYS[1]))\" 2 "
+                        "{a}a-key-with-a-rather-long-name {?}n"),
+         "+OK\r\n");
+    cr_assert(end_whole(&scene, scene.coordinator));
+}

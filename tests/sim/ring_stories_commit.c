@@ -258,7 +258,7 @@ CASE(ring_commit, a_flush_comes_after_a_prepared_transaction)
     run_until_recorded(&scene, scene.a);
     sim_crash(scene.sim, scene.coordinator, true);
     SAYS(scene.sim, scene.b[0], "FLUSHALL", "+OK\r\n");
-    cr_assert(!end_whole(&scene, scene.b[0]));
+    cr_assert(not(end_whole(&scene, scene.b[0])));
 }
 
 CASE(ring_commit, slots_move_only_when_their_transactions_have_ended)

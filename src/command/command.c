@@ -109,6 +109,7 @@ cmd_is_held(const struct cmd_call *call)
     uint32_t count, i;
     const struct store_key *keys = cmd_located_keys(call, &count);
 
+    if (call->lease_owner == LEASE_OVERRIDE) return false; /* it is prepared */
     for (i = 0; i < count; i++) {
         if (store_key_is_held(call->store, &keys[i]) &&
             !(may_finish && leases_any(leases) &&

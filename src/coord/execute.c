@@ -96,7 +96,9 @@ has_lost_lease(const struct cmd_call *call)
                             call->lease_owner))
             return true;
     }
-    return false;
+    /* A move may be waiting for the transaction's other sets. */
+    return call->lease_owner != 0 && cmd_keys_are_moving(call->env->shared) &&
+           cmd_is_held(call);
 }
 
 bool

@@ -4,6 +4,7 @@
  */
 #include "coord/ordered/move.h"
 
+#include "command/branch_format.h"
 #include "coord/state.h"
 #include "repair/oneway/changes.h"
 #include "sets/access.h"
@@ -171,6 +172,26 @@ store_keys(struct move *move, struct bytes keys)
     return is_stored && !reader.is_bad ? MOVE_DONE : MOVE_REFUSED;
 }
 
+/* Such a key may not exist yet. No prepare can lock one from now on. */
+static bool
+has_locked_a_held_key(const struct move *move)
+{
+    const struct ledger *ledger = &move->local->ledger;
+    struct branch_head head;
+    struct branch_key key;
+
+    for (const struct ledger_record *record = NULL;
+         (record = ledger_next(ledger, record));) {
+        if (!branch_read_head(record->note.head, &head)) continue;
+        while (branch_read_key(&head.keys, &key)) {
+            struct store_key locked = store_key(move->store, key.db, key.name);
+
+            if (store_key_is_held(move->store, &locked)) return true;
+        }
+    }
+    return false;
+}
+
 static enum move_status
 run(struct move *move, const struct cmd_call *call)
 {
@@ -180,6 +201,8 @@ run(struct move *move, const struct cmd_call *call)
     if (move->placement == NULL || move->placement->change.id != head->change ||
         move->placement->phase !=
             (head->verb <= MOVE_STORE ? PLACEMENT_HOLDING : PLACEMENT_CLEANING))
+        return MOVE_AGAIN;
+    if (head->verb == MOVE_READ_LEAVING && has_locked_a_held_key(move))
         return MOVE_AGAIN;
     return head->verb == MOVE_STORE || head->verb == MOVE_STORE_ABSENT
                ? store_keys(move, call->args[2])

@@ -11,8 +11,8 @@
 #include "coord/ordered/changes.h"
 #include "coord/ordered/early_reply.h"
 #include "coord/ordered/flush.h"
-#include "coord/ordered/move.h"
 #include "coord/ordered/key_locks.h"
+#include "coord/ordered/move.h"
 #include "coord/ordered/phases.h"
 #include "coord/ordered/scope.h"
 #include "coord/ordered/sloppy.h"
@@ -271,8 +271,12 @@ run_locked(struct coord *coord, struct cmd_call *call, bool is_refused)
     if (local == NULL || !rset_info(local->log).holds_tenure)
         return verdict_apply(coord, op, SET_AGAIN);
     if (!waiting_has_all_slots(op, local)) {
-        if (op->set.request.since == 0)
-            return verdict_apply(coord, op, SET_CANCELLED);
+        if (op->set.request.since == 0) {
+            if (phase_of(call) == PHASE_NONE)
+                return verdict_apply(coord, op, SET_CANCELLED);
+            set_branch_reply(op, BRANCH_LOST);
+            return verdict_apply(coord, op, SET_NOT_RUN);
+        }
         op->set.must_cancel = true; /* unless it ran before its keys moved */
     }
     op->set.verdict = SET_DONE;

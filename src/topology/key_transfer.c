@@ -128,7 +128,7 @@ void
 key_transfer_reply(struct key_transfer *transfer, struct bytes reply)
 {
     static const char *const failures[MOVE_STATUSES] = {
-        [MOVE_AGAIN] = "a primary is in another phase",
+        [MOVE_AGAIN] = "a primary is in another phase, or has locked a key",
         [MOVE_STUB] = "KULA.PREFIX keeps fewer copies of one of the keys",
         [MOVE_UNREADABLE] = "a value cannot be read from disk",
         [MOVE_REFUSED] = "the keys' new owners could not store them",

@@ -28,7 +28,7 @@ enum move_verb {
 enum move_status {
     MOVE_DONE,
     MOVE_MORE,
-    MOVE_AGAIN, /* the node is in another phase */
+    MOVE_AGAIN, /* another phase, or a prepared transaction */
     MOVE_STUB,  /* only other owners have a value */
     MOVE_UNREADABLE,
     MOVE_REFUSED, /* malformed, or no memory */

@@ -157,6 +157,22 @@ tests_fuzz_fuzz_log_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_log_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
+check_PROGRAMS += tests/fuzz/replay_ledger
+tests_fuzz_replay_ledger_SOURCES = \
+	tests/fuzz/fuzz_ledger.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_ledger_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_ledger_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/ledger
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_ledger
+tests_fuzz_fuzz_ledger_SOURCES = tests/fuzz/fuzz_ledger.c
+tests_fuzz_fuzz_ledger_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_ledger_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_ledger_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
 check_PROGRAMS += tests/fuzz/replay_permit
 tests_fuzz_replay_permit_SOURCES = \
 	tests/fuzz/fuzz_permit.c \

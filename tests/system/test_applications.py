@@ -50,7 +50,7 @@ def require(package):
 
 
 @contextlib.contextmanager
-def application(command, nodes, db):
+def application(command, nodes, db, timeouts=4):
     """Yield the running program. At the end, require that it succeeded."""
     name, *arguments = command.split()
     environment = {
@@ -67,7 +67,7 @@ def application(command, nodes, db):
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)
 
-        watchdog = threading.Timer(4 * TIMEOUT, kill_with_workers)
+        watchdog = threading.Timer(timeouts * TIMEOUT, kill_with_workers)
         watchdog.start()
         try:
             yield process
@@ -159,3 +159,42 @@ def test_bullmq_loses_no_job_when_its_primary_dies(start_ring, options,
     ring.wait_healthy()
     for node in ring:
         assert node.client(db=PINNED).zcard("bull:load:completed") == 10000
+
+
+STEADY = {"bullmq": ("steady-bullmq.js", "npm"),
+          "sidekiq": ("steady-sidekiq.rb", "ruby-sidekiq"),
+          "celery": ("steady_python.py celery", "python3-celery"),
+          "rq": ("steady_python.py rq", "python3-rq")}
+
+
+@FULL
+def test_job_queues_do_not_notice_that_other_nodes_fail(start_ring):
+    for _, package in STEADY.values():
+        require(package)
+    ring = start_ring(5)
+    client = ring[0].client()
+
+    def await_jobs():
+        for name, process in processes.items():
+            before = client.hlen(f"runs:{name}")
+            wait_for(lambda: client.hlen(f"runs:{name}") > before + 3
+                     or process.poll() is not None, name)
+            assert process.poll() is None, name
+
+    with contextlib.ExitStack() as stack:
+        processes = {
+            name: stack.enter_context(application(command, ring[:2], 0, 20))
+            for name, (command, _) in STEADY.items()}
+        for fault in range(30):
+            node = ring[2 + fault % 3]
+            await_jobs()
+            if fault % 2 == 0:
+                node.kill()
+                await_jobs()
+                node.start()
+            else:
+                node.pause()
+                await_jobs()
+                node.resume()
+            ring.wait_healthy()
+        client.set("stop", 1)

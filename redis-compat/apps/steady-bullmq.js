@@ -1,0 +1,35 @@
+// BullMQ: produce jobs until the key "stop" exists. Each must run once, and any
+// error ends the program.
+'use strict';
+const assert = require('node:assert/strict');
+const { Queue, Worker } = require('bullmq');
+const { url, sleep, waitFor } = require('./common');
+
+const KEY = 'runs:bullmq', MAX_BACKLOG = 100;
+
+function onError(error) {
+  console.error(error);
+  process.exit(1);
+}
+
+async function main() {
+  const queue = new Queue('steady', { connection: { url: url(0) } });
+  const redis = await queue.client;
+  const worker = new Worker('steady', ({ data }) => redis.hincrby(KEY, data, 1),
+    { connection: { url: url(1) } });
+  let total = 0;
+
+  for (const each of [queue, worker]) each.on('error', onError);
+  while (!await redis.exists('stop')) {
+    if (total - await redis.hlen(KEY) < MAX_BACKLOG) await queue.add('count', total++);
+    await sleep(5);
+  }
+  await waitFor(async () => await queue.getJobCountByTypes('completed', 'failed') >= total);
+  assert.equal(await queue.getCompletedCount(), total);
+  assert.equal(await redis.hlen(KEY), total);
+  assert.deepEqual(new Set(await redis.hvals(KEY)), new Set(['1']));
+  console.log(KEY, total);
+  process.exit(0);
+}
+
+main();

@@ -213,7 +213,7 @@ participant_stage(struct coord *coord, struct cmd_call *call)
 
 /* ---- renewal and end ---- */
 
-/* Only news from a branch's own link counts, so relays cannot form a loop. */
+/* Only news from a branch's own link is passed on, so it cannot loop. */
 static void
 hear(struct coord *coord, const struct link *from, struct branch_news news)
 {
@@ -230,8 +230,7 @@ hear(struct coord *coord, const struct link *from, struct branch_news news)
         struct branch *branch = CONTAINER_OF(link, struct branch, by_id);
 
         link = hash_index_next(link);
-        if (branch->link != from) continue;
-        if (branch->onward != RING_NOBODY)
+        if (branch->onward != RING_NOBODY && branch->link == from)
             send_news(coord, branch->onward, news);
         if (news.keeps) {
             renew(coord, branch);

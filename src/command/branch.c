@@ -286,6 +286,7 @@ run_command(struct branch *branch, const struct branch_command *command)
     const struct cmd_call *call = branch->call;
     struct reply *reply = call->reply;
     size_t first = reply->out.used, outbox = outbox_mark(call->env), start;
+    bool was_broken = reply->is_broken;
     struct cmd_call inner = {
         .env = call->env,
         .client = call->client,
@@ -318,7 +319,11 @@ run_command(struct branch *branch, const struct branch_command *command)
     } else {
         reply->out.used = first;
         outbox_discard(call->env, outbox);
+        reply->is_broken = was_broken;
     }
+    /* Only an intact BRANCH_OK changes the ledger. */
+    if (reply->is_broken && branch->head.phase != PHASE_NONE)
+        branch->has_failed = branch->is_too_large = true;
     reply->errors = 0;
 }
 
@@ -493,6 +498,7 @@ run_branch(struct cmd_call *call)
     if (result == BRANCH_OK) run_checked(&branch);
     if (branch.has_failed) {
         call->reply->out.used = start;
+        call->reply->is_broken = false;
         reply_result(call->reply,
                      branch.is_too_large ? BRANCH_TOO_LARGE : BRANCH_NO_MEMORY);
     }

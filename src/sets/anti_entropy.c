@@ -1,6 +1,7 @@
 #include "sets/anti_entropy.h"
 
 #include "base/hash.h"
+#include "command/branch_format.h"
 #include "store/overwrite.h"
 
 #include <stdio.h>
@@ -213,12 +214,32 @@ lead(struct local_set *local, bool may_ask)
     return begin_step(local);
 }
 
+/* A prepared command runs later, but at its transaction's time. */
+static int64_t
+earliest_prepared_ms(const struct sets *sets)
+{
+    const struct local_set *local;
+    int64_t earliest_ms = INT64_MAX;
+    struct branch_head head;
+
+    for (uint32_t at = 0;
+         sets->ledgers.prepares > 0 && (local = sets_next_local(sets, &at));) {
+        for (const struct ledger_record *record = NULL;
+             (record = ledger_next(&local->ledger, record));) {
+            if (branch_read_head(record->note.head, &head) &&
+                head.wall_ms < earliest_ms)
+                earliest_ms = head.wall_ms;
+        }
+    }
+    return earliest_ms;
+}
+
 /* A copy that has left the log applies no entry before its repair. */
 static void
 publish_confirmed_time(struct sets *sets)
 {
     const struct local_set *local;
-    int64_t least_ms = INT64_MAX;
+    int64_t least_ms = earliest_prepared_ms(sets);
 
     for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
         if (local->comparison.confirmed_ms < least_ms &&

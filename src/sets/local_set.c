@@ -15,7 +15,7 @@ static void
 log_event(const struct local_set *local, const char *what)
 {
     const struct sets_config *config = &local->sets->config;
-    char line[160];
+    char line[200];
 
     (void)snprintf(line, sizeof(line), "replica set %llu.%u: %s",
                    (unsigned long long)ring_set_epoch(local->set->id),
@@ -264,6 +264,9 @@ start_log(struct local_set *local, struct local_start start)
 static void
 end_log(struct local_set *local)
 {
+    if (local->ledger.prepares > 0)
+        log_event(local, "this copy ends with prepared transactions; they are "
+                         "dropped unless another member has them");
     ledger_clear(&local->ledger);
     oneway_free(local->oneway);
     rset_table_remove(local->sets->table, local->set->id);

@@ -87,6 +87,7 @@ count_record(struct ledger *ledger, const struct ledger_record *record,
     uint32_t step = (uint32_t)sign;
 
     ledger->bytes += (size_t)sign * record->bytes;
+    totals->bytes += (size_t)sign * record->bytes;
     totals->records += step;
     if (record->note.kind != LEDGER_PREPARE) return;
     ledger->prepares += step;

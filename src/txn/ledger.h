@@ -59,6 +59,7 @@ struct ledger_record {
 /* Sums over the ledgers of a node. */
 struct ledger_totals {
     _Atomic uint32_t records, prepares; /* may be read without the lock */
+    size_t bytes;
     uint32_t slot_count;
     uint32_t *locks; /* by slot */
 };

@@ -237,6 +237,21 @@ CASE(ring_commit, a_locked_key_does_not_expire_before_its_commands_have_run)
     cr_assert(end_whole(&scene, scene.b[1]));
 }
 
+CASE(ring_commit, a_locked_hash_keeps_its_expiring_fields)
+{
+    struct scene scene = scene_of(NULL);
+
+    SAYS(scene.sim, 0, with_b(&scene, "HSET {?}h f 1 g 2"), ":2\r\n");
+    SAYS(scene.sim, 0, with_b(&scene, "HPEXPIRE {?}h 1000 FIELDS 1 f"),
+         "*1\r\n:1\r\n");
+    get_stuck(&scene, "HPERSIST {?}h FIELDS 1 f");
+    (void)sim_run_for(scene.sim, 2 * STUCK_MS);
+    sim_heal(scene.sim);
+    (void)sim_run_for(scene.sim, STUCK_MS);
+    SAYS(scene.sim, scene.b[1], with_b(&scene, "HGET {?}h f"), "$1\r\n1\r\n");
+    sim_free(scene.sim);
+}
+
 CASE(ring_commit, a_recovered_push_wakes_a_blocked_client)
 {
     struct scene scene = scene_of(NULL);

@@ -7,7 +7,8 @@
 enum {
     RECORDS_MAX = 1 << 18, /* of a set */
     LEDGER_BYTES_MAX = 512 << 20,
-    FLUSH_WAIT_MS = 50, /* it asks again before then */
+    MAXMEMORY_SHARE = 4, /* for all ledgers of a node */
+    FLUSH_WAIT_MS = 50,  /* it asks again before then */
 };
 
 static enum branch_result
@@ -15,11 +16,16 @@ admit_record(const struct local_set *local, const struct cmd_call *call,
              const struct branch_head *head)
 {
     const struct ledger *ledger = &local->ledger;
+    uint64_t max_bytes =
+        (uint64_t)settings_int(call->env->shared->settings, SETTING_MAXMEMORY);
     size_t bytes = head->phase == PHASE_PREPARE
                        ? call->args[1].size + call->args[2].size
                        : head->others.size;
 
     if (bytes > LEDGER_BYTES_MAX) return BRANCH_TOO_LARGE;
+    if (head->phase == PHASE_PREPARE && max_bytes > 0 &&
+        ledger->totals->bytes > max_bytes / MAXMEMORY_SHARE)
+        return BRANCH_NO_MEMORY;
     if (transactions_are_draining(local) ||
         ledger->by_id.count >= RECORDS_MAX ||
         ledger->bytes + bytes > LEDGER_BYTES_MAX ||

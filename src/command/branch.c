@@ -262,7 +262,7 @@ end_answer(struct branch *branch, size_t start, size_t outbox)
 }
 
 /* Answers count once they are more than the client could be sent. A commit is
- * never refused if other sets go ahead without it. */
+ * not limited if it has several sets, since FINISH cannot refuse. */
 static bool
 has_room(struct branch *branch, const struct cmd_call *inner)
 {
@@ -271,7 +271,7 @@ has_room(struct branch *branch, const struct cmd_call *inner)
 
     if ((branch->call->stage == NULL &&
          (branch->head.flags & BRANCH_ONE_OF_MANY)) ||
-        branch->head.phase == PHASE_FINISH)
+        branch->head.phase != PHASE_NONE)
         return true;
     branch->is_too_large =
         !effects_have_room(inner,

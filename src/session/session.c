@@ -490,6 +490,17 @@ fetch_ahead(const struct session *session, struct cmd_call *call,
     }
 }
 
+/* After a command, if the client has ops that are not answered. */
+static inline void
+note_under_way(struct client *client, struct cmd_env *env, struct reply *reply,
+               size_t start, const struct cmd_spec *spec)
+{
+    if (reply->out.used > start) put_behind(client, env, reply, start);
+    if (has_any_keys(env, client, spec))
+        client->flags |=
+            CLIENT_ANY_KEYS | (scripting_is_eval(spec) ? CLIENT_EVAL : 0);
+}
+
 /* Runs the batch's commands in order; *at: the offset behind the last one
  * that was run. */
 static enum outcome
@@ -546,11 +557,7 @@ run_batch(struct session *session, struct cmd_env *env, struct reply *reply,
         if (UNLIKELY(reply->is_broken))
             refuse_reply(next->spec, env, reply, start);
         if (UNLIKELY(client->ops != NULL)) {
-            if (reply->out.used > start) put_behind(client, env, reply, start);
-            if (has_any_keys(env, client, next->spec))
-                client->flags |=
-                    CLIENT_ANY_KEYS |
-                    (scripting_is_eval(next->spec) ? CLIENT_EVAL : 0);
+            note_under_way(client, env, reply, start, next->spec);
             if (is_wait(next->spec)) {
                 session->is_behind = true;
                 return STOPPED;

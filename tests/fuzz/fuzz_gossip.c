@@ -93,7 +93,8 @@ agree_on_first_layout(struct members *node, struct members *peer)
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    const struct topology_effects effects = {check_event, drop_line, NULL};
+    const struct topology_effects effects = {.event = check_event,
+                                             .log = drop_line};
     const struct topology_request request = {
         .kind = TOPOLOGY_WEIGHT, .nodes = {2}, .node_count = 1, .weight = 2};
     struct topology_input input = {.now_ms = NOW_MS,

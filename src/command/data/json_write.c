@@ -216,7 +216,9 @@ forget(struct json_call *json)
     if (json_call_is_absent(json)) {
         reply_int(call->reply, 0);
     } else if (jsonpath_is_root(&json->path)) {
-        reply_int(call->reply, data_delete(call, &call->key));
+        /* The open edit must not outlive its collection. */
+        if (cmd_commit(call, call->reply->out.used))
+            reply_int(call->reply, data_delete(call, &call->key));
     } else if (json_call_select(json) && json_call_apply(json, &change)) {
         reply_int(call->reply, count_removed(json));
     }

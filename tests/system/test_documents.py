@@ -237,7 +237,6 @@ def test_events_categories_expiry_and_eviction(start_node):
     assert node.info("stats")["evicted_keys"] > 20
 
 
-@pytest.mark.sanitize
 def test_excessive_input_is_refused(start_node):
     node = start_node("--maxmemory", "48mb")
     client = node.client()

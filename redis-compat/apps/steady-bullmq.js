@@ -3,6 +3,7 @@
 'use strict';
 const assert = require('node:assert/strict');
 const { Queue, Worker } = require('bullmq');
+const Redis = require('ioredis');
 const { url, sleep, waitFor } = require('./common');
 
 const KEY = 'runs:bullmq', MAX_BACKLOG = 100;
@@ -14,7 +15,7 @@ function onError(error) {
 
 async function main() {
   const queue = new Queue('steady', { connection: { url: url(0) } });
-  const redis = await queue.client;
+  const redis = new Redis(url(0));
   const worker = new Worker('steady', ({ data }) => redis.hincrby(KEY, data, 1),
     { connection: { url: url(1) } });
   let total = 0;

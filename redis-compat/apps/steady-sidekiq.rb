@@ -3,6 +3,7 @@
 require "sidekiq"
 require "sidekiq/api"
 
+Redis.silence_deprecations = true
 KEY = "runs:sidekiq".freeze
 
 class CountRun

@@ -22,6 +22,7 @@ EXTRA_DIST += \
 	utils/bench/hitratio \
 	utils/bench/instructions \
 	utils/bench/documents \
+	utils/bench/transactions \
 	utils/bench/jobs \
 	utils/bench/limit \
 	utils/bench/memory \

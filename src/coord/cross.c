@@ -307,8 +307,10 @@ run_transaction(void *argument)
             cross->ending > CROSS_RETRY)
             return;
         stat_add(&coord->stats.transaction_restarts);
+        /* A primary that reports a conflict is at work. */
+        if (cross->ending != CROSS_RETRY) give_up_ms = INT64_MAX;
         if (cross->ending == CROSS_RESTART) continue;
-        if (give_up_ms == INT64_MAX || cross->ending == CROSS_LOCKED)
+        if (give_up_ms == INT64_MAX)
             give_up_ms = coord_now(coord) + coord->timeout_ms;
         if (coord_now(coord) >= give_up_ms &&
             !(coord_has_bus(coord) && waiting_is_disturbed(coord, cross->op)))

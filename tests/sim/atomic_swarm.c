@@ -496,6 +496,10 @@ main(int argc, char **argv)
                        i < ARRAY_LEN(regression_seeds);
          i++)
         run_seed(&run, running = regression_seeds[i]);
+    if (argc == 1) { /* a handover right after a long wait for a lease */
+        run.nodes = 5;
+        run_seed(&run, running = 246);
+    }
     printf("%llu requests done, %llu refused, %llu of unknown outcome\n",
            (unsigned long long)run.totals.done,
            (unsigned long long)run.totals.refused,

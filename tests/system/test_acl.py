@@ -197,7 +197,8 @@ def test_requirepass_is_the_default_users_password(start_node):
     node.restart()
     assert not accepts(node, "default", "first")
     admin = login(node, "default", "second")
-    admin.execute_command("ACL", "SETUSER", "default", ">third")
+    wait_for(lambda: admin.execute_command("ACL", "SETUSER", "default",
+                                           ">third"))
     assert accepts(node, "default", "second")
     assert accepts(node, "default", "third")
     admin.config_set("requirepass", "fourth")

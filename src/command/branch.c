@@ -7,8 +7,8 @@
  *     imports   save the entries, put the excerpts in, run, put them back
  *
  * The log is muted meanwhile. A commit runs the same commands again, with the
- * same time and on keys of the same versions, so it has the same effect.
- * If it runs out of memory, it is undone.
+ * same time and limits and on keys of the same versions, so it has the same
+ * effect. If it runs out of memory, it is undone.
  */
 #include "base/err.h"
 #include "base/memory.h"
@@ -491,6 +491,7 @@ run_branch(struct cmd_call *call)
         reply_error(call->reply, "ERR malformed request from another node");
         return;
     }
+    branch.nest.limits = &branch.head.limits;
     if (!survey(&branch)) return;
     result =
         branch.head.phase == PHASE_FINISH ? BRANCH_OK : check_keys(&branch);

@@ -26,6 +26,8 @@ branch_read_head(struct bytes bytes, struct branch_head *head)
     head->transaction = wire_u64(&head->keys);
     head->wall_ms = (int64_t)wire_u64(&head->keys);
     head->watch_ms = (int64_t)wire_u64(&head->keys);
+    head->limits.maxmemory = wire_varint(&head->keys);
+    head->limits.bulk_bytes = wire_varint(&head->keys);
     if (head->flags & BRANCH_HAS_PHASE) {
         uint8_t phase = wire_u8(&head->keys);
 
@@ -50,6 +52,8 @@ branch_write_head(struct buf *out, const struct branch_head *head)
     wire_put_u64(out, head->transaction);
     wire_put_u64(out, (uint64_t)head->wall_ms);
     wire_put_u64(out, (uint64_t)head->watch_ms);
+    wire_put_varint(out, head->limits.maxmemory);
+    wire_put_varint(out, head->limits.bulk_bytes);
     if (!(head->flags & BRANCH_HAS_PHASE)) return;
     wire_put_u8(out, (uint8_t)head->phase);
     wire_put_u64(out, head->set);

@@ -11,14 +11,14 @@
  *     KULA.CONFIRM   head ""         check the keys, as a quorum read
  *
  *     head      u8 enum branch_flag | u64 transaction | i64 Unix ms for the
- *               commands | i64 Unix ms for the watch tokens | [phase] | keys...
- *     phase     u8 enum branch_phase | u64 set | u64 fence | bytes, with a u64
- *               for each other set
- *     key       u8 database | bytes name | u8 enum branch_key_flag |
- *               [u64 version] | [u64 watch token] | [varint ends, bytes member]
- *     commands  each: u8 wants answer | u8 database | u8 protocol |
- *               varint count, bytes argument... | bytes imports
- *     imports   each: u8 database | bytes name | bytes excerpt
+ *               commands | i64 Unix ms for the watch tokens |
+ *               varint maxmemory | varint proto-max-bulk-len | [phase] |
+ * keys... phase     u8 enum branch_phase | u64 set | u64 fence | bytes, with a
+ * u64 for each other set key       u8 database | bytes name | u8 enum
+ * branch_key_flag | [u64 version] | [u64 watch token] | [varint ends, bytes
+ * member] commands  each: u8 wants answer | u8 database | u8 protocol | varint
+ * count, bytes argument... | bytes imports imports   each: u8 database | bytes
+ * name | bytes excerpt
  *
  * The reply is a RESP error, or '#' and u8 enum branch_result. After BRANCH_OK:
  *
@@ -35,6 +35,7 @@
 #define COMMAND_BRANCH_FORMAT_H
 
 #include "bus/wire.h"
+#include "command/nest.h"
 #include "store/excerpt.h"
 
 enum branch_flag {
@@ -85,6 +86,7 @@ struct branch_head {
     uint8_t flags;
     uint64_t transaction;
     int64_t wall_ms, watch_ms;
+    struct nest_limits limits;
     enum branch_phase phase;
     uint64_t set, fence;
     struct bytes others; /* the set that decides, or those that prepare */

@@ -4,6 +4,7 @@
 #include "store/replicate.h"
 
 #include "base/number.h"
+#include "command/nest.h"
 
 enum { SCRATCH_KEPT = 1024 * 1024 /* bytes a scratch buffer may keep */ };
 
@@ -91,10 +92,7 @@ data_read_quietly(struct cmd_call *call, const struct store_key *key)
 int64_t
 data_max_bytes(const struct cmd_call *call)
 {
-    int64_t most =
-        settings_int(call->env->shared->settings, SETTING_PROTO_MAX_BULK_LEN);
-
-    return most < STORE_VALUE_MAX ? most : STORE_VALUE_MAX;
+    return (int64_t)min_u64(nest_limits_of(call).bulk_bytes, STORE_VALUE_MAX);
 }
 
 bool

@@ -22,11 +22,36 @@ struct nest_ops {
     void (*roll_back)(struct nest *nest);
 };
 
+/* The settings that limit the size of a value. */
+struct nest_limits {
+    uint64_t maxmemory, bulk_bytes;
+};
+
 struct nest {
     const struct nest_ops *ops;
+    /* If set, they replace this node's, so that a rerun has the same effect. */
+    const struct nest_limits *limits;
     uint32_t refused_when_full; /* see nested_refuse_when_full() */
     bool is_abandoned; /* nothing more is run, and the reply is dropped */
 };
+
+static inline struct nest_limits
+nest_limits_here(const struct cmd_env *env)
+{
+    const struct settings *settings = env->shared->settings;
+
+    return (struct nest_limits){
+        (uint64_t)settings_int(settings, SETTING_MAXMEMORY),
+        (uint64_t)settings_int(settings, SETTING_PROTO_MAX_BULK_LEN)};
+}
+
+static inline struct nest_limits
+nest_limits_of(const struct cmd_call *call)
+{
+    return call->nest != NULL && call->nest->limits != NULL
+               ? *call->nest->limits
+               : nest_limits_here(call->env);
+}
 
 /* Call the handler of a script whose call->nest is set. */
 void nest_run_script(struct cmd_call *call);

@@ -9,6 +9,7 @@ request_begin(struct cross *cross, struct request *request,
     head.transaction = cross->id;
     head.wall_ms = cross->wall_ms;
     head.watch_ms = cross->watch_ms;
+    head.limits = cross->limits;
     request->mark = ++cross->mark;
     request->flags = head.flags;
     branch_write_head(&request->head, &head);

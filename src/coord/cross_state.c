@@ -254,6 +254,7 @@ cross_reset(struct cross *cross)
     cross->id = new_id(cross->coord);
     cross->attempts++;
     cross->wall_ms = cross->watch_ms = coord_wall(cross->coord);
+    cross->limits = nest_limits_here(cross->coord->env);
     cross->sites.used = cross->steps.used = cross->results.used = 0;
     cross->moves.used = cross->step_keys.used = 0;
     cross->log.used = cross->answers.used = 0;

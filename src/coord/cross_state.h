@@ -105,6 +105,7 @@ struct cross {
     /* The present attempt. */
     uint64_t id;
     int64_t wall_ms, watch_ms;
+    struct nest_limits limits;
     uint8_t flags; /* enum branch_flag, of all its requests */
     bool needs_room, is_rolled_back;
     enum cross_ending ending;

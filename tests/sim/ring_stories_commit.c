@@ -252,6 +252,18 @@ CASE(ring_commit, a_locked_hash_keeps_its_expiring_fields)
     sim_free(scene.sim);
 }
 
+CASE(ring_commit, a_lower_size_limit_does_not_apply_to_a_prepared_write)
+{
+    struct scene scene = scene_of(NULL);
+
+    get_stuck(&scene, "SETRANGE {?}n 2000000 x");
+    SAYS(scene.sim, scene.b[0], "CONFIG SET proto-max-bulk-len 1mb", "+OK\r\n");
+    sim_heal(scene.sim);
+    (void)sim_run_for(scene.sim, STUCK_MS);
+    SAYS(scene.sim, scene.b[1], with_b(&scene, "STRLEN {?}n"), ":2000001\r\n");
+    sim_free(scene.sim);
+}
+
 CASE(ring_commit, a_recovered_push_wakes_a_blocked_client)
 {
     struct scene scene = scene_of(NULL);

@@ -6,6 +6,7 @@
 #include "command/collections.h"
 #include "command/data.h"
 #include "command/data/arguments.h"
+#include "command/nest.h"
 
 #define NOT_FOUND "ERR not found"
 #define BAD_DATA "ERR received bad data"
@@ -24,8 +25,7 @@ static const struct bloom_options defaults = {
 static uint64_t
 bytes_max(const struct cmd_call *call)
 {
-    uint64_t limit =
-        (uint64_t)settings_int(call->env->shared->settings, SETTING_MAXMEMORY);
+    uint64_t limit = nest_limits_of(call).maxmemory;
 
     return limit > 0 ? limit / 2 : UINT64_MAX;
 }

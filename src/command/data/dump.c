@@ -7,6 +7,7 @@
 #include "command/collections.h"
 #include "command/data.h"
 #include "command/data/arguments.h"
+#include "command/nest.h"
 #include "rdb/builder.h"
 #include "rdb/reader.h"
 #include "rdb/walker.h"
@@ -140,8 +141,7 @@ decode_item(void *context, const struct rdb_item *item)
 static bool
 decode(struct cmd_call *call, struct bytes payload, struct decoded *value)
 {
-    uint64_t limit =
-        (uint64_t)settings_int(call->env->shared->settings, SETTING_MAXMEMORY);
+    uint64_t limit = nest_limits_of(call).maxmemory;
     struct rdb_input input;
 
     *value = (struct decoded){.call = call,

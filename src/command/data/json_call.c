@@ -2,6 +2,7 @@
 
 #include "command/data.h"
 #include "command/data/arguments.h"
+#include "command/nest.h"
 #include "store/collection_merge.h"
 #include "types/json/parse.h"
 
@@ -24,8 +25,7 @@ static const char no_memory[] =
 static uint64_t
 memory_max(const struct cmd_call *call)
 {
-    uint64_t limit =
-        (uint64_t)settings_int(call->env->shared->settings, SETTING_MAXMEMORY);
+    uint64_t limit = nest_limits_of(call).maxmemory;
 
     return limit > 0 ? max_u64(limit / 2, MEMORY_MIN) : UINT64_MAX;
 }

@@ -214,6 +214,38 @@ a_write_takes_one_round_trip(struct world *world)
 }
 
 static void
+an_entry_counts_only_after_its_sync(struct world *world)
+{
+    struct rset_ticket ticket;
+
+    FOR_NODES(world, owner)
+        rset_wait_for_sync(owner->set, true);
+    ticket = append_at(a);
+    world_tell(a, b);
+    (void)owner_sync(b);
+    world_tell(b, a);
+    EXPECT(world, rset_outcome(a->set, ticket, 2) == RSET_PENDING);
+    (void)owner_sync(a);
+    EXPECT(world, rset_outcome(a->set, ticket, 2) == RSET_COMMITTED);
+}
+
+/* A sends the end of the repair before it hears of the loss. */
+static void
+a_repair_does_not_end_after_a_lost_piece(struct world *world)
+{
+    write_at(a);
+    restart(c, RESTART_EMPTY);
+    run_until_repairing(c);
+    a->is_comparison_paused = false;
+    (void)owner_compare_key(a, c->id);
+    lose_messages(a, c);
+    while (owner_compare_key(a, c->id))
+        continue;
+    world_tell(a, c);
+    EXPECT(world, rset_info(c->set).is_repairing);
+}
+
+static void
 an_overdue_read_asks_every_owner(struct world *world)
 {
     struct rset_read read = rset_begin_read(b->set, 2);
@@ -395,6 +427,8 @@ static const struct story stories[] = {
     STORY(writes_survive_in_a_copy_under_repair, 3, 2),
     STORY(a_larger_write_quorum_waits, 3, 2),
     STORY(a_write_takes_one_round_trip, 3, 2),
+    STORY(an_entry_counts_only_after_its_sync, 3, 2),
+    STORY(a_repair_does_not_end_after_a_lost_piece, 3, 2),
     STORY(an_overdue_read_asks_every_owner, 3, 2),
     STORY(the_uncommitted_tail_has_a_limit, 3, 2),
     STORY(an_orderly_stop_hands_over, 3, 2),

@@ -190,7 +190,7 @@ check-sanitize: sanitize-programs
 	@$(RUN_TESTS) --marker=sanitize $(sanitize_programs) \
 	    $(sanitize_scripts) $(filter tests/system/%,$(check_scripts))
 
-check-bugs: tests/sim/ring_swarm
+check-bugs: check-programs
 	@KULA_TEST_TIMEOUT=7200 $(RUN_TESTS) tests/sim/check-bugs
 
 check-threads: thread-programs

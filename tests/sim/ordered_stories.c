@@ -123,6 +123,42 @@ CASE(ordered, a_command_does_not_run_in_a_set_that_lacks_one_of_its_slots)
     end();
 }
 
+/* The part for A and B waits for the SET, and meanwhile their set splits. */
+CASE(ordered, a_part_that_splits_again_waits_for_earlier_commands)
+{
+    struct sim *sim = start(5, 5);
+    uint32_t node = leader(0, "a");
+    struct store *store = sim_store(sim, node);
+    struct sets *sets = sim_sets(sim, node);
+    char b[2] = "a", c[2] = "a", line[64];
+    uint32_t slot;
+    uint64_t id;
+
+    do {
+        b[0]++;
+        cr_assert(b[0] <= 'z');
+        slot = store_key(store, 0, bytes_str(b)).slot;
+        id = sets_id(sets, slot);
+    } while (sets_view(sets, id)->local == NULL || leader(0, b) == node);
+    while (leader(0, c) == node || leader(0, c) == leader(0, b))
+        c[0]++;
+    (void)snprintf(line, sizeof(line), "MSET a 1 %s 2 %s 3", b, c);
+    SAYS(sim, node, line, "+OK\r\n");
+    sim_cut(sim, node, leader(0, b), true);
+    (void)snprintf(line, sizeof(line), "SET %s 4\r\n", b);
+    sim_say(sim, node, 0, line);
+    (void)sim_run_for(sim, 5);
+    sets->ids[slot] = sets_id(sets, store_key(store, 0, BYTES_LIT("a")).slot);
+    (void)snprintf(line, sizeof(line), "MGET a %s %s\r\n", b, c);
+    sim_say(sim, node, 0, line);
+    (void)sim_run_for(sim, 5);
+    sets->ids[slot] = id;
+    (void)sim_run_for(sim, 300);
+    sim_heal(sim);
+    HEARS(sim, node, 2, "+OK\r\n*3\r\n$1\r\n1\r\n$1\r\n4\r\n$1\r\n3\r\n");
+    end();
+}
+
 CASE(ordered, a_busy_primary_stays_and_its_clients_wait)
 {
     struct sim *sim = start(3, 3);

@@ -124,15 +124,19 @@ def test_a_full_node_refuses_elements_but_lets_them_go(start_node):
 
 def test_expired_fields_are_freed_as_fast_as_they_are_added(start_node):
     client = start_node().client()
-    client.hset("hash", "lasting", 1)
-    sizes = []
-    for batch in range(10):
+
+    def add_batch(key, batch, lifetime_ms):
         names = [f"{batch}:{i}" for i in range(1000)]
-        client.hset("hash", mapping=dict.fromkeys(names, "value"))
-        client.execute_command("HPEXPIRE", "hash", 5, "FIELDS", 1000, *names)
+        client.hset(key, mapping=dict.fromkeys(names, "value"))
+        client.execute_command("HPEXPIRE", key, lifetime_ms,
+                               "FIELDS", 1000, *names)
+
+    add_batch("one batch", 0, 3600_000)
+    client.hset("hash", "lasting", 1)
+    for batch in range(10):
+        add_batch("hash", batch, 5)
         wait_for(lambda: client.hlen("hash") == 1)
-        sizes.append(client.memory_usage("hash"))
-    assert sizes[-1] < 2 * sizes[0]
+    assert client.memory_usage("hash") < 2 * client.memory_usage("one batch")
 
 
 def test_sampling_beside_an_expired_field_does_not_hang(start_node):

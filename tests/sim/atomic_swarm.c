@@ -6,7 +6,9 @@
  *     atomic_swarm [--seed FIRST] [--count SEEDS] [--noisy 1] [--failures MOST]
  *                  [--nodes COUNT]
  *
- * A seed uses a random subset of the clients' jobs and one disturbance:
+ * In some seeds, a node leaves or changes its weight meanwhile, or a database
+ * is pinned. A seed uses a random subset of the clients' jobs and one
+ * disturbance:
  *
  *     clients start --> followers miss copies --> 0 to 150 ms --> crash
  *         --> clients use the survivors --> restart --> convergence --> oracles
@@ -65,6 +67,7 @@ struct world {
     enum disturbance disturbance;
     uint32_t primary, followers[FOLLOWERS];
     uint32_t tag_count;
+    bool is_last_leaving; /* the last node, which then stops by itself */
     bool has_any_primary; /* the tags are chosen whatever their primaries */
 };
 
@@ -105,6 +108,11 @@ settle(struct world *world, uint32_t steps)
 
     while (quiet < steps && sim_now_ms(world->sim) < until_ms) {
         (void)sim_run_for(world->sim, STEP_MS);
+        if (world->is_last_leaving &&
+            !sim_is_up(world->sim, world->config.nodes - 1)) {
+            world->is_last_leaving = false;
+            world->config.nodes--;
+        }
         quiet = check_is_quiet(world->sim, world->config.nodes, why) ? quiet + 1
                                                                      : 0;
     }
@@ -315,6 +323,27 @@ wait_for_crash(struct world *world)
     wait_up_to(world, 2);
 }
 
+/* The slots move while the primary crashes. The ring may refuse. */
+static void
+change_members(struct world *world)
+{
+    uint32_t last = world->config.nodes - 1;
+    uint32_t number = members_self_number(sim_members(world->sim, last));
+    char line[64];
+
+    world->is_last_leaving = world->config.seed % 8 == 1 &&
+                             last != world->primary &&
+                             last != world->followers[0];
+    tell(world, world->is_last_leaving ? "dismiss" : "change the weight of",
+         last);
+    (void)snprintf(line, sizeof(line),
+                   world->is_last_leaving ? "KULA.TOPOLOGY APPLY LEAVE %u"
+                                          : "KULA.TOPOLOGY APPLY WEIGHT %u 3",
+                   number);
+    (void)sim_call(world->sim, world->followers[0], line);
+    sim_exit_when_stopped(world->sim);
+}
+
 static void
 work(struct world *world, struct run *run)
 {
@@ -333,6 +362,8 @@ work(struct world *world, struct run *run)
         (world->tag_count == 1 || world->config.nodes == 3))
         sim_toggle_rule(world->sim, world->followers[0], NULL,
                         world->clients.db);
+    if (world->config.seed % 4 == 1 && world->config.nodes > 3)
+        change_members(world);
     disturb(world);
     wait_for_crash(world);
     tell(world, is_silent ? "lose the host of" : "crash", world->primary);

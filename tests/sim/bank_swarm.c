@@ -35,7 +35,8 @@ struct world {
     struct bank_config bank;
     struct verdict verdict;
     bool has_logs, may_lose, moves_slots;
-    uint32_t present; /* nodes that have been started */
+    bool is_shrinking; /* the last node has been asked to leave */
+    uint32_t present;  /* nodes that have been started, and have not left */
     int64_t back_ms[SIM_NODES_MAX], heal_ms;
 };
 
@@ -92,11 +93,27 @@ change_weight(struct world *world, uint32_t node)
     (void)sim_call(world->sim, node, line);
 }
 
+/* It may be refused too. The node stops by itself once it has left. */
+static void
+dismiss_last(struct world *world, uint32_t node)
+{
+    uint32_t last = world->present - 1;
+    char line[64];
+
+    if (!sim_is_up(world->sim, last)) return;
+    tell(world, "dismiss", last);
+    (void)snprintf(line, sizeof(line), "KULA.TOPOLOGY APPLY LEAVE %u",
+                   members_self_number(sim_members(world->sim, last)));
+    (void)sim_call(world->sim, node, line);
+    world->is_shrinking = true;
+    sim_exit_when_stopped(world->sim);
+}
+
 static void
 fault(struct world *world)
 {
     uint32_t node = roll(world, world->present),
-             kind = roll(world, 8 + world->moves_slots);
+             kind = roll(world, world->moves_slots ? 10 : 8);
 
     if (kind < 2 || world->bank.has_only_crashes) {
         crash(world, node);
@@ -105,7 +122,8 @@ fault(struct world *world)
     } else if (kind < 6) {
         tell(world, "reset", 0);
         sim_reset_one(world->sim);
-    } else if (kind == 6 && world->present < world->bank.nodes) {
+    } else if (kind == 6 && world->present < world->bank.nodes &&
+               !world->is_shrinking) {
         tell(world, "join", world->present);
         sim_start(world->sim, world->present++);
     } else if (!sim_is_up(world->sim, node) ||
@@ -113,6 +131,9 @@ fault(struct world *world)
         return;
     } else if (kind == 8) {
         change_weight(world, node);
+    } else if (kind == 9) {
+        if (world->present > 3 && !world->is_shrinking)
+            dismiss_last(world, node);
     } else {
         tell(world, "pause", node);
         sim_pause(world->sim, node,
@@ -125,11 +146,17 @@ static void
 step(struct world *world)
 {
     int64_t now_ms = sim_now_ms(world->sim);
-    uint32_t i;
+    uint32_t last = world->present - 1, i;
 
+    if (world->is_shrinking && !sim_is_up(world->sim, last) &&
+        world->back_ms[last] == 0) {
+        tell(world, "has left:", last);
+        world->present--;
+    }
     for (i = 0; i < world->present; i++) {
         if (sim_is_up(world->sim, i) || now_ms < world->back_ms[i]) continue;
         tell(world, "start", i);
+        world->back_ms[i] = 0;
         sim_start(world->sim, i);
     }
     if (world->heal_ms != 0 && now_ms >= world->heal_ms) {

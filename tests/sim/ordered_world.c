@@ -13,18 +13,6 @@
 
 enum { SETTLE_MS = 120 * 1000, STEP_MS = 100, PURGE_MS = 60 * 1000 };
 
-static void
-end_stopped_nodes(void *context)
-{
-    struct sim *sim = context;
-
-    for (uint32_t i = 0; i < sim->config.nodes; i++) {
-        if (sim_is_up(sim, i) && sim->nodes[i].is_down) sim_exit(sim, i);
-        sim->nodes[i].is_down = false;
-    }
-    sim_at(sim, sim_now_ms(sim) + 10, end_stopped_nodes, sim);
-}
-
 void
 ordered_start(struct ordered_world *world, uint64_t seed, uint32_t workers,
               uint32_t started, bool is_noisy)
@@ -39,7 +27,7 @@ ordered_start(struct ordered_world *world, uint64_t seed, uint32_t workers,
     if (world->log != NULL)
         sim_set_setting(world->sim, SETTING_AUTO_AOF_REWRITE_MIN_SIZE, "200kb");
     if (is_noisy) sim_be_noisy(world->sim);
-    end_stopped_nodes(world->sim);
+    sim_exit_when_stopped(world->sim);
     (void)ordered_settle(world);
 }
 

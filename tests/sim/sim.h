@@ -144,6 +144,8 @@ void sim_start(struct sim *sim, uint32_t node);
 void sim_crash(struct sim *sim, uint32_t node, bool silent);
 /* End the process as SHUTDOWN NOW does: sync the log and record the stop. */
 void sim_exit(struct sim *sim, uint32_t node);
+/* From now on, do that to every node that has finished its stop. */
+void sim_exit_when_stopped(struct sim *sim);
 bool sim_is_up(const struct sim *sim, uint32_t node);
 uint64_t sim_life(const struct sim *sim, uint32_t node); /* counts starts */
 /* Forgets the node's files, too: it will be another node. While down. */

@@ -568,3 +568,19 @@ sim_members(struct sim *sim, uint32_t index)
 
     return node->ring != NULL ? node->ring->members : NULL;
 }
+
+static void
+end_stopped_nodes(void *context)
+{
+    sim_exit_when_stopped(context);
+}
+
+void
+sim_exit_when_stopped(struct sim *sim)
+{
+    for (uint32_t i = 0; i < sim->config.nodes; i++) {
+        if (sim_is_up(sim, i) && sim->nodes[i].is_down) sim_exit(sim, i);
+        sim->nodes[i].is_down = false;
+    }
+    sim_at(sim, sim_now_ms(sim) + 10, end_stopped_nodes, sim);
+}

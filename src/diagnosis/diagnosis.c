@@ -201,7 +201,7 @@ report_failures(struct writer *writer, const struct impact *impact)
 /* The prefixes are users' data, which KULA.STATUS does not show. Return true if
  * any rule fares worse than the ring's quorums. */
 static bool
-report_rules(struct writer *writer, const bool *is_up,
+report_rules(struct writer *writer, const enum impact_state *states,
              const struct impact *usual)
 {
     const struct diagnosis_input *input = writer->input;
@@ -209,7 +209,7 @@ report_rules(struct writer *writer, const bool *is_up,
 
     for (i = 0; i < input->rule_count; i++) {
         struct impact impact = impact_measure(input->map, input->primaries,
-                                              is_up, &input->rules[i]);
+                                              states, &input->rules[i]);
         uint32_t worse = 0;
 
         for (k = 0; k < IMPACT_KEYED_CLASSES; k++)
@@ -339,11 +339,11 @@ recommend_spare(struct writer *writer)
 }
 
 static void
-recommend_removal(struct writer *writer, bool is_rebuilding)
+recommend_removal(struct writer *writer, bool lacks_a_copy)
 {
     const struct diagnosis_input *input = writer->input;
     uint32_t failed = count_members(input, is_failed), i;
-    uint32_t missing = count_members(input, is_failed_owner) + is_rebuilding;
+    uint32_t missing = count_members(input, is_failed_owner) + lacks_a_copy;
     bool has_majority = 2 * failed < input->member_count;
 
     if (!has_majority || !recommend_spare(writer)) {
@@ -392,16 +392,23 @@ report_outage(struct writer *writer)
     const struct diagnosis_input *input = writer->input;
     uint32_t unreachable = count_members(input, is_unreachable), i;
     bool is_rebuilding = has_removed_owner(input), has_failures;
-    bool is_up[RING_NUMBERS] = {0};
+    bool may_lack_data = false;
+    enum impact_state states[RING_NUMBERS] = {0};
     struct impact impact;
 
     if (unreachable == 0 && !is_rebuilding) return;
-    for (i = 0; i < input->member_count; i++)
-        is_up[input->members[i].number] = input->members[i].is_reachable;
+    for (i = 0; i < input->member_count; i++) {
+        const struct diagnosis_member *member = &input->members[i];
+
+        if (!member->is_reachable) continue;
+        states[member->number] =
+            member->is_returning ? IMPACT_RETURNING : IMPACT_UP;
+        may_lack_data |= member->is_returning;
+    }
     impact =
-        impact_measure(input->map, input->primaries, is_up, &input->quorums);
+        impact_measure(input->map, input->primaries, states, &input->quorums);
     report_failures(writer, &impact);
-    has_failures = report_rules(writer, is_up, &impact);
+    has_failures = report_rules(writer, states, &impact);
     report_margin(writer, &impact,
                   has_failures || input->refuses_writes != NULL);
     if (unreachable == 0) {
@@ -412,7 +419,8 @@ report_outage(struct writer *writer)
         say_names(writer, is_unreachable);
         say(writer, ", or restore the network.");
         if (count_members(input, is_failed) == unreachable)
-            recommend_removal(writer, is_rebuilding);
+            recommend_removal(writer, is_rebuilding || (may_lack_data &&
+                                                        impact.affected > 0));
     }
     emit(writer, "fix", 0, impact.degraded);
 }

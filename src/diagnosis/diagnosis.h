@@ -14,7 +14,7 @@ struct diagnosis_member {
     uint32_t slots; /* that it owns once running changes have finished */
     uint64_t dc;    /* ring_name_hash */
     char name[DIAGNOSIS_NAME_BYTES], rack[DIAGNOSIS_NAME_BYTES];
-    bool is_self, is_spare, is_reachable;
+    bool is_self, is_spare, is_reachable, is_returning;
     bool is_failed;  /* SUSPECT or DOWN */
     bool is_awaited; /* by the oldest of `stuck_transactions` */
 };

@@ -11,8 +11,9 @@ enum { KEYED = (1 << IMPACT_KEYED_CLASSES) - 1 };
 struct scene {
     const struct ring_map *map;
     const struct impact_quorums *quorums;
-    uint32_t stores;  /* reachable nodes that can be an owner or a stand-in */
-    uint32_t primary; /* of the slots at hand, as a set of owners */
+    uint32_t stores; /* reachable nodes that can be an owner or a stand-in */
+    /* Of the slots at hand, as sets of owners. */
+    uint32_t primary, returning;
 };
 
 static uint32_t
@@ -76,10 +77,15 @@ failing_classes(const struct scene *scene, const struct ring_list *list,
 {
     const struct impact_quorums *quorums = scene->quorums;
     uint32_t w = (uint32_t)min_u64(quorums->w, list->count), failing = 0, i;
+    /* A returning owner may be why there is no primary. It counts again once
+     * there is one, or when all owners have answered. */
+    uint32_t voters = scene->primary != 0 || size_of(up) == list->count
+                          ? up
+                          : up & ~scene->returning;
     bool has_w = has_quorum(scene, list, up, w);
     /* It takes N - W + 1 owners to elect another. */
     bool has_primary =
-        (up & scene->primary) != 0 || size_of(up) + w > list->count;
+        (up & scene->primary) != 0 || size_of(voters) + w > list->count;
     bool has_value =
         quorums->holders == 0 || (up & ((1U << quorums->holders) - 1)) != 0;
     bool is_ordered = has_w && has_primary;
@@ -87,7 +93,9 @@ failing_classes(const struct scene *scene, const struct ring_list *list,
                      : quorums->is_per_datacenter ? has_w
                                                   : stores >= w;
     const bool works[IMPACT_CLASSES] = {
-        [IMPACT_READS] = has_value && can_read(scene, list, up, stores),
+        [IMPACT_READS] =
+            has_value &&
+            can_read(scene, list, quorums->is_strict ? voters : up, stores),
         [IMPACT_BLIND_WRITES] = is_stored,
         [IMPACT_MERGEABLE_WRITES] = is_stored && up != 0,
         [IMPACT_CONDITIONAL_WRITES] =
@@ -102,7 +110,7 @@ failing_classes(const struct scene *scene, const struct ring_list *list,
 }
 
 static uint32_t
-count_stores(const struct ring_map *map, const bool *is_up)
+count_stores(const struct ring_map *map, const enum impact_state *states)
 {
     bool is_counted[RING_NUMBERS] = {0};
     uint32_t count = 0, slot, i;
@@ -111,7 +119,8 @@ count_stores(const struct ring_map *map, const bool *is_up)
         const struct ring_list *list = ring_map_list(map, slot);
 
         for (i = 0; i < list->count; i++) {
-            count += is_up[list->owners[i]] && !is_counted[list->owners[i]];
+            count += states[list->owners[i]] != IMPACT_UNREACHABLE &&
+                     !is_counted[list->owners[i]];
             is_counted[list->owners[i]] = true;
         }
     }
@@ -121,13 +130,13 @@ count_stores(const struct ring_map *map, const bool *is_up)
 /* Add `slots` slots that have this list. `risks` is indexed by node number. */
 static void
 add_slots(const struct scene *scene, const struct ring_list *list,
-          const bool *is_up, uint32_t slots, struct impact *impact,
-          uint32_t *risks)
+          const enum impact_state *states, uint32_t slots,
+          struct impact *impact, uint32_t *risks)
 {
     uint32_t up = 0, failing, i;
 
     for (i = 0; i < list->count; i++)
-        up |= (uint32_t)is_up[list->owners[i]] << i;
+        up |= (uint32_t)(states[list->owners[i]] != IMPACT_UNREACHABLE) << i;
     failing = failing_classes(scene, list, up, scene->stores);
     for (i = 0; i < IMPACT_CLASSES; i++)
         impact->failing[i] += (failing >> i & 1) * slots;
@@ -148,9 +157,10 @@ add_slots(const struct scene *scene, const struct ring_list *list,
 
 struct impact
 impact_measure(const struct ring_map *map, const uint16_t *primaries,
-               const bool *is_up, const struct impact_quorums *quorums)
+               const enum impact_state *states,
+               const struct impact_quorums *quorums)
 {
-    struct scene scene = {map, quorums, count_stores(map, is_up), 0};
+    struct scene scene = {map, quorums, count_stores(map, states), 0, 0};
     uint32_t *risks = mem_must_zero(RING_NUMBERS * sizeof(*risks));
     uint32_t slots = ring_map_slot_count(map), from = 0, to;
     struct impact impact = {0};
@@ -161,11 +171,15 @@ impact_measure(const struct ring_map *map, const uint16_t *primaries,
         if (to < slots && ring_map_list(map, to) == list &&
             primaries[to] == primaries[from])
             continue;
-        scene.primary = 0;
-        for (uint32_t i = 0; i < list->count; i++)
-            scene.primary |= (uint32_t)(list->owners[i] == primaries[from])
-                             << i;
-        add_slots(&scene, list, is_up, to - from, &impact, risks);
+        scene.primary = scene.returning = 0;
+        for (uint32_t i = 0; i < list->count; i++) {
+            uint32_t owner = list->owners[i];
+
+            scene.primary |= (uint32_t)(owner == primaries[from]) << i;
+            scene.returning |= (uint32_t)(states[owner] == IMPACT_RETURNING)
+                               << i;
+        }
+        add_slots(&scene, list, states, to - from, &impact, risks);
         from = to;
     }
     mem_free(risks);

@@ -24,6 +24,12 @@ struct impact_quorums {
     bool is_strict, is_conditional_safe, is_per_datacenter;
 };
 
+enum impact_state {
+    IMPACT_UNREACHABLE,
+    IMPACT_RETURNING, /* it has restarted, and may have lost entries */
+    IMPACT_UP,
+};
+
 struct impact {
     uint32_t failing[IMPACT_CLASSES]; /* slots */
     uint32_t affected;                /* slots where any keyed class fails */
@@ -36,10 +42,11 @@ struct impact {
  * the list. */
 bool impact_has_quorum(const struct ring_map *map, const struct ring_list *list,
                        uint32_t up, uint32_t wanted, bool is_per_datacenter);
-/* `primaries` has each slot's elected primary, or RING_NOBODY. `is_up` has
+/* `primaries` has each slot's elected primary, or RING_NOBODY. `states` has
  * RING_NUMBERS elements, indexed by node number. */
 struct impact impact_measure(const struct ring_map *map,
-                             const uint16_t *primaries, const bool *is_up,
+                             const uint16_t *primaries,
+                             const enum impact_state *states,
                              const struct impact_quorums *quorums);
 
 #endif

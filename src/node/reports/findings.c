@@ -59,6 +59,7 @@ collect_members(const struct ring *ring, struct diagnosis_input *input)
         member->is_reachable =
             view.is_self ||
             (replica_health(ring->replica, view.number) & PEER_REACHABLE);
+        member->is_returning = view.facts->phase == MEMBER_RETURNING;
         member->is_failed = !member->is_reachable && view.health != MEMBER_UP;
         (void)snprintf(member->name, sizeof(member->name), "%s",
                        view.extras->name);

@@ -121,6 +121,19 @@ CASE(diagnosis, follows_a_ring_down_to_its_last_node)
     expect(&bed, "Reads and writes fail on all keys.\nKEYS, DBSIZE, FLUSHDB");
 }
 
+CASE(diagnosis, a_restarted_owner_cannot_elect_without_the_absent_one)
+{
+    struct bed bed;
+
+    bed_init(&bed, "abcd");
+    fail(&bed, 3);
+    bed.members[2].is_returning = true;
+    expect(&bed, "Conditional writes (SET NX, lists, scripts) fail on 50.0%");
+    expect(&bed, "kula-ctl remove c3 --force\n");
+    bed.input.quorums.is_strict = true;
+    expect(&bed, "Reads and writes fail on 50.0% of the keys.");
+}
+
 CASE(diagnosis, advises_no_removal_that_would_be_refused)
 {
     struct bed bed;

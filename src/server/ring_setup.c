@@ -218,23 +218,29 @@ announce(struct member_facts *facts, const struct bus *bus)
     }
 }
 
+bool
+ring_setup_location(struct member_facts *facts, const struct settings *settings)
+{
+    if (!copy_setting(settings, SETTING_DATACENTER, facts->dc,
+                      sizeof(facts->dc)) ||
+        !copy_setting(settings, SETTING_RACK, facts->rack, sizeof(facts->rack)))
+        return false;
+    if (facts->rack[0] == '\0') {
+        (void)gethostname(facts->rack, sizeof(facts->rack));
+        facts->rack[sizeof(facts->rack) - 1] = '\0';
+    }
+    return true;
+}
+
 static int
 fill_facts(struct member_facts *facts, const struct settings *settings,
            const struct bus *bus)
 {
     if (!copy_setting(settings, SETTING_ANNOUNCE_ADDRESS, facts->host,
                       sizeof(facts->host)) ||
-        !copy_setting(settings, SETTING_DATACENTER, facts->dc,
-                      sizeof(facts->dc)) ||
-        !copy_setting(settings, SETTING_RACK, facts->rack,
-                      sizeof(facts->rack))) {
+        !ring_setup_location(facts, settings))
         return ERR_RANGE;
-    }
     announce(facts, bus);
-    if (facts->rack[0] == '\0') {
-        (void)gethostname(facts->rack, sizeof(facts->rack));
-        facts->rack[sizeof(facts->rack) - 1] = '\0';
-    }
     facts->port = (uint16_t)settings_main_port(settings);
     facts->bus_port = bus->port;
     facts->weight = weight(settings);

@@ -38,6 +38,10 @@ WARN_UNUSED int ring_setup_init(struct ring_setup *setup,
 void ring_setup_deinit(struct ring_setup *setup);
 /* Apply bind-source-addr to future bus connections; any thread. */
 void ring_setup_source(const struct settings *settings, struct loops *loops);
+/* Fill in the data centre and rack. Return false, and log, if one is too long.
+ */
+bool ring_setup_location(struct member_facts *facts,
+                         const struct settings *settings);
 const char *ring_setup_file_name(enum node_file file);
 /* node_effects.save; any thread. */
 bool ring_setup_save(struct ring_setup *setup, enum node_file file,

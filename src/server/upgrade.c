@@ -189,6 +189,7 @@ make_config(const struct settings *settings)
     struct buf text = {0};
     char why[256];
 
+    (void)ring_setup_location(&config->facts, settings);
     config->slot_count = SLOT_COUNT;
     config->vnodes = (uint32_t)settings_int(settings, SETTING_VNODES);
     config->node_timeout_ms = settings_int(settings, SETTING_NODE_TIMEOUT_MS);

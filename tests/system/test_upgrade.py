@@ -233,6 +233,14 @@ def test_new_binary_beside_an_old_ring(old_ring, make_node, authority, commit,
 
 
 @pytest.mark.full
+def test_a_healthy_stop_in_one_rack_gives_no_warning(old_ring):
+    ring = old_ring(PREVIOUS, 4, "--rack", "shared")
+    prepare(ring, "--wait")
+    switch(ring)
+    assert not any(WARNING in node.log() for node in finish(ring))
+
+
+@pytest.mark.full
 def test_copies_that_differ_are_merged(old_ring):
     ring = old_ring(PREVIOUS, 3, *LOGGED, "--node-timeout-ms", 1000)
     kill(ring)

@@ -1,7 +1,8 @@
 /*
- * Prefixes and keys are counted in small direct-mapped tables. An item that
- * finds another in its cell lowers that count, and takes the cell at zero. So
- * frequent items stay, as in Boyer and Moore's majority vote.
+ * Prefixes are counted in a small direct-mapped table. One that finds another
+ * in its cell lowers that count, and takes the cell at zero. So frequent ones
+ * stay, as in Boyer and Moore's majority vote. Keys use Misra and Gries's
+ * variant.
  */
 #include "coord/learning.h"
 
@@ -74,18 +75,26 @@ common_prefix(const struct store_key *keys, uint32_t count)
     return prefix;
 }
 
-/* The cells differ from window to window, so no two hot keys always collide. */
 static void
 count_key(struct candidate *candidate, uint64_t hash)
 {
-    size_t at = hash_mix(hash, (uint64_t)candidate->since_ms) % KEY_CELLS;
+    size_t at = KEY_CELLS;
 
-    if (candidate->keys[at].count == 0) candidate->keys[at].hash = hash;
-    if (candidate->keys[at].hash == hash) {
-        candidate->keys[at].count++;
-    } else {
-        candidate->keys[at].count--;
+    for (size_t i = 0; i < KEY_CELLS; i++) {
+        if (candidate->keys[i].count == 0) {
+            at = i;
+        } else if (candidate->keys[i].hash == hash) {
+            at = i;
+            break;
+        }
     }
+    if (at < KEY_CELLS) {
+        candidate->keys[at].hash = hash;
+        candidate->keys[at].count++;
+        return;
+    }
+    for (size_t i = 0; i < KEY_CELLS; i++)
+        candidate->keys[i].count--;
 }
 
 void

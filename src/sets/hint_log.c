@@ -70,6 +70,8 @@ append(struct sets *sets, const struct cells_message *message)
 void
 hint_log_append(struct sets *sets, const struct cells_message *message)
 {
+    /* The next tick counts them. Until then it must not seem to have none. */
+    if (sets->status.hint_count == 0) sets->status.hint_count = 1;
     append(sets, &(struct cells_message){.kind = CELLS_COPY,
                                          .copies = message->copies,
                                          .since = message->since,

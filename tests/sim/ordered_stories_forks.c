@@ -333,6 +333,28 @@ restart(uint32_t nodes, bool has_lost_power)
 }
 
 /* Some of the keys have no owner on this side. */
+/* A leave and a change of the co-location rules wait until there are none. */
+CASE(hints, are_counted_before_they_are_acknowledged)
+{
+    start(usual, 5, NULL);
+    split();
+    for (uint32_t i = 0; hints_at(0) + hints_at(1) == 0; i++) {
+        char line[64];
+
+        cr_assert(i < KEYS);
+        (void)snprintf(line, sizeof(line), "SET k:%u v", i);
+        SAYS(world.sim, 0, line, "+OK\r\n");
+        for (uint32_t node = 0; node < 2; node++) {
+            const struct sets_status *status =
+                sets_status(sim_sets(world.sim, node));
+
+            cr_assert(status->hint_count > 0 || status->hints_taken == 0);
+        }
+    }
+    heal();
+    end();
+}
+
 CASE(hints, survive_a_power_loss_of_all_their_holders)
 {
     start(usual, 5, &always);

@@ -121,6 +121,11 @@ check_state(struct status *status, const struct gathered *node)
     } else if (value_is(node->answer, "standing", "cut-off")) {
         problem(status, "%s has not reached any other node since it started",
                 LABEL(node));
+    } else if (value_int(node->answer, "moves_restored_keys") != 0) {
+        problem(status,
+                "%s is moving restored keys to their slots; a write to one of "
+                "them would replace it",
+                LABEL(node));
     }
 }
 

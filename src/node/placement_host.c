@@ -21,6 +21,10 @@ enum {
     RESCUE_MS = 5000,      /* between requests */
     BYTES_PER_KEY = 2048,
     MAXMEMORY_SHARE = 4,
+    /* Of a single key that moves. */
+    KEY_BYTES_MAX = 4 << 20,
+    MANUAL_KEY_BYTES_MAX = 256 << 20,
+    KEY_SHARE = 32,
 };
 
 /* What this node waits for before it confirms a round. */
@@ -50,7 +54,7 @@ struct placement_host {
     struct placement *applied; /* owned; the store has it */
     uint64_t epoch;            /* of the layout that it has followed */
     int64_t next_ms, worked_ms, rescue_ms;
-    bool needs_rescue;
+    _Atomic bool needs_rescue;
     struct survey survey;
     struct probe probe;
     struct key_transfer *transfer; /* owned */
@@ -309,11 +313,23 @@ placement_host_limits(const struct ring *ring)
 {
     uint64_t keys = (uint64_t)ring_setting(ring, SETTING_COLOCATION_MAX_KEYS);
     uint64_t memory = (uint64_t)ring_setting(ring, SETTING_MAXMEMORY);
-    struct rule_limits limits = {keys, keys * BYTES_PER_KEY};
 
-    if (memory > 0)
-        limits.bytes = min_u64(limits.bytes, memory / MAXMEMORY_SHARE);
-    return limits;
+    if (memory == 0) memory = UINT64_MAX;
+    return (struct rule_limits){
+        .keys = keys,
+        .bytes = min_u64(keys * BYTES_PER_KEY, memory / MAXMEMORY_SHARE),
+        .key_bytes = min_u64(KEY_BYTES_MAX, memory / KEY_SHARE),
+        .manual_key_bytes = min_u64(MANUAL_KEY_BYTES_MAX, memory / KEY_SHARE)};
+}
+
+bool
+placement_host_is_rescuing(const struct node *node)
+{
+    const struct placement *placement = store_placement(node->shared.store);
+
+    return node->ring->placement->needs_rescue ||
+           (placement != NULL && placement->change.verb == RULE_RESCUE &&
+            placement->phase != PLACEMENT_STABLE);
 }
 
 void
@@ -425,6 +441,21 @@ struct orders {
     bool has_majority;
 };
 
+static uint32_t
+find_unreachable(const struct ring *ring)
+{
+    const struct layout *layout = members_layout(ring->members);
+
+    for (uint32_t i = 0; layout != NULL && i < layout->count; i++) {
+        uint32_t number = layout->members[i].number;
+
+        if (number != ring->replica->self &&
+            !(replica_health(ring->replica, number) & PEER_REACHABLE))
+            return number;
+    }
+    return RING_NOBODY;
+}
+
 /* Call between ring_enter and ring_leave. */
 static struct orders
 run_mover(struct worker *worker)
@@ -439,6 +470,7 @@ run_mover(struct worker *worker)
                       .now_ms = worker->env->now_ms,
                       .wall_ms = worker->env->wall_ms,
                       .pinned = store_pinned_dbs(worker->env->shared->store),
+                      .unreachable = find_unreachable(ring),
                       .limits = placement_host_limits(ring)});
     if (mover->request.change.verb == RULE_RESCUE &&
         mover->request.outcome == MOVER_DONE)
@@ -467,7 +499,7 @@ confirm(struct worker *worker, uint64_t round)
     ring_enter(worker, NULL);
     mover_confirm(topology_mover(ring->topology), round,
                   &(struct mover_census){survey->keys, survey->bytes,
-                                         survey->has_strays});
+                                         survey->largest, survey->has_strays});
     ring_leave(worker);
 }
 

@@ -41,6 +41,8 @@ void placement_host_ask(struct cmd_call *call, const struct rule_change *change,
 void placement_host_offer(struct worker *worker,
                           const struct rule_change *change);
 bool placement_host_is_idle(const struct ring *ring);
+/* Return true while restored keys may be outside their slots. */
+bool placement_host_is_rescuing(const struct node *node);
 struct rule_limits placement_host_limits(const struct ring *ring);
 
 #endif

@@ -51,6 +51,7 @@ review_next(struct worker *worker, const struct key_rules *rules)
             slot_crc16(key_rule_prefix(rule)) % ring->replica->slot_count;
 
         if (key_rule_is_learned(rule) &&
+            !rule_plan_is_backing_off(rule, worker->env->wall_ms) &&
             sets_primary(ring->sets, slot) == ring->replica->self) {
             weigh(worker, rules, rule, slot);
             return;

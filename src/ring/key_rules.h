@@ -18,6 +18,7 @@ enum key_rule_kind {
     KEY_RULE_MANUAL,
     KEY_RULE_LEARNED,
     KEY_RULE_TENTATIVE, /* learned from a single hot key, as a cache may have */
+    KEY_RULE_OUTGROWN,  /* learned and too large, but it could not be undone */
     /* These three place no key. They only keep a prefix from being learned. */
     KEY_RULE_EXCLUDED,
     KEY_RULE_TOO_LARGE,
@@ -58,7 +59,7 @@ key_rule_is_active(const struct key_rule *rule)
 static inline bool
 key_rule_is_learned(const struct key_rule *rule)
 {
-    return rule->kind == KEY_RULE_LEARNED || rule->kind == KEY_RULE_TENTATIVE;
+    return rule->kind != KEY_RULE_MANUAL && key_rule_is_active(rule);
 }
 
 /* Return why the text cannot be a rule, or NULL. */

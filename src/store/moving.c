@@ -111,11 +111,12 @@ visit_table(struct walk *walk, uint64_t *from,
 static void
 weigh(struct survey *survey, const struct object *object)
 {
+    uint64_t bytes = object_total_bytes(object) + object_external_bytes(object);
+
     if (object->flags & OBJECT_TOMBSTONE) return;
     survey->keys++;
-    survey->bytes +=
-        min_u64(object_total_bytes(object) + object_external_bytes(object),
-                COUNTED_BYTES_MAX);
+    survey->bytes += min_u64(bytes, COUNTED_BYTES_MAX);
+    survey->largest = max_u64(survey->largest, bytes);
 }
 
 static void

@@ -38,7 +38,7 @@ bool store_may_have_movers(const struct store *store, uint32_t slot);
 struct survey {
     uint32_t slot; /* where it goes on */
     uint64_t hash;
-    uint64_t keys, bytes;
+    uint64_t keys, bytes, largest;
     bool has_strays;
 };
 

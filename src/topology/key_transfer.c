@@ -2,7 +2,12 @@
 
 #include "base/memory.h"
 
-enum { AGAINS_MAX = 2000 }; /* in a row, while a primary lacks the layout */
+enum {
+    AGAINS_MAX = 2000,      /* in a row, while a primary lacks the layout */
+    READ_BYTES = 512 << 10, /* before it stores, so that batches are full */
+    BATCH_BYTES = 128 << 10,
+    BATCH_KEYS = 256,
+};
 
 struct key_transfer {
     struct ring_sets *table; /* owned */
@@ -13,6 +18,7 @@ struct key_transfer {
     struct buf read;  /* keys that are still to be stored, */
     struct buf batch; /* and those that are next */
     struct buf head;
+    bool is_storing; /* until `read` is empty */
     const char *failure;
 };
 
@@ -40,7 +46,7 @@ key_transfer_free(struct key_transfer *transfer)
     mem_free(transfer);
 }
 
-/* Take the keys that have the same set as the first one. */
+/* Take keys that have the same set as the first one. */
 static void
 fill_batch(struct key_transfer *transfer)
 {
@@ -48,14 +54,15 @@ fill_batch(struct key_transfer *transfer)
     const char *start = reader.at;
     struct bytes record;
     size_t kept = 0;
-    uint32_t slot;
+    uint32_t slot, count = 0;
 
     for (; move_read_key(&reader, &slot, &record); start = reader.at) {
         size_t size = (size_t)(reader.at - start);
 
         if (transfer->batch.used == 0)
             transfer->target = transfer->table->of_slot[slot];
-        if (transfer->table->of_slot[slot] == transfer->target) {
+        if (transfer->table->of_slot[slot] == transfer->target &&
+            transfer->batch.used < BATCH_BYTES && count++ < BATCH_KEYS) {
             buf_must_add(&transfer->batch, start, size);
         } else {
             memmove(transfer->read.data + kept, start, size);
@@ -70,11 +77,13 @@ key_transfer_next(struct key_transfer *transfer,
                   struct bytes args[KEY_TRANSFER_ARGS])
 {
     struct move_head head = transfer->walk;
-    bool stores = transfer->batch.used + transfer->read.used > 0;
+    bool has_read_all = transfer->source == transfer->table->count, stores;
 
-    if (transfer->failure != NULL ||
-        (!stores && transfer->source == transfer->table->count))
-        return false;
+    stores = transfer->is_storing =
+        transfer->batch.used + transfer->read.used > 0 &&
+        (transfer->is_storing || has_read_all ||
+         transfer->read.used >= READ_BYTES);
+    if (transfer->failure != NULL || (!stores && has_read_all)) return false;
     if (stores) {
         if (transfer->batch.used == 0) fill_batch(transfer);
         head.verb =

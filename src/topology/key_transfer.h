@@ -1,8 +1,8 @@
 /*
  * key_transfer.h - the commands of one of the mover's steps, one at a time.
  *
- * It walks the replica sets in turn. A batch that it reads from one is stored
- * in its keys' sets before the next is read.
+ * It walks the replica sets in turn. What it has read is stored in
+ * the keys' sets every 512 KiB.
  */
 #ifndef TOPOLOGY_KEY_TRANSFER_H
 #define TOPOLOGY_KEY_TRANSFER_H

@@ -2,7 +2,8 @@
  * Messages are delivered only between nodes with the same layout:
  *
  *     u8 11 ASK | u64 round
- *     u8 12 READY | u64 round | varint keys | varint bytes | u8 has strays
+ *     u8 12 READY | u64 round | varint keys | varint bytes |
+ *           varint the largest key's bytes | u8 has strays
  *     u8 13 CHANGE | a rule_change (ring/placement.h), for the leader
  */
 #include "topology/mover.h"
@@ -79,7 +80,7 @@ static bool
 take_ready(struct mover *mover, uint32_t from, struct wire_reader *reader)
 {
     uint64_t round = wire_u64(reader), keys = wire_varint(reader);
-    uint64_t bytes = wire_varint(reader);
+    uint64_t bytes = wire_varint(reader), largest = wire_varint(reader);
     bool has_strays = wire_u8(reader) != 0;
 
     if (!wire_is_done(reader)) return false;
@@ -89,6 +90,7 @@ take_ready(struct mover *mover, uint32_t from, struct wire_reader *reader)
     mover->lead.has_answered[from] = true;
     mover->lead.census.keys += keys;
     mover->lead.census.bytes += bytes;
+    mover->lead.census.largest = max_u64(mover->lead.census.largest, largest);
     mover->lead.census.has_strays |= has_strays;
     return true;
 }
@@ -102,6 +104,7 @@ send_ready(struct mover *mover)
     wire_put_u64(&out, mover->probe.round);
     wire_put_varint(&out, mover->probe.census.keys);
     wire_put_varint(&out, mover->probe.census.bytes);
+    wire_put_varint(&out, mover->probe.census.largest);
     wire_put_u8(&out, mover->probe.census.has_strays);
     if (mover->probe.asker == members_self_number(mover->members)) {
         struct wire_reader reader = wire_reader(buf_rest(&out, 1));
@@ -252,6 +255,7 @@ mover_end_step(struct mover *mover, uint64_t serial, const char *failure)
         begin_step(mover, mover->lead.step + 1);
     } else if (step == MOVER_COPY) {
         give_up(mover, "%s", failure);
+        mover->lead.backs_off = true;
     } else {
         begin_step(mover, mover->lead.step);
         mover->lead.began_ms += RETRY_MS;
@@ -288,6 +292,9 @@ run_round(struct mover *mover)
     enum placement_phase phase = phase_of(mover);
     int64_t most_ms = phase == PLACEMENT_PENDING ? SURVEY_MS : HOLD_ROUND_MS;
 
+    /* Commands wait, so this does not wait for the failure detector. */
+    if (phase == PLACEMENT_HOLDING && absent == RING_NOBODY)
+        absent = mover->input.unreachable;
     if (missing == RING_NOBODY) {
         begin_step(mover, mover->lead.step + 1);
     } else if (phase == PLACEMENT_CLEANING) {
@@ -309,6 +316,23 @@ end_with(struct placement *placement, enum placement_phase phase)
     placement->phase = (uint8_t)phase;
     placement->driver = 0;
     memset(&placement->next, 0, sizeof(placement->next));
+}
+
+/* A key moves in one piece, of which every node on its way has copies. */
+static bool
+has_too_large_a_key(const struct mover *mover, struct placement *placement)
+{
+    uint64_t largest = mover->lead.census.largest;
+    uint64_t most = placement->change.verb < RULE_LEARN
+                        ? mover->input.limits.manual_key_bytes
+                        : mover->input.limits.key_bytes;
+
+    if (largest <= most) return false;
+    (void)snprintf(placement->failure, sizeof(placement->failure),
+                   "a key has %llu KB, and at most %llu KB can be moved",
+                   (unsigned long long)largest / 1024,
+                   (unsigned long long)most / 1024);
+    return true;
 }
 
 /* A new rule gets half the limit, so that it is not undone at once. */
@@ -345,9 +369,10 @@ leave_pending(struct mover *mover, struct layout *next)
         end_with(placement, PLACEMENT_CLEANING);
     } else if (placement->change.verb == RULE_RESCUE) {
         end_with(placement, PLACEMENT_STABLE);
-    } else if (is_too_large(mover, next)) {
-        rule_plan_too_large(&placement->rules, &placement->change.rule,
-                            mover->input.wall_ms);
+    } else if (is_too_large(mover, next) ||
+               has_too_large_a_key(mover, placement)) {
+        rule_plan_back_off(&placement->rules, &placement->change,
+                           mover->input.wall_ms);
         end_with(placement, PLACEMENT_STABLE);
     } else {
         placement->phase = PLACEMENT_HOLDING;
@@ -365,6 +390,9 @@ next_phase(struct mover *mover)
     next->epoch++;
     if (mover->lead.failure[0] != '\0') {
         memcpy(placement->failure, mover->lead.failure, PLACEMENT_TEXT_BYTES);
+        if (mover->lead.backs_off)
+            rule_plan_back_off(&placement->rules, &placement->change,
+                               mover->input.wall_ms);
         end_with(placement, placement->phase == PLACEMENT_PENDING
                                 ? PLACEMENT_STABLE
                                 : PLACEMENT_CLEANING);
@@ -533,6 +561,7 @@ mover_run(struct mover *mover, const struct mover_input *input,
     } else {
         mover->lead.step = NULL;
         mover->lead.failure[0] = '\0';
+        mover->lead.backs_off = false;
     }
     mover->lead.wanted.id = 0; /* its node sends it again */
     return next;

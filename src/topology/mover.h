@@ -44,7 +44,7 @@ enum mover_step {
 
 /* What a member has found of the change's keys, in all its copies. */
 struct mover_census {
-    uint64_t keys, bytes;
+    uint64_t keys, bytes, largest;
     bool has_strays;
 };
 
@@ -53,7 +53,8 @@ struct mover_input {
     uint32_t pinned; /* the databases, until the layout has a placement */
     struct rule_limits limits;
     uint32_t leader;
-    bool is_busy; /* the owners are changing */
+    uint32_t unreachable; /* a member, or RING_NOBODY */
+    bool is_busy;         /* the owners are changing */
 };
 
 enum mover_outcome {
@@ -87,6 +88,7 @@ struct mover {
         struct mover_census census;
         struct rule_change wanted; /* id 0: none */
         char failure[PLACEMENT_TEXT_BYTES];
+        bool backs_off; /* the failure is likely to recur */
     } lead;
     uint64_t driver, driver_epoch; /* of the HOLDING that it last proposed */
 

@@ -9,9 +9,11 @@ enum {
 struct rule_limits
 rule_limits_of(struct rule_limits limits, enum key_rule_kind kind)
 {
-    if (kind != KEY_RULE_TENTATIVE) return limits;
-    return (struct rule_limits){limits.keys / TENTATIVE_SHARE,
-                                limits.bytes / TENTATIVE_SHARE};
+    if (kind == KEY_RULE_TENTATIVE) {
+        limits.keys /= TENTATIVE_SHARE;
+        limits.bytes /= TENTATIVE_SHARE;
+    }
+    return limits;
 }
 
 static bool
@@ -20,12 +22,19 @@ is_too_large(const struct key_rule *rule)
     return rule->kind == KEY_RULE_TOO_LARGE || rule->kind == KEY_RULE_CACHE;
 }
 
+bool
+rule_plan_is_backing_off(const struct key_rule *rule, int64_t wall_ms)
+{
+    return (is_too_large(rule) || rule->kind == KEY_RULE_OUTGROWN) &&
+           wall_ms - rule->since_ms < TOO_LARGE_MS;
+}
+
 static void
 forget_old_notes(struct key_rules *rules, int64_t wall_ms)
 {
     for (uint32_t i = rules->count; i-- > 0;) {
         if (is_too_large(&rules->all[i]) &&
-            wall_ms - rules->all[i].since_ms >= TOO_LARGE_MS)
+            !rule_plan_is_backing_off(&rules->all[i], wall_ms))
             key_rules_remove(rules, i);
     }
 }
@@ -54,51 +63,80 @@ add(struct key_rules *rules, struct bytes prefix, enum key_rule_kind kind,
     return RULE_PLAN_CHANGES;
 }
 
+/* A learned rule would take the place of any rule with a longer prefix. */
 static bool
 forbids(const struct key_rule *rule, const struct key_rule *wanted)
 {
-    if (rule->kind == KEY_RULE_CACHE && wanted->kind != KEY_RULE_TENTATIVE)
+    struct bytes prefix = key_rule_prefix(wanted);
+
+    if (key_rule_is_learned(rule) ||
+        (rule->kind == KEY_RULE_CACHE && wanted->kind != KEY_RULE_TENTATIVE))
         return false;
-    return !key_rule_is_active(rule) &&
-           key_rule_covers(key_rule_prefix(wanted), key_rule_prefix(rule));
+    return key_rule_covers(prefix, key_rule_prefix(rule)) ||
+           (rule->kind == KEY_RULE_EXCLUDED &&
+            key_rule_covers(key_rule_prefix(rule), prefix));
 }
 
 static enum rule_plan
 learn(struct key_rules *rules, const struct key_rule *wanted, int64_t wall_ms,
       const char **why)
 {
+    uint32_t covered = 0;
+
     if (key_rules_match(rules, key_rule_prefix(wanted)) > 0)
         return RULE_PLAN_IS_MET;
     for (uint32_t i = 0; i < rules->count; i++) {
-        if (forbids(&rules->all[i], wanted))
-            return refuse(why, "the prefix is excluded or too large");
+        const struct key_rule *rule = &rules->all[i];
+
+        if (forbids(rule, wanted))
+            return refuse(why, "another entry keeps it from being learned");
+        covered +=
+            key_rule_is_learned(rule) &&
+            key_rule_covers(key_rule_prefix(wanted), key_rule_prefix(rule));
     }
+    if (covered > 1) return refuse(why, "it would gather several queues");
     if (rules->count >= KEY_RULES_MAX - OPERATOR_ROOM)
         return refuse(why, "the ring has too many rules");
     return add(rules, key_rule_prefix(wanted), wanted->kind, wall_ms, why);
 }
 
-/* A deleted prefix would be learned again at once, so it stays as excluded. */
+/* A deleted prefix would be learned again at once, so it stays as excluded. Of
+ * a pattern, that is the part before the first star. */
 static enum rule_plan
 withdraw(struct key_rules *rules, const struct key_rule *rule, int64_t wall_ms)
 {
     struct key_rule old = *rule;
+    const char *star = memchr(old.prefix, '*', old.size);
 
     key_rules_remove(rules, (uint32_t)(rule - rules->all));
-    if (key_rule_is_active(&old) && !key_rule_is_pattern(key_rule_prefix(&old)))
+    if (star != NULL) old.size = (uint8_t)(star - old.prefix);
+    if (key_rule_is_active(&old) && old.size > 0 &&
+        key_rules_find(rules, key_rule_prefix(&old)) == NULL)
         (void)!key_rules_put(rules, key_rule_prefix(&old), KEY_RULE_EXCLUDED,
                              wall_ms);
     return RULE_PLAN_CHANGES;
 }
 
-void
-rule_plan_too_large(struct key_rules *rules, const struct key_rule *rule,
-                    int64_t wall_ms)
+static void
+note_too_large(struct key_rules *rules, const struct key_rule *rule,
+               int64_t wall_ms)
 {
     (void)!key_rules_put(rules, key_rule_prefix(rule),
                          rule->kind == KEY_RULE_TENTATIVE ? KEY_RULE_CACHE
                                                           : KEY_RULE_TOO_LARGE,
                          wall_ms);
+}
+
+void
+rule_plan_back_off(struct key_rules *rules, const struct rule_change *change,
+                   int64_t wall_ms)
+{
+    if (change->verb == RULE_LEARN) {
+        note_too_large(rules, &change->rule, wall_ms);
+    } else if (change->verb == RULE_UNLEARN) {
+        (void)!key_rules_put(rules, key_rule_prefix(&change->rule),
+                             KEY_RULE_OUTGROWN, wall_ms);
+    }
 }
 
 enum rule_plan
@@ -124,7 +162,7 @@ rule_plan_apply(struct key_rules *rules, const struct rule_change *change,
     case RULE_LEARN: return learn(rules, &change->rule, wall_ms, why);
     case RULE_UNLEARN:
         if (old == NULL || !key_rule_is_learned(old)) break;
-        rule_plan_too_large(rules, &change->rule, wall_ms);
+        note_too_large(rules, &change->rule, wall_ms);
         return RULE_PLAN_CHANGES;
     case RULE_RETIRE:
         if (old == NULL || !key_rule_is_learned(old)) break;

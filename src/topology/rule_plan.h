@@ -9,6 +9,8 @@
 /* How much the keys of a learned rule may weigh. */
 struct rule_limits {
     uint64_t keys, bytes;
+    /* The largest key that the ring moves by itself, and for an operator. */
+    uint64_t key_bytes, manual_key_bytes;
 };
 
 /* Return the limits for a rule of this kind. */
@@ -22,9 +24,12 @@ enum rule_plan { RULE_PLAN_CHANGES, RULE_PLAN_IS_MET, RULE_PLAN_REFUSED };
 enum rule_plan rule_plan_apply(struct key_rules *rules,
                                const struct rule_change *change,
                                int64_t wall_ms, const char **why);
-/* Note that the prefix of a learned rule is too large, in place of the rule. */
-void rule_plan_too_large(struct key_rules *rules, const struct key_rule *rule,
-                         int64_t wall_ms);
+/* The change has failed because of its keys. If it was the ring's own, note
+ * that, so that it is not tried again at once. */
+void rule_plan_back_off(struct key_rules *rules,
+                        const struct rule_change *change, int64_t wall_ms);
+/* Return true while such a note counts. */
+bool rule_plan_is_backing_off(const struct key_rule *rule, int64_t wall_ms);
 /* Append the text of the event that ends the placement's change. */
 void rule_plan_describe(const struct placement *placement, struct buf *out);
 

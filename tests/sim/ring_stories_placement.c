@@ -596,3 +596,59 @@ CASE(placement, nothing_is_learned_against_the_operator)
     cr_assert(adds_jobs_until(sim, &jobs, 100, true, "learned"));
     sim_free(sim);
 }
+
+CASE(placement, nothing_is_learned_over_or_below_an_operators_entry)
+{
+    struct sim *sim = ring_of(&NEAR, NODES, 15);
+    uint32_t jobs = 0;
+
+    SAYS(sim, 0, "KULA.COLOCATE ADD q:*:mail:", OK);
+    cr_assert(not(adds_jobs_until(sim, &jobs, 100, true, "learned")));
+    SAYS(sim, 0, "KULA.COLOCATE DEL q:*:mail:", OK);
+    cr_assert(not(adds_jobs_until(sim, &jobs, 100, true, "learned")));
+    SAYS(sim, 0, "KULA.COLOCATE DEL q:", OK);
+    SAYS(sim, 0, "KULA.COLOCATE ADD q", OK);
+    SAYS(sim, 0, "KULA.COLOCATE DEL q", OK);
+    cr_assert(not(adds_jobs_until(sim, &jobs, 100, true, "learned")));
+    sim_free(sim);
+}
+
+CASE(placement, the_ring_does_not_move_a_large_key_by_itself)
+{
+    struct sim *sim = ring_of(&NEAR, NODES, 16);
+    uint32_t jobs = 0;
+
+    SAYS(sim, 0, "SETRANGE q:large 5000000 x", ":5000001\r\n");
+    cr_assert(adds_jobs_until(sim, &jobs, 200, true, "too-large"));
+    cr_assert(says(sim, 0, "KULA.EVENTS", "at most 4096 KB can be moved"));
+    SAYS(sim, 0, "KULA.COLOCATE DEL q:", OK);
+    SAYS(sim, 0, "DEL q:large", ":1\r\n");
+    SAYS(sim, 0, "CONFIG SET colocation-max-keys 1000", OK);
+    cr_assert(adds_jobs_until(sim, &jobs, 100, true, "learned"));
+    SAYS(sim, 0, "SETRANGE q:large 5000000 x", ":5000001\r\n");
+    SAYS(sim, 0, "CONFIG SET colocation-max-keys 100", OK);
+    cr_assert(adds_jobs_until(sim, &jobs, 300, true, "outgrown"));
+    for (uint32_t i = 0; i < 200; i++) {
+        (void)sim_run_for(sim, 10);
+        cr_assert(phase_at(sim, 1) == PLACEMENT_STABLE, "it tried again");
+    }
+    sim_free(sim);
+}
+
+CASE(placement, a_crash_does_not_prolong_the_hold)
+{
+    struct sim *sim = ring_of(&NEAR, NODES, 17);
+    uint32_t victim = 0;
+    int64_t crashed_ms;
+
+    while (members_self_number(sim_members(sim, victim)) != NODES)
+        victim++;
+    set_keys(sim, 0, KEYS, "v");
+    sim_toggle_rule(sim, (victim + 1) % NODES, "key:", 0);
+    reaches_phase(sim, (victim + 1) % NODES, PLACEMENT_HOLDING);
+    sim_crash(sim, victim, false);
+    crashed_ms = sim_now_ms(sim);
+    SAYS(sim, (victim + 1) % NODES, "GET key:1", "$2\r\nv1\r\n");
+    cr_assert(lt(i64, sim_now_ms(sim) - crashed_ms, 200));
+    sim_free(sim);
+}

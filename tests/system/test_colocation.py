@@ -153,7 +153,8 @@ def test_snapshots_from_under_other_rules_keep_their_keys(start_ring):
             shutil.rmtree(node.dir / "appendonlydir")
             shutil.copytree(node.dir / "snapshot", node.dir / "appendonlydir")
         ring.start()
-        wait_for(lambda: has_all_keys(ring[1]), "the rescue")
+        assert ring[0].ctl("status", "--wait").returncode == 0
+        assert has_all_keys(ring[1])
         wait_for(lambda: all(pairs(node.call("KULA.COLOCATE"))["phase"] ==
                              "stable" for node in ring))
         assert ring[2].client().dbsize() == len(KEYS)

@@ -193,7 +193,8 @@ export function showColocation({colocation = {rules: []}}) {
         : table([
             ["Prefix", "", ({prefix}) => code(prefix)],
             ["Kind", "", ({kind}) =>
-                badge(kind === "too-large" ? "warn" : "", kind)],
+                badge(["too-large", "outgrown"].includes(kind) ? "warn" : "",
+                    kind)],
             ["Slot", "number", ({slot}) => slot === undefined ? "" : `${slot}`],
             ["Primary", "", ({primary}) => primary ? nodeName(primary) : ""],
         ], colocation.rules));

@@ -14,7 +14,8 @@ put_rule(struct cmd_call *call, const struct key_rule *rule)
     static const char *const kinds[KEY_RULE_KINDS] = {
         [KEY_RULE_MANUAL] = "manual",       [KEY_RULE_LEARNED] = "learned",
         [KEY_RULE_TENTATIVE] = "tentative", [KEY_RULE_EXCLUDED] = "excluded",
-        [KEY_RULE_TOO_LARGE] = "too-large", [KEY_RULE_CACHE] = "too-large"};
+        [KEY_RULE_OUTGROWN] = "outgrown",   [KEY_RULE_TOO_LARGE] = "too-large",
+        [KEY_RULE_CACHE] = "too-large"};
     const struct ring *ring = inside_worker(call)->node->ring;
     struct bytes prefix = key_rule_prefix(rule);
     bool has_slot = key_rule_is_active(rule) && !key_rule_is_pattern(prefix);

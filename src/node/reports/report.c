@@ -13,6 +13,7 @@
 #include "command/info.h"
 #include "coord/coord.h"
 #include "node/inside.h"
+#include "node/placement_host.h"
 #include "node/reports/findings.h"
 #include "node/reports/timing.h"
 #include "sets/summary.h"
@@ -658,7 +659,7 @@ put_status(struct report *report)
     struct buf policy = {0};
 
     if (report->ring == NULL) report->least = report->most = 1;
-    reply_map(report->reply, FACT_PAIRS + 19 + DATACENTERS_PAIRS);
+    reply_map(report->reply, FACT_PAIRS + 20 + DATACENTERS_PAIRS);
     put_facts(report);
     put_bool(report, "enabled", report->ring != NULL);
     put_text(report, "standing", state);
@@ -686,6 +687,8 @@ put_status(struct report *report)
     reply_bulk_str(report->reply, "nodes");
     put_nodes(report);
     put_int(report, "partial_slots", partial_slots(report));
+    put_int(report, "moves_restored_keys",
+            placement_host_is_rescuing(report->ring->node));
     datacenters_status(report->ring, report->reply);
     reply_bulk_str(report->reply, "findings");
     findings_reply(report->ring, refuses, report->reply);

@@ -101,12 +101,10 @@ record_write(struct buf *out, const struct record *record)
         if (flags & FLAG_VECTOR) put_vector(out, record);
         break;
     case RECORD_FLOOR:
-    case RECORD_NOTHING:
     case RECORD_EVICTED:
         wire_put_varint(out, record->slot);
         if (record->kind == RECORD_EVICTED) wire_put_u64(out, record->before);
         break;
-    case RECORD_REFERENCE: wire_put_u64(out, record->before); break;
     }
     if (record->siblings.size > 0) wire_put_bytes(out, record->siblings);
 }
@@ -205,13 +203,11 @@ read_fields(struct wire_reader *reader, uint32_t flags, struct record *record)
         if (flags != 0 || !read_expiry(reader, record)) return false;
         record->before = wire_u64(reader);
         return true;
-    case RECORD_REFERENCE: record->before = wire_u64(reader); return flags == 0;
     case RECORD_TOMBSTONE:
         if (flags & ~(uint32_t)(FLAG_EXPIRY | FLAG_VECTOR)) return false;
         if ((flags & FLAG_EXPIRY) && !read_expiry(reader, record)) return false;
         return !(flags & FLAG_VECTOR) || read_vector(reader, record);
     case RECORD_FLOOR:
-    case RECORD_NOTHING:
     case RECORD_EVICTED:
         slot = wire_varint(reader);
         if (record->kind == RECORD_EVICTED) record->before = wire_u64(reader);
@@ -232,7 +228,7 @@ record_read(struct wire_reader *reader, struct record *record)
 
     kind &= ~(uint32_t)KIND_SIBLINGS;
     record_begin(record, (enum record_kind)kind, (uint32_t)db, key, stamp);
-    if (reader->is_bad || kind < RECORD_VALUE || kind > RECORD_REFERENCE)
+    if (reader->is_bad || kind < RECORD_VALUE || kind > RECORD_EVICTED)
         return false;
     if (db >= STORE_DBS) return false;
     if (record->key.size > STORE_KEY_MAX || !stamp_is_ok(record->stamp))
@@ -244,6 +240,5 @@ record_read(struct wire_reader *reader, struct record *record)
 bool
 record_is_of_key(const struct record *record)
 {
-    return record->kind != RECORD_FLOOR && record->kind != RECORD_NOTHING &&
-           record->kind != RECORD_EVICTED;
+    return record->kind != RECORD_FLOOR && record->kind != RECORD_EVICTED;
 }

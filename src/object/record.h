@@ -6,10 +6,8 @@
  *   TOMBSTONE  a deletion, whose stamp is also the key's floor. For an expired
  *              value it has the value's (or counter base's) stamp and expiry.
  *   FLOOR      a flush of one database in one slot
- *   NOTHING    a slot that did not change, in an all-or-nothing batch of copies
  *   CHANGES    consecutive change sets of a collection (types/change_set.h)
  *   EVICTED    the eviction of the key with hash `before`, up to the stamp
- *   REFERENCE  no value, but its newest stamp and, in `before`, its version
  *
  * The README in this folder gives the byte format. tests/golden has samples.
  */
@@ -25,10 +23,8 @@ enum record_kind {
     RECORD_EXPIRY = 2,
     RECORD_TOMBSTONE = 3,
     RECORD_FLOOR = 4,
-    RECORD_NOTHING = 5,
     RECORD_CHANGES = 6,
     RECORD_EVICTED = 7,
-    RECORD_REFERENCE = 8,
 };
 
 struct record {
@@ -49,7 +45,7 @@ struct record {
     struct bytes vector;   /* VALUE, TOMBSTONE; borrowed */
     struct bytes siblings; /* likewise */
     uint64_t before;       /* EXPIRY: object_version() before it */
-    uint32_t slot;         /* FLOOR, NOTHING, EVICTED */
+    uint32_t slot;         /* FLOOR, EVICTED */
     struct bytes value;    /* VALUE, CHANGES; borrowed */
     /* FORM_INDIRECT: the image is a header without operations. */
     bool is_header;

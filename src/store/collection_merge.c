@@ -387,7 +387,6 @@ store_merge(struct store *store, const struct store_key *key,
     struct found found = lookup_key(store, key);
 
     ASSERT(store->ring != NULL && record_is_of_key(record));
-    if (UNLIKELY(record->kind == RECORD_REFERENCE)) return STORE_LACKING;
     if (UNLIKELY(record_is_collection(record) ||
                  (found.place.bucket != NULL &&
                   object_is_collection(place_object(found.place))))) {

@@ -80,7 +80,7 @@ read_record(struct wire_reader *reader, const struct store *store,
             ? store_key_in(store, plain_slot(store, record->key), record->db,
                            record->key)
             : (struct store_key){.slot = record->slot, .hash = record->before};
-    return record->kind != RECORD_REFERENCE && record->kind != RECORD_NOTHING;
+    return true;
 }
 
 bool

@@ -6,7 +6,7 @@
 #include "unit/store/ring.h"
 #include "version/counter.h"
 
-enum { EXAMPLES = 13 };
+enum { EXAMPLES = 11 };
 
 static const char *const NAMES[EXAMPLES] = {
     "record-value",          "record-value-expiry",
@@ -14,8 +14,7 @@ static const char *const NAMES[EXAMPLES] = {
     "record-expiry",         "record-tombstone-expired",
     "record-value-vector",   "record-tombstone-vector",
     "record-value-siblings", "record-floor",
-    "record-nothing",        "record-value-stub",
-    "record-reference",
+    "record-value-stub",
 };
 
 static uint8_t counter[COUNTER_BYTES_MAX];
@@ -111,16 +110,12 @@ example(uint32_t n)
         record.value = bytes_str("value");
         record.siblings = example_siblings();
         break;
-    case 11:
+    case 10:
         record.form = FORM_EXTERNAL;
         record.value = BYTES_LIT("\x05\0\0\0\x44\x33\x22\x11");
         break;
-    case 12:
-        record.kind = RECORD_REFERENCE;
-        record.before = UINT64_C(0x1122334455667788);
-        break;
     default:
-        record.kind = n == 9 ? RECORD_FLOOR : RECORD_NOTHING;
+        record.kind = RECORD_FLOOR;
         record.key = bytes_of(NULL, 0);
         record.slot = 16383;
         break;

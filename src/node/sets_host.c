@@ -306,12 +306,14 @@ horizon_of(const struct ring *ring, int64_t wall_ms)
                 stamp_next(STAMP_NEVER, wall_ms - wait_ms, 0).bits)};
 }
 
-/* Another side needs W nodes. After a partition, its writes take a while. */
+/* Another side needs W nodes. After a partition, its writes take a while. A
+ * ring that is still forming has no other side. */
 static void
 pass_on_limits(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
     const struct replica *replica = ring->replica;
+    const struct ring_map *map = replica_map(replica);
     struct sets_time time = time_of(worker);
     uint32_t absent = 0, present = 1;
 
@@ -322,6 +324,9 @@ pass_on_limits(struct worker *worker)
         absent += number != 0 && !is_present;
         present += number != 0 && is_present;
     }
+    if (map == NULL || !ring_map_has_member(map, replica->self) ||
+        atomic_load(&replica->is_alone))
+        absent = 0;
     if (absent >= atomic_load(&replica->write_quorum) ||
         (time.now_ms < ring->sets_forks_ms && absent == 0 &&
          stamp_wall_ms(ring->sets_committed_through) <

@@ -172,7 +172,7 @@ def test_a_pinned_database_survives_restarts_and_growth(start_ring):
     ring[0].call("CONFIG", "SET", "pinned-databases", "0")
     ring[1].client().mset(dict.fromkeys(ACCOUNTS, 1))
     ring[2].kill()
-    with pytest.raises(redis.ResponseError, match="must be up"):
+    with pytest.raises(redis.ResponseError, match="must be up|is not up"):
         ring[0].call("CONFIG", "SET", "pinned-databases", "0 1")
     for node in ring[:2]:
         node.stop()

@@ -33,7 +33,7 @@ catalog_of(const struct cmd_call *call)
 static bool
 catch_up(struct cmd_call *call)
 {
-    char digest[sizeof(uint64_t)];
+    char digest[sizeof(uint64_t)] = {0};
     const struct peer_query query = {
         .topic = TOPIC_CATALOG_COMPARE,
         .question = bytes_of(digest, sizeof(digest)),

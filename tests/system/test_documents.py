@@ -255,3 +255,25 @@ def test_excessive_input_is_refused(start_node):
         with pytest.raises(redis.ResponseError, match=error):
             node.call("JSON." + command, "doc", *arguments)
         assert node.call("JSON.GET", "doc") == before
+
+
+def test_a_path_adds_no_name_that_restore_would_refuse(start_node):
+    client = start_node().client(decode_responses=False)
+    client.execute_command("JSON.SET", "doc", "$", "{}")
+    for path in b"$.\xff", rb'$["a\u0000"]', b'$["\0"]':
+        for command in "JSON.SET", "JSON.MERGE", "JSON.MSET":
+            with pytest.raises(redis.ResponseError, match="member name"):
+                client.execute_command(command, "doc", path, 1)
+    for path in "$.é", '$[""]':
+        assert client.execute_command("JSON.SET", "doc", path, 1)
+    client.restore("copy", 0, client.dump("doc"))
+    assert client.json().get("copy") == {"é": 1, "": 1}
+
+
+def test_scan_selects_both_types(five):
+    client = five[0].client(db=1)
+    client.json().set("doc", "$", 1)
+    client.bf().add("filter", 1)
+    for key in "doc", "filter":
+        for name in client.type(key), client.type(key).lower():
+            assert list(client.scan_iter(_type=name, count=1000)) == [key]

@@ -4,6 +4,7 @@
 #include "command/data.h"
 #include "command/data/arguments.h"
 #include "command/data/json_call.h"
+#include "types/json/parse.h"
 
 #include <stdlib.h>
 
@@ -70,6 +71,8 @@ add_member(struct json_call *json)
     if (last == NULL) return fail(json, "ERR wrong static path");
     if (last->kind == JSONPATH_INDEX)
         return fail(json, "ERR array index out of range");
+    if (!doc_is_valid_name(last->text))
+        return fail(json, "ERR a member name must be UTF-8 without zero bytes");
     json->name = last->text;
     if (!json_call_select(json)) return FAILED;
     if (json_call_count(json) == 0 ||

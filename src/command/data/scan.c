@@ -88,13 +88,26 @@ scan_matches(const struct scan_options *options, struct bytes name)
     return !options->has_pattern || glob_match(options->pattern, name, false);
 }
 
+/* Some names, such as ReJSON-RL, have capitals. */
+static bool
+names_type(struct bytes word, enum value_type type)
+{
+    const char *name = value_type_name(type);
+    char lower[16] = {0};
+    size_t i;
+
+    /* This leaves '-' as it is. */
+    for (i = 0; name[i] != '\0' && i < sizeof(lower) - 1; i++)
+        lower[i] = (char)(name[i] | 0x20);
+    return bytes_is_nocase(word, lower);
+}
+
 bool
 scan_matches_key(const struct scan_options *options,
                  const struct object *object)
 {
     return (!options->has_type ||
-            bytes_is_nocase(options->type,
-                            value_type_name(object_type(object)))) &&
+            names_type(options->type, object_type(object))) &&
            (!options->has_slot ||
             slot_of(object_key(object)) == options->slot) &&
            scan_matches(options, object_key(object));

@@ -255,3 +255,16 @@ doc_parse(struct doc_parser *parser, struct bytes text, struct collection *doc)
     buf_deinit(&scan.copy);
     return result;
 }
+
+bool
+doc_is_valid_name(struct bytes name)
+{
+    json_t *text;
+
+    if (name.size == 0) return true;
+    if (memchr(name.data, 0, name.size) != NULL) return false;
+    text = json_stringn(name.data, name.size); /* NULL unless it is UTF-8 */
+    if (text == NULL) return false;
+    json_decref(text);
+    return true;
+}

@@ -20,5 +20,7 @@ struct doc_parser {
 /* Add the value to `doc` as a root. After a failure `doc` is useless. */
 enum doc_parse_result doc_parse(struct doc_parser *parser, struct bytes text,
                                 struct collection *doc);
+/* Return true if doc_parse() accepts a member with this name. */
+bool doc_is_valid_name(struct bytes name);
 
 #endif

@@ -35,6 +35,7 @@ save_begin(struct cmd_shared *shared, struct log *log)
     struct log_facts *facts = &shared->log_facts;
     struct log_stats stats;
 
+    if (atomic_load(&facts->wants_cancel)) return false;
     atomic_store(&facts->was_flushed, false);
     log_stats(log, &stats);
     atomic_store(&facts->saves_before, stats.snapshots);

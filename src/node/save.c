@@ -214,10 +214,11 @@ save_tick(struct worker *worker)
     if (worker->index == 0) {
         note_ring(worker->node);
         advance_stop(worker);
+        if (save_is_stopping(worker->node))
+            atomic_store(&shared->log_facts.wants_cancel, false);
         /* This is no failure, which would make the node refuse writes. */
         if (save_state(shared) == SAVE_WAITS &&
-            atomic_load(&shared->log_facts.wants_cancel) &&
-            !save_is_stopping(worker->node))
+            atomic_load(&shared->log_facts.wants_cancel))
             atomic_store(&shared->log_facts.save_state, SAVE_NONE);
         if (save_state(shared) == SAVE_NONE &&
             !save_is_stopping(worker->node) &&

@@ -1,9 +1,11 @@
 """Commands and options of Redis 8 and Valkey 9, on one node and on five."""
 
+import itertools
 import os
 import shlex
 import socket
 import subprocess
+import time
 
 import pytest
 import redis
@@ -262,6 +264,53 @@ def test_lrm_does_not_count_reads(start_node):
     assert client.object("freq", "k") > unread
 
 
+@pytest.mark.parametrize("policy", ["allkeys-lrm", "volatile-lrm"])
+def test_lrm_evicts_keys_that_are_only_read(start_node, policy):
+    node = start_node("--maxmemory", "32mb", "--maxmemory-policy", policy)
+    client = node.client()
+    read, written, lasting = ([f"{kind}:{i}" for i in range(10)]
+                              for kind in ("read", "written", "lasting"))
+    for key in read + written + lasting:
+        client.set(key, "x" * 9000, ex=None if key in lasting else 9999)
+    for batch in range(100):
+        pipe = client.pipeline(transaction=False)
+        for i in range(80):
+            pipe.set(f"filler:{batch}:{i}", os.urandom(9000), ex=9999)
+        for key in read:
+            pipe.strlen(key)
+        for key in written:
+            pipe.expire(key, 9999)
+        pipe.execute()
+    assert client.exists(*read) < 5 and client.exists(*written) == 10
+    assert (client.exists(*lasting) == 10) == (policy == "volatile-lrm")
+
+
+def test_a_cancelled_save_leaves_no_snapshot(start_node):
+    node = start_node()
+    client = connect(node)
+    client.execute_command("SET", "k", "v")
+
+    def saves():
+        wait_for(lambda: not node.info()["rdb_bgsave_in_progress"])
+        return node.info()["rdb_saves"]
+
+    pipe = client.pipeline()
+    pipe.execute_command("BGSAVE").execute_command("BGSAVE", "CANCEL")
+    assert pipe.execute()[1] == b"Background saving cancelled"
+    assert saves() == 0 and not (node.dir / "snapshot").exists()
+    assert node.info()["rdb_last_bgsave_status"] == "ok"
+    # Whichever stage the save has reached, the reply is true.
+    for step in itertools.count(1):
+        client.execute_command("BGSAVE")
+        time.sleep(0.06 * step)
+        try:
+            client.execute_command("BGSAVE", "CANCEL")
+        except redis.ResponseError:
+            break
+        assert saves() == 0
+    assert saves() == 1 and (node.dir / "snapshot").exists()
+
+
 @pytest.mark.full
 @pytest.mark.parametrize("server", PEERS)
 def test_against_a_newer_server(start_redis, start_node, server):
@@ -287,4 +336,4 @@ def test_against_a_newer_server(start_redis, start_node, server):
                  "--family", family, *ring], check=True,
                 env={**os.environ, "KULA_REFERENCE": server,
                      "KULA_SERVER": str(SERVER),
-                     "KULA_PORTS": str(free_port())})
+                     "KULA_PORTS": str(free_port(8))})

@@ -30,10 +30,24 @@ call_stats_new_histogram(struct cmd_stats *stats)
 }
 
 NOINLINE void
-call_stats_note_slow(struct cmd_call *call, uint64_t duration_us)
+call_stats_note_slow(struct cmd_call *call, uint64_t ticks)
 {
-    slowlog_note(call, duration_us);
-    latency_note_call(call, duration_us);
+    double us = (double)ticks * call->env->limits.us_per_tick;
+
+    slowlog_note(call, (uint64_t)us);
+    latency_note_call(call, (uint64_t)us);
+    if (call->env->limits.measures_usage)
+        usage_note(call, USAGE_CPU_NS, (uint64_t)(us * 1000));
+}
+
+NOINLINE void
+call_stats_note_large(const struct cmd_call *call, uint64_t request_bytes,
+                      uint64_t reply_bytes)
+{
+    slowlog_note_large(call, request_bytes, reply_bytes);
+    if (!call->env->limits.measures_usage) return;
+    usage_note(call, USAGE_BYTES_IN, request_bytes);
+    usage_note(call, USAGE_BYTES_OUT, reply_bytes);
 }
 
 bool

@@ -9,8 +9,12 @@
 
 /* The slow paths of call_stats_note(). */
 void call_stats_note_errors(struct cmd_call *call, struct cmd_stats *stats);
-void call_stats_note_slow(struct cmd_call *call, uint64_t duration_us);
+void call_stats_note_slow(struct cmd_call *call, uint64_t ticks);
 struct histogram *call_stats_new_histogram(struct cmd_stats *stats);
+/* For a command with a size of at least limits.large_bytes. A size that the
+ * caller does not know is 0. */
+void call_stats_note_large(const struct cmd_call *call, uint64_t request_bytes,
+                           uint64_t reply_bytes);
 
 static inline void
 call_stats_add(struct cmd_call *call, uint64_t elapsed)
@@ -33,7 +37,7 @@ call_stats_add(struct cmd_call *call, uint64_t elapsed)
     }
     if (UNLIKELY(call->reply->errors > 0)) call_stats_note_errors(call, stats);
     if (UNLIKELY(elapsed_us >= env->limits.slow_us))
-        call_stats_note_slow(call, elapsed_us);
+        call_stats_note_slow(call, elapsed);
     if (env->router == NULL) cmd_feed_monitors(call);
 }
 

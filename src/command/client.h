@@ -46,6 +46,9 @@ enum client_flag {
     CLIENT_PROXY = 1 << 30,    /* it is not part of a session */
 };
 
+/* CLIENT IMPORT-SOURCE ON. An enumerator cannot hold this bit. */
+#define CLIENT_IMPORT_SOURCE UINT32_C(0x80000000)
+
 struct watched {
     char *name; /* owned */
     size_t name_bytes;

@@ -33,6 +33,7 @@ client_line_flags(const struct client *client, char out[CLIENT_LINE_FLAGS_ROOM])
         {CLIENT_UNIX, 'U', 0},
         {CLIENT_NO_EVICT, 'e', 0},
         {CLIENT_NO_TOUCH, 'T', 0},
+        {CLIENT_IMPORT_SOURCE, 'I', 0},
     };
     uint32_t flags = client->flags;
     size_t used = 0, i;

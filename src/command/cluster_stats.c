@@ -1,5 +1,5 @@
 /*
- * CLUSTER SLOT-STATS. Its only metric is key-count, as in Valkey without
+ * CLUSTER SLOT-STATS. As in Valkey, the metrics other than key-count need
  * cluster-slot-stats-enabled.
  */
 #include "base/memory.h"
@@ -12,13 +12,19 @@
 
 enum { LIMIT_DEFAULT = 16 };
 
+/* After the first, in the order of enum usage_metric. */
+static const char *const metric_names[1 + USAGE_METRICS] = {
+    "key-count", "cpu-usec", "network-bytes-in", "network-bytes-out"};
+
 struct selection {
     int64_t first, last, limit;
-    int order; /* by count: 1 ascending, -1 descending; 0: by slot */
+    uint32_t metric, metric_count;
+    int order; /* by `metric`: 1 ascending, -1 descending; 0: by slot */
 };
 
 struct slot_row {
-    uint32_t slot, keys;
+    uint64_t value; /* of the selection's metric */
+    uint32_t slot;
     int order;
 };
 
@@ -44,7 +50,10 @@ parse_order(struct cmd_call *call, struct selection *selection)
 {
     uint32_t at;
 
-    if (!cmd_arg_is(call, 3, "key-count"))
+    while (selection->metric < selection->metric_count &&
+           !cmd_arg_is(call, 3, metric_names[selection->metric]))
+        selection->metric++;
+    if (selection->metric == selection->metric_count)
         return arguments_fail(call,
                               "ERR Unrecognized sort metric for ORDERBY.");
     selection->limit = LIMIT_DEFAULT;
@@ -68,8 +77,11 @@ parse_order(struct cmd_call *call, struct selection *selection)
 static bool
 parse_selection(struct cmd_call *call, struct selection *selection)
 {
-    *selection =
-        (struct selection){.last = SLOT_COUNT - 1, .limit = SLOT_COUNT};
+    *selection = (struct selection){
+        .last = SLOT_COUNT - 1, .limit = SLOT_COUNT, .metric_count = 1};
+    if (settings_int(call->env->shared->settings,
+                     SETTING_CLUSTER_SLOT_STATS_ENABLED))
+        selection->metric_count += USAGE_METRICS;
     if (call->arg_count == 5 && cmd_arg_is(call, 2, "slotsrange"))
         return parse_range(call, selection);
     if (cmd_arg_is(call, 2, "orderby")) return parse_order(call, selection);
@@ -82,8 +94,9 @@ compare_rows(const void *one, const void *other)
 {
     const struct slot_row *a = one, *b = other;
 
-    if (a->order == 0 || a->keys == b->keys) return (int)a->slot - (int)b->slot;
-    return a->keys < b->keys ? -a->order : a->order;
+    if (a->order == 0 || a->value == b->value)
+        return (int)a->slot - (int)b->slot;
+    return a->value < b->value ? -a->order : a->order;
 }
 
 static uint32_t
@@ -99,12 +112,23 @@ count_keys(struct store *store, uint32_t slot)
     return count;
 }
 
+static uint64_t
+measure(const struct cmd_call *call, uint32_t slot, uint32_t index)
+{
+    enum usage_metric metric;
+
+    if (index == 0) return count_keys(call->store, slot);
+    metric = (enum usage_metric)(index - 1);
+    return usage_of_slot(&call->env->shared->usage, slot, metric) /
+           (metric == USAGE_CPU_NS ? 1000 : 1);
+}
+
 void
 cluster_slot_stats(struct cmd_call *call)
 {
     struct selection selection;
     struct slot_row *rows;
-    uint32_t count = 0, i;
+    uint32_t count = 0, i, j;
 
     if (!cluster_is_enabled(call) || !parse_selection(call, &selection) ||
         !cluster_may_lock(call))
@@ -112,8 +136,8 @@ cluster_slot_stats(struct cmd_call *call)
     rows = mem_must_array(NULL, SLOT_COUNT, sizeof(*rows));
     for (i = (uint32_t)selection.first; i <= selection.last; i++) {
         if (shards_has(cluster_foreign_slots(call), i)) continue;
-        rows[count++] =
-            (struct slot_row){i, count_keys(call->store, i), selection.order};
+        rows[count++] = (struct slot_row){measure(call, i, selection.metric), i,
+                                          selection.order};
     }
     qsort(rows, count, sizeof(*rows), compare_rows);
     count = (uint32_t)min_u64(count, (uint64_t)selection.limit);
@@ -121,8 +145,14 @@ cluster_slot_stats(struct cmd_call *call)
     for (i = 0; i < count; i++) {
         reply_array(call->reply, 2);
         reply_int(call->reply, rows[i].slot);
-        reply_map(call->reply, 1);
-        admin_pair_int(call->reply, "key-count", rows[i].keys);
+        reply_map(call->reply, selection.metric_count);
+        for (j = 0; j < selection.metric_count; j++) {
+            uint64_t value = j == selection.metric
+                                 ? rows[i].value
+                                 : measure(call, rows[i].slot, j);
+
+            admin_pair_int(call->reply, metric_names[j], (int64_t)value);
+        }
     }
     mem_free(rows);
 }

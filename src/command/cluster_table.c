@@ -224,7 +224,7 @@ const struct cmd_spec cmd_cluster_table[] = {
      .run = cluster_slot_stats, .acl = "slow",
      .tips = "nondeterministic_output,request_policy:all_shards",
      .since = "8.0.0", .complexity = "O(N), N slots",
-     .summary = "Counts the keys in this node's slots.",
+     .summary = "Reports the keys and the load of this node's slots.",
      .syntax = "<SLOTSRANGE start-slot end-slot | ORDERBY metric [LIMIT limit] "
                "[ASC | DESC]>"},
     {.name = "cluster|slots", .group = "cluster",

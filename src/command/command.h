@@ -30,6 +30,7 @@
 #include "command/prefix_memory.h"
 #include "command/rates.h"
 #include "command/routing.h"
+#include "command/usage.h"
 #include "command/write_class.h"
 #include "config/settings.h"
 #include "log/log.h"
@@ -396,6 +397,7 @@ struct cmd_shared {
     struct rates rates;                 /* sampled by worker 0: info_sample() */
     struct hot_keys hot_keys;           /* own lock inside */
     struct prefix_memory prefix_memory; /* likewise */
+    struct usage usage;                 /* likewise */
 };
 
 static inline bool
@@ -419,10 +421,13 @@ struct cmd_limits {
                            * is read from before its replies are read */
     uint64_t slow_us;     /* from here on the slow log and LATENCY are told */
     uint64_t large_bytes; /* likewise for a request or reply, and COMMANDLOG */
+    bool measures_usage;  /* usage.h; the two limits above are then 0 */
     double us_per_tick;
     bool tracks_latency;
     bool is_pipeline_strict; /* pipeline-order strict */
     bool ranks_by_writes;    /* an LRM policy: reads do not warm a key */
+    /* That or import-mode has been on. Any thread may set it. */
+    _Atomic bool has_read_rules;
 };
 
 /* The largest buffers of one client in each of the last seconds. */
@@ -487,6 +492,9 @@ void cmd_env_deinit(struct cmd_env *env);
 /* Reads the limits anew: with each tick, and after commands that may set them.
  */
 void cmd_env_refresh(struct cmd_env *env);
+
+/* Call it before the store holds expired keys, so that no read shows them. */
+void cmd_expect_held_keys(struct cmd_shared *shared);
 
 /* How large a client's buffers are now, for INFO. */
 static inline void
@@ -648,7 +656,9 @@ void cmd_slots_unlock(struct cmd_env *env);
 struct store_key cmd_key(const struct cmd_call *call, uint32_t at);
 /* store_get with the client's NO-TOUCH; counts keyspace hits and misses. */
 struct object *cmd_read(struct cmd_call *call, const struct store_key *key);
-/* The same for a write command: counts neither. */
+/* Return true if a read must not show a key that only import-mode has kept. */
+bool cmd_hides_held(const struct cmd_call *call, const struct object *object);
+/* As cmd_read, for a write command: counts neither. */
 struct object *cmd_peek(struct cmd_call *call, const struct store_key *key);
 /* Fills the indexes of all key arguments of a well-formed command; at has room
  * for arg_count; the number, 0 for none, or -1. */

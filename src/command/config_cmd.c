@@ -365,6 +365,7 @@ admin_config_resetstat(struct cmd_call *call)
         }
     }
     store_stats_reset(call->store);
+    usage_reset_slots(&shared->usage);
     atomic_store_explicit(&shared->stats_reset_ms, call->wall_ms,
                           memory_order_relaxed);
     reply_ok(call->reply);

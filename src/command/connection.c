@@ -268,9 +268,10 @@ admin_reset(struct cmd_call *call)
                                   memory_order_relaxed);
     }
     multi_discard(client);
-    client->flags &= ~(uint32_t)(CLIENT_MONITOR | CLIENT_NO_EVICT |
-                                 CLIENT_NO_TOUCH | CLIENT_REPLY_OFF |
-                                 CLIENT_REPLY_SKIP_NEXT | CLIENT_READONLY);
+    client->flags &=
+        ~(uint32_t)(CLIENT_MONITOR | CLIENT_NO_EVICT | CLIENT_NO_TOUCH |
+                    CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP_NEXT |
+                    CLIENT_READONLY | CLIENT_IMPORT_SOURCE);
     login_reset(call->env, client);
     client->db = 0;
     client->proto = 2;

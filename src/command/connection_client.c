@@ -162,12 +162,13 @@ admin_client_capa(struct cmd_call *call)
     reply_ok(call->reply);
 }
 
-/* CLIENT IMPORT-SOURCE <ON | OFF>; import-mode is always off. */
+/* CLIENT IMPORT-SOURCE <ON | OFF> */
 void
 admin_client_import_source(struct cmd_call *call)
 {
-    if (cmd_arg_is(call, 2, "off")) {
-        reply_ok(call->reply);
+    if (cmd_arg_is(call, 2, "off") ||
+        settings_int(call->env->shared->settings, SETTING_IMPORT_MODE)) {
+        set_flag(call, CLIENT_IMPORT_SOURCE);
     } else {
         reply_error(call->reply, "ERR Server is not in import mode");
     }

@@ -31,6 +31,14 @@ bool data_is_text(struct cmd_call *call, const struct object *object);
 /* Notes that a command unpacked the value to write parts of it, and wrote
  * nothing: only OBJECT ENCODING tells. */
 void data_mark_raw(struct object *object);
+/* Return true if setting this expiry time deletes the key or field instead. */
+static inline bool
+data_has_passed(const struct cmd_call *call, int64_t at_ms)
+{
+    return at_ms <= call->wall_ms &&
+           at_ms <= store_expiry_clock(call->store, call->wall_ms);
+}
+
 /* As cmd_read, but never warms the key: EXISTS, TTL, TYPE, OBJECT. */
 struct object *data_read_quietly(struct cmd_call *call,
                                  const struct store_key *key);

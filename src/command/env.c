@@ -117,10 +117,13 @@ cmd_env_refresh(struct cmd_env *env)
     uint64_t slow_us = slow < 0 ? UINT64_MAX : (uint64_t)slow;
 
     if (spike > 0) slow_us = min_u64(slow_us, (uint64_t)spike * 1000);
-    env->limits.slow_us = slow_us;
-    env->limits.large_bytes = large_limit(settings);
+    env->limits.measures_usage = usage_is_wanted(env);
+    env->limits.slow_us = env->limits.measures_usage ? 0 : slow_us;
+    env->limits.large_bytes =
+        env->limits.measures_usage ? 0 : large_limit(settings);
     env->limits.ranks_by_writes =
         settings_int(settings, SETTING_MAXMEMORY_POLICY) >= POLICY_ALLKEYS_LRM;
+    if (env->limits.ranks_by_writes) env->limits.has_read_rules = true;
     env->limits.us_per_tick = ticks_per_us > 0 ? 1 / ticks_per_us : 0;
     env->limits.tracks_latency =
         settings_int(settings, SETTING_LATENCY_TRACKING) != 0;
@@ -134,4 +137,13 @@ cmd_env_refresh(struct cmd_env *env)
     env->limits.out_pubsub = out_limit(settings, OUTPUT_PUBSUB);
     refresh_recent(env);
     hot_keys_tick(&env->hot_sampler, env->now_ms);
+}
+
+void
+cmd_expect_held_keys(struct cmd_shared *shared)
+{
+    uint32_t i;
+
+    for (i = 0; i < shared->worker_count; i++)
+        shared->envs[i].limits.has_read_rules = true;
 }

@@ -91,7 +91,7 @@ expire_for(struct cmd_call *call, enum data_expiry kind)
         reply_int(call->reply, 0);
         return;
     }
-    if (at_ms <= call->wall_ms) {
+    if (data_has_passed(call, at_ms)) {
         store_delete(call->store, &call->key, call->wall_ms);
     } else if (!data_set_expiry(call, at_ms)) {
         return;

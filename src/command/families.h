@@ -46,6 +46,7 @@ extern const struct cmd_spec cmd_branch_table[];
 extern const struct cmd_spec cmd_pubsub_table[];
 extern const struct cmd_spec cmd_connection_table[];
 extern const struct cmd_spec cmd_server_table[];
+extern const struct cmd_spec cmd_hotkeys_table[];
 extern const struct cmd_spec cmd_acl_table[];
 extern const struct cmd_spec cmd_cluster_table[];
 extern const struct cmd_spec cmd_introspect_table[];

@@ -8,6 +8,27 @@
 #include "config/settings.h"
 #include "store/replicate.h"
 
+bool
+cmd_hides_held(const struct cmd_call *call, const struct object *object)
+{
+    return object != NULL && object_is_expired(object, call->wall_ms) &&
+           !(call->spec->flags & CMD_WRITE) &&
+           !(call->client->flags & CLIENT_IMPORT_SOURCE);
+}
+
+static NOINLINE struct object *
+peek_by_rules(struct cmd_call *call, const struct store_key *key,
+              uint32_t touch)
+{
+    struct object *object;
+
+    if (call->env->limits.ranks_by_writes && !(call->spec->flags & CMD_WRITE))
+        touch |= STORE_NO_TOUCH;
+    object =
+        store_get(call->store, key, (enum store_touch)touch, call->wall_ms);
+    return cmd_hides_held(call, object) ? NULL : object;
+}
+
 struct object *
 cmd_peek(struct cmd_call *call, const struct store_key *key)
 {
@@ -18,10 +39,9 @@ cmd_peek(struct cmd_call *call, const struct store_key *key)
         ASSERT(key->hash == call->key.hash); /* the value that passes is its */
         return call->env->passing;
     }
-    if (UNLIKELY(call->env->limits.ranks_by_writes) &&
-        !(call->spec->flags & CMD_WRITE))
-        touch = STORE_NO_TOUCH;
     if (call->spec->flags & CMD_HEAD) touch |= STORE_HEAD;
+    if (UNLIKELY(call->env->limits.has_read_rules))
+        return peek_by_rules(call, key, touch);
     return store_get(call->store, key, (enum store_touch)touch, call->wall_ms);
 }
 

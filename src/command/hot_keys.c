@@ -24,7 +24,6 @@ enum {
     TAKEN_MOST = 20,
     SHIFT_MOST = 24,
     KEYS_PER_SAMPLE = 16,
-    FEW_ARGS = 64,
     SAMPLES_LEAST = 3, /* fewer are likely to be chance */
     DEFAULT_COUNT = 20,
 };
@@ -35,13 +34,13 @@ static void
 decay(struct hot_keys *hot, int64_t now_ms)
 {
     int64_t seconds = now_ms / 1000 - hot->second;
-    float kept = seconds < 20 * (int64_t)WINDOW_S ? 1 : 0;
+    double kept = seconds < 20 * (int64_t)WINDOW_S ? 1 : 0;
     uint32_t i;
 
     if (seconds <= 0) return;
     hot->second += seconds;
     for (; seconds > 0 && kept > 0; seconds--)
-        kept *= 1 - 1.0F / WINDOW_S;
+        kept *= 1 - 1.0 / WINDOW_S;
     for (i = 0; i < HOT_KEYS; i++) {
         struct hot_key *key = &hot->keys[i];
 
@@ -73,7 +72,42 @@ find_or_replace(struct hot_keys *hot, uint32_t db, struct bytes name)
     return least;
 }
 
+void
+hot_keys_add(struct hot_keys *hot, const struct cmd_call *call, uint32_t at,
+             double weight)
+{
+    struct hot_key *key =
+        find_or_replace(hot, call->client->db, call->args[at]);
+
+    key->rank += weight;
+    key->samples++;
+    if (call->spec->flags & CMD_WRITE) {
+        key->writes += weight;
+    } else {
+        key->reads += weight;
+    }
+}
+
 /* ---- sampling ---- */
+
+uint32_t
+hot_keys_find(const struct cmd_call *call, struct key_places *places)
+{
+    int32_t count = 0;
+
+    places->at = call->arg_count > ARRAY_LEN(places->few)
+                     ? mem_try(call->arg_count * sizeof(*places->at))
+                     : places->few;
+    if (places->at != NULL && call->spec->key_shape != CMD_KEYS_NONE)
+        count = cmd_keys(call->spec, call->args, call->arg_count, places->at);
+    return count > 0 ? (uint32_t)count : 0;
+}
+
+void
+key_places_deinit(struct key_places *places)
+{
+    if (places->at != places->few) mem_free(places->at);
+}
 
 /* Of many keys, some neighbours stand for all. */
 static void
@@ -83,22 +117,13 @@ count_keys(const struct cmd_call *call, const uint32_t *at, uint32_t count)
     struct hot_keys *hot = &call->env->shared->hot_keys;
     uint32_t taken = (uint32_t)min_u64(count, KEYS_PER_SAMPLE), i;
     uint32_t first = (uint32_t)rng_below(&sampler->rng, count);
-    float weight = (float)(1U << sampler->shift) * (float)count / (float)taken;
+    double weight =
+        (double)(1U << sampler->shift) * (double)count / (double)taken;
 
     lock_take(&hot->lock);
     decay(hot, call->env->now_ms);
-    for (i = 0; i < taken; i++) {
-        struct hot_key *key = find_or_replace(
-            hot, call->client->db, call->args[at[(first + i) % count]]);
-
-        key->rank += weight;
-        key->samples++;
-        if (call->spec->flags & CMD_WRITE) {
-            key->writes += weight;
-        } else {
-            key->reads += weight;
-        }
-    }
+    for (i = 0; i < taken; i++)
+        hot_keys_add(hot, call, at[(first + i) % count], weight);
     lock_drop(&hot->lock);
 }
 
@@ -113,14 +138,11 @@ void
 hot_keys_sample(const struct cmd_call *call)
 {
     struct hot_sampler *sampler = &call->env->hot_sampler;
-    uint32_t few[FEW_ARGS], *at = few;
-    int32_t count = 0;
+    struct key_places places;
+    uint32_t count = hot_keys_find(call, &places);
 
-    if (call->arg_count > FEW_ARGS) at = mem_try(call->arg_count * sizeof(*at));
-    if (at != NULL && call->spec->key_shape != CMD_KEYS_NONE)
-        count = cmd_keys(call->spec, call->args, call->arg_count, at);
-    if (count > 0) count_keys(call, at, (uint32_t)count);
-    if (at != few) mem_free(at);
+    if (count > 0) count_keys(call, places.at, count);
+    key_places_deinit(&places);
     if (++sampler->taken == TAKEN_MOST) {
         sampler->shift += sampler->shift < SHIFT_MOST;
         sampler->taken = TAKEN_MOST / 2;
@@ -146,16 +168,22 @@ static int
 by_uses(const void *one, const void *other)
 {
     const struct hot_key *a = one, *b = other;
-    float uses_a = a->reads + a->writes, uses_b = b->reads + b->writes;
+    double uses_a = a->reads + a->writes, uses_b = b->reads + b->writes;
 
     return (uses_a < uses_b) - (uses_a > uses_b);
 }
 
+void
+hot_keys_sort(struct hot_key *keys, uint32_t count)
+{
+    qsort(keys, count, sizeof(*keys), by_uses);
+}
+
 /* A steady rate adds up to this many seconds' worth of uses. */
-static float
+static double
 window_s(int64_t now_ms)
 {
-    return WINDOW_S - 1 + (float)(now_ms % 1000) / 1000;
+    return WINDOW_S - 1 + (double)(now_ms % 1000) / 1000;
 }
 
 /* Copy the keys that are worth reporting, and return their number. */
@@ -178,12 +206,11 @@ copy_keys(struct hot_keys *hot, int64_t now_ms, struct hot_key *out)
 }
 
 static void
-put_key(struct reply *reply, const struct hot_key *key, float seconds)
+put_key(struct reply *reply, const struct hot_key *key, double seconds)
 {
     reply_map(reply, 5);
     reply_bulk_str(reply, "key");
-    reply_bulk(reply, bytes_of(key->name,
-                               min_u64(key->name_bytes, sizeof(key->name))));
+    reply_bulk(reply, hot_key_name(key));
     admin_pair_int(reply, "key_bytes", key->name_bytes);
     admin_pair_int(reply, "db", key->db);
     admin_pair_int(reply, "reads_per_s",
@@ -210,7 +237,7 @@ hot_keys_command(struct cmd_call *call)
     }
     keys = mem_must_array(NULL, HOT_KEYS, sizeof(*keys));
     count = copy_keys(&call->env->shared->hot_keys, now_ms, keys);
-    qsort(keys, count, sizeof(*keys), by_uses);
+    hot_keys_sort(keys, count);
     count = (uint32_t)min_u64(count, (uint64_t)wanted);
     reply_array(call->reply, count);
     for (i = 0; i < count; i++)

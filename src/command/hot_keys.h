@@ -10,6 +10,7 @@
 #ifndef COMMAND_HOT_KEYS_H
 #define COMMAND_HOT_KEYS_H
 
+#include "base/bytes.h"
 #include "base/lock.h"
 #include "base/rng.h"
 
@@ -17,13 +18,19 @@ enum { HOT_KEYS = 256, HOT_KEY_NAME_BYTES = 128 };
 
 struct hot_key {
     uint64_t hash; /* of the whole name and the database */
-    float rank;    /* reads and writes, plus the rank of the key it replaced */
-    float reads, writes, samples;
+    double rank;   /* reads and writes, plus the rank of the key it replaced */
+    double reads, writes, samples;
     uint32_t db, name_bytes;
     char name[HOT_KEY_NAME_BYTES]; /* a longer one is truncated */
 };
 
-/* One per node. */
+static inline struct bytes
+hot_key_name(const struct hot_key *key)
+{
+    return bytes_of(key->name, min_u64(key->name_bytes, sizeof(key->name)));
+}
+
+/* One per node, and one for each metric of HOTKEYS (usage.h). */
 struct hot_keys {
     struct lock lock;
     int64_t second; /* monotonic; of the last decay */
@@ -40,6 +47,21 @@ struct hot_sampler {
 };
 
 struct cmd_call;
+
+/* The indexes of a command's keys. */
+struct key_places {
+    uint32_t *at;
+    uint32_t few[64];
+};
+
+/* Return the number of keys. The arity must be right. */
+uint32_t hot_keys_find(const struct cmd_call *call, struct key_places *places);
+void key_places_deinit(struct key_places *places);
+/* Add to the count of the key in argument `at`. The caller locks the table. */
+void hot_keys_add(struct hot_keys *hot, const struct cmd_call *call,
+                  uint32_t at, double weight);
+/* Put the keys with the most reads and writes first. */
+void hot_keys_sort(struct hot_key *keys, uint32_t count);
 
 /* Count a command that has passed its gates, and choose the next `skip`. */
 void hot_keys_sample(const struct cmd_call *call);

@@ -116,6 +116,7 @@ src_libkula_a_SOURCES += \
 	src/command/handler.c \
 	src/command/hot_keys.c \
 	src/command/hot_keys.h \
+	src/command/hotkeys_cmd.c \
 	src/command/info.c \
 	src/command/info.h \
 	src/command/info_stats.c \
@@ -197,5 +198,7 @@ src_libkula_a_SOURCES += \
 	src/command/table.c \
 	src/command/tracking.c \
 	src/command/tracking.h \
+	src/command/usage.c \
+	src/command/usage.h \
 	src/command/write_class.c \
 	src/command/write_class.h

@@ -23,8 +23,7 @@ void slowlog_free(struct slowlog *slowlog); /* NULL is fine */
  * arguments are copied. Cheap when the command was fast.
  */
 void slowlog_note(struct cmd_call *call, uint64_t duration_us);
-/* The same for a command with a size of at least limits.large_bytes. A size
- * that the caller does not know is 0. */
+/* The same for a large request or reply. An unknown size is 0. */
 void slowlog_note_large(const struct cmd_call *call, uint64_t request_bytes,
                         uint64_t reply_bytes);
 /* Return true for an argument that is a password. */

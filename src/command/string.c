@@ -64,7 +64,8 @@ string_put(struct cmd_call *call, const struct store_key *key,
         .expire_ms = expire_ms,
     };
 
-    bool is_over = expire == EXPIRE_AT && expire_ms < call->wall_ms;
+    bool is_over = expire == EXPIRE_AT && expire_ms < call->wall_ms &&
+                   data_has_passed(call, expire_ms);
 
     if (is_over && store_delete(call->store, key, call->wall_ms)) return true;
     if (store_put(call->store, key, &write, call->wall_ms, NULL) != ERR_OK) {
@@ -394,7 +395,7 @@ run_getex(struct cmd_call *call)
     end = call->reply->out.used;
 
     if (options.expiry == OPTION_NONE) return;
-    if (expire == EXPIRE_AT && expire_ms <= call->wall_ms) {
+    if (expire == EXPIRE_AT && data_has_passed(call, expire_ms)) {
         store_delete(call->store, &call->key, call->wall_ms);
         return;
     }

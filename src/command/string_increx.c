@@ -218,7 +218,7 @@ store_number(struct cmd_call *call, const struct increment *increment,
         .is_text = increment->is_float,
         .expire = increment->persists ? EXPIRE_NONE : EXPIRE_KEEP};
 
-    if (expires && increment->expire_ms <= call->wall_ms) {
+    if (expires && data_has_passed(call, increment->expire_ms)) {
         (void)store_delete(call->store, &call->key, call->wall_ms);
         return true;
     }

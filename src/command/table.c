@@ -65,6 +65,7 @@ static const struct cmd_spec *const families[] = {
     cmd_multi_table,
     cmd_connection_table,
     cmd_server_table,
+    cmd_hotkeys_table,
     cmd_cluster_table,
     cmd_introspect_table,
     cmd_kula_table,

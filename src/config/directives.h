@@ -322,7 +322,7 @@ X(CLUSTER_ANNOUNCE_CLIENT_PORT, "cluster-announce-client-port", INT, KEPT, F_HID
 X(CLUSTER_ANNOUNCE_CLIENT_TLS_PORT, "cluster-announce-client-tls-port", INT, KEPT, F_HIDDEN, "0", 0, 65535, NONE, NO_CLUSTER) \
 X(CLUSTER_BLACKLIST_TTL, "cluster-blacklist-ttl", INT, KEPT, F_HIDDEN, "60", 0, INT_TOP, NONE, NO_CLUSTER) \
 X(CLUSTER_PING_INTERVAL, "cluster-ping-interval", INT, KEPT, F_HIDDEN, "1000", 0, INT_TOP, NONE, NO_CLUSTER) \
-X(CLUSTER_SLOT_STATS_ENABLED, "cluster-slot-stats-enabled", OTHER, KEPT, F_HIDDEN, "no", 0, 0, NONE, NO_CLUSTER) \
+X(CLUSTER_SLOT_STATS_ENABLED, "cluster-slot-stats-enabled", BOOL, WORKS, F_HIDDEN, "no", 0, 1, NONE, NONE) \
 X(CLUSTER_MANUAL_FAILOVER_TIMEOUT, "cluster-manual-failover-timeout", INT, KEPT, F_HIDDEN, "5000", 1, INT_TOP, NONE, NO_CLUSTER) \
 X(CLUSTER_MIGRATION_MAX_FAILOVER_REPL_LAG, "cluster-migration-max-failover-repl-lag", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_CLUSTER) \
 X(CLUSTER_SLOT_MIGRATION_LOG_MAX_LEN, "cluster-slot-migration-log-max-len", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_CLUSTER) \
@@ -333,7 +333,7 @@ X(REPL_DISKLESS_SYNC_PERIOD, "repl-diskless-sync-period", INT, KEPT, F_HIDDEN, "
 X(REPL_RDB_CHANNEL, "repl-rdb-channel", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_REPLICAS) \
 X(REPLICA_FULL_SYNC_BUFFER_LIMIT, "replica-full-sync-buffer-limit", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_REPLICAS) \
 X(DUAL_CHANNEL_REPLICATION_ENABLED, "dual-channel-replication-enabled", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_REPLICAS) \
-X(IMPORT_MODE, "import-mode", BOOL, LATER, F_HIDDEN, "no", 0, 1, NONE, NOT_YET) \
+X(IMPORT_MODE, "import-mode", BOOL, WORKS, F_HIDDEN, "no", 0, 1, NONE, NONE) \
 X(AVAILABILITY_ZONE, "availability-zone", TEXT, WORKS, F_HIDDEN, "", 0, 0, NONE, NONE) \
 X(EXTENDED_REDIS_COMPATIBILITY, "extended-redis-compatibility", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, OTHER_SERVER) \
 X(EVENTS_PER_IO_THREAD, "events-per-io-thread", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, THREADS) \

@@ -1,7 +1,7 @@
 #include "coord/execute.h"
 
+#include "command/call_stats.h"
 #include "command/outbox.h"
-#include "command/slowlog.h"
 #include "coord/op.h"
 #include "coord/op_stats.h"
 #include "coord/outcome.h"
@@ -29,7 +29,7 @@ execute_take_reply(struct op *op, const struct cmd_call *call, size_t start)
     if (call->is_counted) op->is_uncounted = false;
     if (UNLIKELY(op->reply.used >= call->env->limits.large_bytes) &&
         call->is_counted && op->asker.client != NULL)
-        slowlog_note_large(call, 0, op->reply.used);
+        call_stats_note_large(call, 0, op->reply.used);
     if (UNLIKELY(outbox_mark(call->env) > 0))
         outbox_take(call->env, 0, &op->outbox);
     call->reply->out.used = start;

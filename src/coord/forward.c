@@ -39,6 +39,7 @@ flags_of(const struct op *op)
     uint8_t flags = op->flags & CLIENT_NO_TOUCH ? REQUEST_NO_TOUCH : 0;
 
     if (op->flags & CLIENT_LFU) flags |= REQUEST_LFU;
+    if (op->flags & CLIENT_IMPORT_SOURCE) flags |= REQUEST_IMPORT_SOURCE;
     if (op->own.mode == MODE_SLOPPY) flags |= REQUEST_SLOPPY;
     if (op->own.mode == MODE_STRICT) flags |= REQUEST_STRICT;
     if (UNLIKELY(op->user != NULL)) flags |= REQUEST_USER;

@@ -17,8 +17,9 @@ enum request_flag {
     REQUEST_NO_TOUCH = 1,
     REQUEST_SLOPPY = 2, /* the connection's mode */
     REQUEST_STRICT = 4,
-    REQUEST_LFU = 8,   /* CLIENT_LFU */
-    REQUEST_USER = 16, /* ACL rules limit its commands */
+    REQUEST_LFU = 8,             /* CLIENT_LFU */
+    REQUEST_USER = 16,           /* ACL rules limit its commands */
+    REQUEST_IMPORT_SOURCE = 128, /* above the scope */
 };
 
 /* Two more bits of the flags hold the connection's enum quorum_scope.  */
@@ -31,8 +32,9 @@ _Static_assert(REQUEST_NO_TOUCH + REQUEST_SLOPPY + REQUEST_STRICT +
                     REQUEST_LFU | REQUEST_USER) ==
                        (1 << REQUEST_SCOPE_SHIFT) - 1,
                "each flag needs a bit of its own below the scope");
-_Static_assert(REQUEST_SCOPE_MASK << REQUEST_SCOPE_SHIFT <= UINT8_MAX,
-               "the flags are one byte");
+_Static_assert(REQUEST_SCOPE_MASK << REQUEST_SCOPE_SHIFT <
+                   REQUEST_IMPORT_SOURCE,
+               "the scope ends below the last flag");
 
 struct request_head {
     uint8_t hops, proto, db, flags, r, w;

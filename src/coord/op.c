@@ -175,7 +175,7 @@ new_op(struct coord *coord, const struct cmd_call *call)
     op->began_us = coord->env->wall_us;
     op->move_era = coord->env->shared->move_era;
     op->spec = call->spec;
-    op->flags = call->client->flags & CLIENT_NO_TOUCH;
+    op->flags = call->client->flags & (CLIENT_NO_TOUCH | CLIENT_IMPORT_SOURCE);
     if (cmd_sees_lfu(coord->env, call->client)) op->flags |= CLIENT_LFU;
     if (UNLIKELY(op->spec->flags & CMD_NESTS) && cmd_is_monitored(call))
         op->flags |= CLIENT_MONITORED;
@@ -353,7 +353,7 @@ op_take_over(struct op *op, const struct client *client)
     op->proto = client->proto;
     op->own = client->quorum;
     op->flags = (op->flags & (CLIENT_LFU | CLIENT_MONITORED)) |
-                (client->flags & CLIENT_NO_TOUCH);
+                (client->flags & (CLIENT_NO_TOUCH | CLIENT_IMPORT_SOURCE));
     if (client->flags & CLIENT_REPLY_OFF) op->is_silent = true;
 }
 

@@ -80,7 +80,7 @@ struct op {
 
     /* The command, and the state of its connection. */
     const struct cmd_spec *spec;
-    uint32_t flags;    /* CLIENT_NO_TOUCH, CLIENT_LFU, CLIENT_MONITORED */
+    uint32_t flags;    /* the enum client_flag bits that a proxy needs */
     struct quorum own; /* the connection's overrides */
     uint8_t proto, db;
     bool is_write;

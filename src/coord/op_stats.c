@@ -3,7 +3,6 @@
 #include "bus/wire.h"
 #include "command/call_stats.h"
 #include "command/packed.h"
-#include "command/slowlog.h"
 
 /* Return the op's arguments in memory that the caller frees, or NULL. */
 static struct bytes *
@@ -65,7 +64,7 @@ op_stats_count(struct coord *coord, const struct op *op)
     }
     if (LIKELY(!is_packed)) {
         call_stats_add(&call, ticks);
-        if (UNLIKELY(is_large)) slowlog_note_large(&call, 0, op->reply.used);
+        if (UNLIKELY(is_large)) call_stats_note_large(&call, 0, op->reply.used);
     } else if (reply.errors > 0) {
         call_stats_note_errors(
             &call, &env->stats[cmd_find_name(BYTES_LIT("exec"))->index]);

@@ -169,10 +169,12 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
     if (head.flags & REQUEST_SLOPPY) own.mode = MODE_SLOPPY;
     if (head.flags & REQUEST_STRICT) own.mode = MODE_STRICT;
     own.scope = head.flags >> REQUEST_SCOPE_SHIFT & REQUEST_SCOPE_MASK;
-    set_proxy(coord, head.proto, head.db,
-              (head.flags & REQUEST_NO_TOUCH ? CLIENT_NO_TOUCH : 0) |
-                  (head.flags & REQUEST_LFU ? CLIENT_LFU : 0),
-              own);
+    set_proxy(
+        coord, head.proto, head.db,
+        (head.flags & REQUEST_NO_TOUCH ? CLIENT_NO_TOUCH : 0) |
+            (head.flags & REQUEST_LFU ? CLIENT_LFU : 0) |
+            (head.flags & REQUEST_IMPORT_SOURCE ? CLIENT_IMPORT_SOURCE : 0),
+        own);
     if (UNLIKELY(frame->request_id == coord_link_of(link)->monitored_request))
         coord->proxy.flags |= CLIENT_MONITORED;
     if (UNLIKELY(head.flags & REQUEST_USER))

@@ -20,6 +20,7 @@
 #include "coord/coord.h"
 #include "failover/sentinel.h"
 #include "node/admin/control.h"
+#include "node/agreed.h"
 #include "node/failover_host.h"
 #include "node/lone.h"
 #include "node/placement_host.h"
@@ -156,6 +157,17 @@ host_config_refused(struct cmd_call *call, enum setting id)
     return effects->config_refused(effects->self, id);
 }
 
+/* Any owner would drop an expired key, so all must hold them. */
+static void
+share_import_mode(struct worker *worker)
+{
+    struct buf line = {0};
+
+    if (worker->bus != NULL && !atomic_load(&worker->node->shared.is_loading))
+        (void)agreed_share(worker, SETTING_IMPORT_MODE, &line);
+    buf_deinit(&line);
+}
+
 /* A log is opened and closed with all slots locked, which EXEC has done with
  * some: that comes after it. */
 static void
@@ -166,6 +178,7 @@ host_config_changed(struct cmd_call *call, enum setting id)
     struct message *message;
 
     if (id == SETTING_NOTIFY_KEYSPACE_EVENTS) messages_events_changed(call);
+    if (id == SETTING_IMPORT_MODE) share_import_mode(worker);
     if (!call->is_in_exec ||
         (id != SETTING_APPENDONLY && id != SETTING_APPENDFSYNC)) {
         effects->config_changed(effects->self, id);
@@ -365,6 +378,7 @@ node_free(struct node *node)
     hub_free(node->shared.hub);
     waiters_free(node->shared.waiters);
     prefix_memory_deinit(&node->shared.prefix_memory);
+    usage_deinit(&node->shared.usage);
     slowlog_free(node->shared.slowlog);
     latency_free(node->shared.latency);
     mem_free(node->shared.envs);

@@ -166,13 +166,19 @@ on_write_acl_file(void *self, struct bytes text)
     return acl_file_write(server->settings, text);
 }
 
+/* In import-mode, keys neither expire nor are evicted. */
 static void
 apply_memory_limit(struct server *server)
 {
-    store_limit(node_shared(server->node)->store,
-                (uint64_t)settings_int(server->settings, SETTING_MAXMEMORY),
-                (enum store_policy)settings_int(server->settings,
-                                                SETTING_MAXMEMORY_POLICY));
+    const struct settings *settings = server->settings;
+    struct store *store = node_shared(server->node)->store;
+    bool imports = settings_int(settings, SETTING_IMPORT_MODE) != 0;
+    int64_t policy = settings_int(settings, SETTING_MAXMEMORY_POLICY);
+
+    if (imports) cmd_expect_held_keys(node_shared(server->node));
+    store_hold_expired(store, imports, (int64_t)(clock_wall_us() / 1000));
+    store_limit(store, (uint64_t)settings_int(settings, SETTING_MAXMEMORY),
+                imports ? POLICY_NOEVICTION : (enum store_policy)policy);
 }
 
 static void
@@ -206,7 +212,8 @@ on_config_changed(void *self, enum setting id)
 
     if (id == SETTING_LOGLEVEL) {
         log_set_level((enum log_level)settings_int(settings, id));
-    } else if (id == SETTING_MAXMEMORY || id == SETTING_MAXMEMORY_POLICY) {
+    } else if (id == SETTING_MAXMEMORY || id == SETTING_MAXMEMORY_POLICY ||
+               id == SETTING_IMPORT_MODE) {
         apply_memory_limit(server);
     } else if (id == SETTING_RDBCOMPRESSION) {
         apply_packing(server);

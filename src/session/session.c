@@ -21,9 +21,9 @@
 #include "base/ticks.h"
 #include "command/acl/login.h"
 #include "command/attempt.h"
+#include "command/call_stats.h"
 #include "command/pubsub.h"
 #include "command/scripting.h"
-#include "command/slowlog.h"
 #include "config/renames.h"
 #include "resp/reply_limit.h"
 
@@ -552,7 +552,8 @@ run_batch(struct session *session, struct cmd_env *env, struct reply *reply,
         if (UNLIKELY(session->fetch_tries > 0)) session->fetch_tries = 0;
         if (UNLIKELY(next->end - *at + reply->out.used - start >=
                      env->limits.large_bytes))
-            slowlog_note_large(&call, next->end - *at, reply->out.used - start);
+            call_stats_note_large(&call, next->end - *at,
+                                  reply->out.used - start);
         *at = next->end;
         if (UNLIKELY(reply->is_broken))
             refuse_reply(next->spec, env, reply, start);

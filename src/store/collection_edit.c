@@ -123,7 +123,7 @@ collection_edit_begin(struct collection_edit *edit, struct store *store,
         open_string(edit, store, live);
     }
     collection = edit->view.collection;
-    collection->now_ms = wall_ms;
+    collection->now_ms = expiry_clock(store, wall_ms);
     is_indirect = collection != &edit->view.local;
     edit->started = collection->stamp;
     edit->is_busy = wall_ms - stamp_wall_ms(collection->stamp) < BUSY_MS;
@@ -170,7 +170,8 @@ collection_edit_replace(struct collection_edit *edit, struct store *store,
     edit->wall_ms = wall_ms;
     edit->has_undo = edit->is_busy = false;
     edit->operations.used = 0;
-    collection_view_empty(&edit->view, store, type)->now_ms = wall_ms;
+    collection_view_empty(&edit->view, store, type)->now_ms =
+        expiry_clock(store, wall_ms);
     return edit->view.collection;
 }
 
@@ -268,7 +269,7 @@ collection_edit_commit(struct collection_edit *edit, struct store *store)
     } else {
         found.is_dead =
             found.place.bucket != NULL &&
-            object_is_hidden(place_object(found.place), edit->wall_ms);
+            store_hides(store, place_object(found.place), edit->wall_ms);
         is_stored = collection_entry_put(
             store, &found, &edit->key, collection,
             edit->is_busy ? PLACE_CHANGED : PLACE_COMPACTLY, 0);

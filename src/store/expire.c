@@ -194,7 +194,9 @@ expire_due(struct store *store, uint32_t budget, int64_t wall_ms)
     struct expiry expiry = {.budget = budget, .wall_ms = wall_ms};
     uint32_t from = store->expire_table, now, i;
 
-    if (atomic_load(&store->is_expiry_paused)) return false;
+    if (atomic_load(&store->is_expiry_paused) ||
+        expiry_clock(store, wall_ms) != wall_ms)
+        return false;
     if (store->ring != NULL) expiry.wall_ms -= store->ring->skew_ms;
     now = expire_tick(expiry.wall_ms);
     atomic_store(&store->expire_now, now);
@@ -235,4 +237,18 @@ void
 store_pause_expiry(struct store *store, bool is_paused)
 {
     atomic_store(&store->is_expiry_paused, is_paused);
+}
+
+void
+store_hold_expired(struct store *store, bool holds, int64_t wall_ms)
+{
+    if (holds == (atomic_load(&store->held_through_ms) == INT64_MAX)) return;
+    if (holds) atomic_store(&store->held_after_ms, wall_ms);
+    atomic_store(&store->held_through_ms, holds ? INT64_MAX : wall_ms);
+}
+
+int64_t
+store_expiry_clock(const struct store *store, int64_t wall_ms)
+{
+    return expiry_clock(store, wall_ms);
 }

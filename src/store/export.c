@@ -62,11 +62,12 @@ export_object(const struct store *store, const struct object *object,
     record->expire_stamp = object_expiry_stamp(object);
     record->vector = object_vector(object);
     record->siblings = object_siblings(object);
-    if (object_is_indirect(object) && !object_is_expired(object, wall_ms)) {
+    if (object_is_indirect(object) &&
+        !store_is_expired(store, object, wall_ms)) {
         export_indirect(store, object, record);
         return;
     }
-    if (object_is_hidden(object, wall_ms)) {
+    if (store_hides(store, object, wall_ms)) {
         record->kind = RECORD_TOMBSTONE;
         record->stamp = cells_tombstone_stamp(object);
         return;
@@ -124,7 +125,7 @@ export_with_value(struct store *store, struct found *found, int64_t wall_ms,
     struct object *object = place_object(found->place);
 
     if (!object_is_readable(object) && !object_is_stub(object) &&
-        !has_cold_header(object) && !object_is_expired(object, wall_ms)) {
+        !has_cold_header(object) && !store_is_expired(store, object, wall_ms)) {
         object = fetch_object(store, found);
     }
     if (object == NULL) return false;

@@ -235,7 +235,8 @@ end_expired_siblings(const struct store *store, struct sibling_set *set,
         struct cells *cells = &set->all[i];
 
         if (cells->expire_ms > 0 && cells->kind != CELLS_NOTHING &&
-            wall_ms - store->ring->skew_ms > cells->expire_ms) {
+            expiry_clock(store, wall_ms) - store->ring->skew_ms >
+                cells->expire_ms) {
             cells_end_expired(cells);
         }
     }
@@ -441,7 +442,8 @@ merge_stub(struct store *store, const struct store_key *key,
     }
     cells_join_expiry(&merged, &here, &ours);
     if (merged.expire_ms > 0 &&
-        wall_ms - store->ring->skew_ms > merged.expire_ms) {
+        expiry_clock(store, wall_ms) - store->ring->skew_ms >
+            merged.expire_ms) {
         return merge_cells(store, key, &grave, found, wall_ms, by);
     }
     if (is_conflict(store, key, &here, &ours)) count_conflict(store);
@@ -649,7 +651,8 @@ merge_cells(struct store *store, const struct store_key *key,
                  merged.stamp.bits <= here.stamp.bits))
         return merge_under_lost(store, &found, key, record, by);
     if (merged.expire_ms > 0 && merged.kind != CELLS_NOTHING &&
-        wall_ms - store->ring->skew_ms > merged.expire_ms) {
+        expiry_clock(store, wall_ms) - store->ring->skew_ms >
+            merged.expire_ms) {
         cells_end_expired(&merged);
     }
     beaten = beaten_by(&ours, &merged);

@@ -134,7 +134,7 @@ note_flipped(struct visit *visit, uint32_t slot, uint64_t hash)
         place_object(lookup_by_hash(store, slot, hash).place);
     uint32_t db = object_db(object);
 
-    if (!object_is_hidden(object, visit->wall_ms) &&
+    if (!store_hides(store, object, visit->wall_ms) &&
         ((store_pinned_dbs(store) >> db & 1) ||
          slot == (slot_of_database(db) & (store->slot_count - 1))))
         visit->flipped |= 1u << db;

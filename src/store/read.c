@@ -22,7 +22,7 @@ store_get(struct store *store, const struct store_key *key,
 
     if (found.place.bucket == NULL) return NULL;
     object = place_object(found.place);
-    if (UNLIKELY(object_is_hidden(object, wall_ms))) {
+    if (UNLIKELY(store_hides(store, object, wall_ms))) {
         bool has_siblings = object->flags & OBJECT_SIBLINGS;
 
         expire_on_access(store, &found, object, key->hash, wall_ms);
@@ -30,7 +30,7 @@ store_get(struct store *store, const struct store_key *key,
         found = lookup_key(store, key); /* one of them may be seen now */
         if (found.place.bucket == NULL) return NULL;
         object = place_object(found.place);
-        if (object_is_hidden(object, wall_ms)) return NULL;
+        if (store_hides(store, object, wall_ms)) return NULL;
     }
     if (!(touch & STORE_NO_TOUCH)) order_note_read(store, key);
     if (!object_is_readable(object)) {

@@ -166,6 +166,7 @@ struct store {
     uint32_t unreadable_key_count;
     _Atomic bool compresses;
     _Atomic bool is_expiry_paused;
+    _Atomic int64_t held_after_ms, held_through_ms; /* store_hold_expired() */
     _Atomic uint32_t expire_now; /* the tick of the last store_expire() */
     struct hand compress_hand;
     _Atomic uint64_t dice; /* for RANDOMKEY */
@@ -179,6 +180,32 @@ struct found {
     uint32_t tag;
     bool is_dead; /* a tombstone or, in a ring, an expired value */
 };
+
+static inline int64_t
+expiry_clock(const struct store *store, int64_t wall_ms)
+{
+    return UNLIKELY(wall_ms <= atomic_load(&store->held_through_ms)) &&
+                   wall_ms > atomic_load(&store->held_after_ms)
+               ? 0
+               : wall_ms;
+}
+
+/* As object_is_expired() and object_is_hidden(), but a held key is neither. */
+static inline bool
+store_is_expired(const struct store *store, const struct object *object,
+                 int64_t wall_ms)
+{
+    return object_is_expired(object, wall_ms) &&
+           expiry_clock(store, wall_ms) != 0;
+}
+
+static inline bool
+store_hides(const struct store *store, const struct object *object,
+            int64_t wall_ms)
+{
+    return object_is_hidden(object, wall_ms) &&
+           object_is_hidden(object, expiry_clock(store, wall_ms));
+}
 
 /* Charge a step of background work to its budget. */
 static inline void

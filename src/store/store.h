@@ -231,6 +231,13 @@ void store_measure(struct store *store, uint64_t rss_bytes);
 bool store_expire(struct store *store, uint32_t budget, int64_t wall_ms);
 /* While paused, expired keys are hidden, and removed only by writes. */
 void store_pause_expiry(struct store *store, bool is_paused);
+/* Start or stop holding expired keys, for import-mode. A held key is live,
+ * except to scans. The change applies to calls with a later wall_ms, so a
+ * command that is running does not see it. */
+void store_hold_expired(struct store *store, bool holds, int64_t wall_ms);
+/* Return the time with which to compare an expiry: wall_ms, or 0 while expired
+ * keys are held. */
+int64_t store_expiry_clock(const struct store *store, int64_t wall_ms);
 /* Call about every 100 ms. Measures memory, expires keys, purges tombstones and
  * compresses cold values, each within a budget. Returns the result of
  * store_expire(). */

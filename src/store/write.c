@@ -32,7 +32,7 @@ find_live(struct store *store, const struct store_key *key, int64_t wall_ms)
     if (found.place.bucket != NULL) {
         struct object *object = place_object(found.place);
 
-        if (UNLIKELY(object_is_hidden(object, wall_ms))) {
+        if (UNLIKELY(store_hides(store, object, wall_ms))) {
             if (store->ring != NULL) {
                 found.is_dead = true;
                 return found;
@@ -257,7 +257,7 @@ store_add(struct store *store, const struct store_key *key, int64_t delta,
 
     if (object == NULL)
         floor = absent_floor(store, key, wall_ms);
-    else if (object_is_hidden(object, wall_ms))
+    else if (store_hides(store, object, wall_ms))
         floor = dead_floor(object, wall_ms);
     found = find_live(store, key, wall_ms);
     if (find_value(store, &found, &object) != ERR_OK) return ERR_MEMORY;
@@ -299,17 +299,17 @@ store_delete(struct store *store, const struct store_key *key, int64_t wall_ms)
 
     if (object == NULL) return false;
     if (!(object->flags & OBJECT_TOMBSTONE) &&
-        object_is_expired(object, wall_ms))
+        store_is_expired(store, object, wall_ms))
         listener_lost(store, LOSS_EXPIRED, key->slot, object);
     if (store->ring != NULL) {
-        bool was_there = !object_is_hidden(object, wall_ms);
+        bool was_there = !store_hides(store, object, wall_ms);
 
         tombstone_put(store, &found, key,
                       clock_mint(store, found.slot, wall_ms),
                       causality_of_write(store, &found, wall_ms, &seen), false);
         return was_there;
     }
-    is_expired = object_is_expired(object, wall_ms);
+    is_expired = store_is_expired(store, object, wall_ms);
     if (!is_expired) observer_remove(store, key->slot, object, false);
     entry_drop(store, &found, object, key->hash, wall_ms);
     if (is_expired) {

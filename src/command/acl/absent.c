@@ -8,8 +8,7 @@ static const char names[] =
     "arlastitems arlen armget armset arnext arop arring arscan arseek arset "
     "cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations "
     "cluster|migrateslots cluster|migration cluster|syncslots failover "
-    "hotkeys hotkeys|get hotkeys|help hotkeys|reset hotkeys|start "
-    "hotkeys|stop pfdebug pfselftest restore-asking trimslots vadd vcard vdim "
+    "pfdebug pfselftest restore-asking trimslots vadd vcard vdim "
     "vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr "
     "vsim ";
 

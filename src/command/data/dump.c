@@ -131,7 +131,7 @@ decode_item(void *context, const struct rdb_item *item)
         rdb_builder_init(
             &value->builder,
             collection_view_empty(&value->view, call->store, value->type),
-            call->wall_ms);
+            store_expiry_clock(call->store, call->wall_ms));
         value->builder.memory_max = value->bytes_left;
     }
     return rdb_builder_add(&value->builder, item);
@@ -252,7 +252,8 @@ store_value(struct cmd_call *call, const struct decoded *value,
 static bool
 has_expired(const struct decoded *value, int64_t expire_ms)
 {
-    return (expire_ms != 0 && expire_ms < value->call->wall_ms) ||
+    return (expire_ms != 0 && expire_ms < value->call->wall_ms &&
+            data_has_passed(value->call, expire_ms)) ||
            (value->type != TYPE_STRING &&
             collection_count(value->view.collection) == 0);
 }
@@ -302,7 +303,8 @@ merge(struct cmd_call *call, struct collection *collection)
     struct rdb_builder builder;
     struct rdb_input input;
 
-    rdb_builder_init(&builder, collection, call->wall_ms);
+    rdb_builder_init(&builder, collection,
+                     store_expiry_clock(call->store, call->wall_ms));
     if (rdb_open_payload(&input, call->args[3]) &&
         rdb_read_payload(&input, (struct rdb_key){0}, rdb_builder_add,
                          &builder)) {

@@ -45,7 +45,7 @@ static enum field_status
 put_field(struct cmd_call *call, struct collection *hash,
           const struct element *field, const char *event)
 {
-    if (field->expire_ms != 0 && field->expire_ms <= call->wall_ms) {
+    if (field->expire_ms != 0 && data_has_passed(call, field->expire_ms)) {
         if (collection_remove(hash, field->name))
             notify_event(call, EVENTS_HASH, "hdel", &call->key);
         return FIELD_DELETED;

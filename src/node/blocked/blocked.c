@@ -24,7 +24,6 @@
 #include "command/data.h"
 #include "command/gates.h"
 #include "command/saved_call.h"
-#include "command/slowlog.h"
 #include "config/choices.h"
 #include "node/blocked/wakeups.h"
 #include "node/inside.h"
@@ -177,7 +176,7 @@ finish(struct blocked *blocked, struct reply *reply, size_t start)
     if (UNLIKELY(text.size >= env->limits.large_bytes)) {
         struct cmd_call call = call_of(blocked);
 
-        slowlog_note_large(&call, 0, text.size);
+        call_stats_note_large(&call, 0, text.size);
     }
     if (session->client.flags & (CLIENT_REPLY_OFF | CLIENT_REPLY_SKIPPED))
         reply->out.used = start;

@@ -8,6 +8,7 @@ import pytest
 import redis
 
 from harness import lasting_ring, wait_for
+from redis_peer import connect
 from test_applications import application, require
 from test_disk_tier import TIER, push_out
 
@@ -271,9 +272,63 @@ def test_a_path_adds_no_name_that_restore_would_refuse(start_node):
 
 
 def test_scan_selects_both_types(five):
-    client = five[0].client(db=1)
+    client = five[0].client(db=9)
     client.json().set("doc", "$", 1)
     client.bf().add("filter", 1)
     for key in "doc", "filter":
         for name in client.type(key), client.type(key).lower():
             assert list(client.scan_iter(_type=name, count=1000)) == [key]
+
+
+STEPS = [".a", ".b", ".*", "[0]", "[-1]", "..a", "..*", "[?(@.a)]", "[0,0,1]"]
+# J and B stand for keys, P for a path, V for a value and I for an item.
+RANDOM_COMMANDS = """JSON.SET J $ V, JSON.SET J P V, JSON.MERGE J P V,
+    JSON.MSET J P V J P V, JSON.DEL J P, JSON.CLEAR J P, JSON.TOGGLE J P,
+    JSON.ARRAPPEND J P V, JSON.ARRINSERT J P 1 V V, JSON.ARRPOP J P 0,
+    JSON.ARRTRIM J P 1 3, JSON.NUMINCRBY J P 9223372036854775808,
+    JSON.STRAPPEND J P "z", JSON.MGET J J P, COPY J J REPLACE, RENAME B B,
+    BF.ADD B I, BF.MADD B I I I I, BF.RESERVE B 0.01 3""".split(",")
+
+
+def random_value(dice, depth=0):
+    if depth > 2 or dice.random() < 0.3:
+        return dice.choice([1, 2.5, True, None, "s", "y" * 5000])
+    values = [random_value(dice, depth + 1) for _ in range(dice.randrange(4))]
+    return dice.choice([values, dict(zip("abc", values))])
+
+
+def random_command(dice):
+    words = {"J": lambda: f"j{dice.randrange(6)}",
+             "B": lambda: f"b{dice.randrange(3)}",
+             "P": lambda: "$" + "".join(dice.sample(STEPS, dice.randrange(3))),
+             "V": lambda: json.dumps(random_value(dice)), "I": dice.random}
+    return [words[word]() if word in words else word
+            for word in dice.choice(RANDOM_COMMANDS).split()]
+
+
+@pytest.mark.full
+def test_every_copy_matches_a_single_node(start_ring, start_node):
+    ring, dice = start_ring(5, "--appendonly", "yes"), random.Random(1)
+    single, clients = connect(start_node()), [connect(node) for node in ring]
+
+    def replies(client, commands):
+        pipe = client.pipeline(transaction=len(commands) > 1)
+        for command in commands:
+            pipe.execute_command(*command)
+        return repr(pipe.execute(raise_on_error=False))
+
+    def dumps(client):
+        return {key: client.execute_command("DUMP", key)
+                for key in client.execute_command("KEYS", "*")}
+
+    for _ in range(1500):
+        commands = [random_command(dice) for _ in range(dice.choice([1, 4]))]
+        assert replies(dice.choice(clients), commands) \
+            == replies(single, commands), commands
+    expected = dumps(single)
+    assert len(expected) > 5
+    for node in ring:
+        assert dumps(connect(node)) == expected
+        node.restart()
+        ring.wait_healthy()
+    assert dumps(connect(ring[0])) == expected

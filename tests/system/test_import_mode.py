@@ -65,7 +65,7 @@ def importer(node):
     return client
 
 
-@pytest.mark.parametrize("size", [1, 4])
+@pytest.mark.parametrize("size", [1, pytest.param(4, marks=pytest.mark.full)])
 def test_late_commands_find_their_keys(start_node, start_ring, size):
     options = "--appendonly", "yes"
     nodes = (start_ring(size, *options) if size > 1

@@ -264,7 +264,8 @@ def test_lrm_does_not_count_reads(start_node):
     assert client.object("freq", "k") > unread
 
 
-@pytest.mark.parametrize("policy", ["allkeys-lrm", "volatile-lrm"])
+@pytest.mark.parametrize("policy", [
+    "allkeys-lrm", pytest.param("volatile-lrm", marks=pytest.mark.full)])
 def test_lrm_evicts_keys_that_are_only_read(start_node, policy):
     node = start_node("--maxmemory", "32mb", "--maxmemory-policy", policy)
     client = node.client()

@@ -23,7 +23,7 @@ def cluster_client(node, port):
     return client.execute_command
 
 
-@pytest.mark.parametrize("size", [1, 4])
+@pytest.mark.parametrize("size", [1, pytest.param(4, marks=pytest.mark.full)])
 def test_hotkeys_ranks_by_time_and_traffic(start_node, start_ring, size):
     client = connect(start_ring(size)[0] if size > 1 else start_node())
     run = client.execute_command

@@ -4,6 +4,8 @@
 #include "coord/op.h"
 #include "coord/op_outbox.h"
 #include "coord/ordered/flush.h"
+#include "coord/outcome.h"
+#include "coord/split_writes.h"
 #include "coord/state.h"
 
 /* Estimate the work of a flush in keys. Keys of other databases cost less: they
@@ -59,8 +61,10 @@ flush_all_run(struct coord *coord, struct cmd_call *call, int64_t db)
          !cmd_arg_is(call, 1, "sync"))) {
         return execute_local(coord, call); /* for its error */
     }
-    parts = set_flush_parts(coord, call, db, from, until);
     (void)op_keep_call(coord, call);
+    if (!split_writes_admit(coord, coord->op))
+        return outcome_wait(coord->op, RETRY_MS);
+    parts = set_flush_parts(coord, call, db, from, until);
     op_outbox_flush(coord->op);
     return op_scatter(coord, coord->op, parts);
 }

@@ -86,6 +86,8 @@ src_libkula_a_SOURCES += \
 	src/coord/script_monitor.h \
 	src/coord/slot_waits.c \
 	src/coord/slot_waits.h \
+	src/coord/split_writes.c \
+	src/coord/split_writes.h \
 	src/coord/start.c \
 	src/coord/start.h \
 	src/coord/state.h \

@@ -8,6 +8,7 @@
 #include "coord/op.h"
 #include "coord/outcome.h"
 #include "coord/parts.h"
+#include "coord/split_writes.h"
 #include "sets/sets.h"
 
 /* Find or add the part for the slot's set. Return NULL at the limit of parts.
@@ -81,7 +82,10 @@ run_split(struct coord *coord, struct cmd_call *call)
         return op_error(coord, coord->op, "ERR out of memory");
     }
     op_note_slots(coord->op, call);
-    if (parts == NULL) return outcome_wait(coord->op, RETRY_MS);
+    if (parts == NULL || !split_writes_admit(coord, coord->op)) {
+        parts_free(parts);
+        return outcome_wait(coord->op, RETRY_MS);
+    }
     return op_scatter(coord, coord->op, parts);
 }
 

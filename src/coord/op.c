@@ -16,6 +16,7 @@
 #include "coord/replies.h"
 #include "coord/slot_waits.h"
 #include "coord/state.h"
+#include "sets/pause.h"
 #include "store/moving.h"
 
 enum { EXTRA_BYTES_PER_MS = 16 * 1024 };
@@ -79,6 +80,8 @@ op_set_step(struct coord *coord, struct op *op, enum op_step step)
         admission_leave(&coord->admission,
                         UNLIKELY(coord->admission.more_eighths > 0) &&
                             may_cross_wan(coord->replica));
+    if (step == STEP_DONE && UNLIKELY(op_has(op, OP_IS_SPLIT)))
+        sets_end_split(coord->ordered.sets);
     if (op->step == STEP_AWAIT) mem_free(op->await);
     op->step = step;
 }

@@ -60,6 +60,7 @@ enum op_history {
     OP_HAS_BRANCH = 1 << 3,  /* a KULA.STAGE that has found its branch */
     OP_KEY_BY_KEY = 1 << 4,  /* a stand-in runs it, one key at a time */
     OP_HAS_MOVED = 1 << 5,   /* one of its keys has changed its slot */
+    OP_IS_SPLIT = 1 << 6,    /* split_writes.h counts it */
 };
 
 #define WAITS_ANYWHERE UINT32_MAX

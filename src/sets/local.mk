@@ -32,6 +32,8 @@ src_libkula_a_SOURCES += \
 	src/sets/lean_state.h \
 	src/sets/local_set.c \
 	src/sets/local_set.h \
+	src/sets/pause.c \
+	src/sets/pause.h \
 	src/sets/reads.c \
 	src/sets/reads.h \
 	src/sets/recovered.c \

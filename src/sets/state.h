@@ -75,6 +75,7 @@ struct local_set {
     struct lag_probe lag[RING_OWNERS_MAX];
     uint64_t fenced_tenure; /* see guard_fence() */
     int64_t flush_ms;       /* until then, a flush waits for the prepares */
+    uint64_t quiet_tenure, quiet_index; /* of the last entry of pause.h */
     uint64_t horizon_index; /* the position of the last new horizon */
     struct buf idle;        /* struct rset_request: sessions a while ago */
 };
@@ -193,6 +194,9 @@ struct sets {
     struct sets_peer *peers; /* owned */
     uint32_t peer_count;
     uint64_t repair_rate;
+    int64_t pause_until_ms; /* see pause.h */
+    _Atomic int64_t drain_until_ms;
+    _Atomic uint32_t split_writes;
     int64_t lag_ms; /* when lag.c samples next */
     bool may_lead, is_at_home, is_stopping;
     _Atomic enum rset_disk disk, needed_disk; /* see storage.h */

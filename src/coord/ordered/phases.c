@@ -2,6 +2,7 @@
 
 #include "coord/execute.h"
 #include "sets/guard.h"
+#include "sets/pause.h"
 #include "sets/transactions.h"
 
 enum {
@@ -33,8 +34,10 @@ admit_record(const struct local_set *local, const struct cmd_call *call,
         return BRANCH_LOST;
     if (head->phase == PHASE_DECIDE)
         return head->fence == local->sets->fence ? BRANCH_OK : BRANCH_LOST;
-    return local->sets->time.now_ms < local->flush_ms ? BRANCH_LOCKED
-                                                      : BRANCH_OK;
+    return local->sets->time.now_ms < local->flush_ms ||
+                   sets_are_paused(local->sets)
+               ? BRANCH_LOCKED
+               : BRANCH_OK;
 }
 
 static bool

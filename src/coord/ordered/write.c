@@ -21,6 +21,7 @@
 #include "coord/ordered/waiting.h"
 #include "coord/quorum.h"
 #include "coord/slot_waits.h"
+#include "sets/pause.h"
 #include "sets/sloppy.h"
 
 enum { HOLD_MS = 1, HOLDS_MAX = 20 };
@@ -114,6 +115,11 @@ execute(struct coord *coord, struct cmd_call *call, bool is_refused)
     if (set->must_cancel) {
         set->verdict = SET_CANCELLED;
         append(coord, nothing, nothing, nothing);
+        return;
+    }
+    /* A prepare is refused instead, so that its other sets let go of theirs. */
+    if (sets_are_paused(coord->ordered.sets) && phase_of(call) == PHASE_NONE) {
+        set->delayed_ms = coord_now(coord);
         return;
     }
     if (!is_refused && call->spec->route == CMD_ROUTE_PEER_FLUSH) {

@@ -26,6 +26,10 @@ enum { FLAGS = CMD_ADMIN | CMD_NOSCRIPT | CMD_LOADING | CMD_STALE |
     .complexity = "O(N), N nodes"
 
 const struct cmd_spec cmd_kula_control_table[] = {
+    {.name = "kula.backup", CONTROL, .flags = FLAGS,
+     .args_min = 2, .args_max = 4,
+     .summary = "Runs one step of kula-ctl backup on this node.",
+     .syntax = "subcommand [segment offset]"},
     {.name = "kula.colocate", CONTROL, .flags = FLAGS,
      .args_min = 1, .args_max = 3,
      .summary = "Lists, adds or deletes co-location rules.",

@@ -100,7 +100,7 @@ print_plan(const struct change *change)
         put_weight(&table, node);
     }
     table_write(&table, &out);
-    table_deinit(&table);
+    table_discard(&table);
     buf_must_printf(&out, "\nTo move: %lld slot copies, about %s\n",
                     (long long)value_int(plan, "slots_to_move"),
                     table_size(value_int(plan, "bytes_to_move")).text);

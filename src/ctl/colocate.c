@@ -80,7 +80,7 @@ write_table(const struct ctl *ctl, const redisReply *list, struct buf *out)
     } else {
         buf_must_printf(out, "No co-location rules.\n");
     }
-    table_deinit(&table);
+    table_discard(&table);
     if (strcmp(value_text(list, "phase"), "stable") != 0)
         buf_must_printf(out, "A change is in progress: %s.\n",
                         value_text(list, "phase"));

@@ -243,7 +243,7 @@ write_rows(const struct ctl *ctl, const struct row *rows, uint32_t count,
         for (i = 0; i < count; i++)
             put_lines(&rows[i], &table);
         table_write(&table, out);
-        table_deinit(&table);
+        table_discard(&table);
     }
 }
 

@@ -210,7 +210,7 @@ write_disk(const struct ctl *ctl, const struct gather *gather, struct buf *out)
             put_row(&gather->nodes[i], now_s, &table);
     }
     table_write(&table, out);
-    table_deinit(&table);
+    table_discard(&table);
     gather_put_missing(gather, out);
     for (i = 0; i < gather->count; i++) {
         if (gather->nodes[i].answer != NULL)

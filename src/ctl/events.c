@@ -147,7 +147,7 @@ write_state(const redisReply *state, struct buf *out)
         }
     }
     table_write(&table, out);
-    table_deinit(&table);
+    table_discard(&table);
 }
 
 static void

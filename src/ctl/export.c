@@ -3,6 +3,8 @@
  * so they are patched in the temporary file. The checksum comes from reading it
  * back. Only then is the file renamed.
  */
+#include "ctl/export.h"
+
 #include "ctl/fetch.h"
 #include "ctl/meter.h"
 #include "ctl/table.h"
@@ -37,7 +39,7 @@ struct export
 {
     const struct ctl *ctl;
     const char *path;
-    struct failure failure;
+    struct failure *failure;
     struct meter meter;
     struct pipeline ring;
     struct tally tally;
@@ -76,7 +78,7 @@ on_signal(int number)
 static bool
 fail_on_file(struct export *export, int error)
 {
-    return failure_set(&export->failure, CTL_NO_FILE, "%s: %s", export->path,
+    return failure_set(export->failure, CTL_NO_FILE, "%s: %s", export->path,
                        strerror(error));
 }
 
@@ -87,7 +89,7 @@ create_file(struct export *export)
 
     if (!strcmp(export->path, "-") ||
         (lstat(export->path, &status) == 0 && !S_ISREG(status.st_mode)))
-        return failure_set(&export->failure, CTL_NO_FILE,
+        return failure_set(export->failure, CTL_NO_FILE,
                            "%s: not a regular file", export->path);
     if (snprintf(temporary_path, sizeof(temporary_path), "%s.tmp.XXXXXX",
                  export->path) >= (int)sizeof(temporary_path))
@@ -108,7 +110,7 @@ write_at(struct export *export, uint64_t offset)
     struct buf *data = &export->out.buf;
     size_t at = 0;
 
-    if (export->out.has_failed) return failure_no_memory(&export->failure);
+    if (export->out.has_failed) return failure_no_memory(export->failure);
     while (at < data->used) {
         ssize_t size = pwrite(export->fd, data->data + at, data->used - at,
                               (off_t)(offset + at));
@@ -165,7 +167,7 @@ publish_file(struct export *export)
     if (fsync(directory) != 0 && errno != EINVAL)
         (void)fail_on_file(export, errno);
     (void)close(directory);
-    return export->failure.code == CTL_OK;
+    return export->failure->code == CTL_OK;
 }
 
 /* Choose the highest version that every intended reader accepts, so that as
@@ -247,7 +249,7 @@ static bool
 check_target(struct export *export)
 {
     return export->refused_keys.total == 0 ||
-           failure_set(&export->failure, CTL_REFUSED,
+           failure_set(export->failure, CTL_REFUSED,
                        "some hash fields have expiry times, which need a "
                        "--target of redis-7.4, valkey-9.0 or later");
 }
@@ -298,7 +300,7 @@ write_item(void *context, const struct rdb_item *item)
             "Valkey's Bloom filters use another hash function");
     if (export->is_skipping) return true;
     if (!rdb_writer_add(&export->writer, item))
-        return failure_no_memory(&export->failure);
+        return failure_no_memory(export->failure);
     if (item->kind == RDB_KEY) begin_key(export, &item->key);
     if (item->kind != RDB_KEY_END)
         return export->writer.body.buf.used < BUFFER_BYTES ||
@@ -325,10 +327,10 @@ write_keys(void *context, const struct key_name *keys, uint32_t count)
 /* ---- the rest ---- */
 
 static void
-write_aux(struct rdb_output *out, const char *name, struct bytes value)
+write_aux(struct rdb_output *out, struct bytes name, struct bytes value)
 {
     rdb_output_little(out, RDB_OPCODE_AUX, 1);
-    rdb_output_string(out, bytes_str(name));
+    rdb_output_string(out, name);
     rdb_output_string(out, value);
 }
 
@@ -346,8 +348,8 @@ write_preamble(struct export *export)
     if (libraries != NULL && !value_is_error(libraries, "ERR unknown "))
         (void)pipeline_expect(&export->ring, libraries, REDIS_REPLY_ARRAY);
     rdb_output_header(out, export->version);
-    write_aux(out, "kula-ver", BYTES_LIT(KULA_VERSION));
-    write_aux(out, "ctime",
+    write_aux(out, BYTES_LIT("kula-ver"), BYTES_LIT(KULA_VERSION));
+    write_aux(out, BYTES_LIT("ctime"),
               bytes_of(time, number_format_int(time, wait_wall_ms() / 1000)));
     for (i = 0; i < value_count(libraries); i++) {
         rdb_output_little(out, RDB_OPCODE_LIBRARY, 1);
@@ -356,7 +358,7 @@ write_preamble(struct export *export)
         export->tally.libraries++;
     }
     freeReplyObject(libraries);
-    return export->failure.code == CTL_OK;
+    return export->failure->code == CTL_OK;
 }
 
 static void
@@ -414,11 +416,64 @@ report(const struct export *export)
     ctl_print(&out);
 }
 
-int
-export_run(struct ctl *ctl)
+static void
+release(struct export *export, bool is_published)
+{
+    if (export->fd >= 0) {
+        if (!is_published) (void)unlink(temporary_path);
+        (void)close(export->fd);
+    }
+    pipeline_close(&export->ring);
+    rdb_writer_deinit(&export->writer);
+    key_report_deinit(&export->boundary_keys);
+    key_report_deinit(&export->refused_keys);
+    key_report_deinit(&export->skipped_keys);
+    buf_deinit(&export->out.buf);
+}
+
+static bool
+write_any_item(void *context, const struct rdb_item *item)
+{
+    struct export *export = context;
+
+    if (item->kind != RDB_AUX) return write_item(export, item);
+    write_aux(&export->out, item->element.name, item->element.value);
+    return true;
+}
+
+bool
+export_write(const struct ctl *ctl, const char *path,
+             struct export_source *source, struct failure *failure)
 {
     struct export export = {
         .ctl = ctl,
+        .path = path,
+        .failure = failure,
+        .fd = -1,
+        .product = &redis,
+        .version = RDB_VERSION_REDIS_7_2,
+        .db = UINT64_MAX,
+        .writer = {.dialect = RDB_FOR_KULA, .body.compresses = true},
+    };
+    bool is_ok = create_file(&export) &&
+                 pipeline_open_ring(&export.ring, ctl, failure) &&
+                 write_preamble(&export) &&
+                 source->produce(source->context, write_any_item, &export) &&
+                 finish_file(&export);
+
+    source->tally = export.tally;
+    source->bytes = export.flushed;
+    release(&export, is_ok);
+    return is_ok;
+}
+
+int
+export_run(struct ctl *ctl)
+{
+    struct failure failure = {0};
+    struct export export = {
+        .ctl = ctl,
+        .failure = &failure,
         .fd = -1,
         .product = ctl->is_for_valkey ? &valkey : &redis,
         .version = RDB_VERSION_REDIS_7_0,
@@ -440,24 +495,14 @@ export_run(struct ctl *ctl)
         export.writer.is_padded; /* before 8.8 */
     meter_init(&export.meter);
     is_ok = create_file(&export) &&
-            pipeline_open_ring(&export.ring, ctl, &export.failure) &&
+            pipeline_open_ring(&export.ring, ctl, &failure) &&
             write_preamble(&export) &&
             fetch_scan(&export.ring, write_keys, &export) &&
             check_target(&export) && finish_file(&export);
     meter_clear();
     if (is_ok) report(&export);
     code = export.skipped_keys.total > 0 ? CTL_NEGATIVE : CTL_OK;
-    if (export.fd >= 0) {
-        if (!is_ok) (void)unlink(temporary_path);
-        (void)close(export.fd);
-    }
-    pipeline_close(&export.ring);
-    rdb_writer_deinit(&export.writer);
-    key_report_deinit(&export.boundary_keys);
-    key_report_deinit(&export.refused_keys);
-    key_report_deinit(&export.skipped_keys);
-    buf_deinit(&export.out.buf);
-    if (!is_ok)
-        return ctl_fail(ctl, export.failure.code, "%s", export.failure.text);
+    release(&export, is_ok);
+    if (!is_ok) return ctl_fail(ctl, failure.code, "%s", failure.text);
     return code;
 }

@@ -27,29 +27,34 @@ add_size(void *context, const struct pipeline_step *step, redisReply **reply)
     return pipeline_expect(&import->ring, *reply, REDIS_REPLY_INTEGER);
 }
 
-/* Return the exit code, after reporting it unless the failure is set. */
-static int
-open_ring(struct import *import)
+bool
+import_open_ring(struct import *import)
 {
     uint32_t db;
 
-    if (import->ctl->is_dry_run) return CTL_OK;
     if (!pipeline_open_ring(&import->ring, import->ctl, &import->failure))
-        return import->failure.code;
+        return false;
     import->loader.ring = &import->ring;
     import->was_empty = true;
     for (db = 0; db < import->ring.db_count; db++)
         pipeline_add(&import->ring, db, 0, PIPELINE_WORDS(BYTES_LIT("DBSIZE")));
-    if (!pipeline_run(&import->ring, RETRY_REST, add_size, import) ||
-        import->was_empty)
+    return pipeline_run(&import->ring, RETRY_REST, add_size, import);
+}
+
+/* Return the exit code, after reporting it unless the failure is set. */
+static int
+open_ring(struct import *import)
+{
+    if (import->ctl->is_dry_run) return CTL_OK;
+    if (!import_open_ring(import) || import->was_empty)
         return import->failure.code;
     meter_note("the ring is not empty: imported keys replace those with the "
                "same names, and other keys stay");
     return ctl_confirm(import->ctl, "Import anyway?");
 }
 
-static int64_t
-count_evictions(const struct import *import)
+int64_t
+import_count_evictions(const struct import *import)
 {
     struct gather gather;
     int64_t total = 0;
@@ -69,6 +74,7 @@ count_evictions(const struct import *import)
 struct file {
     struct import *import;
     const char *path;
+    const char *activity; /* for the progress line */
     bool is_checking;
     uint64_t size; /* 0: not a regular file */
     struct rdb_file data;
@@ -86,12 +92,13 @@ next_chunk(void *self)
         meter_show(&import->meter, "checking: %s",
                    table_share((int64_t)done, (int64_t)file->size).text);
     } else if (done == 0 || done > file->size) {
-        meter_show(&import->meter, "importing: %" PRIu64 " keys, %s", keys,
-                   table_size((int64_t)done).text);
+        meter_show(&import->meter, "%s: %" PRIu64 " keys, %s", file->activity,
+                   keys, table_size((int64_t)done).text);
     } else {
         meter_show(
             &import->meter,
-            "importing: %s, %" PRIu64 " keys, %" PRIu64 " keys/s, ETA %s",
+            "%s: %s, %" PRIu64 " keys, %" PRIu64 " keys/s, ETA %s",
+            file->activity,
             table_share((int64_t)done, (int64_t)file->size).text, keys,
             keys * 1000 / (uint64_t)elapsed_ms,
             table_age((int64_t)((double)elapsed_ms / 1000 *
@@ -156,6 +163,21 @@ open_file(struct file *file, const char *path)
                            file->path, strerror(errno));
     if (S_ISREG(status.st_mode)) file->size = (uint64_t)status.st_size;
     return true;
+}
+
+bool
+import_read_backup(struct import *import, const char *path, rdb_visitor *visit,
+                   void *context)
+{
+    struct file file = {.import = import,
+                        .activity = "restoring",
+                        .is_checking = visit != loader_add};
+    bool is_ok;
+
+    meter_init(&import->meter);
+    is_ok = open_file(&file, path) && read_file(&file, visit, context);
+    if (file.data.fd >= 0) (void)close(file.data.fd);
+    return is_ok;
 }
 
 /* ---- the report ---- */
@@ -275,7 +297,7 @@ run_from(struct import *import, struct file *file, struct source *source)
 
     if (code != CTL_OK)
         return import->failure.code != CTL_OK ? report(import, 0) : code;
-    evictions = count_evictions(import);
+    evictions = import_count_evictions(import);
     if (source != NULL) {
         copy_server(import, source);
     } else if (file != NULL && check_file(file) &&
@@ -283,7 +305,7 @@ run_from(struct import *import, struct file *file, struct source *source)
         (void)loader_flush(&import->loader);
     }
     evictions = import->failure.code == CTL_OK
-                    ? count_evictions(import) - evictions
+                    ? import_count_evictions(import) - evictions
                     : 0;
     return report(import, evictions > 0 ? evictions : 0);
 }
@@ -292,7 +314,7 @@ int
 import_run(struct ctl *ctl)
 {
     struct import import = {.ctl = ctl, .loader.skipped = &import.skipped};
-    struct file file = {.import = &import};
+    struct file file = {.import = &import, .activity = "importing"};
     struct source source;
     int code;
 

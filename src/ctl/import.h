@@ -25,7 +25,16 @@ struct import {
     uint64_t passes, repaired; /* of comparisons, with SCAN */
 };
 
-/* Both return false after setting the failure. */
+/* The nodes' total of evicted keys; 0 in a dry run. */
+int64_t import_count_evictions(const struct import *import);
+
+/* The others return false after setting the failure. */
+
+/* Connect, and set was_empty. */
+bool import_open_ring(struct import *import);
+/* Read a whole RDB file, and show the progress of a restore. */
+bool import_read_backup(struct import *import, const char *path,
+                        rdb_visitor *visit, void *context);
 
 /* Copy a running Redis as its replica. If it refuses that and the method is
  * METHOD_AUTO, only set uses_scan. */

@@ -1,6 +1,10 @@
 if HAVE_HIREDIS
 bin_PROGRAMS += src/kula-ctl
 src_kula_ctl_SOURCES = \
+	src/ctl/backup.c \
+	src/ctl/backup.h \
+	src/ctl/backup_cut.c \
+	src/ctl/backup_cut.h \
 	src/ctl/change.c \
 	src/ctl/colocate.c \
 	src/ctl/compare.c \
@@ -24,11 +28,14 @@ src_kula_ctl_SOURCES = \
 	src/ctl/events.c \
 	src/ctl/events.h \
 	src/ctl/export.c \
+	src/ctl/export.h \
 	src/ctl/failure.c \
 	src/ctl/failure.h \
 	src/ctl/fetch.c \
 	src/ctl/fetch.h \
 	src/ctl/follow.c \
+	src/ctl/frame_file.c \
+	src/ctl/frame_file.h \
 	src/ctl/gather.c \
 	src/ctl/gather.h \
 	src/ctl/import.c \
@@ -67,6 +74,7 @@ src_kula_ctl_SOURCES = \
 	src/ctl/recopy.h \
 	src/ctl/replay.c \
 	src/ctl/replay.h \
+	src/ctl/restore.c \
 	src/ctl/ring.c \
 	src/ctl/scan_import.c \
 	src/ctl/segment.c \
@@ -102,7 +110,7 @@ src_kula_ctl_CPPFLAGS = $(AM_CPPFLAGS) $(HIREDIS_CFLAGS)
 thread-programs check-sanitize: src/kula-ctl
 src_kula_ctl_LDADD = src/libkulaos.a src/libkula.a \
 	$(HIREDIS_LIBS) $(LZF_LIBS) $(JEMALLOC_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS) \
-	$(JSON_LIBS) -lm
+	$(JSON_LIBS) $(LZ4_LIBS) -lm
 endif
 dist_man_MANS += utils/kula-ctl.1
 EXTRA_DIST += utils/kula-ctl.bash-completion

@@ -531,7 +531,7 @@ write_text(const struct check *check, struct buf *out)
     for (i = 0; i < check->count; i++)
         put_row(&check->files[i], &table);
     table_write(&table, out);
-    table_deinit(&table);
+    table_discard(&table);
 }
 
 /* With --keys only these go to standard output. */

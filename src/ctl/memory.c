@@ -162,7 +162,7 @@ write_table(const struct usages *all, bool has_color, struct buf *out)
         }
     }
     table_write(&table, out);
-    table_deinit(&table);
+    table_discard(&table);
     buf_must_printf(out, "\nEvery copy counts.");
     if (!all->is_complete)
         buf_must_printf(out, " Estimated from %s of the keys so far.",

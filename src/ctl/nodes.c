@@ -226,7 +226,7 @@ write_hints(const struct ctl *ctl, const struct gather *gather, struct buf *out)
         buf_must_add(out, "\n", 1);
         table_write(&table, out);
     }
-    table_deinit(&table);
+    table_discard(&table);
     return CTL_OK;
 }
 
@@ -330,7 +330,7 @@ write_repair(const struct ctl *ctl, const struct gather *gather,
             put_repair_row(&gather->nodes[i], &table);
     }
     table_write(&table, out);
-    table_deinit(&table);
+    table_discard(&table);
     gather_put_missing(gather, out);
     return CTL_OK;
 }

@@ -131,7 +131,7 @@ write_table(const struct ctl *ctl, const redisReply *list, struct buf *out)
         put_word(&table, value_text(rule, "scope"));
     }
     table_write(&table, out);
-    table_deinit(&table);
+    table_discard(&table);
 }
 
 int

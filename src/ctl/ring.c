@@ -107,7 +107,7 @@ write_ranges(const struct ctl *ctl, const redisReply *ring, struct buf *out)
         buf_deinit(&owners);
     }
     table_write(&table, out);
-    table_deinit(&table);
+    table_discard(&table);
 }
 
 static int
@@ -298,7 +298,7 @@ write_copies(const struct copies *copies, struct buf *out)
             put_copy(copies, &copies->gather.nodes[i], &table);
     }
     table_write(&table, out);
-    table_deinit(&table);
+    table_discard(&table);
 }
 
 static int

@@ -468,7 +468,7 @@ write_text(const struct status *status, struct buf *out)
         put_row(status, &status->gather.nodes[i], &table);
     buf_must_add(out, "\n", 1);
     table_write(&table, out);
-    table_deinit(&table);
+    table_discard(&table);
     status_dc_write_text(&status->gather, status->ctl->has_color, out);
     if (status->problem_count > 1) {
         buf_must_add(out, "\n", 1);

@@ -73,7 +73,7 @@ status_dc_write_text(const struct gather *gather, bool has_color,
                   (double)lag_ms(gather, row) / 1000);
     }
     table_write(&table, out);
-    table_deinit(&table);
+    table_discard(&table);
 }
 
 void

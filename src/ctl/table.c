@@ -15,7 +15,7 @@ table_init(struct table *table, const char *const *heads, uint32_t columns,
 }
 
 void
-table_deinit(struct table *table)
+table_discard(struct table *table)
 {
     size_t i;
 

@@ -26,7 +26,7 @@ struct table_cell {
 
 void table_init(struct table *table, const char *const *heads, uint32_t columns,
                 bool has_color);
-void table_deinit(struct table *table);
+void table_discard(struct table *table);
 /* The next cell; after `columns` of them the next row begins. */
 void table_put(struct table *table, enum table_color color, const char *format,
                ...) PRINTF_LIKE(3, 4);

@@ -146,7 +146,7 @@ write_table(const struct top *top, bool has_color, struct buf *out)
                   key->name_bytes > (int64_t)key->name.size ? "..." : "");
     }
     table_write(&table, out);
-    table_deinit(&table);
+    table_discard(&table);
     buf_deinit(&name);
 }
 

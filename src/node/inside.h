@@ -11,6 +11,7 @@
 #include "base/lock.h"
 #include "node/access.h"
 #include "node/admin/jobs.h"
+#include "node/backup.h"
 #include "node/blocked/blocked.h"
 #include "node/catalog_sync.h"
 #include "node/messages/mail.h"
@@ -153,6 +154,7 @@ struct node {
     uint32_t worker_count;
     struct ring *ring; /* NULL: alone for ever */
     struct saving saving;
+    struct backup backup;
     struct upkeep_log log_upkeep;
     struct catalog_sync catalog;
     struct access access;

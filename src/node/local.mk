@@ -20,6 +20,8 @@ src_libkula_a_SOURCES += \
 	src/node/blocked/blocked.h \
 	src/node/blocked/wakeups.c \
 	src/node/blocked/wakeups.h \
+	src/node/backup.c \
+	src/node/backup.h \
 	src/node/bus.c \
 	src/node/bus_check.c \
 	src/node/bus_input.c \

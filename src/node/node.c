@@ -540,6 +540,7 @@ worker_close(struct worker *worker, struct session *session)
     if (session->waits_for_save) worker->saver_count--;
     if (UNLIKELY(worker->flushes != NULL)) flush_forget(worker, session);
     queries_forget(worker, session);
+    backup_forget(worker, session);
     hold_forget(worker, session);
     if (UNLIKELY(session->fetches > 0)) fetch_forget(worker, session);
     backlog_remove(worker, session);
@@ -833,6 +834,7 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
     failover_host_tick(worker); /* sees a leave before the ring ends it */
     if (worker->bus != NULL) ring_tick(worker);
     log_tick(worker);
+    backup_tick(worker);
     save_tick(worker);
     if (atomic_load(&worker->sync_waits.has_any)) wait_sync_tick(worker);
     if (worker->index != 0) return;

@@ -88,6 +88,9 @@ struct node_effects {
     /* Worker 0, if log_facts.can_open: the temporary log of node/save.h. */
     bool (*open_save_log)(void *self);
     void (*close_save_log)(void *self);
+    /* For node/backup.h, with its own `self`. May be NULL. */
+    const struct backup_files *backup;
+    void *backup_self;
     /* Worker 0: look up a seed's name. If it returns true, worker_seed_resolved
      * follows in a later turn. NULL: names go to bus_connect unresolved. */
     bool (*resolve_seed)(void *self, uint32_t seed, const char *host);

@@ -182,7 +182,18 @@ advance_stop(struct worker *worker)
     }
 }
 
-/* Have a log exactly while a save needs one. */
+static void
+fail_for_lack_of_log(struct worker *worker)
+{
+    struct backup *backup = &worker->node->backup;
+
+    if (save_state(worker->env->shared) == SAVE_WAITS)
+        save_end(worker->env, false);
+    if (atomic_exchange(&backup->wants_log, false))
+        atomic_store(&backup->lacks_log, true);
+}
+
+/* Have a log exactly while a save or a backup needs one. */
 static void
 provide_log(struct worker *worker)
 {
@@ -190,19 +201,21 @@ provide_log(struct worker *worker)
     struct cmd_shared *shared = &worker->node->shared;
     const struct log_facts *facts = &shared->log_facts;
     struct log *log = atomic_load(&shared->log);
-    bool is_waiting = save_state(shared) == SAVE_WAITS;
+    bool is_for_backup = atomic_load(&worker->node->backup.wants_log);
+    bool is_waiting = save_state(shared) == SAVE_WAITS || is_for_backup;
     struct log_stats stats;
 
     if (log == NULL) {
         if (is_waiting && (!atomic_load(&facts->can_open) ||
                            !effects->open_save_log(effects->self)))
-            save_end(worker->env, false);
+            fail_for_lack_of_log(worker);
         return;
     }
     if (!atomic_load(&facts->is_on_demand)) return;
     log_stats(log, &stats);
-    if (is_waiting && stats.lacks_room) save_end(worker->env, false);
-    if (save_state(shared) == SAVE_NONE && !atomic_load(&facts->saves_at_exit))
+    if (is_waiting && stats.lacks_room) fail_for_lack_of_log(worker);
+    if (save_state(shared) == SAVE_NONE && !is_for_backup &&
+        !atomic_load(&facts->saves_at_exit))
         effects->close_save_log(effects->self);
 }
 

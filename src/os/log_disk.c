@@ -26,6 +26,7 @@
 #include <inttypes.h>
 #include <poll.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -57,6 +58,7 @@ struct log_disk {
     int told_error;      /* what the server's log said last */
     uint64_t told_stays; /* the same: a segment that stays */
     bool is_snapshot;
+    _Atomic bool is_diverted;
     bool releases_pages;
     uint64_t
         unsafe_id; /* no segment up to this one counts as kept; 0: all do */
@@ -124,9 +126,9 @@ log_disk_open(struct log_disk **out, int dir_fd, const char *name)
     disk->reads = log_reads_new(fd);
     disk->manifest = mem_must_zero(sizeof(*disk->manifest));
     disk->page = (uint64_t)sysconf(_SC_PAGESIZE);
-    disk->is_snapshot = strcmp(name, SNAPSHOT) == 0 ||
-                        strcmp(name, SNAPSHOT_NEW) == 0 ||
-                        strcmp(name, SNAPSHOT_OLD) == 0;
+    disk->is_snapshot =
+        strcmp(name, SNAPSHOT) == 0 || strcmp(name, SNAPSHOT_NEW) == 0 ||
+        strcmp(name, SNAPSHOT_BACKUP) == 0 || strcmp(name, SNAPSHOT_OLD) == 0;
     /* of a life that ended meanwhile: it would keep old segments on the disk */
     if (!disk->is_snapshot) (void)remove_snapshot(dir_fd, SNAPSHOT_NEW);
     *out = disk;
@@ -730,6 +732,18 @@ log_disk_remove_temporary(int data_fd)
     (void)remove_snapshot(data_fd, SNAPSHOT_TEMPORARY);
 }
 
+void
+log_disk_remove_backup(int data_fd)
+{
+    (void)remove_snapshot(data_fd, SNAPSHOT_BACKUP);
+}
+
+void
+log_disk_divert(struct log_disk *disk, bool is_on)
+{
+    atomic_store(&disk->is_diverted, is_on);
+}
+
 static int
 link_segment(struct log_disk *disk, const struct log_task *task)
 {
@@ -791,6 +805,17 @@ publish(const struct log_disk *disk)
     return remove_snapshot(data_fd, SNAPSHOT_OLD);
 }
 
+/* No later run needs it, so nothing is synced. */
+static int
+publish_for_backup(int data_fd)
+{
+    int error = remove_snapshot(data_fd, SNAPSHOT_BACKUP);
+
+    if (error != 0) return error;
+    return renameat(data_fd, SNAPSHOT_NEW, data_fd, SNAPSHOT_BACKUP) < 0 ? errno
+                                                                         : 0;
+}
+
 /* ---- the thread ---- */
 
 static int
@@ -807,7 +832,10 @@ carry_out(struct log_disk *disk, struct log_task *task)
     case LOG_TASK_FORGET:
         return munmap(task->memory, task->bytes) < 0 ? errno : 0;
     case LOG_TASK_LINK: return link_segment(disk, task);
-    case LOG_TASK_PUBLISH: return publish(disk);
+    case LOG_TASK_PUBLISH:
+        return atomic_load(&disk->is_diverted)
+                   ? publish_for_backup(disk->data_fd)
+                   : publish(disk);
     case LOG_TASK_WAIT:
     case LOG_TASK_DONE: break;
     }

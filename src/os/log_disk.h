@@ -57,6 +57,9 @@ struct log_reads *log_disk_reads(struct log_disk *disk);
 
 /* Remove SNAPSHOT_TEMPORARY with its log. */
 void log_disk_remove_temporary(int data_fd);
+/* While this is on, a snapshot becomes SNAPSHOT_BACKUP. Any thread. */
+void log_disk_divert(struct log_disk *disk, bool is_on);
+void log_disk_remove_backup(int data_fd);
 
 /* ---- before the thread is started ---- */
 

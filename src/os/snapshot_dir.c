@@ -16,6 +16,7 @@ snapshot_dir_is_reserved(const char *name)
 {
     return strcmp(name, SNAPSHOT) == 0 || strcmp(name, SNAPSHOT_NEW) == 0 ||
            strcmp(name, SNAPSHOT_OLD) == 0 ||
+           strcmp(name, SNAPSHOT_BACKUP) == 0 ||
            strcmp(name, SNAPSHOT_TEMPORARY) == 0;
 }
 

@@ -11,6 +11,8 @@
 #define SNAPSHOT_OLD "snapshot.old"
 /* For a log that exists only to write or load a snapshot. */
 #define SNAPSHOT_TEMPORARY "snapshot.tmp"
+/* The snapshot that kula-ctl backup is reading. */
+#define SNAPSHOT_BACKUP "snapshot.backup"
 /* An empty file in a snapshot that was taken without appendonly. */
 #define SNAPSHOT_AUTOLOAD "autoload"
 

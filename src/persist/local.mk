@@ -7,6 +7,8 @@ src_libkula_a_SOURCES += \
 	src/persist/compaction.h \
 	src/persist/disk_tier.c \
 	src/persist/disk_tier.h \
+	src/persist/extract.c \
+	src/persist/extract.h \
 	src/persist/footer.c \
 	src/persist/footer.h \
 	src/persist/inspect.c \

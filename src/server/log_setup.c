@@ -289,11 +289,14 @@ log_setup_open_temporary(struct log_setup *setup)
 }
 
 static void
-report_save(const struct log_setup *setup)
+report_save(struct log_setup *setup)
 {
+    int64_t began_ms = atomic_load(&log_setup_facts(setup)->save_began_ms);
     struct log_stats stats;
     int error = log_error(setup->log);
 
+    if (began_ms <= setup->reported_save_ms) return; /* it served a backup */
+    setup->reported_save_ms = began_ms;
     if (!atomic_load(&log_setup_facts(setup)->save_failed)) {
         log_line(LOG_LEVEL_NOTICE, "Snapshot saved");
         return;

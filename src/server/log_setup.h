@@ -43,6 +43,7 @@ struct log_setup {
         *temporary; /* in place of `disk`, for a snapshot; or NULL */
     struct log_disk *_Atomic kicked; /* whichever `log` is on */
     struct retired_log *retired;     /* owned */
+    int64_t reported_save_ms;        /* when that save began */
     bool loads_snapshot;
     struct log_load *load; /* NULL: nothing is being read */
     struct rdb_load rdb;   /* prepared before log_start_prepare */

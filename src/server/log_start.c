@@ -164,6 +164,7 @@ plan_snapshots(struct log_setup *setup)
 
     mem_free(name);
     if (can_open) log_disk_remove_temporary(setup->dir_fd);
+    if (can_open) log_disk_remove_backup(setup->dir_fd);
     facts->can_open = facts->is_on_demand = can_open;
     facts->is_reloaded = can_open && is_writable && !is_in_ring;
     setup->loads_snapshot =

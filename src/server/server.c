@@ -30,6 +30,7 @@
 #include "os/signals.h"
 #include "os/small_file.h"
 #include "server/acl_file.h"
+#include "server/backup_files.h"
 #include "server/config_file.h"
 #include "server/identity.h"
 #include "server/log_loader.h"
@@ -618,6 +619,8 @@ make_node(struct server *server)
                     .log_kick = on_log_kick,
                     .open_save_log = on_open_save_log,
                     .close_save_log = on_close_save_log,
+                    .backup = &backup_files,
+                    .backup_self = &server->log,
                     .log = on_log,
                     .hook_start = on_hook_start,
                     .hook_poll = on_hook_poll,

@@ -157,6 +157,22 @@ tests_fuzz_fuzz_log_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_log_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
+check_PROGRAMS += tests/fuzz/replay_extract
+tests_fuzz_replay_extract_SOURCES = \
+	tests/fuzz/fuzz_extract.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_extract_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_extract_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/extract
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_extract
+tests_fuzz_fuzz_extract_SOURCES = tests/fuzz/fuzz_extract.c
+tests_fuzz_fuzz_extract_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_extract_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_extract_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
 check_PROGRAMS += tests/fuzz/replay_ledger
 tests_fuzz_replay_ledger_SOURCES = \
 	tests/fuzz/fuzz_ledger.c \

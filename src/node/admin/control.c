@@ -24,6 +24,10 @@ control_run(struct cmd_call *call)
 {
     size_t i = 0;
 
+    if (strcmp(call->spec->name, "kula.backup") == 0) { /* needs no ring */
+        backup_command(call);
+        return;
+    }
     while (strcmp(handlers[i].name, call->spec->name) != 0) {
         i++;
         ASSERT(i < ARRAY_LEN(handlers));

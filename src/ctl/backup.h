@@ -1,0 +1,14 @@
+/*
+ * backup.h - the format of a backup: one RDB file, with these AUX fields.
+ *
+ *     kula-backup   the Unix milliseconds of its moment
+ *     kula-user     a user's name, a space and its rules; one for each user
+ */
+#ifndef CTL_BACKUP_H
+#define CTL_BACKUP_H
+
+#define BACKUP_FILE "backup.rdb"
+#define BACKUP_AUX_TIME "kula-backup"
+#define BACKUP_AUX_USER "kula-user"
+
+#endif

@@ -1,0 +1,26 @@
+/*
+ * export.h - write an RDB file from another source of keys than a scan.
+ */
+#ifndef CTL_EXPORT_H
+#define CTL_EXPORT_H
+
+#include "ctl/failure.h"
+#include "ctl/tally.h"
+#include "rdb/item.h"
+
+struct export_source {
+    /* Pass AUX items and keys to `write`. Both return false on failure. */
+    bool (*produce)(void *context, rdb_visitor *write, void *writer);
+    void *context;
+    /* Results. */
+    struct tally tally;
+    uint64_t bytes;
+};
+
+/* Write the ring's functions and the source's items, with all that Kula can
+ * read back. `path` is replaced only by a complete file. Return false after
+ * setting the failure. */
+bool export_write(const struct ctl *ctl, const char *path,
+                  struct export_source *source, struct failure *failure);
+
+#endif

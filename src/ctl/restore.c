@@ -1,0 +1,217 @@
+/*
+ * The verb restore: an import of a backup's file into an empty ring, followed
+ * by its users.
+ */
+#include "ctl/backup.h"
+
+#include "bus/wire.h"
+#include "ctl/import.h"
+
+#include <inttypes.h>
+
+enum { USERS_BYTES_MAX = 128 * 1024 * 1024 }; /* above any ring's catalog */
+
+struct restore {
+    struct import import;
+    bool is_backup;
+    struct buf users; /* their lines, each with its length */
+    uint64_t user_count;
+};
+
+/* ---- The file ---- */
+
+static bool
+note_item(void *context, const struct rdb_item *item)
+{
+    struct restore *restore = context;
+
+    if (item->kind != RDB_AUX) return true;
+    restore->is_backup |=
+        bytes_equal(item->element.name, BYTES_LIT(BACKUP_AUX_TIME));
+    if (!bytes_equal(item->element.name, BYTES_LIT(BACKUP_AUX_USER)))
+        return true;
+    if (restore->users.used + item->element.value.size > USERS_BYTES_MAX)
+        return failure_set(&restore->import.failure, CTL_DAMAGED,
+                           "the backup has too many users");
+    wire_put_bytes(&restore->users, item->element.value);
+    restore->user_count++;
+    return true;
+}
+
+static bool
+check_backup(struct restore *restore, const char *path)
+{
+    return import_read_backup(&restore->import, path, note_item, restore) &&
+           (restore->is_backup ||
+            failure_set(&restore->import.failure, CTL_DAMAGED,
+                        "%s was not written by kula-ctl backup; use import",
+                        path));
+}
+
+/* ---- Users ---- */
+
+static struct bytes
+next_word(struct bytes *line)
+{
+    const char *space =
+        line->size > 0 ? memchr(line->data, ' ', line->size) : NULL;
+    struct bytes word = *line;
+
+    if (space != NULL) word.size = (size_t)(space - line->data);
+    *line = space != NULL ? bytes_of(space + 1, line->size - word.size - 1)
+                          : BYTES_LIT("");
+    return word;
+}
+
+static void
+add_words(struct buf *words, struct bytes line, bool keeps_passwords)
+{
+    while (line.size > 0) {
+        struct bytes word = next_word(&line);
+
+        if (!keeps_passwords || !bytes_equal(word, BYTES_LIT("nopass")))
+            buf_must_add(words, &word, sizeof(word));
+    }
+}
+
+/* For the default user, `nopass` stands for the requirepass of the old ring.
+ * Setting it would remove the password of this one. */
+static bool
+set_user(struct restore *restore, struct bytes name, struct bytes rules)
+{
+    bool keeps_passwords = bytes_equal(name, BYTES_LIT("default")) &&
+                           memmem(rules.data, rules.size, " nopass",
+                                  sizeof(" nopass") - 1) != NULL;
+    struct buf words = {0};
+    redisReply *reply;
+
+    add_words(&words, BYTES_LIT("ACL SETUSER"), false);
+    buf_must_add(&words, &name, sizeof(name));
+    add_words(&words,
+              bytes_str(keeps_passwords ? "resetkeys resetchannels alldbs "
+                                          "-@all clearselectors"
+                                        : "reset"),
+              false);
+    add_words(&words, rules, keeps_passwords);
+    reply = pipeline_call(&restore->import.ring, PIPELINE_ANY_DB,
+                          (const struct bytes *)(void *)words.data,
+                          (uint32_t)(words.used / sizeof(name)));
+    buf_deinit(&words);
+    freeReplyObject(reply);
+    return restore->import.failure.code == CTL_OK;
+}
+
+/* This connection's user comes last, since it may lose its rights. */
+static bool
+set_users(struct restore *restore)
+{
+    const char *user = restore->import.ctl->user;
+    struct bytes own = bytes_str(user != NULL ? user : "default");
+
+    for (int round = 0; round < 2; round++) {
+        struct wire_reader lines = wire_reader(buf_bytes(&restore->users));
+
+        while (!wire_is_done(&lines)) {
+            struct bytes rules = wire_bytes(&lines), name = next_word(&rules);
+
+            if (bytes_equal(name, own) == (round == 1) &&
+                !set_user(restore, name, rules))
+                return false;
+        }
+    }
+    return true;
+}
+
+/* ---- The verb ---- */
+
+static bool
+load_keys(struct import *import, const char *path)
+{
+    int64_t evictions = import_count_evictions(import);
+    uint64_t skipped;
+
+    if (!import_read_backup(import, path, loader_add, &import->loader) ||
+        !loader_flush(&import->loader))
+        return false;
+    skipped = import->skipped.total + import->loader.other_problems;
+    if (skipped > 0)
+        return failure_set(&import->failure, CTL_NEGATIVE,
+                           "the ring refused %" PRIu64 " keys or libraries",
+                           skipped);
+    return import_count_evictions(import) <= evictions ||
+           failure_set(&import->failure, CTL_NEGATIVE,
+                       "the nodes evicted keys; the data does not fit "
+                       "maxmemory");
+}
+
+static bool
+load_backup(struct restore *restore, const char *path)
+{
+    struct import *import = &restore->import;
+
+    if (!import_open_ring(import)) return false;
+    if (!import->was_empty)
+        return failure_set(&import->failure, CTL_REFUSED,
+                           "the ring is not empty; run FLUSHALL first, or use "
+                           "import to merge %s into it",
+                           path);
+    if (!check_backup(restore, path)) return false;
+    if (load_keys(import, path) && set_users(restore)) return true;
+    meter_note("the ring now has a part of the backup; run FLUSHALL before you "
+               "try again");
+    return false;
+}
+
+static void
+report(const struct restore *restore)
+{
+    const struct import *import = &restore->import;
+    struct buf out = {0};
+    struct json json;
+
+    if (import->ctl->is_json) {
+        json_begin(&json, &out, "restore");
+        json_bool(&json, "ok", true);
+        json_bool(&json, "dry_run", import->ctl->is_dry_run);
+        tally_json(&import->loader.tally, &json);
+        json_int(&json, "users", (int64_t)restore->user_count);
+        json_int(&json, "expired", (int64_t)import->loader.expired);
+        json_int(&json, "elapsed_ms", meter_elapsed_ms(&import->meter));
+        json_finish(&json);
+    } else {
+        buf_must_printf(&out, import->ctl->is_dry_run ? "Would restore "
+                                                      : "Restored ");
+        tally_write(&import->loader.tally, &out);
+        buf_must_printf(
+            &out, ".\nUsers: %" PRIu64 ". Left out as expired: %" PRIu64 ".\n",
+            restore->user_count, import->loader.expired);
+    }
+    ctl_print(&out);
+}
+
+int
+restore_run(struct ctl *ctl)
+{
+    struct restore restore = {
+        .import = {.ctl = ctl, .loader.skipped = &restore.import.skipped}};
+    struct import *import = &restore.import;
+    struct buf path = {0};
+    bool is_ok;
+
+    if (ctl->word_count != 1) return ctl_usage(ctl);
+    buf_must_printf(&path, "%s/" BACKUP_FILE "%c", ctl->words[0], '\0');
+    meter_init(&import->meter);
+    is_ok = ctl->is_dry_run ? check_backup(&restore, path.data) &&
+                                  load_keys(import, path.data)
+                            : load_backup(&restore, path.data);
+    meter_clear();
+    if (is_ok) report(&restore);
+    pipeline_close(&import->ring);
+    loader_deinit(&import->loader);
+    key_report_deinit(&import->skipped);
+    buf_deinit(&restore.users);
+    buf_deinit(&path);
+    return is_ok ? CTL_OK
+                 : ctl_fail(ctl, import->failure.code, "%s",
+                            import->failure.text);
+}

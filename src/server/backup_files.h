@@ -1,0 +1,12 @@
+/*
+ * backup_files.h - the snapshot that `kula-ctl backup` reads (node/backup.h).
+ */
+#ifndef SERVER_BACKUP_FILES_H
+#define SERVER_BACKUP_FILES_H
+
+#include "node/backup.h"
+
+/* Their `self` is a struct log_setup. */
+extern const struct backup_files backup_files;
+
+#endif

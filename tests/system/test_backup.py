@@ -1,0 +1,287 @@
+"""kula-ctl backup and restore."""
+
+import json
+import os
+import random
+import shutil
+import subprocess
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+
+import pytest
+import redis
+
+import sample_data
+from harness import CTL, pairs, wait_for
+from test_transactions import ACCOUNTS, crossings, transfer
+
+LIBRARY = ("#!lua name=library\n"
+           "redis.register_function('answer', function() return 42 end)")
+TWINS = [f"twin:{number}" for number in range(6)]
+STEPS = [f"step:{number}" for number in range(6)]
+
+
+def succeed(node, *arguments):
+    result = node.ctl(*arguments, "--json")
+    assert result.returncode == 0, result.stdout + result.stderr
+    return json.loads(result.stdout)
+
+
+def fail(node, code, text, *arguments):
+    result = node.ctl(*arguments)
+    assert result.returncode == code, result.stdout + result.stderr
+    assert text in result.stderr
+
+
+def leftovers(nodes):
+    return [path for node in nodes for path in node.dir.glob("snapshot*")]
+
+
+@contextmanager
+def bank(nodes):
+    """Run the writers of check_bank(). None may get an error."""
+    stop = threading.Event()
+
+    def transfers(node):
+        client, dice = node.client(), random.Random(node.port)
+        while not stop.is_set():
+            transfer(client, dice.randrange(3), *dice.sample(ACCOUNTS, 2),
+                     dice.randrange(100))
+
+    def twins_and_steps():
+        client, number = nodes[0].client(), 0
+        while not stop.is_set():
+            number += 1
+            client.mset(dict.fromkeys(TWINS, number))
+            client.set(STEPS[number % len(STEPS)], number)
+
+    nodes[0].call("MSET", *(w for key in ACCOUNTS for w in (key, 1000)))
+    with ThreadPoolExecutor(len(nodes) + 1) as pool:
+        writers = [pool.submit(transfers, node) for node in nodes]
+        writers.append(pool.submit(twins_and_steps))
+        try:
+            wait_for(lambda: None not in nodes[0].call("MGET", *STEPS))
+            yield
+        finally:
+            stop.set()
+        for writer in writers:
+            writer.result()
+
+
+def check_bank(client):
+    """Transactions and MSETs are whole, and no write lacks an earlier one."""
+    assert sum(map(int, client.mget(ACCOUNTS))) == 1000 * len(ACCOUNTS)
+    assert len(set(client.mget(TWINS))) == 1
+    steps = sorted(map(int, client.mget(STEPS)))
+    assert steps == list(range(steps[0], steps[0] + len(STEPS)))
+    assert int(client.get(TWINS[0])) - steps[-1] in (0, 1)
+
+
+@pytest.mark.parametrize("appendonly, rounds", [
+    ("no", 2),
+    pytest.param("yes", 25, marks=pytest.mark.full)])
+def test_a_bank_moves_from_five_nodes_to_three(start_ring, tmp_path,
+                                               appendonly, rounds):
+    source = start_ring(5, "--appendonly", appendonly)
+    target = start_ring(3)
+    with bank(source.nodes):
+        wait_for(lambda: crossings(source) > 20)
+        for number in range(rounds):
+            succeed(source[number % 5], "backup", tmp_path / str(number))
+    wait_for(lambda: not leftovers(source))
+    for number in range(rounds):
+        target[0].call("FLUSHALL")
+        succeed(target[1], "restore", tmp_path / str(number))
+        check_bank(target[2].client())
+
+
+def fill_everything(node):
+    client = node.client()
+    sample_data.fill(client)
+    sample_data.change(client)
+    client.set("deleted", 1)
+    client.delete("deleted")
+    client.incrby("counter", 7)
+    client.set("expires", 1, pxat=sample_data.FAR_MS)
+    client.execute_command("JSON.SET", "document", "$", '{"a":[1,2]}')
+    client.execute_command("JSON.ARRAPPEND", "document", "$.a", 3)
+    client.execute_command("BF.ADD", "filter", "member")
+    client.execute_command("FUNCTION", "LOAD", LIBRARY)
+    client.execute_command("ACL", "SETUSER", "shop", "on", ">secret",
+                           "~shop:*", "+@read", "(~other:* +set)")
+    node.client(db=3).set("flushed", 1)
+    node.client(db=3).flushdb()
+    node.client(db=3).set("elsewhere", 3)
+
+
+def everything(node):
+    client = node.client()
+    return (sample_data.dump(client), sorted(client.keys()),
+            client.get("counter"),
+            client.execute_command("PEXPIRETIME", "expires"),
+            client.execute_command("JSON.GET", "document"),
+            client.execute_command("BF.MEXISTS", "filter", "member", "other"),
+            client.execute_command("FCALL", "answer", 0),
+            client.execute_command("ACL", "LIST"),
+            node.client(db=3).keys())
+
+
+def test_everything_is_restored_and_damage_is_refused(start_node, tmp_path):
+    source, target, backup = start_node(), start_node(), tmp_path / "backup"
+    file = backup / "backup.rdb"
+    fill_everything(source)
+    fail(target, 6, "No such file", "restore", backup)
+    report = succeed(source, "backup", backup)
+    assert (report["users"], report["bytes"]) == (1, file.stat().st_size)
+    assert os.listdir(backup) == [file.name]
+    assert file.stat().st_mode & 0o077 == 0
+    wait_for(lambda: not leftovers([source]))
+
+    whole = file.read_bytes()
+    at = whole.index(b"shop:*")
+    for damaged in (whole[:-9], whole[:at] + b"x" + whole[at + 1:]):
+        file.write_bytes(damaged)
+        fail(target, 7, str(file), "restore", backup)
+        fail(target, 7, str(file), "restore", backup, "--dry-run")
+    succeed(source, "export", file)
+    fail(target, 7, "use import", "restore", backup)
+    file.write_bytes(whole)
+    assert succeed(target, "restore", backup, "--dry-run")["users"] == 1
+    assert target.call("DBSIZE") == 0
+
+    succeed(target, "restore", backup)
+    assert everything(target) == everything(source)
+    fail(target, 8, "not empty", "restore", backup)
+
+
+def test_a_failed_backup_keeps_the_earlier_one(start_node, tmp_path):
+    node, backup = start_node(), tmp_path / "backup"
+    node.call("SET", "key", 1)
+    succeed(node, "backup", backup)
+    earlier = (backup / "backup.rdb").read_bytes()
+    node.call("SET", "key", 2)
+    other = node.client()
+    with pytest.raises(redis.ResponseError, match="BEGIN must come first"):
+        other.execute_command("KULA.BACKUP", "READ", 1, 0)
+    wait_for(lambda: pairs(other.execute_command(
+        "KULA.BACKUP", "BEGIN", NEVER_DECODE=True))[b"has_log"])
+    other.execute_command("KULA.BACKUP", "CUT", NEVER_DECODE=True)
+    wait_for(lambda: other.execute_command("KULA.BACKUP", "FILES"))
+    fail(node, 8, "another backup", "backup", backup)
+    assert os.listdir(backup) == ["backup.rdb"]
+    assert (backup / "backup.rdb").read_bytes() == earlier
+    other.connection_pool.disconnect()
+    wait_for(lambda: not leftovers([node]))
+    succeed(node, "backup", backup)
+    assert (backup / "backup.rdb").read_bytes() != earlier
+
+
+@pytest.mark.full
+def test_a_degraded_ring(start_ring, start_node, tmp_path):
+    ring = start_ring(3, "--appendonly", "yes")
+    target, backup = start_node(), tmp_path / "backup"
+    fill_everything(ring[0])
+    for node in ring:
+        node.kill()
+    ring.start()
+    sample_data.change(ring[0].client(), 1)
+    ring[2].kill()
+    succeed(ring[0], "backup", backup)
+    succeed(target, "restore", backup)
+    assert everything(target) == everything(ring[0])
+    earlier = (backup / "backup.rdb").read_bytes()
+    ring[1].kill()
+    fail(ring[0], 5, "no consistent snapshot", "backup", backup, "--wait=3")
+    assert (backup / "backup.rdb").read_bytes() == earlier
+
+
+@pytest.mark.full
+def test_a_pause_ends_by_itself(start_ring):
+    ring = start_ring(3, "--quorum-timeout-ms", 1000)
+    clients = [node.client(decode_responses=False) for node in ring]
+
+    def quiet_slots(step):
+        replies = [client.execute_command("KULA.BACKUP", step)
+                   for client in clients]
+        return sum(bin(byte).count("1") for reply in replies
+                   for byte in pairs(reply)[b"slots"])
+
+    for step in ("BEGIN", "DRAIN", "PAUSE"):
+        wait_for(lambda: quiet_slots(step) == 16384)
+    assert ring[1].call("INCR", "key") == 1
+    assert quiet_slots("RESUME") == 0
+
+
+@pytest.mark.full
+def test_passwords_and_tls(make_ring, make_node, authority, tmp_path,
+                           monkeypatch):
+    source = make_ring(3, "--requirepass", "old")
+    target = authority.secure(make_node("--requirepass", "new"))
+    for node in source:
+        authority.secure(node).client_options["password"] = "old"
+    target.client_options["password"] = "new"
+    monkeypatch.setenv("REDISCLI_AUTH", "old")
+    source.start()
+    source[0].call("SET", "key", "value")
+    source[0].call("ACL", "SETUSER", "default", "-keys")
+    source[0].call("ACL", "SETUSER", "app", "on", ">app", "~*", "+@all",
+                   "-@dangerous")
+    succeed(source[0], "backup", tmp_path / "backup")
+    monkeypatch.setenv("REDISCLI_AUTH", "app")
+    fail(source[0], 4, "NOPERM", "--user", "app", "backup", tmp_path / "other")
+    monkeypatch.setenv("REDISCLI_AUTH", "new")
+    succeed(target.start(), "restore", tmp_path / "backup")
+    assert target.client(username="app", password="app").get("key") == "value"
+    with pytest.raises(redis.exceptions.NoPermissionError):
+        target.call("KEYS", "*")
+    with pytest.raises(redis.AuthenticationError):
+        target.client(password=None).get("key")
+
+
+@pytest.mark.full
+def test_values_with_fewer_copies(start_ring, start_node, tmp_path):
+    import test_fewer_copies as lean
+
+    ring, target = start_ring(5), start_node()
+    lean.fill(ring[0], lean.KEYS)
+    lean.thin(ring)
+    succeed(ring[0], "backup", tmp_path / "backup")
+    succeed(target, "restore", tmp_path / "backup")
+    assert target.call("MGET", *lean.KEYS) == list(map(lean.value_of,
+                                                       lean.KEYS))
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("name", ["key:%d", "{one slot}:%d"])
+def test_the_disk_tier_in_bounded_memory(start_node, tmp_path, name):
+    options = ("--maxmemory", "32mb", "--disk-max-bytes", "2gb")
+    source, target = start_node(*options), start_node(*options)
+    backup, count = tmp_path / "backup", 4000
+
+    def value(number):
+        return random.Random(number).randbytes(100000)
+
+    fill_everything(source)
+    client = source.client(decode_responses=False)
+    for number in range(count):
+        client.set(name % number, value(number))
+    command = [CTL, "-p", str(source.port), "backup", backup]
+
+    interrupted = subprocess.Popen(command)
+    wait_for(lambda: leftovers([source]))
+    interrupted.terminate()
+    assert interrupted.wait() == 130
+    assert os.listdir(backup) == []
+    wait_for(lambda: not leftovers([source]))
+
+    _, status, usage = os.wait4(subprocess.Popen(command).pid, 0)
+    assert status == 0
+    if b"__asan_init" not in CTL.read_bytes():
+        assert usage.ru_maxrss < 150 * 1024
+    succeed(target, "restore", backup)
+    shutil.rmtree(backup)
+    assert everything(target) == everything(source)
+    client = target.client(decode_responses=False)
+    assert all(client.get(name % number) == value(number)
+               for number in range(count))

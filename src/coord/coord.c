@@ -346,7 +346,7 @@ coord_turn(struct coord *coord)
 bool
 coord_waits_for_log(const struct coord *coord)
 {
-    return coord->parked != NULL;
+    return coord->parked != NULL || coord->await_count > 0;
 }
 
 int64_t

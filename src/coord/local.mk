@@ -97,6 +97,8 @@ src_libkula_a_SOURCES += \
 	src/coord/transaction.h \
 	src/coord/wait_replicas.c \
 	src/coord/wait_replicas.h \
+	src/coord/wait_synced.c \
+	src/coord/wait_synced.h \
 	src/coord/wait_track.c \
 	src/coord/wait_track.h
 src_libkula_a_SOURCES += \

@@ -57,6 +57,7 @@ struct parts {
     uint32_t slot_count;  /* of a broadcast read: how many it must serve */
     uint32_t flushed;     /* JOIN_ALL: slots below this one are done */
     uint32_t until;       /* JOIN_ALL: this round ends before this slot */
+    uint32_t synced;      /* WAITAOF: the best count of any round */
 };
 
 struct parts *parts_new(enum join join, uint8_t proto);

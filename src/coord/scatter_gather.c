@@ -17,6 +17,7 @@
 #include "coord/state.h"
 #include "coord/transaction.h"
 #include "coord/wait_replicas.h"
+#include "coord/wait_synced.h"
 #include "store/moving.h"
 
 enum {
@@ -214,6 +215,7 @@ merge_replies(struct coord *coord, struct op *op)
         buf_must_printf(&op->reply, "*2\r\n$1\r\n0\r\n");
     }
     if (parts->join == JOIN_LEAST) {
+        if (wait_synced_is_for(op->spec)) return wait_synced_join(coord, op);
         if (!wait_replicas_is_answered(coord, op, reply_merge_least(parts)))
             return outcome_wait(op, RETRY_MS);
     } else if (failed != NULL && !parts_is_sequential(parts)) {

@@ -15,6 +15,7 @@
 #include "coord/route.h"
 #include "coord/transaction.h"
 #include "coord/wait_replicas.h"
+#include "coord/wait_synced.h"
 #include "store/moving.h"
 
 static bool
@@ -41,10 +42,15 @@ start_keyless(struct coord *coord, struct cmd_call *call)
     case CMD_ROUTE_FLUSH_DB:
         return flush_all_run(coord, call, call->client->db);
     case CMD_ROUTE_FLUSH_ALL: return flush_all_run(coord, call, -1);
-    case CMD_ROUTE_WAIT: return wait_replicas_run(coord, call);
+    case CMD_ROUTE_WAIT:
+        return wait_synced_is_for(call->spec) ? wait_synced_run(coord, call)
+                                              : wait_replicas_run(coord, call);
     case CMD_ROUTE_PEER_READ: return keyspace_serve(coord, call);
     case CMD_ROUTE_PEER_FLUSH: return set_route_flush(coord, call);
-    case CMD_ROUTE_PEER_WAIT: return wait_replicas_serve(coord, call);
+    case CMD_ROUTE_PEER_WAIT:
+        return wait_synced_is_for(call->spec)
+                   ? wait_synced_serve(coord, call)
+                   : wait_replicas_serve(coord, call);
     case CMD_ROUTE_PEER_MOVE:
         return set_route_run(coord, call, set_move_target(call));
     case CMD_ROUTE_BY_KEYS:

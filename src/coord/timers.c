@@ -13,6 +13,7 @@
 #include "coord/slot_waits.h"
 #include "coord/state.h"
 #include "coord/wait_replicas.h"
+#include "coord/wait_synced.h"
 
 /* A busy peer keeps its slots and will answer, so wait for it. */
 static bool
@@ -135,7 +136,8 @@ timers_poll_awaits(struct coord *coord)
         struct outcome outcome;
 
         if (op == NULL || op->step != STEP_AWAIT) continue;
-        outcome = wait_replicas_poll(coord, op);
+        outcome = wait_synced_is_for(op->spec) ? wait_synced_poll(coord, op)
+                                               : wait_replicas_poll(coord, op);
         if (outcome.kind == OUTCOME_NONE) coord->awaits[kept++] = op->id;
         dispatch(coord, outcome);
     }

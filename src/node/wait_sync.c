@@ -45,11 +45,9 @@ wait_sync_command(struct cmd_call *call, bool is_wanted, int64_t until_ms)
     struct session *session = inside_session(call);
     bool is_on_disk;
 
-    /* Other owners run some writes, and do not report their syncs. */
+    /* coord/wait_synced.h passes it on if it cannot ask the owners. */
     if (save_is_in_ring(worker->node)) {
-        reply_error(call->reply,
-                    "ERR WAITAOF is not supported in a ring; with "
-                    "appendfsync always, every reply waits for the disks");
+        reply_raw(call->reply, reply_of(false));
         return;
     }
     session->sync_position = UNKNOWN_POSITION;

@@ -3,7 +3,7 @@
  *
  * Only configured rules count, not the default that CONFIG GET shows. They
  * apply to a node that would load its snapshot at the next start: one that is
- * alone and has no appendonly.
+ * alone and has no appendonly. In a ring they turn on the log (node/save.h).
  */
 #ifndef COMMAND_SAVE_RULES_H
 #define COMMAND_SAVE_RULES_H

@@ -5,7 +5,6 @@
  */
 #include "command/admin.h"
 #include "command/info.h"
-#include "command/save_rules.h"
 
 #include <stdio.h>
 
@@ -173,27 +172,13 @@ admin_monitor(struct cmd_call *call)
     call->env->shared->host->monitor(call);
 }
 
-/* What is there will be on disk at the end, and be read at the next start; as
- * long as the log is being read nothing else is there. */
-static bool
-is_kept(const struct cmd_shared *shared)
-{
-    const struct log *log = atomic_load(&shared->log);
-
-    if (atomic_load(&shared->loading.is_on) || save_rules_can_apply(shared))
-        return true;
-    return log != NULL && log_error(log) == 0 &&
-           !atomic_load(&shared->log_facts.is_partial) &&
-           settings_int(shared->settings, SETTING_APPENDONLY) != 0;
-}
-
 /* SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [SAFE] [FAILOVER] [ABORT]. The node
- * checks SAFE. FAILOVER is what it does anyway: it hands over its work. */
+ * checks SAVE and SAFE. FAILOVER is what it does anyway: it hands over its
+ * work. */
 void
 admin_shutdown(struct cmd_call *call)
 {
     bool abort = false, save = false, nosave = false, others = false;
-    bool force = false;
     uint32_t at;
 
     for (at = 1; at < call->arg_count; at++) {
@@ -203,10 +188,9 @@ admin_shutdown(struct cmd_call *call)
             save = true;
         } else if (cmd_arg_is(call, at, "now") ||
                    cmd_arg_is(call, at, "safe") ||
-                   cmd_arg_is(call, at, "failover")) {
+                   cmd_arg_is(call, at, "failover") ||
+                   cmd_arg_is(call, at, "force")) {
             others = true;
-        } else if (cmd_arg_is(call, at, "force")) {
-            force = others = true;
         } else if (cmd_arg_is(call, at, "abort")) {
             abort = true;
         } else {
@@ -218,8 +202,6 @@ admin_shutdown(struct cmd_call *call)
         admin_syntax_error(call);
     } else if (abort) {
         call->env->shared->host->abort_shutdown(call);
-    } else if (save && !force && !is_kept(call->env->shared)) {
-        reply_error(call->reply, "ERR Errors trying to SHUTDOWN. Check logs.");
     } else {
         /* no reply: the end of the connection is the answer */
         call->client->flags |= CLIENT_CLOSE;

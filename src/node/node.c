@@ -180,7 +180,8 @@ host_config_changed(struct cmd_call *call, enum setting id)
     if (id == SETTING_NOTIFY_KEYSPACE_EVENTS) messages_events_changed(call);
     if (id == SETTING_IMPORT_MODE) share_import_mode(worker);
     if (!call->is_in_exec ||
-        (id != SETTING_APPENDONLY && id != SETTING_APPENDFSYNC)) {
+        (id != SETTING_APPENDONLY && id != SETTING_APPENDFSYNC &&
+         id != SETTING_SAVE)) {
         effects->config_changed(effects->self, id);
         return;
     }

@@ -281,6 +281,7 @@ log_disk_retire(const struct log_disk *disk, uint64_t last_id)
 static const char *const notes[] = {[LOG_DISK_KEPT] = "kept",
                                     [LOG_DISK_UNSAFE] = "unsafe",
                                     [LOG_DISK_TIER] = "tier",
+                                    [LOG_DISK_IMPLIED] = "implied",
                                     [LOG_DISK_AUTOLOAD] = SNAPSHOT_AUTOLOAD};
 
 static bool
@@ -305,9 +306,15 @@ make_note(int dir_fd, enum log_disk_note note)
 }
 
 bool
+log_disk_has_at(int dir_fd, enum log_disk_note note)
+{
+    return faccessat(dir_fd, notes[note], F_OK, 0) == 0;
+}
+
+bool
 log_disk_has(const struct log_disk *disk, enum log_disk_note note)
 {
-    return faccessat(disk->dir_fd, notes[note], F_OK, 0) == 0;
+    return log_disk_has_at(disk->dir_fd, note);
 }
 
 int

@@ -4,7 +4,7 @@
  *
  *   <directory>/kula.<16 hex digits>.log    one segment each; other files there
  *                                           are not touched
- *   <directory>/kept, unsafe, tier          enum log_disk_note
+ *   <directory>/kept, unsafe, tier, implied enum log_disk_note
  *   <directory>/kula.manifest               log_manifest.h
  *   <directory>/../snapshot/                links to all segments, when asked
  *                                           and to the node's kula.catalog
@@ -44,8 +44,10 @@ enum log_disk_note {
                       * the disk has not may still be in the kernel's memory,
                       * and look well. The thread sees to it */
     LOG_DISK_TIER, /* memory may have no room for all of it: see log_start.c */
+    LOG_DISK_IMPLIED,  /* it is KEPT without appendonly: see node/save.h */
     LOG_DISK_AUTOLOAD, /* in a snapshot of a log that is not KEPT */
 };
+bool log_disk_has_at(int dir_fd, enum log_disk_note note);
 bool log_disk_has(const struct log_disk *disk, enum log_disk_note note);
 /* ERR_SYSTEM: errno. */
 int log_disk_note(const struct log_disk *disk, enum log_disk_note note,

@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "command/info.h"
 #include "node/log.h"
+#include "node/save.h"
 #include "os/clock.h"
 #include "os/file_memory.h"
 #include "os/process.h"
@@ -99,7 +100,9 @@ static void
 note_kept(const struct log_setup *setup)
 {
     if (setup->disk == NULL ||
-        (log_disk_note(setup->disk, LOG_DISK_KEPT, log_setup_is_kept(setup)) ==
+        (log_disk_note(setup->disk, LOG_DISK_IMPLIED, setup->is_implied) ==
+             ERR_OK &&
+         log_disk_note(setup->disk, LOG_DISK_KEPT, log_setup_is_kept(setup)) ==
              ERR_OK &&
          log_disk_note(setup->disk, LOG_DISK_TIER, log_setup_has_tier(setup)) ==
              ERR_OK))
@@ -381,6 +384,7 @@ log_setup_follow_settings(struct log_setup *setup)
     } else if (log_setup_open_empty(setup) != ERR_OK &&
                settings_compute(setup->settings, SETTING_APPENDONLY,
                                 bytes_str("no")) == ERR_OK) {
+        setup->is_implied = false;
         follow_order(setup);
         log_line(LOG_LEVEL_WARNING,
                  "Cannot open the commit log; appendonly was reset to no");
@@ -388,11 +392,41 @@ log_setup_follow_settings(struct log_setup *setup)
 }
 
 void
-log_setup_changed(struct log_setup *setup)
+log_setup_imply(struct log_setup *setup, bool is_on)
+{
+    if (settings_compute(setup->settings, SETTING_APPENDONLY,
+                         bytes_str(is_on ? "yes" : "no")) != ERR_OK)
+        return;
+    setup->is_implied = is_on;
+    log_line(LOG_LEVEL_NOTICE,
+             is_on ? "appendonly is on, because a ring saves its data in the "
+                     "commit log"
+                   : "appendonly is off again, because there is no save rule");
+}
+
+/* Return true if appendonly has changed. */
+static bool
+follow_save_rules(struct log_setup *setup)
+{
+    bool is_needed = save_needs_log(setup->node) &&
+                     atomic_load(&log_setup_facts(setup)->can_open);
+
+    if (atomic_load(&node_shared(setup->node)->loading.is_on) ||
+        (is_needed ? settings_int(setup->settings, SETTING_APPENDONLY) != 0
+                   : !setup->is_implied))
+        return false;
+    log_setup_imply(setup, is_needed);
+    return true;
+}
+
+void
+log_setup_changed(struct log_setup *setup, enum setting id)
 {
     lock_take(&setup->lock);
+    if (id == SETTING_APPENDONLY) setup->is_implied = false;
     /* who reads the log back looks at the settings in the end */
-    if (setup->load == NULL) log_setup_follow_settings(setup);
+    if ((follow_save_rules(setup) || id != SETTING_SAVE) && setup->load == NULL)
+        log_setup_follow_settings(setup);
     lock_drop(&setup->lock);
 }
 

@@ -44,6 +44,7 @@ struct log_setup {
     struct log_disk *_Atomic kicked; /* whichever `log` is on */
     struct retired_log *retired;     /* owned */
     int64_t reported_save_ms;        /* when that save began */
+    bool is_implied; /* appendonly is on only for save_needs_log() */
     bool loads_snapshot;
     struct log_load *load; /* NULL: nothing is being read */
     struct rdb_load rdb;   /* prepared before log_start_prepare */
@@ -55,8 +56,8 @@ struct log_setup {
     bool has_loader;
 };
 
-/* CONFIG SET of appendonly, appendfsync; any thread. */
-void log_setup_changed(struct log_setup *setup);
+/* CONFIG SET of appendonly, appendfsync or save; any thread. */
+void log_setup_changed(struct log_setup *setup, enum setting id);
 /* Return why the new value of appendonly cannot be followed, or NULL. */
 const char *log_setup_refusal(const struct log_setup *setup);
 /* node_effects.log_kick */
@@ -80,6 +81,8 @@ bool log_setup_is_wanted(const struct log_setup *setup);
 
 /* The rest need the lock once other threads run. They log why they fail. */
 
+/* Turn appendonly on or off for save_needs_log(). Opens and closes nothing. */
+void log_setup_imply(struct log_setup *setup, bool is_on);
 WARN_UNUSED int log_setup_open_disk(struct log_setup *setup);
 WARN_UNUSED int log_setup_make_temporary(struct log_setup *setup);
 /* Never reuse the ids of these segments, since objects remember places. */

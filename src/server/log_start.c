@@ -19,6 +19,7 @@
 #include "store/tier.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
@@ -169,7 +170,7 @@ plan_snapshots(struct log_setup *setup)
     facts->is_reloaded = can_open && is_writable && !is_in_ring;
     setup->loads_snapshot =
         has_snapshot && !log_setup_is_kept(setup) && !is_in_ring;
-    if (has_snapshot && !setup->loads_snapshot) {
+    if (has_snapshot && !setup->loads_snapshot && !setup->is_implied) {
         log_line(
             LOG_LEVEL_WARNING, "The directory '" SNAPSHOT "' is not loaded: %s",
             log_setup_is_kept(setup)
@@ -238,6 +239,32 @@ prepare_load(struct log_setup *setup)
     return ERR_OK;
 }
 
+static bool
+has_note(const struct log_setup *setup, enum log_disk_note note)
+{
+    char *name = settings_text(setup->settings, SETTING_APPENDDIRNAME);
+    int fd = openat(setup->dir_fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool has_it = fd >= 0 && log_disk_has_at(fd, note);
+
+    if (fd >= 0) (void)close(fd);
+    mem_free(name);
+    return has_it;
+}
+
+/* A ring member with a save rule also takes over a log that appendonly has
+ * kept, because it would otherwise replace it by an empty one. */
+static void
+find_implied_log(struct log_setup *setup)
+{
+    if (settings_int(setup->settings, SETTING_APPENDONLY) != 0 ||
+        !(has_note(setup, LOG_DISK_IMPLIED) ||
+          (has_note(setup, LOG_DISK_KEPT) && save_was_in_ring(setup->node) &&
+           save_rules_exist(setup->settings))))
+        return;
+    log_setup_imply(setup, true);
+    save_begin_with_log(setup->node);
+}
+
 static void
 begin_order(struct log_setup *setup)
 {
@@ -254,6 +281,7 @@ log_start_prepare(struct log_setup *setup)
     int err;
 
     setup->next_id = 1;
+    find_implied_log(setup);
     begin_order(setup);
     plan_snapshots(setup);
     err = begin_rdb(setup);

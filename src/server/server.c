@@ -237,8 +237,9 @@ on_config_changed(void *self, enum setting id)
     } else if (id == SETTING_OOM_SCORE_ADJ ||
                id == SETTING_OOM_SCORE_ADJ_VALUES) {
         prepare_oom_score(settings);
-    } else if (id == SETTING_APPENDONLY || id == SETTING_APPENDFSYNC) {
-        log_setup_changed(&server->log);
+    } else if (id == SETTING_APPENDONLY || id == SETTING_APPENDFSYNC ||
+               id == SETTING_SAVE) {
+        log_setup_changed(&server->log, id);
     } else if (id == SETTING_DIR) {
         if (prepare_directory(server->settings) != ERR_OK) {
             log_line(LOG_LEVEL_WARNING, "dir: %s", strerror(errno));

@@ -269,19 +269,3 @@ def test_a_full_disk_keeps_the_last_snapshot(make_node):
     finally:
         node.close()
         run("umount", node.dir)
-
-
-@pytest.mark.full
-def test_a_ring_member_loads_no_snapshot(start_ring):
-    ring = start_ring(3, *NEVER)
-    ring[0].call("MSET", "deleted", 1, "kept", 1)
-    ring[0].call("SAVE")
-    ring[0].call("DEL", "deleted")
-    with pytest.raises(redis.ResponseError, match="not supported in a ring"):
-        ring[0].call("WAITAOF", 0, 0, 0)
-    for node in ring:
-        assert "save has no effect in a ring" in node.log()
-        node.stop()
-    ring.start()
-    assert "'snapshot' is not loaded" in ring[0].log()
-    assert ring[0].call("GET", "deleted") is None

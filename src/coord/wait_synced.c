@@ -187,9 +187,10 @@ read_timeout(const struct coord *coord, const struct cmd_call *call,
 {
     int64_t local, replicas;
 
-    return number_parse_int(call->args[1], &local) && local >= 0 &&
-           local <= (settings_int(coord->env->shared->settings,
-                                  SETTING_APPENDONLY) != 0) &&
+    return number_parse_int(call->args[1], &local) &&
+           (local == 0 ||
+            (local == 1 && settings_int(coord->env->shared->settings,
+                                        SETTING_APPENDONLY) != 0)) &&
            number_parse_int(call->args[2], &replicas) && replicas >= 0 &&
            number_parse_int(call->args[3], timeout_ms) && *timeout_ms >= 0 &&
            *timeout_ms <= INT64_MAX - coord_wall(coord);

@@ -270,8 +270,9 @@ check_snapshot(struct cmd_call *call, const struct backup *backup, int error)
     } else if (backup->state == BACKUP_BEGUN) {
         reply_error(call->reply, "ERR KULA.BACKUP CUT must come first");
     } else if (backup->state == BACKUP_FAILED || error != 0) {
-        reply_errorf(call->reply, "ERR the backup's snapshot: %s",
-                     strerror(error));
+        reply_errorf(
+            call->reply, "ERR the backup's snapshot: %s",
+            inside_worker(call)->node->effects.backup->describe(error));
     } else {
         return true;
     }

@@ -26,7 +26,7 @@
 struct session;
 struct worker;
 
-/* The snapshot's files. Any worker; the last two return 0 or an errno. */
+/* The snapshot's files. Any worker; list and read return 0 or an errno. */
 struct backup_files {
     /* While this is on, the log's snapshots go to the backup's directory. */
     void (*divert)(void *self, bool is_on);
@@ -35,6 +35,7 @@ struct backup_files {
     int (*list)(void *self, struct buf *out);
     /* Fill `out` up to its capacity, or to the end of the segment. */
     int (*read)(void *self, uint64_t id, uint64_t offset, struct buf *out);
+    char *(*describe)(int error);
 };
 
 enum backup_state { BACKUP_BEGUN, BACKUP_LINKING, BACKUP_CUT, BACKUP_FAILED };

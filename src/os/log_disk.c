@@ -127,8 +127,7 @@ log_disk_open(struct log_disk **out, int dir_fd, const char *name)
     disk->manifest = mem_must_zero(sizeof(*disk->manifest));
     disk->page = (uint64_t)sysconf(_SC_PAGESIZE);
     disk->is_snapshot =
-        strcmp(name, SNAPSHOT) == 0 || strcmp(name, SNAPSHOT_NEW) == 0 ||
-        strcmp(name, SNAPSHOT_BACKUP) == 0 || strcmp(name, SNAPSHOT_OLD) == 0;
+        snapshot_dir_is_reserved(name) && strcmp(name, SNAPSHOT_TEMPORARY) != 0;
     /* of a life that ended meanwhile: it would keep old segments on the disk */
     if (!disk->is_snapshot) (void)remove_snapshot(dir_fd, SNAPSHOT_NEW);
     *out = disk;
@@ -734,15 +733,9 @@ remove_snapshot(int data_fd, const char *name)
 }
 
 void
-log_disk_remove_temporary(int data_fd)
+log_disk_remove_snapshot(int data_fd, const char *name)
 {
-    (void)remove_snapshot(data_fd, SNAPSHOT_TEMPORARY);
-}
-
-void
-log_disk_remove_backup(int data_fd)
-{
-    (void)remove_snapshot(data_fd, SNAPSHOT_BACKUP);
+    (void)remove_snapshot(data_fd, name);
 }
 
 void
@@ -796,6 +789,13 @@ publish(const struct log_disk *disk)
     int fd = openat(data_fd, SNAPSHOT_NEW, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
     if (fd < 0) return errno;
+    if (atomic_load(&disk->is_diverted)) { /* no later run needs it */
+        (void)close(fd);
+        (void)remove_snapshot(data_fd, SNAPSHOT_BACKUP);
+        return renameat(data_fd, SNAPSHOT_NEW, data_fd, SNAPSHOT_BACKUP) < 0
+                   ? errno
+                   : 0;
+    }
     error = linkat(data_fd, LOG_DISK_CATALOG, fd, LOG_DISK_CATALOG, 0) < 0 &&
                     errno != ENOENT
                 ? errno
@@ -810,17 +810,6 @@ publish(const struct log_disk *disk)
     if (renameat(data_fd, SNAPSHOT_NEW, data_fd, SNAPSHOT) < 0) return errno;
     if (fsync(data_fd) < 0) return errno;
     return remove_snapshot(data_fd, SNAPSHOT_OLD);
-}
-
-/* No later run needs it, so nothing is synced. */
-static int
-publish_for_backup(int data_fd)
-{
-    int error = remove_snapshot(data_fd, SNAPSHOT_BACKUP);
-
-    if (error != 0) return error;
-    return renameat(data_fd, SNAPSHOT_NEW, data_fd, SNAPSHOT_BACKUP) < 0 ? errno
-                                                                         : 0;
 }
 
 /* ---- the thread ---- */
@@ -839,10 +828,7 @@ carry_out(struct log_disk *disk, struct log_task *task)
     case LOG_TASK_FORGET:
         return munmap(task->memory, task->bytes) < 0 ? errno : 0;
     case LOG_TASK_LINK: return link_segment(disk, task);
-    case LOG_TASK_PUBLISH:
-        return atomic_load(&disk->is_diverted)
-                   ? publish_for_backup(disk->data_fd)
-                   : publish(disk);
+    case LOG_TASK_PUBLISH: return publish(disk);
     case LOG_TASK_WAIT:
     case LOG_TASK_DONE: break;
     }

@@ -57,11 +57,10 @@ bool log_disk_is_snapshot(const struct log_disk *disk);
 /* For reading single values: log_reads.h. */
 struct log_reads *log_disk_reads(struct log_disk *disk);
 
-/* Remove SNAPSHOT_TEMPORARY with its log. */
-void log_disk_remove_temporary(int data_fd);
+/* Remove SNAPSHOT_TEMPORARY or SNAPSHOT_BACKUP with its log. */
+void log_disk_remove_snapshot(int data_fd, const char *name);
 /* While this is on, a snapshot becomes SNAPSHOT_BACKUP. Any thread. */
 void log_disk_divert(struct log_disk *disk, bool is_on);
-void log_disk_remove_backup(int data_fd);
 
 /* ---- before the thread is started ---- */
 

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 static void
@@ -25,7 +26,8 @@ divert(void *self, bool is_on)
 static void
 remove_all(void *self)
 {
-    log_disk_remove_backup(((const struct log_setup *)self)->dir_fd);
+    log_disk_remove_snapshot(((const struct log_setup *)self)->dir_fd,
+                             SNAPSHOT_BACKUP);
 }
 
 static int
@@ -74,4 +76,9 @@ read_part(void *self, uint64_t id, uint64_t offset, struct buf *out)
 }
 
 const struct backup_files backup_files = {
-    .divert = divert, .remove = remove_all, .list = list, .read = read_part};
+    .divert = divert,
+    .remove = remove_all,
+    .list = list,
+    .read = read_part,
+    .describe = strerror,
+};

@@ -259,7 +259,8 @@ log_setup_close(struct log_setup *setup)
         setup->next_id = log_next_id(setup->log);
         setup->position = log_position(setup->log);
     }
-    if (setup->temporary != NULL) log_disk_remove_temporary(setup->dir_fd);
+    if (setup->temporary != NULL)
+        log_disk_remove_snapshot(setup->dir_fd, SNAPSHOT_TEMPORARY);
     if (setup->log != NULL || setup->temporary != NULL) retire(setup);
     atomic_store(&facts->is_on_demand, atomic_load(&facts->can_open));
 }
@@ -267,7 +268,7 @@ log_setup_close(struct log_setup *setup)
 int
 log_setup_make_temporary(struct log_setup *setup)
 {
-    log_disk_remove_temporary(setup->dir_fd);
+    log_disk_remove_snapshot(setup->dir_fd, SNAPSHOT_TEMPORARY);
     if (log_disk_open(&setup->temporary, setup->dir_fd, SNAPSHOT_TEMPORARY) ==
         ERR_OK)
         return ERR_OK;

@@ -164,8 +164,8 @@ plan_snapshots(struct log_setup *setup)
     bool has_snapshot = can_open && snapshot_dir_find_autoload(setup->dir_fd);
 
     mem_free(name);
-    if (can_open) log_disk_remove_temporary(setup->dir_fd);
-    if (can_open) log_disk_remove_backup(setup->dir_fd);
+    if (can_open) log_disk_remove_snapshot(setup->dir_fd, SNAPSHOT_TEMPORARY);
+    if (can_open) log_disk_remove_snapshot(setup->dir_fd, SNAPSHOT_BACKUP);
     facts->can_open = facts->is_on_demand = can_open;
     facts->is_reloaded = can_open && is_writable && !is_in_ring;
     setup->loads_snapshot =

@@ -30,6 +30,14 @@ owns_all(const struct coord *coord)
 
 /* ---- one node's share ---- */
 
+/* Only import-mode keeps a value beyond its expiry. */
+static bool
+is_held(const struct record *record, int64_t wall_ms)
+{
+    return record->has_expiry && record->expire_ms != 0 &&
+           record->expire_ms < wall_ms;
+}
+
 /* Visit the slot's live keys in the client's database. */
 static void
 visit_slot(struct coord *coord, const struct cmd_call *call, uint32_t slot,
@@ -51,6 +59,7 @@ visit_slot(struct coord *coord, const struct cmd_call *call, uint32_t slot,
                 !store_head_of(coord->store, slot, entries[i].hash,
                                coord_wall(coord), &record) ||
                 record.kind != RECORD_VALUE || record.db != call->client->db ||
+                is_held(&record, coord_wall(coord)) ||
                 (store_may_have_movers(coord->store, slot) &&
                  store_is_stray(coord->store, slot, record.db, record.key))) {
                 continue;

@@ -31,6 +31,7 @@ HIDDEN = """
 MGET n gone x y z => [None None None None None]
 EXISTS n l j => 0
 LLEN l => 0
+KEYS n* => []
 """
 EXTENDED = """
 PERSIST n => 1

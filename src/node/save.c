@@ -50,6 +50,19 @@ save_begin_with_log(struct node *node)
     atomic_store(&node->saving.is_recovering, true);
 }
 
+void
+save_ignore_rules(struct node *node)
+{
+    node->saving.ignores_rules = true;
+}
+
+static bool
+has_rules(const struct node *node)
+{
+    return !node->saving.ignores_rules &&
+           save_rules_exist(node->shared.settings);
+}
+
 static bool
 needs_log_now(const struct node *node)
 {
@@ -58,7 +71,7 @@ needs_log_now(const struct node *node)
     return atomic_load(&saving->is_stop_with_save) ||
            atomic_load(&saving->is_recovering) ||
            ((saving->began_with_log || save_is_in_ring(node)) &&
-            save_rules_exist(node->shared.settings));
+            has_rules(node));
 }
 
 /* Only a tick ends the need, so that one CONFIG SET can replace a rule by
@@ -132,8 +145,7 @@ must_save(const struct node *node, int64_t options)
     if ((options & SHUTDOWN_NOSAVE) || atomic_load(&shared->is_loading))
         return false;
     if (save_is_in_ring(node)) {
-        return ((options & SHUTDOWN_SAVE) ||
-                save_rules_exist(shared->settings)) &&
+        return ((options & SHUTDOWN_SAVE) || has_rules(node)) &&
                atomic_load(&shared->log_facts.can_open) &&
                (!has_appendonly(node) ||
                 atomic_load(&shared->log_facts.is_partial));

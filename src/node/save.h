@@ -24,6 +24,7 @@ struct saving {
     _Atomic bool is_recovering;     /* from an implied log */
     _Atomic bool needed_log;        /* at the last tick */
     bool began_with_log;            /* an implied one */
+    bool ignores_rules;             /* its directory cannot be written */
     /* Worker 0. */
     bool is_for_stop;     /* the end of the present save decides on the stop */
     int64_t ask_again_ms; /* for a log that could not be opened */
@@ -34,6 +35,8 @@ struct saving {
 bool save_was_in_ring(const struct node *node);
 /* Return true once this run has had other members. */
 bool save_is_in_ring(const struct node *node);
+/* The directory cannot be written. Call it before the workers run. */
+void save_ignore_rules(struct node *node);
 /* The start loads an implied log. Call it before the workers run. */
 void save_begin_with_log(struct node *node);
 /* Any thread. The node passes SETTING_SAVE to config_changed when the answer

@@ -34,8 +34,8 @@ tell_ignored(const struct log_setup *setup)
         !log_setup_is_wanted(setup)) {
         log_line(LOG_LEVEL_WARNING,
                  "appendonly is no: the commit log in '%s' is not loaded, and "
-                 "CONFIG SET appendonly yes will delete it; to load it, start "
-                 "again with --appendonly yes",
+                 "CONFIG SET appendonly yes, or a save rule in a ring, will "
+                 "delete it; to load it, start again with --appendonly yes",
                  name);
     }
     mem_free(name);
@@ -167,6 +167,7 @@ plan_snapshots(struct log_setup *setup)
     if (can_open) log_disk_remove_snapshot(setup->dir_fd, SNAPSHOT_TEMPORARY);
     if (can_open) log_disk_remove_snapshot(setup->dir_fd, SNAPSHOT_BACKUP);
     facts->can_open = facts->is_on_demand = can_open;
+    if (!is_writable) save_ignore_rules(setup->node);
     facts->is_reloaded = can_open && is_writable && !is_in_ring;
     setup->loads_snapshot =
         has_snapshot && !log_setup_is_kept(setup) && !is_in_ring;

@@ -350,6 +350,8 @@ ring_setup_save(struct ring_setup *setup, enum node_file file,
     char why[SMALL_FILE_WHY], ignored[SMALL_FILE_WHY];
     int err;
 
+    /* No later run can be held to this one's promises. */
+    if (setup->is_transient && file != NODE_FILE_CATALOG) return true;
     lock_take(&setup->save_locks[file]);
     err = small_file_save(setup->dir_fd, file_names[file], bytes, why);
     /* a full disk must not make a promise forgotten: a lock could be granted
@@ -443,6 +445,7 @@ ring_setup_init(struct ring_setup *setup, const struct settings *settings,
     int err;
 
     memset(setup, 0, sizeof(*setup));
+    setup->is_transient = !identity->is_kept;
     setup->dir_fd = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (setup->dir_fd < 0) return refuse("cannot open the data directory");
     err = load_catalog(setup, settings);

@@ -22,7 +22,8 @@ struct ring_setup {
     struct node_ring ring;
     bool has_bus; /* false: no port for it; this node stays alone */
     struct buf saved, stopped, catalog;
-    int dir_fd; /* of the data directory at the start */
+    int dir_fd;        /* of the data directory at the start */
+    bool is_transient; /* its node id ends with the process */
     /* by file: */
     struct lock save_locks[NODE_FILES];
     bool cannot_save[NODE_FILES]; /* and it was said */

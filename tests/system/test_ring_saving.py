@@ -1,6 +1,7 @@
 """Save rules, SHUTDOWN SAVE and WAITAOF in a ring."""
 
 import contextlib
+import os
 import shutil
 
 import pytest
@@ -162,3 +163,22 @@ def test_waitaof_counts_the_owners_that_have_synced(start_ring):
     assert waitaof(1, 1, 0) == [1, 1]
     ring.start()
     assert waitaof(1, 2, 0) == [1, 2]
+
+
+@pytest.mark.full
+def test_a_ring_that_cannot_write_runs_and_stops(make_ring, tmp_path):
+    if os.geteuid() != 0 or not shutil.which("setpriv"):
+        pytest.skip("needs root and setpriv")
+    ring = make_ring(3, *RULE)
+    wrapper = tmp_path / "without-override"
+    wrapper.write_text("#!/bin/sh\nexec setpriv --bounding-set=-dac_override "
+                       f"'{ring[2].server}' \"$@\"\n")
+    wrapper.chmod(0o755)
+    for node in ring:
+        node.server = wrapper
+        node.dir.chmod(0o555)
+    ring.start()
+    fill(ring[0], "saved")
+    assert "save has no effect" in ring[2].log()
+    ring[2].process.terminate()
+    assert ring[2].process.wait(TIMEOUT) == 0

@@ -274,7 +274,11 @@ geohash_cover(const struct geo_area *area,
     struct span x, y;
     int shift = 1;
 
-    (area->vertex_count > 0 ? bound_polygon : bound)(area, &x, &y);
+    if (area->vertex_count > 0) {
+        bound_polygon(area, &x, &y);
+    } else {
+        bound(area, &x, &y);
+    }
     extent =
         max_u64((uint64_t)(x.last - x.first), (uint64_t)(y.last - y.first));
     while (extent >> shift >= CELLS_PER_AXIS - 1)

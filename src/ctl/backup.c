@@ -429,7 +429,9 @@ backup_run(struct ctl *ctl)
     struct buf path = {0};
     bool is_ok;
 
-    if (ctl->word_count != 1) return ctl_usage(ctl);
+    /* Another product's format would leave out keys. */
+    if (ctl->word_count != 1 || ctl->is_for_valkey || ctl->target_version != 0)
+        return ctl_usage(ctl);
     job.frames.directory = ctl->words[0];
     buf_must_printf(&path, "%s/" BACKUP_FILE "%c", ctl->words[0], '\0');
     meter_init(&job.meter);

@@ -121,7 +121,9 @@ take_reply(struct cut *cut, struct cut_node *node, const redisReply *reply)
         node->slot_count = 0;
         if (value_is_error(reply, "TRYAGAIN "))
             return hinder(cut, "a node's log could not take a snapshot");
-        if (reply != NULL && !value_is_error(reply, "LOADING "))
+        if (reply != NULL && !value_is_error(reply, "LOADING ") &&
+            !(cut->members.count > 1 &&
+              value_is_error(reply, "ERR cannot write the log")))
             return fail_on(cut, node, reply);
         leave_out(node, reply != NULL ? reply->str : node->peer.error);
         return hinder(cut, "a node stopped answering");

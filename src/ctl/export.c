@@ -345,8 +345,12 @@ write_preamble(struct export *export)
     char time[NUMBER_INT_ROOM];
     size_t i;
 
-    if (libraries != NULL && !value_is_error(libraries, "ERR unknown "))
+    if (value_is_error(libraries, "ERR unknown ")) {
+        meter_note(
+            "FUNCTION is renamed or disabled, so functions are left out");
+    } else if (libraries != NULL) {
         (void)pipeline_expect(&export->ring, libraries, REDIS_REPLY_ARRAY);
+    }
     rdb_output_header(out, export->version);
     write_aux(out, BYTES_LIT("kula-ver"), BYTES_LIT(KULA_VERSION));
     write_aux(out, BYTES_LIT("ctime"),

@@ -124,42 +124,47 @@ set_users(struct restore *restore)
 
 /* ---- The verb ---- */
 
+/* `evictions` may be NULL. */
 static bool
-load_keys(struct import *import, const char *path)
+load_keys(struct import *import, const char *path, int64_t *evictions)
 {
-    int64_t evictions = import_count_evictions(import);
+    int64_t before = import_count_evictions(import);
     uint64_t skipped;
 
     if (!import_read_backup(import, path, loader_add, &import->loader) ||
         !loader_flush(&import->loader))
         return false;
+    if (evictions != NULL) *evictions = import_count_evictions(import) - before;
     skipped = import->skipped.total + import->loader.other_problems;
-    if (skipped > 0)
-        return failure_set(&import->failure, CTL_NEGATIVE,
-                           "the ring refused %" PRIu64 " keys or libraries",
-                           skipped);
-    return import_count_evictions(import) <= evictions ||
+    return skipped == 0 ||
            failure_set(&import->failure, CTL_NEGATIVE,
-                       "the nodes evicted keys; the data does not fit "
-                       "maxmemory");
+                       "the ring refused %" PRIu64 " keys or libraries",
+                       skipped);
 }
 
 static bool
 load_backup(struct restore *restore, const char *path)
 {
     struct import *import = &restore->import;
+    int64_t evictions;
 
-    if (!import_open_ring(import)) return false;
+    /* The file first, so that nobody empties a ring for a bad one. */
+    if (!check_backup(restore, path) || !import_open_ring(import)) return false;
     if (!import->was_empty)
         return failure_set(&import->failure, CTL_REFUSED,
                            "the ring is not empty; run FLUSHALL first, or use "
                            "import to merge %s into it",
                            path);
-    if (!check_backup(restore, path)) return false;
-    if (load_keys(import, path) && set_users(restore)) return true;
-    meter_note("the ring now has a part of the backup; run FLUSHALL before you "
-               "try again");
-    return false;
+    if (!load_keys(import, path, &evictions) || !set_users(restore)) {
+        meter_note(
+            "the ring now has a part of the backup; run FLUSHALL before you "
+            "try again");
+        return false;
+    }
+    return evictions <= 0 ||
+           failure_set(&import->failure, CTL_NEGATIVE,
+                       "the backup is restored, but the nodes evicted keys; "
+                       "raise maxmemory to keep all of them");
 }
 
 static void
@@ -202,7 +207,7 @@ restore_run(struct ctl *ctl)
     buf_must_printf(&path, "%s/" BACKUP_FILE "%c", ctl->words[0], '\0');
     meter_init(&import->meter);
     is_ok = ctl->is_dry_run ? check_backup(&restore, path.data) &&
-                                  load_keys(import, path.data)
+                                  load_keys(import, path.data, NULL)
                             : load_backup(&restore, path.data);
     meter_clear();
     if (is_ok) report(&restore);

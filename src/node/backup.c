@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "command/acl/check.h"
 #include "command/save.h"
 #include "node/admin/control.h"
 #include "node/inside.h"
@@ -356,6 +357,20 @@ static const struct subcommand {
     {"read", 4, run_read},   {"users", 2, run_users},   {"end", 2, run_end},
 };
 
+/* A backup has every key, and the users' password hashes. */
+static bool
+may_see_all(const struct client *client)
+{
+    const struct bytes list[] = {BYTES_LIT("acl"), BYTES_LIT("list")};
+    const struct user *user = client->user;
+
+    return !(client->flags & CLIENT_RESTRICTED) ||
+           (user->selectors[0].has_all_keys &&
+            !user->selectors[0].limits_databases &&
+            check_command(user, client->db, cmd_find(list, 2), list, 2)
+                    .result == CHECK_ALLOWED);
+}
+
 void
 backup_command(struct cmd_call *call)
 {
@@ -369,6 +384,9 @@ backup_command(struct cmd_call *call)
     }
     if (found == NULL) {
         reply_error(call->reply, "ERR syntax error");
+    } else if (!may_see_all(call->client)) {
+        reply_error(call->reply, "NOPERM a backup needs access to all keys, "
+                                 "and to ACL LIST");
     } else if (worker->node->effects.backup == NULL) {
         reply_error(call->reply, "ERR this server has no data directory");
     } else if (atomic_load(&call->env->shared->is_loading)) {

@@ -144,6 +144,7 @@ def test_everything_is_restored_and_damage_is_refused(start_node, tmp_path):
         file.write_bytes(damaged)
         fail(target, 7, str(file), "restore", backup)
         fail(target, 7, str(file), "restore", backup, "--dry-run")
+        fail(source, 7, str(file), "restore", backup)  # it is not empty
     succeed(source, "export", file)
     fail(target, 7, "use import", "restore", backup)
     file.write_bytes(whole)
@@ -153,6 +154,19 @@ def test_everything_is_restored_and_damage_is_refused(start_node, tmp_path):
     succeed(target, "restore", backup)
     assert everything(target) == everything(source)
     fail(target, 8, "not empty", "restore", backup)
+
+
+def test_users_are_restored_although_keys_are_evicted(start_node, tmp_path):
+    source = start_node()
+    target = start_node("--maxmemory", "32mb",
+                        "--maxmemory-policy", "allkeys-lru")
+    for number in range(400):
+        source.call("SET", number, os.urandom(100_000))
+    source.call("ACL", "SETUSER", "app", "on", ">app")
+    fail(source, 2, "sage", "backup", tmp_path / "backup", "--valkey")
+    succeed(source, "backup", tmp_path / "backup")
+    fail(target, 1, "evicted", "restore", tmp_path / "backup")
+    assert "app" in target.call("ACL", "USERS")
 
 
 def test_a_failed_backup_keeps_the_earlier_one(start_node, tmp_path):
@@ -228,8 +242,12 @@ def test_passwords_and_tls(make_ring, make_node, authority, tmp_path,
     source[0].call("ACL", "SETUSER", "app", "on", ">app", "~*", "+@all",
                    "-@dangerous")
     succeed(source[0], "backup", tmp_path / "backup")
+    source[0].call("ACL", "SETUSER", "few", "on", ">app", "~app:*", "+@all")
+    source[0].call("ACL", "SETUSER", "no-acl", "on", ">app", "~*", "+@all",
+                   "-acl")
     monkeypatch.setenv("REDISCLI_AUTH", "app")
-    fail(source[0], 4, "NOPERM", "--user", "app", "backup", tmp_path / "other")
+    for user in "app", "few", "no-acl":
+        fail(source[0], 4, "NOPERM", "--user", user, "backup", tmp_path / "no")
     monkeypatch.setenv("REDISCLI_AUTH", "new")
     succeed(target.start(), "restore", tmp_path / "backup")
     assert target.client(username="app", password="app").get("key") == "value"

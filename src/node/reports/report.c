@@ -688,7 +688,8 @@ put_status(struct report *report)
     put_nodes(report);
     put_int(report, "partial_slots", partial_slots(report));
     put_int(report, "moves_restored_keys",
-            placement_host_is_rescuing(report->ring->node));
+            report->ring != NULL &&
+                placement_host_is_rescuing(report->ring->node));
     datacenters_status(report->ring, report->reply);
     reply_bulk_str(report->reply, "findings");
     findings_reply(report->ring, refuses, report->reply);

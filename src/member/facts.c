@@ -313,7 +313,7 @@ take_over(struct members *members, struct member *member,
                     record->facts.host, record->facts.bus_port);
     }
     if (member->facts.is_on_probation != record->facts.is_on_probation)
-        members_log(members, "members: node %u (%s:%u) is %s", member->number,
+        members_log(members, "members: node %u (%s:%u) is %s", record->number,
                     record->facts.host, record->facts.bus_port,
                     record->facts.is_on_probation
                         ? "on probation and will not act as a primary"

@@ -9,6 +9,7 @@
 enum {
     STALL_MS = 300, /* between two turns; ticks come every 100 ms */
     BUFFER_KEPT = 1 << 20,
+    PEER_TIMEOUTS_MAX = 40, /* more than a peer waits without saying so */
 };
 
 static bool
@@ -93,11 +94,25 @@ set_turn_is_due(const struct coord *coord)
            sets_status(ordered->sets)->progress != ordered->progress;
 }
 
+/* Return true if a peer should have answered long ago, and no node is busy. */
+static bool
+is_forgotten(const struct coord *coord, const struct op *op)
+{
+    const struct ordered *ordered = &coord->ordered;
+    int64_t since_ms = coord_now(coord) - 2 * coord->timeout_ms;
+
+    return coord_wall(coord) - (int64_t)(op->began_us / 1000) >
+               PEER_TIMEOUTS_MAX * coord->timeout_ms &&
+           sets_status(ordered->sets)->disturbed_ms < since_ms &&
+           ordered->stalled_ms < since_ms;
+}
+
 /* A responsive peer answers by its own deadline. */
 bool
 set_turn_extends(struct coord *coord, struct op *op)
 {
-    bool is_at_peer = op->step == STEP_FORWARDED && is_peer_usable(coord, op);
+    bool is_at_peer = op->step == STEP_FORWARDED && is_peer_usable(coord, op) &&
+                      !is_forgotten(coord, op);
 
     if (!is_at_peer && !waiting_is_disturbed(coord, op)) return false;
     op_extend_now(coord, op, 0);

@@ -48,6 +48,7 @@ save_begin_with_log(struct node *node)
 {
     node->saving.began_with_log = true;
     atomic_store(&node->saving.is_recovering, true);
+    atomic_store(&node->saving.needed_log, true);
 }
 
 void

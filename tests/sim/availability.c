@@ -158,8 +158,10 @@ void
 availability_judge(struct availability *availability,
                    const struct answered_command *command)
 {
-    if (availability == NULL || !(begins(command->reply, "-NOQUORUM") ||
-                                  begins(command->reply, "-UNCERTAIN")))
+    if (availability == NULL ||
+        !(begins(command->reply, "-NOQUORUM") ||
+          begins(command->reply, "-BUSY a key is locked") ||
+          begins(command->reply, "-UNCERTAIN")))
         return;
     look(availability);
     if (command->sent_ms <

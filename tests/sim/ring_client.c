@@ -463,9 +463,9 @@ static enum outcome
 outcome_of(struct history *history, const struct item *item, struct bytes reply)
 {
     /* those with ERR: what came before it has failed */
-    static const char *const refusals[] = {"-NOQUORUM", "-BUSY transactions",
-                                           "-LOADING", "-ERR no such key",
-                                           "-EXECABORT"};
+    static const char *const refusals[] = {
+        "-NOQUORUM", "-BUSY transactions", "-BUSY a key is locked",
+        "-LOADING",  "-ERR no such key",   "-EXECABORT"};
     bool fits = false;
     uint32_t i;
 

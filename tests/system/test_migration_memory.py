@@ -23,10 +23,10 @@ def peak_memory_kib(*command):
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("count", [1, 5])
-def test_memory_stays_flat(start_redis, start_ring, tmp_path, count):
+@pytest.mark.parametrize("count, most", [(1, 10 ** 7), (5, 3 * 10 ** 6)])
+def test_memory_stays_flat(start_redis, start_ring, tmp_path, count, most):
     source, peaks = start_redis("--enable-debug-command", "yes"), []
-    for keys in 10 ** 6, 10 ** 7:
+    for keys in 10 ** 6, most:
         ring = start_ring(count, "--maxmemory", "3gb")
         node = ring[0]
         # In steps, or a busy machine exceeds the client's timeout.

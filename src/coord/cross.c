@@ -31,6 +31,7 @@
 enum {
     CROSSES_MAX = 1024, /* per worker; further ones wait */
     FIBERS_KEPT = 128,
+    TIMEOUTS_MAX = 30, /* that attempts can add to a transaction's timeout */
     SLICE_US = 2000,   /* of a script, before it gives way */
     SLICE_WORK = 1000, /* the same without a clock; a command is one unit */
     WORK_OF_PAUSE = 250,
@@ -295,10 +296,12 @@ run_transaction(void *argument)
 {
     struct cross *cross = argument;
     struct coord *coord = cross->coord;
-    int64_t give_up_ms = INT64_MAX;
+    int64_t give_up_ms = INT64_MAX, attempts_ms = 0;
     uint8_t proto = cross->op->proto;
 
     for (;;) {
+        int64_t began_ms = coord_now(coord);
+
         cross_placement_begin(cross);
         begin_attempt(cross, proto);
         attempt(cross);
@@ -310,8 +313,13 @@ run_transaction(void *argument)
         /* A primary that reports a conflict is at work. */
         if (cross->ending != CROSS_RETRY) give_up_ms = INT64_MAX;
         if (cross->ending == CROSS_RESTART) continue;
-        if (give_up_ms == INT64_MAX)
+        /* So is one at which the attempt has waited. */
+        attempts_ms += coord_now(coord) - began_ms;
+        if (give_up_ms == INT64_MAX) {
             give_up_ms = coord_now(coord) + coord->timeout_ms;
+        } else if (attempts_ms < TIMEOUTS_MAX * coord->timeout_ms) {
+            give_up_ms += coord_now(coord) - began_ms;
+        }
         if (coord_now(coord) >= give_up_ms &&
             !(coord_has_bus(coord) && waiting_is_disturbed(coord, cross->op)))
             return;

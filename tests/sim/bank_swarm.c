@@ -27,7 +27,7 @@ enum {
 };
 
 /* Each has found a bug. They are part of the default run. */
-static const uint64_t once_failed[] = {73, 89, 100, 110, 264, 345};
+static const uint64_t once_failed[] = {73, 89, 100, 110, 264, 345, 1255};
 
 struct world {
     struct sim *sim;

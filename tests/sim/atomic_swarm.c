@@ -458,6 +458,15 @@ plan(struct world *world, uint32_t nodes)
     if (nodes != 0) config->nodes = clients->nodes = nodes;
     if (config->nodes > 3 && (nodes != 0 || config->seed % 2 == 0))
         world->tag_count = 2 + roll(world, ATOMIC_TAGS_MAX - 1);
+    /* The outage and the crash can leave a set without its quorum. A fork takes
+     * its part of a mergeable EXEC whatever becomes of the other sets' parts.
+     */
+    if (world->disturbance == OUTAGE && !world->ring.is_strict &&
+        config->nodes > 3 && world->tag_count > 1 &&
+        (clients->jobs & 1u << ATOMIC_MARK_MERGEABLE)) {
+        clients->jobs &= ~(1u << ATOMIC_MARK_MERGEABLE);
+        clients->jobs |= 1u << ATOMIC_MARK_MULTI;
+    }
 }
 
 static void

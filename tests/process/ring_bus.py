@@ -485,7 +485,8 @@ def test_peer_that_does_not_read():
     send to it, but still speaks to them: the memory they need beyond the values
     is bounded, and every write succeeds, if need be after retries."""
     by_default(not SANITIZED)
-    ring = Ring(3, *SECRET, "--maxmemory", "400mb", way="relay", name="deaf")
+    limit = "800mb" if SANITIZED else "400mb"  # freed memory is quarantined
+    ring = Ring(3, *SECRET, "--maxmemory", limit, way="relay", name="deaf")
     try:
         ring.start()
         a, b, c = ring.nodes

@@ -313,6 +313,7 @@ static void
 lock_command(struct ring_client *client, struct buf *out, struct rng *rng)
 {
     struct item *item;
+    bool is_unsure;
 
     if (client->token == 0) {
         client->lock = (uint32_t)rng_below(rng, client->all->config.keys);
@@ -332,12 +333,18 @@ lock_command(struct ring_client *client, struct buf *out, struct rng *rng)
                         ? ITEM_DELETE
                         : ITEM_GET,
                     client->lock);
-    buf_must_printf(out, "*2\r\n");
-    text_word(out, item->kind == ITEM_GET ? "GET" : "DEL");
+    /* A sloppy GET can show a SET that never commits, so one who has only read
+     * its token may not have the lock. */
+    is_unsure = item->kind == ITEM_DELETE && client->hold_until_ms == 0;
+    buf_must_printf(out, "*%d\r\n", is_unsure ? 3 : 2);
+    text_word(out, item->kind == ITEM_GET ? "GET"
+                   : is_unsure            ? "DELIFEQ"
+                                          : "DEL");
     key_word(out, item);
     if (item->kind == ITEM_DELETE) {
         item->value = client->token; /* whose it is */
         client->token = 0;
+        if (is_unsure) value_word(client, out, item);
     }
 }
 

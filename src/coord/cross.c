@@ -31,7 +31,6 @@
 enum {
     CROSSES_MAX = 1024, /* per worker; further ones wait */
     FIBERS_KEPT = 128,
-    TIMEOUTS_MAX = 30, /* that attempts can add to a transaction's timeout */
     SLICE_US = 2000,   /* of a script, before it gives way */
     SLICE_WORK = 1000, /* the same without a clock; a command is one unit */
     WORK_OF_PAUSE = 250,
@@ -317,7 +316,7 @@ run_transaction(void *argument)
         attempts_ms += coord_now(coord) - began_ms;
         if (give_up_ms == INT64_MAX) {
             give_up_ms = coord_now(coord) + coord->timeout_ms;
-        } else if (attempts_ms < TIMEOUTS_MAX * coord->timeout_ms) {
+        } else if (attempts_ms < WAITING_TIMEOUTS_MAX * coord->timeout_ms) {
             give_up_ms += coord_now(coord) - began_ms;
         }
         if (coord_now(coord) >= give_up_ms &&

@@ -9,7 +9,8 @@
 enum {
     STALL_MS = 300, /* between two turns; ticks come every 100 ms */
     BUFFER_KEPT = 1 << 20,
-    PEER_TIMEOUTS_MAX = 40, /* more than a peer waits without saying so */
+    /* More than a peer waits without saying so. */
+    PEER_TIMEOUTS_MAX = WAITING_TIMEOUTS_MAX + 10,
 };
 
 static bool

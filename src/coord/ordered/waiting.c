@@ -9,7 +9,6 @@
 enum {
     OVERDUE_MS = 50,
     SLOW_BYTES = 256 * 1024, /* of entries, which may take long to send */
-    TIMEOUTS_MAX = 30,       /* that a flapping ring can add up to */
 };
 
 struct outcome
@@ -150,7 +149,8 @@ waiting_disturbed_until_ms(const struct coord *coord, const struct op *op)
     int64_t since_ms = sets_status(ordered->sets)->disturbed_ms;
     int64_t age_ms = coord_wall(coord) - (int64_t)(op->began_us / 1000);
 
-    if (!has_asker(op) || age_ms > TIMEOUTS_MAX * coord->timeout_ms) return 0;
+    if (!has_asker(op) || age_ms > WAITING_TIMEOUTS_MAX * coord->timeout_ms)
+        return 0;
     if (ordered->stalled_ms > since_ms) since_ms = ordered->stalled_ms;
     if (op->set.delayed_ms > since_ms) since_ms = op->set.delayed_ms;
     return since_ms + coord->timeout_ms;

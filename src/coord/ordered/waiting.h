@@ -11,6 +11,9 @@
 #include "coord/state.h"
 #include "sets/access.h"
 
+/* Elections and retries extend a request to at most this many timeouts. */
+enum { WAITING_TIMEOUTS_MAX = 30 };
+
 static inline void
 waiting_lock(const struct coord *coord)
 {

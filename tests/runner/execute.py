@@ -23,7 +23,9 @@ PYTEST_SELECTED_NOTHING = 5
 COMPAT_PORTS = 6
 ENVIRONMENT = {
     "KULA_SERVER": str(BUILD / "src/kula-server"),
-    "KULA_TEST_TIMEOUT": "900",
+    # The long stories take a quarter of an hour under AddressSanitizer.
+    "KULA_TEST_TIMEOUT":
+        "2700" if os.environ.get("KULA_FULL") == "1" else "900",
     # deps/install provides pytest and redis-py for the system's interpreter.
     "KULA_PYTHON": "/usr/bin/python3",
     "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",

@@ -123,6 +123,7 @@ include tests/unit/store/local.mk
 include tests/unit/persist/local.mk
 include tests/unit/pubsub/local.mk
 include tests/unit/member/local.mk
+include tests/unit/replica/local.mk
 include tests/unit/topology/local.mk
 include tests/unit/coord/local.mk
 include tests/unit/command/local.mk

@@ -2,7 +2,60 @@
 
 #include "base/memory.h"
 
-enum { FIRST_CAPACITY = 8 };
+enum { FIRST_CAPACITY = 8, SMALL_MAX = 512, BLOCK_MAX = 4096 };
+
+/* Small items share blocks, which saves an allocation for each. */
+struct byte_queue_block {
+    struct byte_queue_block *next;
+    uint32_t used, room; /* in words */
+    uint64_t count;      /* of items that are still queued */
+    uint64_t words[];
+};
+
+static bool
+is_small(size_t size)
+{
+    return size <= SMALL_MAX;
+}
+
+/* Blocks grow with the queue, so that a short one stays small. */
+static NOINLINE struct byte_queue_block *
+add_block(struct byte_queue *queue, size_t words)
+{
+    struct byte_queue_block *block;
+    size_t room =
+        max_u64(words, min_u64(queue->bytes, BLOCK_MAX - sizeof(*block)) / 8);
+
+    block = mem_must(sizeof(*block) + 8 * room);
+    *block = (struct byte_queue_block){.room = (uint32_t)room};
+    *(queue->newest != NULL ? &queue->newest->next : &queue->oldest) = block;
+    queue->newest = block;
+    return block;
+}
+
+static struct byte_queue_item *
+take_small(struct byte_queue *queue, size_t size)
+{
+    struct byte_queue_block *block = queue->newest;
+    uint32_t words = (uint32_t)(sizeof(struct byte_queue_item) + size + 7) / 8;
+
+    if (block == NULL || block->room - block->used < words)
+        block = add_block(queue, words);
+    block->count++;
+    block->used += words;
+    return (void *)&block->words[block->used - words];
+}
+
+static void
+release_small(struct byte_queue *queue)
+{
+    struct byte_queue_block *block = queue->oldest;
+
+    if (--block->count > 0) return;
+    queue->oldest = block->next;
+    if (queue->oldest == NULL) queue->newest = NULL;
+    mem_free(block);
+}
 
 static void
 grow(struct byte_queue *queue)
@@ -39,17 +92,22 @@ void
 byte_queue_push(struct byte_queue *queue, uint64_t tag, struct bytes first,
                 struct bytes second)
 {
-    size_t size = sizeof(struct byte_queue_item) + first.size + second.size;
+    size_t size = first.size + second.size;
 
-    add(queue, mem_must(size), tag, first, second);
+    add(queue,
+        is_small(size) ? take_small(queue, size)
+                       : mem_must(sizeof(struct byte_queue_item) + size),
+        tag, first, second);
 }
 
 bool
 byte_queue_try_push(struct byte_queue *queue, uint64_t tag, struct bytes first,
                     struct bytes second)
 {
-    struct byte_queue_item *item =
-        mem_try(sizeof(*item) + first.size + second.size);
+    size_t size = first.size + second.size;
+    struct byte_queue_item *item = is_small(size)
+                                       ? take_small(queue, size)
+                                       : mem_try(sizeof(*item) + size);
 
     if (item != NULL) add(queue, item, tag, first, second);
     return item != NULL;
@@ -61,7 +119,11 @@ byte_queue_pop(struct byte_queue *queue)
     struct byte_queue_item *item = byte_queue_at(queue, 0);
 
     queue->bytes -= sizeof(*item) + item->size;
-    mem_free(item);
+    if (is_small(item->size)) {
+        release_small(queue);
+    } else {
+        mem_free(item);
+    }
     queue->head++;
     if (--queue->count > 0) return;
     mem_free(queue->items);

@@ -17,12 +17,13 @@ struct byte_queue {
     struct byte_queue_item **items;
     size_t capacity, head, count;
     size_t bytes; /* of the items, with their headers */
+    struct byte_queue_block *oldest, *newest; /* hold the small items */
 };
 
 /* The new item holds `first` followed by `second`. */
 void byte_queue_push(struct byte_queue *queue, uint64_t tag, struct bytes first,
                      struct bytes second);
-/* The same, but return false if there is no memory for the item. */
+/* The same, but return false if there is no memory for a large item. */
 WARN_UNUSED bool byte_queue_try_push(struct byte_queue *queue, uint64_t tag,
                                      struct bytes first, struct bytes second);
 void byte_queue_pop(struct byte_queue *queue);

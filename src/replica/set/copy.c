@@ -6,6 +6,7 @@
 #include "base/err.h"
 
 enum { FORMAT_WITHOUT_NOTES = 1, CHECKPOINT_FORMAT };
+enum { HEADER_KEPT_MAX = 128 };
 
 void
 set_copy_save(struct rset *set)
@@ -91,15 +92,16 @@ set_copy_add(struct rset *set, const struct set_entry *entry,
 void
 set_copy_append(struct rset *set, struct set_entry *entry)
 {
-    struct buf header = {0};
+    struct buf *header = &set->header;
 
-    ASSERT(set->own->role == SET_PRIMARY);
+    ASSERT(set->own->role == SET_PRIMARY && header->used == 0);
     entry->position.tenure = set->own->promise;
     entry->position.index = set->own->position.index + 1;
     entry->previous_tenure = set->own->position.tenure;
-    set_entry_write_header(entry, &header);
-    set_copy_add(set, entry, buf_bytes(&header));
-    buf_deinit(&header);
+    set_entry_write_header(entry, header);
+    set_copy_add(set, entry, buf_bytes(header));
+    header->used = 0;
+    if (header->room > HEADER_KEPT_MAX) buf_deinit(header);
 }
 
 bool

@@ -83,6 +83,7 @@ rset_free(struct rset *set)
     if (set == NULL) return;
     set_sessions_clear(&set->sessions);
     byte_queue_clear(&set->backlog);
+    buf_deinit(&set->header);
     mem_free(set);
 }
 

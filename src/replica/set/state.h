@@ -38,6 +38,7 @@ struct rset {
     struct set_sessions sessions;
     struct byte_queue backlog; /* the last entries, tagged with their tenures */
     struct position base;      /* the position before the backlog */
+    struct buf header;         /* scratch space for set_copy_append() */
     uint64_t round;
     uint64_t repairs;
     uint32_t removed; /* a bit for each owner */

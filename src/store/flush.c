@@ -116,24 +116,37 @@ cut_table(struct store *store, struct slot *slot, struct table *table,
     if (has_gone) slot_shrink_table(store, table);
 }
 
+static void
+keep_floors(struct ring_slot *ring, const struct stamp all[STORE_DBS])
+{
+    uint32_t last = STORE_DBS - 1;
+    size_t size;
+
+    while (last > 0 && all[last - 1].bits == all[last].bits)
+        last--;
+    size = (last + 1) * sizeof(*all);
+    mem_free(ring->floors);
+    ring->floors = mem_must(sizeof(*ring->floors) + size);
+    ring->floors->last = last;
+    memcpy(ring->floors->of, all, size);
+}
+
 void
 flush_raise_floors(struct store *store, uint32_t slot_at, int32_t db,
                    struct stamp stamp, int64_t wall_ms)
 {
     struct slot *slot = &store->slots[slot_at];
-    struct ring_slot *ring = &store->ring->slots[slot_at];
+    struct stamp floors[STORE_DBS];
     uint32_t first = db < 0 ? 0 : (uint32_t)db, i;
     uint32_t last = db < 0 ? STORE_DBS - 1 : first;
     bool has_risen = false;
 
     ASSERT(first < STORE_DBS);
     store_learn(store, slot_at, stamp);
-    if (ring->floors == NULL) {
-        ring->floors = mem_must(STORE_DBS * sizeof(struct stamp));
-        memset(ring->floors, 0, STORE_DBS * sizeof(struct stamp));
-    }
+    for (i = 0; i < STORE_DBS; i++)
+        floors[i] = slot_floor(store, slot_at, i);
     for (i = first; i <= last; i++) {
-        struct stamp *floor = &ring->floors[i];
+        struct stamp *floor = &floors[i];
 
         if (stamp.bits <= floor->bits) continue;
         slot->digest ^= flush_floor_digest(i, *floor);
@@ -141,7 +154,10 @@ flush_raise_floors(struct store *store, uint32_t slot_at, int32_t db,
         slot->digest ^= flush_floor_digest(i, *floor);
         has_risen = true;
     }
-    if (has_risen) observer_floor(store, slot_at, db, stamp);
+    if (has_risen) {
+        keep_floors(&store->ring->slots[slot_at], floors);
+        observer_floor(store, slot_at, db, stamp);
+    }
     if (db > 0 && !slot_has_db(store, slot_at, (uint32_t)db)) return;
     for (i = 0; has_risen && slot->used > 0 && i < slot_table_count(slot);) {
         struct table *table = slot_table(slot, i);

@@ -89,9 +89,11 @@ slot_has_db(const struct store *store, uint32_t slot, uint32_t db)
 static inline struct stamp
 slot_floor(const struct store *store, uint32_t slot, uint32_t db)
 {
-    if (store->ring == NULL || store->ring->slots[slot].floors == NULL)
-        return STAMP_NEVER;
-    return store->ring->slots[slot].floors[db];
+    const struct floors *floors =
+        store->ring != NULL ? store->ring->slots[slot].floors : NULL;
+
+    if (floors == NULL) return STAMP_NEVER;
+    return floors->of[db < floors->last ? db : floors->last];
 }
 
 /* Make space for one more key. A split may change found->table and its tag. */

@@ -74,10 +74,17 @@ struct evictor {
 
 #define LEAST_NONE UINT64_MAX
 
+/* The floor of each database. The last one applies to all higher databases,
+ * which keeps the array short if only database 0 is in use. */
+struct floors {
+    uint32_t last;
+    struct stamp of[];
+};
+
 /* A slot's state in a ring. Guarded by the slot's lock, except that the atomics
  * may be read without it. */
 struct ring_slot {
-    struct stamp *floors;       /* owned; one per database, or NULL */
+    struct floors *floors;      /* owned; NULL until a flush */
     struct stamp life;          /* see clock_restart_run */
     _Atomic uint64_t repaired;  /* repaired-through */
     _Atomic uint64_t forgotten; /* forgotten-through; at most `repaired` */

@@ -1,5 +1,7 @@
 /* Life in a ring: tombstones, floors, what a merge answers, eviction, damage.
  */
+#include "base/memory.h"
+#include "base/rng.h"
 #include "ring.h"
 #include "support/case.h"
 #include "version/counter.h"
@@ -435,6 +437,39 @@ CASE(ring, a_floor_removes_what_is_below_it_now_and_later)
     buf_deinit(&old);
     store_free(a);
     store_free(b);
+}
+
+CASE(ring, each_database_keeps_its_own_floor)
+{
+    struct store *store = ring_store(1, 1);
+    uint64_t expected[STORE_DBS] = {0};
+    struct rng rng = {1};
+
+    for (uint32_t step = 0; step < 300; step++) {
+        uint32_t db = (uint32_t)rng_below(&rng, STORE_DBS), wrong = 0;
+        struct stamp floor = stamp_next(STAMP_NEVER, WALL + step / 40, 3);
+
+        store_raise_floor(store, 0, db, floor, WALL);
+        expected[db] = floor.bits;
+        for (db = 0; db < STORE_DBS; db++)
+            wrong += store_floor(store, 0, db).bits != expected[db];
+        cr_assert(eq(u32, wrong, 0), "step %u", step);
+    }
+    cr_expect(store_ok(store));
+    store_free(store);
+}
+
+/* This memory is never returned, so a full cache holds that much less. */
+CASE(ring, the_floor_of_database_0_takes_little_memory)
+{
+    struct store *store = ring_store(1024, 1);
+    struct stamp floor = stamp_next(STAMP_NEVER, WALL, 3);
+    uint64_t before = mem_live_bytes();
+
+    for (uint32_t slot = 0; slot < 1024; slot++)
+        store_raise_floor(store, slot, 0, floor, WALL);
+    cr_expect(le(u64, mem_live_bytes() - before, 1024 * 48));
+    store_free(store);
 }
 
 CASE(ring, a_flush_raises_the_floors_of_its_databases)

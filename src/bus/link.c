@@ -321,10 +321,22 @@ is_awaiting(const struct link *link, int64_t now_ms)
                                    now_ms - link->last_ask_ms < LINK_ASKED_MS);
 }
 
+static void
+ping(struct link *link, int64_t now_ms, int64_t wall_ms)
+{
+    int64_t last_ask_ms = link->last_ask_ms;
+
+    link->pinged_ms = now_ms;
+    link->wants_clock = false;
+    write_empty(link, FRAME_PING, (uint64_t)now_ms, true, now_ms, wall_ms);
+    /* a PING is answered at once: its PONG leaves nothing to be awaited */
+    link->last_ask_ms = last_ask_ms;
+}
+
 void
 link_tick(struct link *link, int64_t now_ms, int64_t wall_ms)
 {
-    int64_t quiet_ms, last_ask_ms;
+    int64_t quiet_ms;
 
     if (link->state == LINK_BROKEN) return;
     /* how long it may take to connect is the connection's business */
@@ -342,13 +354,17 @@ link_tick(struct link *link, int64_t now_ms, int64_t wall_ms)
         link_silence_ms(link, now_ms) < LINK_PING_MS &&
         !(link->wants_clock && now_ms - link->pinged_ms >= LINK_CLOCK_MS))
         return;
-    if (now_ms - link->pinged_ms < LINK_PING_MS) return;
-    link->pinged_ms = now_ms;
-    link->wants_clock = false;
-    last_ask_ms = link->last_ask_ms;
-    write_empty(link, FRAME_PING, (uint64_t)now_ms, true, now_ms, wall_ms);
-    /* a PING is answered at once: its PONG leaves nothing to be awaited */
-    link->last_ask_ms = last_ask_ms;
+    if (now_ms - link->pinged_ms >= LINK_PING_MS) ping(link, now_ms, wall_ms);
+}
+
+bool
+link_confirm(struct link *link, int64_t since_ms, int64_t now_ms,
+             int64_t wall_ms)
+{
+    if (link->heard_ms > since_ms) return true;
+    if (link->state == LINK_OPEN && link->pinged_ms <= since_ms)
+        ping(link, now_ms, wall_ms);
+    return false;
 }
 
 void

@@ -188,6 +188,10 @@ void link_end_batch(struct link *link);
 void link_ping(struct link *link, uint64_t id, int64_t now_ms, int64_t wall_ms);
 /* Every 100 ms or so: PING after silence; the handshake's time-out. */
 void link_tick(struct link *link, int64_t now_ms, int64_t wall_ms);
+/* Return true if the peer was heard after since_ms. If not, send it a PING,
+ * unless one has left since then. */
+bool link_confirm(struct link *link, int64_t since_ms, int64_t now_ms,
+                  int64_t wall_ms);
 /* How long the peer has owed us a sign of life, ms; 0 if it owes none. */
 int64_t link_silence_ms(const struct link *link, int64_t now_ms);
 /* This worker was busy, so its questions may have left late or not at all.

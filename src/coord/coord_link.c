@@ -41,6 +41,19 @@ coord_link_is_usable(const struct coord *coord, uint32_t number)
 }
 
 bool
+coord_link_confirm(struct coord *coord, uint32_t number)
+{
+    struct link *link = coord_link_to(coord, number);
+
+    if (link == NULL || !coord_link_is_usable(coord, number)) return false;
+    if (link_confirm(link, atomic_load(&coord->replica->missed_ms),
+                     coord_now(coord), coord_wall(coord)))
+        return true;
+    coord->effects.wake(coord->effects.self, link);
+    return false;
+}
+
+bool
 coord_link_is_backlogged(const struct link *link)
 {
     return link != NULL &&

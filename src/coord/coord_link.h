@@ -44,6 +44,10 @@ void coord_link_detach(struct coord *coord, struct link *link);
 
 /* Return true for this node, and for a reachable member with an open link. */
 bool coord_link_is_usable(const struct coord *coord, uint32_t number);
+/* Return true for another member that is usable, and was heard after this node
+ * last lost one. Links time out one by one, so the others may be dead already.
+ * If it was not heard, ask it for a sign of life. */
+bool coord_link_confirm(struct coord *coord, uint32_t number);
 /* Return true if so much is waiting for the peer that its requests must wait
  * too: more large replies would break the link. The link may be NULL. */
 bool coord_link_is_backlogged(const struct link *link);

@@ -129,6 +129,8 @@ ring_unreachable(struct worker *worker, struct bus_peer *peer)
     uint8_t before;
 
     if (peer->number == 0) return;
+    if (replica_health(replica, peer->number) & PEER_REACHABLE)
+        atomic_store(&replica->missed_ms, worker->env->now_ms);
     before = atomic_fetch_and(&replica->health[peer->number],
                               (uint8_t)~PEER_REACHABLE);
     if (!(before & PEER_REACHABLE)) return;

@@ -32,6 +32,7 @@ struct replica {
     struct ring_map *_Atomic map; /* replaced by worker 0; see node.h */
     _Atomic bool is_alone;        /* in a ring of one */
     _Atomic uint32_t unsettled;   /* owned slots whose copies are not whole */
+    _Atomic int64_t missed_ms;    /* a member last became unreachable */
 
     /* By member, including this node. */
     _Atomic uint8_t health[RING_NUMBERS]; /* enum peer_health */

@@ -203,6 +203,42 @@ CASE(forks, a_node_that_is_alone_refuses)
     end();
 }
 
+/* One link times out after the others, so it seems to have company. */
+CASE(forks, a_node_that_is_cut_off_briefly_repeats_no_count)
+{
+    enum { CONNECTIONS = 8, ROUNDS = 8 };
+    struct sim *sim = start(usual, 5, NULL);
+    const struct sets_status *status = sets_status(sim_sets(sim, 0));
+    int64_t calm_ms;
+
+    for (uint32_t round = 0; round < ROUNDS; round++) {
+        ALL_SAY(1, "SET n:", "5", "+OK\r\n");
+        (void)sim_run_for(sim, 2000 + 37 * (int64_t)round);
+        calm_ms = status->disturbed_ms;
+        sim_partition(sim, 1, ALL & ~1U & ~(2U << round % 4));
+        while (status->disturbed_ms == calm_ms)
+            (void)sim_run_for(sim, 1);
+        sim_partition(sim, 1, ALL & ~1U);
+        for (uint32_t i = 0; i < CONNECTIONS; i++) {
+            char line[32];
+
+            (void)snprintf(line, sizeof(line), "INCR n:%u\r\n",
+                           (round * CONNECTIONS + i) % KEYS);
+            (void)sim_run_for(sim, 2);
+            sim_say(sim, 0, i, line);
+        }
+        (void)sim_run_for(sim, 800);
+        heal();
+        for (uint32_t i = 0; i < CONNECTIONS; i++) {
+            const char *got = sim_hear(sim, 0, i, 1);
+
+            cr_assert(got[0] == '-' || strcmp(got, ":6\r\n") == 0, "%s", got);
+        }
+    }
+    cr_assert(eq(u64, status->provisional_writes, 0));
+    end();
+}
+
 CASE(forks, a_data_centre_goes_on_alone_and_keeps_its_writes_in_its_logs)
 {
     struct sim_ring ring = usual;

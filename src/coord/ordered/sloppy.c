@@ -344,7 +344,7 @@ run_locked(struct coord *coord, struct cmd_call *call,
     uint32_t needed = nodes_needed(coord, call), usable = 1;
 
     for (uint32_t i = 0; i < plan.count; i++) {
-        usable += coord_link_is_usable(coord, plan.nodes[i]) &&
+        usable += coord_link_confirm(coord, plan.nodes[i]) &&
                   !(op->is_write && sloppy_is_full(sets, plan.nodes[i]));
     }
     if (!sloppy_has_hope(coord, call, &route->set))

@@ -433,6 +433,12 @@ class Ring:
         return {key: row for key, row in self.copies(keys).items()
                 if any(seen(copy) != seen(row[0]) for copy in row)}
 
+    def check_copies(self, keys, what):
+        """A follower can still be catching up when the ring is healthy."""
+        if not wait_until(lambda: not self.differing(keys)):
+            check(False, f"{what}: all copies agree",
+                  str(list(self.differing(keys).items())[:3])[:2000])
+
     def stop(self):
         try:
             for node in self.nodes:

@@ -534,7 +534,7 @@ def test_peer_that_does_not_read():
         ring.net.open(b, c)
         ring.wait_healthy("it reads again")
         keys = [f"deaf:{n}:{i}" for n in range(4) for i in range(100)]
-        check(not ring.differing(keys), "all copies agree")
+        ring.check_copies(keys, "a deaf peer")
         ring.stop()
     finally:
         ring.abandon()

@@ -150,11 +150,7 @@ class Story:
               (len(self.load.wrong), self.load.wrong[:5], self.events))
         for node in self.ring.nodes:
             self.load.verify(node, what)
-        keys = self.load.keys()
-        wait_until(lambda: not self.ring.differing(keys))
-        differing = self.ring.differing(keys)
-        check(not differing, f"{what}: {len(keys)} keys, all copies agree",
-              (len(differing), list(differing.items())[:5]))
+        self.ring.check_copies(self.load.keys(), what)
         check(wait_until(lambda: count_hints(self.ring.nodes) == 0),
               f"{what}: no hints are left")
 

@@ -2,11 +2,13 @@
 
 import re
 from collections import Counter
+from collections.abc import Iterator
 from typing import NamedTuple
 from xml.etree import ElementTree
 
 CASE_LINE = re.compile(r"^case (passed|failed|skipped): (.+?)"
                        r"(?: \(([\d.]+) s\))?(?: # (.*))?$", re.M)
+FAILED_CHECK = re.compile(r"^FAILED: (.{0,200})", re.M)
 FAILED_CHECKS = re.compile(r"^\d+ passed, [1-9]\d* failed$", re.M)
 SANITIZER_REPORT = re.compile(r"ERROR: \w*Sanitizer|WARNING: ThreadSanitizer"
                               r"|: runtime error: ")
@@ -31,12 +33,24 @@ def junit_cases(test, path):
             outcome, note = "passed", ""
             for child in case:
                 if child.tag in ("failure", "error"):
-                    outcome = "failed"
+                    outcome, note = "failed", child.get("message", "")[:200]
                 elif child.tag == "skipped":
                     outcome, note = "skipped", child.get("message", "")
             name = f"{suite.get('name')}/{case.get('name')}"
             yield Case(outcome, f"{test} {name.removeprefix('pytest/')}",
                        float(case.get("time", 0)), note)
+
+
+def printed_cases(test: str, output: str) -> Iterator[Case]:
+    """Read a script's report. A failed case notes its first failed check."""
+    start = 0
+    for line in CASE_LINE.finditer(output):
+        outcome, name, took, note = line.groups("")
+        check = FAILED_CHECK.search(output, start, line.start())
+        if outcome == "failed" and check:
+            note = check[1]
+        yield Case(outcome, f"{test} {name}", float(took or 0), note)
+        start = line.end()
 
 
 def problem_of(status, output):
@@ -52,8 +66,7 @@ def problem_of(status, output):
 
 def cases_of(test, status, output, junit, seconds):
     """Return a finished test's cases. One that reports none is one case."""
-    cases = [Case(outcome, f"{test} {name}", float(took or 0), note)
-             for outcome, name, took, note in CASE_LINE.findall(output)]
+    cases = list(printed_cases(test, output))
     problem = problem_of(status, output)
     if junit.exists():
         try:

@@ -7,6 +7,7 @@
  *   no fault  nobody knows that v9 has been (it has lost an election);
  *             or both were written side by side
  *
+ * A SET NX that answers nil is not acknowledged, even if an attempt of it ran.
  * A removal has no value: it may go back if an unacknowledged one is known.
  */
 #include "sim/check.h"
@@ -243,7 +244,8 @@ is_lost(const struct look *look, const struct seen *before,
 
     if (before->value != 0) {
         if (gone == NULL || gone->outcome != OUTCOME_DONE ||
-            gone->replied_ms > before->at_ms) {
+            gone->replied_ms > before->at_ms ||
+            (look->family == LOCK && !gone->found)) {
             return false;
         }
         if (now->value == 0)

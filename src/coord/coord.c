@@ -256,6 +256,13 @@ coord_is_idle(const struct coord *coord)
 }
 
 void
+coord_link_silent(struct coord *coord, const struct link *link)
+{
+    participant_link_lost(coord, link);
+    coord->is_changed = true;
+}
+
+void
 coord_link_lost(struct coord *coord, struct link *link)
 {
     struct op *op = coord->oldest, *next;

@@ -51,6 +51,8 @@ void coord_show_script_line(struct coord *coord, const struct cmd_call *call,
 /* ---- links ---- */
 /* A link with member `number` has opened. Takes over link->coord_data. */
 void coord_link_open(struct coord *coord, struct link *link, uint32_t number);
+/* The peer has owed a sign of life for too long. The link may yet recover. */
+void coord_link_silent(struct coord *coord, const struct link *link);
 /* The link is broken or closed. Whatever was in flight on it is lost. */
 void coord_link_lost(struct coord *coord, struct link *link);
 /* Handle a frame of types 16 to 31, or OUTBOX. */

@@ -41,16 +41,22 @@ coord_link_is_usable(const struct coord *coord, uint32_t number)
 }
 
 bool
+coord_link_probe(struct coord *coord, struct link *link, int64_t since_ms)
+{
+    if (link_confirm(link, since_ms, coord_now(coord), coord_wall(coord)))
+        return true;
+    coord->effects.wake(coord->effects.self, link);
+    return false;
+}
+
+bool
 coord_link_confirm(struct coord *coord, uint32_t number)
 {
     struct link *link = coord_link_to(coord, number);
 
-    if (link == NULL || !coord_link_is_usable(coord, number)) return false;
-    if (link_confirm(link, atomic_load(&coord->replica->missed_ms),
-                     coord_now(coord), coord_wall(coord)))
-        return true;
-    coord->effects.wake(coord->effects.self, link);
-    return false;
+    return link != NULL && coord_link_is_usable(coord, number) &&
+           coord_link_probe(coord, link,
+                            atomic_load(&coord->replica->missed_ms));
 }
 
 bool

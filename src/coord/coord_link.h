@@ -44,6 +44,8 @@ void coord_link_detach(struct coord *coord, struct link *link);
 
 /* Return true for this node, and for a reachable member with an open link. */
 bool coord_link_is_usable(const struct coord *coord, uint32_t number);
+/* Return true if the peer was heard after since_ms. If not, send it a PING. */
+bool coord_link_probe(struct coord *coord, struct link *link, int64_t since_ms);
 /* Return true for another member that is usable, and was heard after this node
  * last lost one. Links time out one by one, so the others may be dead already.
  * If it was not heard, ask it for a sign of life. */

@@ -95,6 +95,16 @@ end(struct coord *coord, struct branch *branch)
     mem_free(branch);
 }
 
+/* The coordinator is gone, so only a relay can tell its primary. */
+static void
+abandon(struct coord *coord, struct branch *branch)
+{
+    if (branch->onward != RING_NOBODY)
+        send_news(coord, branch->onward,
+                  (struct branch_news){.transaction = branch->transaction});
+    end(coord, branch);
+}
+
 /* ---- KULA.STAGE ---- */
 
 static bool
@@ -283,7 +293,7 @@ participant_link_lost(struct coord *coord, const struct link *link)
 
     for (branch = coord->branches; branch != NULL; branch = next) {
         next = branch->next;
-        if (link == NULL || branch->link == link) end(coord, branch);
+        if (link == NULL || branch->link == link) abandon(coord, branch);
     }
 }
 
@@ -296,7 +306,12 @@ participant_turn(struct coord *coord)
     coord->branches_ms = coord_now(coord) + SWEEP_MS;
     for (branch = coord->branches; branch != NULL; branch = next) {
         next = branch->next;
-        if (branch->link != NULL && coord_now(coord) >= branch->until_ms)
-            end(coord, branch);
+        if (branch->link == NULL) continue;
+        if (coord_now(coord) >= branch->until_ms) {
+            abandon(coord, branch);
+        } else {
+            (void)coord_link_probe(coord, coord_link_of(branch->link)->link,
+                                   coord_now(coord) - LINK_PING_MS);
+        }
     }
 }

@@ -3,7 +3,8 @@
  *
  * A branch is its leases and its staged keys. It belongs to the worker that got
  * its first request. It ends when the coordinator says so, when their link
- * breaks, or when it has not been renewed for twice quorum-timeout-ms.
+ * breaks or falls silent, or when it has not been renewed for twice
+ * quorum-timeout-ms.
  *
  * A coordinator that has no link to a primary uses another member of the set as
  * a relay. Both then have a branch for that set alone.
@@ -35,7 +36,8 @@ void participant_frame(struct coord *coord, struct link *link,
 bool participant_uses_link(const struct coord *coord, const struct link *link);
 /* End the branches of a link, or all if it is NULL. */
 void participant_link_lost(struct coord *coord, const struct link *link);
-/* End the branches whose coordinator has fallen silent. */
+/* End the branches that were not renewed. Probe the links of the others, so
+ * that silence on them is noticed soon. */
 void participant_turn(struct coord *coord);
 
 #endif

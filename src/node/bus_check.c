@@ -5,6 +5,7 @@
  * unreachable for the whole node at once. Worker 0's own link makes it
  * reachable again, by something that was heard on it since.
  */
+#include "coord/coord.h"
 #include "node/inside.h"
 
 /* Who has just returned would else be taken for what it was before. */
@@ -72,6 +73,7 @@ check_silence(struct worker *worker, struct bus_link *link)
     }
     if (!link->is_silent && link->peer != NULL)
         ring_unreachable(worker, link->peer);
+    if (!link->is_silent) coord_link_silent(worker->coord, &link->link);
     link->is_silent = true;
     if (silent_ms >= BUS_DEAD_MS + link->link.grace_ms)
         bus_break(worker, link, "silent");

@@ -536,9 +536,10 @@ main(int argc, char **argv)
                        i < ARRAY_LEN(regression_seeds);
          i++)
         run_seed(&run, running = regression_seeds[i]);
-    if (argc == 1) { /* a handover right after a long wait for a lease */
+    if (argc == 1) {
         run.nodes = 5;
-        run_seed(&run, running = 246);
+        run_seed(&run, running = 246); /* a handover after a wait for a lease */
+        run_seed(&run, running = 795); /* a relay loses its coordinator */
     }
     printf("%llu requests done, %llu refused, %llu of unknown outcome\n",
            (unsigned long long)run.totals.done,

@@ -143,6 +143,20 @@ CASE(ring_commit, the_primaries_finish_for_a_dead_coordinator)
     }
 }
 
+CASE(ring_commit, the_leases_of_a_lost_host_end_with_its_silence)
+{
+    struct scene scene = scene_of(NULL);
+    int64_t lost_ms;
+
+    begin(&scene, "INCR {?}n");
+    run_until_recorded(&scene, scene.b);
+    sim_crash(scene.sim, scene.coordinator, true);
+    lost_ms = sim_now_ms(scene.sim);
+    SAYS(scene.sim, scene.a[0], "INCR {a}other", ":1\r\n");
+    cr_assert(lt(i64, sim_now_ms(scene.sim) - lost_ms, 1000));
+    cr_assert(not(end_whole(&scene, scene.b[1])));
+}
+
 CASE(ring_commit, a_late_decision_is_refused_once_the_prepare_is_dropped)
 {
     struct scene scene = scene_of(NULL);

@@ -283,6 +283,27 @@ an_orderly_stop_hands_over(struct world *world)
     restart(a, RESTART_ORDERLY);
 }
 
+/* If B won, C would be behind again, and the handover could repeat for ever. */
+static void
+a_handover_has_no_rival_that_missed_the_news(struct world *world)
+{
+    uint64_t tenures = world->totals.tenures;
+
+    rset_prefer(c->set, RSET_FIRST_CHOICE);
+    for (int i = 0; i < 3; i++) {
+        world_tell(c, a);
+        world_tell(a, c);
+        if (!is_primary(a)) break;
+    }
+    EXPECT(world, !is_primary(a));
+    world_tell(a, b);
+    world_tell(b, a);
+    world_tell(a, b);
+    EXPECT(world, !is_primary(b));
+    world_settle(world);
+    EXPECT(world, is_primary(c) && world->totals.tenures == tenures + 1);
+}
+
 static void
 two_owners_stop_at_once(struct world *world)
 {
@@ -432,6 +453,7 @@ static const struct story stories[] = {
     STORY(an_overdue_read_asks_every_owner, 3, 2),
     STORY(the_uncommitted_tail_has_a_limit, 3, 2),
     STORY(an_orderly_stop_hands_over, 3, 2),
+    STORY(a_handover_has_no_rival_that_missed_the_news, 3, 2),
     STORY(two_owners_stop_at_once, 3, 2),
     STORY(damaged_copies_outrank_an_old_one, 3, 2),
     STORY(a_damaged_primary_leaves_its_last_entry_to_a_follower, 3, 2),

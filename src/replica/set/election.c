@@ -168,6 +168,35 @@ preferred_owner(const struct rset *set)
     return best;
 }
 
+/* The others may hear of a preferred owner's wish later than of the handover to
+ * it. If one of them won, that owner would be behind, and so on for ever. */
+static bool
+is_another_awaited(const struct rset *set)
+{
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        const struct set_owner *owner = &set->owners[i];
+
+        if ((i == set->options.self || owner->is_reachable) &&
+            owner->status.awaited_rank > set->own->wants_to_lead)
+            return true;
+    }
+    return false;
+}
+
+static void
+update_ranks(struct rset *set)
+{
+    struct set_status *own = set->own;
+    const struct set_owner *preferred;
+
+    own->wants_to_lead = own->awaited_rank = RSET_ANY;
+    if (set->rank != RSET_ANY && !own->is_stopping && !own->is_forked &&
+        has_quorum(set, reachable(set, SET_PRIMARY), set->options.self))
+        own->wants_to_lead = (uint8_t)set->rank;
+    if (own->leader == SET_FOLLOWER && (preferred = preferred_owner(set)))
+        own->awaited_rank = preferred->status.wants_to_lead;
+}
+
 /* Of two owners that stop at once, neither may rely on the other. */
 static bool
 can_take_over(const struct rset *set, const struct set_owner *owner)
@@ -343,12 +372,9 @@ set_election_advance(struct rset *set)
                        ? own->role
                        : SET_FOLLOWER);
     follow_later_tenures(set);
-    own->wants_to_lead = RSET_ANY;
-    if (set->rank != RSET_ANY && !own->is_stopping && !own->is_forked &&
-        has_quorum(set, reachable(set, SET_PRIMARY), set->options.self))
-        own->wants_to_lead = (uint8_t)set->rank;
+    update_ranks(set);
     if (own->role == SET_FOLLOWER && own->leader == SET_FOLLOWER &&
-        preferred_owner(set) == NULL && !has_handed_over(set) &&
+        !is_another_awaited(set) && !has_handed_over(set) &&
         !defers_to_whole_copy(set, reachable(set, SET_FOLLOWER)) &&
         wins_with(set, reachable(set, SET_FOLLOWER)))
         stand(set);

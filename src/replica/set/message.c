@@ -10,7 +10,9 @@ enum {
     IS_FORKED = 64,
     IS_WITHHOLDING = 128,
     DISK_UNIT = 256, /* times the enum rset_disk */
-    ALL_FLAGS = (RSET_DISK_FULL + 1) * DISK_UNIT - 1
+    /* times the awaited rank */
+    AWAITED_UNIT = (RSET_DISK_FULL + 1) * DISK_UNIT,
+    ALL_FLAGS = (RSET_FIRST_CHOICE + 1) * AWAITED_UNIT - 1
 };
 
 /* Far above any real index, and far from overflow. */
@@ -58,6 +60,7 @@ set_status_write(const struct set_status *status, struct buf *out)
     wire_put_varint(out, status->leader);
     wire_put_varint(out, (status->may_have_lost ? MAY_HAVE_LOST : 0U) |
                              (uint32_t)status->disk * DISK_UNIT |
+                             (uint32_t)status->awaited_rank * AWAITED_UNIT |
                              (status->is_repairing ? IS_REPAIRING : 0U) |
                              (status->is_stopping ? IS_STOPPING : 0U) |
                              (status->is_damaged ? IS_DAMAGED : 0U) |
@@ -91,7 +94,8 @@ set_status_read(struct wire_reader *in)
     status.is_damaged = flags & IS_DAMAGED;
     status.is_forked = flags & IS_FORKED;
     status.is_withholding = flags & IS_WITHHOLDING;
-    status.disk = (uint8_t)(flags / DISK_UNIT);
+    status.disk = (uint8_t)(flags % AWAITED_UNIT / DISK_UNIT);
+    status.awaited_rank = (uint8_t)(flags / AWAITED_UNIT);
     if (flags & WANTS_TO_LEAD)
         status.wants_to_lead =
             flags & IS_FIRST_CHOICE ? RSET_FIRST_CHOICE : RSET_PREFERRED;

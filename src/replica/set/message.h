@@ -32,6 +32,7 @@ struct set_status {
     bool is_withholding; /* it must deliver those before it is repaired */
     uint8_t disk;        /* its enum rset_disk */
     uint8_t wants_to_lead; /* its enum rset_rank, if it would win an election */
+    uint8_t awaited_rank;  /* of another owner that it expects to stand */
 };
 
 enum set_body {

@@ -58,7 +58,8 @@ set_peers_has_news(const struct rset *set, uint32_t to)
         told->is_stopping != own->is_stopping ||
         told->is_forked != own->is_forked ||
         told->is_withholding != own->is_withholding ||
-        told->wants_to_lead != own->wants_to_lead)
+        told->wants_to_lead != own->wants_to_lead ||
+        told->awaited_rank != own->awaited_rank)
         return true;
     if (own->role == SET_PRIMARY) {
         if (told->commit != own->commit || told->trimmed != own->trimmed)

@@ -147,14 +147,6 @@ run_many(struct cmd_call *call)
         reply_error(call->reply, GATES_OOM_TEXT);
         return;
     }
-    if (UNLIKELY(call->store != env->shared->store)) {
-        /* a stand-in runs one key at a time, on the copies it holds */
-        ASSERT(call->key_count == 1);
-        store_lock(call->store, call->keys[0].slot);
-        run_guarded(call);
-        store_unlock(call->store, call->keys[0].slot);
-        return;
-    }
     if (disk_values_fetch_heads(call, call->keys, call->key_count)) return;
     key_locks_prefetch(call);
     if (disk_values_may_be_needed(call) &&
@@ -176,9 +168,9 @@ run_many(struct cmd_call *call)
             memset(env->slot_set, 0, sizeof(env->slot_set));
             break;
         }
-        key_locks_widen(env);
+        key_locks_widen(call);
     }
-    cmd_slots_unlock(env);
+    cmd_slots_unlock(call);
 }
 
 /* A command of one key, where values are on disk. */

@@ -645,10 +645,10 @@ void cmd_feed_script(struct cmd_call *call);
  * ascending order, and unlocked together.
  */
 void cmd_slots_add(struct cmd_env *env, uint32_t slot);
-void cmd_slots_lock(struct cmd_env *env);
+void cmd_slots_lock(const struct cmd_call *call);
 /* All slots are locked: env->slots names them. */
 void cmd_slots_name_all(struct cmd_env *env);
-void cmd_slots_unlock(struct cmd_env *env);
+void cmd_slots_unlock(const struct cmd_call *call);
 
 /* ---- helpers for handlers ---- */
 

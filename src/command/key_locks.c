@@ -219,8 +219,9 @@ cmd_slots_add(struct cmd_env *env, uint32_t slot)
 }
 
 void
-cmd_slots_lock(struct cmd_env *env)
+cmd_slots_lock(const struct cmd_call *call)
 {
+    struct cmd_env *env = call->env;
     uint32_t word, i;
 
     env->slot_count = 0;
@@ -234,7 +235,7 @@ cmd_slots_lock(struct cmd_env *env)
         env->slot_set[word] = 0;
     }
     for (i = 0; i < env->slot_count; i++)
-        store_lock(env->shared->store, env->slots[i]);
+        store_lock(call->store, env->slots[i]);
 }
 
 void
@@ -248,14 +249,15 @@ cmd_slots_name_all(struct cmd_env *env)
 }
 
 void
-cmd_slots_unlock(struct cmd_env *env)
+cmd_slots_unlock(const struct cmd_call *call)
 {
+    struct cmd_env *env = call->env;
     uint32_t i;
 
-    journal_group_end(env->shared->store, env->slots, env->slot_count);
+    journal_group_end(call->store, env->slots, env->slot_count);
 
     for (i = 0; i < env->slot_count; i++)
-        store_unlock(env->shared->store, env->slots[i]);
+        store_unlock(call->store, env->slots[i]);
     env->slot_count = 0;
 }
 
@@ -279,7 +281,7 @@ lock_sorted(struct cmd_call *call)
     }
     env->slot_count = count;
     for (i = 0; i < count; i++)
-        store_lock(env->shared->store, env->slots[i]);
+        store_lock(call->store, env->slots[i]);
 }
 
 void
@@ -293,19 +295,20 @@ key_locks_take(struct cmd_call *call)
     } else {
         for (i = 0; i < call->key_count; i++)
             cmd_slots_add(env, call->keys[i].slot);
-        cmd_slots_lock(env);
+        cmd_slots_lock(call);
     }
 }
 
 void
-key_locks_widen(struct cmd_env *env)
+key_locks_widen(const struct cmd_call *call)
 {
+    struct cmd_env *env = call->env;
     uint32_t i;
 
     for (i = 0; i < env->slot_count; i++)
         cmd_slots_add(env, env->slots[i]);
-    cmd_slots_unlock(env);
-    cmd_slots_lock(env);
+    cmd_slots_unlock(call);
+    cmd_slots_lock(call);
 }
 
 /* Return the position of the first locked slot that is not below `slot`. */

@@ -37,7 +37,7 @@ void key_locks_prefetch(struct cmd_call *call);
 /* Lock the located keys' slots in ascending order, until cmd_slots_unlock(). */
 void key_locks_take(struct cmd_call *call);
 /* Unlock, then lock the same slots and those added since. */
-void key_locks_widen(struct cmd_env *env);
+void key_locks_widen(const struct cmd_call *call);
 bool key_locks_has(const struct cmd_env *env, uint32_t slot);
 /* Lock one more slot. Return false if that would mean waiting out of order. */
 bool key_locks_try_add(struct cmd_call *call, uint32_t slot);

@@ -261,7 +261,7 @@ lock_all_needed(struct cmd_call *call, const struct multi_state *multi)
     }
     for (i = 0; i < call->key_count; i++)
         cmd_slots_add(call->env, call->keys[i].slot);
-    cmd_slots_lock(call->env);
+    cmd_slots_lock(call);
     if (multi->flags & CMD_WRITE)
         journal_group_begin(call->store, call->env->slots,
                             call->env->slot_count);
@@ -275,7 +275,7 @@ unlock_all_needed(struct cmd_call *call, const struct multi_state *multi)
         call->env->slot_count = 0;
         store_unlock_all(call->store);
     } else {
-        cmd_slots_unlock(call->env);
+        cmd_slots_unlock(call);
     }
 }
 

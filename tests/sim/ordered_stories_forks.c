@@ -544,6 +544,10 @@ lose_quorum_in_a_handover(bool survives_primary, const struct sim_log *log)
     ALL_SAY(3, "HLEN h:", "", ":2\r\n");
     ALL_SAY(3, "GET gone:", "", "$-1\r\n");
     cr_assert(count_replies(3, "SET lock:", "x NX", "+OK\r\n") == 0);
+    SAYS(sim, 3, "MSET {t}a 1 {t}b 2", "+OK\r\n");
+    SAYS(sim, 3, "MGET {t}a {t}b", "*2\r\n$1\r\n1\r\n$1\r\n2\r\n");
+    SAYS(sim, 3, "EVAL_RO \"return redis.call('get',KEYS[2])\" 2 {t}a {t}b",
+         "$1\r\n2\r\n");
     if (log != NULL) restart(1U << survivor | 8, true);
     for (uint32_t node = 0; node < 3; node++) {
         if (node != primary) sim_slow(sim, primary, node, 1);
@@ -552,6 +556,7 @@ lose_quorum_in_a_handover(bool survives_primary, const struct sim_log *log)
     ALL_SAY(1, "GET n:", "", "$2\r\n12\r\n");
     ALL_SAY(1, "HLEN h:", "", ":2\r\n");
     ALL_SAY(1, "GET gone:", "", "$-1\r\n");
+    SAYS(sim, 1, "MGET {t}a {t}b", "*2\r\n$1\r\n1\r\n$1\r\n2\r\n");
     end();
 }
 

@@ -89,6 +89,7 @@ forward_call(struct coord *coord, struct cmd_call *call, uint32_t number)
     op_note_slots(op, call);
     op_set_step(coord, op, STEP_FORWARDED);
     op->asked = link;
+    coord_link_of(link)->asked_ms = coord_now(coord);
     send_request(coord, op, link);
     return outcome_none();
 }

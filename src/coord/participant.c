@@ -42,10 +42,16 @@ find(const struct coord *coord, uint64_t transaction, uint64_t set)
     return NULL;
 }
 
+static int64_t
+lifetime_ms(const struct coord *coord)
+{
+    return 2 * (int64_t)coord->timeout_ms;
+}
+
 static void
 renew(const struct coord *coord, struct branch *branch)
 {
-    branch->until_ms = coord_now(coord) + 2 * coord->timeout_ms;
+    branch->until_ms = coord_now(coord) + lifetime_ms(coord);
 }
 
 static struct branch *
@@ -65,19 +71,32 @@ begin(struct coord *coord, uint64_t transaction, uint64_t set)
 }
 
 static void
-send_news(struct coord *coord, uint32_t number, struct branch_news news)
+send_on(struct coord *coord, struct link *link, struct branch_news news)
 {
     struct frame frame = {.type = FRAME_LEASE};
-    struct link *link = coord_link_to(coord, number);
-    size_t place;
+    size_t place = link_begin(link, &frame, coord_wall(coord));
 
-    if (link == NULL) return;
-    place = link_begin(link, &frame, coord_wall(coord));
     wire_put_u64(&link->out, news.transaction);
     wire_put_u8(&link->out, news.keeps);
     if (news.settled_set != 0) wire_put_u64(&link->out, news.settled_set);
     link_end(link, place, false, coord_now(coord));
     coord->effects.wake(coord->effects.self, link);
+}
+
+/* A worker may change to a link that ends at another of the peer's workers, but
+ * a branch stays with the worker that has begun it. */
+static void
+send_news(struct coord *coord, uint32_t number, struct branch_news news)
+{
+    const struct link *present = coord_link_to(coord, number);
+    int64_t lately_ms = coord_now(coord) - lifetime_ms(coord);
+
+    for (const struct coord_link *to = coord->links; to != NULL;
+         to = to->next) {
+        if (to->link == present || (to->number == number && to->asked_ms != 0 &&
+                                    to->asked_ms >= lately_ms))
+            send_on(coord, to->link, news);
+    }
 }
 
 static void

@@ -348,6 +348,31 @@ CASE(ordered, a_transaction_can_write_a_string_and_edit_it)
     end();
 }
 
+/* After a reset a worker uses the first link that opens, and later another. */
+CASE(ordered, a_lease_ends_although_its_coordinator_changes_links)
+{
+    struct sim *sim = start(5, 5);
+    const char *script = "EVAL \"for _, k in ipairs(KEYS) do "
+                         "redis.call('lpush', k, 1) end\" 6 a b c d e f";
+
+    for (uint32_t round = 0; round < 120; round++) {
+        uint32_t node = round % 5;
+        int64_t began_ms;
+
+        for (uint32_t other = 0; other < 5; other++) {
+            if (other != node) sim_reset_between(sim, node, other);
+        }
+        (void)sim_run_for(sim, round / 5);
+        began_ms = sim_now_ms(sim);
+        SAYS(sim, node, script, "$-1\r\n");
+        SAYS(sim, node, script, "$-1\r\n");
+        cr_assert(lt(i64, sim_now_ms(sim) - began_ms, 1000), "round %u", round);
+        (void)sim_run_for(sim, 1100);
+    }
+    SAYS(sim, 0, "LLEN a", ":240\r\n");
+    end();
+}
+
 CASE(ordered, commands_over_all_keys_cover_every_set)
 {
     struct sim *sim = start(5, 5);

@@ -29,6 +29,7 @@ struct delivery_pass {
     uint32_t
         starts[BATCHES_MAX]; /* the first slots of the unanswered batches */
     bool is_confirming;
+    uint8_t silences; /* before it began; those of one link reset count once */
     int64_t heard_ms;
 };
 
@@ -133,6 +134,7 @@ survey(struct delivery *delivery, int64_t now_ms)
                                        .id = host->new_id(host->links.context),
                                        .first_slot = slot,
                                        .slot = slot,
+                                       .silences = delivery->silences,
                                        .heard_ms = now_ms};
         delivery->passes = pass;
     }
@@ -255,8 +257,10 @@ advance_pass(struct delivery *delivery, struct delivery_pass *pass,
         target.has_all != pass->target.has_all)
         return false;
     if (pass->unanswered > 0 &&
-        now_ms - pass->heard_ms > (int64_t)SILENT_MS << delivery->silences) {
-        if (delivery->silences < SILENCES_MAX) delivery->silences++;
+        now_ms - pass->heard_ms > (int64_t)SILENT_MS << pass->silences) {
+        if (delivery->silences == pass->silences &&
+            pass->silences < SILENCES_MAX)
+            delivery->silences++;
         return false;
     }
     if (pass->slot < store_slot_count(delivery->store)) {

@@ -462,10 +462,11 @@ plan(struct world *world, uint32_t nodes)
      * its part of a mergeable EXEC whatever becomes of the other sets' parts.
      */
     if (world->disturbance == OUTAGE && !world->ring.is_strict &&
-        config->nodes > 3 && world->tag_count > 1 &&
-        (clients->jobs & 1u << ATOMIC_MARK_MERGEABLE)) {
-        clients->jobs &= ~(1u << ATOMIC_MARK_MERGEABLE);
-        clients->jobs |= 1u << ATOMIC_MARK_MULTI;
+        config->nodes > 3 && world->tag_count > 1) {
+        if (clients->jobs & 1u << ATOMIC_MARK_MERGEABLE)
+            clients->jobs |= 1u << ATOMIC_MARK_MULTI;
+        clients->jobs &=
+            ~(1u << ATOMIC_MARK_MERGEABLE | 1u << ATOMIC_INCRBY_MULTI);
     }
 }
 

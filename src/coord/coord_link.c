@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "coord/state.h"
+#include "sets/access.h"
 
 void
 coord_link_attach(struct coord *coord, struct link *link, uint32_t number)
@@ -136,9 +137,10 @@ coord_link_pick(const struct coord *coord, uint32_t slot)
 }
 
 uint32_t
-coord_link_relay(const struct coord *coord, const struct ring_set *set,
+coord_link_relay(const struct coord *coord, const struct set_route *route,
                  uint32_t turn)
 {
+    const struct ring_set *set = &route->set;
     uint32_t relay = RING_NOBODY;
     bool is_partitioned = false;
 
@@ -147,7 +149,7 @@ coord_link_relay(const struct coord *coord, const struct ring_set *set,
 
         if (!coord_link_is_usable(coord, number)) {
             is_partitioned = true;
-        } else if (number != coord_self(coord)) {
+        } else if (number != coord_self(coord) && number != route->cut_off) {
             relay = number;
         }
     }

@@ -8,6 +8,8 @@
 #include "coord/state.h"
 #include "ring/sets.h"
 
+struct set_route;
+
 /* Unsent bytes above which a link gets no more requests or replies. */
 enum { BACKLOG_BYTES = 4 * LINK_OUT_SOFT };
 
@@ -35,9 +37,10 @@ coord_link_to(const struct coord *coord, uint32_t number)
 }
 
 /* Return another member to send through, or RING_NOBODY. One helps only if this
- * node has lost sight of some member. `turn` chooses among them. */
-uint32_t coord_link_relay(const struct coord *coord, const struct ring_set *set,
-                          uint32_t turn);
+ * node has lost sight of some member, and not if it would answer from a fork.
+ * `turn` chooses among them. */
+uint32_t coord_link_relay(const struct coord *coord,
+                          const struct set_route *route, uint32_t turn);
 
 /* Create and free link->coord_data. */
 void coord_link_attach(struct coord *coord, struct link *link, uint32_t number);

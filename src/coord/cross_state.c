@@ -123,7 +123,7 @@ find_relay(const struct cross *cross, struct cross_site *site)
     sets_leave(coord->ordered.sets);
     if (!is_known) return false;
     site->number = RING_NUMBERS + ring_set_index(id);
-    site->next_hop = coord_link_relay(coord, &route.set, cross->attempts);
+    site->next_hop = coord_link_relay(coord, &route, cross->attempts);
     return site->next_hop != RING_NOBODY;
 }
 

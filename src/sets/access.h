@@ -16,6 +16,7 @@ struct set_route {
     struct ring_set set;
     uint32_t primary;        /* a reachable one, or RING_NOBODY */
     uint32_t acting;         /* see set_view_acting() */
+    uint32_t cut_off;        /* a member that acts, even beside a primary */
     uint64_t tenure;         /* the highest that is known to have begun */
     struct local_set *local; /* NULL if it does not run here */
 };

@@ -178,6 +178,10 @@ update_primary(struct sets *sets, struct set_view *view)
         note_acting(view, (uint16_t)sets->self, view->interim.term,
                     keys_of(true, view->interim.has_old_keys));
     }
+    if (known != RING_NOBODY && view->primary == RING_NOBODY) {
+        view->last_primary = (uint16_t)known;
+        view->vacant_ms = sets->time.now_ms;
+    }
     shown = view->primary;
     if (set_view_acting(view) == RING_NOBODY) {
         if (shown != RING_NOBODY) shown |= SLOT_IS_ORDERED;

@@ -8,8 +8,6 @@
 #include "sets/targets.h"
 
 enum {
-    /* A fork costs a repair, so a short outage is only waited out. */
-    ACTING_AFTER_MS = 300,
     WITHHOLD_MS = 10,
     /* A copy is in flight for less than this, with its clock's error. */
     IN_FLIGHT_MS = 10 * 1000,

@@ -80,6 +80,9 @@ struct local_set {
     struct buf idle;        /* struct rset_request: sessions a while ago */
 };
 
+/* A fork costs a repair and can be stale, so a short outage is waited out. */
+enum { ACTING_AFTER_MS = 300 };
+
 /* What this node knows of any set. */
 struct set_view {
     struct local_set *local; /* owned; NULL if it does not run here */
@@ -91,6 +94,8 @@ struct set_view {
     bool is_blind;      /* `acting` has no keys */
     bool has_old_keys;  /* but it can read those of the set's predecessors */
     uint64_t acting_term;
+    uint16_t last_primary;
+    int64_t vacant_ms; /* when this node lost sight of that one */
     /* Without `local`: this node acts for the set, whose handover is stuck. */
     struct {
         uint64_t term;    /* 0: it does not */

@@ -239,6 +239,29 @@ CASE(forks, a_node_that_is_cut_off_briefly_repeats_no_count)
     end();
 }
 
+/* Node 4 acts for sets whose other members go on, and node 3 hears both sides.
+ * A primary that is gone for a moment must not send node 3 to the fork. */
+CASE(forks, a_fork_is_not_used_while_the_quorum_changes_its_primary)
+{
+    struct sim *sim = start(usual, 5, NULL);
+
+    ALL_SAY(3, "SET k:", "old", "+OK\r\n");
+    sim_partition(sim, 1U << 4, 7);
+    (void)sim_run_for(sim, 5000);
+    ALL_SAY(3, "SET k:", "new", "+OK\r\n");
+    for (uint32_t i = 0; i < 3 * KEYS; i++) {
+        char line[32];
+
+        (void)snprintf(line, sizeof(line), "GET k:%u", i / 3);
+        sim_reset_between(sim, 3, i % 3);
+        (void)sim_run_for(sim, 3);
+        SAYS(sim, 3, line, "$3\r\nnew\r\n");
+        (void)sim_run_for(sim, 1100);
+    }
+    heal();
+    end();
+}
+
 CASE(forks, a_data_centre_goes_on_alone_and_keeps_its_writes_in_its_logs)
 {
     struct sim_ring ring = usual;

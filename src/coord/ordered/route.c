@@ -67,7 +67,7 @@ pass_on(struct coord *coord, struct cmd_call *call,
 
     if (!is_other_and_usable(coord, target))
         target = is_guest(op) ? RING_NOBODY
-                              : coord_link_relay(coord, set, op->set.tries++);
+                              : coord_link_relay(coord, route, op->set.tries++);
     if (is_guest(op) && (target == RING_NOBODY || op->asker.hops >= HOPS_MAX))
         return verdict_apply(coord, op, SET_AGAIN);
     if (route->primary == RING_NOBODY && is_hopeless(coord, call, set))

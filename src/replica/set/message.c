@@ -9,9 +9,8 @@ enum {
     IS_FIRST_CHOICE = 32,
     IS_FORKED = 64,
     IS_WITHHOLDING = 128,
-    DISK_UNIT = 256, /* times the enum rset_disk */
-    /* times the awaited rank */
-    AWAITED_UNIT = (RSET_DISK_FULL + 1) * DISK_UNIT,
+    DISK_UNIT = 256,     /* times the enum rset_disk */
+    AWAITED_UNIT = 1024, /* times the awaited rank */
     ALL_FLAGS = (RSET_FIRST_CHOICE + 1) * AWAITED_UNIT - 1
 };
 
@@ -96,6 +95,7 @@ set_status_read(struct wire_reader *in)
     status.is_withholding = flags & IS_WITHHOLDING;
     status.disk = (uint8_t)(flags % AWAITED_UNIT / DISK_UNIT);
     status.awaited_rank = (uint8_t)(flags / AWAITED_UNIT);
+    if (status.disk > RSET_DISK_FULL) in->is_bad = true;
     if (flags & WANTS_TO_LEAD)
         status.wants_to_lead =
             flags & IS_FIRST_CHOICE ? RSET_FIRST_CHOICE : RSET_PREFERRED;

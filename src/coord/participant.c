@@ -259,7 +259,8 @@ hear(struct coord *coord, const struct link *from, struct branch_news news)
         struct branch *branch = CONTAINER_OF(link, struct branch, by_id);
 
         link = hash_index_next(link);
-        if (branch->onward != RING_NOBODY && branch->link == from)
+        if (branch->onward != RING_NOBODY &&
+            (branch->link == from || !news.keeps))
             send_news(coord, branch->onward, news);
         if (news.keeps) {
             renew(coord, branch);

@@ -334,7 +334,7 @@ delivery_answer(struct delivery *delivery, const struct cells_message *answer,
     if (answer->kind == CELLS_TAKEN) {
         if (delivery->passes->next == NULL &&
             now_ms - pass->heard_ms < SILENT_MS)
-            delivery->silences = 0;
+            pass->silences = delivery->silences = 0;
         pass->answered++;
         pass->unanswered--;
         pass->heard_ms = now_ms;

@@ -22,19 +22,6 @@ generation_of(const struct sets *sets, uint64_t id)
                                                        : &sets->before;
 }
 
-/* A member that is cut off may act while the others only change their primary.
- * A node that hears both sides gives them the time that members do. */
-static uint32_t
-acting_for(const struct sets *sets, const struct set_view *view)
-{
-    uint32_t acting = set_view_acting(view);
-
-    return view->last_primary == RING_NOBODY || view->last_primary == acting ||
-                   sets->time.now_ms >= view->vacant_ms + ACTING_AFTER_MS
-               ? acting
-               : RING_NOBODY;
-}
-
 bool
 sets_route(const struct sets *sets, uint64_t id, struct set_route *route)
 {
@@ -45,7 +32,7 @@ sets_route(const struct sets *sets, uint64_t id, struct set_route *route)
     *route = (struct set_route){
         .set = generation->table->sets[ring_set_index(id)],
         .primary = view->primary,
-        .acting = acting_for(sets, view),
+        .acting = set_view_acting(view),
         .cut_off = view->acting,
         .tenure = view->tenure,
         .local = view->local,

@@ -147,6 +147,27 @@ directory_read(struct sets *sets)
         read_announcement(sets, &sets->peers[i]);
 }
 
+/* A member that is cut off may act while the others only change their primary.
+ * A node that hears both sides gives them the time that members do. */
+static void
+update_vacancy(struct sets *sets, struct set_view *view, uint32_t known)
+{
+    int64_t until_ms;
+
+    if (known != RING_NOBODY && view->primary == RING_NOBODY) {
+        view->last_primary = (uint16_t)known;
+        view->vacant_ms = sets->time.now_ms;
+    }
+    until_ms = view->vacant_ms + ACTING_AFTER_MS;
+    view->awaits_successor =
+        view->primary == RING_NOBODY && view->acting != RING_NOBODY &&
+        view->last_primary != RING_NOBODY &&
+        view->last_primary != view->acting && sets->time.now_ms < until_ms;
+    if (!view->awaits_successor) return;
+    sets->must_reread = true;
+    if (until_ms < sets->deadline_ms) sets->deadline_ms = until_ms;
+}
+
 /* A member's own view is more recent than any announcement. */
 static bool
 update_primary(struct sets *sets, struct set_view *view)
@@ -178,10 +199,7 @@ update_primary(struct sets *sets, struct set_view *view)
         note_acting(view, (uint16_t)sets->self, view->interim.term,
                     keys_of(true, view->interim.has_old_keys));
     }
-    if (known != RING_NOBODY && view->primary == RING_NOBODY) {
-        view->last_primary = (uint16_t)known;
-        view->vacant_ms = sets->time.now_ms;
-    }
+    update_vacancy(sets, view, known);
     shown = view->primary;
     if (set_view_acting(view) == RING_NOBODY) {
         if (shown != RING_NOBODY) shown |= SLOT_IS_ORDERED;

@@ -96,6 +96,7 @@ struct set_view {
     uint64_t acting_term;
     uint16_t last_primary;
     int64_t vacant_ms; /* when this node lost sight of that one */
+    bool awaits_successor;
     /* Without `local`: this node acts for the set, whose handover is stuck. */
     struct {
         uint64_t term;    /* 0: it does not */
@@ -112,7 +113,8 @@ struct set_view {
 static inline uint32_t
 set_view_acting(const struct set_view *view)
 {
-    return view->primary == RING_NOBODY || view->primary == view->acting
+    return (view->primary == RING_NOBODY && !view->awaits_successor) ||
+                   view->primary == view->acting
                ? view->acting
                : RING_NOBODY;
 }

@@ -258,6 +258,14 @@ CASE(forks, a_fork_is_not_used_while_the_quorum_changes_its_primary)
         SAYS(sim, 3, line, "$3\r\nnew\r\n");
         (void)sim_run_for(sim, 1100);
     }
+    ALL_SAY(3, "SET more:", "new", "+OK\r\n");
+    for (uint32_t other = 0; other < 3; other++) {
+        sim_reset_between(sim, 3, other);
+        (void)sim_run_for(sim, 3);
+        cr_assert(eq(
+            long, strtol(sim_call(sim, 3, "KEYS more:*") + 1, NULL, 10), KEYS));
+        (void)sim_run_for(sim, 1100);
+    }
     heal();
     end();
 }

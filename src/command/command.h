@@ -516,7 +516,7 @@ struct cmd_call {
     struct bytes wire; /* args as another node has sent them, one behind the
                         * other with their lengths; empty: a client has */
     struct reply *reply;
-    struct store *store; /* env->shared->store */
+    struct store *store; /* the node's keys, or its hints */
     int64_t wall_ms;     /* env->wall_ms */
     bool all_held;       /* inside EXEC: every lock needed is held */
     bool is_in_exec;     /* or in a script */

@@ -37,19 +37,14 @@ sim_reply_size(struct bytes bytes)
     long number, i;
 
     if (bytes.size == 0 || (size = line_size(bytes)) == 0) return 0;
+    if (strchr("$=%*~>", bytes.data[0]) == NULL) return size;
     number = strtol(bytes.data + 1, NULL, 10);
-    switch (bytes.data[0]) {
-    case '$':
-    case '=':
+    if (bytes.data[0] == '$' || bytes.data[0] == '=') {
         if (number < 0) return size;
         size += (size_t)number + 2;
         return size <= bytes.size ? size : 0;
-    case '%': number *= 2; break;
-    case '*':
-    case '~':
-    case '>': break;
-    default: return size;
     }
+    if (bytes.data[0] == '%') number *= 2;
     for (i = 0; i < number; i++) {
         if (size >= bytes.size) return 0;
         part = sim_reply_size(bytes_of(bytes.data + size, bytes.size - size));

@@ -96,7 +96,7 @@ flatten(struct peer *peer, const char *at, const char *end)
     while (at < end) {
         const char *next =
             (const char *)memchr(at, '\n', (size_t)(end - at)) + 1;
-        long size = strtol(at + 1, NULL, 10);
+        long size = strchr("$=*", *at) != NULL ? strtol(at + 1, NULL, 10) : 0;
 
         if (*at == '_' || (strchr("$*", *at) != NULL && size < 0)) {
             add_word(peer, "nil", 3);

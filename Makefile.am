@@ -124,6 +124,7 @@ include tests/unit/persist/local.mk
 include tests/unit/pubsub/local.mk
 include tests/unit/member/local.mk
 include tests/unit/replica/local.mk
+include tests/unit/provisional/local.mk
 include tests/unit/topology/local.mk
 include tests/unit/coord/local.mk
 include tests/unit/command/local.mk

@@ -349,18 +349,25 @@ CASE(ordered, a_transaction_can_write_a_string_and_edit_it)
 }
 
 /* After a reset a worker uses the first link that opens, and later another. */
-CASE(ordered, a_lease_ends_although_its_coordinator_changes_links)
+static void
+lock_across_resets(bool needs_relay)
 {
     struct sim *sim = start(5, 5);
     const char *script = "EVAL \"for _, k in ipairs(KEYS) do "
                          "redis.call('lpush', k, 1) end\" 6 a b c d e f";
 
     for (uint32_t round = 0; round < 120; round++) {
-        uint32_t node = round % 5;
+        uint32_t node = round % 5, hidden = needs_relay ? (node + 1) % 5 : node;
         int64_t began_ms;
 
+        if (needs_relay) {
+            sim_heal(sim);
+            sim_partition(sim, 1U << node, 1U << hidden);
+            (void)sim_run_for(sim, 3000);
+        }
         for (uint32_t other = 0; other < 5; other++) {
-            if (other != node) sim_reset_between(sim, node, other);
+            if (other != node && other != hidden)
+                sim_reset_between(sim, node, other);
         }
         (void)sim_run_for(sim, round / 5);
         began_ms = sim_now_ms(sim);
@@ -369,8 +376,19 @@ CASE(ordered, a_lease_ends_although_its_coordinator_changes_links)
         cr_assert(lt(i64, sim_now_ms(sim) - began_ms, 1000), "round %u", round);
         (void)sim_run_for(sim, 1100);
     }
+    sim_heal(sim);
     SAYS(sim, 0, "LLEN a", ":240\r\n");
     end();
+}
+
+CASE(ordered, a_lease_ends_although_its_coordinator_changes_links)
+{
+    lock_across_resets(false);
+}
+
+CASE(ordered, a_relayed_lease_ends_although_its_coordinator_changes_links)
+{
+    lock_across_resets(true);
 }
 
 CASE(ordered, commands_over_all_keys_cover_every_set)

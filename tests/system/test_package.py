@@ -125,7 +125,10 @@ def test_dockerfile_makes_an_image_that_serves(stages):
 
 
 def boot(root):
-    """Run package_guest, and return the serial console's output."""
+    """Run package_guest, and return the serial console's output.
+
+    With -icount, the guest's clock advances by 1 ns per instruction. Slow
+    emulation on a busy host then cannot make the guest's timeouts expire."""
     shutil.copy(TOP / "tests/system/package_guest", root.file("/root"))
     root.write("/root/manual",
                code_blocks("deployment.md", "Run under systemd", "sh")[0])
@@ -137,7 +140,8 @@ def boot(root):
         check("mke2fs", "-q", "-t", "ext4", "-d", root.path, disk, "4G")
         return check(
             "qemu-system-x86_64", "-cpu", "max", "-m", 2048, "-nographic",
-            "-no-reboot", "-nic", "none", "-kernel", kernel, "-initrd", initrd,
+            "-icount", "shift=0", "-no-reboot", "-nic", "none",
+            "-kernel", kernel, "-initrd", initrd,
             "-drive", f"file={disk},format=raw,if=virtio", "-append",
             "root=/dev/vda rw quiet panic=-1 console=ttyS0 "
             "systemd.unit=guest.service")

@@ -29,7 +29,7 @@ struct delivery_pass {
     uint32_t
         starts[BATCHES_MAX]; /* the first slots of the unanswered batches */
     bool is_confirming;
-    uint8_t silences; /* before it began; those of one link reset count once */
+    uint8_t silences; /* each doubles its wait; one link reset counts once */
     int64_t heard_ms;
 };
 
@@ -332,11 +332,14 @@ delivery_answer(struct delivery *delivery, const struct cells_message *answer,
     if (answer->kind == CELLS_SEALED)
         delivery->host->sealed(delivery->host->links.context, &pass->target);
     if (answer->kind == CELLS_TAKEN) {
-        if (delivery->passes->next == NULL &&
-            now_ms - pass->heard_ms < SILENT_MS)
-            pass->silences = delivery->silences = 0;
         pass->answered++;
         pass->unanswered--;
+        /* An unfinished slot would start again, and could fail at the same
+         * batch for ever. */
+        if (pass->unanswered == 0 && pass->hash == 0 &&
+            delivery->passes->next == NULL &&
+            now_ms - pass->heard_ms < SILENT_MS)
+            pass->silences = delivery->silences = 0;
         pass->heard_ms = now_ms;
         if (!pass->is_confirming) return;
         release(delivery, pass->target.term);

@@ -84,6 +84,27 @@ CASE(delivery, passes_that_fall_silent_together_start_again_together)
     end();
 }
 
+/* The slot starts again from its first batch, so the second would never get the
+ * time that it needs. */
+CASE(delivery, a_prompt_answer_within_a_slot_keeps_the_longer_wait)
+{
+    static char value[200 * 1024];
+
+    begin();
+    memset(value, 'v', sizeof(value) - 1);
+    put_text(delivery.store, "{k}1", value, WALL);
+    put_text(delivery.store, "{k}2", value, WALL);
+    delivery_note(&delivery, make_key(delivery.store, 0, "k").slot, 0);
+    cr_assert(eq(u32, run_for(FIRST_WAIT_MS + SLACK_MS), 4));
+    delivery_answer(
+        &delivery,
+        &(struct cells_message){.kind = CELLS_TAKEN, .id = last.id - 1},
+        now_ms);
+    cr_assert(eq(u32, run_for(FIRST_WAIT_MS + SLACK_MS), 0));
+    cr_assert(eq(u32, run_for(FIRST_WAIT_MS), 2));
+    end();
+}
+
 CASE(delivery, a_prompt_answer_shortens_the_wait_of_its_own_pass)
 {
     begin();

@@ -242,7 +242,8 @@ participant_stage(struct coord *coord, struct cmd_call *call)
 
 /* ---- renewal and end ---- */
 
-/* Only news from a branch's own link is passed on, so it cannot loop. */
+/* News cannot loop: a renewal is passed on only from the branch's own link, and
+ * an end removes the branch. */
 static void
 hear(struct coord *coord, const struct link *from, struct branch_news news)
 {

@@ -127,8 +127,8 @@ def test_dockerfile_makes_an_image_that_serves(stages):
 def boot(root):
     """Run package_guest, and return the serial console's output.
 
-    With -icount, the guest's clock advances by 1 ns per instruction. Slow
-    emulation on a busy host then cannot make the guest's timeouts expire."""
+    With -icount, a busy guest's clock advances by 1 ns per instruction, so
+    its timeouts do not depend on the share of the host's CPU that it gets."""
     shutil.copy(TOP / "tests/system/package_guest", root.file("/root"))
     root.write("/root/manual",
                code_blocks("deployment.md", "Run under systemd", "sh")[0])

@@ -120,15 +120,19 @@ target_of_keys(void *context, uint32_t slot)
 {
     struct sets *sets = context;
     const struct generation *before = &sets->before;
-    const struct local_set *local =
-        sets->present.views[sets->present.table->of_slot[slot]].local;
+    const struct set_view *view =
+        &sets->present.views[sets->present.table->of_slot[slot]];
+    const struct local_set *local = view->local;
     struct delivery_target target = executor_of(sets, slot,
                                                 sets->sloppy.keys.copies),
                            holder;
     struct rset_info info;
 
     if (is_blind(sets, slot)) target.term = 0;
-    if (local == NULL && target.term == 0 && before->table != NULL)
+    /* A fork of the present set may be waiting for this member, which needs a
+     * repair by the old primary to start it. */
+    if (local == NULL && before->table != NULL &&
+        (target.term == 0 || set_view_acting(view) != RING_NOBODY))
         local = before->views[before->table->of_slot[slot]].local;
     if (local == NULL) return target;
     holder = holder_of(local);

@@ -22,11 +22,11 @@ settle(void)
 }
 
 static struct sim *
-start(uint32_t started, enum log_policy policy)
+start_of(uint32_t nodes, uint32_t started, enum log_policy policy)
 {
     config = (struct sim_log){
         .policy = policy, .segment_bytes = 64 * 1024, .task_most_ms = 3};
-    world = (struct ordered_world){.nodes = 3,
+    world = (struct ordered_world){.nodes = nodes,
                                    .log = &config,
                                    .ring = {.replicas = 3,
                                             .read_quorum = 2,
@@ -35,6 +35,12 @@ start(uint32_t started, enum log_policy policy)
     ordered_start(&world, 1, 2, started, getenv("SIM_NOISY") != NULL);
     settle();
     return world.sim;
+}
+
+static struct sim *
+start(uint32_t started, enum log_policy policy)
+{
+    return start_of(3, started, policy);
 }
 
 static void
@@ -404,5 +410,33 @@ CASE(ordered_log, anti_entropy_waits_for_the_deciding_vote)
     cr_assert(take_diverged() == 1);
     for (uint32_t i = 0; i < world.nodes; i++)
         SAYS(sim, i, "GET k", "$1\r\nv\r\n");
+    end();
+}
+
+/* One member misses the seals, and the others restart before they have begun
+ * all new sets. Those then wait for it on forks. It needs a repair in the old
+ * sets, and so must first deliver its keys to their primaries. */
+CASE(ordered_log, a_join_survives_a_crash_of_all_nodes_and_a_late_return)
+{
+    enum { LATE = 2, JOINER = 5 };
+    struct sim *sim = start_of(6, 5, LOG_SYNC_NO);
+    uint64_t epoch = status_at(0)->epoch;
+
+    cr_assert(fill(0, 100) == 100);
+    sim_start(sim, JOINER);
+    while (status_at(0)->epoch == epoch)
+        (void)sim_run_for(sim, 1);
+    sim_crash(sim, LATE, false);
+    (void)sim_run_for(sim, 10);
+    for (uint32_t node = 0; node < world.nodes; node++) {
+        if (node != LATE) sim_crash(sim, node, false);
+    }
+    for (uint32_t node = 0; node < world.nodes; node++) {
+        if (node != LATE) sim_start(sim, node);
+    }
+    (void)sim_run_for(sim, 8000);
+    sim_start(sim, LATE);
+    settle();
+    SAYS(sim, LATE, "DBSIZE", ":100\r\n");
     end();
 }

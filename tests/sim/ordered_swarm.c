@@ -213,8 +213,8 @@ run_seed(struct plain *tally, uint64_t seed, bool has_log, bool is_noisy,
         .replicas = 3,
         .read_quorum = 2,
         .write_quorum = 2,
-        .is_strict = run.is_rough, /* a sloppy read may be stale */
-
+        /* With two owners away, a set forks and a sloppy read may be stale. */
+        .is_strict = run.is_rough || has_log,
         .net_delay_ms = 1 + (int64_t)(seed % 5),
         .clock_offset_ms = 100};
     run.members = (1U << started) - 1;

@@ -38,7 +38,7 @@ static void
 feed_variants(uint8_t *data, size_t size)
 {
     struct rng rng = {.state = size};
-    uint32_t variants = is_full_run() ? 64 : 24, i;
+    uint32_t variants = is_full_run() ? 64 : 8, i;
 
     feed(data, size);
     for (i = 0; i < variants && size > 0; i++) {

@@ -465,7 +465,7 @@ FULL_CASE(log_stories, a_full_disk_has_room_again_once_keys_are_removed)
 }
 
 /* What goes first is too short to make room for a segment. */
-CASE(log_stories, a_disk_with_short_segments_has_room_again)
+FULL_CASE(log_stories, a_disk_with_short_segments_has_room_again)
 {
     struct sim *sim = on_disk(&small_disk, 9);
     uint32_t i;

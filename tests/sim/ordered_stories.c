@@ -386,7 +386,7 @@ CASE(ordered, a_lease_ends_although_its_coordinator_changes_links)
     lock_across_resets(false);
 }
 
-CASE(ordered, a_relayed_lease_ends_although_its_coordinator_changes_links)
+FULL_CASE(ordered, a_relayed_lease_ends_although_its_coordinator_changes_links)
 {
     lock_across_resets(true);
 }

@@ -178,7 +178,7 @@ survives_loss(uint32_t lost, bool is_silent)
     sim_free(sim);
 }
 
-CASE(datacenters, either_serves_soon_after_the_other_is_lost)
+FULL_CASE(datacenters, either_serves_soon_after_the_other_is_lost)
 {
     survives_loss(DC1, true);
     survives_loss(DC1, false);

@@ -165,7 +165,7 @@ restart_twenty_times(uint64_t seed)
     return failed;
 }
 
-CASE(stop, twenty_restarts_fail_no_request)
+FULL_CASE(stop, twenty_restarts_fail_no_request)
 {
     never_fails(restart_twenty_times, is_full_run() ? 3 : 2);
 }

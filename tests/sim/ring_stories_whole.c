@@ -126,7 +126,7 @@ five_nodes_with_keys(const struct sim_log *log, uint64_t seed)
     return sim;
 }
 
-CASE(ring_whole, each_key_is_seen_once_during_a_rolling_restart)
+FULL_CASE(ring_whole, each_key_is_seen_once_during_a_rolling_restart)
 {
     uint32_t run, node, i, calls;
 
@@ -290,7 +290,7 @@ set_many(struct sim *sim, uint32_t from, uint32_t to)
 }
 
 /* So many that they go in several rounds, in which others are served. */
-CASE(ring_whole, many_keys_are_flushed_in_rounds)
+FULL_CASE(ring_whole, many_keys_are_flushed_in_rounds)
 {
     struct sim *sim = ring_of(&STRICT, 3, 354);
     uint32_t i;

@@ -38,7 +38,7 @@ def test_earlier_replies_arrive_and_later_commands_do_not_run(start_ring):
     assert node.call("GET", "n") == "50"
 
 
-@pytest.mark.parametrize("size", [1, 4])
+@pytest.mark.parametrize("size", [1, pytest.param(4, marks=pytest.mark.full)])
 def test_large_reply(start_ring, size):
     ring = start_ring(size, "--client-output-buffer-limit normal 1mb 0 0")
     keys = [f"key{i}" for i in range(10)]

@@ -211,7 +211,6 @@ def test_slots_shards_and_nodes_name_the_primaries(ring):
     assert "All nodes agree" in check and "All 16384 slots covered" in check
 
 
-@pytest.mark.sanitize
 def test_moved(ring):
     ports, call = agree(ring), connect(ring[0])
     own, key = key_at(ports, ring[0]), key_at(ports, ring[1])

@@ -89,8 +89,9 @@ def test_files_of_every_version(start_node):
 
 
 @pytest.mark.sanitize
-@pytest.mark.parametrize("flags, magic", [((), b"REDIS0012"),
-                                          (("--valkey",), b"VALKEY080")])
+@pytest.mark.parametrize("flags, magic", [
+    ((), b"REDIS0012"),
+    pytest.param(("--valkey",), b"VALKEY080", marks=pytest.mark.full)])
 def test_field_expiry_needs_a_newer_format(start_node, tmp_path, flags, magic):
     node, other, file = start_node(), start_node(), tmp_path / "backup.rdb"
     fill(node, LARGE, field_expiry=True)

@@ -119,6 +119,7 @@ def fill_streams(server, lengths):
         call("XADD", f"name:{length}", "1-2", "other", "value")
 
 
+@pytest.mark.full
 @pytest.mark.sanitize
 @pytest.mark.parametrize("program", [REDIS, *PEERS])
 def test_listpack_boundaries(start_redis, start_node, program):

@@ -65,7 +65,7 @@ read_elsewhere(uint32_t count)
     disk_free(disk);
 }
 
-CASE(journal, a_store_with_another_hash_seed_reads_what_had_been_missed)
+FULL_CASE(journal, a_store_with_another_hash_seed_reads_what_had_been_missed)
 {
     read_elsewhere(10);
     read_elsewhere(150000); /* listed in several frames */

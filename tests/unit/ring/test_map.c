@@ -479,7 +479,7 @@ grow(uint64_t seed, uint32_t racks, uint32_t batch)
     make_free(make);
 }
 
-CASE(map, a_ring_grows_from_one_by_one_owner_at_a_time)
+FULL_CASE(map, a_ring_grows_from_one_by_one_owner_at_a_time)
 {
     uint64_t seed;
 

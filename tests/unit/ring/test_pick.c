@@ -107,7 +107,8 @@ FULL_CASE(pick, one_copy_and_five_copies_are_even_too)
     make_free(five);
 }
 
-CASE(pick, weights_are_followed_where_no_member_must_hold_more_than_one_copy)
+FULL_CASE(pick,
+          weights_are_followed_where_no_member_must_hold_more_than_one_copy)
 {
     static const double weights[3] = {1, 2, 1.5};
     struct make *make = make_new(SLOT_COUNT, 3, 4);

@@ -425,7 +425,7 @@ FULL_CASE(model, agrees_when_most_values_are_on_disk)
     run_model(7, true, false, false, &bed);
 }
 
-CASE(model, in_a_ring_it_agrees_when_most_values_are_on_disk)
+FULL_CASE(model, in_a_ring_it_agrees_when_most_values_are_on_disk)
 {
     struct bed bed;
 

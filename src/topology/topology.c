@@ -383,10 +383,15 @@ topology_tick(struct topology *topology, const struct topology_input *input)
     const struct member_vote *saved = members_vote(members);
     bool has_majority = vote_has_majority(members);
     uint32_t leader = find_leader(topology);
+    int64_t gap_ms = input->now_ms - topology->input.now_ms;
     struct member_view self;
 
-    if (!has_majority || input->now_ms - topology->input.now_ms > STALL_MS)
+    if (!has_majority || gap_ms > STALL_MS)
         topology->unstable_ms = input->now_ms;
+    /* A round's wait must not include its planning, or a slow leader would plan
+     * again before it has read any answer. */
+    if (gap_ms > ROUND_MS && topology->next_round_ms > topology->input.now_ms)
+        topology->next_round_ms += gap_ms;
     topology->input = *input;
     notice_layout(topology);
     if (members_self_is_removed(members) ||

@@ -4,6 +4,7 @@
 #include "sim/story.h"
 
 #include "bus/busy.h"
+#include "member/layout.h"
 #include "replica/replica.h"
 
 enum { NODES = 3, STEP_MS = 10, SLOW_MS = 10 * 1000 };
@@ -73,6 +74,33 @@ CASE(ring_busy, a_busy_node_stays_reachable_and_off_probation)
     }
     cr_expect(not(view_of(sim, 1, 1).facts->is_on_probation));
     has_keys(sim, 1, 10, "v");
+    sim_free(sim);
+}
+
+/* Picking tokens can take longer than any round of the vote may. */
+CASE(ring_busy, a_leader_that_plans_slowly_still_admits_a_node)
+{
+    struct sim *sim = ring_with_spares(NODES + 1, NODES, 1307);
+    uint32_t leader = 0, plans = 0;
+    uint64_t epoch, ballot;
+
+    while (number_of(sim, leader) != 1)
+        leader++;
+    epoch = members_epoch(sim_members(sim, leader));
+    ballot = members_vote(sim_members(sim, leader))->promised;
+    sim_start(sim, NODES);
+    while (members_epoch(sim_members(sim, leader)) == epoch && plans < 8) {
+        uint64_t promised = members_vote(sim_members(sim, leader))->promised;
+
+        if (promised > ballot) {
+            ballot = promised;
+            plans++;
+            sim_busy(sim, leader, sim_now_ms(sim) + 2 * SLOW_MS);
+        }
+        (void)sim_run_for(sim, 1);
+    }
+    cr_expect(eq(u32, plans, 1));
+    becomes_quiet(sim, NODES + 1, UP_MS);
     sim_free(sim);
 }
 

@@ -138,6 +138,19 @@ struct progress {
     size_t ends[BATCH_MAX];
 };
 
+static bool
+skip_flush(struct link *link, size_t at, size_t size)
+{
+    char *reply = link->in.data + at;
+
+    if (!link->skips_flushes || !piece_is((struct piece){reply, size},
+                                          ">2\r\n$10\r\ninvalidate\r\n_\r\n"))
+        return false;
+    link->in.size -= size;
+    memmove(reply, reply + size, link->in.size - at);
+    return true;
+}
+
 /* Finds the ends of whole replies; true if nothing more is to be waited for. */
 static bool
 parse_more(struct link *link, struct progress *progress, uint32_t want,
@@ -152,6 +165,7 @@ parse_more(struct link *link, struct progress *progress, uint32_t want,
             return true;
         }
         if (size == 0) break;
+        if (skip_flush(link, progress->parsed, (size_t)size)) continue;
         progress->parsed += (size_t)size;
         progress->ends[replies->count[side]++] = progress->parsed;
     }

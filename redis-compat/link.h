@@ -12,7 +12,8 @@ enum { BATCH_MAX = 64 };
 
 struct link {
     int fd;
-    bool is_closed; /* by the server */
+    bool is_closed;     /* by the server */
+    bool skips_flushes; /* pushes that invalidate all keys */
     struct sink in;
     size_t consumed; /* bytes of `in` that the last exchange returned */
     char id[24];

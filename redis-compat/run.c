@@ -158,6 +158,12 @@ compare_batch(struct runner *runner, struct pair *pair,
 }
 
 static bool
+awaits_push(const struct op *op)
+{
+    return op->step->is_raw && op->args[0].text.size == 0;
+}
+
+static bool
 run_batch(struct runner *runner, struct pair *pair, const struct batch *batch,
           struct arena *kept, struct finding *finding)
 {
@@ -170,6 +176,9 @@ run_batch(struct runner *runner, struct pair *pair, const struct batch *batch,
             pair_encode(pair, (enum side)side, batch->ops[i], &out[side]);
         }
     }
+    /* A ring invalidates all keys whenever it may have missed a write. */
+    pair->links[OURS].skips_flushes =
+        runner->rules.is_ring && !awaits_push(batch->ops[batch->count - 1]);
     pair_exchange(pair, out, batch->want, runner->patience_ms, &replies);
     is_same = compare_batch(runner, pair, batch, &replies, kept, finding);
     if (is_same &&
@@ -445,7 +454,7 @@ fill_batch(const struct runner *runner, struct batch *batch,
         batch->ops[batch->count++] = op;
         if (!op->step->is_silent) batch->want++;
         /* What follows a push must not overtake it. */
-        if (is_alone || (op->step->is_raw && op->args[0].text.size == 0)) break;
+        if (is_alone || awaits_push(op)) break;
         if (op->is_group_end && has_fresh) break;
     }
     return batch->count;

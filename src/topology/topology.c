@@ -40,6 +40,7 @@ struct topology {
     uint8_t progress[RING_NUMBERS];
     uint32_t rounds;
     int64_t next_round_ms, next_report_ms, unvoted_ms;
+    bool is_round_extended;
 
     int64_t unstable_ms; /* this node last stalled or missed a majority */
     int64_t next_heal_ms, next_complaint_ms;
@@ -177,6 +178,7 @@ start_round(struct topology *topology, struct bytes value)
     uint64_t wait_ms = (uint64_t)ROUND_MS
                        << min_u64(topology->rounds++, DOUBLINGS_MAX);
 
+    topology->is_round_extended = false;
     topology->next_round_ms =
         topology->input.now_ms +
         (int64_t)(wait_ms + rng_below(&topology->rng, wait_ms));
@@ -389,9 +391,13 @@ topology_tick(struct topology *topology, const struct topology_input *input)
     if (!has_majority || gap_ms > STALL_MS)
         topology->unstable_ms = input->now_ms;
     /* A round's wait must not include its planning, or a slow leader would plan
-     * again before it has read any answer. */
-    if (gap_ms > ROUND_MS && topology->next_round_ms > topology->input.now_ms)
+     * again before it has read any answer. Later gaps count, so that a busy
+     * leader still retries. */
+    if (gap_ms > ROUND_MS && !topology->is_round_extended &&
+        topology->next_round_ms > topology->input.now_ms) {
+        topology->is_round_extended = true;
         topology->next_round_ms += gap_ms;
+    }
     topology->input = *input;
     notice_layout(topology);
     if (members_self_is_removed(members) ||

@@ -104,6 +104,31 @@ CASE(ring_busy, a_leader_that_plans_slowly_still_admits_a_node)
     sim_free(sim);
 }
 
+CASE(ring_busy, a_leader_that_stays_busy_retries_a_lost_round)
+{
+    struct sim *sim = ring_with_spares(NODES + 1, NODES, 1308);
+    uint32_t leader = 0;
+    uint64_t epoch, ballot;
+
+    while (number_of(sim, leader) != 1)
+        leader++;
+    ballot = members_vote(sim_members(sim, leader))->promised;
+    sim_start(sim, NODES);
+    while (members_vote(sim_members(sim, leader))->promised <= ballot)
+        (void)sim_run_for(sim, 1);
+    epoch = members_epoch(sim_members(sim, leader));
+    for (uint32_t node = 0; node <= NODES; node++) {
+        if (node != leader) sim_reset_between(sim, leader, node);
+    }
+    for (uint32_t turn = 0; turn < 40; turn++) {
+        sim_busy(sim, leader, sim_now_ms(sim) + 500);
+        (void)sim_run_for(sim, 501);
+    }
+    cr_expect(gt(u64, members_epoch(sim_members(sim, leader)), epoch));
+    becomes_quiet(sim, NODES + 1, UP_MS);
+    sim_free(sim);
+}
+
 CASE(ring_busy, a_write_waits_for_its_busy_primary)
 {
     struct sim *sim = ring_of(&STRICT, NODES, 1306);

@@ -169,7 +169,7 @@ collection_scan(const struct collection *collection, uint64_t cursor,
             return hash_at(tree, &at);
         cursor = hash_at(tree, &at);
         if (is_sorted_set) {
-            sorted_set_decode_index(tree_entry(&at), &element);
+            sorted_set_decode_index(collection, tree_entry(&at), &element);
         } else {
             hash_ops.decode(collection, tree_entry(&at), &element);
         }

@@ -4,7 +4,7 @@
  *     type    elements                           index
  *     hash    [hash] name -> [expiry] value      expiry name
  *     set     [hash] name
- *     zset    score name                         hash name -> score
+ *     zset    score name                         hash [name] -> score
  *     list    value
  *     stream  name -> value
  *     JSON    like a list (json.h)

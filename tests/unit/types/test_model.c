@@ -557,6 +557,127 @@ CASE(model, a_scan_returns_every_element_that_stays_throughout)
     model_free(model);
 }
 
+enum { LONG_NAME_BYTES = 200 };
+
+static struct element
+long_member(uint32_t number, double score)
+{
+    static char name[LONG_NAME_BYTES];
+
+    (void)snprintf(name, sizeof(name), "%010u", number);
+    return (struct element){.name = bytes_of(name, sizeof(name)),
+                            .score = score};
+}
+
+static void
+put_long(struct collection *set, uint32_t number, double score)
+{
+    struct element member = long_member(number, score);
+
+    (void)collection_put(set, &member);
+}
+
+/* Return -1 if the member is absent. */
+static double
+score_of_long(const struct collection *set, uint32_t number)
+{
+    struct element found, member = long_member(number, 0);
+
+    if (!collection_find(set, member.name, &found)) return -1;
+    cr_assert(bytes_equal(found.name, member.name));
+    return found.score;
+}
+
+CASE(model, a_sorted_set_stores_a_long_member_once)
+{
+    enum { MEMBERS = 2000 };
+    struct model *model = model_new(TYPE_ZSET, 0, false);
+
+    for (uint32_t i = 0; i < MEMBERS; i++)
+        put_long(&model->primary, i, i);
+    cr_assert(
+        lt(u64, pool_bytes(&model->pool), MEMBERS * LONG_NAME_BYTES * 4 / 3));
+    model_free(model);
+}
+
+/* Scores are few enough for ties to begin and end all the time. */
+CASE(model, long_members_are_found_as_their_scores_tie_and_part)
+{
+    enum { MEMBERS = 300, SCORES = 600 };
+    struct model *model = model_new(TYPE_ZSET, 0, false);
+    struct collection *set = &model->primary;
+    double scores[MEMBERS];
+
+    for (uint32_t i = 0; i < MEMBERS; i++)
+        scores[i] = -1;
+    for (uint32_t step = 1; step <= 20 * MEMBERS; step++) {
+        uint32_t number = roll(model, MEMBERS);
+        bool is_seen[MEMBERS] = {0};
+        uint64_t cursor = 0;
+
+        scores[number] = roll(model, 3) == 0 ? -1.0 : roll(model, SCORES);
+        if (scores[number] < 0) {
+            (void)collection_remove(set, long_member(number, 0).name);
+        } else {
+            put_long(set, number, scores[number]);
+        }
+        if (step % 50 != 0) continue;
+        do {
+            cursor = collection_scan(set, cursor, 7, note_name, is_seen);
+        } while (cursor != 0);
+        for (uint32_t i = 0; i < MEMBERS; i++) {
+            if (score_of_long(set, i) != scores[i] ||
+                is_seen[i] != (scores[i] >= 0))
+                cr_fatal("member %u at step %u", i, step);
+        }
+        cr_assert(tree_ok(&set->index, true) &&
+                  set->index.count == set->elements.count);
+    }
+    model_free(model);
+}
+
+/* Hashes have 32 bits, so some 80,000 names include such a pair. */
+static void
+find_same_hashes(const struct collection *set, uint32_t pair[2])
+{
+    enum { PLACES = 1 << 20 };
+    uint32_t(*table)[2] = mem_must_zero(PLACES * sizeof(*table));
+
+    for (pair[0] = 0, pair[1] = 1000; pair[0] == 0;) {
+        struct tree_key key =
+            layout_hashed_key(set, long_member(++pair[1], 0).name);
+        uint32_t hash = (uint32_t)bytes_little(key.head, 4);
+        uint32_t *place = table[hash % PLACES];
+
+        if (place[0] == hash) pair[0] = place[1];
+        place[0] = hash;
+        place[1] = pair[1];
+    }
+    mem_free(table);
+}
+
+CASE(model, long_members_with_the_same_hash_stay_apart)
+{
+    struct model *model = model_new(TYPE_ZSET, 0, false);
+    struct collection *set = &model->primary;
+    uint32_t pair[2];
+
+    find_same_hashes(set, pair);
+    for (uint32_t i = 0; i < 100; i++)
+        put_long(set, i, i);
+    put_long(set, pair[0], 500);
+    cr_assert(score_of_long(set, pair[1]) == -1);
+    put_long(set, pair[1], 600);
+    cr_assert(score_of_long(set, pair[0]) == 500);
+    cr_assert(score_of_long(set, pair[1]) == 600);
+    put_long(set, pair[1], 500);
+    cr_assert(collection_remove(set, long_member(pair[0], 0).name));
+    cr_assert(score_of_long(set, pair[0]) == -1);
+    cr_assert(score_of_long(set, pair[1]) == 500);
+    cr_assert(eq(u32, set->index.count, 101));
+    model_free(model);
+}
+
 CASE(model, a_queue_of_constant_length_uses_constant_memory)
 {
     struct model *model = model_new(TYPE_LIST, 0, false);

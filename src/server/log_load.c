@@ -295,6 +295,7 @@ put_batch(struct part *part)
     struct store *store = part->all->store;
     struct store_key keys[BATCH];
     const struct store_key *key_of[BATCH] = {NULL};
+    int64_t wall_ms = (int64_t)(clock_wall_us() / 1000);
     uint32_t key_count = 0, i;
 
     for (i = 0; i < part->frame_count; i++) {
@@ -313,13 +314,14 @@ put_batch(struct part *part)
         if (part->is_short) {
             recovery_apply_footer(store, &part->load, &part->frames[i],
                                   part->all->wall_ms);
-            continue;
+        } else {
+            recovery_apply(store, &part->load, &part->reader, &part->frames[i],
+                           part->all->wall_ms);
         }
-        recovery_apply(store, &part->load, &part->reader, &part->frames[i],
-                       part->all->wall_ms);
+        /* one small change can bring a large collection back into memory */
+        store_tier_room(store, wall_ms);
     }
     part->frame_count = 0;
-    store_tier_room(store, (int64_t)(clock_wall_us() / 1000));
 }
 
 /* Thread 0 speaks for all: they are about as far. */

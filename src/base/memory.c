@@ -16,7 +16,7 @@
 #endif
 
 enum {
-    COUNTERS_MAX = 256, /* threads share a counter beyond that */
+    COUNTERS_MAX = 256, /* further threads share the last */
     HUGE_PAGE = 2 << 20,
 };
 
@@ -42,17 +42,30 @@ counter_claim(void)
     uint32_t index =
         atomic_fetch_add_explicit(&counter_next, 1, memory_order_relaxed);
 
-    mine = &counters[index % COUNTERS_MAX];
+    mine = &counters[index < COUNTERS_MAX ? index : COUNTERS_MAX - 1];
     return mine;
+}
+
+/* A locked addition costs about as much as the allocation itself. */
+static inline void
+add(_Atomic int64_t *total, int64_t amount, bool is_shared)
+{
+    if (UNLIKELY(is_shared)) {
+        atomic_fetch_add_explicit(total, amount, memory_order_relaxed);
+    } else {
+        amount += atomic_load_explicit(total, memory_order_relaxed);
+        atomic_store_explicit(total, amount, memory_order_relaxed);
+    }
 }
 
 static void
 count(int64_t bytes, int64_t blocks)
 {
     struct counter *counter = mine != NULL ? mine : counter_claim();
+    bool is_shared = counter == &counters[COUNTERS_MAX - 1];
 
-    atomic_fetch_add_explicit(&counter->bytes, bytes, memory_order_relaxed);
-    atomic_fetch_add_explicit(&counter->blocks, blocks, memory_order_relaxed);
+    add(&counter->bytes, bytes, is_shared);
+    add(&counter->blocks, blocks, is_shared);
 }
 
 static void *

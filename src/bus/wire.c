@@ -5,6 +5,28 @@
 
 enum { VARINT_BYTES_MAX = 10 };
 
+/* Runs and tenures are clock stamps of nine bytes, and each message of a set
+ * has several. Their first eight bytes are converted as one word. */
+#define ALL_CONTINUE UINT64_C(0x8080808080808080)
+
+/* Join the low seven bits of each byte. */
+static uint64_t
+gather(uint64_t word)
+{
+    word = (word & 0x007f007f007f007f) | (word & 0x7f007f007f007f00) >> 1;
+    word = (word & 0x00003fff00003fff) | (word & 0x3fff00003fff0000) >> 2;
+    return (word & 0x000000000fffffff) | (word & 0x0fffffff00000000) >> 4;
+}
+
+/* The inverse, for the low 56 bits. */
+static uint64_t
+scatter(uint64_t bits)
+{
+    bits = (bits & 0x000000000fffffff) | (bits << 4 & 0x0fffffff00000000);
+    bits = (bits & 0x00003fff00003fff) | (bits << 2 & 0x3fff00003fff0000);
+    return (bits & 0x007f007f007f007f) | (bits << 1 & 0x7f007f007f007f00);
+}
+
 uint64_t
 wire_varint_slowly(struct wire_reader *reader)
 {
@@ -12,6 +34,15 @@ wire_varint_slowly(struct wire_reader *reader)
     size_t most = reader->is_bad ? 0 : (size_t)(reader->end - reader->at);
     uint64_t value = 0;
 
+    if (most > 8) {
+        uint64_t word = bytes_little(reader->at, 8);
+
+        if ((word & ALL_CONTINUE) == ALL_CONTINUE && at[8] != 0 &&
+            at[8] < 0x80) {
+            reader->at += 9;
+            return gather(word) | (uint64_t)at[8] << 56;
+        }
+    }
 #pragma GCC unroll 10
     for (uint32_t i = 0; i < VARINT_BYTES_MAX; i++) {
         uint64_t byte;
@@ -54,6 +85,11 @@ wire_put_varint_slowly(struct buf *out, uint64_t value)
     uint8_t *bytes = fits ? (uint8_t *)out->data + out->used : spare;
     size_t count = 0;
 
+    if (value >> 56 != 0) {
+        bytes_put_little((char *)bytes, scatter(value) | ALL_CONTINUE, 8);
+        value >>= 56;
+        count = 8;
+    }
     while (value >= 0x80) {
         bytes[count++] = (uint8_t)(value | 0x80);
         value >>= 7;

@@ -45,6 +45,27 @@ CASE(wire, integers_are_little_endian)
     buf_deinit(&out);
 }
 
+CASE(wire, a_varint_of_any_length_has_seven_bits_in_each_byte)
+{
+    for (uint32_t i = 0; i < 64 * 64; i++) {
+        uint64_t number = (i + 1) * UINT64_C(0x9e3779b97f4a7c15) >> i % 64;
+        struct wire_reader reader;
+        struct buf out = {0};
+        size_t size = 0;
+        uint8_t expected[10];
+
+        for (uint64_t rest = number; size == 0 || rest != 0; rest >>= 7)
+            expected[size++] = (uint8_t)(rest % 128 + (rest > 127 ? 128 : 0));
+        wire_put_varint(&out, number);
+        cr_assert(bytes_equal(buf_bytes(&out), bytes_of(expected, size)));
+        reader = wire_reader(buf_bytes(&out));
+        cr_assert(wire_varint(&reader) == number && wire_is_done(&reader));
+        reader = wire_reader(bytes_of(out.data, size - 1));
+        cr_assert(wire_varint(&reader) == 0 && reader.is_bad);
+        buf_deinit(&out);
+    }
+}
+
 CASE(wire, a_reader_stops_at_its_end_and_stays_bad)
 {
     struct wire_reader reader = wire_reader(BYTES_LIT("\1\2\3"));
@@ -92,6 +113,7 @@ CASE(wire, a_varint_has_one_form_and_64_bits)
     static const struct bytes wrong[] = {
         {"\x81\x00", 2},                                  /* 1, too long */
         {"\x80\x80\x00", 3},                              /* 0, too long */
+        {"\x80\x80\x80\x80\x80\x80\x80\x80\x00", 9},      /* likewise */
         {"\xff\xff\xff\xff\xff\xff\xff\xff\xff\x02", 10}, /* 65 bits */
         {"\x80\x80\x80\x80\x80\x80\x80\x80\x80\x80\x01", 11},
     };

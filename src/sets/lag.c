@@ -30,12 +30,13 @@ sample(struct local_set *local, int64_t now_ms)
     }
     for (uint32_t i = 0; i < local->set->member_count; i++) {
         struct lag_probe *probe = &local->lag[i];
-        struct rset_follower follower = rset_follower(local->log, i);
+        uint64_t acknowledged = info.holds_tenure
+                                    ? rset_follower(local->log, i).acknowledged
+                                    : UINT64_MAX;
 
-        if (!info.holds_tenure ||
-            follower.acknowledged >= info.position.index) {
+        if (acknowledged >= info.position.index) {
             *probe = (struct lag_probe){0};
-        } else if (follower.acknowledged >= probe->index) {
+        } else if (acknowledged >= probe->index) {
             probe->took_ms = probe->index != 0 ? now_ms - probe->since_ms : 0;
             probe->index = info.position.index;
             probe->since_ms = now_ms;

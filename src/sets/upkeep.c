@@ -232,6 +232,7 @@ sets_upkeep_tick(struct sets *sets)
             release_idle_sessions(local);
         if (now_ms >= sets->horizon_ms && may_change_keys(local))
             raise_horizon(local);
+        rset_tick(local->log);
     }
     if (now_ms >= sets->release_ms) sets->release_ms = now_ms + RELEASE_MS;
     if (now_ms >= sets->horizon_ms) sets->horizon_ms = now_ms + HORIZON_MS;

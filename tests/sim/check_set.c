@@ -97,18 +97,32 @@ check_owner(struct owner *node)
         world_fail(world, "the remembered replies exceed their budget");
 }
 
+static void
+check_backlogs(struct world *world, const struct owner *primary)
+{
+    size_t most = 0;
+
+    rset_tick(primary->set);
+    world_settle(world);
+    FOR_NODES(world, node) {
+        if (node->set == NULL) most = world->options.backlog_max;
+    }
+    FOR_NODES(world, node) {
+        if (node->set != NULL && rset_info(node->set).backlog_bytes > most)
+            world_fail(world, "owner %u keeps too large a backlog", node->id);
+    }
+}
+
+/* Nothing but the followers' backlogs may need a tick. */
 void
 check_converged(struct world *world)
 {
     const struct owner *primary = world_primary(world);
-    bool is_complete = true;
 
     if (primary == NULL) {
         world_fail(world, "the set has no primary");
         return;
     }
-    FOR_NODES(world, node)
-        is_complete &= node->set != NULL;
     FOR_NODES(world, node) {
         struct rset_info info;
 
@@ -122,10 +136,9 @@ check_converged(struct world *world)
             world_fail(world, "the preferred owner does not lead");
         if (client_is_waiting(node))
             world_fail(world, "a client of owner %u still waits", node->id);
-        if (info.backlog_bytes > (is_complete ? 0 : world->options.backlog_max))
-            world_fail(world, "owner %u keeps too large a backlog", node->id);
         if (!world->has_lost_too_much &&
             memcmp(&node->keys, &world->committed, sizeof(node->keys)) != 0)
             world_fail(world, "a committed write was lost");
     }
+    check_backlogs(world, primary);
 }

@@ -239,10 +239,16 @@ end(void)
 {
     settle();
     for (uint32_t id = 0; id < SETS; id++)
+        rset_tick(hosts[members[id][0]].copies[id].set);
+    settle();
+    for (uint32_t id = 0; id < SETS; id++)
         check_set(id);
     PLAIN_CHECK(&tally, largest_frame <= FRAME_MAX + FRAME_HEADER_MAX, "size");
-    for (uint32_t i = 0; i < NODES; i++)
+    for (uint32_t i = 0; i < NODES; i++) {
         rset_table_free(hosts[i].table);
+        for (uint32_t to = 0; to < NODES; to++)
+            byte_queue_clear(&hosts[i].links[to]);
+    }
     PLAIN_CHECK(&tally, mem_live_count() == 0, "memory leaks");
 }
 
@@ -260,6 +266,24 @@ sets_share_a_frame(void)
     PLAIN_CHECK(&tally,
                 hosts[1].copies[0].key != 0 && hosts[1].copies[5].key != 0,
                 "an entry is missing");
+    end();
+}
+
+static void
+a_write_takes_two_frames_for_each_follower(void)
+{
+    uint64_t before;
+
+    begin(1);
+    before = frames;
+    PLAIN_CHECK(&tally, write_to(0, 10), "no primary");
+    settle();
+    PLAIN_CHECK(&tally, frames == before + 2 * (OWNERS - 1), "more frames");
+    for (uint32_t i = 0; i < OWNERS; i++) {
+        struct rset_info info = rset_info(hosts[members[0][i]].copies[0].set);
+
+        PLAIN_CHECK(&tally, info.commit == info.position.index, "owner %u", i);
+    }
     end();
 }
 
@@ -338,6 +362,7 @@ int
 main(void)
 {
     PLAIN_CASE(&tally, sets_share_a_frame());
+    PLAIN_CASE(&tally, a_write_takes_two_frames_for_each_follower());
     PLAIN_CASE(&tally, a_node_has_one_backlog_budget());
     PLAIN_CASE(&tally, uncommitted_entries_fill_the_budget());
     PLAIN_CASE(&tally, large_entries_survive_resets());

@@ -113,6 +113,14 @@ byte_queue_try_push(struct byte_queue *queue, uint64_t tag, struct bytes first,
     return item != NULL;
 }
 
+static void
+release_index(struct byte_queue *queue)
+{
+    mem_free(queue->items);
+    *queue = (struct byte_queue){0};
+}
+
+/* A short queue keeps its index, since it is empty after most requests. */
 void
 byte_queue_pop(struct byte_queue *queue)
 {
@@ -125,9 +133,8 @@ byte_queue_pop(struct byte_queue *queue)
         mem_free(item);
     }
     queue->head++;
-    if (--queue->count > 0) return;
-    mem_free(queue->items);
-    *queue = (struct byte_queue){0};
+    if (--queue->count == 0 && queue->capacity > FIRST_CAPACITY)
+        release_index(queue);
 }
 
 void
@@ -135,4 +142,5 @@ byte_queue_clear(struct byte_queue *queue)
 {
     while (queue->count > 0)
         byte_queue_pop(queue);
+    release_index(queue);
 }

@@ -27,6 +27,7 @@ void byte_queue_push(struct byte_queue *queue, uint64_t tag, struct bytes first,
 WARN_UNUSED bool byte_queue_try_push(struct byte_queue *queue, uint64_t tag,
                                      struct bytes first, struct bytes second);
 void byte_queue_pop(struct byte_queue *queue);
+/* This also frees the memory that an empty queue keeps. */
 void byte_queue_clear(struct byte_queue *queue);
 
 /* Index 0 is the oldest item. */

@@ -15,12 +15,6 @@ includes(uint32_t group, uint32_t owner)
     return (group >> owner) & 1;
 }
 
-static uint32_t
-size_of(uint32_t group)
-{
-    return (uint32_t)__builtin_popcount(group);
-}
-
 /* Return true if the votes prove that `candidate` has every committed entry.
  * The group must also be large enough to commit. */
 static bool
@@ -38,7 +32,7 @@ has_quorum(const struct rset *set, uint32_t group, uint32_t candidate)
                  !position_less(own->position, set_status_claim(voter));
     }
     return votes >= set_election_quorum(set) &&
-           size_of(group) >= set->options.quorum;
+           set_mask_count(group) >= set->options.quorum;
 }
 
 /* While fewer than a commit quorum have lost anything, an undamaged copy has
@@ -68,7 +62,7 @@ is_better(const struct rset *set, const struct set_status *a,
 static bool
 is_last_resort(const struct rset *set, uint32_t group)
 {
-    if (size_of(group) < set_remaining(set)) return false;
+    if (set_mask_count(group) < set_remaining(set)) return false;
     for (uint32_t i = 0; i < set->options.owners; i++) {
         if (has_quorum(set, group, i) ||
             is_better(set, &set->owners[i].status, set->own))
@@ -111,7 +105,7 @@ set_election_is_possible(const struct rset *set)
              has_quorum(set, group, i)))
             return true;
     }
-    return size_of(group) >= set_remaining(set);
+    return set_mask_count(group) >= set_remaining(set);
 }
 
 /* All other copies would have to be repaired from a forked one. */
@@ -242,10 +236,10 @@ can_commit(const struct rset *set, uint32_t group)
 
     for (uint32_t i = 0; i < set->options.owners; i++)
         reliable += includes(group, i) && !set->owners[i].status.may_have_lost;
-    return size_of(group) >= set->options.quorum &&
+    return set_mask_count(group) >= set->options.quorum &&
            (reliable >=
                 min_u64(set->options.quorum, set_election_quorum(set)) ||
-            size_of(group) == set_remaining(set));
+            set_mask_count(group) == set_remaining(set));
 }
 
 /* A primary that cannot commit frees its followers to elect another. It keeps

@@ -43,6 +43,40 @@ set_peers_changed(const struct rset *set)
         links->changed(links->context, set->backlog.bytes);
 }
 
+/* Return true if a follower's own copy and the primary's last status will show
+ * it the commit. One that has to wait for its disk says so, and is then told.
+ */
+static bool
+infers_commit(const struct rset *set, const struct set_owner *follower)
+{
+    const struct set_status *own = set->own, *status = &follower->status;
+
+    return set->options.quorum <= 2 &&
+           follower->told.synced.tenure == own->promise &&
+           follower->told.synced.index >= own->commit &&
+           follower->stream.state == STREAM_ENTRIES &&
+           status->promise == own->promise && set_status_is_whole(status) &&
+           position_equal(status->synced, status->position);
+}
+
+void
+rset_tick(struct rset *set)
+{
+    const struct set_status *own = set->own;
+
+    if (own->role != SET_PRIMARY) return;
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        struct set_owner *owner = &set->owners[i];
+
+        if (i == set->options.self || set_is_removed(set, i) ||
+            (owner->told.commit == own->commit &&
+             owner->told.trimmed == own->trimmed))
+            continue;
+        owner->must_tell = true;
+        set_peers_changed(set);
+    }
+}
+
 bool
 set_peers_has_news(const struct rset *set, uint32_t to)
 {
@@ -62,7 +96,7 @@ set_peers_has_news(const struct rset *set, uint32_t to)
         told->awaited_rank != own->awaited_rank)
         return true;
     if (own->role == SET_PRIMARY) {
-        if (told->commit != own->commit || told->trimmed != own->trimmed)
+        if (told->commit != own->commit && !infers_commit(set, owner))
             return true;
     } else if (own->leader == SET_PRIMARY && set_peers_leader(set) != to) {
         return false; /* followers do not need each other's progress */
@@ -72,7 +106,7 @@ set_peers_has_news(const struct rset *set, uint32_t to)
 }
 
 static void
-write_head(struct rset *set, uint32_t to, enum set_body kind, struct buf *out)
+write_head(struct rset *set, uint32_t to, enum set_body kind)
 {
     struct set_owner *owner = &set->owners[to];
     struct set_message message = {
@@ -84,7 +118,8 @@ write_head(struct rset *set, uint32_t to, enum set_body kind, struct buf *out)
     message.status.echo = owner->status.round;
     owner->told = message.status;
     owner->must_tell = false;
-    set_message_write(&message, set->options.owners, out);
+    set->head.used = 0;
+    set_message_write(&message, set->options.owners, &set->head);
 }
 
 void
@@ -92,11 +127,9 @@ set_peers_send(struct rset *set, uint32_t to, enum set_body kind,
                struct bytes body)
 {
     const struct rset_links *links = &set->options.links;
-    struct buf head = {0};
 
-    write_head(set, to, kind, &head);
-    links->send(links->context, to, buf_bytes(&head), body);
-    buf_deinit(&head);
+    write_head(set, to, kind);
+    links->send(links->context, to, buf_bytes(&set->head), body);
 }
 
 /* After a failure, the gap in the sequence tells the follower. */
@@ -104,15 +137,13 @@ bool
 set_peers_send_entry(struct rset *set, uint32_t to, struct bytes entry)
 {
     const struct rset_links *links = &set->options.links;
-    struct buf head = {0};
     bool fits;
 
-    write_head(set, to, SET_BODY_ENTRIES, &head);
-    wire_put_varint(&head, entry.size);
-    fits = links->reserve == NULL ||
-           links->reserve(links->context, to, head.used + entry.size);
-    if (fits) links->send(links->context, to, buf_bytes(&head), entry);
-    buf_deinit(&head);
+    write_head(set, to, SET_BODY_ENTRIES);
+    wire_put_varint(&set->head, entry.size);
+    fits = entry.size < SET_LARGE_BYTES || links->reserve == NULL ||
+           links->reserve(links->context, to, set->head.used + entry.size);
+    if (fits) links->send(links->context, to, buf_bytes(&set->head), entry);
     return fits;
 }
 

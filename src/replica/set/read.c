@@ -53,8 +53,9 @@ pick(const struct rset *set, uint32_t candidates, uint32_t count)
 {
     uint32_t quick = pick_any(set, candidates & ~set->late, count);
 
-    return quick | pick_any(set, candidates & set->late,
-                            count - (uint32_t)__builtin_popcount(quick));
+    if (set->late == 0) return quick;
+    return quick |
+           pick_any(set, candidates & set->late, count - set_mask_count(quick));
 }
 
 /* Ask as few owners as the read needs. An owner that we hear may not hear us,
@@ -70,7 +71,7 @@ ask(struct rset *set, const struct rset_read *read)
         asked |= pick(set, able & ~asked & scope->groups[group],
                       set_scope_lacks(set, scope, group, asked, able));
     }
-    count = (uint32_t)__builtin_popcount(asked);
+    count = set_mask_count(asked);
     if (count < read->copies)
         asked |= pick(set, able & ~asked, read->copies - count);
     for (asked &= ~self; asked != 0; asked &= asked - 1) {

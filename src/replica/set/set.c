@@ -51,8 +51,7 @@ advance(struct rset *set)
     if (set->own->role == SET_PRIMARY) {
         uint32_t able = set_fork_able_owners(set);
 
-        set->is_stalled =
-            (uint32_t)__builtin_popcount(able) < set->options.quorum;
+        set->is_stalled = set_mask_count(able) < set->options.quorum;
         set_stream_spare(set, able);
     }
     set_commit_advance(set);
@@ -84,6 +83,7 @@ rset_free(struct rset *set)
     set_sessions_clear(&set->sessions);
     byte_queue_clear(&set->backlog);
     buf_deinit(&set->header);
+    buf_deinit(&set->head);
     mem_free(set);
 }
 

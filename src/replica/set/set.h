@@ -159,6 +159,9 @@ void rset_synced(struct rset *set, struct position position);
  * this for each owner after a batch of other calls, and when a link drains.
  * With a budget of 0, for a full link, nothing is sent. */
 void rset_flush(struct rset *set, uint32_t to, size_t budget);
+/* Make due what can wait for the next message, but has found none. Followers
+ * keep their last entries until then. No request waits for this call. */
+void rset_tick(struct rset *set);
 
 /* ---- Writes ---- */
 

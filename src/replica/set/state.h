@@ -6,6 +6,8 @@
 
 #include "replica/set/sessions.h"
 
+enum { SET_LARGE_BYTES = 256 * 1024 }; /* such an entry travels alone */
+
 /* What a primary sends to one follower. */
 struct set_stream {
     enum {
@@ -39,6 +41,7 @@ struct rset {
     struct byte_queue backlog; /* the last entries, tagged with their tenures */
     struct position base;      /* the position before the backlog */
     struct buf header;         /* scratch space for set_copy_append() */
+    struct buf head;           /* likewise, for the start of a message */
     uint64_t round;
     uint64_t repairs;
     uint32_t removed; /* a bit for each owner */
@@ -71,10 +74,20 @@ set_is_removed(const struct rset *set, uint32_t owner)
     return set->removed >> owner & 1;
 }
 
+/* Baseline x86-64 has no popcount instruction, and a mask has only 8 bits. */
+static inline uint32_t
+set_mask_count(uint32_t owners)
+{
+    const uint64_t bits_of_nibble = UINT64_C(0x4332322132212110);
+
+    return (uint32_t)((bits_of_nibble >> 4 * (owners & 15) & 15) +
+                      (bits_of_nibble >> 4 * (owners >> 4 & 15) & 15));
+}
+
 static inline uint32_t
 set_remaining(const struct rset *set)
 {
-    return set->options.owners - (uint32_t)__builtin_popcount(set->removed);
+    return set->options.owners - set_mask_count(set->removed);
 }
 
 /* The owners that meet every commit quorum. */
@@ -106,9 +119,8 @@ set_scope_lacks(const struct rset *set, const struct rset_scope *scope,
 {
     uint32_t owners = scope->groups[group] & ~set->removed &
                       (scope->is_preference ? able | have : UINT32_MAX);
-    uint32_t needed =
-        (uint32_t)min_u64(scope->copies, (uint32_t)__builtin_popcount(owners));
-    uint32_t found = (uint32_t)__builtin_popcount(owners & have);
+    uint32_t needed = (uint32_t)min_u64(scope->copies, set_mask_count(owners));
+    uint32_t found = set_mask_count(owners & have);
 
     return found < needed ? needed - found : 0;
 }
@@ -164,7 +176,7 @@ bool set_peers_has_news(const struct rset *set, uint32_t to);
 void set_peers_send(struct rset *set, uint32_t to, enum set_body kind,
                     struct bytes body);
 /* Send one entry without copying it first. Return false if the link has no
- * memory for it. */
+ * memory for a large one. */
 bool set_peers_send_entry(struct rset *set, uint32_t to, struct bytes entry);
 /* Take the message's status. Returns false if the message must be ignored. */
 bool set_peers_hear(struct rset *set, uint32_t from,

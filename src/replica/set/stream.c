@@ -6,10 +6,7 @@
 
 #include "base/memory.h"
 
-enum {
-    CHECK_BEHIND_BYTES = 1 << 20, /* of unsent entries, at most */
-    LARGE_BYTES = 256 * 1024,     /* such an entry travels alone */
-};
+enum { CHECK_BEHIND_BYTES = 1 << 20 }; /* of unsent entries, at most */
 
 static bool
 needs_repair(const struct rset *set, const struct set_status *status)
@@ -111,7 +108,7 @@ send_batch(struct rset *set, uint32_t to, size_t budget)
 
     /* Growing would copy the entries several times. */
     while (end < set->own->position.index && size < budget &&
-           entry_after(set, end).size < LARGE_BYTES) {
+           entry_after(set, end).size < SET_LARGE_BYTES) {
         size += entry_after(set, end++).size;
         body.room += 10;
     }
@@ -135,8 +132,10 @@ send_entries(struct rset *set, uint32_t to, size_t budget)
          stream->sent < set->own->position.index && size < budget;) {
         struct bytes entry = entry_after(set, stream->sent);
 
-        if (entry.size < LARGE_BYTES) {
-            size += send_batch(set, to, min_u64(budget - size, LARGE_BYTES));
+        if (entry.size < SET_LARGE_BYTES &&
+            stream->sent + 1 < set->own->position.index) {
+            size +=
+                send_batch(set, to, min_u64(budget - size, SET_LARGE_BYTES));
         } else if (set_peers_send_entry(set, to, entry)) {
             size += entry.size;
             stream->sent++;
@@ -180,7 +179,7 @@ set_stream_spare(struct rset *set, uint32_t able)
         struct set_owner *owner = &set->owners[follower];
 
         full &= ~bit;
-        if ((uint32_t)__builtin_popcount(able & ~bit) >= set->options.quorum) {
+        if (set_mask_count(able & ~bit) >= set->options.quorum) {
             able &= ~bit;
             set->spared |= bit;
             owner->stream.state = STREAM_NONE;

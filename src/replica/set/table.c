@@ -2,13 +2,14 @@
 
 #include "base/err.h"
 #include "base/memory.h"
-#include "replica/set/byte_queue.h"
 #include "replica/set/channel.h"
 #include "ring/map.h"
 
+enum { FRAME_KEPT_MAX = 16 * 1024 };
+
 struct peer {
     struct channel channel;
-    struct byte_queue due; /* tagged with the ids of sets to flush, in turn */
+    struct buf due; /* uint64_t ids of the sets to flush, in turn */
     bool is_reachable;
 };
 
@@ -30,6 +31,7 @@ struct rset_table {
     struct peer **peers; /* by node number; NULL until first used */
     size_t peer_count;
     struct buf changed; /* uint64_t ids */
+    struct buf frame;   /* scratch space for rset_table_flush() */
     size_t backlog_bytes;
 };
 
@@ -92,8 +94,8 @@ make_due(struct row *row, uint32_t owner)
 {
     if (row->is_due[owner] || owner == row->self) return;
     row->is_due[owner] = true;
-    byte_queue_push(&peer_of(row->table, row->members[owner])->due, row->id,
-                    bytes_of(NULL, 0), bytes_of(NULL, 0));
+    buf_must_add(&peer_of(row->table, row->members[owner])->due, &row->id,
+                 sizeof(row->id));
 }
 
 static void
@@ -148,10 +150,11 @@ rset_table_free(struct rset_table *table)
     for (size_t i = 0; i < table->peer_count; i++) {
         if (table->peers[i] == NULL) continue;
         channel_deinit(&table->peers[i]->channel);
-        byte_queue_clear(&table->peers[i]->due);
+        buf_deinit(&table->peers[i]->due);
         mem_free(table->peers[i]);
     }
     buf_deinit(&table->changed);
+    buf_deinit(&table->frame);
     mem_free(table->peers);
     mem_free(table->rows);
     mem_free(table);
@@ -282,26 +285,43 @@ rset_table_send(struct rset_table *table, uint16_t node, struct bytes message)
     channel_put(&peer_of(table, node)->channel, 0, bytes_of(NULL, 0), message);
 }
 
-bool
-rset_table_flush(struct rset_table *table, uint16_t node)
+/* Flush due sets until the channel has a frame's worth. A set that has sent
+ * something is due again, behind the others. */
+static void
+fill_channel(struct rset_table *table, struct peer *peer, uint16_t node)
 {
-    struct peer *peer = peer_of(table, node);
-    size_t frame_max = table->options.frame_max;
-    struct buf frame = {0};
+    size_t frame_max = table->options.frame_max, at = 0;
 
-    while (peer->due.count > 0 && channel_unsent(&peer->channel) < frame_max) {
-        struct row *row = find_row(table, byte_queue_at(&peer->due, 0)->tag);
-        uint32_t owner = owner_of(row, node);
+    while (at < peer->due.used && channel_unsent(&peer->channel) < frame_max) {
+        struct row *row;
+        uint32_t owner;
+        uint64_t id;
 
-        byte_queue_pop(&peer->due);
+        memcpy(&id, peer->due.data + at, sizeof(id));
+        at += sizeof(id);
+        row = find_row(table, id);
+        owner = owner_of(row, node);
         if (row == NULL || owner == RSET_NO_OWNER) continue;
         row->is_due[owner] = false;
         rset_flush(row->set, owner, frame_max);
     }
+    peer->due.used -= at;
+    if (peer->due.used > 0)
+        memmove(peer->due.data, peer->due.data + at, peer->due.used);
+}
+
+bool
+rset_table_flush(struct rset_table *table, uint16_t node)
+{
+    struct peer *peer = peer_of(table, node);
+    struct buf *frame = &table->frame;
+
+    fill_channel(table, peer, node);
     if (channel_unsent(&peer->channel) == 0) return false;
-    channel_write_frame(&peer->channel, frame_max, &frame);
-    table->options.send(table->options.context, node, buf_bytes(&frame));
-    buf_deinit(&frame);
+    frame->used = 0;
+    channel_write_frame(&peer->channel, table->options.frame_max, frame);
+    table->options.send(table->options.context, node, buf_bytes(frame));
+    if (frame->room > FRAME_KEPT_MAX) buf_deinit(frame);
     return true;
 }
 

@@ -11,6 +11,8 @@ enum {
     HASH_BYTES = 4,
     SCORE_BYTES = 8,
     SHORT_NAME_MAX = 32, /* not worth a second search in every lookup */
+    /* A small put may have to restore the name, and must not fail. */
+    OMITTED_NAME_MAX = POOL_MUST_BYTES / 4,
 };
 
 #define SIGN_BIT (UINT64_C(1) << 63)
@@ -188,6 +190,7 @@ insert_index(struct collection *collection, struct tree_cursor *cursor,
     struct tree_cursor bare_place;
 
     if (!is_tied && key.name.size > SHORT_NAME_MAX &&
+        key.name.size <= OMITTED_NAME_MAX &&
         find_bare_place(collection, &bare, &bare_place)) {
         insert_pair(collection, &bare_place, &bare, scored);
     } else {

@@ -717,6 +717,27 @@ CASE(model, writes_with_snapshots_leave_no_growing_garbage)
     model_free(model);
 }
 
+/* The caller takes no snapshot for a small put. */
+CASE(model, a_small_put_that_ties_with_a_huge_member_cannot_fail)
+{
+    static char name[1 << 20];
+    struct model *model = model_new(TYPE_ZSET, 0, false);
+    struct collection *set = &model->primary;
+
+    for (size_t size = 1024; size <= sizeof(name); size *= 2) {
+        struct element huge = {.name = bytes_of(name, size),
+                               .score = (double)size};
+
+        (void)collection_put(set, &huge);
+        fault_begin(1);
+        put_long(set, (uint32_t)size, huge.score);
+        (void)fault_end();
+        cr_assert(not(collection_has_failed(set)));
+        cr_assert(collection_find(set, bytes_of(name, size), &huge));
+    }
+    model_free(model);
+}
+
 CASE(model, a_put_without_memory_leaves_the_snapshot_whole)
 {
     struct model *model = model_new(TYPE_HASH, 400, true);

@@ -135,20 +135,21 @@ FULL_CASE(ring_whole, each_key_is_seen_once_during_a_rolling_restart)
             five_nodes_with_keys(run % 2 ? &QUICK : NULL, 360 + run);
 
         for (node = 0; node < 5; node++) {
-            uint32_t answered = 0;
+            uint32_t answered[2] = {0}; /* by it, and by its neighbour */
 
             sim_crash(sim, node, false);
             (void)sim_run_for(sim, 500);
             sim_start(sim, node);
-            for (i = 0; i < 60; i++) {
+            for (i = 0; i < 60 || (answered[0] == 0 && i < 600); i++) {
                 uint32_t asked = (node + i % 2) % 5;
 
                 if (!sees_each_key_once(sim, asked)) continue;
-                answered++;
+                answered[i % 2]++;
                 if (run >= 2 && i % 5 == 0)
                     cr_assert(eq(u32, scan_all(sim, asked, &calls), KEYS));
             }
-            cr_expect(gt(u32, answered, 30));
+            cr_expect(gt(u32, answered[0], 0));
+            cr_expect(eq(u32, answered[1], i / 2));
             becomes_quiet(sim, 5, QUIET_MS);
         }
         sim_free(sim);

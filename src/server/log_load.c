@@ -39,6 +39,7 @@ enum {
     PROGRESS_PERCENT = 10,    /* a line each ... */
     PROGRESS_EVERY_MS = 1000, /* ... but not more often */
     CUT_LEAST = 256 * 1024,   /* less is not worth a change */
+    GROWTH_MAX = 1024 * 1024, /* of the data in a batch, before room is made */
 };
 
 struct segment {
@@ -289,13 +290,21 @@ rest_bytes(const struct part *part)
            part->done_bytes - part->reader.at;
 }
 
+/* Return the bytes of data that are left. */
+static int64_t
+make_room(struct store *store)
+{
+    store_tier_room(store, (int64_t)(clock_wall_us() / 1000));
+    return store_data_bytes(store);
+}
+
 static void
 put_batch(struct part *part)
 {
     struct store *store = part->all->store;
     struct store_key keys[BATCH];
     const struct store_key *key_of[BATCH] = {NULL};
-    int64_t wall_ms = (int64_t)(clock_wall_us() / 1000);
+    int64_t data_bytes = store_data_bytes(store);
     uint32_t key_count = 0, i;
 
     for (i = 0; i < part->frame_count; i++) {
@@ -319,9 +328,11 @@ put_batch(struct part *part)
                            part->all->wall_ms);
         }
         /* one small change can bring a large collection back into memory */
-        store_tier_room(store, wall_ms);
+        if (store_data_bytes(store) - data_bytes > GROWTH_MAX)
+            data_bytes = make_room(store);
     }
     part->frame_count = 0;
+    (void)make_room(store);
 }
 
 /* Thread 0 speaks for all: they are about as far. */

@@ -485,6 +485,10 @@ store_tier_room(struct store *store, int64_t wall_ms)
             continue;
         if (!send_batch(store, &search, EVICT_BATCH_MOST)) break;
     }
+    /* a recovery has no tick that would return them */
+    if (used_bytes(store) + (int64_t)heap_idle_bytes(store->heap) >
+        (int64_t)max_bytes)
+        heap_trim(store->heap, UINT32_MAX);
     lock_drop(&store->evictor.lock);
 }
 

@@ -360,10 +360,12 @@ def cpu_us(servers):
                in Path(f"/proc/{server.pid}/task").glob("*/schedstat")) / 1000
 
 
-def load(server, core=1, timeout=900, **options):
-    """Runs the generator; gives its figures as a dictionary."""
+def load(server, core=1, timeout=900, others=(), **options):
+    """Runs the generator; gives its figures as a dictionary. The servers in
+    `others` get equal shares of the connections."""
+    ports = ",".join(str(each.port) for each in (server, *others))
     command = [find_binary("KULA_LOAD", "utils/bench/kula-load"), "--json",
-               "--port", str(server.port), "--pid", str(server.pid),
+               "--port", ports, "--pid", str(server.pid),
                "--protocol", server.protocol]
     if core is not None and usable_cores([core]):
         command += ["--cpu", str(core)]

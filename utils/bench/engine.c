@@ -88,11 +88,26 @@ complain(const char *what)
     return false;
 }
 
+static struct sockaddr_storage
+address_of(const struct engine_spec *spec, uint32_t connection)
+{
+    struct sockaddr_storage address = spec->address;
+    uint16_t port = htons(spec->ports[connection % spec->port_count]);
+
+    if (address.ss_family == AF_INET)
+        ((struct sockaddr_in *)&address)->sin_port = port;
+    if (address.ss_family == AF_INET6)
+        ((struct sockaddr_in6 *)&address)->sin6_port = port;
+    return address;
+}
+
 static bool
 conn_open(struct engine *engine, struct conn *conn)
 {
     const struct engine_spec *spec = &engine->spec;
-    const struct sockaddr *address = (const struct sockaddr *)&spec->address;
+    struct sockaddr_storage target =
+        address_of(spec, (uint32_t)(conn - engine->conns));
+    const struct sockaddr *address = (const struct sockaddr *)&target;
     struct epoll_event event = {.events = EPOLLIN, .data.ptr = conn};
     size_t batch = spec->pipeline_max;
     int on = 1;

@@ -22,6 +22,8 @@ struct engine;
 struct engine_spec {
     struct sockaddr_storage address;
     socklen_t address_len;
+    const uint16_t *ports; /* of an IP address, used in turn */
+    uint32_t port_count;
     enum wire_protocol protocol;
     uint32_t connection_count;
     uint32_t pipeline_max;    /* of all runs */

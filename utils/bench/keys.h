@@ -26,6 +26,7 @@ enum keys_order {
 struct keys_spec {
     enum keys_order order;
     uint32_t first, count; /* up to KEYS_COUNT_MAX each */
+    uint32_t first_new;    /* unless 0, every other key is the next from here */
     double theta;          /* zipf exponent, above 0, not 1 */
     uint64_t scan_every;   /* zipf draws between two runs */
     uint64_t scan_length;  /* keys in a run; the next goes on where it ended */
@@ -36,6 +37,7 @@ struct keys {
     struct keys_spec spec;
     uint64_t random;     /* state of the generator */
     uint32_t cursor;     /* next key of a run or of the sequence */
+    uint64_t drawn;      /* keys so far */
     uint64_t run_left;   /* keys until the present run ends */
     uint64_t draws_left; /* zipf draws until the next run */
     double area_first, area_all, shortcut; /* see keys.c */

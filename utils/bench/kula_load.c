@@ -49,7 +49,8 @@ resolve(const struct options *options, struct engine_spec *spec)
     struct sockaddr_in v4 = {.sin_family = AF_INET};
     struct sockaddr_in6 v6 = {.sin6_family = AF_INET6};
 
-    v4.sin_port = v6.sin6_port = htons((uint16_t)options->port);
+    spec->ports = options->ports;
+    spec->port_count = options->port_count;
     if (options->unix_path != NULL) {
         size_t len = strlen(options->unix_path);
 
@@ -88,6 +89,7 @@ preload(struct engine *engine, const struct options *options,
     };
 
     order.order = KEYS_SEQUENTIAL;
+    order.first_new = 0;
     keys_init(&keys, &order);
     if (!engine_run(engine, &run, &report->measured)) return false;
     report->preload_count = report->measured.sets;

@@ -16,6 +16,7 @@ EXTRA_DIST += \
 	utils/bench/README \
 	utils/bench/bench.py \
 	utils/bench/check \
+	utils/bench/copies \
 	utils/bench/distance \
 	utils/bench/exercise \
 	utils/bench/full-ring \

@@ -15,7 +15,7 @@ static const char HELP[] =
     "\n"
     "Server\n"
     "  --host ADDRESS        numeric IPv4 or IPv6 address (127.0.0.1)\n"
-    "  --port N              (6379)\n"
+    "  --port N[,N...]       connections use these ports in turn (6379)\n"
     "  --unix PATH           a unix socket instead\n"
     "  --protocol NAME       resp or memcache (resp)\n"
     "  --pid N               measure this process's processor time\n"
@@ -26,6 +26,7 @@ static const char HELP[] =
     "                        all replies have come (1)\n"
     "  --keys N              number of different keys (1000000)\n"
     "  --first-key N         the number of the first one (0)\n"
+    "  --new-keys N          every other key is new: N, N + 1 and so on\n"
     "  --value-size N|A-B    bytes, or drawn evenly from A to B (100)\n"
     "  --json-values         lists of records instead of random bytes\n"
     "  --gets PERCENT        GETs; the others are SETs (100)\n"
@@ -66,6 +67,7 @@ enum option_id {
     OPT_PIPELINE,
     OPT_KEYS,
     OPT_FIRST_KEY,
+    OPT_NEW_KEYS,
     OPT_VALUE_SIZE,
     OPT_JSON_VALUES,
     OPT_GETS,
@@ -98,6 +100,7 @@ static const struct option OPTIONS[] = {
     {"pipeline", required_argument, NULL, OPT_PIPELINE},
     {"keys", required_argument, NULL, OPT_KEYS},
     {"first-key", required_argument, NULL, OPT_FIRST_KEY},
+    {"new-keys", required_argument, NULL, OPT_NEW_KEYS},
     {"value-size", required_argument, NULL, OPT_VALUE_SIZE},
     {"json-values", no_argument, NULL, OPT_JSON_VALUES},
     {"gets", required_argument, NULL, OPT_GETS},
@@ -176,6 +179,21 @@ parse_sizes(const char *text, struct options *options)
                      &options->value_bytes_max);
 }
 
+static bool
+parse_ports(const char *text, struct options *options)
+{
+    uint64_t port;
+    char *end;
+
+    for (options->port_count = 0; options->port_count < OPTIONS_PORTS_MAX;
+         text = end + 1) {
+        if (!number_prefix(text, 65535, &port, &end) || port == 0) return false;
+        options->ports[options->port_count++] = (uint16_t)port;
+        if (*end != ',') return *end == '\0';
+    }
+    return false;
+}
+
 /* Finds `text` among `names`, which ends with NULL. */
 static bool
 parse_name(const char *text, const char *const *names, uint32_t *index)
@@ -225,7 +243,7 @@ take(struct options *o, int id, const char *value)
 {
     switch (id) {
     case OPT_HOST: o->host = value; return true;
-    case OPT_PORT: return parse_u32(value, 1, 65535, &o->port);
+    case OPT_PORT: return parse_ports(value, o);
     case OPT_UNIX: o->unix_path = value; return true;
     case OPT_PROTOCOL: return parse_protocol(value, &o->protocol);
     case OPT_PID: return parse_u32(value, 1, INT32_MAX, &o->server_pid);
@@ -235,6 +253,8 @@ take(struct options *o, int id, const char *value)
     case OPT_KEYS: return parse_u32(value, 1, KEYS_COUNT_MAX, &o->keys.count);
     case OPT_FIRST_KEY:
         return parse_u32(value, 0, KEYS_COUNT_MAX, &o->keys.first);
+    case OPT_NEW_KEYS:
+        return parse_u32(value, 1, KEYS_COUNT_MAX, &o->keys.first_new);
     case OPT_VALUE_SIZE: return parse_sizes(value, o);
     case OPT_JSON_VALUES: o->is_json_values = true; return true;
     case OPT_GETS: return parse_u32(value, 0, 100, &o->get_percent);
@@ -311,7 +331,8 @@ options_parse(struct options *options, int argc, char **argv)
 
     *options = (struct options){
         .host = "127.0.0.1",
-        .port = 6379,
+        .ports = {6379},
+        .port_count = 1,
         .cpu = -1,
         .connection_count = 50,
         .pipeline = 1,

@@ -10,10 +10,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+enum { OPTIONS_PORTS_MAX = 128 };
+
 struct options {
     const char *host;      /* a numeric address */
     const char *unix_path; /* instead of host and port; may be NULL */
-    uint32_t port;
+    uint16_t ports[OPTIONS_PORTS_MAX];
+    uint32_t port_count;
     enum wire_protocol protocol;
     uint32_t server_pid; /* whose processor time is measured; 0: nobody's */
     int32_t cpu;         /* core of the generator; -1: any */

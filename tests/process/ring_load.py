@@ -275,9 +275,11 @@ class Load:
         conn = node.client(60)
         for sender in self.senders:
             sender.verify(conn, lambda *words: losses.append(words))
+            if losses:  # each further sender might retry for two minutes
+                break
         conn.close()
         check(not losses, f"{what}: nothing acknowledged is lost, asking node "
-              f"{node.index}", (len(losses), losses[:10]))
+              f"{node.index}", (len(losses), losses[:10], node.tail()))
 
 
 class Locker:

@@ -20,7 +20,7 @@
 
 #include <string.h>
 
-enum { ENTRIES_AT_ONCE = 64 };
+enum { ENTRIES_AT_ONCE = 64, GROWTH_MAX = 1024 * 1024 };
 
 /* Clocks count on from every stamp they hear of: none may be near the end. */
 #define STAMP_LIMIT (UINT64_C(1) << 63)
@@ -564,6 +564,20 @@ recovery_key(const struct store *store, const struct log_frame *frame,
     return true;
 }
 
+/* One small change can bring a large collection back into memory. */
+static void
+limit_growth(struct store *store, struct recovery *recovery)
+{
+    int64_t bytes = store_data_bytes(store);
+
+    if (bytes - recovery->least_bytes > GROWTH_MAX) {
+        recovery->make_room(store);
+        recovery->least_bytes = store_data_bytes(store);
+    } else if (bytes < recovery->least_bytes) {
+        recovery->least_bytes = bytes;
+    }
+}
+
 static void
 load_counted(struct store *store, struct recovery *recovery,
              const struct log_frame *frame, uint64_t place, int64_t wall_ms)
@@ -577,6 +591,7 @@ load_counted(struct store *store, struct recovery *recovery,
     recovery->bytes += frame->payload.size;
     recovery->unknown += err == ERR_SYNTAX;
     if (err == ERR_MEMORY) recovery->is_full = true;
+    if (recovery->make_room != NULL) limit_growth(store, recovery);
 }
 
 void

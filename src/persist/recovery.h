@@ -25,6 +25,10 @@ struct recovery {
     const struct store_key *key; /* the next frame's recovery_key(), or NULL */
     const struct log_reader *footer; /* that is being applied; may be NULL */
     struct assembly *assemblies;     /* collection_recovery.h */
+    /* Called without a lock whenever the data has grown by 1 MiB, also within a
+     * group. May be NULL. */
+    void (*make_room)(struct store *store);
+    int64_t least_bytes; /* of data, since the last such call */
 };
 
 /* Call after the last frame. */

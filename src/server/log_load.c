@@ -39,7 +39,6 @@ enum {
     PROGRESS_PERCENT = 10,    /* a line each ... */
     PROGRESS_EVERY_MS = 1000, /* ... but not more often */
     CUT_LEAST = 256 * 1024,   /* less is not worth a change */
-    GROWTH_MAX = 1024 * 1024, /* of the data in a batch, before room is made */
 };
 
 struct segment {
@@ -290,12 +289,10 @@ rest_bytes(const struct part *part)
            part->done_bytes - part->reader.at;
 }
 
-/* Return the bytes of data that are left. */
-static int64_t
+static void
 make_room(struct store *store)
 {
     store_tier_room(store, (int64_t)(clock_wall_us() / 1000));
-    return store_data_bytes(store);
 }
 
 static void
@@ -304,7 +301,6 @@ put_batch(struct part *part)
     struct store *store = part->all->store;
     struct store_key keys[BATCH];
     const struct store_key *key_of[BATCH] = {NULL};
-    int64_t data_bytes = store_data_bytes(store);
     uint32_t key_count = 0, i;
 
     for (i = 0; i < part->frame_count; i++) {
@@ -327,12 +323,9 @@ put_batch(struct part *part)
             recovery_apply(store, &part->load, &part->reader, &part->frames[i],
                            part->all->wall_ms);
         }
-        /* one small change can bring a large collection back into memory */
-        if (store_data_bytes(store) - data_bytes > GROWTH_MAX)
-            data_bytes = make_room(store);
     }
     part->frame_count = 0;
-    (void)make_room(store);
+    make_room(store);
 }
 
 /* Thread 0 speaks for all: they are about as far. */
@@ -895,6 +888,7 @@ log_load_run(struct log_load *load, struct store *store,
         part->said_ms = clock_mono_ms();
         part->load.part = started;
         part->load.parts = thread_count;
+        part->load.make_room = make_room;
         code = pthread_create(&part->thread, NULL, thread_main, part);
         if (code == 0) continue;
         log_load_stop(load);

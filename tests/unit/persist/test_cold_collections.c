@@ -7,6 +7,7 @@
 #include "persist/relog.h"
 #include "store/cold_collection.h"
 #include "store/overwrite.h"
+#include "store/tier.h"
 #include "support/case.h"
 #include "support/scaled.h"
 #include "tier_bed.h"
@@ -331,6 +332,62 @@ CASE(cold_collections, are_read_from_a_footer_after_recovery)
                                               bed.disk->files[0].bytes})
                   .to > 0);
     cr_expect(expect_recovery(&bed, store, WALL) == 1);
+    store_free(store);
+    bed_end(&bed);
+}
+
+enum { LIMIT = 16 << 20, LARGE_ELEMENTS = 700 /* 2.8 MB */, CHANGED = 3 };
+
+static uint64_t peak_bytes;
+
+static uint64_t
+resident_bytes(const struct store *store)
+{
+    return heap_taken_bytes(store->heap) + heap_idle_bytes(store->heap);
+}
+
+static void
+make_room(struct store *store)
+{
+    peak_bytes = max_u64(peak_bytes, resident_bytes(store));
+    store_tier_room(store, WALL);
+}
+
+/* Recovery cannot log, so the unchanged collections must make the room. */
+CASE(cold_collections, recovery_keeps_the_limit_within_a_group)
+{
+    static const uint16_t slots[SLOTS] = {0, 1, 2, 3};
+    struct store *store = make_store(SLOTS, true);
+    struct store *copy = make_store(SLOTS, true);
+    struct recovery load = {.parts = 1, .make_room = make_room};
+    struct bed bed;
+    const struct disk_tier_io io = {.read = bed_read, .self = &bed};
+    uint32_t i;
+
+    bed_begin(&bed, store);
+    for (i = 0; i < KEYS; i++) {
+        const struct store_key key = key_at(store, i);
+
+        grow(store, &bed, i, LARGE_ELEMENTS, WALL);
+        make_cold(&bed, &key);
+    }
+    journal_group_begin(store, slots, SLOTS);
+    for (i = 0; i < CHANGED; i++)
+        grow(store, NULL, i, 1, WALL);
+    journal_group_end(store, slots, SLOTS);
+    (void)disk_work(bed.disk, bed.log, bed.now_ms);
+
+    disk_tier_attach(copy, &io);
+    store_limit(copy, LIMIT, POLICY_ALLKEYS_LRU);
+    for (i = 0; i < bed.disk->count; i++) {
+        (void)recover_file(copy, &load, &bed.disk->files[i], WALL);
+        make_room(copy);
+    }
+    recovery_deinit(&load);
+    cr_expect(lt(u64, peak_bytes, LIMIT + LIMIT / 4));
+    cr_expect(le(u64, resident_bytes(copy), LIMIT));
+    expect_equal(copy, store, WALL);
+    store_free(copy);
     store_free(store);
     bed_end(&bed);
 }

@@ -5,6 +5,7 @@
 #include "types/collection.h"
 
 #include "types/operation.h"
+#include "types/sorted_index.h"
 #include "types/type_ops.h"
 
 /* ---- reading ---- */
@@ -169,7 +170,7 @@ collection_scan(const struct collection *collection, uint64_t cursor,
             return hash_at(tree, &at);
         cursor = hash_at(tree, &at);
         if (is_sorted_set) {
-            sorted_set_decode_index(collection, tree_entry(&at), &element);
+            sorted_index_decode(collection, tree_entry(&at), &element);
         } else {
             hash_ops.decode(collection, tree_entry(&at), &element);
         }

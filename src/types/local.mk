@@ -37,6 +37,9 @@ src_libkula_a_SOURCES += \
 	src/types/pool.c \
 	src/types/pool.h \
 	src/types/sequence.c \
+	src/types/sorted_entry.h \
+	src/types/sorted_index.c \
+	src/types/sorted_index.h \
 	src/types/sorted_set.c \
 	src/types/stream.c \
 	src/types/stream.h \

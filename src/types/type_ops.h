@@ -73,10 +73,6 @@ struct buf *byte_string_begin_undo(struct blob *blob);
 /* Free the log, after reverting its patches if `reverts`. */
 void byte_string_end_undo(struct blob *blob, struct buf *log, bool reverts);
 
-/* Decode an entry of a sorted set's index. */
-void sorted_set_decode_index(const struct collection *collection,
-                             struct bytes entry, struct element *out);
-
 void list_insert(struct collection *collection, uint64_t rank,
                  struct bytes value);
 void list_set(struct collection *collection, uint64_t rank, struct bytes value);

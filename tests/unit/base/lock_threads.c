@@ -168,6 +168,29 @@ counts_of_memory_add_up_over_threads(void)
     PLAIN_CHECK(&tally, mem_live_bytes() == bytes, "%s", "bytes");
 }
 
+static void *
+allocate_and_free(void *argument)
+{
+    for (uint32_t i = 0; i < *(const uint32_t *)argument; i++)
+        mem_free(mem_must(1));
+    return NULL;
+}
+
+/* Threads after the first 255 share one counter. */
+static void
+late_threads_lose_no_count(void)
+{
+    uint64_t count = mem_live_count(), bytes = mem_live_bytes();
+    uint32_t turns = 1;
+
+    for (uint32_t i = 0; i < 256 / THREADS; i++)
+        run_threads(allocate_and_free, &turns);
+    turns = 5 * TURNS;
+    run_threads(allocate_and_free, &turns);
+    PLAIN_CHECK(&tally, mem_live_count() == count, "%s", "blocks");
+    PLAIN_CHECK(&tally, mem_live_bytes() == bytes, "%s", "bytes");
+}
+
 int
 main(void)
 {
@@ -176,5 +199,6 @@ main(void)
     PLAIN_CASE(&tally, one_thread_at_a_time(try_turns));
     PLAIN_CASE(&tally, a_sleeper_is_woken());
     PLAIN_CASE(&tally, counts_of_memory_add_up_over_threads());
+    PLAIN_CASE(&tally, late_threads_lose_no_count());
     return plain_end(&tally);
 }

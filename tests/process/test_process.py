@@ -2,6 +2,7 @@
 """A real server process: start, stop, signals, sockets, limits, exit codes.
 Needs nothing but Python."""
 
+import faulthandler
 import os
 import re
 import shutil
@@ -828,6 +829,8 @@ def test_supervisor_is_told():
 
 def main():
     only = sys.argv[1:]
+    # Show where each thread waits if the runner's time limit ends the script.
+    faulthandler.register(signal.SIGTERM, chain=True)
     try:
         for name, test in list(globals().items()):
             if not name.startswith("test_") or (only and name not in only):

@@ -6,8 +6,10 @@ import re
 import pytest
 import redis
 
+from cases import FULL
 from harness import pairs
 
+ROUNDS = 2 if FULL else 1
 KEYS = ["string", "hash", "list", "set", "zset", "stream", "absent"]
 VALUES = ["0", "1", "2", "-1", "1.5", "", "*", "+", "-", "$", "a", "group",
           "1-1", "eval", "return 1"]
@@ -56,7 +58,7 @@ def test_every_command_gets_one_reply(start_ring):
         if LEFT_OUT.match(name):
             continue
         ask(connection, ("DEL", *KEYS), *map(str.split, FIXTURES))
-        for count in [*range(6)] * 2:
+        for count in [*range(6)] * ROUNDS:
             words = generator.choices(KEYS + VALUES + keywords, k=count)
             if words and generator.random() < 0.7:
                 words[0] = generator.choice(KEYS + ["2"])
@@ -68,4 +70,4 @@ def test_every_command_gets_one_reply(start_ring):
             tried += 1
             replies = ask(connection, *commands, ("ECHO", f"end{tried}"))
             assert replies[-1] == f"end{tried}", command
-    assert tried > 3000
+    assert tried > 1500 * ROUNDS

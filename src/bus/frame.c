@@ -17,7 +17,7 @@ enum {
     WALL_AT = 16,
     LIST_AT = 24,
     TIMEOUT_AT = 28,
-    TENURE_AT = 32,
+    LENGTH_CHECK_AT = 32,
     CHECKSUM_AT = 40,
     /* of a part */
     PART_TYPE_AT = 0,
@@ -55,12 +55,11 @@ frame_begin(struct buf *out, const struct frame *frame)
     bytes_put_little(head, MAGIC, 2);
     bytes_put_little(head + VERSION_AT, FRAME_VERSION, 1);
     bytes_put_little(head + TYPE_AT, frame->type, 1);
-    /* length and checksum are known at the end */
+    /* the length and both checks are known at the end */
     bytes_put_little(head + REQUEST_AT, frame->request_id, 8);
     bytes_put_little(head + WALL_AT, frame->wall_ms, 8);
     bytes_put_little(head + LIST_AT, frame->list_hash, 4);
     bytes_put_little(head + TIMEOUT_AT, frame->timeout_ms, 4);
-    bytes_put_little(head + TENURE_AT, frame->tenure, 8);
     out->used = place + FRAME_HEAD_BYTES;
     return place;
 }
@@ -76,6 +75,8 @@ frame_end(struct buf *out, size_t place)
         bytes_of(head + FRAME_HEAD_BYTES, out->used - place - FRAME_HEAD_BYTES);
     ASSERT(payload.size <= FRAME_PAYLOAD_MAX);
     bytes_put_little(head + LENGTH_AT, payload.size, 4);
+    if ((uint8_t)head[TYPE_AT] > FRAME_REFUSED) /* the handshake is frozen */
+        bytes_put_little(head + LENGTH_CHECK_AT, ~(uint64_t)payload.size, 8);
     bytes_put_little(head + CHECKSUM_AT, checksum(head, payload), 8);
 }
 
@@ -103,7 +104,7 @@ frame_part_begin(struct buf *out, const struct frame *part)
     uint32_t bits = 0;
     char *head, *at;
 
-    ASSERT(frame_is_batched(part->type) && part->tenure == 0);
+    ASSERT(frame_is_batched(part->type));
     buf_must_reserve(out, PART_HEAD_MAX);
     head = out->data + place;
     at = head + PART_FIELDS_AT;
@@ -177,7 +178,6 @@ frame_part_read(const struct frame *batch, struct bytes *rest,
     }
     if (bits & PART_TIMEOUT) part->timeout_ms = (uint32_t)bytes_little(at, 4);
     part->wall_ms = batch->wall_ms;
-    part->tenure = 0;
     part->payload = bytes_of(rest->data + lead, length);
     rest->data += lead + length;
     rest->size -= lead + length;
@@ -251,6 +251,18 @@ frame_is_known(uint8_t type)
     return false;
 }
 
+/* The checksum comes too late for a length that damage has raised: later frames
+ * would pass for its payload, and for signs of life. */
+static bool
+has_false_length(struct bytes bytes, uint32_t length)
+{
+    uint64_t check;
+
+    if (bytes.size < CHECKSUM_AT) return false;
+    check = bytes_little(bytes.data + LENGTH_CHECK_AT, 8);
+    return check != 0 && check != ~(uint64_t)length;
+}
+
 enum frame_result
 frame_read(struct bytes bytes, size_t payload_max, struct frame *frame,
            size_t *used)
@@ -262,7 +274,8 @@ frame_read(struct bytes bytes, size_t payload_max, struct frame *frame,
     *used = 0;
     if (result != FRAME_WHOLE) return result;
     *used = FRAME_HEAD_BYTES + (size_t)length;
-    if (bytes.size < *used) return FRAME_MORE;
+    if (bytes.size < *used)
+        return has_false_length(bytes, length) ? FRAME_BAD : FRAME_MORE;
 
     *frame = (struct frame){0};
     (void)wire_take(&reader, TYPE_AT);
@@ -272,7 +285,7 @@ frame_read(struct bytes bytes, size_t payload_max, struct frame *frame,
     frame->wall_ms = wire_u64(&reader);
     frame->list_hash = wire_u32(&reader);
     frame->timeout_ms = wire_u32(&reader);
-    frame->tenure = wire_u64(&reader);
+    (void)wire_u64(&reader);
     frame->payload = bytes_of(bytes.data + FRAME_HEAD_BYTES, length);
     if (wire_u64(&reader) != checksum(bytes.data, frame->payload))
         return FRAME_BAD;

@@ -7,7 +7,7 @@
  *   16  u64 wall time, ms    the sender's, when it was written
  *   24  u32 list hash        of the slot's list as the sender knows it; 0: none
  *   28  u32 timeout, ms      a request's, counted from wall time; 0: none
- *   32  u64 tenure           stamp of the tenure a write was made under; 0
+ *   32  u64 length check     the length with all bits inverted; 0: none
  *   40  u64 checksum         XXH3 of bytes 0 .. 39 and the payload's XXH3
  *   48  payload
  *
@@ -79,7 +79,6 @@ struct frame {
     uint64_t wall_ms;
     uint32_t list_hash;
     uint32_t timeout_ms;
-    uint64_t tenure;
     struct bytes payload; /* borrowed */
 };
 
@@ -96,7 +95,7 @@ void frame_write(struct buf *out, const struct frame *frame);
 /*
  * Parts of a batch, which itself is begun and ended as any frame is: begin
  * appends a part's head, the caller its payload, end fills in the length. The
- * part's wall time is the batch's; it has no tenure.
+ * part's wall time is the batch's.
  */
 bool frame_is_batched(uint8_t type); /* types 16 .. 31 */
 size_t frame_part_begin(struct buf *out, const struct frame *part);
@@ -114,7 +113,7 @@ enum frame_result { FRAME_WHOLE, FRAME_MORE, FRAME_BAD };
  * Looks at the bytes of a stream: WHOLE: *frame is filled (payload borrowed
  * from `bytes`) and *used is its length; MORE: not all there, *used is how
  * many bytes the whole frame will have (0: not known yet); BAD: magic, version
- * (of any but HELLO and REFUSED), length above payload_max, or checksum.
+ * (of any but HELLO and REFUSED), length above payload_max, or either check.
  */
 enum frame_result frame_read(struct bytes bytes, size_t payload_max,
                              struct frame *frame, size_t *used);

@@ -12,7 +12,6 @@ static const struct frame full = {
     .wall_ms = 1700000000123,
     .list_hash = 0xa1b2c3d4,
     .timeout_ms = 5000,
-    .tenure = 0x0102030405060708,
     .payload = {"payload", 7},
 };
 
@@ -39,7 +38,6 @@ CASE(frame, what_is_written_is_read_back)
     cr_expect(eq(u64, frame.wall_ms, full.wall_ms));
     cr_expect(eq(u32, frame.list_hash, full.list_hash));
     cr_expect(eq(u32, frame.timeout_ms, full.timeout_ms));
-    cr_expect(eq(u64, frame.tenure, full.tenure));
     cr_expect(bytes_equal(frame.payload, full.payload));
     cr_expect(eq(ptr, (void *)(uintptr_t)frame.payload.data,
                  (void *)(out.data + FRAME_HEAD_BYTES)));
@@ -90,7 +88,6 @@ CASE(frame, cut_anywhere_it_wants_more)
     buf_deinit(&out);
 }
 
-/* A flipped bit of the length may also make the reader wait for more bytes. */
 CASE(frame, no_flipped_bit_goes_unnoticed)
 {
     struct buf out = written(&full);
@@ -102,13 +99,24 @@ CASE(frame, no_flipped_bit_goes_unnoticed)
         enum frame_result result;
 
         out.data[bit / 8] = (char)(out.data[bit / 8] ^ (1 << bit % 8));
-        result = frame_read(buf_bytes(&out), 100, &frame, &used);
-        if (bit / 8 >= 4 && bit / 8 < 8 && result == FRAME_MORE)
-            cr_expect(gt(sz, used, out.used));
-        else
-            cr_expect(eq(int, (int)result, FRAME_BAD), "bit %zu", bit);
+        result = frame_read(buf_bytes(&out), FRAME_PAYLOAD_MAX, &frame, &used);
+        cr_expect(eq(int, (int)result, FRAME_BAD), "bit %zu", bit);
         out.data[bit / 8] = (char)(out.data[bit / 8] ^ (1 << bit % 8));
     }
+    buf_deinit(&out);
+}
+
+CASE(frame, a_length_without_a_check_is_trusted)
+{
+    struct buf out = written(&full);
+    struct frame frame;
+    size_t used;
+
+    memset(out.data + 32, 0, 8);
+    cr_expect(eq(
+        int,
+        (int)frame_read(bytes_of(out.data, out.used - 1), 100, &frame, &used),
+        FRAME_MORE));
     buf_deinit(&out);
 }
 
@@ -223,7 +231,6 @@ batch_written(void)
     size_t place = frame_begin(&out, &batch), part;
 
     request.type = FRAME_REQUEST;
-    request.tenure = 0; /* a part has none */
     part = frame_part_begin(&out, &request);
     buf_must_add(&out, "payload", 7);
     frame_part_end(&out, part);
@@ -260,7 +267,6 @@ CASE(frame, parts_come_back_as_they_were_written)
     cr_expect(eq(u64, part.wall_ms, full.wall_ms));
     cr_expect(eq(u32, part.list_hash, full.list_hash));
     cr_expect(eq(u32, part.timeout_ms, full.timeout_ms));
-    cr_expect(eq(u64, part.tenure, 0));
     cr_expect(bytes_equal(part.payload, BYTES_LIT("payload")));
     cr_assert(frame_part_read(&batch, &rest, &part));
     cr_expect(eq(u8, part.type, ANY_PART));

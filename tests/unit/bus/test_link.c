@@ -21,8 +21,7 @@ CASE(link, frames_pass_both_ways_untouched)
     struct frame frame = {.type = FRAME_SETS,
                           .request_id = 77,
                           .list_hash = 1234,
-                          .timeout_ms = 500,
-                          .tenure = 99};
+                          .timeout_ms = 500};
     struct pair pair;
 
     pair_init(&pair);
@@ -38,7 +37,6 @@ CASE(link, frames_pass_both_ways_untouched)
     cr_expect(eq(u64, pair.answerer_seen.last.wall_ms, PAIR_WALL_MS + 50));
     cr_expect(eq(u32, pair.answerer_seen.last.list_hash, 1234));
     cr_expect(eq(u32, pair.answerer_seen.last.timeout_ms, 500));
-    cr_expect(eq(u64, pair.answerer_seen.last.tenure, 99));
     cr_expect(bytes_equal(buf_bytes(&pair.answerer_seen.payloads),
                           BYTES_LIT("there")));
     cr_expect(
@@ -218,6 +216,25 @@ CASE(link, a_damaged_frame_breaks_it_and_what_follows_is_not_read)
     cr_expect(eq(int, (int)pair.caller.state, LINK_BROKEN));
     cr_expect(pair.caller.was_refused_by_peer);
     pair_deinit(&pair);
+}
+
+CASE(link, a_raised_length_breaks_it_wherever_the_bytes_are_cut)
+{
+    for (size_t cut = 0; cut <= FRAME_HEAD_BYTES; cut++) {
+        struct bytes output;
+        struct pair pair;
+
+        pair_init(&pair);
+        pair_open(&pair);
+        send_type(&pair, &pair.caller, FRAME_SETS, "16 MiB more");
+        pair.caller.out.data[7] ^= 1;
+        output = link_output(&pair.caller);
+        pair_feed(&pair, &pair.answerer, bytes_of(output.data, cut));
+        pair_feed(&pair, &pair.answerer,
+                  bytes_of(output.data + cut, output.size - cut));
+        cr_expect(eq(int, (int)pair.answerer.state, LINK_BROKEN), "%zu", cut);
+        pair_deinit(&pair);
+    }
 }
 
 CASE(link, an_impossible_length_breaks_it)

@@ -11,6 +11,7 @@
 #include "store/cold_collection.h"
 #include "store/lookup.h"
 #include "store/observer.h"
+#include "store/tier.h"
 #include "types/image.h"
 
 #include <string.h>
@@ -570,4 +571,5 @@ journal_attach(struct store *store, struct log *log)
     if (log != NULL) store->keeps_places = true;
     store_unlock_all(store);
     if (old != NULL) old->free(old);
+    if (log != NULL) store_tier_retry(store); /* changed values needed a log */
 }

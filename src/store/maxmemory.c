@@ -282,6 +282,7 @@ send_batch(struct store *store, struct search *search, uint32_t wanted)
 
     if (store->tier == NULL || store_tier_is_behind(store)) return false;
     atomic_store(&store->is_tier_behind, false);
+    if (!atomic_load(&store->is_tier_spent)) evictor->vain_pause_ms = 0;
     if (waited_ms >= 0 && waited_ms < evictor->vain_pause_ms &&
         !has_new_values(store))
         return false;
@@ -291,14 +292,11 @@ send_batch(struct store *store, struct search *search, uint32_t wanted)
     if (sent < wanted && store_tier_is_busy(store)) {
         atomic_store(&store->is_tier_spent, false);
         atomic_store(&store->is_tier_behind, sent == 0);
-        evictor->vain_pause_ms = 0;
         return sent > 0;
     }
     atomic_store_explicit(&store->is_tier_spent, sent < wanted,
                           memory_order_relaxed);
-    if (sent >= wanted) {
-        evictor->vain_pause_ms = 0;
-    } else {
+    if (sent < wanted) {
         evictor->vain_ms = search->wall_ms;
         evictor->vain_pool_bytes = pool_bytes(&store->pool);
         evictor->was_data_minor = is_data_minor(store);
@@ -433,6 +431,12 @@ store_make_room(struct store *store, size_t bytes, int64_t wall_ms)
     lock_drop(&store->evictor.lock);
     order_end(order);
     return err;
+}
+
+void
+store_tier_retry(struct store *store)
+{
+    atomic_store(&store->is_tier_spent, false);
 }
 
 bool

@@ -29,6 +29,9 @@ struct store_tier {
 /* Move values to disk until memory is within its limit or no more can move.
  * Never evicts a key. */
 void store_tier_room(struct store *store, int64_t wall_ms);
+/* Values that could not move to disk now can. End the pause after a failed
+ * search, during which keys would be evicted or writes refused. Thread-safe. */
+void store_tier_retry(struct store *store);
 /* Return true if `bytes` of new objects would force values to disk. */
 bool store_tier_lacks(const struct store *store, uint64_t bytes);
 

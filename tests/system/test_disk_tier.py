@@ -106,6 +106,25 @@ def test_collections_larger_than_memory_survive_a_kill(start_node):
     assert node.info()["disk_read_errors"] == 0
 
 
+@pytest.mark.parametrize("policy", ["noeviction", "allkeys-lru"])
+def test_a_restart_above_the_limit_costs_no_key_or_write(start_node, policy):
+    """Recovery cannot write, so changed collections stay in memory."""
+    node = start_node("--disk-max-bytes", "1gb", "--appendonly", "yes",
+                      "--maxmemory", "64mb", "--maxmemory-policy", policy)
+    if is_sanitized(node):
+        pytest.skip("a sanitizer's memory is not what the server asks for")
+    node.call("CONFIG", "SET", "maxmemory", "1gb")
+    sizes = {f"list:{i}": 2000 for i in range(40)}
+    fill(node.client(), sizes)
+    node.kill()
+    client = node.start().client()
+    wait_for(client.dbsize)
+    assert client.set("new", "value")
+    wait_for(lambda: node.info()["used_memory"] < 64 * MIB)
+    assert client.dbsize() == len(sizes) + 1
+    assert all(client.llen(key) == size for key, size in sizes.items())
+
+
 @pytest.mark.full
 def test_other_clients_are_served_while_a_collection_loads(start_node):
     node = start_node(*TIER, "--io-threads", 1)

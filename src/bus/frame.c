@@ -274,8 +274,8 @@ frame_read(struct bytes bytes, size_t payload_max, struct frame *frame,
     *used = 0;
     if (result != FRAME_WHOLE) return result;
     *used = FRAME_HEAD_BYTES + (size_t)length;
-    if (bytes.size < *used)
-        return has_false_length(bytes, length) ? FRAME_BAD : FRAME_MORE;
+    if (has_false_length(bytes, length)) return FRAME_BAD;
+    if (bytes.size < *used) return FRAME_MORE;
 
     *frame = (struct frame){0};
     (void)wire_take(&reader, TYPE_AT);

@@ -51,6 +51,17 @@ call_stats_lap(struct cmd_env *env)
     return env->ticks - began;
 }
 
+enum { CALL_STATS_UNITS_PER_US = 10 };
+
+/* Convert ticks to the unit in which nodes tell each other a command's time. */
+static inline uint32_t
+call_stats_units(const struct cmd_env *env, uint64_t ticks)
+{
+    return (uint32_t)min_u64((uint64_t)((double)ticks * env->limits.us_per_tick *
+                                        CALL_STATS_UNITS_PER_US),
+                             UINT32_MAX);
+}
+
 /* Count a command that has just run. It began at env->ticks. */
 static inline void
 call_stats_note(struct cmd_call *call)

@@ -139,11 +139,11 @@ run_guarded(struct cmd_call *call)
 }
 
 static NOINLINE void
-run_many(struct cmd_call *call)
+run_many(struct cmd_call *call, bool is_located)
 {
     struct cmd_env *env = call->env;
 
-    if (!key_locks_locate(call)) {
+    if (!is_located && !key_locks_locate(call)) {
         reply_error(call->reply, GATES_OOM_TEXT);
         return;
     }
@@ -207,8 +207,11 @@ run_unlocked(struct cmd_call *call, bool has_key)
         store_unlock(call->store, slot);
     } else if (spec->key_shape == CMD_KEYS_NONE) {
         run_spec(call);
+    } else if (spec->route == CMD_ROUTE_BATCH) {
+        run_many(call, has_key);
+        call->is_spanning = call->is_refused || call->is_fetching;
     } else {
-        run_many(call);
+        run_many(call, false);
     }
 }
 

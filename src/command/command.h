@@ -126,6 +126,7 @@ struct cmd_spec {
     uint32_t index;      /* set by cmd_table_init: 0.. for statistics */
     uint32_t key_shape;  /* enum cmd_key_shape; set by init */
     const struct cmd_spec *parent; /* of a subcommand; set by init */
+    bool is_batchable; /* see cmd_batch.h; set by init */
 };
 
 enum cmd_key_shape { CMD_KEYS_NONE, CMD_KEYS_ONE, CMD_KEYS_MANY };
@@ -241,6 +242,15 @@ struct cmd_host {
     bool (*exchange)(struct cmd_call *call, struct exchange *exchange);
 };
 
+/* A command of a pipeline that is about to be run. */
+struct cmd_preview {
+    const struct cmd_spec *spec; /* NULL unless it has exactly one key */
+    uint32_t slot;
+    /* Set by the router. */
+    bool may_batch;   /* for cmd_call.may_batch */
+    bool is_deferred; /* it will run later or elsewhere: do not prefetch */
+};
+
 /*
  * What stands around commands in a ring; coord/ implements it. A worker whose
  * env->router is NULL is alone: its commands see the local store and nothing
@@ -252,6 +262,11 @@ struct cmd_router {
     void (*run)(void *self, struct cmd_call *call, bool has_key);
     /* A hint: commands on this slot are about to be run. */
     void (*expect)(void *self, uint32_t slot);
+    /* The same for consecutive commands of a client. Call `submit` after the
+     * last of them that is run, before anything else. */
+    void (*plan)(void *self, const struct client *client,
+                 struct cmd_preview *commands, uint32_t count);
+    void (*submit)(void *self);
     /* The client has commands under way (client->ops): text that was replied
      * at once waits behind them. */
     void (*behind)(void *self, struct client *client, struct bytes text);
@@ -523,10 +538,12 @@ struct cmd_call {
     bool is_in_script;
     uint32_t scan_end; /* SCAN ends its step before this slot; 0: at the last */
     const _Atomic uint64_t *scan_skipped; /* as in store_span */
+    bool may_batch;   /* the router may hold it until `submit` */
     bool is_taken;    /* set by the router: the reply comes later */
     bool is_refused;  /* nothing was run: a slot is leased, or the guard said no
                        */
-    bool is_spanning; /* with is_refused: it needs a cross-node transaction */
+    bool is_spanning; /* with is_refused: it needs a cross-node transaction,
+                       * or is a batch that must be split */
     bool is_counted;  /* set by cmd_execute: it is in the statistics */
     uint64_t spent_ticks; /* set by it otherwise */
     bool is_fetching; /* nothing was run or replied: a value is being read from

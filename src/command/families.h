@@ -24,6 +24,7 @@ extern const struct cmd_spec cmd_bloom_table[];
 extern const struct cmd_spec cmd_stream_release_table[];
 extern const struct cmd_spec cmd_stream_idempotence_table[];
 extern const struct cmd_spec cmd_attempt_table[];
+extern const struct cmd_spec cmd_batch_table[];
 extern const struct cmd_spec cmd_keys_table[];
 extern const struct cmd_spec cmd_algebra_table[];
 extern const struct cmd_spec cmd_dump_table[];

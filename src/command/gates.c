@@ -35,6 +35,10 @@ reject(struct cmd_call *call, const char *message)
     struct cmd_env *env = call->env;
     const char *text = message;
 
+    /* Its commands come again one by one, and are counted then. */
+    if (call->spec != NULL && call->spec->route == CMD_ROUTE_BATCH &&
+        (call->client->flags & CLIENT_PROXY))
+        return;
     multi_taint(call->client);
     if (call->spec != NULL) {
         atomic_fetch_add_explicit(&env->stats[call->spec->index].rejected, 1,

@@ -51,6 +51,8 @@ src_libkula_a_SOURCES += \
 	src/command/cluster_table.c \
 	src/command/collections.c \
 	src/command/collections.h \
+	src/command/cmd_batch.c \
+	src/command/cmd_batch.h \
 	src/command/command.c \
 	src/command/command.h \
 	src/command/config_cmd.c \

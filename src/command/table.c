@@ -12,6 +12,7 @@
  *
  * The array is written once, before threads start, and constant from then on.
  */
+#include "command/cmd_batch.h"
 #include "command/families.h"
 
 enum { NAMES_BITS = 11, NAMES_SIZE = 1 << NAMES_BITS };
@@ -61,6 +62,7 @@ static const struct cmd_spec *const families[] = {
     cmd_json_write_table,
     cmd_bloom_table,
     cmd_attempt_table,
+    cmd_batch_table,
     cmd_expire_table,
     cmd_multi_table,
     cmd_connection_table,
@@ -235,6 +237,7 @@ cmd_table_init(void)
             *copy = *row;
             copy->index = table.count++;
             copy->key_shape = key_shape(row);
+            copy->is_batchable = cmd_batch_takes_row(copy);
             copy->parent = NULL;
             if ((row->flags & (CMD_NESTS | CMD_READONLY)) == CMD_NESTS)
                 copy->flags |= CMD_WRITE;

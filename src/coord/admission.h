@@ -29,16 +29,16 @@ struct admission {
 };
 
 static inline void
-admission_enter(struct admission *admission)
+admission_enter(struct admission *admission, uint32_t commands)
 {
-    admission->unanswered++;
+    admission->unanswered += commands;
 }
 
 static inline void
-admission_leave(struct admission *admission, bool is_far)
+admission_leave(struct admission *admission, uint32_t commands, bool is_far)
 {
-    admission->unanswered--;
-    admission->earned += 2 + (is_far ? admission->more_eighths : 0);
+    admission->unanswered -= commands;
+    admission->earned += (uint64_t)commands * (2 + (is_far ? admission->more_eighths : 0));
 }
 
 /* Call it once period_end_ms is reached. */

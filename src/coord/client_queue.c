@@ -38,8 +38,8 @@ client_queue_note_done(struct coord *coord, struct op *op)
     struct client *client = op->asker.client;
 
     op_weigh(op);
-    if (op->reply.used > client->op_largest)
-        client->op_largest = op->reply.used;
+    if (op->reply.used > client->op_largest * op->command_count)
+        client->op_largest = op->reply.used / op->command_count;
     note_due(coord, client);
     /* Waiting for earlier commands that succeed does not use up the timeout. */
     if (op->next != NULL && UNLIKELY(op->next->step == STEP_RETRY) &&
@@ -70,7 +70,7 @@ leave_queue(struct coord *coord, struct client *client)
     if (UNLIKELY(op->outbox.used > 0) && op->step == STEP_DONE)
         op_outbox_publish(coord, op);
     client->ops = op->next;
-    client->op_count--;
+    client->op_count -= op->command_count;
     client->op_bytes -= op->weight;
     op->weight = 0;
     client_slots_leave(client, op);

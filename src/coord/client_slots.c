@@ -33,7 +33,7 @@ note_new(struct client_slots *queue, const struct client *client,
         uint32_t i;
 
         queue->last = op;
-        queue->noted++;
+        queue->noted += op->command_count;
         if (!op_has_fixed_slots(op)) {
             queue->is_wide = true;
             continue;

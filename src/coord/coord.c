@@ -5,6 +5,7 @@
 #include "coord/coord.h"
 
 #include "command/packed.h"
+#include "coord/batching.h"
 #include "coord/client_queue.h"
 #include "coord/coord_link.h"
 #include "coord/cross.h"
@@ -62,17 +63,21 @@ router_run(void *self, struct cmd_call *call, bool has_key)
     struct coord *coord = self;
     int64_t more_ms = op_extra_ms(call);
 
+    if (UNLIKELY(atomic_load_explicit(&coord->env->shared->monitor_count,
+                                      memory_order_relaxed) > 0) &&
+        !coord_is_alone(coord)) {
+        feed_monitors(call);
+    }
+    if (call->may_batch && has_key && more_ms == 0 &&
+        batching_take(coord, call))
+        return;
+    batching_submit(coord);
     coord->asker = (struct asker){
         .client = call->client,
         .deadline_ms = coord_now(coord) + coord->timeout_ms + more_ms,
     };
     coord->op = NULL;
     call->is_counted = false;
-    if (UNLIKELY(atomic_load_explicit(&coord->env->shared->monitor_count,
-                                      memory_order_relaxed) > 0) &&
-        !coord_is_alone(coord)) {
-        feed_monitors(call);
-    }
     if (!cmd_locate(call, has_key)) {
         reply_error(call->reply, "ERR out of memory");
         return;
@@ -158,6 +163,8 @@ coord_new(const struct coord_config *config)
     coord->router = (struct cmd_router){
         .run = router_run,
         .expect = router_expect,
+        .plan = batching_plan,
+        .submit = batching_submit,
         .behind = client_queue_behind,
         .collect = client_queue_collect,
         .forget = client_queue_forget,

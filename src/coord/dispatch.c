@@ -5,6 +5,7 @@
 #include "coord/dispatch.h"
 
 #include "bus/wire.h"
+#include "coord/batch_op.h"
 #include "coord/client_queue.h"
 #include "coord/coord_link.h"
 #include "coord/op.h"
@@ -30,6 +31,7 @@ finish(struct coord *coord, struct op *op)
     if (op_has(op, OP_HAS_RUN)) replies_check_logged(coord, op);
     op_end(coord, op);
     if (UNLIKELY(op->outbox.used > 0)) op_outbox_finish(coord, op);
+    if (op_is_batch(op) && !op->set.is_foreign) batch_op_finish(coord, op);
     if (op->is_uncounted) op_stats_count(coord, op);
     if (asker->client != NULL) {
         client_queue_note_done(coord, op);

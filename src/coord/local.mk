@@ -1,5 +1,9 @@
 src_libkula_a_SOURCES += \
 	src/coord/admission.h \
+	src/coord/batch_op.c \
+	src/coord/batch_op.h \
+	src/coord/batching.c \
+	src/coord/batching.h \
 	src/coord/broadcast.c \
 	src/coord/broadcast.h \
 	src/coord/capture.c \

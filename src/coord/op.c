@@ -77,7 +77,7 @@ op_set_step(struct coord *coord, struct op *op, enum op_step step)
     if (UNLIKELY(op->waiter != NULL) && step != STEP_RETRY)
         lease_queue_leave(coord, &op->waiter);
     if (step == STEP_DONE)
-        admission_leave(&coord->admission,
+        admission_leave(&coord->admission, op->command_count,
                         UNLIKELY(coord->admission.more_eighths > 0) &&
                             may_cross_wan(coord->replica));
     if (step == STEP_DONE && UNLIKELY(op_has(op, OP_IS_SPLIT)))
@@ -151,7 +151,6 @@ join_queue(struct op *op, struct client *client)
         client->ops = op;
     }
     client->last_op = op;
-    client->op_count++;
 }
 
 /* The gates have checked the command itself, but not those that it runs. */
@@ -199,7 +198,6 @@ new_op(struct coord *coord, const struct cmd_call *call)
         keep_user(op, call->client);
     op->touched = &op->one;
     op->args.used = op->reply.used = op->behind.used = 0;
-    op->serial = coord->newest != NULL ? coord->newest->serial + 1 : 0;
     op->older = coord->newest;
     op->newer = NULL;
     if (coord->newest != NULL) coord->newest->newer = op;
@@ -208,23 +206,57 @@ new_op(struct coord *coord, const struct cmd_call *call)
     if (op->asker.deadline_ms < coord->deadline_ms)
         coord->deadline_ms = op->asker.deadline_ms;
     coord->live_count++;
-    admission_enter(&coord->admission);
-    if (op->asker.client != NULL) {
-        join_queue(op, op->asker.client);
-        op->is_uncounted = !call->is_counted && !coord_is_alone(coord);
-        stat_add(&coord->stats.ops_remote);
-    }
+    op->command_count = 0;
     return op;
+}
+
+void
+op_add_commands(struct coord *coord, struct op *op, uint32_t count)
+{
+    op->command_count += (uint8_t)count;
+    admission_enter(&coord->admission, count);
+    if (op->asker.client == NULL) return;
+    op->asker.client->op_count += count;
+    metric_add(&coord->stats.ops_remote, count);
+}
+
+struct op *
+op_divide(struct coord *coord, struct op *op, const struct cmd_call *call)
+{
+    struct client *client = op->asker.client;
+    struct op *rest = new_op(coord, call);
+
+    rest->command_count = op->command_count - 1;
+    op->command_count = 1;
+    rest->began_us = op->began_us;
+    rest->move_era = op->move_era;
+    rest->history = op->history;
+    rest->is_uncounted = op->is_uncounted;
+    rest->set = op->set;
+    rest->behind = op->behind;
+    op->behind = (struct buf){0};
+    op_weigh(op);
+    if (client == NULL) return rest;
+    rest->next = op->next;
+    op->next = rest;
+    if (client->last_op == op) client->last_op = rest;
+    return rest;
 }
 
 struct op *
 op_for_call(struct coord *coord, struct cmd_call *call)
 {
-    if (coord->op == NULL) {
-        coord->op = new_op(coord, call);
-        call->is_taken = true;
+    struct op *op = coord->op;
+
+    if (op != NULL) return op;
+    op = coord->op = new_op(coord, call);
+    op_add_commands(coord, op, 1);
+    call->is_taken = true;
+    if (op->asker.client != NULL) {
+        join_queue(op, op->asker.client);
+        op->is_uncounted = !call->is_counted && !coord_is_alone(coord);
     }
-    return coord->op;
+    return op;
 }
 
 bool
@@ -450,10 +482,10 @@ op_fail(struct coord *coord, struct op *op)
 {
     if (op->is_write &&
         (op_has(op, OP_HAS_RUN) || op->step == STEP_FORWARDED)) {
-        stat_add(&coord->stats.uncertain);
+        metric_add(&coord->stats.uncertain, op->command_count);
         return op_error(coord, op, text_uncertain);
     }
-    stat_add(&coord->stats.noquorum);
+    metric_add(&coord->stats.noquorum, op->command_count);
     return op_error(coord, op, op->is_write ? text_write : text_read);
 }
 
@@ -532,8 +564,8 @@ count_latency(struct coord *coord, const struct op *op)
     while (bucket + 1 < COORD_BUCKETS && us > (uint64_t)COORD_FIRST_BUCKET_US
                                                   << bucket)
         bucket++;
-    metric_add(&latency->total_us, us);
-    stat_add(&latency->counts[bucket]);
+    metric_add(&latency->total_us, us * op->command_count);
+    metric_add(&latency->counts[bucket], op->command_count);
 }
 
 void

@@ -61,6 +61,7 @@ enum op_history {
     OP_KEY_BY_KEY = 1 << 4,  /* a stand-in runs it, one key at a time */
     OP_HAS_MOVED = 1 << 5,   /* one of its keys has changed its slot */
     OP_IS_SPLIT = 1 << 6,    /* split_writes.h counts it */
+    OP_HAS_TRIED = 1 << 7,   /* it has been taken to its set */
 };
 
 #define WAITS_ANYWHERE UINT32_MAX
@@ -69,7 +70,6 @@ struct op {
     uint64_t id;              /* generation << 32 | position in the pool */
     struct op *next;          /* in the client's queue or the free list */
     struct op *older, *newer; /* all live ops, by age */
-    uint64_t serial;          /* larger in younger ops */
     struct asker asker;
     enum op_step step;
     uint32_t waits_in; /* its slot in slot_waits.c, or WAITS_ANYWHERE */
@@ -86,6 +86,7 @@ struct op {
     uint8_t proto, db;
     bool is_write;
     bool is_silent; /* CLIENT REPLY OFF or SKIP */
+    uint8_t command_count; /* 1, except in a batch */
 
     /* State that outlives a step. All of it starts as zero. */
     uint16_t history;   /* enum op_history */
@@ -163,12 +164,18 @@ op_is_split(const struct op *op)
     return op->spec->route == CMD_ROUTE_SPLIT && op->touched_count > 0;
 }
 
+static inline bool
+op_is_batch(const struct op *op)
+{
+    return op->spec->route == CMD_ROUTE_BATCH;
+}
+
 /* Return true if the op will use only the slots in `touched`. */
 static inline bool
 op_has_fixed_slots(const struct op *op)
 {
     return (op->spec->key_shape == CMD_KEYS_ONE && op->touched_count == 1) ||
-           op_is_split(op);
+           op_is_split(op) || op_is_batch(op);
 }
 
 static inline void
@@ -214,6 +221,12 @@ struct op *op_for_call(struct coord *coord, struct cmd_call *call);
 /* As op_for_call(), and a new op keeps the arguments. Return false if there is
  * no memory for them; coord->op is set in any case. */
 bool op_keep_call(struct coord *coord, struct cmd_call *call);
+/* Count further commands of a batch towards the limits and statistics. */
+void op_add_commands(struct coord *coord, struct op *op, uint32_t count);
+/* Leave `op` the first command of its batch, and return an op for the others,
+ * behind it in the client's queue. `call` is on the op's proxy. */
+struct op *op_divide(struct coord *coord, struct op *op,
+                     const struct cmd_call *call);
 /* Copy the arguments into the op. Return false if out of memory. */
 bool op_keep_args(struct op *op, const struct cmd_call *call);
 /* Decode arguments into coord->args. Return false if they are malformed or

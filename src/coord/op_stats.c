@@ -35,30 +35,41 @@ count_queued(const struct cmd_call *packed, uint64_t ticks)
     }
 }
 
+static uint64_t
+ticks_of(uint32_t spent)
+{
+    return (uint64_t)(spent * ticks_per_us / CALL_STATS_UNITS_PER_US);
+}
+
+static struct cmd_call
+call_of(struct coord *coord, const struct op *op, struct reply *reply)
+{
+    return (struct cmd_call){
+        .env = coord->env,
+        .client = op->asker.client != NULL ? op->asker.client : &coord->proxy,
+        .spec = op->spec,
+        .reply = reply,
+        .wall_ms = coord_wall(coord),
+    };
+}
+
 void
 op_stats_count(struct coord *coord, const struct op *op)
 {
     struct cmd_env *env = coord->env;
-    uint64_t ticks =
-        (uint64_t)(op->spent * ticks_per_us / OP_STATS_UNITS_PER_US);
+    uint64_t ticks = ticks_of(op->spent);
     bool is_packed = op->spec->run == packed_run;
     bool is_large = op->reply.used >= env->limits.large_bytes;
     struct reply reply = {.out = op->reply,
                           .errors =
                               op->reply.used > 0 && op->reply.data[0] == '-'};
-    struct cmd_call call = {
-        .env = env,
-        .client = op->asker.client != NULL ? op->asker.client : &coord->proxy,
-        .spec = op->spec,
-        .reply = &reply,
-        .wall_ms = env->wall_ms,
-    };
+    struct cmd_call call = call_of(coord, op, &reply);
     struct bytes *args = NULL;
 
     if (op->spec->flags & CMD_ATTEMPT)
         return; /* node/blocked/blocked.c counts it */
     if (UNLIKELY(is_packed || is_large ||
-                 op->spent / OP_STATS_UNITS_PER_US >= env->limits.slow_us)) {
+                 op->spent / CALL_STATS_UNITS_PER_US >= env->limits.slow_us)) {
         call.args = args = decode_args(op);
         call.arg_count = args != NULL ? op->arg_count : 0;
     }
@@ -73,4 +84,25 @@ op_stats_count(struct coord *coord, const struct op *op)
         count_queued(&call, ticks);
     }
     if (UNLIKELY(args != NULL)) mem_free(args);
+}
+
+void
+op_stats_count_batch(struct coord *coord, const struct op *op,
+                     const struct cmd_batch_result *results)
+{
+    struct reply reply = {.out.data = op->reply.data};
+    struct cmd_call call = call_of(coord, op, &reply);
+    struct cmd_batch_reader reader;
+
+    if (!op_decode_args(coord, buf_bytes(&op->args), op->arg_count)) return;
+    reader = cmd_batch_open(coord->args, op->arg_count);
+    for (; cmd_batch_next(&reader, &call); results++) {
+        reply.last_error = reply.out.used;
+        reply.errors =
+            results->bytes > 0 && reply.out.data[reply.out.used] == '-';
+        reply.out.used += results->bytes;
+        call_stats_add(&call, ticks_of(results->spent));
+        if (UNLIKELY(results->bytes >= coord->env->limits.large_bytes))
+            call_stats_note_large(&call, 0, results->bytes);
+    }
 }

@@ -8,22 +8,21 @@
 #ifndef COORD_OP_STATS_H
 #define COORD_OP_STATS_H
 
+#include "command/call_stats.h"
 #include "coord/state.h"
-
-enum { OP_STATS_UNITS_PER_US = 10 };
 
 /* The time of an execution that did not count itself, as in op->spent. */
 static inline uint32_t
 op_stats_spent(const struct cmd_call *call)
 {
-    return (uint32_t)min_u64(
-        (uint64_t)((double)call->spent_ticks * call->env->limits.us_per_tick *
-                   OP_STATS_UNITS_PER_US),
-        UINT32_MAX);
+    return call_stats_units(call->env, call->spent_ticks);
 }
 
 /* Update commandstats, errorstats, the slow log and latency for a finished op.
  */
 void op_stats_count(struct coord *coord, const struct op *op);
+/* The same for each command of a batch. Overwrites coord->args. */
+void op_stats_count_batch(struct coord *coord, const struct op *op,
+                          const struct cmd_batch_result *results);
 
 #endif

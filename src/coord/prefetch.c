@@ -8,6 +8,7 @@
 #include "coord/frames.h"
 #include "coord/op.h"
 #include "coord/ordered/request.h"
+#include "sets/sets.h"
 
 static bool
 key_of_request(const struct coord *coord, struct bytes payload,
@@ -72,6 +73,7 @@ prefetch_slot(const struct coord *coord, uint32_t slot)
     const struct ring_map *map = replica_map(coord->replica);
 
     __builtin_prefetch(&coord->waits.in[slot]);
+    sets_prefetch(coord->ordered.sets, slot);
     if (map != NULL) ring_map_prefetch(map, slot);
 }
 

@@ -146,7 +146,7 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
     struct op_set set = request_read_set(&reader);
     struct request_head head = request_read_head(&reader);
     struct quorum own = {.r = head.r, .w = head.w};
-    uint32_t count = (uint32_t)head.arg_count;
+    uint32_t count = (uint32_t)head.arg_count, commands = 1;
     int64_t age = link_frame_age_ms(link, frame, coord_wall(coord));
     struct bytes wire, name = {0}, rights = {0};
     struct cmd_call call;
@@ -182,6 +182,10 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
             coord, users_with_rights(&coord->env->shared->users, name, rights));
     if (!make_call(coord, count, &call) || !is_for_peers(call.spec))
         return malformed(link);
+    if (call.spec->route == CMD_ROUTE_BATCH) {
+        if (!set.is_foreign || call.key_count == 0) return malformed(link);
+        commands = call.key_count;
+    }
     call.wire = wire;
     coord->asker = (struct asker){
         .link = link,
@@ -192,10 +196,11 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
     };
     coord->op = NULL;
     coord->reply.out.used = 0;
-    stat_add(&coord->stats.ops_served);
+    metric_add(&coord->stats.ops_served, commands);
     if (set.is_foreign) {
         if (!(call.spec->flags & CMD_WRITE)) return malformed(link);
         op_for_call(coord, &call)->set = set;
+        op_add_commands(coord, coord->op, commands - 1);
         if (!op_keep_args(coord->op, &call))
             return op_error(coord, coord->op, "ERR out of memory");
     }

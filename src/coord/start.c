@@ -55,6 +55,7 @@ start_keyless(struct coord *coord, struct cmd_call *call)
         return set_route_run(coord, call, set_move_target(call));
     case CMD_ROUTE_BY_KEYS:
     case CMD_ROUTE_SPLIT:
+    case CMD_ROUTE_BATCH:
     case CMD_ROUTE_WATCH:
     case CMD_ROUTE_EXEC:
     case CMD_ROUTE_STAGE:
@@ -70,6 +71,7 @@ start_command(struct coord *coord, struct cmd_call *call)
 {
     const struct cmd_spec *spec = call->spec;
 
+    if (spec->route == CMD_ROUTE_BATCH) return set_route_batch(coord, call);
     if (UNLIKELY(call->is_spanning ||
                  (coord->op != NULL && op_has(coord->op, OP_CROSS))))
         return cross_run(coord, call);

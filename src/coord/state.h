@@ -6,6 +6,7 @@
 #define COORD_STATE_H
 
 #include "base/memory.h"
+#include "command/cmd_batch.h"
 #include "coord/admission.h"
 #include "coord/coord.h"
 #include "coord/op.h"
@@ -37,6 +38,13 @@ struct coord {
     struct op *op; /* NULL until it needs one */
 
     struct execution exec;
+
+    /* batching.c */
+    struct open_batch {
+        struct op *op; /* NULL: none */
+        struct quorum quorum;
+        struct cmd_batch_index index;
+    } batch;
 
     /* op.c */
     struct op **pool; /* owned; every op ever created */

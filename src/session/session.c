@@ -31,7 +31,7 @@ struct parsed {
     const struct cmd_spec *spec;
     const struct bytes *args;
     uint32_t arg_count;
-    bool has_key;
+    bool has_key, is_prefetched, may_batch;
     struct store_key key;
     size_t end; /* offset behind the command in the batch's bytes */
 };
@@ -199,6 +199,8 @@ add_parsed(struct session *session, struct cmd_env *env, struct batch *batch)
                   (uint32_t)to->spec->key_first < to->arg_count &&
                   LIKELY(!atomic_load_explicit(&env->shared->is_loading,
                                                memory_order_acquire));
+    to->is_prefetched = to->has_key;
+    to->may_batch = false;
     if (to->has_key) {
         to->key =
             key_of(session, env->shared->store, to->args[to->spec->key_first]);
@@ -234,25 +236,44 @@ parse_batch(struct session *session, struct cmd_env *env, struct batch *batch,
     } while (batch->count < SESSION_BATCH_MAX && !is_last(parser, batch));
 }
 
+static NOINLINE void
+plan_batch(const struct cmd_router *router, const struct client *client,
+           struct batch *batch)
+{
+    struct cmd_preview previews[SESSION_BATCH_MAX];
+    uint32_t i;
+
+    for (i = 0; i < batch->count; i++) {
+        const struct parsed *next = &batch->commands[i];
+
+        previews[i] = (struct cmd_preview){0};
+        if (!next->has_key) continue;
+        previews[i].spec = next->spec;
+        previews[i].slot = next->key.slot;
+    }
+    router->plan(router->self, client, previews, batch->count);
+    for (i = 0; i < batch->count; i++) {
+        batch->commands[i].may_batch = previews[i].may_batch;
+        batch->commands[i].is_prefetched &= !previews[i].is_deferred;
+    }
+}
+
 static inline void
 prefetch_batch(const struct cmd_env *env, const struct batch *batch)
 {
     const struct store *store = env->shared->store;
-    const struct cmd_router *router = env->router;
     uint32_t i;
 
     for (i = 0; i < batch->count; i++) {
-        if (!batch->commands[i].has_key) continue;
-        store_prefetch_slot(store, &batch->commands[i].key);
-        if (router != NULL)
-            router->expect(router->self, batch->commands[i].key.slot);
+        if (batch->commands[i].is_prefetched)
+            store_prefetch_slot(store, &batch->commands[i].key);
     }
     for (i = 0; i < batch->count; i++) {
-        if (batch->commands[i].has_key)
+        if (batch->commands[i].is_prefetched)
             store_prefetch_bucket(store, &batch->commands[i].key);
     }
     for (i = 0; i < batch->count; i++) {
-        if (batch->commands[i].has_key)
+        if (batch->commands[i].is_prefetched)
             store_prefetch_object(store, &batch->commands[i].key);
     }
 }
@@ -541,6 +562,7 @@ run_batch(struct session *session, struct cmd_env *env, struct reply *reply,
             return STOPPED;
         }
         if (LIKELY(next->has_key)) call.key = next->key;
+        call.may_batch = next->may_batch;
         client->last_command = next->spec;
         client->commands++;
         cmd_run(&call, next->has_key && next->key.db == client->db);
@@ -609,6 +631,8 @@ run_bytes(struct session *session, struct cmd_env *env, struct reply *reply,
     batch.turn_ends =
         ticks_now() + (uint64_t)(int64_t)(ticks_per_us * SESSION_TURN_US);
     for (;;) {
+        const struct cmd_router *router = env->router;
+        enum outcome outcome;
         size_t at = 0;
 
         if (UNLIKELY(login_is_stale(env, client)) &&
@@ -622,9 +646,12 @@ run_bytes(struct session *session, struct cmd_env *env, struct reply *reply,
         parse_batch(session, env, &batch, data + done, size - done);
         if (batch.count > 1) {
             client->flags |= CLIENT_PIPELINED;
+            if (router != NULL) plan_batch(router, client, &batch);
             prefetch_batch(env, &batch);
         }
-        if (run_batch(session, env, reply, &batch, &at) == STOPPED) {
+        outcome = run_batch(session, env, reply, &batch, &at);
+        if (router != NULL) router->submit(router->self);
+        if (outcome == STOPPED) {
             if (at < batch.size) resp_parser_restart(&session->parser);
             /* a part of a command may be digested already: begin it anew */
             if (batch.result == RESP_MORE)

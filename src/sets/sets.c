@@ -489,6 +489,13 @@ sets_write_stopped(struct sets *sets, struct buf *out)
 
 /* ---- State ---- */
 
+void
+sets_prefetch(const struct sets *sets, uint32_t slot)
+{
+    __builtin_prefetch(&sets->ids[slot]);
+    __builtin_prefetch(&sets->primaries[slot]);
+}
+
 uint64_t
 sets_id(const struct sets *sets, uint32_t slot)
 {

@@ -126,6 +126,8 @@ void sets_write_stopped(struct sets *sets, struct buf *out);
 
 /* ---- State; needs no lock ---- */
 
+/* A hint that a command on this slot is about to be routed. */
+void sets_prefetch(const struct sets *sets, uint32_t slot);
 /* Both return 0 while it is unknown. */
 uint64_t sets_id(const struct sets *sets, uint32_t slot);
 uint32_t sets_primary(const struct sets *sets, uint32_t slot);

@@ -57,8 +57,24 @@ may_have_moved(const struct op *op, const struct client *client)
 }
 
 static bool
+are_like_batches(const struct op *op, const struct op *other)
+{
+    return op_is_batch(op) && op_is_batch(other) &&
+           op->is_write == other->is_write && op->set.id == other->set.id;
+}
+
+static bool
+may_pass_read(const struct op *op, const struct op *earlier)
+{
+    return are_like_batches(op, earlier)
+               ? !op->is_write && earlier->step == STEP_IN_SET
+               : is_simple_read(op) && is_simple_read(earlier);
+}
+
+static bool
 shares_a_slot(const struct op *op, const struct op *other, bool has_moved)
 {
+    if (are_like_batches(op, other)) return true;
     for (uint32_t i = 0; i < op->touched_count; i++) {
         if (op_has_slot(other, op->touched[i].slot) ||
             (has_moved && has_key(other, op->touched[i].hash)))
@@ -91,8 +107,7 @@ client_order_allows(struct op *op, uint64_t *after)
         if (earlier->step == STEP_DONE) continue;
         if (has_any_slots(earlier)) return false;
         if (!shares_a_slot(op, earlier, has_moved)) continue;
-        if (is_simple_read(op) && is_simple_read(earlier) &&
-            !op->set.must_wait && !has_moved) {
+        if (may_pass_read(op, earlier) && !op->set.must_wait && !has_moved) {
             read = earlier;
         } else if (!may_pass(op, earlier, &latest)) {
             return false;
@@ -103,19 +118,26 @@ client_order_allows(struct op *op, uint64_t *after)
     return true;
 }
 
+static bool
+is_next_in_line(const struct op *op, const struct op *later)
+{
+    if (later->step == STEP_DONE) return false;
+    return op_is_batch(op)
+               ? are_like_batches(op, later)
+               : !op_is_batch(later) && op_has_slot(later, op->touched->slot);
+}
+
 /* The next command in the slot is the one that has passed this read. */
 static void
-tell_next(const struct op *op)
+tell_next(const struct op *op, struct position shown)
 {
     struct op *next = op->next;
 
-    while (next != NULL &&
-           (next->step == STEP_DONE || !op_has_slot(next, op->touched->slot)))
+    while (next != NULL && !is_next_in_line(op, next))
         next = next->next;
     if (next == NULL || !next->set.is_early) return;
     next->set.is_early = false;
-    next->set.least = op->set.shown.index != 0
-                          ? op->set.shown
+    next->set.least = shown.index != 0 ? shown
                           : (struct position){UINT64_MAX, UINT64_MAX};
 }
 
@@ -130,6 +152,12 @@ client_order_accepts(struct op *op)
         op->outbox.used = 0;
         return false;
     }
-    if (op->set.is_passed) tell_next(op);
+    if (op->set.is_passed) tell_next(op, op->set.shown);
     return true;
+}
+
+void
+client_order_note_split(const struct op *op)
+{
+    if (op->set.is_passed) tell_next(op, (struct position){0});
 }

@@ -8,6 +8,9 @@
  * Reads of one key are pipelined too. Each notes how far the log that it shows
  * went. One that shows less than its predecessor, or ends before it, runs
  * again.
+ *
+ * Two batches of writes, or of reads, in one set count as sharing a slot. They
+ * are pipelined in the same ways.
  */
 #ifndef COORD_ORDERED_CLIENT_ORDER_H
 #define COORD_ORDERED_CLIENT_ORDER_H
@@ -19,5 +22,7 @@
 bool client_order_allows(struct op *op, uint64_t *after);
 /* Call when an op has its reply. Return false if it must run again. */
 bool client_order_accepts(struct op *op);
+/* Call before a client's batch is split. Reads that have passed it run again. */
+void client_order_note_split(const struct op *op);
 
 #endif

@@ -1,5 +1,6 @@
 #include "coord/ordered/route.h"
 
+#include "coord/batch_op.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
@@ -107,7 +108,8 @@ run_write(struct coord *coord, struct cmd_call *call)
                    : outcome_of(op, OUTCOME_FAILED);
     }
     if (!op->set.is_foreign && !op_has(op, OP_HAS_RUN) &&
-        sloppy_executor(coord, call, &route) != RING_NOBODY)
+        ((op_is_batch(op) && route.primary == RING_NOBODY) ||
+         sloppy_executor(coord, call, &route) != RING_NOBODY))
         return verdict_apply(coord, op, SET_CANCELLED);
     if (!op->set.is_foreign) note_attempt(op, route.tenure);
     return route.primary == coord_self(coord) ? set_write_run(coord, call)
@@ -121,6 +123,7 @@ run_read(struct coord *coord, struct cmd_call *call)
     struct set_route route;
 
     if (set_read_run(coord, call, &outcome)) return outcome;
+    if (op_is_batch(coord->op)) return batch_op_split(coord, call);
     coord->op->set.is_confirmed = false;
     coord->op->set.shown = (struct position){0};
     if (!find_route(coord, coord->op->set.id, &route))
@@ -143,7 +146,7 @@ try_sloppy(struct coord *coord, struct cmd_call *call, bool is_behind,
 
     if (!find_route(coord, op->set.id, &route)) return false;
     executor = sloppy_executor(coord, call, &route);
-    if (executor == RING_NOBODY) return false;
+    if (executor == RING_NOBODY || op_is_batch(op)) return false;
     op->set.is_confirmed = false;
     op->set.shown = (struct position){0};
     if (is_behind) op->set.delayed_ms = coord_now(coord);
@@ -185,6 +188,7 @@ set_route_run(struct coord *coord, struct cmd_call *call, uint64_t id)
         op->set.delayed_ms = coord_now(coord);
         return outcome_wait(op, RETRY_MS);
     }
+    op_mark(op, OP_HAS_TRIED);
     if (UNLIKELY(op->touched_count == 0 ||
                  !sets_is_ordered(coord->ordered.sets, op->touched->slot)) &&
         try_sloppy(coord, call, after != 0 || op->set.is_early, &outcome))
@@ -192,6 +196,33 @@ set_route_run(struct coord *coord, struct cmd_call *call, uint64_t id)
     if (!op->is_write) return run_read(coord, call);
     return sequences_open(coord, op, after) ? run_write(coord, call)
                                             : outcome_wait(op, RETRY_MS);
+}
+
+static bool
+may_stay_together(const struct coord *coord, const struct cmd_call *call)
+{
+    const struct sets *sets = coord->ordered.sets;
+    const struct op *op = coord->op;
+
+    if (op_has(op, OP_CROSS) ||
+        (op_has(op, OP_HAS_TRIED) && !op->set.is_confirmed))
+        return false;
+    for (uint32_t i = 0; i < call->key_count; i++) {
+        if (sets_id(sets, call->keys[i].slot) != op->set.id) return false;
+    }
+    return sets_is_ordered(sets, call->key.slot) &&
+           !set_scope_is_lost(coord, call);
+}
+
+struct outcome
+set_route_batch(struct coord *coord, struct cmd_call *call)
+{
+    struct op *op = coord->op;
+
+    if (op->touched_count == 0) op_note_slots(op, call);
+    return set_route_is_bound(coord) || may_stay_together(coord, call)
+               ? set_route_run(coord, call, op->set.id)
+               : batch_op_split(coord, call);
 }
 
 struct outcome

@@ -112,7 +112,8 @@ execute(struct coord *coord, struct cmd_call *call, bool is_refused)
     struct op_set *set = &coord->op->set;
     bool has_reply = true;
 
-    if (set->must_cancel) {
+    /* A refusal may not apply to every command of a batch. */
+    if (set->must_cancel || (is_refused && op_is_batch(coord->op))) {
         set->verdict = SET_CANCELLED;
         append(coord, nothing, nothing, nothing);
         return;
@@ -239,6 +240,7 @@ run_admitted(struct coord *coord, struct cmd_call *call,
     if (!local_set_may_write(local)) return outcome_wait(op, HOLD_MS);
     if (is_refused && op->set.request.since == 0 && !op->set.must_cancel &&
         local_set_lacks_space(local)) {
+        if (op_is_batch(op)) return verdict_apply(coord, op, SET_AGAIN);
         execute_take_reply(op, call, coord->ordered.reply_start);
         return verdict_apply(coord, op, SET_NOT_RUN);
     }

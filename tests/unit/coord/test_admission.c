@@ -56,9 +56,9 @@ window_with(int64_t to_2_ms, int64_t to_3_ms)
     admission = coord->admission;
     admission.unanswered = ANSWERED;
     while (admission.unanswered > 0)
-        admission_leave(&admission, true);
+        admission_leave(&admission, 1, true);
     while (!admission_is_full(&admission))
-        admission_enter(&admission);
+        admission_enter(&admission, 1);
     return admission.unanswered;
 }
 

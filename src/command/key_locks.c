@@ -142,12 +142,9 @@ key_locks_prefetch(struct cmd_call *call)
 {
     uint32_t count = (uint32_t)min_u64(call->key_count, KEYS_WARM_MAX), i;
 
-    for (i = 0; i < count; i++)
-        store_prefetch_slot(call->store, &call->keys[i]);
-    for (i = 0; i < count; i++)
-        store_prefetch_bucket(call->store, &call->keys[i]);
-    for (i = 0; i < count; i++)
-        store_prefetch_object(call->store, &call->keys[i]);
+    for (i = 0; i < count && (call->spec->flags & CMD_WRITE); i++)
+        store_prefetch_write(call->store, call->keys[i].slot);
+    store_prefetch(call->store, call->keys, count);
 }
 
 bool

@@ -56,7 +56,7 @@ finish(struct coord *coord, struct op *op)
 static NOINLINE struct outcome
 run_again(struct coord *coord, struct op *op)
 {
-    if (op->step != STEP_RETRY) op_wait(coord, op, 0);
+    if (op->step != STEP_RETRY) op_reset(coord, op);
     if (!op->set.is_confirmed) stat_add(&coord->stats.retries);
     op_renew_id(op);
     op->retry_ms = INT64_MAX;

@@ -72,7 +72,9 @@ op_set_step(struct coord *coord, struct op *op, enum op_step step)
         slot_waits_leave(&coord->waits, op);
     if (op_waits(op, step)) {
         coord->waiting_count++;
-        if (op->touched_count == 1) slot_waits_enter(&coord->waits, op);
+        /* Most ops only pass through STEP_RETRY. op_wait() lists the rest. */
+        if (step != STEP_RETRY && op->touched_count == 1)
+            slot_waits_enter(&coord->waits, op);
     }
     if (UNLIKELY(op->waiter != NULL) && step != STEP_RETRY)
         lease_queue_leave(coord, &op->waiter);
@@ -94,14 +96,21 @@ op_set_timer(struct coord *coord, struct op *op, uint32_t delay_ms)
 }
 
 void
-op_wait(struct coord *coord, struct op *op, uint32_t delay_ms)
+op_reset(struct coord *coord, struct op *op)
 {
     op_set_step(coord, op, STEP_RETRY);
-    op_set_timer(coord, op, delay_ms);
     op->asked = NULL;
     op->reply.used = 0;
     op_outbox_void(op);
     op_weigh(op);
+}
+
+void
+op_wait(struct coord *coord, struct op *op, uint32_t delay_ms)
+{
+    op_reset(coord, op);
+    if (op->touched_count == 1) slot_waits_enter(&coord->waits, op);
+    op_set_timer(coord, op, delay_ms);
 }
 
 struct outcome

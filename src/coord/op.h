@@ -268,6 +268,8 @@ int64_t op_extra_ms(const struct cmd_call *call);
  * return OUTCOME_DONE. */
 WARN_UNUSED struct outcome op_fail(struct coord *coord, struct op *op);
 /* Return to STEP_RETRY and drop the reply. */
+void op_reset(struct coord *coord, struct op *op);
+/* The same, and run again after a delay or when one of its slots is free. */
 void op_wait(struct coord *coord, struct op *op, uint32_t delay_ms);
 /* Enter STEP_DONE and wake the ops that waited for this one. */
 void op_end(struct coord *coord, struct op *op);

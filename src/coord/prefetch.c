@@ -72,7 +72,7 @@ prefetch_slot(const struct coord *coord, uint32_t slot)
 {
     const struct ring_map *map = replica_map(coord->replica);
 
-    __builtin_prefetch(&coord->waits.in[slot]);
+    store_prefetch_write(coord->store, slot);
     sets_prefetch(coord->ordered.sets, slot);
     if (map != NULL) ring_map_prefetch(map, slot);
 }
@@ -93,9 +93,5 @@ coord_expect(struct coord *coord, const struct frame *parts,
     }
     coord->expected_count = count;
     coord->expected_at = 0;
-    if (count < 2) return; /* no waits that could overlap */
-    for (i = 0; i < count; i++)
-        store_prefetch_bucket(coord->store, &keys[i]);
-    for (i = 0; i < count; i++)
-        store_prefetch_object(coord->store, &keys[i]);
+    if (count > 1) store_prefetch(coord->store, keys, count);
 }

@@ -587,10 +587,7 @@ worker_expect(struct worker *worker, const struct expected_input *inputs,
         if (router != NULL) router->expect(router->self, keys[key_count].slot);
         key_count++;
     }
-    for (i = 0; i < key_count; i++)
-        store_prefetch_bucket(store, &keys[i]);
-    for (i = 0; i < key_count; i++)
-        store_prefetch_object(store, &keys[i]);
+    store_prefetch(store, keys, key_count);
 }
 
 void

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "bus/wire.h"
+#include "repair/oneway/apply.h"
 #include "sets/anti_entropy.h"
 #include "sets/durable.h"
 #include "sets/guard.h"
@@ -71,6 +72,21 @@ on_apply(void *context, struct bytes changes)
         local->is_damaged = true;
         local->sets->status.diverged++;
     }
+}
+
+/* The changes of a command have no flags. */
+static void
+on_expect(void *context, const struct bytes *changes, uint32_t count)
+{
+    const struct local_set *local = context;
+    struct bytes items[RSET_EXPECT_MAX];
+    uint32_t found = 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        if (changes[i].size > 1 && changes[i].data[0] == 0)
+            items[found++] = bytes_of(changes[i].data + 1, changes[i].size - 1);
+    }
+    if (found > 1) repair_prefetch(local->sets->config.store, items, found);
 }
 
 /* The store has logged the changes, in the same step. */
@@ -181,6 +197,7 @@ on_mixed_copy(void *context, struct position start)
 static const struct rset_host host = {
     .new_tenure = on_new_tenure,
     .apply = on_apply,
+    .expect = on_expect,
     .log = on_log,
     .save = on_save,
     .begin_repair = on_begin_repair,

@@ -170,6 +170,7 @@ look_on(struct store *store, struct hand *hand, uint32_t *compresses)
     store_lock(store, at);
     table = slot_hand_table(slot, hand);
     for (looked = 0; table != NULL && looked < LOOK_BUCKETS; looked++) {
+        table_prefetch_objects(table, hand->bucket);
         for (i = 0; i < BUCKET_ENTRIES; i++) {
             struct found found = {
                 slot, table, {&table->buckets[hand->bucket], i}, 0, false};

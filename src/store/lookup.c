@@ -50,12 +50,18 @@ store_pinned_dbs(const struct store *store)
 void
 store_prefetch_slot(const struct store *store, const struct store_key *key)
 {
+    __builtin_prefetch(&store->slots[key->slot], 1);
+    if (!store->is_single) __builtin_prefetch(&store->changes[key->slot]);
+}
+
+void
+store_prefetch_write(const struct store *store, uint32_t slot)
+{
     const struct ring *ring =
         atomic_load_explicit(&store->ring, memory_order_acquire);
 
-    __builtin_prefetch(&store->slots[key->slot], 1);
-    if (!store->is_single) __builtin_prefetch(&store->changes[key->slot]);
-    if (ring != NULL) __builtin_prefetch(&ring->slots[key->slot]);
+    if (ring != NULL) __builtin_prefetch(&ring->slots[slot], 1);
+    __builtin_prefetch(&store->expire_at[slot]);
 }
 
 /* The first bucket of the key, or NULL. */
@@ -120,6 +126,18 @@ store_prefetch_object(const struct store *store, const struct store_key *key)
         if (++at == table->bucket_count) at = 0;
     }
     if (!store->is_single) lock_drop(&slot->lock);
+}
+
+void
+store_prefetch(const struct store *store, const struct store_key *keys,
+               uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        store_prefetch_slot(store, &keys[i]);
+    for (uint32_t i = 0; i < count; i++)
+        store_prefetch_bucket(store, &keys[i]);
+    for (uint32_t i = 0; i < count; i++)
+        store_prefetch_object(store, &keys[i]);
 }
 
 struct found

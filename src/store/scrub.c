@@ -61,6 +61,7 @@ scrub_table(struct store *store, struct slot *slot, struct table *table,
     uint32_t b, i;
 
     for (b = 0; b < table->bucket_count; b++) {
+        table_prefetch_values(table, b);
         for (i = 0; i < BUCKET_ENTRIES; i++) {
             struct found found = {
                 slot, table, {&table->buckets[b], i}, 0, false};

@@ -85,6 +85,7 @@ struct floors {
  * may be read without it. */
 struct ring_slot {
     struct floors *floors;      /* owned; NULL until a flush */
+    struct write_context *context; /* of the running command, or NULL */
     struct stamp life;          /* see clock_restart_run */
     _Atomic uint64_t repaired;  /* repaired-through */
     _Atomic uint64_t forgotten; /* forgotten-through; at most `repaired` */
@@ -96,7 +97,6 @@ struct ring_slot {
     uint64_t tombstone_sum; /* see store_tombstone_digest() */
     uint32_t tombstones;
     uint32_t stubs;
-    struct write_context *context; /* of the running command, or NULL */
 };
 
 struct ring {

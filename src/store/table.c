@@ -243,6 +243,7 @@ table_visit_tags(const struct table *table, uint32_t from, uint32_t to,
     for (looked = 0; looked < table->bucket_count; looked++) {
         const struct bucket *bucket = &table->buckets[at];
 
+        if (to - from > 1) table_prefetch_objects(table, at);
         for (i = 0; i < BUCKET_ENTRIES; i++) {
             uint64_t entry = bucket->entry[i];
             uint32_t tag = entry_tag(entry);

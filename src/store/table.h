@@ -197,6 +197,19 @@ table_prefetch_objects(const struct table *table, uint32_t at)
         __builtin_prefetch(entry_object(table->buckets[at + 2].entry[i]));
 }
 
+/* The same with the start of their values, and one bucket ahead. */
+static inline void
+table_prefetch_values(const struct table *table, uint32_t at)
+{
+    for (uint32_t i = 0; at + 1 < table->bucket_count && i < BUCKET_ENTRIES; i++) {
+        const char *object =
+            (const char *)entry_object(table->buckets[at + 1].entry[i]);
+
+        for (uint32_t line = 0; object != NULL && line < 3; line++)
+            __builtin_prefetch(object + 64 * line);
+    }
+}
+
 /* Structural check. */
 bool table_ok(const struct table *table);
 

@@ -97,6 +97,24 @@ compare_keys(const void *left, const void *right)
     return (a->at > b->at) - (a->at < b->at);
 }
 
+/* For a few keys, insertion is several times as fast as qsort(). */
+static void
+sort_keys(struct written_key *keys, size_t count)
+{
+    if (count > CMD_BATCH_MAX) {
+        qsort(keys, count, sizeof(*keys), compare_keys);
+        return;
+    }
+    for (size_t i = 1; i < count; i++) {
+        struct written_key key = keys[i];
+        size_t at = i;
+
+        for (; at > 0 && keys[at - 1].hash > key.hash; at--)
+            keys[at] = keys[at - 1];
+        keys[at] = key;
+    }
+}
+
 /* At time 0 nothing has expired, so the key is exported as it is stored. */
 static bool
 put_key(struct coord *coord, const struct store_key *key, uint64_t before)
@@ -126,7 +144,7 @@ write_changes_end(struct coord *coord, const struct cmd_call *call)
     bool is_complete = true;
 
     coord->ordered.changes.used = 0;
-    if (count > 1) qsort(written, count, sizeof(*written), compare_keys);
+    sort_keys(written, count);
     for (size_t i = 0; i < count; i++) {
         const struct store_key *key = &keys[written[i].at];
 

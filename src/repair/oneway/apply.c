@@ -3,6 +3,8 @@
 #include "base/err.h"
 #include "ring/slot.h"
 
+enum { ITEMS_KEPT = 64 };
+
 /* A bitmap of slots, with a bit in `used` for each word that is initialized. */
 struct slot_set {
     uint64_t used[SLOT_COUNT / 64 / 64];
@@ -42,44 +44,66 @@ apply_item(struct store *store, const struct change_item *item,
     return changes_apply(store, item, wall_ms);
 }
 
-static int
-apply_only_item(struct store *store, const struct change_item *item,
-                struct staging *staging, int64_t wall_ms)
+static void
+prefetch_keys(const struct store *store, const struct store_key *keys,
+              uint32_t count)
 {
-    bool is_applied;
-
-    store_lock(store, item->key.slot);
-    is_applied = apply_item(store, item, staging, wall_ms);
-    store_unlock(store, item->key.slot);
-    return is_applied ? ERR_OK : ERR_STATE;
+    for (uint32_t i = 0; i < count; i++)
+        store_prefetch_write(store, keys[i].slot);
+    store_prefetch(store, keys, count);
 }
 
-/* Several items are decoded twice, because all their slots are locked first. */
+void
+repair_prefetch(const struct store *store, const struct bytes *changes,
+                uint32_t count)
+{
+    struct store_key keys[ITEMS_KEPT];
+    uint32_t found = 0;
+
+    for (uint32_t i = 0; i < count && found < ITEMS_KEPT; i++) {
+        struct wire_reader reader = wire_reader(changes[i]);
+        struct change_item item;
+
+        if (changes_read(&reader, store, &item) &&
+            item.key.slot < store_slot_count(store))
+            keys[found++] = item.key;
+    }
+    prefetch_keys(store, keys, found);
+}
+
+/* All slots are locked first, so the items after ITEMS_KEPT are decoded twice.
+ */
 int
 repair_apply(const struct repair_scope *scope, struct bytes changes,
              struct staging *staging, int64_t wall_ms)
 {
-    struct wire_reader reader = wire_reader(changes);
-    struct change_item item;
+    struct wire_reader reader = wire_reader(changes), rest = reader;
+    struct change_item items[ITEMS_KEPT + 1];
+    struct store_key keys[ITEMS_KEPT];
+    struct store *store = scope->store;
     struct slot_set slots;
-    int error = ERR_OK;
+    uint32_t count = 0;
+    bool is_applied = true;
 
     memset(slots.used, 0, sizeof(slots.used));
-    for (bool is_first = true; !wire_is_done(&reader); is_first = false) {
-        if (!changes_read(&reader, scope->store, &item) ||
-            !scope_has(scope, item.key.slot))
+    while (!wire_is_done(&reader)) {
+        struct change_item *item = &items[count];
+
+        if (!changes_read(&reader, store, item) ||
+            !scope_has(scope, item->key.slot))
             return ERR_SYNTAX;
-        if (is_first && wire_is_done(&reader))
-            return apply_only_item(scope->store, &item, staging, wall_ms);
-        add_slot(&slots, item.key.slot);
+        add_slot(&slots, item->key.slot);
+        if (count == ITEMS_KEPT) continue;
+        store_prefetch_slot(store, &item->key);
+        keys[count++] = item->key;
+        rest = reader;
     }
-    visit_slots(&slots, scope->store, store_lock);
-    reader = wire_reader(changes);
-    while (!wire_is_done(&reader) &&
-           changes_read(&reader, scope->store, &item)) {
-        if (!apply_item(scope->store, &item, staging, wall_ms))
-            error = ERR_STATE;
-    }
-    visit_slots(&slots, scope->store, store_unlock);
-    return error;
+    if (count > 0) prefetch_keys(store, keys, count);
+    visit_slots(&slots, store, store_lock);
+    for (uint32_t i = 0; i < count; i++)
+        is_applied &= apply_item(store, &items[i], staging, wall_ms);
+    while (!wire_is_done(&rest) && changes_read(&rest, store, items))
+        is_applied &= apply_item(store, items, staging, wall_ms);
+    visit_slots(&slots, store, store_unlock);
+    return is_applied ? ERR_OK : ERR_STATE;
 }

@@ -8,7 +8,7 @@ scope_has(const struct repair_scope *scope, uint32_t slot)
 {
     uint32_t low = 0, high = scope->slot_count;
 
-    if (slot < high && scope->slots[slot] == slot) return true; /* no gaps */
+    if (high == store_slot_count(scope->store)) return slot < high;
     while (low < high) {
         uint32_t middle = (low + high) / 2;
 

@@ -42,13 +42,21 @@ take_entries(struct rset *set, struct bytes body)
     struct wire_reader in = wire_reader(body);
 
     while (!wire_is_done(&in)) {
-        struct bytes bytes = wire_bytes(&in);
-        struct set_entry entry;
+        struct bytes bytes[RSET_EXPECT_MAX], changes[RSET_EXPECT_MAX];
+        struct set_entry entries[RSET_EXPECT_MAX];
+        uint32_t count = 0;
 
-        if (!set_entry_read(bytes, &entry) ||
-            entry.position.tenure > set->own->promise)
-            return ERR_SYNTAX;
-        take_entry(set, &entry, bytes);
+        for (; count < RSET_EXPECT_MAX && !wire_is_done(&in); count++) {
+            bytes[count] = wire_bytes(&in);
+            if (!set_entry_read(bytes[count], &entries[count]) ||
+                entries[count].position.tenure > set->own->promise)
+                return ERR_SYNTAX;
+            changes[count] = entries[count].changes;
+        }
+        if (count > 1 && set->options.host->expect != NULL)
+            set->options.host->expect(set->options.context, changes, count);
+        for (uint32_t i = 0; i < count; i++)
+            take_entry(set, &entries[i], bytes[i]);
     }
     return ERR_OK;
 }

@@ -14,7 +14,7 @@
 
 struct rset;
 
-enum { RSET_NO_OWNER = UINT8_MAX, RSET_GROUPS_MAX = 8 };
+enum { RSET_NO_OWNER = UINT8_MAX, RSET_GROUPS_MAX = 8, RSET_EXPECT_MAX = 16 };
 
 /* Callbacks may call only the functions that take a const set, and those under
  * "Repair". The bytes that they receive are borrowed. */
@@ -26,6 +26,9 @@ struct rset_host {
      * not called then: the host logs each key that it changes, also by a piece,
      * so that the next checkpoint covers it. */
     void (*apply)(void *context, struct bytes changes);
+    /* Optional. These changes, of at most RSET_EXPECT_MAX entries, are likely to
+     * be applied next. */
+    void (*expect)(void *context, const struct bytes *changes, uint32_t count);
     /* Add an entry to the commit log. rset_replay() needs its header. */
     void (*log)(void *context, struct position position, struct bytes header,
                 struct bytes changes);

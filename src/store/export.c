@@ -144,13 +144,27 @@ store_record(struct store *store, const struct store_key *key, int64_t wall_ms,
 }
 
 uint64_t
-store_version(struct store *store, const struct store_key *key)
+store_versions(struct store *store, const struct store_key *key,
+               struct stamp *string_stamp)
 {
     struct found found = lookup_key(store, key);
+    const struct object *object;
 
-    return found.place.bucket != NULL
-               ? object_version(place_object(found.place))
-               : 0;
+    *string_stamp = STAMP_NEVER;
+    if (found.place.bucket == NULL) return 0;
+    object = place_object(found.place);
+    if (!(object->flags & (OBJECT_TOMBSTONE | OBJECT_SIBLINGS)) &&
+        !object_is_collection(object) && !object_is_counter(object))
+        *string_stamp = object->stamp;
+    return object_version(object);
+}
+
+uint64_t
+store_version(struct store *store, const struct store_key *key)
+{
+    struct stamp ignored;
+
+    return store_versions(store, key, &ignored);
 }
 
 uint32_t

@@ -55,6 +55,10 @@ bool store_record(struct store *store, const struct store_key *key,
                   int64_t wall_ms, struct record *record);
 /* The object_version() of the entry, even a tombstone; 0 if there is none. */
 uint64_t store_version(struct store *store, const struct store_key *key);
+/* The same, and set *string_stamp to the stamp of its value if that alone names
+ * it, as for an ordinary string. Otherwise set it to STAMP_NEVER. */
+uint64_t store_versions(struct store *store, const struct store_key *key,
+                        struct stamp *string_stamp);
 /* The value's checksum, recomputed if the value is readable; 0 without an
  * entry. */
 uint32_t store_check(struct store *store, const struct store_key *key);

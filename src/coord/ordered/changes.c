@@ -19,9 +19,10 @@ enum {
 static void
 note_key(struct coord *coord, const struct store_key *keys, uint32_t at)
 {
-    const struct written_key written = {
-        keys[at].hash, store_version(coord->ordered.store, &keys[at]), at};
+    struct written_key written = {.hash = keys[at].hash, .at = at};
 
+    written.version =
+        store_versions(coord->ordered.store, &keys[at], &written.string_stamp);
     buf_must_add(&coord->ordered.written, &written, sizeof(written));
     if (UNLIKELY(atomic_load_explicit(&coord->replica->is_lean,
                                       memory_order_relaxed)) &&
@@ -115,16 +116,38 @@ sort_keys(struct written_key *keys, size_t count)
     }
 }
 
+/* A provisional write goes to nodes that may lack the value. */
+static bool
+has_only_new_expiry(const struct coord *coord, const struct store_key *key,
+                    const struct record *record,
+                    const struct written_key *before)
+{
+    struct stamp stamp;
+
+    if (record->kind != RECORD_VALUE || !record->has_expiry ||
+        record->stamp.bits != before->string_stamp.bits ||
+        coord->exec.context.is_provisional)
+        return false;
+    (void)store_versions(coord->ordered.store, key, &stamp);
+    return stamp.bits == before->string_stamp.bits;
+}
+
 /* At time 0 nothing has expired, so the key is exported as it is stored. */
 static bool
-put_key(struct coord *coord, const struct store_key *key, uint64_t before)
+put_key(struct coord *coord, const struct store_key *key, const struct written_key *before)
 {
     struct buf *out = &coord->ordered.changes;
     struct store_sight sight;
     bool exists = store_look(coord->ordered.store, key, 0, &sight);
 
-    if ((exists ? sight.version : 0) == before) return true;
+    if ((exists ? sight.version : 0) == before->version) return true;
     if (out->used == 0) wire_put_u8(out, 0);
+    if (exists && has_only_new_expiry(coord, key, &sight.record, before)) {
+        sight.record.kind = RECORD_EXPIRY;
+        sight.record.before = before->version;
+        sight.record.value = bytes_of(NULL, 0);
+        sight.record.lacks_value = false;
+    }
     if (!exists || sight.record.lacks_value)
         return changes_put_key(out, coord->ordered.store, key->slot, key->hash);
     if (record_is_collection(&sight.record))
@@ -151,7 +174,7 @@ write_changes_end(struct coord *coord, const struct cmd_call *call)
         store_set_write_context(coord->ordered.store, key->slot, NULL);
         if (i == 0 || written[i - 1].hash != key->hash ||
             keys[written[i - 1].at].slot != key->slot)
-            is_complete &= put_key(coord, key, written[i].version);
+            is_complete &= put_key(coord, key, &written[i]);
     }
     return is_complete;
 }

@@ -60,6 +60,7 @@ struct op_set {
 /* A key of the write that is executing, and its version before. */
 struct written_key {
     uint64_t hash, version;
+    struct stamp string_stamp; /* see store_versions() */
     uint32_t at; /* among the call's keys */
 };
 

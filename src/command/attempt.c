@@ -51,6 +51,7 @@ attempt_wrap(const struct attempt *attempt, const struct cmd_spec *spec,
     bytes_put_little(header + 3, attempt->id.worker, 1);
     bytes_put_little(header + 4, attempt->id.serial, 8);
     bytes_put_little(header + 12, attempt->ticket, 8);
+    bytes_put_little(header + 20, attempt->takes, 1);
     args[0] = spec->flags & CMD_WRITE ? BYTES_LIT("kula.attempt")
                                       : BYTES_LIT("kula.attempt_ro");
     args[1] = bytes_of(header, ATTEMPT_HEADER_BYTES);
@@ -109,6 +110,7 @@ unwrap(const struct bytes *args, uint32_t arg_count, struct attempt *attempt)
     attempt->id.worker = wire_u8(&header);
     attempt->id.serial = wire_u64(&header);
     attempt->ticket = wire_u64(&header);
+    attempt->takes = wire_u8(&header);
     if (!wire_is_done(&header) || attempt->ticket > INT64_MAX || spec == NULL ||
         !(spec->flags & CMD_BLOCKING) ||
         ((spec->flags & CMD_WRITE) && !may_write) ||
@@ -116,6 +118,18 @@ unwrap(const struct bytes *args, uint32_t arg_count, struct attempt *attempt)
         (spec->args_max != CMD_ARGS_ANY && count > spec->args_max))
         return NULL;
     return spec;
+}
+
+bool
+attempt_is_pop(const struct cmd_call *call)
+{
+    struct attempt attempt;
+    const struct cmd_spec *spec =
+        call->spec->flags & CMD_ATTEMPT
+            ? unwrap(call->args, call->arg_count, &attempt)
+            : NULL;
+
+    return spec != NULL && !attempt_is_move(spec) && !attempt_is_gathering(spec);
 }
 
 static int32_t

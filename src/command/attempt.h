@@ -3,8 +3,11 @@
  *
  * An attempt travels through a ring as an internal command:
  *
- *     KULA.ATTEMPT header command [argument ...]     (KULA.ATTEMPT_RO for
- * XREAD) header: u8 flags | u16 node | u8 worker | u64 serial | u64 ticket
+ *     KULA.ATTEMPT header command [argument ...]
+ *     header: u8 flags | u16 node | u8 worker | u64 serial | u64 ticket |
+ *             u8 takes
+ *
+ * XREAD uses KULA.ATTEMPT_RO.
  *
  * Its reply is that of the command or, if it found nothing, a notice:
  *
@@ -28,7 +31,10 @@ enum attempt_flag {
     ATTEMPT_UNLISTED = 1 << 2,
 };
 
-enum { ATTEMPT_HEADER_BYTES = 20, ATTEMPT_PREFIX_ARGS = 2 };
+enum { ATTEMPT_HEADER_BYTES = 21, ATTEMPT_PREFIX_ARGS = 2 };
+
+/* The error of a pop whose keys are no longer in one replica set. */
+#define ATTEMPT_REGROUP "REGROUP"
 
 /* What an attempt that found nothing tells the client's node. */
 struct notice {
@@ -44,7 +50,11 @@ struct attempt {
     uint8_t flags; /* enum attempt_flag */
     struct waiter_id id;
     uint64_t ticket;
+    /* If not 0, it may take only from so many keys. Of the others, it registers
+     * at the empty ones, and reports any other by is_ready. */
+    uint8_t takes;
     /* Set by the run. */
+    uint32_t looked; /* at so many keys */
     bool is_blocked;
     struct notice notice;
     struct buf refused, rewrites;
@@ -59,6 +69,8 @@ bool attempt_is_needed(const struct cmd_spec *spec, const struct bytes *args,
 bool attempt_is_move(const struct cmd_spec *spec);
 /* Return true for commands that reply with every key that has something. */
 bool attempt_is_gathering(const struct cmd_spec *spec);
+/* Return true for the attempt of a command that is neither of those. */
+bool attempt_is_pop(const struct cmd_call *call);
 
 /* Fill in the first ATTEMPT_PREFIX_ARGS arguments, and return the row. */
 const struct cmd_spec *attempt_wrap(const struct attempt *attempt,

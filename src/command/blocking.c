@@ -75,6 +75,11 @@ may_use(struct cmd_call *call, struct refusal *refusal)
         supply_count(call->store,
                      supply_find(call->store, request.key, call->wall_ms),
                      &request.condition, rivals + 1) > rivals;
+    if (attempt->takes != 0 && attempt->looked++ >= attempt->takes &&
+        (refusal->is_ready || is_type_error(call, &request))) {
+        attempt->notice.is_ready = true;
+        return false;
+    }
     if (refusal->is_ready && !cmd_block_is_probe(call)) {
         if (attempt->ticket != 0)
             waiters_remove(waiters, request.key, attempt->id);

@@ -6,6 +6,8 @@
 
 #include "base/memory.h"
 
+#include <stdio.h>
+
 bool
 saved_call_init(struct saved_call *saved, const struct cmd_call *call)
 {
@@ -79,6 +81,24 @@ saved_call_select(struct saved_call *saved, uint32_t part)
         !attempt_is_gathering(saved->spec))
         args[saved->first_key - 1] = BYTES_LIT("1");
     return ATTEMPT_PREFIX_ARGS + count;
+}
+
+uint32_t
+saved_call_select_keys(struct saved_call *saved, const uint32_t *keys,
+                       uint8_t count)
+{
+    uint32_t first = ATTEMPT_PREFIX_ARGS + saved->first_key;
+    uint32_t after = saved_call_select(saved, keys[0]) - first - 1;
+    struct bytes *names = saved->attempt_args + first;
+
+    memmove(names + count, names + 1, after * sizeof(*names));
+    for (uint32_t i = 1; i < count; i++)
+        names[i] = saved->args[saved->first_key + keys[i]];
+    if (count > 1 && saved->spec->find_keys != NULL) {
+        (void)snprintf(saved->count_text, sizeof(saved->count_text), "%u", count);
+        names[-1] = bytes_str(saved->count_text);
+    }
+    return first + count + after;
 }
 
 static bool

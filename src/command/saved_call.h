@@ -1,5 +1,5 @@
 /*
- * saved_call.h - a copy of a blocking command, to be run again whole or for one
+ * saved_call.h - a copy of a blocking command, to be run again whole or for some
  * of its keys.
  */
 #ifndef COMMAND_SAVED_CALL_H
@@ -16,6 +16,7 @@ struct saved_call {
     uint32_t first_key, key_count; /* the keys that it waits for */
     bool spans_slots;
     struct bytes *attempt_args; /* space for saved_call_select() */
+    char count_text[4]; /* likewise */
     char **rewritten;           /* by argument; NULL: none is */
 };
 
@@ -26,6 +27,9 @@ void saved_call_deinit(struct saved_call *saved);
 /* Fill attempt_args, after its prefix, with the command for key number `part`.
  * Return the number of arguments, including the prefix. */
 uint32_t saved_call_select(struct saved_call *saved, uint32_t part);
+/* The same for several keys of a pop. */
+uint32_t saved_call_select_keys(struct saved_call *saved, const uint32_t *keys,
+                                uint8_t count);
 /* Apply the rewrites of that command's notice. Return false without memory. */
 bool saved_call_rewrite(struct saved_call *saved, uint32_t part,
                         struct bytes rewrites);

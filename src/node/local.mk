@@ -18,6 +18,8 @@ src_libkula_a_SOURCES += \
 	src/node/agreed.h \
 	src/node/blocked/blocked.c \
 	src/node/blocked/blocked.h \
+	src/node/blocked/listings.c \
+	src/node/blocked/listings.h \
 	src/node/blocked/wakeups.c \
 	src/node/blocked/wakeups.h \
 	src/node/backup.c \

@@ -70,7 +70,6 @@ pop_first(struct cmd_call *call, const struct multi_pop *pop, bool is_nested)
         enum value_type type;
         uint64_t count;
 
-        if (!cmd_block_may_take(call, &key, TYPE_ZSET)) continue;
         /* Opening every absent key would take quadratic time. */
         if (!cmd_block_may_take(call, &key, TYPE_ZSET) ||
             !cmd_key_type(call, &key, &type)) {

@@ -1,6 +1,6 @@
 /*
  * A blocked command is a series of passes over its keys. A pass is one attempt,
- * or in a ring one for each key, in order, if the keys are in several slots.
+ * or in a ring several, if the keys are in several slots (listings.h).
  *
  *     start --> TAKING ---- a reply or an error ----> the client is answered
  *                |  ^ ^                                    ^
@@ -25,6 +25,7 @@
 #include "command/gates.h"
 #include "command/saved_call.h"
 #include "config/choices.h"
+#include "node/blocked/listings.h"
 #include "node/blocked/wakeups.h"
 #include "node/inside.h"
 #include "pubsub/chain.h"
@@ -37,16 +38,10 @@ enum { PROBE_MS = 1000, SOON_MS = 100 };
 enum step { PARKED, PROBING, TAKING };
 enum ending { END_NONE, END_TIMEOUT, END_ERROR };
 
-/* Where the client is registered for one key. */
-struct listing {
-    uint64_t ticket; /* 0: none yet */
-    uint16_t node;
-    bool is_listed;
-};
-
 struct pass {
     enum step step;
-    uint32_t part; /* the current key, or SAVED_CALL_WHOLE */
+    uint32_t part; /* the attempt's first key, or SAVED_CALL_WHOLE */
+    bool is_watching, has_more; /* see listings.h */
     bool is_sent;  /* the attempt's reply comes through the router */
     bool is_ready; /* a taking pass is to follow */
     bool has_failed;
@@ -66,6 +61,7 @@ struct blocked {
     int64_t deadline_ms; /* 0: the command has not asked to block */
     enum ending ending;
     bool is_due, is_woken;
+    bool is_key_by_key;
     struct listing listings[]; /* by key */
 };
 
@@ -106,6 +102,9 @@ blocked_new(struct cmd_call *call, uint64_t serial)
         data_no_memory(call);
         return NULL;
     }
+    for (uint32_t i = 0; i < call->key_count; i++)
+        blocked->listings[i].slot = (uint16_t)call->keys[i].slot;
+    blocked->is_key_by_key = attempt_is_gathering(call->spec);
     blocked->worker = inside_worker(call);
     blocked->session = inside_session(call);
     blocked->serial = serial;
@@ -261,6 +260,8 @@ begin_pass(struct blocked *blocked, enum step step)
                                   .part = is_split ? 0 : SAVED_CALL_WHOLE,
                                   .rest_ms = PROBE_MS};
     blocked->is_woken = false;
+    for (uint32_t i = 0; i < blocked->command.key_count; i++)
+        blocked->listings[i].state = is_split ? KEY_UNTRIED : KEY_ASKED;
 }
 
 static void
@@ -325,6 +326,15 @@ first_listing(const struct blocked *blocked)
     return blocked->pass.part == SAVED_CALL_WHOLE ? 0 : blocked->pass.part;
 }
 
+/* The current attempt has no key from here on. */
+static uint32_t
+end_listing(const struct blocked *blocked)
+{
+    return (uint32_t)min_u64((uint64_t)blocked->pass.part +
+                             (blocked->is_key_by_key ? 1 : LISTINGS_GROUP_MAX),
+                             blocked->command.key_count);
+}
+
 static bool
 is_unlisted(const struct blocked *blocked)
 {
@@ -336,10 +346,7 @@ static bool
 take_notice(struct blocked *blocked, const struct notice *notice)
 {
     int64_t now_ms = blocked->worker->env->now_ms;
-    uint32_t first = first_listing(blocked), i;
-    uint32_t end = blocked->pass.part == SAVED_CALL_WHOLE
-                       ? blocked->command.key_count
-                       : first + 1;
+    uint32_t first = first_listing(blocked), end = end_listing(blocked), i;
 
     if (blocked->deadline_ms == 0) {
         /* The clock is rounded down, and a timeout must not come early. */
@@ -348,13 +355,18 @@ take_notice(struct blocked *blocked, const struct notice *notice)
                 ? INT64_MAX
                 : now_ms + notice->timeout_ms + 1;
     }
-    blocked->pass.is_ready |= notice->is_ready;
+    blocked->pass.has_more = notice->is_ready && blocked->pass.is_watching;
+    blocked->pass.is_ready |= notice->is_ready && !blocked->pass.is_watching;
     if (notice->retry_ms != 0 && notice->retry_ms < blocked->pass.rest_ms)
         blocked->pass.rest_ms = notice->retry_ms;
     for (i = first; i < end && !is_unlisted(blocked); i++) {
-        if (blocked->listings[i].node != notice->node) unlist(blocked, i);
-        blocked->listings[i] =
-            (struct listing){notice->ticket, notice->node, true};
+        struct listing *listing = &blocked->listings[i];
+
+        if (listing->state < KEY_ASKED) continue;
+        if (listing->node != notice->node) unlist(blocked, i);
+        listing->ticket = notice->ticket;
+        listing->node = notice->node;
+        listing->is_listed = true;
     }
     return saved_call_rewrite(&blocked->command, blocked->pass.part,
                               notice->rewrites);
@@ -422,6 +434,23 @@ absorb(struct blocked *blocked, struct reply *reply, size_t start)
     return fits;
 }
 
+/* Fill in the arguments of the next attempt, and return their number. */
+static uint32_t
+select_keys(struct blocked *blocked, struct attempt *attempt)
+{
+    struct pass *pass = &blocked->pass;
+    struct listing_group group;
+
+    if (pass->part == SAVED_CALL_WHOLE)
+        return saved_call_select(&blocked->command, SAVED_CALL_WHOLE);
+    listings_choose(blocked->listings, pass->part, end_listing(blocked),
+                    blocked->worker->node->ring->sets, &group);
+    pass->is_watching = pass->step == TAKING && group.takes < group.count;
+    pass->has_more = false;
+    if (pass->is_watching) attempt->takes = group.takes;
+    return saved_call_select_keys(&blocked->command, group.keys, group.count);
+}
+
 /* Return false if the reply is not there yet. */
 static bool
 send_attempt(struct blocked *blocked, struct reply *reply)
@@ -438,6 +467,7 @@ send_attempt(struct blocked *blocked, struct reply *reply)
         .ticket = blocked->listings[first_listing(blocked)].ticket,
     };
     struct saved_call *command = &blocked->command;
+    uint32_t arg_count = select_keys(blocked, &attempt);
     char header[ATTEMPT_HEADER_BYTES];
     struct cmd_call call = {
         .env = env,
@@ -445,7 +475,7 @@ send_attempt(struct blocked *blocked, struct reply *reply)
         .spec = attempt_wrap(&attempt, command->spec, header,
                              command->attempt_args),
         .args = command->attempt_args,
-        .arg_count = saved_call_select(command, blocked->pass.part),
+        .arg_count = arg_count,
         .reply = reply,
         .store = env->shared->store,
         .wall_ms = env->wall_ms,
@@ -475,8 +505,15 @@ collect_attempt(struct blocked *blocked, struct reply *reply)
 static bool
 next_part(struct blocked *blocked)
 {
-    return blocked->pass.part != SAVED_CALL_WHOLE && !is_over(blocked) &&
-           ++blocked->pass.part < blocked->command.key_count;
+    struct pass *pass = &blocked->pass;
+
+    if (pass->part == SAVED_CALL_WHOLE || is_over(blocked)) return false;
+    listings_settle(blocked->listings, pass->part, end_listing(blocked),
+                    pass->has_more);
+    while (++pass->part < blocked->command.key_count) {
+        if (blocked->listings[pass->part].state == KEY_UNTRIED) return true;
+    }
+    return false;
 }
 
 /* Run attempts until one has to be waited for, or the client is parked or
@@ -489,6 +526,12 @@ run_pass(struct blocked *blocked, struct reply *reply)
     while (blocked->pass.is_sent ? collect_attempt(blocked, reply)
                                  : send_attempt(blocked, reply)) {
         blocked->session->fetch_tries = 0;
+        if (starts_with(buf_rest(&reply->out, start), "-" ATTEMPT_REGROUP)) {
+            reply->out.used = start;
+            blocked->is_key_by_key = blocked->command.spans_slots = true;
+            begin_pass(blocked, blocked->pass.step);
+            continue;
+        }
         if (!absorb(blocked, reply, start)) {
             finish(blocked, reply, start);
             return;
@@ -652,8 +695,8 @@ note_listed(struct blocked *blocked, const struct wakeup *wake)
     for (i = 0; i < command->key_count; i++) {
         if (!blocked->listings[i].is_listed &&
             bytes_equal(command->args[command->first_key + i], wake->key)) {
-            blocked->listings[i] =
-                (struct listing){.node = wake->from.node, .is_listed = true};
+            blocked->listings[i].node = wake->from.node;
+            blocked->listings[i].is_listed = true;
         }
     }
 }

@@ -2,7 +2,7 @@
 
 enum {
     UNSENT_MAX = 256 * 1024, /* on a link, before it gets another piece */
-    STEPS = 16,              /* for one follower in one turn */
+    STEPS = 8, /* for one node in one turn, since clients wait meanwhile */
     POLL_MS = 1,
 };
 
@@ -40,7 +40,7 @@ pause_us(const struct local_set *local, uint16_t node, size_t bytes)
 }
 
 static int64_t
-serve_follower(struct local_set *local, uint32_t follower, size_t unsent)
+serve_follower(struct local_set *local, uint32_t follower, size_t unsent, uint32_t *steps)
 {
     struct sets *sets = local->sets;
     uint16_t node = local->set->members[follower];
@@ -48,7 +48,7 @@ serve_follower(struct local_set *local, uint32_t follower, size_t unsent)
             *resume_us = &local->resume_us[follower];
     bool is_limited = sets->repair_rate > 0 && !is_urgent(local, follower);
 
-    for (uint32_t i = 0; i < STEPS; i++) {
+    for (; *steps < STEPS; ++*steps) {
         size_t queued = rset_table_unsent(sets->table, node);
         enum repair_step step;
 
@@ -70,21 +70,28 @@ serve_follower(struct local_set *local, uint32_t follower, size_t unsent)
     return now_ms;
 }
 
+/* The sets take turns, beginning after the last one that was served. */
 int64_t
-repairs_serve(struct sets *sets, uint16_t node, size_t unsent)
+repairs_serve(struct sets *sets, struct sets_peer *peer, size_t unsent)
 {
+    uint32_t first = peer->next_repair, steps = 0;
     int64_t next_ms = INT64_MAX;
     struct local_set *local;
 
-    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
-        int follower = local->repairing != 0 && local->oneway != NULL
-                           ? ring_set_member_index(local->set, node)
-                           : -1;
-        int64_t at_ms = follower >= 0 && (local->repairing >> follower & 1)
-                            ? serve_follower(local, (uint32_t)follower, unsent)
-                            : INT64_MAX;
+    for (uint32_t lap = 0; lap < 2; lap++) {
+        for (uint32_t at = lap == 0 ? first : 0;
+             (local = sets_next_local(sets, &at)) && (lap == 0 || at <= first);) {
+            int follower = local->repairing != 0 && local->oneway != NULL
+                               ? ring_set_member_index(local->set, peer->node)
+                               : -1;
+            uint32_t before = steps;
+            int64_t at_ms;
 
-        if (at_ms < next_ms) next_ms = at_ms;
+            if (follower < 0 || !(local->repairing >> follower & 1)) continue;
+            at_ms = serve_follower(local, (uint32_t)follower, unsent, &steps);
+            if (at_ms < next_ms) next_ms = at_ms;
+            if (steps > before) peer->next_repair = at;
+        }
     }
     return next_ms;
 }

@@ -9,6 +9,6 @@
 
 /* Queue pieces for a node whose link has `unsent` bytes waiting. Return when to
  * call it again at the latest. */
-int64_t repairs_serve(struct sets *sets, uint16_t node, size_t unsent);
+int64_t repairs_serve(struct sets *sets, struct sets_peer *peer, size_t unsent);
 
 #endif

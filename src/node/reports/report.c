@@ -821,7 +821,7 @@ info_sets(struct report *report)
     line(report, "hints_pending_bytes", status->hint_bytes);
     line(report, "repair_keys", repaired_keys(status));
     line(report, "repair_bytes", status->sent_bytes);
-    line(report, "repair_record_bytes", status->sent_bytes);
+    line(report, "repair_record_bytes", status->repair.record_bytes);
     for (i = 0; i < ARRAY_LEN(retired); i++)
         line(report, retired[i], 0);
 }

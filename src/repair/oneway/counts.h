@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 struct repair_counts {
-    _Atomic uint64_t keys_sent; /* as a primary */
+    _Atomic uint64_t keys_sent, record_bytes; /* as a primary */
     _Atomic uint64_t slots_differing, keys_received, keys_removed;
 };
 

@@ -25,6 +25,7 @@ enum piece_kind {
     ASK_SPAN,    /* one digest for up to SPAN entries */
     ASK_RANGES,  /* up to FANOUT digests for them */
     ASK_ENTRIES, /* up to FANOUT entries */
+    ASK_VALUES,  /* the same whole, if they are small; the follower has none */
     ASK_KEYS,    /* (varint index | u64 hash)* */
     ASK_KINDS,
 
@@ -45,6 +46,7 @@ enum piece_kind {
     PIECE_IMAGE_BEGIN,  /* a collection's record, with only the header */
     PIECE_IMAGE,        /* operations */
     PIECE_IMAGE_END,
+    PIECE_VALUES, /* u64 last hash | u8 count | changes */
 };
 
 /* What is repaired. */

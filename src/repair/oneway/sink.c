@@ -210,7 +210,7 @@ compare_ranges(struct repair_sink *sink, const struct task *task,
             at++;
         if (wire_u64(piece) !=
             scope_entries_digest(sink->entries + start, at - start)) {
-            push(sink, task->kind + 1, part);
+            push(sink, at == start ? ASK_VALUES : task->kind + 1, part);
             if (task->kind == ASK_SPAN) count_slot(sink, slot);
         }
         part.first = part.last + 1;
@@ -292,14 +292,31 @@ take_values(struct repair_sink *sink, uint8_t kind, struct wire_reader *piece)
 }
 
 static bool
+take_range(struct repair_sink *sink, const struct task *task,
+           struct wire_reader *piece)
+{
+    uint64_t last = wire_u64(piece);
+    uint8_t count = wire_u8(piece);
+
+    if (piece->is_bad || last < task->range.first || last > task->range.last ||
+        !take_values(sink, PIECE_KEYS, piece))
+        return false;
+    sink->scope.counts->keys_received += count;
+    ask_for_rest(sink, task, last);
+    return true;
+}
+
+static bool
 take_answer(struct repair_sink *sink, const struct task *task, uint8_t kind,
             struct wire_reader *piece)
 {
     if (task->kind == ASK_KEYS) return take_values(sink, kind, piece);
     if (task->kind <= ASK_SLOTS)
         return kind == PIECE_DIGESTS && compare_digests(sink, task, piece);
+    if (kind == PIECE_VALUES)
+        return task->kind == ASK_VALUES && take_range(sink, task, piece);
     if (kind == PIECE_RANGES)
-        return task->kind != ASK_ENTRIES && compare_ranges(sink, task, piece);
+        return task->kind < ASK_ENTRIES && compare_ranges(sink, task, piece);
     return kind == PIECE_ENTRIES && compare_entries(sink, task, piece);
 }
 

@@ -186,7 +186,7 @@ answer_range(struct repair_source *source, const struct request *request)
 
     store_lock(source->scope.store, slot);
     count = scope_entries(&source->scope, &range,
-                          request->kind == ASK_ENTRIES ? FANOUT : SPAN,
+                          request->kind >= ASK_ENTRIES ? FANOUT : SPAN,
                           source->entries);
     if (request->kind != ASK_SPAN && count <= FANOUT) {
         put_entries(source, count, range.last);
@@ -203,6 +203,53 @@ is_large(const struct record *record)
 {
     return record->source != NULL ? image_bytes(record->source) > CHUNK_BYTES
                                   : record->value.size > CHUNK_BYTES;
+}
+
+/* Return false unless the range begins with entries that fit one piece. Beside
+ * larger ones, listing them first costs little. The slot must be locked. */
+static bool
+put_values(struct repair_source *source, uint32_t slot, struct hash_range range)
+{
+    const struct store_entry *entries = source->entries;
+    struct store *store = source->scope.store;
+    struct buf *piece = &source->piece;
+    uint64_t next, bytes = 0;
+    uint32_t count =
+        store_entries(store, slot, range.first, FANOUT, source->entries, &next);
+
+    while (count > 0 && entries[count - 1].hash > range.last)
+        count--;
+    for (uint32_t i = 0; i < count; i++)
+        bytes += entries[i].bytes;
+    if (bytes > CHUNK_BYTES) return false;
+    wire_put_u8(piece, PIECE_VALUES);
+    wire_put_u64(piece, min_u64(next - 1, range.last));
+    wire_put_u8(piece, (uint8_t)count);
+    for (uint32_t i = 0; i < count; i++) {
+        struct record record;
+
+        if (piece->used > CHUNK_BYTES ||
+            !overwrite_export(store, slot, entries[i].hash, &record) ||
+            is_large(&record))
+            return false;
+        changes_put_record(piece, store, slot, &record);
+    }
+    source->scope.counts->keys_sent += count;
+    source->scope.counts->record_bytes += piece->used;
+    return true;
+}
+
+static bool
+answer_values(struct repair_source *source, const struct request *request)
+{
+    uint32_t slot = source->scope.slots[request->range.index];
+    bool fits;
+
+    store_lock(source->scope.store, slot);
+    fits = put_values(source, slot, request->range);
+    store_unlock(source->scope.store, slot);
+    if (!fits) source->piece.used = 0;
+    return fits;
 }
 
 /* A string has no snapshot. If it changes, it is left to the entry that changed
@@ -333,10 +380,11 @@ repair_source_step(struct repair_source *source)
     source->piece.used = 0;
     if (request->kind == ASK_KEYS) {
         if (!answer_keys(source, request)) return REPAIR_NO_VALUE;
+        source->scope.counts->record_bytes += source->piece.used;
     } else {
         if (request->kind <= ASK_SLOTS) {
             put_digests(source, request);
-        } else {
+        } else if (request->kind != ASK_VALUES || !answer_values(source, request)) {
             answer_range(source, request);
         }
         finish_request(source);

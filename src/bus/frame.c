@@ -234,6 +234,8 @@ frame_is_known(uint8_t type)
     case FRAME_BUSY:
     case FRAME_REQUEST:
     case FRAME_REPLY:
+    case FRAME_ASK_TENURE:
+    case FRAME_TENURE:
     case FRAME_LEASE:
     case FRAME_MONITOR:
     case FRAME_EVICT:

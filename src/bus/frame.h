@@ -55,6 +55,8 @@ enum frame_type {
     /* coord/: commands and quorums */
     FRAME_REQUEST = 16, /* a command to be run by the receiver */
     FRAME_REPLY = 17,   /* what it replied */
+    FRAME_ASK_TENURE = 18, /* coord/ordered/direct_read.h */
+    FRAME_TENURE = 19,
     FRAME_LEASE = 27,   /* renews or ends a transaction's leases */
     FRAME_MONITOR = 31, /* coord/script_monitor.h */
     FRAME_EVICT = 39,   /* node/evict.c */

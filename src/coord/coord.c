@@ -15,6 +15,7 @@
 #include "coord/lease_queue.h"
 #include "coord/op.h"
 #include "coord/op_outbox.h"
+#include "coord/ordered/direct_read.h"
 #include "coord/ordered/turn.h"
 #include "coord/outcome.h"
 #include "coord/participant.h"
@@ -293,6 +294,8 @@ handle_frame(struct coord *coord, struct link *link, const struct frame *frame)
     switch (frame->type) {
     case FRAME_REQUEST: return proxy_request(coord, link, frame);
     case FRAME_REPLY: return forward_answer(coord, link, frame);
+    case FRAME_TENURE: return direct_read_take_tenure(coord, link, frame);
+    case FRAME_ASK_TENURE: direct_read_answer(coord, link, frame); break;
     case FRAME_LEASE: participant_frame(coord, link, frame); break;
     case FRAME_MONITOR: script_monitor_frame(coord, link, frame); break;
     case FRAME_OUTBOX:

@@ -20,6 +20,18 @@
 #include "coord/scatter_gather.h"
 #include "coord/state.h"
 
+/* Tell a peer what a read has seen, and return the status that says so. */
+static enum reply_status
+add_shown(struct op *op)
+{
+    uint64_t tenure = op->set.direct.tenure;
+
+    if (tenure == 0 && op->set.shown.index == 0) return REPLY_DONE;
+    if (tenure != 0) wire_put_u64(&op->reply, tenure);
+    replies_add_position(&op->reply, op->set.shown);
+    return (enum reply_status)(tenure != 0 ? SET_READ_DIRECT : SET_READ);
+}
+
 /* Deliver the reply. Return the outcome of the op's parent, if it has one. */
 static struct outcome
 finish(struct coord *coord, struct op *op)
@@ -38,10 +50,7 @@ finish(struct coord *coord, struct op *op)
     } else if (asker->link != NULL) {
         coord_link_of(asker->link)->owed -= op->weight;
         op->weight = 0;
-        if (status == REPLY_DONE && op->set.shown.index != 0) {
-            status = (enum reply_status)SET_READ;
-            replies_add_position(&op->reply, op->set.shown);
-        }
+        if (status == REPLY_DONE) status = add_shown(op);
         replies_send(coord, asker->link, asker->request_id, status,
                      buf_bytes(&op->reply), op->spent);
         asker->link = NULL;

@@ -7,6 +7,7 @@
 #include "coord/coord_link.h"
 #include "coord/frames.h"
 #include "coord/op.h"
+#include "coord/ordered/direct_read.h"
 #include "coord/ordered/early_reply.h"
 #include "coord/ordered/request.h"
 #include "coord/ordered/verdict.h"
@@ -162,9 +163,10 @@ forward_answer(struct coord *coord, struct link *link,
     struct bytes text = wire_rest(&reader);
     struct position position = {0};
 
-    if (reader.is_bad || status > SET_READ ||
+    if (reader.is_bad || status > SET_READ_DIRECT ||
         (status >= SET_ONCE_COMMITTED &&
-         !replies_take_position(&text, &position))) {
+         !replies_take_position(&text, &position)) ||
+ (status == SET_READ_DIRECT && text.size < sizeof(uint64_t))) {
         link_break(link, "malformed REPLY frame");
         return outcome_none();
     }
@@ -174,6 +176,13 @@ forward_answer(struct coord *coord, struct link *link,
                       (uint32_t)min_u64(frame->list_hash, REPLY_MORE_MAX_MS));
     if (status == REPLY_WAITING || op->asked != link) return outcome_none();
     op->asked = NULL;
+    if (status == SET_READ_DIRECT) {
+        text.size -= sizeof(uint64_t);
+        op->set.shown = position;
+        op->spent = frame->list_hash;
+        op_set_reply(op, text);
+        return direct_read_take_reply(coord, op, bytes_little(text.data + text.size, 8));
+    }
     if (status == SET_READ) {
         op->set.shown = position;
         status = REPLY_DONE;

@@ -61,6 +61,8 @@ src_libkula_a_SOURCES += \
 	src/coord/op_outbox.h \
 	src/coord/op_stats.c \
 	src/coord/op_stats.h \
+	src/coord/ordered/direct_read.c \
+	src/coord/ordered/direct_read.h \
 	src/coord/ordered/early_reply.c \
 	src/coord/ordered/early_reply.h \
 	src/coord/outcome.h \

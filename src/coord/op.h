@@ -62,6 +62,7 @@ enum op_history {
     OP_HAS_MOVED = 1 << 5,   /* one of its keys has changed its slot */
     OP_IS_SPLIT = 1 << 6,    /* split_writes.h counts it */
     OP_HAS_TRIED = 1 << 7,   /* it has been taken to its set */
+    OP_WAS_DIRECT = 1 << 8,  /* see ordered/direct_read.h */
 };
 
 #define WAITS_ANYWHERE UINT32_MAX

@@ -42,6 +42,7 @@ key_of(const struct coord *coord, const struct frame *frame,
 {
     switch (frame->type) {
     case FRAME_REQUEST: return key_of_request(coord, frame->payload, key);
+    case FRAME_TENURE:
     case FRAME_REPLY: expect_op(coord, frame->request_id); return false;
     default: return false;
     }

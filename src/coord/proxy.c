@@ -139,11 +139,21 @@ malformed(struct link *link)
     return outcome_none();
 }
 
+static void
+take_set(struct op_set *set, const struct request_set *from)
+{
+    set->id = from->id;
+    set->is_foreign = from->id != 0;
+    set->request = from->request;
+    set->must_cancel = from->must_cancel;
+    set->direct.set = from->direct_id;
+}
+
 struct outcome
 proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
 {
     struct wire_reader reader = wire_reader(frame->payload);
-    struct op_set set = request_read_set(&reader);
+    struct request_set set = request_read_set(&reader);
     struct request_head head = request_read_head(&reader);
     struct quorum own = {.r = head.r, .w = head.w};
     uint32_t count = (uint32_t)head.arg_count, commands = 1;
@@ -183,7 +193,7 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
     if (!make_call(coord, count, &call) || !is_for_peers(call.spec))
         return malformed(link);
     if (call.spec->route == CMD_ROUTE_BATCH) {
-        if (!set.is_foreign || call.key_count == 0) return malformed(link);
+        if (set.id == 0 || call.key_count == 0) return malformed(link);
         commands = call.key_count;
     }
     call.wire = wire;
@@ -197,9 +207,10 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
     coord->op = NULL;
     coord->reply.out.used = 0;
     metric_add(&coord->stats.ops_served, commands);
-    if (set.is_foreign) {
-        if (!(call.spec->flags & CMD_WRITE)) return malformed(link);
-        op_for_call(coord, &call)->set = set;
+    if (set.id != 0 || set.direct_id != 0) {
+        if ((set.id != 0) != ((call.spec->flags & CMD_WRITE) != 0))
+            return malformed(link);
+        take_set(&op_for_call(coord, &call)->set, &set);
         op_add_commands(coord, coord->op, commands - 1);
         if (!op_keep_args(coord->op, &call))
             return op_error(coord, coord->op, "ERR out of memory");

@@ -8,6 +8,7 @@
 #include "coord/cross.h"
 #include "coord/dispatch.h"
 #include "coord/op.h"
+#include "coord/ordered/direct_read.h"
 #include "coord/ordered/turn.h"
 #include "coord/outcome.h"
 #include "coord/slot_waits.h"
@@ -76,8 +77,8 @@ fire(struct coord *coord, struct op *op)
     case STEP_PARTS:
         if (op->cross != NULL) return cross_timer(coord, op);
         break;
+    case STEP_FORWARDED: return direct_read_timer(coord, op);
     case STEP_FREE:
-    case STEP_FORWARDED:
     case STEP_DONE:
     case STEP_IN_SET:
     case STEP_AWAIT: break;

@@ -35,6 +35,10 @@
 #define READS 0
 #endif
 
+#ifndef DIRECT
+#define DIRECT 0 /* the read comes from a node outside the set */
+#endif
+
 #define ELECTION (N - Q + 1) /* also the read quorum */
 #define LENGTH (TENURES + REQUESTS + 1)
 #define NOBODY N
@@ -308,6 +312,12 @@ inline refill(n, other)
 #define MAY_REPLY CONTAINS(committed, read_result)
 #endif
 
+#ifdef DIRECT_IGNORES_PROMISE
+#define IS_CONFIRMED true
+#else
+#define IS_CONFIRMED (read_waits_for <= TENURE(read_result))
+#endif
+
 inline look_up(n)
 {
     read = LOOKED_UP;
@@ -422,6 +432,24 @@ active [N] proctype owner()
          COUNT(confirmers) >= CONFIRMATIONS)
         recover(n) DONE
 
+#if DIRECT
+    /* The primary and one other owner answer in either order. */
+    STEP(read == IDLE && committed > 0)
+        read = ASKING;
+        reader = n;
+        read_needs = INDEX(committed) DONE
+    STEP(read == ASKING && n == reader && role[n] == PRIMARY)
+        read = LOOKED_UP;
+        read_result = position[n] DONE
+    STEP((read == ASKING || read == LOOKED_UP) && n != reader && !read_asked &&
+         ANSWERS_READS(n))
+        read_asked = true;
+        read_waits_for = OWN DONE
+    STEP(n == 0 && read == LOOKED_UP && read_asked && IS_CONFIRMED && MAY_REPLY)
+        reader = 0;
+        read_waits_for = 0;
+        answer_read() DONE
+#else
     STEP(READS > 0 && read == IDLE && committed > 0)
         read = ASKING;
         reader = n;
@@ -437,5 +465,6 @@ active [N] proctype owner()
         look_up(n) DONE
     STEP(n == 0 && read == LOOKED_UP && MAY_REPLY)
         answer_read() DONE
+#endif
     od
 }

@@ -149,6 +149,10 @@ run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
         (info.primary == RSET_NO_OWNER ||
          count_usable(coord, local->set, plan.copies) < plan.copies))
         return false;
+    if (set->direct.set == set->id && info.is_established && plan.copies == 2) {
+        plan.copies = 1; /* the asker has the second answer */
+        set->direct.tenure = info.tenure;
+    }
     if (!plan.is_local && !(set->is_confirmed && set->run == local->run)) {
         set->run = local->run;
         set->tenure =
@@ -156,10 +160,10 @@ run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
         set->read = rset_begin_read(local->log, plan.copies);
         set_scope_begin_read(coord, local);
         set->is_confirmed = false;
-        sets_note_read(coord->ordered.sets);
     }
     set->is_in_round =
         !plan.is_local && !rset_poll_read(local->log, &set->read, &set->ticket);
+    if (set->is_in_round) sets_note_read(coord->ordered.sets);
     set->has_looked = false;
     /* A primary has every entry, so the round only confirms its tenure. */
     if (set->is_in_round && info.is_established)

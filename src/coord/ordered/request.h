@@ -1,14 +1,16 @@
 /*
  * request.h - what a REQUEST has in front of its payload (frames.h).
  *
- *     varint set; 0 for anything but a numbered write, and otherwise:
- *     varint session, run, sequence, after, answered, since | u8 1: cancel it
+ *     a numbered write   varint set, session, run, sequence, after, answered,
+ *                        since | u8 1: cancel it
+ *     anything else      varint 0 | varint set of a direct read, or 0
  */
 #ifndef COORD_ORDERED_REQUEST_H
 #define COORD_ORDERED_REQUEST_H
 
 #include "bus/wire.h"
 #include "coord/ordered/state.h"
+#include "ring/map.h"
 
 static inline void
 request_put_set(struct buf *out, const struct op_set *set)
@@ -16,7 +18,10 @@ request_put_set(struct buf *out, const struct op_set *set)
     const struct rset_request *request = &set->request;
 
     wire_put_varint(out, request->sequence != 0 ? set->id : 0);
-    if (request->sequence == 0) return;
+    if (request->sequence == 0) {
+        wire_put_varint(out, set->direct.follower != RING_NOBODY ? set->id : 0);
+        return;
+    }
     wire_put_varint(out, request->session);
     wire_put_varint(out, request->run);
     wire_put_varint(out, request->sequence);
@@ -26,14 +31,23 @@ request_put_set(struct buf *out, const struct op_set *set)
     wire_put_u8(out, set->must_cancel);
 }
 
-static inline struct op_set
+struct request_set {
+    uint64_t id; /* 0: it is no numbered write */
+    uint64_t direct_id;
+    struct rset_request request;
+    bool must_cancel;
+};
+
+static inline struct request_set
 request_read_set(struct wire_reader *reader)
 {
-    struct op_set set = {.id = wire_varint(reader)};
+    struct request_set set = {.id = wire_varint(reader)};
     struct rset_request *request = &set.request;
 
-    if (set.id == 0) return set;
-    set.is_foreign = true;
+    if (set.id == 0) {
+        set.direct_id = wire_varint(reader);
+        return set;
+    }
     request->session = (uint32_t)wire_varint(reader);
     request->run = wire_varint(reader);
     request->sequence = wire_varint(reader);

@@ -5,6 +5,7 @@
 #include "coord/execute.h"
 #include "coord/forward.h"
 #include "coord/ordered/client_order.h"
+#include "coord/ordered/direct_read.h"
 #include "coord/ordered/flush.h"
 #include "coord/ordered/read.h"
 #include "coord/ordered/scope.h"
@@ -79,6 +80,7 @@ pass_on(struct coord *coord, struct cmd_call *call,
     /* The peer gets what remains of the deadline, and cannot know of delays. */
     until_ms = waiting_disturbed_until_ms(coord, op);
     if (op->asker.deadline_ms < until_ms) op->asker.deadline_ms = until_ms;
+    direct_read_begin(coord, route, target);
     return forward_call(coord, call, target);
 }
 

@@ -20,6 +20,16 @@ enum verdict_of_set {
     /* These replies end with a position; see replies_add_position(). */
     SET_ONCE_COMMITTED = 11, /* it stands once that has; see early_reply.h */
     SET_READ = 12,           /* done; the position is op_set.shown */
+    SET_READ_DIRECT = 13, /* the same after a u64 tenure; see direct_read.h */
+};
+
+struct direct_read {
+    uint64_t tenure; /* of the primary's unconfirmed reply; 0: there is none */
+    uint64_t set;    /* at the primary: whose follower the asker has asked */
+    /* At the client's node. */
+    uint64_t promise;
+    uint16_t follower; /* RING_NOBODY: this attempt is not direct */
+    bool has_promise;
 };
 
 struct op_set {
@@ -39,6 +49,7 @@ struct op_set {
     bool is_early;         /* an earlier read has no reply yet */
     bool is_passed;        /* a later read has not waited for this one */
     bool must_wait;        /* it has been too early once */
+    struct direct_read direct;
 
     /* In STEP_IN_SET. */
     bool is_in_round;  /* a read waits for positions, and then runs */

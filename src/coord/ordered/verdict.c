@@ -44,6 +44,7 @@ verdict_apply(struct coord *coord, struct op *op, enum verdict_of_set verdict)
     if (op->set.is_foreign) return pass_back(op, verdict);
     switch (verdict) {
     case SET_READ:
+    case SET_READ_DIRECT:
     case SET_DONE:
         sequences_close(coord, op, false);
         wait_track_note(op);

@@ -277,7 +277,9 @@ struct cmd_router {
     /* The client goes away; what is under way goes on without it. */
     void (*forget)(void *self, struct client *client);
     /* Too much is under way: nothing more is to be read. */
-    bool (*is_full)(void *self);
+    bool (*is_full)(void *self, const struct client *client);
+    /* Estimate how many of the client's commands it would take until then. */
+    uint64_t (*allowance)(void *self, const struct client *client);
     /* While this node loads: there is another that would run commands. */
     bool (*reaches_any)(void *self);
     void *self;

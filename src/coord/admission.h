@@ -8,6 +8,10 @@
  * overload, so those that wait for another data centre may take two round trips
  * to it longer, up to half the timeout. The limit applies only to pipelining: a
  * client with nothing in flight may always send a command.
+ *
+ * A client may also use its equal share of a full window, up to twice the window
+ * in all. Otherwise a few clients would fill it, and each of the others would
+ * need a turn and a system call for every command.
  */
 #ifndef COORD_ADMISSION_H
 #define COORD_ADMISSION_H
@@ -21,6 +25,8 @@ enum {
 
 struct admission {
     uint32_t unanswered;
+    /* Clients with operations: now, and at most in this period and the last. */
+    uint32_t clients, peak, peak_before;
     /* The window that the answers of this period and of the last have earned,
      * in eighths of an operation. */
     uint64_t earned, earned_before;
@@ -41,6 +47,18 @@ admission_leave(struct admission *admission, uint32_t commands, bool is_far)
     admission->earned += (uint64_t)commands * (2 + (is_far ? admission->more_eighths : 0));
 }
 
+static inline void
+admission_add_client(struct admission *admission)
+{
+    if (++admission->clients > admission->peak) admission->peak = admission->clients;
+}
+
+static inline void
+admission_remove_client(struct admission *admission)
+{
+    admission->clients--;
+}
+
 /* Call it once period_end_ms is reached. */
 static inline void
 admission_next_period(struct admission *admission, int64_t now_ms,
@@ -53,17 +71,24 @@ admission_next_period(struct admission *admission, int64_t now_ms,
     admission->earned_before =
         now_ms < admission->period_end_ms + period_ms ? admission->earned : 0;
     admission->earned = 0;
+    admission->peak_before = admission->peak;
+    admission->peak = admission->clients;
     admission->more_eighths =
         (uint32_t)min_u64((uint64_t)(16 * round_trip_ms / period_ms), 12);
     admission->period_end_ms = now_ms + period_ms;
 }
 
-static inline bool
-admission_is_full(const struct admission *admission)
+/* Return how many more commands a client with `own` in flight may start. */
+static inline uint64_t
+admission_allowance(const struct admission *admission, uint32_t own)
 {
-    return admission->unanswered >= ADMISSION_WINDOW_MIN &&
-           admission->unanswered >=
-               max_u64(admission->earned, admission->earned_before) / 8;
+    uint64_t used = admission->unanswered, share;
+    uint64_t window = max_u64(
+        ADMISSION_WINDOW_MIN, max_u64(admission->earned, admission->earned_before) / 8);
+
+    if (used < window) return window - used;
+    share = window / max_u64(1, max_u64(admission->peak, admission->peak_before));
+    return own < share && used < 2 * window ? share - own : 0;
 }
 
 #endif

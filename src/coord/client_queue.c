@@ -75,6 +75,7 @@ leave_queue(struct coord *coord, struct client *client)
     op->weight = 0;
     client_slots_leave(client, op);
     if (client->ops == NULL) {
+        admission_remove_client(&coord->admission);
         client->last_op = NULL;
         client->flags &=
             ~(uint32_t)(CLIENT_BARRIER | CLIENT_ANY_KEYS | CLIENT_EVAL);

@@ -107,15 +107,22 @@ advance_admission(struct coord *coord)
                           coord_link_farthest_ms(coord));
 }
 
-static bool
-router_is_full(void *self)
+static uint64_t
+router_allowance(void *self, const struct client *client)
 {
     struct coord *coord = self;
 
     advance_admission(coord);
-    if (LIKELY(coord->live_count < OPS_MAX &&
-               !admission_is_full(&coord->admission)))
-        return false;
+    return coord->live_count < OPS_MAX
+               ? admission_allowance(&coord->admission, client->op_count) : 0;
+}
+
+static bool
+router_is_full(void *self, const struct client *client)
+{
+    struct coord *coord = self;
+
+    if (LIKELY(router_allowance(coord, client) > 0)) return false;
     stat_add(&coord->stats.throttled);
     return true;
 }
@@ -170,6 +177,7 @@ coord_new(const struct coord_config *config)
         .collect = client_queue_collect,
         .forget = client_queue_forget,
         .is_full = router_is_full,
+        .allowance = router_allowance,
         .reaches_any = router_reaches_any,
         .self = coord,
     };

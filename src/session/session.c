@@ -216,11 +216,21 @@ is_last(const struct resp_parser *parser, const struct batch *batch)
            parser->is_inline_split || !parser->is_trusted;
 }
 
+/* Commands that a full ring would not take would be parsed again. */
+static inline uint32_t
+batch_limit(const struct session *session, const struct cmd_router *router)
+{
+    if (router == NULL) return SESSION_BATCH_MAX;
+    return (uint32_t)min_u64(router->allowance(router->self, &session->client) + 1,
+                             SESSION_BATCH_MAX);
+}
+
 static void
 parse_batch(struct session *session, struct cmd_env *env, struct batch *batch,
             const char *data, size_t size)
 {
     struct resp_parser *parser = &session->parser;
+    uint32_t limit = batch_limit(session, env->router);
 
     batch->count = batch->args_used = 0;
     batch->size = 0;
@@ -233,7 +243,7 @@ parse_batch(struct session *session, struct cmd_env *env, struct batch *batch,
         if (batch->result == RESP_EMPTY) continue;
         if (UNLIKELY(batch->result != RESP_COMPLETE)) return;
         add_parsed(session, env, batch);
-    } while (batch->count < SESSION_BATCH_MAX && !is_last(parser, batch));
+    } while (batch->count < limit && !is_last(parser, batch));
 }
 
 static NOINLINE void
@@ -385,7 +395,7 @@ waits_behind(struct session *session, const struct cmd_env *env,
                       ((session->client.flags & CLIENT_ANY_KEYS) != 0);
     if (!is_barrier && !env->limits.is_pipeline_strict &&
         !has_enough_under_way(&session->client) &&
-        !router->is_full(router->self)) {
+        !router->is_full(router->self, &session->client)) {
         return false;
     }
     session->is_behind = true;

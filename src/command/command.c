@@ -211,7 +211,7 @@ run_unlocked(struct cmd_call *call, bool has_key)
         run_many(call, has_key);
         call->is_spanning = call->is_refused || call->is_fetching;
     } else {
-        run_many(call, false);
+        run_many(call, has_key && (spec->flags & CMD_ATTEMPT));
     }
 }
 

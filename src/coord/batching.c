@@ -58,6 +58,14 @@ has_route(const struct coord *coord, const struct ring_map *map,
             ring_list_owns(ring_map_list(map, first->slot), coord_self(coord)));
 }
 
+static bool
+runs_at_once(const struct coord *coord, const struct cmd_preview *command)
+{
+    return command->spec != NULL &&
+           (sets_primary(coord->ordered.sets, command->slot) == coord_self(coord) ||
+            (!is_write(command->spec) && coord->replica->read_quorum == 1));
+}
+
 void
 batching_plan(void *self, const struct client *client,
               struct cmd_preview *commands, uint32_t count)
@@ -79,10 +87,8 @@ batching_plan(void *self, const struct client *client,
         for (; at < end; at++) {
             commands[at].may_batch = is_batch;
             commands[at].is_deferred =
-                is_batch ||
-                (commands[at].spec != NULL && is_write(commands[at].spec) &&
-                 sets_primary(sets, commands[at].slot) != coord_self(coord));
-            if (!is_batch) prefetch_slot(coord, commands[at].slot);
+                is_batch || !runs_at_once(coord, &commands[at]);
+            if (!commands[at].is_deferred) prefetch_slot(coord, commands[at].slot);
         }
     }
 }

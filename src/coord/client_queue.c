@@ -111,6 +111,7 @@ client_queue_collect(void *self, struct client *client, struct buf *out,
            (out->used < most || client->ops->reply.used < SMALL_REPLY)) {
         struct op *op = client->ops;
 
+        if (op->next != NULL) op_prefetch(op->next);
         if (disconnects(coord, op)) {
             client->flags |= CLIENT_CLOSE;
             client_queue_forget(coord, client);

@@ -9,6 +9,8 @@
 #include "store/store.h"
 #include "store/table.h"
 
+enum { LINE_BYTES = 64, VALUE_BYTES = 1024 /* that are prefetched */ };
+
 uint64_t
 lookup_hash(const struct store *store, uint32_t db, struct bytes name)
 {
@@ -86,46 +88,91 @@ store_prefetch_bucket(const struct store *store, const struct store_key *key)
     if (!store->is_single) lock_drop(&slot->lock);
 }
 
-/* Return false if the bucket has no entry with this tag. */
-static bool
-prefetch_tagged(const struct bucket *bucket, uint32_t tag)
+/* Return the first object with the hash's tag, without reading any. Another key
+ * with that tag is rare. */
+static inline const struct object *
+tagged_object(struct slot *slot, uint64_t hash)
 {
-    uint32_t i;
+    const struct table *table = slot_table_of(slot, hash);
+    uint32_t tag = hash_tag(hash, table->depth), at = table_home(table, tag);
 
-    for (i = 0; i < BUCKET_ENTRIES; i++) {
-        if (entry_tag(bucket->entry[i]) == tag) {
-            const char *object = (char *)entry_object(bucket->entry[i]);
+    for (uint32_t left = table->buckets != NULL ? table->bucket_count : 0; left > 0; left--) {
+        const struct bucket *bucket = &table->buckets[at];
 
-            if (object == NULL) continue;
-            __builtin_prefetch(object);
-            __builtin_prefetch(object + 64);
-            __builtin_prefetch(object + 128);
-            return true; /* another with this tag is rare, and no harm */
+        for (uint32_t i = 0; i < BUCKET_ENTRIES; i++) {
+            if (entry_tag(bucket->entry[i]) == tag && bucket->entry[i] != 0)
+                return entry_object(bucket->entry[i]);
         }
+        if (bucket_passed(bucket) == 0) break;
+        if (++at == table->bucket_count) at = 0;
     }
-    return false;
+    return NULL;
 }
 
 void
 store_prefetch_object(const struct store *store, const struct store_key *key)
 {
     struct slot *slot = &store->slots[key->slot];
-    const struct table *table;
-    uint32_t tag, at, left;
+    const char *object;
 
     if (!store->is_single && !lock_try(&slot->lock)) return;
-    table = slot_table_of(slot, key->hash);
-    tag = hash_tag(key->hash, table->depth);
-    at = table_home(table, tag);
-    for (left = table->buckets != NULL ? table->bucket_count : 0;
-         left > 0 && !prefetch_tagged(&table->buckets[at], tag); left--) {
-        if (bucket_passed(&table->buckets[at]) == 0) {
-            heat_prefetch_ghost(store, key->hash);
-            break;
-        }
-        if (++at == table->bucket_count) at = 0;
+    object = (const char *)tagged_object(slot, key->hash);
+    if (object != NULL) {
+        __builtin_prefetch(object);
+        __builtin_prefetch(object + 64);
+        __builtin_prefetch(object + 128);
+    } else {
+        heat_prefetch_ghost(store, key->hash);
     }
     if (!store->is_single) lock_drop(&slot->lock);
+}
+
+/* Beyond the lines that store_prefetch_object() has asked for. `depth` 1 needs
+ * the lines of depth 0. Return true if there is more. */
+static bool
+prefetch_value(const struct object *object, uint32_t depth)
+{
+    const char *start = (const char *)object;
+    size_t from = 3 * LINE_BYTES, to = depth == 0 ? object_bytes(object) : 0;
+
+    if (object_is_indirect(object)) {
+        const struct collection *collection = object_indirect(object).collection;
+
+        start = depth == 0 ? (const char *)collection
+                           : (const char *)collection->elements.root;
+        from = 0;
+        to = depth == 0 ? sizeof(*collection) + LINE_BYTES : VALUE_BYTES / 2;
+    }
+    for (; start != NULL && from < min_u64(to, VALUE_BYTES); from += LINE_BYTES)
+        __builtin_prefetch(start + from);
+    return object_is_indirect(object);
+}
+
+static bool
+prefetch_collection(const struct store *store, const struct store_key *key, uint32_t depth)
+{
+    struct slot *slot = &store->slots[key->slot];
+    const struct object *object;
+    bool has_more;
+
+    if (!store->is_single && !lock_try(&slot->lock)) return false;
+    object = tagged_object(slot, key->hash);
+    has_more = object != NULL && !mapped_heap_has(store->heads, object) &&
+               object_is_collection(object) && prefetch_value(object, depth);
+    if (!store->is_single) lock_drop(&slot->lock);
+    return has_more;
+}
+
+void
+store_prefetch_collections(const struct store *store, const struct store_key *keys,
+                           uint32_t count)
+{
+    bool has_more = false;
+
+    for (uint32_t i = 0; i < count; i++)
+        has_more |= prefetch_collection(store, &keys[i], 0);
+    for (uint32_t i = 0; i < count && has_more; i++)
+        (void)prefetch_collection(store, &keys[i], 1);
 }
 
 void

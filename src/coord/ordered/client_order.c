@@ -83,6 +83,16 @@ shares_a_slot(const struct op *op, const struct op *other, bool has_moved)
     return false;
 }
 
+static bool
+may_share_a_slot(struct client *client, const struct op *op, const struct op *own)
+{
+    if (op->touched_count == 0 || op_is_batch(op)) return true;
+    for (uint32_t i = 0; i < op->touched_count; i++) {
+        if (client_slots_may_have(client, op->touched[i].slot, own)) return true;
+    }
+    return false;
+}
+
 bool
 client_order_allows(struct op *op, uint64_t *after)
 {
@@ -99,8 +109,7 @@ client_order_allows(struct op *op, uint64_t *after)
     op->set.is_early = false;
     if (client == NULL || client->ops == own || op_is_branch(op)) return true;
     has_moved = may_have_moved(op, client);
-    if (op->touched_count == 1 && !has_moved &&
-        !client_slots_may_have(client, op->touched->slot, own))
+    if (!has_moved && !may_share_a_slot(client, op, own))
         return true;
     for (struct op *earlier = client->ops; earlier != own;
          earlier = earlier->next) {

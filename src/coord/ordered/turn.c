@@ -8,6 +8,7 @@
 
 enum {
     STALL_MS = 300, /* between two turns; ticks come every 100 ms */
+    POLL_GROUP = 16, /* ops that are prefetched together */
     BUFFER_KEPT = 1 << 20,
     /* More than a peer waits without saying so. */
     PEER_TIMEOUTS_MAX = WAITING_TIMEOUTS_MAX + 10,
@@ -44,18 +45,40 @@ leave_silent_peers(struct coord *coord)
     buf_deinit(&ids);
 }
 
+/* A read that waits for positions looks its key up next. */
+static void
+prefetch_ops(const struct coord *coord, const uint64_t *ids, size_t count)
+{
+    struct store_key keys[POLL_GROUP];
+    uint32_t found = 0;
+
+    for (size_t i = 0; i < count; i++)
+        op_prefetch(coord->pool[(uint32_t)ids[i]]);
+    for (size_t i = 0; i < count; i++) {
+        const struct op *op = coord->pool[(uint32_t)ids[i]];
+
+        __builtin_prefetch(op->args.data);
+        if (op->touched_count == 1 && op->set.is_in_round && !op->set.has_looked)
+            keys[found++] = (struct store_key){.slot = op->touched->slot,
+                                               .hash = op->touched->hash};
+    }
+    store_prefetch(coord->store, keys, found);
+}
+
 /* An op that goes on waiting adds itself to the list again. */
 static void
 poll_waiting(struct coord *coord)
 {
     struct buf *waiting = &coord->ordered.waiting;
-    size_t end = waiting->used;
+    size_t end = waiting->used, count = end / sizeof(uint64_t);
 
-    for (size_t at = 0; at < end; at += sizeof(uint64_t)) {
-        struct op *op =
-            op_find(coord, *(uint64_t *)(void *)(waiting->data + at));
+    for (size_t i = 0; i < count; i++) {
+        const uint64_t *id = (uint64_t *)(void *)waiting->data + i;
         struct outcome outcome;
+        struct op *op;
 
+        if (i % POLL_GROUP == 0) prefetch_ops(coord, id, min_u64(count - i, POLL_GROUP));
+        op = op_find(coord, *id);
         if (op == NULL || op->step != STEP_IN_SET) continue;
         waiting_lock(coord);
         outcome = waiting_poll(coord, op);

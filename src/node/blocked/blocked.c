@@ -280,6 +280,9 @@ park(struct blocked *blocked, int64_t delay_ms)
     if (!is_retry(blocked)) metric_add(&env->metrics.clients_blocked, 1);
     blocked->session->client.flags |= CLIENT_BLOCKED;
     blocked->pass.step = PARKED;
+    /* Timeouts are often whole seconds. A probe just before one is wasted. */
+    if (delay_ms == PROBE_MS && blocked->deadline_ms - env->now_ms <= PROBE_MS + SOON_MS)
+        delay_ms += SOON_MS;
     set_timer(blocked, env->now_ms + delay_ms);
 }
 

@@ -137,7 +137,7 @@ take_place(struct coord *coord)
         coord->free = op->next;
         /* a busy turn takes hundreds in a row */
         if (op->next != NULL) op_prefetch(op->next);
-        __builtin_prefetch(op->args.data, 1);
+        PREFETCH_WRITE(op->args.data);
         return op;
     }
     place = coord->pool_count;

@@ -211,7 +211,7 @@ op_prefetch(const struct op *op)
     const char *at = (const char *)op, *end = at + sizeof(*op);
 
     for (; at < end; at += 64)
-        __builtin_prefetch(at, 1);
+        PREFETCH_WRITE(at);
 }
 
 /* ---- for the steps ---- */

@@ -323,7 +323,7 @@ cell_take(struct heap *heap, uint32_t class_at, uint32_t owner,
     if (slab->free != NULL) {
         cell = slab->free;
         slab->free = slab->free->next;
-        __builtin_prefetch(slab->free, 1); /* evicted cells are cold */
+        PREFETCH_WRITE(slab->free); /* evicted cells are cold */
     } else {
         cell = slab->first +
                (size_t)(slab->cells - slab->fresh) * slab->cell_bytes;

@@ -134,7 +134,7 @@ ring_map_prefetch(const struct ring_map *map, uint32_t slot)
 {
     const struct ring_lists *of = (const struct ring_lists *)(const void *)map;
 
-    __builtin_prefetch(&of->of_slot[slot]);
+    PREFETCH(&of->of_slot[slot]);
 }
 uint32_t ring_map_slot_count(const struct ring_map *map);
 /* Hash over all lists: equal maps, equal hashes. */

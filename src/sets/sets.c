@@ -492,8 +492,8 @@ sets_write_stopped(struct sets *sets, struct buf *out)
 void
 sets_prefetch(const struct sets *sets, uint32_t slot)
 {
-    __builtin_prefetch(&sets->ids[slot]);
-    __builtin_prefetch(&sets->primaries[slot]);
+    PREFETCH(&sets->ids[slot]);
+    PREFETCH(&sets->primaries[slot]);
 }
 
 uint64_t

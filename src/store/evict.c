@@ -285,7 +285,7 @@ expect_next(const struct table *table, const struct hand *hand)
 
     if (end > table->bucket_count) end = table->bucket_count;
     for (b = hand->bucket; b < end; b++)
-        __builtin_prefetch(&table->buckets[b]);
+        PREFETCH(&table->buckets[b]);
 }
 
 /* Start loading the objects that a sweep from this position will evict. */
@@ -299,7 +299,7 @@ prefetch_victims(struct table *table, uint32_t from, uint32_t heat)
             struct place place = {&table->buckets[b], i};
 
             if (place_heat(place) == heat)
-                __builtin_prefetch(place_object(place));
+                PREFETCH(place_object(place));
         }
     }
 }

@@ -71,7 +71,7 @@ heat_prefetch_ghost(const struct store *store, uint64_t hash)
         atomic_load_explicit(&store->evictor.ghosts, memory_order_acquire);
 
     if (ghosts != NULL)
-        __builtin_prefetch(&ghosts->mark[hash >> (64 - ghosts->bits)]);
+        PREFETCH(&ghosts->mark[hash >> (64 - ghosts->bits)]);
 }
 
 void

@@ -52,8 +52,8 @@ store_pinned_dbs(const struct store *store)
 void
 store_prefetch_slot(const struct store *store, const struct store_key *key)
 {
-    __builtin_prefetch(&store->slots[key->slot], 1);
-    if (!store->is_single) __builtin_prefetch(&store->changes[key->slot]);
+    PREFETCH_WRITE(&store->slots[key->slot]);
+    if (!store->is_single) PREFETCH(&store->changes[key->slot]);
 }
 
 void
@@ -62,8 +62,8 @@ store_prefetch_write(const struct store *store, uint32_t slot)
     const struct ring *ring =
         atomic_load_explicit(&store->ring, memory_order_acquire);
 
-    if (ring != NULL) __builtin_prefetch(&ring->slots[slot], 1);
-    __builtin_prefetch(&store->expire_at[slot]);
+    if (ring != NULL) PREFETCH_WRITE(&ring->slots[slot]);
+    PREFETCH(&store->expire_at[slot]);
 }
 
 /* The first bucket of the key, or NULL. */
@@ -84,7 +84,7 @@ store_prefetch_bucket(const struct store *store, const struct store_key *key)
     uint32_t tag;
 
     if (!store->is_single && !lock_try(&slot->lock)) return;
-    __builtin_prefetch(home_bucket(slot, key->hash, &tag), 1);
+    PREFETCH_WRITE(home_bucket(slot, key->hash, &tag));
     if (!store->is_single) lock_drop(&slot->lock);
 }
 
@@ -118,9 +118,9 @@ store_prefetch_object(const struct store *store, const struct store_key *key)
     if (!store->is_single && !lock_try(&slot->lock)) return;
     object = (const char *)tagged_object(slot, key->hash);
     if (object != NULL) {
-        __builtin_prefetch(object);
-        __builtin_prefetch(object + 64);
-        __builtin_prefetch(object + 128);
+        PREFETCH(object);
+        PREFETCH(object + 64);
+        PREFETCH(object + 128);
     } else {
         heat_prefetch_ghost(store, key->hash);
     }
@@ -144,7 +144,7 @@ prefetch_value(const struct object *object, uint32_t depth)
         to = depth == 0 ? sizeof(*collection) + LINE_BYTES : VALUE_BYTES / 2;
     }
     for (; start != NULL && from < min_u64(to, VALUE_BYTES); from += LINE_BYTES)
-        __builtin_prefetch(start + from);
+        PREFETCH(start + from);
     return object_is_indirect(object);
 }
 

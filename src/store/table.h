@@ -194,7 +194,7 @@ table_prefetch_objects(const struct table *table, uint32_t at)
 
     if (at + 2 >= table->bucket_count) return;
     for (i = 0; i < BUCKET_ENTRIES; i++)
-        __builtin_prefetch(entry_object(table->buckets[at + 2].entry[i]));
+        PREFETCH(entry_object(table->buckets[at + 2].entry[i]));
 }
 
 /* The same with the start of their values, and one bucket ahead. */
@@ -206,7 +206,7 @@ table_prefetch_values(const struct table *table, uint32_t at)
             (const char *)entry_object(table->buckets[at + 1].entry[i]);
 
         for (uint32_t line = 0; object != NULL && line < 3; line++)
-            __builtin_prefetch(object + 64 * line);
+            PREFETCH(object + 64 * line);
     }
 }
 

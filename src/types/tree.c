@@ -262,7 +262,7 @@ tree_find(const struct tree *tree, const struct tree_key *key,
 
         node = descend(cursor, branch, find_child(tree, branch, key, prefix));
         for (line = 0; line < span; line += 64)
-            __builtin_prefetch((const void *)((uintptr_t)node + line));
+            PREFETCH((const void *)((uintptr_t)node + line));
     }
     cursor->leaf = (struct leaf *)node;
     return node != NULL && find_entry(tree, key, prefix, cursor);
@@ -777,7 +777,7 @@ evacuate(struct heap *heap, struct tree_node **link, uint64_t first,
     branch = heap_block_evacuate(heap, *link, sizeof(*branch));
     *link = &branch->node;
     for (i = 0; i < branch->node.count; i++)
-        __builtin_prefetch(branch->children[i]);
+        PREFETCH(branch->children[i]);
     for (i = 0; i < branch->node.count; first += branch->counts[i++]) {
         if (first + branch->counts[i] <= *rank) continue;
         if (*budget <= 0 && first > *rank) {

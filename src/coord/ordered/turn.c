@@ -57,7 +57,7 @@ prefetch_ops(const struct coord *coord, const uint64_t *ids, size_t count)
     for (size_t i = 0; i < count; i++) {
         const struct op *op = coord->pool[(uint32_t)ids[i]];
 
-        __builtin_prefetch(op->args.data);
+        PREFETCH(op->args.data);
         if (op->touched_count == 1 && op->set.is_in_round && !op->set.has_looked)
             keys[found++] = (struct store_key){.slot = op->touched->slot,
                                                .hash = op->touched->hash};

@@ -5,8 +5,6 @@
 #include "replica/set/channel.h"
 #include "ring/map.h"
 
-enum { FRAME_KEPT_MAX = 16 * 1024 };
-
 struct peer {
     struct channel channel;
     struct buf due; /* uint64_t ids of the sets to flush, in turn */
@@ -321,7 +319,6 @@ rset_table_flush(struct rset_table *table, uint16_t node)
     frame->used = 0;
     channel_write_frame(&peer->channel, table->options.frame_max, frame);
     table->options.send(table->options.context, node, buf_bytes(frame));
-    if (frame->room > FRAME_KEPT_MAX) buf_deinit(frame);
     return true;
 }
 

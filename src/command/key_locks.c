@@ -145,8 +145,6 @@ key_locks_prefetch(struct cmd_call *call)
     for (i = 0; i < count && (call->spec->flags & CMD_WRITE); i++)
         store_prefetch_write(call->store, call->keys[i].slot);
     store_prefetch(call->store, call->keys, count);
-    if (call->spec->route == CMD_ROUTE_BATCH && (call->spec->flags & CMD_WRITE))
-        store_prefetch_collections(call->store, call->keys, count);
 }
 
 bool

@@ -9,8 +9,6 @@
 #include "store/store.h"
 #include "store/table.h"
 
-enum { LINE_BYTES = 64, VALUE_BYTES = 1024 /* that are prefetched */ };
-
 uint64_t
 lookup_hash(const struct store *store, uint32_t db, struct bytes name)
 {
@@ -125,54 +123,6 @@ store_prefetch_object(const struct store *store, const struct store_key *key)
         heat_prefetch_ghost(store, key->hash);
     }
     if (!store->is_single) lock_drop(&slot->lock);
-}
-
-/* Beyond the lines that store_prefetch_object() has asked for. `depth` 1 needs
- * the lines of depth 0. Return true if there is more. */
-static bool
-prefetch_value(const struct object *object, uint32_t depth)
-{
-    const char *start = (const char *)object;
-    size_t from = 3 * LINE_BYTES, to = depth == 0 ? object_bytes(object) : 0;
-
-    if (object_is_indirect(object)) {
-        const struct collection *collection = object_indirect(object).collection;
-
-        start = depth == 0 ? (const char *)collection
-                           : (const char *)collection->elements.root;
-        from = 0;
-        to = depth == 0 ? sizeof(*collection) + LINE_BYTES : VALUE_BYTES / 2;
-    }
-    for (; start != NULL && from < min_u64(to, VALUE_BYTES); from += LINE_BYTES)
-        PREFETCH(start + from);
-    return object_is_indirect(object);
-}
-
-static bool
-prefetch_collection(const struct store *store, const struct store_key *key, uint32_t depth)
-{
-    struct slot *slot = &store->slots[key->slot];
-    const struct object *object;
-    bool has_more;
-
-    if (!store->is_single && !lock_try(&slot->lock)) return false;
-    object = tagged_object(slot, key->hash);
-    has_more = object != NULL && !mapped_heap_has(store->heads, object) &&
-               object_is_collection(object) && prefetch_value(object, depth);
-    if (!store->is_single) lock_drop(&slot->lock);
-    return has_more;
-}
-
-void
-store_prefetch_collections(const struct store *store, const struct store_key *keys,
-                           uint32_t count)
-{
-    bool has_more = false;
-
-    for (uint32_t i = 0; i < count; i++)
-        has_more |= prefetch_collection(store, &keys[i], 0);
-    for (uint32_t i = 0; i < count && has_more; i++)
-        (void)prefetch_collection(store, &keys[i], 1);
 }
 
 void

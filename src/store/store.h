@@ -80,8 +80,6 @@ void store_prefetch_object(const struct store *store,
 /* All three passes. Only the keys' slots and hashes are used. */
 void store_prefetch(const struct store *store, const struct store_key *keys,
                     uint32_t count);
-/* After that, the first elements of those keys that are collections. */
-void store_prefetch_collections(const struct store *store, const struct store_key *keys, uint32_t count);
 /* Before them, for a key that will be written in a ring. */
 void store_prefetch_write(const struct store *store, uint32_t slot);
 

@@ -99,8 +99,6 @@ repair_apply(const struct repair_scope *scope, struct bytes changes,
         rest = reader;
     }
     if (count > 0) prefetch_keys(store, keys, count);
-    if (count > 1 && items->kind == ITEM_RECORD && items->record.kind == RECORD_CHANGES)
-        store_prefetch_collections(store, keys, count);
     visit_slots(&slots, store, store_lock);
     for (uint32_t i = 0; i < count; i++)
         is_applied &= apply_item(store, &items[i], staging, wall_ms);

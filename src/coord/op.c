@@ -89,10 +89,18 @@ op_set_step(struct coord *coord, struct op *op, enum op_step step)
 }
 
 void
+op_list_timer(struct coord *coord, struct op *op)
+{
+    if (op->retry_ms < coord->retry_ms) coord->retry_ms = op->retry_ms;
+    if (!op->is_timed) buf_must_add(&coord->timed, &op, sizeof(struct op *));
+    op->is_timed = true;
+}
+
+void
 op_set_timer(struct coord *coord, struct op *op, uint32_t delay_ms)
 {
     op->retry_ms = coord_now(coord) + delay_ms;
-    if (op->retry_ms < coord->retry_ms) coord->retry_ms = op->retry_ms;
+    op_list_timer(coord, op);
 }
 
 void
@@ -208,6 +216,7 @@ new_op(struct coord *coord, const struct cmd_call *call)
         keep_user(op, call->client);
     op->touched = &op->one;
     op->args.used = op->reply.used = op->behind.used = 0;
+    op->serial = coord->newest != NULL ? coord->newest->serial + 1 : 0;
     op->older = coord->newest;
     op->newer = NULL;
     if (coord->newest != NULL) coord->newest->newer = op;
@@ -541,11 +550,8 @@ op_follow_slots(struct op *op, const struct cmd_call *call)
 static void
 wake(struct coord *coord, struct op *op)
 {
-    int64_t now_ms = coord_now(coord);
-
-    if (op->step != STEP_RETRY || op->retry_ms <= now_ms) return;
-    op->retry_ms = now_ms;
-    coord->retry_ms = now_ms;
+    if (op->step == STEP_RETRY && op->retry_ms > coord_now(coord))
+        op_set_timer(coord, op, 0);
 }
 
 /* Wake what has waited behind an op of the same client or link. */
@@ -641,4 +647,5 @@ op_free_pool(struct coord *coord)
         mem_free(op);
     }
     mem_free(coord->pool);
+    buf_deinit(&coord->timed);
 }

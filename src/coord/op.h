@@ -71,6 +71,8 @@ struct op {
     uint64_t id;              /* generation << 32 | position in the pool */
     struct op *next;          /* in the client's queue or the free list */
     struct op *older, *newer; /* all live ops, by age */
+    uint64_t serial;          /* larger in younger ops */
+    bool is_timed;            /* it is in coord->timed, even if it is free */
     struct asker asker;
     enum op_step step;
     uint32_t waits_in; /* its slot in slot_waits.c, or WAITS_ANYWHERE */
@@ -239,6 +241,8 @@ struct op *op_find(struct coord *coord, uint64_t id);
 void op_note_slots(struct op *op, const struct cmd_call *call);
 /* The same if a co-location rule has given one of them another slot. */
 void op_follow_slots(struct op *op, const struct cmd_call *call);
+/* Have timers.c look at an op that has a timer. */
+void op_list_timer(struct coord *coord, struct op *op);
 /* Wake the current step after a delay. timers.c says what each step does. */
 void op_set_timer(struct coord *coord, struct op *op, uint32_t delay_ms);
 void op_set_reply(struct op *op, struct bytes reply);

@@ -1,6 +1,6 @@
 /*
- * The coordinator keeps the earliest time of each kind, and walks the list of
- * live ops when it has come.
+ * The coordinator keeps the earliest time of each kind. When it has come, it
+ * walks all live ops for deadlines, and those with a timer for retries.
  */
 #include "coord/timers.h"
 
@@ -15,6 +15,8 @@
 #include "coord/state.h"
 #include "coord/wait_replicas.h"
 #include "coord/wait_synced.h"
+
+#include <stdlib.h>
 
 /* A busy peer keeps its slots and will answer, so wait for it. */
 static bool
@@ -95,27 +97,42 @@ is_woken(struct coord *coord, const struct op *op, bool is_all)
            slot_waits_is_woken(&coord->waits, op);
 }
 
-/* Ops created during the pass come after `last` and are skipped. */
+static int
+compare_age(const void *left, const void *right)
+{
+    const struct op *a = *(struct op *const *)left;
+    const struct op *b = *(struct op *const *)right;
+
+    return (a->serial > b->serial) - (a->serial < b->serial);
+}
+
+/* The oldest come first. Ops that are listed during the pass wait for the next.
+ */
 static void
 retry(struct coord *coord, int64_t now_ms)
 {
-    struct op *op = coord->oldest, *last = coord->newest, *next;
-    bool is_all = coord->is_changed, is_last = op == NULL;
+    struct buf timed = coord->timed;
+    struct op **ops = (void *)timed.data;
+    size_t count = timed.used / sizeof(struct op *);
+    bool is_all = coord->is_changed;
 
     slot_waits_begin(&coord->waits);
-
     coord->is_changed = false;
     coord->retry_ms = INT64_MAX;
-    for (; !is_last; op = next) {
-        next = op->newer;
-        is_last = op == last || next == NULL;
+    coord->timed = (struct buf){0};
+    if (count > 1) qsort(ops, count, sizeof(struct op *), compare_age);
+    for (size_t i = 0; i < count; i++) {
+        struct op *op = ops[i];
+
+        op->is_timed = false;
         if (!op_has_timer(op)) continue;
         if (op->retry_ms <= now_ms || is_woken(coord, op, is_all)) {
             dispatch(coord, fire(coord, op));
-        } else if (op->retry_ms < coord->retry_ms) {
-            coord->retry_ms = op->retry_ms;
+        } else {
+            op_list_timer(coord, op);
         }
     }
+    buf_deinit(&timed);
 }
 
 void

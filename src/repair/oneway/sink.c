@@ -42,6 +42,7 @@ repair_sink_new(const struct repair_scope *scope, struct repair_link link)
 
     sink->scope = *scope;
     sink->link = link;
+    scope->counts->sinks++;
     return sink;
 }
 
@@ -49,6 +50,7 @@ void
 repair_sink_free(struct repair_sink *sink)
 {
     if (sink == NULL) return;
+    sink->scope.counts->sinks--;
     for (uint32_t i = 0; i < ASK_KINDS; i++)
         buf_deinit(&sink->queues[i]);
     staging_clear(&sink->staging);
@@ -100,11 +102,16 @@ ask(struct repair_sink *sink, enum piece_kind kind)
     send_piece(sink, buf_bytes(piece));
 }
 
+/* Requests and entries wait behind the answers on their links. So all repairs
+ * of a node share one window. */
 static void
 fill_window(struct repair_sink *sink)
 {
+    uint32_t sinks = sink->scope.counts->sinks;
+    uint32_t window = (WINDOW + sinks - 1) / sinks;
+
     for (uint32_t kind = ASK_KINDS; kind-- > 0;) {
-        while (sink->count < WINDOW && sink->queues[kind].used > 0)
+        while (sink->count < window && sink->queues[kind].used > 0)
             ask(sink, kind);
     }
 }

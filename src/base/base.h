@@ -15,7 +15,11 @@
 #define NORETURN __attribute__((noreturn))
 /* gcc deletes calls of a function that only prefetches. The empty statement
  * gives it a side effect. */
-#define PREFETCH_FOR(address, is_write) do { __builtin_prefetch(address, is_write); __asm__ volatile(""); } while (0)
+#define PREFETCH_FOR(address, is_write)                                        \
+    do {                                                                       \
+        __builtin_prefetch(address, is_write);                                 \
+        __asm__ volatile("");                                                  \
+    } while (0)
 #define PREFETCH(address) PREFETCH_FOR(address, 0)
 #define PREFETCH_WRITE(address) PREFETCH_FOR(address, 1)
 

@@ -53,8 +53,8 @@ enum frame_type {
     FRAME_TLS_OFFER = 14, /* link.h: an open link changes to TLS */
     FRAME_TLS_SWITCH = 15,
     /* coord/: commands and quorums */
-    FRAME_REQUEST = 16, /* a command to be run by the receiver */
-    FRAME_REPLY = 17,   /* what it replied */
+    FRAME_REQUEST = 16,    /* a command to be run by the receiver */
+    FRAME_REPLY = 17,      /* what it replied */
     FRAME_ASK_TENURE = 18, /* coord/ordered/direct_read.h */
     FRAME_TENURE = 19,
     FRAME_LEASE = 27,   /* renews or ends a transaction's leases */

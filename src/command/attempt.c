@@ -129,7 +129,8 @@ attempt_is_pop(const struct cmd_call *call)
             ? unwrap(call->args, call->arg_count, &attempt)
             : NULL;
 
-    return spec != NULL && !attempt_is_move(spec) && !attempt_is_gathering(spec);
+    return spec != NULL && !attempt_is_move(spec) &&
+           !attempt_is_gathering(spec);
 }
 
 static int32_t

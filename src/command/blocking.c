@@ -62,7 +62,8 @@ may_use(struct cmd_call *call, struct refusal *refusal)
     struct waiters *waiters = call->env->shared->waiters;
     struct attempt *attempt = call->attempt;
     struct wait_request request = request_of(attempt, refusal);
-    const struct object *object = supply_find(call->store, request.key, call->wall_ms);
+    const struct object *object =
+        supply_find(call->store, request.key, call->wall_ms);
     /* The runs of a move on several nodes must agree. Its probe had its turn.
      */
     uint64_t rivals = object == NULL || (attempt->flags & ATTEMPT_UNLISTED)
@@ -73,8 +74,8 @@ may_use(struct cmd_call *call, struct refusal *refusal)
      * periodic probe does wait, or its timing would decide the order. */
     refusal->is_ready =
         !(rivals > 0 && cmd_block_is_probe(call) && cmd_block_is_retry(call)) &&
-        supply_count(call->store, object,
-                     &request.condition, rivals + 1) > rivals;
+        supply_count(call->store, object, &request.condition, rivals + 1) >
+            rivals;
     if (attempt->takes != 0 && attempt->looked++ >= attempt->takes &&
         (refusal->is_ready || is_type_error(call, &request))) {
         attempt->notice.is_ready = true;

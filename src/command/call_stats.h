@@ -57,9 +57,10 @@ enum { CALL_STATS_UNITS_PER_US = 10 };
 static inline uint32_t
 call_stats_units(const struct cmd_env *env, uint64_t ticks)
 {
-    return (uint32_t)min_u64((uint64_t)((double)ticks * env->limits.us_per_tick *
-                                        CALL_STATS_UNITS_PER_US),
-                             UINT32_MAX);
+    return (uint32_t)min_u64(
+        (uint64_t)((double)ticks * env->limits.us_per_tick *
+                   CALL_STATS_UNITS_PER_US),
+        UINT32_MAX);
 }
 
 /* Count a command that has just run. It began at env->ticks. */

@@ -126,7 +126,7 @@ struct cmd_spec {
     uint32_t index;      /* set by cmd_table_init: 0.. for statistics */
     uint32_t key_shape;  /* enum cmd_key_shape; set by init */
     const struct cmd_spec *parent; /* of a subcommand; set by init */
-    bool is_batchable; /* see cmd_batch.h; set by init */
+    bool is_batchable;             /* see cmd_batch.h; set by init */
 };
 
 enum cmd_key_shape { CMD_KEYS_NONE, CMD_KEYS_ONE, CMD_KEYS_MANY };

@@ -30,7 +30,7 @@ enum cmd_route {
     CMD_ROUTE_WATCH,
     CMD_ROUTE_EXEC,
     CMD_ROUTE_SELECT, /* changes the database of later commands in EXEC */
-    CMD_ROUTE_BATCH, /* cmd_batch.h */
+    CMD_ROUTE_BATCH,  /* cmd_batch.h */
     /* Internal commands: one node's share of the routes above. */
     CMD_ROUTE_PEER_READ,
     CMD_ROUTE_PEER_FLUSH,

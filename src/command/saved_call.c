@@ -95,7 +95,8 @@ saved_call_select_keys(struct saved_call *saved, const uint32_t *keys,
     for (uint32_t i = 1; i < count; i++)
         names[i] = saved->args[saved->first_key + keys[i]];
     if (count > 1 && saved->spec->find_keys != NULL) {
-        (void)snprintf(saved->count_text, sizeof(saved->count_text), "%u", count);
+        (void)snprintf(saved->count_text, sizeof(saved->count_text), "%u",
+                       count);
         names[-1] = bytes_str(saved->count_text);
     }
     return first + count + after;

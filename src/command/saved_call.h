@@ -1,6 +1,6 @@
 /*
- * saved_call.h - a copy of a blocking command, to be run again whole or for some
- * of its keys.
+ * saved_call.h - a copy of a blocking command, to be run again whole or for
+ * some of its keys.
  */
 #ifndef COMMAND_SAVED_CALL_H
 #define COMMAND_SAVED_CALL_H
@@ -16,7 +16,7 @@ struct saved_call {
     uint32_t first_key, key_count; /* the keys that it waits for */
     bool spans_slots;
     struct bytes *attempt_args; /* space for saved_call_select() */
-    char count_text[4]; /* likewise */
+    char count_text[4];         /* likewise */
     char **rewritten;           /* by argument; NULL: none is */
 };
 

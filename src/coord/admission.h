@@ -9,9 +9,9 @@
  * to it longer, up to half the timeout. The limit applies only to pipelining: a
  * client with nothing in flight may always send a command.
  *
- * A client may also use its equal share of a full window, up to twice the window
- * in all. Otherwise a few clients would fill it, and each of the others would
- * need a turn and a system call for every command.
+ * A client may also use its equal share of a full window, up to twice the
+ * window in all. Otherwise a few clients would fill it, and each of the others
+ * would need a turn and a system call for every command.
  */
 #ifndef COORD_ADMISSION_H
 #define COORD_ADMISSION_H
@@ -44,13 +44,15 @@ static inline void
 admission_leave(struct admission *admission, uint32_t commands, bool is_far)
 {
     admission->unanswered -= commands;
-    admission->earned += (uint64_t)commands * (2 + (is_far ? admission->more_eighths : 0));
+    admission->earned +=
+        (uint64_t)commands * (2 + (is_far ? admission->more_eighths : 0));
 }
 
 static inline void
 admission_add_client(struct admission *admission)
 {
-    if (++admission->clients > admission->peak) admission->peak = admission->clients;
+    if (++admission->clients > admission->peak)
+        admission->peak = admission->clients;
 }
 
 static inline void
@@ -83,11 +85,13 @@ static inline uint64_t
 admission_allowance(const struct admission *admission, uint32_t own)
 {
     uint64_t used = admission->unanswered, share;
-    uint64_t window = max_u64(
-        ADMISSION_WINDOW_MIN, max_u64(admission->earned, admission->earned_before) / 8);
+    uint64_t window =
+        max_u64(ADMISSION_WINDOW_MIN,
+                max_u64(admission->earned, admission->earned_before) / 8);
 
     if (used < window) return window - used;
-    share = window / max_u64(1, max_u64(admission->peak, admission->peak_before));
+    share =
+        window / max_u64(1, max_u64(admission->peak, admission->peak_before));
     return own < share && used < 2 * window ? share - own : 0;
 }
 

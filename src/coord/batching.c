@@ -62,7 +62,8 @@ static bool
 runs_at_once(const struct coord *coord, const struct cmd_preview *command)
 {
     return command->spec != NULL &&
-           (sets_primary(coord->ordered.sets, command->slot) == coord_self(coord) ||
+           (sets_primary(coord->ordered.sets, command->slot) ==
+                coord_self(coord) ||
             (!is_write(command->spec) && coord->replica->read_quorum == 1));
 }
 
@@ -88,7 +89,8 @@ batching_plan(void *self, const struct client *client,
             commands[at].may_batch = is_batch;
             commands[at].is_deferred =
                 is_batch || !runs_at_once(coord, &commands[at]);
-            if (!commands[at].is_deferred) prefetch_slot(coord, commands[at].slot);
+            if (!commands[at].is_deferred)
+                prefetch_slot(coord, commands[at].slot);
         }
     }
 }

@@ -114,7 +114,8 @@ router_allowance(void *self, const struct client *client)
 
     advance_admission(coord);
     return coord->live_count < OPS_MAX
-               ? admission_allowance(&coord->admission, client->op_count) : 0;
+               ? admission_allowance(&coord->admission, client->op_count)
+               : 0;
 }
 
 static bool

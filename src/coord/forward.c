@@ -166,7 +166,7 @@ forward_answer(struct coord *coord, struct link *link,
     if (reader.is_bad || status > SET_READ_DIRECT ||
         (status >= SET_ONCE_COMMITTED &&
          !replies_take_position(&text, &position)) ||
- (status == SET_READ_DIRECT && text.size < sizeof(uint64_t))) {
+        (status == SET_READ_DIRECT && text.size < sizeof(uint64_t))) {
         link_break(link, "malformed REPLY frame");
         return outcome_none();
     }
@@ -181,7 +181,8 @@ forward_answer(struct coord *coord, struct link *link,
         op->set.shown = position;
         op->spent = frame->list_hash;
         op_set_reply(op, text);
-        return direct_read_take_reply(coord, op, bytes_little(text.data + text.size, 8));
+        return direct_read_take_reply(coord, op,
+                                      bytes_little(text.data + text.size, 8));
     }
     if (status == SET_READ) {
         op->set.shown = position;

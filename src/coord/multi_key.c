@@ -102,7 +102,8 @@ struct outcome
 multi_key_run(struct coord *coord, struct cmd_call *call)
 {
     if (may_split(coord, call)) return run_split(coord, call);
-    if (attempt_is_pop(call)) return execute_refuse(coord, call, ATTEMPT_REGROUP);
+    if (attempt_is_pop(call))
+        return execute_refuse(coord, call, ATTEMPT_REGROUP);
     /* The set of a branch has been split since it was staged. */
     return call->lease_owner != 0 || call->spec->route == CMD_ROUTE_COMMIT
                ? execute_refuse_branch(coord, call, BRANCH_LOST)

@@ -272,7 +272,8 @@ op_for_call(struct coord *coord, struct cmd_call *call)
     op_add_commands(coord, op, 1);
     call->is_taken = true;
     if (op->asker.client != NULL) {
-        if (op->asker.client->ops == NULL) admission_add_client(&coord->admission);
+        if (op->asker.client->ops == NULL)
+            admission_add_client(&coord->admission);
         join_queue(op, op->asker.client);
         op->is_uncounted = !call->is_counted && !coord_is_alone(coord);
     }

@@ -88,7 +88,7 @@ struct op {
     struct quorum own; /* the connection's overrides */
     uint8_t proto, db;
     bool is_write;
-    bool is_silent; /* CLIENT REPLY OFF or SKIP */
+    bool is_silent;        /* CLIENT REPLY OFF or SKIP */
     uint8_t command_count; /* 1, except in a batch */
 
     /* State that outlives a step. All of it starts as zero. */

@@ -64,7 +64,7 @@ struct coord {
 
     /* timers.c */
     struct buf timed; /* struct op *; all that have a timer, and some others */
-    int64_t retry_ms;    /* no op's timer is earlier */
+    int64_t retry_ms; /* no op's timer is earlier */
     int64_t deadline_ms; /* no op's deadline is earlier */
     bool is_changed;     /* every waiting op is to try again */
 

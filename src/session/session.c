@@ -221,7 +221,8 @@ static inline uint32_t
 batch_limit(const struct session *session, const struct cmd_router *router)
 {
     if (router == NULL) return SESSION_BATCH_MAX;
-    return (uint32_t)min_u64(router->allowance(router->self, &session->client) + 1,
+    return (uint32_t)min_u64(router->allowance(router->self, &session->client) +
+                                 1,
                              SESSION_BATCH_MAX);
 }
 

@@ -54,7 +54,8 @@ sets_has_slot(const struct local_set *local, uint32_t slot)
     const struct generation *generation =
         generation_of(local->sets, local->set->id);
 
-    return generation->table->count == 1 || ring_sets_of_slot(generation->table, slot) == local->set;
+    return generation->table->count == 1 ||
+           ring_sets_of_slot(generation->table, slot) == local->set;
 }
 
 void

@@ -40,7 +40,8 @@ pause_us(const struct local_set *local, uint16_t node, size_t bytes)
 }
 
 static int64_t
-serve_follower(struct local_set *local, uint32_t follower, size_t unsent, uint32_t *steps)
+serve_follower(struct local_set *local, uint32_t follower, size_t unsent,
+               uint32_t *steps)
 {
     struct sets *sets = local->sets;
     uint16_t node = local->set->members[follower];
@@ -80,7 +81,8 @@ repairs_serve(struct sets *sets, struct sets_peer *peer, size_t unsent)
 
     for (uint32_t lap = 0; lap < 2; lap++) {
         for (uint32_t at = lap == 0 ? first : 0;
-             (local = sets_next_local(sets, &at)) && (lap == 0 || at <= first);) {
+             (local = sets_next_local(sets, &at)) &&
+             (lap == 0 || at <= first);) {
             int follower = local->repairing != 0 && local->oneway != NULL
                                ? ring_set_member_index(local->set, peer->node)
                                : -1;

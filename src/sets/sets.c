@@ -257,8 +257,7 @@ serve_peer(struct sets *sets, struct sets_peer *peer)
         if (sets->is_mute) directory_tell(sets, peer);
         return;
     }
-    if (!sets->is_calm)
-        call_again(sets, repairs_serve(sets, peer, unsent));
+    if (!sets->is_calm) call_again(sets, repairs_serve(sets, peer, unsent));
     while (unsent < UNSENT_MAX && rset_table_flush(sets->table, peer->node))
         unsent = links->unsent(links->context, peer->node, &is_new);
     if (unsent >= UNSENT_MAX) call_again(sets, sets->time.now_ms + POLL_MS);

@@ -139,7 +139,7 @@ struct sets_peer {
     bool is_mute;
     bool is_hindered;        /* it should not lead, as when its disk is full */
     int64_t full_ms;         /* when it last refused a hint; 0: never */
-    uint32_t next_repair; /* for sets_next_local(); see repairs.c */
+    uint32_t next_repair;    /* for sets_next_local(); see repairs.c */
     uint64_t told;           /* the last announcement sent to it */
     uint64_t heard;          /* its last announcement */
     struct buf announcement; /* the sets of that one */

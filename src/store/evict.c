@@ -298,8 +298,7 @@ prefetch_victims(struct table *table, uint32_t from, uint32_t heat)
         for (i = 0; i < BUCKET_ENTRIES; i++) {
             struct place place = {&table->buckets[b], i};
 
-            if (place_heat(place) == heat)
-                PREFETCH(place_object(place));
+            if (place_heat(place) == heat) PREFETCH(place_object(place));
         }
     }
 }

@@ -70,8 +70,7 @@ heat_prefetch_ghost(const struct store *store, uint64_t hash)
     const struct ghosts *ghosts =
         atomic_load_explicit(&store->evictor.ghosts, memory_order_acquire);
 
-    if (ghosts != NULL)
-        PREFETCH(&ghosts->mark[hash >> (64 - ghosts->bits)]);
+    if (ghosts != NULL) PREFETCH(&ghosts->mark[hash >> (64 - ghosts->bits)]);
 }
 
 void

@@ -94,7 +94,8 @@ tagged_object(struct slot *slot, uint64_t hash)
     const struct table *table = slot_table_of(slot, hash);
     uint32_t tag = hash_tag(hash, table->depth), at = table_home(table, tag);
 
-    for (uint32_t left = table->buckets != NULL ? table->bucket_count : 0; left > 0; left--) {
+    for (uint32_t left = table->buckets != NULL ? table->bucket_count : 0;
+         left > 0; left--) {
         const struct bucket *bucket = &table->buckets[at];
 
         for (uint32_t i = 0; i < BUCKET_ENTRIES; i++) {

@@ -84,17 +84,17 @@ struct floors {
 /* A slot's state in a ring. Guarded by the slot's lock, except that the atomics
  * may be read without it. */
 struct ring_slot {
-    struct floors *floors;      /* owned; NULL until a flush */
+    struct floors *floors;         /* owned; NULL until a flush */
     struct write_context *context; /* of the running command, or NULL */
-    struct stamp life;          /* see clock_restart_run */
-    _Atomic uint64_t repaired;  /* repaired-through */
-    _Atomic uint64_t forgotten; /* forgotten-through; at most `repaired` */
-    uint64_t logged;            /* forgotten-through as recorded in the log */
-    _Atomic uint64_t evicted;   /* evicted-through */
-    _Atomic uint64_t least;     /* lower bound on the tombstones' stamps */
-    uint64_t walk_least;    /* the next `least`, while a purge computes it */
-    struct stamp purged;    /* the newest stamp that was purged */
-    uint64_t tombstone_sum; /* see store_tombstone_digest() */
+    struct stamp life;             /* see clock_restart_run */
+    _Atomic uint64_t repaired;     /* repaired-through */
+    _Atomic uint64_t forgotten;    /* forgotten-through; at most `repaired` */
+    uint64_t logged;          /* forgotten-through as recorded in the log */
+    _Atomic uint64_t evicted; /* evicted-through */
+    _Atomic uint64_t least;   /* lower bound on the tombstones' stamps */
+    uint64_t walk_least;      /* the next `least`, while a purge computes it */
+    struct stamp purged;      /* the newest stamp that was purged */
+    uint64_t tombstone_sum;   /* see store_tombstone_digest() */
     uint32_t tombstones;
     uint32_t stubs;
 };

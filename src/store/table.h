@@ -201,7 +201,8 @@ table_prefetch_objects(const struct table *table, uint32_t at)
 static inline void
 table_prefetch_values(const struct table *table, uint32_t at)
 {
-    for (uint32_t i = 0; at + 1 < table->bucket_count && i < BUCKET_ENTRIES; i++) {
+    for (uint32_t i = 0; at + 1 < table->bucket_count && i < BUCKET_ENTRIES;
+         i++) {
         const char *object =
             (const char *)entry_object(table->buckets[at + 1].entry[i]);
 

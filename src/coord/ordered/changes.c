@@ -134,7 +134,8 @@ has_only_new_expiry(const struct coord *coord, const struct store_key *key,
 
 /* At time 0 nothing has expired, so the key is exported as it is stored. */
 static bool
-put_key(struct coord *coord, const struct store_key *key, const struct written_key *before)
+put_key(struct coord *coord, const struct store_key *key,
+        const struct written_key *before)
 {
     struct buf *out = &coord->ordered.changes;
     struct store_sight sight;

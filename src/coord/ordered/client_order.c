@@ -84,11 +84,13 @@ shares_a_slot(const struct op *op, const struct op *other, bool has_moved)
 }
 
 static bool
-may_share_a_slot(struct client *client, const struct op *op, const struct op *own)
+may_share_a_slot(struct client *client, const struct op *op,
+                 const struct op *own)
 {
     if (op->touched_count == 0 || op_is_batch(op)) return true;
     for (uint32_t i = 0; i < op->touched_count; i++) {
-        if (client_slots_may_have(client, op->touched[i].slot, own)) return true;
+        if (client_slots_may_have(client, op->touched[i].slot, own))
+            return true;
     }
     return false;
 }
@@ -109,8 +111,7 @@ client_order_allows(struct op *op, uint64_t *after)
     op->set.is_early = false;
     if (client == NULL || client->ops == own || op_is_branch(op)) return true;
     has_moved = may_have_moved(op, client);
-    if (!has_moved && !may_share_a_slot(client, op, own))
-        return true;
+    if (!has_moved && !may_share_a_slot(client, op, own)) return true;
     for (struct op *earlier = client->ops; earlier != own;
          earlier = earlier->next) {
         if (earlier->step == STEP_DONE) continue;
@@ -146,8 +147,8 @@ tell_next(const struct op *op, struct position shown)
         next = next->next;
     if (next == NULL || !next->set.is_early) return;
     next->set.is_early = false;
-    next->set.least = shown.index != 0 ? shown
-                          : (struct position){UINT64_MAX, UINT64_MAX};
+    next->set.least =
+        shown.index != 0 ? shown : (struct position){UINT64_MAX, UINT64_MAX};
 }
 
 bool

@@ -22,7 +22,8 @@
 bool client_order_allows(struct op *op, uint64_t *after);
 /* Call when an op has its reply. Return false if it must run again. */
 bool client_order_accepts(struct op *op);
-/* Call before a client's batch is split. Reads that have passed it run again. */
+/* Call before a client's batch is split. Reads that have passed it run again.
+ */
 void client_order_note_split(const struct op *op);
 
 #endif

@@ -83,8 +83,9 @@ decide(struct coord *coord, struct op *op)
     const struct direct_read *direct = &op->set.direct;
 
     if (direct->tenure == 0 || !direct->has_promise) return outcome_none();
-    return direct->promise <= direct->tenure ? verdict_apply(coord, op, SET_DONE)
-                                             : give_up(coord, op);
+    return direct->promise <= direct->tenure
+               ? verdict_apply(coord, op, SET_DONE)
+               : give_up(coord, op);
 }
 
 struct outcome
@@ -135,7 +136,8 @@ promise_in(const struct sets *sets, uint64_t id)
 {
     const struct local_set *local = sets_find(sets, id);
 
-    return local != NULL && rset_info(local->log).is_whole && !sets_are_saving(sets)
+    return local != NULL && rset_info(local->log).is_whole &&
+                   !sets_are_saving(sets)
                ? rset_info(local->log).tenure
                : UINT64_MAX;
 }
@@ -144,7 +146,8 @@ void
 direct_read_answer(struct coord *coord, struct link *link,
                    const struct frame *frame)
 {
-    struct frame answer = {.type = FRAME_TENURE, .request_id = frame->request_id};
+    struct frame answer = {.type = FRAME_TENURE,
+                           .request_id = frame->request_id};
     struct wire_reader reader = wire_reader(frame->payload);
     uint64_t id = wire_varint(&reader), promise;
     size_t place;

@@ -28,13 +28,14 @@ struct set_route;
 void direct_read_begin(struct coord *coord, const struct set_route *route,
                        uint32_t target);
 /* The op has the reply of the primary of `tenure`, which has asked nobody. */
-WARN_UNUSED struct outcome direct_read_take_reply(struct coord *coord,
-                                                  struct op *op, uint64_t tenure);
+WARN_UNUSED struct outcome
+direct_read_take_reply(struct coord *coord, struct op *op, uint64_t tenure);
 WARN_UNUSED struct outcome direct_read_take_tenure(struct coord *coord,
                                                    struct link *link,
                                                    const struct frame *frame);
 /* The timer of an op in STEP_FORWARDED. */
-WARN_UNUSED struct outcome direct_read_timer(struct coord *coord, struct op *op);
+WARN_UNUSED struct outcome direct_read_timer(struct coord *coord,
+                                             struct op *op);
 
 /* ---- The follower ---- */
 

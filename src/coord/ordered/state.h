@@ -72,7 +72,7 @@ struct op_set {
 struct written_key {
     uint64_t hash, version;
     struct stamp string_stamp; /* see store_versions() */
-    uint32_t at; /* among the call's keys */
+    uint32_t at;               /* among the call's keys */
 };
 
 struct ordered {

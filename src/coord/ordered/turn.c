@@ -7,7 +7,7 @@
 #include "coord/ordered/waiting.h"
 
 enum {
-    STALL_MS = 300, /* between two turns; ticks come every 100 ms */
+    STALL_MS = 300,  /* between two turns; ticks come every 100 ms */
     POLL_GROUP = 16, /* ops that are prefetched together */
     BUFFER_KEPT = 1 << 20,
     /* More than a peer waits without saying so. */
@@ -58,7 +58,8 @@ prefetch_ops(const struct coord *coord, const uint64_t *ids, size_t count)
         const struct op *op = coord->pool[(uint32_t)ids[i]];
 
         PREFETCH(op->args.data);
-        if (op->touched_count == 1 && op->set.is_in_round && !op->set.has_looked)
+        if (op->touched_count == 1 && op->set.is_in_round &&
+            !op->set.has_looked)
             keys[found++] = (struct store_key){.slot = op->touched->slot,
                                                .hash = op->touched->hash};
     }
@@ -77,7 +78,8 @@ poll_waiting(struct coord *coord)
         struct outcome outcome;
         struct op *op;
 
-        if (i % POLL_GROUP == 0) prefetch_ops(coord, id, min_u64(count - i, POLL_GROUP));
+        if (i % POLL_GROUP == 0)
+            prefetch_ops(coord, id, min_u64(count - i, POLL_GROUP));
         op = op_find(coord, *id);
         if (op == NULL || op->step != STEP_IN_SET) continue;
         waiting_lock(coord);

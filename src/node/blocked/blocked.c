@@ -281,7 +281,8 @@ park(struct blocked *blocked, int64_t delay_ms)
     blocked->session->client.flags |= CLIENT_BLOCKED;
     blocked->pass.step = PARKED;
     /* Timeouts are often whole seconds. A probe just before one is wasted. */
-    if (delay_ms == PROBE_MS && blocked->deadline_ms - env->now_ms <= PROBE_MS + SOON_MS)
+    if (delay_ms == PROBE_MS &&
+        blocked->deadline_ms - env->now_ms <= PROBE_MS + SOON_MS)
         delay_ms += SOON_MS;
     set_timer(blocked, env->now_ms + delay_ms);
 }
@@ -333,9 +334,10 @@ first_listing(const struct blocked *blocked)
 static uint32_t
 end_listing(const struct blocked *blocked)
 {
-    return (uint32_t)min_u64((uint64_t)blocked->pass.part +
-                             (blocked->is_key_by_key ? 1 : LISTINGS_GROUP_MAX),
-                             blocked->command.key_count);
+    return (uint32_t)min_u64(
+        (uint64_t)blocked->pass.part +
+            (blocked->is_key_by_key ? 1 : LISTINGS_GROUP_MAX),
+        blocked->command.key_count);
 }
 
 static bool

@@ -14,6 +14,6 @@ WARN_UNUSED int repair_apply(const struct repair_scope *scope,
                              int64_t wall_ms);
 /* Prefetch the first key of each of several entries. */
 void repair_prefetch(const struct store *store, const struct bytes *changes,
- uint32_t count);
+                     uint32_t count);
 
 #endif

@@ -384,7 +384,8 @@ repair_source_step(struct repair_source *source)
     } else {
         if (request->kind <= ASK_SLOTS) {
             put_digests(source, request);
-        } else if (request->kind != ASK_VALUES || !answer_values(source, request)) {
+        } else if (request->kind != ASK_VALUES ||
+                   !answer_values(source, request)) {
             answer_range(source, request);
         }
         finish_request(source);

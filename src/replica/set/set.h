@@ -26,8 +26,8 @@ struct rset_host {
      * not called then: the host logs each key that it changes, also by a piece,
      * so that the next checkpoint covers it. */
     void (*apply)(void *context, struct bytes changes);
-    /* Optional. These changes, of at most RSET_EXPECT_MAX entries, are likely to
-     * be applied next. */
+    /* Optional. These changes, of at most RSET_EXPECT_MAX entries, are likely
+     * to be applied next. */
     void (*expect)(void *context, const struct bytes *changes, uint32_t count);
     /* Add an entry to the commit log. rset_replay() needs its header. */
     void (*log)(void *context, struct position position, struct bytes header,

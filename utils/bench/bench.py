@@ -313,11 +313,12 @@ def start_ring(stack, read, write, address_of=None, count=3, options=(),
     return nodes
 
 
-def start_replicated(stack):
-    """A Redis and two replicas of it."""
+def start_replicated(stack, address_of=None):
+    """A Redis and two replicas of it. address_of is as for start_ring."""
     servers = [stack.enter_context(
         start("redis", ["--repl-diskless-sync-delay", 0]))]
-    primary = f"127.0.0.1 {servers[0].port}"
+    host = address_of(0, servers[0].port) if address_of else "127.0.0.1"
+    primary = f"{host} {servers[0].port}"
     while len(servers) < 3:
         servers.append(stack.enter_context(
             start("redis", ["--replicaof", primary])))

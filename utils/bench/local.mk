@@ -25,6 +25,7 @@ EXTRA_DIST += \
 	utils/bench/documents \
 	utils/bench/transactions \
 	utils/bench/jobs \
+	utils/bench/latency \
 	utils/bench/limit \
 	utils/bench/memory \
 	utils/bench/node \
@@ -43,3 +44,7 @@ EXTRA_DIST += \
 	utils/bench/types \
 	utils/bench/wide \
 	utils/bench/workers
+
+noinst_PROGRAMS += utils/bench/kula-delay
+utils_bench_kula_delay_SOURCES = utils/bench/delay.c
+utils_bench_kula_delay_LDADD =

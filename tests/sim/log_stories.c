@@ -571,8 +571,7 @@ lose_value(struct sim *sim, uint32_t node, const char *name)
     store_unlock(store, key.slot);
 }
 
-/* EXPIRE runs without the value, but its entry needs it. */
-CASE(log_stories, a_write_that_its_primary_cannot_encode_runs_on_another_member)
+CASE(log_stories, a_new_expiry_needs_no_value_from_the_disk)
 {
     struct sim *sim = ring_with_logs(&STRICT, 3, 404, &QUICK);
     uint32_t primary = primary_of(sim, 0, 3, "k");
@@ -582,7 +581,7 @@ CASE(log_stories, a_write_that_its_primary_cannot_encode_runs_on_another_member)
     (void)sim_run_for(sim, 1000);
     lose_value(sim, primary, "k");
     SAYS(sim, primary, "EXPIRE k 10000 NX", ":1\r\n");
-    cr_assert(sets_status(sim_sets(sim, primary))->damaged == 1);
+    cr_assert(sets_status(sim_sets(sim, primary))->damaged == 0);
     becomes_quiet(sim, 3, QUIET_MS);
     for (uint32_t node = 0; node < 3; node++) {
         SAYS(sim, node, "STRLEN k", ":100\r\n");

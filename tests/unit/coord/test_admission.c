@@ -57,7 +57,7 @@ window_with(int64_t to_2_ms, int64_t to_3_ms)
     admission.unanswered = ANSWERED;
     while (admission.unanswered > 0)
         admission_leave(&admission, 1, true);
-    while (!admission_is_full(&admission))
+    while (admission_allowance(&admission, admission.unanswered) > 0)
         admission_enter(&admission, 1);
     return admission.unanswered;
 }
@@ -155,4 +155,21 @@ CASE(admission, local_writes_at_home_get_no_allowance)
     atomic_fetch_or(&replica->health[1], PEER_AWAY);
     cr_expect(gt(u64, earned_with(SCOPE_LOCAL), 2));
     end();
+}
+
+CASE(admission, each_client_keeps_its_share_of_a_full_window)
+{
+    struct admission admission = {.earned = 8 * 1000};
+
+    for (uint32_t i = 0; i < 50; i++)
+        admission_add_client(&admission);
+    admission_enter(&admission, 1000);
+    cr_expect(eq(u64, admission_allowance(&admission, 951), 0));
+    cr_expect(eq(u64, admission_allowance(&admission, 1), 19));
+    /* Clients that are between two batches still count. */
+    for (uint32_t i = 0; i < 40; i++)
+        admission_remove_client(&admission);
+    cr_expect(eq(u64, admission_allowance(&admission, 1), 19));
+    admission_enter(&admission, 1000);
+    cr_expect(eq(u64, admission_allowance(&admission, 1), 0));
 }

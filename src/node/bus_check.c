@@ -125,6 +125,19 @@ grace_ms(const struct ring *ring)
     return limit_ms > LINK_SILENT_MS ? limit_ms - LINK_SILENT_MS : 0;
 }
 
+/* A frame that needs no answer is followed by a PING up to a tick after
+ * LINK_PING_MS. A distant peer needs more than the rest of LINK_SILENT_MS to
+ * answer that. Its excess counts twice, to allow for jitter. */
+static int64_t
+distance_grace_ms(const struct link *link)
+{
+    enum { NEAR_MS = 100 };
+
+    if (link->round_trip_ms <= NEAR_MS) return 0;
+    return (int64_t)min_u64(2 * (uint64_t)(link->round_trip_ms - NEAR_MS),
+                            LINK_SILENT_MS);
+}
+
 void
 bus_tick(struct worker *worker)
 {
@@ -134,7 +147,7 @@ bus_tick(struct worker *worker)
 
     for (link = worker->bus->links; link != NULL; link = link->next) {
         if (link->link.state == LINK_BROKEN) continue;
-        link->link.grace_ms = grace;
+        link->link.grace_ms = grace + distance_grace_ms(&link->link);
         link_tick(&link->link, env->now_ms, env->wall_ms);
         if (bus_is_open(link) && link->peer != NULL && link->peer->is_gone)
             drop_removed(worker, link);

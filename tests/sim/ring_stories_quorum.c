@@ -4,6 +4,8 @@
  */
 #include "sim/story.h"
 
+#include "sets/state.h"
+
 #include <stdio.h>
 
 #define SAYS_ON(sim, node, which, line, reply)                                 \
@@ -556,17 +558,46 @@ took(struct sim *sim, uint32_t node, const char *line, const char *reply)
     return sim_now_ms(sim) - from_ms;
 }
 
+enum { AWAY_MS = 100 }; /* one way takes 1 to 1.5 times this */
+
+static struct sim *
+distant_ring(void)
+{
+    struct sim_config config = {
+        .seed = 440, .nodes = 3, .ring = &STRICT, .delay_most_ms = 2};
+    struct sim *sim = sim_new(&config);
+
+    for (uint32_t i = 0; i < 9; i++)
+        sim_slow(sim, i / 3, i % 3, AWAY_MS);
+    becomes_quiet(sim, 3, 60000);
+    return sim;
+}
+
+CASE(ring_quorum, a_distant_primary_is_not_taken_for_silent)
+{
+    struct sim *sim = distant_ring();
+    uint64_t changes = 0;
+
+    for (uint32_t i = 0; i < 3; i++)
+        changes -= sets_status(sim_sets(sim, i))->changes;
+    for (uint32_t i = 0; i < 200; i++) {
+        SAYS(sim, i % 3, "SET k v", "+OK\r\n");
+        (void)sim_run_for(sim, 5 * (int64_t)i);
+    }
+    for (uint32_t i = 0; i < 3; i++)
+        changes += sets_status(sim_sets(sim, i))->changes;
+    cr_expect(eq(u64, changes, 0));
+    sim_free(sim);
+}
+
 /* Whichever node of three is asked: no second round trip. */
 CASE(ring_quorum, a_write_and_a_read_take_one_round_trip_between_nodes)
 {
-    enum { AWAY_MS = 100, MOST_MS = 3 * AWAY_MS + 20 }; /* one way: 1 to 1.5 */
-    struct sim *sim = ring_of(&STRICT, 3, 440);
+    enum { MOST_MS = 3 * AWAY_MS + 20 };
+    struct sim *sim = distant_ring();
     char line[32];
     uint32_t i;
 
-    for (i = 0; i < 9; i++)
-        sim_slow(sim, i / 3, i % 3, AWAY_MS);
-    (void)sim_run_for(sim, 5000);
     for (i = 0; i < 60; i++) {
         (void)snprintf(line, sizeof(line), "SET k%u v", i / 3);
         cr_expect(lt(i64, took(sim, i % 3, line, "+OK\r\n"), MOST_MS));

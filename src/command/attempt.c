@@ -121,16 +121,19 @@ unwrap(const struct bytes *args, uint32_t arg_count, struct attempt *attempt)
 }
 
 bool
-attempt_is_pop(const struct cmd_call *call)
+attempt_is_grouped(const struct cmd_call *call)
 {
+    const struct cmd_spec *spec;
     struct attempt attempt;
-    const struct cmd_spec *spec =
-        call->spec->flags & CMD_ATTEMPT
-            ? unwrap(call->args, call->arg_count, &attempt)
-            : NULL;
 
-    return spec != NULL && !attempt_is_move(spec) &&
-           !attempt_is_gathering(spec);
+    if (!(call->spec->flags & CMD_ATTEMPT)) return false;
+    spec = unwrap(call->args, call->arg_count, &attempt);
+    if (spec == NULL || attempt_is_move(spec) || attempt_is_gathering(spec))
+        return false;
+    for (uint32_t i = 1; i < call->key_count; i++) {
+        if (call->keys[i].slot != call->keys[0].slot) return true;
+    }
+    return false;
 }
 
 static int32_t

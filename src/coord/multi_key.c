@@ -102,7 +102,7 @@ struct outcome
 multi_key_run(struct coord *coord, struct cmd_call *call)
 {
     if (may_split(coord, call)) return run_split(coord, call);
-    if (attempt_is_pop(call))
+    if (attempt_is_grouped(call))
         return execute_refuse(coord, call, ATTEMPT_REGROUP);
     /* The set of a branch has been split since it was staged. */
     return call->lease_owner != 0 || call->spec->route == CMD_ROUTE_COMMIT

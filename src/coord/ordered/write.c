@@ -5,6 +5,7 @@
  */
 #include "coord/ordered/write.h"
 
+#include "command/attempt.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/op_outbox.h"
@@ -145,6 +146,9 @@ execute(struct coord *coord, struct cmd_call *call, bool is_refused)
     if (!has_reply && call->is_spanning) {
         set->verdict = SET_SPANNING;
         append(coord, nothing, nothing, nothing);
+    } else if (!has_reply && attempt_is_grouped(call)) {
+        reply_error(call->reply, ATTEMPT_REGROUP);
+        append_reply(coord, call, nothing);
     } else if (has_reply || execute_refuse_lost_lease(call) ||
                set_locks_refuse(coord, coord->ordered.local, call)) {
         append_reply(coord, call, nothing);

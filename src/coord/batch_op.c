@@ -5,6 +5,7 @@
 #include "coord/ordered/client_order.h"
 
 enum { UNBATCHED_MS = 1000 }; /* since the cause of a split often lasts */
+enum { ERROR_BYTES_MAX = 1024 };
 
 static void
 become(struct coord *coord, struct op *op, const struct cmd_call *call)
@@ -45,11 +46,23 @@ batch_op_split(struct coord *coord, const struct cmd_call *call)
     return outcome_none();
 }
 
+static bool
+is_short_error(struct bytes reply)
+{
+    return reply.size > 2 && reply.size < ERROR_BYTES_MAX &&
+           reply.data[0] == '-' &&
+           memchr(reply.data, '\n', reply.size) == reply.data + reply.size - 1;
+}
+
 static void
 repeat_error(struct op *op, struct cmd_batch_result *results)
 {
-    size_t size = op->reply.used;
+    size_t size;
 
+    if (!is_short_error(buf_bytes(&op->reply)))
+        op_set_reply(
+            op, BYTES_LIT("-UNCERTAIN malformed reply from another node\r\n"));
+    size = op->reply.used;
     buf_must_reserve(&op->reply, size * op->command_count);
     for (uint32_t i = 0; i < op->command_count; i++) {
         if (i > 0) buf_must_add(&op->reply, op->reply.data, size);

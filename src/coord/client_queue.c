@@ -142,6 +142,7 @@ void
 client_queue_forget(void *self, struct client *client)
 {
     struct coord *coord = self;
+    struct op *last = NULL;
     uint32_t i;
 
     for (i = 0; client->is_due && i < coord->due_count; i++) {
@@ -154,7 +155,12 @@ client_queue_forget(void *self, struct client *client)
         abandon(coord, op);
         leave_queue(coord, client);
         op->asker.client = NULL;
-
+        op->next = NULL;
+        if (op->is_write && op->step != STEP_DONE) { /* they keep their order */
+            op->previous = last;
+            if (last != NULL) last->next = op;
+            last = op;
+        }
         op_release(coord, op);
     }
 }

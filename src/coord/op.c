@@ -187,7 +187,7 @@ new_op(struct coord *coord, const struct cmd_call *call)
 
     ASSERT_SLOW(op_may_change_step(op->step, STEP_RETRY));
     op_renew_id(op);
-    op->next = NULL;
+    op->next = op->previous = NULL;
     op->asker = coord->asker;
     op->step = STEP_RETRY;
     coord->waiting_count++; /* it names no slot yet */
@@ -255,10 +255,14 @@ op_divide(struct coord *coord, struct op *op, const struct cmd_call *call)
     rest->behind = op->behind;
     op->behind = (struct buf){0};
     op_weigh(op);
-    if (client == NULL) return rest;
     rest->next = op->next;
     op->next = rest;
-    if (client->last_op == op) client->last_op = rest;
+    if (client == NULL) {
+        rest->previous = op;
+        if (rest->next != NULL) rest->next->previous = rest;
+    } else if (client->last_op == op) {
+        client->last_op = rest;
+    }
     return rest;
 }
 
@@ -589,7 +593,12 @@ count_latency(struct coord *coord, const struct op *op)
 void
 op_end(struct coord *coord, struct op *op)
 {
-    if (op->asker.client != NULL) count_latency(coord, op);
+    if (op->asker.client != NULL) {
+        count_latency(coord, op);
+    } else {
+        if (op->previous != NULL) op->previous->next = op->next;
+        if (op->next != NULL) op->next->previous = op->previous;
+    }
     op_set_step(coord, op, STEP_DONE);
     op->retry_ms = INT64_MAX;
     op->asked = NULL;

@@ -68,8 +68,9 @@ enum op_history {
 #define WAITS_ANYWHERE UINT32_MAX
 
 struct op {
-    uint64_t id;              /* generation << 32 | position in the pool */
-    struct op *next;          /* in the client's queue or the free list */
+    uint64_t id;         /* generation << 32 | position in the pool */
+    struct op *next;     /* in the client's queue or the free list */
+    struct op *previous; /* with `next`: the open writes of a departed client */
     struct op *older, *newer; /* all live ops, by age */
     uint64_t serial;          /* larger in younger ops */
     bool is_timed;            /* it is in coord->timed, even if it is free */

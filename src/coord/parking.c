@@ -23,10 +23,12 @@ oldest_holder(const struct coord *coord, const struct op *op)
     return oldest;
 }
 
+/* A batch is split when it meets the lease, so that only one command fails. */
 static bool
 must_park(const struct coord *coord, const struct op *op)
 {
-    return !op_is_branch(op) && oldest_holder(coord, op).owner != 0;
+    return !op_is_branch(op) && !op_is_batch(op) &&
+           oldest_holder(coord, op).owner != 0;
 }
 
 static bool

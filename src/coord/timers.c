@@ -93,7 +93,7 @@ static bool
 is_woken(struct coord *coord, const struct op *op, bool is_all)
 {
     if (UNLIKELY(op->waiter != NULL)) return leases_is_ready(op->waiter);
-    return (is_all && op->cross == NULL) ||
+    return (is_all && op->cross == NULL && op->step != STEP_FORWARDED) ||
            slot_waits_is_woken(&coord->waits, op);
 }
 

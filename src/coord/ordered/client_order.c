@@ -49,10 +49,9 @@ has_key(const struct op *op, uint64_t hash)
 /* Return true if two of the client's ops may have one key in different slots.
  */
 static bool
-may_have_moved(const struct op *op, const struct client *client)
+may_have_moved(const struct op *op, const struct op *first)
 {
-    return UNLIKELY((op->move_era & 1) ||
-                    op->move_era != client->ops->move_era ||
+    return UNLIKELY((op->move_era & 1) || op->move_era != first->move_era ||
                     op_has(op, OP_HAS_MOVED));
 }
 
@@ -98,8 +97,8 @@ may_share_a_slot(struct client *client, const struct op *op,
 bool
 client_order_allows(struct op *op, uint64_t *after)
 {
-    const struct op *own = op, *latest = NULL;
-    struct op *read = NULL;
+    const struct op *latest = NULL;
+    struct op *own = op, *read = NULL, *first;
     struct client *client;
     bool has_moved;
 
@@ -109,11 +108,14 @@ client_order_allows(struct op *op, uint64_t *after)
     *after = 0;
     op->set.shown = op->set.least = (struct position){0};
     op->set.is_early = false;
-    if (client == NULL || client->ops == own || op_is_branch(op)) return true;
-    has_moved = may_have_moved(op, client);
-    if (!has_moved && !may_share_a_slot(client, op, own)) return true;
-    for (struct op *earlier = client->ops; earlier != own;
-         earlier = earlier->next) {
+    first = client != NULL ? client->ops : own;
+    while (first->previous != NULL)
+        first = first->previous;
+    if (first == own || op_is_branch(op)) return true;
+    has_moved = may_have_moved(op, first);
+    if (client != NULL && !has_moved && !may_share_a_slot(client, op, own))
+        return true;
+    for (struct op *earlier = first; earlier != own; earlier = earlier->next) {
         if (earlier->step == STEP_DONE) continue;
         if (has_any_slots(earlier)) return false;
         if (!shares_a_slot(op, earlier, has_moved)) continue;

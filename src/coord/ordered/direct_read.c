@@ -122,7 +122,6 @@ direct_read_take_tenure(struct coord *coord, struct link *link,
     return decide(coord, op);
 }
 
-/* Timers also fire early, when the ring changes. */
 struct outcome
 direct_read_timer(struct coord *coord, struct op *op)
 {

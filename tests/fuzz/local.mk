@@ -461,3 +461,19 @@ tests_fuzz_fuzz_replica_set_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_fuzz_replica_set_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_replica_set_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
+
+check_PROGRAMS += tests/fuzz/replay_batch
+tests_fuzz_replay_batch_SOURCES = \
+	tests/fuzz/fuzz_batch.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_batch_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_batch_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/batch
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_batch
+tests_fuzz_fuzz_batch_SOURCES = tests/fuzz/fuzz_batch.c
+tests_fuzz_fuzz_batch_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_batch_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_batch_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif

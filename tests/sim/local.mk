@@ -44,11 +44,14 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/ring_stories.c \
 	tests/sim/ring_stories_atomic.c \
 	tests/sim/ring_stories_backlog.c \
+	tests/sim/ring_stories_batches.c \
 	tests/sim/ring_stories_blocking.c \
+	tests/sim/ring_stories_blocking_groups.c \
 	tests/sim/ring_stories_busy.c \
 	tests/sim/ring_stories_commit.c \
 	tests/sim/ring_stories_counters.c \
 	tests/sim/ring_stories_datacenters.c \
+	tests/sim/ring_stories_direct.c \
 	tests/sim/ring_stories_evict.c \
 	tests/sim/ring_stories_evict_load.c \
 	tests/sim/ring_stories_evict_missed.c \

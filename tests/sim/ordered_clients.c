@@ -16,7 +16,9 @@
 enum {
     CLIENTS = 2 * ORDERED_NODES_MAX,
     COUNTERS = 3,
-    PIPELINE_MAX = 8,
+    MIXED_MAX = 8, /* commands of any kind in a pipeline */
+    RUN_MAX = 7,
+    PIPELINE_MAX = MIXED_MAX + 2 * RUN_MAX,
     OWN_STRINGS = 8,
     VALUES_MAX = 1 << 18,
     THINK_MS = 60,
@@ -137,10 +139,9 @@ write_other(struct buf *out, uint64_t choice)
 }
 
 static struct command
-write_command(struct caller *client, struct buf *out)
+write_command(struct caller *client, struct buf *out, uint64_t choice)
 {
     struct ordered_clients *all = client->all;
-    uint64_t choice = rng_next(sim_rng(all->world->sim));
     uint32_t counter = (uint32_t)(choice / 16 % COUNTERS);
     int64_t highest = all->counters[counter].highest;
 
@@ -165,6 +166,36 @@ write_command(struct caller *client, struct buf *out)
         write_other(out, choice / 16);
         return (struct command){.kind = KIND_OTHER};
     default: return write_own(client, out, choice / 16);
+    }
+}
+
+/* Draw a choice that gives a simple write, or a simple read, of one key. */
+static uint64_t
+draw_simple(struct rng *rng, bool is_write)
+{
+    for (;;) {
+        uint64_t choice = rng_next(rng), kind = choice % 12,
+                 own = choice / 16 % 10;
+
+        if (is_write
+                ? kind < 2 || kind == 4 || (kind == 6 && choice / 16 % 8 < 2) ||
+                      (kind >= 8 && (own < 2 || own >= 8))
+                : kind == 2 || (kind >= 8 && (own == 2 || own == 7)))
+            return choice;
+    }
+}
+
+/* Add commands that can share a batch. With many sets, that takes one key. */
+static void
+write_run(struct caller *client, struct buf *out)
+{
+    struct rng *rng = sim_rng(client->all->world->sim);
+    bool is_write = rng_below(rng, 2), has_one_key = rng_below(rng, 2);
+    uint64_t choice = draw_simple(rng, is_write);
+
+    for (uint64_t left = RUN_MAX - rng_below(rng, 4); left > 0; left--) {
+        client->sent[client->count++] = write_command(client, out, choice);
+        if (!has_one_key) choice = draw_simple(rng, is_write);
     }
 }
 
@@ -329,10 +360,19 @@ send_pipeline(struct caller *client)
     client->has_failed = client->is_excused = false;
     note_disturbance(client);
     client->answered = 0;
-    client->count = 1 + (uint32_t)rng_below(sim_rng(sim), PIPELINE_MAX);
+    client->count = 0;
     client->sent_ms = sim_now_ms(sim);
-    for (uint32_t i = 0; i < client->count; i++)
-        client->sent[i] = write_command(client, &out);
+    for (uint64_t left = 1 + rng_below(sim_rng(sim), MIXED_MAX); left > 0;
+         left--) {
+        if (client->count + left + RUN_MAX <= PIPELINE_MAX &&
+            rng_below(sim_rng(sim), 8) == 0) {
+            write_run(client, &out);
+        } else {
+            client->sent[client->count++] =
+                write_command(client, &out, rng_next(sim_rng(sim)));
+        }
+    }
+    sim_to_arrays(&out);
     sim_send(sim, client->conn, buf_bytes(&out));
     buf_deinit(&out);
 }

@@ -209,6 +209,8 @@ const char *sim_hear(struct sim *sim, uint32_t node, uint32_t which,
 
 /* RESP: bytes of the first whole reply in `bytes`, 0 if it is not whole. */
 size_t sim_reply_size(struct bytes bytes);
+/* Turn inline commands into arrays. Only those can share a batch. */
+void sim_to_arrays(struct buf *commands);
 /* RESP array of the words. */
 void sim_command(struct buf *out, const struct bytes *args, uint32_t count);
 

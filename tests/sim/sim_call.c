@@ -22,6 +22,27 @@ sim_command(struct buf *out, const struct bytes *args, uint32_t count)
     }
 }
 
+void
+sim_to_arrays(struct buf *commands)
+{
+    struct resp_parser parser;
+    struct buf arrays = {0};
+    size_t used;
+
+    resp_parser_init(&parser, INT32_MAX);
+    parser.is_trusted = true;
+    for (size_t at = 0; at < commands->used; at += used) {
+        enum resp_result result = resp_parse(&parser, commands->data + at,
+                                             commands->used - at, &used);
+
+        ASSERT(result == RESP_COMPLETE);
+        sim_command(&arrays, parser.args, parser.arg_count);
+    }
+    resp_parser_deinit(&parser);
+    buf_deinit(commands);
+    *commands = arrays;
+}
+
 static size_t
 line_size(struct bytes bytes)
 {

@@ -74,13 +74,17 @@ damage_batches(struct buf *bytes)
     *bytes = out;
 }
 
+/* Several of these share a batch. */
+#define INCR "*2\r\n$4\r\nINCR\r\n$2\r\ns#\r\n"
+
 static void
 send_any(struct pump_client *client)
 {
     static const char *const commands[] = {
-        "SET s# # EX 100", "INCRBY s# #",      "DEL s# h#", "MGET s# s#",
-        "RENAME s# s#",    "HSET h# f# value", "HGET h# f#"};
-    char line[32];
+        "SET s# # EX 100", "INCRBY s# #",      "DEL s# h#",
+        "MGET s# s#",      "RENAME s# s#",     "HSET h# f# value",
+        "HGET h# f#",      INCR INCR INCR INCR};
+    char line[128];
     int size = snprintf(line, sizeof(line), "%s\r\n",
                         commands[below(ARRAY_LEN(commands))]);
 

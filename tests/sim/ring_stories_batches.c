@@ -1,0 +1,276 @@
+/*
+ * Consecutive commands of a pipeline that share an op, on three nodes.
+ */
+#include "sim/story.h"
+
+#include "sets/access.h"
+#include "store/state.h"
+
+#define FOUR(text) text text text text
+
+static struct sim *sim;
+static uint32_t owners[3]; /* the primary first */
+
+static void
+begin(const struct sim_ring *ring, uint64_t seed)
+{
+    sim = ring_of(ring, 3, seed);
+    owners_of(sim, 3, "a", owners);
+}
+
+static void
+end(void)
+{
+    sim_heal(sim);
+    is_equal(sim, 3);
+    sim_free(sim);
+}
+
+static struct rset_info
+primary_log(void)
+{
+    struct sets *sets = sim_sets(sim, owners[0]);
+
+    return rset_info(sets_find(sets, sets_id(sets, 0))->log);
+}
+
+static void
+say(uint32_t node, const char *lines)
+{
+    struct buf commands = {0};
+
+    buf_must_printf(&commands, "%s", lines);
+    sim_to_arrays(&commands);
+    buf_must_add(&commands, "", 1);
+    sim_say(sim, node, 0, commands.data);
+    buf_deinit(&commands);
+}
+
+static const char *
+replies_to(uint32_t node, const char *lines, uint32_t count)
+{
+    say(node, lines);
+    return sim_hear(sim, node, 0, count);
+}
+
+static uint32_t
+occurrences(const char *text, const char *word)
+{
+    uint32_t count = 0;
+
+    for (; (text = strstr(text, word)) != NULL; text++)
+        count++;
+    return count;
+}
+
+static void
+reports(uint32_t node, const char *text)
+{
+    cr_expect(strstr(sim_call(sim, node, "INFO everything"), text) != NULL,
+              "node %u: %s", node, text);
+}
+
+#define IS(text, expected) cr_expect_str_eq(text, expected)
+
+CASE(batches, writes_share_an_entry_and_count_as_single_commands)
+{
+    begin(&SLOPPY, 3401);
+    for (uint32_t node = 0; node < 3; node++) {
+        uint64_t before = primary_log().position.index;
+
+        IS(replies_to(node,
+                      "SET a 1\r\nINCR a\r\nSET b x\r\nINCR b\r\nINCR a\r\n"
+                      "GET a\r\nGET b\r\nSTRLEN a\r\nGET c\r\n",
+                      9),
+           "+OK\r\n:2\r\n+OK\r\n-ERR value is not an integer or out of "
+           "range\r\n"
+           ":3\r\n$1\r\n3\r\n$1\r\nx\r\n:1\r\n$-1\r\n");
+        cr_expect(le(u64, primary_log().position.index, before + 2));
+        reports(node, "cmdstat_incr:calls=3,");
+        reports(node, "cmdstat_get:calls=3,");
+        reports(node, "errorstat_ERR:count=1\r");
+        reports(node, "keyspace_misses:1\r");
+    }
+    end();
+}
+
+CASE(batches, a_rejected_or_silent_command_keeps_its_place)
+{
+    begin(&SLOPPY, 3402);
+    IS(replies_to(owners[1],
+                  "INCR a\r\nINCR a\r\nINCR a b\r\nINCR a\r\n"
+                  "SET a 7 GET\r\nINCR a\r\nPING\r\nCLIENT REPLY SKIP\r\n" FOUR(
+                      "INCR a\r\n"),
+                  10),
+       ":1\r\n:2\r\n-ERR wrong number of arguments for 'incr' command\r\n:3\r\n"
+       "$1\r\n3\r\n:8\r\n+PONG\r\n:10\r\n:11\r\n:12\r\n");
+    end();
+}
+
+CASE(batches, they_take_effect_once_if_the_primary_dies_before_it_replies)
+{
+    begin(&STRICT, 3403);
+    sim_cut(sim, owners[0], owners[1], true);
+    say(owners[1], FOUR("INCR a\r\n") "PING\r\n" FOUR("INCR a\r\n"));
+    SAYS_SOON(sim, owners[2], "GET a", "$1\r\n8\r\n");
+    sim_crash(sim, owners[0], false);
+    IS(sim_hear(sim, owners[1], 0, 9),
+       ":1\r\n:2\r\n:3\r\n:4\r\n+PONG\r\n:5\r\n:6\r\n:7\r\n:8\r\n");
+    SAYS(sim, owners[1], "GET a", "$1\r\n8\r\n");
+    sim_start(sim, owners[0]);
+    end();
+}
+
+CASE(batches, each_command_gets_the_error_of_a_lost_quorum)
+{
+    const char *replies;
+
+    begin(&STRICT, 3404);
+    sim_partition(sim, 1U << owners[1], 7U & ~(1U << owners[1]));
+    replies = replies_to(owners[1], FOUR("INCR a\r\n") FOUR("GET b\r\n"), 8);
+    cr_expect(eq(u32, occurrences(replies, "-UNCERTAIN"), 4));
+    cr_expect(eq(u32, occurrences(replies, "-NOQUORUM"), 4));
+    reports(owners[1], "errorstat_UNCERTAIN:count=4\r");
+    end();
+}
+
+CASE(batches, large_replies_split_reads_without_counting_them_twice)
+{
+    begin(&SLOPPY, 3405);
+    SAYS(sim, 0, "SETRANGE a 399999 x", ":400000\r\n");
+    for (uint32_t node = 0; node < 3; node++) {
+        (void)replies_to(node,
+                         FOUR("GET a\r\n") "PING\r\n" FOUR("STRLEN b\r\n"), 9);
+        reports(node, "keyspace_hits:4\r");
+        reports(node, "cmdstat_get:calls=4,");
+        reports(node, "total_error_replies:0\r");
+    }
+    end();
+}
+
+CASE(batches, a_full_primary_refuses_only_the_commands_that_need_memory)
+{
+    const char *replies;
+
+    begin(&SLOPPY, 3406);
+    SAYS(sim, 0, "SADD a 1 2 3 4 5", ":5\r\n");
+    sim_store(sim, owners[0])->evictor.max_bytes = 1;
+    replies = replies_to(owners[1],
+                         "SREM a 1\r\nSREM a 1 2 3\r\nSREM a 3\r\n"
+                         "SREM a 4\r\nSADD a 6\r\n",
+                         5);
+    cr_expect(strstr(replies, ":1\r\n:2\r\n:0\r\n:1\r\n-OOM") == replies, "%s",
+              replies);
+    cr_expect(strstr(sim_call(sim, owners[0], "INFO commandstats"), "batch") ==
+              NULL);
+    sim_store(sim, owners[0])->evictor.max_bytes = 0;
+    end();
+}
+
+CASE(batches, a_long_pipeline_on_one_key_takes_few_round_trips)
+{
+    enum { DELAY_MS = 20 };
+    int64_t from_ms;
+
+    begin(&SLOPPY, 3407);
+    for (uint32_t i = 0; i < 9; i++)
+        if (i / 3 != i % 3) sim_slow(sim, i / 3, i % 3, DELAY_MS);
+    from_ms = sim_now_ms(sim);
+    cr_expect(eq(u32,
+                 occurrences(replies_to(owners[1],
+                                        FOUR(FOUR("INCR a\r\n") "PING\r\n")
+                                            FOUR(FOUR("GET a\r\n") "PING\r\n"),
+                                        40),
+                             "$2\r\n16\r\n"),
+                 16));
+    cr_expect(lt(i64, sim_now_ms(sim) - from_ms, 8 * DELAY_MS));
+    end();
+}
+
+CASE(batches, a_new_expiry_travels_without_its_value)
+{
+    struct buf set = {0};
+
+    begin(&SLOPPY, 3408);
+    buf_must_printf(&set, "SET a v%03000d\r\n%c", 0, 0);
+    IS(replies_to(owners[0], set.data, 1), "+OK\r\n");
+    is_equal(sim, 3);
+    sim_cut(sim, owners[0], owners[2], true); /* so the backlog stays */
+    SAYS(sim, owners[0], "EXPIRE a 100", ":1\r\n");
+    IS(replies_to(owners[0], FOUR("EXPIREAT a 4000000000\r\n"), 4),
+       FOUR(":1\r\n"));
+    cr_expect(gt(sz, primary_log().backlog_bytes, 0));
+    cr_expect(lt(sz, primary_log().backlog_bytes, 1000));
+    SAYS(sim, owners[1], "EXPIRETIME a", ":4000000000\r\n");
+    cr_expect(eq(u64, sets_status(sim_sets(sim, owners[1]))->diverged, 0));
+    buf_deinit(&set);
+    end();
+}
+
+/* Lease the slot of "L" at the primary, as a long script does. */
+static struct lease *
+take_lease(void)
+{
+    struct leases *leases = &node_shared(sim_node(sim, owners[0]))->leases;
+    uint16_t slot =
+        (uint16_t)store_key(sim_store(sim, 0), 0, BYTES_LIT("L")).slot;
+    struct lease *lease =
+        leases_enter(leases,
+                     &(struct lease_request){.kind = LEASE_TRANSACTION,
+                                             .owner = 1,
+                                             .ticket = leases_ticket(leases),
+                                             .is_script = true},
+                     &slot, 1);
+
+    cr_assert(leases_try(leases, lease, 1));
+    (void)sim_run_for(sim, 6000);
+    return lease;
+}
+
+static void
+end_lease(struct lease *lease)
+{
+    cr_expect(leases_leave(&node_shared(sim_node(sim, owners[0]))->leases,
+                           lease) == 0);
+    end();
+}
+
+CASE(batches, a_leased_key_fails_only_its_own_command)
+{
+    struct lease *lease;
+
+    begin(&SLOPPY, 3409);
+    lease = take_lease();
+    for (uint32_t node = 0; node < 3; node++) {
+        const char *replies = replies_to(
+            node, "GET a\r\nSET a 1\r\nSET b 1\r\nSET L 1\r\nSET c 1\r\n", 5);
+
+        cr_expect(eq(u32, occurrences(replies, "-BUSY"), 1));
+        cr_expect(eq(u32, occurrences(replies, "+OK"), 3));
+        SAYS(sim, node, "RPUSH q 1", ":1\r\n");
+        SAYS(sim, node, "BLPOP q L 1", "*2\r\n$1\r\nq\r\n$1\r\n1\r\n");
+    }
+    end_lease(lease);
+}
+
+CASE(batches, writes_keep_their_order_if_they_are_split_after_a_disconnection)
+{
+    struct buf commands = {0};
+    struct sim_conn *conn;
+    struct lease *lease;
+
+    begin(&SLOPPY, 3410);
+    lease = take_lease();
+    sim_slow(sim, owners[1], owners[0], 50);
+    buf_must_printf(&commands, "SET L 1\r\nAPPEND a 0\r\nAPPEND a 1\r\nAPPEND "
+                               "a 2\r\nPING\r\nAPPEND a 3\r\n");
+    sim_to_arrays(&commands);
+    conn = sim_connect(sim, owners[1], 0, NULL, NULL, NULL);
+    sim_send(sim, conn, buf_bytes(&commands));
+    (void)sim_run_for(sim, 20);
+    sim_disconnect(sim, conn);
+    (void)sim_run_for(sim, 2000);
+    SAYS(sim, owners[0], "GET a", "$4\r\n0123\r\n");
+    buf_deinit(&commands);
+    end_lease(lease);
+}

@@ -155,7 +155,8 @@ on_piece(void *context, uint32_t from, struct bytes piece)
         local->has_changed = true;
         local->sets->status.received_bytes += piece.size;
     }
-    if (oneway_receive_piece(local->oneway, from, piece) != ERR_OK)
+    if (oneway_receive_piece(local->oneway, from, piece,
+                             local->sets->time.now_ms) != ERR_OK)
         local->sets->has_bad_piece = true;
 }
 

@@ -107,7 +107,7 @@ static void
 receive(struct pair *pair, uint32_t at, struct bytes piece)
 {
     if (at == FOLLOWER) {
-        pair->is_refused |= !repair_sink_receive(pair->sink, piece);
+        pair->is_refused |= !repair_sink_receive(pair->sink, piece, 0);
     } else if (piece.size == 1 && piece.data[0] == TELL_EQUAL) {
         (void)repair_sink_finish(pair->sink);
     } else {

@@ -375,6 +375,47 @@ a_repair_carries_a_stub(struct plain *tally)
     end(&story, tally);
 }
 
+/* Return the most requests that the primary answered in one round trip. */
+static uint32_t
+widest_window(struct plain *tally, int64_t round_trip_ms)
+{
+    struct story story;
+    uint32_t widest = 0;
+
+    begin(&story, 1024);
+    write_keys(story.primary, "key:", 2000, &story.changes);
+    commit(&story);
+    write_keys(story.follower, "extra:", 2000, &story.ignored);
+    world_restart(story.follower);
+    run_until(&story, PIECE_START);
+    while (story.world.pieces[TELL_EQUAL] == 0 && story.world.failure == NULL) {
+        uint32_t answers = 0;
+
+        while (world_deliver(story.follower, story.primary))
+            ;
+        while (world_step(story.primary, story.follower))
+            answers++;
+        story.world.wall_ms += round_trip_ms;
+        while (world_deliver(story.primary, story.follower))
+            ;
+        widest = (uint32_t)max_u64(widest, answers);
+    }
+    end(&story, tally);
+    return widest;
+}
+
+static void
+the_window_grows_with_the_round_trip(struct plain *tally)
+{
+    uint32_t near = widest_window(tally, 1), far = widest_window(tally, 25);
+    uint32_t farthest = widest_window(tally, 200);
+
+    PLAIN_CHECK(tally, near == WINDOW, "%u requests at 1 ms", near);
+    PLAIN_CHECK(tally, far == 3 * WINDOW, "%u requests at 25 ms", far);
+    PLAIN_CHECK(tally, farthest == WINDOW_MAX, "%u requests at 200 ms",
+                farthest);
+}
+
 void
 run_stories(struct plain *tally, uint32_t keys)
 {
@@ -393,4 +434,5 @@ run_stories(struct plain *tally, uint32_t keys)
     PLAIN_CASE(tally, a_late_failure_prolongs_the_repair(tally));
     PLAIN_CASE(tally, a_whole_copy_reports_a_missing_base(tally));
     PLAIN_CASE(tally, a_repair_carries_a_stub(tally));
+    PLAIN_CASE(tally, the_window_grows_with_the_round_trip(tally));
 }

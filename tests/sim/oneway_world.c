@@ -223,7 +223,8 @@ on_piece(void *context, uint32_t from, struct bytes piece)
             contents_of(node);
     }
     world_expect(world,
-                 oneway_receive_piece(node->oneway, from, piece) == ERR_OK,
+                 oneway_receive_piece(node->oneway, from, piece,
+                                      world->wall_ms) == ERR_OK,
                  "a piece was refused");
 }
 

@@ -115,14 +115,16 @@ receive_at_primary(struct oneway *oneway, uint32_t from, struct bytes piece)
 /* ---- the follower ---- */
 
 int
-oneway_receive_piece(struct oneway *oneway, uint32_t from, struct bytes piece)
+oneway_receive_piece(struct oneway *oneway, uint32_t from, struct bytes piece,
+                     int64_t now_ms)
 {
     if (is_primary(oneway)) return receive_at_primary(oneway, from, piece);
     if (piece.size > 0 && piece.data[0] == PIECE_START) {
         drop_sink(oneway);
         oneway->sink = repair_sink_new(&oneway->scope, link_to(oneway, from));
     }
-    if (oneway->sink != NULL && repair_sink_receive(oneway->sink, piece))
+    if (oneway->sink != NULL &&
+        repair_sink_receive(oneway->sink, piece, now_ms))
         return ERR_OK;
     drop_sink(oneway);
     return ERR_SYNTAX;

@@ -10,7 +10,8 @@
 enum {
     FANOUT = 64,                /* digests, entries or keys in one piece */
     SPAN = FANOUT * FANOUT,     /* slots or entries that one piece covers */
-    WINDOW = 32,                /* unanswered requests */
+    WINDOW = 32,                /* unanswered requests of a node */
+    WINDOW_MAX = 256,           /* of one repair, from a distant primary */
     CHUNK_BYTES = 32 * 1024,    /* a larger value travels in chunks */
     LISTING_ENTRIES = 2 * SPAN, /* that the follower reads for one piece */
 };

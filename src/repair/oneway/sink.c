@@ -11,12 +11,14 @@
 
 /* A request is sent only while no finer one waits. So a queue holds at most the
  * results of one window. */
-enum { QUEUE_MAX = WINDOW * (FANOUT + 1) };
+enum { QUEUE_MAX = WINDOW_MAX * (FANOUT + 1) };
+enum { WINDOW_MS = 10 }; /* of a round trip, for each further WINDOW */
 
 struct task {
     enum piece_kind kind;
     struct hash_range range; /* for ASK_KEYS, one hash */
     uint32_t key_count;      /* for ASK_KEYS */
+    int64_t asked_ms;
 };
 
 struct repair_sink {
@@ -24,12 +26,14 @@ struct repair_sink {
     struct repair_link link;
     bool has_started;
     bool is_comparing;
-    uint64_t passes;              /* that have begun */
-    bool has_differed;            /* since this pass began */
-    struct buf queues[ASK_KINDS]; /* stacks of struct hash_range */
-    struct task asked[WINDOW];    /* a ring */
+    uint64_t passes;               /* that have begun */
+    bool has_differed;             /* since this pass began */
+    struct buf queues[ASK_KINDS];  /* stacks of struct hash_range */
+    struct task asked[WINDOW_MAX]; /* a ring */
     uint32_t first, count;
-    uint32_t counted; /* the last differing slot, plus 1 */
+    int64_t now_ms;         /* of the last piece */
+    uint64_t round_trip_ms; /* the shortest, plus 1; 0: no answer yet */
+    uint32_t counted;       /* the last differing slot, plus 1 */
     struct staging staging;
     struct buf piece;
     struct store_entry entries[LISTING_ENTRIES];
@@ -83,12 +87,14 @@ push(struct repair_sink *sink, enum piece_kind kind, struct hash_range range)
 static void
 ask(struct repair_sink *sink, enum piece_kind kind)
 {
-    struct task *task = &sink->asked[(sink->first + sink->count++) % WINDOW];
+    struct task *task =
+        &sink->asked[(sink->first + sink->count++) % WINDOW_MAX];
     struct buf *queue = &sink->queues[kind], *piece = &sink->piece;
     uint32_t left = kind == ASK_KEYS ? FANOUT : 1;
 
     task->kind = kind;
     task->key_count = 0;
+    task->asked_ms = sink->now_ms;
     piece->used = 0;
     wire_put_u8(piece, (uint8_t)kind);
     for (; left > 0 && queue->used > 0; left--) {
@@ -103,12 +109,14 @@ ask(struct repair_sink *sink, enum piece_kind kind)
 }
 
 /* Requests and entries wait behind the answers on their links. So all repairs
- * of a node share one window. */
+ * of a node share one window. It grows with the round trip, because nothing
+ * waits behind an answer that is on the wire. */
 static void
 fill_window(struct repair_sink *sink)
 {
     uint32_t sinks = sink->scope.counts->sinks;
-    uint32_t window = (WINDOW + sinks - 1) / sinks;
+    uint64_t shared = WINDOW * (1 + sink->round_trip_ms / WINDOW_MS);
+    uint64_t window = min_u64((shared + sinks - 1) / sinks, WINDOW_MAX);
 
     for (uint32_t kind = ASK_KINDS; kind-- > 0;) {
         while (sink->count < window && sink->queues[kind].used > 0)
@@ -327,13 +335,26 @@ take_answer(struct repair_sink *sink, const struct task *task, uint8_t kind,
     return kind == PIECE_ENTRIES && compare_entries(sink, task, piece);
 }
 
+/* The shortest round trip is the one that no queue has lengthened. */
+static void
+note_round_trip(struct repair_sink *sink, const struct task *task)
+{
+    uint64_t took_ms = (uint64_t)(sink->now_ms - task->asked_ms) + 1;
+
+    if (sink->round_trip_ms == 0 || took_ms < sink->round_trip_ms)
+        sink->round_trip_ms = took_ms;
+}
+
 bool
-repair_sink_receive(struct repair_sink *sink, struct bytes piece)
+repair_sink_receive(struct repair_sink *sink, struct bytes piece,
+                    int64_t now_ms)
 {
     struct wire_reader reader = wire_reader(piece);
     const struct task *task = &sink->asked[sink->first];
     uint8_t kind = wire_u8(&reader);
 
+    /* Each worker reads the clock for itself. */
+    if (now_ms > sink->now_ms) sink->now_ms = now_ms;
     if (!sink->has_started) {
         if (kind != PIECE_START ||
             wire_u64(&reader) != scope_list_digest(&sink->scope) ||
@@ -345,7 +366,8 @@ repair_sink_receive(struct repair_sink *sink, struct bytes piece)
             return false;
         if (task->kind == ASK_KEYS && kind != PIECE_KEYS_END) return true;
         sink->scope.counts->keys_received += task->key_count;
-        sink->first = (sink->first + 1) % WINDOW;
+        note_round_trip(sink, task);
+        sink->first = (sink->first + 1) % WINDOW_MAX;
         sink->count--;
     }
     advance(sink);
@@ -393,7 +415,7 @@ repair_sink_slots_left(const struct repair_sink *sink)
     if (sink->passes != 1)
         return sink->passes == 0 ? sink->scope.slot_count : 1;
     for (uint32_t i = 0; i < sink->count; i++) {
-        const struct task *task = &sink->asked[(sink->first + i) % WINDOW];
+        const struct task *task = &sink->asked[(sink->first + i) % WINDOW_MAX];
 
         mark_slots(sink, task->kind, task->range.index, marks);
     }

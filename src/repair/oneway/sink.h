@@ -13,9 +13,9 @@ struct repair_sink *repair_sink_new(const struct repair_scope *scope,
                                     struct repair_link link);
 void repair_sink_free(struct repair_sink *sink); /* accepts NULL */
 /* The first piece is PIECE_START. Return false if the piece is malformed or out
- * of turn; the sink must then be freed. */
+ * of turn; the sink must then be freed. The time only sizes the window. */
 WARN_UNUSED bool repair_sink_receive(struct repair_sink *sink,
-                                     struct bytes piece);
+                                     struct bytes piece, int64_t now_ms);
 /* Apply an entry. Return false if it is malformed. */
 WARN_UNUSED bool repair_sink_apply(struct repair_sink *sink,
                                    struct bytes changes, int64_t wall_ms);

@@ -26,7 +26,7 @@ enum transfer {
 struct repair_source {
     struct repair_scope scope;
     struct repair_link link;
-    struct request requests[WINDOW]; /* a ring */
+    struct request *requests[WINDOW_MAX]; /* a ring; owned */
     uint32_t first, count;
     enum transfer transfer;
     uint64_t position;          /* in the string or image */
@@ -62,10 +62,20 @@ repair_source_start(struct repair_source *source)
     (void)send_piece(source);
 }
 
+static void
+finish_request(struct repair_source *source)
+{
+    mem_free(source->requests[source->first]);
+    source->first = (source->first + 1) % WINDOW_MAX;
+    source->count--;
+}
+
 void
 repair_source_free(struct repair_source *source)
 {
     if (source == NULL) return;
+    while (source->count > 0)
+        finish_request(source);
     if (source->transfer == TRANSFER_IMAGE) layout_deinit(&source->snapshot);
     buf_deinit(&source->piece);
     mem_free(source);
@@ -109,20 +119,16 @@ repair_source_receive(struct repair_source *source, struct bytes piece)
             kind == TELL_BEHIND ? TRANSFER_IMAGE_END : TRANSFER_NONE;
         return true;
     }
-    if (source->count == WINDOW) return false;
-    request = &source->requests[(source->first + source->count) % WINDOW];
+    if (source->count == WINDOW_MAX) return false;
+    request = mem_must(sizeof(*request));
     request->kind = kind;
     request->key_count = request->keys_sent = 0;
-    if (!read_request(&source->scope, &reader, request)) return false;
-    source->count++;
+    if (!read_request(&source->scope, &reader, request)) {
+        mem_free(request);
+        return false;
+    }
+    source->requests[(source->first + source->count++) % WINDOW_MAX] = request;
     return true;
-}
-
-static void
-finish_request(struct repair_source *source)
-{
-    source->first = (source->first + 1) % WINDOW;
-    source->count--;
 }
 
 /* ---- digests ---- */
@@ -373,7 +379,7 @@ answer_keys(struct repair_source *source, struct request *request)
 enum repair_step
 repair_source_step(struct repair_source *source)
 {
-    struct request *request = &source->requests[source->first];
+    struct request *request = source->requests[source->first];
 
     if (source->count == 0 || source->transfer == TRANSFER_WAITING)
         return REPAIR_IDLE;

@@ -88,13 +88,18 @@ router_run(void *self, struct cmd_call *call, bool has_key)
 }
 
 /* A peer can take a whole window in one turn, and must not seem silent
- * meanwhile. So a longer timeout counts only as far as links allow for it. */
+ * meanwhile. So a longer timeout counts only as far as all links allow for it.
+ */
 static int64_t
 admission_timeout_ms(const struct coord *coord)
 {
-    int64_t grace_ms = coord->links != NULL ? coord->links->link->grace_ms : 0;
-    int64_t most_ms = (LINK_SILENT_MS + grace_ms) * 5 / 2;
+    int64_t grace_ms = coord->links != NULL ? INT64_MAX : 0, most_ms;
 
+    for (const struct coord_link *to = coord->links; to != NULL;
+         to = to->next) {
+        if (to->link->grace_ms < grace_ms) grace_ms = to->link->grace_ms;
+    }
+    most_ms = (LINK_SILENT_MS + grace_ms) * 5 / 2;
     return coord->timeout_ms < most_ms ? coord->timeout_ms : most_ms;
 }
 

@@ -127,6 +127,23 @@ CASE(admission, a_longer_timeout_counts_only_if_links_are_as_patient)
     end();
 }
 
+CASE(admission, one_distant_link_does_not_lengthen_the_period)
+{
+    int64_t usual_ms;
+
+    begin(2);
+    usual_ms = period_with(2000, 0);
+    for (uint32_t distant = 2; distant <= 3; distant++) {
+        links[distant].grace_ms = LINK_SILENT_MS;
+        links[5 - distant].grace_ms = 0;
+        coord->admission.period_end_ms = 0;
+        pass(1);
+        cr_expect(eq(i64, coord->admission.period_end_ms - coord_now(coord),
+                     usual_ms));
+    }
+    end();
+}
+
 /* Return the eighths of the window that an answered command earns. */
 static uint64_t
 earned_with(enum quorum_scope scope)

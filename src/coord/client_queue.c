@@ -41,7 +41,11 @@ client_queue_note_done(struct coord *coord, struct op *op)
     if (op->reply.used > client->op_largest * op->command_count)
         client->op_largest = op->reply.used / op->command_count;
     note_due(coord, client);
-    /* Waiting for earlier commands that succeed does not use up the timeout. */
+}
+
+void
+client_queue_extend_next(struct coord *coord, struct op *op)
+{
     if (op->next != NULL && UNLIKELY(op->next->step == STEP_RETRY) &&
         !has_failed(op))
         op_extend(coord, op->next);

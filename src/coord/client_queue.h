@@ -8,6 +8,9 @@
 
 /* An op of a client is done: have the client collect at the end of the turn. */
 void client_queue_note_done(struct coord *coord, struct op *op);
+/* An op is done. Waiting for earlier commands that succeed does not use up the
+ * timeout, even if the client has left. */
+void client_queue_extend_next(struct coord *coord, struct op *op);
 /* Call effects.finished for each client that has something to collect. */
 void client_queue_turn(struct coord *coord);
 

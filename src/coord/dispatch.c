@@ -45,6 +45,7 @@ finish(struct coord *coord, struct op *op)
     if (UNLIKELY(op->outbox.used > 0)) op_outbox_finish(coord, op);
     if (op_is_batch(op) && !op->set.is_foreign) batch_op_finish(coord, op);
     if (op->is_uncounted) op_stats_count(coord, op);
+    if (asker->link == NULL) client_queue_extend_next(coord, op);
     if (asker->client != NULL) {
         client_queue_note_done(coord, op);
     } else if (asker->link != NULL) {

@@ -30,6 +30,7 @@ is_behind(const struct coord *coord, uint32_t slot, bool is_write)
     const struct client *client = coord->asker.client;
     const struct op *op = client != NULL ? client->ops : NULL;
 
+    if (client == NULL && coord->op != NULL) op = op_first_in_line(coord->op);
     for (; op != NULL && op != coord->op; op = op->next) {
         if (op->step != STEP_DONE && (is_write || op->is_write) &&
             op_has_slot(op, slot))

@@ -392,7 +392,7 @@ op_extend_now(struct coord *coord, struct op *op, uint32_t more_ms)
         /* those behind an op with one leased slot are parked themselves */
         if (op->waiter == NULL || op->touched_count > 1)
             extend_followers(coord, op, more_ms);
-    } else if (op->asker.client != NULL) {
+    } else {
         for (op = op->next; op != NULL; op = op->next) {
             if (op->step == STEP_RETRY && !give_time(coord, op, more_ms)) break;
         }
@@ -564,16 +564,15 @@ static void
 wake_behind(struct coord *coord, const struct op *ended)
 {
     const struct asker *asker = &ended->asker;
-    struct op *op;
+    struct op *op = asker->client != NULL ? asker->client->ops : ended->next;
 
-    if (asker->link != NULL ||
-        (asker->client != NULL && op_has_fixed_slots(ended))) {
+    if (asker->link != NULL || (op != NULL && op_has_fixed_slots(ended))) {
         slot_waits_wake(&coord->waits, ended);
         coord->retry_ms = coord_now(coord);
-    } else if (asker->client != NULL) {
-        for (op = asker->client->ops; op != NULL; op = op->next)
-            wake(coord, op);
+        return;
     }
+    for (; op != NULL; op = op->next)
+        wake(coord, op);
 }
 
 static void

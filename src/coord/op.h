@@ -182,6 +182,16 @@ op_has_fixed_slots(const struct op *op)
            op_is_split(op) || op_is_batch(op);
 }
 
+/* Return the first op of the same client, even if that has left. */
+static inline struct op *
+op_first_in_line(struct op *op)
+{
+    if (op->asker.client != NULL) return op->asker.client->ops;
+    while (op->previous != NULL)
+        op = op->previous;
+    return op;
+}
+
 static inline void
 op_mark(struct op *op, enum op_history fact)
 {

@@ -207,13 +207,15 @@ CASE(batches, a_new_expiry_travels_without_its_value)
     end();
 }
 
+enum { BUSY_MS = 6000 }; /* then commands on a leased slot get BUSY */
+
 /* Lease the slot of "L" at the primary, as a long script does. */
 static struct lease *
-take_lease(void)
+take_lease(int64_t age_ms)
 {
     struct leases *leases = &node_shared(sim_node(sim, owners[0]))->leases;
     uint16_t slot =
-        (uint16_t)store_key(sim_store(sim, 0), 0, BYTES_LIT("L")).slot;
+        (uint16_t)store_key(sim_store(sim, owners[0]), 0, BYTES_LIT("L")).slot;
     struct lease *lease =
         leases_enter(leases,
                      &(struct lease_request){.kind = LEASE_TRANSACTION,
@@ -223,7 +225,7 @@ take_lease(void)
                      &slot, 1);
 
     cr_assert(leases_try(leases, lease, 1));
-    (void)sim_run_for(sim, 6000);
+    (void)sim_run_for(sim, age_ms);
     return lease;
 }
 
@@ -240,7 +242,7 @@ CASE(batches, a_leased_key_fails_only_its_own_command)
     struct lease *lease;
 
     begin(&SLOPPY, 3409);
-    lease = take_lease();
+    lease = take_lease(BUSY_MS);
     for (uint32_t node = 0; node < 3; node++) {
         const char *replies = replies_to(
             node, "GET a\r\nSET a 1\r\nSET b 1\r\nSET L 1\r\nSET c 1\r\n", 5);
@@ -260,7 +262,7 @@ CASE(batches, writes_keep_their_order_if_they_are_split_after_a_disconnection)
     struct lease *lease;
 
     begin(&SLOPPY, 3410);
-    lease = take_lease();
+    lease = take_lease(BUSY_MS);
     sim_slow(sim, owners[1], owners[0], 50);
     buf_must_printf(&commands, "SET L 1\r\nAPPEND a 0\r\nAPPEND a 1\r\nAPPEND "
                                "a 2\r\nPING\r\nAPPEND a 3\r\n");
@@ -272,5 +274,64 @@ CASE(batches, writes_keep_their_order_if_they_are_split_after_a_disconnection)
     (void)sim_run_for(sim, 2000);
     SAYS(sim, owners[0], "GET a", "$4\r\n0123\r\n");
     buf_deinit(&commands);
+    end_lease(lease);
+}
+
+/* Each waits for the one before, and together they outlast the timeout. */
+CASE(batches, a_departed_clients_waiting_writes_all_run)
+{
+    struct buf commands = {0};
+    struct sim_conn *conn;
+
+    sim = ring_of(&SLOPPY, 5, 3432);
+    for (uint32_t i = 0; i < 25; i++)
+        sim_slow(sim, i / 5, i % 5, 20);
+    for (uint32_t i = 0; i < 50; i++)
+        buf_must_printf(&commands, "MSET a %u b 1 c 1 d 1\r\nAPPEND a .\r\n",
+                        i);
+    conn = sim_connect(sim, 0, 0, NULL, NULL, NULL);
+    sim_send(sim, conn, buf_bytes(&commands));
+    (void)sim_run_for(sim, 10);
+    sim_disconnect(sim, conn);
+    SAYS_SOON(sim, 1, "GET a", "$3\r\n49.\r\n");
+    buf_deinit(&commands);
+    sim_free(sim);
+}
+
+CASE(batches, a_leased_key_does_not_hold_up_a_pop_on_a_fork)
+{
+    static const struct sim_ring ring = {
+        .replicas = 3, .read_quorum = 1, .write_quorum = 1, .net_delay_ms = 2};
+    struct lease *lease;
+    uint32_t down;
+
+    begin(&ring, 3433);
+    SAYS(sim, owners[1], "CONFIG SET conditional-writes available", "+OK\r\n");
+    (void)sim_run_for(sim, 2000);
+    down = owners[0];
+    sim_crash(sim, down, false);
+    sim_crash(sim, owners[2], false);
+    owners[0] = owners[1];
+    lease = take_lease(BUSY_MS);
+    SAYS(sim, owners[0], "RPUSH q 1", ":1\r\n");
+    SAYS(sim, owners[0], "BLPOP q L 1", "*2\r\n$1\r\nq\r\n$1\r\n1\r\n");
+    sim_start(sim, down);
+    sim_start(sim, owners[2]);
+    end_lease(lease);
+}
+
+/* The pop's attempt meets the lease, and is refused after the timeout. */
+CASE(batches, a_pop_that_has_timed_out_does_not_try_its_keys_again)
+{
+    struct lease *lease;
+
+    begin(&SLOPPY, 3434);
+    sim_slow(sim, owners[1], owners[0], 100);
+    say(owners[1], "BLPOP q L 0.5\r\n");
+    (void)sim_run_for(sim, 480);
+    lease = take_lease(0);
+    SAYS(sim, owners[0], "RPUSH q 1", ":1\r\n");
+    cr_expect_str_eq(sim_hear(sim, owners[1], 0, 1), "*-1\r\n");
+    SAYS(sim, owners[0], "LLEN q", ":1\r\n");
     end_lease(lease);
 }

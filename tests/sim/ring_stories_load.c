@@ -65,6 +65,24 @@ CASE(ring_load, who_loads_has_others_run_commands)
     sim_free(sim);
 }
 
+/* Without request numbers, only one write to a key may be under way. */
+CASE(ring_load, a_departed_clients_writes_are_forwarded_one_by_one)
+{
+    static const char lines[] = "APPEND k 0\r\nAPPEND k 1\r\nAPPEND k 2\r\n";
+    struct sim *sim = loading(&STRICT, 3, 3431);
+    struct sim_conn *conn = sim_connect(sim, 2, 0, NULL, NULL, NULL);
+
+    sim_slow(sim, 0, 2, 100);
+    sim_slow(sim, 1, 2, 100);
+    sim_send(sim, conn, bytes_str(lines));
+    (void)sim_run_for(sim, 10);
+    sim_disconnect(sim, conn);
+    (void)sim_run_for(sim, 50);
+    SAYS(sim, 0, "GET k", "$1\r\n0\r\n");
+    SAYS_SOON(sim, 0, "GET k", "$3\r\n012\r\n");
+    sim_free(sim);
+}
+
 /* What speaks of all data, or of what this node has of it. */
 CASE(ring_load, some_commands_wait_for_the_end_of_it)
 {

@@ -108,9 +108,7 @@ client_order_allows(struct op *op, uint64_t *after)
     *after = 0;
     op->set.shown = op->set.least = (struct position){0};
     op->set.is_early = false;
-    first = client != NULL ? client->ops : own;
-    while (first->previous != NULL)
-        first = first->previous;
+    first = op_first_in_line(own);
     if (first == own || op_is_branch(op)) return true;
     has_moved = may_have_moved(op, first);
     if (client != NULL && !has_moved && !may_share_a_slot(client, op, own))

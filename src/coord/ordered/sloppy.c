@@ -1,5 +1,6 @@
 #include "coord/ordered/sloppy.h"
 
+#include "command/attempt.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/ordered/changes.h"
@@ -309,7 +310,11 @@ run_write(struct coord *coord, struct cmd_call *call,
                                    buf_bytes(changes));
         op->set.shipment = sloppy_ship(site, plan, buf_bytes(changes));
     }
-    if (!has_reply) return not_executed(op, call);
+    if (!has_reply && !call->is_spanning && attempt_is_grouped(call)) {
+        reply_error(call->reply, ATTEMPT_REGROUP);
+    } else if (!has_reply) {
+        return not_executed(op, call);
+    }
     execute_take_reply(op, call, start);
     if (changes->used <= 1) return outcome_of(op, OUTCOME_DONE);
     op_mark(op, OP_HAS_RUN);

@@ -533,6 +533,10 @@ run_pass(struct blocked *blocked, struct reply *reply)
         blocked->session->fetch_tries = 0;
         if (starts_with(buf_rest(&reply->out, start), "-" ATTEMPT_REGROUP)) {
             reply->out.used = start;
+            if (is_over(blocked)) {
+                finish_empty(blocked, reply);
+                return;
+            }
             blocked->is_key_by_key = blocked->command.spans_slots = true;
             begin_pass(blocked, blocked->pass.step);
             continue;

@@ -173,7 +173,7 @@ take_output(struct loop *loop, struct job *job, char *out)
     struct bytes pieces[2];
     uint32_t count;
 
-    if (job->conn->is_full) return false;
+    if (job->conn->is_full || job->conn->lost_ms != 0) return false;
     count = worker_output(loop->worker, job->conn->session, pieces);
     if (count != 1 || pieces[0].size > SLICE_BYTES) return false;
     if (LIKELY(job->conn->tls == NULL)) {
@@ -197,7 +197,7 @@ run_one(struct loop *loop, struct batch *batch, uint32_t index)
         job->result < 0 && job->result != -EAGAIN && job->result != -EINTR;
 
     if (is_lost || (session->client.flags & CLIENT_KILLED)) {
-        conn_close(loop, job->conn);
+        (is_lost ? conn_lose : conn_close)(loop, job->conn);
         job->conn = NULL;
         return;
     }
@@ -265,7 +265,7 @@ finish_one(struct loop *loop, struct batch *batch, uint32_t index)
     if (job->conn == NULL || job->conn->session == NULL) return;
     if (job->to_send > 0 && job->result < 0 && job->result != -EAGAIN &&
         job->result != -EINTR && job->result != -ENOBUFS) {
-        conn_close(loop, job->conn);
+        conn_lose(loop, job->conn);
         return;
     }
     if (sent < job->to_send) {

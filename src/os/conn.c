@@ -132,6 +132,46 @@ conn_bury(struct loop *loop)
     loop->dead = kept;
 }
 
+/* Return false if the connection has nothing left to run. */
+static bool
+begin_lost(struct loop *loop, struct conn *conn)
+{
+    if (conn->lost_ms != 0) return true;
+    if (!conn->session->is_stalled && !conn->session->wants_more) return false;
+    /* epoll would report the failure in every turn. */
+    (void)epoll_ctl(loop->epoll_fd, EPOLL_CTL_DEL, conn->source.fd, NULL);
+    conn->lost_ms = loop->now_ms;
+    conn->is_ended = loop->has_lost_conns = true;
+    conn->is_full = false;
+    return true;
+}
+
+void
+conn_lose(struct loop *loop, struct conn *conn)
+{
+    if (begin_lost(loop, conn)) {
+        conn_continue(loop, conn);
+    } else {
+        conn_close(loop, conn);
+    }
+}
+
+void
+conn_tick(struct loop *loop)
+{
+    struct conn *conn, *next;
+
+    if (!loop->has_lost_conns) return;
+    loop->has_lost_conns = false;
+    for (conn = loop->conns; conn != NULL; conn = next) {
+        next = conn->next;
+        if (conn->lost_ms == 0) continue;
+        loop->has_lost_conns = true;
+        if (loop->now_ms - conn->lost_ms >= LOOP_LOST_MS)
+            conn_close(loop, conn);
+    }
+}
+
 /* What the socket took, 0 if it is full, -1 if the connection is gone. */
 static ssize_t
 send_pieces(int fd, const struct bytes *pieces, uint32_t count)
@@ -187,7 +227,7 @@ conn_flush(struct loop *loop, struct conn *conn)
 {
     struct bytes pieces[2];
     uint32_t count = worker_output(loop->worker, conn->session, pieces);
-    bool is_gone = false;
+    bool is_gone = conn->lost_ms != 0;
     size_t all = 0;
     ssize_t sent = 0;
     uint32_t i;
@@ -195,7 +235,7 @@ conn_flush(struct loop *loop, struct conn *conn)
     for (i = 0; i < count; i++)
         all += pieces[i].size;
     if (all > LOOP_BULK_BYTES) conn->is_bulky = true;
-    if (!conn->is_full && conn->pending != NULL) {
+    if (!conn->is_full && !is_gone && conn->pending != NULL) {
         conn->is_full = !send_pending(conn, &is_gone);
     }
     if (!conn->is_full && !is_gone && (all > 0 || conn->tls != NULL)) {
@@ -204,6 +244,12 @@ conn_flush(struct loop *loop, struct conn *conn)
                    : tls_send(conn->tls, pieces, count);
         is_gone = sent < 0;
         if (is_gone) sent = 0;
+    }
+    if (UNLIKELY(is_gone) && begin_lost(loop, conn)) {
+        worker_sent(loop->worker, conn->session, all);
+        /* Unsent output may have held up its commands. */
+        if (all > 0) loops_wake(loop->all, loop->index, conn->session);
+        return true;
     }
     worker_sent(loop->worker, conn->session, (size_t)sent);
     if (is_gone) {
@@ -304,7 +350,7 @@ read_tls(struct loop *loop, struct conn *conn)
     struct bytes plain;
 
     if (got < 0 && errno != EAGAIN && errno != EINTR) {
-        conn_close(loop, conn);
+        conn_lose(loop, conn);
         return;
     }
     if (got == 0) conn->is_ended = true;
@@ -338,7 +384,7 @@ conn_readable(struct loop *loop, struct conn *conn)
 
         if (got < 0 && (errno == EAGAIN || errno == EINTR)) break;
         if (got < 0) {
-            conn_close(loop, conn);
+            conn_lose(loop, conn);
             return;
         }
         if (got == 0) {

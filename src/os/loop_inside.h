@@ -40,6 +40,7 @@ enum {
     LOOP_PLAIN_MS = 3000,          /* until it is closed, if TLS is required */
     LOOP_KEEPALIVE_S = 300,        /* until loops_keepalive says otherwise */
     LOOP_TICK_MS = 100,
+    LOOP_LOST_MS = 10 * 1000, /* for the commands of a lost connection */
     LOOP_FLUSH_MS = 2000,     /* how long a stop waits for slow readers */
     LOOP_COMPLAINT_MS = 5000, /* between two lines about the same trouble */
 };
@@ -71,6 +72,7 @@ struct conn {
     bool is_full;  /* the socket took less than it was given */
     bool is_ended; /* the peer sends no more; it may still be reading */
     bool is_bulky; /* its last request or reply was large: no use in a batch */
+    int64_t lost_ms; /* see conn_lose(); 0: it is not lost */
     /* batch.c: taken from the session, not yet by the socket; owned */
     char *pending;
     size_t pending_at, pending_bytes;
@@ -137,6 +139,7 @@ struct loop {
     bool is_listening;     /* the listeners are in the epoll set */
     int64_t complained_ms; /* about connections that can't be accepted */
     bool is_stopping;
+    bool has_lost_conns;
     int64_t now_ms, next_tick_ms, stop_by_ms;
     int64_t wall_ms;         /* of this turn */
     _Atomic int64_t turn_ms; /* when this turn began; 0 while it waits */
@@ -233,6 +236,11 @@ bool conn_settle(struct loop *loop, struct conn *conn);
  * waits in the socket, and so does this event. */
 bool conn_is_early(struct loop *loop, struct conn *conn);
 void conn_close(struct loop *loop, struct conn *conn);
+/* The socket has failed. Commands that have arrived still run, as on Redis, and
+ * their replies are discarded. The connection then closes. */
+void conn_lose(struct loop *loop, struct conn *conn);
+/* Close lost connections whose commands have not ended in time. */
+void conn_tick(struct loop *loop);
 /* Frees what was closed in this turn: epoll may have named it until now. */
 void conn_bury(struct loop *loop);
 

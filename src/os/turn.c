@@ -160,10 +160,12 @@ static void
 serve_conn(struct loop *loop, struct conn *conn, uint32_t events)
 {
     if (conn->session == NULL) return; /* closed earlier in this turn */
-    if ((events & EPOLLRDHUP) ||
-        ((events & (EPOLLERR | EPOLLHUP)) && !(conn->interest & EPOLLIN))) {
-        /* Nobody is at the other end, and nothing more will be read. */
+    if (events & EPOLLRDHUP) {         /* its held command must not run */
         conn_close(loop, conn);
+        return;
+    }
+    if ((events & (EPOLLERR | EPOLLHUP)) && !(conn->interest & EPOLLIN)) {
+        conn_lose(loop, conn);
         return;
     }
     if (events & EPOLLOUT) {
@@ -298,6 +300,7 @@ tick(struct loop *loop)
     worker_tick(loop->worker,
                 atomic_load_explicit(&all->rss_bytes, memory_order_relaxed));
     yield_tick(&loop->yield);
+    conn_tick(loop);
     peer_tick(loop);
     handshake_tick(loop);
     if (!loop->is_stopping) turn_listen(loop, true);

@@ -38,6 +38,29 @@ def test_earlier_replies_arrive_and_later_commands_do_not_run(start_ring):
     assert node.call("GET", "n") == "50"
 
 
+@pytest.mark.parametrize("loop", ["", "epoll"])
+def test_commands_of_a_client_that_reads_no_reply_run(start_ring, monkeypatch,
+                                                      loop):
+    monkeypatch.setenv("KULA_LOOP", loop)
+    ring = start_ring(3)
+    for index, node in enumerate(ring):
+        with socket.create_connection((node.host, node.port), TIMEOUT) as sock:
+            sock.sendall(b"INCR n%d\r\n" % index * 1000)
+        wait_for(lambda node=node, key=f"n{index}":
+                 node.call("GET", key) == "1000", "all increments")
+        wait_for(lambda node=node:
+                 node.info("clients")["connected_clients"] == 1)
+
+
+@pytest.mark.full
+def test_a_lost_connection_does_not_wait_for_ever(start_ring):
+    node = start_ring(3, "--enable-debug-command yes")[0]
+    with socket.create_connection((node.host, node.port), TIMEOUT) as sock:
+        sock.sendall(b"INCR n\r\n" * 1000 + b"DEBUG SLEEP 999\r\nPING\r\n")
+    wait_for(lambda: node.call("GET", "n") == "1000", "all increments")
+    wait_for(lambda: node.info("clients")["connected_clients"] == 1)
+
+
 @pytest.mark.parametrize("size", [1, pytest.param(4, marks=pytest.mark.full)])
 def test_large_reply(start_ring, size):
     ring = start_ring(size, "--client-output-buffer-limit normal 1mb 0 0")

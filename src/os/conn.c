@@ -132,12 +132,18 @@ conn_bury(struct loop *loop)
     loop->dead = kept;
 }
 
-/* Return false if the connection has nothing left to run. */
+/* Return false if the connection has nothing left to run. A blocking command
+ * that has to wait must take nothing, so it ends the connection too. */
 static bool
 begin_lost(struct loop *loop, struct conn *conn)
 {
+    const struct session *session = conn->session;
+
+    if (session->blocked != NULL) return false;
     if (conn->lost_ms != 0) return true;
-    if (!conn->session->is_stalled && !conn->session->wants_more) return false;
+    if ((!session->is_stalled && !session->wants_more) ||
+        session->query.used == session->query_at)
+        return false;
     /* epoll would report the failure in every turn. */
     (void)epoll_ctl(loop->epoll_fd, EPOLL_CTL_DEL, conn->source.fd, NULL);
     conn->lost_ms = loop->now_ms;

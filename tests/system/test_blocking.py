@@ -1,6 +1,7 @@
 """Blocking commands with redis-py, across worker threads and ring nodes."""
 
 import socket
+import struct
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -179,3 +180,24 @@ def test_a_pop_without_a_quorum_closes_the_connection(start_ring):
     ring[0].call("CONFIG", "SET", "quorum-error-disconnect", "none")
     with pytest.raises(redis.ResponseError, match="NOQUORUM|UNCERTAIN"):
         ring[0].call("BRPOP", "jobs", 1)
+
+
+@pytest.mark.full
+def test_a_first_attempt_ends_with_its_connection(start_ring):
+    """The attempt waits for a quorum, with another command behind it."""
+    ring = start_ring(3, "--quorum-timeout-ms", 5000)
+    ring[0].call("RPUSH", "jobs", "job")
+    for node in ring[1:]:
+        node.kill()
+    wait_for(lambda: ring[0].ctl("status").returncode != 0, "the outage")
+    with socket.create_connection((ring[0].host, ring[0].port)) as gone:
+        gone.sendall(b"BLPOP jobs 0\r\nSET behind 1\r\n")
+        wait_for(lambda: any(client["cmd"] == "blpop" for client
+                             in ring[0].client().client_list()), "the pop")
+        gone.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER,
+                        struct.pack("ii", 1, 0))
+    for node in ring[1:]:
+        node.start()
+    ring.wait_healthy()
+    assert ring[0].call("LRANGE", "jobs", 0, -1) == ["job"]
+    assert ring[0].call("GET", "behind") is None

@@ -95,14 +95,11 @@ include src/pubsub/local.mk
 include src/member/local.mk
 include src/command/local.mk
 include src/script/local.mk
-include src/replica/local.mk
-include src/repair/local.mk
-include src/provisional/local.mk
-include src/sets/local.mk
+include src/replication/local.mk
 include src/topology/local.mk
 include src/coord/local.mk
 include src/session/local.mk
-include src/failover/local.mk
+include src/sentinel/local.mk
 include src/node/local.mk
 include src/os/local.mk
 include src/admin/local.mk
@@ -123,8 +120,7 @@ include tests/unit/store/local.mk
 include tests/unit/persist/local.mk
 include tests/unit/pubsub/local.mk
 include tests/unit/member/local.mk
-include tests/unit/replica/local.mk
-include tests/unit/provisional/local.mk
+include tests/unit/replication/local.mk
 include tests/unit/topology/local.mk
 include tests/unit/coord/local.mk
 include tests/unit/command/local.mk
@@ -163,7 +159,7 @@ plain_programs = $(filter-out $(call full_only,$(sanitize_programs)), \
 # Optimising instrumented code takes five times as long as compiling it. If
 # CFLAGS has no -O, only the code in which tests spend their time is optimised.
 hot_folders = base version ring resp bus log object types store persist \
-	replica repair
+	replication/log replication/repair
 hot_objects = $(foreach folder,$(hot_folders),src/$(folder)/%.o)
 $(hot_objects) src/config/line.o tests/support/%.o: AM_CFLAGS += -O1
 

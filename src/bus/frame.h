@@ -47,7 +47,7 @@ enum frame_type {
     FRAME_PROGRESS = 8, /* part of a frame has arrived */
     FRAME_BATCH = 9,
     FRAME_READY = 10,    /* node/: frames about keys are taken from now on */
-    FRAME_FEATURES = 11, /* node/feature.c: the highest supported level */
+    FRAME_FEATURES = 11, /* the highest supported feature level */
     FRAME_CLOSING = 12,  /* node/stop.c: the sender is about to stop */
     FRAME_CLOSED = 13,
     FRAME_TLS_OFFER = 14, /* link.h: an open link changes to TLS */
@@ -55,14 +55,14 @@ enum frame_type {
     /* coord/: commands and quorums */
     FRAME_REQUEST = 16,    /* a command to be run by the receiver */
     FRAME_REPLY = 17,      /* what it replied */
-    FRAME_ASK_TENURE = 18, /* coord/ordered/direct_read.h */
+    FRAME_ASK_TENURE = 18, /* coord/one_set/direct_read.h */
     FRAME_TENURE = 19,
     FRAME_LEASE = 27,   /* renews or ends a transaction's leases */
     FRAME_MONITOR = 31, /* coord/script_monitor.h */
     FRAME_EVICT = 39,   /* node/evict.c */
-    /* sets/ */
-    FRAME_SETS = 46,      /* replica/set/channel.h */
-    FRAME_PRIMARIES = 47, /* sets/directory.h */
+    /* replication/host/ */
+    FRAME_SETS = 46,      /* replication/log/channel.h */
+    FRAME_PRIMARIES = 47, /* replication/host/directory.h */
     /* member/ */
     FRAME_GOSSIP = 48,
     FRAME_GOSSIP_ANSWER = 49,

@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "command/acl/user.h"
-#include "command/multi.h"
+#include "command/txn/multi.h"
 
 void
 client_init(struct client *client, uint64_t id, int64_t now_ms)

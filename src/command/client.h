@@ -125,7 +125,7 @@ struct client {
     uint64_t net_in, net_out, commands;
     struct client_redirects redirects;
     struct client_moves moves;
-    struct sentinel_client *sentinel; /* failover/sentinel.h; or NULL */
+    struct sentinel_client *sentinel; /* sentinel/sentinel.h; or NULL */
 };
 
 void client_init(struct client *client, uint64_t id, int64_t now_ms);

@@ -22,15 +22,15 @@
 #include "base/rng.h"
 #include "command/acl/state.h"
 #include "command/client.h"
-#include "command/effects.h"
 #include "command/error_stats.h"
-#include "command/hot_keys.h"
 #include "command/peer_query.h"
 #include "command/prefix.h"
-#include "command/prefix_memory.h"
-#include "command/rates.h"
 #include "command/routing.h"
-#include "command/usage.h"
+#include "command/server/hot_keys.h"
+#include "command/server/prefix_memory.h"
+#include "command/server/rates.h"
+#include "command/server/usage.h"
+#include "command/txn/effects.h"
 #include "command/write_class.h"
 #include "config/settings.h"
 #include "log/log.h"
@@ -69,7 +69,7 @@ enum cmd_flag { /* names as COMMAND INFO shows them, lower-cased */
                 /* ours, never shown */
                 CMD_RANDOM = 1 << 20,  /* SPOP: removes what it replies */
                 CMD_CLAIMS = 1 << 21,  /* see nested_claim() */
-                CMD_NESTS = 1 << 22,   /* see command/nested.h */
+                CMD_NESTS = 1 << 22,   /* see command/txn/nested.h */
                 CMD_ATTEMPT = 1 << 23, /* see command/attempt.h */
                 CMD_WHOLE = 1 << 24,   /* walks the keyspace; locks by itself */
                 CMD_SUBCOMMANDS =
@@ -338,7 +338,7 @@ struct log_facts {
     _Atomic bool wants_rewrite, is_rewriting; /* asked for; under way */
     _Atomic bool wants_all;  /* the log does not have all that there is */
     _Atomic bool is_partial; /* nor will until all has been written to it */
-    _Atomic int save_state;  /* of a snapshot: command/save.h */
+    _Atomic int save_state;  /* of a snapshot: command/server/save.h */
     _Atomic int64_t rewrite_began_ms, rewrite_took_ms; /* -1: never */
     _Atomic uint64_t rewrites;                         /* that came to an end */
     _Atomic bool rewrite_failed; /* the last one asked for */
@@ -349,7 +349,7 @@ struct log_facts {
     _Atomic uint64_t saved_bytes, saving_bytes; /* of the last, the next one */
     _Atomic uint64_t saved_changes, saving_changes; /* store_changes() */
     _Atomic uint64_t saves_before; /* of the log, when the next one began */
-    /* Without appendonly; see command/save_rules.h. */
+    /* Without appendonly; see command/server/save_rules.h. */
     _Atomic bool can_open;     /* the server can open a log just for a save */
     _Atomic bool is_on_demand; /* it has no other log */
     _Atomic bool is_reloaded;  /* the next start would load the snapshot */

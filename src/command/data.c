@@ -4,7 +4,7 @@
 #include "store/replicate.h"
 
 #include "base/number.h"
-#include "command/nest.h"
+#include "command/txn/nest.h"
 
 enum { SCRATCH_KEPT = 1024 * 1024 /* bytes a scratch buffer may keep */ };
 

@@ -6,7 +6,7 @@
 #include "base/number.h"
 #include "base/ticks.h"
 #include "command/key_locks.h"
-#include "command/nest.h"
+#include "command/txn/nest.h"
 
 enum {
     KEYS_ROOM_KEPT = 4096,  /* more is given back with the next tick */

@@ -8,14 +8,14 @@
 #include "base/memory.h"
 #include "command/acl/login.h"
 #include "command/acl/permit.h"
-#include "command/cluster.h"
-#include "command/multi.h"
-#include "command/nested.h"
-#include "command/packed.h"
 #include "command/pubsub.h"
-#include "command/save_rules.h"
 #include "command/scripting.h"
+#include "command/server/cluster.h"
+#include "command/server/save_rules.h"
 #include "command/tracking.h"
+#include "command/txn/multi.h"
+#include "command/txn/nested.h"
+#include "command/txn/packed.h"
 
 #include <stdio.h>
 

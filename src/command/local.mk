@@ -1,4 +1,62 @@
 src_libkula_a_SOURCES += \
+	src/command/attempt.c \
+	src/command/attempt.h \
+	src/command/blocking.c \
+	src/command/blocking.h \
+	src/command/call_stats.c \
+	src/command/call_stats.h \
+	src/command/client.c \
+	src/command/client.h \
+	src/command/cmd_batch.c \
+	src/command/cmd_batch.h \
+	src/command/collections.c \
+	src/command/collections.h \
+	src/command/command.c \
+	src/command/command.h \
+	src/command/data.c \
+	src/command/data.h \
+	src/command/disk_values.c \
+	src/command/disk_values.h \
+	src/command/env.c \
+	src/command/error_stats.c \
+	src/command/error_stats.h \
+	src/command/exchange.h \
+	src/command/families.h \
+	src/command/gates.c \
+	src/command/gates.h \
+	src/command/handler.c \
+	src/command/key_info.c \
+	src/command/key_info.h \
+	src/command/key_locks.c \
+	src/command/key_locks.h \
+	src/command/key_specs.c \
+	src/command/key_specs.h \
+	src/command/notify.c \
+	src/command/notify.h \
+	src/command/notify_rules.c \
+	src/command/notify_rules.h \
+	src/command/outbox.c \
+	src/command/outbox.h \
+	src/command/peer_query.h \
+	src/command/prefix.c \
+	src/command/prefix.h \
+	src/command/pubsub.c \
+	src/command/pubsub.h \
+	src/command/quorum.h \
+	src/command/routing.h \
+	src/command/saved_call.c \
+	src/command/saved_call.h \
+	src/command/script_table.c \
+	src/command/scripting.h \
+	src/command/subscriber.c \
+	src/command/subscriber.h \
+	src/command/supply.c \
+	src/command/supply.h \
+	src/command/table.c \
+	src/command/tracking.c \
+	src/command/tracking.h \
+	src/command/write_class.c \
+	src/command/write_class.h \
 	src/command/acl/absent.c \
 	src/command/acl/absent.h \
 	src/command/acl/acl_table.c \
@@ -25,49 +83,16 @@ src_libkula_a_SOURCES += \
 	src/command/acl/user_file.h \
 	src/command/acl/users.c \
 	src/command/acl/users.h \
-	src/command/admin.h \
-	src/command/attempt.c \
-	src/command/attempt.h \
-	src/command/bitfield.c \
-	src/command/bitmap.c \
-	src/command/blocking.c \
-	src/command/blocking.h \
-	src/command/branch.c \
-	src/command/branch_format.c \
-	src/command/branch_format.h \
-	src/command/call_stats.c \
-	src/command/call_stats.h \
-	src/command/client.c \
-	src/command/client.h \
-	src/command/client_filter.c \
-	src/command/client_filter.h \
-	src/command/client_line.c \
-	src/command/client_line.h \
-	src/command/cluster.c \
-	src/command/cluster.h \
-	src/command/cluster_compat.c \
-	src/command/cluster_compat.h \
-	src/command/cluster_stats.c \
-	src/command/cluster_table.c \
-	src/command/collections.c \
-	src/command/collections.h \
-	src/command/cmd_batch.c \
-	src/command/cmd_batch.h \
-	src/command/command.c \
-	src/command/command.h \
-	src/command/config_cmd.c \
-	src/command/connection.c \
-	src/command/connection_client.c \
-	src/command/connection_table.c \
-	src/command/data.c \
-	src/command/data.h \
 	src/command/data/algebra.c \
 	src/command/data/arguments.c \
 	src/command/data/arguments.h \
+	src/command/data/bitfield.c \
+	src/command/data/bitmap.c \
 	src/command/data/bloom.c \
 	src/command/data/dump.c \
 	src/command/data/elements.c \
 	src/command/data/elements.h \
+	src/command/data/expire.c \
 	src/command/data/geo.c \
 	src/command/data/geo.h \
 	src/command/data/geo_search.c \
@@ -78,6 +103,8 @@ src_libkula_a_SOURCES += \
 	src/command/data/json_call.h \
 	src/command/data/json_read.c \
 	src/command/data/json_write.c \
+	src/command/data/keys.c \
+	src/command/data/lcs.c \
 	src/command/data/list.c \
 	src/command/data/list.h \
 	src/command/data/list_pop.c \
@@ -98,109 +125,82 @@ src_libkula_a_SOURCES += \
 	src/command/data/stream_pending.c \
 	src/command/data/stream_read.c \
 	src/command/data/stream_release.c \
+	src/command/data/string.c \
+	src/command/data/string_condition.c \
+	src/command/data/string_edit.c \
+	src/command/data/string_increx.c \
+	src/command/data/string_inside.h \
+	src/command/data/string_patch.c \
+	src/command/data/string_patch.h \
 	src/command/data/zset.c \
 	src/command/data/zset.h \
 	src/command/data/zset_pop.c \
 	src/command/data/zset_range.c \
-	src/command/debug.c \
-	src/command/disk_values.c \
-	src/command/disk_values.h \
-	src/command/effects.c \
-	src/command/effects.h \
-	src/command/env.c \
-	src/command/error_stats.c \
-	src/command/error_stats.h \
-	src/command/exchange.h \
-	src/command/expire.c \
-	src/command/families.h \
-	src/command/gates.c \
-	src/command/gates.h \
-	src/command/handler.c \
-	src/command/hot_keys.c \
-	src/command/hot_keys.h \
-	src/command/hotkeys_cmd.c \
-	src/command/info.c \
-	src/command/info.h \
-	src/command/info_stats.c \
-	src/command/info_stats.h \
-	src/command/introspect.c \
-	src/command/introspect_docs.c \
-	src/command/introspect_table.c \
-	src/command/key_info.c \
-	src/command/key_info.h \
-	src/command/key_locks.c \
-	src/command/key_locks.h \
-	src/command/key_specs.c \
-	src/command/key_specs.h \
-	src/command/keys.c \
-	src/command/kula.c \
-	src/command/kula_control.c \
-	src/command/kula_quorum.c \
-	src/command/latency.c \
-	src/command/latency.h \
-	src/command/latency_histogram.c \
-	src/command/lcs.c \
-	src/command/local_nest.c \
-	src/command/maintenance.c \
-	src/command/maintenance.h \
-	src/command/memory_cmd.c \
-	src/command/multi.c \
-	src/command/multi.h \
-	src/command/multi_inside.h \
-	src/command/nest.h \
-	src/command/nested.c \
-	src/command/nested.h \
-	src/command/notify.c \
-	src/command/notify.h \
-	src/command/notify_rules.c \
-	src/command/notify_rules.h \
-	src/command/outbox.c \
-	src/command/outbox.h \
-	src/command/packed.c \
-	src/command/packed.h \
-	src/command/peer_query.h \
-	src/command/prefix.c \
-	src/command/prefix.h \
-	src/command/prefix_memory.c \
-	src/command/prefix_memory.h \
-	src/command/pubsub.c \
-	src/command/pubsub.h \
-	src/command/quorum.h \
-	src/command/rates.c \
-	src/command/rates.h \
-	src/command/routing.h \
-	src/command/save.c \
-	src/command/save.h \
-	src/command/save_rules.c \
-	src/command/save_rules.h \
-	src/command/saved_call.c \
-	src/command/saved_call.h \
-	src/command/script_table.c \
-	src/command/scripting.h \
-	src/command/server.c \
-	src/command/server_table.c \
-	src/command/shards.h \
-	src/command/slowlog.c \
-	src/command/slowlog.h \
-	src/command/span.c \
-	src/command/span.h \
-	src/command/string.c \
-	src/command/string_condition.c \
-	src/command/string_edit.c \
-	src/command/string_increx.c \
-	src/command/string_inside.h \
-	src/command/string_patch.c \
-	src/command/string_patch.h \
-	src/command/subscriber.c \
-	src/command/subscriber.h \
-	src/command/supply.c \
-	src/command/supply.h \
-	src/command/syntax.c \
-	src/command/syntax.h \
-	src/command/table.c \
-	src/command/tracking.c \
-	src/command/tracking.h \
-	src/command/usage.c \
-	src/command/usage.h \
-	src/command/write_class.c \
-	src/command/write_class.h
+	src/command/server/admin.h \
+	src/command/server/client_filter.c \
+	src/command/server/client_filter.h \
+	src/command/server/client_line.c \
+	src/command/server/client_line.h \
+	src/command/server/cluster.c \
+	src/command/server/cluster.h \
+	src/command/server/cluster_compat.c \
+	src/command/server/cluster_compat.h \
+	src/command/server/cluster_stats.c \
+	src/command/server/cluster_table.c \
+	src/command/server/config_cmd.c \
+	src/command/server/connection.c \
+	src/command/server/connection_client.c \
+	src/command/server/connection_table.c \
+	src/command/server/debug.c \
+	src/command/server/hot_keys.c \
+	src/command/server/hot_keys.h \
+	src/command/server/hotkeys_cmd.c \
+	src/command/server/info.c \
+	src/command/server/info.h \
+	src/command/server/info_stats.c \
+	src/command/server/info_stats.h \
+	src/command/server/introspect.c \
+	src/command/server/introspect_docs.c \
+	src/command/server/introspect_table.c \
+	src/command/server/kula.c \
+	src/command/server/kula_control.c \
+	src/command/server/kula_quorum.c \
+	src/command/server/latency.c \
+	src/command/server/latency.h \
+	src/command/server/latency_histogram.c \
+	src/command/server/maintenance.c \
+	src/command/server/maintenance.h \
+	src/command/server/memory_cmd.c \
+	src/command/server/prefix_memory.c \
+	src/command/server/prefix_memory.h \
+	src/command/server/rates.c \
+	src/command/server/rates.h \
+	src/command/server/save.c \
+	src/command/server/save.h \
+	src/command/server/save_rules.c \
+	src/command/server/save_rules.h \
+	src/command/server/server.c \
+	src/command/server/server_table.c \
+	src/command/server/shards.h \
+	src/command/server/slowlog.c \
+	src/command/server/slowlog.h \
+	src/command/server/syntax.c \
+	src/command/server/syntax.h \
+	src/command/server/usage.c \
+	src/command/server/usage.h \
+	src/command/txn/branch.c \
+	src/command/txn/branch_format.c \
+	src/command/txn/branch_format.h \
+	src/command/txn/effects.c \
+	src/command/txn/effects.h \
+	src/command/txn/local_nest.c \
+	src/command/txn/multi.c \
+	src/command/txn/multi.h \
+	src/command/txn/multi_inside.h \
+	src/command/txn/nest.h \
+	src/command/txn/nested.c \
+	src/command/txn/nested.h \
+	src/command/txn/packed.c \
+	src/command/txn/packed.h \
+	src/command/txn/span.c \
+	src/command/txn/span.h

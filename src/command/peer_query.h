@@ -15,7 +15,7 @@ struct cmd_env;
 
 /* The numbers are part of the bus format. */
 enum peer_topic {
-    TOPIC_CATALOG_MERGE = 1, /* node/catalog_sync.h */
+    TOPIC_CATALOG_MERGE = 1, /* node/settings/catalog_sync.h */
     TOPIC_CATALOG_COMPARE = 2,
     TOPIC_SCRIPT_PUT = 3, /* script/sharing.h */
     TOPIC_SCRIPT_GET = 4,

@@ -4,8 +4,8 @@
  *
  * A table is made once and constant from then on (cmd_shared.prefixes): a
  * change is a new table. Which ones are in force, all nodes agree on
- * (node/agreed.c); here is what a rule is, as words and as text, and how a
- * key's is found. Key and database: a rule holds in all databases.
+ * (node/settings/agreed.c); here is what a rule is, as words and as text, and
+ * how a key's is found. Key and database: a rule holds in all databases.
  */
 #ifndef COMMAND_PREFIX_H
 #define COMMAND_PREFIX_H

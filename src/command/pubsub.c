@@ -7,11 +7,11 @@
 #include "command/pubsub.h"
 
 #include "base/glob.h"
-#include "command/admin.h"
-#include "command/cluster.h"
 #include "command/data.h"
 #include "command/families.h"
 #include "command/outbox.h"
+#include "command/server/admin.h"
+#include "command/server/cluster.h"
 #include "command/subscriber.h"
 
 static enum topic_kind

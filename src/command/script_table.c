@@ -1,9 +1,9 @@
 /*
  * Rows of the scripting commands. Their handlers are in script/.
  */
-#include "command/admin.h"
 #include "command/collections.h"
 #include "command/scripting.h"
+#include "command/server/admin.h"
 
 #include "base/number.h"
 

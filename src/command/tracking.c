@@ -1,13 +1,13 @@
 #include "command/tracking.h"
 
 #include "base/memory.h"
-#include "command/admin.h"
 #include "command/collections.h"
 #include "command/data.h"
-#include "command/multi.h"
-#include "command/multi_inside.h"
 #include "command/pubsub.h"
+#include "command/server/admin.h"
 #include "command/subscriber.h"
+#include "command/txn/multi.h"
+#include "command/txn/multi_inside.h"
 
 #include <stdlib.h>
 

@@ -1,8 +1,8 @@
 #include "coord/batch_op.h"
 
 #include "bus/wire.h"
+#include "coord/one_set/client_order.h"
 #include "coord/op_stats.h"
-#include "coord/ordered/client_order.h"
 
 enum { UNBATCHED_MS = 1000 }; /* since the cause of a split often lasts */
 enum { ERROR_BYTES_MAX = 1024 };

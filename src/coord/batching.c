@@ -5,7 +5,7 @@
 #include "coord/prefetch.h"
 #include "coord/proxy.h"
 #include "coord/quorum.h"
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 
 enum {
     /* A batch waits as a whole for earlier commands on any of its slots. A

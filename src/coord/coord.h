@@ -11,7 +11,7 @@
 
 #include "bus/link.h"
 #include "command/command.h"
-#include "replica/replica.h"
+#include "member/ring_view.h"
 
 struct coord;
 struct rule_change;

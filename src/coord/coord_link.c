@@ -5,7 +5,7 @@
 
 #include "base/hash.h"
 #include "coord/state.h"
-#include "sets/access.h"
+#include "replication/host/access.h"
 
 void
 coord_link_attach(struct coord *coord, struct link *link, uint32_t number)

@@ -8,17 +8,17 @@
 #include "coord/batch_op.h"
 #include "coord/client_queue.h"
 #include "coord/coord_link.h"
+#include "coord/one_set/client_order.h"
+#include "coord/one_set/verdict.h"
 #include "coord/op.h"
 #include "coord/op_outbox.h"
 #include "coord/op_stats.h"
-#include "coord/ordered/client_order.h"
-#include "coord/ordered/verdict.h"
 #include "coord/outcome.h"
-#include "coord/parking.h"
 #include "coord/proxy.h"
 #include "coord/replies.h"
-#include "coord/scatter_gather.h"
+#include "coord/scatter/scatter_gather.h"
 #include "coord/state.h"
+#include "coord/txn/parking.h"
 
 /* Tell a peer what a read has seen, and return the status that says so. */
 static enum reply_status

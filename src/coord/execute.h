@@ -6,7 +6,7 @@
 #ifndef COORD_EXECUTE_H
 #define COORD_EXECUTE_H
 
-#include "command/branch_format.h"
+#include "command/txn/branch_format.h"
 #include "coord/state.h"
 
 /* Run a command whose changes, if any, need no entry. */

@@ -6,17 +6,17 @@
 #include "command/acl/user.h"
 #include "coord/coord_link.h"
 #include "coord/frames.h"
+#include "coord/one_set/direct_read.h"
+#include "coord/one_set/early_reply.h"
+#include "coord/one_set/request.h"
+#include "coord/one_set/verdict.h"
 #include "coord/op.h"
-#include "coord/ordered/direct_read.h"
-#include "coord/ordered/early_reply.h"
-#include "coord/ordered/request.h"
-#include "coord/ordered/verdict.h"
 #include "coord/outcome.h"
-#include "coord/parts.h"
 #include "coord/replies.h"
+#include "coord/scatter/parts.h"
+#include "coord/scatter/wait_track.h"
 #include "coord/script_monitor.h"
 #include "coord/state.h"
-#include "coord/wait_track.h"
 
 enum { LOADING_MS = 500 }; /* until a peer without a map is asked again */
 

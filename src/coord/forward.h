@@ -2,7 +2,7 @@
  * forward.h - STEP_FORWARDED: have another node run a command. frames.h has the
  * format of REQUEST, and replies.h that of REPLY.
  *
- * A request for a replica set ends with a verdict (ordered/verdict.h). Any
+ * A request for a replica set ends with a verdict (one_set/verdict.h). Any
  * other is routed again only if the peer says that it did not run, or if it is
  * a read. Such a write ends as UNCERTAIN if its link breaks.
  */

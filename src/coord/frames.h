@@ -1,7 +1,7 @@
 /*
  * frames.h - the format of REQUEST.
  *
- * The frame has the time left. Its payload is ordered/request.h's, and then:
+ * The frame has the time left. Its payload is one_set/request.h's, and then:
  *     u8 hops | u8 protocol | u8 database | u8 enum request_flag |
  *     u8 R | u8 W (0: the connection does not set it) |
  *     varint argument count |

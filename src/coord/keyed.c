@@ -3,11 +3,11 @@
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
-#include "coord/multi_key.h"
-#include "coord/ordered/route.h"
+#include "coord/one_set/route.h"
 #include "coord/route.h"
+#include "coord/scatter/multi_key.h"
 #include "coord/state.h"
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 
 static struct outcome
 run_in_set(struct coord *coord, struct cmd_call *call)

@@ -4,8 +4,6 @@ src_libkula_a_SOURCES += \
 	src/coord/batch_op.h \
 	src/coord/batching.c \
 	src/coord/batching.h \
-	src/coord/broadcast.c \
-	src/coord/broadcast.h \
 	src/coord/capture.c \
 	src/coord/capture.h \
 	src/coord/client_queue.c \
@@ -16,132 +14,132 @@ src_libkula_a_SOURCES += \
 	src/coord/coord.h \
 	src/coord/coord_link.c \
 	src/coord/coord_link.h \
-	src/coord/cross.c \
-	src/coord/cross.h \
-	src/coord/cross_commit.c \
-	src/coord/cross_commit.h \
-	src/coord/cross_effects.c \
-	src/coord/cross_effects.h \
-	src/coord/cross_placement.c \
-	src/coord/cross_placement.h \
-	src/coord/cross_phases.c \
-	src/coord/cross_phases.h \
-	src/coord/cross_plan.c \
-	src/coord/cross_plan.h \
-	src/coord/cross_request.c \
-	src/coord/cross_request.h \
-	src/coord/cross_snapshot.c \
-	src/coord/cross_snapshot.h \
-	src/coord/cross_stage.c \
-	src/coord/cross_stage.h \
-	src/coord/cross_state.c \
-	src/coord/cross_state.h \
 	src/coord/dispatch.c \
 	src/coord/dispatch.h \
 	src/coord/execute.c \
 	src/coord/execute.h \
-	src/coord/flush_all.c \
-	src/coord/flush_all.h \
 	src/coord/forward.c \
 	src/coord/forward.h \
 	src/coord/frames.h \
 	src/coord/keyed.c \
 	src/coord/keyed.h \
-	src/coord/keyspace.c \
-	src/coord/keyspace.h \
 	src/coord/learning.c \
 	src/coord/learning.h \
-	src/coord/lease_queue.c \
-	src/coord/lease_queue.h \
-	src/coord/multi_key.c \
-	src/coord/multi_key.h \
 	src/coord/op.c \
 	src/coord/op.h \
 	src/coord/op_outbox.c \
 	src/coord/op_outbox.h \
 	src/coord/op_stats.c \
 	src/coord/op_stats.h \
-	src/coord/ordered/direct_read.c \
-	src/coord/ordered/direct_read.h \
-	src/coord/ordered/early_reply.c \
-	src/coord/ordered/early_reply.h \
 	src/coord/outcome.h \
-	src/coord/parking.c \
-	src/coord/parking.h \
-	src/coord/participant.c \
-	src/coord/participant.h \
-	src/coord/parts.c \
-	src/coord/parts.h \
 	src/coord/prefetch.c \
 	src/coord/prefetch.h \
 	src/coord/proxy.c \
 	src/coord/proxy.h \
 	src/coord/quorum.c \
 	src/coord/quorum.h \
-	src/coord/recovery.c \
-	src/coord/recovery.h \
 	src/coord/replies.c \
 	src/coord/replies.h \
-	src/coord/reply_merge.c \
-	src/coord/reply_merge.h \
 	src/coord/route.c \
 	src/coord/route.h \
-	src/coord/scatter_gather.c \
-	src/coord/scatter_gather.h \
 	src/coord/script_monitor.c \
 	src/coord/script_monitor.h \
 	src/coord/slot_waits.c \
 	src/coord/slot_waits.h \
-	src/coord/split_writes.c \
-	src/coord/split_writes.h \
 	src/coord/start.c \
 	src/coord/start.h \
 	src/coord/state.h \
 	src/coord/timers.c \
 	src/coord/timers.h \
-	src/coord/transaction.c \
-	src/coord/transaction.h \
-	src/coord/wait_replicas.c \
-	src/coord/wait_replicas.h \
-	src/coord/wait_synced.c \
-	src/coord/wait_synced.h \
-	src/coord/wait_track.c \
-	src/coord/wait_track.h
-src_libkula_a_SOURCES += \
-	src/coord/ordered/await.c \
-	src/coord/ordered/await.h \
-	src/coord/ordered/changes.c \
-	src/coord/ordered/changes.h \
-	src/coord/ordered/client_order.c \
-	src/coord/ordered/client_order.h \
-	src/coord/ordered/flush.c \
-	src/coord/ordered/flush.h \
-	src/coord/ordered/move.c \
-	src/coord/ordered/move.h \
-	src/coord/ordered/key_locks.c \
-	src/coord/ordered/key_locks.h \
-	src/coord/ordered/phases.c \
-	src/coord/ordered/phases.h \
-	src/coord/ordered/read.c \
-	src/coord/ordered/read.h \
-	src/coord/ordered/request.h \
-	src/coord/ordered/route.c \
-	src/coord/ordered/route.h \
-	src/coord/ordered/scope.c \
-	src/coord/ordered/scope.h \
-	src/coord/ordered/sequences.c \
-	src/coord/ordered/sequences.h \
-	src/coord/ordered/sloppy.c \
-	src/coord/ordered/sloppy.h \
-	src/coord/ordered/state.h \
-	src/coord/ordered/stubs.c \
-	src/coord/ordered/stubs.h \
-	src/coord/ordered/turn.c \
-	src/coord/ordered/turn.h \
-	src/coord/ordered/verdict.c \
-	src/coord/ordered/verdict.h \
-	src/coord/ordered/waiting.c \
-	src/coord/ordered/waiting.h \
-	src/coord/ordered/write.c \
-	src/coord/ordered/write.h
-EXTRA_DIST += src/coord/ordered/README
+	src/coord/one_set/await.c \
+	src/coord/one_set/await.h \
+	src/coord/one_set/changes.c \
+	src/coord/one_set/changes.h \
+	src/coord/one_set/client_order.c \
+	src/coord/one_set/client_order.h \
+	src/coord/one_set/direct_read.c \
+	src/coord/one_set/direct_read.h \
+	src/coord/one_set/early_reply.c \
+	src/coord/one_set/early_reply.h \
+	src/coord/one_set/flush.c \
+	src/coord/one_set/flush.h \
+	src/coord/one_set/move.c \
+	src/coord/one_set/move.h \
+	src/coord/one_set/read.c \
+	src/coord/one_set/read.h \
+	src/coord/one_set/request.h \
+	src/coord/one_set/route.c \
+	src/coord/one_set/route.h \
+	src/coord/one_set/scope.c \
+	src/coord/one_set/scope.h \
+	src/coord/one_set/sequences.c \
+	src/coord/one_set/sequences.h \
+	src/coord/one_set/sloppy.c \
+	src/coord/one_set/sloppy.h \
+	src/coord/one_set/state.h \
+	src/coord/one_set/stubs.c \
+	src/coord/one_set/stubs.h \
+	src/coord/one_set/turn.c \
+	src/coord/one_set/turn.h \
+	src/coord/one_set/verdict.c \
+	src/coord/one_set/verdict.h \
+	src/coord/one_set/waiting.c \
+	src/coord/one_set/waiting.h \
+	src/coord/one_set/write.c \
+	src/coord/one_set/write.h \
+	src/coord/scatter/broadcast.c \
+	src/coord/scatter/broadcast.h \
+	src/coord/scatter/flush_all.c \
+	src/coord/scatter/flush_all.h \
+	src/coord/scatter/keyspace.c \
+	src/coord/scatter/keyspace.h \
+	src/coord/scatter/multi_key.c \
+	src/coord/scatter/multi_key.h \
+	src/coord/scatter/parts.c \
+	src/coord/scatter/parts.h \
+	src/coord/scatter/reply_merge.c \
+	src/coord/scatter/reply_merge.h \
+	src/coord/scatter/scatter_gather.c \
+	src/coord/scatter/scatter_gather.h \
+	src/coord/scatter/split_writes.c \
+	src/coord/scatter/split_writes.h \
+	src/coord/scatter/wait_replicas.c \
+	src/coord/scatter/wait_replicas.h \
+	src/coord/scatter/wait_synced.c \
+	src/coord/scatter/wait_synced.h \
+	src/coord/scatter/wait_track.c \
+	src/coord/scatter/wait_track.h \
+	src/coord/txn/cross.c \
+	src/coord/txn/cross.h \
+	src/coord/txn/cross_commit.c \
+	src/coord/txn/cross_commit.h \
+	src/coord/txn/cross_effects.c \
+	src/coord/txn/cross_effects.h \
+	src/coord/txn/cross_phases.c \
+	src/coord/txn/cross_phases.h \
+	src/coord/txn/cross_placement.c \
+	src/coord/txn/cross_placement.h \
+	src/coord/txn/cross_plan.c \
+	src/coord/txn/cross_plan.h \
+	src/coord/txn/cross_request.c \
+	src/coord/txn/cross_request.h \
+	src/coord/txn/cross_snapshot.c \
+	src/coord/txn/cross_snapshot.h \
+	src/coord/txn/cross_stage.c \
+	src/coord/txn/cross_stage.h \
+	src/coord/txn/cross_state.c \
+	src/coord/txn/cross_state.h \
+	src/coord/txn/key_locks.c \
+	src/coord/txn/key_locks.h \
+	src/coord/txn/lease_queue.c \
+	src/coord/txn/lease_queue.h \
+	src/coord/txn/parking.c \
+	src/coord/txn/parking.h \
+	src/coord/txn/participant.c \
+	src/coord/txn/participant.h \
+	src/coord/txn/phases.c \
+	src/coord/txn/phases.h \
+	src/coord/txn/recovery.c \
+	src/coord/txn/recovery.h \
+	src/coord/txn/transaction.c \
+	src/coord/txn/transaction.h

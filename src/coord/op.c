@@ -7,16 +7,16 @@
 #include "base/err.h"
 #include "bus/wire.h"
 #include "command/acl/user.h"
-#include "command/packed.h"
+#include "command/txn/packed.h"
 #include "coord/coord_link.h"
-#include "coord/lease_queue.h"
 #include "coord/op_outbox.h"
 #include "coord/outcome.h"
-#include "coord/parts.h"
 #include "coord/replies.h"
+#include "coord/scatter/parts.h"
 #include "coord/slot_waits.h"
 #include "coord/state.h"
-#include "sets/pause.h"
+#include "coord/txn/lease_queue.h"
+#include "replication/host/pause.h"
 #include "store/moving.h"
 
 enum { EXTRA_BYTES_PER_MS = 16 * 1024 };
@@ -364,7 +364,7 @@ join_slots(uint64_t *slots, const struct op *op, bool must_meet)
     return !must_meet;
 }
 
-/* Later requests on the link wait for this op's slots (ordered/write.c), so
+/* Later requests on the link wait for this op's slots (one_set/write.c), so
  * they need as much time. */
 static void
 extend_followers(struct coord *coord, const struct op *first, uint32_t more_ms)

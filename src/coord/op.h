@@ -18,7 +18,7 @@
 
 #include "bus/link.h"
 #include "command/command.h"
-#include "coord/ordered/state.h"
+#include "coord/one_set/state.h"
 #include "coord/outcome.h"
 #include "ring/map.h"
 
@@ -30,7 +30,7 @@ enum op_step {
     STEP_FORWARDED, /* a peer runs it: forward.c */
     STEP_PARTS,     /* waits for its parts: scatter_gather.c */
     STEP_AWAIT,     /* waits for replicas to catch up: wait_replicas.c */
-    STEP_IN_SET,    /* waits for a commit or a read: ordered/waiting.c */
+    STEP_IN_SET,    /* waits for a commit or a read: one_set/waiting.c */
     STEP_DONE,      /* the reply is complete */
 };
 
@@ -62,7 +62,7 @@ enum op_history {
     OP_HAS_MOVED = 1 << 5,   /* one of its keys has changed its slot */
     OP_IS_SPLIT = 1 << 6,    /* split_writes.h counts it */
     OP_HAS_TRIED = 1 << 7,   /* it has been taken to its set */
-    OP_WAS_DIRECT = 1 << 8,  /* see ordered/direct_read.h */
+    OP_WAS_DIRECT = 1 << 8,  /* see one_set/direct_read.h */
 };
 
 #define WAITS_ANYWHERE UINT32_MAX

@@ -2,7 +2,7 @@
 
 #include "bus/wire.h"
 #include "command/call_stats.h"
-#include "command/packed.h"
+#include "command/txn/packed.h"
 
 /* Return the op's arguments in memory that the caller frees, or NULL. */
 static struct bytes *

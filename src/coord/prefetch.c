@@ -6,9 +6,9 @@
 
 #include "bus/wire.h"
 #include "coord/frames.h"
+#include "coord/one_set/request.h"
 #include "coord/op.h"
-#include "coord/ordered/request.h"
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 
 static bool
 key_of_request(const struct coord *coord, struct bytes payload,

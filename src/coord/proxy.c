@@ -10,8 +10,8 @@
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/frames.h"
+#include "coord/one_set/request.h"
 #include "coord/op.h"
-#include "coord/ordered/request.h"
 #include "coord/outcome.h"
 #include "coord/prefetch.h"
 #include "coord/replies.h"
@@ -89,7 +89,7 @@ run_call(struct coord *coord, struct cmd_call *call)
     coord->reply.most =
         start + (is_branch ? REPLY_MOST : coord_reply_most(coord));
     coord->env->ticks = ticks_now();
-    /* A set logs such a refusal: ordered/write.c. */
+    /* A set logs such a refusal: one_set/write.c. */
     if (!has_run && !is_branch && coord_is_alone(coord) &&
         (((call->spec->flags & CMD_DENYOOM) && !cmd_check_room(call)) ||
          ((call->spec->flags & CMD_WRITE) && !cmd_check_log(call)))) {

@@ -3,7 +3,7 @@
 #include "coord/op.h"
 #include "coord/outcome.h"
 #include "coord/state.h"
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 
 enum { HOPS_QUICK = 3 }; /* after this many, a command rests before each hop */
 

@@ -110,7 +110,7 @@ struct coord {
     struct store_key expected[FRAME_BATCH_PARTS];
     uint32_t expected_count, expected_at;
 
-    struct ordered ordered; /* ordered/ */
+    struct ordered ordered; /* one_set/ */
 
     /* proxy.c */
     struct client proxy; /* runs commands for peers, parts and retries */

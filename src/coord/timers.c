@@ -5,16 +5,16 @@
 #include "coord/timers.h"
 
 #include "coord/coord_link.h"
-#include "coord/cross.h"
 #include "coord/dispatch.h"
+#include "coord/one_set/direct_read.h"
+#include "coord/one_set/turn.h"
 #include "coord/op.h"
-#include "coord/ordered/direct_read.h"
-#include "coord/ordered/turn.h"
 #include "coord/outcome.h"
+#include "coord/scatter/wait_replicas.h"
+#include "coord/scatter/wait_synced.h"
 #include "coord/slot_waits.h"
 #include "coord/state.h"
-#include "coord/wait_replicas.h"
-#include "coord/wait_synced.h"
+#include "coord/txn/cross.h"
 
 #include <stdlib.h>
 

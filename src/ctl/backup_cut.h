@@ -1,12 +1,12 @@
 /*
  * backup_cut.h - have the nodes take snapshots that together are the ring at
- * one moment. node/backup.h has the commands.
+ * one moment. node/storage/backup.h has the commands.
  *
  * Each step goes to all nodes at once:
  *
  *     BEGIN    until all have a complete log, and each slot has one primary
  *     DRAIN    until no node has a split write under way
- *     PAUSE    until each slot is quiet at one node (sets/pause.h)
+ *     PAUSE    until each slot is quiet at one node (replication/host/pause.h)
  *     CUT      the same slots must still be quiet ...
  *     RESUME   ... and so they were, on all nodes, during every CUT
  *

@@ -9,8 +9,8 @@
  * value file     "KULACAT1" | records | u64 XXH3 of the bytes before
  *
  * A deleted record with an empty name deletes all older records of its kind.
- * Unknown kinds are kept. node/catalog_sync.c saves and spreads the catalog.
- * All functions are thread-safe.
+ * Unknown kinds are kept. node/settings/catalog_sync.c saves and spreads the
+ * catalog. All functions are thread-safe.
  */
 #ifndef MEMBER_CATALOG_H
 #define MEMBER_CATALOG_H

@@ -18,6 +18,8 @@ src_libkula_a_SOURCES += \
 	src/member/members.c \
 	src/member/probation.c \
 	src/member/receive.c \
+	src/member/ring_view.c \
+	src/member/ring_view.h \
 	src/member/rows.c \
 	src/member/rumour.c \
 	src/member/saved.c \

@@ -1,6 +1,6 @@
 /*
  * Eviction among the nodes of a ring. Only a slot's primary evicts its keys,
- * and logs that as an entry (sets/upkeep.h).
+ * and logs that as an entry (replication/host/upkeep.h).
  *
  * One node always reaches its limit first. If it evicted alone, its own slots
  * would drain while copies filled its memory. So it asks the other primaries to
@@ -14,7 +14,7 @@
 
 #include "base/memory.h"
 #include "bus/wire.h"
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 #include "store/pressure.h"
 
 enum {

@@ -9,23 +9,23 @@
 #define NODE_INSIDE_H
 
 #include "base/lock.h"
-#include "node/access.h"
+#include "member/ring_view.h"
 #include "node/admin/jobs.h"
-#include "node/backup.h"
 #include "node/blocked/blocked.h"
-#include "node/catalog_sync.h"
 #include "node/messages/mail.h"
 #include "node/messages/messages.h"
 #include "node/messages/queries.h"
 #include "node/node.h"
-#include "node/pinned.h"
 #include "node/reports/datacenters.h"
-#include "node/save.h"
-#include "node/wait_sync.h"
+#include "node/settings/access.h"
+#include "node/settings/catalog_sync.h"
+#include "node/settings/pinned.h"
+#include "node/storage/backup.h"
+#include "node/storage/save.h"
+#include "node/storage/wait_sync.h"
 #include "persist/compaction.h"
 #include "persist/disk_tier.h"
 #include "persist/rewrite.h"
-#include "replica/replica.h"
 
 enum message_kind {
     MESSAGE_CLIENTS, /* a CLIENT LIST or KILL on its way round the workers */
@@ -273,9 +273,10 @@ struct bus_peer {
     struct bus_dial dial;
     struct bus_link *answered; /* newest OPEN one that it dialled, or NULL */
     /* worker 0 */
-    struct bus_link *sets_link; /* that has carried the last frame of sets/ */
-    bool is_up;                 /* PEER_REACHABLE was set and not yet missed */
-    bool is_doubted;   /* another link broke: nothing was heard since */
+    struct bus_link
+        *sets_link;  /* that has carried the last frame of replication/host/ */
+    bool is_up;      /* PEER_REACHABLE was set and not yet missed */
+    bool is_doubted; /* another link broke: nothing was heard since */
     int64_t gossip_ms; /* it said last what it thinks of this node; 0 */
     /* when to log that other workers have no link to it; 0: they have */
     int64_t log_unlinked_ms;

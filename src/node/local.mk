@@ -1,9 +1,37 @@
 src_libkula_a_SOURCES += \
-	src/node/access.c \
-	src/node/access.h \
+	src/node/evict.c \
+	src/node/inside.c \
+	src/node/inside.h \
+	src/node/lone.c \
+	src/node/lone.h \
+	src/node/node.c \
+	src/node/node.h \
+	src/node/overfull.c \
+	src/node/overfull.h \
+	src/node/placement_host.c \
+	src/node/placement_host.h \
+	src/node/restart.c \
+	src/node/retired.c \
+	src/node/ring.c \
+	src/node/ring_members.c \
+	src/node/ring_turn.c \
+	src/node/rule_review.c \
+	src/node/rule_review.h \
+	src/node/scaler.c \
+	src/node/scaler.h \
+	src/node/sentinel_host.c \
+	src/node/sentinel_host.h \
+	src/node/sets_host.c \
+	src/node/sets_host.h \
+	src/node/settle.c \
+	src/node/shard_view.c \
+	src/node/shard_view.h \
+	src/node/stop.c \
+	src/node/topology_host.c \
+	src/node/topology_host.h \
+	src/node/upkeep.c \
 	src/node/admin/clients.c \
 	src/node/admin/colocate_command.c \
-	src/node/admin/pinned_command.c \
 	src/node/admin/config_command.c \
 	src/node/admin/control.c \
 	src/node/admin/control.h \
@@ -12,42 +40,23 @@ src_libkula_a_SOURCES += \
 	src/node/admin/feature_command.c \
 	src/node/admin/jobs.c \
 	src/node/admin/jobs.h \
+	src/node/admin/pinned_command.c \
 	src/node/admin/safe_to_stop.c \
 	src/node/admin/topology_command.c \
-	src/node/agreed.c \
-	src/node/agreed.h \
 	src/node/blocked/blocked.c \
 	src/node/blocked/blocked.h \
 	src/node/blocked/listings.c \
 	src/node/blocked/listings.h \
 	src/node/blocked/wakeups.c \
 	src/node/blocked/wakeups.h \
-	src/node/backup.c \
-	src/node/backup.h \
-	src/node/bus.c \
-	src/node/bus_check.c \
-	src/node/bus_input.c \
-	src/node/busy.c \
-	src/node/busy.h \
-	src/node/catalog_sync.c \
-	src/node/catalog_sync.h \
-	src/node/discovery.c \
-	src/node/disk_limit.c \
-	src/node/disk_limit.h \
-	src/node/evict.c \
-	src/node/failover_host.c \
-	src/node/failover_host.h \
-	src/node/feature.c \
-	src/node/feature.h \
-	src/node/fetch.c \
-	src/node/flush.c \
-	src/node/health.c \
-	src/node/inside.c \
-	src/node/inside.h \
-	src/node/log.c \
-	src/node/log.h \
-	src/node/lone.c \
-	src/node/lone.h \
+	src/node/links/bus.c \
+	src/node/links/bus_check.c \
+	src/node/links/bus_input.c \
+	src/node/links/busy.c \
+	src/node/links/busy.h \
+	src/node/links/discovery.c \
+	src/node/links/health.c \
+	src/node/links/peers.c \
 	src/node/messages/mail.c \
 	src/node/messages/mail.h \
 	src/node/messages/messages.c \
@@ -57,15 +66,6 @@ src_libkula_a_SOURCES += \
 	src/node/messages/pushes.h \
 	src/node/messages/queries.c \
 	src/node/messages/queries.h \
-	src/node/node.c \
-	src/node/node.h \
-	src/node/overfull.c \
-	src/node/overfull.h \
-	src/node/pairs.c \
-	src/node/pairs.h \
-	src/node/peers.c \
-	src/node/pinned.c \
-	src/node/pinned.h \
 	src/node/reports/datacenters.c \
 	src/node/reports/datacenters.h \
 	src/node/reports/findings.c \
@@ -79,29 +79,29 @@ src_libkula_a_SOURCES += \
 	src/node/reports/report.h \
 	src/node/reports/timing.c \
 	src/node/reports/timing.h \
-	src/node/placement_host.c \
-	src/node/placement_host.h \
-	src/node/restart.c \
-	src/node/retired.c \
-	src/node/ring.c \
-	src/node/ring_config.c \
-	src/node/ring_config.h \
-	src/node/ring_members.c \
-	src/node/ring_turn.c \
-	src/node/rule_review.c \
-	src/node/rule_review.h \
-	src/node/save.c \
-	src/node/save.h \
-	src/node/scaler.c \
-	src/node/scaler.h \
-	src/node/sets_host.c \
-	src/node/sets_host.h \
-	src/node/settle.c \
-	src/node/shard_view.c \
-	src/node/shard_view.h \
-	src/node/stop.c \
-	src/node/topology_host.c \
-	src/node/topology_host.h \
-	src/node/upkeep.c \
-	src/node/wait_sync.c \
-	src/node/wait_sync.h
+	src/node/settings/access.c \
+	src/node/settings/access.h \
+	src/node/settings/agreed.c \
+	src/node/settings/agreed.h \
+	src/node/settings/catalog_sync.c \
+	src/node/settings/catalog_sync.h \
+	src/node/settings/feature.c \
+	src/node/settings/feature.h \
+	src/node/settings/pairs.c \
+	src/node/settings/pairs.h \
+	src/node/settings/pinned.c \
+	src/node/settings/pinned.h \
+	src/node/settings/ring_config.c \
+	src/node/settings/ring_config.h \
+	src/node/storage/backup.c \
+	src/node/storage/backup.h \
+	src/node/storage/disk_limit.c \
+	src/node/storage/disk_limit.h \
+	src/node/storage/fetch.c \
+	src/node/storage/flush.c \
+	src/node/storage/log.c \
+	src/node/storage/log.h \
+	src/node/storage/save.c \
+	src/node/storage/save.h \
+	src/node/storage/wait_sync.c \
+	src/node/storage/wait_sync.h

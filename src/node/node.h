@@ -85,10 +85,11 @@ struct node_effects {
     void (*read)(void *self, uint32_t worker, struct value_read *read);
     /* log_wants_thread(): the log's thread is to look again; may be NULL */
     void (*log_kick)(void *self);
-    /* Worker 0, if log_facts.can_open: the temporary log of node/save.h. */
+    /* Worker 0, if log_facts.can_open: the temporary log of
+     * node/storage/save.h. */
     bool (*open_save_log)(void *self);
     void (*close_save_log)(void *self);
-    /* For node/backup.h, with its own `self`. May be NULL. */
+    /* For node/storage/backup.h, with its own `self`. May be NULL. */
     const struct backup_files *backup;
     void *backup_self;
     /* Worker 0: look up a seed's name. If it returns true, worker_seed_resolved

@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "log/log.h"
 #include "node/inside.h"
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 #include "store/moving.h"
 #include "store/pinning.h"
 #include "topology/key_transfer.h"

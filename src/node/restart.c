@@ -14,7 +14,7 @@
 
 #include "base/memory.h"
 #include "bus/wire.h"
-#include "sets/storage.h"
+#include "replication/host/storage.h"
 
 enum { WAIT_MAX_MS = 3000, ABOVE_MS = 2 };
 

@@ -5,8 +5,8 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "node/feature.h"
-#include "sets/sets.h"
+#include "node/settings/feature.h"
+#include "replication/host/sets.h"
 
 #include <stdio.h>
 #include <string.h>

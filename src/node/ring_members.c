@@ -5,7 +5,7 @@
 #include "node/inside.h"
 
 #include "base/memory.h"
-#include "node/feature.h"
+#include "node/settings/feature.h"
 
 #include <string.h>
 

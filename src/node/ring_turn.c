@@ -9,11 +9,11 @@
 
 #include "base/memory.h"
 #include "coord/coord.h"
-#include "node/feature.h"
 #include "node/placement_host.h"
-#include "node/ring_config.h"
 #include "node/rule_review.h"
 #include "node/sets_host.h"
+#include "node/settings/feature.h"
+#include "node/settings/ring_config.h"
 #include "node/topology_host.h"
 
 #include <string.h>

@@ -3,7 +3,7 @@
 #include "coord/coord.h"
 #include "node/inside.h"
 #include "node/placement_host.h"
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 #include "store/moving.h"
 
 #include <stdio.h>

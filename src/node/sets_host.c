@@ -2,8 +2,8 @@
 
 #include "coord/coord.h"
 #include "member/layout.h"
-#include "node/log.h"
-#include "sets/storage.h"
+#include "node/storage/log.h"
+#include "replication/host/storage.h"
 #include "topology/topology.h"
 
 enum {

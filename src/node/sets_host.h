@@ -1,11 +1,12 @@
 /*
- * sets_host.h - connect a node's replica sets (sets/) to its links and members.
+ * sets_host.h - connect a node's replica sets (replication/host/) to its links
+ * and members.
  */
 #ifndef NODE_SETS_HOST_H
 #define NODE_SETS_HOST_H
 
 #include "node/inside.h"
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 
 /* Create ring->sets. */
 void sets_host_start(struct ring *ring, const struct node_config *config);

@@ -7,9 +7,9 @@
 #include "node/shard_view.h"
 
 #include "base/memory.h"
-#include "command/shards.h"
+#include "command/server/shards.h"
 #include "node/inside.h"
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 
 #include <stdio.h>
 

@@ -21,7 +21,7 @@
 #include "node/inside.h"
 
 #include "coord/coord.h"
-#include "node/failover_host.h"
+#include "node/sentinel_host.h"
 #include "node/sets_host.h"
 #include "node/shard_view.h"
 

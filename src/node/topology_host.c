@@ -6,9 +6,9 @@
 #include "base/memory.h"
 #include "member/layout.h"
 #include "node/admin/events.h"
-#include "node/failover_host.h"
 #include "node/inside.h"
 #include "node/placement_host.h"
+#include "node/sentinel_host.h"
 #include "node/sets_host.h"
 #include "node/shard_view.h"
 

@@ -16,8 +16,8 @@
 #include "node/admin/jobs.h"
 #include "node/overfull.h"
 #include "node/scaler.h"
-#include "sets/sets.h"
-#include "sets/summary.h"
+#include "replication/host/sets.h"
+#include "replication/host/summary.h"
 
 #include <string.h>
 

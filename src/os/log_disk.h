@@ -44,7 +44,8 @@ enum log_disk_note {
                       * the disk has not may still be in the kernel's memory,
                       * and look well. The thread sees to it */
     LOG_DISK_TIER, /* memory may have no room for all of it: see log_start.c */
-    LOG_DISK_IMPLIED,  /* it is KEPT without appendonly: see node/save.h */
+    LOG_DISK_IMPLIED,  /* it is KEPT without appendonly: see node/storage/save.h
+                        */
     LOG_DISK_AUTOLOAD, /* in a snapshot of a log that is not KEPT */
 };
 bool log_disk_has_at(int dir_fd, enum log_disk_note note);

@@ -18,7 +18,8 @@
 #include "log/frame.h"
 #include "version/position.h"
 
-/* Ids from here on name no replica set, but a series of hints (sets/README). */
+/* Ids from here on name no replica set, but a series of hints
+ * (replication/host/README). */
 #define SET_HINTS_FIRST (UINT64_C(1) << 63)
 
 enum set_record_kind {

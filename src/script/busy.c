@@ -2,7 +2,7 @@
 
 #include "base/log_line.h"
 #include "base/ticks.h"
-#include "command/nested.h"
+#include "command/txn/nested.h"
 
 /* The turn's time stands still unless the run gives way, so the cycle counter
  * is read too. Where that is off, a pause counts as a millisecond. */

@@ -6,9 +6,9 @@
 #include "script/handlers.h"
 
 #include "base/glob.h"
-#include "command/admin.h"
-#include "command/cluster.h"
 #include "command/data.h"
+#include "command/server/admin.h"
+#include "command/server/cluster.h"
 #include "rdb/format.h"
 #include "rdb/output.h"
 #include "rdb/reader.h"

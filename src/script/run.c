@@ -6,7 +6,7 @@
 
 #include "base/number.h"
 #include "command/gates.h"
-#include "command/nested.h"
+#include "command/txn/nested.h"
 #include "resp/reply_limit.h"
 #include "script/busy.h"
 #include "script/convert.h"

@@ -3,7 +3,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/hash.h"
-#include "node/feature.h"
+#include "node/settings/feature.h"
 #include "os/process.h"
 #include "os/small_file.h"
 

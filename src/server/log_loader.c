@@ -2,7 +2,7 @@
 
 #include "base/err.h"
 #include "base/log_line.h"
-#include "node/log.h"
+#include "node/storage/log.h"
 #include "os/clock.h"
 #include "os/crash.h"
 #include "os/process.h"

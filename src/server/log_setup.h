@@ -1,6 +1,6 @@
 /*
  * log_setup.h - open and close the commit log, follow CONFIG SET, and provide
- * the temporary log of node/save.h.
+ * the temporary log of node/storage/save.h.
  */
 #ifndef SERVER_LOG_SETUP_H
 #define SERVER_LOG_SETUP_H

@@ -5,7 +5,7 @@
  *     | header | key | u32 value bytes | u32 checksum | [vector]
  *
  * A stub has the complete version, so digests, expiry and WATCH treat it like
- * the value. sets/README says who keeps, fetches and deletes what.
+ * the value. replication/host/README says who keeps, fetches and deletes what.
  */
 #include "store/stubs.h"
 

@@ -36,7 +36,7 @@ struct ledger_note {
     uint32_t slot;  /* one that it leases while its coordinator lives */
     uint8_t copies; /* its W */
     struct bytes sets, keys;
-    struct bytes head, commands; /* of a prepare; command/branch_format.h */
+    struct bytes head, commands; /* of a prepare; command/txn/branch_format.h */
 };
 
 struct ledger_lock {

@@ -11,8 +11,8 @@
  */
 #include "base/err.h"
 #include "base/ticks.h"
-#include "node/failover_host.h"
 #include "node/inside.h"
+#include "node/sentinel_host.h"
 #include "resp/count.h"
 
 #include <stdio.h>

@@ -3,7 +3,7 @@
  * refused, or encode to the same bytes. No value but its own fills a stub.
  */
 #include "object/checksum.h"
-#include "sets/lean_message.h"
+#include "replication/host/lean/lean_message.h"
 #include "unit/store/collections.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

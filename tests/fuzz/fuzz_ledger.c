@@ -2,7 +2,7 @@
  * A ledger that has taken any notes is rebuilt by those that it writes, and
  * leaves no lock behind. The heads of its prepares are parsed too.
  */
-#include "command/branch_format.h"
+#include "command/txn/branch_format.h"
 #include "txn/ledger.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -6,10 +6,10 @@
  * u8 kind | u8 size | payload. See enum row for the kinds.
  */
 #include "base/memory.h"
-#include "repair/oneway/changes.h"
-#include "repair/oneway/sink.h"
-#include "repair/oneway/source.h"
-#include "replica/set/byte_queue.h"
+#include "replication/log/byte_queue.h"
+#include "replication/repair/changes.h"
+#include "replication/repair/sink.h"
+#include "replication/repair/source.h"
 #include "store/write_context.h"
 #include "unit/store/collections.h"
 

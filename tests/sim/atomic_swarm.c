@@ -16,7 +16,7 @@
  * No write may be applied in part, and availability.h applies.
  */
 #include "base/memory.h"
-#include "sets/access.h"
+#include "replication/host/access.h"
 #include "sim/atomic.h"
 #include "sim/rule_fault.h"
 #include "store/store.h"

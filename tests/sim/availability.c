@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "member/layout.h"
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 #include "sim/check.h"
 
 enum {

@@ -1,7 +1,7 @@
 #include "sim/bank.h"
 
 #include "base/memory.h"
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 
 #include <stdarg.h>
 #include <stdio.h>

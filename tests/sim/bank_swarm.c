@@ -8,7 +8,7 @@
  * Seeds from 1000000000 on have two data centres and scope local.
  */
 #include "base/memory.h"
-#include "sets/state.h"
+#include "replication/host/state.h"
 #include "sim/bank.h"
 #include "sim/rule_fault.h"
 #include "support/plain.h"

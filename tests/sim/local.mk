@@ -102,7 +102,7 @@ tests_sim_atomic_swarm_SOURCES = tests/sim/atomic_swarm.c tests/sim/atomic.h \
 tests_sim_atomic_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_atomic_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
-# One replica set of src/replica/set, without nodes.
+# One replica set of src/replication/log, without nodes.
 set_world_sources = tests/sim/set_world.c tests/sim/set_world.h \
 	tests/sim/set_owner.c tests/sim/set_clients.c tests/sim/check_set.c \
 	tests/sim/set_resend.c tests/sim/set_resend.h

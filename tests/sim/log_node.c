@@ -7,7 +7,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "node/log.h"
+#include "node/storage/log.h"
 #include "persist/set_recovery.h"
 
 #include <errno.h>

@@ -6,7 +6,7 @@
 #include "sim/story.h"
 
 #include "base/memory.h"
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 #include "store/lookup.h"
 #include "store/tier.h"
 

@@ -3,7 +3,7 @@
  */
 #include "log/order.h"
 #include "node/inside.h"
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 #include "sim/inside.h"
 #include "sim/ordered_world.h"
 

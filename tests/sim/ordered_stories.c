@@ -2,7 +2,7 @@
  * Scripted scenarios of ordered replication on whole nodes.
  */
 #include "node/inside.h"
-#include "sets/state.h"
+#include "replication/host/state.h"
 #include "sim/ordered_world.h"
 #include "sim/story.h"
 

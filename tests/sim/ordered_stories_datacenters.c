@@ -3,7 +3,7 @@
  * dc1, which is the home, and the odd ones in dc2.
  */
 #include "node/inside.h"
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 #include "sim/ordered_world.h"
 #include "sim/story.h"
 

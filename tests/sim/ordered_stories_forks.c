@@ -1,7 +1,7 @@
 /*
  * Scripted scenarios of writes without a quorum of owners.
  */
-#include "sets/access.h"
+#include "replication/host/access.h"
 #include "sim/ordered_world.h"
 #include "sim/story.h"
 

@@ -3,7 +3,7 @@
  */
 #include "coord/coord.h"
 #include "node/inside.h"
-#include "sets/state.h"
+#include "replication/host/state.h"
 #include "sim/inside.h"
 #include "sim/ordered_world.h"
 #include "sim/story.h"

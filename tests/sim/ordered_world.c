@@ -2,7 +2,7 @@
 
 #include "member/layout.h"
 #include "node/inside.h"
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 #include "sim/check.h"
 #include "sim/inside.h"
 #include "store/overwrite.h"

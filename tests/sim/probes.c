@@ -1,7 +1,7 @@
 #include "sim/probes.h"
 
 #include "base/memory.h"
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 
 #include <stdio.h>
 

@@ -3,7 +3,7 @@
  */
 #include "sim/story.h"
 
-#include "sets/access.h"
+#include "replication/host/access.h"
 #include "store/state.h"
 
 #define FOUR(text) text text text text

@@ -3,7 +3,7 @@
  */
 #include "sim/story.h"
 
-#include "sets/state.h"
+#include "replication/host/state.h"
 
 #include <stdio.h>
 

@@ -5,7 +5,7 @@
 
 #include "bus/busy.h"
 #include "member/layout.h"
-#include "replica/replica.h"
+#include "member/ring_view.h"
 
 enum { NODES = 3, STEP_MS = 10, SLOW_MS = 10 * 1000 };
 

@@ -5,7 +5,7 @@
 #include "sim/story.h"
 
 #include "node/inside.h"
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 
 #include <stdio.h>
 #include <stdlib.h>

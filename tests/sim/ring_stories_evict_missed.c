@@ -4,7 +4,7 @@
  */
 #include "sim/story.h"
 
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 #include "sim/inside.h"
 #include "support/scaled.h"
 

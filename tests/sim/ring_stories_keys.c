@@ -2,7 +2,7 @@
  * Stories of keys: what counters, deletes, floors, clocks and commands over
  * several keys may do to each other.
  */
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 #include "sim/story.h"
 #include "support/scaled.h"
 

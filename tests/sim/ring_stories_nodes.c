@@ -1,7 +1,7 @@
 /*
  * Stories of nodes: joins, stand-ins, numbers, links that come and go.
  */
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 #include "sim/story.h"
 #include "support/scaled.h"
 

@@ -3,7 +3,7 @@
  */
 #include "sim/story.h"
 
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 
 #include <stdio.h>
 

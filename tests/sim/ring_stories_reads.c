@@ -4,7 +4,7 @@
 #include "sim/story.h"
 #include "support/scaled.h"
 
-#include "replica/replica.h"
+#include "member/ring_view.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
  */
 #include "sim/story.h"
 
-#include "sets/state.h"
+#include "replication/host/state.h"
 #include "types/layout.h"
 
 #include <errno.h>

@@ -7,7 +7,7 @@
  */
 #include "sim/ring_swarm.h"
 
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 
 #include <stdio.h>
 

@@ -3,14 +3,14 @@
  * set.
  *
  * They are sent in order, and again from the first after any change of route.
- * The set recognises those that it has run (replica/set/sessions.h), so each
- * takes effect once.
+ * The set recognises those that it has run (replication/log/sessions.h), so
+ * each takes effect once.
  */
 #ifndef SIM_SET_RESEND_H
 #define SIM_SET_RESEND_H
 
-#include "replica/set/byte_queue.h"
-#include "replica/set/set.h"
+#include "replication/log/byte_queue.h"
+#include "replication/log/set.h"
 
 /* Set the first three fields, and zero the others. */
 struct resend {

@@ -5,8 +5,8 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/rng.h"
-#include "replica/set/byte_queue.h"
-#include "replica/set/table.h"
+#include "replication/log/byte_queue.h"
+#include "replication/log/table.h"
 #include "support/plain.h"
 
 enum {

@@ -25,8 +25,8 @@
 
 #include "base/buf.h"
 #include "base/rng.h"
+#include "member/ring_view.h"
 #include "node/node.h"
-#include "replica/replica.h"
 #include "support/disk.h"
 
 enum { SIM_NODES_MAX = 20, SIM_CONNS_MAX = 256 };

@@ -6,8 +6,8 @@
 #include "command/acl/denials.h"
 #include "command/acl/permit.h"
 #include "command/acl/users.h"
-#include "command/admin.h"
 #include "command/families.h"
+#include "command/server/admin.h"
 
 enum { LOG_ENTRIES = 10, PASSWORD_BITS = 256, PASSWORD_BITS_MAX = 4096 };
 

@@ -5,8 +5,8 @@
 #include "command/acl/denials.h"
 
 #include "base/memory.h"
-#include "command/admin.h"
-#include "command/client_line.h"
+#include "command/server/admin.h"
+#include "command/server/client_line.h"
 
 enum {
     GROUP_ENTRIES = 10,

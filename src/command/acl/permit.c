@@ -3,7 +3,7 @@
 #include "command/acl/denials.h"
 #include "command/acl/login.h"
 #include "command/data/sort.h"
-#include "command/multi.h"
+#include "command/txn/multi.h"
 
 #include <stdio.h>
 

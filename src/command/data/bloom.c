@@ -6,7 +6,7 @@
 #include "command/collections.h"
 #include "command/data.h"
 #include "command/data/arguments.h"
-#include "command/nest.h"
+#include "command/txn/nest.h"
 
 #define NOT_FOUND "ERR not found"
 #define BAD_DATA "ERR received bad data"

@@ -7,7 +7,7 @@
 #include "command/collections.h"
 #include "command/data.h"
 #include "command/data/arguments.h"
-#include "command/nest.h"
+#include "command/txn/nest.h"
 #include "rdb/builder.h"
 #include "rdb/reader.h"
 #include "rdb/walker.h"

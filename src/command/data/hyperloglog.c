@@ -6,7 +6,7 @@
  * so it is a read that any owner can serve.
  */
 #include "command/data.h"
-#include "command/string_patch.h"
+#include "command/data/string_patch.h"
 #include "types/hll.h"
 
 /* Return false after an error reply. An absent key gives an empty string. */

@@ -2,7 +2,7 @@
 
 #include "command/data.h"
 #include "command/data/arguments.h"
-#include "command/nest.h"
+#include "command/txn/nest.h"
 #include "store/collection_merge.h"
 #include "types/json/parse.h"
 

@@ -1,10 +1,10 @@
 /*
  * The JSON commands that only read.
  */
-#include "command/admin.h"
 #include "command/data.h"
 #include "command/data/arguments.h"
 #include "command/data/json_call.h"
+#include "command/server/admin.h"
 
 #include <inttypes.h>
 

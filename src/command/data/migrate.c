@@ -8,7 +8,7 @@
 #include "command/data.h"
 #include "command/data/arguments.h"
 #include "command/exchange.h"
-#include "command/nested.h"
+#include "command/txn/nested.h"
 
 enum {
     FIRST_OPTION = 6,

@@ -1,6 +1,6 @@
 /*
  * SORT and SORT_RO. Their BY and GET patterns read keys that the command does
- * not name; it claims them through command/nested.h.
+ * not name; it claims them through command/txn/nested.h.
  */
 #include "command/data/sort.h"
 
@@ -9,7 +9,7 @@
 #include "base/number.h"
 #include "command/data.h"
 #include "command/data/elements.h"
-#include "command/nested.h"
+#include "command/txn/nested.h"
 
 #include <math.h>
 #include <stdlib.h>

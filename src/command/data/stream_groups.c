@@ -1,9 +1,9 @@
 /*
  * XGROUP: creating and removing consumer groups and consumers.
  */
-#include "command/admin.h"
 #include "command/data/arguments.h"
 #include "command/data/stream_common.h"
+#include "command/server/admin.h"
 
 static bool
 open_existing(struct cmd_call *call, struct stream *stream)

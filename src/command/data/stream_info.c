@@ -4,9 +4,9 @@
  * The fields of Redis 8 appear only where their features are in use, because
  * some clients of Redis 7 fail on a field that they do not know.
  */
-#include "command/admin.h"
 #include "command/data/arguments.h"
 #include "command/data/stream_common.h"
+#include "command/server/admin.h"
 #include "types/stream_producer.h"
 
 enum { FULL_COUNT = 10 };

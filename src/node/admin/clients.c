@@ -13,8 +13,8 @@
 
 #include "base/err.h"
 #include "base/memory.h"
-#include "command/client_filter.h"
-#include "command/client_line.h"
+#include "command/server/client_filter.h"
+#include "command/server/client_line.h"
 #include "resp/reply_limit.h"
 
 #include <stdlib.h>

@@ -5,7 +5,7 @@
 
 #include "node/inside.h"
 #include "node/placement_host.h"
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 #include "store/moving.h"
 
 static void

@@ -6,11 +6,11 @@
  */
 #include "base/err.h"
 #include "base/memory.h"
-#include "command/admin.h"
+#include "command/server/admin.h"
 #include "node/admin/control.h"
-#include "node/agreed.h"
 #include "node/inside.h"
-#include "node/ring_config.h"
+#include "node/settings/agreed.h"
+#include "node/settings/ring_config.h"
 
 #include <stdio.h>
 

@@ -1,5 +1,6 @@
 /*
- * control.h - the commands that manage the ring (command/kula_control.c).
+ * control.h - the commands that manage the ring
+ * (command/server/kula_control.c).
  */
 #ifndef NODE_ADMIN_CONTROL_H
 #define NODE_ADMIN_CONTROL_H

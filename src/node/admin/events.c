@@ -12,8 +12,8 @@
 
 #include "base/memory.h"
 #include "node/admin/control.h"
-#include "node/agreed.h"
 #include "node/inside.h"
+#include "node/settings/agreed.h"
 
 #include <stdarg.h>
 #include <stdio.h>

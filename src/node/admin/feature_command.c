@@ -5,7 +5,7 @@
 
 #include "base/memory.h"
 #include "node/admin/control.h"
-#include "node/feature.h"
+#include "node/settings/feature.h"
 
 #include <stdio.h>
 

@@ -3,7 +3,7 @@
  */
 #include "node/admin/jobs.h"
 
-#include "command/admin.h"
+#include "command/server/admin.h"
 #include "node/admin/control.h"
 #include "node/inside.h"
 #include "node/sets_host.h"

@@ -10,7 +10,7 @@
 #include "diagnosis/impact.h"
 #include "node/admin/control.h"
 #include "node/inside.h"
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 #include "topology/stop_permit.h"
 #include "topology/topology.h"
 

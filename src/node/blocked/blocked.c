@@ -29,9 +29,9 @@
 #include "node/blocked/wakeups.h"
 #include "node/inside.h"
 #include "pubsub/chain.h"
+#include "replication/host/sets.h"
 #include "resp/quorum_error.h"
 #include "resp/reply_limit.h"
-#include "sets/sets.h"
 
 enum { PROBE_MS = 1000, SOON_MS = 100 };
 

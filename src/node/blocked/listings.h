@@ -10,7 +10,7 @@
 #ifndef NODE_BLOCKED_LISTINGS_H
 #define NODE_BLOCKED_LISTINGS_H
 
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 
 enum { LISTINGS_GROUP_MAX = UINT8_MAX };
 

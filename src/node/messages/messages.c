@@ -10,11 +10,11 @@
 #include "command/notify.h"
 #include "command/pubsub.h"
 #include "command/subscriber.h"
-#include "node/agreed.h"
-#include "node/feature.h"
 #include "node/inside.h"
 #include "node/messages/pushes.h"
-#include "node/ring_config.h"
+#include "node/settings/agreed.h"
+#include "node/settings/feature.h"
+#include "node/settings/ring_config.h"
 
 enum { ROOM_KEPT = 256 * 1024 };
 

@@ -11,8 +11,8 @@
 
 #include "base/err.h"
 #include "base/memory.h"
-#include "command/admin.h"
-#include "command/slowlog.h"
+#include "command/server/admin.h"
+#include "command/server/slowlog.h"
 #include "coord/coord.h"
 
 #include <inttypes.h>

@@ -1,10 +1,10 @@
 #include "node/messages/queries.h"
 
 #include "base/memory.h"
-#include "command/nested.h"
-#include "node/catalog_sync.h"
+#include "command/txn/nested.h"
 #include "node/inside.h"
 #include "node/reports/observe.h"
+#include "node/settings/catalog_sync.h"
 #include "script/sharing.h"
 
 /* Beyond these, a query is sent where it can be, but nobody waits for it. */

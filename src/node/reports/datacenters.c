@@ -4,10 +4,10 @@
 #include "node/reports/datacenters.h"
 
 #include "base/memory.h"
-#include "command/admin.h"
+#include "command/server/admin.h"
 #include "node/inside.h"
-#include "sets/lag.h"
-#include "sets/summary.h"
+#include "replication/host/lag.h"
+#include "replication/host/summary.h"
 
 #include <stdio.h>
 #include <stdlib.h>

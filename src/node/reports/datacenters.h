@@ -2,8 +2,8 @@
  * datacenters.h - the members of each data centre, and its replication lag.
  *
  * A member's lag is the age of the oldest entry that it lacks, in the replica
- * sets that this node leads (sets/lag.h). A data centre's lag is that of its
- * slowest member.
+ * sets that this node leads (replication/host/lag.h). A data centre's lag is
+ * that of its slowest member.
  */
 #ifndef NODE_REPORTS_DATACENTERS_H
 #define NODE_REPORTS_DATACENTERS_H

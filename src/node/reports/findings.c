@@ -6,8 +6,8 @@
 #include "member/layout.h"
 #include "node/admin/control.h"
 #include "node/inside.h"
-#include "sets/sets.h"
-#include "sets/summary.h"
+#include "replication/host/sets.h"
+#include "replication/host/summary.h"
 #include "topology/topology.h"
 
 #include <stdio.h>

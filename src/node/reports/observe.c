@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "base/ticks.h"
 #include "command/acl/login.h"
-#include "command/admin.h"
+#include "command/server/admin.h"
 #include "node/inside.h"
 #include "node/reports/own_call.h"
 

@@ -1,22 +1,22 @@
 /*
  * Facts of three owners are put together here: what nodes say of themselves
  * (members, under the ring's lock), what this node knows of its replica sets
- * (sets/summary.h), and what follows from the facts (the map, which no one
- * frees during a turn).
+ * (replication/host/summary.h), and what follows from the facts (the map, which
+ * no one frees during a turn).
  *
  * A node without a ring answers as a ring of one whose slots are all its own.
  */
 #include "node/reports/report.h"
 
 #include "base/memory.h"
-#include "command/admin.h"
-#include "command/info.h"
+#include "command/server/admin.h"
+#include "command/server/info.h"
 #include "coord/coord.h"
 #include "node/inside.h"
 #include "node/placement_host.h"
 #include "node/reports/findings.h"
 #include "node/reports/timing.h"
-#include "sets/summary.h"
+#include "replication/host/summary.h"
 
 static const char *const phases[] = {
     [MEMBER_FRESH] = "fresh",         [MEMBER_JOINING] = "joining",

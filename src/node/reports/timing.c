@@ -2,7 +2,7 @@
 
 #include "coord/coord.h"
 #include "node/inside.h"
-#include "sets/sets.h"
+#include "replication/host/sets.h"
 #include "store/replicate.h"
 
 #include <inttypes.h>

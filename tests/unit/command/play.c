@@ -1,8 +1,8 @@
 #include "play.h"
 
 #include "base/memory.h"
-#include "command/latency.h"
-#include "command/slowlog.h"
+#include "command/server/latency.h"
+#include "command/server/slowlog.h"
 #include "resp/parse.h"
 
 #include <stdio.h>

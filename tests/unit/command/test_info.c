@@ -1,4 +1,4 @@
-#include "command/info.h"
+#include "command/server/info.h"
 #include "unit/command/talk.h"
 
 #include <stdlib.h>

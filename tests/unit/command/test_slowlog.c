@@ -1,5 +1,5 @@
-#include "command/latency.h"
-#include "command/slowlog.h"
+#include "command/server/latency.h"
+#include "command/server/slowlog.h"
 #include "node/inside.h"
 #include "unit/command/talk.h"
 

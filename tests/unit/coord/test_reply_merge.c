@@ -1,5 +1,5 @@
 /* Merging the replies of a command's parts. */
-#include "coord/reply_merge.h"
+#include "coord/scatter/reply_merge.h"
 #include "support/case.h"
 
 static struct parts *

@@ -1,4 +1,4 @@
-#include "node/pairs.h"
+#include "node/settings/pairs.h"
 
 #include "support/case.h"
 

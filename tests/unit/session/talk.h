@@ -7,8 +7,8 @@
 #define UNIT_SESSION_TALK_H
 
 #include "base/ticks.h"
-#include "node/access.h"
 #include "node/inside.h"
+#include "node/settings/access.h"
 #include "support/case.h"
 
 #include <stdio.h>

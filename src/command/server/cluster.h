@@ -1,0 +1,57 @@
+/*
+ * cluster.h - the Redis Cluster protocol, for clients of cluster-client-port.
+ *
+ * The handlers refuse other clients, as Redis does with cluster mode off.
+ */
+#ifndef COMMAND_SERVER_CLUSTER_H
+#define COMMAND_SERVER_CLUSTER_H
+
+#include "command/command.h"
+#include "command/server/shards.h"
+
+enum { CLUSTER_MOVED_ROOM = MEMBER_ADDRESS_MAX + 32 };
+
+static inline bool
+cluster_is_client(const struct cmd_call *call)
+{
+    return (call->client->flags & CLIENT_CLUSTER) != 0;
+}
+
+/* Return a bitmap of the slots that SCAN, KEYS, DBSIZE and RANDOMKEY leave to
+ * other nodes, or NULL if they cover the whole ring, as CLUSTERSCAN does. */
+static inline const _Atomic uint64_t *
+cluster_foreign_slots(const struct cmd_call *call)
+{
+    return cluster_is_client(call) &&
+                   strcmp(call->spec->name, "clusterscan") != 0
+               ? call->env->shared->shards->foreign
+               : NULL;
+}
+
+/* The gate of a cluster client's command. Return true, and write the MOVED
+ * error, if the client should send the command to another node. */
+bool cluster_redirects(struct cmd_call *call, char error[CLUSTER_MOVED_ROOM]);
+
+/* Both reply with an error when they return false: unless this is the cluster
+ * port, and in a transaction, which may hold other slots' locks. */
+bool cluster_is_enabled(struct cmd_call *call);
+bool cluster_may_lock(struct cmd_call *call);
+
+void cluster_asking(struct cmd_call *call);
+void cluster_countkeysinslot(struct cmd_call *call);
+void cluster_getkeysinslot(struct cmd_call *call);
+void cluster_help(struct cmd_call *call);
+void cluster_info(struct cmd_call *call);
+void cluster_keyslot(struct cmd_call *call);
+void cluster_myid(struct cmd_call *call);
+void cluster_nodes(struct cmd_call *call);
+void cluster_readonly(struct cmd_call *call);
+void cluster_readwrite(struct cmd_call *call);
+void cluster_replicas(struct cmd_call *call);
+void cluster_shards(struct cmd_call *call);
+void cluster_slots(struct cmd_call *call);
+void cluster_slot_stats(struct cmd_call *call);
+/* Any subcommand that manages Redis's own cluster. */
+void cluster_unsupported(struct cmd_call *call);
+
+#endif

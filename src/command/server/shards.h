@@ -1,0 +1,61 @@
+/*
+ * shards.h - the ring as cluster clients see it.
+ *
+ * Every node with a cluster-client-port is a master without replicas. Its shard
+ * is the slots that clients should send to it. The table only steers clients:
+ * any node can run any command, so a stale entry costs a hop and nothing else.
+ *
+ * Worker 0 writes the table (node/shard_view.h). Any worker may read it, even
+ * with slots locked.
+ */
+#ifndef COMMAND_SERVER_SHARDS_H
+#define COMMAND_SERVER_SHARDS_H
+
+#include "base/lock.h"
+#include "member/member.h"
+#include "ring/slot.h"
+
+enum {
+    SHARD_ID_BYTES = 40,
+    SHARD_SELF = 0, /* stands for this node's number */
+    /* All nodes are assumed to know of a change after this time. */
+    SHARD_SETTLE_MS = 2000,
+};
+
+struct shard_node {
+    uint16_t number;
+    uint16_t port, bus_port;
+    bool is_reachable, is_down;
+    char id[SHARD_ID_BYTES + 1];       /* "": use the process's run id */
+    char host[MEMBER_ADDRESS_MAX + 1]; /* may be "" */
+    char zone[MEMBER_NAME_MAX + 1];    /* likewise */
+};
+
+struct shard_table {
+    struct shard_node *nodes; /* owned; ascending by number, so self is first */
+    uint32_t node_count;
+    uint64_t epoch;               /* rises whenever a master changes */
+    uint16_t masters[SLOT_COUNT]; /* numbers, all of which are in `nodes` */
+};
+
+struct shards {
+    struct lock lock; /* guards `table`; no other lock is taken under it */
+    struct shard_table table;
+    _Atomic int64_t changed_ms; /* when a master last changed */
+    _Atomic bool is_used; /* any worker sets it for a command that has keys */
+    /* Bitmaps of slots. */
+    _Atomic uint64_t foreign[SLOT_COUNT / 64];    /* another node is master */
+    _Atomic uint64_t redirected[SLOT_COUNT / 64]; /* and has been for a while */
+    _Atomic uint64_t owned[SLOT_COUNT / 64];      /* this node has a copy */
+};
+
+static inline bool
+shards_has(const _Atomic uint64_t *bitmap, uint32_t slot)
+{
+    uint64_t word =
+        atomic_load_explicit(&bitmap[slot / 64], memory_order_relaxed);
+
+    return (word >> slot % 64 & 1) != 0;
+}
+
+#endif

@@ -1,0 +1,47 @@
+/*
+ * effects.h - limit the memory that a script or transaction takes as it runs.
+ *
+ * maxmemory is checked before it starts, and nothing can be evicted while it
+ * holds its slots. Until it commits, it also buffers commands, staged keys, log
+ * frames, change sets and messages. script-max-memory limits those buffers, and
+ * how far its writes may take the store past maxmemory.
+ */
+#ifndef COMMAND_TXN_EFFECTS_H
+#define COMMAND_TXN_EFFECTS_H
+
+#include "base/base.h"
+
+#define EFFECTS_TEXT                                                           \
+    "ERR the transaction's effects exceed script-max-memory; nothing was "     \
+    "written"
+
+struct cmd_call;
+struct cmd_env;
+
+/* Follows the size of some buffers. A zeroed one is ready. */
+struct effects_meter {
+    size_t last, largest_rise;
+};
+
+/* Of the commands that a worker runs under one set of slot locks. */
+struct effects {
+    struct effects_meter buffers;
+    int64_t data_bytes; /* of the store, before the first of them */
+    size_t limit;
+};
+
+/* Without a script, a transaction may also keep the commands that it queued. */
+size_t effects_limit(const struct cmd_env *env, bool is_script);
+/* Return true if `bytes` is within the limit. Call it between commands. The
+ * largest command does not count, so that a value of any size can be moved. */
+bool effects_fit(struct effects_meter *meter, size_t bytes, size_t limit);
+
+/* Start env->effects. The slots are locked. */
+void effects_begin(const struct cmd_call *call, bool is_script);
+/* Return true if the buffers of those slots, and `more` bytes, fit. */
+bool effects_have_room(const struct cmd_call *call, size_t more);
+/* Return false if the command would add data, and those before it have already
+ * added too much. */
+bool effects_may_grow(const struct cmd_call *call);
+
+#endif

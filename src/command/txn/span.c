@@ -1,0 +1,40 @@
+#include "command/txn/span.h"
+
+#include "base/number.h"
+
+/* Return how many elements a pop takes at most. */
+static uint64_t
+pop_count(const struct cmd_call *call)
+{
+    int64_t count;
+
+    return cmd_arg_is(call, call->arg_count - 2, "count") &&
+                   number_parse_int(call->args[call->arg_count - 1], &count) &&
+                   count > 0
+               ? (uint64_t)count
+               : 1;
+}
+
+struct key_use
+span_key_use(const struct cmd_call *call, uint32_t at)
+{
+    struct key_use use = {.is_written = (call->spec->flags & CMD_WRITE) != 0};
+
+    switch (call->spec->span) {
+    case CMD_SPAN_WHOLE: break;
+    case CMD_SPAN_STORE_FIRST: use.is_written &= at == 0; break;
+    case CMD_SPAN_STORE_SECOND: use.is_written &= at == 1; break;
+    case CMD_SPAN_RENAME:
+        use.is_source = at == 0;
+        use.range.ends = at > 0;
+        break;
+    case CMD_SPAN_MOVE:
+        use.is_source = at == 0;
+        use.range.ends = 1;
+        use.range.member = call->args[call->arg_count - 1];
+        break;
+    case CMD_SPAN_POP: use.range.ends = pop_count(call); break;
+    case CMD_SPAN_EXISTS: use.range.ends = 1; break;
+    }
+    return use;
+}

@@ -1,0 +1,23 @@
+/*
+ * span.h - what a command needs of each of its keys when they have different
+ * primaries. The command table's `span` column says it.
+ *
+ * The command runs at the primary of each key that it may write, on excerpts of
+ * the other keys. Every such run gives the same reply.
+ */
+#ifndef COMMAND_TXN_SPAN_H
+#define COMMAND_TXN_SPAN_H
+
+#include "command/command.h"
+#include "store/excerpt.h"
+
+struct key_use {
+    bool is_written;
+    bool is_source; /* it loses what the other keys get */
+    struct excerpt_range range;
+};
+
+/* Describe key number `at` of a call whose keys are located. */
+struct key_use span_key_use(const struct cmd_call *call, uint32_t at);
+
+#endif

@@ -1,0 +1,193 @@
+#include "coord/one_set/changes.h"
+
+#include "base/err.h"
+#include "command/gates.h"
+#include "coord/capture.h"
+#include "coord/state.h"
+#include "replication/host/lean/lean_retained.h"
+#include "replication/host/local_set.h"
+#include "replication/repair/changes.h"
+#include "types/image.h"
+
+#include <stdlib.h>
+
+enum {
+    RECORD_EXTRA_BYTES = 128, /* usually enough for all other fields */
+    CHANGES_MAX = 513 << 20,  /* enough for the largest string */
+};
+
+static void
+note_key(struct coord *coord, const struct store_key *keys, uint32_t at)
+{
+    struct written_key written = {.hash = keys[at].hash, .at = at};
+
+    written.version =
+        store_versions(coord->ordered.store, &keys[at], &written.string_stamp);
+    buf_must_add(&coord->ordered.written, &written, sizeof(written));
+    if (UNLIKELY(atomic_load_explicit(&coord->replica->is_lean,
+                                      memory_order_relaxed)) &&
+        coord->ordered.store == coord->store)
+        lean_retain(coord->ordered.sets->lean, &keys[at]);
+    store_set_write_context(coord->ordered.store, keys[at].slot,
+                            &coord->exec.context);
+}
+
+void
+write_changes_begin(struct coord *coord, const struct cmd_call *call,
+                    bool is_provisional)
+{
+    const struct replica *replica = coord->replica;
+    bool has_rivals =
+        is_provisional ||
+        atomic_load_explicit(&sets_status(coord->ordered.sets)->may_have_forks,
+                             memory_order_relaxed);
+    struct write_context *context = &coord->exec.context;
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+
+    if (context->count > 0) write_context_reset(context);
+    context->mode = has_rivals ? CHANGE_MARKED : CHANGE_FENCED;
+    if (is_provisional) context->mode = CHANGE_UNFENCED;
+    context->is_provisional = is_provisional;
+    context->protects_sequences =
+        is_provisional && atomic_load(&replica->is_conditional_safe);
+    call->env->marks_absent_deletes =
+        has_rivals &&
+        (call->store != coord->store || !atomic_load(&replica->has_pressure));
+    coord->ordered.store = call->store;
+    context->is_self_contained = true;
+    coord->exec.is_sorted = false;
+    coord->ordered.is_oversized = false;
+    coord->ordered.written.used = 0;
+    for (uint32_t i = 0; i < count; i++)
+        note_key(coord, keys, i);
+}
+
+void
+write_changes_extend(struct coord *coord, const struct cmd_call *call)
+{
+    note_key(coord, call->keys, call->key_count - 1);
+}
+
+/* A provisional write must reach W nodes as cells, so it cannot be omitted. */
+static bool
+reserve(struct coord *coord, const struct record *record)
+{
+    struct ordered *ordered = &coord->ordered;
+    bool may_omit = !coord->exec.context.is_provisional;
+    uint64_t size = record->key.size + record->siblings.size +
+                    RECORD_EXTRA_BYTES +
+                    (record->kind == RECORD_VALUE && record->source != NULL
+                         ? image_bytes(record->source)
+                         : record->value.size);
+    bool fits = !(may_omit && (record->is_header ||
+                               ordered->changes.used + size > CHANGES_MAX)) &&
+                buf_reserve(&ordered->changes, size) == ERR_OK;
+
+    ordered->is_oversized |= !fits && may_omit;
+    return fits;
+}
+
+/* A key that is named again comes after its first mention. */
+static int
+compare_keys(const void *left, const void *right)
+{
+    const struct written_key *a = left, *b = right;
+
+    if (a->hash != b->hash) return a->hash < b->hash ? -1 : 1;
+    return (a->at > b->at) - (a->at < b->at);
+}
+
+/* For a few keys, insertion is several times as fast as qsort(). */
+static void
+sort_keys(struct written_key *keys, size_t count)
+{
+    if (count > CMD_BATCH_MAX) {
+        qsort(keys, count, sizeof(*keys), compare_keys);
+        return;
+    }
+    for (size_t i = 1; i < count; i++) {
+        struct written_key key = keys[i];
+        size_t at = i;
+
+        for (; at > 0 && keys[at - 1].hash > key.hash; at--)
+            keys[at] = keys[at - 1];
+        keys[at] = key;
+    }
+}
+
+/* A provisional write goes to nodes that may lack the value. */
+static bool
+has_only_new_expiry(const struct coord *coord, const struct store_key *key,
+                    const struct record *record,
+                    const struct written_key *before)
+{
+    struct stamp stamp;
+
+    if (record->kind != RECORD_VALUE || !record->has_expiry ||
+        record->stamp.bits != before->string_stamp.bits ||
+        coord->exec.context.is_provisional)
+        return false;
+    (void)store_versions(coord->ordered.store, key, &stamp);
+    return stamp.bits == before->string_stamp.bits;
+}
+
+/* At time 0 nothing has expired, so the key is exported as it is stored. */
+static bool
+put_key(struct coord *coord, const struct store_key *key,
+        const struct written_key *before)
+{
+    struct buf *out = &coord->ordered.changes;
+    struct store_sight sight;
+    bool exists = store_look(coord->ordered.store, key, 0, &sight);
+
+    if ((exists ? sight.version : 0) == before->version) return true;
+    if (out->used == 0) wire_put_u8(out, 0);
+    if (exists && has_only_new_expiry(coord, key, &sight.record, before)) {
+        sight.record.kind = RECORD_EXPIRY;
+        sight.record.before = before->version;
+        sight.record.value = bytes_of(NULL, 0);
+        sight.record.lacks_value = false;
+    }
+    if (!exists || sight.record.lacks_value)
+        return changes_put_key(out, coord->ordered.store, key->slot, key->hash);
+    if (record_is_collection(&sight.record))
+        capture_record(coord, key->hash, &sight.record);
+    if (!reserve(coord, &sight.record)) return false;
+    changes_put_record(out, coord->ordered.store, key->slot, &sight.record);
+    return true;
+}
+
+bool
+write_changes_end(struct coord *coord, const struct cmd_call *call)
+{
+    struct written_key *written = (void *)coord->ordered.written.data;
+    size_t count = coord->ordered.written.used / sizeof(*written);
+    uint32_t key_count;
+    const struct store_key *keys = cmd_located_keys(call, &key_count);
+    bool is_complete = true;
+
+    coord->ordered.changes.used = 0;
+    sort_keys(written, count);
+    for (size_t i = 0; i < count; i++) {
+        const struct store_key *key = &keys[written[i].at];
+
+        store_set_write_context(coord->ordered.store, key->slot, NULL);
+        if (i == 0 || written[i - 1].hash != key->hash ||
+            keys[written[i - 1].at].slot != key->slot)
+            is_complete &= put_key(coord, key, &written[i]);
+    }
+    return is_complete;
+}
+
+bool
+write_changes_admit(struct cmd_call *call)
+{
+    bool is_admitted =
+        cmd_route_is_branch(call->spec->route) ||
+        ((!(call->spec->flags & CMD_DENYOOM) || cmd_check_room(call)) &&
+         cmd_check_log(call));
+
+    if (call->spec->flags & CMD_ANY_KEYS) (void)gates_has_room(call);
+    return is_admitted;
+}

@@ -1,0 +1,165 @@
+#include "coord/one_set/direct_read.h"
+
+#include "bus/wire.h"
+#include "coord/coord_link.h"
+#include "coord/one_set/verdict.h"
+#include "coord/one_set/waiting.h"
+
+enum {
+    OVERDUE_MS = 50,   /* after the primary's reply */
+    AVOIDED_MS = 2000, /* a follower that was of no use */
+};
+
+/* Return the link to a follower that is no farther away than the primary. */
+static struct link *
+pick_follower(const struct coord *coord, const struct set_route *route)
+{
+    const struct replica *replica = coord->replica;
+
+    for (uint32_t i = 0; i < route->set.member_count; i++) {
+        uint32_t number =
+            route->set.members[(replica->self + i) % route->set.member_count];
+        uint64_t dc = replica_dc(replica, number);
+        struct link *link;
+
+        if (number == route->primary || number == replica->self ||
+            (dc != replica_dc(replica, route->primary) &&
+             dc != replica_dc(replica, replica->self)) ||
+            !coord_link_is_usable(coord, number))
+            continue;
+        link = coord_link_to(coord, number);
+        if (coord_link_of(link)->avoided_until_ms <= coord_now(coord) &&
+            !coord_link_is_backlogged(link))
+            return link;
+    }
+    return NULL;
+}
+
+static bool
+is_plain_read(const struct coord *coord, const struct op *op)
+{
+    return !op->is_write && op->asker.hops == 0 &&
+           !(op->spec->flags & (CMD_ANY_KEYS | CMD_INTERNAL)) &&
+           coord->exec.quorum.r == 2 && coord->exec.quorum.scope <= SCOPE_ALL;
+}
+
+/* An op tries once, so an answer cannot belong to an earlier attempt. */
+void
+direct_read_begin(struct coord *coord, const struct set_route *route,
+                  uint32_t target)
+{
+    struct op *op = coord->op;
+    struct frame frame = {.type = FRAME_ASK_TENURE, .request_id = op->id};
+    struct link *link;
+    size_t place;
+
+    if (op_has(op, OP_WAS_DIRECT) || !is_plain_read(coord, op) ||
+        target != route->primary ||
+        route->set.member_count > route->set.quorum + 1 ||
+        (link = pick_follower(coord, route)) == NULL)
+        return;
+    op_mark(op, OP_WAS_DIRECT);
+    op->set.direct =
+        (struct direct_read){.follower = (uint16_t)coord_link_of(link)->number};
+    place = link_begin(link, &frame, coord_wall(coord));
+    wire_put_varint(&link->out, route->set.id);
+    link_end(link, place, true, coord_now(coord));
+    coord->effects.wake(coord->effects.self, link);
+}
+
+static struct outcome
+give_up(struct coord *coord, struct op *op)
+{
+    struct link *link = coord_link_to(coord, op->set.direct.follower);
+
+    if (link != NULL)
+        coord_link_of(link)->avoided_until_ms = coord_now(coord) + AVOIDED_MS;
+    return verdict_apply(coord, op, SET_IN_DOUBT);
+}
+
+static struct outcome
+decide(struct coord *coord, struct op *op)
+{
+    const struct direct_read *direct = &op->set.direct;
+
+    if (direct->tenure == 0 || !direct->has_promise) return outcome_none();
+    return direct->promise <= direct->tenure
+               ? verdict_apply(coord, op, SET_DONE)
+               : give_up(coord, op);
+}
+
+struct outcome
+direct_read_take_reply(struct coord *coord, struct op *op, uint64_t tenure)
+{
+    struct direct_read *direct = &op->set.direct;
+
+    if (direct->follower == RING_NOBODY || tenure == 0)
+        return verdict_apply(coord, op, SET_IN_DOUBT);
+    direct->tenure = tenure;
+    if (direct->has_promise) return decide(coord, op);
+    op->asked = coord_link_to(coord, direct->follower);
+    op_set_timer(coord, op, OVERDUE_MS);
+    return op->asked != NULL ? outcome_none() : give_up(coord, op);
+}
+
+struct outcome
+direct_read_take_tenure(struct coord *coord, struct link *link,
+                        const struct frame *frame)
+{
+    struct op *op = op_find(coord, frame->request_id);
+    struct wire_reader reader = wire_reader(frame->payload);
+    uint64_t promise = wire_u64(&reader);
+
+    if (!wire_is_done(&reader)) {
+        link_break(link, "malformed TENURE frame");
+        return outcome_none();
+    }
+    if (op == NULL || op->step != STEP_FORWARDED ||
+        op->set.direct.follower != coord_link_of(link)->number)
+        return outcome_none();
+    op->set.direct.promise = promise;
+    op->set.direct.has_promise = true;
+    return decide(coord, op);
+}
+
+struct outcome
+direct_read_timer(struct coord *coord, struct op *op)
+{
+    if (op->set.direct.follower == RING_NOBODY) return outcome_none();
+    stat_add(&coord->stats.hedged_reads);
+    return give_up(coord, op);
+}
+
+static uint64_t
+promise_in(const struct sets *sets, uint64_t id)
+{
+    const struct local_set *local = sets_find(sets, id);
+
+    return local != NULL && rset_info(local->log).is_whole &&
+                   !sets_are_saving(sets)
+               ? rset_info(local->log).tenure
+               : UINT64_MAX;
+}
+
+void
+direct_read_answer(struct coord *coord, struct link *link,
+                   const struct frame *frame)
+{
+    struct frame answer = {.type = FRAME_TENURE,
+                           .request_id = frame->request_id};
+    struct wire_reader reader = wire_reader(frame->payload);
+    uint64_t id = wire_varint(&reader), promise;
+    size_t place;
+
+    if (!wire_is_done(&reader)) {
+        link_break(link, "malformed ASK_TENURE frame");
+        return;
+    }
+    waiting_lock(coord);
+    promise = promise_in(coord->ordered.sets, id);
+    sets_leave(coord->ordered.sets);
+    place = link_begin(link, &answer, coord_wall(coord));
+    wire_put_u64(&link->out, promise);
+    link_end(link, place, false, coord_now(coord));
+    coord->effects.wake(coord->effects.self, link);
+}

@@ -1,0 +1,26 @@
+/*
+ * flush.h - FLUSHALL and FLUSHDB: one entry in each set, for a range of slots.
+ *
+ *     kula.flush database from until set
+ */
+#ifndef COORD_ONE_SET_FLUSH_H
+#define COORD_ONE_SET_FLUSH_H
+
+#include "coord/scatter/parts.h"
+#include "replication/host/access.h"
+
+struct cmd_call;
+struct coord;
+
+/* Return the parts of one round. They may end before slot `until`. */
+struct parts *set_flush_parts(const struct coord *coord,
+                              const struct cmd_call *call, int64_t db,
+                              uint32_t from, uint32_t until);
+/* Return the set that a kula.flush names, or 0 if it is malformed. */
+uint64_t set_flush_target(const struct coord *coord,
+                          const struct cmd_call *call);
+/* Run it, reply, and fill coord->ordered.changes. The lock must be held. */
+void set_flush_execute(struct coord *coord, struct cmd_call *call,
+                       const struct local_set *local, bool is_provisional);
+
+#endif

@@ -1,0 +1,17 @@
+/*
+ * move.h - a primary's part in moving keys (topology/move_format.h).
+ */
+#ifndef COORD_ONE_SET_MOVE_H
+#define COORD_ONE_SET_MOVE_H
+
+#include "coord/op.h"
+#include "replication/host/local_set.h"
+
+/* Return the set that the command names, or 0 if it is malformed. */
+uint64_t set_move_target(const struct cmd_call *call);
+/* Write the reply, and the entry's changes to coord->ordered.changes. The sets
+ * must be locked, and no slot. */
+void set_move_execute(struct coord *coord, struct cmd_call *call,
+                      const struct local_set *local);
+
+#endif

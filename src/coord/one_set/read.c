@@ -1,0 +1,190 @@
+#include "coord/one_set/read.h"
+
+#include "coord/coord_link.h"
+#include "coord/execute.h"
+#include "coord/one_set/scope.h"
+#include "coord/one_set/sloppy.h"
+#include "coord/one_set/stubs.h"
+#include "coord/one_set/waiting.h"
+#include "coord/quorum.h"
+#include "coord/txn/key_locks.h"
+
+struct read_plan {
+    uint32_t copies;   /* members whose positions count, this one included */
+    bool is_of_tenure; /* they are enough only while this node is the primary */
+    bool is_local;     /* whatever this copy has will do */
+};
+
+/* Count the members that this node reaches, but no more than `most`. */
+static uint32_t
+count_usable(const struct coord *coord, const struct ring_set *set,
+             uint32_t most)
+{
+    uint32_t usable = 0;
+
+    for (uint32_t i = 0; i < set->member_count && usable < most; i++)
+        usable += coord_link_is_usable(coord, set->members[i]);
+    return usable;
+}
+
+/* A read that overlaps the ring's writes must overlap this set's commits,
+ * although the set may have a further member. At the primary, it is enough to
+ * overlap the set's elections. */
+static struct read_plan
+plan_read(const struct coord *coord, const struct local_set *local,
+          bool is_primary)
+{
+    const struct ring_set *set = local->set;
+    const struct ring_list *list =
+        ring_map_list(replica_map(coord->replica), coord->op->touched->slot);
+    uint32_t r = replica_cut(coord->exec.quorum.r, list);
+    uint32_t least =
+        replica_overlap(list->count, replica_w(coord->replica, list));
+    uint32_t overlap = replica_overlap(set->member_count, set->quorum);
+    struct read_plan plan = {.copies = (uint32_t)min_u64(r, set->member_count)};
+
+    if (r < least) {
+        plan.is_local = r == 1;
+    } else if (r == least && is_primary && set->quorum < overlap) {
+        plan = (struct read_plan){.copies = set->quorum, .is_of_tenure = true};
+    } else {
+        plan.copies = (uint32_t)max_u64(plan.copies, overlap);
+    }
+    if (UNLIKELY(plan.copies > overlap)) {
+        uint32_t usable = count_usable(coord, set, plan.copies);
+        struct copy_plan standins;
+
+        if (usable >= overlap && usable < plan.copies &&
+            sloppy_make_up(coord, set, usable, plan.copies, &standins))
+            plan.copies = overlap;
+    }
+    plan.is_local &= coord->exec.quorum.scope != SCOPE_EACH;
+    return plan;
+}
+
+static bool
+enter(void *self, struct cmd_call *call)
+{
+    const struct coord *coord = self;
+
+    return set_locks_allow(coord->ordered.local, call) &&
+           set_stubs_enter(self, call);
+}
+
+static void
+leave(void *self, struct cmd_call *call)
+{
+    (void)self, (void)call;
+}
+
+static bool
+extend(void *self, struct cmd_call *call)
+{
+    const struct coord *coord = self;
+    struct cmd_call one = *call;
+
+    one.keys = &call->keys[call->key_count - 1];
+    one.key_count = 1;
+    return sets_has_slot(coord->ordered.local, one.keys->slot) &&
+           set_locks_allow(coord->ordered.local, &one) &&
+           set_stubs_extend(call) &&
+           quorum_of_call(coord, &one).r <= coord->exec.quorum.r;
+}
+
+static enum cmd_lost
+lost(void *self, bool is_stub)
+{
+    return is_stub ? set_stubs_lost(self, true)
+                   : waiting_on_lost_value(self, false);
+}
+
+static struct outcome
+look_up(struct coord *coord, struct cmd_call *call, struct local_set *local,
+        bool is_local)
+{
+    const struct cmd_guard guard = {enter, leave, coord, lost, extend, true};
+    size_t start = call->reply->out.used;
+    struct op *op = coord->op;
+    bool has_run;
+
+    coord->ordered.local = local;
+    call->guard = &guard;
+    has_run = cmd_execute(call, true);
+    call->guard = NULL;
+    if (!has_run && call->is_spanning) {
+        op_mark(op, OP_CROSS);
+        return outcome_of(op, OUTCOME_RUN_AGAIN);
+    }
+    if (!has_run && op->set.awaits_value) return waiting_go_on(coord, op);
+    if (!has_run && !execute_refuse_lost_lease(call) &&
+        !set_locks_refuse(coord, local, call))
+        return outcome_wait(op,
+                            RETRY_MS); /* a lease, a lock, or a value on disk */
+    execute_take_reply(op, call, start);
+    op->set.verdict = SET_DONE;
+    op->set.has_looked = op->set.is_in_round;
+    return is_local ? outcome_of(op, OUTCOME_DONE) : waiting_poll(coord, op);
+}
+
+static bool
+run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
+{
+    struct op_set *set = &coord->op->set;
+    struct local_set *local = sets_find(coord->ordered.sets, set->id);
+    struct rset_info info;
+    struct read_plan plan;
+
+    if (local == NULL) return false;
+    if (!waiting_has_all_slots(coord->op, local)) {
+        *outcome = outcome_wait(coord->op, RETRY_MS);
+        return true;
+    }
+    info = rset_info(local->log);
+    plan = plan_read(coord, local, info.holds_tenure);
+    if (!info.is_whole || info.seal.index != 0 ||
+        (!info.holds_tenure && info.primary != RSET_NO_OWNER &&
+         (info.may_lag || !set_locks_allow(local, call))))
+        return false;
+    if (!plan.is_local &&
+        (info.primary == RSET_NO_OWNER ||
+         count_usable(coord, local->set, plan.copies) < plan.copies))
+        return false;
+    if (set->direct.set == set->id && info.is_established && plan.copies == 2) {
+        plan.copies = 1; /* the asker has the second answer */
+        set->direct.tenure = info.tenure;
+    }
+    if (!plan.is_local && !(set->is_confirmed && set->run == local->run)) {
+        set->run = local->run;
+        set->tenure =
+            plan.is_of_tenure || info.is_established ? info.tenure : 0;
+        set->read = rset_begin_read(local->log, plan.copies);
+        set_scope_begin_read(coord, local);
+        set->is_confirmed = false;
+    }
+    set->is_in_round =
+        !plan.is_local && !rset_poll_read(local->log, &set->read, &set->ticket);
+    if (set->is_in_round) sets_note_read(coord->ordered.sets);
+    set->has_looked = false;
+    /* A primary has every entry, so the round only confirms its tenure. */
+    if (set->is_in_round && info.is_established)
+        set->ticket = (struct rset_ticket){info.repairs, info.position.index};
+    set->shown =
+        (struct position){ring_set_epoch(set->id), info.position.index};
+    *outcome = set->is_in_round && !info.is_established
+                   ? waiting_poll(coord, coord->op)
+                   : look_up(coord, call, local, plan.is_local);
+    return true;
+}
+
+bool
+set_read_run(struct coord *coord, struct cmd_call *call,
+             struct outcome *outcome)
+{
+    bool is_served;
+
+    coord->exec.quorum = quorum_of_call(coord, call);
+    waiting_lock(coord);
+    is_served = run_locked(coord, call, outcome);
+    sets_leave(coord->ordered.sets);
+    return is_served;
+}

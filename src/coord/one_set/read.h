@@ -1,0 +1,17 @@
+/*
+ * read.h - run a read on this node's copy of a set.
+ *
+ * The copy asks enough members for their positions, waits until it has reached
+ * the highest, and then looks the keys up. The reply waits until what it shows
+ * has committed.
+ */
+#ifndef COORD_ONE_SET_READ_H
+#define COORD_ONE_SET_READ_H
+
+#include "coord/op.h"
+
+/* coord->op is the call's op. Return false if this node cannot serve it now. */
+bool set_read_run(struct coord *coord, struct cmd_call *call,
+                  struct outcome *outcome);
+
+#endif

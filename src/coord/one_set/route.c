@@ -1,0 +1,263 @@
+#include "coord/one_set/route.h"
+
+#include "coord/batch_op.h"
+#include "coord/coord_link.h"
+#include "coord/execute.h"
+#include "coord/forward.h"
+#include "coord/one_set/client_order.h"
+#include "coord/one_set/direct_read.h"
+#include "coord/one_set/flush.h"
+#include "coord/one_set/read.h"
+#include "coord/one_set/scope.h"
+#include "coord/one_set/sequences.h"
+#include "coord/one_set/sloppy.h"
+#include "coord/one_set/verdict.h"
+#include "coord/one_set/waiting.h"
+#include "coord/one_set/write.h"
+#include "coord/quorum.h"
+#include "replication/host/transactions.h"
+
+enum { HOPS_MAX = 2 };
+
+static bool
+find_route(const struct coord *coord, uint64_t id, struct set_route *route)
+{
+    bool is_known;
+
+    waiting_lock(coord);
+    is_known = sets_route(coord->ordered.sets, id, route);
+    sets_leave(coord->ordered.sets);
+    return is_known;
+}
+
+static bool
+is_other_and_usable(const struct coord *coord, uint32_t number)
+{
+    return number != RING_NOBODY && number != coord_self(coord) &&
+           coord_link_is_usable(coord, number);
+}
+
+/* Return true for an op that only passes through this node. */
+static bool
+is_guest(const struct op *op)
+{
+    return op->is_write ? op->set.is_foreign : op->asker.hops > 0;
+}
+
+/* Return true if too few members survive for waiting to make sense. */
+static bool
+is_hopeless(const struct coord *coord, const struct cmd_call *call,
+            const struct ring_set *set)
+{
+    uint32_t needed = set->quorum;
+
+    if (!coord->op->is_write)
+        needed = (uint32_t)min_u64(needed, quorum_of_call(coord, call).r);
+    return quorum_survivors(coord, set->members, set->member_count) < needed &&
+           ((coord->op->is_write && op_has(coord->op, OP_HAS_RUN)) ||
+            !sloppy_has_hope(coord, call, set));
+}
+
+static struct outcome
+pass_on(struct coord *coord, struct cmd_call *call,
+        const struct set_route *route)
+{
+    const struct ring_set *set = &route->set;
+    struct op *op = coord->op;
+    uint32_t target = route->primary;
+    int64_t until_ms;
+
+    if (!is_other_and_usable(coord, target))
+        target = is_guest(op) ? RING_NOBODY
+                              : coord_link_relay(coord, route, op->set.tries++);
+    if (is_guest(op) && (target == RING_NOBODY || op->asker.hops >= HOPS_MAX))
+        return verdict_apply(coord, op, SET_AGAIN);
+    if (route->primary == RING_NOBODY && is_hopeless(coord, call, set))
+        return outcome_of(op, OUTCOME_FAILED);
+    if (target == RING_NOBODY ||
+        coord_link_is_backlogged(coord_link_to(coord, target)))
+        return outcome_wait(op, RETRY_MS);
+    /* The peer gets what remains of the deadline, and cannot know of delays. */
+    until_ms = waiting_disturbed_until_ms(coord, op);
+    if (op->asker.deadline_ms < until_ms) op->asker.deadline_ms = until_ms;
+    direct_read_begin(coord, route, target);
+    return forward_call(coord, call, target);
+}
+
+/* `since` is 0 until an attempt is in doubt, and then the tenure that was known
+ * before that attempt. */
+static void
+note_attempt(struct op *op, uint64_t tenure)
+{
+    if (!op_has(op, OP_HAS_RUN)) op->set.first_tenure = max_u64(tenure, 1);
+    op->set.request.since = op_has(op, OP_HAS_RUN) ? op->set.first_tenure : 0;
+}
+
+static struct outcome
+run_write(struct coord *coord, struct cmd_call *call)
+{
+    struct op *op = coord->op;
+    struct set_route route;
+
+    if (!op->set.is_foreign && !sequences_refresh(coord, op)) {
+        if (!op_has(op, OP_HAS_RUN))
+            return verdict_apply(coord, op, SET_CANCELLED);
+        op->set.must_cancel = true; /* an earlier attempt may still arrive */
+    }
+    if (!find_route(coord, op->set.id, &route)) {
+        return op->set.is_foreign || !op_has(op, OP_HAS_RUN)
+                   ? verdict_apply(coord, op, SET_AGAIN)
+                   : outcome_of(op, OUTCOME_FAILED);
+    }
+    if (!op->set.is_foreign && !op_has(op, OP_HAS_RUN) &&
+        ((op_is_batch(op) && route.primary == RING_NOBODY) ||
+         sloppy_executor(coord, call, &route) != RING_NOBODY))
+        return verdict_apply(coord, op, SET_CANCELLED);
+    if (!op->set.is_foreign) note_attempt(op, route.tenure);
+    return route.primary == coord_self(coord) ? set_write_run(coord, call)
+                                              : pass_on(coord, call, &route);
+}
+
+static struct outcome
+run_read(struct coord *coord, struct cmd_call *call)
+{
+    struct outcome outcome;
+    struct set_route route;
+
+    if (set_read_run(coord, call, &outcome)) return outcome;
+    if (op_is_batch(coord->op)) return batch_op_split(coord, call);
+    coord->op->set.is_confirmed = false;
+    coord->op->set.shown = (struct position){0};
+    if (!find_route(coord, coord->op->set.id, &route))
+        return outcome_wait(coord->op, RETRY_MS);
+    if (!is_guest(coord->op))
+        route.primary = set_scope_reader(coord, call, &route);
+    return pass_on(coord, call, &route);
+}
+
+/* Return true if the command goes on without a quorum. It then waits for its
+ * connection's earlier writes, since it has no number that could follow them.
+ */
+static bool
+try_sloppy(struct coord *coord, struct cmd_call *call, bool is_behind,
+           struct outcome *outcome)
+{
+    struct op *op = coord->op;
+    struct set_route route;
+    uint32_t executor;
+
+    if (!find_route(coord, op->set.id, &route)) return false;
+    executor = sloppy_executor(coord, call, &route);
+    if (executor == RING_NOBODY || op_is_batch(op)) return false;
+    op->set.is_confirmed = false;
+    op->set.shown = (struct position){0};
+    if (is_behind) op->set.delayed_ms = coord_now(coord);
+    if (!is_behind && executor == coord_self(coord)) {
+        *outcome = sloppy_run(coord, call, &route);
+    } else if (is_behind || op->asker.hops >= HOPS_MAX ||
+               !coord_link_is_usable(coord, executor) ||
+               coord_link_is_backlogged(coord_link_to(coord, executor))) {
+        *outcome = outcome_wait(op, RETRY_MS);
+    } else {
+        op->set.id = 0; /* its reply is no verdict of the set */
+        *outcome = forward_call(coord, call, executor);
+    }
+    return true;
+}
+
+bool
+set_route_is_bound(const struct coord *coord)
+{
+    return coord->op != NULL && coord->op->set.request.sequence != 0;
+}
+
+struct outcome
+set_route_run(struct coord *coord, struct cmd_call *call, uint64_t id)
+{
+    struct op *op = op_for_call(coord, call);
+    struct outcome outcome;
+    uint64_t after = 0;
+
+    if (op->arg_count == 0 && !op_keep_args(op, call))
+        return op_error(coord, op, "ERR out of memory");
+    if (op->touched_count == 0) op_note_slots(op, call);
+    if (set_route_is_bound(coord)) return run_write(coord, call);
+    if (op->set.id != id) op->set.is_confirmed = false;
+    op->set.id = id;
+    if (id == 0) return outcome_wait(op, RETRY_MS);
+    if (set_scope_is_lost(coord, call)) return outcome_of(op, OUTCOME_FAILED);
+    if (!op->set.is_confirmed && !client_order_allows(op, &after)) {
+        op->set.delayed_ms = coord_now(coord);
+        return outcome_wait(op, RETRY_MS);
+    }
+    op_mark(op, OP_HAS_TRIED);
+    if (UNLIKELY(op->touched_count == 0 ||
+                 !sets_is_ordered(coord->ordered.sets, op->touched->slot)) &&
+        try_sloppy(coord, call, after != 0 || op->set.is_early, &outcome))
+        return outcome;
+    if (!op->is_write) return run_read(coord, call);
+    return sequences_open(coord, op, after) ? run_write(coord, call)
+                                            : outcome_wait(op, RETRY_MS);
+}
+
+static bool
+may_stay_together(const struct coord *coord, const struct cmd_call *call)
+{
+    const struct sets *sets = coord->ordered.sets;
+    const struct op *op = coord->op;
+
+    if (op_has(op, OP_CROSS) ||
+        (op_has(op, OP_HAS_TRIED) && !op->set.is_confirmed))
+        return false;
+    for (uint32_t i = 0; i < call->key_count; i++) {
+        if (sets_id(sets, call->keys[i].slot) != op->set.id) return false;
+    }
+    return sets_is_ordered(sets, call->key.slot) &&
+           !set_scope_is_lost(coord, call);
+}
+
+struct outcome
+set_route_batch(struct coord *coord, struct cmd_call *call)
+{
+    struct op *op = coord->op;
+
+    if (op->touched_count == 0) op_note_slots(op, call);
+    return set_route_is_bound(coord) || may_stay_together(coord, call)
+               ? set_route_run(coord, call, op->set.id)
+               : batch_op_split(coord, call);
+}
+
+struct outcome
+set_route_flush(struct coord *coord, struct cmd_call *call)
+{
+    uint64_t id = set_flush_target(coord, call);
+    size_t start = call->reply->out.used;
+
+    if (id == 0)
+        return execute_refuse(coord, call,
+                              "ERR malformed request from another node");
+    if (set_route_is_bound(coord) ||
+        ring_set_epoch(id) == sets_status(coord->ordered.sets)->epoch)
+        return set_route_run(coord, call, id);
+    reply_raw(call->reply, PARTS_UNANSWERED); /* the round is repeated */
+    return execute_finish(coord, call, start);
+}
+
+/* A new record would only delay the seal of an old set. */
+struct outcome
+set_route_phase(struct coord *coord, struct cmd_call *call)
+{
+    struct branch_head head;
+    bool has_ended;
+
+    (void)branch_read_head(call->args[1], &head);
+    if (set_route_is_bound(coord)) return set_route_run(coord, call, head.set);
+    if (head.phase <= PHASE_DECIDE &&
+        ring_set_epoch(head.set) != sets_status(coord->ordered.sets)->epoch)
+        return execute_refuse_branch(coord, call, BRANCH_LOST);
+    waiting_lock(coord);
+    has_ended = transactions_have_ended(coord->ordered.sets, head.set);
+    sets_leave(coord->ordered.sets);
+    return has_ended ? execute_refuse_branch(coord, call, BRANCH_UNKNOWN)
+                     : set_route_run(coord, call, head.set);
+}

@@ -1,0 +1,179 @@
+#include "coord/one_set/scope.h"
+
+#include "coord/coord_link.h"
+#include "coord/quorum.h"
+#include "replication/host/access.h"
+
+enum { LOCAL_LATE_MS = 250 };
+
+static const struct ring_list *
+owners_of(const struct coord *coord, uint32_t slot)
+{
+    return ring_map_list(replica_map(coord->replica), slot);
+}
+
+/* Group `members` by data centre. One that is still being filled, or has been
+ * removed, is in no group. */
+static struct rset_scope
+group_members(const struct coord *coord, const uint16_t *members,
+              uint32_t count, const struct ring_list *owners)
+{
+    const struct replica *replica = coord->replica;
+    struct rset_scope scope = {0};
+    uint64_t dcs[RING_OWNERS_MAX];
+
+    for (uint32_t i = 0; i < count; i++) {
+        uint64_t dc = replica_dc(replica, members[i]);
+        uint32_t group = 0;
+
+        if (!ring_list_owns(owners, members[i]) ||
+            !ring_map_has_member(replica_map(replica), members[i]))
+            continue;
+        while (group < scope.group_count && dcs[group] != dc)
+            group++;
+        if (group == scope.group_count) dcs[scope.group_count++] = dc;
+        scope.groups[group] |= (uint8_t)(1U << i);
+    }
+    return scope;
+}
+
+/* Return true if `is` holds for enough members in every group. */
+static bool
+has_enough(const struct coord *coord, const struct rset_scope *scope,
+           const uint16_t *members,
+           bool (*is)(const struct coord *coord, uint32_t number))
+{
+    for (uint32_t group = 0; group < scope->group_count; group++) {
+        uint32_t size = 0, found = 0;
+
+        for (uint32_t i = 0; i < RING_OWNERS_MAX; i++) {
+            if (!(scope->groups[group] >> i & 1)) continue;
+            size++;
+            found += is(coord, members[i]);
+        }
+        if (found < min_u64(scope->copies, size)) return false;
+    }
+    return true;
+}
+
+bool
+set_scope_is_lost(const struct coord *coord, const struct cmd_call *call)
+{
+    const struct op *op = coord->op;
+    struct quorum quorum = quorum_of_call(coord, call);
+    const struct ring_list *list;
+    struct rset_scope scope;
+
+    if (op->touched_count == 0 ||
+        LIKELY(quorum.scope != SCOPE_EACH && quorum.mode != MODE_STRICT))
+        return false;
+    list = owners_of(coord, op->touched->slot);
+    if (quorum.scope != SCOPE_EACH) { /* such as a safe conditional write */
+        uint32_t w = replica_cut(quorum.w, list);
+
+        return op->is_write && w > replica_w(coord->replica, list) &&
+               quorum_survivors(coord, list->owners, list->count) < w;
+    }
+    scope = group_members(coord, list->owners, list->count, list);
+    scope.copies = op->is_write ? quorum.w : quorum.r;
+    return !has_enough(coord, &scope, list->owners, quorum_is_survivor);
+}
+
+static struct rset_scope
+scope_in(const struct coord *coord, const struct local_set *local,
+         uint8_t copies)
+{
+    const struct op *op = coord->op;
+    const struct ring_set *set = local->set;
+    uint32_t slot = op->touched_count > 0 ? op->touched->slot : local->slots[0];
+    struct rset_scope scope = group_members(
+        coord, set->members, set->member_count, owners_of(coord, slot));
+
+    scope.copies = copies;
+    if (coord->exec.quorum.scope == SCOPE_EACH) return scope;
+    for (uint32_t i = 0; i < scope.group_count; i++) {
+        if (scope.groups[i] >> local->self & 1)
+            return (struct rset_scope){.groups = {scope.groups[i]},
+                                       .group_count = 1,
+                                       .copies = copies,
+                                       .is_preference = true};
+    }
+    return (struct rset_scope){0};
+}
+
+uint32_t
+set_scope_reader(const struct coord *coord, const struct cmd_call *call,
+                 const struct set_route *route)
+{
+    const struct ring_set *set = &route->set;
+    uint32_t self = coord_self(coord);
+    uint64_t dc = replica_dc(coord->replica, self);
+
+    if (quorum_of_call(coord, call).scope != SCOPE_LOCAL ||
+        route->primary == RING_NOBODY ||
+        replica_dc(coord->replica, route->primary) == dc ||
+        ring_set_member_index(set, self) >= 0)
+        return route->primary;
+    for (uint32_t i = 0; i < set->member_count; i++) {
+        uint32_t number = set->members[(self + i) % set->member_count];
+
+        if (replica_dc(coord->replica, number) == dc &&
+            coord_link_is_usable(coord, number))
+            return number;
+    }
+    return route->primary;
+}
+
+void
+set_scope_begin_read(struct coord *coord, const struct local_set *local)
+{
+    struct op_set *set = &coord->op->set;
+
+    if (LIKELY(coord->exec.quorum.scope <= SCOPE_ALL)) return;
+    set->read.scope = scope_in(coord, local, coord->exec.quorum.r);
+    set->scope_late_ms = 0;
+}
+
+bool
+set_scope_begin_write(struct coord *coord, const struct local_set *local)
+{
+    struct op_set *set = &coord->op->set;
+
+    set->scope.group_count = 0;
+    if (LIKELY(coord->exec.quorum.scope <= SCOPE_ALL)) return true;
+    set->scope = scope_in(coord, local, coord->exec.quorum.w);
+    set->scope_late_ms = 0;
+    return set->scope.is_preference ||
+           has_enough(coord, &set->scope, local->set->members,
+                      coord_link_is_usable);
+}
+
+/* The op has enough answers, but not from the members that it prefers. */
+static bool
+has_waited_enough(const struct coord *coord, struct op_set *set)
+{
+    if (set->scope_late_ms == 0)
+        set->scope_late_ms = coord_now(coord) + LOCAL_LATE_MS;
+    return coord_now(coord) >= set->scope_late_ms;
+}
+
+bool
+set_scope_has_copies(const struct coord *coord, struct op *op,
+                     const struct local_set *local)
+{
+    struct op_set *set = &op->set;
+
+    return LIKELY(set->scope.group_count == 0) || set->copies == 0 ||
+           rset_is_in_scope(local->log, set->ticket, &set->scope) ||
+           (set->scope.is_preference && has_waited_enough(coord, set));
+}
+
+void
+set_scope_poll_read(const struct coord *coord, struct op *op)
+{
+    struct rset_read *read = &op->set.read;
+
+    if (read->scope.is_preference && read->has_copies &&
+        has_waited_enough(coord, &op->set))
+        read->scope = (struct rset_scope){0};
+}

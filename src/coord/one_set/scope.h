@@ -1,0 +1,40 @@
+/*
+ * scope.h - which members of a set a command waits for, by data centre.
+ *
+ *   all     any members
+ *   local   those of this node's data centre, unless too few are able or they
+ *           are 250 ms behind the others
+ *   each    R or W in every data centre, capped at the owners that it has
+ *
+ * A scope only adds a condition to the number of copies, so commits and
+ * elections ignore it.
+ */
+#ifndef COORD_ONE_SET_SCOPE_H
+#define COORD_ONE_SET_SCOPE_H
+
+#include "coord/op.h"
+
+struct local_set;
+struct set_route;
+
+/* Return true if the failure detector has given up on owners that the scope of
+ * coord->op needs. Its slots must have been noted. */
+bool set_scope_is_lost(const struct coord *coord, const struct cmd_call *call);
+/* Return where a read goes that cannot run here: the primary, or under scope
+ * local a member in this data centre. */
+uint32_t set_scope_reader(const struct coord *coord,
+                          const struct cmd_call *call,
+                          const struct set_route *route);
+
+/* The others need the sets' lock. These two give coord->op the scope of
+ * coord->exec.quorum. The second returns false if it cannot be met now. */
+void set_scope_begin_read(struct coord *coord, const struct local_set *local);
+bool set_scope_begin_write(struct coord *coord, const struct local_set *local);
+
+/* Return true if a committed write has the copies that its scope asks for. */
+bool set_scope_has_copies(const struct coord *coord, struct op *op,
+                          const struct local_set *local);
+/* Call before each poll of a read that waits for positions. */
+void set_scope_poll_read(const struct coord *coord, struct op *op);
+
+#endif

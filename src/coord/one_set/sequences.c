@@ -1,0 +1,147 @@
+#include "coord/one_set/sequences.h"
+
+#include "base/memory.h"
+#include "coord/state.h"
+#include "ring/sets.h"
+
+enum { OPEN_MAX = 1 << 20, FIRST_ROOM = 16, ROOM_KEPT = 4096 };
+
+struct open_request {
+    uint32_t users : 31; /* the request itself, and those that follow it */
+    uint32_t is_void : 1;
+};
+
+struct sequences {
+    struct hash_link by_set;
+    struct sequences *next;
+    uint64_t set;
+    uint64_t answered, last;
+    struct open_request *open; /* owned; a ring for (answered, last] */
+    uint32_t room;
+};
+
+static struct open_request *
+request_at(const struct sequences *sequences, uint64_t sequence)
+{
+    ASSERT(sequence > sequences->answered && sequence <= sequences->last);
+    return &sequences->open[sequence & (sequences->room - 1)];
+}
+
+static struct sequences *
+sequences_of(struct coord *coord, uint64_t set)
+{
+    struct ordered *ordered = &coord->ordered;
+    struct hash_link *link = hash_index_first(&ordered->sequences_by_set, set);
+    struct sequences *sequences;
+
+    if (link != NULL) return CONTAINER_OF(link, struct sequences, by_set);
+    sequences = mem_must_zero(sizeof(*sequences));
+    sequences->set = set;
+    sequences->next = ordered->sequences;
+    ordered->sequences = sequences;
+    hash_index_add(&ordered->sequences_by_set, &sequences->by_set, set);
+    return sequences;
+}
+
+static void
+grow(struct sequences *sequences)
+{
+    uint32_t room = sequences->room > 0 ? 2 * sequences->room : FIRST_ROOM;
+    struct open_request *open = mem_must_array(NULL, room, sizeof(*open));
+
+    for (uint64_t i = sequences->answered + 1; i <= sequences->last; i++)
+        open[i & (room - 1)] = *request_at(sequences, i);
+    mem_free(sequences->open);
+    sequences->open = open;
+    sequences->room = room;
+}
+
+bool
+sequences_open(struct coord *coord, struct op *op, uint64_t after)
+{
+    struct sequences *sequences = sequences_of(coord, op->set.id);
+    uint64_t count = sequences->last - sequences->answered;
+
+    if (count == OPEN_MAX) return false;
+    if (count == sequences->room) grow(sequences);
+    sequences->last++;
+    *request_at(sequences, sequences->last) = (struct open_request){.users = 1};
+    if (after != 0) request_at(sequences, after)->users++;
+    op->set.request = (struct rset_request){
+        .session = coord_self(coord) << 8 | coord->env->worker,
+        .run = coord->ordered.run,
+        .sequence = sequences->last,
+        .after = after,
+    };
+    return true;
+}
+
+void
+sequences_close(struct coord *coord, struct op *op, bool is_void)
+{
+    struct sequences *sequences = sequences_of(coord, op->set.id);
+    const struct rset_request *request = &op->set.request;
+
+    request_at(sequences, request->sequence)->users--;
+    request_at(sequences, request->sequence)->is_void = is_void;
+    if (request->after != 0) request_at(sequences, request->after)->users--;
+    while (sequences->answered < sequences->last &&
+           request_at(sequences, sequences->answered + 1)->users == 0)
+        sequences->answered++;
+    if (sequences->answered == sequences->last && sequences->room > ROOM_KEPT) {
+        mem_free(sequences->open);
+        sequences->open = NULL;
+        sequences->room = 0;
+    }
+    op->set.request = (struct rset_request){0};
+    op->set.must_cancel = false;
+}
+
+bool
+sequences_refresh(struct coord *coord, struct op *op)
+{
+    const struct sequences *sequences = sequences_of(coord, op->set.id);
+    struct rset_request *request = &op->set.request;
+
+    request->answered = sequences->answered;
+    return request->after == 0 ||
+           !request_at(sequences, request->after)->is_void;
+}
+
+static void
+drop(struct coord *coord, struct sequences **at)
+{
+    struct sequences *sequences = *at;
+
+    *at = sequences->next;
+    hash_index_remove(&coord->ordered.sequences_by_set, &sequences->by_set);
+    mem_free(sequences->open);
+    mem_free(sequences);
+}
+
+bool
+sequences_retire(struct coord *coord, uint64_t epoch)
+{
+    bool is_done = true;
+
+    for (struct sequences **at = &coord->ordered.sequences; *at != NULL;) {
+        uint64_t own = ring_set_epoch((*at)->set);
+        bool is_answered = (*at)->answered == (*at)->last;
+
+        /* The generation before can still be asked about its transactions. */
+        if (is_answered && own < min_u64(epoch, coord->stats.finished_epoch)) {
+            drop(coord, at);
+        } else {
+            is_done &= is_answered || own >= epoch;
+            at = &(*at)->next;
+        }
+    }
+    return is_done;
+}
+
+void
+sequences_free(struct coord *coord)
+{
+    while (coord->ordered.sequences != NULL)
+        drop(coord, &coord->ordered.sequences);
+}

@@ -1,0 +1,28 @@
+/*
+ * sequences.h - number one worker's writes to each set.
+ *
+ * The set remembers a request's reply until the worker reports that it has no
+ * use for it (replication/log/set.h). That is when the request and all that
+ * follow it directly have ended.
+ */
+#ifndef COORD_ONE_SET_SEQUENCES_H
+#define COORD_ONE_SET_SEQUENCES_H
+
+#include "coord/op.h"
+
+/* Give the op the next number in op->set.id. Return false if too many are open.
+ */
+bool sequences_open(struct coord *coord, struct op *op, uint64_t after);
+/* The op no longer needs its number. With `is_void`, the request will not be
+ * sent again and may not have run, so those that follow it must be cancelled.
+ */
+void sequences_close(struct coord *coord, struct op *op, bool is_void);
+/* Update op->set.request.answered. Return false if the request that the op
+ * follows is void. */
+bool sequences_refresh(struct coord *coord, struct op *op);
+/* Forget the sets before generation `epoch`. Return false if a request to one
+ * of them is still open. */
+bool sequences_retire(struct coord *coord, uint64_t epoch);
+void sequences_free(struct coord *coord);
+
+#endif

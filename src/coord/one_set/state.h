@@ -1,0 +1,104 @@
+/*
+ * state.h - what this folder adds to an operation and to a coordinator.
+ */
+#ifndef COORD_ONE_SET_STATE_H
+#define COORD_ONE_SET_STATE_H
+
+#include "pubsub/hash_index.h"
+#include "replication/hints/copies.h"
+#include "replication/log/set.h"
+
+/* How an attempt to run a command in a set has ended. These are also statuses
+ * of a REPLY (replies.h). */
+enum verdict_of_set {
+    SET_DONE = 0,      /* the reply stands */
+    SET_AGAIN = 2,     /* not run; try again */
+    SET_NOT_RUN = 7,   /* not run, and the reply says why */
+    SET_CANCELLED = 8, /* this request has not run and never will */
+    SET_SPANNING = 9,  /* the same, and it needs a cross-node transaction */
+    SET_IN_DOUBT = 10, /* it may have run; send it again */
+    /* These replies end with a position; see replies_add_position(). */
+    SET_ONCE_COMMITTED = 11, /* it stands once that has; see early_reply.h */
+    SET_READ = 12,           /* done; the position is op_set.shown */
+    SET_READ_DIRECT = 13, /* the same after a u64 tenure; see direct_read.h */
+};
+
+struct direct_read {
+    uint64_t tenure; /* of the primary's unconfirmed reply; 0: there is none */
+    uint64_t set;    /* at the primary: whose follower the asker has asked */
+    /* At the client's node. */
+    uint64_t promise;
+    uint16_t follower; /* RING_NOBODY: this attempt is not direct */
+    bool has_promise;
+};
+
+struct op_set {
+    uint64_t id;                 /* of the set; 0: not routed yet */
+    struct rset_request request; /* of a write; sequence 0: it has none */
+    bool is_foreign;             /* another node has numbered it */
+    bool has_committed;          /* whatever became of this node's log */
+    bool must_cancel;      /* the request that it follows will never run */
+    uint8_t tries;         /* picks the member that relays it */
+    uint8_t holds;         /* how often it has come too early */
+    uint64_t first_tenure; /* that was known before it was in doubt */
+    int64_t delayed_ms;    /* its timeout counts from here at the earliest */
+
+    /* Of a read; see client_order.h. */
+    struct position shown; /* its generation and index; zero: unknown */
+    struct position least; /* that an earlier read has shown */
+    bool is_early;         /* an earlier read has no reply yet */
+    bool is_passed;        /* a later read has not waited for this one */
+    bool must_wait;        /* it has been too early once */
+    struct direct_read direct;
+
+    /* In STEP_IN_SET. */
+    bool is_in_round;  /* a read waits for positions, and then runs */
+    bool is_confirmed; /* that has happened */
+    bool has_looked;   /* it has run first, at a primary */
+    bool is_following; /* `tenure` is that of another node, which has replied */
+    bool awaits_value; /* of a stub; it runs again after any progress */
+    uint8_t verdict;   /* once the ticket commits; later, for a peer's REPLY */
+    uint8_t copies;    /* if the write needs more than the commit quorum */
+    uint64_t run;      /* of this node's copy */
+    uint64_t tenure;   /* that this node must keep; 0: none */
+    struct rset_ticket ticket;
+    struct rset_read read;
+    struct shipment *shipment; /* of a provisional write; see
+                                  replication/host/forks/sloppy.h */
+    struct rset_scope scope;   /* of a write */
+    int64_t scope_late_ms;     /* when remote members may replace local ones */
+};
+
+/* A key of the write that is executing, and its version before. */
+struct written_key {
+    uint64_t hash, version;
+    struct stamp string_stamp; /* see store_versions() */
+    uint32_t at;               /* among the call's keys */
+};
+
+struct ordered {
+    struct sets *sets; /* NULL: the node has no bus */
+    uint64_t run;      /* of this node's requests */
+
+    /* sequences.c */
+    struct hash_index sequences_by_set;
+    struct sequences *sequences; /* owned */
+
+    /* waiting.c */
+    struct buf waiting; /* uint64_t ids of the ops in STEP_IN_SET */
+    uint64_t progress;  /* of the sets, when those were last polled */
+    int64_t turn_ms, stalled_ms;
+
+    /* write.c and changes.c */
+    struct local_set *local; /* that is executing */
+    struct store *store;     /* the node's, or that of its hints */
+    size_t reply_start;
+    bool has_appended;
+    bool lacks_keys;           /* sloppy.c: it has only hints */
+    bool is_oversized;         /* the changes are too large for an entry */
+    struct copy_plan standins; /* for a W above the usable members */
+    struct buf written;        /* struct written_key */
+    struct buf changes;
+};
+
+#endif

@@ -1,0 +1,89 @@
+#include "coord/one_set/stubs.h"
+
+#include "command/disk_values.h"
+#include "coord/one_set/waiting.h"
+#include "coord/quorum.h"
+#include "replication/host/lean/lean_exchange.h"
+
+enum {
+    SLOW_MS = 200,
+    LARGE_BYTES = 1 << 20, /* its transfer does not count towards the timeout */
+};
+
+/* The values that it has must not be dropped again while the others arrive. */
+static void
+keep_warm(const struct cmd_call *call, const struct store_key *key)
+{
+    (void)store_get(call->store, key, STORE_HEAD, call->wall_ms);
+}
+
+/* Return true if the command need not wait for this key. */
+static bool
+fetch_key(struct coord *coord, const struct cmd_call *call,
+          const struct store_key *key, bool may_be_absent)
+{
+    struct op_set *set = &coord->op->set;
+    struct lean_value value;
+    enum lean_fetch fetch;
+
+    if (!stubs_describe(call->store, key, call->wall_ms, &value) ||
+        !value.is_stub)
+        return true;
+    fetch = lean_exchange_fetch(coord->ordered.sets->lean, &value);
+    set->awaits_value |= fetch <= LEAN_IS_SOUGHT;
+    if (fetch == LEAN_IS_COMING && value.bytes >= LARGE_BYTES)
+        set->delayed_ms = coord_now(coord);
+    return fetch == LEAN_IS_DOWN && may_be_absent;
+}
+
+static bool
+is_slow(const struct coord *coord)
+{
+    return coord_wall(coord) - (int64_t)(coord->op->began_us / 1000) > SLOW_MS;
+}
+
+bool
+set_stubs_fetch(struct coord *coord, struct cmd_call *call)
+{
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+    /* A nested command has no guard that could say so. */
+    bool may_be_absent =
+        !coord->op->is_write && coord->exec.quorum.mode != MODE_STRICT &&
+        !(call->spec->flags & (CMD_NESTS | CMD_ANY_KEYS | CMD_INTERNAL));
+    bool is_ready = true;
+
+    if (call->store != coord->store || !store_has_stubs(call->store) ||
+        !disk_values_may_be_needed(call))
+        return true;
+    for (uint32_t i = 0; i < count; i++)
+        is_ready &= fetch_key(coord, call, &keys[i], may_be_absent);
+    for (uint32_t i = 0; !is_ready && is_slow(coord) && i < count; i++)
+        keep_warm(call, &keys[i]);
+    return is_ready;
+}
+
+bool
+set_stubs_stage(struct coord *coord, const struct cmd_call *call)
+{
+    bool is_ready = true;
+
+    if (LIKELY(!store_has_stubs(coord->store))) return true;
+    waiting_lock(coord);
+    for (uint32_t i = 0; i < call->key_count; i++) {
+        store_lock(coord->store, call->keys[i].slot);
+        is_ready &= fetch_key(coord, call, &call->keys[i], false);
+        if (is_slow(coord)) keep_warm(call, &call->keys[i]);
+        store_unlock(coord->store, call->keys[i].slot);
+    }
+    sets_leave(coord->ordered.sets);
+    coord->op->set.awaits_value = false;
+    return is_ready;
+}
+
+enum cmd_lost
+set_stubs_lost(void *self, bool is_stub)
+{
+    (void)self;
+    return is_stub ? CMD_LOST_FOR_GOOD : CMD_LOST;
+}

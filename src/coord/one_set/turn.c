@@ -1,0 +1,157 @@
+#include "coord/one_set/turn.h"
+
+#include "coord/coord_link.h"
+#include "coord/dispatch.h"
+#include "coord/forward.h"
+#include "coord/one_set/sequences.h"
+#include "coord/one_set/waiting.h"
+
+enum {
+    STALL_MS = 300,  /* between two turns; ticks come every 100 ms */
+    POLL_GROUP = 16, /* ops that are prefetched together */
+    BUFFER_KEPT = 1 << 20,
+    /* More than a peer waits without saying so. */
+    PEER_TIMEOUTS_MAX = WAITING_TIMEOUTS_MAX + 10,
+};
+
+static bool
+is_peer_usable(const struct coord *coord, const struct op *op)
+{
+    return op->asked != NULL &&
+           coord_link_is_usable(coord, coord_link_of(op->asked)->number);
+}
+
+/* A silent peer's link stays open for a while, but its requests go elsewhere.
+ * A write from before this node knew its sets has no number. It cannot be sent
+ * again, so it waits for its reply. */
+static void
+leave_silent_peers(struct coord *coord)
+{
+    struct buf ids = {0};
+
+    for (const struct op *op = coord->oldest; op != NULL; op = op->newer) {
+        if (op->step == STEP_FORWARDED &&
+            (op->set.id != 0 || !op->is_write ||
+             op->spec->route == CMD_ROUTE_STAGE) &&
+            !is_peer_usable(coord, op))
+            buf_must_add(&ids, &op->id, sizeof(op->id));
+    }
+    for (size_t at = 0; at < ids.used; at += sizeof(uint64_t)) {
+        struct op *op = op_find(coord, *(uint64_t *)(void *)(ids.data + at));
+
+        if (op != NULL && op->step == STEP_FORWARDED)
+            dispatch(coord, forward_link_lost(coord, op));
+    }
+    buf_deinit(&ids);
+}
+
+/* A read that waits for positions looks its key up next. */
+static void
+prefetch_ops(const struct coord *coord, const uint64_t *ids, size_t count)
+{
+    struct store_key keys[POLL_GROUP];
+    uint32_t found = 0;
+
+    for (size_t i = 0; i < count; i++)
+        op_prefetch(coord->pool[(uint32_t)ids[i]]);
+    for (size_t i = 0; i < count; i++) {
+        const struct op *op = coord->pool[(uint32_t)ids[i]];
+
+        PREFETCH(op->args.data);
+        if (op->touched_count == 1 && op->set.is_in_round &&
+            !op->set.has_looked)
+            keys[found++] = (struct store_key){.slot = op->touched->slot,
+                                               .hash = op->touched->hash};
+    }
+    store_prefetch(coord->store, keys, found);
+}
+
+/* An op that goes on waiting adds itself to the list again. */
+static void
+poll_waiting(struct coord *coord)
+{
+    struct buf *waiting = &coord->ordered.waiting;
+    size_t end = waiting->used, count = end / sizeof(uint64_t);
+
+    for (size_t i = 0; i < count; i++) {
+        const uint64_t *id = (uint64_t *)(void *)waiting->data + i;
+        struct outcome outcome;
+        struct op *op;
+
+        if (i % POLL_GROUP == 0)
+            prefetch_ops(coord, id, min_u64(count - i, POLL_GROUP));
+        op = op_find(coord, *id);
+        if (op == NULL || op->step != STEP_IN_SET) continue;
+        waiting_lock(coord);
+        outcome = waiting_poll(coord, op);
+        sets_leave(coord->ordered.sets);
+        dispatch(coord, outcome);
+    }
+    waiting->used -= end;
+    memmove(waiting->data, waiting->data + end, waiting->used);
+}
+
+void
+set_turn_run(struct coord *coord)
+{
+    struct ordered *ordered = &coord->ordered;
+    const struct sets_status *status = sets_status(ordered->sets);
+    uint64_t epoch = status->epoch, progress = status->progress;
+
+    if (coord_now(coord) - ordered->turn_ms > STALL_MS)
+        ordered->stalled_ms = coord_now(coord);
+    ordered->turn_ms = coord_now(coord);
+    if (coord->is_changed) leave_silent_peers(coord);
+    if (ordered->waiting.used > 0 && progress != ordered->progress) {
+        ordered->progress = progress;
+        poll_waiting(coord);
+    }
+    if (coord->stats.finished_epoch != epoch && sequences_retire(coord, epoch))
+        coord->stats.finished_epoch = epoch;
+    if (ordered->changes.room > BUFFER_KEPT) buf_deinit(&ordered->changes);
+}
+
+bool
+set_turn_is_due(const struct coord *coord)
+{
+    const struct ordered *ordered = &coord->ordered;
+
+    return ordered->waiting.used > 0 &&
+           sets_status(ordered->sets)->progress != ordered->progress;
+}
+
+/* Return true if a peer should have answered long ago, and no node is busy. */
+static bool
+is_forgotten(const struct coord *coord, const struct op *op)
+{
+    const struct ordered *ordered = &coord->ordered;
+    int64_t since_ms = coord_now(coord) - 2 * coord->timeout_ms;
+
+    return coord_wall(coord) - (int64_t)(op->began_us / 1000) >
+               PEER_TIMEOUTS_MAX * coord->timeout_ms &&
+           sets_status(ordered->sets)->disturbed_ms < since_ms &&
+           ordered->stalled_ms < since_ms;
+}
+
+/* A responsive peer answers by its own deadline. */
+bool
+set_turn_extends(struct coord *coord, struct op *op)
+{
+    bool is_at_peer = op->step == STEP_FORWARDED && is_peer_usable(coord, op) &&
+                      !is_forgotten(coord, op);
+
+    if (!is_at_peer && !waiting_is_disturbed(coord, op)) return false;
+    op_extend_now(coord, op, 0);
+    if (!is_at_peer)
+        op->asker.deadline_ms = waiting_disturbed_until_ms(coord, op);
+    return true;
+}
+
+void
+set_turn_deinit(struct coord *coord)
+{
+    sequences_free(coord);
+    buf_deinit(&coord->ordered.waiting);
+    buf_deinit(&coord->ordered.written);
+    buf_deinit(&coord->ordered.changes);
+}

@@ -1,0 +1,157 @@
+#include "coord/one_set/waiting.h"
+
+#include "coord/one_set/scope.h"
+#include "coord/one_set/verdict.h"
+#include "coord/scatter/wait_track.h"
+#include "replication/host/forks/sloppy.h"
+#include "replication/host/scrub.h"
+
+enum {
+    OVERDUE_MS = 50,
+    SLOW_BYTES = 256 * 1024, /* of entries, which may take long to send */
+};
+
+struct outcome
+waiting_go_on(struct coord *coord, struct op *op)
+{
+    if (op->step != STEP_IN_SET) op_set_step(coord, op, STEP_IN_SET);
+    op->retry_ms = INT64_MAX;
+    buf_must_add(&coord->ordered.waiting, &op->id, sizeof(op->id));
+    sets_await(coord->ordered.sets, coord->env->worker);
+    return outcome_none();
+}
+
+/* Without a primary this copy would not advance, but another might. */
+static bool
+can_complete(const struct op *op, const struct rset_info *info)
+{
+    if (op->set.tenure != 0)
+        return info->holds_tenure && info->tenure == op->set.tenure;
+    return info->is_whole && !info->may_lag && info->primary != RSET_NO_OWNER;
+}
+
+static bool
+has_committed(const struct coord *coord, struct op *op,
+              const struct local_set *local)
+{
+    return rset_outcome(local->log, op->set.ticket, op->set.copies) ==
+               RSET_COMMITTED &&
+           !sets_are_saving(coord->ordered.sets) &&
+           set_scope_has_copies(coord, op, local);
+}
+
+/* The primary has replied early. Only this copy's entries of its tenure show
+ * that the write has committed. */
+static struct outcome
+poll_following(struct coord *coord, struct op *op,
+               const struct local_set *local)
+{
+    struct op_set *set = &op->set;
+    struct rset_info info = rset_info(local->log);
+
+    if (info.tenure != set->tenure || !info.is_whole ||
+        info.repairs != set->ticket.repairs)
+        return verdict_apply(coord, op, SET_IN_DOUBT);
+    if (info.position.tenure == set->tenure &&
+        info.commit >= set->ticket.index &&
+        !sets_are_saving(coord->ordered.sets))
+        return verdict_apply(coord, op, SET_DONE);
+    if (info.primary == RSET_NO_OWNER || info.may_lag)
+        return verdict_apply(coord, op, SET_IN_DOUBT);
+    set->delayed_ms = coord_now(coord);
+    return waiting_go_on(coord, op);
+}
+
+struct outcome
+waiting_poll(struct coord *coord, struct op *op)
+{
+    struct op_set *set = &op->set;
+    struct local_set *local = sets_find(coord->ordered.sets, set->id);
+    enum rset_outcome outcome = RSET_PENDING;
+    struct rset_ticket ticket;
+    struct rset_info info;
+    bool was_overdue;
+
+    if (UNLIKELY(set->awaits_value) && !op->is_write) {
+        set->awaits_value = false;
+        return outcome_of(op, OUTCOME_RUN_AGAIN);
+    }
+    if (set->shipment != NULL) {
+        if (!sloppy_poll(coord->ordered.sets, set->shipment))
+            return waiting_go_on(coord, op);
+        sloppy_end(coord->ordered.sets, set->shipment);
+        set->shipment = NULL;
+        if (set->request.sequence == 0) { /* it waits for no commit */
+            wait_track_note(op);
+            return outcome_of(op, OUTCOME_DONE);
+        }
+    }
+    if (local == NULL || local->run != set->run)
+        return verdict_apply(coord, op, SET_IN_DOUBT);
+    if (set->is_following) return poll_following(coord, op, local);
+    if (!set->is_in_round) {
+        if (has_committed(coord, op, local))
+            return verdict_apply(coord, op, set->verdict);
+        outcome = rset_outcome(local->log, set->ticket, set->copies);
+    }
+    info = rset_info(local->log);
+    if (outcome == RSET_SUPERSEDED || !can_complete(op, &info))
+        return verdict_apply(coord, op, SET_IN_DOUBT);
+    if (info.backlog_bytes > SLOW_BYTES && info.is_established &&
+        info.commit < set->ticket.index &&
+        rset_outage(local->log).acting == RSET_NO_OWNER)
+        set->delayed_ms = coord_now(coord);
+    was_overdue = set->read.is_overdue;
+    set->read.is_overdue =
+        coord_wall(coord) - (int64_t)(op->began_us / 1000) > OVERDUE_MS;
+    if (set->is_in_round && set->read.is_overdue && !was_overdue &&
+        !set->read.is_confirmed)
+        stat_add(&coord->stats.hedged_reads);
+    if (set->is_in_round) set_scope_poll_read(coord, op);
+    /* A quorum has answered, and only the primary's entries are late. */
+    if (set->is_in_round && set->read.is_confirmed)
+        set->delayed_ms = coord_now(coord);
+    if (!set->is_in_round || !rset_poll_read(local->log, &set->read, &ticket))
+        return waiting_go_on(coord, op);
+    set->is_in_round = false;
+    if (set->has_looked) {
+        return has_committed(coord, op, local)
+                   ? verdict_apply(coord, op, SET_DONE)
+                   : waiting_go_on(coord, op);
+    }
+    set->ticket = ticket;
+    set->is_confirmed = true;
+    return outcome_of(op, OUTCOME_RUN_AGAIN);
+}
+
+enum cmd_lost
+waiting_on_lost_value(void *self, bool is_stub)
+{
+    const struct coord *coord = self;
+
+    return !is_stub && sets_scrub_will_replace(coord->ordered.sets,
+                                               coord->ordered.local->slots[0])
+               ? CMD_LOST_ELSEWHERE
+               : CMD_LOST;
+}
+
+static bool
+has_asker(const struct op *op)
+{
+    return op->asker.client != NULL || op->asker.link != NULL ||
+           op->asker.parent != NULL;
+}
+
+int64_t
+waiting_disturbed_until_ms(const struct coord *coord, const struct op *op)
+{
+    const struct ordered *ordered = &coord->ordered;
+    int64_t since_ms = sets_status(ordered->sets)->disturbed_ms;
+    int64_t age_ms = coord_wall(coord) - (int64_t)(op->began_us / 1000);
+
+    if (!has_asker(op) || age_ms > WAITING_TIMEOUTS_MAX * coord->timeout_ms)
+        return 0;
+    if (ordered->stalled_ms > since_ms) since_ms = ordered->stalled_ms;
+    if (op->set.delayed_ms > since_ms) since_ms = op->set.delayed_ms;
+    return since_ms + coord->timeout_ms;
+}

@@ -1,0 +1,432 @@
+/*
+ * A node's answer says how many slots it has served, so the coordinator can
+ * tell whether every slot was read exactly once.
+ */
+#include "coord/scatter/keyspace.h"
+
+#include "base/glob.h"
+#include "base/hash.h"
+#include "base/number.h"
+#include "command/data/scan.h"
+#include "command/server/cluster.h"
+#include "coord/coord_link.h"
+#include "coord/execute.h"
+#include "coord/forward.h"
+#include "coord/op.h"
+#include "coord/route.h"
+#include "coord/scatter/broadcast.h"
+#include "coord/scatter/parts.h"
+#include "coord/state.h"
+#include "store/moving.h"
+
+static bool
+owns_all(const struct coord *coord)
+{
+    for (uint32_t slot = 0; slot < coord->replica->slot_count; slot++) {
+        if (!route_has_whole_slot(coord, slot)) return false;
+    }
+    return true;
+}
+
+/* ---- one node's share ---- */
+
+/* Only import-mode keeps a value beyond its expiry. */
+static bool
+is_held(const struct record *record, int64_t wall_ms)
+{
+    return record->has_expiry && record->expire_ms != 0 &&
+           record->expire_ms < wall_ms;
+}
+
+/* Visit the slot's live keys in the client's database. */
+static void
+visit_slot(struct coord *coord, const struct cmd_call *call, uint32_t slot,
+           void (*visit)(void *context, struct bytes name), void *context)
+{
+    struct store_entry entries[256];
+    uint64_t from = 0;
+
+    store_lock(coord->store, slot);
+    do {
+        uint32_t count = store_entries(coord->store, slot, from,
+                                       ARRAY_LEN(entries), entries, &from),
+                 i;
+
+        for (i = 0; i < count; i++) {
+            struct record record;
+
+            if (entries[i].is_tombstone ||
+                !store_head_of(coord->store, slot, entries[i].hash,
+                               coord_wall(coord), &record) ||
+                record.kind != RECORD_VALUE || record.db != call->client->db ||
+                is_held(&record, coord_wall(coord)) ||
+                (store_may_have_movers(coord->store, slot) &&
+                 store_is_stray(coord->store, slot, record.db, record.key))) {
+                continue;
+            }
+            visit(context, record.key);
+        }
+    } while (from != 0);
+    store_unlock(coord->store, slot);
+}
+
+struct found_keys {
+    struct buf out; /* bulk strings */
+    size_t most;    /* limit of `out`, which one key may exceed */
+    struct bytes pattern;
+    struct bytes assigned; /* bitmap; empty: the slots that this node leads */
+    bool is_partial;       /* a requested slot is not in sync here */
+    uint64_t count;
+    uint64_t pick; /* random state for pick_key() */
+    bool is_only;  /* the other databases are empty */
+};
+
+static void
+add_key(void *context, struct bytes name)
+{
+    struct found_keys *found = context;
+
+    if (found->out.used > found->most ||
+        (!bytes_equal(found->pattern, BYTES_LIT("*")) &&
+         !glob_match(found->pattern, name, false))) {
+        return;
+    }
+    found->count++;
+    buf_must_printf(&found->out, "$%zu\r\n", name.size);
+    buf_must_add(&found->out, name.data, name.size);
+    buf_must_add(&found->out, "\r\n", 2);
+}
+
+static void
+count_key(void *context, struct bytes name)
+{
+    struct found_keys *found = context;
+
+    (void)name;
+    found->count++;
+}
+
+/* Reservoir sampling of one key. */
+static void
+pick_key(void *context, struct bytes name)
+{
+    struct found_keys *found = context;
+
+    found->pick = hash_mix(found->pick, ++found->count);
+    if (found->pick % found->count != 0) return;
+    found->out.used = 0;
+    buf_must_printf(&found->out, "$%zu\r\n", name.size);
+    buf_must_add(&found->out, name.data, name.size);
+    buf_must_add(&found->out, "\r\n", 2);
+}
+
+/* Process a slot, and return true to continue. */
+typedef bool look_at(struct coord *coord, const struct cmd_call *call,
+                     uint32_t slot, struct found_keys *found);
+
+static bool
+look_for_keys(struct coord *coord, const struct cmd_call *call, uint32_t slot,
+              struct found_keys *found)
+{
+    visit_slot(coord, call, slot, add_key, found);
+    return found->out.used <= found->most;
+}
+
+static bool
+look_for_any(struct coord *coord, const struct cmd_call *call, uint32_t slot,
+             struct found_keys *found)
+{
+    visit_slot(coord, call, slot, pick_key, found);
+    return found->count == 0;
+}
+
+/* Use the slot's own count if possible. Visiting millions of keys would take so
+ * long that peers would suspect this node. */
+static bool
+look_how_many(struct coord *coord, const struct cmd_call *call, uint32_t slot,
+              struct found_keys *found)
+{
+    if (!found->is_only) {
+        visit_slot(coord, call, slot, count_key, found);
+        return true;
+    }
+    store_lock(coord->store, slot);
+    found->count += store_slot_entries(coord->store, slot) -
+                    store_slot_tombstones(coord->store, slot) -
+                    store_count_strays(coord->store, slot);
+    store_unlock(coord->store, slot);
+    return true;
+}
+
+/* Visit the requested slots, starting at `from`, until one is not in sync here.
+ * Returns how many were visited. */
+static uint32_t
+visit_slots(struct coord *coord, const struct cmd_call *call, uint32_t from,
+            look_at *look, struct found_keys *found)
+{
+    const struct replica *replica = coord->replica;
+    uint32_t i, count = 0;
+
+    for (i = 0; i < replica->slot_count; i++) {
+        uint32_t slot = (from + i) % replica->slot_count;
+
+        if (found->assigned.size > 0
+                ? !broadcast_is_assigned(found->assigned, slot)
+                : route_primary(coord, slot) != replica->self)
+            continue;
+        if (!route_has_whole_slot(coord, slot)) {
+            found->is_partial = true;
+            break;
+        }
+        count++;
+        if (!look(coord, call, slot, found)) break;
+    }
+    return count;
+}
+
+static bool
+is_only_db(const struct store *store, uint32_t db)
+{
+    uint32_t i;
+
+    for (i = 0; i < STORE_DBS; i++) {
+        if (i != db && store_count(store, i) > 0) return false;
+    }
+    return true;
+}
+
+struct few_keys {
+    const struct store *store;
+    struct scan_options options;
+    struct found_keys *found;
+};
+
+static void
+add_scanned(void *context, const struct object *object)
+{
+    struct few_keys *few = context;
+    struct bytes name = object_key(object);
+    uint32_t slot = store_key(few->store, object_db(object), name).slot;
+
+    if (broadcast_is_assigned(few->found->assigned, slot) &&
+        scan_matches_key(&few->options, object))
+        add_key(few->found, name);
+}
+
+static bool
+look_at_nothing(struct coord *coord, const struct cmd_call *call, uint32_t slot,
+                struct found_keys *found)
+{
+    (void)coord, (void)call, (void)slot, (void)found;
+    return true;
+}
+
+/* Return the slots served: none unless one step of SCAN covers this node. */
+static uint32_t
+scan_few(struct coord *coord, const struct cmd_call *call,
+         struct found_keys *found)
+{
+    struct few_keys few = {.store = coord->store, .found = found};
+    struct cmd_call scan = *call;
+    size_t start = call->reply->out.used;
+    uint32_t slots;
+
+    scan.args += BROADCAST_ASSIGN_ARGS;
+    scan.arg_count -= BROADCAST_ASSIGN_ARGS;
+    if (!scan_parse_options(&scan, 2, &few.options)) {
+        call->reply->out.used = start;
+        return 0;
+    }
+    found->pattern = BYTES_LIT("*");
+    slots = visit_slots(coord, call, 0, look_at_nothing, found);
+    return store_scan(coord->store, call->client->db, (struct store_span){0},
+                      (uint64_t)few.options.count, false, coord_wall(coord),
+                      add_scanned, &few) == 0
+               ? slots
+               : 0;
+}
+
+/* The internal command starts at word `at`. An assignment precedes it unless
+ * that is 0. */
+static struct outcome
+serve(struct coord *coord, struct cmd_call *call, uint32_t at)
+{
+    const struct cmd_spec *spec =
+        cmd_find(call->args + at, call->arg_count - at);
+    struct reply *reply = call->reply;
+    struct found_keys found = {.pick = (uint64_t)coord_wall(coord),
+                               .most = reply->most,
+                               .is_only =
+                                   is_only_db(coord->store, call->client->db)};
+    size_t start = reply->out.used;
+    uint32_t slots;
+
+    if (spec == NULL || spec->route != CMD_ROUTE_PEER_READ ||
+        call->arg_count - at < (uint32_t)spec->args_min ||
+        (spec->merge == CMD_MERGE_NONE && at == 0)) {
+        return execute_refuse(coord, call,
+                              "ERR malformed request from another node");
+    }
+    if (at > 0) found.assigned = call->args[at - 1];
+    if (spec->merge == CMD_MERGE_SUM) {
+        slots = visit_slots(coord, call, 0, look_how_many, &found);
+        reply_array(reply, 2);
+        reply_int(reply, slots);
+        reply_int(reply, (int64_t)found.count);
+    } else if (spec->merge != CMD_MERGE_ANY) {
+        found.pattern = call->args[at + 1];
+        slots = spec->merge == CMD_MERGE_CONCAT
+                    ? visit_slots(coord, call, 0, look_for_keys, &found)
+                    : scan_few(coord, call, &found);
+        reply_array(reply, 2);
+        reply_int(reply, slots);
+        reply_array(reply, (int64_t)found.count);
+        reply_raw(reply, buf_bytes(&found.out));
+        if (found.out.used > found.most) reply->is_broken = true;
+    } else {
+        (void)visit_slots(coord, call, (uint32_t)hash_mix(found.pick, 1),
+                          look_for_any, &found);
+        if (found.count > 0) {
+            reply_raw(reply, buf_bytes(&found.out));
+        } else if (found.is_partial) {
+            reply_raw(reply, PARTS_UNANSWERED);
+        } else {
+            reply_null(reply);
+        }
+    }
+    buf_deinit(&found.out);
+    return execute_finish(coord, call, start);
+}
+
+struct outcome
+keyspace_serve(struct coord *coord, struct cmd_call *call)
+{
+    return serve(coord, call, 0);
+}
+
+/* ---- KEYS, DBSIZE, RANDOMKEY ---- */
+
+static enum join
+join_of(const struct cmd_spec *spec)
+{
+    if (spec->merge == CMD_MERGE_SUM) return JOIN_COUNT;
+    return spec->merge == CMD_MERGE_CONCAT ? JOIN_KEYS : JOIN_ANY;
+}
+
+struct outcome
+keyspace_read(struct coord *coord, struct cmd_call *call)
+{
+    const struct op *parent = coord->asker.parent;
+    struct parts *parts;
+
+    /* A transaction acts on the result, so it asks the primaries. */
+    if ((parent == NULL || parent->cross == NULL) && owns_all(coord) &&
+        !cluster_is_client(call) && !cmd_keys_are_moving(coord->env->shared))
+        return execute_local(coord, call);
+    parts = broadcast_parts(coord, call, join_of(call->spec), call->args + 1,
+                            call->arg_count - 1);
+    (void)op_keep_call(coord, call);
+    return op_scatter(coord, coord->op, parts);
+}
+
+/* ---- SCAN ---- */
+
+/* Return where a local step ends: at the first slot that is not complete here,
+ * or after STEP_SLOTS that have keys. */
+static uint32_t
+whole_until(const struct coord *coord, const _Atomic uint64_t *skipped,
+            uint32_t slot)
+{
+    enum { STEP_SLOTS = 256 };
+    uint32_t end = coord->replica->slot_count;
+    uint32_t used = 0;
+    bool is_settled = true;
+
+    for (; slot < end && used < STEP_SLOTS && is_settled; slot += is_settled) {
+        if (skipped != NULL && shards_has(skipped, slot)) continue;
+        is_settled = route_has_whole_slot(coord, slot);
+        store_lock(coord->store, slot);
+        used += store_slot_entries(coord->store, slot) > 0;
+        store_unlock(coord->store, slot);
+    }
+    return slot;
+}
+
+static struct outcome
+begin_steps(struct coord *coord, struct cmd_call *call)
+{
+    struct parts *steps = parts_new(JOIN_STEPS, call->client->proto);
+
+    parts_add_command(steps, RING_NOBODY, call->client->db, call->args,
+                      call->arg_count);
+    (void)op_keep_call(coord, call); /* without arguments there is one step */
+    return op_scatter(coord, coord->op, steps);
+}
+
+/* Few keys are spread over thousands of ranges of slots. So if this node has no
+ * more than a step's worth, all nodes are first asked for all of theirs. */
+static bool
+may_end_at_once(const struct coord *coord, struct cmd_call *call)
+{
+    size_t start = call->reply->out.used;
+    struct scan_options options;
+
+    if (scan_parse_options(call, 2, &options))
+        return store_count(coord->store, call->client->db) <=
+               (uint64_t)options.count;
+    call->reply->out.used = start;
+    call->reply->errors = 0;
+    return false;
+}
+
+static struct outcome
+ask_all(struct coord *coord, struct cmd_call *call)
+{
+    struct parts *parts = broadcast_parts(coord, call, JOIN_KEYS,
+                                          call->args + 1, call->arg_count - 1);
+
+    (void)op_keep_call(coord, call);
+    return op_scatter(coord, coord->op, parts);
+}
+
+static struct outcome
+scan_here(struct coord *coord, struct cmd_call *call)
+{
+    struct outcome outcome;
+
+    call->scan_skipped = cluster_foreign_slots(call);
+    outcome = execute_local(coord, call);
+    call->scan_skipped = NULL; /* a session reuses its call */
+    return outcome;
+}
+
+struct outcome
+keyspace_scan(struct coord *coord, struct cmd_call *call)
+{
+    uint32_t slot, number;
+    uint64_t cursor;
+
+    if (broadcast_is_assignment(coord, call))
+        return serve(coord, call, BROADCAST_ASSIGN_ARGS);
+    call->scan_end = 0;
+    if (owns_all(coord) || !scan_read_cursor(call->args[1], &cursor))
+        return scan_here(coord, call);
+    if (coord->op == NULL && coord->asker.client != NULL)
+        return cursor == 0 && may_end_at_once(coord, call)
+                   ? ask_all(coord, call)
+                   : begin_steps(coord, call);
+    if (coord->op != NULL &&
+        (coord->op->parts != NULL ||
+         (coord->asker.parent != NULL && coord->asker.parent->cross != NULL)))
+        return begin_steps(coord, call);
+    slot = (uint32_t)(store_scan_position(coord->store, cursor) >> 32);
+    if (slot >= coord->replica->slot_count) return execute_local(coord, call);
+    call->scan_end = whole_until(coord, cluster_foreign_slots(call), slot);
+    if (call->scan_end > slot) return scan_here(coord, call);
+    number = route_primary(coord, slot);
+    if (number == RING_NOBODY || !coord_link_is_usable(coord, number) ||
+        number == coord->replica->self || !route_may_pass_on(coord)) {
+        return route_wait(coord, call);
+    }
+    return forward_call(coord, call, number);
+}

@@ -1,0 +1,24 @@
+/*
+ * keyspace.h - KEYS, DBSIZE, RANDOMKEY and SCAN in a ring.
+ *
+ * They run here if this node owns every slot and all are settled. Otherwise,
+ * and in a cross-node transaction, the first three are broadcast. A step of
+ * SCAN covers slots of one node, and is followed by further steps as long as it
+ * finds nothing.
+ */
+#ifndef COORD_SCATTER_KEYSPACE_H
+#define COORD_SCATTER_KEYSPACE_H
+
+#include "coord/state.h"
+
+/* Run a command with CMD_ROUTE_READ_ALL. */
+WARN_UNUSED struct outcome keyspace_read(struct coord *coord,
+                                         struct cmd_call *call);
+WARN_UNUSED struct outcome keyspace_scan(struct coord *coord,
+                                         struct cmd_call *call);
+/* Serve a command with CMD_ROUTE_PEER_READ for the slots that this node leads.
+ */
+WARN_UNUSED struct outcome keyspace_serve(struct coord *coord,
+                                          struct cmd_call *call);
+
+#endif

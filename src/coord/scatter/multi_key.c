@@ -1,0 +1,111 @@
+/*
+ * Parts are ordinary commands, and are routed again when they start.
+ */
+#include "coord/scatter/multi_key.h"
+
+#include "command/attempt.h"
+#include "coord/execute.h"
+#include "coord/op.h"
+#include "coord/outcome.h"
+#include "coord/scatter/parts.h"
+#include "coord/scatter/split_writes.h"
+#include "coord/txn/cross.h"
+#include "replication/host/sets.h"
+
+/* Find or add the part for the slot's set. Return NULL at the limit of parts.
+ */
+static struct part *
+part_for(const struct coord *coord, struct parts *parts,
+         const struct cmd_call *call, uint32_t slot)
+{
+    bool is_shared = coord->op == NULL || !op_has(coord->op, OP_KEY_BY_KEY);
+    uint64_t set = sets_id(coord->ordered.sets, slot);
+    struct part *part;
+
+    for (uint32_t i = 0; is_shared && i < parts->count; i++) {
+        if (parts->part[i].set == set) return &parts->part[i];
+    }
+    part = parts_add(parts, RING_NOBODY);
+    if (part == NULL) return NULL;
+    part->set = set;
+    part->db = (uint8_t)call->client->db;
+    parts_put_args(part, call->args, 1);
+    return part;
+}
+
+static enum join
+split_join(const struct cmd_spec *spec)
+{
+    if (spec->merge == CMD_MERGE_SUM) return JOIN_SUM;
+    return spec->merge == CMD_MERGE_OK ? JOIN_OK : JOIN_VALUES;
+}
+
+/* Return NULL if there would be too many parts. */
+static struct parts *
+split(struct coord *coord, const struct cmd_call *call)
+{
+    struct parts *parts =
+        parts_new(split_join(call->spec), call->client->proto);
+    uint32_t i;
+
+    parts->key_count = call->key_count;
+    parts->part_of =
+        mem_must_array(NULL, call->key_count, sizeof(*parts->part_of));
+    for (i = 0; i < call->key_count; i++) {
+        struct part *part = part_for(coord, parts, call, call->keys[i].slot);
+
+        if (part == NULL) {
+            parts_free(parts);
+            return NULL;
+        }
+        parts->part_of[i] = (uint16_t)(part - parts->part);
+        parts_put_args(part, &call->args[call->key_args[i]],
+                       (uint32_t)call->spec->key_step);
+    }
+    return parts;
+}
+
+static struct outcome
+run_split(struct coord *coord, struct cmd_call *call)
+{
+    size_t start = call->reply->out.used;
+    struct parts *parts;
+
+    if ((call->arg_count - 1) % (uint32_t)call->spec->key_step != 0) {
+        reply_errorf(call->reply,
+                     "ERR wrong number of arguments for '%s' command",
+                     call->spec->name);
+        return execute_finish(coord, call, start);
+    }
+    parts = split(coord, call);
+    if (!op_keep_call(coord, call)) {
+        parts_free(parts);
+        return op_error(coord, coord->op, "ERR out of memory");
+    }
+    op_note_slots(coord->op, call);
+    if (parts == NULL || !split_writes_admit(coord, coord->op)) {
+        parts_free(parts);
+        return outcome_wait(coord->op, RETRY_MS);
+    }
+    return op_scatter(coord, coord->op, parts);
+}
+
+static bool
+may_split(const struct coord *coord, const struct cmd_call *call)
+{
+    return call->spec->route == CMD_ROUTE_SPLIT &&
+           !settings_int(coord->env->shared->settings,
+                         SETTING_MULTI_KEY_ISOLATION);
+}
+
+struct outcome
+multi_key_run(struct coord *coord, struct cmd_call *call)
+{
+    if (may_split(coord, call)) return run_split(coord, call);
+    if (attempt_is_grouped(call))
+        return execute_refuse(coord, call, ATTEMPT_REGROUP);
+    /* The set of a branch has been split since it was staged. */
+    return call->lease_owner != 0 || call->spec->route == CMD_ROUTE_COMMIT
+               ? execute_refuse_branch(coord, call, BRANCH_LOST)
+               : cross_run(coord, call);
+}

@@ -1,0 +1,94 @@
+/*
+ * Storage only. scatter_gather.c runs the parts.
+ */
+#include "coord/scatter/parts.h"
+
+#include "base/memory.h"
+#include "bus/wire.h"
+#include "coord/op.h"
+
+enum { PARTS_MAX = 4096 };
+
+struct parts *
+parts_new(enum join join, uint8_t proto)
+{
+    struct parts *parts = mem_must_zero(sizeof(*parts));
+
+    parts->join = join;
+    parts->proto = proto;
+    return parts;
+}
+
+void
+parts_free(struct parts *parts)
+{
+    uint32_t i;
+
+    if (parts == NULL) return;
+    for (i = 0; i < parts->count; i++) {
+        buf_deinit(&parts->part[i].args);
+        buf_deinit(&parts->part[i].reply);
+    }
+    mem_free(parts->part);
+    mem_free(parts->part_of);
+    mem_free(parts);
+}
+
+struct part *
+parts_add(struct parts *parts, uint32_t number)
+{
+    struct part *part;
+
+    if (parts->count == PARTS_MAX && parts->join != JOIN_TRANSACTION)
+        return NULL;
+    if (parts->count == parts->room) {
+        parts->room = parts->room > 0 ? 2 * parts->room : 4;
+        parts->part =
+            mem_must_array(parts->part, parts->room, sizeof(*parts->part));
+    }
+    part = &parts->part[parts->count++];
+    memset(part, 0, sizeof(*part));
+    part->number = number;
+    return part;
+}
+
+void
+parts_put_args(struct part *part, const struct bytes *args, uint32_t arg_count)
+{
+    uint32_t i;
+
+    for (i = 0; i < arg_count; i++)
+        wire_put_bytes(&part->args, args[i]);
+    part->arg_count += arg_count;
+}
+
+void
+parts_add_command(struct parts *parts, uint32_t number, uint32_t db,
+                  const struct bytes *args, uint32_t arg_count)
+{
+    struct part *part = parts_add(parts, number);
+
+    if (part == NULL) return;
+    part->db = (uint8_t)db;
+    parts_put_args(part, args, arg_count);
+}
+
+bool
+parts_is_sequential(const struct parts *parts)
+{
+    return parts->join >= JOIN_STEPS && parts->join <= JOIN_WATCH;
+}
+
+bool
+parts_is_remote(const struct parts *parts, uint32_t at, uint32_t self)
+{
+    return parts->join >= JOIN_ALL && parts->part[at].number != self &&
+           ((parts->join != JOIN_TRANSACTION && parts->join != JOIN_ALL) ||
+            parts->part[at].number != RING_NOBODY);
+}
+
+bool
+parts_is_scan(const struct op *op)
+{
+    return op->parts != NULL && op->parts->join == JOIN_STEPS;
+}

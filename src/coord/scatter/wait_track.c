@@ -1,0 +1,37 @@
+#include "coord/scatter/wait_track.h"
+
+#include "coord/op.h"
+
+struct client *
+wait_track_client(const struct asker *asker)
+{
+    while (asker->parent != NULL)
+        asker = &asker->parent->asker;
+    return asker->client;
+}
+
+static void
+note_slot(struct client_wrote *wrote, uint32_t slot)
+{
+    for (uint32_t i = 0; i < wrote->slot_count; i++) {
+        if (wrote->slots[i] == slot) return;
+    }
+    if (wrote->slot_count == CLIENT_WROTE_MAX) {
+        wrote->is_more_slots = true;
+    } else {
+        wrote->slots[wrote->slot_count++] = (uint16_t)slot;
+    }
+}
+
+void
+wait_track_note(const struct op *op)
+{
+    struct client *client = wait_track_client(&op->asker);
+    struct client_wrote *wrote;
+
+    if (client == NULL) return;
+    wrote = &client->wrote;
+    if (op->touched_count == 0) wrote->is_more_slots = true; /* FLUSHALL */
+    for (uint32_t i = 0; i < op->touched_count && !wrote->is_more_slots; i++)
+        note_slot(wrote, op->touched[i].slot);
+}

@@ -1,0 +1,540 @@
+/*
+ * An attempt is:
+ *
+ *     lease the known keys --> run the body --> commit --> end the branches
+ *
+ * The body is a script's handler, the commands of an EXEC, or one command. An
+ * abandoned attempt has written nothing, unless has_committed says otherwise.
+ */
+#include "coord/txn/cross.h"
+
+#include "base/ticks.h"
+#include "command/acl/permit.h"
+#include "command/call_stats.h"
+#include "command/txn/packed.h"
+#include "coord/coord_link.h"
+#include "coord/execute.h"
+#include "coord/forward.h"
+#include "coord/one_set/client_order.h"
+#include "coord/one_set/waiting.h"
+#include "coord/op_outbox.h"
+#include "coord/quorum.h"
+#include "coord/route.h"
+#include "coord/txn/cross_commit.h"
+#include "coord/txn/cross_effects.h"
+#include "coord/txn/cross_placement.h"
+#include "coord/txn/cross_plan.h"
+#include "coord/txn/cross_snapshot.h"
+#include "coord/txn/cross_stage.h"
+#include "resp/reply_limit.h"
+
+enum {
+    CROSSES_MAX = 1024, /* per worker; further ones wait */
+    FIBERS_KEPT = 128,
+    SLICE_US = 2000,   /* of a script, before it gives way */
+    SLICE_WORK = 1000, /* the same without a clock; a command is one unit */
+    WORK_OF_PAUSE = 250,
+};
+
+static struct cross *
+cross_of(struct nest *nest)
+{
+    return (struct cross *)nest;
+}
+
+static bool
+is_exec(const struct cross *cross)
+{
+    return cross->call.spec->run == packed_run;
+}
+
+/* ---- scripts ---- */
+
+static void
+give_way(struct cross *cross, uint32_t work)
+{
+    if (cross->slice_us != cross->coord->env->wall_us) { /* a new turn */
+        cross->slice_us = cross->coord->env->wall_us;
+        cross->slice_ticks = ticks_now();
+        cross->slice_work = 0;
+    }
+    cross->slice_work += work;
+    if (ticks_off ? cross->slice_work >= SLICE_WORK
+                  : (double)(ticks_now() - cross->slice_ticks) >
+                        SLICE_US * ticks_per_us) {
+        cross_sleep(cross, ticks_off);
+        cross->slice_us = 0;
+    }
+}
+
+static void
+script_run(struct nest *nest, struct cmd_call *call)
+{
+    struct cross *cross = cross_of(nest);
+
+    give_way(cross, 1);
+    cross_plan(cross, call);
+    cross_stage(cross, NULL, 0);
+    cross_reply(cross, call->reply);
+    if (LIKELY(!cross_effects_are_due(cross))) return;
+    cross_snapshot(cross);
+    cross_effects_compact(cross);
+}
+
+static void
+script_pause(struct nest *nest, bool must_wait)
+{
+    if (must_wait) {
+        cross_sleep(cross_of(nest), 1);
+    } else {
+        give_way(cross_of(nest), WORK_OF_PAUSE);
+    }
+}
+
+static void
+script_roll_back(struct nest *nest)
+{
+    cross_of(nest)->is_rolled_back = true;
+}
+
+static const struct nest_ops CROSS_OPS = {
+    .run = script_run, .pause = script_pause, .roll_back = script_roll_back};
+
+const struct op *
+cross_op_of(struct nest *nest)
+{
+    return nest->ops == &CROSS_OPS ? cross_of(nest)->op : NULL;
+}
+
+static void
+run_script(struct cross *cross, struct cmd_call *call)
+{
+    cross_stage(cross, NULL, 0);
+    cross_reply(cross, &cross->reply);
+    if (!cross_is_running(cross)) return;
+    call->nest = &cross->nest;
+    call->wall_ms = cross->wall_ms;
+    call->reply->errors = 0;
+    call->env->ticks = ticks_now();
+    nest_run_script(call);
+    if (cross_is_running(cross)) call_stats_note_nested(call);
+}
+
+/* ---- EXEC ---- */
+
+/* Return the reply of a script that an earlier attempt rolled back, if any. */
+static struct bytes
+killed_reply(const struct cross *cross, uint32_t position)
+{
+    struct wire_reader reader = wire_reader(buf_bytes(&cross->killed));
+
+    while (reader.at < reader.end) {
+        uint64_t at = wire_varint(&reader);
+        struct bytes reply = wire_bytes(&reader);
+
+        if (at == position) return reply;
+    }
+    return bytes_of(NULL, 0);
+}
+
+/* A script that is rolled back restarts the EXEC, which then leaves it out. */
+static void
+run_queued_script(struct cross *cross, struct cmd_call *call, uint32_t position)
+{
+    struct bytes killed = killed_reply(cross, position);
+    size_t start;
+
+    cross_stage(cross, NULL, 0);
+    cross_reply(cross, &cross->reply);
+    start = cross->reply.out.used;
+    if (killed.size > 0) {
+        reply_raw(&cross->reply, killed);
+        return;
+    }
+    run_script(cross, call);
+    if (!cross->is_rolled_back || !cross_is_running(cross)) return;
+    wire_put_varint(&cross->killed, position);
+    wire_put_bytes(&cross->killed, buf_rest(&cross->reply.out, start));
+    cross_abandon(cross, cross->reply.is_broken ? CROSS_FAILED : CROSS_RESTART);
+}
+
+/* Return false, with the error as its reply, if ACL rules refuse the command.
+ */
+static bool
+is_permitted(struct cross *cross, const struct cmd_call *call)
+{
+    struct permit_error error;
+
+    if (!(cross->client.flags & CLIENT_RESTRICTED) ||
+        permit_call(call, PERMIT_EXEC, &error))
+        return true;
+    cross_stage(cross, NULL, 0);
+    cross_reply(cross, &cross->reply);
+    reply_error(&cross->reply, error.text);
+    return false;
+}
+
+static void
+run_exec(struct cross *cross, struct packed_reader *reader)
+{
+    struct named_command command;
+    uint32_t position = 0;
+
+    reply_array(&cross->reply, reader->command_count);
+    while (cross_is_running(cross) && packed_next_command(reader, &command)) {
+        struct cmd_call call = {
+            .env = cross->call.env,
+            .client = &cross->client,
+            .spec = command.spec,
+            .args = command.args,
+            .arg_count = command.arg_count,
+            .reply = &cross->reply,
+            .store = cross->call.store,
+            .wall_ms = cross->wall_ms,
+            .is_in_exec = true,
+        };
+
+        cross->client.db = command.db;
+        position++;
+        if (!is_permitted(cross, &call)) continue;
+        if (command.spec->flags & CMD_NESTS) {
+            run_queued_script(cross, &call, position);
+        } else {
+            cross_plan(cross, &call);
+        }
+    }
+    cross->client.db = reader->db;
+}
+
+/* Note the watched keys. Return the flags of all commands. */
+static uint32_t
+survey_exec(struct cross *cross, struct packed_reader reader)
+{
+    struct named_command command;
+    struct watch_token token;
+    struct store_key key;
+    uint32_t flags = 0, at;
+
+    while (packed_next_watched(&reader, &key, &token) &&
+           (at = cross_add_key(cross, &key)) != KEY_SET_NONE) {
+        cross_keys(cross)[at].is_watched = true;
+        cross_keys(cross)[at].watch = token;
+    }
+    while (packed_next_command(&reader, &command))
+        flags |= command.spec->flags;
+    if (reader.commands_left > 0)
+        cross_answer(cross, BYTES_LIT("-ERR malformed transaction from another "
+                                      "node\r\n"));
+    return flags;
+}
+
+/* ---- attempts ---- */
+
+static void
+set_flags(struct cross *cross, uint32_t flags)
+{
+    const struct cmd_call *call = &cross->call;
+
+    cross->flags = flags & CMD_NESTS ? BRANCH_SCRIPT : 0;
+    cross->needs_room = (flags & CMD_DENYOOM) != 0;
+    if (flags & CMD_WRITE) cross->flags |= BRANCH_WRITES;
+    if ((call->spec->flags & CMD_WRITE) &&
+        write_class_of(call->spec, call->args, call->arg_count) ==
+            WRITE_CONDITIONAL)
+        cross->flags |= BRANCH_CONDITIONAL;
+}
+
+static void
+begin_attempt(struct cross *cross, uint8_t proto)
+{
+    struct coord *coord = cross->coord;
+
+    cross->ending = CROSS_RUNNING;
+    cross->nest.is_abandoned = cross->is_rolled_back = false;
+    cross->reply.out.used = cross->outbox.used = 0;
+    cross->reply.is_broken = false;
+    cross->reply.proto = cross->client.proto = proto;
+    cross->client.db = cross->op->db;
+    cross_reset(cross);
+    if (cross->is_cancelled) cross_abandon(cross, CROSS_FAILED);
+    cross_add_declared_keys(cross);
+    if (cross_is_running(cross) && !coord_is_alone(coord) &&
+        quorum_is_lost(coord, &cross->call))
+        cross_abandon(cross, CROSS_FAILED);
+}
+
+static void
+attempt(struct cross *cross)
+{
+    struct packed_reader reader = {.commands_left = 1, .call = &cross->call};
+    uint32_t flags = cross->call.spec->flags;
+
+    if (is_exec(cross)) {
+        (void)packed_open(&reader, &cross->call);
+        flags = survey_exec(cross, reader);
+    }
+    set_flags(cross, flags);
+    cross_lease_all(cross);
+    if (is_exec(cross)) {
+        run_exec(cross, &reader);
+    } else if (flags & CMD_NESTS) {
+        run_script(cross, &cross->call);
+    } else {
+        cross_plan(cross, &cross->call);
+    }
+    if (cross->is_rolled_back) {
+        cross->outbox.used = 0;
+        return;
+    }
+    cross_commit(cross);
+    cross_reply(cross, &cross->reply);
+}
+
+static void
+run_transaction(void *argument)
+{
+    struct cross *cross = argument;
+    struct coord *coord = cross->coord;
+    int64_t give_up_ms = INT64_MAX, attempts_ms = 0;
+    uint8_t proto = cross->op->proto;
+
+    for (;;) {
+        int64_t began_ms = coord_now(coord);
+
+        cross_placement_begin(cross);
+        begin_attempt(cross, proto);
+        attempt(cross);
+        cross_tell_sites(cross, false);
+        if (cross->has_committed || cross_is_running(cross) ||
+            cross->ending > CROSS_RETRY)
+            return;
+        stat_add(&coord->stats.transaction_restarts);
+        /* A primary that reports a conflict is at work. */
+        if (cross->ending != CROSS_RETRY) give_up_ms = INT64_MAX;
+        if (cross->ending == CROSS_RESTART) continue;
+        /* So is one at which the attempt has waited. */
+        attempts_ms += coord_now(coord) - began_ms;
+        if (give_up_ms == INT64_MAX) {
+            give_up_ms = coord_now(coord) + coord->timeout_ms;
+        } else if (attempts_ms < WAITING_TIMEOUTS_MAX * coord->timeout_ms) {
+            give_up_ms += coord_now(coord) - began_ms;
+        }
+        if (coord_now(coord) >= give_up_ms &&
+            !(coord_has_bus(coord) && waiting_is_disturbed(coord, cross->op)))
+            return;
+        cross_sleep(cross, RETRY_MS);
+    }
+}
+
+/* ---- on the worker's stack ---- */
+
+static struct fiber *
+take_fiber(struct coord *coord)
+{
+    return coord->fiber_count > 0 ? coord->fibers[--coord->fiber_count]
+                                  : fiber_new();
+}
+
+static void
+give_fiber(struct coord *coord, struct fiber *fiber)
+{
+    if (coord->fibers == NULL)
+        coord->fibers = mem_must_array(NULL, FIBERS_KEPT, sizeof(void *));
+    if (fiber != NULL && coord->fiber_count < FIBERS_KEPT) {
+        coord->fibers[coord->fiber_count++] = fiber;
+    } else {
+        fiber_free(fiber);
+    }
+}
+
+static void
+cross_free(struct cross *cross)
+{
+    struct buf *buffers[] = {&cross->killed,    &cross->keys,  &cross->verdict,
+                             &cross->sites,     &cross->steps, &cross->moves,
+                             &cross->step_keys, &cross->log,   &cross->results,
+                             &cross->answers,   &cross->outbox};
+    uint32_t i;
+
+    for (i = 0; i < ARRAY_LEN(buffers); i++)
+        buf_deinit(buffers[i]);
+    give_fiber(cross->coord, cross->fiber);
+    cross->coord->cross_count--;
+    cross->op->cross = NULL;
+    key_set_deinit(&cross->key_set);
+    reply_deinit(&cross->reply);
+    client_deinit(&cross->client);
+    mem_free(cross->args);
+    mem_free(cross);
+}
+
+/* Return false without memory. */
+static bool
+cross_new(struct coord *coord, struct op *op, const struct cmd_call *call)
+{
+    struct cross *cross = op->cross = mem_must_zero(sizeof(*cross));
+    struct wire_reader reader = wire_reader(buf_bytes(&op->args));
+    uint32_t i;
+
+    coord->cross_count++;
+    cross->nest.ops = &CROSS_OPS;
+    cross->coord = coord;
+    cross->op = op;
+    cross->renew_ms = coord_now(coord) + coord->timeout_ms / 4;
+    cross->client.flags = CLIENT_AUTHENTICATED | CLIENT_PROXY | op->flags;
+    if (op->user != NULL) cross->client.flags |= CLIENT_RESTRICTED;
+    cross->client.user = user_retain(op->user);
+    cross->client.quorum = op->own;
+    reply_init(&cross->reply);
+    cross->reply.most = coord_reply_most(coord);
+    cross->fiber = take_fiber(coord);
+    cross->args = mem_try(op->arg_count * sizeof(*cross->args));
+    if (cross->fiber == NULL || cross->args == NULL) {
+        cross_free(cross);
+        return false;
+    }
+    for (i = 0; i < op->arg_count; i++)
+        cross->args[i] = wire_bytes(&reader);
+    cross->call = (struct cmd_call){
+        .env = coord->env,
+        .client = &cross->client,
+        .spec = call->spec,
+        .args = cross->args,
+        .arg_count = op->arg_count,
+        .reply = &cross->reply,
+        .store = coord->store,
+    };
+    fiber_prepare(cross->fiber, run_transaction, cross);
+    return true;
+}
+
+static struct outcome
+conclude(struct coord *coord, struct op *op)
+{
+    struct cross *cross = op->cross;
+
+    if (cross->has_committed && !cross_is_running(cross))
+        op_mark(op, OP_HAS_RUN);
+    if (cross->ending == CROSS_ANSWERED && !cross->has_committed) {
+        op_set_reply(op, buf_bytes(&cross->verdict));
+        return outcome_of(op, OUTCOME_DONE);
+    }
+    if (!cross_is_running(cross)) return outcome_of(op, OUTCOME_FAILED);
+    cross_placement_learn(cross);
+    if (op_has(op, OP_OWNS_CLIENT) && op->asker.client != NULL)
+        op->asker.client->db = cross->client.db;
+    op_outbox_add(op, buf_bytes(&cross->outbox));
+    if (cross->reply.is_broken)
+        return op_error(coord, op, reply_limit_error(op->is_write));
+    op_set_reply(op, buf_bytes(&cross->reply.out));
+    return outcome_of(op, OUTCOME_DONE);
+}
+
+/* Keep the branches, and whoever waits for the reply, from timing out. */
+static void
+keep_alive(struct coord *coord, struct cross *cross)
+{
+    if (coord_now(coord) < cross->renew_ms) return;
+    cross->renew_ms = coord_now(coord) + coord->timeout_ms / 4 + 1;
+    cross_tell_sites(cross, true);
+    op_extend(coord, cross->op);
+}
+
+static void
+set_renewal_timer(struct coord *coord, const struct cross *cross)
+{
+    op_set_timer(coord, cross->op,
+                 (uint32_t)(cross->renew_ms - coord_now(coord)));
+}
+
+struct outcome
+cross_resume(struct coord *coord, struct op *op)
+{
+    struct cross *cross = op->cross;
+    struct outcome outcome;
+
+    keep_alive(coord, cross);
+    if (fiber_resume(cross->fiber)) {
+        outcome = conclude(coord, op);
+        cross_free(cross);
+        return outcome;
+    }
+    if (cross->is_asleep) return outcome_none();
+    parts_free(op->parts);
+    op->parts = cross->round;
+    op->parts->left = op->parts->count;
+    cross->round = NULL;
+    set_renewal_timer(coord, cross);
+    return outcome_of(op, OUTCOME_SCATTER);
+}
+
+struct outcome
+cross_timer(struct coord *coord, struct op *op)
+{
+    if (op->cross->is_asleep) return cross_resume(coord, op);
+    keep_alive(coord, op->cross);
+    set_renewal_timer(coord, op->cross);
+    return outcome_none();
+}
+
+/* A node that is loading leaves it to a peer. */
+static struct outcome
+pass_on(struct coord *coord, struct cmd_call *call)
+{
+    uint32_t number = coord_link_pick(coord, 0);
+
+    if (number != RING_NOBODY && !op_has(coord->op, OP_OWNS_CLIENT))
+        return forward_call(coord, call, number);
+    return execute_refuse(coord, call, "LOADING this node is starting; retry");
+}
+
+/* Return true if no earlier command of the client on its slots is unanswered.
+ */
+static bool
+is_first_in_line(struct op *op)
+{
+    uint64_t after;
+
+    return client_order_allows(op, &after) && after == 0;
+}
+
+struct outcome
+cross_run(struct coord *coord, struct cmd_call *call)
+{
+    bool has_args = op_keep_call(coord, call);
+    struct op *op = coord->op;
+
+    if (!has_args) return op_error(coord, op, "ERR out of memory");
+    op_mark(op, OP_CROSS);
+    op_note_slots(op, call);
+    /* Later commands have to wait, and the session keeps them more cheaply. */
+    if (op->asker.client != NULL) op->asker.client->flags |= CLIENT_BARRIER;
+    if (!coord_is_alone(coord) && replica_map(coord->replica) == NULL)
+        return pass_on(coord, call);
+    if (coord->cross_count == CROSSES_MAX ||
+        (!coord_is_alone(coord) && !is_first_in_line(op)))
+        return outcome_wait(op, RETRY_MS);
+    if (!cross_new(coord, op, call))
+        return op_error(coord, op, "ERR out of memory");
+    stat_add(&coord->stats.cross_transactions);
+    return op_scatter(coord, op, parts_new(JOIN_TRANSACTION, op->proto));
+}
+
+void
+cross_free_all(struct coord *coord)
+{
+    struct op *op;
+
+    for (op = coord->oldest; op != NULL; op = op->newer) {
+        if (op->cross == NULL) continue;
+        op->cross->is_cancelled = true;
+        cross_abandon(op->cross, CROSS_FAILED);
+        while (!fiber_resume(op->cross->fiber))
+            ;
+        cross_free(op->cross);
+    }
+    while (coord->fiber_count > 0)
+        fiber_free(coord->fibers[--coord->fiber_count]);
+    mem_free(coord->fibers);
+    coord->fibers = NULL;
+}

@@ -1,0 +1,169 @@
+#include "coord/txn/cross_commit.h"
+
+#include "coord/route.h"
+#include "coord/txn/cross_phases.h"
+#include "coord/txn/cross_request.h"
+#include "coord/txn/cross_stage.h"
+
+#include <stdlib.h>
+
+static uint32_t
+count_writers(const struct cross *cross)
+{
+    uint32_t count = 0, i;
+
+    for (i = 0; i < cross_site_count(cross); i++)
+        count += cross_sites(cross)[i].writes;
+    return count;
+}
+
+/* ---- sites that only read ---- */
+
+static int
+compare_numbers(const void *a, const void *b)
+{
+    uint64_t left = *(const uint64_t *)a, right = *(const uint64_t *)b;
+
+    return (left > right) - (left < right);
+}
+
+/* One quorum read per slot. It shows that the primary was not deposed, and
+ * makes what was read visible to all later readers. */
+static void
+confirm(struct cross *cross)
+{
+    uint64_t *order = /* slot and position of each key */
+        mem_must_array(NULL, cross->key_set.count + 1, sizeof(*order));
+    struct parts *parts = parts_new(JOIN_TRANSACTION, 2);
+    struct wire_reader rest;
+    uint32_t count = 0, i = 0;
+
+    for (; i < cross->key_set.count; i++) {
+        const struct cross_key *key = &cross_keys(cross)[i];
+
+        if (cross_is_checked(key) && !cross_sites(cross)[key->site].writes)
+            order[count++] = (uint64_t)cross->key_set.keys[i].slot << 32 | i;
+    }
+    qsort(order, count, sizeof(*order), compare_numbers);
+    for (i = 0; i < count;) {
+        struct request request = {0};
+        uint64_t slot = order[i] >> 32;
+
+        request_begin(cross, &request, (struct branch_head){0});
+        for (; i < count && order[i] >> 32 == slot; i++)
+            request_add_key(cross, &request, (uint32_t)order[i], true, NULL);
+        request_send(cross, &request, parts, "kula.confirm", RING_NOBODY);
+        request_deinit(&request);
+    }
+    mem_free(order);
+    if (count == 0) parts_free(parts);
+    if (count == 0 || !cross_round(cross, parts)) return;
+    for (i = 0; i < parts->count; i++)
+        (void)request_check(cross, buf_bytes(&parts->part[i].reply), &rest);
+}
+
+/* ---- sites that write ---- */
+
+static void
+make_request(struct cross *cross, struct request *request, uint32_t site)
+{
+    request_begin(cross, request, (struct branch_head){0});
+    request_add_site(cross, request, site);
+}
+
+/* Send and free the requests. */
+static void
+commit_round(struct cross *cross, struct request *requests, uint32_t count)
+{
+    struct parts *parts = parts_new(JOIN_TRANSACTION, 2);
+    struct wire_reader rest;
+    bool has_replies;
+    uint32_t i;
+
+    for (i = 0; i < count; i++)
+        request_send(cross, &requests[i], parts, "kula.commit", RING_NOBODY);
+    has_replies = cross_round(cross, parts);
+    for (i = 0; i < count; i++) {
+        if (has_replies) {
+            struct bytes reply = buf_bytes(&parts->part[i].reply);
+
+            cross->has_committed |= !request_was_refused(reply);
+            if (request_check(cross, reply, &rest))
+                request_read_answers(cross, &requests[i], &rest);
+        }
+        request_deinit(&requests[i]);
+    }
+}
+
+static bool
+awaits_target(const struct cross *cross, uint32_t site)
+{
+    const struct cross_move *moves = CROSS_ITEMS(cross_move, cross->moves);
+    uint32_t i;
+
+    for (i = 0; i < CROSS_COUNT(cross_move, cross->moves); i++) {
+        if (moves[i].from == site &&
+            !cross_sites(cross)[moves[i].to].is_committed)
+            return true;
+    }
+    return false;
+}
+
+/* List the sites that may commit now. If moves form a cycle, that is all. */
+static uint32_t
+next_writers(const struct cross *cross, uint32_t *sites)
+{
+    uint32_t count = 0, pass, i;
+
+    for (pass = 0; pass < 2 && count == 0; pass++) {
+        for (i = 0; i < cross_site_count(cross); i++) {
+            const struct cross_site *site = &cross_sites(cross)[i];
+
+            if (site->writes && !site->is_committed &&
+                (pass > 0 || !awaits_target(cross, i)))
+                sites[count++] = i;
+        }
+    }
+    return count;
+}
+
+static void
+commit_sites(struct cross *cross, uint32_t writers)
+{
+    struct request *requests = mem_must_array(NULL, writers, sizeof(*requests));
+    uint32_t *sites = mem_must_array(NULL, writers, sizeof(*sites));
+    uint32_t count, i;
+
+    while (cross_is_running(cross) &&
+           (count = next_writers(cross, sites)) > 0) {
+        for (i = 0; i < count; i++) {
+            requests[i] = (struct request){0};
+            make_request(cross, &requests[i], sites[i]);
+            if (writers > 1) requests[i].flags |= BRANCH_ONE_OF_MANY;
+            cross_sites(cross)[sites[i]].is_committed = true;
+        }
+        commit_round(cross, requests, count);
+    }
+    mem_free(sites);
+    mem_free(requests);
+}
+
+void
+cross_commit(struct cross *cross)
+{
+    uint32_t writers = count_writers(cross);
+    struct request request = {0};
+
+    if (!cross_is_running(cross)) return;
+    if (writers > 0 && route_has_one_list(cross->coord, cross->key_set.keys,
+                                          cross->key_set.count)) {
+        make_request(cross, &request,
+                     cross_site_count(cross) > 1 ? CROSS_NOWHERE : 0);
+        commit_round(cross, &request, 1);
+        return;
+    }
+    if (writers > 0 && cross_phases_run(cross)) return;
+    cross_stage_readers(cross);
+    confirm(cross);
+    if (writers > 0) commit_sites(cross, writers);
+}

@@ -1,0 +1,19 @@
+/*
+ * cross_commit.h - apply a transaction's steps.
+ *
+ *     keys of one set       one KULA.COMMIT
+ *     of several            two phases (cross_phases.h)
+ *     nothing is written    confirm what was read
+ *     a set is forked       the same; then one KULA.COMMIT per site that
+ * writes, in parallel, but a move's source after its target
+ */
+#ifndef COORD_TXN_CROSS_COMMIT_H
+#define COORD_TXN_CROSS_COMMIT_H
+
+#include "coord/txn/cross_state.h"
+
+/* Afterwards every step is answered, or the attempt is abandoned. The leases
+ * remain. */
+void cross_commit(struct cross *cross);
+
+#endif

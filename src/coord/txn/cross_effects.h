@@ -1,0 +1,19 @@
+/*
+ * cross_effects.h - keep what a transaction buffers at its coordinator within
+ * the limit of command/txn/effects.h.
+ */
+#ifndef COORD_TXN_CROSS_EFFECTS_H
+#define COORD_TXN_CROSS_EFFECTS_H
+
+#include "coord/txn/cross_state.h"
+
+/* Call it before each command. It abandons an attempt that buffers too much. */
+void cross_effects_check(struct cross *cross);
+
+/* Return true if the steps have grown enough to be compacted. */
+bool cross_effects_are_due(const struct cross *cross);
+/* Drop the steps whose keys have all been overwritten since. No reply may be
+ * outstanding. */
+void cross_effects_compact(struct cross *cross);
+
+#endif

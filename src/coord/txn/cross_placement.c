@@ -1,0 +1,45 @@
+#include "coord/txn/cross_placement.h"
+
+#include "coord/learning.h"
+#include "coord/one_set/waiting.h"
+#include "coord/route.h"
+#include "coord/txn/cross_state.h"
+#include "store/moving.h"
+
+/* Return true if one of the keys is held. */
+static bool
+refresh_slots(struct cross *cross)
+{
+    const struct store *store = cross->coord->store;
+    bool is_held = false;
+
+    for (uint32_t i = 0; i < cross->key_set.count; i++) {
+        struct store_key *key = &cross->key_set.keys[i];
+
+        *key = store_key(store, key->db, key->name);
+        is_held |= store_key_is_held(store, key);
+    }
+    return is_held;
+}
+
+void
+cross_placement_begin(struct cross *cross)
+{
+    while (refresh_slots(cross) && !cross->is_cancelled &&
+           coord_has_bus(cross->coord) &&
+           waiting_is_disturbed(cross->coord, cross->op))
+        cross_sleep(cross, RETRY_MS);
+}
+
+void
+cross_placement_learn(const struct cross *cross)
+{
+    struct coord *coord = cross->coord;
+    const struct key_set *set = &cross->key_set;
+
+    if (!(cross->flags & BRANCH_WRITES) || coord_is_alone(coord) ||
+        set->count < 2 || route_has_one_list(coord, set->keys, set->count))
+        return;
+    if (coord->learning == NULL) coord->learning = learning_new();
+    learning_note(coord->learning, set->keys, set->count, coord_now(coord));
+}

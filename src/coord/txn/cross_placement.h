@@ -1,0 +1,15 @@
+/*
+ * cross_placement.h - a transaction and the co-location rules.
+ */
+#ifndef COORD_TXN_CROSS_PLACEMENT_H
+#define COORD_TXN_CROSS_PLACEMENT_H
+
+struct cross;
+
+/* Before an attempt, on the fiber: wait while known keys are being moved, and
+ * then look up their slots again. */
+void cross_placement_begin(struct cross *cross);
+/* After a transaction has committed: let the ring learn from it. */
+void cross_placement_learn(const struct cross *cross);
+
+#endif

@@ -1,0 +1,533 @@
+#include "coord/txn/cross_plan.h"
+
+#include "base/err.h"
+#include "base/number.h"
+#include "base/ticks.h"
+#include "command/call_stats.h"
+#include "command/outbox.h"
+#include "command/txn/span.h"
+#include "coord/txn/cross_commit.h"
+#include "coord/txn/cross_effects.h"
+#include "coord/txn/cross_stage.h"
+
+/* A key of the command that is being planned. */
+struct planned_key {
+    uint32_t key;
+    struct key_use use;
+};
+
+struct plan {
+    struct cmd_call *call;
+    struct buf keys; /* struct planned_key */
+};
+
+#define plan_keys(plan) CROSS_ITEMS(planned_key, (plan)->keys)
+#define plan_count(plan) CROSS_COUNT(planned_key, (plan)->keys)
+
+static uint32_t
+site_of(const struct cross *cross, const struct planned_key *key)
+{
+    return cross_keys(cross)[key->key].site;
+}
+
+static bool
+has_writes(const struct cross *cross)
+{
+    uint32_t i;
+
+    for (i = 0; i < cross_site_count(cross); i++) {
+        if (cross_sites(cross)[i].writes) return true;
+    }
+    return false;
+}
+
+/* ---- replies ---- */
+
+static void
+note_error(struct cross *cross, const struct cmd_spec *spec, struct bytes error)
+{
+    struct cmd_env *env = cross->coord->env;
+
+    metric_add(&env->stats[spec->index].failed, 1);
+    metric_add(&env->metrics.error_replies, 1);
+    error_stats_note(&env->errors, error);
+}
+
+static void
+merge_split(const struct cross *cross, const struct cross_result *result,
+            struct reply *reply)
+{
+    const struct cross_step *steps = &cross_steps(cross)[result->first_step];
+    const size_t lead = sizeof("*1\r\n") - 1;
+    int64_t sum = 0, one;
+    uint32_t i;
+
+    if (result->spec->merge == CMD_MERGE_BY_KEY)
+        reply_array(reply, result->steps);
+    for (i = 0; i < result->steps; i++) {
+        struct bytes part = extent_bytes(&cross->answers, steps[i].reply);
+
+        if (part.size < lead) continue;
+        if (result->spec->merge == CMD_MERGE_BY_KEY) {
+            reply_raw(reply, bytes_of(part.data + lead, part.size - lead));
+        } else if (number_parse_int(bytes_of(part.data + 1, part.size - 3),
+                                    &one)) {
+            sum += one;
+        }
+    }
+    if (result->spec->merge == CMD_MERGE_SUM) reply_int(reply, sum);
+    if (result->spec->merge == CMD_MERGE_OK) reply_ok(reply);
+}
+
+static void
+put_result(struct cross *cross, const struct cross_result *result,
+           struct reply *reply)
+{
+    struct cross_step *steps = &cross_steps(cross)[result->first_step];
+    struct bytes text = extent_bytes(&cross->answers, steps[0].reply);
+    bool is_error = false;
+    uint32_t i;
+
+    for (i = 0; i < result->steps; i++) {
+        struct bytes part = extent_bytes(&cross->answers, steps[i].reply);
+
+        (void)cross_keep(cross, &cross->outbox,
+                         extent_bytes(&cross->answers, steps[i].outbox));
+        if (is_error || part.size == 0 || part.data[0] != '-') continue;
+        is_error = true;
+        text = part;
+    }
+    for (i = 0; i < result->steps && is_error; i++)
+        steps[i].is_overwrite = false;
+    if (is_error && steps[0].site != CROSS_NOWHERE)
+        note_error(cross, result->spec, text);
+    if (result->is_split && !is_error) {
+        merge_split(cross, result, reply);
+    } else {
+        reply_raw(reply, text);
+    }
+}
+
+/* Steps that wrote nothing are not needed again. */
+static void
+drop_last_reads(struct cross *cross)
+{
+    while (cross->steps.used > 0) {
+        const struct cross_step *last =
+            &cross_steps(cross)[cross_step_count(cross) - 1];
+
+        if (last->is_write) break;
+        if (last->args.at + last->args.size + last->imports.size ==
+            cross->log.used)
+            cross->log.used = last->args.at;
+        cross->step_keys.used = last->first_key * sizeof(uint32_t);
+        cross->steps.used -= sizeof(*last);
+    }
+    cross->first_pending = cross_step_count(cross);
+}
+
+void
+cross_reply(struct cross *cross, struct reply *reply)
+{
+    uint32_t i;
+
+    for (i = 0; i < CROSS_COUNT(cross_result, cross->results) &&
+                cross_is_running(cross);
+         i++)
+        put_result(cross, &CROSS_ITEMS(cross_result, cross->results)[i], reply);
+    cross->results.used = cross->answers.used = 0;
+    drop_last_reads(cross);
+}
+
+/* ---- steps ---- */
+
+static struct cross_step
+new_step(const struct cross *cross, const struct cmd_call *call, uint32_t site)
+{
+    uint32_t flags = call->spec->flags;
+
+    return (struct cross_step){
+        .site = site,
+        .first_key = (uint32_t)(cross->step_keys.used / sizeof(uint32_t)),
+        .args.at = cross->log.used,
+        .db = (uint8_t)call->client->db,
+        .proto = call->reply->proto,
+        .is_write = site != CROSS_NOWHERE && (flags & CMD_WRITE),
+        .is_overwrite = (flags & CMD_WRITE) &&
+                        write_class_of(call->spec, call->args,
+                                       call->arg_count) >= WRITE_DELETE,
+        .is_random = (flags & CMD_RANDOM) != 0,
+        /* as in Redis, a script that has begun to write may finish */
+        .needs_room = call->is_in_script &&
+                      (flags & cross->nest.refused_when_full) &&
+                      !has_writes(cross),
+    };
+}
+
+static void
+add_args(struct cross *cross, struct cross_step *step, const struct bytes *args,
+         uint32_t count)
+{
+    uint32_t i;
+
+    for (i = 0; i < count && cross_is_running(cross); i++) {
+        wire_put_varint(&cross->log, args[i].size);
+        (void)cross_append(cross, &cross->log, args[i].data, args[i].size);
+    }
+    step->arg_count += count;
+    step->args.size = cross->log.used - step->args.at;
+}
+
+static void
+add_keys(struct cross *cross, struct cross_step *step,
+         const struct planned_key *keys, uint32_t count)
+{
+    uint32_t i;
+
+    for (i = 0; i < count; i++)
+        (void)cross_append(cross, &cross->step_keys, &keys[i].key,
+                           sizeof(uint32_t));
+    step->keys = count;
+}
+
+static void
+add_step(struct cross *cross, const struct cross_step *step)
+{
+    if (cross_append(cross, &cross->steps, step, sizeof(*step)) &&
+        step->is_write)
+        cross_sites(cross)[step->site].writes = true;
+}
+
+/* The steps from `first` on are the command's. */
+static void
+add_result(struct cross *cross, const struct cmd_spec *spec, uint32_t first,
+           bool is_split)
+{
+    const struct cross_result result = {
+        spec, first, cross_step_count(cross) - first, is_split};
+
+    (void)cross_append(cross, &cross->results, &result, sizeof(result));
+}
+
+static void
+add_answered(struct cross *cross, const struct cmd_call *call,
+             struct bytes reply, struct bytes outbox)
+{
+    struct cross_step step = new_step(cross, call, CROSS_NOWHERE);
+
+    step.is_answered = true;
+    step.reply = cross_keep(cross, &cross->answers, reply);
+    step.outbox = cross_keep(cross, &cross->answers, outbox);
+    add_step(cross, &step);
+    add_result(cross, call->spec, cross_step_count(cross) - 1, false);
+}
+
+/* ---- commands without keys ---- */
+
+/* Commit what there is, and go on as a new transaction without leases. */
+static void
+split_transaction(struct cross *cross)
+{
+    cross_commit(cross);
+    if (!cross_is_running(cross)) return;
+    cross_reply(cross, &cross->reply);
+    cross->has_committed = true;
+    cross_reset(cross);
+}
+
+static void
+run_across_ring(struct cross *cross, const struct cmd_call *call)
+{
+    bool is_split = has_writes(cross) || (call->spec->flags & CMD_WRITE);
+    struct parts *parts = parts_new(JOIN_TRANSACTION, call->reply->proto);
+
+    if (is_split) split_transaction(cross);
+    /* A loop of SCAN and DEL would otherwise lease all its keys each time. */
+    if (is_split && cross_is_running(cross)) cross_forget_keys(cross);
+    parts_add_command(parts, RING_NOBODY, call->client->db, call->args,
+                      call->arg_count);
+    if (!cross_round(cross, parts)) return;
+    add_answered(cross, call, buf_bytes(&parts->part[0].reply), BYTES_LIT(""));
+    if (is_split) cross_lease_all(cross);
+}
+
+/* It may concern the connection (CLIENT, HELLO), and then runs as the client.
+ */
+static void
+run_here(struct cross *cross, const struct cmd_call *call)
+{
+    struct op *op = cross->op;
+    size_t mark = outbox_mark(call->env);
+    struct cmd_call here = *call;
+    struct buf outbox = {0};
+    struct reply reply;
+
+    reply_init(&reply);
+    reply.proto = call->reply->proto;
+    here.reply = &reply;
+    here.nest = NULL;
+    if (op_has(op, OP_OWNS_CLIENT) && op->asker.client != NULL &&
+        !call->is_in_script && call->spec->route != CMD_ROUTE_SELECT)
+        here.client = op->asker.client;
+    (void)cmd_execute(&here, false);
+    if (here.client != call->client) {
+        op_take_over(op, here.client);
+        cross->reply.proto = cross->client.proto = here.client->proto;
+    }
+    outbox_take(call->env, mark, &outbox);
+    if (reply.is_broken) cross_no_memory(cross);
+    add_answered(cross, call, buf_bytes(&reply.out), buf_bytes(&outbox));
+    buf_deinit(&outbox);
+    reply_deinit(&reply);
+}
+
+/* ---- commands with keys ---- */
+
+static void
+plan_key(struct cross *cross, struct plan *plan, const struct store_key *key,
+         struct key_use use)
+{
+    const struct planned_key planned = {cross_add_key(cross, key), use};
+
+    if (planned.key != KEY_SET_NONE)
+        (void)cross_append(cross, &plan->keys, &planned, sizeof(planned));
+}
+
+static void
+place_keys(struct cross *cross, const struct plan *plan)
+{
+    uint32_t i;
+
+    for (i = 0; i < plan_count(plan) && cross_is_running(cross); i++)
+        (void)cross_place_key(cross, plan_keys(plan)[i].key);
+}
+
+/* After a split there is no restart. A conflict leads to another split. */
+static void
+lease_without_restart(struct cross *cross, const struct plan *plan)
+{
+    uint32_t *keys = mem_must_array(NULL, plan_count(plan), sizeof(*keys)), i;
+
+    for (i = 0; i < plan_count(plan); i++)
+        keys[i] = plan_keys(plan)[i].key;
+    cross_lease_some(cross, keys, plan_count(plan));
+    mem_free(keys);
+    if (cross->ending != CROSS_RESTART) return;
+    cross->ending = CROSS_RUNNING;
+    cross->nest.is_abandoned = false;
+    split_transaction(cross);
+    cross_lease_all(cross);
+}
+
+static bool
+has_one_site(const struct cross *cross, const struct plan *plan)
+{
+    const struct planned_key *keys = plan_keys(plan);
+    uint32_t i;
+
+    for (i = 1; i < plan_count(plan); i++) {
+        if (site_of(cross, &keys[i]) != site_of(cross, &keys[0])) return false;
+    }
+    return true;
+}
+
+static void
+plan_split(struct cross *cross, const struct plan *plan)
+{
+    const struct cmd_call *call = plan->call;
+    uint32_t width = (uint32_t)call->spec->key_step, i;
+
+    for (i = 0; i < plan_count(plan) && cross_is_running(cross); i++) {
+        const struct planned_key *key = &plan_keys(plan)[i];
+        struct cross_step step = new_step(cross, call, site_of(cross, key));
+
+        add_args(cross, &step, call->args, 1);
+        add_args(cross, &step, call->args + 1 + (size_t)i * width, width);
+        add_keys(cross, &step, key, 1);
+        add_step(cross, &step);
+    }
+}
+
+/* Mark the sites that are to run the command. Return how many there are. */
+static uint32_t
+choose_sites(const struct cross *cross, const struct plan *plan, bool *runs)
+{
+    uint64_t *bytes = mem_must_zero(cross_site_count(cross) * sizeof(*bytes));
+    uint32_t largest = site_of(cross, plan_keys(plan)), count = 0, i;
+
+    for (i = 0; i < plan_count(plan); i++) {
+        const struct planned_key *key = &plan_keys(plan)[i];
+        uint32_t site = site_of(cross, key);
+
+        bytes[site] += cross_keys(cross)[key->key].bytes;
+        if (bytes[site] > bytes[largest]) largest = site;
+        count += key->use.is_written && !runs[site];
+        runs[site] |= key->use.is_written;
+    }
+    mem_free(bytes);
+    if (count == 0) runs[largest] = true;
+    return count > 0 ? count : 1;
+}
+
+static void
+note_moves(struct cross *cross, const struct plan *plan)
+{
+    const struct planned_key *keys = plan_keys(plan);
+    const struct cross_move *moves = CROSS_ITEMS(cross_move, cross->moves);
+    struct cross_move move = {site_of(cross, &keys[0]),
+                              site_of(cross, &keys[plan_count(plan) - 1])};
+    uint32_t i;
+
+    if (!keys[0].use.is_source || move.from == move.to) return;
+    for (i = 0; i < CROSS_COUNT(cross_move, cross->moves); i++) {
+        if (moves[i].from == move.from && moves[i].to == move.to) return;
+    }
+    buf_must_add(&cross->moves, &move, sizeof(move));
+}
+
+static struct extent
+add_imports(struct cross *cross, uint32_t site,
+            const struct cross_export *exports, uint32_t count)
+{
+    size_t at = cross->log.used;
+    uint32_t i;
+
+    for (i = 0; i < count && cross_is_running(cross); i++) {
+        const struct store_key *key = &cross->key_set.keys[exports[i].key];
+        const struct branch_import import = {(uint8_t)key->db, key->name,
+                                             exports[i].excerpt};
+
+        if (cross_keys(cross)[exports[i].key].site == site) continue;
+        if (cross_reserve(cross, &cross->log,
+                          key->name.size + import.excerpt.size))
+            branch_write_import(&cross->log, &import);
+    }
+    return (struct extent){at, cross->log.used - at};
+}
+
+/* List the distinct keys that some site which runs the command lacks. */
+static uint32_t
+list_exports(struct cross *cross, const struct plan *plan, const bool *runs,
+             uint32_t runners, struct cross_export *exports)
+{
+    uint32_t mark = ++cross->mark, count = 0, i;
+
+    for (i = 0; i < plan_count(plan); i++) {
+        const struct planned_key *planned = &plan_keys(plan)[i];
+        struct cross_key *key = &cross_keys(cross)[planned->key];
+
+        if (key->mark == mark || (runners == 1 && runs[key->site])) continue;
+        key->mark = mark;
+        exports[count++] = (struct cross_export){.key = planned->key,
+                                                 .range = planned->use.range};
+    }
+    return count;
+}
+
+/* Return the position of the command's first step. */
+static uint32_t
+plan_whole(struct cross *cross, const struct plan *plan)
+{
+    const struct cmd_call *call = plan->call;
+    bool *runs = mem_must_zero(cross_site_count(cross));
+    struct cross_export *exports =
+        mem_must_array(NULL, plan_count(plan), sizeof(*exports));
+    uint32_t count = list_exports(cross, plan, runs,
+                                  choose_sites(cross, plan, runs), exports);
+    uint32_t first = cross_step_count(cross), i;
+    struct cross_step step;
+
+    if (count > 0) cross_stage(cross, exports, count);
+    step = new_step(cross, call, site_of(cross, plan_keys(plan)));
+    add_args(cross, &step, call->args, call->arg_count);
+    add_keys(cross, &step, plan_keys(plan), plan_count(plan));
+    for (i = 0; i < cross_site_count(cross) && cross_is_running(cross); i++) {
+        if (!runs[i]) continue;
+        step.site = i;
+        step.imports = add_imports(cross, i, exports, count);
+        add_step(cross, &step);
+        step.is_twin = step.is_answered = true;
+    }
+    note_moves(cross, plan);
+    mem_free(exports);
+    mem_free(runs);
+    return first;
+}
+
+/* Run a command with CMD_CLAIMS now. Return true if it asked for more keys,
+ * which are then added to the plan. */
+static bool
+learn_claimed_keys(struct cross *cross, struct plan *plan, uint32_t first)
+{
+    const struct cross_step *step;
+    struct wire_reader names;
+
+    cross_stage(cross, NULL, 0);
+    if (!cross_is_running(cross) || !cross_steps(cross)[first].lacks_keys)
+        return false;
+    step = &cross_steps(cross)[first];
+    names = wire_reader(extent_bytes(&cross->answers, step->reply));
+    while (names.at < names.end && !names.is_bad) {
+        struct store_key key =
+            store_key(cross->coord->store, step->db, wire_bytes(&names));
+
+        plan_key(cross, plan, &key, (struct key_use){0});
+    }
+    cross->log.used = step->args.at;
+    cross->steps.used = first * sizeof(*step);
+    cross->first_pending = first;
+    return true;
+}
+
+static void
+plan_keyed(struct cross *cross, struct plan *plan)
+{
+    const struct cmd_call *call = plan->call;
+    const struct cmd_spec *spec = call->spec;
+    uint32_t first;
+
+    do {
+        place_keys(cross, plan);
+        if (cross->has_committed && cross_is_running(cross))
+            lease_without_restart(cross, plan);
+        if (!cross_is_running(cross)) return;
+        if (spec->route == CMD_ROUTE_SPLIT && !has_one_site(cross, plan) &&
+            (call->arg_count - 1) % (uint32_t)spec->key_step == 0) {
+            first = cross_step_count(cross);
+            plan_split(cross, plan);
+            add_result(cross, spec, first, true);
+            return;
+        }
+        first = plan_whole(cross, plan);
+    } while ((spec->flags & CMD_CLAIMS) &&
+             learn_claimed_keys(cross, plan, first));
+    add_result(cross, spec, first, false);
+}
+
+void
+cross_plan(struct cross *cross, struct cmd_call *call)
+{
+    struct plan plan = {.call = call};
+    const struct store_key *keys;
+    uint32_t count, i;
+
+    cross_effects_check(cross);
+    if (!cmd_locate(call, false)) cross_no_memory(cross);
+    if (!cross_is_running(cross)) return;
+    call->env->ticks = ticks_now();
+    keys = cmd_located_keys(call, &count);
+    if (cmd_is_over_all_keys(call->spec) ||
+        call->spec->route == CMD_ROUTE_WAIT) {
+        run_across_ring(cross, call);
+        return;
+    }
+    if (count == 0) {
+        run_here(cross, call);
+        return;
+    }
+    for (i = 0; i < count; i++)
+        plan_key(cross, &plan, &keys[i], span_key_use(call, i));
+    if (!(call->spec->flags & CMD_ATTEMPT)) call_stats_note_nested(call);
+    plan_keyed(cross, &plan);
+    buf_deinit(&plan.keys);
+}

@@ -1,0 +1,26 @@
+/*
+ * cross_plan.h - turn a transaction's commands into steps, and the answers of
+ * the steps into replies.
+ *
+ *     keys at one site             one step
+ *     independent keys (MGET)      one step per key
+ *     otherwise (RENAME, SUNION)   fetch excerpts; then one step at each site
+ *                                  that it writes, or at the one with most data
+ *     no keys                      runs here and now
+ *     over all keys (KEYS, FLUSH)  runs now, across the ring, after earlier
+ *                                  writes have been committed
+ *
+ * A step stays pending until its answer is needed. So the commands of an EXEC
+ * usually run only once, when they are committed.
+ */
+#ifndef COORD_TXN_CROSS_PLAN_H
+#define COORD_TXN_CROSS_PLAN_H
+
+#include "coord/txn/cross_state.h"
+
+/* Add a command. It must not be a script, and call->reply is not used. */
+void cross_plan(struct cross *cross, struct cmd_call *call);
+/* Append the replies of the commands so far. All steps must be answered. */
+void cross_reply(struct cross *cross, struct reply *reply);
+
+#endif

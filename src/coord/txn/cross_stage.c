@@ -1,0 +1,294 @@
+#include "coord/txn/cross_stage.h"
+
+#include "base/number.h"
+#include "coord/coord_link.h"
+#include "coord/txn/cross_request.h"
+
+/* What a round is to do. */
+struct stage_round {
+    struct request *requests; /* owned; by site. Unused ones have no keys. */
+    uint32_t count;
+    bool is_leasing; /* it reads nothing */
+    struct cross_export *exports;
+    uint32_t export_count;
+};
+
+static struct stage_round
+begin_round(const struct cross *cross)
+{
+    uint32_t count = cross_site_count(cross);
+
+    return (struct stage_round){
+        .requests = mem_must_zero((count + 1) * sizeof(struct request)),
+        .count = count};
+}
+
+static struct request *
+request_for(struct cross *cross, struct stage_round *round, uint32_t site)
+{
+    struct request *request = &round->requests[site];
+
+    if (request->mark == 0)
+        request_begin(cross, request, (struct branch_head){0});
+    return request;
+}
+
+/* ---- sending ---- */
+
+/* The number of a relay's primary is unknown. Such a site comes last, and waits
+ * only if it is the first. */
+static bool
+is_in_order(const struct cross *cross, const struct stage_round *round,
+            uint32_t site)
+{
+    const struct cross_site *sites = cross_sites(cross);
+    uint32_t i;
+
+    for (i = 0; i < round->count; i++) {
+        bool is_before = sites[i].number < sites[site].number &&
+                         !cross_is_relayed(&sites[site]);
+
+        if ((sites[i].has_branch && !is_before) ||
+            (i != site && round->requests[i].keys.used > 0))
+            return false;
+    }
+    return true;
+}
+
+static struct parts *
+make_parts(struct cross *cross, struct stage_round *round)
+{
+    struct parts *parts = parts_new(JOIN_TRANSACTION, 2);
+    uint32_t i;
+
+    for (i = 0; i < round->count; i++) {
+        struct cross_site *site = &cross_sites(cross)[i];
+        struct request *request = &round->requests[i];
+
+        if (request->keys.used == 0) continue;
+        if (site->next_hop != RING_NOBODY &&
+            !coord_link_is_usable(cross->coord, site->next_hop))
+            cross_abandon(cross, CROSS_RETRY);
+        if (!site->has_branch) request->flags |= BRANCH_FIRST;
+        if (cross_is_relayed(site)) request->flags |= BRANCH_RELAYED;
+        if (is_in_order(cross, round, i)) request->flags |= BRANCH_MAY_WAIT;
+        cross_set_branch(cross, site->number, true);
+        request_send(cross, request, parts, "kula.stage", site->next_hop);
+    }
+    for (i = 0; i < round->export_count; i++) {
+        if (round->exports[i].range.ends == 0)
+            parts->reply_bytes +=
+                cross_keys(cross)[round->exports[i].key].bytes;
+    }
+    return parts;
+}
+
+/* ---- replies ---- */
+
+/* Read one line of RESP that has a length, or return -1. */
+static int64_t
+read_length(struct wire_reader *reader)
+{
+    const char *line = reader->at;
+    int64_t length;
+
+    while (wire_u8(reader) != '\n' && !reader->is_bad)
+        ;
+    if (reader->is_bad || reader->at - line < 4 ||
+        !number_parse_int(bytes_of(line + 1, (size_t)(reader->at - line) - 3),
+                          &length))
+        return -1;
+    return length;
+}
+
+/* SPOP would take other members when it is committed. Replace it by SREM. */
+static void
+fix_choice(struct cross *cross, struct cross_step *step)
+{
+    struct bytes reply = extent_bytes(&cross->answers, step->reply);
+    struct wire_reader members = wire_reader(reply);
+    struct buf args = {0};
+    int64_t count = 1, size;
+
+    if (reply.size > 0 && (reply.data[0] == '*' || reply.data[0] == '~'))
+        count = read_length(&members);
+    wire_put_bytes(&args, BYTES_LIT("srem"));
+    wire_put_bytes(&args,
+                   cross->key_set.keys[*cross_keys_of(cross, step)].name);
+    step->arg_count = 2;
+    for (; count > 0 && (size = read_length(&members)) >= 0; count--) {
+        wire_put_bytes(&args, wire_take(&members, (size_t)size));
+        (void)wire_take(&members, 2);
+        step->arg_count++;
+    }
+    step->is_write = step->arg_count > 2;
+    step->is_random = false;
+    step->args = cross_keep(cross, &cross->log, buf_bytes(&args));
+    buf_deinit(&args);
+}
+
+static void
+note_fence(struct cross *cross, uint32_t number, uint64_t fence)
+{
+    for (uint32_t i = 0; i < cross_site_count(cross); i++) {
+        if (cross_sites(cross)[i].number == number)
+            cross_sites(cross)[i].fence = fence;
+    }
+}
+
+static void
+read_reply(struct cross *cross, const struct stage_round *round, uint32_t site,
+           struct bytes reply)
+{
+    const struct request *request = &round->requests[site];
+    uint32_t count, i;
+    const uint32_t *numbers = request_numbers(&request->keys, &count);
+    struct wire_reader rest;
+
+    if (!request_check(cross, reply, &rest)) return;
+    for (i = 0; i < count; i++) {
+        struct cross_key *key = &cross_keys(cross)[numbers[i]];
+
+        key->version = wire_u64(&rest);
+        key->bytes = wire_u64(&rest);
+        key->is_leased = true;
+        key->is_seen |= !round->is_leasing;
+    }
+    request_read_answers(cross, request, &rest);
+    numbers = request_numbers(&request->answered, &count);
+    for (i = 0; i < count && cross_is_running(cross); i++) {
+        struct cross_step *step = &cross_steps(cross)[numbers[i]];
+
+        if (step->is_random) fix_choice(cross, step);
+    }
+    for (i = 0; i < round->export_count; i++) {
+        if (cross_keys(cross)[round->exports[i].key].site == site)
+            round->exports[i].excerpt = branch_read_block(&rest);
+    }
+    note_fence(cross, cross_sites(cross)[site].number, wire_u64(&rest));
+    if (rest.is_bad) cross_abandon(cross, CROSS_FAILED);
+}
+
+static void
+run_round(struct cross *cross, struct stage_round *round)
+{
+    struct parts *parts = make_parts(cross, round);
+    bool has_replies = parts->count > 0;
+    uint32_t next = 0, i;
+
+    if (has_replies) {
+        has_replies = cross_round(cross, parts);
+    } else {
+        parts_free(parts);
+    }
+    for (i = 0; i < round->count; i++) {
+        if (has_replies && round->requests[i].keys.used > 0)
+            read_reply(cross, round, i, buf_bytes(&parts->part[next++].reply));
+        request_deinit(&round->requests[i]);
+    }
+    mem_free(round->requests);
+}
+
+/* ---- rounds ---- */
+
+/* Return the site without a branch that has the lowest number. */
+static uint32_t
+next_site(const struct cross *cross)
+{
+    const struct cross_site *sites = cross_sites(cross);
+    uint32_t next = CROSS_NOWHERE, i;
+
+    for (i = 0; i < cross_site_count(cross); i++) {
+        if (!sites[i].has_branch &&
+            (next == CROSS_NOWHERE || sites[i].number < sites[next].number))
+            next = i;
+    }
+    return next;
+}
+
+void
+cross_lease_all(struct cross *cross)
+{
+    uint32_t site, i;
+
+    for (i = 0; i < cross->key_set.count && cross_is_running(cross); i++)
+        (void)cross_place_key(cross, i);
+    while (cross_is_running(cross) &&
+           (site = next_site(cross)) != CROSS_NOWHERE) {
+        struct stage_round round = begin_round(cross);
+        struct request *request = request_for(cross, &round, site);
+        const struct cross_site *sites = cross_sites(cross);
+
+        round.is_leasing = true;
+        if (cross->needs_room) request->flags |= BRANCH_NEEDS_ROOM;
+        for (i = 0; i < cross->key_set.count; i++) {
+            if (sites[cross_keys(cross)[i].site].number == sites[site].number)
+                request_add_key(cross, request, i, true, NULL);
+        }
+        run_round(cross, &round);
+    }
+    cross->wall_ms = coord_wall(cross->coord);
+}
+
+void
+cross_lease_some(struct cross *cross, const uint32_t *keys, uint32_t count)
+{
+    struct stage_round round = begin_round(cross);
+    uint32_t i;
+
+    round.is_leasing = true;
+    for (i = 0; i < count; i++) {
+        const struct cross_key *key = &cross_keys(cross)[keys[i]];
+
+        if (key->is_leased) continue;
+        request_add_key(cross, request_for(cross, &round, key->site), keys[i],
+                        false, NULL);
+    }
+    run_round(cross, &round);
+}
+
+static void
+add_pending(struct cross *cross, struct stage_round *round, bool skips_writers)
+{
+    uint32_t i;
+
+    for (i = cross->first_pending; i < cross_step_count(cross); i++) {
+        const struct cross_step *step = &cross_steps(cross)[i];
+        struct request *request;
+
+        if (step->site == CROSS_NOWHERE ||
+            (skips_writers && cross_sites(cross)[step->site].writes))
+            continue;
+        request = request_for(cross, round, step->site);
+        if (step->needs_room) request->flags |= BRANCH_NEEDS_ROOM;
+        request_add_step(cross, request, i, true);
+    }
+}
+
+void
+cross_stage(struct cross *cross, struct cross_export *exports, uint32_t count)
+{
+    struct stage_round round = begin_round(cross);
+    uint32_t i;
+
+    round.exports = exports;
+    round.export_count = count;
+    for (i = 0; i < count; i++) {
+        uint32_t site = cross_keys(cross)[exports[i].key].site;
+
+        request_add_key(cross, request_for(cross, &round, site), exports[i].key,
+                        false, &exports[i].range);
+    }
+    add_pending(cross, &round, false);
+    cross->first_pending = cross_step_count(cross);
+    run_round(cross, &round);
+}
+
+void
+cross_stage_readers(struct cross *cross)
+{
+    struct stage_round round = begin_round(cross);
+
+    add_pending(cross, &round, true);
+    run_round(cross, &round);
+}

@@ -1,0 +1,200 @@
+/*
+ * cross_state.h - a transaction at its coordinator, for cross*.c alone.
+ *
+ * All functions run on its fiber, and may suspend it. Once the attempt has been
+ * abandoned they do nothing.
+ */
+#ifndef COORD_TXN_CROSS_STATE_H
+#define COORD_TXN_CROSS_STATE_H
+
+#include "base/fiber.h"
+#include "command/txn/branch_format.h"
+#include "command/txn/nest.h"
+#include "coord/scatter/parts.h"
+#include "coord/state.h"
+#include "txn/key_set.h"
+
+#define CROSS_NOWHERE UINT32_MAX
+
+/* A range of one of the transaction's buffers. */
+struct extent {
+    size_t at, size;
+};
+
+/* The keys with one primary and one owner list. They commit together. Sites
+ * with the same primary share a branch. */
+struct cross_site {
+    /* Of the primary. RING_NOBODY: this node, which is alone. With a relay, it
+     * is above all nodes' numbers, and differs for each set. */
+    uint32_t number;
+    uint32_t next_hop; /* the primary or the relay */
+    uint32_t slot;     /* of one of the keys */
+    uint64_t fence;    /* of the primary, in its last reply */
+    uint64_t set;      /* while it commits in two phases; 0: it takes no part */
+    bool has_branch, writes, is_committed;
+    bool is_settled; /* it has decided, and all others have finished */
+};
+
+struct cross_key {
+    uint32_t site; /* or CROSS_NOWHERE */
+    uint32_t mark; /* the last request that listed it */
+    uint64_t version, bytes;
+    struct watch_token watch;
+    size_t step_bytes; /* used by cross_snapshot.c alone */
+    bool is_leased;
+    bool is_seen; /* the transaction depends on `version` */
+    bool is_watched;
+};
+
+/* A command as one site runs it. */
+struct cross_step {
+    uint32_t site;            /* CROSS_NOWHERE: it has run here */
+    uint32_t first_key, keys; /* in cross->step_keys */
+    uint32_t arg_count;
+    struct extent args, imports; /* in cross->log */
+    struct extent reply, outbox; /* in cross->answers */
+    uint8_t db, proto;
+    bool is_write, is_random, needs_room;
+    bool is_overwrite; /* it leaves nothing of its keys' earlier values */
+    bool is_twin;      /* repeats the step before it, at another site */
+    bool is_answered;
+    bool lacks_keys; /* `reply` has their names */
+};
+
+/* A command whose reply is still to be put together. */
+struct cross_result {
+    const struct cmd_spec *spec;
+    uint32_t first_step, steps;
+    bool is_split; /* one step per key */
+};
+
+/* Site `from` must not commit before site `to`. */
+struct cross_move {
+    uint32_t from, to;
+};
+
+enum cross_ending {
+    CROSS_RUNNING,
+    CROSS_RESTART,  /* at once, with the keys that it has learned */
+    CROSS_LOCKED,   /* shortly; a key's primary says when that is in vain */
+    CROSS_RETRY,    /* shortly, unless it has failed for too long */
+    CROSS_ANSWERED, /* nothing was written, and `verdict` is the reply */
+    CROSS_FAILED,   /* NOQUORUM, or UNCERTAIN if has_committed */
+};
+
+struct cross {
+    struct nest nest; /* must be first */
+    struct coord *coord;
+    struct op *op;
+    struct fiber *fiber;
+    struct parts *round; /* yielded, and not yet the op's */
+    bool is_asleep, is_cancelled;
+    int64_t renew_ms;
+    uint64_t slice_us, slice_ticks, slice_work;
+
+    struct cmd_call call; /* the outermost command */
+    struct bytes *args;   /* owned; its arguments */
+    struct client client;
+    struct reply reply;
+    struct buf killed;      /* of an EXEC: varint command, bytes reply */
+    struct key_set key_set; /* grows across attempts */
+    struct buf keys;        /* struct cross_key, by position in key_set */
+    uint32_t attempts;
+    bool has_committed; /* something may have been written */
+
+    /* The present attempt. */
+    uint64_t id;
+    int64_t wall_ms, watch_ms;
+    struct nest_limits limits;
+    uint8_t flags; /* enum branch_flag, of all its requests */
+    bool needs_room, is_rolled_back;
+    enum cross_ending ending;
+    struct buf verdict;
+    struct buf sites, steps, results, moves; /* arrays of the structs above */
+    struct buf step_keys;                    /* uint32_t positions */
+    struct buf log, answers, outbox;
+    uint32_t first_pending; /* earlier steps have been staged */
+    uint32_t mark;
+    struct effects_meter effects;         /* cross_effects.h */
+    size_t compacted_bytes, sifted_bytes; /* what was left the last time */
+};
+
+/* The arrays in buffers. Adding an item may move the others. */
+#define CROSS_ITEMS(type, buf) ((struct type *)(void *)(buf).data)
+#define CROSS_COUNT(type, buf) ((uint32_t)((buf).used / sizeof(struct type)))
+#define cross_keys(cross) CROSS_ITEMS(cross_key, (cross)->keys)
+#define cross_sites(cross) CROSS_ITEMS(cross_site, (cross)->sites)
+#define cross_steps(cross) CROSS_ITEMS(cross_step, (cross)->steps)
+#define cross_site_count(cross) CROSS_COUNT(cross_site, (cross)->sites)
+#define cross_step_count(cross) CROSS_COUNT(cross_step, (cross)->steps)
+
+static inline const uint32_t *
+cross_keys_of(const struct cross *cross, const struct cross_step *step)
+{
+    return (const uint32_t *)(const void *)cross->step_keys.data +
+           step->first_key;
+}
+
+static inline bool
+cross_is_relayed(const struct cross_site *site)
+{
+    return site->number != site->next_hop;
+}
+
+static inline bool
+cross_is_checked(const struct cross_key *key)
+{
+    return key->is_seen || key->is_watched;
+}
+
+static inline struct bytes
+extent_bytes(const struct buf *buf, struct extent extent)
+{
+    return extent.size > 0 ? bytes_of(buf->data + extent.at, extent.size)
+                           : BYTES_LIT("");
+}
+
+static inline bool
+cross_is_running(const struct cross *cross)
+{
+    return cross->ending == CROSS_RUNNING;
+}
+
+/* ---- cross_state.c ---- */
+
+/* Abandon the attempt, unless it is already. */
+void cross_abandon(struct cross *cross, enum cross_ending ending);
+/* The same with CROSS_ANSWERED. */
+void cross_answer(struct cross *cross, struct bytes reply);
+void cross_no_memory(struct cross *cross);
+void cross_too_large(struct cross *cross);
+/* Make space for `size` bytes and a few fields, or abandon the attempt and
+ * return false. */
+bool cross_reserve(struct cross *cross, struct buf *buf, size_t size);
+/* Append to a buffer, or do likewise. */
+bool cross_append(struct cross *cross, struct buf *buf, const void *data,
+                  size_t size);
+/* The same, returning where the bytes are. */
+struct extent cross_keep(struct cross *cross, struct buf *buf,
+                         struct bytes bytes);
+/* Return the key's position, or KEY_SET_NONE if the attempt was abandoned. */
+uint32_t cross_add_key(struct cross *cross, const struct store_key *key);
+/* Give the key a site, unless it has one. Return false if there is none. */
+bool cross_place_key(struct cross *cross, uint32_t key);
+void cross_set_branch(struct cross *cross, uint32_t number, bool has_branch);
+/* Run the parts, which cross->op->parts then owns. Return false if the attempt
+ * was abandoned. */
+bool cross_round(struct cross *cross, struct parts *parts);
+/* Give way to the event loop. */
+void cross_sleep(struct cross *cross, uint32_t delay_ms);
+/* Renew or end all branches. */
+void cross_tell_sites(struct cross *cross, bool keeps);
+/* Drop the keys that the outermost command does not name. No step or plan may
+ * refer to any key. */
+void cross_forget_keys(struct cross *cross);
+/* Locate cross->call, and add the keys that it names. */
+void cross_add_declared_keys(struct cross *cross);
+/* End all branches, and start afresh with the same keys. */
+void cross_reset(struct cross *cross);
+
+#endif

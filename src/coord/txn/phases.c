@@ -1,0 +1,125 @@
+#include "coord/txn/phases.h"
+
+#include "coord/execute.h"
+#include "replication/host/guard.h"
+#include "replication/host/pause.h"
+#include "replication/host/transactions.h"
+
+enum {
+    RECORDS_MAX = 1 << 18, /* of a set */
+    LEDGER_BYTES_MAX = 512 << 20,
+    MAXMEMORY_SHARE = 4, /* for all ledgers of a node */
+    FLUSH_WAIT_MS = 50,  /* it asks again before then */
+};
+
+static enum branch_result
+admit_record(const struct local_set *local, const struct cmd_call *call,
+             const struct branch_head *head)
+{
+    const struct ledger *ledger = &local->ledger;
+    uint64_t max_bytes =
+        (uint64_t)settings_int(call->env->shared->settings, SETTING_MAXMEMORY);
+    size_t bytes = head->phase == PHASE_PREPARE
+                       ? call->args[1].size + call->args[2].size
+                       : head->others.size;
+
+    if (bytes > LEDGER_BYTES_MAX) return BRANCH_TOO_LARGE;
+    if (head->phase == PHASE_PREPARE && max_bytes > 0 &&
+        ledger->totals->bytes > max_bytes / MAXMEMORY_SHARE)
+        return BRANCH_NO_MEMORY;
+    if (transactions_are_draining(local) ||
+        ledger->by_id.count >= RECORDS_MAX ||
+        ledger->bytes + bytes > LEDGER_BYTES_MAX ||
+        ledger_find(ledger, head->transaction) != NULL)
+        return BRANCH_LOST;
+    if (head->phase == PHASE_DECIDE)
+        return head->fence == local->sets->fence ? BRANCH_OK : BRANCH_LOST;
+    return local->sets->time.now_ms < local->flush_ms ||
+                   sets_are_paused(local->sets)
+               ? BRANCH_LOCKED
+               : BRANCH_OK;
+}
+
+static bool
+is_prepared(const struct local_set *local, uint64_t transaction)
+{
+    const struct ledger_record *record =
+        ledger_find(&local->ledger, transaction);
+
+    return record != NULL && record->note.kind == LEDGER_PREPARE;
+}
+
+bool
+phases_admit(struct coord *coord, struct cmd_call *call)
+{
+    struct local_set *local = coord->ordered.local;
+    enum branch_result result = BRANCH_OK;
+    struct branch_head head;
+
+    if (!branch_read_head(call->args[1], &head)) return true;
+    switch (head.phase) {
+    case PHASE_NONE: return true;
+    case PHASE_PREPARE:
+    case PHASE_DECIDE:
+        result = admit_record(local, call, &head);
+        if (result == BRANCH_OK) return true;
+        break;
+    case PHASE_FINISH:
+        if (call->args[2].size > 0 && is_prepared(local, head.transaction))
+            return true;
+        break;
+    case PHASE_POLL:
+    case PHASE_ASK:
+        if (ledger_find(&local->ledger, head.transaction) != NULL) break;
+        if (head.phase == PHASE_ASK) guard_fence(local->sets);
+        result = BRANCH_UNKNOWN;
+        break;
+    }
+    execute_reply_branch(call, result);
+    return false;
+}
+
+void
+phases_note(const struct coord *coord, const struct cmd_call *call,
+            struct bytes reply, struct buf *out)
+{
+    struct ledger_note note = {.kind = LEDGER_REMOVAL};
+    struct branch_head head;
+    struct buf keys = {0};
+
+    if (!branch_result_is(reply, BRANCH_OK) ||
+        !branch_read_head(call->args[1], &head) || head.phase == PHASE_NONE ||
+        head.phase > PHASE_FINISH)
+        return;
+    note.transaction = head.transaction;
+    if (head.phase != PHASE_FINISH) {
+        note.kind = LEDGER_OUTCOME;
+        note.slot = call->keys[0].slot;
+        note.copies = coord->exec.quorum.w;
+        note.sets = head.others;
+    } else if (!is_prepared(coord->ordered.local, head.transaction)) {
+        return;
+    }
+    if (head.phase == PHASE_PREPARE) {
+        for (uint32_t i = 0; i < call->key_count; i++)
+            ledger_key_write(&keys, call->keys[i].slot, call->keys[i].hash);
+        note.kind = LEDGER_PREPARE;
+        note.keys = buf_bytes(&keys);
+        note.head = call->args[1];
+        note.commands = call->args[2];
+    }
+    ledger_note_write(out, &note);
+    buf_deinit(&keys);
+}
+
+bool
+phases_delay_flush(const struct coord *coord, struct local_set *local)
+{
+    if (local->ledger.prepares == 0) return false;
+    local->flush_ms = coord_now(coord) + FLUSH_WAIT_MS;
+    /* A silent coordinator's transactions are resolved after two timeouts. */
+    if (coord_wall(coord) - (int64_t)(coord->op->began_us / 1000) <
+        4 * coord->timeout_ms)
+        coord->op->set.delayed_ms = coord_now(coord);
+    return true;
+}

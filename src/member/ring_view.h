@@ -1,0 +1,101 @@
+/*
+ * ring_view.h - what a node's workers know about the ring: the map, each
+ * member's health, and the quorums in effect.
+ *
+ * There is one struct replica per node. node/ keeps it up to date, and any
+ * thread reads it without a lock.
+ */
+#ifndef MEMBER_RING_VIEW_H
+#define MEMBER_RING_VIEW_H
+
+#include "ring/map.h"
+#include "store/replicate.h"
+
+#include <stdatomic.h>
+
+/* Flags that node/ derives from links and gossip. */
+enum peer_health {
+    PEER_REACHABLE = 1, /* a link is open and responsive */
+    PEER_RETURNING = 2, /* catching up or stopping, so not a primary */
+    PEER_DOWN = 4,      /* confirmed by two witnesses */
+    PEER_JOINING = 8,
+    PEER_PROBATION = 16, /* flapping, so not a primary */
+    PEER_SILENT = 32,    /* no heartbeat by any route: SUSPECT or DOWN */
+    PEER_AWAY = 64,      /* there is a home data centre, and it is in another */
+    PEER_PASSIVE = PEER_RETURNING | PEER_PROBATION,
+};
+
+struct replica {
+    struct store *store;
+    uint32_t slot_count;
+    uint32_t self;                /* node number */
+    struct ring_map *_Atomic map; /* replaced by worker 0; see node.h */
+    _Atomic bool is_alone;        /* in a ring of one */
+    _Atomic uint32_t unsettled;   /* owned slots whose copies are not whole */
+    _Atomic int64_t missed_ms;    /* a member last became unreachable */
+
+    /* By member, including this node. */
+    _Atomic uint8_t health[RING_NUMBERS]; /* enum peer_health */
+    _Atomic uint64_t dc[RING_NUMBERS]; /* the hash of its data centre's name */
+
+    /* Settings, as in effect. */
+    _Atomic uint32_t read_quorum, write_quorum;
+    _Atomic bool is_strict;           /* quorum-mode strict */
+    _Atomic uint8_t scope;            /* enum quorum_scope */
+    _Atomic bool is_conditional_safe; /* conditional-writes */
+    _Atomic uint64_t hints_max_bytes;
+    _Atomic int64_t forget_ms; /* forget-after */
+    _Atomic bool is_lean;      /* some prefix has fewer copies than the ring */
+    uint32_t lean_least; /* smallest value replaced by a stub; set at startup */
+    _Atomic bool has_pressure; /* tombstones take more than their share */
+};
+
+/* The store is borrowed. Free the result with mem_free(), after its map. */
+struct replica *replica_new(struct store *store);
+
+static inline const struct ring_map *
+replica_map(const struct replica *replica)
+{
+    return atomic_load_explicit(&replica->map, memory_order_acquire);
+}
+
+static inline uint32_t
+replica_health(const struct replica *replica, uint32_t number)
+{
+    return atomic_load_explicit(&replica->health[number], memory_order_relaxed);
+}
+
+static inline uint64_t
+replica_dc(const struct replica *replica, uint32_t number)
+{
+    return atomic_load_explicit(&replica->dc[number], memory_order_relaxed);
+}
+
+/* Return true if the member is reachable, in sync and not stopping. */
+static inline bool
+replica_may_inherit(const struct replica *replica, uint32_t number)
+{
+    return (replica_health(replica, number) &
+            (PEER_REACHABLE | PEER_RETURNING)) == PEER_REACHABLE;
+}
+
+/* The owner that should be primary in this node's view. Among the reachable
+ * owners, the first healthy one at home, else the first healthy one, else the
+ * first on probation, else the first RETURNING one. RING_NOBODY if none is
+ * reachable. */
+uint32_t replica_primary(const struct replica *replica,
+                         const struct ring_list *list);
+/* Cap a quorum at the number of owners. */
+uint32_t replica_cut(uint32_t quorum, const struct ring_list *list);
+/* The ring's W and R, capped likewise. */
+uint32_t replica_w(const struct replica *replica, const struct ring_list *list);
+uint32_t replica_r(const struct replica *replica, const struct ring_list *list);
+
+/* N - W + 1: the number of owners that overlaps every write quorum. */
+static inline uint32_t
+replica_overlap(uint32_t n_eff, uint32_t w)
+{
+    return n_eff >= w ? n_eff - w + 1 : 1;
+}
+
+#endif

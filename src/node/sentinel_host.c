@@ -1,0 +1,379 @@
+/*
+ * Worker 0 rebuilds the roster in each tick. Every worker visits its sessions
+ * only after a change, or while the node departs or cannot serve.
+ */
+#include "node/sentinel_host.h"
+
+#include "base/memory.h"
+#include "command/server/maintenance.h"
+#include "member/layout.h"
+#include "node/inside.h"
+#include "node/messages/pushes.h"
+#include "sentinel/moves.h"
+#include "sentinel/sentinel.h"
+
+#include <stdio.h>
+
+/* From a change until clients are told or closed. Other nodes have noticed by
+ * then, and a short interruption has passed. */
+enum { SETTLE_MS = 500 };
+
+#define NEVER INT64_MAX
+
+struct failover {
+    struct directory directory;
+    struct member_endpoint endpoint; /* this node's */
+    /* Since when, or NEVER. Worker 0 writes them. */
+    _Atomic int64_t departing_ms, stopping_ms, unavailable_ms;
+    int64_t changed_ms;            /* the first change that is not published */
+    _Atomic uint32_t publications; /* rises when events are due */
+    _Atomic bool has_successor;
+    struct {
+        uint32_t publications;    /* as last seen */
+        _Atomic int64_t clear_ms; /* it last had no client to wait for */
+    } workers[64];
+};
+
+/* ---- the roster ---- */
+
+static bool
+is_leaving(const struct members *members, uint32_t number)
+{
+    const struct layout *layout = members_layout(members);
+    const struct layout_member *placed =
+        layout != NULL ? layout_find(layout, number) : NULL;
+
+    return placed != NULL && placed->is_leaving;
+}
+
+static bool
+is_spare(const struct members *members, const struct member_view *view)
+{
+    const struct layout *layout = members_layout(members);
+    const struct layout_member *placed =
+        layout != NULL ? layout_find(layout, view->number) : NULL;
+
+    return placed != NULL ? !placed->is_active : view->extras->is_spare;
+}
+
+static uint8_t
+tier_of(const struct members *members, const struct member_view *view,
+        const struct member_view *self)
+{
+    bool is_ready = view->facts->phase == MEMBER_NORMAL &&
+                    !view->facts->is_on_probation && !is_spare(members, view);
+
+    if (view->endpoint->state == ENDPOINT_STOPPING ||
+        is_leaving(members, view->number))
+        return TIER_DEPARTING;
+    return (is_ready ? TIER_READY : TIER_RESERVE) |
+           (strcmp(view->facts->dc, self->facts->dc) != 0 ? TIER_REMOTE : 0);
+}
+
+static bool
+takes_clients(const struct worker *worker, const struct member_view *view)
+{
+    const struct bus_peer *peer = worker->bus->by_number[view->number];
+
+    if (view->endpoint == NULL || view->endpoint->state == ENDPOINT_UNAVAILABLE)
+        return false;
+    return view->is_self ||
+           (view->health == MEMBER_UP && peer != NULL && peer->is_up);
+}
+
+static void
+describe(struct roster_node *node, const struct member_view *view)
+{
+    char id[NODE_ID_HEX];
+
+    node_id_hex(&view->id, id);
+    (void)snprintf(node->id, sizeof(node->id), "%s00000000", id);
+    node->number = view->number;
+    node->is_self = view->is_self;
+    node->endpoint = *view->endpoint;
+    node->is_announced = view->endpoint->host[0] != '\0';
+    if (!node->is_announced) {
+        (void)snprintf(node->endpoint.host, sizeof(node->endpoint.host), "%s",
+                       view->facts->host);
+    }
+}
+
+/* Return true if this node is leaving. */
+static bool
+list_members(struct worker *worker, struct roster *roster)
+{
+    struct ring *ring = worker->node->ring;
+    const struct member_endpoint *own = &worker->node->failover->endpoint;
+    struct member_view self, view;
+    bool leaves = false;
+    uint32_t number;
+
+    lock_take(&ring->lock);
+    members_set_endpoint(ring->members, own);
+    roster->nodes = mem_must_zero((members_count(ring->members) + 1) *
+                                  sizeof(*roster->nodes));
+    if (own->state != ENDPOINT_UNAVAILABLE &&
+        members_find(ring->members, &ring->link.self, &self)) {
+        leaves = is_leaving(ring->members, self.number);
+        for (number = 0; number < RING_NUMBERS; number++) {
+            if (number == self.number)
+                view = self;
+            else if (number == 0 ||
+                     !members_by_number(ring->members, number, &view))
+                continue;
+            if (!takes_clients(worker, &view)) continue;
+            describe(&roster->nodes[roster->count], &view);
+            roster->nodes[roster->count++].tier =
+                tier_of(ring->members, &view, &self);
+        }
+    }
+    lock_drop(&ring->lock);
+    return leaves;
+}
+
+static void
+list_alone(const struct node *node, struct roster *roster)
+{
+    struct roster_node *self = mem_must_zero(sizeof(*self));
+
+    self->endpoint = node->failover->endpoint;
+    self->is_self = true;
+    self->is_announced = self->endpoint.host[0] != '\0';
+    memcpy(self->id, node->shared.facts.run_id, sizeof(self->id));
+    *roster = (struct roster){self, 1};
+}
+
+static bool
+is_same(const struct roster *a, const struct roster *b)
+{
+    uint32_t i;
+
+    if (a->count != b->count) return false;
+    for (i = 0; i < a->count; i++) {
+        const struct roster_node *x = &a->nodes[i], *y = &b->nodes[i];
+
+        if (x->number != y->number || x->tier != y->tier ||
+            x->endpoint.port != y->endpoint.port ||
+            x->endpoint.tls_port != y->endpoint.tls_port ||
+            strcmp(x->endpoint.host, y->endpoint.host) != 0)
+            return false;
+    }
+    return true;
+}
+
+static void
+note_since(_Atomic int64_t *since_ms, bool is_so, int64_t now_ms)
+{
+    if (is_so != (atomic_load(since_ms) != NEVER))
+        atomic_store(since_ms, is_so ? now_ms : NEVER);
+}
+
+static void
+update(struct worker *worker)
+{
+    struct node *node = worker->node;
+    struct failover *failover = node->failover;
+    bool is_unavailable = atomic_load(&node->shared.is_unavailable);
+    bool is_stopping = node_is_stopping(node), leaves = false;
+    int64_t now_ms = worker->env->now_ms;
+    struct roster fresh = {0}, old = failover->directory.roster;
+
+    failover->endpoint.state = is_unavailable ? ENDPOINT_UNAVAILABLE
+                               : is_stopping  ? ENDPOINT_STOPPING
+                                              : ENDPOINT_SERVING;
+    if (node->ring != NULL)
+        leaves = list_members(worker, &fresh);
+    else
+        list_alone(node, &fresh);
+    if (failover->changed_ms == NEVER && !is_same(&old, &fresh))
+        failover->changed_ms = now_ms;
+    lock_take(&failover->directory.lock);
+    failover->directory.roster = fresh;
+    lock_drop(&failover->directory.lock);
+    mem_free(old.nodes);
+    atomic_store(&failover->has_successor, roster_has_successor(&fresh));
+    note_since(&failover->unavailable_ms, is_unavailable, now_ms);
+    note_since(&failover->stopping_ms, is_stopping, now_ms);
+    note_since(&failover->departing_ms, is_stopping || leaves, now_ms);
+    if (now_ms - SETTLE_MS >= failover->changed_ms) {
+        failover->changed_ms = NEVER;
+        atomic_fetch_add(&failover->publications, 1);
+    }
+}
+
+/* ---- the sessions ---- */
+
+/* What one tick has to do. */
+struct visit {
+    bool publishes, is_departing, is_unavailable;
+    int64_t stopping_ms; /* older connections are closed; INT64_MIN: none */
+    bool must_wait;
+    struct reply text;
+};
+
+/* A connection to a stopping node is closed between two requests, so that none
+ * is left in doubt, and only once, in case the client comes back here. */
+static bool
+must_close(const struct visit *visit, const struct session *session)
+{
+    const struct client *client = &session->client;
+
+    if (sentinel_is_subscribed(client)) return visit->is_unavailable;
+    if (!moves_is_application(client)) return false;
+    if (visit->is_unavailable) return true;
+    return client->created_ms <= visit->stopping_ms &&
+           client->moves.mode == MOVES_OFF && session_is_done(session) &&
+           client->ops == NULL && session->blocked == NULL &&
+           session->query.used == session->query_at &&
+           session->out.used == session->out_at;
+}
+
+static void
+visit_session(struct worker *worker, struct visit *visit,
+              struct session *session)
+{
+    struct directory *directory = &worker->node->failover->directory;
+    struct client *client = &session->client;
+
+    if (client->flags & CLIENT_KILLED) return;
+    if (must_close(visit, session)) {
+        client->flags |= CLIENT_KILLED;
+        inside_wake(worker, session);
+        return;
+    }
+    visit->text.out.used = 0;
+    visit->text.proto = client->proto;
+    if (visit->publishes && sentinel_is_subscribed(client)) {
+        sentinel_publish(client, worker->node->shared.settings, directory,
+                         &visit->text);
+    }
+    if (visit->is_departing) {
+        visit->must_wait |=
+            moves_notify(client, worker->env, directory, &visit->text);
+    }
+    if (visit->text.out.used > 0) pushes_send(worker, session, &visit->text);
+}
+
+static void
+visit_sessions(struct worker *worker)
+{
+    struct failover *failover = worker->node->failover;
+    uint32_t publications = atomic_load(&failover->publications);
+    int64_t settled_ms = worker->env->now_ms - SETTLE_MS;
+    int64_t stopping_ms = atomic_load(&failover->stopping_ms);
+    bool closes = failover->endpoint.sentinel_port != 0;
+    struct visit visit = {
+        .publishes =
+            publications != failover->workers[worker->index].publications,
+        .is_departing = atomic_load(&failover->departing_ms) != NEVER,
+        .is_unavailable =
+            closes && atomic_load(&failover->unavailable_ms) <= settled_ms,
+        .stopping_ms = closes && stopping_ms <= settled_ms &&
+                               atomic_load(&failover->has_successor)
+                           ? stopping_ms + SETTLE_MS
+                           : INT64_MIN,
+    };
+    struct session *session;
+
+    if (!visit.publishes && !visit.is_departing && !visit.is_unavailable)
+        return;
+    failover->workers[worker->index].publications = publications;
+    reply_init(&visit.text);
+    for (session = worker->first; session != NULL; session = session->next)
+        visit_session(worker, &visit, session);
+    reply_deinit(&visit.text);
+    if (visit.is_departing) {
+        atomic_store(&failover->workers[worker->index].clear_ms,
+                     visit.must_wait ? INT64_MIN : worker->env->now_ms);
+    }
+}
+
+void
+failover_host_tick(struct worker *worker)
+{
+    if (worker->node->failover == NULL) return;
+    if (worker->index == 0) update(worker);
+    visit_sessions(worker);
+}
+
+bool
+failover_host_has_clients(const struct node *node, int64_t now_ms)
+{
+    const struct failover *failover = node->failover;
+    int64_t since_ms;
+    uint32_t i;
+
+    if (failover == NULL || !atomic_load(&node->shared.has_movable_clients) ||
+        !atomic_load(&failover->has_successor))
+        return false;
+    since_ms = atomic_load(&failover->departing_ms);
+    if (since_ms == NEVER) {
+        /* The next tick will notice the departure. */
+        return node_is_stopping(node);
+    }
+    if (now_ms >= since_ms + moves_grace_ms(node->shared.settings))
+        return false;
+    for (i = 0; i < node->worker_count; i++) {
+        if (atomic_load(&failover->workers[i].clear_ms) < since_ms) return true;
+    }
+    return false;
+}
+
+void
+failover_host_sentinel(struct cmd_call *call)
+{
+    sentinel_run(call, &inside_worker(call)->node->failover->directory);
+}
+
+/* ---- start and end ---- */
+
+static uint16_t
+port_setting(const struct settings *settings, enum setting own,
+             enum setting announced)
+{
+    if (settings_int(settings, own) == 0) return 0;
+    return (uint16_t)settings_int(
+        settings, settings_int(settings, announced) != 0 ? announced : own);
+}
+
+static void
+read_endpoint(const struct settings *settings, struct member_endpoint *endpoint)
+{
+    char *host = settings_text(settings, SETTING_CLIENT_ANNOUNCE_ADDRESS);
+
+    (void)snprintf(endpoint->host, sizeof(endpoint->host), "%s", host);
+    mem_free(host);
+    endpoint->sentinel_port = port_setting(settings, SETTING_SENTINEL_PORT,
+                                           SETTING_SENTINEL_ANNOUNCE_PORT);
+    endpoint->tls_port =
+        port_setting(settings, SETTING_TLS_PORT, SETTING_CLIENT_ANNOUNCE_PORT);
+    /* If the announced port is the one for TLS, the plain one is unknown. */
+    if (endpoint->tls_port == 0 ||
+        settings_int(settings, SETTING_CLIENT_ANNOUNCE_PORT) == 0) {
+        endpoint->port =
+            port_setting(settings, SETTING_PORT, SETTING_CLIENT_ANNOUNCE_PORT);
+    }
+}
+
+void
+failover_host_start(struct node *node)
+{
+    const struct settings *settings = node->shared.settings;
+    struct failover *failover;
+
+    if (settings_int(settings, SETTING_SENTINEL_PORT) == 0 &&
+        !maintenance_is_enabled(settings))
+        return;
+    failover = node->failover = mem_must_zero(sizeof(*failover));
+    failover->departing_ms = failover->stopping_ms = NEVER;
+    failover->unavailable_ms = failover->changed_ms = NEVER;
+    read_endpoint(settings, &failover->endpoint);
+}
+
+void
+failover_host_end(struct node *node)
+{
+    if (node->failover == NULL) return;
+    mem_free(node->failover->directory.roster.nodes);
+    mem_free(node->failover);
+}

@@ -1,0 +1,547 @@
+/*
+ * What holds for the whole ring: some settings, and the prefixes of keys with
+ * quorums of their own.
+ *
+ *   CONFIG SET on any node --> seen in worker 0's next tick --+
+ *   KULA.PREFIX SET, DEL --> in force there at once ----------+
+ *                                                             v
+ *          a line with a version --> published by members --> every node
+ *          puts all lines together (pairs.h), takes over what is new, and
+ *          publishes the sum if it is more than what came
+ *
+ * So changes made at several nodes at once, or on both sides of a cut, are all
+ * kept; of two of the same thing the later one. What kula.conf says of a
+ * setting holds until somebody sets it in the ring, and never again after that:
+ * the text comes back with the members' file.
+ *
+ * A prefix is written in hexadecimal (README has the text to the byte). The
+ * newest 64 deleted ones are kept, so that a node that was away does not bring
+ * them back.
+ */
+#include "node/settings/agreed.h"
+
+#include "base/err.h"
+#include "base/memory.h"
+#include "node/admin/events.h"
+#include "node/inside.h"
+#include "node/settings/ring_config.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum {
+    DELETED_MAX = 64,
+    NAME_MAX = 8 + 2 * PREFIX_BYTES_MAX,
+    WORDS_MAX = 16,
+};
+
+static const enum setting agreed[] = {
+    SETTING_READ_QUORUM,
+    SETTING_WRITE_QUORUM,
+    SETTING_QUORUM_MODE,
+    SETTING_CONFLICT_POLICY,
+    SETTING_EXEC_SPANNING,
+    SETTING_NODE_TIMEOUT_MS,
+    SETTING_CONDITIONAL_WRITES,
+    SETTING_REPLACE_AFTER,
+    SETTING_TRANSFER_RATE,
+    SETTING_AUTOSCALE,
+    SETTING_SCALE_MIN_NODES,
+    SETTING_SCALE_MAX_NODES,
+    SETTING_SCALE_CPU_HIGH,
+    SETTING_SCALE_CPU_LOW,
+    SETTING_SCALE_OPS_HIGH,
+    SETTING_SCALE_OPS_LOW,
+    SETTING_SCALE_MEMORY_HIGH,
+    SETTING_SCALE_MEMORY_LOW,
+    SETTING_SCALE_WINDOW,
+    SETTING_SCALE_COOLDOWN,
+    SETTING_SCOPE,
+    SETTING_HOME_DATACENTER,
+    SETTING_COLOCATION_LEARNING,
+    SETTING_COLOCATION_MAX_KEYS,
+};
+_Static_assert(ARRAY_LEN(agreed) <= AGREED_COUNT_MAX, "see agreed_values");
+
+/* The founder publishes this line. A ring founded by a release without
+ * conditional-writes lacks it, so there `auto` means `available`. */
+static const struct pair safe_default = {
+    .name = {"conditional-default", 19}, .version = 1, .value = {"safe", 4}};
+
+static const struct bytes prefix_word = {"prefix:", 7};
+static const struct bytes deleted = {"-", 1};
+
+/* Another worker may run CONFIG SET at any time: what follows from the values
+ * follows from one reading, and what was set after it is seen by the next. */
+static void
+read_value(const struct ring *ring, uint32_t which, char out[AGREED_BYTES])
+{
+    struct buf text = {0};
+
+    settings_show(ring->node->shared.settings, agreed[which], &text);
+    ASSERT(text.used < AGREED_BYTES);
+    memcpy(out, text.data, text.used);
+    out[text.used] = '\0';
+    buf_deinit(&text);
+}
+
+static void
+read_values(const struct ring *ring, struct agreed_values *out)
+{
+    uint32_t i;
+
+    for (i = 0; i < ARRAY_LEN(agreed); i++)
+        read_value(ring, i, out->text[i]);
+}
+
+static uint64_t
+next_version(const struct pairs *pairs, struct bytes name, int64_t wall_ms)
+{
+    uint64_t version = pairs_version(pairs, name);
+
+    return version < (uint64_t)wall_ms ? (uint64_t)wall_ms : version + 1;
+}
+
+/* ---- prefixes ---- */
+
+static int
+hex_digit(char c)
+{
+    if (c >= '0' && c <= '9') return c - '0';
+    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
+static size_t
+name_of(const struct prefix_rule *rule, char name[NAME_MAX])
+{
+    static const char digits[] = "0123456789abcdef";
+    size_t used = prefix_word.size;
+    uint32_t i;
+
+    memcpy(name, prefix_word.data, prefix_word.size);
+    for (i = 0; i < rule->size; i++) {
+        name[used++] = digits[(uint8_t)rule->name[i] >> 4];
+        name[used++] = digits[(uint8_t)rule->name[i] & 15];
+    }
+    return used;
+}
+
+/* False: it is something else, or was deleted, or makes no sense here. */
+static bool
+rule_of(const struct pair *pair, struct prefix_rule *rule)
+{
+    char bytes[PREFIX_BYTES_MAX], why[PREFIX_WHY_BYTES];
+    struct bytes words[WORDS_MAX];
+    size_t digits = pair->name.size - prefix_word.size, i, from = 0;
+    uint32_t count = 0;
+
+    if (pair->name.size <= prefix_word.size || digits > NAME_MAX - 8 ||
+        digits % 2 != 0 || bytes_equal(pair->value, deleted) ||
+        memcmp(pair->name.data, prefix_word.data, prefix_word.size) != 0) {
+        return false;
+    }
+    for (i = 0; i < digits; i += 2) {
+        const char *at = pair->name.data + prefix_word.size + i;
+        int high = hex_digit(at[0]), low = hex_digit(at[1]);
+
+        if (high < 0 || low < 0) return false;
+        bytes[i / 2] = (char)(high << 4 | low);
+    }
+    for (i = 0; i <= pair->value.size && count < WORDS_MAX; i++) {
+        if (i < pair->value.size && pair->value.data[i] != ' ') continue;
+        words[count++] = bytes_of(pair->value.data + from, i - from);
+        from = i + 1;
+    }
+    return prefix_rule_init(rule, bytes_of(bytes, digits / 2)) &&
+           prefix_rule_parse(rule, words, count, why);
+}
+
+static struct prefixes *
+make_prefixes(const struct pairs *pairs)
+{
+    struct prefixes *prefixes = mem_must_zero(sizeof(*prefixes));
+    struct prefix_rule rule;
+    uint32_t i;
+
+    for (i = 0; i < pairs->count; i++) {
+        if (rule_of(&pairs->list[i], &rule))
+            (void)prefixes_add(prefixes, &rule);
+    }
+    return prefixes;
+}
+
+/* Puts them in force; ring->lock is held. */
+static void
+take_prefixes(struct ring *ring, const struct pairs *pairs)
+{
+    struct cmd_shared *shared = &ring->node->shared;
+    struct prefixes *now = make_prefixes(pairs);
+    struct prefixes *before = atomic_load(&shared->prefixes);
+    bool is_lean = false;
+    uint32_t i;
+
+    if (now->count == 0) {
+        mem_free(now);
+        now = NULL;
+    } else if (before != NULL && prefixes_equal(now, before)) {
+        mem_free(now);
+        return;
+    }
+    atomic_store_explicit(&shared->prefixes, now, memory_order_release);
+    for (i = 0; now != NULL && i < now->count; i++)
+        is_lean |= now->rules[i].copies != 0;
+    atomic_store(&ring->replica->is_lean, is_lean);
+    ring_retire_prefixes(ring, before);
+}
+
+static uint32_t
+count_prefixes(const struct pairs *pairs)
+{
+    struct prefix_rule rule;
+    uint32_t count = 0, i;
+
+    for (i = 0; i < pairs->count; i++)
+        count += rule_of(&pairs->list[i], &rule);
+    return count;
+}
+
+/* ---- publishing ---- */
+
+/* The lock is held. */
+static bool
+is_of_this_ring(const struct ring *ring)
+{
+    uint8_t seed[sizeof(ring->hash_seed)];
+
+    members_hash_seed(ring->members, seed);
+    return memcmp(seed, ring->hash_seed, sizeof(seed)) == 0;
+}
+
+/* The text's: after the one there, and of no other node; so equal versions are
+ * equal texts, and gossip compares nothing else. */
+static uint64_t
+text_version(const struct ring *ring, uint64_t before, int64_t wall_ms)
+{
+    uint64_t ms = before / RING_NUMBERS + 1;
+
+    if (ms < (uint64_t)wall_ms) ms = (uint64_t)wall_ms;
+    return ms * RING_NUMBERS + ring->replica->self;
+}
+
+/* What they say now is this node's text, and published if it is news. The lock
+ * is held: it is a step of members. */
+static void
+keep(struct ring *ring, struct pairs *pairs, int64_t wall_ms)
+{
+    struct buf text = {0};
+    struct bytes there;
+    uint64_t version = members_settings(ring->members, &there);
+
+    pairs_trim(pairs, prefix_word, deleted, DELETED_MAX);
+    pairs_trim(pairs, BYTES_LIT("event:"), bytes_of(NULL, 0), EVENTS_MAX);
+    pairs_print(pairs, &text);
+    if (!bytes_equal(buf_bytes(&text), there)) {
+        version = text_version(ring, version, wall_ms);
+        /* what is too long is not agreed on, but kept here */
+        (void)!members_publish_settings(ring->members, version,
+                                        buf_bytes(&text));
+    }
+    take_prefixes(ring, pairs);
+    buf_deinit(&ring->agreed_text);
+    ring->agreed_text = text;
+}
+
+bool
+agreed_put_all(struct worker *worker, const struct pair *lines, uint32_t count)
+{
+    struct ring *ring = worker->node->ring;
+    struct pairs *pairs = mem_must_zero(sizeof(*pairs));
+    bool is_taken = is_of_this_ring(ring);
+    struct buf gossiped = {0};
+    struct bytes text;
+    uint32_t i;
+
+    (void)members_settings(ring->members, &text);
+    buf_must_add(&gossiped, text.data, text.size);
+    pairs_take(pairs, buf_bytes(&ring->agreed_text));
+    pairs_take(pairs, buf_bytes(&gossiped));
+    for (i = 0; is_taken && i < count; i++) {
+        struct pair line = lines[i];
+
+        line.version = next_version(pairs, line.name, worker->env->wall_ms);
+        pairs_put(pairs, &line);
+        is_taken = pairs_version(pairs, line.name) == line.version;
+    }
+    if (is_taken) {
+        keep(ring, pairs, worker->env->wall_ms);
+        ring->is_agreed_new = true;
+    }
+    buf_deinit(&gossiped);
+    mem_free(pairs);
+    return is_taken;
+}
+
+bool
+agreed_put(struct worker *worker, struct bytes name, struct bytes value)
+{
+    const struct pair line = {.name = name, .value = value};
+
+    return agreed_put_all(worker, &line, 1);
+}
+
+bool
+agreed_share(struct worker *worker, enum setting id, struct buf *line)
+{
+    struct ring *ring = worker->node->ring;
+    struct ring_config_key key = ring_config_key(id);
+    struct pairs *pairs = mem_must_zero(sizeof(*pairs));
+    struct buf value = {0};
+    bool is_taken;
+
+    buf_must_add(&value, "=", 1);
+    ring_enter(worker, NULL);
+    settings_show(ring->node->shared.settings, id, &value);
+    is_taken = agreed_put(worker, bytes_str(key.text), buf_bytes(&value));
+    pairs_take(pairs, buf_bytes(&ring->agreed_text));
+    if (is_taken) {
+        pairs->list[0] = *ring_config_find(pairs, key.text);
+        pairs->count = 1;
+        /* Applying it again could undo the next CONFIG SET. */
+        (void)ring_config_claim(ring, id, &pairs->list[0]);
+        pairs_print(pairs, line);
+    }
+    ring_leave(worker);
+    buf_deinit(&value);
+    mem_free(pairs);
+    return is_taken;
+}
+
+void
+agreed_adopt(struct worker *worker, enum setting id, struct bytes lines)
+{
+    struct ring *ring = worker->node->ring;
+    struct pairs *pairs = mem_must_zero(2 * sizeof(*pairs)), *news = pairs + 1;
+    char why[SETTING_WHY_BYTES];
+    const struct pair *line;
+    struct bytes value;
+
+    pairs_take(news, lines);
+    line = ring_config_value(news, id, &value);
+    ring_enter(worker, NULL);
+    pairs_take(pairs, buf_bytes(&ring->agreed_text));
+    if (line != NULL && is_of_this_ring(ring) &&
+        line->version >= pairs_version(pairs, line->name) &&
+        ring_config_claim(ring, id, line)) {
+        struct buf text = {0};
+
+        (void)!settings_set(ring->node->shared.settings, id, &value, 1, why);
+        pairs_put(pairs, line);
+        pairs_print(pairs, &text);
+        buf_deinit(&ring->agreed_text);
+        ring->agreed_text = text;
+        ring->is_agreed_new = true;
+    }
+    ring_leave(worker);
+    mem_free(pairs);
+}
+
+const char *
+agreed_prefix(struct cmd_call *call, const struct prefix_rule *rule)
+{
+    struct worker *worker = inside_worker(call);
+    struct ring *ring = worker->node->ring;
+    struct pairs *pairs;
+    const char *error = NULL;
+    char name[NAME_MAX];
+    struct pair pair = {.value = deleted};
+    struct buf value = {0};
+    uint32_t before;
+
+    if (ring == NULL) return "this server is not part of a ring";
+    pair.name = bytes_of(name, name_of(rule, name));
+    prefix_rule_print(rule, &value);
+    if (value.used > 0) pair.value = buf_bytes(&value);
+    pairs = mem_must_zero(sizeof(*pairs));
+    ring_enter(worker, NULL);
+    pairs_take(pairs, buf_bytes(&ring->agreed_text));
+    pair.version = next_version(pairs, pair.name, call->wall_ms);
+    before = count_prefixes(pairs);
+    pairs_put(pairs, &pair);
+    if (!is_of_this_ring(ring)) {
+        error = "this node is about to join another ring";
+    } else if (count_prefixes(pairs) > max_u64(before, PREFIXES_MAX)) {
+        error = "the limit of 64 prefixes is reached";
+    } else {
+        keep(ring, pairs, call->wall_ms);
+    }
+    ring_leave(worker);
+    mem_free(pairs);
+    buf_deinit(&value);
+    return error;
+}
+
+/* ---- settings ---- */
+
+bool
+agreed_has_setting(enum setting id)
+{
+    size_t i;
+
+    for (i = 0; i < ARRAY_LEN(agreed); i++)
+        if (agreed[i] == id) return true;
+    return id == SETTING_PINNED_DATABASES; /* pinned.c has its line */
+}
+
+static bool
+is_set_here(const struct ring *ring, const struct agreed_values *now)
+{
+    uint32_t i;
+
+    for (i = 0; i < ARRAY_LEN(agreed); i++)
+        if (strcmp(ring->agreed.text[i], now->text[i]) != 0) return true;
+    return false;
+}
+
+/* What CONFIG SET has changed here. `now` lives as long as the pairs. */
+static void
+put_own(const struct ring *ring, struct pairs *pairs,
+        const struct agreed_values *now, int64_t wall_ms)
+{
+    uint32_t i;
+
+    for (i = 0; i < ARRAY_LEN(agreed); i++) {
+        struct pair pair = {.name = bytes_str(settings_name(agreed[i])),
+                            .value = bytes_str(now->text[i])};
+
+        if (strcmp(ring->agreed.text[i], now->text[i]) == 0) continue;
+        pair.version = next_version(pairs, pair.name, wall_ms);
+        pairs_put(pairs, &pair);
+    }
+}
+
+/* In place of the value that was read, which ring->agreed has now. */
+static void
+take_setting(struct ring *ring, uint32_t which, struct bytes value)
+{
+    char *was = ring->agreed.text[which], now[AGREED_BYTES];
+    char why[SETTING_WHY_BYTES] = "the value is too long", text[192];
+    int err = ERR_RANGE;
+
+    if (bytes_equal(bytes_str(was), value)) return;
+    read_value(ring, which, now);
+    if (strcmp(now, was) != 0) return; /* set since: published next */
+    if (value.size < AGREED_BYTES)
+        err = settings_set(ring->node->shared.settings, agreed[which], &value,
+                           1, why);
+    (void)snprintf(text, sizeof(text), "settings: %s is %.*s now%s%.64s",
+                   settings_name(agreed[which]),
+                   (int)(value.size < 32 ? value.size : 32), value.data,
+                   err == ERR_OK ? ", as agreed in the ring; it was "
+                                 : " in the ring, but this node rejects it: ",
+                   err == ERR_OK ? now : why);
+    ring_log(ring, text);
+    if (err != ERR_OK) return;
+    memcpy(was, value.data, value.size);
+    was[value.size] = '\0';
+}
+
+static void
+take_settings(struct ring *ring, const struct pairs *pairs,
+              const struct agreed_values *now)
+{
+    uint32_t i, k;
+
+    ring->agreed = *now;
+    for (i = 0; i < pairs->count; i++) {
+        for (k = 0; k < ARRAY_LEN(agreed); k++) {
+            if (bytes_equal(bytes_str(settings_name(agreed[k])),
+                            pairs->list[i].name))
+                take_setting(ring, k, pairs->list[i].value);
+        }
+    }
+}
+
+bool
+agreed_take(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    struct buf there = {0}, mine = {0};
+    struct agreed_values now = {0};
+    struct pairs *pairs;
+    struct bytes text;
+    bool is_news, is_founding;
+
+    read_values(ring, &now);
+    is_news = is_set_here(ring, &now);
+    ring_enter(worker, NULL);
+    (void)members_settings(ring->members, &text);
+    if (!bytes_equal(text, buf_bytes(&ring->agreed_text))) is_news = true;
+    is_news |= ring->is_agreed_new;
+    ring->is_agreed_new = false;
+    is_founding = ring->is_first_run && !ring->has_safe_default &&
+                  members_is_alone(ring->members);
+    if (!(is_news || is_founding) || !is_of_this_ring(ring)) {
+        ring_leave(worker);
+        return false;
+    }
+    buf_must_add(&there, text.data, text.size);
+    buf_must_add(&mine, ring->agreed_text.data, ring->agreed_text.used);
+    pairs = mem_must_zero(sizeof(*pairs));
+    pairs_take(pairs, buf_bytes(&mine));
+    pairs_take(pairs, buf_bytes(&there));
+    if (is_founding) pairs_put(pairs, &safe_default);
+    ring->has_safe_default = pairs_version(pairs, safe_default.name) != 0;
+    put_own(ring, pairs, &now, worker->env->wall_ms);
+    keep(ring, pairs, worker->env->wall_ms);
+    ring_leave(worker);
+    take_settings(ring, pairs, &now);
+    ring_config_apply(ring, pairs);
+    mem_free(pairs);
+    buf_deinit(&there);
+    buf_deinit(&mine);
+    return true;
+}
+
+void
+agreed_forget(struct ring *ring)
+{
+    lock_take(&ring->lock);
+    ring->agreed_text.used = 0;
+    ring->has_safe_default = false;
+    memset(ring->applied, 0, sizeof(ring->applied));
+    ring_retire_prefixes(ring,
+                         atomic_exchange(&ring->node->shared.prefixes, NULL));
+    lock_drop(&ring->lock);
+    read_values(ring, &ring->agreed);
+}
+
+/* What a key's prefix says to the store: bits of enum store_rule. */
+static uint32_t
+rules_of(const void *self, struct bytes name)
+{
+    static const uint32_t by_conflict[] = {0, STORE_RULE_LWW,
+                                           STORE_RULE_SIBLINGS};
+    const struct cmd_shared *shared = self;
+    const struct prefixes *prefixes =
+        atomic_load_explicit(&shared->prefixes, memory_order_acquire);
+    const struct prefix_rule *rule;
+
+    if (LIKELY(prefixes == NULL)) return 0;
+    rule = prefixes_find(prefixes, name);
+    if (rule == NULL) return 0;
+    return (uint32_t)rule->copies << STORE_RULE_COPIES_SHIFT |
+           by_conflict[rule->conflict] |
+           (rule->compression == PREFIX_COMPRESSION_NO ? STORE_RULE_UNCOMPRESSED
+                                                       : 0);
+}
+
+void
+agreed_start(struct ring *ring)
+{
+    const struct store_rules rules = {rules_of, &ring->node->shared};
+
+    store_set_rules(ring->node->shared.store, &rules);
+    read_values(ring, &ring->agreed);
+    ring->node_timeout_ms =
+        settings_int(ring->node->shared.settings, SETTING_NODE_TIMEOUT_MS);
+}

@@ -1,0 +1,29 @@
+/*
+ * agreed.h - add lines to the text that all members share (pairs.h).
+ */
+#ifndef NODE_SETTINGS_AGREED_H
+#define NODE_SETTINGS_AGREED_H
+
+#include "config/settings.h"
+#include "node/settings/pairs.h"
+
+struct worker;
+
+/*
+ * Save and publish lines, ignoring their `version`. Names contain no spaces;
+ * values are one line and not empty. Returns false, and changes nothing, if the
+ * node is switching rings or the text is full. Call on any worker, between
+ * ring_enter and ring_leave.
+ */
+bool agreed_put_all(struct worker *worker, const struct pair *lines,
+                    uint32_t count);
+bool agreed_put(struct worker *worker, struct bytes name, struct bytes value);
+/* Return true if even a plain CONFIG SET changes this on every node. */
+bool agreed_has_setting(enum setting id);
+/* Make this node's value of a setting of ring_config.h the ring's, and append
+ * its line. Return false as agreed_put does. Takes the ring lock. */
+bool agreed_share(struct worker *worker, enum setting id, struct buf *line);
+/* Apply such a line at once if it is news. Takes the ring lock. */
+void agreed_adopt(struct worker *worker, enum setting id, struct bytes lines);
+
+#endif

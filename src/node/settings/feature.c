@@ -1,0 +1,76 @@
+/*
+ * The level is a line of the ring-wide settings, so every release gossips and
+ * saves it. The line's version is the level, so a merge never lowers it.
+ *
+ * What a member supports is a property of its running process, so it is learned
+ * from the link and not from saved facts. A peer that sends no FEATURES frame
+ * supports the lowest level of its bus protocol.
+ */
+#include "node/settings/feature.h"
+
+#include "base/memory.h"
+#include "node/inside.h"
+#include "node/settings/pairs.h"
+
+#define LINE_NAME "feature-level"
+
+uint32_t
+feature_level(const struct ring *ring)
+{
+    return atomic_load(&ring->feature.level);
+}
+
+static uint32_t
+level_in(struct bytes settings)
+{
+    struct pairs *pairs = mem_must_zero(sizeof(*pairs));
+    uint64_t level;
+
+    pairs_take(pairs, settings);
+    level = pairs_version(pairs, BYTES_LIT(LINE_NAME));
+    mem_free(pairs);
+    return (uint32_t)min_u64(max_u64(level, FEATURE_LEVEL_ORDERED),
+                             FEATURE_LEVEL_MAX);
+}
+
+/* The next agreed_take publishes the line. The ring lock is held. */
+void
+feature_propose_highest(struct ring *ring)
+{
+    if (level_in(buf_bytes(&ring->agreed_text)) < FEATURE_LEVEL_MAX)
+        buf_must_printf(&ring->agreed_text, LINE_NAME " %u on\n",
+                        FEATURE_LEVEL_MAX);
+}
+
+void
+feature_update(struct ring *ring)
+{
+    const struct node_effects *effects = &ring->node->effects;
+    struct bytes settings;
+    uint64_t version = members_settings(ring->members, &settings);
+    uint32_t level;
+
+    if (version == 0 && ring->is_first_run && members_is_alone(ring->members))
+        feature_propose_highest(ring);
+    if (version == ring->feature.settings_version && feature_level(ring) != 0)
+        return;
+    ring->feature.settings_version = version;
+    level = level_in(settings);
+    if (level == feature_level(ring)) return;
+    /* The level falls only if an empty one-node ring yields to an older one. */
+    if (effects->require_level != NULL && members_has_ring(ring->members))
+        effects->require_level(effects->self, level);
+    atomic_store(&ring->feature.level, level);
+}
+
+/* ---- links ---- */
+
+bool
+feature_admits(struct worker *worker, struct bus_link *link)
+{
+    if (link->peer_level >= feature_level(worker->node->ring)) return true;
+    link_refuse(&link->link, LINK_REFUSED_VERSION,
+                "the ring's feature level needs a newer kula-server",
+                worker->env->wall_ms);
+    return false;
+}

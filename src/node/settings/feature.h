@@ -1,0 +1,32 @@
+/*
+ * feature.h - the ring's feature level, which gates formats and protocols that
+ * an older release does not understand.
+ *
+ * A new ring starts at the highest level. An upgraded ring keeps its level, and
+ * can be rolled back, until the operator raises it with KULA.FEATURE RAISE.
+ */
+#ifndef NODE_SETTINGS_FEATURE_H
+#define NODE_SETTINGS_FEATURE_H
+
+#include "base/base.h"
+
+enum {
+    FEATURE_LEVEL_RELEASE_1 = 1, /* levels 1 to 3 are only read from files */
+    FEATURE_LEVEL_ORDERED = 4,   /* has its own bus protocol; never raised to */
+    FEATURE_LEVEL_MAX = FEATURE_LEVEL_ORDERED,
+};
+
+struct bus_link;
+struct ring;
+struct worker;
+
+/* Any thread; needs no lock. */
+uint32_t feature_level(const struct ring *ring);
+
+/* Read the level from the ring-wide settings. The ring lock is held. */
+void feature_update(struct ring *ring);
+void feature_propose_highest(struct ring *ring);
+/* Return false, and refuse the link, if its peer is too old for the ring. */
+bool feature_admits(struct worker *worker, struct bus_link *link);
+
+#endif

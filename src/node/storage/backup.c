@@ -1,0 +1,402 @@
+#include "node/storage/backup.h"
+
+#include "base/err.h"
+#include "base/memory.h"
+#include "base/number.h"
+#include "command/acl/check.h"
+#include "command/server/save.h"
+#include "node/admin/control.h"
+#include "node/inside.h"
+#include "replication/host/access.h"
+#include "replication/host/pause.h"
+#include "store/moving.h"
+#include "store/replicate.h"
+
+#include <errno.h>
+
+enum {
+    PAUSE_MAX_MS = 3000, /* if kula-ctl stalls */
+    READ_BYTES = 256 * 1024,
+    BIRTH_BYTES = 8, /* before a user's rules in the catalog */
+};
+
+/* ---- The replica sets ---- */
+
+/* Return NULL if this node has all keys by itself. */
+static struct sets *
+enter_sets(const struct worker *worker)
+{
+    const struct node *node = worker->node;
+
+    if (node->ring == NULL || !atomic_load(&node->ring->is_active)) return NULL;
+    sets_enter(node->ring->sets,
+               (struct sets_time){worker->env->now_ms, worker->env->wall_ms});
+    return node->ring->sets;
+}
+
+static void
+leave_sets(struct sets *sets)
+{
+    if (sets != NULL) sets_leave(sets);
+}
+
+/* Return the log if it has all keys. */
+static struct log *
+complete_log(const struct cmd_shared *shared)
+{
+    struct log *log = atomic_load(&shared->log);
+
+    return atomic_load(&shared->log_facts.is_partial) ? NULL : log;
+}
+
+/* While a co-location rule changes, a key can be in two slots. */
+static void
+reply_slots(struct cmd_call *call, const struct sets *sets,
+            void (*add)(const struct sets *sets, uint8_t *slots))
+{
+    const struct placement *placement = store_placement(call->store);
+    uint64_t epoch = sets != NULL ? atomic_load(&sets->status.epoch) : 0;
+    struct log *log = complete_log(call->env->shared);
+    uint8_t slots[SLOT_COUNT / 8];
+
+    memset(slots, sets == NULL ? 0xff : 0, sizeof(slots));
+    if (sets != NULL &&
+        (placement == NULL || placement->phase == PLACEMENT_STABLE))
+        add(sets, slots);
+    reply_map(call->reply, 7);
+    reply_bulk_str(call->reply, "slots");
+    reply_bulk(call->reply, bytes_of(slots, sizeof(slots)));
+    control_put_int(call->reply, "layout",
+                    epoch << 20 | (store_switches(call->store) & 0xfffff));
+    control_put_int(call->reply, "has_log", log != NULL);
+    control_put_int(call->reply, "is_drained",
+                    sets == NULL || sets_are_drained(sets));
+    control_put_int(call->reply, "in_ring", sets != NULL);
+    control_put_int(call->reply, "has_stubs", store_has_stubs(call->store));
+    control_put_int(call->reply, "time_ms", (uint64_t)call->env->wall_ms);
+}
+
+static void
+resume(struct backup *backup, struct sets *sets)
+{
+    if (sets != NULL) sets_resume(sets);
+    backup->has_paused = false;
+}
+
+/* ---- The snapshot ---- */
+
+static void
+end_linking(struct node *node, enum backup_state state)
+{
+    node->effects.backup->divert(node->effects.backup_self, false);
+    node->backup.state = state;
+    atomic_store(&node->shared.log_facts.save_state, SAVE_NONE);
+}
+
+/* The log makes one snapshot at a time, so this excludes SAVE meanwhile. */
+static bool
+begin_linking(struct node *node)
+{
+    struct backup *backup = &node->backup;
+    struct log *log = complete_log(&node->shared);
+    struct log_stats stats;
+    int none = SAVE_NONE;
+
+    if (log == NULL || atomic_load(&node->saving.stop) != 0 ||
+        !atomic_compare_exchange_strong(&node->shared.log_facts.save_state,
+                                        &none, SAVE_ASKED))
+        return false;
+    log_stats(log, &stats);
+    node->effects.backup->divert(node->effects.backup_self, true);
+    if (log_snapshot(log) != ERR_OK) {
+        end_linking(node, BACKUP_BEGUN);
+        return false;
+    }
+    backup->log = log;
+    backup->snapshots = stats.snapshots;
+    backup->state = BACKUP_LINKING;
+    return true;
+}
+
+static void
+look_at_links(struct node *node)
+{
+    struct backup *backup = &node->backup;
+    struct log *log = atomic_load(&node->shared.log);
+    struct log_stats stats = {.snapshot_error = ECANCELED};
+
+    if (backup->state != BACKUP_LINKING) return;
+    if (log == backup->log) log_stats(log, &stats);
+    if (stats.is_snapshotting) return;
+    backup->error = stats.snapshot_error;
+    end_linking(node, stats.snapshots > backup->snapshots ? BACKUP_CUT
+                                                          : BACKUP_FAILED);
+}
+
+/* ---- Beginning and ending ---- */
+
+void
+backup_tick(struct worker *worker)
+{
+    struct node *node = worker->node;
+    struct backup *backup = &node->backup;
+
+    if (LIKELY(atomic_load(&backup->worker) != worker)) return;
+    look_at_links(node);
+    if (backup->owner != NULL || backup->state == BACKUP_LINKING) return;
+    node->effects.backup->remove(node->effects.backup_self);
+    backup->state = BACKUP_BEGUN;
+    atomic_store(&backup->wants_log, false);
+    atomic_store(&backup->worker, NULL);
+}
+
+static bool
+is_owner(const struct worker *worker, const struct session *session)
+{
+    const struct backup *backup = &worker->node->backup;
+
+    return atomic_load(&backup->worker) == worker && backup->owner == session;
+}
+
+void
+backup_forget(struct worker *worker, const struct session *session)
+{
+    struct sets *sets;
+
+    if (LIKELY(!is_owner(worker, session))) return;
+    sets = enter_sets(worker);
+    resume(&worker->node->backup, sets);
+    leave_sets(sets);
+    worker->node->backup.owner = NULL;
+    backup_tick(worker);
+}
+
+static bool
+claim(struct cmd_call *call)
+{
+    struct worker *worker = inside_worker(call), *nobody = NULL;
+    struct backup *backup = &worker->node->backup;
+
+    if (is_owner(worker, inside_session(call))) return true;
+    if (!atomic_compare_exchange_strong(&backup->worker, &nobody, worker))
+        return false;
+    backup->owner = inside_session(call);
+    atomic_store(&backup->lacks_log, false);
+    return true;
+}
+
+/* ---- Subcommands ---- */
+
+static void
+run_begin(struct cmd_call *call, struct backup *backup)
+{
+    const struct log *log = atomic_load(&call->env->shared->log);
+    struct sets *sets;
+
+    if (log != NULL && log_error(log) != 0) {
+        reply_errorf(call->reply, "ERR cannot write the log for a backup: %s",
+                     log_error_text(log));
+        return;
+    }
+    if (atomic_load(&backup->lacks_log)) {
+        reply_error(call->reply, "ERR cannot write the log for a backup: the "
+                                 "data directory is full or not writable");
+        return;
+    }
+    atomic_store(&backup->wants_log, true);
+    sets = enter_sets(inside_worker(call));
+    reply_slots(call, sets, sets_add_led_slots);
+    leave_sets(sets);
+}
+
+static void
+run_drain(struct cmd_call *call, struct backup *backup)
+{
+    struct sets *sets = enter_sets(inside_worker(call));
+
+    if (sets != NULL && !backup->has_paused)
+        sets_drain(sets, call->env->now_ms + PAUSE_MAX_MS);
+    backup->has_paused = true;
+    reply_slots(call, sets, sets_add_led_slots);
+    leave_sets(sets);
+}
+
+static void
+run_pause(struct cmd_call *call, struct backup *backup)
+{
+    struct sets *sets = enter_sets(inside_worker(call));
+
+    (void)backup;
+    if (sets != NULL) sets_pause(sets);
+    reply_slots(call, sets, sets_add_quiet_slots);
+    leave_sets(sets);
+}
+
+/* With either lock, no command is partly in the log. */
+static void
+run_cut(struct cmd_call *call, struct backup *backup)
+{
+    struct worker *worker = inside_worker(call);
+    struct sets *sets = enter_sets(worker);
+    bool is_cut;
+
+    if (sets == NULL) store_lock_all(call->store);
+    is_cut = backup->state != BACKUP_LINKING && begin_linking(worker->node);
+    if (sets == NULL) store_unlock_all(call->store);
+    if (is_cut) {
+        reply_slots(call, sets, sets_add_quiet_slots);
+    } else {
+        reply_error(call->reply, "TRYAGAIN the log cannot take a snapshot now");
+    }
+    leave_sets(sets);
+}
+
+static void
+run_resume(struct cmd_call *call, struct backup *backup)
+{
+    struct sets *sets = enter_sets(inside_worker(call));
+
+    reply_slots(call, sets, sets_add_quiet_slots);
+    resume(backup, sets);
+    leave_sets(sets);
+}
+
+/* Return false after replying with an error. */
+static bool
+check_snapshot(struct cmd_call *call, const struct backup *backup, int error)
+{
+    if (backup->state == BACKUP_FAILED) error = backup->error;
+    if (backup->state == BACKUP_LINKING) {
+        reply_error(call->reply, "TRYAGAIN the snapshot is not complete yet");
+    } else if (backup->state == BACKUP_BEGUN) {
+        reply_error(call->reply, "ERR KULA.BACKUP CUT must come first");
+    } else if (backup->state == BACKUP_FAILED || error != 0) {
+        reply_errorf(
+            call->reply, "ERR the backup's snapshot: %s",
+            inside_worker(call)->node->effects.backup->describe(error));
+    } else {
+        return true;
+    }
+    return false;
+}
+
+static void
+run_files(struct cmd_call *call, struct backup *backup)
+{
+    const struct node_effects *effects = &inside_worker(call)->node->effects;
+    struct buf list = {0};
+
+    if (check_snapshot(call, backup, 0) &&
+        check_snapshot(call, backup,
+                       effects->backup->list(effects->backup_self, &list))) {
+        atomic_store(&backup->wants_log, false);
+        reply_array(call->reply, (int64_t)(list.used / 8));
+        for (size_t at = 0; at < list.used; at += 8)
+            reply_int(call->reply, (int64_t)bytes_little(list.data + at, 8));
+    }
+    buf_deinit(&list);
+}
+
+static void
+run_read(struct cmd_call *call, struct backup *backup)
+{
+    const struct node_effects *effects = &inside_worker(call)->node->effects;
+    struct buf part = {0};
+    int64_t id, offset;
+
+    if (!number_parse_int(call->args[2], &id) || id < 0 ||
+        !number_parse_int(call->args[3], &offset) || offset < 0) {
+        reply_error(call->reply, "ERR value is out of range, must be positive");
+        return;
+    }
+    if (!check_snapshot(call, backup, 0)) return;
+    part = (struct buf){.data = mem_must(READ_BYTES), .room = READ_BYTES};
+    if (check_snapshot(call, backup,
+                       effects->backup->read(effects->backup_self, (uint64_t)id,
+                                             (uint64_t)offset, &part)))
+        reply_bulk(call->reply, buf_bytes(&part));
+    buf_deinit(&part);
+}
+
+/* Unlike ACL LIST, this has neither requirepass nor an unchanged default user.
+ */
+static void
+run_users(struct cmd_call *call, struct backup *backup)
+{
+    size_t count;
+    struct catalog_record **records = catalog_list(
+        inside_worker(call)->node->catalog.catalog, CATALOG_USERS, &count);
+
+    (void)backup;
+    reply_map(call->reply, (int64_t)count);
+    for (size_t i = 0; i < count; i++) {
+        struct wire_reader value = wire_reader(records[i]->value);
+
+        (void)wire_take(&value, BIRTH_BYTES);
+        reply_bulk(call->reply, records[i]->name);
+        reply_bulk(call->reply, wire_rest(&value));
+        catalog_release(records[i]);
+    }
+    mem_free(records);
+}
+
+static void
+run_end(struct cmd_call *call, struct backup *backup)
+{
+    backup_forget(inside_worker(call), backup->owner);
+    reply_ok(call->reply);
+}
+
+static const struct subcommand {
+    const char *name;
+    uint32_t arg_count;
+    void (*run)(struct cmd_call *call, struct backup *backup);
+} subcommands[] = {
+    {"begin", 2, run_begin}, {"drain", 2, run_drain},   {"pause", 2, run_pause},
+    {"cut", 2, run_cut},     {"resume", 2, run_resume}, {"files", 2, run_files},
+    {"read", 4, run_read},   {"users", 2, run_users},   {"end", 2, run_end},
+};
+
+/* A backup has every key, and the users' password hashes. */
+static bool
+may_see_all(const struct client *client)
+{
+    const struct bytes list[] = {BYTES_LIT("acl"), BYTES_LIT("list")};
+    const struct user *user = client->user;
+
+    return !(client->flags & CLIENT_RESTRICTED) ||
+           (user->selectors[0].has_all_keys &&
+            !user->selectors[0].limits_databases &&
+            check_command(user, client->db, cmd_find(list, 2), list, 2)
+                    .result == CHECK_ALLOWED);
+}
+
+void
+backup_command(struct cmd_call *call)
+{
+    struct worker *worker = inside_worker(call);
+    const struct subcommand *found = NULL;
+
+    for (size_t i = 0; i < ARRAY_LEN(subcommands); i++) {
+        if (cmd_arg_is(call, 1, subcommands[i].name) &&
+            call->arg_count == subcommands[i].arg_count)
+            found = &subcommands[i];
+    }
+    if (found == NULL) {
+        reply_error(call->reply, "ERR syntax error");
+    } else if (!may_see_all(call->client)) {
+        reply_error(call->reply, "NOPERM a backup needs access to all keys, "
+                                 "and to ACL LIST");
+    } else if (worker->node->effects.backup == NULL) {
+        reply_error(call->reply, "ERR this server has no data directory");
+    } else if (atomic_load(&call->env->shared->is_loading)) {
+        reply_error(call->reply, "LOADING this node is still starting");
+    } else if (found->run == run_begin && !claim(call)) {
+        reply_error(call->reply, "BUSY another backup is in progress");
+    } else if (!is_owner(worker, inside_session(call))) {
+        reply_error(call->reply, "ERR KULA.BACKUP BEGIN must come first");
+    } else {
+        look_at_links(worker->node);
+        found->run(call, &worker->node->backup);
+    }
+}

@@ -1,0 +1,61 @@
+/*
+ * backup.h - KULA.BACKUP, this node's part in `kula-ctl backup`.
+ *
+ *     BEGIN           claim the node; without a log, write a temporary one
+ *     DRAIN           hold split writes (replication/host/pause.h); repeated
+ * until drained PAUSE           hold all writes; repeated until the sets are
+ * quiet CUT             link the log into a snapshot that only the backup uses
+ *     RESUME          end the pause
+ *     FILES           list that snapshot: id and size of each segment
+ *     READ id offset  a part of one
+ *     USERS           name and rules of each user that has been defined
+ *     END             remove the snapshot
+ *
+ * The first five reply with a map. Its `slots` is a bitmap of the slots that
+ * the node leads (BEGIN, DRAIN), or that are quiet. `layout` must be equal on
+ * all nodes that have any. ctl/backup_cut.h says how the replies make a
+ * consistent cut.
+ *
+ * A backup belongs to one connection, and ends when that closes.
+ */
+#ifndef NODE_STORAGE_BACKUP_H
+#define NODE_STORAGE_BACKUP_H
+
+#include "command/command.h"
+
+struct session;
+struct worker;
+
+/* The snapshot's files. Any worker; list and read return 0 or an errno. */
+struct backup_files {
+    /* While this is on, the log's snapshots go to the backup's directory. */
+    void (*divert)(void *self, bool is_on);
+    void (*remove)(void *self);
+    /* Append u64 id | u64 bytes for each segment, in ascending order. */
+    int (*list)(void *self, struct buf *out);
+    /* Fill `out` up to its capacity, or to the end of the segment. */
+    int (*read)(void *self, uint64_t id, uint64_t offset, struct buf *out);
+    char *(*describe)(int error);
+};
+
+enum backup_state { BACKUP_BEGUN, BACKUP_LINKING, BACKUP_CUT, BACKUP_FAILED };
+
+struct backup {
+    struct worker *_Atomic worker; /* of the connection; NULL: no backup */
+    _Atomic bool wants_log;        /* save.c provides it */
+    _Atomic bool lacks_log;        /* it could not */
+    /* Only that worker uses the rest. */
+    const struct session *owner; /* NULL: it has gone while LINKING */
+    enum backup_state state;
+    bool has_paused;
+    const struct log *log; /* while LINKING */
+    uint64_t snapshots;    /* of that log, before this one */
+    int error;             /* with FAILED, an errno */
+};
+
+void backup_command(struct cmd_call *call);
+void backup_tick(struct worker *worker);
+/* The session closes. */
+void backup_forget(struct worker *worker, const struct session *session);
+
+#endif

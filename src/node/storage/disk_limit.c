@@ -1,0 +1,126 @@
+/*
+ * disk-max-bytes: the log's files stay below it.
+ *
+ *     0 --------- lives ------- cleaned ------------ waits ---- disk-max-bytes
+ *                 (4/5 of that) |                    |
+ *     segments: the log --------+-- in use, ahead, --+-- for what cleaning
+ *                                   about to go          appends
+ *
+ * From `cleaned` on the oldest segment is cleaned all the time; at `waits`
+ * writers wait for that. If more than `lives` of the log lives, cleaning gains
+ * too little: then what is on disk alone in that segment goes for good, for
+ * nobody has read it since it was written: a second chance, by segments. If
+ * there is nothing that may go there (all fits into memory, others decide), the
+ * coldest go wherever they lie. If nothing may go at all, writes are refused as
+ * if memory were full.
+ */
+#include "node/storage/disk_limit.h"
+
+#include "node/inside.h"
+#include "store/tier.h"
+
+enum {
+    SEGMENTS_LEAST = 32, /* that the log should have */
+    SEGMENT_LEAST = 1024 * 1024,
+    SEGMENTS_SPARE = 5,            /* above `cleaned` */
+    SEGMENTS_MORE = 2,             /* above `waits` */
+    EVICT_STEP = 16 * 1024 * 1024, /* each tick */
+    PATIENCE_TICKS = 10,
+    UNSYNCED_SHARE = 8, /* of maxmemory */
+    UNSYNCED_MIN = 8 * 1024 * 1024,
+};
+
+static uint64_t
+most_bytes(const struct settings *settings)
+{
+    return (uint64_t)settings_int(settings, SETTING_DISK_MAX_BYTES);
+}
+
+static uint32_t
+segment_bytes(const struct settings *settings)
+{
+    uint64_t most = most_bytes(settings), bytes = most / SEGMENTS_LEAST;
+
+    if (most == 0 || bytes > LOG_SEGMENT_BYTES) return LOG_SEGMENT_BYTES;
+    if (bytes < SEGMENT_LEAST) bytes = SEGMENT_LEAST;
+    return (uint32_t)(bytes / SEGMENT_LEAST * SEGMENT_LEAST);
+}
+
+/* The limit less so many segments, but half of it at least. */
+static uint64_t
+below_most(const struct settings *settings, uint32_t segments)
+{
+    uint64_t most = most_bytes(settings);
+
+    return most -
+           min_u64(most / 2, (uint64_t)segments * segment_bytes(settings));
+}
+
+uint64_t
+disk_limit_capacity(const struct settings *settings)
+{
+    return below_most(settings, SEGMENTS_SPARE) / 5 * 4;
+}
+
+uint64_t
+disk_limit_unsynced(const struct settings *settings)
+{
+    uint64_t memory = (uint64_t)settings_int(settings, SETTING_MAXMEMORY);
+
+    if (most_bytes(settings) == 0 || memory == 0) return 0;
+    return max_u64(memory / UNSYNCED_SHARE, UNSYNCED_MIN);
+}
+
+void
+node_size_log(const struct settings *settings, struct log_config *config)
+{
+    config->segment_bytes = segment_bytes(settings);
+    config->wait_bytes = below_most(settings, SEGMENTS_MORE);
+}
+
+/* So much too much lives: is there nothing left that may go? */
+static bool
+is_full(struct worker *worker, uint64_t over)
+{
+    const struct settings *settings = worker->node->shared.settings;
+
+    if (settings_int(settings, SETTING_MAXMEMORY_POLICY) == POLICY_NOEVICTION)
+        return true;
+    return worker->node->log_upkeep.is_stuck &&
+           store_evict_from_disk(worker->env->shared->store,
+                                 min_u64(over, EVICT_STEP),
+                                 worker->env->wall_ms) == 0;
+}
+
+void
+disk_limit_tick(struct worker *worker, const struct log_stats *stats,
+                uint64_t live_bytes)
+{
+    const struct settings *settings = worker->node->shared.settings;
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+    uint64_t cleaned = below_most(settings, SEGMENTS_SPARE);
+    uint64_t lives = disk_limit_capacity(settings);
+    /* while writers wait for cleaning there has to be some, even if what takes
+     * the room are segments made ahead */
+    bool is_long = stats->bytes > cleaned ||
+                   stats->file_bytes > below_most(settings, SEGMENTS_MORE);
+    bool may_drop;
+
+    if (most_bytes(settings) == 0) return;
+    may_drop =
+        settings_int(settings, SETTING_MAXMEMORY_POLICY) != POLICY_NOEVICTION;
+    upkeep->evicts_disk_values = is_long && live_bytes > lives && may_drop;
+    /* what is full of what lives gains nothing by being written again */
+    upkeep->is_short =
+        is_long &&
+        (live_bytes <= lives ||
+         (may_drop && !store_is_disk_full(worker->env->shared->store)));
+    if (!upkeep->evicts_disk_values || live_bytes < upkeep->was_live)
+        upkeep->in_vain = 0;
+    if (++upkeep->in_vain > PATIENCE_TICKS) upkeep->is_stuck = true;
+    if (live_bytes <= lives) upkeep->is_stuck = false;
+    upkeep->was_live = live_bytes;
+    store_set_disk_full(worker->env->shared->store,
+                        live_bytes > lives &&
+                            is_full(worker, live_bytes - lives));
+}

@@ -1,0 +1,875 @@
+/*
+ * The node and its log.
+ *
+ * Replies: with `appendfsync always` a reply leaves when all that was appended
+ * before it was made is on disk, whoever wrote it, for it may show that. So a
+ * session whose turn has ended with something unsynced is held: its replies
+ * stay, and its next commands wait.
+ *
+ *     NONE --output--> WAITING --synced--> OVER --sent--> NONE, next commands
+ *
+ * Cleaning (worker 0): while the log is larger than what lives in it allows,
+ * its oldest segment is gone through in slices between other work; what is
+ * alive is appended again, the rest goes with it. Rescuing: it was damaged, so
+ * all entries are looked at for those that have their place there. Rewriting:
+ * all entries are appended again, for a log that has just been opened, or has
+ * lost something.
+ */
+#include "node/storage/log.h"
+
+#include "base/err.h"
+#include "base/memory.h"
+#include "command/server/info.h"
+#include "command/server/save.h"
+#include "coord/coord.h"
+#include "node/inside.h"
+#include "node/placement_host.h"
+#include "node/storage/disk_limit.h"
+#include "persist/journal.h"
+#include "replication/host/storage.h"
+#include "store/moving.h"
+#include "store/tier.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum {
+    SLICE_BYTES = 256 * 1024, /* of a rewrite, between two turns */
+    SLICES_LATE = 4,          /* at once, if writers wait */
+    SLICE_EVERY_MS = 1,
+    ROOM_EVERY_MS = 100, /* cleaning waits for room for a large value */
+    UNREAD_MS = 1000, /* until values that could not be read are tried again */
+    UNSYNCED_MOST = 64 * 1024 * 1024, /* a rewrite waits for the disk */
+    MISSED_A_TICK = 64,
+    SEARCH_EVERY_MS = 10 * 60 * 1000,
+};
+
+static struct log *
+log_of(const struct worker *worker)
+{
+    return atomic_load_explicit(&worker->node->shared.log,
+                                memory_order_acquire);
+}
+
+/* ---- replica sets ---- */
+
+/* Return NULL without a bus. */
+static struct sets *
+sets_of(const struct node *node)
+{
+    return node->ring != NULL ? node->ring->sets : NULL;
+}
+
+static struct sets_time
+time_of(const struct worker *worker)
+{
+    return (struct sets_time){worker->env->now_ms, worker->env->wall_ms};
+}
+
+static bool
+hold_sets(const struct worker *worker, uint64_t below_id)
+{
+    struct sets *sets = sets_of(worker->node);
+
+    return sets == NULL || sets_hold_log(sets, below_id, time_of(worker));
+}
+
+static void
+release_sets(const struct worker *worker)
+{
+    if (sets_of(worker->node) != NULL) sets_release_log(sets_of(worker->node));
+}
+
+/* Give up the segments that compaction or a rewrite has replaced. Return false
+ * if a replica set still needs one; the caller then tries again later. */
+static bool
+give_up_segments(struct worker *worker, struct log *log)
+{
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+    bool is_all = upkeep->state == LOG_REWRITING, is_free;
+
+    if (upkeep->rewrite.lost > 0 && sets_of(worker->node) != NULL)
+        sets_note_lost_values(sets_of(worker->node), time_of(worker));
+    if (is_all && sets_of(worker->node) != NULL)
+        sets_note_log_filled(sets_of(worker->node), log, time_of(worker));
+    is_free = hold_sets(worker, is_all ? upkeep->rewrite.since >> 32
+                                       : (log_first(log) >> 32) + 1);
+    if (!is_free) {
+        upkeep->next_ms += ROOM_EVERY_MS;
+    } else if (is_all) {
+        log_rewrite_end(log);
+    } else {
+        log_clean_end(log, true);
+    }
+    release_sets(worker);
+    return is_free;
+}
+
+/* ---- replies that wait ---- */
+
+static void
+kick(struct worker *worker, struct log *log)
+{
+    const struct node_effects *effects = &worker->node->effects;
+
+    if (log_wants_thread(log) && effects->log_kick != NULL)
+        effects->log_kick(effects->self);
+}
+
+static void
+hold(struct worker *worker, struct session *session, uint64_t position)
+{
+    session->hold = HOLD_WAITING;
+    session->held_until = position;
+    session->held_next = NULL;
+    session->held_prev = worker->held_end;
+    if (worker->held_end != NULL) worker->held_end->held_next = session;
+    if (worker->held_end == NULL) worker->held = session;
+    worker->held_end = session;
+    atomic_fetch_add(&worker->held_count, 1);
+    log_ask_sync(worker->strict_log);
+    if (worker->has_ended_turn) kick(worker, worker->strict_log);
+}
+
+/* Return true if replies made at `position` may be sent. After a failed append,
+ * writes are answered with MISCONF, so replies wait only for what preceded the
+ * failure. */
+static bool
+may_reply(const struct worker *worker, const struct log *log, uint64_t position)
+{
+    uint64_t synced = log_synced(log);
+
+    return position <= synced ||
+           (log_failed_at(log) <= synced &&
+            settings_int(worker->node->shared.settings,
+                         SETTING_STOP_WRITES_ON_BGSAVE_ERROR) != 0);
+}
+
+bool
+hold_output(struct worker *worker, struct session *session)
+{
+    const struct log *log = worker->strict_log;
+    bool is_fresh = worker->current == session && worker->reply.out.used > 0;
+    bool has_any = is_fresh || session->out.used > session->out_at;
+    uint64_t position;
+
+    if (log == NULL || !has_any || (!is_fresh && !session->is_unsynced))
+        return session->hold == HOLD_WAITING;
+    session->is_unsynced = false;
+    if (UNLIKELY(worker->has_lost_log) && log_has_lost(log)) return false;
+    position = log_position(log);
+    if (may_reply(worker, log, position)) return session->hold == HOLD_WAITING;
+    /* what came now may show more than what waits, or is just being sent */
+    hold_forget(worker, session);
+    hold(worker, session, position);
+    /* the log's thread may have looked for who waits just before */
+    if (!may_reply(worker, log, position)) return true;
+    hold_forget(worker, session);
+    return false;
+}
+
+void
+hold_sent(struct session *session)
+{
+    if (session->hold == HOLD_OVER) session->hold = HOLD_NONE;
+}
+
+void
+hold_forget(struct worker *worker, struct session *session)
+{
+    if (session->hold != HOLD_WAITING) return;
+    if (session->held_prev != NULL) {
+        session->held_prev->held_next = session->held_next;
+    } else {
+        worker->held = session->held_next;
+    }
+    if (session->held_next != NULL) {
+        session->held_next->held_prev = session->held_prev;
+    } else {
+        worker->held_end = session->held_prev;
+    }
+    atomic_fetch_sub(&worker->held_count, 1);
+    session->hold = HOLD_OVER;
+}
+
+void
+hold_release(struct worker *worker)
+{
+    const struct log *log = worker->strict_log;
+
+    while (worker->held != NULL &&
+           (log == NULL || may_reply(worker, log, worker->held->held_until))) {
+        struct session *session = worker->held;
+
+        hold_forget(worker, session);
+        inside_wake(worker, session);
+    }
+}
+
+/* Make a worker take a turn. For any thread. */
+static void
+wake_worker(struct node *node, uint32_t index)
+{
+    struct worker *worker = &node->workers[index];
+    struct message *message;
+
+    if (atomic_exchange(&worker->is_told, true)) return;
+    message = mem_must_zero(sizeof(*message));
+    message->kind = MESSAGE_SYNCED;
+    message->to = index;
+    if (node->effects.post(node->effects.self, index, index, message)) return;
+    atomic_store(&worker->is_told, false); /* its next tick looks */
+    message_free(message);
+}
+
+void
+node_log_moved(struct node *node)
+{
+    uint32_t i;
+
+    for (i = 0; i < node->worker_count; i++) {
+        if (atomic_load(&node->workers[i].held_count) > 0 ||
+            atomic_load(&node->workers[i].sync_waits.has_any) ||
+            atomic_load(&node->workers[i].waits_for_log))
+            wake_worker(node, i);
+    }
+    if (sets_of(node) != NULL && sets_are_due(sets_of(node)))
+        wake_worker(node, 0);
+}
+
+/* ---- turns ---- */
+
+/* After a failed sync, the replies that wait cannot be vouched for, perhaps for
+ * ever. Their clients are disconnected, which tells them so. Replies of later
+ * turns acknowledge no write of this node, and need not wait. */
+static NOINLINE void
+drop_waiting_clients(struct worker *worker)
+{
+    struct session *session;
+
+    hold_release(worker);
+    for (session = worker->first; session != NULL; session = session->next) {
+        if (session->hold != HOLD_WAITING && session->client.ops == NULL &&
+            !(session->is_unsynced && session->out.used > session->out_at))
+            continue;
+        session->client.flags |= CLIENT_KILLED;
+        hold_forget(worker, session);
+        inside_wake(worker, session);
+    }
+}
+
+void
+log_turn(struct worker *worker)
+{
+    struct log *log = log_of(worker);
+    bool had_lost = worker->has_lost_log;
+
+    worker->strict_log = log != NULL && log_is_strict(log) ? log : NULL;
+    worker->has_ended_turn = false;
+    worker->has_lost_log =
+        worker->strict_log != NULL && UNLIKELY(log_has_lost(log)) &&
+        settings_int(worker->node->shared.settings,
+                     SETTING_STOP_WRITES_ON_BGSAVE_ERROR) != 0;
+    if (UNLIKELY(worker->has_lost_log) && !had_lost)
+        drop_waiting_clients(worker);
+    if (UNLIKELY(worker->held != NULL)) hold_release(worker);
+    if (UNLIKELY(atomic_load(&worker->sync_waits.has_any)))
+        wait_sync_turn(worker);
+}
+
+static void
+note_rewrite_end(struct worker *worker)
+{
+    struct log_facts *facts = &worker->node->shared.log_facts;
+
+    atomic_store(&facts->is_rewriting, false);
+    atomic_store(&facts->rewrite_took_ms,
+                 worker->env->now_ms - atomic_load(&facts->rewrite_began_ms));
+}
+
+static void
+tell_lost(const struct worker *worker, uint64_t count)
+{
+    const struct node_effects *effects = &worker->node->effects;
+    char line[128];
+
+    (void)snprintf(line, sizeof(line),
+                   "Log compaction dropped %" PRIu64
+                   " unreadable values; check the disk",
+                   count);
+    effects->log(effects->self, line);
+}
+
+static void
+finish_rewrite(struct worker *worker, struct log *log)
+{
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+
+    if (!give_up_segments(worker, log)) return;
+    if (upkeep->rewrite.lost > 0) tell_lost(worker, upkeep->rewrite.lost);
+    log_count_rewritten(log, upkeep->rewrite.bytes);
+    upkeep->state = LOG_IDLE;
+    atomic_store(&worker->node->shared.log_facts.is_partial, false);
+    if (!atomic_load(&worker->node->shared.log_facts.is_on_demand))
+        atomic_fetch_add(&worker->node->shared.log_facts.rewrites, 1);
+    note_rewrite_end(worker);
+}
+
+static void
+want_all(struct log_facts *facts)
+{
+    atomic_store(&facts->is_partial, true);
+    atomic_store(&facts->wants_all, true);
+}
+
+/* What can't be read may have been wanted: all entries are gone through that
+ * have their place there, in the oldest segment. */
+static void
+finish_cleaning(struct worker *worker, struct log *log)
+{
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+    struct log_stats stats;
+
+    log_count_rewritten(log, upkeep->clean.bytes);
+    upkeep->clean.bytes = 0;
+    if (upkeep->clean.is_damaged) {
+        log_stats(log, &stats);
+        upkeep->rewrite =
+            (struct log_rewrite){.since = log_place(stats.first_id + 1, 0)};
+        upkeep->state = LOG_RESCUING;
+        atomic_store(&worker->node->shared.log_facts.is_partial, true);
+        log_clean_pause(log, 0, upkeep->clean.lacks_room);
+        return;
+    }
+    if (give_up_segments(worker, log)) {
+        upkeep->state = LOG_IDLE;
+    } else {
+        log_clean_pause(log, upkeep->clean.reader.at, false);
+    }
+}
+
+/* Unless all is still to be written. */
+static void
+be_whole(struct worker *worker)
+{
+    struct log_facts *facts = &worker->node->shared.log_facts;
+
+    if (!atomic_load(&facts->wants_all))
+        atomic_store(&facts->is_partial, false);
+}
+
+static void
+finish_rescue(struct worker *worker, struct log *log)
+{
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+
+    if (!give_up_segments(worker, log)) return;
+    if (upkeep->rewrite.lost > 0) tell_lost(worker, upkeep->rewrite.lost);
+    log_count_rewritten(log, upkeep->rewrite.bytes);
+    upkeep->state = LOG_IDLE;
+    be_whole(worker);
+}
+
+/* False: it has been closed in the middle of a step, which may have appended
+ * nothing: what there was has to stay. */
+static bool
+is_open(const struct worker *worker, const struct log *log)
+{
+    return log_of(worker) == log;
+}
+
+static uint64_t
+slice_bytes(const struct log *log)
+{
+    return (log_is_behind(log) ? SLICES_LATE : 1) * SLICE_BYTES;
+}
+
+static void
+clean_on(struct worker *worker, struct log *log)
+{
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+    struct bytes segment;
+    bool is_over;
+
+    upkeep->clean.evicts_disk_values = upkeep->evicts_disk_values;
+    upkeep->clean.wall_ms = worker->env->wall_ms;
+    if (!log_clean_bytes(log, &segment, &upkeep->clean.must_end)) {
+        upkeep->next_ms += SLICE_EVERY_MS; /* the disk reads it */
+        return;
+    }
+    is_over = compaction_step(worker->env->shared->store, &upkeep->clean,
+                              segment, slice_bytes(log));
+    if (is_over && is_open(worker, log)) {
+        finish_cleaning(worker, log);
+    } else {
+        log_clean_pause(log, upkeep->clean.reader.at, upkeep->clean.lacks_room);
+    }
+    if (upkeep->clean.lacks_room) upkeep->next_ms += ROOM_EVERY_MS;
+}
+
+static void
+begin(struct worker *worker, enum log_state state)
+{
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+
+    upkeep->state = state;
+    upkeep->next_ms = worker->env->now_ms;
+    upkeep->clean = (struct compaction){0};
+    upkeep->rewrite = (struct log_rewrite){0};
+}
+
+/* Something is being written again, or would have to be: writers wait. */
+static bool
+has_upkeep(const struct worker *worker, const struct log *log)
+{
+    const struct upkeep_log *upkeep = &worker->node->log_upkeep;
+
+    return worker->index == 0 &&
+           (upkeep->state != LOG_IDLE ||
+            (UNLIKELY(log_is_behind(log)) && upkeep->is_short));
+}
+
+/* The next slice, if it is time and the disk keeps up. */
+static void
+go_on(struct worker *worker, struct log *log)
+{
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+    const struct cmd_env *env = worker->env;
+    struct log_stats stats;
+
+    if (env->now_ms < upkeep->next_ms) return;
+    upkeep->next_ms = env->now_ms + SLICE_EVERY_MS;
+    if (upkeep->state == LOG_IDLE) {
+        if (log_clean_begin(log) == ERR_OK) begin(worker, LOG_CLEANING);
+        return;
+    }
+    if (log_is_congested(log)) return;
+    log_stats(log, &stats); /* log_synced() stands still after a failed sync */
+    if (stats.unsynced > UNSYNCED_MOST && !log_is_behind(log)) {
+        log_force_sync(log); /* with appendfsync no nobody else does */
+        upkeep->next_ms += 10 * SLICE_EVERY_MS;
+    } else if (!log_has_room(log, 2 * slice_bytes(log))) {
+        upkeep->next_ms += 10 * SLICE_EVERY_MS;
+    } else if (upkeep->state == LOG_CLEANING) {
+        clean_on(worker, log);
+    } else if (rewrite_step(env->shared->store, &upkeep->rewrite,
+                            SLICE_BYTES)) {
+        if (!is_open(worker, log)) return;
+        if (upkeep->state == LOG_RESCUING) {
+            finish_rescue(worker, log);
+        } else {
+            finish_rewrite(worker, log);
+        }
+    } else if (upkeep->rewrite.is_waiting) {
+        upkeep->next_ms = env->now_ms + UNREAD_MS;
+    }
+}
+
+/* The log may have been closed, and another one opened, at any time. */
+static void
+follow(struct worker *worker, const struct log *log)
+{
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+    bool had_one = upkeep->log != NULL;
+
+    if (LIKELY(upkeep->log == log)) return;
+    if (upkeep->state == LOG_RESCUING) be_whole(worker);
+    *upkeep = (struct upkeep_log){.log = log};
+    if (atomic_load(&worker->node->shared.log_facts.is_rewriting))
+        note_rewrite_end(worker);
+    /* of the one before: nobody knows whether it came to its end */
+    if (had_one && save_state(worker->env->shared) == SAVE_RUNS)
+        save_end(worker->env, false);
+}
+
+/* `full_log` is NULL unless this node's log refuses writes. */
+static void
+pass_on_disk(const struct worker *worker, const struct log *full_log)
+{
+    struct log_facts *facts = &worker->node->shared.log_facts;
+    struct sets *sets = worker->node->ring->sets;
+    enum rset_disk needed = sets_needed_disk(sets), own = RSET_DISK_FREE;
+
+    if (full_log != NULL)
+        own = log_may_write(full_log) ? RSET_DISK_NO_GROWTH : RSET_DISK_FULL;
+    sets_note_disk(sets, own, time_of(worker));
+    if (facts->follower_refuses != (needed == RSET_DISK_FULL))
+        facts->follower_refuses = needed == RSET_DISK_FULL;
+    if (facts->follower_refuses_growth != (needed != RSET_DISK_FREE))
+        facts->follower_refuses_growth = needed != RSET_DISK_FREE;
+}
+
+/* In a ring others are to execute the writes of a node whose disk is full, and
+ * its copies stay as they are. */
+static void
+note_disk(struct worker *worker, const struct log *log)
+{
+    struct ring *ring = worker->node->ring;
+    bool is_asked =
+        log != NULL && settings_int(worker->node->shared.settings,
+                                    SETTING_STOP_WRITES_ON_BGSAVE_ERROR) != 0;
+    bool is_hindered = is_asked && (!log_may_write(log) || !log_may_grow(log));
+
+    if (ring->sets != NULL) pass_on_disk(worker, is_hindered ? log : NULL);
+    if (LIKELY(ring->is_hindered == is_hindered)) return;
+    ring->is_hindered = is_hindered;
+    ring_enter(worker, NULL);
+    members_hinder(ring->members, is_hindered);
+    ring_leave(worker);
+}
+
+/* Worker 0 logs the collection that is to leave memory. */
+static void
+spill_on(struct worker *worker, const struct log *log)
+{
+    struct store *store = worker->env->shared->store;
+
+    if (worker->index != 0) {
+        wake_worker(worker->node, 0);
+    } else if (!log_is_congested(log) || store_is_over_maxmemory(store)) {
+        disk_tier_step(store, (store_tier_is_behind(store) ? SLICES_LATE : 1) *
+                                  SLICE_BYTES);
+    }
+}
+
+void
+log_turn_end(struct worker *worker)
+{
+    struct log *log = log_of(worker);
+
+    if (worker->index == 0) {
+        follow(worker, log);
+        if (worker->node->ring != NULL) note_disk(worker, log);
+    }
+    if (log == NULL) return;
+    if (UNLIKELY(store_tier_is_busy(worker->env->shared->store)))
+        spill_on(worker, log);
+    if (UNLIKELY(has_upkeep(worker, log))) go_on(worker, log);
+    if (worker->bus != NULL) {
+        atomic_store(&worker->waits_for_log,
+
+                     coord_waits_for_log(worker->coord));
+    }
+    worker->has_ended_turn = true;
+    kick(worker, log);
+}
+
+int64_t
+log_deadline_ms(const struct worker *worker)
+{
+    const struct log *log = log_of(worker);
+
+    /* it has risen before its thread could see that somebody waits */
+    if (worker->strict_log != NULL && atomic_load(&worker->waits_for_log) &&
+        log_synced(worker->strict_log) != worker->synced_seen) {
+        return worker->env->now_ms;
+    }
+    if (log != NULL && worker->index == 0 &&
+        store_tier_is_busy(worker->env->shared->store))
+        return worker->env->now_ms + SLICE_EVERY_MS;
+    return log != NULL && has_upkeep(worker, log)
+               ? worker->node->log_upkeep.next_ms
+               : INT64_MAX;
+}
+
+/* ---- now and then: rewriting and saving are worker 0's ---- */
+
+static uint64_t
+live_bytes(const struct worker *worker)
+{
+    const struct sets *sets = sets_of(worker->node);
+
+    return info_live_bytes(worker->env->shared->store) +
+           (sets != NULL ? sets_status(sets)->hint_bytes : 0);
+}
+
+/* More of the log is dead than auto-aof-rewrite-percentage allows, or than its
+ * disk has room for. */
+static bool
+is_worth_cleaning(const struct worker *worker, const struct log_stats *stats)
+{
+    const struct upkeep_log *upkeep = &worker->node->log_upkeep;
+    const struct settings *settings = worker->node->shared.settings;
+    int64_t percent =
+        settings_int(settings, SETTING_AUTO_AOF_REWRITE_PERCENTAGE);
+    int64_t least = settings_int(settings, SETTING_AUTO_AOF_REWRITE_MIN_SIZE);
+    uint64_t live;
+
+    if (upkeep->is_short) return true;
+    live = live_bytes(worker);
+    /* the disk is full, and some of it is ours for nothing */
+    if (log_error(log_of(worker)) != 0 && stats->bytes > live + live / 8)
+        return true;
+    if (percent == 0 || stats->bytes < (uint64_t)least) return false;
+    return stats->bytes >= live + live / 100 * (uint64_t)percent;
+}
+
+static void
+note_rewrite(struct worker *worker)
+{
+    struct log_facts *facts = &worker->node->shared.log_facts;
+
+    if (atomic_exchange(&facts->is_rewriting, true)) return;
+    atomic_store(&facts->rewrite_began_ms, worker->env->now_ms);
+}
+
+/* BGREWRITEAOF: the segments that are there now go, one after the other. */
+static void
+begin_asked(struct worker *worker, struct log *log)
+{
+    struct log_facts *facts = &worker->node->shared.log_facts;
+    const struct node_effects *effects = &worker->node->effects;
+    enum log_room room = log_room_to_clean(log);
+    uint64_t id = room == LOG_ROOM_NOW ? log_switch_segment(log) : 0;
+
+    if (id == 0 && room != LOG_ROOM_NONE) return; /* the next tick */
+    atomic_store(&facts->wants_rewrite, false);
+    atomic_store(&facts->rewrite_failed, id == 0);
+    if (id == 0) {
+        effects->log(effects->self,
+                     "BGREWRITEAOF failed: not enough free disk space");
+        return;
+    }
+    worker->node->log_upkeep.clean_below = id;
+    note_rewrite(worker);
+}
+
+/*
+ * Not even removals find room: so whatever is dead has to go, however little it
+ * is and wherever it lies, or it would be so for good. The log is gone through
+ * until there is room; if all of it lives, once, and again after a while.
+ */
+static bool
+is_searched(struct worker *worker, struct log *log,
+            const struct log_stats *stats)
+{
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+
+    if (LIKELY(!stats->lacks_room)) return false;
+    if (worker->env->now_ms >= upkeep->search_ms) {
+        upkeep->search_ms = worker->env->now_ms + SEARCH_EVERY_MS;
+        upkeep->search_until = log_here(log) >> 32;
+    }
+    return stats->first_id <= upkeep->search_until;
+}
+
+static void
+begin_cleaning(struct worker *worker, struct log *log,
+               const struct log_stats *stats)
+{
+    /* on a full disk the present segment may be all there is */
+    if (log_error(log) != 0 && log_here(log) >> 32 == stats->first_id)
+        (void)log_switch_segment(log);
+    if (log_clean_begin(log) == ERR_OK) begin(worker, LOG_CLEANING);
+}
+
+/* Unless that has been asked for all of it at once. */
+static void
+choose(struct worker *worker, struct log *log, const struct log_stats *stats)
+{
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+    struct log_facts *facts = &worker->node->shared.log_facts;
+    bool wants_all = atomic_load(&facts->wants_all) || log_needs_rewrite(log);
+    uint64_t id;
+
+    if (atomic_load(&facts->wants_rewrite)) begin_asked(worker, log);
+    if (wants_all) {
+        id = log_rewrite_begin(log);
+        if (id == 0) return; /* the next tick */
+        atomic_store(&facts->wants_all, false);
+        note_rewrite(worker);
+        begin(worker, LOG_REWRITING);
+        upkeep->rewrite.since = log_place(id, 0);
+        upkeep->rewrite.is_all = true;
+    } else if (stats->first_id < upkeep->clean_below ||
+               is_worth_cleaning(worker, stats) ||
+               is_searched(worker, log, stats)) {
+        begin_cleaning(worker, log, stats);
+    } else if (atomic_load(&facts->is_rewriting)) {
+        atomic_fetch_add(&facts->rewrites, 1);
+        note_rewrite_end(worker);
+    }
+}
+
+/* `state` is older than `stats`. */
+static void
+look_at_save(struct worker *worker, struct log *log, enum save_state state,
+             const struct log_stats *stats)
+{
+    const struct log_facts *facts = &worker->node->shared.log_facts;
+
+    if (state == SAVE_WAITS && !save_begin(&worker->node->shared, log) &&
+        log_error(log) != 0) {
+        save_end(worker->env, false);
+    } else if (state == SAVE_RUNS && !stats->is_snapshotting) {
+        save_end(worker->env,
+                 stats->snapshots != atomic_load(&facts->saves_before));
+    }
+}
+
+/* What found no room when it was changed; no more of it than there is room for
+ * now, since it would be missed again. */
+static void
+rewrite_missed(struct worker *worker, struct log *log)
+{
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+    uint32_t i;
+
+    for (i = 0; i < MISSED_A_TICK; i++) {
+        uint64_t from, bytes;
+
+        if (!upkeep->has_missed) {
+            uint32_t slot = log_take_missed(log);
+
+            if (slot == LOG_NO_SLOT) return;
+            upkeep->has_missed = true;
+            upkeep->missed =
+                (struct log_rewrite){.slot = slot, .is_alone = true};
+        }
+        if (!log_has_room(log, 2 * SLICE_BYTES)) return;
+        from = upkeep->missed.from;
+        bytes = upkeep->missed.bytes;
+        upkeep->has_missed = !rewrite_step(worker->env->shared->store,
+                                           &upkeep->missed, SLICE_BYTES);
+        /* a large value, for which there is no room yet */
+        if (upkeep->has_missed && upkeep->missed.from == from &&
+            upkeep->missed.bytes - bytes < SLICE_BYTES)
+            return;
+    }
+}
+
+static void
+write_missed(struct worker *worker, struct log *log)
+{
+    if (!worker->node->log_upkeep.has_missed && !log_has_missed(log)) return;
+    (void)hold_sets(worker, 0);
+    rewrite_missed(worker, log);
+    release_sets(worker);
+}
+
+bool
+node_finish_log(struct node *node)
+{
+    struct worker *worker = &node->workers[0];
+    struct log *log = log_of(worker);
+
+    if (log == NULL) return true;
+    follow(worker, log);
+    write_missed(worker, log);
+    return !log_has_missed(log);
+}
+
+static void
+look_after_log(struct worker *worker, struct log *log)
+{
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+    enum save_state state = save_state(&worker->node->shared);
+    struct log_stats stats;
+
+    log_stats(log, &stats);
+    look_at_save(worker, log, state, &stats);
+    log_limit_unsynced(log, disk_limit_unsynced(worker->node->shared.settings));
+    disk_limit_tick(worker, &stats, live_bytes(worker));
+    write_missed(worker, log);
+    /* the disk lost a part of what a rewrite has written: begin again */
+    if (upkeep->state == LOG_REWRITING && !stats.is_rewriting)
+        upkeep->state = LOG_IDLE;
+    /* the segment can't be opened now */
+    if ((upkeep->state == LOG_CLEANING || upkeep->state == LOG_RESCUING) &&
+        !stats.is_cleaning) {
+        if (upkeep->state == LOG_RESCUING) be_whole(worker);
+        upkeep->state = LOG_IDLE;
+    }
+    if (upkeep->state == LOG_IDLE) choose(worker, log, &stats);
+}
+
+/* Which ones, kula-ctl log check can tell. */
+static void
+tell_unreadable(struct worker *worker)
+{
+    enum { EVERY_MS = 10 * 1000 };
+    struct node *node = worker->node;
+    uint64_t failed = store_unreadable(node->shared.store);
+    char line[128];
+
+    if (LIKELY(failed == node->told_unreadable)) return;
+    if (worker->env->now_ms < node->tell_unreadable_ms) return;
+    node->told_unreadable = failed;
+    node->tell_unreadable_ms = worker->env->now_ms + EVERY_MS;
+    (void)snprintf(line, sizeof(line),
+                   "%" PRIu64 " reads of values from the log have failed since "
+                   "startup; run kula-ctl log check",
+                   failed);
+    node->effects.log(node->effects.self, line);
+}
+
+void
+log_tick(struct worker *worker)
+{
+    struct log *log = log_of(worker);
+
+    if (worker->index == 0) {
+        follow(worker, log);
+        tell_unreadable(worker);
+        if (log != NULL) {
+            look_after_log(worker, log);
+        } else if (save_state(&worker->node->shared) == SAVE_RUNS) {
+            save_end(worker->env, false);
+        }
+    }
+}
+
+/* ---- the start ---- */
+
+bool
+node_has_ring(const struct node *node)
+{
+    return node->ring != NULL;
+}
+
+bool
+node_has_replicas(const struct node *node)
+{
+    const struct ring *ring = node->ring;
+    struct ring_map *map =
+        ring != NULL ? members_map(ring->members, &ring->replicas) : NULL;
+    bool has_replicas = map != NULL && ring_map_copies(map) > 1;
+
+    ring_map_free(map);
+    return has_replicas;
+}
+
+void
+node_begin_load(struct node *node)
+{
+    if (atomic_fetch_add(&node->loads, 1) > 0) return;
+    atomic_store(&node->shared.loading.is_on, true);
+    atomic_store(&node->shared.is_loading, true);
+    if (node->ring != NULL) ring_recall(node->ring);
+}
+
+void
+node_end_load(struct node *node)
+{
+    if (atomic_fetch_sub(&node->loads, 1) > 1) return;
+    if (store_placement(node->shared.store) != NULL) {
+        placement_host_after_load(node);
+    } else {
+        pinned_after_load(node);
+    }
+    atomic_store(&node->shared.log_facts.saved_changes,
+                 store_changes(node->shared.store));
+    /* one of a ring goes on LOADING until it has found the others */
+    if (node->ring == NULL) atomic_store(&node->shared.is_loading, false);
+    atomic_store(&node->shared.loading.is_on, false);
+}
+
+void
+node_set_log(struct node *node, struct log *log, bool is_new)
+{
+    /* a store without a log is never seen beside the one that was closed */
+    atomic_store(&node->shared.log, NULL);
+    journal_attach(node->shared.store, log);
+    if (is_new) want_all(&node->shared.log_facts);
+    atomic_store_explicit(&node->shared.log, log, memory_order_release);
+}

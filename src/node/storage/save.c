@@ -1,0 +1,376 @@
+#include "node/storage/save.h"
+
+#include "base/log_line.h"
+#include "command/server/save.h"
+#include "command/server/save_rules.h"
+#include "config/choices.h"
+#include "node/admin/control.h"
+#include "node/inside.h"
+#include "replication/host/sets.h"
+
+enum { ASK_AGAIN_MS = 5000 };
+
+enum stop_request {
+    NO_STOP,
+    STOP_IF_SAVED,
+    STOP_ANYWAY,
+    STOP_DECIDED, /* too late for SHUTDOWN ABORT */
+};
+
+bool
+save_was_in_ring(const struct node *node)
+{
+    return node->ring != NULL && members_count(node->ring->members) > 1;
+}
+
+bool
+save_is_in_ring(const struct node *node)
+{
+    return node->ring != NULL && atomic_load(&node->ring->is_active);
+}
+
+static bool
+move(struct saving *saving, int from, enum stop_request to)
+{
+    return atomic_compare_exchange_strong(&saving->stop, &from, (int)to);
+}
+
+/* ---- the implied log ---- */
+
+static bool
+has_appendonly(const struct node *node)
+{
+    return settings_int(node->shared.settings, SETTING_APPENDONLY) != 0;
+}
+
+void
+save_begin_with_log(struct node *node)
+{
+    node->saving.began_with_log = true;
+    atomic_store(&node->saving.is_recovering, true);
+    atomic_store(&node->saving.needed_log, true);
+}
+
+void
+save_ignore_rules(struct node *node)
+{
+    node->saving.ignores_rules = true;
+}
+
+static bool
+has_rules(const struct node *node)
+{
+    return !node->saving.ignores_rules &&
+           save_rules_exist(node->shared.settings);
+}
+
+static bool
+needs_log_now(const struct node *node)
+{
+    const struct saving *saving = &node->saving;
+
+    return atomic_load(&saving->is_stop_with_save) ||
+           atomic_load(&saving->is_recovering) ||
+           ((saving->began_with_log || save_is_in_ring(node)) &&
+            has_rules(node));
+}
+
+/* Only a tick ends the need, so that one CONFIG SET can replace a rule by
+ * appendonly. */
+bool
+save_needs_log(const struct node *node)
+{
+    return atomic_load(&node->saving.needed_log) || needs_log_now(node);
+}
+
+/* Return true if the commit log has all keys, and the next start loads it. */
+static bool
+has_whole_log(const struct node *node)
+{
+    const struct log_facts *facts = &node->shared.log_facts;
+    const struct log *log = atomic_load(&node->shared.log);
+
+    return has_appendonly(node) && log != NULL && log_error(log) == 0 &&
+           !atomic_load(&facts->is_on_demand) &&
+           !atomic_load(&facts->is_partial);
+}
+
+/* Until then, the log may be all that the ring has of some keys. */
+static bool
+has_recovered(const struct node *node)
+{
+    const struct sets_status *status;
+
+    if (atomic_load(&node->shared.is_loading)) return false;
+    if (!save_is_in_ring(node)) return true;
+    status = sets_status(node->ring->sets);
+    return status->total > 0 && status->map_epoch > 0 && status->unsettled == 0;
+}
+
+static void
+imply_log(struct worker *worker)
+{
+    struct node *node = worker->node;
+    struct saving *saving = &node->saving;
+    bool needs_log;
+
+    if (save_is_in_ring(node))
+        atomic_store(&node->shared.log_facts.is_reloaded, false);
+    if (atomic_load(&saving->is_recovering) && has_recovered(node))
+        atomic_store(&saving->is_recovering, false);
+    if (atomic_load(&node->shared.loading.is_on)) return;
+    needs_log = needs_log_now(node);
+    if (needs_log == atomic_load(&saving->needed_log) &&
+        (!needs_log || has_appendonly(node) ||
+         worker->env->now_ms < saving->ask_again_ms))
+        return;
+    atomic_store(&saving->needed_log, needs_log);
+    saving->ask_again_ms = worker->env->now_ms + ASK_AGAIN_MS;
+    node->effects.config_changed(node->effects.self, SETTING_SAVE);
+}
+
+/* ---- requests ---- */
+
+bool
+save_is_stopping(const struct node *node)
+{
+    return atomic_load(&node->saving.stop) != NO_STOP;
+}
+
+static bool
+must_save(const struct node *node, int64_t options)
+{
+    const struct cmd_shared *shared = &node->shared;
+
+    /* While loading, the store has only a part of the last snapshot. */
+    if ((options & SHUTDOWN_NOSAVE) || atomic_load(&shared->is_loading))
+        return false;
+    if (save_is_in_ring(node)) {
+        return ((options & SHUTDOWN_SAVE) || has_rules(node)) &&
+               atomic_load(&shared->log_facts.can_open) &&
+               (!has_appendonly(node) ||
+                atomic_load(&shared->log_facts.is_partial));
+    }
+    return options & SHUTDOWN_SAVE ? save_rules_can_apply(shared)
+                                   : save_rules_apply(shared);
+}
+
+bool
+save_before_stop(struct node *node, int64_t options)
+{
+    bool is_needed = must_save(node, options);
+
+    if ((options & SHUTDOWN_SAVE) && save_is_in_ring(node) &&
+        (is_needed || has_appendonly(node)))
+        atomic_store(&node->saving.is_stop_with_save, true);
+    if (!is_needed) return false;
+    if (move(&node->saving, NO_STOP, STOP_IF_SAVED))
+        log_line(LOG_LEVEL_NOTICE,
+                 save_is_in_ring(node)
+                     ? "Writing the commit log before stopping"
+                     : "Saving a snapshot before stopping");
+    if (options & SHUTDOWN_FORCE)
+        (void)move(&node->saving, STOP_IF_SAVED, STOP_ANYWAY);
+    return true;
+}
+
+void
+save_wait_command(struct cmd_call *call)
+{
+    inside_session(call)->waits_for_save = true;
+    call->client->flags |= CLIENT_WAITING;
+    inside_worker(call)->saver_count++;
+}
+
+/* While the log is being read, it has all that there is. */
+static bool
+can_save(const struct node *node, int64_t options)
+{
+    return atomic_load(&node->shared.loading.is_on) ||
+           save_rules_can_apply(&node->shared) || must_save(node, options) ||
+           has_whole_log(node);
+}
+
+void
+save_stop_command(struct cmd_call *call)
+{
+    bool must_be_safe = false;
+    int64_t options = 0;
+    uint32_t i;
+
+    for (i = 1; i < call->arg_count; i++) {
+        if (cmd_arg_is(call, i, "save")) options |= SHUTDOWN_SAVE;
+        if (cmd_arg_is(call, i, "nosave")) options |= SHUTDOWN_NOSAVE;
+        if (cmd_arg_is(call, i, "force")) options |= SHUTDOWN_FORCE;
+        must_be_safe |= cmd_arg_is(call, i, "safe");
+    }
+    if ((options & SHUTDOWN_SAVE) && !(options & SHUTDOWN_FORCE) &&
+        !can_save(inside_worker(call)->node, options)) {
+        call->client->flags &= ~(uint32_t)CLIENT_CLOSE;
+        reply_error(call->reply, "ERR Errors trying to SHUTDOWN. Check logs.");
+        return;
+    }
+    if (must_be_safe && !(options & SHUTDOWN_FORCE) &&
+        save_is_in_ring(inside_worker(call)->node) &&
+        !control_check_safe(call)) {
+        call->client->flags &= ~(uint32_t)CLIENT_CLOSE;
+        return;
+    }
+    if (!save_before_stop(inside_worker(call)->node, options)) {
+        stop_command(call);
+        return;
+    }
+    inside_session(call)->waits_for_stop = true;
+    save_wait_command(call);
+}
+
+void
+save_abort_command(struct cmd_call *call)
+{
+    struct saving *saving = &inside_worker(call)->node->saving;
+
+    if (move(saving, STOP_IF_SAVED, NO_STOP) ||
+        move(saving, STOP_ANYWAY, NO_STOP)) {
+        reply_ok(call->reply);
+    } else {
+        stop_abort_command(call);
+    }
+    if (!save_is_stopping(inside_worker(call)->node) &&
+        !node_is_stopping(inside_worker(call)->node))
+        atomic_store(&saving->is_stop_with_save, false);
+}
+
+static void
+answer_savers(struct worker *worker)
+{
+    const struct cmd_shared *shared = &worker->node->shared;
+    struct session *session;
+
+    for (session = worker->first; session != NULL; session = session->next) {
+        const char *reply = "-ERR Errors trying to SHUTDOWN. Check logs.\r\n";
+
+        if (!session->waits_for_save) continue;
+        if (session->waits_for_stop) {
+            if (save_is_stopping(worker->node)) continue;
+            session->client.flags &= ~(uint32_t)CLIENT_CLOSE;
+        } else if (save_state(shared) != SAVE_NONE) {
+            continue;
+        } else {
+            reply = atomic_load(&shared->log_facts.save_failed) ||
+                            atomic_load(&shared->log_facts.wants_cancel)
+                        ? "-ERR Errors while saving, see the log file\r\n"
+                        : "+OK\r\n";
+        }
+        session->waits_for_save = session->waits_for_stop = false;
+        worker->saver_count--;
+        session_finish(session, worker->env, bytes_str(reply));
+        inside_wake(worker, session);
+    }
+}
+
+/* ---- worker 0 ---- */
+
+/* Return true while a stop waits for the save, or in a ring for the log. */
+static bool
+is_saving_for_stop(const struct node *node)
+{
+    const struct log *log = atomic_load(&node->shared.log);
+
+    if (save_state(&node->shared) != SAVE_NONE) return true;
+    return save_is_in_ring(node) && has_appendonly(node) && log != NULL &&
+           log_error(log) == 0 && !has_whole_log(node);
+}
+
+static void
+advance_stop(struct worker *worker)
+{
+    struct node *node = worker->node;
+    struct saving *saving = &node->saving;
+    struct log_facts *facts = &node->shared.log_facts;
+    int request = atomic_load(&saving->stop);
+    bool is_in_ring = save_is_in_ring(node);
+    bool is_saved =
+        is_in_ring ? has_whole_log(node) : !atomic_load(&facts->save_failed);
+
+    if (request == NO_STOP || request == STOP_DECIDED) {
+        saving->is_for_stop = false;
+    } else if (!saving->is_for_stop) {
+        saving->is_for_stop = true;
+        /* one that is under way will do */
+        if (!is_in_ring)
+            (void)save_schedule(&node->shared, worker->env->now_ms);
+    } else if (is_saving_for_stop(node)) {
+        return;
+    } else if (is_saved || request == STOP_ANYWAY) {
+        if (!move(saving, request, STOP_DECIDED)) return;
+        atomic_store(&facts->saves_at_exit, is_saved && !is_in_ring);
+        (void)worker_stop(worker, false);
+    } else if (move(saving, request, NO_STOP)) {
+        saving->is_for_stop = false;
+        atomic_store(&saving->is_stop_with_save, false);
+        log_line(LOG_LEVEL_WARNING,
+                 "Not stopping, because the data could not be saved. To stop "
+                 "anyway, use SHUTDOWN NOSAVE");
+    }
+}
+
+static void
+fail_for_lack_of_log(struct worker *worker)
+{
+    struct backup *backup = &worker->node->backup;
+
+    if (save_state(worker->env->shared) == SAVE_WAITS)
+        save_end(worker->env, false);
+    if (atomic_exchange(&backup->wants_log, false))
+        atomic_store(&backup->lacks_log, true);
+}
+
+/* Have a log exactly while a save or a backup needs one. */
+static void
+provide_log(struct worker *worker)
+{
+    const struct node_effects *effects = &worker->node->effects;
+    struct cmd_shared *shared = &worker->node->shared;
+    const struct log_facts *facts = &shared->log_facts;
+    struct log *log = atomic_load(&shared->log);
+    bool is_for_backup = atomic_load(&worker->node->backup.wants_log);
+    bool is_waiting = save_state(shared) == SAVE_WAITS || is_for_backup;
+    struct log_stats stats;
+
+    if (log == NULL) {
+        if (is_waiting && (!atomic_load(&facts->can_open) ||
+                           !effects->open_save_log(effects->self)))
+            fail_for_lack_of_log(worker);
+        return;
+    }
+    if (!atomic_load(&facts->is_on_demand)) return;
+    log_stats(log, &stats);
+    if (is_waiting && stats.lacks_room) fail_for_lack_of_log(worker);
+    if (save_state(shared) == SAVE_NONE && !is_for_backup &&
+        !atomic_load(&facts->saves_at_exit))
+        effects->close_save_log(effects->self);
+}
+
+void
+save_tick(struct worker *worker)
+{
+    struct cmd_shared *shared = &worker->node->shared;
+
+    if (worker->index == 0) {
+        imply_log(worker);
+        advance_stop(worker);
+        if (save_is_stopping(worker->node))
+            atomic_store(&shared->log_facts.wants_cancel, false);
+        /* This is no failure, which would make the node refuse writes. */
+        if (save_state(shared) == SAVE_WAITS &&
+            atomic_load(&shared->log_facts.wants_cancel))
+            atomic_store(&shared->log_facts.save_state, SAVE_NONE);
+        if (save_state(shared) == SAVE_NONE &&
+            !save_is_stopping(worker->node) &&
+            !atomic_load(&shared->is_loading) &&
+            save_rules_are_due(worker->env))
+            (void)save_schedule(shared, worker->env->now_ms);
+        provide_log(worker);
+    }
+    if (UNLIKELY(worker->saver_count > 0)) answer_savers(worker);
+}

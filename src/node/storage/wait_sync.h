@@ -1,0 +1,25 @@
+/*
+ * wait_sync.h - WAITAOF on a single node.
+ *
+ * The client waits for everything that was logged before the command, whoever
+ * wrote it.
+ */
+#ifndef NODE_STORAGE_WAIT_SYNC_H
+#define NODE_STORAGE_WAIT_SYNC_H
+
+#include "command/command.h"
+
+struct worker;
+
+struct sync_waits {
+    _Atomic bool has_any; /* read by the log's thread */
+    uint64_t synced_seen;
+};
+
+/* cmd_host.wait_for_sync */
+void wait_sync_command(struct cmd_call *call, bool is_wanted, int64_t until_ms);
+/* Answer those whose wait is over. Call them only while has_any is set. */
+void wait_sync_turn(struct worker *worker);
+void wait_sync_tick(struct worker *worker);
+
+#endif

@@ -1,0 +1,24 @@
+/*
+ * hints.h - the limit on the store in which a node keeps others' writes.
+ */
+#ifndef REPLICATION_HINTS_HINTS_H
+#define REPLICATION_HINTS_HINTS_H
+
+#include "store/provisional.h"
+
+struct hint_store {
+    struct store *store; /* owned; NULL until it is needed */
+    uint64_t max_bytes;
+    uint32_t hand; /* the slot that is evicted from next */
+};
+
+/* Return true if `bytes` fit, after evicting hints as `keys` evicts keys. */
+bool hint_store_make_room(struct hint_store *hints, const struct store *keys,
+                          size_t bytes);
+uint64_t hint_store_bytes(const struct hint_store *hints);
+/* Return the store, and create it at the first call. */
+struct store *hint_store_open(struct hint_store *hints,
+                              const struct store *keys);
+bool hint_store_fits(const struct hint_store *hints, size_t bytes);
+
+#endif

@@ -1,0 +1,87 @@
+#include "replication/host/access.h"
+
+#include "replication/host/durable.h"
+#include "replication/host/guard.h"
+
+void
+sets_enter(struct sets *sets, struct sets_time time)
+{
+    guard_enter(sets, time);
+}
+
+void
+sets_leave(struct sets *sets)
+{
+    guard_leave(sets);
+}
+
+static const struct generation *
+generation_of(const struct sets *sets, uint64_t id)
+{
+    return generation_view(&sets->present, id) != NULL ? &sets->present
+                                                       : &sets->before;
+}
+
+bool
+sets_route(const struct sets *sets, uint64_t id, struct set_route *route)
+{
+    const struct generation *generation = generation_of(sets, id);
+    const struct set_view *view = generation_view(generation, id);
+
+    if (view == NULL) return false;
+    *route = (struct set_route){
+        .set = generation->table->sets[ring_set_index(id)],
+        .primary = view->primary,
+        .acting = set_view_acting(view),
+        .cut_off = view->acting,
+        .tenure = view->tenure,
+        .local = view->local,
+    };
+    return true;
+}
+
+struct local_set *
+sets_find(const struct sets *sets, uint64_t id)
+{
+    const struct set_view *view = sets_view(sets, id);
+
+    return view != NULL ? view->local : NULL;
+}
+
+bool
+sets_has_slot(const struct local_set *local, uint32_t slot)
+{
+    const struct generation *generation =
+        generation_of(local->sets, local->set->id);
+
+    return generation->table->count == 1 ||
+           ring_sets_of_slot(generation->table, slot) == local->set;
+}
+
+void
+sets_begin_write(struct sets *sets)
+{
+    durable_begin(sets);
+}
+
+bool
+sets_are_saving(const struct sets *sets)
+{
+    return durable_is_saving(sets);
+}
+
+void
+sets_await(struct sets *sets, uint32_t worker)
+{
+    uint64_t bit = UINT64_C(1) << worker;
+
+    if (!(atomic_load_explicit(&sets->waiting_workers, memory_order_relaxed) &
+          bit))
+        atomic_fetch_or(&sets->waiting_workers, bit);
+}
+
+void
+sets_note_read(struct sets *sets)
+{
+    guard_note_due(sets);
+}

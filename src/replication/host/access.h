@@ -1,0 +1,40 @@
+/*
+ * access.h - a node's sets, as a command uses them.
+ *
+ * Call these functions between sets_enter() and sets_leave(). A local_set is
+ * valid until then. A command executes in between too.
+ */
+#ifndef REPLICATION_HOST_ACCESS_H
+#define REPLICATION_HOST_ACCESS_H
+
+#include "replication/host/local_set.h"
+
+void sets_enter(struct sets *sets, struct sets_time time);
+void sets_leave(struct sets *sets);
+
+struct set_route {
+    struct ring_set set;
+    uint32_t primary;        /* a reachable one, or RING_NOBODY */
+    uint32_t acting;         /* see set_view_acting() */
+    uint32_t cut_off;        /* a member that acts, even beside a primary */
+    uint64_t tenure;         /* the highest that is known to have begun */
+    struct local_set *local; /* NULL if it does not run here */
+};
+
+/* Return false if the set is in neither of the two generations. */
+bool sets_route(const struct sets *sets, uint64_t id, struct set_route *route);
+/* Return NULL if it does not run here. */
+struct local_set *sets_find(const struct sets *sets, uint64_t id);
+/* Return true if the set has the slot. */
+bool sets_has_slot(const struct local_set *local, uint32_t slot);
+/* Call before a write executes, so that a crash keeps its changes only with its
+ * entry. */
+void sets_begin_write(struct sets *sets);
+/* Return true while a commit may rest on a checkpoint that is not durable. */
+bool sets_are_saving(const struct sets *sets);
+/* Have the worker woken when a commit or a read may have completed. */
+void sets_await(struct sets *sets, uint32_t worker);
+/* A read has begun, and its question must be sent. */
+void sets_note_read(struct sets *sets);
+
+#endif

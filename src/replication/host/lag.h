@@ -1,0 +1,24 @@
+/*
+ * lag.h - how far the followers of this node's sets are behind.
+ *
+ * Entries carry no time. Instead, one position at a time is timed until the
+ * follower has acknowledged it.
+ */
+#ifndef REPLICATION_HOST_LAG_H
+#define REPLICATION_HOST_LAG_H
+
+#include "replication/host/sets.h"
+
+/* Advance the measurements. The lock must be held. */
+void sets_lag_sample(struct sets *sets);
+
+struct local_set;
+
+/* At the primary or a fork: return true if the member lacks entries and gets
+ * none. The lock must be held. */
+bool sets_lag_is_dirty(const struct local_set *local, uint32_t member);
+/* Return about the age of the oldest entry that a node lacks, in the sets that
+ * this node leads or acts for. Takes the lock. */
+int64_t sets_lag_ms(struct sets *sets, uint32_t node);
+
+#endif

@@ -1,0 +1,211 @@
+/*
+ * Two cursors scan the slots. The sweep goes round all of them slowly, and
+ * finds surplus values. The fill visits only the unchecked ones, as fast as
+ * their values arrive.
+ */
+#include "replication/host/lean/lean.h"
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "replication/host/lean/lean_exchange.h"
+#include "replication/host/lean/lean_retained.h"
+
+enum {
+    SWEEP_TICKS = 10,      /* for one pass, at least */
+    SWEEP_ENTRIES = 10000, /* in one tick */
+    FILL_ENTRIES = 4096,   /* in one step */
+    FILL_QUERIES = 512,
+    FILL_BYTES = 4 << 20,
+    FILL_PAUSE_MS = 5,
+    FILL_RETRY_MS = 100,
+};
+
+struct lean *
+lean_new(struct sets *sets, const struct replica *replica)
+{
+    struct lean *lean = mem_must_zero(sizeof(*lean));
+
+    lean->sets = sets;
+    lean->store = sets->config.store;
+    lean->replica = replica;
+    lean->last_id = sets->status.run; /* above those of earlier runs */
+    return lean;
+}
+
+void
+lean_free(struct lean *lean)
+{
+    lean_exchange_deinit(lean);
+    lean_retained_deinit(lean);
+    buf_deinit(&lean->found);
+    mem_free(lean->checked);
+    mem_free(lean);
+}
+
+/* ---- Unchecked slots ---- */
+
+/* A slot can lack a value only after one of these has changed, or its rule. */
+static uint64_t
+conditions_of(const struct lean *lean, const struct local_set *local,
+              uint64_t repairs, uint32_t slot)
+{
+    return hash_mix(hash_mix(lean_owner_lists(lean, slot), local->run),
+                    2 * repairs + (lean->sets->durable != NULL)) |
+           1;
+}
+
+static bool
+is_unchecked(struct lean *lean, uint32_t slot, uint64_t conditions)
+{
+    if (lean->checked[slot] == conditions) return false;
+    store_lock(lean->store, slot);
+    if (stubs_in_slot(lean->store, slot) == 0) lean->checked[slot] = conditions;
+    store_unlock(lean->store, slot);
+    return lean->checked[slot] != conditions;
+}
+
+uint32_t
+lean_count_unchecked(struct local_set *local)
+{
+    struct lean *lean = local->sets->lean;
+    uint64_t repairs;
+    uint32_t count = 0;
+
+    if (lean->checked == NULL || !store_has_stubs(lean->store)) return 0;
+    repairs = rset_info(local->log).repairs;
+    for (uint32_t i = 0; i < local->set->slot_count; i++) {
+        uint32_t slot = local->slots[i];
+
+        count +=
+            is_unchecked(lean, slot, conditions_of(lean, local, repairs, slot));
+    }
+    lean->is_filling |= count > 0;
+    return count;
+}
+
+/* ---- Scanning ---- */
+
+static void
+note_found(void *context, const struct lean_value *value)
+{
+    buf_must_add(context, value, sizeof(*value));
+}
+
+static uint32_t
+scan_table(struct lean *lean, struct lean_cursor *cursor, bool fills)
+{
+    struct sets *sets = lean->sets;
+    const struct stub_scan scan = {
+        .rank = sets->durable == NULL
+                    ? lean_rank(lean, cursor->slot, sets->self)
+                    : 0,
+        /* The fill runs too often to judge how warm a value is. */
+        .least = fills ? UINT32_MAX : lean->replica->lean_least,
+        .wall_ms = sets->time.wall_ms,
+        .visit = note_found,
+        .context = &lean->found,
+    };
+    const struct lean_value *found;
+    uint32_t entries;
+
+    lean->found.used = 0;
+    store_lock(lean->store, cursor->slot);
+    entries = stubs_scan(lean->store, cursor->slot, &cursor->hash, &scan);
+    store_unlock(lean->store, cursor->slot);
+    found = (const void *)lean->found.data;
+    for (size_t i = 0; i < lean->found.used / sizeof(*found); i++) {
+        if (!found[i].is_stub) {
+            lean_exchange_offer(lean, &found[i]);
+            continue;
+        }
+        cursor->conditions = lean->checked[cursor->slot] = 0;
+        if (fills) lean_exchange_fill(lean, &found[i]);
+    }
+    return entries;
+}
+
+/* Scan one table, or skip a slot. Return the number of entries. */
+static uint32_t
+advance(struct lean *lean, struct lean_cursor *cursor, bool fills)
+{
+    uint32_t slot = cursor->slot, entries = 0;
+    const struct local_set *local = lean_settled_copy(lean, slot);
+    uint64_t conditions =
+        local != NULL
+            ? conditions_of(lean, local, rset_info(local->log).repairs, slot)
+            : 0;
+
+    if (cursor->hash == 0) cursor->conditions = conditions;
+    if (local == NULL || (fills && !is_unchecked(lean, slot, conditions))) {
+        cursor->hash = 0;
+    } else {
+        entries = scan_table(lean, cursor, fills);
+        if (cursor->hash == 0 && cursor->conditions == conditions)
+            lean->checked[slot] = conditions;
+    }
+    if (cursor->hash == 0)
+        cursor->slot = (slot + 1) % lean->replica->slot_count;
+    return entries;
+}
+
+static void
+sweep(struct lean *lean)
+{
+    uint32_t slots = (lean->replica->slot_count - 1) / SWEEP_TICKS + 1;
+
+    for (uint32_t entries = 0; slots > 0 && entries < SWEEP_ENTRIES;) {
+        entries += advance(lean, &lean->sweep, false);
+        slots -= lean->sweep.hash == 0;
+    }
+}
+
+static void
+retain_replaced(void *context, const struct store_key *key)
+{
+    lean_retain(((struct sets *)context)->lean, key);
+}
+
+void
+lean_tick(struct lean *lean)
+{
+    bool is_lean = atomic_load(&lean->replica->is_lean);
+
+    lean->is_filling = false;
+    lean->sets->order.replacing = is_lean ? retain_replaced : NULL;
+    if (lean->sets->present.table == NULL) return;
+    lean_exchange_tick(lean);
+    lean_retained_tick(lean);
+    if (!store_has_stubs(lean->store) &&
+        (!is_lean || !stubs_are_allowed(lean->store)))
+        return;
+    if (lean->checked == NULL) {
+        lean->checked =
+            mem_must_zero(lean->replica->slot_count * sizeof(*lean->checked));
+    }
+    sweep(lean);
+}
+
+int64_t
+lean_turn(struct lean *lean)
+{
+    const struct sets *sets = lean->sets;
+    uint32_t slots = lean->replica->slot_count, entries = 0;
+    int64_t pause_ms = FILL_PAUSE_MS;
+
+    if (LIKELY(!lean->is_filling) || lean->fills > 0) return INT64_MAX;
+    if (sets->time.now_ms < lean->fill_ms) return lean->fill_ms;
+    while (slots > 0 && entries < FILL_ENTRIES && lean->fills < FILL_QUERIES &&
+           lean->fill_bytes < FILL_BYTES &&
+           store_short_bytes(lean->store) == 0) {
+        entries += advance(lean, &lean->fill, true);
+        slots -= lean->fill.hash == 0;
+    }
+    if (entries == 0 || (lean->fills > 0 && !lean->has_advanced))
+        pause_ms = FILL_RETRY_MS;
+    if (sets->repair_rate > 0)
+        pause_ms = (int64_t)max_u64(
+            (uint64_t)pause_ms, lean->fill_bytes * 1000 / sets->repair_rate);
+    if (lean->fills > 0) lean->has_advanced = false;
+    lean->fill_ms = sets->time.now_ms + pause_ms;
+    return lean->fill_ms;
+}

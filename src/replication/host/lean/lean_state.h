@@ -1,0 +1,115 @@
+/*
+ * lean_state.h - the data of lean.c, lean_exchange.c and lean_retained.c.
+ */
+#ifndef REPLICATION_HOST_LEAN_LEAN_STATE_H
+#define REPLICATION_HOST_LEAN_LEAN_STATE_H
+
+#include "member/ring_view.h"
+#include "pubsub/hash_index.h"
+#include "replication/host/local_set.h"
+#include "store/stubs.h"
+
+/* A younger value has all its copies, so a busy key costs nothing extra. */
+enum { LEAN_AGE_MS = 1000 };
+
+struct lean_cursor {
+    uint32_t slot;
+    uint64_t hash;
+    uint64_t conditions; /* under which the slot's scan began; 0: it lacks a
+                            value */
+};
+
+struct lean {
+    struct sets *sets;
+    struct store *store;
+    const struct replica *replica;
+
+    /* lean.c */
+    uint64_t *checked; /* owned, by slot: the conditions of a scan that found
+                          every value */
+    struct lean_cursor sweep, fill;
+    bool is_filling; /* a slot is unchecked */
+    int64_t fill_ms;
+    struct buf found; /* struct lean_value */
+
+    /* lean_exchange.c */
+    struct hash_index queries;
+    uint64_t last_id;
+    uint32_t fills;      /* queries for values that no command waits for */
+    uint64_t fill_bytes; /* of those values */
+    bool has_advanced;   /* such a query has filled or lost its value */
+    bool has_vouched; /* another node may have dropped a value for this one */
+    struct buf message;
+
+    /* lean_retained.c */
+    struct hash_index retained;
+    uint64_t retained_bytes;
+};
+
+/* Return the present set's copy of a slot if it is settled and has no
+ * provisional writes. Otherwise return NULL. */
+static inline struct local_set *
+lean_settled_copy(const struct lean *lean, uint32_t slot)
+{
+    const struct generation *present = &lean->sets->present;
+    struct local_set *local =
+        present->views[present->table->of_slot[slot]].local;
+
+    return local != NULL && !local->has_provisional &&
+                   local_set_is_settled(local)
+               ? local
+               : NULL;
+}
+
+/* Nodes agree on every rank in a slot if they agree on this. */
+static inline uint64_t
+lean_owner_lists(const struct lean *lean, uint32_t slot)
+{
+    const struct ring_map *map = replica_map(lean->replica);
+
+    return (uint64_t)ring_map_list(map, slot)->hash << 32 |
+           ring_map_target(map, slot)->hash;
+}
+
+/* While owners change, the first ones of both lists keep a value. */
+static inline uint32_t
+lean_rank(const struct lean *lean, uint32_t slot, uint32_t node)
+{
+    const struct ring_map *map = replica_map(lean->replica);
+    const struct ring_list *now = ring_map_list(map, slot);
+    const struct ring_list *target = ring_map_target(map, slot);
+    uint32_t rank = 0;
+
+    while (rank < RING_OWNERS_MAX &&
+           !(rank < now->count && now->owners[rank] == node) &&
+           !(rank < target->count && target->owners[rank] == node))
+        rank++;
+    return rank;
+}
+
+static inline int64_t
+lean_age_ms(const struct lean *lean, struct value_id id)
+{
+    return lean->sets->time.wall_ms - stamp_wall_ms(id.stamp);
+}
+
+/* Removing a link can resize the index, so a visit lists them all first. */
+static inline size_t
+lean_list_links(const struct hash_index *index, struct buf *links)
+{
+    for (size_t i = 0; i < index->bucket_count; i++) {
+        for (void *link = index->buckets[i]; link != NULL;
+             link = ((struct hash_link *)link)->next)
+            buf_must_add(links, &link, sizeof(link));
+    }
+    return index->count;
+}
+
+static inline void *
+lean_link_at(const struct buf *links, size_t at)
+{
+    ASSERT(links->data != NULL);
+    return ((void **)(void *)links->data)[at];
+}
+
+#endif

@@ -1,0 +1,66 @@
+#include "replication/host/reads.h"
+
+#include "replication/host/guard.h"
+
+enum {
+    REPORT_MS = 10,
+    REPORT_BYTES = 64 * 1024, /* further reads go unreported */
+    UNSENT_MAX = 256 * 1024,  /* on the link; likewise */
+};
+
+void
+reads_note(struct local_set *local, uint32_t slot, uint64_t hash)
+{
+    struct sets *sets = local->sets;
+
+    if (local->reads.used >= REPORT_BYTES) return;
+    if (local->reads.used == 0) wire_put_u8(&local->reads, CHECK_READS);
+    wire_put_varint(&local->reads, slot);
+    wire_put_u64(&local->reads, hash);
+    if (sets->report_ms != 0) return;
+    sets->report_ms = sets->time.now_ms + REPORT_MS;
+    guard_note_due(sets);
+}
+
+static void
+send_report(struct local_set *local)
+{
+    uint32_t primary = rset_info(local->log).primary;
+
+    if (primary != RSET_NO_OWNER && primary != local->self &&
+        rset_table_unsent(local->sets->table, local->set->members[primary]) <
+            UNSENT_MAX)
+        (void)rset_send_check(local->log, primary, buf_bytes(&local->reads));
+    buf_deinit(&local->reads);
+}
+
+int64_t
+reads_report(struct sets *sets)
+{
+    struct local_set *local;
+
+    if (sets->report_ms == 0) return INT64_MAX;
+    if (sets->time.now_ms < sets->report_ms) return sets->report_ms;
+    sets->report_ms = 0;
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
+        if (local->reads.used > 0) send_report(local);
+    }
+    return INT64_MAX;
+}
+
+bool
+reads_receive(const struct local_set *local, struct bytes report)
+{
+    struct store *store = local->sets->config.store;
+    struct wire_reader reader = wire_reader(report);
+
+    while (!wire_is_done(&reader)) {
+        uint64_t slot = wire_varint(&reader), hash = wire_u64(&reader);
+
+        if (reader.is_bad || slot >= store_slot_count(store)) return false;
+        store_lock(store, (uint32_t)slot);
+        store_note_read(store, (uint32_t)slot, hash);
+        store_unlock(store, (uint32_t)slot);
+    }
+    return true;
+}

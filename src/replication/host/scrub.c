@@ -1,0 +1,136 @@
+#include "replication/host/scrub.h"
+
+#include "replication/host/durable.h"
+#include "store/overwrite.h"
+#include "store/tier.h"
+
+#include <stdio.h>
+
+enum {
+    STEP_MS = 100,
+    PASS_STEPS = 512,     /* so a pass takes at least 50 s */
+    STEP_BYTES = 2 << 20, /* read by one step */
+};
+
+/* Return NULL unless other members can replace what this copy drops. */
+static struct local_set *
+repairable(const struct sets *sets, uint32_t slot)
+{
+    const struct generation *present = &sets->present;
+    struct local_set *local =
+        present->views[present->table->of_slot[slot]].local;
+
+    return local != NULL && local->set->member_count > 1 ? local : NULL;
+}
+
+static void
+note_damage(struct local_set *local, uint32_t slot, const char *what)
+{
+    const struct sets_config *config = &local->sets->config;
+    char line[96];
+
+    if (local->is_damaged) return;
+    local->is_damaged = true;
+    (void)snprintf(
+        line, sizeof(line),
+        "replica: slot %u had %s values; repairing from other owners", slot,
+        what);
+    config->log(config->log_context, line);
+}
+
+static bool
+has_other_whole_copy(const struct local_set *local)
+{
+    struct rset_info info = rset_info(local->log);
+
+    if (!info.holds_tenure) return info.primary != RSET_NO_OWNER;
+    for (uint32_t i = 0; i < local->set->member_count; i++) {
+        if (i != local->self && rset_follower(local->log, i).keeps_up)
+            return true;
+    }
+    return false;
+}
+
+/* The last copy keeps serving its other keys, unless a repair needs this one.
+ */
+static bool
+may_drop_unreadable(const struct local_set *local)
+{
+    struct rset_info info = rset_info(local->log);
+
+    return info.holds_tenure
+               ? rset_has_successor(local->log) || local->repairing != 0
+               : has_other_whole_copy(local);
+}
+
+/* The value is read once more, since the error may have been transient. */
+static void
+drop_unreadable(struct sets *sets, struct store_key key)
+{
+    struct local_set *local = repairable(sets, key.slot);
+    struct store *store = sets->config.store;
+    struct record record;
+
+    if (local == NULL || !may_drop_unreadable(local)) return;
+    store_lock(store, key.slot);
+    if (!overwrite_export(store, key.slot, key.hash, &record) &&
+        store_head_of(store, key.slot, key.hash, 0, &record)) {
+        durable_begin(sets);
+        overwrite_remove(store, key.slot, key.hash);
+        note_damage(local, key.slot, "unreadable");
+    }
+    store_unlock(store, key.slot);
+}
+
+static void
+scrub_slots(struct sets *sets)
+{
+    struct store *store = sets->config.store;
+    uint32_t count = store_slot_count(store);
+    uint64_t bytes = 0;
+
+    for (uint32_t left = count / PASS_STEPS + 1; left > 0 && bytes < STEP_BYTES;
+         left--) {
+        uint32_t slot = sets->scrub_slot++ % count;
+        struct local_set *local = repairable(sets, slot);
+
+        if (local == NULL) continue;
+        store_lock(store, slot);
+        if (store_scrub_slot(store, slot, &bytes))
+            note_damage(local, slot, "corrupt");
+        store_unlock(store, slot);
+    }
+}
+
+/* In a handover, a slot's keys belong to sets of two generations. */
+static bool
+is_paused(const struct sets *sets)
+{
+    for (uint32_t i = 0; i < sets->before.own_count; i++) {
+        if (sets->before.views[sets->before.own[i]].local != NULL) return true;
+    }
+    return sets->present.table == NULL;
+}
+
+bool
+sets_scrub_will_replace(const struct sets *sets, uint32_t slot)
+{
+    const struct local_set *local =
+        is_paused(sets) ? NULL : repairable(sets, slot);
+
+    return local != NULL && has_other_whole_copy(local);
+}
+
+void
+sets_scrub_tick(struct sets *sets)
+{
+    struct store_key keys[UNREADABLE_KEYS_MAX];
+    uint32_t count;
+
+    if (sets->time.now_ms < sets->scrub_ms || is_paused(sets)) return;
+    sets->scrub_ms = sets->time.now_ms + STEP_MS;
+    count = store_take_unreadable(sets->config.store, keys);
+    for (uint32_t i = 0; i < count; i++)
+        drop_unreadable(sets, keys[i]);
+    scrub_slots(sets);
+}

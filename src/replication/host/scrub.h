@@ -1,0 +1,20 @@
+/*
+ * scrub.h - find this node's damaged keys, and have their sets repaired.
+ *
+ * A copy that drops a key is no longer whole. It is marked as damaged under the
+ * same hold of the lock, so a primary steps down before a repair could remove
+ * that key from the other copies.
+ */
+#ifndef REPLICATION_HOST_SCRUB_H
+#define REPLICATION_HOST_SCRUB_H
+
+#include "replication/host/state.h"
+
+/* Drop the values that could not be read, and verify the next slots. The lock
+ * must be held, and local_set_check() must follow before it is released. */
+void sets_scrub_tick(struct sets *sets);
+/* Return true if a value of this slot that could not be read is about to be
+ * dropped, so that a command should wait and run on another member. */
+bool sets_scrub_will_replace(const struct sets *sets, uint32_t slot);
+
+#endif

@@ -1,0 +1,533 @@
+/*
+ * The events of a node's sets. Any worker may receive a frame or append an
+ * entry. One worker sends, so each peer gets the entries over one link.
+ */
+#include "replication/host/sets.h"
+
+#include "base/memory.h"
+#include "bus/wire.h"
+#include "replication/host/anti_entropy.h"
+#include "replication/host/calm.h"
+#include "replication/host/directory.h"
+#include "replication/host/durable.h"
+#include "replication/host/forks/forks.h"
+#include "replication/host/forks/handoff.h"
+#include "replication/host/guard.h"
+#include "replication/host/handover.h"
+#include "replication/host/lag.h"
+#include "replication/host/lean/lean.h"
+#include "replication/host/lean/lean_exchange.h"
+#include "replication/host/lean/lean_message.h"
+#include "replication/host/local_set.h"
+#include "replication/host/reads.h"
+#include "replication/host/repairs.h"
+#include "replication/host/scrub.h"
+#include "replication/host/summary.h"
+#include "replication/host/upkeep.h"
+
+enum {
+    FRAME_BYTES = 128 * 1024,
+    UNSENT_MAX = 2 << 20, /* on a link, before it gets another frame */
+    POLL_MS = 1,
+    MUTE_MS = 2000, /* for a checkpoint, before the others stop waiting */
+};
+
+static void
+send_frame(void *context, uint16_t node, struct bytes frame)
+{
+    const struct sets_links *links = &((struct sets *)context)->config.links;
+
+    links->send(links->context, node, FRAME_SETS, frame);
+}
+
+static bool
+receive_message(void *context, uint16_t node, struct bytes message)
+{
+    struct sets *sets = context;
+
+    if (lean_message_is_one(message))
+        return lean_exchange_receive(sets->lean, node, message);
+    sets->is_calm = false;
+    return forks_receive(sets, node, message);
+}
+
+struct sets *
+sets_new(const struct sets_config *config)
+{
+    struct sets *sets = mem_must_zero(sizeof(*sets));
+    uint32_t slot_count = store_slot_count(config->store);
+
+    sets->config = *config;
+    sets->time.wall_ms = config->wall_ms;
+    sets->stamp.bits = max_u64(config->ceiling.bits, config->last_run);
+    sets->deadline_ms = INT64_MAX;
+    sets->status.has_strays = true;
+    wire_put_raw(&sets->stopped, config->stopped);
+    sets->ids = mem_must_zero(slot_count * sizeof(*sets->ids));
+    sets->primaries = mem_must_zero(slot_count * sizeof(*sets->primaries));
+    sets->ledgers.slot_count = slot_count;
+    sets->ledgers.locks = mem_must_zero(slot_count * sizeof(uint32_t));
+    sets->logged_run = sets->status.run = guard_mint(sets, 0);
+    sets->table = rset_table_new(&(struct rset_table_options){
+        .send = send_frame,
+        .receive = receive_message,
+        .context = sets,
+        .run = sets->status.run,
+        .frame_max = FRAME_BYTES,
+        .message_max = SIZE_MAX / 2,
+        .backlog_max = config->backlog_max,
+    });
+    sets_handoff_init(sets);
+    sets->lean = lean_new(sets, config->replica);
+    sets->summary = summary_new();
+    return sets;
+}
+
+void
+sets_free(struct sets *sets)
+{
+    if (sets == NULL) return;
+    store_set_order(sets->config.store, NULL);
+    durable_close(sets);
+    mem_free(sets->durable_memory);
+    handover_end(sets);
+    sets_handoff_deinit(sets);
+    rset_table_free(sets->table);
+    for (uint32_t i = 0; i < sets->peer_count; i++)
+        buf_deinit(&sets->peers[i].announcement);
+    mem_free(sets->peers);
+    buf_deinit(&sets->stopped);
+    buf_deinit(&sets->changes);
+    buf_deinit(&sets->announcement);
+    buf_deinit(&sets->dropped);
+    lean_free(sets->lean);
+    summary_free(sets->summary);
+    mem_free(sets->ledgers.locks);
+    mem_free(sets->ids);
+    mem_free(sets->primaries);
+    mem_free(sets);
+}
+
+/* ---- Events ---- */
+
+static void
+refresh_all(struct sets *sets)
+{
+    struct local_set *local;
+
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));)
+        local_set_refresh(local);
+    guard_note_progress(sets);
+}
+
+static void
+check_all(struct sets *sets)
+{
+    struct local_set *local;
+
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));)
+        local_set_check(local);
+}
+
+static void
+check_changed(struct sets *sets)
+{
+    uint64_t id;
+
+    for (size_t i = 0; rset_table_changed(sets->table, i, &id); i++) {
+        const struct set_view *view = sets_view(sets, id);
+
+        if (view != NULL && view->local != NULL) local_set_check(view->local);
+    }
+}
+
+void
+sets_follow(struct sets *sets, const struct sets_layout *layout,
+            struct sets_time time)
+{
+    guard_enter(sets, time);
+    if (sets->self == RING_NOBODY) {
+        sets_upkeep_attach(sets);
+        sets_handoff_recover(sets);
+    }
+    sets->self = layout->self;
+    memcpy(sets->removed, layout->removed, sizeof(sets->removed));
+    if (handover_follow(sets, layout->table, layout->before)) {
+        sets->has_heard = true;
+        sets->stray_slot = 0;
+        sets->status.has_strays = true;
+        sets->status.disturbed_ms = time.now_ms;
+    }
+    durable_end_recovery(sets);
+    refresh_all(sets);
+    guard_leave(sets);
+}
+
+void
+sets_reachable(struct sets *sets, uint32_t node, bool is_reachable,
+               struct sets_time time)
+{
+    struct sets_peer *peer;
+
+    guard_enter(sets, time);
+    peer = directory_peer(sets, node);
+    if (peer->is_reachable != is_reachable) {
+        if (is_reachable && directory_is_isolated(sets))
+            sets->sloppy.returned_ms = time.now_ms;
+        peer->is_reachable = is_reachable;
+        sets->has_heard = true;
+        if (!is_reachable) sets->status.disturbed_ms = time.now_ms;
+        directory_pass_on(sets, peer);
+        refresh_all(sets);
+    }
+    guard_leave(sets);
+}
+
+void
+sets_note_hindered(struct sets *sets, uint32_t node, bool is_hindered,
+                   struct sets_time time)
+{
+    struct sets_peer *peer;
+
+    guard_enter(sets, time);
+    peer = directory_peer(sets, node);
+    if (peer->is_hindered != is_hindered) {
+        peer->is_hindered = is_hindered;
+        refresh_all(sets);
+    }
+    guard_leave(sets);
+}
+
+void
+sets_allow_leading(struct sets *sets, bool may_lead, bool is_at_home,
+                   struct sets_time time)
+{
+    guard_enter(sets, time);
+    if (sets->may_lead != may_lead || sets->is_at_home != is_at_home) {
+        sets->is_at_home = is_at_home;
+        sets->may_lead = may_lead;
+        refresh_all(sets);
+    }
+    guard_leave(sets);
+}
+
+bool
+sets_receive(struct sets *sets, uint32_t node, const struct frame *frame,
+             struct sets_time time)
+{
+    bool is_ok;
+
+    guard_enter(sets, time);
+    if (frame->type == FRAME_PRIMARIES) {
+        is_ok = directory_receive(sets, node, frame->payload);
+    } else {
+        sets->has_bad_piece = false;
+        is_ok = rset_table_receive(sets->table, (uint16_t)node,
+                                   frame->payload) == ERR_OK &&
+                !sets->has_bad_piece;
+        /* before a damaged copy acknowledges or serves anything */
+        (sets->is_calm ? check_changed : check_all)(sets);
+    }
+    guard_note_progress(sets);
+    guard_leave(sets);
+    return is_ok;
+}
+
+/* ---- Turns ---- */
+
+static void
+call_again(struct sets *sets, int64_t at_ms)
+{
+    if (at_ms < sets->deadline_ms) sets->deadline_ms = at_ms;
+}
+
+static void
+serve_peer(struct sets *sets, struct sets_peer *peer)
+{
+    const struct sets_links *links = &sets->config.links;
+    bool is_new = false;
+    size_t unsent = links->unsent(links->context, peer->node, &is_new);
+
+    if (unsent == SIZE_MAX) return;
+    if (is_new) {
+        peer->told = 0;
+        rset_table_link_reset(sets->table, peer->node);
+    }
+    if (durable_is_saving(sets)) {
+        if (sets->is_mute) directory_tell(sets, peer);
+        return;
+    }
+    if (!sets->is_calm) call_again(sets, repairs_serve(sets, peer, unsent));
+    while (unsent < UNSENT_MAX && rset_table_flush(sets->table, peer->node))
+        unsent = links->unsent(links->context, peer->node, &is_new);
+    if (unsent >= UNSENT_MAX) call_again(sets, sets->time.now_ms + POLL_MS);
+    directory_tell(sets, peer);
+}
+
+static void
+find_needed_disk(struct sets *sets)
+{
+    enum rset_disk worst = RSET_DISK_FREE;
+    const struct local_set *local;
+
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
+        if (!local->is_handed_over && rset_needed_disk(local->log) > worst)
+            worst = rset_needed_disk(local->log);
+    }
+    atomic_store_explicit(&sets->needed_disk, worst, memory_order_relaxed);
+}
+
+static void
+follow_log(struct sets *sets)
+{
+    find_needed_disk(sets);
+    if (durable_poll(sets)) guard_note_progress(sets);
+    directory_set_mute(
+        sets, durable_is_saving(sets) && sets->durable->barrier != 0 &&
+                  sets->time.now_ms - sets->durable->barrier_ms > MUTE_MS);
+    if (sets->has_saved_run || sets->self == RING_NOBODY ||
+        durable_is_saving(sets))
+        return;
+    sets->has_saved_run = true;
+    sets->config.save_run(sets->config.log_context, sets->logged_run);
+}
+
+bool
+sets_are_due(const struct sets *sets)
+{
+    return atomic_load_explicit(&sets->is_due, memory_order_relaxed) ||
+           durable_is_due(sets);
+}
+
+bool
+sets_turn(struct sets *sets, struct sets_time time)
+{
+    bool has_changed;
+
+    if (!sets_are_due(sets) && time.now_ms < sets->deadline_ms) return false;
+    guard_enter(sets, time);
+    follow_log(sets);
+    calm_review(sets);
+    directory_read(sets);
+    sets->deadline_ms = handover_advance(sets);
+    call_again(sets, sets_handoff_turn(sets));
+    call_again(sets, reads_report(sets));
+    call_again(sets, lean_turn(sets->lean));
+    guard_commit(sets);
+    has_changed = !sets->is_calm && directory_publish(sets);
+    if (!sets->is_calm) calm_begin(sets);
+    sets_lag_sample(sets);
+    atomic_store_explicit(&sets->is_due, false, memory_order_relaxed);
+    for (uint32_t i = 0; i < sets->peer_count; i++) {
+        if (sets->peers[i].is_reachable) serve_peer(sets, &sets->peers[i]);
+    }
+    /* Each set refuses writes by itself when its uncommitted entries fill it.
+     */
+    (void)rset_table_trim(sets->table);
+    guard_leave(sets);
+    return has_changed;
+}
+
+int64_t
+sets_deadline_ms(const struct sets *sets)
+{
+    return sets_are_due(sets) ? 0 : atomic_load(&sets->deadline_ms);
+}
+
+/* A cancelled join need not wait until the node has been filled. */
+static bool
+is_superfluous(const struct sets *sets, const struct set_view *view,
+               const struct ring_map *map)
+{
+    for (uint32_t i = 0; i < view->local->set->slot_count; i++) {
+        const struct ring_list *list =
+            ring_map_list(map, view->local->slots[i]);
+
+        if (list->pending == sets->self || ring_list_owns(list, sets->self))
+            return false;
+    }
+    return view->established_ms != 0;
+}
+
+static void
+update_status(struct sets *sets, const struct ring_map *map)
+{
+    const struct generation *present = &sets->present;
+    uint32_t led = 0, unsettled = 0, slots = 0, unfilled = 0, doubted = 0;
+    uint64_t backlog_bytes = 0;
+
+    for (uint32_t i = 0; i < present->own_count; i++) {
+        const struct set_view *view = &present->views[present->own[i]];
+        uint32_t count = present->table->sets[present->own[i]].slot_count;
+        struct rset_info info;
+
+        slots += count;
+        if (view->local == NULL) {
+            unsettled += count;
+            continue;
+        }
+        info = rset_info(view->local->log);
+        led += info.is_established;
+        backlog_bytes += info.backlog_bytes;
+        if (info.is_repairing && view->local->oneway != NULL)
+            unfilled += oneway_slots_left(view->local->oneway);
+        if (info.may_have_lost && info.primary == RSET_NO_OWNER)
+            doubted += count;
+        if (local_set_is_settled(view->local)) {
+            unsettled += lean_count_unchecked(view->local);
+        } else if (!is_superfluous(sets, view, map)) {
+            unsettled += count;
+        }
+    }
+    sets->status.count = present->own_count;
+    sets->status.led = led;
+    sets->status.slots = slots;
+    sets->status.unfilled = unfilled;
+    sets->status.doubted = doubted;
+    sets->status.unsettled = unsettled;
+    sets->status.map_epoch = ring_map_epoch(map);
+    sets->status.backlog_bytes = backlog_bytes;
+}
+
+void
+sets_tick(struct sets *sets, const struct ring_map *map, uint64_t repair_rate,
+          struct sets_time time)
+{
+    struct local_set *local;
+
+    guard_enter(sets, time);
+    for (uint32_t at = 0; repair_rate != sets->repair_rate &&
+                          (local = sets_next_local(sets, &at));)
+        memset(local->resume_us, 0, sizeof(local->resume_us));
+    sets->repair_rate = repair_rate;
+    sets->is_calm = false;
+    sets_scrub_tick(sets);
+    anti_entropy_tick(sets);
+    check_all(sets);
+    sets_handoff_tick(sets);
+    sets_upkeep_tick(sets);
+    lean_tick(sets->lean);
+    update_status(sets, map);
+    summary_update(sets);
+    guard_note_progress(sets);
+    guard_leave(sets);
+}
+
+void
+sets_set_limits(struct sets *sets, const struct sets_limits *limits,
+                struct sets_time time)
+{
+    guard_enter(sets, time);
+    sets->has_heard |= limits->is_sloppy != sets->sloppy.limits.is_sloppy;
+    sets->sloppy.limits = *limits;
+    sets->status.may_have_forks = limits->may_have_forks;
+    sets->sloppy.hint_store.max_bytes = limits->hints_max_bytes;
+    guard_leave(sets);
+}
+
+void
+sets_note_delay(struct sets *sets, int64_t now_ms)
+{
+    sets->status.disturbed_ms = now_ms;
+}
+
+uint64_t
+sets_take_workers_to_wake(struct sets *sets)
+{
+    if (atomic_load_explicit(&sets->workers_to_wake, memory_order_relaxed) == 0)
+        return 0;
+    return atomic_exchange(&sets->workers_to_wake, 0);
+}
+
+/* ---- Stopping ---- */
+
+void
+sets_stop(struct sets *sets, bool is_stopping, struct sets_time time)
+{
+    guard_enter(sets, time);
+    sets->is_stopping = is_stopping;
+    refresh_all(sets);
+    guard_leave(sets);
+}
+
+bool
+sets_may_stop(struct sets *sets,
+              bool (*stays)(const void *context, uint32_t node),
+              const void *context)
+{
+    const struct local_set *local;
+    bool may_stop = true;
+
+    lock_take(&sets->lock);
+    for (uint32_t at = 0; may_stop && (local = sets_next_local(sets, &at));) {
+        if (local->is_handed_over || rset_may_stop(local->log)) continue;
+        for (uint32_t i = 0; i < local->set->member_count; i++) {
+            if (i != local->self && stays(context, local->set->members[i]))
+                may_stop = false;
+        }
+    }
+    may_stop &= sets->time.now_ms >= sets->sloppy.hints.busy_until_ms &&
+                sets->time.now_ms >= sets->sloppy.keys.busy_until_ms;
+    lock_drop(&sets->lock);
+    return may_stop;
+}
+
+/* For each set: u64 id | bytes checkpoint. */
+void
+sets_write_stopped(struct sets *sets, struct buf *out)
+{
+    const struct local_set *local;
+
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
+        sets->changes.used = 0;
+        rset_checkpoint_stop(local->log, &sets->changes);
+        wire_put_u64(out, local->set->id);
+        wire_put_bytes(out, buf_bytes(&sets->changes));
+    }
+}
+
+/* ---- State ---- */
+
+void
+sets_prefetch(const struct sets *sets, uint32_t slot)
+{
+    PREFETCH(&sets->ids[slot]);
+    PREFETCH(&sets->primaries[slot]);
+}
+
+uint64_t
+sets_id(const struct sets *sets, uint32_t slot)
+{
+    return atomic_load_explicit(&sets->ids[slot], memory_order_relaxed);
+}
+
+static uint32_t
+published(const struct sets *sets, uint32_t slot)
+{
+    return atomic_load_explicit(&sets->primaries[slot], memory_order_relaxed);
+}
+
+uint32_t
+sets_primary(const struct sets *sets, uint32_t slot)
+{
+    return published(sets, slot) % RING_NUMBERS;
+}
+
+bool
+sets_is_ordered(const struct sets *sets, uint32_t slot)
+{
+    return published(sets, slot) & SLOT_IS_ORDERED;
+}
+
+bool
+sets_may_evict(const struct sets *sets, uint32_t slot)
+{
+    return (published(sets, slot) & SLOT_IS_FORKED) ||
+           sets_primary(sets, slot) == sets->self;
+}
+
+const struct sets_status *
+sets_status(const struct sets *sets)
+{
+    return &sets->status;
+}

@@ -1,0 +1,242 @@
+#include "replication/host/upkeep.h"
+
+#include "bus/wire.h"
+#include "replication/host/durable.h"
+#include "replication/host/guard.h"
+#include "replication/host/local_set.h"
+#include "replication/host/reads.h"
+#include "replication/host/transactions.h"
+#include "replication/repair/changes.h"
+
+enum {
+    HORIZON_MS = 5000,
+    RELEASE_MS = 60 * 1000, /* after one to two of these, a session is idle */
+    STRAY_ENTRIES = 20 * 1000, /* dropped in one tick */
+    BUFFER_KEPT = 1 << 20,
+};
+
+/* ---- Keys that the store drops ---- */
+
+static struct local_set *
+local_of_slot(const struct sets *sets, uint32_t slot)
+{
+    const struct generation *present = &sets->present;
+
+    return present->table != NULL
+               ? present->views[present->table->of_slot[slot]].local
+               : NULL;
+}
+
+/* A command may ask for memory while it executes. Nothing is evicted then. */
+static bool
+begin_dropping(void *context)
+{
+    if (guard_hold() != GUARD_FREE) return false;
+    guard_enter_to_drop(context);
+    return true;
+}
+
+static bool
+may_change_keys(const struct local_set *local)
+{
+    return local_set_may_write(local) || local_set_drops_alone(local) ||
+           (local->acting_term != 0 && rset_outage(local->log).may_append);
+}
+
+static bool
+may_drop(void *context, uint32_t slot)
+{
+    const struct local_set *local =
+        guard_hold() == GUARD_DROPPING ? local_of_slot(context, slot) : NULL;
+
+    return local != NULL && may_change_keys(local) &&
+           local->sets->ledgers.locks[slot] == 0;
+}
+
+/* A recovered copy must lack the key too, as the other copies do. */
+static void
+note_dropped(void *context, uint32_t slot, uint64_t hash, enum store_drop why)
+{
+    struct sets *sets = context;
+    const struct dropped_key key = {hash, slot, why};
+
+    durable_begin(sets);
+    overwrite_log_removal(sets->config.store, slot, hash);
+    buf_must_add(&sets->dropped, &key, sizeof(key));
+}
+
+/* Log the first keys that are in one set, and return their number. A slot's
+ * stamps follow its keys, because dropping a key can raise them. */
+static size_t
+log_dropped(struct sets *sets, const struct dropped_key *keys, size_t count)
+{
+    struct local_set *local = local_of_slot(sets, keys[0].slot);
+    struct store *store = sets->config.store;
+    uint64_t drops[DROP_PURGED + 1] = {0};
+    size_t end = 0;
+
+    for (; end < count && local_of_slot(sets, keys[end].slot) == local; end++)
+        drops[keys[end].why]++;
+    sets->changes.used = 0;
+    wire_put_u8(&sets->changes, LOCAL_SET_DROPS);
+    wire_put_varint(&sets->changes, drops[DROP_EXPIRED]);
+    wire_put_varint(&sets->changes, drops[DROP_EVICTED]);
+    for (size_t i = 0; i < end; i++) {
+        uint32_t slot = keys[i].slot;
+        bool is_written;
+
+        store_lock(store, slot);
+        overwrite_log_remains(store, slot, keys[i].hash);
+        is_written = changes_put_key(&sets->changes, store, slot, keys[i].hash);
+        if (i + 1 == end || keys[i + 1].slot != slot)
+            changes_put_stamps(&sets->changes, store, slot);
+        store_unlock(store, slot);
+        local->is_damaged |= !is_written;
+    }
+    if (rset_info(local->log).holds_tenure)
+        (void)local_set_append(local, NULL, bytes_of(NULL, 0),
+                               buf_bytes(&sets->changes));
+    return end;
+}
+
+static void
+end_dropping(void *context)
+{
+    struct sets *sets = context;
+    const struct dropped_key *keys = (const void *)sets->dropped.data;
+    size_t count = sets->dropped.used / sizeof(*keys);
+
+    for (size_t done = 0; done < count;)
+        done += log_dropped(sets, keys + done, count - done);
+    sets->dropped.used = 0;
+    guard_leave(sets);
+}
+
+static void
+note_read(void *context, uint32_t slot, uint64_t hash)
+{
+    struct sets *sets = context;
+    struct local_set *local =
+        guard_hold() == GUARD_HELD ? local_of_slot(sets, slot) : NULL;
+
+    if (local != NULL && sets->primaries[slot] % RING_NUMBERS != sets->self)
+        reads_note(local, slot, hash);
+}
+
+void
+sets_upkeep_attach(struct sets *sets)
+{
+    sets->order = (struct store_order){.begin = begin_dropping,
+                                       .may_drop = may_drop,
+                                       .dropped = note_dropped,
+                                       .end = end_dropping,
+                                       .read = note_read,
+                                       .self = sets};
+    store_set_order(sets->config.store, &sets->order);
+}
+
+/* ---- Ticks ---- */
+
+/* The store keeps each tombstone for a while longer by itself. Without a
+ * quorum, purging one may undo a deletion, and so counts as an eviction. */
+static void
+raise_horizon(struct local_set *local)
+{
+    const struct sets *sets = local->sets;
+    const struct sets_limits *limits = &sets->sloppy.limits;
+    struct store *store = sets->config.store;
+    struct stamp known = store_forgotten(store, local->slots[0]);
+    struct stamp horizon = stamp_next(STAMP_NEVER, sets->time.wall_ms, 0);
+
+    if (local_set_may_write(local)) {
+        horizon.bits = min_u64(horizon.bits, limits->horizon.bits);
+    } else if (!limits->has_pressure || !store_may_evict_key(store, false)) {
+        return;
+    }
+    if (rset_info(local->log).position.index != local->horizon_index ||
+        limits->has_pressure) {
+        local->horizon_index = rset_info(local->log).position.index;
+        local->written_ms = sets->time.wall_ms + HORIZON_MS;
+    }
+    if (horizon.bits > known.bits && stamp_wall_ms(known) <= local->written_ms)
+        local_set_raise_horizon(local, horizon);
+}
+
+static bool
+was_idle(const struct local_set *local, const struct rset_request *now)
+{
+    const struct rset_request *then = (const void *)local->idle.data;
+
+    for (size_t i = 0; i < local->idle.used / sizeof(*then); i++) {
+        if (then[i].session == now->session)
+            return then[i].run == now->run && then[i].sequence == now->sequence;
+    }
+    return false;
+}
+
+static void
+release_idle_sessions(struct local_set *local)
+{
+    struct buf waiting = {0};
+    struct rset_request last;
+
+    for (size_t i = 0; rset_session(local->log, i, &last); i++) {
+        if (last.answered >= last.sequence) continue;
+        if (was_idle(local, &last) && local_set_may_write(local)) {
+            last.answered = last.sequence;
+            rset_release(local->log, &last);
+        } else {
+            buf_must_add(&waiting, &last, sizeof(last));
+        }
+    }
+    buf_deinit(&local->idle);
+    local->idle = waiting;
+}
+
+/* Until the handover has ended, a set of the generation before may need them.
+ */
+static void
+drop_strays(struct sets *sets)
+{
+    const struct ring_sets *table = sets->present.table;
+    struct store *store = sets->config.store;
+    uint64_t dropped = 0;
+
+    if (table == NULL || sets->before.table != NULL) return;
+    while (sets->stray_slot < table->slot_count && dropped < STRAY_ENTRIES) {
+        uint32_t slot = sets->stray_slot++;
+
+        if (local_of_slot(sets, slot) != NULL) continue;
+        if (!delivery_is_clean(&sets->sloppy.keys, slot)) {
+            sets->stray_slot = slot;
+            break;
+        }
+        store_lock(store, slot);
+        dropped += store_slot_entries(store, slot);
+        store_forget_slot(store, slot);
+        store_unlock(store, slot);
+    }
+    sets->status.has_strays = sets->stray_slot < table->slot_count;
+}
+
+void
+sets_upkeep_tick(struct sets *sets)
+{
+    int64_t now_ms = sets->time.now_ms;
+    struct local_set *local;
+
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
+        if (local->ledger.bytes > 0 && local_set_may_write(local))
+            transactions_forget(local);
+        if (now_ms >= sets->release_ms && local_set_may_write(local))
+            release_idle_sessions(local);
+        if (now_ms >= sets->horizon_ms && may_change_keys(local))
+            raise_horizon(local);
+        rset_tick(local->log);
+    }
+    if (now_ms >= sets->release_ms) sets->release_ms = now_ms + RELEASE_MS;
+    if (now_ms >= sets->horizon_ms) sets->horizon_ms = now_ms + HORIZON_MS;
+    drop_strays(sets);
+    if (sets->changes.room > BUFFER_KEPT) buf_deinit(&sets->changes);
+    if (sets->dropped.room > BUFFER_KEPT) buf_deinit(&sets->dropped);
+}

@@ -1,0 +1,18 @@
+/*
+ * upkeep.h - the changes that no command makes.
+ *
+ * Only a primary expires, purges and evicts keys, and it logs that as entries.
+ * A follower hides an expired key until the entry arrives.
+ */
+#ifndef REPLICATION_HOST_UPKEEP_H
+#define REPLICATION_HOST_UPKEEP_H
+
+#include "replication/host/state.h"
+
+/* Take over the store's expiry, purging and eviction. */
+void sets_upkeep_attach(struct sets *sets);
+/* Raise horizons, release idle sessions and drop the keys of other nodes'
+ * slots. The lock must be held. */
+void sets_upkeep_tick(struct sets *sets);
+
+#endif

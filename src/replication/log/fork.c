@@ -1,0 +1,80 @@
+/*
+ * fork.c - whether the set lacks a quorum, and which owner then acts for it.
+ *
+ * Owners may disagree about this. Provisional writes merge, so that is safe.
+ */
+#include "replication/log/state.h"
+
+static bool
+is_present(const struct set_owner *owner)
+{
+    return owner->is_reachable && owner->is_heard;
+}
+
+uint32_t
+set_fork_able_owners(const struct rset *set)
+{
+    uint32_t able = 0;
+
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        const struct set_owner *owner = &set->owners[i];
+
+        if (is_present(owner) && !owner->status.may_have_lost &&
+            !owner->status.is_repairing &&
+            set_copy_continues(set, owner->status.position))
+            able |= 1U << i;
+    }
+    return able;
+}
+
+static bool
+has_keys(const struct set_status *status)
+{
+    return status->is_forked ||
+           (status->position.tenure != 0 && !status->is_damaged &&
+            !position_less(status->position, status->floor));
+}
+
+static bool
+acts_before(const struct set_status *a, const struct set_status *b)
+{
+    if (has_keys(a) != has_keys(b)) return has_keys(a);
+    if (a->is_stopping != b->is_stopping) return b->is_stopping;
+    if (!position_equal(a->position, b->position))
+        return position_less(b->position, a->position);
+    return a->is_forked && !b->is_forked;
+}
+
+/* Once a commit quorum has lost its data, an empty copy may be right. A single
+ * loss never suggests that: the others usually have more than they must. */
+struct rset_outage
+rset_outage(const struct rset *set)
+{
+    const struct set_status *own = set->own;
+    struct rset_outage outage = {
+        .acting = RSET_NO_OWNER,
+        .holder = set_peers_leader(set),
+        .has_keys = has_keys(own),
+        .is_detached = own->is_repairing && !set->is_receiving,
+        .may_append = own->role == SET_PRIMARY && set->sessions.seal.index == 0,
+    };
+    uint32_t losses = 0;
+
+    if (outage.holder != RSET_NO_OWNER &&
+        set->owners[outage.holder].status.role != SET_PRIMARY)
+        outage.holder = RSET_NO_OWNER;
+    if (set->is_stalled) outage.acting = set->options.self;
+    if (outage.holder != RSET_NO_OWNER || set_election_is_possible(set))
+        return outage;
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        const struct set_status *status = &set->owners[i].status;
+
+        if (!is_present(&set->owners[i])) continue;
+        losses += status->may_have_lost;
+        if (outage.acting == RSET_NO_OWNER ||
+            acts_before(status, &set->owners[outage.acting].status))
+            outage.acting = i;
+    }
+    outage.has_keys |= losses >= max_u64(set->options.quorum, 2);
+    return outage;
+}

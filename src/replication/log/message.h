@@ -1,0 +1,85 @@
+/*
+ * message.h - what the owners of a set send each other.
+ *
+ * Every message starts with its sender's whole status. That one record serves
+ * as request for votes, vote, acknowledgement and answer to a read, so nothing
+ * but the latest one matters.
+ */
+#ifndef REPLICATION_LOG_MESSAGE_H
+#define REPLICATION_LOG_MESSAGE_H
+
+#include "bus/wire.h"
+#include "replication/log/set.h"
+#include "ring/map.h"
+
+enum set_role { SET_FOLLOWER, SET_CANDIDATE, SET_PRIMARY };
+
+struct set_status {
+    uint64_t promise;         /* entries of earlier primaries are refused */
+    struct position position; /* under repair, the last whole one */
+    struct position synced;   /* what it acknowledges */
+    struct position floor;    /* what it had before an orderly stop */
+    uint64_t commit;
+    uint64_t trimmed; /* its backlog starts after this index */
+    uint64_t round;   /* a new number asks for a fresh status */
+    uint64_t echo;    /* the receiver's last round */
+    enum set_role role;
+    enum set_role
+        leader; /* of the promise's holder, if reachable and at work */
+    bool may_have_lost, is_repairing, is_stopping;
+    bool is_damaged;     /* it lacks keys that its position includes */
+    bool is_forked;      /* is_repairing, but only provisional writes differ */
+    bool is_withholding; /* it must deliver those before it is repaired */
+    uint8_t disk;        /* its enum rset_disk */
+    uint8_t wants_to_lead; /* its enum rset_rank, if it would win an election */
+    uint8_t awaited_rank;  /* of another owner that it expects to stand */
+};
+
+enum set_body {
+    SET_BODY_ENTRIES, /* any number, each with its length */
+    SET_BODY_BEGIN,   /* a repair; the sender's notes and sessions */
+    SET_BODY_PIECE,   /* the host's bytes */
+    SET_BODY_END,     /* of a repair */
+    SET_BODY_CHECK,   /* the host's bytes, outside a repair */
+};
+
+struct set_message {
+    uint64_t sequence;              /* counts the sender's messages on a link */
+    uint64_t runs[RING_OWNERS_MAX]; /* each owner's last known run */
+    struct set_status status;
+    enum set_body kind;
+    struct bytes body;
+};
+
+enum set_entry_kind {
+    SET_ENTRY_FIRST,   /* of a tenure; empty */
+    SET_ENTRY_OWN,     /* changes */
+    SET_ENTRY_REQUEST, /* request, reply and changes */
+    SET_ENTRY_RELEASE, /* request */
+    SET_ENTRY_SEAL,    /* empty; no change follows */
+};
+
+struct set_entry {
+    enum set_entry_kind kind;
+    struct position position;
+    uint64_t previous_tenure;
+    struct rset_request request;
+    struct bytes reply, changes;
+    struct bytes notes; /* part of the header */
+};
+
+/* A status that fails set_status_read() leaves the reader bad. */
+void set_status_write(const struct set_status *status, struct buf *out);
+struct set_status set_status_read(struct wire_reader *in);
+
+/* Write all but the body, which the caller appends. */
+void set_message_write(const struct set_message *message, uint32_t owners,
+                       struct buf *out);
+WARN_UNUSED bool set_message_read(struct bytes bytes, uint32_t owners,
+                                  struct set_message *message);
+
+/* An encoded entry is this header, followed by its changes. */
+void set_entry_write_header(const struct set_entry *entry, struct buf *out);
+WARN_UNUSED bool set_entry_read(struct bytes bytes, struct set_entry *entry);
+
+#endif

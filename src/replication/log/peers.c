@@ -1,0 +1,198 @@
+/*
+ * peers.c - tell the other owners our status, and keep theirs.
+ */
+#include "replication/log/state.h"
+
+uint32_t
+set_peers_leader(const struct rset *set)
+{
+    if (set->own->role != SET_FOLLOWER) return set->options.self;
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        const struct set_owner *owner = &set->owners[i];
+
+        if (owner->is_reachable && owner->status.role != SET_FOLLOWER &&
+            owner->status.promise == set->own->promise)
+            return i;
+    }
+    return RSET_NO_OWNER;
+}
+
+uint64_t
+set_peers_ask(struct rset *set, uint32_t owner)
+{
+    set->owners[owner].round = ++set->round;
+    return set->round;
+}
+
+/* A gap in the sequence has that effect. */
+void
+set_peers_restart_streams(struct rset *set)
+{
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        set->owners[i].sent++;
+        set->owners[i].must_tell = true;
+    }
+}
+
+void
+set_peers_changed(const struct rset *set)
+{
+    const struct rset_links *links = &set->options.links;
+
+    if (links->changed != NULL)
+        links->changed(links->context, set->backlog.bytes);
+}
+
+/* Return true if a follower's own copy and the primary's last status will show
+ * it the commit. One that has to wait for its disk says so, and is then told.
+ */
+static bool
+infers_commit(const struct rset *set, const struct set_owner *follower)
+{
+    const struct set_status *own = set->own, *status = &follower->status;
+
+    return set->options.quorum <= 2 &&
+           follower->told.synced.tenure == own->promise &&
+           follower->told.synced.index >= own->commit &&
+           follower->stream.state == STREAM_ENTRIES &&
+           status->promise == own->promise && set_status_is_whole(status) &&
+           position_equal(status->synced, status->position);
+}
+
+void
+rset_tick(struct rset *set)
+{
+    const struct set_status *own = set->own;
+
+    if (own->role != SET_PRIMARY) return;
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        struct set_owner *owner = &set->owners[i];
+
+        if (i == set->options.self || set_is_removed(set, i) ||
+            (owner->told.commit == own->commit &&
+             owner->told.trimmed == own->trimmed))
+            continue;
+        owner->must_tell = true;
+        set_peers_changed(set);
+    }
+}
+
+bool
+set_peers_has_news(const struct rset *set, uint32_t to)
+{
+    const struct set_owner *owner = &set->owners[to];
+    const struct set_status *own = set->own, *told = &owner->told;
+
+    if (owner->must_tell || told->round != owner->round ||
+        told->echo != owner->status.round || told->promise != own->promise ||
+        told->role != own->role || told->leader != own->leader ||
+        told->may_have_lost != own->may_have_lost ||
+        told->is_repairing != own->is_repairing ||
+        told->is_damaged != own->is_damaged || told->disk != own->disk ||
+        told->is_stopping != own->is_stopping ||
+        told->is_forked != own->is_forked ||
+        told->is_withholding != own->is_withholding ||
+        told->wants_to_lead != own->wants_to_lead ||
+        told->awaited_rank != own->awaited_rank)
+        return true;
+    if (own->role == SET_PRIMARY) {
+        if (told->commit != own->commit && !infers_commit(set, owner))
+            return true;
+    } else if (own->leader == SET_PRIMARY && set_peers_leader(set) != to) {
+        return false; /* followers do not need each other's progress */
+    }
+    return !position_equal(told->position, own->position) ||
+           !position_equal(told->synced, own->synced);
+}
+
+static void
+write_head(struct rset *set, uint32_t to, enum set_body kind)
+{
+    struct set_owner *owner = &set->owners[to];
+    struct set_message message = {
+        .sequence = ++owner->sent, .status = *set->own, .kind = kind};
+
+    for (uint32_t i = 0; i < set->options.owners; i++)
+        message.runs[i] = set->owners[i].run;
+    message.status.round = owner->round;
+    message.status.echo = owner->status.round;
+    owner->told = message.status;
+    owner->must_tell = false;
+    set->head.used = 0;
+    set_message_write(&message, set->options.owners, &set->head);
+}
+
+void
+set_peers_send(struct rset *set, uint32_t to, enum set_body kind,
+               struct bytes body)
+{
+    const struct rset_links *links = &set->options.links;
+
+    write_head(set, to, kind);
+    links->send(links->context, to, buf_bytes(&set->head), body);
+}
+
+/* After a failure, the gap in the sequence tells the follower. */
+bool
+set_peers_send_entry(struct rset *set, uint32_t to, struct bytes entry)
+{
+    const struct rset_links *links = &set->options.links;
+    bool fits;
+
+    write_head(set, to, SET_BODY_ENTRIES);
+    wire_put_varint(&set->head, entry.size);
+    fits = entry.size < SET_LARGE_BYTES || links->reserve == NULL ||
+           links->reserve(links->context, to, set->head.used + entry.size);
+    if (fits) links->send(links->context, to, buf_bytes(&set->head), entry);
+    return fits;
+}
+
+/* An earlier run's votes and acknowledgements stop counting. Runs travel with
+ * every message, so that no quorum can mix such a vote with that of an owner
+ * which has helped the later run to recover. */
+static void
+learn_runs(struct rset *set, const uint64_t *runs)
+{
+    bool has_learned = false;
+
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        struct set_owner *owner = &set->owners[i];
+
+        if (runs[i] <= owner->run || i == set->options.self ||
+            set_is_removed(set, i))
+            continue;
+        *owner = (struct set_owner){.run = runs[i],
+                                    .is_reachable = owner->is_reachable,
+                                    .must_tell = true,
+                                    .sent = owner->sent,
+                                    .round = owner->round};
+        has_learned = true;
+    }
+    if (has_learned) set_copy_save(set);
+}
+
+bool
+set_peers_hear(struct rset *set, uint32_t from,
+               const struct set_message *message)
+{
+    struct set_owner *owner = &set->owners[from];
+
+    learn_runs(set, message->runs);
+    if (message->runs[set->options.self] > set->options.run)
+        set->later_run = message->runs[set->options.self];
+    if (message->runs[from] != owner->run ||
+        message->runs[set->options.self] != set->options.run ||
+        message->sequence <= owner->received)
+        return false;
+    if (message->sequence != owner->received + 1) {
+        /* A piece may be missing, in either direction. */
+        owner->stream.state = STREAM_NONE;
+        if (message->status.role == SET_PRIMARY &&
+            message->status.promise == set->own->promise)
+            set->is_receiving = false;
+    }
+    owner->received = message->sequence;
+    owner->status = message->status;
+    owner->is_heard = true;
+    return true;
+}

@@ -1,0 +1,483 @@
+/*
+ * set.c - take the host's events, let each rule react, and check the
+ * invariants.
+ */
+#include "replication/log/state.h"
+
+#include "base/err.h"
+#include "base/memory.h"
+
+_Static_assert(RING_OWNERS_MAX <= 8, "a scope's groups are 8-bit masks");
+
+static void
+check_invariants(const struct rset *set)
+{
+    const struct set_status *own = set->own;
+
+    ASSERT(own->position.tenure <= own->promise);
+    ASSERT(own->floor.tenure <= own->promise);
+    ASSERT(!position_less(own->position, own->synced));
+    ASSERT(own->commit <= own->position.index);
+    ASSERT(set->base.index + set->backlog.count == own->position.index);
+    ASSERT(!own->is_repairing || (set->backlog.count == 0 && own->commit == 0));
+    ASSERT(!own->is_forked || (own->is_repairing && !own->is_damaged));
+    if (set->is_receiving) {
+        ASSERT(!own->is_forked && !own->is_withholding);
+        ASSERT(own->is_repairing && own->role == SET_FOLLOWER);
+        ASSERT(set->cursor.tenure == own->promise);
+    }
+    if (own->role == SET_PRIMARY) {
+        ASSERT(set_status_is_whole(own));
+        ASSERT(own->position.tenure == own->promise);
+    }
+}
+
+static void
+report_change(const struct rset *set)
+{
+    check_invariants(set);
+    set_peers_changed(set);
+}
+
+/* The rules depend only on the state, not on the event that changed it. */
+static void
+advance(struct rset *set)
+{
+    set_follow_recover(set);
+    set_election_advance(set);
+    set->is_stalled = false;
+    set->spared = 0;
+    set->needed_disk = RSET_DISK_FREE;
+    if (set->own->role == SET_PRIMARY) {
+        uint32_t able = set_fork_able_owners(set);
+
+        set->is_stalled = set_mask_count(able) < set->options.quorum;
+        set_stream_spare(set, able);
+    }
+    set_commit_advance(set);
+    report_change(set);
+}
+
+struct rset *
+rset_new(const struct rset_options *options)
+{
+    struct rset *set;
+    struct set_owner *self;
+
+    ASSERT(options->owners <= RING_OWNERS_MAX);
+    ASSERT(options->self < options->owners && options->run > 0);
+    ASSERT(options->quorum >= 1 && options->quorum <= options->owners / 2 + 1);
+    set = mem_must_zero(sizeof(*set) + options->owners * sizeof(*self));
+    set->options = *options;
+    self = &set->owners[options->self];
+    self->run = options->run;
+    self->is_heard = self->is_reachable = true;
+    set->own = &self->status;
+    return set;
+}
+
+void
+rset_free(struct rset *set)
+{
+    if (set == NULL) return;
+    set_sessions_clear(&set->sessions);
+    byte_queue_clear(&set->backlog);
+    buf_deinit(&set->header);
+    buf_deinit(&set->head);
+    mem_free(set);
+}
+
+void
+rset_inherit(struct rset *set, struct position base)
+{
+    ASSERT(base.index > 0 && set->own->promise == 0);
+    set->own->promise = base.tenure;
+    set_copy_jump(set, base);
+}
+
+void
+rset_start(struct rset *set, enum rset_start how)
+{
+    struct set_status *own = set->own;
+
+    if (how == RSET_STOPPED) {
+        own->floor = set_status_claim(own);
+        own->is_repairing = own->is_damaged = own->is_forked = false;
+        set_sessions_clear(&set->sessions);
+        set_copy_jump(set, (struct position){0});
+    }
+    if (how == RSET_DAMAGED) own->is_repairing = own->is_damaged = true;
+    own->is_repairing |= how == RSET_UNFILLED;
+    own->is_forked &= own->is_repairing && !own->is_damaged;
+    own->may_have_lost |= how == RSET_TRUNCATED || how == RSET_DAMAGED;
+    set_copy_save(set);
+    for (uint32_t i = 0; i < set->options.owners; i++)
+        set->owners[i].must_tell = true;
+    advance(set);
+}
+
+void
+rset_stop(struct rset *set)
+{
+    if (set->own->is_stopping) return;
+    set->own->is_stopping = true;
+    set->stop_round = ++set->round;
+    for (uint32_t i = 0; i < set->options.owners; i++)
+        set->owners[i].round = set->round;
+    advance(set);
+}
+
+void
+rset_resume(struct rset *set)
+{
+    set->own->is_stopping = false;
+    advance(set);
+}
+
+void
+rset_prefer(struct rset *set, enum rset_rank rank)
+{
+    set->rank = rank;
+    advance(set);
+}
+
+void
+rset_note_disk(struct rset *set, enum rset_disk disk)
+{
+    if (set->own->disk == disk) return;
+    set->own->disk = (uint8_t)disk;
+    advance(set);
+}
+
+enum rset_disk
+rset_needed_disk(const struct rset *set)
+{
+    return set->needed_disk;
+}
+
+void
+rset_trim(struct rset *set, size_t backlog_bytes)
+{
+    set_commit_trim(set, backlog_bytes);
+    report_change(set);
+}
+
+void
+rset_withhold(struct rset *set, bool has_provisional, uint64_t delivered_to)
+{
+    bool is_withholding =
+        has_provisional && !set->is_receiving &&
+        (delivered_to == 0 || delivered_to != set->own->promise);
+
+    set->has_provisional = has_provisional;
+    if (set->own->is_withholding == is_withholding) return;
+    set->own->is_withholding = is_withholding;
+    report_change(set);
+}
+
+void
+rset_fork(struct rset *set)
+{
+    struct set_status *own = set->own;
+    bool is_detached = own->is_repairing && !set->is_receiving;
+
+    ASSERT(own->role != SET_PRIMARY);
+    set->is_receiving = false;
+    rset_withhold(set, true, 0);
+    if (is_detached) return;
+    own->is_forked =
+        !own->is_repairing && !position_less(own->position, own->floor);
+    own->is_repairing = true;
+    set->repairs++;
+    set_copy_jump(set, own->position);
+    set_copy_save(set);
+    set_peers_restart_streams(set);
+    advance(set);
+}
+
+void
+rset_damage(struct rset *set)
+{
+    struct set_status *own = set->own;
+
+    /* It will vote with its position, so only a copy with all its entries can
+     * win that vote. */
+    for (uint32_t i = 0; i < set->options.owners; i++)
+        set_stream_drain(set, i);
+    own->role = own->leader = SET_FOLLOWER;
+    own->is_repairing = own->is_damaged = true;
+    own->is_forked = set->is_receiving = false;
+    own->is_withholding = set->has_provisional;
+    set->repairs++;
+    set_copy_jump(set, own->position);
+    set_copy_save(set);
+    set_peers_restart_streams(set);
+    advance(set);
+}
+
+bool
+rset_has_successor(const struct rset *set)
+{
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        if (set_stream_is_following(set, i)) return true;
+    }
+    return false;
+}
+
+static bool
+is_peer(const struct rset *set, uint32_t owner)
+{
+    return owner < set->options.owners && owner != set->options.self;
+}
+
+void
+rset_reachable(struct rset *set, uint32_t owner, bool is_reachable)
+{
+    ASSERT(is_peer(set, owner));
+    set->owners[owner].is_reachable =
+        is_reachable && !set_is_removed(set, owner);
+    advance(set);
+}
+
+/* With fewer owners left than the commit quorum, all of them commit. */
+void
+rset_remove(struct rset *set, uint32_t owner)
+{
+    ASSERT(is_peer(set, owner));
+    set->removed |= 1U << owner;
+    set->owners[owner] = (struct set_owner){
+        .run = set->owners[owner].run,
+        .status = {.may_have_lost = true,
+                   .is_repairing = true,
+                   .is_damaged = true},
+    };
+    set->options.quorum =
+        (uint32_t)min_u64(set->options.quorum, set_remaining(set));
+    advance(set);
+}
+
+void
+rset_link_reset(struct rset *set, uint32_t owner)
+{
+    ASSERT(is_peer(set, owner));
+    set->owners[owner].must_tell = true;
+    set->owners[owner].stream.state = STREAM_NONE;
+    report_change(set);
+}
+
+int
+rset_receive(struct rset *set, uint32_t from, struct bytes bytes)
+{
+    const struct set_owner *owner = &set->owners[from];
+    struct set_message message;
+    int error = ERR_OK;
+
+    ASSERT(is_peer(set, from));
+    if (set_is_removed(set, from)) return ERR_OK;
+    if (!set_message_read(bytes, set->options.owners, &message))
+        return ERR_SYNTAX;
+    if (set_peers_hear(set, from, &message)) {
+        set_election_advance(set);
+        if (set_follow_is_primary(set, from)) {
+            error = set_follow_receive(set, from, &message);
+        } else if (message.kind == SET_BODY_PIECE &&
+                   set_stream_is_repairing(set, from) &&
+                   owner->status.echo >= owner->stream.round) {
+            set->options.host->receive_piece(set->options.context, from,
+                                             message.body);
+        } else if (message.kind == SET_BODY_CHECK &&
+                   set->own->role == SET_PRIMARY &&
+                   owner->status.promise == set->own->promise &&
+                   set->options.host->receive_check != NULL) {
+            set->options.host->receive_check(set->options.context, from,
+                                             message.body);
+        }
+    }
+    advance(set);
+    return error;
+}
+
+void
+rset_synced(struct rset *set, struct position position)
+{
+    ASSERT(!position_less(set->own->position, position));
+    set->own->synced = position_max(set->own->synced, position);
+    advance(set);
+}
+
+void
+rset_wait_for_sync(struct rset *set, bool waits)
+{
+    set->options.waits_for_sync = waits;
+    if (!waits) rset_synced(set, set->own->position);
+}
+
+void
+rset_flush(struct rset *set, uint32_t to, size_t budget)
+{
+    ASSERT(is_peer(set, to));
+    if (budget == 0 || set_is_removed(set, to)) return;
+    if (set->own->role == SET_PRIMARY) set_stream_flush(set, to, budget);
+    if (set_peers_has_news(set, to))
+        set_peers_send(set, to, SET_BODY_ENTRIES, bytes_of(NULL, 0));
+}
+
+bool
+rset_send_piece(struct rset *set, uint32_t to, struct bytes piece)
+{
+    ASSERT(is_peer(set, to));
+    if (set->own->role == SET_PRIMARY)
+        return set_stream_send(set, to, SET_BODY_PIECE, piece);
+    if (!set->is_receiving || !set_follow_is_primary(set, to)) return false;
+    set_peers_send(set, to, SET_BODY_PIECE, piece);
+    return true;
+}
+
+void
+rset_end_repair(struct rset *set, uint32_t follower)
+{
+    ASSERT(is_peer(set, follower));
+    (void)set_stream_send(set, follower, SET_BODY_END, bytes_of(NULL, 0));
+}
+
+bool
+rset_send_check(struct rset *set, uint32_t to, struct bytes check)
+{
+    ASSERT(is_peer(set, to));
+    if (set->own->role == SET_PRIMARY)
+        return set_stream_send_check(set, to, check);
+    if (!set_follow_is_primary(set, to)) return false;
+    set_peers_send(set, to, SET_BODY_CHECK, check);
+    return true;
+}
+
+bool
+rset_repair(struct rset *set, uint32_t follower)
+{
+    ASSERT(is_peer(set, follower));
+    return set_stream_repair(set, follower);
+}
+
+static bool
+takes_requests(const struct rset *set)
+{
+    return set->own->role == SET_PRIMARY && set->own->leader == SET_PRIMARY &&
+           !set->is_stalled && !set_election_is_yielding(set) &&
+           set->backlog.bytes <= set->options.backlog_max;
+}
+
+bool
+rset_may_append(const struct rset *set)
+{
+    return takes_requests(set) && set->sessions.seal.index == 0;
+}
+
+enum rset_admission
+rset_admit(const struct rset *set, const struct rset_request *request,
+           struct bytes *reply, struct rset_ticket *ticket)
+{
+    if (!takes_requests(set)) return RSET_REFUSED;
+    ticket->repairs = set->repairs;
+    return set_sessions_admit(&set->sessions, request, set->options.replies_max,
+                              reply, &ticket->index);
+}
+
+static struct rset_ticket
+append(struct rset *set, struct set_entry *entry)
+{
+    set_copy_append(set, entry);
+    set_commit_advance(set);
+    report_change(set);
+    return (struct rset_ticket){set->repairs, entry->position.index};
+}
+
+struct rset_ticket
+rset_append(struct rset *set, const struct rset_request *request,
+            struct bytes reply, struct bytes changes)
+{
+    return rset_append_notes(set, request, reply, changes, bytes_of(NULL, 0));
+}
+
+struct rset_ticket
+rset_append_notes(struct rset *set, const struct rset_request *request,
+                  struct bytes reply, struct bytes changes, struct bytes notes)
+{
+    struct set_entry entry = {
+        .kind = SET_ENTRY_OWN, .changes = changes, .notes = notes};
+
+    if (request != NULL) {
+        entry.kind = SET_ENTRY_REQUEST;
+        entry.request = *request;
+        entry.reply = reply;
+    }
+    return append(set, &entry);
+}
+
+void
+rset_drop_backlog(struct rset *set)
+{
+    set_copy_drop_backlog(set);
+    advance(set);
+}
+
+void
+rset_seal(struct rset *set)
+{
+    struct set_entry entry = {.kind = SET_ENTRY_SEAL};
+
+    ASSERT(set->sessions.seal.index == 0);
+    (void)append(set, &entry);
+}
+
+void
+rset_release(struct rset *set, const struct rset_request *request)
+{
+    struct set_entry entry = {.kind = SET_ENTRY_RELEASE, .request = *request};
+
+    (void)append(set, &entry);
+}
+
+bool
+rset_session(const struct rset *set, size_t index, struct rset_request *last)
+{
+    const struct set_session *session;
+
+    if (index >= set->sessions.count) return false;
+    session = &set->sessions.all[index];
+    *last = (struct rset_request){
+        .session = session->id,
+        .run = session->run,
+        .sequence = session->highest,
+        .answered =
+            session->replies.count > 0 ? session->released : session->highest,
+    };
+    return true;
+}
+
+struct rset_info
+rset_info(const struct rset *set)
+{
+    const struct set_status *own = set->own;
+
+    return (struct rset_info){
+        .primary =
+            own->leader == SET_PRIMARY ? set_peers_leader(set) : RSET_NO_OWNER,
+        .holds_tenure = own->role == SET_PRIMARY,
+        .is_established = own->role == SET_PRIMARY &&
+                          own->leader == SET_PRIMARY &&
+                          own->commit >= set->first_index,
+        .tenure = own->promise,
+        .position = own->position,
+        .commit = own->commit,
+        .seal = set->sessions.seal,
+        .may_have_lost = own->may_have_lost,
+        .is_repairing = own->is_repairing,
+        .may_lag = own->disk != RSET_DISK_FREE && own->role != SET_PRIMARY,
+        .is_whole = set_status_is_whole(own),
+        .repairs = set->repairs,
+        .later_run = set->later_run,
+        .mixed_tenure = set->sessions.mixed_tenure,
+        .backlog_bytes = set->backlog.bytes,
+        .reply_bytes = set->sessions.reply_bytes,
+    };
+}

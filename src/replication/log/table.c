@@ -1,0 +1,347 @@
+#include "replication/log/table.h"
+
+#include "base/err.h"
+#include "base/memory.h"
+#include "replication/log/channel.h"
+#include "ring/map.h"
+
+struct peer {
+    struct channel channel;
+    struct buf due; /* uint64_t ids of the sets to flush, in turn */
+    bool is_reachable;
+};
+
+struct row {
+    struct rset_table *table;
+    struct rset *set;
+    uint64_t id;
+    uint32_t owners, self;
+    uint16_t members[RING_OWNERS_MAX];
+    bool is_due[RING_OWNERS_MAX];
+    bool is_listed; /* in `changed` */
+    size_t backlog_bytes;
+};
+
+struct rset_table {
+    struct rset_table_options options;
+    struct row **rows; /* sorted by id */
+    size_t row_count;
+    struct peer **peers; /* by node number; NULL until first used */
+    size_t peer_count;
+    struct buf changed; /* uint64_t ids */
+    struct buf frame;   /* scratch space for rset_table_flush() */
+    size_t backlog_bytes;
+};
+
+/* Return the place of the first row whose id is not below `id`. */
+static size_t
+place_of(const struct rset_table *table, uint64_t id)
+{
+    size_t at = 0;
+
+    for (size_t left = table->row_count; left > 0;) {
+        size_t half = left / 2;
+
+        if (table->rows[at + half]->id < id) {
+            at += half + 1;
+            left -= half + 1;
+        } else {
+            left = half;
+        }
+    }
+    return at;
+}
+
+static struct row *
+find_row(const struct rset_table *table, uint64_t id)
+{
+    size_t at = place_of(table, id);
+
+    return at < table->row_count && table->rows[at]->id == id ? table->rows[at]
+                                                              : NULL;
+}
+
+/* Return the owner that `node` is in a set, or RSET_NO_OWNER if it is no peer.
+ */
+static uint32_t
+owner_of(const struct row *row, uint16_t node)
+{
+    for (uint32_t i = 0; row != NULL && i < row->owners; i++) {
+        if (row->members[i] == node && i != row->self) return i;
+    }
+    return RSET_NO_OWNER;
+}
+
+static struct peer *
+peer_of(struct rset_table *table, uint16_t node)
+{
+    if (node >= table->peer_count) {
+        table->peers = mem_must_array(table->peers, node + 1U, sizeof(void *));
+        while (table->peer_count <= node)
+            table->peers[table->peer_count++] = NULL;
+    }
+    if (table->peers[node] == NULL) {
+        table->peers[node] = mem_must_zero(sizeof(struct peer));
+        table->peers[node]->channel.out.run = table->options.run;
+    }
+    return table->peers[node];
+}
+
+static void
+make_due(struct row *row, uint32_t owner)
+{
+    if (row->is_due[owner] || owner == row->self) return;
+    row->is_due[owner] = true;
+    buf_must_add(&peer_of(row->table, row->members[owner])->due, &row->id,
+                 sizeof(row->id));
+}
+
+static void
+on_send(void *context, uint32_t to, struct bytes head, struct bytes body)
+{
+    struct row *row = context;
+
+    channel_put(&peer_of(row->table, row->members[to])->channel, row->id, head,
+                body);
+    make_due(row, to); /* it may have more */
+}
+
+static bool
+on_reserve(void *context, uint32_t to, size_t size)
+{
+    struct row *row = context;
+
+    return channel_reserve(&peer_of(row->table, row->members[to])->channel,
+                           size);
+}
+
+static void
+on_change(void *context, size_t backlog_bytes)
+{
+    struct row *row = context;
+
+    row->table->backlog_bytes += backlog_bytes - row->backlog_bytes;
+    row->backlog_bytes = backlog_bytes;
+    for (uint32_t i = 0; i < row->owners; i++)
+        make_due(row, i);
+    if (!row->is_listed)
+        buf_must_add(&row->table->changed, &row->id, sizeof(row->id));
+    row->is_listed = true;
+}
+
+struct rset_table *
+rset_table_new(const struct rset_table_options *options)
+{
+    struct rset_table *table = mem_must_zero(sizeof(*table));
+
+    ASSERT(options->frame_max > 0);
+    table->options = *options;
+    return table;
+}
+
+void
+rset_table_free(struct rset_table *table)
+{
+    if (table == NULL) return;
+    while (table->row_count > 0)
+        rset_table_remove(table, table->rows[table->row_count - 1]->id);
+    for (size_t i = 0; i < table->peer_count; i++) {
+        if (table->peers[i] == NULL) continue;
+        channel_deinit(&table->peers[i]->channel);
+        buf_deinit(&table->peers[i]->due);
+        mem_free(table->peers[i]);
+    }
+    buf_deinit(&table->changed);
+    buf_deinit(&table->frame);
+    mem_free(table->peers);
+    mem_free(table->rows);
+    mem_free(table);
+}
+
+struct rset *
+rset_table_add(struct rset_table *table, uint64_t id, const uint16_t *members,
+               const struct rset_options *options)
+{
+    struct row *row = mem_must_zero(sizeof(*row));
+    struct rset_options linked = *options;
+    size_t at = place_of(table, id);
+
+    ASSERT(find_row(table, id) == NULL);
+    linked.links = (struct rset_links){on_send, on_reserve, on_change, row};
+    row->table = table;
+    row->set = rset_new(&linked);
+    row->id = id;
+    row->owners = options->owners;
+    row->self = options->self;
+    memcpy(row->members, members, options->owners * sizeof(*members));
+    table->rows =
+        mem_must_array(table->rows, table->row_count + 1, sizeof(void *));
+    memmove(&table->rows[at + 1], &table->rows[at],
+            (table->row_count++ - at) * sizeof(void *));
+    table->rows[at] = row;
+    return row->set;
+}
+
+void
+rset_table_attach(struct rset_table *table, uint64_t id)
+{
+    const struct row *row = find_row(table, id);
+
+    ASSERT(row != NULL);
+    for (uint32_t i = 0; i < row->owners; i++) {
+        if (i != row->self && peer_of(table, row->members[i])->is_reachable)
+            rset_reachable(row->set, i, true);
+    }
+}
+
+void
+rset_table_remove(struct rset_table *table, uint64_t id)
+{
+    struct row *row = find_row(table, id);
+    size_t at = place_of(table, id);
+
+    ASSERT(row != NULL);
+    table->backlog_bytes -= row->backlog_bytes;
+    rset_free(row->set);
+    mem_free(row);
+    memmove(&table->rows[at], &table->rows[at + 1],
+            (--table->row_count - at) * sizeof(void *));
+}
+
+bool
+rset_table_changed(const struct rset_table *table, size_t index, uint64_t *id)
+{
+    if (index >= table->changed.used / sizeof(*id)) return false;
+    memcpy(id, table->changed.data + index * sizeof(*id), sizeof(*id));
+    return true;
+}
+
+void
+rset_table_forget_changes(struct rset_table *table)
+{
+    uint64_t id;
+
+    for (size_t i = 0; rset_table_changed(table, i, &id); i++) {
+        struct row *row = find_row(table, id);
+
+        if (row != NULL) row->is_listed = false;
+    }
+    table->changed.used = 0;
+}
+
+void
+rset_table_reachable(struct rset_table *table, uint16_t node, bool is_reachable)
+{
+    peer_of(table, node)->is_reachable = is_reachable;
+    for (size_t i = 0; i < table->row_count; i++) {
+        uint32_t owner = owner_of(table->rows[i], node);
+
+        if (owner != RSET_NO_OWNER)
+            rset_reachable(table->rows[i]->set, owner, is_reachable);
+    }
+}
+
+void
+rset_table_link_reset(struct rset_table *table, uint16_t node)
+{
+    channel_reset(&peer_of(table, node)->channel);
+    for (size_t i = 0; i < table->row_count; i++) {
+        uint32_t owner = owner_of(table->rows[i], node);
+
+        if (owner != RSET_NO_OWNER) rset_link_reset(table->rows[i]->set, owner);
+    }
+}
+
+/* A message for an unknown set is dropped. If that set is added later, it has a
+ * new run, and its other owners start again when they hear of that. */
+int
+rset_table_receive(struct rset_table *table, uint16_t node, struct bytes frame)
+{
+    struct channel *channel = &peer_of(table, node)->channel;
+    int error = channel_add_frame(channel, frame), taken;
+    struct bytes message;
+    uint64_t id;
+
+    while ((taken = channel_take(channel, table->options.message_max, &id,
+                                 &message)) > 0) {
+        const struct row *row = find_row(table, id);
+        uint32_t owner = owner_of(row, node);
+
+        if (id == 0 && row == NULL && table->options.receive != NULL &&
+            !table->options.receive(table->options.context, node, message))
+            error = ERR_SYNTAX;
+        if (row != NULL && owner != RSET_NO_OWNER &&
+            rset_receive(row->set, owner, message) != ERR_OK)
+            error = ERR_SYNTAX;
+    }
+    return taken < 0 ? taken : error;
+}
+
+void
+rset_table_send(struct rset_table *table, uint16_t node, struct bytes message)
+{
+    channel_put(&peer_of(table, node)->channel, 0, bytes_of(NULL, 0), message);
+}
+
+/* Flush due sets until the channel has a frame's worth. A set that has sent
+ * something is due again, behind the others. */
+static void
+fill_channel(struct rset_table *table, struct peer *peer, uint16_t node)
+{
+    size_t frame_max = table->options.frame_max, at = 0;
+
+    while (at < peer->due.used && channel_unsent(&peer->channel) < frame_max) {
+        struct row *row;
+        uint32_t owner;
+        uint64_t id;
+
+        memcpy(&id, peer->due.data + at, sizeof(id));
+        at += sizeof(id);
+        row = find_row(table, id);
+        owner = owner_of(row, node);
+        if (row == NULL || owner == RSET_NO_OWNER) continue;
+        row->is_due[owner] = false;
+        rset_flush(row->set, owner, frame_max);
+    }
+    peer->due.used -= at;
+    if (peer->due.used > 0)
+        memmove(peer->due.data, peer->due.data + at, peer->due.used);
+}
+
+bool
+rset_table_flush(struct rset_table *table, uint16_t node)
+{
+    struct peer *peer = peer_of(table, node);
+    struct buf *frame = &table->frame;
+
+    fill_channel(table, peer, node);
+    if (channel_unsent(&peer->channel) == 0) return false;
+    frame->used = 0;
+    channel_write_frame(&peer->channel, table->options.frame_max, frame);
+    table->options.send(table->options.context, node, buf_bytes(frame));
+    return true;
+}
+
+size_t
+rset_table_unsent(const struct rset_table *table, uint16_t node)
+{
+    if (node >= table->peer_count || table->peers[node] == NULL) return 0;
+    return channel_unsent(&table->peers[node]->channel);
+}
+
+/* Lower one limit for all sets until their sum fits. */
+bool
+rset_table_trim(struct rset_table *table)
+{
+    size_t limit = table->options.backlog_max;
+
+    while (table->backlog_bytes > table->options.backlog_max) {
+        if (limit == 0) return false;
+        limit = limit / 4 * 3;
+        for (size_t i = 0; i < table->row_count; i++) {
+            if (table->rows[i]->backlog_bytes > limit)
+                rset_trim(table->rows[i]->set, limit);
+        }
+    }
+    return true;
+}

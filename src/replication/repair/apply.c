@@ -1,0 +1,109 @@
+#include "replication/repair/apply.h"
+
+#include "base/err.h"
+#include "ring/slot.h"
+
+enum { ITEMS_KEPT = 64 };
+
+/* A bitmap of slots, with a bit in `used` for each word that is initialized. */
+struct slot_set {
+    uint64_t used[SLOT_COUNT / 64 / 64];
+    uint64_t words[SLOT_COUNT / 64];
+};
+
+static void
+add_slot(struct slot_set *set, uint32_t slot)
+{
+    uint32_t word = slot / 64;
+
+    if (!(set->used[word / 64] >> word % 64 & 1)) set->words[word] = 0;
+    set->used[word / 64] |= UINT64_C(1) << word % 64;
+    set->words[word] |= UINT64_C(1) << slot % 64;
+}
+
+/* In ascending order. */
+static void
+visit_slots(const struct slot_set *set, struct store *store,
+            void (*visit)(struct store *store, uint32_t slot))
+{
+    for (uint32_t i = 0; i < ARRAY_LEN(set->used); i++) {
+        for (uint64_t used = set->used[i]; used != 0; used &= used - 1) {
+            uint32_t word = 64 * i + (uint32_t)__builtin_ctzll(used);
+
+            for (uint64_t bits = set->words[word]; bits != 0; bits &= bits - 1)
+                visit(store, 64 * word + (uint32_t)__builtin_ctzll(bits));
+        }
+    }
+}
+
+static bool
+apply_item(struct store *store, const struct change_item *item,
+           struct staging *staging, int64_t wall_ms)
+{
+    if (staging != NULL) staging_note(staging, item);
+    return changes_apply(store, item, wall_ms);
+}
+
+static void
+prefetch_keys(const struct store *store, const struct store_key *keys,
+              uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        store_prefetch_write(store, keys[i].slot);
+    store_prefetch(store, keys, count);
+}
+
+void
+repair_prefetch(const struct store *store, const struct bytes *changes,
+                uint32_t count)
+{
+    struct store_key keys[ITEMS_KEPT];
+    uint32_t found = 0;
+
+    for (uint32_t i = 0; i < count && found < ITEMS_KEPT; i++) {
+        struct wire_reader reader = wire_reader(changes[i]);
+        struct change_item item;
+
+        if (changes_read(&reader, store, &item) &&
+            item.key.slot < store_slot_count(store))
+            keys[found++] = item.key;
+    }
+    prefetch_keys(store, keys, found);
+}
+
+/* All slots are locked first, so the items after ITEMS_KEPT are decoded twice.
+ */
+int
+repair_apply(const struct repair_scope *scope, struct bytes changes,
+             struct staging *staging, int64_t wall_ms)
+{
+    struct wire_reader reader = wire_reader(changes), rest = reader;
+    struct change_item items[ITEMS_KEPT + 1];
+    struct store_key keys[ITEMS_KEPT];
+    struct store *store = scope->store;
+    struct slot_set slots;
+    uint32_t count = 0;
+    bool is_applied = true;
+
+    memset(slots.used, 0, sizeof(slots.used));
+    while (!wire_is_done(&reader)) {
+        struct change_item *item = &items[count];
+
+        if (!changes_read(&reader, store, item) ||
+            !scope_has(scope, item->key.slot))
+            return ERR_SYNTAX;
+        add_slot(&slots, item->key.slot);
+        if (count == ITEMS_KEPT) continue;
+        store_prefetch_slot(store, &item->key);
+        keys[count++] = item->key;
+        rest = reader;
+    }
+    if (count > 0) prefetch_keys(store, keys, count);
+    visit_slots(&slots, store, store_lock);
+    for (uint32_t i = 0; i < count; i++)
+        is_applied &= apply_item(store, &items[i], staging, wall_ms);
+    while (!wire_is_done(&rest) && changes_read(&rest, store, items))
+        is_applied &= apply_item(store, items, staging, wall_ms);
+    visit_slots(&slots, store, store_unlock);
+    return is_applied ? ERR_OK : ERR_STATE;
+}

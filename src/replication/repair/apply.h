@@ -1,0 +1,19 @@
+/*
+ * apply.h - apply the changes of one entry or piece, under all of their locks.
+ */
+#ifndef REPLICATION_REPAIR_APPLY_H
+#define REPLICATION_REPAIR_APPLY_H
+
+#include "replication/repair/staging.h"
+
+/* ERR_SYNTAX: the changes are malformed or name another slot; none was applied.
+ * ERR_STATE: some could not be applied; the others were. `staging` may be NULL.
+ */
+WARN_UNUSED int repair_apply(const struct repair_scope *scope,
+                             struct bytes changes, struct staging *staging,
+                             int64_t wall_ms);
+/* Prefetch the first key of each of several entries. */
+void repair_prefetch(const struct store *store, const struct bytes *changes,
+                     uint32_t count);
+
+#endif

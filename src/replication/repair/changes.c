@@ -1,0 +1,132 @@
+#include "replication/repair/changes.h"
+
+#include "ring/slot.h"
+
+enum { RECORD_IN_SLOT = 0x42 };
+
+static uint32_t
+plain_slot(const struct store *store, struct bytes name)
+{
+    return slot_of(name) & (store_slot_count(store) - 1);
+}
+
+void
+changes_put_record(struct buf *out, const struct store *store, uint32_t slot,
+                   const struct record *record)
+{
+    if (store_has_rules(store) && plain_slot(store, record->key) != slot) {
+        wire_put_u8(out, RECORD_IN_SLOT);
+        wire_put_varint(out, slot);
+    }
+    record_write(out, record);
+}
+
+bool
+changes_put_key(struct buf *out, struct store *store, uint32_t slot,
+                uint64_t hash)
+{
+    struct record record;
+
+    if (overwrite_export(store, slot, hash, &record)) {
+        changes_put_record(out, store, slot, &record);
+        return true;
+    }
+    if (store_head_of(store, slot, hash, 0, &record)) return false;
+    wire_put_u8(out, ITEM_REMOVAL);
+    wire_put_varint(out, slot);
+    wire_put_u64(out, hash);
+    return true;
+}
+
+void
+changes_put_stamps(struct buf *out, const struct store *store, uint32_t slot)
+{
+    struct slot_stamps stamps = store_slot_stamps(store, slot);
+    uint32_t mask = 0;
+
+    for (uint32_t i = 0; i < SLOT_STAMPS; i++)
+        mask |= (uint32_t)(stamps.all[i].bits != 0) << i;
+    wire_put_u8(out, ITEM_STAMPS);
+    wire_put_varint(out, slot);
+    wire_put_u32(out, mask);
+    for (uint32_t i = 0; i < SLOT_STAMPS; i++) {
+        if (mask >> i & 1) wire_put_u64(out, stamps.all[i].bits);
+    }
+}
+
+static bool
+read_stamps(struct wire_reader *reader, struct slot_stamps *out)
+{
+    uint32_t mask = wire_u32(reader);
+
+    for (uint32_t i = 0; i < SLOT_STAMPS; i++) {
+        out->all[i].bits = mask >> i & 1 ? wire_u64(reader) : 0;
+        if (out->all[i].bits >> 63 != 0) return false;
+    }
+    return mask >> SLOT_STAMPS == 0;
+}
+
+static bool
+read_record(struct wire_reader *reader, const struct store *store,
+            struct change_item *out)
+{
+    struct record *record = &out->record;
+
+    out->kind = ITEM_RECORD;
+    if (!record_read(reader, record)) return false;
+    out->is_of_key = record_is_of_key(record) || record->kind == RECORD_EVICTED;
+    out->key =
+        record_is_of_key(record)
+            ? store_key_in(store, plain_slot(store, record->key), record->db,
+                           record->key)
+            : (struct store_key){.slot = record->slot, .hash = record->before};
+    return true;
+}
+
+bool
+changes_read(struct wire_reader *reader, const struct store *store,
+             struct change_item *out)
+{
+    struct wire_reader ahead = *reader;
+    uint8_t kind = wire_u8(&ahead);
+    uint64_t slot;
+
+    if (kind != ITEM_REMOVAL && kind != ITEM_STAMPS && kind != RECORD_IN_SLOT)
+        return read_record(reader, store, out);
+    *reader = ahead;
+    slot = wire_varint(reader);
+    if (kind == RECORD_IN_SLOT) {
+        if (!read_record(reader, store, out)) return false;
+        out->key.slot = (uint32_t)slot;
+        return record_is_of_key(&out->record) && slot <= UINT32_MAX;
+    }
+    out->kind = kind;
+    out->is_of_key = kind == ITEM_REMOVAL;
+    out->key = (struct store_key){.slot = (uint32_t)slot};
+    if (kind == ITEM_REMOVAL) out->key.hash = wire_u64(reader);
+    return (kind == ITEM_REMOVAL || read_stamps(reader, &out->stamps)) &&
+           !reader->is_bad && slot <= UINT32_MAX;
+}
+
+bool
+changes_apply(struct store *store, const struct change_item *item,
+              int64_t wall_ms)
+{
+    const struct record *record = &item->record;
+    const struct store_key *key = &item->key;
+
+    if (item->kind == ITEM_STAMPS) {
+        overwrite_slot_stamps(store, key->slot, &item->stamps);
+    } else if (item->kind == ITEM_REMOVAL) {
+        overwrite_remove(store, key->slot, key->hash);
+    } else if (record->kind == RECORD_FLOOR) {
+        store_raise_floor(store, key->slot, record->db, record->stamp, wall_ms);
+    } else if (record->kind == RECORD_EVICTED) {
+        store_learn(store, key->slot, record->stamp);
+        if (!store_evict(store, key->slot, key->hash, record->stamp, wall_ms))
+            overwrite_remove(store, key->slot, key->hash);
+    } else {
+        return overwrite_key(store, key, record, wall_ms);
+    }
+    return true;
+}

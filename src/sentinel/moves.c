@@ -1,0 +1,111 @@
+/*
+ * A client that follows MOVING opens a new connection with its configured
+ * handshake, and drops the old one without telling the application. Whatever
+ * else the old one had is lost. Such connections are better closed, because
+ * libraries restore their state, or report an error, after a disconnection.
+ */
+#include "sentinel/moves.h"
+
+#include "base/number.h"
+
+/* A client that is silent for this long after MOVING is an idle one in a pool.
+ * It reads the push only with its next command. */
+enum { QUIET_MS = 2000 };
+
+int64_t
+moves_grace_ms(const struct settings *settings)
+{
+    return settings_int(settings, SETTING_SHUTDOWN_TIMEOUT) * 1000 / 2;
+}
+
+static bool
+has_own_quorum(const struct client *client)
+{
+    const struct quorum *own = &client->quorum;
+
+    return (own->r | own->w | own->mode | own->scope) != 0;
+}
+
+static bool
+has_lasting_state(const struct client *client)
+{
+    return (client->flags & (CLIENT_SUBSCRIBED | CLIENT_TRACKING |
+                             CLIENT_MONITOR | CLIENT_BLOCKED)) ||
+           has_own_quorum(client);
+}
+
+static bool
+is_tls(const struct client *client, const struct settings *settings)
+{
+    const char *colon = strrchr(client->local_address, ':');
+    int64_t port;
+
+    return colon != NULL && number_parse_int(bytes_str(colon + 1), &port) &&
+           port == settings_int(settings, SETTING_TLS_PORT);
+}
+
+/* Return false if no other node can take the client. */
+static bool
+find_target(const struct client *client, const struct settings *settings,
+            struct directory *directory, struct roster_address *target)
+{
+    bool wants_tls = is_tls(client, settings), is_found;
+    const struct roster_node *node;
+
+    lock_take(&directory->lock);
+    node = roster_choose(&directory->roster, client, wants_tls);
+    is_found = node != NULL && !node->is_self && node->tier < TIER_DEPARTING;
+    if (is_found) *target = roster_address(node, client, wants_tls);
+    lock_drop(&directory->lock);
+    /* Clients split the endpoint at its first colon, so IPv6 needs a name. */
+    return is_found && (client->moves.mode == MOVES_NO_ENDPOINT ||
+                        strchr(target->host, ':') == NULL);
+}
+
+bool
+moves_notify(struct client *client, const struct cmd_env *env,
+             struct directory *directory, struct reply *out)
+{
+    const struct settings *settings = env->shared->settings;
+    struct client_moves *moves = &client->moves;
+    struct roster_address target;
+
+    if (moves->mode == MOVES_OFF || client->proto != 3 ||
+        has_lasting_state(client))
+        return false;
+    if (moves->is_told) {
+        /* Without an endpoint, it reconnects after half of the grace time. */
+        return moves->mode == MOVES_NO_ENDPOINT ||
+               env->now_ms < moves->told_ms + QUIET_MS ||
+               env->now_ms < client->last_ms + QUIET_MS;
+    }
+    if (!find_target(client, settings, directory, &target)) return false;
+    if ((client->flags & CLIENT_MULTI) || client->watched_count > 0)
+        return env->now_ms < client->last_ms + QUIET_MS;
+    reply_push(out, 4);
+    reply_bulk_str(out, "MOVING");
+    reply_int(out, env->wall_ms); /* the sequence number */
+    reply_int(out, (moves_grace_ms(settings) + 999) / 1000);
+    if (moves->mode == MOVES_NO_ENDPOINT)
+        reply_null(out);
+    else
+        reply_bulkf(out, "%s:%u", target.host, target.port);
+    moves->is_told = true;
+    moves->told_ms = env->now_ms;
+    return true;
+}
+
+bool
+moves_is_application(const struct client *client)
+{
+    const struct cmd_spec *last = client->last_command;
+
+    if ((client->flags & (CLIENT_SENTINEL | CLIENT_CLUSTER | CLIENT_UNIX)) ||
+        has_own_quorum(client) || last == NULL)
+        return false;
+    return (client->flags & CLIENT_SUBSCRIBED) ||
+           (last->key_shape != CMD_KEYS_NONE &&
+            strncmp(last->name, "kula.", 5) != 0) ||
+           (last->flags & CMD_MAY_REPLICATE) ||
+           strcmp(last->group, "transactions") == 0;
+}

@@ -1,0 +1,60 @@
+/*
+ * Source: Thaler and Ravishankar, "Using Name-Based Mappings to Increase Hit
+ * Rates" (1998): rendezvous hashing.
+ */
+#include "sentinel/roster.h"
+
+#include "base/hash.h"
+
+static uint16_t
+port_of(const struct roster_node *node, bool is_tls)
+{
+    return is_tls ? node->endpoint.tls_port : node->endpoint.port;
+}
+
+const struct roster_node *
+roster_choose(const struct roster *roster, const struct client *client,
+              bool is_tls)
+{
+    uint64_t seed = hash_plain(client_host(client->address)), best_score = 0;
+    const struct roster_node *best = NULL;
+    uint32_t i;
+
+    for (i = 0; i < roster->count; i++) {
+        const struct roster_node *node = &roster->nodes[i];
+        uint64_t score = hash_mix(hash_mix(seed, node->number), seed);
+
+        if (port_of(node, is_tls) == 0) continue;
+        if (best == NULL || node->tier < best->tier ||
+            (node->tier == best->tier && score > best_score)) {
+            best = node;
+            best_score = score;
+        }
+    }
+    return best;
+}
+
+struct roster_address
+roster_address(const struct roster_node *node, const struct client *client,
+               bool is_tls)
+{
+    struct roster_address address = {.port = port_of(node, is_tls)};
+    struct bytes host = node->is_announced
+                            ? bytes_str(node->endpoint.host)
+                            : client_route(client, node->endpoint.host);
+
+    if (host.size > 0) memcpy(address.host, host.data, host.size);
+    return address;
+}
+
+bool
+roster_has_successor(const struct roster *roster)
+{
+    uint32_t i;
+
+    for (i = 0; i < roster->count; i++) {
+        if (!roster->nodes[i].is_self && roster->nodes[i].tier < TIER_DEPARTING)
+            return true;
+    }
+    return false;
+}

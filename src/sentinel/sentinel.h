@@ -1,0 +1,22 @@
+/*
+ * sentinel.h - the Redis Sentinel protocol, for clients of sentinel-port.
+ */
+#ifndef SENTINEL_SENTINEL_H
+#define SENTINEL_SENTINEL_H
+
+#include "command/command.h"
+#include "sentinel/roster.h"
+
+/* Make it a Sentinel connection. sentinel_close() must follow. */
+void sentinel_open(struct client *client);
+void sentinel_close(struct client *client); /* any client */
+
+/* Answer any request of such a connection. */
+void sentinel_run(struct cmd_call *call, struct directory *directory);
+
+bool sentinel_is_subscribed(const struct client *client); /* any client */
+/* Append the subscriber's events, if its master is another than it last was. */
+void sentinel_publish(struct client *client, const struct settings *settings,
+                      struct directory *directory, struct reply *out);
+
+#endif

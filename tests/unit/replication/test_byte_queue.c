@@ -1,0 +1,77 @@
+#include "base/memory.h"
+#include "base/rng.h"
+#include "replication/log/byte_queue.h"
+#include "support/case.h"
+
+enum { ITEM_MAX = 1100 };
+
+/* An item's content follows from its tag. Sizes are on both sides of the limit
+ * for shared blocks. */
+static struct bytes
+content_of(uint64_t tag, char *space)
+{
+    struct rng rng = {tag};
+    size_t size = rng_below(&rng, rng_below(&rng, 2) ? 40 : ITEM_MAX);
+
+    memset(space, (char)tag, size);
+    return bytes_of(space, size);
+}
+
+static void
+push(struct byte_queue *queue, uint64_t tag)
+{
+    char space[ITEM_MAX];
+    struct bytes all = content_of(tag, space);
+    size_t half = all.size / 2;
+
+    byte_queue_push(queue, tag, bytes_of(all.data, half),
+                    bytes_of(all.data + half, all.size - half));
+}
+
+static bool
+holds(const struct byte_queue *queue, size_t index, uint64_t tag)
+{
+    char space[ITEM_MAX];
+
+    return byte_queue_at(queue, index)->tag == tag &&
+           bytes_equal(byte_queue_get(queue, index), content_of(tag, space));
+}
+
+CASE(byte_queue, items_of_any_size_keep_their_order_and_content)
+{
+    struct byte_queue queue = {0};
+    struct rng rng = {1};
+    uint64_t pushed = 0, popped = 0, wrong = 0;
+
+    for (uint32_t step = 0; step < 40000; step++) {
+        uint64_t pushes_in_ten = step / 2000 % 2 == 0 ? 7 : 3;
+
+        if (queue.count == 0 || rng_below(&rng, 10) < pushes_in_ten) {
+            push(&queue, pushed++);
+        } else {
+            size_t index = rng_below(&rng, queue.count);
+
+            wrong += !holds(&queue, index, popped + index);
+            wrong += !holds(&queue, 0, popped++);
+            byte_queue_pop(&queue);
+        }
+    }
+    cr_assert(eq(u64, wrong, 0));
+    cr_assert(eq(u64, queue.count, pushed - popped));
+    byte_queue_clear(&queue);
+    cr_assert(eq(u64, queue.bytes, 0));
+}
+
+CASE(byte_queue, memory_follows_the_items_that_are_queued)
+{
+    struct byte_queue queue = {0};
+    uint64_t before = mem_live_bytes();
+
+    for (uint64_t tag = 0; tag < 20000; tag++) {
+        push(&queue, tag);
+        if (queue.count > 1000) byte_queue_pop(&queue);
+    }
+    cr_assert(lt(u64, mem_live_bytes() - before, queue.bytes / 4 * 5));
+    byte_queue_clear(&queue);
+    cr_assert(eq(u64, mem_live_bytes(), before));
+}

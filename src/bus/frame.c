@@ -15,7 +15,7 @@ enum {
     LENGTH_END = 8,
     REQUEST_AT = 8,
     WALL_AT = 16,
-    LIST_AT = 24,
+    DURATION_AT = 24,
     TIMEOUT_AT = 28,
     LENGTH_CHECK_AT = 32,
     CHECKSUM_AT = 40,
@@ -27,7 +27,7 @@ enum {
     PART_HEAD_MAX = PART_FIELDS_AT + 8 + 4 + 4,
 };
 
-enum part_bit { PART_REQUEST = 1, PART_LIST = 2, PART_TIMEOUT = 4 };
+enum part_bit { PART_REQUEST = 1, PART_DURATION = 2, PART_TIMEOUT = 4 };
 
 _Static_assert(CHECKSUM_AT + 8 == FRAME_HEAD_BYTES, "checksum ends the head");
 _Static_assert(FRAME_HANDSHAKE_MAX < FRAME_PAYLOAD_MAX, "limits");
@@ -58,7 +58,7 @@ frame_begin(struct buf *out, const struct frame *frame)
     /* the length and both checks are known at the end */
     bytes_put_little(head + REQUEST_AT, frame->request_id, 8);
     bytes_put_little(head + WALL_AT, frame->wall_ms, 8);
-    bytes_put_little(head + LIST_AT, frame->list_hash, 4);
+    bytes_put_little(head + DURATION_AT, frame->duration, 4);
     bytes_put_little(head + TIMEOUT_AT, frame->timeout_ms, 4);
     out->used = place + FRAME_HEAD_BYTES;
     return place;
@@ -78,15 +78,6 @@ frame_end(struct buf *out, size_t place)
     if ((uint8_t)head[TYPE_AT] > FRAME_REFUSED) /* the handshake is frozen */
         bytes_put_little(head + LENGTH_CHECK_AT, ~(uint64_t)payload.size, 8);
     bytes_put_little(head + CHECKSUM_AT, checksum(head, payload), 8);
-}
-
-void
-frame_write(struct buf *out, const struct frame *frame)
-{
-    size_t place = frame_begin(out, frame);
-
-    wire_put_raw(out, frame->payload);
-    frame_end(out, place);
 }
 
 /* ---- parts ---- */
@@ -113,9 +104,9 @@ frame_part_begin(struct buf *out, const struct frame *part)
         bytes_put_little(at, part->request_id, 8);
         at += 8;
     }
-    if (part->list_hash != 0) {
-        bits |= PART_LIST;
-        bytes_put_little(at, part->list_hash, 4);
+    if (part->duration != 0) {
+        bits |= PART_DURATION;
+        bytes_put_little(at, part->duration, 4);
         at += 4;
     }
     if (part->timeout_ms != 0) {
@@ -133,7 +124,7 @@ static size_t
 fields_bytes(uint32_t bits)
 {
     if (bits == 0) return 0;
-    return (bits & PART_REQUEST ? 8u : 0u) + (bits & PART_LIST ? 4u : 0u) +
+    return (bits & PART_REQUEST ? 8u : 0u) + (bits & PART_DURATION ? 4u : 0u) +
            (bits & PART_TIMEOUT ? 4u : 0u);
 }
 
@@ -161,19 +152,19 @@ frame_part_read(const struct frame *batch, struct bytes *rest,
     bits = (uint8_t)rest->data[PART_BITS_AT];
     length = bytes_little(rest->data + PART_LENGTH_AT, 4);
     lead = PART_FIELDS_AT + fields_bytes(bits);
-    if (bits > (PART_REQUEST | PART_LIST | PART_TIMEOUT) ||
+    if (bits > (PART_REQUEST | PART_DURATION | PART_TIMEOUT) ||
         !frame_is_batched(part->type) || rest->size < lead ||
         rest->size - lead < length) {
         return false;
     }
     part->request_id = 0;
-    part->list_hash = part->timeout_ms = 0;
+    part->duration = part->timeout_ms = 0;
     if (bits & PART_REQUEST) {
         part->request_id = bytes_little(at, 8);
         at += 8;
     }
-    if (bits & PART_LIST) {
-        part->list_hash = (uint32_t)bytes_little(at, 4);
+    if (bits & PART_DURATION) {
+        part->duration = (uint32_t)bytes_little(at, 4);
         at += 4;
     }
     if (bits & PART_TIMEOUT) part->timeout_ms = (uint32_t)bytes_little(at, 4);
@@ -285,7 +276,7 @@ frame_read(struct bytes bytes, size_t payload_max, struct frame *frame,
     (void)wire_u32(&reader);
     frame->request_id = wire_u64(&reader);
     frame->wall_ms = wire_u64(&reader);
-    frame->list_hash = wire_u32(&reader);
+    frame->duration = wire_u32(&reader);
     frame->timeout_ms = wire_u32(&reader);
     (void)wire_u64(&reader);
     frame->payload = bytes_of(bytes.data + FRAME_HEAD_BYTES, length);

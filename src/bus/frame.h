@@ -5,7 +5,7 @@
  *    4  u32 payload bytes
  *    8  u64 request id       an answer repeats the question's; 0: none
  *   16  u64 wall time, ms    the sender's, when it was written
- *   24  u32 list hash        of the slot's list as the sender knows it; 0: none
+ *   24  u32 duration         of a REPLY (coord/replies.h); 0: none
  *   28  u32 timeout, ms      a request's, counted from wall time; 0: none
  *   32  u64 length check     the length with all bits inverted; 0: none
  *   40  u64 checksum         XXH3 of bytes 0 .. 39 and the payload's XXH3
@@ -15,7 +15,7 @@
  * one head, one checksum. Its payload is parts, one behind the other:
  *
  *    0  u8  type    1  u8 which fields follow    2  u32 payload bytes
- *    6  [u64 request id] [u32 list hash] [u32 timeout], payload
+ *    6  [u64 request id] [u32 duration] [u32 timeout], payload
  *
  * All little endian. src/bus/README says where each payload is described.
  */
@@ -79,7 +79,7 @@ struct frame {
     uint8_t type; /* enum frame_type, or one of a newer version */
     uint64_t request_id;
     uint64_t wall_ms;
-    uint32_t list_hash;
+    uint32_t duration;
     uint32_t timeout_ms;
     struct bytes payload; /* borrowed */
 };
@@ -91,8 +91,6 @@ struct frame {
  */
 size_t frame_begin(struct buf *out, const struct frame *frame);
 void frame_end(struct buf *out, size_t place);
-/* The same in one go, with frame->payload. */
-void frame_write(struct buf *out, const struct frame *frame);
 
 /*
  * Parts of a batch, which itself is begun and ended as any frame is: begin

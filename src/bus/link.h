@@ -141,7 +141,7 @@ struct link {
     int64_t skew_eased_ms; /* monotonic: skew_ms last rose by itself */
     int64_t peer_wall_ms;  /* wall time of the last frame heard */
     int64_t own_wall_ms;   /* our wall less our monotonic time then */
-    void *owner;           /* node/bus.h: which peer this is */
+    void *owner;           /* node/links/bus.c: which peer this is */
     void *coord_data;      /* coord/coord.h: what is under way on it */
     void *loop_data;       /* the loop's own: descriptor, lists */
 };

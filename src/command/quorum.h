@@ -15,8 +15,9 @@ enum { QUORUM_MOST = 8 }; /* copies of a key, at most */
 
 enum quorum_mode { MODE_NOT_SAID, MODE_SLOPPY, MODE_STRICT };
 
-/* Which owners count (coord/scope.h), from the weakest to the strictest. The
- * values are a wire format, and follow the choices of the directive. */
+/* Which owners count (coord/one_set/scope.h), from the weakest to the
+ * strictest. The values are a wire format, and follow the choices of the
+ * directive. */
 enum quorum_scope { SCOPE_UNSET, SCOPE_ALL, SCOPE_LOCAL, SCOPE_EACH };
 
 struct quorum {

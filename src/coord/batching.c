@@ -64,7 +64,7 @@ runs_at_once(const struct coord *coord, const struct cmd_preview *command)
     return command->spec != NULL &&
            (sets_primary(coord->ordered.sets, command->slot) ==
                 coord_self(coord) ||
-            (!is_write(command->spec) && coord->replica->read_quorum == 1));
+            (!is_write(command->spec) && coord->view->read_quorum == 1));
 }
 
 void
@@ -72,7 +72,7 @@ batching_plan(void *self, const struct client *client,
               struct cmd_preview *commands, uint32_t count)
 {
     const struct coord *coord = self;
-    const struct ring_map *map = replica_map(coord->replica);
+    const struct ring_map *map = ring_view_map(coord->view);
     const struct sets *sets = coord->ordered.sets;
     bool is_allowed = may_batch(coord, client);
 

@@ -161,7 +161,7 @@ coord_new(const struct coord_config *config)
 {
     struct coord *coord = mem_must_zero(sizeof(*coord));
 
-    coord->replica = config->replica;
+    coord->view = config->view;
     coord->store = config->env->shared->store;
     coord->env = config->env;
     coord->effects = config->effects;

@@ -34,8 +34,8 @@ struct coord_effects {
 };
 
 struct coord_config {
-    struct replica *replica; /* NULL: the node has no bus, and stays alone */
-    struct sets *sets;       /* likewise */
+    struct ring_view *view; /* NULL: the node has no bus, and stays alone */
+    struct sets *sets;      /* likewise */
     struct cmd_env *env;
     struct coord_effects effects;
 };

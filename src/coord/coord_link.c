@@ -36,8 +36,8 @@ coord_link_detach(struct coord *coord, struct link *link)
 bool
 coord_link_is_usable(const struct coord *coord, uint32_t number)
 {
-    if (number == coord->replica->self) return true;
-    return (replica_health(coord->replica, number) & PEER_REACHABLE) &&
+    if (number == coord->view->self) return true;
+    return (ring_view_health(coord->view, number) & PEER_REACHABLE) &&
            coord_link_to(coord, number) != NULL;
 }
 
@@ -56,8 +56,7 @@ coord_link_confirm(struct coord *coord, uint32_t number)
     struct link *link = coord_link_to(coord, number);
 
     return link != NULL && coord_link_is_usable(coord, number) &&
-           coord_link_probe(coord, link,
-                            atomic_load(&coord->replica->missed_ms));
+           coord_link_probe(coord, link, atomic_load(&coord->view->missed_ms));
 }
 
 bool
@@ -72,10 +71,10 @@ coord_link_is_backlogged(const struct link *link)
 static struct dc_distance *
 distance_to(struct coord *coord, uint32_t number)
 {
-    uint64_t dc = replica_dc(coord->replica, number);
+    uint64_t dc = ring_view_dc(coord->view, number);
     uint32_t i;
 
-    if (dc == 0 || dc == replica_dc(coord->replica, coord->replica->self))
+    if (dc == 0 || dc == ring_view_dc(coord->view, coord->view->self))
         return NULL;
     for (i = 0; i < ARRAY_LEN(coord->distances); i++) {
         struct dc_distance *distance = &coord->distances[i];

@@ -142,7 +142,7 @@ static struct outcome
 take_verdict(struct coord *coord, struct op *op, const struct frame *frame,
              uint8_t status, struct bytes text, struct position position)
 {
-    op->spent = frame->list_hash;
+    op->spent = frame->duration;
     op_set_reply(op, text);
     op_set_step(coord, op, STEP_RETRY); /* no attempt is under way */
     if (status == SET_ONCE_COMMITTED)
@@ -173,13 +173,13 @@ forward_answer(struct coord *coord, struct link *link,
     if (op == NULL || op->step != STEP_FORWARDED) return outcome_none();
     if (status == REPLY_WAITING)
         op_extend_now(coord, op,
-                      (uint32_t)min_u64(frame->list_hash, REPLY_MORE_MAX_MS));
+                      (uint32_t)min_u64(frame->duration, REPLY_MORE_MAX_MS));
     if (status == REPLY_WAITING || op->asked != link) return outcome_none();
     op->asked = NULL;
     if (status == SET_READ_DIRECT) {
         text.size -= sizeof(uint64_t);
         op->set.shown = position;
-        op->spent = frame->list_hash;
+        op->spent = frame->duration;
         op_set_reply(op, text);
         return direct_read_take_reply(coord, op,
                                       bytes_little(text.data + text.size, 8));
@@ -190,7 +190,7 @@ forward_answer(struct coord *coord, struct link *link,
     }
     if (op->set.id != 0)
         return take_verdict(coord, op, frame, status, text, position);
-    op->spent = frame->list_hash;
+    op->spent = frame->duration;
     if (status == REPLY_DONE) {
         if (op->is_write) wait_track_note(op);
         if (UNLIKELY(is_half_true(op, text)))
@@ -202,10 +202,10 @@ forward_answer(struct coord *coord, struct link *link,
         op_set_step(coord, op, STEP_RETRY); /* so it is not UNCERTAIN */
         /* A clock may have jumped. Retry if no later command can have run. */
         if (!is_clients_last(op)) return outcome_of(op, OUTCOME_FAILED);
-    } else if (replica_map(coord->replica) == NULL) {
+    } else if (ring_view_map(coord->view) == NULL) {
         coord_link_of(link)->loading_until_ms = coord_now(coord) + LOADING_MS;
     }
-    return not_run(op, coord->replica->self, RETRY_MS);
+    return not_run(op, coord->view->self, RETRY_MS);
 }
 
 struct outcome
@@ -213,5 +213,5 @@ forward_link_lost(struct coord *coord, struct op *op)
 {
     if (op->set.id != 0) return verdict_apply(coord, op, SET_IN_DOUBT);
     if (op->is_write) return outcome_of(op, OUTCOME_FAILED);
-    return not_run(op, coord->replica->self, 0);
+    return not_run(op, coord->view->self, 0);
 }

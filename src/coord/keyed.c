@@ -17,7 +17,7 @@ run_in_set(struct coord *coord, struct cmd_call *call)
 
     if (UNLIKELY(coord->op != NULL && op_has(coord->op, OP_KEY_BY_KEY)))
         return multi_key_run(coord, call);
-    if (set_route_is_bound(coord) || route_has_one_list(coord, keys, count))
+    if (set_route_is_bound(coord) || route_has_one_set(coord, keys, count))
         return set_route_run(coord, call,
                              sets_id(coord->ordered.sets, keys[0].slot));
     return multi_key_run(coord, call);
@@ -66,6 +66,6 @@ keyed_run(struct coord *coord, struct cmd_call *call)
     (void)cmd_located_keys(call, &count);
     if (UNLIKELY(count == 0 || coord_is_alone(coord)))
         return execute_local(coord, call);
-    return replica_map(coord->replica) != NULL ? run_in_set(coord, call)
-                                               : run_at_any_peer(coord, call);
+    return ring_view_map(coord->view) != NULL ? run_in_set(coord, call)
+                                              : run_at_any_peer(coord, call);
 }

@@ -52,10 +52,10 @@ op_may_change_step(enum op_step from, enum op_step to)
 /* Return false if commands need only this data centre. An op's own scope is not
  * kept, so the ring's is assumed. */
 static bool
-may_cross_wan(const struct replica *replica)
+may_cross_wan(const struct ring_view *view)
 {
-    return atomic_load(&replica->scope) != SCOPE_LOCAL ||
-           (replica_health(replica, replica->self) & PEER_AWAY) != 0;
+    return atomic_load(&view->scope) != SCOPE_LOCAL ||
+           (ring_view_health(view, view->self) & PEER_AWAY) != 0;
 }
 
 /* Inline, because most of it folds away when a step is known. clang rejects
@@ -81,7 +81,7 @@ op_set_step(struct coord *coord, struct op *op, enum op_step step)
     if (step == STEP_DONE)
         admission_leave(&coord->admission, op->command_count,
                         UNLIKELY(coord->admission.more_eighths > 0) &&
-                            may_cross_wan(coord->replica));
+                            may_cross_wan(coord->view));
     if (step == STEP_DONE && UNLIKELY(op_has(op, OP_IS_SPLIT)))
         sets_end_split(coord->ordered.sets);
     if (op->step == STEP_AWAIT) mem_free(op->await);

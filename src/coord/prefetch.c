@@ -71,7 +71,7 @@ prefetch_key(struct coord *coord, uint32_t db, struct bytes name)
 void
 prefetch_slot(const struct coord *coord, uint32_t slot)
 {
-    const struct ring_map *map = replica_map(coord->replica);
+    const struct ring_map *map = ring_view_map(coord->view);
 
     store_prefetch_write(coord->store, slot);
     sets_prefetch(coord->ordered.sets, slot);

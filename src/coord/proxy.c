@@ -172,7 +172,7 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
         !op_decode_args(coord, wire, count)) {
         return malformed(link);
     }
-    if (replica_map(coord->replica) == NULL || head.hops == UINT8_MAX)
+    if (ring_view_map(coord->view) == NULL || head.hops == UINT8_MAX)
         return refuse(coord, link, frame, REPLY_AGAIN);
     if (age > (int64_t)frame->timeout_ms)
         return refuse(coord, link, frame, REPLY_LATE);

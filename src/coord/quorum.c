@@ -6,17 +6,17 @@
 /* ---- what is needed ---- */
 
 static struct quorum
-ring_quorum(const struct replica *replica)
+ring_quorum(const struct ring_view *view)
 {
     return (struct quorum){
-        .r = (uint8_t)atomic_load_explicit(&replica->read_quorum,
+        .r = (uint8_t)atomic_load_explicit(&view->read_quorum,
                                            memory_order_relaxed),
-        .w = (uint8_t)atomic_load_explicit(&replica->write_quorum,
+        .w = (uint8_t)atomic_load_explicit(&view->write_quorum,
                                            memory_order_relaxed),
-        .mode = atomic_load_explicit(&replica->is_strict, memory_order_relaxed)
+        .mode = atomic_load_explicit(&view->is_strict, memory_order_relaxed)
                     ? MODE_STRICT
                     : MODE_SLOPPY,
-        .scope = atomic_load_explicit(&replica->scope, memory_order_relaxed),
+        .scope = atomic_load_explicit(&view->scope, memory_order_relaxed),
     };
 }
 
@@ -48,9 +48,9 @@ prefix_quorum(const struct prefixes *prefixes, const struct cmd_call *call,
 
 /* A lock must outlive the data centre that granted it. */
 static NOINLINE struct quorum
-widen_to_majority(const struct replica *replica, struct quorum quorum)
+widen_to_majority(const struct ring_view *view, struct quorum quorum)
 {
-    const struct ring_map *map = replica_map(replica);
+    const struct ring_map *map = ring_view_map(view);
     uint8_t majority =
         (uint8_t)(map != NULL ? ring_map_copies(map) / 2 + 1 : 1);
 
@@ -64,9 +64,9 @@ quorum_of_call(const struct coord *coord, const struct cmd_call *call)
 {
     const struct prefixes *prefixes = atomic_load_explicit(
         &coord->env->shared->prefixes, memory_order_acquire);
-    bool is_safe = atomic_load_explicit(&coord->replica->is_conditional_safe,
+    bool is_safe = atomic_load_explicit(&coord->view->is_conditional_safe,
                                         memory_order_relaxed);
-    struct quorum quorum = ring_quorum(coord->replica);
+    struct quorum quorum = ring_quorum(coord->view);
 
     if (UNLIKELY(prefixes != NULL))
         quorum = prefix_quorum(prefixes, call, quorum, &is_safe);
@@ -75,9 +75,9 @@ quorum_of_call(const struct coord *coord, const struct cmd_call *call)
         write_class_of(call->spec, call->args, call->arg_count) ==
             WRITE_CONDITIONAL) {
         quorum.mode = MODE_STRICT;
-        quorum.w = quorum_strictest(quorum, ring_quorum(coord->replica)).w;
+        quorum.w = quorum_strictest(quorum, ring_quorum(coord->view)).w;
         if (UNLIKELY(quorum.scope == SCOPE_LOCAL))
-            quorum = widen_to_majority(coord->replica, quorum);
+            quorum = widen_to_majority(coord->view, quorum);
     }
     return quorum;
 }
@@ -94,9 +94,8 @@ quorum_needs_no_copy(const struct cmd_call *call)
 static bool
 is_standin_fit(const struct coord *coord, uint32_t number)
 {
-    return number != coord->replica->self &&
-           coord_link_is_usable(coord, number) &&
-           !(replica_health(coord->replica, number) & PEER_RETURNING);
+    return number != coord->view->self && coord_link_is_usable(coord, number) &&
+           !(ring_view_health(coord->view, number) & PEER_RETURNING);
 }
 
 uint32_t
@@ -104,12 +103,12 @@ quorum_standins(const struct coord *coord, uint32_t slot, uint16_t *out,
                 uint32_t room)
 {
     uint16_t numbers[STANDINS_MAX];
-    uint32_t count = ring_map_standins(replica_map(coord->replica), slot,
+    uint32_t count = ring_map_standins(ring_view_map(coord->view), slot,
                                        numbers, STANDINS_MAX),
              fit = 0, i;
 
     for (i = 0; i < count && fit < room; i++) {
-        if (numbers[i] == coord->replica->self ||
+        if (numbers[i] == coord->view->self ||
             is_standin_fit(coord, numbers[i]))
             out[fit++] = numbers[i];
     }
@@ -121,7 +120,7 @@ quorum_standins(const struct coord *coord, uint32_t slot, uint16_t *out,
 bool
 quorum_is_survivor(const struct coord *coord, uint32_t number)
 {
-    uint32_t health = replica_health(coord->replica, number);
+    uint32_t health = ring_view_health(coord->view, number);
 
     return (health & PEER_REACHABLE) || !(health & PEER_SILENT);
 }
@@ -141,19 +140,19 @@ static bool
 is_lost_in(const struct coord *coord, const struct cmd_call *call,
            struct quorum quorum, uint32_t slot)
 {
-    const struct ring_map *map = replica_map(coord->replica);
+    const struct ring_map *map = ring_view_map(coord->view);
     const struct ring_list *list = ring_map_list(map, slot);
     uint32_t owners = quorum_survivors(coord, list->owners, list->count);
-    uint32_t w = replica_cut(quorum.w, list), count;
+    uint32_t w = ring_view_cap(quorum.w, list), count;
     uint16_t standins[STANDINS_MAX];
 
     if (owners == list->count) return false;
     if (!(call->spec->flags & CMD_WRITE))
-        return owners < replica_cut(quorum.r, list);
+        return owners < ring_view_cap(quorum.r, list);
     if (quorum.mode == MODE_STRICT) {
         return owners < w ||
-               owners < replica_overlap(list->count,
-                                        replica_w(coord->replica, list));
+               owners < ring_view_overlap(list->count,
+                                          ring_view_w(coord->view, list));
     }
     if (owners == 0 && !quorum_needs_no_copy(call)) return true;
     count = ring_map_standins(map, slot, standins, STANDINS_MAX);
@@ -167,7 +166,7 @@ quorum_is_lost(const struct coord *coord, const struct cmd_call *call)
     uint32_t count, i;
     const struct store_key *keys = cmd_located_keys(call, &count);
 
-    if (replica_map(coord->replica) == NULL) return false;
+    if (ring_view_map(coord->view) == NULL) return false;
     for (i = 0; i < count; i++) {
         if (is_lost_in(coord, call, quorum, keys[i].slot)) return true;
     }

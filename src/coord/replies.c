@@ -110,7 +110,7 @@ write_reply(struct coord *coord, struct link *link, uint64_t request_id,
             enum reply_status status, struct bytes text, uint32_t spent)
 {
     struct frame frame = {
-        .type = FRAME_REPLY, .request_id = request_id, .list_hash = spent};
+        .type = FRAME_REPLY, .request_id = request_id, .duration = spent};
     size_t place;
 
     if (link->state != LINK_OPEN) return;

@@ -4,7 +4,7 @@
  * REPLY payload: u8 status | the reply as the client will see it (empty for
  * REPLY_AGAIN, REPLY_LATE and REPLY_WAITING)
  *
- * The frame's list hash field has the time spent on the command, in units of
+ * The frame's duration field has the time spent on the command, in units of
  * 100 ns. In REPLY_WAITING it has the
  * milliseconds that the asker is to wait beyond a new timeout.
  */

@@ -28,10 +28,10 @@ route_are_together(const struct coord *coord, uint32_t slot, uint32_t other)
 }
 
 bool
-route_has_one_list(const struct coord *coord, const struct store_key *keys,
-                   uint32_t count)
+route_has_one_set(const struct coord *coord, const struct store_key *keys,
+                  uint32_t count)
 {
-    const struct ring_map *map = replica_map(coord->replica);
+    const struct ring_map *map = ring_view_map(coord->view);
     uint32_t i;
 
     for (i = 1; map != NULL && i < count; i++) {

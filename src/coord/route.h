@@ -20,8 +20,8 @@ bool route_are_together(const struct coord *coord, uint32_t slot,
 bool route_has_whole_slot(const struct coord *coord, uint32_t slot);
 /* Return true if all keys are in one replica set. A node without a map leaves
  * that check to the peer that it asks. */
-bool route_has_one_list(const struct coord *coord, const struct store_key *keys,
-                        uint32_t count);
+bool route_has_one_set(const struct coord *coord, const struct store_key *keys,
+                       uint32_t count);
 /* Try the call again shortly. */
 WARN_UNUSED struct outcome route_wait(struct coord *coord,
                                       struct cmd_call *call);

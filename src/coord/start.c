@@ -31,7 +31,7 @@ start_keyless(struct coord *coord, struct cmd_call *call)
 {
     if (coord_is_alone(coord) && coord->asker.parent != NULL)
         return transaction_run_local(coord, call);
-    if (coord_is_alone(coord) || replica_map(coord->replica) == NULL)
+    if (coord_is_alone(coord) || ring_view_map(coord->view) == NULL)
         return execute_local(coord, call);
     /* Other nodes may have switched to the next rules. */
     if (walks_all_slots(call->spec) && store_is_holding(coord->store))
@@ -78,7 +78,7 @@ start_command(struct coord *coord, struct cmd_call *call)
     if (UNLIKELY(spec->route == CMD_ROUTE_STAGE))
         return participant_stage(coord, call);
     if (phase_of(call) != PHASE_NONE) {
-        return coord_is_alone(coord) || replica_map(coord->replica) == NULL
+        return coord_is_alone(coord) || ring_view_map(coord->view) == NULL
                    ? execute_refuse_branch(coord, call, BRANCH_LOST)
                    : set_route_phase(coord, call);
     }

@@ -24,7 +24,7 @@ struct execution {
 };
 
 struct coord {
-    struct replica *replica; /* NULL: the node has no bus */
+    struct ring_view *view; /* NULL: the node has no bus */
     struct store *store;
     struct cmd_env *env;
     struct coord_effects effects;
@@ -140,13 +140,13 @@ coord_is_alone(const struct coord *coord)
 static inline bool
 coord_has_bus(const struct coord *coord)
 {
-    return coord->replica != NULL;
+    return coord->view != NULL;
 }
 
 static inline uint32_t
 coord_self(const struct coord *coord)
 {
-    return coord->replica != NULL ? coord->replica->self : RING_NOBODY;
+    return coord->view != NULL ? coord->view->self : RING_NOBODY;
 }
 
 /* Limit a reply as the client's own node would, and to what a frame holds. */

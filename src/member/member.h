@@ -184,7 +184,7 @@ bool members_seed_address(const struct members *members, uint32_t seed,
                           uint32_t *name, struct member_ip *address);
 /* A seed turned out to be this node. */
 void members_seed_is_self(struct members *members, uint32_t seed);
-/* A peer with other facts (another list hash) was met: exchange at once. */
+/* A peer with other facts was met: exchange at once. */
 void members_exchange(struct members *members, const struct node_id *with,
                       int64_t now_ms, int64_t wall_ms);
 /* This worker's links say: reachable or not. For the local view and as one
@@ -304,10 +304,6 @@ WARN_UNUSED int members_publish_settings(struct members *members,
                                          uint64_t version, struct bytes bytes);
 uint64_t members_settings(const struct members *members, struct bytes *bytes);
 
-/* An operator's order, or what the ring agreed: the id is gone for good.
- * ERR_UNKNOWN. */
-WARN_UNUSED int members_remove(struct members *members,
-                               const struct node_id *id, int64_t now_ms);
 bool members_self_is_removed(const struct members *members);
 
 struct member_stats {

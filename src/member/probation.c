@@ -25,7 +25,7 @@
  *
  * A node that has no link to a live member is on probation for as long as that
  * lasts. Otherwise both ends of the broken link would act as primary of the
- * same slots, and one could only relay its writes (replica/relay.h). This way
+ * same slots, and one could only relay its writes. This way
  * an owner that reaches both of them takes over.
  *
  * All that within node-timeout-ms is one time. The term is half a minute; each

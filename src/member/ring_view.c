@@ -9,62 +9,38 @@ enum {
 };
 #define FORGET_MS (INT64_C(24) * 3600 * 1000)
 
-struct replica *
-replica_new(struct store *store)
+struct ring_view *
+ring_view_new(struct store *store)
 {
-    struct replica *replica = mem_must_zero(sizeof(*replica));
+    struct ring_view *view = mem_must_zero(sizeof(*view));
 
-    replica->store = store;
-    replica->slot_count = store_slot_count(store);
-    replica->lean_least = LEAN_LEAST;
-    atomic_init(&replica->hints_max_bytes, HINTS_BYTES);
-    atomic_init(&replica->forget_ms, FORGET_MS);
-    atomic_init(&replica->read_quorum, 1);
-    atomic_init(&replica->write_quorum, 1);
-    return replica;
+    view->store = store;
+    view->slot_count = store_slot_count(store);
+    view->lean_least = LEAN_LEAST;
+    atomic_init(&view->hints_max_bytes, HINTS_BYTES);
+    atomic_init(&view->forget_ms, FORGET_MS);
+    atomic_init(&view->read_quorum, 1);
+    atomic_init(&view->write_quorum, 1);
+    return view;
 }
 
 uint32_t
-replica_primary(const struct replica *replica, const struct ring_list *list)
-{
-    uint32_t i, away = RING_NOBODY, second = RING_NOBODY, third = RING_NOBODY;
-
-    for (i = 0; i < list->count; i++) {
-        uint32_t health = replica_health(replica, list->owners[i]);
-
-        if (!(health & PEER_REACHABLE)) continue;
-        if (!(health & (PEER_PASSIVE | PEER_AWAY))) return list->owners[i];
-        if (!(health & PEER_PASSIVE)) {
-            if (away == RING_NOBODY) away = list->owners[i];
-        } else if (health & PEER_RETURNING) {
-            if (third == RING_NOBODY) third = list->owners[i];
-        } else if (second == RING_NOBODY) {
-            second = list->owners[i];
-        }
-    }
-    if (away != RING_NOBODY) return away;
-    return second != RING_NOBODY ? second : third;
-}
-
-uint32_t
-replica_cut(uint32_t quorum, const struct ring_list *list)
+ring_view_cap(uint32_t quorum, const struct ring_list *list)
 {
     if (quorum > list->count) quorum = list->count;
     return quorum > 0 ? quorum : 1;
 }
 
 uint32_t
-replica_w(const struct replica *replica, const struct ring_list *list)
+ring_view_w(const struct ring_view *view, const struct ring_list *list)
 {
-    return replica_cut(
-        atomic_load_explicit(&replica->write_quorum, memory_order_relaxed),
-        list);
+    return ring_view_cap(
+        atomic_load_explicit(&view->write_quorum, memory_order_relaxed), list);
 }
 
 uint32_t
-replica_r(const struct replica *replica, const struct ring_list *list)
+ring_view_r(const struct ring_view *view, const struct ring_list *list)
 {
-    return replica_cut(
-        atomic_load_explicit(&replica->read_quorum, memory_order_relaxed),
-        list);
+    return ring_view_cap(
+        atomic_load_explicit(&view->read_quorum, memory_order_relaxed), list);
 }

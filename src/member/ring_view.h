@@ -2,7 +2,7 @@
  * ring_view.h - what a node's workers know about the ring: the map, each
  * member's health, and the quorums in effect.
  *
- * There is one struct replica per node. node/ keeps it up to date, and any
+ * There is one struct ring_view per node. node/ keeps it up to date, and any
  * thread reads it without a lock.
  */
 #ifndef MEMBER_RING_VIEW_H
@@ -25,7 +25,7 @@ enum peer_health {
     PEER_PASSIVE = PEER_RETURNING | PEER_PROBATION,
 };
 
-struct replica {
+struct ring_view {
     struct store *store;
     uint32_t slot_count;
     uint32_t self;                /* node number */
@@ -51,49 +51,45 @@ struct replica {
 };
 
 /* The store is borrowed. Free the result with mem_free(), after its map. */
-struct replica *replica_new(struct store *store);
+struct ring_view *ring_view_new(struct store *store);
 
 static inline const struct ring_map *
-replica_map(const struct replica *replica)
+ring_view_map(const struct ring_view *view)
 {
-    return atomic_load_explicit(&replica->map, memory_order_acquire);
+    return atomic_load_explicit(&view->map, memory_order_acquire);
 }
 
 static inline uint32_t
-replica_health(const struct replica *replica, uint32_t number)
+ring_view_health(const struct ring_view *view, uint32_t number)
 {
-    return atomic_load_explicit(&replica->health[number], memory_order_relaxed);
+    return atomic_load_explicit(&view->health[number], memory_order_relaxed);
 }
 
 static inline uint64_t
-replica_dc(const struct replica *replica, uint32_t number)
+ring_view_dc(const struct ring_view *view, uint32_t number)
 {
-    return atomic_load_explicit(&replica->dc[number], memory_order_relaxed);
+    return atomic_load_explicit(&view->dc[number], memory_order_relaxed);
 }
 
 /* Return true if the member is reachable, in sync and not stopping. */
 static inline bool
-replica_may_inherit(const struct replica *replica, uint32_t number)
+ring_view_may_inherit(const struct ring_view *view, uint32_t number)
 {
-    return (replica_health(replica, number) &
+    return (ring_view_health(view, number) &
             (PEER_REACHABLE | PEER_RETURNING)) == PEER_REACHABLE;
 }
 
-/* The owner that should be primary in this node's view. Among the reachable
- * owners, the first healthy one at home, else the first healthy one, else the
- * first on probation, else the first RETURNING one. RING_NOBODY if none is
- * reachable. */
-uint32_t replica_primary(const struct replica *replica,
-                         const struct ring_list *list);
 /* Cap a quorum at the number of owners. */
-uint32_t replica_cut(uint32_t quorum, const struct ring_list *list);
+uint32_t ring_view_cap(uint32_t quorum, const struct ring_list *list);
 /* The ring's W and R, capped likewise. */
-uint32_t replica_w(const struct replica *replica, const struct ring_list *list);
-uint32_t replica_r(const struct replica *replica, const struct ring_list *list);
+uint32_t ring_view_w(const struct ring_view *view,
+                     const struct ring_list *list);
+uint32_t ring_view_r(const struct ring_view *view,
+                     const struct ring_list *list);
 
 /* N - W + 1: the number of owners that overlaps every write quorum. */
 static inline uint32_t
-replica_overlap(uint32_t n_eff, uint32_t w)
+ring_view_overlap(uint32_t n_eff, uint32_t w)
 {
     return n_eff >= w ? n_eff - w + 1 : 1;
 }

@@ -72,8 +72,8 @@ is_shared(void *self, uint32_t slot)
 {
     const struct share *share = self;
 
-    return ring_list_owns(
-        ring_map_list(replica_map(share->ring->replica), slot), share->number);
+    return ring_list_owns(ring_map_list(ring_view_map(share->ring->view), slot),
+                          share->number);
 }
 
 /* bytes * part / whole, without overflow. */
@@ -88,17 +88,17 @@ static void
 count_slot(struct ring *ring, uint32_t slot, const struct ring_list *list)
 {
     struct evictions *evictions = ring->evictions;
-    const struct replica *replica = ring->replica;
+    const struct ring_view *view = ring->view;
     uint32_t primary, keys, i;
     bool is_led;
 
-    store_lock(replica->store, slot);
+    store_lock(view->store, slot);
     is_led = may_evict(ring, slot);
-    keys = store_slot_entries(replica->store, slot) -
-           store_slot_tombstones(replica->store, slot);
-    store_unlock(replica->store, slot);
-    primary = is_led ? replica->self : ring_primary(ring, slot);
-    if (primary == replica->self && !is_led) return;
+    keys = store_slot_entries(view->store, slot) -
+           store_slot_tombstones(view->store, slot);
+    store_unlock(view->store, slot);
+    primary = is_led ? view->self : ring_primary(ring, slot);
+    if (primary == view->self && !is_led) return;
     evictions->fellows[primary].led++;
     evictions->fellows[primary].keys += keys;
     evictions->keys += keys;
@@ -115,8 +115,8 @@ take_census(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
     struct evictions *evictions = ring->evictions;
-    const struct replica *replica = ring->replica;
-    const struct ring_map *map = replica_map(replica);
+    const struct ring_view *view = ring->view;
+    const struct ring_map *map = ring_view_map(view);
     uint32_t i;
 
     if (worker->env->now_ms < evictions->census_due_ms) return;
@@ -126,13 +126,13 @@ take_census(struct worker *worker)
         evictions->fellows[i].shared = evictions->fellows[i].led = 0;
         evictions->fellows[i].keys = 0;
     }
-    for (i = 0; i < replica->slot_count; i++) {
+    for (i = 0; i < view->slot_count; i++) {
         const struct ring_list *list = ring_map_list(map, i);
 
-        if (ring_list_owns(list, replica->self)) count_slot(ring, i, list);
+        if (ring_list_owns(list, view->self)) count_slot(ring, i, list);
     }
-    store_defer_eviction(replica->store,
-                         evictions->fellows[replica->self].keys * DEFER_SHARE <
+    store_defer_eviction(view->store,
+                         evictions->fellows[view->self].keys * DEFER_SHARE <
                              evictions->keys);
 }
 
@@ -141,7 +141,7 @@ static void
 credit_others(struct ring *ring, uint32_t number, uint64_t bytes)
 {
     struct evictions *evictions = ring->evictions;
-    uint32_t self = ring->replica->self, i;
+    uint32_t self = ring->view->self, i;
 
     for (i = 1; i < evictions->fellow_end; i++) {
         struct fellow *fellow = &evictions->fellows[i];
@@ -173,7 +173,7 @@ ask_others(struct worker *worker, uint64_t bytes, uint64_t keys)
     for (i = 1; i < ring->evictions->fellow_end; i++) {
         const struct fellow *fellow = &ring->evictions->fellows[i];
 
-        if (fellow->keys == 0 || i == ring->replica->self) continue;
+        if (fellow->keys == 0 || i == ring->view->self) continue;
         out->used = 0;
         wire_put_varint(out, scaled(bytes, fellow->keys, keys));
         wire_put_varint(out, fellow->led);
@@ -187,7 +187,7 @@ share_evictions(struct worker *worker, const struct store_pressure *pressure)
 {
     struct ring *ring = worker->node->ring;
     struct evictions *evictions = ring->evictions;
-    uint32_t self = ring->replica->self;
+    uint32_t self = ring->view->self;
     uint64_t own;
 
     take_census(worker);
@@ -208,7 +208,7 @@ share_shortage(struct worker *worker, uint64_t short_bytes)
 {
     struct ring *ring = worker->node->ring;
     struct evictions *evictions = ring->evictions;
-    struct fellow *own = &evictions->fellows[ring->replica->self];
+    struct fellow *own = &evictions->fellows[ring->view->self];
     uint64_t bytes = short_bytes;
 
     if (worker->env->now_ms < evictions->ask_due_ms) {
@@ -241,7 +241,7 @@ pay_debt(struct worker *worker, uint32_t number, uint64_t data_bytes)
     step = min_u64(due, scaled(data_bytes, STEP_KEYS, evictions->keys));
     fellow->debt = 0;
     if (step == 0) return;
-    done = store_evict_bytes(ring->replica->store, step, is_shared, &share,
+    done = store_evict_bytes(ring->view->store, step, is_shared, &share,
                              worker->env->wall_ms);
     credit_others(ring, number, done);
     if (done >= due) {
@@ -261,7 +261,7 @@ pay_debts(struct worker *worker)
 
     atomic_store(&ring->evictions->has_debt, false);
     take_census(worker);
-    store_stats(ring->replica->store, &stats);
+    store_stats(ring->view->store, &stats);
     for (i = 1; i < ring->evictions->fellow_end; i++)
         pay_debt(worker, i, stats.object_bytes);
 }
@@ -275,8 +275,7 @@ evict_frame(struct ring *ring, uint32_t from, struct bytes payload)
     uint64_t bytes = min_u64(wire_varint(&reader), UINT32_MAX);
     uint64_t slots = wire_varint(&reader);
 
-    if (!wire_is_done(&reader) || slots == 0 ||
-        slots > ring->replica->slot_count)
+    if (!wire_is_done(&reader) || slots == 0 || slots > ring->view->slot_count)
         return false;
     atomic_fetch_add(&ring->evictions->asked_each[from],
                      (bytes + slots - 1) / slots);
@@ -296,8 +295,8 @@ evict_ship(struct worker *worker)
     struct ring *ring = worker->node->ring;
     struct store_pressure pressure;
 
-    if (!ring->is_joined || replica_map(ring->replica) == NULL) return;
-    pressure = store_relieve(ring->replica->store, worker->env->wall_ms);
+    if (!ring->is_joined || ring_view_map(ring->view) == NULL) return;
+    pressure = store_relieve(ring->view->store, worker->env->wall_ms);
     if (pressure.evicted_bytes > 0) share_evictions(worker, &pressure);
     share_shortage(worker, pressure.short_bytes);
     if (evict_is_waiting(ring)) pay_debts(worker);
@@ -307,9 +306,9 @@ void
 evict_second(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
-    struct store *store = ring->replica->store;
+    struct store *store = ring->view->store;
 
-    if (!ring->is_joined || replica_map(ring->replica) == NULL) return;
+    if (!ring->is_joined || ring_view_map(ring->view) == NULL) return;
     take_census(worker);
     /* Disk space only returns with compaction, so it is requested slowly. */
     if (store_is_disk_full(store))

@@ -387,7 +387,7 @@ struct feature_state {
 struct ring {
     struct node *node;
     struct sets *sets; /* owned */
-    struct replica *replica;
+    struct ring_view *view;
     struct link_ring link;
     struct ring_replicas replicas;
     uint8_t hash_seed[32]; /* the store's */

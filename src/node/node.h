@@ -117,8 +117,6 @@ struct node_ring {
     struct bytes stopped; /* NODE_FILE_STOPPED; may be empty */
     int64_t now_ms;       /* monotonic, when node_new is called */
     int64_t repair_ms;    /* between rounds of anti-entropy; 0: 2 s */
-    uint32_t lean_least;  /* bytes of a value that not all owners need keep; 0:
-                           * 64 */
     bool joins_copies;    /* see sets_config */
 };
 

@@ -27,21 +27,21 @@ find_members(struct worker *worker, bool is_overfull[RING_NUMBERS])
 void
 overfull_second(struct worker *worker)
 {
-    const struct replica *replica = worker->node->ring->replica;
-    const struct ring_map *map = replica_map(replica);
+    const struct ring_view *view = worker->node->ring->view;
+    const struct ring_map *map = ring_view_map(view);
     struct cmd_shared *shared = &worker->node->shared;
     bool is_overfull[RING_NUMBERS] = {false};
     bool has_any = map != NULL && find_members(worker, is_overfull);
     uint64_t bits = 0;
     uint32_t slot, i;
 
-    for (slot = 0; has_any && slot < replica->slot_count; slot++) {
+    for (slot = 0; has_any && slot < view->slot_count; slot++) {
         const struct ring_list *list = ring_map_list(map, slot);
 
         if (slot % 64 == 0) bits = 0;
         for (i = 0; i < list->count; i++)
             bits |= (uint64_t)is_overfull[list->owners[i]] << slot % 64;
-        if (slot % 64 == 63 || slot + 1 == replica->slot_count)
+        if (slot % 64 == 63 || slot + 1 == view->slot_count)
             atomic_store(&shared->overfull_slots[slot / 64], bits);
     }
     atomic_store(&shared->has_overfull_slots, has_any);

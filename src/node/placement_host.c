@@ -210,7 +210,7 @@ is_ready(struct worker *worker, uint64_t round)
         return false;
     if (host->applied->phase == PLACEMENT_PENDING &&
         (host->survey.slot < store_slot_count(node->shared.store) ||
-         atomic_load(&node->ring->replica->unsettled) > 0))
+         atomic_load(&node->ring->view->unsettled) > 0))
         return false;
     return has_synced(probe, &node->shared);
 }
@@ -449,8 +449,8 @@ find_unreachable(const struct ring *ring)
     for (uint32_t i = 0; layout != NULL && i < layout->count; i++) {
         uint32_t number = layout->members[i].number;
 
-        if (number != ring->replica->self &&
-            !(replica_health(ring->replica, number) & PEER_REACHABLE))
+        if (number != ring->view->self &&
+            !(ring_view_health(ring->view, number) & PEER_REACHABLE))
             return number;
     }
     return RING_NOBODY;

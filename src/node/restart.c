@@ -23,7 +23,7 @@ enum { WAIT_MAX_MS = 3000, ABOVE_MS = 2 };
 static uint64_t
 highest_stamp(const struct ring *ring)
 {
-    const struct store *store = ring->replica->store;
+    const struct store *store = ring->view->store;
     uint64_t top = max_u64(store_noted(store).bits, ring->past.bits);
 
     for (uint32_t slot = 0; slot < store_slot_count(store); slot++)
@@ -41,7 +41,7 @@ node_stopped(struct node *node)
     bool is_saved;
 
     if (ring == NULL || !ring->is_joined || atomic_load(&ring->is_twin) ||
-        replica_map(ring->replica) == NULL)
+        ring_view_map(ring->view) == NULL)
         return;
     top_ms = stamp_wall_ms((struct stamp){highest_stamp(ring)});
     wire_put_u64(&out, stamp_next(STAMP_NEVER, top_ms + ABOVE_MS, 0).bits);

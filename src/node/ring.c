@@ -100,7 +100,7 @@ ring_log_refusal(struct ring *ring, const struct bus_link *link)
 uint32_t
 ring_primary(const struct ring *ring, uint32_t slot)
 {
-    if (atomic_load(&ring->replica->is_alone)) return ring->replica->self;
+    if (atomic_load(&ring->view->is_alone)) return ring->view->self;
     return sets_primary(ring->sets, slot);
 }
 
@@ -125,14 +125,14 @@ tell_reached(struct worker *worker, const struct bus_peer *peer, bool is_there)
 void
 ring_unreachable(struct worker *worker, struct bus_peer *peer)
 {
-    struct replica *replica = worker->node->ring->replica;
+    struct ring_view *view = worker->node->ring->view;
     uint8_t before;
 
     if (peer->number == 0) return;
-    if (replica_health(replica, peer->number) & PEER_REACHABLE)
-        atomic_store(&replica->missed_ms, worker->env->now_ms);
-    before = atomic_fetch_and(&replica->health[peer->number],
-                              (uint8_t)~PEER_REACHABLE);
+    if (ring_view_health(view, peer->number) & PEER_REACHABLE)
+        atomic_store(&view->missed_ms, worker->env->now_ms);
+    before =
+        atomic_fetch_and(&view->health[peer->number], (uint8_t)~PEER_REACHABLE);
     if (!(before & PEER_REACHABLE)) return;
     tell_reached(worker, peer, false);
     ring_raise(worker);
@@ -141,11 +141,11 @@ ring_unreachable(struct worker *worker, struct bus_peer *peer)
 void
 ring_reachable(struct worker *worker, struct bus_peer *peer)
 {
-    struct replica *replica = worker->node->ring->replica;
+    struct ring_view *view = worker->node->ring->view;
 
     atomic_store(&worker->node->ring->feature.supported[peer->number],
                  peer->dial.link->peer_level);
-    atomic_fetch_or(&replica->health[peer->number], PEER_REACHABLE);
+    atomic_fetch_or(&view->health[peer->number], PEER_REACHABLE);
     tell_reached(worker, peer, true);
     ring_raise(worker);
 }

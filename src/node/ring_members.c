@@ -16,7 +16,7 @@ static void
 note_first_write(struct ring *ring)
 {
     if (ring->has_wrote) return;
-    if (!atomic_load(&ring->replica->is_alone) &&
+    if (!atomic_load(&ring->view->is_alone) &&
         members_has_ring(ring->members)) {
         return;
     }
@@ -140,7 +140,7 @@ member_was_down(void *self)
     struct ring *ring = self;
     struct member_view view;
 
-    if (atomic_load(&ring->replica->is_alone)) return;
+    if (atomic_load(&ring->view->is_alone)) return;
     if (members_find(ring->members, &ring->link.self, &view) &&
         view.facts->phase == MEMBER_NORMAL)
         members_set_phase(ring->members, MEMBER_RETURNING);

@@ -146,7 +146,7 @@ ring_deadline_ms(const struct worker *worker)
         (!inside_is_reading(worker) && bus->epoch != atomic_load(&ring->epoch)))
         deadline_ms = now_ms;
     if (worker->index != 0 || inside_is_reading(worker)) return deadline_ms;
-    if (atomic_load(&ring->is_active) && replica_map(ring->replica) != NULL) {
+    if (atomic_load(&ring->is_active) && ring_view_map(ring->view) != NULL) {
         int64_t sets_ms = sets_deadline_ms(ring->sets);
 
         if (sets_ms < deadline_ms) deadline_ms = sets_ms;
@@ -195,10 +195,8 @@ ring_new(struct node *node, const struct node_config *config)
     ring->link = from->link;
     ring->evictions = evict_new();
     memcpy(ring->hash_seed, config->store.hash_seed, sizeof(ring->hash_seed));
-    ring->replica = replica_new(node->shared.store);
-    if (config->ring->lean_least > 0)
-        ring->replica->lean_least = config->ring->lean_least;
-    ring->replica->self = config->store.node;
+    ring->view = ring_view_new(node->shared.store);
+    ring->view->self = config->store.node;
     upkeep_start(ring, config);
     sets_host_start(ring, config);
     atomic_store(&node->shared.is_loading, true);
@@ -219,7 +217,7 @@ ring_begin(struct node *node)
     for (i = 0; i < node->worker_count; i++) {
         struct worker *worker = &node->workers[i];
         struct coord_config config = {
-            .replica = node->ring->replica,
+            .view = node->ring->view,
             .sets = node->ring->sets,
             .env = worker->env,
             .effects = {coord_link, coord_wake, coord_finished, messages_send,
@@ -246,7 +244,7 @@ ring_free(struct ring *ring)
     retired_free_all(ring);
     buf_deinit(&ring->agreed_text);
     mem_free(atomic_exchange(&ring->node->shared.prefixes, NULL));
-    ring_map_free(atomic_load(&ring->replica->map));
-    mem_free(ring->replica);
+    ring_map_free(atomic_load(&ring->view->map));
+    mem_free(ring->view);
     mem_free(ring);
 }

@@ -48,11 +48,11 @@ review_next(struct worker *worker, const struct key_rules *rules)
         const struct key_rule *rule =
             &rules->all[ring->reviewed_rules++ % rules->count];
         uint32_t slot =
-            slot_crc16(key_rule_prefix(rule)) % ring->replica->slot_count;
+            slot_crc16(key_rule_prefix(rule)) % ring->view->slot_count;
 
         if (key_rule_is_learned(rule) &&
             !rule_plan_is_backing_off(rule, worker->env->wall_ms) &&
-            sets_primary(ring->sets, slot) == ring->replica->self) {
+            sets_primary(ring->sets, slot) == ring->view->self) {
             weigh(worker, rules, rule, slot);
             return;
         }

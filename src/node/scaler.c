@@ -96,7 +96,7 @@ own_flags(const struct ring *ring)
     const struct settings *settings = ring->node->shared.settings;
     uint64_t flags = FLAG_VALID;
 
-    if (atomic_load(&ring->replica->unsettled) == 0) flags |= FLAG_SYNCED;
+    if (atomic_load(&ring->view->unsettled) == 0) flags |= FLAG_SYNCED;
     if (ring->node->effects.hook_start == NULL) return flags;
     if (!settings_is_default(settings, SETTING_SCALE_OUT_COMMAND))
         flags |= FLAG_OUT_HOOK;

@@ -101,7 +101,7 @@ sets_host_start(struct ring *ring, const struct node_config *config)
 
     ring->sets = sets_new(&(struct sets_config){
         .store = ring->node->shared.store,
-        .replica = ring->replica,
+        .view = ring->view,
         .links = {unsent_to, send_to, ring},
         .log = log_text,
         .save_run = save_run,
@@ -122,9 +122,8 @@ node_has_joined_copies(const struct node *node)
     const struct ring *ring = node->ring;
 
     if (atomic_load(&node->shared.is_loading)) return false;
-    if (ring == NULL || atomic_load(&ring->replica->is_alone)) return true;
-    return ring->sets_epoch != 0 &&
-           atomic_load(&ring->replica->unsettled) == 0 &&
+    if (ring == NULL || atomic_load(&ring->view->is_alone)) return true;
+    return ring->sets_epoch != 0 && atomic_load(&ring->view->unsettled) == 0 &&
            !sets_status(ring->sets)->has_undelivered;
 }
 
@@ -162,13 +161,13 @@ sets_host_stop(struct worker *worker, bool is_stopping)
 static bool
 stays(const void *context, uint32_t node)
 {
-    return replica_may_inherit(context, node);
+    return ring_view_may_inherit(context, node);
 }
 
 bool
 sets_host_may_stop(const struct ring *ring)
 {
-    return sets_may_stop(ring->sets, stays, ring->replica);
+    return sets_may_stop(ring->sets, stays, ring->view);
 }
 
 /* ---- Members ---- */
@@ -178,7 +177,7 @@ void
 sets_host_follow(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
-    struct sets_layout next = {.self = ring->replica->self};
+    struct sets_layout next = {.self = ring->view->self};
     const struct layout *layout;
 
     ring_enter(worker, NULL);
@@ -194,7 +193,7 @@ sets_host_follow(struct worker *worker)
     }
     ring_leave(worker);
     if (next.table != NULL) sets_follow(ring->sets, &next, time_of(worker));
-    sets_note_alone(ring->sets, atomic_load(&ring->replica->is_alone),
+    sets_note_alone(ring->sets, atomic_load(&ring->view->is_alone),
                     time_of(worker));
     if (next.table != NULL || ring->sets_epoch == 0) sets_host_tick(worker);
 }
@@ -212,14 +211,14 @@ pass_on_health(struct worker *worker)
 
         if (number == 0) continue;
         sets_reachable(ring->sets, number,
-                       replica_health(ring->replica, number) & PEER_REACHABLE,
+                       ring_view_health(ring->view, number) & PEER_REACHABLE,
                        time_of(worker));
         sets_note_hindered(ring->sets, number,
-                           replica_health(ring->replica, number) &
+                           ring_view_health(ring->view, number) &
                                PEER_PROBATION,
                            time_of(worker));
     }
-    own = replica_health(ring->replica, ring->replica->self);
+    own = ring_view_health(ring->view, ring->view->self);
     sets_allow_leading(ring->sets, !(own & PEER_PASSIVE),
                        atomic_load(&ring->home_dc) != 0 && !(own & PEER_AWAY),
                        time_of(worker));
@@ -263,13 +262,13 @@ sets_host_transfer(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
     const struct sets_status *status = sets_status(ring->sets);
-    const struct ring_map *map = replica_map(ring->replica);
+    const struct ring_map *map = ring_view_map(ring->view);
     int64_t now_ms = worker->env->now_ms;
     struct transfer_progress progress = {
         .slots_left = status->unfilled,
         .slots_done = status->slots - status->unfilled,
         .is_resync =
-            map != NULL && ring_map_pending(map, ring->replica->self) == 0,
+            map != NULL && ring_map_pending(map, ring->view->self) == 0,
     };
 
     if (progress.slots_left == 0 || ring->sets_transfer_ms == 0) {
@@ -297,9 +296,9 @@ sets_host_transfer(struct worker *worker)
 static struct stamp
 horizon_of(const struct ring *ring, int64_t wall_ms)
 {
-    int64_t wait_ms = atomic_load(&ring->replica->forget_ms);
+    int64_t wait_ms = atomic_load(&ring->view->forget_ms);
 
-    if (atomic_load(&ring->replica->has_pressure) && wait_ms > PRESSURE_WAIT_MS)
+    if (atomic_load(&ring->view->has_pressure) && wait_ms > PRESSURE_WAIT_MS)
         wait_ms = PRESSURE_WAIT_MS;
     return (struct stamp){
         max_u64(ring->sets_committed_through.bits,
@@ -312,37 +311,36 @@ static void
 pass_on_limits(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
-    const struct replica *replica = ring->replica;
-    const struct ring_map *map = replica_map(replica);
+    const struct ring_view *view = ring->view;
+    const struct ring_map *map = ring_view_map(view);
     struct sets_time time = time_of(worker);
     uint32_t absent = 0, present = 1;
 
     for (uint32_t i = 0; i < worker->bus->peer_count; i++) {
         uint32_t number = worker->bus->peers[i]->number;
-        bool is_present = replica_health(replica, number) & PEER_REACHABLE;
+        bool is_present = ring_view_health(view, number) & PEER_REACHABLE;
 
         absent += number != 0 && !is_present;
         present += number != 0 && is_present;
     }
-    if (map == NULL || !ring_map_has_member(map, replica->self) ||
-        atomic_load(&replica->is_alone))
+    if (map == NULL || !ring_map_has_member(map, view->self) ||
+        atomic_load(&view->is_alone))
         absent = 0;
-    if (absent >= atomic_load(&replica->write_quorum) ||
+    if (absent >= atomic_load(&view->write_quorum) ||
         (time.now_ms < ring->sets_forks_ms && absent == 0 &&
          stamp_wall_ms(ring->sets_committed_through) <
              time.wall_ms - FORKS_LINGER_MS))
         ring->sets_forks_ms = time.now_ms + FORKS_LINGER_MS;
-    sets_set_limits(
-        ring->sets,
-        &(struct sets_limits){
-            .hints_max_bytes = atomic_load(&replica->hints_max_bytes),
-            .horizon = horizon_of(ring, time.wall_ms),
-            .may_have_forks = time.now_ms < ring->sets_forks_ms,
-            .has_pressure = atomic_load(&replica->has_pressure),
-            .is_sloppy = !atomic_load(&replica->is_strict) &&
-                         present >= atomic_load(&replica->read_quorum),
-        },
-        time);
+    sets_set_limits(ring->sets,
+                    &(struct sets_limits){
+                        .hints_max_bytes = atomic_load(&view->hints_max_bytes),
+                        .horizon = horizon_of(ring, time.wall_ms),
+                        .may_have_forks = time.now_ms < ring->sets_forks_ms,
+                        .has_pressure = atomic_load(&view->has_pressure),
+                        .is_sloppy = !atomic_load(&view->is_strict) &&
+                                     present >= atomic_load(&view->read_quorum),
+                    },
+                    time);
 }
 
 /* A node that waits for its place in the ring has no slot in sync. */
@@ -350,12 +348,12 @@ void
 sets_host_tick(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
-    uint32_t unsettled = ring->replica->slot_count;
+    uint32_t unsettled = ring->view->slot_count;
     struct member_view self;
 
     pass_on_limits(worker);
     if (ring->sets_epoch != 0)
-        sets_tick(ring->sets, replica_map(ring->replica),
+        sets_tick(ring->sets, ring_view_map(ring->view),
                   (uint64_t)ring_setting(ring, SETTING_TRANSFER_RATE),
                   time_of(worker));
     ring_enter(worker, NULL);
@@ -370,7 +368,7 @@ sets_host_tick(struct worker *worker)
             members_set_phase(ring->members, MEMBER_NORMAL);
     }
     ring_leave(worker);
-    atomic_store(&ring->replica->unsettled, unsettled);
+    atomic_store(&ring->view->unsettled, unsettled);
 }
 
 /* The generation before must last until this node's requests to it have ended.
@@ -387,7 +385,7 @@ sets_host_progress(const struct ring *ring)
             return 0;
     }
     if (status->unsettled > 0 ||
-        status->map_epoch != ring_map_epoch(replica_map(ring->replica)))
+        status->map_epoch != ring_map_epoch(ring_view_map(ring->view)))
         return 0;
     return TOPOLOGY_FILLED | TOPOLOGY_IN_SYNC |
            (status->count == 0 && !status->has_strays && status->hint_count == 0

@@ -5,7 +5,7 @@
  *                  store_set_node
  *   2  copies      store_join_ring; a ring of one that gets its second member:
  *                  all workers coordinate before the new map is there
- *   3  map         replica->map and the sets; the old one is freed when every
+ *   3  map         view->map and the sets; the old one is freed when every
  *                  worker has begun another turn
  *   4  health      RETURNING, on probation, DOWN, JOINING of every number
  *
@@ -51,7 +51,7 @@ set_health(struct worker *worker)
     uint32_t self, count, i;
 
     ring_enter(worker, NULL);
-    /* replica->self is provisional until the ring has granted a number */
+    /* view->self is provisional until the ring has granted a number */
     self = members_self_number(ring->members);
     count = members_count(ring->members);
     for (i = 0; i < count; i++) {
@@ -65,17 +65,17 @@ set_health(struct worker *worker)
             (view.health == MEMBER_REMOVED || !is_gone[view.number]))
             continue;
         if (view.facts != NULL)
-            atomic_store(&ring->replica->dc[view.number],
+            atomic_store(&ring->view->dc[view.number],
                          ring_name_hash(bytes_str(view.facts->dc)));
         health[view.number] =
-            health_of(&view, home != 0 && replica_dc(ring->replica,
-                                                     view.number) != home) |
+            health_of(&view, home != 0 && ring_view_dc(ring->view,
+                                                       view.number) != home) |
             128;
         is_gone[view.number] = view.health == MEMBER_REMOVED;
     }
     ring_leave(worker);
     for (i = 1; i < RING_NUMBERS; i++) {
-        _Atomic uint8_t *at = &ring->replica->health[i];
+        _Atomic uint8_t *at = &ring->view->health[i];
         uint8_t now = atomic_load(at), want = health[i] & mask;
 
         if (i == self && !(now & PEER_REACHABLE))
@@ -159,12 +159,12 @@ static bool
 take_identity(struct worker *worker, const struct standing *now)
 {
     struct ring *ring = worker->node->ring;
-    struct replica *replica = ring->replica;
+    struct ring_view *view = ring->view;
     struct store *store = ring->node->shared.store;
     bool is_other_ring =
         memcmp(now->hash_seed, ring->hash_seed, sizeof(ring->hash_seed)) != 0;
 
-    if (!is_other_ring && now->number == replica->self) return true;
+    if (!is_other_ring && now->number == view->self) return true;
     if (runs_commands(&ring->node->shared)) {
         set_loading(ring, true);
         ring_rouse_all(worker);
@@ -181,15 +181,14 @@ take_identity(struct worker *worker, const struct standing *now)
         catalog_demote(ring->node->catalog.catalog);
         access_join(ring->node);
         /* the map of a ring that is no more says nothing of this one */
-        ring_retire_map(ring, atomic_exchange(&replica->map, NULL));
+        ring_retire_map(ring, atomic_exchange(&view->map, NULL));
     }
-    if (now->number != replica->self) {
+    if (now->number != view->self) {
         /* the old number is another member's, whose link decides from now on */
-        atomic_fetch_and(&replica->health[replica->self],
-                         (uint8_t)~PEER_REACHABLE);
+        atomic_fetch_and(&view->health[view->self], (uint8_t)~PEER_REACHABLE);
         store_set_node(store, now->number,
                        ring_life_ms(ring, worker->env->wall_ms));
-        replica->self = now->number;
+        view->self = now->number;
     }
     return true;
 }
@@ -199,17 +198,17 @@ static bool
 take_copies(struct worker *worker, const struct standing *now)
 {
     struct ring *ring = worker->node->ring;
-    struct replica *replica = ring->replica;
+    struct ring_view *view = ring->view;
 
     if (now->is_alone && !ring->is_joined && !atomic_load(&ring->is_active)) {
-        atomic_store(&replica->is_alone, true);
+        atomic_store(&view->is_alone, true);
         return true;
     }
     if (!ring->is_joined) {
         store_join_ring(ring->node->shared.store, skew_ms(ring));
         evict_join(ring);
         ring->is_joined = true;
-        atomic_store(&replica->is_alone, false);
+        atomic_store(&view->is_alone, false);
         atomic_store(&ring->is_active, true);
         ring_raise(worker);
     }
@@ -228,10 +227,10 @@ ring_recall(struct ring *ring)
         store_rekey(store, now.hash_seed);
         memcpy(ring->hash_seed, now.hash_seed, sizeof(ring->hash_seed));
     }
-    if (now.number != 0 && now.number != ring->replica->self) {
+    if (now.number != 0 && now.number != ring->view->self) {
         store_set_node(store, now.number,
                        ring_life_ms(ring, worker->env->wall_ms));
-        ring->replica->self = now.number;
+        ring->view->self = now.number;
     }
     if (members_count(ring->members) <= 1) return;
     store_join_ring(store, skew_ms(ring));
@@ -264,8 +263,8 @@ static bool
 take_map(struct worker *worker, const struct standing *now)
 {
     struct ring *ring = worker->node->ring;
-    struct replica *replica = ring->replica;
-    struct ring_map *from = atomic_load(&replica->map), *to;
+    struct ring_view *view = ring->view;
+    struct ring_map *from = atomic_load(&view->map), *to;
 
     if (from == NULL) set_first_phase(worker, now->is_alone);
     ring_enter(worker, NULL);
@@ -276,7 +275,7 @@ take_map(struct worker *worker, const struct standing *now)
         members_flush(ring->members);
     ring_leave(worker);
     if (to == NULL) return from != NULL;
-    atomic_store_explicit(&replica->map, to, memory_order_release);
+    atomic_store_explicit(&view->map, to, memory_order_release);
     ring_retire_map(ring, from);
     placement_host_follow(worker);
     sets_host_follow(worker);

@@ -29,7 +29,7 @@ struct shard_view {
 
 /* The nodes of one update. */
 struct roster {
-    const struct replica *replica;
+    const struct ring_view *view;
     const struct sets *sets;
     uint32_t self;
     struct shard_node *nodes; /* owned, until it is published */
@@ -56,7 +56,7 @@ static void
 note_usable(struct roster *roster, uint32_t number)
 {
     roster->is_usable[number] = true;
-    if (!(replica_health(roster->replica, number) & PEER_PASSIVE))
+    if (!(ring_view_health(roster->view, number) & PEER_PASSIVE))
         roster->active[roster->active_count++] = (uint16_t)number;
 }
 
@@ -80,7 +80,7 @@ add_peer(struct roster *roster, const struct member_view *view)
     memcpy(node->zone, view->extras->zone, sizeof(node->zone));
     node->is_down = view->health == MEMBER_DOWN;
     node->is_reachable =
-        (replica_health(roster->replica, view->number) & PEER_REACHABLE) != 0;
+        (ring_view_health(roster->view, view->number) & PEER_REACHABLE) != 0;
     if (node->is_reachable) note_usable(roster, view->number);
 }
 
@@ -93,7 +93,7 @@ list_members(struct ring *ring, struct roster *roster, const char *zone)
 
     lock_take(&ring->lock);
     members_set_zone(ring->members, bytes_str(zone));
-    roster->replica = ring->replica;
+    roster->view = ring->view;
     roster->sets = ring->sets;
     roster->self = members_self_number(ring->members);
     roster->nodes = mem_must_zero((members_count(ring->members) + 1) *
@@ -143,9 +143,31 @@ elected_master(const struct roster *roster, uint32_t slot)
     uint32_t number = sets_primary(roster->sets, slot);
 
     return roster->is_usable[number] &&
-                   !(replica_health(roster->replica, number) & PEER_PASSIVE)
+                   !(ring_view_health(roster->view, number) & PEER_PASSIVE)
                ? number
                : RING_NOBODY;
+}
+
+/* Until an election, guess the first reachable owner in the best condition. */
+static uint32_t
+likely_master(const struct roster *roster, const struct ring_list *list)
+{
+    uint32_t best = RING_NOBODY, best_rank = UINT32_MAX;
+
+    for (uint32_t i = 0; i < list->count; i++) {
+        uint32_t number = list->owners[i];
+        uint32_t health = ring_view_health(roster->view, number);
+        uint32_t rank = health & PEER_RETURNING   ? 3
+                        : health & PEER_PROBATION ? 2
+                                                  : (health & PEER_AWAY) != 0;
+
+        if (roster->is_usable[number] && (health & PEER_REACHABLE) &&
+            rank < best_rank) {
+            best = number;
+            best_rank = rank;
+        }
+    }
+    return best;
 }
 
 /* Nodes with the same facts make the same choice. */
@@ -153,16 +175,9 @@ static uint16_t
 choose_master(const struct roster *roster, uint32_t slot,
               const struct ring_list *list)
 {
-    struct ring_list usable = *list;
-    uint32_t number = elected_master(roster, slot), i;
+    uint32_t number = elected_master(roster, slot);
 
-    usable.count = 0;
-    for (i = 0; i < list->count; i++) {
-        if (roster->is_usable[list->owners[i]])
-            usable.owners[usable.count++] = list->owners[i];
-    }
-    if (number == RING_NOBODY)
-        number = replica_primary(roster->replica, &usable);
+    if (number == RING_NOBODY) number = likely_master(roster, list);
     if (number == RING_NOBODY && roster->active_count > 0)
         number = roster->active[list->hash % roster->active_count];
     return number == roster->self ? SHARD_SELF : (uint16_t)number;
@@ -202,7 +217,7 @@ assign_slots(struct shard_view *view, const struct roster *roster,
              int64_t now_ms)
 {
     const struct ring_map *map =
-        roster->replica != NULL ? replica_map(roster->replica) : NULL;
+        roster->view != NULL ? ring_view_map(roster->view) : NULL;
     uint32_t count = map != NULL ? ring_map_slot_count(map) : 0, slot;
     uint64_t owned = 0;
 

@@ -182,8 +182,8 @@ static bool
 has_staying_peer(const struct worker *worker)
 {
     for (uint32_t i = 0; i < worker->bus->peer_count; i++) {
-        if (replica_may_inherit(worker->node->ring->replica,
-                                worker->bus->peers[i]->number))
+        if (ring_view_may_inherit(worker->node->ring->view,
+                                  worker->bus->peers[i]->number))
             return true;
     }
     return false;

@@ -99,7 +99,7 @@ measure_progress(const struct ring *ring, int64_t now_ms)
 static bool
 has_local_quorums(const struct ring *ring)
 {
-    uint8_t scope = atomic_load(&ring->replica->scope);
+    uint8_t scope = atomic_load(&ring->view->scope);
 
     return scope == SCOPE_EACH ||
            (scope == SCOPE_LOCAL && atomic_load(&ring->home_dc) != 0);
@@ -109,13 +109,13 @@ void
 topology_host_tick(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
-    const struct ring_map *map = replica_map(ring->replica);
+    const struct ring_map *map = ring_view_map(ring->view);
     struct topology_input input = {
         .now_ms = worker->env->now_ms,
         .replace_after_ms = ring_setting(ring, SETTING_REPLACE_AFTER) * 1000,
         .node_timeout_ms = ring->node_timeout_ms,
-        .read_quorum = atomic_load(&ring->replica->read_quorum),
-        .write_quorum = atomic_load(&ring->replica->write_quorum),
+        .read_quorum = atomic_load(&ring->view->read_quorum),
+        .write_quorum = atomic_load(&ring->view->write_quorum),
         .home_dc = atomic_load(&ring->home_dc),
         .has_local_quorums = has_local_quorums(ring),
         .is_safe_by_majority =

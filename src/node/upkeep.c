@@ -156,7 +156,7 @@ static void
 publish_load(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
-    struct replica *replica = ring->replica;
+    struct ring_view *view = ring->view;
     struct member_facts load = {.oldest_held =
                                     sets_status(ring->sets)->committed_through};
     int64_t since_ms = worker->env->now_ms - ring->load_ms;
@@ -178,7 +178,7 @@ publish_load(struct worker *worker)
         (commands - ring->load_commands) * 1000 / (uint64_t)since_ms;
     load.hint_count = sets_status(ring->sets)->hint_count;
     load.dirty_slots = summary_totals(ring->sets).dirty_slots;
-    load.unsettled_slots = atomic_load(&replica->unsettled);
+    load.unsettled_slots = atomic_load(&view->unsettled);
     ring->load_commands = commands;
     ring->load_ms = worker->env->now_ms;
     ring_enter(worker, NULL);
@@ -215,7 +215,7 @@ read_datacenters(struct ring *ring)
         strcmp(name, "none") != 0 ? ring_name_hash(bytes_str(name)) : 0;
 
     mem_free(name);
-    atomic_store(&ring->replica->scope, (uint8_t)scope);
+    atomic_store(&ring->view->scope, (uint8_t)scope);
     if (atomic_exchange(&ring->home_dc, home) == home) return;
     atomic_store(&ring->is_changed, true); /* members' PEER_AWAY follows */
 }
@@ -224,7 +224,7 @@ read_datacenters(struct ring *ring)
 static void
 read_settings(struct ring *ring)
 {
-    struct replica *replica = ring->replica;
+    struct ring_view *view = ring->view;
     const struct settings *settings = ring->node->shared.settings;
     bool keeps_siblings =
         ring_setting(ring, SETTING_CONFLICT_POLICY) == CONFLICT_SIBLINGS;
@@ -232,26 +232,26 @@ read_settings(struct ring *ring)
     int64_t max_bytes = settings_int(settings, SETTING_MAXMEMORY);
     struct store_ring_stats stats;
 
-    atomic_store(&replica->read_quorum,
+    atomic_store(&view->read_quorum,
                  (uint32_t)ring_setting(ring, SETTING_READ_QUORUM));
-    atomic_store(&replica->write_quorum,
+    atomic_store(&view->write_quorum,
                  (uint32_t)ring_setting(ring, SETTING_WRITE_QUORUM));
-    atomic_store(&replica->is_strict,
+    atomic_store(&view->is_strict,
                  ring_setting(ring, SETTING_QUORUM_MODE) == QUORUM_STRICT);
     atomic_store(
-        &replica->is_conditional_safe,
+        &view->is_conditional_safe,
         ring_is_conditional_safe(ring, ring_replicas_total(&ring->replicas)));
     read_datacenters(ring);
-    store_keep_siblings(replica->store, keeps_siblings);
+    store_keep_siblings(view->store, keeps_siblings);
     store_ring_stats(ring->node->shared.store, &stats);
-    atomic_store(&replica->has_pressure,
+    atomic_store(&view->has_pressure,
                  max_bytes > 0 && stats.tombstone_bytes >
                                       (uint64_t)max_bytes / TOMBSTONES_SHARE);
-    atomic_store(&replica->forget_ms,
+    atomic_store(&view->forget_ms,
                  ring_setting(ring, SETTING_FORGET_AFTER) * 1000);
     if (hints_bytes <= 0) hints_bytes = max_bytes / HINTS_SHARE;
     if (hints_bytes > 0)
-        atomic_store(&replica->hints_max_bytes, (uint64_t)hints_bytes);
+        atomic_store(&view->hints_max_bytes, (uint64_t)hints_bytes);
 }
 
 void

@@ -104,16 +104,6 @@ socket_prepare_listener(struct socket_listener *listener, const char *host,
 }
 
 int
-socket_listen_tcp(struct socket_listener *listener, const char *host,
-                  uint16_t port, int backlog, char why[256])
-{
-    if (socket_prepare_listener(listener, host, port, &listener->end, 1, why) ==
-        0)
-        return ERR_SYSTEM;
-    return socket_listen_at(listener, backlog, why);
-}
-
-int
 socket_listen_at(struct socket_listener *listener, int backlog, char why[256])
 {
     union socket_end end = listener->end;

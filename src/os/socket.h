@@ -39,16 +39,11 @@ struct socket_listener {
 };
 
 /*
- * Listens on `host`: an address or a host name, "*" (all of IPv4), "::*" (all
- * of IPv6). ERR_SYSTEM: `why` says which step failed and how, errno is kept
- * (EAFNOSUPPORT where the system lacks the protocol).
+ * Listen in two steps. The first resolves `host`: an address, a host name, "*"
+ * (all of IPv4) or "::*" (all of IPv6). It returns the number of addresses, or
+ * 0. The second listens on listener->end, or returns ERR_SYSTEM. A failure sets
+ * `why` and errno (EAFNOSUPPORT if the system lacks the protocol).
  */
-WARN_UNUSED int socket_listen_tcp(struct socket_listener *listener,
-                                  const char *host, uint16_t port, int backlog,
-                                  char why[256]);
-/* The two steps of socket_listen_tcp, for callers that want more than a name's
- * first address. The first returns the number of addresses, or 0 with errno and
- * `why`. The second listens on listener->end. */
 uint32_t socket_prepare_listener(struct socket_listener *listener,
                                  const char *host, uint16_t port,
                                  union socket_end *ends, uint32_t room,

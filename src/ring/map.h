@@ -5,7 +5,7 @@
  * its tokens. A slot's owners are the first N distinct members clockwise from
  * it, skipping those that would put two copies in one rack while another rack
  * is free; the members after them, in order, are its stand-ins. Equal facts
- * give equal maps on every node, so there is no coordinator and no vote.
+ * give equal maps on every node. A majority agrees on the facts (topology/).
  *
  * It does not know who is alive, nor how anybody is reached.
  *

@@ -32,8 +32,7 @@ entry_digest(uint64_t hash, const struct object *object)
 static bool
 has_enough_heads(const struct store *store, size_t bytes)
 {
-    return store->pages_all ||
-           atomic_load_explicit(&store->is_tier_spent, memory_order_relaxed) ||
+    return atomic_load_explicit(&store->is_tier_spent, memory_order_relaxed) ||
            2 * counts_unpaged_headers(store) * (int64_t)bytes >
                (int64_t)heap_taken_bytes(store->heap);
 }

@@ -187,16 +187,6 @@ store_newest(struct store *store, const struct store_key *key)
 }
 
 bool
-store_record_of(struct store *store, uint32_t slot, uint64_t hash,
-                int64_t wall_ms, struct record *record)
-{
-    struct found found = lookup_by_hash(store, slot, hash);
-
-    if (found.place.bucket == NULL) return false;
-    return export_with_value(store, &found, wall_ms, record);
-}
-
-bool
 store_head_of(struct store *store, uint32_t slot, uint64_t hash,
               int64_t wall_ms, struct record *record)
 {

@@ -124,10 +124,7 @@ uint32_t store_entries(struct store *store, uint32_t slot, uint64_t from,
  * without floors. store_digest() covers the whole slot in O(1). */
 uint64_t store_range_digest(struct store *store, uint32_t slot, uint64_t from,
                             uint64_t to, uint32_t *count);
-/* store_record by key hash. */
-bool store_record_of(struct store *store, uint32_t slot, uint64_t hash,
-                     int64_t wall_ms, struct record *record);
-/* The same without loading the value; see record->lacks_value. */
+/* store_record by key hash, without loading the value (record->lacks_value). */
 bool store_head_of(struct store *store, uint32_t slot, uint64_t hash,
                    int64_t wall_ms, struct record *record);
 uint32_t store_slot_entries(const struct store *store, uint32_t slot);

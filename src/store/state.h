@@ -121,7 +121,6 @@ struct store {
         *changes; /* per slot, under its lock; if is_single, only the first */
     struct heap *heap;
     struct mapped_heap *heads; /* owned; headers of values on disk, or NULL */
-    bool pages_all;            /* for tests: put all such headers there */
     uint32_t slot_count;
     uint32_t node;
     _Atomic uint32_t pinned;    /* databases; see pinning.h */

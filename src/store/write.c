@@ -268,7 +268,7 @@ store_add(struct store *store, const struct store_key *key, int64_t delta,
                      ? entry_tail(object, &seen)
                      : causality_of_write(store, &found, wall_ms, &seen);
     keep_expiry_cell(&draft, object);
-    draft.value_bytes = counter_add_marked(
+    draft.value_bytes = counter_add(
         value, delta, draft.stamp, clock_run_start(store, key->slot),
         clock_marks_stamps(store, key->slot), encoded);
     if (draft.value_bytes == 0 ||

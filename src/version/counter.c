@@ -257,14 +257,7 @@ counter_provisional(struct bytes value, struct stamp since, uint8_t *out,
 
 size_t
 counter_add(struct bytes value, int64_t delta, struct stamp stamp,
-            struct stamp life, uint8_t *out)
-{
-    return counter_add_marked(value, delta, stamp, life, false, out);
-}
-
-size_t
-counter_add_marked(struct bytes value, int64_t delta, struct stamp stamp,
-                   struct stamp life, bool has_marks, uint8_t *out)
+            struct stamp life, bool has_marks, uint8_t *out)
 {
     size_t count = share_count(value), size = value.size, i;
     struct share share;

@@ -63,12 +63,10 @@ size_t counter_rebase(struct bytes value, int64_t base, struct stamp stamp,
  * to (birth >= life, same node number as stamp), or to a new one. `out` has
  * COUNTER_BYTES_MAX bytes and may be `value.data`. Returns the bytes written;
  * 0 if a new share is needed and there are COUNTER_SHARES_MAX already.
+ * With `has_marks`, provisional increments have a share of their own.
  */
 size_t counter_add(struct bytes value, int64_t delta, struct stamp stamp,
-                   struct stamp life, uint8_t *out);
-/* With `has_marks`, provisional increments have a share of their own. */
-size_t counter_add_marked(struct bytes value, int64_t delta, struct stamp stamp,
-                          struct stamp life, bool has_marks, uint8_t *out);
+                   struct stamp life, bool has_marks, uint8_t *out);
 /* Keep only what provisional writes after `since` have made. A base that no
  * node wrote stays too, because it ends an expired counter. Set *oldest to the
  * first such write, or STAMP_NEVER. `out` has COUNTER_BYTES_MAX bytes. */

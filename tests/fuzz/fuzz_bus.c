@@ -11,6 +11,7 @@
 
 #include "base/rng.h"
 #include "bus/handshake.h"
+#include "support/frame.h"
 
 #include <stdlib.h>
 

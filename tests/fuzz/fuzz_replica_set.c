@@ -78,7 +78,7 @@ handle(struct rset *set, uint32_t event, struct bytes bytes)
     } else if (event != WRITE) {
         if (rset_receive(set, event, bytes) != 0) rset_link_reset(set, event);
     } else if (rset_admit(set, &request, &reply, &ticket) == RSET_EXECUTE) {
-        (void)rset_append(set, &request, bytes, bytes);
+        (void)rset_append(set, &request, bytes, bytes, bytes_of(NULL, 0));
     }
     read = rset_begin_read(set, 2);
     if (rset_poll_read(set, &read, &ticket)) (void)rset_outcome(set, ticket, 3);

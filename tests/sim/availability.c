@@ -71,7 +71,7 @@ reaches_all(struct sim *sim, const struct network *network, uint32_t node,
 {
     for (uint32_t i = 0; table != NULL && i < table->count; i++) {
         const struct ring_set *set = &table->sets[i];
-        uint32_t electors = replica_overlap(set->member_count, set->quorum);
+        uint32_t electors = ring_view_overlap(set->member_count, set->quorum);
         uint32_t members = 0;
 
         for (uint32_t left = network->in_sync & network->links[node]; left != 0;

@@ -9,6 +9,7 @@
 #include "replication/host/lag.h"
 #include "replication/host/sets.h"
 #include "store/replicate.h"
+#include "support/record.h"
 #include "topology/topology.h"
 #include "types/image.h"
 
@@ -40,7 +41,7 @@ static const char *
 unrest(struct sim *sim, uint32_t node, uint32_t nodes, uint64_t *map_hash)
 {
     struct members *members;
-    struct replica *replica;
+    struct ring_view *view;
     const struct sets_status *status;
     struct member_view view;
     uint32_t i, up = 0;
@@ -48,8 +49,8 @@ unrest(struct sim *sim, uint32_t node, uint32_t nodes, uint64_t *map_hash)
     if (!sim_is_up(sim, node)) return "is down";
     if (sim_is_paused(sim, node)) return "is paused";
     members = sim_members(sim, node);
-    replica = sim_replica(sim, node);
-    if (members == NULL || replica == NULL) return "is not one of a ring";
+    view = sim_replica(sim, node);
+    if (members == NULL || view == NULL) return "is not one of a ring";
     if (members_standing(members) == MEMBERS_LOADING) return "is loading";
     for (i = 0; members_at(members, i, &view); i++) {
         if (view.health == MEMBER_REMOVED) continue;
@@ -63,9 +64,9 @@ unrest(struct sim *sim, uint32_t node, uint32_t nodes, uint64_t *map_hash)
         up++;
     }
     if (up != nodes) return "does not know all members";
-    if (replica_map(replica) == NULL) return "has no map";
-    if (*map_hash == 0) *map_hash = ring_map_hash(replica_map(replica));
-    if (*map_hash != ring_map_hash(replica_map(replica)))
+    if (ring_view_map(view) == NULL) return "has no map";
+    if (*map_hash == 0) *map_hash = ring_map_hash(ring_view_map(view));
+    if (*map_hash != ring_map_hash(ring_view_map(view)))
         return "has another map";
     if (topology_is_busy(sim_node(sim, node)->ring->topology) ||
         members_vote(members)->accepted != 0)
@@ -362,7 +363,7 @@ compare_slot(struct sim *sim, uint32_t nodes, uint32_t slot,
              struct verdict *verdict)
 {
     const struct ring_list *list =
-        ring_map_list(replica_map(sim_replica(sim, 0)), slot);
+        ring_map_list(ring_view_map(sim_replica(sim, 0)), slot);
     int64_t wall_ms = latest_wall_ms(sim, nodes);
     struct contents first, other;
     uint32_t pair[2], i;
@@ -386,7 +387,7 @@ check_contents(struct sim *sim, uint32_t nodes, struct verdict *verdict)
 {
     uint32_t slot, i;
 
-    if (replica_map(sim_replica(sim, 0)) == NULL) return;
+    if (ring_view_map(sim_replica(sim, 0)) == NULL) return;
     for (slot = 0; slot < store_slot_count(sim_store(sim, 0)); slot++)
         compare_slot(sim, nodes, slot, verdict);
     for (i = 0; i < nodes; i++) {

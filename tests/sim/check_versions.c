@@ -142,11 +142,11 @@ forget(struct seen *seen)
 static bool
 owns_copy(struct sim *sim, uint32_t node, const struct store_key *key)
 {
-    const struct replica *replica = sim_replica(sim, node);
-    const struct ring_map *map = replica_map(replica);
+    const struct ring_view *view = sim_replica(sim, node);
+    const struct ring_map *map = ring_view_map(view);
 
     return map != NULL &&
-           ring_list_owns(ring_map_list(map, key->slot), replica->self);
+           ring_list_owns(ring_map_list(map, key->slot), view->self);
 }
 
 static int64_t

@@ -8,6 +8,7 @@
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "support/members.h"
 #include "support/scaled.h"
 
 #include <stdlib.h>

@@ -286,6 +286,7 @@ write_elements(struct node *node, const char *name, enum value_type type,
 void
 write_append(struct node *node, struct buf *changes)
 {
-    (void)rset_append(node->set, NULL, bytes_of(NULL, 0), buf_bytes(changes));
+    (void)rset_append(node->set, NULL, bytes_of(NULL, 0), buf_bytes(changes),
+                      bytes_of(NULL, 0));
     buf_deinit(changes);
 }

@@ -129,8 +129,8 @@ check_slot(struct ordered_world *world, uint32_t slot)
 
         if (ring == NULL) continue;
         store = ring->node->shared.store;
-        if (!ring_list_owns(ring_map_list(replica_map(ring->replica), slot),
-                            ring->replica->self)) {
+        if (!ring_list_owns(ring_map_list(ring_view_map(ring->view), slot),
+                            ring->view->self)) {
             if (store_slot_entries(store, slot) > 0) return "has a stray copy";
         } else if (copies++ > 0 && store_digest(store, slot) != digest) {
             return "differs between its owners";

@@ -62,7 +62,7 @@ static bool
 is_serving(struct sim *sim, uint32_t node)
 {
     return sim_is_up(sim, node) && !sim_is_paused(sim, node) &&
-           replica_map(sim_replica(sim, node)) != NULL;
+           ring_view_map(sim_replica(sim, node)) != NULL;
 }
 
 static bool
@@ -73,20 +73,19 @@ are_linked(struct sim *sim, uint32_t a, uint32_t b)
 
 /* Return true if `nodes` have W owners of each of the list's data centres. */
 static bool
-covers_datacenters(struct sim *sim, const struct replica *replica,
+covers_datacenters(struct sim *sim, const struct ring_view *view,
                    const struct ring_list *list, const uint32_t *nodes,
                    uint32_t count)
 {
     uint32_t i, k;
 
     for (i = 0; i < list->count; i++) {
-        uint64_t dc = replica_dc(replica, list->owners[i]);
+        uint64_t dc = ring_view_dc(view, list->owners[i]);
         uint32_t there = 0;
 
         for (k = 0; k < count; k++)
-            there +=
-                replica_dc(replica, sim_replica(sim, nodes[k])->self) == dc;
-        if (there < replica_w(replica, list)) return false;
+            there += ring_view_dc(view, sim_replica(sim, nodes[k])->self) == dc;
+        if (there < ring_view_w(view, list)) return false;
     }
     return true;
 }
@@ -98,13 +97,13 @@ static bool
 reaches_quorum(const struct probes *probes, const struct probe *probe)
 {
     struct sim *sim = probes->config.sim;
-    const struct replica *replica = sim_replica(sim, probe->node);
-    uint32_t slot = store_key(replica->store, 0, bytes_str(probe->key)).slot;
-    const struct ring_list *list = ring_map_list(replica_map(replica), slot);
+    const struct ring_view *view = sim_replica(sim, probe->node);
+    uint32_t slot = store_key(view->store, 0, bytes_str(probe->key)).slot;
+    const struct ring_list *list = ring_map_list(ring_view_map(view), slot);
     uint32_t owners[SIM_NODES_MAX], count = 0, node, i;
-    uint32_t w = replica_w(replica, list);
-    bool is_strict = atomic_load(&replica->is_strict);
-    bool is_each = atomic_load(&replica->scope) == SCOPE_EACH;
+    uint32_t w = ring_view_w(view, list);
+    bool is_strict = atomic_load(&view->is_strict);
+    bool is_each = atomic_load(&view->scope) == SCOPE_EACH;
 
     for (node = 0; node < probes->config.nodes; node++) {
         if (!is_serving(sim, node) || !are_linked(sim, probe->node, node) ||
@@ -119,10 +118,10 @@ reaches_quorum(const struct probes *probes, const struct probe *probe)
             }
         }
     }
-    if (is_each && !covers_datacenters(sim, replica, list, owners, count))
+    if (is_each && !covers_datacenters(sim, view, list, owners, count))
         return false;
     return count >= w &&
-           (!is_strict || count >= replica_overlap(list->count, w));
+           (!is_strict || count >= ring_view_overlap(list->count, w));
 }
 
 static void

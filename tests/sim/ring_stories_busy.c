@@ -18,7 +18,7 @@ number_of(struct sim *sim, uint32_t node)
 static bool
 reaches(struct sim *sim, uint32_t from, uint32_t to)
 {
-    return replica_health(sim_replica(sim, from), number_of(sim, to)) &
+    return ring_view_health(sim_replica(sim, from), number_of(sim, to)) &
            PEER_REACHABLE;
 }
 

@@ -457,9 +457,9 @@ CASE(datacenters, quorums_must_keep_overlapping_in_the_smaller_one_too)
 static bool
 is_on_probation(struct sim *sim, uint32_t node)
 {
-    const struct replica *replica = sim_replica(sim, node);
+    const struct ring_view *view = sim_replica(sim, node);
 
-    return (replica_health(replica, replica->self) & PEER_PROBATION) != 0;
+    return (ring_view_health(view, view->self) & PEER_PROBATION) != 0;
 }
 
 CASE(datacenters, only_the_one_that_flaps_goes_on_probation)

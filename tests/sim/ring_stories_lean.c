@@ -15,7 +15,7 @@ static void
 ranked_owners(struct sim *sim, const char *key, uint32_t out[3])
 {
     const struct ring_list *list =
-        ring_map_list(replica_map(sim_replica(sim, 0)),
+        ring_map_list(ring_view_map(sim_replica(sim, 0)),
                       store_key(sim_store(sim, 0), 0, bytes_str(key)).slot);
 
     for (uint32_t rank = 0; rank < 3; rank++) {

@@ -503,7 +503,7 @@ is_on_probation(struct sim *sim, uint32_t seen_from, uint32_t node)
 {
     uint32_t number = members_self_number(sim_members(sim, node));
 
-    return (replica_health(sim_replica(sim, seen_from), number) &
+    return (ring_view_health(sim_replica(sim, seen_from), number) &
             PEER_PROBATION) != 0;
 }
 

@@ -282,8 +282,8 @@ is_down(struct sim *sim, uint32_t seen_from, uint32_t node)
 {
     uint32_t number = members_self_number(sim_members(sim, node));
 
-    return (replica_health(sim_replica(sim, seen_from), number) & PEER_DOWN) !=
-           0;
+    return (ring_view_health(sim_replica(sim, seen_from), number) &
+            PEER_DOWN) != 0;
 }
 
 CASE(ring_quorum, a_time_out_that_is_set_on_one_node_counts_on_all)

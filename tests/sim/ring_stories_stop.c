@@ -524,7 +524,7 @@ CASE(stop, a_restarted_node_waits_for_its_links_before_it_uses_stand_ins)
         stop(sim, node, DETECTED_MS);
         sim_partition(sim, 1u << node, owner_bits & ~(1u << node));
         sim_start(sim, node);
-        while (replica_map(sim_replica(sim, node)) == NULL)
+        while (ring_view_map(sim_replica(sim, node)) == NULL)
             (void)sim_run_for(sim, 10);
         sim_say(sim, node, 1, "INCR k\r\n");
         (void)sim_run_for(sim, 600);

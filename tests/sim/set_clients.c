@@ -96,9 +96,10 @@ execute(struct owner *node, const struct request *request,
             waiter->reply.keys.version[key] = node->keys.version[key];
     }
     waiter->reply.sequence = request->id.sequence;
-    waiter->ticket = rset_append(
-        node->set, &request->id,
-        bytes_of(&waiter->reply, sizeof(waiter->reply)), buf_bytes(&changes));
+    waiter->ticket =
+        rset_append(node->set, &request->id,
+                    bytes_of(&waiter->reply, sizeof(waiter->reply)),
+                    buf_bytes(&changes), bytes_of(NULL, 0));
     buf_deinit(&changes);
 }
 

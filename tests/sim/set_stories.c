@@ -33,7 +33,8 @@ write_at(struct owner *owner)
 static struct rset_ticket
 append_at(struct owner *owner)
 {
-    return rset_append(owner->set, NULL, bytes_of(NULL, 0), bytes_of(NULL, 0));
+    return rset_append(owner->set, NULL, bytes_of(NULL, 0), bytes_of(NULL, 0),
+                       bytes_of(NULL, 0));
 }
 
 static void

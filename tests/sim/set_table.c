@@ -211,7 +211,8 @@ write_to(uint32_t id, size_t size)
     if (copy == NULL) return false;
     payload[rng_below(&rng, size)] = (char)rng_next(&rng);
     on_apply(copy, changes);
-    (void)rset_append(copy->set, NULL, bytes_of(NULL, 0), changes);
+    (void)rset_append(copy->set, NULL, bytes_of(NULL, 0), changes,
+                      bytes_of(NULL, 0));
     return true;
 }
 

@@ -44,7 +44,7 @@ struct sim_ring {
     int64_t clock_offset_ms; /* at most, either way */
     int64_t drift_ppm;       /* at most, either way */
     int64_t repair_ms;       /* between rounds of anti-entropy; 0: as built */
-    uint32_t lean_least;     /* see node.h */
+    uint32_t lean_least;     /* see ring_view.h; 0: its default */
     /* Node i is in data centre i % datacenters: dc1, dc2 and so on. Each has
      * `replicas` copies. 0: all are in dc1. */
     uint32_t datacenters;
@@ -100,7 +100,7 @@ int64_t sim_wall_ms(const struct sim *sim, uint32_t node);
 struct node *sim_node(struct sim *sim, uint32_t node);
 struct store *sim_store(struct sim *sim, uint32_t node);
 /* The node's map and view of the members. All three are NULL without a ring. */
-struct replica *sim_replica(struct sim *sim, uint32_t node);
+struct ring_view *sim_replica(struct sim *sim, uint32_t node);
 struct sets *sim_sets(struct sim *sim, uint32_t node);
 struct members *sim_members(struct sim *sim, uint32_t node);
 /* Of node 0; in a ring of all nodes. */

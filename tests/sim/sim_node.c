@@ -304,7 +304,6 @@ ring_config(struct sim_node *node, struct node_ring *out)
     out->link.secret_bytes = 6;
     out->link.self = node->id;
     out->repair_ms = ring->repair_ms;
-    out->lean_least = ring->lean_least;
     out->now_ms = sim->now_ms;
     out->stopped = buf_bytes(&node->files[NODE_FILE_STOPPED]);
     if (node->files[NODE_FILE_CEILING].used == sizeof(out->ceiling.bits)) {
@@ -358,6 +357,8 @@ sim_start(struct sim *sim, uint32_t index)
     node->node = node_new(&config);
     mem_free(ring);
     if (node->node == NULL) abort();
+    if (sim->net != NULL && sim->config.ring->lean_least > 0)
+        node->node->ring->view->lean_least = sim->config.ring->lean_least;
     node_await_ceiling(node->node, sim->now_ms, config.store.wall_ms);
     log_node_start(sim, index);
     for (worker = 0; worker < sim->config.workers; worker++) {
@@ -545,12 +546,12 @@ sim_store(struct sim *sim, uint32_t index)
     return node_shared(sim->nodes[index].node)->store;
 }
 
-struct replica *
+struct ring_view *
 sim_replica(struct sim *sim, uint32_t index)
 {
     struct node *node = sim->nodes[index].node;
 
-    return node->ring != NULL ? node->ring->replica : NULL;
+    return node->ring != NULL ? node->ring->view : NULL;
 }
 
 struct sets *

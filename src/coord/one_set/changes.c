@@ -24,7 +24,7 @@ note_key(struct coord *coord, const struct store_key *keys, uint32_t at)
     written.version =
         store_versions(coord->ordered.store, &keys[at], &written.string_stamp);
     buf_must_add(&coord->ordered.written, &written, sizeof(written));
-    if (UNLIKELY(atomic_load_explicit(&coord->replica->is_lean,
+    if (UNLIKELY(atomic_load_explicit(&coord->view->is_lean,
                                       memory_order_relaxed)) &&
         coord->ordered.store == coord->store)
         lean_retain(coord->ordered.sets->lean, &keys[at]);
@@ -36,7 +36,7 @@ void
 write_changes_begin(struct coord *coord, const struct cmd_call *call,
                     bool is_provisional)
 {
-    const struct replica *replica = coord->replica;
+    const struct ring_view *view = coord->view;
     bool has_rivals =
         is_provisional ||
         atomic_load_explicit(&sets_status(coord->ordered.sets)->may_have_forks,
@@ -50,10 +50,10 @@ write_changes_begin(struct coord *coord, const struct cmd_call *call,
     if (is_provisional) context->mode = CHANGE_UNFENCED;
     context->is_provisional = is_provisional;
     context->protects_sequences =
-        is_provisional && atomic_load(&replica->is_conditional_safe);
+        is_provisional && atomic_load(&view->is_conditional_safe);
     call->env->marks_absent_deletes =
         has_rivals &&
-        (call->store != coord->store || !atomic_load(&replica->has_pressure));
+        (call->store != coord->store || !atomic_load(&view->has_pressure));
     coord->ordered.store = call->store;
     context->is_self_contained = true;
     coord->exec.is_sorted = false;

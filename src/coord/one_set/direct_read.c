@@ -14,17 +14,17 @@ enum {
 static struct link *
 pick_follower(const struct coord *coord, const struct set_route *route)
 {
-    const struct replica *replica = coord->replica;
+    const struct ring_view *view = coord->view;
 
     for (uint32_t i = 0; i < route->set.member_count; i++) {
         uint32_t number =
-            route->set.members[(replica->self + i) % route->set.member_count];
-        uint64_t dc = replica_dc(replica, number);
+            route->set.members[(view->self + i) % route->set.member_count];
+        uint64_t dc = ring_view_dc(view, number);
         struct link *link;
 
-        if (number == route->primary || number == replica->self ||
-            (dc != replica_dc(replica, route->primary) &&
-             dc != replica_dc(replica, replica->self)) ||
+        if (number == route->primary || number == view->self ||
+            (dc != ring_view_dc(view, route->primary) &&
+             dc != ring_view_dc(view, view->self)) ||
             !coord_link_is_usable(coord, number))
             continue;
         link = coord_link_to(coord, number);

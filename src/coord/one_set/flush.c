@@ -32,7 +32,7 @@ set_flush_parts(const struct coord *coord, const struct cmd_call *call,
     uint64_t seen[SLOT_COUNT / 64] = {0};
     struct flush flush = {db, from, until, 0};
 
-    if (coord->replica->slot_count > SETS_MAX &&
+    if (coord->view->slot_count > SETS_MAX &&
         sets_status(coord->ordered.sets)->total > SETS_MAX)
         flush.until = (int64_t)min_u64(until, from + SETS_MAX);
     for (uint32_t slot = from; slot < flush.until; slot++) {
@@ -61,7 +61,7 @@ read_flush(const struct coord *coord, const struct cmd_call *call,
            number_parse_int(call->args[3], &flush->until) &&
            number_parse_int(call->args[4], &flush->set) && flush->db >= -1 &&
            flush->db < STORE_DBS && flush->from >= 0 &&
-           flush->until <= coord->replica->slot_count;
+           flush->until <= coord->view->slot_count;
 }
 
 uint64_t

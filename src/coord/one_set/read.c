@@ -36,11 +36,11 @@ plan_read(const struct coord *coord, const struct local_set *local,
 {
     const struct ring_set *set = local->set;
     const struct ring_list *list =
-        ring_map_list(replica_map(coord->replica), coord->op->touched->slot);
-    uint32_t r = replica_cut(coord->exec.quorum.r, list);
+        ring_map_list(ring_view_map(coord->view), coord->op->touched->slot);
+    uint32_t r = ring_view_cap(coord->exec.quorum.r, list);
     uint32_t least =
-        replica_overlap(list->count, replica_w(coord->replica, list));
-    uint32_t overlap = replica_overlap(set->member_count, set->quorum);
+        ring_view_overlap(list->count, ring_view_w(coord->view, list));
+    uint32_t overlap = ring_view_overlap(set->member_count, set->quorum);
     struct read_plan plan = {.copies = (uint32_t)min_u64(r, set->member_count)};
 
     if (r < least) {

@@ -9,7 +9,7 @@ enum { LOCAL_LATE_MS = 250 };
 static const struct ring_list *
 owners_of(const struct coord *coord, uint32_t slot)
 {
-    return ring_map_list(replica_map(coord->replica), slot);
+    return ring_map_list(ring_view_map(coord->view), slot);
 }
 
 /* Group `members` by data centre. One that is still being filled, or has been
@@ -18,16 +18,16 @@ static struct rset_scope
 group_members(const struct coord *coord, const uint16_t *members,
               uint32_t count, const struct ring_list *owners)
 {
-    const struct replica *replica = coord->replica;
+    const struct ring_view *view = coord->view;
     struct rset_scope scope = {0};
     uint64_t dcs[RING_OWNERS_MAX];
 
     for (uint32_t i = 0; i < count; i++) {
-        uint64_t dc = replica_dc(replica, members[i]);
+        uint64_t dc = ring_view_dc(view, members[i]);
         uint32_t group = 0;
 
         if (!ring_list_owns(owners, members[i]) ||
-            !ring_map_has_member(replica_map(replica), members[i]))
+            !ring_map_has_member(ring_view_map(view), members[i]))
             continue;
         while (group < scope.group_count && dcs[group] != dc)
             group++;
@@ -69,9 +69,9 @@ set_scope_is_lost(const struct coord *coord, const struct cmd_call *call)
         return false;
     list = owners_of(coord, op->touched->slot);
     if (quorum.scope != SCOPE_EACH) { /* such as a safe conditional write */
-        uint32_t w = replica_cut(quorum.w, list);
+        uint32_t w = ring_view_cap(quorum.w, list);
 
-        return op->is_write && w > replica_w(coord->replica, list) &&
+        return op->is_write && w > ring_view_w(coord->view, list) &&
                quorum_survivors(coord, list->owners, list->count) < w;
     }
     scope = group_members(coord, list->owners, list->count, list);
@@ -107,17 +107,17 @@ set_scope_reader(const struct coord *coord, const struct cmd_call *call,
 {
     const struct ring_set *set = &route->set;
     uint32_t self = coord_self(coord);
-    uint64_t dc = replica_dc(coord->replica, self);
+    uint64_t dc = ring_view_dc(coord->view, self);
 
     if (quorum_of_call(coord, call).scope != SCOPE_LOCAL ||
         route->primary == RING_NOBODY ||
-        replica_dc(coord->replica, route->primary) == dc ||
+        ring_view_dc(coord->view, route->primary) == dc ||
         ring_set_member_index(set, self) >= 0)
         return route->primary;
     for (uint32_t i = 0; i < set->member_count; i++) {
         uint32_t number = set->members[(self + i) % set->member_count];
 
-        if (replica_dc(coord->replica, number) == dc &&
+        if (ring_view_dc(coord->view, number) == dc &&
             coord_link_is_usable(coord, number))
             return number;
     }

@@ -37,9 +37,9 @@ nodes_needed(const struct coord *coord, const struct cmd_call *call)
     if (quorum.mode == MODE_STRICT || quorum.scope == SCOPE_EACH ||
         phase_of(call) != PHASE_NONE)
         return 0;
-    return replica_cut(
+    return ring_view_cap(
         coord->op->is_write ? quorum.w : quorum.r,
-        ring_map_list(replica_map(coord->replica), first_slot(coord)));
+        ring_map_list(ring_view_map(coord->view), first_slot(coord)));
 }
 
 static bool
@@ -61,7 +61,7 @@ plan_copies(const struct coord *coord, const struct cmd_call *call,
     uint32_t count =
         is_flush(call)
             ? 0
-            : ring_map_standins(replica_map(coord->replica), first_slot(coord),
+            : ring_map_standins(ring_view_map(coord->view), first_slot(coord),
                                 standins, STANDINS_MAX);
     struct copy_plan plan = {0};
 

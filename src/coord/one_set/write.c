@@ -164,8 +164,8 @@ count_copies(struct coord *coord, const struct local_set *local)
     const struct ring_set *set = local->set;
     const struct op *op = coord->op;
     uint32_t slot = op->touched_count > 0 ? op->touched->slot : local->slots[0];
-    uint32_t w = replica_cut(coord->exec.quorum.w,
-                             ring_map_list(replica_map(coord->replica), slot));
+    uint32_t w = ring_view_cap(coord->exec.quorum.w,
+                               ring_map_list(ring_view_map(coord->view), slot));
     uint32_t usable = 0;
     struct copy_plan standins;
 

@@ -42,7 +42,7 @@ broadcast_parts(struct coord *coord, const struct cmd_call *call,
 {
     struct parts *parts = parts_new(join, call->client->proto);
     struct bytes name = bytes_str(call->spec->peer_command);
-    uint32_t slots = coord->replica->slot_count, slot, i;
+    uint32_t slots = coord->view->slot_count, slot, i;
     const _Atomic uint64_t *foreign = cluster_foreign_slots(call);
 
     for (slot = 0; slot < slots; slot++) {
@@ -86,5 +86,5 @@ broadcast_is_assignment(const struct coord *coord, const struct cmd_call *call)
 
     return is_internal && call->arg_count > BROADCAST_ASSIGN_ARGS &&
            cmd_arg_is(call, 1, "slots") &&
-           call->args[2].size == bitmap_bytes(coord->replica->slot_count);
+           call->args[2].size == bitmap_bytes(coord->view->slot_count);
 }

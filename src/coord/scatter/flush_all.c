@@ -36,12 +36,12 @@ static uint32_t
 flushed_until(const struct coord *coord, int64_t db, uint32_t from)
 {
     enum { ROUND_KEYS = 20 * 1000, ROUNDS = 64 };
-    const struct replica *replica = coord->replica;
-    uint64_t slots = replica->slot_count, keys = keys_to_flush(coord, db);
+    const struct ring_view *view = coord->view;
+    uint64_t slots = view->slot_count, keys = keys_to_flush(coord, db);
     uint64_t some = slots / ROUNDS;
 
-    if (ring_map_owned(replica_map(replica), replica->self) > 0 &&
-        atomic_load_explicit(&replica->unsettled, memory_order_relaxed) == 0) {
+    if (ring_map_owned(ring_view_map(view), view->self) > 0 &&
+        atomic_load_explicit(&view->unsettled, memory_order_relaxed) == 0) {
         /* the slots below `from` are already empty */
         some = keys > ROUND_KEYS ? (slots - from) * ROUND_KEYS / keys : slots;
     }

@@ -22,7 +22,7 @@
 static bool
 owns_all(const struct coord *coord)
 {
-    for (uint32_t slot = 0; slot < coord->replica->slot_count; slot++) {
+    for (uint32_t slot = 0; slot < coord->view->slot_count; slot++) {
         if (!route_has_whole_slot(coord, slot)) return false;
     }
     return true;
@@ -164,15 +164,15 @@ static uint32_t
 visit_slots(struct coord *coord, const struct cmd_call *call, uint32_t from,
             look_at *look, struct found_keys *found)
 {
-    const struct replica *replica = coord->replica;
+    const struct ring_view *view = coord->view;
     uint32_t i, count = 0;
 
-    for (i = 0; i < replica->slot_count; i++) {
-        uint32_t slot = (from + i) % replica->slot_count;
+    for (i = 0; i < view->slot_count; i++) {
+        uint32_t slot = (from + i) % view->slot_count;
 
         if (found->assigned.size > 0
                 ? !broadcast_is_assigned(found->assigned, slot)
-                : route_primary(coord, slot) != replica->self)
+                : route_primary(coord, slot) != view->self)
             continue;
         if (!route_has_whole_slot(coord, slot)) {
             found->is_partial = true;
@@ -338,7 +338,7 @@ whole_until(const struct coord *coord, const _Atomic uint64_t *skipped,
             uint32_t slot)
 {
     enum { STEP_SLOTS = 256 };
-    uint32_t end = coord->replica->slot_count;
+    uint32_t end = coord->view->slot_count;
     uint32_t used = 0;
     bool is_settled = true;
 
@@ -420,12 +420,12 @@ keyspace_scan(struct coord *coord, struct cmd_call *call)
          (coord->asker.parent != NULL && coord->asker.parent->cross != NULL)))
         return begin_steps(coord, call);
     slot = (uint32_t)(store_scan_position(coord->store, cursor) >> 32);
-    if (slot >= coord->replica->slot_count) return execute_local(coord, call);
+    if (slot >= coord->view->slot_count) return execute_local(coord, call);
     call->scan_end = whole_until(coord, cluster_foreign_slots(call), slot);
     if (call->scan_end > slot) return scan_here(coord, call);
     number = route_primary(coord, slot);
     if (number == RING_NOBODY || !coord_link_is_usable(coord, number) ||
-        number == coord->replica->self || !route_may_pass_on(coord)) {
+        number == coord->view->self || !route_may_pass_on(coord)) {
         return route_wait(coord, call);
     }
     return forward_call(coord, call, number);

@@ -202,7 +202,7 @@ static struct outcome
 merge_replies(struct coord *coord, struct op *op)
 {
     struct parts *parts = op->parts;
-    uint32_t slots = coord->replica->slot_count;
+    uint32_t slots = coord->view->slot_count;
     uint64_t dice = hash_mix(op->id, (uint64_t)coord_wall(coord)) >> 1;
     const struct part *failed = reply_merge_failed_part(parts);
 

@@ -41,11 +41,11 @@ struct await {
 static uint64_t *
 led_by(const struct coord *coord)
 {
-    const struct replica *replica = coord->replica;
+    const struct ring_view *view = coord->view;
     uint64_t *led = mem_must_zero(RING_NUMBERS * sizeof(*led));
     uint32_t slot;
 
-    for (slot = 0; slot < replica->slot_count; slot++) {
+    for (slot = 0; slot < view->slot_count; slot++) {
         led[route_primary(coord, slot)] += hash_mix(slot + 1, 1);
     }
     return led;
@@ -103,7 +103,7 @@ read_question(const struct coord *coord, const struct cmd_call *call,
     }
     for (i = QUESTION_ARGS; i < call->arg_count; i++) {
         if (!number_parse_int(call->args[i], &slot) || slot < 0 ||
-            slot >= coord->replica->slot_count)
+            slot >= coord->view->slot_count)
             return false;
         await->slots[await->slot_count++] = (uint16_t)slot;
     }
@@ -123,7 +123,7 @@ add_marks(const struct coord *coord, struct await *await)
     for (uint32_t i = 0; i < await->slot_count; i++)
         set_await_mark(coord, await->slots[i], &marks);
     for (uint32_t slot = 0;
-         await->slot_count == 0 && slot < coord->replica->slot_count; slot++) {
+         await->slot_count == 0 && slot < coord->view->slot_count; slot++) {
         if (route_primary(coord, slot) == coord_self(coord))
             set_await_mark(coord, slot, &marks);
     }
@@ -167,9 +167,9 @@ wait_replicas_deadline_ms(const struct coord *coord)
 static uint32_t
 most_of(const struct coord *coord, const struct client_wrote *wrote)
 {
-    const struct ring_map *map = replica_map(coord->replica);
+    const struct ring_map *map = ring_view_map(coord->view);
     bool is_all = wrote->is_more_slots || wrote->slot_count == 0;
-    uint32_t count = is_all ? coord->replica->slot_count : wrote->slot_count;
+    uint32_t count = is_all ? coord->view->slot_count : wrote->slot_count;
     uint32_t most = RING_OWNERS_MAX, i;
 
     for (i = 0; i < count; i++) {

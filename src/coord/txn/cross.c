@@ -509,7 +509,7 @@ cross_run(struct coord *coord, struct cmd_call *call)
     op_note_slots(op, call);
     /* Later commands have to wait, and the session keeps them more cheaply. */
     if (op->asker.client != NULL) op->asker.client->flags |= CLIENT_BARRIER;
-    if (!coord_is_alone(coord) && replica_map(coord->replica) == NULL)
+    if (!coord_is_alone(coord) && ring_view_map(coord->view) == NULL)
         return pass_on(coord, call);
     if (coord->cross_count == CROSSES_MAX ||
         (!coord_is_alone(coord) && !is_first_in_line(op)))

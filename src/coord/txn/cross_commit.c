@@ -155,8 +155,8 @@ cross_commit(struct cross *cross)
     struct request request = {0};
 
     if (!cross_is_running(cross)) return;
-    if (writers > 0 && route_has_one_list(cross->coord, cross->key_set.keys,
-                                          cross->key_set.count)) {
+    if (writers > 0 && route_has_one_set(cross->coord, cross->key_set.keys,
+                                         cross->key_set.count)) {
         make_request(cross, &request,
                      cross_site_count(cross) > 1 ? CROSS_NOWHERE : 0);
         commit_round(cross, &request, 1);

@@ -249,7 +249,7 @@ run_phases(const struct commit *commit, uint8_t w)
 
         cross_sites(cross)[commit->decider].is_settled = is_finished;
     } else if (decision == DECISION_NO) {
-        cross->op->own.w = (uint8_t)cross->coord->replica->write_quorum;
+        cross->op->own.w = (uint8_t)cross->coord->view->write_quorum;
         (void)finish(commit, false);
     }
     cross->op->own.w = own_w;

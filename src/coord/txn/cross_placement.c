@@ -38,7 +38,7 @@ cross_placement_learn(const struct cross *cross)
     const struct key_set *set = &cross->key_set;
 
     if (!(cross->flags & BRANCH_WRITES) || coord_is_alone(coord) ||
-        set->count < 2 || route_has_one_list(coord, set->keys, set->count))
+        set->count < 2 || route_has_one_set(coord, set->keys, set->count))
         return;
     if (coord->learning == NULL) coord->learning = learning_new();
     learning_note(coord->learning, set->keys, set->count, coord_now(coord));

@@ -135,7 +135,7 @@ find_primary(const struct cross *cross, struct cross_site *site)
 
     site->number = site->next_hop = RING_NOBODY;
     if (coord_is_alone(coord)) return true;
-    if (replica_map(coord->replica) == NULL) return false;
+    if (ring_view_map(coord->view) == NULL) return false;
     site->number = site->next_hop = route_primary(coord, site->slot);
     return (site->number != RING_NOBODY &&
             coord_link_is_usable(coord, site->number)) ||

@@ -129,14 +129,14 @@ abandon(struct coord *coord, struct branch *branch)
 static bool
 leads_all(const struct coord *coord, const struct cmd_call *call)
 {
-    const struct replica *replica = coord->replica;
+    const struct ring_view *view = coord->view;
     uint32_t i;
 
     for (i = 0; i < call->key_count && !coord_is_alone(coord); i++) {
-        const struct ring_map *map = replica_map(replica);
+        const struct ring_map *map = ring_view_map(view);
 
         if (map == NULL ||
-            route_primary(coord, call->keys[i].slot) != replica->self)
+            route_primary(coord, call->keys[i].slot) != view->self)
             return false;
     }
     return true;

@@ -69,7 +69,7 @@ begin_attempt(struct coord *coord, const struct local_set *local,
 
     nobody.quorum.w = phase == PHASE_POLL && !transactions_are_draining(local)
                           ? note->copies
-                          : (uint8_t)coord->replica->write_quorum;
+                          : (uint8_t)coord->view->write_quorum;
     for (uint32_t i = 0; i < ledger_set_count(note); i++) {
         struct branch_head head =
             head_for(coord, note->transaction, ledger_set_at(note, i), phase);

@@ -141,7 +141,7 @@ run_packed(struct coord *coord, struct cmd_call *call, bool is_mixed)
         outcome = abort_exec(coord, call, ABORTED "out of memory");
     } else if (is_mixed ||
                (!coord_is_alone(coord) &&
-                !route_has_one_list(coord, packed.keys, packed.key_count))) {
+                !route_has_one_set(coord, packed.keys, packed.key_count))) {
         outcome = run_spanning(coord, call, &packed);
     } else {
         outcome = keyed_run(coord, &packed);

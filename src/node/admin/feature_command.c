@@ -23,7 +23,7 @@ is_blocker(const struct ring *ring, uint32_t index, char *out, size_t room)
         return false;
     if (view.number == 0)
         problem = "is about to join";
-    else if (!(replica_health(ring->replica, view.number) & PEER_REACHABLE))
+    else if (!(ring_view_health(ring->view, view.number) & PEER_REACHABLE))
         problem = "is unreachable";
     else if (atomic_load(&ring->feature.supported[view.number]) >=
              FEATURE_LEVEL_MAX)
@@ -60,7 +60,7 @@ is_down(const struct ring *ring, uint32_t index)
 
     return members_at(ring->members, index, &view) &&
            view.health != MEMBER_UP &&
-           !(replica_health(ring->replica, view.number) & PEER_REACHABLE);
+           !(ring_view_health(ring->view, view.number) & PEER_REACHABLE);
 }
 
 /* FORCE skips dead members: removing one needs the raise to happen first. */

@@ -36,7 +36,7 @@ static bool
 is_serving(const struct ring *ring, const uint8_t *peers, uint32_t number)
 {
     if (peers != NULL && peers[number] != PERMIT_PEER_AGREED) return false;
-    return (replica_health(ring->replica, number) &
+    return (ring_view_health(ring->view, number) &
             (PEER_REACHABLE | PEER_RETURNING)) == PEER_REACHABLE &&
            health_is_linked(ring, number);
 }
@@ -47,12 +47,12 @@ static bool
 keeps_quorum(const struct ring *ring, const uint8_t *peers,
              const struct ring_list *list, uint32_t *absent)
 {
-    const struct replica *replica = ring->replica;
-    uint32_t w = replica_w(replica, list), r = replica_r(replica, list);
+    const struct ring_view *view = ring->view;
+    uint32_t w = ring_view_w(view, list), r = ring_view_r(view, list);
     uint32_t serving = 0, others, i;
 
     for (i = 0; i < list->count; i++) {
-        if (list->owners[i] == replica->self) continue;
+        if (list->owners[i] == view->self) continue;
         if (is_serving(ring, peers, list->owners[i]))
             serving |= 1u << i;
         else
@@ -60,19 +60,19 @@ keeps_quorum(const struct ring *ring, const uint8_t *peers,
     }
     others = (uint32_t)__builtin_popcount(serving);
     if (others < w || others < r) return false;
-    if (atomic_load(&replica->scope) == SCOPE_EACH &&
-        !impact_has_quorum(replica_map(replica), list, serving, r > w ? r : w,
+    if (atomic_load(&view->scope) == SCOPE_EACH &&
+        !impact_has_quorum(ring_view_map(view), list, serving, r > w ? r : w,
                            true))
         return false;
-    return !atomic_load(&replica->is_strict) ||
-           others >= replica_overlap(list->count, w);
+    return !atomic_load(&view->is_strict) ||
+           others >= ring_view_overlap(list->count, w);
 }
 
 static void
 check_slots(const struct ring *ring, const uint8_t *peers,
             const struct ring_map *map, struct reasons *reasons)
 {
-    uint32_t self = ring->replica->self, absent = RING_NOBODY;
+    uint32_t self = ring->view->self, absent = RING_NOBODY;
     uint32_t lost = 0, moving = 0, slot;
     char text[128] =
         "slots would lose their quorum: they have too few other owners";
@@ -99,7 +99,7 @@ static void
 check_node(const struct ring *ring, const uint8_t *peers,
            struct reasons *reasons)
 {
-    const struct ring_map *map = replica_map(ring->replica);
+    const struct ring_map *map = ring_view_map(ring->view);
 
     if (map == NULL) {
         *reasons = (struct reasons){{"this node is still starting"}, 1};

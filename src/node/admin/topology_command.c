@@ -257,8 +257,8 @@ put_warnings(struct reply *reply, const struct ring *ring,
 {
     uint32_t before = ring_replicas_total(&ring->replicas);
     uint32_t after = ring_replicas_total(&plan->replicas);
-    uint32_t w = atomic_load(&ring->replica->write_quorum);
-    bool is_strict = atomic_load(&ring->replica->is_strict);
+    uint32_t w = atomic_load(&ring->view->write_quorum);
+    bool is_strict = atomic_load(&ring->view->is_strict);
     bool is_safe = ring_is_conditional_safe(ring, after);
     bool loses_locks = !is_safe && ring_is_conditional_safe(ring, before);
     bool needs_more =
@@ -277,7 +277,7 @@ put_warnings(struct reply *reply, const struct ring *ring,
             reply, "%s will need %u of a key's %u owners to elect a primary",
             is_strict ? "strict writes"
                       : "safe conditional writes (locks, queues, scripts)",
-            replica_overlap(after, w), after);
+            ring_view_overlap(after, w), after);
     count += findings_reply_for_plan(ring, plan, reply);
     reply_set_array(reply, place, count);
 }

@@ -783,17 +783,17 @@ blocked_deadline_ms(const struct worker *worker)
 static uint64_t
 view_ring(const struct worker *worker)
 {
-    const struct replica *replica = worker->node->ring->replica;
-    const struct ring_map *map = replica_map(replica);
-    uint64_t view = map != NULL ? ring_map_hash(map) : 0;
+    const struct ring_view *view = worker->node->ring->view;
+    const struct ring_map *map = ring_view_map(view);
+    uint64_t hash = map != NULL ? ring_map_hash(map) : 0;
     uint32_t i;
 
-    view += sets_status(worker->node->ring->sets)->changes;
+    hash += sets_status(worker->node->ring->sets)->changes;
     for (i = 0; i < worker->bus->peer_count; i++) {
-        view = hash_mix(view,
-                        replica_health(replica, worker->bus->peers[i]->number));
+        hash = hash_mix(hash,
+                        ring_view_health(view, worker->bus->peers[i]->number));
     }
-    return view;
+    return hash;
 }
 
 void

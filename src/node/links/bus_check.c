@@ -18,7 +18,7 @@ is_known(struct worker *worker, const struct link *link)
     ring_enter(worker, NULL);
     is = members_knows(ring->members, &link->peer, &link->peer_life);
     ring_leave(worker);
-    return is && !atomic_load(&ring->is_changed); /* and replica->health too */
+    return is && !atomic_load(&ring->is_changed); /* and view->health too */
 }
 
 /* Worker 0: its own link to this peer says how things are. Before anything
@@ -27,12 +27,12 @@ is_known(struct worker *worker, const struct link *link)
 static void
 judge(struct worker *worker, struct bus_peer *peer)
 {
-    const struct replica *replica = worker->node->ring->replica;
+    const struct ring_view *view = worker->node->ring->view;
     struct bus_link *link = peer->dial.link;
     bool is_set;
 
     if (peer->number == 0) return;
-    is_set = (replica_health(replica, peer->number) & PEER_REACHABLE) != 0;
+    is_set = (ring_view_health(view, peer->number) & PEER_REACHABLE) != 0;
     if (!is_set && peer->is_up) { /* another link spoke: ask this one */
         peer->is_up = false;
         peer->is_doubted = true;
@@ -47,7 +47,7 @@ judge(struct worker *worker, struct bus_peer *peer)
         return;
     }
     if (peer->is_doubted) return;
-    if ((replica_health(replica, peer->number) & PEER_DOWN) ||
+    if ((ring_view_health(view, peer->number) & PEER_DOWN) ||
         peer->gossip_ms < link->open_ms) {
         ring_exchange(worker, link, &peer->id);
         return;

@@ -79,26 +79,26 @@ watch_links(struct worker *worker, struct bus_peer *peer)
 /* Return true if the ring's quorums allow a read or a write on these owners.
  * `members_up` includes this node. */
 static bool
-has_quorum(const struct replica *replica, const struct ring_list *list,
+has_quorum(const struct ring_view *view, const struct ring_list *list,
            uint32_t members_up)
 {
-    uint32_t r = replica_cut(atomic_load(&replica->read_quorum), list);
-    uint32_t w = replica_cut(atomic_load(&replica->write_quorum), list);
+    uint32_t r = ring_view_cap(atomic_load(&view->read_quorum), list);
+    uint32_t w = ring_view_cap(atomic_load(&view->write_quorum), list);
     uint32_t owners_up = 0, up = 0, i;
 
     if (list->count == 0) return false;
     for (i = 0; i < list->count; i++) {
-        if (list->owners[i] != replica->self &&
-            !(replica_health(replica, list->owners[i]) & PEER_REACHABLE))
+        if (list->owners[i] != view->self &&
+            !(ring_view_health(view, list->owners[i]) & PEER_REACHABLE))
             continue;
         owners_up++;
         up |= 1u << i;
     }
-    if (atomic_load(&replica->scope) == SCOPE_EACH &&
-        !impact_has_quorum(replica_map(replica), list, up, r < w ? r : w, true))
+    if (atomic_load(&view->scope) == SCOPE_EACH &&
+        !impact_has_quorum(ring_view_map(view), list, up, r < w ? r : w, true))
         return false;
     if (owners_up >= r) return true;
-    if (!atomic_load(&replica->is_strict))
+    if (!atomic_load(&view->is_strict))
         return members_up >= w || (owners_up > 0 && members_up >= r);
     return owners_up >= w && owners_up + w > list->count;
 }
@@ -109,7 +109,7 @@ is_available(const struct worker *worker, uint32_t members_up)
     const struct cmd_shared *shared = &worker->node->shared;
     const struct cmd_router *router = worker->env->router;
     const struct ring *ring = worker->node->ring;
-    const struct ring_map *map = replica_map(ring->replica);
+    const struct ring_map *map = ring_view_map(ring->view);
     const struct ring_list *previous = NULL;
     uint32_t slot_count, slot;
 
@@ -124,7 +124,7 @@ is_available(const struct worker *worker, uint32_t members_up)
     for (slot = 0; slot < slot_count; slot++) {
         const struct ring_list *list = ring_map_list(map, slot);
 
-        if (list != previous && has_quorum(ring->replica, list, members_up))
+        if (list != previous && has_quorum(ring->view, list, members_up))
             return true;
         previous = list;
     }

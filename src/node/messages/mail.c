@@ -24,7 +24,7 @@ mail_own_node(const struct worker *worker)
 {
     const struct ring *ring = worker->node->ring;
 
-    return ring != NULL ? (uint16_t)ring->replica->self : 0;
+    return ring != NULL ? (uint16_t)ring->view->self : 0;
 }
 
 static void
@@ -60,7 +60,7 @@ usable_link(struct worker *worker, uint32_t node)
     struct link *link;
 
     if (ring == NULL || node >= RING_NUMBERS ||
-        !(replica_health(ring->replica, node) & PEER_REACHABLE))
+        !(ring_view_health(ring->view, node) & PEER_REACHABLE))
         return NULL;
     link = bus_link_to(worker, node);
     return link != NULL && link_output(link).size < LINK_OUT_SOFT ? link : NULL;

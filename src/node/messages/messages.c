@@ -241,11 +241,10 @@ messages_after_command(struct cmd_env *env, struct client *client)
 static bool
 is_primary(const struct node *node, uint32_t slot)
 {
-    const struct replica *replica =
-        node->ring != NULL ? node->ring->replica : NULL;
-    const struct ring_map *map = replica != NULL ? replica_map(replica) : NULL;
+    const struct ring_view *view = node->ring != NULL ? node->ring->view : NULL;
+    const struct ring_map *map = view != NULL ? ring_view_map(view) : NULL;
 
-    return map == NULL || ring_primary(node->ring, slot) == replica->self;
+    return map == NULL || ring_primary(node->ring, slot) == view->self;
 }
 
 static void
@@ -355,7 +354,7 @@ wire_send(void *worker, uint32_t node, const struct feed_packet *packet)
 static enum hub_reach
 reach_of(const struct ring *ring, uint32_t node)
 {
-    uint32_t health = replica_health(ring->replica, node);
+    uint32_t health = ring_view_health(ring->view, node);
 
     if (health & PEER_REACHABLE) return HUB_REACHABLE;
     return health & (PEER_SILENT | PEER_DOWN) ? HUB_SILENT : HUB_UNREACHABLE;
@@ -385,9 +384,9 @@ report_members(struct worker *worker)
         members[count++] =
             (struct hub_member){(uint16_t)node, reach_of(ring, node)};
     }
-    atomic_store(&worker->node->own_number, ring->replica->self);
+    atomic_store(&worker->node->own_number, ring->view->self);
     hub_set_ring(hub_of(worker),
-                 &(struct hub_ring){ring->replica->self, is_joining(worker),
+                 &(struct hub_ring){ring->view->self, is_joining(worker),
                                     members, count},
                  time_of(worker));
     mem_free(members);

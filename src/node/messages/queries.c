@@ -115,7 +115,7 @@ static bool
 is_reachable(const struct worker *worker, uint32_t node)
 {
     return node != mail_own_node(worker) &&
-           (replica_health(worker->node->ring->replica, node) & PEER_REACHABLE);
+           (ring_view_health(worker->node->ring->view, node) & PEER_REACHABLE);
 }
 
 static void

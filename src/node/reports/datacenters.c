@@ -52,7 +52,7 @@ add_member(const struct ring *ring, const struct member_view *view,
     dc->nodes++;
     dc->reachable +=
         view->is_self ||
-        (replica_health(ring->replica, view->number) & PEER_REACHABLE) != 0;
+        (ring_view_health(ring->view, view->number) & PEER_REACHABLE) != 0;
     dc->dirty_slots += summary_of_peer(ring->sets, view->number).dirty_slots;
     if (lag_ms > dc->lag_ms) dc->lag_ms = lag_ms;
 }
@@ -98,7 +98,7 @@ static const char *
 scope_name(const struct ring *ring)
 {
     return quorum_scope_name(
-        ring != NULL ? (enum quorum_scope)atomic_load(&ring->replica->scope)
+        ring != NULL ? (enum quorum_scope)atomic_load(&ring->view->scope)
                      : SCOPE_ALL);
 }
 
@@ -116,9 +116,9 @@ static bool
 is_outside_replicas(const struct ring *ring)
 {
     const struct ring_map *map =
-        ring != NULL ? replica_map(ring->replica) : NULL;
+        ring != NULL ? ring_view_map(ring->view) : NULL;
 
-    return map != NULL && ring_map_holds_none(map, ring->replica->self);
+    return map != NULL && ring_map_holds_none(map, ring->view->self);
 }
 
 void

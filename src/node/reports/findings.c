@@ -58,7 +58,7 @@ collect_members(const struct ring *ring, struct diagnosis_input *input)
         member->is_spare = topology_is_spare(ring->topology, &view);
         member->is_reachable =
             view.is_self ||
-            (replica_health(ring->replica, view.number) & PEER_REACHABLE);
+            (ring_view_health(ring->view, view.number) & PEER_REACHABLE);
         member->is_returning = view.facts->phase == MEMBER_RETURNING;
         member->is_failed = !member->is_reachable && view.health != MEMBER_UP;
         (void)snprintf(member->name, sizeof(member->name), "%s",
@@ -74,14 +74,14 @@ collect_members(const struct ring *ring, struct diagnosis_input *input)
 static struct impact_quorums
 ring_quorums(const struct ring *ring)
 {
-    const struct replica *replica = ring->replica;
+    const struct ring_view *view = ring->view;
 
     return (struct impact_quorums){
-        .r = (uint8_t)atomic_load(&replica->read_quorum),
-        .w = (uint8_t)atomic_load(&replica->write_quorum),
-        .is_strict = atomic_load(&replica->is_strict),
-        .is_conditional_safe = atomic_load(&replica->is_conditional_safe),
-        .is_per_datacenter = atomic_load(&replica->scope) == SCOPE_EACH,
+        .r = (uint8_t)atomic_load(&view->read_quorum),
+        .w = (uint8_t)atomic_load(&view->write_quorum),
+        .is_strict = atomic_load(&view->is_strict),
+        .is_conditional_safe = atomic_load(&view->is_conditional_safe),
+        .is_per_datacenter = atomic_load(&view->scope) == SCOPE_EACH,
     };
 }
 
@@ -182,7 +182,7 @@ findings_reply(struct ring *ring, const char *refuses_writes,
     size_t place = reply_defer(reply);
 
     if (ring != NULL && !atomic_load(&ring->node->shared.is_loading))
-        input.map = replica_map(ring->replica);
+        input.map = ring_view_map(ring->view);
     if (input.map != NULL) diagnose(ring, &input, &output);
     reply_set_array(reply, place, output.count);
 }

@@ -44,7 +44,7 @@ struct report {
     struct reply *reply;
     struct node *node;
     struct ring *ring;                /* NULL: alone */
-    struct replica *replica;          /* likewise */
+    struct ring_view *view;           /* likewise */
     const struct sets_status *status; /* all zero if alone */
     struct summary_totals totals;     /* likewise */
     const struct ring_map *map;       /* NULL: alone, or not placed yet */
@@ -70,11 +70,11 @@ report_init(struct report *report, struct cmd_call *call)
                               .ring = node->ring,
                               .status = &no_sets};
     if (report->ring == NULL) return;
-    report->replica = report->ring->replica;
+    report->view = report->ring->view;
     report->status = sets_status(report->ring->sets);
     report->totals = summary_totals(report->ring->sets);
-    report->map = replica_map(report->replica);
-    if (report->map != NULL) report->self = report->replica->self;
+    report->map = ring_view_map(report->view);
+    if (report->map != NULL) report->self = report->view->self;
 }
 
 /* One walk over the map instead of one per member. */
@@ -97,7 +97,7 @@ count_shares(struct report *report)
 
             report->shares[owner].owned++;
             there += owner == report->self ||
-                     (replica_health(report->replica, owner) & PEER_REACHABLE);
+                     (ring_view_health(report->view, owner) & PEER_REACHABLE);
         }
         if (list->count > 0) report->shares[list->owners[0]].first++;
         if (list->pending != RING_NOBODY) {
@@ -190,10 +190,10 @@ own_figures(const struct report *report)
     figures.memory_bytes = stats.used_bytes;
     figures.ops_per_s =
         rates_get(&report->call->env->shared->rates, RATE_COMMANDS);
-    if (report->replica == NULL) return figures;
+    if (report->view == NULL) return figures;
     figures.hints = report->status->hint_count;
     figures.dirty = report->totals.dirty_slots;
-    figures.unsettled = load_32(&report->replica->unsettled);
+    figures.unsettled = load_32(&report->view->unsettled);
     return figures;
 }
 
@@ -215,7 +215,7 @@ is_reachable(const struct report *report, const struct member_view *view)
     if (view->is_self) return true;
     return view->number != RING_NOBODY &&
            health_is_linked(report->ring, view->number) &&
-           (replica_health(report->replica, view->number) & PEER_REACHABLE);
+           (ring_view_health(report->view, view->number) & PEER_REACHABLE);
 }
 
 enum { NODE_PAIRS = 26 };
@@ -374,19 +374,18 @@ enum { FACT_PAIRS = 7 };
 static void
 put_facts(struct report *report)
 {
-    const struct replica *replica = report->replica;
-    bool is_strict =
-        replica != NULL &&
-        atomic_load_explicit(&replica->is_strict, memory_order_relaxed);
+    const struct ring_view *view = report->view;
+    bool is_strict = view != NULL && atomic_load_explicit(&view->is_strict,
+                                                          memory_order_relaxed);
     uint64_t hash = report->map != NULL ? ring_map_hash(report->map) : 0;
 
     put_text(report, "name", ring_name(report));
     put_int(report, "slots", store_slot_count(report->call->store));
     put_int(report, "replicas", copies(report));
     put_int(report, "read_quorum",
-            replica != NULL ? load_32(&replica->read_quorum) : 1);
+            view != NULL ? load_32(&view->read_quorum) : 1);
     put_int(report, "write_quorum",
-            replica != NULL ? load_32(&replica->write_quorum) : 1);
+            view != NULL ? load_32(&view->write_quorum) : 1);
     put_text(report, "quorum_mode", is_strict ? "strict" : "sloppy");
     reply_bulk_str(report->reply, "map_hash");
     reply_bulkf(report->reply, "%016llx", (unsigned long long)hash);
@@ -466,12 +465,12 @@ put_owners(struct report *report)
     uint16_t reachable[RING_OWNERS_MAX] = {0};
     uint32_t count = 0, i;
 
-    if (report->replica == NULL) list = NULL;
+    if (report->view == NULL) list = NULL;
     for (i = 0; list != NULL && i < list->count; i++) {
         uint32_t number = list->owners[i];
 
         if (number == report->self ||
-            replica_health(report->replica, number) & PEER_REACHABLE) {
+            ring_view_health(report->view, number) & PEER_REACHABLE) {
             reachable[count++] = list->owners[i];
         }
     }
@@ -499,7 +498,7 @@ put_standins(struct report *report)
 static struct summary_set
 set_of(const struct report *report)
 {
-    if (report->ring == NULL || atomic_load(&report->replica->is_alone))
+    if (report->ring == NULL || atomic_load(&report->view->is_alone))
         return (struct summary_set){.is_settled = true};
     return summary_of_slot(report->ring->sets, report->call->key.slot);
 }
@@ -582,8 +581,7 @@ put_hints(struct report *report)
     put_int(report, "total", report->status->hint_count);
     put_int(report, "bytes", report->status->hint_bytes);
     put_int(report, "max_bytes",
-            report->replica != NULL ? load_64(&report->replica->hints_max_bytes)
-                                    : 0);
+            report->view != NULL ? load_64(&report->view->hints_max_bytes) : 0);
     put_bits(report, "oldest",
              oldest_ms != 0 ? stamp_next(STAMP_NEVER, oldest_ms, 0).bits : 0);
     put_int(report, "oldest_ms", (uint64_t)oldest_ms);
@@ -829,7 +827,7 @@ info_sets(struct report *report)
 static void
 info_replica(struct report *report)
 {
-    const struct replica *replica = report->replica;
+    const struct ring_view *view = report->view;
     struct figures figures = own_figures(report);
     uint32_t slots = store_slot_count(report->call->store);
     struct store_ring_stats stats;
@@ -845,13 +843,13 @@ info_replica(struct report *report)
     line(report, "ring_dirty_slots", figures.dirty);
     line(report, "replication_n", copies(report));
     line(report, "replication_r",
-         replica != NULL ? load_32(&replica->read_quorum) : 1);
+         view != NULL ? load_32(&view->read_quorum) : 1);
     line(report, "replication_w",
-         replica != NULL ? load_32(&replica->write_quorum) : 1);
+         view != NULL ? load_32(&view->write_quorum) : 1);
     line(report, "conflicts", stats.conflicts);
     line(report, "siblings_lost", stats.siblings_lost);
     line(report, "conditional_writes_safe",
-         replica != NULL && atomic_load(&replica->is_conditional_safe));
+         view != NULL && atomic_load(&view->is_conditional_safe));
 }
 
 static void

@@ -96,7 +96,7 @@ void
 access_reload_password(struct node *node, struct bytes password,
                        int64_t wall_ms)
 {
-    if (node->ring == NULL || atomic_load(&node->ring->replica->is_alone))
+    if (node->ring == NULL || atomic_load(&node->ring->view->is_alone))
         catalog_forget(node->catalog.catalog, CATALOG_RING_PASSWORD);
     requirepass_adopt(&node->shared, password, wall_ms);
 }
@@ -151,7 +151,7 @@ update(struct node *node)
 
     users_refresh(&node->shared.users);
     if (requirepass_refresh(&node->shared) && node->ring != NULL &&
-        (access->is_new || atomic_load(&node->ring->replica->is_alone)))
+        (access->is_new || atomic_load(&node->ring->view->is_alone)))
         users_recheck_logins(&node->shared.users);
     users_set_awaited(&node->shared.users, is_awaited);
     set_bus_password(node);
@@ -320,7 +320,7 @@ access_tick(struct worker *worker)
     if (node->ring == NULL) return;
     lock_take(&access->lock);
     if (access->is_new &&
-        (!update(node) || atomic_load(&node->ring->replica->is_alone))) {
+        (!update(node) || atomic_load(&node->ring->view->is_alone))) {
         access->is_new = false;
         (void)update(node);
     }

@@ -190,7 +190,7 @@ take_prefixes(struct ring *ring, const struct pairs *pairs)
     atomic_store_explicit(&shared->prefixes, now, memory_order_release);
     for (i = 0; now != NULL && i < now->count; i++)
         is_lean |= now->rules[i].copies != 0;
-    atomic_store(&ring->replica->is_lean, is_lean);
+    atomic_store(&ring->view->is_lean, is_lean);
     ring_retire_prefixes(ring, before);
 }
 
@@ -225,7 +225,7 @@ text_version(const struct ring *ring, uint64_t before, int64_t wall_ms)
     uint64_t ms = before / RING_NUMBERS + 1;
 
     if (ms < (uint64_t)wall_ms) ms = (uint64_t)wall_ms;
-    return ms * RING_NUMBERS + ring->replica->self;
+    return ms * RING_NUMBERS + ring->view->self;
 }
 
 /* What they say now is this node's text, and published if it is news. The lock

@@ -92,7 +92,7 @@ choose_peer(struct worker *worker, bool is_due)
         uint32_t number = bus->peers[place]->number;
 
         if (number == 0 || number == mail_own_node(worker)) continue;
-        if (!(replica_health(worker->node->ring->replica, number) &
+        if (!(ring_view_health(worker->node->ring->view, number) &
               PEER_REACHABLE)) {
             sync->has_met[number] = false;
         } else if (chosen == 0

@@ -460,7 +460,7 @@ local_set_append_notes(struct local_set *local,
     local->has_changed |= changes.size > 0;
     local->sets->entries_sent += local->set->member_count - 1U;
     guard_note_due(local->sets);
-    return rset_append_notes(local->log, request, reply, changes, notes);
+    return rset_append(local->log, request, reply, changes, notes);
 }
 
 void

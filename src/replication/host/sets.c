@@ -78,7 +78,7 @@ sets_new(const struct sets_config *config)
         .backlog_max = config->backlog_max,
     });
     sets_handoff_init(sets);
-    sets->lean = lean_new(sets, config->replica);
+    sets->lean = lean_new(sets, config->view);
     sets->summary = summary_new();
     return sets;
 }

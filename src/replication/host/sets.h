@@ -13,7 +13,7 @@
 #include "ring/sets.h"
 #include "store/replicate.h"
 
-struct replica;
+struct ring_view;
 struct sets;
 
 /* Called with the lock held, and only from sets_turn(). */
@@ -28,7 +28,7 @@ struct sets_links {
 
 struct sets_config {
     struct store *store;
-    const struct replica *replica; /* for prefixes with fewer copies */
+    const struct ring_view *view; /* for prefixes with fewer copies */
     struct sets_links links;
     /* Any thread, with the lock held. */
     void (*log)(void *context, const char *line);

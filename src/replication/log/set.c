@@ -393,14 +393,7 @@ append(struct rset *set, struct set_entry *entry)
 
 struct rset_ticket
 rset_append(struct rset *set, const struct rset_request *request,
-            struct bytes reply, struct bytes changes)
-{
-    return rset_append_notes(set, request, reply, changes, bytes_of(NULL, 0));
-}
-
-struct rset_ticket
-rset_append_notes(struct rset *set, const struct rset_request *request,
-                  struct bytes reply, struct bytes changes, struct bytes notes)
+            struct bytes reply, struct bytes changes, struct bytes notes)
 {
     struct set_entry entry = {
         .kind = SET_ENTRY_OWN, .changes = changes, .notes = notes};

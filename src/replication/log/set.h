@@ -210,18 +210,15 @@ enum rset_admission rset_admit(const struct rset *set,
                                struct bytes *reply, struct rset_ticket *ticket);
 /* Log a write that the host has executed, even if it changed nothing. `request`
  * is NULL for the primary's own writes, such as evictions. An empty reply
- * cancels the request: neither it nor any that must follow it will run. */
+ * cancels the request: neither it nor any that must follow it will run. `notes`
+ * go to every copy's host. */
 struct rset_ticket rset_append(struct rset *set,
                                const struct rset_request *request,
-                               struct bytes reply, struct bytes changes);
+                               struct bytes reply, struct bytes changes,
+                               struct bytes notes);
 /* Call right after appending an entry that omits its changes. The followers get
  * them by repair, and the entry commits then. */
 void rset_drop_backlog(struct rset *set);
-/* The same, with notes for every copy's host. */
-struct rset_ticket rset_append_notes(struct rset *set,
-                                     const struct rset_request *request,
-                                     struct bytes reply, struct bytes changes,
-                                     struct bytes notes);
 /* End the set's writes, so that others can take its slots. Requires
  * rset_may_append(). */
 void rset_seal(struct rset *set);

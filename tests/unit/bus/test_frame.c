@@ -2,6 +2,7 @@
 
 #include "golden.h"
 #include "support/case.h"
+#include "support/frame.h"
 
 /* The codec need not know a type. */
 enum { ANY_PART = 18, ANY_TYPE = 32 };
@@ -10,7 +11,7 @@ static const struct frame full = {
     .type = ANY_TYPE,
     .request_id = 0x1122334455667788,
     .wall_ms = 1700000000123,
-    .list_hash = 0xa1b2c3d4,
+    .duration = 0xa1b2c3d4,
     .timeout_ms = 5000,
     .payload = {"payload", 7},
 };
@@ -36,7 +37,7 @@ CASE(frame, what_is_written_is_read_back)
     cr_expect(eq(u8, frame.type, full.type));
     cr_expect(eq(u64, frame.request_id, full.request_id));
     cr_expect(eq(u64, frame.wall_ms, full.wall_ms));
-    cr_expect(eq(u32, frame.list_hash, full.list_hash));
+    cr_expect(eq(u32, frame.duration, full.duration));
     cr_expect(eq(u32, frame.timeout_ms, full.timeout_ms));
     cr_expect(bytes_equal(frame.payload, full.payload));
     cr_expect(eq(ptr, (void *)(uintptr_t)frame.payload.data,
@@ -265,7 +266,7 @@ CASE(frame, parts_come_back_as_they_were_written)
     cr_expect(eq(u8, part.type, FRAME_REQUEST));
     cr_expect(eq(u64, part.request_id, full.request_id));
     cr_expect(eq(u64, part.wall_ms, full.wall_ms));
-    cr_expect(eq(u32, part.list_hash, full.list_hash));
+    cr_expect(eq(u32, part.duration, full.duration));
     cr_expect(eq(u32, part.timeout_ms, full.timeout_ms));
     cr_expect(bytes_equal(part.payload, BYTES_LIT("payload")));
     cr_assert(frame_part_read(&batch, &rest, &part));

@@ -5,6 +5,7 @@
 #include "golden.h"
 #include "pair.h"
 #include "support/case.h"
+#include "support/frame.h"
 
 /* What the two sides have written in the four steps. */
 struct recording {

@@ -4,6 +4,7 @@
 #include "golden.h"
 #include "pair.h"
 #include "support/case.h"
+#include "support/frame.h"
 
 static const struct bytes NOTHING = {NULL, 0};
 
@@ -20,7 +21,7 @@ CASE(link, frames_pass_both_ways_untouched)
 {
     struct frame frame = {.type = FRAME_SETS,
                           .request_id = 77,
-                          .list_hash = 1234,
+                          .duration = 1234,
                           .timeout_ms = 500};
     struct pair pair;
 
@@ -35,7 +36,7 @@ CASE(link, frames_pass_both_ways_untouched)
     cr_expect(eq(u8, pair.answerer_seen.last.type, FRAME_SETS));
     cr_expect(eq(u64, pair.answerer_seen.last.request_id, 77));
     cr_expect(eq(u64, pair.answerer_seen.last.wall_ms, PAIR_WALL_MS + 50));
-    cr_expect(eq(u32, pair.answerer_seen.last.list_hash, 1234));
+    cr_expect(eq(u32, pair.answerer_seen.last.duration, 1234));
     cr_expect(eq(u32, pair.answerer_seen.last.timeout_ms, 500));
     cr_expect(bytes_equal(buf_bytes(&pair.answerer_seen.payloads),
                           BYTES_LIT("there")));

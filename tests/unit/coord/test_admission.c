@@ -23,9 +23,9 @@ static void
 begin(uint64_t others_dc)
 {
     coord = bed_begin();
-    atomic_store(&coord->replica->dc[1], 1);
-    atomic_store(&coord->replica->dc[2], others_dc);
-    atomic_store(&coord->replica->dc[3], others_dc);
+    atomic_store(&coord->view->dc[1], 1);
+    atomic_store(&coord->view->dc[2], others_dc);
+    atomic_store(&coord->view->dc[3], others_dc);
     set_links(true);
 }
 
@@ -152,7 +152,7 @@ earned_with(enum quorum_scope scope)
     struct cmd_call call = {.client = &client,
                             .spec = cmd_find_name(BYTES_LIT("set"))};
 
-    atomic_store(&coord->replica->scope, (uint8_t)scope);
+    atomic_store(&coord->view->scope, (uint8_t)scope);
     coord->admission.earned = 0;
     coord->op = NULL;
     op_end(coord, op_for_call(coord, &call));
@@ -161,15 +161,15 @@ earned_with(enum quorum_scope scope)
 
 CASE(admission, local_writes_at_home_get_no_allowance)
 {
-    struct replica *replica;
+    struct ring_view *view;
 
     begin(2);
-    replica = coord->replica;
-    atomic_store(&replica->dc[2], 1);
+    view = coord->view;
+    atomic_store(&view->dc[2], 1);
     (void)window_with(1, WAN_MS);
     cr_expect(eq(u64, earned_with(SCOPE_LOCAL), 2));
     cr_expect(gt(u64, earned_with(SCOPE_EACH), 2));
-    atomic_fetch_or(&replica->health[1], PEER_AWAY);
+    atomic_fetch_or(&view->health[1], PEER_AWAY);
     cr_expect(gt(u64, earned_with(SCOPE_LOCAL), 2));
     end();
 }

@@ -1,5 +1,7 @@
 #include "bench.h"
 
+#include "support/members.h"
+
 enum { GRANTED, TAKEN, BUSY, NO_VOTE };
 
 static void

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "support/members.h"
 
 /* ---- founding and coming back ---- */
 

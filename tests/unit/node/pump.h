@@ -313,7 +313,7 @@ pump_stop(struct pump *pump, uint32_t place)
             pump->clients[i].worker = NULL;
         }
     }
-    node->number = node->node->ring->replica->self;
+    node->number = node->node->ring->view->self;
     for (i = 0; i < PUMP_CONNS; i++) {
         struct pump_conn *conn = &pump->conns[i];
 
@@ -551,10 +551,10 @@ pump_say(struct pump *pump, struct pump_client *client, const char *text)
 
 /* ---- looking ---- */
 
-static inline struct replica *
+static inline struct ring_view *
 pump_replica(struct pump *pump, uint32_t place)
 {
-    return pump->nodes[place].node->ring->replica;
+    return pump->nodes[place].node->ring->view;
 }
 
 static inline bool
@@ -569,9 +569,9 @@ pump_health(struct pump *pump, uint32_t from, uint32_t to)
 {
     struct node *other = pump->nodes[to].node;
     uint32_t number =
-        other != NULL ? other->ring->replica->self : pump->nodes[to].number;
+        other != NULL ? other->ring->view->self : pump->nodes[to].number;
 
-    return number == 0 ? 0 : replica_health(pump_replica(pump, from), number);
+    return number == 0 ? 0 : ring_view_health(pump_replica(pump, from), number);
 }
 
 /* All that run serve, reach each other, and own slots. */
@@ -592,7 +592,7 @@ pump_is_whole(struct pump *pump)
             }
         }
         for (j = 0; j < PUMP_SLOTS; j++) {
-            const struct ring_map *map = replica_map(pump_replica(pump, i));
+            const struct ring_map *map = ring_view_map(pump_replica(pump, i));
 
             if (ring_map_list(map, j)->count !=
                 min_u64(running, pump->replicas)) {

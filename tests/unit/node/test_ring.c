@@ -63,8 +63,8 @@ CASE(ring, a_fresh_node_is_loading_until_it_finds_a_member)
     cr_expect(not(atomic_load(&pump_replica(&pump, 1)->is_alone)));
     cr_expect(
         ne(u32, pump_replica(&pump, 1)->self, pump_replica(&pump, 0)->self));
-    cr_expect(eq(u64, ring_map_hash(replica_map(pump_replica(&pump, 0))),
-                 ring_map_hash(replica_map(pump_replica(&pump, 1)))));
+    cr_expect(eq(u64, ring_map_hash(ring_view_map(pump_replica(&pump, 0))),
+                 ring_map_hash(ring_view_map(pump_replica(&pump, 1)))));
     cr_expect(memcmp(pump.nodes[0].node->ring->hash_seed,
                      pump.nodes[1].node->ring->hash_seed, 32) == 0);
     pump_end(&pump);
@@ -704,7 +704,7 @@ CASE(ring, a_node_with_less_memory_has_the_others_evict)
     memset(held, 0, sizeof(held));
     for (i = 0; i < PUMP_SLOTS; i++) {
         uint32_t owner =
-            ring_map_list(replica_map(pump_replica(&pump, 0)), i)->owners[0];
+            ring_map_list(ring_view_map(pump_replica(&pump, 0)), i)->owners[0];
         uint32_t place = 0;
 
         while (pump_replica(&pump, place)->self != owner)

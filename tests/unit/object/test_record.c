@@ -74,7 +74,7 @@ example(uint32_t n)
     case 2:
         counter_begin(counter, -5, at(2));
         size = counter_add(bytes_of(counter, COUNTER_BASE_BYTES), 12, at(9),
-                           at(9), counter);
+                           at(9), false, counter);
         record.form = FORM_COUNTER;
         record.value = bytes_of(counter, size);
         break;

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "support/case.h"
+#include "support/listen.h"
 
 #include <arpa/inet.h>
 #include <string.h>

@@ -1,5 +1,7 @@
 #include "journal_world.h"
 
+#include "support/record.h"
+
 uint32_t
 world_roll(struct world *world, uint32_t n)
 {

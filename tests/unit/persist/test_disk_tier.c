@@ -1110,7 +1110,7 @@ CASE(disk_tier, what_is_left_of_many_keys_leaves_memory_as_well)
 
     memset(value, 'v', VALUE);
     bed_begin(&bed, store);
-    store->pages_all = false;
+    store->is_tier_spent = false;
     for (i = 0; i < KEYS; i++) {
         struct store_key key;
 

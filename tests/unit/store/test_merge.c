@@ -97,12 +97,13 @@ fill_counter(struct world *world, struct item *item)
     for (i = 0; i < shares; i++) {
         birth += 1 + roll(world, 4);
         newest = birth + 3 * roll(world, 3);
-        size = counter_add(bytes_of(item->counter, size), birth,
-                           stamp_at(birth), stamp_at(birth), item->counter);
+        size =
+            counter_add(bytes_of(item->counter, size), birth, stamp_at(birth),
+                        stamp_at(birth), false, item->counter);
         if (newest > birth) {
-            size =
-                counter_add(bytes_of(item->counter, size), newest * 100,
-                            stamp_at(newest), stamp_at(birth), item->counter);
+            size = counter_add(bytes_of(item->counter, size), newest * 100,
+                               stamp_at(newest), stamp_at(birth), false,
+                               item->counter);
         }
     }
     item->record.form = FORM_COUNTER;

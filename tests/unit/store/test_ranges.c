@@ -2,6 +2,7 @@
 #include "base/rng.h"
 #include "ring.h"
 #include "support/case.h"
+#include "support/record.h"
 
 #include <stdio.h>
 

@@ -11,6 +11,7 @@
 #include "store/replicate.h"
 #include "store/state.h"
 #include "support/plain.h"
+#include "support/record.h"
 #include "support/scaled.h"
 
 #include <pthread.h>

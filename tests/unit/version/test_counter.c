@@ -34,7 +34,7 @@ add(struct counter *counter, int64_t delta, uint64_t time, uint32_t node,
     uint64_t life)
 {
     size_t size = counter_add(bytes(counter), delta, stamp(time, node),
-                              stamp(life, node), counter->data);
+                              stamp(life, node), false, counter->data);
 
     cr_assert(ne(sz, size, 0));
     counter->size = size;
@@ -127,7 +127,7 @@ CASE(counter, there_is_an_end_to_shares_but_old_ones_still_grow)
         add(&counter, 1, 10 + i, 1, 10 + i);
     cr_expect(eq(sz,
                  counter_add(bytes(&counter), 1, stamp(500, 1), stamp(400, 1),
-                             counter.data),
+                             false, counter.data),
                  0));
     add(&counter, 1, 501, 1, 10 + COUNTER_SHARES_MAX - 1);
     cr_expect(eq(i64, counter_sum(bytes(&counter)), COUNTER_SHARES_MAX + 1));

@@ -21,13 +21,13 @@ enum {
 };
 
 struct lean *
-lean_new(struct sets *sets, const struct replica *replica)
+lean_new(struct sets *sets, const struct ring_view *view)
 {
     struct lean *lean = mem_must_zero(sizeof(*lean));
 
     lean->sets = sets;
     lean->store = sets->config.store;
-    lean->replica = replica;
+    lean->view = view;
     lean->last_id = sets->status.run; /* above those of earlier runs */
     return lean;
 }
@@ -100,7 +100,7 @@ scan_table(struct lean *lean, struct lean_cursor *cursor, bool fills)
                     ? lean_rank(lean, cursor->slot, sets->self)
                     : 0,
         /* The fill runs too often to judge how warm a value is. */
-        .least = fills ? UINT32_MAX : lean->replica->lean_least,
+        .least = fills ? UINT32_MAX : lean->view->lean_least,
         .wall_ms = sets->time.wall_ms,
         .visit = note_found,
         .context = &lean->found,
@@ -143,15 +143,14 @@ advance(struct lean *lean, struct lean_cursor *cursor, bool fills)
         if (cursor->hash == 0 && cursor->conditions == conditions)
             lean->checked[slot] = conditions;
     }
-    if (cursor->hash == 0)
-        cursor->slot = (slot + 1) % lean->replica->slot_count;
+    if (cursor->hash == 0) cursor->slot = (slot + 1) % lean->view->slot_count;
     return entries;
 }
 
 static void
 sweep(struct lean *lean)
 {
-    uint32_t slots = (lean->replica->slot_count - 1) / SWEEP_TICKS + 1;
+    uint32_t slots = (lean->view->slot_count - 1) / SWEEP_TICKS + 1;
 
     for (uint32_t entries = 0; slots > 0 && entries < SWEEP_ENTRIES;) {
         entries += advance(lean, &lean->sweep, false);
@@ -168,7 +167,7 @@ retain_replaced(void *context, const struct store_key *key)
 void
 lean_tick(struct lean *lean)
 {
-    bool is_lean = atomic_load(&lean->replica->is_lean);
+    bool is_lean = atomic_load(&lean->view->is_lean);
 
     lean->is_filling = false;
     lean->sets->order.replacing = is_lean ? retain_replaced : NULL;
@@ -180,7 +179,7 @@ lean_tick(struct lean *lean)
         return;
     if (lean->checked == NULL) {
         lean->checked =
-            mem_must_zero(lean->replica->slot_count * sizeof(*lean->checked));
+            mem_must_zero(lean->view->slot_count * sizeof(*lean->checked));
     }
     sweep(lean);
 }
@@ -189,7 +188,7 @@ int64_t
 lean_turn(struct lean *lean)
 {
     const struct sets *sets = lean->sets;
-    uint32_t slots = lean->replica->slot_count, entries = 0;
+    uint32_t slots = lean->view->slot_count, entries = 0;
     int64_t pause_ms = FILL_PAUSE_MS;
 
     if (LIKELY(!lean->is_filling) || lean->fills > 0) return INT64_MAX;

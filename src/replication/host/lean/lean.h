@@ -10,7 +10,7 @@
 #include "replication/host/state.h"
 
 /* These two need no lock. `replica` is borrowed. */
-struct lean *lean_new(struct sets *sets, const struct replica *replica);
+struct lean *lean_new(struct sets *sets, const struct ring_view *view);
 void lean_free(struct lean *lean);
 
 void lean_tick(struct lean *lean);

@@ -257,7 +257,7 @@ static uint32_t
 choose_holder(struct lean *lean, const struct query *query)
 {
     const struct ring_list *list =
-        ring_map_list(replica_map(lean->replica), query->value.id.slot);
+        ring_map_list(ring_view_map(lean->view), query->value.id.slot);
     uint32_t copies = query->value.copies;
 
     for (uint32_t rank = 0;
@@ -302,7 +302,7 @@ lean_exchange_fetch(struct lean *lean, const struct lean_value *value)
         return LEAN_IS_UNAVAILABLE;
     for (uint32_t i = 0; i < query->node_count; i++) {
         if ((query->doubtful >> i & 1) &&
-            (replica_health(lean->replica, query->nodes[i]) &
+            (ring_view_health(lean->view, query->nodes[i]) &
              (PEER_DOWN | PEER_REACHABLE)) != PEER_DOWN)
             return LEAN_IS_UNAVAILABLE;
     }
@@ -325,7 +325,7 @@ lean_exchange_fill(struct lean *lean, const struct lean_value *value)
 void
 lean_exchange_offer(struct lean *lean, const struct lean_value *value)
 {
-    const struct ring_map *map = replica_map(lean->replica);
+    const struct ring_map *map = ring_view_map(lean->view);
     const struct ring_list *lists[] = {ring_map_list(map, value->id.slot),
                                        ring_map_target(map, value->id.slot)};
     struct query *query;
@@ -411,7 +411,7 @@ answer_offer(struct lean *lean, uint16_t node, struct lean_message message)
     uint32_t slot = message.value.slot;
     bool is_kept = message.lists == lean_owner_lists(lean, slot) &&
                    lean_settled_copy(lean, slot) != NULL &&
-                   atomic_load(&lean->replica->is_lean) &&
+                   atomic_load(&lean->view->is_lean) &&
                    lean_age_ms(lean, message.value) >= LEAN_AGE_MS;
 
     store_lock(lean->store, slot);
@@ -449,7 +449,7 @@ lean_exchange_receive(struct lean *lean, uint16_t node, struct bytes bytes)
 {
     struct lean_message message;
 
-    if (!lean_message_read(bytes, lean->replica->slot_count, &message))
+    if (!lean_message_read(bytes, lean->view->slot_count, &message))
         return false;
     if (lean->sets->present.table == NULL) return true;
     switch (message.kind) {

@@ -52,7 +52,7 @@ lean_retain(struct lean *lean, const struct store_key *key)
         retained->run = 0;
     } else if (lean->retained_bytes < RETAINED_BYTES_MAX &&
                stubs_find(lean->store, value.id, &bytes) == VALUE_HERE &&
-               bytes.size >= lean->replica->lean_least) {
+               bytes.size >= lean->view->lean_least) {
         retained = mem_must(sizeof(*retained) + bytes.size);
         *retained = (struct retained){.id = value.id, .size = bytes.size};
         memcpy(retained->data, bytes.data, bytes.size);

@@ -22,7 +22,7 @@ struct lean_cursor {
 struct lean {
     struct sets *sets;
     struct store *store;
-    const struct replica *replica;
+    const struct ring_view *view;
 
     /* lean.c */
     uint64_t *checked; /* owned, by slot: the conditions of a scan that found
@@ -65,7 +65,7 @@ lean_settled_copy(const struct lean *lean, uint32_t slot)
 static inline uint64_t
 lean_owner_lists(const struct lean *lean, uint32_t slot)
 {
-    const struct ring_map *map = replica_map(lean->replica);
+    const struct ring_map *map = ring_view_map(lean->view);
 
     return (uint64_t)ring_map_list(map, slot)->hash << 32 |
            ring_map_target(map, slot)->hash;
@@ -75,7 +75,7 @@ lean_owner_lists(const struct lean *lean, uint32_t slot)
 static inline uint32_t
 lean_rank(const struct lean *lean, uint32_t slot, uint32_t node)
 {
-    const struct ring_map *map = replica_map(lean->replica);
+    const struct ring_map *map = ring_view_map(lean->view);
     const struct ring_list *now = ring_map_list(map, slot);
     const struct ring_list *target = ring_map_target(map, slot);
     uint32_t rank = 0;

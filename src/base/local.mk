@@ -5,6 +5,7 @@ src_libkula_a_SOURCES += \
 	src/base/buf.h \
 	src/base/bytes.h \
 	src/base/err.h \
+	src/base/feature_level.h \
 	src/base/fiber.c \
 	src/base/fiber.h \
 	src/base/glob.c \

@@ -17,6 +17,7 @@
 #define COMMAND_COMMAND_H
 
 #include "base/bytes.h"
+#include "base/feature_level.h"
 #include "base/histogram.h"
 #include "base/metrics.h"
 #include "base/rng.h"
@@ -101,6 +102,7 @@ struct cmd_spec {
     int32_t args_min;  /* the name included (both words of a subcommand) */
     int32_t args_max;  /* CMD_ARGS_ANY, or args_min */
     uint32_t flags;    /* enum cmd_flag */
+    uint32_t level;    /* the feature level that it needs; 0: any */
     int32_t key_first, key_last, key_step; /* as COMMAND INFO; 0: no keys */
     void (*run)(struct cmd_call *call);
     write_classifier *classify; /* of a write; NULL: conditional */
@@ -387,6 +389,7 @@ struct cmd_shared {
     const struct cmd_host *host;
     void *host_self;
     _Atomic uint64_t next_client_id;
+    _Atomic uint32_t feature_level; /* of the ring; 0: there is no ring */
     _Atomic uint32_t monitor_count;
     _Atomic uint32_t move_era;      /* odd while keys may change their slots */
     _Atomic int64_t pause_until_ms; /* monotonic; 0: not paused */
@@ -416,6 +419,20 @@ struct cmd_shared {
     struct prefix_memory prefix_memory; /* likewise */
     struct usage usage;                 /* likewise */
 };
+
+#define CMD_LEVEL_ERROR                                                        \
+    "ERR this needs a higher feature level; upgrade all nodes, then run "      \
+    "kula-ctl upgrade finalize"
+
+/* Return true if this node may send or store what `level` introduced. */
+static inline bool
+cmd_has_level(const struct cmd_shared *shared, uint32_t level)
+{
+    uint32_t have =
+        atomic_load_explicit(&shared->feature_level, memory_order_acquire);
+
+    return level <= have || have == 0;
+}
 
 static inline bool
 cmd_keys_are_moving(const struct cmd_shared *shared)

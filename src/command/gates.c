@@ -452,6 +452,10 @@ passes_slowly(struct cmd_call *call)
         reject(call, why_loading(call->env->shared));
         return false;
     }
+    if (!cmd_has_level(call->env->shared, spec->level)) {
+        reject(call, CMD_LEVEL_ERROR);
+        return false;
+    }
     if (cluster_is_client(call) && !passes_cluster(call)) return false;
     if ((call->client->flags & CLIENT_MULTI) && (spec->flags & CMD_NO_MULTI)) {
         reject(call, "ERR Command not allowed inside a transaction");
@@ -490,6 +494,7 @@ gates_pass(struct cmd_call *call)
             spec == NULL ||
             (spec->flags & (CMD_SUBCOMMANDS | CMD_INTERNAL | CMD_PUBSUB)) ||
             !arity_is_right(call) || is_loading(call) ||
+            !cmd_has_level(call->env->shared, spec->level) ||
             (call->client->flags & watched) != CLIENT_AUTHENTICATED)) {
         return passes_slowly(call);
     }

@@ -132,6 +132,20 @@ refuse(struct coord *coord, struct link *link, const struct frame *frame,
     return outcome_none();
 }
 
+/* Answer a well-formed request that this release cannot run. The link stays
+ * open, because it carries other clients' requests too. */
+static struct outcome
+refuse_unknown(struct coord *coord, struct link *link,
+               const struct frame *frame, const struct request_set *set)
+{
+    replies_send(coord, link, frame->request_id,
+                 set->id != 0 ? (enum reply_status)SET_NOT_RUN : REPLY_DONE,
+                 BYTES_LIT("-ERR another node does not support this request; "
+                           "check that all nodes run the same release\r\n"),
+                 0);
+    return outcome_none();
+}
+
 static struct outcome
 malformed(struct link *link)
 {
@@ -167,11 +181,11 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
     }
     wire = wire_rest(&reader);
     if (reader.is_bad || head.arg_count > REQUEST_ARGS_MAX ||
-        head.db >= STORE_DBS || (head.proto != 2 && head.proto != 3) ||
-        own.r > QUORUM_MOST || own.w > QUORUM_MOST ||
-        !op_decode_args(coord, wire, count)) {
+        (head.proto != 2 && head.proto != 3) || own.r > QUORUM_MOST ||
+        own.w > QUORUM_MOST || !op_decode_args(coord, wire, count)) {
         return malformed(link);
     }
+    if (head.db >= STORE_DBS) return refuse_unknown(coord, link, frame, &set);
     if (ring_view_map(coord->view) == NULL || head.hops == UINT8_MAX)
         return refuse(coord, link, frame, REPLY_AGAIN);
     if (age > (int64_t)frame->timeout_ms)
@@ -191,9 +205,11 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
         restrict_proxy(
             coord, users_with_rights(&coord->env->shared->users, name, rights));
     if (!make_call(coord, count, &call) || !is_for_peers(call.spec))
-        return malformed(link);
+        return refuse_unknown(coord, link, frame, &set);
     if (call.spec->route == CMD_ROUTE_BATCH) {
-        if (set.id == 0 || call.key_count == 0) return malformed(link);
+        if (set.id == 0) return refuse_unknown(coord, link, frame, &set);
+        /* It has an unknown command. Its node then sends them one by one. */
+        if (call.key_count == 0) return refuse(coord, link, frame, REPLY_AGAIN);
         commands = call.key_count;
     }
     call.wire = wire;
@@ -209,7 +225,7 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
     metric_add(&coord->stats.ops_served, commands);
     if (set.id != 0 || set.direct_id != 0) {
         if ((set.id != 0) != ((call.spec->flags & CMD_WRITE) != 0))
-            return malformed(link);
+            return refuse_unknown(coord, link, frame, &set);
         take_set(&op_for_call(coord, &call)->set, &set);
         op_add_commands(coord, coord->op, commands - 1);
         if (!op_keep_args(coord->op, &call))

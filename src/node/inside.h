@@ -378,7 +378,6 @@ struct stop_state {
 };
 
 struct feature_state {
-    _Atomic uint32_t level;
     _Atomic uint8_t supported[RING_NUMBERS]; /* valid while it is reachable */
     uint64_t settings_version; /* last read; under the ring lock */
 };

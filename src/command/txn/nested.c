@@ -19,6 +19,7 @@ refusal(const struct cmd_call *outer, const struct cmd_call *call)
         return "ERR Unknown Redis command called from script";
     if (!cmd_has_arity(spec, count))
         return "ERR Wrong number of args calling Redis command from script";
+    if (!cmd_has_level(call->env->shared, spec->level)) return CMD_LEVEL_ERROR;
     /* Some with CMD_NO_MULTI lock a slot, which the script may hold. */
     if (spec->flags & (CMD_NOSCRIPT | CMD_NO_MULTI | CMD_NESTS))
         return "ERR This Redis command is not allowed from script";

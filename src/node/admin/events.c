@@ -5,8 +5,7 @@
  *
  *     event:TIME-NODE-SEQUENCE  version (Unix ms)  SOURCE ACTION TEXT
  *
- * The name sorts by time. Below the topology feature level events are only
- * logged, because an older release would keep the lines without limit.
+ * The name sorts by time.
  */
 #include "node/admin/events.h"
 

@@ -13,7 +13,6 @@
 #include "node/inside.h"
 #include "node/messages/pushes.h"
 #include "node/settings/agreed.h"
-#include "node/settings/feature.h"
 #include "node/settings/ring_config.h"
 
 enum { ROOM_KEPT = 256 * 1024 };
@@ -367,7 +366,6 @@ is_joining(const struct worker *worker)
            worker->bus->peer_count + worker->bus->seed_count > 0;
 }
 
-/* Below the feature level the hub has no peers, and so sends nothing. */
 static void
 report_members(struct worker *worker)
 {
@@ -400,10 +398,8 @@ ship(struct worker *worker)
     const struct bus *bus = worker->bus;
 
     if (bus != NULL) {
-        uint64_t view = ((uint64_t)bus->epoch + bus->roster +
-                         feature_level(worker->node->ring))
-                            << 1 |
-                        is_joining(worker);
+        uint64_t view =
+            ((uint64_t)bus->epoch + bus->roster) << 1 | is_joining(worker);
 
         if (view != messages->ring_view) report_members(worker);
         messages->ring_view = view;

@@ -17,7 +17,7 @@
 uint32_t
 feature_level(const struct ring *ring)
 {
-    return atomic_load(&ring->feature.level);
+    return atomic_load(&ring->node->shared.feature_level);
 }
 
 static uint32_t
@@ -60,7 +60,7 @@ feature_update(struct ring *ring)
     /* The level falls only if an empty one-node ring yields to an older one. */
     if (effects->require_level != NULL && members_has_ring(ring->members))
         effects->require_level(effects->self, level);
-    atomic_store(&ring->feature.level, level);
+    atomic_store(&ring->node->shared.feature_level, level);
 }
 
 /* ---- links ---- */

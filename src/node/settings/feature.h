@@ -9,12 +9,7 @@
 #define NODE_SETTINGS_FEATURE_H
 
 #include "base/base.h"
-
-enum {
-    FEATURE_LEVEL_RELEASE_1 = 1, /* levels 1 to 3 are only read from files */
-    FEATURE_LEVEL_ORDERED = 4,   /* has its own bus protocol; never raised to */
-    FEATURE_LEVEL_MAX = FEATURE_LEVEL_ORDERED,
-};
+#include "base/feature_level.h"
 
 struct bus_link;
 struct ring;

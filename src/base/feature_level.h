@@ -1,0 +1,15 @@
+/*
+ * feature_level.h - the levels that gate what an older release cannot
+ * understand. "Feature levels" in src/README has the rules.
+ */
+#ifndef BASE_FEATURE_LEVEL_H
+#define BASE_FEATURE_LEVEL_H
+
+enum {
+    FEATURE_LEVEL_RELEASE_1 = 1, /* levels 1 to 3 are only read from files */
+    FEATURE_LEVEL_ORDERED = 4,   /* release 0.2; never raised to */
+    FEATURE_LEVEL_5 = 5,         /* release 0.3 */
+    FEATURE_LEVEL_MAX = FEATURE_LEVEL_5,
+};
+
+#endif

@@ -11,16 +11,10 @@
 
 #include "base/memory.h"
 
+#include "support/assertions.h"
 #include "support/scaled.h"
 
-#include <criterion/criterion.h>
-#include <criterion/new/assert.h>
 #include <signal.h>
-
-/* In C, Criterion 2.4 defines gt() as "not less", which accepts equal values.
- */
-#undef CRI_BINOP_T_GT
-#define CRI_BINOP_T_GT(Tag, Actual, Ref) CRI_BINOP_T_LT(Tag, Ref, Actual)
 
 /* A test runs once: its assertions take longer to optimise than that saves. */
 #ifdef __clang__

@@ -403,7 +403,7 @@ CASE(values, output_limits_and_percentiles_are_read_as_numbers)
     cr_expect(eq(i64, limit.soft_bytes, 8 * 1024 * 1024));
     cr_expect(eq(i64, limit.soft_s, 60));
     cr_expect(eq(u32, settings_percentiles(settings, percentiles, 8), 3));
-    cr_expect(ieee_ulp_eq(dbl, percentiles[2], 99.9, 4));
+    cr_expect(eq(dbl, percentiles[2], 99.9));
     cr_expect(eq(u32, settings_percentiles(settings, percentiles, 2), 2));
     settings_free(settings);
 }
@@ -476,11 +476,9 @@ CASE(values, a_weight_is_read_as_a_decimal)
     struct settings *settings = settings_new();
     char why[SETTING_WHY_BYTES];
 
-    cr_expect(ieee_ulp_eq(dbl, settings_decimal(settings, SETTING_RING_WEIGHT),
-                          0, 1));
+    cr_expect(eq(dbl, settings_decimal(settings, SETTING_RING_WEIGHT), 0));
     cr_expect(eq(int, set(settings, "ring-weight", "2.5", why), ERR_OK));
-    cr_expect(ieee_ulp_eq(dbl, settings_decimal(settings, SETTING_RING_WEIGHT),
-                          2.5, 1));
+    cr_expect(eq(dbl, settings_decimal(settings, SETTING_RING_WEIGHT), 2.5));
     settings_free(settings);
 }
 

@@ -29,7 +29,14 @@
 # tests/README describes how a test reports its cases.
 
 ACLOCAL_AMFLAGS = -I deps/m4
-DEFS =
+
+# Header dependencies. Automake's own tracking starts several more processes for
+# each file, both in configure and in make.
+DEFS = -MD -MP
+built := $(shell find src tests utils redis-compat \
+	-name logs -prune -o -name node_modules -prune -o \
+	-name '*.[do]' -type f -print 2>/dev/null)
+depfiles = $(filter %.d,$(built))
 
 # Warnings stand in the CPPFLAGS, which a target can replace: test programs are
 # spared some that Criterion's macros cannot meet, and optimisation across files.
@@ -62,7 +69,7 @@ noinst_PROGRAMS =
 check_PROGRAMS =
 EXTRA_PROGRAMS =
 EXTRA_DIST =
-CLEANFILES =
+CLEANFILES = $(depfiles)
 dist_man_MANS = utils/kula-server.1 utils/kula.conf.5
 dist_doc_DATA = README COPYING utils/autoscale-local
 check_helpers =
@@ -139,6 +146,13 @@ include utils/bench/local.mk
 include utils/docs/local.mk
 include redis-compat/local.mk
 
+-include $(depfiles)
+$(depfiles): ;
+# Without its list of headers, an object may be out of date.
+untracked_objects = $(filter-out %.d $(depfiles:.d=.o),$(built))
+.PHONY: untracked
+$(untracked_objects): untracked
+
 # ---- tests ---------------------------------------------------------------
 
 RUN_TESTS = KULA_TOP_SRCDIR='$(abs_top_srcdir)' \
@@ -147,8 +161,8 @@ RUN_TESTS = KULA_TOP_SRCDIR='$(abs_top_srcdir)' \
 
 # $(call full_only,TESTS): what to leave out unless KULA_FULL=1.
 full_only = $(if $(filter 1,$(KULA_FULL)),,$(1))
-scripts = $(filter-out $(call full_only,tests/sim/bugs_short \
-	tests/sim/ordered_log_short),$(check_scripts))
+scripts = $(filter-out $(call full_only,tests/sim/ordered_log_short), \
+	$(check_scripts))
 # By default, utils/test builds each program only once. The exception is
 # ring_swarm, which runs few seeds under a sanitizer.
 sanitize_programs = $(filter-out $(call full_only,$(unsanitized_programs)), \
@@ -184,15 +198,19 @@ check-unsanitized: unsanitized-programs
 check-core: check-programs
 	@$(RUN_TESTS) $(check_PROGRAMS)
 
+# The long cases of the slow programs run under a sanitizer only for a release.
+shortened = $(if $(filter 1,$(KULA_RELEASE)),,$(unsanitized_programs))
+
 check-sanitize: sanitize-programs
-	@$(RUN_TESTS) --marker=sanitize $(sanitize_programs) \
-	    $(sanitize_scripts) $(filter tests/system/%,$(check_scripts))
+	@$(RUN_TESTS) --marker=sanitize $(addprefix --short=,$(shortened)) \
+	    $(sanitize_programs) $(sanitize_scripts) \
+	    $(filter tests/system/%,$(check_scripts))
 
 check-bugs: check-programs
 	@KULA_TEST_TIMEOUT=7200 $(RUN_TESTS) tests/sim/check-bugs
 
 check-threads: thread-programs
-	@$(RUN_TESTS) --serial $(thread_tests)
+	@$(RUN_TESTS) $(thread_tests)
 
 check-long: src/kula-server check-programs
 	@KULA_TEST_TIMEOUT=7200 $(RUN_TESTS) --serial $(check_long_scripts)

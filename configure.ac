@@ -6,7 +6,7 @@ AC_CONFIG_SRCDIR([src/base/base.h])
 AC_CONFIG_AUX_DIR([deps/build-aux])
 AC_CONFIG_MACRO_DIRS([deps/m4])
 AM_INIT_AUTOMAKE([1.16 foreign subdir-objects no-define dist-xz no-dist-gzip
-                  tar-pax nostdinc -Wno-syntax])
+                  tar-pax nostdinc no-dependencies -Wno-syntax])
 AM_SILENT_RULES([yes])
 AM_MAINTAINER_MODE([enable])
 

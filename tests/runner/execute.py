@@ -12,7 +12,7 @@ from pathlib import Path
 
 from ports import free_port
 
-from . import results
+from . import results, schedule
 
 SOURCE = Path(os.environ.get("KULA_TOP_SRCDIR", ".")).resolve()
 BUILD = Path(os.environ.get("KULA_TOP_BUILDDIR", ".")).resolve()
@@ -23,7 +23,6 @@ PYTEST_SELECTED_NOTHING = 5
 COMPAT_PORTS = 6
 ENVIRONMENT = {
     "KULA_SERVER": str(BUILD / "src/kula-server"),
-    # The long stories take a quarter of an hour under AddressSanitizer.
     "KULA_TEST_TIMEOUT":
         "2700" if os.environ.get("KULA_FULL") == "1" else "900",
     # deps/install provides pytest and redis-py for the system's interpreter.
@@ -81,8 +80,8 @@ def excerpt(output, log):
 
 
 class Runner:
-    def __init__(self, marker):
-        self.marker = marker
+    def __init__(self, marker, short):
+        self.marker, self.short = marker, short
         # timeout also makes itself the leader of a new process group.
         self.prefix = ["timeout", "--kill-after=20",
                        ENVIRONMENT["KULA_TEST_TIMEOUT"],
@@ -99,9 +98,9 @@ class Runner:
         pools = dict.fromkeys(KINDS, ThreadPoolExecutor(1)) if serial else {
             "servers": ThreadPoolExecutor(JOBS + 2),
             "compute": ThreadPoolExecutor(JOBS)}
-        # Ring tests take longest, so they start first.
-        futures = [pools[kind_of(test)].submit(self.run_one, test)
-                   for test in sorted(tests, key=lambda t: "ring" not in t)]
+        jobs = schedule.jobs_of(list(filter(self.may_match, tests)), SOURCE)
+        futures = [pools[kind_of(job.tests[0])].submit(self.run_one, job)
+                   for job in jobs]
         cases = [case for future in futures for case in future.result()]
         if self.is_interrupted:
             cases.append(results.Case("failed", "interrupted"))
@@ -112,9 +111,15 @@ class Runner:
         for leader in list(self.running):
             signal_group(leader, signal.SIGTERM)
 
-    def pytest_command(self, path, junit):
-        return [ENVIRONMENT["KULA_PYTHON"], "-m", "pytest", path,
-                f"--junitxml={junit}",
+    def may_match(self, test):
+        """Spare pytest the files that do not have the marker."""
+        return (not schedule.is_pytest(test)
+                or not (self.marker or "").isidentifier()
+                or f"mark.{self.marker}" in (SOURCE / test).read_text())
+
+    def pytest_command(self, tests, junit):
+        return [ENVIRONMENT["KULA_PYTHON"], "-m", "pytest",
+                *(SOURCE / test for test in tests), f"--junitxml={junit}",
                 *(["-m", self.marker] if self.marker else [])]
 
     def execute(self, command, environment, log):
@@ -131,20 +136,21 @@ class Runner:
         process.returncode = os.waitstatus_to_exitcode(status)
         return process.returncode, usage.ru_utime + usage.ru_stime
 
-    def run_one(self, test):
+    def run_one(self, job):
         if self.is_interrupted:
             return []
+        test = job.tests[0]
         name = test.removeprefix("tests/")
-        log = LOGS / f"{name.replace('/', '.')}.log"
+        log = LOGS / f"{name.replace('/', '.')}{job.suffix}.log"
         junit = log.with_suffix(".xml")
         junit.unlink(missing_ok=True)
         path = BUILD / test if (BUILD / test).exists() else SOURCE / test
-        is_pytest = test.startswith("tests/system/")
-        command = self.pytest_command(path, junit) if is_pytest else [path]
-        if is_pytest and (self.marker or "").isidentifier() and (
-                f"mark.{self.marker}" not in path.read_text()):
-            return []
+        is_pytest = schedule.is_pytest(test)
+        command = self.pytest_command(job.tests, junit) if is_pytest else [path]
+        command += job.options
         environment = {**ENVIRONMENT, "CRITERION_OUTPUTS": f"xml:{junit}"}
+        if test in self.short:
+            environment["KULA_FULL"] = "0"
         if kind_of(test) == "compute":
             command = ["nice", "-n", "5", *command]
         if test.startswith(("tests/sim/", "tests/unit/store/test_")):
@@ -159,10 +165,14 @@ class Runner:
             status = 0
         output = log.read_text(errors="replace")
         cases = results.cases_of(name, status, output, junit, seconds)
+        cases = list(filter(job.owns, cases))
         if not cases:
             return []
-        text = (f"  {BUILD.name:8}{name:36}{results.totals(cases):>21}"
+        text = (f"  {BUILD.name:8}{name + job.suffix:36}"
+                f"{results.totals(cases):>21}"
                 f"{seconds:5.0f} s, CPU {cpu:.0f} s\n")
+        text += "".join(f"    {line}\n" for line in output.splitlines()
+                        if line.startswith("note: "))
         if any(case.outcome == "failed" for case in cases):
             text += excerpt(output, log)
         with self.lock:

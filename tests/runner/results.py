@@ -36,8 +36,11 @@ def junit_cases(test, path):
                     outcome, note = "failed", child.get("message", "")[:200]
                 elif child.tag == "skipped":
                     outcome, note = "skipped", child.get("message", "")
-            name = f"{suite.get('name')}/{case.get('name')}"
-            yield Case(outcome, f"{test} {name.removeprefix('pytest/')}",
+            place = f"{test} {suite.get('name')}/"
+            if suite.get("name") == "pytest":
+                module = case.get("classname", "").rpartition(".")[2]
+                place = f"system/{module}.py " if module else f"{test} "
+            yield Case(outcome, place + case.get("name", ""),
                        float(case.get("time", 0)), note)
 
 

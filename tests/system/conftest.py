@@ -6,8 +6,22 @@ import pytest
 
 from cases import FULL
 from certificates import Authority
-from harness import CRASH, SERVER, Node, Ring
+from harness import CRASH, SERVER, Node, Ring, lasting_ring
 from redis_peer import REDIS, Redis
+
+
+def pytest_addoption(parser):
+    parser.addoption("--shard", default="0/1", metavar="INDEX/COUNT",
+                     help="run only this part of the cases")
+
+
+def pytest_collection_modifyitems(config, items):
+    """A shard has consecutive cases, because those share their fixtures."""
+    index, count = map(int, config.getoption("shard").split("/"))
+    items[:] = items[len(items) * index // count:
+                     len(items) * (index + 1) // count]
+    # The common ring then runs no longer than it is needed.
+    items.sort(key=lambda item: "common_ring" in item.fixturenames)
 
 
 def pytest_runtest_setup(item):
@@ -60,6 +74,26 @@ def make_ring(make_node):
 def start_ring(make_ring):
     """start_ring(count, *options, relay=False) returns a healthy Ring."""
     return lambda *arguments, **more: make_ring(*arguments, **more).start()
+
+
+@pytest.fixture(scope="session")
+def session_ring(tmp_path_factory):
+    with lasting_ring(tmp_path_factory.mktemp("common"), 5) as ring:
+        yield ring.start()
+
+
+@pytest.fixture
+def common_ring(session_ring):
+    """Five empty nodes with default settings, which other tests use too.
+
+    Change no setting and inject no fault."""
+    session_ring[0].call("FLUSHALL")
+    for node in session_ring:
+        node.call("CONFIG", "RESETSTAT")
+    yield session_ring
+    for node in session_ring:
+        while node.clients:
+            node.clients.pop().connection_pool.disconnect()
 
 
 @pytest.fixture

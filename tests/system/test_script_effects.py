@@ -68,7 +68,7 @@ def test_a_transaction_cannot_grow_far_beyond_maxmemory(start_ring, count):
     assert "maxmemory" in str(replies[-1])
 
 
-def test_dropping_overwritten_writes_changes_no_result(start_ring):
+def test_dropping_overwritten_writes_changes_no_result(common_ring):
     """The padding makes the coordinator compact its steps several times."""
     script = """
     local padding = string.rep('x', 200000)
@@ -84,8 +84,7 @@ def test_dropping_overwritten_writes_changes_no_result(start_ring):
       if i == 30 then redis.call('DEL', 'to') end
     end
     for i = 1, 20 do redis.call('SET', 'padding', padding) end"""
-    ring = start_ring(5)
-    client = ring[0].client()
+    client = common_ring[0].client()
     client.eval(script, 0)
     assert client.mget("a", "b", "c") == ["40", "140", "40"]
     assert client.mget(f"copy{i}" for i in range(1, 41)) == \
@@ -236,11 +235,11 @@ def test_a_loop_of_scan_and_del_lets_go_of_the_keys_behind_it(start_node):
         client.get("declared")
 
 
-def test_monitor_shows_the_commands_of_scripts_on_any_node(start_ring):
-    ring = start_ring(4)
-    client = ring[0].client()
+def test_monitor_shows_the_commands_of_scripts_on_any_node(common_ring):
+    client = common_ring[0].client()
     script = "redis.call('SET', KEYS[1], ARGV[1])"
-    with ring[0].client(single_connection_client=False).monitor() as monitor:
+    watcher = common_ring[0].client(single_connection_client=False)
+    with watcher.monitor() as monitor:
         for i in range(16):
             if i % 2:
                 client.eval(script, 1, f"key{i}", i)

@@ -66,10 +66,9 @@ def check_scan(ring):
         assert sorted(node.client().scan_iter()) == sorted(keys)
 
 
-def test_a_ring_reports_as_one_server_would(start_ring):
-    ring = start_ring(5)
-    check_commands_count_where_asked(ring)
-    check_scan(ring)
+def test_a_ring_reports_as_one_server_would(common_ring):
+    check_commands_count_where_asked(common_ring)
+    check_scan(common_ring)
 
 
 def test_a_single_node_reports_the_same(start_node):

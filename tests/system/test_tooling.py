@@ -1,6 +1,8 @@
 """The test runner and the script linter must never hide a failure."""
 
 import os
+import shutil
+import sys
 
 import pytest
 
@@ -50,6 +52,61 @@ def test_pytest_cases_are_counted(runner, tmp_path):
                  "def test_c(): pytest.skip()")
     assert runner("tests/system/test_a.py") == (
         1, "1 passed, 1 failed, 1 skipped")
+
+
+def test_shards_and_groups_run_each_case_once(runner, tmp_path):
+    files = [f"tests/system/test_{name}.py" for name in ("follow", "a", "b")]
+    for file in files:
+        write_script(tmp_path / file, "".join(
+            f"def test_{i}(): assert {i}\n" for i in range(3)))
+    shutil.copy(TOP / "tests/system/conftest.py", tmp_path / "tests/system")
+    path = f"{TOP}/tests/system:{TOP}/tests/process"
+    runner("--record", "all", files[0], PYTHONPATH=path, KULA_FULL="1")
+    runner("--record", "all", *files[1:], PYTHONPATH=path)
+    assert len(list(tmp_path.glob("tests/logs/*.xml"))) == 3
+    assert len((tmp_path / "all").read_text().splitlines()) == 9
+    assert runner("--summary", "all") == (1, "6 passed, 3 failed, 0 skipped")
+
+
+def test_lint_is_repeated_when_an_input_changes(tmp_path):
+    def checked(status=0):
+        (tmp_path / "seen").write_text("")
+        assert status == run(
+            sys.executable, TOP / "utils/lint/each", "--includes", "config",
+            "./linter", "{}", input="a.c\nb.c\n", cwd=tmp_path,
+            env={"KULA_TEST_CACHE": "cache", "STATUS": str(status)}).returncode
+        return set((tmp_path / "seen").read_text().split())
+
+    for name, text in {
+            "linter": '#!/bin/sh\n[ $1 != --version ] || exit 0\n'
+                      'echo $* >>seen; exit $STATUS',
+            "a.c": '#include "a.h"', "src/a.h": '#include "b.h"',
+            "src/b.h": "", "b.c": "", "config": ""}.items():
+        write_script(tmp_path / name, text)
+    assert checked(status=1) == checked() == {"a.c", "b.c"}
+    assert checked() == set()
+    write_script(tmp_path / "src/b.h", "changed")
+    assert checked() == {"a.c"}
+    write_script(tmp_path / "config", "changed")
+    assert checked() == {"a.c", "b.c"}
+
+
+def test_assertion_macros_report_failures(runner, tmp_path):
+    false = ["0", "not(1)", "eq(u64, -1, -2)", "ne(int, 1, 1)", "lt(sz, 1, 1)",
+             "le(u32, -1, 1)", "gt(u8, 1, 1)", "ge(i64, -1, 1)",
+             'eq(str, "a", "b")', "epsilon_eq(dbl, 1, 2, 0.5)"]
+    bodies = [*(f"cr_expect({text})" for text in false), 'cr_fatal("no")',
+              'cr_assert(0, "%d", 1)', "cr_assert(le(int, 1, 1))"]
+    # The runner shards a program of this name.
+    program = tmp_path / "tests/sim/ring_stories"
+    program.parent.mkdir(parents=True)
+    built = run("gcc", f"-I{TOP}/tests", "-xc", "-", "-lcriterion", "-o",
+                program, input='#include "support/assertions.h"\n' + "".join(
+                    f"Test(a, b{i}) {{ {body}; }}\n"
+                    for i, body in enumerate(bodies)))
+    assert built.returncode == 0, built.stderr
+    assert runner("tests/sim/ring_stories", KULA_FULL="1") == (
+        1, "1 passed, 12 failed, 0 skipped")
 
 
 def test_case_counts_once_and_fails_if_any_build_fails(runner, tmp_path):

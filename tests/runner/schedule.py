@@ -1,0 +1,82 @@
+"""Make jobs of similar length from the tests, and order them."""
+
+import os
+import string
+from typing import NamedTuple
+
+# The long tests, longest first, and the number of shards of each under --full.
+# Only Criterion programs and pytest files can have several.
+LONG = {
+    "tests/model/check": 1,
+    "tests/sim/ring_swarm": 1,
+    "tests/sim/fresh-seeds": 1,
+    "tests/sim/ring_stories": 4,
+    "tests/sim/ordered_stories": 2,
+    "tests/unit/store/test_store": 2,
+    "tests/system/test_rolling_upgrade.py": 1,
+    "tests/system/test_helm.py": 1,
+    "tests/system/test_applications.py": 3,
+    "tests/system/test_failover.py": 2,
+    "tests/system/test_upgrade.py": 1,
+    "tests/system/test_autoscale.py": 2,
+    "tests/system/test_follow.py": 2,
+    "tests/system/test_migration.py": 1,
+    "tests/system/test_log_loss.py": 1,
+    "tests/process/test_ctl.py": 1,
+    "tests/process/ring_repair.py": 1,
+    "tests/process/hostile.py": 1,
+    "redis-compat/run-clients-ring": 1,
+    "redis-compat/run-differ": 1,
+}
+NAME_ENDINGS = string.ascii_letters + string.digits + "_"
+# pytest takes as long to start as a short file takes to run.
+FILES_PER_JOB = 6
+
+
+def is_pytest(test):
+    return test.startswith("tests/system/")
+
+
+class Job(NamedTuple):
+    tests: list[str]  # several only for pytest
+    shard: int = 0
+    shards: int = 1
+
+    @property
+    def suffix(self):
+        if len(self.tests) > 1:
+            return f"+{len(self.tests) - 1}"
+        return f".{self.shard + 1}" if self.shards > 1 else ""
+
+    @property
+    def endings(self):
+        """A Criterion case is in a shard by the last character of its name."""
+        return NAME_ENDINGS[self.shard::self.shards]
+
+    @property
+    def options(self):
+        if self.shards == 1:
+            return []
+        return [f"--shard={self.shard}/{self.shards}"
+                if is_pytest(self.tests[0]) else f"--filter=*[{self.endings}]"]
+
+    def owns(self, case):
+        """Criterion reports the cases of other shards as skipped."""
+        return (self.shards == 1 or is_pytest(self.tests[0])
+                or case.outcome != "skipped" or case.name[-1] in self.endings)
+
+
+def jobs_of(tests, source):
+    is_full = os.environ.get("KULA_FULL") == "1"
+    others = [test for test in tests if test not in LONG]
+    sharing = [test for test in filter(is_pytest, others)
+               if "common_ring" in (source / test).read_text()]
+    short = [test for test in filter(is_pytest, others) if test not in sharing]
+    if sharing:
+        yield Job(sharing)
+    for test in filter(tests.__contains__, LONG):
+        shards = LONG[test] if is_full else 1
+        yield from (Job([test], shard, shards) for shard in range(shards))
+    size = 1 if is_full else FILES_PER_JOB
+    yield from (Job(short[at:at + size]) for at in range(0, len(short), size))
+    yield from (Job([test]) for test in others if not is_pytest(test))

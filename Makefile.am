@@ -173,7 +173,7 @@ plain_programs = $(filter-out $(call full_only,$(sanitize_programs)), \
 # Optimising instrumented code takes five times as long as compiling it. If
 # CFLAGS has no -O, only the code in which tests spend their time is optimised.
 hot_folders = base version ring resp bus log object types store persist \
-	replication/log replication/repair
+	replication member topology
 hot_objects = $(foreach folder,$(hot_folders),src/$(folder)/%.o)
 $(hot_objects) src/config/line.o tests/support/%.o: AM_CFLAGS += -O1
 

@@ -377,7 +377,8 @@ has_removed_owner(const struct diagnosis_input *input)
 
     for (i = 0; i < input->member_count; i++)
         is_member[input->members[i].number] = true;
-    for (slot = 0; slot < ring_map_slot_count(input->map); slot++) {
+    for (slot = 0; slot < ring_map_slot_count(input->map);
+         slot += ring_map_run(input->map, slot)) {
         const struct ring_list *list = ring_map_list(input->map, slot);
 
         for (i = 0; i < list->count; i++)

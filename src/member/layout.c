@@ -211,8 +211,10 @@ layout_encode(const struct layout *layout, struct buf *out)
     wire_put_bytes(out, bytes_str(layout->description));
     put_replicas(out, &layout->replicas);
     put_replicas(out, &layout->prior_replicas);
-    for (i = 1; i < RING_NUMBERS; i++)
+    for (i = 1; i < RING_NUMBERS; i++) {
         if (layout_is_removed(layout, i)) wire_put_varint(out, i);
+        if (layout->removed[i / 64] == 0) i |= 63;
+    }
     wire_put_varint(out, 0);
     wire_put_varint(out, layout->count);
     for (i = 0; i < layout->count; i++) {

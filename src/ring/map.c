@@ -22,6 +22,7 @@ struct ring_map {
     uint32_t list_count, list_room;
     struct tally *tallies;    /* by index of the member */
     uint16_t *target_of_slot; /* index into lists */
+    uint16_t *runs;           /* by slot; see ring_map_run() */
     uint64_t hash, epoch;
 };
 
@@ -133,13 +134,18 @@ count_list(struct ring_map *map, const struct ring_list *list, uint32_t slots)
 static void
 count_lists(struct ring_map *map)
 {
-    uint32_t count = map->circle.slot_count, first = 0, slot;
+    uint32_t count = map->circle.slot_count, slot;
 
-    for (slot = 1; slot <= count; slot++) {
-        if (slot < count && map->of_slot[slot] == map->of_slot[first]) continue;
-        count_list(map, &map->lists[map->of_slot[first]], slot - first);
-        first = slot;
+    map->runs = mem_must(count * sizeof(*map->runs));
+    for (slot = count; slot-- > 0;) {
+        bool continues =
+            slot + 1 < count && map->of_slot[slot] == map->of_slot[slot + 1] &&
+            map->target_of_slot[slot] == map->target_of_slot[slot + 1];
+
+        map->runs[slot] = continues ? (uint16_t)(map->runs[slot + 1] + 1) : 1;
     }
+    for (slot = 0; slot < count; slot += map->runs[slot])
+        count_list(map, &map->lists[map->of_slot[slot]], map->runs[slot]);
 }
 
 static void
@@ -178,7 +184,9 @@ fill_lists(struct ring_map *map, const struct ring_list *current)
     finder.places =
         mem_must_zero(((size_t)finder.mask + 1) * sizeof(*finder.places));
     for (slot = 0; slot < circle->slot_count; slot++) {
-        if (slot == 0 || (!is_round && token < slot)) {
+        bool is_new_range = slot == 0 || (!is_round && token < slot);
+
+        if (is_new_range) {
             if (circle->token_count > 0) {
                 token = circle_at(circle, slot);
                 circle_walk(circle, token, CIRCLE_ANY, CIRCLE_ANY, &target);
@@ -188,7 +196,10 @@ fill_lists(struct ring_map *map, const struct ring_list *current)
             final = keep_list(map, &finder, &list);
         }
         map->of_slot[slot] = map->target_of_slot[slot] = final;
-        if (current != NULL) {
+        if (current != NULL && !is_new_range &&
+            lists_equal(&current[slot], &current[slot - 1])) {
+            map->of_slot[slot] = map->of_slot[slot - 1];
+        } else if (current != NULL) {
             make_moving_list(&current[slot], &map->lists[final], &list);
             map->of_slot[slot] = keep_list(map, &finder, &list);
         } else if (circle->joining_count > 0) {
@@ -236,6 +247,7 @@ ring_map_free(struct ring_map *map)
     circle_deinit(&map->circle);
     mem_free(map->of_slot);
     mem_free(map->target_of_slot);
+    mem_free(map->runs);
     mem_free(map->lists);
     mem_free(map->tallies);
     mem_free(map);
@@ -279,6 +291,13 @@ ring_map_target(const struct ring_map *map, uint32_t slot)
 {
     ASSERT(slot < map->circle.slot_count);
     return &map->lists[map->target_of_slot[slot]];
+}
+
+uint32_t
+ring_map_run(const struct ring_map *map, uint32_t slot)
+{
+    ASSERT(slot < map->circle.slot_count);
+    return map->runs[slot];
 }
 
 bool

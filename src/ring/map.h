@@ -115,6 +115,8 @@ uint64_t ring_map_dc(const struct ring_map *map, uint32_t number);
 /* The slot's owners once all joins and changes in progress have finished. */
 const struct ring_list *ring_map_target(const struct ring_map *map,
                                         uint32_t slot);
+/* The number of consecutive slots, from `slot` on, with its list and target. */
+uint32_t ring_map_run(const struct ring_map *map, uint32_t slot);
 bool ring_map_will_own(const struct ring_map *map, uint32_t slot,
                        uint32_t number);
 void ring_map_free(struct ring_map *map); /* NULL is fine */

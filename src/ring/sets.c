@@ -124,6 +124,19 @@ kept_members(const struct group *present, const struct group *wanted)
     return kept.count > 0 ? kept : *present;
 }
 
+/* The first later slot that may differ in its owners or its set. */
+static uint32_t
+run_end(const struct ring_sets *table, const struct ring_map *map,
+        uint32_t slot)
+{
+    uint32_t end = slot + ring_map_run(map, slot);
+
+    for (uint32_t next = slot + 1; table != NULL && next < end; next++) {
+        if (table->of_slot[next] != table->of_slot[slot]) return next;
+    }
+    return end;
+}
+
 /* Members are dropped before any is added. */
 static enum step
 choose_step(const struct ring_sets *previous, const struct ring_map *map)
@@ -132,7 +145,8 @@ choose_step(const struct ring_sets *previous, const struct ring_map *map)
         mem_must_zero(previous->count * sizeof(*kept_by_set));
     bool is_mixed = false, drops = false, adds = false;
 
-    for (uint32_t slot = 0; slot < previous->slot_count; slot++) {
+    for (uint32_t slot = 0; slot < previous->slot_count;
+         slot = run_end(previous, map, slot)) {
         struct group present = present_members(previous, slot);
         struct group wanted = wanted_members(previous, map, slot);
         struct group kept = kept_members(&present, &wanted);
@@ -268,9 +282,13 @@ ring_sets_next(const struct ring_sets *previous, const struct ring_map *map,
 
     ASSERT(rules.write_quorum > 0 && rules.write_quorum <= RING_OWNERS_MAX);
     ASSERT(epoch > (previous != NULL ? previous->epoch : 0));
-    for (uint32_t slot = 0; slot < slot_count; slot++) {
-        of_slot[slot] = describe(previous, map, slot, step, rules.write_quorum);
-        has_owners &= of_slot[slot].group.count > 0;
+    for (uint32_t slot = 0; slot < slot_count;) {
+        struct description next =
+            describe(previous, map, slot, step, rules.write_quorum);
+
+        has_owners &= next.group.count > 0;
+        for (uint32_t end = run_end(previous, map, slot); slot < end; slot++)
+            of_slot[slot] = next;
     }
     if (has_owners && epoch <= SET_TABLE_EPOCH_MAX)
         table = group_slots(of_slot, slot_count);
@@ -291,7 +309,8 @@ ring_sets_next(const struct ring_sets *previous, const struct ring_map *map,
 bool
 ring_sets_match(const struct ring_sets *table, const struct ring_map *map)
 {
-    for (uint32_t slot = 0; slot < table->slot_count; slot++) {
+    for (uint32_t slot = 0; slot < table->slot_count;
+         slot = run_end(table, map, slot)) {
         struct group present = present_members(table, slot);
         struct group wanted = wanted_members(table, map, slot);
 

@@ -111,7 +111,8 @@ advance_sets(const struct members *members, const struct topology_input *input,
 static bool
 has_pending_owners(const struct ring_map *map)
 {
-    for (uint32_t slot = 0; slot < ring_map_slot_count(map); slot++) {
+    for (uint32_t slot = 0; slot < ring_map_slot_count(map);
+         slot += ring_map_run(map, slot)) {
         if (ring_map_list(map, slot)->pending != RING_NOBODY) return true;
     }
     return false;

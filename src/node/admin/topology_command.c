@@ -131,18 +131,21 @@ struct movement {
 static void
 measure(struct ring_map *map, struct movement *movement)
 {
-    uint32_t slot, i;
+    uint32_t slot, run, i;
 
     memset(movement, 0, sizeof(*movement));
-    for (slot = 0; map != NULL && slot < ring_map_slot_count(map); slot++) {
+    for (slot = 0; map != NULL && slot < ring_map_slot_count(map);
+         slot += run) {
         const struct ring_list *now = ring_map_list(map, slot);
         const struct ring_list *target = ring_map_target(map, slot);
 
+        run = ring_map_run(map, slot);
         for (i = 0; i < now->count; i++)
-            movement->now[now->owners[i]]++;
+            movement->now[now->owners[i]] += (uint16_t)run;
         for (i = 0; i < target->count; i++) {
-            movement->target[target->owners[i]]++;
-            movement->copies += !ring_list_owns(now, target->owners[i]);
+            movement->target[target->owners[i]] += (uint16_t)run;
+            if (!ring_list_owns(now, target->owners[i]))
+                movement->copies += run;
         }
     }
     ring_map_free(map);

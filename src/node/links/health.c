@@ -110,7 +110,6 @@ is_available(const struct worker *worker, uint32_t members_up)
     const struct cmd_router *router = worker->env->router;
     const struct ring *ring = worker->node->ring;
     const struct ring_map *map = ring_view_map(ring->view);
-    const struct ring_list *previous = NULL;
     uint32_t slot_count, slot;
 
     if (atomic_load(&ring->is_twin)) return false;
@@ -121,12 +120,9 @@ is_available(const struct worker *worker, uint32_t members_up)
         return ring->seed_count == 0;
     }
     slot_count = ring_map_slot_count(map);
-    for (slot = 0; slot < slot_count; slot++) {
-        const struct ring_list *list = ring_map_list(map, slot);
-
-        if (list != previous && has_quorum(ring->view, list, members_up))
+    for (slot = 0; slot < slot_count; slot += ring_map_run(map, slot)) {
+        if (has_quorum(ring->view, ring_map_list(map, slot), members_up))
             return true;
-        previous = list;
     }
     return false;
 }

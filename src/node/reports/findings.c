@@ -39,11 +39,12 @@ collect_members(const struct ring *ring, struct diagnosis_input *input)
     struct member_view view;
     uint32_t slot, i;
 
-    for (slot = 0; slot < ring_map_slot_count(input->map); slot++) {
+    for (slot = 0; slot < ring_map_slot_count(input->map);
+         slot += ring_map_run(input->map, slot)) {
         const struct ring_list *list = ring_map_target(input->map, slot);
 
         for (i = 0; i < list->count; i++)
-            slots[list->owners[i]]++;
+            slots[list->owners[i]] += (uint16_t)ring_map_run(input->map, slot);
     }
     for (i = 0; members_at(ring->members, i, &view); i++) {
         struct diagnosis_member *member = &all[input->member_count];

@@ -82,27 +82,27 @@ static void
 count_shares(struct report *report)
 {
     uint32_t slots = report->map != NULL ? ring_map_slot_count(report->map) : 0;
-    uint32_t slot, i;
+    uint32_t slot, run, i;
 
     if (slots == 0) return;
     report->shares = mem_must_zero(RING_NUMBERS * sizeof(struct share));
     report->least = RING_OWNERS_MAX;
-    for (slot = 0; slot < slots; slot++) {
+    for (slot = 0; slot < slots; slot += run) {
         const struct ring_list *list = ring_map_list(report->map, slot);
-
         uint32_t there = 0;
 
+        run = ring_map_run(report->map, slot);
         for (i = 0; i < list->count; i++) {
             uint32_t owner = list->owners[i];
 
-            report->shares[owner].owned++;
+            report->shares[owner].owned += run;
             there += owner == report->self ||
                      (ring_view_health(report->view, owner) & PEER_REACHABLE);
         }
-        if (list->count > 0) report->shares[list->owners[0]].first++;
+        if (list->count > 0) report->shares[list->owners[0]].first += run;
         if (list->pending != RING_NOBODY) {
-            report->shares[list->pending].pending++;
-            report->pending_slots++;
+            report->shares[list->pending].pending += run;
+            report->pending_slots += run;
         }
         if (there < report->least) report->least = there;
         if (there > report->most) report->most = there;

@@ -146,7 +146,8 @@ summary_update(struct sets *sets)
 
     lock_take(&summary->lock);
     summary->sets.used = 0;
-    memset(summary->peers, 0, sizeof(summary->peers));
+    if (summary->totals.dirty_slots > 0 || summary->hinted_ms != NULL)
+        memset(summary->peers, 0, sizeof(summary->peers));
     summary->totals = (struct summary_totals){
         .entries_sent = sets->entries_sent,
         .entries_applied = sets->entries_applied,

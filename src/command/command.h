@@ -355,6 +355,7 @@ struct log_facts {
     _Atomic bool can_open;     /* the server can open a log just for a save */
     _Atomic bool is_on_demand; /* it has no other log */
     _Atomic bool is_reloaded;  /* the next start would load the snapshot */
+    _Atomic bool cannot_save;  /* so its save rules have no effect */
     _Atomic bool was_flushed;  /* since the last save began */
     _Atomic bool saves_at_exit;
     /* The log of a follower that this node's writes need refuses them. */

@@ -120,7 +120,7 @@ X(ENABLE_PROTECTED_CONFIGS, "enable-protected-configs", ENUM, WORKS, F_FIXED, "n
 #define DIRECTIVES_DISK(X) \
 X(DIR, "dir", TEXT, WORKS, F_GUARDED, ".", 0, 0, NONE, NONE) \
 X(DBFILENAME, "dbfilename", FILE_NAME, WORKS, F_GUARDED, "dump.rdb", 0, 0, NONE, NONE) \
-X(SAVE, "save", SAVE, WORKS, 0, "3600 1 300 100 60 10000", 0, 0, NONE, NONE) \
+X(SAVE, "save", SAVE, WORKS, 0, "", 0, 0, NONE, NONE) \
 X(RDBCOMPRESSION, "rdbcompression", BOOL, WORKS, 0, "yes", 0, 1, NONE, NONE) \
 X(RDBCHECKSUM, "rdbchecksum", BOOL, KEPT, F_FIXED, "yes", 0, 1, NONE, OWN_SAVES) \
 X(RDB_DEL_SYNC_FILES, "rdb-del-sync-files", BOOL, KEPT, 0, "no", 0, 1, NONE, NO_REPLICAS) \

@@ -180,7 +180,8 @@ plan_snapshots(struct log_setup *setup)
                   "SET appendonly yes"
                 : "in a ring, it could bring deleted keys back");
     }
-    if (!(can_open && is_writable) && !log_setup_is_kept(setup) &&
+    facts->cannot_save = !(can_open && is_writable);
+    if (facts->cannot_save && !log_setup_is_kept(setup) &&
         save_rules_exist(setup->settings)) {
         log_line(LOG_LEVEL_WARNING,
                  "save has no effect, and all data is lost at a restart: %s",

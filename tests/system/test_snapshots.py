@@ -269,3 +269,15 @@ def test_a_full_disk_keeps_the_last_snapshot(make_node):
     finally:
         node.close()
         run("umount", node.dir)
+
+
+@pytest.mark.parametrize("options, shown", [
+    ((), ""),
+    (("--save", "60 1"), "60 1"),
+    (("--save", "60 1", "--appenddirname", "snapshot"), ""),
+])
+def test_only_rules_in_force_are_shown(start_node, options, shown):
+    node = start_node(*options)
+    node.call("SET", "key", 1)
+    assert node.client().config_get("save") == {"save": shown}
+    assert node.restart().call("EXISTS", "key") == bool(shown)

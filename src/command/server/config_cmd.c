@@ -20,7 +20,8 @@ show_pair(struct cmd_call *call, struct bytes name, enum setting id)
     struct buf *value = &call->env->scratch;
 
     value->used = 0;
-    settings_show(call->env->shared->settings, id, value);
+    if (id != SETTING_SAVE || !call->env->shared->log_facts.cannot_save)
+        settings_show(call->env->shared->settings, id, value);
     reply_bulk(call->reply, name);
     reply_bulk(call->reply, buf_bytes(value));
 }

@@ -1,9 +1,8 @@
 /*
  * save_rules.h - the directive `save`.
  *
- * Only configured rules count, not the default that CONFIG GET shows. They
- * apply to a node that would load its snapshot at the next start: one that is
- * alone and has no appendonly. In a ring they turn on the log
+ * The rules apply to a node that would load its snapshot at the next start: one
+ * that is alone and has no appendonly. In a ring they turn on the log
  * (node/storage/save.h).
  */
 #ifndef COMMAND_SERVER_SAVE_RULES_H

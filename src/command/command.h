@@ -175,6 +175,8 @@ struct cmd_host {
     void (*pause)(struct cmd_call *call, int64_t until_ms, bool only_writes);
     /* the client's next command waits until then (DEBUG SLEEP) */
     void (*sleep)(struct cmd_call *call, int64_t until_ms);
+    /* a client has asked for a save, and may copy dump.rdb afterwards */
+    void (*retire_rdb)(struct cmd_call *call);
     /* the reply to SAVE comes when the save has ended */
     void (*wait_for_save)(struct cmd_call *call);
     /* WAITAOF with valid arguments. It replies, at once or by `until_ms`. */

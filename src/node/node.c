@@ -191,6 +191,14 @@ host_config_changed(struct cmd_call *call, enum setting id)
     inside_post(worker, worker->index, message);
 }
 
+static void
+host_retire_rdb(struct cmd_call *call)
+{
+    const struct node_effects *effects = &inside_worker(call)->node->effects;
+
+    if (effects->retire_rdb != NULL) effects->retire_rdb(effects->self);
+}
+
 static uint16_t
 host_node_number(const struct cmd_call *call)
 {
@@ -202,6 +210,7 @@ static const struct cmd_host host = {
     .monitor = host_monitor,
     .pause = host_pause,
     .sleep = host_sleep,
+    .retire_rdb = host_retire_rdb,
     .wait_for_save = save_wait_command,
     .wait_for_sync = wait_sync_command,
     .flush = host_flush,

@@ -89,6 +89,8 @@ struct node_effects {
      * node/storage/save.h. */
     bool (*open_save_log)(void *self);
     void (*close_save_log)(void *self);
+    /* Rename an outdated dump.rdb; one call at a time. May be NULL. */
+    void (*retire_rdb)(void *self);
     /* For node/storage/backup.h, with its own `self`. May be NULL. */
     const struct backup_files *backup;
     void *backup_self;

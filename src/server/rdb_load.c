@@ -22,6 +22,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -125,6 +126,60 @@ rdb_load_deinit(struct rdb_load *load)
 {
     mem_free(load->name);
     load->name = NULL;
+}
+
+/* ---- renaming the outdated file ---- */
+
+static void
+rename_file(int dir_fd, const char *name)
+{
+    struct buf target = {0};
+    struct stat status;
+    uint32_t number = 1;
+
+    buf_must_printf(&target, "%s.old", name);
+    while (fstatat(dir_fd, target.data, &status, AT_SYMLINK_NOFOLLOW) == 0) {
+        target.used = 0;
+        buf_must_printf(&target, "%s.old.%u", name, ++number);
+    }
+    if (renameat(dir_fd, name, dir_fd, target.data) == 0) {
+        log_line(LOG_LEVEL_WARNING,
+                 "Renamed %s to %s, because Kula does not update it. For "
+                 "backups, use kula-ctl backup",
+                 name, target.data);
+    } else {
+        log_line(LOG_LEVEL_WARNING,
+                 "Cannot rename %s: %s. Kula does not update it, so a copy of "
+                 "it is no backup; use kula-ctl backup",
+                 name, strerror(errno));
+    }
+    buf_deinit(&target);
+}
+
+/* dbfilename can name any file, including the node's own. */
+static bool
+is_rdb(int fd)
+{
+    char magic[6];
+
+    return pread(fd, magic, sizeof(magic), 0) == sizeof(magic) &&
+           (memcmp(magic, "REDIS", 5) == 0 || memcmp(magic, "VALKEY", 6) == 0);
+}
+
+void
+rdb_load_retire(const struct rdb_load *load)
+{
+    char *name = settings_text(load->shared->settings, SETTING_DBFILENAME);
+    int fd = openat(load->dir_fd, name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    struct stat status;
+
+    if (fd >= 0 && is_rdb(fd) && fstat(fd, &status) == 0 &&
+        status.st_mtim.tv_sec * 1000 + status.st_mtim.tv_nsec / 1000000 <=
+            load->shared->facts.start_wall_ms &&
+        faccessat(load->dir_fd, MARKER, F_OK, 0) != 0)
+        rename_file(load->dir_fd, name);
+    if (fd >= 0) (void)close(fd);
+    mem_free(name);
 }
 
 /* ---- libraries ---- */
@@ -408,5 +463,8 @@ rdb_load_run(struct rdb_load *load)
     }
     report(&loading, clock_mono_ms() - start_ms);
     save_loaded(load);
-    return load->is_stopped ? ERR_STATE : rdb_load_end(load);
+    if (load->is_stopped) return ERR_STATE;
+    if (rdb_load_end(load) != ERR_OK) return ERR_SYSTEM;
+    rename_file(load->dir_fd, load->name);
+    return ERR_OK;
 }

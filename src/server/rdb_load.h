@@ -4,6 +4,8 @@
  * The file kula.import exists from before the node's identity is created until
  * the keys are loaded and synced. No client can write in that time. So a start
  * that fails is repeated in full, and a later one never loads old data.
+ *
+ * The loaded file is renamed, so that a backup job cannot copy it for ever.
  */
 #ifndef SERVER_RDB_LOAD_H
 #define SERVER_RDB_LOAD_H
@@ -34,6 +36,9 @@ void rdb_load_libraries(const struct rdb_load *load);
 WARN_UNUSED int rdb_load_run(struct rdb_load *load);
 /* Remove the marker if there is nothing to load and no old log is left. */
 WARN_UNUSED int rdb_load_end(const struct rdb_load *load);
+/* Rename a dump.rdb that was there at the start and is not being loaded. A
+ * newer one is the operator's, such as an export. */
+void rdb_load_retire(const struct rdb_load *load);
 void rdb_load_deinit(struct rdb_load *load);
 
 #endif

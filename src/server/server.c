@@ -347,6 +347,12 @@ on_close_save_log(void *self)
 }
 
 static void
+on_retire_rdb(void *self)
+{
+    rdb_load_retire(&((struct server *)self)->log.rdb);
+}
+
+static void
 on_log(void *self, const char *line)
 {
     (void)self;
@@ -620,6 +626,7 @@ make_node(struct server *server)
                     .log_kick = on_log_kick,
                     .open_save_log = on_open_save_log,
                     .close_save_log = on_close_save_log,
+                    .retire_rdb = on_retire_rdb,
                     .backup = &backup_files,
                     .backup_self = &server->log,
                     .log = on_log,

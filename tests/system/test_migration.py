@@ -369,8 +369,24 @@ def test_a_new_node_loads_dump_rdb_once(make_node, start_redis, appendonly):
     assert contents(node.start()) == (expected if appendonly == "yes" else {})
     node.call("FLUSHALL")
     assert contents(node.restart()) == {}
-    assert "Ignoring Redis data file './dump.rdb'" in node.log()
-    assert (node.dir / "dump.rdb").read_bytes() == data
+    assert not (node.dir / "dump.rdb").exists()
+    assert (node.dir / "dump.rdb.old").read_bytes() == data
+
+
+def test_a_save_leaves_no_outdated_dump_rdb(start_node):
+    node = start_node()
+    dump = node.dir / "dump.rdb"
+    shutil.copy(FILE, dump)
+    (node.dir / "dump.rdb.old").write_text("earlier")
+    assert "Ignoring Redis data file './dump.rdb'" in node.restart().log()
+    assert node.call("BGSAVE") and not dump.exists()
+    assert (node.dir / "dump.rdb.old").read_text() == "earlier"
+    assert (node.dir / "dump.rdb.old.2").read_bytes() == FILE.read_bytes()
+    wait_for(lambda: not node.info()["rdb_bgsave_in_progress"])
+    assert node.ctl("export", dump).returncode == 0
+    assert node.call("SAVE") and dump.exists()
+    dump.write_text("no RDB file")
+    assert node.restart().call("SAVE") and dump.exists()
 
 
 def test_an_abandoned_load_leaves_no_keys(make_node):

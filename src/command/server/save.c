@@ -97,6 +97,7 @@ ask_save(struct cmd_call *call, bool may_wait)
         reply_error(call->reply, "ERR Background save already in progress");
         return false;
     }
+    call->env->shared->host->retire_rdb(call);
     if (is_on_demand) {
         atomic_store(&facts->save_state, SAVE_WAITS);
         return true;

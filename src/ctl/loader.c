@@ -3,6 +3,7 @@
 #include "ctl/meter.h"
 #include "ctl/wait.h"
 #include "object/limits.h"
+#include "types/bloom.h"
 
 enum {
     PIECE_BYTES = 64 * 1024,
@@ -42,7 +43,9 @@ skip(struct loader *loader, const struct rdb_key *key, const char *reason)
 static bool
 concerns_one_key(const redisReply *reply)
 {
-    return value_is_error(reply, "ERR Bad data") ||
+    return value_is_error(reply, "ERR the filter ") ||
+           value_is_error(reply, "ERR not found") ||
+           value_is_error(reply, "ERR Bad data") ||
            value_is_error(reply, "ERR the key ") ||
            value_is_error(reply, "ERR string exceeds") ||
            value_is_error(reply, "WRONGTYPE ");
@@ -90,7 +93,8 @@ send_command(struct loader *loader, const struct bytes *words, uint32_t count)
         size += words[i].size;
     if (size > loader->ring->request_bytes_max) {
         skip(loader, &loader->key,
-             "its name or an element exceeds client-query-buffer-limit");
+             "its name or an element exceeds client-query-buffer-limit or "
+             "proto-max-bulk-len");
         loader->tally.keys[loader->key.type]--;
         loader->is_ignored = true;
         if (loader->piece_count > 0)
@@ -112,13 +116,18 @@ loader_delete(struct loader *loader, struct key_name key)
                      PIPELINE_WORDS(BYTES_LIT("DEL"), key.name));
 }
 
+static size_t
+chunk_bytes(const struct loader *loader)
+{
+    return loader->ring != NULL ? min_u64(STRING_PIECE_BYTES,
+                                          loader->ring->request_bytes_max / 2)
+                                : SIZE_MAX;
+}
+
 static bool
 send_string(struct loader *loader, struct bytes text)
 {
-    size_t most =
-        loader->ring != NULL
-            ? min_u64(STRING_PIECE_BYTES, loader->ring->request_bytes_max / 2)
-            : SIZE_MAX;
+    size_t most = chunk_bytes(loader);
     struct bytes name = loader->key.name;
     struct decimal number;
     bool is_ok;
@@ -141,6 +150,32 @@ send_string(struct loader *loader, struct bytes text)
                 bytes_of(text.data + at, min_u64(text.size - at, most))));
     }
     return is_ok;
+}
+
+/* A chunk's iterator is 1 plus the offset of its end, not counting the header.
+ */
+static bool
+send_filter(struct loader *loader, struct bytes dump)
+{
+    size_t header =
+        BLOOM_HEADER_BYTES +
+        (size_t)bloom_header_of(dump).layer_count * BLOOM_LAYER_BYTES;
+    size_t at = 0, end = header;
+    struct decimal number;
+
+    loader->has_elements = loader->is_sent = true;
+    loader_delete(loader, (struct key_name){loader->key.db, loader->key.name});
+    while (at < dump.size) {
+        if (!send_command(
+                loader,
+                PIPELINE_WORDS(BYTES_LIT("BF.LOADCHUNK"), loader->key.name,
+                               decimal(&number, (int64_t)(end - header + 1)),
+                               bytes_of(dump.data + at, end - at))))
+            return false;
+        at = end;
+        end = min_u64(at + chunk_bytes(loader), dump.size);
+    }
+    return true;
 }
 
 static bool
@@ -185,6 +220,7 @@ begin_key(struct loader *loader, const struct rdb_key *key)
     loader->key = *key;
     loader->piece_count = loader->length = 0;
     loader->has_elements = key->type == TYPE_STRING || key->type == TYPE_STREAM;
+    loader->is_sent = key->type == TYPE_STRING;
     loader->is_ignored = true;
     if (key->expire_ms != 0 && key->expire_ms < wait_wall_ms()) {
         loader->expired++;
@@ -246,8 +282,7 @@ end_key(struct loader *loader)
         return true;
     }
     if (loader->ring == NULL) return true;
-    if (loader->key.type != TYPE_STRING && !send_piece(loader, true))
-        return false;
+    if (!loader->is_sent && !send_piece(loader, true)) return false;
     return loader->piece_count <= 1 || loader->key.expire_ms == 0 ||
            send_command(
                loader, PIPELINE_WORDS(BYTES_LIT("PEXPIREAT"), loader->key.name,
@@ -281,6 +316,9 @@ loader_add(void *context, const struct rdb_item *item)
                    item->skipped.what);
     } else if (item->kind != RDB_AUX && !loader->is_ignored) {
         if (item->kind == RDB_STRING) return send_string(loader, item->text);
+        if (item->kind == RDB_MODULE && loader->key.type == TYPE_BLOOM &&
+            item->text.size > chunk_bytes(loader))
+            return send_filter(loader, item->text);
         return item->kind == RDB_KEY_END ? end_key(loader)
                                          : add_part(loader, item);
     }

@@ -5,6 +5,7 @@
  *
  *     string       SET, and SETRANGE for each further 4 MiB
  *     collection   RESTORE, and KULA.RESTORE for each further 64 KiB
+ *     large filter DEL, and BF.LOADCHUNK for its header and each 4 MiB
  *     library      FUNCTION LOAD REPLACE
  *
  * A value in several pieces gets its expiry time last.
@@ -32,6 +33,7 @@ struct loader {
     /* elements that cannot have expired: before this piece, and with it */
     uint64_t position, length;
     bool has_elements;
+    bool is_sent; /* without the writer, so no last piece follows */
     struct rdb_item group,
         consumer; /* the last ones, to repeat in a new piece */
     struct buf group_name, consumer_name;

@@ -12,7 +12,7 @@ enum {
     BATCH_BYTES = 1024 * 1024,
     PATIENCE_MS = 60 * 1000,
     TRIES_PER_NODE = 10,
-    REQUEST_BYTES_DEFAULT = 64 * 1024 * 1024,
+    REQUEST_BYTES_DEFAULT = 512 * 1024 * 1024,
     REQUEST_OVERHEAD = 1024,
 };
 
@@ -344,23 +344,30 @@ pipeline_open(struct pipeline *pipeline, const struct ctl *ctl,
     return pipeline_run(pipeline, RETRY_ALL, count_database, pipeline);
 }
 
+static uint64_t
+read_limit(const struct ctl *ctl, const char *name)
+{
+    redisReply *config =
+        peer_try(ctl, 3, (const char *[]){"CONFIG", "GET", name});
+    int64_t limit;
+
+    if (!number_parse_int(bytes_str(value_text(config, name)), &limit) ||
+        limit <= REQUEST_OVERHEAD)
+        limit = REQUEST_BYTES_DEFAULT;
+    freeReplyObject(config);
+    return (uint64_t)limit;
+}
+
 bool
 pipeline_open_ring(struct pipeline *pipeline, const struct ctl *ctl,
                    struct failure *failure)
 {
-    static const char limit_name[] = "client-query-buffer-limit";
-    redisReply *config;
-    int64_t limit;
-
     if (!pipeline_open(pipeline, ctl, "ring", failure)) return false;
-    /* Both are optional: the user may lack the permission. */
+    /* These are optional: the user may lack the permission. */
     (void)gather_run(&pipeline->members, ctl, 0, NULL);
-    config = peer_try(ctl, 3, (const char *[]){"CONFIG", "GET", limit_name});
-    if (!number_parse_int(bytes_str(value_text(config, limit_name)), &limit) ||
-        limit <= REQUEST_OVERHEAD)
-        limit = REQUEST_BYTES_DEFAULT;
-    pipeline->request_bytes_max = (uint64_t)limit - REQUEST_OVERHEAD;
-    freeReplyObject(config);
+    pipeline->request_bytes_max =
+        min_u64(read_limit(ctl, "client-query-buffer-limit") - REQUEST_OVERHEAD,
+                read_limit(ctl, "proto-max-bulk-len"));
     return true;
 }
 

@@ -303,3 +303,16 @@ def test_the_disk_tier_in_bounded_memory(start_node, tmp_path, name):
     client = target.client(decode_responses=False)
     assert all(client.get(name % number) == value(number)
                for number in range(count))
+
+
+@pytest.mark.parametrize("limit", ["--client-query-buffer-limit",
+                                   "--proto-max-bulk-len"])
+def test_a_filter_larger_than_a_request(start_node, tmp_path, limit):
+    old, new = start_node(), start_node(limit, "1mb")
+    old.call("BF.RESERVE", "seen", 0.001, 100, "EXPANSION", 10_000)
+    old.call("BF.MADD", "seen", *range(1000))
+    old.call("PEXPIREAT", "seen", 4000000000000)
+    succeed(old, "backup", tmp_path / "copy")
+    succeed(new, "restore", tmp_path / "copy")
+    assert new.client().dump("seen") == old.client().dump("seen")
+    assert new.call("PEXPIRETIME", "seen") == 4000000000000

@@ -206,8 +206,8 @@ run_one(struct loop *loop, struct batch *batch, uint32_t index)
         job->conn->is_ended = true;
         return;
     }
-    worker_input(loop->worker, session, slice(batch->input, index),
-                 (size_t)job->result);
+    conn_input(loop, job->conn, slice(batch->input, index),
+               (size_t)job->result);
     job->conn->is_bulky = job->result > LOOP_BULK_BYTES;
     job->is_full_read = job->result == SLICE_BYTES;
     if (take_output(loop, job, slice(batch->output, index))) return;
@@ -341,7 +341,7 @@ batch_run_woken(struct loop *loop, struct conn *first)
         }
         if (batch->count == BATCH_MAX) finish_all(loop, batch);
         batch->jobs[batch->count] = (struct job){.conn = conn};
-        worker_input(loop->worker, conn->session, NULL, 0);
+        conn_input(loop, conn, NULL, 0);
         if (!take_output(loop, &batch->jobs[batch->count],
                          slice(batch->output, batch->count)) &&
             !conn_flush(loop, conn)) {

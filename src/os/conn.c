@@ -7,6 +7,8 @@
 #include "os/loop_inside.h"
 
 #include "base/memory.h"
+#include "base/ticks.h"
+#include "os/clock.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -16,6 +18,12 @@
 #include <sys/socket.h>
 #include <sys/uio.h>
 #include <unistd.h>
+
+enum {
+    AWAKE_TICKS = 1 << 20, /* far below a suspension at any counter's rate */
+    RESUMING_MS = 5000,    /* to work off what arrived during one */
+    AGE_ERROR_MS = 100,    /* of the kernel's and the watchdog's times */
+};
 
 /* Best effort; the socket is new, so there is room. */
 static void
@@ -347,6 +355,32 @@ conn_decrypt(struct loop *loop, struct conn *conn, char *data, size_t size,
     return false;
 }
 
+static NOINLINE bool
+is_abandoned(struct loop *loop, const struct conn *conn)
+{
+    uint64_t ticks = ticks_now();
+    int64_t now_ms = clock_mono_ms();
+    int64_t resumed_ms = watchdog_resumed_ms(loop->all, now_ms);
+
+    if (resumed_ms == 0 || now_ms - resumed_ms > RESUMING_MS) {
+        loop->awake_ticks = ticks;
+        return false;
+    }
+    return socket_closed_input_age_ms(conn->source.fd) >
+           clock_mono_ms() - resumed_ms + AGE_ERROR_MS;
+}
+
+/* A busy process is suspended within a turn, so the turn's time does not tell.
+ */
+void
+conn_input(struct loop *loop, struct conn *conn, const char *data, size_t size)
+{
+    if (UNLIKELY(ticks_now() - loop->awake_ticks > AWAKE_TICKS) &&
+        is_abandoned(loop, conn))
+        conn->session->client.flags |= CLIENT_KILLED;
+    worker_input(loop->worker, conn->session, data, size);
+}
+
 static void
 read_tls(struct loop *loop, struct conn *conn)
 {
@@ -363,8 +397,7 @@ read_tls(struct loop *loop, struct conn *conn)
     if (got > 0) {
         if (!conn_decrypt(loop, conn, to, (size_t)got, &plain)) return;
         conn->is_bulky = got > LOOP_BULK_BYTES;
-        if (plain.size > 0)
-            worker_input(loop->worker, conn->session, plain.data, plain.size);
+        if (plain.size > 0) conn_input(loop, conn, plain.data, plain.size);
         if (!conn_flush(loop, conn)) return;
     }
     (void)conn_settle(loop, conn);
@@ -398,7 +431,7 @@ conn_readable(struct loop *loop, struct conn *conn)
             break;
         }
         conn->is_bulky = got > LOOP_BULK_BYTES;
-        worker_input(loop->worker, conn->session, to, (size_t)got);
+        conn_input(loop, conn, to, (size_t)got);
         if (!conn_flush(loop, conn)) return;
         if ((size_t)got < room) break;
         /* more at once only of a value: commands wait for the others' turn */
@@ -425,7 +458,7 @@ conn_continue(struct loop *loop, struct conn *conn)
         return;
     }
     if (!(conn->session->client.flags & CLIENT_KILLED) && !loop->is_stopping) {
-        worker_input(loop->worker, conn->session, NULL, 0);
+        conn_input(loop, conn, NULL, 0);
     }
     if (conn_flush(loop, conn)) (void)conn_settle(loop, conn);
 }

@@ -141,7 +141,8 @@ struct loop {
     bool is_stopping;
     bool has_lost_conns;
     int64_t now_ms, next_tick_ms, stop_by_ms;
-    int64_t wall_ms;         /* of this turn */
+    uint64_t awake_ticks; /* when conn_input last found no recent suspension */
+    int64_t wall_ms;      /* of this turn */
     _Atomic int64_t turn_ms; /* when this turn began; 0 while it waits */
     _Atomic int64_t busy_ms; /* added by the watchdog, for worker_was_busy */
     struct lock wire_lock;   /* guards changes to `peers`; see struct peer */
@@ -192,6 +193,8 @@ struct loops {
     _Atomic int64_t keepalive_s;
     _Atomic bool is_stopping;
     _Atomic uint64_t rss_bytes;
+    _Atomic int64_t round_ms;   /* the watchdog's last round; 0: no watchdog */
+    _Atomic int64_t resumed_ms; /* see watchdog_resumed_ms() */
     struct listening listening[SOCKET_LISTENERS_MAX];
     struct loop *loops; /* worker_count */
 };
@@ -220,6 +223,10 @@ void conn_open(struct loop *loop, const struct arrival *arrival,
  */
 bool conn_decrypt(struct loop *loop, struct conn *conn, char *data, size_t size,
                   struct bytes *plain);
+/* worker_input(), except that a client that gave up while the process was
+ * suspended is killed first. Its writes could replace newer ones. */
+void conn_input(struct loop *loop, struct conn *conn, const char *data,
+                size_t size);
 /* Receives and runs what is there. */
 void conn_readable(struct loop *loop, struct conn *conn);
 void conn_writable(struct loop *loop, struct conn *conn);
@@ -275,5 +282,7 @@ void peer_send_busy(struct loop *loop, int64_t turn_ms);
 /* Start the thread. Return NULL, with errno, if that fails. */
 struct watchdog *watchdog_start(struct loops *all);
 void watchdog_stop(struct watchdog *watchdog); /* NULL is fine */
+/* Return when the whole process last resumed from a suspension, or 0. */
+int64_t watchdog_resumed_ms(const struct loops *all, int64_t now_ms);
 
 #endif

@@ -398,3 +398,15 @@ socket_local_name(int fd, char out[SOCKET_NAME_ROOM])
     (void)getsockname(fd, &end.any, &size);
     socket_name(&end, out);
 }
+
+int64_t
+socket_closed_input_age_ms(int fd)
+{
+    struct tcp_info info;
+    socklen_t size = sizeof(info);
+
+    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 ||
+        info.tcpi_state == TCP_ESTABLISHED)
+        return -1;
+    return info.tcpi_last_data_recv;
+}

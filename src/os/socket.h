@@ -93,5 +93,8 @@ bool socket_is_loopback(const union socket_end *end);
 void socket_name(const union socket_end *end, char out[SOCKET_NAME_ROOM]);
 /* The same for this side of the connection `fd`. */
 void socket_local_name(int fd, char out[SOCKET_NAME_ROOM]);
+/* If the peer has closed this TCP connection, return how long ago its last data
+ * arrived. Otherwise return -1. */
+int64_t socket_closed_input_age_ms(int fd);
 
 #endif

@@ -16,6 +16,8 @@
 #include <errno.h>
 #include <time.h>
 
+enum { SUSPENDED_MS = 1000 }; /* without a round */
+
 struct watchdog {
     struct loops *all;
     pthread_t thread;
@@ -23,7 +25,6 @@ struct watchdog {
     pthread_cond_t stopped;
     bool is_over; /* under the mutex */
     bool is_stuck;
-    int64_t round_ms; /* when the last round began */
 };
 
 /* One stuck worker silences all, because others may be waiting for its locks.
@@ -49,17 +50,29 @@ check_stuck(struct watchdog *watchdog, int64_t now_ms)
     return false;
 }
 
+/* A worker may wake before the watchdog does. */
+int64_t
+watchdog_resumed_ms(const struct loops *all, int64_t now_ms)
+{
+    int64_t round_ms = all->round_ms;
+
+    return round_ms != 0 && now_ms - round_ms >= SUSPENDED_MS ? now_ms
+                                                              : all->resumed_ms;
+}
+
 static void
 run_round(struct watchdog *watchdog)
 {
-    int64_t now_ms = clock_mono_ms(), passed_ms = now_ms - watchdog->round_ms;
+    struct loops *all = watchdog->all;
+    int64_t now_ms = clock_mono_ms(), passed_ms = now_ms - all->round_ms;
     uint32_t i;
 
-    watchdog->round_ms = now_ms;
+    all->resumed_ms = watchdog_resumed_ms(all, now_ms);
+    all->round_ms = now_ms;
     watchdog->is_stuck = check_stuck(watchdog, now_ms);
     if (watchdog->is_stuck) return;
-    for (i = 0; i < watchdog->all->worker_count; i++) {
-        struct loop *loop = &watchdog->all->loops[i];
+    for (i = 0; i < all->worker_count; i++) {
+        struct loop *loop = &all->loops[i];
         int64_t turn_ms = atomic_load(&loop->turn_ms);
 
         if (turn_ms == 0 || now_ms - turn_ms < BUSY_ROUND_MS) continue;
@@ -119,7 +132,7 @@ watchdog_start(struct loops *all)
     int code;
 
     watchdog->all = all;
-    watchdog->round_ms = clock_mono_ms();
+    all->round_ms = clock_mono_ms();
     (void)pthread_mutex_init(&watchdog->mutex, NULL);
     (void)pthread_condattr_init(&monotonic);
     (void)pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);

@@ -6,6 +6,8 @@
 
 enum { SPINS = 200 }; /* about a microsecond: longer than a critical section */
 
+_Thread_local bool lock_has_slept;
+
 static void
 pause_briefly(void)
 {
@@ -23,6 +25,7 @@ lock_take_slowly(struct lock *lock)
         if (!lock_is_taken(lock) && lock_try(lock)) return;
         pause_briefly();
     }
+    lock_has_slept = true;
     while (atomic_exchange_explicit(&lock->state, 2, memory_order_acquire) !=
            0) {
         (void)syscall(SYS_futex, &lock->state, FUTEX_WAIT_PRIVATE, 2, NULL,

@@ -14,6 +14,9 @@ struct lock {
     _Atomic uint32_t state; /* 0 free, 1 taken, 2 taken and waited for */
 };
 
+/* Set when this thread sleeps for a lock; cleared by command/clock.h. */
+extern _Thread_local bool lock_has_slept;
+
 void lock_take_slowly(struct lock *lock);
 void lock_wake(struct lock *lock);
 

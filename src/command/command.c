@@ -14,6 +14,7 @@
 #include "base/err.h"
 #include "command/acl/permit.h"
 #include "command/call_stats.h"
+#include "command/clock.h"
 #include "command/collections.h"
 #include "command/disk_values.h"
 #include "command/gates.h"
@@ -125,6 +126,7 @@ run_guarded(struct cmd_call *call)
 {
     const struct cmd_guard *guard = call->guard;
 
+    cmd_clock_update(call);
     if ((leases_any(&call->env->shared->leases) && is_leased(call)) ||
         (cmd_keys_are_moving(call->env->shared) && cmd_is_held(call))) {
         call->is_refused = true;
@@ -206,6 +208,7 @@ run_unlocked(struct cmd_call *call, bool has_key)
         run_guarded(call);
         store_unlock(call->store, slot);
     } else if (spec->key_shape == CMD_KEYS_NONE) {
+        cmd_clock_update(call);
         run_spec(call);
     } else if (spec->route == CMD_ROUTE_BATCH) {
         run_many(call, has_key);

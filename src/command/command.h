@@ -391,6 +391,7 @@ struct cmd_shared {
     const struct scripting *scripting;
     const struct cmd_host *host;
     void *host_self;
+    uint64_t (*read_wall_us)(void); /* clock.h; NULL: a turn takes no time */
     _Atomic uint64_t next_client_id;
     _Atomic uint32_t feature_level; /* of the ring; 0: there is no ring */
     _Atomic uint32_t monitor_count;
@@ -460,6 +461,7 @@ struct cmd_limits {
     uint64_t large_bytes; /* likewise for a request or reply, and COMMANDLOG */
     bool measures_usage;  /* usage.h; the two limits above are then 0 */
     double us_per_tick;
+    uint64_t clock_ticks; /* between readings of clock.h */
     bool tracks_latency;
     bool is_pipeline_strict; /* pipeline-order strict */
     bool ranks_by_writes;    /* an LRM policy: reads do not warm a key */
@@ -493,8 +495,8 @@ struct cmd_env {
     bool marks_absent_deletes; /* see data_delete(); set by the coordinator */
     int64_t now_ms;            /* monotonic, of this turn */
     int64_t wall_ms;           /* Unix milliseconds, of this turn */
-    uint64_t wall_us;       /* Unix microseconds, of this turn: TIME, MONITOR */
-    struct metrics metrics; /* base/metrics.h */
+    uint64_t wall_us;          /* Unix microseconds, of this turn */
+    struct metrics metrics;    /* base/metrics.h */
     struct cmd_stats *stats;   /* owned; cmd_count() of them, by spec->index */
     struct error_stats errors; /* by first word */
     struct buf scratch;        /* for a handler's use during one call */
@@ -508,8 +510,9 @@ struct cmd_env {
     struct buf outbox;         /* see outbox.h */
     struct cmd_recent recent;
     struct hot_sampler hot_sampler;
-    uint64_t ticks;       /* when the command before ended, this one began */
-    struct key_list keys; /* of the present command */
+    uint64_t ticks; /* when the command before ended, this one began */
+    uint64_t clock_us, clock_ticks; /* clock.h: the last reading, and when */
+    struct key_list keys;           /* of the present command */
     struct key_list
         outer_keys; /* of the command that runs it: key_locks_swap() */
     struct local_nest *local_nest;      /* owned; NULL until needed */
@@ -554,7 +557,7 @@ struct cmd_call {
                         * other with their lengths; empty: a client has */
     struct reply *reply;
     struct store *store; /* the node's keys, or its hints */
-    int64_t wall_ms;     /* env->wall_ms */
+    int64_t wall_ms;     /* env->wall_ms, or later: clock.h */
     bool all_held;       /* inside EXEC: every lock needed is held */
     bool is_in_exec;     /* or in a script */
     bool is_in_script;

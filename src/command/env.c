@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/ticks.h"
+#include "command/clock.h"
 #include "command/key_locks.h"
 #include "command/txn/nest.h"
 
@@ -12,6 +13,7 @@ enum {
     KEYS_ROOM_KEPT = 4096,  /* more is given back with the next tick */
     AHEAD_MOST = 128 << 20, /* cmd_limits.ahead_bytes */
     AHEAD_LEAST = 16 << 20,
+    CLOCK_US = 500, /* cmd_limits.clock_ticks */
 };
 
 void
@@ -125,6 +127,7 @@ cmd_env_refresh(struct cmd_env *env)
         settings_int(settings, SETTING_MAXMEMORY_POLICY) >= POLICY_ALLKEYS_LRM;
     if (env->limits.ranks_by_writes) env->limits.has_read_rules = true;
     env->limits.us_per_tick = ticks_per_us > 0 ? 1 / ticks_per_us : 0;
+    env->limits.clock_ticks = (uint64_t)(ticks_per_us * CLOCK_US);
     env->limits.tracks_latency =
         settings_int(settings, SETTING_LATENCY_TRACKING) != 0;
     env->limits.is_pipeline_strict =
@@ -146,4 +149,14 @@ cmd_expect_held_keys(struct cmd_shared *shared)
 
     for (i = 0; i < shared->worker_count; i++)
         shared->envs[i].limits.has_read_rules = true;
+}
+
+int64_t
+cmd_clock_read(struct cmd_env *env)
+{
+    lock_has_slept = false;
+    env->clock_ticks = env->ticks;
+    if (env->shared->read_wall_us == NULL) return env->wall_ms;
+    env->clock_us = max_u64(env->shared->read_wall_us(), env->wall_us);
+    return (int64_t)(env->clock_us / 1000);
 }

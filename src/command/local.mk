@@ -7,6 +7,7 @@ src_libkula_a_SOURCES += \
 	src/command/call_stats.h \
 	src/command/client.c \
 	src/command/client.h \
+	src/command/clock.h \
 	src/command/cmd_batch.c \
 	src/command/cmd_batch.h \
 	src/command/collections.c \

@@ -749,6 +749,7 @@ worker_turn(struct worker *worker, int64_t now_ms, uint64_t wall_us)
 
     env->now_ms = now_ms;
     env->wall_us = wall_us;
+    env->clock_us = 0;
     env->wall_ms = (int64_t)(wall_us / 1000);
     metric_add(&env->metrics.turns, 1);
     if (worker->bus != NULL) atomic_fetch_add(&worker->turns, 1);

@@ -644,6 +644,7 @@ make_node(struct server *server)
     process_random(&config.store.rng_seed, sizeof(config.store.rng_seed));
     server->ring.ring.now_ms = clock_mono_ms();
     server->node = node_new(&config);
+    node_shared(server->node)->read_wall_us = clock_wall_us;
     buf_deinit(&server->ring.catalog);
     apply_memory_limit(server);
     apply_packing(server);

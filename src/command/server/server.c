@@ -92,7 +92,7 @@ admin_help(struct cmd_call *call)
 void
 admin_time(struct cmd_call *call)
 {
-    uint64_t now_us = call->env->wall_us;
+    uint64_t now_us = max_u64(call->env->wall_us, call->env->clock_us);
 
     reply_array(call->reply, 2);
     reply_bulk_int(call->reply, (int64_t)(now_us / 1000000));

@@ -13,6 +13,7 @@
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "command/clock.h"
 #include "command/collections.h"
 #include "command/families.h"
 #include "command/key_locks.h"
@@ -382,6 +383,7 @@ multi_exec(struct cmd_call *call)
         return;
     }
     if (!lock_transaction(call, multi)) return;
+    cmd_clock_update(call);
     client->multi = NULL; /* ours: DISCARD and RESET may be queued */
     client->flags &= ~(uint32_t)CLIENT_MULTI;
     if (watched_are_unchanged(call)) {

@@ -1,6 +1,7 @@
 #include "coord/txn/cross_stage.h"
 
 #include "base/number.h"
+#include "command/clock.h"
 #include "coord/coord_link.h"
 #include "coord/txn/cross_request.h"
 
@@ -227,7 +228,7 @@ cross_lease_all(struct cross *cross)
         }
         run_round(cross, &round);
     }
-    cross->wall_ms = coord_wall(cross->coord);
+    cross->wall_ms = cmd_clock_read(cross->coord->env);
 }
 
 void

@@ -69,9 +69,7 @@ is_word(struct piece piece, const char *word)
 static bool
 is_own_setting(struct piece name)
 {
-    return is_word(name, "save") ||
-           is_word(name, "client-output-buffer-limit") ||
-           is_word(name, "client-query-buffer-limit");
+    return is_word(name, "save");
 }
 
 static bool

@@ -321,6 +321,7 @@ struct process_facts {
     _Atomic uint32_t tls_links, plain_links; /* on the bus */
     /* written once before the workers start */
     uint64_t total_memory_bytes;
+    uint64_t memory_limit_bytes; /* of the machine or container; 0: unknown */
     int64_t pid;
     int64_t start_wall_ms;
     char executable[1024], config_file[1024], os[256];
@@ -454,7 +455,10 @@ struct cmd_out_limit {
 /* Settings that the path of every command asks for, copied with each tick. */
 struct cmd_limits {
     struct cmd_out_limit out_normal, out_pubsub;
-    uint64_t query_bytes; /* client-query-buffer-limit */
+    /* No hard limit is configured, and out_normal's follows the free memory. It
+     * does not apply to the reply of a write, whose data would be lost. */
+    bool is_out_implied;
+    uint64_t query_bytes; /* client-query-buffer-limit, or less: free memory */
     uint64_t ahead_bytes; /* buffers of this worker's clients above which none
                            * is read from before its replies are read */
     uint64_t slow_us;     /* from here on the slow log and LATENCY are told */

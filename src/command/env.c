@@ -7,13 +7,15 @@
 #include "base/ticks.h"
 #include "command/clock.h"
 #include "command/key_locks.h"
+#include "command/reply_size.h"
 #include "command/txn/nest.h"
 
 enum {
     KEYS_ROOM_KEPT = 4096,  /* more is given back with the next tick */
     AHEAD_MOST = 128 << 20, /* cmd_limits.ahead_bytes */
     AHEAD_LEAST = 16 << 20,
-    CLOCK_US = 500, /* cmd_limits.clock_ticks */
+    BUFFER_LEAST = 64 << 20, /* allowed however little memory is free */
+    CLOCK_US = 500,          /* cmd_limits.clock_ticks */
 };
 
 void
@@ -100,6 +102,38 @@ ahead_limit(const struct settings *settings)
     return min_u64(AHEAD_MOST, memory);
 }
 
+/* A buffer is copied when it grows, and again on its way to another node. */
+static uint64_t
+affordable_bytes(const struct cmd_env *env)
+{
+    const struct process_facts *facts = &env->shared->facts;
+    uint64_t limit = facts->memory_limit_bytes;
+    uint64_t spare = limit - min_u64(limit, metric_get(&facts->rss_bytes));
+
+    if (limit == 0) return INT64_MAX;
+    return max_u64(BUFFER_LEAST, spare / (env->router != NULL ? 4 : 2));
+}
+
+static void
+refresh_buffer_limits(struct cmd_env *env)
+{
+    const struct settings *settings = env->shared->settings;
+    struct cmd_limits *limits = &env->limits;
+    uint64_t affordable = affordable_bytes(env);
+
+    limits->query_bytes =
+        (uint64_t)settings_int(settings, SETTING_CLIENT_QUERY_BUFFER_LIMIT);
+    if (!settings_is_set(settings, SETTING_CLIENT_QUERY_BUFFER_LIMIT))
+        limits->query_bytes = min_u64(limits->query_bytes, affordable);
+    limits->ahead_bytes = ahead_limit(settings);
+    limits->out_pubsub = out_limit(settings, OUTPUT_PUBSUB);
+    limits->out_normal = out_limit(settings, OUTPUT_NORMAL);
+    limits->is_out_implied = limits->out_normal.hard_bytes == 0;
+    if (limits->is_out_implied)
+        limits->out_normal.hard_bytes =
+            min_u64(affordable, reply_size_limit(env, true));
+}
+
 /* A threshold of -1 turns its log off, and is the greatest when unsigned. */
 static uint64_t
 large_limit(const struct settings *settings)
@@ -132,12 +166,8 @@ cmd_env_refresh(struct cmd_env *env)
         settings_int(settings, SETTING_LATENCY_TRACKING) != 0;
     env->limits.is_pipeline_strict =
         settings_int(settings, SETTING_PIPELINE_ORDER) == ORDER_STRICT;
-    env->limits.query_bytes =
-        (uint64_t)settings_int(settings, SETTING_CLIENT_QUERY_BUFFER_LIMIT);
-    env->limits.ahead_bytes = ahead_limit(settings);
+    refresh_buffer_limits(env);
     keys_trim(env);
-    env->limits.out_normal = out_limit(settings, OUTPUT_NORMAL);
-    env->limits.out_pubsub = out_limit(settings, OUTPUT_PUBSUB);
     refresh_recent(env);
     hot_keys_tick(&env->hot_sampler, env->now_ms);
 }

@@ -48,6 +48,7 @@ src_libkula_a_SOURCES += \
 	src/command/saved_call.c \
 	src/command/saved_call.h \
 	src/command/script_table.c \
+	src/command/reply_size.h \
 	src/command/scripting.h \
 	src/command/subscriber.c \
 	src/command/subscriber.h \

@@ -87,6 +87,9 @@ forward_call(struct coord *coord, struct cmd_call *call, uint32_t number)
     ASSERT(link != NULL);
     if (op->arg_count == 0 && !op_keep_args(op, call))
         return op_error(coord, op, "ERR out of memory");
+    if (op->arg_count > REQUEST_ARGS_MAX ||
+        op->args.used > REQUEST_ARGS_BYTES_MAX)
+        return op_error(coord, op, "ERR the request is too large for a ring");
     op_note_slots(op, call);
     op_set_step(coord, op, STEP_FORWARDED);
     op->asked = link;

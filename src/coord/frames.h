@@ -55,4 +55,6 @@ request_read_head(struct wire_reader *reader)
     return head;
 }
 
+enum { REQUEST_ARGS_MAX = 1 << 24, REQUEST_ARGS_BYTES_MAX = 1088 << 20 };
+
 #endif

@@ -19,8 +19,6 @@
 #include "coord/start.h"
 #include "coord/state.h"
 
-enum { REQUEST_ARGS_MAX = 1 << 24 };
-
 static void
 set_proxy(struct coord *coord, uint8_t proto, uint32_t db, uint32_t flags,
           struct quorum own)
@@ -87,7 +85,9 @@ run_call(struct coord *coord, struct cmd_call *call)
     coord->reply.proto = coord->proxy.proto;
     coord->reply.errors = 0;
     coord->reply.most =
-        start + (is_branch ? REPLY_MOST : coord_reply_most(coord));
+        start + (is_branch
+                     ? REPLY_MOST
+                     : coord_reply_most(coord, call->spec->flags & CMD_WRITE));
     coord->env->ticks = ticks_now();
     /* A set logs such a refusal: one_set/write.c. */
     if (!has_run && !is_branch && coord_is_alone(coord) &&

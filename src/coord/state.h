@@ -7,14 +7,13 @@
 
 #include "base/memory.h"
 #include "command/cmd_batch.h"
+#include "command/reply_size.h"
 #include "coord/admission.h"
 #include "coord/coord.h"
 #include "coord/op.h"
 #include "coord/slot_waits.h"
 #include "pubsub/hash_index.h"
 #include "store/write_context.h"
-
-enum { REPLY_MOST = 512 << 20 };
 
 /* The local execution in progress. It is reused for every command. */
 struct execution {
@@ -151,11 +150,9 @@ coord_self(const struct coord *coord)
 
 /* Limit a reply as the client's own node would, and to what a frame holds. */
 static inline size_t
-coord_reply_most(const struct coord *coord)
+coord_reply_most(const struct coord *coord, bool is_write)
 {
-    uint64_t most = coord->env->limits.out_normal.hard_bytes;
-
-    return most > 0 ? min_u64(most, REPLY_MOST) : REPLY_MOST;
+    return min_u64(reply_size_limit(coord->env, is_write), REPLY_MOST);
 }
 
 /* Increment a counter that only this worker writes. */

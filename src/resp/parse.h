@@ -12,8 +12,8 @@
 #include "base/bytes.h"
 
 enum {
-    RESP_ARGS_MAX = 1024 * 1024, /* as Redis before 7.0, which has no limit */
-    RESP_INLINE_MAX = 64 * 1024, /* bytes of an inline command, as Redis */
+    RESP_ARGS_MAX = 16 * 1000 * 1000, /* fits a request between nodes */
+    RESP_INLINE_MAX = 64 * 1024,      /* bytes of an inline command, as Redis */
 };
 
 enum resp_result {

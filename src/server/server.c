@@ -495,6 +495,7 @@ fill_facts(struct server *server)
     uint32_t i;
 
     facts->total_memory_bytes = process_memory_total();
+    facts->memory_limit_bytes = process_memory_limit();
     facts->pid = getpid();
     facts->start_wall_ms = (int64_t)(clock_wall_us() / 1000);
     (void)snprintf(facts->executable, sizeof(facts->executable), "%.1000s",

@@ -23,6 +23,7 @@
 #include "command/attempt.h"
 #include "command/call_stats.h"
 #include "command/pubsub.h"
+#include "command/reply_size.h"
 #include "command/scripting.h"
 #include "config/renames.h"
 #include "resp/reply_limit.h"
@@ -576,6 +577,7 @@ run_batch(struct session *session, struct cmd_env *env, struct reply *reply,
         call.may_batch = next->may_batch;
         client->last_command = next->spec;
         client->commands++;
+        reply->most = reply_size_limit_of(&call) + SESSION_TURN_MAX;
         cmd_run(&call, next->has_key && next->key.db == client->db);
         if (UNLIKELY(call.is_fetching)) {
             client->commands--;
@@ -768,9 +770,7 @@ session_input(struct session *session, struct cmd_env *env, struct reply *reply,
         client->net_in += size;
     }
     reply->proto = client->proto;
-    reply->most = env->limits.out_normal.hard_bytes > 0
-                      ? env->limits.out_normal.hard_bytes + SESSION_TURN_MAX
-                      : SIZE_MAX;
+    reply->most = reply_size_limit(env, true) + SESSION_TURN_MAX;
     if (session->out.used == 0) session->out_largest = 0;
     if (session->query.used == 0 && size > 0 && may_run(session)) {
         size_t done = run_bytes(session, env, reply, data, size);
@@ -878,6 +878,8 @@ session_sent(struct session *session, struct cmd_env *env, struct buf *fresh,
                 session->out.used);
         session->out_at = 0;
     }
+    if (env->limits.is_out_implied) /* as for a blocking pop's reply */
+        session->out_largest = max_u64(session->out_largest, size);
     if (fresh != NULL) keep_replies(session, fresh, sent);
     check_out_limits(session, env);
     account_buffers(session, env);
@@ -892,6 +894,9 @@ session_finish(struct session *session, struct cmd_env *env, struct bytes text)
     ASSERT(client->flags & CLIENT_WAITING);
     client->flags &= ~(uint32_t)CLIENT_WAITING;
     session->sleep_until_ms = 0;
+    if (env->limits.is_out_implied)
+        session->out_largest =
+            max_u64(session->out_largest, session->held.used + text.size);
     session_push(session, env, buf_bytes(&session->held));
     buf_deinit(&session->held);
     if (!(client->flags & (CLIENT_REPLY_OFF | CLIENT_REPLY_SKIPPED)))

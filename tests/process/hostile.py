@@ -26,10 +26,10 @@ from hostile_peer import (LONG, MIB, check, command, drop_all, flood,
 SEED = int(os.environ.get("KULA_SEED", "1"))
 DESCRIPTORS = peer.raise_descriptor_limit()
 cases = []
-# The default run reaches the limits sooner; the long run keeps the defaults.
-SMALL_LIMITS = () if LONG else (
-    "--client-query-buffer-limit", "2mb",
-    "--client-output-buffer-limit", "normal 4mb 0 0")
+# The default run reaches the limits sooner.
+SMALL_LIMITS = (
+    "--client-query-buffer-limit", "64mb" if LONG else "2mb",
+    "--client-output-buffer-limit", f"normal {64 if LONG else 4}mb 0 0")
 # For the allocator, whose caches and huge pages vary with scheduling.
 SLACK_MIB = 16
 
@@ -185,7 +185,7 @@ def inline(server, neighbour):
 
 @case(160)
 def arguments(server, neighbour):
-    """A million arguments; one more is refused."""
+    """A million arguments."""
     most = 1024 * 1024
     bulk = b"$1\r\nk\r\n"
     with server.client() as client:
@@ -555,7 +555,7 @@ def unauthenticated(server, neighbour):
 
 # ---- state that grows --------------------------------------------------------
 
-@case(160)
+@case(160, "--client-query-buffer-limit", "64mb")
 def multi(server, neighbour):
     """MULTI queues without end."""
     client = server.client()

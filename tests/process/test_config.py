@@ -243,7 +243,6 @@ def test_names(folder):
     check(not missing, "names that redis-server has", missing)
     # ours by intent, of this machine, or of this run
     differs = {"cluster-node-timeout", "disable-thp", "save",
-               "client-output-buffer-limit", "client-query-buffer-limit",
                "syslog-ident", "port", "io-threads", "maxmemory"}
     for name in sorted(set(theirs) & set(ours) - differs):
         check(ours[name] == theirs[name], f"default of {name}",

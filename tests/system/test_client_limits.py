@@ -97,3 +97,20 @@ def test_pipeline_that_fills_both_buffers(start_ring, size):
         sock.sendall(request * 2000)
         last = sock.makefile().read().splitlines()[-1]
     assert last.startswith("-ERR the pipeline is too large")
+
+
+@pytest.mark.parametrize("size", [1, pytest.param(4, marks=pytest.mark.full)])
+def test_the_defaults_allow_large_requests_and_replies(start_ring, size):
+    client = start_ring(size)[0].client()
+    events = ["e" * 1_000_000] * 110
+    assert client.rpush("events", *events) == len(events)
+    drain = client.pipeline().lrange("events", 0, -1).delete("events")
+    assert drain.execute() == [events, 1]
+
+
+def test_more_than_a_million_arguments(start_node):
+    node, count = start_node(), 1_100_000
+    with socket.create_connection((node.host, node.port), TIMEOUT) as sock:
+        sock.sendall(b"*%d\r\n$6\r\nEXISTS\r\n" % (count + 1)
+                     + b"$1\r\nk\r\n" * count)
+        assert sock.recv(100) == b":0\r\n"

@@ -67,7 +67,9 @@ reply_max_bytes(const struct cmd_call *call)
 {
     uint64_t limit = call->env->limits.out_normal.hard_bytes;
 
-    return limit > 0 ? limit : (uint64_t)data_max_bytes(call);
+    return call->env->limits.is_out_implied
+               ? min_u64(limit, (uint64_t)data_max_bytes(call))
+               : limit;
 }
 
 static void

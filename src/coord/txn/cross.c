@@ -386,7 +386,7 @@ cross_new(struct coord *coord, struct op *op, const struct cmd_call *call)
     cross->client.user = user_retain(op->user);
     cross->client.quorum = op->own;
     reply_init(&cross->reply);
-    cross->reply.most = coord_reply_most(coord);
+    cross->reply.most = coord_reply_most(coord, op->is_write);
     cross->fiber = take_fiber(coord);
     cross->args = mem_try(op->arg_count * sizeof(*cross->args));
     if (cross->fiber == NULL || cross->args == NULL) {

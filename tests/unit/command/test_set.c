@@ -172,7 +172,6 @@ CASE(set, a_huge_count_is_refused_at_once)
     play("SRANDMEMBER s -2000000000", refused);
     play("SRANDMEMBER s 9223372036854775807", "*1 $1 a");
     play("SSCAN s 0 COUNT 9223372036854775807", "*2 $1 0 *1 $1 a");
-    play_env()->limits.out_normal.hard_bytes = 0;
     play("SRANDMEMBER s -9223372036854775807", refused);
     play_env()->limits.out_normal.hard_bytes = 650;
     play("SRANDMEMBER s -100", refused);

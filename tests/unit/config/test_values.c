@@ -252,7 +252,7 @@ static const struct {
     {"shutdown-on-sigint", "now nosave", "nosave now"},
     {"shutdown-on-sigint", "default", "default"},
     {"client-output-buffer-limit", "replica 1mb 2kb 5",
-     "normal 67108864 0 0 slave 1048576 2048 5 pubsub 33554432 8388608 60"},
+     "normal 0 0 0 slave 1048576 2048 5 pubsub 33554432 8388608 60"},
     {"latency-tracking-info-percentiles", "50 99.95 100", "50 99.95 100"},
     {"latency-tracking-info-percentiles", "", ""},
     {"slave-priority", "5", "5"},

@@ -108,7 +108,7 @@ CASE(parse, wrong_counts_and_lengths_have_their_texts)
                  "ERR Protocol error: invalid multibulk length");
     expect_parse(BYTES_LIT("*01\r\n"), "",
                  "ERR Protocol error: invalid multibulk length");
-    expect_parse(BYTES_LIT("*1048577\r\n"), "",
+    expect_parse(BYTES_LIT("*16000001\r\n"), "",
                  "ERR Protocol error: invalid multibulk length");
     expect_parse(BYTES_LIT("*1\r\n$-1\r\n"), "",
                  "ERR Protocol error: invalid bulk length");

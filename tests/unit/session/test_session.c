@@ -269,6 +269,25 @@ CASE(session, a_reply_of_too_many_values_becomes_an_error)
     talk_end(&talk);
 }
 
+CASE(session, scarce_memory_limits_the_reply_of_a_read_but_not_of_a_write)
+{
+    struct talk talk;
+    struct talk_peer *peer;
+
+    talk_start(&talk, 1);
+    node_shared(talk.node)->facts.memory_limit_bytes = 1;
+    talk_set(&talk, SETTING_CLIENT_OUTPUT_BUFFER_LIMIT, "normal 0 0 0");
+    peer = talk_open(&talk, 0);
+    SAYS(peer, "SETRANGE k 17999999 x\r\n", ":18000000\r\n");
+    SAYS(peer, "MGET k k k k k k\r\n",
+         "-ERR the reply is larger than client-output-buffer-limit\r\n");
+    SAYS(peer, "MULTI\r\nMGET k k k k k k\r\nDEL k\r\n",
+         "+OK\r\n+QUEUED\r\n+QUEUED\r\n");
+    talk_bytes(peer, "EXEC\r\n", 6);
+    cr_expect(peer->heard.used > 6 * 18000000);
+    talk_end(&talk);
+}
+
 CASE(session, draining_discards_input_and_ends_at_its_deadline)
 {
     struct talk talk;

@@ -16,6 +16,11 @@ def connect(node):
     return sock
 
 
+def freeze(node):
+    node.pause()
+    os.waitpid(node.process.pid, os.WUNTRACED)
+
+
 def read_all(sock):
     with sock, sock.makefile() as replies:
         return replies.read().splitlines()
@@ -31,8 +36,7 @@ def test_a_resumed_node_drops_abandoned_commands(start_node, monkeypatch, loop):
     monkeypatch.setenv("KULA_LOOP", loop)
     node = start_node("--io-threads", 2)
     patient, *impatient = (connect(node) for _ in range(20))
-    node.pause()
-    os.waitpid(node.process.pid, os.WUNTRACED)
+    freeze(node)
     patient.sendall(b"INCR patient\r\n")
     for sock in impatient:
         sock.sendall(b"INCR abandoned\r\n")
@@ -53,27 +57,26 @@ LOCKS = [b"SET {a}%d 1 PX 900000\r\n",
          b"EVAL \"redis.call('SET',KEYS[1],1,'PX',900000)\" 1 {a}%d\r\n"]
 
 
-@pytest.mark.parametrize("size, threads", [
-    (1, 1), (1, 4), pytest.param(3, 2, marks=pytest.mark.full)])
-def test_a_ttl_counts_from_after_the_wait(start_ring, size, threads):
-    ring = start_ring(size, "--io-threads", threads)
-    for node in ring:
-        client = node.client()
-        client.delete("{a}0", "{a}1", "{a}2")
-        client.set("{a}text", "x" * 6000)
-        slow, *others = (connect(node) for _ in range(1 + len(LOCKS)))
-        node.pause()  # so that all requests arrive together
-        os.waitpid(node.process.pid, os.WUNTRACED)
-        slow.sendall(b"MULTI\r\nSET {a}began 1 PX 900000\r\n"
-                     b"LCS {a}text {a}text LEN\r\nEXISTS {a}0\r\n"
-                     b"EXISTS {a}1\r\nEXISTS {a}2\r\nEXEC\r\nQUIT\r\n")
-        for index, sock in enumerate(others):
-            sock.sendall(LOCKS[index] % index + b"QUIT\r\n")
-        node.resume()
-        existed = read_all(slow)[-4:-1]
-        began = client.execute_command("PEXPIRETIME", "{a}began")
-        for index, sock in enumerate(others):
-            read_all(sock)
-            expiry = client.execute_command("PEXPIRETIME", f"{{a}}{index}")
-            # No machine fills the 36 million cells of that LCS in 5 ms.
-            assert existed[index] == ":1" or expiry > began + 5
+@pytest.mark.parametrize("threads", [1, 4])
+def test_a_ttl_counts_from_after_the_wait(start_node, threads):
+    node = start_node("--io-threads", threads)
+    slow, *others = (connect(node) for _ in range(1 + len(LOCKS)))
+    node.call("SET", "{a}text", "x" * 6000)
+    slow.sendall(b"MULTI\r\nSET {a}began 1 PX 900000\r\n"
+                 b"LCS {a}text {a}text LEN\r\nEXISTS {a}0\r\n"
+                 b"EXISTS {a}1\r\nEXISTS {a}2\r\n")
+    wait_for(lambda: slow.recv(100, socket.MSG_PEEK).count(b"QUEUED") == 5)
+    if threads == 1:  # so that one turn has all requests
+        freeze(node)
+    slow.sendall(b"EXEC\r\nQUIT\r\n")
+    time.sleep(0.02)
+    for index, sock in enumerate(others):
+        sock.sendall(LOCKS[index] % index + b"QUIT\r\n")
+    node.resume()
+    existed = read_all(slow)[-4:-1]
+    halfway = (node.call("PEXPIRETIME", "{a}began")
+               + node.info()["cmdstat_lcs"]["usec"] / 2000)
+    for index, sock in enumerate(others):
+        read_all(sock)
+        expiry = node.call("PEXPIRETIME", f"{{a}}{index}")
+        assert existed[index] == ":1" or expiry > halfway

@@ -114,6 +114,17 @@ affordable_bytes(const struct cmd_env *env)
     return max_u64(BUFFER_LEAST, spare / (env->router != NULL ? 4 : 2));
 }
 
+/* Unread pipelines of all workers together must not crowd out the keys. */
+static uint64_t
+ahead_implied(const struct cmd_env *env, uint64_t affordable)
+{
+    uint64_t memory =
+        (uint64_t)settings_int(env->shared->settings, SETTING_MAXMEMORY);
+
+    return min_u64(affordable, memory > 0 ? memory / 8 : UINT64_MAX) /
+           max_u64(env->shared->worker_count, 1);
+}
+
 static void
 refresh_buffer_limits(struct cmd_env *env)
 {
@@ -123,9 +134,12 @@ refresh_buffer_limits(struct cmd_env *env)
 
     limits->query_bytes =
         (uint64_t)settings_int(settings, SETTING_CLIENT_QUERY_BUFFER_LIMIT);
-    if (!settings_is_set(settings, SETTING_CLIENT_QUERY_BUFFER_LIMIT))
-        limits->query_bytes = min_u64(limits->query_bytes, affordable);
     limits->ahead_bytes = ahead_limit(settings);
+    if (!settings_is_set(settings, SETTING_CLIENT_QUERY_BUFFER_LIMIT)) {
+        limits->query_bytes = min_u64(limits->query_bytes, affordable);
+        limits->ahead_bytes =
+            max_u64(limits->ahead_bytes, ahead_implied(env, affordable));
+    }
     limits->out_pubsub = out_limit(settings, OUTPUT_PUBSUB);
     limits->out_normal = out_limit(settings, OUTPUT_NORMAL);
     limits->is_out_implied = limits->out_normal.hard_bytes == 0;

@@ -114,3 +114,14 @@ def test_more_than_a_million_arguments(start_node):
         sock.sendall(b"*%d\r\n$6\r\nEXISTS\r\n" % (count + 1)
                      + b"$1\r\nk\r\n" * count)
         assert sock.recv(100) == b":0\r\n"
+
+
+@pytest.mark.full
+def test_the_defaults_allow_a_large_unread_pipeline(start_node):
+    node = start_node("--io-threads", 1, "--maxmemory", "4gb")
+    value = b"x" * 100_000
+    with socket.create_connection((node.host, node.port), TIMEOUT) as sock:
+        for _ in range(2000):
+            sock.sendall(b"*2\r\n$4\r\nECHO\r\n$100000\r\n%b\r\n" % value)
+        sock.sendall(b"QUIT\r\n")
+        assert sum(1 for _ in sock.makefile("rb")) == 4001

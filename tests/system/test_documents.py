@@ -206,7 +206,7 @@ def test_disk_tier_snapshots_and_rdb_files(start_node, make_node, tmp_path):
     assert node.ctl("export", loaded.dir / "dump.rdb").returncode == 0
     assert contents(loaded.start()) == expected
     restored.call("FLUSHALL")
-    assert restored.ctl("import", loaded.dir / "dump.rdb").returncode == 0
+    assert restored.ctl("import", loaded.dir / "dump.rdb.old").returncode == 0
     assert contents(restored) == expected
     source = f"redis://{node.host}:{node.port}"
     assert restored.ctl("compare", source).returncode == 0

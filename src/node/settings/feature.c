@@ -48,17 +48,19 @@ feature_update(struct ring *ring)
     const struct node_effects *effects = &ring->node->effects;
     struct bytes settings;
     uint64_t version = members_settings(ring->members, &settings);
-    uint32_t level;
+    bool has_ring = members_has_ring(ring->members);
+    uint32_t before = feature_level(ring), level;
 
+    /* The lines of a ring that has yielded must not reach the other ring. */
+    if (version == 0 && !has_ring) ring->agreed_text.used = 0;
     if (version == 0 && ring->is_first_run && members_is_alone(ring->members))
         feature_propose_highest(ring);
-    if (version == ring->feature.settings_version && feature_level(ring) != 0)
-        return;
+    if (version == ring->feature.settings_version && before != 0) return;
     ring->feature.settings_version = version;
     level = level_in(settings);
-    if (level == feature_level(ring)) return;
+    if (level == before) return;
     /* The level falls only if an empty one-node ring yields to an older one. */
-    if (effects->require_level != NULL && members_has_ring(ring->members))
+    if (effects->require_level != NULL && (has_ring || before != 0))
         effects->require_level(effects->self, level);
     atomic_store(&ring->node->shared.feature_level, level);
 }

@@ -1,6 +1,7 @@
 #include "unit/node/pump.h"
 
 #include "base/err.h"
+#include "node/settings/feature.h"
 
 enum { FIRST = 1, SECOND = 2, THIRD = 4 }; /* seeds */
 
@@ -785,6 +786,7 @@ CASE(ring, what_all_agree_on_is_a_text_of_lines)
 {
     static const char *const expected =
         "conditional-default 1 safe\n"
+        "feature-level 5 on\n"
         "prefix:00ff N r 1 mode sloppy\n"
         "prefix:6162 N r 2 w 3 mode strict conflict lww\n"
         "prefix:78 N -\n"
@@ -806,6 +808,47 @@ CASE(ring, what_all_agree_on_is_a_text_of_lines)
     cr_expect(eq(str, text, (char *)(uintptr_t)expected));
     agreed_text(&pump, 2, text, sizeof(text));
     cr_expect(eq(str, text, (char *)(uintptr_t)expected));
+    pump_end(&pump);
+}
+
+/* Unlike pump_step, this lets a tick come between a frame and its turn's end.
+ */
+static void
+step_with_late_tick(struct pump *pump, uint32_t count)
+{
+    pump->now_ms += PUMP_STEP_MS;
+    (void)pump_network(pump);
+    for (uint32_t i = 0; i < count; i++) {
+        pump_node_turn(pump, &pump->nodes[i], true);
+        for (uint32_t k = 0; k < PUMP_WORKERS; k++)
+            worker_turn_end(node_worker(pump->nodes[i].node, k));
+    }
+}
+
+CASE(ring, an_empty_ring_that_yields_does_not_raise_the_feature_level)
+{
+    struct pump pump;
+    struct ring *empty;
+
+    pump_start(&pump);
+    pump_run(&pump, 0, FIRST, "");
+    pump.nodes[0].node->ring->is_first_run = false; /* as after an upgrade */
+    pump_run(&pump, 1, FIRST | THIRD, "");
+    cr_assert(pump_until(&pump, pump_is_whole, 20000));
+    cr_assert(feature_level(pump.nodes[1].node->ring) == FEATURE_LEVEL_ORDERED);
+
+    pump.is_cut[2] = true;
+    pump_run(&pump, 2, 0, "");
+    pump_time(&pump, 500);
+    empty = pump.nodes[2].node->ring;
+    cr_assert(feature_level(empty) == FEATURE_LEVEL_MAX);
+    pump.is_cut[2] = false;
+    for (uint32_t i = 0; i < 6000 && members_is_alone(empty->members); i++)
+        step_with_late_tick(&pump, 3);
+    cr_assert(pump_until(&pump, pump_is_whole, 20000));
+    for (uint32_t i = 0; i < 3; i++)
+        cr_expect(eq(u32, feature_level(pump.nodes[i].node->ring),
+                     FEATURE_LEVEL_ORDERED));
     pump_end(&pump);
 }
 

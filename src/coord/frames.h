@@ -13,6 +13,11 @@
 
 #include "bus/wire.h"
 
+/* The reply to a request that its receiver does not know. Nothing has run. */
+#define REQUEST_UNKNOWN_ERROR                                                  \
+    "-ERR another node does not support this request; check that all nodes "   \
+    "run the same release\r\n"
+
 enum request_flag {
     REQUEST_NO_TOUCH = 1,
     REQUEST_SLOPPY = 2, /* the connection's mode */

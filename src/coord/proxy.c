@@ -7,6 +7,9 @@
 
 #include "base/ticks.h"
 #include "command/acl/users.h"
+#include "command/attempt.h"
+#include "command/txn/branch_format.h"
+#include "command/txn/packed.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/frames.h"
@@ -124,6 +127,47 @@ is_for_peers(const struct cmd_spec *spec)
            (spec->flags & (CMD_INTERNAL | CMD_WHOLE)) != 0;
 }
 
+static bool
+branch_has_unknown(struct bytes commands)
+{
+    struct wire_reader reader = wire_reader(commands);
+    struct branch_command command;
+
+    while (branch_read_command(&reader, &command)) {
+        struct wire_reader args = wire_reader(command.args);
+        struct bytes words[2] = {wire_bytes(&args)};
+        const struct cmd_spec *spec;
+
+        words[1] = wire_bytes(&args);
+        spec = cmd_find(words, args.is_bad ? 1 : 2);
+        if (spec == NULL || !cmd_has_arity(spec, command.arg_count))
+            return true;
+    }
+    return false;
+}
+
+/* Return true for a transaction or an attempt with an unknown command in it. */
+static bool
+wraps_unknown(const struct cmd_call *call)
+{
+    struct named_command command;
+    struct packed_reader reader;
+
+    if (LIKELY(!(call->spec->flags & CMD_INTERNAL))) return false;
+    if (cmd_route_is_branch(call->spec->route))
+        return branch_has_unknown(call->args[2]);
+    if (call->key_count > 0) return false; /* locating has read them all */
+    if (call->spec->flags & CMD_ATTEMPT)
+        return cmd_find(call->args + ATTEMPT_PREFIX_ARGS,
+                        call->arg_count - ATTEMPT_PREFIX_ARGS) == NULL;
+    if (call->spec->run != packed_run || !packed_open(&reader, call))
+        return false;
+    while (reader.commands_left > 0) {
+        if (!packed_next_command(&reader, &command)) return true;
+    }
+    return false;
+}
+
 static struct outcome
 refuse(struct coord *coord, struct link *link, const struct frame *frame,
        enum reply_status why)
@@ -140,9 +184,7 @@ refuse_unknown(struct coord *coord, struct link *link,
 {
     replies_send(coord, link, frame->request_id,
                  set->id != 0 ? (enum reply_status)SET_NOT_RUN : REPLY_DONE,
-                 BYTES_LIT("-ERR another node does not support this request; "
-                           "check that all nodes run the same release\r\n"),
-                 0);
+                 BYTES_LIT(REQUEST_UNKNOWN_ERROR), 0);
     return outcome_none();
 }
 
@@ -161,6 +203,14 @@ take_set(struct op_set *set, const struct request_set *from)
     set->request = from->request;
     set->must_cancel = from->must_cancel;
     set->direct.set = from->direct_id;
+}
+
+static uint32_t
+client_flags(uint8_t flags)
+{
+    return (flags & REQUEST_NO_TOUCH ? CLIENT_NO_TOUCH : 0) |
+           (flags & REQUEST_LFU ? CLIENT_LFU : 0) |
+           (flags & REQUEST_IMPORT_SOURCE ? CLIENT_IMPORT_SOURCE : 0);
 }
 
 struct outcome
@@ -193,18 +243,14 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
     if (head.flags & REQUEST_SLOPPY) own.mode = MODE_SLOPPY;
     if (head.flags & REQUEST_STRICT) own.mode = MODE_STRICT;
     own.scope = head.flags >> REQUEST_SCOPE_SHIFT & REQUEST_SCOPE_MASK;
-    set_proxy(
-        coord, head.proto, head.db,
-        (head.flags & REQUEST_NO_TOUCH ? CLIENT_NO_TOUCH : 0) |
-            (head.flags & REQUEST_LFU ? CLIENT_LFU : 0) |
-            (head.flags & REQUEST_IMPORT_SOURCE ? CLIENT_IMPORT_SOURCE : 0),
-        own);
+    set_proxy(coord, head.proto, head.db, client_flags(head.flags), own);
     if (UNLIKELY(frame->request_id == coord_link_of(link)->monitored_request))
         coord->proxy.flags |= CLIENT_MONITORED;
     if (UNLIKELY(head.flags & REQUEST_USER))
         restrict_proxy(
             coord, users_with_rights(&coord->env->shared->users, name, rights));
-    if (!make_call(coord, count, &call) || !is_for_peers(call.spec))
+    if (!make_call(coord, count, &call) || !is_for_peers(call.spec) ||
+        wraps_unknown(&call))
         return refuse_unknown(coord, link, frame, &set);
     if (call.spec->route == CMD_ROUTE_BATCH) {
         if (set.id == 0) return refuse_unknown(coord, link, frame, &set);

@@ -1,5 +1,7 @@
 #include "coord/txn/cross_request.h"
 
+#include "coord/frames.h"
+
 void
 request_begin(struct cross *cross, struct request *request,
               struct branch_head head)
@@ -158,7 +160,8 @@ request_was_refused(struct bytes reply)
     if (reply.size == 2 && reply.data[0] == BRANCH_TAG)
         return reply.data[1] != BRANCH_OK;
     return starts_with(reply, "-NOQUORUM") || starts_with(reply, "-LOADING") ||
-           starts_with(reply, "-BUSY");
+           starts_with(reply, "-BUSY") ||
+           starts_with(reply, REQUEST_UNKNOWN_ERROR);
 }
 
 void

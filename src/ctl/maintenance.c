@@ -1,6 +1,7 @@
 /*
  * The verbs for rolling restarts: safe-to-stop and upgrade.
  */
+#include "base/feature_level.h"
 #include "ctl/gather.h"
 #include "ctl/upgrade_prepare.h"
 #include "ctl/wait.h"
@@ -175,12 +176,34 @@ await_level(const struct ctl *ctl)
         "some nodes have not confirmed the new level; see their logs");
 }
 
+/* A node of an older release considers its ring up to date. If another node
+ * supports more, replace *state by that node's, and return true. */
+static bool
+take_newer_state(const struct ctl *ctl, redisReply **state)
+{
+    int64_t supported = value_int(*state, "supported");
+    struct gather gather;
+
+    if (supported >= FEATURE_LEVEL_MAX) return false;
+    if (gather_run(&gather, ctl, 1, (const char *[]){"KULA.FEATURE"})) {
+        for (uint32_t i = 0; i < gather.count; i++) {
+            if (value_int(gather.nodes[i].answer, "supported") <= supported)
+                continue;
+            freeReplyObject(*state);
+            *state = gather.nodes[i].answer;
+            gather.nodes[i].answer = NULL;
+        }
+    }
+    gather_deinit(&gather);
+    return value_int(*state, "supported") > supported;
+}
+
 int
 upgrade_run(struct ctl *ctl)
 {
     const char *action = ctl->word_count > 0 ? ctl->words[0] : "status";
     const char *words[] = {"KULA.FEATURE", "RAISE", "FORCE"};
-    bool raises = !strcmp(action, "finalize"), is_blocked;
+    bool raises = !strcmp(action, "finalize"), is_old, is_blocked;
     redisReply *state = NULL;
     int code;
 
@@ -189,8 +212,9 @@ upgrade_run(struct ctl *ctl)
     if (ctl->word_count > 1 || (!raises && strcmp(action, "status") != 0))
         return ctl_usage(ctl);
     code = peer_request(ctl, 1, words, &state);
+    is_old = code == CTL_OK && take_newer_state(ctl, &state);
     raises &= value_int(state, "level") < value_int(state, "supported");
-    is_blocked = raises && !ctl->is_forced &&
+    is_blocked = raises && (is_old || !ctl->is_forced) &&
                  value_count(value_find(state, "blockers")) > 0;
     if (raises && !is_blocked && !ctl->is_dry_run) {
         freeReplyObject(state);

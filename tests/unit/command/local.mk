@@ -21,6 +21,7 @@ tests_unit_command_test_command_SOURCES = \
 	tests/unit/command/test_introspect.c \
 	tests/unit/command/test_json.c \
 	tests/unit/command/test_keys.c \
+	tests/unit/command/test_level.c \
 	tests/unit/command/test_list.c \
 	tests/unit/command/test_multi.c \
 	tests/unit/command/test_server.c \

@@ -1,0 +1,81 @@
+/* The feature levels of the command table. */
+#include "unit/command/talk.h"
+
+#include <stdlib.h>
+
+#define REFUSED "-" CMD_LEVEL_ERROR "\r\n"
+
+/* Start a node at level 4, on which INCR needs level 5. */
+static struct talk *
+start_below_the_level(void)
+{
+    struct talk *talk = talk_new(NULL);
+    const struct cmd_spec *row = cmd_find_name(BYTES_LIT("incr"));
+
+    ((struct cmd_spec *)(uintptr_t)row)->level = FEATURE_LEVEL_5;
+    node_shared(talk->node)->feature_level = FEATURE_LEVEL_ORDERED;
+    return talk;
+}
+
+CASE(level, a_command_waits_for_its_level)
+{
+    struct talk *talk = start_below_the_level();
+
+    ANSWERS(talk, "INCR a", REFUSED);
+    node_shared(talk->node)->feature_level = FEATURE_LEVEL_5;
+    ANSWERS(talk, "INCR a", ":1\r\n");
+    talk_free(talk);
+}
+
+CASE(level, a_transaction_is_discarded_below_the_level)
+{
+    const char *multi = "MULTI\r\nINCRBY a 5\r\nINCR a\r\nEXEC";
+    struct talk *talk = start_below_the_level();
+
+    ANSWER_HAS(talk, multi, "+QUEUED\r\n" REFUSED "-EXECABORT");
+    node_shared(talk->node)->feature_level = FEATURE_LEVEL_5;
+    ANSWER_HAS(talk, multi, "*2\r\n:5\r\n:6\r\n");
+    talk_free(talk);
+}
+
+CASE(level, a_script_gets_an_error_below_the_level)
+{
+    const char *eval = "EVAL \"return redis.call('incr', KEYS[1])\" 1 a";
+    struct talk *talk = start_below_the_level();
+
+    ANSWER_HAS(talk, eval, "-" CMD_LEVEL_ERROR);
+    node_shared(talk->node)->feature_level = FEATURE_LEVEL_5;
+    ANSWERS(talk, eval, ":1\r\n");
+    talk_free(talk);
+}
+
+CASE(level, rows_without_a_level_are_those_of_level_4)
+{
+    static char golden[64 * 1024];
+    const char *top = getenv("KULA_TOP_SRCDIR");
+    char path[4096], line[128];
+    FILE *file;
+
+    (void)snprintf(path, sizeof(path), "%s/tests/golden/commands-level4",
+                   top != NULL ? top : ".");
+    file = fopen(path, "r");
+    cr_assert(file != NULL, "cannot open %s", path);
+    cr_assert(fread(golden, 1, sizeof(golden) - 1, file) > 0);
+    (void)fclose(file);
+    cmd_table_init();
+    for (uint32_t i = 0; i < cmd_count(); i++) {
+        const struct cmd_spec *row = cmd_at(i);
+        char *found;
+
+        if (row->level > FEATURE_LEVEL_ORDERED) continue;
+        (void)snprintf(line, sizeof(line), "\n%s %d %d%s%s\n", row->name,
+                       row->args_min, row->args_max,
+                       row->flags & CMD_WRITE ? " write" : "",
+                       row->is_batchable ? " batchable" : "");
+        found = strstr(golden, line);
+        cr_expect(found != NULL, "level 4 has no such row:%s", line);
+        if (found != NULL) found[1] = '#';
+    }
+    for (char *at = strtok(golden, "\n"); at != NULL; at = strtok(NULL, "\n"))
+        cr_expect(at[0] == '#', "this row of level 4 is missing: %s", at);
+}

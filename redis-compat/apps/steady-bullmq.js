@@ -1,5 +1,5 @@
 // BullMQ: produce jobs until the key "stop" exists. Each must run once, and any
-// error ends the program.
+// error ends the program. The argument is the time between jobs, in ms.
 'use strict';
 const assert = require('node:assert/strict');
 const { Queue, Worker } = require('bullmq');
@@ -7,6 +7,7 @@ const Redis = require('ioredis');
 const { url, sleep, waitFor } = require('./common');
 
 const KEY = 'runs:bullmq', MAX_BACKLOG = 100;
+const PAUSE_MS = Number(process.argv[2] ?? 5);
 
 function onError(error) {
   console.error(error);
@@ -23,7 +24,7 @@ async function main() {
   for (const each of [queue, worker]) each.on('error', onError);
   while (!await redis.exists('stop')) {
     if (total - await redis.hlen(KEY) < MAX_BACKLOG) await queue.add('count', total++);
-    await sleep(5);
+    await sleep(PAUSE_MS);
   }
   await waitFor(async () => await queue.getJobCountByTypes('completed', 'failed') >= total);
   assert.equal(await queue.getCompletedCount(), total);

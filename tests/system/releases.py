@@ -1,12 +1,12 @@
 """The servers of earlier releases, and a data set to upgrade.
 
-KULA_RELEASED_SERVER and KULA_PREVIOUS_SERVER name the kula-server of the two
-commits below. Without them, the `full` tests build those from git.
+The environment variables below name the kula-server of each commit. Without
+them, the `full` tests build it from git, once, into $KULA_TEST_CACHE/releases.
 
-The ring fixtures in tests/golden hold what write_all() writes. Do not alter
-that.
+tests/golden/ring-*.tar.xz hold what write_all() writes. Do not alter that.
 """
 
+import fcntl
 import os
 import shutil
 import tarfile
@@ -17,32 +17,61 @@ import pytest
 from harness import TIMEOUT, TOP, pairs, run, wait_for
 from sample_data import FAR_MS, change, dump, fill
 
-FIRST, PREVIOUS = "1b8e980", "cb986b6"
-VARIABLES = {FIRST: "KULA_RELEASED_SERVER", PREVIOUS: "KULA_PREVIOUS_SERVER"}
+FIRST, PREVIOUS = "1b8e980", "cb986b6"  # both are release 0.1
+LEVEL4 = "65fb382"  # release 0.2
+VARIABLES = {FIRST: "KULA_RELEASED_SERVER", PREVIOUS: "KULA_PREVIOUS_SERVER",
+             LEVEL4: "KULA_LEVEL4_SERVER"}
 STRINGS = {f"key{i}": str(i) * (i % 20) for i in range(2000)}
 LIBRARY = """#!lua name=upgraded
 redis.register_function('answer', function() return 42 end)"""
 
 
-def old_server(commit, tmp_path_factory):
-    if os.environ.get(VARIABLES[commit]):
-        return Path(os.environ[VARIABLES[commit]]).resolve()
-    top = tmp_path_factory.getbasetemp() / commit
-    if (top / "src/kula-server").exists():
-        return top / "src/kula-server"
-    top.mkdir(exist_ok=True)
+def build(commit, target):
+    environment = {name: value for name, value in os.environ.items()
+                   if not name.startswith(("MAKE", "MFLAGS"))}
+    top = target.with_name("build")
+    shutil.rmtree(top, ignore_errors=True)
+    top.mkdir()
     if not shutil.which("git") or run(
             "git", "archive", "-o", top / "source.tar", commit,
             cwd=TOP).returncode != 0:
         pytest.skip(f"needs commit {commit} or {VARIABLES[commit]}")
-    environment = {name: value for name, value in os.environ.items()
-                   if not name.startswith(("MAKE", "MFLAGS"))}
     for command in (["tar", "xf", "source.tar"], ["autoreconf", "-i"],
-                    ["./configure", "--disable-lto", "CFLAGS=-O1"],
-                    ["make", f"-j{os.cpu_count()}", "src/kula-server"]):
-        result = run(*command, cwd=top, env=environment, timeout=20 * TIMEOUT)
+                    ["./configure", "--disable-lto",
+                     "--disable-dependency-tracking", "CFLAGS=-O0 -pipe"],
+                    ["make", f"-j{len(os.sched_getaffinity(0))}",
+                     "src/kula-server"]):
+        result = run("nice", *command, cwd=top, env=environment,
+                     timeout=20 * TIMEOUT)
         assert result.returncode == 0, result.stdout + result.stderr
-    return top / "src/kula-server"
+    (top / "src/kula-server").rename(target)
+    shutil.rmtree(top)
+
+
+def old_server(commit):
+    if os.environ.get(VARIABLES[commit]):
+        return Path(os.environ[VARIABLES[commit]]).resolve()
+    cache = os.environ.get("KULA_TEST_CACHE") or Path(
+        os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "kula")
+    server = Path(cache, "releases", commit, "kula-server").resolve()
+    server.parent.mkdir(parents=True, exist_ok=True)
+    with server.with_name("lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not server.exists():
+            build(commit, server)
+    return server
+
+
+def level(node):
+    return pairs(node.call("KULA.FEATURE"))["level"]
+
+
+def finalize(nodes):
+    """Raise the feature level, which must still be that of release 0.2."""
+    assert {level(node) for node in nodes} == {4}
+    result = nodes[0].ctl("upgrade", "finalize", "--yes")
+    assert result.returncode == 0, result.stdout + result.stderr
+    assert {level(node) for node in nodes} == {5}
 
 
 def restore(node, fixture, name="single"):
@@ -95,7 +124,7 @@ def check_all(nodes, commit, collections):
         assert node.call("PEXPIRETIME", "key1") == FAR_MS
         assert node.client(db=3).get("other") == "database"
         assert client.get("counter") == str(10 * len(nodes))
-        assert pairs(node.call("KULA.FEATURE"))["level"] == 4
+        assert level(node) == 4
         if commit != FIRST:
             assert dump(client) == collections
             reader = node.client(username="reader", password="secret")

@@ -598,8 +598,8 @@ def test_more_changes_than_fit_in_memory(follow, start_redis, start_node):
 @pytest.mark.parametrize("is_previous", [
     False, pytest.param(True, marks=pytest.mark.full)])
 def test_follow_another_ring(follow, make_ring, start_node, start_ring,
-                             tmp_path_factory, is_previous):
-    server = old_server(PREVIOUS, tmp_path_factory) if is_previous else SERVER
+                             is_previous):
+    server = old_server(PREVIOUS) if is_previous else SERVER
     ring = make_ring(3)
     node = start_ring(3)[0] if is_previous else start_node()
     for member in ring:

@@ -11,8 +11,8 @@ import pytest
 import redis
 
 from harness import SERVER, TIMEOUT, lasting_ring, pairs, wait_for
-from releases import (FIRST, PREVIOUS, STRINGS, check_all, old_server, restore,
-                      write_all)
+from releases import (FIRST, PREVIOUS, STRINGS, check_all, finalize,
+                      old_server, restore, write_all)
 from sample_data import change, dump, fill
 from test_log_loss import EXPECTED, contents, corrupt, write_history
 from test_requirepass import call, expect, set_password
@@ -31,11 +31,11 @@ def collections(tmp_path_factory):
 
 
 @pytest.fixture
-def old_ring(make_ring, tmp_path_factory):
+def old_ring(make_ring):
     def start(commit, count, *options):
         ring = make_ring(count, *options)
         for node in ring:
-            node.server = old_server(commit, tmp_path_factory)
+            node.server = old_server(commit)
         return ring.start()
 
     return start
@@ -98,7 +98,7 @@ def test_ring_fixture(make_ring, collections, commit, options):
         assert node.id() in identity
         assert (WARNING in node.log()) == (commit == FIRST)
     assert ring[0].call("HINCRBY", "new hash", "field", 1) == 1
-    assert "up to date" in ring[0].ctl("upgrade", "finalize").stdout
+    finalize(ring)
     assert "needs no preparation" in prepare(ring, code=8)["error"]
 
 
@@ -146,10 +146,10 @@ def test_restart(old_ring, collections, commit, count, stop):
 
 
 @pytest.mark.full
-def test_upgrade_with_a_password(make_ring, tmp_path_factory):
+def test_upgrade_with_a_password(make_ring):
     ring = make_ring(3, "--requirepass", "a")
     for node in ring:
-        node.server = old_server(FIRST, tmp_path_factory)
+        node.server = old_server(FIRST)
         node.ctl_options = ["--pass", "a"]
     call(ring.start()[0], "a", "SET", "key", "value")
     prepare(ring, "--wait")
@@ -259,11 +259,10 @@ def test_copies_that_differ_are_merged(old_ring):
 
 @pytest.mark.full
 @pytest.mark.parametrize("in_header", [False, True])
-def test_corrupt_deletion_is_not_undone(make_ring, tmp_path_factory,
-                                        in_header):
+def test_corrupt_deletion_is_not_undone(make_ring, in_header):
     ring = make_ring(1, *LOGGED, "--appendfsync", "always",
                      "--write-quorum", 3)
-    ring[0].server = old_server(PREVIOUS, tmp_path_factory)
+    ring[0].server = old_server(PREVIOUS)
     segment = write_history(ring.start()[0])[1]
     ring.add(2)
     for node in ring:

@@ -1,0 +1,273 @@
+"""Rings that mix this build with the binary of release 0.2."""
+
+import contextlib
+import random
+import shutil
+import threading
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from harness import SERVER, TIMEOUT, wait_for
+from level4_data import (check_keys, check_rules, check_users_and_functions,
+                         read_keys, write_keys, write_rules)
+from releases import LEVEL4, finalize, level, old_server
+from test_applications import application, require
+
+pytestmark = pytest.mark.full
+
+REFUSED = 8
+PAUSE = 0.1  # seconds between a client's rounds
+# These have no common prefix, so no learned rule brings them into one set.
+ACCOUNTS = [f"{i}account" for i in range(12)]
+TRANSFER = """redis.call('DECRBY', KEYS[1], ARGV[1])
+return redis.call('INCRBY', KEYS[2], ARGV[1])"""
+
+
+@pytest.fixture(scope="module")
+def old():
+    return old_server(LEVEL4)
+
+
+@pytest.fixture
+def old_ring(make_ring, old):
+    def start(count, *options):
+        ring = make_ring(count, *options)
+        for node in ring:
+            node.server = old
+        return ring.start()
+
+    return start
+
+
+class Client:
+    """Counts and transfers at one node. Any error or wrong reply ends it."""
+
+    def __init__(self, node):
+        self.name = node.dir.name
+        self.redis = node.client(single_connection_client=False)
+        self.random = random.Random(self.name)
+        self.added = Counter()
+        self.rounds = 0
+        self.turn = threading.Lock()
+
+    def count(self):
+        own = [f"{self.random.randrange(40)}{self.name}" for _ in range(4)]
+        pipeline, expected = self.redis.pipeline(transaction=False), []
+        for key in own[:1] * 5 + own:  # the first ones share a batch
+            self.added[key] += 1
+            pipeline.incr(key)
+            expected.append(self.added[key])
+        pipeline.get(own[-1])
+        assert pipeline.execute() == [*expected, str(expected[-1])]
+        self.redis.incr("shared")
+        self.added["shared"] += 1
+
+    def transfer(self):
+        source, target = self.random.sample(ACCOUNTS, 2)
+        amount = self.random.randrange(1, 1000)
+        if self.rounds % 2:
+            self.redis.eval(TRANSFER, 2, source, target, amount)
+        else:
+            multi = self.redis.pipeline()
+            multi.decr(source, amount).incr(target, amount).execute()
+        self.added.update({source: -amount, target: amount})
+
+    def audit(self):
+        balances, = self.redis.pipeline().mget(ACCOUNTS).execute()
+        assert sum(int(balance or 0) for balance in balances) == 0
+
+    def run(self, done):
+        while not done.wait(PAUSE):
+            with self.turn:
+                self.count()
+                self.transfer()
+                if self.rounds % 10 == 0:
+                    self.audit()
+                self.rounds += 1
+
+
+class Load(contextlib.ExitStack):
+    """A Client at every node, and BullMQ at two that are not restarting."""
+
+    def __init__(self, ring):
+        super().__init__()
+        self.ring = ring
+        self.clients = {node: Client(node) for node in ring}
+        self.jobs = {}  # by database
+        done = threading.Event()
+        self.callback(lambda: [run.result() for run in self.runs])
+        pool = self.enter_context(ThreadPoolExecutor(len(ring)))
+        self.callback(done.set)
+        self.runs = [pool.submit(client.run, done)
+                     for client in self.clients.values()]
+
+    @contextlib.contextmanager
+    def bullmq(self, nodes):
+        """The program checks that each job ran once, and ends at any error."""
+        db = 3 + len(self.jobs)
+        self.queue = nodes[0].client(db=db)
+        with application(f"steady-bullmq.js {PAUSE * 1000:.0f}", nodes, db,
+                         10) as self.process:
+            self.await_progress()
+            yield
+            self.queue.set("stop", 1)
+        self.jobs[db] = self.queue.hlen("runs:bullmq")
+
+    def progress(self, without):
+        for run in self.runs:
+            assert not run.done(), run.result()
+        assert self.process.poll() is None
+        return [self.queue.hlen("runs:bullmq"), *(
+            client.rounds for node, client in self.clients.items()
+            if node is not without)]
+
+    def await_progress(self, without=None):
+        before = self.progress(without)
+        wait_for(lambda: all(now > then + 2 for now, then
+                             in zip(self.progress(without), before)), "load")
+
+    def switch(self, nodes, server):
+        """Restart each node as the manual says. Only its own client pauses."""
+        for node in nodes:
+            permit = node.ctl("safe-to-stop", node.id(), "--reserve",
+                              f"--wait={TIMEOUT}")
+            assert permit.returncode == 0, permit.stdout + permit.stderr
+            with self.clients[node].turn:
+                node.stop()
+                self.await_progress(without=node)
+                node.server = server
+                self.ring.start()
+            self.await_progress()
+
+    def check_totals(self):
+        totals = Counter()
+        for client in self.clients.values():
+            totals.update(client.added)
+        for node in self.ring:
+            values = map(int, node.call("MGET", *totals))
+            assert dict(zip(totals, values)) == dict(totals)
+            for db, count in self.jobs.items():
+                client = node.client(db=db)
+                assert client.hvals("runs:bullmq") == ["1"] * count
+                assert client.zcard("bull:steady:completed") == count
+        print(totals["shared"], "rounds;", sum(self.jobs.values()), "jobs")
+
+
+@pytest.mark.parametrize("appendonly", ["no", "yes"])
+def test_forward_back_and_forward_under_load(old_ring, old, appendonly):
+    require("npm")
+    ring = old_ring(5, "--appendonly", appendonly)
+    write_rules(ring[0])
+    write_keys(ring)
+    expected = read_keys(ring[0])
+    with Load(ring) as load:
+        with load.bullmq(ring[3:]):
+            load.switch(ring[:3], SERVER)
+        with load.bullmq(ring[:2]):
+            load.switch(ring[3:], SERVER)
+            write_keys(ring, db=2)
+            load.switch(ring[2:], old)
+        with load.bullmq(ring[3:]):
+            load.switch(ring[:2], old)
+            check_keys(ring[0], expected, db=2)
+            load.switch(ring[:3], SERVER)
+        with load.bullmq(ring[:2]):
+            load.switch(ring[3:], SERVER)
+            finalize(ring)
+            load.await_progress()
+    load.check_totals()
+    check_keys(ring[0], expected)
+    for node in ring:
+        check_rules(node)
+        check_users_and_functions(node)
+        assert "malformed" not in node.log()
+
+
+def switch(ring, node, server):
+    node.stop()
+    node.server = server
+    node.start()
+    ring.wait_healthy()
+
+
+def wipe(node):
+    node.kill()
+    shutil.rmtree(node.dir)
+    node.dir.mkdir()
+
+
+def test_the_raise_needs_every_node_and_is_final(old_ring, old):
+    ring = old_ring(3)
+    for node in ring[:2]:
+        switch(ring, node, SERVER)
+    for node in ring:
+        for force in [], ["--force"]:
+            result = node.ctl("upgrade", "finalize", "--yes", *force)
+            assert result.returncode == REFUSED, result.stdout
+            assert (f":{ring[2].port}) runs an older release"
+                    in result.stdout + result.stderr)
+    switch(ring, ring[2], SERVER)
+    finalize(ring)
+
+    ring[2].stop()
+    ring[2].server = old
+    assert ring[2].start(wait=False).process.wait(TIMEOUT) == 1
+    assert "needs a newer kula-server" in ring[2].log()
+    ring[2].server = SERVER
+    ring.start()
+
+    joiner, = ring.add()
+    joiner.server = old
+    joiner.start(wait=False)
+    wait_for(lambda: "needs a newer kula-server" in joiner.log(), "a refusal")
+    switch(ring, joiner, SERVER)
+    assert level(joiner) == 5
+
+
+def test_an_old_member_that_missed_a_forced_raise_is_refused(old_ring):
+    ring = old_ring(3)
+    for node in ring[:2]:
+        switch(ring, node, SERVER)
+    ring[2].kill()
+    assert ring[0].ctl("upgrade", "finalize", "--yes").returncode == REFUSED
+    wait_for(lambda: ring[0].ctl("upgrade", "finalize", "--yes",
+                                 "--force").returncode == 0)
+    ring[2].start(wait=False)
+    wait_for(lambda: "needs a newer kula-server" in ring[2].log(), "a refusal")
+    assert ring[0].call("INCR", "counter") == 1
+    switch(ring, ring[2], SERVER)
+    assert level(ring[2]) == 5 and ring[2].call("GET", "counter") == "1"
+
+
+@pytest.mark.parametrize("kind", ["added", "wiped", "only seed"])
+def test_an_empty_node_keeps_the_level_of_the_ring(old_ring, old, kind):
+    ring = old_ring(3)
+    ring[0].call("SET", "key", "value")
+    node = ring.add()[0] if kind == "added" else ring[0]
+    if kind != "added":
+        wipe(node)
+    node.server = SERVER
+    if kind == "only seed":  # it founds a ring before the others find it
+        del node.options[node.options.index("--ring-seeds") + 2:]
+        for other in ring[1:]:
+            other.pause()
+        assert level(node.start()) == 5
+        for other in ring[1:]:
+            other.resume()
+    ring.start()
+    assert level(node) == 4
+    switch(ring, node, old)
+    assert node.call("GET", "key") == "value"
+    for member in ring:
+        assert b"feature-level" not in (
+            member.dir / "kula.members").read_bytes()
+
+
+def test_a_single_node_can_roll_back(start_node, old):
+    node = start_node("--appendonly", "yes", server=old)
+    for count, node.server in enumerate([SERVER, SERVER, old, SERVER], 1):
+        assert node.restart().call("INCR", "starts") == count
+        assert level(node) == 4
+    finalize([node])

@@ -21,7 +21,6 @@ enum { SHOWN_BYTES_MAX = 120 }; /* of a bad line in a message */
 static const struct {
     const char *name, *why;
 } refused[] = {
-    {"loadmodule", "modules are not supported: remove the line"},
     {"loadmodule-ex", "modules are not supported: remove the line"},
     {"sentinel", "remove the line; for Sentinel clients, set sentinel-port"},
 };
@@ -101,6 +100,49 @@ load_rename(struct loading *load, struct bytes line, const struct bytes *args,
                                  : "wrong number of arguments";
 
     return why != NULL ? problem(load, line, why, NULL) : 0;
+}
+
+/* Recognize the files of Redis, Redis Stack and Valkey, with any version or
+ * platform after the name. */
+static bool
+is_built_in_module(struct bytes path)
+{
+    static const char *const names[] = {
+        "rejson",      "redisjson",    "json",        "valkeyjson",
+        "valkey-json", "valkey_json",  "redisbloom",  "rebloom",
+        "valkeybloom", "valkey-bloom", "valkey_bloom"};
+    const char *end = path.data + path.size, *file = end;
+
+    while (file > path.data && file[-1] != '/')
+        file--;
+    if (end - file > 3 && memcmp(file, "lib", 3) == 0) file += 3;
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        size_t size = strlen(names[i]);
+
+        if ((size_t)(end - file) > size &&
+            (file[size] == '.' || file[size] == '-') &&
+            bytes_is_nocase(bytes_of(file, size), names[i]))
+            return true;
+    }
+    return false;
+}
+
+static uint32_t
+load_module(struct loading *load, struct bytes line, const struct bytes *args,
+            uint32_t count)
+{
+    if (count == 0)
+        return problem(load, line, "wrong number of arguments", NULL);
+    if (!is_built_in_module(args[0]))
+        return problem(load, line,
+                       "modules are not supported, and only JSON and Bloom "
+                       "filters are built in: remove the line",
+                       NULL);
+    if (count > 1)
+        log_line(LOG_LEVEL_WARNING,
+                 "%s:%u: the module is built in; its arguments are ignored",
+                 load->file_name, load->line_number);
+    return 0;
 }
 
 /* Redis's CONFIG REWRITE adds "user default on nopass ~* &* +@all" to a file.
@@ -215,6 +257,8 @@ load_line(struct loading *load, struct bytes line)
     }
     if (bytes_is_nocase(words[0], "rename-command"))
         return load_rename(load, line, words + 1, (uint32_t)count - 1);
+    if (bytes_is_nocase(words[0], "loadmodule"))
+        return load_module(load, line, words + 1, (uint32_t)count - 1);
     id = settings_find(words[0]);
     if (id < 0) return load_unknown(load, line, words[0]);
     if (id == SETTING_SAVE && count == 2 && is_empty_quotes(words[1]))

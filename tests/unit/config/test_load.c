@@ -55,8 +55,10 @@ CASE(load, each_problem_names_file_line_and_reason)
                    "k.conf:1: 'slaveof a 1': replication from a master is not "
                    "supported: remove the line, and let clients write to "
                    "Kula\n");
-    expect_problem("loadmodule x.so\n", "k.conf:1: 'loadmodule x.so': modules "
-                                        "are not supported: remove the line\n");
+    expect_problem("loadmodule x.so\n",
+                   "k.conf:1: 'loadmodule x.so': modules "
+                   "are not supported, and only JSON and Bloom filters are "
+                   "built in: remove the line\n");
     expect_problem("include x\n",
                    "k.conf:1: 'include x': include is not possible here\n");
 }

@@ -59,6 +59,9 @@ enum cmd_span {
     CMD_SPAN_MOVE,
     CMD_SPAN_POP,    /* takes one element, or COUNT, from an end of some key */
     CMD_SPAN_EXISTS, /* asks only whether each key exists */
+    /* Runs once for each key, with its key_step arguments and those that follow
+     * the last key. Needs a merge. A write has no effect if any run fails. */
+    CMD_SPAN_EACH,
 };
 
 enum cmd_merge {

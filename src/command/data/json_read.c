@@ -361,6 +361,7 @@ const struct cmd_spec cmd_json_read_table[] = {
      .args_min = 3, .args_max = CMD_ARGS_ANY,
      .flags = CMD_READONLY,
      .key_first = 1, .key_last = -2, .key_step = 1,
+     .span = CMD_SPAN_EACH, .merge = CMD_MERGE_BY_KEY,
      .run = run_get_many, .acl = "read slow json",
      .key_spec = "RO access", .since = "1.0.0",
      .complexity = "O(M) for values of size M",

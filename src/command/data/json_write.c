@@ -595,6 +595,7 @@ const struct cmd_spec cmd_json_write_table[] = {
      .args_min = 4, .args_max = CMD_ARGS_ANY,
      .flags = CMD_WRITE | CMD_DENYOOM,
      .key_first = 1, .key_last = -1, .key_step = 3,
+     .span = CMD_SPAN_EACH, .merge = CMD_MERGE_OK,
      .run = run_set_many, .acl = "write slow json",
      .key_spec = "RW update", .since = "2.6.0",
      .complexity = "O(M) for values of size M",

@@ -21,6 +21,7 @@ span_key_use(const struct cmd_call *call, uint32_t at)
     struct key_use use = {.is_written = (call->spec->flags & CMD_WRITE) != 0};
 
     switch (call->spec->span) {
+    case CMD_SPAN_EACH:
     case CMD_SPAN_WHOLE: break;
     case CMD_SPAN_STORE_FIRST: use.is_written &= at == 0; break;
     case CMD_SPAN_STORE_SECOND: use.is_written &= at == 1; break;

@@ -331,11 +331,61 @@ has_one_site(const struct cross *cross, const struct plan *plan)
     return true;
 }
 
+/* Count the arguments that follow the last key's, such as JSON.MGET's path. */
+static uint32_t
+common_args(const struct cmd_spec *spec)
+{
+    return spec->key_last < 0 ? (uint32_t)(-1 - spec->key_last) : 0;
+}
+
+static bool
+is_all_or_nothing(const struct cmd_spec *spec)
+{
+    return spec->span == CMD_SPAN_EACH && (spec->flags & CMD_WRITE);
+}
+
+static bool
+may_split(const struct cross *cross, const struct plan *plan)
+{
+    const struct cmd_spec *spec = plan->call->spec;
+
+    if (is_all_or_nothing(spec) &&
+        (cross->has_failed_part || cross->has_committed))
+        return false;
+    return (spec->route == CMD_ROUTE_SPLIT || spec->span == CMD_SPAN_EACH) &&
+           !has_one_site(cross, plan) &&
+           (plan->call->arg_count - 1 - common_args(spec)) %
+                   (uint32_t)spec->key_step ==
+               0;
+}
+
+/* Stage the steps from `first` on. They cannot be taken back if one fails, so
+ * an EXEC or script then restarts, and runs such commands whole. */
+static void
+try_parts(struct cross *cross, const struct cmd_call *call, uint32_t first)
+{
+    cross_stage(cross, NULL, 0);
+    for (; first < cross_step_count(cross) && cross_is_running(cross);
+         first++) {
+        struct bytes reply =
+            extent_bytes(&cross->answers, cross_steps(cross)[first].reply);
+
+        if (reply.size == 0 || reply.data[0] != '-') continue;
+        cross->has_failed_part = true;
+        if (call == &cross->call) {
+            cross_answer(cross, reply);
+        } else {
+            cross_abandon(cross, CROSS_RESTART);
+        }
+    }
+}
+
 static void
 plan_split(struct cross *cross, const struct plan *plan)
 {
     const struct cmd_call *call = plan->call;
     uint32_t width = (uint32_t)call->spec->key_step, i;
+    uint32_t common = common_args(call->spec);
 
     for (i = 0; i < plan_count(plan) && cross_is_running(cross); i++) {
         const struct planned_key *key = &plan_keys(plan)[i];
@@ -343,6 +393,7 @@ plan_split(struct cross *cross, const struct plan *plan)
 
         add_args(cross, &step, call->args, 1);
         add_args(cross, &step, call->args + 1 + (size_t)i * width, width);
+        add_args(cross, &step, call->args + call->arg_count - common, common);
         add_keys(cross, &step, key, 1);
         add_step(cross, &step);
     }
@@ -491,10 +542,10 @@ plan_keyed(struct cross *cross, struct plan *plan)
         if (cross->has_committed && cross_is_running(cross))
             lease_without_restart(cross, plan);
         if (!cross_is_running(cross)) return;
-        if (spec->route == CMD_ROUTE_SPLIT && !has_one_site(cross, plan) &&
-            (call->arg_count - 1) % (uint32_t)spec->key_step == 0) {
+        if (may_split(cross, plan)) {
             first = cross_step_count(cross);
             plan_split(cross, plan);
+            if (is_all_or_nothing(spec)) try_parts(cross, call, first);
             add_result(cross, spec, first, true);
             return;
         }

@@ -100,7 +100,8 @@ struct cross {
     struct key_set key_set; /* grows across attempts */
     struct buf keys;        /* struct cross_key, by position in key_set */
     uint32_t attempts;
-    bool has_committed; /* something may have been written */
+    bool has_committed;   /* something may have been written */
+    bool has_failed_part; /* of a write with CMD_SPAN_EACH */
 
     /* The present attempt. */
     uint64_t id;

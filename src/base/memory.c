@@ -18,6 +18,7 @@
 enum {
     COUNTERS_MAX = 256, /* further threads share the last */
     HUGE_PAGE = 2 << 20,
+    PAGE_BYTES_MAX = 64 * 1024,
 };
 
 struct counter {
@@ -200,6 +201,18 @@ void
 mem_forget_pages(void *start, size_t size)
 {
     (void)madvise(start, size, MADV_DONTNEED);
+}
+
+void
+mem_clear(void *start, size_t size)
+{
+    size_t head = min_u64(-(uintptr_t)start % PAGE_BYTES_MAX, size);
+    size_t pages = (size - head) / PAGE_BYTES_MAX * PAGE_BYTES_MAX;
+    char *rest = (char *)start + head;
+
+    if (pages > 0 && madvise(rest, pages, MADV_DONTNEED) != 0) pages = 0;
+    memset(start, 0, head);
+    memset(rest + pages, 0, size - head - pages);
 }
 
 void

@@ -33,6 +33,8 @@ WARN_UNUSED void *mem_try_table(size_t size);
 /* Whole pages inside a block from mem_try_pages: their content is dropped and
  * their memory goes back until they are touched again (then: zeros). */
 void mem_forget_pages(void *start, size_t size);
+/* Zero a part of a block. Most pages of a large part are not made resident. */
+void mem_clear(void *start, size_t size);
 /* Whether the kernel may fill what was dropped there, to make a huge page. */
 void mem_fill_pages(void *start, size_t size, bool may);
 /* A terminated copy of `size` bytes; aborts when there is no memory. */

@@ -181,9 +181,9 @@ bool
 store_may_edit_in_place(const struct store *store, const struct store_key *key,
                         const struct object *object)
 {
-    return object_is_plain_string(object) && store->tier == NULL &&
-           !(object->flags & OBJECT_SIBLINGS) &&
-           !store_keeps_siblings(store, key) &&
+    return (object == NULL || (object_is_plain_string(object) &&
+                               !(object->flags & OBJECT_SIBLINGS))) &&
+           store->tier == NULL && !store_keeps_siblings(store, key) &&
            rules_for_key(store, key->name) >> STORE_RULE_COPIES_SHIFT == 0;
 }
 

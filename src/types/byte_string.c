@@ -2,14 +2,72 @@
  * Large strings that are edited in place. The bytes stay contiguous, so string
  * commands read them like any other value. A write that meets a snapshot copies
  * them once, unless the snapshot is only for undo.
+ *
+ * A new bitmap is mostly zeros. Their pages are neither written nor copied.
  */
 #include "base/err.h"
 #include "base/memory.h"
 #include "types/type_ops.h"
 
+enum { PAGE_BYTES = 4096, REGION_BYTES = 1024 * 1024 };
+
+static void
+mark_written(struct blob *blob, size_t offset, size_t size)
+{
+    for (size_t i = offset / REGION_BYTES; i * REGION_BYTES < offset + size;
+         i++)
+        blob->written[i / 8 % sizeof(blob->written)] |= (uint8_t)(1u << i % 8);
+}
+
+/* This spares the page faults of reading what was never written. */
+static bool
+may_be_written(const struct blob *blob, size_t offset)
+{
+    size_t i = offset / REGION_BYTES;
+
+    return blob->written[i / 8 % sizeof(blob->written)] >> i % 8 & 1;
+}
+
+static bool
+is_zero_page(const struct blob *blob, size_t offset, size_t end)
+{
+    static const char zeros[PAGE_BYTES];
+
+    if (end - offset < PAGE_BYTES) return false;
+    return !(may_be_written(blob, offset) ||
+             may_be_written(blob, offset + PAGE_BYTES - 1)) ||
+           memcmp(blob->data + offset, zeros, PAGE_BYTES) == 0;
+}
+
+struct bytes
+byte_string_next_run(const struct blob *blob, size_t *offset, size_t end)
+{
+    size_t stop;
+
+    while (is_zero_page(blob, *offset, end))
+        *offset += PAGE_BYTES;
+    for (stop = *offset; stop < end && !is_zero_page(blob, stop, end);)
+        stop = min_u64(stop + PAGE_BYTES, end);
+    return bytes_of(blob->data + *offset, stop - *offset);
+}
+
+static void
+copy_contents(struct blob *to, const struct blob *from)
+{
+    memcpy(to->written, from->written, sizeof(to->written));
+    while (to->size < from->size) {
+        size_t offset = to->size;
+        struct bytes run = byte_string_next_run(from, &offset, from->size);
+
+        mem_clear(to->data + to->size, offset - to->size);
+        memcpy(to->data + offset, run.data, run.size);
+        to->size = offset + run.size;
+    }
+}
+
 /* Make the blob private, with capacity for `size` bytes. */
 static struct blob *
-reserve(struct collection *collection, size_t size)
+reserve(struct collection *collection, size_t size, bool is_sparse)
 {
     struct blob *old = collection->blob, *blob;
     bool is_private = old != NULL && tree_node_is_private(&old->node);
@@ -17,14 +75,16 @@ reserve(struct collection *collection, size_t size)
     size_t old_room = old != NULL && is_private ? old->room : 0;
 
     if (sizeof(*blob) + size <= old_room) return old;
-    blob =
-        pool_resize(collection->pool, is_private ? old : NULL, old_room, room);
+    if (is_sparse) old_room = 0; /* resizing would copy the zeros too */
+    blob = pool_resize(collection->pool, old_room > 0 ? old : NULL, old_room,
+                       room);
     if (blob == NULL) return NULL;
-    if (!is_private) {
+    if (old_room == 0) {
         atomic_init(&blob->node.refs, 1);
         blob->undo = NULL;
-        blob->size = old != NULL ? old->size : 0;
-        if (old != NULL) memcpy(blob->data, old->data, old->size);
+        blob->size = 0;
+        memset(blob->written, 0, sizeof(blob->written));
+        if (old != NULL) copy_contents(blob, old);
         layout_drop_blob(collection);
     }
     blob->room = room;
@@ -85,17 +145,19 @@ patch(struct collection *collection, uint64_t rank, uint32_t offset,
 {
     size_t had = collection->blob != NULL ? collection->blob->size : 0;
     size_t size = max_u64(had, offset + bytes.size);
-    struct blob *blob = log_undo(collection->blob, offset, bytes.size)
-                            ? collection->blob
-                            : reserve(collection, size);
+    struct blob *blob =
+        log_undo(collection->blob, offset, bytes.size)
+            ? collection->blob
+            : reserve(collection, size, offset > had + PAGE_BYTES);
 
     (void)rank;
     if (blob == NULL) {
         collection->has_failed = true;
         return;
     }
-    if (offset > had) memset(blob->data + had, 0, offset - had);
+    if (offset > had) mem_clear(blob->data + had, offset - had);
     if (bytes.size > 0) memcpy(blob->data + offset, bytes.data, bytes.size);
+    mark_written(blob, offset, bytes.size);
     blob->size = size;
 }
 

@@ -131,16 +131,36 @@ write_entries(const struct collection *collection, const struct tree *tree,
 }
 
 static bool
-write_bytes(const struct blob *blob, uint64_t *offset, size_t bytes,
+write_patch(size_t offset, struct bytes bytes, struct buf *out)
+{
+    return operation_write(out, TYPE_BYTES,
+                           &(struct operation){.code = OPERATION_PATCH,
+                                               .count = offset,
+                                               .element.value = bytes});
+}
+
+/* Pages of zeros are left out. An empty patch at the end supplies them all. */
+static bool
+write_bytes(const struct blob *blob, uint64_t *position, size_t bytes,
             struct buf *out)
 {
-    struct operation operation = {.code = OPERATION_PATCH, .count = *offset};
+    bool is_padded = false;
+    size_t end;
 
-    if (*offset > blob->size) return false;
-    operation.element.value =
-        bytes_of(blob->data + *offset, min_u64(bytes, blob->size - *offset));
-    *offset += operation.element.value.size;
-    return operation_write(out, TYPE_BYTES, &operation);
+    if (*position > blob->size) return false;
+    end = *position + min_u64(bytes, blob->size - *position);
+    do {
+        size_t offset = *position;
+        struct bytes run = byte_string_next_run(blob, &offset, end);
+
+        if (offset > *position && !is_padded) {
+            if (!write_patch(blob->size, BYTES_LIT(""), out)) return false;
+            is_padded = true;
+        }
+        if (!write_patch(offset, run, out)) return false;
+        *position = offset + run.size;
+    } while (*position < end);
+    return true;
 }
 
 enum image_progress

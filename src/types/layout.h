@@ -15,7 +15,8 @@
 struct blob {
     struct tree_node node;
     size_t size, room;
-    struct buf *undo; /* see byte_string_begin_undo() */
+    struct buf *undo;    /* see byte_string_begin_undo() */
+    uint8_t written[64]; /* a bit for each MiB that may not be all zeros */
     char data[];
 };
 

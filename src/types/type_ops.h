@@ -66,6 +66,10 @@ int64_t hash_next_expiry_ms(const struct collection *collection,
 /* Return the time at which the last field expires, or 0 if one never does. */
 int64_t hash_last_expiry_ms(const struct collection *collection);
 
+/* Skip whole pages of zeros from *offset on, and return the bytes up to the
+ * next such page or to `end`. *offset becomes their start. */
+struct bytes byte_string_next_run(const struct blob *blob, size_t *offset,
+                                  size_t end);
 /* A snapshot has just been taken, for undo. Let patches log the bytes that they
  * replace, instead of copying the string. Return the log, or NULL if there are
  * other snapshots. The string's slot must stay locked until the end. */
@@ -73,6 +77,8 @@ struct buf *byte_string_begin_undo(struct blob *blob);
 /* Free the log, after reverting its patches if `reverts`. */
 void byte_string_end_undo(struct blob *blob, struct buf *log, bool reverts);
 
+void sequence_patch(struct collection *collection, struct tree_cursor *cursor,
+                    uint32_t offset, struct bytes bytes);
 void list_insert(struct collection *collection, uint64_t rank,
                  struct bytes value);
 void list_set(struct collection *collection, uint64_t rank, struct bytes value);

@@ -140,6 +140,7 @@ FULL_CASE(log_stories, without_syncs_a_rewrite_of_a_large_value_ends)
     struct sim *sim = sim_new(&config);
 
     SAYS(sim, 0, "SETRANGE k 70000000 x", ":70000001\r\n");
+    SAYS(sim, 0, "BITOP NOT k k", ":70000001\r\n"); /* zeros are not logged */
     (void)sim_run_for(sim, 1000);
     REFUSES(sim, 0, "BGREWRITEAOF", "+Background");
     (void)sim_run_for(sim, 60 * 1000);

@@ -339,10 +339,10 @@ CASE(ordered, a_transaction_can_write_a_string_and_edit_it)
 {
     struct sim *sim = start(3, 3);
 
-    sim_say(sim, 0, 0, "MULTI\r\nSETBIT s 999999 1\r\nAPPEND s a\r\nEXEC\r\n");
-    HEARS(sim, 0, 4, "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:0\r\n:125001\r\n");
+    sim_say(sim, 0, 0, "MULTI\r\nSETBIT s 99999 1\r\nAPPEND s a\r\nEXEC\r\n");
+    HEARS(sim, 0, 4, "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:0\r\n:12501\r\n");
     for (uint32_t node = 0; node < 3; node++) {
-        SAYS(sim, node, "STRLEN s", ":125001\r\n");
+        SAYS(sim, node, "STRLEN s", ":12501\r\n");
         cr_assert(sets_status(sets_at(node))->damaged == 0);
     }
     end();

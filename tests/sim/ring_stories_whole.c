@@ -395,6 +395,7 @@ CASE(ring_whole, a_commit_without_memory_changes_nothing)
 
     /* The buffers that carry entries must not fail, so they grow first. */
     SAYS(sim, 0, "SETRANGE {t}large 99999 x", ":100000\r\n");
+    SAYS(sim, 0, "BITOP NOT {t}large {t}large", ":100000\r\n");
     do {
         const char *reply;
 

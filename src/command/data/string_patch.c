@@ -3,28 +3,33 @@
 #include "command/collections.h"
 #include "command/data.h"
 
-enum { IN_PLACE_BYTES_MIN = 4096 };
+enum { IN_PLACE_BYTES_MIN = 4096, IN_PLACE_PADDING_MIN = 64 * 1024 };
 
+static size_t
+size_of(const struct object *object)
+{
+    char scratch[OBJECT_TEXT_ROOM];
+
+    return object != NULL ? object_text(object, scratch).size : 0;
+}
+
+/* The string is about to be padded with zeros up to `padded`. */
 static bool
 is_edited_in_place(struct cmd_call *call, const struct store_key *key,
-                   const struct object *object)
+                   const struct object *object, size_t padded)
 {
-    if (object == NULL) return false;
-    return object_is_indirect(object) ||
-           (object_value(object).size >= IN_PLACE_BYTES_MIN &&
+    return (object != NULL && object_is_indirect(object)) ||
+           ((size_of(object) >= IN_PLACE_BYTES_MIN ||
+             padded >= IN_PLACE_PADDING_MIN) &&
             store_may_edit_in_place(call->store, key, object));
 }
 
-bool
-string_patch_begin(struct cmd_call *call, const struct store_key *key,
-                   const struct object *object, size_t size,
-                   struct string_patch *patch)
+static bool
+begin(struct cmd_call *call, const struct store_key *key, size_t had,
+      size_t size, bool is_in_place, struct string_patch *patch)
 {
-    char scratch[OBJECT_TEXT_ROOM];
-    size_t had = object != NULL ? object_text(object, scratch).size : 0;
-
     *patch = (struct string_patch){.key = *key};
-    if (!is_edited_in_place(call, key, object)) {
+    if (!is_in_place) {
         size = max_u64(size, had);
         if (store_edit(call->store, key, size, call->wall_ms, &patch->value) !=
             ERR_OK) {
@@ -42,6 +47,15 @@ string_patch_begin(struct cmd_call *call, const struct store_key *key,
     if (!collection_has_failed(patch->collection)) return true;
     data_no_memory(call);
     return false;
+}
+
+bool
+string_patch_begin(struct cmd_call *call, const struct store_key *key,
+                   const struct object *object, size_t size,
+                   struct string_patch *patch)
+{
+    return begin(call, key, size_of(object), size,
+                 is_edited_in_place(call, key, object, size), patch);
 }
 
 void
@@ -67,15 +81,13 @@ string_patch_once(struct cmd_call *call, const struct store_key *key,
                   const struct object *object, size_t offset,
                   struct bytes bytes)
 {
+    bool is_in_place = is_edited_in_place(call, key, object, offset);
     struct string_patch patch;
 
     /* one operation grows and writes, so a failure leaves nothing behind */
-    if (!string_patch_begin(
-            call, key, object,
-            is_edited_in_place(call, key, object) ? 0 : offset + bytes.size,
-            &patch)) {
+    if (!begin(call, key, size_of(object),
+               is_in_place ? 0 : offset + bytes.size, is_in_place, &patch))
         return false;
-    }
     string_patch_write(&patch, offset, bytes);
     string_patch_end(call, &patch);
     return true;

@@ -394,7 +394,8 @@ struct cmd_shared {
     void *host_self;
     uint64_t (*read_wall_us)(void); /* clock.h; NULL: a turn takes no time */
     _Atomic uint64_t next_client_id;
-    _Atomic uint32_t feature_level; /* of the ring; 0: there is no ring */
+    _Atomic uint64_t reserved_bytes; /* see effects_reserve() */
+    _Atomic uint32_t feature_level;  /* of the ring; 0: there is no ring */
     _Atomic uint32_t monitor_count;
     _Atomic uint32_t move_era;      /* odd while keys may change their slots */
     _Atomic int64_t pause_until_ms; /* monotonic; 0: not paused */

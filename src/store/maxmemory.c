@@ -150,6 +150,12 @@ defragment(struct store *store, uint32_t *steps)
             collection_defrag_step(store, (uint64_t)data_bytes(store)));
 }
 
+int64_t
+store_used_bytes(const struct store *store)
+{
+    return used_bytes(store);
+}
+
 bool
 store_is_over_maxmemory(const struct store *store)
 {

@@ -226,6 +226,8 @@ WARN_UNUSED int store_make_room(struct store *store, size_t bytes,
                                 int64_t wall_ms);
 /* Return the memory of objects, collections and tables. */
 int64_t store_data_bytes(const struct store *store);
+/* Return what counts against maxmemory: that, and the rest of the process. */
+int64_t store_used_bytes(const struct store *store);
 bool store_is_over_maxmemory(const struct store *store);
 /* Report the process's resident size (0: unknown), so that memory outside the
  * store counts against maxmemory. Thread-safe. */

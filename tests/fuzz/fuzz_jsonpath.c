@@ -45,11 +45,14 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct collection doc;
     struct jsonpath path;
     struct pool pool;
+    int64_t spare = 0;
 
     pool_init(&pool, NULL);
     layout_init(&doc, &pool, TYPE_JSON);
     if (jsonpath_parse(&path, bytes_of(data, size), &pool) == NULL) {
         if (doc_parse(&parser, bytes_str(text), &doc) != DOC_PARSED) abort();
+        check_matches(&path, &doc);
+        path.pattern_steps = &spare;
         check_matches(&path, &doc);
         if (jsonpath_take_last(&path) != NULL) check_matches(&path, &doc);
     }

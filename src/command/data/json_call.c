@@ -13,15 +13,22 @@ enum {
     QUOTED_BYTES_MAX = 128,
     /* A change of a row with a longer name or argument may fail. */
     SMALL_CHANGE_BYTES = 8 * 1024,
+    /* A parser that needs less does not draw on the budget. */
+    SMALL_PARSER_BYTES = 256 * 1024,
+    /* A change set is copied on its way to the log and the followers. */
+    CHANGE_SET_COPIES = 3,
+    VALUE_BYTES_PER_STEP = 256,
+    STEPS_PER_ADDED_STEP = 4,
 };
 
 const char json_call_too_complex[] =
     "ERR the path needs too much work or matches too many values";
 const char json_call_too_long[] = "ERR the reply would be too long";
 static const char no_memory[] =
-    "OOM the JSON value needs more than half of maxmemory";
+    "OOM the JSON value needs more memory than maxmemory allows";
 
-/* What one command may take for parsing, for its reply, or for new rows. */
+/* The most for one value or reply. Unlike the budget, it is the same in every
+ * run of a transaction. */
 static uint64_t
 memory_max(const struct cmd_call *call)
 {
@@ -44,6 +51,7 @@ json_call_run(struct cmd_call *call, void (*handler)(struct json_call *json))
 
     layout_init(&json.values, store_pool(call->store), TYPE_JSON);
     handler(&json);
+    effects_release(call, json.change_bytes);
     jsonpath_deinit(&json.path);
     layout_deinit(&json.values);
     buf_deinit(&json.matches);
@@ -79,14 +87,29 @@ json_call_path(struct json_call *json, uint32_t at)
     if (error != NULL)
         reply_errorf(call->reply, "ERR invalid path at offset %zu: %s",
                      json->path.error_at, error);
+    if (nest_limits_of(call).has_level_5)
+        json->path.pattern_steps = &json->pattern_steps;
     return error == NULL;
+}
+
+static bool
+reserve_for_parser(void *context, uint64_t bytes)
+{
+    struct json_call *json = context;
+
+    if (bytes <= SMALL_PARSER_BYTES) return true;
+    if (!effects_reserve(json->call, bytes, false)) return false;
+    json->parser_bytes = bytes;
+    return true;
 }
 
 bool
 json_call_values(struct json_call *json, uint32_t at, uint32_t count)
 {
     struct cmd_call *call = json->call;
-    struct doc_parser parser = {.memory_max = memory_max(call)};
+    struct doc_parser parser = {.memory_max = memory_max(call),
+                                .reserve = reserve_for_parser,
+                                .context = json};
     uint32_t i;
 
     layout_deinit(&json->values);
@@ -96,6 +119,8 @@ json_call_values(struct json_call *json, uint32_t at, uint32_t count)
         if (call->args[i].size > DOC_BYTES_MAX)
             return arguments_fail(call, "ERR " DOC_TOO_LARGE);
         result = doc_parse(&parser, call->args[i], &json->values);
+        effects_release(call, json->parser_bytes);
+        json->parser_bytes = 0;
         if (result == DOC_NO_MEMORY) return arguments_fail(call, no_memory);
         if (result == DOC_INVALID) {
             reply_errorf(call->reply, "ERR %s", parser.error);
@@ -124,8 +149,10 @@ json_call_open(struct json_call *json, uint32_t at)
     } else {
         json->doc = cmd_open_read(call, &key, TYPE_JSON);
     }
-    if (json->doc != NULL) json->steps = jsonpath_steps(json->doc);
-    return json->doc != NULL;
+    if (json->doc == NULL) return false;
+    json->steps = jsonpath_steps(json->doc);
+    json->pattern_steps = jsonpath_pattern_steps(json->doc);
+    return true;
 }
 
 bool
@@ -296,6 +323,41 @@ apply_one(struct json_call *json, const struct json_change *change,
     return error;
 }
 
+static int64_t
+steps_to_copy(const struct collection *doc)
+{
+    return (int64_t)(doc->elements.count +
+                     doc->elements.bytes / VALUE_BYTES_PER_STEP);
+}
+
+static size_t
+change_set_bytes(const struct collection *doc)
+{
+    return doc->change->ops != NULL ? doc->change->ops->used : 0;
+}
+
+/* Many matches multiply the work and memory of the arguments. Work that makes
+ * the document grow is limited by memory alone. */
+static const char *
+apply_one_of_many(struct json_call *json, const struct json_change *change,
+                  uint32_t index)
+{
+    int64_t size = steps_to_copy(json->doc);
+    size_t logged = change_set_bytes(json->doc);
+    const char *error = apply_one(json, change, index);
+
+    if (error != NULL || !(json->call->spec->flags & CMD_DENYOOM)) return error;
+    logged = CHANGE_SET_COPIES * (change_set_bytes(json->doc) - logged);
+    if (!effects_reserve(json->call, logged, true)) return no_memory;
+    json->change_bytes += logged;
+    if (!change->drops_values || !nest_limits_of(json->call).has_level_5)
+        return NULL;
+    size = steps_to_copy(json->doc) - size;
+    if (size > 0) json->steps += STEPS_PER_ADDED_STEP * size;
+    json->steps -= steps_to_copy(&json->values);
+    return json->steps < 0 ? json_call_too_complex : NULL;
+}
+
 /* Each entry of `order` is a rank, and below it the index of its match. */
 static const char *
 apply_in_order(struct json_call *json, const struct json_change *change,
@@ -317,7 +379,8 @@ apply_in_order(struct json_call *json, const struct json_change *change,
             *result_at(json, index) = *result_at(json, (uint32_t)order[i]);
             continue;
         }
-        error = apply_one(json, change, index);
+        error =
+            (count > 1 ? apply_one_of_many : apply_one)(json, change, index);
         if (count > 1 &&
             max_u64(layout_memory(json->doc), before) - before > limit)
             error = no_memory;

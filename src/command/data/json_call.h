@@ -27,10 +27,12 @@ enum {
 
 struct json_call {
     struct cmd_call *call;
-    const struct collection *doc; /* empty if the key is absent */
-    struct collection *writable;  /* the same, or NULL */
-    int64_t steps;                /* see jsonpath_steps() */
-    size_t reply_end;             /* the reply must not grow beyond it */
+    const struct collection *doc;        /* empty if the key is absent */
+    struct collection *writable;         /* the same, or NULL */
+    int64_t steps;                       /* see jsonpath_steps() */
+    int64_t pattern_steps;               /* see jsonpath_pattern_steps() */
+    uint64_t parser_bytes, change_bytes; /* taken from the budget (effects.h) */
+    size_t reply_end;                    /* the reply must not grow beyond it */
     struct bytes path_text;
     struct jsonpath path;
     struct buf matches;

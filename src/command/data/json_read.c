@@ -8,7 +8,7 @@
 
 #include <inttypes.h>
 
-enum { ROW_BYTES = 8 };
+enum { ROW_BYTES = 8, ESCAPE_BYTES = 6, SMALL_TEXT_BYTES = 256 * 1024 };
 
 /* ---- JSON.GET, JSON.MGET ---- */
 
@@ -19,6 +19,11 @@ print_matches(const struct json_call *json, struct doc_printer *printer,
 {
     uint32_t count = is_single ? 1 : json_call_count(json), i;
 
+    /* The reply copies the text. The document itself can always be read. */
+    printer->bytes_max = min_u64(
+        printer->bytes_max,
+        max_u64(effects_available(json->call) / 2,
+                SMALL_TEXT_BYTES + ESCAPE_BYTES * json->doc->elements.bytes));
     if (!is_single) doc_print_open(printer, DOC_ARRAY);
     for (i = 0; i < count && !printer->has_failed; i++) {
         struct doc_value value = json_call_match(json, i).value;

@@ -492,6 +492,10 @@ run_branch(struct cmd_call *call)
         return;
     }
     branch.nest.limits = &branch.head.limits;
+    branch.nest.is_decided =
+        branch.head.phase == PHASE_FINISH ||
+        (branch.head.phase == PHASE_NONE && call->stage == NULL &&
+         (branch.head.flags & BRANCH_ONE_OF_MANY));
     if (!survey(&branch)) return;
     result =
         branch.head.phase == PHASE_FINISH ? BRANCH_OK : check_keys(&branch);

@@ -20,6 +20,8 @@
  * count, bytes argument... | bytes imports imports   each: u8 database | bytes
  * name | bytes excerpt
  *
+ * Bit 63 of proto-max-bulk-len is set if the transaction began at level 5.
+ *
  * The reply is a RESP error, or '#' and u8 enum branch_result. After BRANCH_OK:
  *
  *     KULA.STAGE only, for each key    u64 version before staging, u64 size

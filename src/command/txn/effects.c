@@ -1,8 +1,11 @@
 #include "command/txn/effects.h"
 
 #include "command/command.h"
+#include "command/txn/nest.h"
 #include "persist/journal.h"
 #include "store/write_context.h"
+
+enum { HEADROOM_SHARE = 5, HEADROOM_MIN = 16 * 1024 * 1024 };
 
 size_t
 effects_limit(const struct cmd_env *env, bool is_script)
@@ -51,4 +54,44 @@ effects_may_grow(const struct cmd_call *call)
     growth = store_data_bytes(call->store) - effects->data_bytes;
     return growth <= 0 || (size_t)growth <= effects->limit ||
            !store_is_over_maxmemory(call->store);
+}
+
+/* ---- the budget ---- */
+
+static uint64_t
+budget(const struct cmd_call *call, bool adds_data)
+{
+    uint64_t most = nest_limits_here(call->env).maxmemory, used, end;
+
+    if (most == 0 || (call->nest != NULL && call->nest->is_decided))
+        return UINT64_MAX;
+    used = (uint64_t)store_used_bytes(call->env->shared->store);
+    end = most + min_u64(max_u64(most / HEADROOM_SHARE, HEADROOM_MIN),
+                         effects_limit(call->env, true));
+    return end - min_u64(used, adds_data ? end : most);
+}
+
+uint64_t
+effects_available(const struct cmd_call *call)
+{
+    uint64_t all = budget(call, false);
+
+    return all - min_u64(all, atomic_load(&call->env->shared->reserved_bytes));
+}
+
+bool
+effects_reserve(const struct cmd_call *call, uint64_t bytes, bool adds_data)
+{
+    uint64_t others =
+        atomic_fetch_add(&call->env->shared->reserved_bytes, bytes);
+
+    if (others + bytes < budget(call, adds_data)) return true;
+    effects_release(call, bytes);
+    return false;
+}
+
+void
+effects_release(const struct cmd_call *call, uint64_t bytes)
+{
+    if (bytes > 0) atomic_fetch_sub(&call->env->shared->reserved_bytes, bytes);
 }

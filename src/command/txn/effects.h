@@ -1,10 +1,16 @@
 /*
- * effects.h - limit the memory that a script or transaction takes as it runs.
+ * effects.h - limit the memory that a command or transaction takes as it runs.
  *
  * maxmemory is checked before it starts, and nothing can be evicted while it
  * holds its slots. Until it commits, it also buffers commands, staged keys, log
  * frames, change sets and messages. script-max-memory limits those buffers, and
  * how far its writes may take the store past maxmemory.
+ *
+ * A command that needs far more memory than its arguments draws on the node's
+ * *budget*, which all workers share. That is the free part of maxmemory plus a
+ * headroom: a fifth of maxmemory, at least 16 MiB and at most
+ * script-max-memory. The default maxmemory leaves a quarter of itself free in a
+ * container.
  */
 #ifndef COMMAND_TXN_EFFECTS_H
 #define COMMAND_TXN_EFFECTS_H
@@ -43,5 +49,13 @@ bool effects_have_room(const struct cmd_call *call, size_t more);
 /* Return false if the command would add data, and those before it have already
  * added too much. */
 bool effects_may_grow(const struct cmd_call *call);
+
+/* Return what is left of the budget. */
+uint64_t effects_available(const struct cmd_call *call);
+/* Take temporary memory from the budget, or return false. With `adds_data`,
+ * what the store uses above maxmemory counts too. */
+WARN_UNUSED bool effects_reserve(const struct cmd_call *call, uint64_t bytes,
+                                 bool adds_data);
+void effects_release(const struct cmd_call *call, uint64_t bytes);
 
 #endif

@@ -25,6 +25,7 @@ struct nest_ops {
 /* The settings that limit the size of a value. */
 struct nest_limits {
     uint64_t maxmemory, bulk_bytes;
+    bool has_level_5; /* it changes the limits of filters and JSON paths */
 };
 
 struct nest {
@@ -33,6 +34,7 @@ struct nest {
     const struct nest_limits *limits;
     uint32_t refused_when_full; /* see nested_refuse_when_full() */
     bool is_abandoned; /* nothing more is run, and the reply is dropped */
+    bool is_decided; /* other sets commit, so the budget must refuse nothing */
 };
 
 static inline struct nest_limits
@@ -42,7 +44,8 @@ nest_limits_here(const struct cmd_env *env)
 
     return (struct nest_limits){
         (uint64_t)settings_int(settings, SETTING_MAXMEMORY),
-        (uint64_t)settings_int(settings, SETTING_PROTO_MAX_BULK_LEN)};
+        (uint64_t)settings_int(settings, SETTING_PROTO_MAX_BULK_LEN),
+        cmd_has_level(env->shared, FEATURE_LEVEL_5)};
 }
 
 static inline struct nest_limits

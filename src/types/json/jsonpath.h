@@ -56,6 +56,7 @@ struct jsonpath {
     struct collection literals;
     bool is_legacy;
     size_t error_at;
+    int64_t *pattern_steps; /* set after parsing: `spare` of pattern.h */
 };
 
 static inline struct jsonpath_node *
@@ -81,6 +82,9 @@ struct jsonpath_match {
 /* The work that one command may spend on a document: enough for some tens of
  * passes over it. */
 int64_t jsonpath_steps(const struct collection *doc);
+/* What regular expressions may spend in addition, since they take several steps
+ * for each byte. */
+int64_t jsonpath_pattern_steps(const struct collection *doc);
 /* Replace `matches` with an array of struct jsonpath_match, and subtract the
  * work from *steps. Return false if steps or memory ran out. */
 bool jsonpath_select(const struct jsonpath *path, const struct collection *doc,

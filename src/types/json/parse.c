@@ -244,7 +244,9 @@ doc_parse(struct doc_parser *parser, struct bytes text, struct collection *doc)
         result = refuse(parser, DOC_TOO_DEEP);
     } else if (scan.values > DOC_ROWS_MAX) {
         result = refuse(parser, DOC_TOO_LARGE);
-    } else if (scan.has_failed || scan.memory > parser->memory_max) {
+    } else if (scan.has_failed || scan.memory > parser->memory_max ||
+               (parser->reserve != NULL &&
+                !parser->reserve(parser->context, scan.memory + text.size))) {
         result = DOC_NO_MEMORY;
     } else if (text.size > 0 && memchr(text.data, 0, text.size) != NULL) {
         /* Jansson overlooks one that follows a number or a word. */

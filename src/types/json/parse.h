@@ -13,8 +13,11 @@ enum doc_parse_result { DOC_PARSED, DOC_INVALID, DOC_NO_MEMORY };
 
 struct doc_parser {
     uint64_t memory_max; /* in: for the parser's own use */
-    uint32_t depth;      /* out: the deepest so far; 0 for scalars */
-    char error[224];     /* out: with DOC_INVALID */
+    /* in, optional: asked for that memory; returns false to refuse it */
+    bool (*reserve)(void *context, uint64_t bytes);
+    void *context;
+    uint32_t depth;  /* out: the deepest so far; 0 for scalars */
+    char error[224]; /* out: with DOC_INVALID */
 };
 
 /* Add the value to `doc` as a root. After a failure `doc` is useless. */

@@ -10,9 +10,10 @@ struct pattern;
 
 /* Return true if `source` matches a part of `text`. An invalid expression
  * matches nothing. *cache starts as NULL, and keeps the last one compiled. The
- * work is subtracted from *steps, which is negative if the search gave up. */
+ * work is subtracted from *spare and then from *steps, which is negative if the
+ * search gave up. With `spare` NULL, work is counted as at feature level 4. */
 bool pattern_search_text(struct pattern **cache, struct bytes source,
-                         struct bytes text, int64_t *steps);
+                         struct bytes text, int64_t *steps, int64_t *spare);
 void pattern_destroy(struct pattern *pattern); /* NULL is fine */
 
 #endif

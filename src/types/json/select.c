@@ -11,6 +11,7 @@ enum {
     STEPS_MIN = 200 * 1000,
     STEPS_PER_ROW = 64,
     STEPS_PER_BYTE = 2,
+    PATTERN_STEPS_PER_BYTE = 32,
     MATCHES_MIN = 64 * 1024,
     NAME_BYTES_PER_STEP = 64,
 };
@@ -83,7 +84,7 @@ compares(const struct search *search, struct jsonpath_node *test,
     if (kind == JSONPATH_MATCHES)
         return left.kind == DOC_STRING && right.kind == DOC_STRING &&
                pattern_search_text(&test->pattern, right.text, left.text,
-                                   search->steps);
+                                   search->steps, search->path->pattern_steps);
     if ((kind == JSONPATH_LESS || kind == JSONPATH_AT_MOST) &&
         doc_less(&left, &right, search->steps))
         return true;
@@ -216,6 +217,12 @@ jsonpath_steps(const struct collection *doc)
 {
     return STEPS_MIN + STEPS_PER_ROW * (int64_t)doc->elements.count +
            STEPS_PER_BYTE * (int64_t)doc->elements.bytes;
+}
+
+int64_t
+jsonpath_pattern_steps(const struct collection *doc)
+{
+    return PATTERN_STEPS_PER_BYTE * (int64_t)doc->elements.bytes;
 }
 
 bool

@@ -79,8 +79,10 @@ cmd_open_write(struct cmd_call *call, const struct store_key *key,
     }
     object = with_value(call, key, cmd_peek(call, key));
     if (!is_usable(call, object, type)) return NULL;
+    /* A filter's commands ask for the snapshot, which costs a leaf per bit. */
     return collection_edit_begin(txn_add_edit(txn), call->store, key, object,
-                                 type, may_fail(call), call->wall_ms);
+                                 type, type != TYPE_BLOOM && may_fail(call),
+                                 call->wall_ms);
 }
 
 void

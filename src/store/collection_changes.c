@@ -95,7 +95,9 @@ apply_in_place(struct store *store, const struct store_key *key,
 {
     struct collection *collection =
         object_indirect(place_object(found->place)).collection;
-    bool has_undo = set->whole.size > SAFE_BYTES && set->type != TYPE_BYTES;
+    /* A filter has only small elements, whose allocation cannot fail. */
+    bool has_undo = set->whole.size > SAFE_BYTES && set->type != TYPE_BYTES &&
+                    set->type != TYPE_BLOOM;
     struct collection undo;
 
     if (has_undo) layout_share(&undo, collection);

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "bus/wire.h"
 #include "types/hll.h"
+#include "types/layout.h"
 
 #include <math.h>
 
@@ -19,6 +20,10 @@ enum {
     LAYER_COUNT_AT = 8,
     LAYER_ITEMS_AT = 16,
     FLOOR_BITS_MAX = 1 << 17,
+    /* In a change set: a new block, its padding and a byte. */
+    PROBE_OPERATION_BYTES = 24,
+    SPARE_OPERATION_BYTES =
+        128, /* operation_write() asks for more than it uses */
 };
 
 #define HEADER_NAME BYTES_LIT("")
@@ -135,7 +140,7 @@ bloom_check(struct bytes dump, struct bloom_totals *out)
 
         if (!layer_is_valid(&layer)) return "the Bloom filter is malformed";
         if (layer.bytes > BLOOM_BYTES_MAX - out->bytes)
-            return "the Bloom filter exceeds 256 MiB";
+            return "the Bloom filter exceeds 511 MiB";
         out->bytes += layer.bytes;
         out->items += layer.items;
         out->capacity += layer.capacity;
@@ -201,20 +206,22 @@ bloom_load_header(struct collection *filter, struct bytes header)
 struct block {
     char number[4];
     struct element element;
+    struct tree_cursor cursor;
     bool exists;
 };
 
 static void
 find_block(const struct collection *filter, uint64_t offset, struct block *out)
 {
-    struct element found;
-
     bytes_put_little(out->number,
                      __builtin_bswap32((uint32_t)(offset / BLOCK_BYTES)), 4);
     out->element = (struct element){.name = bytes_of(out->number, 4),
                                     .value = BYTES_LIT("")};
-    out->exists = collection_find(filter, out->element.name, &found);
-    if (out->exists) out->element.value = found.value;
+    out->exists =
+        tree_find(&filter->elements,
+                  &(struct tree_key){.name = out->element.name}, &out->cursor);
+    if (out->exists)
+        out->element.value = tree_pair(tree_entry(&out->cursor)).value;
 }
 
 static uint8_t
@@ -226,14 +233,23 @@ byte_in(const struct block *block, uint64_t offset)
     return offset < value.size ? (uint8_t)value.data[offset] : 0;
 }
 
+/* A new block is padded to `size`. If it grew bit by bit, it would move its
+ * leaf each time. */
 static void
-write_in(struct collection *filter, const struct block *block, uint64_t offset,
-         struct bytes bytes)
+write_in(struct collection *filter, struct block *block, uint64_t offset,
+         struct bytes bytes, uint32_t size)
 {
-    if (!block->exists) (void)collection_put(filter, &block->element);
-    collection_patch(filter,
-                     collection_rank(filter, BY_NAME, &block->element, false),
-                     (uint32_t)(offset % BLOCK_BYTES), bytes);
+    uint32_t at = (uint32_t)(offset % BLOCK_BYTES);
+    uint64_t rank;
+
+    if (block->exists) {
+        collection_patch_at(filter, &block->cursor, at, bytes);
+        return;
+    }
+    rank = tree_rank(&block->cursor);
+    (void)collection_put(filter, &block->element);
+    if (size > 0) collection_patch(filter, rank, size, BYTES_LIT(""));
+    collection_patch(filter, rank, at, bytes);
 }
 
 bool
@@ -271,7 +287,7 @@ bloom_load_bytes(struct collection *filter, uint64_t offset, struct bytes bytes)
 
         find_block(filter, offset, &block);
         if (block.exists || memcmp(bytes.data, zeros, count) != 0)
-            write_in(filter, &block, offset, bytes_of(bytes.data, count));
+            write_in(filter, &block, offset, bytes_of(bytes.data, count), 0);
         offset += count;
         bytes = bytes_of(bytes.data + count, bytes.size - count);
     }
@@ -328,7 +344,9 @@ layer_add(struct collection *filter, const struct bloom_layer *layer,
         find_block(filter, offset, &block);
         old = byte_in(&block, offset);
         byte = (uint8_t)(old | 1u << bit % 8);
-        if (byte != old) write_in(filter, &block, offset, bytes_of(&byte, 1));
+        if (byte != old)
+            write_in(filter, &block, offset, bytes_of(&byte, 1),
+                     bit / 8 + BLOCK_BYTES <= layer->bytes ? BLOCK_BYTES : 0);
     }
 }
 
@@ -427,6 +445,23 @@ add_layer(struct collection *filter, struct bloom_totals *totals,
     patch_number(filter, LAYER_COUNT_AT, ++totals->layer_count, 4);
     totals->bytes += last->bytes;
     return true;
+}
+
+/* The blocks and the header are too small for their allocation to fail. */
+bool
+bloom_expect_items(struct collection *filter, uint64_t count)
+{
+    struct buf *operations = filter->change->ops;
+    struct bloom_totals totals;
+    struct bytes header = open_header(filter, &totals);
+    struct bloom_layer last;
+
+    if (operations == NULL || totals.layer_count == 0) return true;
+    last = bloom_layer_of(header, totals.layer_count - 1);
+    return last.items + count <= last.capacity &&
+           buf_reserve(operations,
+                       count * (last.probes + 1) * PROBE_OPERATION_BYTES +
+                           SPARE_OPERATION_BYTES) == ERR_OK;
 }
 
 enum bloom_outcome

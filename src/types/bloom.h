@@ -21,7 +21,12 @@
 #include "base/buf.h"
 #include "types/collection.h"
 
-enum { BLOOM_BYTES_MAX = 256 * 1024 * 1024, BLOOM_LAYERS_MAX = 1000 };
+enum {
+    /* With its header it fits a string, in which backups carry it. */
+    BLOOM_BYTES_MAX = 511 * 1024 * 1024,
+    BLOOM_LEVEL_4_BYTES_MAX = 256 * 1024 * 1024,
+    BLOOM_LAYERS_MAX = 1000,
+};
 
 struct bloom_header {
     uint64_t items;
@@ -80,6 +85,9 @@ bool bloom_create(struct collection *filter,
 /* An empty collection contains nothing, and its totals are 0. */
 bool bloom_contains(const struct collection *filter, struct bytes item);
 struct bloom_totals bloom_totals(const struct collection *filter);
+/* Reserve space in the change set. Return true if adding `count` items then
+ * cannot run out of memory, and so needs no snapshot to roll back to. */
+bool bloom_expect_items(struct collection *filter, uint64_t count);
 enum bloom_outcome bloom_add(struct collection *filter, struct bytes item,
                              uint64_t bytes_max);
 

@@ -12,6 +12,7 @@ enum {
     FLAG_FOLDS = 0x08,
     FLAG_OVERLAY = 0x10,
     FLAG_TYPE_SHIFT = 5,
+    PATCHES_AHEAD = 12,
     SWEEP_MARKS = 4, /* looked at in each marked change */
 };
 
@@ -159,16 +160,37 @@ run_one(struct collection *collection, const struct operation *operation)
     return !collection->has_failed;
 }
 
+/* A filter's patches go to random leaves, so several are fetched at once. They
+ * change no rank, so the operation after them can be read early too. */
+static bool
+prefetch_patch(const struct collection *collection,
+               const struct operation *operation)
+{
+    struct tree_cursor cursor;
+
+    if (collection->type != TYPE_BLOOM || operation->code != OPERATION_PATCH)
+        return false;
+    tree_seek(&collection->elements, operation->rank, &cursor);
+    PREFETCH(cursor.leaf);
+    return true;
+}
+
 bool
 change_set_run(struct collection *collection, struct bytes operations)
 {
     struct wire_reader reader = wire_reader(operations);
-    struct operation operation;
+    struct operation batch[PATCHES_AHEAD];
 
     while (reader.at < reader.end) {
-        if (!operation_read(&reader, collection, &operation) ||
-            !run_one(collection, &operation)) {
-            return false;
+        size_t count = 0;
+
+        do {
+            if (!operation_read(&reader, collection, &batch[count]))
+                return false;
+        } while (prefetch_patch(collection, &batch[count++]) &&
+                 count < PATCHES_AHEAD && reader.at < reader.end);
+        for (size_t i = 0; i < count; i++) {
+            if (!run_one(collection, &batch[i])) return false;
         }
     }
     return true;

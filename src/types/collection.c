@@ -321,17 +321,33 @@ collection_set(struct collection *collection, uint64_t rank, struct bytes value)
                                            .element.value = value});
 }
 
-/* It is recorded first: an edited string has no snapshot to roll back to. */
-void
-collection_patch(struct collection *collection, uint64_t rank, uint32_t offset,
-                 struct bytes bytes)
+static void
+record_patch(struct collection *collection, uint64_t rank, uint32_t offset,
+             struct bytes bytes)
 {
     record(collection, &(struct operation){.code = OPERATION_PATCH,
                                            .rank = rank,
                                            .count = offset,
                                            .element.value = bytes});
+}
+
+/* It is recorded first: an edited string has no snapshot to roll back to. */
+void
+collection_patch(struct collection *collection, uint64_t rank, uint32_t offset,
+                 struct bytes bytes)
+{
+    record_patch(collection, rank, offset, bytes);
     if (collection->has_failed) return;
     type_ops_of(collection)->patch(collection, rank, offset, bytes);
+}
+
+void
+collection_patch_at(struct collection *collection, struct tree_cursor *cursor,
+                    uint32_t offset, struct bytes bytes)
+{
+    record_patch(collection, tree_rank(cursor), offset, bytes);
+    if (!collection->has_failed)
+        sequence_patch(collection, cursor, offset, bytes);
 }
 
 void

@@ -25,6 +25,7 @@
 #include "object/value_type.h"
 
 struct collection;
+struct tree_cursor;
 
 #define FIELD_EXPIRY_MAX_MS ((INT64_C(1) << 46) - 1)
 
@@ -96,6 +97,10 @@ void collection_set(struct collection *collection, uint64_t rank,
  * holds only the new bytes. For lists, streams, and TYPE_BYTES at rank 0. */
 void collection_patch(struct collection *collection, uint64_t rank,
                       uint32_t offset, struct bytes bytes);
+/* The same for an element that has just been found in the tree. */
+void collection_patch_at(struct collection *collection,
+                         struct tree_cursor *cursor, uint32_t offset,
+                         struct bytes bytes);
 
 void collection_set_expiry(struct collection *collection, int64_t expire_ms);
 /* Remove up to `most` expired hash fields. */

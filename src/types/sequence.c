@@ -30,20 +30,27 @@ write_at(struct collection *collection, struct tree_cursor *cursor, size_t size,
     if (bytes.size > 0) memcpy(entry + offset, bytes.data, bytes.size);
 }
 
+void
+sequence_patch(struct collection *collection, struct tree_cursor *cursor,
+               uint32_t offset, struct bytes bytes)
+{
+    struct bytes entry = tree_entry(cursor);
+    size_t at = offset;
+
+    if (type_has_pairs(collection->type))
+        at += entry.size - tree_pair(entry).value.size;
+    write_at(collection, cursor, max_u64(entry.size, at + bytes.size), at,
+             bytes);
+}
+
 static void
 patch(struct collection *collection, uint64_t rank, uint32_t offset,
       struct bytes bytes)
 {
     struct tree_cursor cursor;
-    struct bytes entry;
-    size_t at = offset;
 
     tree_seek(&collection->elements, rank, &cursor);
-    entry = tree_entry(&cursor);
-    if (type_has_pairs(collection->type))
-        at += entry.size - tree_pair(entry).value.size;
-    write_at(collection, &cursor, max_u64(entry.size, at + bytes.size), at,
-             bytes);
+    sequence_patch(collection, &cursor, offset, bytes);
 }
 
 /* ---- lists ---- */

@@ -11,7 +11,7 @@
 
 #include "bus/wire.h"
 
-enum { LEAF_ENTRIES_WANTED = 24 };
+enum { LEAF_ENTRIES_WANTED = 24, WIDE_ENTRY_BYTES = 256 };
 
 struct branch {
     struct tree_node node;
@@ -123,11 +123,15 @@ static inline uint64_t
 prefix_of(struct bytes key)
 {
     uint64_t prefix = 0;
-    size_t i;
+    size_t i = 0;
 
     if (LIKELY(key.size >= 8))
         return __builtin_bswap64(bytes_little(key.data, 8));
-    for (i = 0; i < key.size; i++)
+    if (key.size >= 4) {
+        prefix = __builtin_bswap64(bytes_little(key.data, 4));
+        i = 4;
+    }
+    for (; i < key.size; i++)
         prefix |= (uint64_t)(uint8_t)key.data[i] << (56 - 8 * i);
     return prefix;
 }
@@ -168,6 +172,32 @@ descend(struct tree_cursor *cursor, struct branch *branch, uint32_t at)
     return branch->children[at];
 }
 
+static inline void
+prefetch_span(const struct tree_node *node, size_t from, size_t to)
+{
+    for (; from < to; from += 64)
+        PREFETCH((const void *)((uintptr_t)node + from));
+}
+
+static inline bool
+has_wide_entries(const struct tree *tree)
+{
+    return tree->bytes > WIDE_ENTRY_BYTES * (uint64_t)tree->count;
+}
+
+/* Fetch the starts of entries together with their leaf's header, guessing that
+ * all `count` have one size. A Bloom filter's do. */
+static inline void
+prefetch_entries(const struct tree *tree, const struct tree_node *leaf,
+                 uint64_t count, uint64_t from, uint64_t to)
+{
+    uint64_t size = (tree->bytes + tree->count - 1) / tree->count;
+
+    for (; from < to; from++)
+        PREFETCH((const void *)((uintptr_t)leaf + sizeof(struct leaf) +
+                                2 * count + from * size));
+}
+
 void
 tree_seek(const struct tree *tree, uint64_t rank, struct tree_cursor *cursor)
 {
@@ -190,6 +220,12 @@ tree_seek(const struct tree *tree, uint64_t rank, struct tree_cursor *cursor)
         }
         total = branch->counts[at];
         node = descend(cursor, branch, at);
+        if (branch->node.height == 1) {
+            if (has_wide_entries(tree))
+                prefetch_entries(tree, node, total, rank, rank + 1);
+            break;
+        }
+        prefetch_span(node, offsetof(struct branch, counts), sizeof(*branch));
     }
     cursor->leaf = (struct leaf *)node;
     cursor->index = (uint32_t)rank;
@@ -251,18 +287,23 @@ tree_find(const struct tree *tree, const struct tree_key *key,
 {
     uint64_t prefix = prefix_of(bytes_of(key->head, key->head_size));
     struct tree_node *node = tree->root;
-    size_t line;
 
     if (key->head_size < 8)
         prefix |= prefix_of(key->name) >> 8 * key->head_size;
     cursor->depth = cursor->index = 0;
     while (node != NULL && node->height > 0) {
         struct branch *branch = (struct branch *)node;
-        size_t span = node->height == 1 ? 1024 : sizeof(*branch);
+        uint32_t at = find_child(tree, branch, key, prefix);
 
-        node = descend(cursor, branch, find_child(tree, branch, key, prefix));
-        for (line = 0; line < span; line += 64)
-            PREFETCH((const void *)((uintptr_t)node + line));
+        node = descend(cursor, branch, at);
+        if (branch->node.height > 1) {
+            prefetch_span(node, 0, sizeof(*branch));
+        } else if (has_wide_entries(tree)) {
+            prefetch_entries(tree, node, branch->counts[at], 0,
+                             branch->counts[at]);
+        } else {
+            prefetch_span(node, 0, 1024);
+        }
     }
     cursor->leaf = (struct leaf *)node;
     return node != NULL && find_entry(tree, key, prefix, cursor);
@@ -612,6 +653,8 @@ tree_resize(struct tree *tree, struct pool *pool, struct tree_cursor *cursor,
     size_t had = tree_entry(cursor).size;
 
     own_path(tree, pool, cursor);
+    if (size == had && tree_node_is_private(&cursor->leaf->node))
+        return (char *)(uintptr_t)tree_entry(cursor).data;
     while (cursor->leaf->node.count > 1 && size > had &&
            cursor->leaf->size - had + size > tree->leaf_bytes) {
         uint32_t beside = cursor->index > 0 ? cursor->index : 1;

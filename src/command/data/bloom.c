@@ -10,13 +10,14 @@
 
 #define NOT_FOUND "ERR not found"
 #define BAD_DATA "ERR received bad data"
-#define TOO_LARGE "ERR the filter would exceed 256 MiB or half of maxmemory"
+#define TOO_LARGE "ERR the filter would exceed 511 MiB or half of maxmemory"
+#define TOO_LARGE_FOR_LEVEL                                                    \
+    "ERR the filter would exceed 256 MiB or half of maxmemory; feature level " \
+    "5 allows 511 MiB"
 
 enum {
     EXPANSION_MAX = 32768,
     CHUNK_BYTES = 1024 * 1024,
-    /* Their changes fit an allocation that cannot fail. */
-    SMALL_CHANGE_ITEMS = 2,
 };
 
 static const struct bloom_options defaults = {
@@ -25,9 +26,17 @@ static const struct bloom_options defaults = {
 static uint64_t
 bytes_max(const struct cmd_call *call)
 {
-    uint64_t limit = nest_limits_of(call).maxmemory;
+    struct nest_limits limits = nest_limits_of(call);
 
-    return limit > 0 ? limit / 2 : UINT64_MAX;
+    return min_u64(limits.maxmemory > 0 ? limits.maxmemory / 2 : UINT64_MAX,
+                   limits.has_level_5 ? BLOOM_BYTES_MAX
+                                      : BLOOM_LEVEL_4_BYTES_MAX);
+}
+
+static const char *
+too_large(const struct cmd_call *call)
+{
+    return nest_limits_of(call).has_level_5 ? TOO_LARGE : TOO_LARGE_FOR_LEVEL;
 }
 
 /* ---- options ---- */
@@ -103,7 +112,7 @@ create(struct cmd_call *call, struct collection *filter,
        const struct bloom_options *options)
 {
     return bloom_create(filter, options, bytes_max(call)) ||
-           arguments_fail(call, TOO_LARGE);
+           arguments_fail(call, too_large(call));
 }
 
 static void
@@ -141,7 +150,8 @@ add_items(struct cmd_call *call, const struct request *request, bool is_array)
         !(request->must_exist ? arguments_fail(call, NOT_FOUND)
                               : create(call, filter, &request->options)))
         return;
-    if (count > SMALL_CHANGE_ITEMS) cmd_expect_large_change(call, filter);
+    if (!bloom_expect_items(filter, count))
+        cmd_expect_large_change(call, filter);
     if (is_array) reply_array(call->reply, count);
     for (at = request->first_item; at < call->arg_count; at++) {
         enum bloom_outcome outcome = bloom_add(filter, call->args[at], most);
@@ -149,7 +159,7 @@ add_items(struct cmd_call *call, const struct request *request, bool is_array)
         if (outcome == BLOOM_FULL) {
             reply_error(call->reply, "ERR non scaling filter is full");
         } else if (outcome == BLOOM_TOO_LARGE) {
-            reply_error(call->reply, TOO_LARGE);
+            reply_error(call->reply, too_large(call));
         } else {
             reply_bool(call->reply, outcome == BLOOM_ADDED);
         }
@@ -344,13 +354,14 @@ run_load_chunk(struct cmd_call *call)
         reply_error(call->reply, NOT_FOUND);
     } else if (end > 0 && chunk.size <= end &&
                end <= bloom_totals(filter).bytes) {
+        cmd_expect_large_change(call, filter);
         bloom_load_bytes(filter, end - chunk.size, chunk);
         reply_ok(call->reply);
     } else if (end > 0 || bloom_check(chunk, &totals) != NULL ||
                totals.header_bytes != chunk.size) {
         reply_error(call->reply, BAD_DATA);
     } else if (totals.bytes > bytes_max(call)) {
-        reply_error(call->reply, TOO_LARGE);
+        reply_error(call->reply, too_large(call));
     } else {
         bloom_load_header(cmd_open_new(call, &call->key, TYPE_BLOOM, true),
                           chunk);

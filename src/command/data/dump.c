@@ -13,6 +13,7 @@
 #include "rdb/walker.h"
 #include "rdb/writer.h"
 #include "store/collection_view.h"
+#include "types/bloom.h"
 
 enum { PIECE_BYTES = 64 * 1024, FREQUENCY_MAX = 255 };
 
@@ -132,9 +133,15 @@ decode_item(void *context, const struct rdb_item *item)
             &value->builder,
             collection_view_empty(&value->view, call->store, value->type),
             store_expiry_clock(call->store, call->wall_ms));
-        value->builder.memory_max = value->bytes_left;
+        value->builder.memory_max =
+            min_u64(value->bytes_left, effects_available(call));
     }
-    return rdb_builder_add(&value->builder, item);
+    if (!rdb_builder_add(&value->builder, item)) return false;
+    if (value->type != TYPE_BLOOM || nest_limits_of(call).has_level_5 ||
+        bloom_totals(value->view.collection).bytes <= BLOOM_LEVEL_4_BYTES_MAX)
+        return true;
+    value->builder.error = "the Bloom filter needs feature level 5";
+    return false;
 }
 
 /* Return false after replying with an error. release() must follow. */

@@ -13,7 +13,7 @@ CASE(bloom, items_are_added_once_and_filters_scale)
     play("BF.INSERT k NOCREATE ITEMS a", "-ERR not found");
     play("BF.RESERVE k 1 10", "-ERR (0 < error rate range < 1)");
     play("BF.RESERVE k 0.1 999999999999",
-         "-ERR the filter would exceed 256 MiB or half of maxmemory");
+         "-ERR the filter would exceed 511 MiB or half of maxmemory");
     play("BF.RESERVE k 0.001 2 EXPANSION 3", "+OK");
     play("BF.RESERVE k 0.001 2", "-ERR item exists");
     play("BF.MADD k a b a c", "*4 :1 :1 :0 :1");
@@ -22,6 +22,41 @@ CASE(bloom, items_are_added_once_and_filters_scale)
     play("BF.CARD k", ":3");
     play("BF.INSERT n CAPACITY 1 NONSCALING ITEMS a b",
          "*2 :1 -ERR non scaling filter is full");
+    play_end();
+}
+
+CASE(bloom, large_filters_wait_for_level_5)
+{
+    play_begin();
+    play_env()->shared->feature_level = FEATURE_LEVEL_5 - 1;
+    play("BF.RESERVE k 0.01 350000000",
+         "-ERR the filter would exceed 256 MiB or half of maxmemory; feature "
+         "level 5 allows 511 MiB");
+    play_env()->shared->feature_level = FEATURE_LEVEL_5;
+    play("BF.RESERVE k 0.01 350000000", "+OK");
+    play_end();
+}
+
+/* A snapshot would have the tree copied from its root down. */
+CASE(bloom, adding_items_takes_no_snapshot)
+{
+    const struct collection *filter;
+    const struct tree_node *root;
+    struct store *store;
+    struct store_key key;
+
+    play_begin();
+    play("BF.INSERT k CAPACITY 100000 ITEMS a b c", "*3 :1 :1 :1");
+    store = play_env()->shared->store;
+    key = store_key(store, 0, BYTES_LIT("k"));
+    store_lock(store, key.slot);
+    filter =
+        object_indirect(store_get(store, &key, STORE_NO_TOUCH, PLAY_START_MS))
+            .collection;
+    store_unlock(store, key.slot);
+    root = filter->elements.root;
+    play("BF.MADD k d e f", "*3 :1 :1 :1");
+    cr_expect(filter->elements.root == root);
     play_end();
 }
 

@@ -3,6 +3,7 @@ src_libkula_a_SOURCES += \
 	src/config/check.c \
 	src/config/check.h \
 	src/config/choices.h \
+	src/config/derived.h \
 	src/config/directives.h \
 	src/config/events.h \
 	src/config/inside.h \

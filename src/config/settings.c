@@ -8,6 +8,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "config/derived.h"
 #include "config/inside.h"
 #include "config/line.h"
 
@@ -53,8 +54,9 @@ put_limit(struct settings *settings, uint32_t class,
     atomic_store_explicit(&at[2], limit->soft_s, memory_order_relaxed);
 }
 
-void
-settings_put(struct settings *settings, enum setting id, struct value *value)
+static void
+put_value(struct settings *settings, enum setting id, struct value *value,
+          bool is_explicit)
 {
     struct entry *entry = &settings->entries[id];
     char *old = NULL;
@@ -71,8 +73,19 @@ settings_put(struct settings *settings, enum setting id, struct value *value)
         if (value->has_limit[i]) put_limit(settings, i, &value->limits[i]);
     }
     atomic_store_explicit(&entry->number, value->number, memory_order_relaxed);
+    if (is_explicit) {
+        entry->is_set = true;
+        entry->is_changed |= settings->is_frozen;
+        entry->is_computed = false;
+    }
     lock_drop(settings->lock);
     mem_free(old);
+}
+
+void
+settings_put(struct settings *settings, enum setting id, struct value *value)
+{
+    put_value(settings, id, value, false);
 }
 
 int64_t
@@ -381,14 +394,7 @@ settings_set(struct settings *settings, enum setting id,
     if (err != ERR_OK) return err;
     err = check_use(id, &value, why);
     if (err == ERR_OK) err = add_lines(settings, id, &value, why);
-    if (err == ERR_OK) {
-        settings_put(settings, id, &value);
-        lock_take(settings->lock);
-        settings->entries[id].is_set = true;
-        settings->entries[id].is_changed |= settings->is_frozen;
-        settings->entries[id].is_computed = false;
-        lock_drop(settings->lock);
-    }
+    if (err == ERR_OK) put_value(settings, id, &value, true);
     value_deinit(&value);
     return err;
 }
@@ -408,6 +414,26 @@ settings_compute(struct settings *settings, enum setting id, struct bytes value)
     settings->entries[id].is_computed = !was_changed;
     lock_drop(settings->lock);
     return ERR_OK;
+}
+
+bool
+settings_is_derived(const struct settings *settings, enum setting id)
+{
+    return (id == SETTING_READ_QUORUM || id == SETTING_WRITE_QUORUM) &&
+           !settings_is_set(settings, id);
+}
+
+void
+settings_derive(struct settings *settings, enum setting id, int64_t number)
+{
+    struct entry *entry = &settings->entries[id];
+
+    lock_take(settings->lock);
+    if (!entry->is_set) {
+        atomic_store_explicit(&entry->number, number, memory_order_relaxed);
+        entry->is_computed = true;
+    }
+    lock_drop(settings->lock);
 }
 
 struct saved {

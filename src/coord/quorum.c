@@ -1,7 +1,9 @@
 #include "coord/quorum.h"
 
+#include "config/settings.h"
 #include "coord/coord_link.h"
 #include "coord/state.h"
+#include "replication/host/sets.h"
 
 /* ---- what is needed ---- */
 
@@ -20,40 +22,52 @@ ring_quorum(const struct ring_view *view)
     };
 }
 
-/* Return the strictest quorum of the keys. *is_safe enters as the ring's
- * conditional-writes setting and leaves true if any key is safe. */
+/* Whose conditional-writes setting applies to a command's keys. */
+struct safety {
+    bool by_ring; /* the ring's, to some key */
+    bool by_rule; /* a prefix rule says safe */
+};
+
+/* Return the strictest quorum of the keys. */
 static struct quorum
 prefix_quorum(const struct prefixes *prefixes, const struct cmd_call *call,
-              struct quorum ring, bool *is_safe)
+              struct quorum ring, struct safety *safety)
 {
     uint32_t count, i;
     const struct store_key *keys = cmd_located_keys(call, &count);
     struct quorum all = ring;
-    bool is_ring_safe = *is_safe;
 
-    *is_safe = false;
+    safety->by_ring = false;
     for (i = 0; i < count; i++) {
         const struct prefix_rule *rule = prefixes_find(prefixes, keys[i].name);
         struct quorum one =
             rule != NULL ? quorum_over(rule->quorum, ring) : ring;
 
         all = i == 0 ? one : quorum_strictest(all, one);
-        *is_safe |=
-            rule != NULL && rule->conditional != PREFIX_CONDITIONAL_UNSET
-                ? rule->conditional == PREFIX_CONDITIONAL_SAFE
-                : is_ring_safe;
+        safety->by_ring |=
+            rule == NULL || rule->conditional == PREFIX_CONDITIONAL_UNSET;
+        safety->by_rule |=
+            rule != NULL && rule->conditional == PREFIX_CONDITIONAL_SAFE;
     }
     return all;
 }
 
-/* A lock must outlive the data centre that granted it. */
+/* With an explicit `safe`, or a W that is a majority, a lock must outlive the
+ * data centre that granted it. Otherwise a commit is enough to make it
+ * exclusive, because every election overlaps it. */
 static NOINLINE struct quorum
-widen_to_majority(const struct ring_view *view, struct quorum quorum)
+widen_to_majority(const struct coord *coord, struct quorum quorum,
+                  struct safety safety)
 {
+    const struct ring_view *view = coord->view;
     const struct ring_map *map = ring_view_map(view);
     uint8_t majority =
         (uint8_t)(map != NULL ? ring_map_copies(map) / 2 + 1 : 1);
 
+    if (!safety.by_rule && ring_quorum(view).w < majority &&
+        settings_int(coord->env->shared->settings,
+                     SETTING_CONDITIONAL_WRITES) == CONDITIONAL_AUTO)
+        return quorum;
     quorum.scope = SCOPE_ALL;
     return quorum_strictest(quorum,
                             (struct quorum){.r = majority, .w = majority});
@@ -67,17 +81,19 @@ quorum_of_call(const struct coord *coord, const struct cmd_call *call)
     bool is_safe = atomic_load_explicit(&coord->view->is_conditional_safe,
                                         memory_order_relaxed);
     struct quorum quorum = ring_quorum(coord->view);
+    struct safety safety = {.by_ring = true};
 
     if (UNLIKELY(prefixes != NULL))
-        quorum = prefix_quorum(prefixes, call, quorum, &is_safe);
+        quorum = prefix_quorum(prefixes, call, quorum, &safety);
     quorum = quorum_over(call->client->quorum, quorum);
-    if (is_safe && (call->spec->flags & CMD_WRITE) &&
+    if (((is_safe && safety.by_ring) || safety.by_rule) &&
+        (call->spec->flags & CMD_WRITE) &&
         write_class_of(call->spec, call->args, call->arg_count) ==
             WRITE_CONDITIONAL) {
         quorum.mode = MODE_STRICT;
         quorum.w = quorum_strictest(quorum, ring_quorum(coord->view)).w;
         if (UNLIKELY(quorum.scope == SCOPE_LOCAL))
-            quorum = widen_to_majority(coord->view, quorum);
+            quorum = widen_to_majority(coord, quorum, safety);
     }
     return quorum;
 }
@@ -150,7 +166,9 @@ is_lost_in(const struct coord *coord, const struct cmd_call *call,
     if (!(call->spec->flags & CMD_WRITE))
         return owners < ring_view_cap(quorum.r, list);
     if (quorum.mode == MODE_STRICT) {
-        return owners < w ||
+        if (owners < w) return true;
+        /* Only an election needs more. */
+        return !sets_is_ordered(coord->ordered.sets, slot) &&
                owners < ring_view_overlap(list->count,
                                           ring_view_w(coord->view, list));
     }

@@ -9,8 +9,9 @@
 enum { STANDINS_MAX = 8 }; /* nodes considered after a slot's owners */
 
 /* Combine the settings of the connection, the keys' prefixes and the ring.
- * Several keys get the strictest. A safe conditional write is strict,
- * and needs a majority of all owners in place of a local quorum. */
+ * Several keys get the strictest. A safe conditional write is strict. If
+ * `safe` is explicit, it needs a majority of all owners in place of a local
+ * quorum. */
 struct quorum quorum_of_call(const struct coord *coord,
                              const struct cmd_call *call);
 /* Return true if the write can run without a current copy of its keys. */

@@ -339,10 +339,43 @@ recommend_spare(struct writer *writer)
 }
 
 static void
+write_removal(struct writer *writer)
+{
+    const struct diagnosis_input *input = writer->input;
+
+    buf_must_printf(&writer->command, "kula-ctl remove");
+    for (uint32_t i = 0; i < input->member_count; i++)
+        if (input->members[i].is_failed)
+            add_argument(writer, &input->members[i]);
+}
+
+static bool
+is_in_lost_datacenter(const struct diagnosis_input *input,
+                      const struct diagnosis_member *member)
+{
+    for (uint32_t i = 0; i < input->member_count; i++) {
+        if (!input->members[i].is_failed &&
+            share_copies(input, member, &input->members[i]))
+            return false;
+    }
+    return member->slots > 0;
+}
+
+static void
+recommend_takeover(struct writer *writer)
+{
+    say(writer, " To take over from the lost data centre, make sure that its "
+                "nodes are stopped. Then remove them, which loses the data "
+                "that no live node has:");
+    write_removal(writer);
+    buf_must_printf(&writer->command, " --force");
+}
+
+static void
 recommend_removal(struct writer *writer, bool lacks_a_copy)
 {
     const struct diagnosis_input *input = writer->input;
-    uint32_t failed = count_members(input, is_failed), i;
+    uint32_t failed = count_members(input, is_failed);
     uint32_t missing = count_members(input, is_failed_owner) + lacks_a_copy;
     bool has_majority = 2 * failed < input->member_count;
 
@@ -356,10 +389,7 @@ recommend_removal(struct writer *writer, bool lacks_a_copy)
             return;
         }
         say(writer, failed == 1 ? "remove it" : "remove them");
-        buf_must_printf(&writer->command, "kula-ctl remove");
-        for (i = 0; i < input->member_count; i++)
-            if (input->members[i].is_failed)
-                add_argument(writer, &input->members[i]);
+        write_removal(writer);
     }
     if (!has_majority || (missing > 1 && missing >= input->quorums.w)) {
         say(writer, ", which loses the data that no live node has");
@@ -393,6 +423,7 @@ report_outage(struct writer *writer)
     const struct diagnosis_input *input = writer->input;
     uint32_t unreachable = count_members(input, is_unreachable), i;
     bool is_rebuilding = has_removed_owner(input), has_failures;
+    bool have_failed = count_members(input, is_failed) == unreachable;
     bool may_lack_data = false;
     enum impact_state states[RING_NUMBERS] = {0};
     struct impact impact;
@@ -419,7 +450,10 @@ report_outage(struct writer *writer)
         say(writer, "Restart ");
         say_names(writer, is_unreachable);
         say(writer, ", or restore the network.");
-        if (count_members(input, is_failed) == unreachable)
+        if (have_failed && impact.affected > 0 &&
+            count_members(input, is_in_lost_datacenter) > 0)
+            recommend_takeover(writer);
+        else if (have_failed)
             recommend_removal(writer, is_rebuilding || (may_lack_data &&
                                                         impact.affected > 0));
     }
@@ -473,6 +507,44 @@ report_full(struct writer *writer, const struct diagnosis_member *self)
         buf_must_printf(&writer->command, "kula-ctl disk");
     }
     emit(writer, "full", WRITES, slots);
+}
+
+/* ---- settings ---- */
+
+/* A quorum of 1 was never a default, so it counts as deliberate. */
+static void
+check_quorums(struct writer *writer)
+{
+    const struct diagnosis_input *input = writer->input;
+    const struct impact_quorums *quorums = &input->quorums;
+    uint32_t copies = ring_map_copies(input->map), majority = copies / 2 + 1;
+    uint32_t slots = ring_map_slot_count(input->map);
+
+    if (quorums->w < 2 || copies < 2) return;
+    if (input->replicas->dc_count <= 1 && quorums->r > 1 &&
+        quorums->r + quorums->w <= copies) {
+        buf_must_printf(&writer->text,
+                        "With %u copies, read-quorum %u and write-quorum %u do "
+                        "not overlap, so a read can miss an acknowledged "
+                        "write. Use majorities:",
+                        copies, quorums->r, quorums->w);
+        buf_must_printf(&writer->command,
+                        "kula-ctl config set read-quorum %u write-quorum %u",
+                        majority, majority);
+        emit(writer, "warning", 0, slots);
+    }
+    if (!input->is_conditional_auto || quorums->is_conditional_safe ||
+        quorums->is_strict)
+        return;
+    say(writer, "In this ring, conditional-writes auto means available: a "
+                "partition can grant a lock twice, and lose or repeat queued "
+                "jobs. Set it to available to accept that, or to safe");
+    if (input->replicas->dc_count > 1)
+        say(writer, ", which waits for the WAN under scope local");
+    say(writer, ":");
+    buf_must_printf(&writer->command,
+                    "kula-ctl config set conditional-writes safe");
+    emit(writer, "warning", 0, slots);
 }
 
 /* ---- racks ---- */
@@ -556,5 +628,6 @@ diagnosis_run(const struct diagnosis_input *input,
         if (input->members[i].is_self && input->refuses_writes != NULL)
             report_full(&writer, &input->members[i]);
     }
+    check_quorums(&writer);
     diagnosis_check_racks(input, sink);
 }

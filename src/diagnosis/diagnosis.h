@@ -28,6 +28,7 @@ struct diagnosis_input {
     struct impact_quorums quorums;
     const struct impact_quorums *rules; /* in effect for each prefix rule */
     uint32_t rule_count;
+    bool is_conditional_auto;   /* conditional-writes */
     const char *refuses_writes; /* why this node does, or NULL */
     uint32_t stuck_transactions;
 };
@@ -35,7 +36,7 @@ struct diagnosis_input {
 struct finding {
     /* "failing": commands fail; "working": they do not, despite an outage;
      * "fix": how to end the outage; "full": this node refuses writes;
-     * "warning": the ring works, but is badly laid out. */
+     * "warning": the ring works, but is badly laid out or configured. */
     const char *kind;
     uint32_t classes;    /* bitmap of the enum impact_class that fail */
     uint32_t slots;      /* that it is about */

@@ -444,9 +444,9 @@ struct ring {
     int64_t sets_forks_ms;        /* until when other nodes may have forks */
     uint64_t sets_transfer_bytes; /* and the bytes received until then */
     uint32_t sets_transfer_slots, sets_transfer_left;
-    bool is_first_run;     /* this process started without a ring */
-    bool has_safe_default; /* the ring was founded with safe conditional writes
-                            */
+    bool is_first_run; /* this process started without a ring */
+    uint64_t defaults; /* enum quorum_defaults; written under the lock */
+    uint32_t majority; /* of the map's owners; 0 without a map */
     bool is_stale, is_joined;
     bool is_quieting;         /* LOADING, but a command may still be running: */
     uint64_t quiet_turns[64]; /* of each worker, when that began */
@@ -551,8 +551,6 @@ void ring_member_frame(struct worker *worker, struct bus_link *link,
 /* ring.c */
 /* What a directive of type number or enum says now. */
 int64_t ring_setting(const struct ring *ring, enum setting id);
-/* Return true if conditional-writes means `safe` with N = `copies`. */
-bool ring_is_conditional_safe(const struct ring *ring, uint32_t copies);
 uint64_t ring_key_count(const struct ring *ring);
 /* The wall time, or one above all stamps of the last life. */
 int64_t ring_life_ms(const struct ring *ring, int64_t wall_ms);

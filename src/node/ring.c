@@ -186,16 +186,6 @@ ring_setting(const struct ring *ring, enum setting id)
     return settings_int(ring->node->shared.settings, id);
 }
 
-bool
-ring_is_conditional_safe(const struct ring *ring, uint32_t copies)
-{
-    int64_t choice = ring_setting(ring, SETTING_CONDITIONAL_WRITES);
-
-    if (choice != CONDITIONAL_AUTO) return choice == CONDITIONAL_SAFE;
-    return ring->has_safe_default &&
-           2 * ring_setting(ring, SETTING_WRITE_QUORUM) > copies;
-}
-
 uint64_t
 ring_key_count(const struct ring *ring)
 {

@@ -16,6 +16,8 @@
 #include "base/memory.h"
 #include "node/placement_host.h"
 #include "node/sets_host.h"
+#include "node/settings/quorums.h"
+#include "ring/majority.h"
 
 #include <string.h>
 
@@ -265,6 +267,7 @@ take_map(struct worker *worker, const struct standing *now)
     struct ring *ring = worker->node->ring;
     struct ring_view *view = ring->view;
     struct ring_map *from = atomic_load(&view->map), *to;
+    uint32_t majority = ring->majority;
 
     if (from == NULL) set_first_phase(worker, now->is_alone);
     ring_enter(worker, NULL);
@@ -273,8 +276,11 @@ take_map(struct worker *worker, const struct standing *now)
      * could reach quorums that do not overlap theirs. */
     if (to != NULL && from != NULL && ring_map_hash(from) != ring_map_hash(to))
         members_flush(ring->members);
+    if (to != NULL) ring->majority = majority_of_map(to, &ring->replicas);
     ring_leave(worker);
     if (to == NULL) return from != NULL;
+    /* No command may see more owners together with the smaller quorums. */
+    if (ring->majority > majority) quorums_apply(ring);
     atomic_store_explicit(&view->map, to, memory_order_release);
     ring_retire_map(ring, from);
     placement_host_follow(worker);

@@ -10,6 +10,7 @@
 #include "node/placement_host.h"
 #include "node/sentinel_host.h"
 #include "node/sets_host.h"
+#include "node/settings/quorums.h"
 #include "node/shard_view.h"
 
 static void
@@ -118,9 +119,10 @@ topology_host_tick(struct worker *worker)
         .write_quorum = atomic_load(&ring->view->write_quorum),
         .home_dc = atomic_load(&ring->home_dc),
         .has_local_quorums = has_local_quorums(ring),
-        .is_safe_by_majority =
-            ring->has_safe_default &&
-            ring_setting(ring, SETTING_CONDITIONAL_WRITES) == CONDITIONAL_AUTO,
+        .r_follows_n = quorums_follow_n(ring, SETTING_READ_QUORUM),
+        .w_follows_n = quorums_follow_n(ring, SETTING_WRITE_QUORUM),
+        .is_safe_by_majority = quorums_are_safe(ring, 1) &&
+                               !quorums_are_safe(ring, RING_OWNERS_MAX),
         .is_stopping = node_is_stopping(worker->node),
     };
     bool is_busy;

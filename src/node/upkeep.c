@@ -16,6 +16,7 @@
 #include "node/admin/jobs.h"
 #include "node/overfull.h"
 #include "node/scaler.h"
+#include "node/settings/quorums.h"
 #include "replication/host/sets.h"
 #include "replication/host/summary.h"
 
@@ -232,15 +233,9 @@ read_settings(struct ring *ring)
     int64_t max_bytes = settings_int(settings, SETTING_MAXMEMORY);
     struct store_ring_stats stats;
 
-    atomic_store(&view->read_quorum,
-                 (uint32_t)ring_setting(ring, SETTING_READ_QUORUM));
-    atomic_store(&view->write_quorum,
-                 (uint32_t)ring_setting(ring, SETTING_WRITE_QUORUM));
+    quorums_apply(ring);
     atomic_store(&view->is_strict,
                  ring_setting(ring, SETTING_QUORUM_MODE) == QUORUM_STRICT);
-    atomic_store(
-        &view->is_conditional_safe,
-        ring_is_conditional_safe(ring, ring_replicas_total(&ring->replicas)));
     read_datacenters(ring);
     store_keep_siblings(view->store, keeps_siblings);
     store_ring_stats(ring->node->shared.store, &stats);

@@ -4,6 +4,8 @@ src_libkula_a_SOURCES += \
 	src/ring/crc16.h \
 	src/ring/key_rules.c \
 	src/ring/key_rules.h \
+	src/ring/majority.c \
+	src/ring/majority.h \
 	src/ring/map.c \
 	src/ring/map.h \
 	src/ring/pick.c \

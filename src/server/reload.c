@@ -4,6 +4,7 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "command/acl/login.h"
+#include "config/derived.h"
 #include "node/reports/own_call.h"
 #include "node/settings/access.h"
 #include "os/clock.h"
@@ -37,7 +38,8 @@ remember(struct reload *reload, const struct settings *settings, bool is_start)
     for (id = 0; id < SETTING_COUNT; id++) {
         if (!is_start && needs_restart(id)) continue;
         reload->values[id].used = 0;
-        settings_show(settings, id, &reload->values[id]);
+        if (!settings_is_derived(settings, id))
+            settings_show(settings, id, &reload->values[id]);
     }
 }
 
@@ -104,10 +106,11 @@ find_changes(const struct reload *reload, const struct settings *settings,
         struct buf *value = &changes->values[id];
 
         buf_must_reserve(value, 1);
-        settings_show(settings, id, value);
+        if (!settings_is_derived(settings, id))
+            settings_show(settings, id, value);
         if (bytes_equal(buf_bytes(value), buf_bytes(&reload->values[id])))
             continue;
-        if (needs_restart(id)) {
+        if (needs_restart(id) || settings_is_derived(settings, id)) {
             log_line(LOG_LEVEL_WARNING, "reload: changing %s needs a restart",
                      settings_name(id));
             continue;

@@ -6,6 +6,7 @@
 #include "topology/plan.h"
 
 #include "base/memory.h"
+#include "ring/majority.h"
 #include "topology/gauges.h"
 #include "topology/tokens.h"
 #include "topology/vote.h"
@@ -216,14 +217,27 @@ quorum_span(const struct topology_input *input,
     return most;
 }
 
+struct quorums {
+    uint32_t r, w;
+};
+
+static struct quorums
+quorums_with(const struct topology_input *input,
+             const struct ring_replicas *replicas)
+{
+    uint32_t majority = majority_of_replicas(replicas);
+
+    return (struct quorums){input->r_follows_n ? majority : input->read_quorum,
+                            input->w_follows_n ? majority
+                                               : input->write_quorum};
+}
+
 static bool
-loses_overlap(const struct topology_input *input, uint32_t before,
+loses_overlap(struct quorums old, uint32_t before, struct quorums next,
               uint32_t after)
 {
-    uint32_t r = input->read_quorum, w = input->write_quorum;
-
-    return (r + w > before && r + w <= after) ||
-           (2 * w > before && 2 * w <= after);
+    return (old.r + old.w > before && next.r + next.w <= after) ||
+           (2 * old.w > before && 2 * next.w <= after);
 }
 
 /* Return the new number of owners among which quorums stop overlapping, or 0.
@@ -233,14 +247,17 @@ find_lost_overlap(const struct topology_input *input,
                   const struct ring_replicas *from,
                   const struct ring_replicas *to)
 {
+    struct quorums old = quorums_with(input, from),
+                   next = quorums_with(input, to);
     uint32_t i, k;
 
-    if (loses_overlap(input, quorum_span(input, from), quorum_span(input, to)))
+    if (loses_overlap(old, quorum_span(input, from), next,
+                      quorum_span(input, to)))
         return quorum_span(input, to);
     for (i = 0; i < from->dc_count && input->has_local_quorums; i++) {
         for (k = 0; k < to->dc_count; k++) {
             if (from->dcs[i].dc == to->dcs[k].dc &&
-                loses_overlap(input, from->dcs[i].count, to->dcs[k].count))
+                loses_overlap(old, from->dcs[i].count, next, to->dcs[k].count))
                 return to->dcs[k].count;
         }
     }
@@ -253,7 +270,7 @@ check_quorums(struct planner *planner, const struct ring_replicas *from,
 {
     const struct topology_input *input = planner->input;
     uint32_t after = find_lost_overlap(input, from, to);
-    uint32_t r = input->read_quorum, w = input->write_quorum;
+    uint32_t r = quorums_with(input, to).r, w = quorums_with(input, to).w;
 
     if (after != 0)
         return refuse(

@@ -63,8 +63,9 @@ enum topology_progress {
 struct topology_input {
     int64_t now_ms, replace_after_ms, node_timeout_ms;
     uint32_t read_quorum, write_quorum;
-    uint64_t home_dc;       /* as in struct ring_set_rules */
-    bool has_local_quorums; /* scope each, or scope local with a home */
+    bool r_follows_n, w_follows_n; /* see ring/majority.h */
+    uint64_t home_dc;              /* as in struct ring_set_rules */
+    bool has_local_quorums;        /* scope each, or scope local with a home */
     bool
         is_safe_by_majority; /* conditional writes are safe only while 2W > N */
     const char *refusal;     /* static text if changes are disabled, or NULL */

@@ -51,6 +51,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/ring_stories_commit.c \
 	tests/sim/ring_stories_counters.c \
 	tests/sim/ring_stories_datacenters.c \
+	tests/sim/ring_stories_defaults.c \
 	tests/sim/ring_stories_direct.c \
 	tests/sim/ring_stories_evict.c \
 	tests/sim/ring_stories_evict_load.c \

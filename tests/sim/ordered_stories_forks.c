@@ -280,6 +280,7 @@ CASE(forks, a_data_centre_goes_on_alone_and_keeps_its_writes_in_its_logs)
     ring.scope = "local";
     ring.home = "dc1";
     sim = start(ring, 6, &always);
+    sim_set_setting(sim, SETTING_CONDITIONAL_WRITES, "available");
     ALL_SAY(0, "SET n:", "10", "+OK\r\n");
     (void)sim_run_for(sim, 1000);
     sim_partition(sim, 0x15, 0x2a);

@@ -196,6 +196,8 @@ CASE(datacenters, a_lost_home_can_be_removed_by_force)
     sim_start(sim, 5);
     (void)sim_run_for(sim, 40 * 1000);
     (void)on_keys(sim, 5, "GET", "", "$1\r\na");
+    REFUSES(sim, 1, "SET lock b NX", "-NOQUORUM");
+    cr_assert(strstr(sim_call(sim, 1, "KULA.STATUS"), "To take over") != NULL);
     cr_assert(
         sim_call(
             sim, 1,
@@ -203,7 +205,6 @@ CASE(datacenters, a_lost_home_can_be_removed_by_force)
             [0] != '-');
     (void)sim_run_for(sim, 30 * 1000);
     cr_assert(eq(u32, sets_status(sim_sets(sim, 5))->unsettled, 0));
-    configure(sim, 1, "CONFIG SET conditional-writes safe");
     IS_LOCAL(on_keys(sim, 5, "APPEND", "b", ":2"));
     sim_free(sim);
 }
@@ -353,6 +354,33 @@ CASE(datacenters, safe_conditional_writes_need_a_majority_of_all_owners)
     sim_free(sim);
 }
 
+/* With eight nodes, RENAME spans replica sets. */
+CASE(datacenters, by_default_only_the_home_takes_conditional_writes)
+{
+    for (uint32_t nodes = NODES; nodes <= 8; nodes += 2) {
+        struct sim *sim = ring_of(&LOCAL, nodes, 418);
+        uint32_t all = (1u << nodes) - 1;
+
+        (void)sim_run_for(sim, 2000);
+        IS_LOCAL(on_keys(sim, 0, "RPUSH", "old", ":1"));
+        (void)sim_run_for(sim, WAN_MS);
+        sim_partition(sim, all & 0x55, all & 0xaa);
+        IS_LOCAL(on_keys(sim, 2, "RPUSH", "new", ":2"));
+        (void)sim_run_for(sim, DETECTED_MS);
+        IS_LOCAL(on_keys(sim, 4, "BLPOP", "1", "*2"));
+        IS_LOCAL(on_keys(sim, 0, "RENAME", "jobs", OK));
+        SAYS(sim, 0, "SET lock a NX", OK);
+        REFUSES(sim, 1, "SET lock b NX", "-NOQUORUM");
+        REFUSES(sim, 1, "RPUSH jobs lost", "-NOQUORUM");
+        SAYS(sim, 1, "SET plain b", OK);
+        sim_heal(sim);
+        is_equal(sim, nodes);
+        SAYS(sim, 1, "LRANGE jobs 0 -1", "*1\r\n$3\r\nnew\r\n");
+        SAYS(sim, 1, "DBSIZE", ":3\r\n");
+        sim_free(sim);
+    }
+}
+
 FULL_CASE(datacenters, primaries_follow_the_home)
 {
     static const char *const homes[] = {"dc2", "none", "nowhere", "dc1"};
@@ -421,8 +449,7 @@ FULL_CASE(datacenters, adding_one_needs_no_force_and_keeps_locks_exclusive)
     configure(sim, 0, "CONFIG SET scope local");
     replies_with(sim, "KULA.TOPOLOGY APPLY " ADD_DC2, "and home-datacenter");
     configure(sim, 0, "CONFIG SET home-datacenter dc1");
-    replies_with(sim, "KULA.TOPOLOGY APPLY " ADD_DC2, "stop protecting locks");
-    replies_with(sim, "KULA.TOPOLOGY PLAN FORCE " ADD_DC2, "a lock twice");
+    replies_with(sim, "KULA.TOPOLOGY PLAN " ADD_DC2, "5 of a key's 6 owners");
     configure(sim, 0, "CONFIG SET conditional-writes available");
     replies_with(sim, "KULA.TOPOLOGY PLAN " ADD_DC2, "warnings\r\n*0\r");
     configure(sim, 0, "CONFIG SET conditional-writes safe");

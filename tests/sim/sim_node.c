@@ -199,9 +199,10 @@ ring_settings(struct sim_node *node, const struct sim_ring *ring)
     (void)snprintf(text, sizeof(text), "%u", ring->replicas);
     set_named(node->settings, "replicas", text);
     (void)snprintf(text, sizeof(text), "%u", ring->read_quorum);
-    set_named(node->settings, "read-quorum", text);
+    if (ring->read_quorum != 0) set_named(node->settings, "read-quorum", text);
     (void)snprintf(text, sizeof(text), "%u", ring->write_quorum);
-    set_named(node->settings, "write-quorum", text);
+    if (ring->write_quorum != 0)
+        set_named(node->settings, "write-quorum", text);
     set_named(node->settings, "quorum-mode",
               ring->is_strict ? "strict" : "sloppy");
     set_named(node->settings, "conflict-policy",

@@ -98,3 +98,13 @@ def test_credential_mode(start_node, tmp_path, mode, warns):
     secret.chmod(mode)
     node = start_node("--ring-secret-file", secret)
     assert ("can be read by others" in node.log()) == warns
+
+
+def test_a_quorum_is_set_even_to_its_default(make_node, tmp_path):
+    node = make_node()
+    path = use_file(node, tmp_path, "read-quorum 3\n")
+    node.start()
+    path.write_text("write-quorum 2\n")
+    log = reload(node)
+    assert "write-quorum" in log and "read-quorum needs a restart" in log
+    assert setting(node, "read-quorum") == "3"

@@ -11,6 +11,7 @@
 #include "node/admin/control.h"
 #include "node/inside.h"
 #include "node/reports/findings.h"
+#include "node/settings/quorums.h"
 #include "topology/gauges.h"
 #include "topology/topology.h"
 
@@ -260,10 +261,10 @@ put_warnings(struct reply *reply, const struct ring *ring,
 {
     uint32_t before = ring_replicas_total(&ring->replicas);
     uint32_t after = ring_replicas_total(&plan->replicas);
-    uint32_t w = atomic_load(&ring->view->write_quorum);
+    uint32_t w = quorums_w_with(ring, &plan->replicas);
     bool is_strict = atomic_load(&ring->view->is_strict);
-    bool is_safe = ring_is_conditional_safe(ring, after);
-    bool loses_locks = !is_safe && ring_is_conditional_safe(ring, before);
+    bool is_safe = quorums_are_safe(ring, after);
+    bool loses_locks = !is_safe && quorums_are_safe(ring, before);
     bool needs_more =
         (is_safe || is_strict) && after > before && 2 * w <= after;
     uint32_t count = (uint32_t)loses_locks + needs_more;

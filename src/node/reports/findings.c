@@ -160,6 +160,8 @@ diagnose(struct ring *ring, struct diagnosis_input *input,
     input->replicas = &replicas;
     input->primaries = primaries;
     input->quorums = ring_quorums(ring);
+    input->is_conditional_auto =
+        ring_setting(ring, SETTING_CONDITIONAL_WRITES) == CONDITIONAL_AUTO;
     for (i = 0; prefixes != NULL && i < prefixes->count; i++) {
         rules[i] = rule_quorums(input->quorums, &prefixes->rules[i]);
         /* With a commit log, every owner keeps the values. */

@@ -22,8 +22,10 @@
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "config/derived.h"
 #include "node/admin/events.h"
 #include "node/inside.h"
+#include "node/settings/quorums.h"
 #include "node/settings/ring_config.h"
 
 #include <stdio.h>
@@ -63,10 +65,10 @@ static const enum setting agreed[] = {
 };
 _Static_assert(ARRAY_LEN(agreed) <= AGREED_COUNT_MAX, "see agreed_values");
 
-/* The founder publishes this line. A ring founded by a release without
- * conditional-writes lacks it, so there `auto` means `available`. */
-static const struct pair safe_default = {
-    .name = {"conditional-default", 19}, .version = 1, .value = {"safe", 4}};
+/* The founder publishes this line; see enum quorum_defaults. */
+static const struct pair safe_default = {.name = {"conditional-default", 19},
+                                         .version = DEFAULTS_FOLLOW_N,
+                                         .value = {"safe", 4}};
 
 static const struct bytes prefix_word = {"prefix:", 7};
 static const struct bytes deleted = {"-", 1};
@@ -78,6 +80,8 @@ read_value(const struct ring *ring, uint32_t which, char out[AGREED_BYTES])
 {
     struct buf text = {0};
 
+    out[0] = '\0'; /* each node derives such a value, and none publishes it */
+    if (settings_is_derived(ring->node->shared.settings, agreed[which])) return;
     settings_show(ring->node->shared.settings, agreed[which], &text);
     ASSERT(text.used < AGREED_BYTES);
     memcpy(out, text.data, text.used);
@@ -413,7 +417,9 @@ put_own(const struct ring *ring, struct pairs *pairs,
         struct pair pair = {.name = bytes_str(settings_name(agreed[i])),
                             .value = bytes_str(now->text[i])};
 
-        if (strcmp(ring->agreed.text[i], now->text[i]) == 0) continue;
+        if (strcmp(ring->agreed.text[i], now->text[i]) == 0 ||
+            pair.value.size == 0)
+            continue;
         pair.version = next_version(pairs, pair.name, wall_ms);
         pairs_put(pairs, &pair);
     }
@@ -430,6 +436,7 @@ take_setting(struct ring *ring, uint32_t which, struct bytes value)
     if (bytes_equal(bytes_str(was), value)) return;
     read_value(ring, which, now);
     if (strcmp(now, was) != 0) return; /* set since: published next */
+    if (now[0] == '\0') (void)snprintf(now, sizeof(now), "unset");
     if (value.size < AGREED_BYTES)
         err = settings_set(ring->node->shared.settings, agreed[which], &value,
                            1, why);
@@ -478,7 +485,7 @@ agreed_take(struct worker *worker)
     if (!bytes_equal(text, buf_bytes(&ring->agreed_text))) is_news = true;
     is_news |= ring->is_agreed_new;
     ring->is_agreed_new = false;
-    is_founding = ring->is_first_run && !ring->has_safe_default &&
+    is_founding = ring->is_first_run && ring->defaults == DEFAULTS_AVAILABLE &&
                   members_is_alone(ring->members);
     if (!(is_news || is_founding) || !is_of_this_ring(ring)) {
         ring_leave(worker);
@@ -490,7 +497,7 @@ agreed_take(struct worker *worker)
     pairs_take(pairs, buf_bytes(&mine));
     pairs_take(pairs, buf_bytes(&there));
     if (is_founding) pairs_put(pairs, &safe_default);
-    ring->has_safe_default = pairs_version(pairs, safe_default.name) != 0;
+    ring->defaults = pairs_version(pairs, safe_default.name);
     put_own(ring, pairs, &now, worker->env->wall_ms);
     keep(ring, pairs, worker->env->wall_ms);
     ring_leave(worker);
@@ -507,7 +514,7 @@ agreed_forget(struct ring *ring)
 {
     lock_take(&ring->lock);
     ring->agreed_text.used = 0;
-    ring->has_safe_default = false;
+    ring->defaults = DEFAULTS_AVAILABLE;
     memset(ring->applied, 0, sizeof(ring->applied));
     ring_retire_prefixes(ring,
                          atomic_exchange(&ring->node->shared.prefixes, NULL));

@@ -222,6 +222,31 @@ CASE(diagnosis, half_of_the_owners_keep_a_primary_but_elect_none)
     expect(&bed, "No command fails");
 }
 
+CASE(diagnosis, names_the_takeover_even_to_a_majority)
+{
+    struct bed bed;
+
+    bed_init(&bed, "abcAB");
+    bed.replicas =
+        (struct ring_replicas){.dc_count = 2, .dcs = {{0, 2}, {1, 2}}};
+    fail(&bed, 3);
+    fail(&bed, 4);
+    expect(&bed, "kula-ctl remove c3 c4 --force");
+}
+
+CASE(diagnosis, warns_of_the_defaults_of_older_rings)
+{
+    struct bed bed;
+
+    bed_init(&bed, "abcde");
+    bed.input.quorums.is_conditional_safe = false;
+    cr_assert_str_eq(diagnose(&bed), ""); /* the operator wrote `available` */
+    bed.input.is_conditional_auto = true;
+    expect(&bed, "kula-ctl config set conditional-writes safe");
+    bed.replicas.count = 5;
+    expect(&bed, "kula-ctl config set read-quorum 3 write-quorum 3");
+}
+
 CASE(diagnosis, warns_only_of_racks_that_limit_the_ring)
 {
     static const char *const even[] = {"abc",    "aab",  "aaaaa", "aabbcc",

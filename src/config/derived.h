@@ -1,0 +1,17 @@
+/*
+ * derived.h - defaults that change while the server runs.
+ */
+#ifndef CONFIG_DERIVED_H
+#define CONFIG_DERIVED_H
+
+#include "config/settings.h"
+
+/* Return true if the setting is unset, and its default depends on the ring. Its
+ * value then differs in meaning from the same value when set. */
+bool settings_is_derived(const struct settings *settings, enum setting id);
+/* Give such a number its value, unless it is set. CONFIG GET shows the value,
+ * and CONFIG REWRITE omits it. A concurrent CONFIG SET wins. */
+void settings_derive(struct settings *settings, enum setting id,
+                     int64_t number);
+
+#endif

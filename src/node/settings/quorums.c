@@ -1,0 +1,53 @@
+#include "node/settings/quorums.h"
+
+#include "config/derived.h"
+#include "node/inside.h"
+#include "ring/majority.h"
+
+bool
+quorums_follow_n(const struct ring *ring, enum setting id)
+{
+    return ring->defaults >= DEFAULTS_FOLLOW_N &&
+           settings_is_derived(ring->node->shared.settings, id);
+}
+
+uint32_t
+quorums_w_with(const struct ring *ring, const struct ring_replicas *replicas)
+{
+    return quorums_follow_n(ring, SETTING_WRITE_QUORUM)
+               ? majority_of_replicas(replicas)
+               : atomic_load(&ring->view->write_quorum);
+}
+
+bool
+quorums_are_safe(const struct ring *ring, uint32_t copies)
+{
+    int64_t choice = ring_setting(ring, SETTING_CONDITIONAL_WRITES);
+    int64_t w = ring_setting(ring, SETTING_WRITE_QUORUM);
+
+    if (choice != CONDITIONAL_AUTO) return choice == CONDITIONAL_SAFE;
+    return (ring->defaults >= DEFAULTS_FOLLOW_N && w > 1) ||
+           (ring->defaults >= DEFAULTS_BY_MAJORITY && 2 * w > copies);
+}
+
+static uint32_t
+resolve(struct ring *ring, enum setting id)
+{
+    uint32_t majority =
+        ring->defaults >= DEFAULTS_FOLLOW_N ? ring->majority : 0;
+
+    settings_derive(ring->node->shared.settings, id,
+                    (int64_t)max_u64(majority, MAJORITY_LEAST));
+    return (uint32_t)ring_setting(ring, id);
+}
+
+void
+quorums_apply(struct ring *ring)
+{
+    struct ring_view *view = ring->view;
+
+    atomic_store(&view->read_quorum, resolve(ring, SETTING_READ_QUORUM));
+    atomic_store(&view->write_quorum, resolve(ring, SETTING_WRITE_QUORUM));
+    atomic_store(&view->is_conditional_safe,
+                 quorums_are_safe(ring, ring_replicas_total(&ring->replicas)));
+}

@@ -323,6 +323,7 @@ evict_tick(struct worker *worker)
 
     for (i = 1; i < evictions->fellow_end; i++)
         evictions->fellows[i].credit /= 2;
+    store_step_limit(worker->node->shared.store);
 }
 
 /* ---- life ---- */

@@ -44,6 +44,7 @@
 #include "server/start_timer.h"
 #include "server/tls_setup.h"
 #include "server/upgrade.h"
+#include "store/pressure.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -178,8 +179,9 @@ apply_memory_limit(struct server *server)
 
     if (imports) cmd_expect_held_keys(node_shared(server->node));
     store_hold_expired(store, imports, (int64_t)(clock_wall_us() / 1000));
-    store_limit(store, (uint64_t)settings_int(settings, SETTING_MAXMEMORY),
-                imports ? POLICY_NOEVICTION : (enum store_policy)policy);
+    store_approach_limit(
+        store, (uint64_t)settings_int(settings, SETTING_MAXMEMORY),
+        imports ? POLICY_NOEVICTION : (enum store_policy)policy);
 }
 
 static void

@@ -62,6 +62,8 @@ enum {
     MINOR_SHARE = 4,     /* of maxmemory: see is_data_minor */
     REPAY_TIMES =
         8, /* above the limit, a write frees this multiple of itself */
+    DESCENT_SHARE = 16, /* of the distance to a lower limit, in one step */
+    DESCENT_LEAST_SHARE = 256,          /* of the limit */
     REUSE_FROM = 16 * HEAP_CHUNK_BYTES, /* least maxmemory: see has_reusable */
 };
 
@@ -602,14 +604,60 @@ store_defer_eviction(struct store *store, bool is_deferred)
     atomic_store(&store->evictor.is_deferred, is_deferred);
 }
 
+static void
+set_limits(struct store *store, uint64_t max_bytes, uint64_t goal_bytes,
+           enum store_policy policy)
+{
+    struct evictor *evictor = &store->evictor;
+
+    /* Another worker must not evict for a limit that was meant to refuse. */
+    if (policy == POLICY_NOEVICTION) atomic_store(&evictor->policy, policy);
+    heap_set_limit(store->heap, goal_bytes);
+    atomic_store(&evictor->goal_bytes, goal_bytes);
+    atomic_store(&evictor->max_bytes, max_bytes);
+    atomic_store(&evictor->policy, policy);
+}
+
 void
 store_limit(struct store *store, uint64_t max_bytes, enum store_policy policy)
 {
-    atomic_store_explicit(&store->evictor.policy, (uint32_t)policy,
-                          memory_order_relaxed);
-    heap_set_limit(store->heap, max_bytes);
-    atomic_store_explicit(&store->evictor.max_bytes, max_bytes,
-                          memory_order_relaxed);
+    set_limits(store, max_bytes, max_bytes, policy);
+}
+
+void
+store_approach_limit(struct store *store, uint64_t max_bytes,
+                     enum store_policy policy)
+{
+    const struct evictor *evictor = &store->evictor;
+    uint64_t before = atomic_load(&evictor->max_bytes);
+    uint64_t used = (uint64_t)used_bytes(store);
+    /* the limit under which the store would be just full */
+    uint64_t start =
+        2 * used - (uint64_t)(aim_bytes(used) - reserve_bytes(used));
+
+    if (before != 0 && atomic_load(&evictor->policy) != POLICY_NOEVICTION)
+        start = min_u64(start, before);
+    /* No limit, or one that leaves no space for keys, applies at once. */
+    if (order_of_store(store) == NULL || !evict_has_candidates(store, policy) ||
+        max_bytes <= (uint64_t)atomic_load(&evictor->other_bytes))
+        start = 0;
+    set_limits(store, max_u64(start, max_bytes), max_bytes, policy);
+}
+
+void
+store_step_limit(struct store *store)
+{
+    struct evictor *evictor = &store->evictor;
+    uint64_t limit = atomic_load(&evictor->max_bytes);
+    uint64_t goal = atomic_load(&evictor->goal_bytes);
+    uint64_t step = limit / DESCENT_LEAST_SHARE + 1;
+
+    if (limit == goal || limit == 0 || goal == 0) return;
+    if (limit > goal && !store_is_over_maxmemory(store))
+        step = max_u64(step, (limit - goal) / DESCENT_SHARE);
+    /* A limit that was set meanwhile stays. */
+    (void)atomic_compare_exchange_strong(&evictor->max_bytes, &limit,
+                                         max_u64(limit - step, goal));
 }
 
 /* Idle memory goes back at once above maxmemory, else little by little while

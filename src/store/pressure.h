@@ -1,6 +1,6 @@
 /*
  * pressure.h - memory pressure in a ring, where only a slot's primary evicts.
- * No slot lock may be held during these calls.
+ * No slot lock may be held during these calls, unless noted.
  */
 #ifndef STORE_PRESSURE_H
 #define STORE_PRESSURE_H
@@ -22,5 +22,19 @@ void store_defer_eviction(struct store *store, bool is_deferred);
 /* Return true if copies have taken this node an eighth above maxmemory, and no
  * key can be evicted or moved to disk. */
 bool store_is_overfull(const struct store *store);
+
+/*
+ * As store_limit, but a ring node that must evict starts from what it uses, and
+ * descends with each store_step_limit. A node covers a shortage from the keys
+ * that it leads, before the other primaries' evictions arrive. So a sudden
+ * shortage would be evicted several times over. Neither call takes a lock.
+ */
+void store_approach_limit(struct store *store, uint64_t max_bytes,
+                          enum store_policy policy);
+void store_step_limit(struct store *store);
+
+/* Record on a follower that a key was used at another owner, so that its rank
+ * outlasts a failover. The slot must be locked. */
+void store_warm_copy(struct store *store, uint32_t slot, uint64_t hash);
 
 #endif

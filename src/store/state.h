@@ -55,7 +55,8 @@ struct evictor {
     struct lock lock; /* one worker evicts at a time */
     struct hand fresh, main, drain;
     struct rng rng;
-    _Atomic uint64_t max_bytes; /* maxmemory; 0: none */
+    _Atomic uint64_t max_bytes;  /* maxmemory; 0: none */
+    _Atomic uint64_t goal_bytes; /* maxmemory, to which max_bytes descends */
     _Atomic uint32_t policy;
     _Atomic int64_t other_bytes;   /* resident, but neither heap nor tables */
     _Atomic int64_t fresh_count;   /* entries that are FRESH or AGED */

@@ -55,7 +55,7 @@ stats_of(struct cache *cache, uint32_t node)
 }
 
 /* Pipeline SETs through node 0; return the first error, or NULL. Some keys are
- * written twice, which warms them on their primary but not on other owners. */
+ * written twice, which warms them. */
 static const char *
 write_batch(struct cache *cache, uint32_t size)
 {
@@ -190,6 +190,29 @@ CASE(ring_evict, keys_that_are_read_only_on_a_follower_survive)
         accepts(&cache, 4000, LIMIT / 5);
     }
     finish(&cache);
+}
+
+/* The hot keys are written, read at the primary, or read at either follower. */
+CASE(ring_evict, hot_keys_survive_a_failover)
+{
+    struct cache cache = cache_of(3, POLICY_ALLKEYS_LRU);
+    uint32_t primary = primary_of(cache.sim, 0, 3, "key:0");
+    char line[32];
+
+    cr_assert(ne(u32, primary, 0)); /* node 0 takes the writes */
+    SAYS(cache.sim, 0, "MSET read:0 a read:1 a read:2 a", "+OK\r\n");
+    for (uint32_t i = 0; i < 9; i++) {
+        set_keys(cache.sim, 0, KEPT_KEYS, "hot");
+        (void)snprintf(line, sizeof(line), "GET read:%u", i % 3);
+        SAYS(cache.sim, i % 3, line, "$1\r\na\r\n");
+    }
+    (void)sim_run_for(cache.sim, 100);
+    sim_crash(cache.sim, primary, false);
+    (void)sim_run_for(cache.sim, 5000);
+    accepts(&cache, 4000, 3 * LIMIT);
+    has_keys(cache.sim, 0, KEPT_KEYS, "hot");
+    SAYS(cache.sim, 0, "EXISTS read:0 read:1 read:2", ":3\r\n");
+    sim_free(cache.sim);
 }
 
 /* While owners change, a primary may be asked for more than it leads. */

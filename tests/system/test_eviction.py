@@ -42,6 +42,26 @@ def test_a_full_ring_can_start_evicting(start_ring):
     assert_evicts(ring, 4000)
 
 
+@pytest.mark.parametrize("policy", [
+    "allkeys-lru", pytest.param("noeviction", marks=pytest.mark.full)])
+def test_a_lower_limit_evicts_only_the_excess(start_ring, policy):
+    ring = start_ring(5, "--node-timeout-ms", 30000,
+                      "--maxmemory-policy", policy)
+    client, keys = ring[0].client(), 30000
+    for first in range(0, keys, 100):
+        client.mset({f"{{{first}}}{i}": "x" * 2000 for i in range(100)})
+    limits = [info["used_memory"] - info["used_memory_dataset"] // 4
+              for info in (node.info() for node in ring)]
+    for node, limit in zip(ring, limits):
+        node.call("CONFIG", "SET", "maxmemory", limit)
+    for node in ring:
+        node.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+    for node, limit in zip(ring, limits):
+        assert node.call("SET", "new", "value")
+        wait_for(lambda: node.info()["used_memory"] <= limit, "eviction")
+    assert client.dbsize() > keys // 2
+
+
 def test_a_full_owner_stops_writes_at_the_other_nodes(start_ring):
     """The small node is the primary of only some of the keys."""
     ring = start_ring(3)

@@ -1,10 +1,12 @@
 #include "replication/host/reads.h"
 
 #include "replication/host/guard.h"
+#include "store/pressure.h"
 
 enum {
     REPORT_MS = 10,
     REPORT_BYTES = 64 * 1024, /* further reads go unreported */
+    SAMPLE_BYTES = 16 * 1024, /* likewise, at the primary */
     UNSENT_MAX = 256 * 1024,  /* on the link; likewise */
 };
 
@@ -12,8 +14,9 @@ void
 reads_note(struct local_set *local, uint32_t slot, uint64_t hash)
 {
     struct sets *sets = local->sets;
+    bool is_primary = sets->primaries[slot] % RING_NUMBERS == sets->self;
 
-    if (local->reads.used >= REPORT_BYTES) return;
+    if (local->reads.used >= (is_primary ? SAMPLE_BYTES : REPORT_BYTES)) return;
     if (local->reads.used == 0) wire_put_u8(&local->reads, CHECK_READS);
     wire_put_varint(&local->reads, slot);
     wire_put_u64(&local->reads, hash);
@@ -27,10 +30,12 @@ send_report(struct local_set *local)
 {
     uint32_t primary = rset_info(local->log).primary;
 
-    if (primary != RSET_NO_OWNER && primary != local->self &&
-        rset_table_unsent(local->sets->table, local->set->members[primary]) <
-            UNSENT_MAX)
-        (void)rset_send_check(local->log, primary, buf_bytes(&local->reads));
+    for (uint32_t i = 0; i < local->set->member_count; i++) {
+        if (i != local->self && (i == primary || primary == local->self) &&
+            rset_table_unsent(local->sets->table, local->set->members[i]) <
+                UNSENT_MAX)
+            (void)rset_send_check(local->log, i, buf_bytes(&local->reads));
+    }
     buf_deinit(&local->reads);
 }
 
@@ -49,17 +54,23 @@ reads_report(struct sets *sets)
 }
 
 bool
-reads_receive(const struct local_set *local, struct bytes report)
+reads_receive(struct local_set *local, struct bytes report)
 {
     struct store *store = local->sets->config.store;
     struct wire_reader reader = wire_reader(report);
+    bool is_primary = rset_info(local->log).holds_tenure;
 
     while (!wire_is_done(&reader)) {
         uint64_t slot = wire_varint(&reader), hash = wire_u64(&reader);
 
         if (reader.is_bad || slot >= store_slot_count(store)) return false;
         store_lock(store, (uint32_t)slot);
-        store_note_read(store, (uint32_t)slot, hash);
+        if (is_primary) {
+            store_note_read(store, (uint32_t)slot, hash);
+            reads_note(local, (uint32_t)slot, hash);
+        } else {
+            store_warm_copy(store, (uint32_t)slot, hash);
+        }
         store_unlock(store, (uint32_t)slot);
     }
     return true;

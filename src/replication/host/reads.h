@@ -1,9 +1,10 @@
 /*
- * reads.h - tell the primary which keys a follower's clients read.
+ * reads.h - tell the other owners which keys are read.
  *
- * Only the primary evicts, and it would otherwise take those keys for cold. A
- * report is a sequence of: varint slot | u64 key hash. Reports are not repeated
- * if they are lost. The lock must be held.
+ * Followers report to the primary, which alone evicts. It passes those reads
+ * and its own on to the followers, because one of them evicts after a failover.
+ * A report is a sequence of: varint slot | u64 key hash. Reports are not
+ * repeated if they are lost. The lock must be held.
  */
 #ifndef REPLICATION_HOST_READS_H
 #define REPLICATION_HOST_READS_H
@@ -15,7 +16,6 @@ void reads_note(struct local_set *local, uint32_t slot, uint64_t hash);
 /* Send the reports that are due. Return when to call again, or INT64_MAX. */
 int64_t reads_report(struct sets *sets);
 /* Return false if the report is malformed. */
-WARN_UNUSED bool reads_receive(const struct local_set *local,
-                               struct bytes report);
+WARN_UNUSED bool reads_receive(struct local_set *local, struct bytes report);
 
 #endif

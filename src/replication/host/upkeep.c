@@ -119,8 +119,7 @@ note_read(void *context, uint32_t slot, uint64_t hash)
     struct local_set *local =
         guard_hold() == GUARD_HELD ? local_of_slot(sets, slot) : NULL;
 
-    if (local != NULL && sets->primaries[slot] % RING_NUMBERS != sets->self)
-        reads_note(local, slot, hash);
+    if (local != NULL) reads_note(local, slot, hash);
 }
 
 void

@@ -1,6 +1,7 @@
 #include "replication/repair/changes.h"
 
 #include "ring/slot.h"
+#include "store/pressure.h"
 
 enum { RECORD_IN_SLOT = 0x42 };
 
@@ -126,6 +127,7 @@ changes_apply(struct store *store, const struct change_item *item,
         if (!store_evict(store, key->slot, key->hash, record->stamp, wall_ms))
             overwrite_remove(store, key->slot, key->hash);
     } else {
+        store_warm_copy(store, key->slot, key->hash);
         return overwrite_key(store, key, record, wall_ms);
     }
     return true;

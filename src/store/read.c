@@ -8,7 +8,9 @@
 #include "store/heat.h"
 #include "store/lookup.h"
 #include "store/order.h"
+#include "store/pressure.h"
 #include "store/replicate.h"
+#include "store/rules.h"
 #include "store/slot.h"
 #include "store/store.h"
 #include "store/table.h"
@@ -161,4 +163,23 @@ store_note_read(struct store *store, uint32_t slot, uint64_t hash)
     } else if (store->tier == NULL && heat_of(found.place) == HEAT_EXTERNAL) {
         heat_add_ghost(store, hash); /* see spares_stub() */
     }
+}
+
+void
+store_warm_copy(struct store *store, uint32_t slot, uint64_t hash)
+{
+    struct found found;
+    uint32_t heat;
+
+    if (atomic_load(&store->evictor.policy) == POLICY_NOEVICTION) return;
+    found = lookup_by_hash(store, slot, hash);
+    if (found.place.bucket == NULL) return;
+    heat = heat_of(found.place);
+    if (heat >= HEAT_TOP) return;
+    heat_touch(store, found.place);
+    /* Under a rule for fewer copies, more heat would keep the value here. */
+    if (rules_for_key(store, object_key(place_object(found.place))) >>
+            STORE_RULE_COPIES_SHIFT !=
+        0)
+        place_set_heat(found.place, (uint32_t)max_u64(heat, HEAT_MAIN));
 }

@@ -41,7 +41,7 @@ static const char *
 unrest(struct sim *sim, uint32_t node, uint32_t nodes, uint64_t *map_hash)
 {
     struct members *members;
-    struct ring_view *view;
+    struct ring_view *ring_view;
     const struct sets_status *status;
     struct member_view view;
     uint32_t i, up = 0;
@@ -49,8 +49,8 @@ unrest(struct sim *sim, uint32_t node, uint32_t nodes, uint64_t *map_hash)
     if (!sim_is_up(sim, node)) return "is down";
     if (sim_is_paused(sim, node)) return "is paused";
     members = sim_members(sim, node);
-    view = sim_replica(sim, node);
-    if (members == NULL || view == NULL) return "is not one of a ring";
+    ring_view = sim_replica(sim, node);
+    if (members == NULL || ring_view == NULL) return "is not one of a ring";
     if (members_standing(members) == MEMBERS_LOADING) return "is loading";
     for (i = 0; members_at(members, i, &view); i++) {
         if (view.health == MEMBER_REMOVED) continue;
@@ -64,9 +64,9 @@ unrest(struct sim *sim, uint32_t node, uint32_t nodes, uint64_t *map_hash)
         up++;
     }
     if (up != nodes) return "does not know all members";
-    if (ring_view_map(view) == NULL) return "has no map";
-    if (*map_hash == 0) *map_hash = ring_map_hash(ring_view_map(view));
-    if (*map_hash != ring_map_hash(ring_view_map(view)))
+    if (ring_view_map(ring_view) == NULL) return "has no map";
+    if (*map_hash == 0) *map_hash = ring_map_hash(ring_view_map(ring_view));
+    if (*map_hash != ring_map_hash(ring_view_map(ring_view)))
         return "has another map";
     if (topology_is_busy(sim_node(sim, node)->ring->topology) ||
         members_vote(members)->accepted != 0)

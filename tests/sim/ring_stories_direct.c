@@ -82,3 +82,20 @@ CASE(direct, a_primary_that_does_not_know_of_its_successor_is_not_believed)
     cr_expect_str_eq(sim_hear(sim, outsider, 0, 1), "$3\r\nnew\r\n");
     sim_free(sim);
 }
+
+/* The primary stays responsive, but can neither commit nor learn of its
+ * successor. */
+CASE(direct, requests_leave_a_primary_that_is_cut_off_from_its_followers)
+{
+    begin(3414);
+    sim_partition(sim, 1U << owners[0], 1U << owners[1] | 1U << owners[2]);
+    sim_say(sim, outsider, 0, "APPEND key er\r\n");
+    (void)sim_run_for(sim, 20);
+    sim_say(sim, outsider, 1, "EXISTS key\r\n");
+    cr_expect_str_eq(sim_hear(sim, outsider, 0, 1), ":5\r\n");
+    cr_expect_str_eq(sim_hear(sim, outsider, 1, 1), ":1\r\n");
+    sim_heal(sim);
+    is_equal(sim, NODES);
+    SAYS(sim, owners[0], "GET key", "$5\r\nolder\r\n");
+    sim_free(sim);
+}

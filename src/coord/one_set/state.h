@@ -41,6 +41,7 @@ struct op_set {
     uint8_t tries;         /* picks the member that relays it */
     uint8_t holds;         /* how often it has come too early */
     uint64_t first_tenure; /* that was known before it was in doubt */
+    uint64_t asked_tenure; /* that was known when it was last forwarded */
     int64_t delayed_ms;    /* its timeout counts from here at the earliest */
 
     /* Of a read; see client_order.h. */

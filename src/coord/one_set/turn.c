@@ -21,6 +21,23 @@ is_peer_usable(const struct coord *coord, const struct op *op)
            coord_link_is_usable(coord, coord_link_of(op->asked)->number);
 }
 
+/* A primary that is cut off from its followers never hears of its successor,
+ * and would hold the request until its timeout. */
+static bool
+is_peer_replaced(const struct coord *coord, const struct op *op)
+{
+    struct set_route route;
+    bool is_known;
+
+    if (op->set.id == 0 || op->set.asked_tenure == 0) return false;
+    waiting_lock(coord);
+    is_known = sets_route(coord->ordered.sets, op->set.id, &route);
+    sets_leave(coord->ordered.sets);
+    return is_known && route.tenure > op->set.asked_tenure &&
+           route.primary != RING_NOBODY &&
+           route.primary != coord_link_of(op->asked)->number;
+}
+
 /* A silent peer's link stays open for a while, but its requests go elsewhere.
  * A write from before this node knew its sets has no number. It cannot be sent
  * again, so it waits for its reply. */
@@ -33,7 +50,7 @@ leave_silent_peers(struct coord *coord)
         if (op->step == STEP_FORWARDED &&
             (op->set.id != 0 || !op->is_write ||
              op->spec->route == CMD_ROUTE_STAGE) &&
-            !is_peer_usable(coord, op))
+            (!is_peer_usable(coord, op) || is_peer_replaced(coord, op)))
             buf_must_add(&ids, &op->id, sizeof(op->id));
     }
     for (size_t at = 0; at < ids.used; at += sizeof(uint64_t)) {

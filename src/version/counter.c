@@ -239,7 +239,8 @@ counter_provisional(struct bytes value, struct stamp since, uint8_t *out,
     bool has_base = stamp_is_provisional(base) && base.bits > since.bits;
     size_t count = share_count(value), kept = 0;
 
-    *oldest = has_base ? base : STAMP_NEVER;
+    /* A base that no node wrote may be as old as the horizon. */
+    *oldest = has_base && stamp_node(base) != 0 ? base : STAMP_NEVER;
     for (size_t i = 0; i < count; i++) {
         struct share share = share_get(value, i);
 

@@ -223,3 +223,16 @@ CASE(counter, merges_commute_associate_and_repeat)
         cr_assert(equal(&left, &right));
     }
 }
+
+/* A primary ignores a cell whose oldest write is below its horizon. */
+CASE(counter, a_base_that_no_node_wrote_is_not_the_oldest_provisional_write)
+{
+    struct counter counter = begin(0, 11), cell;
+    struct stamp oldest;
+
+    add(&counter, 5, 101, 2, 100);
+    cell.size =
+        counter_provisional(bytes(&counter), STAMP_NEVER, cell.data, &oldest);
+    cr_assert(equal(&cell, &counter));
+    cr_assert(eq(u64, oldest.bits, stamp(101, 2).bits));
+}

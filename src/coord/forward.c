@@ -10,6 +10,7 @@
 #include "coord/one_set/early_reply.h"
 #include "coord/one_set/request.h"
 #include "coord/one_set/verdict.h"
+#include "coord/one_set/waiting.h"
 #include "coord/op.h"
 #include "coord/outcome.h"
 #include "coord/replies.h"
@@ -141,6 +142,17 @@ not_run(struct op *op, uint32_t self, uint32_t delay_ms)
     return outcome_of(op, OUTCOME_DONE);
 }
 
+/* On a slow link, every attempt with the same timeout would arrive late. */
+static void
+allow_for_transit(struct coord *coord, struct op *op)
+{
+    int64_t age_ms = coord_wall(coord) - (int64_t)(op->began_us / 1000);
+
+    if (age_ms > 0 && age_ms < WAITING_TIMEOUTS_MAX * coord->timeout_ms)
+        op_extend_now(coord, op,
+                      (uint32_t)min_u64((uint64_t)age_ms, REPLY_MORE_MAX_MS));
+}
+
 static struct outcome
 take_verdict(struct coord *coord, struct op *op, const struct frame *frame,
              uint8_t status, struct bytes text, struct position position)
@@ -150,6 +162,7 @@ take_verdict(struct coord *coord, struct op *op, const struct frame *frame,
     op_set_step(coord, op, STEP_RETRY); /* no attempt is under way */
     if (status == SET_ONCE_COMMITTED)
         return early_reply_take(coord, op, position);
+    if (status == REPLY_LATE) allow_for_transit(coord, op);
     if (status < SET_NOT_RUN)
         status = status == REPLY_AGAIN || status == REPLY_LATE ? SET_AGAIN
                                                                : SET_DONE;

@@ -1,5 +1,5 @@
 /*
- * Reads from a node outside the key's replica set.
+ * Requests from a node outside the key's replica set.
  */
 #include "sim/story.h"
 
@@ -11,13 +11,19 @@ static struct sim *sim;
 static uint32_t owners[3], outsider;
 
 static void
-begin(uint64_t seed)
+begin_with(const struct sim_ring *ring, uint64_t seed)
 {
-    sim = ring_of(&STRICT, NODES, seed);
+    sim = ring_of(ring, NODES, seed);
     owners_of(sim, NODES, "key", owners);
     outsider = (uint32_t)__builtin_ctz(
         ~(1U << owners[0] | 1U << owners[1] | 1U << owners[2]));
     SAYS(sim, outsider, "SET key old", "+OK\r\n");
+}
+
+static void
+begin(uint64_t seed)
+{
+    begin_with(&STRICT, seed);
 }
 
 static int64_t
@@ -97,5 +103,19 @@ CASE(direct, requests_leave_a_primary_that_is_cut_off_from_its_followers)
     sim_heal(sim);
     is_equal(sim, NODES);
     SAYS(sim, owners[0], "GET key", "$5\r\nolder\r\n");
+    sim_free(sim);
+}
+
+CASE(direct, a_request_whose_transfer_outlasts_the_timeout_is_served)
+{
+    struct sim_ring slow = STRICT;
+    struct buf line = {0};
+
+    slow.slow_links = 1;
+    begin_with(&slow, 3415);
+    buf_must_printf(&line, "SETNX key %060000d\r\n%c", 0, '\0');
+    sim_say(sim, outsider, 0, line.data);
+    cr_expect_str_eq(sim_hear(sim, outsider, 0, 1), ":0\r\n");
+    buf_deinit(&line);
     sim_free(sim);
 }

@@ -1,8 +1,8 @@
 /*
  * The oracles for collections. A write of unknown outcome may take effect at
  * any time after it was sent. Unless the run is safe, only the final reads and
- * the conditional writes must see all earlier writes.
- *
+ * the conditional writes must see all earlier writes. Moves and transfers are
+ * conditional, so they run only with a quorum and are always atomic.
  */
 #include "sim/types_history.h"
 
@@ -53,14 +53,6 @@ static void
 raise_to(int64_t *at_ms, int64_t ms)
 {
     if (ms > *at_ms) *at_ms = ms;
-}
-
-/* Return true if a write of unknown outcome may have changed only one of its
- * two keys. See the limits in src/types/README. */
-static bool
-may_tear(const struct trial *trial)
-{
-    return trial->key->is_split && !trial->rules->has_one_set;
 }
 
 /* ---- deletions of the whole key ---- */
@@ -243,7 +235,6 @@ struct queue {
     uint32_t *values;     /* owned; of the tokens of this key */
     uint32_t count;
     uint64_t unknown_takes, unknown_moves; /* in tokens */
-    uint64_t torn, doubled; /* moves that may have run in part, and that did */
 };
 
 static bool
@@ -286,8 +277,7 @@ note_removal(struct queue *queue, const struct types_op *op)
         struct token *token = token_of(queue, op, value);
 
         if (token == NULL) continue;
-        if (token->out[op->side] != NULL &&
-            (op->side == 0 || ++queue->doubled > queue->torn))
+        if (token->out[op->side] != NULL)
             blame(queue->trial, op, "was taken before", 0, value);
         token->out[op->side] = op;
         if (op->kind == OP_MOVE) token->in[1] = op;
@@ -312,7 +302,6 @@ follow_tokens(struct queue *queue)
         if (op->kind == OP_TAKE) queue->unknown_takes += op->count;
         if (op->kind == OP_MOVE) queue->unknown_moves++;
     }
-    queue->torn = may_tear(trial) ? queue->unknown_moves : 0;
     for (i = 0; i < trial->count; i++) {
         const struct types_op *op = trial->ops[i];
 
@@ -332,7 +321,7 @@ check_fates(const struct queue *queue)
     const struct trial *trial = queue->trial;
     const struct types_op end = {.replied_ms = NEVER};
     int64_t deleted_ms = deletions_for(trial, &end).may_until_ms;
-    uint64_t lost = 0, moved = 0, doubled = queue->doubled;
+    uint64_t lost = 0, moved = 0;
     uint32_t i;
 
     for (i = 0; i < queue->count; i++) {
@@ -340,7 +329,7 @@ check_fates(const struct queue *queue)
         const struct token *token = &queue->tokens[value];
         bool is_taken = token->out[0] != NULL && token->in[1] == NULL;
 
-        if (is_taken && token->out[1] != NULL && ++doubled > queue->torn) {
+        if (is_taken && token->out[1] != NULL) {
             blame(trial, token->out[1], "was in both keys", 0, value);
         } else if (token->out[1] != NULL && token->in[1] == NULL &&
                    ++moved > queue->unknown_moves) {
@@ -348,7 +337,7 @@ check_fates(const struct queue *queue)
         } else if (!is_taken && token->out[1] == NULL &&
                    token->in[0]->outcome == OUTCOME_DONE &&
                    token->in[0]->invoked_ms > deleted_ms &&
-                   ++lost > queue->unknown_takes + queue->torn) {
+                   ++lost > queue->unknown_takes) {
             blame(trial, token->in[0], "is lost", 0, value);
         }
     }
@@ -440,7 +429,7 @@ check_queue(const struct trial *trial)
         bool is_fresh = trial->rules->is_safe || op->is_final ||
                         (op->kind != OP_READ && is_one_history);
 
-        if (op->outcome != OUTCOME_DONE || (op->side == 1 && queue.torn > 0) ||
+        if (op->outcome != OUTCOME_DONE ||
             (op->kind != OP_READ && op->kind != OP_MOVE && op->kind != OP_TAKE))
             continue;
         check_returned(&queue, op, is_fresh);
@@ -456,7 +445,7 @@ static void
 check_increment(const struct trial *trial, const struct types_op *op)
 {
     const struct types_result *results = results_of(trial, op);
-    uint32_t least = 1, most = 0, torn = 0, i;
+    uint32_t least = 1, most = 0, i;
 
     for (i = 0; i < trial->count; i++) {
         const struct types_op *other = trial->ops[i];
@@ -464,16 +453,13 @@ check_increment(const struct trial *trial, const struct types_op *op)
         if (other->kind != op->kind) continue;
         least += precedes(other, op);
         most += other->invoked_ms <= op->replied_ms;
-        torn += may_tear(trial) && other->outcome == OUTCOME_UNKNOWN;
         if (other < op && other->outcome == OUTCOME_DONE &&
             results_of(trial, other)->value == results->value)
             blame(trial, op, "was counted before", 0, results->value);
     }
     if (results->value < least || results->value > most)
         blame(trial, op, "is a wrong count", 0, results->value);
-    if (op->kind == OP_TRANSFER &&
-        (results[0].value > results[1].value + torn ||
-         results[1].value > results[0].value + torn))
+    if (op->kind == OP_TRANSFER && results[0].value != results[1].value)
         blame(trial, op, "is not the other key's count", 0, results->value);
 }
 

@@ -7,6 +7,7 @@
  *     tests/sim/ring_swarm --seed 17 --count 1 --topology 1  members change
  *     tests/sim/ring_swarm --seed 17 --count 1 --types 1   collections
  *     tests/sim/ring_swarm --seed 17 --count 1 --datacenters 1  two or three
+ *     tests/sim/ring_swarm --seed 17 --count 1 --hints 1   hints are lost
  */
 #include "sim/ring_swarm.h"
 
@@ -26,6 +27,7 @@ enum { /* of a run without --seed */
        CHURN_SEEDS = SCALED(30, 4),
        TYPES_SEEDS = SCALED(16, 4),
        DATACENTER_SEEDS = SCALED(12, 3),
+       HINTS_SEEDS = SCALED(16, 8),
        LOG_SEEDS = SCALED(30, 6),
        LEAN_SEEDS = SCALED(15, 3), /* likewise */
 };
@@ -35,6 +37,7 @@ static struct swarm_options with;
 static const char *const fault_names[FAULT_KINDS] = {
     "memories lost, told",
     "memories lost, silently",
+    "holders of hints wiped",
     "nodes that came back with their log",
     "rings all down at once",
     "pauses up to 1 s",
@@ -84,7 +87,8 @@ enum {
     LEAN = 4,
     TOPOLOGY = 8,
     TYPES = 16,
-    DATACENTERS = 32
+    DATACENTERS = 32,
+    HINTS = 64
 };
 
 static const struct {
@@ -93,7 +97,8 @@ static const struct {
 } switches[] = {
     {"--quorums", &with.quorums}, {"--log", &with.logs},
     {"--lean", &with.lean},       {"--topology", &with.churn},
-    {"--types", &with.types},     {"--datacenters", &with.datacenters}};
+    {"--types", &with.types},     {"--datacenters", &with.datacenters},
+    {"--hints", &with.hints}};
 
 static uint32_t
 options_of(int argc, char **argv)
@@ -202,6 +207,10 @@ main(int argc, char **argv)
          has_once_failed ? ARRAY_LEN(once_failed_types) : 0, TYPES},
         {once_failed_types_log, 0,
          has_once_failed ? ARRAY_LEN(once_failed_types_log) : 0, TYPES | LOG},
+        {once_failed_hints, 0,
+         has_once_failed ? ARRAY_LEN(once_failed_hints) : 0, HINTS},
+        {once_failed_lean, 0, has_once_failed ? ARRAY_LEN(once_failed_lean) : 0,
+         LEAN},
         {NULL, SEVERAL_FROM, is_all ? SEVERAL_SEEDS : 0, 0},
         {NULL, PROBES_FROM, is_all ? PROBE_SEEDS : 0, 0},
         chosen,
@@ -214,6 +223,9 @@ main(int argc, char **argv)
         {NULL, seed, is_all ? DATACENTER_SEEDS : 0, DATACENTERS},
         {NULL, PROBES_FROM, is_all ? DATACENTER_SEEDS / 2 : 0,
          DATACENTERS | LOG},
+        {NULL, seed, is_all ? HINTS_SEEDS : 0, HINTS},
+        {NULL, SEVERAL_FROM, is_all ? HINTS_SEEDS / 4 : 0, HINTS | LOG},
+        {NULL, SEVERAL_FROM, is_all ? HINTS_SEEDS / 4 : 0, HINTS | TYPES},
     };
     uint64_t passed = 0, failed = 0;
     struct totals totals = {0};
@@ -244,6 +256,10 @@ main(int argc, char **argv)
     print_totals(&totals, passed + failed,
                  (double)(to.tv_sec - from.tv_sec) +
                      (double)(to.tv_nsec - from.tv_nsec) / 1e9);
+    if (is_all && totals.faults[LOST_HINTS] == 0) {
+        printf("no seed wiped a holder of hints\n");
+        failed++;
+    }
     printf("%llu passed, %llu failed\n", (unsigned long long)passed,
            (unsigned long long)failed);
     return failed > 0;

@@ -27,6 +27,7 @@ struct swarm_options {
     bool logs;           /* appendonly yes */
     bool types;          /* the clients use collections instead of strings */
     bool datacenters;    /* a WAN, scopes and a home */
+    bool hints;          /* holders of hints lose their data */
 };
 
 /* What a seed is about. */
@@ -71,6 +72,7 @@ struct world {
 enum fault_kind {
     LOST_TOLD,
     LOST_SILENTLY,
+    LOST_HINTS,
     KEPT,
     ALL_DOWN,
     PAUSE_SHORT,
@@ -109,6 +111,8 @@ bool swarm_run_seed(uint64_t seed, const struct swarm_options *with,
 
 /* Inject one random fault, if the plan allows the one that is drawn. */
 void faults_inject(struct world *world, struct totals *totals);
+/* Cut two nodes off so that hints arise, and soon wipe a node that has some. */
+void faults_wipe_hints(struct world *world, struct totals *totals);
 /* End the faults that are due, or all of them if `at_once`. */
 void faults_end(struct world *world, bool at_once);
 /* Start the next node that has never run. */

@@ -8,6 +8,7 @@
 #include "sim/ring_swarm.h"
 
 #include "replication/host/sets.h"
+#include "sim/inside.h"
 
 #include <stdio.h>
 
@@ -58,9 +59,9 @@ crash(struct world *world, struct totals *totals)
     bool is_silent = rng_below(&world->dice, 2) == 0;
     bool is_kept = keeps_memory(world, is_silent);
 
-    if (!is_kept && !world->may_lose) return;
-    if (!sim_is_up(world->sim, node) || (!is_kept && has_hints(world, node)))
-        return;
+    if (!is_kept && (!world->may_lose || world->with.hints)) return;
+    if (!sim_is_up(world->sim, node)) return;
+    totals->faults[LOST_HINTS] += !is_kept && has_hints(world, node);
     crash_one(world, node, is_silent);
     if (!is_kept) world->may_lose = false;
     totals->faults[is_kept ? KEPT : is_silent ? LOST_SILENTLY : LOST_TOLD]++;
@@ -123,6 +124,10 @@ cut(struct world *world, struct totals *totals)
     if (world->with.types && world->plan.nodes > 3 && b > 1) {
         which = CUT_HALVES;
         one = 1u << a | 1u << (a + b) % world->plan.nodes;
+    }
+    if (world->with.hints && world->may_lose) {
+        which = CUT_HALVES;
+        one = 1u << a | 1u << (a != b ? b : (a + 1) % world->plan.nodes);
     }
     if (world->with.datacenters && b % 3 != 0) {
         which = CUT_HALVES;
@@ -197,6 +202,23 @@ faults_inject(struct world *world, struct totals *totals)
     case 6: reset(world, totals); break;
     case 7: jump(world, totals); break;
     }
+}
+
+void
+faults_wipe_hints(struct world *world, struct totals *totals)
+{
+    uint32_t node = (uint32_t)rng_below(&world->dice, world->present);
+
+    if (!world->may_lose || rng_below(&world->dice, 4) != 0) return;
+    if (!has_hints(world, node)) {
+        cut(world, totals);
+        return;
+    }
+    say(world, "wipe the hints of", node);
+    crash_one(world, node, rng_below(&world->dice, 2) == 0);
+    log_node_wipe(world->sim, node);
+    world->may_lose = false;
+    totals->faults[LOST_HINTS]++;
 }
 
 void

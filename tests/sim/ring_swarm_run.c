@@ -12,6 +12,7 @@
 #include "sim/ring_swarm.h"
 
 #include "base/memory.h"
+#include "replication/host/state.h"
 
 #include <stdio.h>
 
@@ -26,6 +27,22 @@ enum {
     NEVER_MS = 24 * 3600 * 1000, /* anti-entropy: not in this run */
 };
 
+/* A transaction goes on after its client has given up. All nodes must be up. */
+static bool
+have_transactions_ended(const struct world *world, char why[120])
+{
+    for (uint32_t i = 0; i < world->present; i++) {
+        const struct sets *sets = sim_sets(world->sim, i);
+
+        if (leases_any(&node_shared(sim_node(world->sim, i))->leases) ||
+            (sets != NULL && sets->ledgers.records > 0)) {
+            (void)snprintf(why, 120, "node %u has an open transaction", i);
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool
 wait_quiet(struct world *world, int64_t most_ms, const char *what)
 {
@@ -34,6 +51,7 @@ wait_quiet(struct world *world, int64_t most_ms, const char *what)
 
     while (sim_now_ms(world->sim) < until_ms) {
         if (check_is_quiet(world->sim, world->present, why) &&
+            have_transactions_ended(world, why) &&
             types_clients_are_idle(world->types) &&
             (world->clients == NULL || ring_clients_are_idle(world->clients))) {
             return true;
@@ -167,6 +185,7 @@ run_faults(struct world *world, struct totals *totals)
             faults_recycle_removed(world, false);
             faults_change_members(world, totals);
         }
+        if (world->with.hints) faults_wipe_hints(world, totals);
         if (world->plan.has_faults &&
             rng_below(&world->dice, world->plan.fault_one_in) == 0) {
             faults_inject(world, totals);
@@ -236,7 +255,6 @@ start_types(struct world *world, uint64_t seed, const struct sim_ring *ring)
         .clients = plan->clients,
         .rules = {.is_safe = rules->reads_are_fresh,
                   .may_evict = plan->has_evictions,
-                  .has_one_set = plan->nodes <= 3,
                   .slack_ms = plan->has_jumps && !plan->is_strict
                                   ? INT64_MAX
                                   : rules->slack_ms,
@@ -284,6 +302,17 @@ add_churn(struct plan *plan, struct rng *dice)
     plan->fault_ms += 10000;
     plan->has_faults = plan->has_rounds = true;
     plan->heals_itself = rng_below(dice, 4) == 0;
+}
+
+/* Hints need a sloppy ring with more nodes than copies. */
+static void
+add_hints(struct plan *plan, struct rng *dice)
+{
+    plan->nodes = 4 + (uint32_t)rng_below(dice, 2);
+    plan->joiners = 0;
+    plan->fault_ms = 8000 + plan->fault_ms / 4;
+    plan->has_faults = true;
+    plan->is_strict = false;
 }
 
 /* Two data centres with two or three copies each, or three with two. */
@@ -349,11 +378,13 @@ swarm_run_seed(uint64_t seed, const struct swarm_options *with, bool is_noisy,
         world->plan.nodes = 5;
     if (with->types && world->plan.nodes == 3 && seed % 3 == 1)
         world->plan.nodes = 5;
+    if (with->hints) add_hints(&world->plan, dice);
     if (with->churn) add_churn(&world->plan, dice);
     if (with->datacenters) add_datacenters(world, &ring);
     /* by the number, so that the others' dice fall as they did without */
-    world->plan.keeps_siblings =
-        seed % 8 == 3 && !with->quorums && !with->churn && !with->datacenters;
+    world->plan.keeps_siblings = seed % 8 == 3 && !with->quorums &&
+                                 !with->churn && !with->datacenters &&
+                                 !with->hints;
     world->plan.writes_alone =
         world->plan.keeps_siblings && !world->plan.is_strict;
     world->plan.policy = log.policy =
@@ -416,7 +447,8 @@ swarm_run_seed(uint64_t seed, const struct swarm_options *with, bool is_noisy,
                 availability_new(world->sim, config.nodes, &world->verdict);
         start_clients(world, config.workers);
         if (with->types) start_types(world, seed, &ring);
-        if (seed >= PROBES_FROM) start_probes(world, seed, &ring);
+        if (seed >= PROBES_FROM || with->hints)
+            start_probes(world, seed, &ring);
         run_faults(world, totals);
         (void)sim_run_for(world->sim, 2000);
         ring_clients_stop(world->clients);

@@ -34,4 +34,10 @@ static const uint64_t once_failed_types[] = {
 /* The same with --types 1 --log 1. */
 static const uint64_t once_failed_types_log[] = {20352};
 
+/* The same with --hints 1. */
+static const uint64_t once_failed_hints[] = {30, 35673283};
+
+/* The same with --lean 1. */
+static const uint64_t once_failed_lean[] = {35673276};
+
 #endif

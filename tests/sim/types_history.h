@@ -83,7 +83,6 @@ struct types_history {
 struct types_rules {
     bool is_safe;     /* strict or healthy: acknowledged writes are ordered */
     bool may_evict;   /* any key may vanish at any time */
-    bool has_one_set; /* of ordered replication, so every write is atomic */
     int64_t slack_ms; /* unless safe: by how much clocks may reorder writes */
     int64_t expiry_slack_ms;
 };

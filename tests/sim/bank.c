@@ -14,13 +14,11 @@ enum {
     TOKENS = 12,
     NUMBERS_MAX = 2 * ACCOUNTS_MAX,
     STARVED_MS = 2500, /* without faults */
-    LOOK_MS = 20,
+    LOOK_MS = 2,
     GIVE_UP_MS = 45 * 1000, /* longer than any fault */
 };
 
-/* A transfer also moves its amount in the field of its batch. A client begins a
- * new batch after a transfer that a fork may have taken, so audits of the
- * others stay exact. */
+/* A transfer also moves its amount in its client's field, which audits sum. */
 #define TRANSFER_LUA(from, to)                                                 \
     "local function add(k, x) "                                                \
     "local b = tonumber(redis.call('hget', k, 'balance') or 0) "               \
@@ -34,6 +32,7 @@ enum {
 
 enum job {
     JOB_MULTI,
+    JOB_MERGEABLE,
     JOB_WATCH,
     JOB_SCRIPT,
     JOB_UNDECLARED,
@@ -54,12 +53,7 @@ struct transfer {
     int64_t amount;
     enum ending ending;
     uint32_t entries; /* found in the end */
-    bool is_forked;
-};
-
-struct batch {
-    bool is_tainted;
-    int64_t audited_sum; /* the first that was not 0 */
+    bool may_be_partial;
 };
 
 struct teller {
@@ -68,9 +62,10 @@ struct teller {
     struct buf got, out;
     uint32_t index, node, awaited; /* replies */
     enum job job;
-    uint32_t step, transfer, batch, audited, first_read;
+    uint32_t step, transfer, audited, first_read;
     int64_t first_value, sent_ms;
     bool is_busy, is_last, has_stopped;
+    bool is_on_fork; /* the present job; see bank.h */
 };
 
 struct bank {
@@ -79,11 +74,8 @@ struct bank {
     struct verdict *verdict;
     struct teller tellers[CLIENTS_MAX];
     struct transfer *transfers;
-    struct batch *batches;
-    uint32_t transfer_count, batch_count;
+    uint32_t transfer_count;
     uint64_t plain_done, plain_unknown;
-    int64_t forked_ms;        /* when a set last ran as a fork; 0: never */
-    uint32_t forked_accounts; /* bitmap */
     struct bank_totals totals;
     bool is_closing;
 };
@@ -181,17 +173,6 @@ flush(struct teller *teller)
     teller->out.used = 0;
 }
 
-static void
-new_batch(struct teller *teller)
-{
-    struct bank *bank = teller->bank;
-
-    teller->batch = bank->batch_count++;
-    bank->batches =
-        mem_must_array(bank->batches, bank->batch_count, sizeof(struct batch));
-    bank->batches[teller->batch] = (struct batch){0};
-}
-
 static const struct transfer *
 new_transfer(struct teller *teller)
 {
@@ -229,11 +210,23 @@ say_transfer(struct teller *teller, const int64_t *balances)
         }
         say(teller, "HSET account%u t%u %lld", account, teller->transfer,
             amount);
-        say(teller, "HINCRBY account%u b%u %lld", account, teller->batch,
+        say(teller, "HINCRBY account%u b%u %lld", account, teller->index,
             amount);
     }
     say(teller, "EXEC");
     transfer->ending = ENDED_UNKNOWN;
+}
+
+static void
+say_mergeable(struct teller *teller)
+{
+    const struct transfer *transfer = new_transfer(teller);
+
+    say(teller, "MULTI");
+    say(teller, "HSET account%u t%u 0", transfer->from, teller->transfer);
+    say(teller, "HSET account%u t%u 0", transfer->to, teller->transfer);
+    say(teller, "EXEC");
+    teller->bank->transfers[teller->transfer].ending = ENDED_UNKNOWN;
 }
 
 static void
@@ -248,13 +241,13 @@ say_script(struct teller *teller, bool declares)
                                    "KEYS[2]") "\" 2 account%u "
                                               "account%u %lld t%u b%u %u",
             transfer->from, transfer->to, (long long)transfer->amount,
-            teller->transfer, teller->batch, loops);
+            teller->transfer, teller->index, loops);
     } else {
         say(teller,
             "EVAL \"" TRANSFER_LUA("KEYS[1]", "ARGV[5]") "\" 1 account%u %lld "
                                                          "t%u b%u %u account%u",
             transfer->from, (long long)transfer->amount, teller->transfer,
-            teller->batch, loops, transfer->to);
+            teller->index, loops, transfer->to);
     }
     teller->bank->transfers[teller->transfer].ending = ENDED_UNKNOWN;
 }
@@ -265,7 +258,7 @@ say_audit(struct teller *teller)
     struct bank *bank = teller->bank;
     uint32_t i;
 
-    teller->audited = bank->tellers[pick(bank, bank->config.clients)].batch;
+    teller->audited = pick(bank, bank->config.clients);
     if (teller->job == JOB_AUDIT_SCRIPT) {
         say(teller, "EVAL_RO \"" AUDIT_LUA "\" 1 account0 %u b%u",
             bank->config.accounts, teller->audited);
@@ -302,6 +295,7 @@ say_job(struct teller *teller)
         (void)new_transfer(teller);
         say_transfer(teller, NULL);
         break;
+    case JOB_MERGEABLE: say_mergeable(teller); break;
     case JOB_WATCH:
         transfer = new_transfer(teller);
         say(teller, "UNWATCH");
@@ -339,23 +333,62 @@ say_job(struct teller *teller)
 
 /* ---- forks ---- */
 
-static void
-look_for_forks(struct bank *bank)
+static bool
+reaches_fork(const struct teller *teller, const char *prefix, uint32_t number)
 {
-    if (!bank->config.has_faults || bank->config.is_strict) return;
-    for (uint32_t node = 0; node < bank->config.nodes; node++) {
-        const struct sets *sets =
-            sim_is_up(bank->sim, node) ? sim_sets(bank->sim, node) : NULL;
+    const struct bank_config *config = &teller->bank->config;
+    struct sim *sim = teller->bank->sim;
+    char name[24];
 
-        for (uint32_t slot = 0;
-             sets != NULL &&
-             slot < store_slot_count(sim_store(bank->sim, node));
-             slot++) {
-            if (!sets_is_ordered(sets, slot) &&
-                sets_primary(sets, slot) != RING_NOBODY)
-                bank->forked_ms = sim_now_ms(bank->sim);
-        }
+    (void)snprintf(name, sizeof(name), "%s%u", prefix, number);
+    for (uint32_t node = 0; node < config->nodes; node++) {
+        const struct sets *sets =
+            sim_is_up(sim, node) ? sim_sets(sim, node) : NULL;
+        uint32_t slot;
+
+        if (sets == NULL || sim_is_cut(sim, teller->node, node)) continue;
+        slot =
+            store_key(sim_store(sim, node), config->db, bytes_str(name)).slot;
+        if (!sets_is_ordered(sets, slot) &&
+            sets_primary(sets, slot) != RING_NOBODY)
+            return true;
     }
+    return false;
+}
+
+static bool
+is_audit(const struct teller *teller)
+{
+    return teller->job == JOB_AUDIT_MULTI || teller->job == JOB_AUDIT_SCRIPT;
+}
+
+static bool
+job_reaches_fork(const struct teller *teller)
+{
+    const struct bank *bank = teller->bank;
+
+    if (teller->job == JOB_MERGEABLE) {
+        const struct transfer *transfer = &bank->transfers[teller->transfer];
+
+        return reaches_fork(teller, "account", transfer->from) ||
+               reaches_fork(teller, "account", transfer->to);
+    }
+    if (teller->job == JOB_PAIR_READ)
+        return reaches_fork(teller, "pair", teller->first_read ^ teller->step);
+    for (uint32_t i = 0; is_audit(teller) && i < bank->config.accounts; i++) {
+        if (reaches_fork(teller, "account", i)) return true;
+    }
+    return false;
+}
+
+static void
+look_for_fork(struct teller *teller)
+{
+    const struct bank_config *config = &teller->bank->config;
+
+    if (config->has_faults && !config->is_strict && teller->is_busy &&
+        !teller->is_on_fork)
+        teller->is_on_fork = job_reaches_fork(teller);
 }
 
 static void
@@ -363,17 +396,11 @@ keep_looking_for_forks(void *context)
 {
     struct bank *bank = context;
 
-    look_for_forks(bank);
+    for (uint32_t i = 0; i < bank->config.clients; i++)
+        look_for_fork(&bank->tellers[i]);
     if (!bank_is_idle(bank))
         sim_at(bank->sim, sim_now_ms(bank->sim) + LOOK_MS,
                keep_looking_for_forks, bank);
-}
-
-static bool
-has_forked_since(struct bank *bank, int64_t since_ms)
-{
-    look_for_forks(bank);
-    return bank->forked_ms != 0 && bank->forked_ms + LOOK_MS >= since_ms;
 }
 
 /* ---- a client's life ---- */
@@ -389,14 +416,10 @@ end_job(struct teller *teller, enum ending ending)
     if (is_transfer &&
         bank->transfers[teller->transfer].ending == ENDED_UNKNOWN)
         bank->transfers[teller->transfer].ending = ending;
-    if (teller->job == JOB_MULTI && has_forked_since(bank, teller->sent_ms)) {
-        struct transfer *transfer = &bank->transfers[teller->transfer];
-
-        transfer->is_forked = true;
-        bank->forked_accounts |= 1U << transfer->from | 1U << transfer->to;
-        bank->batches[teller->batch].is_tainted = true;
-        new_batch(teller);
-    }
+    if (is_transfer)
+        bank->transfers[teller->transfer].may_be_partial =
+            teller->is_on_fork && !bank->config.has_one_list;
+    bank->totals.forked += teller->is_on_fork;
     if (teller->job == JOB_PLAIN_WRITE) {
         bank->plain_done += ending == ENDED_DONE;
         bank->plain_unknown += ending == ENDED_UNKNOWN;
@@ -445,17 +468,18 @@ take_reply(struct teller *teller, struct bytes all, struct bytes last)
         say(teller, "HGET pair%u n", 1 - teller->first_read);
         return true;
     }
-    if (teller->job == JOB_PAIR_READ && !has_forked_since(bank, 0) &&
+    if (teller->job == JOB_PAIR_READ && !teller->is_on_fork &&
         numbers[0] < teller->first_value)
         verdict_add(bank->verdict, "at %lld ms, read %lld after %lld",
                     (long long)sim_now_ms(bank->sim), (long long)numbers[0],
                     (long long)teller->first_value);
-    if ((teller->job == JOB_AUDIT_MULTI || teller->job == JOB_AUDIT_SCRIPT) &&
-        !has_forked_since(bank, teller->sent_ms)) {
+    if (is_audit(teller) && !teller->is_on_fork) {
         for (i = 0; i < count; i++)
             sum += numbers[i];
-        if (sum != 0 && bank->config.is_noisy) printf("an audit is off\n");
-        if (sum != 0) bank->batches[teller->audited].audited_sum = sum;
+        if (sum != 0)
+            verdict_add(bank->verdict, "at %lld ms, an audit of b%u found %lld",
+                        (long long)sim_now_ms(bank->sim), teller->audited,
+                        (long long)sum);
     }
     return false;
 }
@@ -500,6 +524,7 @@ on_bytes(void *context, struct sim_conn *conn, struct bytes bytes)
     uint32_t i;
 
     (void)conn;
+    look_for_fork(teller);
     if (bytes.size == 0) {
         hang_up(teller);
         if (teller->is_busy) end_job(teller, ENDED_UNKNOWN);
@@ -537,7 +562,9 @@ begin_job(void *context)
     teller->is_last = bank->is_closing;
     teller->job = teller->is_last ? JOB_MULTI : (enum job)pick(bank, JOB_COUNT);
     teller->step = 0;
+    teller->is_on_fork = false;
     say_job(teller);
+    look_for_fork(teller);
     flush(teller);
 }
 
@@ -599,7 +626,6 @@ bank_open(struct sim *sim, const struct bank_config *config,
     }
     for (i = 0; i < config->clients; i++) {
         bank->tellers[i] = (struct teller){.bank = bank, .index = i};
-        new_batch(&bank->tellers[i]);
         sim_at(sim, sim_now_ms(sim) + i, begin_job, &bank->tellers[i]);
     }
     look_for_silence(bank);
@@ -655,8 +681,7 @@ check_account(struct bank *bank, uint32_t account)
         sum += value;
         bank->transfers[strtoul(name + 1, NULL, 10)].entries++;
     }
-    /* A fork's increment loses to a later HSET. */
-    if (sum != balance && !(bank->forked_accounts >> account & 1)) {
+    if (sum != balance) {
         verdict_add(bank->verdict, "account%u has %lld, its entries %lld",
                     account, (long long)balance, (long long)sum);
     }
@@ -680,16 +705,10 @@ check_transfers(struct bank *bank)
         const struct transfer *transfer = &bank->transfers[i];
 
         if (transfer->ending == ENDED_UNKNOWN
-                ? transfer->entries == 1 &&
-                      (bank->config.has_one_list || !transfer->is_forked)
+                ? transfer->entries == 1 && !transfer->may_be_partial
                 : transfer->entries != (transfer->ending == ENDED_DONE ? 2 : 0))
             verdict_add(bank->verdict, "t%u ended as %d and has %u entries", i,
                         transfer->ending, transfer->entries);
-    }
-    for (i = 0; i < bank->batch_count; i++) {
-        if (!bank->batches[i].is_tainted && bank->batches[i].audited_sum != 0)
-            verdict_add(bank->verdict, "an audit of b%u found %lld", i,
-                        (long long)bank->batches[i].audited_sum);
     }
 }
 
@@ -732,7 +751,7 @@ bank_end(struct bank *bank, struct bank_totals *totals)
     totals->done += bank->totals.done;
     totals->refused += bank->totals.refused;
     totals->unknown += bank->totals.unknown;
+    totals->forked += bank->totals.forked;
     mem_free(bank->transfers);
-    mem_free(bank->batches);
     mem_free(bank);
 }

@@ -14,8 +14,13 @@
  * too.
  *  6. Without faults there is no error, and no command waits for long.
  *
- * availability.h applies too. The only exemptions are from 1, 2, 3 and 5, for a
- * mergeable transfer or a read while some set runs as a fork.
+ * availability.h applies too. Transfers that change balances are conditional,
+ * so they never run on a fork and have no exemption. A mergeable transfer only
+ * writes its two entries. If it was on a fork, spans sets and has an unknown
+ * outcome, it may leave one. A read on a fork is exempt from 3 and 5.
+ *
+ * A job counts as on a fork if, while it runs, its node or one connected to
+ * that routes one of the job's keys to a fork.
  */
 #ifndef SIM_BANK_H
 #define SIM_BANK_H
@@ -26,11 +31,12 @@ struct bank_config {
     uint32_t nodes, clients, accounts;
     uint32_t db;
     bool has_faults, has_only_crashes, has_one_list, is_strict, is_noisy;
+    bool aims_at_commits;
     struct availability *availability; /* may be NULL */
 };
 
 struct bank_totals {
-    uint64_t done, refused, unknown;
+    uint64_t done, refused, unknown, forked;
 };
 
 struct bank;

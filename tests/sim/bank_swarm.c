@@ -4,6 +4,9 @@
  * leak nothing.
  *
  *     bank_swarm [--seed FIRST] [--count SEEDS] [--nodes COUNT] [--noisy 1]
+ *                [--commits 1]
+ *
+ * With --commits, rings have several sets, and faults aim at open commits.
  *
  * Seeds from 1000000000 on have two data centres and scope local.
  */
@@ -17,6 +20,7 @@
 
 enum {
     DEFAULT_SEEDS = 16,
+    COMMIT_SEEDS = 4,
     STEP_MS = 100,
     CALM_MS = 1500,   /* how long clients work in a run without faults */
     STORMY_MS = 8000, /* and in one with faults */
@@ -78,6 +82,22 @@ cut(struct world *world)
     tell(world, "partition", side << 8 | (other & ~side));
     sim_partition(world->sim, side, other & ~side);
     world->heal_ms = sim_now_ms(world->sim) + 100 + roll(world, 5000);
+}
+
+/* Cut a node that holds a prepare or an outcome off from most others, for
+ * longer than a coordinator waits. */
+static void
+interrupt_commit(struct world *world)
+{
+    uint32_t node = roll(world, world->present);
+    uint32_t side = 1u << node | 1u << roll(world, world->present);
+
+    if (world->heal_ms != 0 || !sim_is_up(world->sim, node) ||
+        sim_sets(world->sim, node)->ledgers.records == 0)
+        return;
+    tell(world, "interrupt a commit; one side is", side);
+    sim_partition(world->sim, side, ((1u << world->present) - 1) & ~side);
+    world->heal_ms = sim_now_ms(world->sim) + 1500 + roll(world, 1500);
 }
 
 /* Slots move, so all sets are replaced several times. It may be refused. */
@@ -230,6 +250,8 @@ work(struct world *world, struct bank_totals *totals)
 
     while (sim_now_ms(world->sim) < until_ms) {
         if (world->bank.has_faults && roll(world, 12) == 0) fault(world);
+        if (world->bank.aims_at_commits && roll(world, 3) == 0)
+            interrupt_commit(world);
         change_rule(world);
         step(world);
     }
@@ -248,10 +270,15 @@ plan(struct world *world, struct sim_config *config, struct sim_ring *ring)
     uint32_t size = sizes[roll(world, ARRAY_LEN(sizes))];
 
     if (bank->nodes == 0) bank->nodes = size;
+    if (bank->aims_at_commits && bank->nodes < 4) bank->nodes = 5;
     bank->clients = 3 + roll(world, 8);
     bank->accounts = 2 + roll(world, 7);
     bank->db = roll(world, 8) == 0;
     bank->has_faults = bank->nodes > 1 && roll(world, 3) != 0;
+    if (bank->aims_at_commits) {
+        bank->db = 0;
+        bank->has_faults = true;
+    }
     bank->has_only_crashes = roll(world, 4) == 0;
     bank->has_one_list = bank->nodes <= 3 || bank->db != 0;
     world->has_logs = roll(world, 3) == 0;
@@ -288,6 +315,10 @@ add_datacenters(struct world *world, struct sim_config *config,
     ring->home = "dc1";
 }
 
+/* The seed under way, for a run that ends by a signal. */
+static uint64_t running;
+static const char *running_options;
+
 static void
 run_seed(struct plain *tally, uint64_t seed, struct bank_config options,
          struct bank_totals *totals)
@@ -303,6 +334,7 @@ run_seed(struct plain *tally, uint64_t seed, struct bank_config options,
     uint64_t blocks = mem_live_count();
     struct sim_ring ring;
 
+    running_options = options.aims_at_commits ? " --commits 1" : "";
     plan(&world, &config, &ring);
     world.moves_slots = seed % 4 == 3;
     if (seed >= DATACENTERS_FROM) add_datacenters(&world, &config, &ring);
@@ -322,8 +354,8 @@ run_seed(struct plain *tally, uint64_t seed, struct bank_config options,
     availability_free(world.bank.availability);
     sim_free(world.sim);
     PLAIN_CHECK(tally, world.verdict.count == 0,
-                "--seed %llu (%u nodes%s%s%s)\n%.*s", (unsigned long long)seed,
-                world.bank.nodes,
+                "--seed %llu%s (%u nodes%s%s%s)\n%.*s",
+                (unsigned long long)seed, running_options, world.bank.nodes,
                 !world.bank.has_faults        ? ""
                 : world.bank.has_only_crashes ? ", crashes"
                                               : ", faults",
@@ -335,14 +367,11 @@ run_seed(struct plain *tally, uint64_t seed, struct bank_config options,
                     (unsigned long long)seed);
 }
 
-/* The seed under way, for a run that ends by a signal. */
-static uint64_t running;
-
 static void
 on_signal(int number)
 {
-    (void)printf("replay: tests/sim/bank_swarm --seed %llu --count 1\n",
-                 (unsigned long long)running);
+    (void)printf("replay: tests/sim/bank_swarm --seed %llu --count 1%s\n",
+                 (unsigned long long)running, running_options);
     (void)signal(number, SIG_DFL);
     (void)raise(number);
 }
@@ -355,6 +384,7 @@ main(int argc, char **argv)
     const struct bank_config options = {
         .nodes = (uint32_t)min_u64(plain_option(argc, argv, "--nodes", 0),
                                    SIM_NODES_MAX),
+        .aims_at_commits = plain_option(argc, argv, "--commits", 0) != 0,
         .is_noisy = plain_option(argc, argv, "--noisy", 0) != 0};
     struct bank_totals totals = {0};
     struct plain tally = {0};
@@ -370,12 +400,19 @@ main(int argc, char **argv)
         running = once_failed[i];
         run_seed(&tally, running, options, &totals);
     }
+    for (i = 0; argc == 1 && i < COMMIT_SEEDS; i++) {
+        running = seed + i;
+        run_seed(&tally, running, (struct bank_config){.aims_at_commits = true},
+                 &totals);
+    }
     for (i = 0; argc == 1 && i < DATACENTER_SEEDS; i++) {
         running = DATACENTERS_FROM + i;
         run_seed(&tally, running, options, &totals);
     }
-    printf("%llu jobs done, %llu refused or aborted, %llu of unknown outcome\n",
+    printf("%llu jobs done, %llu refused or aborted, %llu of unknown outcome; "
+           "%llu on a fork\n",
            (unsigned long long)totals.done, (unsigned long long)totals.refused,
-           (unsigned long long)totals.unknown);
+           (unsigned long long)totals.unknown,
+           (unsigned long long)totals.forked);
     return plain_end(&tally);
 }

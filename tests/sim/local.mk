@@ -129,10 +129,10 @@ tests_sim_oneway_swarm_SOURCES = tests/sim/oneway_swarm.c \
 tests_sim_oneway_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_oneway_swarm_LDADD = $(PLAIN_LDADD)
 
-EXTRA_DIST += tests/sim/README tests/sim/check-bugs tests/sim/bugs_short \
+EXTRA_DIST += tests/sim/README tests/sim/check-bugs tests/sim/fresh-seeds \
 	tests/sim/log_long tests/sim/gossip_long tests/sim/bugs \
 	tests/sim/ordered_log_short
-check_scripts += tests/sim/bugs_short tests/sim/ordered_log_short
+check_scripts += tests/sim/fresh-seeds tests/sim/ordered_log_short
 check_long_scripts += tests/sim/check-bugs tests/sim/log_long \
 	tests/sim/gossip_long
 

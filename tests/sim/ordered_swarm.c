@@ -26,13 +26,14 @@ struct run {
 };
 
 static uint64_t running;
+static bool runs_with_log;
 
 static void
 on_signal(int number)
 {
     /* NOLINTNEXTLINE(bugprone-signal-handler): the process is ending anyway */
-    (void)printf("replay: tests/sim/ordered_swarm --seed %llu --count 1\n",
-                 (unsigned long long)running);
+    (void)printf("replay: tests/sim/ordered_swarm --seed %llu --count 1%s\n",
+                 (unsigned long long)running, runs_with_log ? " --log 1" : "");
     (void)signal(number, SIG_DFL);
     (void)raise(number);
 }
@@ -207,6 +208,7 @@ run_seed(struct plain *tally, uint64_t seed, bool has_log, bool is_noisy,
         .load_most_ms = 200 * (int64_t)(seed / 4 % 2)};
 
     running = seed;
+    runs_with_log = has_log;
     world->log = has_log ? &log : NULL;
     world->nodes = started + 1;
     world->ring = (struct sim_ring){

@@ -20,7 +20,8 @@ struct entry {
 struct settings {
     struct lock *lock; /* = &own_lock: taken through a const pointer too */
     struct lock own_lock;
-    bool is_frozen; /* set before threads start */
+    bool is_frozen;           /* set before threads start */
+    _Atomic uint64_t version; /* see settings_version() */
     /* client-output-buffer-limit: hard, soft, seconds */
     _Atomic int64_t limits[OUTPUT_CLASSES][3];
     struct entry entries[SETTING_COUNT];

@@ -78,6 +78,7 @@ put_value(struct settings *settings, enum setting id, struct value *value,
         entry->is_changed |= settings->is_frozen;
         entry->is_computed = false;
     }
+    settings->version++;
     lock_drop(settings->lock);
     mem_free(old);
 }
@@ -86,6 +87,12 @@ void
 settings_put(struct settings *settings, enum setting id, struct value *value)
 {
     put_value(settings, id, value, false);
+}
+
+uint64_t
+settings_version(const struct settings *settings)
+{
+    return atomic_load(&settings->version) + 1;
 }
 
 int64_t
@@ -412,6 +419,7 @@ settings_compute(struct settings *settings, enum setting id, struct bytes value)
     settings->entries[id].is_set = was_set;
     settings->entries[id].is_changed = was_changed;
     settings->entries[id].is_computed = !was_changed;
+    settings->version++;
     lock_drop(settings->lock);
     return ERR_OK;
 }
@@ -486,6 +494,7 @@ settings_restore(struct settings *settings,
         settings->entries[saved->id].is_set = saved->is_set;
         settings->entries[saved->id].is_changed = saved->is_changed;
         settings->entries[saved->id].is_computed = saved->is_computed;
+        settings->version++;
         lock_drop(settings->lock);
     }
 }

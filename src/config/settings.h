@@ -53,6 +53,8 @@ struct settings;
 struct settings *settings_new(void); /* all defaults */
 void settings_free(struct settings *settings);
 
+/* A positive number that rises whenever a setting is set or restored. */
+uint64_t settings_version(const struct settings *settings);
 /* Present value of a number, boolean (0, 1), enum (its index), memory size. */
 int64_t settings_int(const struct settings *settings, enum setting id);
 /* A copy of a text; the caller frees it with mem_free. */

@@ -453,6 +453,8 @@ struct ring {
     struct ring_retired *retired;
     struct stamp past;           /* the ceiling of the last life */
     struct agreed_values agreed; /* settings of the whole ring, as agreed */
+    struct agreed_values own;    /* and as this node has them */
+    uint64_t own_version;        /* settings_version() of `own` */
     int64_t node_timeout_ms;     /* as members have it */
     uint64_t load_commands;
     int64_t load_ms;

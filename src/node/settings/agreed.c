@@ -473,13 +473,14 @@ agreed_take(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
     struct buf there = {0}, mine = {0};
-    struct agreed_values now = {0};
+    uint64_t version = settings_version(ring->node->shared.settings);
     struct pairs *pairs;
     struct bytes text;
     bool is_news, is_founding;
 
-    read_values(ring, &now);
-    is_news = is_set_here(ring, &now);
+    if (version != ring->own_version) read_values(ring, &ring->own);
+    ring->own_version = version;
+    is_news = is_set_here(ring, &ring->own);
     ring_enter(worker, NULL);
     (void)members_settings(ring->members, &text);
     if (!bytes_equal(text, buf_bytes(&ring->agreed_text))) is_news = true;
@@ -498,10 +499,10 @@ agreed_take(struct worker *worker)
     pairs_take(pairs, buf_bytes(&there));
     if (is_founding) pairs_put(pairs, &safe_default);
     ring->defaults = pairs_version(pairs, safe_default.name);
-    put_own(ring, pairs, &now, worker->env->wall_ms);
+    put_own(ring, pairs, &ring->own, worker->env->wall_ms);
     keep(ring, pairs, worker->env->wall_ms);
     ring_leave(worker);
-    take_settings(ring, pairs, &now);
+    take_settings(ring, pairs, &ring->own);
     ring_config_apply(ring, pairs);
     mem_free(pairs);
     buf_deinit(&there);

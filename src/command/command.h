@@ -398,6 +398,7 @@ struct cmd_shared {
     _Atomic uint32_t feature_level;  /* of the ring; 0: there is no ring */
     _Atomic uint32_t monitor_count;
     _Atomic uint32_t move_era;      /* odd while keys may change their slots */
+    struct lock parser_lock;        /* see effects_begin_parse() */
     _Atomic int64_t pause_until_ms; /* monotonic; 0: not paused */
     _Atomic bool pause_only_writes;
     _Atomic bool is_loading; /* not yet one of its ring: LOADING */

@@ -1,6 +1,7 @@
 """The memory, work and traffic of JSON, Bloom filters and sparse bitmaps."""
 
 import json
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import redis
@@ -50,6 +51,37 @@ def test_parsing_uses_free_memory_and_gives_it_back(start_node):
     node.call("SETRANGE", "filler", 60 * MB, "x")
     with pytest.raises(redis.ResponseError, match="JSON value.*maxmemory"):
         node.call("JSON.SET", "doc", "$", unclosed)
+
+
+def test_parsers_wait_for_each_other(start_node):
+    node = start_node("--maxmemory", "96mb", "--script-max-memory", "1mb",
+                      "--io-threads", 4)
+    node.call("SETRANGE", "filler", 20 * MB, "x")
+    text = "{" + '"a":{},' * 110000 + '"b":1}'  # estimated at 40 MB
+    clients = [node.client() for _ in range(8)]
+    with ThreadPoolExecutor(len(clients)) as pool:
+        assert all(pool.map(
+            lambda i: clients[i].execute_command("JSON.SET", i, "$", text),
+            range(len(clients))))
+
+
+def test_a_full_cache_takes_a_large_document(start_node):
+    node = start_node("--maxmemory", "64mb",
+                      "--maxmemory-policy", "allkeys-lru")
+    for key in range(80):
+        node.call("SET", key, "x" * MB)
+    text = json.dumps([{"id": i, "name": "a"} for i in range(42000)])
+    assert node.call("JSON.SET", "doc", "$", text)
+
+
+def test_a_small_change_needs_no_budget(start_node):
+    node = start_node("--maxmemory", "48mb")
+    node.call("JSON.SET", "doc", "$", "[1,2]")
+    batch = node.client().pipeline()
+    for key in range(4):
+        batch.setrange(key, 20 * MB, "x")
+    batch.execute_command("JSON.SET", "doc", "$[*]", 3)
+    assert batch.execute()[-1]
 
 
 def test_merge_counts_matches_times_members(start_node):

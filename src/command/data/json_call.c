@@ -13,8 +13,8 @@ enum {
     QUOTED_BYTES_MAX = 128,
     /* A change of a row with a longer name or argument may fail. */
     SMALL_CHANGE_BYTES = 8 * 1024,
-    /* A parser that needs less does not draw on the budget. */
-    SMALL_PARSER_BYTES = 256 * 1024,
+    /* A command that adds less does not draw on the budget. */
+    SMALL_GROWTH_BYTES = 256 * 1024,
     /* A change set is copied on its way to the log and the followers. */
     CHANGE_SET_COPIES = 3,
     VALUE_BYTES_PER_STEP = 256,
@@ -97,10 +97,7 @@ reserve_for_parser(void *context, uint64_t bytes)
 {
     struct json_call *json = context;
 
-    if (bytes <= SMALL_PARSER_BYTES) return true;
-    if (!effects_reserve(json->call, bytes, false)) return false;
-    json->parser_bytes = bytes;
-    return true;
+    return effects_begin_parse(json->call, bytes, &json->parser_bytes);
 }
 
 bool
@@ -119,7 +116,7 @@ json_call_values(struct json_call *json, uint32_t at, uint32_t count)
         if (call->args[i].size > DOC_BYTES_MAX)
             return arguments_fail(call, "ERR " DOC_TOO_LARGE);
         result = doc_parse(&parser, call->args[i], &json->values);
-        effects_release(call, json->parser_bytes);
+        effects_end_parse(call, json->parser_bytes);
         json->parser_bytes = 0;
         if (result == DOC_NO_MEMORY) return arguments_fail(call, no_memory);
         if (result == DOC_INVALID) {
@@ -343,13 +340,17 @@ apply_one_of_many(struct json_call *json, const struct json_change *change,
                   uint32_t index)
 {
     int64_t size = steps_to_copy(json->doc);
+    uint64_t had = json->doc->elements.bytes;
     size_t logged = change_set_bytes(json->doc);
     const char *error = apply_one(json, change, index);
 
     if (error != NULL || !(json->call->spec->flags & CMD_DENYOOM)) return error;
     logged = CHANGE_SET_COPIES * (change_set_bytes(json->doc) - logged);
-    if (!effects_reserve(json->call, logged, true)) return no_memory;
-    json->change_bytes += logged;
+    json->grown_bytes += logged + max_u64(json->doc->elements.bytes, had) - had;
+    if (json->grown_bytes > SMALL_GROWTH_BYTES) {
+        if (!effects_reserve(json->call, logged, true)) return no_memory;
+        json->change_bytes += logged;
+    }
     if (!change->drops_values || !nest_limits_of(json->call).has_level_5)
         return NULL;
     size = steps_to_copy(json->doc) - size;

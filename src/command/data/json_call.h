@@ -32,6 +32,7 @@ struct json_call {
     int64_t steps;                       /* see jsonpath_steps() */
     int64_t pattern_steps;               /* see jsonpath_pattern_steps() */
     uint64_t parser_bytes, change_bytes; /* taken from the budget (effects.h) */
+    uint64_t grown_bytes;                /* of documents and change sets */
     size_t reply_end;                    /* the reply must not grow beyond it */
     struct bytes path_text;
     struct jsonpath path;

@@ -5,7 +5,12 @@
 #include "persist/journal.h"
 #include "store/write_context.h"
 
-enum { HEADROOM_SHARE = 5, HEADROOM_MIN = 16 * 1024 * 1024 };
+enum {
+    HEADROOM_SHARE = 5,
+    HEADROOM_MIN = 16 * 1024 * 1024,
+    SMALL_BYTES = 256 * 1024,
+    SMALL_SHARE = 40, /* of maxmemory, for all workers' small values */
+};
 
 size_t
 effects_limit(const struct cmd_env *env, bool is_script)
@@ -58,6 +63,30 @@ effects_may_grow(const struct cmd_call *call)
 
 /* ---- the budget ---- */
 
+/* A value that needs no more than this does not draw on the budget. */
+static uint64_t
+small_bytes(const struct cmd_env *env)
+{
+    uint64_t most = nest_limits_here(env).maxmemory;
+
+    if (most == 0) return UINT64_MAX;
+    return max_u64(SMALL_BYTES,
+                   most / SMALL_SHARE / max_u64(env->shared->worker_count, 1));
+}
+
+static uint64_t
+headroom(const struct cmd_env *env, uint64_t most, bool adds_data)
+{
+    uint64_t bytes = max_u64(most / HEADROOM_SHARE, HEADROOM_MIN);
+    uint64_t container = env->shared->facts.memory_limit_bytes;
+
+    if (!adds_data && container > most &&
+        settings_int(env->shared->settings, SETTING_MAXMEMORY_POLICY) !=
+            POLICY_NOEVICTION)
+        bytes = max_u64(bytes, (container - most) / 2);
+    return min_u64(bytes, effects_limit(env, true));
+}
+
 static uint64_t
 budget(const struct cmd_call *call, bool adds_data)
 {
@@ -66,8 +95,7 @@ budget(const struct cmd_call *call, bool adds_data)
     if (most == 0 || (call->nest != NULL && call->nest->is_decided))
         return UINT64_MAX;
     used = (uint64_t)store_used_bytes(call->env->shared->store);
-    end = most + min_u64(max_u64(most / HEADROOM_SHARE, HEADROOM_MIN),
-                         effects_limit(call->env, true));
+    end = most + headroom(call->env, most, adds_data);
     return end - min_u64(used, adds_data ? end : most);
 }
 
@@ -76,7 +104,8 @@ effects_available(const struct cmd_call *call)
 {
     uint64_t all = budget(call, false);
 
-    return all - min_u64(all, atomic_load(&call->env->shared->reserved_bytes));
+    all -= min_u64(all, atomic_load(&call->env->shared->reserved_bytes));
+    return max_u64(all, small_bytes(call->env));
 }
 
 bool
@@ -94,4 +123,27 @@ void
 effects_release(const struct cmd_call *call, uint64_t bytes)
 {
     if (bytes > 0) atomic_fetch_sub(&call->env->shared->reserved_bytes, bytes);
+}
+
+bool
+effects_begin_parse(const struct cmd_call *call, uint64_t bytes,
+                    uint64_t *taken)
+{
+    *taken = 0;
+    if (bytes <= small_bytes(call->env)) return true;
+    lock_take(&call->env->shared->parser_lock);
+    if (!effects_reserve(call, bytes, false)) {
+        lock_drop(&call->env->shared->parser_lock);
+        return false;
+    }
+    *taken = bytes;
+    return true;
+}
+
+void
+effects_end_parse(const struct cmd_call *call, uint64_t taken)
+{
+    if (taken == 0) return;
+    effects_release(call, taken);
+    lock_drop(&call->env->shared->parser_lock);
 }

@@ -10,7 +10,8 @@
  * *budget*, which all workers share. That is the free part of maxmemory plus a
  * headroom: a fifth of maxmemory, at least 16 MiB and at most
  * script-max-memory. The default maxmemory leaves a quarter of itself free in a
- * container.
+ * container. An evicting cache is always full, so its parsers and replies may
+ * use half of the container's memory beyond maxmemory, if that is more.
  */
 #ifndef COMMAND_TXN_EFFECTS_H
 #define COMMAND_TXN_EFFECTS_H
@@ -50,12 +51,17 @@ bool effects_have_room(const struct cmd_call *call, size_t more);
  * added too much. */
 bool effects_may_grow(const struct cmd_call *call);
 
-/* Return what is left of the budget. */
+/* Return what is left of the budget, which is enough for a small value. */
 uint64_t effects_available(const struct cmd_call *call);
 /* Take temporary memory from the budget, or return false. With `adds_data`,
  * what the store uses above maxmemory counts too. */
 WARN_UNUSED bool effects_reserve(const struct cmd_call *call, uint64_t bytes,
                                  bool adds_data);
 void effects_release(const struct cmd_call *call, uint64_t bytes);
+/* Take a parser's memory, or return false. Large parsers wait for each other,
+ * so lock no slot until *taken is passed to effects_end_parse(). */
+WARN_UNUSED bool effects_begin_parse(const struct cmd_call *call,
+                                     uint64_t bytes, uint64_t *taken);
+void effects_end_parse(const struct cmd_call *call, uint64_t taken);
 
 #endif

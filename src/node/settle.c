@@ -14,6 +14,7 @@
 #include "node/inside.h"
 
 #include "base/memory.h"
+#include "member/layout.h"
 #include "node/placement_host.h"
 #include "node/sets_host.h"
 #include "node/settings/quorums.h"
@@ -260,6 +261,18 @@ set_first_phase(struct worker *worker, bool is_alone)
     ring_leave(worker);
 }
 
+/* While owners move, a data centre can have more of a slot than its share. */
+static uint32_t
+majority_with(const struct ring *ring, const struct ring_map *map)
+{
+    const struct layout *layout = members_layout(ring->members);
+    uint64_t most = majority_of_replicas(&ring->replicas);
+
+    if (layout != NULL)
+        most = max_u64(most, majority_of_replicas(&layout->prior_replicas));
+    return (uint32_t)min_u64(most, majority_of_map(map, &ring->replicas));
+}
+
 /* Step 3. False: there is none. */
 static bool
 take_map(struct worker *worker, const struct standing *now)
@@ -276,7 +289,7 @@ take_map(struct worker *worker, const struct standing *now)
      * could reach quorums that do not overlap theirs. */
     if (to != NULL && from != NULL && ring_map_hash(from) != ring_map_hash(to))
         members_flush(ring->members);
-    if (to != NULL) ring->majority = majority_of_map(to, &ring->replicas);
+    if (to != NULL) ring->majority = majority_with(ring, to);
     ring_leave(worker);
     if (to == NULL) return from != NULL;
     /* No command may see more owners together with the smaller quorums. */

@@ -39,20 +39,15 @@ uint32_t
 majority_of_map(const struct ring_map *map,
                 const struct ring_replicas *replicas)
 {
-    const struct ring_list *seen[2] = {NULL, NULL};
     uint64_t most = 0;
 
-    for (uint32_t slot = 0; slot < ring_map_slot_count(map); slot++) {
-        const struct ring_list *lists[] = {ring_map_list(map, slot),
-                                           ring_map_target(map, slot)};
+    for (uint32_t slot = 0; slot < ring_map_slot_count(map);
+         slot += ring_map_run(map, slot)) {
+        const struct ring_list *list = ring_map_list(map, slot);
 
-        for (uint32_t i = 0; i < ARRAY_LEN(lists); i++) {
-            if (lists[i] == seen[i]) continue;
-            seen[i] = lists[i];
-            most = max_u64(most, replicas->dc_count == 0
-                                     ? lists[i]->count
-                                     : most_in_one_dc(map, lists[i]));
-        }
+        most =
+            max_u64(most, replicas->dc_count == 0 ? list->count
+                                                  : most_in_one_dc(map, list));
     }
     return majority_of(most);
 }

@@ -12,8 +12,8 @@ enum { MAJORITY_LEAST = 2 };
 
 /* For a ring that has all these copies. */
 uint32_t majority_of_replicas(const struct ring_replicas *replicas);
-/* For the map's present and target owners. So it rises before an owner is
- * added, and falls only after the surplus ones have gone. */
+/* For the map's present owners. So it rises when a filled owner enters, and
+ * falls only after the surplus ones have gone. */
 uint32_t majority_of_map(const struct ring_map *map,
                          const struct ring_replicas *replicas);
 

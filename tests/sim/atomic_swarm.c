@@ -132,7 +132,7 @@ slot_of_tag(const struct world *world, char tag)
 static const struct ring_list *
 owners_of(const struct world *world, char tag)
 {
-    return ring_map_list(ring_view_map(sim_replica(world->sim, 0)),
+    return ring_map_list(ring_view_map(sim_ring_view(world->sim, 0)),
                          slot_of_tag(world, tag));
 }
 

@@ -49,7 +49,7 @@ unrest(struct sim *sim, uint32_t node, uint32_t nodes, uint64_t *map_hash)
     if (!sim_is_up(sim, node)) return "is down";
     if (sim_is_paused(sim, node)) return "is paused";
     members = sim_members(sim, node);
-    ring_view = sim_replica(sim, node);
+    ring_view = sim_ring_view(sim, node);
     if (members == NULL || ring_view == NULL) return "is not one of a ring";
     if (members_standing(members) == MEMBERS_LOADING) return "is loading";
     for (i = 0; members_at(members, i, &view); i++) {
@@ -363,7 +363,7 @@ compare_slot(struct sim *sim, uint32_t nodes, uint32_t slot,
              struct verdict *verdict)
 {
     const struct ring_list *list =
-        ring_map_list(ring_view_map(sim_replica(sim, 0)), slot);
+        ring_map_list(ring_view_map(sim_ring_view(sim, 0)), slot);
     int64_t wall_ms = latest_wall_ms(sim, nodes);
     struct contents first, other;
     uint32_t pair[2], i;
@@ -387,7 +387,7 @@ check_contents(struct sim *sim, uint32_t nodes, struct verdict *verdict)
 {
     uint32_t slot, i;
 
-    if (ring_view_map(sim_replica(sim, 0)) == NULL) return;
+    if (ring_view_map(sim_ring_view(sim, 0)) == NULL) return;
     for (slot = 0; slot < store_slot_count(sim_store(sim, 0)); slot++)
         compare_slot(sim, nodes, slot, verdict);
     for (i = 0; i < nodes; i++) {

@@ -142,7 +142,7 @@ forget(struct seen *seen)
 static bool
 owns_copy(struct sim *sim, uint32_t node, const struct store_key *key)
 {
-    const struct ring_view *view = sim_replica(sim, node);
+    const struct ring_view *view = sim_ring_view(sim, node);
     const struct ring_map *map = ring_view_map(view);
 
     return map != NULL &&
@@ -392,7 +392,7 @@ check_versions_look(struct check_versions *versions, struct verdict *verdict)
                 forget(&versions->seen[seen_count(versions, node) + i]);
         }
         if (sim_is_up(versions->sim, node) &&
-            sim_replica(versions->sim, node) != NULL) {
+            sim_ring_view(versions->sim, node) != NULL) {
             look_at_node(versions, node, verdict);
         }
     }

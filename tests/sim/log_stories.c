@@ -681,7 +681,7 @@ survives_a_failed_sync(struct sim *sim)
     (void)sim_run_for(sim, 20000);
     SAYS(sim, 0, "GET before", "$1\r\nv\r\n");
     REFUSES(sim, 0, "SET during v", "-MISCONF");
-    if (sim_replica(sim, 0) != NULL) SAYS(sim, 1, "SET before v", "+OK\r\n");
+    if (sim_ring_view(sim, 0) != NULL) SAYS(sim, 1, "SET before v", "+OK\r\n");
     sim_disk(sim, 0)->errors[LOG_TASK_SYNC] = 0;
     SAYS_SOON(sim, 0, "SET after v", "+OK\r\n");
     restart(sim, 0, true);

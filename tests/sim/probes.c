@@ -62,7 +62,7 @@ static bool
 is_serving(struct sim *sim, uint32_t node)
 {
     return sim_is_up(sim, node) && !sim_is_paused(sim, node) &&
-           ring_view_map(sim_replica(sim, node)) != NULL;
+           ring_view_map(sim_ring_view(sim, node)) != NULL;
 }
 
 static bool
@@ -84,7 +84,8 @@ covers_datacenters(struct sim *sim, const struct ring_view *view,
         uint32_t there = 0;
 
         for (k = 0; k < count; k++)
-            there += ring_view_dc(view, sim_replica(sim, nodes[k])->self) == dc;
+            there +=
+                ring_view_dc(view, sim_ring_view(sim, nodes[k])->self) == dc;
         if (there < ring_view_w(view, list)) return false;
     }
     return true;
@@ -97,7 +98,7 @@ static bool
 reaches_quorum(const struct probes *probes, const struct probe *probe)
 {
     struct sim *sim = probes->config.sim;
-    const struct ring_view *view = sim_replica(sim, probe->node);
+    const struct ring_view *view = sim_ring_view(sim, probe->node);
     uint32_t slot = store_key(view->store, 0, bytes_str(probe->key)).slot;
     const struct ring_list *list = ring_map_list(ring_view_map(view), slot);
     uint32_t owners[SIM_NODES_MAX], count = 0, node, i;
@@ -107,7 +108,7 @@ reaches_quorum(const struct probes *probes, const struct probe *probe)
 
     for (node = 0; node < probes->config.nodes; node++) {
         if (!is_serving(sim, node) || !are_linked(sim, probe->node, node) ||
-            !ring_list_owns(list, sim_replica(sim, node)->self)) {
+            !ring_list_owns(list, sim_ring_view(sim, node)->self)) {
             continue;
         }
         owners[count++] = node;

@@ -12,13 +12,13 @@ enum { NODES = 3, STEP_MS = 10, SLOW_MS = 10 * 1000 };
 static uint32_t
 number_of(struct sim *sim, uint32_t node)
 {
-    return sim_replica(sim, node)->self;
+    return sim_ring_view(sim, node)->self;
 }
 
 static bool
 reaches(struct sim *sim, uint32_t from, uint32_t to)
 {
-    return ring_view_health(sim_replica(sim, from), number_of(sim, to)) &
+    return ring_view_health(sim_ring_view(sim, from), number_of(sim, to)) &
            PEER_REACHABLE;
 }
 

@@ -484,7 +484,7 @@ CASE(datacenters, quorums_must_keep_overlapping_in_the_smaller_one_too)
 static bool
 is_on_probation(struct sim *sim, uint32_t node)
 {
-    const struct ring_view *view = sim_replica(sim, node);
+    const struct ring_view *view = sim_ring_view(sim, node);
 
     return (ring_view_health(view, view->self) & PEER_PROBATION) != 0;
 }

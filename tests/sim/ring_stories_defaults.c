@@ -14,22 +14,27 @@ have_quorums(struct sim *sim, uint32_t nodes, uint32_t r, uint32_t w)
 {
     (void)sim_run_for(sim, 3000);
     for (uint32_t i = 0; i < nodes; i++) {
-        cr_assert(eq(u32, sim_replica(sim, i)->read_quorum, r), "node %u", i);
-        cr_assert(eq(u32, sim_replica(sim, i)->write_quorum, w), "node %u", i);
+        cr_assert(eq(u32, sim_ring_view(sim, i)->read_quorum, r), "node %u", i);
+        cr_assert(eq(u32, sim_ring_view(sim, i)->write_quorum, w), "node %u",
+                  i);
     }
 }
 
-/* R and W must overlap at every step. */
+/* At every step, R and W must overlap, and W must allow for a failure. */
 static void
 change(struct sim *sim, const char *line)
 {
-    const struct ring_view *view = sim_replica(sim, 1);
+    const struct ring_view *view = sim_ring_view(sim, 1);
+    uint32_t first = ring_map_list(ring_view_map(view), 0)->count;
 
     cr_assert(sim_call(sim, 0, line)[0] != '-', "%s", line);
     for (uint32_t i = 0; i < 1000; i++) {
+        uint32_t owners;
+
         (void)sim_run_for(sim, 10);
-        cr_assert(gt(u32, view->read_quorum + view->write_quorum,
-                     ring_map_list(ring_view_map(view), 0)->count));
+        owners = ring_map_list(ring_view_map(view), 0)->count;
+        cr_assert(gt(u32, view->read_quorum + view->write_quorum, owners));
+        if (owners == first) cr_assert(lt(u32, view->write_quorum, owners));
     }
     is_equal(sim, NODES);
 }

@@ -15,7 +15,7 @@ static void
 ranked_owners(struct sim *sim, const char *key, uint32_t out[3])
 {
     const struct ring_list *list =
-        ring_map_list(ring_view_map(sim_replica(sim, 0)),
+        ring_map_list(ring_view_map(sim_ring_view(sim, 0)),
                       store_key(sim_store(sim, 0), 0, bytes_str(key)).slot);
 
     for (uint32_t rank = 0; rank < 3; rank++) {
@@ -356,10 +356,10 @@ CASE(ring_lean, a_slot_is_unsettled_while_its_holder_lacks_a_value)
 
     cut_off(sim, 2);
     (void)sim_run_for(sim, 8000);
-    cr_assert(eq(u32, sim_replica(sim, 0)->unsettled, 0));
+    cr_assert(eq(u32, sim_ring_view(sim, 0)->unsettled, 0));
     SAYS(sim, 0, "KULA.PREFIX DEL key", "+OK\r\n");
     (void)sim_run_for(sim, THINNED_MS);
-    cr_assert(sim_replica(sim, 0)->unsettled > 0);
+    cr_assert(sim_ring_view(sim, 0)->unsettled > 0);
     sim_heal(sim);
     (void)sim_run_for(sim, THINNED_MS);
     is_equal(sim, 3);

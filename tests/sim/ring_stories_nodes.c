@@ -353,14 +353,14 @@ CASE(ring_nodes, a_host_that_returns_is_reached_at_once)
 {
     for (uint32_t seed = 1; seed <= 5; seed++) {
         struct sim *sim = ring_of(&STRICT, 3, seed);
-        uint32_t number = sim_replica(sim, 0)->self;
+        uint32_t number = sim_ring_view(sim, 0)->self;
 
         sim_crash(sim, 0, true);
         (void)sim_run_for(sim, 3000 + 200 * seed);
         sim_start(sim, 0);
         (void)sim_run_for(sim, 250);
         for (uint32_t i = 1; i < 3; i++) {
-            cr_expect(sim_replica(sim, i)->health[number] & PEER_REACHABLE,
+            cr_expect(sim_ring_view(sim, i)->health[number] & PEER_REACHABLE,
                       "seed %u, node %u", seed, i);
         }
         sim_free(sim);
@@ -390,12 +390,12 @@ FULL_CASE(ring_nodes,
 static bool
 is_taken_for_healthy(struct sim *sim, uint32_t node)
 {
-    uint32_t number = sim_replica(sim, node)->self, i;
+    uint32_t number = sim_ring_view(sim, node)->self, i;
 
-    if (!(sim_replica(sim, node)->health[number] & PEER_RETURNING))
+    if (!(sim_ring_view(sim, node)->health[number] & PEER_RETURNING))
         return false;
     for (i = 0; i < 3; i++) {
-        uint8_t health = sim_replica(sim, i)->health[number];
+        uint8_t health = sim_ring_view(sim, i)->health[number];
 
         if ((health & PEER_REACHABLE) && !(health & PEER_RETURNING))
             return true;
@@ -503,7 +503,7 @@ is_on_probation(struct sim *sim, uint32_t seen_from, uint32_t node)
 {
     uint32_t number = members_self_number(sim_members(sim, node));
 
-    return (ring_view_health(sim_replica(sim, seen_from), number) &
+    return (ring_view_health(sim_ring_view(sim, seen_from), number) &
             PEER_PROBATION) != 0;
 }
 

@@ -282,7 +282,7 @@ is_down(struct sim *sim, uint32_t seen_from, uint32_t node)
 {
     uint32_t number = members_self_number(sim_members(sim, node));
 
-    return (ring_view_health(sim_replica(sim, seen_from), number) &
+    return (ring_view_health(sim_ring_view(sim, seen_from), number) &
             PEER_DOWN) != 0;
 }
 

@@ -243,8 +243,8 @@ grow_and_shrink(uint64_t seed)
     }
     becomes_quiet(sim, 6, UP_MS);
     (void)snprintf(line, sizeof(line), "KULA.TOPOLOGY APPLY LEAVE %u %u %u",
-                   sim_replica(sim, 1)->self, sim_replica(sim, 3)->self,
-                   sim_replica(sim, 5)->self);
+                   sim_ring_view(sim, 1)->self, sim_ring_view(sim, 3)->self,
+                   sim_ring_view(sim, 5)->self);
     cr_assert(sim_call(sim, 0, line)[0] == '*');
     await_exits(sim, 3, UP_MS);
     failed = steady_load_end(load);
@@ -524,7 +524,7 @@ CASE(stop, a_restarted_node_waits_for_its_links_before_it_uses_stand_ins)
         stop(sim, node, DETECTED_MS);
         sim_partition(sim, 1u << node, owner_bits & ~(1u << node));
         sim_start(sim, node);
-        while (ring_view_map(sim_replica(sim, node)) == NULL)
+        while (ring_view_map(sim_ring_view(sim, node)) == NULL)
             (void)sim_run_for(sim, 10);
         sim_say(sim, node, 1, "INCR k\r\n");
         (void)sim_run_for(sim, 600);

@@ -75,7 +75,7 @@ restart(struct sim *sim, uint32_t node, bool is_empty)
 static uint32_t
 slots_of(struct sim *sim, uint32_t node)
 {
-    return ring_map_owned(ring_view_map(sim_replica(sim, 0)),
+    return ring_map_owned(ring_view_map(sim_ring_view(sim, 0)),
                           members_self_number(sim_members(sim, node)));
 }
 
@@ -435,7 +435,7 @@ CASE(topology, replicas_go_down_and_up_under_load)
     crowd_start(&crowd, sim, 4);
     APPLIES(sim, 0, "REPLICAS 1");
     becomes_quiet(sim, 4, QUIET_MS);
-    cr_assert(ring_map_copies(ring_view_map(sim_replica(sim, 1))) == 1);
+    cr_assert(ring_map_copies(ring_view_map(sim_ring_view(sim, 1))) == 1);
     sim_set_setting(sim, SETTING_WRITE_QUORUM, "3");
     (void)sim_run_for(sim, 1000);
     APPLIES(sim, 0, "REPLICAS 4");
@@ -443,7 +443,7 @@ CASE(topology, replicas_go_down_and_up_under_load)
     crowd_end(&crowd, 4, false);
     restart(sim, 1, false);
     becomes_quiet(sim, 4, QUIET_MS);
-    cr_assert(ring_map_copies(ring_view_map(sim_replica(sim, 1))) == 4);
+    cr_assert(ring_map_copies(ring_view_map(sim_ring_view(sim, 1))) == 4);
     ends_with(sim, 4);
 }
 
@@ -582,7 +582,7 @@ CASE(topology, a_slow_join_changes_the_map_ever_less_often)
     sim_slow(sim, 0, 1, 200);
     sim_start(sim, 1);
     for (i = 0; i < 300; i++) {
-        uint64_t now = ring_map_hash(ring_view_map(sim_replica(sim, 0)));
+        uint64_t now = ring_map_hash(ring_view_map(sim_ring_view(sim, 0)));
 
         maps += now != hash;
         hash = now;

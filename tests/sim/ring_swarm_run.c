@@ -431,7 +431,7 @@ swarm_run_seed(uint64_t seed, const struct swarm_options *with, bool is_noisy,
                                   .lowers_replicas = world->plan.heals_itself};
     if (world->plan.heals_itself)
         sim_set_setting(world->sim, SETTING_REPLACE_AFTER, "5");
-    if (with->datacenters) /* W is not a majority */
+    if (with->datacenters && seed % 4 != 3) /* the others keep the default */
         sim_set_setting(world->sim, SETTING_CONDITIONAL_WRITES, "safe");
     if (with->types) /* compact the logs all the time */
         sim_set_setting(world->sim, SETTING_AUTO_AOF_REWRITE_MIN_SIZE, "1");

@@ -12,7 +12,7 @@ sim_toggle_rule(struct sim *sim, uint32_t node, const char *prefix, uint32_t db)
     const struct key_rule *rule = NULL;
 
     if (!sim_is_up(sim, node) || sim_is_paused(sim, node) ||
-        sim_replica(sim, node) == NULL)
+        sim_ring_view(sim, node) == NULL)
         return;
     placement = store_placement(sim_store(sim, node));
     if (prefix == NULL) {

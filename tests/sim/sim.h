@@ -100,7 +100,7 @@ int64_t sim_wall_ms(const struct sim *sim, uint32_t node);
 struct node *sim_node(struct sim *sim, uint32_t node);
 struct store *sim_store(struct sim *sim, uint32_t node);
 /* The node's map and view of the members. All three are NULL without a ring. */
-struct ring_view *sim_replica(struct sim *sim, uint32_t node);
+struct ring_view *sim_ring_view(struct sim *sim, uint32_t node);
 struct sets *sim_sets(struct sim *sim, uint32_t node);
 struct members *sim_members(struct sim *sim, uint32_t node);
 /* Of node 0; in a ring of all nodes. */

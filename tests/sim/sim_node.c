@@ -548,7 +548,7 @@ sim_store(struct sim *sim, uint32_t index)
 }
 
 struct ring_view *
-sim_replica(struct sim *sim, uint32_t index)
+sim_ring_view(struct sim *sim, uint32_t index)
 {
     struct node *node = sim->nodes[index].node;
 

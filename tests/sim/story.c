@@ -119,7 +119,7 @@ primary_of(struct sim *sim, uint32_t seen_from, uint32_t nodes, const char *key)
 void
 owners_of(struct sim *sim, uint32_t nodes, const char *key, uint32_t out[3])
 {
-    const struct ring_map *map = ring_view_map(sim_replica(sim, 0));
+    const struct ring_map *map = ring_view_map(sim_ring_view(sim, 0));
     uint32_t slot = store_key(sim_store(sim, 0), 0, bytes_str(key)).slot;
     const struct ring_list *list = ring_map_list(map, slot);
     uint32_t i, k;

@@ -22,18 +22,15 @@ is_peer_usable(const struct coord *coord, const struct op *op)
 }
 
 /* A primary that is cut off from its followers never hears of its successor,
- * and would hold the request until its timeout. */
+ * and would hold the request until its timeout. The sets are locked. */
 static bool
 is_peer_replaced(const struct coord *coord, const struct op *op)
 {
     struct set_route route;
-    bool is_known;
 
     if (op->set.id == 0 || op->set.asked_tenure == 0) return false;
-    waiting_lock(coord);
-    is_known = sets_route(coord->ordered.sets, op->set.id, &route);
-    sets_leave(coord->ordered.sets);
-    return is_known && route.tenure > op->set.asked_tenure &&
+    return sets_route(coord->ordered.sets, op->set.id, &route) &&
+           route.tenure > op->set.asked_tenure &&
            route.primary != RING_NOBODY &&
            route.primary != coord_link_of(op->asked)->number;
 }
@@ -46,6 +43,7 @@ leave_silent_peers(struct coord *coord)
 {
     struct buf ids = {0};
 
+    waiting_lock(coord);
     for (const struct op *op = coord->oldest; op != NULL; op = op->newer) {
         if (op->step == STEP_FORWARDED &&
             (op->set.id != 0 || !op->is_write ||
@@ -53,6 +51,7 @@ leave_silent_peers(struct coord *coord)
             (!is_peer_usable(coord, op) || is_peer_replaced(coord, op)))
             buf_must_add(&ids, &op->id, sizeof(op->id));
     }
+    sets_leave(coord->ordered.sets);
     for (size_t at = 0; at < ids.used; at += sizeof(uint64_t)) {
         struct op *op = op_find(coord, *(uint64_t *)(void *)(ids.data + at));
 

@@ -71,6 +71,9 @@ _Static_assert(__LDBL_MANT_DIG__ >= 64, "a long double holds any integer");
 
 /* C11 has no optional macro arguments, but a system header may use them. */
 #pragma GCC system_header
+#ifdef __clang__
+#pragma clang diagnostic ignored "-Wgnu-zero-variadic-macro-arguments"
+#endif
 
 /* clang-format off */
 #define ASSERTION(then, text, condition, ...) do { \

@@ -30,6 +30,7 @@
 #include "pubsub/waiters.h"
 #include "script/scripts.h"
 #include "sentinel/sentinel.h"
+#include "store/reclaim.h"
 
 #include <limits.h>
 
@@ -816,7 +817,11 @@ worker_turn_end(struct worker *worker)
         note_expiry(worker, store_expire(env->shared->store, EXPIRE_BUDGET,
                                          env->wall_ms));
     }
-    if (UNLIKELY(worker->flushes != NULL)) flush_turn_end(worker);
+    if (UNLIKELY(worker->flushes != NULL)) {
+        flush_turn_end(worker);
+    } else {
+        (void)store_reclaim(env->shared->store);
+    }
     if (worker->strict_log != NULL)
         worker->synced_seen = log_synced(worker->strict_log);
     blocked_turn_end(worker);
@@ -877,7 +882,9 @@ worker_deadline_ms(const struct worker *worker)
     if (worker->sleeper_count > 0 && worker->wake_ms < deadline)
         deadline = worker->wake_ms;
     if (worker->expire_ms < deadline) deadline = worker->expire_ms;
-    if (worker->flushes != NULL) deadline = worker->env->now_ms;
+    if (worker->flushes != NULL ||
+        store_is_reclaiming(worker->env->shared->store))
+        deadline = worker->env->now_ms;
     if (worker->bus != NULL) {
         int64_t ring_ms = ring_deadline_ms(worker);
 

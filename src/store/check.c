@@ -10,6 +10,7 @@
 #include "store/flush.h"
 #include "store/heat.h"
 #include "store/lookup.h"
+#include "store/reclaim.h"
 #include "store/replicate.h"
 #include "store/slot.h"
 #include "store/store.h"
@@ -58,7 +59,8 @@ entry_ok(const struct store *store, uint32_t slot, const struct table *table,
     if (object->check != object_checksum(object)) return false;
     if (!collection_entry_ok(object)) return false;
     if (!slot_has_db(store, slot, db)) return false;
-    if (object_newest(object).bits <= slot_floor(store, slot, db).bits)
+    if (object_newest(object).bits <= slot_floor(store, slot, db).bits &&
+        !store_is_flushed(store, slot, db))
         return false;
     if (object_newest(object).bits > store->slots[slot].clock.bits)
         return false;
@@ -78,6 +80,7 @@ entry_ok(const struct store *store, uint32_t slot, const struct table *table,
         return false;
     tally->stubs += object_is_stub(object);
     tally->fresh += heat_of(place) < HEAT_MAIN;
+    if (store->flushed[slot].uncounted >> db & 1) return true;
     tally->keys[db]++;
     tally->expires[db] += expire_ms > 0;
     return true;

@@ -593,6 +593,9 @@ entry_unlink(struct store *store, struct found *found, struct object *object,
 {
     struct slot *slot = found->slot;
     uint32_t db = object_db(object);
+    bool is_counted =
+        LIKELY(store->flushed_count == 0) ||
+        !(store->flushed[slot_index(store, slot)].uncounted >> db & 1);
 
     (void)wall_ms;
     listener_changed(store, hash);
@@ -605,9 +608,10 @@ entry_unlink(struct store *store, struct found *found, struct object *object,
         counts_add_tombstone(store, slot_index(store, slot), object, -1);
     } else {
         counts_add_change(store, slot_index(store, slot));
-        counts_add_key(store, db, -1);
+        if (is_counted) counts_add_key(store, db, -1);
     }
-    if (place_has_expiry(found->place)) counts_add_expiry(store, db, -1);
+    if (is_counted && place_has_expiry(found->place))
+        counts_add_expiry(store, db, -1);
     if (UNLIKELY(object_is_external(object)))
         counts_add_external(store, slot, object_external_bytes(object),
                             object_is_stub(object), -1);

@@ -13,6 +13,7 @@
 #include "store/merge.h"
 #include "store/observer.h"
 #include "store/order.h"
+#include "store/reclaim.h"
 #include "store/slot.h"
 #include "store/store.h"
 #include "store/table.h"
@@ -227,7 +228,8 @@ bool
 store_expire(struct store *store, uint32_t budget, int64_t wall_ms)
 {
     const struct store_order *order = order_begin(store);
-    bool has_more = expire_due(store, budget, wall_ms);
+    bool has_more =
+        !store_is_reclaiming(store) && expire_due(store, budget, wall_ms);
 
     order_end(order);
     return has_more;

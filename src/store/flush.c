@@ -7,51 +7,13 @@
 #include "store/lookup.h"
 #include "store/merge.h"
 #include "store/observer.h"
+#include "store/reclaim.h"
 #include "store/replicate.h"
 #include "store/slot.h"
 #include "store/store.h"
 #include "store/table.h"
 
 #include <string.h>
-
-static void
-flush_table(struct store *store, struct slot *slot, struct table *table,
-            flush_filter *goes, const void *context, int64_t wall_ms)
-{
-    uint32_t b, i;
-
-    for (b = 0; b < table->bucket_count; b++) {
-        table_prefetch_objects(table, b);
-        for (i = 0; i < BUCKET_ENTRIES; i++) {
-            struct found found = {
-                slot, table, {&table->buckets[b], i}, 0, false};
-            struct object *object;
-
-            if (found.place.bucket->entry[i] == 0) continue;
-            object = place_object(found.place);
-            if (!goes(context, object)) continue;
-            entry_unlink(store, &found, object,
-                         lookup_object_hash(store, object), wall_ms);
-        }
-    }
-    slot_shrink_table(store, table);
-}
-
-void
-flush_matching(struct store *store, struct slot *slot, flush_filter *goes,
-               const void *context, int64_t wall_ms)
-{
-    uint32_t count = slot_table_count(slot), i;
-
-    if (slot->used == 0) return;
-    for (i = 0; i < count;) {
-        struct table *table = slot_table(slot, i);
-
-        flush_table(store, slot, table, goes, context, wall_ms);
-        i += 1u << (dir_bits(slot) - table->depth);
-    }
-    slot_drop_directory(slot);
-}
 
 static bool
 is_of_db(const void *context, const struct object *object)
@@ -131,9 +93,10 @@ keep_floors(struct ring_slot *ring, const struct stamp all[STORE_DBS])
     memcpy(ring->floors->of, all, size);
 }
 
-void
-flush_raise_floors(struct store *store, uint32_t slot_at, int32_t db,
-                   struct stamp stamp, int64_t wall_ms)
+/* Return true if the slot may have cells below a floor now. */
+static bool
+set_floors(struct store *store, uint32_t slot_at, int32_t db,
+           struct stamp stamp)
 {
     struct slot *slot = &store->slots[slot_at];
     struct stamp floors[STORE_DBS];
@@ -158,8 +121,17 @@ flush_raise_floors(struct store *store, uint32_t slot_at, int32_t db,
         keep_floors(&store->ring->slots[slot_at], floors);
         observer_floor(store, slot_at, db, stamp);
     }
-    if (db > 0 && !slot_has_db(store, slot_at, (uint32_t)db)) return;
-    for (i = 0; has_risen && slot->used > 0 && i < slot_table_count(slot);) {
+    return has_risen && (db < 0 || slot_has_db(store, slot_at, (uint32_t)db));
+}
+
+void
+flush_raise_floors(struct store *store, uint32_t slot_at, int32_t db,
+                   struct stamp stamp, int64_t wall_ms)
+{
+    struct slot *slot = &store->slots[slot_at];
+
+    if (!set_floors(store, slot_at, db, stamp)) return;
+    for (uint32_t i = 0; slot->used > 0 && i < slot_table_count(slot);) {
         struct table *table = slot_table(slot, i);
 
         cut_table(store, slot, table, db, wall_ms);
@@ -209,42 +181,38 @@ store_forget_slot(struct store *store, uint32_t slot_at)
 
 /* ---- FLUSHDB and FLUSHALL ---- */
 
-/* Locked. */
 static void
 flush_slot(struct store *store, uint32_t at, int32_t db, int64_t wall_ms)
 {
-    if (store->ring != NULL) {
-        flush_raise_floors(store, at, db, store_mint(store, at, wall_ms),
-                           wall_ms);
-    } else if (store->slots[at].used > 0 &&
-               (db < 0 || slot_has_db(store, at, (uint32_t)db))) {
-        observer_wipe(store, at, db);
-        flush_entries(store, &store->slots[at], db, wall_ms);
-        store->dbs[at] &= (uint16_t)(db < 0 ? 0 : ~(1 << db));
+    if (store->ring != NULL)
+        (void)set_floors(store, at, db, store_mint(store, at, wall_ms));
+    if (store->slots[at].used == 0 ||
+        (db >= 0 && !slot_has_db(store, at, (uint32_t)db)))
+        return;
+    if (store->ring == NULL) observer_wipe(store, at, db);
+    flush_mark(store, at, db);
+    store->flushed[at].uncounted |= flush_db_bits(db);
+}
+
+void
+store_flush_lazily(struct store *store, int32_t db, int64_t wall_ms)
+{
+    for (uint32_t at = 0; at < store->slot_count; at++)
+        flush_slot(store, at, db, wall_ms);
+    for (uint32_t i = 0; i < STORE_DBS; i++) {
+        if (db >= 0 && i != (uint32_t)db) continue;
+        store->keys[i] = 0;
+        store->expires[i] = 0;
     }
 }
 
 void
 store_flush(struct store *store, int32_t db, bool all_held, int64_t wall_ms)
 {
-    uint32_t at = 0;
-
-    for (; all_held && at < store->slot_count; at++)
-        flush_slot(store, at, db, wall_ms);
-    while (!store_flush_some(store, db, &at, UINT32_MAX, wall_ms))
-        ;
-}
-
-bool
-store_flush_some(struct store *store, int32_t db, uint32_t *at, uint32_t budget,
-                 int64_t wall_ms)
-{
-    for (; *at < store->slot_count && budget > 0; ++*at) {
-        store_lock(store, *at);
-        if (db < 0 || slot_has_db(store, *at, (uint32_t)db))
-            budget_spend(&budget, store->slots[*at].used);
-        flush_slot(store, *at, db, wall_ms);
-        store_unlock(store, *at);
+    if (!all_held) store_lock_all(store);
+    store_flush_lazily(store, db, wall_ms);
+    for (uint32_t at = 0; at < store->slot_count; at++) {
+        store_reclaim_slot(store, at);
+        if (!all_held) store_unlock(store, at);
     }
-    return *at == store->slot_count;
 }

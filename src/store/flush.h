@@ -15,6 +15,14 @@ void flush_matching(struct store *store, struct slot *slot, flush_filter *goes,
                     const void *context, int64_t wall_ms);
 void flush_entries(struct store *store, struct slot *slot, int32_t db,
                    int64_t wall_ms);
+/* Leave the removal to reclaim.h. */
+void flush_mark(struct store *store, uint32_t slot, int32_t db);
+
+static inline uint16_t
+flush_db_bits(int32_t db)
+{
+    return (uint16_t)(db < 0 ? UINT16_MAX : 1 << db);
+}
 
 /* Raise the floor and remove every cell at or below it. Requires a ring. */
 void flush_raise_floors(struct store *store, uint32_t slot_at, int32_t db,

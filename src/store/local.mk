@@ -65,6 +65,8 @@ src_libkula_a_SOURCES += \
 	src/store/provisional.h \
 	src/store/ranges.c \
 	src/store/read.c \
+	src/store/reclaim.c \
+	src/store/reclaim.h \
 	src/store/replicate.h \
 	src/store/rules.c \
 	src/store/rules.h \

@@ -28,6 +28,7 @@
 #include "store/lookup.h"
 #include "store/order.h"
 #include "store/pressure.h"
+#include "store/reclaim.h"
 #include "store/replicate.h"
 #include "store/slot.h"
 #include "store/store.h"
@@ -387,6 +388,7 @@ find_room(struct store *store, uint64_t max_bytes, size_t bytes,
             used_bytes(store) < step_end) {
             return ERR_OK; /* on the way down */
         }
+        if (store_reclaim(store)) continue;
         if (store->pool.garbage_count > 0) {
             (void)tree_sweep(&store->pool, SWEEP_NODES);
             continue;
@@ -705,6 +707,8 @@ store_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
 
     store_measure(store, rss_bytes);
     heap_age_released(store->heap);
+    /* The walks below would reclaim every slot that they lock. */
+    if (store_reclaim(store)) return false;
     has_more = store_expire(store, budget, wall_ms);
     if (store->ring != NULL) {
         const struct store_order *order = order_begin(store);

@@ -9,6 +9,7 @@
 
 #include "base/err.h"
 #include "store/lookup.h"
+#include "store/reclaim.h"
 #include "store/slot.h"
 #include "store/store.h"
 #include "store/table.h"
@@ -96,7 +97,8 @@ store_scan(struct store *store, uint32_t db, struct store_span span,
     while (at < end && !is_enough(&scan)) {
         struct slot *slot = &store->slots[at];
 
-        if (span.skipped != NULL && (span.skipped[at / 64] >> at % 64 & 1)) {
+        if (store_is_flushed(store, (uint32_t)at, db) ||
+            (span.skipped != NULL && (span.skipped[at / 64] >> at % 64 & 1))) {
             from = 0;
             at++;
             continue;
@@ -181,6 +183,7 @@ store_random(struct store *store, uint32_t db, bool all_held, int64_t wall_ms,
         struct slot *slot = &store->slots[at];
         bool found = false;
 
+        if (store_is_flushed(store, at, db)) continue;
         if (!all_held) store_lock(store, at);
         if (slot->used > 0 && slot_has_db(store, at, db)) {
             found = random_in_slot(store, at, db, dice, wall_ms, name);

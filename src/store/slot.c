@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "store/counts.h"
 #include "store/lookup.h"
+#include "store/reclaim.h"
 #include "store/store.h"
 #include "store/table.h"
 
@@ -15,7 +16,7 @@
 _Static_assert(sizeof(struct slot) == 64, "a slot is a cache line");
 
 void
-store_lock(struct store *store, uint32_t slot)
+store_lock_lazily(struct store *store, uint32_t slot)
 {
     if (!store->is_single) lock_take(&store->slots[slot].lock);
 }
@@ -24,12 +25,6 @@ void
 store_unlock(struct store *store, uint32_t slot)
 {
     if (!store->is_single) lock_drop(&store->slots[slot].lock);
-}
-
-bool
-store_try_lock(struct store *store, uint32_t slot)
-{
-    return store->is_single || lock_try(&store->slots[slot].lock);
 }
 
 void
@@ -42,15 +37,6 @@ bool
 store_is_leased(const struct store *store, uint32_t slot)
 {
     return atomic_load(&store->is_leased[slot]);
-}
-
-void
-store_lock_all(struct store *store)
-{
-    uint32_t i;
-
-    for (i = 0; i < store->slot_count; i++)
-        store_lock(store, i);
 }
 
 void

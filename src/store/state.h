@@ -113,6 +113,13 @@ struct ring {
 /* Whether a slot has entries that are leaving it, or strays (moving.h). */
 enum slot_movers { MOVERS_NONE, MOVERS_UNKNOWN, MOVERS_SOME };
 
+/* Bitmaps of the databases whose entries in a slot are flushed but not yet
+ * freed (reclaim.h). They change under the slot's lock. */
+struct flushed {
+    _Atomic uint16_t dbs;
+    uint16_t uncounted; /* already subtracted from `keys` and `expires` */
+};
+
 struct store {
     struct slot *slots;
     _Atomic uint32_t *expire_at; /* per slot: the tick of its first expiry */
@@ -120,6 +127,9 @@ struct store {
                     * have keys there, except database 0 */
     _Atomic uint64_t
         *changes; /* per slot, under its lock; if is_single, only the first */
+    struct flushed *flushed;        /* per slot */
+    _Atomic uint32_t flushed_count; /* of slots with such entries */
+    _Atomic uint32_t reclaim_hand;
     struct heap *heap;
     struct mapped_heap *heads; /* owned; headers of values on disk, or NULL */
     uint32_t slot_count;

@@ -7,6 +7,7 @@
 #include "ring/slot.h"
 #include "store/flush.h"
 #include "store/observer.h"
+#include "store/reclaim.h"
 #include "store/replicate.h"
 #include "store/slot.h"
 #include "store/tier.h"
@@ -52,6 +53,7 @@ store_new(const struct store_config *config)
     store->changes = mem_must_zero(store->slot_count * sizeof(*store->changes));
     store->movers = mem_must_zero(store->slot_count);
     store->is_leased = mem_must_zero(store->slot_count);
+    store->flushed = mem_must_zero(store->slot_count * sizeof(*store->flushed));
     store->dbs = mem_must_zero(store->slot_count * sizeof(uint16_t));
     for (i = 0; i < store->slot_count; i++) {
         atomic_init(&store->expire_at[i], EXPIRE_NEVER);
@@ -89,6 +91,7 @@ store_free(struct store *store)
     mem_free(store->slots);
     mem_free(store->expire_at);
     mem_free(store->dbs);
+    mem_free(store->flushed);
     mem_free(atomic_load(&store->evictor.ghosts));
     mem_free(store);
 }
@@ -144,6 +147,8 @@ store_rekey(struct store *store, const uint8_t seed[32])
 {
     uint32_t i;
 
+    while (store_reclaim(store))
+        ;
     for (i = 0; i < store->slot_count; i++)
         ASSERT(store->slots[i].used == 0);
     hash_key_init(&store->hash_key, seed);

@@ -321,8 +321,6 @@ run_dbsize(struct cmd_call *call)
     reply_int(call->reply, (int64_t)store_count(call->store, call->client->db));
 }
 
-/* Both words are fine: others are not kept waiting either way, and the reply
- * comes when the memory is free. */
 static void
 flush(struct cmd_call *call, int32_t db)
 {

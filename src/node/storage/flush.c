@@ -1,15 +1,14 @@
 /*
- * FLUSHALL and FLUSHDB of a node that is alone: some thousand keys in each
- * turn, and others are served in between. The client is answered at the end;
- * all is done even if it leaves. (In a ring: coord/scatter/flush_all.c.)
+ * FLUSHALL and FLUSHDB of a node that is alone. The keys vanish at once, and
+ * are freed over several turns. Without ASYNC, the reply waits for that. (In a
+ * ring: coord/scatter/flush_all.c.)
  */
 #include "node/inside.h"
 
 #include "base/memory.h"
 #include "command/notify.h"
-#include "pubsub/hub.h"
-
-enum { TURN_KEYS = 10 * 1000 };
+#include "persist/journal.h"
+#include "store/reclaim.h"
 
 struct flush {
     struct flush *next;
@@ -25,6 +24,21 @@ note_end(const struct cmd_env *env, int32_t db)
     if (db < 0) atomic_store(&env->shared->log_facts.was_flushed, true);
 }
 
+/* One frame in the log, so that a crash keeps all of the flush or none. */
+static void
+flush_now(struct cmd_call *call, int32_t db)
+{
+    struct cmd_env *env = call->env;
+
+    cmd_slots_name_all(env);
+    for (uint32_t slot = 0; slot < env->slot_count; slot++)
+        store_lock_lazily(call->store, slot);
+    journal_group_begin(call->store, env->slots, env->slot_count);
+    store_flush_lazily(call->store, db, call->wall_ms);
+    cmd_slots_unlock(call);
+    notify_flush(call);
+}
+
 void
 host_flush(struct cmd_call *call, int32_t db)
 {
@@ -32,9 +46,10 @@ host_flush(struct cmd_call *call, int32_t db)
     struct flush *flush;
     uint32_t slot = 0;
 
-    if (store_flush_some(call->store, db, &slot, TURN_KEYS, call->wall_ms)) {
+    flush_now(call, db);
+    if ((call->arg_count == 2 && cmd_arg_is(call, 1, "async")) ||
+        store_reclaim_from(call->store, &slot)) {
         note_end(call->env, db);
-        notify_flush(call);
         reply_ok(call->reply);
         return;
     }
@@ -63,13 +78,9 @@ flush_turn_end(struct worker *worker)
     const struct cmd_env *env = worker->env;
     struct flush *flush = worker->flushes;
 
-    if (!store_flush_some(env->shared->store, flush->db, &flush->slot,
-                          TURN_KEYS, env->wall_ms)) {
-        return;
-    }
+    if (!store_reclaim_from(env->shared->store, &flush->slot)) return;
     worker->flushes = flush->next;
     note_end(env, flush->db);
-    hub_send_one(env->shared->hub, &(struct item){.type = ITEM_FLUSH});
     if (flush->session != NULL) {
         session_finish(flush->session, worker->env, BYTES_LIT("+OK\r\n"));
         flush->session->is_unsynced = true;

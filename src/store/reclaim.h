@@ -1,0 +1,33 @@
+/*
+ * reclaim.h - flush keys at once, and free them later.
+ *
+ * A flush only marks databases in a slot. store_lock() frees the marked entries
+ * before it returns, so no holder of the lock sees one. The slots that nobody
+ * locks are reclaimed in the background.
+ */
+#ifndef STORE_RECLAIM_H
+#define STORE_RECLAIM_H
+
+#include "store/store.h"
+
+/* Lock a slot but leave its flushed entries. The caller must not use its
+ * entries, counts or digests before store_reclaim_slot(). */
+void store_lock_lazily(struct store *store, uint32_t slot);
+void store_reclaim_slot(struct store *store, uint32_t slot);
+
+/* As store_flush(), but free nothing. All slots must be locked. */
+void store_flush_lazily(struct store *store, int32_t db, int64_t wall_ms);
+
+/* ---- unlocked ---- */
+
+bool store_is_reclaiming(const struct store *store);
+/* Return true if the slot has only flushed entries of this database. */
+bool store_is_flushed(const struct store *store, uint32_t slot, uint32_t db);
+/* Reclaim some thousand entries from slot *at on, and advance *at. Return true
+ * after the last slot. */
+bool store_reclaim_from(struct store *store, uint32_t *at);
+/* The same from where the last call stopped. Return false if there was nothing
+ * to reclaim. */
+bool store_reclaim(struct store *store);
+
+#endif

@@ -1,0 +1,29 @@
+"""A flush takes effect at one moment, however many keys it has to free."""
+import pytest
+
+KEYS = 60_000
+
+
+def check_flush(first, last, mode):
+    for start in range(0, KEYS, 2000):
+        first.call("MSET", *(word for i in range(start, start + 2000)
+                             for word in (f"old:{i}", "v")))
+    old = [f"old:{i}" for i in range(100)]
+    new = [f"new:{i}" for i in range(100)]
+    admin = first.client().connection_pool.get_connection("FLUSHDB")
+    client = last.client()
+    assert client.exists(*old) == len(old)
+    admin.send_command("FLUSHDB", mode)
+    while client.exists(*old) == len(old):
+        pass
+    pipeline = client.pipeline(transaction=False)
+    assert pipeline.mset(dict.fromkeys(new, 1)).exists(*old).execute()[1] == 0
+    assert admin.read_response() == "OK"
+    assert client.exists(*new) == client.dbsize() == len(new)
+    assert sorted(client.keys()) == sorted(new)
+
+
+@pytest.mark.parametrize("mode, threads", [("ASYNC", "2"), ("SYNC", "1")])
+def test_writes_after_a_visible_flush_stay(start_node, mode, threads):
+    node = start_node("--io-threads", threads)
+    check_flush(node, node, mode)

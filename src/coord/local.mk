@@ -63,6 +63,8 @@ src_libkula_a_SOURCES += \
 	src/coord/one_set/early_reply.h \
 	src/coord/one_set/flush.c \
 	src/coord/one_set/flush.h \
+	src/coord/one_set/flush_step.c \
+	src/coord/one_set/flush_step.h \
 	src/coord/one_set/move.c \
 	src/coord/one_set/move.h \
 	src/coord/one_set/read.c \
@@ -87,6 +89,8 @@ src_libkula_a_SOURCES += \
 	src/coord/one_set/waiting.h \
 	src/coord/one_set/write.c \
 	src/coord/one_set/write.h \
+	src/coord/scatter/atomic_flush.c \
+	src/coord/scatter/atomic_flush.h \
 	src/coord/scatter/broadcast.c \
 	src/coord/scatter/broadcast.h \
 	src/coord/scatter/flush_all.c \

@@ -8,6 +8,7 @@
 #include "coord/one_set/move.h"
 #include "coord/one_set/route.h"
 #include "coord/route.h"
+#include "coord/scatter/atomic_flush.h"
 #include "coord/scatter/flush_all.h"
 #include "coord/scatter/keyspace.h"
 #include "coord/scatter/wait_replicas.h"
@@ -36,6 +37,13 @@ start_keyless(struct coord *coord, struct cmd_call *call)
     /* Other nodes may have switched to the next rules. */
     if (walks_all_slots(call->spec) && store_is_holding(coord->store))
         return route_wait(coord, call);
+    if (walks_all_slots(call->spec) && !(call->spec->flags & CMD_WRITE) &&
+        atomic_flush_is_holding(coord)) {
+        struct outcome outcome = route_wait(coord, call);
+
+        coord->op->set.delayed_ms = coord_now(coord);
+        return outcome;
+    }
     switch (call->spec->route) {
     case CMD_ROUTE_READ_ALL: return keyspace_read(coord, call);
     case CMD_ROUTE_SCAN: return keyspace_scan(coord, call);

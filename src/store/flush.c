@@ -148,6 +148,18 @@ store_raise_floor(struct store *store, uint32_t slot, uint32_t db,
 }
 
 void
+store_raise_floor_lazily(struct store *store, uint32_t slot, uint32_t db,
+                         struct stamp stamp, int64_t wall_ms)
+{
+    if (stamp.bits < store->slots[slot].clock.bits) {
+        store_reclaim_slot(store, slot);
+        store_raise_floor(store, slot, db, stamp, wall_ms);
+    } else if (set_floors(store, slot, (int32_t)db, stamp)) {
+        flush_mark(store, slot, (int32_t)db);
+    }
+}
+
+void
 flush_reset_floors(struct store *store, uint32_t slot_at)
 {
     struct ring_slot *ring;

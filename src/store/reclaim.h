@@ -17,6 +17,10 @@ void store_reclaim_slot(struct store *store, uint32_t slot);
 
 /* As store_flush(), but free nothing. All slots must be locked. */
 void store_flush_lazily(struct store *store, int32_t db, int64_t wall_ms);
+/* As store_raise_floor(), but free nothing if the stamp is the slot's newest.
+ * store_count() includes the keys until they are freed. */
+void store_raise_floor_lazily(struct store *store, uint32_t slot, uint32_t db,
+                              struct stamp stamp, int64_t wall_ms);
 
 /* ---- unlocked ---- */
 

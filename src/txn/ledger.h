@@ -51,8 +51,9 @@ struct ledger_record {
     size_t bytes;
     /* Only this copy knows these. */
     int64_t since_ms;
-    int64_t resolve_ms; /* not before then; INT64_MAX: that is under way */
-    bool is_settled;    /* of an outcome: no prepare is left */
+    int64_t resolve_ms;    /* not before then; INT64_MAX: that is under way */
+    int64_t unanswered_ms; /* of a flush: ASK has failed since then, or 0 */
+    bool is_settled;       /* of an outcome: no prepare is left */
     struct ledger_lock locks[];
 };
 

@@ -57,6 +57,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/ring_stories_evict_load.c \
 	tests/sim/ring_stories_evict_missed.c \
 	tests/sim/ring_stories_evict_queue.c \
+	tests/sim/ring_stories_flush.c \
 	tests/sim/ring_stories_forget.c \
 	tests/sim/ring_stories_keys.c \
 	tests/sim/ring_stories_lean.c \

@@ -328,20 +328,22 @@ CASE(ring_keys, a_flush_reaches_a_key_that_only_another_owner_has)
         cr_assert(seed < 140, "repair always came before the flush");
 }
 
-/* Of a few slots one has a single owner left, which never was its primary: it
- * is not flushed; the others are. */
-CASE(ring_keys, a_flush_of_some_slots_is_not_said_to_have_written_nothing)
+/* Of a few slots one has a single owner left, which never was its primary. */
+CASE(ring_keys, a_flush_that_cannot_reach_all_slots_writes_nothing)
 {
     struct sim_config config = {
         .seed = 17, .nodes = 5, .slots = 32, .ring = &STRICT};
     struct sim *sim = sim_new(&config);
+    uint64_t before;
 
     becomes_quiet(sim, 5, UP_MS);
     set_keys(sim, 0, 40, "v");
     sim_crash(sim, 3, true);
     sim_crash(sim, 4, true);
     (void)sim_run_for(sim, 5000);
-    REFUSES(sim, 0, "FLUSHALL", "-UNCERTAIN");
+    before = store_count(sim_store(sim, 0), 0);
+    REFUSES(sim, 0, "FLUSHALL", "-NOQUORUM");
+    cr_assert(before > 0 && store_count(sim_store(sim, 0), 0) == before);
     sim_free(sim);
 }
 

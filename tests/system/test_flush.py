@@ -27,3 +27,8 @@ def check_flush(first, last, mode):
 def test_writes_after_a_visible_flush_stay(start_node, mode, threads):
     node = start_node("--io-threads", threads)
     check_flush(node, node, mode)
+
+
+def test_a_flush_is_one_moment_in_a_ring(start_ring):
+    ring = start_ring(4)
+    check_flush(ring[0], ring[3], "ASYNC")

@@ -2,6 +2,7 @@
 
 #include "base/number.h"
 #include "coord/state.h"
+#include "store/reclaim.h"
 
 enum { ARGS = 5, SETS_MAX = 4096 };
 
@@ -74,11 +75,11 @@ set_flush_target(const struct coord *coord, const struct cmd_call *call)
 
 /* Databases without any key need no floor. */
 static void
-flush_slot(struct coord *coord, uint32_t slot, int64_t db)
+flush_slot(struct coord *coord, uint32_t slot, int64_t db, bool is_lazy)
 {
     struct record record = {.kind = RECORD_FLOOR, .slot = slot};
 
-    store_lock(coord->store, slot);
+    store_lock_lazily(coord->store, slot);
     store_set_write_context(coord->store, slot, &coord->exec.context);
     record.stamp = store_mint(coord->store, slot, coord_wall(coord));
     store_set_write_context(coord->store, slot, NULL);
@@ -86,11 +87,28 @@ flush_slot(struct coord *coord, uint32_t slot, int64_t db)
         if (db >= 0 ? db != i : i > 0 && store_count(coord->store, i) == 0)
             continue;
         record.db = i;
-        store_raise_floor(coord->store, slot, i, record.stamp,
-                          coord_wall(coord));
+        store_raise_floor_lazily(coord->store, slot, i, record.stamp,
+                                 coord_wall(coord));
         record_write(&coord->ordered.changes, &record);
     }
+    if (!is_lazy) store_reclaim_slot(coord->store, slot);
     store_unlock(coord->store, slot);
+}
+
+static void
+begin_changes(struct coord *coord, bool is_provisional)
+{
+    coord->exec.context.is_provisional = is_provisional;
+    coord->ordered.changes.used = 0;
+    wire_put_u8(&coord->ordered.changes, 0);
+}
+
+void
+set_flush_whole(struct coord *coord, const struct local_set *local, int64_t db)
+{
+    begin_changes(coord, false);
+    for (uint32_t i = 0; i < local->set->slot_count; i++)
+        flush_slot(coord, local->slots[i], db, true);
 }
 
 void
@@ -101,13 +119,11 @@ set_flush_execute(struct coord *coord, struct cmd_call *call,
     uint32_t served = 0;
 
     (void)read_flush(coord, call, &flush);
-    coord->exec.context.is_provisional = is_provisional;
-    coord->ordered.changes.used = 0;
-    wire_put_u8(&coord->ordered.changes, 0);
+    begin_changes(coord, is_provisional);
     for (uint32_t i = 0; i < local->set->slot_count; i++) {
         if (local->slots[i] < flush.from || local->slots[i] >= flush.until)
             continue;
-        flush_slot(coord, local->slots[i], flush.db);
+        flush_slot(coord, local->slots[i], flush.db, false);
         served++;
     }
     reply_array(call->reply, 2);

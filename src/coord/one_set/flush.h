@@ -22,5 +22,9 @@ uint64_t set_flush_target(const struct coord *coord,
 /* Run it, reply, and fill coord->ordered.changes. The lock must be held. */
 void set_flush_execute(struct coord *coord, struct cmd_call *call,
                        const struct local_set *local, bool is_provisional);
+/* The same for all of the set's slots, without a reply. Keys are freed later.
+ */
+void set_flush_whole(struct coord *coord, const struct local_set *local,
+                     int64_t db);
 
 #endif

@@ -7,6 +7,7 @@
 #include "coord/one_set/client_order.h"
 #include "coord/one_set/direct_read.h"
 #include "coord/one_set/flush.h"
+#include "coord/one_set/flush_step.h"
 #include "coord/one_set/read.h"
 #include "coord/one_set/scope.h"
 #include "coord/one_set/sequences.h"
@@ -228,12 +229,35 @@ set_route_batch(struct coord *coord, struct cmd_call *call)
                : batch_op_split(coord, call);
 }
 
+/* As for the phases of a transaction, below. */
+static struct outcome
+route_flush_step(struct coord *coord, struct cmd_call *call,
+                 const struct flush_step *step)
+{
+    struct sets *sets = coord->ordered.sets;
+    size_t start = call->reply->out.used;
+    bool is_late;
+
+    waiting_lock(coord);
+    is_late = step->phase <= FLUSH_HOLD
+                  ? ring_set_epoch(step->set) != sets_status(sets)->epoch
+                  : transactions_have_ended(sets, step->set);
+    sets_leave(sets);
+    if (!is_late || set_route_is_bound(coord))
+        return set_route_run(coord, call, step->set);
+    reply_int(call->reply, FLUSH_REFUSED);
+    return execute_finish(coord, call, start);
+}
+
 struct outcome
 set_route_flush(struct coord *coord, struct cmd_call *call)
 {
     uint64_t id = set_flush_target(coord, call);
     size_t start = call->reply->out.used;
+    struct flush_step step;
 
+    if (flush_is_step(call) && flush_step_read(call->args[1], &step))
+        return route_flush_step(coord, call, &step);
     if (id == 0)
         return execute_refuse(coord, call,
                               "ERR malformed request from another node");

@@ -5,6 +5,7 @@
 #include "coord/execute.h"
 #include "coord/one_set/changes.h"
 #include "coord/one_set/flush.h"
+#include "coord/one_set/flush_step.h"
 #include "coord/one_set/stubs.h"
 #include "coord/one_set/waiting.h"
 #include "coord/quorum.h"
@@ -35,7 +36,7 @@ nodes_needed(const struct coord *coord, const struct cmd_call *call)
     struct quorum quorum = quorum_of_call(coord, call);
 
     if (quorum.mode == MODE_STRICT || quorum.scope == SCOPE_EACH ||
-        phase_of(call) != PHASE_NONE)
+        phase_of(call) != PHASE_NONE || flush_is_step(call))
         return 0;
     return ring_view_cap(
         coord->op->is_write ? quorum.w : quorum.r,
@@ -158,7 +159,7 @@ enter_read(void *self, struct cmd_call *call)
             (sight.record.kind == RECORD_TOMBSTONE && sight.record.has_expiry))
             return false;
     }
-    return set_locks_allow(coord->ordered.local, call) &&
+    return set_locks_allow_sloppy(coord->ordered.local, call) &&
            set_stubs_enter(self, call);
 }
 
@@ -178,7 +179,7 @@ extend_read(void *self, struct cmd_call *call)
     one.key_count = 1;
     return coord->ordered.local != NULL &&
            sets_has_slot(coord->ordered.local, one.keys->slot) &&
-           set_locks_allow(coord->ordered.local, &one) &&
+           set_locks_allow_sloppy(coord->ordered.local, &one) &&
            set_stubs_extend(call) &&
            quorum_of_call(coord, &one).mode != MODE_STRICT;
 }
@@ -258,7 +259,7 @@ enter_write(void *self, struct cmd_call *call)
 {
     const struct coord *coord = self;
 
-    if (!set_locks_allow(coord->ordered.local, call) ||
+    if (!set_locks_allow_sloppy(coord->ordered.local, call) ||
         !set_stubs_enter(self, call))
         return false;
     write_changes_begin(self, call, true);

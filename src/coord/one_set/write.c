@@ -11,6 +11,7 @@
 #include "coord/one_set/changes.h"
 #include "coord/one_set/early_reply.h"
 #include "coord/one_set/flush.h"
+#include "coord/one_set/flush_step.h"
 #include "coord/one_set/move.h"
 #include "coord/one_set/scope.h"
 #include "coord/one_set/sloppy.h"
@@ -103,6 +104,24 @@ leave(void *self, struct cmd_call *call)
     }
 }
 
+static void
+execute_flush(struct coord *coord, struct cmd_call *call)
+{
+    struct buf notes = {0};
+
+    if (!flush_step_ends_hold(call) &&
+        phases_delay_flush(coord, coord->ordered.local))
+        return;
+    if (flush_is_step(call)) {
+        flush_step_execute(coord, call, &notes);
+    } else {
+        set_flush_execute(coord, call, coord->ordered.local, false);
+    }
+    append(coord, buf_rest(&call->reply->out, coord->ordered.reply_start),
+           buf_bytes(&coord->ordered.changes), buf_bytes(&notes));
+    buf_deinit(&notes);
+}
+
 /* With an entry afterwards, the call has its reply unless it is spanning. */
 static void
 execute(struct coord *coord, struct cmd_call *call, bool is_refused)
@@ -120,17 +139,17 @@ execute(struct coord *coord, struct cmd_call *call, bool is_refused)
         return;
     }
     /* A prepare is refused instead, so that its other sets let go of theirs. */
-    if (sets_are_paused(coord->ordered.sets) && phase_of(call) == PHASE_NONE) {
+    if (sets_are_paused(coord->ordered.sets) && phase_of(call) == PHASE_NONE &&
+        !flush_step_ends_hold(call)) {
         set->delayed_ms = coord_now(coord);
         return;
     }
     if (!is_refused && call->spec->route == CMD_ROUTE_PEER_FLUSH) {
-        if (phases_delay_flush(coord, coord->ordered.local)) return;
-        set_flush_execute(coord, call, coord->ordered.local, false);
-        append_reply(coord, call, buf_bytes(&coord->ordered.changes));
+        execute_flush(coord, call);
         return;
     }
     if (!is_refused && call->spec->route == CMD_ROUTE_PEER_MOVE) {
+        if (flush_hold_of(coord->ordered.local) != NULL) return;
         set_move_execute(coord, call, coord->ordered.local);
         append_reply(coord, call, buf_bytes(&coord->ordered.changes));
         return;
@@ -202,7 +221,8 @@ admit(struct coord *coord, const struct local_set *local, struct bytes *reply)
     /* A first attempt cannot have run in any earlier tenure. */
     if (request.since == 0) request.since = UINT64_MAX;
     if (set->must_cancel) request.after = 0;
-    request.is_urgent = set->must_cancel || op_is_branch(coord->op);
+    request.is_urgent = set->must_cancel || op_is_branch(coord->op) ||
+                        coord->op->spec->route == CMD_ROUTE_PEER_FLUSH;
     if (!count_copies(coord, local)) return RSET_REFUSED;
     if (!set_scope_begin_write(coord, local)) return RSET_REFUSED;
     return rset_admit(local->log, &request, reply, &set->ticket);
@@ -326,7 +346,7 @@ set_write_run(struct coord *coord, struct cmd_call *call)
 {
     size_t start = call->reply->out.used;
     struct outcome outcome;
-    bool is_refused = !write_changes_admit(call);
+    bool is_refused = !flush_step_ends_hold(call) && !write_changes_admit(call);
 
     op_outbox_note_tracking(coord);
     coord->exec.quorum = quorum_of_call(coord, call);

@@ -1,10 +1,12 @@
 #include "coord/scatter/flush_all.h"
 
+#include "base/feature_level.h"
 #include "coord/execute.h"
 #include "coord/one_set/flush.h"
 #include "coord/op.h"
 #include "coord/op_outbox.h"
 #include "coord/outcome.h"
+#include "coord/scatter/atomic_flush.h"
 #include "coord/scatter/split_writes.h"
 #include "coord/state.h"
 
@@ -54,6 +56,7 @@ flush_all_run(struct coord *coord, struct cmd_call *call, int64_t db)
     const struct op *op = coord->op;
     uint32_t from = op != NULL && op->parts != NULL ? op->parts->flushed : 0;
     uint32_t until = flushed_until(coord, db, from);
+    struct outcome outcome;
     struct parts *parts;
 
     if (call->arg_count > 2 ||
@@ -64,6 +67,9 @@ flush_all_run(struct coord *coord, struct cmd_call *call, int64_t db)
     (void)op_keep_call(coord, call);
     if (!split_writes_admit(coord, coord->op))
         return outcome_wait(coord->op, RETRY_MS);
+    if (cmd_has_level(coord->env->shared, FEATURE_LEVEL_5) && from == 0 &&
+        atomic_flush_start(coord, call, db, &outcome))
+        return outcome;
     parts = set_flush_parts(coord, call, db, from, until);
     op_outbox_flush(coord->op);
     return op_scatter(coord, coord->op, parts);

@@ -18,6 +18,7 @@
 #include "coord/scatter/parts.h"
 #include "coord/state.h"
 #include "store/moving.h"
+#include "store/reclaim.h"
 
 static bool
 owns_all(const struct coord *coord)
@@ -179,6 +180,7 @@ visit_slots(struct coord *coord, const struct cmd_call *call, uint32_t from,
             break;
         }
         count++;
+        if (store_is_flushed(coord->store, slot, call->client->db)) continue;
         if (!look(coord, call, slot, found)) break;
     }
     return count;
@@ -321,7 +323,8 @@ keyspace_read(struct coord *coord, struct cmd_call *call)
 
     /* A transaction acts on the result, so it asks the primaries. */
     if ((parent == NULL || parent->cross == NULL) && owns_all(coord) &&
-        !cluster_is_client(call) && !cmd_keys_are_moving(coord->env->shared))
+        !store_is_reclaiming(coord->store) && !cluster_is_client(call) &&
+        !cmd_keys_are_moving(coord->env->shared))
         return execute_local(coord, call);
     parts = broadcast_parts(coord, call, join_of(call->spec), call->args + 1,
                             call->arg_count - 1);
@@ -345,7 +348,7 @@ whole_until(const struct coord *coord, const _Atomic uint64_t *skipped,
     for (; slot < end && used < STEP_SLOTS && is_settled; slot += is_settled) {
         if (skipped != NULL && shards_has(skipped, slot)) continue;
         is_settled = route_has_whole_slot(coord, slot);
-        store_lock(coord->store, slot);
+        store_lock_lazily(coord->store, slot); /* an estimate will do */
         used += store_slot_entries(coord->store, slot) > 0;
         store_unlock(coord->store, slot);
     }

@@ -31,6 +31,7 @@ parts_free(struct parts *parts)
     }
     mem_free(parts->part);
     mem_free(parts->part_of);
+    mem_free(parts->flush);
     mem_free(parts);
 }
 

@@ -58,6 +58,8 @@ struct parts {
     uint32_t flushed;     /* JOIN_ALL: slots below this one are done */
     uint32_t until;       /* JOIN_ALL: this round ends before this slot */
     uint32_t synced;      /* WAITAOF: the best count of any round */
+
+    struct flush_attempt *flush; /* owned; of atomic_flush.c, or NULL */
 };
 
 struct parts *parts_new(enum join join, uint8_t proto);

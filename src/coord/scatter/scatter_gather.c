@@ -10,6 +10,7 @@
 #include "coord/op.h"
 #include "coord/outcome.h"
 #include "coord/proxy.h"
+#include "coord/scatter/atomic_flush.h"
 #include "coord/scatter/parts.h"
 #include "coord/scatter/reply_merge.h"
 #include "coord/scatter/wait_replicas.h"
@@ -242,6 +243,7 @@ merge_replies(struct coord *coord, struct op *op)
 struct outcome
 scatter_gather_join(struct coord *coord, struct op *op)
 {
+    if (op->parts->flush != NULL) return atomic_flush_join(coord, op);
     if (op->parts->join == JOIN_TRANSACTION)
         return op->cross != NULL ? cross_resume(coord, op)
                                  : recovery_join(coord, op);

@@ -1,6 +1,7 @@
 #include "coord/txn/key_locks.h"
 
 #include "coord/execute.h"
+#include "coord/one_set/flush_step.h"
 #include "coord/one_set/waiting.h"
 
 static const struct ledger_record *
@@ -20,9 +21,17 @@ set_locks_holder(const struct local_set *local, const struct cmd_call *call)
     const struct store_key *keys = cmd_located_keys(call, &count);
 
     if (local == NULL || call->lease_owner == LEASE_OVERRIDE) return NULL;
+    oldest = flush_hold_of(local); /* excludes all other prepares */
     for (uint32_t i = 0; i < count; i++)
         oldest = older(oldest, ledger_holder(&local->ledger, keys[i].hash));
     return oldest;
+}
+
+bool
+set_locks_allow_sloppy(const struct local_set *local,
+                       const struct cmd_call *call)
+{
+    return set_locks_allow(local, call) || flush_hold_of(local) != NULL;
 }
 
 /* A low threshold is meant for scripts. */
@@ -76,8 +85,9 @@ set_locks_refuse_stage(struct coord *coord, struct cmd_call *call)
         const struct local_set *local =
             sets_find(sets, sets_id(sets, key->slot));
 
-        if (local != NULL)
-            oldest = older(oldest, ledger_holder(&local->ledger, key->hash));
+        if (local == NULL) continue;
+        oldest = older(oldest, flush_live_hold_of(local));
+        oldest = older(oldest, ledger_holder(&local->ledger, key->hash));
     }
     is_refused = refuse(coord, call, oldest);
     sets_leave(sets);

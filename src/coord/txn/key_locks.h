@@ -24,6 +24,10 @@ set_locks_allow(const struct local_set *local, const struct cmd_call *call)
            set_locks_holder(local, call) == NULL;
 }
 
+/* The same without a quorum, when the hold of a flush does not count. */
+bool set_locks_allow_sloppy(const struct local_set *local,
+                            const struct cmd_call *call);
+
 /* For a call that could not run. Return true if it has met a lock and now has a
  * reply: BRANCH_LOCKED, or BUSY if the lock is old. */
 bool set_locks_refuse(struct coord *coord, const struct local_set *local,

@@ -70,6 +70,9 @@ phases_admit(struct coord *coord, struct cmd_call *call)
         break;
     case PHASE_POLL:
     case PHASE_ASK:
+        /* Only a flush prepares its deciding set. It is undecided then. */
+        if (head.phase == PHASE_ASK && is_prepared(local, head.transaction))
+            result = BRANCH_LOCKED;
         if (ledger_find(&local->ledger, head.transaction) != NULL) break;
         if (head.phase == PHASE_ASK) guard_fence(local->sets);
         result = BRANCH_UNKNOWN;

@@ -5,6 +5,7 @@
 #include "coord/txn/recovery.h"
 
 #include "command/txn/branch_format.h"
+#include "coord/one_set/flush_step.h"
 #include "coord/one_set/waiting.h"
 #include "coord/scatter/parts.h"
 #include "coord/txn/lease_queue.h"
@@ -99,6 +100,11 @@ start_locked(struct coord *coord)
 
         if (record == NULL || !local_set_may_write(local)) continue;
         for (; record != NULL; record = ledger_next(&local->ledger, record)) {
+            /* A flush has no lease that would show its coordinator alive. */
+            if (record == flush_hold_of(local) &&
+                coord_now(coord) <
+                    record->since_ms + 2 * (int64_t)coord->timeout_ms)
+                continue;
             if (is_due(coord, record))
                 return begin_attempt(coord, local, record);
         }
@@ -171,7 +177,14 @@ recovery_join(struct coord *coord, struct op *op)
     waiting_lock(coord);
     local = sets_find(coord->ordered.sets, head.set);
     if (local != NULL) record = ledger_find(&local->ledger, head.transaction);
-    if (record != NULL) next = conclude(coord, op->parts, &head, record);
+    if (record != NULL && record == flush_hold_of(local)) {
+        if (head.phase == PHASE_ASK)
+            next = flush_step_recover(coord, local, record,
+                                      buf_bytes(&op->parts->part[0].reply));
+        if (next == NULL) record->resolve_ms = coord_now(coord) + AGAIN_MS;
+    } else if (record != NULL) {
+        next = conclude(coord, op->parts, &head, record);
+    }
     sets_leave(coord->ordered.sets);
     if (next == NULL) {
         coord->recovery_count--;

@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "command/txn/branch_format.h"
 #include "store/overwrite.h"
+#include "store/reclaim.h"
 
 #include <stdio.h>
 
@@ -208,6 +209,7 @@ lead(struct local_set *local, bool may_ask)
                                 now_ms - comparison->since_ms > ANSWER_MS))
         end_step(local);
     if (!may_ask || comparison->id != 0 || local->is_damaged ||
+        store_is_reclaiming(local->sets->config.store) ||
         (comparison->first == 0 &&
          now_ms - comparison->since_ms < interval_ms(local->sets)))
         return 0;

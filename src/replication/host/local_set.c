@@ -7,6 +7,7 @@
 #include "replication/host/guard.h"
 #include "replication/host/reads.h"
 #include "replication/repair/apply.h"
+#include "store/reclaim.h"
 
 #include <stdio.h>
 
@@ -30,7 +31,7 @@ raise_horizon(const struct local_set *local, struct stamp horizon)
     struct store *store = local->sets->config.store;
 
     for (uint32_t i = 0; i < local->set->slot_count; i++) {
-        store_lock(store, local->slots[i]);
+        store_lock_lazily(store, local->slots[i]);
         store_set_repaired(store, local->slots[i], horizon, horizon);
         store_unlock(store, local->slots[i]);
     }

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "ring/slot.h"
+#include "store/reclaim.h"
 
 enum { ITEMS_KEPT = 64 };
 
@@ -40,6 +41,13 @@ static bool
 apply_item(struct store *store, const struct change_item *item,
            struct staging *staging, int64_t wall_ms)
 {
+    if (staging == NULL && item->kind != ITEM_STAMPS &&
+        item->kind != ITEM_REMOVAL && item->record.kind == RECORD_FLOOR) {
+        store_raise_floor_lazily(store, item->key.slot, item->record.db,
+                                 item->record.stamp, wall_ms);
+        return true;
+    }
+    store_reclaim_slot(store, item->key.slot);
     if (staging != NULL) staging_note(staging, item);
     return changes_apply(store, item, wall_ms);
 }
@@ -99,7 +107,7 @@ repair_apply(const struct repair_scope *scope, struct bytes changes,
         rest = reader;
     }
     if (count > 0) prefetch_keys(store, keys, count);
-    visit_slots(&slots, store, store_lock);
+    visit_slots(&slots, store, store_lock_lazily);
     for (uint32_t i = 0; i < count; i++)
         is_applied &= apply_item(store, &items[i], staging, wall_ms);
     while (!wire_is_done(&rest) && changes_read(&rest, store, items))

@@ -1,0 +1,172 @@
+#include "coord/one_set/flush_step.h"
+
+#include "command/txn/branch_format.h"
+#include "coord/coord_link.h"
+#include "coord/one_set/flush.h"
+#include "replication/host/transactions.h"
+#include "store/moving.h"
+#include "store/reclaim.h"
+
+void
+flush_step_add(struct parts *parts, const struct flush_step *step)
+{
+    struct bytes args[2] = {BYTES_LIT("kula.flush")};
+    struct buf out = {0};
+
+    wire_put_u8(&out, (uint8_t)step->phase);
+    wire_put_varint(&out, (uint64_t)(step->db + 1));
+    wire_put_u64(&out, step->id);
+    wire_put_u64(&out, step->set);
+    wire_put_u64(&out, (uint64_t)step->floor);
+    wire_put_bytes(&out, step->others);
+    args[1] = buf_bytes(&out);
+    parts_add_command(parts, RING_NOBODY, 0, args, ARRAY_LEN(args));
+    buf_deinit(&out);
+}
+
+bool
+flush_step_read(struct bytes encoded, struct flush_step *step)
+{
+    struct wire_reader in = wire_reader(encoded);
+    uint8_t phase = wire_u8(&in);
+    uint64_t db = wire_varint(&in);
+
+    if (phase > FLUSH_RELEASE || db > STORE_DBS) return false;
+    step->phase = phase;
+    step->db = (int64_t)db - 1;
+    step->id = wire_u64(&in);
+    step->set = wire_u64(&in);
+    step->floor = (int64_t)wire_u64(&in);
+    step->others = wire_bytes(&in);
+    return wire_is_done(&in) && step->set != 0 && step->others.size > 0 &&
+           step->others.size % LEDGER_SET_BYTES == 0;
+}
+
+bool
+flush_step_ends_hold(const struct cmd_call *call)
+{
+    struct flush_step step;
+
+    return flush_is_step(call) && flush_step_read(call->args[1], &step) &&
+           step.phase > FLUSH_HOLD;
+}
+
+/* Return a number that rises with each flush of the database in this set. */
+static int64_t
+floor_of(const struct coord *coord, int64_t db)
+{
+    uint32_t slot = coord->ordered.local->slots[0];
+    struct stamp floor;
+
+    store_lock_lazily(coord->store, slot);
+    floor = store_floor(coord->store, slot, db < 0 ? 0 : (uint32_t)db);
+    store_unlock(coord->store, slot);
+    return (int64_t)(floor.bits >> STAMP_NODE_BITS);
+}
+
+static void
+write_note(const struct coord *coord, const struct flush_step *step,
+           struct bytes encoded, struct buf *out)
+{
+    struct ledger_note note = {.kind = LEDGER_REMOVAL,
+                               .transaction = step->id,
+                               .slot = coord->ordered.local->slots[0],
+                               .copies = coord->exec.quorum.w,
+                               .sets = step->others};
+    struct buf keys = {0};
+
+    if (step->phase == FLUSH_DECIDE) note.kind = LEDGER_OUTCOME;
+    if (step->phase == FLUSH_HOLD) {
+        ledger_key_write(&keys, note.slot, FLUSH_LOCK_HASH);
+        note.kind = LEDGER_PREPARE;
+        note.keys = buf_bytes(&keys);
+        note.commands = encoded;
+    }
+    ledger_note_write(out, &note);
+    buf_deinit(&keys);
+}
+
+/* Keys that are moving between sets could escape a flush. */
+static bool
+may_run(const struct coord *coord, const struct flush_step *step)
+{
+    const struct local_set *local = coord->ordered.local;
+    const struct ledger_record *hold = flush_hold_of(local);
+
+    if (step->phase > FLUSH_HOLD)
+        return hold != NULL && hold->note.transaction == step->id;
+    return !transactions_are_draining(local) && !store_is_holding(coord->store);
+}
+
+static bool
+run(struct coord *coord, struct bytes encoded, struct flush_step *step,
+    struct buf *notes)
+{
+    if (!flush_step_read(encoded, step)) return false;
+    /* Recovery may have ended the hold, with or without a flush. */
+    if (!may_run(coord, step))
+        return step->phase == FLUSH_FINISH &&
+               floor_of(coord, step->db) > step->floor;
+    if (step->phase != FLUSH_HOLD && step->phase != FLUSH_RELEASE)
+        set_flush_whole(coord, coord->ordered.local, step->db);
+    if (step->phase != FLUSH_ALONE) write_note(coord, step, encoded, notes);
+    return true;
+}
+
+void
+flush_step_execute(struct coord *coord, struct cmd_call *call,
+                   struct buf *notes)
+{
+    struct flush_step step;
+
+    reply_int(call->reply, run(coord, call->args[1], &step, notes)
+                               ? floor_of(coord, step.db)
+                               : FLUSH_REFUSED);
+}
+
+static bool
+leads_a_quorum(const struct coord *coord, const struct local_set *local)
+{
+    uint32_t usable = 0;
+
+    for (uint32_t i = 0; i < local->set->member_count; i++)
+        usable += coord_link_is_usable(coord, local->set->members[i]);
+    return usable >= local->set->quorum &&
+           rset_info(local->log).is_established &&
+           rset_outage(local->log).acting == RSET_NO_OWNER;
+}
+
+/* Losing the deciding set must not lock the others. They keep their keys then,
+ * so no timer deletes any. A primary that is cut off itself cannot tell. */
+static bool
+is_decider_lost(const struct coord *coord, const struct local_set *local,
+                struct ledger_record *hold, struct bytes answer)
+{
+    if (branch_result_is(answer, BRANCH_LOCKED) ||
+        !leads_a_quorum(coord, local)) {
+        hold->unanswered_ms = 0;
+        return false;
+    }
+    if (hold->unanswered_ms == 0) hold->unanswered_ms = coord_now(coord);
+    return coord_now(coord) >= hold->unanswered_ms + coord->timeout_ms;
+}
+
+struct parts *
+flush_step_recover(const struct coord *coord, const struct local_set *local,
+                   struct ledger_record *hold, struct bytes answer)
+{
+    struct flush_step step;
+    struct parts *parts;
+
+    if (!flush_step_read(hold->note.commands, &step)) return NULL;
+    if (!branch_result_is(answer, BRANCH_OK) &&
+        !branch_result_is(answer, BRANCH_UNKNOWN) &&
+        step.set != ledger_set_at(&hold->note, 0) &&
+        !is_decider_lost(coord, local, hold, answer))
+        return NULL;
+    step.phase =
+        branch_result_is(answer, BRANCH_OK) ? FLUSH_FINISH : FLUSH_RELEASE;
+    parts = parts_new(JOIN_TRANSACTION, 2);
+    flush_step_add(parts, &step);
+    return parts;
+}

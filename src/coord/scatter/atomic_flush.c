@@ -1,0 +1,239 @@
+#include "coord/scatter/atomic_flush.h"
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "base/number.h"
+#include "coord/coord_link.h"
+#include "coord/one_set/flush_step.h"
+#include "coord/one_set/waiting.h"
+#include "coord/op_outbox.h"
+#include "coord/quorum.h"
+#include "coord/scatter/reply_merge.h"
+
+enum { AGAIN_MS = 100 }; /* each attempt delays all commands */
+
+struct flush_attempt {
+    uint64_t id;
+    int64_t db;
+    enum flush_phase phase;
+    uint32_t from, until; /* the sets of this round */
+    bool has_failed;      /* a part got an error, not a refusal */
+    char error[256];      /* for the client, after RELEASE */
+    size_t error_size;
+    uint32_t count;
+    struct {
+        uint64_t id;
+        int64_t floor;
+    } sets[]; /* the first decides */
+};
+
+/* Ordered from best to worst. */
+enum readiness { READY, FORKED, UNREACHABLE };
+
+static enum readiness
+readiness_of(const struct coord *coord, uint64_t id, uint32_t w)
+{
+    struct set_route route;
+    uint32_t usable = 0;
+
+    if (!sets_route(coord->ordered.sets, id, &route)) return UNREACHABLE;
+    for (uint32_t i = 0; i < route.set.member_count; i++)
+        usable += coord_link_is_usable(coord, route.set.members[i]);
+    if (route.acting != RING_NOBODY) return usable >= w ? FORKED : UNREACHABLE;
+    return usable > 0 ? READY : UNREACHABLE;
+}
+
+static enum readiness
+list_sets(const struct coord *coord, uint32_t w, struct flush_attempt *attempt)
+{
+    const struct ring_map *map = ring_view_map(coord->view);
+    uint64_t epoch = ring_set_epoch(sets_id(coord->ordered.sets, 0));
+    uint64_t seen[SLOT_COUNT / 64] = {0};
+    enum readiness worst = READY;
+
+    for (uint32_t slot = 0; slot < coord->view->slot_count; slot++) {
+        uint64_t id = sets_id(coord->ordered.sets, slot);
+        uint32_t index = ring_set_index(id);
+        enum readiness readiness;
+
+        if (id == 0 || ring_set_epoch(id) != epoch) return UNREACHABLE;
+        if (seen[index / 64] >> index % 64 & 1) continue;
+        seen[index / 64] |= UINT64_C(1) << index % 64;
+        attempt->sets[attempt->count++].id = id;
+        readiness =
+            readiness_of(coord, id, ring_view_cap(w, ring_map_list(map, slot)));
+        if (readiness > worst) worst = readiness;
+    }
+    return worst;
+}
+
+/* The new parts own the attempt. */
+static struct outcome
+send_round(struct coord *coord, struct op *op, struct flush_attempt *attempt)
+{
+    struct parts *parts = parts_new(JOIN_TRANSACTION, 2);
+    struct buf others = {0};
+
+    if (attempt->phase == FLUSH_DECIDE) {
+        for (uint32_t i = 1; i < attempt->count; i++)
+            wire_put_u64(&others, attempt->sets[i].id);
+    } else {
+        wire_put_u64(&others, attempt->sets[0].id);
+    }
+    for (uint32_t i = attempt->from; i < attempt->until; i++)
+        flush_step_add(parts, &(struct flush_step){
+                                  .phase = attempt->phase,
+                                  .db = attempt->db,
+                                  .id = attempt->id,
+                                  .set = attempt->sets[i].id,
+                                  .floor = attempt->sets[i].floor,
+                                  .others = buf_bytes(&others),
+                              });
+    buf_deinit(&others);
+    parts->flush = attempt;
+    op_outbox_flush(op);
+    return op_scatter(coord, op, parts);
+}
+
+bool
+atomic_flush_start(struct coord *coord, const struct cmd_call *call, int64_t db,
+                   struct outcome *outcome)
+{
+    struct flush_attempt *attempt = mem_must_zero(
+        sizeof(*attempt) + coord->view->slot_count * sizeof(*attempt->sets));
+    uint32_t w = quorum_of_call(coord, call).w;
+    enum readiness readiness;
+
+    waiting_lock(coord);
+    readiness = list_sets(coord, w, attempt);
+    sets_leave(coord->ordered.sets);
+    if (readiness != READY) {
+        mem_free(attempt);
+        *outcome = outcome_wait(coord->op, RETRY_MS);
+        return readiness == UNREACHABLE;
+    }
+    attempt = mem_must_array(
+        attempt, 1, sizeof(*attempt) + attempt->count * sizeof(*attempt->sets));
+    coord->last_serial = max_u64(coord->last_serial + 1, coord->env->wall_us);
+    attempt->id =
+        hash_mix(coord->last_serial,
+                 (uint64_t)coord_self(coord) << 8 | coord->env->worker) |
+        1;
+    attempt->db = db;
+    attempt->phase = attempt->count == 1 ? FLUSH_ALONE : FLUSH_HOLD;
+    attempt->until = 1;
+    *outcome = send_round(coord, coord->op, attempt);
+    return true;
+}
+
+static struct outcome
+next_round(struct coord *coord, struct op *op, enum flush_phase phase,
+           uint32_t from, uint32_t until)
+{
+    struct flush_attempt *attempt = op->parts->flush;
+
+    op->parts->flush = NULL;
+    attempt->phase = phase;
+    attempt->from = from;
+    attempt->until = until;
+    op_wait(coord, op, 0);
+    return send_round(coord, op, attempt);
+}
+
+/* Return true if every set has accepted its step. */
+static bool
+read_floors(const struct parts *parts, struct flush_attempt *attempt)
+{
+    for (uint32_t i = 0; i < parts->count; i++) {
+        struct bytes reply = buf_bytes(&parts->part[i].reply);
+        int64_t *floor = &attempt->sets[attempt->from + i].floor;
+
+        if (reply.size < 4 || reply.data[0] != ':' ||
+            !number_parse_int(bytes_of(reply.data + 1, reply.size - 3),
+                              floor) ||
+            *floor == FLUSH_REFUSED)
+            return false;
+    }
+    return true;
+}
+
+/* Return true for an error that another attempt would get too, as MISCONF. */
+static bool
+is_final(const struct part *failed)
+{
+    return failed != NULL && failed->reply.used > 10 &&
+           memcmp(failed->reply.data, "-NOQUORUM ", 10) != 0 &&
+           memcmp(failed->reply.data, "-UNCERTAIN", 10) != 0;
+}
+
+static struct outcome
+try_again(const struct coord *coord, struct op *op)
+{
+    const struct flush_attempt *attempt = op->parts->flush;
+
+    if (attempt->error_size > 0) {
+        op_set_reply(op, bytes_of(attempt->error, attempt->error_size));
+        return outcome_of(op, OUTCOME_DONE);
+    }
+    if (!attempt->has_failed) op->set.delayed_ms = coord_now(coord);
+    return outcome_wait(op, AGAIN_MS);
+}
+
+static struct outcome
+abandon(struct coord *coord, struct op *op, const struct part *failed)
+{
+    struct flush_attempt *attempt = op->parts->flush;
+
+    attempt->has_failed = failed != NULL;
+    if (is_final(failed)) {
+        attempt->error_size =
+            min_u64(failed->reply.used, sizeof(attempt->error));
+        memcpy(attempt->error, failed->reply.data, attempt->error_size);
+        memcpy(attempt->error + attempt->error_size - 2, "\r\n", 2);
+    }
+    if (attempt->phase == FLUSH_ALONE) return try_again(coord, op);
+    return next_round(coord, op, FLUSH_RELEASE, 0,
+                      attempt->phase == FLUSH_HOLD ? attempt->until
+                                                   : attempt->count);
+}
+
+struct outcome
+atomic_flush_join(struct coord *coord, struct op *op)
+{
+    struct flush_attempt *attempt = op->parts->flush;
+    const struct part *failed = reply_merge_failed_part(op->parts);
+    enum flush_phase phase = attempt->phase;
+
+    if (phase == FLUSH_RELEASE) return try_again(coord, op);
+    if (!read_floors(op->parts, attempt)) {
+        if (phase != FLUSH_FINISH && (phase == FLUSH_HOLD || failed == NULL ||
+                                      !reply_merge_may_have_run(op->parts)))
+            return abandon(coord, op, failed);
+        op_mark(op, OP_HAS_RUN);
+        return outcome_of(op, OUTCOME_FAILED);
+    }
+    if (phase == FLUSH_HOLD)
+        return attempt->from == 0
+                   ? next_round(coord, op, FLUSH_HOLD, 1, attempt->count)
+                   : next_round(coord, op, FLUSH_DECIDE, 0, 1);
+    op_mark(op, OP_HAS_RUN);
+    if (phase == FLUSH_DECIDE)
+        return next_round(coord, op, FLUSH_FINISH, 1, attempt->count);
+    op_set_reply(op, BYTES_LIT("+OK\r\n"));
+    return outcome_of(op, OUTCOME_DONE);
+}
+
+bool
+atomic_flush_is_holding(const struct coord *coord)
+{
+    struct sets *sets = coord->ordered.sets;
+    const struct local_set *local;
+    bool is_held = false;
+
+    if (sets->ledgers.prepares == 0) return false;
+    waiting_lock(coord);
+    for (uint32_t at = 0; !is_held && (local = sets_next_local(sets, &at));)
+        is_held = flush_live_hold_of(local) != NULL;
+    sets_leave(sets);
+    return is_held;
+}

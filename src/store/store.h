@@ -205,10 +205,6 @@ bool store_random(struct store *store, uint32_t db, bool all_held,
  * floor of every slot. */
 void store_flush(struct store *store, int32_t db, bool all_held,
                  int64_t wall_ms);
-/* Flush from slot *at until about `budget` entries were visited, and advance
- * *at. Return true after the last slot. */
-bool store_flush_some(struct store *store, int32_t db, uint32_t *at,
-                      uint32_t budget, int64_t wall_ms);
 uint64_t store_count(const struct store *store, uint32_t db);
 uint64_t store_count_expires(const struct store *store, uint32_t db);
 void store_lock_all(struct store *store);

@@ -30,9 +30,11 @@ ring_member_frame(struct worker *worker, struct bus_link *link,
                   const struct frame *frame)
 {
     struct ring *ring = worker->node->ring;
+    bool has_others =
+        ring_view_map(ring->view) != NULL && !ring->view->is_alone;
 
     /* An empty one-node ring may still yield to an older ring that it meets. */
-    if ((frame->type == FRAME_CLAIM || link->number != 0) &&
+    if ((has_others || frame->type == FRAME_CLAIM || link->number != 0) &&
         !feature_admits(worker, link))
         return;
     if (link->peer != NULL) {

@@ -222,6 +222,7 @@ def test_the_raise_needs_every_node_and_is_final(old_ring, old):
     joiner.server = old
     joiner.start(wait=False)
     wait_for(lambda: "needs a newer kula-server" in joiner.log(), "a refusal")
+    assert all(len(node.call("KULA.NODES")) == 3 for node in ring[:3])
     switch(ring, joiner, SERVER)
     assert level(joiner) == 5
 

@@ -16,6 +16,7 @@
 #include "bus/wire.h"
 #include "replication/host/sets.h"
 #include "store/pressure.h"
+#include "store/reclaim.h"
 
 enum {
     UNSENT_MOST = LINK_OUT_HARD / 2, /* above any backlog of entries */
@@ -119,7 +120,10 @@ take_census(struct worker *worker)
     const struct ring_map *map = ring_view_map(view);
     uint32_t i;
 
-    if (worker->env->now_ms < evictions->census_due_ms) return;
+    /* Locking every slot would free all flushed keys in one turn. */
+    if (worker->env->now_ms < evictions->census_due_ms ||
+        store_is_reclaiming(view->store))
+        return;
     evictions->census_due_ms = worker->env->now_ms + CENSUS_MS;
     evictions->keys = 0;
     for (i = 0; i < evictions->fellow_end; i++) {

@@ -10,6 +10,7 @@
 #include "persist/relog.h"
 #include "store/entry.h"
 #include "store/observer.h"
+#include "store/reclaim.h"
 #include "store/slot.h"
 
 #include <stdlib.h>
@@ -205,6 +206,8 @@ rewrite_step(struct store *store, struct log_rewrite *rewrite, uint64_t bytes)
     bool is_done = rewrite->slot == store->slot_count;
 
     rewrite->is_waiting = false;
+    /* Flushed keys write no bytes, so one step would free them all. */
+    if (!rewrite->is_alone && store_reclaim(store)) return false;
     if (!relog_step(store, bytes, &rewrite->bytes)) return false;
     while (!is_done && writer.bytes < bytes && !writer.is_short) {
         bool was_last;

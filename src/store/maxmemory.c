@@ -485,6 +485,7 @@ store_tier_room(struct store *store, int64_t wall_ms)
     if (LIKELY(look_at_room(store, max_bytes, 0).is_enough)) return;
     lock_take(&store->evictor.lock);
     while (!look_at_room(store, max_bytes, 0).is_enough) {
+        if (store_reclaim(store)) continue;
         if (store->pool.garbage_count > 0) {
             (void)tree_sweep(&store->pool, SWEEP_NODES);
             continue;
@@ -523,7 +524,7 @@ store_evict_bytes(struct store *store, uint64_t bytes,
     const struct store_order *order = order_begin(store);
 
     lock_take(&store->evictor.lock);
-    while (search.bytes < bytes &&
+    while (search.bytes < bytes && !store_is_reclaiming(store) &&
            evict_batch(store, &search, EVICT_BATCH) > 0) {
     }
     lock_drop(&store->evictor.lock);
@@ -555,6 +556,7 @@ store_short_bytes(const struct store *store)
         atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
     int64_t over;
 
+    if (store_is_reclaiming(store)) return 0;
     if (store_is_disk_full(store)) return DISK_STEP_BYTES;
     if (store->tier != NULL &&
         !atomic_load_explicit(&store->is_tier_spent, memory_order_relaxed)) {

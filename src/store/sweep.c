@@ -1,5 +1,6 @@
 #include "store/sweep.h"
 
+#include "store/reclaim.h"
 #include "store/slot.h"
 #include "store/table.h"
 
@@ -26,7 +27,7 @@ sweep_step(struct store *store, struct sweep *at, uint32_t budget,
     uint32_t seen = 0;
 
     while (at->slot < store->slot_count && seen < budget &&
-           store_try_lock(store, at->slot)) {
+           !store_is_reclaiming(store) && store_try_lock(store, at->slot)) {
         const struct table *table =
             slot_table_of(&store->slots[at->slot], at->hash);
 

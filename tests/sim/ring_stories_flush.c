@@ -245,7 +245,8 @@ CASE(ring_flush, concurrent_flushes_all_succeed)
 }
 
 /* Some pair of neighbours is a quorum of the deciding set. */
-CASE(ring_flush, a_lost_quorum_leaves_no_set_locked)
+static void
+lose_a_quorum(bool is_decided)
 {
     for (uint32_t first = 0; first < NODES; first++) {
         struct sim *sim = ring_with_logs(&SLOPPY, NODES, 1, &QUICK);
@@ -255,6 +256,12 @@ CASE(ring_flush, a_lost_quorum_leaves_no_set_locked)
             cr_assert(ms < 1000);
             (void)sim_run_for(sim, 1);
         }
+        for (uint32_t most = 0, ms = 0;
+             is_decided && count_prepares(sim) >= most; ms++) {
+            cr_assert(ms < 1000);
+            most = count_prepares(sim);
+            (void)sim_run_for(sim, 1);
+        }
         sim_crash(sim, first, true);
         sim_crash(sim, (first + 1) % NODES, true);
         (void)sim_run_for(sim, RECOVERY_MS);
@@ -262,6 +269,33 @@ CASE(ring_flush, a_lost_quorum_leaves_no_set_locked)
         recover(sim);
         is_equal(sim, NODES);
         has_keys(sim, (first + 2) % NODES, OLD_KEYS, "new");
+        sim_free(sim);
+    }
+}
+
+CASE(ring_flush, a_lost_quorum_leaves_no_set_locked)
+{
+    lose_a_quorum(false);
+}
+
+CASE(ring_flush, a_set_that_flushes_late_keeps_its_sloppy_writes)
+{
+    lose_a_quorum(true);
+}
+
+CASE(ring_flush, one_that_cannot_succeed_holds_no_set)
+{
+    for (uint32_t down = 1; down < NODES; down++) {
+        struct sim *sim = ring_of(&SLOPPY, NODES, 1);
+
+        sim_crash(sim, down, true);
+        (void)sim_run_for(sim, RECOVERY_MS);
+        sim_say(sim, 0, 0, "KULA.QUORUM W 3\r\nFLUSHALL\r\n");
+        for (uint32_t i = 0; i < 50; i++) {
+            (void)sim_run_for(sim, 10);
+            cr_assert(eq(u32, count_prepares(sim), 0));
+        }
+        cr_assert(strstr(sim_hear(sim, 0, 0, 2), "-NOQUORUM") != NULL);
         sim_free(sim);
     }
 }

@@ -73,16 +73,28 @@ set_flush_target(const struct coord *coord, const struct cmd_call *call)
     return read_flush(coord, call, &flush) ? (uint64_t)flush.set : 0;
 }
 
-/* Databases without any key need no floor. */
-static void
-flush_slot(struct coord *coord, uint32_t slot, int64_t db, bool is_lazy)
+/* Return a stamp above all that the slot has. */
+static struct stamp
+mint_floor(struct coord *coord, uint32_t slot)
 {
-    struct record record = {.kind = RECORD_FLOOR, .slot = slot};
+    struct stamp floor;
 
     store_lock_lazily(coord->store, slot);
     store_set_write_context(coord->store, slot, &coord->exec.context);
-    record.stamp = store_mint(coord->store, slot, coord_wall(coord));
+    floor = store_mint(coord->store, slot, coord_wall(coord));
     store_set_write_context(coord->store, slot, NULL);
+    store_unlock(coord->store, slot);
+    return floor;
+}
+
+/* Databases without any key need no floor. */
+static void
+flush_slot(struct coord *coord, uint32_t slot, int64_t db, struct stamp floor,
+           bool is_lazy)
+{
+    struct record record = {.kind = RECORD_FLOOR, .slot = slot, .stamp = floor};
+
+    store_lock_lazily(coord->store, slot);
     for (uint32_t i = 0; i < STORE_DBS; i++) {
         if (db >= 0 ? db != i : i > 0 && store_count(coord->store, i) == 0)
             continue;
@@ -103,12 +115,25 @@ begin_changes(struct coord *coord, bool is_provisional)
     wire_put_u8(&coord->ordered.changes, 0);
 }
 
+struct stamp
+set_flush_floor(struct coord *coord, const struct local_set *local)
+{
+    struct stamp floor = STAMP_NEVER;
+
+    coord->exec.context.is_provisional = false;
+    for (uint32_t i = 0; i < local->set->slot_count; i++)
+        floor.bits =
+            max_u64(floor.bits, mint_floor(coord, local->slots[i]).bits);
+    return floor;
+}
+
 void
-set_flush_whole(struct coord *coord, const struct local_set *local, int64_t db)
+set_flush_whole(struct coord *coord, const struct local_set *local, int64_t db,
+                struct stamp floor)
 {
     begin_changes(coord, false);
     for (uint32_t i = 0; i < local->set->slot_count; i++)
-        flush_slot(coord, local->slots[i], db, true);
+        flush_slot(coord, local->slots[i], db, floor, true);
 }
 
 void
@@ -123,7 +148,8 @@ set_flush_execute(struct coord *coord, struct cmd_call *call,
     for (uint32_t i = 0; i < local->set->slot_count; i++) {
         if (local->slots[i] < flush.from || local->slots[i] >= flush.until)
             continue;
-        flush_slot(coord, local->slots[i], flush.db, false);
+        flush_slot(coord, local->slots[i], flush.db,
+                   mint_floor(coord, local->slots[i]), false);
         served++;
     }
     reply_array(call->reply, 2);

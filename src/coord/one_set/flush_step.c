@@ -7,18 +7,24 @@
 #include "store/moving.h"
 #include "store/reclaim.h"
 
+static void
+write_step(struct buf *out, const struct flush_step *step)
+{
+    wire_put_u8(out, (uint8_t)step->phase);
+    wire_put_varint(out, (uint64_t)(step->db + 1));
+    wire_put_u64(out, step->id);
+    wire_put_u64(out, step->set);
+    wire_put_u64(out, (uint64_t)step->floor);
+    wire_put_bytes(out, step->others);
+}
+
 void
 flush_step_add(struct parts *parts, const struct flush_step *step)
 {
     struct bytes args[2] = {BYTES_LIT("kula.flush")};
     struct buf out = {0};
 
-    wire_put_u8(&out, (uint8_t)step->phase);
-    wire_put_varint(&out, (uint64_t)(step->db + 1));
-    wire_put_u64(&out, step->id);
-    wire_put_u64(&out, step->set);
-    wire_put_u64(&out, (uint64_t)step->floor);
-    wire_put_bytes(&out, step->others);
+    write_step(&out, step);
     args[1] = buf_bytes(&out);
     parts_add_command(parts, RING_NOBODY, 0, args, ARRAY_LEN(args));
     buf_deinit(&out);
@@ -51,7 +57,7 @@ flush_step_ends_hold(const struct cmd_call *call)
            step.phase > FLUSH_HOLD;
 }
 
-/* Return a number that rises with each flush of the database in this set. */
+/* Return the floor of the last flush of the database in this set. */
 static int64_t
 floor_of(const struct coord *coord, int64_t db)
 {
@@ -61,29 +67,31 @@ floor_of(const struct coord *coord, int64_t db)
     store_lock_lazily(coord->store, slot);
     floor = store_floor(coord->store, slot, db < 0 ? 0 : (uint32_t)db);
     store_unlock(coord->store, slot);
-    return (int64_t)(floor.bits >> STAMP_NODE_BITS);
+    return (int64_t)floor.bits;
 }
 
 static void
 write_note(const struct coord *coord, const struct flush_step *step,
-           struct bytes encoded, struct buf *out)
+           struct buf *out)
 {
     struct ledger_note note = {.kind = LEDGER_REMOVAL,
                                .transaction = step->id,
                                .slot = coord->ordered.local->slots[0],
                                .copies = coord->exec.quorum.w,
                                .sets = step->others};
-    struct buf keys = {0};
+    struct buf keys = {0}, encoded = {0};
 
     if (step->phase == FLUSH_DECIDE) note.kind = LEDGER_OUTCOME;
     if (step->phase == FLUSH_HOLD) {
         ledger_key_write(&keys, note.slot, FLUSH_LOCK_HASH);
         note.kind = LEDGER_PREPARE;
         note.keys = buf_bytes(&keys);
-        note.commands = encoded;
+        write_step(&encoded, step);
+        note.commands = buf_bytes(&encoded);
     }
     ledger_note_write(out, &note);
     buf_deinit(&keys);
+    buf_deinit(&encoded);
 }
 
 /* Keys that are moving between sets could escape a flush. */
@@ -106,10 +114,14 @@ run(struct coord *coord, struct bytes encoded, struct flush_step *step,
     /* Recovery may have ended the hold, with or without a flush. */
     if (!may_run(coord, step))
         return step->phase == FLUSH_FINISH &&
-               floor_of(coord, step->db) > step->floor;
+               floor_of(coord, step->db) == step->floor;
+    if (step->phase <= FLUSH_HOLD)
+        step->floor =
+            (int64_t)set_flush_floor(coord, coord->ordered.local).bits;
     if (step->phase != FLUSH_HOLD && step->phase != FLUSH_RELEASE)
-        set_flush_whole(coord, coord->ordered.local, step->db);
-    if (step->phase != FLUSH_ALONE) write_note(coord, step, encoded, notes);
+        set_flush_whole(coord, coord->ordered.local, step->db,
+                        (struct stamp){(uint64_t)step->floor});
+    if (step->phase != FLUSH_ALONE) write_note(coord, step, notes);
     return true;
 }
 
@@ -120,7 +132,7 @@ flush_step_execute(struct coord *coord, struct cmd_call *call,
     struct flush_step step;
 
     reply_int(call->reply, run(coord, call->args[1], &step, notes)
-                               ? floor_of(coord, step.db)
+                               ? step.floor
                                : FLUSH_REFUSED);
 }
 

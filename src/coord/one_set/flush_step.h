@@ -6,8 +6,11 @@
  *     step   u8 enum flush_phase | varint database + 1 | u64 flush | u64 set |
  *            u64 floor | bytes others
  *
- * The reply is FLUSH_REFUSED, or the set's floor as an integer. A hold is a
+ * The reply is FLUSH_REFUSED, or the flush's floor as an integer. A hold is a
  * prepare in the set's ledger that locks all keys. Its command is the step.
+ *
+ * HOLD chooses the floor. So if the set loses its quorum and flushes much
+ * later, it keeps the sloppy writes that it has accepted meanwhile.
  */
 #ifndef COORD_ONE_SET_FLUSH_STEP_H
 #define COORD_ONE_SET_FLUSH_STEP_H
@@ -30,7 +33,7 @@ struct flush_step {
     enum flush_phase phase;
     int64_t db; /* negative: all */
     uint64_t id, set;
-    int64_t floor; /* FINISH: the reply to HOLD */
+    int64_t floor; /* a stamp's bits, from the reply to HOLD */
     struct bytes others;
 };
 

@@ -40,7 +40,7 @@ readiness_of(const struct coord *coord, uint64_t id, uint32_t w)
     for (uint32_t i = 0; i < route.set.member_count; i++)
         usable += coord_link_is_usable(coord, route.set.members[i]);
     if (route.acting != RING_NOBODY) return usable >= w ? FORKED : UNREACHABLE;
-    return usable > 0 ? READY : UNREACHABLE;
+    return usable >= max_u64(w, route.set.quorum) ? READY : UNREACHABLE;
 }
 
 static enum readiness

@@ -17,6 +17,7 @@
 #include "node/storage/disk_limit.h"
 
 #include "node/inside.h"
+#include "store/reclaim.h"
 #include "store/tier.h"
 
 enum {
@@ -107,6 +108,9 @@ disk_limit_tick(struct worker *worker, const struct log_stats *stats,
     bool may_drop;
 
     if (most_bytes(settings) == 0) return;
+    /* Flushed values count as live until they are freed. */
+    if (store_is_reclaiming(worker->env->shared->store))
+        live_bytes = min_u64(live_bytes, lives);
     may_drop =
         settings_int(settings, SETTING_MAXMEMORY_POLICY) != POLICY_NOEVICTION;
     upkeep->evicts_disk_values = is_long && live_bytes > lives && may_drop;

@@ -1,8 +1,10 @@
 /*
  * A ledger that has taken any notes is rebuilt by those that it writes, and
- * leaves no lock behind. The heads of its prepares are parsed too.
+ * leaves no lock behind. The heads of its prepares are parsed too, and so
+ * is the input as the step of a flush.
  */
 #include "command/txn/branch_format.h"
+#include "coord/one_set/flush_step.h"
 #include "txn/ledger.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -27,8 +29,11 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct ledger_totals totals = {.slot_count = SLOTS, .locks = locks};
     struct ledger first, second;
     struct buf notes = {0};
+    struct flush_step step;
     bool is_whole;
 
+    if (flush_step_read(bytes_of(data, size), &step))
+        ASSERT(step.db < STORE_DBS && step.others.size < size);
     ledger_init(&first, &totals);
     ledger_init(&second, &totals);
     is_whole = ledger_take(&first, bytes_of(data, size), 0);

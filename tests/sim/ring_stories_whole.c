@@ -290,12 +290,20 @@ set_many(struct sim *sim, uint32_t from, uint32_t to)
     mem_free(line);
 }
 
-/* So many that they go in several rounds, in which others are served. */
-FULL_CASE(ring_whole, many_keys_are_flushed)
+/* The node that gets a flush chooses its kind by this level. */
+static void
+assume_level(struct sim *sim, uint32_t level)
+{
+    node_shared(sim_node(sim, 0))->feature_level = level;
+}
+
+static void
+flush_many_keys(uint32_t level)
 {
     struct sim *sim = ring_of(&STRICT, 3, 354);
     uint32_t i;
 
+    assume_level(sim, level);
     set_many(sim, 0, MANY);
     SAYS(sim, 0, "FLUSHALL", "+OK\r\n");
     for (i = 0; i < 3; i++)
@@ -317,6 +325,16 @@ FULL_CASE(ring_whole, many_keys_are_flushed)
     sim_free(sim);
 }
 
+FULL_CASE(ring_whole, many_keys_are_flushed_in_rounds)
+{
+    flush_many_keys(FEATURE_LEVEL_ORDERED);
+}
+
+FULL_CASE(ring_whole, many_keys_are_flushed_at_once)
+{
+    flush_many_keys(FEATURE_LEVEL_5);
+}
+
 /* Each round but the first of a command over all keys is a retry. */
 static uint64_t
 retries(struct sim *sim)
@@ -327,18 +345,19 @@ retries(struct sim *sim)
     return strtoull(at + strlen("retries:"), NULL, 10);
 }
 
-FULL_CASE(ring_whole, one_set_is_flushed_in_one_round)
+FULL_CASE(ring_whole, an_empty_database_is_flushed_at_once_beside_a_full_one)
 {
     struct sim *sim = ring_of(&STRICT, 3, 355);
     uint64_t before;
 
     set_many(sim, 0, MANY);
+    assume_level(sim, FEATURE_LEVEL_ORDERED);
     before = retries(sim);
     SAYS(sim, 0, "SELECT 1", "+OK\r\n");
     SAYS(sim, 0, "FLUSHDB", "+OK\r\n");
     cr_expect(eq(u64, retries(sim), before));
     SAYS(sim, 0, "FLUSHALL", "+OK\r\n");
-    cr_expect(eq(u64, retries(sim), before));
+    cr_expect(gt(u64, retries(sim), before));
     sim_free(sim);
 }
 

@@ -198,6 +198,17 @@ def wipe(node):
     node.dir.mkdir()
 
 
+def test_a_mixed_ring_flushes(old_ring):
+    ring = old_ring(4)
+    keys = [f"key{i}" for i in range(100)]
+    for node in ring[:2]:
+        switch(ring, node, SERVER)
+    for node in ring:
+        node.client().mset(dict.fromkeys(keys, 1))
+        assert node.call("FLUSHALL", "ASYNC")
+        assert not any(other.call("EXISTS", *keys) for other in ring)
+
+
 def test_the_raise_needs_every_node_and_is_final(old_ring, old):
     ring = old_ring(3)
     for node in ring[:2]:

@@ -463,6 +463,7 @@ struct ring {
         uint16_t port;
     } seeds[MEMBER_SEEDS_MAX];
     uint32_t seed_count;
+    struct dead_keys *dead_keys; /* owned */
 };
 
 static inline bool

@@ -9,6 +9,7 @@
 
 #include "base/memory.h"
 #include "coord/coord.h"
+#include "node/dead_keys.h"
 #include "node/placement_host.h"
 #include "node/rule_review.h"
 #include "node/sets_host.h"
@@ -194,6 +195,7 @@ ring_new(struct node *node, const struct node_config *config)
     ring->node = node;
     ring->link = from->link;
     ring->evictions = evict_new();
+    ring->dead_keys = dead_keys_new();
     memcpy(ring->hash_seed, config->store.hash_seed, sizeof(ring->hash_seed));
     ring->view = ring_view_new(node->shared.store);
     ring->view->self = config->store.node;
@@ -237,6 +239,7 @@ ring_free(struct ring *ring)
     if (ring == NULL) return;
     mem_free(ring->scaler);
     mem_free(ring->evictions);
+    mem_free(ring->dead_keys);
     sets_free(ring->sets);
     topology_free(ring->topology);
     placement_host_free(ring);

@@ -2,6 +2,7 @@
 
 #include "coord/coord.h"
 #include "member/layout.h"
+#include "node/dead_keys.h"
 #include "node/storage/log.h"
 #include "replication/host/storage.h"
 #include "topology/topology.h"
@@ -298,7 +299,8 @@ horizon_of(const struct ring *ring, int64_t wall_ms)
 {
     int64_t wait_ms = atomic_load(&ring->view->forget_ms);
 
-    if (atomic_load(&ring->view->has_pressure) && wait_ms > PRESSURE_WAIT_MS)
+    if (atomic_load(&ring->view->has_pressure) && wait_ms > PRESSURE_WAIT_MS &&
+        dead_keys_stalled_ms(ring, wall_ms) > PRESSURE_WAIT_MS)
         wait_ms = PRESSURE_WAIT_MS;
     return (struct stamp){
         max_u64(ring->sets_committed_through.bits,

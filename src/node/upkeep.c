@@ -14,6 +14,7 @@
 #include "base/memory.h"
 #include "bus/wire.h"
 #include "node/admin/jobs.h"
+#include "node/dead_keys.h"
 #include "node/overfull.h"
 #include "node/scaler.h"
 #include "node/settings/quorums.h"
@@ -28,9 +29,8 @@ enum {
     CEILING_LEAST_MS = 1500,     /* saved anew when less is left */
     CEILING_KEPT_MS = 30 * 1000, /* also without writes, after the last one */
     LOAD_MS = 1000,
-    HELD_MS = 10 * 1000,   /* a copy is not under way for longer, and no load */
-    HINTS_SHARE = 10,      /* of maxmemory, unless hints-max-bytes is set */
-    TOMBSTONES_SHARE = 20, /* of maxmemory, while a member is away */
+    HELD_MS = 10 * 1000, /* a copy is not under way for longer, and no load */
+    HINTS_SHARE = 10,    /* of maxmemory, unless hints-max-bytes is set */
 };
 
 /* ---- the ceiling ---- */
@@ -231,17 +231,12 @@ read_settings(struct ring *ring)
         ring_setting(ring, SETTING_CONFLICT_POLICY) == CONFLICT_SIBLINGS;
     int64_t hints_bytes = ring_setting(ring, SETTING_HINTS_MAX_BYTES);
     int64_t max_bytes = settings_int(settings, SETTING_MAXMEMORY);
-    struct store_ring_stats stats;
 
     quorums_apply(ring);
     atomic_store(&view->is_strict,
                  ring_setting(ring, SETTING_QUORUM_MODE) == QUORUM_STRICT);
     read_datacenters(ring);
     store_keep_siblings(view->store, keeps_siblings);
-    store_ring_stats(ring->node->shared.store, &stats);
-    atomic_store(&view->has_pressure,
-                 max_bytes > 0 && stats.tombstone_bytes >
-                                      (uint64_t)max_bytes / TOMBSTONES_SHARE);
     atomic_store(&view->forget_ms,
                  ring_setting(ring, SETTING_FORGET_AFTER) * 1000);
     if (hints_bytes <= 0) hints_bytes = max_bytes / HINTS_SHARE;
@@ -279,6 +274,7 @@ upkeep_tick(struct worker *worker)
     else
         read_settings(ring);
     read_paces(worker);
+    dead_keys_tick(worker);
     jobs_tick(worker);
     evict_tick(worker);
     scaler_poll_hook(worker);

@@ -134,3 +134,16 @@ store_set_purge_bound(struct store *store, struct stamp stamp)
     atomic_store_explicit(&store->ring->purge_bound, stamp.bits,
                           memory_order_relaxed);
 }
+
+void
+store_set_shed_bound(struct store *store, struct stamp stamp)
+{
+    atomic_store_explicit(&store->ring->shed_bound, stamp.bits,
+                          memory_order_relaxed);
+}
+
+uint64_t
+horizon_shed_bound(const struct store *store)
+{
+    return atomic_load_explicit(&store->ring->shed_bound, memory_order_relaxed);
+}

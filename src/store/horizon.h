@@ -20,6 +20,8 @@ void horizon_note_purged(struct ring_slot *ring, uint64_t newest,
 /* If the tombstone may be purged, record that it was and return true. */
 bool horizon_try_purge(struct store *store, uint32_t slot, struct stamp newest,
                        int64_t expire_ms, int64_t wall_ms);
+/* See store_set_shed_bound(). */
+uint64_t horizon_shed_bound(const struct store *store);
 /* An absent key may have had a version up to this stamp whose tombstone is
  * purged here but still present on other nodes. */
 struct stamp horizon_purged_through(const struct store *store, uint32_t slot,

@@ -108,6 +108,7 @@ struct ring {
     _Atomic int64_t confirmed_ms; /* see store_confirm_time() */
     _Atomic int64_t tombstones, tombstone_bytes;
     _Atomic uint64_t equal_stamps, conflicts, siblings_lost, damaged;
+    _Atomic uint64_t shed_bound;
 };
 
 /* Whether a slot has entries that are leaving it, or strays (moving.h). */

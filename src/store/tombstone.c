@@ -34,7 +34,10 @@ tombstone_put(struct store *store, struct found *found,
     entry_seal(store, found, key, object);
 }
 
-enum { PURGE_COST = 80 }; /* forgetting one takes as long as passing so many */
+enum {
+    PURGE_COST = 80, /* forgetting one takes as long as passing so many */
+    SHED_TIMES = 8,  /* the budget, while tombstones take too much memory */
+};
 
 /* Returns how many went. */
 static uint32_t
@@ -42,6 +45,7 @@ purge_table(struct store *store, struct slot *slot, struct table *table,
             uint64_t limit, int64_t wall_ms)
 {
     struct ring_slot *ring = &store->ring->slots[slot_index(store, slot)];
+    uint64_t bound = max_u64(limit, horizon_shed_bound(store));
     uint32_t gone = 0, b, i;
 
     for (b = 0; b < table->bucket_count; b++) {
@@ -55,12 +59,15 @@ purge_table(struct store *store, struct slot *slot, struct table *table,
             if (place_heat(found.place) != HEAT_TOMBSTONE) continue;
             object = place_object(found.place);
             newest = object_newest(object).bits;
-            if (newest > limit) {
+            if (newest > bound) {
                 if (newest < ring->walk_least) ring->walk_least = newest;
                 continue;
             }
-            horizon_note_purged(ring, newest, object_expiry_ms(object),
-                                wall_ms);
+            /* A new counter starts above what is noted, and would discard a
+             * silent member's increments. */
+            if (newest <= limit)
+                horizon_note_purged(ring, newest, object_expiry_ms(object),
+                                    wall_ms);
             hash = lookup_object_hash(store, object);
             order_note_dropped(store, slot_index(store, slot), hash,
                                DROP_PURGED);
@@ -100,17 +107,19 @@ void
 tombstone_purge(struct store *store, uint32_t budget, int64_t wall_ms)
 {
     struct ring *ring = store->ring;
+    uint64_t shed = horizon_shed_bound(store);
     uint32_t i;
 
     if (atomic_load_explicit(&ring->tombstones, memory_order_relaxed) == 0)
         return;
+    if (shed != 0) budget *= SHED_TIMES;
     for (i = 0; i < store->slot_count; i++) {
         uint32_t at = ring->purge_slot;
         bool is_done = true;
 
         if (atomic_load_explicit(&ring->slots[at].least,
                                  memory_order_relaxed) <=
-                horizon_purge_limit(store, at, wall_ms) &&
+                max_u64(shed, horizon_purge_limit(store, at, wall_ms)) &&
             order_may_drop(store, at)) {
             store_lock(store, at);
             is_done = purge_slot(store, at, &budget, wall_ms);

@@ -36,6 +36,7 @@ bool is_sent, is_joining, has_failed_over;
 Cell latest;          /* the last write on either side */
 byte latest_ordered;  /* the stamp of the last one that the ordered side had */
 bool may_be_evicted;
+bool may_revive; /* a tombstone was shed while the fork was silent */
 byte increments;
 bool has_tail; /* an increment that only the future fork has applied */
 byte lost_stamp; /* of a write in that tail which nobody resends */
@@ -103,7 +104,8 @@ inline end_join()
 inline check()
 {
     /* No resurrection: a value that was replaced or deleted never returns. */
-    assert(ordered.kind != VALUE || ordered.stamp >= latest_ordered);
+    assert(ordered.kind != VALUE || ordered.stamp >= latest_ordered ||
+           may_revive);
     assert(lost_stamp == 0 || ordered.stamp != lost_stamp);
     /* No double count. */
     assert(base + joined_share <= increments);
@@ -112,7 +114,7 @@ inline check()
     :: HAS_DELIVERED && !is_joining ->
         assert(base + joined_share + has_tail == increments);
         assert((latest.kind == VALUE -> ordered.stamp == latest.stamp :
-                                        ordered.kind != VALUE) ||
+                                        ordered.kind != VALUE || may_revive) ||
                (may_be_evicted && ordered.kind == ABSENT) || has_been_forgotten)
 #ifdef REACH_END
         ; assert(!(clock == WRITES && has_failed_over && purged_through > 0 &&
@@ -145,6 +147,12 @@ inline check()
 #define MAY_PURGE (ordered.stamp <= delivered_through)
 #endif
 
+#ifdef CONFIRM_IN_TRANSIT
+#define IS_CONFIRMED (!is_provisional)
+#else
+#define IS_CONFIRMED (!is_provisional && !is_sent && !is_joining)
+#endif
+
 init
 {
     do
@@ -164,6 +172,18 @@ init
         purged_through = ordered.stamp;
 #endif
         CLEAR(ordered) DONE
+    /* Shedding moves no horizon. A confirmation covers copies in transit. */
+    STEP(ordered.kind == TOMBSTONE && IS_CONFIRMED) CLEAR(ordered) DONE
+    STEP(ordered.kind == TOMBSTONE && is_provisional) /* the fork is silent */
+        may_revive = true;
+#ifdef SHED_MOVES_HORIZON
+        purged_through = clock; /* for another key of the slot */
+#endif
+        CLEAR(ordered) DONE
+    STEP(!is_provisional && is_sent) /* the last copy in transit is gone */
+        is_sent = false;
+        CLEAR(sent);
+        sent_share = 0 DONE
     STEP(!is_provisional) delivered_through = clock DONE
     STEP(is_provisional && !has_been_forgotten) /* forget-after has passed */
         has_been_forgotten = true;

@@ -469,3 +469,87 @@ FULL_CASE(ring_forget, tombstones_stay_within_their_share_while_a_node_is_away)
     has_keys(sim, 2, 20, "v");
     sim_free(sim);
 }
+
+enum { BUDGET_BYTES = 16 * 1024 * 1024 / 20 };
+
+static struct sim *
+small_ring(uint32_t nodes, uint64_t seed)
+{
+    struct sim *sim = ring_of(&SLOPPY, nodes, seed);
+
+    for (uint32_t i = 0; i < nodes; i++)
+        SAYS(sim, i, "CONFIG SET maxmemory 16mb", "+OK\r\n");
+    (void)sim_run_for(sim, MINUTE_MS / 4);
+    return sim;
+}
+
+/* Delete, or let expire, twice the budget in the slot of {k}. */
+static void
+churn(struct sim *sim, uint32_t node)
+{
+    char line[2100];
+
+    for (uint32_t i = 0; i < BUDGET_BYTES / 1000; i++) {
+        (void)snprintf(line, sizeof(line), "SET {k}%02000u x PX 200", i);
+        SAYS_SOON(sim, node, line, "+OK\r\n");
+        (void)snprintf(line, sizeof(line), "DEL {k}%02000u", i);
+        if (i % 2 == 0) SAYS(sim, node, line, ":1\r\n");
+    }
+    (void)sim_run_for(sim, 2000);
+}
+
+CASE(ring_forget, dead_keys_are_shed_at_the_request_of_any_owner)
+{
+    struct sim *sim = small_ring(3, 320);
+    uint32_t owners[3];
+
+    owners_of(sim, 3, "{k}", owners);
+    SAYS(sim, owners[0], "CONFIG SET maxmemory 1gb", "+OK\r\n");
+    churn(sim, 0);
+    for (uint32_t i = 0; i < 3; i++)
+        cr_expect(tombstone_bytes(sim, i) <= BUDGET_BYTES, "node %u", i);
+    is_equal(sim, 3);
+    sim_free(sim);
+}
+
+CASE(ring_forget, shedding_keeps_the_writes_of_a_silent_node)
+{
+    struct sim *sim = small_ring(3, 321);
+
+    sim_partition(sim, 4u, 3u);
+    (void)sim_run_for(sim, 5000);
+    SAYS(sim, 2, "CONFIG SET write-quorum 1 read-quorum 1", "+OK\r\n");
+    SAYS_SOON(sim, 2, "SET {k}alone x", "+OK\r\n");
+    SAYS(sim, 2, "INCRBY {k}n 5", ":5\r\n");
+    (void)sim_run_for(sim, 3 * MINUTE_MS);
+    churn(sim, 0);
+    cr_expect(tombstone_bytes(sim, 0) <= BUDGET_BYTES);
+    SAYS(sim, 0, "INCR {k}n", ":1\r\n");
+    (void)sim_run_for(sim, 5000);
+    sim_heal(sim);
+    is_equal(sim, 3);
+    SAYS(sim, 0, "GET {k}alone", "$1\r\nx\r\n");
+    SAYS(sim, 0, "GET {k}n", "$1\r\n6\r\n");
+    sim_free(sim);
+}
+
+CASE(ring_forget, nothing_is_shed_that_another_side_may_need)
+{
+    struct sim *sim = small_ring(4, 322);
+    uint32_t owners[3], two;
+
+    owners_of(sim, 4, "{k}", owners);
+    two = 1u << owners[0] | 1u << owners[1];
+    SAYS(sim, 0, "SET {k} v", "+OK\r\n");
+    sim_partition(sim, two, 15u & ~two);
+    (void)sim_run_for(sim, 5000);
+    SAYS_SOON(sim, owners[2], "SET {k} older", "+OK\r\n");
+    (void)sim_run_for(sim, 1000);
+    SAYS_SOON(sim, owners[0], "DEL {k}", ":1\r\n");
+    churn(sim, owners[0]);
+    cr_expect(tombstone_bytes(sim, owners[0]) > BUDGET_BYTES);
+    sim_heal(sim);
+    is_equal(sim, 4);
+    SAYS(sim, 0, "GET {k}", "$-1\r\n");
+    sim_free(sim);
+}

@@ -8,6 +8,7 @@
 #include "node/inside.h"
 
 #include "coord/coord.h"
+#include "node/dead_keys.h"
 #include "node/links/busy.h"
 #include "node/sets_host.h"
 
@@ -155,6 +156,9 @@ on_frame(void *self, struct link *base, const struct frame *frame)
     } else if (frame->type == FRAME_EVICT &&
                !evict_frame(worker->node->ring, link->number, frame->payload)) {
         link_break(base, "malformed EVICT frame");
+    } else if (frame->type == FRAME_DEAD_KEYS &&
+               !dead_keys_frame(worker, link->number, frame->payload)) {
+        link_break(base, "malformed DEAD_KEYS frame");
     }
 }
 

@@ -9,6 +9,8 @@
 enum {
     TOMBSTONES_SHARE = 20, /* of maxmemory */
     STEPS = 8,             /* a tick asks for at least this part of their age */
+    KEPT_MS =
+        1000, /* shedding aborts older WATCHes of absent keys in the slot */
     SEND_MS = 200,
     ASKED_MS = 2000, /* a request lasts so long */
 };
@@ -74,7 +76,8 @@ check_budget(struct worker *worker)
                       (uint64_t)stamp_wall_ms(ring->sets_committed_through));
     kept = budget * STEPS / stats.tombstone_bytes;
     dead->wanted_ms =
-        wall_ms - (wall_ms - min_u64(from_ms, wall_ms)) * kept / STEPS;
+        wall_ms -
+        max_u64((wall_ms - min_u64(from_ms, wall_ms)) * kept / STEPS, KEPT_MS);
     dead->asked_until_ms = worker->env->now_ms + ASKED_MS;
     dead->is_asking = true;
 }
@@ -106,7 +109,10 @@ survey_peers(struct worker *worker)
             silent++;
         }
     }
-    return silent < atomic_load(&view->write_quorum) ? heard_ms : all_ms;
+    return silent < min_u64(atomic_load(&view->write_quorum),
+                            ring_replicas_total(&worker->node->ring->replicas))
+               ? heard_ms
+               : all_ms;
 }
 
 static void
@@ -142,6 +148,7 @@ dead_keys_tick(struct worker *worker)
     check_budget(worker);
     if (!ring->is_joined || !cmd_has_level(env->shared, FEATURE_LEVEL_5))
         return;
+    if (dead->allowed_ms == 0) dead->allowed_ms = (uint64_t)env->wall_ms;
     allowed_ms = survey_peers(worker);
     if (env->now_ms < dead->asked_until_ms) {
         if (env->now_ms >= dead->send_ms) tell_peers(worker);

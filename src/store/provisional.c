@@ -210,3 +210,23 @@ cell_join(struct store *store, const struct cell *cell, struct stamp since,
     return outcome == STORE_STORED || outcome == STORE_COVERED ||
            outcome == STORE_BEATEN;
 }
+
+bool
+cell_join_at_primary(struct store *store, const struct cell *cell,
+                     struct stamp since, int64_t wall_ms)
+{
+    struct cell lasting = *cell;
+    struct record *record = &lasting.record, own;
+
+    if (since.bits != SINCE_EVER.bits && record_is_counter(record) &&
+        record->has_expiry && !stamp_is_provisional(record->expire_stamp) &&
+        store_head_of(store, cell->key.slot, cell->key.hash, 0, &own) &&
+        record_is_counter(&own) && !own.lacks_value && !own.has_expiry &&
+        record->expire_stamp.bits >= counter_base_stamp(own.value).bits) {
+        if (record->expire_ms != 0 && record->expire_ms < wall_ms) return true;
+        record->has_expiry = false;
+        record->expire_ms = 0;
+        record->expire_stamp = STAMP_NEVER;
+    }
+    return cell_join(store, &lasting, since, wall_ms);
+}

@@ -39,6 +39,12 @@ WARN_UNUSED bool cell_read(struct wire_reader *reader,
  * Return false if a change set lacks its base, or memory runs out. */
 WARN_UNUSED bool cell_join(struct store *store, const struct cell *cell,
                            struct stamp since, int64_t wall_ms);
+/* The same at a primary, which has every ordered write. An ordered expiry that
+ * its counter lacks belongs to an earlier key whose tombstone was shed, and
+ * must not end the present one. */
+WARN_UNUSED bool cell_join_at_primary(struct store *store,
+                                      const struct cell *cell,
+                                      struct stamp since, int64_t wall_ms);
 
 /* Housekeeping for a store from store_new_like(): follow the original's pinned
  * databases and conflict policy, and free deleted collections. Unlocked. */

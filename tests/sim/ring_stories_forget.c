@@ -533,6 +533,41 @@ CASE(ring_forget, shedding_keeps_the_writes_of_a_silent_node)
     sim_free(sim);
 }
 
+CASE(ring_forget, the_expiry_of_a_shed_counter_does_not_end_its_successor)
+{
+    struct sim *sim = small_ring(3, 323);
+
+    SAYS(sim, 0, "INCR {k}deleted", ":1\r\n");
+    SAYS(sim, 0, "EXPIRE {k}deleted 1000", ":1\r\n");
+    SAYS(sim, 0, "INCR {k}expired", ":1\r\n");
+    SAYS(sim, 0, "EXPIRE {k}expired 20", ":1\r\n");
+    SAYS(sim, 0, "HSET {k}map a 1", ":1\r\n");
+    SAYS(sim, 0, "EXPIRE {k}map 20", ":1\r\n");
+    SAYS(sim, 0, "SET {k}set 1 EX 20", "+OK\r\n");
+    (void)sim_run_for(sim, 100);
+    sim_partition(sim, 4u, 3u);
+    (void)sim_run_for(sim, 5000);
+    SAYS(sim, 2, "KULA.QUORUM R 1 W 1", "+OK\r\n");
+    SAYS_SOON(sim, 2, "INCR {k}deleted", ":2\r\n");
+    SAYS(sim, 2, "INCR {k}expired", ":2\r\n");
+    SAYS(sim, 2, "HSET {k}map b 2", ":1\r\n");
+    SAYS(sim, 2, "INCR {k}set", ":2\r\n");
+    SAYS_SOON(sim, 0, "DEL {k}deleted", ":1\r\n");
+    (void)sim_run_for(sim, MINUTE_MS / 2);
+    churn(sim, 0);
+    SAYS(sim, 0, "INCRBY {k}deleted 10", ":10\r\n");
+    SAYS(sim, 0, "INCRBY {k}expired 10", ":10\r\n");
+    SAYS(sim, 0, "HSET {k}map c 3", ":1\r\n");
+    SAYS(sim, 0, "INCRBY {k}set 10", ":10\r\n");
+    sim_heal(sim);
+    is_equal(sim, 3);
+    SAYS(sim, 0, "TTL {k}deleted", ":-1\r\n");
+    SAYS(sim, 0, "GET {k}expired", "$2\r\n10\r\n");
+    SAYS(sim, 0, "HGET {k}map c", "$1\r\n3\r\n");
+    SAYS(sim, 0, "GET {k}set", "$2\r\n10\r\n");
+    sim_free(sim);
+}
+
 CASE(ring_forget, nothing_is_shed_that_another_side_may_need)
 {
     struct sim *sim = small_ring(4, 322);

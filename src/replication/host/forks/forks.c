@@ -162,7 +162,8 @@ join_cell(struct local_set *local, const struct cell *cell, struct stamp since,
     store_lock(store, slot);
     digest = store_digest(store, slot);
     tombstones = store_tombstone_digest(store, slot);
-    is_joined = cell_join(store, cell, since, sets->time.wall_ms);
+    is_joined = (entry != NULL ? cell_join_at_primary : cell_join)(
+        store, cell, since, sets->time.wall_ms);
     has_changed = digest != store_digest(store, slot) ||
                   tombstones != store_tombstone_digest(store, slot);
     /* Clients that track the key may not have heard of the write itself. */

@@ -96,6 +96,7 @@ contents_of(const struct node *node)
     for (uint32_t slot = 0; slot < node->world->slot_count; slot++) {
         uint64_t next = 0;
 
+        store_lock(node->store, slot);
         do {
             uint32_t count =
                 store_entries(node->store, slot, next, 64, entries, &next);
@@ -108,6 +109,7 @@ contents_of(const struct node *node)
                     contents_of_object(node->store, place_object(found.place));
             }
         } while (next != 0);
+        store_unlock(node->store, slot);
     }
     return sum;
 }
@@ -115,11 +117,13 @@ contents_of(const struct node *node)
 static uint64_t
 digest_of(const struct node *node)
 {
-    const struct store *store = node->store;
+    struct store *store = node->store;
     uint64_t hash = 0;
 
     for (uint32_t slot = 0; slot < node->world->slot_count; slot++) {
+        store_lock(store, slot);
         hash = hash_mix(hash, store_digest(store, slot));
+        store_unlock(store, slot);
         hash = hash_mix(hash, store_repaired(store, slot).bits);
         hash = hash_mix(hash, store_forgotten(store, slot).bits);
         hash = hash_mix(hash, store_evicted(store, slot).bits);

@@ -494,7 +494,8 @@ gates_pass(struct cmd_call *call)
             spec == NULL ||
             (spec->flags & (CMD_SUBCOMMANDS | CMD_INTERNAL | CMD_PUBSUB)) ||
             !arity_is_right(call) || is_loading(call) ||
-            !cmd_has_level(call->env->shared, spec->level) ||
+            (spec->level != 0 &&
+             !cmd_has_level(call->env->shared, spec->level)) ||
             (call->client->flags & watched) != CLIENT_AUTHENTICATED)) {
         return passes_slowly(call);
     }

@@ -103,8 +103,8 @@ store_reclaim_slot(struct store *store, uint32_t slot)
 void
 store_lock(struct store *store, uint32_t slot)
 {
-    store_lock_lazily(store, slot);
-    store_reclaim_slot(store, slot);
+    if (!store->is_single) lock_take(&store->slots[slot].lock);
+    if (UNLIKELY(store->flushed_count > 0)) free_marked(store, slot);
 }
 
 bool

@@ -177,8 +177,8 @@ def test_bigkeys_and_memory_usage(start_node):
                 < client.memory_usage(f"{kind}:large"))
 
 
-def test_version_and_siblings_hide_internals(common_ring):
-    client = common_ring[0].client()
+def test_version_and_siblings_hide_internals(start_ring):
+    client = start_ring(3)[0].client()
     client.sadd("set", "member")
     with pytest.raises(redis.ResponseError, match="WRONGTYPE"):
         client.execute_command("KULA.SIBLINGS", "set")

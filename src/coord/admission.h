@@ -11,7 +11,8 @@
  *
  * A client may also use its equal share of a full window, up to twice the
  * window in all. Otherwise a few clients would fill it, and each of the others
- * would need a turn and a system call for every command.
+ * would need a turn and a system call for every command. A share is never
+ * so small that it cuts a short pipeline into pieces.
  */
 #ifndef COORD_ADMISSION_H
 #define COORD_ADMISSION_H
@@ -20,6 +21,7 @@
 
 enum {
     ADMISSION_WINDOW_MIN = 128,
+    ADMISSION_SHARE_MIN = 32,
     ADMISSION_ROUND_TRIP_MAX_MS = 200, /* the most that elections support */
 };
 
@@ -92,6 +94,7 @@ admission_allowance(const struct admission *admission, uint32_t own)
     if (used < window) return window - used;
     share =
         window / max_u64(1, max_u64(admission->peak, admission->peak_before));
+    share = max_u64(share, ADMISSION_SHARE_MIN);
     return own < share && used < 2 * window ? share - own : 0;
 }
 

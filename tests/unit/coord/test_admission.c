@@ -178,15 +178,19 @@ CASE(admission, each_client_keeps_its_share_of_a_full_window)
 {
     struct admission admission = {.earned = 8 * 1000};
 
-    for (uint32_t i = 0; i < 50; i++)
+    for (uint32_t i = 0; i < 20; i++)
         admission_add_client(&admission);
     admission_enter(&admission, 1000);
     cr_expect(eq(u64, admission_allowance(&admission, 951), 0));
-    cr_expect(eq(u64, admission_allowance(&admission, 1), 19));
+    cr_expect(eq(u64, admission_allowance(&admission, 1), 49));
     /* Clients that are between two batches still count. */
-    for (uint32_t i = 0; i < 40; i++)
+    for (uint32_t i = 0; i < 10; i++)
         admission_remove_client(&admission);
-    cr_expect(eq(u64, admission_allowance(&admission, 1), 19));
+    cr_expect(eq(u64, admission_allowance(&admission, 1), 49));
+    /* However many there are, a short pipeline stays whole. */
+    for (uint32_t i = 0; i < 500; i++)
+        admission_add_client(&admission);
+    cr_expect(gt(u64, admission_allowance(&admission, 15), 0));
     admission_enter(&admission, 1000);
     cr_expect(eq(u64, admission_allowance(&admission, 1), 0));
 }

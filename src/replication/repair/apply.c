@@ -4,7 +4,7 @@
 #include "ring/slot.h"
 #include "store/reclaim.h"
 
-enum { ITEMS_KEPT = 64 };
+enum { ITEMS_KEPT = 128 }; /* as many as a batch of writes has */
 
 /* A bitmap of slots, with a bit in `used` for each word that is initialized. */
 struct slot_set {

@@ -9,6 +9,9 @@ scope_has(const struct repair_scope *scope, uint32_t slot)
     uint32_t low = 0, high = scope->slot_count;
 
     if (high == store_slot_count(scope->store)) return slot < high;
+    /* With few sets, the slots are mostly one range. */
+    if (high > 0 && scope->slots[high - 1] - scope->slots[0] == high - 1)
+        return slot - scope->slots[0] < high;
     while (low < high) {
         uint32_t middle = (low + high) / 2;
 

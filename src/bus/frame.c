@@ -225,6 +225,7 @@ frame_is_known(uint8_t type)
     case FRAME_BUSY:
     case FRAME_REQUEST:
     case FRAME_REPLY:
+    case FRAME_RELEASE:
     case FRAME_ASK_TENURE:
     case FRAME_TENURE:
     case FRAME_LEASE:

@@ -109,9 +109,9 @@ struct client {
     const struct multi_state *running;     /* EXEC's, while it runs */
     struct watched *watched;               /* owned array */
     uint32_t watched_count;
-    struct op *ops, *last_op;      /* the router's: under way, oldest first */
-    uint32_t op_count;             /* the commands in those */
-    int64_t unbatched_ms;          /* until then, each gets an op of its own */
+    struct op *ops, *last_op; /* the router's: under way, oldest first */
+    uint32_t op_count;        /* the commands in those */
+    uint64_t last_batch;      /* the serial of its latest batch of writes */
     struct client_slots *op_slots; /* the router's: of those; NULL: few */
     size_t op_bytes;               /* of their arguments and replies */
     size_t op_largest;             /* reply lately */

@@ -1,49 +1,77 @@
 /*
- * cmd_batch.h - consecutive commands of a pipeline, as one internal command.
+ * cmd_batch.h - commands of any clients in one replica set, as one internal
+ * command.
  *
- *     KULA.BATCH    arguments of every command ... index      (all write)
+ *     KULA.BATCH    arguments of every command ... index      (is logged)
  *     KULA.BATCH_RO arguments of every command ... index      (all read)
  *
- *     index: u8 least enum write_class | u8 argument count of each command
+ *     index: u8 least enum write_class, plus CMD_BATCH_DIVISIBLE |
+ *            (u8 argument count | u8 further askers of a read) of each command
  *     reply: their replies | (varint bytes | varint time) of each |
- *            u16 bytes of those pairs | u8 0
+ *            u16 bytes of those pairs | u8 0, or CMD_BATCH_PARTIAL
  *
- * Each command has one key. A batch runs whole, or sets call->is_spanning and
- * changes nothing. Its commands must then run one by one.
+ * A command that cannot run now is skipped. Its reply has 0 bytes, and an enum
+ * cmd_batch_fate in place of the time. So are all later commands
+ * on its slots. If nothing can run, call->is_spanning is set instead.
+ *
+ * Feature level 4 has no CMD_BATCH_DIVISIBLE. Its index has only the argument
+ * counts, and its batches run whole or not at all.
  */
 #ifndef COMMAND_CMD_BATCH_H
 #define COMMAND_CMD_BATCH_H
 
 #include "command/command.h"
 
-enum { CMD_BATCH_MAX = 64 };
+enum {
+    CMD_BATCH_MAX = 255,
+    CMD_BATCH_MAX_LEVEL_4 = 64,
+    CMD_BATCH_DIVISIBLE = 0x80,
+    CMD_BATCH_PARTIAL = 1,
+};
 
-struct cmd_batch_index {
+enum cmd_batch_fate {
+    CMD_BATCH_RUN = 0,
+    CMD_BATCH_ALONE = 1, /* it needs a request of its own */
+    CMD_BATCH_LATER = 2, /* only an earlier command was in its way */
+};
+
+/* The batch that a worker has last located: cmd_env.batch. */
+struct cmd_batch {
     uint32_t count;
-    uint8_t bytes[1 + CMD_BATCH_MAX];
+    bool is_divisible;
+    struct cmd_batch_command {
+        const struct cmd_spec *spec;
+        uint16_t first_arg, first_key;
+        uint8_t arg_count, key_count, repeats;
+        uint8_t fate; /* enum cmd_batch_fate */
+    } commands[CMD_BATCH_MAX];
 };
 
-/* For cmd_spec.is_batchable. */
-bool cmd_batch_takes_row(const struct cmd_spec *row);
+/* For the columns of struct cmd_spec. */
+bool cmd_batch_is_repeatable(const struct cmd_spec *row);
+uint8_t cmd_batch_level_of(const struct cmd_spec *row);
 /* Return true if a batch can hold this call. */
-bool cmd_batch_takes(const struct cmd_call *call);
-const struct cmd_spec *cmd_batch_spec(bool is_write);
-/* Add a command to an index that is not full. */
-void cmd_batch_add(struct cmd_batch_index *index, const struct cmd_call *call);
+bool cmd_batch_takes(const struct cmd_call *call, bool is_divisible);
+struct bytes cmd_batch_name(bool is_write);
 
-struct cmd_batch_reader {
-    const struct bytes *args, *end;
-    struct bytes counts;
-};
+/* Return the number of commands, or 0 if the index is malformed. */
+uint32_t cmd_batch_count(struct bytes index);
+/* Return false if the batch is malformed, or has an unknown command. */
+WARN_UNUSED bool cmd_batch_read(struct cmd_batch *batch,
+                                const struct bytes *args, uint32_t arg_count);
+/* The same into cmd_env.batch, and locate all keys. Call it before the batch
+ * runs: cmd_locate() looks only at its first command. */
+WARN_UNUSED bool cmd_batch_locate(struct cmd_call *call);
 
-struct cmd_batch_reader cmd_batch_open(const struct bytes *args,
-                                       uint32_t arg_count);
-/* Set the spec and arguments of `call`. Return false after the last command, or
- * at a malformed one. */
-bool cmd_batch_next(struct cmd_batch_reader *reader, struct cmd_call *call);
+/* Skip the commands of a located KULA.BATCH that would have to wait, or that
+ * `allows` rejects, and remove their keys from the call. No slot is locked.
+ * Return false if the batch cannot run at all. */
+bool cmd_batch_screen(struct cmd_call *call,
+                      bool (*allows)(void *self, const struct cmd_call *one),
+                      void *self);
 
 struct cmd_batch_result {
-    uint32_t bytes;
+    uint32_t at, bytes;
     uint32_t spent; /* in CALL_STATS_UNITS_PER_US */
 };
 

@@ -120,6 +120,19 @@ cmd_is_held(const struct cmd_call *call)
     return false;
 }
 
+static inline bool
+is_excluded(const struct cmd_call *call)
+{
+    return (leases_any(&call->env->shared->leases) && is_leased(call)) ||
+           (cmd_keys_are_moving(call->env->shared) && cmd_is_held(call));
+}
+
+bool
+cmd_is_excluded(const struct cmd_call *call)
+{
+    return is_excluded(call);
+}
+
 /* With the slots locked; a lease, a move or the guard may refuse. */
 static inline void
 run_guarded(struct cmd_call *call)
@@ -127,8 +140,7 @@ run_guarded(struct cmd_call *call)
     const struct cmd_guard *guard = call->guard;
 
     cmd_clock_update(call);
-    if ((leases_any(&call->env->shared->leases) && is_leased(call)) ||
-        (cmd_keys_are_moving(call->env->shared) && cmd_is_held(call))) {
+    if (is_excluded(call)) {
         call->is_refused = true;
     } else if (LIKELY(guard == NULL)) {
         run_whole(call);
@@ -150,7 +162,7 @@ run_many(struct cmd_call *call, bool is_located)
         return;
     }
     if (disk_values_fetch_heads(call, call->keys, call->key_count)) return;
-    key_locks_prefetch(call);
+    if (!call->is_in_batch) key_locks_prefetch(call);
     if (disk_values_may_be_needed(call) &&
         cmd_fetch(call, call->keys, call->key_count)) {
         call->is_fetching = true;
@@ -210,11 +222,14 @@ run_unlocked(struct cmd_call *call, bool has_key)
     } else if (spec->key_shape == CMD_KEYS_NONE) {
         cmd_clock_update(call);
         run_spec(call);
-    } else if (spec->route == CMD_ROUTE_BATCH) {
+    } else if (spec->route != CMD_ROUTE_BATCH) {
+        run_many(call,
+                 has_key && (call->is_in_batch || (spec->flags & CMD_ATTEMPT)));
+    } else if (spec->flags & CMD_WRITE) {
         run_many(call, has_key);
         call->is_spanning = call->is_refused || call->is_fetching;
     } else {
-        run_many(call, has_key && (spec->flags & CMD_ATTEMPT));
+        run_spec(call);
     }
 }
 

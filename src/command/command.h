@@ -128,7 +128,9 @@ struct cmd_spec {
     uint32_t index;      /* set by cmd_table_init: 0.. for statistics */
     uint32_t key_shape;  /* enum cmd_key_shape; set by init */
     const struct cmd_spec *parent; /* of a subcommand; set by init */
-    bool is_batchable;             /* see cmd_batch.h; set by init */
+    uint8_t
+        batch_level;    /* from which cmd_batch.h takes it, or 0; set by init */
+    bool is_repeatable; /* equal calls may share a reply; set by init */
 };
 
 enum cmd_key_shape { CMD_KEYS_NONE, CMD_KEYS_ONE, CMD_KEYS_MANY };
@@ -246,15 +248,6 @@ struct cmd_host {
     bool (*exchange)(struct cmd_call *call, struct exchange *exchange);
 };
 
-/* A command of a pipeline that is about to be run. */
-struct cmd_preview {
-    const struct cmd_spec *spec; /* NULL unless it has exactly one key */
-    uint32_t slot;
-    /* Set by the router. */
-    bool may_batch;   /* for cmd_call.may_batch */
-    bool is_deferred; /* it will run later or elsewhere: do not prefetch */
-};
-
 /*
  * What stands around commands in a ring; coord/ implements it. A worker whose
  * env->router is NULL is alone: its commands see the local store and nothing
@@ -266,11 +259,6 @@ struct cmd_router {
     void (*run)(void *self, struct cmd_call *call, bool has_key);
     /* A hint: commands on this slot are about to be run. */
     void (*expect)(void *self, uint32_t slot);
-    /* The same for consecutive commands of a client. Call `submit` after the
-     * last of them that is run, before anything else. */
-    void (*plan)(void *self, const struct client *client,
-                 struct cmd_preview *commands, uint32_t count);
-    void (*submit)(void *self);
     /* The client has commands under way (client->ops): text that was replied
      * at once waits behind them. */
     void (*behind)(void *self, struct client *client, struct bytes text);
@@ -520,7 +508,8 @@ struct cmd_env {
     uint64_t clock_us, clock_ticks; /* clock.h: the last reading, and when */
     struct key_list keys;           /* of the present command */
     struct key_list
-        outer_keys; /* of the command that runs it: key_locks_swap() */
+        outer_keys;          /* of the command that runs it: key_locks_swap() */
+    struct cmd_batch *batch; /* owned; NULL until needed */
     struct local_nest *local_nest;      /* owned; NULL until needed */
     uint64_t slot_set[SLOT_COUNT / 64]; /* slots to lock; empty in between */
     uint16_t *slots; /* the same as an ascending list; owned, SLOT_COUNT */
@@ -569,12 +558,12 @@ struct cmd_call {
     bool is_in_script;
     uint32_t scan_end; /* SCAN ends its step before this slot; 0: at the last */
     const _Atomic uint64_t *scan_skipped; /* as in store_span */
-    bool may_batch;   /* the router may hold it until `submit` */
+    bool is_in_batch; /* which has located and prefetched its keys */
     bool is_taken;    /* set by the router: the reply comes later */
     bool is_refused;  /* nothing was run: a slot is leased, or the guard said no
                        */
     bool is_spanning; /* with is_refused: it needs a cross-node transaction,
-                       * or is a batch that must be split */
+                       * or is a batch that cannot run */
     bool is_counted;  /* set by cmd_execute: it is in the statistics */
     uint64_t spent_ticks; /* set by it otherwise */
     bool is_fetching; /* nothing was run or replied: a value is being read from
@@ -636,6 +625,8 @@ void cmd_run_located(struct cmd_call *call);
 bool cmd_execute(struct cmd_call *call, bool has_key);
 /* Return true if a located call must wait for a move (store/moving.h). */
 bool cmd_is_held(const struct cmd_call *call);
+/* The same for a move or a lease. */
+bool cmd_is_excluded(const struct cmd_call *call);
 /* True: values of these keys are being read, see cmd_call.is_fetching.
  * Unlocked.
  */

@@ -39,6 +39,7 @@ cmd_env_deinit(struct cmd_env *env)
     mem_free(env->stats);
     env->stats = NULL;
     mem_free(env->slots);
+    mem_free(env->batch);
     key_list_deinit(&env->keys);
     key_list_deinit(&env->outer_keys);
     local_nest_free(env->local_nest);

@@ -237,7 +237,8 @@ cmd_table_init(void)
             *copy = *row;
             copy->index = table.count++;
             copy->key_shape = key_shape(row);
-            copy->is_batchable = cmd_batch_takes_row(copy);
+            copy->batch_level = cmd_batch_level_of(copy);
+            copy->is_repeatable = cmd_batch_is_repeatable(copy);
             copy->parent = NULL;
             if ((row->flags & (CMD_NESTS | CMD_READONLY)) == CMD_NESTS)
                 copy->flags |= CMD_WRITE;

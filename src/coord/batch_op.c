@@ -1,49 +1,49 @@
 #include "coord/batch_op.h"
 
-#include "bus/wire.h"
-#include "coord/one_set/client_order.h"
-#include "coord/op_stats.h"
+#include "coord/pipeline.h"
+#include "coord/scatter/wait_track.h"
+#include "resp/quorum_error.h"
 
-enum { UNBATCHED_MS = 1000 }; /* since the cause of a split often lasts */
-enum { ERROR_BYTES_MAX = 1024 };
+#include <string.h>
 
-static void
-become(struct coord *coord, struct op *op, const struct cmd_call *call)
+enum { ERROR_BYTES_MAX = 1024, ITEM_REPLY_MAX = 1 << 20 };
+
+void
+batch_op_open(const struct op *op, struct batch_end *end)
 {
-    op->spec = call->spec;
-    op->arg_count = call->arg_count;
-    for (uint32_t i = 0; i < call->arg_count; i++)
-        wire_put_bytes(&op->args, call->args[i]);
-    op_note_slots(op, call);
-    op_wait(coord, op, 0);
+    ASSERT(batch_sequence(op->batch) == 0);
+    for (uint32_t i = 0; i < op->batch->count; i++) {
+        PREFETCH_WRITE(&op->batch->members[i].op->open_items);
+        PREFETCH_WRITE(&op->batch->members[i].op->reply);
+    }
+    end->op = op;
+    end->has_results = cmd_batch_read_results(
+        buf_bytes(&op->reply), op->batch->command_count, end->results);
 }
 
 struct outcome
-batch_op_split(struct coord *coord, const struct cmd_call *call)
+batch_op_prepare(struct coord *coord, const struct batch_end *end, uint32_t at)
 {
-    struct cmd_batch_reader reader =
-        cmd_batch_open(call->args, call->arg_count);
-    struct op *op = coord->op;
-    struct buf args = op->args; /* the call borrows from it */
-    struct cmd_call one = *call;
+    const struct batch_member *member = &end->op->batch->members[at];
+    uint32_t bytes = end->has_results ? end->results[member->command].bytes : 0;
+    struct op *op = member->op;
 
-    ASSERT(op->set.request.sequence == 0 && !op_has(op, OP_HAS_RUN));
-    ASSERT(op->command_count == call->key_count);
-    if (op->asker.client != NULL) {
-        op->asker.client->unbatched_ms = coord_now(coord) + UNBATCHED_MS;
-        client_order_note_split(op);
+    if (!op->is_pipeline) return outcome_none();
+    if (LIKELY(bytes > 0 && bytes <= ITEM_REPLY_MAX)) {
+        PREFETCH_WRITE(&pipeline_items(op)[member->item]);
+        return outcome_none();
     }
-    op->args = (struct buf){0};
-    op->history &= OP_HAS_MOVED;
-    op->set = (struct op_set){.delayed_ms = op->set.delayed_ms};
-    op->spent = 0;
-    for (uint32_t i = 0; cmd_batch_next(&reader, &one); i++) {
-        if (i > 0) op = op_divide(coord, op, &one);
-        one.key = call->keys[i];
-        become(coord, op, &one);
-    }
-    buf_deinit(&args);
-    return outcome_none();
+    pipeline_expand(coord, op);
+    return outcome_of(op, OUTCOME_DONE);
+}
+
+/* Its timeout counts from now, unless the batch has used up a whole one. */
+static struct outcome
+start_again(const struct coord *coord, const struct op *op, struct op *member)
+{
+    if (coord_now(coord) < op->asker.deadline_ms)
+        member->set.delayed_ms = coord_now(coord);
+    return outcome_wait(member, 0);
 }
 
 static bool
@@ -54,33 +54,55 @@ is_short_error(struct bytes reply)
            memchr(reply.data, '\n', reply.size) == reply.data + reply.size - 1;
 }
 
-static void
-repeat_error(struct op *op, struct cmd_batch_result *results)
+/* A logged read cannot run again, since later writes may have taken effect. */
+static struct outcome
+take_failure(struct coord *coord, const struct op *op, struct op *member)
 {
-    size_t size;
+    struct bytes error = buf_bytes(&op->reply);
 
-    if (!is_short_error(buf_bytes(&op->reply)))
-        op_set_reply(
-            op, BYTES_LIT("-UNCERTAIN malformed reply from another node\r\n"));
-    size = op->reply.used;
-    buf_must_reserve(&op->reply, size * op->command_count);
-    for (uint32_t i = 0; i < op->command_count; i++) {
-        if (i > 0) buf_must_add(&op->reply, op->reply.data, size);
-        results[i] = (struct cmd_batch_result){.bytes = (uint32_t)size};
+    if (error.size == 0 || !op->is_write ||
+        reply_is_error_of(error, "NOQUORUM ")) {
+        if (error.size > 0 || op_has(op, OP_CROSS) ||
+            op_has(member, OP_WAS_RETURNED))
+            op_mark(member, OP_HAS_TRIED);
+        op_mark(member, OP_WAS_RETURNED);
+        return start_again(coord, op, member);
     }
+    if (member->is_write && is_short_error(error) &&
+        !reply_is_quorum_error(error)) {
+        op_set_reply(member, error);
+        return outcome_of(member, OUTCOME_DONE);
+    }
+    op_mark(member, OP_HAS_RUN);
+    return op_fail(coord, member);
 }
 
-void
-batch_op_finish(struct coord *coord, struct op *op)
+struct outcome
+batch_op_take(struct coord *coord, const struct batch_end *end, uint32_t at)
 {
-    struct cmd_batch_result results[CMD_BATCH_MAX];
+    const struct op *op = end->op;
+    const struct set_batch *batch = op->batch;
+    const struct cmd_batch_result *result =
+        &end->results[batch->members[at].command];
+    struct op *member = batch->members[at].op;
 
-    if (!cmd_batch_read_results(buf_bytes(&op->reply), op->command_count,
-                                results))
-        repeat_error(op, results);
-    op->reply.used = 0;
-    for (uint32_t i = 0; i < op->command_count; i++)
-        op->reply.used += results[i].bytes;
-    op_stats_count_batch(coord, op, results);
-    op->is_uncounted = false;
+    if (member->is_pipeline)
+        return pipeline_put_reply(
+                   &batch->members[at],
+                   bytes_of(op->reply.data + result->at, result->bytes))
+                   ? outcome_of(member, OUTCOME_DONE)
+                   : outcome_none();
+    ASSERT(member->step == STEP_BATCHED && member->batch == batch);
+    op_leave_batch(coord, member);
+    if (UNLIKELY(!end->has_results)) return take_failure(coord, op, member);
+    if (UNLIKELY(result->bytes == 0)) {
+        if (result->spent != CMD_BATCH_LATER) op_mark(member, OP_HAS_TRIED);
+        return start_again(coord, op, member);
+    }
+    buf_must_add(&member->reply, op->reply.data + result->at, result->bytes);
+    member->set.delayed_ms = coord_now(coord); /* a read may be too early */
+    member->spent = result->spent;
+    member->order.shown = op->order.shown;
+    if (member->is_write) wait_track_note(member);
+    return outcome_of(member, OUTCOME_DONE);
 }

@@ -1,18 +1,30 @@
 /*
- * batch_op.h - turn the op of a batch back into its commands, at their client's
- * node.
+ * batch_op.h - give each command of a finished batch its result.
+ *
+ *     the batch                       its command
+ *     has run it                      gets its reply
+ *     has skipped it                  starts again, alone if it was the cause
+ *     has run nowhere                 starts again, alone the second time
+ *     may have run, and has failed    gets the batch's error; a read, NOQUORUM
  */
 #ifndef COORD_BATCH_OP_H
 #define COORD_BATCH_OP_H
 
 #include "coord/state.h"
 
-/* Replace coord->op, which has not run and never will, by an op for each of its
- * commands. They are routed at the end of the turn. */
-WARN_UNUSED struct outcome batch_op_split(struct coord *coord,
-                                          const struct cmd_call *call);
-/* Leave one reply for each command in a finished op, and count the commands. An
- * error of the whole batch is the reply of each. */
-void batch_op_finish(struct coord *coord, struct op *op);
+struct batch_end {
+    const struct op *op; /* of the batch */
+    bool has_results;
+    struct cmd_batch_result results[CMD_BATCH_MAX];
+};
+
+void batch_op_open(const struct op *op, struct batch_end *end);
+/* Expand the pipeline of member `at` if its result needs an op, and return the
+ * pipeline's outcome. Call it for all members first. */
+WARN_UNUSED struct outcome
+batch_op_prepare(struct coord *coord, const struct batch_end *end, uint32_t at);
+/* Take member `at` out of the batch, and return its outcome. */
+WARN_UNUSED struct outcome
+batch_op_take(struct coord *coord, const struct batch_end *end, uint32_t at);
 
 #endif

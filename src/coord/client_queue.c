@@ -8,6 +8,7 @@
 #include "coord/client_slots.h"
 #include "coord/op.h"
 #include "coord/op_outbox.h"
+#include "coord/pipeline.h"
 #include "resp/quorum_error.h"
 
 enum { SMALL_REPLY = 1024 }; /* bytes; takes less memory once collected */
@@ -38,7 +39,8 @@ client_queue_note_done(struct coord *coord, struct op *op)
     struct client *client = op->asker.client;
 
     op_weigh(op);
-    if (op->reply.used > client->op_largest * op->command_count)
+    if (op->command_count > 0 &&
+        op->reply.used > client->op_largest * op->command_count)
         client->op_largest = op->reply.used / op->command_count;
     note_due(coord, client);
 }
@@ -74,6 +76,7 @@ leave_queue(struct coord *coord, struct client *client)
     if (UNLIKELY(op->outbox.used > 0) && op->step == STEP_DONE)
         op_outbox_publish(coord, op);
     client->ops = op->next;
+    if (op->next != NULL) op->next->previous = NULL;
     client->op_count -= op->command_count;
     client->op_bytes -= op->weight;
     op->weight = 0;
@@ -121,7 +124,11 @@ client_queue_collect(void *self, struct client *client, struct buf *out,
             client_queue_forget(coord, client);
             break;
         }
-        if (!op->is_silent) buf_must_add(out, op->reply.data, op->reply.used);
+        if (op->is_pipeline) {
+            pipeline_collect(op, out);
+        } else if (!op->is_silent) {
+            buf_must_add(out, op->reply.data, op->reply.used);
+        }
         if (op->behind.used > 0)
             buf_must_add(out, op->behind.data, op->behind.used);
         leave_queue(coord, client);

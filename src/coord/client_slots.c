@@ -6,6 +6,7 @@
 #include "coord/client_slots.h"
 
 #include "base/memory.h"
+#include "coord/batch_state.h"
 
 enum {
 #ifdef KULA_CHECKED
@@ -24,6 +25,12 @@ struct client_slots {
 };
 
 static void
+note_slot(struct client_slots *queue, uint32_t slot)
+{
+    queue->slots[slot / 64] |= UINT64_C(1) << slot % 64;
+}
+
+static void
 note_new(struct client_slots *queue, const struct client *client,
          const struct op *own)
 {
@@ -34,15 +41,15 @@ note_new(struct client_slots *queue, const struct client *client,
 
         queue->last = op;
         queue->noted += op->command_count;
-        if (!op_has_fixed_slots(op)) {
+        if (op->is_pipeline) {
+            for (i = 0; i < op->command_count; i++)
+                note_slot(queue, pipeline_items(op)[i].slot);
+        } else if (!op_has_fixed_slots(op)) {
             queue->is_wide = true;
             continue;
         }
-        for (i = 0; i < op->touched_count; i++) {
-            uint32_t slot = op->touched[i].slot;
-
-            queue->slots[slot / 64] |= UINT64_C(1) << slot % 64;
-        }
+        for (i = 0; i < op->touched_count; i++)
+            note_slot(queue, op->touched[i].slot);
     }
 }
 
@@ -60,6 +67,18 @@ client_slots_may_have(struct client *client, uint32_t slot,
     }
     note_new(queue, client, own);
     return queue->is_wide || (queue->slots[slot / 64] >> slot % 64 & 1);
+}
+
+bool
+client_slots_add(struct client *client, uint32_t slot)
+{
+    bool may_have = client_slots_may_have(client, slot, NULL);
+
+    if (client->op_slots != NULL) {
+        note_slot(client->op_slots, slot);
+        client->op_slots->noted++;
+    }
+    return may_have;
 }
 
 void

@@ -12,6 +12,8 @@
  * Only ops before `own` count, unless it is NULL. */
 bool client_slots_may_have(struct client *client, uint32_t slot,
                            const struct op *own);
+/* The same for a command that is about to join the queue. */
+bool client_slots_add(struct client *client, uint32_t slot);
 /* Call it after the oldest op has left the queue. */
 void client_slots_leave(struct client *client, const struct op *op);
 

@@ -12,11 +12,12 @@
 #include "coord/forward.h"
 #include "coord/learning.h"
 #include "coord/one_set/direct_read.h"
+#include "coord/one_set/release.h"
 #include "coord/one_set/turn.h"
 #include "coord/op.h"
 #include "coord/op_outbox.h"
 #include "coord/outcome.h"
-#include "coord/prefetch.h"
+#include "coord/pipeline.h"
 #include "coord/proxy.h"
 #include "coord/replies.h"
 #include "coord/scatter/wait_replicas.h"
@@ -62,27 +63,23 @@ static void
 router_run(void *self, struct cmd_call *call, bool has_key)
 {
     struct coord *coord = self;
-    int64_t more_ms = op_extra_ms(call);
 
     if (UNLIKELY(atomic_load_explicit(&coord->env->shared->monitor_count,
                                       memory_order_relaxed) > 0) &&
         !coord_is_alone(coord)) {
         feed_monitors(call);
     }
-    if (call->may_batch && has_key && more_ms == 0 &&
-        batching_take(coord, call))
-        return;
-    batching_submit(coord);
-    coord->asker = (struct asker){
-        .client = call->client,
-        .deadline_ms = coord_now(coord) + coord->timeout_ms + more_ms,
-    };
-    coord->op = NULL;
     call->is_counted = false;
     if (!cmd_locate(call, has_key)) {
         reply_error(call->reply, "ERR out of memory");
         return;
     }
+    if (pipeline_take(coord, call)) return;
+    coord->asker = (struct asker){
+        .client = call->client,
+        .deadline_ms = coord_now(coord) + coord->timeout_ms + op_extra_ms(call),
+    };
+    coord->op = NULL;
     dispatch(coord, start_command(coord, call));
     call->is_taken = call->is_taken && call->client->ops != NULL;
 }
@@ -142,7 +139,9 @@ router_reaches_any(void *self)
 static void
 router_expect(void *self, uint32_t slot)
 {
-    prefetch_slot(self, slot);
+    const struct coord *coord = self;
+
+    sets_prefetch(coord->ordered.sets, slot);
 }
 
 void
@@ -177,8 +176,6 @@ coord_new(const struct coord_config *config)
     coord->router = (struct cmd_router){
         .run = router_run,
         .expect = router_expect,
-        .plan = batching_plan,
-        .submit = batching_submit,
         .behind = client_queue_behind,
         .collect = client_queue_collect,
         .forget = client_queue_forget,
@@ -269,7 +266,8 @@ coord_is_idle(const struct coord *coord)
     const struct op *op;
 
     for (op = coord->oldest; op != NULL; op = op->newer) {
-        bool has_data = op->is_write || op->touched_count > 0;
+        bool has_data =
+            op->is_write || op->is_pipeline || op->touched_count > 0;
 
         if (has_data && op->step != STEP_DONE && op->step != STEP_AWAIT)
             return false;
@@ -310,6 +308,7 @@ handle_frame(struct coord *coord, struct link *link, const struct frame *frame)
     case FRAME_REPLY: return forward_answer(coord, link, frame);
     case FRAME_TENURE: return direct_read_take_tenure(coord, link, frame);
     case FRAME_ASK_TENURE: direct_read_answer(coord, link, frame); break;
+    case FRAME_RELEASE: release_frame(coord, link, frame); break;
     case FRAME_LEASE: participant_frame(coord, link, frame); break;
     case FRAME_MONITOR: script_monitor_frame(coord, link, frame); break;
     case FRAME_OUTBOX:
@@ -365,6 +364,7 @@ coord_turn(struct coord *coord)
         recover_transactions(coord);
     }
     if (coord->oldest != NULL) timers_turn(coord);
+    if (coord->ordered.unsent != NULL) batching_submit(coord);
     op_outbox_turn(coord);
     if (UNLIKELY(coord->parked != NULL)) replies_turn(coord);
     if (coord->await_count > 0) timers_poll_awaits(coord);
@@ -387,8 +387,9 @@ coord_deadline_ms(const struct coord *coord)
     int64_t await_ms = wait_replicas_deadline_ms(coord);
 
     /* since the turn's end */
-    if (coord->due_count > 0 || coord->workers_to_wake != 0 ||
-        lease_queue_has_ready(coord) || set_turn_is_due(coord))
+    if (coord->due_count > 0 || coord->ordered.unsent != NULL ||
+        coord->workers_to_wake != 0 || lease_queue_has_ready(coord) ||
+        set_turn_is_due(coord))
         return 0;
     if (coord->deadline_ms < at) at = coord->deadline_ms;
     if (coord->oldest == NULL) at = INT64_MAX;

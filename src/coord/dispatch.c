@@ -1,6 +1,7 @@
 /*
  * One outcome leads to at most one other, so the dispatcher is a loop. It nests
- * only to start parts, which have few levels: EXEC, a split command, its part.
+ * only to end a batch or start parts, which have few levels: EXEC, a split
+ * command, its part.
  */
 #include "coord/dispatch.h"
 
@@ -26,10 +27,26 @@ add_shown(struct op *op)
 {
     uint64_t tenure = op->set.direct.tenure;
 
-    if (tenure == 0 && op->set.shown.index == 0) return REPLY_DONE;
+    if (tenure == 0 && op->order.shown.index == 0) return REPLY_DONE;
     if (tenure != 0) wire_put_u64(&op->reply, tenure);
-    replies_add_position(&op->reply, op->set.shown);
+    replies_add_position(&op->reply, op->order.shown);
     return (enum reply_status)(tenure != 0 ? SET_READ_DIRECT : SET_READ);
+}
+
+static NOINLINE void
+finish_members(struct coord *coord, struct op *op)
+{
+    uint32_t count = op->batch->count;
+    struct batch_end end;
+
+    batch_op_open(op, &end);
+    for (uint32_t i = 0; i < count; i++)
+        dispatch(coord, batch_op_prepare(coord, &end, i));
+    if (end.has_results) op_stats_count_items(coord, op, end.results);
+    for (uint32_t i = 0; i < count; i++)
+        dispatch(coord, batch_op_take(coord, &end, i));
+    mem_free(op->batch);
+    op->batch = NULL;
 }
 
 /* Deliver the reply. Return the outcome of the op's parent, if it has one. */
@@ -43,7 +60,7 @@ finish(struct coord *coord, struct op *op)
     if (op_has(op, OP_HAS_RUN)) replies_check_logged(coord, op);
     op_end(coord, op);
     if (UNLIKELY(op->outbox.used > 0)) op_outbox_finish(coord, op);
-    if (op_is_batch(op) && !op->set.is_foreign) batch_op_finish(coord, op);
+    if (op->batch != NULL) finish_members(coord, op);
     if (op->is_uncounted) op_stats_count(coord, op);
     if (asker->link == NULL) client_queue_extend_next(coord, op);
     if (asker->client != NULL) {
@@ -67,7 +84,7 @@ static NOINLINE struct outcome
 run_again(struct coord *coord, struct op *op)
 {
     if (op->step != STEP_RETRY) op_reset(coord, op);
-    if (!op->set.is_confirmed) stat_add(&coord->stats.retries);
+    if (op->set.stage != STAGE_CONFIRMED) stat_add(&coord->stats.retries);
     op_renew_id(op);
     op->retry_ms = INT64_MAX;
     return proxy_run_op(coord, op);

@@ -194,14 +194,14 @@ forward_answer(struct coord *coord, struct link *link,
     op->asked = NULL;
     if (status == SET_READ_DIRECT) {
         text.size -= sizeof(uint64_t);
-        op->set.shown = position;
+        op->order.shown = position;
         op->spent = frame->duration;
         op_set_reply(op, text);
         return direct_read_take_reply(coord, op,
                                       bytes_little(text.data + text.size, 8));
     }
     if (status == SET_READ) {
-        op->set.shown = position;
+        op->order.shown = position;
         status = REPLY_DONE;
     }
     if (op->set.id != 0)

@@ -2,6 +2,7 @@ src_libkula_a_SOURCES += \
 	src/coord/admission.h \
 	src/coord/batch_op.c \
 	src/coord/batch_op.h \
+	src/coord/batch_state.h \
 	src/coord/batching.c \
 	src/coord/batching.h \
 	src/coord/capture.c \
@@ -32,6 +33,8 @@ src_libkula_a_SOURCES += \
 	src/coord/op_stats.c \
 	src/coord/op_stats.h \
 	src/coord/outcome.h \
+	src/coord/pipeline.c \
+	src/coord/pipeline.h \
 	src/coord/prefetch.c \
 	src/coord/prefetch.h \
 	src/coord/proxy.c \
@@ -53,6 +56,8 @@ src_libkula_a_SOURCES += \
 	src/coord/timers.h \
 	src/coord/one_set/await.c \
 	src/coord/one_set/await.h \
+	src/coord/one_set/batch.c \
+	src/coord/one_set/batch.h \
 	src/coord/one_set/changes.c \
 	src/coord/one_set/changes.h \
 	src/coord/one_set/client_order.c \
@@ -69,6 +74,8 @@ src_libkula_a_SOURCES += \
 	src/coord/one_set/move.h \
 	src/coord/one_set/read.c \
 	src/coord/one_set/read.h \
+	src/coord/one_set/release.c \
+	src/coord/one_set/release.h \
 	src/coord/one_set/request.h \
 	src/coord/one_set/route.c \
 	src/coord/one_set/route.h \

@@ -19,6 +19,7 @@
 #include "replication/host/pause.h"
 #include "store/moving.h"
 
+enum { REPLY_TAIL_BYTES = 24 }; /* for the position that a peer is told */
 enum { EXTRA_BYTES_PER_MS = 16 * 1024 };
 
 static const char text_write[] =
@@ -34,8 +35,9 @@ static const char text_uncertain[] =
 
 static const uint16_t transitions[] = {
     [STEP_FREE] = TO(RETRY),
-    [STEP_RETRY] = TO(RETRY) | TO(FORWARDED) | TO(PARTS) | TO(AWAIT) |
-                   TO(IN_SET) | TO(DONE),
+    [STEP_RETRY] = TO(RETRY) | TO(BATCHED) | TO(FORWARDED) | TO(PARTS) |
+                   TO(AWAIT) | TO(IN_SET) | TO(DONE),
+    [STEP_BATCHED] = TO(RETRY) | TO(DONE),
     [STEP_FORWARDED] = TO(RETRY) | TO(DONE),
     [STEP_PARTS] = TO(RETRY) | TO(DONE),
     [STEP_AWAIT] = TO(DONE),
@@ -115,6 +117,15 @@ op_reset(struct coord *coord, struct op *op)
 }
 
 void
+op_leave_batch(struct coord *coord, struct op *op)
+{
+    op->batch = NULL;
+    op_set_step(coord, op, STEP_RETRY);
+    if (op->asker.deadline_ms < coord->deadline_ms)
+        coord->deadline_ms = op->asker.deadline_ms;
+}
+
+void
 op_wait(struct coord *coord, struct op *op, uint32_t delay_ms)
 {
     op_reset(coord, op);
@@ -168,7 +179,9 @@ join_queue(struct op *op, struct client *client)
     } else {
         client->ops = op;
     }
+    op->previous = client->last_op;
     client->last_op = op;
+    client->op_count++;
 }
 
 /* The gates have checked the command itself, but not those that it runs. */
@@ -179,24 +192,43 @@ keep_user(struct op *op, const struct client *client)
         op->user = user_retain(client->user);
 }
 
+/* Return an op in STEP_RETRY that is next in age after `older`. */
 static struct op *
-new_op(struct coord *coord, const struct cmd_call *call)
+blank_op(struct coord *coord, const struct cmd_spec *spec, struct op *older)
 {
     struct op *op = take_place(coord);
-    const uint32_t silent = CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP;
 
     ASSERT_SLOW(op_may_change_step(op->step, STEP_RETRY));
     op_renew_id(op);
     op->next = op->previous = NULL;
-    op->asker = coord->asker;
     op->step = STEP_RETRY;
     coord->waiting_count++; /* it names no slot yet */
     op->retry_ms = INT64_MAX;
+    op->spec = spec;
+    op->is_write = (spec->flags & CMD_WRITE) != 0;
+    op->command_count = 1;
+    memset(&op->history, 0,
+           offsetof(struct op, args) - offsetof(struct op, history));
+    op->touched = &op->one;
+    op->args.used = op->reply.used = op->behind.used = 0;
+    op->older = older;
+    op->newer = older != NULL ? older->newer : NULL;
+    *(older != NULL ? &older->newer : &coord->oldest) = op;
+    *(op->newer != NULL ? &op->newer->older : &coord->newest) = op;
+    coord->live_count++;
+    return op;
+}
+
+static struct op *
+new_op(struct coord *coord, const struct cmd_call *call)
+{
+    struct op *op = blank_op(coord, call->spec, coord->newest);
+    const uint32_t silent = CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP;
+
+    op->asker = coord->asker;
     op->began_us = coord->env->wall_us;
     op->move_era = coord->env->shared->move_era;
-    op->spec = call->spec;
-    op->flags = call->client->flags & (CLIENT_NO_TOUCH | CLIENT_IMPORT_SOURCE);
-    if (cmd_sees_lfu(coord->env, call->client)) op->flags |= CLIENT_LFU;
+    op->flags = op_flags_of(coord->env, call->client);
     if (UNLIKELY(op->spec->flags & CMD_NESTS) && cmd_is_monitored(call))
         op->flags |= CLIENT_MONITORED;
     /* so that transactions and scripts see the whole ring */
@@ -207,63 +239,47 @@ new_op(struct coord *coord, const struct cmd_call *call)
     op->own = call->client->quorum;
     op->proto = call->client->proto;
     op->db = (uint8_t)call->client->db;
-    op->is_write = (call->spec->flags & CMD_WRITE) != 0;
     op->is_silent = (call->client->flags & silent) != 0;
-    memset(&op->history, 0,
-           offsetof(struct op, touched) - offsetof(struct op, history));
-    op->set = (struct op_set){0};
     if (UNLIKELY(call->client->flags & CLIENT_RESTRICTED))
         keep_user(op, call->client);
-    op->touched = &op->one;
-    op->args.used = op->reply.used = op->behind.used = 0;
-    op->serial = coord->newest != NULL ? coord->newest->serial + 1 : 0;
-    op->older = coord->newest;
-    op->newer = NULL;
-    if (coord->newest != NULL) coord->newest->newer = op;
-    if (coord->newest == NULL) coord->oldest = op;
-    coord->newest = op;
+    /* The gap is for op_insert(). */
+    op->serial = op->older != NULL ? op->older->serial + PIPELINE_MAX + 1 : 0;
     if (op->asker.deadline_ms < coord->deadline_ms)
         coord->deadline_ms = op->asker.deadline_ms;
-    coord->live_count++;
-    op->command_count = 0;
+    admission_enter(&coord->admission, 1);
+    return op;
+}
+
+struct op *
+op_insert(struct coord *coord, struct op *last, const struct cmd_spec *spec)
+{
+    struct op *op = blank_op(coord, spec, last);
+    struct client *client = last->asker.client;
+
+    op->serial = last->serial + 1;
+    op->asker = last->asker;
+    op->began_us = last->began_us;
+    op->move_era = last->move_era;
+    op->flags = last->flags;
+    op->own = last->own;
+    op->proto = last->proto;
+    op->db = last->db;
+    op->is_silent = false;
+    op->is_uncounted = true;
+    op->previous = last;
+    op->next = last->next;
+    last->next = op;
+    if (op->next != NULL) op->next->previous = op;
+    if (client != NULL && client->last_op == last) client->last_op = op;
     return op;
 }
 
 void
-op_add_commands(struct coord *coord, struct op *op, uint32_t count)
+op_set_commands(struct coord *coord, struct op *op, uint32_t count)
 {
-    op->command_count += (uint8_t)count;
-    admission_enter(&coord->admission, count);
-    if (op->asker.client == NULL) return;
-    op->asker.client->op_count += count;
-    metric_add(&coord->stats.ops_remote, count);
-}
-
-struct op *
-op_divide(struct coord *coord, struct op *op, const struct cmd_call *call)
-{
-    struct client *client = op->asker.client;
-    struct op *rest = new_op(coord, call);
-
-    rest->command_count = op->command_count - 1;
-    op->command_count = 1;
-    rest->began_us = op->began_us;
-    rest->move_era = op->move_era;
-    rest->history = op->history;
-    rest->is_uncounted = op->is_uncounted;
-    rest->set = op->set;
-    rest->behind = op->behind;
-    op->behind = (struct buf){0};
-    op_weigh(op);
-    rest->next = op->next;
-    op->next = rest;
-    if (client == NULL) {
-        rest->previous = op;
-        if (rest->next != NULL) rest->next->previous = rest;
-    } else if (client->last_op == op) {
-        client->last_op = rest;
-    }
-    return rest;
+    ASSERT(op->asker.client == NULL);
+    admission_enter(&coord->admission, count - op->command_count);
+    op->command_count = (uint8_t)count;
 }
 
 struct op *
@@ -273,12 +289,12 @@ op_for_call(struct coord *coord, struct cmd_call *call)
 
     if (op != NULL) return op;
     op = coord->op = new_op(coord, call);
-    op_add_commands(coord, op, 1);
     call->is_taken = true;
     if (op->asker.client != NULL) {
         if (op->asker.client->ops == NULL)
             admission_add_client(&coord->admission);
         join_queue(op, op->asker.client);
+        stat_add(&coord->stats.ops_remote);
         op->is_uncounted = !call->is_counted && !coord_is_alone(coord);
     }
     return op;
@@ -387,7 +403,10 @@ op_extend_now(struct coord *coord, struct op *op, uint32_t more_ms)
     for (; op->asker.parent != NULL; op = op->asker.parent)
         (void)give_time(coord, op, more_ms);
     if (!give_time(coord, op, more_ms)) return;
-    if (op->asker.link != NULL) {
+    if (op_is_batch(op) && op->batch != NULL) {
+        for (uint32_t i = 0; i < op->batch->count; i++)
+            op_extend_now(coord, op->batch->members[i].op, more_ms);
+    } else if (op->asker.link != NULL) {
         say_waiting(coord, op, more_ms);
         /* those behind an op with one leased slot are parked themselves */
         if (op->waiter == NULL || op->touched_count > 1)
@@ -484,6 +503,7 @@ void
 op_set_reply(struct op *op, struct bytes reply)
 {
     op->reply.used = 0;
+    buf_must_reserve(&op->reply, reply.size + REPLY_TAIL_BYTES);
     buf_must_add(&op->reply, reply.data, reply.size);
     op_weigh(op);
 }
@@ -545,7 +565,7 @@ op_follow_slots(struct op *op, const struct cmd_call *call)
             continue;
         op_note_slots(op, call);
         op_mark(op, OP_HAS_MOVED);
-        op->set.is_confirmed = false;
+        op_set_restart(&op->set);
         return;
     }
 }
@@ -575,25 +595,25 @@ wake_behind(struct coord *coord, const struct op *ended)
         wake(coord, op);
 }
 
-static void
-count_latency(struct coord *coord, const struct op *op)
+void
+op_count_latency(struct coord *coord, const struct op *op, bool is_write,
+                 uint32_t count)
 {
-    struct coord_latency *latency = &coord->stats.latency[op->is_write];
+    struct coord_latency *latency = &coord->stats.latency[is_write];
     uint64_t us = max_u64(coord->env->wall_us, op->began_us) - op->began_us;
-    uint32_t bucket = 0;
+    uint64_t units = us > 0 ? (us - 1) / COORD_FIRST_BUCKET_US : 0;
+    uint64_t bucket = min_u64(63 - (uint64_t)__builtin_clzll(2 * units + 1),
+                              COORD_BUCKETS - 1);
 
-    while (bucket + 1 < COORD_BUCKETS && us > (uint64_t)COORD_FIRST_BUCKET_US
-                                                  << bucket)
-        bucket++;
-    metric_add(&latency->total_us, us * op->command_count);
-    metric_add(&latency->counts[bucket], op->command_count);
+    metric_add(&latency->total_us, us * count);
+    metric_add(&latency->counts[bucket], count);
 }
 
 void
 op_end(struct coord *coord, struct op *op)
 {
     if (op->asker.client != NULL) {
-        count_latency(coord, op);
+        if (!op->is_pipeline) op_count_latency(coord, op, op->is_write, 1);
     } else {
         if (op->previous != NULL) op->previous->next = op->next;
         if (op->next != NULL) op->next->previous = op->previous;
@@ -646,6 +666,7 @@ op_free_pool(struct coord *coord)
 
         if (op->touched != &op->one) mem_free(op->touched);
         if (op->step == STEP_AWAIT) mem_free(op->await);
+        if (op_is_batch(op)) mem_free(op->batch);
         user_release(op->user);
         lease_queue_leave(coord, &op->waiter);
         parts_free(op->parts);

@@ -4,7 +4,7 @@
  * An op is routed and executed only in STEP_RETRY, so every other step is
  * entered from there:
  *
- *     FREE --> RETRY <--> FORWARDED, IN_SET, PARTS
+ *     FREE --> RETRY <--> BATCHED, FORWARDED, IN_SET, PARTS
  *               |  |         |
  *               |  v         |
  *               | AWAIT      |
@@ -27,6 +27,7 @@ struct coord;
 enum op_step {
     STEP_FREE,
     STEP_RETRY,     /* is being routed, or waits to be routed again */
+    STEP_BATCHED,   /* a batch has it: one_set/batch.h */
     STEP_FORWARDED, /* a peer runs it: forward.c */
     STEP_PARTS,     /* waits for its parts: scatter_gather.c */
     STEP_AWAIT,     /* waits for replicas to catch up: wait_replicas.c */
@@ -54,23 +55,24 @@ struct touched {
 
 /* Facts about an op's past. They survive retries. */
 enum op_history {
-    OP_HAS_RUN = 1 << 0,     /* it changed something, or may have */
-    OP_CROSS = 1 << 1,       /* it must run as a cross-node transaction */
-    OP_OWNS_CLIENT = 1 << 2, /* an EXEC that may change its connection */
-    OP_HAS_BRANCH = 1 << 3,  /* a KULA.STAGE that has found its branch */
-    OP_KEY_BY_KEY = 1 << 4,  /* a stand-in runs it, one key at a time */
-    OP_HAS_MOVED = 1 << 5,   /* one of its keys has changed its slot */
-    OP_IS_SPLIT = 1 << 6,    /* split_writes.h counts it */
-    OP_HAS_TRIED = 1 << 7,   /* it has been taken to its set */
-    OP_WAS_DIRECT = 1 << 8,  /* see one_set/direct_read.h */
+    OP_HAS_RUN = 1 << 0,      /* it changed something, or may have */
+    OP_CROSS = 1 << 1,        /* it must run as a cross-node transaction */
+    OP_OWNS_CLIENT = 1 << 2,  /* an EXEC that may change its connection */
+    OP_HAS_BRANCH = 1 << 3,   /* a KULA.STAGE that has found its branch */
+    OP_KEY_BY_KEY = 1 << 4,   /* a stand-in runs it, one key at a time */
+    OP_HAS_MOVED = 1 << 5,    /* one of its keys has changed its slot */
+    OP_IS_SPLIT = 1 << 6,     /* split_writes.h counts it */
+    OP_HAS_TRIED = 1 << 7,    /* it goes to its set without a batch */
+    OP_WAS_DIRECT = 1 << 8,   /* see one_set/direct_read.h */
+    OP_WAS_RETURNED = 1 << 9, /* by a batch that ran nothing */
 };
 
 #define WAITS_ANYWHERE UINT32_MAX
 
 struct op {
-    uint64_t id;         /* generation << 32 | position in the pool */
-    struct op *next;     /* in the client's queue or the free list */
-    struct op *previous; /* with `next`: the open writes of a departed client */
+    uint64_t id;              /* generation << 32 | position in the pool */
+    struct op *next;          /* in the client's queue or the free list */
+    struct op *previous;      /* a departed client keeps only its open writes */
     struct op *older, *newer; /* all live ops, by age */
     uint64_t serial;          /* larger in younger ops */
     bool is_timed;            /* it is in coord->timed, even if it is free */
@@ -90,27 +92,32 @@ struct op {
     uint8_t proto, db;
     bool is_write;
     bool is_silent;        /* CLIENT REPLY OFF or SKIP */
-    uint8_t command_count; /* 1, except in a batch */
+    uint8_t command_count; /* 1, except in a pipeline or a batch */
 
     /* State that outlives a step. All of it starts as zero. */
     uint16_t history;   /* enum op_history */
+    bool is_pipeline;   /* pipeline.h */
+    uint8_t open_items; /* those of its commands that lack a reply */
     bool is_uncounted;  /* a client's command: see op_stats.h */
     uint32_t spent;     /* executing it, in 100 ns */
     bool is_untracked;  /* it wrote before any client tracked keys */
     uint32_t arg_count; /* of args; 0: they were not kept */
     uint32_t weight;    /* bytes charged to its client or link */
     uint32_t touched_count;
-    struct link *asked;   /* in STEP_FORWARDED, until it answers */
-    struct await *await;  /* in STEP_AWAIT; owned, one allocation */
-    struct user *user;    /* a reference; NULL: nothing is left to check */
-    struct parts *parts;  /* owned; of its last scatter */
-    struct cross *cross;  /* owned; its transaction */
+    struct set_batch
+        *batch;          /* that has it; owned if this is the op of the batch */
+    struct link *asked;  /* in STEP_FORWARDED, until it answers */
+    struct await *await; /* in STEP_AWAIT; owned, one allocation */
+    struct user *user;   /* a reference; NULL: nothing is left to check */
+    struct parts *parts; /* owned; of its last scatter */
+    struct cross *cross; /* owned; its transaction */
     struct lease *waiter; /* owned; its place in the queues, in STEP_RETRY */
     uint64_t ticket;      /* see lease_queue_ticket() */
     int64_t parked_ms;    /* when it first waited for a lease */
 
     struct touched *touched, one; /* &one, or an owned array */
 
+    struct read_order order;
     struct op_set set;
 
     /* Buffers. The pool reuses their memory. */
@@ -136,6 +143,7 @@ op_waits(const struct op *op, enum op_step step)
     case STEP_FORWARDED: return op->is_write && op->asker.hops > 0;
     case STEP_PARTS:
         return (op->is_write || (op->history & OP_CROSS)) && op->asker.hops > 0;
+    case STEP_BATCHED:
     case STEP_AWAIT:
     case STEP_IN_SET:
     case STEP_DONE:
@@ -179,7 +187,8 @@ static inline bool
 op_has_fixed_slots(const struct op *op)
 {
     return (op->spec->key_shape == CMD_KEYS_ONE && op->touched_count == 1) ||
-           op_is_split(op) || op_is_batch(op);
+           (op->spec->batch_level != 0 && op->touched_count > 0) ||
+           op_is_split(op);
 }
 
 /* Return the first op of the same client, even if that has left. */
@@ -218,6 +227,14 @@ op_renew_id(struct op *op)
     op->id += (uint64_t)1 << 32;
 }
 
+/* Return the flags of a connection that every command depends on. */
+static inline uint32_t
+op_flags_of(const struct cmd_env *env, const struct client *client)
+{
+    return (client->flags & (CLIENT_NO_TOUCH | CLIENT_IMPORT_SOURCE)) |
+           (cmd_sees_lfu(env, client) ? CLIENT_LFU : 0);
+}
+
 static inline void
 op_prefetch(const struct op *op)
 {
@@ -235,12 +252,15 @@ struct op *op_for_call(struct coord *coord, struct cmd_call *call);
 /* As op_for_call(), and a new op keeps the arguments. Return false if there is
  * no memory for them; coord->op is set in any case. */
 bool op_keep_call(struct coord *coord, struct cmd_call *call);
-/* Count further commands of a batch towards the limits and statistics. */
-void op_add_commands(struct coord *coord, struct op *op, uint32_t count);
-/* Leave `op` the first command of its batch, and return an op for the others,
- * behind it in the client's queue. `call` is on the op's proxy. */
-struct op *op_divide(struct coord *coord, struct op *op,
-                     const struct cmd_call *call);
+/* Count the op of a batch as so many commands, for limits and statistics. */
+void op_set_commands(struct coord *coord, struct op *op, uint32_t count);
+/* Return an op for a command of a pipeline, in the queue right behind `last`,
+ * and with its connection and age. The command is already admitted. */
+struct op *op_insert(struct coord *coord, struct op *last,
+                     const struct cmd_spec *spec);
+/* Count the time that commands of clients have waited with this op. */
+void op_count_latency(struct coord *coord, const struct op *op, bool is_write,
+                      uint32_t count);
 /* Copy the arguments into the op. Return false if out of memory. */
 bool op_keep_args(struct op *op, const struct cmd_call *call);
 /* Decode arguments into coord->args. Return false if they are malformed or
@@ -285,7 +305,10 @@ int64_t op_extra_ms(const struct cmd_call *call);
 WARN_UNUSED struct outcome op_fail(struct coord *coord, struct op *op);
 /* Return to STEP_RETRY and drop the reply. */
 void op_reset(struct coord *coord, struct op *op);
-/* The same, and run again after a delay or when one of its slots is free. */
+/* Go from STEP_BATCHED to STEP_RETRY, where the op can time out again. */
+void op_leave_batch(struct coord *coord, struct op *op);
+/* As op_reset(), and run again after a delay or when one of its slots is free.
+ */
 void op_wait(struct coord *coord, struct op *op, uint32_t delay_ms);
 /* Enter STEP_DONE and wake the ops that waited for this one. */
 void op_end(struct coord *coord, struct op *op);

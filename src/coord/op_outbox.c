@@ -31,6 +31,7 @@ writer_of(const struct op *op)
 {
     const struct client *client = op != NULL ? first_asker(op)->client : NULL;
 
+    if (op != NULL && op->batch != NULL) return op->batch->client;
     return client != NULL ? client->id : 0;
 }
 

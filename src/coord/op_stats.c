@@ -4,16 +4,15 @@
 #include "command/call_stats.h"
 #include "command/txn/packed.h"
 
-/* Return the op's arguments in memory that the caller frees, or NULL. */
+/* Return the arguments in memory that the caller frees, or NULL. */
 static struct bytes *
-decode_args(const struct op *op)
+decode_args(struct bytes wire, uint32_t count)
 {
-    struct wire_reader reader = wire_reader(buf_bytes(&op->args));
-    struct bytes *args =
-        op->arg_count > 0 ? mem_try(op->arg_count * sizeof(*args)) : NULL;
+    struct wire_reader reader = wire_reader(wire);
+    struct bytes *args = count > 0 ? mem_try(count * sizeof(*args)) : NULL;
     uint32_t i;
 
-    for (i = 0; args != NULL && i < op->arg_count; i++)
+    for (i = 0; args != NULL && i < count; i++)
         args[i] = wire_bytes(&reader);
     return args;
 }
@@ -70,7 +69,7 @@ op_stats_count(struct coord *coord, const struct op *op)
         return; /* node/blocked/blocked.c counts it */
     if (UNLIKELY(is_packed || is_large ||
                  op->spent / CALL_STATS_UNITS_PER_US >= env->limits.slow_us)) {
-        call.args = args = decode_args(op);
+        call.args = args = decode_args(buf_bytes(&op->args), op->arg_count);
         call.arg_count = args != NULL ? op->arg_count : 0;
     }
     if (LIKELY(!is_packed)) {
@@ -87,22 +86,38 @@ op_stats_count(struct coord *coord, const struct op *op)
 }
 
 void
-op_stats_count_batch(struct coord *coord, const struct op *op,
+op_stats_count_items(struct coord *coord, const struct op *op,
                      const struct cmd_batch_result *results)
 {
+    const struct set_batch *batch = op->batch;
+    const struct cmd_limits *limits = &coord->env->limits;
     struct reply reply = {.out.data = op->reply.data};
     struct cmd_call call = call_of(coord, op, &reply);
-    struct cmd_batch_reader reader;
+    uint32_t counts[2] = {0};
 
-    if (!op_decode_args(coord, buf_bytes(&op->args), op->arg_count)) return;
-    reader = cmd_batch_open(coord->args, op->arg_count);
-    for (; cmd_batch_next(&reader, &call); results++) {
-        reply.last_error = reply.out.used;
-        reply.errors =
-            results->bytes > 0 && reply.out.data[reply.out.used] == '-';
-        reply.out.used += results->bytes;
-        call_stats_add(&call, ticks_of(results->spent));
-        if (UNLIKELY(results->bytes >= coord->env->limits.large_bytes))
-            call_stats_note_large(&call, 0, results->bytes);
+    for (uint32_t i = 0; i < batch->count; i++) {
+        const struct batch_member *member = &batch->members[i];
+        const struct cmd_batch_result *result = &results[member->command];
+        bool is_large = result->bytes >= limits->large_bytes;
+        struct bytes *args = NULL;
+
+        if (!member->op->is_pipeline) continue;
+        if (UNLIKELY(is_large || result->spent / CALL_STATS_UNITS_PER_US >=
+                                     limits->slow_us)) {
+            call = call_of(coord, member->op, &reply);
+            args = decode_args(batch_args_of(batch, member), member->arg_count);
+        }
+        call.spec = cmd_at(member->spec);
+        call.args = args;
+        call.arg_count = args != NULL ? member->arg_count : 0;
+        reply.last_error = result->at;
+        reply.out.used = result->at + result->bytes;
+        reply.errors = reply.out.data[result->at] == '-';
+        call_stats_add(&call, ticks_of(result->spent));
+        if (UNLIKELY(is_large)) call_stats_note_large(&call, 0, result->bytes);
+        if (UNLIKELY(args != NULL)) mem_free(args);
+        counts[(call.spec->flags & CMD_WRITE) != 0]++;
     }
+    op_count_latency(coord, op, false, counts[0]);
+    op_count_latency(coord, op, true, counts[1]);
 }

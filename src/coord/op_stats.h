@@ -21,8 +21,8 @@ op_stats_spent(const struct cmd_call *call)
 /* Update commandstats, errorstats, the slow log and latency for a finished op.
  */
 void op_stats_count(struct coord *coord, const struct op *op);
-/* The same for each command of a batch. Overwrites coord->args. */
-void op_stats_count_batch(struct coord *coord, const struct op *op,
+/* The same for the members of its batch that are items of pipelines. */
+void op_stats_count_items(struct coord *coord, const struct op *op,
                           const struct cmd_batch_result *results);
 
 #endif

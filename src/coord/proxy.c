@@ -253,10 +253,11 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
         wraps_unknown(&call))
         return refuse_unknown(coord, link, frame, &set);
     if (call.spec->route == CMD_ROUTE_BATCH) {
-        if (set.id == 0) return refuse_unknown(coord, link, frame, &set);
+        if (set.id == 0 && (call.spec->flags & CMD_WRITE))
+            return refuse_unknown(coord, link, frame, &set);
         /* It has an unknown command. Its node then sends them one by one. */
         if (call.key_count == 0) return refuse(coord, link, frame, REPLY_AGAIN);
-        commands = call.key_count;
+        commands = cmd_batch_count(call.args[count - 1]);
     }
     call.wire = wire;
     coord->asker = (struct asker){
@@ -269,11 +270,12 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
     coord->op = NULL;
     coord->reply.out.used = 0;
     metric_add(&coord->stats.ops_served, commands);
-    if (set.id != 0 || set.direct_id != 0) {
+    if (set.id != 0 || set.direct_id != 0 ||
+        call.spec->route == CMD_ROUTE_BATCH) {
         if ((set.id != 0) != ((call.spec->flags & CMD_WRITE) != 0))
             return refuse_unknown(coord, link, frame, &set);
         take_set(&op_for_call(coord, &call)->set, &set);
-        op_add_commands(coord, coord->op, commands - 1);
+        op_set_commands(coord, coord->op, commands);
         if (!op_keep_args(coord->op, &call))
             return op_error(coord, coord->op, "ERR out of memory");
     }

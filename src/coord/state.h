@@ -9,6 +9,7 @@
 #include "command/cmd_batch.h"
 #include "command/reply_size.h"
 #include "coord/admission.h"
+#include "coord/batch_state.h"
 #include "coord/coord.h"
 #include "coord/op.h"
 #include "coord/slot_waits.h"
@@ -37,13 +38,6 @@ struct coord {
     struct op *op; /* NULL until it needs one */
 
     struct execution exec;
-
-    /* batching.c */
-    struct open_batch {
-        struct op *op; /* NULL: none */
-        struct quorum quorum;
-        struct cmd_batch_index index;
-    } batch;
 
     /* op.c */
     struct op **pool; /* owned; every op ever created */

@@ -41,7 +41,8 @@ time_out(struct coord *coord, int64_t now_ms)
             op_extend_now(coord, op, 0);
         due_ms = op->asker.deadline_ms;
         next = op->newer;
-        if (op->step == STEP_DONE) continue;
+        /* A batch times out for its commands. */
+        if (op->step == STEP_DONE || op->step == STEP_BATCHED) continue;
         if (op->step == STEP_PARTS && due_ms <= now_ms) {
             due_ms = now_ms + RETRY_MS; /* its parts time out themselves */
         } else if (due_ms <= now_ms && coord_has_bus(coord) &&
@@ -80,6 +81,7 @@ fire(struct coord *coord, struct op *op)
         if (op->cross != NULL) return cross_timer(coord, op);
         break;
     case STEP_FORWARDED: return direct_read_timer(coord, op);
+    case STEP_BATCHED:
     case STEP_FREE:
     case STEP_DONE:
     case STEP_IN_SET:

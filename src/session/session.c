@@ -17,6 +17,7 @@
 #include "session/session.h"
 
 #include "base/err.h"
+#include "base/feature_level.h"
 #include "base/memory.h"
 #include "base/ticks.h"
 #include "command/acl/login.h"
@@ -25,6 +26,8 @@
 #include "command/pubsub.h"
 #include "command/reply_size.h"
 #include "command/scripting.h"
+#include "command/txn/multi.h"
+#include "command/txn/packed.h"
 #include "config/renames.h"
 #include "resp/reply_limit.h"
 
@@ -32,7 +35,7 @@ struct parsed {
     const struct cmd_spec *spec;
     const struct bytes *args;
     uint32_t arg_count;
-    bool has_key, is_prefetched, may_batch;
+    bool has_key;
     struct store_key key;
     size_t end; /* offset behind the command in the batch's bytes */
 };
@@ -200,8 +203,6 @@ add_parsed(struct session *session, struct cmd_env *env, struct batch *batch)
                   (uint32_t)to->spec->key_first < to->arg_count &&
                   LIKELY(!atomic_load_explicit(&env->shared->is_loading,
                                                memory_order_acquire));
-    to->is_prefetched = to->has_key;
-    to->may_batch = false;
     if (to->has_key) {
         to->key =
             key_of(session, env->shared->store, to->args[to->spec->key_first]);
@@ -248,25 +249,13 @@ parse_batch(struct session *session, struct cmd_env *env, struct batch *batch,
     } while (batch->count < limit && !is_last(parser, batch));
 }
 
-static NOINLINE void
-plan_batch(const struct cmd_router *router, const struct client *client,
-           struct batch *batch)
+/* In a ring the commands run later, or elsewhere. */
+static void
+announce_batch(const struct cmd_router *router, const struct batch *batch)
 {
-    struct cmd_preview previews[SESSION_BATCH_MAX];
-    uint32_t i;
-
-    for (i = 0; i < batch->count; i++) {
-        const struct parsed *next = &batch->commands[i];
-
-        previews[i] = (struct cmd_preview){0};
-        if (!next->has_key) continue;
-        previews[i].spec = next->spec;
-        previews[i].slot = next->key.slot;
-    }
-    router->plan(router->self, client, previews, batch->count);
-    for (i = 0; i < batch->count; i++) {
-        batch->commands[i].may_batch = previews[i].may_batch;
-        batch->commands[i].is_prefetched &= !previews[i].is_deferred;
+    for (uint32_t i = 0; i < batch->count; i++) {
+        if (batch->commands[i].has_key)
+            router->expect(router->self, batch->commands[i].key.slot);
     }
 }
 
@@ -277,15 +266,15 @@ prefetch_batch(const struct cmd_env *env, const struct batch *batch)
     uint32_t i;
 
     for (i = 0; i < batch->count; i++) {
-        if (batch->commands[i].is_prefetched)
+        if (batch->commands[i].has_key)
             store_prefetch_slot(store, &batch->commands[i].key);
     }
     for (i = 0; i < batch->count; i++) {
-        if (batch->commands[i].is_prefetched)
+        if (batch->commands[i].has_key)
             store_prefetch_bucket(store, &batch->commands[i].key);
     }
     for (i = 0; i < batch->count; i++) {
-        if (batch->commands[i].is_prefetched)
+        if (batch->commands[i].has_key)
             store_prefetch_object(store, &batch->commands[i].key);
     }
 }
@@ -365,6 +354,20 @@ has_enough_under_way(const struct client *client)
                SESSION_UNDER_WAY_BYTES;
 }
 
+/* Return true for a step of a transaction that is ordered by its keys alone. */
+static bool
+is_keyed_transaction(const struct cmd_env *env, const struct client *client,
+                     const struct cmd_spec *spec)
+{
+    if (!cmd_has_level(env->shared, FEATURE_LEVEL_5)) return false;
+    if (!(client->flags & CLIENT_MULTI))
+        return strcmp(spec->name, "multi") == 0;
+    if (spec->route != CMD_ROUTE_EXEC) return !(spec->flags & CMD_IN_MULTI);
+    return !(client->flags & CLIENT_DIRTY_EXEC) &&
+           !(multi_flags(client) & CMD_ANY_KEYS) &&
+           packed_kind(client) == PACKED_WHOLE;
+}
+
 /*
  * In a ring several commands of a client may be under way at once. Those that
  * speak of all data or change the connection wait until the ones before them
@@ -387,6 +390,8 @@ waits_behind(struct session *session, const struct cmd_env *env,
     /* A script that declares no key may use all of them. */
     if (spec != NULL && (spec->flags & CMD_NESTS) && next->arg_count > 2)
         is_barrier = bytes_equal(next->args[2], BYTES_LIT("0"));
+    if (is_barrier)
+        is_barrier = !is_keyed_transaction(env, &session->client, spec);
     /* The EVAL may be what defines its script. */
     if (session->client.flags & CLIENT_EVAL)
         is_barrier |= scripting_is_evalsha(spec);
@@ -574,7 +579,6 @@ run_batch(struct session *session, struct cmd_env *env, struct reply *reply,
             return STOPPED;
         }
         if (LIKELY(next->has_key)) call.key = next->key;
-        call.may_batch = next->may_batch;
         client->last_command = next->spec;
         client->commands++;
         reply->most = reply_size_limit_of(&call) + SESSION_TURN_MAX;
@@ -659,11 +663,10 @@ run_bytes(struct session *session, struct cmd_env *env, struct reply *reply,
         parse_batch(session, env, &batch, data + done, size - done);
         if (batch.count > 1) {
             client->flags |= CLIENT_PIPELINED;
-            if (router != NULL) plan_batch(router, client, &batch);
-            prefetch_batch(env, &batch);
+            if (router != NULL) announce_batch(router, &batch);
+            if (router == NULL) prefetch_batch(env, &batch);
         }
         outcome = run_batch(session, env, reply, &batch, &at);
-        if (router != NULL) router->submit(router->self);
         if (outcome == STOPPED) {
             if (at < batch.size) resp_parser_restart(&session->parser);
             /* a part of a command may be digested already: begin it anew */

@@ -19,7 +19,7 @@ read_reply(struct bytes reply)
         if (!cmd_batch_read_results(reply, count, results)) continue;
         for (uint32_t i = 0; i < count; i++)
             bytes += results[i].bytes;
-        ASSERT(bytes >= count && bytes < reply.size);
+        ASSERT(bytes < reply.size);
     }
 }
 
@@ -27,9 +27,8 @@ static void
 read_request(struct bytes text)
 {
     struct bytes args[ARGS_MAX] = {BYTES_LIT("kula.batch"), {text.data, 0}};
-    struct cmd_batch_reader reader;
-    uint32_t last = 1, commands = 0;
-    struct cmd_call call;
+    struct cmd_batch batch;
+    uint32_t last = 1;
 
     for (size_t i = 0; i < text.size; i++) {
         if (text.data[i] == ' ' && last + 1 < ARGS_MAX) {
@@ -38,11 +37,12 @@ read_request(struct bytes text)
             args[last].size++;
         }
     }
-    reader = cmd_batch_open(args, last + 1);
-    while (cmd_batch_next(&reader, &call)) {
-        commands++;
-        ASSERT(commands <= CMD_BATCH_MAX && call.spec->key_first == 1);
-        ASSERT(call.args > args && call.args + call.arg_count <= args + last);
+    if (!cmd_batch_read(&batch, args, last + 1)) return;
+    for (uint32_t i = 0; i < batch.count; i++) {
+        const struct cmd_batch_command *command = &batch.commands[i];
+
+        ASSERT(command->spec->batch_level != 0 && command->first_arg > 0);
+        ASSERT(command->first_arg + command->arg_count <= (int)last);
     }
 }
 

@@ -36,6 +36,7 @@ struct event {
     uint64_t order; /* ties: first created first */
     enum event_type type;
     uint32_t node, worker;
+    bool keeps_turn;  /* EVENT_INPUT: see sim_send_together() */
     uint32_t side;    /* EVENT_BUS_*: which end it is for */
     uint64_t life;    /* of the node; an event of an earlier one is dropped */
     uint64_t conn_id; /* not a pointer: it may be gone by then */
@@ -130,7 +131,7 @@ struct sim {
     struct net *net; /* NULL without a ring */
     uint64_t trace, events;
     struct sim_turn turn; /* with a ring or a log alone */
-    bool is_running, is_noisy;
+    bool is_running, is_noisy, sends_together;
 };
 
 /* sim.c */

@@ -21,7 +21,7 @@ enum {
     PIPELINE_MAX = MIXED_MAX + 2 * RUN_MAX,
     OWN_STRINGS = 8,
     VALUES_MAX = 1 << 18,
-    THINK_MS = 60,
+    THINK_MS = 90,
 };
 
 enum kind {
@@ -377,6 +377,27 @@ send_pipeline(struct caller *client)
     buf_deinit(&out);
 }
 
+static bool
+is_idle(const struct caller *client)
+{
+    return client->conn != NULL && !sim_is_closed(client->conn) &&
+           client->answered == client->count;
+}
+
+/* The two clients of a node often send in one turn, and then share batches. */
+static void
+send_with_neighbour(struct caller *client)
+{
+    struct caller *neighbour = &client->all->clients[client->id ^ 1];
+    struct sim *sim = client->all->world->sim;
+    bool is_together = is_idle(neighbour) && rng_below(sim_rng(sim), 3) > 0;
+
+    sim_send_together(sim, is_together);
+    send_pipeline(client);
+    if (is_together) send_pipeline(neighbour);
+    sim_send_together(sim, false);
+}
+
 static void
 think(void *context)
 {
@@ -389,11 +410,11 @@ think(void *context)
     if (client->conn == NULL) {
         client->conn =
             sim_connect(sim, client->node,
-                        (uint32_t)rng_below(sim_rng(sim), sim_workers(sim)),
+                        (client->node + (rng_below(sim_rng(sim), 4) == 0)) %
+                            sim_workers(sim),
                         client, NULL, on_bytes);
     }
-    if (client->conn != NULL && client->answered == client->count)
-        send_pipeline(client);
+    if (is_idle(client)) send_with_neighbour(client);
     sim_at(sim,
            sim_now_ms(sim) + 1 + (int64_t)rng_below(sim_rng(sim), THINK_MS),
            think, client);

@@ -1,5 +1,5 @@
 /*
- * Consecutive commands of a pipeline that share an op, on three nodes.
+ * Commands that share a batch, mostly on three nodes.
  */
 #include "sim/story.h"
 
@@ -35,15 +35,34 @@ primary_log(void)
 }
 
 static void
-say(uint32_t node, const char *lines)
+say_on(uint32_t node, uint32_t which, const char *lines)
 {
     struct buf commands = {0};
 
     buf_must_printf(&commands, "%s", lines);
     sim_to_arrays(&commands);
     buf_must_add(&commands, "", 1);
-    sim_say(sim, node, 0, commands.data);
+    sim_say(sim, node, which, commands.data);
     buf_deinit(&commands);
+}
+
+static void
+say(uint32_t node, const char *lines)
+{
+    say_on(node, 0, lines);
+}
+
+enum { OTHER = 2 }; /* a second connection to the worker of the first */
+
+/* Two clients send in one turn. */
+static void
+say_both(uint32_t node, const char *first, const char *second)
+{
+    cr_assert(OTHER % sim_workers(sim) == 0);
+    sim_send_together(sim, true);
+    say(node, first);
+    say_on(node, OTHER, second);
+    sim_send_together(sim, false);
 }
 
 static const char *
@@ -94,6 +113,86 @@ CASE(batches, writes_share_an_entry_and_count_as_single_commands)
     end();
 }
 
+CASE(batches, clients_share_an_entry_for_all_kinds_of_writes)
+{
+    uint64_t before;
+
+    begin(&SLOPPY, 3440);
+    before = primary_log().position.index;
+    say_both(owners[1],
+             "MSET a 1 b 2\r\nMULTI\r\nINCR a\r\nGET b\r\nEXEC\r\nGETDEL a\r\n",
+             "RPUSH q x y\r\nRPOPLPUSH q r\r\nLLEN r\r\nDEL q r\r\n");
+    IS(sim_hear(sim, owners[1], 0, 6), "+OK\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n*"
+                                       "2\r\n:2\r\n$1\r\n2\r\n$1\r\n2\r\n");
+    IS(sim_hear(sim, owners[1], OTHER, 4), ":2\r\n$1\r\ny\r\n:1\r\n:2\r\n");
+    cr_expect(eq(u64, primary_log().position.index, before + 1));
+    end();
+}
+
+CASE(batches, clients_keep_their_own_database_and_protocol)
+{
+    begin(&SLOPPY, 3441);
+    (void)sim_call_on(sim, 0, OTHER, "HELLO 3");
+    say_both(0, "GET a\r\nGET b\r\n", "GET a\r\nGET b\r\n");
+    IS(sim_hear(sim, 0, 0, 2), "$-1\r\n$-1\r\n");
+    IS(sim_hear(sim, 0, OTHER, 2), "_\r\n_\r\n");
+    (void)sim_call_on(sim, 0, OTHER, "HELLO 2");
+    (void)sim_call_on(sim, 0, OTHER, "SELECT 1");
+    say_both(0, "INCR a\r\n", "INCR a\r\n");
+    IS(sim_hear(sim, 0, 0, 1), ":1\r\n");
+    IS(sim_hear(sim, 0, OTHER, 1), ":1\r\n");
+    end();
+}
+
+CASE(batches, equal_reads_share_a_lookup_unless_they_are_random)
+{
+    uint32_t outsider = 0;
+
+    sim = ring_of(&SLOPPY, 5, 3442);
+    owners_of(sim, 5, "a", owners);
+    while (outsider == owners[0] || outsider == owners[1] ||
+           outsider == owners[2])
+        outsider++;
+    SAYS(sim, owners[0], "SADD a x y", ":2\r\n");
+    say_both(outsider, FOUR("SISMEMBER a x\r\n"),
+             "SISMEMBER a x\r\nSISMEMBER a z\r\n");
+    IS(sim_hear(sim, outsider, 0, 4), FOUR(":1\r\n"));
+    IS(sim_hear(sim, outsider, OTHER, 2), ":1\r\n:0\r\n");
+    reports(owners[0], "coordinator_served:2\r");
+    reports(owners[0], "keyspace_hits:6\r");
+    reports(outsider, "cmdstat_sismember:calls=6,");
+    say_both(outsider, FOUR(FOUR("SRANDMEMBER a\r\n")), "PING\r\n");
+    cr_expect(occurrences(sim_hear(sim, outsider, 0, 16), "x") % 16 != 0);
+    sim_free(sim);
+}
+
+CASE(batches, large_replies_end_a_batch_of_writes_in_order)
+{
+    const char *replies;
+
+    begin(&SLOPPY, 3443);
+    SAYS(sim, owners[0], "SETBIT a 4799999 1", ":0\r\n");
+    SAYS(sim, owners[0], "BITOP NOT a a", ":600000\r\n");
+    replies =
+        replies_to(owners[1], FOUR("APPEND a x\r\nGETEX a\r\n") "DEL a\r\n", 9);
+    cr_expect(eq(u32, occurrences(replies, "$60000"), 4));
+    cr_expect(strstr(replies, "xxx\r\n:600004\r\n$600004\r\n") != NULL);
+    end();
+}
+
+CASE(batches, an_idle_workers_replies_are_released)
+{
+    begin(&SLOPPY, 3444);
+    SAYS(sim, owners[0], "SETRANGE a 99999 x", ":100000\r\n");
+    for (uint32_t node = 0; node < 3; node++) {
+        (void)sim_call(sim, node, "GETEX a");
+        cr_expect(gt(sz, primary_log().reply_bytes, 100000));
+        (void)sim_run_for(sim, 1000);
+        cr_expect(lt(sz, primary_log().reply_bytes, 1000));
+    }
+    end();
+}
+
 CASE(batches, a_rejected_or_silent_command_keeps_its_place)
 {
     begin(&SLOPPY, 3402);
@@ -111,12 +210,14 @@ CASE(batches, they_take_effect_once_if_the_primary_dies_before_it_replies)
 {
     begin(&STRICT, 3403);
     sim_cut(sim, owners[0], owners[1], true);
-    say(owners[1], FOUR("INCR a\r\n") "PING\r\n" FOUR("INCR a\r\n"));
+    say_both(owners[1], FOUR("INCR a\r\n") "PING\r\n" FOUR("INCR a\r\n"),
+             "INCR b\r\n");
     SAYS_SOON(sim, owners[2], "GET a", "$1\r\n8\r\n");
     sim_crash(sim, owners[0], false);
     IS(sim_hear(sim, owners[1], 0, 9),
        ":1\r\n:2\r\n:3\r\n:4\r\n+PONG\r\n:5\r\n:6\r\n:7\r\n:8\r\n");
-    SAYS(sim, owners[1], "GET a", "$1\r\n8\r\n");
+    IS(sim_hear(sim, owners[1], OTHER, 1), ":1\r\n");
+    SAYS(sim, owners[1], "MGET a b", "*2\r\n$1\r\n8\r\n$1\r\n1\r\n");
     sim_start(sim, owners[0]);
     end();
 }
@@ -184,6 +285,13 @@ CASE(batches, a_long_pipeline_on_one_key_takes_few_round_trips)
                              "$2\r\n16\r\n"),
                  16));
     cr_expect(lt(i64, sim_now_ms(sim) - from_ms, 8 * DELAY_MS));
+    from_ms = sim_now_ms(sim);
+    cr_expect(
+        strstr(replies_to(owners[1],
+                          FOUR(FOUR("GET a\r\nMULTI\r\nINCR a\r\nEXEC\r\n")),
+                          64),
+               "$2\r\n31\r\n+OK\r\n+QUEUED\r\n*1\r\n:32\r\n") != NULL);
+    cr_expect(lt(i64, sim_now_ms(sim) - from_ms, 8 * DELAY_MS));
     end();
 }
 
@@ -224,7 +332,7 @@ take_lease(int64_t age_ms)
                                              .is_script = true},
                      &slot, 1);
 
-    cr_assert(leases_try(leases, lease, 1));
+    cr_assert(leases_try(leases, lease, sim_now_ms(sim)));
     (void)sim_run_for(sim, age_ms);
     return lease;
 }
@@ -253,6 +361,26 @@ CASE(batches, a_leased_key_fails_only_its_own_command)
         SAYS(sim, node, "BLPOP q L 1", "*2\r\n$1\r\nq\r\n$1\r\n1\r\n");
     }
     end_lease(lease);
+}
+
+/* The second pipeline is under way before its node hears of the lease. */
+CASE(batches, a_leased_key_delays_no_other_client_and_is_not_overtaken)
+{
+    struct lease *lease;
+
+    begin(&SLOPPY, 3445);
+    lease = take_lease(0);
+    sim_slow(sim, owners[0], owners[1], 50);
+    say_both(owners[1], "MSET L 1 a 1\r\nAPPEND a 2\r\n",
+             "INCR b\r\nINCR c\r\n");
+    (void)sim_run_for(sim, 10);
+    say(owners[1], "APPEND a 3\r\nGET a\r\n");
+    IS(sim_hear(sim, owners[1], OTHER, 2), ":1\r\n:1\r\n");
+    SAYS(sim, owners[2], "GET a", "$-1\r\n");
+    cr_expect(leases_leave(&node_shared(sim_node(sim, owners[0]))->leases,
+                           lease) != 0);
+    IS(sim_hear(sim, owners[1], 0, 4), "+OK\r\n:2\r\n:3\r\n$3\r\n123\r\n");
+    end();
 }
 
 CASE(batches, writes_keep_their_order_if_they_are_split_after_a_disconnection)

@@ -321,10 +321,18 @@ send_piece(struct sim *sim, struct sim_conn *conn, struct bytes piece)
         (int64_t)rng_below(&sim->rng, (uint64_t)conn->delay_ms + 1);
 
     event.at_ms = sim->now_ms + conn->delay_ms + jitter;
+    event.keeps_turn = sim->sends_together;
+    if (event.keeps_turn) event.at_ms = sim->now_ms;
     if (event.at_ms < conn->last_in_ms) event.at_ms = conn->last_in_ms;
     conn->last_in_ms = event.at_ms;
     buf_must_add(&event.bytes, piece.data, piece.size);
     inside_push(sim, event);
+}
+
+void
+sim_send_together(struct sim *sim, bool is_on)
+{
+    sim->sends_together = is_on;
 }
 
 void
@@ -333,7 +341,7 @@ sim_send(struct sim *sim, struct sim_conn *conn, struct bytes bytes)
     while (bytes.size > 0) {
         size_t size = bytes.size;
 
-        if (sim->config.cut_one_in > 0 &&
+        if (sim->config.cut_one_in > 0 && !sim->sends_together &&
             rng_below(&sim->rng, sim->config.cut_one_in) == 0) {
             size = 1 + rng_below(&sim->rng, bytes.size);
         }
@@ -461,8 +469,9 @@ after_turn(struct sim *sim, struct sim_conn *conn, struct worker *worker)
 
 /* Bytes (or none) reach the node. */
 static void
-feed(struct sim *sim, struct sim_conn *conn, struct bytes bytes)
+feed(struct sim *sim, struct sim_conn *conn, const struct event *event)
 {
+    struct bytes bytes = buf_bytes(&event->bytes);
     struct worker *worker;
     struct bytes pieces[2];
     uint32_t count;
@@ -483,7 +492,7 @@ feed(struct sim *sim, struct sim_conn *conn, struct bytes bytes)
     }
     take_output(sim, conn, worker);
     after_turn(sim, conn, worker);
-    inside_turn_end(sim, conn->node, conn->worker);
+    if (!event->keeps_turn) inside_turn_end(sim, conn->node, conn->worker);
 }
 
 static void
@@ -523,10 +532,8 @@ carry_out(struct sim *sim, struct event *event)
 
     switch (event->type) {
     case EVENT_INPUT:
-        if (conn != NULL) feed(sim, conn, buf_bytes(&event->bytes));
-        break;
     case EVENT_WAKE:
-        if (conn != NULL) feed(sim, conn, bytes_of(NULL, 0));
+        if (conn != NULL) feed(sim, conn, event);
         break;
     case EVENT_OUTPUT: output(sim, conn, event); break;
     case EVENT_TICK: tick(sim, event); break;

@@ -113,6 +113,9 @@ uint64_t sim_event_count(const struct sim *sim); /* carried out so far */
 struct sim_conn *sim_connect(struct sim *sim, uint32_t node, uint32_t worker,
                              void *context, sim_on_executed *on_executed,
                              sim_on_bytes *on_bytes);
+/* Until it is turned off, what clients send arrives whole and at once. So a
+ * worker reads the input of all its clients in one turn. */
+void sim_send_together(struct sim *sim, bool is_on);
 /* The client sends; delivered after the connection's delay, in order. */
 void sim_send(struct sim *sim, struct sim_conn *conn, struct bytes bytes);
 /* The client closes. The pointer dies. */
@@ -209,7 +212,7 @@ const char *sim_hear(struct sim *sim, uint32_t node, uint32_t which,
 
 /* RESP: bytes of the first whole reply in `bytes`, 0 if it is not whole. */
 size_t sim_reply_size(struct bytes bytes);
-/* Turn inline commands into arrays. Only those can share a batch. */
+/* Turn inline commands into arrays. Only those are parsed ahead. */
 void sim_to_arrays(struct buf *commands);
 /* RESP array of the words. */
 void sim_command(struct buf *out, const struct bytes *args, uint32_t count);

@@ -12,6 +12,8 @@
 #include <stdlib.h>
 
 enum {
+    FEW_KEYS = 512,
+    SEEN_WORDS = 32,
     RECORD_EXTRA_BYTES = 128, /* usually enough for all other fields */
     CHANGES_MAX = 513 << 20,  /* enough for the largest string */
 };
@@ -98,22 +100,23 @@ compare_keys(const void *left, const void *right)
     return (a->at > b->at) - (a->at < b->at);
 }
 
-/* For a few keys, insertion is several times as fast as qsort(). */
-static void
-sort_keys(struct written_key *keys, size_t count)
+/* Return true if the key is named earlier too. Many keys are sorted, and a few
+ * pass a filter of their hashes. */
+static bool
+is_repeated(const struct written_key *written, size_t at, size_t count,
+            const struct store_key *keys, uint64_t *seen)
 {
-    if (count > CMD_BATCH_MAX) {
-        qsort(keys, count, sizeof(*keys), compare_keys);
-        return;
-    }
-    for (size_t i = 1; i < count; i++) {
-        struct written_key key = keys[i];
-        size_t at = i;
+    uint64_t hash = written[at].hash, bit = UINT64_C(1) << hash % 64;
+    uint64_t *word = &seen[hash / 64 % SEEN_WORDS];
+    size_t first = count > FEW_KEYS && at > 0 ? at - 1 : 0;
 
-        for (; at > 0 && keys[at - 1].hash > key.hash; at--)
-            keys[at] = keys[at - 1];
-        keys[at] = key;
+    for (size_t i = at; (*word & bit) && i-- > first;) {
+        if (written[i].hash == hash &&
+            keys[written[i].at].slot == keys[written[at].at].slot)
+            return true;
     }
+    *word |= bit;
+    return false;
 }
 
 /* A provisional write goes to nodes that may lack the value. */
@@ -165,16 +168,16 @@ write_changes_end(struct coord *coord, const struct cmd_call *call)
     size_t count = coord->ordered.written.used / sizeof(*written);
     uint32_t key_count;
     const struct store_key *keys = cmd_located_keys(call, &key_count);
+    uint64_t seen[SEEN_WORDS] = {0};
     bool is_complete = true;
 
     coord->ordered.changes.used = 0;
-    sort_keys(written, count);
+    if (count > FEW_KEYS) qsort(written, count, sizeof(*written), compare_keys);
     for (size_t i = 0; i < count; i++) {
         const struct store_key *key = &keys[written[i].at];
 
         store_set_write_context(coord->ordered.store, key->slot, NULL);
-        if (i == 0 || written[i - 1].hash != key->hash ||
-            keys[written[i - 1].at].slot != key->slot)
+        if (!is_repeated(written, i, count, keys, seen))
             is_complete &= put_key(coord, key, &written[i]);
     }
     return is_complete;

@@ -39,7 +39,8 @@ static bool
 is_plain_read(const struct coord *coord, const struct op *op)
 {
     return !op->is_write && op->asker.hops == 0 &&
-           !(op->spec->flags & (CMD_ANY_KEYS | CMD_INTERNAL)) &&
+           (op_is_batch(op) ||
+            !(op->spec->flags & (CMD_ANY_KEYS | CMD_INTERNAL))) &&
            coord->exec.quorum.r == 2 && coord->exec.quorum.scope <= SCOPE_ALL;
 }
 

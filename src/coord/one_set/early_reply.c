@@ -58,8 +58,7 @@ early_reply_take(struct coord *coord, struct op *op, struct position position)
     op_mark(op, OP_HAS_RUN);
     waiting_lock(coord);
     local = sets_find(coord->ordered.sets, set->id);
-    set->is_following = true;
-    set->is_in_round = false;
+    op_set_advance(set, STAGE_FOLLOWING);
     set->verdict = SET_DONE;
     set->copies = 0;
     set->tenure = position.tenure;

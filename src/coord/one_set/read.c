@@ -98,6 +98,16 @@ lost(void *self, bool is_stub)
                    : waiting_on_lost_value(self, false);
 }
 
+static bool
+locate_batch(struct cmd_call *call, const struct local_set *local)
+{
+    bool is_whole = cmd_batch_locate(call);
+
+    for (uint32_t i = 0; is_whole && i < call->key_count; i++)
+        is_whole = sets_has_slot(local, call->keys[i].slot);
+    return is_whole;
+}
+
 static struct outcome
 look_up(struct coord *coord, struct cmd_call *call, struct local_set *local,
         bool is_local)
@@ -107,6 +117,10 @@ look_up(struct coord *coord, struct cmd_call *call, struct local_set *local,
     struct op *op = coord->op;
     bool has_run;
 
+    if (op_is_batch(op) && !locate_batch(call, local)) {
+        op_set_restart(&op->set);
+        return outcome_wait(op, 0);
+    }
     coord->ordered.local = local;
     call->guard = &guard;
     has_run = cmd_execute(call, true);
@@ -122,7 +136,10 @@ look_up(struct coord *coord, struct cmd_call *call, struct local_set *local,
                             RETRY_MS); /* a lease, a lock, or a value on disk */
     execute_take_reply(op, call, start);
     op->set.verdict = SET_DONE;
-    op->set.has_looked = op->set.is_in_round;
+    op->set.awaits_value = false;
+    op_set_advance(&op->set, op->set.stage == STAGE_IN_ROUND
+                                 ? STAGE_LOOKED
+                                 : STAGE_COMMITTING);
     return is_local ? outcome_of(op, OUTCOME_DONE) : waiting_poll(coord, op);
 }
 
@@ -136,6 +153,7 @@ run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
 
     if (local == NULL) return false;
     if (!waiting_has_all_slots(coord->op, local)) {
+        op_set_restart(set);
         *outcome = outcome_wait(coord->op, RETRY_MS);
         return true;
     }
@@ -143,7 +161,8 @@ run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
     plan = plan_read(coord, local, info.holds_tenure);
     if (!info.is_whole || info.seal.index != 0 ||
         (!info.holds_tenure && info.primary != RSET_NO_OWNER &&
-         (info.may_lag || !set_locks_allow(local, call))))
+         (info.may_lag ||
+          (!op_is_batch(coord->op) && !set_locks_allow(local, call)))))
         return false;
     if (!plan.is_local &&
         (info.primary == RSET_NO_OWNER ||
@@ -153,24 +172,27 @@ run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
         plan.copies = 1; /* the asker has the second answer */
         set->direct.tenure = info.tenure;
     }
-    if (!plan.is_local && !(set->is_confirmed && set->run == local->run)) {
+    if (!plan.is_local &&
+        !(set->stage == STAGE_CONFIRMED && set->run == local->run)) {
         set->run = local->run;
         set->tenure =
             plan.is_of_tenure || info.is_established ? info.tenure : 0;
         set->read = rset_begin_read(local->log, plan.copies);
         set_scope_begin_read(coord, local);
-        set->is_confirmed = false;
+        op_set_restart(set);
     }
-    set->is_in_round =
-        !plan.is_local && !rset_poll_read(local->log, &set->read, &set->ticket);
-    if (set->is_in_round) sets_note_read(coord->ordered.sets);
-    set->has_looked = false;
-    /* A primary has every entry, so the round only confirms its tenure. */
-    if (set->is_in_round && info.is_established)
-        set->ticket = (struct rset_ticket){info.repairs, info.position.index};
-    set->shown =
+    if (!plan.is_local &&
+        !rset_poll_read(local->log, &set->read, &set->ticket)) {
+        op_set_advance(set, STAGE_IN_ROUND);
+        sets_note_read(coord->ordered.sets);
+        /* A primary has every entry, so the round only confirms its tenure. */
+        if (info.is_established)
+            set->ticket =
+                (struct rset_ticket){info.repairs, info.position.index};
+    }
+    coord->op->order.shown =
         (struct position){ring_set_epoch(set->id), info.position.index};
-    *outcome = set->is_in_round && !info.is_established
+    *outcome = set->stage == STAGE_IN_ROUND && !info.is_established
                    ? waiting_poll(coord, coord->op)
                    : look_up(coord, call, local, plan.is_local);
     return true;

@@ -1,9 +1,9 @@
 #include "coord/one_set/route.h"
 
-#include "coord/batch_op.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
+#include "coord/one_set/batch.h"
 #include "coord/one_set/client_order.h"
 #include "coord/one_set/direct_read.h"
 #include "coord/one_set/flush.h"
@@ -95,12 +95,26 @@ note_attempt(struct op *op, uint64_t tenure)
     op->set.request.since = op_has(op, OP_HAS_RUN) ? op->set.first_tenure : 0;
 }
 
+/* Return true if a write that has not run should give its number back. */
+static bool
+must_start_again(const struct coord *coord, const struct cmd_call *call,
+                 const struct set_route *route)
+{
+    if (op_is_batch(coord->op) &&
+        (route->primary == RING_NOBODY ||
+         !sets_is_ordered(coord->ordered.sets, call->key.slot)))
+        return true;
+    return set_scope_is_lost(coord, quorum_of_call(coord, call)) ||
+           sloppy_executor(coord, call, route) != RING_NOBODY;
+}
+
 static struct outcome
 run_write(struct coord *coord, struct cmd_call *call)
 {
     struct op *op = coord->op;
     struct set_route route;
 
+    op_set_restart(&op->set);
     if (!op->set.is_foreign && !sequences_refresh(coord, op)) {
         if (!op_has(op, OP_HAS_RUN))
             return verdict_apply(coord, op, SET_CANCELLED);
@@ -112,12 +126,21 @@ run_write(struct coord *coord, struct cmd_call *call)
                    : outcome_of(op, OUTCOME_FAILED);
     }
     if (!op->set.is_foreign && !op_has(op, OP_HAS_RUN) &&
-        ((op_is_batch(op) && route.primary == RING_NOBODY) ||
-         sloppy_executor(coord, call, &route) != RING_NOBODY))
+        must_start_again(coord, call, &route))
         return verdict_apply(coord, op, SET_CANCELLED);
     if (!op->set.is_foreign) note_attempt(op, route.tenure);
     return route.primary == coord_self(coord) ? set_write_run(coord, call)
                                               : pass_on(coord, call, &route);
+}
+
+/* End a batch that has not run and never will. Its commands start again. */
+static struct outcome
+dissolve(struct coord *coord, struct op *op)
+{
+    if (op->batch == NULL) return verdict_apply(coord, op, SET_AGAIN);
+    ASSERT(op->set.request.sequence == 0 && !op_has(op, OP_HAS_RUN));
+    op->reply.used = 0;
+    return outcome_of(op, OUTCOME_DONE);
 }
 
 static struct outcome
@@ -127,9 +150,10 @@ run_read(struct coord *coord, struct cmd_call *call)
     struct set_route route;
 
     if (set_read_run(coord, call, &outcome)) return outcome;
-    if (op_is_batch(coord->op)) return batch_op_split(coord, call);
-    coord->op->set.is_confirmed = false;
-    coord->op->set.shown = (struct position){0};
+    if (coord->op->batch != NULL && !coord->op->batch->kind.is_divisible)
+        return dissolve(coord, coord->op);
+    op_set_restart(&coord->op->set);
+    coord->op->order.shown = (struct position){0};
     if (!find_route(coord, coord->op->set.id, &route))
         return outcome_wait(coord->op, RETRY_MS);
     if (!is_guest(coord->op))
@@ -151,8 +175,8 @@ try_sloppy(struct coord *coord, struct cmd_call *call, bool is_behind,
     if (!find_route(coord, op->set.id, &route)) return false;
     executor = sloppy_executor(coord, call, &route);
     if (executor == RING_NOBODY || op_is_batch(op)) return false;
-    op->set.is_confirmed = false;
-    op->set.shown = (struct position){0};
+    op_set_restart(&op->set);
+    op->order.shown = (struct position){0};
     if (is_behind) op->set.delayed_ms = coord_now(coord);
     if (!is_behind && executor == coord_self(coord)) {
         *outcome = sloppy_run(coord, call, &route);
@@ -173,60 +197,78 @@ set_route_is_bound(const struct coord *coord)
     return coord->op != NULL && coord->op->set.request.sequence != 0;
 }
 
+static struct outcome
+await_earlier(struct coord *coord, struct op *op)
+{
+    op->set.delayed_ms = coord_now(coord);
+    return outcome_wait(op, RETRY_MS);
+}
+
+/* Take the op to its set in a request of its own. */
+static struct outcome
+run_alone(struct coord *coord, struct cmd_call *call, uint64_t id,
+          uint64_t after)
+{
+    struct op *op = coord->op;
+    struct outcome outcome;
+
+    if (!op->is_write && after != 0) return await_earlier(coord, op);
+    op->set.id = id;
+    op_mark(op, OP_HAS_TRIED);
+    if (UNLIKELY(op->touched_count == 0 ||
+                 !sets_is_ordered(coord->ordered.sets, op->touched->slot)) &&
+        try_sloppy(coord, call, after != 0 || op->order.state == READ_EARLY,
+                   &outcome))
+        return outcome;
+    if (!op->is_write) return run_read(coord, call);
+    return sequences_open(coord, id, &op->set.request, after)
+               ? run_write(coord, call)
+               : outcome_wait(op, RETRY_MS);
+}
+
 struct outcome
 set_route_run(struct coord *coord, struct cmd_call *call, uint64_t id)
 {
+    bool is_bound = set_route_is_bound(coord);
     struct op *op = op_for_call(coord, call);
-    struct outcome outcome;
-    uint64_t after = 0;
+    struct predecessor after;
+    struct quorum quorum;
 
     if (op->arg_count == 0 && !op_keep_args(op, call))
         return op_error(coord, op, "ERR out of memory");
     if (op->touched_count == 0) op_note_slots(op, call);
-    if (set_route_is_bound(coord)) return run_write(coord, call);
-    if (op->set.id != id) op->set.is_confirmed = false;
-    op->set.id = id;
+    if (is_bound) return run_write(coord, call);
+    if (op_has(op, OP_HAS_TRIED)) {
+        if (op->set.stage == STAGE_CONFIRMED && op->set.id == id)
+            return run_alone(coord, call, id, 0);
+        op_set_restart(&op->set);
+        op->set.id = id;
+    }
     if (id == 0) return outcome_wait(op, RETRY_MS);
-    if (set_scope_is_lost(coord, call)) return outcome_of(op, OUTCOME_FAILED);
-    if (!op->set.is_confirmed && !client_order_allows(op, &after)) {
-        op->set.delayed_ms = coord_now(coord);
-        return outcome_wait(op, RETRY_MS);
-    }
-    op_mark(op, OP_HAS_TRIED);
-    if (UNLIKELY(op->touched_count == 0 ||
-                 !sets_is_ordered(coord->ordered.sets, op->touched->slot)) &&
-        try_sloppy(coord, call, after != 0 || op->set.is_early, &outcome))
-        return outcome;
-    if (!op->is_write) return run_read(coord, call);
-    return sequences_open(coord, op, after) ? run_write(coord, call)
-                                            : outcome_wait(op, RETRY_MS);
-}
-
-static bool
-may_stay_together(const struct coord *coord, const struct cmd_call *call)
-{
-    const struct sets *sets = coord->ordered.sets;
-    const struct op *op = coord->op;
-
-    if (op_has(op, OP_CROSS) ||
-        (op_has(op, OP_HAS_TRIED) && !op->set.is_confirmed))
-        return false;
-    for (uint32_t i = 0; i < call->key_count; i++) {
-        if (sets_id(sets, call->keys[i].slot) != op->set.id) return false;
-    }
-    return sets_is_ordered(sets, call->key.slot) &&
-           !set_scope_is_lost(coord, call);
+    quorum = quorum_of_call(coord, call);
+    if (set_scope_is_lost(coord, quorum)) return outcome_of(op, OUTCOME_FAILED);
+    if (!client_order_allows(coord, op, id, &after))
+        return await_earlier(coord, op);
+    return batch_join(coord, &(struct batch_request){.call = call,
+                                                     .set = id,
+                                                     .quorum = quorum,
+                                                     .after = after})
+               ? outcome_none()
+               : run_alone(coord, call, id, after.sequence);
 }
 
 struct outcome
 set_route_batch(struct coord *coord, struct cmd_call *call)
 {
+    const struct sets *sets = coord->ordered.sets;
     struct op *op = coord->op;
 
-    if (op->touched_count == 0) op_note_slots(op, call);
-    return set_route_is_bound(coord) || may_stay_together(coord, call)
-               ? set_route_run(coord, call, op->set.id)
-               : batch_op_split(coord, call);
+    if (set_route_is_bound(coord))
+        return set_route_run(coord, call, op->set.id);
+    if (op->is_write || !sets_is_ordered(sets, call->key.slot) ||
+        (op_has(op, OP_HAS_TRIED) && op->set.stage != STAGE_CONFIRMED))
+        return dissolve(coord, op);
+    return set_route_run(coord, call, sets_id(sets, call->key.slot));
 }
 
 /* As for the phases of a transaction, below. */

@@ -24,7 +24,7 @@ WARN_UNUSED struct outcome set_route_flush(struct coord *coord,
 WARN_UNUSED struct outcome set_route_phase(struct coord *coord,
                                            struct cmd_call *call);
 /* Run the batch of coord->op. It gets one attempt in a working set, and is
- * resent while that is in doubt. In any other case it is split. */
+ * resent while that is in doubt. In any other case it is dissolved. */
 WARN_UNUSED struct outcome set_route_batch(struct coord *coord,
                                            struct cmd_call *call);
 

@@ -57,10 +57,9 @@ has_enough(const struct coord *coord, const struct rset_scope *scope,
 }
 
 bool
-set_scope_is_lost(const struct coord *coord, const struct cmd_call *call)
+set_scope_is_lost(const struct coord *coord, struct quorum quorum)
 {
     const struct op *op = coord->op;
-    struct quorum quorum = quorum_of_call(coord, call);
     const struct ring_list *list;
     struct rset_scope scope;
 

@@ -19,7 +19,7 @@ struct set_route;
 
 /* Return true if the failure detector has given up on owners that the scope of
  * coord->op needs. Its slots must have been noted. */
-bool set_scope_is_lost(const struct coord *coord, const struct cmd_call *call);
+bool set_scope_is_lost(const struct coord *coord, struct quorum quorum);
 /* Return where a read goes that cannot run here: the primary, or under scope
  * local a member in this data centre. */
 uint32_t set_scope_reader(const struct coord *coord,

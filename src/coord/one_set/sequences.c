@@ -5,10 +5,12 @@
 #include "ring/sets.h"
 
 enum { OPEN_MAX = 1 << 20, FIRST_ROOM = 16, ROOM_KEPT = 4096 };
+enum { CHAIN_MAX = 32, IDLE_BYTES_MAX = 16 * 1024 };
 
 struct open_request {
     uint32_t users : 31; /* the request itself, and those that follow it */
     uint32_t is_void : 1;
+    uint32_t back; /* its distance from the request that it follows, or 0 */
 };
 
 struct sequences {
@@ -16,6 +18,8 @@ struct sequences {
     struct sequences *next;
     uint64_t set;
     uint64_t answered, last;
+    uint64_t idle_at;          /* `last`, at sequences_release_idle() */
+    size_t reply_bytes;        /* since the last release */
     struct open_request *open; /* owned; a ring for (answered, last] */
     uint32_t room;
 };
@@ -56,23 +60,67 @@ grow(struct sequences *sequences)
     sequences->room = room;
 }
 
-bool
-sequences_open(struct coord *coord, struct op *op, uint64_t after)
+static struct rset_request
+last_request(const struct coord *coord, const struct sequences *sequences)
 {
-    struct sequences *sequences = sequences_of(coord, op->set.id);
+    return (struct rset_request){
+        .session = coord_self(coord) << 8 | coord->env->worker,
+        .run = coord->ordered.run,
+        .sequence = sequences->last,
+        .answered = sequences->answered,
+    };
+}
+
+static void
+follow(struct sequences *sequences, struct rset_request *request,
+       uint64_t after)
+{
+    if (request->after != 0) request_at(sequences, request->after)->users--;
+    request_at(sequences, after)->users++;
+    request_at(sequences, request->sequence)->back =
+        (uint32_t)(request->sequence - after);
+    request->after = after;
+}
+
+bool
+sequences_open(struct coord *coord, uint64_t set, struct rset_request *request,
+               uint64_t after)
+{
+    struct sequences *sequences = sequences_of(coord, set);
     uint64_t count = sequences->last - sequences->answered;
 
     if (count == OPEN_MAX) return false;
     if (count == sequences->room) grow(sequences);
     sequences->last++;
     *request_at(sequences, sequences->last) = (struct open_request){.users = 1};
-    if (after != 0) request_at(sequences, after)->users++;
-    op->set.request = (struct rset_request){
-        .session = coord_self(coord) << 8 | coord->env->worker,
-        .run = coord->ordered.run,
-        .sequence = sequences->last,
-        .after = after,
-    };
+    *request = last_request(coord, sequences);
+    if (after != 0) follow(sequences, request, after);
+    return true;
+}
+
+bool
+sequences_follows(struct coord *coord, uint64_t set, uint64_t later,
+                  uint64_t earlier)
+{
+    for (uint32_t i = 0; i < CHAIN_MAX && later > earlier; i++) {
+        uint32_t back = request_at(sequences_of(coord, set), later)->back;
+
+        if (back == 0) return false;
+        later -= back;
+    }
+    return later == earlier;
+}
+
+bool
+sequences_chain(struct coord *coord, uint64_t set, struct rset_request *request,
+                uint64_t after)
+{
+    if (sequences_follows(coord, set, request->sequence, after)) return true;
+    if (after > request->sequence ||
+        (request->after != 0 &&
+         !sequences_follows(coord, set, after, request->after)))
+        return false;
+    follow(sequences_of(coord, set), request, after);
     return true;
 }
 
@@ -85,6 +133,7 @@ sequences_close(struct coord *coord, struct op *op, bool is_void)
     request_at(sequences, request->sequence)->users--;
     request_at(sequences, request->sequence)->is_void = is_void;
     if (request->after != 0) request_at(sequences, request->after)->users--;
+    sequences->reply_bytes += op->reply.used;
     while (sequences->answered < sequences->last &&
            request_at(sequences, sequences->answered + 1)->users == 0)
         sequences->answered++;
@@ -106,6 +155,22 @@ sequences_refresh(struct coord *coord, struct op *op)
     request->answered = sequences->answered;
     return request->after == 0 ||
            !request_at(sequences, request->after)->is_void;
+}
+
+void
+sequences_release_idle(struct coord *coord,
+                       bool (*release)(struct coord *coord, uint64_t set,
+                                       const struct rset_request *last))
+{
+    for (struct sequences *at = coord->ordered.sequences; at != NULL;
+         at = at->next) {
+        struct rset_request last = last_request(coord, at);
+
+        if (at->reply_bytes > IDLE_BYTES_MAX && at->idle_at == at->last &&
+            at->answered == at->last && release(coord, at->set, &last))
+            at->reply_bytes = 0;
+        at->idle_at = at->last;
+    }
 }
 
 static void

@@ -10,9 +10,18 @@
 
 #include "coord/op.h"
 
-/* Give the op the next number in op->set.id. Return false if too many are open.
- */
-bool sequences_open(struct coord *coord, struct op *op, uint64_t after);
+/* Give the request the next number in the set. Return false if too many are
+ * open. */
+bool sequences_open(struct coord *coord, uint64_t set,
+                    struct rset_request *request, uint64_t after);
+/* Return true if request `later` is, or can only run after, the open request
+ * `earlier`. It may miss a long chain. */
+bool sequences_follows(struct coord *coord, uint64_t set, uint64_t later,
+                       uint64_t earlier);
+/* Have an unsent request follow the open request `after` too. Return false if
+ * one predecessor cannot express that. */
+bool sequences_chain(struct coord *coord, uint64_t set,
+                     struct rset_request *request, uint64_t after);
 /* The op no longer needs its number. With `is_void`, the request will not be
  * sent again and may not have run, so those that follow it must be cancelled.
  */
@@ -20,6 +29,11 @@ void sequences_close(struct coord *coord, struct op *op, bool is_void);
 /* Update op->set.request.answered. Return false if the request that the op
  * follows is void. */
 bool sequences_refresh(struct coord *coord, struct op *op);
+/* Call `release` for each set that has had no request since the last call, and
+ * still remembers large replies. It returns false to be called again. */
+void sequences_release_idle(struct coord *coord,
+                            bool (*release)(struct coord *coord, uint64_t set,
+                                            const struct rset_request *last));
 /* Forget the sets before generation `epoch`. Return false if a request to one
  * of them is still open. */
 bool sequences_retire(struct coord *coord, uint64_t epoch);

@@ -19,7 +19,7 @@ enum verdict_of_set {
     SET_IN_DOUBT = 10, /* it may have run; send it again */
     /* These replies end with a position; see replies_add_position(). */
     SET_ONCE_COMMITTED = 11, /* it stands once that has; see early_reply.h */
-    SET_READ = 12,           /* done; the position is op_set.shown */
+    SET_READ = 12,           /* done; the position is read_order.shown */
     SET_READ_DIRECT = 13, /* the same after a u64 tenure; see direct_read.h */
 };
 
@@ -30,6 +30,34 @@ struct direct_read {
     uint64_t promise;
     uint16_t follower; /* RING_NOBODY: this attempt is not direct */
     bool has_promise;
+};
+
+/* Of a read; see client_order.h. */
+struct read_order {
+    struct position shown; /* its generation and index; zero: unknown */
+    struct position least; /* that an earlier read has shown */
+    enum {
+        READ_IN_ORDER,
+        READ_EARLY,   /* an earlier read has no reply yet */
+        READ_PATIENT, /* it has been too early once, and passes none now */
+    } state;
+    bool is_passed; /* a later read has not waited for this one */
+};
+
+/* How far an attempt has come on this node's copy. Any stage can end in
+ * STAGE_NONE.
+ *
+ *     a write                 NONE --> COMMITTING, or FOLLOWING
+ *     a read at a primary     NONE --> LOOKED --> COMMITTING
+ *     a read at a follower    NONE --> IN_ROUND <--> CONFIRMED --> COMMITTING
+ */
+enum set_stage {
+    STAGE_NONE,
+    STAGE_IN_ROUND,   /* a read waits for positions, and then runs */
+    STAGE_LOOKED,     /* it has run, and waits for positions */
+    STAGE_CONFIRMED,  /* it has the positions, and may run */
+    STAGE_COMMITTING, /* it has run, and waits for `ticket` */
+    STAGE_FOLLOWING,  /* the primary of `tenure` has replied: early_reply.h */
 };
 
 struct op_set {
@@ -44,19 +72,10 @@ struct op_set {
     uint64_t asked_tenure; /* that was known when it was last forwarded */
     int64_t delayed_ms;    /* its timeout counts from here at the earliest */
 
-    /* Of a read; see client_order.h. */
-    struct position shown; /* its generation and index; zero: unknown */
-    struct position least; /* that an earlier read has shown */
-    bool is_early;         /* an earlier read has no reply yet */
-    bool is_passed;        /* a later read has not waited for this one */
-    bool must_wait;        /* it has been too early once */
     struct direct_read direct;
 
     /* In STEP_IN_SET. */
-    bool is_in_round;  /* a read waits for positions, and then runs */
-    bool is_confirmed; /* that has happened */
-    bool has_looked;   /* it has run first, at a primary */
-    bool is_following; /* `tenure` is that of another node, which has replied */
+    enum set_stage stage;
     bool awaits_value; /* of a stub; it runs again after any progress */
     uint8_t verdict;   /* once the ticket commits; later, for a peer's REPLY */
     uint8_t copies;    /* if the write needs more than the commit quorum */
@@ -70,6 +89,34 @@ struct op_set {
     int64_t scope_late_ms;     /* when remote members may replace local ones */
 };
 
+static inline void
+op_set_restart(struct op_set *set)
+{
+    set->stage = STAGE_NONE;
+}
+
+/* Assert that the transition is allowed and make it. */
+static inline void
+op_set_advance(struct op_set *set, enum set_stage stage)
+{
+    static const uint8_t sources[] = {
+        [STAGE_IN_ROUND] = 1 << STAGE_NONE | 1 << STAGE_CONFIRMED,
+        [STAGE_LOOKED] = 1 << STAGE_IN_ROUND,
+        [STAGE_CONFIRMED] = 1 << STAGE_IN_ROUND,
+        [STAGE_COMMITTING] =
+            1 << STAGE_NONE | 1 << STAGE_LOOKED | 1 << STAGE_CONFIRMED,
+        [STAGE_FOLLOWING] = 1 << STAGE_NONE,
+    };
+
+    ASSERT(sources[stage] >> set->stage & 1);
+    /* Only writes have numbers, and only reads have rounds. */
+    ASSERT(stage == STAGE_COMMITTING ||
+           (stage == STAGE_FOLLOWING) == (set->request.sequence != 0));
+    set->stage = stage;
+}
+
+enum { BATCH_BUCKETS = 256 };
+
 /* A key of the write that is executing, and its version before. */
 struct written_key {
     uint64_t hash, version;
@@ -80,6 +127,13 @@ struct written_key {
 struct ordered {
     struct sets *sets; /* NULL: the node has no bus */
     uint64_t run;      /* of this node's requests */
+
+    /* batch.c */
+    struct set_batch *unsent, *last_unsent; /* owned */
+    struct set_batch *open[BATCH_BUCKETS]; /* the same by set, youngest first */
+    uint64_t last_batch;
+
+    int64_t release_ms; /* release.c: when to look for idle sets */
 
     /* sequences.c */
     struct hash_index sequences_by_set;

@@ -1,4 +1,6 @@
 #include "coord/one_set/turn.h"
+#include "coord/one_set/batch.h"
+#include "coord/one_set/release.h"
 
 #include "coord/coord_link.h"
 #include "coord/dispatch.h"
@@ -74,8 +76,7 @@ prefetch_ops(const struct coord *coord, const uint64_t *ids, size_t count)
         const struct op *op = coord->pool[(uint32_t)ids[i]];
 
         PREFETCH(op->args.data);
-        if (op->touched_count == 1 && op->set.is_in_round &&
-            !op->set.has_looked)
+        if (op->touched_count == 1 && op->set.stage == STAGE_IN_ROUND)
             keys[found++] = (struct store_key){.slot = op->touched->slot,
                                                .hash = op->touched->hash};
     }
@@ -124,6 +125,7 @@ set_turn_run(struct coord *coord)
     }
     if (coord->stats.finished_epoch != epoch && sequences_retire(coord, epoch))
         coord->stats.finished_epoch = epoch;
+    if (coord_now(coord) >= ordered->release_ms) release_turn(coord);
     if (ordered->changes.room > BUFFER_KEPT) buf_deinit(&ordered->changes);
 }
 
@@ -166,6 +168,7 @@ set_turn_extends(struct coord *coord, struct op *op)
 void
 set_turn_deinit(struct coord *coord)
 {
+    batch_free_unsent(coord);
     sequences_free(coord);
     buf_deinit(&coord->ordered.waiting);
     buf_deinit(&coord->ordered.written);

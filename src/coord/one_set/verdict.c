@@ -25,11 +25,20 @@ pass_back(struct op *op, enum verdict_of_set verdict)
 static struct outcome
 apply_to_read(struct op *op, enum verdict_of_set verdict)
 {
-    op->set.is_confirmed = false;
     if (verdict == SET_DONE || verdict == SET_NOT_RUN)
         return outcome_of(op, OUTCOME_DONE);
     if (op->asker.link != NULL) return pass_back(op, SET_AGAIN);
     return outcome_wait(op, verdict == SET_AGAIN ? AGAIN_MS : 0);
+}
+
+_Static_assert((int)CMD_BATCH_PARTIAL == (int)RSET_REPLY_PARTIAL,
+               "the log must recognize a batch that has skipped commands");
+
+static bool
+is_partial(const struct op *op)
+{
+    return op->reply.used > 0 &&
+           op->reply.data[op->reply.used - 1] == RSET_REPLY_PARTIAL;
 }
 
 struct outcome
@@ -37,7 +46,7 @@ verdict_apply(struct coord *coord, struct op *op, enum verdict_of_set verdict)
 {
     bool may_have_run = op_has(op, OP_HAS_RUN);
 
-    op->set.is_following = false;
+    op_set_restart(&op->set);
     if (verdict == SET_IN_DOUBT) op->set.delayed_ms = coord_now(coord);
     if (!op->is_write) return apply_to_read(op, verdict);
     op->set.has_committed = verdict == SET_DONE;
@@ -46,7 +55,7 @@ verdict_apply(struct coord *coord, struct op *op, enum verdict_of_set verdict)
     case SET_READ:
     case SET_READ_DIRECT:
     case SET_DONE:
-        sequences_close(coord, op, false);
+        sequences_close(coord, op, is_partial(op));
         wait_track_note(op);
         return outcome_of(op, OUTCOME_DONE);
     case SET_NOT_RUN:

@@ -62,15 +62,40 @@ poll_following(struct coord *coord, struct op *op,
     return waiting_go_on(coord, op);
 }
 
+static struct outcome
+poll_round(struct coord *coord, struct op *op, struct local_set *local)
+{
+    struct op_set *set = &op->set;
+    bool was_overdue = set->read.is_overdue;
+    struct rset_ticket ticket;
+
+    set->read.is_overdue =
+        coord_wall(coord) - (int64_t)(op->began_us / 1000) > OVERDUE_MS;
+    if (set->read.is_overdue && !was_overdue && !set->read.is_confirmed)
+        stat_add(&coord->stats.hedged_reads);
+    set_scope_poll_read(coord, op);
+    /* A quorum has answered, and only the primary's entries are late. */
+    if (set->read.is_confirmed) set->delayed_ms = coord_now(coord);
+    if (!rset_poll_read(local->log, &set->read, &ticket))
+        return waiting_go_on(coord, op);
+    if (set->stage == STAGE_LOOKED) {
+        op_set_advance(set, STAGE_COMMITTING);
+        return has_committed(coord, op, local)
+                   ? verdict_apply(coord, op, SET_DONE)
+                   : waiting_go_on(coord, op);
+    }
+    set->ticket = ticket;
+    op_set_advance(set, STAGE_CONFIRMED);
+    return outcome_of(op, OUTCOME_RUN_AGAIN);
+}
+
 struct outcome
 waiting_poll(struct coord *coord, struct op *op)
 {
     struct op_set *set = &op->set;
     struct local_set *local = sets_find(coord->ordered.sets, set->id);
     enum rset_outcome outcome = RSET_PENDING;
-    struct rset_ticket ticket;
     struct rset_info info;
-    bool was_overdue;
 
     if (UNLIKELY(set->awaits_value) && !op->is_write) {
         set->awaits_value = false;
@@ -88,8 +113,9 @@ waiting_poll(struct coord *coord, struct op *op)
     }
     if (local == NULL || local->run != set->run)
         return verdict_apply(coord, op, SET_IN_DOUBT);
-    if (set->is_following) return poll_following(coord, op, local);
-    if (!set->is_in_round) {
+    if (set->stage == STAGE_FOLLOWING) return poll_following(coord, op, local);
+    ASSERT(set->stage != STAGE_NONE && set->stage != STAGE_CONFIRMED);
+    if (set->stage == STAGE_COMMITTING) {
         if (has_committed(coord, op, local))
             return verdict_apply(coord, op, set->verdict);
         outcome = rset_outcome(local->log, set->ticket, set->copies);
@@ -101,27 +127,8 @@ waiting_poll(struct coord *coord, struct op *op)
         info.commit < set->ticket.index &&
         rset_outage(local->log).acting == RSET_NO_OWNER)
         set->delayed_ms = coord_now(coord);
-    was_overdue = set->read.is_overdue;
-    set->read.is_overdue =
-        coord_wall(coord) - (int64_t)(op->began_us / 1000) > OVERDUE_MS;
-    if (set->is_in_round && set->read.is_overdue && !was_overdue &&
-        !set->read.is_confirmed)
-        stat_add(&coord->stats.hedged_reads);
-    if (set->is_in_round) set_scope_poll_read(coord, op);
-    /* A quorum has answered, and only the primary's entries are late. */
-    if (set->is_in_round && set->read.is_confirmed)
-        set->delayed_ms = coord_now(coord);
-    if (!set->is_in_round || !rset_poll_read(local->log, &set->read, &ticket))
-        return waiting_go_on(coord, op);
-    set->is_in_round = false;
-    if (set->has_looked) {
-        return has_committed(coord, op, local)
-                   ? verdict_apply(coord, op, SET_DONE)
-                   : waiting_go_on(coord, op);
-    }
-    set->ticket = ticket;
-    set->is_confirmed = true;
-    return outcome_of(op, OUTCOME_RUN_AGAIN);
+    return set->stage == STAGE_COMMITTING ? waiting_go_on(coord, op)
+                                          : poll_round(coord, op, local);
 }
 
 enum cmd_lost
@@ -139,7 +146,7 @@ static bool
 has_asker(const struct op *op)
 {
     return op->asker.client != NULL || op->asker.link != NULL ||
-           op->asker.parent != NULL;
+           op->asker.parent != NULL || op->batch != NULL;
 }
 
 int64_t

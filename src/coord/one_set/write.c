@@ -122,6 +122,35 @@ execute_flush(struct coord *coord, struct cmd_call *call)
     buf_deinit(&notes);
 }
 
+static bool
+is_unlocked(void *local, const struct cmd_call *one)
+{
+    return set_locks_allow(local, one);
+}
+
+static bool
+is_unlocked_and_needs_no_memory(void *local, const struct cmd_call *one)
+{
+    return !(one->spec->flags & (CMD_DENYOOM | CMD_RENEWS)) &&
+           set_locks_allow(local, one);
+}
+
+/* Return false if none of the batch's commands can run. */
+static bool
+screen_batch(struct coord *coord, struct cmd_call *call, bool is_refused)
+{
+    struct local_set *local = coord->ordered.local;
+    struct cmd_shared *shared = coord->env->shared;
+
+    if (is_refused)
+        return cmd_check_log(call) &&
+               cmd_batch_screen(call, is_unlocked_and_needs_no_memory, local);
+    return (local->ledger.prepares == 0 && !leases_any(&shared->leases) &&
+            !cmd_keys_are_moving(shared) &&
+            store_external_count(coord->store) == 0) ||
+           cmd_batch_screen(call, is_unlocked, local);
+}
+
 /* With an entry afterwards, the call has its reply unless it is spanning. */
 static void
 execute(struct coord *coord, struct cmd_call *call, bool is_refused)
@@ -132,12 +161,13 @@ execute(struct coord *coord, struct cmd_call *call, bool is_refused)
     struct op_set *set = &coord->op->set;
     bool has_reply = true;
 
-    /* A refusal may not apply to every command of a batch. */
-    if (set->must_cancel || (is_refused && op_is_batch(coord->op))) {
-        set->verdict = SET_CANCELLED;
+    if (set->must_cancel ||
+        (op_is_batch(coord->op) && !screen_batch(coord, call, is_refused))) {
+        set->verdict = set->must_cancel ? SET_CANCELLED : SET_SPANNING;
         append(coord, nothing, nothing, nothing);
         return;
     }
+    is_refused &= !op_is_batch(coord->op);
     /* A prepare is refused instead, so that its other sets let go of theirs. */
     if (sets_are_paused(coord->ordered.sets) && phase_of(call) == PHASE_NONE &&
         !flush_step_ends_hold(call)) {
@@ -233,7 +263,7 @@ await_commit(struct coord *coord, struct op *op, const struct local_set *local)
 {
     op->set.run = local->run;
     op->set.tenure = rset_info(local->log).tenure;
-    op->set.is_in_round = false;
+    op_set_advance(&op->set, STAGE_COMMITTING);
     return waiting_poll(coord, op);
 }
 
@@ -346,8 +376,14 @@ set_write_run(struct coord *coord, struct cmd_call *call)
 {
     size_t start = call->reply->out.used;
     struct outcome outcome;
-    bool is_refused = !flush_step_ends_hold(call) && !write_changes_admit(call);
+    bool is_refused;
 
+    if (op_is_batch(coord->op)) {
+        if (!cmd_batch_locate(call))
+            return verdict_apply(coord, coord->op, SET_AGAIN);
+        op_note_slots(coord->op, call);
+    }
+    is_refused = !flush_step_ends_hold(call) && !write_changes_admit(call);
     op_outbox_note_tracking(coord);
     coord->exec.quorum = quorum_of_call(coord, call);
     coord->ordered.reply_start = start;

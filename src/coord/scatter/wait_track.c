@@ -10,9 +10,10 @@ wait_track_client(const struct asker *asker)
     return asker->client;
 }
 
-static void
-note_slot(struct client_wrote *wrote, uint32_t slot)
+void
+wait_track_note_slot(struct client_wrote *wrote, uint32_t slot)
 {
+    if (wrote->is_more_slots) return;
     for (uint32_t i = 0; i < wrote->slot_count; i++) {
         if (wrote->slots[i] == slot) return;
     }
@@ -33,5 +34,5 @@ wait_track_note(const struct op *op)
     wrote = &client->wrote;
     if (op->touched_count == 0) wrote->is_more_slots = true; /* FLUSHALL */
     for (uint32_t i = 0; i < op->touched_count && !wrote->is_more_slots; i++)
-        note_slot(wrote, op->touched[i].slot);
+        wait_track_note_slot(wrote, op->touched[i].slot);
 }

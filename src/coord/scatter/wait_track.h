@@ -10,5 +10,6 @@
 struct client *wait_track_client(const struct asker *asker);
 /* Note the op's slots. Beyond CLIENT_WROTE_MAX, all slots count. */
 void wait_track_note(const struct op *op);
+void wait_track_note_slot(struct client_wrote *wrote, uint32_t slot);
 
 #endif

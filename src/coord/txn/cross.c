@@ -491,11 +491,11 @@ pass_on(struct coord *coord, struct cmd_call *call)
 /* Return true if no earlier command of the client on its slots is unanswered.
  */
 static bool
-is_first_in_line(struct op *op)
+is_first_in_line(struct coord *coord, struct op *op)
 {
-    uint64_t after;
+    struct predecessor after;
 
-    return client_order_allows(op, &after) && after == 0;
+    return client_order_allows(coord, op, 0, &after);
 }
 
 struct outcome
@@ -512,7 +512,7 @@ cross_run(struct coord *coord, struct cmd_call *call)
     if (!coord_is_alone(coord) && ring_view_map(coord->view) == NULL)
         return pass_on(coord, call);
     if (coord->cross_count == CROSSES_MAX ||
-        (!coord_is_alone(coord) && !is_first_in_line(op)))
+        (!coord_is_alone(coord) && !is_first_in_line(coord, op)))
         return outcome_wait(op, RETRY_MS);
     if (!cross_new(coord, op, call))
         return op_error(coord, op, "ERR out of memory");

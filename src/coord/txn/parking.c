@@ -23,7 +23,7 @@ oldest_holder(const struct coord *coord, const struct op *op)
     return oldest;
 }
 
-/* A batch is split when it meets the lease, so that only one command fails. */
+/* A batch skips the commands that meet a lease. */
 static bool
 must_park(const struct coord *coord, const struct op *op)
 {

@@ -95,11 +95,14 @@ static bool
 has_its_turn(const struct set_session *session,
              const struct rset_request *request)
 {
+    struct bytes reply;
     size_t at;
 
-    return request->after <= max_u64(session->released, request->answered) ||
-           (find_reply(session, request->after, &at) &&
-            reply_at(session, at).size > 0);
+    if (request->after <= max_u64(session->released, request->answered))
+        return true;
+    if (!find_reply(session, request->after, &at)) return false;
+    reply = reply_at(session, at);
+    return reply.size > 0 && reply.data[reply.size - 1] != RSET_REPLY_PARTIAL;
 }
 
 void

@@ -200,6 +200,10 @@ enum rset_outcome {
     RSET_SUPERSEDED, /* it cannot be told here; resend, or read again */
 };
 
+/* The last byte of the reply to a request that has run only in part. No request
+ * that must follow it will run. */
+enum { RSET_REPLY_PARTIAL = 1 };
+
 /* Return true at a primary that has capacity for another entry, and no seal. */
 bool rset_may_append(const struct rset *set);
 /* `reply` is valid until the set next changes. Between RSET_EXECUTE and its

@@ -68,10 +68,10 @@ CASE(level, rows_without_a_level_are_those_of_level_4)
         char *found;
 
         if (row->level > FEATURE_LEVEL_ORDERED) continue;
-        (void)snprintf(line, sizeof(line), "\n%s %d %d%s%s\n", row->name,
-                       row->args_min, row->args_max,
-                       row->flags & CMD_WRITE ? " write" : "",
-                       row->is_batchable ? " batchable" : "");
+        (void)snprintf(
+            line, sizeof(line), "\n%s %d %d%s%s\n", row->name, row->args_min,
+            row->args_max, row->flags & CMD_WRITE ? " write" : "",
+            row->batch_level == FEATURE_LEVEL_ORDERED ? " batchable" : "");
         found = strstr(golden, line);
         cr_expect(found != NULL, "level 4 has no such row:%s", line);
         if (found != NULL) found[1] = '#';

@@ -4,6 +4,7 @@
 #include "store/replicate.h"
 
 #include "base/number.h"
+#include "command/key_locks.h"
 #include "command/txn/nest.h"
 
 enum { SCRATCH_KEPT = 1024 * 1024 /* bytes a scratch buffer may keep */ };
@@ -123,8 +124,16 @@ data_db_arg(struct cmd_call *call, uint32_t at, uint32_t *db)
         return false;
     }
     count = settings_int(call->env->shared->settings, SETTING_DATABASES);
-    if (value < 0 || value >= count || value >= STORE_DBS) {
+    if (value < 0 || value >= count) {
         reply_error(call->reply, "ERR DB index is out of range");
+        return false;
+    }
+    if (value >= key_locks_db_count(call->env->shared)) {
+        /* A new node has not learnt the level yet. */
+        reply_error(call->reply,
+                    call->env->shared->is_loading
+                        ? "LOADING this node is still starting; retry"
+                        : CMD_LEVEL_ERROR);
         return false;
     }
     *db = (uint32_t)value;

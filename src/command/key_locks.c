@@ -4,9 +4,11 @@
  */
 #include "command/key_locks.h"
 
+#include "base/feature_level.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "persist/journal.h"
+#include "ring/slot.h"
 
 enum {
     KEYS_ROOM_FIRST = 16,
@@ -75,13 +77,20 @@ key_locks_append(struct cmd_call *call, struct key_list *list,
 }
 
 uint32_t
+key_locks_db_count(const struct cmd_shared *shared)
+{
+    return (uint32_t)min_u64(
+        (uint64_t)settings_int(shared->settings, SETTING_DATABASES),
+        cmd_has_level(shared, FEATURE_LEVEL_5) ? STORE_DBS : STORE_LOW_DBS);
+}
+
+uint32_t
 key_locks_db_arg(const struct cmd_call *call, struct bytes arg)
 {
     int64_t db;
 
-    return number_parse_int(arg, &db) && db >= 0 && db < STORE_DBS &&
-                   db < settings_int(call->env->shared->settings,
-                                     SETTING_DATABASES)
+    return number_parse_int(arg, &db) && db >= 0 &&
+                   db < key_locks_db_count(call->env->shared)
                ? (uint32_t)db
                : STORE_DBS;
 }
@@ -161,7 +170,7 @@ key_locks_locate(struct cmd_call *call)
     /* A script without declared keys is routed to its pinned database's slot.
      */
     if (UNLIKELY(call->key_count == 0) && (call->spec->flags & CMD_NESTS) &&
-        (store_pinned_dbs(call->store) >> command.db & 1)) {
+        slot_db_is_pinned(store_pinned_dbs(call->store), command.db)) {
         struct store_key key =
             store_key(call->store, command.db, BYTES_LIT(""));
 

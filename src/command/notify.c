@@ -57,7 +57,7 @@ passes(const void *self, const struct item *item)
     if (item->type == ITEM_EVENT && item->number == EVENTS_MISS)
         return sieve->committed == NULL;
     if (sieve->committed == NULL) return false;
-    key = store_key(sieve->store, item->tag % STORE_DBS, item->name);
+    key = store_key(sieve->store, item->tag, item->name);
     return key_set_find(sieve->committed, &key) != KEY_SET_NONE;
 }
 

@@ -180,7 +180,7 @@ X(NOTIFY_KEYSPACE_EVENTS, "notify-keyspace-events", EVENTS, WORKS, 0, "", 0, 0, 
 X(TRACKING_TABLE_MAX_KEYS, "tracking-table-max-keys", INT, WORKS, 0, "1000000", 0, LONG_TOP, NONE, NONE)
 
 #define DIRECTIVES_TYPES(X) \
-X(DATABASES, "databases", INT, WORKS, F_FIXED, "16", 1, 16, NONE, NONE) \
+X(DATABASES, "databases", INT, WORKS, F_FIXED, "16", 1, 256, NONE, NONE) \
 X(HASH_MAX_LISTPACK_ENTRIES, "hash-max-listpack-entries", INT, KEPT, 0, "512", 0, LONG_TOP, NONE, NO_TYPE) \
 X(HASH_MAX_LISTPACK_VALUE, "hash-max-listpack-value", MEMORY, KEPT, 0, "64", 0, LONG_TOP, NONE, NO_TYPE) \
 X(LIST_MAX_LISTPACK_SIZE, "list-max-listpack-size", INT, KEPT, 0, "-2", INT32_MIN, INT_TOP, NONE, NO_TYPE) \

@@ -23,7 +23,7 @@ key_of_request(const struct coord *coord, struct bytes payload,
     if (head.arg_count < 2) return false;
     (void)wire_bytes(&reader); /* the command's name */
     name = wire_bytes(&reader);
-    if (reader.is_bad || head.db >= STORE_DBS) return false;
+    if (reader.is_bad) return false;
     *key = store_key(coord->store, head.db, name);
     return true;
 }

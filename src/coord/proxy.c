@@ -235,7 +235,6 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
         own.w > QUORUM_MOST || !op_decode_args(coord, wire, count)) {
         return malformed(link);
     }
-    if (head.db >= STORE_DBS) return refuse_unknown(coord, link, frame, &set);
     if (ring_view_map(coord->view) == NULL || head.hops == UINT8_MAX)
         return refuse(coord, link, frame, REPLY_AGAIN);
     if (age > (int64_t)frame->timeout_ms)

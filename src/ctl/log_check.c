@@ -348,8 +348,8 @@ json_segment(struct json *json, const struct file *file)
     json_close(json, '}');
     json_int(json, "keys", (int64_t)segment->keys);
     json_open(json, "databases", '[');
-    for (i = 0; i < 32; i++) {
-        if (segment->databases >> i & 1) json_int(json, NULL, i);
+    for (i = 0; i < STORE_DBS; i++) {
+        if (segment->databases[i]) json_int(json, NULL, i);
     }
     json_close(json, ']');
     json_text(json, "oldest", text_of(segment->oldest).text);
@@ -451,13 +451,13 @@ put_problems(const struct check *check, struct buf *out)
 }
 
 static void
-put_databases(struct table *table, uint32_t databases)
+put_databases(struct table *table, const bool databases[STORE_DBS])
 {
     struct buf text = {0};
     uint32_t i;
 
-    for (i = 0; i < 32; i++) {
-        if (databases >> i & 1)
+    for (i = 0; i < STORE_DBS; i++) {
+        if (databases[i])
             buf_must_printf(&text, "%s%u", text.used > 0 ? "," : "", i);
     }
     table_put(table, TABLE_PLAIN, "%.*s", text.used > 0 ? (int)text.used : 1,

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "object/limits.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,7 +19,7 @@ enum {
     RESERVE_S = 30,
     RESERVE_S_MAX = 3600,
     SECONDS_MAX = 24 * 3600,
-    DB_MAX = 15,
+    DB_MAX = STORE_DBS - 1,
 };
 
 static void

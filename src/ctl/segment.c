@@ -173,7 +173,7 @@ count_words(void *self, const struct frame_summary *words)
         if (stamp > segment->newest.bits) segment->newest.bits = stamp;
     }
     if (!words->has_key || !words->has_value) return;
-    segment->databases |= 1u << words->db;
+    segment->databases[words->db] = true;
     (void)key_set_add(&count->keys, words->db, words->key);
     if (key_set_add(count->look->all, words->db, words->key) &&
         count->look->key != NULL) {

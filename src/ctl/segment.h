@@ -46,9 +46,9 @@ struct segment {
     uint64_t bytes;               /* up to the end of its last frame */
     uint64_t frames;              /* whole ones */
     uint64_t said[JOURNAL_KINDS]; /* by kind, those of groups, too */
-    uint64_t senseless; /* frames that are whole, and yet no journal */
-    uint64_t keys;      /* different ones, with a value */
-    uint32_t databases; /* a bit for each one that has such keys */
+    uint64_t senseless;        /* frames that are whole, and yet no journal */
+    uint64_t keys;             /* different ones, with a value */
+    bool databases[STORE_DBS]; /* those that have such keys */
     struct stamp oldest, newest;
     bool is_ended;          /* it was closed in order */
     struct damage *damages; /* owned */

@@ -9,7 +9,8 @@
  *   check      checksum of the value (checksum.h)
  *   flags      form, database, and which optional parts follow
  *   kl, vl     key and value length. With OBJECT_WIDE, `lengths` holds both as
- *              u32 instead.
+ *              u32 instead, and kl is the database's upper four bits. An object
+ *              of a high database is therefore always wide.
  *   expiry     i64 Unix milliseconds. 0 is a stamped "no expiry" (PERSIST).
  *   its stamp  present if the expiry was not set together with the value
  *   place      position of this version in the commit log (log/log.h)
@@ -122,10 +123,18 @@ object_is_bare_string(const struct object *object)
                           OBJECT_VECTOR | OBJECT_SIBLINGS)) == FORM_PLAIN);
 }
 
+/* The result may be out of range if the header has not been validated. */
+static inline uint32_t
+object_db_of(uint32_t flags, uint32_t key_short)
+{
+    return (flags & OBJECT_DB_MASK) >> OBJECT_DB_SHIFT |
+           (flags & OBJECT_WIDE ? key_short * STORE_LOW_DBS : 0);
+}
+
 static inline uint32_t
 object_db(const struct object *object)
 {
-    return (uint32_t)(object->flags & OBJECT_DB_MASK) >> OBJECT_DB_SHIFT;
+    return object_db_of(object->flags, object->key_short);
 }
 
 static inline size_t

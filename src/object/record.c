@@ -230,7 +230,8 @@ record_read(struct wire_reader *reader, struct record *record)
     record_begin(record, (enum record_kind)kind, (uint32_t)db, key, stamp);
     if (reader->is_bad || kind < RECORD_VALUE || kind > RECORD_EVICTED)
         return false;
-    if (db >= STORE_DBS) return false;
+    if (db >= STORE_DBS && !(kind == RECORD_FLOOR && db == STORE_ALL_HIGH_DBS))
+        return false;
     if (record->key.size > STORE_KEY_MAX || !stamp_is_ok(record->stamp))
         return false;
     if (!read_fields(reader, flags, record)) return false;

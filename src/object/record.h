@@ -5,7 +5,7 @@
  *   EXPIRY     the expiry cell alone. It applies only to the version `before`.
  *   TOMBSTONE  a deletion, whose stamp is also the key's floor. For an expired
  *              value it has the value's (or counter base's) stamp and expiry.
- *   FLOOR      a flush of one database in one slot
+ *   FLOOR      a flush of one database, or of all high ones, in one slot
  *   CHANGES    consecutive change sets of a collection (types/change_set.h)
  *   EVICTED    the eviction of the key with hash `before`, up to the stamp
  *

@@ -119,15 +119,18 @@ keep_floor(struct store *store, const struct log_frame *frame)
 {
     struct wire_reader reader = wire_reader(frame->payload);
     uint64_t stamp = wire_u64(&reader);
-    uint32_t of = wire_u8(&reader), db;
+    int32_t of, last;
 
-    if (store->ring == NULL || frame->slot >= store->slot_count) return;
+    if (store->ring == NULL || frame->slot >= store->slot_count ||
+        !journal_read_dbs(wire_rest(&reader), &of) ||
+        of == OBSERVER_WIPE_FLOORS)
+        return;
+    last = of < 0 ? STORE_LOW_DBS - 1 : of;
     store_lock(store, frame->slot);
-    for (db = 0; db < STORE_DBS; db++) {
-        struct stamp floor = slot_floor(store, frame->slot, db);
+    for (int32_t db = of < 0 ? 0 : of; db <= last; db++) {
+        struct stamp floor = slot_floor(store, frame->slot, (uint32_t)db);
 
-        if (floor.bits == stamp && (of == db || of == JOURNAL_ALL_DBS))
-            observer_floor(store, frame->slot, (int32_t)db, floor);
+        if (floor.bits == stamp) observer_floor(store, frame->slot, db, floor);
     }
     store_unlock(store, frame->slot);
 }

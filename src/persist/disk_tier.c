@@ -264,9 +264,17 @@ disk_tier_header_image(struct bytes image, size_t key_bytes, uint64_t place,
     if (!may_be_left(image, &head, key_bytes)) return bytes_of(NULL, 0);
     wide = head.flags & OBJECT_WIDE ? 8 : 0;
     lead = object_lead(head.flags) - wide;
-    head.key_short = (uint8_t)key_bytes;
-    head.flags = (uint16_t)((head.flags & ~OBJECT_WIDE) | FORM_EXTERNAL);
-    head.value_short = sizeof(size);
+    head.flags |= FORM_EXTERNAL;
+    if (object_db(&head) < STORE_LOW_DBS) {
+        head.flags &= (uint16_t)~OBJECT_WIDE;
+        head.key_short = (uint8_t)key_bytes;
+        head.value_short = sizeof(size);
+    } else {
+        const uint32_t lengths[2] = {(uint32_t)key_bytes, sizeof(size)};
+
+        memcpy(at, lengths, sizeof(lengths));
+        at += sizeof(lengths);
+    }
     memcpy(out, &head, sizeof(head));
     memcpy(at, image.data + sizeof(head) + wide, lead + key_bytes);
     memcpy(at + lead - sizeof(place), &place, sizeof(place));
@@ -530,6 +538,7 @@ disk_tier_read_through(struct store *store, const struct store_key *key,
         .stamp = away->stamp,
         .check = away->check,
         .flags = (uint16_t)((away->flags & kept) | FORM_PLAIN | OBJECT_WIDE),
+        .key_short = (uint8_t)(key->db / STORE_LOW_DBS),
     };
     room->key_bytes = 0;
     heat_add_ghost(store, key->hash);

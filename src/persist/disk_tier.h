@@ -93,7 +93,7 @@ bool disk_tier_spill(struct store *store, struct found *found);
  * to leave memory. For the thread that compacts; no slot lock may be held. */
 void disk_tier_step(struct store *store, uint64_t bytes);
 
-enum { DISK_TIER_HEADER_MAX = 16 + 24 + 255 + 4 };
+enum { DISK_TIER_HEADER_MAX = 16 + 32 + 255 + 4 };
 
 /* Build in `out` the object that refers to the image at `place`. Return no
  * bytes if that value cannot stay on disk. */

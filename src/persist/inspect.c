@@ -12,8 +12,7 @@ static bool
 take_key(const struct log_frame *frame, uint32_t db, struct bytes key,
          struct frame_summary *summary)
 {
-    if (db >= STORE_DBS || !slot_may_hold(frame->slot, SLOT_COUNT, db, key))
-        return false;
+    if (!slot_may_hold(frame->slot, SLOT_COUNT, db, key)) return false;
     summary->db = db;
     summary->key = key;
     summary->has_key = true;
@@ -86,12 +85,14 @@ read_one(const struct log_frame *frame, struct frame_summary *summary)
         summary->stamp = stamp_at(frame, 0);
         return read_key(frame, 8, summary);
     case JOURNAL_FLOOR:
+        summary->stamp = stamp_at(frame, 0);
+        return size == 9 || size == 10;
     case JOURNAL_TENURE: summary->stamp = stamp_at(frame, 0); return size == 9;
     case JOURNAL_FORGOTTEN:
     case JOURNAL_EVICTED: summary->stamp = stamp_at(frame, 0); return size == 8;
     case JOURNAL_CHANGE:
     case JOURNAL_PIECE: return read_collection(frame, summary);
-    case JOURNAL_WIPE: return size == 1;
+    case JOURNAL_WIPE: return size == 1 || size == 2;
     case JOURNAL_ONLY:
     case JOURNAL_NAMES: return size >= 8 && size % 8 == 0;
     default: return false;

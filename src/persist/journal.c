@@ -458,12 +458,13 @@ static void
 append_stamp(struct store *store, uint32_t slot, enum journal_kind kind,
              struct stamp stamp, int32_t db)
 {
-    char out[9];
+    char out[10];
     struct log_frame frame = {.slot = (uint16_t)slot, .kind = (uint8_t)kind};
 
     bytes_put_little(out, stamp.bits, 8);
-    out[8] = (char)(db < 0 ? JOURNAL_ALL_DBS : db);
-    frame.payload = bytes_of(out, kind == JOURNAL_FLOOR ? 9 : 8);
+    frame.payload = bytes_of(out, 8);
+    if (kind == JOURNAL_FLOOR)
+        frame.payload.size += journal_write_dbs(out + 8, db);
     (void)journal_append(store, &frame);
 }
 
@@ -488,10 +489,11 @@ on_forgotten_through(struct store *store, uint32_t slot, struct stamp stamp)
 static void
 on_wipe(struct store *store, uint32_t slot, int32_t db)
 {
-    char out = (char)(uint8_t)(db < 0 ? JOURNAL_ALL_DBS : db);
+    char out[2];
+    size_t size = journal_write_dbs(out, db);
     const struct log_frame frame = {.slot = (uint16_t)slot,
                                     .kind = JOURNAL_WIPE,
-                                    .payload = bytes_of(&out, 1)};
+                                    .payload = bytes_of(out, size)};
 
     (void)journal_append(store, &frame);
 }

@@ -1,6 +1,7 @@
 #include "persist/journal_format.h"
 
 #include "bus/wire.h"
+#include "store/observer.h"
 
 static const char *const names[] = {
     [JOURNAL_OBJECT] = "object",   [JOURNAL_EXPIRY] = "expiry",
@@ -32,7 +33,8 @@ journal_image(struct bytes payload, struct journal_image *image)
     flags = wire_u16(&reader);
     key_bytes = wire_u8(&reader);
     value_bytes = wire_u8(&reader);
-    if (reader.is_bad) return false;
+    image->db = object_db_of(flags, key_bytes);
+    if (reader.is_bad || image->db >= STORE_DBS) return false;
     lead = wire_take(&reader, object_lead(flags));
     if ((flags & OBJECT_WIDE) && lead.size > 0) {
         key_bytes = (uint32_t)bytes_little(lead.data, 4);
@@ -40,7 +42,6 @@ journal_image(struct bytes payload, struct journal_image *image)
     }
     image->key = wire_take(&reader, key_bytes);
     image->value = wire_take(&reader, value_bytes);
-    image->db = (flags & OBJECT_DB_MASK) >> OBJECT_DB_SHIFT;
     image->is_tombstone = flags & OBJECT_TOMBSTONE;
     image->is_compressed = (flags & FORM_COMPRESSED) == FORM_COMPRESSED;
     return !reader.is_bad;
@@ -59,8 +60,31 @@ journal_collection_read(const struct log_frame *frame,
         out->number = wire_u32(&reader);
     }
     out->data = wire_rest(&reader);
-    return !reader.is_bad && out->db < STORE_DBS &&
-           out->key.size <= STORE_KEY_MAX;
+    return !reader.is_bad && out->key.size <= STORE_KEY_MAX;
+}
+
+size_t
+journal_write_dbs(char out[2], int32_t db)
+{
+    bool is_high = db >= STORE_LOW_DBS && db != OBSERVER_WIPE_FLOORS;
+
+    if (db == OBSERVER_WIPE_FLOORS) db = JOURNAL_FLOORS;
+    bytes_put_little(out, db < 0 ? JOURNAL_ALL_DBS : (uint64_t)db, 2);
+    return is_high ? 2 : 1;
+}
+
+bool
+journal_read_dbs(struct bytes encoded, int32_t *db)
+{
+    if (encoded.size == 2) {
+        *db = (int32_t)bytes_little(encoded.data, 2);
+        return *db >= STORE_LOW_DBS && *db <= STORE_ALL_HIGH_DBS;
+    }
+    if (encoded.size != 1) return false;
+    *db = (uint8_t)encoded.data[0];
+    if (*db == JOURNAL_ALL_DBS) *db = -1;
+    if (*db == JOURNAL_FLOORS) *db = OBSERVER_WIPE_FLOORS;
+    return *db < STORE_LOW_DBS || *db == OBSERVER_WIPE_FLOORS;
 }
 
 bool

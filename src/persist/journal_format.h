@@ -10,9 +10,10 @@
  *   10  GONE       u64 stamp | key
  *                  Removed without a tombstone. With flag 1 it was evicted in a
  *                  ring, and the stamp raises evicted-through.
- *   11  FLOOR      u64 stamp | u8 database (255: all)
+ *   11  FLOOR      u64 stamp | u8 database (255: all low ones)
  *   12  WIPE       u8 database. 255: the whole slot with its floors. 254: only
  *                  the floors, evicted-through and forgotten-through.
+ *                  In both, a high database is a u16 instead. 256: all of them.
  *   13  GROUP      frames that apply atomically, each as
  *                  u16 slot | u8 kind | u8 flags | u32 bytes | payload
  *   14  EVICTED    u64 evicted-through
@@ -79,7 +80,7 @@ struct journal_image {
     bool is_tombstone, is_compressed;
 };
 
-/* Return false if the payload is too short for its lengths. */
+/* Return false if the payload is too short or its database out of range. */
 bool journal_image(struct bytes payload, struct journal_image *image);
 
 /* The payload of a CHANGE or PIECE frame. */
@@ -92,6 +93,11 @@ struct journal_collection {
 
 bool journal_collection_read(const struct log_frame *frame,
                              struct journal_collection *out);
+
+/* Convert between the end of a FLOOR or WIPE and the `db` of store/observer.h.
+ * The first returns the size, and the second false if it is malformed. */
+size_t journal_write_dbs(char out[2], int32_t db);
+bool journal_read_dbs(struct bytes encoded, int32_t *db);
 
 /* An iterator over the frames in a GROUP or SHORT. */
 struct journal_reader {

@@ -10,9 +10,11 @@
 #include "persist/collection_recovery.h"
 #include "persist/disk_tier.h"
 #include "persist/journal_format.h"
+#include "store/databases.h"
 #include "store/entry.h"
 #include "store/flush.h"
 #include "store/lookup.h"
+#include "store/observer.h"
 #include "store/pinning.h"
 #include "store/slot.h"
 #include "types/image.h"
@@ -164,8 +166,9 @@ read_image(struct bytes bytes, bool is_short, struct image *image)
     image->stamp.bits = wire_u64(&reader);
     check = wire_u32(&reader);
     image->flags = wire_u16(&reader);
-    image->db = (image->flags & OBJECT_DB_MASK) >> OBJECT_DB_SHIFT;
     key_bytes = wire_u8(&reader);
+    image->db = object_db_of(image->flags, key_bytes);
+    if (image->db >= STORE_DBS) return false;
     value_bytes = wire_u8(&reader);
     if (image->flags & OBJECT_WIDE) {
         key_bytes = wire_u32(&reader);
@@ -260,7 +263,7 @@ read_key(struct store *store, struct wire_reader *reader, uint32_t slot,
     uint32_t db = wire_u8(reader);
     struct bytes name = wire_rest(reader);
 
-    if (reader->is_bad || db >= STORE_DBS) return false;
+    if (reader->is_bad) return false;
     if (name.size == 0) name = BYTES_LIT("");
     *key = store_key(store, db, name);
     return store_key_as_logged(store, key, slot);
@@ -304,18 +307,6 @@ load_gone(struct store *store, uint32_t slot, uint32_t flags,
     return ERR_OK;
 }
 
-/* A database, or JOURNAL_FLOORS, or -1 for all of them; below: none of these.
- */
-static int32_t
-read_db(struct wire_reader *reader)
-{
-    uint32_t db = wire_u8(reader);
-
-    if (!wire_is_done(reader)) return -2;
-    if (db == JOURNAL_ALL_DBS) return -1;
-    return db < STORE_DBS || db == JOURNAL_FLOORS ? (int32_t)db : -2;
-}
-
 struct floor {
     int32_t db; /* below 0: all */
     struct stamp stamp;
@@ -326,7 +317,7 @@ is_below(const void *context, const struct object *object)
 {
     const struct floor *floor = context;
 
-    return (floor->db < 0 || object_db(object) == (uint32_t)floor->db) &&
+    return databases_include(floor->db, object_db(object)) &&
            object_newest(object).bits <= floor->stamp.bits;
 }
 
@@ -336,9 +327,8 @@ load_floor(struct store *store, uint32_t slot, struct wire_reader *reader,
 {
     struct floor floor = {.stamp = {wire_u64(reader)}};
 
-    floor.db = read_db(reader);
-    if (floor.db < -1 || floor.db == JOURNAL_FLOORS ||
-        !is_stamp(floor.stamp.bits)) {
+    if (!journal_read_dbs(wire_rest(reader), &floor.db) ||
+        floor.db == OBSERVER_WIPE_FLOORS || !is_stamp(floor.stamp.bits)) {
         return ERR_SYNTAX;
     }
     if (store->ring != NULL) {
@@ -354,10 +344,10 @@ static int
 load_wipe(struct store *store, uint32_t slot, struct wire_reader *reader,
           int64_t wall_ms)
 {
-    int32_t db = read_db(reader);
+    int32_t db;
 
-    if (db < -1) return ERR_SYNTAX;
-    if (db == JOURNAL_FLOORS) {
+    if (!journal_read_dbs(wire_rest(reader), &db)) return ERR_SYNTAX;
+    if (db == OBSERVER_WIPE_FLOORS) {
         flush_reset_floors(store, slot);
     } else if (store->ring != NULL && db < 0) {
         store_forget_slot(store, slot);

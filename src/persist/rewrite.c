@@ -91,17 +91,15 @@ write_facts(struct store *store, uint32_t slot, bool is_alone)
 {
     const uint16_t slots[1] = {(uint16_t)slot};
     struct stamp evicted = store_evicted(store, slot), forgotten;
-    uint32_t db;
+    struct db_floor floors[FLOORS_MAX];
+    uint32_t count = floors_list(store, slot, floors);
 
     if (store->ring == NULL) return;
     forgotten.bits = store->ring->slots[slot].logged;
     journal_group_begin(store, slots, 1);
-    if (is_alone) observer_wipe(store, slot, JOURNAL_FLOORS);
-    for (db = 0; db < STORE_DBS; db++) {
-        struct stamp floor = slot_floor(store, slot, db);
-
-        if (floor.bits > 0) observer_floor(store, slot, (int32_t)db, floor);
-    }
+    if (is_alone) observer_wipe(store, slot, OBSERVER_WIPE_FLOORS);
+    for (uint32_t i = 0; i < count; i++)
+        observer_floor(store, slot, (int32_t)floors[i].db, floors[i].stamp);
     if (evicted.bits > 0) observer_evicted_through(store, slot, evicted);
     if (forgotten.bits > 0) observer_forgotten_through(store, slot, forgotten);
     journal_group_end(store, slots, 1);

@@ -99,7 +99,8 @@ key_rules_slot(const struct key_rules *rules, uint32_t db, struct bytes key)
     struct bytes hashed;
     size_t size;
 
-    if (UNLIKELY(rules->pinned >> db & 1)) return slot_of_database(db);
+    if (UNLIKELY(slot_db_is_pinned(rules->pinned, db)))
+        return slot_of_database(db);
     hashed = slot_tag(key);
     if (hashed.size == key.size && (size = key_rules_match(rules, key)) > 0)
         hashed.size = size;

@@ -19,6 +19,13 @@ struct bytes slot_tag(struct bytes key);
 /* 0 .. SLOT_COUNT - 1 */
 uint32_t slot_of(struct bytes key);
 
+/* Return true if a bitmap of pinned databases has this one. */
+static inline bool
+slot_db_is_pinned(uint32_t pinned, uint32_t db)
+{
+    return db < 32 && (pinned >> db & 1);
+}
+
 /* The slot of all keys of a pinned database. This is a format. */
 static inline uint32_t
 slot_of_database(uint32_t db)

@@ -30,6 +30,7 @@
 #include "command/txn/packed.h"
 #include "config/renames.h"
 #include "resp/reply_limit.h"
+#include "ring/slot.h"
 
 struct parsed {
     const struct cmd_spec *spec;
@@ -342,7 +343,7 @@ has_any_keys(const struct cmd_env *env, const struct client *client,
              const struct cmd_spec *spec)
 {
     return spec != NULL && (spec->flags & CMD_ANY_KEYS) &&
-           !(store_pinned_dbs(env->shared->store) >> client->db & 1);
+           !slot_db_is_pinned(store_pinned_dbs(env->shared->store), client->db);
 }
 
 /* What comes back may be as large as what came lately. */

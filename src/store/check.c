@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "store/collection_entry.h"
+#include "store/databases.h"
 #include "store/entry.h"
 #include "store/flush.h"
 #include "store/heat.h"
@@ -17,11 +18,16 @@
 #include "store/table.h"
 #include "store/tier.h"
 
+struct db_tally {
+    int64_t keys, expires;
+    uint32_t slot_keys; /* in the current slot */
+};
+
 /* What a slot's entries add up to. */
 struct tally {
     uint64_t digest, buckets, large_bytes, paged;
     int64_t fresh;
-    int64_t keys[STORE_DBS], expires[STORE_DBS];
+    struct db_tally *dbs;
     uint32_t used, tombstones, stubs;
     uint64_t tombstone_bytes;
 };
@@ -58,7 +64,7 @@ entry_ok(const struct store *store, uint32_t slot, const struct table *table,
     }
     if (object->check != object_checksum(object)) return false;
     if (!collection_entry_ok(object)) return false;
-    if (!slot_has_db(store, slot, db)) return false;
+    if (!databases_may_be_in(store, slot, (int32_t)db)) return false;
     if (object_newest(object).bits <= slot_floor(store, slot, db).bits &&
         !store_is_flushed(store, slot, db))
         return false;
@@ -80,9 +86,10 @@ entry_ok(const struct store *store, uint32_t slot, const struct table *table,
         return false;
     tally->stubs += object_is_stub(object);
     tally->fresh += heat_of(place) < HEAT_MAIN;
-    if (store->flushed[slot].uncounted >> db & 1) return true;
-    tally->keys[db]++;
-    tally->expires[db] += expire_ms > 0;
+    tally->dbs[db].slot_keys++;
+    if (databases_is_uncounted(store, slot, db)) return true;
+    tally->dbs[db].keys++;
+    tally->dbs[db].expires += expire_ms > 0;
     return true;
 }
 
@@ -114,7 +121,7 @@ slot_ok(const struct store *store, uint32_t slot_at, struct tally *tally)
     uint32_t bound =
         atomic_load_explicit(&store->expire_at[slot_at], memory_order_relaxed);
     uint32_t count = slot_table_count(slot), i, k;
-    struct tally own = {0};
+    struct tally own = {.dbs = tally->dbs};
 
     for (i = 0; i < count;) {
         const struct table *table = slot_table(slot, i);
@@ -131,8 +138,7 @@ slot_ok(const struct store *store, uint32_t slot_at, struct tally *tally)
         if (table->used > 0 && table->expire_at < bound) return false;
         i += span;
     }
-    for (i = 0; i < STORE_DBS; i++)
-        own.digest ^= flush_floor_digest(i, slot_floor(store, slot_at, i));
+    own.digest ^= floors_digest(store, slot_at);
     if (store->ring != NULL &&
         (store->ring->slots[slot_at].tombstones != own.tombstones ||
          store->ring->slots[slot_at].stubs != own.stubs)) {
@@ -145,9 +151,10 @@ slot_ok(const struct store *store, uint32_t slot_at, struct tally *tally)
     tally->fresh += own.fresh;
     tally->tombstones += own.tombstones;
     tally->tombstone_bytes += own.tombstone_bytes;
-    for (i = 0; i < STORE_DBS; i++) {
-        tally->keys[i] += own.keys[i];
-        tally->expires[i] += own.expires[i];
+    for (i = 0; i < store->db_end; i++) {
+        if (own.dbs[i].slot_keys != store_slot_keys(store, slot_at, i))
+            return false;
+        own.dbs[i].slot_keys = 0;
     }
     return true;
 }
@@ -155,7 +162,8 @@ slot_ok(const struct store *store, uint32_t slot_at, struct tally *tally)
 bool
 store_slot_ok(const struct store *store, uint32_t slot)
 {
-    struct tally tally = {0};
+    struct db_tally dbs[STORE_DBS] = {0};
+    struct tally tally = {.dbs = dbs};
 
     return slot_ok(store, slot, &tally);
 }
@@ -163,15 +171,16 @@ store_slot_ok(const struct store *store, uint32_t slot)
 bool
 store_ok(const struct store *store)
 {
-    struct tally tally = {0};
+    struct db_tally dbs[STORE_DBS] = {0};
+    struct tally tally = {.dbs = dbs};
     uint32_t i;
 
     for (i = 0; i < store->slot_count; i++) {
         if (!slot_ok(store, i, &tally)) return false;
     }
     for (i = 0; i < STORE_DBS; i++) {
-        if (atomic_load(&store->keys[i]) != tally.keys[i]) return false;
-        if (atomic_load(&store->expires[i]) != tally.expires[i]) return false;
+        if (atomic_load(&store->keys[i]) != dbs[i].keys) return false;
+        if (atomic_load(&store->expires[i]) != dbs[i].expires) return false;
     }
     if (store->ring != NULL) {
         struct store_ring_stats stats;

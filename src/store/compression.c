@@ -197,7 +197,7 @@ compression_tick(struct store *store)
     uint32_t compresses = 0, db;
 
     if (!atomic_load_explicit(&store->compresses, memory_order_relaxed)) return;
-    for (db = 0; db < STORE_DBS; db++)
+    for (db = 0; db < store->db_end; db++)
         total += store_count(store, db);
     left = total / TURN_TICKS + TICK_LEAST;
     while (left > 0 && compresses < TICK_PACKS)

@@ -29,7 +29,7 @@ counts_all_keys(const struct store *store)
     uint64_t total = 0;
     uint32_t db;
 
-    for (db = 0; db < STORE_DBS; db++)
+    for (db = 0; db < store->db_end; db++)
         total += store_count(store, db);
     return total;
 }
@@ -40,7 +40,7 @@ counts_all_expires(const struct store *store)
     uint64_t total = 0;
     uint32_t db;
 
-    for (db = 0; db < STORE_DBS; db++)
+    for (db = 0; db < store->db_end; db++)
         total += store_count_expires(store, db);
     return total;
 }
@@ -73,6 +73,16 @@ uint32_t
 store_slot_tombstones(const struct store *store, uint32_t slot)
 {
     return store->ring != NULL ? store->ring->slots[slot].tombstones : 0;
+}
+
+uint32_t
+store_slot_keys(const struct store *store, uint32_t slot, uint32_t db)
+{
+    const uint32_t *keys = store->db_keys[db];
+
+    if (db > 0) return keys != NULL ? keys[slot] : 0;
+    return store->slots[slot].used - store_slot_tombstones(store, slot) -
+           store->dbs[slot].other_keys;
 }
 
 void

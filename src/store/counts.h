@@ -5,7 +5,7 @@
 #define STORE_COUNTS_H
 
 #include "base/metrics.h"
-#include "store/state.h"
+#include "store/databases.h"
 
 /* Avoids the atomic instruction when the store has a single thread. */
 static inline void
@@ -28,9 +28,10 @@ counts_add_change(struct store *store, uint32_t slot)
 }
 
 static inline void
-counts_add_key(struct store *store, uint32_t db, int64_t delta)
+counts_add_key(struct store *store, const struct store_key *key, int32_t delta)
 {
-    counts_add(store, &store->keys[db], delta);
+    counts_add(store, &store->keys[key->db], delta);
+    databases_count_key(store, key->slot, key->db, delta);
 }
 
 static inline void

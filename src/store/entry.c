@@ -70,10 +70,13 @@ static inline uint32_t
 draft_flags(const struct store *store, const struct draft *draft,
             const struct store_key *key)
 {
-    uint32_t flags = (uint32_t)draft->form | key->db << OBJECT_DB_SHIFT;
+    uint32_t flags = (uint32_t)draft->form | (key->db % STORE_LOW_DBS)
+                                                 << OBJECT_DB_SHIFT;
 
     if (UNLIKELY(store->keeps_places)) flags |= OBJECT_PLACED;
-    if (key->name.size > 255 || draft->value_bytes > 255) flags |= OBJECT_WIDE;
+    if (key->name.size > 255 || draft->value_bytes > 255 ||
+        key->db >= STORE_LOW_DBS)
+        flags |= OBJECT_WIDE;
     if (draft->is_raw) flags |= OBJECT_RAW;
     if (draft->is_text) flags |= OBJECT_TEXT;
     if (draft->is_tombstone) flags |= OBJECT_TOMBSTONE;
@@ -117,6 +120,7 @@ fill_head(struct object *object, const struct draft *draft, uint32_t flags,
         uint32_t lengths[2] = {(uint32_t)key->name.size,
                                (uint32_t)draft->value_bytes};
 
+        object->key_short = (uint8_t)(key->db / STORE_LOW_DBS);
         memcpy(at, lengths, 8);
         at += 8;
     } else {
@@ -213,13 +217,12 @@ add_object(struct store *store, struct found *found,
     if (object == NULL) return NULL;
     found->place = table_add(found->table, found->tag, object);
     found->slot->used++;
-    if (UNLIKELY(key->db != 0))
-        store->dbs[key->slot] |= (uint16_t)(1 << key->db);
+    if (UNLIKELY(key->db != 0)) databases_note_entry(store, key->slot, key->db);
     if (UNLIKELY(is_tombstone)) {
         place_set_heat(found->place, HEAT_TOMBSTONE);
         return object;
     }
-    counts_add_key(store, key->db, 1);
+    counts_add_key(store, key, 1);
     heat_init(store, found->place, key->hash);
     return object;
 }
@@ -234,11 +237,11 @@ note_replaced(struct store *store, struct found *found,
 
     if (was_tombstone) counts_add_tombstone(store, key->slot, old, -1);
     if (was_tombstone && !is_tombstone) {
-        counts_add_key(store, key->db, 1);
+        counts_add_key(store, key, 1);
         place_set_heat(found->place, HEAT_FRESH);
         heat_init(store, found->place, key->hash);
     } else if (!was_tombstone && is_tombstone) {
-        counts_add_key(store, key->db, -1);
+        counts_add_key(store, key, -1);
         heat_release(store, found->place);
         place_set_heat(found->place, HEAT_TOMBSTONE);
     } else if (found->is_dead && !was_tombstone) {
@@ -595,20 +598,20 @@ entry_unlink(struct store *store, struct found *found, struct object *object,
     uint32_t db = object_db(object);
     bool is_counted =
         LIKELY(store->flushed_count == 0) ||
-        !(store->flushed[slot_index(store, slot)].uncounted >> db & 1);
+        !databases_is_uncounted(store, slot_index(store, slot), db);
 
     (void)wall_ms;
     listener_changed(store, hash);
     slot->digest ^= entry_digest(hash, object);
     slot->used--;
-    if (UNLIKELY(slot->used == 0)) store->dbs[slot_index(store, slot)] = 0;
     slot->removed.bits =
         max_u64(slot->removed.bits, object_newest(object).bits);
     if (UNLIKELY(object->flags & OBJECT_TOMBSTONE)) {
         counts_add_tombstone(store, slot_index(store, slot), object, -1);
     } else {
         counts_add_change(store, slot_index(store, slot));
-        if (is_counted) counts_add_key(store, db, -1);
+        databases_count_key(store, slot_index(store, slot), db, -1);
+        if (is_counted) counts_add(store, &store->keys[db], -1);
     }
     if (is_counted && place_has_expiry(found->place))
         counts_add_expiry(store, db, -1);

@@ -1,8 +1,8 @@
 #include "store/flush.h"
 
-#include "base/memory.h"
 #include "store/clock.h"
 #include "store/collection_merge.h"
+#include "store/databases.h"
 #include "store/entry.h"
 #include "store/lookup.h"
 #include "store/merge.h"
@@ -13,14 +13,12 @@
 #include "store/store.h"
 #include "store/table.h"
 
-#include <string.h>
-
 static bool
 is_of_db(const void *context, const struct object *object)
 {
     const int32_t *db = context;
 
-    return *db < 0 || object_db(object) == (uint32_t)*db;
+    return databases_include(*db, object_db(object));
 }
 
 void
@@ -32,20 +30,6 @@ flush_entries(struct store *store, struct slot *slot, int32_t db,
 }
 
 /* ---- floors ---- */
-
-uint64_t
-flush_floor_digest(uint32_t db, struct stamp floor)
-{
-    const uint64_t name = UINT64_C(0x666c6f6f72000000);
-
-    return floor.bits > 0 ? hash_mix(name + db, floor.bits) : 0;
-}
-
-struct stamp
-store_floor(const struct store *store, uint32_t slot, uint32_t db)
-{
-    return slot_floor(store, slot, db);
-}
 
 static void
 cut_table(struct store *store, struct slot *slot, struct table *table,
@@ -64,7 +48,7 @@ cut_table(struct store *store, struct slot *slot, struct table *table,
 
             if (found.place.bucket->entry[i] == 0) continue;
             object = place_object(found.place);
-            if (db >= 0 && object_db(object) != (uint32_t)db) continue;
+            if (!databases_include(db, object_db(object))) continue;
             hash = lookup_object_hash(store, object);
             found.tag = hash_tag(hash, table->depth);
             if (!object_is_collection(object)) {
@@ -78,50 +62,15 @@ cut_table(struct store *store, struct slot *slot, struct table *table,
     if (has_gone) slot_shrink_table(store, table);
 }
 
-static void
-keep_floors(struct ring_slot *ring, const struct stamp all[STORE_DBS])
-{
-    uint32_t last = STORE_DBS - 1;
-    size_t size;
-
-    while (last > 0 && all[last - 1].bits == all[last].bits)
-        last--;
-    size = (last + 1) * sizeof(*all);
-    mem_free(ring->floors);
-    ring->floors = mem_must(sizeof(*ring->floors) + size);
-    ring->floors->last = last;
-    memcpy(ring->floors->of, all, size);
-}
-
 /* Return true if the slot may have cells below a floor now. */
 static bool
 set_floors(struct store *store, uint32_t slot_at, int32_t db,
            struct stamp stamp)
 {
-    struct slot *slot = &store->slots[slot_at];
-    struct stamp floors[STORE_DBS];
-    uint32_t first = db < 0 ? 0 : (uint32_t)db, i;
-    uint32_t last = db < 0 ? STORE_DBS - 1 : first;
-    bool has_risen = false;
-
-    ASSERT(first < STORE_DBS);
     store_learn(store, slot_at, stamp);
-    for (i = 0; i < STORE_DBS; i++)
-        floors[i] = slot_floor(store, slot_at, i);
-    for (i = first; i <= last; i++) {
-        struct stamp *floor = &floors[i];
-
-        if (stamp.bits <= floor->bits) continue;
-        slot->digest ^= flush_floor_digest(i, *floor);
-        *floor = stamp;
-        slot->digest ^= flush_floor_digest(i, *floor);
-        has_risen = true;
-    }
-    if (has_risen) {
-        keep_floors(&store->ring->slots[slot_at], floors);
-        observer_floor(store, slot_at, db, stamp);
-    }
-    return has_risen && (db < 0 || slot_has_db(store, slot_at, (uint32_t)db));
+    if (!floors_raise(store, slot_at, db, stamp)) return false;
+    observer_floor(store, slot_at, db, stamp);
+    return databases_may_be_in(store, slot_at, db);
 }
 
 void
@@ -143,7 +92,6 @@ void
 store_raise_floor(struct store *store, uint32_t slot, uint32_t db,
                   struct stamp stamp, int64_t wall_ms)
 {
-    ASSERT(db < STORE_DBS);
     flush_raise_floors(store, slot, (int32_t)db, stamp, wall_ms);
 }
 
@@ -155,7 +103,7 @@ store_raise_floor_lazily(struct store *store, uint32_t slot, uint32_t db,
         store_reclaim_slot(store, slot);
         store_raise_floor(store, slot, db, stamp, wall_ms);
     } else if (set_floors(store, slot, (int32_t)db, stamp)) {
-        flush_mark(store, slot, (int32_t)db);
+        databases_mark(store, slot, (int32_t)db, false);
     }
 }
 
@@ -163,16 +111,10 @@ void
 flush_reset_floors(struct store *store, uint32_t slot_at)
 {
     struct ring_slot *ring;
-    uint32_t i;
 
     if (store->ring == NULL) return;
     ring = &store->ring->slots[slot_at];
-    for (i = 0; i < STORE_DBS; i++) {
-        store->slots[slot_at].digest ^=
-            flush_floor_digest(i, slot_floor(store, slot_at, i));
-    }
-    mem_free(ring->floors);
-    ring->floors = NULL;
+    floors_clear(store, slot_at);
     ring->logged = 0;
     atomic_store_explicit(&ring->evicted, 0, memory_order_relaxed);
     atomic_store_explicit(&ring->forgotten, 0, memory_order_relaxed);
@@ -196,14 +138,16 @@ store_forget_slot(struct store *store, uint32_t slot_at)
 static void
 flush_slot(struct store *store, uint32_t at, int32_t db, int64_t wall_ms)
 {
-    if (store->ring != NULL)
-        (void)set_floors(store, at, db, store_mint(store, at, wall_ms));
-    if (store->slots[at].used == 0 ||
-        (db >= 0 && !slot_has_db(store, at, (uint32_t)db)))
-        return;
+    if (store->ring != NULL) {
+        struct stamp floor = store_mint(store, at, wall_ms);
+
+        (void)set_floors(store, at, db, floor);
+        if (db < 0 && store->db_end > STORE_LOW_DBS)
+            (void)set_floors(store, at, STORE_ALL_HIGH_DBS, floor);
+    }
+    if (!databases_may_be_in(store, at, db)) return;
     if (store->ring == NULL) observer_wipe(store, at, db);
-    flush_mark(store, at, db);
-    store->flushed[at].uncounted |= flush_db_bits(db);
+    databases_mark(store, at, db, true);
 }
 
 void

@@ -24,6 +24,8 @@ src_libkula_a_SOURCES += \
 	src/store/compression.h \
 	src/store/counts.c \
 	src/store/counts.h \
+	src/store/databases.c \
+	src/store/databases.h \
 	src/store/entry.c \
 	src/store/entry.h \
 	src/store/entry_copy.c \
@@ -39,6 +41,8 @@ src_libkula_a_SOURCES += \
 	src/store/fetch.h \
 	src/store/field_expiry.c \
 	src/store/field_expiry.h \
+	src/store/floors.c \
+	src/store/floors.h \
 	src/store/flush.c \
 	src/store/flush.h \
 	src/store/heat.c \

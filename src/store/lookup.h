@@ -28,8 +28,8 @@ static inline uint32_t
 lookup_slot(const struct store *store, uint32_t db, struct bytes name)
 {
     const struct placement *placement = lookup_placement(store);
-    bool is_pinned =
-        atomic_load_explicit(&store->pinned, memory_order_relaxed) >> db & 1;
+    bool is_pinned = slot_db_is_pinned(
+        atomic_load_explicit(&store->pinned, memory_order_relaxed), db);
 
     if (placement != NULL)
         return lookup_slot_by(store, &placement->rules, db, name);

@@ -87,7 +87,7 @@ store_may_have_movers(const struct store *store, uint32_t slot)
 
 struct walk {
     struct store *store;
-    uint32_t slot;
+    uint32_t slot, db;
     uint64_t from;
     enum movers which;
     struct buf *hashes;
@@ -182,15 +182,17 @@ weigh_if_stray(void *context, struct object *object)
 {
     const struct walk *walk = context;
 
-    if (lookup_is_stray(walk->store, walk->slot, object))
+    if (object_db(object) == walk->db &&
+        lookup_is_stray(walk->store, walk->slot, object))
         weigh(walk->survey, object);
 }
 
 uint32_t
-store_count_strays(struct store *store, uint32_t slot)
+store_count_strays(struct store *store, uint32_t slot, uint32_t db)
 {
     struct survey survey = {0};
-    struct walk walk = {.store = store, .slot = slot, .survey = &survey};
+    struct walk walk = {
+        .store = store, .slot = slot, .db = db, .survey = &survey};
 
     if (!store_may_have_movers(store, slot)) return 0;
     do {

@@ -49,8 +49,8 @@ bool store_survey(struct store *store, struct survey *survey, uint32_t budget);
 /* Estimate the slot's keys with a prefix from one of its tables. Unlocked. */
 struct survey store_weigh_prefix(struct store *store, uint32_t slot,
                                  struct bytes prefix);
-/* Return the strays that are no tombstones. The slot must be locked. */
-uint32_t store_count_strays(struct store *store, uint32_t slot);
+/* Return a database's strays, without tombstones. The slot must be locked. */
+uint32_t store_count_strays(struct store *store, uint32_t slot, uint32_t db);
 
 enum movers { MOVERS_LEAVING, MOVERS_STRAY };
 

@@ -11,8 +11,8 @@
 #include "store/collection_view.h"
 #include "store/state.h"
 
-/* For wipe(): drop only the floors and horizons. The log stores this number. */
-enum { OBSERVER_WIPE_FLOORS = 254 };
+/* For wipe(): drop only the floors and horizons. */
+enum { OBSERVER_WIPE_FLOORS = STORE_ALL_HIGH_DBS + 1 };
 
 struct store_observer {
     /* An entry has a new version. The observer sets the object's place. */
@@ -29,7 +29,7 @@ struct store_observer {
                    const struct object *object, bool is_evicted);
     /* All entries and floors of a database (negative: of all) are dropped. */
     void (*wipe)(struct store *store, uint32_t slot, int32_t db);
-    /* The floor of a database (negative: of all) has risen. */
+    /* The floor of a database has risen; see floors_raise(). */
     void (*floor)(struct store *store, uint32_t slot, int32_t db,
                   struct stamp floor);
     void (*evicted_through)(struct store *store, uint32_t slot,

@@ -6,6 +6,7 @@
 #include "store/collection_entry.h"
 #include "store/entry.h"
 #include "store/fetch.h"
+#include "store/floors.h"
 #include "store/flush.h"
 #include "store/lookup.h"
 #include "store/merge.h"
@@ -28,12 +29,13 @@ store_slot_stamps(const struct store *store, uint32_t slot)
 {
     struct slot_stamps stamps;
 
-    for (uint32_t db = 0; db < STORE_DBS; db++)
+    for (uint32_t db = 0; db < STORE_LOW_DBS; db++)
         stamps.all[db] = store_floor(store, slot, db);
     stamps.all[SLOT_STAMP_REPAIRED] = store_repaired(store, slot);
     stamps.all[SLOT_STAMP_FORGOTTEN] = store_forgotten(store, slot);
     stamps.all[SLOT_STAMP_EVICTED] = store_evicted(store, slot);
     stamps.all[SLOT_STAMP_PURGED] = store->ring->slots[slot].purged;
+    stamps.high_floors = floors_high(store, slot);
     return stamps;
 }
 
@@ -44,8 +46,12 @@ overwrite_slot_stamps(struct store *store, uint32_t slot,
     struct slot_stamps old = store_slot_stamps(store, slot);
     struct ring_slot *ring = &store->ring->slots[slot];
     const struct stamp *all = stamps->all;
+    struct bytes high = stamps->high_floors;
+    struct db_floor floor;
     bool falls = false;
 
+    while (floors_high_next(&old.high_floors, &floor))
+        falls |= floors_high_find(high, floor.db).bits < floor.stamp.bits;
     for (uint32_t i = 0; i < SLOT_STAMPS; i++) {
         falls |= all[i].bits < old.all[i].bits;
         store_learn(store, slot, all[i]);
@@ -54,14 +60,34 @@ overwrite_slot_stamps(struct store *store, uint32_t slot,
         observer_wipe(store, slot, OBSERVER_WIPE_FLOORS);
         flush_reset_floors(store, slot);
     }
-    for (uint32_t db = 0; db < STORE_DBS; db++) {
+    for (uint32_t db = 0; db < STORE_LOW_DBS; db++) {
         if (all[db].bits != 0) store_raise_floor(store, slot, db, all[db], 0);
     }
+    while (floors_high_next(&high, &floor))
+        store_raise_floor(store, slot, floor.db, floor.stamp, 0);
     atomic_store(&ring->repaired, all[SLOT_STAMP_REPAIRED].bits);
     atomic_store(&ring->forgotten, all[SLOT_STAMP_FORGOTTEN].bits);
     store_log_forgotten(store, slot);
     store_raise_evicted(store, slot, all[SLOT_STAMP_EVICTED]);
     ring->purged = all[SLOT_STAMP_PURGED];
+}
+
+/* If it shares a floor with the other high databases, each gets its own. */
+void
+overwrite_drop_floor(struct store *store, uint32_t slot, uint32_t db)
+{
+    struct slot_stamps stamps = store_slot_stamps(store, slot);
+    struct buf high = {0};
+
+    if (db < STORE_LOW_DBS) {
+        stamps.all[db] = STAMP_NEVER;
+        wire_put_raw(&high, stamps.high_floors);
+    } else {
+        floors_high_write_without(stamps.high_floors, db, &high);
+    }
+    stamps.high_floors = buf_bytes(&high);
+    overwrite_slot_stamps(store, slot, &stamps);
+    buf_deinit(&high);
 }
 
 /* Keep the slot's invariants for a new version. A floor that would hide it is
@@ -70,12 +96,8 @@ static void
 admit(struct store *store, const struct store_key *key, struct stamp newest)
 {
     store_learn(store, key->slot, newest);
-    if (newest.bits <= store_floor(store, key->slot, key->db).bits) {
-        struct slot_stamps stamps = store_slot_stamps(store, key->slot);
-
-        stamps.all[key->db] = STAMP_NEVER;
-        overwrite_slot_stamps(store, key->slot, &stamps);
-    }
+    if (newest.bits <= store_floor(store, key->slot, key->db).bits)
+        overwrite_drop_floor(store, key->slot, key->db);
 }
 
 /* ---- whole values ---- */

@@ -30,9 +30,9 @@ void overwrite_remove(struct store *store, uint32_t slot, uint64_t hash);
 void overwrite_log_removal(struct store *store, uint32_t slot, uint64_t hash);
 void overwrite_log_remains(struct store *store, uint32_t slot, uint64_t hash);
 
-/* A slot's stamps: one floor for each database, and then its horizons. */
+/* A slot's stamps: one floor for each low database, and then its horizons. */
 enum {
-    SLOT_STAMP_REPAIRED = STORE_DBS,
+    SLOT_STAMP_REPAIRED = STORE_LOW_DBS,
     SLOT_STAMP_FORGOTTEN,
     SLOT_STAMP_EVICTED,
     SLOT_STAMP_PURGED,
@@ -41,12 +41,16 @@ enum {
 
 struct slot_stamps {
     struct stamp all[SLOT_STAMPS];
+    struct bytes high_floors; /* borrowed; see floors.h */
 };
 
 struct slot_stamps store_slot_stamps(const struct store *store, uint32_t slot);
-/* Stamps may fall. A floor that rises removes the keys below it. */
+/* Stamps may fall. A floor that rises removes the keys below it. The stamps
+ * must not be borrowed from this slot. */
 void overwrite_slot_stamps(struct store *store, uint32_t slot,
                            const struct slot_stamps *stamps);
+/* Remove the floor of one database. */
+void overwrite_drop_floor(struct store *store, uint32_t slot, uint32_t db);
 
 /* An expired collection or empty string and its tombstone count the same in
  * store_digest(). This digest of the slot's tombstones tells them apart. */

@@ -1,6 +1,7 @@
 #include "store/pinning.h"
 
 #include "ring/slot.h"
+#include "store/databases.h"
 #include "store/lookup.h"
 #include "store/moving.h"
 #include "store/overwrite.h"
@@ -16,6 +17,13 @@ struct visit {
     bool (*call)(struct visit *visit, uint32_t slot, uint64_t hash);
 };
 
+/* High databases cannot be pinned, and share one bit. */
+static uint32_t
+db_bit(uint32_t db)
+{
+    return 1u << min_u64(db, STORE_LOW_DBS);
+}
+
 static bool
 visit_table(struct visit *visit, uint32_t slot, const struct buf *hashes)
 {
@@ -25,7 +33,7 @@ visit_table(struct visit *visit, uint32_t slot, const struct buf *hashes)
         struct found found = lookup_by_hash(visit->store, slot, all[i]);
 
         if (found.place.bucket != NULL &&
-            (visit->dbs >> object_db(place_object(found.place)) & 1) &&
+            (visit->dbs & db_bit(object_db(place_object(found.place)))) &&
             !visit->call(visit, slot, all[i]))
             return false;
     }
@@ -44,7 +52,9 @@ visit_all(struct visit *visit)
 
     for (uint32_t slot = 0; slot < store->slot_count && goes_on;
          slot += from == 0) {
-        if (!(visit->dbs & (store->dbs[slot] | 1u))) continue;
+        if (!(visit->dbs & (databases_marks(store, slot, 0)->used | db_bit(0) |
+                            db_bit(STORE_LOW_DBS))))
+            continue;
         (void)store_list_movers(store, slot, &from, which, &hashes);
         goes_on = visit_table(visit, slot, &hashes);
     }
@@ -134,7 +144,7 @@ note_flipped(struct visit *visit, uint32_t slot, uint64_t hash)
         place_object(lookup_by_hash(store, slot, hash).place);
     uint32_t db = object_db(object);
 
-    if (!store_hides(store, object, visit->wall_ms) &&
+    if (db < STORE_LOW_DBS && !store_hides(store, object, visit->wall_ms) &&
         ((store_pinned_dbs(store) >> db & 1) ||
          slot == (slot_of_database(db) & (store->slot_count - 1))))
         visit->flipped |= 1u << db;
@@ -184,7 +194,7 @@ store_key_as_logged(struct store *store, struct store_key *key, uint32_t slot)
     if (LIKELY(key->slot == slot)) return true;
     if (!slot_may_hold(slot, store->slot_count, key->db, key->name))
         return false;
-    atomic_fetch_or(&store->misplaced, 1u << key->db);
+    atomic_fetch_or(&store->misplaced, db_bit(key->db));
     key->slot = slot;
     return true;
 }

@@ -1,5 +1,6 @@
 #include "store/provisional.h"
 
+#include "store/floors.h"
 #include "store/moving.h"
 #include "store/overwrite.h"
 #include "store/pinning.h"
@@ -133,11 +134,14 @@ void
 cell_export_floors(const struct store *store, uint32_t slot, struct stamp since,
                    struct buf *out)
 {
-    for (uint32_t db = 0; db < STORE_DBS; db++) {
+    struct db_floor floors[FLOORS_MAX];
+    uint32_t count = floors_list(store, slot, floors);
+
+    for (uint32_t i = 0; i < count; i++) {
         const struct record record = {.kind = RECORD_FLOOR,
-                                      .db = db,
+                                      .db = floors[i].db,
                                       .slot = slot,
-                                      .stamp = store_floor(store, slot, db)};
+                                      .stamp = floors[i].stamp};
 
         if (is_wanted(record.stamp, since))
             cell_write(out, record.stamp, &record);

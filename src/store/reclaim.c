@@ -1,13 +1,12 @@
 #include "store/reclaim.h"
 
+#include "store/databases.h"
 #include "store/entry.h"
 #include "store/flush.h"
 #include "store/lookup.h"
 #include "store/slot.h"
 
 enum { STEP_ENTRIES = 5000 };
-
-_Static_assert(STORE_DBS <= 16, "struct flushed has a bit for each database");
 
 static void
 flush_table(struct store *store, struct slot *slot, struct table *table,
@@ -48,54 +47,53 @@ flush_matching(struct store *store, struct slot *slot, flush_filter *goes,
     slot_drop_directory(slot);
 }
 
-void
-flush_mark(struct store *store, uint32_t slot, int32_t db)
-{
-    struct flushed *flushed = &store->flushed[slot];
-
-    if (store->slots[slot].used == 0) return;
-    if (flushed->dbs == 0) store->flushed_count++;
-    flushed->dbs |= flush_db_bits(db);
-}
-
 bool
 store_is_reclaiming(const struct store *store)
 {
     return store->flushed_count > 0;
 }
 
-bool
-store_is_flushed(const struct store *store, uint32_t slot, uint32_t db)
-{
-    return store->flushed[slot].dbs >> db & 1;
-}
+struct marked {
+    const struct store *store;
+    uint32_t slot;
+};
 
 static bool
 is_marked(const void *context, const struct object *object)
 {
-    const uint16_t *dbs = context;
+    const struct marked *marked = context;
 
-    return *dbs >> object_db(object) & 1;
+    return store_is_flushed(marked->store, marked->slot, object_db(object));
 }
 
-static NOINLINE void
-free_marked(struct store *store, uint32_t slot)
+/* Return what is left of the budget, which counts entries. The directory stays
+ * as it is between two calls, because a writer first frees the rest. */
+static NOINLINE uint32_t
+free_marked(struct store *store, uint32_t at, uint32_t budget)
 {
-    struct flushed *flushed = &store->flushed[slot];
-    uint16_t dbs = flushed->dbs;
+    const struct marked marked = {store, at};
+    struct slot *slot = &store->slots[at];
 
-    if (dbs == 0) return;
-    flush_matching(store, &store->slots[slot], is_marked, &dbs, 0);
-    store->dbs[slot] &= (uint16_t)~dbs;
-    flushed->uncounted = 0;
-    flushed->dbs = 0;
-    store->flushed_count--;
+    if (!store->dbs[at].has_flushed) return budget;
+    for (uint32_t i = store->dbs[at].reclaimed; i < slot_table_count(slot);) {
+        struct table *table = slot_table(slot, i);
+
+        store->dbs[at].reclaimed = (uint16_t)i;
+        if (budget == 0) return 0;
+        budget_spend(&budget, table->used);
+        flush_table(store, slot, table, is_marked, &marked, 0);
+        i = slot_next_table(slot, table, i);
+    }
+    slot_drop_directory(slot);
+    databases_unmark(store, at);
+    return budget;
 }
 
 void
 store_reclaim_slot(struct store *store, uint32_t slot)
 {
-    if (UNLIKELY(store_is_reclaiming(store))) free_marked(store, slot);
+    if (UNLIKELY(store_is_reclaiming(store)))
+        (void)free_marked(store, slot, UINT32_MAX);
 }
 
 /* ---- on access ---- */
@@ -104,7 +102,8 @@ void
 store_lock(struct store *store, uint32_t slot)
 {
     if (!store->is_single) lock_take(&store->slots[slot].lock);
-    if (UNLIKELY(store->flushed_count > 0)) free_marked(store, slot);
+    if (UNLIKELY(store->flushed_count > 0))
+        (void)free_marked(store, slot, UINT32_MAX);
 }
 
 bool
@@ -131,12 +130,12 @@ store_reclaim_from(struct store *store, uint32_t *at)
 {
     uint32_t budget = STEP_ENTRIES;
 
-    for (; *at < store->slot_count && budget > 0; ++*at) {
-        if (store->flushed[*at].dbs == 0) continue;
+    for (; *at < store->slot_count; ++*at) {
+        if (!store->dbs[*at].has_flushed) continue;
         store_lock_lazily(store, *at);
-        budget_spend(&budget, store->slots[*at].used);
-        free_marked(store, *at);
+        budget = free_marked(store, *at, budget);
         store_unlock(store, *at);
+        if (budget == 0) break;
     }
     return *at == store->slot_count;
 }

@@ -96,7 +96,7 @@ enum store_outcome store_merge(struct store *store, const struct store_key *key,
                                struct stamp *by);
 
 /* Remove all cells of a database in the slot up to `stamp`, and ignore any that
- * arrive later. A floor never falls. */
+ * arrive later. A floor never falls. `db` may be STORE_ALL_HIGH_DBS. */
 void store_raise_floor(struct store *store, uint32_t slot, uint32_t db,
                        struct stamp stamp, int64_t wall_ms);
 struct stamp store_floor(const struct store *store, uint32_t slot, uint32_t db);
@@ -128,6 +128,8 @@ uint64_t store_range_digest(struct store *store, uint32_t slot, uint64_t from,
 bool store_head_of(struct store *store, uint32_t slot, uint64_t hash,
                    int64_t wall_ms, struct record *record);
 uint32_t store_slot_entries(const struct store *store, uint32_t slot);
+/* The slot's keys in one database, including strays and expired ones. */
+uint32_t store_slot_keys(const struct store *store, uint32_t slot, uint32_t db);
 uint32_t store_slot_tombstones(const struct store *store, uint32_t slot);
 
 /* Record that all owners agreed up to `repaired`, and that no non-owner holds a

@@ -105,7 +105,7 @@ store_scan(struct store *store, uint32_t db, struct store_span span,
         }
         if (!all_held) store_lock(store, (uint32_t)at);
         scan.slot = (uint32_t)at;
-        from = slot->used > 0 && slot_has_db(store, (uint32_t)at, db)
+        from = store_slot_keys(store, (uint32_t)at, db) > 0
                    ? scan_slot(&scan, slot, from)
                    : UINT64_C(1) << 32;
         if (!all_held) store_unlock(store, (uint32_t)at);
@@ -180,12 +180,11 @@ store_random(struct store *store, uint32_t db, bool all_held, int64_t wall_ms,
     if (store_count(store, db) == 0) return false;
     for (i = 0; i < store->slot_count; i++) {
         uint32_t at = (first + i) & (store->slot_count - 1);
-        struct slot *slot = &store->slots[at];
         bool found = false;
 
         if (store_is_flushed(store, at, db)) continue;
         if (!all_held) store_lock(store, at);
-        if (slot->used > 0 && slot_has_db(store, at, db)) {
+        if (store_slot_keys(store, at, db) > 0) {
             found = random_in_slot(store, at, db, dice, wall_ms, name);
         }
         if (!all_held) store_unlock(store, at);

@@ -102,8 +102,7 @@ store_scrub_slot(struct store *store, uint32_t slot_at, uint64_t *bytes_read)
         i += 1u << (dir_bits(slot) - table->depth);
     }
     digest = store_range_digest(store, slot_at, 0, 0, NULL);
-    for (i = 0; i < STORE_DBS; i++)
-        digest ^= flush_floor_digest(i, slot_floor(store, slot_at, i));
+    digest ^= floors_digest(store, slot_at);
     if (digest != slot->digest) is_wrong = true;
     slot->digest = digest;
     if (bytes_read != NULL) *bytes_read += bytes;

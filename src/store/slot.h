@@ -15,7 +15,7 @@
 #ifndef STORE_SLOT_H
 #define STORE_SLOT_H
 
-#include "store/state.h"
+#include "store/floors.h"
 
 enum { DIR_BITS_MAX = 16, EXPIRE_TICK_MS = 250 };
 
@@ -76,24 +76,6 @@ expire_tick(int64_t wall_ms)
 
     if (tick < 0) return 0;
     return tick >= (int64_t)EXPIRE_NEVER ? EXPIRE_NEVER - 1 : (uint32_t)tick;
-}
-
-/* Return false if the database certainly has no keys in the slot. */
-static inline bool
-slot_has_db(const struct store *store, uint32_t slot, uint32_t db)
-{
-    return db == 0 || store->dbs[slot] >> db & 1;
-}
-
-/* The stamp of the last flush in a ring, or STAMP_NEVER. */
-static inline struct stamp
-slot_floor(const struct store *store, uint32_t slot, uint32_t db)
-{
-    const struct floors *floors =
-        store->ring != NULL ? store->ring->slots[slot].floors : NULL;
-
-    if (floors == NULL) return STAMP_NEVER;
-    return floors->of[db < floors->last ? db : floors->last];
 }
 
 /* Make space for one more key. A split may change found->table and its tag. */

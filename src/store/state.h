@@ -75,17 +75,10 @@ struct evictor {
 
 #define LEAST_NONE UINT64_MAX
 
-/* The floor of each database. The last one applies to all higher databases,
- * which keeps the array short if only database 0 is in use. */
-struct floors {
-    uint32_t last;
-    struct stamp of[];
-};
-
 /* A slot's state in a ring. Guarded by the slot's lock, except that the atomics
  * may be read without it. */
 struct ring_slot {
-    struct floors *floors;         /* owned; NULL until a flush */
+    struct floors *floors;         /* floors.h; owned; NULL until a flush */
     struct write_context *context; /* of the running command, or NULL */
     struct stamp life;             /* see clock_restart_run */
     _Atomic uint64_t repaired;     /* repaired-through */
@@ -114,22 +107,14 @@ struct ring {
 /* Whether a slot has entries that are leaving it, or strays (moving.h). */
 enum slot_movers { MOVERS_NONE, MOVERS_UNKNOWN, MOVERS_SOME };
 
-/* Bitmaps of the databases whose entries in a slot are flushed but not yet
- * freed (reclaim.h). They change under the slot's lock. */
-struct flushed {
-    _Atomic uint16_t dbs;
-    uint16_t uncounted; /* already subtracted from `keys` and `expires` */
-};
-
 struct store {
     struct slot *slots;
     _Atomic uint32_t *expire_at; /* per slot: the tick of its first expiry */
-    uint16_t *dbs; /* per slot, under its lock: a bit for each database that may
-                    * have keys there, except database 0 */
+    struct slot_dbs *dbs;        /* per slot; databases.h */
     _Atomic uint64_t
         *changes; /* per slot, under its lock; if is_single, only the first */
-    struct flushed *flushed;        /* per slot */
-    _Atomic uint32_t flushed_count; /* of slots with such entries */
+    _Atomic uint32_t db_end;        /* see store_db_end() */
+    _Atomic uint32_t flushed_count; /* of slots with flushed entries */
     _Atomic uint32_t reclaim_hand;
     struct heap *heap;
     struct mapped_heap *heads; /* owned; headers of values on disk, or NULL */
@@ -167,6 +152,10 @@ struct store {
     uint32_t expire_table; /* and the table in its directory */
     struct evictor evictor;
     struct defrag defrag;
+    /* databases.h: owned arrays by slot, NULL until they are needed. */
+    struct db_marks *_Atomic db_marks[STORE_DBS / STORE_LOW_DBS];
+    uint32_t *_Atomic db_keys[STORE_DBS];
+    struct lock db_lock; /* for adding one; taken last */
     _Alignas(64) _Atomic int64_t keys[STORE_DBS];
     _Atomic int64_t expires[STORE_DBS];
     _Alignas(64) _Atomic int64_t table_bytes;

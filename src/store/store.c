@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "ring/slot.h"
+#include "store/databases.h"
 #include "store/flush.h"
 #include "store/observer.h"
 #include "store/reclaim.h"
@@ -53,8 +54,7 @@ store_new(const struct store_config *config)
     store->changes = mem_must_zero(store->slot_count * sizeof(*store->changes));
     store->movers = mem_must_zero(store->slot_count);
     store->is_leased = mem_must_zero(store->slot_count);
-    store->flushed = mem_must_zero(store->slot_count * sizeof(*store->flushed));
-    store->dbs = mem_must_zero(store->slot_count * sizeof(uint16_t));
+    databases_init(store);
     for (i = 0; i < store->slot_count; i++) {
         atomic_init(&store->expire_at[i], EXPIRE_NEVER);
         store->slots[i].one.expire_at = EXPIRE_NEVER;
@@ -90,8 +90,7 @@ store_free(struct store *store)
     if (store->tier != NULL) store->tier->free(store->tier);
     mem_free(store->slots);
     mem_free(store->expire_at);
-    mem_free(store->dbs);
-    mem_free(store->flushed);
+    databases_deinit(store);
     mem_free(atomic_load(&store->evictor.ghosts));
     mem_free(store);
 }

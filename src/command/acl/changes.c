@@ -9,6 +9,7 @@
 #include "command/acl/rules.h"
 #include "command/acl/user_file.h"
 #include "command/collections.h"
+#include "command/key_locks.h"
 #include "member/catalog.h"
 
 #define DEFAULT_NAME BYTES_LIT("default")
@@ -170,6 +171,7 @@ changes_setuser(struct cmd_call *call)
         old != NULL ? changes_view(shared, old) : rules_new_user(name, options);
     /* Two users of one name differ even if made in the same millisecond. */
     user->birth = call->env->wall_us + atomic_load(&shared->users.generation);
+    options.db_count = key_locks_db_count(shared);
     is_valid =
         rules_apply(user, call->args + 3, call->arg_count - 3, options, &error);
     if (is_valid && old != NULL && bytes_equal(name, DEFAULT_NAME))

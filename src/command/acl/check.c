@@ -168,7 +168,8 @@ static bool
 allows_database(const struct selector *selector, int64_t db)
 {
     /* The command itself refuses a number that is out of range. */
-    return db < 0 || db >= STORE_DBS || (selector->databases >> db & 1);
+    return db < 0 || db >= STORE_DBS ||
+           (selector->databases[db / 64] >> db % 64 & 1);
 }
 
 static bool

@@ -223,24 +223,22 @@ add_command_rule(struct selector *selector, struct bytes rule,
 
 /* ---- databases, as in Valkey 9.1 ---- */
 
-_Static_assert(STORE_DBS <= 32, "a selector has a bit for each database");
-
 /* `list` is "0,3,4". It replaces the selector's databases. */
 static const char *
-set_databases(struct selector *selector, struct bytes list)
+set_databases(struct selector *selector, struct bytes list, uint32_t db_count)
 {
     size_t from = 0, end;
     int64_t db;
 
     selector->limits_databases = true;
-    selector->databases = 0;
+    memset(selector->databases, 0, sizeof(selector->databases));
     for (end = 0; end <= list.size; end++) {
         if (end < list.size && list.data[end] != ',') continue;
         if (!number_parse_int(bytes_of(list.data + from, end - from), &db))
             return SYNTAX;
-        if (db < 0 || db >= STORE_DBS)
+        if (db < 0 || (db >= STORE_LOW_DBS && db >= db_count))
             return "The provided database ID is out of range";
-        selector->databases |= UINT32_C(1) << db;
+        selector->databases[db / 64] |= UINT64_C(1) << db % 64;
         from = end + 1;
     }
     return NULL;
@@ -275,10 +273,10 @@ apply_to_selector(struct selector *selector, struct bytes rule,
     } else if (bytes_is_nocase(rule, "alldbs") ||
                bytes_is_nocase(rule, "resetdbs")) {
         selector->limits_databases = bytes_is_nocase(rule, "resetdbs");
-        selector->databases = 0;
+        memset(selector->databases, 0, sizeof(selector->databases));
     } else if (rule.size >= 3 &&
                bytes_is_nocase(bytes_of(rule.data, 3), "db=")) {
-        return set_databases(selector, user_skip(rule, 3));
+        return set_databases(selector, user_skip(rule, 3), options.db_count);
     } else {
         return SYNTAX;
     }
@@ -472,6 +470,7 @@ struct rules_options
 rules_options_of(const struct settings *settings)
 {
     return (struct rules_options){
+        .db_count = (uint32_t)settings_int(settings, SETTING_DATABASES),
         .grants_channels = settings_int(settings, SETTING_ACL_PUBSUB_DEFAULT) ==
                            PUBSUB_ALL_CHANNELS};
 }
@@ -498,7 +497,8 @@ rules_new_user(struct bytes name, struct rules_options options)
 struct user *
 rules_rebuild(struct bytes name, struct bytes text)
 {
-    const struct rules_options options = {.is_lenient = true};
+    const struct rules_options options = {.is_lenient = true,
+                                          .db_count = STORE_DBS};
     struct user *user = user_new(name);
     struct rules_error error;
 

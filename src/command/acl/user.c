@@ -138,12 +138,12 @@ user_describe_databases(const struct selector *selector, struct buf *out)
     const char *separator = "db=";
     uint32_t db;
 
-    if (selector->databases == 0) buf_must_printf(out, "resetdbs");
     for (db = 0; db < STORE_DBS; db++) {
-        if (!(selector->databases >> db & 1)) continue;
+        if (!(selector->databases[db / 64] >> db % 64 & 1)) continue;
         buf_must_printf(out, "%s%u", separator, db);
         separator = ",";
     }
+    if (*separator != ',') buf_must_printf(out, "resetdbs");
 }
 
 static void

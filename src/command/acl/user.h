@@ -30,7 +30,7 @@ struct selector {
     /* Each word is '0' + enum user_access, and a glob pattern. */
     struct buf keys, channels;
     bool limits_databases; /* to those with a bit in `databases` */
-    uint32_t databases;
+    uint64_t databases[STORE_DBS / 64];
 };
 
 struct user {

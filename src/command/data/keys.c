@@ -644,7 +644,7 @@ const struct cmd_spec cmd_keys_table[] = {
      .flags = CMD_READONLY | CMD_INTERNAL,
      .route = CMD_ROUTE_PEER_READ, .merge = CMD_MERGE_SUM,
      .run = run_between_nodes, .acl = "read slow",
-     .since = "1.0.0", .complexity = "O(keys)",
+     .since = "1.0.0", .complexity = "O(slots)",
      .summary = "DBSIZE on its way to a primary.",
      .syntax = ""},
     {.name = "kula.random", .group = "server",

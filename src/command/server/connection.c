@@ -8,13 +8,12 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "command/acl/login.h"
+#include "command/data.h"
 #include "command/server/cluster.h"
 #include "command/server/info.h"
 #include "command/server/maintenance.h"
 #include "command/subscriber.h"
 #include "command/txn/multi.h"
-
-#include <limits.h>
 
 void
 admin_syntax_error(struct cmd_call *call)
@@ -230,22 +229,11 @@ admin_echo(struct cmd_call *call)
 void
 admin_select(struct cmd_call *call)
 {
-    int64_t db;
+    uint32_t db;
 
-    if (!cmd_int_arg(call, 1, &db)) return;
-    if (db < INT_MIN || db > INT_MAX) {
-        reply_errorf(call->reply,
-                     "ERR value is out of range, value must between %d and %d",
-                     INT_MIN, INT_MAX);
-        return;
-    }
-    if (db < 0 || db >= STORE_DBS ||
-        db >= settings_int(call->env->shared->settings, SETTING_DATABASES)) {
-        reply_error(call->reply, "ERR DB index is out of range");
-        return;
-    }
+    if (!data_db_arg(call, 1, &db)) return;
     if (call->client->db != db) maintenance_note_change(call->client);
-    call->client->db = (uint32_t)db;
+    call->client->db = db;
     reply_ok(call->reply);
 }
 

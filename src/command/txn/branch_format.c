@@ -9,15 +9,6 @@ has_more(const struct wire_reader *reader)
     return !reader->is_bad && reader->at < reader->end;
 }
 
-static uint8_t
-read_db(struct wire_reader *reader)
-{
-    uint8_t db = wire_u8(reader);
-
-    if (db >= STORE_DBS) reader->is_bad = true;
-    return db;
-}
-
 bool
 branch_read_head(struct bytes bytes, struct branch_head *head)
 {
@@ -88,7 +79,7 @@ bool
 branch_read_key(struct wire_reader *reader, struct branch_key *key)
 {
     if (!has_more(reader)) return false;
-    *key = (struct branch_key){.db = read_db(reader)};
+    *key = (struct branch_key){.db = wire_u8(reader)};
     key->name = wire_bytes(reader);
     key->flags = wire_u8(reader);
     if (key->flags & BRANCH_KEY_VERSION) key->version = wire_u64(reader);
@@ -121,7 +112,7 @@ branch_read_command(struct wire_reader *reader, struct branch_command *command)
 
     if (!has_more(reader)) return false;
     command->wants_answer = wire_u8(reader) != 0;
-    command->db = read_db(reader);
+    command->db = wire_u8(reader);
     command->proto = wire_u8(reader);
     count = wire_varint(reader);
     command->args.data = reader->at;
@@ -150,7 +141,7 @@ bool
 branch_read_import(struct wire_reader *reader, struct branch_import *import)
 {
     if (!has_more(reader)) return false;
-    import->db = read_db(reader);
+    import->db = wire_u8(reader);
     import->name = wire_bytes(reader);
     import->excerpt = wire_bytes(reader);
     return !reader->is_bad;

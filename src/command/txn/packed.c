@@ -9,7 +9,7 @@
 #include "base/number.h"
 #include "command/txn/multi_inside.h"
 
-enum { NUMBER_ROOM = NUMBER_INT_ROOM };
+enum { NUMBER_ROOM = NUMBER_INT_ROOM, WAS_ABSENT = STORE_LOW_DBS };
 
 /* ---- reading ---- */
 
@@ -56,8 +56,9 @@ packed_next_watched(struct packed_reader *reader, struct store_key *key,
         db = 0;
         value = 1;
     }
-    *key = store_key(call->store, (uint32_t)db % STORE_DBS, call->args[at + 1]);
-    *token = (struct watch_token){(uint64_t)value, db >= STORE_DBS};
+    *key = store_key(call->store, (uint32_t)(db >> 5 << 4 | (db & 15)),
+                     call->args[at + 1]);
+    *token = (struct watch_token){(uint64_t)value, db & WAS_ABSENT};
     reader->watched_at += 3;
     reader->watched_left--;
     return true;
@@ -255,10 +256,8 @@ packed_at(const struct client *client, uint32_t at,
     return queued->args;
 }
 
-/* Return the database after the queued commands, and add to *mask each one that
- * they may use. */
 static uint32_t
-walk_dbs(const struct cmd_call *call, uint32_t *mask)
+db_after_queue(const struct cmd_call *call)
 {
     const struct multi_state *multi = call->client->multi;
     uint32_t db = call->client->db, i;
@@ -268,24 +267,9 @@ walk_dbs(const struct cmd_call *call, uint32_t *mask)
         const struct named_command command = {queued->spec, queued->args,
                                               queued->arg_count, db};
 
-        if (queued->spec->flags & CMD_OTHER_DB)
-            *mask |= 1u << key_locks_target_db(call, &command);
         db = packed_db_after(call, &command);
-        *mask |= 1u << db;
     }
     return db;
-}
-
-static uint32_t
-db_mask(const struct cmd_call *call)
-{
-    const struct client *client = call->client;
-    uint32_t mask = 1u << client->db, i;
-
-    for (i = 0; i < client->watched_count; i++)
-        mask |= 1u << client->watched[i].db;
-    (void)walk_dbs(call, &mask);
-    return mask;
 }
 
 struct packer {
@@ -319,13 +303,13 @@ packed_make(const struct cmd_call *call, uint32_t *arg_count, char **numbers)
     packer.args[packer.arg_count++] = multi->flags & CMD_ANY_KEYS
                                           ? BYTES_LIT("kula.exec_nested")
                                           : BYTES_LIT("kula.exec");
-    pack_number(&packer, db_mask(call));
+    pack_number(&packer, 0);
     pack_number(&packer, client->watched_count);
     for (i = 0; i < client->watched_count; i++) {
         const struct watched *watched = &client->watched[i];
 
-        pack_number(&packer,
-                    watched->db + (watched->token.is_absent ? STORE_DBS : 0));
+        pack_number(&packer, watched->db >> 4 << 5 | (watched->db & 15) |
+                                 (watched->token.is_absent ? WAS_ABSENT : 0));
         packer.args[packer.arg_count++] =
             bytes_of(watched->name, watched->name_bytes);
         pack_number(&packer, (int64_t)watched->token.value);
@@ -344,8 +328,6 @@ packed_make(const struct cmd_call *call, uint32_t *arg_count, char **numbers)
 void
 packed_leave(const struct cmd_call *call)
 {
-    uint32_t mask = 0;
-
-    call->client->db = walk_dbs(call, &mask);
+    call->client->db = db_after_queue(call);
     multi_discard(call->client);
 }

@@ -5,9 +5,9 @@
  *     kula.exec databases watched {database key token}
  *               commands {how many arguments, argument ...}
  *
- * Numbers are decimal text. A watched key's database has 16 added if the key
- * was absent. `databases` is a mask of those that its keys may be in. The
- * receiver ignores it. Clients can't send it.
+ * Numbers are decimal text. A watched key's database has a bit inserted at
+ * value 16, which is set if the key was absent. `databases` is unused. Clients
+ * can't send it.
  */
 #ifndef COMMAND_TXN_PACKED_H
 #define COMMAND_TXN_PACKED_H

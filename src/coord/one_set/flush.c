@@ -87,22 +87,29 @@ mint_floor(struct coord *coord, uint32_t slot)
     return floor;
 }
 
+static void
+raise_floor(struct coord *coord, uint32_t slot, uint32_t db, struct stamp floor)
+{
+    const struct record record = {
+        .kind = RECORD_FLOOR, .db = db, .slot = slot, .stamp = floor};
+
+    store_raise_floor_lazily(coord->store, slot, db, floor, coord_wall(coord));
+    record_write(&coord->ordered.changes, &record);
+}
+
 /* Databases without any key need no floor. */
 static void
 flush_slot(struct coord *coord, uint32_t slot, int64_t db, struct stamp floor,
            bool is_lazy)
 {
-    struct record record = {.kind = RECORD_FLOOR, .slot = slot, .stamp = floor};
-
     store_lock_lazily(coord->store, slot);
-    for (uint32_t i = 0; i < STORE_DBS; i++) {
-        if (db >= 0 ? db != i : i > 0 && store_count(coord->store, i) == 0)
-            continue;
-        record.db = i;
-        store_raise_floor_lazily(coord->store, slot, i, record.stamp,
-                                 coord_wall(coord));
-        record_write(&coord->ordered.changes, &record);
+    raise_floor(coord, slot, db < 0 ? 0 : (uint32_t)db, floor);
+    for (uint32_t i = 1; db < 0 && i < STORE_LOW_DBS; i++) {
+        if (store_count(coord->store, i) > 0)
+            raise_floor(coord, slot, i, floor);
     }
+    if (db < 0 && store_db_end(coord->store) > STORE_LOW_DBS)
+        raise_floor(coord, slot, STORE_ALL_HIGH_DBS, floor);
     if (!is_lazy) store_reclaim_slot(coord->store, slot);
     store_unlock(coord->store, slot);
 }

@@ -125,12 +125,8 @@ walk(struct move *move)
 static void
 lower_floor(struct move *move, const struct store_key *key)
 {
-    struct slot_stamps stamps;
-
     if (store_floor(move->store, key->slot, key->db).bits == 0) return;
-    stamps = store_slot_stamps(move->store, key->slot);
-    stamps.all[key->db] = STAMP_NEVER;
-    overwrite_slot_stamps(move->store, key->slot, &stamps);
+    overwrite_drop_floor(move->store, key->slot, key->db);
     changes_put_stamps(move->changes, move->store, key->slot);
 }
 

@@ -48,7 +48,7 @@ visit_slot(struct coord *coord, const struct cmd_call *call, uint32_t slot,
     uint64_t from = 0;
 
     store_lock(coord->store, slot);
-    do {
+    while (store_slot_keys(coord->store, slot, call->client->db) > 0) {
         uint32_t count = store_entries(coord->store, slot, from,
                                        ARRAY_LEN(entries), entries, &from),
                  i;
@@ -67,7 +67,8 @@ visit_slot(struct coord *coord, const struct cmd_call *call, uint32_t slot,
             }
             visit(context, record.key);
         }
-    } while (from != 0);
+        if (from == 0) break;
+    }
     store_unlock(coord->store, slot);
 }
 
@@ -79,7 +80,6 @@ struct found_keys {
     bool is_partial;       /* a requested slot is not in sync here */
     uint64_t count;
     uint64_t pick; /* random state for pick_key() */
-    bool is_only;  /* the other databases are empty */
 };
 
 static void
@@ -96,15 +96,6 @@ add_key(void *context, struct bytes name)
     buf_must_printf(&found->out, "$%zu\r\n", name.size);
     buf_must_add(&found->out, name.data, name.size);
     buf_must_add(&found->out, "\r\n", 2);
-}
-
-static void
-count_key(void *context, struct bytes name)
-{
-    struct found_keys *found = context;
-
-    (void)name;
-    found->count++;
 }
 
 /* Reservoir sampling of one key. */
@@ -141,20 +132,13 @@ look_for_any(struct coord *coord, const struct cmd_call *call, uint32_t slot,
     return found->count == 0;
 }
 
-/* Use the slot's own count if possible. Visiting millions of keys would take so
- * long that peers would suspect this node. */
 static bool
 look_how_many(struct coord *coord, const struct cmd_call *call, uint32_t slot,
               struct found_keys *found)
 {
-    if (!found->is_only) {
-        visit_slot(coord, call, slot, count_key, found);
-        return true;
-    }
     store_lock(coord->store, slot);
-    found->count += store_slot_entries(coord->store, slot) -
-                    store_slot_tombstones(coord->store, slot) -
-                    store_count_strays(coord->store, slot);
+    found->count += store_slot_keys(coord->store, slot, call->client->db) -
+                    store_count_strays(coord->store, slot, call->client->db);
     store_unlock(coord->store, slot);
     return true;
 }
@@ -184,17 +168,6 @@ visit_slots(struct coord *coord, const struct cmd_call *call, uint32_t from,
         if (!look(coord, call, slot, found)) break;
     }
     return count;
-}
-
-static bool
-is_only_db(const struct store *store, uint32_t db)
-{
-    uint32_t i;
-
-    for (i = 0; i < STORE_DBS; i++) {
-        if (i != db && store_count(store, i) > 0) return false;
-    }
-    return true;
 }
 
 struct few_keys {
@@ -257,9 +230,7 @@ serve(struct coord *coord, struct cmd_call *call, uint32_t at)
         cmd_find(call->args + at, call->arg_count - at);
     struct reply *reply = call->reply;
     struct found_keys found = {.pick = (uint64_t)coord_wall(coord),
-                               .most = reply->most,
-                               .is_only =
-                                   is_only_db(coord->store, call->client->db)};
+                               .most = reply->most};
     size_t start = reply->out.used;
     uint32_t slots;
 

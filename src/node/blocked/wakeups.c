@@ -35,7 +35,7 @@ wakeups_decode(struct bytes payload, struct wakeup *wakeup)
     wakeup->from.serial = wire_u64(&reader);
     wakeup->db = wire_u8(&reader);
     wakeup->key = wire_rest(&reader);
-    return !reader.is_bad && wakeup->db < STORE_DBS;
+    return !reader.is_bad;
 }
 
 /* ---- WAKE ---- */

@@ -15,7 +15,7 @@ print_dbs(uint32_t dbs, struct buf *out)
 {
     uint32_t db;
 
-    for (db = 0; db < STORE_DBS; db++) {
+    for (db = 0; db < STORE_LOW_DBS; db++) {
         if (dbs >> db & 1)
             buf_must_printf(out, out->used > 0 ? " %u" : "%u", db);
     }

@@ -1,9 +1,10 @@
 #include "replication/repair/changes.h"
 
 #include "ring/slot.h"
+#include "store/floors.h"
 #include "store/pressure.h"
 
-enum { RECORD_IN_SLOT = 0x42 };
+enum { RECORD_IN_SLOT = 0x42, HAS_HIGH_FLOORS = 1 << SLOT_STAMPS };
 
 static uint32_t
 plain_slot(const struct store *store, struct bytes name)
@@ -43,7 +44,7 @@ void
 changes_put_stamps(struct buf *out, const struct store *store, uint32_t slot)
 {
     struct slot_stamps stamps = store_slot_stamps(store, slot);
-    uint32_t mask = 0;
+    uint32_t mask = stamps.high_floors.size > 0 ? HAS_HIGH_FLOORS : 0;
 
     for (uint32_t i = 0; i < SLOT_STAMPS; i++)
         mask |= (uint32_t)(stamps.all[i].bits != 0) << i;
@@ -53,6 +54,7 @@ changes_put_stamps(struct buf *out, const struct store *store, uint32_t slot)
     for (uint32_t i = 0; i < SLOT_STAMPS; i++) {
         if (mask >> i & 1) wire_put_u64(out, stamps.all[i].bits);
     }
+    if (mask & HAS_HIGH_FLOORS) wire_put_bytes(out, stamps.high_floors);
 }
 
 static bool
@@ -64,7 +66,9 @@ read_stamps(struct wire_reader *reader, struct slot_stamps *out)
         out->all[i].bits = mask >> i & 1 ? wire_u64(reader) : 0;
         if (out->all[i].bits >> 63 != 0) return false;
     }
-    return mask >> SLOT_STAMPS == 0;
+    out->high_floors =
+        mask & HAS_HIGH_FLOORS ? wire_bytes(reader) : bytes_of(NULL, 0);
+    return mask < 2 * HAS_HIGH_FLOORS && floors_high_ok(out->high_floors);
 }
 
 static bool

@@ -6,6 +6,7 @@
  *     u8 0x40 | varint slot | u64 key hash       removal without a tombstone
  *     u8 0x41 | varint slot | u32 mask | u64 for each bit
  *                                                the slot's nonzero stamps
+ *               bit 20 has bytes instead: the list of store/floors.h
  *     u8 0x42 | varint slot | record             of a key outside slot_of()
  *
  * So a follower needs no co-location rules to apply them.

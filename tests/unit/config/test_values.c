@@ -84,7 +84,7 @@ static const struct {
     {"slowlog-log-slower-than", "-2",
      "argument must be between -1 and 9223372036854775807 inclusive"},
     {"maxclients", "0", "argument must be between 1 and 4294967295 inclusive"},
-    {"databases", "17", "argument must be between 1 and 16 inclusive"},
+    {"databases", "257", "argument must be between 1 and 256 inclusive"},
     {"protected-mode", "maybe", "argument must be 'yes' or 'no'"},
     {"maxmemory", "1xb", "argument must be a memory value"},
     {"maxmemory", "-1", "argument must be a memory value"},

@@ -10,13 +10,16 @@ world_roll(struct world *world, uint32_t n)
 
 /* ---- changes ---- */
 
+/* In a WIPE, the byte 254 has another meaning. */
+static const uint32_t DBS[] = {0, 254};
+
 static struct store_key
 key_at(struct world *world, struct store *store, uint32_t db, uint32_t n,
        char name[400])
 {
     (void)snprintf(name, 400, "%skey:%0*u", world->kind & ONE_TAG ? "{t}" : "",
                    n % 7 == 0 ? 300 : 1, n);
-    return make_key(store, db, name);
+    return make_key(store, DBS[db], name);
 }
 
 struct store_key
@@ -213,7 +216,8 @@ world_change(struct world *world)
         break;
     case 3:
         if (world_roll(world, 200) != 0 || !has_little(world)) break;
-        store_flush(world->store, (int32_t)world_roll(world, 3) - 1, false,
+        store_flush(world->store,
+                    world_roll(world, 3) == 0 ? -1 : (int32_t)key.db, false,
                     world->wall_ms);
         break;
     default: change_key(world, world->store, &key);
@@ -468,13 +472,14 @@ compare_entries(struct world *world, struct store *store, uint32_t slot)
 void
 world_compare(struct world *world, struct store *store)
 {
-    uint32_t slot, db;
+    uint32_t slot, db, wrong = 0;
 
     for (slot = 0; slot < SLOTS; slot++) {
         cr_assert(store_slot_ok(store, slot));
-        for (db = 0; db < STORE_DBS; db++)
-            cr_assert(eq(u64, store_floor(store, slot, db).bits,
-                         store_floor(world->store, slot, db).bits));
+        for (db = 0; db <= STORE_ALL_HIGH_DBS; db++)
+            wrong += store_floor(store, slot, db).bits !=
+                     store_floor(world->store, slot, db).bits;
+        cr_assert(eq(u32, wrong, 0));
         cr_assert(eq(u64, store_evicted(store, slot).bits,
                      store_evicted(world->store, slot).bits));
         cr_assert(eq(u64, store_forgotten(store, slot).bits,
@@ -486,8 +491,9 @@ world_compare(struct world *world, struct store *store)
         compare_entries(world, store, slot);
     }
     cr_assert(store_ok(store));
-    for (db = 0; db < 2; db++)
-        cr_assert(store_count(store, db) == store_count(world->store, db));
+    for (db = 0; db < ARRAY_LEN(DBS); db++)
+        cr_assert(store_count(store, DBS[db]) ==
+                  store_count(world->store, DBS[db]));
 }
 
 /* Until the log has all that there is. */

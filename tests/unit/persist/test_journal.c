@@ -61,7 +61,6 @@ CASE(journal, overwritten_keys_and_floors_are_read_back_as_they_were)
     struct world world;
     char name[400];
 
-    _Static_assert(OBSERVER_WIPE_FLOORS - JOURNAL_FLOORS == 0, "one format");
     world_begin(&world, RING | COLLECTIONS | NO_TROUBLE);
     for (uint32_t i = 1; i <= 3000; i++) {
         struct store_key key = world_any_key(&world, world.store, name);

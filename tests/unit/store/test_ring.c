@@ -3,6 +3,8 @@
 #include "base/memory.h"
 #include "base/rng.h"
 #include "ring.h"
+#include "store/overwrite.h"
+#include "store/reclaim.h"
 #include "support/case.h"
 #include "version/counter.h"
 
@@ -451,6 +453,14 @@ CASE(ring, each_database_keeps_its_own_floor)
 
         store_raise_floor(store, 0, db, floor, WALL);
         expected[db] = floor.bits;
+        if (step % 50 == 10) {
+            store_raise_floor(store, 0, STORE_ALL_HIGH_DBS, floor, WALL);
+            for (uint32_t i = STORE_LOW_DBS; i < STORE_DBS; i++)
+                expected[i] = floor.bits;
+        } else if (step % 50 == 40) {
+            overwrite_drop_floor(store, 0, db);
+            expected[db] = 0;
+        }
         for (db = 0; db < STORE_DBS; db++)
             wrong += store_floor(store, 0, db).bits != expected[db];
         cr_assert(eq(u32, wrong, 0), "step %u", step);
@@ -491,6 +501,31 @@ CASE(ring, a_flush_raises_the_floors_of_its_databases)
     cr_expect(eq(u64, store_count(store, 2), 0));
     cr_expect(store_floor(store, 3, 15).bits > 0);
     cr_expect(store_ok(store));
+    store_free(store);
+}
+
+CASE(ring, a_large_flushed_slot_is_freed_in_steps)
+{
+    enum { KEYS = 30000 };
+    static const uint32_t dbs[] = {0, 16, 255};
+    struct store *store = ring_store(1, 1);
+    uint32_t failed = 0;
+
+    for (uint32_t i = 0; i < KEYS; i++) {
+        struct store_key key = store_key(store, dbs[i % 3], bytes_of(&i, 4));
+
+        failed += store_put_plain(store, &key, bytes_str("v"), WALL) != ERR_OK;
+    }
+    store_flush_lazily(store, 16, WALL);
+    cr_assert(failed == 0 && store_reclaim(store));
+    cr_expect(store_is_reclaiming(store) && store_ok(store));
+    store_flush_lazily(store, 0, WALL);
+    cr_expect(store_reclaim(store));
+    store_lock(store, 0);
+    cr_expect(eq(u32, store_slot_entries(store, 0), KEYS / 3));
+    cr_expect(eq(u32, store_slot_keys(store, 0, 255), KEYS / 3));
+    store_unlock(store, 0);
+    cr_expect(!store_is_reclaiming(store) && store_ok(store));
     store_free(store);
 }
 

@@ -1,0 +1,73 @@
+/*
+ * databases.h - which databases a slot has, and how many keys of each.
+ *
+ * A database's arrays are allocated with its first entry. Writes to database 0
+ * touch none of this: it has the keys that the others do not have. The slot
+ * must be locked, except to read an atomic.
+ */
+#ifndef STORE_DATABASES_H
+#define STORE_DATABASES_H
+
+#include "store/state.h"
+
+struct slot_dbs {
+    uint32_t other_keys; /* outside database 0 */
+    _Atomic bool has_flushed;
+    uint16_t reclaimed; /* the tables before this one have no flushed entry */
+};
+
+/* One slot's bitmaps for a group of STORE_LOW_DBS consecutive databases. */
+struct db_marks {
+    uint16_t used;            /* may have entries; not kept for database 0 */
+    _Atomic uint16_t flushed; /* its entries wait for reclaim.h */
+    uint16_t uncounted;       /* and are no longer in `keys` and `expires` */
+};
+
+static inline uint16_t
+databases_bit(uint32_t db)
+{
+    return (uint16_t)(1 << db % STORE_LOW_DBS);
+}
+
+/* Return NULL if the database is high, and its group has never had an entry. */
+static inline struct db_marks *
+databases_marks(const struct store *store, uint32_t slot, uint32_t db)
+{
+    struct db_marks *marks = store->db_marks[db / STORE_LOW_DBS];
+
+    return marks != NULL ? &marks[slot] : NULL;
+}
+
+/* `which` is a database, STORE_ALL_HIGH_DBS, or negative for all. */
+static inline bool
+databases_include(int32_t which, uint32_t db)
+{
+    return which < 0 || (uint32_t)which == db ||
+           (which == STORE_ALL_HIGH_DBS && db >= STORE_LOW_DBS);
+}
+
+void databases_init(struct store *store);
+void databases_deinit(struct store *store);
+/* Call for each new entry outside database 0, before it is counted. */
+void databases_note_entry(struct store *store, uint32_t slot, uint32_t db);
+/* Return false if the slot certainly has no entry of these databases. */
+bool databases_may_be_in(const struct store *store, uint32_t slot,
+                         int32_t which);
+bool databases_is_uncounted(const struct store *store, uint32_t slot,
+                            uint32_t db);
+/* Mark databases as flushed, and leave their entries to reclaim.h. */
+void databases_mark(struct store *store, uint32_t slot, int32_t which,
+                    bool is_uncounted);
+/* The slot's marked entries have been freed. */
+void databases_unmark(struct store *store, uint32_t slot);
+
+static inline void
+databases_count_key(struct store *store, uint32_t slot, uint32_t db,
+                    int32_t delta)
+{
+    if (LIKELY(db == 0)) return;
+    store->db_keys[db][slot] += (uint32_t)delta;
+    store->dbs[slot].other_keys += (uint32_t)delta;
+}
+
+#endif

@@ -321,13 +321,23 @@ count_database(void *context, const struct pipeline_step *step,
     return true;
 }
 
+static bool
+probe_databases(struct pipeline *pipeline, uint32_t end)
+{
+    char db[NUMBER_INT_ROOM];
+
+    for (uint32_t i = pipeline->db_count; i < end; i++) {
+        pipeline_add(pipeline, PIPELINE_ANY_DB, i,
+                     PIPELINE_WORDS(BYTES_LIT("SELECT"),
+                                    bytes_of(db, number_format_int(db, i))));
+    }
+    return pipeline_run(pipeline, RETRY_ALL, count_database, pipeline);
+}
+
 bool
 pipeline_open(struct pipeline *pipeline, const struct ctl *ctl,
               const char *name, struct failure *failure)
 {
-    char db[NUMBER_INT_ROOM];
-    uint32_t i;
-
     *pipeline = (struct pipeline){
         .ctl = ctl, .name = name, .failure = failure, .db_count = 1};
     if (ctl->db != 0)
@@ -336,12 +346,10 @@ pipeline_open(struct pipeline *pipeline, const struct ctl *ctl,
     if (!connect_contact(pipeline))
         return failure_set(failure, pipeline->peer.code, "%s: %s", name,
                            pipeline->peer.error);
-    for (i = 1; i < STORE_DBS; i++) {
-        pipeline_add(pipeline, PIPELINE_ANY_DB, i,
-                     PIPELINE_WORDS(BYTES_LIT("SELECT"),
-                                    bytes_of(db, number_format_int(db, i))));
-    }
-    return pipeline_run(pipeline, RETRY_ALL, count_database, pipeline);
+    /* Most servers have 16, and count each refusal as an error. */
+    return probe_databases(pipeline, STORE_LOW_DBS + 1) &&
+           (pipeline->db_count <= STORE_LOW_DBS ||
+            probe_databases(pipeline, STORE_DBS));
 }
 
 static uint64_t

@@ -65,7 +65,8 @@ contents_of_object(struct store *store, const struct object *object)
     struct collection *collection;
     struct walk walk = {0};
 
-    hash = hash_mix(hash, object->flags & (OBJECT_TOMBSTONE | OBJECT_DB_MASK));
+    hash =
+        hash_mix(hash, (object->flags & OBJECT_TOMBSTONE) | object_db(object));
     hash = mix_bytes(hash, object_key(object));
     if (!object_is_collection(object)) {
         hash = hash_mix(hash, object->flags & (OBJECT_RAW | OBJECT_TEXT));

@@ -9,6 +9,8 @@
 
 enum { STRING_MAX = 4 * CHUNK_BYTES };
 
+static const uint32_t DBS[] = {0, 1, 17, 255};
+
 struct write {
     struct node *node;
     struct store *store;
@@ -183,7 +185,8 @@ remove_keys(struct write *write, enum record_kind kind)
     record.slot = key->slot;
     record.before = key->hash;
     if (kind == RECORD_FLOOR) {
-        store_raise_floor(store, key->slot, key->db, record.stamp, 0);
+        if (key->db == 17) record.db = STORE_ALL_HIGH_DBS;
+        store_raise_floor(store, key->slot, record.db, record.stamp, 0);
     } else if (!store_evict(store, key->slot, key->hash, record.stamp, 0)) {
         abort();
     }
@@ -255,7 +258,7 @@ write_randomly(struct node *node, uint32_t keys, struct buf *out)
     char name[16];
 
     (void)snprintf(name, sizeof(name), "key:%u", number / 2);
-    if (!begin(&write, node, number % 2, name, out)) return;
+    if (!begin(&write, node, DBS[number % ARRAY_LEN(DBS)], name, out)) return;
     if (!change_key(&write)) put_key(&write);
     end(&write);
 }

@@ -90,6 +90,8 @@ src_libkula_a_SOURCES += \
 	src/replication/repair/apply.h \
 	src/replication/repair/changes.c \
 	src/replication/repair/changes.h \
+	src/replication/repair/copied.c \
+	src/replication/repair/copied.h \
 	src/replication/repair/counts.h \
 	src/replication/repair/oneway.c \
 	src/replication/repair/oneway.h \

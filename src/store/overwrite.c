@@ -230,15 +230,21 @@ put_stub(struct store *store, const struct store_key *key, struct record record)
     return put_object(store, key, &record);
 }
 
+static void
+note_replacing(const struct store *store, const struct store_key *key)
+{
+    const struct store_order *order = order_of_store(store);
+
+    if (order != NULL && UNLIKELY(order->replacing != NULL))
+        order->replacing(order->self, key);
+}
+
 static bool
 put_whole(struct store *store, const struct store_key *key,
           const struct record *record)
 {
-    const struct store_order *order = order_of_store(store);
-
     if (record->is_header || record->floor.bits != 0) return false;
-    if (order != NULL && UNLIKELY(order->replacing != NULL))
-        order->replacing(order->self, key);
+    note_replacing(store, key);
     if (record_is_stub(record)) return put_stub(store, key, *record);
     if (record->form == FORM_INDIRECT)
         return put_image(store, key, record->value);
@@ -249,6 +255,45 @@ put_whole(struct store *store, const struct store_key *key,
 }
 
 /* ---- changes to one version ---- */
+
+static bool
+share_elements(struct store *store, const struct copy_source *source,
+               struct collection *to)
+{
+    struct found found = lookup_by_hash(store, source->slot, source->hash);
+    int64_t expire_ms = to->expire_ms;
+    struct collection_view view;
+    const struct object *object;
+
+    if (found.place.bucket == NULL ||
+        object_version(place_object(found.place)) != source->version)
+        return false;
+    object = fetch_object(store, &found);
+    if (object == NULL || object_stored_type(object) != to->type) return false;
+    collection_copy(to, collection_view_open(&view, store, object));
+    collection_view_close(&view);
+    to->expire_ms = expire_ms;
+    return true;
+}
+
+bool
+overwrite_copy(struct store *store, const struct store_key *key,
+               const struct copy_source *source, struct bytes header)
+{
+    struct wire_reader reader = wire_reader(header);
+    struct collection collection;
+    struct summary summary;
+    bool is_stored;
+
+    note_replacing(store, key);
+    is_stored =
+        image_read_header(&reader, &store->pool, &collection, &summary) &&
+        wire_is_done(&reader) && share_elements(store, source, &collection) &&
+        image_is_complete(&collection, &summary) &&
+        overwrite_collection(store, key, &collection);
+    layout_deinit(&collection);
+    return is_stored;
+}
 
 static bool
 put_expiry(struct store *store, const struct store_key *key,

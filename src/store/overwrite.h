@@ -18,6 +18,17 @@ WARN_UNUSED bool overwrite_key(struct store *store, const struct store_key *key,
 WARN_UNUSED bool overwrite_collection(struct store *store,
                                       const struct store_key *key,
                                       struct collection *collection);
+/* One version of a key. */
+struct copy_source {
+    uint32_t slot;
+    uint64_t hash, version;
+};
+/* Give the key an image's header and the source's elements, in constant time.
+ * Both slots must be locked. Return false if the source has another version. */
+WARN_UNUSED bool overwrite_copy(struct store *store,
+                                const struct store_key *key,
+                                const struct copy_source *source,
+                                struct bytes header);
 /* Export an entry for overwrite_key(): whole, and even if it has expired.
  * Return false if there is none, or its value cannot be loaded from disk. */
 bool overwrite_export(struct store *store, uint32_t slot, uint64_t hash,

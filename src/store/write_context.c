@@ -2,7 +2,9 @@
 
 #include "base/err.h"
 #include "base/memory.h"
-#include "store/state.h"
+#include "store/collection_entry.h"
+#include "store/lookup.h"
+#include "types/image.h"
 
 enum { KEPT_BYTES = 1024 * 1024, KEPT_CHANGES = 4096 };
 
@@ -27,8 +29,76 @@ write_context_capture(struct write_context *context, uint64_t hash,
     }
     if (buf_add(&context->bytes, change_set.data, change_set.size) != ERR_OK)
         change_set.size = 0;
-    context->changes[context->count++] =
-        (struct captured_change){hash, offset, change_set.size};
+    context->changes[context->count++] = (struct captured_change){
+        .hash = hash, .offset = offset, .size = change_set.size};
+}
+
+static const struct object *
+find_large(struct store *store, const struct store_key *key)
+{
+    struct found found = lookup_key(store, key);
+    const struct object *object =
+        found.place.bucket != NULL ? place_object(found.place) : NULL;
+
+    return object != NULL && object_is_indirect(object) &&
+                   collection_entry_is_large(object_indirect(object).collection)
+               ? object
+               : NULL;
+}
+
+/* The struct is followed by both names and the header. */
+void
+write_context_note_copy(struct store *store, const struct store_key *source,
+                        const struct store_key *target)
+{
+    enum { HEADER_BYTES_MAX = 128 };
+    struct write_context *context =
+        write_context_mark(store, target->slot).context;
+    const struct object *from, *to;
+    struct captured_change *last;
+    struct captured_copy copy;
+    size_t header_at;
+
+    if (context == NULL || context->count == 0) return;
+    last = &context->changes[context->count - 1];
+    from = find_large(store, source);
+    to = find_large(store, target);
+    if (from == NULL || to == NULL || last->hash != target->hash ||
+        last->size > 0 ||
+        buf_reserve(&context->bytes, sizeof(copy) + source->name.size +
+                                         target->name.size +
+                                         HEADER_BYTES_MAX) != ERR_OK)
+        return;
+    last->is_copy = true;
+    last->offset = context->bytes.used;
+    context->bytes.used += sizeof(copy);
+    wire_put_raw(&context->bytes, source->name);
+    wire_put_raw(&context->bytes, target->name);
+    header_at = context->bytes.used;
+    image_write_header(object_indirect(to).collection, &context->bytes);
+    copy =
+        (struct captured_copy){.source = *source,
+                               .target = *target,
+                               .source_stamp = from->stamp,
+                               .target_stamp = to->stamp,
+                               .source_version = object_version(from),
+                               .target_version = object_version(to),
+                               .header.size = context->bytes.used - header_at};
+    memcpy(context->bytes.data + last->offset, &copy, sizeof(copy));
+}
+
+struct captured_copy
+write_context_copy(const struct write_context *context,
+                   const struct captured_change *change)
+{
+    const char *at = context->bytes.data + change->offset;
+    struct captured_copy copy;
+
+    memcpy(&copy, at, sizeof(copy));
+    copy.source.name.data = at + sizeof(copy);
+    copy.target.name.data = copy.source.name.data + copy.source.name.size;
+    copy.header.data = copy.target.name.data + copy.target.name.size;
+    return copy;
 }
 
 struct context_mark

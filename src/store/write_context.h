@@ -14,6 +14,16 @@
 struct captured_change {
     uint64_t hash;
     size_t offset, size; /* in write_context.bytes */
+    bool is_copy;        /* size is 0, and a captured_copy is at the offset */
+    bool is_sent;        /* for replication/repair/copied.c */
+};
+
+/* A large collection has got a second key, as by RENAME. */
+struct captured_copy {
+    struct store_key source, target;
+    struct stamp source_stamp, target_stamp;
+    uint64_t source_version, target_version;
+    struct bytes header; /* of the target's image */
 };
 
 struct write_context {
@@ -35,6 +45,13 @@ void store_set_write_context(struct store *store, uint32_t slot,
                              struct write_context *context);
 void write_context_capture(struct write_context *context, uint64_t hash,
                            struct bytes change_set);
+/* Call right after `target` was committed as a copy of `source`. */
+void write_context_note_copy(struct store *store,
+                             const struct store_key *source,
+                             const struct store_key *target);
+/* The result borrows from the context. */
+struct captured_copy write_context_copy(const struct write_context *context,
+                                        const struct captured_change *change);
 /* A position among the captured changes; zero if the slot has no context. */
 struct context_mark {
     struct write_context *context;

@@ -131,6 +131,22 @@ deliver(struct pair *pair, uint32_t to, struct bytes patches)
     return true;
 }
 
+/* Copy the large list, and send a high floor. */
+static void
+put_copy(struct store *store, struct buf *entry)
+{
+    struct store_key key = make_key(store, 0, "a");
+    const struct copy_source source = {key.slot, key.hash,
+                                       store_version(store, &key)};
+    struct record record;
+
+    if (!store_record(store, &key, 0, &record)) return;
+    record.db = 255;
+    changes_put_copy(entry, &source, key.slot, &record);
+    store_raise_floor(store, 0, 200, store_clock(store, 0), WALL);
+    changes_put_stamps(entry, store, 0);
+}
+
 static void
 send_entry(struct pair *pair, struct bytes patches)
 {
@@ -148,6 +164,7 @@ send_entry(struct pair *pair, struct bytes patches)
     record_begin(&record, RECORD_CHANGES, 0, key.name,
                  store_clock(store, key.slot));
     record.value = buf_bytes(&context.bytes);
+    if (patches.size % 2 == 1) put_copy(pair->stores[FOLLOWER], &entry);
     if (record.value.size > 0) record_write(&entry, &record);
     if (patches.size % 2 == 1)
         ASSERT(changes_put_key(&entry, store, key.slot, key.hash));

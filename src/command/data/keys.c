@@ -1,6 +1,7 @@
 /*
  * Commands over keys whatever they hold, and over whole databases.
  */
+#include "base/feature_level.h"
 #include "base/glob.h"
 #include "base/number.h"
 #include "command/collections.h"
@@ -11,6 +12,7 @@
 #include "command/server/admin.h"
 #include "store/collection_view.h"
 #include "store/moving.h"
+#include "store/write_context.h"
 
 /* ---- a few keys by name ---- */
 
@@ -80,7 +82,10 @@ copy_collection(struct cmd_call *call, const struct object *object,
     if (copy == NULL) return false;
     collection_copy(copy, collection_view_open(&view, call->store, object));
     collection_view_close(&view);
-    return cmd_commit(call, call->reply->out.used);
+    if (!cmd_commit(call, call->reply->out.used)) return false;
+    if (cmd_has_level(call->env->shared, FEATURE_LEVEL_5))
+        write_context_note_copy(call->store, &call->key, key);
+    return true;
 }
 
 /*

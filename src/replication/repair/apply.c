@@ -48,6 +48,7 @@ apply_item(struct store *store, const struct change_item *item,
         return true;
     }
     store_reclaim_slot(store, item->key.slot);
+    if (item->kind == ITEM_COPY) store_reclaim_slot(store, item->source.slot);
     if (staging != NULL) staging_note(staging, item);
     return changes_apply(store, item, wall_ms);
 }
@@ -101,6 +102,10 @@ repair_apply(const struct repair_scope *scope, struct bytes changes,
             !scope_has(scope, item->key.slot))
             return ERR_SYNTAX;
         add_slot(&slots, item->key.slot);
+        if (UNLIKELY(item->kind == ITEM_COPY)) {
+            if (!scope_has(scope, item->source.slot)) return ERR_SYNTAX;
+            add_slot(&slots, item->source.slot);
+        }
         if (count == ITEMS_KEPT) continue;
         store_prefetch_slot(store, &item->key);
         keys[count++] = item->key;

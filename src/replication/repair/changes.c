@@ -41,6 +41,18 @@ changes_put_key(struct buf *out, struct store *store, uint32_t slot,
 }
 
 void
+changes_put_copy(struct buf *out, const struct copy_source *source,
+                 uint32_t slot, const struct record *header)
+{
+    wire_put_u8(out, ITEM_COPY);
+    wire_put_varint(out, slot);
+    wire_put_u16(out, (uint16_t)source->slot);
+    wire_put_u64(out, source->hash);
+    wire_put_u64(out, source->version);
+    record_write(out, header);
+}
+
+void
 changes_put_stamps(struct buf *out, const struct store *store, uint32_t slot)
 {
     struct slot_stamps stamps = store_slot_stamps(store, slot);
@@ -88,6 +100,18 @@ read_record(struct wire_reader *reader, const struct store *store,
     return true;
 }
 
+static bool
+read_copy(struct wire_reader *reader, const struct store *store,
+          struct change_item *out)
+{
+    out->source.slot = wire_u16(reader);
+    out->source.hash = wire_u64(reader);
+    out->source.version = wire_u64(reader);
+    if (!read_record(reader, store, out)) return false;
+    out->kind = ITEM_COPY;
+    return out->record.is_header;
+}
+
 bool
 changes_read(struct wire_reader *reader, const struct store *store,
              struct change_item *out)
@@ -96,12 +120,13 @@ changes_read(struct wire_reader *reader, const struct store *store,
     uint8_t kind = wire_u8(&ahead);
     uint64_t slot;
 
-    if (kind != ITEM_REMOVAL && kind != ITEM_STAMPS && kind != RECORD_IN_SLOT)
+    if (kind < ITEM_REMOVAL || kind > ITEM_COPY)
         return read_record(reader, store, out);
     *reader = ahead;
     slot = wire_varint(reader);
-    if (kind == RECORD_IN_SLOT) {
-        if (!read_record(reader, store, out)) return false;
+    if (kind == RECORD_IN_SLOT || kind == ITEM_COPY) {
+        if (!(kind == ITEM_COPY ? read_copy : read_record)(reader, store, out))
+            return false;
         out->key.slot = (uint32_t)slot;
         return record_is_of_key(&out->record) && slot <= UINT32_MAX;
     }
@@ -124,6 +149,8 @@ changes_apply(struct store *store, const struct change_item *item,
         overwrite_slot_stamps(store, key->slot, &item->stamps);
     } else if (item->kind == ITEM_REMOVAL) {
         overwrite_remove(store, key->slot, key->hash);
+    } else if (item->kind == ITEM_COPY) {
+        return overwrite_copy(store, key, &item->source, record->value);
     } else if (record->kind == RECORD_FLOOR) {
         store_raise_floor(store, key->slot, record->db, record->stamp, wall_ms);
     } else if (record->kind == RECORD_EVICTED) {

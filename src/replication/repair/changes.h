@@ -1,13 +1,16 @@
 /*
  * changes.h - the changes of a log entry, and of a repair's pieces.
  *
- * They are a sequence of records (object/record.h) and of three other items:
+ * They are a sequence of records (object/record.h) and of four other items:
  *
  *     u8 0x40 | varint slot | u64 key hash       removal without a tombstone
  *     u8 0x41 | varint slot | u32 mask | u64 for each bit
  *                                                the slot's nonzero stamps
  *               bit 20 has bytes instead: the list of store/floors.h
  *     u8 0x42 | varint slot | record             of a key outside slot_of()
+ *     u8 0x43 | varint slot | u16 source slot | u64 its key hash |
+ *               u64 its version | record         a header that takes the
+ *                                                source's elements (copied.h)
  *
  * So a follower needs no co-location rules to apply them.
  */
@@ -25,11 +28,18 @@ void changes_put_record(struct buf *out, const struct store *store,
  * none. Return false if the value cannot be loaded from disk. */
 WARN_UNUSED bool changes_put_key(struct buf *out, struct store *store,
                                  uint32_t slot, uint64_t hash);
+void changes_put_copy(struct buf *out, const struct copy_source *source,
+                      uint32_t slot, const struct record *header);
 /* Add the slot's floors and horizons. */
 void changes_put_stamps(struct buf *out, const struct store *store,
                         uint32_t slot);
 
-enum item_kind { ITEM_RECORD, ITEM_REMOVAL = 0x40, ITEM_STAMPS = 0x41 };
+enum item_kind {
+    ITEM_RECORD,
+    ITEM_REMOVAL = 0x40,
+    ITEM_STAMPS = 0x41,
+    ITEM_COPY = 0x43
+};
 
 struct change_item {
     enum item_kind kind;
@@ -37,6 +47,7 @@ struct change_item {
     struct store_key key; /* a removal or an eviction has no name */
     struct record record;
     struct slot_stamps stamps;
+    struct copy_source source; /* its slot must be checked and locked too */
 };
 
 /* Borrows from the reader. Return false if it is malformed. The caller checks

@@ -7,6 +7,7 @@
 #include "replication/host/lean/lean_retained.h"
 #include "replication/host/local_set.h"
 #include "replication/repair/changes.h"
+#include "replication/repair/copied.h"
 #include "types/image.h"
 
 #include <stdlib.h>
@@ -145,7 +146,6 @@ put_key(struct coord *coord, const struct store_key *key,
     bool exists = store_look(coord->ordered.store, key, 0, &sight);
 
     if ((exists ? sight.version : 0) == before->version) return true;
-    if (out->used == 0) wire_put_u8(out, 0);
     if (exists && has_only_new_expiry(coord, key, &sight.record, before)) {
         sight.record.kind = RECORD_EXPIRY;
         sight.record.before = before->version;
@@ -161,6 +161,25 @@ put_key(struct coord *coord, const struct store_key *key,
     return true;
 }
 
+struct written_keys {
+    struct written_key *all;
+    size_t count;
+    const struct store_key *keys;
+};
+
+static uint64_t *
+version_before(void *self, const struct store_key *key)
+{
+    const struct written_keys *written = self;
+
+    for (size_t i = 0; i < written->count; i++) {
+        if (written->all[i].hash == key->hash &&
+            written->keys[written->all[i].at].slot == key->slot)
+            return &written->all[i].version;
+    }
+    return NULL;
+}
+
 bool
 write_changes_end(struct coord *coord, const struct cmd_call *call)
 {
@@ -173,6 +192,12 @@ write_changes_end(struct coord *coord, const struct cmd_call *call)
 
     coord->ordered.changes.used = 0;
     if (count > FEW_KEYS) qsort(written, count, sizeof(*written), compare_keys);
+    wire_put_u8(&coord->ordered.changes, 0);
+    if (coord->exec.context.count > 0)
+        copied_write(&coord->ordered.changes, &coord->exec.context,
+                     &(struct copied_keys){
+                         coord->ordered.store, version_before,
+                         &(struct written_keys){written, count, keys}});
     for (size_t i = 0; i < count; i++) {
         const struct store_key *key = &keys[written[i].at];
 
@@ -180,6 +205,7 @@ write_changes_end(struct coord *coord, const struct cmd_call *call)
         if (!is_repeated(written, i, count, keys, seen))
             is_complete &= put_key(coord, key, &written[i]);
     }
+    if (coord->ordered.changes.used == 1) coord->ordered.changes.used = 0;
     return is_complete;
 }
 

@@ -329,7 +329,7 @@ CASE(ring_keys, a_flush_reaches_a_key_that_only_another_owner_has)
 }
 
 /* Of a few slots one has a single owner left, which never was its primary. */
-CASE(ring_keys, a_flush_that_cannot_reach_all_slots_writes_nothing)
+CASE(ring_keys, a_flush_that_cannot_reach_all_slots_flushes_the_others)
 {
     struct sim_config config = {
         .seed = 17, .nodes = 5, .slots = 32, .ring = &STRICT};
@@ -342,8 +342,9 @@ CASE(ring_keys, a_flush_that_cannot_reach_all_slots_writes_nothing)
     sim_crash(sim, 4, true);
     (void)sim_run_for(sim, 5000);
     before = store_count(sim_store(sim, 0), 0);
-    REFUSES(sim, 0, "FLUSHALL", "-NOQUORUM");
-    cr_assert(before > 0 && store_count(sim_store(sim, 0), 0) == before);
+    REFUSES(sim, 0, "FLUSHALL", "-UNCERTAIN");
+    (void)sim_run_for(sim, 500);
+    cr_assert(store_count(sim_store(sim, 0), 0) < before / 2);
     sim_free(sim);
 }
 

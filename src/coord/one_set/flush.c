@@ -1,5 +1,6 @@
 #include "coord/one_set/flush.h"
 
+#include "base/feature_level.h"
 #include "base/number.h"
 #include "coord/state.h"
 #include "store/reclaim.h"
@@ -148,6 +149,8 @@ set_flush_execute(struct coord *coord, struct cmd_call *call,
                   const struct local_set *local, bool is_provisional)
 {
     struct flush flush = {0};
+    bool is_lazy =
+        !is_provisional && cmd_has_level(coord->env->shared, FEATURE_LEVEL_5);
     uint32_t served = 0;
 
     (void)read_flush(coord, call, &flush);
@@ -156,7 +159,7 @@ set_flush_execute(struct coord *coord, struct cmd_call *call,
         if (local->slots[i] < flush.from || local->slots[i] >= flush.until)
             continue;
         flush_slot(coord, local->slots[i], flush.db,
-                   mint_floor(coord, local->slots[i]), false);
+                   mint_floor(coord, local->slots[i]), is_lazy);
         served++;
     }
     reply_array(call->reply, 2);

@@ -27,8 +27,8 @@ struct flush_attempt {
     } sets[]; /* the first decides */
 };
 
-/* Ordered from best to worst. */
-enum readiness { READY, FORKED, UNREACHABLE };
+/* Ordered from best to worst. Too many members of a LOST set are given up. */
+enum readiness { READY, FORKED, UNREACHABLE, LOST };
 
 static enum readiness
 readiness_of(const struct coord *coord, uint64_t id, uint32_t w)
@@ -39,8 +39,12 @@ readiness_of(const struct coord *coord, uint64_t id, uint32_t w)
     if (!sets_route(coord->ordered.sets, id, &route)) return UNREACHABLE;
     for (uint32_t i = 0; i < route.set.member_count; i++)
         usable += coord_link_is_usable(coord, route.set.members[i]);
-    if (route.acting != RING_NOBODY) return usable >= w ? FORKED : UNREACHABLE;
-    return usable >= max_u64(w, route.set.quorum) ? READY : UNREACHABLE;
+    if (route.acting != RING_NOBODY && usable >= w) return FORKED;
+    if (usable >= max_u64(w, route.set.quorum)) return READY;
+    return quorum_survivors(coord, route.set.members, route.set.member_count) <
+                   route.set.quorum
+               ? LOST
+               : UNREACHABLE;
 }
 
 static enum readiness
@@ -49,7 +53,7 @@ list_sets(const struct coord *coord, uint32_t w, struct flush_attempt *attempt)
     const struct ring_map *map = ring_view_map(coord->view);
     uint64_t epoch = ring_set_epoch(sets_id(coord->ordered.sets, 0));
     uint64_t seen[SLOT_COUNT / 64] = {0};
-    enum readiness worst = READY;
+    enum readiness best = LOST, worst = READY;
 
     for (uint32_t slot = 0; slot < coord->view->slot_count; slot++) {
         uint64_t id = sets_id(coord->ordered.sets, slot);
@@ -63,8 +67,10 @@ list_sets(const struct coord *coord, uint32_t w, struct flush_attempt *attempt)
         readiness =
             readiness_of(coord, id, ring_view_cap(w, ring_map_list(map, slot)));
         if (readiness > worst) worst = readiness;
+        if (readiness < best) best = readiness;
     }
-    return worst;
+    /* If no set can flush, this node may be the one that is cut off. */
+    return best >= UNREACHABLE ? UNREACHABLE : worst;
 }
 
 /* The new parts own the attempt. */
@@ -95,7 +101,7 @@ send_round(struct coord *coord, struct op *op, struct flush_attempt *attempt)
     return op_scatter(coord, op, parts);
 }
 
-bool
+enum flush_start
 atomic_flush_start(struct coord *coord, const struct cmd_call *call, int64_t db,
                    struct outcome *outcome)
 {
@@ -110,7 +116,8 @@ atomic_flush_start(struct coord *coord, const struct cmd_call *call, int64_t db,
     if (readiness != READY) {
         mem_free(attempt);
         *outcome = outcome_wait(coord->op, RETRY_MS);
-        return readiness == UNREACHABLE;
+        if (readiness == LOST) return FLUSH_CANNOT_COMPLETE;
+        return readiness == FORKED ? FLUSH_MUST_MERGE : FLUSH_STARTED;
     }
     attempt = mem_must_array(
         attempt, 1, sizeof(*attempt) + attempt->count * sizeof(*attempt->sets));
@@ -123,7 +130,7 @@ atomic_flush_start(struct coord *coord, const struct cmd_call *call, int64_t db,
     attempt->phase = attempt->count == 1 ? FLUSH_ALONE : FLUSH_HOLD;
     attempt->until = 1;
     *outcome = send_round(coord, coord->op, attempt);
-    return true;
+    return FLUSH_STARTED;
 }
 
 static struct outcome

@@ -21,10 +21,16 @@
 
 #include "coord/state.h"
 
-/* Start an attempt for coord->op. Return false if a set runs as a fork, so that
- * only a mergeable flush can succeed. */
-bool atomic_flush_start(struct coord *coord, const struct cmd_call *call,
-                        int64_t db, struct outcome *outcome);
+enum flush_start {
+    FLUSH_STARTED,         /* or it waits; *outcome is set */
+    FLUSH_MUST_MERGE,      /* a set runs as a fork */
+    FLUSH_CANNOT_COMPLETE, /* a set has neither a quorum nor W owners */
+};
+
+/* Start an attempt for coord->op, unless only a mergeable flush is possible. */
+enum flush_start atomic_flush_start(struct coord *coord,
+                                    const struct cmd_call *call, int64_t db,
+                                    struct outcome *outcome);
 /* All parts of a round have finished. */
 WARN_UNUSED struct outcome atomic_flush_join(struct coord *coord,
                                              struct op *op);

@@ -25,6 +25,7 @@ struct db_tally {
 
 /* What a slot's entries add up to. */
 struct tally {
+    int64_t candidates;
     uint64_t digest, buckets, large_bytes, paged;
     int64_t fresh;
     struct db_tally *dbs;
@@ -75,6 +76,7 @@ entry_ok(const struct store *store, uint32_t slot, const struct table *table,
     tally->paged += mapped_heap_has(store->heads, object);
     tally->digest ^= entry_digest(hash, object);
     tally->used++;
+    tally->candidates += place_is_candidate(place);
     if (object->flags & OBJECT_TOMBSTONE)
         return tombstone_ok(store, slot, place, tally);
     if (heat_of(place) > HEAT_TOP &&
@@ -145,6 +147,10 @@ slot_ok(const struct store *store, uint32_t slot_at, struct tally *tally)
         return false;
     }
     if (own.used != slot->used || own.digest != slot->digest) return false;
+    if (store->candidates.in_slot != NULL &&
+        store->candidates.in_slot[slot_at] != own.candidates)
+        return false;
+    tally->candidates += own.candidates;
     tally->buckets += own.buckets;
     tally->large_bytes += own.large_bytes;
     tally->paged += own.paged;
@@ -192,6 +198,7 @@ store_ok(const struct store *store)
     return atomic_load(&store->table_bytes) ==
                (int64_t)(tally.buckets * sizeof(struct bucket)) &&
            atomic_load(&store->evictor.fresh_count) == tally.fresh &&
+           store->candidates.count == tally.candidates &&
            store_paged_count(store) == tally.paged &&
            heap_ok(store->heap, tally.large_bytes);
 }

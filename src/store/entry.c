@@ -5,6 +5,7 @@
 #include "store/entry.h"
 
 #include "base/err.h"
+#include "store/candidates.h"
 #include "store/clock.h"
 #include "store/counts.h"
 #include "store/heat.h"
@@ -261,6 +262,8 @@ settle_expiry(struct store *store, struct found *found,
         counts_add_expiry(store, key->db, has ? 1 : -1);
     }
     if (has) slot_note_expiry(store, key->slot, found->table, expire_ms);
+    if (candidates_are_marked(store))
+        (void)candidates_update(store, key->slot, found->place);
 }
 
 /* An object that another one takes the place of. */
@@ -619,6 +622,8 @@ entry_unlink(struct store *store, struct found *found, struct object *object,
         counts_add_external(store, slot, object_external_bytes(object),
                             object_is_stub(object), -1);
     heat_release(store, found->place);
+    if (UNLIKELY(place_is_candidate(found->place)))
+        candidates_mark(store, slot_index(store, slot), found->place, false);
     table_remove(found->table, found->place);
     if (UNLIKELY(object_is_indirect(object)))
         layout_destroy(collection_of(object));

@@ -1,4 +1,7 @@
 src_libkula_a_SOURCES += \
+	src/store/candidates.c \
+	src/store/candidates.h \
+	src/store/candidates_pass.c \
 	src/store/causality.c \
 	src/store/causality.h \
 	src/store/check.c \
@@ -64,6 +67,8 @@ src_libkula_a_SOURCES += \
 	src/store/moving.h \
 	src/store/pinning.c \
 	src/store/pinning.h \
+	src/store/policy.c \
+	src/store/policy.h \
 	src/store/pressure.h \
 	src/store/provisional.c \
 	src/store/provisional.h \

@@ -21,12 +21,14 @@
 #include "store/state.h"
 
 #include "base/err.h"
+#include "store/candidates.h"
 #include "store/collection_defrag.h"
 #include "store/collection_tidy.h"
 #include "store/compression.h"
 #include "store/evict.h"
 #include "store/lookup.h"
 #include "store/order.h"
+#include "store/policy.h"
 #include "store/pressure.h"
 #include "store/reclaim.h"
 #include "store/replicate.h"
@@ -615,11 +617,11 @@ set_limits(struct store *store, uint64_t max_bytes, uint64_t goal_bytes,
     struct evictor *evictor = &store->evictor;
 
     /* Another worker must not evict for a limit that was meant to refuse. */
-    if (policy == POLICY_NOEVICTION) atomic_store(&evictor->policy, policy);
+    if (policy == POLICY_NOEVICTION) policy_set_default(store, policy);
     heap_set_limit(store->heap, goal_bytes);
     atomic_store(&evictor->goal_bytes, goal_bytes);
     atomic_store(&evictor->max_bytes, max_bytes);
-    atomic_store(&evictor->policy, policy);
+    policy_set_default(store, policy);
 }
 
 void
@@ -642,7 +644,8 @@ store_approach_limit(struct store *store, uint64_t max_bytes,
     if (before != 0 && atomic_load(&evictor->policy) != POLICY_NOEVICTION)
         start = min_u64(start, before);
     /* No limit, or one that leaves no space for keys, applies at once. */
-    if (order_of_store(store) == NULL || !evict_has_candidates(store, policy) ||
+    if (order_of_store(store) == NULL ||
+        !evict_has_candidates(store, policy_combined(store, policy)) ||
         max_bytes <= (uint64_t)atomic_load(&evictor->other_bytes))
         start = 0;
     set_limits(store, max_u64(start, max_bytes), max_bytes, policy);
@@ -721,6 +724,7 @@ store_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
     if (store->tier == NULL) compression_tick(store);
     collection_tidy(store, wall_ms);
     lock_take(&store->evictor.lock);
+    candidates_tick(store);
     collection_defrag_tick(store, (uint64_t)data_bytes(store));
     lock_drop(&store->evictor.lock);
     give_back(store, rss_bytes, max_bytes);

@@ -27,11 +27,14 @@ bool store_is_overfull(const struct store *store);
  * As store_limit, but a ring node that must evict starts from what it uses, and
  * descends with each store_step_limit. A node covers a shortage from the keys
  * that it leads, before the other primaries' evictions arrive. So a sudden
- * shortage would be evicted several times over. Neither call takes a lock.
+ * shortage would be evicted several times over. Neither call locks a slot.
  */
 void store_approach_limit(struct store *store, uint64_t max_bytes,
                           enum store_policy policy);
 void store_step_limit(struct store *store);
+
+/* Count the slot's keys, except those that rules protect. It must be locked. */
+uint32_t store_slot_candidates(const struct store *store, uint32_t slot);
 
 /* Record on a follower that a key was used at another owner, so that its rank
  * outlasts a failover. The slot must be locked. */

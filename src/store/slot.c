@@ -134,6 +134,7 @@ move_entries(struct store *store, struct table *from, struct table *halves[2])
             to = table_add(half, hash_tag(hash, half->depth), object);
             place_set_heat(to, place_heat(place));
             place_set_expiry(to, place_has_expiry(place));
+            place_set_candidate(to, place_is_candidate(place));
         }
     }
 }

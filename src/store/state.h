@@ -55,9 +55,9 @@ struct evictor {
     struct lock lock; /* one worker evicts at a time */
     struct hand fresh, main, drain;
     struct rng rng;
-    _Atomic uint64_t max_bytes;  /* maxmemory; 0: none */
-    _Atomic uint64_t goal_bytes; /* maxmemory, to which max_bytes descends */
-    _Atomic uint32_t policy;
+    _Atomic uint64_t max_bytes;    /* maxmemory; 0: none */
+    _Atomic uint64_t goal_bytes;   /* maxmemory, to which max_bytes descends */
+    _Atomic uint32_t policy;       /* see policy_combined() */
     _Atomic int64_t other_bytes;   /* resident, but neither heap nor tables */
     _Atomic int64_t fresh_count;   /* entries that are FRESH or AGED */
     struct ghosts *_Atomic ghosts; /* owned; NULL until needed */
@@ -71,6 +71,30 @@ struct evictor {
     uint32_t sampled, sampled_fresh;
     _Atomic uint64_t pressure_bytes; /* see pressure.h */
     _Atomic bool is_deferred;
+};
+
+/* policy.h */
+struct policies {
+    struct lock lock;                   /* for changes; taken last */
+    struct policy_rules *_Atomic rules; /* owned; may be NULL */
+    _Atomic uint32_t in_rules;          /* a bit for each policy in them */
+    _Atomic uint32_t fallback;          /* for keys without a rule */
+    _Atomic uint64_t version;           /* rises before and after a change */
+};
+
+/* Guarded by the evictor's lock. */
+struct candidate_pass {
+    uint32_t slot, rest_ticks;
+    uint64_t hash, version, bytes, disk_bytes;
+};
+
+/* candidates.h */
+struct candidates {
+    _Atomic int32_t *_Atomic in_slot; /* owned; NULL until the first rule */
+    _Atomic uint64_t version; /* of the policies, in the last whole pass */
+    _Atomic uint64_t protected_bytes, protected_disk_bytes;
+    struct candidate_pass pass;
+    _Atomic int64_t count;
 };
 
 #define LEAST_NONE UINT64_MAX
@@ -142,6 +166,7 @@ struct store {
     const struct store_order *_Atomic order; /* NULL: none */
     struct store_rules rules;                /* `of` NULL: none */
     struct store_listener listener;          /* `changed` NULL: none */
+    struct policies policies;
     struct hash_key hash_key;
     struct pool pool; /* memory of indirect collections */
     bool is_held;     /* a stand-in's copies, which are always sent whole */
@@ -150,6 +175,7 @@ struct store {
     struct hand tidy_hand;
     uint32_t expire_hand;  /* the slot where active expiry continues */
     uint32_t expire_table; /* and the table in its directory */
+    struct candidates candidates;
     struct evictor evictor;
     struct defrag defrag;
     /* databases.h: owned arrays by slot, NULL until they are needed. */

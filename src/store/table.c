@@ -98,6 +98,7 @@ resize(struct table *table, uint32_t buckets)
             to = put_entry(&larger, from.bucket->entry[i]);
             place_set_heat(to, place_heat(from));
             place_set_expiry(to, place_has_expiry(from));
+            place_set_candidate(to, place_is_candidate(from));
         }
     }
     mem_free(table->buckets);

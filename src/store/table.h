@@ -5,8 +5,9 @@
  *   | meta | tag:addr | tag:addr | ... 7 entries |
  *
  *   entry   16 bits of hash above a 48-bit address; 0: free
- *   meta    per entry 4 bits of heat and one "has an expiry"; and how many
- *           entries passed over this bucket because it was full
+ *   meta    per entry 4 bits of heat, one "has an expiry" and the mark of
+ *           candidates.h; and how many entries passed over this bucket because
+ *           it was full
  *
  * The home bucket of an entry is tag * buckets / 65536, so the order of homes
  * is the order of tags at every size: a table is made larger or smaller
@@ -84,6 +85,7 @@ enum {
     META_EXPIRY_SHIFT = BUCKET_ENTRIES * META_HEAT_BITS, /* 28 */
     META_PASSED_SHIFT = 40,
     META_PASSED_MAX = 255, /* stays there: the count is lost */
+    META_CANDIDATE_SHIFT = 48,
 };
 
 static inline uint32_t
@@ -114,6 +116,19 @@ place_set_expiry(struct place place, bool has)
 
     place.bucket->meta =
         has ? place.bucket->meta | bit : place.bucket->meta & ~bit;
+}
+
+static inline bool
+place_is_candidate(struct place place)
+{
+    return place.bucket->meta >> (META_CANDIDATE_SHIFT + place.at) & 1;
+}
+
+static inline void
+place_set_candidate(struct place place, bool is_candidate)
+{
+    place.bucket->meta ^= (uint64_t)(place_is_candidate(place) != is_candidate)
+                          << (META_CANDIDATE_SHIFT + place.at);
 }
 
 static inline uint32_t

@@ -8,6 +8,7 @@
 #include "store/collection_entry.h"
 #include "store/field_expiry.h"
 #include "store/lookup.h"
+#include "store/policy.h"
 #include "store/slot.h"
 #include "store/write_context.h"
 #include "types/change_set.h"
@@ -57,8 +58,9 @@ separate_from_past(struct collection *collection, struct store *store,
     past = max_u64(past, slot_floor(store, key->slot, key->db).bits);
     /* a floor removes elements, and a volatile policy must spare most keys */
     if (dead == NULL &&
-        (mode != CHANGE_UNFENCED || !store_evicts_volatile(store)))
-        past = max_u64(past, store_evicted(store, key->slot).bits);
+        (mode != CHANGE_UNFENCED ||
+         !policy_is_volatile(policy_of(store, key->db, key->name))))
+        past = max_u64(past, policy_evicted_through(store, key).bits);
     store_learn(store, key->slot, (struct stamp){past});
     if (mode == CHANGE_UNFENCED) {
         collection->stamp.bits = past;

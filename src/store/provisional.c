@@ -4,6 +4,7 @@
 #include "store/moving.h"
 #include "store/overwrite.h"
 #include "store/pinning.h"
+#include "store/policy.h"
 #include "store/state.h"
 #include "types/overlay.h"
 #include "version/counter.h"
@@ -176,13 +177,6 @@ store_follow_settings(struct store *like, const struct store *store)
     (void)tree_sweep(&like->pool, SWEEP_NODES);
 }
 
-bool
-store_may_evict_key(const struct store *store, bool has_expiry)
-{
-    return atomic_load(&store->evictor.policy) != POLICY_NOEVICTION &&
-           (has_expiry || !store_evicts_volatile(store));
-}
-
 /* The horizon passes a sender only if the ring has stopped waiting for it. */
 static bool
 may_be_outdated(const struct store *store, const struct cell *cell,
@@ -191,7 +185,8 @@ may_be_outdated(const struct store *store, const struct cell *cell,
     uint64_t horizon = store_forgotten(store, cell->key.slot).bits;
 
     return (horizon > since.bits && cell->oldest.bits <= horizon) ||
-           (store_may_evict_key(store, cell->record.expire_ms != 0) &&
+           (policy_may_evict(store, cell->key.db, cell->key.name,
+                             cell->record.expire_ms != 0) &&
             cell->oldest.bits <= store_evicted(store, cell->key.slot).bits);
 }
 

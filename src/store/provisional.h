@@ -49,7 +49,5 @@ WARN_UNUSED bool cell_join_at_primary(struct store *store,
 /* Housekeeping for a store from store_new_like(): follow the original's pinned
  * databases and conflict policy, and free deleted collections. Unlocked. */
 void store_follow_settings(struct store *like, const struct store *store);
-/* Return true if maxmemory-policy lets a key go. */
-bool store_may_evict_key(const struct store *store, bool has_expiry);
 
 #endif

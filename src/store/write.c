@@ -14,6 +14,7 @@
 #include "store/horizon.h"
 #include "store/lookup.h"
 #include "store/observer.h"
+#include "store/policy.h"
 #include "store/replicate.h"
 #include "store/rules.h"
 #include "store/slot.h"
@@ -217,7 +218,7 @@ absent_floor(struct store *store, const struct store_key *key, int64_t wall_ms)
     struct stamp gone = horizon_purged_through(store, key->slot, wall_ms);
 
     /* no higher: on the other side of a cut it may have been begun, too */
-    gone.bits = max_u64(gone.bits, store_evicted(store, key->slot).bits);
+    gone.bits = max_u64(gone.bits, policy_evicted_through(store, key).bits);
     if (gone.bits == 0 || gone.bits < floor.bits) return floor;
     store_learn(store, key->slot, gone);
     return stamp_next(gone, 0, 0);

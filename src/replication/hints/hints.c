@@ -1,6 +1,7 @@
 #include "replication/hints/hints.h"
 
 #include "store/overwrite.h"
+#include "store/policy.h"
 
 enum { EVICT_ENTRIES = 64, EVICT_SLOTS = 1024 };
 
@@ -39,7 +40,8 @@ evict_from(struct store *store, const struct store *keys, uint32_t slot)
     count = store_entries(store, slot, 0, EVICT_ENTRIES, entries, &next);
     for (uint32_t i = 0; i < count; i++) {
         if (store_head_of(store, slot, entries[i].hash, 0, &record) &&
-            store_may_evict_key(keys, record.expire_ms != 0))
+            policy_may_evict(keys, record.db, record.key,
+                             record.expire_ms != 0))
             overwrite_remove(store, slot, entries[i].hash);
     }
     store_unlock(store, slot);
@@ -54,8 +56,7 @@ hint_store_make_room(struct hint_store *hints, const struct store *keys,
 
     (void)hint_store_open(hints, keys);
     if (hint_store_fits(hints, bytes)) return true;
-    if (bytes > hints->max_bytes || !store_may_evict_key(keys, true))
-        return false;
+    if (bytes > hints->max_bytes || !policy_evicts_some(keys)) return false;
     for (uint32_t i = 0; i < slot_count && visited < EVICT_SLOTS; i++) {
         hints->hand = (hints->hand + 1) % slot_count;
         if (!evict_from(hints->store, keys, hints->hand)) continue;

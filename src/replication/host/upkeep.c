@@ -7,6 +7,7 @@
 #include "replication/host/reads.h"
 #include "replication/host/transactions.h"
 #include "replication/repair/changes.h"
+#include "store/policy.h"
 
 enum {
     HORIZON_MS = 5000,
@@ -149,7 +150,7 @@ raise_horizon(struct local_set *local)
 
     if (local_set_may_write(local)) {
         horizon.bits = min_u64(horizon.bits, limits->horizon.bits);
-    } else if (!limits->has_pressure || !store_may_evict_key(store, false)) {
+    } else if (!limits->has_pressure || !policy_evicts_all(store)) {
         return;
     }
     if (rset_info(local->log).position.index != local->horizon_index ||

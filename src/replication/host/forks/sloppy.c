@@ -6,6 +6,7 @@
 #include "replication/host/forks/hint_log.h"
 #include "replication/host/guard.h"
 #include "replication/repair/changes.h"
+#include "store/policy.h"
 
 enum { FULL_MS = 1000, RETURNING_MS = 2000 };
 
@@ -77,7 +78,7 @@ sloppy_allow_eviction(struct sets *sets)
     struct local_set *local;
     bool has_forked = false;
 
-    if (!store_may_evict_key(sets->config.store, true)) return false;
+    if (!policy_evicts_some(sets->config.store)) return false;
     for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
         struct rset_outage outage = rset_outage(local->log);
 

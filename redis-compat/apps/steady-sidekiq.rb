@@ -1,5 +1,6 @@
 # Sidekiq: produce jobs until the key "stop" exists. Each must run once, and the
-# worker, which loads this file too, must stay up.
+# worker, which loads this file too, must stay up. The argument is the time
+# between jobs, in ms.
 require "sidekiq"
 require "sidekiq/api"
 
@@ -31,7 +32,7 @@ def main
       CountRun.perform_async(total)
       total += 1
     end
-    sleep 0.005
+    sleep Float(ARGV.fetch(0, 5)) / 1000
   end
   raise "a job ran twice" unless Sidekiq.redis { |redis| redis.hvals(KEY) }.uniq == ["1"]
   raise "a job failed" unless Sidekiq::RetrySet.new.size.zero?

@@ -710,6 +710,8 @@ bool cmd_needs_auth(const struct cmd_call *call);
 bool cmd_has_connection(struct cmd_call *call);
 /* Return true if the node that the client asked has an LFU policy. */
 bool cmd_sees_lfu(const struct cmd_env *env, const struct client *client);
+/* Return true if maxmemory-policy or one of its rules evicts. */
+bool cmd_may_evict(const struct cmd_shared *shared);
 /* Integer argument or the usual error reply and false. */
 bool cmd_int_arg(struct cmd_call *call, uint32_t at, int64_t *value);
 bool cmd_arg_is(const struct cmd_call *call, uint32_t at, const char *lower);

@@ -9,6 +9,7 @@
 #include "command/key_locks.h"
 #include "command/reply_size.h"
 #include "command/txn/nest.h"
+#include "store/policy.h"
 
 enum {
     KEYS_ROOM_KEPT = 4096,  /* more is given back with the next tick */
@@ -173,7 +174,9 @@ cmd_env_refresh(struct cmd_env *env)
     env->limits.large_bytes =
         env->limits.measures_usage ? 0 : large_limit(settings);
     env->limits.ranks_by_writes =
-        settings_int(settings, SETTING_MAXMEMORY_POLICY) >= POLICY_ALLKEYS_LRM;
+        settings_int(settings, SETTING_MAXMEMORY_POLICY) >=
+            POLICY_ALLKEYS_LRM ||
+        policy_has_lrm_rule(env->shared->store);
     if (env->limits.ranks_by_writes) env->limits.has_read_rules = true;
     env->limits.us_per_tick = ticks_per_us > 0 ? 1 / ticks_per_us : 0;
     env->limits.clock_ticks = (uint64_t)(ticks_per_us * CLOCK_US);

@@ -6,6 +6,7 @@
 #include "command/command.h"
 #include "command/notify.h"
 #include "config/settings.h"
+#include "store/policy.h"
 #include "store/replicate.h"
 
 bool
@@ -22,7 +23,9 @@ peek_by_rules(struct cmd_call *call, const struct store_key *key,
 {
     struct object *object;
 
-    if (call->env->limits.ranks_by_writes && !(call->spec->flags & CMD_WRITE))
+    if (call->env->limits.ranks_by_writes && !(call->spec->flags & CMD_WRITE) &&
+        (policy_rules(call->store) == NULL ||
+         policy_of(call->store, key->db, key->name) >= POLICY_ALLKEYS_LRM))
         touch |= STORE_NO_TOUCH;
     object =
         store_get(call->store, key, (enum store_touch)touch, call->wall_ms);
@@ -77,6 +80,14 @@ cmd_sees_lfu(const struct cmd_env *env, const struct client *client)
     if (client->flags & CLIENT_PROXY) return (client->flags & CLIENT_LFU) != 0;
     policy = settings_int(env->shared->settings, SETTING_MAXMEMORY_POLICY);
     return policy == POLICY_ALLKEYS_LFU || policy == POLICY_VOLATILE_LFU;
+}
+
+bool
+cmd_may_evict(const struct cmd_shared *shared)
+{
+    return settings_int(shared->settings, SETTING_MAXMEMORY_POLICY) !=
+               POLICY_NOEVICTION ||
+           policy_evicts_some(shared->store);
 }
 
 bool

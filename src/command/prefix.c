@@ -5,6 +5,8 @@
  */
 #include "command/prefix.h"
 
+#include "config/policy_name.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -118,6 +120,15 @@ prefix_rule_init(struct prefix_rule *rule, struct bytes name)
     return true;
 }
 
+bool
+prefix_rule_has_options(const struct prefix_rule *rule)
+{
+    struct prefix_rule empty;
+
+    (void)prefix_rule_init(&empty, bytes_of(rule->name, rule->size));
+    return !rule_is(rule, &empty);
+}
+
 const char *
 prefix_conflict_name(enum prefix_conflict conflict)
 {
@@ -199,6 +210,22 @@ take_scope(uint8_t *to, struct bytes word, char why[PREFIX_WHY_BYTES])
 }
 
 static bool
+take_policy(struct prefix_rule *rule, struct bytes word,
+            char why[PREFIX_WHY_BYTES])
+{
+    int policy = policy_name_find(word);
+
+    if (rule->has_policy)
+        return refuse(why, "maxmemory-policy must be given only once");
+    if (policy < 0)
+        return refuse(why, "maxmemory-policy must be an eviction policy, such "
+                           "as noeviction or allkeys-lru");
+    rule->has_policy = true;
+    rule->policy = (uint8_t)policy;
+    return true;
+}
+
+static bool
 take_pair(struct prefix_rule *rule, struct bytes name, struct bytes value,
           char why[PREFIX_WHY_BYTES])
 {
@@ -227,9 +254,10 @@ take_pair(struct prefix_rule *rule, struct bytes name, struct bytes value,
         return take_word(&rule->conditional, value, "conditional-writes",
                          conditionals, why);
     }
-    return refuse(why,
-                  "expected n, r, w, mode, scope, conflict, compression or "
-                  "conditional-writes");
+    if (bytes_is_nocase(name, "maxmemory-policy"))
+        return take_policy(rule, value, why);
+    return refuse(why, "expected n, r, w, mode, scope, conflict, compression, "
+                       "conditional-writes or maxmemory-policy");
 }
 
 bool
@@ -291,5 +319,10 @@ prefix_rule_print(const struct prefix_rule *rule, struct buf *out)
         buf_must_printf(out, "%sconditional-writes %s", between,
                         prefix_conditional_name(
                             (enum prefix_conditional)rule->conditional));
+        between = " ";
+    }
+    if (rule->has_policy) {
+        buf_must_printf(out, "%smaxmemory-policy %s", between,
+                        policy_name_of(rule->policy));
     }
 }

@@ -6,6 +6,7 @@
  * change is a new table. Which ones are in force, all nodes agree on
  * (node/settings/agreed.c); here is what a rule is, as words and as text, and
  * how a key's is found. Key and database: a rule holds in all databases.
+ * Eviction policies are looked up in a table of their own (store/policy.h).
  */
 #ifndef COMMAND_PREFIX_H
 #define COMMAND_PREFIX_H
@@ -17,6 +18,7 @@ enum {
     PREFIXES_MAX = 64,
     PREFIX_BYTES_MAX = 64,
     PREFIX_WHY_BYTES = 128,
+    PREFIX_WORDS_MAX = 18, /* of a rule with all options */
 };
 
 /* The order of conflict-policy's values, after "not said". */
@@ -44,7 +46,10 @@ struct prefix_rule {
     uint8_t conflict;    /* enum prefix_conflict */
     uint8_t compression; /* enum prefix_compression */
     uint8_t conditional; /* enum prefix_conditional */
-    uint8_t size;        /* of the name: 1 .. PREFIX_BYTES_MAX */
+    bool has_policy;
+    uint8_t policy;   /* enum store_policy */
+    bool is_database; /* KULA.DATABASE: the name is its number */
+    uint8_t size;     /* of the name: 1 .. PREFIX_BYTES_MAX */
     char name[PREFIX_BYTES_MAX];
 };
 
@@ -69,11 +74,13 @@ bool prefixes_add(struct prefixes *prefixes, const struct prefix_rule *rule);
 bool prefix_rule_init(struct prefix_rule *rule, struct bytes name);
 /*
  * "n 2 r 2 w 2 mode strict scope local conflict lww compression no
- * conditional-writes safe", any of them, in any order, each once.
- * False: `why` says what is wrong with which word.
+ * conditional-writes safe maxmemory-policy noeviction", any of them, in any
+ * order, each once. False: `why` says what is wrong with which word.
  */
 bool prefix_rule_parse(struct prefix_rule *rule, const struct bytes *words,
                        uint32_t count, char why[PREFIX_WHY_BYTES]);
+/* Return true if it sets anything but the eviction policy. */
+bool prefix_rule_has_options(const struct prefix_rule *rule);
 /* The same text; nothing for an empty rule. */
 void prefix_rule_print(const struct prefix_rule *rule, struct buf *out);
 const char *prefix_conflict_name(enum prefix_conflict conflict);

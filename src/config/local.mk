@@ -11,6 +11,8 @@ src_libkula_a_SOURCES += \
 	src/config/line.h \
 	src/config/load.c \
 	src/config/names.c \
+	src/config/policy_name.c \
+	src/config/policy_name.h \
 	src/config/renames.c \
 	src/config/renames.h \
 	src/config/rewrite.c \

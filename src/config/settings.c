@@ -332,7 +332,8 @@ add_seeds(struct buf *sum, const char *old, const char *more)
     }
 }
 
-/* Lines of a file add up for `save` and `ring-seeds`, until an empty one. */
+/* Lines of a file add up for `save`, `ring-seeds` and eviction rules, until an
+ * empty one. */
 static int
 add_lines(const struct settings *settings, enum setting id, struct value *value,
           char why[SETTING_WHY_BYTES])
@@ -341,7 +342,9 @@ add_lines(const struct settings *settings, enum setting id, struct value *value,
     struct buf sum = {0};
     char *old;
 
-    if (id != SETTING_SAVE && id != SETTING_RING_SEEDS) return ERR_OK;
+    if (id != SETTING_SAVE && id != SETTING_RING_SEEDS &&
+        row->kind != KIND_POLICY_RULES)
+        return ERR_OK;
     if (settings->is_frozen || value->text[0] == '\0') return ERR_OK;
     if (!settings_is_set(settings, id)) return ERR_OK;
     old = settings_text(settings, id);

@@ -29,6 +29,7 @@ enum setting_kind {
     KIND_SEEDS, /* at most most */
     KIND_REPLICAS,
     KIND_SAVE,
+    KIND_POLICY_RULES, /* pairs of a prefix or database and a policy */
     KIND_HOST_PORT,
     KIND_OOM_VALUES,
     KIND_PERCENTILES,

@@ -12,6 +12,7 @@
 #include "config/check.h"
 #include "config/events.h"
 #include "config/line.h"
+#include "config/policy_name.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -400,6 +401,44 @@ fail:
 }
 
 static int
+check_rule_subject(struct reading *in, struct bytes word)
+{
+    int64_t last = table_row(SETTING_DATABASES)->most - 1, db;
+
+    if (in->id == SETTING_DATABASE_POLICY) {
+        if (number_parse_int(word, &db) && db >= 0 && db <= last) return ERR_OK;
+        return bad(in, ERR_RANGE, "a database is a number from 0 to %lld",
+                   (long long)last);
+    }
+    if (word.size > 0 && word.size <= POLICY_NAME_PREFIX_MAX &&
+        memchr(word.data, ' ', word.size) == NULL)
+        return ERR_OK;
+    return bad(in, ERR_RANGE, "a prefix has 1 to %d bytes and no spaces",
+               POLICY_NAME_PREFIX_MAX);
+}
+
+static int
+read_policy_rules(struct reading *in)
+{
+    if (in->count % 2 != 0)
+        return bad(in, ERR_SYNTAX, "each prefix or database needs a policy");
+    if (in->count > (uint64_t)in->row->most) {
+        return bad(in, ERR_RANGE, "too many rules: at most %lld",
+                   (long long)in->row->most / 2);
+    }
+    for (uint32_t i = 0; i < in->count; i += 2) {
+        int err = check_rule_subject(in, in->args[i]);
+
+        if (err != ERR_OK) return err;
+        if (policy_name_find(in->args[i + 1]) < 0) {
+            return bad(in, ERR_SYNTAX, "a policy is one of the following: %s",
+                       table_listed(SETTING_MAXMEMORY_POLICY));
+        }
+    }
+    return keep_words(in);
+}
+
+static int
 read_host_port(struct reading *in)
 {
     int64_t port;
@@ -527,6 +566,7 @@ read_kind(struct reading *in)
     case KIND_SEEDS: return read_seeds(in);
     case KIND_REPLICAS: return read_replicas(in);
     case KIND_SAVE: return read_save(in);
+    case KIND_POLICY_RULES: return read_policy_rules(in);
     case KIND_HOST_PORT: return read_host_port(in);
     case KIND_OOM_VALUES: return read_oom_values(in);
     case KIND_PERCENTILES: return read_percentiles(in);

@@ -73,6 +73,8 @@ write_json(const redisReply *list, bool is_agreed, struct buf *out)
         json_text(&json, "conditional_writes",
                   value_text(rule, "conditional-writes"));
         json_text(&json, "scope", value_text(rule, "scope"));
+        json_text(&json, "maxmemory_policy",
+                  value_text(rule, "maxmemory-policy"));
         json_close(&json, '}');
     }
     json_close(&json, ']');
@@ -111,8 +113,8 @@ static void
 write_table(const struct ctl *ctl, const redisReply *list, struct buf *out)
 {
     static const char *const heads[] = {
-        "PREFIX",   ">N",          ">R",          ">W",   "MODE",
-        "CONFLICT", "COMPRESSION", "CONDITIONAL", "SCOPE"};
+        "PREFIX",   ">N",          ">R",          ">W",    "MODE",
+        "CONFLICT", "COMPRESSION", "CONDITIONAL", "SCOPE", "EVICTION"};
     struct table table;
     size_t i;
 
@@ -129,6 +131,7 @@ write_table(const struct ctl *ctl, const redisReply *list, struct buf *out)
         put_word(&table, value_text(rule, "compression"));
         put_word(&table, value_text(rule, "conditional-writes"));
         put_word(&table, value_text(rule, "scope"));
+        put_word(&table, value_text(rule, "maxmemory-policy"));
     }
     table_write(&table, out);
     table_discard(&table);

@@ -33,7 +33,7 @@ enum {
 struct fellow {
     uint32_t shared; /* slots that it owns and this node leads */
     uint32_t led;    /* slots that it leads and this node owns */
-    uint64_t keys;   /* in the slots that it leads */
+    uint64_t keys;   /* unprotected, in the slots that it leads */
     uint64_t debt;   /* bytes to evict for it */
     uint64_t credit; /* bytes recently evicted in `shared` without its asking */
 };
@@ -95,8 +95,7 @@ count_slot(struct ring *ring, uint32_t slot, const struct ring_list *list)
 
     store_lock(view->store, slot);
     is_led = may_evict(ring, slot);
-    keys = store_slot_entries(view->store, slot) -
-           store_slot_tombstones(view->store, slot);
+    keys = store_slot_candidates(view->store, slot);
     store_unlock(view->store, slot);
     primary = is_led ? view->self : ring_primary(ring, slot);
     if (primary == view->self && !is_led) return;

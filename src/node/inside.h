@@ -349,7 +349,7 @@ struct ring_letter {
 struct ring_retired {
     struct ring_retired *next;
     struct ring_map *map;
-    struct prefixes *prefixes;
+    void *prefixes; /* struct prefixes or struct policy_rules */
     struct placement *placement;
     uint64_t turns[64]; /* of each worker, when it was retired */
 };
@@ -603,16 +603,18 @@ void ring_free_retired(struct ring *ring);
 void ring_retire_map(struct ring *ring, struct ring_map *map);
 /* A table that others may still be reading; ring->lock is held. */
 void ring_retire_placement(struct ring *ring, struct placement *placement);
-void ring_retire_prefixes(struct ring *ring, struct prefixes *prefixes);
+void ring_retire_prefixes(struct ring *ring, void *prefixes);
 
 /* agreed.c: settings of the whole ring; worker 0. */
 void agreed_start(struct ring *ring);
 /* Publishes what was set here, takes over what is news. Not before the store
  * has the ring's key. Return false if there was no news. */
 bool agreed_take(struct worker *worker);
+/* Apply the saved eviction rules, before any key is loaded. */
+void agreed_recall(struct ring *ring);
 /* Another ring has other ones. */
 void agreed_forget(struct ring *ring);
-/* KULA.PREFIX SET, DEL: any worker. */
+/* SET and DEL of KULA.PREFIX and KULA.DATABASE: any worker. */
 const char *agreed_prefix(struct cmd_call *call,
                           const struct prefix_rule *rule);
 

@@ -25,6 +25,7 @@
 #include "node/reports/report.h"
 #include "node/sentinel_host.h"
 #include "node/settings/agreed.h"
+#include "node/settings/eviction_rules.h"
 #include "node/shard_view.h"
 #include "pubsub/hub.h"
 #include "pubsub/waiters.h"
@@ -335,6 +336,8 @@ node_new(const struct node_config *config)
         node->ring = ring_new(node, config);
         ring_begin(node);
     } else {
+        mem_free(policy_set_rules(node->shared.store,
+                                  eviction_rules_new(node->shared.settings)));
         lone_begin(node);
     }
     access_begin(node);

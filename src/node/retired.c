@@ -51,7 +51,7 @@ ring_retire_placement(struct ring *ring, struct placement *placement)
 }
 
 void
-ring_retire_prefixes(struct ring *ring, struct prefixes *prefixes)
+ring_retire_prefixes(struct ring *ring, void *prefixes)
 {
     struct ring_retired *retired;
 
@@ -87,6 +87,8 @@ ring_free_retired(struct ring *ring)
 {
     free_turned(ring->node, &ring->retired);
     if (!atomic_load(&ring->has_old_prefixes)) return;
+    /* The loader's thread reads the rules too, and has no turns. */
+    if (atomic_load(&ring->node->shared.loading.is_on)) return;
     lock_take(&ring->lock);
     free_turned(ring->node, &ring->old_prefixes);
     atomic_store(&ring->has_old_prefixes, ring->old_prefixes != NULL);

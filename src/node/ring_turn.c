@@ -205,6 +205,7 @@ ring_new(struct node *node, const struct node_config *config)
     ring->is_stale = true;
     ring_members_start(ring, config);
     ring_config_recall(ring);
+    agreed_recall(ring);
     topology_host_start(ring);
     placement_host_start(ring);
     feature_update(ring);

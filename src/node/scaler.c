@@ -12,6 +12,7 @@
 #include "node/inside.h"
 #include "node/settings/agreed.h"
 #include "node/storage/disk_limit.h"
+#include "store/policy.h"
 #include "store/pressure.h"
 #include "topology/autoscale.h"
 #include "topology/gauges.h"
@@ -59,14 +60,18 @@ free_bytes(uint64_t used, uint64_t capacity)
 /*
  * Memory pressure is how close the node is to refusing writes. A node that
  * evicts, or moves values to disk, fills any amount of memory by design, so its
- * memory is no reason to grow.
+ * memory is no reason to grow. Where rules protect only some keys, the node
+ * counts as one that does not evict and holds just those.
  */
 static void
 measure_storage(const struct ring *ring, uint64_t *gauges)
 {
     const struct cmd_shared *shared = &ring->node->shared;
-    bool evicts =
-        ring_setting(ring, SETTING_MAXMEMORY_POLICY) != POLICY_NOEVICTION;
+    bool is_mixed = policy_rules(shared->store) != NULL &&
+                    policy_evicts_some(shared->store) &&
+                    !policy_evicts_all(shared->store);
+    bool evicts = cmd_may_evict(shared) && !is_mixed;
+    uint64_t protected_bytes = policy_protected_bytes(shared->store);
     uint64_t capacity = (uint64_t)ring_setting(ring, SETTING_MAXMEMORY), used;
     struct store_stats stats;
 
@@ -75,12 +80,18 @@ measure_storage(const struct ring *ring, uint64_t *gauges)
            min_u64(stats.used_bytes, stats.heap_bytes - stats.object_bytes);
     gauges[GAUGE_DATA] = stats.object_bytes + stats.table_bytes;
     gauges[GAUGE_PAYLOAD] = stats.object_bytes;
+    if (is_mixed) {
+        used = used - min_u64(used, gauges[GAUGE_DATA]) + protected_bytes;
+        gauges[GAUGE_DATA] = protected_bytes;
+    }
     gauges[GAUGE_FREE] = free_bytes(used, capacity);
     if (atomic_load(&shared->log) != NULL) {
         used = info_live_bytes(shared->store);
         capacity = disk_limit_capacity(shared->settings);
-        gauges[GAUGE_DATA] = max_u64(gauges[GAUGE_DATA], used);
         gauges[GAUGE_PAYLOAD] = max_u64(stats.object_bytes, used);
+        if (is_mixed)
+            used = protected_bytes + policy_protected_disk_bytes(shared->store);
+        gauges[GAUGE_DATA] = max_u64(gauges[GAUGE_DATA], used);
         gauges[GAUGE_FREE] = min_u64(evicts ? gauges[GAUGE_FREE] : UINT64_MAX,
                                      free_bytes(used, capacity));
     }

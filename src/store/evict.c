@@ -5,6 +5,7 @@
 #include "store/evict.h"
 
 #include "base/err.h"
+#include "store/candidates.h"
 #include "store/causality.h"
 #include "store/clock.h"
 #include "store/counts.h"
@@ -14,6 +15,7 @@
 #include "store/lookup.h"
 #include "store/observer.h"
 #include "store/order.h"
+#include "store/policy.h"
 #include "store/replicate.h"
 #include "store/slot.h"
 #include "store/store.h"
@@ -37,12 +39,6 @@ enum {
     REST_MS = 100,  /* of the main hand, after a gentle search has given up */
     LAPS_MOST = 16, /* enough for alternating hands to cool any entry */
 };
-
-static bool
-is_volatile_policy(uint32_t policy)
-{
-    return policy >= POLICY_VOLATILE_LRU && policy != POLICY_ALLKEYS_LRM;
-}
 
 /* A few large values may be all that is wanted. */
 static bool
@@ -88,12 +84,6 @@ spill(struct store *store, struct found *found, struct search *search)
     return true;
 }
 
-bool
-store_evicts_volatile(const struct store *store)
-{
-    return is_volatile_policy(atomic_load(&store->evictor.policy));
-}
-
 static void
 evict(struct store *store, struct found *found, struct search *search)
 {
@@ -137,14 +127,11 @@ may_evict(const struct store *store, const struct search *search, uint32_t slot)
 bool
 evict_external(struct store *store, struct found *found, int64_t wall_ms)
 {
-    struct search search = {.policy = atomic_load_explicit(
-                                &store->evictor.policy, memory_order_relaxed),
-                            .wall_ms = wall_ms};
+    struct search search = {.wall_ms = wall_ms};
+    uint32_t slot = slot_index(store, found->slot);
 
-    if (search.policy == POLICY_NOEVICTION) return false;
-    if (is_volatile_policy(search.policy) && !place_has_expiry(found->place))
-        return false;
-    if (!may_evict(store, &search, slot_index(store, found->slot)))
+    if (!candidates_update(store, slot, found->place) ||
+        !may_evict(store, &search, slot))
         return false;
     evict(store, found, &search);
     slot_shrink_table(store, found->table);
@@ -257,6 +244,40 @@ hand_volatile_table(struct store *store, struct slot *slot, struct hand *hand)
     return NULL;
 }
 
+/* Move the hand to a slot that may have a victim. */
+static void
+skip_slots(struct store *store, struct hand *hand, struct search *search)
+{
+    uint32_t skipped = 0;
+
+    if (!search->is_by_marks) {
+        if (policy_is_volatile(search->policy)) skip_lasting_slots(store, hand);
+        return;
+    }
+    for (; skipped < store->slot_count &&
+           store->candidates.in_slot[hand->slot] == 0;
+         skipped++)
+        slot_hand_next(store, hand);
+    search->passed += skipped;
+    search->barren += skipped;
+}
+
+/* Return NULL if the hand is done with its slot, which is locked. */
+static struct table *
+table_to_judge(struct store *store, struct hand *hand, struct search *search)
+{
+    struct slot *slot = &store->slots[hand->slot];
+
+    if (!may_evict(store, search, hand->slot)) return NULL;
+    if (search->is_by_marks) {
+        if (store->candidates.in_slot[hand->slot] == 0) return NULL;
+        search->barren = 0; /* however many protected keys come first */
+    } else if (policy_is_volatile(search->policy)) {
+        return hand_volatile_table(store, slot, hand);
+    }
+    return slot_hand_table(slot, hand);
+}
+
 _Static_assert(HEAT_RETURNED < 12 && HEAT_EXTERNAL >= 12 &&
                    HEAT_TOMBSTONE >= 12,
                "the upper two bits tell what is in memory");
@@ -308,19 +329,17 @@ static void
 sweep(struct store *store, struct hand *hand, bool is_fresh_hand,
       struct search *search)
 {
-    bool is_volatile = is_volatile_policy(search->policy);
+    bool is_volatile = policy_is_volatile(search->policy);
     uint64_t before = search->evicted, seen = search->seen;
     uint32_t at, looked, i;
     struct table *table;
     struct slot *slot;
 
-    if (is_volatile) skip_lasting_slots(store, hand);
+    skip_slots(store, hand, search);
     at = hand->slot;
     slot = &store->slots[at];
     store_lock(store, at);
-    table = !may_evict(store, search, at) ? NULL
-            : is_volatile ? hand_volatile_table(store, slot, hand)
-                          : slot_hand_table(slot, hand);
+    table = table_to_judge(store, hand, search);
     if (table != NULL && !search->is_to_disk)
         prefetch_victims(table, hand->bucket,
                          is_fresh_hand ? HEAT_AGED : HEAT_MAIN);
@@ -335,12 +354,15 @@ sweep(struct store *store, struct hand *hand, bool is_fresh_hand,
             if (bucket->entry[i] == 0) continue;
             if (search->is_to_disk && !is_in_memory(meta, i)) continue;
             if (heat_of(found.place) == HEAT_TOMBSTONE) continue;
+            if (search->is_by_marks && !place_is_candidate(found.place))
+                continue;
             search->seen++;
             if (is_volatile && !place_has_expiry(found.place)) continue;
             store->evictor.sampled++;
             store->evictor.sampled_fresh += heat_of(found.place) < HEAT_MAIN;
             if (!judge(store, search, found.place, is_fresh_hand)) continue;
             if (!search->is_to_disk) {
+                if (!candidates_update(store, at, found.place)) continue;
                 evict(store, &found, search);
             } else if (!spill(store, &found, search)) {
                 continue;
@@ -365,20 +387,18 @@ sweep(struct store *store, struct hand *hand, bool is_fresh_hand,
 static void
 sweep_for_one(struct store *store, struct hand *hand, struct search *search)
 {
-    bool is_volatile = is_volatile_policy(search->policy);
+    bool is_volatile = policy_is_volatile(search->policy);
     struct found best = {NULL, NULL, {NULL, 0}, 0, false};
     int64_t best_at = INT64_MAX;
     struct table *table;
     struct slot *slot;
     uint32_t at, i;
 
-    if (is_volatile) skip_lasting_slots(store, hand);
+    skip_slots(store, hand, search);
     at = hand->slot;
     slot = &store->slots[at];
     store_lock(store, at);
-    table = !may_evict(store, search, at) ? NULL
-            : is_volatile ? hand_volatile_table(store, slot, hand)
-                          : slot_hand_table(slot, hand);
+    table = table_to_judge(store, hand, search);
     for (i = 0; table != NULL && i < HAND_BUCKETS * BUCKET_ENTRIES; i++) {
         uint32_t b = hand->bucket + i / BUCKET_ENTRIES;
         struct place place;
@@ -389,6 +409,7 @@ sweep_for_one(struct store *store, struct hand *hand, struct search *search)
         if (place.bucket->entry[place.at] == 0) continue;
         if (heat_of(place) == HEAT_TOMBSTONE) continue;
         if (is_volatile && !place_has_expiry(place)) continue;
+        if (search->is_by_marks && !place_is_candidate(place)) continue;
         expiry = search->policy == POLICY_VOLATILE_TTL
                      ? object_expiry_ms(place_object(place))
                      : (int64_t)(rng_next(&store->evictor.rng) >> 1);
@@ -396,7 +417,7 @@ sweep_for_one(struct store *store, struct hand *hand, struct search *search)
         best_at = expiry;
         best.place = place;
     }
-    if (best.place.bucket != NULL) {
+    if (best.place.bucket != NULL && candidates_update(store, at, best.place)) {
         best.slot = slot;
         best.table = table;
         evict(store, &best, search);
@@ -414,21 +435,40 @@ sweep_for_one(struct store *store, struct hand *hand, struct search *search)
 static bool
 is_nothing_left(const struct store *store, uint32_t policy)
 {
-    return is_volatile_policy(policy) ? counts_all_expires(store) == 0
+    return policy_is_volatile(policy) ? counts_all_expires(store) == 0
                                       : counts_all_keys(store) == 0;
 }
 
 bool
 evict_has_candidates(const struct store *store, uint32_t policy)
 {
-    return policy != POLICY_NOEVICTION && !is_nothing_left(store, policy);
+    if (policy == POLICY_NOEVICTION) return false;
+    if (!candidates_are_marked(store)) return !is_nothing_left(store, policy);
+    return candidates_are_stale(store) || store->candidates.count > 0;
 }
 
-/* Return true if the search may only take from the slots this node leads. */
+/* Follow changes of policy, and return true if a victim may be left. */
+static bool
+may_continue(struct store *store, struct search *search)
+{
+    if (search->is_to_disk) return counts_all_keys(store) > 0;
+    search->policy = atomic_load(&store->evictor.policy);
+    search->is_by_marks = candidates_are_marked(store);
+    while (search->policy != POLICY_NOEVICTION && candidates_are_stale(store)) {
+        candidates_step(store);
+        search->barren = 0;
+        if (store->candidates.count > 0) break;
+    }
+    return evict_has_candidates(store, search->policy);
+}
+
+/* Return true if the search may only take marked entries, or from the slots
+ * this node leads. */
 static bool
 is_restricted(const struct store *store, const struct search *search)
 {
-    return store->hooks.may_evict != NULL && !search->is_to_disk;
+    return search->is_by_marks ||
+           (store->hooks.may_evict != NULL && !search->is_to_disk);
 }
 
 /*
@@ -459,10 +499,11 @@ is_fresh_turn(struct store *store, const struct search *search, uint64_t total)
 }
 
 /* So many looks in vain are a turn of both hands through slots where nothing
- * may go: only in a ring. */
+ * may go: only in a ring, or with rules. */
 static uint64_t
-barren_most(const struct store *store)
+barren_most(const struct store *store, const struct search *search)
 {
+    if (search->is_by_marks) return (uint64_t)store->slot_count * 4;
     if (store->hooks.may_evict == NULL) return UINT64_MAX;
     return (uint64_t)store->slot_count * 4 +
            (uint64_t)atomic_load_explicit(&store->ring->tombstones,
@@ -499,8 +540,7 @@ evict_batch(struct store *store, struct search *search, uint32_t wanted)
         policy >= POLICY_ALLKEYS_LRM;
 
     search->spares_stubs = store->tier == NULL;
-    if (policy == POLICY_NOEVICTION) return 0;
-    if (is_nothing_left(store, policy)) return 0;
+    if (!may_continue(store, search)) return 0;
     if (!heat_has_ghosts(store)) heat_make_ghosts(store);
     if (search->is_to_disk)
         total -= min_u64(total, store_external_count(store));
@@ -518,8 +558,8 @@ evict_batch(struct store *store, struct search *search, uint32_t wanted)
 
         search->sweeps++;
 
-        if (left % LOOK_AGAIN == 0 && is_nothing_left(store, policy)) break;
-        if (search->barren > barren_most(store)) break;
+        if (left % LOOK_AGAIN == 0 && !may_continue(store, search)) break;
+        if (search->barren > barren_most(store, search)) break;
         if (!is_heat) {
             sweep_for_one(store, &evictor->main, search);
             continue;
@@ -527,7 +567,7 @@ evict_batch(struct store *store, struct search *search, uint32_t wanted)
         if (search->is_gentle && gives_up(store, search)) break;
         if (search->is_gentle && is_resting(store, search)) is_fresh = true;
         /* volatile entries may all be on the other side */
-        if (is_volatile_policy(policy) && !is_restricted(store, search) &&
+        if (policy_is_volatile(policy) && !is_restricted(store, search) &&
             (left & 64))
             is_fresh = !is_fresh;
         sweep(store, is_fresh ? &evictor->fresh : &evictor->main, is_fresh,

@@ -22,6 +22,7 @@ struct search {
     /* Give up after two laps without a victim, and rest the main hand. More
      * laps would cool the hot keys before anyone can read them again. */
     bool is_gentle;
+    bool is_by_marks;  /* judge only the entries that candidates.h has marked */
     bool is_to_disk;   /* move values to disk instead of evicting keys */
     bool is_sparse;    /* collections take much of the memory, in few entries */
     bool is_hurried;   /* take any entry, however warm */

@@ -185,8 +185,6 @@ struct store_order {
 };
 /* `order` is borrowed for as long as the store is used. Thread-safe. */
 void store_set_order(struct store *store, const struct store_order *order);
-/* Return true if the policy evicts only keys with an expiry. */
-bool store_evicts_volatile(const struct store *store);
 void store_set_evict_hooks(struct store *store,
                            const struct store_evict_hooks *hooks);
 /* Raise evicted-through to `newest`, and drop the key unless it is newer or a

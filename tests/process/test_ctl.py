@@ -442,10 +442,10 @@ def look_at_quorums(nodes):
         return code == 0 and report["prefixes"] == [
             {"prefix": "session:", "n": 0, "r": 1, "w": 3, "mode": "",
              "conflict": "", "compression": "", "conditional_writes": "",
-             "scope": ""},
+             "scope": "", "maxmemory_policy": ""},
             {"prefix": "a \n\xe9", "n": 3, "r": 0, "w": 0, "mode": "strict",
              "conflict": "", "compression": "", "conditional_writes": "",
-             "scope": ""}]
+             "scope": "", "maxmemory_policy": ""}]
 
     check(wait_until(listed), "all nodes know the prefixes",
           ctl("-p", nodes[1].port, "prefixes"))

@@ -181,6 +181,19 @@ def test_full_cache_neither_grows_nor_shrinks(start_ring):
 
 
 @pytest.mark.full
+def test_only_protected_memory_is_pressure(start_ring):
+    ring = with_spares(start_ring(
+        3, *QUICK, "--maxmemory", "128mb", "--scale-memory-high", 70,
+        "--maxmemory-policy-prefix", "page:", "allkeys-lru"), 1)
+    write(ring[0], {f"page:{i}": os.urandom(8000) for i in range(16000)})
+    assert ring[0].info()["evicted_keys"] > 0
+    assert events(ring[0], "scale-out") == []
+    ring[0].call("KULA.PREFIX", "SET", "page:", "maxmemory-policy",
+                 "volatile-lru")
+    wait_event(ring[0], "scale-out", "above scale-memory-high")
+
+
+@pytest.mark.full
 def test_memory_pressure_adds_only_the_nodes_needed(start_ring):
     ring = with_spares(start_ring(
         3, *QUICK, "--maxmemory", "200mb", "--rdbcompression", "no",

@@ -43,6 +43,7 @@ void admin_echo(struct cmd_call *call);
 void admin_hello(struct cmd_call *call);
 void admin_help(struct cmd_call *call);
 void admin_info(struct cmd_call *call);
+void admin_kula_database(struct cmd_call *call);
 void admin_kula_prefix(struct cmd_call *call);
 void admin_kula_quorum(struct cmd_call *call);
 void admin_lastsave(struct cmd_call *call);

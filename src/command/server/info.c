@@ -11,8 +11,10 @@
 #include "command/server/admin.h"
 #include "command/server/info_stats.h"
 #include "command/server/save.h"
+#include "config/policy_name.h"
 #include "pubsub/hub.h"
 #include "pubsub/waiters.h"
+#include "store/policy.h"
 #include "store/tier.h"
 
 #include <stdio.h>
@@ -270,6 +272,24 @@ put_setting(struct info *info, const char *name, enum setting id)
     buf_deinit(&text);
 }
 
+/* Job queues read maxmemory_policy to learn whether their keys are safe. */
+static void
+info_eviction(struct info *info)
+{
+    const struct store *store = info->shared->store;
+    const struct policy_rules *rules = policy_rules(store);
+    struct policy_rule rule =
+        policy_get_database(rules, info->call->client->db);
+
+    if (rule.is_set) {
+        put(info, "maxmemory_policy", policy_name_of(rule.policy));
+    } else {
+        put_setting(info, "maxmemory_policy", SETTING_MAXMEMORY_POLICY);
+    }
+    put_int(info, "maxmemory_policy_rules", rules != NULL ? rules->count : 0);
+    put_size(info, "used_memory_protected", policy_protected_bytes(store));
+}
+
 static void
 info_memory_section(struct info *info)
 {
@@ -279,7 +299,7 @@ info_memory_section(struct info *info)
     info_memory_used(info, &memory);
     put_size(info, "maxmemory",
              (uint64_t)settings_int(info->shared->settings, SETTING_MAXMEMORY));
-    put_setting(info, "maxmemory_policy", SETTING_MAXMEMORY_POLICY);
+    info_eviction(info);
     buf_must_printf(
         info->out,
         "allocator_frag_ratio:%.2f\r\nallocator_frag_bytes:%lld\r\n"

@@ -302,6 +302,13 @@ enum {
 
 /* clang-format off */
 const struct cmd_spec cmd_kula_table[] = {
+    {.name = "kula.database", .group = "server",
+     .args_min = 2, .args_max = CMD_ARGS_ANY,
+     .flags = CMD_ADMIN | CMD_STALE | CMD_NO_MULTI, .level = FEATURE_LEVEL_5,
+     .run = admin_kula_database, .acl = "admin slow dangerous",
+     .since = "0.3.0", .complexity = "O(N), N databases",
+     .summary = "Shows or changes the eviction policy of a database.",
+     .syntax = "subcommand [index] [name value]"},
     {.name = "kula.hints", .group = "server",
      .args_min = 1, .args_max = 1, .flags = SHOWS,
      .run = kula_hints, .acl = "admin slow dangerous",

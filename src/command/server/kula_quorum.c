@@ -2,11 +2,14 @@
  * KULA.QUORUM: R, W, mode and scope of a connection. KULA.PREFIX: those,
  * copies, the conflict policy and packing of keys that begin alike. What they
  * do is coord/'s and store/'s; here is what they may be.
+ * KULA.DATABASE: the eviction policy of a database.
  */
 #include "command/server/admin.h"
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "config/policy_name.h"
+#include "store/policy.h"
 
 #include <stdio.h>
 
@@ -78,7 +81,8 @@ admin_kula_quorum(struct cmd_call *call)
         reply_errorf(call->reply, "ERR %s", why);
     } else if (said.copies != 0 || said.conflict != PREFIX_CONFLICT_NOT_SAID ||
                said.compression != PREFIX_COMPRESSION_NOT_SAID ||
-               said.conditional != PREFIX_CONDITIONAL_UNSET) {
+               said.conditional != PREFIX_CONDITIONAL_UNSET ||
+               said.has_policy) {
         reply_error(call->reply,
                     "ERR KULA.QUORUM accepts only R, W, MODE and SCOPE");
     } else {
@@ -112,15 +116,32 @@ put_word(struct reply *reply, const char *name, uint8_t said, const char *word)
     }
 }
 
-static void
-put_rule(struct reply *reply, const struct prefix_rule *rule)
+static const struct policy_rules *
+policies(const struct cmd_call *call)
 {
+    return policy_rules(call->env->shared->store);
+}
+
+static void
+put_policy(struct reply *reply, struct policy_rule rule)
+{
+    reply_bulk_str(reply, "maxmemory-policy");
+    reply_bulk_str(reply, policy_name_of(rule.policy));
+}
+
+/* `options` is NULL if the prefix has only an eviction policy. */
+static void
+put_rule(struct reply *reply, const struct prefix_rule *options,
+         struct policy_rule eviction)
+{
+    static const struct prefix_rule none = {0};
+    const struct prefix_rule *rule = options != NULL ? options : &none;
     uint8_t mode = rule->quorum.mode, conflict = rule->conflict,
             compression = rule->compression, scope = rule->quorum.scope;
 
-    /* Rules without a scope or conditional-writes keep their six fields, so
+    /* Rules without the newer options keep their six fields, so
      * that kula-ctl sees equal rules during a rolling upgrade. */
-    reply_map(reply, 6u + (scope != SCOPE_UNSET) +
+    reply_map(reply, 6u + eviction.is_set + (scope != SCOPE_UNSET) +
                          (rule->conditional != PREFIX_CONDITIONAL_UNSET));
     put_count(reply, "n", rule->copies);
     put_count(reply, "r", rule->quorum.r);
@@ -133,6 +154,7 @@ put_rule(struct reply *reply, const struct prefix_rule *rule)
     if (scope != SCOPE_UNSET)
         put_word(reply, "scope", scope,
                  quorum_scope_name((enum quorum_scope)scope));
+    if (eviction.is_set) put_policy(reply, eviction);
     if (rule->conditional == PREFIX_CONDITIONAL_UNSET) return;
     put_word(
         reply, "conditional-writes", rule->conditional,
@@ -149,18 +171,57 @@ present(const struct cmd_call *call)
     return prefixes != NULL ? prefixes : &none;
 }
 
+/* List the prefixes that have only an eviction policy, and return their number.
+ * `reply` may be NULL. */
+static uint32_t
+list_policies(struct reply *reply, const struct prefixes *prefixes,
+              const struct policy_rules *rules)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; rules != NULL && i < rules->prefix_count; i++) {
+        const struct policy_prefix *prefix = &rules->prefixes[i];
+        struct bytes name = bytes_of(prefix->name, prefix->size);
+
+        if (prefixes_get(prefixes, name) != NULL) continue;
+        count++;
+        if (reply == NULL) continue;
+        reply_bulk(reply, name);
+        put_rule(reply, NULL, prefix->rule);
+    }
+    return count;
+}
+
 static void
 list_prefixes(struct cmd_call *call)
 {
     const struct prefixes *prefixes = present(call);
+    const struct policy_rules *rules = policies(call);
     uint32_t i;
 
-    reply_map(call->reply, prefixes->count);
+    reply_map(call->reply,
+              prefixes->count + list_policies(NULL, prefixes, rules));
     for (i = 0; i < prefixes->count; i++) {
         const struct prefix_rule *rule = &prefixes->rules[i];
+        struct bytes name = bytes_of(rule->name, rule->size);
 
-        reply_bulk(call->reply, bytes_of(rule->name, rule->size));
-        put_rule(call->reply, rule);
+        reply_bulk(call->reply, name);
+        put_rule(call->reply, rule, policy_get_prefix(rules, name));
+    }
+    (void)list_policies(call->reply, prefixes, rules);
+}
+
+static void
+get_prefix(struct cmd_call *call)
+{
+    const struct prefix_rule *rule = prefixes_get(present(call), call->args[2]);
+    struct policy_rule eviction =
+        policy_get_prefix(policies(call), call->args[2]);
+
+    if (rule != NULL || eviction.is_set) {
+        put_rule(call->reply, rule, eviction);
+    } else {
+        reply_null(call->reply);
     }
 }
 
@@ -183,7 +244,7 @@ change(struct cmd_call *call, const struct prefix_rule *rule)
 static void
 set_prefix(struct cmd_call *call)
 {
-    struct bytes words[16];
+    struct bytes words[PREFIX_WORDS_MAX];
     uint32_t count = call->arg_count - 3, i;
     struct prefix_rule rule;
     char why[PREFIX_WHY_BYTES];
@@ -201,22 +262,45 @@ set_prefix(struct cmd_call *call)
         words[i] = call->args[3 + i];
     if (!prefix_rule_parse(&rule, words, count, why)) {
         reply_errorf(call->reply, "ERR %s", why);
+    } else if (rule.has_policy &&
+               !cmd_has_level(call->env->shared, FEATURE_LEVEL_5)) {
+        reply_error(call->reply, CMD_LEVEL_ERROR);
     } else {
         change(call, &rule);
     }
 }
 
 static void
+refuse_file_rule(struct cmd_call *call)
+{
+    reply_error(call->reply, "ERR this rule comes from the configuration file; "
+                             "remove it there, or override it with SET");
+}
+
+static void
 delete_prefix(struct cmd_call *call)
 {
+    bool has_options = prefixes_get(present(call), call->args[2]) != NULL;
+    struct policy_rule eviction =
+        policy_get_prefix(policies(call), call->args[2]);
     struct prefix_rule rule;
 
-    if (prefixes_get(present(call), call->args[2]) == NULL ||
+    if (!(has_options || eviction.is_set) ||
         !prefix_rule_init(&rule, call->args[2])) {
         reply_error(call->reply, "ERR there is no such prefix");
+    } else if (!has_options && eviction.is_from_file) {
+        refuse_file_rule(call);
     } else {
         change(call, &rule);
     }
+}
+
+static void
+put_lines(struct reply *reply, const char *const *lines, uint32_t count)
+{
+    reply_array(reply, count);
+    for (uint32_t i = 0; i < count; i++)
+        reply_status(reply, lines[i]);
 }
 
 static void
@@ -227,6 +311,7 @@ help(struct cmd_call *call)
         "SET <prefix> [N <n>] [R <n>] [W <n>] [MODE sloppy|strict]",
         "    [CONFLICT lww|siblings] [COMPRESSION yes|no]",
         "    [CONDITIONAL-WRITES safe|available] [SCOPE all|local|each]",
+        "    [MAXMEMORY-POLICY <policy>]",
         "    Replace the rule of a prefix.",
         "GET <prefix>",
         "    Show the rule of a prefix.",
@@ -235,34 +320,115 @@ help(struct cmd_call *call)
         "LIST",
         "    Show all rules.",
     };
-    uint32_t i;
 
-    reply_array(call->reply, ARRAY_LEN(lines));
-    for (i = 0; i < ARRAY_LEN(lines); i++)
-        reply_status(call->reply, lines[i]);
+    put_lines(call->reply, lines, ARRAY_LEN(lines));
 }
 
 /* KULA.PREFIX SET prefix ... | GET prefix | DEL prefix | LIST | HELP */
 void
 admin_kula_prefix(struct cmd_call *call)
 {
-    const struct prefix_rule *rule;
-
     if (call->arg_count == 2 && cmd_arg_is(call, 1, "help")) {
         help(call);
     } else if (call->arg_count == 2 && cmd_arg_is(call, 1, "list")) {
         list_prefixes(call);
     } else if (call->arg_count == 3 && cmd_arg_is(call, 1, "get")) {
-        rule = prefixes_get(present(call), call->args[2]);
-        if (rule != NULL) {
-            put_rule(call->reply, rule);
-        } else {
-            reply_null(call->reply);
-        }
+        get_prefix(call);
     } else if (call->arg_count == 3 && cmd_arg_is(call, 1, "del")) {
         delete_prefix(call);
     } else if (call->arg_count >= 3 && cmd_arg_is(call, 1, "set")) {
         set_prefix(call);
+    } else {
+        admin_syntax_error(call);
+    }
+}
+
+/* ---- KULA.DATABASE ---- */
+
+static void
+put_database(struct reply *reply, struct policy_rule rule)
+{
+    if (rule.is_set) {
+        reply_map(reply, 1);
+        put_policy(reply, rule);
+    } else {
+        reply_null(reply);
+    }
+}
+
+static void
+list_databases(struct cmd_call *call)
+{
+    const struct policy_rules *rules = policies(call);
+
+    reply_map(call->reply,
+              rules != NULL ? rules->count - rules->prefix_count : 0);
+    for (uint32_t db = 0; rules != NULL && db < STORE_DBS; db++) {
+        if (!rules->databases[db].is_set) continue;
+        reply_int(call->reply, db);
+        put_database(call->reply, rules->databases[db]);
+    }
+}
+
+/* SET, GET or DEL. A rule stays within reach after `databases` was lowered. */
+static void
+run_on_database(struct cmd_call *call)
+{
+    struct prefix_rule rule = {.is_database = true};
+    struct policy_rule now = {0};
+    char why[PREFIX_WHY_BYTES];
+    int64_t db;
+
+    if (!cmd_int_arg(call, 2, &db)) return;
+    if (db >= 0 && db < STORE_DBS)
+        now = policy_get_database(policies(call), (uint32_t)db);
+    rule.size =
+        (uint8_t)snprintf(rule.name, sizeof(rule.name), "%lld", (long long)db);
+    if (!now.is_set &&
+        (db < 0 ||
+         db >= settings_int(call->env->shared->settings, SETTING_DATABASES))) {
+        reply_error(call->reply, "ERR DB index is out of range");
+    } else if (cmd_arg_is(call, 1, "get")) {
+        put_database(call->reply, now);
+    } else if (!prefix_rule_parse(&rule, call->args + 3, call->arg_count - 3,
+                                  why)) {
+        reply_errorf(call->reply, "ERR %s", why);
+    } else if (!rule.has_policy && !now.is_set) {
+        reply_error(call->reply, "ERR this database has no rule");
+    } else if (!rule.has_policy && now.is_from_file) {
+        refuse_file_rule(call);
+    } else {
+        change(call, &rule);
+    }
+}
+
+/* KULA.DATABASE SET db MAXMEMORY-POLICY policy | GET db | DEL db | LIST | HELP
+ */
+void
+admin_kula_database(struct cmd_call *call)
+{
+    static const char *const lines[] = {
+        "KULA.DATABASE <subcommand> [<arg> ...]. Subcommands are:",
+        "SET <index> MAXMEMORY-POLICY <policy>",
+        "    Replace the rule of a database. A prefix's rule overrides it.",
+        "GET <index>",
+        "    Show the rule of a database.",
+        "DEL <index>",
+        "    Delete the rule of a database.",
+        "LIST",
+        "    Show all rules.",
+    };
+    bool is_set = call->arg_count == 5 && cmd_arg_is(call, 1, "set") &&
+                  cmd_arg_is(call, 3, "maxmemory-policy");
+
+    if (call->arg_count == 2 && cmd_arg_is(call, 1, "help")) {
+        put_lines(call->reply, lines, ARRAY_LEN(lines));
+    } else if (call->arg_count == 2 && cmd_arg_is(call, 1, "list")) {
+        list_databases(call);
+    } else if (is_set ||
+               (call->arg_count == 3 &&
+                (cmd_arg_is(call, 1, "get") || cmd_arg_is(call, 1, "del")))) {
+        run_on_database(call);
     } else {
         admin_syntax_error(call);
     }

@@ -80,9 +80,7 @@ headroom(const struct cmd_env *env, uint64_t most, bool adds_data)
     uint64_t bytes = max_u64(most / HEADROOM_SHARE, HEADROOM_MIN);
     uint64_t container = env->shared->facts.memory_limit_bytes;
 
-    if (!adds_data && container > most &&
-        settings_int(env->shared->settings, SETTING_MAXMEMORY_POLICY) !=
-            POLICY_NOEVICTION)
+    if (!adds_data && container > most && cmd_may_evict(env->shared))
         bytes = max_u64(bytes, (container - most) / 2);
     return min_u64(bytes, effects_limit(env, true));
 }

@@ -25,6 +25,7 @@
 #include "config/derived.h"
 #include "node/admin/events.h"
 #include "node/inside.h"
+#include "node/settings/eviction_rules.h"
 #include "node/settings/quorums.h"
 #include "node/settings/ring_config.h"
 
@@ -34,7 +35,6 @@
 enum {
     DELETED_MAX = 64,
     NAME_MAX = 8 + 2 * PREFIX_BYTES_MAX,
-    WORDS_MAX = 16,
 };
 
 static const enum setting agreed[] = {
@@ -71,6 +71,7 @@ static const struct pair safe_default = {.name = {"conditional-default", 19},
                                          .value = {"safe", 4}};
 
 static const struct bytes prefix_word = {"prefix:", 7};
+static const struct bytes database_word = {"database:", 9};
 static const struct bytes deleted = {"-", 1};
 
 /* Another worker may run CONFIG SET at any time: what follows from the values
@@ -122,6 +123,9 @@ name_of(const struct prefix_rule *rule, char name[NAME_MAX])
     size_t used = prefix_word.size;
     uint32_t i;
 
+    if (rule->is_database)
+        return (size_t)snprintf(name, NAME_MAX, "%s%.*s", database_word.data,
+                                rule->size, rule->name);
     memcpy(name, prefix_word.data, prefix_word.size);
     for (i = 0; i < rule->size; i++) {
         name[used++] = digits[(uint8_t)rule->name[i] >> 4];
@@ -130,14 +134,28 @@ name_of(const struct prefix_rule *rule, char name[NAME_MAX])
     return used;
 }
 
+static bool
+parse_options(struct bytes text, struct prefix_rule *rule)
+{
+    struct bytes words[PREFIX_WORDS_MAX];
+    char why[PREFIX_WHY_BYTES];
+    uint32_t count = 0;
+
+    for (size_t i = 0, from = 0; i <= text.size && count < PREFIX_WORDS_MAX;
+         i++) {
+        if (i < text.size && text.data[i] != ' ') continue;
+        words[count++] = bytes_of(text.data + from, i - from);
+        from = i + 1;
+    }
+    return prefix_rule_parse(rule, words, count, why);
+}
+
 /* False: it is something else, or was deleted, or makes no sense here. */
 static bool
 rule_of(const struct pair *pair, struct prefix_rule *rule)
 {
-    char bytes[PREFIX_BYTES_MAX], why[PREFIX_WHY_BYTES];
-    struct bytes words[WORDS_MAX];
-    size_t digits = pair->name.size - prefix_word.size, i, from = 0;
-    uint32_t count = 0;
+    char bytes[PREFIX_BYTES_MAX];
+    size_t digits = pair->name.size - prefix_word.size, i;
 
     if (pair->name.size <= prefix_word.size || digits > NAME_MAX - 8 ||
         digits % 2 != 0 || bytes_equal(pair->value, deleted) ||
@@ -151,13 +169,38 @@ rule_of(const struct pair *pair, struct prefix_rule *rule)
         if (high < 0 || low < 0) return false;
         bytes[i / 2] = (char)(high << 4 | low);
     }
-    for (i = 0; i <= pair->value.size && count < WORDS_MAX; i++) {
-        if (i < pair->value.size && pair->value.data[i] != ' ') continue;
-        words[count++] = bytes_of(pair->value.data + from, i - from);
-        from = i + 1;
-    }
     return prefix_rule_init(rule, bytes_of(bytes, digits / 2)) &&
-           prefix_rule_parse(rule, words, count, why);
+           parse_options(pair->value, rule);
+}
+
+static bool
+database_rule_of(const struct pair *pair, struct prefix_rule *rule)
+{
+    size_t skip = database_word.size;
+
+    if (pair->name.size <= skip ||
+        memcmp(pair->name.data, database_word.data, skip) != 0 ||
+        !prefix_rule_init(
+            rule, bytes_of(pair->name.data + skip, pair->name.size - skip)))
+        return false;
+    rule->is_database = true;
+    return parse_options(pair->value, rule);
+}
+
+/* Apply the eviction rules of kula.conf, and of `pairs` unless that is NULL. */
+static void
+take_policies(struct ring *ring, const struct pairs *pairs)
+{
+    struct cmd_shared *shared = &ring->node->shared;
+    struct policy_rules *rules = eviction_rules_new(shared->settings);
+    struct prefix_rule rule;
+
+    for (uint32_t i = 0; pairs != NULL && i < pairs->count; i++) {
+        if (rule_of(&pairs->list[i], &rule) ||
+            database_rule_of(&pairs->list[i], &rule))
+            eviction_rules_add(&rules, &rule);
+    }
+    ring_retire_prefixes(ring, policy_set_rules(shared->store, rules));
 }
 
 static struct prefixes *
@@ -168,7 +211,7 @@ make_prefixes(const struct pairs *pairs)
     uint32_t i;
 
     for (i = 0; i < pairs->count; i++) {
-        if (rule_of(&pairs->list[i], &rule))
+        if (rule_of(&pairs->list[i], &rule) && prefix_rule_has_options(&rule))
             (void)prefixes_add(prefixes, &rule);
     }
     return prefixes;
@@ -251,6 +294,7 @@ keep(struct ring *ring, struct pairs *pairs, int64_t wall_ms)
                                         buf_bytes(&text));
     }
     take_prefixes(ring, pairs);
+    take_policies(ring, pairs);
     buf_deinit(&ring->agreed_text);
     ring->agreed_text = text;
 }
@@ -375,8 +419,8 @@ agreed_prefix(struct cmd_call *call, const struct prefix_rule *rule)
         error = "this node is about to join another ring";
     } else if (count_prefixes(pairs) > max_u64(before, PREFIXES_MAX)) {
         error = "the limit of 64 prefixes is reached";
-    } else {
-        keep(ring, pairs, call->wall_ms);
+    } else if (!agreed_put(worker, pair.name, pair.value)) {
+        error = "the ring has too many rules and settings";
     }
     ring_leave(worker);
     mem_free(pairs);
@@ -511,6 +555,18 @@ agreed_take(struct worker *worker)
 }
 
 void
+agreed_recall(struct ring *ring)
+{
+    struct pairs *pairs = mem_must_zero(sizeof(*pairs));
+    struct bytes text;
+
+    (void)members_settings(ring->members, &text);
+    pairs_take(pairs, text);
+    take_policies(ring, pairs);
+    mem_free(pairs);
+}
+
+void
 agreed_forget(struct ring *ring)
 {
     lock_take(&ring->lock);
@@ -519,6 +575,7 @@ agreed_forget(struct ring *ring)
     memset(ring->applied, 0, sizeof(ring->applied));
     ring_retire_prefixes(ring,
                          atomic_exchange(&ring->node->shared.prefixes, NULL));
+    take_policies(ring, NULL);
     lock_drop(&ring->lock);
     read_values(ring, &ring->agreed);
 }

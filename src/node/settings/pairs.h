@@ -13,7 +13,7 @@
 
 #include "base/buf.h"
 
-enum { PAIRS_MAX = 256 };
+enum { PAIRS_MAX = 512 };
 
 struct pair {
     struct bytes name, value; /* borrowed */

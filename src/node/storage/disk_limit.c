@@ -83,10 +83,7 @@ node_size_log(const struct settings *settings, struct log_config *config)
 static bool
 is_full(struct worker *worker, uint64_t over)
 {
-    const struct settings *settings = worker->node->shared.settings;
-
-    if (settings_int(settings, SETTING_MAXMEMORY_POLICY) == POLICY_NOEVICTION)
-        return true;
+    if (!cmd_may_evict(&worker->node->shared)) return true;
     return worker->node->log_upkeep.is_stuck &&
            store_evict_from_disk(worker->env->shared->store,
                                  min_u64(over, EVICT_STEP),
@@ -111,8 +108,7 @@ disk_limit_tick(struct worker *worker, const struct log_stats *stats,
     /* Flushed values count as live until they are freed. */
     if (store_is_reclaiming(worker->env->shared->store))
         live_bytes = min_u64(live_bytes, lives);
-    may_drop =
-        settings_int(settings, SETTING_MAXMEMORY_POLICY) != POLICY_NOEVICTION;
+    may_drop = cmd_may_evict(&worker->node->shared);
     upkeep->evicts_disk_values = is_long && live_bytes > lives && may_drop;
     /* what is full of what lives gains nothing by being written again */
     upkeep->is_short =

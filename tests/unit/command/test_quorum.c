@@ -53,8 +53,8 @@ CASE(quorum, what_is_wrong_is_named_and_changes_nothing)
             "-ERR mode must be sloppy or strict\r\n");
     ANSWERS(talk, "KULA.QUORUM R", "-ERR each name needs a value\r\n");
     ANSWERS(talk, "KULA.QUORUM X 1",
-            "-ERR expected n, r, w, mode, scope, conflict, compression or "
-            "conditional-writes\r\n");
+            "-ERR expected n, r, w, mode, scope, conflict, compression, "
+            "conditional-writes or maxmemory-policy\r\n");
     ANSWERS(talk, "KULA.QUORUM CONFLICT lww",
             "-ERR KULA.QUORUM accepts only R, W, MODE and SCOPE\r\n");
     ANSWERS(talk, "KULA.QUORUM",

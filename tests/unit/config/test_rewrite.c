@@ -142,6 +142,7 @@ change(struct settings *settings, enum setting id)
         "spare",
         "cn",
         "AnKE",
+        "1 noeviction",
         "all",
     };
     char why[SETTING_WHY_BYTES];

@@ -146,6 +146,7 @@ def test_lint_and_the_api_server_accept_it(plane, name, values, kinds):
 @pytest.mark.parametrize("setting, message", [
     ("replicaCount=2", "2 pods cannot hold 3 copies"),
     ("replicas=5", "replicas"),
+    ("eviction.databases.1=never", "eviction"),
     ("auth.enabled=false,monitoring.serviceMonitor=true", "needs auth")])
 def test_bad_values_are_refused(plane, setting, message):
     result = plane.attempt("helm", "template", CHART, "--set", setting)

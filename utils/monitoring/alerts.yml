@@ -67,6 +67,9 @@ groups:
           redis_memory_used_rss_bytes > 0.9 * (redis_memory_max_bytes > 0)
           and kula_disk_max_bytes == 0
           and on (job, instance) redis_instance_info{maxmemory_policy="noeviction"}
+          unless kula_eviction_rules > 0
+          or kula_memory_protected_bytes > 0.8 * (redis_memory_max_bytes > 0)
+          and kula_disk_max_bytes == 0
         for: 10m
         labels: {severity: warning}
         annotations:

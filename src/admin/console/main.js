@@ -76,13 +76,15 @@ function showHeader({status}) {
 /** @param {Overview} overview */
 function showCharts(overview) {
     const limit = model.totalMemory(nodes, "maxmemory");
+    const kept = model.totalMemory(nodes, "used_memory_protected");
     const answered = nodes.filter(node => node.report).length;
 
     charts.addPoint(model.figuresOf(overview, nodes));
     fill(byId("latency-kind"), model.measuresQuorums(overview)
         ? "Commands across nodes" : "Execution time");
     fill(byId("memory-limit"), format.plural(answered, "node") +
-        (limit > 0 ? `, limit ${format.bytes(limit)}` : ""));
+        (limit > 0 ? `, limit ${format.bytes(limit)}` : "") +
+        (kept > 0 ? `, ${format.bytes(kept)} protected` : ""));
 }
 
 /** @param {unknown} error Undefined while the node answers. */

@@ -178,7 +178,7 @@ function totalRate(nodes, name) {
  */
 export function totalMemory(nodes, name) {
     return nodes.reduce(
-        (sum, {report}) => sum + (report ? report.info.memory[name] : 0), 0);
+        (sum, {report}) => sum + (report?.info.memory[name] ?? 0), 0);
 }
 
 /**

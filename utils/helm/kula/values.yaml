@@ -16,6 +16,13 @@ copies: 3
 config: |
   maxmemory-policy allkeys-lru
 
+# Another maxmemory-policy for some keys. A prefix's rule wins.
+eviction:
+  # For example {"bull:": noeviction}
+  prefixes: {}
+  # For example {"1": noeviction}
+  databases: {}
+
 # maxmemory is 80 % of the memory limit. There is a worker per CPU of the limit.
 resources:
   requests: {cpu: "1", memory: 1Gi}

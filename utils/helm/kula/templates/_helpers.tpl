@@ -124,6 +124,12 @@ ring-secret-file /run/kula/secret/ring-secret
 ring-seeds {{ include "kula.nodesHost" . }}:16379
 replicas {{ .Values.copies }}
 appendonly {{ .Values.persistence.enabled | ternary "yes" "no" }}
+{{- range $prefix, $policy := (.Values.eviction).prefixes }}
+maxmemory-policy-prefix {{ quote $prefix }} {{ $policy }}
+{{- end }}
+{{- range $db, $policy := (.Values.eviction).databases }}
+maxmemory-policy-database {{ $db }} {{ $policy }}
+{{- end }}
 include /etc/kula/bootstrap.conf
 include /run/kula/private/password.conf
 {{ .Values.config }}

@@ -153,6 +153,21 @@ allow_for_transit(struct coord *coord, struct op *op)
                       (uint32_t)min_u64((uint64_t)age_ms, REPLY_MORE_MAX_MS));
 }
 
+/* An op's deadline is extended whenever it is at a peer. One that peers keep
+ * sending back nearly always is, so its refusals are timed instead. */
+static bool
+is_refused_too_long(const struct coord *coord, struct op *op)
+{
+    struct op_set *set = &op->set;
+
+    if (coord_now(coord) - set->refused_ms > coord->timeout_ms / 2 ||
+        set->request.after != 0)
+        set->first_refused_ms = coord_now(coord);
+    set->refused_ms = coord_now(coord);
+    return set->refused_ms - set->first_refused_ms >= coord->timeout_ms &&
+           !waiting_is_disturbed(coord, op);
+}
+
 static struct outcome
 take_verdict(struct coord *coord, struct op *op, const struct frame *frame,
              uint8_t status, struct bytes text, struct position position)
@@ -162,6 +177,8 @@ take_verdict(struct coord *coord, struct op *op, const struct frame *frame,
     op_set_step(coord, op, STEP_RETRY); /* no attempt is under way */
     if (status == SET_ONCE_COMMITTED)
         return early_reply_take(coord, op, position);
+    if (status == SET_AGAIN && is_refused_too_long(coord, op))
+        return outcome_of(op, OUTCOME_FAILED);
     if (status == REPLY_LATE) allow_for_transit(coord, op);
     if (status < SET_NOT_RUN)
         status = status == REPLY_AGAIN || status == REPLY_LATE ? SET_AGAIN

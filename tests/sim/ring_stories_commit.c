@@ -352,3 +352,26 @@ CASE(ring_commit, a_coordinator_needs_no_link_to_the_primaries)
          "+OK\r\n");
     cr_assert(end_whole(&scene, scene.coordinator));
 }
+
+/* The coordinator hears two owners of {b}, which do not hear each other. Its
+ * link is slow, so a request is under way at nearly any deadline. */
+CASE(ring_commit, a_request_that_is_always_sent_back_times_out)
+{
+    struct scene scene = scene_of(NULL);
+    struct sim *sim = scene.sim;
+    int64_t began_ms;
+
+    sim_crash(sim, scene.b[2], false);
+    sim_partition(sim, 1U << scene.b[0], 1U << scene.b[1]);
+    for (uint32_t i = 0; i < 2; i++)
+        sim_slow(sim, scene.b[i], scene.coordinator, 60);
+    (void)sim_run_for(sim, STUCK_MS);
+    began_ms = sim_now_ms(sim);
+    REFUSES(sim, scene.coordinator, with_b(&scene, "SET {?}n 1 NX"),
+            "-NOQUORUM");
+    cr_expect(lt(i64, sim_now_ms(sim) - began_ms, 2000));
+    begin(&scene, "SET {?}n 1 NX");
+    (void)sim_run_for(sim, 500);
+    SAYS(sim, scene.a[0], "SET {a}other v", "+OK\r\n");
+    sim_free(sim);
+}

@@ -35,7 +35,7 @@ static const uint64_t once_failed_types[] = {
 static const uint64_t once_failed_types_log[] = {20352};
 
 /* The same with --hints 1. */
-static const uint64_t once_failed_hints[] = {30, 35673283};
+static const uint64_t once_failed_hints[] = {30, 35673283, 60892882};
 
 /* The same with --lean 1. */
 static const uint64_t once_failed_lean[] = {35673276};

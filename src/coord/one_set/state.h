@@ -71,6 +71,7 @@ struct op_set {
     uint64_t first_tenure; /* that was known before it was in doubt */
     uint64_t asked_tenure; /* that was known when it was last forwarded */
     int64_t delayed_ms;    /* its timeout counts from here at the earliest */
+    int64_t first_refused_ms, refused_ms; /* of a series of SET_AGAIN */
 
     struct direct_read direct;
 

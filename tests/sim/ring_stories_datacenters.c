@@ -287,11 +287,15 @@ CASE(datacenters, health_checks_follow_scope_each)
     struct sim *sim = ring_of(&LOCAL, NODES, 412);
     const struct cmd_shared *shared = &sim_node(sim, 0)->shared;
 
-    configure(sim, 0, "CONFIG SET scope each");
-    sim_crash(sim, 1, false);
-    (void)sim_run_for(sim, DETECTED_MS);
+    configure(sim, 0, "CONFIG SET read-quorum 3");
     cr_assert(strstr(sim_call(sim, 0, "KULA.SAFETOSTOP"), "safe\r\n:1") !=
               NULL);
+    configure(sim, 0, "CONFIG SET scope each");
+    cr_assert(strstr(sim_call(sim, 0, "KULA.SAFETOSTOP"), "safe\r\n:0") !=
+              NULL);
+    configure(sim, 0, "CONFIG SET read-quorum 2");
+    sim_crash(sim, 1, false);
+    (void)sim_run_for(sim, DETECTED_MS);
     cr_assert(strstr(sim_call(sim, 3, "KULA.SAFETOSTOP"), "safe\r\n:0") !=
               NULL);
     cr_assert(shared->is_unavailable == false);

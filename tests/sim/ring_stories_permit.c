@@ -119,3 +119,21 @@ CASE(permit, nodes_that_all_want_to_restart_take_turns)
         sim_free(sim);
     }
 }
+
+/* With four copies, an election needs three owners for W = 2. */
+CASE(permit, a_sloppy_ring_keeps_enough_owners_for_an_election)
+{
+    for (uint8_t w = 1; w <= 2; w++) {
+        struct sim_ring ring = SLOPPY;
+        struct sim *sim;
+
+        ring.replicas = 4;
+        ring.write_quorum = w;
+        sim = ring_of(&ring, 4, 3);
+        cr_assert(says_safe(sim_call(sim, 0, "KULA.SAFETOSTOP")));
+        sim_crash(sim, 3, false);
+        (void)sim_run_for(sim, DETECTED_MS);
+        cr_assert(not(says_safe(sim_call(sim, 0, "KULA.SAFETOSTOP"))));
+        sim_free(sim);
+    }
+}

@@ -64,8 +64,10 @@ keeps_quorum(const struct ring *ring, const uint8_t *peers,
         !impact_has_quorum(ring_view_map(view), list, serving, r > w ? r : w,
                            true))
         return false;
-    return !atomic_load(&view->is_strict) ||
-           others >= ring_view_overlap(list->count, w);
+    /* With W = 1 an election needs all owners, and only a sloppy ring can do
+     * without one. */
+    return others >= ring_view_overlap(list->count, w) ||
+           (!atomic_load(&view->is_strict) && others + 1 == list->count);
 }
 
 static void

@@ -57,7 +57,7 @@ end_expired(struct store *store, struct found *found, struct object *object,
     if (store->ring == NULL ||
         horizon_try_purge(store, key.slot, object_newest(object),
                           added_until_ms, wall_ms) ||
-        object_newest(object).bits <= horizon_shed_bound(store) ||
+        horizon_try_shed(store, key.slot, object) ||
         buf_add(&copy, name.data, name.size) != ERR_OK) {
         entry_unlink(store, found, object, hash, wall_ms);
         return;

@@ -1,6 +1,7 @@
 #include "store/horizon.h"
 
 #include "store/observer.h"
+#include "store/pressure.h"
 #include "store/replicate.h"
 
 /* What is newer must stay. */
@@ -146,4 +147,43 @@ uint64_t
 horizon_shed_bound(const struct store *store)
 {
     return atomic_load_explicit(&store->ring->shed_bound, memory_order_relaxed);
+}
+
+void
+store_set_shed_filter(struct store *store, const struct shed_filter *filter)
+{
+    atomic_store(&store->ring->shed_filter, filter);
+}
+
+/* It does not count as purged. A new counter starts above that stamp, and would
+ * discard a silent member's increments. */
+bool
+horizon_try_shed(struct store *store, uint32_t slot,
+                 const struct object *object)
+{
+    const struct shed_filter *filter = atomic_load(&store->ring->shed_filter);
+    struct stamp *shed = &store->ring->slots[slot].shed;
+    uint64_t newest = object_newest(object).bits;
+
+    if (newest > horizon_shed_bound(store) ||
+        (filter != NULL && filter->spares(filter->context, object_key(object))))
+        return false;
+    shed->bits = max_u64(shed->bits, newest);
+    return true;
+}
+
+/* A WATCH token is the slot's clock, and must not be outdated from the start.
+ */
+uint64_t
+horizon_removed(const struct store *store, uint32_t slot)
+{
+    const struct slot *own = &store->slots[slot];
+    const struct ring_slot *ring;
+    uint64_t dropped;
+
+    if (store->ring == NULL) return own->removed.bits;
+    ring = &store->ring->slots[slot];
+    dropped = max_u64(max_u64(ring->shed.bits, ring->purged.bits),
+                      store_evicted(store, slot).bits);
+    return max_u64(own->removed.bits, min_u64(dropped, own->clock.bits));
 }

@@ -22,6 +22,12 @@ bool horizon_try_purge(struct store *store, uint32_t slot, struct stamp newest,
                        int64_t expire_ms, int64_t wall_ms);
 /* See store_set_shed_bound(). */
 uint64_t horizon_shed_bound(const struct store *store);
+/* If the dead key may be shed, record that it was and return true. */
+bool horizon_try_shed(struct store *store, uint32_t slot,
+                      const struct object *object);
+/* The newest stamp of any entry that has left the slot, also on the copy that
+ * this one was repaired from. Needs no ring. */
+uint64_t horizon_removed(const struct store *store, uint32_t slot);
 /* An absent key may have had a version up to this stamp whose tombstone is
  * purged here but still present on other nodes. */
 struct stamp horizon_purged_through(const struct store *store, uint32_t slot,

@@ -36,6 +36,7 @@ store_slot_stamps(const struct store *store, uint32_t slot)
     stamps.all[SLOT_STAMP_EVICTED] = store_evicted(store, slot);
     stamps.all[SLOT_STAMP_PURGED] = store->ring->slots[slot].purged;
     stamps.high_floors = floors_high(store, slot);
+    stamps.all[SLOT_STAMP_SHED] = store->ring->slots[slot].shed;
     return stamps;
 }
 
@@ -70,6 +71,7 @@ overwrite_slot_stamps(struct store *store, uint32_t slot,
     store_log_forgotten(store, slot);
     store_raise_evicted(store, slot, all[SLOT_STAMP_EVICTED]);
     ring->purged = all[SLOT_STAMP_PURGED];
+    ring->shed = all[SLOT_STAMP_SHED];
 }
 
 /* If it shares a floor with the other high databases, each gets its own. */

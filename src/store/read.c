@@ -6,6 +6,7 @@
 #include "store/expire.h"
 #include "store/fetch.h"
 #include "store/heat.h"
+#include "store/horizon.h"
 #include "store/lookup.h"
 #include "store/order.h"
 #include "store/pressure.h"
@@ -116,7 +117,7 @@ store_has_changed(struct store *store, const struct store_key *key,
     found = lookup_key(store, key);
     if (found.place.bucket != NULL)
         return object_newest(place_object(found.place)).bits > token.value;
-    return found.slot->removed.bits > token.value;
+    return horizon_removed(store, key->slot) > token.value;
 }
 
 uint32_t

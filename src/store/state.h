@@ -112,6 +112,7 @@ struct ring_slot {
     _Atomic uint64_t least;   /* lower bound on the tombstones' stamps */
     uint64_t walk_least;      /* the next `least`, while a purge computes it */
     struct stamp purged;      /* the newest stamp that was purged */
+    struct stamp shed;        /* the same ahead of the horizon; for WATCH */
     uint64_t tombstone_sum;   /* see store_tombstone_digest() */
     uint32_t tombstones;
     uint32_t stubs;
@@ -126,6 +127,8 @@ struct ring {
     _Atomic int64_t tombstones, tombstone_bytes;
     _Atomic uint64_t equal_stamps, conflicts, siblings_lost, damaged;
     _Atomic uint64_t shed_bound;
+    const struct shed_filter *_Atomic shed_filter; /* pressure.h; may be NULL */
+    uint32_t purge_lap;
 };
 
 /* Whether a slot has entries that are leaving it, or strays (moving.h). */

@@ -35,8 +35,9 @@ tombstone_put(struct store *store, struct found *found,
 }
 
 enum {
-    PURGE_COST = 80, /* forgetting one takes as long as passing so many */
-    SHED_TIMES = 8,  /* the budget, while tombstones take too much memory */
+    PURGE_COST = 80,  /* forgetting one takes as long as passing so many */
+    SHED_TIMES = 8,   /* the budget, while tombstones take too much memory */
+    LAP_ENTRIES = 64, /* that a lap passes for each tombstone, on average */
 };
 
 /* Returns how many went. */
@@ -45,7 +46,6 @@ purge_table(struct store *store, struct slot *slot, struct table *table,
             uint64_t limit, int64_t wall_ms)
 {
     struct ring_slot *ring = &store->ring->slots[slot_index(store, slot)];
-    uint64_t bound = max_u64(limit, horizon_shed_bound(store));
     uint32_t gone = 0, b, i;
 
     for (b = 0; b < table->bucket_count; b++) {
@@ -59,15 +59,14 @@ purge_table(struct store *store, struct slot *slot, struct table *table,
             if (place_heat(found.place) != HEAT_TOMBSTONE) continue;
             object = place_object(found.place);
             newest = object_newest(object).bits;
-            if (newest > bound) {
+            if (newest <= limit) {
+                horizon_note_purged(ring, newest, object_expiry_ms(object),
+                                    wall_ms);
+            } else if (!horizon_try_shed(store, slot_index(store, slot),
+                                         object)) {
                 if (newest < ring->walk_least) ring->walk_least = newest;
                 continue;
             }
-            /* A new counter starts above what is noted, and would discard a
-             * silent member's increments. */
-            if (newest <= limit)
-                horizon_note_purged(ring, newest, object_expiry_ms(object),
-                                    wall_ms);
             hash = lookup_object_hash(store, object);
             order_note_dropped(store, slot_index(store, slot), hash,
                                DROP_PURGED);
@@ -79,6 +78,17 @@ purge_table(struct store *store, struct slot *slot, struct table *table,
     return gone;
 }
 
+/* A slot with few tombstones among many keys is visited in few laps, so that
+ * the work for each tombstone does not grow with the keys. */
+static bool
+is_its_lap(const struct store *store, uint32_t at)
+{
+    uint64_t tombstones = store->ring->slots[at].tombstones;
+    uint64_t laps = store->slots[at].used / (tombstones * LAP_ENTRIES) + 1;
+
+    return (store->ring->purge_lap + at) % laps == 0;
+}
+
 /* Goes on with the slot at the hand; false: the budget ended first. */
 static bool
 purge_slot(struct store *store, uint32_t at, uint32_t *budget, int64_t wall_ms)
@@ -88,8 +98,11 @@ purge_slot(struct store *store, uint32_t at, uint32_t *budget, int64_t wall_ms)
     struct ring_slot *own = &ring->slots[at];
     uint64_t limit = horizon_purge_limit(store, at, wall_ms);
 
-    if (ring->purge_table == 0) own->walk_least = LEAST_NONE;
-    while (ring->purge_table < slot_table_count(slot)) {
+    if (ring->purge_table == 0) {
+        if (own->tombstones > 0 && !is_its_lap(store, at)) return true;
+        own->walk_least = LEAST_NONE;
+    }
+    while (own->tombstones > 0 && ring->purge_table < slot_table_count(slot)) {
         struct table *table = slot_table(slot, ring->purge_table);
 
         if (*budget == 0) return false;
@@ -129,5 +142,6 @@ tombstone_purge(struct store *store, uint32_t budget, int64_t wall_ms)
         }
         if (!is_done) return;
         ring->purge_slot = (at + 1) & (store->slot_count - 1);
+        ring->purge_lap += ring->purge_slot == 0;
     }
 }

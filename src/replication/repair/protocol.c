@@ -48,8 +48,10 @@ slot_digest(struct store *store, uint32_t slot)
     digest = hash_mix(digest, store_tombstone_digest(store, slot));
     stamps = store_slot_stamps(store, slot);
     store_unlock(store, slot);
-    for (uint32_t i = SLOT_STAMP_REPAIRED; i < SLOT_STAMPS; i++)
-        digest = hash_mix(digest, stamps.all[i].bits);
+    for (uint32_t i = SLOT_STAMP_REPAIRED; i < SLOT_STAMPS; i++) {
+        if (i != SLOT_STAMP_SHED || stamps.all[i].bits != 0)
+            digest = hash_mix(digest, stamps.all[i].bits);
+    }
     return digest;
 }
 

@@ -716,3 +716,28 @@ CASE(ring, a_number_learnt_late_is_in_every_stamp_from_then_on)
     cr_expect(eq(u32, stamp_node(store_newest(store, &key)), 77));
     store_free(store);
 }
+
+CASE(ring, a_large_slot_is_not_searched_for_each_tombstone)
+{
+    struct store *store = ring_store(1, 1);
+    uint32_t searches = 0;
+    char name[16];
+
+    for (uint32_t i = 0; i < 10000; i++) {
+        (void)snprintf(name, sizeof(name), "%u", i);
+        put_text(store, name, "v", WALL);
+    }
+    store_set_shed_bound(store, stamp_next(STAMP_NEVER, WALL + 1000, 0));
+    for (uint32_t i = 0; i < 300; i++) {
+        uint32_t before;
+
+        (void)snprintf(name, sizeof(name), "%u", i);
+        if (i < 100) delete_key(store, name, WALL);
+        before = store_slot_tombstones(store, 0);
+        (void)store_tick(store, 0, 20000, WALL);
+        searches += store_slot_tombstones(store, 0) < before;
+    }
+    cr_expect(lt(u32, searches, 20));
+    cr_expect(eq(u32, store_slot_tombstones(store, 0), 0));
+    store_free(store);
+}

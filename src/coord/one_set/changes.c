@@ -56,7 +56,8 @@ write_changes_begin(struct coord *coord, const struct cmd_call *call,
         is_provisional && atomic_load(&view->is_conditional_safe);
     call->env->marks_absent_deletes =
         has_rivals &&
-        (call->store != coord->store || !atomic_load(&view->has_pressure));
+        (call->store != coord->store || !atomic_load(&view->has_pressure) ||
+         (is_provisional && store_may_evict_key(coord->store, false)));
     coord->ordered.store = call->store;
     context->is_self_contained = true;
     coord->exec.is_sorted = false;

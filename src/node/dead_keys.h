@@ -3,10 +3,8 @@
  *
  * A node with too many asks the ring to shed the oldest: to purge them ahead of
  * the horizon. replication/hints/README says when that is allowed. While any
- * node asks, all send each other FRAME_DEAD_KEYS, with two wall times:
- *
- *     u64 confirmed   the sender holds no provisional write from before this
- *     u64 wanted      it asks to shed what is older; 0: it does not ask
+ * node asks, all send each other FRAME_DEAD_KEYS
+ * (replication/hints/confirmation.h).
  */
 #ifndef NODE_DEAD_KEYS_H
 #define NODE_DEAD_KEYS_H

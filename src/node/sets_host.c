@@ -1,5 +1,6 @@
 #include "node/sets_host.h"
 
+#include "base/feature_level.h"
 #include "coord/coord.h"
 #include "member/layout.h"
 #include "node/dead_keys.h"
@@ -339,6 +340,8 @@ pass_on_limits(struct worker *worker)
                         .horizon = horizon_of(ring, time.wall_ms),
                         .may_have_forks = time.now_ms < ring->sets_forks_ms,
                         .has_pressure = atomic_load(&view->has_pressure),
+                        .leaves_traces =
+                            cmd_has_level(&ring->node->shared, FEATURE_LEVEL_5),
                         .is_sloppy = !atomic_load(&view->is_strict) &&
                                      present >= atomic_load(&view->read_quorum),
                     },

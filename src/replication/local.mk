@@ -1,4 +1,5 @@
 src_libkula_a_SOURCES += \
+	src/replication/hints/confirmation.h \
 	src/replication/hints/copies.c \
 	src/replication/hints/copies.h \
 	src/replication/hints/delivery.c \

@@ -97,6 +97,8 @@ src_libkula_a_SOURCES += \
 	src/store/tier.h \
 	src/store/tombstone.c \
 	src/store/tombstone.h \
+	src/store/traces.c \
+	src/store/traces.h \
 	src/store/write.c \
 	src/store/write_context.c \
 	src/store/write_context.h

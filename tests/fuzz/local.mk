@@ -189,6 +189,22 @@ tests_fuzz_fuzz_ledger_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_ledger_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
+check_PROGRAMS += tests/fuzz/replay_confirmation
+tests_fuzz_replay_confirmation_SOURCES = \
+	tests/fuzz/fuzz_confirmation.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_confirmation_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_confirmation_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/confirmation
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_confirmation
+tests_fuzz_fuzz_confirmation_SOURCES = tests/fuzz/fuzz_confirmation.c
+tests_fuzz_fuzz_confirmation_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_confirmation_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_confirmation_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
 check_PROGRAMS += tests/fuzz/replay_permit
 tests_fuzz_replay_permit_SOURCES = \
 	tests/fuzz/fuzz_permit.c \

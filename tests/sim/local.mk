@@ -54,6 +54,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/ring_stories_defaults.c \
 	tests/sim/ring_stories_direct.c \
 	tests/sim/ring_stories_evict.c \
+	tests/sim/ring_stories_evict_forks.c \
 	tests/sim/ring_stories_evict_load.c \
 	tests/sim/ring_stories_evict_missed.c \
 	tests/sim/ring_stories_evict_queue.c \

@@ -625,6 +625,12 @@ sim_cut(struct sim *sim, uint32_t from, uint32_t to, bool cut)
 }
 
 void
+sim_throttle(struct sim *sim, uint32_t from, uint32_t to)
+{
+    sim->net->bytes_per_ms[from][to] = SLOW_BYTES_PER_MS;
+}
+
+void
 sim_unthrottle(struct sim *sim)
 {
     uint32_t from, to;

@@ -588,3 +588,114 @@ CASE(ring_forget, nothing_is_shed_that_another_side_may_need)
     SAYS(sim, 0, "GET {k}", "$-1\r\n");
     sim_free(sim);
 }
+
+CASE(ring_forget, shedding_spares_a_prefix_that_a_silent_node_can_write)
+{
+    struct sim *sim = small_ring(3, 324);
+
+    SAYS(sim, 0, "KULA.PREFIX SET {k}low r 1 w 1", "+OK\r\n");
+    SAYS(sim, 0, "SET {k}low v", "+OK\r\n");
+    (void)sim_run_for(sim, 2000);
+    sim_partition(sim, 4u, 3u);
+    (void)sim_run_for(sim, 5000);
+    SAYS_SOON(sim, 2, "SET {k}low older", "+OK\r\n");
+    SAYS(sim, 0, "DEL {k}low", ":1\r\n");
+    churn(sim, 0);
+    cr_expect(tombstone_bytes(sim, 0) <= BUDGET_BYTES);
+    sim_heal(sim);
+    is_equal(sim, 3);
+    SAYS(sim, 0, "GET {k}low", "$-1\r\n");
+    sim_free(sim);
+}
+
+/* Leave about `bytes` of tombstones in a short time. */
+static void
+delete_quickly(struct sim *sim, uint32_t node, uint32_t bytes)
+{
+    static char line[20100];
+
+    for (uint32_t i = 0; i < bytes / 20000; i++) {
+        (void)snprintf(line, sizeof(line), "SET {k}%020000u x", i);
+        SAYS(sim, node, line, "+OK\r\n");
+        (void)snprintf(line, sizeof(line), "DEL {k}%020000u", i);
+        SAYS(sim, node, line, ":1\r\n");
+    }
+}
+
+CASE(ring_forget, a_spared_prefix_is_shed_before_it_fills_the_memory)
+{
+    struct sim *sim = small_ring(3, 325);
+
+    SAYS(sim, 0, "KULA.PREFIX SET {k} w 1", "+OK\r\n");
+    sim_crash(sim, 2, false);
+    (void)sim_run_for(sim, 5000);
+    delete_quickly(sim, 0, 6 * BUDGET_BYTES);
+    (void)sim_run_for(sim, 2000);
+    cr_expect(tombstone_bytes(sim, 0) < 5 * BUDGET_BYTES);
+    sim_free(sim);
+}
+
+CASE(ring_forget, a_watch_sees_a_shed_deletion_after_a_repair_and_a_failover)
+{
+    struct sim *sim = small_ring(4, 326);
+    uint32_t owners[3], client;
+
+    owners_of(sim, 4, "{k}", owners);
+    client = 6 - owners[0] - owners[1] - owners[2];
+    cr_assert_str_eq(sim_call_on(sim, client, 1, "WATCH {k}"), "+OK\r\n");
+    SAYS(sim, owners[0], "SET {k} v", "+OK\r\n");
+    SAYS(sim, owners[0], "DEL {k}", ":1\r\n");
+    delete_quickly(sim, owners[0], 2 * BUDGET_BYTES);
+    (void)sim_run_for(sim, 2000);
+    for (uint32_t i = 1; i < 3; i++) {
+        sim_crash(sim, owners[i], false);
+        sim_start(sim, owners[i]);
+        becomes_quiet(sim, 4, QUIET_MS);
+    }
+    sim_crash(sim, owners[0], false);
+    sim_say(sim, client, 1, "MULTI\r\nSET {k} w\r\nEXEC\r\n");
+    cr_assert_str_eq(sim_hear(sim, client, 1, 3), "+OK\r\n+QUEUED\r\n*-1\r\n");
+    sim_say(sim, client, 1, "WATCH {k}\r\nMULTI\r\nSET {k} w\r\nEXEC\r\n");
+    cr_assert(strstr(sim_hear(sim, client, 1, 4), "*1\r\n") != NULL);
+    sim_free(sim);
+}
+
+CASE(ring_forget, shedding_resumes_once_provisional_writes_have_committed)
+{
+    struct sim *sim = small_ring(3, 327);
+
+    sim_partition(sim, 4u, 3u);
+    (void)sim_run_for(sim, 5000);
+    SAYS(sim, 2, "KULA.QUORUM W 1", "+OK\r\n");
+    SAYS_SOON(sim, 2, "SET alone x", "+OK\r\n");
+    sim_heal(sim);
+    SAYS_SOON(sim, 0, "GET alone", "$1\r\nx\r\n");
+    delete_quickly(sim, 0, 2 * BUDGET_BYTES);
+    (void)sim_run_for(sim, 2500);
+    cr_expect(tombstone_bytes(sim, 0) <= BUDGET_BYTES);
+    sim_free(sim);
+}
+
+CASE(ring_forget, a_deletion_that_a_slow_follower_lacks_is_not_shed)
+{
+    struct sim *sim = small_ring(4, 328);
+    uint32_t owners[3], two;
+
+    owners_of(sim, 4, "{k}", owners);
+    two = 1u << owners[0] | 1u << owners[1];
+    SAYS(sim, 0, "SET {k} v", "+OK\r\n");
+    delete_quickly(sim, owners[0], BUDGET_BYTES / 2);
+    sim_throttle(sim, owners[0], owners[2]);
+    delete_quickly(sim, owners[0], BUDGET_BYTES / 4);
+    SAYS(sim, owners[0], "DEL {k}", ":1\r\n");
+    delete_quickly(sim, owners[0], 2 * BUDGET_BYTES);
+    (void)sim_run_for(sim, 2500);
+    sim_partition(sim, two, 15u & ~two);
+    (void)sim_run_for(sim, 5000);
+    SAYS_SOON(sim, owners[2], "EXPIRE {k} 1000", ":1\r\n");
+    sim_unthrottle(sim);
+    sim_heal(sim);
+    is_equal(sim, 4);
+    SAYS(sim, 0, "GET {k}", "$-1\r\n");
+    sim_free(sim);
+}

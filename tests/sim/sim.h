@@ -172,6 +172,8 @@ void sim_slow(struct sim *sim, uint32_t from, uint32_t to, int64_t delay_ms);
  * connections, as lost packets do. The node's other workers overtake it. */
 void sim_stall_worker(struct sim *sim, uint32_t node, uint32_t worker,
                       int64_t until_ms);
+/* Limit what one node sends to another to 50 KB/s. */
+void sim_throttle(struct sim *sim, uint32_t from, uint32_t to);
 /* Give all links full bandwidth. */
 void sim_unthrottle(struct sim *sim);
 /* Both ways between two sets of nodes (bit i: node i). */

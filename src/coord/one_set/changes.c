@@ -57,7 +57,7 @@ write_changes_begin(struct coord *coord, const struct cmd_call *call,
     call->env->marks_absent_deletes =
         has_rivals &&
         (call->store != coord->store || !atomic_load(&view->has_pressure) ||
-         (is_provisional && store_may_evict_key(coord->store, false)));
+         (is_provisional && policy_evicts_all(coord->store)));
     coord->ordered.store = call->store;
     context->is_self_contained = true;
     coord->exec.is_sorted = false;

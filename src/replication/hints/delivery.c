@@ -60,15 +60,20 @@ delivery_note(struct delivery *delivery, uint32_t slot, uint64_t term)
         (term != 0 && (known == 0 || known == term) ? term : UNDELIVERED);
 }
 
+static uint32_t
+first_unanswered(const struct delivery_pass *pass)
+{
+    return pass->unanswered > 0 ? pass->starts[pass->answered % BATCHES_MAX]
+                                : pass->slot;
+}
+
 /* What an interrupted pass has sent may not have arrived. */
 static void
 end_pass(struct delivery *delivery, struct delivery_pass **link)
 {
     struct delivery_pass *pass = *link;
     uint32_t slot_count = store_slot_count(delivery->store);
-    uint32_t slot = pass->unanswered > 0
-                        ? pass->starts[pass->answered % BATCHES_MAX]
-                        : pass->slot;
+    uint32_t slot = first_unanswered(pass);
 
     for (; !pass->is_confirming && slot <= pass->slot && slot < slot_count;
          slot++) {
@@ -110,6 +115,18 @@ delivery_is_done(const struct delivery *delivery, const uint32_t *slots,
             return false;
     }
     return pass == NULL || pass->is_confirming;
+}
+
+bool
+delivery_has_arrived(const struct delivery *delivery, uint32_t slot,
+                     uint64_t term)
+{
+    const struct delivery_pass *pass = find_pass(delivery, term);
+
+    return delivery_is_clean(delivery, slot) ||
+           (term_of(delivery, slot) == term &&
+            (pass == NULL || pass->is_confirming || slot > pass->slot ||
+             slot < first_unanswered(pass)));
 }
 
 static void

@@ -69,5 +69,8 @@ delivery_is_clean(const struct delivery *delivery, uint32_t slot)
 /* Return true if the primary of `term` has taken all that the slots have. */
 bool delivery_is_done(const struct delivery *delivery, const uint32_t *slots,
                       uint32_t count, uint64_t term);
+/* The same for one slot, even while others are being delivered. */
+bool delivery_has_arrived(const struct delivery *delivery, uint32_t slot,
+                          uint64_t term);
 
 #endif

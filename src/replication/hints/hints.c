@@ -2,8 +2,9 @@
 
 #include "store/overwrite.h"
 #include "store/policy.h"
+#include "store/traces.h"
 
-enum { EVICT_ENTRIES = 64, EVICT_SLOTS = 1024 };
+enum { EVICT_ENTRIES = 64, EVICT_STEPS = 1024 };
 
 uint64_t
 hint_store_bytes(const struct hint_store *hints)
@@ -27,40 +28,81 @@ hint_store_fits(const struct hint_store *hints, size_t bytes)
     return hint_store_bytes(hints) + bytes <= hints->max_bytes;
 }
 
-/* Return true if the slot had any hint. */
+/* Evict some hints at the hand. Return true if there were any. */
 static bool
-evict_from(struct store *store, const struct store *keys, uint32_t slot)
+evict_some(struct hint_store *hints, const struct store *keys,
+           const struct hint_eviction *eviction)
 {
     struct store_entry entries[EVICT_ENTRIES];
+    struct store *store = hints->store;
+    uint32_t slot = hints->hand, count;
+    struct buf traces = {0};
     struct record record;
-    uint64_t next;
-    uint32_t count;
+    bool needs_traces;
 
     store_lock(store, slot);
-    count = store_entries(store, slot, 0, EVICT_ENTRIES, entries, &next);
+    count = store_entries(store, slot, hints->hash, EVICT_ENTRIES, entries,
+                          &hints->hash);
+    needs_traces = count > 0 && eviction->needs_traces(eviction->context, slot);
     for (uint32_t i = 0; i < count; i++) {
-        if (store_head_of(store, slot, entries[i].hash, 0, &record) &&
-            policy_may_evict(keys, record.db, record.key,
-                             record.expire_ms != 0))
-            overwrite_remove(store, slot, entries[i].hash);
+        if (!store_head_of(store, slot, entries[i].hash, 0, &record) ||
+            !policy_may_evict(keys, record.db, record.key,
+                              record.expire_ms != 0))
+            continue;
+        if (needs_traces && traces_is_needed(entries[i].newest, STAMP_NEVER)) {
+            if (entries[i].is_tombstone) continue;
+            traces_add(store, slot, entries[i].hash, STAMP_NEVER, &traces);
+        }
+        overwrite_remove(store, slot, entries[i].hash);
     }
     store_unlock(store, slot);
+    traces_store(store, &traces, eviction->wall_ms);
     return count > 0;
+}
+
+/* Tombstones may take half of the store, unless nothing else makes space. */
+static void
+fold_tombstones(const struct hint_store *hints, bool is_stuck,
+                const struct hint_eviction *eviction)
+{
+    struct store *store = hints->store;
+    uint32_t slot = hints->hand;
+    struct store_ring_stats stats;
+    struct record floor;
+
+    store_ring_stats(store, &stats);
+    if ((!is_stuck && stats.tombstone_bytes <= hints->max_bytes / 2) ||
+        !eviction->needs_traces(eviction->context, slot))
+        return;
+    store_lock(store, slot);
+    if (traces_find_floor(store, slot, STAMP_NEVER, 0, &floor)) {
+        store_raise_floor(store, slot, floor.db, floor.stamp,
+                          eviction->wall_ms);
+        delivery_note(eviction->delivery, slot, 0);
+    }
+    store_unlock(store, slot);
 }
 
 bool
 hint_store_make_room(struct hint_store *hints, const struct store *keys,
-                     size_t bytes)
+                     size_t bytes, const struct hint_eviction *eviction)
 {
-    uint32_t slot_count = store_slot_count(keys), visited = 0;
+    uint32_t slot_count = store_slot_count(keys), steps = 0;
 
     (void)hint_store_open(hints, keys);
     if (hint_store_fits(hints, bytes)) return true;
     if (bytes > hints->max_bytes || !policy_evicts_some(keys)) return false;
-    for (uint32_t i = 0; i < slot_count && visited < EVICT_SLOTS; i++) {
-        hints->hand = (hints->hand + 1) % slot_count;
-        if (!evict_from(hints->store, keys, hints->hand)) continue;
-        visited++;
+    for (uint32_t passed = 0; passed <= slot_count && steps < EVICT_STEPS;) {
+        if (hints->hash == 0) {
+            hints->hand = (hints->hand + 1) % slot_count;
+            passed++;
+        }
+        if (!evict_some(hints, keys, eviction)) continue;
+        steps++;
+        if (policy_evicts_all(keys)) {
+            fold_tombstones(hints, steps > EVICT_STEPS / 2, eviction);
+            passed = 0; /* a further lap frees more */
+        }
         if (hint_store_fits(hints, bytes)) return true;
     }
     return false;

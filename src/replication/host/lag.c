@@ -44,22 +44,41 @@ sample(struct local_set *local, int64_t now_ms)
     }
 }
 
-void
-sets_lag_sample(struct sets *sets)
-{
-    struct local_set *local;
-
-    if (sets->time.now_ms < sets->lag_ms) return;
-    sets->lag_ms = sets->time.now_ms + SAMPLE_MS;
-    for (uint32_t at = 0; (local = sets_next_local(sets, &at));)
-        sample(local, sets->time.now_ms);
-}
-
 static bool
 is_behind(const struct local_set *local, uint32_t member)
 {
     return local->lag[member].index != 0 && member != local->self &&
            !(local->removed >> member & 1) && !local->is_handed_over;
+}
+
+/* The follower has all entries from before the position that was timed last. */
+static int64_t
+slowest_ms(const struct local_set *local, int64_t now_ms, int64_t ms)
+{
+    for (uint32_t i = 0; i < local->set->member_count; i++) {
+        const struct lag_probe *probe = &local->lag[i];
+        int64_t age_ms = now_ms - probe->since_ms + probe->took_ms;
+
+        if (is_behind(local, i) && age_ms > ms &&
+            rset_follower(local->log, i).keeps_up)
+            ms = age_ms;
+    }
+    return ms;
+}
+
+void
+sets_lag_sample(struct sets *sets)
+{
+    struct local_set *local;
+    int64_t ms = 0;
+
+    if (sets->time.now_ms < sets->lag_ms) return;
+    sets->lag_ms = sets->time.now_ms + SAMPLE_MS;
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
+        sample(local, sets->time.now_ms);
+        ms = slowest_ms(local, sets->time.now_ms, ms);
+    }
+    sets->status.lag_ms = ms;
 }
 
 bool

@@ -101,6 +101,7 @@ struct sets_limits {
     struct stamp horizon;
     bool may_have_forks; /* others may take or hold provisional writes */
     bool has_pressure;   /* tombstones take too much memory */
+    bool leaves_traces;  /* store/traces.h; from level 5 */
     bool is_sloppy;      /* sloppy reads of the whole keyspace are allowed */
 };
 
@@ -155,7 +156,10 @@ struct sets_status {
     _Atomic bool has_undelivered; /* provisional writes, not yet committed */
     /* Its provisional writes up to this stamp have committed. */
     _Atomic uint64_t committed_through;
-    _Atomic bool may_have_forks;     /* see sets_limits */
+    _Atomic uint64_t cells_sent;   /* messages with provisional writes */
+    _Atomic bool is_sending_cells; /* some may not have reached their link */
+    _Atomic int64_t lag_ms;      /* of the slowest follower that gets entries */
+    _Atomic bool may_have_forks; /* see sets_limits */
     _Atomic uint64_t standin_writes; /* provisional, and run without the keys */
     _Atomic uint64_t provisional_writes, hints_sent;
     _Atomic uint64_t hint_count, hint_bytes, hints_taken, hints_delivered;

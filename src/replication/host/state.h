@@ -137,6 +137,7 @@ struct sets_peer {
     uint16_t node;
     bool is_reachable;
     bool is_mute;
+    bool has_unsent_cells;
     bool is_hindered;        /* it should not lead, as when its disk is full */
     int64_t full_ms;         /* when it last refused a hint; 0: never */
     uint32_t next_repair;    /* for sets_next_local(); see repairs.c */
@@ -182,6 +183,7 @@ struct sloppy {
     uint64_t last_id;
     int64_t returned_ms; /* when this node last found its first peer */
     int64_t withhold_ms;
+    uint32_t fold_slot; /* see forks_fold_tombstones() */
 };
 
 struct sets {
@@ -243,6 +245,7 @@ struct sets {
 
     /* upkeep.c */
     struct buf dropped; /* struct dropped_key */
+    struct buf traces;  /* tombstones for some of those */
     uint32_t stray_slot;
     int64_t horizon_ms, release_ms;
 

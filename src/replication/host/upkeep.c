@@ -8,6 +8,7 @@
 #include "replication/host/transactions.h"
 #include "replication/repair/changes.h"
 #include "store/policy.h"
+#include "store/traces.h"
 
 enum {
     HORIZON_MS = 5000,
@@ -54,6 +55,21 @@ may_drop(void *context, uint32_t slot)
            local->sets->ledgers.locks[slot] == 0;
 }
 
+struct local_set *
+sets_upkeep_fork_of(const struct sets *sets, uint32_t slot)
+{
+    struct local_set *local;
+
+    if (!sets->sloppy.limits.leaves_traces ||
+        delivery_is_clean(&sets->sloppy.keys, slot))
+        return NULL;
+    local = local_of_slot(sets, slot);
+    return local != NULL && !local_set_may_write(local) &&
+                   may_change_keys(local)
+               ? local
+               : NULL;
+}
+
 /* A recovered copy must lack the key too, as the other copies do. */
 static void
 note_dropped(void *context, uint32_t slot, uint64_t hash, enum store_drop why)
@@ -62,6 +78,9 @@ note_dropped(void *context, uint32_t slot, uint64_t hash, enum store_drop why)
     const struct dropped_key key = {hash, slot, why};
 
     durable_begin(sets);
+    if (why == DROP_EVICTED && sets_upkeep_fork_of(sets, slot) != NULL)
+        traces_add(sets->config.store, slot, hash, sets->sloppy.since,
+                   &sets->traces);
     overwrite_log_removal(sets->config.store, slot, hash);
     buf_must_add(&sets->dropped, &key, sizeof(key));
 }
@@ -107,6 +126,8 @@ end_dropping(void *context)
     const struct dropped_key *keys = (const void *)sets->dropped.data;
     size_t count = sets->dropped.used / sizeof(*keys);
 
+    if (sets->traces.used > 0)
+        traces_store(sets->config.store, &sets->traces, sets->time.wall_ms);
     for (size_t done = 0; done < count;)
         done += log_dropped(sets, keys + done, count - done);
     sets->dropped.used = 0;
@@ -138,7 +159,7 @@ sets_upkeep_attach(struct sets *sets)
 /* ---- Ticks ---- */
 
 /* The store keeps each tombstone for a while longer by itself. Without a
- * quorum, purging one may undo a deletion, and so counts as an eviction. */
+ * quorum, those that may be undelivered go only with a floor. */
 static void
 raise_horizon(struct local_set *local)
 {
@@ -152,6 +173,8 @@ raise_horizon(struct local_set *local)
         horizon.bits = min_u64(horizon.bits, limits->horizon.bits);
     } else if (!limits->has_pressure || !policy_evicts_all(store)) {
         return;
+    } else if (limits->leaves_traces) {
+        horizon.bits = min_u64(horizon.bits, sets->sloppy.since.bits);
     }
     if (rset_info(local->log).position.index != local->horizon_index ||
         limits->has_pressure) {

@@ -5,8 +5,11 @@
 #include "replication/host/forks/hint_log.h"
 #include "replication/host/guard.h"
 #include "replication/host/local_set.h"
+#include "replication/host/upkeep.h"
 #include "replication/repair/changes.h"
 #include "store/moving.h"
+#include "store/policy.h"
+#include "store/traces.h"
 
 enum { ANSWER_MS = 3000 }; /* then the sender has started again */
 
@@ -230,8 +233,7 @@ take_copy(struct sets *sets, uint16_t node, const struct cells_message *message)
     if (outage.acting == RSET_NO_OWNER || outage.holder != RSET_NO_OWNER ||
         !outage.has_keys || !has_all_slots(local, message->cells)) {
         if (sets->disk == RSET_DISK_FREE &&
-            hint_store_make_room(&sets->sloppy.hint_store, sets->config.store,
-                                 message->cells.size)) {
+            forks_make_room(sets, message->cells.size)) {
             take_hints(sets, node, message, message->term);
         } else {
             send_answer(sets, node, message->id, CELLS_REFUSED);
@@ -345,4 +347,76 @@ forks_receive(struct sets *sets, uint16_t node, struct bytes bytes)
         directory_peer(sets, node)->full_ms = sets->time.now_ms;
     }
     return true;
+}
+
+/* ---- Memory ---- */
+
+/* A hint is only a spare copy if a reachable owner has it among its keys. Its
+ * trace would evict that key too. */
+static bool
+needs_traces(void *context, uint32_t slot)
+{
+    const struct sets *sets = context;
+    const struct set_view *view =
+        &sets->present.views[sets->present.table->of_slot[slot]];
+    uint64_t term = view->primary != RING_NOBODY ? view->tenure : 0;
+
+    if (set_view_acting(view) != RING_NOBODY)
+        term = view->is_blind ? 0 : view->acting_term;
+    return sets->sloppy.limits.leaves_traces &&
+           !delivery_has_arrived(&sets->sloppy.hints, slot, term);
+}
+
+bool
+forks_make_room(struct sets *sets, size_t bytes)
+{
+    const struct hint_eviction eviction = {
+        needs_traces, sets, &sets->sloppy.hints, sets->time.wall_ms};
+
+    return hint_store_make_room(&sets->sloppy.hint_store, sets->config.store,
+                                bytes, &eviction);
+}
+
+/* Return the number of entries that it may have visited. */
+static uint32_t
+fold_slot(struct local_set *local, uint32_t slot, uint64_t kept)
+{
+    struct cells_message message = {.since = local->sets->sloppy.since};
+    struct store *store = local->sets->config.store;
+    struct buf cells = {0};
+    struct record floor;
+    uint32_t visited = 0;
+
+    store_lock(store, slot);
+    if (store_slot_tombstones(store, slot) > kept &&
+        !store_is_leased(store, slot)) {
+        visited = store_slot_entries(store, slot);
+        if (traces_find_floor(store, slot, message.since, kept, &floor))
+            cell_write(&cells, floor.stamp, &floor);
+    }
+    store_unlock(store, slot);
+    message.cells = buf_bytes(&cells);
+    if (cells.used > 0) (void)join_into_keys(local, &message, 0);
+    buf_deinit(&cells);
+    return visited;
+}
+
+void
+forks_fold_tombstones(struct sets *sets)
+{
+    enum { TICK_ENTRIES = 100 * 1000 };
+    const struct store *store = sets->config.store;
+    uint32_t slot_count = store_slot_count(store);
+    uint64_t visited = 0, kept;
+
+    if (sets->sloppy.keys.unclean_count == 0 || !policy_evicts_all(store) ||
+        !traces_are_too_many(store, &kept))
+        return;
+    for (uint32_t i = 0; i < slot_count && visited < TICK_ENTRIES; i++) {
+        uint32_t slot = sets->sloppy.fold_slot++ % slot_count;
+        struct local_set *local = sets_upkeep_fork_of(sets, slot);
+
+        if (local != NULL && sets->ledgers.locks[slot] == 0)
+            visited += fold_slot(local, slot, kept);
+    }
 }

@@ -63,8 +63,7 @@ sloppy_begin_write(const struct sloppy_site *site, size_t bytes)
     if (site->local != NULL) {
         forks_begin(site->local);
         site->sets->status.has_undelivered = true;
-    } else if (hint_store_make_room(&sloppy->hint_store,
-                                    site->sets->config.store, bytes)) {
+    } else if (forks_make_room(site->sets, bytes)) {
         sloppy->hints.store = sloppy->hint_store.store;
     } else {
         return NULL;
@@ -202,7 +201,12 @@ sloppy_ship(const struct sloppy_site *site, const struct copy_plan *plan,
     struct buf cells = {0};
     bool is_complete = true;
 
-    if (site->local != NULL) message.term = site->local->acting_term;
+    if (site->local != NULL) {
+        struct rset_info info = rset_info(site->local->log);
+
+        message.term =
+            info.holds_tenure ? info.tenure : site->local->acting_term;
+    }
     delivery_require(site->local != NULL ? &sloppy->keys : &sloppy->hints,
                      plan->copies);
     (void)wire_u8(&reader); /* the entry's flags */

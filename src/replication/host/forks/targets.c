@@ -19,11 +19,13 @@ send_cells(void *context, uint16_t node, const struct cells_message *message)
 
     if (set != NULL && ring_set_member_index(set, node) < 0)
         sets->status.hints_sent++;
+    sets->status.cells_sent += message->cells.size > 0;
     cells_message_write(message, &bytes);
     if (node == sets->self) {
         wire_put_bytes(&sets->sloppy.to_self, buf_bytes(&bytes));
     } else {
         rset_table_send(sets->table, node, buf_bytes(&bytes));
+        directory_peer(sets, node)->has_unsent_cells |= message->cells.size > 0;
     }
     buf_deinit(&bytes);
     guard_note_due(sets);

@@ -1,0 +1,101 @@
+#include "store/traces.h"
+
+#include "store/causality.h"
+#include "store/lookup.h"
+
+enum { LISTED = 128 };
+
+/* The tombstone directly follows the write, so that any later one wins. It
+ * keeps a counter's expiry for the increments that another node adds. */
+void
+traces_add(struct store *store, uint32_t slot, uint64_t hash,
+           struct stamp since, struct buf *cells)
+{
+    struct found found = lookup_by_hash(store, slot, hash);
+    const struct object *object = place_object(found.place);
+    struct stamp newest = object_newest(object);
+    struct record record;
+    struct tail seen;
+
+    if (!traces_is_needed(newest, since)) return;
+    record_begin(&record, RECORD_TOMBSTONE, object_db(object),
+                 object_key(object),
+                 stamp_marked(stamp_next(newest, 0, store->node), true));
+    if (causality_of_write(store, &found, 0, &seen) != NULL)
+        record.vector = seen.vector;
+    if (object_is_counter(object) && object_expiry_ms(object) != 0) {
+        record.has_expiry = true;
+        record.expire_ms = object_expiry_ms(object);
+        record.expire_stamp = record.stamp;
+    }
+    store_note_stamp(store, record.stamp);
+    cell_write(cells, record.stamp, &record);
+}
+
+void
+traces_store(struct store *store, struct buf *cells, int64_t wall_ms)
+{
+    struct wire_reader reader = wire_reader(buf_bytes(cells));
+    struct cell cell;
+
+    while (!wire_is_done(&reader) && cell_read(&reader, store, &cell)) {
+        store_lock(store, cell.key.slot);
+        (void)store_merge(store, &cell.key, &cell.record, wall_ms, NULL);
+        store_unlock(store, cell.key.slot);
+    }
+    buf_deinit(cells);
+}
+
+/* Entries are listed by hash, so the first ones are a random sample. */
+bool
+traces_find_floor(struct store *store, uint32_t slot, struct stamp since,
+                  uint64_t kept, struct record *floor)
+{
+    struct store_entry entries[LISTED], sample[15];
+    uint64_t next = 0, total = 0;
+    uint32_t size = 0;
+
+    do {
+        uint32_t count =
+            store_entries(store, slot, next, LISTED, entries, &next);
+
+        for (uint32_t i = 0; i < count; i++) {
+            uint32_t at = size;
+
+            if (!entries[i].is_tombstone ||
+                !traces_is_needed(entries[i].newest, since) ||
+                total++ >= ARRAY_LEN(sample))
+                continue;
+            for (;
+                 at > 0 && sample[at - 1].newest.bits > entries[i].newest.bits;
+                 at--)
+                sample[at] = sample[at - 1];
+            sample[at] = entries[i];
+            size++;
+        }
+    } while (next != 0 && (total <= kept || size < ARRAY_LEN(sample)));
+    if (total <= kept ||
+        !store_head_of(store, slot, sample[(size - 1) / 2].hash, 0, floor))
+        return false;
+    record_begin(floor, RECORD_FLOOR, floor->db, bytes_of(NULL, 0),
+                 sample[(size - 1) / 2].newest);
+    floor->slot = slot;
+    return true;
+}
+
+bool
+traces_are_too_many(const struct store *store, uint64_t *kept)
+{
+    uint64_t max_bytes = atomic_load(&store->evictor.max_bytes);
+    struct store_ring_stats dead;
+    struct store_stats all;
+
+    store_stats(store, &all);
+    store_ring_stats(store, &dead);
+    if (max_bytes == 0 || all.used_bytes < max_bytes - max_bytes / 8 ||
+        dead.tombstone_bytes <= all.object_bytes / 4)
+        return false;
+    *kept = all.object_bytes / 4 / store_slot_count(store) * dead.tombstones /
+            dead.tombstone_bytes;
+    return true;
+}

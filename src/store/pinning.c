@@ -52,7 +52,7 @@ visit_all(struct visit *visit)
 
     for (uint32_t slot = 0; slot < store->slot_count && goes_on;
          slot += from == 0) {
-        if (!(visit->dbs & (databases_marks(store, slot, 0)->used | db_bit(0) |
+        if (!(visit->dbs & (store->db_marks[0][slot].used | db_bit(0) |
                             db_bit(STORE_LOW_DBS))))
             continue;
         (void)store_list_movers(store, slot, &from, which, &hashes);

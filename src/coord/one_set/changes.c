@@ -8,6 +8,7 @@
 #include "replication/host/local_set.h"
 #include "replication/repair/changes.h"
 #include "replication/repair/copied.h"
+#include "store/policy.h"
 #include "types/image.h"
 
 #include <stdlib.h>

@@ -437,6 +437,7 @@ backup_run(struct ctl *ctl)
     meter_init(&job.meter);
     is_ok = (mkdir(ctl->words[0], 0700) == 0 || errno == EEXIST ||
              frame_job_fail(&job.frames)) &&
+            export_sync_parent(ctl->words[0], &job.failure) &&
             export_write(ctl, path.data, &source, &job.failure);
     cut_deinit(&job.cut);
     meter_clear();

@@ -129,8 +129,8 @@ struct ctl {
       upgrade_run, "Show or raise the feature level; stop a 0.1 ring.")        \
     X(BACKUP, "backup", "DIR [--wait[=SECONDS]]", backup_run,                  \
       "Save all keys, functions and users as of one moment.")                  \
-    X(RESTORE, "restore", "DIR [--dry-run] [--wait[=SECONDS]]", restore_run,   \
-      "Load a backup into an empty ring of any size.")                         \
+    X(RESTORE, "restore", "DIR|FILE [--dry-run] [--wait[=SECONDS]]",           \
+      restore_run, "Load a backup into an empty ring of any size.")            \
     X(IMPORT, "import",                                                        \
       "FILE | - | URL [--follow [--force]] [--method auto|psync|scan] "        \
       "[--yes] "                                                               \

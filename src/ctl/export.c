@@ -153,21 +153,28 @@ append_checksum(struct export *export)
     return flush(export);
 }
 
+bool
+export_sync_parent(const char *path, struct failure *failure)
+{
+    char copy[PATH_MAX];
+    int directory;
+
+    (void)snprintf(copy, sizeof(copy), "%s", path);
+    directory = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (directory < 0) return true; /* it may be writable but not readable */
+    if (fsync(directory) != 0 && errno != EINVAL)
+        (void)failure_set(failure, CTL_NO_FILE, "%s: %s", path,
+                          strerror(errno));
+    (void)close(directory);
+    return failure->code == CTL_OK;
+}
+
 static bool
 publish_file(struct export *export)
 {
-    char path[PATH_MAX];
-    int directory;
-
     if (fsync(export->fd) != 0 || rename(temporary_path, export->path) != 0)
         return fail_on_file(export, errno);
-    (void)snprintf(path, sizeof(path), "%s", export->path);
-    directory = open(dirname(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (directory < 0) return true; /* it may be writable but not readable */
-    if (fsync(directory) != 0 && errno != EINVAL)
-        (void)fail_on_file(export, errno);
-    (void)close(directory);
-    return export->failure->code == CTL_OK;
+    return export_sync_parent(export->path, export->failure);
 }
 
 /* Choose the highest version that every intended reader accepts, so that as

@@ -22,5 +22,7 @@ struct export_source {
  * setting the failure. */
 bool export_write(const struct ctl *ctl, const char *path,
                   struct export_source *source, struct failure *failure);
+/* Make the name of a new file or directory durable. */
+bool export_sync_parent(const char *path, struct failure *failure);
 
 #endif

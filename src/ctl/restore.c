@@ -7,7 +7,9 @@
 #include "bus/wire.h"
 #include "ctl/import.h"
 
+#include <errno.h>
 #include <inttypes.h>
+#include <sys/stat.h>
 
 enum { USERS_BYTES_MAX = 128 * 1024 * 1024 }; /* above any ring's catalog */
 
@@ -201,10 +203,16 @@ restore_run(struct ctl *ctl)
         .import = {.ctl = ctl, .loader.skipped = &restore.import.skipped}};
     struct import *import = &restore.import;
     struct buf path = {0};
+    struct stat status;
     bool is_ok;
 
     if (ctl->word_count != 1) return ctl_usage(ctl);
-    buf_must_printf(&path, "%s/" BACKUP_FILE "%c", ctl->words[0], '\0');
+    if (stat(ctl->words[0], &status) != 0)
+        return ctl_fail(ctl, CTL_NO_FILE, "%s: %s", ctl->words[0],
+                        strerror(errno));
+    /* The file is read twice, so a pipe will not do. */
+    buf_must_printf(&path, "%s%s%c", ctl->words[0],
+                    S_ISREG(status.st_mode) ? "" : "/" BACKUP_FILE, '\0');
     meter_init(&import->meter);
     is_ok = ctl->is_dry_run ? check_backup(&restore, path.data) &&
                                   load_keys(import, path.data, NULL)

@@ -13,7 +13,7 @@ import pytest
 import redis
 
 import sample_data
-from harness import CTL, pairs, wait_for
+from harness import CTL, pairs, run, wait_for
 from test_transactions import ACCOUNTS, crossings, transfer
 
 LIBRARY = ("#!lua name=library\n"
@@ -151,7 +151,8 @@ def test_everything_is_restored_and_damage_is_refused(start_node, tmp_path):
     assert succeed(target, "restore", backup, "--dry-run")["users"] == 1
     assert target.call("DBSIZE") == 0
 
-    succeed(target, "restore", backup)
+    succeed(target, "restore", file.rename(tmp_path / "monday.rdb"))
+    file.write_bytes(whole)
     assert everything(target) == everything(source)
     fail(target, 8, "not empty", "restore", backup)
 
@@ -316,3 +317,12 @@ def test_a_filter_larger_than_a_request(start_node, tmp_path, limit):
     succeed(new, "restore", tmp_path / "copy")
     assert new.client().dump("seen") == old.client().dump("seen")
     assert new.call("PEXPIRETIME", "seen") == 4000000000000
+
+
+@pytest.mark.skipif(not shutil.which("strace"), reason="needs strace")
+def test_a_new_directory_is_made_durable(start_node, tmp_path):
+    trace = run("strace", "-y", "-e", "trace=fsync", CTL, "-p",
+                start_node().port, "backup", f"{tmp_path}/new/").stderr
+    if "ptrace" in trace.lower() and "fsync" not in trace:
+        pytest.skip("tracing is not permitted")
+    assert f"<{tmp_path}>)" in trace and f"<{tmp_path}/new>)" in trace

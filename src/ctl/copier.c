@@ -22,7 +22,8 @@ load_item(void *context, const struct rdb_item *item)
     if (item->kind == RDB_KEY) batch->is_open = true;
     if (item->kind != RDB_KEY_END) return true;
     batch->is_open = false;
-    if (loader->piece_count > 0) batch->progress[batch->fetch.index] = COMPLETE;
+    if (loader->piece_count > 0 || loader->is_refused)
+        batch->progress[batch->fetch.index] = COMPLETE;
     return true;
 }
 

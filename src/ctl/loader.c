@@ -5,6 +5,10 @@
 #include "object/limits.h"
 #include "types/bloom.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
 enum {
     PIECE_BYTES = 64 * 1024,
     STRING_PIECE_BYTES = 4 * 1024 * 1024,
@@ -81,6 +85,29 @@ loader_flush(struct loader *loader)
 
 /* ---- commands ---- */
 
+/* Skip the current key, and remove the pieces that have been sent. */
+static void
+give_up(struct loader *loader, const char *reason)
+{
+    skip(loader, &loader->key, reason);
+    loader->tally.keys[loader->key.type]--;
+    loader->is_ignored = loader->is_refused = true;
+    if (loader->piece_count > 0)
+        loader_delete(loader,
+                      (struct key_name){loader->key.db, loader->key.name});
+}
+
+/* Return false after giving up the key. */
+static bool
+check_request(struct loader *loader, uint64_t size)
+{
+    if (size > loader->ring->request_bytes_max)
+        give_up(loader,
+                "its name or an element exceeds client-query-buffer-limit or "
+                "proto-max-bulk-len");
+    return !loader->is_ignored;
+}
+
 /* Queue a command for the current key, unless that has been given up. */
 static bool
 send_command(struct loader *loader, const struct bytes *words, uint32_t count)
@@ -91,17 +118,7 @@ send_command(struct loader *loader, const struct bytes *words, uint32_t count)
     if (loader->ring == NULL || loader->is_ignored) return true;
     for (i = 0; i < count; i++)
         size += words[i].size;
-    if (size > loader->ring->request_bytes_max) {
-        skip(loader, &loader->key,
-             "its name or an element exceeds client-query-buffer-limit or "
-             "proto-max-bulk-len");
-        loader->tally.keys[loader->key.type]--;
-        loader->is_ignored = true;
-        if (loader->piece_count > 0)
-            loader_delete(loader,
-                          (struct key_name){loader->key.db, loader->key.name});
-        return true;
-    }
+    if (!check_request(loader, size)) return true;
     pipeline_add(loader->ring, (uint32_t)loader->key.db, loader->key.type,
                  words, count);
     loader->piece_count++;
@@ -152,6 +169,43 @@ send_string(struct loader *loader, struct bytes text)
     return is_ok;
 }
 
+static redisReply *
+try_header(struct loader *loader, struct bytes name, struct bytes header)
+{
+    return pipeline_try(loader->ring, (uint32_t)loader->key.db,
+                        PIPELINE_WORDS(BYTES_LIT("BF.LOADCHUNK"), name,
+                                       BYTES_LIT("1"), header));
+}
+
+/* Give up the key, which stays as it is, unless the ring accepts a filter with
+ * this header. A key of another type hides the answer, so a temporary key
+ * stands in for it. */
+static bool
+check_header(struct loader *loader, struct bytes header)
+{
+    redisReply *reply = loader_flush(loader)
+                            ? try_header(loader, loader->key.name, header)
+                            : NULL;
+    char probe[64];
+
+    if (value_is_error(reply, "WRONGTYPE ")) {
+        freeReplyObject(reply);
+        (void)snprintf(probe, sizeof(probe), "kula-ctl:probe:%d:%" PRId64,
+                       (int)getpid(), wait_wall_ms());
+        reply = try_header(loader, bytes_str(probe), header);
+        loader_delete(loader,
+                      (struct key_name){loader->key.db, bytes_str(probe)});
+    }
+    if (reply == NULL) return false;
+    if (concerns_one_key(reply)) {
+        give_up(loader, reply->str);
+    } else {
+        (void)pipeline_expect(loader->ring, reply, REDIS_REPLY_STATUS);
+    }
+    freeReplyObject(reply);
+    return loader->ring->failure->code == CTL_OK;
+}
+
 /* A chunk's iterator is 1 plus the offset of its end, not counting the header.
  */
 static bool
@@ -164,6 +218,11 @@ send_filter(struct loader *loader, struct bytes dump)
     struct decimal number;
 
     loader->has_elements = loader->is_sent = true;
+    if (check_request(loader, sizeof("BF.LOADCHUNK") + loader->key.name.size +
+                                  sizeof(number) + chunk_bytes(loader)) &&
+        !check_header(loader, bytes_of(dump.data, header)))
+        return false;
+    if (loader->is_ignored) return true;
     loader_delete(loader, (struct key_name){loader->key.db, loader->key.name});
     while (at < dump.size) {
         if (!send_command(
@@ -222,6 +281,7 @@ begin_key(struct loader *loader, const struct rdb_key *key)
     loader->has_elements = key->type == TYPE_STRING || key->type == TYPE_STREAM;
     loader->is_sent = key->type == TYPE_STRING;
     loader->is_ignored = true;
+    loader->is_refused = false;
     if (key->expire_ms != 0 && key->expire_ms < wait_wall_ms()) {
         loader->expired++;
     } else if (key->db >=

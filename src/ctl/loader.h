@@ -28,6 +28,7 @@ struct loader {
 
     struct rdb_key key;
     bool is_ignored;
+    bool is_refused; /* ignored because the ring cannot store it */
     struct rdb_writer writer;
     uint64_t piece_count, piece_bytes;
     /* elements that cannot have expired: before this piece, and with it */

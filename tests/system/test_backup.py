@@ -326,3 +326,19 @@ def test_a_new_directory_is_made_durable(start_node, tmp_path):
     if "ptrace" in trace.lower() and "fsync" not in trace:
         pytest.skip("tracing is not permitted")
     assert f"<{tmp_path}>)" in trace and f"<{tmp_path}/new>)" in trace
+
+
+def test_a_skipped_filter_leaves_the_old_key(start_node):
+    source = start_node()
+    target = start_node("--maxmemory", "32mb", "--proto-max-bulk-len", "1mb")
+    source.call("BF.RESERVE", "filter", 0.001, 9_500_000)
+    source.call("BF.RESERVE", "other type", 0.001, 9_500_000)
+    source.call("BF.RESERVE", "fits", 0.001, 400_000)
+    target.call("BF.ADD", "filter", "old")
+    target.call("MSET", "other type", "old", "fits", "old")
+    fail(target, 1, "skipped", "import", f"redis://127.0.0.1:{source.port}",
+         "--yes")
+    assert target.call("BF.EXISTS", "filter", "old") == 1
+    assert target.call("GET", "other type") == "old"
+    assert target.call("TYPE", "fits") == source.call("TYPE", "fits")
+    assert target.call("DBSIZE") == 3

@@ -28,6 +28,7 @@ struct rdb_input {
     uint64_t passed; /* bytes before the chunk */
     uint64_t crc;    /* of those */
     uint32_t version;
+    bool skips_cbor; /* as nodes below feature level 5 do */
     enum rdb_status status;
     char error[160]; /* includes the offset */
 };

@@ -1,6 +1,8 @@
 src_libkula_a_SOURCES += \
 	src/rdb/builder.c \
 	src/rdb/builder.h \
+	src/rdb/cbor.c \
+	src/rdb/cbor.h \
 	src/rdb/compact.c \
 	src/rdb/compact.h \
 	src/rdb/crc64.c \

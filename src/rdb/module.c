@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "object/limits.h"
+#include "rdb/cbor.h"
 #include "types/bloom.h"
 #include "types/json/parse.h"
 #include "types/json/print.h"
@@ -26,6 +27,7 @@ enum {
     VERSION_BITS = 10,
     JSON_VERSION_OLDEST = 2,
     JSON_VERSION = 3,
+    JSON_VERSION_CBOR = 4,
     BLOOM_VERSION_OLDEST = 2,
     BLOOM_VERSION = 4, /* adds the expansion, which was 2 */
 };
@@ -183,25 +185,32 @@ module_read(struct decoder *decoder)
     struct rdb_input *input = decoder->input;
     struct rdb_item item = {.kind = RDB_MODULE};
     uint64_t id = rdb_input_length(input);
+    const char *problem = NULL;
 
     if (id >= id_of(TYPE_JSON, JSON_VERSION_OLDEST) &&
         id <= id_of(TYPE_JSON, JSON_VERSION)) {
         decoder->key.type = TYPE_JSON;
         item.text =
             rdb_input_string(expect(input, FIELD_STRING), &decoder->value_room);
+    } else if (id == id_of(TYPE_JSON, JSON_VERSION_CBOR) &&
+               !input->skips_cbor) {
+        decoder->key.type = TYPE_JSON;
+        decoder->value_room.used = 0;
+        problem = cbor_to_json(
+            rdb_input_string(expect(input, FIELD_STRING), &decoder->name_room),
+            &decoder->value_room);
+        item.text = buf_bytes(&decoder->value_room);
     } else if (id >= id_of(TYPE_BLOOM, BLOOM_VERSION_OLDEST) &&
                id <= id_of(TYPE_BLOOM, BLOOM_VERSION)) {
-        const char *problem =
-            read_bloom(decoder, id == id_of(TYPE_BLOOM, BLOOM_VERSION));
-
-        if (problem != NULL) {
-            skip(decoder, &decoder->key, problem);
-            return;
-        }
+        problem = read_bloom(decoder, id == id_of(TYPE_BLOOM, BLOOM_VERSION));
         decoder->key.type = TYPE_BLOOM;
         item.text = buf_bytes(&decoder->value_room);
     } else {
         skip_unknown(decoder, &decoder->key, id);
+        return;
+    }
+    if (problem != NULL) {
+        skip(decoder, &decoder->key, problem);
         return;
     }
     if (!decoder_emit(decoder, &(struct rdb_item){.kind = RDB_KEY,

@@ -156,6 +156,7 @@ decode(struct cmd_call *call, struct bytes payload, struct decoded *value)
     if (!rdb_open_payload(&input, payload))
         return arguments_fail(call,
                               "ERR DUMP payload version or checksum are wrong");
+    input.skips_cbor = !nest_limits_of(call).has_level_5;
     if (rdb_read_payload(&input, (struct rdb_key){0}, decode_item, value) &&
         (value->type == TYPE_STRING || value->type == TYPE_STREAM ||
          value->builder.element_count > 0))

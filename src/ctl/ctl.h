@@ -61,7 +61,7 @@ struct ctl {
     bool wants_keys;    /* log check: list them */
     bool is_wait_plain; /* --wait had no value */
     bool is_confirmed, is_dry_run, is_forced, is_autoscale, is_release;
-    bool is_source; /* the server of import or compare, not a node */
+    bool is_source; /* the server of a verb's URL, not a node */
     bool is_following, is_for_valkey;
     enum ctl_method method; /* import */
     int64_t target_version; /* export: 100 * major + minor; 0: not given */
@@ -137,8 +137,9 @@ struct ctl {
       "[--dry-run] [--wait[=SECONDS]]",                                        \
       import_run, "Load an RDB file, or copy a running Redis.")                \
     X(EXPORT, "export",                                                        \
-      "FILE [--target redis-X.Y|valkey-X.Y | --valkey] [--wait[=SECONDS]]",    \
-      export_run, "Write all keys to an RDB file.")                            \
+      "FILE [--target redis-X.Y|valkey-X.Y | --valkey] | "                     \
+      "URL [--follow [--force]] [--yes] [--wait[=SECONDS]]",                   \
+      export_run, "Write all keys to an RDB file or a running Redis.")         \
     X(COMPARE, "compare", "URL [--wait[=SECONDS]]", compare_run,               \
       "Check that a Redis server has the same keys as the ring.")              \
     X(LOG, "log", "check [--keys] FILE|DIR ...", log_run,                      \

@@ -87,9 +87,12 @@ differ_values(void *context, const struct key_name *keys, uint32_t count)
 {
     struct differ *differ = context;
     struct side ours, theirs;
+    struct fetch *copy = begin_side(&ours, differ->ring);
     uint32_t i;
 
-    if (!fetch_values(begin_side(&ours, differ->ring), keys, count) ||
+    if (!(differ->target != NULL
+              ? source_fetch(differ->target, copy, keys, count, NULL)
+              : fetch_values(copy, keys, count)) ||
         !source_fetch(differ->source, begin_side(&theirs, NULL), keys, count,
                       NULL))
         return false;

@@ -17,6 +17,7 @@ struct difference {
 struct differ {
     struct pipeline *ring;
     struct source *source;
+    struct source *target;  /* optional: is read in place of the ring */
     bool covers_deliveries; /* a replica's can differ from its primary's */
     void (*report)(void *context, const struct difference *difference);
     void *context;

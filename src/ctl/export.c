@@ -6,6 +6,7 @@
 #include "ctl/export.h"
 
 #include "ctl/fetch.h"
+#include "ctl/import.h"
 #include "ctl/meter.h"
 #include "ctl/table.h"
 #include "ctl/tally.h"
@@ -28,12 +29,8 @@
 
 enum { BUFFER_BYTES = 256 * 1024, PRINTED_KEYS_MAX = 20 };
 
-/* The first versions with a feature, as in ctl.target_version. */
-struct product {
-    int64_t field_expiry, unpadded_words;
-};
-
-static const struct product redis = {704, 808}, valkey = {900, 901};
+/* The first versions with it, as in ctl.target_version. */
+enum { REDIS_FIELD_EXPIRY = 704, VALKEY_FIELD_EXPIRY = 900 };
 
 struct export
 {
@@ -46,7 +43,6 @@ struct export
     int fd;
     uint64_t flushed; /* bytes of the file before `out` */
     struct rdb_output out;
-    const struct product *product;
     uint32_t version; /* without regard to boundary words */
     struct key_report skipped_keys;
     bool is_skipping; /* the present key */
@@ -283,7 +279,8 @@ note_version(struct export *export)
     export->version =
         (uint32_t)max_u64(export->version, export->writer.version);
     if (export->writer.version <= RDB_VERSION_REDIS_7_0 || target == 0 ||
-        target >= export->product->field_expiry)
+        target >= (export->ctl->is_for_valkey ? VALKEY_FIELD_EXPIRY
+                                              : REDIS_FIELD_EXPIRY))
         return true;
     (void)key_report_add(&export->refused_keys, "cannot export",
                          (struct key_name){export->key.db, export->key.name},
@@ -461,7 +458,6 @@ export_write(const struct ctl *ctl, const char *path,
         .path = path,
         .failure = failure,
         .fd = -1,
-        .product = &redis,
         .version = RDB_VERSION_REDIS_7_2,
         .db = UINT64_MAX,
         .writer = {.dialect = RDB_FOR_KULA, .body.compresses = true},
@@ -486,24 +482,20 @@ export_run(struct ctl *ctl)
         .ctl = ctl,
         .failure = &failure,
         .fd = -1,
-        .product = ctl->is_for_valkey ? &valkey : &redis,
         .version = RDB_VERSION_REDIS_7_0,
         .boundary_keys = {.printed_max = PRINTED_KEYS_MAX},
         .db = UINT64_MAX,
-        .writer = {.dialect =
-                       ctl->is_for_valkey ? RDB_FOR_VALKEY : RDB_FOR_REDIS,
-                   .body.compresses = true},
     };
     bool is_ok;
     int code;
 
     if (ctl->word_count != 1) return ctl_usage(ctl);
     export.path = ctl->words[0];
-    export.writer.is_padded =
-        ctl->target_version != 0 &&
-        ctl->target_version < export.product->unpadded_words;
-    export.writer.omits_stream_extras =
-        export.writer.is_padded; /* before 8.8 */
+    if (source_is_url(export.path)) return import_run_reversed(ctl);
+    if (ctl->is_following)
+        return ctl_fail(ctl, CTL_USAGE, "--follow needs a redis:// URL");
+    rdb_writer_set_target(&export.writer, ctl->is_for_valkey,
+                          ctl->target_version);
     meter_init(&export.meter);
     is_ok = create_file(&export) &&
             pipeline_open_ring(&export.ring, ctl, &failure) &&

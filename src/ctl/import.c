@@ -32,9 +32,13 @@ import_open_ring(struct import *import)
 {
     uint32_t db;
 
-    if (!pipeline_open_ring(&import->ring, import->ctl, &import->failure))
+    if (!pipeline_open_ring(&import->ring,
+                            import->target != NULL ? &import->target->ctl
+                                                   : import->ctl,
+                            &import->failure))
         return false;
     import->loader.ring = &import->ring;
+    import->loader.target = import->target;
     import->was_empty = true;
     for (db = 0; db < import->ring.db_count; db++)
         pipeline_add(&import->ring, db, 0, PIPELINE_WORDS(BYTES_LIT("DBSIZE")));
@@ -48,21 +52,30 @@ open_ring(struct import *import)
     if (import->ctl->is_dry_run) return CTL_OK;
     if (!import_open_ring(import) || import->was_empty)
         return import->failure.code;
-    meter_note("the ring is not empty: imported keys replace those with the "
-               "same names, and other keys stay");
-    return ctl_confirm(import->ctl, "Import anyway?");
+    meter_note("the %s is not empty: %sed keys replace those with the "
+               "same names, and other keys stay",
+               import->ring.name, import->ctl->verb->name);
+    return ctl_confirm(import->ctl, import->target != NULL ? "Export anyway?"
+                                                           : "Import anyway?");
 }
 
 int64_t
 import_count_evictions(const struct import *import)
 {
+    const char *words[] = {"INFO", "stats"};
     struct gather gather;
     int64_t total = 0;
     uint32_t i;
 
     if (import->ctl->is_dry_run) return 0;
-    (void)gather_run(&gather, import->ctl, 2,
-                     (const char *[]){"INFO", "stats"});
+    if (import->target != NULL && !import->target->is_kula) {
+        redisReply *info = peer_try(import->ring.ctl, 2, words);
+
+        total = value_info_int(info, "evicted_keys");
+        freeReplyObject(info);
+        return total;
+    }
+    (void)gather_run(&gather, import->ring.ctl, 2, words);
     for (i = 0; i < gather.count; i++)
         total += value_info_int(gather.nodes[i].answer, "evicted_keys");
     gather_deinit(&gather);
@@ -188,7 +201,7 @@ write_json(const struct import *import, int code, int64_t evictions,
 {
     struct json json;
 
-    json_begin(&json, out, "import");
+    json_begin(&json, out, import->ctl->verb->name);
     json_bool(&json, "ok", code == CTL_OK);
     if (import->failure.code != CTL_OK)
         json_text(&json, "error", import->failure.text);
@@ -224,8 +237,9 @@ write_text(const struct import *import, struct buf *out)
             ? "check the source's primary before clients switch"
             : "clients can switch now";
 
-    buf_must_printf(out,
-                    import->ctl->is_dry_run ? "Would import " : "Imported ");
+    buf_must_printf(out, import->target != NULL    ? "Exported "
+                         : import->ctl->is_dry_run ? "Would import "
+                                                   : "Imported ");
     tally_write(&import->loader.tally, out);
     buf_must_printf(out, ".\n");
     if (import->loader.expired > 0)
@@ -260,9 +274,9 @@ report(const struct import *import, int64_t evictions)
         code = CTL_NEGATIVE;
     meter_clear();
     if (evictions > 0)
-        meter_note("the nodes evicted %" PRId64
+        meter_note("the %s evicted %" PRId64
                    " copies of keys meanwhile; the data may not fit maxmemory",
-                   evictions);
+                   import->target != NULL ? "target" : "nodes", evictions);
     if (import->failure.code != CTL_OK) meter_note("%s", import->failure.text);
     if (import->ctl->is_json) {
         write_json(import, code, evictions, &out);
@@ -277,7 +291,7 @@ static void
 copy_server(struct import *import, struct source *source)
 {
     import->owns_ring = import->was_empty && !source->is_cluster;
-    import->uses_scan = import->ctl->method == METHOD_SCAN;
+    import->uses_scan |= import->ctl->method == METHOD_SCAN;
     if (!import->uses_scan && !follow_run(import, source)) return;
     if (import->uses_scan && !scan_import_run(import, source)) return;
     if (import->ctl->is_following &&
@@ -310,6 +324,14 @@ run_from(struct import *import, struct file *file, struct source *source)
     return report(import, evictions > 0 ? evictions : 0);
 }
 
+void
+import_deinit(struct import *import)
+{
+    pipeline_close(&import->ring);
+    loader_deinit(&import->loader);
+    key_report_deinit(&import->skipped);
+}
+
 int
 import_run(struct ctl *ctl)
 {
@@ -334,8 +356,43 @@ import_run(struct ctl *ctl)
         code = run_from(&import, &file, NULL);
         if (file.data.fd >= 0) (void)close(file.data.fd);
     }
-    pipeline_close(&import.ring);
-    loader_deinit(&import.loader);
-    key_report_deinit(&import.skipped);
+    import_deinit(&import);
+    return code;
+}
+
+static bool
+check_target(struct source *target, struct failure *failure)
+{
+    if (target->is_cluster || !target->has_exact_expiry)
+        return failure_set(failure, CTL_REFUSED,
+                           "the target must be Redis 7.0 or later, or Valkey, "
+                           "without cluster mode");
+    return source_pin(target) &&
+           (!target->is_replica ||
+            failure_set(failure, CTL_REFUSED,
+                        "the target is a replica; name its primary"));
+}
+
+int
+import_run_reversed(const struct ctl *ctl)
+{
+    struct source ring = {0}, target;
+    struct import import = {.ctl = ctl,
+                            .target = &target,
+                            .uses_scan = true,
+                            .loader.skipped = &import.skipped};
+    int code;
+
+    if (ctl->is_for_valkey || ctl->target_version != 0 ||
+        ctl->method == METHOD_PSYNC)
+        return ctl_usage(ctl);
+    meter_init(&import.meter);
+    if (source_open_target(&target, ctl, ctl->words[0], &import.failure) &&
+        check_target(&target, &import.failure))
+        (void)source_open_ring(&ring, ctl, &import.failure);
+    code = run_from(&import, NULL, &ring);
+    import_deinit(&import);
+    source_close(&ring);
+    source_close(&target);
     return code;
 }

@@ -1,5 +1,8 @@
 /*
  * import.h - the state of `kula-ctl import`, shared by its kinds of source.
+ *
+ * `export URL` is an import with the roles reversed: the source is the ring of
+ * the command line, and `ring` writes to the target.
  */
 #ifndef CTL_IMPORT_H
 #define CTL_IMPORT_H
@@ -12,7 +15,8 @@ struct import {
     const struct ctl *ctl;
     struct failure failure;
     struct meter meter;
-    struct pipeline ring; /* not opened for --dry-run */
+    struct pipeline ring;  /* not opened for --dry-run */
+    struct source *target; /* of an export, for reading; else NULL */
     bool was_empty;
     bool owns_ring; /* all its keys come from the source */
     bool uses_scan;
@@ -24,6 +28,10 @@ struct import {
     bool is_link_down; /* of the source to its primary, at the cut-over */
     uint64_t passes, repaired; /* of comparisons, with SCAN */
 };
+
+/* Run `export URL`, and return the exit code. */
+int import_run_reversed(const struct ctl *ctl);
+void import_deinit(struct import *import);
 
 /* The nodes' total of evicted keys; 0 in a dry run. */
 int64_t import_count_evictions(const struct import *import);

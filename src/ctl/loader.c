@@ -9,6 +9,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#define REQUEST_LIMITS "client-query-buffer-limit or proto-max-bulk-len"
+
 enum {
     PIECE_BYTES = 64 * 1024,
     STRING_PIECE_BYTES = 4 * 1024 * 1024,
@@ -35,6 +37,12 @@ loader_deinit(struct loader *loader)
     buf_deinit(&loader->consumer_name);
 }
 
+static bool
+is_for_kula(const struct loader *loader)
+{
+    return loader->target == NULL || loader->target->is_kula;
+}
+
 /* ---- replies ---- */
 
 static void
@@ -50,9 +58,22 @@ concerns_one_key(const redisReply *reply)
     return value_is_error(reply, "ERR the filter ") ||
            value_is_error(reply, "ERR not found") ||
            value_is_error(reply, "ERR Bad data") ||
+           value_is_error(reply, "ERR DUMP payload version") ||
            value_is_error(reply, "ERR the key ") ||
            value_is_error(reply, "ERR string exceeds") ||
            value_is_error(reply, "WRONGTYPE ");
+}
+
+static const char *
+explain(const struct loader *loader, enum value_type type,
+        const redisReply *reply)
+{
+    if (is_for_kula(loader)) return reply->str;
+    if (rdb_is_module_type(type))
+        return "the target has no module that reads it";
+    if (type == TYPE_HASH && value_is_error(reply, "ERR DUMP"))
+        return "hash field expiry needs Redis 7.4 or Valkey 9";
+    return reply->str;
 }
 
 static bool
@@ -70,7 +91,8 @@ check_reply(void *context, const struct pipeline_step *step, redisReply **reply)
     }
     if (step->tag == TAG_DELETE || !concerns_one_key(*reply))
         return pipeline_expect(loader->ring, *reply, REDIS_REPLY_STATUS);
-    if (key_report_add(loader->skipped, "skipped", key, (*reply)->str) &&
+    if (key_report_add(loader->skipped, "skipped", key,
+                       explain(loader, step->tag, *reply)) &&
         loader->tally.keys[step->tag] > 0)
         loader->tally.keys[step->tag]--;
     return true;
@@ -102,9 +124,9 @@ static bool
 check_request(struct loader *loader, uint64_t size)
 {
     if (size > loader->ring->request_bytes_max)
-        give_up(loader,
-                "its name or an element exceeds client-query-buffer-limit or "
-                "proto-max-bulk-len");
+        give_up(loader, is_for_kula(loader)
+                            ? "its name or an element exceeds " REQUEST_LIMITS
+                            : "it exceeds the target's " REQUEST_LIMITS);
     return !loader->is_ignored;
 }
 
@@ -150,6 +172,10 @@ send_string(struct loader *loader, struct bytes text)
     bool is_ok;
     size_t at;
 
+    if (!is_for_kula(loader) && text.size > loader->ring->string_bytes_max) {
+        give_up(loader, "it exceeds the target's proto-max-bulk-len");
+        return true;
+    }
     if (text.size <= most && loader->key.expire_ms != 0) {
         return send_command(
             loader,
@@ -266,6 +292,9 @@ static void
 begin_piece(struct loader *loader)
 {
     loader->writer.dialect = RDB_FOR_KULA;
+    if (!is_for_kula(loader))
+        rdb_writer_set_target(&loader->writer, loader->target->is_valkey,
+                              loader->target->version);
     (void)rdb_writer_add(
         &loader->writer,
         &(struct rdb_item){.kind = RDB_KEY, .key = loader->key});
@@ -286,7 +315,9 @@ begin_key(struct loader *loader, const struct rdb_key *key)
         loader->expired++;
     } else if (key->db >=
                (loader->ring != NULL ? loader->ring->db_count : STORE_DBS)) {
-        skip(loader, key, "the ring has no such database");
+        skip(loader, key,
+             loader->target != NULL ? "the target has no such database"
+                                    : "the ring has no such database");
     } else {
         loader->is_ignored = false;
         loader->tally.keys[key->type]++;
@@ -307,7 +338,9 @@ add_part(struct loader *loader, const struct rdb_item *item)
 {
     loader->has_elements = true;
     if (loader->ring == NULL) return true;
-    if (loader->piece_bytes >= PIECE_BYTES) {
+    if (!is_for_kula(loader)) {
+        if (!check_request(loader, loader->writer.body.buf.used)) return true;
+    } else if (loader->piece_bytes >= PIECE_BYTES) {
         if (!send_piece(loader, false)) return false;
         begin_piece(loader);
         if (item->kind == RDB_CONSUMER || item->kind == RDB_PENDING)
@@ -377,7 +410,7 @@ loader_add(void *context, const struct rdb_item *item)
     } else if (item->kind != RDB_AUX && !loader->is_ignored) {
         if (item->kind == RDB_STRING) return send_string(loader, item->text);
         if (item->kind == RDB_MODULE && loader->key.type == TYPE_BLOOM &&
-            item->text.size > chunk_bytes(loader))
+            is_for_kula(loader) && item->text.size > chunk_bytes(loader))
             return send_filter(loader, item->text);
         return item->kind == RDB_KEY_END ? end_key(loader)
                                          : add_part(loader, item);

@@ -8,13 +8,13 @@
  *     large filter DEL, and BF.LOADCHUNK for its header and each 4 MiB
  *     library      FUNCTION LOAD REPLACE
  *
- * A value in several pieces gets its expiry time last.
+ * A value in several pieces gets its expiry time last. Redis and Valkey get
+ * each collection or filter in one RESTORE.
  */
 #ifndef CTL_LOADER_H
 #define CTL_LOADER_H
 
-#include "ctl/key_list.h"
-#include "ctl/pipeline.h"
+#include "ctl/source.h"
 #include "ctl/tally.h"
 #include "rdb/writer.h"
 
@@ -22,6 +22,7 @@
 struct loader {
     struct pipeline *ring; /* NULL: only count */
     struct key_report *skipped;
+    const struct source *target; /* optional: what `ring` is in an export */
     struct tally tally;
     uint64_t expired;        /* keys, including empty ones */
     uint64_t other_problems; /* refused data that belongs to no key */

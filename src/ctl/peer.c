@@ -198,7 +198,7 @@ peer_open_first(struct peer *peer, const struct ctl *ctl)
 {
     struct timeval timeout = interval(ctl->timeout_ms);
     const char *advice = ctl->is_source
-                             ? " (check the host and port in the source's URL)"
+                             ? " (check the host and port in the URL)"
                              : " (use -h and -p to choose another node)";
     redisContext *context;
 

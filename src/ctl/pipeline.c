@@ -370,12 +370,15 @@ bool
 pipeline_open_ring(struct pipeline *pipeline, const struct ctl *ctl,
                    struct failure *failure)
 {
-    if (!pipeline_open(pipeline, ctl, "ring", failure)) return false;
+    if (!pipeline_open(pipeline, ctl, ctl->is_source ? "target" : "ring",
+                       failure))
+        return false;
     /* These are optional: the user may lack the permission. */
     (void)gather_run(&pipeline->members, ctl, 0, NULL);
+    pipeline->string_bytes_max = read_limit(ctl, "proto-max-bulk-len");
     pipeline->request_bytes_max =
         min_u64(read_limit(ctl, "client-query-buffer-limit") - REQUEST_OVERHEAD,
-                read_limit(ctl, "proto-max-bulk-len"));
+                pipeline->string_bytes_max);
     return true;
 }
 

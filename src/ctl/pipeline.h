@@ -25,13 +25,14 @@ struct pipeline_step {
 
 struct pipeline {
     const struct ctl *ctl;
-    const char *name; /* "ring" or "source", for messages */
+    const char *name; /* "ring", "source" or "target", for messages */
     struct failure *failure;
     struct gather members;
     uint32_t contact; /* 0: the node of the command line; else 1 + index */
     struct peer peer;
     uint32_t selected, db_count;
     uint64_t request_bytes_max; /* of one command */
+    uint64_t string_bytes_max;
     struct buf commands, steps;
     /* Optional. Runs after each reconnection, and may use `peer` directly. */
     bool (*on_connect)(void *context);
@@ -53,7 +54,8 @@ typedef bool pipeline_handler(void *context, const struct pipeline_step *step,
  * follow in any case. */
 bool pipeline_open(struct pipeline *pipeline, const struct ctl *ctl,
                    const char *name, struct failure *failure);
-/* The same for a ring, whose other nodes can then take over. */
+/* The same for a ring, whose other nodes can then take over, or for the
+ * target of an export. */
 bool pipeline_open_ring(struct pipeline *pipeline, const struct ctl *ctl,
                         struct failure *failure);
 void pipeline_close(struct pipeline *pipeline);

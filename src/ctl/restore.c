@@ -219,9 +219,7 @@ restore_run(struct ctl *ctl)
                             : load_backup(&restore, path.data);
     meter_clear();
     if (is_ok) report(&restore);
-    pipeline_close(&import->ring);
-    loader_deinit(&import->loader);
-    key_report_deinit(&import->skipped);
+    import_deinit(import);
     buf_deinit(&restore.users);
     buf_deinit(&path);
     return is_ok ? CTL_OK

@@ -189,6 +189,19 @@ pause_briefly(struct scan_import *scan)
     return true;
 }
 
+/* A target that has restarted may have lost keys that were compared already.
+ * It is pinned, so any command finds that out. */
+static bool
+check_target(const struct scan_import *scan)
+{
+    struct source *target = scan->import->target;
+
+    if (target != NULL)
+        freeReplyObject(pipeline_try(&target->pipeline, PIPELINE_ANY_DB,
+                                     PIPELINE_WORDS(BYTES_LIT("PING"))));
+    return !has_failed(scan);
+}
+
 /* The source remembers only one earlier replication ID, so each failover has to
  * be seen. */
 static bool
@@ -196,7 +209,8 @@ watch_source(struct scan_import *scan)
 {
     if (wait_now_ms() - scan->checked_ms < CHECK_MS) return true;
     scan->checked_ms = wait_now_ms();
-    if (!source_check_history(scan->source)) return false;
+    if (!source_check_history(scan->source) || !check_target(scan))
+        return false;
     scan->subscription.is_replica = scan->source->is_replica;
     return true;
 }
@@ -256,7 +270,9 @@ note_lasting_difference(void *context, const struct difference *difference)
     } else {
         (void)key_report_add(
             &scan->import->skipped, "skipped", difference->key,
-            "the ring does not keep the value that was copied");
+            scan->import->target != NULL
+                ? "the target does not keep the value that was copied"
+                : "the ring does not keep the value that was copied");
     }
 }
 
@@ -441,7 +457,9 @@ check_rings_differ(struct scan_import *scan)
         if (ours != NULL && !strcmp(ours->address, node->address) &&
             value_is(ours->row, "id", value_text(node->row, "id")))
             return failure_set(&scan->import->failure, CTL_USAGE,
-                               "the source is a node of this ring");
+                               "the %s is a node of this ring",
+                               scan->import->target != NULL ? "target"
+                                                            : "source");
     }
     return true;
 }
@@ -465,9 +483,12 @@ scan_import_run(struct import *import, struct source *source)
     struct scan_import scan = {
         .import = import,
         .source = source,
-        .loader = {.ring = &import->ring, .skipped = &import->skipped},
+        .loader = {.ring = &import->ring,
+                   .skipped = &import->skipped,
+                   .target = import->target},
         .differ = {.ring = &import->ring,
                    .source = source,
+                   .target = import->target,
                    .covers_deliveries = true,
                    .report = note_difference,
                    .context = &scan},
@@ -493,5 +514,5 @@ scan_import_run(struct import *import, struct source *source)
     key_list_deinit(&scan.differing);
     key_list_deinit(&scan.suspects);
     buf_deinit(&scan.fingerprints);
-    return !has_failed(&scan);
+    return check_target(&scan);
 }

@@ -109,8 +109,9 @@ pin_history(struct source *source, bool must_continue)
     freeReplyObject(info);
     return is_ok ||
            failure_set(source->pipeline.failure, CTL_REFUSED,
-                       "the source's primary has restarted or been replaced; "
-                       "the ring was left as it is");
+                       "the %s's primary has restarted or been replaced; "
+                       "the copy was left as it is",
+                       source->pipeline.name);
 }
 
 bool
@@ -152,32 +153,35 @@ prepare_connection(void *context)
     is_same = pin_processes(source, info);
     freeReplyObject(info);
     return is_same || failure_set(source->pipeline.failure, CTL_REFUSED,
-                                  "the source has restarted or failed over; "
-                                  "the ring was left as it is");
+                                  "the %s has restarted or failed over; "
+                                  "the copy was left as it is",
+                                  source->pipeline.name);
 }
 
-bool
-source_open(struct source *source, const struct ctl *ctl, const char *url,
-            struct failure *failure)
+static int64_t
+version_of(const redisReply *info, const char *field)
+{
+    enum { PART_MAX = 99 };
+    char *end;
+    uint64_t major = strtoull(value_info(info, field).data, &end, 10);
+    uint64_t minor = *end == '.' ? strtoull(end + 1, NULL, 10) : 0;
+
+    return (int64_t)(100 * min_u64(major, PART_MAX) + min_u64(minor, PART_MAX));
+}
+
+static bool
+connect_as(struct source *source, const char *name, struct failure *failure)
 {
     redisReply *info;
 
-    *source = (struct source){0};
-    if (!options_of_source(&source->ctl, ctl, url))
-        return failure_set(
-            failure, CTL_USAGE,
-            "the source must be redis[s]://[[USER:]PASSWORD@]HOST[:PORT], or "
-            "the same with valkey[s]://");
-    if (source->ctl.db != 0)
-        meter_note("the database in the URL is ignored: this verb covers all "
-                   "databases");
-    source->ctl.db = 0;
-    if (!pipeline_open(&source->pipeline, &source->ctl, "source", failure))
+    if (!pipeline_open(&source->pipeline, &source->ctl, name, failure))
         return false;
     info = ask_info(source, "default");
     if (info == NULL) return false;
-    source->has_exact_expiry =
-        strtol(value_info(info, "redis_version").data, NULL, 10) >= 7;
+    source->is_valkey = value_info(info, "valkey_version").size > 0;
+    source->version = version_of(info, source->is_valkey ? "valkey_version"
+                                                         : "redis_version");
+    source->has_exact_expiry = source->version >= 700;
     source->is_cluster = value_info_int(info, "cluster_enabled") != 0;
     source->is_kula =
         !source->is_cluster && value_info(info, "kula_version").size > 0;
@@ -189,11 +193,56 @@ source_open(struct source *source, const struct ctl *ctl, const char *url,
     return prepare_connection(source);
 }
 
+static bool
+read_url(struct source *source, const struct ctl *ctl, const char *url,
+         struct failure *failure)
+{
+    *source = (struct source){0};
+    if (!options_of_source(&source->ctl, ctl, url))
+        return failure_set(
+            failure, CTL_USAGE,
+            "the URL must be redis[s]://[[USER:]PASSWORD@]HOST[:PORT], or "
+            "the same with valkey[s]://");
+    if (source->ctl.db != 0)
+        meter_note("the database in the URL is ignored: this verb covers all "
+                   "databases");
+    source->ctl.db = 0;
+    return true;
+}
+
+bool
+source_open(struct source *source, const struct ctl *ctl, const char *url,
+            struct failure *failure)
+{
+    return read_url(source, ctl, url, failure) &&
+           connect_as(source, "source", failure);
+}
+
+bool
+source_open_target(struct source *source, const struct ctl *ctl,
+                   const char *url, struct failure *failure)
+{
+    return read_url(source, ctl, url, failure) &&
+           connect_as(source, "target", failure);
+}
+
+bool
+source_open_ring(struct source *source, const struct ctl *ctl,
+                 struct failure *failure)
+{
+    *source = (struct source){.ctl = *ctl};
+    return connect_as(source, "ring", failure) &&
+           (source->is_kula ||
+            failure_set(
+                failure, CTL_REFUSED,
+                "-h and -p must name the ordinary port of a Kula node"));
+}
+
 void
 source_close(struct source *source)
 {
     pipeline_close(&source->pipeline);
-    options_deinit(&source->ctl);
+    if (source->ctl.is_source) options_deinit(&source->ctl);
     buf_deinit(&source->commands);
     buf_deinit(&source->processes);
 }

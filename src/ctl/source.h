@@ -9,10 +9,11 @@
 
 /* Must not be moved. */
 struct source {
-    struct ctl ctl;
+    struct ctl ctl; /* owns its texts if is_source */
     struct pipeline pipeline;
     bool has_exact_expiry; /* Redis 7 or later; else times are relative */
-    bool is_cluster;
+    bool is_cluster, is_valkey;
+    int64_t version;      /* of Redis or Valkey: 100 * major + minor */
     bool is_kula;         /* a whole ring, whose other nodes can take over */
     struct buf commands;  /* the cache of source_find_keys() */
     struct buf processes; /* after source_pin(): hashes of their identities */
@@ -32,6 +33,12 @@ source_is_url(const char *word)
  * follow in any case. */
 bool source_open(struct source *source, const struct ctl *ctl, const char *url,
                  struct failure *failure);
+/* The two ends of an export: the ring of the command line, and the server whose
+ * keys are read back. */
+bool source_open_ring(struct source *source, const struct ctl *ctl,
+                      struct failure *failure);
+bool source_open_target(struct source *source, const struct ctl *ctl,
+                        const char *url, struct failure *failure);
 void source_close(struct source *source);
 
 /* Get the offset of the end of the replication stream. */

@@ -10,6 +10,19 @@
 enum { EXPIRY_BASE_MS = 1 }; /* so that a field's distance is its time */
 
 void
+rdb_writer_set_target(struct rdb_writer *writer, bool is_valkey,
+                      int64_t version)
+{
+    enum { REDIS_UNPADDED = 808, VALKEY_UNPADDED = 901 };
+
+    writer->dialect = is_valkey ? RDB_FOR_VALKEY : RDB_FOR_REDIS;
+    writer->is_padded = version != 0 && version < (is_valkey ? VALKEY_UNPADDED
+                                                             : REDIS_UNPADDED);
+    writer->omits_stream_extras = writer->is_padded;
+    writer->body.compresses = true;
+}
+
+void
 rdb_writer_deinit(struct rdb_writer *writer)
 {
     buf_deinit(&writer->body.buf);

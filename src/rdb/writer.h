@@ -32,6 +32,10 @@ struct rdb_writer {
     struct stream_writer stream;
 };
 
+/* Write for this server. `version` is 100 * major + minor, or 0 for the latest.
+ */
+void rdb_writer_set_target(struct rdb_writer *writer, bool is_valkey,
+                           int64_t version);
 void rdb_writer_deinit(struct rdb_writer *writer);
 /* An rdb_visitor. KEY starts a value and KEY_END completes it. Returns false
  * without memory. */

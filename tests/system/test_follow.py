@@ -1,4 +1,4 @@
-"""kula-ctl import --follow, against a real Redis or another ring."""
+"""kula-ctl import and export --follow, against a real Redis or another ring."""
 
 import contextlib
 import json
@@ -37,11 +37,11 @@ WRITES = """
 
 
 class Follower:
-    def __init__(self, node, source, log, *options):
+    def __init__(self, node, source, log, *options, verb="import"):
         self.log_path = log
         with log.open("w") as errors:
             self.process = subprocess.Popen(
-                [CTL, "-p", str(node.port), "import", source.url, "--follow",
+                [CTL, "-p", str(node.port), verb, source.url, "--follow",
                  "--json", *map(str, options)], stdout=subprocess.PIPE,
                 stderr=errors)
 
@@ -74,8 +74,9 @@ class Follower:
 def follow(tmp_path):
     followers = []
 
-    def start(node, source, *options):
-        followers.append(Follower(node, source, tmp_path / "log", *options))
+    def start(node, source, *options, **more):
+        followers.append(
+            Follower(node, source, tmp_path / "log", *options, **more))
         return followers[-1].wait_for("following: lag")
 
     yield start
@@ -88,8 +89,10 @@ def follow(tmp_path):
 class Writer(threading.Thread):
     """Random writes, some of them in transactions and scripts."""
 
-    def __init__(self, source):
+    def __init__(self, source, field_expiry=True):
         super().__init__()
+        self.writes = [write for write in WRITES
+                       if field_expiry or "HEXPIRE" not in write]
         self.clients = [connect(source, db) for db in (0, 0, 1)]
         self.dice = random.Random(1)
         self.rounds, self.is_done = 0, False
@@ -101,7 +104,7 @@ class Writer(threading.Thread):
             return {"N": self.dice.randrange(50),
                     "M": f"m{self.dice.randrange(12)}"}.get(word, word)
 
-        return list(map(expand, self.dice.choice(WRITES).split()))
+        return list(map(expand, self.dice.choice(self.writes).split()))
 
     def run(self):
         while not self.is_done:
@@ -622,3 +625,64 @@ def test_follow_another_ring(follow, make_ring, start_node, start_ring,
     assert node.call("FCALL", "answer", 0) == 42
     setting = pairs(pairs(source.call("KULA.CONFIG", "LIST"))[EVENTS])
     assert setting["value"] == "" and "ring_value" not in setting
+
+
+# ---- export ----
+
+@pytest.mark.parametrize("first, last, size", [
+    (REDIS, REDIS, 1),
+    *(pytest.param(first, last, 5, marks=pytest.mark.full)
+      for first, last in zip(PEERS or [REDIS], PEERS[::-1] or [REDIS]))])
+def test_there_and_back_under_writes(follow, start_redis, start_ring, first,
+                                     last, size):
+    source, target = start_redis(program=first), start_redis(program=last)
+    if not source.has("FUNCTION") or not target.has("FUNCTION"):
+        pytest.skip("needs Redis 7.0")
+    ring = start_ring(size)
+    has_field_expiry = target.has("HEXPIRE")
+    fill(source, 300, has_field_expiry and source.has("HEXPIRE"), True)
+    source.call("RPUSH", "pieces", *(f"{n:01000}" for n in range(200)))
+    for verb, peer, written in (("import", source, source),
+                                ("export", target, ring[-1])):
+        with Writer(written, has_field_expiry) as writer:
+            follower = follow(ring[0], peer, verb=verb)
+            if verb == "export" and size > 1:
+                ring[0].kill()
+            writer.go_on(60)
+            written.call("SET", "live", verb)
+            wait_for(lambda: connect(peer).get("live") ==
+                     connect(ring[-1]).get("live"))
+        assert follower.cut_over()["schema"] == f"kula-ctl.{verb}/1"
+        assert ring[-1].ctl("compare", peer.url).stdout.startswith("EQUAL")
+    assert contents(target, exact=False) == contents(ring[-1], exact=False)
+    assert target.call("FCALL", "answer", 0) == 42
+
+
+@pytest.mark.sanitize
+def test_export_names_what_the_target_lacks(start_redis, start_node):
+    node = start_node()
+    target = start_redis("--databases", 2, "--proto-max-bulk-len", "1mb")
+    node.call("SET", "fits", 1)
+    node.client(db=2).set("far", 1)
+    node.call("RPUSH", "large", *(random.randbytes(9000) for _ in range(130)))
+    node.call("SETRANGE", "long", 1 << 20, "x")
+    node.call("JSON.SET", "document", "$", "{}")
+    node.call("HSETEX", "fields", "EX", 5000, "FIELDS", 1, "a", 1)
+    target.call("SET", "large", "old")
+    assert "target is not empty" in node.ctl("export", target.url).stderr
+    assert target.call("DBSIZE") == 1
+    result = report(node, "export", target.url, "--yes", code=1)
+    assert {row["key"] for row in result["skipped_keys"]} == {
+        "far", "large", "long", *["document"] * (not target.has("JSON.GET")),
+        *["fields"] * (not target.has("HEXPIRE"))}
+    assert target.call("MGET", "fits", "large", "long") == [b"1", b"old", None]
+    report(node, "export", f"redis://127.0.0.1:{node.port}", "--yes", code=2)
+    report(node, "export", target.file, "--follow", code=2)
+
+
+def test_export_notices_a_restart(follow, start_redis, start_node):
+    target = start_redis()
+    follower = follow(start_node(), target, verb="export")
+    target.close()
+    target.start()
+    assert "target has restarted" in follower.result(8)["error"]

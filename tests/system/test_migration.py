@@ -249,7 +249,7 @@ def test_compare_never_takes_an_unread_key_as_equal(start_node, start_redis):
 def test_advice_for_an_unreachable_source(start_node, start_redis):
     result = start_node().ctl("import", start_redis(start=False).url)
     assert result.returncode == 3
-    assert "source's URL" in result.stderr and "-p" not in result.stderr
+    assert "the URL" in result.stderr and "-p" not in result.stderr
 
 
 def test_migrate_checks_the_port(start_node):

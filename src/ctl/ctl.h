@@ -62,7 +62,7 @@ struct ctl {
     bool is_wait_plain; /* --wait had no value */
     bool is_confirmed, is_dry_run, is_forced, is_autoscale, is_release;
     bool is_source; /* the server of a verb's URL, not a node */
-    bool is_following, is_for_valkey;
+    bool is_following, is_for_valkey, copies_settings;
     enum ctl_method method; /* import */
     int64_t target_version; /* export: 100 * major + minor; 0: not given */
     bool is_json, has_color;
@@ -133,12 +133,12 @@ struct ctl {
       restore_run, "Load a backup into an empty ring of any size.")            \
     X(IMPORT, "import",                                                        \
       "FILE | - | URL [--follow [--force]] [--method auto|psync|scan] "        \
-      "[--yes] "                                                               \
+      "[--settings] [--yes] "                                                  \
       "[--dry-run] [--wait[=SECONDS]]",                                        \
       import_run, "Load an RDB file, or copy a running Redis.")                \
     X(EXPORT, "export",                                                        \
       "FILE [--target redis-X.Y|valkey-X.Y | --valkey] | "                     \
-      "URL [--follow [--force]] [--yes] [--wait[=SECONDS]]",                   \
+      "URL [--follow [--force]] [--settings] [--yes] [--wait[=SECONDS]]",      \
       export_run, "Write all keys to an RDB file or a running Redis.")         \
     X(COMPARE, "compare", "URL [--wait[=SECONDS]]", compare_run,               \
       "Check that a Redis server has the same keys as the ring.")              \

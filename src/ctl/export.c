@@ -492,8 +492,9 @@ export_run(struct ctl *ctl)
     if (ctl->word_count != 1) return ctl_usage(ctl);
     export.path = ctl->words[0];
     if (source_is_url(export.path)) return import_run_reversed(ctl);
-    if (ctl->is_following)
-        return ctl_fail(ctl, CTL_USAGE, "--follow needs a redis:// URL");
+    if (ctl->is_following || ctl->copies_settings)
+        return ctl_fail(ctl, CTL_USAGE,
+                        "--follow and --settings need a redis:// URL");
     rdb_writer_set_target(&export.writer, ctl->is_for_valkey,
                           ctl->target_version);
     meter_init(&export.meter);

@@ -210,6 +210,7 @@ write_json(const struct import *import, int code, int64_t evictions,
     json_int(&json, "expired", (int64_t)import->loader.expired);
     key_report_json(&import->skipped, &json, "skipped");
     json_int(&json, "other_problems", (int64_t)import->loader.other_problems);
+    carry_over_json(&import->settings, &json);
     json_int(&json, "evictions", evictions);
     json_int(&json, "elapsed_ms", meter_elapsed_ms(&import->meter));
     json_text(&json, "method",
@@ -290,6 +291,11 @@ report(const struct import *import, int64_t evictions)
 static void
 copy_server(struct import *import, struct source *source)
 {
+    import->settings = (struct carry_over){
+        .from = &source->pipeline,
+        .to = import->loader.ring,
+        .copies = import->ctl->copies_settings && !import->ctl->is_dry_run};
+    if (!carry_over_run(&import->settings)) return;
     import->owns_ring = import->was_empty && !source->is_cluster;
     import->uses_scan |= import->ctl->method == METHOD_SCAN;
     if (!import->uses_scan && !follow_run(import, source)) return;
@@ -314,6 +320,7 @@ run_from(struct import *import, struct file *file, struct source *source)
     evictions = import_count_evictions(import);
     if (source != NULL) {
         copy_server(import, source);
+        import->loader.other_problems += import->settings.problems;
     } else if (file != NULL && check_file(file) &&
                read_file(file, loader_add, &import->loader)) {
         (void)loader_flush(&import->loader);
@@ -328,6 +335,7 @@ void
 import_deinit(struct import *import)
 {
     pipeline_close(&import->ring);
+    carry_over_deinit(&import->settings);
     loader_deinit(&import->loader);
     key_report_deinit(&import->skipped);
 }
@@ -346,6 +354,8 @@ import_run(struct ctl *ctl)
                         "--follow needs a redis:// URL, and has no --dry-run");
     if (ctl->method != METHOD_AUTO && !source_is_url(ctl->words[0]))
         return ctl_fail(ctl, CTL_USAGE, "--method needs a redis:// URL");
+    if (ctl->copies_settings && !source_is_url(ctl->words[0]))
+        return ctl_fail(ctl, CTL_USAGE, "--settings needs a redis:// URL");
     meter_init(&import.meter);
     if (source_is_url(ctl->words[0])) {
         (void)source_open(&source, ctl, ctl->words[0], &import.failure);

@@ -7,6 +7,7 @@
 #ifndef CTL_IMPORT_H
 #define CTL_IMPORT_H
 
+#include "ctl/carry_over.h"
 #include "ctl/loader.h"
 #include "ctl/meter.h"
 #include "ctl/source.h"
@@ -22,6 +23,7 @@ struct import {
     bool uses_scan;
     struct key_report skipped;
     struct loader loader;
+    struct carry_over settings;
     /* of --follow */
     uint64_t commands, recopied, resumptions, snapshots;
     int64_t offset;

@@ -5,6 +5,8 @@ src_kula_ctl_SOURCES = \
 	src/ctl/backup.h \
 	src/ctl/backup_cut.c \
 	src/ctl/backup_cut.h \
+	src/ctl/carry_over.c \
+	src/ctl/carry_over.h \
 	src/ctl/change.c \
 	src/ctl/colocate.c \
 	src/ctl/compare.c \
@@ -102,6 +104,8 @@ src_kula_ctl_SOURCES = \
 	src/ctl/tunnel.h \
 	src/ctl/upgrade_prepare.c \
 	src/ctl/upgrade_prepare.h \
+	src/ctl/user_rules.c \
+	src/ctl/user_rules.h \
 	src/ctl/value.c \
 	src/ctl/value.h \
 	src/ctl/wait.c \

@@ -287,6 +287,7 @@ enum option {
     OPTION_FORCE,
     OPTION_AUTOSCALE,
     OPTION_FOLLOW,
+    OPTION_SETTINGS,
     OPTION_METHOD,
     OPTION_VALKEY,
     OPTION_TARGET,
@@ -336,6 +337,7 @@ static const struct {
     {"--force", OPTION_FORCE, NOTHING},
     {"--autoscale", OPTION_AUTOSCALE, NOTHING},
     {"--follow", OPTION_FOLLOW, NOTHING},
+    {"--settings", OPTION_SETTINGS, NOTHING},
     {"--method", OPTION_METHOD, VALUE},
     {"--valkey", OPTION_VALKEY, NOTHING},
     {"--target", OPTION_TARGET, VALUE},
@@ -406,6 +408,7 @@ apply(struct parse *parse, enum option option, const char *value)
     case OPTION_FORCE: ctl->is_forced = true; return true;
     case OPTION_AUTOSCALE: ctl->is_autoscale = true; return true;
     case OPTION_FOLLOW: ctl->is_following = true; return true;
+    case OPTION_SETTINGS: ctl->copies_settings = true; return true;
     case OPTION_METHOD: return read_method(ctl, value);
     case OPTION_VALKEY: ctl->is_for_valkey = true; return true;
     case OPTION_TARGET: return read_target(ctl, value);

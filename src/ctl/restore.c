@@ -6,6 +6,7 @@
 
 #include "bus/wire.h"
 #include "ctl/import.h"
+#include "ctl/user_rules.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -52,53 +53,21 @@ check_backup(struct restore *restore, const char *path)
 
 /* ---- Users ---- */
 
-static struct bytes
-next_word(struct bytes *line)
-{
-    const char *space =
-        line->size > 0 ? memchr(line->data, ' ', line->size) : NULL;
-    struct bytes word = *line;
-
-    if (space != NULL) word.size = (size_t)(space - line->data);
-    *line = space != NULL ? bytes_of(space + 1, line->size - word.size - 1)
-                          : BYTES_LIT("");
-    return word;
-}
-
-static void
-add_words(struct buf *words, struct bytes line, bool keeps_passwords)
-{
-    while (line.size > 0) {
-        struct bytes word = next_word(&line);
-
-        if (!keeps_passwords || !bytes_equal(word, BYTES_LIT("nopass")))
-            buf_must_add(words, &word, sizeof(word));
-    }
-}
-
 /* For the default user, `nopass` stands for the requirepass of the old ring.
  * Setting it would remove the password of this one. */
 static bool
 set_user(struct restore *restore, struct bytes name, struct bytes rules)
 {
     bool keeps_passwords = bytes_equal(name, BYTES_LIT("default")) &&
-                           memmem(rules.data, rules.size, " nopass",
-                                  sizeof(" nopass") - 1) != NULL;
-    struct buf words = {0};
-    redisReply *reply;
+                           user_rules_has(rules, BYTES_LIT("nopass"));
+    struct pipeline *ring = &restore->import.ring;
+    redisReply *reply = user_rules_set(
+        ring, name,
+        keeps_passwords ? "resetkeys resetchannels alldbs -@all clearselectors"
+                        : "reset",
+        rules, keeps_passwords ? "nopass" : "");
 
-    add_words(&words, BYTES_LIT("ACL SETUSER"), false);
-    buf_must_add(&words, &name, sizeof(name));
-    add_words(&words,
-              bytes_str(keeps_passwords ? "resetkeys resetchannels alldbs "
-                                          "-@all clearselectors"
-                                        : "reset"),
-              false);
-    add_words(&words, rules, keeps_passwords);
-    reply = pipeline_call(&restore->import.ring, PIPELINE_ANY_DB,
-                          (const struct bytes *)(void *)words.data,
-                          (uint32_t)(words.used / sizeof(name)));
-    buf_deinit(&words);
+    if (reply != NULL) (void)pipeline_expect(ring, reply, REDIS_REPLY_STATUS);
     freeReplyObject(reply);
     return restore->import.failure.code == CTL_OK;
 }
@@ -114,7 +83,8 @@ set_users(struct restore *restore)
         struct wire_reader lines = wire_reader(buf_bytes(&restore->users));
 
         while (!wire_is_done(&lines)) {
-            struct bytes rules = wire_bytes(&lines), name = next_word(&rules);
+            struct bytes rules = wire_bytes(&lines),
+                         name = user_rules_next(&rules);
 
             if (bytes_equal(name, own) == (round == 1) &&
                 !set_user(restore, name, rules))

@@ -440,3 +440,25 @@ def test_a_loaded_node_can_grow_into_a_ring(make_node):
 
 
 # ---- memory ----
+
+
+def test_settings_are_named_or_copied(start_redis, start_ring):
+    settings = {"maxmemory-policy": "allkeys-lru",
+                "notify-keyspace-events": "xE"}
+    source, ring = start_redis(password="old"), start_ring(2)
+    command = "import", source.url.replace("//", "//:old@")
+    for setting in settings.items():
+        source.call("CONFIG", "SET", *setting)
+    source.call("ACL", "SETUSER", "billing", "on", ">pw", "~a:*", "+get",
+                "(~b:* +set)")
+    names = [*settings, "user billing", "user default"]
+    for options in (), ("--dry-run", "--settings"):
+        assert report(ring[0], *command, *options)["settings_left"] == names
+    result = report(ring[0], *command, "--settings")
+    assert result["settings_copied"] == names[:3]
+    wait_for(lambda: report(ring[1], *command)["settings_left"] == names[3:])
+    billing = ring[1].client(username="billing", password="pw")
+    assert billing.set("b:1", 1) and billing.get("a:1") is None
+    source.call("ACL", "SETUSER", "default", "-acl", "-config")
+    result = report(ring[0], *command, "--settings", "--yes", code=1)
+    assert result["settings_left"] == ["notify-keyspace-events", "users"]

@@ -299,8 +299,7 @@ find_missing_values(struct backup_job *job)
     for (uint32_t i = 0; i < cut->members.count && job->missing > 0; i++) {
         struct cut_node *node = &cut->nodes[i];
 
-        if (node->peer.context == NULL || node->slot_count == SLOT_COUNT)
-            continue;
+        if (!cut_is_open(node) || node->slot_count == SLOT_COUNT) continue;
         for (size_t at = 0; at < sizeof(node->slots); at++)
             node->slots[at] = (uint8_t)~node->slots[at];
         if (!convert(job, node)) return false;
@@ -416,6 +415,31 @@ report(const struct backup_job *job, const struct export_source *source,
     ctl_print(&out);
 }
 
+/* The file has no name, so nothing is left however this process ends. */
+static int
+run_relayed(struct backup_job *job, struct export_source *source)
+{
+    struct relay relay;
+    redisReply *libraries = relay_open(&relay, &job->failure)
+                                ? relay_ask(&relay, "FUNCTIONS", &job->failure)
+                                : NULL;
+    FILE *file = libraries != NULL ? frame_job_open_file(&job->frames) : NULL;
+    int fd = file != NULL ? fileno(file) : -1, code;
+
+    job->cut.relay = &relay;
+    if (file != NULL)
+        (void)export_write_fd(job->cut.ctl, fd, libraries, source,
+                              &job->failure);
+    cut_deinit(&job->cut);
+    job->cut.relay = NULL;
+    relay_close(&relay);
+    freeReplyObject(libraries);
+    buf_deinit(&job->wanted);
+    code = relay_answer(fd, source->bytes, &job->failure);
+    if (file != NULL) (void)fclose(file);
+    return code;
+}
+
 int
 backup_run(struct ctl *ctl)
 {
@@ -433,8 +457,9 @@ backup_run(struct ctl *ctl)
     if (ctl->word_count != 1 || ctl->is_for_valkey || ctl->target_version != 0)
         return ctl_usage(ctl);
     job.frames.directory = ctl->words[0];
-    buf_must_printf(&path, "%s/" BACKUP_FILE "%c", ctl->words[0], '\0');
     meter_init(&job.meter);
+    if (ctl->is_relayed) return run_relayed(&job, &source);
+    buf_must_printf(&path, "%s/" BACKUP_FILE "%c", ctl->words[0], '\0');
     is_ok = (mkdir(ctl->words[0], 0700) == 0 || errno == EEXIST ||
              frame_job_fail(&job.frames)) &&
             export_sync_parent(ctl->words[0], &job.failure) &&

@@ -18,21 +18,52 @@ enum {
 
 /* ---- One node ---- */
 
-static bool
-is_open(const struct cut_node *node)
+bool
+cut_is_open(const struct cut_node *node)
 {
-    return node->peer.context != NULL;
+    return node->peer.context != NULL || node->relay != NULL;
+}
+
+static void
+close_node(struct cut_node *node)
+{
+    peer_close(&node->peer);
+    node->relay = NULL;
+}
+
+static uint16_t
+relay_number(const struct cut_node *node)
+{
+    return node->member->is_first ? RELAY_SELF : (uint16_t)node->member->number;
+}
+
+/* As peer_receive(). */
+static redisReply *
+receive(struct cut_node *node)
+{
+    redisReply *reply;
+
+    if (node->relay == NULL) return peer_receive(&node->peer);
+    reply = relay_receive(node->relay, relay_number(node), node->timeout_ms);
+    if (reply != NULL) return reply;
+    close_node(node);
+    node->peer = (struct peer){.code = CTL_TIMED_OUT, .error = "no answer"};
+    return NULL;
 }
 
 void
 cut_send(struct cut_node *node, const char *format, ...)
 {
-    char words[64], line[sizeof(words) + 16];
+    char words[RELAY_LINE_BYTES], line[sizeof(words) + 16];
     va_list arguments;
 
     va_start(arguments, format);
     (void)vsnprintf(words, sizeof(words), format, arguments);
     va_end(arguments);
+    if (node->relay != NULL) {
+        relay_send(node->relay, relay_number(node), words);
+        return;
+    }
     (void)snprintf(line, sizeof(line), "KULA.BACKUP %s\r\n", words);
     peer_send(&node->peer, bytes_str(line));
     peer_flush(&node->peer);
@@ -59,12 +90,12 @@ fail_on(const struct cut *cut, const struct cut_node *node,
 redisReply *
 cut_receive(const struct cut *cut, struct cut_node *node, int type)
 {
-    redisReply *reply = peer_receive(&node->peer);
+    redisReply *reply = receive(node);
 
     if (reply != NULL && reply->type == type) return reply;
     (void)fail_on(cut, node, reply);
     freeReplyObject(reply);
-    peer_close(&node->peer);
+    close_node(node);
     return NULL;
 }
 
@@ -72,21 +103,22 @@ void
 cut_release(struct cut_node *node)
 {
     cut_send(node, "END");
-    freeReplyObject(peer_receive(&node->peer));
-    peer_close(&node->peer);
+    freeReplyObject(receive(node));
+    close_node(node);
 }
 
-/* A lost connection is reported when its node is needed. */
+/* A lost connection is reported when its node is needed. A relay has its own
+ * heartbeat. */
 void
 cut_keep_alive(struct cut *cut, const struct cut_node *busy)
 {
-    if (wait_now_ms() < cut->next_ping_ms) return;
+    if (cut->relay != NULL || wait_now_ms() < cut->next_ping_ms) return;
     for (uint32_t i = 0; i < cut->members.count; i++) {
         struct cut_node *node = &cut->nodes[i];
 
         if (node == busy) continue;
         cut_send(node, "FILES");
-        freeReplyObject(peer_receive(&node->peer));
+        freeReplyObject(receive(node));
     }
     cut->next_ping_ms = wait_now_ms() + PING_MS;
 }
@@ -105,7 +137,7 @@ leave_out(struct cut_node *node, const char *why)
 {
     meter_note("going on without node %lld: %s",
                (long long)node->member->number, why);
-    peer_close(&node->peer);
+    close_node(node);
 }
 
 /* Return false if the node's slots have changed, or it could not do its part.
@@ -151,7 +183,7 @@ ask_all(struct cut *cut, const char *subcommand)
     for (uint32_t i = 0; i < cut->members.count; i++) {
         struct cut_node *node = &cut->nodes[i];
 
-        node->was_asked = is_open(node);
+        node->was_asked = cut_is_open(node);
         cut_send(node, "%s", subcommand);
     }
     for (uint32_t i = 0; i < cut->members.count; i++) {
@@ -159,7 +191,7 @@ ask_all(struct cut *cut, const char *subcommand)
         redisReply *reply;
 
         if (!node->was_asked) continue;
-        reply = peer_receive(&node->peer);
+        reply = receive(node);
         is_same &= take_reply(cut, node, reply);
         freeReplyObject(reply);
     }
@@ -197,7 +229,7 @@ count_writing(const struct cut *cut)
     uint32_t count = 0;
 
     for (uint32_t i = 0; i < cut->members.count; i++)
-        count += is_open(&cut->nodes[i]) && !cut->nodes[i].has_log;
+        count += cut_is_open(&cut->nodes[i]) && !cut->nodes[i].has_log;
     return count;
 }
 
@@ -205,7 +237,8 @@ static bool
 are_drained(const struct cut *cut)
 {
     for (uint32_t i = 0; i < cut->members.count; i++) {
-        if (is_open(&cut->nodes[i]) && !cut->nodes[i].is_drained) return false;
+        if (cut_is_open(&cut->nodes[i]) && !cut->nodes[i].is_drained)
+            return false;
     }
     return true;
 }
@@ -286,15 +319,24 @@ try_until_cut(struct cut *cut)
 static bool
 connect_all(struct cut *cut)
 {
-    if (!gather_run(&cut->members, cut->ctl, 0, NULL))
+    if (cut->relay != NULL) {
+        cut->members.status = relay_ask(cut->relay, "STATUS", cut->failure);
+        if (cut->members.status == NULL) return false;
+        gather_list_nodes(&cut->members, cut->ctl);
+    } else if (!gather_run(&cut->members, cut->ctl, 0, NULL)) {
         return failure_set(cut->failure, cut->members.code, "%s",
                            cut->members.error);
+    }
     cut->nodes = mem_must_zero((cut->members.count + 1) * sizeof(*cut->nodes));
     for (uint32_t i = 0; i < cut->members.count; i++) {
         struct cut_node *node = &cut->nodes[i];
 
         node->member = &cut->members.nodes[i];
-        if (gather_open(&node->peer, cut->ctl, node->member)) continue;
+        node->relay = cut->relay;
+        node->timeout_ms = cut->ctl->timeout_ms;
+        if (cut->relay != NULL ||
+            gather_open(&node->peer, cut->ctl, node->member))
+            continue;
         if (node->peer.code == CTL_NO_AUTH) return fail_on(cut, node, NULL);
         leave_out(node, node->peer.error);
     }
@@ -305,10 +347,12 @@ connect_all(struct cut *cut)
 static bool
 list_files(struct cut *cut, struct cut_node *node)
 {
-    peer_set_timeout(&node->peer, cut->ctl->timeout_ms + FILES_MS);
+    node->timeout_ms += FILES_MS;
+    if (node->peer.context != NULL)
+        peer_set_timeout(&node->peer, node->timeout_ms);
     for (;;) {
         cut_send(node, "FILES");
-        node->files = peer_receive(&node->peer);
+        node->files = receive(node);
         if (!value_is_error(node->files, "TRYAGAIN ")) break;
         freeReplyObject(node->files);
         meter_show(cut->meter, "waiting for the disk of %s",
@@ -327,7 +371,8 @@ cut_take(struct cut *cut)
     for (uint32_t i = 0; i < cut->members.count; i++) {
         struct cut_node *node = &cut->nodes[i];
 
-        if ((is_open(node) || node->slot_count > 0) && !list_files(cut, node))
+        if ((cut_is_open(node) || node->slot_count > 0) &&
+            !list_files(cut, node))
             return false;
     }
     return true;

@@ -19,11 +19,14 @@
 #include "ctl/failure.h"
 #include "ctl/gather.h"
 #include "ctl/meter.h"
+#include "ctl/relay.h"
 #include "ring/slot.h"
 
 struct cut_node {
     const struct gathered *member;
-    struct peer peer;              /* closed: it takes no part any more */
+    struct peer peer;              /* with a relay, only its error is used */
+    struct relay *relay;           /* NULL: none, or closed */
+    int64_t timeout_ms;            /* of the relay */
     uint8_t slots[SLOT_COUNT / 8]; /* that its snapshot supplies */
     uint32_t slot_count;
     int64_t layout, time_ms;
@@ -36,6 +39,7 @@ struct cut {
     const struct ctl *ctl;
     struct failure *failure;
     struct meter *meter;
+    struct relay *relay; /* NULL: connect to the nodes */
     struct gather members;
     struct cut_node *nodes; /* owned; one for each member */
     int64_t paused_ms;      /* the longest pause */
@@ -43,11 +47,13 @@ struct cut {
     const char *obstacle; /* of the last attempt */
 };
 
-/* Set the first three fields, and zero the rest. The functions that return bool
+/* Set the first four fields, and zero the rest. The functions that return bool
  * return false after setting the failure. cut_deinit() follows in any case. */
 bool cut_take(struct cut *cut);
 void cut_deinit(struct cut *cut);
 
+/* Return false if the node takes no part any more. */
+bool cut_is_open(const struct cut_node *node);
 /* Send KULA.BACKUP with these further words. */
 void cut_send(struct cut_node *node, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Return the next reply, or NULL after setting the failure. */

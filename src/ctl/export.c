@@ -194,8 +194,7 @@ finish_file(struct export *export)
     rdb_output_little(&export->out, RDB_OPCODE_END, 1);
     if (!flush(export)) return false;
     rdb_output_header(&export->out, final_version(export));
-    return write_at(export, 0) && append_checksum(export) &&
-           publish_file(export);
+    return write_at(export, 0) && append_checksum(export);
 }
 
 /* ---- keys ---- */
@@ -338,23 +337,13 @@ write_aux(struct rdb_output *out, struct bytes name, struct bytes value)
     rdb_output_string(out, value);
 }
 
-static bool
-write_preamble(struct export *export)
+static void
+write_header(struct export *export, const redisReply *libraries)
 {
-    redisReply *libraries =
-        pipeline_try(&export->ring, PIPELINE_ANY_DB,
-                     PIPELINE_WORDS(BYTES_LIT("FUNCTION"), BYTES_LIT("LIST"),
-                                    BYTES_LIT("WITHCODE")));
     struct rdb_output *out = &export->out;
     char time[NUMBER_INT_ROOM];
     size_t i;
 
-    if (value_is_error(libraries, "ERR unknown ")) {
-        meter_note(
-            "FUNCTION is renamed or disabled, so functions are left out");
-    } else if (libraries != NULL) {
-        (void)pipeline_expect(&export->ring, libraries, REDIS_REPLY_ARRAY);
-    }
     rdb_output_header(out, export->version);
     write_aux(out, BYTES_LIT("kula-ver"), BYTES_LIT(KULA_VERSION));
     write_aux(out, BYTES_LIT("ctime"),
@@ -365,6 +354,23 @@ write_preamble(struct export *export)
                                                       "library_code")));
         export->tally.libraries++;
     }
+}
+
+static bool
+write_preamble(struct export *export)
+{
+    redisReply *libraries =
+        pipeline_try(&export->ring, PIPELINE_ANY_DB,
+                     PIPELINE_WORDS(BYTES_LIT("FUNCTION"), BYTES_LIT("LIST"),
+                                    BYTES_LIT("WITHCODE")));
+
+    if (value_is_error(libraries, "ERR unknown ")) {
+        meter_note(
+            "FUNCTION is renamed or disabled, so functions are left out");
+    } else if (libraries != NULL) {
+        (void)pipeline_expect(&export->ring, libraries, REDIS_REPLY_ARRAY);
+    }
+    write_header(export, libraries);
     freeReplyObject(libraries);
     return export->failure->code == CTL_OK;
 }
@@ -466,10 +472,32 @@ export_write(const struct ctl *ctl, const char *path,
                  pipeline_open_ring(&export.ring, ctl, failure) &&
                  write_preamble(&export) &&
                  source->produce(source->context, write_any_item, &export) &&
-                 finish_file(&export);
+                 finish_file(&export) && publish_file(&export);
 
     source->tally = export.tally;
     source->bytes = export.flushed;
+    release(&export, is_ok);
+    return is_ok;
+}
+
+bool
+export_write_fd(const struct ctl *ctl, int fd, const redisReply *libraries,
+                struct export_source *source, struct failure *failure)
+{
+    struct export export = {.ctl = ctl,
+                            .path = "the temporary file",
+                            .failure = failure,
+                            .fd = fd,
+                            .version = RDB_VERSION_REDIS_7_0,
+                            .db = UINT64_MAX};
+    bool is_ok;
+
+    rdb_writer_set_target(&export.writer, false, 0);
+    write_header(&export, libraries);
+    is_ok = source->produce(source->context, write_any_item, &export) &&
+            finish_file(&export);
+    source->bytes = export.flushed;
+    export.fd = -1; /* it stays the caller's */
     release(&export, is_ok);
     return is_ok;
 }
@@ -502,7 +530,8 @@ export_run(struct ctl *ctl)
             pipeline_open_ring(&export.ring, ctl, &failure) &&
             write_preamble(&export) &&
             fetch_scan(&export.ring, write_keys, &export) &&
-            check_target(&export) && finish_file(&export);
+            check_target(&export) && finish_file(&export) &&
+            publish_file(&export);
     meter_clear();
     if (is_ok) report(&export);
     code = export.skipped_keys.total > 0 ? CTL_NEGATIVE : CTL_OK;

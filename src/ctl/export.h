@@ -6,6 +6,7 @@
 
 #include "ctl/failure.h"
 #include "ctl/tally.h"
+#include "ctl/value.h"
 #include "rdb/item.h"
 
 struct export_source {
@@ -22,6 +23,10 @@ struct export_source {
  * setting the failure. */
 bool export_write(const struct ctl *ctl, const char *path,
                   struct export_source *source, struct failure *failure);
+/* The same for Redis, into an empty file that is open for reading too.
+ * `libraries` is a reply to FUNCTION LIST WITHCODE. */
+bool export_write_fd(const struct ctl *ctl, int fd, const redisReply *libraries,
+                     struct export_source *source, struct failure *failure);
 /* Make the name of a new file or directory durable. */
 bool export_sync_parent(const char *path, struct failure *failure);
 

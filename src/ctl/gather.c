@@ -107,16 +107,12 @@ fails(struct gather *gather, const struct peer *peer)
     return false;
 }
 
-static bool
-ask_first(struct gather *gather, struct peer *peer, const struct ctl *ctl,
-          int count, const char **words)
+void
+gather_list_nodes(struct gather *gather, const struct ctl *ctl)
 {
     const redisReply *rows;
     size_t room, i;
 
-    if (!peer_open_first(peer, ctl)) return fails(gather, peer);
-    gather->status = peer_call(peer, 1, (const char *[]){"KULA.STATUS"});
-    if (gather->status == NULL) return fails(gather, peer);
     rows = value_find(gather->status, "nodes");
     room = value_count(rows);
     if (room > 0)
@@ -126,6 +122,18 @@ ask_first(struct gather *gather, struct peer *peer, const struct ctl *ctl,
     }
     if (gather->count > 1)
         qsort(gather->nodes, gather->count, sizeof(*gather->nodes), by_number);
+}
+
+static bool
+ask_first(struct gather *gather, struct peer *peer, const struct ctl *ctl,
+          int count, const char **words)
+{
+    size_t i;
+
+    if (!peer_open_first(peer, ctl)) return fails(gather, peer);
+    gather->status = peer_call(peer, 1, (const char *[]){"KULA.STATUS"});
+    if (gather->status == NULL) return fails(gather, peer);
+    gather_list_nodes(gather, ctl);
     for (i = 0; count > 0 && i < gather->count; i++) {
         if (!gather->nodes[i].is_first) continue;
         gather->nodes[i].answer = peer_call(peer, count, words);

@@ -34,6 +34,8 @@ struct gather {
 bool gather_run(struct gather *gather, const struct ctl *ctl, int count,
                 const char **words);
 void gather_deinit(struct gather *gather);
+/* Fill in the nodes from a `status` that the caller has set. */
+void gather_list_nodes(struct gather *gather, const struct ctl *ctl);
 /* Connect to one node, as peer_open() does. */
 bool gather_open(struct peer *peer, const struct ctl *ctl,
                  const struct gathered *node);

@@ -74,6 +74,8 @@ src_kula_ctl_SOURCES = \
 	src/ctl/ready.c \
 	src/ctl/recopy.c \
 	src/ctl/recopy.h \
+	src/ctl/relay.c \
+	src/ctl/relay.h \
 	src/ctl/replay.c \
 	src/ctl/replay.h \
 	src/ctl/restore.c \

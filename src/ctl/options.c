@@ -291,6 +291,7 @@ enum option {
     OPTION_METHOD,
     OPTION_VALKEY,
     OPTION_TARGET,
+    OPTION_RELAY,
     OPTION_HELP,
     OPTION_VERSION,
 };
@@ -341,6 +342,7 @@ static const struct {
     {"--method", OPTION_METHOD, VALUE},
     {"--valkey", OPTION_VALKEY, NOTHING},
     {"--target", OPTION_TARGET, VALUE},
+    {"--relay", OPTION_RELAY, NOTHING},
     {"--help", OPTION_HELP, NOTHING},
     {"--version", OPTION_VERSION, NOTHING},
 };
@@ -412,6 +414,7 @@ apply(struct parse *parse, enum option option, const char *value)
     case OPTION_METHOD: return read_method(ctl, value);
     case OPTION_VALKEY: ctl->is_for_valkey = true; return true;
     case OPTION_TARGET: return read_target(ctl, value);
+    case OPTION_RELAY: ctl->is_relayed = true; return true;
     case OPTION_HELP: parse->wants_help = true; return true;
     case OPTION_VERSION: parse->wants_version = true; return true;
     }

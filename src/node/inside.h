@@ -116,6 +116,11 @@ struct worker {
     struct messages messages;
     uint64_t users_generation;    /* access_review() */
     uint64_t announced_passwords; /* access_tick() */
+
+    /* NULL except during a SYNC; see storage/rdb_sync.h. */
+    struct rdb_sync *rdb_sync;
+    struct backup_relay *backup_relay;
+    struct backup_guest *backup_guest;
 };
 
 enum log_state {

@@ -101,12 +101,16 @@ src_libkula_a_SOURCES += \
 	src/node/settings/ring_config.h \
 	src/node/storage/backup.c \
 	src/node/storage/backup.h \
+	src/node/storage/backup_relay.c \
+	src/node/storage/backup_relay.h \
 	src/node/storage/disk_limit.c \
 	src/node/storage/disk_limit.h \
 	src/node/storage/fetch.c \
 	src/node/storage/flush.c \
 	src/node/storage/log.c \
 	src/node/storage/log.h \
+	src/node/storage/rdb_sync.c \
+	src/node/storage/rdb_sync.h \
 	src/node/storage/save.c \
 	src/node/storage/save.h \
 	src/node/storage/wait_sync.c \

@@ -27,6 +27,8 @@
 #include "node/settings/agreed.h"
 #include "node/settings/eviction_rules.h"
 #include "node/shard_view.h"
+#include "node/storage/backup_relay.h"
+#include "node/storage/rdb_sync.h"
 #include "pubsub/hub.h"
 #include "pubsub/waiters.h"
 #include "script/scripts.h"
@@ -352,6 +354,7 @@ worker_deinit(struct worker *worker)
 {
     while (worker->first != NULL)
         worker_close(worker, worker->first);
+    backup_relay_drop_guest(worker);
     fetch_end(worker);
     flush_end(worker);
     if (worker->index == 0 && worker->node->ring != NULL)
@@ -555,6 +558,7 @@ worker_close(struct worker *worker, struct session *session)
     if (UNLIKELY(worker->flushes != NULL)) flush_forget(worker, session);
     queries_forget(worker, session);
     backup_forget(worker, session);
+    if (UNLIKELY(worker->rdb_sync != NULL)) rdb_sync_forget(worker, session);
     hold_forget(worker, session);
     if (UNLIKELY(session->fetches > 0)) fetch_forget(worker, session);
     backlog_remove(worker, session);
@@ -827,6 +831,7 @@ worker_turn_end(struct worker *worker)
     }
     if (worker->strict_log != NULL)
         worker->synced_seen = log_synced(worker->strict_log);
+    if (UNLIKELY(worker->rdb_sync != NULL)) rdb_sync_advance(worker);
     blocked_turn_end(worker);
     if (UNLIKELY(worker->queries.has_unsent)) queries_advance(worker);
     (worker->bus != NULL ? ring_turn_end : lone_turn_end)(worker);
@@ -850,6 +855,7 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
     failover_host_tick(worker); /* sees a leave before the ring ends it */
     if (worker->bus != NULL) ring_tick(worker);
     log_tick(worker);
+    backup_relay_tick(worker);
     backup_tick(worker);
     save_tick(worker);
     if (atomic_load(&worker->sync_waits.has_any)) wait_sync_tick(worker);
@@ -876,7 +882,8 @@ worker_deadline_ms(const struct worker *worker)
 
     if (messages_deadline_ms(worker) < deadline)
         deadline = messages_deadline_ms(worker);
-    if (worker->outbox != NULL && deadline > worker->env->now_ms)
+    if ((worker->outbox != NULL || worker->rdb_sync != NULL) &&
+        deadline > worker->env->now_ms)
         deadline = worker->env->now_ms + 1;
     if (worker->postponed_count > 0) {
         deadline = (int64_t)min_u64((uint64_t)deadline,

@@ -11,24 +11,23 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 enum { READ_BYTES = 4096, READS_PER_POLL = 64 };
 
-/* This function and the next two return 0 or an errno. */
-static int
-spawn_shell(pid_t *pid, const char *command,
-            const posix_spawn_file_actions_t *files)
+int
+hook_spawn(pid_t *pid, const char *path, const char *const *args,
+           const posix_spawn_file_actions_t *files)
 {
-    const char *args[] = {"sh", "-c", command, NULL};
     posix_spawnattr_t attributes;
     sigset_t signals;
     int error = posix_spawnattr_init(&attributes);
 
     if (error != 0) return error;
+    /* If the server inherited SIG_IGN, the exit status would be discarded. */
+    (void)signal(SIGCHLD, SIG_DFL);
     (void)sigemptyset(&signals);
     (void)posix_spawnattr_setsigmask(&attributes, &signals);
     (void)sigfillset(&signals);
@@ -36,15 +35,17 @@ spawn_shell(pid_t *pid, const char *command,
     (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP |
                                                     POSIX_SPAWN_SETSIGMASK |
                                                     POSIX_SPAWN_SETSIGDEF);
-    error = posix_spawn(pid, "/bin/sh", files, &attributes,
+    error = posix_spawn(pid, path, files, &attributes,
                         (char *const *)(uintptr_t)args, environ);
     (void)posix_spawnattr_destroy(&attributes);
     return error;
 }
 
+/* This function and the next return 0 or an errno. */
 static int
 spawn_redirected(pid_t *pid, const char *command, int input, int output)
 {
+    const char *args[] = {"sh", "-c", command, NULL};
     posix_spawn_file_actions_t files;
     int error = posix_spawn_file_actions_init(&files), fd;
 
@@ -53,7 +54,7 @@ spawn_redirected(pid_t *pid, const char *command, int input, int output)
     for (fd = STDIN_FILENO; fd <= STDERR_FILENO && error == 0; fd++)
         error = posix_spawn_file_actions_adddup2(
             &files, fd == STDIN_FILENO ? input : output, fd);
-    if (error == 0) error = spawn_shell(pid, command, &files);
+    if (error == 0) error = hook_spawn(pid, "/bin/sh", args, &files);
     (void)posix_spawn_file_actions_destroy(&files);
     return error;
 }
@@ -87,8 +88,6 @@ hook_start(struct hook *hook, const char *command, struct bytes input,
 
     ASSERT(hook->pid == 0);
     *hook = (struct hook){.deadline_ms = clock_mono_ms() + timeout_ms};
-    /* If the server inherited SIG_IGN, the exit status would be discarded. */
-    (void)signal(SIGCHLD, SIG_DFL);
     error = spawn_piped(hook, command, input);
     if (error == 0) return;
     hook->pid = 0;

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "bus/wire.h"
 #include "os/snapshot_dir.h"
+#include "server/backup_child.h"
 #include "server/log_setup.h"
 
 #include <errno.h>
@@ -81,4 +82,8 @@ const struct backup_files backup_files = {
     .list = list,
     .read = read_part,
     .describe = strerror,
+    .start_child = backup_child_start,
+    .read_child = backup_child_read,
+    .write_child = backup_child_write,
+    .stop_child = backup_child_stop,
 };

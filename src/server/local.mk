@@ -1,6 +1,8 @@
 src_libkulaos_a_SOURCES += \
 	src/server/acl_file.c \
 	src/server/acl_file.h \
+	src/server/backup_child.c \
+	src/server/backup_child.h \
 	src/server/backup_files.c \
 	src/server/backup_files.h \
 	src/server/config_file.c \

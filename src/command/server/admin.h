@@ -68,6 +68,7 @@ void admin_bgrewriteaof(struct cmd_call *call);
 void admin_ping(struct cmd_call *call);
 void admin_quit(struct cmd_call *call);
 void admin_refused(struct cmd_call *call);
+void admin_control(struct cmd_call *call); /* runs cmd_host.control */
 void admin_replicaof(struct cmd_call *call);
 void admin_reset(struct cmd_call *call);
 void admin_role(struct cmd_call *call);

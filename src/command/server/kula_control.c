@@ -4,8 +4,8 @@
  */
 #include "command/server/admin.h"
 
-static void
-run_in_host(struct cmd_call *call)
+void
+admin_control(struct cmd_call *call)
 {
     const struct cmd_host *host = call->env->shared->host;
 
@@ -21,7 +21,7 @@ enum { FLAGS = CMD_ADMIN | CMD_NOSCRIPT | CMD_LOADING | CMD_STALE |
                CMD_NO_MULTI };
 
 #define CONTROL \
-    .group = "server", .run = run_in_host, .acl = "admin slow dangerous", \
+    .group = "server", .run = admin_control, .acl = "admin slow dangerous", \
     .tips = "nondeterministic_output", .since = "0.1.0", \
     .complexity = "O(N), N nodes"
 

@@ -4,6 +4,7 @@
 #include "node/admin/control.h"
 
 #include "node/inside.h"
+#include "node/storage/rdb_sync.h"
 
 static const struct {
     const char *name;
@@ -26,6 +27,10 @@ control_run(struct cmd_call *call)
 
     if (strcmp(call->spec->name, "kula.backup") == 0) { /* needs no ring */
         backup_command(call);
+        return;
+    }
+    if (strncmp(call->spec->name, "kula.", 5) != 0) {
+        rdb_sync_command(call);
         return;
     }
     while (strcmp(handlers[i].name, call->spec->name) != 0) {

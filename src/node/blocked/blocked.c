@@ -28,6 +28,7 @@
 #include "node/blocked/listings.h"
 #include "node/blocked/wakeups.h"
 #include "node/inside.h"
+#include "node/storage/backup_relay.h"
 #include "pubsub/chain.h"
 #include "replication/host/sets.h"
 #include "resp/quorum_error.h"
@@ -739,6 +740,11 @@ blocked_read_mail(struct worker *worker, struct bytes letters)
     while (mail_next(worker, &reader, &letter)) {
         if (letter.kind == MAIL_QUESTION || letter.kind == MAIL_ANSWER) {
             queries_on_letter(worker, &letter);
+            continue;
+        }
+        if (letter.kind == MAIL_BACKUP_STEP ||
+            letter.kind == MAIL_BACKUP_REPLY) {
+            backup_relay_on_letter(worker, &letter);
             continue;
         }
         if (!wakeups_decode(letter.payload, &wakeup)) continue;

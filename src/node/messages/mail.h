@@ -20,6 +20,8 @@ enum mail_kind {
     MAIL_CANCEL = 2,    /* wakeups.h */
     MAIL_QUESTION = 80, /* queries.h */
     MAIL_ANSWER = 81,
+    MAIL_BACKUP_STEP = 90, /* storage/backup_relay.h */
+    MAIL_BACKUP_REPLY = 91,
 };
 
 enum { MAIL_ANY_WORKER = 255 };

@@ -150,8 +150,8 @@ backup_tick(struct worker *worker)
     atomic_store(&backup->worker, NULL);
 }
 
-static bool
-is_owner(const struct worker *worker, const struct session *session)
+bool
+backup_is_owner(const struct worker *worker, const struct session *session)
 {
     const struct backup *backup = &worker->node->backup;
 
@@ -163,7 +163,7 @@ backup_forget(struct worker *worker, const struct session *session)
 {
     struct sets *sets;
 
-    if (LIKELY(!is_owner(worker, session))) return;
+    if (LIKELY(!backup_is_owner(worker, session))) return;
     sets = enter_sets(worker);
     resume(&worker->node->backup, sets);
     leave_sets(sets);
@@ -177,7 +177,7 @@ claim(struct cmd_call *call)
     struct worker *worker = inside_worker(call), *nobody = NULL;
     struct backup *backup = &worker->node->backup;
 
-    if (is_owner(worker, inside_session(call))) return true;
+    if (backup_is_owner(worker, inside_session(call))) return true;
     if (!atomic_compare_exchange_strong(&backup->worker, &nobody, worker))
         return false;
     backup->owner = inside_session(call);
@@ -357,18 +357,42 @@ static const struct subcommand {
     {"read", 4, run_read},   {"users", 2, run_users},   {"end", 2, run_end},
 };
 
+static bool
+may_run(const struct client *client, const char *name, const char *subcommand)
+{
+    const struct bytes words[] = {bytes_str(name), bytes_str(subcommand)};
+
+    return check_command(client->user, client->db, cmd_find(words, 2), words, 2)
+               .result == CHECK_ALLOWED;
+}
+
 /* A backup has every key, and the users' password hashes. */
 static bool
 may_see_all(const struct client *client)
 {
-    const struct bytes list[] = {BYTES_LIT("acl"), BYTES_LIT("list")};
     const struct user *user = client->user;
 
     return !(client->flags & CLIENT_RESTRICTED) ||
            (user->selectors[0].has_all_keys &&
             !user->selectors[0].limits_databases &&
-            check_command(user, client->db, cmd_find(list, 2), list, 2)
-                    .result == CHECK_ALLOWED);
+            may_run(client, "acl", "list") &&
+            may_run(client, "kula.backup", "begin"));
+}
+
+bool
+backup_admit(struct cmd_call *call)
+{
+    if (!may_see_all(call->client)) {
+        reply_error(call->reply, "NOPERM a backup needs access to all keys, "
+                                 "and to ACL LIST and KULA.BACKUP");
+    } else if (inside_worker(call)->node->effects.backup == NULL) {
+        reply_error(call->reply, "ERR this server has no data directory");
+    } else if (atomic_load(&call->env->shared->is_loading)) {
+        reply_error(call->reply, "LOADING this node is still starting");
+    } else {
+        return true;
+    }
+    return false;
 }
 
 void
@@ -384,16 +408,11 @@ backup_command(struct cmd_call *call)
     }
     if (found == NULL) {
         reply_error(call->reply, "ERR syntax error");
-    } else if (!may_see_all(call->client)) {
-        reply_error(call->reply, "NOPERM a backup needs access to all keys, "
-                                 "and to ACL LIST");
-    } else if (worker->node->effects.backup == NULL) {
-        reply_error(call->reply, "ERR this server has no data directory");
-    } else if (atomic_load(&call->env->shared->is_loading)) {
-        reply_error(call->reply, "LOADING this node is still starting");
+    } else if (!backup_admit(call)) {
+        return;
     } else if (found->run == run_begin && !claim(call)) {
-        reply_error(call->reply, "BUSY another backup is in progress");
-    } else if (!is_owner(worker, inside_session(call))) {
+        reply_error(call->reply, BACKUP_BUSY);
+    } else if (!backup_is_owner(worker, inside_session(call))) {
         reply_error(call->reply, "ERR KULA.BACKUP BEGIN must come first");
     } else {
         look_at_links(worker->node);

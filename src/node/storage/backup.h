@@ -23,8 +23,14 @@
 
 #include "command/command.h"
 
+#define BACKUP_BUSY "BUSY another backup is in progress"
+
+struct backup_child;
 struct session;
 struct worker;
+
+/* A child's standard input, which carries both directions, and its output. */
+enum backup_channel { BACKUP_COMMANDS, BACKUP_OUTPUT, BACKUP_CHANNELS };
 
 /* The snapshot's files. Any worker; list and read return 0 or an errno. */
 struct backup_files {
@@ -36,6 +42,12 @@ struct backup_files {
     /* Fill `out` up to its capacity, or to the end of the segment. */
     int (*read)(void *self, uint64_t id, uint64_t offset, struct buf *out);
     char *(*describe)(int error);
+    /* For rdb_sync.h, as in server/backup_child.h. */
+    int (*start_child)(void *self, struct backup_child **child);
+    bool (*read_child)(struct backup_child *child, enum backup_channel channel,
+                       struct buf *out);
+    size_t (*write_child)(struct backup_child *child, struct bytes data);
+    void (*stop_child)(struct backup_child *child);
 };
 
 enum backup_state { BACKUP_BEGUN, BACKUP_LINKING, BACKUP_CUT, BACKUP_FAILED };
@@ -44,6 +56,7 @@ struct backup {
     struct worker *_Atomic worker; /* of the connection; NULL: no backup */
     _Atomic bool wants_log;        /* save.c provides it */
     _Atomic bool lacks_log;        /* it could not */
+    _Atomic bool has_child;        /* some worker serves a SYNC */
     /* Only that worker uses the rest. */
     const struct session *owner; /* NULL: it has gone while LINKING */
     enum backup_state state;
@@ -54,6 +67,11 @@ struct backup {
 };
 
 void backup_command(struct cmd_call *call);
+/* Return false after replying with an error if this client cannot have a
+ * backup. */
+bool backup_admit(struct cmd_call *call);
+bool backup_is_owner(const struct worker *worker,
+                     const struct session *session);
 void backup_tick(struct worker *worker);
 /* The session closes. */
 void backup_forget(struct worker *worker, const struct session *session);

@@ -1,0 +1,24 @@
+/*
+ * rdb_sync.h - SYNC and PSYNC for tools that want only a snapshot, such as
+ * redis-cli --rdb.
+ *
+ * The node runs `kula-ctl backup --relay` as a child, so the conversion takes
+ * no worker's time. The child has no credentials and opens no connection. The
+ * node carries its commands (backup_relay.h), and passes its output on as fast
+ * as the client reads.
+ *
+ * The output is "$LENGTH\r\n" and the file, or an error line. Until it starts,
+ * the client gets a newline each second. Afterwards its connection closes.
+ */
+#ifndef NODE_STORAGE_RDB_SYNC_H
+#define NODE_STORAGE_RDB_SYNC_H
+
+#include "node/storage/backup.h"
+
+/* Run REPLCONF, SYNC or PSYNC. */
+void rdb_sync_command(struct cmd_call *call);
+/* Call these only if worker->rdb_sync is set. Advance every millisecond. */
+void rdb_sync_advance(struct worker *worker);
+void rdb_sync_forget(struct worker *worker, const struct session *session);
+
+#endif

@@ -1,0 +1,141 @@
+"""SYNC and PSYNC for tools that fetch a snapshot, such as redis-cli --rdb."""
+
+import os
+import shutil
+import signal
+import socket
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+import redis
+
+from harness import SERVER, TIMEOUT, run, wait_for
+from redis_peer import connect, contents, fill
+from test_backup import (bank, check_bank, everything, fill_everything,
+                         leftovers, succeed)
+
+
+def fetch(node, file, *options):
+    if not shutil.which("redis-cli"):
+        pytest.skip("redis-cli is not installed")
+    return run("redis-cli", "-p", node.port, *options, "--rdb", file)
+
+
+def save(node, file, *options):
+    result = fetch(node, file, *options)
+    assert result.returncode == 0, result.stderr
+    return file
+
+
+@contextmanager
+def sending(node, *commands):
+    with socket.create_connection((node.host, node.port), TIMEOUT) as client:
+        client.sendall("".join(f"{line}\r\n" for line in commands).encode())
+        with client.makefile("rb") as replies:
+            yield replies
+
+
+def next_line(replies):
+    return next(line for line in replies if line != b"\n").decode().strip()
+
+
+def children(node):
+    tasks = Path(f"/proc/{node.process.pid}/task")
+    found = run("cat", *tasks.glob("*/children")).stdout
+    return list(map(int, found.split()))
+
+
+@pytest.mark.parametrize("rounds", [
+    1, pytest.param(5, marks=pytest.mark.full)])
+def test_a_ring_at_one_moment(start_ring, start_redis, rounds):
+    ring = start_ring(5)
+    copies = [start_redis(start=False) for _ in range(rounds + 1)]
+    fill(ring[0], functions=True)
+    with bank(ring.nodes):
+        for node, copy in zip(ring, copies[1:]):
+            save(node, copy.file)
+    for copy in copies[1:]:
+        check_bank(connect(copy.start()))
+    expected = contents(ring[0], exact=False)
+    ring[0].call("CONFIG", "SET", "requirepass", "secret")
+    wait_for(lambda: "NOAUTH" in run("redis-cli", "-p", ring[1].port,
+                                     "PING").stdout)
+    ring[4].kill()
+    save(ring[1], copies[0].file, "-a", "secret")
+    assert contents(copies[0].start(), exact=False) == expected
+    assert copies[0].call("FCALL", "answer", 0) == 42
+    wait_for(lambda: not leftovers(ring[:4]))
+
+
+@pytest.mark.sanitize
+def test_the_file_is_a_backup(start_node, tmp_path):
+    source, target, file = start_node(), start_node(), tmp_path / "file"
+    fill_everything(source)
+    with sending(source, "REPLCONF listening-port 1 rdb-only 1", "PSYNC ? -1",
+                 "REPLCONF ACK 0") as replies:
+        assert next_line(replies) == "+OK"
+        history = source.info()["master_replid"]
+        assert next_line(replies) == f"+FULLRESYNC {history} 0"
+        assert int(next_line(replies)[1:]) == file.write_bytes(replies.read())
+    succeed(target, "restore", file)
+    assert everything(target) == everything(source)
+
+
+@pytest.mark.sanitize
+def test_refusals(start_node, tmp_path):
+    node, file = start_node(), tmp_path / "file"
+    with sending(node, "PSYNC ? -1", "REPLCONF capa", "REPLCONF x y",
+                 "REPLCONF capa psync2", "SYNC") as replies:
+        for text in "supported", "syntax", "option", "+OK", "supported":
+            assert text in next_line(replies)
+    user = "ACL SETUSER job reset on >pw ~* +sync +acl|list +kula.backup"
+    for lack in "resetkeys ~a*", "-acl", "-kula.backup", "-sync":
+        node.call(*user.split(), *lack.split())
+        with pytest.raises(redis.exceptions.NoPermissionError):
+            node.client(username="job", password="pw").execute_command("SYNC")
+    node.call(*user.split(), "+replconf")
+    save(node, file, "--user", "job", "--pass", "pw")
+    node.client().execute_command("KULA.BACKUP", "BEGIN")
+    assert "another backup" in fetch(node, file).stderr
+    alone = start_node(server=shutil.copy(SERVER, tmp_path))
+    assert "cannot run the kula-ctl" in fetch(alone, file).stderr
+
+
+@pytest.mark.sanitize
+def test_transfers_that_do_not_finish(start_node):
+    node = start_node()
+    for number in range(16):
+        node.call("SET", number, os.urandom(1 << 20))
+
+    def buffered():
+        return max(int(row["omem"]) for row in node.client().client_list())
+
+    for is_child_killed in False, True:
+        with sending(node, "SYNC") as replies:
+            size = int(next_line(replies)[1:])
+            assert wait_for(buffered) <= 2 << 20
+            with sending(node, "SYNC") as second:
+                assert next_line(second).startswith("-BUSY")
+            if is_child_killed:
+                os.kill(children(node)[0], signal.SIGKILL)
+                assert len(replies.read()) < size
+        wait_for(lambda: not children(node) and not leftovers([node]))
+    with sending(node, "SYNC"):
+        wait_for(lambda: children(node))
+        node.stop()
+    assert node.process.returncode == 0
+
+
+@pytest.mark.full
+def test_the_relaying_node_ends(start_ring, tmp_path):
+    ring = start_ring(3)
+    ring[0].call("SET", "large", os.urandom(20 << 20))
+    with sending(ring[0], "SYNC"):
+        wait_for(lambda: leftovers([ring[1]]) and leftovers([ring[2]]))
+        ring[0].kill()
+    ring[2].stop()
+    ring[2].start()
+    wait_for(lambda: not leftovers(ring[1:]))
+    file = save(ring[1], tmp_path / "file")
+    assert succeed(ring[1], "restore", file, "--dry-run")["keys"] == 1

@@ -84,6 +84,23 @@ read_directive(struct pipeline *server, const struct directive *directive,
     return is_known;
 }
 
+/* In a ring, CONFIG SET would change only one node. */
+static redisReply *
+set_directive(struct pipeline *server, const char *name, const char *value)
+{
+    struct bytes words[] = {BYTES_LIT("KULA.CONFIG"), BYTES_LIT("SET"),
+                            bytes_str(name), bytes_str(value)};
+    redisReply *reply =
+        pipeline_try(server, PIPELINE_ANY_DB, words, ARRAY_LEN(words));
+
+    if (!value_is_error(reply, "ERR unknown command") &&
+        !value_is_error(reply, "ERR this server is not part of a ring"))
+        return reply;
+    freeReplyObject(reply);
+    words[0] = BYTES_LIT("CONFIG");
+    return pipeline_try(server, PIPELINE_ANY_DB, words, ARRAY_LEN(words));
+}
+
 static bool
 is_same_value(const struct directive *directive, const char *a, const char *b)
 {
@@ -111,10 +128,7 @@ carry_directive(struct carry_over *carry, const struct directive *directive)
         return;
     }
     note_copy(carry, directive->name, quoted,
-              pipeline_try(carry->to, PIPELINE_ANY_DB,
-                           PIPELINE_WORDS(BYTES_LIT("CONFIG"), BYTES_LIT("SET"),
-                                          bytes_str(directive->name),
-                                          bytes_str(theirs))));
+              set_directive(carry->to, directive->name, theirs));
 }
 
 /* ---- users ---- */

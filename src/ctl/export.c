@@ -414,9 +414,7 @@ report(const struct export *export)
         meter_note("some streams use XNACK or XADD IDMP, so the file needs "
                    "Kula or Redis 8.8; for other servers, use --target");
     } else if (export->lost_stream_extras) {
-        meter_note("the target has no XNACK or XADD IDMP: released entries "
-                   "now belong to the consumer \"\", and producers' message "
-                   "IDs were left out");
+        meter_note(LOADER_LOST_EXTRAS);
     }
     if (export->boundary_keys.total > 0) {
         meter_note("warning: Redis 8.8 and Valkey 9.1 changed the encoding of "

@@ -303,6 +303,16 @@ begin_piece(struct loader *loader)
 }
 
 static void
+note_lost_extras(struct loader *loader)
+{
+    if (!loader->key.has_stream_extras || loader->writer.stream.has_extras ||
+        loader->has_lost_extras)
+        return;
+    loader->has_lost_extras = true;
+    meter_note(LOADER_LOST_EXTRAS);
+}
+
+static void
 begin_key(struct loader *loader, const struct rdb_key *key)
 {
     loader->key = *key;
@@ -322,6 +332,7 @@ begin_key(struct loader *loader, const struct rdb_key *key)
         loader->is_ignored = false;
         loader->tally.keys[key->type]++;
         begin_piece(loader);
+        note_lost_extras(loader);
     }
 }
 

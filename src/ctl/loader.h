@@ -18,6 +18,10 @@
 #include "ctl/tally.h"
 #include "rdb/writer.h"
 
+#define LOADER_LOST_EXTRAS                                                     \
+    "the target has no XNACK or XADD IDMP: released entries now belong to "    \
+    "the consumer \"\", and producers' message IDs were left out"
+
 /* Zero it and set the first two fields. */
 struct loader {
     struct pipeline *ring; /* NULL: only count */
@@ -26,6 +30,7 @@ struct loader {
     struct tally tally;
     uint64_t expired;        /* keys, including empty ones */
     uint64_t other_problems; /* refused data that belongs to no key */
+    bool has_lost_extras;    /* of a stream, and has said so */
 
     struct rdb_key key;
     bool is_ignored;

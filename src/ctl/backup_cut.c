@@ -133,10 +133,12 @@ hinder(struct cut *cut, const char *text)
 }
 
 static void
-leave_out(struct cut_node *node, const char *why)
+leave_out(const struct cut *cut, struct cut_node *node, const char *why)
 {
     meter_note("going on without node %lld: %s",
                (long long)node->member->number, why);
+    /* A relay has no connection to close. */
+    if (cut->relay != NULL) relay_send(cut->relay, relay_number(node), "END");
     close_node(node);
 }
 
@@ -157,7 +159,7 @@ take_reply(struct cut *cut, struct cut_node *node, const redisReply *reply)
             !(cut->members.count > 1 &&
               value_is_error(reply, "ERR cannot write the log")))
             return fail_on(cut, node, reply);
-        leave_out(node, reply != NULL ? reply->str : node->peer.error);
+        leave_out(cut, node, reply != NULL ? reply->str : node->peer.error);
         return hinder(cut, "a node stopped answering");
     }
     is_same = memcmp(node->slots, slots.data, slots.size) == 0;
@@ -338,7 +340,7 @@ connect_all(struct cut *cut)
             gather_open(&node->peer, cut->ctl, node->member))
             continue;
         if (node->peer.code == CTL_NO_AUTH) return fail_on(cut, node, NULL);
-        leave_out(node, node->peer.error);
+        leave_out(cut, node, node->peer.error);
     }
     return true;
 }

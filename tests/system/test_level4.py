@@ -5,6 +5,7 @@ import shutil
 import tarfile
 
 import pytest
+import redis
 
 from harness import TOP, wait_for
 from level4_data import (HINTED, check_keys, check_rules,
@@ -64,3 +65,16 @@ def test_backup(start_node, files):
     result = node.ctl("restore", files / "backup")
     assert result.returncode == 0, result.stderr
     check(node, files)
+
+
+def test_snapshots_and_cbor_wait_for_the_raise(make_node, files):
+    node = make_node()
+    shutil.copytree(files / "saved", node.dir, dirs_exist_ok=True)
+    payload = bytes.fromhex("078145e25238df912c040501f5000e00524a0dcb474141e0")
+    with pytest.raises(redis.ResponseError, match="feature level"):
+        node.start().call("SYNC")
+    with pytest.raises(redis.ResponseError, match="Bad data"):
+        node.call("RESTORE", "cbor", 0, payload)
+    finalize([node])
+    node.call("RESTORE", "cbor", 0, payload)
+    assert node.call("JSON.GET", "cbor") == "true"

@@ -1,10 +1,11 @@
 """SYNC and PSYNC for tools that fetch a snapshot, such as redis-cli --rdb."""
 
+import glob
 import os
 import shutil
 import signal
 import socket
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import pytest
@@ -41,9 +42,12 @@ def next_line(replies):
 
 
 def children(node):
-    tasks = Path(f"/proc/{node.process.pid}/task")
-    found = run("cat", *tasks.glob("*/children")).stdout
-    return list(map(int, found.split()))
+    found = []
+    for path in glob.glob("/proc/[0-9]*/status"):
+        with suppress(OSError):
+            if f"PPid:\t{node.process.pid}\n" in Path(path).read_text():
+                found.append(int(path.split("/")[2]))
+    return found
 
 
 @pytest.mark.parametrize("rounds", [
@@ -96,7 +100,7 @@ def test_refusals(start_node, tmp_path):
             node.client(username="job", password="pw").execute_command("SYNC")
     node.call(*user.split(), "+replconf")
     save(node, file, "--user", "job", "--pass", "pw")
-    node.client().execute_command("KULA.BACKUP", "BEGIN")
+    connect(node).execute_command("KULA.BACKUP", "BEGIN")
     assert "another backup" in fetch(node, file).stderr
     alone = start_node(server=shutil.copy(SERVER, tmp_path))
     assert "cannot run the kula-ctl" in fetch(alone, file).stderr
@@ -134,8 +138,16 @@ def test_the_relaying_node_ends(start_ring, tmp_path):
     with sending(ring[0], "SYNC"):
         wait_for(lambda: leftovers([ring[1]]) and leftovers([ring[2]]))
         ring[0].kill()
-    ring[2].stop()
-    ring[2].start()
     wait_for(lambda: not leftovers(ring[1:]))
     file = save(ring[1], tmp_path / "file")
     assert succeed(ring[1], "restore", file, "--dry-run")["keys"] == 1
+
+
+@pytest.mark.full
+def test_nodes_that_need_client_certificates(make_ring, authority, tmp_path):
+    ring = make_ring(4, "--appendonly", "yes", "--appendfsync", "always")
+    for node in ring:
+        authority.secure(node)
+    ring.start()[0].client().mset({n: os.urandom(50_000) for n in range(100)})
+    file = save(ring[1], tmp_path / "file", *authority.cli_options())
+    assert succeed(ring[1], "restore", file, "--dry-run")["keys"] == 100

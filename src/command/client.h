@@ -98,6 +98,7 @@ struct client {
     bool awaits_user;      /* its certificate names one that may yet arrive */
     uint8_t proto;         /* 2 or 3 */
     bool takes_redirects;  /* CLIENT CAPA redirect */
+    bool sees_roles;       /* came over role-port */
     uint32_t password_tag; /* of the requirepass at its login; 0: none */
     char *name;            /* owned; NULL: none */
     char *lib_name, *lib_version;          /* owned; NULL: none */

@@ -88,6 +88,7 @@ enum cmd_flag { /* names as COMMAND INFO shows them, lower-cased */
 
 struct cmd_call;
 struct cmd_env;
+struct role;
 struct exchange;
 
 /*
@@ -233,6 +234,8 @@ struct cmd_host {
     void (*after_command)(struct cmd_env *env, struct client *client);
     /* Answer any request of a client with CLIENT_SENTINEL. */
     void (*sentinel)(struct cmd_call *call);
+    /* For a client of role-port: see server/role.h. */
+    void (*role)(const struct cmd_call *call, struct role *role);
     uint16_t (*node_number)(const struct cmd_call *call);
     /* Query the other nodes. The client's reply waits for the query to end,
      * except inside EXEC. */

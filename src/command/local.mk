@@ -177,6 +177,8 @@ src_libkula_a_SOURCES += \
 	src/command/server/prefix_memory.h \
 	src/command/server/rates.c \
 	src/command/server/rates.h \
+	src/command/server/role.c \
+	src/command/server/role.h \
 	src/command/server/save.c \
 	src/command/server/save.h \
 	src/command/server/save_rules.c \

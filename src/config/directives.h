@@ -263,6 +263,8 @@ X(SENTINEL_PORT, "sentinel-port", INT, WORKS, F_FIXED, "0", 0, 65535, NONE, NONE
 X(SENTINEL_MASTER_NAMES, "sentinel-master-names", OTHER, WORKS, 0, "mymaster", 0, 0, NONE, NONE) \
 X(SENTINEL_REQUIREPASS, "sentinel-requirepass", TEXT, WORKS, 0, "", 0, 0, NONE, NONE) \
 X(SENTINEL_ANNOUNCE_PORT, "sentinel-announce-port", INT, WORKS, F_FIXED, "0", 0, 65535, NONE, NONE) \
+X(ROLE_PORT, "role-port", INT, WORKS, F_FIXED, "0", 0, 65535, NONE, NONE) \
+X(ROLE_ANNOUNCE_PORT, "role-announce-port", INT, WORKS, F_FIXED, "0", 0, 65535, NONE, NONE) \
 X(CLIENT_ANNOUNCE_ADDRESS, "client-announce-address", ADDRESS, WORKS, F_FIXED, "", 0, 0, NONE, NONE) \
 X(CLIENT_ANNOUNCE_PORT, "client-announce-port", INT, WORKS, F_FIXED, "0", 0, 65535, NONE, NONE) \
 X(PLANNED_MOVES, "planned-moves", ENUM, WORKS, F_FIXED, "auto", 0, 0, PLANNED_MOVES, NONE)

@@ -35,6 +35,7 @@ static const char *const individual[] = {
     "ring-secret-file",
     "ring-seeds",
     "ring-weight",
+    "role-*port",
     "sentinel-*port",
     "tls-*cert-file",
     "tls-*key-file",

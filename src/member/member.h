@@ -90,7 +90,7 @@ enum endpoint_state {
 /* Where clients are sent to reach a member. A port of 0 means none. */
 struct member_endpoint {
     char host[MEMBER_ADDRESS_MAX + 1]; /* "": that of its facts */
-    uint16_t port, tls_port, sentinel_port;
+    uint16_t port, tls_port, sentinel_port, role_port;
     uint8_t state; /* enum endpoint_state */
 };
 

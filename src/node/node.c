@@ -238,6 +238,7 @@ static const struct cmd_host host = {
     .pubsub_gate = messages_gate,
     .after_command = messages_after_command,
     .sentinel = failover_host_sentinel,
+    .role = failover_host_role,
     .node_number = host_node_number,
     .ask_peers = queries_ask_peers,
     .await_peers = queries_await_peers,
@@ -477,6 +478,7 @@ worker_open(struct worker *worker, const struct open_info *info,
     session_init(session, env);
     messages_open(worker, session);
     session->client.fd = info->fd;
+    session->client.sees_roles = info->is_role;
     if (info->is_cluster) session->client.flags |= CLIENT_CLUSTER;
     if (info->is_sentinel) sentinel_open(&session->client);
     if (info->is_unix) session->client.flags |= CLIENT_UNIX;

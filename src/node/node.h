@@ -161,6 +161,7 @@ struct open_info {
     int fd;           /* for CLIENT LIST */
     bool is_cluster;  /* came over cluster-client-port */
     bool is_sentinel; /* came over sentinel-port */
+    bool is_role;     /* came over role-port */
     bool is_unix;
     bool is_loopback;                    /* protected mode lets these in */
     const char *address, *local_address; /* "ip:port" */

@@ -23,6 +23,7 @@ enum { SETTLE_MS = 500 };
 struct failover {
     struct directory directory;
     struct member_endpoint endpoint; /* this node's */
+    uint16_t role_port;              /* enters `endpoint` at feature level 5 */
     /* Since when, or NEVER. Worker 0 writes them. */
     _Atomic int64_t departing_ms, stopping_ms, unavailable_ms;
     int64_t changed_ms;            /* the first change that is not published */
@@ -155,6 +156,7 @@ is_same(const struct roster *a, const struct roster *b)
         if (x->number != y->number || x->tier != y->tier ||
             x->endpoint.port != y->endpoint.port ||
             x->endpoint.tls_port != y->endpoint.tls_port ||
+            x->endpoint.role_port != y->endpoint.role_port ||
             strcmp(x->endpoint.host, y->endpoint.host) != 0)
             return false;
     }
@@ -181,6 +183,8 @@ update(struct worker *worker)
     failover->endpoint.state = is_unavailable ? ENDPOINT_UNAVAILABLE
                                : is_stopping  ? ENDPOINT_STOPPING
                                               : ENDPOINT_SERVING;
+    failover->endpoint.role_port =
+        cmd_has_level(&node->shared, FEATURE_LEVEL_5) ? failover->role_port : 0;
     if (node->ring != NULL)
         leaves = list_members(worker, &fresh);
     else
@@ -205,7 +209,7 @@ update(struct worker *worker)
 
 /* What one tick has to do. */
 struct visit {
-    bool publishes, is_departing, is_unavailable;
+    bool has_sentinel, publishes, is_departing, is_unavailable;
     int64_t stopping_ms; /* older connections are closed; INT64_MIN: none */
     bool must_wait;
     struct reply text;
@@ -219,6 +223,7 @@ must_close(const struct visit *visit, const struct session *session)
     const struct client *client = &session->client;
 
     if (sentinel_is_subscribed(client)) return visit->is_unavailable;
+    if (!visit->has_sentinel && !client->sees_roles) return false;
     if (!moves_is_application(client)) return false;
     if (visit->is_unavailable) return true;
     return client->created_ms <= visit->stopping_ms &&
@@ -261,8 +266,10 @@ visit_sessions(struct worker *worker)
     uint32_t publications = atomic_load(&failover->publications);
     int64_t settled_ms = worker->env->now_ms - SETTLE_MS;
     int64_t stopping_ms = atomic_load(&failover->stopping_ms);
-    bool closes = failover->endpoint.sentinel_port != 0;
+    bool has_sentinel = failover->endpoint.sentinel_port != 0;
+    bool closes = has_sentinel || failover->role_port != 0;
     struct visit visit = {
+        .has_sentinel = has_sentinel,
         .publishes =
             publications != failover->workers[worker->index].publications,
         .is_departing = atomic_load(&failover->departing_ms) != NEVER,
@@ -325,6 +332,12 @@ failover_host_sentinel(struct cmd_call *call)
     sentinel_run(call, &inside_worker(call)->node->failover->directory);
 }
 
+void
+failover_host_role(const struct cmd_call *call, struct role *role)
+{
+    sentinel_role(call, &inside_worker(call)->node->failover->directory, role);
+}
+
 /* ---- start and end ---- */
 
 static uint16_t
@@ -362,12 +375,15 @@ failover_host_start(struct node *node)
     struct failover *failover;
 
     if (settings_int(settings, SETTING_SENTINEL_PORT) == 0 &&
+        settings_int(settings, SETTING_ROLE_PORT) == 0 &&
         !maintenance_is_enabled(settings))
         return;
     failover = node->failover = mem_must_zero(sizeof(*failover));
     failover->departing_ms = failover->stopping_ms = NEVER;
     failover->unavailable_ms = failover->changed_ms = NEVER;
     read_endpoint(settings, &failover->endpoint);
+    failover->role_port =
+        port_setting(settings, SETTING_ROLE_PORT, SETTING_ROLE_ANNOUNCE_PORT);
 }
 
 void

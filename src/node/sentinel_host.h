@@ -9,12 +9,13 @@
 struct node;
 struct worker;
 
-/* Does nothing without sentinel-port and planned-moves. Call it after
- * ring_begin(). */
+/* Does nothing without sentinel-port, role-port and planned-moves. Call it
+ * after ring_begin(). */
 void failover_host_start(struct node *node);
 void failover_host_end(struct node *node);
 void failover_host_tick(struct worker *worker);     /* every worker */
 void failover_host_sentinel(struct cmd_call *call); /* for cmd_host */
+void failover_host_role(const struct cmd_call *call, struct role *role);
 /* Worker 0 of a node that stops or leaves. Return true while it should wait for
  * clients to follow MOVING. */
 bool failover_host_has_clients(const struct node *node, int64_t now_ms);

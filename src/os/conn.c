@@ -58,6 +58,7 @@ open_session(struct loop *loop, const struct arrival *arrival, struct tls *tls)
 
     info.is_cluster = arrival->listener->is_cluster;
     info.is_sentinel = arrival->listener->is_sentinel;
+    info.is_role = arrival->listener->is_role;
     if (info.is_unix) {
         /* As Redis shows these: the path, and a port of 0. */
         (void)snprintf(peer, sizeof(peer), "%.100s:0", arrival->listener->name);

@@ -45,6 +45,7 @@ includes(const struct socket_listener *wide,
            wide->is_tls == narrow->is_tls &&
            wide->is_cluster == narrow->is_cluster &&
            wide->is_sentinel == narrow->is_sentinel &&
+           wide->is_role == narrow->is_role &&
            socket_covers(&wide->end, &narrow->end);
 }
 
@@ -109,7 +110,9 @@ listeners_open(struct loops *loops, const char *word, uint16_t port,
                                         ends, ARRAY_LEN(ends), why);
     listener.is_bus = kind == LISTENER_BUS;
     listener.is_tls = kind == LISTENER_TLS || kind == LISTENER_CLUSTER_TLS ||
-                      kind == LISTENER_SENTINEL_TLS;
+                      kind == LISTENER_SENTINEL_TLS ||
+                      kind == LISTENER_ROLE_TLS;
+    listener.is_role = kind == LISTENER_ROLE || kind == LISTENER_ROLE_TLS;
     listener.is_sentinel =
         kind == LISTENER_SENTINEL || kind == LISTENER_SENTINEL_TLS;
     listener.is_cluster =

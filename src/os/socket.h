@@ -33,6 +33,7 @@ struct socket_listener {
     bool is_tls;                 /* requires TLS of clients */
     bool is_cluster;             /* of cluster-client-port */
     bool is_sentinel;            /* of sentinel-port */
+    bool is_role;                /* of role-port */
     char name[SOCKET_NAME_ROOM]; /* "127.0.0.1:6379", or the path */
     char host[SOCKET_HOST_ROOM]; /* TCP: as configured */
     union socket_end end;        /* TCP: the bound address */

@@ -16,7 +16,7 @@ struct subscription {
 
 struct sentinel_client {
     bool has_password;                  /* it has given sentinel-requirepass */
-    struct roster_address master;       /* as last told; port 0: none */
+    struct node_address master;         /* as last told; port 0: none */
     struct subscription *subscriptions; /* owned array */
     uint32_t subscription_count;
 };
@@ -34,9 +34,9 @@ sentinel_is_tls(const struct settings *settings)
 void masters_names(const struct settings *settings, struct directory *directory,
                    struct buf *names);
 /* The port is 0 if no node takes clients. */
-struct roster_address masters_address(const struct client *client,
-                                      const struct settings *settings,
-                                      struct directory *directory);
+struct node_address masters_address(const struct client *client,
+                                    const struct settings *settings,
+                                    struct directory *directory);
 void masters_run(struct cmd_call *call, struct directory *directory);
 /* Append the Sentinel section of INFO. */
 void masters_info(struct cmd_call *call, struct directory *directory,

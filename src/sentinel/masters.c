@@ -16,10 +16,10 @@
 
 /* What one request sees. The directory is locked. */
 struct view {
-    struct cmd_call *call;
+    const struct cmd_call *call;
     const struct roster *roster;
     const struct roster_node *master; /* NULL: none */
-    struct roster_address address;    /* the master's */
+    struct node_address address;      /* the master's */
     struct bytes names;               /* the configured ones */
     bool is_tls;
 };
@@ -84,12 +84,12 @@ remember_name(struct directory *directory, struct bytes name)
 
 /* ---- nodes ---- */
 
-struct roster_address
+struct node_address
 masters_address(const struct client *client, const struct settings *settings,
                 struct directory *directory)
 {
     bool is_tls = sentinel_is_tls(settings);
-    struct roster_address address = {.port = 0};
+    struct node_address address = {.port = 0};
     const struct roster_node *node;
 
     lock_take(&directory->lock);
@@ -100,8 +100,8 @@ masters_address(const struct client *client, const struct settings *settings,
 }
 
 static void
-open_view(struct view *view, struct cmd_call *call, struct directory *directory,
-          struct buf *names)
+open_view(struct view *view, const struct cmd_call *call,
+          struct directory *directory, struct buf *names)
 {
     const struct settings *settings = call->env->shared->settings;
 
@@ -147,6 +147,48 @@ count_nodes(const struct view *view, node_filter *filter)
     return count;
 }
 
+/* A node without role-port is named by its ordinary port. */
+static struct node_address
+role_address(const struct view *view, const struct roster_node *node)
+{
+    struct node_address address =
+        roster_address(node, view->call->client, view->is_tls);
+
+    if (node->endpoint.role_port != 0 &&
+        (node->endpoint.tls_port != 0) == view->is_tls)
+        address.port = node->endpoint.role_port;
+    return address;
+}
+
+static void
+list_replicas(const struct view *view, struct role *role)
+{
+    role->replicas =
+        mem_must_array(NULL, view->roster->count, sizeof(*role->replicas));
+    for (uint32_t i = 0; i < view->roster->count; i++) {
+        const struct roster_node *node = &view->roster->nodes[i];
+
+        if (is_replica(view, node))
+            role->replicas[role->replica_count++] = role_address(view, node);
+    }
+}
+
+void
+sentinel_role(const struct cmd_call *call, struct directory *directory,
+              struct role *role)
+{
+    struct buf names = {0};
+    struct view view;
+
+    open_view(&view, call, directory, &names);
+    role->is_replica = view.master == NULL || !view.master->is_self;
+    role->master =
+        view.master != NULL ? role_address(&view, view.master) : view.address;
+    if (!role->is_replica) list_replicas(&view, role);
+    lock_drop(&directory->lock);
+    buf_deinit(&names);
+}
+
 /* ---- entries: maps whose values are all strings ---- */
 
 static void
@@ -165,7 +207,7 @@ put_number(struct reply *reply, const char *field, int64_t value)
 
 static void
 begin_entry(struct reply *reply, int64_t more_fields, struct bytes name,
-            const struct roster_address *address, const char *id,
+            const struct node_address *address, const char *id,
             const char *flags)
 {
     reply_map(reply, 5 + more_fields);
@@ -197,8 +239,7 @@ static void
 put_replica(const struct view *view, const struct roster_node *node)
 {
     struct reply *reply = view->call->reply;
-    struct roster_address address =
-        roster_address(node, view->call->client, view->is_tls);
+    struct node_address address = role_address(view, node);
     struct buf name = {0};
 
     buf_must_printf(&name, "%s:%u", address.host, address.port);
@@ -216,7 +257,7 @@ put_replica(const struct view *view, const struct roster_node *node)
 static void
 put_sentinel(const struct view *view, const struct roster_node *node)
 {
-    struct roster_address address =
+    struct node_address address =
         roster_address(node, view->call->client, view->is_tls);
 
     address.port = node->endpoint.sentinel_port;

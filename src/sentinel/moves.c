@@ -47,7 +47,7 @@ is_tls(const struct client *client, const struct settings *settings)
 /* Return false if no other node can take the client. */
 static bool
 find_target(const struct client *client, const struct settings *settings,
-            struct directory *directory, struct roster_address *target)
+            struct directory *directory, struct node_address *target)
 {
     bool wants_tls = is_tls(client, settings), is_found;
     const struct roster_node *node;
@@ -68,7 +68,7 @@ moves_notify(struct client *client, const struct cmd_env *env,
 {
     const struct settings *settings = env->shared->settings;
     struct client_moves *moves = &client->moves;
-    struct roster_address target;
+    struct node_address target;
 
     if (moves->mode == MOVES_OFF || client->proto != 3 ||
         has_lasting_state(client))

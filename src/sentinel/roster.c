@@ -34,11 +34,11 @@ roster_choose(const struct roster *roster, const struct client *client,
     return best;
 }
 
-struct roster_address
+struct node_address
 roster_address(const struct roster_node *node, const struct client *client,
                bool is_tls)
 {
-    struct roster_address address = {.port = port_of(node, is_tls)};
+    struct node_address address = {.port = port_of(node, is_tls)};
     struct bytes host = node->is_announced
                             ? bytes_str(node->endpoint.host)
                             : client_route(client, node->endpoint.host);

@@ -5,7 +5,7 @@
 #define SENTINEL_ROSTER_H
 
 #include "base/lock.h"
-#include "command/client.h"
+#include "command/server/role.h"
 #include "member/member.h"
 
 enum {
@@ -44,19 +44,13 @@ struct directory {
     char names[ROSTER_NAMES_MAX][ROSTER_NAME_BYTES + 1];
 };
 
-/* A node as one client can reach it. */
-struct roster_address {
-    char host[MEMBER_ADDRESS_MAX + 1];
-    uint16_t port;
-};
-
 /* Return the node for this client, or NULL if none has that kind of port. */
 const struct roster_node *roster_choose(const struct roster *roster,
                                         const struct client *client,
                                         bool is_tls);
 /* The port is 0 if the node has none of that kind. */
-struct roster_address roster_address(const struct roster_node *node,
-                                     const struct client *client, bool is_tls);
+struct node_address roster_address(const struct roster_node *node,
+                                   const struct client *client, bool is_tls);
 /* Return true if another node in no worse state than reserve is listed. */
 bool roster_has_successor(const struct roster *roster);
 

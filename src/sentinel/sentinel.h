@@ -13,6 +13,9 @@ void sentinel_close(struct client *client); /* any client */
 
 /* Answer any request of such a connection. */
 void sentinel_run(struct cmd_call *call, struct directory *directory);
+/* The role of this node for a client of role-port. */
+void sentinel_role(const struct cmd_call *call, struct directory *directory,
+                   struct role *role);
 
 bool sentinel_is_subscribed(const struct client *client); /* any client */
 /* Append the subscriber's events, if its master is another than it last was. */

@@ -148,8 +148,8 @@ sentinel_publish(struct client *client, const struct settings *settings,
                  struct directory *directory, struct reply *out)
 {
     struct sentinel_client *state = client->sentinel;
-    const struct roster_address *old = &state->master;
-    struct roster_address now = masters_address(client, settings, directory);
+    const struct node_address *old = &state->master;
+    struct node_address now = masters_address(client, settings, directory);
     struct buf names = {0}, message = {0};
     struct bytes rest, name;
 

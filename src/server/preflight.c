@@ -230,7 +230,7 @@ check_admin(struct preflight *check)
         report(check, SETTING_ADMIN_PORT, "must differ from port");
 }
 
-/* For cluster-client-port and sentinel-port. */
+/* For cluster-client-port, sentinel-port and role-port. */
 static void
 check_extra_port(struct preflight *check, enum setting id)
 {
@@ -250,9 +250,12 @@ check_extra_port(struct preflight *check, enum setting id)
     } else if (is_taken) {
         report(check, id,
                "must differ from port, tls-port, bus-port and admin-port");
-    } else if (id == SETTING_SENTINEL_PORT &&
+    } else if (id != SETTING_CLUSTER_CLIENT_PORT &&
                port == settings_int(settings, SETTING_CLUSTER_CLIENT_PORT)) {
         report(check, id, "must differ from cluster-client-port");
+    } else if (id == SETTING_ROLE_PORT &&
+               port == settings_int(settings, SETTING_SENTINEL_PORT)) {
+        report(check, id, "must differ from sentinel-port");
     }
 }
 
@@ -338,6 +341,7 @@ preflight_config(const struct settings *settings, struct buf *problems)
     if (has_bus(settings)) check_bus(&check);
     check_extra_port(&check, SETTING_CLUSTER_CLIENT_PORT);
     check_extra_port(&check, SETTING_SENTINEL_PORT);
+    check_extra_port(&check, SETTING_ROLE_PORT);
     if (settings_int(settings, SETTING_ADMIN_PORT) != 0) check_admin(&check);
     if (renames_of(settings) != NULL)
         check_renames(&check, renames_of(settings));

@@ -244,6 +244,10 @@ prepare_listeners(const struct settings *settings, struct loops *loops)
         err = listen_tcp(settings, loops, SETTING_SENTINEL_PORT,
                          has_tls ? LISTENER_SENTINEL_TLS : LISTENER_SENTINEL);
     }
+    if (err == ERR_OK && settings_int(settings, SETTING_ROLE_PORT) != 0) {
+        err = listen_tcp(settings, loops, SETTING_ROLE_PORT,
+                         has_tls ? LISTENER_ROLE_TLS : LISTENER_ROLE);
+    }
     if (err == ERR_OK) err = listen_unix(settings, loops);
     return err;
 }

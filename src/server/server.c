@@ -705,13 +705,16 @@ remove_files(struct server *server)
 }
 
 static void
+announce_port(const struct server *server, enum setting id, const char *use)
+{
+    int64_t port = settings_int(server->settings, id);
+
+    if (port != 0) log_line(LOG_LEVEL_NOTICE, "%s on port %" PRId64, use, port);
+}
+
+static void
 announce(struct server *server)
 {
-    int64_t tls_port = settings_int(server->settings, SETTING_TLS_PORT);
-    int64_t cluster_port =
-        settings_int(server->settings, SETTING_CLUSTER_CLIENT_PORT);
-    int64_t sentinel_port =
-        settings_int(server->settings, SETTING_SENTINEL_PORT);
     uint32_t kept = settings_kept_count(server->settings);
     int64_t limit = settings_int(server->settings, SETTING_MAXMEMORY);
 
@@ -727,14 +730,10 @@ announce(struct server *server)
              server->worker_count, server->worker_count == 1 ? "" : "s",
              loops_api(server->loops), limit >> 20,
              settings_int(server->settings, SETTING_PORT));
-    if (tls_port != 0)
-        log_line(LOG_LEVEL_NOTICE, "TLS on port %" PRId64, tls_port);
-    if (cluster_port != 0)
-        log_line(LOG_LEVEL_NOTICE, "Cluster clients on port %" PRId64,
-                 cluster_port);
-    if (sentinel_port != 0)
-        log_line(LOG_LEVEL_NOTICE, "Sentinel clients on port %" PRId64,
-                 sentinel_port);
+    announce_port(server, SETTING_TLS_PORT, "TLS");
+    announce_port(server, SETTING_CLUSTER_CLIENT_PORT, "Cluster clients");
+    announce_port(server, SETTING_SENTINEL_PORT, "Sentinel clients");
+    announce_port(server, SETTING_ROLE_PORT, "Master and replica roles");
 }
 
 static void

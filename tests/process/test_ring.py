@@ -557,8 +557,7 @@ def test_start_script():
             file.write(text)
     os.chmod(tree + "/deps/install", 0o755)
     with open(tree + "/utils/start", "r+") as file:
-        text = file.read().replace("8379", str(free_port(5)))
-        text = text.replace("26379", str(free_port(5)))
+        text = re.sub("(8|9|26)379", lambda _: str(free_port(5)), file.read())
         file.seek(0)
         file.write(text)
     port = free_port(5)

@@ -63,7 +63,8 @@ def make_built_clone(root, port):
     start = root / "utils/start"
     start.chmod(0o755)
     start.write_text(re.sub(
-        "(2?6|8)379", lambda m: str(port if m[0] == "6379" else free_port(3)),
+        "(2?6|8|9)379",
+        lambda m: str(port if m[0] == "6379" else free_port(3)),
         start.read_text()))
     for program in (SERVER, CTL):
         (root / "src" / program.name).symlink_to(program)
@@ -96,6 +97,8 @@ def test_readme_demo(root):
             sentinel = Sentinel([re.search(r"(\S+):(\d+) +a Sentinel",
                                            output).groups()])
             assert wait_for(lambda: sentinel.master_for("mymaster").ping())
+            wait_for(lambda: sentinel.slave_for("mymaster").role()[0] ==
+                     b"slave")
 
 
 class Hosts:

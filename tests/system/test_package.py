@@ -173,7 +173,8 @@ def clone(new_root):
 
 def test_start_command(clone):
     port = free_port(3)
-    clone.run(f"""utils/start --port {port} --admin-port 0 --sentinel-port 0
+    clone.run(f"""utils/start --port {port} --admin-port 0 --sentinel-port 0 \
+            --role-port 0
         src/kula-ctl -p {port} status --wait --nodes 3
         redis-cli -p {port} set greeting hello
         redis-cli -p {port + 2} get greeting >/root/reply

@@ -12,6 +12,7 @@
 #include "command/server/cluster.h"
 #include "command/server/info.h"
 #include "command/server/maintenance.h"
+#include "command/server/role.h"
 #include "command/subscriber.h"
 #include "command/txn/multi.h"
 
@@ -101,7 +102,7 @@ hello_facts(struct cmd_call *call)
         reply_bulk_str(reply,
                        cluster_is_client(call) ? "cluster" : "standalone");
         reply_bulk_str(reply, "role");
-        reply_bulk_str(reply, "master");
+        reply_bulk_str(reply, role_is_replica(call) ? "replica" : "master");
     }
     reply_bulk_str(reply, "modules");
     reply_array(reply, 0);

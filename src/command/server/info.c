@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "command/server/admin.h"
 #include "command/server/info_stats.h"
+#include "command/server/role.h"
 #include "command/server/save.h"
 #include "config/policy_name.h"
 #include "pubsub/hub.h"
@@ -578,11 +579,8 @@ info_stats(struct info *info)
 static void
 info_replication(struct info *info)
 {
-    /* Proxies route to the nodes that report role:master. */
-    put(info, "role",
-        atomic_load(&info->shared->is_unavailable) ? "unavailable" : "master");
-    put_fixed(info, "connected_slaves:0\r\n"
-                    "master_failover_state:no-failover\r\n");
+    role_info(info->call, info->out);
+    put_fixed(info, "master_failover_state:no-failover\r\n");
     put(info, "master_replid", info->shared->facts.run_id);
     put_fixed(info, "master_replid2:"
                     "0000000000000000000000000000000000000000\r\n"

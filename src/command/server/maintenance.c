@@ -41,7 +41,8 @@ refusal(const struct cmd_call *call)
 {
     if (!maintenance_is_enabled(call->env->shared->settings))
         return "ERR maintenance notifications are disabled; see planned-moves";
-    if (call->client->flags & (CLIENT_CLUSTER | CLIENT_UNIX))
+    if ((call->client->flags & (CLIENT_CLUSTER | CLIENT_UNIX)) ||
+        call->client->sees_roles)
         return "ERR maintenance notifications need port or tls-port";
     if (call->client->proto != 3)
         return "ERR maintenance notifications need RESP3";

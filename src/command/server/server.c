@@ -107,16 +107,6 @@ admin_lastsave(struct cmd_call *call)
                                                 memory_order_relaxed));
 }
 
-/* ROLE: every node of a ring is a master to its clients. */
-void
-admin_role(struct cmd_call *call)
-{
-    reply_array(call->reply, 3);
-    reply_bulk_str(call->reply, "master");
-    reply_int(call->reply, 0);
-    reply_array(call->reply, 0);
-}
-
 /* LOLWUT [VERSION version]. Clients look for the words of the last line. */
 void
 admin_lolwut(struct cmd_call *call)

@@ -24,6 +24,6 @@ RUN useradd --uid 10001 --user-group --no-create-home kula \
 USER 10001:10001
 WORKDIR /data
 VOLUME /data
-# Clients, the admin port, other nodes, Sentinel clients.
-EXPOSE 6379 8379 16379 26379
+# Clients, the admin port, role-port, other nodes, Sentinel clients.
+EXPOSE 6379 8379 9379 16379 26379
 ENTRYPOINT ["kula-server"]

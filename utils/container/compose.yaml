@@ -55,6 +55,7 @@ configs:
       admin-port 8379
       # For other containers: the Sentinels are kula1:26379 to kula3:26379.
       sentinel-port 26379
+      role-port 9379
       # Clients on the host could not follow a move to the name kula2.
       planned-moves no
       requirepass '${KULA_PASSWORD:?}'

@@ -51,7 +51,8 @@ tls:
   authClients: false
 
 sentinel:
-  # Every node answers the Sentinel protocol on port 26379.
+  # Every node answers the Sentinel protocol on port 26379, and has its role-port
+  # at 9379.
   enabled: true
   # redis-py needs its master name here. Other clients can use any.
   masterNames: [mymaster]

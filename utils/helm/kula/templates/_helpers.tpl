@@ -116,6 +116,7 @@ protected-mode no
 {{- end }}
 {{- if .Values.sentinel.enabled }}
 sentinel-port 26379
+role-port 9379
 sentinel-master-names {{ join " " .Values.sentinel.masterNames }}
 {{- end }}
 planned-moves {{ .Values.plannedMoves | ternary "yes" "no" }}

@@ -10,7 +10,7 @@ spec:
   ingress:
     - ports: [{port: 16379}]
       from: [{{ toJson $nodes }}]
-    - ports: [{port: 6379}{{ if .Values.sentinel.enabled }}, {port: 26379}{{ end }}]
+    - ports: [{port: 6379}{{ if .Values.sentinel.enabled }}, {port: 9379}, {port: 26379}{{ end }}]
       {{- with .Values.networkPolicy.clients }}
       from: {{ concat (list $nodes $test) . | toJson }}
       {{- end }}

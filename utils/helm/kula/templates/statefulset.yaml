@@ -64,6 +64,7 @@ spec:
             - {name: bus, containerPort: 16379}
             {{- if .Values.sentinel.enabled }}
             - {name: sentinel, containerPort: 26379}
+            - {name: role, containerPort: 9379}
             {{- end }}
           livenessProbe:
             httpGet: {path: /healthz, port: admin}

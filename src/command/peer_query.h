@@ -21,7 +21,8 @@ enum peer_topic {
     TOPIC_SCRIPT_GET = 4,
     TOPIC_SCRIPT_FLUSH = 5,
     TOPIC_SCRIPT_KILL = 6,
-    TOPIC_REPORTS = 40, /* node/reports/observe.h */
+    TOPIC_MASTER_NAME = 20, /* sentinel/sentinel.h */
+    TOPIC_REPORTS = 40,     /* node/reports/observe.h */
 };
 
 /* The bytes are copied. */

@@ -18,6 +18,10 @@
  * then, and a short interruption has passed. */
 enum { SETTLE_MS = 500 };
 
+/* How long a new subscriber is told of a change. Lettuce waits up to 30 s
+ * between two attempts to reconnect. */
+enum { REPLAY_MS = 60000 };
+
 #define NEVER INT64_MAX
 
 struct failover {
@@ -27,6 +31,7 @@ struct failover {
     /* Since when, or NEVER. Worker 0 writes them. */
     _Atomic int64_t departing_ms, stopping_ms, unavailable_ms;
     int64_t changed_ms;            /* the first change that is not published */
+    int64_t replay_ms;             /* until when directory.former is kept */
     _Atomic uint32_t publications; /* rises when events are due */
     _Atomic bool has_successor;
     struct {
@@ -164,6 +169,29 @@ is_same(const struct roster *a, const struct roster *b)
 }
 
 static void
+replace_roster(struct failover *failover, struct roster fresh, int64_t now_ms)
+{
+    struct directory *directory = &failover->directory;
+    struct roster old = directory->roster;
+
+    lock_take(&directory->lock);
+    directory->roster = fresh;
+    if (now_ms >= failover->replay_ms) directory->former.count = 0;
+    if (!is_same(&old, &fresh)) {
+        roster_merge(&directory->former, &old);
+        failover->replay_ms = now_ms + REPLAY_MS;
+        if (!directory->is_changing) failover->changed_ms = now_ms;
+        directory->is_changing = true;
+    }
+    if (directory->is_changing && now_ms - SETTLE_MS >= failover->changed_ms) {
+        directory->is_changing = false;
+        atomic_fetch_add(&failover->publications, 1);
+    }
+    lock_drop(&directory->lock);
+    mem_free(old.nodes);
+}
+
+static void
 note_since(_Atomic int64_t *since_ms, bool is_so, int64_t now_ms)
 {
     if (is_so != (atomic_load(since_ms) != NEVER))
@@ -178,7 +206,7 @@ update(struct worker *worker)
     bool is_unavailable = atomic_load(&node->shared.is_unavailable);
     bool is_stopping = node_is_stopping(node), leaves = false;
     int64_t now_ms = worker->env->now_ms;
-    struct roster fresh = {0}, old = failover->directory.roster;
+    struct roster fresh = {0};
 
     failover->endpoint.state = is_unavailable ? ENDPOINT_UNAVAILABLE
                                : is_stopping  ? ENDPOINT_STOPPING
@@ -189,20 +217,11 @@ update(struct worker *worker)
         leaves = list_members(worker, &fresh);
     else
         list_alone(node, &fresh);
-    if (failover->changed_ms == NEVER && !is_same(&old, &fresh))
-        failover->changed_ms = now_ms;
-    lock_take(&failover->directory.lock);
-    failover->directory.roster = fresh;
-    lock_drop(&failover->directory.lock);
-    mem_free(old.nodes);
+    replace_roster(failover, fresh, now_ms);
     atomic_store(&failover->has_successor, roster_has_successor(&fresh));
     note_since(&failover->unavailable_ms, is_unavailable, now_ms);
     note_since(&failover->stopping_ms, is_stopping, now_ms);
     note_since(&failover->departing_ms, is_stopping || leaves, now_ms);
-    if (now_ms - SETTLE_MS >= failover->changed_ms) {
-        failover->changed_ms = NEVER;
-        atomic_fetch_add(&failover->publications, 1);
-    }
 }
 
 /* ---- the sessions ---- */
@@ -338,6 +357,13 @@ failover_host_role(const struct cmd_call *call, struct role *role)
     sentinel_role(call, &inside_worker(call)->node->failover->directory, role);
 }
 
+void
+failover_host_take_name(struct node *node, struct bytes name)
+{
+    if (node->failover != NULL)
+        sentinel_take_name(&node->failover->directory, name);
+}
+
 /* ---- start and end ---- */
 
 static uint16_t
@@ -380,7 +406,7 @@ failover_host_start(struct node *node)
         return;
     failover = node->failover = mem_must_zero(sizeof(*failover));
     failover->departing_ms = failover->stopping_ms = NEVER;
-    failover->unavailable_ms = failover->changed_ms = NEVER;
+    failover->unavailable_ms = NEVER;
     read_endpoint(settings, &failover->endpoint);
     failover->role_port =
         port_setting(settings, SETTING_ROLE_PORT, SETTING_ROLE_ANNOUNCE_PORT);
@@ -391,5 +417,6 @@ failover_host_end(struct node *node)
 {
     if (node->failover == NULL) return;
     mem_free(node->failover->directory.roster.nodes);
+    mem_free(node->failover->directory.former.nodes);
     mem_free(node->failover);
 }

@@ -14,6 +14,8 @@
 #define NO_MASTER_TEXT                                                         \
     "MASTERDOWN this node cannot reach the ring; ask another Sentinel"
 
+enum { SHARE_EVERY_MS = 5000 };
+
 /* What one request sees. The directory is locked. */
 struct view {
     const struct cmd_call *call;
@@ -60,26 +62,55 @@ masters_names(const struct settings *settings, struct directory *directory,
     if (directory == NULL) return;
     lock_take(&directory->lock);
     for (i = 0; i < ROSTER_NAMES_MAX; i++)
-        add_names(names, bytes_str(directory->names[i]));
+        add_names(names, bytes_str(directory->names[i].text));
     lock_drop(&directory->lock);
 }
 
 /* Clients ignore events for other names than theirs, and do not give the name
- * on the connection that subscribes. */
-static void
+ * on the connection that subscribes. Return NULL for an invalid name. A new
+ * one inherits share_ms, so that clients cannot flood the bus with names. */
+static struct master_name *
 remember_name(struct directory *directory, struct bytes name)
 {
+    struct master_name *names = directory->names, entry = {.text = ""};
     size_t at = 0;
 
     if (name.size == 0 || name.size > ROSTER_NAME_BYTES || !admin_name_ok(name))
-        return;
+        return NULL;
     while (at < ROSTER_NAMES_MAX - 1 &&
-           !bytes_equal(bytes_str(directory->names[at]), name))
+           !bytes_equal(bytes_str(names[at].text), name))
         at++;
-    memmove(directory->names[1], directory->names[0],
-            at * sizeof(directory->names[0]));
-    memcpy(directory->names[0], name.data, name.size);
-    directory->names[0][name.size] = '\0';
+    memcpy(entry.text, name.data, name.size);
+    entry.share_ms = names[at].share_ms;
+    memmove(names + 1, names, at * sizeof(*names));
+    names[0] = entry;
+    return names;
+}
+
+/* A client may ask at one node and subscribe at another. */
+static void
+share_name(struct cmd_call *call, struct directory *directory,
+           struct bytes name)
+{
+    const struct cmd_env *env = call->env;
+    struct master_name *entry;
+    bool is_due;
+
+    lock_take(&directory->lock);
+    entry = remember_name(directory, name);
+    is_due = entry != NULL && entry->share_ms <= env->now_ms &&
+             cmd_has_level(env->shared, FEATURE_LEVEL_5);
+    if (is_due) entry->share_ms = env->now_ms + SHARE_EVERY_MS;
+    lock_drop(&directory->lock);
+    if (is_due) env->shared->host->tell_peers(call, TOPIC_MASTER_NAME, name);
+}
+
+void
+sentinel_take_name(struct directory *directory, struct bytes name)
+{
+    lock_take(&directory->lock);
+    (void)remember_name(directory, name);
+    lock_drop(&directory->lock);
 }
 
 /* ---- nodes ---- */
@@ -399,8 +430,8 @@ masters_run(struct cmd_call *call, struct directory *directory)
         admin_usage_error(call);
         return;
     }
+    if (call->arg_count == 3) share_name(call, directory, call->args[2]);
     open_view(&view, call, directory, &names);
-    if (call->arg_count == 3) remember_name(directory, call->args[2]);
     row->run(&view);
     lock_drop(&directory->lock);
     if (state->subscription_count == 0) state->master = view.address;

@@ -5,6 +5,7 @@
 #include "sentinel/roster.h"
 
 #include "base/hash.h"
+#include "base/memory.h"
 
 static uint16_t
 port_of(const struct roster_node *node, bool is_tls)
@@ -45,6 +46,24 @@ roster_address(const struct roster_node *node, const struct client *client,
 
     if (host.size > 0) memcpy(address.host, host.data, host.size);
     return address;
+}
+
+void
+roster_merge(struct roster *to, const struct roster *from)
+{
+    to->nodes = mem_must_array(to->nodes, (size_t)to->count + from->count,
+                               sizeof(*to->nodes));
+    for (uint32_t i = 0; i < from->count; i++) {
+        const struct roster_node *node = &from->nodes[i];
+        uint32_t at = 0;
+
+        while (at < to->count && to->nodes[at].number != node->number)
+            at++;
+        if (at == to->count)
+            to->nodes[to->count++] = *node;
+        else if (node->tier <= to->nodes[at].tier)
+            to->nodes[at] = *node;
+    }
 }
 
 bool

@@ -32,16 +32,24 @@ struct roster_node {
 };
 
 struct roster {
-    struct roster_node *nodes; /* owned, ascending by number */
+    struct roster_node *nodes; /* owned */
     uint32_t count;
+};
+
+struct master_name {
+    char text[ROSTER_NAME_BYTES + 1];
+    int64_t share_ms; /* from when it may be sent to the other nodes again */
 };
 
 /* One per node. No other lock is taken under `lock`. */
 struct directory {
     struct lock lock;
     struct roster roster;
+    /* The nodes from before the latest changes, each in its best tier. */
+    struct roster former;
+    bool is_changing; /* events will soon be published */
     /* Master names that clients have asked for, the most recent first. */
-    char names[ROSTER_NAMES_MAX][ROSTER_NAME_BYTES + 1];
+    struct master_name names[ROSTER_NAMES_MAX];
 };
 
 /* Return the node for this client, or NULL if none has that kind of port. */
@@ -51,6 +59,8 @@ const struct roster_node *roster_choose(const struct roster *roster,
 /* The port is 0 if the node has none of that kind. */
 struct node_address roster_address(const struct roster_node *node,
                                    const struct client *client, bool is_tls);
+/* Add the nodes of `from`, except those that `to` has in a better tier. */
+void roster_merge(struct roster *to, const struct roster *from);
 /* Return true if another node in no worse state than reserve is listed. */
 bool roster_has_successor(const struct roster *roster);
 

@@ -16,9 +16,11 @@ void sentinel_run(struct cmd_call *call, struct directory *directory);
 /* The role of this node for a client of role-port. */
 void sentinel_role(const struct cmd_call *call, struct directory *directory,
                    struct role *role);
+/* TOPIC_MASTER_NAME: a client has asked another node for this master name. */
+void sentinel_take_name(struct directory *directory, struct bytes name);
 
 bool sentinel_is_subscribed(const struct client *client); /* any client */
-/* Append the subscriber's events, if its master is another than it last was. */
+/* Append the subscriber's events after a change of the roster. */
 void sentinel_publish(struct client *client, const struct settings *settings,
                       struct directory *directory, struct reply *out);
 

@@ -7,10 +7,21 @@
 #include "base/memory.h"
 #include "command/acl/user.h"
 
+/* Lettuce reloads its master and replicas after any message on this channel,
+ * whatever master name it has. Redis's own channel begins with a plus. */
+#define RELOAD_CHANNEL "failover-end"
+
 static struct bytes
 name_of(const struct subscription *subscription)
 {
     return bytes_of(subscription->name, subscription->size);
+}
+
+static bool
+matches(const struct subscription *one, const char *channel)
+{
+    return one->is_pattern ? glob_match(name_of(one), bytes_str(channel), false)
+                           : bytes_equal(name_of(one), bytes_str(channel));
 }
 
 static bool
@@ -65,13 +76,38 @@ add(struct sentinel_client *state, bool is_pattern, struct bytes name)
     return true;
 }
 
+/* A subscription breaks with its node, and may return after the events. Repeat
+ * them only for Lettuce. Other clients ask again by themselves, and ioredis
+ * would answer each event with a new subscription. */
+static void
+replay(struct cmd_call *call, struct directory *directory)
+{
+    const struct settings *settings = call->env->shared->settings;
+    struct sentinel_client *state = call->client->sentinel;
+    bool is_tls = sentinel_is_tls(settings), is_wanted = false, is_due;
+    const struct roster_node *former;
+
+    for (uint32_t i = 0; i < state->subscription_count; i++)
+        is_wanted |= matches(&state->subscriptions[i], RELOAD_CHANNEL);
+    if (!is_wanted) return;
+    lock_take(&directory->lock);
+    former = roster_choose(&directory->former, call->client, is_tls);
+    if (former != NULL)
+        state->master = roster_address(former, call->client, is_tls);
+    is_due = former != NULL && !directory->is_changing;
+    lock_drop(&directory->lock);
+    if (is_due)
+        sentinel_publish(call->client, settings, directory, call->reply);
+}
+
 void
 subscriptions_add(struct cmd_call *call, struct directory *directory)
 {
     struct sentinel_client *state = call->client->sentinel;
+    bool is_new = state->master.port == 0;
     uint32_t at;
 
-    if (state->master.port == 0) {
+    if (is_new) {
         state->master = masters_address(call->client,
                                         call->env->shared->settings, directory);
     }
@@ -85,6 +121,7 @@ subscriptions_add(struct cmd_call *call, struct directory *directory)
         }
         confirm(call, "subscribe", &call->args[at]);
     }
+    if (is_new) replay(call, directory);
 }
 
 static void
@@ -131,10 +168,7 @@ deliver(const struct sentinel_client *state, const char *channel,
     for (i = 0; i < state->subscription_count; i++) {
         const struct subscription *one = &state->subscriptions[i];
 
-        if (one->is_pattern
-                ? !glob_match(name_of(one), bytes_str(channel), false)
-                : !bytes_equal(name_of(one), bytes_str(channel)))
-            continue;
+        if (!matches(one, channel)) continue;
         reply_push(out, one->is_pattern ? 4 : 3);
         reply_bulk_str(out, one->is_pattern ? "pmessage" : "message");
         if (one->is_pattern) reply_bulk(out, name_of(one));
@@ -143,22 +177,16 @@ deliver(const struct sentinel_client *state, const char *channel,
     }
 }
 
-void
-sentinel_publish(struct client *client, const struct settings *settings,
-                 struct directory *directory, struct reply *out)
+static void
+publish_switch(const struct sentinel_client *state, struct bytes names,
+               const struct node_address *now, struct reply *out)
 {
-    struct sentinel_client *state = client->sentinel;
-    const struct node_address *old = &state->master;
-    struct node_address now = masters_address(client, settings, directory);
-    struct buf names = {0}, message = {0};
-    struct bytes rest, name;
+    const struct node_address *old =
+        state->master.port != 0 ? &state->master : now;
+    struct buf message = {0};
+    struct bytes name;
 
-    if (now.port == 0 ||
-        (now.port == old->port && strcmp(now.host, old->host) == 0))
-        return;
-    if (old->port == 0) state->master = now;
-    masters_names(settings, directory, &names);
-    for (rest = buf_bytes(&names); user_next_word(&rest, &name);) {
+    while (user_next_word(&names, &name)) {
         /* node-redis misspells +switch-master, but reacts to this. */
         message.used = 0;
         buf_must_printf(&message, "master %.*s %s %u", (int)name.size,
@@ -166,10 +194,29 @@ sentinel_publish(struct client *client, const struct settings *settings,
         deliver(state, "+sdown", &message, out);
         message.used = 0;
         buf_must_printf(&message, "%.*s %s %u %s %u", (int)name.size, name.data,
-                        old->host, old->port, now.host, now.port);
+                        old->host, old->port, now->host, now->port);
         deliver(state, "+switch-master", &message, out);
     }
-    state->master = now;
+    buf_deinit(&message);
+}
+
+void
+sentinel_publish(struct client *client, const struct settings *settings,
+                 struct directory *directory, struct reply *out)
+{
+    struct sentinel_client *state = client->sentinel;
+    struct node_address now = masters_address(client, settings, directory);
+    struct buf names = {0}, message = {0};
+
+    if (now.port == 0) return;
+    if (now.port != state->master.port ||
+        strcmp(now.host, state->master.host) != 0) {
+        masters_names(settings, directory, &names);
+        publish_switch(state, buf_bytes(&names), &now, out);
+        state->master = now;
+    }
+    buf_must_printf(&message, "master * %s %u", now.host, now.port);
+    deliver(state, RELOAD_CHANNEL, &message, out);
     buf_deinit(&message);
     buf_deinit(&names);
 }

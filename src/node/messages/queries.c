@@ -4,6 +4,7 @@
 #include "command/txn/nested.h"
 #include "node/inside.h"
 #include "node/reports/observe.h"
+#include "node/sentinel_host.h"
 #include "node/settings/catalog_sync.h"
 #include "script/sharing.h"
 
@@ -87,6 +88,8 @@ answer(struct worker *worker, enum peer_topic topic, struct bytes question,
 {
     if (is_of_catalog(topic)) {
         catalog_sync_answer(worker, topic, question, out);
+    } else if (topic == TOPIC_MASTER_NAME) {
+        failover_host_take_name(worker->node, question);
     } else if (topic == TOPIC_REPORTS) {
         observe_answer(worker, question, out);
     } else {

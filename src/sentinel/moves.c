@@ -44,16 +44,27 @@ is_tls(const struct client *client, const struct settings *settings)
            port == settings_int(settings, SETTING_TLS_PORT);
 }
 
+/* redis-py takes only the host from MOVING. */
+static bool
+keeps_port(const struct client *client)
+{
+    return client->moves.mode == MOVES_ENDPOINT && client->lib_name != NULL &&
+           strncmp(client->lib_name, "redis-py", 8) == 0;
+}
+
 /* Return false if no other node can take the client. */
 static bool
 find_target(const struct client *client, const struct settings *settings,
             struct directory *directory, struct node_address *target)
 {
     bool wants_tls = is_tls(client, settings), is_found;
+    const struct roster *roster = &directory->roster;
     const struct roster_node *node;
 
     lock_take(&directory->lock);
-    node = roster_choose(&directory->roster, client, wants_tls);
+    node = roster_choose_at(
+        roster, client, wants_tls,
+        keeps_port(client) ? roster_own_port(roster, wants_tls) : 0);
     is_found = node != NULL && !node->is_self && node->tier < TIER_DEPARTING;
     if (is_found) *target = roster_address(node, client, wants_tls);
     lock_drop(&directory->lock);

@@ -17,6 +17,13 @@ const struct roster_node *
 roster_choose(const struct roster *roster, const struct client *client,
               bool is_tls)
 {
+    return roster_choose_at(roster, client, is_tls, 0);
+}
+
+const struct roster_node *
+roster_choose_at(const struct roster *roster, const struct client *client,
+                 bool is_tls, uint16_t port)
+{
     uint64_t seed = hash_plain(client_host(client->address)), best_score = 0;
     const struct roster_node *best = NULL;
     uint32_t i;
@@ -25,7 +32,9 @@ roster_choose(const struct roster *roster, const struct client *client,
         const struct roster_node *node = &roster->nodes[i];
         uint64_t score = hash_mix(hash_mix(seed, node->number), seed);
 
-        if (port_of(node, is_tls) == 0) continue;
+        if (port_of(node, is_tls) == 0 ||
+            (port != 0 && port_of(node, is_tls) != port))
+            continue;
         if (best == NULL || node->tier < best->tier ||
             (node->tier == best->tier && score > best_score)) {
             best = node;
@@ -33,6 +42,15 @@ roster_choose(const struct roster *roster, const struct client *client,
         }
     }
     return best;
+}
+
+uint16_t
+roster_own_port(const struct roster *roster, bool is_tls)
+{
+    for (uint32_t i = 0; i < roster->count; i++) {
+        if (roster->nodes[i].is_self) return port_of(&roster->nodes[i], is_tls);
+    }
+    return 0;
 }
 
 struct node_address

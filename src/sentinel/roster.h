@@ -56,6 +56,12 @@ struct directory {
 const struct roster_node *roster_choose(const struct roster *roster,
                                         const struct client *client,
                                         bool is_tls);
+/* The same among the nodes that have this port number; 0 stands for any. */
+const struct roster_node *roster_choose_at(const struct roster *roster,
+                                           const struct client *client,
+                                           bool is_tls, uint16_t port);
+/* Return this node's port, or 0 if it is not listed. */
+uint16_t roster_own_port(const struct roster *roster, bool is_tls);
 /* The port is 0 if the node has none of that kind. */
 struct node_address roster_address(const struct roster_node *node,
                                    const struct client *client, bool is_tls);

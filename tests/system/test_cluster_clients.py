@@ -463,6 +463,8 @@ def test_a_new_master_of_all_slots_makes_phpredis_reload(make_ring):
     moved = wait_for(lambda: error_of(call, "GET", key), "MOVED")
     assert moved.endswith(f" ::ffff:{node.host}:{node.cluster_port}")
     assert call("GET", key) is None
+    # Lettuce would back off from a listed node, and stall on its return.
+    wait_for(lambda: f":{lost.cluster_port}@" not in call("CLUSTER", "NODES"))
 
 
 def test_clients_survive_a_crash_and_a_return(make_ring):

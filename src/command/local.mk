@@ -78,6 +78,8 @@ src_libkula_a_SOURCES += \
 	src/command/acl/requirepass.h \
 	src/command/acl/rules.c \
 	src/command/acl/rules.h \
+	src/command/acl/sentinel_password.c \
+	src/command/acl/sentinel_password.h \
 	src/command/acl/state.h \
 	src/command/acl/user.c \
 	src/command/acl/user.h \

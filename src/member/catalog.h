@@ -27,6 +27,7 @@ enum catalog_kind {
     CATALOG_USER_FILES = 4,
     CATALOG_NODE_PASSWORDS = 5, /* command/acl/requirepass.h */
     CATALOG_RING_PASSWORD = 6,
+    CATALOG_SENTINEL_PASSWORD = 7, /* command/acl/sentinel_password.h */
 };
 
 enum {

@@ -7,6 +7,7 @@
 
 #include "base/memory.h"
 #include "command/acl/login.h"
+#include "command/acl/sentinel_password.h"
 #include "command/acl/user.h"
 #include "command/server/admin.h"
 #include "command/server/info.h"
@@ -40,8 +41,7 @@ sentinel_is_subscribed(const struct client *client)
 static bool
 is_password(const struct cmd_call *call, struct bytes text)
 {
-    return settings_text_is(call->env->shared->settings,
-                            SETTING_SENTINEL_REQUIREPASS, text);
+    return sentinel_password_is(call->env->shared, text);
 }
 
 static bool

@@ -63,8 +63,8 @@ changes_describe(struct cmd_shared *shared, const struct user *user,
 
 /* ---- publishing ---- */
 
-static void
-publish(struct cmd_call *call, struct bytes change)
+void
+changes_publish(struct cmd_call *call, struct bytes change)
 {
     const struct peer_query query = {.topic = TOPIC_CATALOG_MERGE,
                                      .question = change,
@@ -107,7 +107,7 @@ end_change(struct cmd_call *call, struct buf *change)
         reply_error(call->reply,
                     "ERR the ring has no space for more users and functions");
     } else if (!is_empty) {
-        publish(call, buf_bytes(change));
+        changes_publish(call, buf_bytes(change));
     }
     buf_deinit(change);
     return is_done;
@@ -248,7 +248,7 @@ changes_set_requirepass(struct cmd_call *call, struct bytes password)
     users_refresh(&shared->users);
     (void)requirepass_refresh(shared);
     lock_drop(&shared->users.change_lock);
-    if (change.used > 0) publish(call, buf_bytes(&change));
+    if (change.used > 0) changes_publish(call, buf_bytes(&change));
     buf_deinit(&change);
     reply_ok(call->reply);
 }

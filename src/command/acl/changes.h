@@ -13,6 +13,8 @@ void changes_save(struct cmd_call *call);
 /* Give the whole ring this password. It also replaces any passwords that ACL
  * rules gave the default user. Replies for CONFIG SET. */
 void changes_set_requirepass(struct cmd_call *call, struct bytes password);
+/* Send a change of the catalog to all nodes. The reply waits for them. */
+void changes_publish(struct cmd_call *call, struct bytes change);
 
 /* Return a new user like `user`, as clients see it: requirepass, where it
  * applies, is one of its passwords. */

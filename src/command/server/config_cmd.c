@@ -6,7 +6,9 @@
 
 #include "base/err.h"
 #include "base/glob.h"
+#include "base/memory.h"
 #include "command/acl/changes.h"
+#include "command/acl/sentinel_password.h"
 
 enum {
     GET_MAX = 512, /* names and patterns in one CONFIG GET: each is compared
@@ -240,31 +242,37 @@ announce_all(struct cmd_call *call, const enum setting *ids, uint32_t count)
     }
 }
 
-/* Return the command's value for requirepass, or NULL. */
+/* Return the command's value for a directive, or NULL. */
 static const struct bytes *
-find_password(const struct cmd_call *call, const enum setting *ids,
-              uint32_t count)
+find_value(const struct cmd_call *call, const enum setting *ids, uint32_t count,
+           enum setting id)
 {
     while (count-- > 0)
-        if (ids[count] == SETTING_REQUIREPASS)
-            return &call->args[3 + 2 * count];
+        if (ids[count] == id) return &call->args[3 + 2 * count];
     return NULL;
 }
 
 /* All of it, or nothing: there may be no log to be had. */
 static void
 apply(struct cmd_call *call, const struct settings_backup *backup,
-      const enum setting *ids, uint32_t count)
+      const enum setting *ids, uint32_t count,
+      struct bytes old_sentinel_password)
 {
     struct cmd_shared *shared = call->env->shared;
     bool wants_log = settings_int(shared->settings, SETTING_APPENDONLY) != 0;
-    const struct bytes *password = find_password(call, ids, count);
+    const struct bytes *password =
+        find_value(call, ids, count, SETTING_REQUIREPASS);
+    const struct bytes *sentinel_password =
+        find_value(call, ids, count, SETTING_SENTINEL_REQUIREPASS);
     struct cmd_call announcer = *call;
 
     /* A reply can wait for only one thing, and a new password matters most. */
     if (password != NULL && password->size > 0) announcer.is_in_exec = true;
     announce_all(&announcer, ids, count);
     if (!wants_log || settings_int(shared->settings, SETTING_APPENDONLY) != 0) {
+        if (sentinel_password != NULL)
+            sentinel_password_share(&announcer, old_sentinel_password,
+                                    *sentinel_password);
         if (password != NULL)
             changes_set_requirepass(call, *password);
         else
@@ -286,6 +294,7 @@ admin_config_set(struct cmd_call *call)
     char why[SETTING_WHY_BYTES] = "";
     uint32_t count = 0, i;
     const char *error;
+    char *sentinel_password;
 
     if (call->arg_count % 2 != 0) {
         admin_syntax_error(call);
@@ -297,14 +306,17 @@ admin_config_set(struct cmd_call *call)
         return;
     }
     backup = settings_backup(shared->settings, ids, count);
+    sentinel_password =
+        settings_text(shared->settings, SETTING_SENTINEL_REQUIREPASS);
     error = set_all(call, ids, count, &i, why);
     if (error == NULL) {
-        apply(call, backup, ids, count);
+        apply(call, backup, ids, count, bytes_str(sentinel_password));
     } else {
         settings_restore(shared->settings, backup);
         set_failed(call, proper_name(call->args[2 + 2 * i], ids[i]), error);
     }
     settings_forget(backup);
+    mem_free(sentinel_password);
 }
 
 /* CONFIG REWRITE */

@@ -122,6 +122,8 @@ prepare(const struct settings *current, struct bytes name,
     if (id == SETTING_RING_WEIGHT) return "use 'kula-ctl weight'";
     if (id == SETTING_REQUIREPASS)
         return "use CONFIG SET requirepass, which changes it on all nodes";
+    if (id == SETTING_SENTINEL_REQUIREPASS)
+        return "use CONFIG SET sentinel-requirepass";
     if (settings_is_immutable(id)) return "it can be set only at start-up";
     if (settings_use(id) != USE_WORKS) return "it has no effect in Kula";
     if (ring_config_allows(id)) {

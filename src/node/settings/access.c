@@ -68,6 +68,7 @@ access_begin(struct node *node)
     /* Like Redis, a node without peers returns to its configuration. */
     if (ring == NULL || members_count(ring->members) <= 1) {
         catalog_forget(node->catalog.catalog, CATALOG_NODE_PASSWORDS);
+        catalog_forget(node->catalog.catalog, CATALOG_SENTINEL_PASSWORD);
         catalog_forget(node->catalog.catalog, CATALOG_RING_PASSWORD);
     }
     adopt_requirepass(node);

@@ -55,6 +55,7 @@ json_call_run(struct cmd_call *call, void (*handler)(struct json_call *json))
     jsonpath_deinit(&json.path);
     layout_deinit(&json.values);
     buf_deinit(&json.matches);
+    buf_deinit(&json.paths);
     buf_deinit(&json.text);
     buf_deinit(&json.dropped);
     buf_deinit(&json.parents);
@@ -89,6 +90,8 @@ json_call_path(struct json_call *json, uint32_t at)
                      json->path.error_at, error);
     if (nest_limits_of(call).has_level_5)
         json->path.pattern_steps = &json->pattern_steps;
+    else if (error == NULL && json->path.has_blanks)
+        return arguments_fail(call, CMD_LEVEL_ERROR);
     return error == NULL;
 }
 

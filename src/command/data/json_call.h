@@ -37,6 +37,7 @@ struct json_call {
     struct bytes path_text;
     struct jsonpath path;
     struct buf matches;
+    struct buf paths;         /* of JSON.GET */
     struct collection values; /* its roots are the JSON arguments */
     uint32_t value_count, value_depth;
     int64_t numbers[2];          /* the integer arguments */

@@ -7,6 +7,7 @@
 #include "command/server/admin.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 enum { ROW_BYTES = 8, ESCAPE_BYTES = 6, SMALL_TEXT_BYTES = 256 * 1024 };
 
@@ -34,6 +35,14 @@ print_matches(const struct json_call *json, struct doc_printer *printer,
     if (!is_single) doc_print_close(printer, DOC_ARRAY);
 }
 
+/* Without a format after it, "format" is a legacy path. */
+static bool
+is_format(const struct cmd_call *call, uint32_t at, const char *format)
+{
+    return at + 1 < call->arg_count && cmd_arg_is(call, at, "format") &&
+           cmd_arg_is(call, at + 1, format);
+}
+
 /* Return the index of the first path from `at` on, or at least arg_count. */
 static uint32_t
 skip_options(const struct cmd_call *call, uint32_t at,
@@ -43,6 +52,10 @@ skip_options(const struct cmd_call *call, uint32_t at,
         struct bytes *option;
 
         if (cmd_arg_is(call, at, "noescape")) continue;
+        if (is_format(call, at, "string")) {
+            at++;
+            continue;
+        }
         if (cmd_arg_is(call, at, "indent")) {
             option = &printer->indent;
         } else if (cmd_arg_is(call, at, "newline")) {
@@ -57,7 +70,56 @@ skip_options(const struct cmd_call *call, uint32_t at,
     return at;
 }
 
-/* Several paths give an object with a member for each. */
+struct path_use {
+    struct bytes text;
+    bool is_printed;
+};
+
+static int
+compare_paths(const void *a, const void *b)
+{
+    return bytes_compare(((const struct path_use *)a)->text,
+                         ((const struct path_use *)b)->text);
+}
+
+/* Fill json->paths for is_repeat(). Replies on failure. */
+static bool
+sort_paths(struct json_call *json, uint32_t count)
+{
+    struct cmd_call *call = json->call;
+    struct doc_printer ignored;
+    uint32_t at = 1;
+
+    while ((at = skip_options(call, at + 1, &ignored)) < call->arg_count) {
+        struct path_use use = {.text = call->args[at]};
+
+        if (is_format(call, at, "expand") || is_format(call, at, "expand1") ||
+            is_format(call, at, "strings"))
+            return arguments_fail(call, "ERR only FORMAT STRING is supported");
+        if (buf_add(&json->paths, &use, sizeof(use)) != ERR_OK) {
+            data_no_memory(call);
+            return false;
+        }
+    }
+    qsort(json->paths.data, count, sizeof(struct path_use), compare_paths);
+    return true;
+}
+
+/* Equal paths find the same element. */
+static bool
+is_repeat(const struct json_call *json, uint32_t at)
+{
+    struct path_use key = {.text = json->call->args[at]};
+    struct path_use *use =
+        bsearch(&key, json->paths.data, json->paths.used / sizeof(key),
+                sizeof(key), compare_paths);
+
+    if (use->is_printed) return true;
+    use->is_printed = true;
+    return false;
+}
+
+/* Several paths give an object with a member for each distinct one. */
 static void
 get(struct json_call *json)
 {
@@ -73,6 +135,7 @@ get(struct json_call *json)
         data_syntax_error(call);
         return;
     }
+    if (count > 1 && !sort_paths(json, count)) return;
     if (!json_call_open(json, 1)) return;
     if (json_call_is_absent(json)) {
         reply_null(call->reply);
@@ -81,6 +144,7 @@ get(struct json_call *json)
     if (count > 1) doc_print_open(&printer, DOC_OBJECT);
     at = skip_options(call, 2, &ignored);
     do {
+        if (count > 1 && is_repeat(json, at)) continue;
         if (!json_call_path(json, at) || !json_call_select(json)) return;
         if (is_legacy && json_call_count(json) == 0) {
             json_call_path_error(json, "does not exist");

@@ -208,6 +208,16 @@ count_removed(const struct json_call *json)
     return count;
 }
 
+static bool
+is_emptied(const struct json_call *json)
+{
+    struct doc_value root = doc_at(json->doc, 0).value;
+
+    return json_call_count(json) > 0 && doc_span_of(&root).count == 0 &&
+           nest_limits_of(json->call).has_level_5;
+}
+
+/* The key goes with the root, or with the root's last child. */
 static void
 forget(struct json_call *json)
 {
@@ -223,6 +233,10 @@ forget(struct json_call *json)
         if (cmd_commit(call, call->reply->out.used))
             reply_int(call->reply, data_delete(call, &call->key));
     } else if (json_call_select(json) && json_call_apply(json, &change)) {
+        if (is_emptied(json)) {
+            if (!cmd_commit(call, call->reply->out.used)) return;
+            (void)data_delete(call, &call->key);
+        }
         reply_int(call->reply, count_removed(json));
     }
 }

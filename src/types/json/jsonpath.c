@@ -274,11 +274,25 @@ parse_segment(struct parser *parser)
     return segment.parent;
 }
 
+/* Skip blanks only if a segment follows them. */
+static bool
+find_segment(struct parser *parser)
+{
+    size_t start = parser->at;
+
+    skip_space(parser);
+    if (is_one_of(peek(parser), ".[")) return true;
+    parser->at = start;
+    return false;
+}
+
 static uint32_t
 parse_segments(struct parser *parser, struct family query)
 {
-    while (is_one_of(peek(parser), ".["))
+    for (size_t end = parser->at; find_segment(parser); end = parser->at) {
+        parser->path->has_blanks |= parser->at > end;
         adopt(parser, &query, parse_segment(parser));
+    }
     return query.parent;
 }
 
@@ -382,8 +396,10 @@ parse_or(struct parser *parser)
 bool
 jsonpath_is_legacy(struct bytes text)
 {
+    struct parser parser = {.text = text, .at = 1};
+
     return text.size == 0 || text.data[0] != '$' ||
-           (text.size > 1 && !is_one_of(text.data[1], ".["));
+           (text.size > 1 && !find_segment(&parser));
 }
 
 const char *

@@ -55,6 +55,7 @@ struct jsonpath {
     struct buf nodes, strings;
     struct collection literals;
     bool is_legacy;
+    bool has_blanks; /* before a segment */
     size_t error_at;
     int64_t *pattern_steps; /* set after parsing: `spare` of pattern.h */
 };

@@ -21,6 +21,12 @@ CASE(json, set_and_get)
     play("JSON.GET k", "$15 {\"z\":1,\"a\":[2]}");
     play("JSON.GET k z a", "$15 {\"z\":1,\"a\":[2]}");
     play("JSON.GET k z $.x", "$18 {\"z\":[1],\"$.x\":[]}");
+    play("JSON.GET k z a z a z", "$15 {\"z\":1,\"a\":[2]}");
+    play("JSON.GET k FORMAT STRING $.z", "$3 [1]");
+    play("JSON.GET k FORMAT EXPAND $.z",
+         "-ERR only FORMAT STRING is supported");
+    play("JSON.GET k format", "-ERR Path '$.format' does not exist");
+    play("JSON.GET k '$ .a [?(@ > $ .z)]'", "$3 [2]");
     play("JSON.GET k .x", "-ERR Path '$.x' does not exist");
     play("JSON.GET k INDENT - NEWLINE / $.a", "$13 [/-[/--2/-]/]");
     play("SET s v", "+OK");
@@ -58,7 +64,7 @@ CASE(json, each_match_has_a_result)
     play("JSON.CLEAR k $..a", ":1");
     play("JSON.GET k", "$36 {\"b\":{\"a\":[]},\"c\":{\"a\":\"st\",\"n\":{}}}");
     play("JSON.DEL k $..*", ":2");
-    play("JSON.GET k", "$2 {}");
+    play("EXISTS k", ":0");
     play_end();
 }
 
@@ -76,5 +82,20 @@ CASE(json, a_failed_command_changes_nothing)
     play("EXISTS new", ":0");
     play("JSON.MSET new $ {} new $.a 1", "+OK");
     play("JSON.GET new", "$7 {\"a\":1}");
+    play_end();
+}
+
+CASE(json, new_effects_wait_for_level_5)
+{
+    play_begin();
+    play_env()->shared->feature_level = FEATURE_LEVEL_5 - 1;
+    play("JSON.SET k $ [1]", "+OK");
+    play("JSON.DEL k '$ [0]'", "-" CMD_LEVEL_ERROR);
+    play("JSON.DEL k $[0]", ":1");
+    play_env()->shared->feature_level = FEATURE_LEVEL_5;
+    play("JSON.DEL k $[0]", ":0");
+    play("JSON.ARRAPPEND k . 1", ":1");
+    play("JSON.DEL k '$ [0]'", ":1");
+    play("EXISTS k", ":0");
     play_end();
 }

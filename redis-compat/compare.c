@@ -359,7 +359,7 @@ is_same_hello(struct comparing *comparing, const struct tree *a,
         if (piece_equal(one->raw, two->raw)) continue;
         if (one->type != two->type) return differ(comparing, "types");
         if (piece_is(a->kids[i].text, "id")) continue;
-        if (!piece_is(a->kids[i].text, "version")) {
+        if (!is_one_of(a->kids[i].text, " version modules ")) {
             return differ(comparing, "different values");
         }
         if (!excuse(comparing, RULE_VERSION, "version")) return false;

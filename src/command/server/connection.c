@@ -105,7 +105,10 @@ hello_facts(struct cmd_call *call)
         reply_bulk_str(reply, role_is_replica(call) ? "replica" : "master");
     }
     reply_bulk_str(reply, "modules");
-    reply_array(reply, 0);
+    if (is_sentinel)
+        reply_array(reply, 0);
+    else
+        admin_module_list(call);
     if (zone[0] != '\0') {
         reply_bulk_str(reply, "availability_zone");
         reply_bulk_str(reply, zone);

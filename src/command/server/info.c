@@ -615,7 +615,7 @@ info_cpu(struct info *info)
 static void
 info_modules(struct info *info)
 {
-    (void)info;
+    admin_module_info(info->out);
 }
 
 static void

@@ -125,22 +125,36 @@ admin_lolwut(struct cmd_call *call)
         reply_verbatim(call->reply, "txt", bytes_str(picture));
 }
 
-/* MODULE LIST: clients look for Redis's names before they use JSON.* or BF.*.
+/* Clients look for Redis's names before they use JSON.* or BF.*.
  * The version, 2.6.0, is the first that has all of Kula's commands. */
+static const char *const modules[] = {"ReJSON", "bf"};
+enum { MODULE_VERSION = 20600 };
+
+void
+admin_module_info(struct buf *out)
+{
+    for (size_t i = 0; i < ARRAY_LEN(modules); i++) {
+        buf_must_printf(out,
+                        "module:name=%s,ver=%d,api=1,filters=0,usedby=[],"
+                        "using=[],options=[]\r\n",
+                        modules[i], MODULE_VERSION);
+    }
+}
+
+/* MODULE LIST */
 void
 admin_module_list(struct cmd_call *call)
 {
-    static const char *const names[] = {"ReJSON", "bf"};
     struct reply *reply = call->reply;
     size_t i;
 
-    reply_array(reply, ARRAY_LEN(names));
-    for (i = 0; i < ARRAY_LEN(names); i++) {
+    reply_array(reply, ARRAY_LEN(modules));
+    for (i = 0; i < ARRAY_LEN(modules); i++) {
         reply_map(reply, 4);
         reply_bulk_str(reply, "name");
-        reply_bulk_str(reply, names[i]);
+        reply_bulk_str(reply, modules[i]);
         reply_bulk_str(reply, "ver");
-        reply_int(reply, 20600);
+        reply_int(reply, MODULE_VERSION);
         reply_bulk_str(reply, "path");
         reply_bulk_str(reply, "");
         reply_bulk_str(reply, "args");

@@ -299,7 +299,8 @@ stream_group_lag(const struct stream *stream, const struct stream_group *group,
     }
     if (read == STREAM_COUNT_UNKNOWN || has_gap_ahead(stream, first, group))
         read = added_through(stream, first, group->last_id);
-    *lag = (int64_t)(stream->entries_added - (uint64_t)read);
+    *lag = (int64_t)(stream->entries_added -
+                     min_u64((uint64_t)read, stream->entries_added));
     return read != STREAM_COUNT_UNKNOWN;
 }
 

@@ -4,6 +4,7 @@
 #include "command/data/arguments.h"
 #include "command/data/stream_common.h"
 #include "command/server/admin.h"
+#include "command/txn/nest.h"
 
 static bool
 open_existing(struct cmd_call *call, struct stream *stream)
@@ -54,6 +55,16 @@ parse_options(struct cmd_call *call, int64_t *entries_read, bool *makes_stream)
     return true;
 }
 
+/* As in Redis 8, a group cannot have read more than was ever added. */
+static int64_t
+cap_entries_read(const struct cmd_call *call, const struct stream *stream,
+                 int64_t count)
+{
+    if (count == STREAM_COUNT_UNKNOWN || !nest_limits_of(call).has_level_5)
+        return count;
+    return (int64_t)min_u64((uint64_t)count, stream->entries_added);
+}
+
 static void
 run_create(struct cmd_call *call)
 {
@@ -75,6 +86,7 @@ run_create(struct cmd_call *call)
                     "BUSYGROUP Consumer Group name already exists");
         return;
     }
+    group.entries_read = cap_entries_read(call, &stream, group.entries_read);
     stream_group_create(&stream, &group);
     reply_ok(call->reply);
 }
@@ -97,7 +109,7 @@ run_setid(struct cmd_call *call)
                !stream_arg_id(call, 4, &group.last_id)) {
         return;
     }
-    group.entries_read = entries_read;
+    group.entries_read = cap_entries_read(call, &stream, entries_read);
     stream_group_save(&stream, &group);
     reply_ok(call->reply);
 }

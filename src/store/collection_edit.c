@@ -224,9 +224,12 @@ end_change(struct collection_edit *edit, struct store *store)
         (edit->change.mode == CHANGE_FENCED ||
          edit->change.mode == CHANGE_UNSHIELDED) &&
         field_expiry_is_used(collection)) {
+        uint64_t before = collection->elements.count;
+
         field_expiry_before_removal(store, &edit->key, collection);
         collection_remove_expired(collection, EXPIRED_PER_WRITE +
                                                   edit->change.operation_count);
+        store_count_expired_fields(store, before - collection->elements.count);
     }
     if (edit->change.is_changed && collection->expire_ms != 0 &&
         collection->elements.count == 0 && type_is_map(collection->type)) {

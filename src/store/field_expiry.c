@@ -18,6 +18,12 @@ store_confirm_time(struct store *store, int64_t wall_ms)
     atomic_store(&store->ring->confirmed_ms, wall_ms);
 }
 
+void
+store_count_expired_fields(struct store *store, uint64_t count)
+{
+    if (count > 0) atomic_fetch_add(&store->expired_fields, count);
+}
+
 /* Fields that expired before this time may be freed. */
 static int64_t
 purge_ms(const struct store *store, uint32_t now)
@@ -57,6 +63,7 @@ field_expiry_visit(struct store *store, uint32_t slot, struct object *object,
 {
     struct collection *hash;
     int64_t due_ms;
+    uint64_t freed;
 
     if (!object_is_indirect(object)) return EXPIRE_NEVER;
     hash = object_indirect(object).collection;
@@ -66,8 +73,9 @@ field_expiry_visit(struct store *store, uint32_t slot, struct object *object,
         listener_lost(store, LOSS_FIELDS, slot, object);
         hash->reported_tick = now;
     }
-    *allowance -=
-        (uint32_t)hash_purge_expired(hash, purge_ms(store, now), *allowance);
+    freed = hash_purge_expired(hash, purge_ms(store, now), *allowance);
+    store_count_expired_fields(store, freed);
+    *allowance -= (uint32_t)freed;
     collection_view_refresh(object, hash);
     if (hash->index.count == 0) store->needs_tidying[slot] = true;
     /* the last field goes with the key */

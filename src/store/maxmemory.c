@@ -739,6 +739,7 @@ void
 store_stats(const struct store *store, struct store_stats *stats)
 {
     stats->expired = atomic_load(&store->expired);
+    stats->expired_fields = atomic_load(&store->expired_fields);
     stats->evicted = atomic_load(&store->evicted);
     stats->heap_bytes = heap_taken_bytes(store->heap);
     stats->spare_bytes = heap_free_cell_bytes(store->heap);
@@ -755,6 +756,7 @@ void
 store_stats_reset(struct store *store)
 {
     atomic_store(&store->expired, 0);
+    atomic_store(&store->expired_fields, 0);
     atomic_store(&store->evicted, 0);
 }
 

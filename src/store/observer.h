@@ -50,13 +50,16 @@ listener_changed(const struct store *store, uint64_t key_hash)
 }
 
 static inline void
-listener_lost(const struct store *store, enum store_loss why, uint32_t slot,
+listener_lost(struct store *store, enum store_loss why, uint32_t slot,
               const struct object *object)
 {
-    if (store->listener.lost == NULL) return;
     if (why == LOSS_EXPIRED && object_type(object) == TYPE_HASH &&
-        store_key_expiry_ms(object) != object_expiry_ms(object))
+        store_key_expiry_ms(object) != object_expiry_ms(object)) {
         why = LOSS_ALL_FIELDS;
+        store_count_expired_fields(
+            store, object_indirect(object).collection->elements.count);
+    }
+    if (store->listener.lost == NULL) return;
     store->listener.lost(store->listener.self, why,
                          &(struct store_key){.name = object_key(object),
                                              .slot = slot,

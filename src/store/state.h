@@ -188,7 +188,7 @@ struct store {
     _Alignas(64) _Atomic int64_t keys[STORE_DBS];
     _Atomic int64_t expires[STORE_DBS];
     _Alignas(64) _Atomic int64_t table_bytes;
-    _Atomic uint64_t expired, evicted, relocations;
+    _Atomic uint64_t expired, expired_fields, evicted, relocations;
     _Atomic int64_t external_count, disk_bytes; /* the count includes stubs */
     _Atomic int64_t stub_count;
     _Atomic int64_t paged_count;    /* objects in `heads` */

@@ -294,6 +294,7 @@ void store_report_loss(const struct store *store, enum store_loss why,
 
 struct store_stats {
     uint64_t expired, evicted; /* keys, since the last reset */
+    uint64_t expired_fields;   /* of hashes, likewise */
     uint64_t object_bytes;     /* in live objects */
     uint64_t heap_bytes;       /* heap memory that objects occupy */
     uint64_t spare_bytes;      /* heap memory without objects, or not there */
@@ -305,6 +306,7 @@ void store_stats(const struct store *store, struct store_stats *stats);
 /* How often keys have been written or removed. It only rises. Unlocked. */
 uint64_t store_changes(const struct store *store);
 void store_stats_reset(struct store *store);
+void store_count_expired_fields(struct store *store, uint64_t count);
 
 /* The XOR of H(key hash, version, checksum) over the slot's entries, and of its
  * floors. Equal contents give equal digests. The slot must be locked. */

@@ -46,8 +46,10 @@ put_field(struct cmd_call *call, struct collection *hash,
           const struct element *field, const char *event)
 {
     if (field->expire_ms != 0 && data_has_passed(call, field->expire_ms)) {
-        if (collection_remove(hash, field->name))
+        if (collection_remove(hash, field->name)) {
+            store_count_expired_fields(call->store, 1);
             notify_event(call, EVENTS_HASH, "hdel", &call->key);
+        }
         return FIELD_DELETED;
     }
     (void)collection_put(hash, field);

@@ -526,6 +526,7 @@ info_stats(struct info *info)
 
     store_stats(info->shared->store, &stats);
     info_traffic(info);
+    put_int(info, "expired_subkeys", (int64_t)stats.expired_fields);
     put_int(info, "expired_keys", (int64_t)stats.expired);
     put_fixed(info, "expired_stale_perc:0.00\r\n"
                     "expired_time_cap_reached_count:0\r\n"

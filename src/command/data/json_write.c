@@ -4,6 +4,7 @@
 #include "command/data.h"
 #include "command/data/arguments.h"
 #include "command/data/json_call.h"
+#include "command/txn/nest.h"
 #include "types/json/parse.h"
 
 #include <stdlib.h>

@@ -14,6 +14,7 @@ utils_bench_kula_write_path_SOURCES = utils/bench/write_path.c
 check_long_scripts += utils/bench/check
 EXTRA_DIST += \
 	utils/bench/README \
+	utils/bench/RESULTS.md \
 	utils/bench/bench.py \
 	utils/bench/check \
 	utils/bench/copies \

@@ -12,6 +12,7 @@ dist_doc_DATA += \
 	utils/docs/deployment.md \
 	utils/docs/documents.md \
 	utils/docs/from-redis.md \
+	utils/docs/glossary.md \
 	utils/docs/kubernetes.md \
 	utils/docs/limits.md \
 	utils/docs/membership.md \
@@ -21,6 +22,7 @@ dist_doc_DATA += \
 	utils/docs/persistence.md \
 	utils/docs/pubsub.md \
 	utils/docs/redis-compatibility.md \
+	utils/docs/release-notes.md \
 	utils/docs/scripting.md \
 	utils/docs/security.md \
 	utils/docs/sizing.md \

@@ -12,6 +12,7 @@ Arguments select tests by name. Exit 77 where kula-ctl was not built."""
 import contextlib
 import os
 import random
+import re
 import shutil
 import signal
 import socket

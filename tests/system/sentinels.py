@@ -55,6 +55,14 @@ def enable_sentinel(*nodes):
     return nodes
 
 
+def enable_roles(*nodes):
+    """Give each unstarted node a `role_port`."""
+    for node in nodes:
+        node.role_port = free_port()
+        node.options += ["--role-port", node.role_port]
+    return nodes
+
+
 def master_of(node, source="127.0.0.1", name="mymaster"):
     """Return the (host, port) that a client at `source` is given, or None."""
     reply = Wire(node.sentinel_port, source).call(

@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 
 from harness import Node, wait_for
-from sentinels import enable_sentinel, master_of, wait_agreed
+from sentinels import enable_roles, enable_sentinel, master_of, wait_agreed
 from test_applications import APPS, INTERPRETERS, NPM_FOLDER, require
 
 pytestmark = pytest.mark.full
@@ -134,6 +134,25 @@ def test_sentinel_clients_outlive_their_node(make_ring, start_program):
         if end:
             end(victim)
             wait_agreed(ring.start())
+
+
+def test_clients_that_check_roles_outlive_their_node(make_ring, start_program):
+    require("npm"), require("php-nrk-predis")
+    ring = make_ring(3)
+    enable_roles(*enable_sentinel(*ring))
+    wait_agreed(ring.start())
+    programs = [start_program(
+        command, ROLE_PORTS=" ".join(f"{n.host}:{n.role_port}" for n in ring),
+        SENTINELS=" ".join(f"{n.host}:{n.sentinel_port}" for n in ring))
+        for command in ("failover-glide.js", "failover-predis.php")]
+    all_work(programs)
+    port = master_of(ring[0])[1]
+    next(node for node in ring if node.port == port).kill()
+    all_work(programs)
+    wait_agreed(ring.start())
+    all_work(programs)
+    for program in programs:
+        print(f"{program.command} paused for {program.longest_pause(0):.1f} s")
 
 
 def test_node_redis_sees_no_rolling_restart_or_leave(make_ring, start_program):

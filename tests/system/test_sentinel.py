@@ -1,4 +1,4 @@
-"""sentinel-port and planned moves, over plain sockets.
+"""sentinel-port, role-port and planned moves, over plain sockets.
 
 test_failover.py has the client libraries.
 """
@@ -9,21 +9,32 @@ from redis.sentinel import Sentinel
 
 from harness import SERVER, TIMEOUT, lasting_ring, pairs, run, wait_for
 from ports import free_port
-from sentinels import Wire, enable_sentinel, master_of, wait_agreed
+from sentinels import (Wire, enable_roles, enable_sentinel, master_of,
+                       wait_agreed)
 
 SOURCES = [f"127.0.3.{n}" for n in range(1, 31)]
+
+
+def sources(node):
+    """Return a client's address for each master's port."""
+    return {master_of(node, source)[1]: source for source in SOURCES}
 
 
 @pytest.fixture(scope="module")
 def shared_ring(tmp_path_factory):
     with lasting_ring(tmp_path_factory.mktemp("sentinel"), 3) as ring:
-        enable_sentinel(*ring)
+        enable_roles(*enable_sentinel(*ring))
         yield ring
 
 
 @pytest.fixture
 def ring(shared_ring):
     wait_agreed(shared_ring.start())
+    ports = {str(node.role_port) for node in shared_ring}
+    wait_for(lambda: all(
+        pairs(entry)["port"] in ports
+        for node in shared_ring for source in sources(node).values() for entry
+        in Wire(node.sentinel_port, source).call("SENTINEL", "REPLICAS", "x")))
     return shared_ring
 
 
@@ -55,13 +66,84 @@ def test_entries(ring):
                 wire.call("SENTINEL", "MASTERS")] == ["mymaster", "kula"]
         assert {int(pairs(entry)["port"]) for entry in
                 wire.call("SENTINEL", "REPLICAS", "x")} == \
-            {node.port for node in ring} - {port}
+            {node.role_port for node in ring if node.port != port}
         assert {int(pairs(entry)["port"]) for entry in
                 wire.call("SENTINEL", "SENTINELS", "x")} == \
             {node.sentinel_port for node in ring[1:]}
         assert wire.call("ROLE") == ["sentinel", ["mymaster", "kula"]]
         assert "redis_mode:sentinel" in wire.call("INFO", "server")
         assert f"status=ok,address={host}:{port}," in wire.call("INFO")
+
+
+def test_role_port_agrees_with_sentinel(ring):
+    for port, source in sources(ring[0]).items():
+        master, *replicas = sorted(ring, key=lambda node: node.port != port)
+        wire = Wire(master.role_port, source)
+        role, _, listed = wire.call("ROLE")
+        info = wire.call("INFO", "replication")
+        assert (role, len(listed)) == ("master", 2)
+        assert "role:master\r\nconnected_slaves:2\r\n" in info
+        for node in replicas:
+            assert [node.host, str(node.role_port), "0"] in listed
+            assert f":ip={node.host},port={node.role_port},state=online" in info
+            wire = Wire(node.role_port, source)
+            assert pairs(wire.call("HELLO", 3))["role"] == "replica"
+            assert wire.call("CLIENT", "MAINT_NOTIFICATIONS", "ON")[0] == "-"
+            wire.call("RESET")
+            assert wire.call("ROLE") == [
+                "slave", master.host, master.role_port, "connected", 0]
+            assert {"role:slave", f"master_port:{master.role_port}",
+                    "master_link_status:up"} < set(wire.call("INFO").split())
+            assert wire.call("SET", "key", "value") == "OK"
+            assert Wire(node.port, source).call("ROLE") == ["master", 0, []]
+
+
+def test_events_reach_a_late_subscriber_at_another_node(ring):
+    watcher, victim = ring[0], ring[1]
+    source = sources(watcher)
+    master_of(victim, name="orders")
+    moved = Wire(watcher.sentinel_port, source[victim.port])
+    moved.call("SUBSCRIBE", "+switch-master")
+    victim.call("SET", "key", "value")
+    victim.kill()
+    while not (event := moved.read()[2]).startswith("orders "):
+        pass
+    lettuce, ioredis = (Wire(watcher.sentinel_port, source[victim.port])
+                        for _ in range(2))
+    lettuce.call("PSUBSCRIBE", "*")
+    while lettuce.read()[2:] != ["+switch-master", event]:
+        pass
+    ioredis.call("SUBSCRIBE", "+switch-master")
+    assert ioredis.call("PING") == ["pong", ""]
+    # This one has lost only a replica.
+    staying = Wire(watcher.sentinel_port, source[watcher.port])
+    staying.call("PSUBSCRIBE", "*")
+    assert staying.read()[2] == "failover-end"
+
+
+def test_password_applies_to_the_ring(ring):
+    def valid(node):
+        return [word for word in ("", "file", "one", "two", "edited")
+                if isinstance(Wire(node.sentinel_port).call(
+                    "HELLO", 2, *["AUTH", "default", word] * bool(word)), list)]
+
+    def restart_with(password):
+        ring[2].kill()
+        ring[2].options += ["--sentinel-requirepass", password]
+        ring.start()
+        del ring[2].options[-2:]
+
+    try:
+        restart_with("file")
+        for node, password in (ring[2], "one"), (ring[1], "two"):
+            node.call("CONFIG", "SET", "sentinel-requirepass", password)
+            wait_for(lambda: all(valid(other) == [password] for other in ring))
+        for in_file, in_force in ("file", "two"), ("edited", "edited"):
+            restart_with(in_file)
+            assert valid(ring[2]) == [in_force]
+    finally:
+        ring[2].call("CONFIG", "SET", "sentinel-requirepass", "")
+    wait_for(lambda: all("" in valid(node) for node in ring))
 
 
 @pytest.mark.sanitize
@@ -85,7 +167,7 @@ def test_port_reaches_no_data(start_sentinel):
 @pytest.mark.full
 def test_only_the_clients_of_a_dead_node_are_switched(ring):
     watcher, victim = ring[0], ring[1]
-    source = {master_of(watcher, source)[1]: source for source in SOURCES}
+    source = sources(watcher)
     moved, staying = (Wire(watcher.sentinel_port, source[node.port])
                       for node in (victim, ring[2]))
     master_of(watcher, name="unlisted")
@@ -106,8 +188,8 @@ def test_only_the_clients_of_a_dead_node_are_switched(ring):
     assert staying.call("PING") == ["pong", ""]
 
 
-def movable(node, *setup, kind="internal-ip", tls=None):
-    wire = Wire(node.tls_port if tls else node.port, tls=tls)
+def movable(node, *setup, kind="internal-ip", tls=None, source="127.0.0.1"):
+    wire = Wire(node.tls_port if tls else node.port, source, tls)
     wire.call("HELLO", 3)
     wire.call("CLIENT", "SETINFO", "LIB-NAME", "node-redis")
     assert wire.call("CLIENT", "MAINT_NOTIFICATIONS", "ON",
@@ -125,6 +207,8 @@ def test_moving_precedes_a_stop(ring):
     bound = [movable(node, command) for command in (
         "SUBSCRIBE news", "CLIENT TRACKING ON", "SELECT 1", "KULA.QUORUM R 1",
         "CLIENT MAINT_NOTIFICATIONS OFF")]
+    # This one would keep its port, which no other node has.
+    bound.append(movable(node, "CLIENT SETINFO LIB-NAME redis-py"))
     unaware = Wire(node.port)
     unaware.call("GET", "key")
     node.call("CONFIG", "SET", "shutdown-timeout", 2 * TIMEOUT)
@@ -164,6 +248,19 @@ def test_moving_names_the_same_kind_of_port(make_ring, authority):
 
 
 @pytest.mark.full
+def test_moving_names_a_node_with_the_port_of_redis_py(make_ring):
+    ring = make_ring(3)
+    for node, host, port in zip(enable_sentinel(*ring), "abc", (1, 2, 1)):
+        node.options += ["--client-announce-address", f"{host}.example",
+                         "--client-announce-port", port]
+    wait_agreed(ring.start())
+    wire = movable(ring[0], "CLIENT SETINFO LIB-NAME redis-py(django_v5)",
+                   source=sources(ring[0])[2])
+    ring[0].process.terminate()
+    assert wire.read()[3] == "c.example:1"
+
+
+@pytest.mark.full
 def test_node_without_a_quorum_sends_clients_away(ring):
     node = ring[0]
     application, operator = Wire(node.port), Wire(node.port)
@@ -178,6 +275,8 @@ def test_node_without_a_quorum_sends_clients_away(ring):
     assert operator.call("PING") == "PONG"
     wire = Wire(node.sentinel_port)
     assert master_of(node) is None
+    assert {"role:slave", "master_link_status:down"} < set(
+        Wire(node.role_port).call("INFO", "replication").split())
     assert wire.call("SENTINEL", "MASTER", "x").startswith("-MASTERDOWN")
     assert "s_down" in pairs(wire.call("SENTINEL", "MASTERS")[0])["flags"]
 
@@ -217,6 +316,15 @@ def test_tls_and_master_names(make_node, authority):
     assert wait_for(lambda: sentinel.master_for("cache").set("key", "value"))
     with pytest.raises(redis.ConnectionError):
         redis.Redis(node.host, node.sentinel_port).ping()
+
+
+def test_role_port_alone_with_tls(make_node, authority):
+    node, = enable_roles(authority.secure(make_node()))
+    node.start()
+    client = redis.Redis(node.host, node.role_port, **node.client_options)
+    wait_for(lambda: client.role() == [b"master", 0, []])
+    with pytest.raises(redis.ConnectionError):
+        redis.Redis(node.host, node.role_port).ping()
 
 
 @pytest.mark.full
@@ -259,9 +367,11 @@ def test_client_pause_spares_the_port(start_sentinel):
     assert subscriber.call("PING") == ["pong", ""]
 
 
-def test_port_must_be_free(tmp_path):
+@pytest.mark.parametrize("first, second", [
+    ("port", "sentinel-port"), ("sentinel-port", "role-port")])
+def test_port_must_be_free(tmp_path, first, second):
     port = free_port()
-    result = run(SERVER, "--port", port, "--sentinel-port", port,
+    result = run(SERVER, f"--{first}", port, f"--{second}", port,
                  "--check-config", cwd=tmp_path)
     assert result.returncode != 0
-    assert "sentinel-port" in result.stdout + result.stderr
+    assert second in result.stdout + result.stderr

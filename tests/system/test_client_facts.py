@@ -1,4 +1,4 @@
-"""Facts that client libraries and collectors read from INFO and its kin."""
+"""Facts that clients read from INFO, HELLO and XINFO."""
 
 from harness import pairs, wait_for
 from sentinels import Wire

@@ -121,6 +121,7 @@ def test_events_reach_a_late_subscriber_at_another_node(ring):
     assert staying.read()[2] == "failover-end"
 
 
+@pytest.mark.full
 def test_password_applies_to_the_ring(ring):
     def valid(node):
         return [word for word in ("", "file", "one", "two", "edited")
@@ -154,11 +155,11 @@ def test_port_reaches_no_data(start_sentinel):
                     "EVAL return 0", "SHUTDOWN", "SENTINEL FAILOVER x",
                     "SENTINEL MASTER", "CLIENT SETNAME"):
         assert wire.call(*command.split()).startswith("-ERR"), command
-    assert wire.call("PSUBSCRIBE", "*") == ["psubscribe", "*", 1]
+    assert wire.call("PSUBSCRIBE", "s*") == ["psubscribe", "s*", 1]
     assert node.call("PUBLISH", "secret", "message") == 0
     assert wire.call("PING") == ["pong", ""]
     assert wire.call("SUBSCRIBE", "x" * 129).startswith("-ERR")
-    assert wire.call("PUNSUBSCRIBE") == ["punsubscribe", "*", 0]
+    assert wire.call("PUNSUBSCRIBE") == ["punsubscribe", "s*", 0]
     assert wire.call("PING") == "PONG"
     assert Wire(node.port).call("SENTINEL", "MASTERS").startswith(
         "-ERR unknown command")

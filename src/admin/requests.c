@@ -240,6 +240,8 @@ send_readiness(struct evhttp_request *request, struct node *node)
         response_text(request, STATUS_UNAVAILABLE, "stopping\n");
     else if (atomic_load(&shared->is_loading))
         response_text(request, STATUS_UNAVAILABLE, "loading\n");
+    else if (node_awaits_calls(node))
+        response_text(request, STATUS_UNAVAILABLE, "waiting for peers\n");
     else if (atomic_load(&shared->is_unavailable))
         response_text(request, STATUS_UNAVAILABLE, "no quorum\n");
     else

@@ -25,7 +25,8 @@ check_node(const struct ctl *ctl, char why[CTL_ERROR_MAX])
     } else if (value_info_int(info, "loading") != 0) {
         problem = "the node is loading, or has not found its ring";
     } else if (!bytes_equal(value_info(info, "role"), BYTES_LIT("master"))) {
-        problem = "the node reaches no quorum";
+        problem =
+            "the node reaches no quorum, or its peers cannot connect to it";
     } else {
         code = CTL_OK;
     }

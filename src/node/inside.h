@@ -274,6 +274,7 @@ struct bus_peer {
     bool is_forgotten; /* members do not know it any more */
     bool has_links;    /* of free_forgotten() */
     bool is_wanted;    /* somebody asked for a link, in a large ring */
+    bool is_calling;   /* it has dialled an open link of this worker */
     uint32_t calls;    /* of ring->calls, as last seen */
     struct bus_dial dial;
     struct bus_link *answered; /* newest OPEN one that it dialled, or NULL */
@@ -428,6 +429,9 @@ struct ring {
     _Atomic uint64_t refusals, links_lost; /* counters for INFO */
     /* health.c: a bit per worker that has its link, or needs none */
     _Atomic uint64_t linked_workers[RING_NUMBERS];
+    _Atomic uint64_t called_workers[RING_NUMBERS]; /* likewise: is_calling */
+    _Atomic bool awaits_calls;                     /* see node_awaits_calls() */
+    int64_t calls_due_ms; /* when that wait ends; 0: it has not begun */
     _Atomic bool is_seed[RING_NUMBERS]; /* reached through a seed address */
     struct stop_state stop;
     struct feature_state feature;
@@ -509,6 +513,8 @@ const char *discovery_address(const struct worker *worker, uint32_t index,
 void health_update(struct worker *worker);
 /* Return true if no worker lacks its link to the member; any thread. */
 bool health_is_linked(const struct ring *ring, uint32_t number);
+/* Return true if the member has dialled any worker's open link; any thread. */
+bool health_is_called(const struct ring *ring, uint32_t number);
 
 /* bus.c: the links of one worker. */
 /* Return the link that carries requests to the member, or NULL. */

@@ -156,6 +156,9 @@ void worker_was_busy(struct worker *worker, int64_t busy_ms);
  * shutdown effect. Returns false if that has happened already. */
 bool worker_stop(struct worker *worker, bool is_immediate);
 bool node_is_stopping(const struct node *node); /* any thread */
+/* Return true while a starting node waits for its peers to connect to it. Any
+ * thread. */
+bool node_awaits_calls(const struct node *node);
 
 struct open_info {
     int fd;           /* for CLIENT LIST */

@@ -7,6 +7,7 @@ import socket
 import pytest
 import redis
 
+from admin_port import AdminPort
 from harness import TIMEOUT, pairs, wait_for
 
 
@@ -148,3 +149,33 @@ def test_bind_source_addr(make_node):
         wait_for(lambda: next_source() == "127.0.0.8")
         node.call("CONFIG", "SET", "bind-source-addr", "")
         wait_for(lambda: next_source() == "127.0.0.1")
+
+
+def test_a_node_is_not_ready_while_dns_has_its_old_address(make_node):
+    first, second, moved = nodes = [make_node() for _ in range(3)]
+    moved.options += ["--announce-address", "pod.test",
+                      "--bus-bind", "127.0.26.1"]
+    admin = AdminPort(moved)
+    for node in nodes:
+        node.options += ["--ring-seeds", f"127.0.0.1:{first.bus_port}",
+                         "--quorum-timeout-ms", 10000,
+                         "--ring-secret", "s" * 32]
+        node.hosts = Hosts(node, "pod.test").publish(["127.0.26.1"])
+        node.start(wait=False, env=node.hosts.env)
+
+    def reaches_all(node):
+        status = pairs(node.call("KULA.STATUS"))
+        return status["copies_least"] == 3 and not status["loading"]
+
+    wait_for(lambda: all(map(reaches_all, nodes)))
+    moved.stop()
+    moved.options += ["--bus-bind", "127.0.26.2"]
+    moved.start(wait=False, env=moved.hosts.env)
+    wait_for(lambda: reaches_all(moved))
+    for peer in first, second:
+        assert admin.status("/readyz") == 503
+        assert moved.ctl("ready").returncode == 1
+        peer.hosts.publish(["127.0.26.2"])
+        wait_for(lambda: reaches_all(peer))
+    wait_for(lambda: admin.status("/readyz") == 200)
+    assert moved.call("SET", "key", "value")

@@ -57,6 +57,18 @@ take_seed(struct worker *worker, struct bus_link *link)
     return true;
 }
 
+/* Return true if all workers should now dial the link's member: it has called,
+ * or its address works at last, as after a DNS update. */
+static bool
+prompts_dialling(const struct worker *worker, const struct bus_link *link)
+{
+    if (link->peer == NULL) return false;
+    return !link->link.is_caller ||
+           (worker->index != 0 &&
+            link->peer->dial.backoff_ms == BUS_BACKOFF_MAX_MS &&
+            health_is_called(worker->node->ring, link->peer->number));
+}
+
 static void
 on_open(void *self, struct link *base)
 {
@@ -81,7 +93,7 @@ on_open(void *self, struct link *base)
     }
     if (link->peer != NULL && base->is_caller)
         bus_send_kept(worker, link, &link->peer->dial.kept);
-    if (link->peer != NULL && !base->is_caller) {
+    if (prompts_dialling(worker, link)) {
         atomic_fetch_add(&worker->node->ring->calls[link->peer->number], 1);
         ring_raise(worker);
     }

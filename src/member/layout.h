@@ -111,5 +111,8 @@ bool members_is_newcomer(const struct members *members,
 bool members_predecessor(const struct members *members,
                          const struct member_view *newcomer,
                          struct member_view *found);
+/* Compare node-names, or bus addresses if either node has no name. */
+bool members_is_same_place(const struct member_view *a,
+                           const struct member_view *b);
 
 #endif

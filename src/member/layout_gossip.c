@@ -111,8 +111,8 @@ members_is_newcomer(const struct members *members,
            !layout_is_removed(layout, view->number);
 }
 
-static bool
-is_same_place(const struct member_view *a, const struct member_view *b)
+bool
+members_is_same_place(const struct member_view *a, const struct member_view *b)
 {
     if (a->extras->name[0] != '\0' && b->extras->name[0] != '\0')
         return strcmp(a->extras->name, b->extras->name) == 0;
@@ -133,7 +133,8 @@ members_predecessor(const struct members *members,
         const struct layout_member *placed;
 
         if (i == newcomer->number || !members_by_number(members, i, &view) ||
-            view.health == MEMBER_REMOVED || !is_same_place(&view, newcomer))
+            view.health == MEMBER_REMOVED ||
+            !members_is_same_place(&view, newcomer))
             continue;
         if (view.health == MEMBER_UP &&
             members->pulses[i].moved_ms >

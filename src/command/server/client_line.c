@@ -75,7 +75,7 @@ client_line(const struct client *client, int64_t now_ms, struct buf *out)
         "argv-mem=0 "
         "multi-mem=%zu rbs=%zu rbp=%zu obl=%zu oll=%d omem=%zu tot-mem=%zu "
         "events=r cmd=%s user=%s redir=%lld resp=%u lib-name=%s "
-        "lib-ver=%s",
+        "lib-ver=%s tot-net-in=%llu tot-net-out=%llu tot-cmds=%llu",
         (unsigned long long)client->id, client->address, client->local_address,
         client->fd, or_empty(client->name),
         (long long)((now_ms - client->created_ms) / 1000),
@@ -88,5 +88,7 @@ client_line(const struct client *client, int64_t now_ms, struct buf *out)
         client->last_command != NULL ? client->last_command->name : "NULL",
         user_name(client->user).data, (long long)tracking_redirect(client),
         client->proto, or_empty(client->lib_name),
-        or_empty(client->lib_version));
+        or_empty(client->lib_version), (unsigned long long)client->net_in,
+        (unsigned long long)client->net_out,
+        (unsigned long long)client->commands);
 }

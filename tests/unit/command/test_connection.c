@@ -98,7 +98,7 @@ CASE(connection, names_have_no_spaces)
             "-ERR lib-ver cannot contain spaces, newlines or special "
             "characters.\r\n");
     ANSWER_HAS(talk, "CLIENT INFO", " name=ab age=0 idle=0 flags=N db=0 ");
-    ANSWER_HAS(talk, "CLIENT INFO", " lib-name=kula-test lib-ver=1.0\n");
+    ANSWER_HAS(talk, "CLIENT INFO", " lib-name=kula-test lib-ver=1.0 tot-");
     ANSWERS(talk, "CLIENT SETNAME \"\"", "+OK\r\n");
     ANSWERS(talk, "CLIENT GETNAME", "$-1\r\n");
     talk_free(talk);

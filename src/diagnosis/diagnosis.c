@@ -119,7 +119,7 @@ say_name(struct writer *writer, const struct diagnosis_member *member)
 static void
 add_argument(struct writer *writer, const struct diagnosis_member *member)
 {
-    if (has_usable_name(writer->input, member))
+    if (has_usable_name(writer->input, member) && !member->has_heir)
         buf_must_printf(&writer->command, " %s", member->name);
     else
         buf_must_printf(&writer->command, " %u", member->number);
@@ -398,6 +398,34 @@ recommend_removal(struct writer *writer, bool lacks_a_copy)
     say(writer, ":");
 }
 
+static bool
+is_replaced(const struct diagnosis_input *input,
+            const struct diagnosis_member *member)
+{
+    (void)input;
+    return member->is_failed && member->has_heir;
+}
+
+/* With a majority, the heirs would take over by themselves. */
+static bool
+are_heirs_stuck(const struct diagnosis_input *input, uint32_t unreachable)
+{
+    return count_members(input, is_replaced) == unreachable &&
+           2 * unreachable >= input->member_count;
+}
+
+static void
+recommend_heirs(struct writer *writer)
+{
+    say(writer, "The ring has no majority, because ");
+    say_names(writer, is_replaced);
+    say(writer, " came back without data and cannot join. Restore the data "
+                "directories. If they are lost for good, remove the old "
+                "members, which loses the data that no live node has:");
+    write_removal(writer);
+    buf_must_printf(&writer->command, " --force");
+}
+
 /* A removed node stays in the map until its copies have been rebuilt. */
 static bool
 has_removed_owner(const struct diagnosis_input *input)
@@ -446,6 +474,8 @@ report_outage(struct writer *writer)
     if (unreachable == 0) {
         say(writer, "The ring is rebuilding a removed node's copies. Wait:");
         buf_must_printf(&writer->command, "kula-ctl jobs --wait");
+    } else if (are_heirs_stuck(input, unreachable)) {
+        recommend_heirs(writer);
     } else {
         say(writer, "Restart ");
         say_names(writer, is_unreachable);
@@ -507,6 +537,61 @@ report_full(struct writer *writer, const struct diagnosis_member *self)
         buf_must_printf(&writer->command, "kula-ctl disk");
     }
     emit(writer, "full", WRITES, slots);
+}
+
+/* ---- clocks ---- */
+
+/* Return the member with the median clock, or NULL if all are close enough. */
+static const struct diagnosis_member *
+find_reference_clock(const struct diagnosis_input *input)
+{
+    const struct diagnosis_member *end = input->members + input->member_count;
+    const struct diagnosis_member *median = NULL, *one, *other;
+    uint64_t least_ms = UINT64_MAX;
+    bool is_skewed = false;
+
+    for (one = input->members; one < end; one++) {
+        uint64_t sum_ms = 0;
+
+        if (!one->has_clock) continue;
+        for (other = input->members; other < end; other++) {
+            int64_t ms = one->clock_offset_ms - other->clock_offset_ms;
+
+            if (!other->has_clock) continue;
+            sum_ms += (uint64_t)(ms < 0 ? -ms : ms);
+            is_skewed |= ms > input->clock_skew_max_ms;
+        }
+        if (sum_ms >= least_ms) continue;
+        least_ms = sum_ms;
+        median = one;
+    }
+    return is_skewed ? median : NULL;
+}
+
+/* Of two clocks that are too far apart, one is over half that from the median.
+ */
+static void
+check_clocks(struct writer *writer)
+{
+    const struct diagnosis_input *input = writer->input;
+    const struct diagnosis_member *reference = find_reference_clock(input);
+
+    for (uint32_t i = 0; reference != NULL && i < input->member_count; i++) {
+        const struct diagnosis_member *member = &input->members[i];
+        int64_t ms = member->clock_offset_ms - reference->clock_offset_ms;
+        int64_t size_ms = ms < 0 ? -ms : ms;
+
+        if (!member->has_clock || 2 * size_ms <= input->clock_skew_max_ms)
+            continue;
+        say(writer, "The clock of ");
+        say_name(writer, member);
+        buf_must_printf(&writer->text, " is %.2f s %s that of ",
+                        (double)size_ms / 1000, ms > 0 ? "ahead of" : "behind");
+        say_name(writer, reference);
+        say(writer, ". Keys and locks can expire early or late, so live keys "
+                    "can read as absent. Synchronize the clocks with NTP.");
+        emit(writer, "warning", 0, member->slots);
+    }
 }
 
 /* ---- settings ---- */
@@ -628,6 +713,7 @@ diagnosis_run(const struct diagnosis_input *input,
         if (input->members[i].is_self && input->refuses_writes != NULL)
             report_full(&writer, &input->members[i]);
     }
+    check_clocks(&writer);
     check_quorums(&writer);
     diagnosis_check_racks(input, sink);
 }

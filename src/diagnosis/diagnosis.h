@@ -17,6 +17,9 @@ struct diagnosis_member {
     bool is_self, is_spare, is_reachable, is_returning;
     bool is_failed;  /* SUSPECT or DOWN */
     bool is_awaited; /* by the oldest of `stuck_transactions` */
+    bool has_heir;   /* a new node with its name or address waits to join */
+    bool has_clock;  /* clock_offset_ms is known */
+    int64_t clock_offset_ms; /* ahead of this node */
 };
 
 struct diagnosis_input {
@@ -31,6 +34,7 @@ struct diagnosis_input {
     bool is_conditional_auto;   /* conditional-writes */
     const char *refuses_writes; /* why this node does, or NULL */
     uint32_t stuck_transactions;
+    int64_t clock_skew_max_ms;
 };
 
 struct finding {

@@ -12,6 +12,7 @@
 #include "member/ring_view.h"
 #include "node/admin/jobs.h"
 #include "node/blocked/blocked.h"
+#include "node/links/round_trips.h"
 #include "node/messages/mail.h"
 #include "node/messages/messages.h"
 #include "node/messages/queries.h"
@@ -170,6 +171,7 @@ struct node {
     uint64_t told_unreadable;   /* log.c: store_unreadable() */
     int64_t tell_unreadable_ms; /* not again before */
     struct pinned pinned;
+    struct vitals *vitals;         /* owned */
     struct shard_view *shard_view; /* owned; NULL: no cluster-client-port */
     struct failover *failover;     /* owned; NULL: it directs no clients */
 };
@@ -322,6 +324,7 @@ struct bus_link {
     uint8_t peer_level; /* the feature level that the peer supports */
     enum link_close own_close, peer_close; /* this node stops; the peer does */
     char address[BUS_ADDRESS_MAX];
+    struct round_trip_probe probe;
 };
 
 /* One worker's share. */
@@ -433,6 +436,9 @@ struct ring {
     _Atomic bool awaits_calls;                     /* see node_awaits_calls() */
     int64_t calls_due_ms; /* when that wait ends; 0: it has not begun */
     _Atomic bool is_seed[RING_NUMBERS]; /* reached through a seed address */
+    struct {
+        _Atomic int32_t us, clock_offset_ms;
+    } round_trips[RING_NUMBERS];
     struct stop_state stop;
     struct feature_state feature;
     struct lag_state lag;

@@ -59,6 +59,8 @@ src_libkula_a_SOURCES += \
 	src/node/links/discovery.c \
 	src/node/links/health.c \
 	src/node/links/peers.c \
+	src/node/links/round_trips.c \
+	src/node/links/round_trips.h \
 	src/node/messages/mail.c \
 	src/node/messages/mail.h \
 	src/node/messages/messages.c \
@@ -81,6 +83,8 @@ src_libkula_a_SOURCES += \
 	src/node/reports/report.h \
 	src/node/reports/timing.c \
 	src/node/reports/timing.h \
+	src/node/reports/vitals.c \
+	src/node/reports/vitals.h \
 	src/node/settings/access.c \
 	src/node/settings/access.h \
 	src/node/settings/agreed.c \

@@ -23,6 +23,7 @@
 #include "node/placement_host.h"
 #include "node/reports/observe.h"
 #include "node/reports/report.h"
+#include "node/reports/vitals.h"
 #include "node/sentinel_host.h"
 #include "node/settings/agreed.h"
 #include "node/settings/eviction_rules.h"
@@ -296,6 +297,7 @@ node_new(const struct node_config *config)
     ASSERT(config->worker_count >= 1 && config->worker_count <= 64);
     cmd_table_init();
     node->effects = config->effects;
+    node->vitals = vitals_new();
     node->worker_count = config->worker_count;
     node->shared.settings = config->settings;
     node->shared.store = store_new(&config->store);
@@ -401,6 +403,7 @@ node_free(struct node *node)
     latency_free(node->shared.latency);
     mem_free(node->shared.envs);
     mem_free(node->workers);
+    mem_free(node->vitals);
     mem_free(node);
 }
 
@@ -863,6 +866,7 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
     if (atomic_load(&worker->sync_waits.has_any)) wait_sync_tick(worker);
     if (worker->index != 0) return;
     shard_view_tick(worker->node, env->now_ms);
+    vitals_tick(worker);
     mem_decay();
     store_pause_expiry(env->shared->store,
                        atomic_load(&env->shared->pause_until_ms) > env->now_ms);

@@ -149,6 +149,7 @@ bus_tick(struct worker *worker)
         if (link->link.state == LINK_BROKEN) continue;
         link->link.grace_ms = grace + distance_grace_ms(&link->link);
         link_tick(&link->link, env->now_ms, env->wall_ms);
+        round_trips_tick(worker, link);
         if (bus_is_open(link) && link->peer != NULL && link->peer->is_gone)
             drop_removed(worker, link);
         bus_look_at(worker, link);

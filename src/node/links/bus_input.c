@@ -272,12 +272,14 @@ worker_bus_input(struct worker *worker, struct link *link, struct bytes bytes)
 {
     struct link_events events = {on_open, on_frame, on_batch, worker};
     struct cmd_env *env = worker->env;
-    uint64_t signs = link->signs;
+    uint64_t signs = link->signs, ponged_id = link->ponged_id;
     int64_t heard_ms = link->heard_ms;
 
     link_input(link, &events, bytes, env->now_ms, env->wall_ms);
     if (link->in.used > 0 && link->state == LINK_OPEN)
         note_progress(worker, link, heard_ms);
+    if (UNLIKELY(link->ponged_id != ponged_id))
+        round_trips_note_input(worker, of_link(link));
     note_pong(worker, of_link(link));
     bus_look_at(worker, of_link(link));
     if (link->signs == signs) return;

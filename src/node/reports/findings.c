@@ -28,6 +28,19 @@ by_name(const void *one, const void *other)
     return (a->number > b->number) - (a->number < b->number);
 }
 
+static bool
+has_heir(const struct members *members, const struct member_view *old)
+{
+    struct member_view view;
+
+    for (uint32_t i = 0; members_at(members, i, &view); i++) {
+        if (view.number == RING_NOBODY && view.health == MEMBER_UP &&
+            members_is_same_place(old, &view))
+            return true;
+    }
+    return false;
+}
+
 /* Fill in the members of an input that has its map. The caller frees the
  * result. The ring lock is held. */
 static struct diagnosis_member *
@@ -48,6 +61,7 @@ collect_members(const struct ring *ring, struct diagnosis_input *input)
     }
     for (i = 0; members_at(ring->members, i, &view); i++) {
         struct diagnosis_member *member = &all[input->member_count];
+        struct round_trip trip = round_trips_get(ring, view.number);
 
         if (view.number == RING_NOBODY || view.health == MEMBER_REMOVED)
             continue;
@@ -62,6 +76,9 @@ collect_members(const struct ring *ring, struct diagnosis_input *input)
             (ring_view_health(ring->view, view.number) & PEER_REACHABLE);
         member->is_returning = view.facts->phase == MEMBER_RETURNING;
         member->is_failed = !member->is_reachable && view.health != MEMBER_UP;
+        member->has_heir = member->is_failed && has_heir(ring->members, &view);
+        member->has_clock = view.is_self || trip.us != 0;
+        member->clock_offset_ms = trip.clock_offset_ms;
         (void)snprintf(member->name, sizeof(member->name), "%s",
                        view.extras->name);
         (void)snprintf(member->rack, sizeof(member->rack), "%s",
@@ -157,6 +174,7 @@ diagnose(struct ring *ring, struct diagnosis_input *input,
         members[i].is_awaited =
             ring_set_member_index(&prepares.awaited, members[i].number) >= 0;
     input->stuck_transactions = prepares.stuck;
+    input->clock_skew_max_ms = ring_setting(ring, SETTING_CLOCK_SKEW_MAX_MS);
     input->replicas = &replicas;
     input->primaries = primaries;
     input->quorums = ring_quorums(ring);

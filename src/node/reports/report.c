@@ -16,6 +16,7 @@
 #include "node/placement_host.h"
 #include "node/reports/findings.h"
 #include "node/reports/timing.h"
+#include "node/reports/vitals.h"
 #include "replication/host/summary.h"
 
 static const char *const phases[] = {
@@ -657,7 +658,7 @@ put_status(struct report *report)
     struct buf policy = {0};
 
     if (report->ring == NULL) report->least = report->most = 1;
-    reply_map(report->reply, FACT_PAIRS + 20 + DATACENTERS_PAIRS);
+    reply_map(report->reply, FACT_PAIRS + 21 + DATACENTERS_PAIRS);
     put_facts(report);
     put_bool(report, "enabled", report->ring != NULL);
     put_text(report, "standing", state);
@@ -691,6 +692,8 @@ put_status(struct report *report)
     datacenters_status(report->ring, report->reply);
     reply_bulk_str(report->reply, "findings");
     findings_reply(report->ring, refuses, report->reply);
+    reply_bulk_str(report->reply, "vitals");
+    vitals_reply(report->node, report->reply);
 }
 
 /* ---- INFO ---- */
@@ -865,6 +868,7 @@ put_info(struct report *report)
     datacenters_info(report->ring, &report->call->env->scratch);
     info_coord(report);
     timing_info(inside_worker(report->call), &report->call->env->scratch);
+    vitals_info(report->node, &report->call->env->scratch);
 }
 
 void

@@ -1,18 +1,15 @@
 #include "node/reports/timing.h"
 
-#include "coord/coord.h"
 #include "node/inside.h"
 #include "replication/host/sets.h"
 #include "store/replicate.h"
 
 #include <inttypes.h>
 
-/* coordinator_latency_read:le_32=0,le_64=5,...,calls=9,usec=700. The buckets
- * are cumulative, and their bounds are in microseconds. */
-static void
-put_latency(const struct node *node, bool is_write, struct buf *out)
+struct timing_waits
+timing_waits(const struct node *node, bool is_write)
 {
-    uint64_t counts[COORD_BUCKETS] = {0}, calls = 0, total_us = 0;
+    struct timing_waits waits = {0};
     uint32_t worker, i;
 
     for (worker = 0; worker < node->worker_count; worker++) {
@@ -21,20 +18,32 @@ put_latency(const struct node *node, bool is_write, struct buf *out)
 
         if (coord == NULL) continue;
         latency = &coord_stats(coord)->latency[is_write];
-        total_us += metric_get(&latency->total_us);
+        waits.total_us += metric_get(&latency->total_us);
         for (i = 0; i < COORD_BUCKETS; i++)
-            counts[i] += metric_get(&latency->counts[i]);
+            waits.counts[i] += metric_get(&latency->counts[i]);
     }
+    for (i = 0; i < COORD_BUCKETS; i++)
+        waits.calls += waits.counts[i];
+    return waits;
+}
+
+/* coordinator_latency_read:le_32=0,le_64=5,...,calls=9,usec=700. The buckets
+ * are cumulative, and their bounds are in microseconds. */
+static void
+put_latency(const struct node *node, bool is_write, struct buf *out)
+{
+    struct timing_waits waits = timing_waits(node, is_write);
+    uint64_t calls = 0;
+
     buf_must_printf(out,
                     "coordinator_latency_%s:", is_write ? "write" : "read");
-    for (i = 0; i < COORD_BUCKETS; i++) {
-        calls += counts[i];
-        if (i + 1 == COORD_BUCKETS) break;
+    for (uint32_t i = 0; i + 1 < COORD_BUCKETS; i++) {
+        calls += waits.counts[i];
         buf_must_printf(out, "le_%" PRIu64 "=%" PRIu64 ",",
                         (uint64_t)COORD_FIRST_BUCKET_US << i, calls);
     }
-    buf_must_printf(out, "calls=%" PRIu64 ",usec=%" PRIu64 "\r\n", calls,
-                    total_us);
+    buf_must_printf(out, "calls=%" PRIu64 ",usec=%" PRIu64 "\r\n", waits.calls,
+                    waits.total_us);
 }
 
 /* The estimate includes the shortest network delay. */

@@ -278,3 +278,34 @@ CASE(diagnosis, names_the_limit_of_a_full_node)
     bed.input.refuses_writes = "No space left on device";
     expect(&bed, "c0 cannot write its commit log");
 }
+
+CASE(diagnosis, names_the_clock_that_differs_from_most)
+{
+    struct bed bed;
+
+    bed_init(&bed, "abc");
+    bed.input.clock_skew_max_ms = 500;
+    for (uint32_t i = 0; i < 3; i++)
+        bed.members[i].has_clock = true;
+    bed.members[1].clock_offset_ms = 400;
+    cr_assert_str_eq(diagnose(&bed), "");
+    bed.members[2].clock_offset_ms = -400;
+    expect(&bed, "The clock of c2 is 0.40 s behind that of c0.");
+    bed.members[1].clock_offset_ms = bed.members[2].clock_offset_ms = -120000;
+    expect(&bed, "The clock of c0 is 120.00 s ahead of that of c1.");
+    cr_assert(strstr(bed.report, "c2") == NULL);
+}
+
+CASE(diagnosis, removes_by_number_when_a_majority_came_back_empty)
+{
+    struct bed bed;
+
+    bed_init(&bed, "abc");
+    fail(&bed, 1);
+    fail(&bed, 2);
+    bed.members[1].has_heir = true;
+    expect(&bed, "kula-ctl remove 2 c2 --force");
+    bed.members[2].has_heir = true;
+    expect(&bed, "c1 and c2 came back without data");
+    expect(&bed, "kula-ctl remove 2 3 --force");
+}

@@ -1,0 +1,20 @@
+/*
+ * vitals.h - a node's CPU use, primaries, latency and round trips over the last
+ * five seconds.
+ *
+ * Worker 0 takes differences of counters that are kept anyway, so a request
+ * does no work for them.
+ */
+#ifndef NODE_REPORTS_VITALS_H
+#define NODE_REPORTS_VITALS_H
+
+#include "node/node.h"
+
+struct vitals *vitals_new(void); /* release it with mem_free() */
+/* Worker 0. Also records LATENCY's events ring-read and ring-write. */
+void vitals_tick(struct worker *worker);
+/* Write the map `vitals` of KULA.STATUS, or the same as lines of INFO. */
+void vitals_reply(const struct node *node, struct reply *reply);
+void vitals_info(const struct node *node, struct buf *out);
+
+#endif

@@ -126,6 +126,8 @@ def test_killed_node_is_marked_down(make_ring, traffic, page):
                          ("hits", r"^7\d"), ("memory", r"^\d.* MiB"),
                          ("cpu", r"^\d.*%"), ("evictions", "^0 0$")):
         page.wait_text(f"#{chart} strong", value)
+    page.wait_text("#vitals tbody tr:nth-child(2)", r"%\d.* [µm]s")
+    wait_for(lambda: len(page.texts("#links tbody tr")) == 10)
     number = next(node["number"]
                   for node in admin.api("status")["status"]["nodes"]
                   if node["port"] == ring[4].port)

@@ -53,7 +53,7 @@
  * @property {Fields} stats
  * @property {Fields} [cpu] Older nodes do not send it.
  * @property {Record<string, {count: number}>} errorstats
- * @property {Record<string, Fields>} ring Only the histograms are used.
+ * @property {Record<string, Fields>} ring Histograms, vitals and links.
  *
  * @typedef {object} NodeReport
  * @property {number} number

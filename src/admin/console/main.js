@@ -128,6 +128,8 @@ async function updateOverview() {
     showCharts(overview);
     drawRing(nodes, map.ranges, map.slots, placement);
     panels.showNodes(status, nodes);
+    panels.showVitals(status, nodes);
+    panels.showLinks(nodes);
     panels.showTransfers(overview);
     panels.showEvents(overview);
 }

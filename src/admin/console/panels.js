@@ -11,6 +11,8 @@ import {labelOf, nameOf, withNames} from "./names.js";
  */
 
 const SLOW_ENTRIES = 50;
+const LINKS = 50;
+const LINK_SCALE_US = 5000; // the least that fills a bar
 const HOT_KEYS = 10;
 const HOT_KEY_NAME_BYTES = 128; // the server truncates longer names
 const ARGUMENT_LENGTH = 64;
@@ -55,6 +57,17 @@ function argument(text) {
 
     element.title = format.visible(text);
     return element;
+}
+
+/**
+ * @param {number} ratio
+ * @param {number} colour
+ */
+function bar(ratio, colour) {
+    const part = coloured(html("div", ""), colour);
+
+    part.style.width = `${100 * ratio}%`;
+    return html("div", "bar", part);
 }
 
 /**
@@ -109,22 +122,64 @@ export function showNodes(status, nodes) {
 }
 
 /**
+ * @param {import("./api.js").Status} status
+ * @param {RingNode[]} nodes
+ */
+export function showVitals(status, nodes) {
+    /** @type {(node: RingNode, name: string) => number} */
+    const vital = ({report}, name) =>
+        report && report.info.ring.vitals ? report.info.ring.vitals[name] : NaN;
+    /** @type {(name: string) => (node: RingNode) => string} */
+    const wait = name => node => format.micros(vital(node, name) || NaN);
+
+    fill(byId("vitals"), table([
+        ["Node", "", node => nodeName(node.number, labelOf(node))],
+        ["Primary of", "number", node =>
+            format.percent(vital(node, "primary_slots") / status.slots)],
+        ["Read", "number", wait("read_mean_us")],
+        ["p99", "number wide", wait("read_p99_us")],
+        ["Write", "number", wait("write_mean_us")],
+        ["p99", "number wide", wait("write_p99_us")],
+    ], nodes));
+}
+
+/** @param {RingNode[]} nodes Each pair appears with its slower direction. */
+export function showLinks(nodes) {
+    /** @type {(from: RingNode, to: RingNode) => number} */
+    const trip = ({report}, {number}) => {
+        const link = report && report.info.ring[`link_${number}`];
+
+        return link ? link.round_trip_us : 0;
+    };
+    const rows = nodes.flatMap((a, index) => nodes.slice(index + 1).map(
+        b => ({a, b, us: Math.max(trip(a, b), trip(b, a))})))
+        .filter(({us}) => us > 0).sort((x, y) => y.us - x.us).slice(0, LINKS);
+
+    fill(byId("links"), rows.length === 0 ? empty("There are no links.")
+        : table([
+            ["Between", "", ({a}) => nodeName(a.number)],
+            ["And", "", ({b}) => nodeName(b.number)],
+            ["", "share medium",
+                ({us}) => bar(us / Math.max(rows[0].us, LINK_SCALE_US), 1)],
+            ["Round trip", "number", ({us}) => format.micros(us)],
+        ], rows));
+}
+
+/**
  * @param {number} number
  * @param {import("./api.js").Job} job
  */
 function transfer(number, job) {
     const slots = job.slots_done + job.slots_left;
-    const done = coloured(html("div", ""), number);
     const left = job.bytes_per_s > 0 && job.bytes_left > 0
         ? `, about ${format.duration(job.bytes_left / job.bytes_per_s)} left`
         : "";
 
-    done.style.width = `${100 * job.slots_done / slots}%`;
     return entry([
         nodeName(number),
         job.kind === "resync" ? "is catching up" : "is receiving slots",
         html("strong", "", format.percent(job.slots_done / slots)),
-    ], html("div", "bar", done), html("small", "",
+    ], bar(job.slots_done / slots, number), html("small", "",
         `${job.slots_done.toLocaleString()} of ` +
         `${format.plural(slots, "slot")}, ${format.bytes(job.bytes)} at ` +
         `${format.bytes(job.bytes_per_s)}/s${left}`));
@@ -259,13 +314,6 @@ export function showPrefixMemory({nodes}) {
     const total = name => reports.reduce((sum, row) => sum + row[name], 0);
     const isComplete = reports.every(report => report.complete);
     const rows = rankPrefixes(reports);
-    /** @param {import("./api.js").PrefixUsage} row */
-    const bar = ({bytes, parent}) => {
-        const part = coloured(html("div", ""), parent ? 7 : 1);
-
-        part.style.width = `${100 * bytes / total("bytes")}%`;
-        return html("div", "bar", part);
-    };
 
     fill(byId("sampled"), isComplete || rows.length === 0
         ? "All nodes, every copy" : "Every copy, estimated from " +
@@ -275,7 +323,8 @@ export function showPrefixMemory({nodes}) {
         : table([
             ["Prefix", "", ({prefix, parent}) => html("div",
                 parent ? "child" : "", prefix ? code(prefix) : "No prefix")],
-            ["", "share medium", bar],
+            ["", "share medium",
+                row => bar(row.bytes / total("bytes"), row.parent ? 7 : 1)],
             ["Share", "number",
                 row => format.percent(row.bytes / total("bytes"))],
             ["Memory", "number", row => format.bytes(row.bytes)],

@@ -89,13 +89,22 @@ peer_call(struct peer *peer, int count, const char **words)
     return NULL;
 }
 
+/* These errors say nothing about the credentials. */
+static bool
+is_temporary(const char *error)
+{
+    return starts_with(error, "ERR max number of clients") ||
+           starts_with(error, "LOADING") || starts_with(error, "BUSY");
+}
+
 static bool
 says_yes(struct peer *peer, int count, const char **words)
 {
     redisReply *reply = peer_call(peer, count, words);
 
     if (reply == NULL) {
-        if (peer->code == CTL_NEGATIVE) peer->code = CTL_NO_AUTH;
+        if (peer->code == CTL_NEGATIVE && !is_temporary(peer->error))
+            peer->code = CTL_NO_AUTH;
         return false;
     }
     freeReplyObject(reply);

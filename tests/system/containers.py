@@ -37,7 +37,7 @@ class Container:
         self.client_options = {}
 
     def localize(self, text):
-        text = re.sub(r"\b([12]?6379|[89]379)\b",
+        text = re.sub(r"\b([12]?6379|[789]379)\b",
                       lambda m: str(self.engine.ports[int(m[0])]), text)
         text = re.sub(r"/(etc|run)/kula", lambda m: f"{self.root}{m[0]}", text)
         text = re.sub(r"bind \*( -::\*)?", f"bind {self.address}", text)
@@ -97,10 +97,10 @@ class Container:
 
 class Engine:
     def __init__(self, root, library):
-        port = free_port(4)
+        port = free_port(5)
         self.root = root
         self.ports = {6379: port, 8379: port + 1, 26379: port + 2,
-                      9379: port + 3, 16379: port + BUS_ABOVE}
+                      7379: port + 3, 9379: port + 4, 16379: port + BUS_ABOVE}
         self.containers = []
         self.env = {"PATH": f"{SERVER.parent}:{os.environ['PATH']}",
                     "LD_PRELOAD": library,

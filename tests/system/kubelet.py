@@ -18,13 +18,15 @@ HOSTS = 3
 
 class Kubelet(threading.Thread):
     """`pods` has the running Containers by pod name, `ended` the earlier ones.
-    The pods named in `down` are not restarted after they exit."""
+    The pods named in `down` are not restarted after they exit, and those in
+    `unprobed` never become ready."""
 
     def __init__(self, plane, engine, namespace):
         super().__init__()
         self.plane, self.engine, self.namespace = plane, engine, namespace
         self.base = f"/api/v1/namespaces/{namespace}"
         self.pods, self.ended, self.down = {}, [], set()
+        self.unprobed = set()
         self.done = threading.Event()
         self.failure = None
 
@@ -157,7 +159,7 @@ class Kubelet(threading.Thread):
             phase = "Failed" if code else "Succeeded"
         elif code is not None and name not in self.down:
             container.start()
-        elif "readinessProbe" in spec:
+        elif "readinessProbe" in spec and name not in self.unprobed:
             is_ready = passes(container, spec, "readinessProbe")
         status = {"phase": phase, "conditions": [
             {"type": "Ready", "status": str(is_ready)}]}

@@ -6,7 +6,9 @@ their command lines, probes and hooks as plain processes.
 
 import json
 import os
+import re
 import shutil
+import signal
 
 import pytest
 import redis
@@ -40,6 +42,17 @@ EVERYTHING = {
     "podLabels": {"a": "b"}, "podAnnotations": {"a": "b"},
     "nodeSelector": {"a": "b"}, "tolerations": [{"operator": "Exists"}],
     "affinity": {"podAntiAffinity": {}},
+    "fullnameOverride": "n" * 52, "nameOverride": "store",
+    "commonLabels": {"team": "shop", "release": "other"},
+    "cluster": {"enabled": True}, "auth": {"usersSecret": "users"},
+    "backup": {"enabled": True, "existingClaim": "backups"},
+    "livenessProbe": {"tcpSocket": {"port": "client"}},
+    "readinessProbe": {"periodSeconds": 1},
+    "startupProbe": {"failureThreshold": 60},
+    "extraEnv": [{"name": "TZ", "value": "UTC"}],
+    "extraEnvFrom": [{"secretRef": {"name": "source"}}],
+    "extraVolumes": [{"name": "dumps", "emptyDir": {}}],
+    "extraVolumeMounts": [{"name": "dumps", "mountPath": "/dumps"}],
     "priorityClassName": "system-cluster-critical"}
 LEAST = {
     "replicaCount": 1, "copies": 1, "persistence": {"enabled": False},
@@ -129,7 +142,7 @@ def read_keys(pod):
 @pytest.mark.parametrize("name, values, kinds", [
     ("usual", {}, {"PodDisruptionBudget", "NetworkPolicy", "Secret"}),
     ("everything", EVERYTHING, {"HorizontalPodAutoscaler", "ServiceMonitor",
-                                "PrometheusRule", "ClusterRole"}),
+                                "PrometheusRule", "ClusterRole", "CronJob"}),
     ("least", LEAST, set())], ids=["usual", "everything", "least"])
 def test_lint_and_the_api_server_accept_it(plane, name, values, kinds):
     given = {"input": json.dumps(values)}
@@ -147,10 +160,62 @@ def test_lint_and_the_api_server_accept_it(plane, name, values, kinds):
     ("replicaCount=2", "2 pods cannot hold 3 copies"),
     ("replicas=5", "replicas"),
     ("eviction.databases.1=never", "eviction"),
+    ("backup.enabled=true", "needs backup.existingClaim"),
     ("auth.enabled=false,monitoring.serviceMonitor=true", "needs auth")])
 def test_bad_values_are_refused(plane, setting, message):
     result = plane.attempt("helm", "template", CHART, "--set", setting)
     assert result.returncode != 0 and message in result.stderr
+
+
+def test_aliases_get_their_own_names_and_keep_an_earlier_one(plane, tmp_path):
+    def install(values):
+        (tmp_path / "Chart.yaml").write_text(json.dumps({
+            "apiVersion": "v2", "name": "app", "version": "1.0.0",
+            "dependencies": [{"name": "kula", "version": "*", "alias": alias}
+                             for alias in values]}))
+        plane.run("helm", "upgrade", "--install", "shop", tmp_path, "-n",
+                  "aliases", "-f", "-", input=json.dumps(values))
+        sets = plane.api("GET", "/apis/apps/v1/namespaces/aliases/statefulsets")
+        return {row["metadata"]["name"]:
+                row["spec"]["selector"]["matchLabels"]["app.kubernetes.io/name"]
+                for row in sets["items"]}
+
+    shutil.copytree(CHART, tmp_path / "charts/kula")
+    plane.create_namespace("aliases")
+    install({"cache": {"nameOverride": "kula"}})
+    assert install({"cache": {}, "queue": {}}) == {"shop-kula": "kula",
+                                                   "shop-queue": "queue"}
+
+
+def test_users_cluster_port_policy_and_backup(release):
+    api, base = release.kubelet.plane.api, release.kubelet.base
+    api("POST", f"{base}/secrets", {
+        "metadata": {"name": "users"},
+        "stringData": {"users.acl": "user app on >secret ~* +@all\n"}})
+    release.apply(replicaCount=1, copies=1, cluster={"enabled": True},
+                  auth={"usersSecret": "users"},
+                  backup={"enabled": True, "existingClaim": "safe", "keep": 2})
+    pod, = release.wait_healthy(1)
+    address = pod.address, pod.engine.ports[7379]
+    with pytest.raises(redis.AuthenticationError):
+        redis.Redis(*address).get("key")
+    client = redis.Redis(*address, username="app", password="secret")
+    assert client.set("key", "saved") and client.info()["cluster_enabled"]
+    assert client.info()["maxmemory_policy"] == "allkeys-lru"
+    assert (pod.root / pod.env["TMPDIR"][1:]).is_dir(), "a volume is mounted"
+
+    volume = pod.engine.root / "safe"
+    for name in "20010101T000000Z", "20020101T000000Z", "lost+found":
+        (volume / name).mkdir(parents=True)
+    job = json.loads(release.run("kubectl", "get", "cronjob/kula", "-o",
+                                 "jsonpath={.spec.jobTemplate.spec.template}"))
+    job["metadata"]["name"] = "backup"
+    api("POST", f"{base}/pods", job)
+    release.wait_for(lambda: "backup" in release.kubelet.pods)
+    assert release.kubelet.pods["backup"].process.wait(TIMEOUT) == 0
+    old, new, _ = sorted(volume.iterdir())
+    assert old.name == "20020101T000000Z"
+    assert b"saved" in (new / "backup.rdb").read_bytes()
 
 
 def test_the_replica_count_grows_and_shrinks_the_ring(release):
@@ -181,6 +246,42 @@ def test_the_replica_count_grows_and_shrinks_the_ring(release):
     assert "Reserved" in first[1].log()
     assert not (first[1].data / "kula.removed").exists()
     release.run("helm", "test", "kula")
+
+
+@soak
+def test_new_pods_wait_for_silent_old_ones(release):
+    # The stand-in's probe of a stopped process would hold up the other pods.
+    release.kubelet.unprobed = {"kula-0", "kula-1", "kula-2"}
+    release.apply()
+    old = release.wait_healthy(3)
+    for pod in old:
+        pod.process.send_signal(signal.SIGSTOP)
+    release.apply(replicaCount=7)
+    release.wait_for(lambda: len(release.kubelet.pods) == 7)
+    for pod in set(release.kubelet.pods.values()) - set(old):
+        wait_for(lambda: pod.log().count("no ring yet") > 1 or
+                 re.search("(founded|joining) ring", pod.log()))
+        assert "founded ring" not in pod.log()
+    for pod in old:
+        pod.process.send_signal(signal.SIGCONT)
+    release.wait_healthy(7)
+
+
+@soak
+def test_a_refused_autoscaling_step_is_undone(release):
+    release.apply(autoscaling={"enabled": True, "minReplicas": 4})
+    pods = release.wait_healthy(4)
+    release.kubelet.down.add("kula-1")
+    pods[1].process.kill()
+    wait_for(lambda: pods[0].call("INFO", "ring")["ring_nodes_down"])
+    release.scale(3)
+    release.wait_for(lambda: "raising the replica count" in pods[3].log())
+    wait_for(lambda: release.run("kubectl", "get", "statefulset/kula", "-o",
+                                 "jsonpath={.spec.replicas}") == "4")
+    release.kubelet.down.clear()
+    release.wait_for(lambda: pods[3] in release.kubelet.ended)
+    assert "Reserved" in pods[3].log()
+    release.wait_healthy(4)
 
 
 @soak

@@ -1,5 +1,12 @@
 # The manual's page kubernetes.md explains these values.
 
+# Objects are named RELEASE-NAME. NAME is the chart's name or alias, or nameOverride.
+# fullnameOverride replaces both parts. Choose before the first install.
+nameOverride: ""
+fullnameOverride: ""
+# For every object and pod.
+commonLabels: {}
+
 image:
   # Your build of utils/container/Dockerfile.
   repository: kula
@@ -12,9 +19,10 @@ replicaCount: 3
 # Copies of each key. On a running ring, use `kula-ctl replicas` first.
 copies: 3
 
+# Use noeviction for queues and locks.
+maxmemoryPolicy: allkeys-lru
 # More lines of kula.conf. A change restarts the pods one at a time.
-config: |
-  maxmemory-policy allkeys-lru
+config: ""
 
 # Another maxmemory-policy for some keys. A prefix's rule wins.
 eviction:
@@ -41,6 +49,8 @@ auth:
   password: ""
   # A Secret with the keys `password` and `ring-secret`, in place of the chart's.
   existingSecret: ""
+  # A Secret whose key `users.acl` has lines of `user NAME RULE ...`.
+  usersSecret: ""
 
 tls:
   # Encrypts the client ports and the traffic between nodes.
@@ -49,6 +59,10 @@ tls:
   existingSecret: ""
   # Require a certificate from clients.
   authClients: false
+
+cluster:
+  # Every node answers the Redis Cluster protocol on port 7379.
+  enabled: false
 
 sentinel:
   # Every node answers the Sentinel protocol on port 26379, and has its role-port
@@ -104,6 +118,29 @@ monitoring:
   dashboard: ""
   # For the ServiceMonitor and the PrometheusRule.
   labels: {}
+
+# A CronJob that runs `kula-ctl backup`.
+backup:
+  enabled: false
+  schedule: "0 3 * * *"
+  # Your PersistentVolumeClaim, one for each ring.
+  existingClaim: ""
+  # Older backups are deleted.
+  keep: 7
+  resources:
+    requests: {cpu: 250m, memory: 256Mi}
+
+# Fields that replace those of the chart's probes, such as failureThreshold.
+livenessProbe: {}
+readinessProbe: {}
+# There is no startup probe unless this has a field.
+startupProbe: {}
+
+# Added to the server's container and pod.
+extraEnv: []
+extraEnvFrom: []
+extraVolumes: []
+extraVolumeMounts: []
 
 podAnnotations: {}
 podLabels: {}

@@ -13,6 +13,8 @@ HOPELESS_S=20
 began=$(date +%s)
 ordinal=${POD_NAME##*-}
 stateful_set=${POD_NAME%-*}
+scale_path=/apis/apps/v1/namespaces/$POD_NAMESPACE/statefulsets/$stateful_set/scale
+hopeless_since=
 said=
 
 say() {
@@ -29,19 +31,46 @@ has_waited() {
     [ $(($(date +%s) - began)) -ge "$1" ]
 }
 
+# Note that this round was hopeless. Return true if all recent ones were.
+stays_hopeless() {
+    is_hopeless=true
+    : "${hopeless_since:=$(date +%s)}"
+    [ $(($(date +%s) - hopeless_since)) -ge "$HOPELESS_S" ]
+}
+
 query() {
     printf %s "$status" | jq -r --arg pod "$POD_NAME" "$@"
 }
 
 # Print the replica count, "gone" after an uninstall, or "unknown".
+# An uninstall also deletes the service account and its role.
 read_replicas() {
-    path=/apis/apps/v1/namespaces/$POD_NAMESPACE/statefulsets/$stateful_set/scale
-    scale=$(api_get "$path")
-    case $? in
-    0) printf %s "$scale" | jq '.spec.replicas // 0' ;;
-    22) echo gone ;;
+    scale=$(api "$scale_path" --write-out '%{http_code}')
+    case $?:$scale in
+    0:*200) printf %s "${scale%200}" | jq '.spec.replicas // 0' ;;
+    *:401 | *:403 | *:404) echo gone ;;
     *) echo unknown ;;
     esac
+}
+
+# An autoscaler would go on taking pods from a ring that cannot spare them.
+undo_scale_down() {
+    say "the ring cannot shrink; raising the replica count again"
+    api "$scale_path" --request PATCH --output /dev/null \
+        --header 'Content-Type: application/json-patch+json' \
+        --data "$(jq -n --argjson old "$1" --argjson new $((ordinal + 1)) '[
+            {op: "test", path: "/spec/replicas", value: $old},
+            {op: "replace", path: "/spec/replicas", value: $new}]')"
+}
+
+# The server exits by itself when it has left. Exit code 8 is a refusal.
+leave() {
+    verdict=$(kula-ctl leave "$POD_NAME" --yes 2>&1)
+    code=$?
+    say "$verdict"
+    if [ $code -eq 8 ] && [ -e /etc/kula/autoscaled ] && stays_hopeless; then
+        undo_scale_down "$1"
+    fi
 }
 
 # A surplus pod that is down runs no hook, and would block the others' leaving.
@@ -63,8 +92,7 @@ scale_down() {
     keep=$(($1 > copies ? $1 : copies))
     if [ "$ordinal" -ge "$keep" ]; then
         remove_dead_surplus "$keep"
-        # The server exits by itself when it has left.
-        [ "$role" = leaving ] || say "$(kula-ctl leave "$POD_NAME" --yes 2>&1)"
+        [ "$role" = leaving ] || leave "$1"
     elif [ "$members" -le "$keep" ]; then
         # The ring needs this node for its copies, so it stays a member.
         reserve
@@ -88,18 +116,21 @@ step() {
     esac
     reserve
     if [ "$replicas" = gone ] || [ "$copies" -lt 3 ]; then
-        ! has_waited "$HOPELESS_S" || finish "stopping without a permit"
+        ! stays_hopeless || finish "stopping without a permit"
     fi
 }
 
 sleep "$1"
 until has_waited "$2"; do
+    is_hopeless=false
     status=$(kula-ctl status --json 2>/dev/null)
-    case $? in
-    3) finish "the server is not running" ;;
-    4) finish "kula-ctl cannot log in: $status" ;;
+    # A node at maxclients can also give exit code 3, by closing the connection.
+    case $?:$status in
+    3:*"Connection refused"*) finish "the server is not running" ;;
+    4:*) ! stays_hopeless || finish "kula-ctl cannot log in: $status" ;;
     esac
     if [ "$(query 'has("nodes")')" = true ]; then step; else say "$status"; fi
+    $is_hopeless || hopeless_since=
     sleep 1
 done
 finish "the grace period is over; stopping although that may not be safe"

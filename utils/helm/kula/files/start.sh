@@ -15,7 +15,7 @@ fi
 
 rack=$HOST_NAME
 if [ "$RACK_KIND" = zone ]; then
-    node=$(api_get "/api/v1/nodes/$HOST_NAME")
+    node=$(api "/api/v1/nodes/$HOST_NAME")
     rack=$(printf %s "$node" |
         jq -r '.metadata.labels["topology.kubernetes.io/zone"] // ""')
     if [ -z "$rack" ]; then
@@ -25,6 +25,14 @@ if [ "$RACK_KIND" = zone ]; then
 fi
 # A rack's name has at most 64 bytes, and a host's can have 253.
 [ ${#rack} -le 64 ] || rack=$(printf %s "$rack" | sha256sum | cut -c 1-32)
+
+# The pods of a scale-up can outnumber the old ones. Their seeds are only the first
+# pods, so they cannot found a second ring while those are slow to answer.
+seeds=$NODES_HOST:16379
+if [ "${POD_NAME##*-}" -ge "$FOUNDERS" ]; then
+    seeds=$(seq -s ' ' -f "${POD_NAME%-*}-%g.$seeds" 0 $((FOUNDERS - 1)))
+fi
+echo "ring-seeds $seeds" >/run/kula/private/seeds.conf
 
 # Every byte of the password is escaped, so it can contain anything.
 (

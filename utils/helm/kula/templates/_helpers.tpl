@@ -1,7 +1,31 @@
-{{/* Short enough for the suffixes of pods and controller revisions. */}}
+{{/*
+Values that earlier charts lack may be nil, as after `helm upgrade --reuse-values`.
+*/}}
+
+{{/*
+Takes a list of a release and an application name. The result is short enough for
+the suffixes of pods and controller revisions.
+*/}}
+{{- define "kula.join" -}}
+{{- $isImplied := or (eq (first .) (last .)) (and (eq (last .) "kula") (contains "kula" (first .))) -}}
+{{- $isImplied | ternary (first .) (join "-" .) | replace "." "-" | trunc 52 | trimSuffix "-" -}}
+{{- end }}
+
+{{/*
+The chart's name or alias. Earlier charts ignored the alias. A ring that one of them
+installed keeps its name, and so its volumes. The answer is cached in nameOverride.
+*/}}
+{{- define "kula.app" -}}
+{{- if not .Values.nameOverride -}}
+{{- $old := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "kula.join" (list .Release.Name "kula")) -}}
+{{- $isOurs := regexMatch (printf "^%s-[0-9]+[.]" .Chart.Name) (dig "metadata" "labels" "helm.sh/chart" "" $old) -}}
+{{- $_ := set .Values "nameOverride" ($isOurs | ternary (dig "metadata" "labels" "app.kubernetes.io/name" "" $old) .Chart.Name) -}}
+{{- end -}}
+{{ .Values.nameOverride | lower | replace "_" "-" }}
+{{- end }}
+
 {{- define "kula.name" -}}
-{{- $name := contains "kula" .Release.Name | ternary .Release.Name (printf "%s-kula" .Release.Name) -}}
-{{- $name | replace "." "-" | trunc 52 | trimSuffix "-" -}}
+{{ .Values.fullnameOverride | default (include "kula.join" (list .Release.Name (include "kula.app" .))) }}
 {{- end }}
 
 {{- define "kula.host" -}}
@@ -13,14 +37,45 @@
 {{- end }}
 
 {{- define "kula.selector" -}}
-app.kubernetes.io/name: kula
+app.kubernetes.io/name: {{ include "kula.app" . }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
 {{- define "kula.labels" -}}
-{{ include "kula.selector" . }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
+{{- $chart := printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" -}}
+{{- $own := dict "app.kubernetes.io/managed-by" .Release.Service "helm.sh/chart" $chart -}}
+{{ merge $own (include "kula.selector" . | fromYaml) (.Values.commonLabels | default dict) | toYaml }}
+{{- end }}
+
+{{/* Of the test and backup pods, which the Services must not select. */}}
+{{- define "kula.toolSelector" -}}
+app.kubernetes.io/name: {{ include "kula.app" . }}-tool
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "kula.toolLabels" -}}
+{{ merge (include "kula.toolSelector" . | fromYaml) (.Values.commonLabels | default dict) | toJson }}
+{{- end }}
+
+{{/* The ports for clients, by name. */}}
+{{- define "kula.clientPorts" -}}
+client: 6379
+{{- if (.Values.cluster).enabled }}
+cluster: 7379
+{{- end }}
+{{- if .Values.sentinel.enabled }}
+sentinel: 26379
+role: 9379
+{{- end }}
+{{- end }}
+
+{{/* Takes a list of a path, the user's fields and the default fields. */}}
+{{- define "kula.probe" -}}
+{{- $probe := mergeOverwrite (last .) (index . 1 | default dict) -}}
+{{- if not (pick $probe "exec" "grpc" "tcpSocket") -}}
+{{- $probe = merge $probe (dict "httpGet" (dict "path" (first .) "port" "admin")) -}}
+{{- end -}}
+{{ toJson $probe }}
 {{- end }}
 
 {{/* Takes a list of the root context and a suffix for the name. */}}
@@ -119,10 +174,19 @@ sentinel-port 26379
 role-port 9379
 sentinel-master-names {{ join " " .Values.sentinel.masterNames }}
 {{- end }}
+{{- if (.Values.cluster).enabled }}
+cluster-client-port 7379
+{{- end }}
+{{- if .Values.auth.usersSecret }}
+aclfile /run/kula/users/users.acl
+{{- end }}
+{{- with .Values.maxmemoryPolicy }}
+maxmemory-policy {{ . }}
+{{- end }}
 planned-moves {{ .Values.plannedMoves | ternary "yes" "no" }}
 ring-name {{ include "kula.name" . }}
 ring-secret-file /run/kula/secret/ring-secret
-ring-seeds {{ include "kula.nodesHost" . }}:16379
+include /run/kula/private/seeds.conf
 replicas {{ .Values.copies }}
 appendonly {{ .Values.persistence.enabled | ternary "yes" "no" }}
 {{- range $prefix, $policy := (.Values.eviction).prefixes }}

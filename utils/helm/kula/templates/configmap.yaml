@@ -7,4 +7,7 @@ data:
   {{- /* More than half of the pods, so that only one ring forms. */}}
   bootstrap.conf: |
     bootstrap-expect {{ max .Values.copies (add1 (div (include "kula.size" .) 2)) }}
+  {{- if .Values.autoscaling.enabled }}
+  autoscaled: "pre-stop.sh may undo a scale-down"
+  {{- end }}
   {{- (.Files.Glob "files/*.sh").AsConfig | nindent 2 }}

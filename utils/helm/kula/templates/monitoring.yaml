@@ -1,13 +1,12 @@
+{{- $app := include "kula.app" . }}
+{{- $labels := dict "metadata" (dict "labels" (.Values.monitoring.labels | default dict)) }}
 {{- if .Values.monitoring.serviceMonitor }}
 {{- if not .Values.auth.enabled }}
 {{- fail "monitoring.serviceMonitor needs auth.enabled: a node serves metrics to other hosts only with a password" }}
 {{- end }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
-{{ include "kula.metadata" (list . "") }}
-    {{- with .Values.monitoring.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+{{ mergeOverwrite (include "kula.metadata" (list . "") | fromYaml) $labels | toYaml }}
 spec:
   selector:
     matchLabels:
@@ -21,16 +20,13 @@ spec:
       relabelings:
         - action: replace
           targetLabel: job
-          replacement: kula/{{ .Release.Namespace }}/{{ .Release.Name }}
+          replacement: kula/{{ .Release.Namespace }}/{{ .Release.Name }}{{ if ne $app "kula" }}/{{ $app }}{{ end }}
 {{- end }}
 {{- if .Values.monitoring.rules }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
-{{ include "kula.metadata" (list . "") }}
-    {{- with .Values.monitoring.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+{{ mergeOverwrite (include "kula.metadata" (list . "") | fromYaml) $labels | toYaml }}
 spec:
   {{- .Values.monitoring.rules | nindent 2 }}
 {{- end }}

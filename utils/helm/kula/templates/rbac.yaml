@@ -5,6 +5,7 @@ kind: ServiceAccount
 automountServiceAccountToken: false
 ---
 # The preStop hook reads the replica count to tell a scale-down from a restart.
+# It undoes an autoscaler's scale-down that the ring refuses.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 {{ include "kula.metadata" (list . "") }}
@@ -12,7 +13,7 @@ rules:
   - apiGroups: [apps]
     resources: [statefulsets/scale]
     resourceNames: [{{ $name }}]
-    verbs: [get]
+    verbs: [get{{ if .Values.autoscaling.enabled }}, patch{{ end }}]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

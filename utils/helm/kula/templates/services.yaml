@@ -9,9 +9,8 @@ spec:
   selector:
     {{- include "kula.selector" . | nindent 4 }}
   ports:
-    - {name: client, port: 6379}
-    {{- if .Values.sentinel.enabled }}
-    - {name: sentinel, port: 26379}
+    {{- range $name, $port := include "kula.clientPorts" . | fromYaml }}
+    - {name: {{ $name }}, port: {{ $port }}}
     {{- end }}
 ---
 # Nodes find each other through this name, also while they start or leave.

@@ -19,7 +19,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- merge (include "kula.selector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
+        {{- merge (include "kula.selector" . | fromYaml) .Values.podLabels (.Values.commonLabels | default dict) | toYaml | nindent 8 }}
       annotations:
         {{- merge (dict "checksum/config" (include "kula.conf" . | sha256sum)) .Values.podAnnotations | toYaml | nindent 8 }}
     spec:
@@ -48,7 +48,7 @@ spec:
           command: [sh, /etc/kula/start.sh]
           args:
             - --announce-address
-            - $(POD_NAME).{{ include "kula.nodesHost" . }}
+            - $(POD_NAME).$(NODES_HOST)
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -56,25 +56,30 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: HOST_NAME
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            - {name: NODES_HOST, value: {{ include "kula.nodesHost" . }}}
+            - {name: FOUNDERS, value: {{ min .Values.copies 3 | quote }}}
+            - {name: TMPDIR, value: /tmp}
             - {name: RACK_KIND, value: {{ .Values.rack }}}
             {{- include "kula.clientEnv" (list . "127.0.0.1") | nindent 12 }}
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          {{- with .Values.extraEnvFrom }}
+          envFrom: {{ toJson . }}
+          {{- end }}
           ports:
-            - {name: client, containerPort: 6379}
+            {{- range $name, $port := include "kula.clientPorts" . | fromYaml }}
+            - {name: {{ $name }}, containerPort: {{ $port }}}
+            {{- end }}
             - {name: admin, containerPort: 8379}
             - {name: bus, containerPort: 16379}
-            {{- if .Values.sentinel.enabled }}
-            - {name: sentinel, containerPort: 26379}
-            - {name: role, containerPort: 9379}
-            {{- end }}
-          livenessProbe:
-            httpGet: {path: /healthz, port: admin}
-            timeoutSeconds: 5
-            failureThreshold: 6
-            terminationGracePeriodSeconds: 30
-          readinessProbe:
-            httpGet: {path: /readyz, port: admin}
-            timeoutSeconds: 2
-            periodSeconds: 2
+          {{- $liveness := dict "timeoutSeconds" 5 "failureThreshold" 6 "terminationGracePeriodSeconds" 30 }}
+          {{- $readiness := dict "timeoutSeconds" 2 "periodSeconds" 2 }}
+          livenessProbe: {{ include "kula.probe" (list "/healthz" .Values.livenessProbe $liveness) }}
+          readinessProbe: {{ include "kula.probe" (list "/readyz" .Values.readinessProbe $readiness) }}
+          {{- with .Values.startupProbe }}
+          startupProbe: {{ include "kula.probe" (list "/healthz" . dict) }}
+          {{- end }}
           lifecycle:
             preStop:
               exec:
@@ -88,6 +93,7 @@ spec:
           resources: {{ toJson .Values.resources }}
           volumeMounts:
             - {name: data, mountPath: /data}
+            - {name: tmp, mountPath: /tmp}
             - {name: config, mountPath: /etc/kula}
             - {name: secret, mountPath: /run/kula/secret}
             - {name: private, mountPath: /run/kula/private}
@@ -95,7 +101,15 @@ spec:
             {{- if .Values.tls.enabled }}
             - {name: tls, mountPath: /run/kula/tls}
             {{- end }}
+            {{- if .Values.auth.usersSecret }}
+            - {name: users, mountPath: /run/kula/users}
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
       volumes:
+        - name: tmp
+          emptyDir: {}
         - name: config
           configMap: {name: {{ $name }}}
         - name: secret
@@ -115,6 +129,16 @@ spec:
         {{- if .Values.tls.enabled }}
         - name: tls
           secret: {secretName: {{ include "kula.tlsSecret" . }}, defaultMode: 288}
+        {{- end }}
+        {{- with .Values.auth.usersSecret }}
+        - name: users
+          secret:
+            secretName: {{ . }}
+            defaultMode: 288
+            items: [{key: users.acl, path: users.acl}]
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
         {{- end }}
         {{- if not .Values.persistence.enabled }}
         - name: data

@@ -4,10 +4,7 @@ kind: Pod
 metadata:
   name: {{ include "kula.name" . }}-test
   namespace: {{ .Release.Namespace | quote }}
-  # The Services must not select this pod.
-  labels:
-    app.kubernetes.io/name: kula-test
-    app.kubernetes.io/instance: {{ .Release.Name | quote }}
+  labels: {{ include "kula.toolLabels" . }}
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation

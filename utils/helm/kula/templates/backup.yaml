@@ -1,0 +1,45 @@
+{{- if (.Values.backup).enabled }}
+{{- $name := include "kula.name" . }}
+{{- $backup := .Values.backup }}
+{{- /* A CronJob's name has at most 52 characters, which leaves none for a suffix. */}}
+apiVersion: batch/v1
+kind: CronJob
+{{ include "kula.metadata" (list . "") }}
+spec:
+  schedule: {{ required "set backup.schedule" $backup.schedule | quote }}
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 2
+      template:
+        metadata:
+          labels: {{ include "kula.toolLabels" . }}
+        spec:
+          {{- include "kula.pod" . | nindent 10 }}
+          serviceAccountName: {{ $name }}
+          restartPolicy: Never
+          containers:
+            - name: backup
+              {{- include "kula.container" . | nindent 14 }}
+              workingDir: /backup
+              command: [sh, /etc/kula/backup.sh, {{ required "set backup.keep" $backup.keep | int | quote }}]
+              env:
+                {{- include "kula.clientEnv" (list . (include "kula.host" .)) | nindent 16 }}
+              resources: {{ toJson $backup.resources }}
+              volumeMounts:
+                - {name: backup, mountPath: /backup}
+                - {name: config, mountPath: /etc/kula}
+                {{- if .Values.tls.enabled }}
+                - {name: tls, mountPath: /run/kula/tls}
+                {{- end }}
+          volumes:
+            - name: backup
+              persistentVolumeClaim:
+                claimName: {{ required "backup.enabled needs backup.existingClaim" $backup.existingClaim }}
+            - name: config
+              configMap: {name: {{ $name }}}
+            {{- if .Values.tls.enabled }}
+            - name: tls
+              secret: {secretName: {{ include "kula.tlsSecret" . }}, defaultMode: 288}
+            {{- end }}
+{{- end }}

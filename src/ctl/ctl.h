@@ -94,6 +94,12 @@ struct ctl {
       "List or change the rules that keep keys in one slot.")                  \
     X(DISK, "disk", "", disk_run,                                              \
       "Show commit log and disk tier usage on each node.")                     \
+    X(LATENCY, "latency", "[COUNT]", latency_run,                              \
+      "Find the node, link, key or client behind high latency.")               \
+    X(SLOWLOG, "slowlog", "[COUNT]", slowlog_run,                              \
+      "List the slow commands of all nodes.")                                  \
+    X(CLIENTS, "clients", "[COUNT]", clients_run,                              \
+      "List the busiest clients of all nodes.")                                \
     X(TOP, "top", "[COUNT]", top_run, "List the most used keys.")              \
     X(MEMORY, "memory", "", memory_run,                                        \
       "List the key prefixes that use the most memory.")                       \

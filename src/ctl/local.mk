@@ -8,6 +8,7 @@ src_kula_ctl_SOURCES = \
 	src/ctl/carry_over.c \
 	src/ctl/carry_over.h \
 	src/ctl/change.c \
+	src/ctl/clients.c \
 	src/ctl/colocate.c \
 	src/ctl/compare.c \
 	src/ctl/config.c \
@@ -47,6 +48,7 @@ src_kula_ctl_SOURCES = \
 	src/ctl/json.h \
 	src/ctl/key_list.c \
 	src/ctl/key_list.h \
+	src/ctl/latency.c \
 	src/ctl/libraries.c \
 	src/ctl/libraries.h \
 	src/ctl/loader.c \
@@ -71,6 +73,8 @@ src_kula_ctl_SOURCES = \
 	src/ctl/progress.h \
 	src/ctl/psync.c \
 	src/ctl/psync.h \
+	src/ctl/ranking.c \
+	src/ctl/ranking.h \
 	src/ctl/ready.c \
 	src/ctl/recopy.c \
 	src/ctl/recopy.h \
@@ -83,6 +87,7 @@ src_kula_ctl_SOURCES = \
 	src/ctl/scan_import.c \
 	src/ctl/segment.c \
 	src/ctl/segment.h \
+	src/ctl/slowlog.c \
 	src/ctl/source.c \
 	src/ctl/source.h \
 	src/ctl/source_read.c \
@@ -95,6 +100,8 @@ src_kula_ctl_SOURCES = \
 	src/ctl/status_dc.h \
 	src/ctl/status_findings.c \
 	src/ctl/status_findings.h \
+	src/ctl/status_vitals.c \
+	src/ctl/status_vitals.h \
 	src/ctl/subscription.c \
 	src/ctl/subscription.h \
 	src/ctl/table.c \

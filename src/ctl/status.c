@@ -13,6 +13,7 @@
 #include "ctl/json.h"
 #include "ctl/status_dc.h"
 #include "ctl/status_findings.h"
+#include "ctl/status_vitals.h"
 #include "ctl/table.h"
 #include "ctl/wait.h"
 
@@ -470,6 +471,10 @@ write_text(const struct status *status, struct buf *out)
     table_write(&table, out);
     table_discard(&table);
     status_dc_write_text(&status->gather, status->ctl->has_color, out);
+    if (status->gather.count > 1) {
+        buf_must_add(out, "\n", 1);
+        status_vitals_write_text(&status->gather, status->ctl->has_color, out);
+    }
     if (status->problem_count > 1) {
         buf_must_add(out, "\n", 1);
         for (i = 0; i < status->problem_count; i++) {
@@ -515,6 +520,7 @@ json_node(const struct status *status, const struct gathered *node,
     json_text(json, "refuses_writes",
               value_text(node->answer, "refuses_writes"));
     json_text(json, "version", value_text(row, "version"));
+    status_vitals_write_json(node, json);
     json_close(json, '}');
 }
 
@@ -547,6 +553,7 @@ write_json(const struct status *status, struct buf *out)
     }
     json_close(&json, ']');
     status_findings_write_json(&status->gather, status->ctl, &json);
+    status_vitals_write_suspects(&status->gather, &json);
     json_open(&json, "nodes", '[');
     for (i = 0; i < status->gather.count; i++)
         json_node(status, &status->gather.nodes[i], &json);
@@ -556,12 +563,30 @@ write_json(const struct status *status, struct buf *out)
 
 /* ---- once, or until it is healthy ---- */
 
+/* A node that lost its directory answers at the old member's address. */
+static void
+discard_foreign_answers(struct gather *gather)
+{
+    for (uint32_t i = 0; i < gather->count; i++) {
+        struct gathered *node = &gather->nodes[i];
+
+        if (value_is(node->row, "health", "up") ||
+            value_is(own_row(node), "id", value_text(node->row, "id")))
+            continue;
+        freeReplyObject(node->answer);
+        node->answer = NULL;
+        (void)snprintf(node->error, sizeof(node->error),
+                       "another node answers at its address");
+    }
+}
+
 static int
 look(struct status *status, const struct ctl *ctl)
 {
     *status = (struct status){.ctl = ctl};
     if (!gather_run(&status->gather, ctl, 1, (const char *[]){"KULA.STATUS"}))
         return status->gather.code;
+    discard_foreign_answers(&status->gather);
     status->topology =
         peer_try(ctl, 2, (const char *[]){"KULA.TOPOLOGY", "STATUS"});
     status->feature = peer_try(ctl, 1, (const char *[]){"KULA.FEATURE"});

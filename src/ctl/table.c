@@ -90,6 +90,13 @@ write_row(const struct table *table, const struct table_cell *row,
 }
 
 void
+table_put_bytes(struct table *table, struct bytes text)
+{
+    if (text.size == 0) text = BYTES_LIT("-");
+    table_put(table, TABLE_PLAIN, "%.*s", (int)text.size, text.data);
+}
+
+void
 table_write(const struct table *table, struct buf *out)
 {
     struct table_cell heads[TABLE_COLUMNS_MAX];
@@ -166,5 +173,16 @@ table_share(int64_t part, int64_t whole)
     tenths = part * 1000 / whole; /* 100% is only said of all of it */
     (void)snprintf(out.text, sizeof(out.text), "%lld.%lld%%", tenths / 10,
                    tenths % 10);
+    return out;
+}
+
+struct table_text
+table_micros(int64_t us)
+{
+    struct table_text out = {"-"};
+
+    if (us > 0)
+        (void)snprintf(out.text, sizeof(out.text), "%.*fms", us < 10000 ? 2 : 0,
+                       (double)us / 1000);
     return out;
 }

@@ -30,6 +30,8 @@ void table_discard(struct table *table);
 /* The next cell; after `columns` of them the next row begins. */
 void table_put(struct table *table, enum table_color color, const char *format,
                ...) PRINTF_LIKE(3, 4);
+/* A plain cell of printable bytes; "-" if there are none. */
+void table_put_bytes(struct table *table, struct bytes text);
 void table_write(const struct table *table, struct buf *out);
 
 /* "\033[32m" and the like; "" without color. */
@@ -41,6 +43,8 @@ struct table_text {
 };
 struct table_text table_size(int64_t bytes);
 struct table_text table_age(int64_t seconds);
+/* "0.25ms"; "-" for 0. */
+struct table_text table_micros(int64_t us);
 /* "33.3%"; "-" of nothing. */
 struct table_text table_share(int64_t part, int64_t whole);
 

@@ -2,17 +2,16 @@
  * The verb top: the ring's hot keys. Each node counts its own clients'
  * commands, so a key's rate is the sum over all nodes.
  */
-#include "ctl/gather.h"
+#include "ctl/ranking.h"
 #include "ctl/segment.h"
 #include "ctl/table.h"
 
 #include "base/memory.h"
-#include "base/number.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { DEFAULT_COUNT = 20, COUNT_MOST = 256 };
+enum { DEFAULT_COUNT = 20 };
 
 struct top_key {
     struct bytes name; /* borrowed from an answer; may be truncated */
@@ -98,29 +97,24 @@ rank(struct top *top)
 }
 
 static void
-write_json(const struct top *top, const struct gather *gather, struct buf *out)
+write_json(const struct top *top, struct json *json)
 {
-    struct json json;
     size_t i;
 
-    json_begin(&json, out, "top");
-    json_bool(&json, "ok", gather->missing == 0);
-    json_int(&json, "silent_nodes", gather->missing);
-    json_open(&json, "keys", '[');
+    json_open(json, "keys", '[');
     for (i = 0; i < top->count; i++) {
         const struct top_key *key = &top->keys[i];
 
-        json_open(&json, NULL, '{');
-        json_bytes(&json, "key", key->name);
-        json_int(&json, "key_bytes", key->name_bytes);
-        json_int(&json, "db", key->db);
-        json_int(&json, "reads_per_s", key->reads);
-        json_int(&json, "writes_per_s", key->writes);
-        json_int(&json, "nodes", key->nodes);
-        json_close(&json, '}');
+        json_open(json, NULL, '{');
+        json_bytes(json, "key", key->name);
+        json_int(json, "key_bytes", key->name_bytes);
+        json_int(json, "db", key->db);
+        json_int(json, "reads_per_s", key->reads);
+        json_int(json, "writes_per_s", key->writes);
+        json_int(json, "nodes", key->nodes);
+        json_close(json, '}');
     }
-    json_close(&json, ']');
-    json_finish(&json);
+    json_close(json, ']');
 }
 
 static void
@@ -150,48 +144,27 @@ write_table(const struct top *top, bool has_color, struct buf *out)
     buf_deinit(&name);
 }
 
-/* Return 0 if the words are not a valid count. */
-static size_t
-wanted_count(const struct ctl *ctl)
-{
-    int64_t count;
-
-    if (ctl->word_count == 0) return DEFAULT_COUNT;
-    return ctl->word_count == 1 &&
-                   number_parse_int(bytes_str(ctl->words[0]), &count) &&
-                   count >= 1 && count <= COUNT_MOST
-               ? (size_t)count
-               : 0;
-}
-
-static int
-write_top(const struct ctl *ctl, const struct gather *gather, struct buf *out)
+void
+top_section(struct ranking *ranking)
 {
     struct top top = {0};
-    uint32_t i;
 
-    for (i = 0; i < gather->count; i++)
-        add_answer(&top, gather->nodes[i].answer);
+    ranking_ask(ranking, 2, (const char *[]){"KULA.HOTKEYS", "256"});
+    for (uint32_t i = 0; i < ranking->gather.count; i++)
+        add_answer(&top, ranking->gather.nodes[i].answer);
     rank(&top);
-    top.count = min_u64(top.count, wanted_count(ctl));
-    if (ctl->is_json) {
-        write_json(&top, gather, out);
-    } else {
-        if (top.count > 0) write_table(&top, ctl->has_color, out);
-        if (top.count == 0) buf_must_printf(out, "No key stands out.\n");
-        gather_put_missing(gather, out);
-    }
+    top.count = min_u64(top.count, ranking->count);
+    if (ranking->ctl->is_json)
+        write_json(&top, &ranking->json);
+    else if (top.count > 0)
+        write_table(&top, ranking->ctl->has_color, &ranking->out);
+    else
+        buf_must_printf(&ranking->out, "No key stands out.\n");
     mem_free(top.keys);
-    return CTL_OK;
 }
 
 int
 top_run(struct ctl *ctl)
 {
-    if (wanted_count(ctl) == 0) {
-        return ctl_fail(ctl, CTL_USAGE, "top takes one count, from 1 to %d",
-                        COUNT_MOST);
-    }
-    return gather_tell(ctl, 2, (const char *[]){"KULA.HOTKEYS", "256"},
-                       write_top);
+    return ranking_run(ctl, DEFAULT_COUNT, top_section);
 }

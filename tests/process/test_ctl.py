@@ -398,7 +398,7 @@ def look_at_all_verbs(port):
           "the verdict", (code, out, err))
     check("each key: 3 of 3. Read quorum 2, write quorum 2" in out, "copies",
           out)
-    check(out.count(" UP ") == 3 and out.count("100.0%") == 6,
+    check(out.count(" UP ") == 3 and out.split("\n\n")[1].count("100.0%") == 6,
           "three nodes own and vouch for all slots", out)
     code, report = ctl_json("-p", port, "status", "--wait=60")
     check(code == 0 and report["ok"] and report["healthy"] and

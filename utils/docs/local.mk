@@ -14,6 +14,7 @@ dist_doc_DATA += \
 	utils/docs/from-redis.md \
 	utils/docs/glossary.md \
 	utils/docs/kubernetes.md \
+	utils/docs/latency.md \
 	utils/docs/limits.md \
 	utils/docs/membership.md \
 	utils/docs/migration.md \

@@ -14,15 +14,20 @@
 
 enum { AGREEMENT_MS = 30 * 1000 }; /* the server gives up sooner */
 
-/* words_max 0 means any number. The first `nodes` words name nodes. */
+/* The first `nodes` words name nodes. */
 static const struct syntax {
     const char *verb;
     uint32_t words_min, words_max, nodes;
 } syntaxes[] = {
-    {"leave", 1, 0, UINT32_MAX},   {"remove", 1, 0, UINT32_MAX},
-    {"promote", 1, 0, UINT32_MAX}, {"retire", 1, 0, UINT32_MAX},
-    {"replace", 2, 2, 2},          {"weight", 2, 2, 1},
-    {"replicas", 1, 1, 0},         {"jobs", 1, 1, 0},
+    {"leave", 1, UINT32_MAX, UINT32_MAX},
+    {"remove", 1, UINT32_MAX, UINT32_MAX},
+    {"promote", 1, UINT32_MAX, UINT32_MAX},
+    {"retire", 1, UINT32_MAX, UINT32_MAX},
+    {"replace", 2, 2, 2},
+    {"weight", 2, 2, 1},
+    {"replicas", 1, 1, 0},
+    {"jobs", 1, 1, 0},
+    {"rebalance", 0, 0, 0},
 };
 
 enum outcome { PLANNED, STARTED, FINISHED, TIMED_OUT, CANCELLED };
@@ -104,6 +109,11 @@ print_plan(const struct change *change)
     buf_must_printf(&out, "\nTo move: %lld slot copies, about %s\n",
                     (long long)value_int(plan, "slots_to_move"),
                     table_size(value_int(plan, "bytes_to_move")).text);
+    if (value_int(plan, "sets_after") > 0) {
+        buf_must_printf(&out, "Replica sets: %lld now, %lld after\n",
+                        (long long)value_int(plan, "sets_before"),
+                        (long long)value_int(plan, "sets_after"));
+    }
     for (i = 0; i < value_count(warnings); i++) {
         const char *text = value_at(warnings, i)->str;
 
@@ -118,7 +128,8 @@ static void
 write_json(const struct change *change, struct buf *out)
 {
     static const char *const numbers[] = {"replicas_before", "replicas_after",
-                                          "slots_to_move", "bytes_to_move"};
+                                          "slots_to_move",   "bytes_to_move",
+                                          "sets_before",     "sets_after"};
     const redisReply *nodes = value_find(change->plan, "nodes");
     struct json json;
     size_t i;
@@ -310,7 +321,7 @@ change_run(struct ctl *ctl)
         ASSERT(syntax < syntaxes + ARRAY_LEN(syntaxes));
     }
     if (ctl->word_count < syntax->words_min ||
-        (syntax->words_max > 0 && ctl->word_count > syntax->words_max))
+        ctl->word_count > syntax->words_max)
         return ctl_usage(ctl);
     code = make_plan(&change, syntax);
     if (code == CTL_OK && !ctl->is_json) print_plan(&change);

@@ -113,6 +113,9 @@ struct ctl {
       "Change a node's share of the keys.")                                    \
     X(REPLICAS, "replicas", "N|'DC:N ...'" CTL_CHANGE_OPTIONS, change_run,     \
       "Change the number of copies of each key.")                              \
+    X(REBALANCE, "rebalance",                                                  \
+      "[--yes] [--dry-run] [--wait[=SECONDS]] [--force]", change_run,          \
+      "Even out the nodes' shares, in few replica sets.")                      \
     X(PROMOTE, "promote", "NODE ..." CTL_CHANGE_OPTIONS, change_run,           \
       "Give spares a share of the keys.")                                      \
     X(RETIRE, "retire", "NODE ..." CTL_CHANGE_OPTIONS, change_run,             \

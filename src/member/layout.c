@@ -6,13 +6,20 @@
 #include "base/memory.h"
 #include "member/inside.h"
 
-enum { FLAG_ACTIVE = 1, FLAG_LEAVING = 2 };
+enum {
+    FLAG_ACTIVE = 1,
+    FLAG_LEAVING = 2,
+    FLAG_TARGET_RANGES = 4,
+    FLAG_PRIOR_RANGES = 8,
+};
 
 static void
 free_shares(struct layout_member *member)
 {
     mem_free(member->target.tokens);
+    mem_free(member->target.led);
     mem_free(member->prior.tokens);
+    mem_free(member->prior.led);
 }
 
 void
@@ -91,14 +98,30 @@ layout_is_removed(const struct layout *layout, uint32_t number)
     return layout->removed[number / 64] >> number % 64 & 1;
 }
 
+bool
+layout_has_ranges(const struct layout *layout)
+{
+    for (uint32_t i = 0; i < layout->count; i++)
+        if (layout->members[i].target.has_ranges) return true;
+    return false;
+}
+
+static uint16_t *
+copy_tokens(const uint16_t *tokens, uint32_t count)
+{
+    size_t size = count * sizeof(*tokens);
+
+    return size > 0 ? memcpy(mem_must(size), tokens, size) : NULL;
+}
+
 void
 layout_share_copy(struct layout_share *to, const struct layout_share *from)
 {
-    size_t size = from->token_count * sizeof(*from->tokens);
-
     mem_free(to->tokens);
+    mem_free(to->led);
     *to = *from;
-    to->tokens = size > 0 ? memcpy(mem_must(size), from->tokens, size) : NULL;
+    to->tokens = copy_tokens(from->tokens, from->token_count);
+    to->led = copy_tokens(from->led, from->led_count);
 }
 
 bool
@@ -118,7 +141,9 @@ layout_placement(const struct layout_member *member)
                                 .rack = member->rack,
                                 .status = RING_NORMAL,
                                 .tokens = member->target.tokens,
-                                .token_count = member->target.token_count};
+                                .token_count = member->target.token_count,
+                                .led = member->target.led,
+                                .led_count = member->target.led_count};
 }
 
 struct ring_map *
@@ -162,6 +187,7 @@ put_share(struct buf *out, const struct layout_share *share)
     memcpy(&weight, &share->weight, sizeof(weight));
     wire_put_u64(out, weight);
     facts_put_tokens(out, share->tokens, share->token_count);
+    if (share->has_ranges) facts_put_tokens(out, share->led, share->led_count);
 }
 
 static struct bytes
@@ -223,8 +249,12 @@ layout_encode(const struct layout *layout, struct buf *out)
         wire_put_varint(out, member->number);
         wire_put_u64(out, member->dc);
         wire_put_u64(out, member->rack);
-        wire_put_u8(out, (uint8_t)((member->is_active ? FLAG_ACTIVE : 0) |
-                                   (member->is_leaving ? FLAG_LEAVING : 0)));
+        wire_put_u8(
+            out,
+            (uint8_t)((member->is_active ? FLAG_ACTIVE : 0) |
+                      (member->is_leaving ? FLAG_LEAVING : 0) |
+                      (member->target.has_ranges ? FLAG_TARGET_RANGES : 0) |
+                      (member->prior.has_ranges ? FLAG_PRIOR_RANGES : 0)));
         put_share(out, &member->target);
         put_share(out, &member->prior);
     }
@@ -267,13 +297,19 @@ take_replicas(struct wire_reader *reader, struct ring_replicas *replicas)
 }
 
 static struct layout_share
-take_share(struct wire_reader *reader, uint32_t slot_count)
+take_share(struct wire_reader *reader, uint32_t slot_count, bool has_ranges)
 {
-    struct member_facts facts = {0};
+    struct member_facts facts = {0}, led = {0};
 
     facts_take_weight(reader, &facts.weight);
     facts_take_tokens(reader, &facts, slot_count);
-    return (struct layout_share){facts.weight, facts.tokens, facts.token_count};
+    if (has_ranges) facts_take_tokens(reader, &led, slot_count);
+    return (struct layout_share){.weight = facts.weight,
+                                 .tokens = facts.tokens,
+                                 .token_count = facts.token_count,
+                                 .has_ranges = has_ranges,
+                                 .led = led.tokens,
+                                 .led_count = led.token_count};
 }
 
 static void
@@ -293,8 +329,10 @@ take_members(struct wire_reader *reader, struct layout *layout)
         flags = wire_u8(reader);
         member->is_active = flags & FLAG_ACTIVE;
         member->is_leaving = flags & FLAG_LEAVING;
-        member->target = take_share(reader, layout->slot_count);
-        member->prior = take_share(reader, layout->slot_count);
+        member->target =
+            take_share(reader, layout->slot_count, flags & FLAG_TARGET_RANGES);
+        member->prior =
+            take_share(reader, layout->slot_count, flags & FLAG_PRIOR_RANGES);
     }
 }
 

@@ -18,6 +18,10 @@ struct layout_share {
     double weight;
     uint16_t *tokens;     /* owned, ascending */
     uint32_t token_count; /* 0 for a spare or a member that is drained */
+    /* In a ring of few sets (topology/ranges.h), which needs level 5: */
+    bool has_ranges;
+    uint16_t *led; /* owned; the tokens in whose range it is the primary */
+    uint32_t led_count;
 };
 
 struct layout_member {
@@ -61,6 +65,8 @@ struct layout_member *layout_add(struct layout *layout,
                                  const struct member_view *view);
 void layout_remove(struct layout *layout, uint32_t number);
 bool layout_is_removed(const struct layout *layout, uint32_t number);
+/* Return true if the target is placed in few sets, and not by `vnodes`. */
+bool layout_has_ranges(const struct layout *layout);
 void layout_share_copy(struct layout_share *to,
                        const struct layout_share *from);
 bool layout_share_equal(const struct layout_share *a,

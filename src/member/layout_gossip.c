@@ -47,8 +47,9 @@ members_save_vote(struct members *members)
 static struct layout_share
 share_of(const struct member_facts *facts)
 {
-    return (struct layout_share){facts->weight, facts->tokens,
-                                 facts->token_count};
+    return (struct layout_share){.weight = facts->weight,
+                                 .tokens = facts->tokens,
+                                 .token_count = facts->token_count};
 }
 
 static struct layout *
@@ -164,6 +165,7 @@ update_own_facts(struct members *members)
 
     if (own == NULL || layout_share_equal(&share, &own->target)) return;
     layout_share_copy(&share, &own->target);
+    mem_free(share.led);
     facts->weight = share.weight;
     facts->tokens = share.tokens;
     facts->token_count = share.token_count;

@@ -123,6 +123,7 @@ topology_host_tick(struct worker *worker)
         .w_follows_n = quorums_follow_n(ring, SETTING_WRITE_QUORUM),
         .is_safe_by_majority = quorums_are_safe(ring, 1) &&
                                !quorums_are_safe(ring, RING_OWNERS_MAX),
+        .may_use_ranges = cmd_has_level(&worker->node->shared, FEATURE_LEVEL_5),
         .is_stopping = node_is_stopping(worker->node),
     };
     bool is_busy;

@@ -1,7 +1,11 @@
 src_libkula_a_SOURCES += \
 	src/ring/circle.c \
 	src/ring/circle.h \
+	src/ring/copysets.c \
+	src/ring/copysets.h \
 	src/ring/crc16.h \
+	src/ring/grouping.c \
+	src/ring/grouping.h \
 	src/ring/key_rules.c \
 	src/ring/key_rules.h \
 	src/ring/majority.c \
@@ -19,5 +23,7 @@ src_libkula_a_SOURCES += \
 	src/ring/set_table.h \
 	src/ring/sets.c \
 	src/ring/sets.h \
+	src/ring/shares.c \
+	src/ring/shares.h \
 	src/ring/slot.c \
 	src/ring/slot.h

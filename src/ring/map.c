@@ -23,6 +23,7 @@ struct ring_map {
     struct tally *tallies;    /* by index of the member */
     uint16_t *target_of_slot; /* index into lists */
     uint16_t *runs;           /* by slot; see ring_map_run() */
+    uint16_t *primary_at;     /* node number by token position, or NULL */
     uint64_t hash, epoch;
 };
 
@@ -171,6 +172,31 @@ make_moving_list(const struct ring_list *current,
 }
 
 static void
+note_primaries(struct ring_map *map, const struct ring_member *member)
+{
+    if (member->led_count > 0 && map->primary_at == NULL) {
+        map->primary_at =
+            mem_must_zero(map->circle.slot_count * sizeof(*map->primary_at));
+    }
+    for (uint32_t i = 0; i < member->led_count; i++)
+        map->primary_at[member->led[i]] = (uint16_t)member->number;
+}
+
+static void
+put_primary_first(const struct ring_map *map, uint32_t token,
+                  struct circle_owners *owners)
+{
+    for (uint32_t i = 1; map->primary_at != NULL && i < owners->count; i++) {
+        uint16_t index = owners->members[i];
+
+        if (map->circle.members[index].number != map->primary_at[token])
+            continue;
+        owners->members[i] = owners->members[0];
+        owners->members[0] = index;
+    }
+}
+
+static void
 fill_lists(struct ring_map *map, const struct ring_list *current)
 {
     struct circle *circle = &map->circle;
@@ -190,6 +216,7 @@ fill_lists(struct ring_map *map, const struct ring_list *current)
             if (circle->token_count > 0) {
                 token = circle_at(circle, slot);
                 circle_walk(circle, token, CIRCLE_ANY, CIRCLE_ANY, &target);
+                put_primary_first(map, token, &target);
             }
             is_round = token < slot;
             make_list(circle, CIRCLE_ANY, token, &target, &list);
@@ -231,6 +258,8 @@ ring_map_agreed(const struct ring_member *members, uint32_t count,
     map->of_slot = mem_must(slot_count * sizeof(*map->of_slot));
     map->target_of_slot = mem_must(slot_count * sizeof(*map->target_of_slot));
     map->tallies = mem_must_zero((size_t)(count + 1) * sizeof(*map->tallies));
+    for (uint32_t i = 0; i < count; i++)
+        note_primaries(map, &members[i]);
     fill_lists(map, current);
     map->lists =
         mem_must_array(map->lists, map->list_count, sizeof(*map->lists));
@@ -248,6 +277,7 @@ ring_map_free(struct ring_map *map)
     mem_free(map->of_slot);
     mem_free(map->target_of_slot);
     mem_free(map->runs);
+    mem_free(map->primary_at);
     mem_free(map->lists);
     mem_free(map->tallies);
     mem_free(map);
@@ -269,6 +299,12 @@ uint64_t
 ring_map_epoch(const struct ring_map *map)
 {
     return map->epoch;
+}
+
+bool
+ring_map_plans_primaries(const struct ring_map *map)
+{
+    return map->primary_at != NULL;
 }
 
 bool

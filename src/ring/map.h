@@ -28,6 +28,8 @@ enum {
     RING_OWNERS_MAX = 8, /* N, in all data centres together */
     RING_DCS_MAX = 8,
     RING_VNODES_MAX = 4096,
+    /* New rings then have few sets, and older ones 64 tokens per weight. */
+    RING_VNODES_UNSET = 0,
     RING_NOBODY = 0,
 };
 
@@ -45,6 +47,8 @@ struct ring_member {
     const uint16_t *tokens; /* slot positions, ascending, distinct */
     uint32_t token_count;
     const uint64_t *served; /* JOINING: bitmap of slots; NULL: none */
+    const uint16_t *led; /* tokens in whose range it is the planned primary */
+    uint32_t led_count;
 };
 
 /* How many copies: in all, or per data centre. */
@@ -109,6 +113,8 @@ ring_map_agreed(const struct ring_member *members, uint32_t count,
                 const struct ring_list *current, uint64_t epoch);
 /* The layout's epoch, or 0 for a map made by ring_map_new. */
 uint64_t ring_map_epoch(const struct ring_map *map);
+/* True if the first target owner of each slot is its planned primary. */
+bool ring_map_plans_primaries(const struct ring_map *map);
 bool ring_map_has_member(const struct ring_map *map, uint32_t number);
 /* The hash of a member's data centre. The map must have the member. */
 uint64_t ring_map_dc(const struct ring_map *map, uint32_t number);

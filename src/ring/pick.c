@@ -21,6 +21,7 @@
 #include <stdlib.h>
 
 enum {
+    VNODES_DEFAULT = 64,
     TRIES_MIN = 8, /* positions per token */
     TRIES_MAX = 192,
     TRIES_ALL = 32768,
@@ -331,11 +332,13 @@ ring_pick_tokens(const struct ring_member *members, const double *weights,
     double others;
     uint32_t n;
 
-    ASSERT(shape->vnodes >= 1 && shape->vnodes <= RING_VNODES_MAX);
+    ASSERT(shape->vnodes <= RING_VNODES_MAX);
     ASSERT(self_weight > 0);
     others = init_pick(&pick, members, weights, count, self, self_weight,
                        shape->replicas, shape->slot_count);
-    n = token_count(&pick, others, self_weight, shape->vnodes);
+    n = token_count(&pick, others, self_weight,
+                    shape->vnodes != RING_VNODES_UNSET ? shape->vnodes
+                                                       : VNODES_DEFAULT);
     if (pick.circle.token_count == 0) {
         scatter(&pick, n, out);
     } else if (n > 0) {

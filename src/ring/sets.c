@@ -251,6 +251,24 @@ inherit_primaries(struct ring_sets *table, const struct ring_sets *previous)
     }
 }
 
+/* A set that has exactly its target owners starts from the planned primary. */
+static void
+adopt_planned_primaries(struct ring_sets *table, const struct ring_map *map)
+{
+    for (uint32_t slot = 0; slot < table->slot_count;
+         slot = run_end(table, map, slot)) {
+        const struct ring_list *target = ring_map_target(map, slot);
+        struct ring_set *set = &table->sets[table->of_slot[slot]];
+        bool has_arrived = set->member_count == target->count;
+
+        for (uint32_t i = 0; i < set->member_count; i++)
+            has_arrived &= ring_list_owns(target, set->members[i]);
+        if (has_arrived)
+            set->preferred =
+                (uint8_t)ring_set_member_index(set, target->owners[0]);
+    }
+}
+
 static bool
 is_unchanged(const struct ring_sets *table, const struct ring_sets *previous)
 {
@@ -302,6 +320,7 @@ ring_sets_next(const struct ring_sets *previous, const struct ring_map *map,
     }
     set_table_index(table);
     if (previous != NULL) inherit_primaries(table, previous);
+    if (ring_map_plans_primaries(map)) adopt_planned_primaries(table, map);
     primaries_choose(table, map);
     return table;
 }

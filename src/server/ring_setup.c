@@ -384,7 +384,9 @@ fill_members(struct ring_setup *setup, const struct settings *settings,
     memcpy(member->self.bytes, identity->node_id, NODE_ID_BYTES);
     memcpy(member->hash_seed, identity->hash_seed, sizeof(member->hash_seed));
     member->incarnation = clock_wall_us() / 1000;
-    member->vnodes = (uint32_t)settings_int(settings, SETTING_VNODES);
+    member->vnodes = settings_is_set(settings, SETTING_VNODES)
+                         ? (uint32_t)settings_int(settings, SETTING_VNODES)
+                         : RING_VNODES_UNSET;
     member->slot_count = SLOT_COUNT;
     member->node_timeout_ms = settings_int(settings, SETTING_NODE_TIMEOUT_MS);
     member->bootstrap_expect =

@@ -48,6 +48,11 @@ first_sets(const struct members *members, const struct topology_input *input)
 
     if (layout == NULL) return NULL;
     layout->epoch++;
+    if (layout->count == 1 && input->may_use_ranges &&
+        members_shape(members).vnodes == RING_VNODES_UNSET) {
+        layout->members[0].target.has_ranges = true;
+        layout->members[0].prior.has_ranges = true;
+    }
     map = layout_map(layout);
     layout->sets = ring_sets_next(NULL, map, rules_of(input), layout->epoch);
     if (old != NULL ? old->current == NULL : has_arrived_everywhere(map)) {

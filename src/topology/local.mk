@@ -13,6 +13,8 @@ src_libkula_a_SOURCES += \
 	src/topology/mover.h \
 	src/topology/plan.c \
 	src/topology/plan.h \
+	src/topology/ranges.c \
+	src/topology/ranges.h \
 	src/topology/rule_plan.c \
 	src/topology/rule_plan.h \
 	src/topology/scale_policy.c \

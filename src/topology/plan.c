@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "ring/majority.h"
 #include "topology/gauges.h"
+#include "topology/ranges.h"
 #include "topology/tokens.h"
 #include "topology/vote.h"
 
@@ -25,6 +26,8 @@ struct planner {
     const struct topology_request *request;
     struct layout *draft;
     uint32_t vnodes;
+    bool has_ranges;    /* few sets; `vnodes` does not apply */
+    bool copies_tokens; /* from a replaced member or the prior placement */
     bool removes_dead;
     bool discards_data; /* of a dead member that could still return */
     bool has_heir;      /* an empty node takes all of a dead member's slots */
@@ -50,7 +53,7 @@ topology_kind_name(enum topology_kind kind)
 {
     static const char *const names[TOPOLOGY_KINDS] = {
         "join",     "leave",   "remove", "replace", "weight",
-        "replicas", "promote", "retire", "cancel"};
+        "replicas", "promote", "retire", "cancel",  "rebalance"};
 
     return kind < TOPOLOGY_KINDS ? names[kind] : "change";
 }
@@ -134,7 +137,7 @@ drain(struct planner *planner, struct layout_member *member, bool is_leaving)
         return refuse(planner, "node %u is already leaving", member->number);
     if (!is_leaving && member->target.token_count == 0)
         return refuse(planner, "node %u is already a spare", member->number);
-    member->target.token_count = 0;
+    member->target.token_count = member->target.led_count = 0;
     member->is_leaving = is_leaving;
     return true;
 }
@@ -170,7 +173,10 @@ promote(struct planner *planner, struct layout_member *member)
     if (!can_receive(planner, member)) return false;
     if (member->target.token_count > 0)
         return refuse(planner, "node %u is not a spare", member->number);
-    tokens_assign(planner->draft, member, planner->vnodes);
+    if (planner->has_ranges)
+        ranges_admit(member);
+    else
+        tokens_assign(planner->draft, member, planner->vnodes);
     return true;
 }
 
@@ -199,6 +205,7 @@ replace(struct planner *planner)
         if (is_dead) layout_share_copy(&heir->prior, &old->prior);
         heir->is_active |= old->is_active;
         planner->has_heir = is_dead;
+        planner->copies_tokens = true;
     }
     return is_dead ? remove_dead(planner, old) : drain(planner, old, true);
 }
@@ -336,10 +343,21 @@ cancel(struct planner *planner)
         member->is_leaving = false;
         layout_share_copy(&member->target, &member->prior);
     }
+    planner->has_ranges = layout_has_ranges(draft);
+    planner->copies_tokens = true;
     return has_effect ||
            refuse(
                planner,
                "the ring is restoring its copies, which cannot be cancelled");
+}
+
+static bool
+rebalance(struct planner *planner)
+{
+    planner->has_ranges = true;
+    return planner->input->may_use_ranges ||
+           refuse(planner, "rebalancing needs feature level 5; upgrade all "
+                           "nodes, then run 'kula-ctl upgrade finalize'");
 }
 
 static bool
@@ -353,8 +371,11 @@ edit_member(struct planner *planner, struct layout_member *member)
     if (kind != TOPOLOGY_WEIGHT)
         return drain(planner, member, kind == TOPOLOGY_LEAVE);
     if (!can_receive(planner, member)) return false;
-    tokens_reweigh(planner->draft, member, planner->request->weight,
-                   planner->vnodes);
+    if (planner->has_ranges)
+        member->target.weight = planner->request->weight;
+    else
+        tokens_reweigh(planner->draft, member, planner->request->weight,
+                       planner->vnodes);
     return true;
 }
 
@@ -368,12 +389,40 @@ edit(struct planner *planner)
     if (request->kind == TOPOLOGY_REPLACE) return replace(planner);
     if (request->kind == TOPOLOGY_REPLICAS) return set_replicas(planner);
     if (request->kind == TOPOLOGY_CANCEL) return cancel(planner);
+    if (request->kind == TOPOLOGY_REBALANCE) return rebalance(planner);
     for (i = 0; i < request->node_count; i++) {
         if (!edit_member(planner,
                          layout_find(planner->draft, request->nodes[i])))
             return false;
     }
     return true;
+}
+
+/* Tokens that were copied stay as they are, if they still form ranges. */
+static void
+place_ranges(const struct planner *planner)
+{
+    struct layout *draft = planner->draft;
+    struct ring_map *before =
+        planner->copies_tokens
+            ? layout_map(draft)
+            : members_map(planner->members,
+                          members_shape(planner->members).replicas);
+    bool is_down[RING_NUMBERS] = {false};
+    struct ranges_input input = {.before = before,
+                                 .is_down = is_down,
+                                 .home_dc = planner->input->home_dc,
+                                 .may_move_all = planner->request->kind ==
+                                                 TOPOLOGY_REBALANCE};
+
+    for (uint32_t i = 0; i < draft->count; i++) {
+        uint32_t number = draft->members[i].number;
+
+        is_down[number] = !plan_is_up(planner->members, number);
+    }
+    if (!planner->copies_tokens || !ranges_are_intact(draft, before))
+        ranges_place(draft, &input);
+    ring_map_free(before);
 }
 
 /* ---- safety checks ---- */
@@ -690,12 +739,16 @@ plan_change(const struct members *members, const struct topology_input *input,
                                             : "no member holds slots yet");
         return NULL;
     }
+    planner.has_ranges = layout_has_ranges(planner.draft);
     if (!edit_and_check(&planner)) {
         layout_free(planner.draft);
         return NULL;
     }
-    if (!planner.removes_dead && request->kind != TOPOLOGY_CANCEL &&
-        request->kind != TOPOLOGY_REPLACE && request->kind != TOPOLOGY_JOIN)
+    if (planner.has_ranges)
+        place_ranges(&planner);
+    else if (!planner.removes_dead && request->kind != TOPOLOGY_CANCEL &&
+             request->kind != TOPOLOGY_REPLACE &&
+             request->kind != TOPOLOGY_JOIN)
         tokens_even_out(planner.draft, planner.vnodes);
     planner.draft->epoch++;
     if (!check_room(&planner)) {

@@ -49,7 +49,9 @@ ascending(const void *a, const void *b)
 static void
 set_tokens(struct layout_member *member, uint16_t *tokens, uint32_t count)
 {
-    struct layout_share share = {member->target.weight, tokens, count};
+    struct layout_share share = {.weight = member->target.weight,
+                                 .tokens = tokens,
+                                 .token_count = count};
 
     layout_share_copy(&member->target, &share);
     if (count > 0)

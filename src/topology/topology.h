@@ -12,15 +12,16 @@
 enum { TOPOLOGY_NODES_MAX = 64, TOPOLOGY_TEXT_BYTES = 256 };
 
 enum topology_kind {
-    TOPOLOGY_JOIN,     /* admit new members */
-    TOPOLOGY_LEAVE,    /* drain live members, then remove them */
-    TOPOLOGY_REMOVE,   /* remove dead members and rebuild their copies */
-    TOPOLOGY_REPLACE,  /* nodes[1] takes the place of nodes[0] */
-    TOPOLOGY_WEIGHT,   /* set the weight of nodes[0] */
-    TOPOLOGY_REPLICAS, /* set N */
-    TOPOLOGY_PROMOTE,  /* give slots to spares */
-    TOPOLOGY_RETIRE,   /* drain members, which stay as spares */
-    TOPOLOGY_CANCEL,   /* return to the last completed placement */
+    TOPOLOGY_JOIN,      /* admit new members */
+    TOPOLOGY_LEAVE,     /* drain live members, then remove them */
+    TOPOLOGY_REMOVE,    /* remove dead members and rebuild their copies */
+    TOPOLOGY_REPLACE,   /* nodes[1] takes the place of nodes[0] */
+    TOPOLOGY_WEIGHT,    /* set the weight of nodes[0] */
+    TOPOLOGY_REPLICAS,  /* set N */
+    TOPOLOGY_PROMOTE,   /* give slots to spares */
+    TOPOLOGY_RETIRE,    /* drain members, which stay as spares */
+    TOPOLOGY_CANCEL,    /* return to the last completed placement */
+    TOPOLOGY_REBALANCE, /* place all members in few replica sets */
     TOPOLOGY_KINDS
 };
 
@@ -72,6 +73,7 @@ struct topology_input {
     uint64_t map_epoch;      /* of the layout that `progress` refers to */
     uint8_t progress;
     bool is_stopping;
+    bool may_use_ranges; /* the feature level allows few sets */
 };
 
 struct placement;

@@ -22,7 +22,7 @@ enum { QUOTED_MAX = 128 };
 static const char usage[] =
     "ERR syntax: KULA.TOPOLOGY STATUS, or PLAN|APPLY [FORCE] followed by "
     "LEAVE|REMOVE|PROMOTE|RETIRE node [node ...], REPLACE old new, WEIGHT node "
-    "weight, REPLICAS count, or CANCEL";
+    "weight, REPLICAS count, REBALANCE, or CANCEL";
 
 static bool
 is_member(const struct member_view *view)
@@ -81,7 +81,8 @@ parse_node(struct reply *reply, const struct members *members,
 static bool
 has_arity(enum topology_kind kind, uint32_t count)
 {
-    if (kind == TOPOLOGY_CANCEL) return count == 0;
+    if (kind == TOPOLOGY_CANCEL || kind == TOPOLOGY_REBALANCE)
+        return count == 0;
     if (kind == TOPOLOGY_REPLICAS) return count == 1;
     if (kind == TOPOLOGY_REPLACE || kind == TOPOLOGY_WEIGHT) return count == 2;
     return kind != TOPOLOGY_JOIN && count >= 1 && count <= TOPOLOGY_NODES_MAX;
@@ -282,8 +283,35 @@ put_warnings(struct reply *reply, const struct ring *ring,
             is_strict ? "strict writes"
                       : "safe conditional writes (locks, queues, scripts)",
             ring_view_overlap(after, w), after);
+    if (plan->kind == TOPOLOGY_REBALANCE &&
+        members_shape(ring->members).vnodes != RING_VNODES_UNSET) {
+        reply_bulk_str(
+            reply, "vnodes is set, but does not apply to a rebalanced ring");
+        count++;
+    }
     count += findings_reply_for_plan(ring, plan, reply);
     reply_set_array(reply, place, count);
+}
+
+/* Count the replica sets of the layout's target. A lone node has no layout. */
+static uint32_t
+count_sets(const struct layout *layout)
+{
+    struct layout target;
+    struct ring_sets *sets;
+    struct ring_map *map;
+    uint32_t count;
+
+    if (layout == NULL) return 1;
+    target = *layout;
+    target.current = NULL;
+    map = layout_map(&target);
+    sets = ring_sets_next(NULL, map, (struct ring_set_rules){.write_quorum = 1},
+                          1);
+    count = sets != NULL ? sets->count : 0;
+    ring_sets_free(sets);
+    ring_map_free(map);
+    return count;
 }
 
 static void
@@ -293,7 +321,7 @@ put_plan(struct reply *reply, const struct ring *ring,
     struct movement movement;
 
     measure(layout_map(plan), &movement);
-    reply_map(reply, 8);
+    reply_map(reply, 10);
     control_put_text(reply, "change",
                      topology_kind_name((enum topology_kind)plan->kind));
     control_put_text(reply, "description", plan->description);
@@ -306,6 +334,9 @@ put_plan(struct reply *reply, const struct ring *ring,
                     estimate_bytes(ring->members, &movement));
     put_warnings(reply, ring, plan);
     put_nodes(reply, ring, &movement, plan);
+    control_put_int(reply, "sets_before",
+                    count_sets(members_layout(ring->members)));
+    control_put_int(reply, "sets_after", count_sets(plan));
 }
 
 static void
